@@ -41,6 +41,7 @@ type actor struct {
 	writing []func(*protocol.Error) // that wait for the one under way
 	timer   actors.Timer            // nil if nothing is due
 	due     int64
+	expired int64                             // until when that was done which was due
 	shown   atomic.Pointer[delivery.Standing] // nil while nothing is known
 	stamp   atomic.Pointer[stamp]             // of the oldest record that was looked at last
 	fresh   bool                              // there may be something for those who wait
@@ -52,7 +53,7 @@ type actor struct {
 // What an actor is told, besides requests.
 type (
 	news struct{}                // the replica shows something else
-	rung struct{}                // the timer has
+	rung struct{ at int64 }      // the timer has
 	left struct{ member string } // a member is gone
 	over struct{}                // and so are all others
 	// unread tells that members have all forgotten the place
@@ -69,6 +70,7 @@ type (
 // request is a Take or a Report.
 type request interface {
 	actors.Asking
+	stamped() *arrival
 	settings() Settings
 	refuse(*protocol.Error)
 	run(now int64, p *actor)
@@ -81,12 +83,11 @@ func (p *actor) Turn(messages []any) {
 	now := p.host.now()
 	if p.core != nil {
 		p.clock(now)
-		p.fresh = p.core.Expire(now) || p.fresh
-		p.traces.expired(now, &p.group)
 	}
 	for _, m := range messages {
 		switch m := m.(type) {
 		case request:
+			p.expire(m.stamped().at)
 			p.request(now, m)
 			continue
 		case *kept:
@@ -106,6 +107,7 @@ func (p *actor) Turn(messages []any) {
 			p.unread = true
 		case rung:
 			p.timer = nil
+			p.expire(m.at)
 		}
 		p.fresh = true
 	}
@@ -340,7 +342,7 @@ func (p *actor) wakeAt(now int64) {
 		p.timer = nil
 	}
 	if p.due = due; due > 0 {
-		send := p.send
-		p.timer = p.host.options.Runtime.After(time.Duration(min(max(due-now, 1), longestMS))*time.Millisecond, func() { send(rung{}) })
+		host, send := p.host, p.send
+		p.timer = host.options.Runtime.After(time.Duration(min(max(due-now, 1), longestMS))*time.Millisecond, func() { host.ring(send) })
 	}
 }

@@ -16,6 +16,7 @@
 //     does not answer holds up what others have.
 //   - A Report is answered once what it says is durable, or with an error if that is not known:
 //     then the actor forgets everything, and reads the state again before it hands out more.
+//   - A Report that came before the time of its records was up counts, however late its turn is.
 //   - A state has a start before the first record is handed out: the next leader begins there too.
 //   - An actor hands out records only in the epoch in which it read the state.
 package sharing

@@ -44,7 +44,8 @@ type Host struct {
 	options Options
 	began   time.Time
 
-	// mu is held while an actor is sent something: none comes from a member that has left.
+	// mu is held while an actor is sent something: none comes from a member that has left, and
+	// they come in the order of their times.
 	mu      sync.Mutex
 	groups  map[string]*audience
 	running map[*actor]actors.Address // also those that nobody comes to any more
@@ -143,11 +144,11 @@ func (h *Host) Watch(at Place, member string, wake func()) (cancel func()) {
 
 // send gives a message to the actor of a place, where its member reads, or only says something of
 // what it read.
-func (h *Host) send(at Place, member string, reads bool, message actors.Asking) {
+func (h *Host) send(at Place, member string, reads bool, message request) {
 	h.mu.Lock()
 	s, err := h.seat(at, member)
 	if err == nil {
-		s.unread = s.unread && !reads
+		s.unread, message.stamped().at = s.unread && !reads, h.now()
 		if s.Send(message); s.unread {
 			s.Send(unread{})
 		}

@@ -37,6 +37,8 @@ type Take struct {
 	Aligned bool
 	// Done is called once. It must not block.
 	Done func(Taken)
+
+	arrival
 }
 
 // Taken is what a member has from now on; nothing if there is nothing to take.
@@ -54,6 +56,8 @@ type Report struct {
 	Verdicts []delivery.Judged
 	// Done is called once. It must not block.
 	Done func(*protocol.Error)
+
+	arrival
 }
 
 func (t *Take) settings() Settings { return t.Settings }
