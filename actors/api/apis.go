@@ -111,4 +111,5 @@ var apis = []API{
 	{Key: kmsg.DescribeShareGroupOffsets, Max: 1, Needs: needs(describeOnGroup, describeOnTopic), bind: plain(describeShareGroupOffsets)},
 	{Key: kmsg.AlterShareGroupOffsets, Needs: needs(readOnGroup, readOnTopic), bind: plain(alterShareGroupOffsets)},
 	{Key: kmsg.DeleteShareGroupOffsets, Needs: needs(deleteOnGroup, readOnTopic), bind: plain(deleteShareGroupOffsets)},
+	{Key: kmsg.StreamsGroupTopologyDescriptionUpdate, Needs: needs(readOnGroup), bind: plain(streamsGroupTopologyDescriptionUpdate)},
 }

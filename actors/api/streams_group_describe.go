@@ -8,14 +8,18 @@ import (
 	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/group"
+	"github.com/troupe-mq/troupe/raft/group/topology"
 )
 
 // Version notes
 //
-//	1  the assignor (KIP-1357); a description of the topology (KIP-1331), which is never stored
+//	1  the assignor (KIP-1357); a description of the topology (KIP-1331)
 
-// notStored is Kafka's status of a topology whose description nobody keeps.
-const notStored = 1
+// Kafka's statuses of the description of a topology.
+const (
+	notStored = 1
+	available = 3
+)
 
 // streamsGroupDescribe describes groups of Kafka Streams applications.
 func streamsGroupDescribe(c *Call) {
@@ -30,7 +34,9 @@ func streamsGroupDescribe(c *Call) {
 			case !c.seesTopology(out.Topology):
 				return out, errTopicDenied
 			case request.IncludeTopologyDescription:
-				out.TopologyDescriptionStatus = notStored
+				if err := c.addDescription(&out, core.Streams.Description(id)); err != nil {
+					return out, err
+				}
 			}
 			out.AuthorizedOperations = c.operations(request.IncludeAuthorizedOperations, access.Resource{Kind: access.Group, Name: id})
 			return out, nil
@@ -61,4 +67,36 @@ func (c *Call) seesTopology(t *kmsg.StreamsGroupDescribeResponseGroupTopology) b
 		}
 	}
 	return true
+}
+
+// addDescription tells of a group's description, if the client may know of all topics in it.
+func (c *Call) addDescription(out *kmsg.StreamsGroupDescribeResponseGroup, d *topology.Description) *protocol.Error {
+	if d == nil {
+		out.TopologyDescriptionStatus = notStored
+		return nil
+	}
+	if slices.ContainsFunc(topology.Named(d), func(name string) bool { return !c.decide(access.Describe, access.Topic, name) }) {
+		return errTopicDenied
+	}
+	out.TopologyDescriptionStatus = available
+	out.TopologyDescription = &kmsg.StreamsGroupDescribeResponseGroupTopologyDescription{Subtopologies: d.Subtopologies, GlobalStores: d.GlobalStores}
+	return nil
+}
+
+// streamsGroupTopologyDescriptionUpdate keeps the description that a member was asked for by the
+// answer to a heartbeat. As for a commit of offsets, who may read in the group may send it.
+func streamsGroupTopologyDescriptionUpdate(c *Call) {
+	request := c.Body.(*kmsg.StreamsGroupTopologyDescriptionUpdateRequest)
+	refuse := func(err *protocol.Error) {
+		r := request.ResponseKind().(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
+		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		c.Answer(r)
+	}
+	if !c.Cluster.Image().Extended() {
+		refuse(errClassicOnly)
+		return
+	}
+	c.Group(request.Group, access.Read).Do(func(_ int64, core *group.Coordinator) {
+		core.Streams.UpdateDescription(request, c.Answer)
+	}, refuse)
 }

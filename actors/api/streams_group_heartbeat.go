@@ -21,8 +21,7 @@ import (
 
 // Version notes
 //
-//	1  whether a description of the topology is wanted (KIP-1331), which it never is: that needs a
-//	   plugin in Kafka too
+//	1  whether a description of the topology is wanted (KIP-1331)
 
 // streamsGroupHeartbeat keeps a member of a Kafka Streams application in its group and tells it its
 // tasks (KIP-1071). Topics of the application that are missing are made before it is answered.

@@ -91,7 +91,6 @@ const kafka44 = "0:0-13 1:4-18 2:1-11 3:0-13 8:2-10 9:1-10 10:0-6 11:0-9 12:0-4 
 // absent are the APIs of Kafka 4.4 that Troupe does not have, and why.
 var absent = map[string][]int16{
 	"what brokers keep of shares":    {83, 84, 85, 86, 87},
-	"plugins for topologies":         {93},
 	"controllers apart from brokers": {94},
 }
 

@@ -51,6 +51,9 @@ func streamsProtocol(t *testing.T, c *cluster.Cluster) {
 	if out := groups("--describe", "--group", app, "--state"); !strings.Contains(out, "sticky Stable 3") {
 		t.Errorf("three members are there: %s", out)
 	}
+	if out := groups("--describe", "--group", app, "--topology"); !strings.Contains(out, "(topic: protocol.out)") {
+		t.Errorf("the topology is not described: %s", out)
+	}
 	for _, m := range all {
 		_ = m.cmd.Process.Kill()
 		<-m.done.Done()

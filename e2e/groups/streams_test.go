@@ -18,6 +18,7 @@ type worker struct {
 	id    string
 	epoch int32
 	does  []kmsg.TaskIDs // nil before it was told
+	asked bool           // for the description of its topology
 }
 
 // streams sends a heartbeat to the group's coordinator, which clients of this kind look for, and
@@ -54,10 +55,22 @@ func (w *worker) streams(t *testing.T, client *kgo.Client) bool {
 	default:
 		return false
 	}
+	w.asked = w.asked || got.TopologyDescriptionRequired
 	if w.epoch = got.MemberEpoch; got.ActiveTasks != nil {
 		w.does = got.ActiveTasks
 	}
 	return true
+}
+
+// asks sends a request to the coordinator of the worker's group.
+func (w *worker) asks(t *testing.T, client *kgo.Client, r kmsg.Request) kmsg.Response {
+	t.Helper()
+	at := kadm.NewClient(client).FindGroupCoordinators(t.Context(), w.group)[w.group]
+	answer, err := client.Broker(int(at.NodeID)).RetriableRequest(t.Context(), r)
+	if err != nil {
+		t.Fatal(at.Err, err)
+	}
+	return answer
 }
 
 func (w *worker) tasks() (n int) {
@@ -82,12 +95,26 @@ func TestStreamsProtocol(t *testing.T) {
 	if err != nil || len(all["counting-words-repartition"].Partitions) != partitions || len(all["counting-count-changelog"].Partitions) != partitions {
 		t.Fatalf("the application's topics are %+v, %v", all, err)
 	}
+	update := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
+	update.Group, update.MemberID = one.group, one.id
+	update.TopologyDescription.Subtopologies = []kmsg.TopologyDescriptionSubtopology{
+		{SubtopologyID: "0", Nodes: []kmsg.TopologyDescriptionNode{{Name: "lines", NodeType: 1, SourceTopics: []string{topic}}}},
+	}
+	if r := one.asks(t, client, update).(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse); !one.asked || r.ErrorCode != 0 {
+		t.Errorf("the description was asked for: %t, and is answered %+v", one.asked, r)
+	}
 	killed := int(kadm.NewClient(client).FindGroupCoordinators(context.Background(), "counting")["counting"].NodeID)
 	c.Kill(killed)
 	epoch := one.epoch
 	await(t, "another coordinator knows them", shared)
 	if one.epoch != epoch {
 		t.Errorf("the epoch was %d, and is %d after the coordinator was killed", epoch, one.epoch)
+	}
+	describe := kmsg.NewPtrStreamsGroupDescribeRequest()
+	describe.Groups, describe.IncludeTopologyDescription = []string{one.group}, true
+	g := one.asks(t, client, describe).(*kmsg.StreamsGroupDescribeResponse).Groups[0]
+	if d := g.TopologyDescription; g.TopologyDescriptionStatus != 3 || d == nil || d.Subtopologies[0].Nodes[0].Name != "lines" {
+		t.Errorf("the next coordinator describes it as %+v", g)
 	}
 	c.Restart(killed)
 }

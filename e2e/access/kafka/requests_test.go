@@ -139,6 +139,8 @@ func harmless(r kmsg.Request) {
 		r.GroupID, r.MemberID, r.MemberEpoch = "c", sharer, 7
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		r.Group, r.MemberID, r.MemberEpoch, r.Topology, r.InstanceID = "c", "m", 7, nil, nil
+	case *kmsg.StreamsGroupTopologyDescriptionUpdateRequest:
+		r.Group, r.MemberID, r.TopologyDescription = "c", "m", kmsg.TopologyDescription{}
 	case *kmsg.AlterPartitionAssignmentsRequest:
 		r.Topics[0].Partitions[0].Replicas = []int32{9}
 	case *kmsg.UnregisterBrokerRequest:

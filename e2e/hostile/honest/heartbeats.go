@@ -101,6 +101,17 @@ func (h *Client) subtopology() kmsg.StreamsGroupHeartbeatRequestTopologySubtopol
 	return s
 }
 
+// description has something in each of its lists.
+func (h *Client) description() kmsg.TopologyDescription {
+	source := kmsg.TopologyDescriptionNode{Name: "source", NodeType: 1, SourceTopics: []string{h.topic}, Successors: []string{"count"}}
+	count := kmsg.TopologyDescriptionNode{Name: "count", NodeType: 2, Stores: []string{"counts"}, Successors: []string{"sink"}}
+	sink := kmsg.TopologyDescriptionNode{Name: "sink", NodeType: 3, SinkTopic: kmsg.StringPtr(h.topic)}
+	return kmsg.TopologyDescription{
+		Subtopologies: []kmsg.TopologyDescriptionSubtopology{{SubtopologyID: "0", Nodes: []kmsg.TopologyDescriptionNode{source, count, sink}}},
+		GlobalStores:  []kmsg.TopologyDescriptionGlobalStore{{Source: source, Processor: count}},
+	}
+}
+
 // leave ends a member of a share group, whose group is empty then.
 func (h *Client) leaveShare() error {
 	m := h.share

@@ -134,6 +134,14 @@ var waysOfGroups = map[kmsg.Key][]Way{
 			return err
 		}),
 	},
+	kmsg.StreamsGroupTopologyDescriptionUpdate: {
+		by("", func(h *Client, r *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) error {
+			err := h.streamsMember()
+			r.Group, r.MemberID, r.TopologyEpoch = h.streams.group, h.streams.id, 0
+			r.TopologyDescription = h.description()
+			return err
+		}),
+	},
 }
 
 // rejoined has the member join again, so that its group waits for what its leader assigns.

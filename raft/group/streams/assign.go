@@ -30,7 +30,7 @@ func (g *group) note(m *worker, said *streamer, joined []coordination.Record, sh
 		return err
 	}
 	if does != g.shape {
-		records, changed = append(records, g.Key(topologyType, "").Is(&shape{does})), true
+		records, changed = append(records, g.Key(topologyType, "").Is(&shape{Topology: does})), true
 	}
 	plan, next, err := g.planned(does, changed, around)
 	if err != nil {

@@ -14,8 +14,8 @@ func (g *group) Audit(w io.Writer) error {
 	fmt.Fprintf(w, "epoch=%+v targeted=%+v does=%v\n", g.groupEpoch, g.targeted, g.does)
 	sum := int64(0)
 	if g.shape != nil {
-		fmt.Fprintf(w, "%x\n", topology.Append(nil, g.shape))
-		sum += topology.Size(g.shape)
+		fmt.Fprintf(w, "%x\n", topology.AppendDescribed(nil, g.shape, g.description))
+		sum += topology.Size(g.shape) + topology.DescriptionSize(g.description)
 	}
 	for _, m := range g.inOrder() {
 		fmt.Fprintf(w, "%s %x %+v\n", m.id, m.streamer.AppendTo(nil), m.working)

@@ -17,8 +17,8 @@ func (g *group) Learn(of string, v member.Value) {
 		g.targeted = *v
 	case *shape:
 		g.Lose(g.Key(topologyType, ""))
-		g.shape, g.reads = v.Topology, topology.Readers(v.Topology)
-		g.Settle(topology.Size(g.shape))
+		g.shape, g.description, g.reads = v.Topology, v.description, topology.Readers(v.Topology)
+		g.Settle(topology.Size(g.shape) + topology.DescriptionSize(g.description))
 	case *workTarget:
 		g.Lose(g.Key(targetType, of))
 		g.targets[of] = v.work
@@ -92,8 +92,8 @@ func (g *group) Lose(k member.Key) {
 		g.targeted = member.TargetEpoch{}
 	case topologyType:
 		if g.shape != nil {
-			g.Settle(-topology.Size(g.shape))
-			g.shape, g.reads = nil, nil
+			g.Settle(-topology.Size(g.shape) - topology.DescriptionSize(g.description))
+			g.shape, g.description, g.reads, g.asking = nil, nil, nil, asking{}
 		}
 	case targetType:
 		g.Settle(-g.targets[k.Of].size())

@@ -93,7 +93,9 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 	}
 	// who says that it has something else does not know what became of its last request
 	full := r.MemberEpoch != m.epoch || !m.assigned.equal(had.assigned) || says != nil && !says.equal(m.assigned)
-	return g.answer(r, m, around, full), nil
+	out := g.answer(r, m, around, full)
+	out.TopologyDescriptionRequired = r.Version >= 1 && g.asks(now, m)
+	return out, nil
 }
 
 // advance has targets decided if it is time, and a member take its next step towards its own.

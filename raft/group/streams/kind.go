@@ -24,9 +24,11 @@ type group struct {
 	targeted member.TargetEpoch
 	shape    *topology.Topology // nil before the first member
 	reads    map[string]string  // the subtopology that reads a topic
-	members  map[string]*worker
-	targets  map[string]work   // by member id
-	static   map[string]string // member id by instance id
+	// description is that of shape, nil until a member has sent one
+	description *topology.Description
+	members     map[string]*worker
+	targets     map[string]work   // by member id
+	static      map[string]string // member id by instance id
 	// does are the members that do tasks, or have still to give them up, and holds all those that have
 	// anything of one on their disk in use
 	does  map[task]string
@@ -34,11 +36,12 @@ type group struct {
 
 	// What no record says. seen are the topics that plan is of, as Surroundings.Version; 0 if they are
 	// to be looked at.
-	seen  uint64
-	plan  topology.Planned
-	waits int64  // until when a new group waits for more members, 0 if it does not
-	ends  string // the member that wants all of the application to end, "" if none does
-	where endpoints
+	seen   uint64
+	plan   topology.Planned
+	waits  int64  // until when a new group waits for more members, 0 if it does not
+	ends   string // the member that wants all of the application to end, "" if none does
+	where  endpoints
+	asking asking
 	warming
 }
 

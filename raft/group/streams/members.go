@@ -89,7 +89,7 @@ func (g *group) remove(now int64, gone ...*worker) *kerr.Error {
 		return err
 	}
 	if g.Deserted = now; len(g.members) == 0 {
-		g.ends, g.waits = "", 0
+		g.ends, g.waits, g.asking = "", 0, asking{anew: true}
 	}
 	return nil
 }

@@ -160,10 +160,15 @@ func (v *working) ReadFrom(b *kbin.Reader) {
 }
 
 // shape is what an application does (StreamsGroupTopologyValue).
-type shape struct{ *topology.Topology }
+type shape struct {
+	*topology.Topology
+	description *topology.Description // nil until a member has sent one
+}
 
 // AppendTo implements member.Value.
-func (v *shape) AppendTo(b []byte) []byte { return topology.Append(b, v.Topology) }
+func (v *shape) AppendTo(b []byte) []byte {
+	return topology.AppendDescribed(b, v.Topology, v.description)
+}
 
 // ReadFrom implements member.Value.
-func (v *shape) ReadFrom(b *kbin.Reader) { v.Topology = topology.Read(b) }
+func (v *shape) ReadFrom(b *kbin.Reader) { v.Topology, v.description = topology.Read(b) }

@@ -23,6 +23,9 @@ func TestStreamsRecordsAreKafkas(t *testing.T) {
 		RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "r", NumPartitions: 4, ReplicationFactor: 3, Configs: []kmsg.TopicInfoConfig{{Key: "k", Value: "v"}}}},
 		CopartitionGroups:       []topology.CopartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}},
 	}}}
+	described := &topology.Description{Subtopologies: []kmsg.TopologyDescriptionSubtopology{{
+		SubtopologyID: "0", Nodes: []topology.Node{{Name: "s", NodeType: 1, SourceTopics: []string{"a"}, Successors: []string{"p"}}},
+	}}}
 	for name, test := range map[string]struct {
 		kind  *member.Type
 		of    string
@@ -48,10 +51,16 @@ func TestStreamsRecordsAreKafkas(t *testing.T) {
 			"000000000004000000030102023003000000000000000201000903000000030000000402023102000000010001" +
 				"02023102000000000100050200000002010100",
 		}},
-		"topology": {topologyType, "", &shape{does}, [2]string{
+		"topology": {topologyType, "", &shape{Topology: does}, [2]string{
 			"0017000167",
 			"000000000003020230030261026201020263000000000000010002027302027200000004000302026b02760000" +
 				"0202000001020000000000",
+		}},
+		// Troupe's own: the same with one tag, 10000, which all others pass over
+		"described topology": {topologyType, "", &shape{does, described}, [2]string{
+			"0017000167",
+			"000000000003020230030261026201020263000000000000010002027302027200000004000302026b02760000" +
+				"02020000010200000000" + "01904e13" + "02023002027301020261000102027000000100",
 		}},
 	} {
 		k := member.Key{Type: test.kind, Group: "g", Of: test.of}

@@ -38,6 +38,9 @@ func (g *group) Shift(by int64) {
 	if g.waits != 0 {
 		g.waits += by
 	}
+	if g.asking.next != 0 {
+		g.asking.next += by
+	}
 	if g.unheardUntil != 0 {
 		g.unheardUntil += by
 	}
@@ -51,6 +54,7 @@ func (g *group) Shift(by int64) {
 
 // Loaded implements offsets.Kind: sessions begin anew, and so does the time to give something up.
 func (g *group) Loaded(now int64) {
+	g.asking.anew = len(g.members) == 0
 	g.unheardUntil = now + g.in.config.SessionTimeoutMS(g.ID)
 	for _, m := range g.members {
 		m.SessionMS = g.in.config.SessionTimeoutMS(g.ID)

@@ -7,8 +7,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/coordination"
 )
 
+// descriptionTag is the tag of a topology's record that has its description. Kafka, which leaves
+// descriptions to a plugin, counts its tags from 0 and passes over those that it does not know; so
+// do earlier builds.
+const descriptionTag = 10_000
+
 // Append appends a topology by Kafka's schema StreamsGroupTopologyValue.
-func Append(b []byte, t *Topology) []byte {
+func Append(b []byte, t *Topology) []byte { return AppendDescribed(b, t, nil) }
+
+// AppendDescribed is Append with a description, unless that is nil.
+func AppendDescribed(b []byte, t *Topology, d *Description) []byte {
 	b = appendAll(kbin.AppendInt32(b, t.Epoch), t.Subtopologies, func(b []byte, s Subtopology) []byte {
 		b = appendStrings(appendStrings(kbin.AppendCompactString(b, s.SubtopologyID), s.SourceTopics), s.SourceTopicRegex)
 		b = appendStrings(appendAll(b, s.StateChangelogTopics, appendTopic), s.RepartitionSinkTopics)
@@ -16,12 +24,18 @@ func Append(b []byte, t *Topology) []byte {
 			return appendPlaces(appendPlaces(appendPlaces(b, g.SourceTopics), g.SourceTopicRegex), g.RepartitionSourceTopics)
 		})
 	})
-	return noTags(b)
+	if d == nil {
+		return noTags(b)
+	}
+	tag := AppendDescription(nil, d)
+	b = kbin.AppendUvarint(kbin.AppendUvarint(b, 1), descriptionTag)
+	return append(kbin.AppendUvarint(b, uint32(len(tag))), tag...)
 }
 
-// Read reads what Append appended. Whether it could is for the reader to say.
-func Read(b *kbin.Reader) *Topology {
-	t := &Topology{Epoch: b.Int32()}
+// Read reads what AppendDescribed appended. Whether it could is for the reader to say; a
+// description that cannot be read is none, and is asked for again.
+func Read(b *kbin.Reader) (t *Topology, d *Description) {
+	t = &Topology{Epoch: b.Int32()}
 	t.Subtopologies = readAll(b, func(b *kbin.Reader) (s Subtopology) {
 		s.SubtopologyID, s.SourceTopics, s.SourceTopicRegex = b.CompactString(), readStrings(b), readStrings(b)
 		s.StateChangelogTopics, s.RepartitionSinkTopics = readAll(b, readTopic), readStrings(b)
@@ -32,8 +46,17 @@ func Read(b *kbin.Reader) *Topology {
 		})
 		return s
 	})
-	kmsg.SkipTags(b)
-	return t
+	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
+		tag, size := b.Uvarint(), b.Uvarint()
+		in := kbin.Reader{Src: b.Span(int(min(size, uint32(len(b.Src)+1))))}
+		if tag != descriptionTag {
+			continue
+		}
+		if read := readDescription(&in); in.Ok() {
+			d = read
+		}
+	}
+	return t, d
 }
 
 func appendTopic(b []byte, t kmsg.TopicInfo) []byte {

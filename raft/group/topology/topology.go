@@ -4,7 +4,8 @@
 // for them: repartition topics lie between two subtopologies, changelogs hold what one remembers.
 //
 // Plan holds a topology against the topics that are there: how many tasks there are, and which
-// internal topics are missing. Append and Read are its record in __consumer_offsets.
+// internal topics are missing. Append and Read are its record in __consumer_offsets, which also
+// keeps its Description.
 package topology
 
 import (
