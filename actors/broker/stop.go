@@ -49,6 +49,7 @@ func (b *Broker) end(ctx context.Context, drain bool) {
 func (b *Broker) close(ctx context.Context, drain bool) error {
 	log := b.config.Node.Logger
 	if drain {
+		b.endJobs(ctx)
 		within, cancel := part(ctx, 3, 4)
 		if err := b.node.Drain(within); err != nil {
 			log.Warn("not every leadership was handed over", "error", err)
@@ -59,6 +60,17 @@ func (b *Broker) close(ctx context.Context, drain bool) error {
 	defer cancel()
 	b.tell(within)
 	return b.abandon()
+}
+
+// endJobs has what was begun at the console note how far it is, while the node still serves.
+func (b *Broker) endJobs(ctx context.Context) {
+	if b.console == nil {
+		return
+	}
+	ctx, cancel := part(ctx, 1, 4)
+	defer cancel()
+	go func() { b.console.EndJobs(); cancel() }()
+	<-ctx.Done()
 }
 
 // tellTimeout bounds what an unreachable receiver of telemetry costs a stop.

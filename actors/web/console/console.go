@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/health"
+	"github.com/troupe-mq/troupe/actors/letters/redrive"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/schemas"
 	"github.com/troupe-mq/troupe/actors/trend"
@@ -51,7 +52,8 @@ type Console struct {
 	reading chan struct{} // a place for each page that may read records at a time
 	opening chan struct{} // a place for each batch that may be inflated at a time
 
-	trends trend.Keeper // of groups that somebody looks at
+	trends   trend.Keeper // of groups that somebody looks at
+	redrives redrive.Jobs
 
 	secret [32]byte // of this run: keys of visitors are made with it
 
@@ -113,6 +115,7 @@ func (c *Console) routes() {
 		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redrive},
 		{"group/reset", "reset", c.resetPage, c.reset},
 		{"group/letters", "letters", c.lettersPage, c.redriveLetters},
+		{"group/redrive", "redriving", c.redrivingPage, c.redriveAll},
 	} {
 		c.mux.HandleFunc("GET "+Path+form.path, c.page(form.name, form.page))
 		c.mux.HandleFunc("POST "+Path+form.path, c.change(form.name, form.page, form.do))
@@ -141,8 +144,13 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.mux.ServeHTTP(w, r)
 }
 
+// EndJobs stops what visitors have begun, and lets none begin more. It is for while the cluster can
+// still be told how far they have come.
+func (c *Console) EndJobs() { c.redrives.Close() }
+
 // Close ends the console's connections to the cluster.
 func (c *Console) Close() {
+	c.EndJobs()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/health"
+	"github.com/troupe-mq/troupe/actors/letters/redrive"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/actors/trend"
@@ -208,10 +209,9 @@ func TestLettersAreLeftWhenTheTimeIsUp(t *testing.T) {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), pageTime/10)
 	defer cancel()
-	p, upto := &lettersView{}, map[int32]int64{0: 9, 1: 5}
-	r := httptest.NewRequest(http.MethodPost, Path, nil)
-	err := c.rewrite(ctx, r, p, []string{"0-3", "0-4"}, upto)
-	if err != nil || p.Left != 2 || resumeAt(upto) != "0-3_1-5" {
-		t.Errorf("%v, %d are left, and it goes on at %s", err, p.Left, resumeAt(upto))
+	ticked, upto := spansOf([]string{"0-4", "0-3", "0-4"}), map[int32]int64{0: 9, 1: 5}
+	out, err := c.redriveNow(ctx, &asker{}, redrive.Order{Spans: ticked})
+	if left := leave(ticked, out.Next, upto); err != context.DeadlineExceeded || left != 2 || resumeAt(upto) != "0-3_1-5" {
+		t.Errorf("%v, %d are left, and it goes on at %s", err, left, resumeAt(upto))
 	}
 }

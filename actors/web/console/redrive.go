@@ -3,24 +3,17 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/letters"
+	"github.com/troupe-mq/troupe/actors/letters/redrive"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/raft/settings"
 )
 
 // redriveView is a dead letter whose record can be written again.
@@ -29,7 +22,7 @@ type redriveView struct {
 	Letters string // their topic
 	At      string // of the letter: partition/offset
 
-	letter *kgo.Record
+	span redrive.Span // of the letter alone
 }
 
 // IsLetter reports whether a record is a dead letter.
@@ -55,7 +48,8 @@ func (c *Console) letter(ctx context.Context, r *http.Request) (*redriveView, er
 	if !ok {
 		return nil, notFound("this is no dead letter of a share group")
 	}
-	return &redriveView{l, record.Topic, fmt.Sprintf("%d/%d", record.Partition, record.Offset), record}, nil
+	span := redrive.Span{Partition: record.Partition, From: record.Offset, Upto: record.Offset + 1}
+	return &redriveView{l, record.Topic, fmt.Sprintf("%d/%d", record.Partition, record.Offset), span}, nil
 }
 
 // whole is the record that a path names, with all that it has.
@@ -87,312 +81,167 @@ func at(r *http.Request, topic string, partition int32, offset int64) *http.Requ
 	return there
 }
 
-// again writes the record of the letter that a path names to where it came from, and returns it
-// as it is there.
-func (c *Console) again(ctx context.Context, r *http.Request) (*kgo.Record, error) {
-	ask, err := c.ask(r)
+// redriver writes records again with a client. It waits a little longer than that tries, whose
+// error says more.
+func (c *Console) redriver(client *kgo.Client) redrive.Client {
+	return redrive.Client{Kafka: client, Patience: retryWithin * 3 / 2, Headers: 10 * shownHeaders, Opening: c.opening}
+}
+
+// redriveNow carries out an order while its page waits, until a fifth of the page's time is left.
+func (c *Console) redriveNow(ctx context.Context, ask *asker, o redrive.Order) (redrive.Outcome, error) {
+	done, err := c.reads(ctx)
 	if err != nil {
-		return nil, err
+		return redrive.Outcome{}, err
 	}
-	p, err := c.letter(ctx, r)
-	if err != nil {
-		return nil, err
+	defer done()
+	end, _ := ctx.Deadline()
+	ctx, cancel := context.WithDeadline(ctx, end.Add(-c.options.PageTime/5))
+	defer cancel()
+	out, err := c.redriver(ask.raw).Run(ctx, o, nil)
+	if len(out.Stuck) > 0 {
+		text := fmt.Sprintf("%s; %s written", stuckAt(out.Stuck[0]), plural(out.Written, "record"))
+		return out, refusal{statusOf(out.Stuck[0].Err), text}
 	}
-	var original *kgo.Record
-	if p.Bare {
-		if original, err = c.whole(ctx, at(r, p.Topic, p.Partition, p.Offset)); err != nil {
-			return nil, err
-		}
+	return out, err
+}
+
+// stuckAt says which letter holds up those behind it, and why.
+func stuckAt(s redrive.Stuck) string {
+	if s.To == "" {
+		return fmt.Sprintf("letter %s-%d at %d holds up those behind it: %s", s.Topic, s.Partition, s.Offset, inWords(s.Err))
 	}
-	again := letters.Again(p.letter, original)
-	again.Topic, again.Partition = p.Topic, p.Partition
-	return again, ask.raw.ProduceSync(ctx, again).FirstErr()
+	return fmt.Sprintf("the record of letter %s-%d at %d was refused by %q: %s", s.Topic, s.Partition, s.Offset, s.To, inWords(s.Err))
 }
 
 // redrive writes the record of one letter again.
 func (c *Console) redrive(ctx context.Context, r *http.Request) (string, error) {
-	again, err := c.again(ctx, r)
+	ask, err := c.ask(r)
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%stopics/%s/%d/%d", Path, url.PathEscape(again.Topic), again.Partition, again.Offset), nil
+	p, err := c.letter(ctx, r)
+	if err != nil {
+		return "", err
+	}
+	out, err := c.redriveNow(ctx, ask, redrive.Order{Group: p.Group, Letters: p.Letters, Spans: []redrive.Span{p.span}})
+	if out.Written == 0 {
+		return "", cmp.Or(err, notFound("there is nothing left of the record of this letter"))
+	}
+	return fmt.Sprintf("%stopics/%s/%d/%d", Path, url.PathEscape(out.Last.Topic), out.Last.Partition, out.Last.Offset), nil
 }
 
-// lettersView is a page of the dead letters of a share group, as the plan of writing their
-// records again.
-type lettersView struct {
-	Name    string // of the group
-	Letters string // their topic; "": it keeps none
-	Find    string
-	Old     bool // those that were written again, too
-	On      string
-	Rows    []letterRow
-	Upto    string // where the next page goes on
-	More    bool   // there may be letters on it
-	Unread  bool   // not all partitions could be read
-
-	Written, Gone, Left int // by the form that led here
+// redrivingView is the form by which all letters of a group are written again, or all that contain
+// something, and how far the last such job of the visitor is.
+type redrivingView struct {
+	lettersView
+	Rate          string
+	Job           *redrive.Job
+	Found, Gone   int64    // letters
+	Running, Over bool     // Over: it was stopped
+	Troubles      []string // of the job
 }
 
-// letterRow is a letter that can be ticked.
-type letterRow struct {
-	*message
-	Of  letters.Opened
-	Why string
+// What a visitor may choose of a job.
+const usualRate, mostRate, longestFind = 100, 100_000, 1000
+
+func redrivingOf(ctx context.Context, ask *asker, r *http.Request) (p *redrivingView, err error) {
+	p = &redrivingView{Rate: cmp.Or(r.FormValue("rate"), strconv.Itoa(usualRate))}
+	p.Name, p.Find, p.Old = r.FormValue("name"), r.FormValue("find"), r.FormValue("old") != ""
+	if p.Letters, err = lettersOf(ctx, ask, p.Name); err == nil && p.Letters == "" {
+		err = notFound("this group keeps no dead letters")
+	}
+	return p, err
 }
 
-// At is the row as the form bears it.
-func (l letterRow) At() string { return fmt.Sprintf("%d-%d", l.Partition, l.Offset) }
-
-// New reports whether the page has all letters that were not written again yet: then it is
-// remembered that they were.
-func (p *lettersView) New() bool { return p.Find == "" && !p.Old && p.On == "" }
-
-// shownLetters is how many letters a page has.
-const shownLetters = 100
-
-func (c *Console) lettersPage(ctx context.Context, r *http.Request) (*view, error) {
+func (c *Console) redrivingPage(ctx context.Context, r *http.Request) (*view, error) {
 	ask, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	p := &lettersView{Name: r.FormValue("name"), Find: r.FormValue("find"), Old: r.FormValue("old") != "", On: r.FormValue("on")}
-	p.Written, _ = strconv.Atoi(r.FormValue("written"))
-	p.Gone, _ = strconv.Atoi(r.FormValue("gone"))
-	p.Left, _ = strconv.Atoi(r.FormValue("left"))
-	v := &view{Title: "Dead letters", Section: "groups", Body: p}
-	if p.Letters, err = lettersOf(ctx, ask, p.Name); err != nil || p.Letters == "" {
-		return v, err
-	}
-	d, err := topicNamed(ctx, ask, at(r, p.Letters, 0, 0))
-	if err == nil {
-		err = c.fill(ctx, ask, d, v, p)
-	}
-	if statusOf(err) == http.StatusNotFound {
-		err = nil // the first letter makes the topic
-	}
-	return v, err
-}
-
-// lettersOf is the topic that a group's settings name for its letters.
-func lettersOf(ctx context.Context, ask *asker, group string) (string, error) {
-	r, of := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
-	of.ResourceType, of.ResourceName, of.ConfigNames = kmsg.ConfigResourceTypeGroupConfig, group, []string{settings.DeadLetterTopic}
-	r.Resources = append(r.Resources, of)
-	answer, err := r.RequestWith(ctx, ask.raw)
+	p, err := redrivingOf(ctx, ask, r)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	for _, of := range answer.Resources {
-		for _, s := range of.Configs {
-			if s.Value != nil && s.Name == settings.DeadLetterTopic {
-				return *s.Value, nil
-			}
-		}
-		err = kerr.ErrorForCode(of.ErrorCode)
+	v := &view{Title: "Write all again", Section: "groups", Body: p}
+	if p.Job = c.redrives.Of(c.token(r), p.Name); p.Job == nil {
+		return v, nil
 	}
-	return "", err
+	if p.Running = p.Job.Ended.IsZero(); p.Running {
+		v.Live = 1
+	}
+	p.Found, p.Gone = p.Job.Total()
+	for _, s := range p.Job.Stuck {
+		p.Troubles = append(p.Troubles, stuckAt(s))
+	}
+	if p.Over = p.Job.Err == context.Canceled; p.Job.Err != nil && !p.Over {
+		p.Troubles = append(p.Troubles, inWords(p.Job.Err))
+	}
+	return v, nil
 }
 
-// fill reads the letters of a page, the oldest first.
-func (c *Console) fill(ctx context.Context, ask *asker, d kadm.TopicDetail, v *view, p *lettersView) error {
-	from := &messagesView{asked: asked{From: "start", query: url.Values{"on": {p.On}}}}
-	cursors, err := from.begin(ctx, ask, d)
-	if err != nil {
-		return err
-	}
-	if p.On == "" && !p.Old {
-		written, err := ask.FetchOffsets(ctx, letters.Memory(p.Name))
-		v.note("which were written again already is not known", err)
-		for _, c := range cursors {
-			if o, ok := written.Lookup(d.Topic, c.Partition); ok {
-				c.next = min(max(c.next, o.At), c.End)
-			}
-		}
-	}
-	done, err := c.reads(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	reader := c.reader(ask, d)
-	reader.sizes, reader.matches = sizes{key: 512, value: 512}, p.matches
-	for _, m := range reader.take(ctx, cursors, shownLetters) {
-		if l, ok := letters.Open(headersOf(m)); ok {
-			p.Rows = append(p.Rows, letterRow{m, l, m.header(letters.HeaderMessage)})
-		}
-	}
-	p.Unread = v.unread(cursors) > 0
-	upto := map[int32]int64{}
-	for _, c := range cursors {
-		if errors.Is(c.err, errUnled) {
-			continue // it is not known where it goes on
-		}
-		upto[c.Partition] = c.resume(false)
-		p.More = p.More || len(c.held) > 0 || c.left(false) > 0
-	}
-	p.Upto = resumeAt(upto)
-	return nil
-}
-
-// matches reports whether a record is a letter that the page is to have.
-func (p *lettersView) matches(r batch.Record) bool {
-	ours := slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return h.Key == letters.HeaderGroup && string(h.Value) == p.Name })
-	found := (&asked{Find: p.Find}).matches()
-	return ours && (found == nil || found(r))
-}
-
-// headersOf is a record with the headers that a page has of it.
-func headersOf(m *message) *kgo.Record {
-	r := &kgo.Record{}
-	if m.Key.Is != "null" || m.Value.Is != "null" {
-		r.Value = []byte{} // it has something of its record
-	}
-	for _, h := range m.Headers {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: []byte(h.Value.Text)})
-	}
-	return r
-}
-
-func (m *message) header(name string) string {
-	for _, h := range m.Headers {
-		if h.Key == name {
-			return h.Value.Text
-		}
-	}
-	return ""
-}
-
-// redriveLetters writes the records of the letters again that were ticked.
-func (c *Console) redriveLetters(ctx context.Context, r *http.Request) (string, error) {
+// redriveAll begins a job, which counts letters or writes their records again, or stops it.
+func (c *Console) redriveAll(ctx context.Context, r *http.Request) (string, error) {
 	ask, err := c.ask(r)
 	if err != nil {
 		return "", err
 	}
-	p := &lettersView{Name: r.PostFormValue("name"), Find: r.PostFormValue("find"), Old: r.PostFormValue("old") != "", On: r.PostFormValue("on")}
-	if p.Letters, err = lettersOf(ctx, ask, p.Name); err != nil {
+	to := url.Values{}
+	for _, name := range []string{"name", "find", "old", "rate"} {
+		to.Set(name, r.FormValue(name))
+	}
+	back := Path + "group/redrive?" + to.Encode()
+	if r.PostFormValue("do") == "stop" {
+		c.redrives.Stop(c.token(r), r.FormValue("name"))
+		return back, nil
+	}
+	p, err := redrivingOf(ctx, ask, r)
+	if err != nil {
 		return "", err
 	}
-	rows := r.PostForm["row"]
-	if p.Letters == "" || len(rows) == 0 || len(rows) > shownLetters {
-		return "", badInput(fmt.Sprintf("1 to %d letters can be written again at a time, these are %d", shownLetters, len(rows)))
-	}
-	upto := resumed(r.PostFormValue("upto"))
-	all := p.New() && r.PostFormValue("listed") == strconv.Itoa(len(rows))
-	if all {
-		if rows, err = unwritten(ctx, ask, p, rows, upto); err != nil {
-			return "", err
-		}
-	}
-	failed := c.rewrite(ctx, r, p, rows, upto)
-	if all {
-		err = remember(ctx, ask, p, upto)
-		failed = cmp.Or(failed, err)
-	}
-	to := url.Values{"name": {p.Name}}
-	for name, n := range map[string]int{"written": p.Written, "gone": p.Gone, "left": p.Left} {
-		to.Set(name, strconv.Itoa(n))
-	}
-	if !all || err != nil {
-		// nothing else keeps what was written from being ticked again, here or if the form is shown
-		r.Form.Set("on", resumeAt(upto))
-		to.Set("on", resumeAt(upto))
-		to.Set("find", p.Find)
-		if p.Old {
-			to.Set("old", "1")
-		}
-	}
-	return Path + "group/letters?" + to.Encode(), failed
-}
-
-// unwritten drops the letters that were written again since their form was made, as when it is
-// sent twice. Nor does upto lie before them.
-func unwritten(
-	ctx context.Context, ask *asker, p *lettersView, rows []string, upto map[int32]int64,
-) ([]string, error) {
-	written, err := ask.FetchOffsets(ctx, letters.Memory(p.Name))
+	order, err := p.order(ctx, ask, r)
 	if err != nil {
-		return nil, fmt.Errorf("which were written again already is not known: %w", err)
+		return "", err
 	}
-	before := func(partition int32) int64 {
-		o, _ := written.Lookup(p.Letters, partition)
-		return o.At
+	// the visitor's own client ends when they have not been seen for a while
+	client, err := kgo.NewClient(ask.raw.Opts()...)
+	if err != nil {
+		return "", err
 	}
-	for partition, offset := range upto {
-		upto[partition] = max(offset, before(partition))
+	if err := c.redrives.Begin(c.token(r), c.redriver(client), order); err != nil {
+		client.Close()
+		return "", refusal{http.StatusConflict, err.Error()}
 	}
-	return slices.DeleteFunc(slices.Clone(rows), func(row string) bool {
-		for partition, offset := range resumed(row) {
-			return offset < before(partition)
+	return back, nil
+}
+
+// order is for the letters that are there now: those that are given up again meanwhile are left.
+func (p *redrivingView) order(ctx context.Context, ask *asker, r *http.Request) (o redrive.Order, err error) {
+	o = redrive.Order{Group: p.Name, Letters: p.Letters, Matches: containing(p.Find), Remember: p.New(), Plan: r.PostFormValue("do") != "write"}
+	if o.Rate, _ = strconv.Atoi(p.Rate); o.Rate < 1 || o.Rate > mostRate || len(p.Find) > longestFind {
+		return o, badInput(fmt.Sprintf("the rate is 1 to %d, and what is looked for has at most %d bytes", mostRate, longestFind))
+	}
+	d, err := topicNamed(ctx, ask, at(r, p.Letters, 0, 0))
+	if err != nil {
+		return o, err
+	}
+	cursors, unknown, err := p.begin(ctx, ask, d)
+	for _, c := range cursors {
+		o.Spans, err = append(o.Spans, redrive.Span{Partition: c.Partition, From: c.next, Upto: c.End}), cmp.Or(err, c.err)
+	}
+	return o, cmp.Or(err, unknown)
+}
+
+// containing matches the letters that the list shows to who looks for a text; nil if all.
+func containing(text string) func(*kgo.Record) bool {
+	found := (&asked{Find: text}).matches()
+	if found == nil {
+		return nil
+	}
+	return func(letter *kgo.Record) bool {
+		r := batch.Record{Key: letter.Key, Value: letter.Value}
+		for _, h := range letter.Headers {
+			r.Headers = append(r.Headers, batch.Header{Key: h.Key, Value: h.Value})
 		}
-		return true // it names none
-	}), nil
-}
-
-// remember commits that all letters up to some offsets were written again: also if nobody waits
-// for the page any more, or its time is up.
-func remember(ctx context.Context, ask *asker, p *lettersView, upto map[int32]int64) error {
-	var done kadm.Offsets
-	for partition, offset := range upto {
-		done.AddOffset(p.Letters, partition, offset, -1)
+		return found(r)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), retryWithin)
-	defer cancel()
-	if err := ask.CommitAllOffsets(ctx, letters.Memory(p.Name), done); err != nil {
-		return fmt.Errorf("%d records were written again, but not that they were: %w", p.Written, err)
-	}
-	return nil
-}
-
-// rewrite writes the records of letters again, one after the other, and ends with the first that
-// is refused, or when the time is nearly up: upto becomes what lies before those that are left.
-func (c *Console) rewrite(ctx context.Context, r *http.Request, p *lettersView, rows []string, upto map[int32]int64) error {
-	for i, row := range rows {
-		if c.late(ctx) {
-			p.Left = len(rows) - i
-			leave(rows[i:], upto)
-			return nil
-		}
-		for partition, offset := range resumed(row) {
-			_, err := c.again(ctx, at(r, p.Letters, partition, offset))
-			switch {
-			case err == nil:
-				p.Written++
-			case statusOf(err) == http.StatusNotFound:
-				p.Gone++
-			default:
-				leave(rows[i:], upto)
-				const why = "the record of letter %s-%d at %d was refused, after %d others were written: %s"
-				text := fmt.Sprintf(why, p.Letters, partition, offset, p.Written, inWords(err))
-				return refusal{statusOf(err), text}
-			}
-		}
-	}
-	return nil
-}
-
-// late reports whether a page has too little time left to begin something: a fifth of it.
-func (c *Console) late(ctx context.Context) bool {
-	end, ok := ctx.Deadline()
-	return ok && time.Until(end) < c.options.PageTime/5
-}
-
-// leave takes upto back to before some letters.
-func leave(rows []string, upto map[int32]int64) {
-	for _, row := range rows {
-		for partition, offset := range resumed(row) {
-			if was, ok := upto[partition]; ok {
-				upto[partition] = min(was, offset)
-			}
-		}
-	}
-}
-
-// resumeAt writes what resumed reads.
-func resumeAt(upto map[int32]int64) string {
-	var all []string
-	for _, partition := range slices.Sorted(maps.Keys(upto)) {
-		all = append(all, fmt.Sprintf("%d-%d", partition, upto[partition]))
-	}
-	return strings.Join(all, "_")
 }

@@ -166,12 +166,6 @@ func (r *reading) finish() {
 	r.Client.PauseFetchPartitions(done)
 }
 
-// leave reads no more of a partition.
-func (r *reading) leave(topic string, partition int32) {
-	r.next.Delete(topic, partition)
-	r.Client.PauseFetchPartitions(map[string][]int32{topic: {partition}})
-}
-
 // skipGaps goes past offsets at the end of a log that have no record, for which the client would
 // wait for ever: those of records that were cleaned away or whose transaction was aborted.
 func (r *reading) skipGaps(ctx context.Context) error {

@@ -1,0 +1,52 @@
+package redrive
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// unanswered is a client of a cluster that is never reached.
+func unanswered(t *testing.T) Client {
+	client, err := kgo.NewClient(kgo.Dialer(func(ctx context.Context, _, _ string) (net.Conn, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	return Client{Kafka: client, Patience: time.Hour}
+}
+
+func TestJobsAreFewAndEachIsSomebodys(t *testing.T) {
+	var jobs Jobs
+	begin := func(by string, group int) error {
+		return jobs.Begin(by, unanswered(t), Order{Group: fmt.Sprint(group), Spans: []Span{{Upto: 1}}})
+	}
+	for i := range 2 * mostKnown { // these have nothing to do
+		if err := jobs.Begin("a", unanswered(t), Order{Group: fmt.Sprint("done", i)}); err != nil {
+			t.Fatal(err)
+		}
+		jobs.running.Wait()
+	}
+	for group := range mostRunning {
+		if err := begin("a", group); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if twice, more := begin("b", 0), begin("a", mostRunning); twice != ErrBegun || more != ErrBusy {
+		t.Errorf("a second for a group: %v; one too many: %v", twice, more)
+	}
+	if jobs.Of("b", "0") != nil || len(jobs.all) > mostKnown {
+		t.Errorf("somebody else is told %+v, and %d are known", jobs.Of("b", "0"), len(jobs.all))
+	}
+	jobs.Close()
+	if is := jobs.Of("a", "0"); is.Ended.IsZero() || is.Err != context.Canceled || begin("a", 0) != ErrBusy {
+		t.Errorf("after the end: %+v", is)
+	}
+}
