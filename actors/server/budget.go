@@ -49,7 +49,7 @@ type claim struct {
 
 	arrived atomic.Int64 // bytes that have come
 
-	reserved int64 // for the answer, of the server's storeroom, until it is made
+	reserved int64 // for the answer, of the server's storeroom, until the request is handled
 
 	// Guarded by the budget's mutex.
 	bytes   int64

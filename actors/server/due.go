@@ -16,7 +16,8 @@ import (
 // is. It is due while somebody finds the storeroom full, on the connections that have most in it;
 // and after StallTimeout where no more requests are taken behind it. One that is due and does not
 // come, as that of a JoinGroup, which other clients decide, costs the connection for whose answers
-// others have no room.
+// others have no room. What is reserved counts as what is made: a CreateTopics, too, may wait for
+// as long as its client likes.
 
 // dueEach is how often it is looked who has most in the storeroom, while it is full for somebody.
 const dueEach = 2 * stowedRetry
@@ -44,7 +45,7 @@ func (d *due) begin() time.Duration {
 }
 
 // hurry makes the answer due that all others of the connection wait for, and those after it as long
-// as made ones wait behind them. It returns for how long the first has been due.
+// as others take room behind them. It returns for how long the first has been due.
 func (c *conn) hurry() time.Duration {
 	c.hurried.Store(true)
 	if p := c.head.Load(); p != nil {
@@ -53,13 +54,17 @@ func (c *conn) hurry() time.Duration {
 	return 0
 }
 
-// expects notes the answer that the writer waits for.
+// expects notes the answer that the writer waits for. That one waits for no other, and needs no
+// room for it.
 func (c *conn) expects(p *Pending) {
+	if n := p.unreserve(); n != 0 {
+		c.server.storeroom.bytes.Add(-n)
+	}
 	c.head.Store(p) // before it looks, as hurry does it the other way round
 	if !c.hurried.Load() {
 		return
 	}
-	if c.stowed.bytes.Load() > 0 {
+	if c.stowed.taken() > 0 {
 		p.due.begin()
 	} else {
 		c.hurried.Store(false)
@@ -102,20 +107,20 @@ func (s *Server) clearStoreroom() {
 	}
 }
 
-// hoarders are the connections with most bytes of answers that wait for others: those that have
-// half as many as the first of them, or more, and enough for others to notice. Slow are those that
-// have memory reserved for the answer to a request that does not arrive.
+// hoarders are the connections with most of the storeroom: those that have half as much as the
+// first of them, or more, and enough for others to notice, which among many is little. Slow are
+// those that have memory reserved for the answer to a request that does not arrive.
 func (s *Server) hoarders(now stages.Moment) (all, slow []*conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	most := max(1, s.storeroom.limit/50)
+	most := max(1, s.storeroom.limit/int64(max(50, len(s.conns))))
 	for c := range s.conns {
 		if by := c.owes.Load(); by != 0 && by < int64(now) {
 			slow = append(slow, c)
 		}
-		if n := c.stowed.bytes.Load(); n > most/2 {
+		if n := c.stowed.taken(); n > most/2 {
 			all, most = append(all, c), max(most, n)
 		}
 	}
-	return slices.DeleteFunc(all, func(c *conn) bool { return c.stowed.bytes.Load() <= most/2 }), slow
+	return slices.DeleteFunc(all, func(c *conn) bool { return c.stowed.taken() <= most/2 }), slow
 }

@@ -167,3 +167,63 @@ func TestOthersMayTakeTheirAnswersSlowly(t *testing.T) {
 		t.Errorf("%d of %d clients have answers that wait: it proves nothing", slow, len(s.conns))
 	}
 }
+
+// creating is a server whose requests to create topics end with their connection and no sooner, as
+// where no majority is. Heartbeats and produce requests are given to the test.
+type creating struct {
+	*Server
+	address string
+	given   chan *Pending
+	taken   chan struct{}
+}
+
+func newCreating(t *testing.T, o Options) *creating {
+	c := &creating{given: make(chan *Pending, 100), taken: make(chan struct{}, 1)}
+	c.Server, c.address, _ = serve(t, o, func(r *Request, p *Pending) {
+		if r.Body.Key() != kmsg.CreateTopics.Int16() {
+			c.given <- p
+			return
+		}
+		go func() { <-r.Connection.Closed; echo(r, p) }()
+		c.taken <- struct{}{}
+	})
+	return c
+}
+
+// create has a client ask for a topic, and returns when that is under way.
+func (c *creating) create(by client) {
+	by.send(encode(kmsg.NewPtrCreateTopicsRequest(), 5, 2))
+	<-c.taken
+}
+
+// An answer that no other one is before will not be stowed, however long it takes.
+func TestWhoIsFirstHasNothingReserved(t *testing.T) {
+	s := newCreating(t, Options{})
+	c := dial(t, s.address)
+	c.send(encode(kmsg.NewPtrHeartbeatRequest(), 3, 1))
+	before := <-s.given
+	s.create(c)
+	if n := s.storeroom.bytes.Load(); n != mostStowed {
+		t.Errorf("%d bytes are reserved behind another request", n)
+	}
+	before.Resolve(kmsg.NewPtrHeartbeatResponse())
+	c.receive()
+	eventually(t, "nothing is reserved", func() bool { return s.storeroom.bytes.Load() == 0 })
+}
+
+// What is reserved for answers that do not come is taken from others as what is made, whether a
+// few have all of it or many have little each.
+func TestWhatIsReservedMakesRoom(t *testing.T) {
+	for _, clients := range []int64{4, 120} {
+		s := newCreating(t, Options{StallTimeout: time.Second, AnswerBytes: stowedShare * clients * mostStowed})
+		for range clients {
+			c := dial(t, s.address)
+			s.create(c)
+			s.create(c)
+		}
+		if s.storeroom.reserve(0) {
+			t.Fatalf("%d clients do not fill the storeroom", clients)
+		}
+		several(t, s.address, s.given)
+	}
+}

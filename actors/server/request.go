@@ -75,6 +75,7 @@ type Pending struct {
 	ration        ration       // of the node's memory for answers
 	giveBack      func()       // takes back what the answer lies in; nil if there is nothing
 	stowed        int64        // bytes of the answer, if others had to leave first when it was made
+	reserved      atomic.Int64 // of the storeroom, for an answer that is not made yet
 	lengthy       bool         // it counts as one whose answer may be large
 	due           due
 

@@ -55,12 +55,17 @@ func (s *storeroom) reserve(n int64) bool {
 // stowed is what a connection has of answers that are made, or will be, and not on their way out.
 type stowed struct {
 	bytes atomic.Int64 // of answers that were made before it was their turn
+	// of the storeroom, for answers that are not made yet
+	reserved atomic.Int64
 	// requests under way whose answers may be large and are made elsewhere, some time
 	lengthy atomic.Int64
 }
 
 // full reports whether no more requests are to be read for now.
 func (s *stowed) full() bool { return s.bytes.Load() >= mostStowed || s.lengthy.Load() >= mostLengthy }
+
+// taken is what the connection has of the storeroom.
+func (s *stowed) taken() int64 { return s.bytes.Load() + s.reserved.Load() }
 
 // lengthy tells, by key, whose answers may be made elsewhere and be much larger than the request:
 // those of whatever describes or lists something, but offsets, of which there are as many as were
@@ -76,8 +81,8 @@ var lengthy = func() (all [kmsg.MaxKey + 1]bool) {
 }()
 
 // awaitStowable waits until a request may be read whose answer may have to wait for others. An
-// answer that may be large has mostStowed reserved until it is made, or as many could be begun at
-// once as there are connections.
+// answer that may be large has mostStowed reserved until it is made or none is before it, or as
+// many could be begun at once as there are connections.
 func (c *conn) awaitStowable(held *claim) error {
 	if c.waiting.Load() == 0 {
 		return nil
@@ -113,6 +118,21 @@ func (s *stowed) expect(p *Pending, key int16) {
 	if p.lengthy = lengthy[key]; p.lengthy {
 		s.lengthy.Add(1)
 	}
+	if n := p.held.reserved; n != 0 {
+		p.held.reserved = 0
+		p.reserved.Store(n)
+		s.reserved.Add(n)
+	}
+}
+
+// unreserve takes from a request what is reserved for its answer, and returns it: the caller gives
+// it back to the storeroom. Of the writer and whoever answers only the first gets it.
+func (p *Pending) unreserve() int64 {
+	n := p.reserved.Swap(0)
+	if n != 0 {
+		p.conn.stowed.reserved.Add(-n)
+	}
+	return n
 }
 
 // stow counts an answer that was just made, if others of its connection come first. It is what is
@@ -127,9 +147,8 @@ func (p *Pending) stow(response kmsg.Response) {
 		p.stowed = int64(protocol.HeldBytes(response))
 		p.conn.stowed.bytes.Add(p.stowed)
 	}
-	if n := p.stowed - p.held.reserved; n != 0 {
+	if n := p.stowed - p.unreserve(); n != 0 {
 		p.conn.server.storeroom.bytes.Add(n)
-		p.held.reserved = 0
 	}
 	if behind {
 		p.leaveAnswer()
