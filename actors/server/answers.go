@@ -103,6 +103,22 @@ func (r *ration) took(bytes int) {
 	r.add(int64(bytes)*answerCopies - r.bytes)
 }
 
+// grow takes memory for so many bytes more of an answer, unless other answers have most of it and
+// this one is not small.
+func (r *ration) grow(bytes int) bool {
+	a, n := r.of, int64(bytes)*answerCopies
+	if a == nil {
+		return true
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if n > 0 && r.bytes+n > leastAnswer*answerCopies && a.used.Load()-r.bytes > a.limit/2 {
+		return false
+	}
+	r.add(n)
+	return true
+}
+
 // turn tells that the answer is about to be written, so that the next one may be made.
 func (r *ration) turn() {
 	if r.line.written.Add(1); !r.line.waits.Load() {
@@ -148,3 +164,9 @@ func (p *Pending) First() bool {
 
 // Took tells how many bytes of the room are used.
 func (p *Pending) Took(bytes int) { p.ration.took(bytes) }
+
+// Grow is Room for an answer that is gathered in pieces and of no use unless it is whole: it takes
+// memory for so many bytes more, or gives back for fewer than 0. If it reports false others have
+// too much, and the client is to ask again. One such answer alone has room however large it is.
+// Safe for any goroutine, before Resolve.
+func (p *Pending) Grow(bytes int) bool { return p.ration.grow(bytes) }

@@ -151,6 +151,7 @@ func (p *Pending) stow(response kmsg.Response) {
 		p.conn.server.storeroom.bytes.Add(n)
 	}
 	if behind {
+		p.ration.leave() // what it was gathered in (see Grow) is the storeroom's from now on
 		p.leaveAnswer()
 	}
 }

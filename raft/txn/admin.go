@@ -41,6 +41,8 @@ type Filter struct {
 	Producers map[int64]bool
 	// LongerMS takes only transactions that have been open for longer, if it is more than 0.
 	LongerMS int64
+	// Known takes only the ids that it is true of, unless it is nil. It has to be quick.
+	Known func(id string) bool
 }
 
 // List lists transactional ids, in order.
@@ -69,7 +71,7 @@ func (f *Filter) takes(now int64, t *transaction) bool {
 	case f.LongerMS > 0 && (t.over() || now-t.started <= f.LongerMS):
 		return false
 	}
-	return true
+	return f.Known == nil || f.Known(t.id)
 }
 
 // Surveyed is how the transactions of a partition are, for those who observe.
