@@ -108,7 +108,10 @@ func (r *Run) settle(l *traffic) {
 	for _, stop := range l.stop {
 		stop()
 	}
-	l.copiers.Check(checkWithin)
+	ended := l.copiers.Check(checkWithin)
+	if r.Transactions.Add(ended); !ended.Both() {
+		r.t.Errorf("the load is to have transactions of both versions, and had %s", ended)
+	}
 	final := load.Check(r.t, r.Cluster, r.rec, l.topics...)
 	h := r.rec.History()
 	for i := range int32(probed) {

@@ -10,11 +10,14 @@ import (
 	"github.com/troupe-mq/troupe/e2e/cluster"
 	"github.com/troupe-mq/troupe/e2e/history"
 	"github.com/troupe-mq/troupe/e2e/hosts"
+	"github.com/troupe-mq/troupe/e2e/load"
 )
 
 // Run is a cluster that is being broken. Its methods belong to the test's goroutine.
 type Run struct {
 	Cluster *cluster.Cluster
+	// Transactions are those of all episodes that were checked.
+	Transactions load.Tally
 
 	t        testing.TB
 	lab      *hosts.Lab

@@ -14,8 +14,8 @@ import (
 )
 
 // Check stops the programs, waits until no transaction is open, and fails the test with every
-// promise about transactions that was broken.
-func (p *Copiers) Check(limit time.Duration) {
+// promise about transactions that was broken. It returns how many there were.
+func (p *Copiers) Check(limit time.Duration) Tally {
 	p.t.Helper()
 	all := p.Stop()
 	cluster.Eventually(p.t, limit, "all transactions are over", p.over)
@@ -30,12 +30,9 @@ func (p *Copiers) Check(limit time.Duration) {
 		}
 		p.t.Error(v)
 	}
-	var ended [history.EndAborted + 1]int
-	for _, t := range all {
-		ended[t.Outcome]++
-	}
-	p.t.Logf("transactions: %d committed, %d aborted, %d open; %d records are there, %d were seen on the way",
-		ended[history.EndCommitted], ended[history.EndAborted], ended[history.EndOpen], len(final), len(p.seen.History().Seen))
+	tally := p.tally(all)
+	p.t.Logf("transactions of %s; %d records are there, %d were seen on the way", tally, len(final), len(p.seen.History().Seen))
+	return tally
 }
 
 // over tells which transaction is not over, and whether one holds back those who read what is

@@ -33,7 +33,8 @@ type Copiers struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   sync.WaitGroup
-	seen   *history.Recorder // what a committed reader was given on the way
+	seen   *history.Recorder  // what a committed reader was given on the way
+	spoken map[string]*speech // by program
 	mu     struct {
 		sync.Mutex
 		all       []history.Transaction
@@ -45,7 +46,7 @@ type Copiers struct {
 // StartCopiers starts the programs.
 func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 	t.Helper()
-	p := &Copiers{t: t, c: c, cfg: cfg, seen: history.NewRecorder()}
+	p := &Copiers{t: t, c: c, cfg: cfg, seen: history.NewRecorder(), spoken: make(map[string]*speech)}
 	p.mu.committed, p.mu.last = make(map[string]int), make(map[string]error)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	t.Cleanup(p.cancel)
@@ -56,6 +57,8 @@ func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 		if cfg.Options != nil {
 			one.options = cfg.Options(i)
 		}
+		p.spoken[one.name] = new(speech)
+		one.options = append(one.options, kgo.WithHooks(p.spoken[one.name]))
 		p.done.Go(one.run)
 	}
 	return p

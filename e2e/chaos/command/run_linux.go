@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/chaos"
 	"github.com/troupe-mq/troupe/e2e/hosts"
+	"github.com/troupe-mq/troupe/e2e/load"
 	"github.com/troupe-mq/troupe/e2e/program"
 )
 
@@ -25,10 +26,11 @@ func run(o *options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	program.Say("seed %d", o.Seed)
-	rounds := 0
+	rounds, transactions := 0, load.Tally{}
 	began := time.Now()
 	err := program.Guarded("chaos", func(h *program.Host) error {
 		r := chaos.Start(h, o.Config)
+		defer func() { transactions = r.Transactions }()
 		if o.Operations > 0 {
 			r.Operate(ctx, o.operations())
 			return nil
@@ -43,6 +45,7 @@ func run(o *options) error {
 		}
 		return nil
 	})
+	program.Say("transactions of %s", transactions)
 	if o.Operations > 0 {
 		program.Say("operated for %s with seed %d", time.Since(began).Round(time.Second), o.Seed)
 		return err
