@@ -22,9 +22,14 @@ var spoken = map[string][]kgo.Opt{"version 1": {kgo.MaxVersions(kversion.V3_7_0(
 
 // producer is a client with a transactional id.
 func producer(c *troupetest.Cluster, id string, opts ...kgo.Opt) *kgo.Client {
-	return c.Client(append([]kgo.Opt{
+	return c.Client(transactional(id, opts...)...)
+}
+
+// transactional are the options of a producer.
+func transactional(id string, opts ...kgo.Opt) []kgo.Opt {
+	return append([]kgo.Opt{
 		kgo.TransactionalID(id), kgo.TransactionTimeout(30 * time.Second), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequestRetries(1000),
-	}, opts...)...)
+	}, opts...)
 }
 
 // transact sends a record to each of so many partitions, in one transaction.
@@ -51,6 +56,12 @@ func committed(ctx context.Context, t *testing.T, c *troupetest.Cluster, topic s
 		from[int32(i)] = kgo.NewOffset().AtStart()
 	}
 	reader := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	return untilLast(ctx, t, reader, partitions)
+}
+
+// untilLast is committed by a reader, which it closes.
+func untilLast(ctx context.Context, t *testing.T, reader *kgo.Client, partitions int) [][]string {
+	t.Helper()
 	defer reader.Close()
 	got, open := make([][]string, partitions), partitions
 	for open > 0 {
