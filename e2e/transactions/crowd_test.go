@@ -48,7 +48,7 @@ func TestAMillionTransactionalIDs(t *testing.T) {
 
 	withinMemory(t, n, "ids are invented", func() {
 		stop := h.goOn(ctx)
-		invent(t, n.Addr(), ids)
+		invent(t, n.Addr(), ids, 7)
 		stop()
 	})
 	withinMemory(t, n, "they are listed", func() { listTogether(t, n.Addr(), 40) })
@@ -71,6 +71,41 @@ func TestAMillionTransactionalIDs(t *testing.T) {
 		t.Errorf("%d records are there of %d transactions", got, h.commits+1)
 	}
 	t.Logf("%d of %d ids are known; the honest producer committed %d times, in %s at most", known, ids, h.commits, h.slowest)
+}
+
+// TestMoreIDsThanFitAreTakenOver: the memory for ids is full on all nodes, and one of them dies.
+// The others have more than fit then, and producers go on.
+func TestMoreIDsThanFitAreTakenOver(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c := cluster.New(t, 3)
+	for _, n := range c.Nodes {
+		n.Args(fmt.Sprintf("--memory=%d", memory))
+		n.Start()
+	}
+	c.WaitReady()
+	c.CreateTopic("t", 1, 3)
+	h := &honest{t: t, client: c.Client(transactional("honest")...)}
+	h.commit(ctx)
+	c.WaitLeaders("__transaction_state")
+	for _, n := range c.Nodes {
+		invent(t, n.Addr(), 3*idMemory/1000, 1000)
+	}
+	c.Node(3).Kill()
+	for _, n := range c.Running() {
+		cluster.Eventually(t, time.Minute, "more ids than fit", func(ctx context.Context) error {
+			m, err := n.Metrics(ctx)
+			if bytes := m.Value("troupe_transaction_bytes"); err == nil && bytes <= idMemory {
+				err = fmt.Errorf("they take %.0f bytes", bytes)
+			}
+			return err
+		})
+	}
+	h.commit(ctx)
+	if err := transact(ctx, c.Client(transactional("newcomer")...), "t", 1, "last", kgo.TryCommit); err != nil {
+		t.Error(err)
+	}
+	c.Node(3).Restart()
 }
 
 // withinMemory watches what a node uses while something is done.
@@ -132,8 +167,9 @@ func (h *honest) goOn(ctx context.Context) (stop func()) {
 	})
 }
 
-// invent takes so many ids, on some connections at once.
-func invent(t *testing.T, address string, ids int) {
+// invent takes so many ids with so many digits, on some connections at once; those of them
+// that the node coordinates.
+func invent(t *testing.T, address string, ids, digits int) {
 	const connections, together = 8, 250
 	var next, again atomic.Int64
 	var all sync.WaitGroup
@@ -143,7 +179,7 @@ func invent(t *testing.T, address string, ids int) {
 			for to := next.Add(together); to <= int64(ids); to = next.Add(together) {
 				var names []string
 				for i := to - together; i < to; i++ {
-					names = append(names, fmt.Sprintf("invented-%07d", i))
+					names = append(names, fmt.Sprintf("invented-%0*d", digits, i))
 				}
 				for len(names) > 0 {
 					var err error
@@ -185,7 +221,7 @@ func take(conn net.Conn, ids []string) (again []string, _ error) {
 		}
 		if err == kerr.CoordinatorLoadInProgress {
 			again = append(again, id)
-		} else if err != nil {
+		} else if err != nil && err != kerr.NotCoordinator {
 			return nil, fmt.Errorf("%s: %w", id, err)
 		}
 	}

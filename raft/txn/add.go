@@ -46,7 +46,7 @@ func (c *Coordinator) add(now int64, t *transaction, a Addition) *kerr.Error {
 		return tooMany(a.Version)
 	}
 	grown := transaction{id: t.id, entry: to}
-	if !c.memory.Room(grown.bytes() - t.bytes()) {
+	if !c.roomToJoin(now, t, grown.bytes()-t.bytes()) {
 		return kerr.CoordinatorNotAvailable
 	}
 	return c.write(t.id, to)

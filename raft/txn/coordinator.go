@@ -33,7 +33,8 @@ type Coordinator struct {
 	waiting waiting
 	endings []*Ending
 	forgettable
-	swept int64 // when all ids were looked at for some that expired; 0: not yet
+	joined int64 // the part of the memory that is for partitions
+	swept  int64 // when all ids were looked at for some that expired; 0: not yet
 }
 
 // transaction is a transactional id, and its transaction if there is one.
@@ -99,14 +100,14 @@ func (c *Coordinator) replace(id string, to *entry) {
 		c.forgettable.remove(t)
 		delete(c.ids, id)
 		delete(c.open, id)
-		c.memory.Charge(-t.bytes())
+		c.charge(t, -1)
 		return
 	default:
-		c.memory.Charge(-t.bytes())
+		c.charge(t, -1)
 	}
 	same := t.at != None && t.state == ongoing // which is due when it was, by whatever clock
 	t.entry = to
-	c.memory.Charge(t.bytes())
+	c.charge(t, 1)
 	if delete(c.open, id); !to.over() {
 		c.open[id] = t
 	}
@@ -117,6 +118,12 @@ func (c *Coordinator) replace(id string, to *entry) {
 	case !same:
 		c.due.set(t, to.started+int64(to.timeout))
 	}
+}
+
+// charge takes the memory of an id, or gives it back for a sign of -1.
+func (c *Coordinator) charge(t *transaction, sign int64) {
+	c.memory.Charge(sign * t.bytes())
+	c.joined += sign * t.joinedBytes()
 }
 
 // write makes an entry that of an id. If it returns an error nothing has changed.

@@ -16,8 +16,10 @@ const (
 )
 
 // bytes is about what a transactional id takes.
-func (t *transaction) bytes() int64 {
-	n := int64(len(t.id)) + idOverhead
+func (t *transaction) bytes() int64 { return int64(len(t.id)) + idOverhead + t.joinedBytes() }
+
+// joinedBytes is the part of it that is for the partitions of its transaction.
+func (t *transaction) joinedBytes() (n int64) {
 	for _, topic := range t.topics {
 		n += int64(len(topic.Name)+partitionOverhead*len(topic.Partitions)) + topicOverhead
 	}

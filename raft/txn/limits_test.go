@@ -148,3 +148,66 @@ func TestPartitionsAreInOrder(t *testing.T) {
 		t.Errorf("%d topics", len(got))
 	}
 }
+
+// widens tells what comes of adding so many partitions to the transaction of an id.
+func (s *script) widens(id string, partitions int) (told *kerr.Error) {
+	all := make([]int32, partitions)
+	for i := range all {
+		all[i] = int32(i)
+	}
+	t := s.core.ids[id]
+	s.core.Add(s.now, Addition{id, t.producer, t.epoch, 2, []Topic{{"t", all}}}, func(err *kerr.Error) { told = err })
+	s.settle()
+	return told
+}
+
+// Ids that may not be forgotten yet can take all the memory. Those who are known go on all the
+// same, as far as their transactions are not large together.
+func TestWhoIsKnownGoesOnWhereTheMemoryIsFull(t *testing.T) {
+	s, _ := crowd(100)
+	for i := range 200 {
+		s.used(fmt.Sprint("id", i))
+	}
+	if err := s.widens("id0", MostPartitions); err != nil {
+		t.Errorf("the first transaction: %v", err)
+	}
+	if err := s.widens("id1", MostPartitions); err != kerr.CoordinatorNotAvailable {
+		t.Errorf("another wide one beside it: %v", err)
+	}
+	first := s.core.ids["id0"]
+	s.end("id0", first.producer, first.epoch, true, 5)
+	s.settle()
+	s.marked()
+	if err := s.widens("id1", MostPartitions); err != nil {
+		t.Errorf("another wide one after it: %v", err)
+	}
+}
+
+// A node that takes over from another one has the ids of both, which may be more than it has memory
+// for. They make way for transactions and for new ids, and nobody waits until it is back in bounds.
+func TestIDsMakeWayBeyondTheMemory(t *testing.T) {
+	s, left := crowd(2000)
+	for i := range 900 {
+		s.init(fmt.Sprint("id", i), None, None, 1000, 5)
+		s.settle()
+	}
+	left.Take(3000 * idOverhead) // what other coordinators have loaded
+	before := *left
+	if s.used("new"); s.core.ids["new"] == nil {
+		t.Error("a new id is refused")
+	}
+	for _, id := range []string{"id899", s.core.forgettable.next(s.now, nil).id, "id898"} {
+		if s.core.ids[id] == nil {
+			t.Fatalf("%s is forgotten", id)
+		}
+		if err := s.widens(id, MostPartitions); err != nil || s.core.ids[id].state != ongoing {
+			t.Errorf("the transaction of %s: %v", id, err)
+		}
+	}
+	if *left < before-joinedAnyway {
+		t.Errorf("%d bytes more are taken", before-*left)
+	}
+	if err := s.differs(); err != nil {
+		t.Error(err)
+	}
+}

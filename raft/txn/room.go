@@ -35,15 +35,33 @@ func (f *forgettable) remove(t *transaction) {
 	}
 }
 
-// next is the id to be forgotten first, nil if there is none.
-func (f *forgettable) next(now int64) *transaction {
-	if oldest := f.unused.Front(); oldest != nil {
-		return oldest.Value.(*transaction)
+// next is the id to be forgotten first, other than one that may be nil; nil if there is none.
+func (f *forgettable) next(now int64, but *transaction) *transaction {
+	if t := oldest(&f.unused, but); t != nil {
+		return t
 	}
-	if oldest := f.resting.Front(); oldest != nil && now-oldest.Value.(*transaction).updated >= restMS {
-		return oldest.Value.(*transaction)
+	if t := oldest(&f.resting, but); t != nil && now-t.updated >= restMS {
+		return t
 	}
 	return nil
+}
+
+func oldest(in *list.List, but *transaction) *transaction {
+	for e := in.Front(); e != nil; e = e.Next() {
+		if t := e.Value.(*transaction); t != but {
+			return t
+		}
+	}
+	return nil
+}
+
+// forget forgets the next id, and returns how many bytes that gave back: 0 if there is none.
+func (c *Coordinator) forget(now int64, but *transaction) int64 {
+	t := c.forgettable.next(now, but)
+	if t == nil || c.write(t.id, nil) != nil {
+		return 0
+	}
+	return t.bytes()
 }
 
 // forgetsAtOnce is how many ids are forgotten for a new one, so that a coordinator whose log has
@@ -56,15 +74,39 @@ const forgetsAtOnce = 4
 //
 // That is written as all that is forgotten. The producer of such an id is told
 // INVALID_PRODUCER_ID_MAPPING when it begins a transaction, and takes the id anew (KIP-360).
+//
+// What takes no more than was forgotten for it has room in any case: a node that has taken over
+// from another one may be far beyond its memory, and would refuse everybody until it is not.
 func (c *Coordinator) room(now, bytes int64) bool {
+	freed := int64(0)
 	for range forgetsAtOnce {
 		if c.memory.Fair(bytes) {
 			return true
 		}
-		t := c.forgettable.next(now)
-		if t == nil || c.write(t.id, nil) != nil {
+		n := c.forget(now, nil)
+		if freed += n; n == 0 {
 			break
 		}
 	}
-	return c.memory.Room(bytes)
+	return freed >= bytes || c.memory.Room(bytes)
+}
+
+// joinedAnyway is what the partitions of a coordinator's transactions may take together though no
+// memory is left: enough for the widest one, or for hundreds. Ids that may not be forgotten yet
+// would keep those from going on who were there before them.
+const joinedAnyway = 64 << 10
+
+// roomToJoin reports whether the transaction of an id may take so many bytes more. Other ids make
+// way for it as for a new one.
+func (c *Coordinator) roomToJoin(now int64, t *transaction, bytes int64) bool {
+	if c.joined+bytes <= joinedAnyway {
+		return true
+	}
+	for freed := int64(0); freed < bytes && !c.memory.Room(bytes); {
+		n := c.forget(now, t)
+		if freed += n; n == 0 {
+			return false
+		}
+	}
+	return true
 }
