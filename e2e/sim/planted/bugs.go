@@ -327,7 +327,7 @@ var Bugs = []Bug{
 		New: "		if planted.Is(\"kept-offsets\") && !commit {\n			continue\n		}\n		o, ok := g.unpend(k, by)\n",
 	},
 	{
-		Name: "unguarded-verification", World: "transactions", Seeds: 200, Seed: 52, File: "actors/replica/join.go",
+		Name: "unguarded-verification", World: "transactions", Seeds: 200, Seed: 17, File: "actors/replica/join.go",
 		Why: "a batch is taken for a transaction that ended while its coordinator was asked, and opens one that nobody ends",
 		Old: "	if waits := j.by[m.ProducerID]; waits != nil &&",
 		New: "	if waits := j.by[m.ProducerID]; waits != nil && !planted.Is(\"unguarded-verification\") &&",
