@@ -99,6 +99,9 @@ func TestADescriptionLastsAsLongAsItsTopology(t *testing.T) {
 	if d.joins("a", 0) {
 		t.Error("a member is asked to describe a topology that it does not have")
 	}
+	if err := d.sends("g", "a", 1, first); err != kerr.InvalidRequest {
+		t.Errorf("a member describes a topology that it does not have: %v", err)
+	}
 }
 
 // An application that starts again may have other processors, and the same topology.
@@ -173,4 +176,42 @@ func TestDescriptionsThatAreRefused(t *testing.T) {
 		t.Errorf("without memory: %v", err)
 	}
 	d.has("after all that", nil)
+}
+
+// A description of a few bytes is written with its topology, which may have a megabyte: a member
+// cannot have that written again and again.
+func TestOneDescriptionIsTakenForEachThatIsAskedFor(t *testing.T) {
+	d, first := describer{newScript(), t}, describedAs("count")
+	d.joins("a", 0)
+	if err := d.sends("g", "a", 0, first); err != nil {
+		t.Fatal(err)
+	}
+	written := len(d.log)
+	if err := d.sends("g", "a", 0, &topology.Description{}); err == nil || len(d.log) != written {
+		t.Errorf("one that nobody asked for: %v, and %d records", err, len(d.log)-written)
+	}
+	d.has("after one that nobody asked for", first)
+	d.restart()
+	if err := d.sends("g", "a", 0, describedAs("sum")); err != nil {
+		t.Errorf("one that the coordinator before may have asked for: %v", err)
+	}
+}
+
+// Kafka's clients read no answer that has a string of more than 32,767 bytes.
+func TestADescriptionHasNoNameThatClientsCannotRead(t *testing.T) {
+	d, long := describer{newScript(), t}, strings.Repeat("x", 1<<15)
+	for what, n := range map[string]topology.Node{
+		"node": {Name: long}, "source": {SourceTopics: []string{long}}, "sink": {SinkTopic: &long},
+		"store": {Stores: []string{long}}, "successor": {Successors: []string{long}}, "subtopology": {},
+	} {
+		odd := describedAs("count")
+		if n.NodeType = 2; what == "subtopology" {
+			odd.Subtopologies[0].SubtopologyID = long
+		}
+		odd.GlobalStores[0].Processor = n
+		d.joins("a", 0)
+		if err := d.sends("g", "a", 0, odd); err != kerr.InvalidRequest {
+			t.Errorf("a long name of a %s: %v", what, err)
+		}
+	}
 }

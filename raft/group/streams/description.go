@@ -19,6 +19,9 @@ type asking struct {
 	anew  bool
 	next  int64 // when the next member may be asked, 0 if at once
 	pause int64 // that ends then, in ms
+	// answered has no other one taken: however small, it would be written with all of its topology.
+	// A coordinator takes one that it has not asked for, as the one before it may have.
+	answered bool
 }
 
 // The pauses between two members that are asked.
@@ -52,8 +55,8 @@ func (c *Groups) UpdateDescription(r *kmsg.StreamsGroupTopologyDescriptionUpdate
 			return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a streams group.", r.Group)
 		case g.members[r.MemberID] == nil:
 			return nil, protocol.Errorf(kerr.UnknownMemberID, "The member is not one of group %s.", g.ID)
-		case g.shape == nil || r.TopologyEpoch != g.shape.Epoch:
-			return nil, protocol.Errorf(kerr.InvalidRequest, "Topology epoch %d is not that of the group.", r.TopologyEpoch)
+		case g.shape == nil || r.TopologyEpoch != g.shape.Epoch || r.TopologyEpoch != g.members[r.MemberID].topologyEpoch:
+			return nil, protocol.Errorf(kerr.InvalidRequest, "Topology epoch %d is not that of the group and the member.", r.TopologyEpoch)
 		}
 		return r.ResponseKind(), g.keep(&r.TopologyDescription)
 	})
@@ -65,8 +68,11 @@ func (g *group) keep(d *topology.Description) *protocol.Error {
 		return err
 	}
 	if g.description != nil && bytes.Equal(topology.AppendDescription(nil, d), topology.AppendDescription(nil, g.description)) {
-		g.asking = asking{}
+		g.asking = asking{answered: true}
 		return nil
+	}
+	if g.asking.answered {
+		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed, "The group has a description, and has not asked for another.")
 	}
 	if !g.Room(topology.DescriptionSize(d) - topology.DescriptionSize(g.description)) {
 		// not an error after which the client sends it again at once
@@ -75,6 +81,7 @@ func (g *group) keep(d *topology.Description) *protocol.Error {
 	if err := g.Write([]coordination.Record{g.Key(topologyType, "").Is(&shape{g.shape, d})}); err != nil {
 		return &protocol.Error{Kafka: err}
 	}
+	g.asking = asking{answered: true}
 	return nil
 }
 

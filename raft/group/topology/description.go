@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -41,7 +42,29 @@ func CheckDescription(d *Description) *protocol.Error {
 			"The description of a topology has at most %d subtopologies, %d nodes, %d source topics and %d bytes.",
 			maxSubtopologies, maxNodes, maxTopics, maxDescriptionBytes)
 	}
+	if longestName(d) > math.MaxInt16 { // nor could they an answer that has it
+		return protocol.Errorf(kerr.InvalidRequest, "A name in the description of a topology has at most %d bytes.", math.MaxInt16)
+	}
 	return nil
+}
+
+// longestName is how many bytes the longest string of a description has.
+func longestName(d *Description) (most int) {
+	see := func(names ...string) {
+		for _, name := range names {
+			most = max(most, len(name))
+		}
+	}
+	for _, s := range d.Subtopologies {
+		see(s.SubtopologyID)
+	}
+	eachNode(d, func(n *Node) {
+		see(n.Name)
+		see(n.Stores...)
+		see(n.Successors...)
+	})
+	see(Named(d)...)
+	return most
 }
 
 func eachNode(d *Description, do func(*Node)) {
