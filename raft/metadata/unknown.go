@@ -166,19 +166,31 @@ func keeps(v reflect.Value) bool {
 	case reflect.Pointer:
 		return !v.IsNil() && keeps(v.Elem())
 	case reflect.Struct:
-		s := layoutOf(v.Type())
-		if s.unknown != nil && v.FieldByIndex(s.unknown).Len() > 0 {
-			return true
-		}
-		for _, index := range s.fields {
-			if keeps(v.FieldByIndex(index)) {
-				return true
-			}
-		}
+		return keepsInFields(v)
 	case reflect.Slice, reflect.Array, reflect.Map:
 		return holds(v.Type().Elem()) && keepsWithin(v)
 	}
 	return false
+}
+
+// keepsInFields reports whether a struct keeps what is unknown, itself or in a field that is
+// written. It needs no layout, which would be made anew for every question between nodes.
+func keepsInFields(v reflect.Value) bool {
+	for at := range v.NumField() {
+		field := v.Field(at)
+		if field.Type() == reflect.TypeFor[Unknown]() && field.Len() > 0 {
+			return true
+		}
+		if holds(field.Type()) && isWritten(v.Type().Field(at)) && keeps(field) {
+			return true
+		}
+	}
+	return false
+}
+
+// isWritten reports whether a field is in the JSON of its struct, or its own fields are.
+func isWritten(f reflect.StructField) bool {
+	return (f.Anonymous || f.IsExported()) && f.Tag.Get("json") != "-"
 }
 
 // keepsWithin reports whether any element of a slice, an array or a map keeps what is unknown.
