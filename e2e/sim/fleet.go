@@ -53,8 +53,9 @@ func resultOf(r Report) Result {
 	return out
 }
 
-// Work runs seeds and writes their Results, until writing fails.
+// Work runs seeds and writes their Results, until writing fails. The process is to do nothing else.
 func Work(o world.Options, step uint64, out io.Writer) error {
+	defer dedicate()()
 	for ; ; o.Seed += step {
 		line, err := json.Marshal(resultOf(Run(o)))
 		if err != nil {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"os"
+	"runtime"
 	"runtime/debug"
 )
 
@@ -17,4 +18,19 @@ func collectSeldom() (stop func()) {
 	}
 	before := debug.SetGCPercent(garbage)
 	return func() { debug.SetGCPercent(before) }
+}
+
+// ballast is memory that a worker holds and never touches. Most worlds keep a few megabytes, and
+// would be collected many times a second; their pages would go back to the kernel and come again.
+const ballast = 64 << 20
+
+// dedicate fits this process to running worlds and nothing else, until it is told to stop that. A
+// world is one goroutine at a time: a second processor would only look for work, and is another
+// worker's.
+func dedicate() (stop func()) {
+	before, held := runtime.GOMAXPROCS(1), make([]byte, ballast)
+	return func() {
+		runtime.KeepAlive(held)
+		runtime.GOMAXPROCS(before)
+	}
 }
