@@ -122,6 +122,8 @@ var groupsOfLoad = []group{
 			{"transactions, 10/s: until a read_committed consumer has their records: p50", "ms", p50, false, []goal{{kafkaName, 0.5}}},
 			{"  p99", "ms", p99, false, nil},
 		}},
+		{"txn-java-1-1", javaTransacting(1, 1), transactionsOf("Java, 1 producer, 1 record each")},
+		{"txn-java-20-100", javaTransacting(20, 100), transactionsOf("Java, 20 producers, 100 records each")},
 	}},
 	{"shares", []row{
 		{"share-1", small(sharing(1)), sharedBy("1 consumer")},

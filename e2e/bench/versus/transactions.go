@@ -15,6 +15,10 @@ import (
 // warmTransactions is how many transactions all producers of a run end together before it counts.
 const warmTransactions = 100
 
+// fewestCommits is how many a run has at least, however long that takes: the slowest of a dozen is
+// no 99th percentile.
+const fewestCommits = 100
+
 // transacting has producers, each with a transactional id of its own, write transactions of so many
 // records: together so many a second, or one after the other if rate is 0. Latencies are of commits
 // alone, whose records are acknowledged before.
@@ -35,15 +39,21 @@ func transacting(producers, records, rate int) action {
 			return nil, err
 		}
 		begin := time.Now()
-		commits, err := transact(ctx, b, all, records, rate, b.InTime)
+		on := func(since time.Duration, ended int) bool { return b.InTime(since, ended) || ended*producers < fewestCommits }
+		commits, err := transact(ctx, b, all, records, rate, on)
 		if err != nil {
 			return nil, err
 		}
-		n, seconds := int64(len(commits)*records), time.Since(begin).Seconds()
-		return &measure.Sample{
-			Records: n, Bytes: n * int64(b.Record), Seconds: seconds, Latency: measure.LatencyOf(commits),
-			Figures: map[string]float64{"transactions": float64(len(commits)) / seconds},
-		}, nil
+		return sampleOf(b, commits, records, time.Since(begin)), nil
+	}
+}
+
+// sampleOf is a run in which transactions of so many records were committed.
+func sampleOf(b *measure.Bench, commits []time.Duration, records int, took time.Duration) *measure.Sample {
+	n := int64(len(commits) * records)
+	return &measure.Sample{
+		Records: n, Bytes: n * int64(b.Record), Seconds: took.Seconds(), Latency: measure.LatencyOf(commits),
+		Figures: map[string]float64{"transactions": float64(len(commits)) / took.Seconds()},
 	}
 }
 
