@@ -125,7 +125,7 @@ func (n *Node) openHosting() (err error) {
 	}
 	n.operator.Hosting, n.members.Hosting = n.hosting, n.hosting
 	n.upkeep = upkeep.New(n.here, upkeep.Options{
-		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.hosting.Store(), Dir: n.config.Dir, Settings: n.Setting,
+		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.hosting.UnhurriedStore(), Dir: n.config.Dir, Settings: n.Setting,
 		ScrubBy: n.config.Scrub, Keys: n.config.cleanerKeys(), Clocks: n.members.Clocks, Needs: n.members.Needs,
 	})
 	n.observer = observe.New(n.here, observe.Options{

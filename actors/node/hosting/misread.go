@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -132,4 +134,40 @@ func (hs *Hosting) reopen(s storage.ShardID, r storage.ReplicaID) {
 	if s == metadata.MetaShard {
 		_ = hs.openMetaAgain() // or the node ends
 	}
+}
+
+// unhurried is the store for a reader that has time, and wants to know whether there is damage:
+// it is not told to come again, but waits for the second reading.
+type unhurried struct{ watched }
+
+// UnhurriedStore is Store for those who can wait some seconds for a disk that fails to read. Not
+// for actors.
+func (hs *Hosting) UnhurriedStore() storage.Store { return unhurried{watched{hs.Disk, hs}} }
+
+// Entries implements storage.Store.
+func (u unhurried) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	entries, err := u.watched.Entries(r, lo, hi, maxBytes)
+	if u.waited(r, err) {
+		return u.watched.Entries(r, lo, hi, maxBytes)
+	}
+	return entries, err
+}
+
+// Checkpoint implements storage.Store.
+func (u unhurried) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
+	c, err := u.watched.Checkpoint(r)
+	if u.waited(r, err) {
+		return u.watched.Checkpoint(r)
+	}
+	return c, err
+}
+
+// waited waits for the second reading if an error is that of a first one, and reports whether it
+// did.
+func (u unhurried) waited(r storage.ReplicaID, err error) bool {
+	if !errors.Is(err, errPassing) || !errors.Is(err, storage.ErrCorrupt) {
+		return false
+	}
+	m, here := u.hosting.misreads.of(r), u.hosting.here
+	return m == nil || here.Wait(actors.Forever, m.over, here.Stopping) == 0
 }

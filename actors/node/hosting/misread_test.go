@@ -18,7 +18,8 @@ import (
 // later does what is to be done besides when the test says so, and no time passes.
 type later struct {
 	actors.Goroutines
-	queue []func()
+	queue  []func()
+	yields bool // or when somebody waits for it
 }
 
 func (l *later) Go(f func()) { l.queue = append(l.queue, f) }
@@ -27,14 +28,18 @@ func (l *later) Wait(d time.Duration, news ...<-chan struct{}) int {
 	if d != actors.Forever {
 		return -1
 	}
+	if l.yields {
+		l.run()
+	}
 	return l.Goroutines.Wait(d, news...)
 }
 
 func (l *later) run() {
-	for _, f := range l.queue {
+	queue := l.queue
+	l.queue = nil
+	for _, f := range queue {
 		f()
 	}
-	l.queue = nil
 }
 
 // worn is a store whose disk cannot read entries for some times.
@@ -99,6 +104,26 @@ func TestWhatTheDiskReadsInTheEndCondemnsNoReplica(t *testing.T) {
 		}
 		if err := errors.Join(openIt(hs), read()); err != nil || hs.replicas.Get(shard) == nil {
 			t.Errorf("%+v: afterwards: %v", c, err)
+		}
+	}
+}
+
+// The scrub counts as damage what condemns a replica, and not what the disk reads a moment later.
+func TestWhoLooksForDamageWaitsForTheSecondReading(t *testing.T) {
+	for fails, damaged := range map[int]bool{1: false, 100: true} {
+		hs := seeing(placedHere(256)[256], 0, ward{})
+		disk := &worn{Store: memory.New()}
+		hs.here.Runtime, hs.Journal, hs.Disk = &later{yields: true}, &written{}, disk
+		a := founded(256)
+		a.State.Last.Index++
+		a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
+		if err := disk.Write([]storage.Append{a}); err != nil {
+			t.Fatal(err)
+		}
+		disk.fails = fails
+		_, err := hs.UnhurriedStore().Entries(a.State.Replica, a.State.Last.Index, a.State.Last.Index+1, 0)
+		if errors.Is(err, storage.ErrCorrupt) != damaged || errors.Is(err, errPassing) {
+			t.Errorf("of a disk that fails %d times: %v", fails, err)
 		}
 	}
 }
