@@ -109,8 +109,7 @@ func (x disturbance) begin(ctx context.Context, d *door, b *measure.Bench, topic
 	if err != nil {
 		return nil, err
 	}
-	c := exec.CommandContext(ctx, "nice", "-n", "19", self, disturbName, x.name,
-		"--seeds", strings.Join(b.Cluster.Seeds(), ","), "--authority", d.authority, "--topic", topic)
+	c := humbly(ctx, self, disturbName, x.name, "--seeds", strings.Join(b.Cluster.Seeds(), ","), "--authority", d.authority, "--topic", topic)
 	c.Stderr = os.Stderr
 	in, err := c.StdinPipe()
 	if err != nil {
@@ -132,4 +131,13 @@ func (x disturbance) begin(ctx context.Context, d *door, b *measure.Bench, topic
 		said.Scan()
 		return said.Text(), errors.Join(err, said.Err(), c.Wait())
 	}, nil
+}
+
+// humbly is a command of the lowest priority. One that is only nice keeps a processor for the rest
+// of its time slice when another wakes; one of Linux's idle class gives it up at once.
+func humbly(ctx context.Context, command ...string) *exec.Cmd {
+	if _, err := exec.LookPath("chrt"); err == nil {
+		return exec.CommandContext(ctx, "chrt", append([]string{"--idle", "0"}, command...)...)
+	}
+	return exec.CommandContext(ctx, "nice", append([]string{"-n", "19"}, command...)...)
 }
