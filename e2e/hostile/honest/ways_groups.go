@@ -136,6 +136,7 @@ var waysOfGroups = map[kmsg.Key][]Way{
 	},
 	kmsg.StreamsGroupTopologyDescriptionUpdate: {
 		by("", func(h *Client, r *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) error {
+			h.streams = groupMember{} // a group takes one description
 			err := h.streamsMember()
 			r.Group, r.MemberID, r.TopologyEpoch = h.streams.group, h.streams.id, 0
 			r.TopologyDescription = h.description()
