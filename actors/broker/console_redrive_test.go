@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,7 +11,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/letters/redrive"
@@ -129,5 +132,88 @@ func TestARedriveGoesOnWhereItCan(t *testing.T) {
 	}
 	if all := strings.Join(got, ","); all != "job 0 poison,job 1,job 4,job 5,job 3,job 6,job 7" {
 		t.Errorf("%s are written", all)
+	}
+}
+
+// Whoever tries again while a letter is refused does not write those behind it again each time.
+func TestARefusedLetterIsTriedAlone(t *testing.T) {
+	_, client := shown(t)
+	topic(t, client, "jobs", 2, map[string]*string{"max.message.bytes": new("1000")})
+	topic(t, client, "dlq.jobs", 1, nil)
+	large := make([]byte, 2000)
+	_, _ = rand.Read(large) // it never fails
+	write(t, client, letterOf("jobs", 1, 0, large), letterOf("jobs", 0, 0, []byte("behind it")))
+	order := redrive.Order{Group: "crew", Letters: "dlq.jobs", Remember: true, Spans: []redrive.Span{{Upto: 2}}}
+	for range 3 {
+		if out, err := (redrive.Client{Kafka: client, Patience: patience}).Run(t.Context(), order, nil); err != nil || len(out.Stuck) != 1 {
+			t.Fatalf("%+v, %v", out, err)
+		}
+	}
+	if got := endOfJobs(t, client); got != 0 {
+		t.Errorf("the letter behind it was written %d times", got)
+	}
+}
+
+// Who cannot commit how far they are learns of it with the first record, not after hundreds.
+func TestARedriveEndsIfNothingIsRemembered(t *testing.T) {
+	const n = 40
+	_, client := givenUp(t, n)
+	member, err := kgo.NewClient(append(client.Opts(), kgo.ConsumerGroup("redrive.crew"), kgo.ConsumeTopics("jobs"))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer member.Close()
+	member.PollFetches(t.Context()) // nobody else commits for a group that has members
+	order := redrive.Order{Group: "crew", Letters: "dlq.jobs", Remember: true, Spans: []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}}}
+	if out, err := (redrive.Client{Kafka: client, Patience: patience}).Run(t.Context(), order, nil); err == nil || out.Written != 1 {
+		t.Errorf("%d records are written: %v", out.Written, err)
+	}
+}
+
+// While a job writes, the list still has its letters, and they cannot be written from there too.
+// The job can be stopped, whatever has become of the group's settings.
+func TestWhileAJobWrites(t *testing.T) {
+	b, client := givenUp(t, 50)
+	page := redrives(t, b, "do=write&rate=1", "So far")
+	if code, _ := submit(t, b, "", crewsLetters, formOf(look(t, b, crewsLetters)), nil); code != http.StatusConflict {
+		t.Errorf("the letters of a page are written beside it: %d", code)
+	}
+	unset := kmsg.NewPtrAlterConfigsRequest()
+	unset.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew"}}
+	if answer, err := unset.RequestWith(t.Context(), client); err != nil || answer.Resources[0].ErrorCode != 0 {
+		t.Fatal(answer, err, page)
+	}
+	redrives(t, b, "do=stop", "Stopped:")
+}
+
+// A job is of who has logged in, not of the words by which they did: a certificate has none, and a
+// password may change.
+func TestAJobIsOfItsUser(t *testing.T) {
+	b, options := locked(t)
+	client, err := kgo.NewClient(options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	for err = kerr.SaslAuthenticationFailed; errors.Is(err, kerr.SaslAuthenticationFailed); {
+		_, err = admin.CreateTopics(t.Context(), 1, 1, nil, "dlq.jobs") // until the first users are made
+	}
+	keepsLetters(t, client)
+	rule := kadm.NewACLs().Allow("User:alice").AllowHosts().Groups("crew").Operations(kadm.OpDescribeConfigs)
+	if _, err := admin.CreateACLs(t.Context(), rule); err != nil {
+		t.Fatal(err)
+	}
+	if code, _ := submit(t, b, "admin", crewsRedrive, url.Values{"name": {"crew"}}, nil); code != http.StatusSeeOther {
+		t.Fatal(code)
+	}
+	for user, sees := range map[string]bool{"admin": true, "alice": false} {
+		code, page := get(t, b, crewsRedrive, func(r *http.Request) {
+			r.SetBasicAuth(user, "secret")
+			r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), "Basic", "basic", 1))
+		})
+		if code != http.StatusOK || strings.Contains(page, "letters counted") != sees {
+			t.Errorf("%s is to see the job: %t; %d %s", user, sees, code, page)
+		}
 	}
 }

@@ -14,5 +14,6 @@
 //   - A letter is done with when its record is known to be written, or to be gone. Nothing is
 //     remembered beyond the first that is not.
 //   - A letter that cannot be written holds up those behind it in its partition, and no others.
+//     An order that begins with it writes none of them.
 //   - Whatever the letters say, an order holds few of them at a time.
 package redrive

@@ -17,7 +17,7 @@ type Jobs struct {
 	running sync.WaitGroup
 }
 
-// key is who has ordered something, and for which group: nobody else learns of it, or stops it.
+// key is who has ordered something, and for which group: nobody else sees it, or stops it.
 type key struct{ by, group string }
 
 type job struct {
@@ -101,6 +101,18 @@ func (j *Jobs) Of(by, group string) *Job {
 		return new(one.Job)
 	}
 	return nil
+}
+
+// Writing reports whether anybody's job writes the records of a group's letters.
+func (j *Jobs) Writing(group string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, one := range j.all {
+		if one.Group == group && !one.Plan && one.Ended.IsZero() {
+			return true
+		}
+	}
+	return false
 }
 
 // Stop interrupts somebody's job for a group, if it goes on.

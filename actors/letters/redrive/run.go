@@ -30,9 +30,14 @@ type run struct {
 
 	held []sending // for one topic, and of one partition of letters
 	due  time.Time // when the rate allows the next record
+	// tried are the partitions of letters of which a record was sent. The first goes alone and is
+	// remembered at once: what has ended the order before may end this one too, and all that went
+	// with it would be written once more each time.
+	tried map[int32]bool
 	// remembered is what is committed, and how many records were written until then
 	remembered map[int32]int64
 	settled    int64
+	forgetful  bool // a commit has failed: nothing more is written
 }
 
 // Run carries out an order. The error is of what has ended all of it, as an interruption; the
@@ -41,6 +46,7 @@ func (c Client) Run(ctx context.Context, o Order, tell func(Outcome)) (Outcome, 
 	r := &run{
 		Client: c, Order: o, tell: tell, counts: map[string]Count{}, topics: map[string]topic{}, remembered: map[int32]int64{},
 		out: Outcome{Next: map[int32]int64{}}, read: window{bytes: 512 << 10}, originals: window{bytes: 64 << 10},
+		tried: map[int32]bool{},
 	}
 	for _, s := range slices.Backward(o.Spans) {
 		r.out.Next[s.Partition] = s.From
@@ -56,7 +62,7 @@ func (c Client) Run(ctx context.Context, o Order, tell func(Outcome)) (Outcome, 
 	return r.outcome(), err
 }
 
-func (r *run) enough() bool { return r.Most > 0 && r.taken >= r.Most }
+func (r *run) enough() bool { return r.forgetful || r.Most > 0 && r.taken >= r.Most }
 
 func (r *run) stuck(partition int32) bool {
 	return slices.ContainsFunc(r.out.Stuck, func(s Stuck) bool { return s.Partition == partition })
@@ -212,7 +218,7 @@ func (r *run) remember(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Patience)
 	defer cancel()
 	if err := kadm.NewClient(r.Kafka).CommitAllOffsets(ctx, letters.Memory(r.Group), done); err != nil {
-		return fmt.Errorf("%d records were written again, but not that they were: %w", r.out.Written-r.settled, err)
+		return fmt.Errorf("%d records were written again, but it could not be remembered that they were: %w", r.out.Written-r.settled, err)
 	}
 	done.Each(func(o kadm.Offset) { r.remembered[o.Partition] = o.At })
 	r.settled = r.out.Written

@@ -48,7 +48,8 @@ func (r *run) fits(record *kgo.Record) bool {
 	if r.Rate > 0 {
 		most = min(most, r.Rate/int(time.Second/slack))
 	}
-	return len(r.held) == 0 || len(r.held) < most && bytes < heldBytes && r.held[0].record.Topic == record.Topic
+	return len(r.held) == 0 ||
+		r.tried[r.held[0].letter.Partition] && len(r.held) < most && bytes < heldBytes && r.held[0].record.Topic == record.Topic
 }
 
 // slack is how much time that was lost is made up for: that of a write, not that of a search.
@@ -83,11 +84,13 @@ func (r *run) send(ctx context.Context, before Place) bool {
 	if r.tell != nil && len(held) > 0 {
 		r.tell(r.outcome())
 	}
-	if r.out.Written-r.settled < rememberedEvery {
+	if len(held) > 0 && !r.tried[before.Partition] {
+		r.tried[before.Partition] = true
+	} else if r.out.Written-r.settled < rememberedEvery {
 		return true
 	}
 	err := r.remember(ctx)
-	if err != nil {
+	if r.forgetful = err != nil; r.forgetful {
 		r.out.Stuck = append(r.out.Stuck, Stuck{Place: before, Err: err})
 	}
 	return err == nil

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -89,6 +90,9 @@ func (c *Console) redriver(client *kgo.Client) redrive.Client {
 
 // redriveNow carries out an order while its page waits, until a fifth of the page's time is left.
 func (c *Console) redriveNow(ctx context.Context, ask *asker, o redrive.Order) (redrive.Outcome, error) {
+	if c.redrives.Writing(o.Group) { // it may come to the same letters, or have come
+		return redrive.Outcome{}, refusal{http.StatusConflict, redrive.ErrBegun.Error()}
+	}
 	done, err := c.reads(ctx)
 	if err != nil {
 		return redrive.Outcome{}, err
@@ -146,7 +150,8 @@ const usualRate, mostRate, longestFind = 100, 100_000, 1000
 
 func redrivingOf(ctx context.Context, ask *asker, r *http.Request) (p *redrivingView, err error) {
 	p = &redrivingView{Rate: cmp.Or(r.FormValue("rate"), strconv.Itoa(usualRate))}
-	p.Name, p.Find, p.Old = r.FormValue("name"), r.FormValue("find"), r.FormValue("old") != ""
+	// copies, or a job would keep all of the form that they are parts of
+	p.Name, p.Find, p.Old = strings.Clone(r.FormValue("name")), strings.Clone(r.FormValue("find")), r.FormValue("old") != ""
 	if p.Letters, err = lettersOf(ctx, ask, p.Name); err == nil && p.Letters == "" {
 		err = notFound("this group keeps no dead letters")
 	}
@@ -159,13 +164,11 @@ func (c *Console) redrivingPage(ctx context.Context, r *http.Request) (*view, er
 		return nil, err
 	}
 	p, err := redrivingOf(ctx, ask, r)
-	if err != nil {
-		return nil, err
-	}
 	v := &view{Title: "Write all again", Section: "groups", Body: p}
-	if p.Job = c.redrives.Of(c.token(r), p.Name); p.Job == nil {
-		return v, nil
+	if p.Job = c.redrives.Of(ask.by, p.Name); p.Job == nil {
+		return v, err
 	}
+	v.note("no other can be begun", err) // this one is still to be seen, and stopped
 	if p.Running = p.Job.Ended.IsZero(); p.Running {
 		v.Live = 1
 	}
@@ -191,7 +194,7 @@ func (c *Console) redriveAll(ctx context.Context, r *http.Request) (string, erro
 	}
 	back := Path + "group/redrive?" + to.Encode()
 	if r.PostFormValue("do") == "stop" {
-		c.redrives.Stop(c.token(r), r.FormValue("name"))
+		c.redrives.Stop(ask.by, r.FormValue("name"))
 		return back, nil
 	}
 	p, err := redrivingOf(ctx, ask, r)
@@ -207,7 +210,7 @@ func (c *Console) redriveAll(ctx context.Context, r *http.Request) (string, erro
 	if err != nil {
 		return "", err
 	}
-	if err := c.redrives.Begin(c.token(r), c.redriver(client), order); err != nil {
+	if err := c.redrives.Begin(ask.by, c.redriver(client), order); err != nil {
 		client.Close()
 		return "", refusal{http.StatusConflict, err.Error()}
 	}

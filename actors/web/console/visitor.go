@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"time"
@@ -30,6 +31,7 @@ type Door struct {
 type asker struct {
 	*kadm.Client
 	raw *kgo.Client // for requests that kadm has no words for
+	by  string      // who that is, however they have said it
 }
 
 // visitor is somebody who looks, with a client that is theirs.
@@ -94,6 +96,14 @@ func (c *Console) ask(r *http.Request) (*asker, error) {
 	if err != nil {
 		return nil, err
 	}
+	ask, err := c.askAs(who, r)
+	if err == nil {
+		ask.by = fmt.Sprint(who.Operator, who.Principal)
+	}
+	return ask, err
+}
+
+func (c *Console) askAs(who gate.Visitor, r *http.Request) (*asker, error) {
 	options := []kgo.Opt{
 		kgo.ClientID("troupe-console/" + c.options.Version), kgo.MetadataMinAge(time.Second), kgo.RetryTimeout(retryWithin), kgo.RequestRetries(3),
 		kgo.RecordPartitioner(partitioner()), kgo.RecordDeliveryTimeout(retryWithin),
@@ -170,7 +180,7 @@ func (c *Console) known(key visitorKey, client *kgo.Client) (*asker, error) {
 		v = &visitor{client: client}
 		v.idle = time.AfterFunc(visitorIdle, func() { c.forget(key, v) })
 		c.visitors[key] = v
-		return &asker{kadm.NewClient(client), client}, nil
+		return &asker{Client: kadm.NewClient(client), raw: client}, nil
 	}
 	if client != nil {
 		client.Close() // the cluster, or another page, was faster
@@ -179,7 +189,7 @@ func (c *Console) known(key visitorKey, client *kgo.Client) (*asker, error) {
 		return nil, err
 	}
 	v.idle.Reset(visitorIdle)
-	return &asker{kadm.NewClient(v.client), v.client}, nil
+	return &asker{Client: kadm.NewClient(v.client), raw: v.client}, nil
 }
 
 func (c *Console) forget(key visitorKey, v *visitor) {
