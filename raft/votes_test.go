@@ -54,8 +54,20 @@ func TestVotesAreForOneLifeOfACandidate(t *testing.T) {
 }
 
 // A request for votes that waits for the disk is not sent any more when the election is lost:
-// another leader of the term may have replaced the log that it speaks of.
+// another leader of the term may have replaced the log that it speaks of. Nor when that one is gone
+// again, and the replica asks whether it could win the next term (found by seed 282000037).
 func TestALostElectionAsksForNoVotes(t *testing.T) {
+	t.Run("it follows", func(t *testing.T) { loseAnElection(t, func(*Replica) {}) })
+	t.Run("it looks for the next", func(t *testing.T) {
+		loseAnElection(t, func(r *Replica) {
+			r.ForgetLeader()
+			r.Campaign()
+		})
+	})
+}
+
+// loseAnElection has a replica lose an election, and do something, before its disk has its vote.
+func loseAnElection(t *testing.T, then func(*Replica)) {
 	s := newScene(t)
 	s.at(1).replica.Campaign()
 	s.settle(s.at(1))
@@ -75,6 +87,8 @@ func TestALostElectionAsksForNoVotes(t *testing.T) {
 	if err := s.at(2).replica.Step(lead); err != nil {
 		t.Fatal(err)
 	}
+	s.settle(s.at(2))
+	then(s.at(2).replica)
 	s.settle(s.at(2))
 	s.stalled[2] = false
 	s.settle(s.at(2))
