@@ -154,6 +154,38 @@ func TestWhatIsAcknowledgedOutlivesItsProcess(t *testing.T) {
 	}
 }
 
+// TestManySmallEntriesGoToTheLog writes more than directBytes at a time, through several layers. It
+// lies ahead of Badger if the entries are small and not too many, and outlives its process wherever
+// it lies.
+func TestManySmallEntriesGoToTheLog(t *testing.T) {
+	for _, c := range []struct {
+		size, entries int
+		ahead         bool
+	}{
+		{smallEntry - 1, mostBytes / smallEntry, true}, {1500, 500, true},
+		{smallEntry - 1, mostBytes/smallEntry + 1, false}, {smallEntry, directBytes / smallEntry, false},
+	} {
+		s, states := begun(t)
+		for range 13 { // the last one fills no layer
+			var entries []*raftpb.Entry
+			for range c.entries {
+				states[0].Last.Index++
+				entries = append(entries, entry(states[0], c.size))
+			}
+			if err := s.Write([]storage.Append{{State: states[0], Entries: entries}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if ahead := !s.fresh.empty(); ahead != c.ahead {
+			t.Errorf("%+v: it lies ahead: %v", c, ahead)
+		}
+		want := []uint64{states[0].Last.Index, 10, 10}
+		if ends, doubted := holds(t, killed(t, s), c.size); !slices.Equal(ends, want) || doubted > 0 {
+			t.Errorf("%+v: the logs end at %v, want %v; %d are suspect", c, ends, want, doubted)
+		}
+	}
+}
+
 // TestAFullLogIsTakenUp kills a store while the older layer is still on its way to Badger and the
 // fresh one is full: together they are more than one write may hold.
 func TestAFullLogIsTakenUp(t *testing.T) {

@@ -11,6 +11,27 @@ import (
 // its sync weighs less than its bytes. See docs/adr/0051 for what was measured.
 const directBytes = 128 << 10
 
+// Small entries do not count for directBytes. Where many clients write a little each, every few
+// writes one happens to be larger. On its way to Badger it would take along all that lies ahead,
+// hundreds of keys, while everybody on the node waits for it, and so makes the next one larger.
+const (
+	smallEntry = 64 << 10
+	mostBytes  = 768 << 10 // of a write to the log: behind a full layer it fits into the file
+)
+
+// bulk reports whether a write is too large for the log.
+func (w *write) bulk() bool {
+	all, small := w.dataBytes(), int64(0)
+	for i := range w.appends {
+		for _, e := range w.appends[i].Entries {
+			if len(e.Data) < smallEntry {
+				small += int64(len(e.Data))
+			}
+		}
+	}
+	return all-small >= directBytes || all >= mostBytes
+}
+
 // dataBytes is the data of a write's entries and checkpoints.
 func (w *write) dataBytes() (n int64) {
 	for i := range w.appends {
@@ -46,7 +67,7 @@ func cutsOff(before storage.State, a *storage.Append) bool {
 // may not follow; of what is not for the log Badger's store says so.
 func (s *Store) decide(w write) (steps []step, small bool, err error) {
 	cost := w.cost()
-	if s.segments == nil || w.dataBytes() >= directBytes || cost.Bytes >= directBytes || cost.Keys > storage.MaxKeys/2 ||
+	if s.segments == nil || w.bulk() || cost.Bytes >= directBytes || cost.Keys > storage.MaxKeys/2 ||
 		w.node != nil && (s.node == nil || !badger.OnlyReach(*w.node, *s.node)) {
 		return nil, false, nil
 	}
