@@ -39,7 +39,9 @@ func transacting(producers, records, rate int) action {
 			return nil, err
 		}
 		begin := time.Now()
-		on := func(since time.Duration, ended int) bool { return b.InTime(since, ended) || ended*producers < fewestCommits }
+		on := func(since time.Duration, ended int) bool {
+			return b.InTime(since, ended) || ended*producers < fewestCommits
+		}
 		commits, err := transact(ctx, b, all, records, rate, on)
 		if err != nil {
 			return nil, err
