@@ -45,6 +45,9 @@ func TestOneTraceThroughConsensus(t *testing.T) {
 	produce(t, cl, &kgo.Record{Topic: "traced", Value: []byte("without")})
 	_, _, unsampled := traceparent(false)
 	produce(t, cl, &kgo.Record{Topic: "traced", Value: []byte("not sampled"), Headers: []kgo.RecordHeader{unsampled}})
+	// A follower that gets an entry only after it is committed is in no trace, and one that has just
+	// been opened may be so late.
+	c.WaitReplicas("traced", 0, 2)
 
 	trace, span, header := traceparent(true)
 	begin := time.Now()
