@@ -114,7 +114,11 @@ var groupsOfLoad = []group{
 		{"txn-1-100", transacting(1, 100, 0), transactionsOf("1 producer, 100 records each")},
 		{"txn-20-1", transacting(20, 1, 0), transactionsOf("20 producers, 1 record each")},
 		{"txn-20-100", transacting(20, 100, 0), transactionsOf("20 producers, 100 records each")},
-		{"txn-20-100-paced", transacting(20, 100, 50), transactionsOf("20 producers, 100 records each, 50/s at most")},
+		{"txn-20-100-paced", transacting(20, 100, 50), []figure{
+			{"transactions, 20 producers, 100 records each, 50/s at most", "/s", named("transactions"), true, nil},
+			{"  commit: p50", "ms", p50, false, nil},
+			{"  commit: p99", "ms", p99, false, []goal{{kafkaName, 0.5}}},
+		}},
 		{"txn-rate", transacting(20, 10, 20), []figure{
 			{"transactions, 20 producers, together 20/s, 10 records each: commit: p50", "ms", p50, false, []goal{{kafkaName, 0.5}}},
 			{"  p99", "ms", p99, false, []goal{{kafkaName, 0.5}}},
