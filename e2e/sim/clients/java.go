@@ -22,7 +22,7 @@ type follower struct {
 // position is how far a follower has read a partition.
 type position struct {
 	offset    int64
-	epoch     int32 // of the last record that was read; -1 before the first
+	epoch     int32 // of the last record that was read; -1 before the first, and after a reset
 	validated int32 // the leader epoch that the position was last validated in
 	near      metadata.NodeID
 	preferred bool // fetch from near instead of the leader
@@ -127,15 +127,16 @@ func (f *follower) validate(p Partition, at *position, leader metadata.NodeID, e
 	return true
 }
 
-// outOfRange goes on at the log's start when the position lies below it.
+// outOfRange goes on at the log's start when the position lies below it. Java then knows no
+// epoch: that of the last record it read is not that of the record before the start.
 func (f *follower) outOfRange(p Partition, at *position, epoch int32) {
 	w := f.World
 	if at.offset >= w.startOf(p) {
 		w.Violate(world.Kept, "%s is told in epoch %d that offset %d of %s-%d is out of range; the log never started above %d", f.name, epoch, at.offset, p.Topic, p.Number,
 			w.startOf(p))
 	}
-	if start, ok := f.offsetOf(p, -2); ok {
-		at.offset = max(at.offset, start)
+	if start, ok := f.offsetOf(p, -2); ok && start > at.offset {
+		at.offset, at.epoch = start, -1
 	}
 }
 
