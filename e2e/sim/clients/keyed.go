@@ -11,6 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // tombstone is what stands for a record without a value where values are noted.
@@ -62,8 +64,34 @@ func keyedValue(v []byte) string {
 	return valueOf(v)
 }
 
-// sawKeyed notes a record that was acknowledged or read. It keeps its offset for as long as it is
-// there.
+// Committed implements Above: it notes the records of a compacted partition as they are committed.
+// Clients do not know them all: a tombstone whose producer was told nothing, or an error, may be
+// written, delete its key and be cleaned away before anybody reads it.
+func (w *Load) Committed(p *world.Process, s storage.ShardID, data []byte) {
+	if p.Node == nil {
+		return
+	}
+	part := p.Node.Image().Shard(s)
+	if part == nil || !w.compacts(part.Topic) {
+		return
+	}
+	if h, ok, _ := partition.ParseHeader(data); !ok || h.Kind != partition.KindRecords {
+		return
+	}
+	at := Partition{part.Topic, part.Index}
+	for b, rest, ok := batch.Next(partition.Payload(data)); ok; b, rest, ok = batch.Next(rest) {
+		records, err := b.Records()
+		if err != nil {
+			w.Violate(world.SameBytes, "%s-%d: a batch that cannot be read is committed at offset %d: %v", at.Topic, at.Number, b.BaseOffset(), err)
+		}
+		for _, r := range records {
+			w.sawKeyed(at, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was committed")
+		}
+	}
+}
+
+// sawKeyed notes a record that was committed, acknowledged or read. It keeps its offset for as long
+// as it is there.
 func (w *Load) sawKeyed(p Partition, r keyedRecord, how string) {
 	w.saw(p, r.offset, r.key+"="+r.value, how)
 	all := w.keyed[p]
@@ -113,7 +141,7 @@ func (w *Load) CompactedRight(p Partition, v *replica.View, n metadata.NodeID) {
 	}
 	w.keptLast(p, n, left)
 	if known := w.ends[p]; v.HighWatermark < known {
-		w.Violate(world.Kept, "%s-%d ends at %d on n%d, but offset %d was acknowledged", p.Topic, p.Number, v.HighWatermark, n, known-1)
+		w.Violate(world.Kept, "%s-%d ends at %d on n%d, but offset %d was committed", p.Topic, p.Number, v.HighWatermark, n, known-1)
 	}
 	w.rows[p] = rows
 }

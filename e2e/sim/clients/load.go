@@ -28,9 +28,9 @@ type Load struct {
 	History     history.History
 	At          map[Partition]map[int64]string // what consumers saw
 	Trimmed     map[Partition]int64            // what logs may have been trimmed to
-	// of compacted topics: the newest record of each key that was acknowledged or read
+	// of compacted topics: the newest record of each key that was committed
 	keyed map[Partition]map[string]keyedRecord
-	// of compacted topics: behind the newest record that was acknowledged or read
+	// of compacted topics: behind the newest record that was committed
 	ends map[Partition]int64
 	// of compacted topics: records that were left when they were checked
 	rows    map[Partition]int

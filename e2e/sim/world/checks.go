@@ -281,6 +281,9 @@ func (w *World) committed(m *mailbox, v *replica.View) {
 			*known = sealOf(held)
 			w.Mix(held.Term<<32 | uint64(held.CRC))
 			w.durable(v, m.seen.before, i, held)
+			if raftpb.EntryType(held.Type) == raftpb.EntryNormal {
+				w.Above.Committed(m.process, v.Shard, held.Data)
+			}
 		case *known != sealOf(held):
 			w.Violate(SameBytes, "entry %d of shard %d is of term %d on replica %d, of term %d elsewhere, or of other bytes", i, v.Shard, held.Term, v.Replica, known.term)
 		}

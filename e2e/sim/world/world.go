@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/remote"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // Options are what a world is made of. The same options make the same run.
@@ -36,6 +37,8 @@ type Above interface {
 	Wandered(by time.Duration)
 	// Aged holds the records that a leader has just deleted, from one offset on, against their ages.
 	Aged(p *Process, v *replica.View, from int64)
+	// Committed is given the data of an entry when it is first shown to be committed.
+	Committed(p *Process, s storage.ShardID, data []byte)
 }
 
 // World is one simulated cluster: machines, the network between them, and time.
