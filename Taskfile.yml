@@ -172,6 +172,7 @@ tasks:
     cmds:
       - go test -short -run '^$' -bench . -benchtime 1x ./protocol/batch ./raft ./actors/... ./storage/badger
       - go run ./e2e/bench --for 1s --runs 1 --rates 1000 --only flood,consume,one,rate
+      - go run ./e2e/bench hour --for 1s --rate 500
 
   bench:scale:
     desc: Many partitions - creation, idle cost, latency, the loss of a node, restart
@@ -192,6 +193,11 @@ tasks:
     desc: 10,000 members of 100 groups of every kind come, go and settle, and a node is killed - how long that takes, and what others notice (-- --groups 8 --members 1250)
     deps: [build]
     cmds: ['go run ./e2e/bench storm {{.CLI_ARGS}}']
+
+  bench:hour:
+    desc: An hour of a producer, a group and a reader who catches up - p99.9 by the minute (-- --plot hour.svg)
+    deps: [build]
+    cmds: ['go run ./e2e/bench hour {{.CLI_ARGS}}']
 
   bench:restart:
     desc: A node killed with 10 GB in 1,000 partitions - until it serves again (-- --nodes 3 --gib 2; needs the room)

@@ -16,7 +16,8 @@ import (
 
 func main() {
 	c := measure.Command()
-	c.AddCommand(versus.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.DoorsCommand(), cases.DisturbCommand(), cases.StormCommand(), cases.OthersCommand(), cases.DistanceCommand())
+	c.AddCommand(versus.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.DoorsCommand(), cases.DisturbCommand(), cases.StormCommand(), cases.OthersCommand(), cases.DistanceCommand(),
+		cases.HourCommand())
 	if err := c.Execute(); err != nil {
 		os.Exit(1)
 	}

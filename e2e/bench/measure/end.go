@@ -73,7 +73,7 @@ func Arrivals(ctx context.Context, cl *kgo.Client, n int, begin time.Time) ([]ti
 		if err := fetches.Err(); err != nil {
 			return nil, err
 		}
-		fetches.EachRecord(func(r *kgo.Record) { late = append(late, now-time.Duration(timeOf(r.Value))) })
+		fetches.EachRecord(func(r *kgo.Record) { late = append(late, now-time.Duration(TimeOf(r.Value))) })
 	}
 	return late, nil
 }

@@ -48,7 +48,8 @@ func (p *payload) Timed(at int64) []byte {
 	return v
 }
 
-func timeOf(value []byte) int64 { return int64(binary.BigEndian.Uint64(value)) }
+// TimeOf is the time that a value of Timed begins with.
+func TimeOf(value []byte) int64 { return int64(binary.BigEndian.Uint64(value)) }
 
 // words are what is the same in every line of a log.
 const words = `","level":"info","took_us":"`
