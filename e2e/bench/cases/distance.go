@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/signal"
 	"strconv"
@@ -18,7 +17,6 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 	"github.com/troupe-mq/troupe/e2e/bench/versus"
 	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/relay"
 )
 
 const distanceHelp = `Starts three nodes that are so far apart, and clients near all of them, and measures for each distance:
@@ -103,13 +101,11 @@ func (a *apart) measure(ctx context.Context, o *measure.Options) error {
 	}
 	a.runs["alone"] = append(a.runs["alone"], &measure.Sample{Latency: &trips})
 	return measure.Guarded(func(h *measure.Host) error {
-		var between relays
-		defer between.close()
-		c, err := between.start(h, a.trip)
-		if err != nil {
+		b := measure.NewBench(o, cluster.New(h, 3, cluster.NoVerify()))
+		if err := versus.Apart(a.trip)(h, b.Cluster); err != nil {
 			return err
 		}
-		b := measure.NewBench(o, c)
+		versus.Start(b)
 		if err := b.WarmUp(ctx); err != nil {
 			return err
 		}
@@ -133,53 +129,7 @@ func (a *apart) run(ctx context.Context, b *measure.Bench, what string, run func
 
 // alone are round trips to who answers at once, so far away.
 func alone(ctx context.Context, trip time.Duration) (measure.Latency, error) {
-	var between relays
-	defer between.close()
-	return measure.RoundTrips(ctx, func(to string) (string, error) { return between.to(to, trip) })
-}
-
-// relays are those of one cluster.
-type relays []*relay.Relay
-
-// to returns where somebody is found that is so far away.
-func (all *relays) to(address string, trip time.Duration) (string, error) {
-	if trip == 0 {
-		return address, nil
-	}
-	r, err := relay.Listen("127.0.0.1:0", address, trip/2)
-	if err != nil {
-		return "", err
-	}
-	*all = append(*all, r)
-	return r.Addr(), nil
-}
-
-func (all *relays) close() {
-	for _, r := range *all {
-		r.Close()
-	}
-}
-
-// start starts three nodes that are told each other's relays for their peers.
-func (all *relays) start(h *measure.Host, trip time.Duration) (*cluster.Cluster, error) {
-	c := cluster.New(h, 3, cluster.NoVerify())
-	peers := make([]string, len(c.Nodes))
-	for i, n := range c.Nodes {
-		control, err := all.to(net.JoinHostPort("127.0.0.1", strconv.Itoa(n.Ports.Control)), trip)
-		if err != nil {
-			return nil, err
-		}
-		bulk, err := all.to(net.JoinHostPort("127.0.0.1", strconv.Itoa(n.Ports.Bulk)), trip)
-		if err != nil {
-			return nil, err
-		}
-		_, port, _ := net.SplitHostPort(bulk)
-		peers[i] = fmt.Sprintf("%d@%s/%s", n.ID, control, port)
-	}
-	for _, n := range c.Nodes {
-		n.Args("--peers=" + strings.Join(peers, ","))
-		n.Start()
-	}
-	c.WaitReady()
-	return c, nil
+	var between versus.Relays
+	defer between.Close()
+	return measure.RoundTrips(ctx, func(to string) (string, error) { return between.To(to, trip) })
 }

@@ -78,6 +78,7 @@ func RestartCommand() *cobra.Command {
 	o.Partitions, f.Lookup("partitions").DefValue = 1000, "1000"
 	f.Float64Var(&gibs, "gib", 10e9/measure.GiB, "GiB of values on every node; the default is 10 GB")
 	f.IntVar(&nodes, "nodes", 1, "nodes, each of which holds everything: replication factor 1 or 3")
+	f.IntVar(&o.Runs, "runs", 1, "how often they are killed and started in each way")
 	f.StringVar(&o.JSON, "json", "", "also write the figures to this file")
 	return c
 }
@@ -90,8 +91,8 @@ func restart(ctx context.Context, o *measure.Options, nodes int, bytes int64) (*
 	if err := o.ValidateCommon(); err != nil {
 		return nil, err
 	}
-	if nodes != 1 && nodes != 3 || bytes < 1 {
-		return nil, fmt.Errorf("--nodes is 1 or 3, and --gib more than 0")
+	if nodes != 1 && nodes != 3 || bytes < 1 || o.Runs < 1 {
+		return nil, fmt.Errorf("--nodes is 1 or 3, and --gib and --runs are more than 0")
 	}
 	if err := room(o.Dir, int64(nodes)*bytes); err != nil {
 		return nil, err
@@ -127,7 +128,7 @@ func (r *Restart) measure(ctx context.Context, b *measure.Bench, bytes int64) er
 		measure.Say("only root can empty the page cache: there is no start without it")
 		starts = starts[:1]
 	}
-	for _, forget := range starts {
+	for _, forget := range slices.Repeat(starts, b.Runs) {
 		start, err := restartAll(ctx, b, forget)
 		if err != nil {
 			return err

@@ -29,8 +29,10 @@ type Plan struct {
 type Day struct {
 	Acknowledged []*measure.Latency `json:"acknowledged_ms"` // by window
 	Read         []*measure.Latency `json:"read_ms"`         // by a member of the group
-	Records      int64              `json:"records"`         // that were acknowledged, and read
-	CaughtUp     float64            `json:"caught_up_mib_per_second"`
+	// by window but for the last: the share of the processors' time that the machine's host took
+	Stolen   []float64 `json:"stolen"`
+	Records  int64     `json:"records"` // that were acknowledged, and read
+	CaughtUp float64   `json:"caught_up_mib_per_second"`
 }
 
 // Run lives a day on a topic of its own. A record that is refused, or that the group passes over,
@@ -84,31 +86,33 @@ func (p Plan) live(ctx context.Context, b *measure.Bench, producer *kgo.Client, 
 	var unread error
 	meanwhile, end := context.WithCancel(ctx)
 	behind.Go(func() { d.CaughtUp, unread = catchUp(meanwhile, b, p.Pause) })
-	sent, err := p.produce(ctx, b, producer, acknowledged)
+	err := p.produce(ctx, b, producer, acknowledged, &d)
 	end()
 	behind.Wait()
 	if err := errors.Join(err, unread); err != nil {
 		return nil, err
 	}
-	if err := g.Await(ctx, before+sent); err != nil {
+	if err := g.Await(ctx, before+d.Records); err != nil {
 		return nil, err
 	}
-	d.Records, d.Acknowledged, d.Read = sent, acknowledged.latencies(), read.latencies()
+	d.Acknowledged, d.Read = acknowledged.latencies(), read.latencies()
 	return &d, nil
 }
 
 // settled is how long after its end a window is told of.
 const settled = time.Second
 
-// produce writes records whose values begin with when they were due, and tells how many.
-func (p Plan) produce(ctx context.Context, b *measure.Bench, cl *kgo.Client, took *windows) (sent int64, err error) {
-	first, told := measure.FirstError{}, 0
-	err = measure.Pace(ctx, p.Rate, b.For, func(due time.Time) {
-		if took.of(due.Add(-settled)) > told {
-			go took.tell(told) // it sorts, and the next record is due
-			told++
+// produce writes records whose values begin with when they were due. It fills in the day's Records
+// and Stolen.
+func (p Plan) produce(ctx context.Context, b *measure.Bench, cl *kgo.Client, took *windows, d *Day) error {
+	first, ticks := measure.FirstError{}, measure.ReadTicks()
+	err := measure.Pace(ctx, p.Rate, b.For, func(due time.Time) {
+		if over := len(d.Stolen); took.of(due.Add(-settled)) > over {
+			now := measure.ReadTicks()
+			d.Stolen, ticks = append(d.Stolen, now.StolenSince(ticks)), now
+			go took.tell(over, d.Stolen[over]) // it sorts, and the next record is due
 		}
-		sent++
+		d.Records++
 		cl.Produce(ctx, &kgo.Record{Value: b.Payload.Timed(int64(due.Sub(took.begin)))}, func(_ *kgo.Record, err error) {
 			if err != nil {
 				first.Set(err)
@@ -120,7 +124,7 @@ func (p Plan) produce(ctx context.Context, b *measure.Bench, cl *kgo.Client, too
 	if err == nil {
 		err = cl.Flush(ctx)
 	}
-	return sent, errors.Join(err, first.Get())
+	return errors.Join(err, first.Get())
 }
 
 func millis(d time.Duration) *string { return new(strconv.FormatInt(d.Milliseconds(), 10)) }

@@ -36,7 +36,7 @@ func Floods(ctx context.Context, b *Bench, clients int, linger time.Duration, on
 	first := FirstError{}
 	begin := time.Now()
 	for range clients {
-		cl, err := b.Client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger))
+		cl, err := b.Client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger), kgo.MaxBufferedRecords(buffered(clients, b.Record)))
 		if err != nil {
 			return nil, err
 		}
@@ -56,6 +56,12 @@ func Floods(ctx context.Context, b *Bench, clients int, linger time.Duration, on
 	}
 	*b.Flooded = Flood{topic, acked.Load()}
 	return &Sample{Records: acked.Load(), Bytes: acked.Load() * int64(b.Record), Seconds: time.Since(begin).Seconds()}, nil
+}
+
+// buffered is how many records each client of a flood may hold. A run lasts until they are
+// acknowledged, so together they hold 64 MiB at most.
+func buffered(clients, record int) int {
+	return max(min(mostBuffered, 64*MiB/record/clients), 1)
 }
 
 // betweenLooks is how many records a flood sends between two looks at the clock.

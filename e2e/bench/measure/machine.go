@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"strings"
 )
 
@@ -37,6 +38,29 @@ func LineOf(path, name string) string {
 		}
 	}
 	return ""
+}
+
+// Ticks are the time of all processors since the machine started, and what of it was stolen: the
+// host of a virtual machine gave it to others though there was work here.
+type Ticks struct{ all, stolen int64 }
+
+// muchStolen is the share of stolen time from which on a run says so.
+const muchStolen = 0.05
+
+// ReadTicks asks /proc; they are zero where there is none.
+func ReadTicks() (t Ticks) {
+	const steal = 7 // the columns behind it count time of the first ones again, see proc_stat(5)
+	fields := strings.Fields(LineOf("/proc/stat", "cpu "))
+	for _, field := range fields[:min(steal+1, len(fields))] {
+		t.stolen, _ = strconv.ParseInt(field, 10, 64)
+		t.all += t.stolen
+	}
+	return t
+}
+
+// StolenSince is the share of the time since then that was stolen, 0 to 1.
+func (t Ticks) StolenSince(before Ticks) float64 {
+	return float64(t.stolen-before.stolen) / float64(max(t.all-before.all, 1))
 }
 
 // fileSystem returns the type of the file system that holds a directory: that of the longest mount

@@ -17,6 +17,7 @@ type moment struct {
 	nodes  []Usage
 	client Usage
 	stages []stages.Reading
+	ticks  Ticks
 }
 
 // Measure runs once, between two looks at the processes.
@@ -47,7 +48,7 @@ func (b *Bench) Measure(ctx context.Context, p Planned, profiled bool) (*Sample,
 // fill adds what happened between two moments.
 func (s *Sample) fill(before, after *moment) {
 	s.Client = after.client.since(before.client)
-	s.Stages = stages.Reading{}
+	s.Stages, s.Stolen = stages.Reading{}, after.ticks.StolenSince(before.ticks)
 	for i := range after.nodes {
 		s.Nodes = append(s.Nodes, after.nodes[i].since(before.nodes[i]))
 		s.Stages = s.Stages.Plus(after.stages[i].Since(before.stages[i]))
@@ -55,7 +56,7 @@ func (s *Sample) fill(before, after *moment) {
 }
 
 func (b *Bench) look(ctx context.Context) (*moment, error) {
-	m := &moment{}
+	m := &moment{ticks: ReadTicks()}
 	for _, n := range b.Cluster.Nodes {
 		u, err := ReadUsage(n.Pid())
 		if err != nil {

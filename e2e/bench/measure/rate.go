@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // rates plans an open loop for every rate.
@@ -21,7 +23,8 @@ func rates(o *Options) (all []Planned) {
 
 // OpenLoop produces at a rate. Latencies count from when a record was due.
 func OpenLoop(ctx context.Context, b *Bench, rate int, linger time.Duration) (*Sample, error) {
-	cl, err := b.Client(kgo.DefaultProduceTopic(b.Topic(b.Partitions)), kgo.MaxBufferedRecords(1<<20), kgo.ProducerLinger(linger))
+	var sent requests
+	cl, err := b.Client(kgo.DefaultProduceTopic(b.Topic(b.Partitions)), kgo.MaxBufferedRecords(1<<20), kgo.ProducerLinger(linger), kgo.WithHooks(&sent))
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +58,17 @@ func OpenLoop(ctx context.Context, b *Bench, rate int, linger time.Duration) (*S
 		return nil, err
 	}
 	n := int64(len(latencies))
-	return &Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: LatencyOf(latencies)}, nil
+	return &Sample{Records: n, Requests: sent.Load(), Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: LatencyOf(latencies)}, nil
+}
+
+// requests counts the produce requests of a client.
+type requests struct{ atomic.Int64 }
+
+// OnBrokerWrite implements kgo.HookBrokerWrite.
+func (r *requests) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Produce.Int16() {
+		r.Add(1)
+	}
 }
 
 // Connect has a client's connections and producer id made before anything is measured: one record

@@ -32,7 +32,7 @@ func (b *Bench) With(change func(*Options)) *Bench {
 	other, o := *b, *b.Options
 	change(&o)
 	other.Options = &o
-	if o.Record != b.Record {
+	if o.Record != b.Record || o.Codec != b.Codec {
 		other.Payload = newPayload(o.Record, o.Codec != "")
 	}
 	return &other
@@ -157,6 +157,9 @@ func (b *Bench) Topic(partitions int32) string {
 	return name
 }
 
+// mostBuffered is how many records a client holds that are not acknowledged yet.
+const mostBuffered = 32 << 10
+
 // Client is a franz-go client as an application would have it, but for what the options say.
 func (b *Bench) Client(options ...kgo.Opt) (*kgo.Client, error) {
 	base := []kgo.Opt{
@@ -166,7 +169,7 @@ func (b *Bench) Client(options ...kgo.Opt) (*kgo.Client, error) {
 		kgo.ProducerBatchMaxBytes(b.Batch),
 		kgo.ProducerLinger(0),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
-		kgo.MaxBufferedRecords(32 << 10),
+		kgo.MaxBufferedRecords(mostBuffered),
 	}
 	return kgo.NewClient(slices.Concat(base, b.Login, options)...)
 }

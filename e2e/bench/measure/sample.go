@@ -14,8 +14,14 @@ type Sample struct {
 	Bytes   int64    `json:"bytes"`   // of their values
 	Seconds float64  `json:"seconds"` // from the first record to the last answer
 	Latency *Latency `json:"latency_ms,omitempty"`
+	// Requests are those that carried the records, where they were counted.
+	Requests int64 `json:"requests,omitempty"`
 	// Figures are what else was measured, by name.
 	Figures map[string]float64 `json:"figures,omitempty"`
+
+	// Stolen is the share of the processors' time, 0 to 1, that the host of this virtual machine gave
+	// to others meanwhile. Latencies are the host's from a few hundredths on.
+	Stolen float64 `json:"stolen,omitempty"`
 
 	Nodes  []Usage        `json:"nodes"`  // by node id
 	Client Usage          `json:"client"` // this process
@@ -54,12 +60,24 @@ func (s *Sample) MiBPerSec() float64 { return float64(s.Bytes) / MiB / s.Seconds
 func (s *Sample) gib() float64       { return float64(s.Bytes) / GiB }
 
 // CpuPerGiB are the CPU seconds of all nodes for a GiB of values.
-func (s *Sample) CpuPerGiB() float64 {
-	var cpu float64
-	for _, n := range s.Nodes {
-		cpu += n.CPU
+func (s *Sample) CpuPerGiB() float64 { return s.cpu() / s.gib() }
+
+// CpuPerRequest are the CPU milliseconds of all nodes for a request; 0 if none were counted.
+func (s *Sample) CpuPerRequest() float64 {
+	if s.Requests == 0 {
+		return 0
 	}
-	return cpu / s.gib()
+	return 1000 * s.cpu() / float64(s.Requests)
+}
+
+// CpuPerRecord are the CPU milliseconds of all nodes for a record.
+func (s *Sample) CpuPerRecord() float64 { return 1000 * s.cpu() / float64(s.Records) }
+
+func (s *Sample) cpu() (seconds float64) {
+	for _, n := range s.Nodes {
+		seconds += n.CPU
+	}
+	return seconds
 }
 
 // clientPerGiB are the CPU seconds of this process for a GiB of values.
@@ -101,5 +119,9 @@ func (s *Sample) String() string {
 	if l := s.Latency; l != nil {
 		line += fmt.Sprintf(", p50 %.2f p99 %.2f p99.9 %.2f ms", l.P50, l.P99, l.P999)
 	}
-	return line + fmt.Sprintf(", %.1f CPU s/GiB of the nodes", s.CpuPerGiB())
+	line += fmt.Sprintf(", %.1f CPU s/GiB of the nodes", s.CpuPerGiB())
+	if s.Stolen >= muchStolen {
+		line += fmt.Sprintf("; THE HOST TOOK %.0f %% OF THE PROCESSORS", 100*s.Stolen)
+	}
+	return line
 }

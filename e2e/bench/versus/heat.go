@@ -55,7 +55,7 @@ func (o *versusOptions) compare(ctx context.Context) (*Duel, error) {
 func (o *versusOptions) groups() (wanted []group) {
 	all := groupsOfLoad
 	if o.Life {
-		all = append([]group{{"life", RowsOfLife}}, groupsOfMembers...)
+		all = slices.Concat([]group{{"life", RowsOfLife}, groupOfTenThousand}, groupsOfMembers)
 	}
 	for _, g := range all {
 		g.rows = slices.DeleteFunc(slices.Clone(g.rows), func(r row) bool { return !o.Wanted(r.name) })
@@ -100,7 +100,7 @@ func (o *versusOptions) heat(ctx context.Context, g group, all []contestant) (*H
 		Settle()
 		measure.Say(" %s", c.name)
 		t := &Turn{Contestant: c.name, Samples: map[string]*measure.Sample{}}
-		if err := o.turn(ctx, c, g.rows, t); err != nil {
+		if err := o.turn(ctx, c, g, t); err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", c.name, err))
 		}
 		if len(t.Samples) > 0 {
@@ -122,7 +122,7 @@ func Settle() { unix.Sync() }
 
 // turn starts a cluster of one contestant on empty directories and runs rows against it. The
 // cluster is killed and deleted behind them.
-func (o *versusOptions) turn(ctx context.Context, k contestant, rows []row, t *Turn) error {
+func (o *versusOptions) turn(ctx context.Context, k contestant, g group, t *Turn) error {
 	return measure.Guarded(func(h *measure.Host) error {
 		settings := []cluster.Option{cluster.NoVerify(), cluster.As(k.flavor)}
 		for _, name := range slices.Sorted(maps.Keys(k.settings)) {
@@ -135,7 +135,13 @@ func (o *versusOptions) turn(ctx context.Context, k contestant, rows []row, t *T
 			}
 			settings = append(settings, cluster.FirstBinary(binary))
 		}
-		err := o.all(ctx, measure.NewBench(&o.Options, cluster.New(h, 3, settings...)), rows, t)
+		c := cluster.New(h, 3, settings...)
+		if setup := setups[g.name]; setup != nil {
+			if err := setup(h, c); err != nil {
+				return err
+			}
+		}
+		err := o.all(ctx, measure.NewBench(&o.Options, c), g.rows, t)
 		if ctx.Err() != nil {
 			return nil // of what failed data and logs are kept, and this is nobody's failure
 		}
@@ -178,3 +184,11 @@ func Start(b *measure.Bench) {
 	}
 	b.Cluster.WaitReady()
 }
+
+// Setup changes the nodes of a cluster before they are started.
+type Setup func(*measure.Host, *cluster.Cluster) error
+
+// setups are those of the groups that have one, by their names.
+var setups = map[string]Setup{"10ms": Apart(10 * time.Millisecond), "50ms": Apart(50 * time.Millisecond), "confined": confined(512)}
+
+func isKafka(c *cluster.Cluster) bool { return c.Flavor() == cluster.Kafka{}.Name() }

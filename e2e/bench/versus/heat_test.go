@@ -31,7 +31,7 @@ func TestSixHeatsHaveAllOrdersOfThree(t *testing.T) {
 // Names of rows are keys of what a file holds, and those of groups say which order is next.
 func TestNamesOfRowsAndGroupsAreUnique(t *testing.T) {
 	rows, groups := rowNames(allRows()), []string{}
-	for _, g := range slices.Concat(groupsOfLoad, groupsOfMembers) {
+	for _, g := range slices.Concat(groupsOfLoad, []group{groupOfTenThousand}, groupsOfMembers) {
 		groups = append(groups, g.name)
 	}
 	for _, names := range [][]string{rows, groups} {
@@ -84,6 +84,15 @@ func TestEverybodyGoesFirst(t *testing.T) {
 			if first[i] == 0 {
 				t.Errorf("of %d the one at %d never goes first in %d heats", n, i, 2*n)
 			}
+		}
+	}
+}
+
+// A setup that names no group would leave that group's nodes near, or unconfined, without a word.
+func TestSetupsAreOfGroups(t *testing.T) {
+	for name := range setups {
+		if !slices.ContainsFunc(groupsOfLoad, func(g group) bool { return g.name == name }) {
+			t.Errorf("there is no group %q", name)
 		}
 	}
 }

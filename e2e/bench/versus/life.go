@@ -40,6 +40,22 @@ var RowsOfLife = []row{
 	}},
 }
 
+// groupOfTenThousand is the loss of a node among as many partitions as two processors carry.
+var groupOfTenThousand = group{"ten-thousand", []row{
+	{"crowd-10000", started(Crowd(10_000)), []figure{
+		{"10,000 partitions: created and in sync", "s", named("create"), false, nil},
+		{"  processor time of an idle node", "%", named("cpu"), false, []goal{{"", 5}}},
+		{"  kill -9 of a node: p99 of the longest gaps of its partitions", "ms", named("gap_p99"), false, []goal{{"", 1000}}},
+		{"  partitions of other leaders with a gap", "", named("gap_others"), false, []goal{{"", 0}}},
+		{"  restart → ready", "s", named("restart"), false, nil},
+	}},
+}}
+
+// started is a run on a cluster that it starts first.
+func started(r action) action {
+	return func(ctx context.Context, b *measure.Bench) (*measure.Sample, error) { Start(b); return r(ctx, b) }
+}
+
 // Form starts nodes on empty directories and waits for the first write that all three hold, then
 // looks how idle they are.
 func Form(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {

@@ -116,6 +116,7 @@ func (d *Duel) print(w io.Writer) {
 	fmt.Fprintf(w, "raw, medians over %d heats: append + fdatasync of 16 KiB %.2f ms, of 1 MiB %.0f MiB/s; loopback round trip %.3f ms\n\n", len(d.Heats),
 		d.raw(func(r *measure.Raw) float64 { return r.Disk[0].Latency.P50 }), d.raw(func(r *measure.Raw) float64 { return r.Disk[2].MiBs }),
 		d.raw(func(r *measure.Raw) float64 { return r.Loopback.P50 }))
+	d.printStolen(w)
 	t := measure.Table(w)
 	all := d.compared()
 	others := []string{kafkaName, flushedName}
@@ -134,6 +135,21 @@ func (d *Duel) print(w io.Writer) {
 		fmt.Fprintf(t, "%d\t%s\t\n", c.runs[troupeName], d.verdicts(c, all))
 	}
 	t.Flush()
+}
+
+// printStolen tells how much of the processors' time the machine's host took during the runs.
+func (d *Duel) printStolen(w io.Writer) {
+	var shares []float64
+	for _, h := range d.Heats {
+		for _, t := range h.Turns {
+			for _, s := range t.Samples {
+				shares = append(shares, 100*s.Stolen)
+			}
+		}
+	}
+	if slices.Sort(shares); len(shares) > 0 && shares[len(shares)-1] > 0 {
+		fmt.Fprintf(w, "the host took %.0f %% of the processors in the median run, %.0f %% in the worst\n\n", shares[len(shares)/2], shares[len(shares)-1])
+	}
 }
 
 // raw is the median of something of the machine over all heats.

@@ -56,18 +56,21 @@ type group struct {
 var groupsOfLoad = []group{
 	{"rates", []row{
 		{"rate-2000", atRate(2000, 0), []figure{
-			{"open loop, 2,000/s, 16 partitions: p50", "ms", p50, false, []goal{{kafkaName, 0.4}}},
-			{"  p99", "ms", p99, false, []goal{{kafkaName, 0.25}}},
+			{"open loop, 2,000/s, 16 partitions: p50", "ms", p50, false, []goal{{kafkaName, 0.4}, {"", 1.5}}},
+			{"  p99", "ms", p99, false, []goal{{kafkaName, 0.25}, {"", 5}}},
+			{"  processor time of the nodes for a request", "ms", (*measure.Sample).CpuPerRequest, false, []goal{{"", 0.3}}},
+			{"  for a record", "ms", (*measure.Sample).CpuPerRecord, false, nil},
+			{"  written by a node for a byte", "B", (*measure.Sample).WrittenPerGiB, false, []goal{{"", 2.3}}},
 		}},
 		{"one", measure.OneByOne, []figure{
-			{"one record at a time: p50", "ms", p50, false, []goal{{kafkaName, 1}}},
-			{"  p99", "ms", p99, false, []goal{{kafkaName, 0.5}}},
+			{"one record at a time: p50", "ms", p50, false, []goal{{kafkaName, 1}, {"", 0.6}}},
+			{"  p99", "ms", p99, false, []goal{{kafkaName, 0.5}, {"", 2}}},
 		}},
 		{"rate-1000", single(atRate(1000, 0)), []figure{
 			{ownRate, "ms", p50, false, nil},
 		}},
 		{"rate-54000", atRate(54000, 0), []figure{
-			{"open loop, 54,000/s, 16 partitions: p99", "ms", p99, false, []goal{{kafkaName, 0.25}}},
+			{"open loop, 54,000/s, 16 partitions: p99", "ms", p99, false, []goal{{kafkaName, 0.25}, {"", 25}}},
 		}},
 	}},
 	{"many", []row{
@@ -86,27 +89,61 @@ var groupsOfLoad = []group{
 	}},
 	{"flood", []row{
 		{"flood", measure.Flooding(0), []figure{
-			{"flood, 16 partitions, no linger", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 1}, {flushedName, 2}}},
-			{"  processor time of the nodes", "s/GiB", (*measure.Sample).CpuPerGiB, false, []goal{{kafkaName, 0.6}}},
-			{"  written by a node for a byte", "B", (*measure.Sample).WrittenPerGiB, false, nil},
-			{"  resident memory of the largest node", "MiB", (*measure.Sample).Resident, false, nil},
-			{"  of it anonymous", "MiB", (*measure.Sample).Memory, false, nil},
+			{ownFlood, "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}, {flushedName, 2}, {"", 200}}},
+			{"  processor time of the nodes", "s/GiB", (*measure.Sample).CpuPerGiB, false, []goal{{kafkaName, 0.45}, {"", 7}}},
+			{"  written by a node for a byte", "B", (*measure.Sample).WrittenPerGiB, false, []goal{{"", 1.15}}},
+			{"  resident memory of the largest node", "MiB", (*measure.Sample).Resident, false, []goal{{"", 600}}},
+			{"  of it anonymous", "MiB", (*measure.Sample).Memory, false, []goal{{"", 200}}},
 		}},
 		{"consume", measure.Consume, []figure{
-			{"consume from the start, just written", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 0.9}}},
+			{"consume from the start, just written", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}, {"", 1100}}},
 		}},
 		{"consume-cold", measure.ColdConsume, []figure{
-			{"consume from the start, cold after restart", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 0.5}}},
+			{"consume from the start, cold after restart", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 1}}},
 		}},
 	}},
 	{"flood-two", []row{
-		{"flood-two", twoFloods, []figure{
-			{"flood, two clients, 5 ms linger", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{flushedName, 2}}},
+		{"flood-two", floods(2), []figure{
+			{"flood, two clients, 5 ms linger", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}, {flushedName, 2}, {"", 227}}},
 		}},
 	}},
 	{"flood-many", []row{
 		{"flood-1000", thousand(measure.Flooding(0)), []figure{
 			{"flood, 1,000 partitions", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 4}}},
+		}},
+	}},
+	{"shapes", []row{
+		{"flood-100B", sized(100, measure.Flooding(5*time.Millisecond)), floodOf("100 B records, 5 ms linger")},
+		{"flood-lz4", compressed("lz4", measure.Flooding(5*time.Millisecond)), floodOf("lz4 from the client, 5 ms linger")},
+		{"flood-zstd", compressed("zstd", measure.Flooding(5*time.Millisecond)), floodOf("zstd from the client, 5 ms linger")},
+		{"flood-100KB", sized(100_000, measure.Flooding(0)), floodOf("100 KB records")},
+	}},
+	{"clients", []row{
+		{"mixed", mixed, []figure{
+			{"2,000/s, 5 ms linger, a group and who catches up: p50", "ms", p50, false, nil},
+			{"  p99", "ms", p99, false, nil},
+			{"  until the group has it: p99", "ms", named("read_p99"), false, nil},
+			{"  who catches up", "MiB/s", named("caught_up"), true, nil},
+		}},
+		{"flood-100", changed(floods(100), func(o *measure.Options) { o.Partitions = 100 }), floodOf("100 producers, 100 partitions, 5 ms linger")},
+		{"consume-100", measure.ConsumeEach, []figure{
+			{"100 consumers read that from the start", "MiB/s", (*measure.Sample).MiBPerSec, true, nil},
+		}},
+	}},
+	{"10ms", []row{
+		{"one-10ms", measure.OneByOne, []figure{
+			{"10 ms apart, one record at a time: p50", "ms", p50, false, []goal{{"", 11}}},
+		}},
+	}},
+	{"50ms", []row{
+		{"flood-50ms", changed(measure.Flooding(0), func(o *measure.Options) { o.Partitions, o.Batch = 1, 1_000_000 }), []figure{
+			{"50 ms apart, flood of one partition, batches of 1 MB", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{"", 50}}},
+		}},
+	}},
+	{"confined", []row{
+		{"flood-confined", measure.Flooding(0), []figure{
+			{"flood of nodes of 256 MiB in control groups of 512", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{ownFlood, 0.7}}},
+			{"  resident memory of the largest node", "MiB", (*measure.Sample).Resident, false, nil},
 		}},
 	}},
 	{"transactions", []row{
@@ -138,7 +175,8 @@ var groupsOfLoad = []group{
 	}},
 	{"java", []row{
 		{"java-produce", javaProduce, []figure{
-			{"Kafka's ProducerPerformance, 16 partitions", "MiB/s", (*measure.Sample).MiBPerSec, true, nil},
+			{"Kafka's ProducerPerformance, 16 partitions", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}}},
+			{"  processor time of the nodes", "s/GiB", (*measure.Sample).CpuPerGiB, false, []goal{{kafkaName, 0.45}}},
 			{"  p99", "ms", p99, false, nil},
 		}},
 		{"java-consume", javaConsume, []figure{
@@ -149,6 +187,14 @@ var groupsOfLoad = []group{
 			{"  p99", "ms", p99, false, nil},
 		}},
 	}},
+}
+
+// floodOf are the figures of a flood. Bytes are those of values before they are compressed.
+func floodOf(what string) []figure {
+	return []figure{
+		{"flood, " + what, "MiB/s", (*measure.Sample).MiBPerSec, true, nil},
+		{"  processor time of the nodes", "s/GiB", (*measure.Sample).CpuPerGiB, false, nil},
+	}
 }
 
 // transactionsOf are the figures of producers that write one transaction after the other.
@@ -176,16 +222,22 @@ func acceptedBy(who string) []figure {
 // allRows are those of all groups.
 func allRows() []row {
 	all := slices.Clone(RowsOfLife)
-	for _, g := range slices.Concat(groupsOfLoad, groupsOfMembers) {
+	for _, g := range slices.Concat(groupsOfLoad, []group{groupOfTenThousand}, groupsOfMembers) {
 		all = append(all, g.rows...)
 	}
 	return all
 }
 
-const ownRate = "1,000/s on 1 partition: p50"
+// Titles of figures that goals of others name.
+const (
+	ownRate  = "1,000/s on 1 partition: p50"
+	ownFlood = "flood, 16 partitions, no linger"
+)
 
-func twoFloods(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-	return measure.Floods(ctx, b, 2, 5*time.Millisecond, b.InTime)
+func floods(clients int) action {
+	return func(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
+		return measure.Floods(ctx, b, clients, 5*time.Millisecond, b.InTime)
+	}
 }
 
 type action = func(context.Context, *measure.Bench) (*measure.Sample, error)
@@ -197,7 +249,15 @@ func changed(r action, change func(*measure.Options)) action {
 
 func thousand(r action) action { return changed(r, func(o *measure.Options) { o.Partitions = 1000 }) }
 func single(r action) action   { return changed(r, func(o *measure.Options) { o.Partitions = 1 }) }
-func small(r action) action    { return changed(r, func(o *measure.Options) { o.Record = 256 }) }
+func small(r action) action    { return sized(256, r) }
+
+func sized(bytes int, r action) action {
+	return changed(r, func(o *measure.Options) { o.Record = bytes })
+}
+
+func compressed(codec string, r action) action {
+	return changed(r, func(o *measure.Options) { o.Codec = codec })
+}
 
 func atRate(rate int, linger time.Duration) action {
 	return func(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
