@@ -1,6 +1,9 @@
 package topology
 
 import (
+	"math"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,6 +19,11 @@ const (
 	MaxTasks         = 100_000 // of all subtopologies; each may read the largest topic there is
 	// of a subtopology's id, which all that is said of tasks repeats; it is a number in Kafka Streams
 	maxIDBytes = 32
+	// Java's clients read no string of more than 32,767 bytes, nor an answer that has one, and those
+	// that describe groups are other people's. A status names several topics; one whose name is only
+	// too long to be made is told of there, as by Kafka.
+	maxNameBytes    = 1000
+	maxSettingBytes = math.MaxInt16 // of its name, and of its value
 )
 
 // Check tells why a topology cannot be one, nil if it can.
@@ -25,6 +33,9 @@ func Check(t *Topology) *protocol.Error {
 	}
 	if len(Append(nil, t)) > MaxBytes {
 		return protocol.Errorf(kerr.StreamsInvalidTopology, "A topology has at most %d bytes.", MaxBytes)
+	}
+	if err := checkWords(t); err != nil {
+		return err
 	}
 	ids, read := make(map[string]bool), make(map[string]bool)
 	for i := range t.Subtopologies {
@@ -46,6 +57,23 @@ func Check(t *Topology) *protocol.Error {
 		}
 		if err := checkTopics(s); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkWords looks at how long the names and settings of topics are.
+func checkWords(t *Topology) *protocol.Error {
+	if slices.ContainsFunc(Topics(t), func(name string) bool { return len(name) > maxNameBytes }) {
+		return protocol.Errorf(kerr.StreamsInvalidTopology, "The name of a topic in a topology has at most %d bytes.", maxNameBytes)
+	}
+	for _, s := range t.Subtopologies {
+		for _, topic := range slices.Concat(s.StateChangelogTopics, s.RepartitionSourceTopics) {
+			for _, c := range topic.Configs {
+				if max(len(c.Key), len(c.Value)) > maxSettingBytes {
+					return protocol.Errorf(kerr.StreamsInvalidTopology, "A setting of topic %s has more than %d bytes.", topic.Topic, maxSettingBytes)
+				}
+			}
 		}
 	}
 	return nil

@@ -2,6 +2,8 @@ package topology
 
 import (
 	"fmt"
+	"math"
+	"reflect"
 	"strings"
 	"testing"
 	"unsafe"
@@ -122,6 +124,41 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: it is taken for a topology", name)
 		}
 	}
+}
+
+// Whichever string of a topology is too long for Java's clients, it is refused: they could not read
+// an answer that describes its group among others.
+func TestNoStringOfATopologyIsTooLongToBeRead(t *testing.T) {
+	good := &Topology{Subtopologies: []Subtopology{sub("0", "in", "", "r", "", true), sub("1", "", "r", "", "log", true)}}
+	good.Subtopologies[1].StateChangelogTopics[0].Configs = make([]kmsg.TopicInfoConfig, 1)
+	good.Subtopologies[1].RepartitionSourceTopics[0].Configs = make([]kmsg.TopicInfoConfig, 1)
+	all := stringsOf(reflect.ValueOf(good).Elem())
+	if err := Check(good); err != nil || len(all) != 10 {
+		t.Fatalf("%d strings, %v", len(all), err)
+	}
+	for i, s := range all {
+		was := s.String()
+		if s.SetString(strings.Repeat("x", math.MaxInt16+1)); Check(good) == nil {
+			t.Errorf("string %d, which was %q, may have 32,768 bytes", i, was)
+		}
+		s.SetString(was)
+	}
+}
+
+func stringsOf(v reflect.Value) (all []reflect.Value) {
+	switch v.Kind() {
+	case reflect.String:
+		return []reflect.Value{v}
+	case reflect.Slice:
+		for i := range v.Len() {
+			all = append(all, stringsOf(v.Index(i))...)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			all = append(all, stringsOf(v.Field(i))...)
+		}
+	}
+	return all
 }
 
 // TestSizeIsWhatIsTaken: some of what is short on the wire is not in memory.
