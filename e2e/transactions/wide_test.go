@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -48,9 +47,6 @@ func TestAWideTransaction(t *testing.T) {
 // TestTheWidestTransaction has as many partitions as a transaction may, on a real node and by both
 // versions. With one more it is aborted, and nothing of it is seen.
 func TestTheWidestTransaction(t *testing.T) {
-	if os.Getenv("E2E_LONG") == "" {
-		t.Skip("10,000 partitions take long: set E2E_LONG")
-	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	c := cluster.Start(t, 1)
