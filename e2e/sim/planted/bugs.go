@@ -78,13 +78,13 @@ var Bugs = []Bug{
 		New: "	if planted.Is(\"ack-on-append\") {\n		m.Done(done)\n		return nil\n	}\n	c.wait(waiting{at.Until, done, m.Done})\n",
 	},
 	{
-		Name: "deposed-acks", Seeds: 60, File: "actors/replica/records.go",
+		Name: "deposed-acks", Seeds: 60, Seed: 1, File: "actors/replica/records.go",
 		Why: "a deposed leader answers for what the next one wrote in the place of its own",
 		Old: "func (c *records) fail(cause *protocol.Error) {\n",
 		New: "func (c *records) fail(cause *protocol.Error) {\n	if planted.Is(\"deposed-acks\") {\n		return\n	}\n",
 	},
 	{
-		Name: "truncation-forgets", Seeds: 140, Seed: 1, File: "raft/partition/partition.go",
+		Name: "truncation-forgets", Seeds: 140, Seed: 26, File: "raft/partition/partition.go",
 		Why: "a truncated tail stays in the machine: its offsets are counted although its entries are gone",
 		Old: "	for n := len(p.tail); n > 0 && p.tail[n-1].index >= from; n = len(p.tail) {\n",
 		New: "	if planted.Is(\"truncation-forgets\") && len(p.tail) > 0 && p.tail[len(p.tail)-1].index >= from {\n		p.tail[len(p.tail)-1].index = from - 1\n		return\n	}\n	for n := len(p.tail); n > 0 && p.tail[n-1].index >= from; n = len(p.tail) {\n",
@@ -108,7 +108,7 @@ var Bugs = []Bug{
 		New: "	return decision{found: len(wait) == 0 || planted.Is(\"impatient-founder\") && len(wait) < len(expected)/2+1, founders: founders, wait: wait}, nil\n",
 	},
 	{
-		Name: "rotten-votes", Seeds: 40, Seed: 1, File: "storage/memory/crash.go",
+		Name: "rotten-votes", Seeds: 40, File: "storage/memory/crash.go",
 		Why: "a replica whose log has holes is not noticed, and votes",
 		Old: "func (r *replica) prove() error {\n",
 		New: "func (r *replica) prove() error {\n	if planted.Is(\"rotten-votes\") {\n		return nil\n	}\n",
@@ -166,7 +166,7 @@ var Bugs = []Bug{
 		}},
 	},
 	{
-		Name: "early-commits", World: "many", Seeds: 24, Seed: 1, File: "raft/group/offsets/commit.go",
+		Name: "early-commits", World: "many", Seeds: 24, Seed: 8, File: "raft/group/offsets/commit.go",
 		Why: "a commit is answered when it is in the coordinator's memory",
 		Old: "	reply = c.Request(r.Group, reply, refuse)\n	g := c.groups[r.Group]\n	if err := mayCommit(",
 		New: "	if !planted.Is(\"early-commits\") {\n		reply = c.Request(r.Group, reply, refuse)\n	}\n	g := c.groups[r.Group]\n	if err := mayCommit(",
@@ -178,7 +178,7 @@ var Bugs = []Bug{
 		New: "	if !c.memory.Room(grows) {\n		if planted.Is(\"roomless-commits\") {\n			reply(out)\n			return\n		}\n		reply(",
 	},
 	{
-		Name: "abandoned-joins", World: "many", Seeds: 24, Seed: 1, File: "raft/group/classic/kind.go",
+		Name: "abandoned-joins", World: "many", Seeds: 24, Seed: 4, File: "raft/group/classic/kind.go",
 		Why: "a coordinator that moves leaves its members waiting",
 		Old: "		m.refuse(cause)\n",
 		New: "		if !planted.Is(\"abandoned-joins\") {\n			m.refuse(cause)\n		}\n",
@@ -227,7 +227,7 @@ var Bugs = []Bug{
 		New: "			if part.ErrorCode != 0 && planted.Is(\"kept-budget\") {\n				return\n			}\n			if part.ErrorCode != 0 {\n				p.call.Refuse(",
 	},
 	{
-		Name: "two-replicas", World: "young", Seeds: 75, Seed: 10, File: "actors/api/new_topic.go",
+		Name: "two-replicas", World: "young", Seeds: 75, Seed: 6, File: "actors/api/new_topic.go",
 		Why: "topics that are created while the cluster forms get as many replicas as there are nodes then, for ever",
 		Old: "	n.replicas = min(n.wanted, max(1, c.Image().Homes()))\n",
 		New: "	n.replicas = min(n.wanted, max(1, c.Image().Homes()))\n	if planted.Is(\"two-replicas\") {\n		n.wanted = n.replicas\n	}\n",
@@ -238,7 +238,7 @@ var Bugs = []Bug{
 		}},
 	},
 	{
-		Name: "lost-end", World: "logs", Seeds: 48, Seed: 5, File: "raft/partition/sweep.go",
+		Name: "lost-end", World: "logs", Seeds: 48, Seed: 2, File: "raft/partition/sweep.go",
 		Why: "a cleaning leaves nothing of the last batch when all its records go, so that no reader comes to the end of the log",
 		Old: "	if s.emptied != nil {\n",
 		New: "	if s.emptied != nil && !planted.Is(\"lost-end\") {\n",
@@ -255,25 +255,25 @@ var Bugs = []Bug{
 		New: "		if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto && !(planted.Is(\"live-tombstones\") && r.Null) {\n",
 	},
 	{
-		Name: "first-of-key", World: "logs", Seeds: 8, Seed: 1, File: "raft/partition/sweep.go",
+		Name: "first-of-key", World: "logs", Seeds: 8, Seed: 2, File: "raft/partition/sweep.go",
 		Why: "a cleaning keeps nothing of a key whose last record lies in its first stretch",
 		Old: "	if last, ok := s.round.seen(keyOf(r.Key)); ok && last > r.Offset {\n",
 		New: "	if last, ok := s.round.seen(keyOf(r.Key)); ok && (last > r.Offset || planted.Is(\"first-of-key\") && last == r.Offset && last == s.Dirty) {\n",
 	},
 	{
-		Name: "young-deleted", World: "logs", Seeds: 10, Seed: 1, File: "raft/partition/plan.go",
+		Name: "young-deleted", World: "logs", Seeds: 10, File: "raft/partition/plan.go",
 		Why: "records are deleted at half the age that retention.ms says",
 		Old: "	if !policy.Delete {\n		return p.start\n	}\n",
 		New: "	if !policy.Delete {\n		return p.start\n	}\n	if planted.Is(\"young-deleted\") {\n		policy.RetentionMS /= 2\n	}\n",
 	},
 	{
-		Name: "stuck-cleaner", World: "logs", Seeds: 90, Seed: 2, File: "actors/node/upkeep/cleaning.go",
+		Name: "stuck-cleaner", World: "logs", Seeds: 90, Seed: 20, File: "actors/node/upkeep/cleaning.go",
 		Why: "the cleaner of a node waits for ever for a replica that stopped leading",
 		Old: "	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) { t = got; close(done) }})\n",
 		New: "	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) {\n		t = got\n		if t.Err == nil || !planted.Is(\"stuck-cleaner\") {\n			close(done)\n		}\n	}})\n",
 	},
 	{
-		Name: "forgotten-epochs", Seeds: 40, Seed: 3, File: "raft/partition/epochs.go",
+		Name: "forgotten-epochs", Seeds: 40, Seed: 1, File: "raft/partition/epochs.go",
 		Why: "an epoch whose records were all trimmed is told to be unknown, and Java's consumer takes that for a truncation",
 		Old: "	if i == 0 {\n		return asked, end\n	}\n",
 		New: "	if i == 0 && planted.Is(\"forgotten-epochs\") {\n		return -1, -1\n	}\n	if i == 0 {\n		return asked, end\n	}\n",
@@ -291,7 +291,7 @@ var Bugs = []Bug{
 		New: "	case planted.Is(\"late-end\") && t.state == ongoing && t.producer == r.ProducerID:\n		return c.endRising(now, t, r.Commit)\n	case t.following(r.ProducerID, r.ProducerEpoch):\n",
 	},
 	{
-		Name: "early-markers", World: "transactions", Seeds: 20, File: "raft/txn/ending.go",
+		Name: "early-markers", World: "transactions", Seeds: 20, Seed: 1, File: "raft/txn/ending.go",
 		Why: "partitions and producer are told of a transaction's end before the decision is in the log",
 		Old: "func (c *Coordinator) decide(t *transaction, to *entry, why Cause) *kerr.Error {\n",
 		New: `func (c *Coordinator) decide(t *transaction, to *entry, why Cause) *kerr.Error {
@@ -378,7 +378,7 @@ var Bugs = []Bug{
 		New: "		if b.State == Acquired {\n			b.State = Available\n		}\n		if b.State == Archiving && planted.Is(\"forgotten-letters\") {\n			b.State = Archived\n		}\n		r := run{Batch: b}\n",
 	},
 	{
-		Name: "early-letters", World: "shares", Seeds: 40, Seed: 1003, File: "raft/delivery/letters.go",
+		Name: "early-letters", World: "shares", Seeds: 40, Seed: 26, File: "raft/delivery/letters.go",
 		Why: "a dead letter is written before it is durable that its record does not come again",
 		Old: "		if r := &p.runs[i]; r.State == Archiving && r.letter.step == owed {\n",
 		New: "		if r := &p.runs[i]; r.State == Archiving && (r.letter.step == owed || planted.Is(\"early-letters\") && r.letter.step < owed) {\n",
