@@ -9,6 +9,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
@@ -90,6 +91,29 @@ func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
 	}
 	if entries, err := s.Entries(1, 11, 1011, 1<<30); err != nil || len(entries) != 1000 || !same(entries, l.data) {
 		t.Errorf("%d entries, %v", len(entries), err)
+	}
+}
+
+// The newest entries of a thousand logs lie all over the value log. Read through a map, each would
+// bring what lies around it: a store would read most of what it holds when it is opened.
+func TestOpeningReadsNoMoreThanTheNewestEntries(t *testing.T) {
+	dir := t.TempDir()
+	s := opened(t, dir)
+	first, between := files.Newest(dir, "*.vlog"), newRetained(1, 1<<40, 120<<10)
+	for r := range storage.ReplicaID(140) {
+		written(t, s, newRetained(r+2, 1<<40, 2<<10).next(1), between.next(1))
+	}
+	for rest := newRetained(1000, 1<<40, 1<<20); files.Newest(dir, "*.vlog") == first; {
+		written(t, s, rest.next(4))
+	}
+	closed(t, s)
+	if err := forget(first); err != nil {
+		t.Fatal(err)
+	}
+	s = opened(t, dir)
+	defer closed(t, s)
+	if n := cached(t, first); len(s.Suspect()) > 0 || n > 3000 {
+		t.Errorf("%d of 4096 pages were read, where some 300 hold newest entries; suspect are %v", n, s.Suspect())
 	}
 }
 

@@ -1,8 +1,10 @@
 package badger
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -44,6 +46,7 @@ func (s *Store) load() error {
 		}
 		l.scan('X', l.tombstone)
 		l.scan('H', l.record)
+		l.expectTails()
 		l.scan('L', l.entry)
 		l.scan('C', l.chunk)
 		l.finish()
@@ -61,6 +64,37 @@ func (l *loader) scan(kind byte, f func(*badger.Item)) {
 	for it.Rewind(); it.Valid(); it.Next() {
 		l.point(it.Item())
 		f(it.Item())
+	}
+}
+
+// tailsAhead bounds what expectTails asks for: in a small container more would be dropped again
+// before it is read.
+const tailsAhead = 256 << 20
+
+// expectTails has the kernel read the newest entries of all logs at once. Else the loader would
+// wait for one after the other, and for as much around each as the kernel reads ahead.
+func (l *loader) expectTails() {
+	var all []pointer
+	for _, h := range l.records {
+		s := h.State
+		for i := s.Last.Index; h.Known && i > s.Start.Index && i+storage.TailEntries > s.Last.Index; i-- {
+			item, err := l.txn.Get(entryKey(s.Replica, s.Generation, i))
+			if err != nil {
+				break // which the scan will find
+			}
+			if p, ok := pointerOf(item); ok && p.in(l.files) == nil {
+				all = append(all, p)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b pointer) int { return cmp.Or(cmp.Compare(a.file, b.file), cmp.Compare(a.offset, b.offset)) })
+	log, left := files.NewLog(l.options.Dir), int64(tailsAhead)
+	defer log.Close()
+	for _, p := range all {
+		if left -= int64(p.length); left < 0 {
+			return
+		}
+		log.Expect(files.Value{File: p.file, Offset: int64(p.offset), Bytes: int(p.length)})
 	}
 }
 
