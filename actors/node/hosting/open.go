@@ -17,9 +17,26 @@ func (hs *Hosting) options(state storage.State, h *hosted) replica.Options {
 		// of entries that the tail holds too, for the most part
 		o.Limits.CacheBytes = uint64(o.Tail())
 	}
+	if o.Limits.CheckpointBytes == 0 {
+		o.Limits.CheckpointBytes = checkpointBytes(hs.Placed())
+	}
 	o.State, o.Store, o.Node, o.Room = state, hs.Store(), replicaHost{hs}, hs.Space.Roomy
 	o.Now = func() int64 { return hs.here.Now().UnixMilli() }
 	return o
+}
+
+// A node that was killed reads and applies again what lies behind the checkpoints of its replicas.
+// replayBytes is how much that is to be for all of them, as far as the bounds for one allow: with
+// less the checkpoints themselves would weigh.
+const (
+	replayBytes = 128 << 20
+	leastReplay = 128 << 10
+	mostReplay  = 1 << 20
+)
+
+// checkpointBytes is after how many bytes one of so many replicas has a checkpoint.
+func checkpointBytes(replicas int64) uint64 {
+	return uint64(min(max(replayBytes/max(replicas, 1), leastReplay), mostReplay))
 }
 
 // spawner starts a replica's actor and keeps its address in h.
