@@ -199,16 +199,18 @@ func (c *Call) attend(who attendee) {
 	last = new(atomic.Pointer[attendee])
 	last.Store(&who)
 	c.Connection.Values[attendeeMark] = last
-	runtime, closed := c.Cluster.Runtime(), c.Connection.Closed
+	runtime, connection := c.Cluster.Runtime(), c.Connection
 	runtime.Go(func() {
-		runtime.Wait(actors.Forever, closed)
-		last.Load().lost()
+		runtime.Wait(actors.Forever, connection.Closed)
+		last.Load().lost(connection.ID)
 	})
 }
 
 // lost tells the coordinator, if it is still on this node: any other has not heard the member here.
-func (a *attendee) lost() {
-	a.at.Do(func(now int64, core *group.Coordinator) { core.Consumer.Lost(now, a.at.id, a.member, a.intervalMS) }, func(*protocol.Error) {})
+func (a *attendee) lost(connection uint64) {
+	a.at.Do(func(now int64, core *group.Coordinator) {
+		core.Consumer.Lost(now, a.at.id, a.member, connection, a.intervalMS)
+	}, func(*protocol.Error) {})
 }
 
 // surroundings are what a group's coordinator is told of the cluster, if it asks.

@@ -27,7 +27,7 @@ type Groups interface {
 
 // client is who a call comes from, as groups show it.
 func (c *Call) client() member.Client {
-	return member.Client{ID: c.ClientID, Host: "/" + hostOf(c.Client)}
+	return member.Client{ID: c.ClientID, Host: "/" + hostOf(c.Client), Connection: c.Connection.ID}
 }
 
 // several waits for the answers of several coordinators.

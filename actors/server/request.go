@@ -29,7 +29,7 @@ type Request struct {
 // Connection is what handlers may keep for one client connection. Handlers of one connection are
 // called one after another by its reader goroutine; what outlives a call must guard itself.
 type Connection struct {
-	ID     uint64
+	ID     uint64          // a newer connection of a node has a larger one
 	Closed <-chan struct{} // closed when the connection is gone: long polls end then
 
 	// From is who the client is, which requests that are read from then on are from; owned by the

@@ -55,7 +55,7 @@ func (s *script) consume(a args, group string) {
 	if a.HasArg("sees") {
 		around.Visible = func() []string { return strings.Split(a.text("sees", ""), ",") }
 	}
-	s.core.Consumer.Heartbeat(s.now, member.Client{ID: who, Host: "/host"}, r, around, func(r kmsg.Response) {
+	s.core.Consumer.Heartbeat(s.now, member.Client{ID: who, Host: "/host", Connection: uint64(a.number("connection", 0))}, r, around, func(r kmsg.Response) {
 		s.say("%s: %s", who, consumed(r.(*kmsg.ConsumerGroupHeartbeatResponse)))
 	})
 }

@@ -193,7 +193,7 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 	case "consume":
 		s.consume(a, group)
 	case "lost":
-		s.core.Consumer.Lost(s.now, group, a.text("as", "?"), a.number("interval", 2000))
+		s.core.Consumer.Lost(s.now, group, a.text("as", "?"), uint64(a.number("connection", 0)), a.number("interval", 2000))
 	case "topic":
 		s.sizes[a.text("topic", "t")] = int(a.number("partitions", 2))
 		s.version++

@@ -71,7 +71,8 @@ func (c *Client) connect(n metadata.NodeID) *connection {
 		return k
 	}
 	closed := make(chan struct{})
-	k := &connection{to: p, closed: closed, state: &server.Connection{Closed: closed, Values: map[string]any{}}}
+	c.World.connected++
+	k := &connection{to: p, closed: closed, state: &server.Connection{ID: c.World.connected, Closed: closed, Values: map[string]any{}}}
 	c.conns[n] = k
 	c.World.connections = append(c.World.connections, k)
 	return k

@@ -25,6 +25,7 @@ type Load struct {
 	transacts bool        // programs work in transactions
 
 	connections []*connection
+	connected   uint64 // how many there ever were
 	History     history.History
 	At          map[Partition]map[int64]string // what consumers saw
 	Trimmed     map[Partition]int64            // what logs may have been trimmed to

@@ -36,12 +36,14 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.ConsumerGroupHear
 		return nil, err
 	}
 	g.there(now, m, r.Topics, around.SessionTimeoutMS)
+	m.connection = max(m.connection, client.Connection)
 	said, had := heard(&m.Subscriber, client.Cut(), r), m.Holding
 	if err := g.note(now, m, said, joined, around); err != nil {
 		return nil, err
 	}
 	m = g.members[m.id]
 	m.Seen(now, around.SessionTimeoutMS)
+	m.connection = max(m.connection, client.Connection)
 	if err := g.advance(now, m, r.Topics, around); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}

@@ -58,6 +58,8 @@ type subscribed struct {
 	revokeBy int64 // when it must have given up what it is to give up, 0 if nothing
 	joinBy   int64 // when it must have joined again, in the classic protocol, 0 if it need not
 	comesAt  int64 // when its next heartbeat is due
+
+	connection uint64 // the newest one that a heartbeat of it came by
 }
 
 // Groups takes the requests of the consumer protocol for the groups of one partition, and

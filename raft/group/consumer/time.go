@@ -46,14 +46,15 @@ func (g *group) Expire(now int64) {
 
 // Lost takes note that the connection is gone by which a member sent heartbeats: nobody knows
 // when it comes. Static members keep their place for all of their session: they are there to come
-// back to it.
-func (c *Groups) Lost(now int64, group, id string, intervalMS int64) {
+// back to it. Of a member that has come again by a newer connection it says nothing: a node may
+// learn minutes later than the client that one is gone.
+func (c *Groups) Lost(now int64, group, id string, connection uint64, intervalMS int64) {
 	g := c.group(group)
 	if g == nil {
 		return
 	}
 	m := g.members[id]
-	if m == nil {
+	if m == nil || connection < m.connection {
 		return
 	}
 	if m.comesAt = 0; m.Instance == nil {

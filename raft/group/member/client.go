@@ -33,10 +33,15 @@ const (
 const Slightly = 4 << 10
 
 // Client is who sends a request.
-type Client struct{ ID, Host string }
+type Client struct {
+	ID, Host string
+	// Connection is the number of the one that the request came by: on a node a newer one has a
+	// larger number. It is not kept.
+	Connection uint64
+}
 
 // Cut is the client with an id of no more than maxClientBytes.
-func (c Client) Cut() Client { return Client{cut(c.ID, maxClientBytes), c.Host} }
+func (c Client) Cut() Client { return Client{cut(c.ID, maxClientBytes), c.Host, c.Connection} }
 
 // cut shortens a string to so many bytes, by whole characters.
 func cut(s string, limit int) string {
