@@ -1,6 +1,7 @@
 package api
 
 import (
+	"net"
 	"strings"
 	"testing"
 
@@ -31,18 +32,19 @@ func (s heeding) Do(id string, do Command, failed func(*protocol.Error)) {
 func TestAMemberIsMissedWhenItsConnectionIsGone(t *testing.T) {
 	core := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
 	topics := func(string) ([16]byte, int) { return [16]byte{1}, 2 }
+	closed, coordinator := make(chan struct{}), heeding{one{core: core}, make(chan struct{})}
+	connection := &server.Connection{ID: 7, Closed: closed, Values: map[string]any{}}
+	c := &Call{Cluster: waitingRoom{}, groups: coordinator, Request: &server.Request{Client: &net.TCPAddr{}, Connection: connection}}
 	for _, id := range []string{"stays", "dies"} {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Group, r.MemberID, r.SubscribedTopicNames, r.RebalanceTimeoutMillis, r.Topics = "g", id, []string{"t"}, 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		core.Consumer.Heartbeat(1, member.Client{}, r, member.Surroundings{Topics: topics, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 2000}, func(r kmsg.Response) {
+		core.Consumer.Heartbeat(1, c.client(), r, member.Surroundings{Topics: topics, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 2000}, func(r kmsg.Response) {
 			if code := r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode; code != 0 {
 				t.Fatalf("%s is refused: %d", id, code)
 			}
 		})
 		core.Committed(1, len(core.TakeWrites()))
 	}
-	closed, coordinator := make(chan struct{}), heeding{one{core: core}, make(chan struct{})}
-	c := &Call{Cluster: waitingRoom{}, groups: coordinator, Request: &server.Request{Connection: &server.Connection{Closed: closed, Values: map[string]any{}}}}
 	at := Coordinated{id: "g", groups: coordinator}
 	for _, id := range []string{"stays", "dies", "dies"} {
 		c.attend(attendee{at, id, 2000})

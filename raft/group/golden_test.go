@@ -54,7 +54,7 @@ var written = map[string]string{
 	"consumer_expiry":      "5bd38325eb126721",
 	"consumer_join":        "74ce76b8f4724380",
 	"consumer_lost":        "d3887c6393d79a21",
-	"consumer_lost_late":   "69334226b2f4c7d2",
+	"consumer_lost_late":   "cfca362d79f2fcea",
 	"consumer_mixed":       "089a6671a1d3e774",
 	"consumer_overdue":     "1b3ef9b2fb13d6d1",
 	"consumer_place":       "e864a77850004051",

@@ -46,15 +46,15 @@ func (g *group) Expire(now int64) {
 
 // Lost takes note that the connection is gone by which a member sent heartbeats: nobody knows
 // when it comes. Static members keep their place for all of their session: they are there to come
-// back to it. Of a member that has come again by a newer connection it says nothing: a node may
-// learn minutes later than the client that one is gone.
+// back to it. Only the newest connection that the member was heard by says anything of it: a node
+// may learn minutes later than the client that an older one is gone, also after a new load.
 func (c *Groups) Lost(now int64, group, id string, connection uint64, intervalMS int64) {
 	g := c.group(group)
 	if g == nil {
 		return
 	}
 	m := g.members[id]
-	if m == nil || connection < m.connection {
+	if m == nil || connection != m.connection {
 		return
 	}
 	if m.comesAt = 0; m.Instance == nil {
