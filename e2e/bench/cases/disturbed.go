@@ -110,8 +110,8 @@ func (x disturbance) begin(ctx context.Context, d *door, b *measure.Bench, topic
 		return nil, err
 	}
 	c := humbly(ctx, self, disturbName, x.name, "--seeds", strings.Join(b.Cluster.Seeds(), ","), "--authority", d.authority, "--topic", topic)
-	// Even of the idle class, collections of its garbage, twice a second on all processors, hold up
-	// others as long as those of the nodes do.
+	// Else it collects its garbage twice a second on all processors, and even a process of the idle
+	// class was seen to lengthen the p99 of others.
 	c.Stderr, c.Env = os.Stderr, append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=256MiB")
 	in, err := c.StdinPipe()
 	if err != nil {

@@ -2,6 +2,7 @@ package measure
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -62,10 +63,10 @@ func (s *Sample) gib() float64       { return float64(s.Bytes) / GiB }
 // CpuPerGiB are the CPU seconds of all nodes for a GiB of values.
 func (s *Sample) CpuPerGiB() float64 { return s.cpu() / s.gib() }
 
-// CpuPerRequest are the CPU milliseconds of all nodes for a request; 0 if none were counted.
+// CpuPerRequest are the CPU milliseconds of all nodes for a request; NaN if none were counted.
 func (s *Sample) CpuPerRequest() float64 {
 	if s.Requests == 0 {
-		return 0
+		return math.NaN()
 	}
 	return 1000 * s.cpu() / float64(s.Requests)
 }

@@ -96,3 +96,14 @@ func TestSetupsAreOfGroups(t *testing.T) {
 		}
 	}
 }
+
+// Earlier heats did not count requests. They must not reach a goal by having taken no time for one.
+func TestWhatWasNotMeasuredReachesNoGoal(t *testing.T) {
+	uncounted := &measure.Sample{Records: 1, Bytes: 1, Latency: &measure.Latency{}, Nodes: []measure.Usage{{CPU: 1}}}
+	d := &Duel{Heats: []*Heat{{Turns: []*Turn{{troupeName, map[string]*measure.Sample{"rate-2000": uncounted}}}}}}
+	all := d.compared()
+	c := all[slices.IndexFunc(all, func(c *compared) bool { return strings.HasSuffix(c.Title, "for a request") })]
+	if shown, verdict := c.show(troupeName), d.verdicts(c, all); shown != "–" || verdict != "" {
+		t.Errorf("%s: %s", shown, verdict)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"os/exec"
 	"slices"
 	"strings"
@@ -46,7 +47,11 @@ func (d *Duel) compared() []*compared {
 		for _, f := range r.Read {
 			c := &compared{figure: f, row: r.name, median: map[string]float64{}, runs: map[string]int{}}
 			for name, runs := range samples {
-				c.median[name], c.runs[name] = measure.Median(runs, f.Of), len(runs)
+				// heats of an earlier day may not have the figure
+				runs = slices.DeleteFunc(slices.Clone(runs), func(s *measure.Sample) bool { return math.IsNaN(f.Of(s)) })
+				if len(runs) > 0 {
+					c.median[name], c.runs[name] = measure.Median(runs, f.Of), len(runs)
+				}
 			}
 			all = append(all, c)
 		}
