@@ -78,8 +78,8 @@ type Config struct {
 	// A partition's log is its data and stays.
 	Compact bool
 	// Read reports whether anybody reads of the replica lately, so that while it follows it is to hear
-	// at once of what is committed; else it hears of it with the next append or heartbeat. nil: all
-	// replicas of the shard are read.
+	// at once of what is committed; else it hears of it with the next append or heartbeat, and what
+	// it writes is cold (storage.Append). nil: all replicas of the shard are read.
 	Read func() bool
 }
 

@@ -187,11 +187,14 @@ func (r *Replica) hand(w write, fx *Effects) {
 	if checkpoint == nil {
 		checkpoint = w.snapshot
 	}
-	fx.Writes = append(fx.Writes, storage.Append{State: r.state, Entries: w.entries, NextEntries: w.next, Checkpoint: checkpoint})
+	fx.Writes = append(fx.Writes, storage.Append{State: r.state, Entries: w.entries, NextEntries: w.next, Checkpoint: checkpoint, Cold: r.cold()})
 	w.given = r.quorum.now
 	r.inflight = append(r.inflight, w)
 	r.log.leaving = r.state.Start.Index
 }
+
+// cold reports whether nobody is expected to read here what is appended now.
+func (r *Replica) cold() bool { return r.role != Leader && r.read != nil && !r.read() }
 
 // append gives entries to the machine.
 func (r *Replica) append(entries []*raftpb.Entry) error {

@@ -28,7 +28,7 @@ func (p *Pile) Join(a *Append) bool {
 		}
 		entries = append(entries, a.Entries...)
 	}
-	p.State, p.Entries = a.State, entries
+	p.State, p.Entries, p.Cold = a.State, entries, a.Cold
 	if a.Checkpoint != nil {
 		p.Checkpoint = a.Checkpoint
 	}

@@ -83,6 +83,9 @@ type Append struct {
 	// holds was found to be less than it promised. The other fields but State.Shard and State.Replica
 	// are then ignored.
 	Distrust bool
+	// Cold tells that nobody is expected to read Entries on this node: a store need not keep them in
+	// any cache. It is advice, is not stored, and changes nothing of what is durable or can be read.
+	Cold bool
 }
 
 // Node is what a node knows about itself before it can talk to anyone.

@@ -3,6 +3,7 @@ package badger
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"testing"
 	"unsafe"
 
@@ -43,18 +44,21 @@ func forget(path string) error {
 }
 
 // cached is how many pages of the first 16 MiB of a file are in the kernel's cache.
-func cached(t *testing.T, path string) (n int) {
+func cached(t *testing.T, path string) int { return cachedOf(t, path, 0, 16<<20) }
+
+// cachedOf is how many of the pages are in which a part of a file lies.
+func cachedOf(t *testing.T, path string, offset int64, bytes int) (n int) {
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	mapped, err := unix.Mmap(int(f.Fd()), 0, 16<<20, unix.PROT_READ, unix.MAP_SHARED)
+	mapped, err := unix.Mmap(int(f.Fd()), offset&^4095, bytes+int(offset&4095), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Munmap(mapped)
-	pages := make([]byte, len(mapped)>>12)
+	pages := make([]byte, (len(mapped)+4095)>>12)
 	if _, _, err := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&pages[0]))); err != 0 {
 		t.Fatal(err)
 	}
@@ -114,6 +118,56 @@ func TestOpeningReadsNoMoreThanTheNewestEntries(t *testing.T) {
 	defer closed(t, s)
 	if n := cached(t, first); len(s.Suspect()) > 0 || n > 3000 {
 		t.Errorf("%d of 4096 pages were read, where some 300 hold newest entries; suspect are %v", n, s.Suspect())
+	}
+}
+
+// cachedShare is which part of the pages of large entries [lo, hi) is in the kernel's cache.
+func cachedShare(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) float64 {
+	there, all := 0, 0
+	err := s.read(r, func(txn *badger.Txn, _ record) error {
+		for i := lo; i < hi; i++ {
+			item, err := txn.Get(entryKey(r, 0, i))
+			if err != nil {
+				return err
+			}
+			p, _ := pointerOf(item)
+			there += cachedOf(t, filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", p.file)), int64(p.offset), int(p.length))
+			all += int(p.offset&4095+p.length+4095) >> 12
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return float64(there) / float64(all)
+}
+
+// What followers write leaves the kernel's cache, but for the newest; what a leader writes in the
+// same transactions stays, and all can be read.
+func TestColdEntriesLeaveTheCache(t *testing.T) {
+	s := opened(t, t.TempDir())
+	defer closed(t, s)
+	const size, each = 100_001, 3
+	led, followed, other := newRetained(1, 1<<40, size), newRetained(2, 1<<40, size), newRetained(4, 1<<40, size)
+	fill(led.data, 1)
+	fill(followed.data, 2)
+	const early, writes = 20, 20 + files.ColdBytes/(2*each*size) + 5
+	for range writes {
+		written(t, s, followed.next(each), led.next(each), other.next(each))
+	}
+	if share := cachedShare(t, s, 2, 11, 11+early*each); share > 0.1 {
+		t.Errorf("%.2f of a follower's old entries are cached", share)
+	}
+	if share := cachedShare(t, s, 1, 11, 11+early*each); share < 0.9 {
+		t.Errorf("only %.2f of a leader's entries are cached", share)
+	}
+	if share := cachedShare(t, s, 2, 11+(writes-early)*each, 11+writes*each); share < 0.9 {
+		t.Errorf("only %.2f of a follower's newest entries are cached", share)
+	}
+	for _, l := range []*retained{led, followed} {
+		if got, err := s.Entries(l.state.Replica, 11, 11+writes*each, 1<<30); err != nil || len(got) != writes*each || !same(got, l.data) {
+			t.Errorf("replica %d has %d entries, %v", l.state.Replica, len(got), err)
+		}
 	}
 }
 

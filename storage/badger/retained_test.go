@@ -8,7 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// retained appends to a log of which only the newest entries are kept.
+// retained appends to a log of which only the newest entries are kept. Those of replicas with even
+// ids are cold, as a follower's.
 type retained struct {
 	state storage.State
 	keep  uint64
@@ -21,7 +22,7 @@ func newRetained(r storage.ReplicaID, keep uint64, size int) *retained {
 }
 
 func (l *retained) next(n int) storage.Append {
-	a := storage.Append{}
+	a := storage.Append{Cold: l.state.Replica%2 == 0}
 	for range n {
 		l.state.Last.Index++
 		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(l.state.Last.Index), Term: new(uint64(5)), Data: l.data})

@@ -43,6 +43,7 @@ type Store struct {
 	reclaim reclaim
 	advisor *files.Advisor
 	prefill *files.Prefiller
+	evictor *files.Evictor
 	floor   *floor
 	atOpen  uint64 // what the floor said then
 	// what lasts of the node's record, as the file beside Badger's says it, and the format there
@@ -158,7 +159,7 @@ func (o *Options) load(f *floor, said reading) (*Store, error) {
 	log.rewrites = s.mayRewrite
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
-	s.prefill = files.NewPrefiller(s.advisor)
+	s.prefill, s.evictor = files.NewPrefiller(s.advisor), files.NewEvictor(o.Dir, db)
 	if err := s.loadAll(said); err != nil {
 		return nil, errors.Join(err, s.closeTree())
 	}

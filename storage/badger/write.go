@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
 // step is one append of a Write with what is held before and after it.
@@ -36,8 +37,10 @@ func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) 
 		return err
 	}
 	s.scratch.reset()
+	coldKeys, coldBytes := coldOf(steps)
+	var cold files.Stretch
 	if !s.reclaim.collects() {
-		s.prefill.Prepare(inValueLog(steps))
+		cold = s.prefill.Prepare(inValueLog(steps), coldBytes)
 	}
 	left := truncateKeys
 	err = s.commitAs(number, func(txn *badger.Txn) error {
@@ -52,11 +55,13 @@ func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) 
 				return fmt.Errorf("storage/badger: replica %d of shard %d: %w", a.Replica, a.Shard, err)
 			}
 		}
+		defer files.WriteLast(txn, coldKeys)
 		return s.housekeep(txn, after, deletions(int(number-s.version), len(steps), cost))
 	}, func() { s.publish(after) })
 	if err != nil {
 		return err
 	}
+	s.evictor.Add(cold)
 	s.reclaim.consider(s)
 	return nil
 }
@@ -219,6 +224,24 @@ func inValueLog(steps []step) (bytes int64) {
 		}
 	}
 	return bytes
+}
+
+// coldEntry is the least data of an entry that leaves the kernel's cache. Smaller ones would come
+// back from the disk slowly, and are what a coordinator loads when it takes over.
+const coldEntry = 8 << 10
+
+// coldOf returns the keys of those entries of a Write that need not stay cached, and their bytes.
+func coldOf(steps []step) (keys [][]byte, bytes int64) {
+	for i := range steps {
+		a := steps[i].Append
+		for _, e := range a.Entries {
+			if a.Cold && len(e.Data) >= coldEntry {
+				keys = append(keys, entryKey(a.State.Replica, a.State.Generation, e.GetIndex()))
+				bytes += int64(sealBytes + entryBytes + len(e.Data))
+			}
+		}
+	}
+	return keys, bytes
 }
 
 // keepScratch is the largest scratch that is kept for the next Write.

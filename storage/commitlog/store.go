@@ -169,6 +169,9 @@ func (s *Store) log(w write, steps []step) error {
 	if err != nil {
 		return err
 	}
+	for i := range own.appends {
+		own.appends[i].Cold = w.appends[i].Cold // which is not stored
+	}
 	if err := s.below.Raise(number); err != nil {
 		return err
 	}

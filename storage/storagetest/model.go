@@ -79,7 +79,7 @@ func (m *model) pick(t *rapid.T) *modelReplica {
 
 // ask adds an append of the replica's present state to the group.
 func (m *model) ask(r *modelReplica, entries []*raftpb.Entry, c *storage.Checkpoint) {
-	m.group = append(m.group, storage.Append{State: r.state, Entries: entries, Checkpoint: c})
+	m.group = append(m.group, storage.Append{State: r.state, Entries: entries, Checkpoint: c, Cold: len(m.group)%2 == 0})
 }
 
 // put makes entries part of the model's log.

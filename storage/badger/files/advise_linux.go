@@ -92,3 +92,8 @@ func expect(f *os.File, offset, n int64) {
 		_ = unix.Fadvise(int(f.Fd()), offset, min(n, expectBytes), unix.FADV_WILLNEED)
 	}
 }
+
+// uncache has those pages of a part of a file leave the page cache that are written and not mapped.
+func uncache(f *os.File, offset, n int64) {
+	_ = unix.Fadvise(int(f.Fd()), offset, n, unix.FADV_DONTNEED)
+}

@@ -17,3 +17,5 @@ func empty([]byte) {}
 func cached(_, _ []byte) bool { return false }
 
 func populate([]byte) bool { return false }
+
+func uncache(*os.File, int64, int64) {}

@@ -30,6 +30,12 @@ func pathOf(t reflect.Type, names ...string) (index []int) {
 	return index
 }
 
+// field returns a field that is not exported. It panics if that is of another type.
+func field[T any](v reflect.Value, index []int) *T {
+	f := v.FieldByIndex(index)
+	return reflect.NewAt(f.Type(), unsafe.Pointer(f.UnsafeAddr())).Interface().(*T)
+}
+
 // lockAt returns a lock of Badger's.
 func lockAt(v reflect.Value, index []int) *sync.RWMutex {
 	return (*sync.RWMutex)(unsafe.Pointer(v.FieldByIndex(index).UnsafeAddr()))

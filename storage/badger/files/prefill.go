@@ -28,22 +28,34 @@ const (
 
 var zeros [1 << 20]byte
 
-// Prepare makes the pages for a Write that adds so many bytes to the value log, or a few more. All
-// that was written before is synced. Failures are ignored: Badger meets the same ones, and says so.
-func (p *Prefiller) Prepare(bytes int64) {
+// Prepare makes the pages for a Write that adds so many bytes to the value log, or a few more, and
+// returns about where the last of them will lie that are cold. All that was written before is
+// synced. Failures are ignored: Badger meets the same ones, and says so.
+func (p *Prefiller) Prepare(bytes, cold int64) Stretch {
 	if bytes < prefillBytes || !p.advisor.on || !p.turn() {
-		return
+		return Stretch{}
 	}
 	hole, size := p.nextHole()
 	// What is written begins somewhere in the page before the hole. The last page may stay partly
 	// empty, and is left to the fault.
 	end := min((hole-pageBytes+1+bytes)/pageBytes*pageBytes, size/pageBytes*pageBytes)
-	for p.hole = hole; p.hole < end; {
+	border := min((hole+bytes-cold+pageBytes-1)/pageBytes*pageBytes, end)
+	// in two pieces, so that no folio has a part of both: the kernel evicts whole ones only
+	if p.hole = hole; !p.fill(border) || !p.fill(end) {
+		return Stretch{}
+	}
+	return Stretch{File: uint32(p.advisor.newest[valueLog]), From: border, To: end}
+}
+
+// fill writes zeros from the hole up to an offset; false if it could not.
+func (p *Prefiller) fill(end int64) bool {
+	for p.hole < end {
 		n, err := p.file.WriteAt(zeros[:min(end-p.hole, int64(len(zeros)))], p.hole)
 		if p.hole += int64(n); err != nil {
-			return
+			return false
 		}
 	}
+	return true
 }
 
 // turn follows Badger to the newest file.

@@ -55,7 +55,7 @@ func TestPrefillMakesPagesAndChangesNothing(t *testing.T) {
 				}
 				p, path := sparse(t, begin, size)
 				before, _ := p.nextHole()
-				p.Prepare(bytes)
+				p.Prepare(bytes, bytes/3)
 				nothingChanged(t, path, begin, size)
 				p.hole = 0
 				after, _ := p.nextHole()
@@ -72,18 +72,18 @@ func TestPrefillMakesPagesAndChangesNothing(t *testing.T) {
 
 func TestPrefillFollowsTheValueLog(t *testing.T) {
 	p, first := sparse(t, nil, 1<<20)
-	p.Prepare(512 << 10)
+	p.Prepare(512<<10, 0)
 	q, second := sparse(t, []byte("x"), 1<<20)
 	q.Close()
 	p.advisor.current[valueLog] = second
-	p.Prepare(512 << 10)
+	p.Prepare(512<<10, 0)
 	if hole, _ := p.nextHole(); p.file.Name() != second || hole < 500<<10 {
 		t.Errorf("%s is prepared to %d, want %s", p.file.Name(), hole, second)
 	}
 	nothingChanged(t, first, nil, 1<<20)
 	nothingChanged(t, second, []byte("x"), 1<<20)
 	p.advisor.current[valueLog] = filepath.Join(t.TempDir(), "none")
-	if p.Prepare(512 << 10); p.file != nil {
+	if p.Prepare(512<<10, 0); p.file != nil {
 		t.Error("a file that is not there was opened")
 	}
 }
