@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -122,5 +123,60 @@ func TestWhoIsNotIdle(t *testing.T) {
 	w.settle(leader)
 	if leader.beats != nil {
 		t.Error("a leader with an entry that is not committed is idle")
+	}
+}
+
+// What an idle leader says to a member that is absent is what raft would say: no commit of which
+// that one has no entry. Without a majority it is not idle.
+func TestAnIdleLeaderCallsWhoIsAbsent(t *testing.T) {
+	for _, size := range []int{3, 5, 7} {
+		w := newWorldOf(t, size, int64(size), false)
+		w.quiet()
+		i := slices.IndexFunc(w.members, func(m *member) bool { return m.replica.Status().Role == Leader })
+		leader, others := w.members[i], slices.Delete(slices.Clone(w.members), i, i+1)
+		for absent := 1; absent <= size/2; absent++ {
+			others[absent-1].replica, others[absent-1].gone = nil, true
+			w.propose(leader)
+			w.settle(leader)
+			for steps := 0; countAbsent(leader.beats) != absent; steps++ {
+				if w.step(false); steps > 200_000 {
+					t.Fatalf("of %d, %d are absent, and the leader is not idle: %v", size, absent, w.states())
+				}
+			}
+			w.saysItsBeats(leader)
+		}
+		others[size/2].replica, others[size/2].gone = nil, true
+		w.network, leader.heard = nil, nil
+		for range leader.replica.limits.ElectionTicks + 1 {
+			w.tick(leader)
+			w.settle(leader)
+		}
+		if leader.beats != nil {
+			t.Errorf("of %d the leader is idle without a majority: %v", size, leader.beats)
+		}
+	}
+}
+
+func countAbsent(beats []Beat) (n int) {
+	for _, b := range beats {
+		if b.Absent() {
+			n++
+		}
+	}
+	return n
+}
+
+// saysItsBeats fails unless the next heartbeats of an idle leader are those that Idle told.
+func (w *world) saysItsBeats(leader *member) {
+	beats := leader.beats
+	w.network = nil
+	for range leader.replica.limits.HeartbeatTicks {
+		w.tick(leader)
+		w.settle(leader)
+	}
+	for _, b := range beats {
+		if !slices.ContainsFunc(w.network, func(p packet) bool { m, _ := p.what.(*raftpb.Message); return proto.Equal(m, b.Out) }) {
+			w.t.Fatalf("the idle leader would say %v, raft says %v", b.Out, w.network)
+		}
 	}
 }

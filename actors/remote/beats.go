@@ -49,11 +49,20 @@ func (m *Raft) size() int {
 	return raftHeader + weight(m.Message)
 }
 
+// weight is that of the message, at which it does not look if it is a beat: among thousands of
+// idle replicas none is in a cache of the processor.
+func (m *Raft) weight() int {
+	if m.Wire != nil {
+		return weight(nil)
+	}
+	return weight(m.Message)
+}
+
 // SendAll implements Links.
 func (r *Remotes) SendAll(to metadata.NodeID, beats []Raft) {
 	n := 0
 	for _, m := range beats {
-		n += weight(m.Message)
+		n += m.weight()
 	}
 	p := r.peer(to)
 	if p != nil && p.up.Load() && p.windows[control].take(n) {

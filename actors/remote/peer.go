@@ -112,7 +112,7 @@ type packing struct {
 // add adds a message, the first of those that follow. A large one has a frame for itself, where its
 // entries can stay at the other end.
 func (p *packing) add(m Raft, follow []any) {
-	n := weight(m.Message)
+	n := m.weight()
 	if n >= largeMessage {
 		p.send()
 		follow = follow[:1]

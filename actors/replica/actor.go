@@ -146,6 +146,9 @@ func (a *Actor) Name() string { return fmt.Sprintf("replica-%d", a.ref.Replica) 
 
 // Turn implements actors.Actor: everything that arrived since the last turn.
 func (a *Actor) Turn(messages []any) {
+	if a.onlyObserved(messages) {
+		return
+	}
 	a.clock.begin()
 	a.wake()
 	if a.broken == nil {

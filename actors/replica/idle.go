@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"slices"
 	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -19,8 +20,16 @@ import (
 // accesses where a turn costs microseconds, and to raft all is as if every beat had been stepped.
 type idle struct {
 	leads bool
-	beats []beat
-	says  []Said // one for each beat
+	beats []beat // with those who are not absent
+	says  []Said // one for each beat, then one for each who is absent
+
+	// Where those of a shard of three lie. Among thousands of replicas a beat costs what it takes to
+	// fetch them from memory, and so they are in one piece.
+	room struct {
+		beats [2]beat
+		says  [2]Said
+		wire  [80]byte
+	}
 }
 
 // beat is one of an idle replica's, with one other member.
@@ -36,6 +45,7 @@ type Said struct {
 	To      metadata.NodeID
 	Message *raftpb.Message // not to be changed
 	Wire    []byte          // its encoding
+	Absent  bool            // no answer is expected: it need not be sent to a node that is down
 }
 
 // Hear takes a message that came for the replica if it is idle and this is only a beat; false if
@@ -120,35 +130,76 @@ func (a *Actor) doze() {
 		return
 	}
 	beats := a.replica.Idle()
-	if beats == nil {
+	if beats == nil || !a.inSyncShown(beats) {
 		return
 	}
-	i := &idle{leads: a.status.Role == raft.Leader, beats: make([]beat, len(beats)), says: make([]Said, len(beats))}
-	for k, b := range beats {
-		with := a.nodeOf(b.With)
-		if with == nobody {
-			return
-		}
-		i.says[k] = Said{with, b.Out, encoded(b.Out)}
-		i.beats[k].Beat, i.beats[k].in = b, encoded(b.In)
-		i.beats[k].recent.Store(!i.leads)
+	if i := a.idleWith(beats); i != nil {
+		a.ref.bytes.Store(a.content.size())
+		a.idle = i
+		a.ref.idle.Store(i)
 	}
-	a.ref.bytes.Store(a.content.size())
-	a.idle = i
-	a.ref.idle.Store(i)
 }
 
-// encoded is a message as links carry it.
-func encoded(m *raftpb.Message) []byte {
-	b, err := proto.Marshal(m)
+// idleWith makes beats ready for the node; nil if it is not known where one of them goes.
+func (a *Actor) idleWith(beats []raft.Beat) *idle {
+	i := &idle{leads: a.status.Role == raft.Leader}
+	i.beats, i.says = i.room.beats[:0], i.room.says[:0]
+	wire := encoder(i.room.wire[:0])
+	var absent []Said
+	for _, b := range beats {
+		said := Said{To: a.nodeOf(b.With), Message: b.Out, Wire: wire.encode(b.Out), Absent: b.Absent()}
+		switch {
+		case said.To == nobody:
+			return nil
+		case said.Absent:
+			absent = append(absent, said)
+		default:
+			i.says, i.beats = append(i.says, said), append(i.beats, beat{Beat: b, in: wire.encode(b.In)})
+			i.beats[len(i.beats)-1].recent.Store(!i.leads)
+		}
+	}
+	i.says = append(i.says, absent...)
+	return i
+}
+
+// inSyncShown reports whether a leader shows all as in sync and near who are not absent, and nobody
+// else: it does not look again while it is idle.
+func (a *Actor) inSyncShown(beats []raft.Beat) bool {
+	if a.status.Role != raft.Leader {
+		return true
+	}
+	voters, near := a.replica.Members().GetVoters(), a.replica.Near()
+	inSync, others := 1, 0
+	for _, b := range beats {
+		if b.Absent() {
+			continue
+		}
+		votes := slices.Contains(voters, uint64(b.With))
+		if !slices.Contains(near, b.With) || votes && !slices.Contains(a.inSync, b.With) {
+			return false
+		}
+		if others++; votes {
+			inSync++
+		}
+	}
+	return len(a.inSync) == inSync && len(near) == others
+}
+
+// encoder puts encodings one behind the other, as far as they fit.
+type encoder []byte
+
+// encode returns a message as links carry it.
+func (e *encoder) encode(m *raftpb.Message) []byte {
+	b, err := proto.MarshalOptions{}.MarshalAppend(*e, m)
 	if err != nil {
 		panic(err) // numbers are all there is in a beat
 	}
-	return b
+	*e = b[len(b):]
+	return b[:len(b):len(b)]
 }
 
 // settled reports whether time brings nothing that the actor itself has to do: what the others see
-// of it is what it is.
+// of its members is what they are.
 func (a *Actor) settled() bool {
 	switch {
 	case a.broken != nil, a.eager.on, a.change.moving, len(a.waiting) > 0, len(a.content.leadershipChecks().all) > 0:
@@ -158,9 +209,20 @@ func (a *Actor) settled() bool {
 	case a.status.Role != raft.Leader:
 		return true
 	}
-	conf := a.replica.Members()
-	return (a.change.version == 0 || !a.due()) &&
-		len(a.inSync) == len(conf.GetVoters()) && len(a.replica.Near())+1 == len(conf.GetVoters())+len(conf.GetLearners())
+	return a.change.version == 0 || !a.due()
+}
+
+// onlyObserved answers those who look at an idle replica, if nobody else has come. It stays idle:
+// to become so again takes it and the other members several turns, and every scrape looks at all.
+func (a *Actor) onlyObserved(messages []any) bool {
+	if a.idle == nil || slices.ContainsFunc(messages, func(m any) bool { _, looks := m.(*Observe); return !looks }) {
+		return false
+	}
+	for _, m := range messages {
+		a.gauge.asked = append(a.gauge.asked, m.(*Observe))
+	}
+	a.answerObservers()
+	return true
 }
 
 // wake ends being idle: something happens.

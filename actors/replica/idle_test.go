@@ -211,7 +211,7 @@ func TestIdleReplicasTakeNoTurns(t *testing.T) {
 	// whatever was heard without a turn counts once there is one: nobody steps down or stands for
 	// election
 	for k := range 3 {
-		w.leader().ref.Send(&Observe{Done: func(Standing) {}})
+		w.leader().ref.Send(&Rest{})
 		w.run()
 		for range k + 1 {
 			w.pass()
@@ -219,6 +219,24 @@ func TestIdleReplicasTakeNoTurns(t *testing.T) {
 		if v := w.leader().ref.View(); v.Epoch != epoch || len(v.InSync) != 3 {
 			t.Fatalf("after a turn the leader shows %+v", v)
 		}
+	}
+}
+
+// To look at idle replicas costs each one turn, and no more.
+func TestWhoIsLookedAtStaysIdle(t *testing.T) {
+	w := newTrio(t)
+	w.settle()
+	turns, leaders := w.turns(), 0
+	for _, n := range w.nodes {
+		n.ref.Send(&Observe{Done: func(s Standing) {
+			if s.Established && s.InSync == 3 && s.Followers[0].InReach && s.Followers[1].InReach {
+				leaders++
+			}
+		}})
+	}
+	w.run()
+	if w.passes(10); w.turns() != turns+3 || leaders != 1 {
+		t.Errorf("three replicas that were looked at took %d turns, and %d said that they lead the others", w.turns()-turns, leaders)
 	}
 }
 
@@ -446,8 +464,8 @@ func TestAnElectionIsGivenTime(t *testing.T) {
 	}
 }
 
-// A follower that is gone is out of sync after the same time as ever, and the shard is not idle
-// without it.
+// A follower that is gone is out of sync after the same time as ever. The others then take no turns
+// for as long as it is away, and when it is back it is found and gets what it has missed.
 func TestAnIdleLeaderMissesAFollower(t *testing.T) {
 	w := newTrio(t)
 	w.settle()
@@ -458,13 +476,44 @@ func TestAnIdleLeaderMissesAFollower(t *testing.T) {
 			t.Fatalf("%d heartbeats after a follower was cut off it counts as in sync: %+v", n, l.ref.View())
 		}
 	}
-	if due, _ := l.ref.Pass(raft.HeartbeatTicks); due == 0 {
-		t.Error("the leader is idle without its follower")
+	l.ref.Append(&Records{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(Appended) {}})
+	w.passes(4)
+	away, turns := w.nodes[w.deaf-1], w.turnsOfTheOthers()
+	if w.passes(100); w.turnsOfTheOthers() != turns {
+		t.Errorf("%d turns were taken in 100 heartbeats without a follower", w.turnsOfTheOthers()-turns)
+	}
+	if v := l.ref.View(); v.Role != Leader || len(v.InSync) != 2 || len(v.Readers) != 1 {
+		t.Errorf("meanwhile the leader shows %+v", v)
 	}
 	w.deaf = 0
+	w.passes(4)
+	if v := l.ref.View(); len(v.InSync) != 3 || away.ref.View().HighWatermark != 1 {
+		t.Errorf("after it came back the leader shows %+v, and the follower %+v", v, away.ref.View())
+	}
 	w.settle()
-	if v := w.leader().ref.View(); len(v.InSync) != 3 {
-		t.Errorf("after it came back the leader shows %+v", v)
+}
+
+func (w *trio) passes(n int) {
+	for range n {
+		w.pass()
+	}
+}
+
+// turnsOfTheOthers are those of all but who is deaf.
+func (w *trio) turnsOfTheOthers() int { return w.turns() - w.nodes[w.deaf-1].turns }
+
+// A leader that is idle without one follower gives up when it loses the other.
+func TestAnIdleLeaderMissesItsMajority(t *testing.T) {
+	w := newTrio(t)
+	w.settle()
+	l := w.leader()
+	w.deaf = l.id%3 + 1
+	if w.passes(20); !l.ref.Idle() {
+		t.Fatal("the leader is not idle without its follower")
+	}
+	w.deaf = l.id
+	if w.passes(8); l.ref.View().Role == Leader {
+		t.Errorf("who was cut off still shows itself as %+v", l.ref.View())
 	}
 }
 

@@ -54,7 +54,10 @@ func (hs *Hosting) pass(r *replica.Ref, says *beats) {
 		r.Send(&replica.Tick{Ticks: due})
 	}
 	for _, s := range say {
-		says.add(r.Shard, s)
+		// the links would answer that it is lost, and that would wake the replica
+		if !s.Absent || hs.here.Links.Up(s.To) {
+			says.add(r.Shard, s)
+		}
 	}
 }
 
