@@ -125,6 +125,7 @@ func (o *Observer) Answer(t *question.Table) {
 	endsQuestion.AnsweredAside(t, o.ends) // it may read from the store
 	standingQuestion.AnsweredAside(t, o.standingAsked)
 	reportQuestion.AnsweredAside(t, o.reportAsked)
+	quarantinedQuestion.AnsweredAside(t, o.quarantinedAsked)
 	heldUpQuestion.AnsweredAside(t, o.heldUpAsked)
 	knownQuestion.AnsweredAside(t, o.knownAsked)
 	throttledQuestion.AnsweredAside(t, o.throttledAsked)

@@ -1,11 +1,16 @@
 package observe
 
 import (
+	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/health"
+	"github.com/troupe-mq/troupe/actors/node/question"
+	"github.com/troupe-mq/troupe/actors/remote"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -23,9 +28,9 @@ func (o *Observer) WatchOutOfService() {
 		var each []func()
 		for _, id := range o.suspects() {
 			each = append(each, func() {
-				if r, ok := o.reportOf(ctx, id); ok {
+				if all, ok := o.quarantinedOf(ctx, id); ok {
 					var replicas []storage.ReplicaID
-					for _, q := range r.Quarantined {
+					for _, q := range all {
 						replicas = append(replicas, q.Replica)
 					}
 					o.outOfService.Store(id, replicas)
@@ -34,6 +39,27 @@ func (o *Observer) WatchOutOfService() {
 		}
 		actors.Together(o.here, each...)
 	})
+}
+
+// quarantinedQuestion asks a node which of its replicas are out of service. A whole report takes a
+// turn of every replica: where things wait because processors are short, they would wait longer.
+var quarantinedQuestion = question.Question[question.Nothing, []health.Quarantined]{Name: "quarantined"}
+
+func (o *Observer) quarantinedAsked(metadata.NodeID, question.Nothing) ([]health.Quarantined, error) {
+	return o.quarantined(), nil
+}
+
+// quarantinedOf asks a node that; one of an older build, which refuses the question, for a report.
+func (o *Observer) quarantinedOf(ctx context.Context, id metadata.NodeID) (_ []health.Quarantined, ok bool) {
+	if id == o.here.ID {
+		return o.quarantined(), true
+	}
+	all, err := quarantinedQuestion.Ask(ctx, o.here.Links, id, question.Nothing{})
+	if errors.As(err, new(*remote.RemoteError)) {
+		r, ok := o.reportOf(ctx, id)
+		return r.Quarantined, ok
+	}
+	return all, err == nil
 }
 
 // suspects are the nodes that are up and hold what waits, where no node that is down explains it.

@@ -155,13 +155,7 @@ func (o *Observer) report(ctx context.Context) health.Report {
 	for _, e := range storage.EvidenceIn(o.Disk) {
 		r.SetAside = append(r.SetAside, health.SetAside{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.here.Now().Sub(e.At).Milliseconds()})
 	}
-	for _, l := range o.Hosting.Lost() {
-		cause := l.Cause
-		if l.Refused != "" {
-			cause += "; " + l.Refused
-		}
-		r.Quarantined = append(r.Quarantined, health.Quarantined{Shard: l.Shard, Replica: l.Replica, Cause: cause})
-	}
+	r.Quarantined = o.quarantined()
 	for _, at := range o.readReplicas(ctx, image) {
 		s := at.Standing
 		r.Replicas++
@@ -178,6 +172,18 @@ func (o *Observer) report(ctx context.Context) health.Report {
 	r.Members, r.Held, r.Late = o.changing(image), o.held(ctx), o.late(ctx)
 	r.Held = append(r.Held, o.awaited(ctx)...)
 	return r
+}
+
+// quarantined returns the replicas of this node that are out of service.
+func (o *Observer) quarantined() (all []health.Quarantined) {
+	for _, l := range o.Hosting.Lost() {
+		cause := l.Cause
+		if l.Refused != "" {
+			cause += "; " + l.Refused
+		}
+		all = append(all, health.Quarantined{Shard: l.Shard, Replica: l.Replica, Cause: cause})
+	}
+	return all
 }
 
 // changing returns who votes in the shards that this node leads and whose members change.
