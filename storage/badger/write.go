@@ -39,7 +39,7 @@ func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) 
 	s.scratch.reset()
 	coldKeys, coldBytes := coldOf(steps)
 	var cold files.Stretch
-	if !s.reclaim.collects() {
+	if !s.reclaim.collects() { // a collection writes to the value log, and begins only behind this
 		cold = s.prefill.Prepare(inValueLog(steps), coldBytes)
 	}
 	left := truncateKeys

@@ -35,6 +35,8 @@ func NewEvictor(dir string, db *badger.DB) *Evictor { return &Evictor{dir: dir, 
 const ColdBytes = 32 << 20
 
 // Add takes a stretch that is synced, and evicts those that are not among the newest any more.
+// Unless the stretch is empty nobody writes to the value log meanwhile: Badger moves the map of the
+// newest file without a lock, and what is advised on at the old address may be other memory by then.
 func (e *Evictor) Add(s Stretch) {
 	if s.From >= s.To {
 		return
@@ -51,8 +53,8 @@ func (e *Evictor) Add(s Stretch) {
 func (e *Evictor) evict(s Stretch) {
 	// the kernel keeps what is mapped; the file may have been cut or deleted since
 	inMap(e.db, s.File, func(file []byte) {
-		size := int64(len(file))
-		empty(file[min(s.From, size):min(s.To, size)])
+		page, size := int64(os.Getpagesize()), int64(len(file))
+		empty(file[min(s.From/page*page, size):min(s.To, size)])
 	})
 	f, err := os.Open(filepath.Join(e.dir, fmt.Sprintf(kinds[valueLog], s.File)))
 	if err != nil {

@@ -15,8 +15,8 @@ var (
 )
 
 // WriteLast has the values of some keys of a transaction lie behind all others in the value log, in
-// this order. Nothing is set, deleted or read in the transaction afterwards. Keys that it does not
-// have are passed over, and one key stays in the map: Badger commits nothing if that is empty.
+// this order. None of them is set, deleted or read in it afterwards. Keys that it does not have are
+// passed over, and one key stays in the map: Badger commits nothing if that is empty.
 func WriteLast(txn *badger.Txn, keys [][]byte) {
 	v := reflect.ValueOf(txn).Elem()
 	unordered := *field[map[string]*badger.Entry](v, txnMap)
