@@ -502,6 +502,25 @@ func (w *trio) passes(n int) {
 // turnsOfTheOthers are those of all but who is deaf.
 func (w *trio) turnsOfTheOthers() int { return w.turns() - w.nodes[w.deaf-1].turns }
 
+// Who is in sync is looked at before a turn's messages are heard. A leader that hears in that turn
+// of a follower that was away is not idle until it has shown that.
+func TestALeaderIsNotIdleWithAnOldListOfWhoIsInSync(t *testing.T) {
+	w := newTrio(t)
+	w.settle()
+	l := w.leader()
+	w.deaf = l.id%3 + 1
+	w.passes(20)
+	away := storage.ReplicaID(w.deaf)
+	answer := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(away)), To: new(uint64(l.id)), Term: new(uint64(l.ref.View().Epoch))}
+	l.ref.Send(&Tick{raft.HeartbeatTicks})
+	l.ref.Send(&Step{From: w.deaf, Message: answer})
+	w.deaf = 0
+	w.run()
+	if w.passes(4); !slices.Contains(l.ref.View().InSync, away) {
+		t.Errorf("the follower is back, and the leader shows %v as in sync", l.ref.View().InSync)
+	}
+}
+
 // A leader that is idle without one follower gives up when it loses the other.
 func TestAnIdleLeaderMissesItsMajority(t *testing.T) {
 	w := newTrio(t)

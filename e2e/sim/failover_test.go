@@ -47,6 +47,33 @@ func TestADeadNodesPartitionsAreLedAgain(t *testing.T) {
 	}
 }
 
+// TestShardsRestWhileANodeIsAway: the replicas that are left are idle for as long as a node is dead.
+func TestShardsRestWhileANodeIsAway(t *testing.T) {
+	r := run(world.Options{World: "plain", Without: everybody()}, func(w *scene) []Fault {
+		w.Pace = 1
+		shards, dead := w.crowded(t), w.Machines[w.Order[0]]
+		w.Crash(dead, world.KeepsSome, "it is killed")
+		w.Run(w.Now.Plus(5 * time.Second))
+		awake := 0
+		for end := w.Now.Plus(3 * time.Second); w.Now < end; w.Run(w.Now.Plus(50 * time.Millisecond)) {
+			for _, m := range w.Up() {
+				for s := range shards {
+					if !m.Process.Node.Replica(s).Idle() {
+						awake++
+					}
+				}
+			}
+		}
+		if awake > 0 {
+			t.Errorf("replicas were found awake %d times while nothing happened", awake)
+		}
+		return nil
+	})
+	for _, v := range r.Violations {
+		t.Error(v)
+	}
+}
+
 // TestABusyClusterKeepsItsLeaders: nodes get twice the turns that they have the processor for, and
 // are seconds behind. Nobody takes a leader for silent because of that: the elections would keep
 // the nodes busy for ever.
@@ -59,7 +86,7 @@ func TestABusyClusterKeepsItsLeaders(t *testing.T) {
 		for end := w.Now.Plus(busy); w.Now < end; w.Run(w.Now.Plus(crowdedPartitions * cost / 2)) {
 			for _, m := range w.Up() {
 				for s := range before {
-					m.Process.Node.Replica(s).Send(&replica.Observe{Done: func(replica.Standing) {}})
+					m.Process.Node.Replica(s).Send(&replica.Rest{}) // it wakes, and changes nothing
 				}
 			}
 		}
