@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -191,21 +192,26 @@ func (f *torrent) poured() {
 	}
 }
 
-// Producers that bring more than the disks take, and a follower that stands still for a while in
-// the middle of it: all nodes stay within their memory, everything is acknowledged in the end and
-// is there.
+// Producers that bring more than the disks take, and a node that stands still for a while in the
+// middle of it: all nodes stay within their memory, everything is acknowledged in the end and is
+// there. Those who write to partitions that it only follows go on meanwhile. The others may not: a
+// client's buffer fills with what it has sent there, and it gives that up after half a minute.
 func TestMemoryUnderFlood(t *testing.T) {
 	c := frugal(t)
-	c.CreateTopic("t", 16, 3)
-	f := pour(t, c, "t", 4)
+	c.CreateTopicAt("t", slices.Repeat([][]int32{{1, 2, 3}, {2, 1, 3}}, 6)...)
+	c.CreateTopicAt("own", slices.Repeat([][]int32{{3, 1, 2}}, 4)...)
+	f, own := pour(t, c, "t", 3), pour(t, c, "own", 1)
 	f.poured()
 	slow := c.Node(3)
 	slow.Pause()
 	f.poured()
 	slow.Resume()
 	f.poured()
-	f.end(c)
-	c.WaitInSync("t")
+	own.stop()
+	for _, f := range []*torrent{f, own} {
+		f.end(c)
+		c.WaitInSync(f.topic)
+	}
 }
 
 // ask writes a request to a connection of a node.
