@@ -33,63 +33,70 @@ const (
 )
 
 // disturbAll has others write once without and once beside each disturbance, for every run, and
-// prints the medians of their p99.
+// prints what that did to their p99.
 func disturbAll(ctx context.Context, o *measure.Options, d *door, out io.Writer) error {
 	for _, x := range disturbances {
 		if !o.Wanted(x.name) {
 			continue
 		}
-		var alone, beside []*measure.Sample
+		var all pairs
 		err := d.within(ctx, o, func(b *measure.Bench) (err error) {
-			alone, beside, err = x.among(ctx, d, b, o.Runs)
+			all, err = x.among(ctx, d, b, o.Runs)
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", x.name, err)
 		}
-		p99 := func(s *measure.Sample) float64 { return s.Latency.P99 }
-		was, is := measure.Median(alone, p99), measure.Median(beside, p99)
-		fmt.Fprintf(out, "%-10s p99 of others %.2f ms, without %.2f ms  %.2f× (goal %.2f×)\n", x.name, is, was, is/was, othersGoal)
+		fmt.Fprintf(out, "%-10s %v (goal %.2f×)\n", x.name, all, othersGoal)
+		if quiet := all.quiet(); 0 < len(quiet) && len(quiet) < len(all) {
+			fmt.Fprintf(out, "%-10s while the host took little of the processors: %v\n", x.name, quiet)
+		}
 	}
 	return nil
 }
 
 // among measures others as often without the disturbance as beside it. What comes first changes
-// from run to run, so that a disk that becomes slower or faster meanwhile does so for both.
-func (x disturbance) among(ctx context.Context, d *door, b *measure.Bench, runs int) (alone, beside []*measure.Sample, err error) {
-	topic := b.Topic(b.Partitions) // for the disturbance: no run has to wait until it is made
-	calm := func() error {
-		s, err := measure.OpenLoop(ctx, b, othersRate, 0)
-		alone = append(alone, s)
-		return err
-	}
-	disturbed := func() error {
-		s, err := x.beside(ctx, d, b, topic)
-		beside = append(beside, s)
-		return err
-	}
+// from run to run, so that a disk that becomes slower or faster meanwhile does so for both. All
+// runs have the same topics: the cluster would else have more partitions with each.
+func (x disturbance) among(ctx context.Context, d *door, b *measure.Bench, runs int) (all pairs, err error) {
+	theirs, own := b.Topic(b.Partitions), b.Topic(b.Partitions)
+	others := func() (*measure.Sample, error) { return measure.OpenLoopTo(ctx, b, theirs, othersRate, 0) }
 	for run := range runs {
-		turns := []func() error{calm, disturbed}
+		var p pair
+		turns := []func() (err error){
+			func() (err error) { p.alone, err = p99Of(others()); return err },
+			func() (err error) { p.beside, err = p99Of(x.beside(ctx, d, b, own, others)); return err },
+		}
 		if run%2 == 1 {
 			slices.Reverse(turns)
 		}
+		before := measure.ReadTicks()
 		for _, turn := range turns {
 			if err := turn(); err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 		}
-		measure.Say("%-10s p99 %.2f ms, beside it %.2f ms", x.name, alone[run].Latency.P99, beside[run].Latency.P99)
+		p.stolen = measure.ReadTicks().StolenSince(before)
+		all = append(all, p)
+		measure.Say("%-10s p99 %.2f ms, beside it %.2f ms; the host took %.0f %%", x.name, p.alone, p.beside, 100*p.stolen)
 	}
-	return alone, beside, nil
+	return all, nil
 }
 
-// beside measures others while the disturbance lasts.
-func (x disturbance) beside(ctx context.Context, d *door, b *measure.Bench, topic string) (*measure.Sample, error) {
+func p99Of(s *measure.Sample, err error) (float64, error) {
+	if err != nil {
+		return 0, err
+	}
+	return s.Latency.P99, nil
+}
+
+// beside measures others while the disturbance lasts, which has a topic of its own.
+func (x disturbance) beside(ctx context.Context, d *door, b *measure.Bench, topic string, others func() (*measure.Sample, error)) (*measure.Sample, error) {
 	end, err := x.begin(ctx, d, b, topic)
 	if err != nil {
 		return nil, err
 	}
-	s, err := measure.OpenLoop(ctx, b, othersRate, 0)
+	s, err := others()
 	what, wrong := end()
 	if err := errors.Join(err, wrong); err != nil {
 		return nil, err

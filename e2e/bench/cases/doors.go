@@ -100,7 +100,8 @@ Then it looks what some clients do to others, who write 1,000 records a second: 
   handshakes  5,000 clients a minute who connect by TLS
   tenant      a client that writes all it can, once its quota holds it back
 
-These clients are a process of the lowest priority, as others' machines would take no time from this one.`
+These clients are a process of the lowest priority, as others' machines would take no time from this one. A p99 differs much from run to run: it takes
+some hundred pairs of runs to tell 1.1 times as much from 1.2 times, and the result says between which ratios the truth is likely to lie.`
 
 // DoorsCommand is the command that measures what it costs to lock a cluster, and what that holds
 // back.

@@ -23,8 +23,13 @@ func rates(o *Options) (all []Planned) {
 
 // OpenLoop produces at a rate. Latencies count from when a record was due.
 func OpenLoop(ctx context.Context, b *Bench, rate int, linger time.Duration) (*Sample, error) {
+	return OpenLoopTo(ctx, b, b.Topic(b.Partitions), rate, linger)
+}
+
+// OpenLoopTo is OpenLoop to a topic that is there, of b.Partitions partitions.
+func OpenLoopTo(ctx context.Context, b *Bench, topic string, rate int, linger time.Duration) (*Sample, error) {
 	var sent requests
-	cl, err := b.Client(kgo.DefaultProduceTopic(b.Topic(b.Partitions)), kgo.MaxBufferedRecords(1<<20), kgo.ProducerLinger(linger), kgo.WithHooks(&sent))
+	cl, err := b.Client(kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1<<20), kgo.ProducerLinger(linger), kgo.WithHooks(&sent))
 	if err != nil {
 		return nil, err
 	}

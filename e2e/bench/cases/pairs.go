@@ -1,0 +1,51 @@
+package cases
+
+import (
+	"fmt"
+	"math"
+	"slices"
+)
+
+// pair is the p99 of others, in ms, in two runs one after the other.
+type pair struct {
+	alone, beside float64
+	stolen        float64 // share of the processors' time that the host took during both, 0 to 1
+}
+
+// pairs are those of one disturbance, at least one.
+type pairs []pair
+
+// littleStolen is the share below which a pair counts as quiet. What the host takes makes both of
+// its runs longer, and hides what the disturbance does.
+const littleStolen = 0.02
+
+func (all pairs) quiet() pairs {
+	return slices.DeleteFunc(slices.Clone(all), func(p pair) bool { return p.stolen >= littleStolen })
+}
+
+func (all pairs) sorted(of func(pair) float64) []float64 {
+	values := make([]float64, len(all))
+	for i, p := range all {
+		values[i] = of(p)
+	}
+	slices.Sort(values)
+	return values
+}
+
+func median(sorted []float64) float64 { return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2 }
+
+// aroundMedian returns between which of some values the median of all that could be drawn lies, in
+// nine cases of ten or more (the sign test's interval); of fewer than five values, all of them.
+func aroundMedian(sorted []float64) (least, most float64) {
+	n := float64(len(sorted))
+	outside := max(int((n-1.645*math.Sqrt(n)-1)/2), 0) // on each side
+	return sorted[outside], sorted[len(sorted)-1-outside]
+}
+
+// String tells the ratio of the medians and the median of the ratios, with how sure that is.
+func (all pairs) String() string {
+	was, is := median(all.sorted(func(p pair) float64 { return p.alone })), median(all.sorted(func(p pair) float64 { return p.beside }))
+	ratios := all.sorted(func(p pair) float64 { return p.beside / p.alone })
+	least, most := aroundMedian(ratios)
+	return fmt.Sprintf("p99 of others %.2f ms, without %.2f ms: %.2f×; the median of %d pairs %.2f×, likely %.2f to %.2f", is, was, is/was, len(all), median(ratios), least, most)
+}
