@@ -16,14 +16,24 @@ import (
 // up.
 const settleWithin = 45 * time.Second
 
+// mostAtOnce is how many partitions Kafka gives a new topic: its controller takes 10,000 records
+// for one request, and one of them is the topic's.
+const mostAtOnce = 9_999
+
 // CreateTopic creates a topic and waits until every partition has a leader and all its replicas in
 // sync.
 func (c *Cluster) CreateTopic(topic string, partitions int32, replicas int16) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), settleWithin)
 	defer cancel()
-	if r, err := c.Admin().CreateTopic(ctx, partitions, replicas, nil, topic); err != nil || r.Err != nil {
+	if r, err := c.Admin().CreateTopic(ctx, min(partitions, mostAtOnce), replicas, nil, topic); err != nil || r.Err != nil {
 		c.t.Fatalf("create topic %s: %v", topic, errors.Join(err, r.Err))
+	}
+	if partitions > mostAtOnce {
+		r, err := c.Admin().UpdatePartitions(ctx, int(partitions), topic)
+		if err := errors.Join(err, r.Error()); err != nil {
+			c.t.Fatalf("more partitions for topic %s: %v", topic, err)
+		}
 	}
 	c.WaitInSync(topic)
 }
