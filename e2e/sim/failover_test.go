@@ -47,7 +47,7 @@ func TestADeadNodesPartitionsAreLedAgain(t *testing.T) {
 	}
 }
 
-// TestShardsRestWhileANodeIsAway: the replicas that are left are idle for as long as a node is dead.
+// TestShardsRestWhileANodeIsAway: the replicas that are left are idle while a node is dead.
 func TestShardsRestWhileANodeIsAway(t *testing.T) {
 	r := run(world.Options{World: "plain", Without: everybody()}, func(w *scene) []Fault {
 		w.Pace = 1

@@ -36,7 +36,7 @@ const ColdBytes = 32 << 20
 
 // Add takes a stretch that is synced, and evicts those that are not among the newest any more.
 // Unless the stretch is empty nobody writes to the value log meanwhile: Badger moves the map of the
-// newest file without a lock, and what is advised on at the old address may be other memory by then.
+// newest file without a lock, and the old address may be that of other memory by then.
 func (e *Evictor) Add(s Stretch) {
 	if s.From >= s.To {
 		return
