@@ -29,12 +29,27 @@ func (c *Cluster) CreateTopic(topic string, partitions int32, replicas int16) {
 	if r, err := c.Admin().CreateTopic(ctx, min(partitions, mostAtOnce), replicas, nil, topic); err != nil || r.Err != nil {
 		c.t.Fatalf("create topic %s: %v", topic, errors.Join(err, r.Err))
 	}
+	c.WaitInSync(topic)
 	if partitions > mostAtOnce {
-		r, err := c.Admin().UpdatePartitions(ctx, int(partitions), topic)
-		if err := errors.Join(err, r.Error()); err != nil {
-			c.t.Fatalf("more partitions for topic %s: %v", topic, err)
-		}
+		c.widen(topic, int(partitions))
 	}
+}
+
+// widen gives a topic more partitions, and waits until all nodes know them and they are in sync.
+func (c *Cluster) widen(topic string, partitions int) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), settleWithin)
+	defer cancel()
+	r, err := c.Admin().UpdatePartitions(ctx, partitions, topic)
+	if err := errors.Join(err, r.Error()); err != nil {
+		c.t.Fatalf("more partitions for topic %s: %v", topic, err)
+	}
+	c.WaitTopic(topic, "all partitions", func(t kmsg.MetadataResponseTopic) error {
+		if len(t.Partitions) != partitions {
+			return fmt.Errorf("it has %d of %d", len(t.Partitions), partitions)
+		}
+		return nil
+	})
 	c.WaitInSync(topic)
 }
 
