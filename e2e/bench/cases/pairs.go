@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
 // pair is the p99 of others, in ms, in two runs one after the other.
@@ -23,16 +25,17 @@ func (all pairs) quiet() pairs {
 	return slices.DeleteFunc(slices.Clone(all), func(p pair) bool { return p.stolen >= littleStolen })
 }
 
-func (all pairs) sorted(of func(pair) float64) []float64 {
+func (p pair) ratio() float64 { return p.beside / p.alone }
+
+// ratios are those of all pairs, in order of size.
+func (all pairs) ratios() []float64 {
 	values := make([]float64, len(all))
 	for i, p := range all {
-		values[i] = of(p)
+		values[i] = p.ratio()
 	}
 	slices.Sort(values)
 	return values
 }
-
-func median(sorted []float64) float64 { return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2 }
 
 // aroundMedian returns between which of some values the median of all that could be drawn lies, in
 // nine cases of ten or more (the sign test's interval); of fewer than five values, all of them.
@@ -44,8 +47,7 @@ func aroundMedian(sorted []float64) (least, most float64) {
 
 // String tells the ratio of the medians and the median of the ratios, with how sure that is.
 func (all pairs) String() string {
-	was, is := median(all.sorted(func(p pair) float64 { return p.alone })), median(all.sorted(func(p pair) float64 { return p.beside }))
-	ratios := all.sorted(func(p pair) float64 { return p.beside / p.alone })
-	least, most := aroundMedian(ratios)
-	return fmt.Sprintf("p99 of others %.2f ms, without %.2f ms: %.2f×; the median of %d pairs %.2f×, likely %.2f to %.2f", is, was, is/was, len(all), median(ratios), least, most)
+	was, is := measure.Median(all, func(p pair) float64 { return p.alone }), measure.Median(all, func(p pair) float64 { return p.beside })
+	least, most := aroundMedian(all.ratios())
+	return fmt.Sprintf("p99 of others %.2f ms, without %.2f ms: %.2f×; the median of %d pairs %.2f×, likely %.2f to %.2f", is, was, is/was, len(all), measure.Median(all, pair.ratio), least, most)
 }

@@ -79,7 +79,7 @@ func (r *Result) summarize() {
 }
 
 // Median is that of one figure of several runs.
-func Median(runs []*Sample, f func(*Sample) float64) float64 {
+func Median[Run any](runs []Run, f func(Run) float64) float64 {
 	values := make([]float64, len(runs))
 	for i, s := range runs {
 		values[i] = f(s)
