@@ -194,19 +194,21 @@ func (f *torrent) poured() {
 
 // Producers that bring more than the disks take, and a node that stands still for a while in the
 // middle of it: all nodes stay within their memory, everything is acknowledged in the end and is
-// there. Those who write to partitions that it only follows go on meanwhile. The others may not: a
-// client's buffer fills with what it has sent there, and it gives that up after half a minute.
+// there. Those who write to partitions that it only follows go on meanwhile. Those who write to
+// its own go on before and after: a client was seen to wait half a minute for a paused leader.
 func TestMemoryUnderFlood(t *testing.T) {
 	c := frugal(t)
 	c.CreateTopicAt("t", slices.Repeat([][]int32{{1, 2, 3}, {2, 1, 3}}, 6)...)
 	c.CreateTopicAt("own", slices.Repeat([][]int32{{3, 1, 2}}, 4)...)
 	f, own := pour(t, c, "t", 3), pour(t, c, "own", 1)
 	f.poured()
+	own.wait(50, 30*time.Second)
 	slow := c.Node(3)
 	slow.Pause()
 	f.poured()
 	slow.Resume()
 	f.poured()
+	own.wait(50, 30*time.Second)
 	own.stop()
 	for _, f := range []*torrent{f, own} {
 		f.end(c)
