@@ -87,6 +87,14 @@ func among(set ...uint64) passes {
 // elect has a member elected by some, who have not heard of a leader for long.
 func (s *scene) elect(id storage.ReplicaID, by ...uint64) {
 	s.t.Helper()
+	if !s.stand(id, by...) {
+		s.t.Fatalf("%d does not lead: %+v", id, s.states())
+	}
+}
+
+// stand is elect for a member that may lose, and reports whether it has won.
+func (s *scene) stand(id storage.ReplicaID, by ...uint64) bool {
+	s.t.Helper()
 	for range 4 {
 		for _, k := range by {
 			s.at(storage.ReplicaID(k)).replica.ForgetLeader()
@@ -97,10 +105,10 @@ func (s *scene) elect(id storage.ReplicaID, by ...uint64) {
 			return among(by...)(m) && (vote(m.GetType()) || m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote)
 		})
 		if s.at(id).replica.Status().Role == Leader {
-			return
+			return true
 		}
 	}
-	s.t.Fatalf("%d does not lead: %+v", id, s.states())
+	return false
 }
 
 func (s *scene) propose(id storage.ReplicaID, v byte, size int) {
