@@ -157,3 +157,40 @@ func TestAHandshakeIsNoIdleness(t *testing.T) {
 		t.Errorf("its handshake ended at %d, and it is idle since %d", before, since)
 	}
 }
+
+// Connections that never ask for anything do not take the places of clients that pause, however
+// quickly they come; they give way themselves.
+func TestACrowdThatSaysNothingPushesNobodyOut(t *testing.T) {
+	const places, pausing = 100, 10
+	s := &Server{conns: make(map[*conn]struct{}), from: make(map[string]int), options: Options{LeastIdle: time.Second}}
+	now := stages.Moment(time.Hour)
+	come := func(n int, address string, idle time.Duration, told *said) {
+		for range n {
+			c := &conn{address: address}
+			c.used.Store(int64(now) - int64(idle))
+			c.said.Store(told)
+			s.conns[c] = struct{}{}
+			s.from[address]++
+		}
+	}
+	come(pausing, "10.0.0.1", time.Minute, &said{})
+	come(1, "10.0.0.1", 2*time.Second, nil)
+	if all := s.findIdle(now); len(all) != pausing+1 || all[0].c.said.Load() != nil {
+		t.Errorf("%d may give way, and the one that has said nothing is not the first", len(all))
+	}
+	come(places-len(s.conns), "10.0.0.1", time.Millisecond, nil)
+	if all := s.findIdle(now); len(all) != 1 || all[0].c.said.Load() != nil {
+		t.Errorf("%d are to give way to a crowd, want the one of its own that is old enough", len(all))
+	}
+
+	// Those that are spared for their address do not count: nobody would make room else.
+	clear(s.conns)
+	clear(s.from)
+	come(places/2, "10.0.0.1", time.Minute, &said{})
+	for n := range places / 2 {
+		come(1, net.IPv4(10, 0, 1, byte(n)).String(), time.Minute, nil)
+	}
+	if all := s.findIdle(now); len(all) != places/2 {
+		t.Errorf("%d may give way, want all of the address that has half of the places", len(all))
+	}
+}
