@@ -38,6 +38,7 @@ func TestBitFlipsHeal(t *testing.T) {
 	outcomes := map[string]int{}
 	for i, patterns := range rounds {
 		r.victim = r.c.Nodes[random.IntN(len(r.c.Nodes))]
+		waitMayStop(t, r.victim, r.victim) // the ISR may still show a replica that was just given up
 		begin := time.Now()
 		where, outcome := r.flipped(random, patterns)
 		outcomes[outcome]++
@@ -90,6 +91,8 @@ func (r *rejoin) flipped(random *rand.Rand, patterns []string) (where []string, 
 		outcome = "replicas replaced"
 	case code != 0:
 		outcome = "found by verify, replicas replaced"
+	case after.met > before.met:
+		outcome = "found by a reader, replicas replaced"
 	case after.mended > before.mended:
 		outcome = "mended"
 	default:
@@ -105,7 +108,7 @@ func (r *rejoin) flipped(random *rand.Rand, patterns []string) (where []string, 
 }
 
 // findings counts lines of a node's log.
-type findings struct{ aside, replaced, mended int }
+type findings struct{ aside, replaced, met, mended int }
 
 func (r *rejoin) said() (f findings) {
 	r.t.Helper()
@@ -116,6 +119,7 @@ func (r *rejoin) said() (f findings) {
 	return findings{
 		aside:    strings.Count(string(log), "it was set aside"),
 		replaced: strings.Count(string(log), "cannot be proved whole"),
+		met:      strings.Count(string(log), "a replica is quarantined"),
 		mended:   strings.Count(string(log), "damage in the store was mended"),
 	}
 }

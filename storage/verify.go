@@ -61,9 +61,10 @@ type verifying struct {
 	store Store
 	f     func(Verified)
 	at    Verified
+	met   error // damage in the replica being read that has no place in its proof yet
 }
 
-// done tells of a replica; nil is one that was removed meanwhile.
+// done tells of a replica; nil is a sound one that was removed meanwhile.
 func (v *verifying) done(p *Proof) {
 	v.at.Replicas++
 	v.at.Proof = p
@@ -73,6 +74,7 @@ func (v *verifying) done(p *Proof) {
 
 func (v *verifying) replica(ctx context.Context, s State) (*Proof, error) {
 	p := &Proof{Shard: s.Shard, Replica: s.Replica, First: s.Start.Index + 1, Last: s.Last.Index}
+	v.met = nil
 	for next := p.First; next <= p.Last; {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -80,11 +82,11 @@ func (v *verifying) replica(ctx context.Context, s State) (*Proof, error) {
 		read, err := v.run(p, next)
 		switch {
 		case errors.Is(err, ErrNotFound):
-			return nil, nil // removed
+			return v.removed(p), nil
 		case err != nil:
 			return nil, err
 		case read == 0 && !v.moved(p, &next):
-			return nil, nil
+			return v.removed(p), nil
 		}
 		next += read
 		v.f(v.at)
@@ -99,14 +101,28 @@ func (v *verifying) replica(ctx context.Context, s State) (*Proof, error) {
 	return p, nil
 }
 
+// removed returns the proof of a replica that was removed while it was read: nil, unless it was
+// damaged. A running node replaces a replica within milliseconds of the read that met its damage.
+func (v *verifying) removed(p *Proof) *Proof {
+	if v.met != nil {
+		p.damaged("%v", v.met)
+	}
+	if p.Whole() {
+		return nil
+	}
+	return p
+}
+
 // run reads entries from an index on and returns how many it is done with; 0 if they are not there
 // any more.
 func (v *verifying) run(p *Proof, next uint64) (uint64, error) {
 	entries, err := v.store.Entries(p.Replica, next, p.Last+1, verifyBytes)
 	if errors.Is(err, ErrCorrupt) { // find out which one
+		v.met = err
 		entries, err = v.store.Entries(p.Replica, next, next+1, 0)
 		if errors.Is(err, ErrCorrupt) {
 			p.damaged("%v", err)
+			v.met = nil
 			return 1, nil
 		}
 	}

@@ -1,0 +1,54 @@
+package memory
+
+import (
+	"errors"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// replacing is the store of a running node: a replica in which damage was met is gone so many
+// reads later.
+type replacing struct {
+	*Store
+	met   bool
+	reads int
+}
+
+func (s *replacing) Entries(id storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	if s.met && s.reads == 0 {
+		return nil, storage.ErrNotFound
+	}
+	entries, err := s.Store.Entries(id, lo, hi, maxBytes)
+	if s.met {
+		s.reads--
+	}
+	s.met = s.met || errors.Is(err, storage.ErrCorrupt)
+	return entries, err
+}
+
+// Damage is told however soon after it was met its replica is replaced.
+func TestVerifyTellsOfDamageThatIsGone(t *testing.T) {
+	a := storage.Append{State: storage.State{Shard: 7, Replica: 1, Term: 1, Last: storage.Position{Index: 6, Term: 1}}}
+	for index := range uint64(6) {
+		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(index + 1), Term: new(uint64(1)), Data: []byte("x")})
+	}
+	for reads := range 12 {
+		s := &replacing{Store: New(), reads: reads}
+		if err := s.Write([]storage.Append{a}); err != nil {
+			t.Fatal(err)
+		}
+		s.Corrupt(1, 3)
+		var told []string
+		err := storage.Verify(t.Context(), s, func(v storage.Verified) {
+			if v.Proof != nil {
+				told = append(told, v.Proof.Damage...)
+			}
+		})
+		if err != nil || len(told) != 1 {
+			t.Errorf("gone after %d reads: %q, %v; want the one damaged entry", reads, told, err)
+		}
+	}
+}
