@@ -17,8 +17,9 @@ import (
 // for those that bring records, have a reserve beyond it, so that what floods keeps nobody from
 // asking.
 //
-// A client that has sent half a request and goes on slowly would hold what others wait for. While
-// somebody waits, those that bring too little are closed.
+// A client that has sent half a request and goes on slowly would hold what others wait for. So
+// smaller requests overtake it (lane.go), and while somebody waits, those that bring too little are
+// closed.
 type budget struct {
 	limit   int64
 	reserve int64         // what small requests may take beyond limit
@@ -32,18 +33,22 @@ type budget struct {
 	changed  chan struct{}       // closed when bytes come back; nil if nobody waits
 	arriving map[*claim]struct{} // requests that have begun to arrive
 	looked   time.Time           // when it was last looked for slow ones
+	lanes    [classes]lane
 }
 
 // smallRequest is the size up to which a request may use the reserve. leastRate is what a request
-// that arrives has to bring, in bytes per second, while others wait for what it holds.
+// that arrives has to bring, in bytes per second, while others wait for what it holds; a large one
+// so much that it is whole within longestArrival, after which Kafka's clients have given it up.
 const (
-	smallRequest = 64 << 10
-	leastRate    = 128 << 10
+	smallRequest   = 64 << 10
+	leastRate      = 128 << 10
+	longestArrival = 30 * time.Second
 )
 
 // claim is the part of the budget of one request.
 type claim struct {
 	budget *budget
+	size   int    // that the request says it has; 0 for what is no request
 	small  bool   // may use the reserve
 	slow   func() // closes the connection; called with the budget's mutex held
 
@@ -53,6 +58,7 @@ type claim struct {
 
 	// Guarded by the budget's mutex.
 	bytes   int64
+	arrives bool  // its bytes count as unfinished in its lane
 	waits   bool  // for the budget: that nothing arrives is not its client's fault
 	waited  bool  // so it was at some time since it was last looked for slow ones
 	seen    int64 // of arrived, when it was last looked for slow ones
@@ -103,7 +109,7 @@ func (c *claim) try(n int64) <-chan struct{} {
 	if c.small {
 		limit += b.reserve
 	}
-	if c.waits = full || b.used+n > limit && b.used > 0 && !c.mayExceed(); c.waits {
+	if c.waits = full || b.used+n > limit && b.used > 0 && !c.overtakes(n) && !c.mayExceed(); c.waits {
 		c.waited = true
 		if b.changed == nil {
 			b.changed = make(chan struct{})
@@ -148,6 +154,9 @@ func (c *claim) shrink(n int64) {
 func (c *claim) change(n int64) {
 	c.bytes += n
 	c.budget.used += n
+	if c.arrives {
+		c.lane().unfinished += n
+	}
 	c.budget.ledger.Take(ledger.RequestBytes, n)
 }
 
@@ -166,6 +175,9 @@ func (b *budget) wake(c *claim) {
 	if b.over == c && c.bytes == 0 || b.used <= b.limit {
 		b.over = nil
 	}
+	if l := c.lane(); l.over == c && c.bytes == 0 {
+		l.over = nil
+	}
 	if b.changed != nil {
 		close(b.changed)
 		b.changed = nil
@@ -180,12 +192,14 @@ func (b *budget) begin(c *claim) {
 		b.arriving = make(map[*claim]struct{})
 	}
 	b.arriving[c] = struct{}{}
+	c.setArrives(true)
 }
 
 func (b *budget) arrivedWhole(c *claim) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.arriving, c)
+	c.setArrives(false)
 }
 
 // closeSlow closes the connections of requests that have brought too little since it was last
@@ -198,9 +212,9 @@ func (b *budget) closeSlow(now time.Time) {
 		return // somebody else has just looked
 	}
 	b.looked = now
-	least := int64(min(since, 2*b.hurry).Seconds() * leastRate) // nobody looks while nobody waits
+	since = min(since, 2*b.hurry) // nobody looks while nobody waits
 	for c := range b.arriving {
-		arrived := c.arrived.Load()
+		arrived, least := c.arrived.Load(), int64(since.Seconds()*c.leastRate())
 		if c.watched && !c.waited && arrived-c.seen < least && c.bytes > 0 {
 			c.slow()
 			delete(b.arriving, c)
@@ -208,6 +222,9 @@ func (b *budget) closeSlow(now time.Time) {
 		c.seen, c.watched, c.waited = arrived, true, c.waits
 	}
 }
+
+// leastRate is what the request has to bring in a second while others wait.
+func (c *claim) leastRate() float64 { return max(leastRate, float64(c.size)/longestArrival.Seconds()) }
 
 // inUse returns the bytes taken.
 func (b *budget) inUse() int64 {

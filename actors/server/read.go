@@ -168,7 +168,8 @@ func (c *conn) claim() (*claim, error) {
 	if err != nil {
 		return nil, begun(err)
 	}
-	switch size := int32(binary.BigEndian.Uint32(head)); {
+	size := int32(binary.BigEndian.Uint32(head))
+	switch held.size = int(size); {
 	case int64(size) > int64(c.server.options.MaxRequestBytes):
 		if s := strange(head); s != "" {
 			return nil, &stranger{s}

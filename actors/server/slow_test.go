@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol"
 )
 
 // half begins a produce request of so many bytes and sends a part of it.
@@ -61,6 +63,32 @@ func TestWhoSendsSlowlyKeepsNobodyWaiting(t *testing.T) {
 	})
 }
 
+// However long a large request takes, and though it is never closed for that, smaller ones of every
+// kind overtake it: several at once, none of which would fit.
+func TestSmallerRequestsOvertakeALargeOneThatArrives(t *testing.T) {
+	const mib = 1 << 20
+	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib, HurryTimeout: time.Hour, StallTimeout: time.Hour}, echo)
+	half(dial(t, address), 64*mib, 20*mib)
+	eventually(t, "it holds all memory and more", func() bool { return s.budget.inUse() > 20*mib })
+	var all sync.WaitGroup
+	for _, frame := range [][]byte{encode(kmsg.NewPtrMetadataRequest(), 12, 1), produceOf(100), produceOf(mib), produceOf(mib), produceOf(mib)} {
+		c := dial(t, address)
+		all.Go(func() {
+			for range 20 {
+				if _, err := c.Write(frame); err != nil {
+					t.Errorf("a request of %d bytes: %v", len(frame), err)
+					return
+				}
+				if _, err := protocol.ReadFrame(c, mib, func(int) error { return nil }); err != nil {
+					t.Errorf("a request of %d bytes: %v", len(frame), err)
+					return
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
 func TestASlowClientIsServedWhileNobodyWaits(t *testing.T) {
 	s, address, _ := serve(t, Options{InFlightBytes: 4 << 20, HurryTimeout: time.Millisecond}, echo)
 	c, frame := dial(t, address), produceOf(1<<20)
@@ -81,25 +109,26 @@ func TestClosingTheSlow(t *testing.T) {
 	b := &budget{limit: 1 << 20, hurry: time.Second}
 	closed := map[string]bool{}
 	var mu sync.Mutex
-	arrives := func(name string) *claim {
-		c := &claim{budget: b, slow: func() { mu.Lock(); defer mu.Unlock(); closed[name] = true }}
+	arrives := func(name string, size int) *claim {
+		c := &claim{budget: b, size: size, slow: func() { mu.Lock(); defer mu.Unlock(); closed[name] = true }}
 		b.begin(c)
 		c.try(1 << 10)
 		return c
 	}
-	slow, quick, waits := arrives("slow"), arrives("quick"), arrives("waits")
+	slow, quick, waits, endless := arrives("slow", 1<<20), arrives("quick", 1<<20), arrives("waits", 1<<20), arrives("endless", 100<<20)
 	waits.waits, waits.waited = true, true
 	now := time.Unix(1000, 0)
 	for range 3 {
 		b.closeSlow(now)
 		slow.arrived.Add(100)
 		quick.arrived.Add(leastRate)
+		endless.arrived.Add(2 * leastRate)
 		now = now.Add(time.Second)
 	}
-	if !closed["slow"] || closed["quick"] || closed["waits"] {
+	if !closed["slow"] || !closed["endless"] || closed["quick"] || closed["waits"] {
 		t.Errorf("closed were %v", closed)
 	}
-	late := arrives("late")
+	late := arrives("late", 1<<20)
 	b.closeSlow(now)
 	if closed["late"] {
 		t.Error("one that has just begun was closed")
