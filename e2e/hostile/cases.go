@@ -62,6 +62,25 @@ func Singles(only string) (all []Case) {
 	return all
 }
 
+// Products are the pairs that multiply: a long text beside an array of many different elements. A
+// node that repeats the text for each of them makes hundreds of megabytes of a small request. Among
+// all pairs they are too few to be drawn.
+func Products(singles []Case) (all []Case) {
+	many := slices.DeleteFunc(slices.Clone(singles), func(c Case) bool { return c.settings[0].to.name != manyOthers })
+	for _, long := range singles {
+		text := long.settings[0]
+		if text.to.name != longName && text.to.name != longestString {
+			continue
+		}
+		for _, c := range many {
+			if array := c.settings[0]; c.like(long) && !strings.HasPrefix(text.field.path, array.field.path+"[") {
+				all = append(all, Case{c.shape, []setting{array, text}})
+			}
+		}
+	}
+	return all
+}
+
 // Pair is two fields of one request at extremes, drawn at random: of singles, one and another of
 // the same shape. An array comes before what is in it.
 func Pair(random *rand.Rand, singles []Case) Case {

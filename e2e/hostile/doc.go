@@ -12,6 +12,9 @@
 // tables waysOf). A new API is tried without anybody thinking of it;
 // TestHonestRequestsAreCarriedOut asks for a way if it needs one.
 //
+// Behind the requests come connections that send none: some that never finish a large one, and
+// more than the node has descriptors for (siege.go).
+//
 // A Case says what was sent in one line, and Run sends the same in the same order for a seed: that
 // is how a finding is replayed.
 package hostile

@@ -7,16 +7,19 @@ import (
 )
 
 // draw returns what is to be sent, one after the other, for all clients: singles in a random order,
-// and between them pairs, honest requests and heavy ones. When all singles were sent, pairs.
+// and between them pairs, honest requests, heavy ones and products. When all singles were sent,
+// pairs.
 func draw(p Plan) func() (Case, bool) {
 	random := rand.New(rand.NewPCG(p.Seed, 1))
 	all := Singles(p.Only)
-	p.Say("seed %d: %d single extremes", p.Seed, len(all))
+	products := Products(all)
+	p.Say("seed %d: %d single extremes, %d products", p.Seed, len(all), len(products))
 	quick := slices.DeleteFunc(slices.Clone(all), Case.heavy)
 	light := slices.Clone(quick)
 	heavy := slices.DeleteFunc(slices.Clone(all), func(c Case) bool { return !c.heavy() })
 	shuffle(random, light)
 	shuffle(random, heavy)
+	shuffle(random, products)
 	var mu sync.Mutex
 	drawn := 0
 	return func() (Case, bool) {
@@ -31,6 +34,8 @@ func draw(p Plan) func() (Case, bool) {
 			return Case{shape: all[random.IntN(len(all))].shape}, true
 		case drawn%40 == 1 && len(heavy) > 0:
 			return next(&heavy), true
+		case drawn%20 == 11 && len(products) > 0:
+			return next(&products), true
 		case drawn%40 == 21:
 			return Pair(random, all), true
 		case drawn%4 == 0 || len(light) == 0:

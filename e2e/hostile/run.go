@@ -61,11 +61,6 @@ var errEnough = errors.New("enough")
 
 // Run sends hostile requests and watches. The error says what was sent when a limit was passed.
 func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
-	if p.For > 0 {
-		bounded, cancel := context.WithTimeout(ctx, p.For)
-		defer cancel()
-		ctx = bounded
-	}
 	w, err := newWitness(ctx, t.Open)
 	if err != nil {
 		return Report{}, err
@@ -73,20 +68,19 @@ func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
 	r := &run{witness: w, target: t, limits: l, plan: p, now: make([]atomic.Value, p.Clients)}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var watching, sending sync.WaitGroup
+	var watching sync.WaitGroup
 	watching.Go(func() { r.check(stop, r.witness.watch(ctx, l.Answer, r.sending)) })
 	watching.Go(func() { r.check(stop, r.watchMemory(ctx)) })
-	next := draw(p)
-	for i := range p.Clients {
-		sending.Go(func() { r.check(stop, r.client(ctx, i, next)) })
+	r.send(ctx, stop)
+	if ctx.Err() == nil && p.Only == "" {
+		r.check(stop, r.besiege(ctx))
 	}
-	sending.Wait()
 	stop(errEnough)
 	watching.Wait()
 	report := Report{Sent: int(r.sent.Load()), Memory: r.memory.Load(), Longest: time.Duration(r.witness.longest.Load())}
 	report.LongestOf, _ = r.witness.during.Load().(string)
 	report.Honest = r.honesty.String()
-	if err := context.Cause(ctx); err != nil && !errors.Is(err, errEnough) && !errors.Is(err, context.DeadlineExceeded) {
+	if err := context.Cause(ctx); err != nil && !errors.Is(err, errEnough) {
 		return report, err
 	}
 	return report, errors.Join(r.honesty.enough(), r.settled(), r.readBack())
@@ -106,6 +100,24 @@ type run struct {
 func (r *run) check(stop context.CancelCauseFunc, err error) {
 	if err != nil {
 		stop(err)
+	}
+}
+
+// send has all clients send, until the plan is over.
+func (r *run) send(ctx context.Context, stop context.CancelCauseFunc) {
+	next := draw(r.plan)
+	if r.plan.For > 0 {
+		bounded, cancel := context.WithTimeout(ctx, r.plan.For)
+		defer cancel()
+		ctx = bounded
+	}
+	var sending sync.WaitGroup
+	for i := range r.plan.Clients {
+		sending.Go(func() { r.check(stop, r.client(ctx, i, next)) })
+	}
+	sending.Wait()
+	for i := range r.now {
+		r.now[i].Store("")
 	}
 }
 
@@ -159,7 +171,7 @@ func (r *run) try(ctx context.Context, h *honest.Client, c Case) error {
 // sending is what the clients send at the moment.
 func (r *run) sending() (all string) {
 	for i := range r.now {
-		if s, ok := r.now[i].Load().(string); ok {
+		if s, ok := r.now[i].Load().(string); ok && s != "" {
 			all += "\n  " + s
 		}
 	}

@@ -114,9 +114,16 @@ func nullable(t reflect.Type) []extreme {
 	return all
 }
 
+// Extremes that Products are made of.
+const (
+	longName      = "250 letters"
+	longestString = "32767 bytes"
+	manyOthers    = "10000 others"
+)
+
 var texts = func() (all []extreme) {
 	for name, s := range map[string]string{
-		"": "", ".": ".", "250 letters": strings.Repeat("x", 250), "32767 bytes": strings.Repeat("x", 32767),
+		"": "", ".": ".", longName: strings.Repeat("x", 250), longestString: strings.Repeat("x", 32767),
 		"no UTF-8": "\xff\xfe\xfd", "zeros": "\x00\x00", "__consumer_offsets": "__consumer_offsets", "__meta": "__meta",
 		"a path": "../../etc/passwd", "1 MB": strings.Repeat("x", 1<<20), "100 KB": strings.Repeat("x", 100_000), "a pattern": "(a+)+$", "a script": "<script>alert(1)</script>\r\n\x1b[31m",
 		"a number": "-9223372036854775808",
@@ -173,7 +180,7 @@ var arrays = []extreme{
 	{name: "1000 others", set: func(v reflect.Value) { repeat(v, 1000); number(v) }},
 	{name: "10000 times", set: func(v reflect.Value) { repeat(v, 10_000) }},
 	{name: "a million times", set: func(v reflect.Value) { repeat(v, 1_000_000) }},
-	{name: "10000 others", set: func(v reflect.Value) { repeat(v, 10_000); number(v) }},
+	{name: manyOthers, set: func(v reflect.Value) { repeat(v, 10_000); number(v) }},
 }
 
 // repeat makes an array of n times its first element, or of as many as a request can hold.
