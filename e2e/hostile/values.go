@@ -221,7 +221,7 @@ func numberOne(v reflect.Value, i int) bool {
 	return false
 }
 
-// size is about what a value takes in a request.
+// size is about what a value takes in a request. The elements of an array are alike, see repeat.
 func size(v reflect.Value) (n int) {
 	if t, is := v.Interface().(kmsg.Tags); is {
 		t.Each(func(_ uint32, value []byte) { n += len(value) + 8 })
@@ -239,8 +239,8 @@ func size(v reflect.Value) (n int) {
 		if v.Type().Elem().Kind() == reflect.Uint8 {
 			return v.Len() + 4
 		}
-		for i := range v.Len() {
-			n += size(v.Index(i))
+		if v.Len() > 0 {
+			n = v.Len() * size(v.Index(v.Len()-1))
 		}
 		return n + 4
 	case reflect.Pointer:
