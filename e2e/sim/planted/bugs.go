@@ -78,13 +78,13 @@ var Bugs = []Bug{
 		New: "	if planted.Is(\"ack-on-append\") {\n		m.Done(done)\n		return nil\n	}\n	c.wait(waiting{at.Until, done, m.Done})\n",
 	},
 	{
-		Name: "deposed-acks", Seeds: 60, Seed: 1, File: "actors/replica/records.go",
+		Name: "deposed-acks", Seeds: 60, Seed: 4, File: "actors/replica/records.go",
 		Why: "a deposed leader answers for what the next one wrote in the place of its own",
 		Old: "func (c *records) fail(cause *protocol.Error) {\n",
 		New: "func (c *records) fail(cause *protocol.Error) {\n	if planted.Is(\"deposed-acks\") {\n		return\n	}\n",
 	},
 	{
-		Name: "truncation-forgets", Seeds: 140, Seed: 26, File: "raft/partition/partition.go",
+		Name: "truncation-forgets", Seeds: 140, Seed: 12, File: "raft/partition/partition.go",
 		Why: "a truncated tail stays in the machine: its offsets are counted although its entries are gone",
 		Old: "	for n := len(p.tail); n > 0 && p.tail[n-1].index >= from; n = len(p.tail) {\n",
 		New: "	if planted.Is(\"truncation-forgets\") && len(p.tail) > 0 && p.tail[len(p.tail)-1].index >= from {\n		p.tail[len(p.tail)-1].index = from - 1\n		return\n	}\n	for n := len(p.tail); n > 0 && p.tail[n-1].index >= from; n = len(p.tail) {\n",
@@ -238,7 +238,7 @@ var Bugs = []Bug{
 		}},
 	},
 	{
-		Name: "lost-end", World: "logs", Seeds: 48, Seed: 2, File: "raft/partition/sweep.go",
+		Name: "lost-end", World: "logs", Seeds: 48, File: "raft/partition/sweep.go",
 		Why: "a cleaning leaves nothing of the last batch when all its records go, so that no reader comes to the end of the log",
 		Old: "	if s.emptied != nil {\n",
 		New: "	if s.emptied != nil && !planted.Is(\"lost-end\") {\n",
@@ -261,19 +261,19 @@ var Bugs = []Bug{
 		New: "	if last, ok := s.round.seen(keyOf(r.Key)); ok && (last > r.Offset || planted.Is(\"first-of-key\") && last == r.Offset && last == s.Dirty) {\n",
 	},
 	{
-		Name: "young-deleted", World: "logs", Seeds: 10, File: "raft/partition/plan.go",
+		Name: "young-deleted", World: "logs", Seeds: 10, Seed: 1, File: "raft/partition/plan.go",
 		Why: "records are deleted at half the age that retention.ms says",
 		Old: "	if !policy.Delete {\n		return p.start\n	}\n",
 		New: "	if !policy.Delete {\n		return p.start\n	}\n	if planted.Is(\"young-deleted\") {\n		policy.RetentionMS /= 2\n	}\n",
 	},
 	{
-		Name: "stuck-cleaner", World: "logs", Seeds: 90, Seed: 20, File: "actors/node/upkeep/cleaning.go",
+		Name: "stuck-cleaner", World: "logs", Seeds: 90, File: "actors/node/upkeep/cleaning.go",
 		Why: "the cleaner of a node waits for ever for a replica that stopped leading",
 		Old: "	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) { t = got; close(done) }})\n",
 		New: "	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) {\n		t = got\n		if t.Err == nil || !planted.Is(\"stuck-cleaner\") {\n			close(done)\n		}\n	}})\n",
 	},
 	{
-		Name: "forgotten-epochs", Seeds: 40, Seed: 1, File: "raft/partition/epochs.go",
+		Name: "forgotten-epochs", Seeds: 40, Seed: 4, File: "raft/partition/epochs.go",
 		Why: "an epoch whose records were all trimmed is told to be unknown, and Java's consumer takes that for a truncation",
 		Old: "	if i == 0 {\n		return asked, end\n	}\n",
 		New: "	if i == 0 && planted.Is(\"forgotten-epochs\") {\n		return -1, -1\n	}\n	if i == 0 {\n		return asked, end\n	}\n",
@@ -327,7 +327,7 @@ var Bugs = []Bug{
 		New: "		if planted.Is(\"kept-offsets\") && !commit {\n			continue\n		}\n		o, ok := g.unpend(k, by)\n",
 	},
 	{
-		Name: "unguarded-verification", World: "transactions", Seeds: 200, Seed: 17, File: "actors/replica/join.go",
+		Name: "unguarded-verification", World: "transactions", Seeds: 200, Seed: 42, File: "actors/replica/join.go",
 		Why: "a batch is taken for a transaction that ended while its coordinator was asked, and opens one that nobody ends",
 		Old: "	if waits := j.by[m.ProducerID]; waits != nil &&",
 		New: "	if waits := j.by[m.ProducerID]; waits != nil && !planted.Is(\"unguarded-verification\") &&",
@@ -378,7 +378,7 @@ var Bugs = []Bug{
 		New: "		if b.State == Acquired {\n			b.State = Available\n		}\n		if b.State == Archiving && planted.Is(\"forgotten-letters\") {\n			b.State = Archived\n		}\n		r := run{Batch: b}\n",
 	},
 	{
-		Name: "early-letters", World: "shares", Seeds: 40, Seed: 26, File: "raft/delivery/letters.go",
+		Name: "early-letters", World: "shares", Seeds: 40, Seed: 8, File: "raft/delivery/letters.go",
 		Why: "a dead letter is written before it is durable that its record does not come again",
 		Old: "		if r := &p.runs[i]; r.State == Archiving && r.letter.step == owed {\n",
 		New: "		if r := &p.runs[i]; r.State == Archiving && (r.letter.step == owed || planted.Is(\"early-letters\") && r.letter.step < owed) {\n",
@@ -396,7 +396,7 @@ var Bugs = []Bug{
 		New: "		if owner := g.owners[p]; owner == \"\" || owner == m.id || planted.Is(\"shared-partitions\") {\n",
 	},
 	{
-		Name: "fenced-commits", World: "plain+consumers", Seeds: 8, File: "raft/group/consumer/kind.go",
+		Name: "fenced-commits", World: "plain+consumers", Seeds: 8, Seed: 1, File: "raft/group/consumer/kind.go",
 		Why: "the commit counts of somebody who is a member no more",
 		Old: "	m := g.members[r.MemberID]\n	switch {\n	case m == nil:\n		return kerr.UnknownMemberID\n	case r.Generation ==",
 		New: "	m := g.members[r.MemberID]\n	switch {\n	case m == nil && planted.Is(\"fenced-commits\"):\n		return nil\n	case m == nil:\n		return kerr.UnknownMemberID\n	case r.Generation ==",
