@@ -65,3 +65,38 @@ func there(path string) bool {
 	}
 	return false
 }
+
+var (
+	testNamed    = regexp.MustCompile(`\bTest[A-Z]\w+`)
+	testDeclared = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+)
+
+// The page of the nets says which test holds which fault: one that is renamed or deleted is missed.
+func TestTheTestsOfOldFaultsExist(t *testing.T) {
+	declared := make(map[string]bool)
+	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && path != "." && strings.HasPrefix(d.Name(), ".") {
+			return filepath.SkipDir
+		}
+		if err != nil || !strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		for _, m := range testDeclared.FindAllSubmatch(text, -1) {
+			declared[string(m[1])] = true
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile("docs/nets.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range testNamed.FindAllString(string(page), -1) {
+		if !declared[name] {
+			t.Errorf("docs/nets.md names %s, which is not there", name)
+		}
+	}
+}

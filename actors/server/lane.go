@@ -2,8 +2,8 @@ package server
 
 // A large request takes long to arrive, and holds its memory meanwhile: on a small node one of them
 // is the whole budget. Requests are therefore of three classes by their size, and none waits for
-// the arrival of those of a larger class. It overtakes them in a lane, which is a small budget beyond
-// the large one, with the same rules.
+// the arrival of those of a larger class. It overtakes them in a lane, which is a small budget
+// beyond the large one, with the same rules.
 
 // The classes of requests.
 const (
@@ -38,7 +38,7 @@ func (c *claim) class() int {
 
 func (c *claim) lane() *lane { return &c.budget.lanes[c.class()] }
 
-// setArrives tells whether the request is still arriving. The caller holds the budget's mutex.
+// setArrives notes that the request begins to arrive, or is there. The caller holds the mutex.
 func (c *claim) setArrives(arrives bool) {
 	switch {
 	case arrives && !c.arrives:
