@@ -37,8 +37,8 @@ type budget struct {
 }
 
 // smallRequest is the size up to which a request may use the reserve. leastRate is what a request
-// that arrives has to bring, in bytes per second, while others wait for what it holds; a large one
-// so much that it is whole within longestArrival, after which Kafka's clients have given it up.
+// that arrives has to bring, in bytes per second, while others wait for what it holds, and
+// longestArrival for how long it may keep them waiting: then Kafka's clients have given it up.
 const (
 	smallRequest   = 64 << 10
 	leastRate      = 128 << 10
@@ -55,6 +55,7 @@ type claim struct {
 	arrived atomic.Int64 // bytes that have come
 
 	reserved int64 // for the answer, of the server's storeroom, until the request is handled
+	forDisk  bool  // its last try failed for records that wait for the disk: closing others is no help
 
 	// Guarded by the budget's mutex.
 	bytes   int64
@@ -63,38 +64,35 @@ type claim struct {
 	waited  bool  // so it was at some time since it was last looked for slow ones
 	seen    int64 // of arrived, when it was last looked for slow ones
 	watched bool  // seen is set
+
+	kept time.Duration // others waiting, while it arrived and did not wait itself
 }
 
 // take adds n bytes to the claim, waiting for them until the connection or the server ends; it
 // returns false then.
 func (c *claim) take(n int64, closed, stopping <-chan struct{}) bool {
-	for {
-		wait := c.try(n)
-		if wait == nil {
-			return true
-		}
-		if !c.await(wait, closed, stopping) {
-			return false
-		}
+	wait := c.try(n)
+	if wait == nil {
+		return true
 	}
-}
-
-// await waits until it is worth another try.
-func (c *claim) await(wait, closed, stopping <-chan struct{}) bool {
 	var late <-chan time.Time
 	if c.budget.hurry > 0 {
-		t := time.NewTimer(c.budget.hurry)
+		t := time.NewTicker(c.budget.hurry) // one for all tries, of which there are many
 		defer t.Stop()
 		late = t.C
 	}
-	select {
-	case <-wait:
-	case <-late:
-		c.budget.closeSlow(time.Now())
-	case <-closed:
-		return false
-	case <-stopping:
-		return false
+	for ; wait != nil; wait = c.try(n) {
+		select {
+		case <-wait:
+		case <-late:
+			if !c.forDisk {
+				c.budget.closeSlow(time.Now())
+			}
+		case <-closed:
+			return false
+		case <-stopping:
+			return false
+		}
 	}
 	return true
 }
@@ -102,14 +100,14 @@ func (c *claim) await(wait, closed, stopping <-chan struct{}) bool {
 // try takes n bytes, or returns what to wait for.
 func (c *claim) try(n int64) <-chan struct{} {
 	b := c.budget
-	full := !c.small && b.crowded != nil && b.crowded()
+	c.forDisk = !c.small && b.crowded != nil && b.crowded()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	limit := b.limit
 	if c.small {
 		limit += b.reserve
 	}
-	if c.waits = full || b.used+n > limit && b.used > 0 && !c.overtakes(n) && !c.mayExceed(); c.waits {
+	if c.waits = c.forDisk || b.used+n > limit && b.used > 0 && !c.overtakes(n) && !c.mayExceed(); c.waits {
 		c.waited = true
 		if b.changed == nil {
 			b.changed = make(chan struct{})
@@ -175,7 +173,8 @@ func (b *budget) wake(c *claim) {
 	if b.over == c && c.bytes == 0 || b.used <= b.limit {
 		b.over = nil
 	}
-	if l := c.lane(); l.over == c && c.bytes == 0 {
+	// What waits for something else keeps a few bytes. Lanes close where those fill the budget.
+	if l := c.lane(); l.over == c && (c.bytes == 0 || !c.arrives && c.bytes < int64(c.size)) {
 		l.over = nil
 	}
 	if b.changed != nil {
@@ -203,28 +202,28 @@ func (b *budget) arrivedWhole(c *claim) {
 }
 
 // closeSlow closes the connections of requests that have brought too little since it was last
-// looked, while others wait.
+// looked, while others wait, or have kept them waiting for too long.
 func (b *budget) closeSlow(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	since := now.Sub(b.looked)
-	if since < b.hurry {
+	if since < b.hurry*9/10 { // ticks come a little early when the one before was late
 		return // somebody else has just looked
 	}
 	b.looked = now
 	since = min(since, 2*b.hurry) // nobody looks while nobody waits
+	least := int64(since.Seconds() * leastRate)
 	for c := range b.arriving {
-		arrived, least := c.arrived.Load(), int64(since.Seconds()*c.leastRate())
-		if c.watched && !c.waited && arrived-c.seen < least && c.bytes > 0 {
-			c.slow()
-			delete(b.arriving, c)
+		arrived := c.arrived.Load()
+		if c.watched && !c.waited && c.bytes > 0 {
+			if c.kept += since; arrived-c.seen < least || c.kept > longestArrival {
+				c.slow()
+				delete(b.arriving, c)
+			}
 		}
 		c.seen, c.watched, c.waited = arrived, true, c.waits
 	}
 }
-
-// leastRate is what the request has to bring in a second while others wait.
-func (c *claim) leastRate() float64 { return max(leastRate, float64(c.size)/longestArrival.Seconds()) }
 
 // inUse returns the bytes taken.
 func (b *budget) inUse() int64 {

@@ -63,6 +63,8 @@ func TestRequestsWaitForNoLargerOneThatStops(t *testing.T) {
 			if c.arrives && (c.class() < stopping || len(stopsAt) == 0) {
 				t.Fatalf("a request of %d bytes waits for ever with %d", c.size, c.bytes)
 			}
+		}
+		for _, c := range all {
 			c.giveBack()
 		}
 		if b.used != 0 || b.over != nil || b.lanes != [classes]lane{} {
@@ -71,14 +73,16 @@ func TestRequestsWaitForNoLargerOneThatStops(t *testing.T) {
 	})
 }
 
-// step has a request take more, be whole or be answered, and reports whether it did.
+// step has a request take more, be whole, or wait for something else with next to nothing, and
+// reports whether it did.
 func step(c *claim, stopsAt map[*claim]int64) bool {
+	const kept = 10
 	at, stops := stopsAt[c]
 	switch {
-	case stops && c.bytes >= at, !c.arrives && c.bytes == 0:
+	case stops && c.bytes >= at, !c.arrives && c.bytes <= kept:
 		return false
 	case !c.arrives:
-		c.giveBack()
+		c.shrink(kept)
 	case c.bytes == int64(c.size):
 		c.budget.arrivedWhole(c)
 	default:

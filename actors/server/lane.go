@@ -64,7 +64,7 @@ func (c *claim) overtakes(n int64) bool {
 		return false
 	case rest == 0 || rest+n <= b.limit/laneShare:
 		return true
-	case c.bytes > 0 && l.over == nil:
+	case l.over == nil:
 		l.over = c
 	}
 	return l.over == c

@@ -77,7 +77,7 @@ func (c *conn) awaitRequest() error {
 		if c.server.options.Tracer != nil {
 			c.began = stages.Now()
 		}
-		c.reading.Store(err == nil)
+		c.reading.Store(err == nil && !c.silent()) // a byte does not make it a client
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.server.isStopping() || c.waiting.Load() == 0 || !c.state.Session.Known() {
 			return err
 		}
@@ -306,7 +306,7 @@ func (c *conn) report(err error) {
 	switch {
 	case c.tooSlow.Load():
 		c.server.meters.refused.Add(1)
-		c.server.log.warn("a client connection was closed because others waited for the memory of a request that arrived too slowly", "client", c.nc.RemoteAddr(), "listener", c.listener, "least_bytes_per_second", leastRate)
+		c.server.log.warn("a client connection was closed because others waited for the memory of a request that arrived too slowly", "client", c.nc.RemoteAddr(), "listener", c.listener, "least_bytes_per_second", leastRate, "longest", longestArrival)
 	case errors.As(err, &foreign):
 		c.server.meters.refused.Add(1)
 		c.server.strangers.warn("a client connection was closed: "+foreign.Error(), "client", c.nc.RemoteAddr(), "listener", c.listener)

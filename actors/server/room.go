@@ -14,8 +14,7 @@ import (
 
 // Where there are as many connections as there may be, one that nobody uses gives way to the next:
 // the one that was idle longest, of an address that has as many as others have or more. Who comes
-// first would keep every place otherwise, and nobody else would ever get in. Silent connections,
-// which have never sent a request, go before all others.
+// first would keep every place otherwise, and nobody else would ever get in.
 
 const (
 	// leastIdle is how long a connection must have been idle to give way. Where all are used, who
@@ -35,26 +34,14 @@ const (
 
 // idler is a connection that may give way, and since when it was idle when it was looked for.
 type idler struct {
-	c      *conn
-	since  stages.Moment
-	silent bool
-}
-
-// compare orders idlers by who gives way first.
-func (i idler) compare(other idler) int {
-	switch {
-	case i.silent == other.silent:
-		return cmp.Compare(i.since, other.since)
-	case i.silent:
-		return -1
-	}
-	return 1
+	c     *conn
+	since stages.Moment
 }
 
 // idlers are those that were idle longest when the server looked. What has become idle since then
 // has been so for less long.
 type idlers struct {
-	all  []idler       // who gives way first comes first
+	all  []idler       // the one that was idle longest first
 	none stages.Moment // when there were none; nobody looks again for a moment
 }
 
@@ -98,26 +85,31 @@ func (s *Server) longestIdle() idler {
 // hasShare reports whether a connection's address has its share of them all, or more.
 func (s *Server) hasShare(c *conn) bool { return s.from[c.address]*len(s.from) >= len(s.conns) }
 
-// findIdle returns the first of those that may give way.
-func (s *Server) findIdle(now stages.Moment) (all []idler) {
+// silent reports whether the connection has never sent a whole request.
+func (c *conn) silent() bool { return c.said.Load() == nil }
+
+// besieged reports whether so many connections that could give way are silent that no others do.
+func (s *Server) besieged() bool {
 	silent := 0
 	for c := range s.conns {
-		one := idler{c, c.idleSince(), c.said.Load() == nil}
-		if one.since == 0 || !s.hasShare(c) {
-			continue
-		}
-		if one.silent {
+		if c.silent() && s.hasShare(c) {
 			silent++
 		}
-		if time.Duration(one.since.To(now)) < s.options.LeastIdle {
+	}
+	return silent*crowded > len(s.conns)
+}
+
+func (s *Server) findIdle(now stages.Moment) (all []idler) {
+	besieged := s.besieged()
+	for c := range s.conns {
+		since := c.idleSince()
+		if since == 0 || time.Duration(since.To(now)) < s.options.LeastIdle || !s.hasShare(c) || besieged && !c.silent() {
 			continue
 		}
-		if at, _ := slices.BinarySearchFunc(all, one, idler.compare); at < mostIdlers {
-			all = slices.Insert(all[:min(len(all), mostIdlers-1)], at, one)
+		at, _ := slices.BinarySearchFunc(all, since, func(i idler, m stages.Moment) int { return cmp.Compare(i.since, m) })
+		if at < mostIdlers {
+			all = slices.Insert(all[:min(len(all), mostIdlers-1)], at, idler{c, since})
 		}
-	}
-	if silent*crowded > len(s.conns) {
-		return slices.DeleteFunc(all, func(i idler) bool { return !i.silent })
 	}
 	return all
 }

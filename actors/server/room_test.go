@@ -71,6 +71,9 @@ func TestWhoIsServedStays(t *testing.T) {
 	s, address, logged := serve(t, Options{MaxConnections: 2, LeastIdle: time.Nanosecond}, func(_ *Request, p *Pending) { held <- p })
 	waits, sends := dial(t, address), dial(t, address)
 	request := encode(kmsg.NewPtrMetadataRequest(), 12, 1)
+	sends.send(request)
+	(<-held).Resolve(kmsg.NewPtrMetadataResponse())
+	sends.receive()
 	waits.send(request)
 	p := <-held
 	sends.send(request[:10])
@@ -85,6 +88,17 @@ func TestWhoIsServedStays(t *testing.T) {
 	})
 	p.Resolve(kmsg.NewPtrMetadataResponse())
 	waits.receive()
+}
+
+// One byte does not make a client of a connection.
+func TestWhoHasOnlyBegunItsFirstRequestGivesWay(t *testing.T) {
+	s, address, _ := serve(t, Options{MaxConnections: 1, LeastIdle: time.Nanosecond}, echo)
+	begun := dial(t, address)
+	half(begun, 1<<20, 10)
+	eventually(t, "its request is being read", func() bool { return s.budget.inUse() > 0 })
+	if !alive(dial(t, address)) {
+		t.Error("a newcomer is turned away")
+	}
 }
 
 // An address that has fewer connections than others makes no room for those; and the first that is
@@ -175,8 +189,8 @@ func TestACrowdThatSaysNothingPushesNobodyOut(t *testing.T) {
 	}
 	come(pausing, "10.0.0.1", time.Minute, &said{})
 	come(1, "10.0.0.1", 2*time.Second, nil)
-	if all := s.findIdle(now); len(all) != pausing+1 || all[0].c.said.Load() != nil {
-		t.Errorf("%d may give way, and the one that has said nothing is not the first", len(all))
+	if all := s.findIdle(now); len(all) != pausing+1 || all[0].c.said.Load() == nil {
+		t.Errorf("%d may give way, and the first is one newcomer who is slow to say something", len(all))
 	}
 	come(places-len(s.conns), "10.0.0.1", time.Millisecond, nil)
 	if all := s.findIdle(now); len(all) != 1 || all[0].c.said.Load() != nil {

@@ -89,6 +89,23 @@ func TestSmallerRequestsOvertakeALargeOneThatArrives(t *testing.T) {
 	all.Wait()
 }
 
+// Who waits is woken by every request that overtakes, and looks for those that are slow all the
+// same.
+func TestWhoSendsSlowlyIsClosedAmidOtherRequests(t *testing.T) {
+	const mib = 1 << 20
+	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib, HurryTimeout: 200 * time.Millisecond, StallTimeout: time.Hour}, echo)
+	half(dial(t, address), 64*mib, 20*mib)
+	eventually(t, "it holds all memory and more", func() bool { return s.budget.inUse() > 20*mib })
+	waits, small := dial(t, address), dial(t, address)
+	go waits.Write(produceOf(3 * mib))
+	eventually(t, "the slow one is closed", func() bool {
+		small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
+		small.receive()
+		return s.Read().Refused == 1
+	})
+	waits.receive()
+}
+
 func TestASlowClientIsServedWhileNobodyWaits(t *testing.T) {
 	s, address, _ := serve(t, Options{InFlightBytes: 4 << 20, HurryTimeout: time.Millisecond}, echo)
 	c, frame := dial(t, address), produceOf(1<<20)
@@ -109,26 +126,25 @@ func TestClosingTheSlow(t *testing.T) {
 	b := &budget{limit: 1 << 20, hurry: time.Second}
 	closed := map[string]bool{}
 	var mu sync.Mutex
-	arrives := func(name string, size int) *claim {
-		c := &claim{budget: b, size: size, slow: func() { mu.Lock(); defer mu.Unlock(); closed[name] = true }}
+	arrives := func(name string) *claim {
+		c := &claim{budget: b, slow: func() { mu.Lock(); defer mu.Unlock(); closed[name] = true }}
 		b.begin(c)
 		c.try(1 << 10)
 		return c
 	}
-	slow, quick, waits, endless := arrives("slow", 1<<20), arrives("quick", 1<<20), arrives("waits", 1<<20), arrives("endless", 100<<20)
+	slow, quick, waits := arrives("slow"), arrives("quick"), arrives("waits")
 	waits.waits, waits.waited = true, true
 	now := time.Unix(1000, 0)
 	for range 3 {
 		b.closeSlow(now)
 		slow.arrived.Add(100)
 		quick.arrived.Add(leastRate)
-		endless.arrived.Add(2 * leastRate)
 		now = now.Add(time.Second)
 	}
-	if !closed["slow"] || !closed["endless"] || closed["quick"] || closed["waits"] {
+	if !closed["slow"] || closed["quick"] || closed["waits"] {
 		t.Errorf("closed were %v", closed)
 	}
-	late := arrives("late", 1<<20)
+	late := arrives("late")
 	b.closeSlow(now)
 	if closed["late"] {
 		t.Error("one that has just begun was closed")
@@ -136,6 +152,13 @@ func TestClosingTheSlow(t *testing.T) {
 	late.giveBack()
 	if len(b.arriving) != 2 {
 		t.Errorf("%d requests arrive, two do", len(b.arriving))
+	}
+	for began := now; !closed["quick"]; now = now.Add(time.Second) {
+		if now.Sub(began) > longestArrival {
+			t.Fatal("who brings just enough keeps others waiting for ever")
+		}
+		quick.arrived.Add(2 * leastRate)
+		b.closeSlow(now)
 	}
 }
 
