@@ -117,6 +117,9 @@ func (v *verifying) removed(p *Proof) *Proof {
 // any more.
 func (v *verifying) run(p *Proof, next uint64) (uint64, error) {
 	entries, err := v.store.Entries(p.Replica, next, p.Last+1, verifyBytes)
+	if err == nil {
+		v.met = nil // read again, and whole
+	}
 	if errors.Is(err, ErrCorrupt) { // find out which one
 		v.met = err
 		entries, err = v.store.Entries(p.Replica, next, next+1, 0)
