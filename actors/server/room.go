@@ -23,9 +23,9 @@ const (
 	// mostIdlers is how many are looked for at a time: one look for each who comes would let a
 	// flood of connections keep the server busy.
 	mostIdlers = 64
-	// crowded: where more than one connection in so many is silent, only those give way. A crowd
+	// silentShare: where more than one connection in so many is silent, only those give way. A crowd
 	// that comes within leastIdle would else push out every client that pauses.
-	crowded = 4
+	silentShare = 4
 	// beyond is how far the descriptor of a connection may lie in what is kept for files if
 	// another one was closed for it. Further on files have become more, and connections have to
 	// become fewer.
@@ -96,7 +96,7 @@ func (s *Server) besieged() bool {
 			silent++
 		}
 	}
-	return silent*crowded > len(s.conns)
+	return silent*silentShare > len(s.conns)
 }
 
 func (s *Server) findIdle(now stages.Moment) (all []idler) {
