@@ -65,6 +65,12 @@ func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	paused := honest.New(ctx, t.Open, "paused")
+	paused.Anonymous = true
+	defer paused.Close()
+	if err := paused.Prepare(); err != nil { // now: later the node may have room for no topic
+		return Report{}, err
+	}
 	r := &run{witness: w, target: t, limits: l, plan: p, now: make([]atomic.Value, p.Clients)}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -73,8 +79,9 @@ func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
 	watching.Go(func() { r.check(stop, r.watchMemory(ctx)) })
 	r.send(ctx, stop)
 	if ctx.Err() == nil && p.Only == "" {
-		r.check(stop, r.besiege(ctx))
+		r.check(stop, r.besiege(ctx, paused))
 	}
+	paused.Close()
 	stop(errEnough)
 	watching.Wait()
 	report := Report{Sent: int(r.sent.Load()), Memory: r.memory.Load(), Longest: time.Duration(r.witness.longest.Load())}

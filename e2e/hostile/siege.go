@@ -22,10 +22,8 @@ const (
 
 // besiege has connections hold what they can without ever finishing a request. The witness is
 // answered meanwhile, and a client that had paused goes on by the connection that it has.
-func (r *run) besiege(ctx context.Context) error {
-	paused := honest.New(ctx, r.target.Open, "paused")
-	paused.Anonymous = true
-	defer paused.Close()
+func (r *run) besiege(ctx context.Context, paused *honest.Client) error {
+	paused.Close() // after a long run the node has closed it for being idle
 	if err := paused.Prepare(); err != nil {
 		return fmt.Errorf("before the siege: %w", err)
 	}
