@@ -87,9 +87,9 @@ func awaitListed(t *testing.T, client *kgo.Client, topics int) {
 func TestAClientDoesWhatItsACLsAllow(t *testing.T) {
 	c, admin := guarded(t)
 	create(t, admin, mayUse("orders", "g"))
+	awaitListed(t, c.Client(from(guest)), 1) // a consumer asks at once, and tells of a refusal later
 	client := c.Client(from(guest), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("g"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	asked := kadm.NewClient(client)
-	awaitListed(t, client, 1)
 	if all, err := asked.ListTopics(t.Context()); err != nil || len(all) != 1 || !all.Has("orders") {
 		t.Errorf("it is told of %v (%v)", all.Names(), err)
 	}
