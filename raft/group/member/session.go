@@ -48,7 +48,16 @@ func (s *Session) Lose(now, intervalMS int64) {
 
 // Seen begins a member's session anew whatever becomes of its request: who asks is there, also
 // while the log takes no writes.
-func (s *Session) Seen(now, sessionMS int64) { s.SessionMS, s.HeardBy = sessionMS, now+sessionMS }
+func (s *Session) Seen(now, sessionMS int64) {
+	if sessionMS != s.SessionMS {
+		s.SessionMS, s.HeardBy = sessionMS, 0
+	}
+	s.renew(now)
+}
+
+// renew has the session last from now on, and no shorter than it was to: after a load sessions
+// begin when the coordinator before has stopped answering, which may be later than now.
+func (s *Session) renew(now int64) { s.HeardBy = max(s.HeardBy, now+s.SessionMS) }
 
 // Later postpones those of a member's deadlines that have passed, as it could not be removed.
 func Later(now int64, deadlines ...*int64) {
@@ -62,10 +71,10 @@ func Later(now int64, deadlines ...*int64) {
 // Hear begins a member's session anew: now, and again when its answer leaves, if that is held. by
 // is what else is not due before that, nil for nothing.
 func (s *Session) Hear(now int64, g *offsets.Group, by *int64) {
-	s.HeardBy = now + s.SessionMS
+	s.renew(now)
 	if g.OnCommit(func(now int64) int64 {
 		s.Unanswered--
-		if s.HeardBy = now + s.SessionMS; by != nil {
+		if s.renew(now); by != nil {
 			return coordination.Sooner(s.HeardBy, *by)
 		}
 		return s.HeardBy
