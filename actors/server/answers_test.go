@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"io"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -72,30 +73,40 @@ func TestAnswersThatNobodyTakesAreBounded(t *testing.T) {
 	eventually(t, "all is given back", func() bool { return s.answers.used.Load() == 0 })
 }
 
-// Clients that take long over their answers, though not so long that they are given up, leave room
-// to one that is quick.
+// Clients that read slowly, though not so slowly that they are given up, leave room to one that is
+// quick.
 func TestSlowReadersLeaveRoomToAQuickOne(t *testing.T) {
-	const mib, readers = 1 << 20, 10
-	s, address, _ := serve(t, Options{AnswerBytes: 16 * mib, ScarceTimeout: time.Hour, StallTimeout: time.Hour}, fetched(4*mib))
+	const mib = 1 << 20
+	s, address, _ := serve(t, Options{AnswerBytes: 16 * mib}, fetched(4*mib))
 	fetch := encode(kmsg.NewPtrFetchRequest(), 11, 1)
-	for range readers {
+	for range 20 {
 		slow := dial(t, address)
 		slow.Conn.(*net.TCPConn).SetReadBuffer(16 << 10)
-		for range 256 { // more than a socket holds, even of the smallest answers
+		for range 16 {
 			slow.send(fetch)
 		}
+		go func() { // 160 KiB a second; 51 are the least
+			tick := time.NewTicker(50 * time.Millisecond)
+			defer tick.Stop()
+			for piece := make([]byte, 8<<10); ; <-tick.C {
+				if _, err := io.ReadFull(slow, piece); err != nil {
+					return
+				}
+			}
+		}()
 	}
-	eventually(t, "each has an answer that it has not taken", func() bool {
+	eventually(t, "most of them have an answer that they have not taken", func() bool {
 		n := 0
 		for _, c := range s.open() {
 			if c.blocked.Load() {
 				n++
 			}
 		}
-		return n == readers
+		return n >= 10
 	})
 	quick := dial(t, address)
 	for i := range 10 {
+		quick.SetDeadline(time.Now().Add(time.Second))
 		quick.send(fetch)
 		if _, answer := quick.receive(); len(answer) < leastAnswer {
 			t.Fatalf("answer %d has %d bytes", i, len(answer))
