@@ -89,4 +89,5 @@ var written = map[string]string{
 	"static_waiting":       "093dc6ce70953264",
 	"transactions":         "f020215ec1f0f6b8",
 	"transactions_members": "4d7b78701715e270",
+	"trusted":              "1166c0ca0e569b16",
 }

@@ -224,6 +224,8 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		s.compact()
 	case "restart":
 		s.restart()
+	case "trusted": // as after a load: the coordinator before may answer for so long
+		s.core.Loaded(s.now + a.number("for", 0))
 	default:
 		s.look(a, group)
 	}

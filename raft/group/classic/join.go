@@ -160,7 +160,7 @@ func (g *Group) addMember(now int64, id string, client member.Client, w *waiting
 
 // rejoin notes what a member wants now and has the group rebalance.
 func (g *Group) rejoin(now int64, m *participant, w *waiting, r *kmsg.JoinGroupRequest) {
-	g.take(m, r)
+	g.take(now, m, r)
 	g.settle(m)
 	// the member asks again: the earlier request is answered no more usefully than so
 	if m.join != nil {
@@ -173,9 +173,11 @@ func (g *Group) rejoin(now int64, m *participant, w *waiting, r *kmsg.JoinGroupR
 }
 
 // take notes what a join request says of a member.
-func (g *Group) take(m *participant, r *kmsg.JoinGroupRequest) {
+func (g *Group) take(now int64, m *participant, r *kmsg.JoinGroupRequest) {
 	g.offer(m, r.Protocols)
-	m.SessionMS = r.SessionTimeoutMillis
+	if m.SessionMS != r.SessionTimeoutMillis { // it may be shorter, too
+		m.SessionMS, m.heardBy = r.SessionTimeoutMillis, now+int64(r.SessionTimeoutMillis)
+	}
 	m.RebalanceMS = r.RebalanceTimeoutMillis
 	if r.Version == 0 || m.RebalanceMS < 0 {
 		m.RebalanceMS = r.SessionTimeoutMillis
@@ -194,7 +196,7 @@ func (g *Group) replaceStatic(now int64, id string, client member.Client, w *wai
 	if led {
 		g.leader = id
 	}
-	g.take(m, r)
+	g.take(now, m, r)
 	if g.state != stable || g.choose() != g.protocol || !sameTopics(old.metadata(g.protocol), m.metadata(g.protocol), g.protocolType) {
 		g.rejoin(now, m, w, r)
 		return

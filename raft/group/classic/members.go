@@ -196,8 +196,9 @@ func (g *Group) rebalanceTimeout() int64 {
 	return int64(longest)
 }
 
-// heard begins a member's session anew.
-func (m *participant) heard(now int64) { m.heardBy = now + int64(m.SessionMS) }
+// heard begins a member's session anew, and has it end no sooner than it was to: after a load
+// sessions begin when the coordinator before has stopped answering, which may be later than now.
+func (m *participant) heard(now int64) { m.heardBy = max(m.heardBy, now+int64(m.SessionMS)) }
 
 // refuse answers what a member waits for with an error.
 func (m *participant) refuse(err *kerr.Error) {
