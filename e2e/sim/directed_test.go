@@ -127,3 +127,19 @@ func TestADiskThatWentBackIsGivenUpOnce(t *testing.T) {
 		}
 	})
 }
+
+// A node that still hands its leaderships over when its time off has passed is not off for ever.
+func TestANodeThatIsSlowToShutDownIsStartedAgain(t *testing.T) {
+	direct(t, func(w *scene) {
+		w.Pace = 1
+		w.Run(world.Instant(20 * time.Second))
+		m, f := w.Machines[0], shutdown(0, 0)
+		lives := m.Lives
+		f.begin(w)
+		f.end(w)
+		w.Run(w.Now.Plus(10 * time.Second))
+		if m.Process == nil || m.Lives != lives+1 {
+			t.Errorf("it runs: %v, and was started %d times", m.Process != nil, m.Lives-lives)
+		}
+	})
+}

@@ -210,7 +210,7 @@ func (o *operator) restart(m *world.Machine) error {
 	if err != nil {
 		return err
 	}
-	o.world.shutDown(m)
+	o.world.shutDown(m, func() bool { return false })
 	if err := o.until(func() error {
 		if m.Process != nil {
 			return fmt.Errorf("%s does not end", m.Name())

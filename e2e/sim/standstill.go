@@ -48,14 +48,23 @@ func (w *scene) watchAll(n metadata.NodeID) {
 }
 
 // shutdown stops a node in order, as SIGTERM does: it hands its leaderships over first.
+// If that outlasts the fault, the node is started when it has ended.
 func shutdown(n metadata.NodeID, d time.Duration) Fault {
+	over := false
 	return Fault{What: fmt.Sprintf("n%d is shut down", n), For: d,
-		begin: func(w *scene) { w.shutDown(w.Machines[n]) },
-		end:   func(w *scene) { w.Start(w.Machines[n]) },
+		begin: func(w *scene) {
+			over = false
+			w.shutDown(w.Machines[n], func() bool { return over })
+		},
+		end: func(w *scene) {
+			over = true
+			w.Start(w.Machines[n])
+		},
 	}
 }
 
-func (w *scene) shutDown(m *world.Machine) {
+// shutDown has a node stop in order. wanted reports whether it is to run again by then.
+func (w *scene) shutDown(m *world.Machine, wanted func() bool) {
 	p := m.Process
 	if p == nil || p.Node == nil || p.Paused {
 		return
@@ -68,7 +77,7 @@ func (w *scene) shutDown(m *world.Machine) {
 			w.After(0, func() {
 				if p.Alive {
 					w.Crash(m, world.KeepsSome, "it was shut down")
-					if w.Healed {
+					if w.Healed || wanted() {
 						w.After(time.Second, func() { w.Start(m) })
 					}
 				}
