@@ -15,7 +15,8 @@ import (
 // when the one before is being written: what lies behind an answer that nobody takes is not made.
 //
 // While some of the memory is taken, an answer gets no more than its client takes in about a
-// second: a few who read slowly would hold all of it for long.
+// second, and the next is not made before it is written: a few who read slowly would hold all of it
+// for long, and twice as much if they ask ahead.
 type answers struct {
 	limit  int64
 	ledger *ledger.Ledger
@@ -119,7 +120,13 @@ func (r *ration) grow(bytes int) bool {
 	return true
 }
 
-// turn tells that the answer is about to be written, so that the next one may be made.
+// alone reports whether the answer is to be written before the next one is made: it is large, and
+// others hold some of the memory.
+func (r *ration) alone() bool {
+	return r.bytes >= tellingAnswer*answerCopies && r.of.used.Load()-r.bytes > r.of.limit/calm
+}
+
+// turn tells that the answer is about to be written, or was, so that the next one may be made.
 func (r *ration) turn() {
 	if r.line.written.Add(1); !r.line.waits.Load() {
 		return

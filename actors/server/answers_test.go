@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -112,6 +113,36 @@ func TestSlowReadersLeaveRoomToAQuickOne(t *testing.T) {
 			t.Fatalf("answer %d has %d bytes", i, len(answer))
 		}
 	}
+}
+
+// While others hold memory, a client that asks ahead and takes nothing holds one answer, not two.
+func TestNoAnswerIsMadeAheadWhileOthersHoldMemory(t *testing.T) {
+	const mib = 1 << 20
+	s, address, _ := serve(t, Options{AnswerBytes: 512 * mib}, func(r *Request, p *Pending) {
+		if n, _ := p.Room(mib); n > 0 && p.ration.number == 0 {
+			p.Took(32 * mib) // a batch that no socket holds
+			p.Resolve(records(32 * mib))
+			return
+		}
+		go func() {
+			defer p.Resolve(nil)
+			<-r.Connection.Closed
+		}()
+	})
+	others := ration{of: s.answers, line: &line{}}
+	others.took(64 * mib)
+	defer others.leave()
+	deaf := dial(t, address)
+	deaf.send(bytes.Repeat(encode(kmsg.NewPtrFetchRequest(), 11, 1), 2))
+	eventually(t, "the first answer is being written", func() bool {
+		return len(s.open()) == 1 && s.open()[0].blocked.Load()
+	})
+	turn := &s.open()[0].line.written
+	if turn.Load() != 0 {
+		t.Fatal("it is the second answer's turn, and the first was not taken")
+	}
+	deaf.receive()
+	eventually(t, "it is the second answer's turn", func() bool { return turn.Load() == 1 })
 }
 
 // Who takes its answers soon gets large ones again while others hold memory, and who does not gets
@@ -294,4 +325,28 @@ func TestRecordsAreGivenBackByAConnectionThatDies(t *testing.T) {
 	c.Close()
 	eventually(t, "the connection is gone", func() bool { return s.Connections() == 0 })
 	eventually(t, "all of it is given back", func() bool { return back.Load() == made.Load() })
+}
+
+// Neither do a few that ask ahead and read nothing keep it waiting until they are given up.
+func TestDeafReadersLeaveRoomToAQuickOne(t *testing.T) {
+	const mib, deaf = 1 << 20, 16
+	s, address, _ := serve(t, Options{AnswerBytes: 16 * mib, ScarceTimeout: time.Hour, StallTimeout: time.Hour}, fetched(4*mib))
+	fetch := encode(kmsg.NewPtrFetchRequest(), 11, 1)
+	for range deaf {
+		c := dial(t, address)
+		c.Conn.(*net.TCPConn).SetReadBuffer(16 << 10)
+		c.send(bytes.Repeat(fetch, 200))
+	}
+	eventually(t, "all have an answer that they have not taken", func() bool {
+		open := s.open()
+		return len(open) == deaf && !slices.ContainsFunc(open, func(c *conn) bool { return !c.blocked.Load() })
+	})
+	quick := dial(t, address)
+	for i := range 10 {
+		quick.SetDeadline(time.Now().Add(10 * time.Second))
+		quick.send(fetch)
+		if _, answer := quick.receive(); len(answer) < leastAnswer {
+			t.Fatalf("answer %d has %d bytes", i, len(answer))
+		}
+	}
 }

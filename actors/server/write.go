@@ -101,6 +101,7 @@ type writer struct {
 	// what is being sent, to be used again
 	pieces, now net.Buffers
 	sent        []*Pending // whose answers are in out
+	alone       *ration    // of the last of them, if the next answer is made when that is written
 }
 
 // answerAll gathers and writes answers until there are no more requests, or the connection ends.
@@ -118,7 +119,11 @@ func (w *writer) answerAll() error {
 			w.c.server.orphans.Go(func() { <-p.ready; w.c.release(p) })
 			return err
 		}
-		p.ration.turn()
+		if p.ration.alone() {
+			w.alone = &p.ration
+		} else {
+			p.ration.turn()
+		}
 		w.sent = append(w.sent, p)
 		if p.refused != nil {
 			w.c.server.meters.refused.Add(1)
@@ -128,7 +133,7 @@ func (w *writer) answerAll() error {
 		if p.response != nil {
 			w.encode(p)
 		}
-		if w.out.Len() >= flushBytes {
+		if w.out.Len() >= flushBytes || w.alone != nil {
 			if err := w.flush(); err != nil {
 				return err
 			}
@@ -192,6 +197,10 @@ func (w *writer) flush() error {
 	w.c.line.pace.begin(n)
 	err := w.send()
 	w.c.line.pace.end(n)
+	if w.alone != nil { // before the next request is read, which would count as asked ahead
+		w.alone.turn()
+		w.alone = nil
+	}
 	w.c.blocked.Store(false)
 	w.letGo()
 	if err == nil {
