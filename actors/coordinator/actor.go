@@ -87,7 +87,9 @@ var (
 	woken  = &wokenMessage{}
 )
 
-func (c *coordinator[C]) now() int64 { return c.options.Runtime.Now().UnixMilli() }
+// now is the time for the core, in ms. That the clock was set shows in it only after follow: what
+// was timed by the new clock before would be shifted as well, and be due that much too late.
+func (c *coordinator[C]) now() int64 { return c.onWall(c.options.Runtime.Now()) }
 
 // follow has all that is due keep its distance when somebody has set the clock since the last look:
 // offsets carry the time on the wall, but a session lasts as long as it lasts.
@@ -102,9 +104,8 @@ func (c *coordinator[C]) follow() {
 	c.core.Shift(set)
 }
 
-// onWall is what the clock would have shown at a reading before the last look at it, in ms, had it
-// been set by then as it is now. A turn ends what was due when it began: whoever asked since then
-// lies in the mailbox, however long the turn took.
+// onWall is what the clock would have shown at a reading, in ms, had it been set as it was at the
+// last look at it.
 func (c *coordinator[C]) onWall(at time.Time) int64 {
 	return c.looked.Add(at.Sub(c.looked)).UnixMilli()
 }
@@ -145,6 +146,8 @@ func (c *coordinator[C]) Turn(messages []any) {
 	}
 	c.follow()
 	c.trust()
+	// A turn ends what was due when it began: whoever asked since then lies in the mailbox, however
+	// long the turn took.
 	c.core.Expire(c.onWall(began))
 	c.append()
 	if c.kind.Turned != nil {

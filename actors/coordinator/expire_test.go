@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -57,5 +58,44 @@ func TestNobodyExpiresWhoWasHeardDuringALongTurn(t *testing.T) {
 	}
 	if expired.Load() {
 		t.Error("a member was removed whose heartbeat had come")
+	}
+}
+
+// settable is a runtime whose clock on the wall is set, and not the one that it measures by.
+type settable struct {
+	actors.Goroutines
+	by atomic.Int64
+}
+
+// Now implements actors.Runtime. Package time has no way to move one of a reading's two clocks.
+func (r *settable) Now() time.Time {
+	by := r.by.Load()
+	now := time.Now().Add(time.Duration(by))
+	(*struct{ wall, monotonic int64 })(unsafe.Pointer(&now)).monotonic -= by
+	return now
+}
+
+// A session that begins in the turn in which the clock is set forward is as long as any other.
+func TestAClockSetWithinATurnLengthensNoSession(t *testing.T) {
+	const session = 45_000
+	l, clock := newLed(t), &settable{}
+	h := hostCounters(l, l.lead(toyTopic, toyShard, toyReplica), 0)
+	h.options.Runtime = clock
+	refused, left := func(err *protocol.Error) { t.Error(err) }, make(chan int64, 1)
+	hear := func(now int64, c *counters) {
+		c.ring("member", now+session, func(*kerr.Error) {})
+		h.Do("member", func(now int64, c *counters) { left <- c.alarms["member"].at - now }, refused)
+	}
+	h.Do("member", func(int64, *counters) { // these two come in one turn
+		h.Do("member", func(int64, *counters) { clock.by.Store(int64(time.Hour)) }, refused)
+		h.Do("member", hear, refused)
+	}, refused)
+	select {
+	case ms := <-left:
+		if ms > session+setBy {
+			t.Errorf("%d ms are left of a session of %d", ms, session)
+		}
+	case <-time.After(answeredWithin):
+		t.Fatal("nobody answers")
 	}
 }

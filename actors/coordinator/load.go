@@ -145,6 +145,7 @@ func (c *coordinator[C]) loaded(m *loaded[C]) {
 			"actor", c.name, "records", n, "first_error", m.damaged.first)
 	}
 	c.state, c.core, c.looked = serving, m.core, m.began
+	c.follow()
 	c.dequeue(nil)
 }
 

@@ -97,7 +97,13 @@ func (c *counters) Replay(by coordination.Producer, r coordination.Record) error
 	return c.writer.Replay(by, r)
 }
 func (c *counters) Loaded(now int64) { c.loaded = now }
-func (c *counters) Shift(int64)      {}
+
+func (c *counters) Shift(by int64) {
+	for key, a := range c.alarms {
+		a.at += by
+		c.alarms[key] = a
+	}
+}
 
 func (c *counters) Next() (next int64) {
 	for _, a := range c.alarms {
