@@ -90,4 +90,5 @@ var written = map[string]string{
 	"transactions":         "f020215ec1f0f6b8",
 	"transactions_members": "4d7b78701715e270",
 	"trusted":              "1166c0ca0e569b16",
+	"trusted_upgrade":      "db5e59d08b92fe03",
 }

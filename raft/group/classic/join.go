@@ -175,9 +175,10 @@ func (g *Group) rejoin(now int64, m *participant, w *waiting, r *kmsg.JoinGroupR
 // take notes what a join request says of a member.
 func (g *Group) take(now int64, m *participant, r *kmsg.JoinGroupRequest) {
 	g.offer(m, r.Protocols)
-	if m.SessionMS != r.SessionTimeoutMillis { // it may be shorter, too
-		m.SessionMS, m.heardBy = r.SessionTimeoutMillis, now+int64(r.SessionTimeoutMillis)
+	if m.SessionMS == 0 || r.SessionTimeoutMillis < m.SessionMS { // its first, or a shorter one
+		m.heardBy = now + int64(r.SessionTimeoutMillis)
 	}
+	m.SessionMS = r.SessionTimeoutMillis
 	m.RebalanceMS = r.RebalanceTimeoutMillis
 	if r.Version == 0 || m.RebalanceMS < 0 {
 		m.RebalanceMS = r.SessionTimeoutMillis

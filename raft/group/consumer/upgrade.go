@@ -51,7 +51,7 @@ func (c *Groups) upgrade(now int64, old *classic.Group, topics offsets.Topics) *
 	if err := old.Write(records); err != nil {
 		return err
 	}
-	c.group(old.ID).Loaded(now)
+	c.group(old.ID).Loaded(max(now, c.all.LoadedAt())) // no session ends sooner than it was to
 	return nil
 }
 
