@@ -67,8 +67,9 @@ func open(t *testing.T) *desk {
 	d := &desk{T: t, core: share.New(share.Config{}), keeps: actors.NewTurn(), lock: time.Hour.Milliseconds(), letters: make(chan letters.Order, 10), ending: make(chan func(int64), 10)}
 	d.trail.tracer = spans.NewTracer(0, d.trail.record)
 	d.Host = New(Options{Host: system, Runtime: actors.Goroutines{}, State: d.state, Tracer: d.trail.tracer, Letters: func(o letters.Order, done func(int64)) {
+		upto := d.written.Load() // before the test hears of the order, and sets it for the next
 		d.letters <- o
-		if upto := d.written.Load(); upto > 0 {
+		if upto > 0 {
 			done(upto)
 		} else {
 			d.ending <- done
@@ -389,7 +390,12 @@ func TestLettersAreOrdered(t *testing.T) {
 	if len(d.letters) > 0 {
 		t.Errorf("letters that are being written were ordered again: %+v", <-d.letters)
 	}
-	(<-d.ending)(2)
+	select {
+	case done := <-d.ending:
+		done(2)
+	case <-time.After(patience):
+		t.Fatal("no letters are under way")
+	}
 	ordered(delivery.Batch{First: 2, Last: 2})
 	if err := d.accept("b", 0, 0); err != nil {
 		t.Fatal(err)
