@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
 // TestADirectoryThatCannotBeReadIsNoDamage reads a store whose directory cannot be read at that
@@ -38,12 +39,12 @@ func TestNoDescriptorsAreNoDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed(t, s)
-	table := tableFile(dir, 1)
+	table := files.Newest(dir, "*.sst") // not the first, if a compactor came before the end
 	if _, err := checkTable(table); err != nil {
 		t.Fatal(err)
 	}
 	withoutDescriptors(t, func() {
-		if _, err := checkTables(dir, []uint64{1}); err == nil || errors.Is(err, storage.ErrCorrupt) {
+		if _, err := checkTables(dir, []uint64{uint64(files.Number(table))}); err == nil || errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("a table: %v", err)
 		}
 		if _, err := readIdentity(dir); !errors.Is(err, errMoment) {
