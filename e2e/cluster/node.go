@@ -150,7 +150,7 @@ func (n *Node) start() error {
 	defer log.Close()
 	cmd.Args = append(cmd.Args, n.extra...)
 	cmd.Stdout, cmd.Stderr, cmd.Dir = log, log, n.Dir
-	cmd.Env, cmd.SysProcAttr = environment(), processAttributes()
+	cmd.Env, cmd.SysProcAttr = n.environment(), processAttributes()
 	if err := n.mark(fmt.Sprintf("%s%s %s", runMark, time.Now().Format(time.TimeOnly), cmd)); err != nil {
 		return err
 	}
@@ -175,9 +175,13 @@ func (n *Node) launch(cmd *exec.Cmd) error {
 }
 
 // environment is ours without what would configure a node behind the test's back. Nodes with
-// machines to themselves are open to each other's; earlier builds pass the variable over.
-func environment() []string {
+// machines to themselves are open to each other's. The others are not told so: the earliest builds,
+// which benchmarks compare with, refuse a variable that they do not know.
+func (n *Node) environment() []string {
 	ours := slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "TROUPE_") })
+	if n.machine == nil {
+		return ours
+	}
 	return append(ours, "TROUPE_SECURITY_INSECURE=true")
 }
 
