@@ -49,9 +49,10 @@ func (s *Session) Lose(now, intervalMS int64) {
 // Seen begins a member's session anew whatever becomes of its request: who asks is there, also
 // while the log takes no writes.
 func (s *Session) Seen(now, sessionMS int64) {
-	if sessionMS != s.SessionMS {
-		s.SessionMS, s.HeardBy = sessionMS, 0
+	if sessionMS < s.SessionMS {
+		s.HeardBy = 0
 	}
+	s.SessionMS = sessionMS
 	s.renew(now)
 }
 

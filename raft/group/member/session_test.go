@@ -16,3 +16,11 @@ func TestAHeartbeatShortensNoSession(t *testing.T) {
 		t.Errorf("it ends at %d, and sessions were set to 3000", s.HeardBy)
 	}
 }
+
+// Nor does it if sessions were set to be a little longer meanwhile.
+func TestALongerSettingShortensNoSession(t *testing.T) {
+	s := Session{SessionMS: 6000, HeardBy: 1000 + 6000}
+	if s.Seen(150, 6100); s.HeardBy != 7000 || s.SessionMS != 6100 {
+		t.Errorf("a session of %d ends at %d, and was to last until 7000", s.SessionMS, s.HeardBy)
+	}
+}
