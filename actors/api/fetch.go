@@ -188,7 +188,9 @@ func (f *fetching) try(last bool) *protocol.Fetched {
 func (f *fetching) gather(image *metadata.Image, last bool) *protocol.Fetched {
 	begin := f.call.look()
 	var room int
-	if room, f.later = f.call.pending.Room(f.maxBytes()); room == 0 && (!last || !f.early.Load() && !f.call.pending.First()) {
+	if f.call.overdrawn() {
+		last = true // it is told at once, without records, for how long to be silent
+	} else if room, f.later = f.call.pending.Room(f.call.mostFetched(f.request.MaxBytes)); room == 0 && (!last || !f.early.Load() && !f.call.pending.First()) {
 		return nil
 	}
 	g := &gathered{response: f.response(), topics: make(map[fetchKey]int), room: room, blocks: blocks.Blocks{Ledger: f.call.Cluster.Ledger()}}
@@ -362,10 +364,6 @@ func (f *fetching) chunks(v *replica.View, offset int64, limits committed.Limits
 	}
 	chunks, err := v.Read(offset, limits)
 	return chunks, nil, err
-}
-
-func (f *fetching) maxBytes() int {
-	return min(int(f.request.MaxBytes), f.call.Cluster.Image().Broker().FetchMaxBytes)
 }
 
 // add puts a partition into the answer; in an incremental one only if the client does not know it

@@ -95,6 +95,10 @@ func (f *shareFetching) run() {
 	})
 	defer cancel()
 	for last := len(f.reports) > 0 || f.request.MaxWaitMillis <= 0; ; {
+		if f.call.overdrawn() {
+			f.answer(nil)
+			return
+		}
 		got, later := f.take()
 		behind := later != nil && !f.call.pending.First() // another answer, which goes out first
 		if last && !behind || len(got) > 0 {
@@ -152,7 +156,7 @@ func (f *shareFetching) take() (all []shared, later <-chan struct{}) {
 	if r.MaxRecords <= 0 || r.MaxBytes <= 0 {
 		return nil, nil
 	}
-	room, later := f.call.pending.Room(min(int(r.MaxBytes), f.call.Cluster.Image().Broker().FetchMaxBytes))
+	room, later := f.call.pending.Room(f.call.mostFetched(r.MaxBytes))
 	if room == 0 {
 		return nil, later
 	}

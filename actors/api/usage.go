@@ -87,6 +87,21 @@ func (c *Call) throttle(r kmsg.Response) {
 	c.pending.Throttle(0, wait)
 }
 
+// overdrawn reports whether the client has read so much more than it may that it gets no records.
+func (c *Call) overdrawn() bool {
+	u := c.usage
+	return u != nil && c.Cluster.Quotas().Overdrawn(u.quotas, c.Cluster.Runtime().Now(), u.client, quota.Fetched)
+}
+
+// mostFetched is how many bytes of records an answer may have, of so many that the client wants.
+func (c *Call) mostFetched(want int32) int {
+	most := min(int(want), c.Cluster.Image().Broker().FetchMaxBytes)
+	if u := c.usage; u != nil {
+		return quota.AtOnce(u.quotas, u.client, quota.Fetched, most)
+	}
+	return most
+}
+
 // mutate takes partitions that are to be created or deleted from what the client may change
 // (KIP-599). Requests from a version on are refused if it has changed too much; clients that send
 // older ones are only made to wait.

@@ -80,6 +80,22 @@ func (k *Keeper) Take(q *metadata.Quotas, now time.Time, c Client, what Kind, am
 	return 0
 }
 
+// Overdrawn reports whether a client owes more than its longest silence pays for. Silence has not
+// held it back then: it is kept by a connection, and the client may have opened others.
+func (k *Keeper) Overdrawn(q *metadata.Quotas, now time.Time, c Client, what Kind) bool {
+	return k.Charge(q, now, c, what, 0) >= longest[what]
+}
+
+// AtOnce returns how much of want a client may have with one request: what it can save up, and 1
+// at least. More would have it silent for longer than its requests wait for answers.
+func AtOnce(q *metadata.Quotas, c Client, what Kind, want int) int {
+	rate, _, limited := c.limit(q, what)
+	if most := max(rate*window.Seconds(), 1); limited && most < float64(want) {
+		return int(most)
+	}
+	return want
+}
+
 // Admit reports whether an address may open another connection.
 func (k *Keeper) Admit(q *metadata.Quotas, now time.Time, from netip.Addr) bool {
 	rate, shared, limited := limitOf(q, from)
@@ -95,10 +111,14 @@ func (k *Keeper) charge(c Client, of metadata.QuotaEntity, now time.Time, what K
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	m := all.of[of]
-	if m == nil {
+	own := m != nil // or it may be that of a crowd, whose clients have different quotas
+	if !own {
 		m = all.add(c, of, now)
 	}
 	m.drain(now)
+	if own && rate < m.rate {
+		m.level *= rate / m.rate // what was allowed when it was used does not become a debt
+	}
 	m.rate = rate
 	if wait = m.owes(longest[what]); refuse && wait > 0 {
 		m.throttled += wait

@@ -3,7 +3,8 @@
 // metadata, by entity and Kafka's names; a Keeper knows what they have used.
 //
 // A client that has used more than it may is served, told for how long to be silent, and then kept
-// waiting for as long (KIP-219); who does that is actors/api and actors/server.
+// waiting for as long (KIP-219); one that is overdrawn reads nothing. Who does that is actors/api
+// and actors/server.
 package quota
 
 import (

@@ -84,6 +84,21 @@ func TestUseBeyondTheQuotaIsPaidWithSilence(t *testing.T) {
 	}
 }
 
+// A client owes as many seconds as before when its quota is lowered: what it was allowed to use
+// does not keep it from being served.
+func TestALowerQuotaMakesNoDebt(t *testing.T) {
+	k, c := NewKeeper(), Client{User: "u"}
+	k.Charge(given(Fetched, map[string]float64{"u/": 1024}), began, c, Fetched, 12*1024)
+	lower := given(Fetched, map[string]float64{"u/": 1})
+	if got := k.Charge(lower, began, c, Fetched, 0); got != 2*time.Second || k.Overdrawn(lower, began, c, Fetched) {
+		t.Errorf("silent for %v, want 2s", got)
+	}
+	k.Charge(lower, began, c, Fetched, 60)
+	if !k.Overdrawn(lower, began.Add(time.Second), c, Fetched) || k.Overdrawn(lower, began.Add(3*time.Second), c, Fetched) {
+		t.Error("overdrawn is who owes a minute, and no longer than that")
+	}
+}
+
 // Heartbeats are requests, too: who is silent for longer than its session lasts is thrown out of
 // its group. What is owed is asked for again with the next answers.
 func TestWorkIsPaidInShortSilences(t *testing.T) {

@@ -148,12 +148,17 @@ func TestConnectionsAreThrottled(t *testing.T) {
 // greedy returns the id of a client that may write 100 kB a second.
 func greedy(t *testing.T, c *troupetest.Cluster) string {
 	t.Helper()
-	id := "greedy"
+	allow(t, c, "greedy", "producer_byte_rate", 100_000)
+	return "greedy"
+}
+
+// allow gives a client id a quota.
+func allow(t *testing.T, c *troupetest.Cluster, id, quota string, rate float64) {
+	t.Helper()
 	altered := must(kadm.NewClient(c.Client()).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 100_000}},
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}, Ops: []kadm.AlterClientQuotaOp{{Key: quota, Value: rate}},
 	}}))(t)
 	if altered[0].Err != nil {
 		t.Fatal(altered[0].Err)
 	}
-	return id
 }
