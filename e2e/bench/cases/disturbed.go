@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
@@ -20,11 +21,13 @@ type disturbance struct {
 	// do does it until ctx is done, and tells how much there was of it since it called counts. nil
 	// does nothing.
 	do func(ctx context.Context, t target, counts func()) (string, error)
+	// least is how long a run has to last to see all of it
+	least time.Duration
 }
 
 // Beside nothing, the two figures differ by what else the machine and its disk do: a disturbance
 // is seen only beyond that.
-var disturbances = []disturbance{{"nothing", nil}, {"handshakes", crowd}, {"tenant", greed}}
+var disturbances = []disturbance{{"nothing", nil, 0}, {"handshakes", crowd, 0}, {"tenant", greed, greedySpan}}
 
 // How much others write, and by how much their p99 may grow.
 const (
@@ -60,6 +63,7 @@ func disturbAll(ctx context.Context, o *measure.Options, d *door, out io.Writer)
 // runs have the same topics: the cluster would else have more partitions with each.
 func (x disturbance) among(ctx context.Context, d *door, b *measure.Bench, runs int) (all pairs, err error) {
 	theirs, own := b.Topic(b.Partitions), b.Topic(b.Partitions)
+	b = b.With(func(o *measure.Options) { o.For = max(o.For, x.least) })
 	others := func() (*measure.Sample, error) { return measure.OpenLoopTo(ctx, b, theirs, othersRate, 0) }
 	for run := range runs {
 		var p pair

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
@@ -93,30 +95,62 @@ func crowd(ctx context.Context, t target, counts func()) (string, error) {
 // greedyRate is how many bytes a second the greedy tenant may write to a node.
 const greedyRate = 1 << 20
 
-// silenced is done once a client was told to be silent: it has used up what it had saved.
+// greedySpan is how long a run beside the greedy tenant lasts at least. It sends a node some 5 MB
+// at once and is then silent for as many seconds: a shorter run may see nothing of it.
+const greedySpan = 10 * time.Second
+
+// silenced watches a client that is to be held back by some nodes.
 type silenced struct {
-	once sync.Once
-	done func()
+	nodes int
+	all   func() // called once all have told it to be silent: it has used up what it had saved
+
+	mu    sync.Mutex
+	by    map[int32]bool
+	since time.Time // when all had; zero before
+	sent  int       // bytes of requests to write that were answered since
 }
 
 // OnBrokerThrottle implements kgo.HookBrokerThrottle.
-func (s *silenced) OnBrokerThrottle(_ kgo.BrokerMetadata, long time.Duration, _ bool) {
-	if long > 0 {
-		s.once.Do(s.done)
+func (s *silenced) OnBrokerThrottle(node kgo.BrokerMetadata, _ time.Duration, _ bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.by[node.NodeID] = true; len(s.by) == s.nodes && s.since.IsZero() {
+		s.since = time.Now()
+		s.all()
 	}
 }
 
+// OnBrokerE2E implements kgo.HookBrokerE2E. It is called before the silence in an answer is told.
+func (s *silenced) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if key == kmsg.Produce.Int16() && e.Err() == nil && !s.since.IsZero() {
+		s.sent += e.BytesWritten
+	}
+}
+
+// told tells how much the client got through, or why others cannot have been measured beside it.
+func (s *silenced) told() (string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.since.IsZero() {
+		return "", errors.New("the tenant was not held back by all nodes")
+	}
+	rate, may := float64(s.sent)/measure.MiB/time.Since(s.since).Seconds(), float64(s.nodes*greedyRate)/measure.MiB
+	if rate < may/3 {
+		return "", fmt.Errorf("the tenant wrote %.1f MiB/s of the %.0f that it may, and disturbed nobody: is the machine busy?", rate, may)
+	}
+	return fmt.Sprintf("%.1f MiB/s of a tenant that may write %.0f and wants more", rate, may), nil
+}
+
 // greed is a client that writes all it can, and may write little. It counts from when its quota
-// holds it back.
+// holds it back on every node.
 func greed(ctx context.Context, t target, counts func()) (string, error) {
-	const id = "greedy"
-	var written, saved atomic.Int64
-	var begin time.Time
-	hook := &silenced{done: func() {
-		saved.Store(written.Load())
-		begin = time.Now()
-		counts()
-	}}
+	id := "greedy-" + rand.Text() // the one of the run before may owe still
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	unheld := time.AfterFunc(time.Minute, giveUp) // or it would fill the disk
+	hook := &silenced{nodes: len(t.seeds), all: func() { unheld.Stop(); counts() }, by: map[int32]bool{}}
 	client, err := kgo.NewClient(kgo.SeedBrokers(t.seeds...), kgo.DialTLSConfig(t.trusts), kgo.ClientID(id), kgo.DefaultProduceTopic(t.topic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.WithHooks(hook))
 	if err != nil {
@@ -128,15 +162,24 @@ func greed(ctx context.Context, t target, counts func()) (string, error) {
 	}
 	value := make([]byte, 1<<10)
 	_, _ = rand.Read(value) // never fails
+	var first measure.FirstError
 	for ctx.Err() == nil {
-		client.Produce(ctx, &kgo.Record{Value: value}, func(r *kgo.Record, err error) {
-			if err == nil {
-				written.Add(int64(len(r.Value)))
+		client.Produce(ctx, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
+			if err != nil && ctx.Err() == nil {
+				first.Set(err)
 			}
 		})
 	}
-	hook.once.Do(hook.done) // nobody held it back
-	return fmt.Sprintf("%.1f MiB/s of a tenant that wants more", float64(written.Load()-saved.Load())/measure.MiB/time.Since(begin).Seconds()), nil
+	what, err := hook.told()
+	return what, errors.Join(err, first.Get(), seeThrough(client))
+}
+
+// seeThrough waits for what a client has sent ahead. Nodes would else write that while others are
+// measured as if they were alone.
+func seeThrough(client *kgo.Client) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	return client.Flush(ctx)
 }
 
 // holdBack gives a client a quota.
