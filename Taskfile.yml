@@ -8,6 +8,7 @@ tasks:
 
   build:
     desc: Build bin/troupe
+    run: once # not again under tests that use it
     cmds: ['CGO_ENABLED=0 go build -o bin/troupe ./cmd/troupe']
 
   run-cluster:
@@ -20,12 +21,23 @@ tasks:
     desc: Everything that must be green - lint, links of documents, known vulnerabilities, unit tests with the race detector, end to end tests
     cmds:
       - task: lint
-      - task: site
-      - task: vulncheck
-      - task: unit
-      - task: e2e
+      - task: test:together
       - task: e2e:first
       - task: bench:alive
+
+  # The tests of ./e2e run one after the other and wait for most of their twelve minutes, in which
+  # everything else has the processors.
+  test:together:
+    internal: true
+    deps: ['e2e:main', 'test:checks', 'test:packages']
+
+  test:checks:
+    internal: true
+    cmds: [{task: site}, {task: vulncheck}]
+
+  test:packages:
+    internal: true
+    cmds: [{task: unit}, {task: 'e2e:others'}]
 
   unit:
     desc: Unit tests with the race detector, and once more those that it cannot run
@@ -45,9 +57,19 @@ tasks:
 
   e2e:
     desc: Real clusters, real clients, real faults
+    deps: ['e2e:main', 'e2e:others']
+
+  e2e:main:
+    internal: true
     deps: [build, 'chaos:tools']
-    env: {TROUPETEST_LEDGER: '1'} # every cluster in a test has to give back what it took
-    cmds: ['go test -timeout 30m -p 2 ./e2e/...'] # most of them wait for something most of the time
+    env: &ledger {TROUPETEST_LEDGER: '1'} # every cluster in a test has to give back what it took
+    cmds: ['go test -timeout 30m ./e2e']
+
+  e2e:others:
+    internal: true
+    deps: [build, 'chaos:tools']
+    env: *ledger
+    cmds: ["go test -timeout 30m -p 2 $(go list ./e2e/... | grep -v '/e2e$')"]
 
   e2e:first:
     desc: What a newcomer does first, in Python, whose client needs no compiler - the README's own program, the example of a test
@@ -121,6 +143,7 @@ tasks:
 
   chaos:tools:
     desc: What makes the disks of hosts that tests break
+    run: once
     status: ['command -v mkfs.ext4', 'command -v mkfs.xfs', 'command -v mount']
     ignore_error: true # the tests say what they miss
     cmds: ['p="e2fsprogs xfsprogs mount"; i="apt-get -o DPkg::Lock::Timeout=300 install -y -q $p"; $i || { apt-get update -q && $i; }']
