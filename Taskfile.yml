@@ -21,6 +21,7 @@ tasks:
     desc: Everything that must be green - lint, links of documents, known vulnerabilities, unit tests with the race detector, end to end tests
     cmds:
       - task: lint
+      - task: race:tools # not while others compile
       - task: test:together
       - task: e2e:first
       - task: bench:alive
