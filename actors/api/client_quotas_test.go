@@ -124,3 +124,31 @@ func TestWhoHasNotLoggedInHasNoQuota(t *testing.T) {
 		}
 	}
 }
+
+// A fetch waits for as long as its client likes. If it went by the quotas of its arrival, each of
+// its looks would have the meter forgive what is owed by a lower one.
+func TestAWaitingFetchGoesByTheQuotaOfNow(t *testing.T) {
+	c := quoted{newGuarding(t, metadata.Newest()), quota.NewKeeper()}
+	alter := func(rate float64, remove bool) {
+		r := kmsg.NewPtrAlterClientQuotasRequest()
+		r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "consumer_byte_rate", rate)}
+		r.Entries[0].Ops[0].Remove = remove
+		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
+	}
+	alter(1e9, false)
+	waiting := &Call{Request: &server.Request{Body: kmsg.NewPtrFetchRequest()}, Cluster: c, pending: server.NewPending()}
+	waiting.From.Principal.Name = "u"
+	waiting.metered(c.Image().Quotas, func(*Call) {})
+	alter(100, false)
+	c.keeper.Charge(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched, 1e6)
+	if overdrawn, most := waiting.overdrawn(), waiting.mostFetched(1<<20); !overdrawn || most != 1000 {
+		t.Errorf("overdrawn %v, may have %d bytes", overdrawn, most)
+	}
+	if !c.keeper.Overdrawn(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched) {
+		t.Error("the debt is forgiven")
+	}
+	alter(0, true)
+	if overdrawn, most := waiting.overdrawn(), waiting.mostFetched(1<<20); overdrawn || most != 1<<20 {
+		t.Errorf("without any quota: overdrawn %v, may have %d bytes", overdrawn, most)
+	}
+}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,7 +18,6 @@ import (
 // usage is what a request takes of its client's quotas. Calls have none while the cluster has no
 // quotas.
 type usage struct {
-	quotas *metadata.Quotas
 	client quota.Client
 	// until when the client is silent for the records that the request writes; zero if it need not be
 	silent time.Time
@@ -28,7 +28,7 @@ type usage struct {
 // before the next request is read: those that a client has sent ahead would otherwise all be
 // carried out while the first one waits for the disk.
 func (c *Call) metered(q *metadata.Quotas, handle func(*Call)) {
-	u := &usage{quotas: q, client: quota.Client{User: c.From.Principal.Name, ClientID: c.ClientID}}
+	u := &usage{client: quota.Client{User: c.From.Principal.Name, ClientID: c.ClientID}}
 	if c.From.Principal == access.Anonymous {
 		u.client.From = c.From.Host
 	}
@@ -45,6 +45,13 @@ func (c *Call) metered(q *metadata.Quotas, handle func(*Call)) {
 	now := runtime.Now()
 	keeper.Charge(q, now, u.client, quota.Worked, 100*now.Sub(began).Seconds())
 }
+
+// noQuotas stands for those of a cluster whose last one was removed while a call was under way.
+var noQuotas = new(metadata.Quotas)
+
+// quotas are those of now, not of the call's arrival: a fetch waits for as long as its client
+// likes, and a meter that is given an old rate and a new one in turn forgives what is owed.
+func (c *Call) quotas() *metadata.Quotas { return cmp.Or(c.Cluster.Image().Quotas, noQuotas) }
 
 func bytesWritten(r *kmsg.ProduceRequest) (n int) {
 	for i := range r.Topics {
@@ -68,14 +75,14 @@ func bytesShared(r *kmsg.ShareFetchResponse) (n int) {
 // connection take nothing for as long (KIP-219).
 func (c *Call) throttle(r kmsg.Response) {
 	keeper, now, u := c.Cluster.Quotas(), c.Cluster.Runtime().Now(), c.usage
-	wait := max(u.silent.Sub(now), keeper.Charge(u.quotas, now, u.client, quota.Worked, 0))
+	wait := max(u.silent.Sub(now), keeper.Charge(c.quotas(), now, u.client, quota.Worked, 0))
 	switch r := r.(type) {
 	case *protocol.Fetched:
-		wait = max(wait, keeper.Charge(u.quotas, now, u.client, quota.Fetched, float64(r.RecordBytes())))
+		wait = max(wait, keeper.Charge(c.quotas(), now, u.client, quota.Fetched, float64(r.RecordBytes())))
 	case *kmsg.ShareFetchResponse:
-		wait = max(wait, keeper.Charge(u.quotas, now, u.client, quota.Fetched, float64(bytesShared(r))))
+		wait = max(wait, keeper.Charge(c.quotas(), now, u.client, quota.Fetched, float64(bytesShared(r))))
 	case *kmsg.CreateTopicsResponse, *kmsg.CreatePartitionsResponse, *kmsg.DeleteTopicsResponse, *kmsg.MetadataResponse:
-		wait = max(wait, keeper.Charge(u.quotas, now, u.client, quota.Mutated, 0))
+		wait = max(wait, keeper.Charge(c.quotas(), now, u.client, quota.Mutated, 0))
 	}
 	wait = wait.Round(time.Millisecond)
 	if wait == 0 {
@@ -90,14 +97,14 @@ func (c *Call) throttle(r kmsg.Response) {
 // overdrawn reports whether the client has read so much more than it may that it gets no records.
 func (c *Call) overdrawn() bool {
 	u := c.usage
-	return u != nil && c.Cluster.Quotas().Overdrawn(u.quotas, c.Cluster.Runtime().Now(), u.client, quota.Fetched)
+	return u != nil && c.Cluster.Quotas().Overdrawn(c.quotas(), c.Cluster.Runtime().Now(), u.client, quota.Fetched)
 }
 
 // mostFetched is how many bytes of records an answer may have, of so many that the client wants.
 func (c *Call) mostFetched(want int32) int {
 	most := min(int(want), c.Cluster.Image().Broker().FetchMaxBytes)
 	if u := c.usage; u != nil {
-		return quota.AtOnce(u.quotas, u.client, quota.Fetched, most)
+		return quota.AtOnce(c.quotas(), u.client, quota.Fetched, most)
 	}
 	return most
 }
@@ -112,10 +119,10 @@ func (c *Call) mutate(partitions int, strictSince int16) error {
 	}
 	keeper, now := c.Cluster.Quotas(), c.Cluster.Runtime().Now()
 	if c.Body.GetVersion() < strictSince {
-		keeper.Charge(u.quotas, now, u.client, quota.Mutated, float64(partitions))
+		keeper.Charge(c.quotas(), now, u.client, quota.Mutated, float64(partitions))
 		return nil
 	}
-	if wait := keeper.Take(u.quotas, now, u.client, quota.Mutated, float64(partitions)); wait > 0 {
+	if wait := keeper.Take(c.quotas(), now, u.client, quota.Mutated, float64(partitions)); wait > 0 {
 		return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "The throttling quota has been exceeded: try again in %v.", wait.Round(time.Millisecond))
 	}
 	return nil
