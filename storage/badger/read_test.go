@@ -100,10 +100,13 @@ func TestASectorThatCannotBeReadIsDamage(t *testing.T) {
 	whole, small, large := newRetained(1, 1<<40, 2<<10), newRetained(2, 1<<40, 2<<10), newRetained(3, 1<<40, largeValue)
 	a := small.next(10)
 	a.Checkpoint = &storage.Checkpoint{Position: a.State.Start, Conf: &raftpb.ConfState{}, Machine: make([]byte, 2<<10)}
+	// The values of one write lie in any order, so the cut goes through one that is of no use.
+	between := newRetained(4, 1<<40, 8<<10)
 	written(t, s, whole.next(10))
+	written(t, s, between.next(1))
 	written(t, s, a, large.next(1))
-	file := files.Newest(s.options.Dir, "*.vlog")
-	if err := os.Truncate(file, 24<<10); err != nil { // there is more of the first one
+	written(t, s, storage.Append{State: between.state, Remove: true})
+	if err := os.Truncate(files.Newest(s.options.Dir, "*.vlog"), 24<<10); err != nil {
 		t.Fatal(err)
 	}
 	if entries, err := s.Entries(1, 11, 21, 1<<20); err != nil || !same(entries, whole.data) {
