@@ -332,23 +332,21 @@ func nested(n int) string {
 // patience left spoils nothing for others.
 func TestARegistryThatDoesNotAnswer(t *testing.T) {
 	var asked atomic.Int32
-	answer := make(chan struct{})
+	hasty, leave := context.WithCancel(t.Context())
+	defer leave()
 	of := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked.Add(1)
-		select {
-		case <-answer:
-			_ = json.NewEncoder(w).Encode(sr.Schema{Schema: `"long"`})
-		case <-r.Context().Done():
+		if asked.Add(1) == 1 { // who asks first leaves while it waits
+			leave()
+			<-r.Context().Done()
+			return
 		}
+		_ = json.NewEncoder(w).Encode(sr.Schema{Schema: `"long"`})
 	}))
 	defer of.Close()
 	r := open(t, of.URL)
-	hasty, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
 	if _, err := r.JSON(hasty, []byte("\x00\x00\x00\x00\x01\x02")); err == nil {
 		t.Error("an answer came from nowhere")
 	}
-	close(answer)
 	if got, err := r.JSON(t.Context(), []byte("\x00\x00\x00\x00\x01\x02")); err != nil || string(got) != "1" {
 		t.Errorf("%s, %v", got, err)
 	}
