@@ -62,7 +62,8 @@ func TestRequestsUnderWayAreBoundedForTheNode(t *testing.T) {
 	for range 8 {
 		<-done
 	}
-	if n := s.budget.inUse(); n < 3*mib || n > 6*mib {
+	eventually(t, "the memory for requests is used", func() bool { return s.budget.inUse() >= 3*mib })
+	if n := s.budget.inUse(); n > 6*mib {
 		t.Errorf("%d bytes are under way, the bound is 4 MiB and one request", n)
 	}
 	for _, c := range clients {

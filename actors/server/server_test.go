@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -146,6 +147,14 @@ func (c client) ends() int64 {
 		c.Fatal("the connection is still open")
 	}
 	return n
+}
+
+// ended reports whether the server has closed a connection on which no answer is due.
+func (c client) ended() bool {
+	c.SetReadDeadline(time.Now().Add(time.Millisecond))
+	defer c.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_, err := c.Read(make([]byte, 1))
+	return !os.IsTimeout(err)
 }
 
 // eventually polls until ok.
@@ -327,10 +336,15 @@ func TestTooManyConnectionsAreRefused(t *testing.T) {
 func TestIdleConnectionsAreClosedUnlessTheyWait(t *testing.T) {
 	waits := make(chan *Pending, 1)
 	_, address, _ := serve(t, Options{IdleTimeout: 50 * time.Millisecond}, func(_ *Request, p *Pending) { waits <- p })
-	waiting, idle := dial(t, address), dial(t, address)
-	waiting.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
+	var waiting client
+	eventually(t, "a request comes before its connection is taken for idle", func() bool {
+		waiting = dial(t, address)
+		_, err := waiting.Write(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
+		eventually(t, "it is read, or the connection ends", func() bool { return err != nil || len(waits) > 0 || waiting.ended() })
+		return len(waits) > 0
+	})
 	p := <-waits
-	idle.ends()
+	dial(t, address).ends()
 	r := kmsg.NewPtrMetadataResponse()
 	r.Version = 12
 	p.Resolve(r)

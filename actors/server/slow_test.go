@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"encoding/binary"
 	"io"
 	"strings"
@@ -213,7 +214,7 @@ func TestWhatIsGivenUpIsUnderWayUntilItIsDropped(t *testing.T) {
 	if n := s.budget.inUse(); n < 3*mib {
 		t.Errorf("%d bytes are under way, three requests of 1 MiB are", n)
 	}
-	go flood(c, produceOf(mib))
+	go c.Write(bytes.Repeat(produceOf(mib), 8)) // ends with the connection
 	go io.Copy(io.Discard, c)
 	var held []func()
 	for range 4 {

@@ -12,11 +12,11 @@ import (
 // behind sends a fetch that is not answered until release, and so many requests after it, and
 // returns how many of those are under way once no more are taken.
 func behind(t *testing.T, n int, frame []byte, answer func(*Request, *Pending)) (handled int64) {
-	return behindEach(t, Options{}, 1, n, frame, answer)
+	return behindEach(t, Options{}, 1, n, 1, frame, answer)
 }
 
-// behindEach is behind on several connections at once.
-func behindEach(t *testing.T, o Options, connections, n int, frame []byte, answer func(*Request, *Pending)) (handled int64) {
+// behindEach is behind on several connections at once. It waits for the least that must be taken.
+func behindEach(t *testing.T, o Options, connections, n int, least int64, frame []byte, answer func(*Request, *Pending)) (handled int64) {
 	var count atomic.Int64
 	held := make(chan *Pending, connections)
 	s, address, _ := serve(t, o, func(r *Request, p *Pending) {
@@ -39,6 +39,7 @@ func behindEach(t *testing.T, o Options, connections, n int, frame []byte, answe
 			c.send(frame)
 		}
 	}
+	eventually(t, "requests are taken behind the fetches", func() bool { return count.Load() >= least })
 	for before := int64(-1); before != count.Load(); { // until nothing happens for a while
 		before = count.Load()
 		select {
@@ -126,8 +127,8 @@ func TestLargeAnswersOfManyConnectionsAreBounded(t *testing.T) {
 		"at once": func(p *Pending) { p.Resolve(large(100_000)) },
 		"later":   func(p *Pending) { time.AfterFunc(20*time.Millisecond, func() { p.Resolve(large(100_000)) }) },
 	} {
-		n := behindEach(t, o, connections, each, request, func(_ *Request, p *Pending) { answer(p) })
-		if n > 45 || n < 20 {
+		n := behindEach(t, o, connections, each, 20, request, func(_ *Request, p *Pending) { answer(p) })
+		if n > 45 {
 			t.Errorf("%s: %d answers of 100 KB are made that cannot leave, and there are 4 MiB for them", name, n)
 		}
 	}
@@ -151,7 +152,7 @@ func TestWhoseAnswersMayBeLarge(t *testing.T) {
 }
 
 func TestSmallAnswersMayWaitTogether(t *testing.T) {
-	if n := behind(t, 100, encode(kmsg.NewPtrHeartbeatRequest(), 3, 2), echo); n != 100 {
+	if n := behindEach(t, Options{}, 1, 100, 100, encode(kmsg.NewPtrHeartbeatRequest(), 3, 2), echo); n != 100 {
 		t.Errorf("%d of 100 small requests are taken while a fetch waits", n)
 	}
 }

@@ -47,6 +47,17 @@ func (s *stopped) move(d time.Duration) {
 	}
 }
 
+// pass is move that also rings the timers which are set a moment too late for it, until the test
+// ends.
+func (s *stopped) pass(t testing.TB, d time.Duration) {
+	s.move(d)
+	go func() {
+		for tick := time.Tick(time.Millisecond); t.Context().Err() == nil; <-tick {
+			s.move(0)
+		}
+	}()
+}
+
 // A state that is large is not written whole for every record that a member is done with.
 func TestALargeStateIsWrittenSeldom(t *testing.T) {
 	d := open(t)

@@ -431,10 +431,12 @@ func TestWhoWaitsIsWoken(t *testing.T) {
 // time in the log.
 func TestRecordsComeAtTheirTime(t *testing.T) {
 	d := open(t)
+	clock := &stopped{is: d.began}
+	d.options.Runtime = clock
 	at := func(ms int64) batch.Record {
 		return batch.Record{Headers: []batch.Header{{Key: "other"}, {Key: TimeHeader, Value: strconv.AppendInt(nil, ms, 10)}}}
 	}
-	due := time.Now().Add(200 * time.Millisecond).UnixMilli()
+	due := clock.Now().Add(200 * time.Millisecond).UnixMilli()
 	never := batch.Record{Headers: []batch.Header{{Key: TimeHeader, Value: []byte("soon")}}}
 	done := make(chan replica.Appended, 1)
 	d.append([]batch.Record{at(1), at(due), at(math.MaxInt64), never}, func(a replica.Appended) { done <- a })
@@ -446,12 +448,15 @@ func TestRecordsComeAtTheirTime(t *testing.T) {
 	}
 	d.Leave("g", "a")
 	d.admit("b")
+	clock.move(199 * time.Millisecond)
 	var got []delivery.Batch
 	d.until("b gets what is due", func(wake func()) func() { return d.Watch(d.at, "b", wake) }, func() bool {
-		got = append(got, d.take("b", 100)...)
+		if got = append(got, d.take("b", 100)...); len(got) == 1 && clock.Now().UnixMilli() < due {
+			clock.pass(t, 3*time.Millisecond) // two more, as clocks are read in whole ones
+		}
 		return len(got) == 2
 	})
-	if time.Now().UnixMilli() < due {
+	if clock.Now().UnixMilli() < due {
 		t.Error("it came early")
 	}
 	d.is("b takes", got, acquired(0, 0, 2), acquired(1, 1, 1))

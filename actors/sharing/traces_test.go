@@ -66,6 +66,8 @@ func (d *desk) acquire(member string) []spans.Span {
 // One trace leads from a record to everybody who had it, and to what became of it.
 func TestATracedRecordIsShared(t *testing.T) {
 	d := open(t)
+	clock := &stopped{is: d.began}
+	d.options.Runtime = clock
 	root, below := spans.Context{Trace: spans.TraceID{1}, Span: spans.SpanID{9}}, map[spans.SpanID]string{}
 	know := func(all []spans.Span, want ...string) {
 		t.Helper()
@@ -105,6 +107,7 @@ func TestATracedRecordIsShared(t *testing.T) {
 	said("acquire 1 dead letter: a has 1 of 3-3", "acquire 1 leave: a has 1 of 4-4")
 
 	d.lock = time.Hour.Milliseconds()
+	clock.pass(t, 50*time.Millisecond)
 	var again []spans.Span
 	d.until("b gets again what it had", func(wake func()) func() { return d.Watch(d.at, "b", wake) }, func() bool {
 		again = d.acquire("b")

@@ -28,9 +28,7 @@ func TestClock(t *testing.T) {
 // What is measured leaves nothing behind, and a directory that cannot be written fails.
 func TestDisk(t *testing.T) {
 	dir := t.TempDir()
-	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	all := Disk(short, dir)
+	all := Disk(&looking{Context: t.Context(), dir: dir}, dir)
 	if len(all) != 2 || !all[0].Good() || !all[1].Good() {
 		t.Errorf("%+v", all)
 	}
@@ -42,24 +40,27 @@ func TestDisk(t *testing.T) {
 	}
 }
 
-// looking lists a directory whenever it is asked whether to go on.
+// looking lists a directory whenever it is asked whether to go on, and ends each measurement in its
+// tenth round.
 type looking struct {
 	context.Context
-	dir  string
-	seen []os.DirEntry
+	dir   string
+	seen  []os.DirEntry
+	asked int
 }
 
 func (l *looking) Err() error {
 	now, _ := os.ReadDir(l.dir)
 	l.seen = append(l.seen, now...)
-	return l.Context.Err()
+	if l.asked++; l.asked%10 == 0 {
+		return context.Canceled
+	}
+	return nil
 }
 
 // Who is killed in the middle leaves nothing, either.
 func TestDiskHasNoFile(t *testing.T) {
-	short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	l := &looking{Context: short, dir: t.TempDir()}
+	l := &looking{Context: t.Context(), dir: t.TempDir()}
 	if Disk(l, l.dir); len(l.seen) > 0 {
 		t.Errorf("%v", l.seen)
 	}
