@@ -99,7 +99,9 @@ func (s *suffering) client(opts ...kgo.Opt) *kgo.Client {
 // produces writes a record and returns how long that took, and how it ended.
 func (s *suffering) produces(within time.Duration) (time.Duration, error) {
 	s.Helper()
-	client, from := s.client(kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(within)), time.Now()
+	// else a record that was sent and not answered is tried for ever
+	client := s.client(kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(within), kgo.AllowIdempotentProduceCancellation())
+	from := time.Now()
 	err := client.ProduceSync(s.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr()
 	return time.Since(from), err
 }

@@ -90,7 +90,11 @@ func (n *node) kill() {
 
 func (n *node) signal(s syscall.Signal) {
 	n.t.Helper()
-	if err := n.cmd.Process.Signal(s); err != nil {
+	err := n.cmd.Process.Signal(s)
+	if err == nil && s == syscall.SIGSTOP { // its threads run on until they have heard of it
+		_, err = syscall.Wait4(n.cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
+	}
+	if err != nil {
 		n.t.Fatal(err)
 	}
 }

@@ -93,13 +93,26 @@ func (c *child) over() bool {
 	}
 }
 
-// hold has the node stand still, or go on.
+// stillWithin is how long hold waits for a node to stand still. A thread that takes longer waits in
+// the kernel, as for a disk, and stops on its way out.
+const stillWithin = 10 * time.Second
+
+// hold has the node stand still, and waits until it does; or has it go on. On a busy machine its
+// threads run on for a while after the signal, and would answer requests.
 func (c *child) hold(still bool) error {
 	c.held.Store(still)
-	if still {
-		return c.cmd.Process.Signal(syscall.SIGSTOP)
+	if !still {
+		return c.cmd.Process.Signal(syscall.SIGCONT)
 	}
-	return c.cmd.Process.Signal(syscall.SIGCONT)
+	if err := c.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for end := time.Now().Add(stillWithin); runs(c.cmd.Process.Pid) && time.Now().Before(end); {
+		<-tick.C
+	}
+	return nil
 }
 
 // stop ends the node in good order, or at once if that takes too long, and waits for it.
