@@ -92,7 +92,10 @@ func (n *node) signal(s syscall.Signal) {
 	n.t.Helper()
 	err := n.cmd.Process.Signal(s)
 	if err == nil && s == syscall.SIGSTOP { // its threads run on until they have heard of it
-		_, err = syscall.Wait4(n.cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
+		var status syscall.WaitStatus
+		if _, err = syscall.Wait4(n.cmd.Process.Pid, &status, syscall.WUNTRACED, nil); err == nil && !status.Stopped() {
+			n.t.Fatalf("node %d has ended with status %#x", n.id, status)
+		}
 	}
 	if err != nil {
 		n.t.Fatal(err)

@@ -1,7 +1,9 @@
 package sharing
 
 import (
+	"math"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -20,7 +22,13 @@ type stopped struct {
 	actors.Goroutines
 	mu   sync.Mutex
 	is   time.Time
-	bell []func()
+	bell []bell
+}
+
+// bell is a timer, and for how long it was set.
+type bell struct {
+	after time.Duration
+	ring  func()
 }
 
 func (s *stopped) Now() time.Time {
@@ -29,31 +37,36 @@ func (s *stopped) Now() time.Time {
 	return s.is
 }
 
-func (s *stopped) After(_ time.Duration, f func()) actors.Timer {
+func (s *stopped) After(d time.Duration, f func()) actors.Timer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.bell = append(s.bell, f)
+	s.bell = append(s.bell, bell{d, f})
 	return time.NewTimer(0)
 }
 
-func (s *stopped) move(d time.Duration) {
+func (s *stopped) move(d time.Duration) { s.ring(d, math.MaxInt64) }
+
+// ring moves the clock, and rings the timers that were set for no longer than most.
+func (s *stopped) ring(d, most time.Duration) {
 	s.mu.Lock()
 	s.is = s.is.Add(d)
 	all := s.bell
-	s.bell = nil
+	s.bell = slices.DeleteFunc(slices.Clone(all), func(b bell) bool { return b.after <= most })
 	s.mu.Unlock()
-	for _, f := range all {
-		f()
+	for _, b := range all {
+		if b.after <= most {
+			b.ring()
+		}
 	}
 }
 
-// pass is move that also rings the timers which are set a moment too late for it, until the test
-// ends.
+// pass moves the clock, and until the test ends rings the timers that are set for no longer than
+// that: one may be set just after the move, by a turn that began before.
 func (s *stopped) pass(t testing.TB, d time.Duration) {
-	s.move(d)
+	s.ring(d, d)
 	go func() {
 		for tick := time.Tick(time.Millisecond); t.Context().Err() == nil; <-tick {
-			s.move(0)
+			s.ring(0, d)
 		}
 	}()
 }

@@ -448,11 +448,11 @@ func TestRecordsComeAtTheirTime(t *testing.T) {
 	}
 	d.Leave("g", "a")
 	d.admit("b")
-	clock.move(199 * time.Millisecond)
+	clock.ring(199*time.Millisecond, 0)
 	var got []delivery.Batch
 	d.until("b gets what is due", func(wake func()) func() { return d.Watch(d.at, "b", wake) }, func() bool {
 		if got = append(got, d.take("b", 100)...); len(got) == 1 && clock.Now().UnixMilli() < due {
-			clock.pass(t, 3*time.Millisecond) // two more, as clocks are read in whole ones
+			clock.pass(t, 202*time.Millisecond) // what its timer was set for: it is 2 ms late on purpose
 		}
 		return len(got) == 2
 	})

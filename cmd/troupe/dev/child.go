@@ -109,7 +109,7 @@ func (c *child) hold(still bool) error {
 	}
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(stillWithin); runs(c.cmd.Process.Pid) && time.Now().Before(end); {
+	for end := time.Now().Add(stillWithin); c.held.Load() && runs(c.cmd.Process.Pid) && time.Now().Before(end); {
 		<-tick.C
 	}
 	return nil
