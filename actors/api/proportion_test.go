@@ -7,7 +7,6 @@ package api
 import (
 	"fmt"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/server"
 	"github.com/troupe-mq/troupe/raft/delivery"
+	"github.com/troupe-mq/troupe/storage/storagetest/processor"
 )
 
 // TestManyNamesTakeTimeInProportion: four times as many names take about four times the processor,
@@ -27,7 +27,7 @@ func TestManyNamesTakeTimeInProportion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			work(t, namesOf(few)) // what is made once is not counted
-			once, fourfold := processor(t, work, few), processor(t, work, 4*few)
+			once, fourfold := leastTime(t, work, few), leastTime(t, work, 4*few)
 			t.Logf("%d names take %s, %d take %s", few, once, 4*few, fourfold)
 			if limit := 8*once + 200*time.Millisecond; fourfold > limit {
 				t.Errorf("%d names take %s of a processor, %d take %s: more than %s", few, once, 4*few, fourfold, limit)
@@ -44,27 +44,15 @@ func namesOf(n int) []string {
 	return names
 }
 
-// processor returns what a work costs with so many names: the least of three times.
-func processor(t *testing.T, work func(*testing.T, []string), n int) time.Duration {
+// leastTime returns what a work costs with so many names: the least of three times.
+func leastTime(t *testing.T, work func(*testing.T, []string), n int) time.Duration {
 	t.Helper()
 	least := time.Duration(1<<63 - 1)
 	for range 3 {
 		names := namesOf(n)
-		before := used(t)
-		work(t, names)
-		least = min(least, used(t)-before)
+		least = min(least, processor.Time(t, func() { work(t, names) }))
 	}
 	return least
-}
-
-// used is the processor's time that this process has used.
-func used(t *testing.T) time.Duration {
-	t.Helper()
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		t.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // createsMany asks for topics whose names are not valid.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/processor"
 )
 
 // A dead node is one thing that is wrong, however much it holds back.
@@ -49,11 +50,13 @@ func TestCausesOfManyProblems(t *testing.T) {
 		c.Problems = append(c.Problems, Problem{Kind: Leaderless, Node: -1, Partition: fmt.Sprint("t-", i), Because: []metadata.NodeID{3}[:i%2]})
 	}
 	c.Problems = append(c.Problems, Problem{Kind: NodeDown, Node: 3})
-	began := time.Now()
-	if all := c.Causes(); len(all) != 25_001 || len(all[25_000].Effects) != 25_000 {
-		t.Errorf("%d causes", len(all))
-	}
-	if took := time.Since(began); took > time.Second {
+	took := processor.Time(t, func() {
+		if all := c.Causes(); len(all) != 25_001 || len(all[25_000].Effects) != 25_000 {
+			t.Errorf("%d causes", len(all))
+		}
+	})
+	t.Logf("50,000 problems in %v", took)
+	if took > time.Second {
 		t.Errorf("it took %v", took)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/processor"
 )
 
 func partitions(topic int, indexes ...int32) (all []Partition) {
@@ -177,10 +179,10 @@ func TestLargeGroupsAreAssignedQuickly(t *testing.T) {
 		}
 		g.Members = append(g.Members, member)
 	}
-	began := time.Now()
-	got := Uniform(g)
-	t.Logf("1000 members of 100 topics with 100 partitions each in %v", time.Since(began))
-	if took := time.Since(began); took > 2*time.Second {
+	var got [][]Partition
+	took := processor.Time(t, func() { got = Uniform(g) })
+	t.Logf("1000 members of 100 topics with 100 partitions each in %v", took)
+	if took > 2*time.Second {
 		t.Errorf("it took %v", took)
 	}
 	for m := range g.Members {
@@ -204,9 +206,8 @@ func TestMembersThatShareTopicsAreOne(t *testing.T) {
 			g.Members[n/2] = other
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			began := time.Now()
-			got := assign(g)
-			took := time.Since(began)
+			var got [][]Partition
+			took := processor.Time(t, func() { got = assign(g) })
 			runtime.ReadMemStats(&after)
 			if bytes := after.TotalAlloc - before.TotalAlloc; bytes > most || took > 2*time.Second || len(got) != n {
 				t.Errorf("%s, %s: %d MB in %v", name, who, bytes>>20, took)
