@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"reflect"
 	"strconv"
 	"testing"
 	"time"
@@ -57,6 +58,27 @@ func TestHonestRequestsAreCarriedOut(t *testing.T) {
 		}
 		if err := h.Undo(s.key); err != nil {
 			t.Errorf("%s is not undone: %v", s, err)
+		}
+		sizeSeesEveryField(t, h, s, r)
+	}
+}
+
+// sizeSeesEveryField makes each field of a request large in turn. One that size missed would be
+// repeated a million times with its array, and the test itself would run out of memory.
+func sizeSeesEveryField(t *testing.T, h *honest.Client, s shape, r kmsg.Request) {
+	t.Helper()
+	for _, f := range s.fields {
+		for _, e := range f.extremes() {
+			if e.name != longestString && e.name != "100 KB of zeros" && e.name != "1000 times" {
+				continue
+			}
+			v := f.in(h, r)
+			was := reflect.ValueOf(v.Interface())
+			e.to(v, h)
+			if said, is := size(reflect.ValueOf(r).Elem()), len(r.AppendTo(nil)); is > 2*said+100 {
+				t.Errorf("%s, %s = %s: %d bytes are taken for %d", s, f.path, e.name, is, said)
+			}
+			v.Set(was)
 		}
 	}
 }

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"reflect"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/e2e/cluster"
 	"github.com/troupe-mq/troupe/e2e/hostile/honest"
 )
 
@@ -187,6 +190,7 @@ func (r *run) sending() (all string) {
 
 func (r *run) watchMemory(ctx context.Context) error {
 	for ctx.Err() == nil {
+		r.watchItself()
 		if n, err := r.target.Memory(); err == nil {
 			if r.memory.Store(max(r.memory.Load(), n)); n > r.limits.Memory {
 				return fmt.Errorf("the node uses %d MiB of memory, %d are allowed, while this was sent: %s", n>>20, r.limits.Memory>>20, r.sending())
@@ -198,6 +202,18 @@ func (r *run) watchMemory(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// ownMemory is far more than the clients need for their largest requests.
+const ownMemory = 8 << 30
+
+// watchItself ends a process whose clients take the machine's memory, and tells with what. Nothing
+// else stops a request that is being made, and the kernel would kill the process without a word.
+func (r *run) watchItself() {
+	if n, err := cluster.Anonymous(os.Getpid()); err == nil && n > ownMemory {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("the hostile clients themselves use %d MiB with seed %d, for: %s", n>>20, r.plan.Seed, r.sending()))
+	}
 }
 
 // settled waits until the node holds nothing any more of what clients made it take.

@@ -221,7 +221,8 @@ func numberOne(v reflect.Value, i int) bool {
 	return false
 }
 
-// size is about what a value takes in a request. The elements of an array are alike, see repeat.
+// size is about what a value takes in a request. An array's first element is the one that is set to
+// extremes; the others are like its last, see repeat.
 func size(v reflect.Value) (n int) {
 	if t, is := v.Interface().(kmsg.Tags); is {
 		t.Each(func(_ uint32, value []byte) { n += len(value) + 8 })
@@ -240,7 +241,10 @@ func size(v reflect.Value) (n int) {
 			return v.Len() + 4
 		}
 		if v.Len() > 0 {
-			n = v.Len() * size(v.Index(v.Len()-1))
+			n = size(v.Index(0))
+		}
+		if v.Len() > 1 {
+			n += (v.Len() - 1) * size(v.Index(v.Len()-1))
 		}
 		return n + 4
 	case reflect.Pointer:
