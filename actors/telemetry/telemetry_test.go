@@ -25,7 +25,6 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/storagetest/processor"
 )
 
 // still is a source that always shows the same.
@@ -68,8 +67,10 @@ func scrape(t testing.TB, s Scope, o *node.Observation) (families map[string]*dt
 	}
 	t.Cleanup(func() { _ = all.Shutdown(context.Background()) })
 	all.Observe(still{o})
+	begin := time.Now()
 	w := httptest.NewRecorder()
-	took = processor.Time(t, func() { all.Metrics().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil)) })
+	all.Metrics().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	took = time.Since(begin)
 	text, _ := io.ReadAll(w.Body)
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	if families, err = parser.TextToMetricFamilies(strings.NewReader(string(text))); err != nil {
