@@ -23,14 +23,16 @@ tasks:
       - task: lint
       - task: race:tools # not while others compile
       - task: test:together
-      - task: e2e:first
-      - task: bench:alive
 
   # The tests of ./e2e run one after the other and wait for most of their twelve minutes, in which
-  # everything else has the processors.
+  # everything else has the processors. The packages take longer, so what is left follows ./e2e.
   test:together:
     internal: true
-    deps: ['e2e:main', 'test:checks', 'test:packages']
+    deps: ['test:uses', 'test:checks', 'test:packages']
+
+  test:uses:
+    internal: true
+    cmds: [{task: 'e2e:main'}, {task: 'e2e:first'}, {task: 'bench:alive'}]
 
   test:checks:
     internal: true
@@ -194,7 +196,9 @@ tasks:
     desc: Runs the code of all benchmarks once, to see that it works
     deps: [build]
     cmds:
-      - go test -short -run '^$' -bench . -benchtime 1x ./protocol/batch ./raft ./actors/... ./storage/badger
+      - |
+        actors=$(grep -rl '^func Benchmark' --include='*_test.go' ./actors | sed 's,/[^/]*$,,' | sort -u) # the others would be linked for nothing
+        go test -short -run '^$' -bench . -benchtime 1x ./protocol/batch ./raft $actors ./storage/badger
       - go run ./e2e/bench --for 1s --runs 1 --rates 1000 --only flood,consume,one,rate
       - go run ./e2e/bench hour --for 1s --rate 500
 
