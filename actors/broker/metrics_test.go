@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,17 +13,20 @@ import (
 // are left open. What load balancers ask for is for everybody.
 func TestMetricsAreForWhoMayLook(t *testing.T) {
 	for _, open := range []bool{false, true} {
-		b, _ := locked(t, func(c *broker.Config) { c.AdminToken, c.OpenMetrics = "for operators", open })
-		for token, lets := range map[string]bool{"": open, "Bearer guess": open, "Bearer for operators": true} {
-			code, text := get(t, b, "/metrics", func(r *http.Request) { r.Header.Set("Authorization", token) })
-			if (code == http.StatusOK) != lets || strings.Contains(text, "troupe_") != lets || !lets && code != http.StatusUnauthorized {
-				t.Errorf("left open %t, who says %q: %d %.200s", open, token, code, text)
+		// One ends before the other begins: a goroutine that it starts would count as left by that.
+		t.Run(fmt.Sprint("open=", open), func(t *testing.T) {
+			b, _ := locked(t, func(c *broker.Config) { c.AdminToken, c.OpenMetrics = "for operators", open })
+			for token, lets := range map[string]bool{"": open, "Bearer guess": open, "Bearer for operators": true} {
+				code, text := get(t, b, "/metrics", func(r *http.Request) { r.Header.Set("Authorization", token) })
+				if (code == http.StatusOK) != lets || strings.Contains(text, "troupe_") != lets || !lets && code != http.StatusUnauthorized {
+					t.Errorf("left open %t, who says %q: %d %.200s", open, token, code, text)
+				}
 			}
-		}
-		for _, path := range []string{"/healthz", "/readyz"} {
-			if code, text := as(t, b, "", "", path); code != http.StatusOK {
-				t.Errorf("%s: %d %s", path, code, text)
+			for _, path := range []string{"/healthz", "/readyz"} {
+				if code, text := as(t, b, "", "", path); code != http.StatusOK {
+					t.Errorf("%s: %d %s", path, code, text)
+				}
 			}
-		}
+		})
 	}
 }
