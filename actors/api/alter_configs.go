@@ -30,14 +30,16 @@ func alterConfigs(c *Call) {
 		named := times(request.Resources, func(r kmsg.AlterConfigsRequestResource) configured {
 			return configuredBy(r.ResourceType, r.ResourceName)
 		})
+		behind := c.catchUpFor(ctx, named)
 		r.Resources = make([]kmsg.AlterConfigsResponseResource, len(request.Resources))
 		inParts(c.Cluster.Runtime(), len(request.Resources), func(i int) {
-			want, err := request.Resources[i], error(errResourceTwice)
+			want := request.Resources[i]
 			set := make(map[string]*string)
 			for _, config := range want.Configs {
 				set[config.Name] = config.Value
 			}
-			if named[configuredBy(want.ResourceType, want.ResourceName)] == 1 {
+			err := c.unalterable(configuredBy(want.ResourceType, want.ResourceName), named, behind)
+			if err == nil {
 				err = c.alter(ctx, want.ResourceType, want.ResourceName, set, true, request.ValidateOnly)
 			}
 			out := kmsg.NewAlterConfigsResponseResource()
@@ -59,10 +61,12 @@ func incrementalAlterConfigs(c *Call) {
 		named := times(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configured {
 			return configuredBy(r.ResourceType, r.ResourceName)
 		})
+		behind := c.catchUpFor(ctx, named)
 		r.Resources = make([]kmsg.IncrementalAlterConfigsResponseResource, len(request.Resources))
 		inParts(c.Cluster.Runtime(), len(request.Resources), func(i int) {
-			want, err := request.Resources[i], error(errResourceTwice)
-			if named[configuredBy(want.ResourceType, want.ResourceName)] == 1 {
+			want := request.Resources[i]
+			err := c.unalterable(configuredBy(want.ResourceType, want.ResourceName), named, behind)
+			if err == nil {
 				err = c.incrementalAlter(ctx, want, request.ValidateOnly)
 			}
 			out := kmsg.NewIncrementalAlterConfigsResponseResource()
@@ -71,6 +75,40 @@ func incrementalAlterConfigs(c *Call) {
 		})
 		c.Answer(r)
 	})
+}
+
+// catchUpFor catches up if one of the resources that a request names needs it.
+func (c *Call) catchUpFor(ctx context.Context, named map[configured]int) *protocol.Error {
+	for r, n := range named {
+		if n == 1 && c.buildsOnImage(r) {
+			return catchUp(ctx, c.Cluster)
+		}
+	}
+	return nil
+}
+
+// buildsOnImage reports whether the client may change the settings of a resource, and what they
+// become, or whether that is refused, depends on what the image has of it.
+func (c *Call) buildsOnImage(r configured) bool {
+	switch r.kind {
+	case kmsg.ConfigResourceTypeTopic:
+		return c.may(access.AlterConfigs, access.Topic, r.name)
+	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeClientMetrics:
+		return c.mayAll(access.AlterConfigs)
+	}
+	return false
+}
+
+// unalterable tells why a resource is left as it is, whatever is asked for it; behind is the error
+// of catchUpFor.
+func (c *Call) unalterable(r configured, named map[configured]int, behind *protocol.Error) error {
+	switch {
+	case named[r] > 1:
+		return errResourceTwice
+	case behind != nil && c.buildsOnImage(r):
+		return behind
+	}
+	return nil
 }
 
 func (c *Call) incrementalAlter(ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {

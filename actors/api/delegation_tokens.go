@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"crypto/hmac"
 	"encoding/base64"
 	"maps"
@@ -147,12 +148,29 @@ func (c *Call) alterTokens(command metadata.AlterTokens, answer func(error)) {
 	})
 }
 
-// renewable finds a token that the client may prolong and end.
-func (c *Call) renewable(secret []byte) (t metadata.Token, err *protocol.Error) {
-	if err := c.tokens(); err != nil {
+// withToken calls f, on another goroutine, with the token of a secret, and with why the client may
+// not prolong and end it.
+func (c *Call) withToken(secret []byte, f func(context.Context, metadata.Token, error)) {
+	refused := c.tokens() // here: the session belongs to the connection's reader
+	c.Go(func() {
+		ctx, cancel := c.timeout(alterTimeoutMS)
+		defer cancel()
+		if refused != nil {
+			f(ctx, metadata.Token{}, refused)
+			return
+		}
+		t, err := c.renewable(ctx, secret)
+		f(ctx, t, err)
+	})
+}
+
+// renewable finds a token that the client may prolong and end. It may just have been made or
+// prolonged by way of another node.
+func (c *Call) renewable(ctx context.Context, secret []byte) (t metadata.Token, err error) {
+	if err := c.Cluster.Image().NotExtended("Delegation tokens"); err != nil {
 		return t, err
 	}
-	if err := c.Cluster.Image().NotExtended("Delegation tokens"); err != nil {
+	if err := catchUp(ctx, c.Cluster); err != nil {
 		return t, err
 	}
 	t, ok := c.tokenBy(secret)
@@ -160,9 +178,9 @@ func (c *Call) renewable(secret []byte) (t metadata.Token, err *protocol.Error) 
 		return t, protocol.Errorf(kerr.DelegationTokenNotFound, "There is no such token")
 	}
 	if !t.RenewedBy(c.Principal().String()) {
-		err = protocol.Errorf(kerr.DelegationTokenOwnerMismatch, "Neither owner nor renewer of the token")
+		return t, protocol.Errorf(kerr.DelegationTokenOwnerMismatch, "Neither owner nor renewer of the token")
 	}
-	return t, err
+	return t, nil
 }
 
 var errTokenExpired = protocol.Errorf(kerr.DelegationTokenExpired, "The token has expired")
@@ -170,49 +188,43 @@ var errTokenExpired = protocol.Errorf(kerr.DelegationTokenExpired, "The token ha
 func renewDelegationToken(c *Call) {
 	request := c.Body.(*kmsg.RenewDelegationTokenRequest)
 	r := request.ResponseKind().(*kmsg.RenewDelegationTokenResponse)
-	t, err := c.renewable(request.HMAC)
-	now := c.nowMS()
-	if t.ID != "" && !t.Live(now) {
-		err = errTokenExpired
-	}
-	until := min(t.Ends, c.after(now, "delegation.token.expiry.time.ms", request.RenewTimeMillis))
-	answer := func(err error) {
+	c.withToken(request.HMAC, func(ctx context.Context, t metadata.Token, err error) {
+		now := c.nowMS()
+		if t.ID != "" && !t.Live(now) {
+			err = errTokenExpired
+		}
+		until := min(t.Ends, c.after(now, "delegation.token.expiry.time.ms", request.RenewTimeMillis))
+		if err == nil {
+			err = submit(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}})
+		}
 		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), until; err != nil {
 			r.ExpiryTimestamp = -1
 		}
 		c.Answer(r)
-	}
-	if err != nil {
-		answer(err)
-		return
-	}
-	c.alterTokens(metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}, answer)
+	})
 }
 
 // expireDelegationToken ends a token, at once for a negative time.
 func expireDelegationToken(c *Call) {
 	request := c.Body.(*kmsg.ExpireDelegationTokenRequest)
 	r := request.ResponseKind().(*kmsg.ExpireDelegationTokenResponse)
-	t, err := c.renewable(request.HMAC)
-	until, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
-	if request.ExpiryPeriodMillis >= 0 {
-		if err == nil && !t.Live(until) {
-			err = errTokenExpired
+	c.withToken(request.HMAC, func(ctx context.Context, t metadata.Token, err error) {
+		until, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
+		if request.ExpiryPeriodMillis >= 0 {
+			if err == nil && !t.Live(until) {
+				err = errTokenExpired
+			}
+			until = min(t.Ends, sum(until, request.ExpiryPeriodMillis))
+			command = metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}
 		}
-		until = min(t.Ends, sum(until, request.ExpiryPeriodMillis))
-		command = metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}
-	}
-	answer := func(err error) {
+		if err == nil {
+			err = submit(ctx, c.Cluster, metadata.Command{AlterTokens: &command})
+		}
 		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), until; err != nil {
 			r.ExpiryTimestamp = -1
 		}
 		c.Answer(r)
-	}
-	if err != nil {
-		answer(err)
-		return
-	}
-	c.alterTokens(command, answer)
+	})
 }
 
 // describeDelegationToken tells of tokens, with their secrets, whom they belong to and who may

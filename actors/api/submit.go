@@ -4,6 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -15,6 +18,18 @@ func submit(ctx context.Context, c Cluster, command metadata.Command) error {
 	}
 	if result.Err != nil {
 		return result.Err
+	}
+	return nil
+}
+
+// catchUp waits until this node's image has all that was committed before. Clients send some
+// changes to any node, where Kafka hands them on to its controller: what is worked out from an old
+// image would undo a change that another node has acknowledged, or be refused for lack of it.
+func catchUp(ctx context.Context, c Cluster) *protocol.Error {
+	if err := submit(ctx, c, metadata.Refresh()); err != nil {
+		// not with the words of err, which may say that "the change" was made
+		return protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)),
+			"nothing was changed, as this node could not catch up with the metadata: a majority of the nodes that hold it must be up")
 	}
 	return nil
 }

@@ -72,22 +72,22 @@ func describeUser(image *metadata.Image, user string) kmsg.DescribeUserSCRAMCred
 // made of the password by them: the password itself is never here.
 func alterUserSCRAMCredentials(c *Call) {
 	request := c.Body.(*kmsg.AlterUserSCRAMCredentialsRequest)
-	a := alteration{image: c.Cluster.Image(), refused: make(map[string]*protocol.Error), met: make(map[string]bool), seen: make(map[metadata.CredentialOf]bool)}
-	a.read(request)
-	err := c.ClusterWide(access.Alter)
-	if err == nil {
-		err = a.image.NotExtended("users")
-	}
-	if err != nil {
-		clear(a.refused) // they would tell which users there are
-		a.refuseAll(err)
-		c.Answer(a.answer(request))
-		return
+	refused := c.ClusterWide(access.Alter)
+	if refused == nil {
+		refused = c.Cluster.Image().NotExtended("users")
 	}
 	c.Go(func() {
 		ctx, cancel := c.timeout(alterTimeoutMS)
 		defer cancel()
-		if command := a.command(); len(command.Set)+len(command.Delete) > 0 {
+		if refused == nil && len(request.Deletions) > 0 { // of what may just have been set elsewhere
+			refused = catchUp(ctx, c.Cluster)
+		}
+		a := alteration{image: c.Cluster.Image(), refused: make(map[string]*protocol.Error), met: make(map[string]bool), seen: make(map[metadata.CredentialOf]bool)}
+		a.read(request)
+		if refused != nil {
+			clear(a.refused) // they would tell which users there are
+			a.refuseAll(refused)
+		} else if command := a.command(); len(command.Set)+len(command.Delete) > 0 {
 			if err := submit(ctx, c.Cluster, metadata.Command{AlterCredentials: command}); err != nil {
 				a.refuseAll(protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err))
 			}

@@ -98,6 +98,10 @@ type AllocateProducerIDs struct {
 	SkipReplicas storage.ReplicaID `json:",omitempty"`
 }
 
+// Refresh changes next to nothing, at every level of ClusterVersion. Who has it committed and
+// applied has an image with all that was committed before.
+func Refresh() Command { return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1}} }
+
 // Skip is what a recovery without a majority of __meta begins with: more ids than can have been
 // given out by entries that only the lost nodes had. It stands in the log before anything else can
 // be allocated.

@@ -59,7 +59,7 @@ func (hs *Hosting) Assure() {
 func (hs *Hosting) assure(asked map[*replica.Ref]uint64) bool {
 	ctx, cancel := hs.here.Timeout(hs.here.Context, local.CommandTimeout)
 	defer cancel()
-	if _, err := hs.Submit.Submit(ctx, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: 1}}); err != nil {
+	if _, err := hs.Submit.Submit(ctx, metadata.Refresh()); err != nil {
 		return false
 	}
 	i := hs.here.Image()

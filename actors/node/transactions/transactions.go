@@ -132,6 +132,6 @@ func (t *Transactions) coordinates(e *ending) bool {
 // refresh has this node's image catch up with the metadata, by a command that changes next to
 // nothing.
 func (t *Transactions) refresh(ctx context.Context) error {
-	_, err := t.Submit(ctx, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: 1}})
+	_, err := t.Submit(ctx, metadata.Refresh())
 	return err
 }
