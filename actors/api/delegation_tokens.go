@@ -9,7 +9,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -129,14 +128,9 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 	return t, nil
 }
 
-// newTokenID makes an id as Kafka does: a random UUID that no command takes for an option.
 func newTokenID() string {
-	for {
-		id := uuid.New()
-		if text := base64.RawURLEncoding.EncodeToString(id[:]); text[0] != '-' {
-			return text
-		}
-	}
+	id := newID()
+	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
 // alterTokens has the cluster change tokens.
