@@ -152,7 +152,7 @@ func refuseFilters(r *kmsg.DeleteACLsResponse, err error) {
 func (c *Call) deleteMatching(request *kmsg.DeleteACLsRequest, r *kmsg.DeleteACLsResponse) error {
 	ctx, cancel := c.timeout(aclTimeoutMS)
 	defer cancel()
-	if err := submit(ctx, c.Cluster, metadata.Command{DeleteACLs: &metadata.DeleteACLs{}}); err != nil {
+	if err := catchUp(ctx, c.Cluster); err != nil {
 		return err
 	}
 	all, going, found := c.Cluster.Image().ACLs.All(), make(map[metadata.ACL]bool), 0

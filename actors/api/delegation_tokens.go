@@ -93,7 +93,11 @@ func createDelegationToken(c *Call) {
 		answer(err)
 		return
 	}
-	c.alterTokens(metadata.AlterTokens{Create: []metadata.Token{t}}, answer)
+	c.Go(func() {
+		ctx, cancel := c.timeout(alterTimeoutMS)
+		defer cancel()
+		answer(submit(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{t}}}))
+	})
 }
 
 // newToken makes the token that a request is for; the owner is known with an error, too.
@@ -131,15 +135,6 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 func newTokenID() string {
 	id := newID()
 	return base64.RawURLEncoding.EncodeToString(id[:])
-}
-
-// alterTokens has the cluster change tokens.
-func (c *Call) alterTokens(command metadata.AlterTokens, answer func(error)) {
-	c.Go(func() {
-		ctx, cancel := c.timeout(alterTimeoutMS)
-		defer cancel()
-		answer(submit(ctx, c.Cluster, metadata.Command{AlterTokens: &command}))
-	})
 }
 
 // withToken calls f, on another goroutine, with the token of a secret, and with why the client may
