@@ -25,14 +25,15 @@ tasks:
       - task: test:together
 
   # The tests of ./e2e run one after the other and wait for most of their twelve minutes, in which
-  # everything else has the processors. The packages take longer, so what is left follows ./e2e.
+  # everything else has the processors. The packages take longer, so of what is left the long part
+  # follows ./e2e and the short part follows them.
   test:together:
     internal: true
     deps: ['test:uses', 'test:checks', 'test:packages']
 
   test:uses:
     internal: true
-    cmds: [{task: 'e2e:main'}, {task: 'e2e:first'}, {task: 'bench:alive'}]
+    cmds: [{task: 'e2e:main'}, {task: 'e2e:others'}]
 
   test:checks:
     internal: true
@@ -40,7 +41,7 @@ tasks:
 
   test:packages:
     internal: true
-    cmds: [{task: unit}, {task: 'e2e:others'}]
+    cmds: [{task: unit}, {task: 'e2e:first'}, {task: 'bench:alive'}]
 
   unit:
     desc: Unit tests with the race detector, and once more those that it cannot run
