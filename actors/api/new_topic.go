@@ -100,16 +100,8 @@ func (n *newTopic) wants(c Cluster, name string) {
 	n.replicas = min(n.wanted, max(1, c.Image().Homes()))
 }
 
-// newID draws the id of a topic or a token: a random UUID whose text, in base64 for URLs, does not
-// begin with "-". As in Kafka: a command would take it for an option.
-func newID() [16]byte {
-	const dash = 62 // as six bits
-	id := uuid.New()
-	if id[0]>>2 == dash {
-		id[0] &^= 0x80
-	}
-	return id
-}
+// newID draws the id of a topic or a token.
+func newID() [16]byte { return metadata.WithoutDash(uuid.New()) }
 
 // command creates the planned topic.
 func (n *newTopic) command() *metadata.CreateTopic {

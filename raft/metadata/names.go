@@ -30,3 +30,13 @@ func ValidateTopicName(name string) *protocol.Error {
 func legal(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-'
 }
+
+// WithoutDash makes of a random UUID one whose text, in base64 for URLs, does not begin with "-".
+// So are Kafka's ids of clusters, topics and tokens: a command would take that for an option.
+func WithoutDash(id [16]byte) [16]byte {
+	const dash = 62 // as six bits
+	if id[0]>>2 == dash {
+		id[0] &^= 0x80
+	}
+	return id
+}

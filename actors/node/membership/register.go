@@ -109,6 +109,6 @@ func (m *Membership) command(c metadata.Command) bool {
 
 // newClusterID draws a cluster id in Kafka's form: a random UUID in 22 characters of base64.
 func newClusterID() string {
-	id := uuid.New()
+	id := metadata.WithoutDash(uuid.New())
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
