@@ -71,7 +71,7 @@ func (o *Operator) Submit(ctx context.Context, c metadata.Command) (metadata.Res
 		case err == nil && got.Unknown:
 			return metadata.Result{}, errUnknownOutcome
 		case err == nil && !got.NotLeader:
-			return got.result(), o.awaitIndex(ctx, got.Index)
+			return got.result(), o.awaitSeen(ctx, got)
 		case err != nil && !errors.Is(err, errNoMetaLeader):
 			return metadata.Result{}, timedOut(err)
 		}
@@ -177,10 +177,13 @@ func (o *Operator) submitted(_ metadata.NodeID, p proposal, reply func(outcome, 
 	o.propose(p.command, len(p.body), func(got outcome) { reply(got, nil) })
 }
 
-// awaitIndex waits until this node's image contains an entry of __meta.
-func (o *Operator) awaitIndex(ctx context.Context, index uint64) error {
-	if err := o.here.Until(ctx, &o.here.Imaged, func() bool { return o.here.Image().Index >= index }); err != nil {
-		return protocol.Errorf(kerr.RequestTimedOut, "the change was made, but this node has not seen it yet")
+// awaitSeen waits until this node's image contains the entry of __meta that had an outcome.
+func (o *Operator) awaitSeen(ctx context.Context, got outcome) error {
+	switch err := o.here.Until(ctx, &o.here.Imaged, func() bool { return o.here.Image().Index >= got.Index }); {
+	case err == nil:
+		return nil
+	case got.Code != 0:
+		return protocol.Errorf(kerr.RequestTimedOut, "nothing was changed (%s), and this node has not seen that yet", got.Detail)
 	}
-	return nil
+	return protocol.Errorf(kerr.RequestTimedOut, "the change was made, but this node has not seen it yet")
 }

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,5 +44,19 @@ func TestNothingIsProposedWhenTheTimeIsUp(t *testing.T) {
 	o := New(local.New(local.Options{ID: 1, Runtime: actors.Goroutines{}}), Options{ProposalBytes: 1 << 20})
 	if _, err := o.Submit(ctx, metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}); err != errTimeIsUp || protocol.Code(err) != kerr.RequestTimedOut.Code {
 		t.Errorf("%v", err)
+	}
+}
+
+// A node that is behind when the time is up says rightly whether the change was made.
+func TestWhatWasRefusedIsNotSaidToBeMade(t *testing.T) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	here := local.New(local.Options{ID: 1, Runtime: actors.Goroutines{}})
+	here.SetImage(&metadata.Image{Index: 1})
+	o := New(here, Options{ProposalBytes: 1 << 20})
+	for code, want := range map[int16]string{0: "the change was made", kerr.InvalidRequest.Code: "nothing was changed"} {
+		if err := o.awaitSeen(ctx, outcome{Index: 2, Code: code}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("code %d: %v", code, err)
+		}
 	}
 }
