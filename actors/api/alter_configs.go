@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,7 +19,14 @@ import (
 // alterTimeoutMS bounds a change of configs, which brings no timeout of its own.
 const alterTimeoutMS = 30_000
 
-var errResourceTwice = protocol.Errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
+// alterTries bounds how often a change is worked out. It is overtaken only by one that is made, so
+// that as many of one setting at the same time all come through.
+const alterTries = 64
+
+var (
+	errResourceTwice = protocol.Errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
+	errOvertaken     = protocol.Errorf(kerr.RequestTimedOut, "nothing was changed, as others changed the same settings %d times meanwhile: try again", alterTries)
+)
 
 // alterConfigs replaces all settings of a resource by those given.
 func alterConfigs(c *Call) {
@@ -40,7 +49,7 @@ func alterConfigs(c *Call) {
 			}
 			err := c.unalterable(configuredBy(want.ResourceType, want.ResourceName), named, behind)
 			if err == nil {
-				err = c.alter(ctx, want.ResourceType, want.ResourceName, set, true, request.ValidateOnly)
+				err = c.alter(ctx, want.ResourceType, want.ResourceName, configChange{set: set, replace: true, validateOnly: request.ValidateOnly})
 			}
 			out := kmsg.NewAlterConfigsResponseResource()
 			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
@@ -118,7 +127,18 @@ func (c *Call) incrementalAlter(ctx context.Context, want kmsg.IncrementalAlterC
 		}
 		return alterLogger(c.Cluster, want, validateOnly)
 	}
-	before, err := c.before(want)
+	for range alterTries {
+		if err := c.tryIncrements(ctx, want, validateOnly); !errors.Is(err, metadata.ErrOvertaken) {
+			return err
+		}
+	}
+	return errOvertaken
+}
+
+// tryIncrements works a change out from the image as it is now, and submits it.
+func (c *Call) tryIncrements(ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
+	basis := metadata.Basis{}
+	before, err := c.before(want, basis)
 	if err != nil {
 		return err
 	}
@@ -126,38 +146,50 @@ func (c *Call) incrementalAlter(ctx context.Context, want kmsg.IncrementalAlterC
 	if err != nil {
 		return err
 	}
-	return c.alter(ctx, want.ResourceType, want.ResourceName, set, false, validateOnly)
+	return c.alter(ctx, want.ResourceType, want.ResourceName, configChange{set: set, basis: basis, validateOnly: validateOnly})
 }
 
-// alter checks and submits a change; a nil value removes the setting.
-func (c *Call) alter(ctx context.Context, kind kmsg.ConfigResourceType, name string, set map[string]*string, replace, validateOnly bool) error {
+// configChange is what is to become of the settings of a resource.
+type configChange struct {
+	set                   map[string]*string // a nil value removes the setting
+	basis                 metadata.Basis     // nil if, and only if, all are replaced
+	replace, validateOnly bool
+}
+
+// alter checks and submits a change.
+func (c *Call) alter(ctx context.Context, kind kmsg.ConfigResourceType, name string, a configChange) error {
+	if !utf8.ValidString(name) && (kind == kmsg.ConfigResourceTypeGroupConfig || kind == kmsg.ConfigResourceTypeClientMetrics) {
+		// the metadata would keep them by another name
+		return protocol.Errorf(kerr.InvalidRequest, "what has settings needs a name in UTF-8")
+	}
 	switch kind {
 	case kmsg.ConfigResourceTypeGroupConfig:
-		return c.alterGroupConfigs(ctx, name, set, replace, validateOnly)
+		return c.alterGroupConfigs(ctx, name, a.set, a.replace, a.validateOnly)
 	case kmsg.ConfigResourceTypeClientMetrics:
-		return c.alterSubscription(ctx, name, set, replace, validateOnly)
+		return c.alterSubscription(ctx, name, a)
 	}
 	at, err := c.resourceOf(access.AlterConfigs, kind, name)
 	if err != nil {
 		return err
 	}
-	for name, value := range set {
-		if err := checkSetting(at, name, value, replace); err != nil {
+	for name, value := range a.set {
+		if err := checkSetting(at, name, value, a.replace); err != nil {
 			return err
 		}
 	}
-	if err := checkForeign(c.Cluster.Image(), at, set); err != nil {
+	if err := checkForeign(c.Cluster.Image(), at, a.set); err != nil {
 		return err
 	}
 	if at.topic != nil {
-		if err := checkPairs(c.Cluster, at.topic.Name, changed(at.topic.Configs, set, replace)); err != nil {
+		if err := checkPairs(c.Cluster, at.topic.Name, changed(at.topic.Configs, a.set, a.replace)); err != nil {
 			return err
 		}
+		notePairs(a, at.topic.Configs)
 	}
-	if validateOnly {
+	if a.validateOnly {
 		return nil
 	}
-	command := &metadata.AlterConfigs{Set: set, Replace: replace}
+	command := &metadata.AlterConfigs{Set: a.set, Replace: a.replace, Basis: a.basis}
 	if at.topic != nil {
 		command.Topic = &at.topic.ID
 	} else {
@@ -238,15 +270,20 @@ func checkForeign(image *metadata.Image, at resource, set map[string]*string) *p
 // present tells of a setting by its name what it is, nil if it is not known, and its value.
 type present func(name string) (*settings.Setting, string)
 
-// before tells of the settings that a resource has before a request changes them.
-func (c *Call) before(want kmsg.IncrementalAlterConfigsRequestResource) (present, error) {
+// before tells of the settings that a resource has before a request changes them, and notes in
+// basis those that it is asked for.
+func (c *Call) before(want kmsg.IncrementalAlterConfigsRequestResource, basis metadata.Basis) (present, error) {
+	image := c.Cluster.Image()
 	switch want.ResourceType {
 	case kmsg.ConfigResourceTypeGroupConfig:
 		// none of them is a list, of which one would want to know
 		return func(name string) (*settings.Setting, string) { return settings.Group(name), "" }, nil
 	case kmsg.ConfigResourceTypeClientMetrics:
-		own := c.Cluster.Image().ClientMetrics[want.ResourceName]
-		return func(name string) (*settings.Setting, string) { return settings.ClientMetrics(name), own[name] }, nil
+		own := image.ClientMetrics[want.ResourceName]
+		return func(name string) (*settings.Setting, string) {
+			basis.Note(own, name)
+			return settings.ClientMetrics(name), own[name]
+		}, nil
 	}
 	at, err := c.resourceOf(access.AlterConfigs, want.ResourceType, want.ResourceName)
 	if err != nil {
@@ -255,14 +292,24 @@ func (c *Call) before(want kmsg.IncrementalAlterConfigsRequestResource) (present
 	return func(name string) (d *settings.Setting, value string) {
 		if at.topic != nil {
 			if d = settings.Topic(name); d != nil {
+				basis.Note(at.topic.Configs, name)
 				value, _ = topicValue(c.Cluster, at.topic, d)
 			}
 		} else if d = settings.Broker(name); d != nil {
-			value, _ = brokerValue(c.Cluster, at.node, d)
+			basis.Note(image.NodeConfigs[at.node], name)
+			value, _ = brokerValue(asOf{c.Cluster, image}, at.node, d)
 		}
 		return d, value
 	}, nil
 }
+
+// asOf is a cluster whose image stays what it is.
+type asOf struct {
+	Cluster
+	image *metadata.Image
+}
+
+func (c asOf) Image() *metadata.Image { return c.image }
 
 // increments makes of a request's operations the values that result.
 func increments(configs []kmsg.IncrementalAlterConfigsRequestResourceConfig, before present) (map[string]*string, error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -98,6 +99,91 @@ func TestSettingsAreChangedAlikeAtANodeThatIsBehind(t *testing.T) {
 			if got, want := outcome(first, second, true), outcome(first, second, false); got != want {
 				t.Errorf("%v, and at another node %v: %s, want %s", first, second, got, want)
 			}
+		}
+	}
+}
+
+// overtaken is a node at which something else is committed between the making of a change of
+// settings and its turn, so many times. One goroutine may use it at a time.
+type overtaken struct {
+	*bounded
+	times int
+	by    func()
+}
+
+func (o *overtaken) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	if c.AllocateProducerIDs == nil && o.times > 0 {
+		o.times--
+		o.by()
+	}
+	return o.bounded.Submit(ctx, c)
+}
+
+// lags are changes of two settings that have to agree.
+func lags() (all []edit) {
+	for _, name := range []string{leastLag, mostLag} {
+		for _, value := range []string{"10", "20"} {
+			all = append(all, edit{configured{kmsg.ConfigResourceTypeTopic, "t"}, kmsg.IncrementalAlterConfigOpSet, name, value})
+		}
+	}
+	return all
+}
+
+// Two changes at the same time come to what they do one after the other, in one order or the other.
+func TestSettingsAreChangedOneAfterTheOther(t *testing.T) {
+	outcome := func(run func(c *bounded, errs *[2]error)) string {
+		c, errs := &bounded{operate(t, 3), 1000}, [2]error{}
+		run(c, &errs)
+		i := c.Image()
+		return fmt.Sprint(errs, i.Topics["t"].Configs, i.NodeConfigs[metadata.DefaultNode], i.ClientMetrics)
+	}
+	all := append(edits(), lags()...)
+	for _, a := range all {
+		for _, b := range all {
+			if a.of != b.of {
+				continue
+			}
+			ab := outcome(func(c *bounded, errs *[2]error) { errs[0] = a.at(t, c); errs[1] = b.at(t, c) })
+			ba := outcome(func(c *bounded, errs *[2]error) { errs[1] = b.at(t, c); errs[0] = a.at(t, c) })
+			got := outcome(func(c *bounded, errs *[2]error) {
+				node := &overtaken{c, 1, func() { errs[1] = b.at(t, c) }}
+				if errs[0] = a.at(t, node); node.times > 0 {
+					node.by() // a had nothing to submit
+				}
+			})
+			if got != ab && got != ba {
+				t.Errorf("%v, overtaken by %v: %s, want %s or %s", a, b, got, ab, ba)
+			}
+		}
+	}
+}
+
+func TestAChangeThatIsAlwaysOvertakenEnds(t *testing.T) {
+	c := &bounded{operate(t, 3), 1000}
+	add := func(item string) edit {
+		return edit{configured{kmsg.ConfigResourceTypeClientMetrics, "shop"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", item}
+	}
+	node := &overtaken{bounded: c, times: 2 * alterTries}
+	node.by = func() {
+		if err := add(fmt.Sprint("other", node.times)).at(t, c); err != nil {
+			t.Error(err)
+		}
+	}
+	err := add("mine").at(t, node)
+	if list := c.Image().ClientMetrics["shop"]["metrics"]; !errors.Is(err, kerr.RequestTimedOut) || node.times != alterTries || strings.Contains(list, "mine") {
+		t.Errorf("%v, after %d tries; the list is %s", err, 2*alterTries-node.times, list)
+	}
+}
+
+// The metadata is JSON, which would make another name of it.
+func TestSettingsNeedANameInUTF8(t *testing.T) {
+	c := &bounded{operate(t, 3), 1000}
+	for _, e := range []edit{
+		{configured{kmsg.ConfigResourceTypeClientMetrics, "a\xff"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", "a."},
+		{configured{kmsg.ConfigResourceTypeGroupConfig, "a\xff"}, replacing, "consumer.session.timeout.ms", "50000"},
+	} {
+		if err := e.at(t, c); !errors.Is(err, kerr.InvalidRequest) || len(c.Image().ClientMetrics)+len(c.Image().GroupConfigs) > 0 {
+			t.Errorf("%q: %v", e, err)
 		}
 	}
 }

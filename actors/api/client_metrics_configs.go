@@ -40,26 +40,26 @@ func (c *Call) describeSubscription(request *kmsg.DescribeConfigsRequest, want k
 
 // alterSubscription checks and submits a change; a nil value removes the setting, and without
 // settings there is no subscription.
-func (c *Call) alterSubscription(ctx context.Context, name string, set map[string]*string, replace, validateOnly bool) error {
+func (c *Call) alterSubscription(ctx context.Context, name string, a configChange) error {
 	if err := c.ClusterWide(access.AlterConfigs); err != nil {
 		return err
 	}
 	if name == "" {
 		return protocol.Errorf(kerr.InvalidRequest, "Subscription name can't be empty")
 	}
-	for name, value := range set {
-		if value == nil && replace {
+	for name, value := range a.set {
+		if value == nil && a.replace {
 			return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
 		}
 	}
-	if err := clientmetrics.Check(changed(c.Cluster.Image().ClientMetrics[name], set, replace)); err != nil {
+	if err := clientmetrics.Check(changed(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)); err != nil {
 		return err
 	}
-	change := metadata.Command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: set, Replace: replace}}
+	change := metadata.Command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: a.set, Replace: a.replace, Basis: a.basis}}
 	if refused := c.Cluster.Image().Unreadable(&change); refused != nil {
 		return refused
 	}
-	if validateOnly {
+	if a.validateOnly {
 		return nil
 	}
 	return submit(ctx, c.Cluster, change)

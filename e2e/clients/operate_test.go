@@ -40,10 +40,10 @@ func TestOperatorsTools(t *testing.T) {
 }
 
 func features(t *testing.T, j jvm) {
-	j.says(t, j.tool(kafkaFeatures, "describe"), "Feature: troupe.version SupportedMinVersion: 1 SupportedMaxVersion: 4 FinalizedVersionLevel: 4")
-	j.says(t, j.tool(kafkaFeatures, "upgrade", "--feature", "troupe.version=4"), "troupe.version was upgraded to 4.")
+	j.says(t, j.tool(kafkaFeatures, "describe"), "Feature: troupe.version SupportedMinVersion: 1 SupportedMaxVersion: 5 FinalizedVersionLevel: 5")
+	j.says(t, j.tool(kafkaFeatures, "upgrade", "--feature", "troupe.version=5"), "troupe.version was upgraded to 5.")
 	out, err := try(j.tool(kafkaFeatures, "upgrade", "--feature", "troupe.version=9"), "")
-	if err == nil || !strings.Contains(out, "supports troupe.version from 1 to 4, not 9") {
+	if err == nil || !strings.Contains(out, "supports troupe.version from 1 to 5, not 9") {
 		t.Errorf("a level that no build has: %v\n%s", err, out)
 	}
 }

@@ -38,8 +38,17 @@ func (s shell) types(in string, args ...string) ended {
 }
 
 // reads types a command that has some input.
-func (s shell) reads(in io.Reader, args ...string) (e ended) {
+func (s shell) reads(in io.Reader, args ...string) ended {
 	s.t.Helper()
+	at := s.cluster.Addresses()
+	if s.login != nil {
+		at = s.cluster.AddressesAt("SASL_PLAINTEXT")
+	}
+	return s.readsAt(at, in, args...)
+}
+
+// readsAt is reads for brokers that are known already. Safe for any goroutine.
+func (s shell) readsAt(at []string, in io.Reader, args ...string) (e ended) {
 	root := &cobra.Command{Use: "troupe", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(commands.All("test")...)
 	root.AddCommand(scripts.Commands("test")...)
@@ -47,10 +56,6 @@ func (s shell) reads(in io.Reader, args ...string) (e ended) {
 	root.SetOut(&out)
 	root.SetErr(&complaints)
 	root.SetIn(in)
-	at := s.cluster.Addresses()
-	if s.login != nil {
-		at = s.cluster.AddressesAt("SASL_PLAINTEXT")
-	}
 	where := "--brokers"
 	if strings.HasPrefix(args[0], "kafka-") {
 		where = "--bootstrap-server"
@@ -111,16 +116,16 @@ func (x expect) met(got ended) bool {
 }
 
 // awaits types a command until it prints what it has to: for what the cluster learns by itself.
-func (s shell) awaits(x expect) {
+func (s shell) awaits(x expect) (got ended) {
 	s.t.Helper()
-	var got ended
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
 		if got = s.types(x.in, fields(x.line)...); x.met(got) {
 			s.readable(x, got)
-			return
+			return got
 		}
 	}
 	s.t.Errorf("troupe %s\nended at last with %d and printed\n%s\n%s\nwant %d,\n%s\n%s", x.line, got.code, got.out, got.err, x.code, x.out, x.err)
+	return got
 }
 
 // fields splits a command line; a part between quotes is one.

@@ -157,14 +157,30 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 		if t == nil {
 			return protocol.Errorf(kerr.UnknownTopicOrPartition, "the topic was deleted")
 		}
+		if err := c.Basis.lost(i, t.Configs); err != nil {
+			return err
+		}
 		altered := *t
 		altered.Configs, altered.settings = c.altered(t.Configs), nil
 		i.setTopic(&altered)
 	case c.Node != nil:
-		i.setNodeConfigs(*c.Node, c.altered(i.NodeConfigs[*c.Node]))
+		return c.alterNode(i)
 	default:
 		return protocol.Errorf(kerr.InvalidRequest, "configs of nothing")
 	}
+	return nil
+}
+
+func (c *AlterConfigs) alterNode(i *Image) *protocol.Error {
+	before := i.NodeConfigs[*c.Node]
+	if err := c.Basis.lost(i, before); err != nil {
+		return err
+	}
+	after := c.altered(before)
+	if i.atLevel5() && len(after) > max(maxNodeSettings, len(before)) {
+		return protocol.Errorf(kerr.InvalidConfig, "a broker keeps %d settings", maxNodeSettings)
+	}
+	i.setNodeConfigs(*c.Node, after)
 	return nil
 }
 

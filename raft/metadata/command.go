@@ -87,6 +87,7 @@ type AlterConfigs struct {
 	// Replace drops every setting that Set does not name (AlterConfigs); otherwise the others stay
 	// (IncrementalAlterConfigs).
 	Replace bool
+	Basis   Basis `json:",omitempty"`
 }
 
 // AllocateProducerIDs hands out Count producer ids that were never handed out before. It can also

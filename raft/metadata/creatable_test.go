@@ -25,12 +25,15 @@ func registerThisBuild(n NodeID, incarnation uint64) Command {
 	return c
 }
 
-// newHouseAtLevel4 is a house whose nodes run this build, at Level4.
-func newHouseAtLevel4(t *testing.T, n int) *house {
+// newHouseAtLevel4 is a house at Level4 whose nodes support no more than that.
+func newHouseAtLevel4(t *testing.T, n int) *house { return newHouseUpTo(t, n, Level4) }
+
+// newHouseUpTo is a house at Level4 whose nodes support the levels up to one.
+func newHouseUpTo(t *testing.T, n int, most int16) *house {
 	h := newHouse(t, n)
 	for id := range h.m.Image().Nodes {
 		c := register(id, life(id))
-		c.RegisterNode.Node.Features = Features
+		c.RegisterNode.Node.Features = map[string]Levels{ClusterVersion: {Min: 1, Max: most}}
 		h.must(c)
 	}
 	h.must(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: Level4}}}})

@@ -26,7 +26,7 @@ const ClusterVersion = "troupe.version"
 
 // Features are the levels that this build supports. A new cluster begins at each one's largest that
 // all founders support, one that is upgraded stays where it is until the operator raises it.
-var Features = map[string]Levels{ClusterVersion: {Min: 1, Max: Level4}}
+var Features = map[string]Levels{ClusterVersion: {Min: 1, Max: Level5}}
 
 // Extended is the level of ClusterVersion from which on a cluster has transactions, access control,
 // credentials, client quotas and the group protocols after the classic one: commands, entries,
@@ -39,11 +39,17 @@ const Extended int16 = 3
 // seen after a recovery count.
 const Level4 int16 = 4
 
+// Level5 is the level of ClusterVersion from which on a change of settings is held to its Basis,
+// and the settings of a node to their bound.
+const Level5 int16 = 5
+
 // Extended reports whether the whole cluster knows what came with that level.
 func (i *Image) Extended() bool { return i.Feature(ClusterVersion) >= Extended }
 
 // AtLevel4 reports whether the whole cluster knows what came with that level.
 func (i *Image) AtLevel4() bool { return i.Feature(ClusterVersion) >= Level4 }
+
+func (i *Image) atLevel5() bool { return i.Feature(ClusterVersion) >= Level5 }
 
 // Unreadable tells why a command may not be written to the log yet: earlier builds end over one of
 // a kind that they do not know, even if it would be refused. nil if it may.

@@ -17,6 +17,40 @@ const (
 	maxClientMetricsName = 249 // bytes
 )
 
+// maxNodeSettings bounds the settings of one node, or of all. A request is held to fewer when it
+// comes in, but many at once would each pass that.
+const maxNodeSettings = 1000
+
+// Basis are those of a resource's own settings that a change was worked out from, by name; nil
+// stands for one that was not set. From Level5 on the change is refused with ErrOvertaken if one
+// of them is different when it is applied. Below that level it counts for nothing.
+type Basis map[string]*string
+
+// ErrOvertaken is the code of a change that has lost its Basis to another one. It changed nothing,
+// and is to be worked out again.
+var ErrOvertaken = kerr.InvalidUpdateVersion
+
+// Note adds a setting as a resource has it, unless it is there already.
+func (b Basis) Note(own map[string]string, name string) {
+	if _, noted := b[name]; noted {
+		return
+	}
+	b[name] = nil
+	if value, set := own[name]; set {
+		b[name] = &value
+	}
+}
+
+// lost tells why a change may not be made to a resource's own settings; nil if it may.
+func (b Basis) lost(i *Image, own map[string]string) *protocol.Error {
+	for name, was := range b {
+		if is, set := own[name]; i.atLevel5() && (set != (was != nil) || set && is != *was) {
+			return protocol.Errorf(ErrOvertaken, "the settings were changed meanwhile")
+		}
+	}
+	return nil
+}
+
 // AlterGroup changes the settings of a group, whether or not there is one of this id. The values
 // are already checked; nil removes a setting. Needs a cluster that is Extended.
 type AlterGroup struct {
@@ -63,7 +97,8 @@ func alteredOne(before map[string]map[string]string, name string, c *AlterConfig
 type AlterClientMetrics struct {
 	Name    string
 	Set     map[string]*string
-	Replace bool `json:",omitempty"` // as in AlterConfigs
+	Replace bool  `json:",omitempty"` // as in AlterConfigs
+	Basis   Basis `json:",omitempty"`
 }
 
 func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {
@@ -72,6 +107,9 @@ func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	if c.Name == "" || len(c.Name) > maxClientMetricsName {
 		return protocol.Errorf(kerr.InvalidRequest, "a subscription's name has 1 to %d bytes", maxClientMetricsName)
+	}
+	if err := c.Basis.lost(i, i.ClientMetrics[c.Name]); err != nil {
+		return err
 	}
 	all := alteredOne(i.ClientMetrics, c.Name, &AlterConfigs{Set: c.Set, Replace: c.Replace})
 	if len(all) > maxClientMetrics {

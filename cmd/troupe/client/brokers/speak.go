@@ -68,7 +68,7 @@ func brokerFeatures(t *client.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "features", Short: "The levels of what brokers have agreed to do, and the last step of an upgrade", Args: cobra.NoArgs,
 		Long:    "Shows the levels that count in the cluster, and those that a broker is able to. After an upgrade of all nodes --set raises them.",
-		Example: "  troupe broker features\n  troupe broker features --set troupe.version=4",
+		Example: "  troupe broker features\n  troupe broker features --set troupe.version=5",
 		RunE: t.Ask(func(ctx context.Context, s *client.Session, _ []string) error {
 			if len(set) > 0 {
 				return setFeatures(ctx, s, set, down, dry)
