@@ -9,10 +9,11 @@ builds:
     flags: [-trimpath]
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
-    goos: [linux, darwin]
+    goos: [linux, darwin, windows] # on Windows all but nodes (ADR 61)
     goarch: [amd64, arm64]
 archives:
   - files: [README.md, LICENSE, deploy/troupe.yaml, deploy/packages/troupe.service]
+    format_overrides: [{goos: windows, formats: [zip]}]
 checksum: {name_template: checksums.txt}
 sboms:
   - artifacts: binary # what is linked, and not what go.mod names

@@ -80,6 +80,18 @@ tasks:
     deps: [build]
     cmds: ["go test -tags clients -timeout 10m -run 'TestClients/readme/python|TestExamples/pytest' ./e2e/clients"]
 
+  e2e:windows:
+    desc: What there is of Troupe on Windows, under Wine - the command line, the cluster in a test (some minutes; Debian, amd64)
+    deps: ['wine:tools']
+    cmds:
+      - e2e/tools/wine.sh ./e2e/troupetest ./e2e/commands ./cmd/troupe/client/... ./cmd/troupe/scripts
+      - e2e/tools/wine.sh -run Windows ./cmd/troupe
+
+  wine:tools:
+    internal: true
+    status: ['command -v wine', 'command -v x86_64-w64-mingw32-ld']
+    cmds: ['p="wine wine64 binutils-mingw-w64-x86-64"; i="apt-get -o DPkg::Lock::Timeout=300 install -y -q --no-install-recommends $p"; $i || { apt-get update -q && $i; }']
+
   e2e:clients:
     desc: Unchanged Kafka clients of many languages against a local cluster
     deps: [build]

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -61,6 +62,10 @@ func ended(err error) bool {
 }
 
 func isReset(err error) bool {
+	if runtime.GOOS == "windows" {
+		const aborted, reset syscall.Errno = 10053, 10054 // WSAECONNABORTED, WSAECONNRESET
+		return errors.Is(err, aborted) || errors.Is(err, reset)
+	}
 	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/faults"
 	"github.com/troupe-mq/troupe/cmd/troupe/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/dev"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
 // local is what the flags of `troupe dev` say, besides the cluster's own options.
@@ -117,6 +118,9 @@ func (l *local) complete() (err error) {
 }
 
 func (l *local) run(c *cobra.Command) error {
+	if err := files.Supported(); err != nil {
+		return failure{err}
+	}
 	if err := l.complete(); err != nil {
 		return err
 	}

@@ -21,10 +21,14 @@ import (
 	"github.com/troupe-mq/troupe/actors/watched"
 	"github.com/troupe-mq/troupe/cmd/troupe/config"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
 // serve runs a node until a signal or until it fails. With faults it is one of `troupe dev`.
 func serve(ctx context.Context, c *config.Config, f *faults.Faults) error {
+	if err := files.Supported(); err != nil {
+		return failure{err}
+	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
 	log, level := logger(c)

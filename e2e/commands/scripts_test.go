@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 )
 
 // kafkaScripts: what run-books type for Kafka prints what they read.
@@ -54,7 +55,7 @@ func kafkaScripts(s shell) {
 		expect{line: "kafka-console-consumer --topic book-1 --timeout-ms 1", err: "a total of 0 messages"},
 		expect{line: "kafka-console-consumer --topic nothing", err: "UNKNOWN_TOPIC_OR_PARTITION", code: 1},
 		expect{line: "kafka-console-producer --topic book-1 --producer-property acks=most", in: "x", err: `not "most"`, code: 2},
-		expect{line: "kafka-console-producer --topic book-1 --producer.config nowhere.properties", in: "x", err: "no such file", code: 2},
+		expect{line: "kafka-console-producer --topic book-1 --producer.config nowhere.properties", in: "x", err: "open nowhere.properties: " + noSuchFile, code: 2},
 		expect{line: "kafka-get-offsets --topic book-1 --time earliest", out: "book-1:0:0 book-1:1:0 book-1:2:0"},
 		expect{line: "kafka-get-offsets --topic-partitions book-1:1-3 --time earliest", out: "book-1:1:0 book-1:2:0"},
 		expect{line: "kafka-get-offsets --topic-partitions book-1:x", err: "is none of TOPIC", code: 2},
@@ -110,7 +111,7 @@ func goBack(s shell) {
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1:1 --to-current", out: "readers book-1 1 0"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --group others --from-file " + file, err: "a line is group,topic,partition,offset", code: 2},
 		expect{line: "group reset readers --offsets " + file + " --dry-run", out: "book-1 1 0 0"},
-		expect{line: "group reset readers --offsets nowhere.csv", err: "no such file", code: 2},
+		expect{line: "group reset readers --offsets nowhere.csv", err: "open nowhere.csv: " + noSuchFile, code: 2},
 	)
 }
 
@@ -136,3 +137,6 @@ func neverRead(s shell) {
 		expect{line: "group reset newer --shift 1 --topic book-1 --dry-run", err: "book-1-1 stays as it is"},
 	)
 }
+
+// noSuchFile is in the words of the operating system.
+var noSuchFile = syscall.ENOENT.Error()

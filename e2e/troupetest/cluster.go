@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/faults"
 	"github.com/troupe-mq/troupe/actors/remote"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
 // patience is how long anything of the cluster may take before the test is failed; far longer than
@@ -41,6 +42,9 @@ func Start(t testing.TB, all ...Option) *Cluster {
 	c := &Cluster{t: t, options: optionsOf(all), network: broker.NewNetwork(), peers: make(map[metadata.NodeID]remote.Address)}
 	if c.options.nodes < 1 {
 		t.Fatalf("troupetest: a cluster of %d nodes", c.options.nodes)
+	}
+	if err := files.Supported(); err != nil && c.options.disk {
+		t.Skipf("troupetest: OnDisk: %v", err)
 	}
 	for id := 1; id <= c.options.nodes; id++ {
 		c.peers[metadata.NodeID(id)] = remote.Address{Control: fmt.Sprintf("node-%d:1", id), Bulk: fmt.Sprintf("node-%d:2", id)}

@@ -80,5 +80,5 @@ func ClientOptions(all ...kgo.Opt) Option {
 func Seed(n uint64) Option { return func(o *options) { o.seed = n } }
 
 // OnDisk has the brokers keep their data in directories of the test instead of in memory, synced as
-// in production.
+// in production. On Windows, where brokers cannot, Start skips the test.
 func OnDisk() Option { return func(o *options) { o.disk = true } }

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
@@ -29,7 +27,7 @@ const (
 // could not read, and returns where that one lies now. A crash at any moment leaves the one or the
 // other.
 func SetAside(dir string, cause error, begin storage.Node) (where string, err error) {
-	unlock, err := lock(dir)
+	unlock, err := files.Lock(dir, false)
 	if err != nil {
 		return "", fmt.Errorf("storage/badger: set %s aside: %w", dir, err)
 	}
@@ -116,16 +114,4 @@ func (s *Store) Drop(e storage.Evidence) error {
 		return fmt.Errorf("storage/badger: %s was not set aside of %s", e.Dir, s.options.Dir)
 	}
 	return os.RemoveAll(e.Dir)
-}
-
-// lock takes the directory as Badger does, which then knows that it is in use.
-func lock(dir string) (unlock func(), err error) {
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(d.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("the data is in use: %w", err), d.Close())
-	}
-	return func() { _ = d.Close() }, nil // which releases it
 }

@@ -26,7 +26,7 @@ import (
 // mended; an error that wraps storage.ErrCorrupt says that what the store held cannot be told. A
 // directory in use is left alone: Badger says so.
 func (o *Options) examine(log *failStop) (mended []string, err error) {
-	unlock, err := lock(o.Dir)
+	unlock, err := files.Lock(o.Dir, false)
 	if err != nil {
 		return nil, nil
 	}

@@ -10,8 +10,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
@@ -24,7 +22,7 @@ import (
 // when done. Errors are those of Open; a directory in use is refused. ahead is the log in front of
 // the store, nil if there is none.
 func Inspect(dir string, ahead Ahead) (*Store, error) {
-	release, err := lockShared(dir)
+	release, err := files.Lock(dir, true)
 	if err != nil {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
 	}
@@ -152,16 +150,4 @@ func showLog(path, at string) error {
 		return os.WriteFile(at, data[:l.end], 0o600)
 	}
 	return nil
-}
-
-// lockShared takes a directory together with others that only look at it.
-func lockShared(dir string) (release func() error, err error) {
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(d.Fd()), unix.LOCK_SH|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("the data is in use: %w", err), d.Close())
-	}
-	return d.Close, nil
 }

@@ -3,10 +3,10 @@ package badger
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
 	"github.com/dgraph-io/badger/v4"
 	"go.etcd.io/raft/v3/raftpb"
-	"golang.org/x/sys/unix"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
@@ -32,7 +32,7 @@ func (s *Store) read(r storage.ReplicaID, f func(*badger.Txn, record) error) err
 			return err
 		}
 		failed := s.view(version, func(txn *badger.Txn) error { return f(txn, h) })
-		if !errors.Is(failed, storage.ErrCorrupt) || try == readTries || try == unreadableTries && errors.Is(failed, unix.EIO) {
+		if !errors.Is(failed, storage.ErrCorrupt) || try == readTries || try == unreadableTries && errors.Is(failed, syscall.EIO) {
 			return failed
 		}
 		before := version

@@ -75,7 +75,7 @@ var (
 // be said of it.
 func Open(o Options) (*Store, error) {
 	o.setDefaults()
-	if err := o.validate(); err != nil {
+	if err := errors.Join(files.Supported(), o.validate()); err != nil {
 		return nil, err
 	}
 	s, err := o.open()
@@ -114,7 +114,7 @@ func (o *Options) open() (*Store, error) {
 // begin makes sure that the directory shows what the disk has, and notes that it is open. A
 // directory in use is left alone.
 func (o *Options) begin() (*floor, reading, error) {
-	unlock, err := lock(o.Dir)
+	unlock, err := files.Lock(o.Dir, false)
 	if err != nil {
 		return nil, reading{}, err
 	}

@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
-	"golang.org/x/sys/unix"
 )
 
 // checkTables reads the tables of Badger's tree before Badger does, which panics over a damaged
@@ -44,7 +44,7 @@ func readFile(path string) ([]byte, error) {
 // unlessMoment returns why a file cannot be read: that the process or the machine has no
 // descriptors or no memory is no damage, nor that it may not read the file.
 func unlessMoment(err error) error {
-	for _, lacks := range []error{unix.EMFILE, unix.ENFILE, unix.ENOMEM, unix.EINTR, unix.EACCES, unix.EPERM} {
+	for _, lacks := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EINTR, syscall.EACCES, syscall.EPERM} {
 		if errors.Is(err, lacks) {
 			return fmt.Errorf("%w: %w", errMoment, err)
 		}

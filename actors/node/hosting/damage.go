@@ -3,9 +3,9 @@ package hosting
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"golang.org/x/sys/unix"
 
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/storage"
@@ -44,7 +44,7 @@ func (w watched) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
 
 // judged is what a reader is told; again reads the same once more.
 func (w watched) judged(r storage.ReplicaID, err error, again func() error) error {
-	if errors.Is(err, storage.ErrCorrupt) && errors.Is(err, unix.EIO) && !w.hosting.readTwice(r, again) {
+	if errors.Is(err, storage.ErrCorrupt) && errors.Is(err, syscall.EIO) && !w.hosting.readTwice(r, again) {
 		return fmt.Errorf("%w: %w", errPassing, err)
 	}
 	return w.hosting.judged(r, err)

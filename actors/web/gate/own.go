@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 )
 
@@ -55,6 +56,10 @@ var tokenFile = regexp.MustCompile(`^Bearer token_file="([^"\\]+)"$`)
 // ReadOwnToken returns the token that a node's answer of 401 points to; empty if there is none, or
 // this program may not read it.
 func ReadOwnToken(answer *http.Response) string {
+	if runtime.GOOS == "windows" {
+		// No node has a file there, and to open //host/share logs the user in at a stranger's host.
+		return ""
+	}
 	for _, challenge := range answer.Header.Values("WWW-Authenticate") {
 		m := tokenFile.FindStringSubmatch(challenge)
 		if m == nil || filepath.Base(m[1]) != ownTokenFile {

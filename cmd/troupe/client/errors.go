@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -90,12 +91,21 @@ func Refusal(code int16, message *string) error {
 // has gone is no failure.
 func End(err error) error {
 	switch {
-	case err == nil, errors.Is(err, syscall.EPIPE):
+	case err == nil, readerGone(err):
 		return nil
 	case errors.As(err, new(Failure)), errors.As(err, new(usage)):
 		return err
 	}
 	return Failure{errors.New(InWords(err, ""))}
+}
+
+// readerGone reports whether an error is that of writing to a pipe that nobody reads any more.
+func readerGone(err error) bool {
+	if runtime.GOOS == "windows" {
+		const brokenPipe, noData syscall.Errno = 109, 232 // ERROR_BROKEN_PIPE, ERROR_NO_DATA
+		return errors.Is(err, brokenPipe) || errors.Is(err, noData)
+	}
+	return errors.Is(err, syscall.EPIPE)
 }
 
 // usage is an error of the command line that was found after its flags were read.

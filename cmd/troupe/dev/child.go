@@ -102,9 +102,9 @@ const stillWithin = 10 * time.Second
 func (c *child) hold(still bool) error {
 	c.held.Store(still)
 	if !still {
-		return c.cmd.Process.Signal(syscall.SIGCONT)
+		return c.cmd.Process.Signal(goOn)
 	}
-	if err := c.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := c.cmd.Process.Signal(standStill); err != nil {
 		return err
 	}
 	tick := time.NewTicker(time.Millisecond)

@@ -48,7 +48,7 @@ func Commands(version string) []*cobra.Command {
 // Called returns the command line of a script by whose name this program was called, as by a link
 // from kafka-topics.sh to it; nil if it was called by its own. The script may be none of these.
 func Called(args []string) []string {
-	name := strings.TrimSuffix(filepath.Base(args[0]), ".sh")
+	name := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(args[0]), ".exe"), ".sh")
 	if !strings.HasPrefix(name, "kafka-") {
 		return nil
 	}

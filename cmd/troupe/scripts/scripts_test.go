@@ -140,8 +140,10 @@ func TestPropertiesOfTheConsoleConsumer(t *testing.T) {
 
 // A link to the binary by a script's name is the script.
 func TestCalledByAnotherName(t *testing.T) {
-	if got := Called([]string{"/usr/bin/kafka-topics.sh", "--list"}); !slices.Equal(got, []string{"kafka-topics", "--list"}) {
-		t.Errorf("%q", got)
+	for _, name := range []string{"/usr/bin/kafka-topics.sh", "kafka-topics.exe"} {
+		if got := Called([]string{name, "--list"}); !slices.Equal(got, []string{"kafka-topics", "--list"}) {
+			t.Errorf("%s: %q", name, got)
+		}
 	}
 	if got := Called([]string{"troupe", "server"}); got != nil {
 		t.Errorf("%q", got)

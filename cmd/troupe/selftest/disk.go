@@ -31,6 +31,9 @@ const (
 
 // Disk measures small writes that are synced, and large ones, in a file of its own in a directory.
 func Disk(ctx context.Context, dir string) []Result {
+	if err := files.Supported(); err != nil {
+		return []Result{{"disk", dir, "not tested", err.Error()}}
+	}
 	f, err := os.CreateTemp(dir, "troupe-self-test-*")
 	if err != nil {
 		return []Result{failed("disk", dir, err)}

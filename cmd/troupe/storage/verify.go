@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/web"
 	store "github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/commitlog"
 )
 
@@ -25,6 +26,9 @@ var ErrDamaged = errors.New("something on this disk is not what was written")
 // Stopped verifies the data directory of a node that does not run. It writes nothing there: what is
 // damaged stays as it is, for whoever looks next.
 func Stopped(ctx context.Context, dir string, r *Report) error {
+	if err := files.Supported(); err != nil {
+		return err
+	}
 	at := filepath.Join(dir, "store")
 	if _, err := os.Stat(at); err != nil {
 		return fmt.Errorf("%s is not the data directory of a node: %w", dir, err)

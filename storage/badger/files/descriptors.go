@@ -3,8 +3,6 @@ package files
 import (
 	"log/slog"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // Badger keeps every file of the store open, and must be able to open more at any time: it ends the
@@ -17,16 +15,6 @@ const (
 	fewDescriptors  = 1024 // beyond the store's files: with less there is a warning
 )
 
-// DescriptorLimit is how many descriptors the process may have; 0 if that is not known or without
-// an end. Go raises the limit to the highest that the system allows when a process starts.
-func DescriptorLimit() int {
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil || uint64(l.Cur) > 1<<30 {
-		return 0
-	}
-	return int(l.Cur)
-}
-
 // DescriptorsLow reports whether the process is about to run out of descriptors. The system gives
 // out the smallest that is free, so a new one tells how many are in use at least.
 func DescriptorsLow() bool {
@@ -34,11 +22,10 @@ func DescriptorsLow() bool {
 	if limit == 0 {
 		return false
 	}
-	d, err := unix.FcntlInt(0, unix.F_DUPFD_CLOEXEC, 0)
+	d, err := nextDescriptor()
 	if err != nil {
-		return err == unix.EMFILE
+		return err == syscall.EMFILE
 	}
-	_ = unix.Close(d)
 	return d >= limit-min(keptDescriptors, limit/4)
 }
 

@@ -8,10 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-
-	"golang.org/x/sys/unix"
-
-	"github.com/troupe-mq/troupe/storage"
 )
 
 // List returns the files of a kind in a directory, by number, which is by age. Who decides by it
@@ -56,10 +52,7 @@ func Full(memtable string) bool {
 func SizeOf(dir, pattern string) (n int64) {
 	files, _ := List(dir, pattern)
 	for _, f := range files {
-		var stat unix.Stat_t
-		if unix.Stat(f, &stat) == nil { // it may be gone meanwhile
-			n += stat.Blocks * 512
-		}
+		n += occupied(f)
 	}
 	return n
 }
@@ -141,15 +134,6 @@ func Number(path string) (n uint32) {
 		n = 10*n + uint32(c-'0')
 	}
 	return n
-}
-
-// Room returns how much space the file system of a directory has; nothing if it cannot be asked.
-func Room(dir string) (r storage.Room) {
-	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) == nil {
-		r.Free, r.Total = int64(fs.Bavail)*int64(fs.Bsize), int64(fs.Blocks)*int64(fs.Bsize)
-	}
-	return r
 }
 
 // Sync makes the names in a directory durable.

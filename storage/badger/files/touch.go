@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"syscall"
 
 	"github.com/dgraph-io/badger/v4"
-	"golang.org/x/sys/unix"
 )
 
 // Touch has a part of the value log in memory, and returns an error if the disk cannot read it. It
@@ -19,7 +19,7 @@ func Touch(db *badger.DB, file, offset, length uint32) (err error) {
 		switch {
 		case to > int64(len(m)):
 		case populate(m[pageOf(from):to]): // which stops no processor while the disk tries
-			err = unix.EIO
+			err = syscall.EIO
 		default:
 			err = survive(func() { touch(m[from:to]) })
 		}
@@ -57,7 +57,7 @@ func survive(f func()) (err error) {
 	defer func() {
 		r := recover()
 		if _, ok := r.(fault); ok {
-			err = unix.EIO
+			err = syscall.EIO
 		} else if r != nil {
 			panic(r)
 		}

@@ -8,8 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // logHeaderBytes lie before the first entry of a file of the value log.
@@ -89,9 +88,9 @@ func readEntry(r *bufio.Reader, left int64) (int64, error) {
 func lastWritten(f *os.File, from int64) (end int64, err error) {
 	end = from
 	for b := make([]byte, 64<<10); ; {
-		if data, err := f.Seek(from, unix.SEEK_DATA); err == nil {
+		if data, err := nextData(f, from); err == nil {
 			from = data // Badger's files are sparse
-		} else if errors.Is(err, unix.ENXIO) {
+		} else if errors.Is(err, syscall.ENXIO) {
 			return end, nil
 		}
 		n, err := f.ReadAt(b, from)

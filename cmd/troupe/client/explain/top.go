@@ -174,7 +174,7 @@ func paceOf(name string, group kadm.FetchOffsetsResponse, before, now sample, pa
 
 // picture prints what happened; on a terminal in the place of what was printed before.
 func picture(s *client.Session, m moved) error {
-	if client.Terminal(s.Out) && !s.JSON {
+	if client.Terminal(s.Out) && !s.JSON && obeys(s.Out) {
 		fmt.Fprint(s.Out, "\x1b[H\x1b[2J")
 	}
 	if !s.JSON {

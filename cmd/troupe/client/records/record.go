@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -117,12 +118,15 @@ func recordSource(in io.Reader, format string) (func() (*kgo.Record, error), err
 	return r.ReadRecord, nil
 }
 
-// values reads a value a line, as it is.
+// values reads a value a line, as it is; on Windows, where lines end with CR LF, without the CR.
 func values(in io.Reader) func() (*kgo.Record, error) {
 	s := bufio.NewScanner(in)
 	s.Buffer(make([]byte, 64<<10), producedBytes)
 	s.Split(func(data []byte, end bool) (int, []byte, error) {
 		if i := bytes.IndexByte(data, '\n'); i >= 0 {
+			if runtime.GOOS == "windows" {
+				return i + 1, bytes.TrimSuffix(data[:i], []byte("\r")), nil
+			}
 			return i + 1, data[:i], nil
 		}
 		if end && len(data) > 0 {

@@ -2,6 +2,7 @@ package records
 
 import (
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +57,11 @@ func TestLastLine(t *testing.T) {
 func TestValuesAreLines(t *testing.T) {
 	big := strings.Repeat("x", 1<<20)
 	next := values(strings.NewReader("a\r\n\n" + big))
-	for _, want := range []string{"a\r", "", big} {
+	first := "a\r"
+	if runtime.GOOS == "windows" {
+		first = "a"
+	}
+	for _, want := range []string{first, "", big} {
 		if r, err := next(); err != nil || r.Value == nil || string(r.Value) != want {
 			t.Fatalf("%.20q, %v, want %.20q", r.Value, err, want)
 		}
