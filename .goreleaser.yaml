@@ -7,6 +7,7 @@ builds:
   - main: ./cmd/troupe
     env: [CGO_ENABLED=0]
     flags: [-trimpath]
+    tags: [grpcnotrace] # 6 MB less (ADR 56)
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
     goos: [linux, darwin, windows] # on Windows all but nodes (ADR 61)

@@ -9,7 +9,7 @@ tasks:
   build:
     desc: Build bin/troupe
     run: once # not again under tests that use it
-    cmds: ['CGO_ENABLED=0 go build -o bin/troupe ./cmd/troupe']
+    cmds: ['CGO_ENABLED=0 go build -tags grpcnotrace -o bin/troupe ./cmd/troupe']
 
   run-cluster:
     desc: Run a cluster of three on this machine (-- --fresh forgets its data, -- --nodes 5 makes it five)

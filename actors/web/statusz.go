@@ -4,19 +4,28 @@ import (
 	"bytes"
 	_ "embed"
 	"fmt"
-	"html/template"
 	"net/http"
 	"strings"
 	"time"
 
+	template "github.com/DataDog/datadog-agent/pkg/template/html"
+
 	"github.com/troupe-mq/troupe/actors/health"
+	"github.com/troupe-mq/troupe/actors/ledger"
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
 //go:embed statusz.html
 var statuszText string
 
-var statuszPage = template.Must(template.New("statusz").Funcs(template.FuncMap{"bytes": sizeOf}).Parse(statuszText))
+// statuszFunctions are what the page can call; methods it cannot (ADR 56).
+var statuszFunctions = template.FuncMap{"bytes": sizeOf, "open": ledger.Reading.Open}
+
+var statuszPage = parseStatusz()
+
+func parseStatusz() *template.Template {
+	return template.Must(template.New("statusz").Funcs(statuszFunctions).Parse(statuszText))
+}
 
 // statusPage is what the page shows.
 type statusPage struct {

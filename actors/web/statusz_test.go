@@ -2,11 +2,13 @@ package web
 
 import (
 	"bytes"
+	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/health"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/web/pagetest"
 )
 
 func TestStatusPage(t *testing.T) {
@@ -25,6 +27,13 @@ func TestStatusPage(t *testing.T) {
 	}
 	if strings.Contains(b.String(), "<script") {
 		t.Error("the page has a script")
+	}
+}
+
+func TestStatusPageFitsWhatFillsIt(t *testing.T) {
+	page := pagetest.Page{Template: parseStatusz(), Functions: statuszFunctions, Data: reflect.TypeFor[statusPage]()}
+	if err := page.Check(); err != nil {
+		t.Error(err)
 	}
 }
 

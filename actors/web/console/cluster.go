@@ -43,6 +43,7 @@ type concern struct {
 type concerns struct {
 	Some  []concern
 	Count int
+	More  int // that are not among Some
 }
 
 // shownConcerns is how many a page has: where most of a large cluster is down each partition may
@@ -53,9 +54,8 @@ func (c *concerns) add(cause health.Cause) {
 	if c.Count++; c.Count <= shownConcerns {
 		c.Some = append(c.Some, concernOf(cause))
 	}
+	c.More = c.Count - len(c.Some)
 }
-
-func (c concerns) More() int { return c.Count - len(c.Some) }
 
 // effects are those of one kind.
 type effects struct {

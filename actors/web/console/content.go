@@ -173,8 +173,8 @@ func visible(s string, lines bool) string {
 // line is how many letters of a content are shown beside others.
 const line = 160
 
-// Line is the content in one line.
-func (c content) Line() string {
+// inOneLine is the content in one line.
+func (c content) inOneLine() string {
 	text := cmp.Or(c.Decoded, c.Text)
 	if c.Is == "hex" && c.Decoded == "" { // the bytes, without where they are and what they look like
 		var b strings.Builder

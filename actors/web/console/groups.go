@@ -52,9 +52,6 @@ type groupPart struct {
 	Behind                     time.Duration // age of the first record that is not committed
 }
 
-func (p groupPart) Topic() string    { return p.topic }
-func (p groupPart) Partition() int32 { return p.partition }
-
 func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*view, error) {
 	ask, err := c.ask(r)
 	if err != nil {
@@ -102,11 +99,11 @@ func measureGroups(ctx context.Context, ask *asker, all []*group) error {
 			}
 		})
 		for p, offset := range at {
-			topics[p.topic] = true
+			topics[p.Topic] = true
 			g.Parts = append(g.Parts, groupPart{place: p, Committed: offset, Owner: g.owners[p], Lag: -1, Behind: -1})
 		}
 		slices.SortFunc(g.Parts, func(a, b groupPart) int {
-			return cmp.Or(strings.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 		})
 	}
 	if len(topics) == 0 {
@@ -158,7 +155,7 @@ func (g *group) measured() (all []string) {
 			return nil
 		}
 		if p.Committed >= 0 || p.Lag > 0 {
-			all = append(all, p.topic+"-"+strconv.Itoa(int(p.partition)))
+			all = append(all, p.Topic+"-"+strconv.Itoa(int(p.Partition)))
 		}
 	}
 	return all
@@ -202,7 +199,7 @@ func (c *Console) date(ctx context.Context, ask *asker, all []groupPart) error {
 		if all[i].Lag == 0 {
 			all[i].Behind = 0
 		} else if all[i].Lag > 0 {
-			behind[all[i].topic] = true
+			behind[all[i].Topic] = true
 		}
 	}
 	if len(behind) == 0 {
@@ -224,7 +221,7 @@ func (c *Console) date(ctx context.Context, ask *asker, all []groupPart) error {
 		var of []*groupPart
 		for i := range all {
 			p := &all[i]
-			if one, ok := topics[topic].Partitions[p.partition]; ok && p.topic == topic && p.Lag > 0 && one.Leader >= 0 {
+			if one, ok := topics[topic].Partitions[p.Partition]; ok && p.Topic == topic && p.Lag > 0 && one.Leader >= 0 {
 				at := &cursor{PartitionDetail: one, extent: extent{Start: p.Start, Stable: -1, End: p.End}, next: max(p.Committed, p.Start)}
 				cursors, of = append(cursors, at), append(of, p)
 			}

@@ -46,9 +46,6 @@ type letterRow struct {
 	Why string
 }
 
-// At is the row as the form bears it.
-func (l letterRow) At() string { return fmt.Sprintf("%d-%d", l.Partition, l.Offset) }
-
 // New reports whether the page has all letters that were not written again yet: then it is
 // remembered that they were.
 func (p *lettersView) New() bool { return p.Find == "" && !p.Old && p.On == "" }

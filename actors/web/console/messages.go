@@ -27,7 +27,9 @@ type messagesView struct {
 	asked
 	Rows     []*message
 	Counts   []int
+	Froms    []choice
 	Expected string // where Java's producers put the key; "" if it does not matter
+	There    string // the query that shows that partition alone
 
 	Read  int64 // records
 	Bytes int64
@@ -51,13 +53,11 @@ type asked struct {
 // choice is one of a list.
 type choice struct{ Name, Title string }
 
-// Froms are where a page of records may begin.
-func (asked) Froms() []choice {
-	return []choice{{"newest", "the newest"}, {"start", "the oldest"}, {"time", "from a time"}, {"offset", "from an offset"}}
-}
+// messageFroms are where a page of records may begin.
+var messageFroms = []choice{{"newest", "the newest"}, {"start", "the oldest"}, {"time", "from a time"}, {"offset", "from an offset"}}
 
-// In is the link to the same page of one partition.
-func (a asked) In(partition string) string {
+// in is the link to the same page of one partition.
+func (a asked) in(partition string) string {
 	q := url.Values{}
 	for k, v := range a.query {
 		q[k] = v
@@ -117,7 +117,7 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*view, err
 	if err != nil {
 		return nil, err
 	}
-	p := &messagesView{Topic: d.Topic, Partitions: d.Partitions.Numbers(), asked: askedBy(r), Counts: messageCounts}
+	p := &messagesView{Topic: d.Topic, Partitions: d.Partitions.Numbers(), asked: askedBy(r), Counts: messageCounts, Froms: messageFroms}
 	slices.Sort(p.Partitions)
 	v := &view{Title: "Messages of " + d.Topic, Section: "topics", Body: p}
 	if p.Live && p.From == "newest" {
@@ -144,6 +144,7 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*view, err
 	if n := len(d.Partitions); p.Key != "" && p.Partition == "" && n > 1 {
 		at := kgo.StickyKeyPartitioner(nil).ForTopic(d.Topic).Partition(&kgo.Record{Key: []byte(p.Key)}, n)
 		p.Expected = strconv.Itoa(at)
+		p.There = p.in(p.Expected)
 	}
 	return v, nil
 }

@@ -22,8 +22,8 @@ type logs struct {
 
 // place is a partition.
 type place struct {
-	topic     string
-	partition int32
+	Topic     string
+	Partition int32
 }
 
 // together runs functions at the same time and returns what went wrong.
@@ -85,7 +85,7 @@ func sizesOf(ctx context.Context, ask *asker, of kadm.TopicsSet) (map[place]int6
 
 // offsetAt is a listed offset, -1 if it could not be had.
 func offsetAt(all kadm.ListedOffsets, at place) int64 {
-	if o, ok := all.Lookup(at.topic, at.partition); ok && o.Err == nil {
+	if o, ok := all.Lookup(at.Topic, at.Partition); ok && o.Err == nil {
 		return o.Offset
 	}
 	return -1
@@ -109,16 +109,22 @@ func (l *logs) at(p place) extent {
 	return e
 }
 
-// Offsets is how many offsets the log has; -1 if that is not known.
-func (e extent) Offsets() int64 {
+// extended is an extent, or whatever has one embedded.
+type extended interface {
+	offsets() int64
+	held() int64
+}
+
+// offsets is how many offsets the log has; -1 if that is not known.
+func (e extent) offsets() int64 {
 	if e.Start < 0 || e.End < 0 {
 		return -1
 	}
 	return e.End - e.Start
 }
 
-// Held is how many offsets open transactions hold back.
-func (e extent) Held() int64 {
+// held is how many offsets open transactions hold back.
+func (e extent) held() int64 {
 	if e.Stable < 0 || e.End < 0 {
 		return 0
 	}

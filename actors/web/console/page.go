@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"html/template"
 	"net/http"
 	"path"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	template "github.com/DataDog/datadog-agent/pkg/template/html"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -73,9 +73,12 @@ func (r refusal) Error() string { return r.text }
 func notFound(text string) error { return refusal{http.StatusNotFound, text} }
 func badInput(text string) error { return refusal{http.StatusBadRequest, text} }
 
-// templates returns the pages by name, each with the frame around it. Most who start a broker never
+// templates returns the pages, parsed when the first is asked for: most who start a broker never
 // look.
-var templates = sync.OnceValue(func() map[string]*template.Template {
+var templates = sync.OnceValue(parsePages)
+
+// parsePages returns the pages by name, each with the frame around it.
+func parsePages() map[string]*template.Template {
 	names, err := files.ReadDir("pages")
 	if err != nil {
 		panic(err) // they are embedded
@@ -88,7 +91,7 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 		}
 	}
 	return all
-})
+}
 
 // page answers with a template, whose name is also that of its section unless the view says
 // otherwise.

@@ -26,8 +26,8 @@ type redriveView struct {
 	span redrive.Span // of the letter alone
 }
 
-// IsLetter reports whether a record is a dead letter.
-func (p *messageView) IsLetter() bool {
+// isLetter reports whether a record is a dead letter.
+func (p *messageView) isLetter() bool {
 	return slices.ContainsFunc(p.Headers, func(h header) bool { return h.Key == letters.HeaderOffset })
 }
 

@@ -28,12 +28,6 @@ type resetRow struct {
 	Committed, New int64
 }
 
-func (r resetRow) Topic() string    { return r.topic }
-func (r resetRow) Partition() int32 { return r.partition }
-
-// At is the row as the form bears it.
-func (r resetRow) At() string { return fmt.Sprintf("%s/%d/%d", r.topic, r.partition, r.New) }
-
 // mostReset is how many partitions can be moved at a time.
 const mostReset = 2000
 
@@ -67,7 +61,7 @@ func (p *resetView) plan(ctx context.Context, ask *asker) error {
 		return err
 	}
 	for _, one := range p.Parts {
-		if p.Topic != "" && p.Topic != one.topic {
+		if p.Topic != "" && p.Topic != one.Topic {
 			continue
 		}
 		to := of(one)
@@ -105,7 +99,7 @@ func (p *resetView) target(ctx context.Context, ask *asker) (func(groupPart) int
 		}
 		topics := map[string]bool{}
 		for _, one := range p.Parts {
-			topics[one.topic] = true
+			topics[one.Topic] = true
 		}
 		found, err := ask.ListOffsetsAfterMilli(ctx, then.UnixMilli(), keysOf(topics)...)
 		return func(one groupPart) int64 { return offsetAt(found, one.place) }, partly(err, len(found))

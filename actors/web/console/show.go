@@ -2,17 +2,21 @@ package console
 
 import (
 	"fmt"
-	"html/template"
 	"strings"
 	"time"
 
+	template "github.com/DataDog/datadog-agent/pkg/template/html"
+
+	"github.com/troupe-mq/troupe/actors/health"
 	"github.com/troupe-mq/troupe/actors/trend"
 )
 
-// functions are what templates can call.
+// functions are what templates can call; methods they cannot (ADR 56).
 var functions = template.FuncMap{
 	"took": span, "behind": behind, "visible": func(s string) string { return visible(s, false) },
 	"spark": spark, "peak": peak, "lasts": lasts,
+	"course": trend.Series.Course, "harmless": health.Problem.Harmless, "never": time.Time.IsZero,
+	"offsets": extended.offsets, "held": extended.held, "line": content.inOneLine, "isLetter": (*messageView).isLetter,
 	"known": known, "rate": rate, "role": role, "kind": inKind,
 	"sections": func() []section { return sections },
 	"bytes":    sizeOf, "count": count, "since": since, "ms": func(ms int64) string { return span(time.Duration(ms) * time.Millisecond) },

@@ -39,33 +39,28 @@ const perPage = 50
 
 // pager says which rows of a list are shown.
 type pager struct {
-	Page, Pages, Total, First, Last int // pages and rows from 1 on
-	query                           url.Values
+	Page, Pages, Total, First, Last int    // pages and rows from 1 on
+	Before, After                   string // queries that lead to the pages beside it
 }
 
 // turn cuts the rows of the page that a request asks for out of all of them.
 func turn[T any](r *http.Request, all []T) (pager, []T) {
-	p := pager{Total: len(all), Pages: max((len(all)+perPage-1)/perPage, 1), query: r.URL.Query()}
+	p := pager{Total: len(all), Pages: max((len(all)+perPage-1)/perPage, 1)}
 	n, _ := strconv.Atoi(r.FormValue("page")) // what is no number is the first
 	p.Page = min(max(n, 1), p.Pages)
 	first := (p.Page - 1) * perPage
 	rows := all[first:min(first+perPage, len(all))]
 	p.First, p.Last = min(first+1, len(all)), first+len(rows)
+	p.Before, p.After = toPage(r, p.Page-1), toPage(r, p.Page+1)
 	return p, rows
 }
 
-// To is the link to another page, as a query.
-func (p pager) To(page int) string {
-	q := url.Values{}
-	for k, v := range p.query {
-		q[k] = v
-	}
+// toPage is the link to another page of the list that a request asks for, as a query.
+func toPage(r *http.Request, page int) string {
+	q := r.URL.Query()
 	q.Set("page", strconv.Itoa(page))
 	return "?" + q.Encode()
 }
-
-func (p pager) Before() int { return p.Page - 1 }
-func (p pager) After() int  { return p.Page + 1 }
 
 func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*view, error) {
 	ask, err := c.ask(r)

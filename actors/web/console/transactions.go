@@ -37,9 +37,6 @@ type heldPart struct {
 	Offsets int64 // that nobody who reads committed records gets yet, for this or another transaction
 }
 
-func (h heldPart) Topic() string    { return h.topic }
-func (h heldPart) Partition() int32 { return h.partition }
-
 // open reports whether a transaction in this state has not ended.
 func open(state string) bool {
 	return state == "Ongoing" || strings.HasPrefix(state, "Prepare")
@@ -94,7 +91,7 @@ func (p *transactionsView) describe(ctx context.Context, ask *asker) error {
 	held, err := logsOf(ctx, ask, written)
 	for _, row := range p.Rows {
 		for i := range row.Holds {
-			row.Holds[i].Offsets = held.at(row.Holds[i].place).Held()
+			row.Holds[i].Offsets = held.at(row.Holds[i].place).held()
 		}
 	}
 	return err

@@ -1,0 +1,214 @@
+// Package pagetest checks the templates of pages against the types that fill them, on every branch,
+// taken or not. Templates cannot call methods (ADR 56), and one that tries fails only when it gets
+// there: on the day when a partition is stalled, or a letter is dead.
+package pagetest
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"text/template/parse"
+
+	template "github.com/DataDog/datadog-agent/pkg/template/html"
+)
+
+// Page is a template and what it is given.
+type Page struct {
+	Template  *template.Template // not executed yet: that rewrites it
+	Functions template.FuncMap   // as it was parsed with
+	Data      reflect.Type
+	Any       reflect.Type // what fields of an interface type hold; nil if there are none
+}
+
+// Check tells of every name in a page that is no exported field, and of every function that is
+// given what it does not take; nil if there is none. Templates must not call themselves.
+func (p Page) Check() error {
+	var faults []error
+	scope{Page: p, faults: &faults}.enter(p.Template.Name(), p.Data)
+	return errors.Join(faults...)
+}
+
+// scope is what is known at a place in a template. A nil type is that of a constant, or of what
+// is wrong and has been told.
+type scope struct {
+	Page
+	faults    *[]error
+	tree      *parse.Tree
+	dot       reflect.Type
+	variables map[string]reflect.Type
+}
+
+func (s scope) fault(at parse.Node, format string, args ...any) {
+	where, _ := s.tree.ErrorContext(at)
+	*s.faults = append(*s.faults, fmt.Errorf("%s: %s", where, fmt.Sprintf(format, args...)))
+}
+
+// enter checks the template of a name.
+func (s scope) enter(name string, dot reflect.Type) {
+	t := s.Template.Lookup(name)
+	if t == nil {
+		*s.faults = append(*s.faults, fmt.Errorf("there is no template %q", name))
+		return
+	}
+	s.tree, s.dot, s.variables = t.Tree, dot, map[string]reflect.Type{"$": dot}
+	s.list(t.Tree.Root)
+}
+
+// inner is a scope whose variables end with it.
+func (s scope) inner() scope {
+	s.variables = maps.Clone(s.variables)
+	return s
+}
+
+func (s scope) list(l *parse.ListNode) {
+	if l == nil {
+		return
+	}
+	for _, n := range l.Nodes {
+		switch n := n.(type) {
+		case *parse.ActionNode:
+			s.pipe(n.Pipe)
+		case *parse.TemplateNode:
+			s.enter(n.Name, s.pipe(n.Pipe))
+		case *parse.IfNode:
+			s.inner().branch(&n.BranchNode)
+		case *parse.WithNode:
+			s.inner().branch(&n.BranchNode)
+		case *parse.RangeNode:
+			s.inner().branch(&n.BranchNode)
+		}
+	}
+}
+
+// branch checks both ways of if, with and range.
+func (s scope) branch(b *parse.BranchNode) {
+	t := s.pipe(b.Pipe)
+	s.inner().list(b.ElseList)
+	switch b.NodeType {
+	case parse.NodeWith:
+		s.dot = t
+	case parse.NodeRange:
+		s.dot = s.element(b.Pipe, t)
+	}
+	s.list(b.List)
+}
+
+// element is the type of what a range goes through, and gives its variables theirs.
+func (s scope) element(p *parse.PipeNode, of reflect.Type) reflect.Type {
+	if of == nil {
+		return nil
+	}
+	if of.Kind() != reflect.Slice {
+		s.fault(p, "%v is no slice", of)
+		return nil
+	}
+	for i, v := range p.Decl {
+		if s.variables[v.Ident[0]] = of.Elem(); i < len(p.Decl)-1 {
+			s.variables[v.Ident[0]] = reflect.TypeFor[int]()
+		}
+	}
+	return of.Elem()
+}
+
+// pipe is the type of a pipeline, which its variables get.
+func (s scope) pipe(p *parse.PipeNode) (t reflect.Type) {
+	if p == nil {
+		return nil
+	}
+	var piped []reflect.Type
+	for _, c := range p.Cmds {
+		t = s.command(c, piped)
+		piped = []reflect.Type{t}
+	}
+	for _, v := range p.Decl {
+		s.variables[v.Ident[0]] = t
+	}
+	return t
+}
+
+func (s scope) command(c *parse.CommandNode, piped []reflect.Type) reflect.Type {
+	var args []reflect.Type
+	for _, n := range c.Args[1:] {
+		args = append(args, s.value(n))
+	}
+	args = append(args, piped...)
+	if f, is := c.Args[0].(*parse.IdentifierNode); is {
+		return s.call(f, args)
+	}
+	if len(args) > 0 {
+		s.fault(c, "%v is no function", c.Args[0])
+	}
+	return s.value(c.Args[0])
+}
+
+func (s scope) value(n parse.Node) reflect.Type {
+	switch n := n.(type) {
+	case *parse.DotNode:
+		return s.dot
+	case *parse.FieldNode:
+		return s.field(n, s.dot, n.Ident)
+	case *parse.VariableNode:
+		return s.field(n, s.variables[n.Ident[0]], n.Ident[1:])
+	case *parse.ChainNode:
+		return s.field(n, s.value(n.Node), n.Field)
+	case *parse.PipeNode:
+		return s.pipe(n)
+	case *parse.IdentifierNode:
+		return s.call(n, nil)
+	}
+	return nil
+}
+
+// field is the type at the end of a path of names.
+func (s scope) field(at parse.Node, t reflect.Type, path []string) reflect.Type {
+	if t == nil || len(path) == 0 {
+		return t
+	}
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	var f reflect.StructField
+	if t.Kind() == reflect.Struct {
+		f, _ = t.FieldByName(path[0])
+	}
+	if f.Type == nil || !f.IsExported() {
+		s.fault(at, "%v has no field %s; a method is called by way of the page's functions", t, path[0])
+		return nil
+	}
+	if f.Type.Kind() == reflect.Interface && s.Any != nil {
+		f.Type = s.Any
+	}
+	return s.field(at, f.Type, path[1:])
+}
+
+// call is the type of what a function returns.
+func (s scope) call(name *parse.IdentifierNode, args []reflect.Type) reflect.Type {
+	f := reflect.TypeOf(s.Functions[name.Ident])
+	if f == nil {
+		return builtIn(name.Ident, args)
+	}
+	if f.NumIn() != len(args) {
+		s.fault(name, "%s takes %d arguments, not %d", name, f.NumIn(), len(args))
+		return nil
+	}
+	for i, t := range args {
+		if in := f.In(i); t != nil && !t.AssignableTo(in) && t != reflect.PointerTo(in) {
+			s.fault(name, "%s takes %v, not %v", name, in, t)
+		}
+	}
+	return f.Out(0)
+}
+
+// builtIn is the type of what a function of templates themselves returns.
+func builtIn(name string, args []reflect.Type) reflect.Type {
+	switch name {
+	case "and", "or":
+		return args[0]
+	case "len":
+		return reflect.TypeFor[int]()
+	case "print", "printf":
+		return reflect.TypeFor[string]()
+	}
+	return reflect.TypeFor[bool]()
+}
