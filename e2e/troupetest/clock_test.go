@@ -63,6 +63,22 @@ func TestAdvanceMakesRecordsOld(t *testing.T) {
 	c.CheckAcknowledged(young)
 }
 
+// Records with dates of long ago, as fixtures have them, stay for as long as they would in Kafka:
+// until it looks for what is old, after five minutes.
+func TestRecordsOfLongAgoStayForATest(t *testing.T) {
+	c := troupetest.Start(t, troupetest.Topic("t", 1))
+	client := c.Client()
+	var records []*kgo.Record
+	for i := range 20 {
+		records = append(records, &kgo.Record{Topic: "t", Value: fmt.Append(nil, i), Timestamp: time.Unix(10_000, 0)})
+		if err := client.ProduceSync(within(t), records[i]).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		c.Advance(time.Second)
+	}
+	c.CheckAcknowledged(records...)
+}
+
 // A member that is silent for as long as its session is missed.
 func TestAdvanceMissesMembers(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
@@ -78,7 +94,7 @@ func TestAdvanceMissesMembers(t *testing.T) {
 // One clock that is wrong by years deletes nothing, and ends nobody's session.
 func TestClockJump(t *testing.T) {
 	const year = 365 * 24 * time.Hour
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 3))
+	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 3), troupetest.Setting("log.retention.check.interval.ms", "100"))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g")).PollFetches(ctx)

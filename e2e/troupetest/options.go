@@ -34,7 +34,6 @@ var settings = map[string]string{
 	"group.initial.rebalance.delay.ms":         "0",
 	"group.streams.initial.rebalance.delay.ms": "0",
 	"log.cleaner.backoff.ms":                   "100",
-	"log.retention.check.interval.ms":          "100",
 	"offsets.topic.num.partitions":             "4",
 	"replication.factor.clamp.enable":          "true",
 	"transaction.state.log.num.partitions":     "4",
