@@ -23,12 +23,23 @@ const (
 	debianSources    = "deb-src http://deb.debian.org/debian trixie main\n"
 )
 
-// TestLibrdkafkaItself runs librdkafka's own tests of rights. They call kafka-acls.sh, which is
-// Troupe's here, and without a login: the cluster lets everybody in.
+// TestLibrdkafkaItself runs librdkafka's own tests of rights, logins and administration.
 func TestLibrdkafkaItself(t *testing.T) {
 	dir := librdkafkaTests(t)
-	c := troupetest.Start(t, troupetest.Setting("authorizer.class.name", settings.StandardAuthorizer), troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
-	librdkafkaRun(t, dir, []string{"bootstrap.servers=" + c.Address(1)}, "0115_producer_auth", "0119_consumer_auth")
+	// These call kafka-acls.sh, which is Troupe's here, and without a login.
+	open := func(t *testing.T, nodes int) []string {
+		c := troupetest.Start(t, troupetest.Nodes(nodes), troupetest.Setting("authorizer.class.name", settings.StandardAuthorizer), troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
+		return []string{"bootstrap.servers=" + c.Address(1)}
+	}
+	t.Run("rights", func(t *testing.T) { librdkafkaRun(t, dir, open(t, 1), "0115_producer_auth", "0119_consumer_auth") })
+	t.Run("administration", func(t *testing.T) { librdkafkaRun(t, dir, open(t, 3), "0081_admin") })
+	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-512"} {
+		t.Run(mechanism, func(t *testing.T) {
+			h := newHouse(t, troupetest.Setting("connections.max.reauth.ms", "5000"))
+			client := []string{"bootstrap.servers=" + h.at[0], "security.protocol=SASL_SSL", "ssl.ca.location=" + h.ca, "sasl.mechanism=" + mechanism, "sasl.username=alice", "sasl.password=" + password}
+			librdkafkaRun(t, dir, client, "0135_sasl_credentials", "0142_reauthentication")
+		})
+	}
 }
 
 // librdkafkaTests returns the directory of librdkafka's tests, built.

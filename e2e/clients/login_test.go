@@ -45,7 +45,7 @@ func (h *house) Seeds() []string { return h.at }
 
 const password = "secret of alice"
 
-func newHouse(t *testing.T) *house {
+func newHouse(t *testing.T, more ...troupetest.Option) *house {
 	t.Helper()
 	dir := t.TempDir()
 	write := func(name string, parts ...[]byte) string {
@@ -77,7 +77,7 @@ func newHouse(t *testing.T) *house {
 	for name, value := range tokens.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
-	c := troupetest.Start(t, options...)
+	c := troupetest.Start(t, append(options, more...)...)
 	h := &house{Cluster: c, t: t, ca: write("ca.pem", public), at: c.AddressesAt("SASL_SSL")}
 	h.admit(kadm.NewClient(c.Client()), tokens)
 	return h
