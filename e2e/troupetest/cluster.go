@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/faults"
 	"github.com/troupe-mq/troupe/actors/remote"
@@ -30,6 +28,7 @@ type Cluster struct {
 	peers   map[metadata.NodeID]remote.Address
 	nodes   []*member // by id, from 1 on
 
+	clients  clients
 	drops    faults.Drops
 	controls controls
 	troubled []trouble // by Trouble, so far
@@ -64,14 +63,23 @@ func Start(t testing.TB, all ...Option) *Cluster {
 	return c
 }
 
-// end stops the brokers all at once: nobody is left to hand anything over to.
-func (c *Cluster) end() {
+// Close ends the cluster before its test does: first the clients that it has made, then the
+// brokers, all at once, since nobody is left to hand anything over to. Their ports are free when it
+// returns. It may be called more than once, and need not be called at all.
+func (c *Cluster) Close() {
+	c.t.Helper()
+	c.clients.close()
 	c.audit()
 	var all sync.WaitGroup
 	for _, m := range c.nodes {
 		all.Go(func() { c.stop(m, (*broker.Broker).Kill) })
 	}
 	all.Wait()
+}
+
+// end is what the end of the test does.
+func (c *Cluster) end() {
+	c.Close()
 	if c.t.Failed() && len(c.troubled) > 0 {
 		c.t.Logf("these befell the cluster, and do again with troupetest.Seed(%d): %v", c.options.seed, c.troubled)
 	}
@@ -166,19 +174,4 @@ func (c *Cluster) Restart(id int) {
 	c.stop(m, (*broker.Broker).Stop)
 	c.start(m)
 	c.awaitReady(m)
-}
-
-// metadataAge is how soon a client may ask again who leads: by kgo's own five seconds a test would
-// mostly wait.
-const metadataAge = 50 * time.Millisecond
-
-// Client makes a client of the cluster, which is closed with the test.
-func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
-	c.t.Helper()
-	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(c.Addresses()...), kgo.MetadataMinAge(metadataAge)}, c.options.client, opts)...)
-	if err != nil {
-		c.t.Fatalf("troupetest: %v", err)
-	}
-	c.t.Cleanup(client.Close)
-	return client
 }

@@ -7,8 +7,8 @@
 //	… what was acknowledged is still there …
 //	c.Restart(2)
 //
-// Clients of any kind connect to Addresses; Client makes one of franz-go. What a test does to a
-// cluster:
+// Clients of any kind connect to Addresses; Client makes one of franz-go, Admin one that
+// administers. What a test does to a cluster:
 //
 //   - faults of brokers: Stop, Kill, PowerLoss and Restart; Pause and Resume; FillDisk; Hang;
 //   - faults of networks: Partition, Isolate, Heal; Slow and SlowLink; DropNext, DropNextAnswers;
@@ -25,6 +25,6 @@
 //
 // The brokers reach each other inside the process and keep their data in memory, unless OnDisk says
 // otherwise; they begin with the settings of production but for those that only make tests slow
-// (see settings). Everything ends with the test, and leaves no goroutine, file or port behind; a
-// test that fails has the last lines of each broker's log in its own.
+// (see settings). Everything ends with the test, or at Close, and leaves no goroutine, file or port
+// behind; a test that fails has the last lines of each broker's log in its own.
 package troupetest
