@@ -66,6 +66,8 @@ func (c *Cluster) ClockJump(id int, d time.Duration) {
 // clock is the Runtime of a broker, whose time can be moved.
 type clock struct {
 	actors.Goroutines
+	call func(func()) // calls what is due: the goroutine of a timer is nobody's by itself
+
 	mu     sync.Mutex
 	passed time.Duration // beside what has by the process's clock
 	wrong  time.Duration // by how much its date and time are
@@ -96,7 +98,7 @@ func (c *clock) After(d time.Duration, f func()) actors.Timer {
 	c.alarms[a] = struct{}{}
 	a.timer = time.AfterFunc(d, func() {
 		if a.Stop() { // else it was stopped, or has been called
-			f()
+			c.call(f)
 		}
 	})
 	return a

@@ -19,7 +19,7 @@
 //   - steering: LeaderOf, MoveLeader, CoordinatorOf;
 //   - waits: AwaitInSync, AwaitGroup, AwaitLag; what never comes fails the test with what was seen
 //     last;
-//   - checks: CheckAcknowledged, CheckReplicasEqual.
+//   - checks: CheckAcknowledged, CheckReplicasEqual, CheckNoLeaks.
 //
 // Matrix runs a test with clusters and clients of several kinds.
 //

@@ -31,7 +31,7 @@ type member struct {
 
 func (c *Cluster) newMember(id int) *member {
 	c.t.Helper()
-	m := &member{id: id, dir: c.t.TempDir(), log: &tail{}, faults: faults.Faults{Dropped: &c.drops, Spared: ownClient}, clock: clock{passed: -headStart, alarms: map[*alarm]struct{}{}}}
+	m := &member{id: id, dir: c.t.TempDir(), log: &tail{}, faults: faults.Faults{Dropped: &c.drops, Spared: ownClient}, clock: clock{call: c.labelled, passed: -headStart, alarms: map[*alarm]struct{}{}}}
 	if name := c.options.release; name != "" {
 		var err error
 		if m.faults.Release, err = faults.ParseRelease(name); err != nil {
@@ -83,7 +83,9 @@ func (c *Cluster) config(m *member) broker.Config {
 func (c *Cluster) start(m *member) {
 	c.t.Helper()
 	for deadline := time.Now().Add(patience); ; <-time.After(10 * time.Millisecond) {
-		b, err := broker.Start(c.t.Context(), c.config(m))
+		var b *broker.Broker
+		var err error
+		c.labelled(func() { b, err = broker.Start(c.t.Context(), c.config(m)) })
 		if err == nil {
 			m.broker, m.address, m.others = b, b.Addresses().Kafka[0].Advertised, nil
 			for _, l := range b.Addresses().Kafka[1:] {

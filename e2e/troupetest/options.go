@@ -20,6 +20,8 @@ type options struct {
 	listeners []string // besides PLAINTEXT
 	client    []kgo.Opt
 	seed      uint64 // of Trouble
+
+	goneWithin time.Duration // what is there for longer has leaked
 }
 
 type topic struct {
@@ -40,7 +42,7 @@ var settings = map[string]string{
 }
 
 func optionsOf(all []Option) options {
-	o := options{nodes: 1, settings: maps.Clone(settings), seed: uint64(time.Now().UnixNano())}
+	o := options{nodes: 1, settings: maps.Clone(settings), seed: uint64(time.Now().UnixNano()), goneWithin: goneWithin}
 	for _, option := range all {
 		option(&o)
 	}
