@@ -17,6 +17,11 @@ func (c *Cluster) Advance(d time.Duration) {
 	if d < 0 {
 		c.t.Fatalf("troupetest: time does not go back by %s: ClockJump sets one clock wrong", -d)
 	}
+	c.note("Advance", d)
+	c.advance(d)
+}
+
+func (c *Cluster) advance(d time.Duration) {
 	for _, m := range c.nodes { // all of them first: brokers ask each other what time it is
 		m.clock.pass(d)
 	}
@@ -44,12 +49,12 @@ func (c *Cluster) hurry() {
 			case <-m.broker.Ready():
 				ready = true
 			case <-time.After(quickly):
-				c.Advance(quickStep)
+				c.advance(quickStep)
 				left -= quickStep
 			}
 		}
 	}
-	c.Advance(left)
+	c.advance(left)
 }
 
 // Now is the time by the clock of the first broker. Records whose age matters after Advance are
@@ -60,6 +65,7 @@ func (c *Cluster) Now() time.Time { return c.nodes[0].clock.Now() }
 // negative, backwards. How long something lasts is measured as before.
 func (c *Cluster) ClockJump(id int, d time.Duration) {
 	c.t.Helper()
+	c.note("ClockJump", id, d)
 	c.node(id).clock.set(d)
 }
 

@@ -31,14 +31,20 @@ type Cluster struct {
 	clients  clients
 	drops    faults.Drops
 	controls controls
-	troubled []trouble // by Trouble, so far
+
+	began  time.Time
+	events tail // what was done to it
 }
 
 // Start starts a cluster and waits until it serves clients and its topics have leaders. It ends
 // with the test.
 func Start(t testing.TB, all ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, options: optionsOf(all), network: broker.NewNetwork(), peers: make(map[metadata.NodeID]remote.Address)}
+	options, err := optionsOf(all)
+	if err != nil {
+		t.Fatalf("troupetest: %v", err)
+	}
+	c := &Cluster{t: t, options: options, began: time.Now(), network: broker.NewNetwork(), peers: make(map[metadata.NodeID]remote.Address)}
 	if c.options.nodes < 1 {
 		t.Fatalf("troupetest: a cluster of %d nodes", c.options.nodes)
 	}
@@ -72,6 +78,7 @@ func (c *Cluster) Close() {
 	c.audit()
 	var all sync.WaitGroup
 	for _, m := range c.nodes {
+		m.noteStatus() // the test may yet fail
 		all.Go(func() { c.stop(m, (*broker.Broker).Kill) })
 	}
 	all.Wait()
@@ -80,13 +87,8 @@ func (c *Cluster) Close() {
 // end is what the end of the test does.
 func (c *Cluster) end() {
 	c.Close()
-	if c.t.Failed() && len(c.troubled) > 0 {
-		c.t.Logf("these befell the cluster, and do again with troupetest.Seed(%d): %v", c.options.seed, c.troubled)
-	}
 	if c.t.Failed() {
-		for _, m := range c.nodes {
-			c.t.Logf("node %d ended with:\n%s", m.id, m.log)
-		}
+		c.report()
 	}
 }
 
@@ -134,18 +136,20 @@ func (c *Cluster) AddressesAt(listener string) []string {
 // Log is the end of a broker's log.
 func (c *Cluster) Log(id int) string {
 	c.t.Helper()
-	return c.node(id).log.String()
+	return c.node(id).log.last(shownLines)
 }
 
 // Stop stops a broker in good order: it hands its leaderships over first.
 func (c *Cluster) Stop(id int) {
 	c.t.Helper()
+	c.note("Stop", id)
 	c.stop(c.node(id), (*broker.Broker).Stop)
 }
 
 // Kill stops a broker that hands nothing over: the others have to notice, and elect.
 func (c *Cluster) Kill(id int) {
 	c.t.Helper()
+	c.note("Kill", id)
 	c.stop(c.node(id), (*broker.Broker).Kill)
 }
 
@@ -170,6 +174,7 @@ func (c *Cluster) stop(m *member, how func(*broker.Broker, context.Context) erro
 // serves clients. One that runs is stopped before.
 func (c *Cluster) Restart(id int) {
 	c.t.Helper()
+	c.note("Restart", id)
 	m := c.node(id)
 	c.stop(m, (*broker.Broker).Stop)
 	c.start(m)

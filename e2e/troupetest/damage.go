@@ -20,6 +20,7 @@ import (
 // may cost the broker more than one log.
 func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
 	c.t.Helper()
+	c.note("CorruptTail", id, topic, partition)
 	m := c.node(id)
 	if m.broker != nil || m.image == nil {
 		c.t.Fatalf("troupetest: node %d runs, or never did: Stop it before its disk is damaged", id)

@@ -26,5 +26,9 @@
 // The brokers reach each other inside the process and keep their data in memory, unless OnDisk says
 // otherwise; they begin with the settings of production but for those that only make tests slow
 // (see settings). Everything ends with the test, or at Close, and leaves no goroutine, file or port
-// behind; a test that fails has the last lines of each broker's log in its own.
+// behind.
+//
+// A test that fails is told what was done to the cluster, the last lines of each broker's log, and
+// the command that repeats it with the same Seed. Longer logs and the status of each broker are in
+// the test's ArtifactDir, which go test -artifacts keeps.
 package troupetest

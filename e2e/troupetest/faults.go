@@ -15,6 +15,12 @@ import (
 // Partition cuts the network between two brokers, both ways. Clients still reach both.
 func (c *Cluster) Partition(a, b int) {
 	c.t.Helper()
+	c.note("Partition", a, b)
+	c.cut(a, b)
+}
+
+func (c *Cluster) cut(a, b int) {
+	c.t.Helper()
 	from, to := metadata.NodeID(c.node(a).id), metadata.NodeID(c.node(b).id)
 	c.network.Cut(from, to)
 	c.network.Cut(to, from)
@@ -23,21 +29,28 @@ func (c *Cluster) Partition(a, b int) {
 // Isolate cuts a broker off from all others. Clients still reach it.
 func (c *Cluster) Isolate(id int) {
 	c.t.Helper()
+	c.note("Isolate", id)
+	c.cutOff(id)
+}
+
+func (c *Cluster) cutOff(id int) {
+	c.t.Helper()
 	for other := range c.nodes {
 		if other+1 != id {
-			c.Partition(id, other+1)
+			c.cut(id, other+1)
 		}
 	}
 }
 
 // Heal ends all that Partition and Isolate have cut.
 func (c *Cluster) Heal() {
+	c.note("Heal")
 	for _, m := range c.nodes {
 		c.network.Rejoin(metadata.NodeID(m.id))
 	}
 	for _, m := range c.nodes {
 		if m.gate.isShut() {
-			c.Isolate(m.id) // it is paused, which Resume ends
+			c.cutOff(m.id) // it is paused, which Resume ends
 		}
 	}
 }
@@ -46,19 +59,21 @@ func (c *Cluster) Heal() {
 // neither clients nor other brokers, and closes no connection. Resume has it go on.
 func (c *Cluster) Pause(id int) {
 	c.t.Helper()
+	c.note("Pause", id)
 	c.node(id).gate.shut()
-	c.Isolate(id)
+	c.cutOff(id)
 }
 
 // Resume ends Pause, and what Partition has cut around the broker.
 func (c *Cluster) Resume(id int) {
 	c.t.Helper()
+	c.note("Resume", id)
 	m := c.node(id)
 	m.gate.open()
 	c.network.Rejoin(metadata.NodeID(m.id))
 	for _, other := range c.nodes {
 		if other != m && other.gate.isShut() {
-			c.Partition(id, other.id)
+			c.cut(id, other.id)
 		}
 	}
 }
@@ -71,6 +86,7 @@ var errPower = errors.New("troupetest: the power is gone")
 // on its way to the disk.
 func (c *Cluster) PowerLoss(id int) {
 	c.t.Helper()
+	c.note("PowerLoss", id)
 	m := c.node(id)
 	m.dying.Store(true)
 	m.unpower(errPower)

@@ -11,6 +11,7 @@ import (
 // a recovery in which its coordinator lost its log. No client can bring it about.
 func (c *Cluster) Hang(topic string, partition int32, producer int64) {
 	c.t.Helper()
+	c.note("Hang", topic, partition, producer)
 	b := batch.Build([]batch.Record{{Value: []byte("x"), Timestamp: time.Now().Add(-time.Hour).UnixMilli()}})
 	b.SetProducer(producer, 0, 0)
 	b.SetTransaction(true, false)

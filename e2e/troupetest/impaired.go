@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/space"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -15,6 +16,7 @@ import (
 // line. 0 ends that.
 func (c *Cluster) Slow(id int, d time.Duration) {
 	c.t.Helper()
+	c.note("Slow", id, d)
 	c.node(id).faults.Slow(d)
 }
 
@@ -22,6 +24,7 @@ func (c *Cluster) Slow(id int, d time.Duration) {
 // is replicated over it takes longer; clients are answered as soon as a majority has a record.
 func (c *Cluster) SlowLink(a, b int, d time.Duration) {
 	c.t.Helper()
+	c.note("SlowLink", a, b, d)
 	from, to := metadata.NodeID(c.node(a).id), metadata.NodeID(c.node(b).id)
 	c.network.Delay(from, to, d)
 	c.network.Delay(to, from, d)
@@ -29,22 +32,30 @@ func (c *Cluster) SlowLink(a, b int, d time.Duration) {
 
 // DropNext has the next n requests of an API, such as int16(kmsg.Produce), never arrive, whichever
 // broker they are for: the connection ends in place of an answer.
-func (c *Cluster) DropNext(key int16, n int) { c.drops.Requests(key, n) }
+func (c *Cluster) DropNext(key int16, n int) {
+	c.note("DropNext", kmsg.NameForKey(key), n)
+	c.drops.Requests(key, n)
+}
 
 // DropNextAnswers has the next n requests of an API carried out, and the connection end in place of
 // the answer: the client cannot know whether they were.
-func (c *Cluster) DropNextAnswers(key int16, n int) { c.drops.Answers(key, n) }
+func (c *Cluster) DropNextAnswers(key int16, n int) {
+	c.note("DropNextAnswers", kmsg.NameForKey(key), n)
+	c.drops.Answers(key, n)
+}
 
 // FillDisk has a broker find its disk full, and do as brokers do then: it refuses what clients want
 // to write, and hands its leaderships to those that have room. EmptyDisk ends that.
 func (c *Cluster) FillDisk(id int) {
 	c.t.Helper()
+	c.note("FillDisk", id)
 	c.fill(id, true)
 }
 
 // EmptyDisk gives a broker room again that FillDisk has taken.
 func (c *Cluster) EmptyDisk(id int) {
 	c.t.Helper()
+	c.note("EmptyDisk", id)
 	c.fill(id, false)
 }
 

@@ -27,6 +27,7 @@ type member struct {
 	others  []string        // of the other listeners, in the order of the options
 	broker  *broker.Broker  // nil while it is down
 	image   *metadata.Image // the metadata as it knew them when it was stopped last
+	status  status          // as it was at Close
 }
 
 func (c *Cluster) newMember(id int) *member {
@@ -88,6 +89,7 @@ func (c *Cluster) start(m *member) {
 		c.labelled(func() { b, err = broker.Start(c.t.Context(), c.config(m)) })
 		if err == nil {
 			m.broker, m.address, m.others = b, b.Addresses().Kafka[0].Advertised, nil
+			m.status = status{}
 			for _, l := range b.Addresses().Kafka[1:] {
 				m.others = append(m.others, l.Advertised)
 			}

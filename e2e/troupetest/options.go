@@ -1,7 +1,10 @@
 package troupetest
 
 import (
+	"fmt"
 	"maps"
+	"os"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -41,12 +44,21 @@ var settings = map[string]string{
 	"transaction.state.log.num.partitions":     "4",
 }
 
-func optionsOf(all []Option) options {
+// seedVariable names the seed of clusters that have no option Seed.
+const seedVariable = "TROUPETEST_SEED"
+
+func optionsOf(all []Option) (options, error) {
 	o := options{nodes: 1, settings: maps.Clone(settings), seed: uint64(time.Now().UnixNano()), goneWithin: goneWithin}
+	if seed := os.Getenv(seedVariable); seed != "" {
+		var err error
+		if o.seed, err = strconv.ParseUint(seed, 10, 64); err != nil {
+			return o, fmt.Errorf("%s is a whole number, and not %q", seedVariable, seed)
+		}
+	}
 	for _, option := range all {
 		option(&o)
 	}
-	return o
+	return o, nil
 }
 
 // Nodes is how many brokers there are, one by default.
@@ -77,7 +89,8 @@ func ClientOptions(all ...kgo.Opt) Option {
 	return func(o *options) { o.client = append(o.client, all...) }
 }
 
-// Seed is what Trouble draws its faults by: the same ones each time.
+// Seed is what Trouble draws its faults by: the same ones each time. Without it the seed is
+// what the variable TROUPETEST_SEED says, or else another one for each cluster.
 func Seed(n uint64) Option { return func(o *options) { o.seed = n } }
 
 // OnDisk has the brokers keep their data in directories of the test instead of in memory, synced as

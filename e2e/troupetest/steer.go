@@ -26,6 +26,7 @@ func (c *Cluster) LeaderOf(topic string, partition int32) (leader int) {
 // preferred leader, to which leadership returns.
 func (c *Cluster) MoveLeader(topic string, partition int32, to int) {
 	c.t.Helper()
+	c.note("MoveLeader", topic, partition, to)
 	c.await(fmt.Sprintf("node %d to lead %s", to, name(topic, partition)), func(ctx context.Context, admin *kadm.Client) error {
 		p, err := partitionOf(ctx, admin, topic, partition)
 		switch {

@@ -5,8 +5,11 @@ import (
 	"sync"
 )
 
-// tailLines is how many lines of a broker's log are kept.
-const tailLines = 100
+// So many lines of a log are kept for the artifacts of a test, and so many are shown in its output.
+const (
+	keptLines  = 10_000
+	shownLines = 100
+)
 
 // tail keeps the last lines written to it, a line a write, as slog does it.
 type tail struct {
@@ -18,16 +21,16 @@ type tail struct {
 func (l *tail) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.lines) == tailLines {
-		l.lines = append(l.lines[:0], l.lines[1:]...)
+	if len(l.lines) == keptLines {
+		l.lines = l.lines[1:]
 	}
 	l.lines = append(l.lines, string(b))
 	return len(b), nil
 }
 
-// String is what is kept.
-func (l *tail) String() string {
+// last are the newest lines, at most n.
+func (l *tail) last(n int) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return strings.Join(l.lines, "")
+	return strings.Join(l.lines[max(len(l.lines)-n, 0):], "")
 }

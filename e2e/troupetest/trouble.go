@@ -15,12 +15,12 @@ import (
 // that is to live with any of them is used meanwhile, by other goroutines. The next one comes when
 // the one before is over and all replicas are in sync again: three brokers can always go on.
 //
-// The faults are drawn by the cluster's Seed. A test that fails says which it was, and meets the
-// same ones again with it.
+// The faults are drawn by the cluster's Seed. A test that fails says which it was, in a command
+// by which it meets the same ones again.
 func (c *Cluster) Trouble(faults int) {
 	c.t.Helper()
 	for i, t := range schedule(c.options.seed, len(c.nodes), faults) {
-		c.troubled = append(c.troubled, t)
+		c.note("Trouble", t)
 		t.kind.begin(c, t.node)
 		select {
 		case <-time.After(t.lasts):

@@ -1,0 +1,92 @@
+package troupetest
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// artifacts are the directories that the clusters of a test have left.
+func artifacts(t *testing.T) []string {
+	t.Helper()
+	dirs, err := filepath.Glob(filepath.Join(t.ArtifactDir(), "cluster-*"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dirs
+}
+
+// A test that fails, even after it has closed its cluster, is told all about that, and how it is
+// repeated.
+func TestAFailureLeavesArtifacts(t *testing.T) {
+	t.Setenv(seedVariable, "42")
+	f := mayFail(t)
+	c := Start(f, Nodes(3))
+	c.Slow(1, time.Millisecond)
+	c.Kill(2)
+	c.Pause(3)
+	c.Close()
+	f.Errorf("it fails")
+	f.end()
+	dirs := artifacts(t)
+	if len(dirs) != 1 {
+		t.Fatalf("%v:\n%s", dirs, &f.said)
+	}
+	const only = " -run '^TestAFailureLeavesArtifacts$' github.com/troupe-mq/troupe/e2e/troupetest\n"
+	for name, wanted := range map[string][]string{
+		"repeat.txt":  {"TROUPETEST_SEED=42", only},
+		"faults.txt":  {"s Slow(1, 1ms)\n", "s Kill(2)\n", "s Pause(3)\n"},
+		"node-1.json": {`"Running": true`, `"Node": 1`},
+		"node-2.json": {`"Running": false`},
+		"node-3.json": {`"Paused": true`},
+		"node-2.log":  {"link to a node changed"},
+	} {
+		text, err := os.ReadFile(filepath.Join(dirs[0], name))
+		for _, want := range wanted {
+			if !strings.Contains(string(text), want) {
+				t.Errorf("%s has no %q (%v):\n%s", name, want, err, text)
+			}
+		}
+	}
+	for _, want := range []string{"node 3 ended with", "Kill(2)", dirs[0], only} {
+		if !strings.Contains(f.said.String(), want) {
+			t.Errorf("nothing is said of %q:\n%s", want, &f.said)
+		}
+	}
+}
+
+func TestSuccessLeavesNoArtifacts(t *testing.T) {
+	f := mayFail(t)
+	Start(f)
+	f.end()
+	if dirs := artifacts(t); len(dirs) > 0 || f.said.Len() > 0 {
+		t.Errorf("%v:\n%s", dirs, &f.said)
+	}
+}
+
+// The option says what the seed is, before the environment, where it has to be a number.
+func TestWhereTheSeedIsFrom(t *testing.T) {
+	t.Setenv(seedVariable, "42")
+	if o, err := optionsOf([]Option{Seed(7)}); err != nil || o.seed != 7 {
+		t.Errorf("%d: %v", o.seed, err)
+	}
+	t.Setenv(seedVariable, "many")
+	if _, err := optionsOf(nil); err == nil {
+		t.Error("a word is taken for a seed")
+	}
+}
+
+func TestTheCommandThatRepeats(t *testing.T) {
+	for want, r := range map[string]run{
+		`TROUPETEST_SEED=1 go test -count=1 -artifacts -race -run '^TestA$/^it\x27s_2\.8$' a/b`: {test: "TestA/it's_2.8", flags: []string{"-race"}},
+		`TROUPETEST_SEED=1 go test -count=1 -artifacts -run '^$' -bench '^BenchmarkA$' a/b`:     {test: "BenchmarkA"},
+		`$env:TROUPETEST_SEED=1; go test -count=1 -artifacts -run '^TestA$' a/b`:                {test: "TestA", windows: true},
+	} {
+		r.seed, r.pkg = 1, "a/b"
+		if got := r.command(); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}
