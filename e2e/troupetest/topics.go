@@ -2,6 +2,7 @@ package troupetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -19,8 +20,11 @@ func (c *Cluster) CreateTopic(name string, partitions int32) {
 	defer cancel()
 	client := c.admin(c.Addresses()...)
 	defer client.Close()
-	made, err := kadm.NewClient(client).CreateTopic(ctx, partitions, int16(min(len(c.nodes), 3)), nil, name)
-	if err != nil || made.Err != nil {
+	err := insist(ctx, func() error {
+		_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, int16(min(len(c.nodes), 3)), nil, name)
+		return err
+	})
+	if err != nil {
 		c.t.Fatalf("troupetest: topic %s: %v", name, err)
 	}
 	for _, m := range c.nodes {
@@ -28,6 +32,18 @@ func (c *Cluster) CreateTopic(name string, partitions int32) {
 			c.awaitLeaders(ctx, m, name)
 		}
 	}
+}
+
+// insist tries to create a topic until it is told more than that the time was up. On a busy machine
+// that is told when the leader of the metadata changes, and the topic may be there or not.
+func insist(ctx context.Context, create func() error) error {
+	err := create()
+	for errors.Is(err, kerr.RequestTimedOut) && ctx.Err() == nil {
+		if err = create(); errors.Is(err, kerr.TopicAlreadyExists) {
+			return nil
+		}
+	}
+	return err
 }
 
 // awaitLeaders waits until a broker knows leaders of all partitions of a topic.
