@@ -44,10 +44,11 @@ tasks:
     cmds: [{task: unit}, {task: 'e2e:first'}, {task: 'bench:alive'}]
 
   unit:
-    desc: Unit tests with the race detector, and once more those that it cannot run
+    desc: Unit tests and twenty clusters in one process with the race detector, and once more those that it cannot run
     cmds:
       - task: race:tools
       - 'race=-race; [ "$(go env CGO_ENABLED)" = 1 ] || { race=; echo "no C compiler, which the race detector needs: the tests run without it" >&2; }; go test $race -timeout 15m $(go list ./... | grep -v /e2e)'
+      - '[ "$(go env CGO_ENABLED)" != 1 ] || go test -race -timeout 10m -run "^TestManyAtOnce\$" ./e2e/troupetest' # all below it is compiled by now; task e2e runs it without
       - |
         packages="./actors/api ./actors/broker ./actors/node ./actors/remote ./protocol ./protocol/batch ./storage/badger ./storage/badger/tree ./storage/commitlog"
         tests=$(grep -rl '^//go:build !race' --include='*_test.go' $packages | xargs sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' | paste -sd '|' -)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"go.uber.org/goleak"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
@@ -68,30 +67,6 @@ func TestKillAndRestart(t *testing.T) {
 			consume(t, c.Client(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("g"), fromStart), 300)
 			c.Restart(next)
 		})
-	}
-}
-
-// Clusters of one process know nothing of each other, and nothing is left of them. With
-// -parallel 20 all are there at once.
-func TestManyAtOnce(t *testing.T) {
-	running := goleak.IgnoreCurrent()
-	t.Run("all", func(t *testing.T) {
-		for i := range 20 {
-			t.Run(fmt.Sprint(i), func(t *testing.T) {
-				t.Parallel()
-				c := troupetest.Start(t, troupetest.Nodes(1+2*(i%2)), troupetest.Topic("t", 2))
-				produce(t, c.Client(), "t", 0, 10*(i+1))
-				client := c.Client(kgo.ConsumeTopics("t"), fromStart)
-				consume(t, client, 10*(i+1))
-			})
-		}
-	})
-	err := goleak.Find(running)
-	for deadline := time.Now().Add(20 * time.Second); err != nil && time.Now().Before(deadline); {
-		err = goleak.Find(running)
-	}
-	if err != nil {
-		t.Error(err)
 	}
 }
 
