@@ -246,6 +246,10 @@ tasks:
     deps: [build]
     cmds: ['go run ./e2e/bench restart {{.CLI_ARGS}}']
 
+  bench:troupetest:
+    desc: A cluster of three in a test, 50 times - until its first write is acknowledged (goal at p95, 300 ms), and Close (50 ms)
+    cmds: ["go test -timeout 10m -run '^$' -bench 'BenchmarkFirstWrite$' -benchtime 50x ./e2e/troupetest"]
+
   fuzz:
     desc: Fuzz the readers of what clients and nodes send, a minute each
     cmds:

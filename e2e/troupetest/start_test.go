@@ -25,23 +25,24 @@ func (r *round) end() {
 }
 
 // How long a test waits for the first record that three brokers have acknowledged, from nothing on,
-// and for the end of it all.
+// and for Close. The goals are 300 ms and 50 ms at the 95th percentile: task bench:troupetest.
 func BenchmarkFirstWrite(b *testing.B) {
-	var all, ends []time.Duration
+	var writes, closes []time.Duration
 	for b.Loop() {
 		r, from := &round{TB: b}, time.Now()
 		c := troupetest.Start(r, troupetest.Nodes(3), troupetest.Topic("t", 1))
 		if err := c.Client().ProduceSync(b.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
 			b.Fatal(err)
 		}
-		all, from = append(all, time.Since(from)), time.Now()
+		writes, from = append(writes, time.Since(from)), time.Now()
+		c.Close()
+		closes = append(closes, time.Since(from))
 		r.end()
-		ends = append(ends, time.Since(from))
 	}
-	for what, all := range map[string][]time.Duration{"": all, "end-": ends} {
+	for what, all := range map[string][]time.Duration{"write": writes, "close": closes} {
 		slices.Sort(all)
-		b.ReportMetric(float64(all[len(all)/2].Milliseconds()), what+"p50-ms")
-		b.ReportMetric(float64(all[len(all)*95/100].Milliseconds()), what+"p95-ms")
+		b.ReportMetric(all[len(all)/2].Seconds()*1000, what+"-p50-ms")
+		b.ReportMetric(all[len(all)*95/100].Seconds()*1000, what+"-p95-ms")
 	}
 }
 
