@@ -1,6 +1,6 @@
 // Package faults does to a running node what a test wants done: its clients' requests are dropped
-// or answered late, its disk is full, and it passes for an older broker. A node that is started
-// without it knows nothing of it.
+// or answered late, its disk is full, its links are cut, and it passes for an older broker. A node
+// that is started without it knows nothing of it.
 package faults
 
 import (
@@ -28,6 +28,7 @@ type Faults struct {
 	full  atomic.Bool
 	off   atomic.Bool  // the disk has no power
 	looks atomic.Int64 // at the disk, ever
+	cuts  cuts
 }
 
 // World is a world whose nodes have the faults.
@@ -38,6 +39,7 @@ func (f *Faults) World(w node.World) node.World {
 		return w.Server(o)
 	}
 	inside.Store = f.store(w.Store)
+	inside.Links = f.cuts.around(w.Links)
 	return inside
 }
 

@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Handler has the faults set over HTTP, by POST: /slow?by=300ms, /disk?full=true and
-// /drop?api=Produce&next=1&what=answer. Who may ask is for whoever serves it to say.
+// Handler has the faults set over HTTP, by POST: /slow?by=300ms, /disk?full=true,
+// /drop?api=Produce&next=1&what=answer and /cut?from=2&from=3. Who may ask is for whoever serves it
+// to say.
 func (f *Faults) Handler() http.Handler {
 	m := http.NewServeMux()
-	for path, do := range map[string]func(*http.Request) error{"/slow": f.slowed, "/disk": f.filled, "/drop": f.dropped} {
+	for path, do := range map[string]func(*http.Request) error{"/slow": f.slowed, "/disk": f.filled, "/drop": f.dropped, "/cut": f.cut} {
 		m.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 			if err := do(r); err != nil {
 				http.Error(w, err.Error(), http.StatusBadRequest)
@@ -63,6 +66,29 @@ func (f *Faults) dropped(r *http.Request) error {
 		return fmt.Errorf("what is dropped is the request or the answer, and not %q", what)
 	}
 	return nil
+}
+
+func (f *Faults) cut(r *http.Request) error {
+	if err := r.ParseForm(); err != nil {
+		return err
+	}
+	peers, err := ParseNodes(r.Form["from"])
+	if err == nil {
+		f.CutFrom(peers...)
+	}
+	return err
+}
+
+// ParseNodes reads the ids of nodes.
+func ParseNodes(all []string) (ids []metadata.NodeID, err error) {
+	for _, text := range all {
+		id, err := strconv.ParseUint(text, 10, 31)
+		if err != nil {
+			return nil, fmt.Errorf("a node is named by its id, and not %q", text)
+		}
+		ids = append(ids, metadata.NodeID(id))
+	}
+	return ids, nil
 }
 
 // keyOf finds an API by its name.
