@@ -40,8 +40,8 @@ The nodes share the memory that one node would take. Ctrl-C stops them in good o
 It is made for development: groups do not wait for more members before they begin, and a topic that asks for more
 replicas than there are nodes gets as many as there are, and a warning. --set says otherwise.
 
-What a program does when a node hangs, dies, is slow or has no room, or an answer is lost, is seen by asking for that
-over HTTP, on this machine only: curl http://127.0.0.1:9097 (the first node's port +5) says how.
+What a program does when a node hangs, dies, is cut off, is slow or has no room, or an answer is lost, is seen by asking
+for that over HTTP, on this machine only: curl http://127.0.0.1:9097 (the first node's port +5) says how.
 
 A test in any language starts it with --ports auto --print json --until-stdin-closes, reads one line, which names the
 addresses, and closes the pipe at its end; if the test dies, so does the cluster.`,
@@ -73,9 +73,15 @@ addresses, and closes the pipe at its end; if the test dies, so does the cluster
 
 // devNodeCommand is what a cluster on this machine runs its nodes by: `troupe server`, with faults.
 func devNodeCommand() *cobra.Command {
-	release := ""
+	var release string
+	var cut []string
 	c := nodeCommand(func() (f *faults.Faults, err error) {
 		f = &faults.Faults{Dropped: &faults.Drops{}}
+		peers, err := faults.ParseNodes(cut)
+		if err != nil {
+			return nil, fmt.Errorf("--cut-from: %w", err)
+		}
+		f.CutFrom(peers...)
 		if release != "" {
 			f.Release, err = faults.ParseRelease(release)
 		}
@@ -83,6 +89,7 @@ func devNodeCommand() *cobra.Command {
 	})
 	c.Use, c.Short, c.Hidden = "node", "Run a node of troupe dev", true
 	c.Flags().StringVar(&release, "as-version", "", "the release of Kafka that it says it is")
+	c.Flags().StringArrayVar(&cut, "cut-from", nil, "a node that it does not reach")
 	return c
 }
 

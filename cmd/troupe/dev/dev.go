@@ -48,6 +48,7 @@ type Node struct {
 
 	Memory  int64
 	Release string
+	CutFrom []int // nodes that it does not reach when it starts
 }
 
 // portsEach is how far apart the nodes' ports are; portsUsed how many of them a node takes.
@@ -70,6 +71,9 @@ func (n Node) ServerArgs() []string {
 	}
 	if n.Release != "" {
 		args = append(args, "--as-version="+n.Release)
+	}
+	for _, id := range n.CutFrom {
+		args = append(args, fmt.Sprintf("--cut-from=%d", id))
 	}
 	if n.Memory > 0 {
 		args = append(args, fmt.Sprintf("--memory=%d", n.Memory))

@@ -20,6 +20,7 @@ const (
 // cluster is what runs.
 type cluster struct {
 	options  Options
+	nodes    []Node
 	out      *lines
 	died     chan *child
 	again    chan Node
@@ -27,6 +28,8 @@ type cluster struct {
 	ready    bool
 	revived  map[int]revival // by the node's id
 	down     map[int]bool    // by the node's id: it is to stay so
+	cuts     cuts
+	telling  sync.Mutex // held while nodes are told their cuts: the newest are told last
 
 	context context.Context
 	asked   chan func()   // what the goroutine of Run is to do
@@ -64,7 +67,7 @@ func Run(ctx context.Context, o Options, signals <-chan os.Signal) error {
 		return err
 	}
 	c := &cluster{
-		options: o, out: &lines{w: o.Out, color: o.Color},
+		options: o, nodes: nodes, cuts: cuts{}, out: &lines{w: o.Out, color: o.Color},
 		died: make(chan *child, len(nodes)), again: make(chan Node, len(nodes)), children: map[int]*child{}, revived: map[int]revival{},
 		down: map[int]bool{}, context: ctx, asked: make(chan func()), ended: make(chan struct{}),
 	}
@@ -120,6 +123,7 @@ func (c *cluster) run(nodes []Node, signals <-chan os.Signal) error {
 }
 
 func (c *cluster) start(n Node) error {
+	n.CutFrom = c.cuts.of(n)
 	started, err := start(c.options, n, c.out, c.died)
 	if err == nil {
 		c.children[n.ID] = started
