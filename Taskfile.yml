@@ -250,6 +250,12 @@ tasks:
     desc: A cluster of three in a test, 50 times - until its first write is acknowledged (goal at p95, 300 ms), and Close (50 ms)
     cmds: ["go test -timeout 10m -run '^$' -bench 'BenchmarkFirstWrite$' -benchtime 50x ./e2e/troupetest"]
 
+  bench:footprint:
+    desc: The binary as it is released - its size, how long it takes to start, and the memory of an idle node
+    cmds:
+      - CGO_ENABLED=0 go build -tags grpcnotrace -ldflags '-s -w' -o .task/bin/troupe-stripped ./cmd/troupe
+      - go run ./e2e/bench footprint --binary .task/bin/troupe-stripped {{.CLI_ARGS}}
+
   fuzz:
     desc: Fuzz the readers of what clients and nodes send, a minute each
     cmds:

@@ -17,7 +17,7 @@ import (
 func main() {
 	c := measure.Command()
 	c.AddCommand(versus.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.DoorsCommand(), cases.DisturbCommand(), cases.StormCommand(), cases.OthersCommand(), cases.DistanceCommand(),
-		cases.HourCommand())
+		cases.HourCommand(), cases.FootprintCommand())
 	if err := c.Execute(); err != nil {
 		os.Exit(1)
 	}
