@@ -77,9 +77,23 @@ tasks:
     cmds: ["go test -timeout 30m -p 2 $(go list ./e2e/... | grep -v '/e2e$')"]
 
   e2e:first:
-    desc: What a newcomer does first, in Python, whose client needs no compiler - the README's own program, the example of a test
-    deps: [build]
-    cmds: ["go test -tags clients -timeout 10m -run 'TestClients/readme/python|TestExamples/pytest' ./e2e/clients"]
+    desc: What a newcomer does first - the first message of the README in each language, from its own text, and the examples of tests
+    deps: [build, 'first:tools']
+    cmds: ["go test -tags clients -timeout 20m -run 'TestClients/readme|TestExamples/(pytest|node|junit)' ./e2e/clients"] # Rust's compiles for minutes: e2e:clients
+
+  e2e:newcomer:
+    desc: The README word for word in empty homes - go install, and a first message in each language with today's clients - and how long each takes (ten minutes)
+    deps: ['first:tools']
+    cmds: ['go test -tags newcomer -count=1 -timeout 30m -v ./e2e/newcomer {{.CLI_ARGS}}']
+
+  first:tools:
+    desc: The languages of the README's first messages, Debian's where there are none
+    run: once
+    vars:
+      MISSING:
+        sh: 'for t in javac:default-jdk-headless mvn:maven node:nodejs npm:npm kcat:kcat; do command -v ${t%:*} >/dev/null || printf "%s " ${t#*:}; done'
+    status: ['[ -z "{{.MISSING}}" ]']
+    cmds: ['i="apt-get -o DPkg::Lock::Timeout=300 install -y -q --no-install-recommends {{.MISSING}}"; $i || { apt-get update -q && $i; }']
 
   e2e:windows:
     desc: What there is of Troupe on Windows, under Wine - the command line, the cluster in a test (some minutes; Debian, amd64)
@@ -236,6 +250,12 @@ tasks:
     deps: [build]
     cmds: ['go run ./e2e/bench storm {{.CLI_ARGS}}']
 
+  bench:footprint:
+    desc: The binary as it is released - its size, how long it takes to start, and the memory of an idle node
+    cmds:
+      - CGO_ENABLED=0 go build -tags grpcnotrace -ldflags '-s -w' -o .task/bin/troupe-stripped ./cmd/troupe
+      - go run ./e2e/bench footprint --binary .task/bin/troupe-stripped {{.CLI_ARGS}}
+
   bench:hour:
     desc: An hour of a producer, a group and a reader who catches up - p99.9 by the minute (-- --plot hour.svg)
     deps: [build]
@@ -249,12 +269,6 @@ tasks:
   bench:troupetest:
     desc: A cluster of three in a test, 50 times - until its first write is acknowledged (goal at p95, 300 ms), and Close (50 ms)
     cmds: ["go test -timeout 10m -run '^$' -bench 'BenchmarkFirstWrite$' -benchtime 50x ./e2e/troupetest"]
-
-  bench:footprint:
-    desc: The binary as it is released - its size, how long it takes to start, and the memory of an idle node
-    cmds:
-      - CGO_ENABLED=0 go build -tags grpcnotrace -ldflags '-s -w' -o .task/bin/troupe-stripped ./cmd/troupe
-      - go run ./e2e/bench footprint --binary .task/bin/troupe-stripped {{.CLI_ARGS}}
 
   fuzz:
     desc: Fuzz the readers of what clients and nodes send, a minute each
@@ -316,6 +330,6 @@ tasks:
     cmds:
       - 'test -z "$(gofmt -l . | tee /dev/stderr)"'
       - go vet ./...
-      - go vet -tags clients,kafka,observe ./e2e/... # what other tasks run
+      - go vet -tags clients,kafka,newcomer,observe ./e2e/... # what other tasks run
       - mkdir -p .task/bin && cd .ci/tools && go build -o ../../.task/bin/staticcheck honnef.co/go/tools/cmd/staticcheck
       - .task/bin/staticcheck ./...

@@ -33,7 +33,7 @@ func readme(t *testing.T, c *cluster.Cluster) {
 		{"python", "greetings.py", func(file string) *exec.Cmd {
 			return exec.Command(pythonWith(t, "confluent-kafka-python", python3(t), confluentPackage), file)
 		}},
-		{"js", "greetings.js", func(file string) *exec.Cmd {
+		{"node.js", "greetings.js", func(file string) *exec.Cmd {
 			node, modules := nodeWithKafkaJS(t)
 			cmd := exec.Command(node, file)
 			cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
@@ -47,9 +47,13 @@ func readme(t *testing.T, c *cluster.Cluster) {
 			cmd.Dir = root // whose module knows franz-go
 			return cmd
 		}},
+		{"kcat", "greetings.sh", func(file string) *exec.Cmd {
+			tool(t, "kcat", "apt-get install kcat")
+			return exec.Command("sh", "-e", file)
+		}},
 	} {
 		t.Run(p.language, func(t *testing.T) {
-			found := regexp.MustCompile("(?s)```" + p.language + "\n(.*?)```").FindSubmatch(text)
+			found := regexp.MustCompile("(?is)<summary>" + p.language + "[<,].*?```[a-z]+\n(.*?)```").FindSubmatch(text)
 			if found == nil {
 				t.Fatal("the README has no such program")
 			}
