@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -46,25 +47,28 @@ func (n *Network) Cut(from, to metadata.NodeID) { n.cut(from, to, true) }
 // Heal ends a Cut.
 func (n *Network) Heal(from, to metadata.NodeID) { n.cut(from, to, false) }
 
-// Isolate cuts a node off from all others, both ways.
-func (n *Network) Isolate(node metadata.NodeID) { n.isolate(node, true) }
+// Isolate cuts a node off from all others that run, both ways.
+func (n *Network) Isolate(node metadata.NodeID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for other := range n.nodes {
+		n.cuts[way{node, other}], n.cuts[way{other, node}] = true, true
+	}
+	n.refresh()
+}
 
-// Rejoin ends Isolate, and every Cut from or to the node.
-func (n *Network) Rejoin(node metadata.NodeID) { n.isolate(node, false) }
+// Rejoin ends Isolate, and every Cut from or to the node, whether the others run or not.
+func (n *Network) Rejoin(node metadata.NodeID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.cuts, func(w way, _ bool) bool { return w.from == node || w.to == node })
+	n.refresh()
+}
 
 func (n *Network) cut(from, to metadata.NodeID, on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cuts[way{from, to}] = on
-	n.refresh()
-}
-
-func (n *Network) isolate(node metadata.NodeID, on bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for other := range n.nodes {
-		n.cuts[way{node, other}], n.cuts[way{other, node}] = on, on
-	}
 	n.refresh()
 }
 

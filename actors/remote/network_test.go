@@ -178,3 +178,19 @@ func neighbours(t *testing.T) (network *Network, a, b Links, pa, pb *probe) {
 	t.Cleanup(b.Stop)
 	return network, a, b, pa, pb
 }
+
+// A cut between two nodes that were both down outlasted the Rejoin of either.
+func TestRejoinEndsCutsToNodesThatAreDown(t *testing.T) {
+	network := NewNetwork()
+	network.Cut(1, 2)
+	network.Cut(2, 1)
+	network.Rejoin(1)
+	a, b, heard := network.Links(1), network.Links(2), newProbe()
+	if err := errors.Join(a.Start(heard), b.Start(newProbe())); err != nil {
+		t.Fatal(err)
+	}
+	defer a.Stop()
+	defer b.Stop()
+	a.SetPeer(2, Address{})
+	receive(t, heard.linked, true)
+}
