@@ -77,6 +77,28 @@ func TestSettings(t *testing.T) {
 	}
 }
 
+// A profile keeps its settings under a new name, and stays the one that counts.
+func TestProfileRename(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	for _, step := range []struct{ line, refused string }{
+		{"set old brokers=a:1", ""}, {"set other brokers=b:2", ""}, {"use old", ""},
+		{"rename old other", "no name that is free"}, {"rename nobody new", "there is no profile"},
+		{"rename old new", ""}, {"use old", "there is no profile"}, {"rename other third", ""},
+	} {
+		c := (&Tool{}).Profiles()
+		c.SetArgs(strings.Fields(step.line))
+		c.SilenceUsage, c.SilenceErrors = true, true
+		if err := c.Execute(); (err == nil) != (step.refused == "") || err != nil && !strings.Contains(err.Error(), step.refused) {
+			t.Fatalf("%s: %v", step.line, err)
+		}
+	}
+	for name, want := range map[string]string{"": "a:1", "new": "a:1", "third": "b:2"} {
+		if s := (settings{}); s.profile(name) != nil || s["bootstrap.servers"] != want {
+			t.Errorf("profile %q has %v, want %s", name, s, want)
+		}
+	}
+}
+
 // What was made a moment ago is waited for: the topic, and then its leaders.
 func TestNewTopicsAreWaitedFor(t *testing.T) {
 	for _, c := range []struct {

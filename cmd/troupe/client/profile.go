@@ -99,7 +99,7 @@ func (t *Tool) Profiles() *cobra.Command {
   troupe profile use prod
   TROUPE_X_SASL_PASSWORD=… troupe topic list`,
 	}
-	c.AddCommand(profileList(), profileSet(), profileUse(), profileDelete())
+	c.AddCommand(profileList(), profileSet(), profileUse(), profileRename(), profileDelete())
 	return c
 }
 
@@ -172,6 +172,32 @@ func profileUse() *cobra.Command {
 			})
 		},
 	}
+}
+
+func profileRename() *cobra.Command {
+	return &cobra.Command{
+		Use: "rename NAME NEW", Aliases: []string{"mv"}, Short: "Give a profile another name", Args: cobra.ExactArgs(2),
+		RunE: func(c *cobra.Command, args []string) error {
+			return changeProfiles(func(all *profiles) error { return all.rename(args[0], args[1]) })
+		},
+	}
+}
+
+// rename takes no name that another profile has: its passwords would be lost.
+func (p *profiles) rename(name, to string) error {
+	s, ok := p.Profiles[name]
+	if !ok {
+		return fmt.Errorf("there is no profile %q: `troupe profile list` shows all", name)
+	}
+	if _, taken := p.Profiles[to]; taken || to == "" {
+		return fmt.Errorf("%q is no name that is free: choose another, `troupe profile list` shows those that are taken", to)
+	}
+	delete(p.Profiles, name)
+	p.Profiles[to] = s
+	if p.Current == name {
+		p.Current = to
+	}
+	return nil
 }
 
 func profileDelete() *cobra.Command {
