@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -43,7 +45,7 @@ func groupReset(t *client.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "reset GROUP --to WHERE", Aliases: []string{"seek"}, Short: "Have a group read on from somewhere else",
 		Long: `Sets what a group has committed, so that its members read on from there. Without --yes it prints what would change. A group with
-members cannot be moved: they would commit over it. The plan names them.
+members cannot be moved: they would commit over it. The plan names them. rpk's --to-file, --to-group and --topics are understood.
 
 --to is ` + records.PositionHelp + `.`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: Complete(t),
@@ -60,11 +62,17 @@ members cannot be moved: they would commit over it. The plan names them.
 	c.Flags().StringVar(&r.to, "to", "", "where to")
 	c.Flags().Int64Var(&r.shift, "shift", 0, "move every partition by so many offsets from where it is")
 	c.Flags().StringVar(&r.like, "like", "", "a group: to where that one is, in all topics that it reads or in those of --topic")
-	c.Flags().StringVar(&r.offsets, "offsets", "", "a file with lines of topic,partition,offset; - is standard input")
+	c.Flags().StringVar(&r.offsets, "offsets", "", "a file with lines of topic,partition,offset, or with blanks between them; - is standard input")
 	c.Flags().StringSliceVarP(&r.topics, "topic", "t", nil, "only these topics; one that the group has not read yet, too (default: all that it has)")
 	r.Flags(c)
+	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(seekFlags[name], name))
+	})
 	return c
 }
+
+// seekFlags are ours by the names that rpk has for them.
+var seekFlags = map[string]string{"to-file": "offsets", "to-group": "like", "topics": "topic"}
 
 func (r *resetting) run(ctx context.Context, s *client.Session, name string) error {
 	if ways := []bool{r.to != "", r.shift != 0, r.like != "", r.offsets != ""}; len(slices.DeleteFunc(ways, func(on bool) bool { return !on })) != 1 {

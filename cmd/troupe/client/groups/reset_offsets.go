@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/csv"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -15,7 +17,8 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/client/records"
 )
 
-// readOffsets reads lines of topic,partition,offset from a file; - is what the command reads.
+// readOffsets reads lines of topic, partition and offset from a file; - is what the command reads.
+// Kafka's scripts have commas between them, rpk has blanks.
 func readOffsets(name string, in io.Reader) (to kadm.Offsets, err error) {
 	if name != "-" {
 		f, err := os.Open(name)
@@ -26,7 +29,7 @@ func readOffsets(name string, in io.Reader) (to kadm.Offsets, err error) {
 		in = f
 	}
 	lines := csv.NewReader(in)
-	lines.FieldsPerRecord = 3
+	lines.FieldsPerRecord = -1
 	to = kadm.Offsets{}
 	for {
 		line, err := lines.Read()
@@ -35,6 +38,12 @@ func readOffsets(name string, in io.Reader) (to kadm.Offsets, err error) {
 		}
 		if err != nil {
 			return nil, err
+		}
+		if len(line) == 1 {
+			line = strings.Fields(line[0])
+		}
+		if n, _ := lines.FieldPos(0); len(line) != 3 {
+			return nil, fmt.Errorf("line %d is to have a topic, a partition and an offset, as orders,0,42", n)
 		}
 		partition, wrong := strconv.ParseInt(line[1], 10, 32)
 		offset, err := strconv.ParseInt(line[2], 10, 64)
