@@ -75,6 +75,7 @@ func TestRights(t *testing.T) {
 		expect{line: "kafka-configs --alter --ip 10.0.0.1 --add-config producer_byte_rate=1", err: "ips have no", code: 2},
 		expect{line: "quota list --format json", out: "[]"},
 	)
+	users(s)
 }
 
 // oneACLStays answers that of the ACLs that a filter means one could not be deleted.

@@ -2,6 +2,7 @@ package rights
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
 // User is the command for users and their passwords.
@@ -31,6 +33,7 @@ var mechanisms = map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha25
 type userRow struct {
 	User       string   `json:"user"`
 	Mechanisms []string `json:"mechanisms"`
+	Iterations []int32  `json:"iterations"` // of each mechanism
 }
 
 func userList(t *client.Tool) *cobra.Command {
@@ -43,9 +46,9 @@ func userList(t *client.Tool) *cobra.Command {
 			}
 			var rows []userRow
 			for _, u := range all.Sorted() {
-				row := userRow{User: u.User, Mechanisms: []string{}}
+				row := userRow{User: u.User, Mechanisms: []string{}, Iterations: []int32{}}
 				for _, c := range u.CredInfos {
-					row.Mechanisms = append(row.Mechanisms, c.Mechanism.String())
+					row.Mechanisms, row.Iterations = append(row.Mechanisms, c.Mechanism.String()), append(row.Iterations, c.Iterations)
 				}
 				rows = append(rows, row)
 			}
@@ -54,11 +57,12 @@ func userList(t *client.Tool) *cobra.Command {
 	}
 }
 
-// iterations are those that an attacker who has read the cluster's disk pays for each guess.
-const iterations = 8192
+// usualIterations are those that an attacker who has read the cluster's disk pays for each guess.
+const usualIterations = 8192
 
 func userCreate(t *client.Tool) *cobra.Command {
 	var mechanism string
+	var iterations int32
 	c := &cobra.Command{
 		Use: "create NAME", Aliases: []string{"set-password"}, Short: "Make a user, or give one a new password", Args: cobra.ExactArgs(1),
 		Long: "Makes a user, or gives one a new password, which is the first line of standard input. The cluster never learns the password itself.",
@@ -66,6 +70,9 @@ func userCreate(t *client.Tool) *cobra.Command {
 			m, ok := mechanisms[strings.ToUpper(mechanism)]
 			if !ok {
 				return fmt.Errorf("--mechanism is SCRAM-SHA-256 or SCRAM-SHA-512, not %q", mechanism)
+			}
+			if iterations < sasl.MinIterations || iterations > sasl.MaxIterations {
+				return fmt.Errorf("--iterations is %d to %d, not %d", sasl.MinIterations, sasl.MaxIterations, iterations)
 			}
 			password, err := readPassword(c.InOrStdin(), c.ErrOrStderr())
 			if err != nil {
@@ -81,6 +88,7 @@ func userCreate(t *client.Tool) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "SCRAM-SHA-256 or SCRAM-SHA-512")
+	c.Flags().Int32Var(&iterations, "iterations", usualIterations, fmt.Sprintf("how often the password is hashed, %d to %d", sasl.MinIterations, sasl.MaxIterations))
 	return c
 }
 
@@ -120,33 +128,31 @@ func userDelete(t *client.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var gone []kadm.DeleteSCRAM
 			var all []client.Result
 			for _, u := range users.Sorted() {
-				all = append(all, client.ResultOf(u.User, "would be deleted", u.Err, u.ErrMessage))
-				for _, c := range u.CredInfos {
-					gone = append(gone, kadm.DeleteSCRAM{User: u.User, Mechanism: c.Mechanism})
+				if u.Err == nil && !a.Planned() {
+					all = append(all, deleteUser(ctx, s, u))
+				} else {
+					all = append(all, client.ResultOf(u.User, "would be deleted", u.Err, u.ErrMessage))
 				}
 			}
 			if a.Planned() {
 				return errors.Join(s.Results(all), a.End())
 			}
-			if len(gone) == 0 {
-				return client.Failures(all)
-			}
-			deleted, err := s.Admin.AlterUserSCRAMs(ctx, gone, nil)
-			if err != nil {
-				return err
-			}
-			done := alteredUsers(deleted, "deleted")
-			for _, r := range all {
-				if r.Error != "" {
-					done = append(done, r)
-				}
-			}
-			return s.Results(done)
+			return s.Results(all)
 		}),
 	}
 	a.Flags(c)
 	return c
+}
+
+// deleteUser deletes passwords one by one: Kafka refuses a request that names a user twice.
+func deleteUser(ctx context.Context, s *client.Session, u kadm.DescribedUserSCRAM) client.Result {
+	for _, c := range u.CredInfos {
+		deleted, err := s.Admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: u.User, Mechanism: c.Mechanism}}, nil)
+		if err = cmp.Or(err, deleted[u.User].Err); err != nil {
+			return client.ResultOf(u.User, "", err, deleted[u.User].ErrMessage)
+		}
+	}
+	return client.Result{Name: u.User, Result: "deleted"}
 }
