@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/cmd/troupe/client/records"
 )
 
 // Topic is the command for topics.
@@ -19,7 +20,7 @@ func Topic(t *client.Tool) *cobra.Command {
   troupe topic list
   troupe topic describe orders`,
 	}
-	c.AddCommand(topicList(t), topicCreate(t), topicDescribe(t), topicAlter(t), topicGrow(t), topicTrim(t), topicMove(t), topicMoves(t), topicElect(t), topicEpoch(t), topicDelete(t))
+	c.AddCommand(topicList(t), topicCreate(t), topicDescribe(t), topicAlter(t), topicGrow(t), topicTrim(t), topicMove(t), topicMoves(t), topicElect(t), topicEpoch(t), records.Analyze(t), topicDelete(t))
 	return c
 }
 
