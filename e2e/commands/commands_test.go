@@ -161,7 +161,7 @@ func TestCommands(t *testing.T) {
 	for _, noun := range []struct {
 		name string
 		test func(shell)
-	}{{"readme", readme}, {"topic", topics}, {"places", places}, {"epochs", epochs}, {"analyze", analyses}, {"brokers", brokers}, {"records", records}, {"schemas", described}, {"group", groups}, {"config", configs}, {"explain", explanations}, {"transactions", transactions}, {"scripts", kafkaScripts}} {
+	}{{"readme", readme}, {"topic", topics}, {"places", places}, {"epochs", epochs}, {"analyze", analyses}, {"brokers", brokers}, {"requests", requests}, {"records", records}, {"schemas", described}, {"group", groups}, {"config", configs}, {"explain", explanations}, {"transactions", transactions}, {"scripts", kafkaScripts}} {
 		t.Run(noun.name, func(t *testing.T) { noun.test(shell{t: t, cluster: s.cluster}) })
 	}
 }

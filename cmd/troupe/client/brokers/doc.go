@@ -1,3 +1,3 @@
 // Package brokers has the commands for the brokers of any cluster: who they are, what their disks
-// hold, and which requests they know.
+// hold, which requests they know, and what they answer to one.
 package brokers
