@@ -27,6 +27,7 @@ func places(s shell) {
 
 // brokers: any cluster tells who its brokers are, what they hold and what they speak.
 func brokers(s shell) {
+	quorum(s)
 	s.expects(
 		expect{line: "broker list", out: "BROKER HOST PORT RACK CONTROLLER LEADS REPLICAS 1 127.0.0.1", err: "cluster "},
 		expect{line: "produce stored a b c", err: "3 records"},

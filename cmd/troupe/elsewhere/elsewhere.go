@@ -20,7 +20,7 @@ var Names = map[string]string{
 	"kafka-json-schema-console-producer": "produce --registry",
 	"kafka-leader-election":              "topic elect",
 	"kafka-log-dirs":                     "broker storage",
-	"kafka-metadata-quorum":              "cluster status",
+	"kafka-metadata-quorum":              "broker quorum",
 	"kafka-protobuf-console-consumer":    "consume --registry",
 	"kafka-protobuf-console-producer":    "produce --registry",
 	"kafka-reassign-partitions":          "topic move",

@@ -20,7 +20,7 @@ func Command(t *client.Tool) *cobra.Command {
 		Long:    "Looks at the brokers of a cluster as every client sees them. `troupe cluster` knows more of Troupe's own nodes, and `troupe config\ndescribe broker` has their settings.",
 		Example: "  troupe broker list\n  troupe broker storage orders\n  troupe broker features --set troupe.version=5   # the last step of an upgrade",
 	}
-	c.AddCommand(brokerList(t), brokerStorage(t), brokerAPIs(t), brokerFeatures(t), brokerRequest(t))
+	c.AddCommand(brokerList(t), brokerStorage(t), brokerAPIs(t), brokerFeatures(t), brokerQuorum(t), brokerRequest(t))
 	return c
 }
 
