@@ -100,6 +100,7 @@ type GroupDescription struct {
 	Late []string `json:"-" table:"-"`
 
 	assigned map[string]map[int32]string // to whom
+	shared   kadm.ShareOffsets           // of a share group, once it was asked how far it is
 }
 
 // Epochs are how often a group of the consumer protocol changed, and up to which of the changes

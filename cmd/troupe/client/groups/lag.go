@@ -55,7 +55,7 @@ func AddLag(ctx context.Context, s *client.Session, g *GroupDescription, times b
 			}
 		}
 		if from := cmp.Or(row.Committed, row.Start); from != nil && row.End != nil {
-			lag := max(*row.End-*from, 0)
+			lag := g.lagOf(topic, partition, *from, *row.End)
 			row.Lag, g.Lag = &lag, g.Lag+lag
 		}
 		g.Partitions = append(g.Partitions, row)

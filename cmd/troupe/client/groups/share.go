@@ -35,7 +35,17 @@ func committed(ctx context.Context, s *client.Session, g *GroupDescription) (kad
 	if err == nil {
 		err = all[g.Group].Err
 	}
+	g.shared = all[g.Group].Offsets
 	return DoneWith(all[g.Group]), err
+}
+
+// lagOf is how many offsets of a partition a group has yet to read. Of a share group the cluster
+// knows better: records beyond where it is may be done with.
+func (g *GroupDescription) lagOf(topic string, partition int32, from, end int64) int64 {
+	if o, told := g.shared[topic][partition]; told && o.Err == nil && o.Lag >= 0 {
+		return o.Lag
+	}
+	return max(end-from, 0)
 }
 
 // DoneWith is up to where a share group is done with all records.
