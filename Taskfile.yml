@@ -119,6 +119,10 @@ tasks:
     deps: [build]
     cmds: ['go test -tags kafka -count=1 -timeout 30m -v ./e2e/access/kafka {{.CLI_ARGS}}']
 
+  e2e:commands:
+    desc: The command line as a client of three brokers of a real Apache Kafka (needs Java and Maven)
+    cmds: ['go test -tags kafka -count=1 -timeout 20m -v -run TestCommandsOnKafka ./e2e/commands {{.CLI_ARGS}}']
+
   e2e:groups:
     desc: What Kafka's tools say of groups of every kind, and do to them, beside a real Apache Kafka (needs Java and Maven)
     cmds: ["go test -tags kafka -count=1 -timeout 30m -v -run 'TestToolsSayTheSame|TestMigrationPolicies' ./e2e/groups {{.CLI_ARGS}}"]

@@ -11,7 +11,7 @@ import (
 // analyses: batches of known times and sizes are counted, measured, and of too many some are read.
 func analyses(s shell) {
 	s.expects(expect{line: "topic create sized idle -p 2 --set retention.ms=-1", out: "sized created"})
-	writer := s.cluster.Client(kgo.DefaultProduceTopic("sized"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	writer := s.client(kgo.DefaultProduceTopic("sized"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ManualFlushing())
 	write := func(partition int32, second int64, sizes ...int) {
 		var first kgo.FirstErrPromise

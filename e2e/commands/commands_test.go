@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/commands"
@@ -24,6 +25,35 @@ type shell struct {
 	t       *testing.T
 	cluster *troupetest.Cluster
 	login   []string // arguments for a listener with SASL, in place of the open one
+	kafka   foreign  // in place of the cluster
+}
+
+// foreign is a cluster of Apache Kafka.
+type foreign interface {
+	Seeds() []string
+	Client(...kgo.Opt) *kgo.Client
+}
+
+// either is what is expected of Troupe, or of Kafka, where the brokers themselves differ.
+func either[T any](s shell, troupe, kafka T) T {
+	if s.kafka != nil {
+		return kafka
+	}
+	return troupe
+}
+
+// of is the same shell in another test.
+func (s shell) of(t *testing.T) shell {
+	s.t = t
+	return s
+}
+
+// client is one of the cluster, which is closed when the test of the cluster ends.
+func (s shell) client(options ...kgo.Opt) *kgo.Client {
+	if s.kafka != nil {
+		return s.kafka.Client(options...)
+	}
+	return s.cluster.Client(options...)
 }
 
 // ended is what a command left.
@@ -40,6 +70,9 @@ func (s shell) types(in string, args ...string) ended {
 // reads types a command that has some input.
 func (s shell) reads(in io.Reader, args ...string) ended {
 	s.t.Helper()
+	if s.kafka != nil {
+		return s.readsAt(s.kafka.Seeds(), in, args...)
+	}
 	at := s.cluster.Addresses()
 	if s.login != nil {
 		at = s.cluster.AddressesAt("SASL_PLAINTEXT")

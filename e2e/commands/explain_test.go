@@ -21,7 +21,7 @@ func explanations(s shell) {
 		expect{line: "explain node 9", err: "there is no node 9", code: 1},
 	)
 	// a member that is given the partition and commits nothing
-	member := s.cluster.Client(kgo.ConsumeTopics("slow"), kgo.ConsumerGroup("sleepers"), kgo.ClientID("dozer"), kgo.DisableAutoCommit())
+	member := s.client(kgo.ConsumeTopics("slow"), kgo.ConsumerGroup("sleepers"), kgo.ClientID("dozer"), kgo.DisableAutoCommit())
 	for member.PollFetches(s.t.Context()).NumRecords() == 0 {
 	}
 	s.expects(expect{line: "explain lag sleepers --watch 100ms", out: "cause its members commit nothing", err: ""})
@@ -30,6 +30,9 @@ func explanations(s shell) {
 		expect{line: "consume slow -g sleepers -n 2", out: "b c"},
 		expect{line: "explain lag sleepers", out: "sleepers is not behind: it has read all 1 partitions"},
 	)
+	if s.kafka != nil {
+		return // the rest takes a fault of troupetest
+	}
 	victim := s.cluster.LeaderOf("slow", 0)%3 + 1
 	s.cluster.Kill(victim)
 	defer s.cluster.Restart(victim)

@@ -25,7 +25,7 @@ func groups(s shell) {
 		expect{line: "group reset new2 --to 2", err: "there is no such group", code: 1},
 		expect{line: "consume bills -g billing -n 1", out: "b"},
 	)
-	member := s.cluster.Client(kgo.ConsumeTopics("bills"), kgo.ConsumerGroup("billing"), kgo.ClientID("cashier"))
+	member := s.client(kgo.ConsumeTopics("bills"), kgo.ConsumerGroup("billing"), kgo.ClientID("cashier"))
 	for member.PollFetches(s.t.Context()).NumRecords() == 0 {
 	}
 	s.expects(
@@ -55,7 +55,7 @@ func groups(s shell) {
 // serverSide: groups whose coordinator assigns the partitions (KIP-848) are shown and moved as
 // others.
 func serverSide(s shell) {
-	member := s.cluster.Client(kgo.ConsumeTopics("bills"), kgo.ConsumerGroup("modern"), kgo.ClientID("clerk"),
+	member := s.client(kgo.ConsumeTopics("bills"), kgo.ConsumerGroup("modern"), kgo.ClientID("clerk"),
 		kgo.ServerSideBalancer(), kgo.Balancers(kgo.RangeBalancer()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	for member.PollFetches(s.t.Context()).NumRecords() == 0 {
 	}
@@ -72,7 +72,7 @@ func serverSide(s shell) {
 
 // shared: share groups are shown, and deleted when nobody uses them any more: they do not expire.
 func shared(s shell) {
-	member := s.cluster.Client(kgo.ClientID("porter"))
+	member := s.client(kgo.ClientID("porter"))
 	beat := func(epoch int32, topics ...string) {
 		r := kmsg.NewPtrShareGroupHeartbeatRequest()
 		r.GroupID, r.MemberID, r.MemberEpoch, r.SubscribedTopicNames = "crew", "AAAAAAAAAAAAAAAAAAAAAQ", epoch, topics
@@ -93,8 +93,9 @@ func shared(s shell) {
 		expect{line: "consume bills --share-group crew --num 1", out: "c"},
 		expect{line: "consume bills --share-group crew --exit", err: "--share-group goes with --num", code: 2},
 	)
-	s.awaits(expect{line: "group describe crew --section lag --no-times", out: "bills 0 3 4"})
-	s.awaits(expect{line: "group reset crew --to 1 --yes", out: "bills 0 3 1"})
+	at := either(s, "3", "2") // Kafka notes that the record is done with, and moves on later
+	s.awaits(expect{line: "group describe crew --section lag --no-times", out: "bills 0 " + at + " 4 1"})
+	s.awaits(expect{line: "group reset crew --to 1 --yes", out: "bills 0 " + at + " 1"})
 	s.expects(
 		expect{line: "group reset crew2 --like crew --yes", out: "bills 0 - 1"},
 		expect{line: "group offset-delete crew2 -t bills --yes", out: "bills-0 forgotten"},

@@ -28,15 +28,16 @@ func places(s shell) {
 // brokers: any cluster tells who its brokers are, what they hold and what they speak.
 func brokers(s shell) {
 	quorum(s)
+	feature, levels := either(s, "troupe.version", "group.version"), either(s, "5 1 5", "1 0 1")
 	s.expects(
 		expect{line: "broker list", out: "BROKER HOST PORT RACK CONTROLLER LEADS REPLICAS 1 127.0.0.1", err: "cluster "},
 		expect{line: "produce stored a b c", err: "3 records"},
 		expect{line: "broker storage stored --format json", out: `"topic": "stored", "partition": 0, "bytes":`},
 		expect{line: "broker storage nowhere", err: "UNKNOWN_TOPIC_OR_PARTITION", code: 1},
 		expect{line: "broker apis", out: "KEY NAME MIN MAX BROKERS 0 Produce"},
-		expect{line: "broker features", out: "troupe.version 5 1 5"},
-		expect{line: "broker features --set troupe.version=5 --dry-run", out: "troupe.version would be set"},
-		expect{line: "broker features --set troupe.version=99", err: "troupe.version: ", code: 1},
+		expect{line: "broker features", out: feature + " " + levels},
+		expect{line: "broker features --set " + feature + "=" + levels[:1] + " --dry-run", out: feature + " would be set"},
+		expect{line: "broker features --set " + feature + "=99", err: feature + ": ", code: 1},
 		expect{line: "broker features --set troupe.version", err: "not name=level", code: 2},
 		expect{line: "explain error 16", out: "error 16 is NOT_COORDINATOR: This is not the correct coordinator. Clients try again"},
 		expect{line: "explain error unknown_topic_or_partition --format json", out: `"about": "error 3"`},

@@ -37,8 +37,8 @@ func records(s shell) {
 		expect{line: "consume keyed -e --format json", out: `"key":"k","value":null}`},
 		expect{line: "produce bad/name x", err: "bad/name: after 0 records", code: 1},
 	)
-	s.t.Run("copies", func(t *testing.T) { copies(shell{t: t, cluster: s.cluster}) })
-	s.t.Run("hostile", func(t *testing.T) { hostile(shell{t: t, cluster: s.cluster}) })
+	s.t.Run("copies", func(t *testing.T) { copies(s.of(t)) })
+	s.t.Run("hostile", func(t *testing.T) { hostile(s.of(t)) })
 }
 
 // copies: what consume prints as JSON, produce writes again as it was.

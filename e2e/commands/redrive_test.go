@@ -10,7 +10,7 @@ import (
 // redrives: dead letters go back to the topics of their records, each once; of a letter without a
 // copy the record is read where it was.
 func redrives(s shell) {
-	client := s.cluster.Client()
+	client := s.client()
 	letter := func(group string, offset int, value []byte) { writeLetter(s, client, group, "tasks", offset, value) }
 	s.expects(
 		expect{line: "topic create tasks dlq.tasks --partitions 1"},
@@ -54,7 +54,7 @@ func writeLetter(s shell, client *kgo.Client, group, topic string, offset int, v
 
 // refusals: a letter that is refused is named, and tried again; those before it were written once.
 func refusals(s shell) {
-	client := s.cluster.Client()
+	client := s.client()
 	s.expects(expect{line: "topic create wide --partitions 1"}, expect{line: "topic create narrow --partitions 1 --set max.message.bytes=1000"})
 	writeLetter(s, client, "hasty", "wide", 0, []byte("fits"))
 	writeLetter(s, client, "hasty", "narrow", 0, noise(2000))
@@ -70,7 +70,7 @@ func refusals(s shell) {
 
 // large: letters that their topic takes one by one are not put together to more than it takes.
 func large(s shell) {
-	client := s.cluster.Client()
+	client := s.client()
 	s.expects(expect{line: "topic create large-ones --partitions 1"})
 	for i := range 3 {
 		writeLetter(s, client, "heavy", "large-ones", i, noise(700_000))

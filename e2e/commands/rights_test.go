@@ -15,6 +15,11 @@ func TestRights(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		troupetest.Setting("super.users", "User:ANONYMOUS"))}
+	rights(s)
+	users(s)
+}
+
+func rights(s shell) {
 	s.expects(
 		expect{line: "acl create --allow alice --operation read,describe --topic orders --group billing",
 			out: "PRINCIPAL HOST RESOURCE NAME PATTERN OPERATION PERMISSION User:alice * topic orders literal read allow"},
@@ -27,6 +32,9 @@ func TestRights(t *testing.T) {
 		expect{line: "acl delete --allow alice", out: "User:alice * group billing literal", err: "this is the plan", code: 1},
 	)
 	for _, line := range []string{"acl delete --allow alice --yes", "kafka-acls --remove --force --allow-principal User:alice --operation Read --topic orders"} {
+		if s.kafka != nil {
+			break // its answers cannot be forged
+		}
 		s.cluster.ControlKey(int16(kmsg.DeleteACLs), oneACLStays)
 		s.expects(expect{line: line, err: "User:alice: SECURITY_DISABLED", code: 1})
 	}
@@ -62,7 +70,8 @@ func TestRights(t *testing.T) {
 		expect{line: "kafka-configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-256=[iterations=8192,password=x]", out: "Completed updating config for user bob."},
 		expect{line: "kafka-configs --describe --entity-type users", out: "SCRAM credential configs for user-principal 'bob' are SCRAM-SHA-256=iterations=8192"},
 		expect{line: "kafka-configs --alter --user bob --add-config producer_byte_rate=10485760,request_percentage=50", out: "Completed"},
-		expect{line: "kafka-configs --describe --entity-type users --entity-name bob", out: "Quota configs for user-principal 'bob' are producer_byte_rate=1.048576E7, request_percentage=50.0"},
+		expect{line: "kafka-configs --describe --entity-type users --entity-name bob", out: "Quota configs for user-principal 'bob' are " +
+			either(s, "producer_byte_rate=1.048576E7, request_percentage=50.0", "request_percentage=50.0, producer_byte_rate=1.048576E7")},
 		expect{line: "kafka-configs --alter --entity-type clients --entity-default --add-config consumer_byte_rate=1", out: "Completed updating default config for clients in the cluster."},
 		expect{line: "kafka-configs --describe --entity-type clients", out: "Quota configs for the default client-id are consumer_byte_rate=1.0"},
 		expect{line: "kafka-configs --alter --entity-type clients --entity-default --delete-config producer_byte_rate", err: "Invalid config(s): producer_byte_rate", code: 1},
@@ -75,7 +84,6 @@ func TestRights(t *testing.T) {
 		expect{line: "kafka-configs --alter --ip 10.0.0.1 --add-config producer_byte_rate=1", err: "ips have no", code: 2},
 		expect{line: "quota list --format json", out: "[]"},
 	)
-	users(s)
 }
 
 // oneACLStays answers that of the ACLs that a filter means one could not be deleted.

@@ -38,6 +38,6 @@ func described(s shell) {
 	)
 	s.t.Run("a registry that is gone", func(t *testing.T) {
 		of.Close()
-		shell{t: t, cluster: s.cluster}.expects(expect{line: "consume payslips -e -n 2 -f '%v{hex};'" + at, out: "00000000", err: "Not decoded: schema"})
+		s.of(t).expects(expect{line: "consume payslips -e -n 2 -f '%v{hex};'" + at, out: "00000000", err: "Not decoded: schema"})
 	})
 }

@@ -32,7 +32,7 @@ func kafkaScripts(s shell) {
 		expect{line: "kafka-configs --alter --entity-type groups --entity-name readers --add-config consumer.session.timeout.ms=50000", out: "Completed updating config for group readers."},
 		expect{line: "kafka-configs --describe --entity-type groups", out: "Dynamic configs for group readers are: consumer.session.timeout.ms=50000 sensitive=false synonyms={DYNAMIC_GROUP_CONFIG:"},
 		expect{line: "kafka-configs --alter --group readers --delete-config consumer.session.timeout.ms", out: "Completed"},
-		expect{line: "kafka-configs --describe --entity-type broker-loggers --entity-name 1", out: "Dynamic configs for broker-logger 1 are: root="},
+		expect{line: "kafka-configs --describe --entity-type broker-loggers --entity-name 1", out: either(s, "Dynamic configs for broker-logger 1 are: root=", " root=WARN")},
 		expect{line: "kafka-configs --describe --entity-type broker-loggers", err: "--entity-name is needed", code: 2},
 		expect{line: "kafka-configs --describe --entity-type users --entity-type topics", err: "only users and clients", code: 2},
 		expect{line: "kafka-configs --alter --entity-type users --add-config producer_byte_rate=1", err: "once for each --entity-type", code: 2},
@@ -88,7 +88,7 @@ func kafkaScripts(s shell) {
 		expect{line: "kafka-consumer-groups --delete --group readers", out: "Deletion of requested consumer groups ('readers') was successful."},
 		expect{line: "kafka-consumer-groups --describe --group readers", err: "no such group", code: 1},
 
-		expect{line: "kafka-acls --list", err: "SECURITY_DISABLED", code: 1},
+		expect{line: "kafka-acls --list", err: either(s, "SECURITY_DISABLED", ""), code: either(s, 1, 0)},
 		expect{line: "kafka-acls --add --topic book-1", err: "say who", code: 2},
 		expect{line: "kafka-topics --delete --topic book-1"},
 	)

@@ -15,7 +15,7 @@ func topics(s shell) {
 		expect{line: "topic ls --format yaml", err: "--format is text, json or awk", code: 2},
 		expect{line: "topic list nowhere", err: "nowhere: UNKNOWN_TOPIC_OR_PARTITION: This server does not host this topic-partition. (`troupe topic list`", code: 1},
 		expect{line: "topic describe orders", out: "SUMMARY TOPIC ID"},
-		expect{line: "topic describe orders nowhere --section configs", out: "NAME VALUE SOURCE retention.ms 3600000 dynamic_topic", err: "nowhere:", code: 1},
+		expect{line: "topic describe orders nowhere --section configs", out: "NAME VALUE SOURCE " + inherited(s) + "retention.ms 3600000 dynamic_topic", err: "nowhere:", code: 1},
 		expect{line: "topic describe orders --section partitions", out: "PARTITION LEADER EPOCH REPLICAS IN-SYNC OFFLINE START END 0"},
 		expect{line: "topic describe orders --format json", out: `"offline": [], "start": 0, "end": 0`},
 		expect{line: "topic alter orders --set retention.ms=1000 --dry-run", out: "orders would be altered"},

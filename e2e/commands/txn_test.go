@@ -17,7 +17,7 @@ func transactions(s shell) {
 			s.t.Fatal(err)
 		}
 	}
-	begin(s.cluster.Client(kgo.TransactionalID("till-1"), kgo.DefaultProduceTopic("paid")))
+	begin(s.client(kgo.TransactionalID("till-1"), kgo.DefaultProduceTopic("paid")))
 	s.expects(
 		expect{line: "txn list", out: "TRANSACTIONAL-ID STATE PRODUCER-ID COORDINATOR till-1 Ongoing"},
 		expect{line: "txn list --state Empty", out: "COORDINATOR"},
@@ -36,7 +36,7 @@ func transactions(s shell) {
 		expect{line: "txn producers paid", out: "OPEN-SINCE-OFFSET"},
 	)
 	s.awaits(expect{line: "explain txn till-1", out: "the transaction of till-1 is over"})
-	healthy := s.cluster.Client(kgo.TransactionalID("till-2"), kgo.DefaultProduceTopic("refunds"))
+	healthy := s.client(kgo.TransactionalID("till-2"), kgo.DefaultProduceTopic("refunds"))
 	s.expects(expect{line: "topic create refunds -p 1", out: "refunds created"})
 	for range 2 { // what is committed is not aborted, and its producer goes on
 		begin(healthy)
@@ -44,6 +44,9 @@ func transactions(s shell) {
 			s.t.Fatal(err)
 		}
 		s.expects(expect{line: "txn abort till-2 --yes", err: "till-2: no transaction is open that could be aborted: the state is", code: 1})
+	}
+	if s.kafka != nil {
+		return // the rest takes a fault of troupetest
 	}
 	s.cluster.Hang("paid", 0, 4711)
 	s.expects(
