@@ -2,11 +2,40 @@ package commands
 
 import (
 	"io"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
+
+// TestProduceWaitsForItsTopic: while Kafka makes a topic it says that there is none. Where none
+// comes, the command ends with that.
+func TestProduceWaitsForItsTopic(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Setting("auto.create.topics.enable", "false"))}
+	var asked atomic.Int32
+	late := make(chan struct{})
+	s.cluster.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		if r.(*kmsg.MetadataRequest).AllowAutoTopicCreation && asked.Add(1) == 8 {
+			close(late)
+		}
+		return nil, nil, false
+	})
+	at, over := s.cluster.Addresses(), make(chan ended, 1)
+	go func() { over <- s.readsAt(at, nil, "produce", "late", "x") }()
+	select {
+	case got := <-over:
+		t.Fatalf("it has asked %d times, and ends with %d: %s", asked.Load(), got.code, got.err)
+	case <-late:
+	}
+	s.expects(expect{line: "topic create late", out: "late created"})
+	if got := <-over; got.code != 0 {
+		t.Errorf("it ends with %d: %s", got.code, got.err)
+	}
+	s.expects(expect{line: "produce never x", err: "never: after 0 records: UNKNOWN_TOPIC_OR_PARTITION", code: 1})
+}
 
 // TestProduceGivesUp: a partition that has lost most of its replicas acknowledges nothing. The
 // command ends in the time that it is given, and says what it does not know.

@@ -81,6 +81,7 @@ func (p *production) options() ([]kgo.Opt, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codec), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytesFn(p.batch.of), kgo.BrokerMaxWriteBytes(2 * producedBytes),
+		kgo.UnknownTopicRetries(askedAgain),
 	}
 	if p.partition >= 0 || strings.Contains(p.format, "%p") {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -273,3 +274,7 @@ func (r *reports) summary() {
 		r.Note("%d records written to %s", r.n, client.Harmless(r.topic))
 	}
 }
+
+// askedAgain is how often a topic that is not there is asked for, ten times a second: Kafka says
+// that there is none while it makes one, which takes seconds if it is busy.
+const askedAgain = 60
