@@ -47,6 +47,11 @@ func rowOfACL(a acls.ACL, err error) aclRow {
 	return row
 }
 
+// order is what lists are sorted by: Kafka tells ACLs in any order.
+func (r aclRow) order() []string {
+	return []string{r.Resource, r.Name, r.Pattern, r.Principal, r.Host, r.Operation, r.Permission}
+}
+
 func lower(v interface{ String() string }) string { return strings.ToLower(v.String()) }
 
 // rights are what the flags say of ACLs: which are to be made, or which are meant.
@@ -152,6 +157,7 @@ func found(ctx context.Context, s *client.Session, r *rights) (rows []aclRow, er
 	for _, a := range all {
 		rows = append(rows, rowOfACL(a, nil))
 	}
+	slices.SortFunc(rows, func(a, b aclRow) int { return slices.Compare(a.order(), b.order()) })
 	return rows, err
 }
 
