@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
+	"strings"
 	"text/template/parse"
 
 	template "github.com/DataDog/datadog-agent/pkg/template/html"
@@ -18,19 +20,26 @@ type Page struct {
 	Template  *template.Template // not executed yet: that rewrites it
 	Functions template.FuncMap   // as it was parsed with
 	Data      reflect.Type
-	Any       reflect.Type // what fields of an interface type hold; nil if there are none
+	Any       reflect.Type // what fields of the type any hold; nil if there are none
 }
 
-// Check tells of every name in a page that is no exported field, and of every function that is
-// given what it does not take; nil if there is none. Templates must not call themselves.
+// Check tells of every name in a page that is no exported field or that of a method too, and of
+// every function that is given what it does not take; nil if there is none. Templates must not call
+// themselves.
 func (p Page) Check() error {
 	var faults []error
 	scope{Page: p, faults: &faults}.enter(p.Template.Name(), p.Data)
 	return errors.Join(faults...)
 }
 
-// scope is what is known at a place in a template. A nil type is that of a constant, or of what
-// is wrong and has been told.
+// Types of what has no fields, and is taken by no function that wants a certain type.
+type (
+	nothing struct{} // nil, and the dot of a template that is given none
+	either  struct{} // one of several types
+)
+
+// scope is what is known at a place in a template. A nil type is that of what is wrong and has
+// been told.
 type scope struct {
 	Page
 	faults    *[]error
@@ -114,7 +123,7 @@ func (s scope) element(p *parse.PipeNode, of reflect.Type) reflect.Type {
 // pipe is the type of a pipeline, which its variables get.
 func (s scope) pipe(p *parse.PipeNode) (t reflect.Type) {
 	if p == nil {
-		return nil
+		return reflect.TypeFor[nothing]()
 	}
 	var piped []reflect.Type
 	for _, c := range p.Cmds {
@@ -122,6 +131,9 @@ func (s scope) pipe(p *parse.PipeNode) (t reflect.Type) {
 		piped = []reflect.Type{t}
 	}
 	for _, v := range p.Decl {
+		if was := s.variables[v.Ident[0]]; p.IsAssign && was != t {
+			s.fault(p, "%v is %v, not %v", v, was, t) // what follows the branch would not know
+		}
 		s.variables[v.Ident[0]] = t
 	}
 	return t
@@ -156,8 +168,17 @@ func (s scope) value(n parse.Node) reflect.Type {
 		return s.pipe(n)
 	case *parse.IdentifierNode:
 		return s.call(n, nil)
+	case *parse.StringNode:
+		return reflect.TypeFor[string]()
+	case *parse.BoolNode:
+		return reflect.TypeFor[bool]()
+	case *parse.NumberNode:
+		if !n.IsInt || strings.Contains(n.Text, ".") {
+			return reflect.TypeFor[float64]()
+		}
+		return reflect.TypeFor[int]()
 	}
-	return nil
+	return reflect.TypeFor[nothing]()
 }
 
 // field is the type at the end of a path of names.
@@ -176,7 +197,10 @@ func (s scope) field(at parse.Node, t reflect.Type, path []string) reflect.Type 
 		s.fault(at, "%v has no field %s; a method is called by way of the page's functions", t, path[0])
 		return nil
 	}
-	if f.Type.Kind() == reflect.Interface && s.Any != nil {
+	if _, is := reflect.PointerTo(t).MethodByName(path[0]); is {
+		s.fault(at, "%v has a method %s, and the page would show the field that it hides", t, path[0])
+	}
+	if f.Type == reflect.TypeFor[any]() && s.Any != nil {
 		f.Type = s.Any
 	}
 	return s.field(at, f.Type, path[1:])
@@ -186,7 +210,7 @@ func (s scope) field(at parse.Node, t reflect.Type, path []string) reflect.Type 
 func (s scope) call(name *parse.IdentifierNode, args []reflect.Type) reflect.Type {
 	f := reflect.TypeOf(s.Functions[name.Ident])
 	if f == nil {
-		return builtIn(name.Ident, args)
+		return s.builtIn(name, args)
 	}
 	if f.NumIn() != len(args) {
 		s.fault(name, "%s takes %d arguments, not %d", name, f.NumIn(), len(args))
@@ -201,14 +225,53 @@ func (s scope) call(name *parse.IdentifierNode, args []reflect.Type) reflect.Typ
 }
 
 // builtIn is the type of what a function of templates themselves returns.
-func builtIn(name string, args []reflect.Type) reflect.Type {
-	switch name {
-	case "and", "or":
+func (s scope) builtIn(name *parse.IdentifierNode, args []reflect.Type) reflect.Type {
+	if slices.Contains(args, nil) {
+		return nil
+	}
+	switch is, n := name.Ident, len(args); {
+	case (is == "and" || is == "or") && n > 0:
+		if len(slices.Compact(args)) > 1 {
+			return reflect.TypeFor[either]()
+		}
 		return args[0]
-	case "len":
+	case is == "not" && n == 1, compares(is, args):
+		return reflect.TypeFor[bool]()
+	case is == "len" && n == 1 && slices.Contains(sized, args[0].Kind()):
 		return reflect.TypeFor[int]()
-	case "print", "printf":
+	case is == "print", is == "printf":
 		return reflect.TypeFor[string]()
 	}
-	return reflect.TypeFor[bool]()
+	s.fault(name, "%s is not known to take %v", name, args)
+	return nil
+}
+
+var sized = []reflect.Kind{reflect.Array, reflect.Map, reflect.Slice, reflect.String}
+
+// compares reports whether a function is a comparison that can be made of its arguments.
+func compares(name string, args []reflect.Type) bool {
+	unlike := func(t reflect.Type) bool { return sortOf(t) != sortOf(args[0]) }
+	if len(args) < 2 || sortOf(args[0]) == reflect.Invalid || slices.ContainsFunc(args, unlike) {
+		return false
+	}
+	switch name {
+	case "eq", "ne":
+		return name == "eq" || len(args) == 2
+	case "lt", "le", "gt", "ge":
+		return len(args) == 2 && sortOf(args[0]) != reflect.Bool
+	}
+	return false
+}
+
+// sortOf is the same for types that templates compare with each other; Invalid if with none.
+func sortOf(t reflect.Type) reflect.Kind {
+	switch v := reflect.Zero(t); {
+	case v.CanInt(), v.CanUint():
+		return reflect.Int
+	case v.CanFloat():
+		return reflect.Float64
+	case t.Kind() == reflect.String, t.Kind() == reflect.Bool:
+		return t.Kind()
+	}
+	return reflect.Invalid
 }

@@ -15,9 +15,17 @@ type row struct {
 }
 
 type frame struct {
-	Body any
-	Rows []*row
+	Body   any
+	Rows   []*row
+	Err    error
+	Share  float64
+	Titled titled
 }
+
+// titled has a method by the name of a field of what it embeds.
+type titled struct{ row }
+
+func (*titled) Name() string { return "another" }
 
 func TestFaultsAreFoundOnEveryBranch(t *testing.T) {
 	functions := template.FuncMap{"upper": strings.ToUpper, "first": func(all []*row) *row { return all[0] }}
@@ -37,6 +45,18 @@ func TestFaultsAreFoundOnEveryBranch(t *testing.T) {
 		`{{.Body.Name 1}}`:       "is no function",
 		`{{range .Body}}{{end}}`: "is no slice",
 		`{{if false}}{{template "missing" .}}{{end}}`: "no template",
+
+		`{{if and (ge .Share 0.0) (eq (len .Rows) 1 2) (not .Err)}}{{or .Body.Name 0}}{{end}}`: "",
+
+		`{{.Titled.Name}}`: "has a method Name",
+		`{{.Err.Name}}`:    "error has no field Name",
+		`{{define "x"}}{{.Name}}{{end}}{{template "x"}}`: "nothing has no field Name",
+		`{{with or .Body .Body.At}}{{.Name}}{{end}}`:     "either has no field Name",
+		`{{$r := .Body}}{{if .Err}}{{$r = .}}{{end}}`:    "$r is *pagetest.row, not",
+		`{{upper 1}}`:                   "upper takes string, not int",
+		`{{if ge .Share 0}}{{end}}`:     "ge is not known to take [float64 int]",
+		`{{if eq .Body.Name 0}}{{end}}`: "eq is not known to take [string int]",
+		`{{len .Share}}`:                "len is not known to take",
 	} {
 		page := Page{template.Must(template.New("page").Funcs(functions).Parse(text)), functions, reflect.TypeFor[frame](), reflect.TypeFor[*row]()}
 		if err := page.Check(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
