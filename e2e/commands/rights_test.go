@@ -86,6 +86,20 @@ func rights(s shell) {
 	)
 }
 
+// A new password takes the place of the old one for all mechanisms: what is made anew has other
+// iterations.
+func TestANewPasswordLeavesNoOldOne(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}.expects(
+		expect{line: "kafka-configs --alter --user bob --add-config SCRAM-SHA-256=[iterations=4096,password=old]", out: "Completed"},
+		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=4096"},
+		expect{line: "user set-password bob", in: "new", out: "bob has this password"},
+		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=8192"},
+		expect{line: "user create carol", in: "first", out: "carol has this password"},
+		expect{line: "kafka-configs --describe --user carol", out: "are SCRAM-SHA-512=iterations=8192"},
+	)
+}
+
 // oneACLStays answers that of the ACLs that a filter means one could not be deleted.
 func oneACLStays(r kmsg.Request) (kmsg.Response, error, bool) {
 	a := r.ResponseKind().(*kmsg.DeleteACLsResponse)
