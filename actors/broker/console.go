@@ -101,7 +101,7 @@ func (b *Broker) door(l node.Listener, advertised string) *console.Door {
 		// VerifyConnection verifies
 		secure := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
 		secure.ServerName, _, _ = net.SplitHostPort(address)
-		secure.VerifyConnection = func(s tls.ConnectionState) error { return b.trusts(of, s) }
+		secure.VerifyConnection = func(s tls.ConnectionState) error { return b.trusts(of, secure.ServerName, s) }
 		if address == advertised { // this process listens there
 			address, secure.VerifyConnection = own, nil
 		}
@@ -114,10 +114,11 @@ func (b *Broker) door(l node.Listener, advertised string) *console.Door {
 
 // trusts tells why another node's certificate for clients is not taken: its authority has to be one
 // that this node's own listener, its peers or this machine believe, or the certificate this node's
-// own, as where all nodes share one.
-func (b *Broker) trusts(l *auth.Listener, s tls.ConnectionState) error {
+// own, as where all nodes share one. host is what was dialled: s does not have it if it is an IP
+// address.
+func (b *Broker) trusts(l *auth.Listener, host string, s tls.ConnectionState) error {
 	leaf := s.PeerCertificates[0]
-	if err := leaf.VerifyHostname(s.ServerName); err != nil {
+	if err := leaf.VerifyHostname(host); err != nil {
 		return err
 	}
 	mine, err := l.TLS.GetConfigForClient(nil)
