@@ -9,6 +9,26 @@ function busy() {
 	return !getSelection().isCollapsed || at && at.matches('input, select, textarea, button')
 }
 
+// alike returns what finds all that can have the focus and are like one of them: by where they
+// lead, or else by what they are a part of.
+function alike(one) {
+	const name = e => e.tagName + (e.getAttribute('href') ?? e.closest('[id]')?.id)
+	const wanted = name(one)
+	return () => [...document.querySelectorAll('a, summary, [tabindex]')].filter(e => name(e) === wanted)
+}
+
+// keepPlace returns what puts the focus and tables that were scrolled back to where they are now.
+function keepPlace() {
+	const tables = () => [...document.querySelectorAll('.wide')]
+	const left = tables().map(t => t.scrollLeft)
+	const same = alike(document.activeElement)
+	const nth = same().indexOf(document.activeElement)
+	return () => {
+		tables().forEach((t, i) => { t.scrollLeft = left[i] ?? 0 })
+		same()[nth]?.focus({ preventScroll: true })
+	}
+}
+
 // refresh puts what the server says now in the place of what is shown; what was folded open stays so.
 async function refresh() {
 	if (!visible() || busy()) return
@@ -19,9 +39,9 @@ async function refresh() {
 		const same = fresh.getElementById(open.id)
 		if (same) same.open = true
 	}
-	const at = document.activeElement && document.activeElement.id
+	const backToPlace = keepPlace()
 	for (const part of ['main', 'footer']) document.querySelector(part).replaceWith(fresh.querySelector(part))
-	if (at) document.getElementById(at)?.focus({ preventScroll: true })
+	backToPlace()
 	live()
 }
 
