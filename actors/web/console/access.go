@@ -16,6 +16,8 @@ type accessView struct {
 	More  int // users that are not shown
 	Rows  []aclRow
 	pager
+
+	ToldUsers, ToldACLs bool // by the cluster: else there may be more than are shown
 }
 
 type userRow struct {
@@ -39,9 +41,12 @@ func (c *Console) accessPage(ctx context.Context, r *http.Request) (*view, error
 	}
 	p := &accessView{Find: strings.TrimSpace(r.FormValue("find"))}
 	v := &view{Title: "Access", Body: p}
-	v.note("users are not known", p.addUsers(ctx, ask))
+	err = p.addUsers(ctx, ask)
+	v.note("users are not known", err)
+	p.ToldUsers = err == nil
 	acls, err := p.acls(ctx, ask)
 	v.note("ACLs are not known", err)
+	p.ToldACLs = err == nil
 	p.pager, p.Rows = turn(r, acls)
 	return v, nil
 }

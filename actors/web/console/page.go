@@ -23,6 +23,7 @@ type view struct {
 	// Notes are what could not be had, each a sentence.
 	Notes []string
 
+	Page    string // the name of the template, by which a check in a browser knows what it has seen
 	Section string // of the navigation
 	User    string // who has logged in; "": nobody
 	Door    bool   // one can log in
@@ -139,7 +140,10 @@ func (c *Console) render(w http.ResponseWriter, r *http.Request, status int, nam
 	if v.Section == "" {
 		v.Section = name
 	}
-	v.User, _, _ = r.BasicAuth()
+	v.Page = name
+	if status != http.StatusUnauthorized { // else they are not who they say
+		v.User, _, _ = r.BasicAuth()
+	}
 	v.Token = c.token(r)
 	v.Door = c.options.Door != nil
 	v.Node, v.Version, v.At = int32(c.options.Node.Self()), c.options.Version, time.Now().UTC().Format("2006-01-02 15:04:05 UTC")

@@ -87,7 +87,11 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		c.fail(w, r, err)
 		return
 	}
-	http.Redirect(w, r, Path, http.StatusFound)
+	to := Path
+	if !c.options.Gate.May(v, access.Describe, access.TheCluster) {
+		to += "topics" // the first page would refuse them
+	}
+	http.Redirect(w, r, to, http.StatusFound)
 }
 
 // ask returns who asks the cluster for whoever sent a request.
