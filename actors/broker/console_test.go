@@ -352,7 +352,7 @@ func locked(t *testing.T, more ...func(*broker.Config)) (*broker.Broker, []kgo.O
 	if err != nil {
 		t.Fatal(err)
 	}
-	chain, key, err := authority.Issue(certs.Request{Name: "broker", Hosts: []string{"broker.example"}})
+	chain, key, err := authority.Issue(certs.Request{Name: "broker", Hosts: []string{"broker.example", "127.0.0.1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -472,5 +472,20 @@ func TestTheConsoleShowsWhatAUserMaySee(t *testing.T) {
 		if code, page := as(t, b, c.user, c.password, c.path); code != c.want || code != 200 && (strings.Contains(page, "for alice") || strings.Contains(page, "for nobody")) {
 			t.Errorf("%s as %q with %q: %d, want %d: %s", c.path, c.user, c.password, code, c.want, page)
 		}
+	}
+}
+
+// Passwords go only to a node whose certificate has the host that was dialled, an IP address too:
+// TLS does not tell that one as the name of the server.
+func TestTheConsoleReachesNodesByAddress(t *testing.T) {
+	b, _ := locked(t)
+	_, port, _ := net.SplitHostPort(b.Addresses().Kafka[0].Listen)
+	c, err := b.DialAsPeer(t.Context(), "127.0.0.1:"+port)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+	if _, err := b.DialAsPeer(t.Context(), "localhost:"+port); err == nil || !strings.Contains(err.Error(), "not localhost") {
+		t.Errorf("a node whose certificate is for other hosts: %v", err)
 	}
 }
