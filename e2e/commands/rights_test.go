@@ -95,6 +95,11 @@ func TestANewPasswordLeavesNoOldOne(t *testing.T) {
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=4096"},
 		expect{line: "user set-password bob", in: "new", out: "bob has this password"},
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=8192"},
+		// the step in which clients move to the other mechanism, as security.md has it
+		expect{line: "user set-password bob --mechanism SCRAM-SHA-256 --iterations 9000", in: "next", out: "bob has this password", err: "still counts for SCRAM-SHA-512"},
+		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=9000, SCRAM-SHA-512=iterations=8192"},
+		expect{line: "user set-password bob", in: "last", out: "bob has this password"},
+		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=9000, SCRAM-SHA-512=iterations=8192"},
 		expect{line: "user create carol", in: "first", out: "carol has this password"},
 		expect{line: "kafka-configs --describe --user carol", out: "are SCRAM-SHA-512=iterations=8192"},
 	)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/term"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
@@ -67,7 +66,8 @@ func userCreate(t *client.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "create NAME", Aliases: []string{"set-password"}, Short: "Make a user, or give one a new password", Args: cobra.ExactArgs(1),
 		Long: "Makes a user, or gives one a new password, which is the first line of standard input. The cluster never learns the password itself.\n" +
-			"It counts for --mechanism and for every other that the user has, so that the old one counts for none.",
+			"It counts for SCRAM-SHA-512 and for every mechanism that the user has, so that the old one counts for none. With --mechanism\n" +
+			"it counts for that one alone: clients can then move to it one by one.",
 		RunE: func(c *cobra.Command, args []string) error {
 			m, ok := mechanisms[strings.ToUpper(mechanism)]
 			if !ok {
@@ -81,40 +81,14 @@ func userCreate(t *client.Tool) *cobra.Command {
 				return err
 			}
 			return t.Ask(func(ctx context.Context, s *client.Session, args []string) error {
-				all, err := setPassword(ctx, s, kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password})
-				if err != nil {
-					return err
-				}
-				return s.Results(alteredUsers(all, "has this password"))
+				to := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password}
+				return renewal{to, c.Flags().Changed("mechanism"), c.Flags().Changed("iterations")}.run(ctx, s)
 			})(c, args)
 		},
 	}
-	c.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "SCRAM-SHA-256 or SCRAM-SHA-512")
-	c.Flags().Int32Var(&iterations, "iterations", usualIterations, fmt.Sprintf("how often the password is hashed, %d to %d", sasl.MinIterations, sasl.MaxIterations))
+	c.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "SCRAM-SHA-256 or SCRAM-SHA-512, and no other")
+	c.Flags().Int32Var(&iterations, "iterations", usualIterations, fmt.Sprintf("how often the password is hashed, %d to %d; unless this is given, never less than before", sasl.MinIterations, sasl.MaxIterations))
 	return c
-}
-
-// setPassword sets it for a mechanism, and for all others that the user has: by those the old one
-// would still let in. Each has a request of its own, as Kafka alters a user once in each.
-func setPassword(ctx context.Context, s *client.Session, to kadm.UpsertSCRAM) (done kadm.AlteredUserSCRAMs, err error) {
-	user, m := to.User, to.Mechanism
-	has, err := s.Admin.DescribeUserSCRAMs(ctx, user)
-	if err = cmp.Or(err, has[user].Err); err != nil && !errors.Is(err, kerr.ResourceNotFound) {
-		return nil, err
-	}
-	all := []kadm.ScramMechanism{m}
-	for _, c := range has[user].CredInfos {
-		if c.Mechanism != m {
-			all = append(all, c.Mechanism)
-		}
-	}
-	for _, to.Mechanism = range all {
-		done, err = s.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{to})
-		if err != nil || done[user].Err != nil {
-			break
-		}
-	}
-	return done, err
 }
 
 func alteredUsers(all kadm.AlteredUserSCRAMs, did string) (done []client.Result) {
