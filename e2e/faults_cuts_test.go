@@ -3,7 +3,10 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,6 +46,23 @@ func (s *suffering) reaches(node int, want ...int32) {
 	})
 }
 
+// shows waits until the metrics of a node have some lines.
+func (s *suffering) shows(node int, lines ...string) {
+	s.Helper()
+	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d shows %q", node, lines), func(context.Context) error {
+		answer, err := http.Get(s.Nodes[node-1].HTTP + "/metrics")
+		if err != nil {
+			return err
+		}
+		defer answer.Body.Close()
+		text, err := io.ReadAll(answer.Body)
+		if i := slices.IndexFunc(lines, func(l string) bool { return !strings.Contains(string(text), l+"\n") }); err == nil && i >= 0 {
+			err = fmt.Errorf("it has no %s", lines[i])
+		}
+		return err
+	})
+}
+
 // The links between the nodes of a local cluster are cut and healed over HTTP, whatever else the
 // nodes suffer meanwhile.
 func TestLocalClusterIsPartitioned(t *testing.T) {
@@ -70,7 +90,7 @@ func TestLocalClusterIsPartitioned(t *testing.T) {
 	s.reaches(1, 1, 2)
 	s.post("/kill?node=1", 204) // and is started again with what is cut
 	s.post("/restart?node=1", 204)
-	s.reaches(1, 1, 2)
+	s.shows(1, `troupe_remote_up{peer="2"} 1`, `troupe_remote_up{peer="3"} 0`) // ready or not
 	s.post("/heal?node=all", 204)
 	s.reaches(1, 1, 2, 3)
 	works()

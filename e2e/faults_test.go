@@ -25,6 +25,7 @@ type suffering struct {
 	end     func()   // closes the pipe, and waits until it has ended; so does the end of the test
 	Brokers []string `json:"brokers"`
 	Faults  string   `json:"faults"`
+	Nodes   []struct{ HTTP string }
 	Secure  struct {
 		Bootstrap string `json:"bootstrap_servers"`
 		Protocol  string `json:"security_protocol"`

@@ -23,11 +23,9 @@ func (m *meeting) invite() (attend, excuse func()) {
 	return func() { excuse(); m.missing.Wait() }, excuse
 }
 
-// seldom has brokers look for what to delete and to clean less often than ten times a second: forty
-// that do so under the race detector leave a small machine no time for anything else.
-var seldom = []troupetest.Option{
-	troupetest.Setting("log.retention.check.interval.ms", "5000"), troupetest.Setting("log.cleaner.backoff.ms", "5000"),
-}
+// seldom has brokers look for what to clean less often than ten times a second: forty that do so
+// under the race detector leave a small machine no time for anything else.
+var seldom = troupetest.Setting("log.cleaner.backoff.ms", "5000")
 
 // Twenty clusters of one process know nothing of each other, and nothing is left of them. None is
 // used before all have started, and none ends before all were used, whatever -parallel says. Task
@@ -43,7 +41,7 @@ func TestManyAtOnce(t *testing.T) {
 			defer neverStarts() // it has failed, or -run has left it out
 			defer neverUsed()
 			t.Run(fmt.Sprint(i), func(t *testing.T) {
-				c := troupetest.Start(t, append(seldom, troupetest.Nodes(1+2*(i%2)), troupetest.Topic("t", 2))...)
+				c := troupetest.Start(t, seldom, troupetest.Nodes(1+2*(i%2)), troupetest.Topic("t", 2))
 				allStarted()
 				holdsOnly(t, c, 10*(i+1))
 				allUsed()
