@@ -93,6 +93,7 @@ tasks:
       MISSING:
         sh: 'for t in javac:default-jdk-headless mvn:maven node:nodejs npm:npm kcat:kcat; do command -v ${t%:*} >/dev/null || printf "%s " ${t#*:}; done'
     status: ['[ -z "{{.MISSING}}" ]']
+    ignore_error: true # the tests fail then, and say what they miss
     cmds: ['i="apt-get -o DPkg::Lock::Timeout=300 install -y -q --no-install-recommends {{.MISSING}}"; $i || { apt-get update -q && $i; }']
 
   e2e:windows:
