@@ -6,7 +6,7 @@ before:
 builds:
   - main: ./cmd/troupe
     env: [CGO_ENABLED=0]
-    flags: [-trimpath]
+    flags: [-trimpath, -buildvcs=true] # whatever GOFLAGS says: --version tells tag, commit and date by it
     tags: [grpcnotrace] # 6 MB less (ADR 56)
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
