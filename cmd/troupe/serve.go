@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -63,6 +64,7 @@ func serve(ctx context.Context, c *config.Config, f *faults.Faults) error {
 		select {
 		case <-b.Ready():
 			announce(c, b.Addresses(), log)
+			debug.FreeOSMemory() // a start leaves garbage, and an idle node would not collect it soon
 		case <-announced.Done():
 		}
 	}()
