@@ -28,26 +28,26 @@ func readme(t *testing.T, c *cluster.Cluster) {
 	// written into a file of that name, and run by that command
 	for _, p := range []struct {
 		language, file string
-		command        func(file string) *exec.Cmd
+		command        func(t *testing.T, file string) *exec.Cmd
 	}{
-		{"python", "greetings.py", func(file string) *exec.Cmd {
+		{"python", "greetings.py", func(t *testing.T, file string) *exec.Cmd {
 			return exec.Command(pythonWith(t, "confluent-kafka-python", python3(t), confluentPackage), file)
 		}},
-		{"node.js", "greetings.js", func(file string) *exec.Cmd {
+		{"node.js", "greetings.js", func(t *testing.T, file string) *exec.Cmd {
 			node, modules := nodeWithKafkaJS(t)
 			cmd := exec.Command(node, file)
 			cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
 			return cmd
 		}},
-		{"java", "Greetings.java", func(file string) *exec.Cmd {
+		{"java", "Greetings.java", func(t *testing.T, file string) *exec.Cmd {
 			return exec.Command(tool(t, "java", "a JDK"), "-cp", newJVM(t, c).jars, file)
 		}},
-		{"go", "main.go", func(file string) *exec.Cmd {
+		{"go", "main.go", func(t *testing.T, file string) *exec.Cmd {
 			cmd := exec.Command("go", "run", file)
 			cmd.Dir = root // whose module knows franz-go
 			return cmd
 		}},
-		{"kcat", "greetings.sh", func(file string) *exec.Cmd {
+		{"kcat", "greetings.sh", func(t *testing.T, file string) *exec.Cmd {
 			tool(t, "kcat", "apt-get install kcat")
 			return exec.Command("sh", "-e", file)
 		}},
@@ -62,7 +62,7 @@ func readme(t *testing.T, c *cluster.Cluster) {
 			if err := os.WriteFile(file, []byte(program), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			if out := run(t, p.command(file), ""); !strings.Contains(out, "hello from") {
+			if out := run(t, p.command(t, file), ""); !strings.Contains(out, "hello from") {
 				t.Errorf("the README's program prints %q", out)
 			}
 		})
