@@ -2,12 +2,12 @@ package records
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
 // traffic is what was written to stretches of logs, as far as the part that was read tells.
@@ -21,13 +21,6 @@ func (t *traffic) add(more traffic) {
 	t.batches, t.records, t.bytes = t.batches+more.batches, t.records+more.records, t.bytes+more.bytes
 	t.offsets, t.read, t.sizes = t.offsets+more.offsets, t.read+more.read, append(t.sizes, more.sizes...)
 }
-
-// Of a batch in Kafka's format.
-const (
-	batchPrefix = 12   // bytes of its first offset and its length, which the length does not count
-	batchMagic  = 2    // since Kafka 0.11
-	controlBit  = 0x20 // of its attributes: it is the marker of a transaction
-)
 
 // sample reads the heads of a partition's batches, up to about so many bytes of batches, and takes
 // the rest to be like them.
@@ -43,11 +36,11 @@ func (r *reading) sample(ctx context.Context, d kadm.TopicDetail, partition int3
 			if t.bytes >= float64(most) {
 				break
 			}
-			if b.FirstOffset < stop && b.Attributes&controlBit == 0 {
-				size := batchPrefix + b.Length
-				t.add(traffic{batches: 1, records: float64(b.NumRecords), bytes: float64(size), sizes: []int32{size}})
+			if b.BaseOffset() < stop && !b.Control() {
+				size := int32(len(b))
+				t.add(traffic{batches: 1, records: float64(b.Count()), bytes: float64(size), sizes: []int32{size}})
 			}
-			t.read = min(b.FirstOffset+int64(b.LastOffsetDelta)+1, stop) - begin
+			t.read = min(b.NextOffset(), stop) - begin
 		}
 		if len(batches) == 0 {
 			t.read = t.offsets // the rest was cleaned away
@@ -61,7 +54,7 @@ func (r *reading) sample(ctx context.Context, d kadm.TopicDetail, partition int3
 }
 
 // batches are those that a partition's leader has from an offset on, unopened: a MiB of them.
-func (r *reading) batches(ctx context.Context, d kadm.TopicDetail, partition int32, offset int64) (all []kmsg.RecordBatch, err error) {
+func (r *reading) batches(ctx context.Context, d kadm.TopicDetail, partition int32, offset int64) (all []batch.Batch, err error) {
 	answer, err := fetch(ctx, r.Session, d.Partitions[partition], d.ID, offset, 1<<20)
 	if err != nil {
 		return nil, err
@@ -69,16 +62,15 @@ func (r *reading) batches(ctx context.Context, d kadm.TopicDetail, partition int
 	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
 		return nil, err
 	}
-	for rest := answer.RecordBatches; len(rest) > batchPrefix; {
-		size := batchPrefix + int64(binary.BigEndian.Uint32(rest[batchPrefix-4:]))
-		if size > int64(len(rest)) {
-			break // the last one may be cut off
+	for rest := answer.RecordBatches; len(rest) > 0; {
+		b, after, whole := batch.Next(rest)
+		if !whole && len(all) > 0 {
+			break // the last one may be cut off, the first never is
 		}
-		var b kmsg.RecordBatch
-		if err := b.ReadFrom(rest[:size]); err != nil || b.Magic != batchMagic {
+		if !whole {
 			return nil, fmt.Errorf("what follows offset %d is not in batches as of Kafka 0.11: choose a later --time-range", offset)
 		}
-		all, rest = append(all, b), rest[size:]
+		all, rest = append(all, b), after
 	}
 	return all, nil
 }
