@@ -49,8 +49,12 @@ func (s *suffering) reaches(node int, want ...int32) {
 // shows waits until the metrics of a node have some lines.
 func (s *suffering) shows(node int, lines ...string) {
 	s.Helper()
-	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d shows %q", node, lines), func(context.Context) error {
-		answer, err := http.Get(s.Nodes[node-1].HTTP + "/metrics")
+	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d shows %q", node, lines), func(ctx context.Context) error {
+		ask, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Nodes[node-1].HTTP+"/metrics", nil)
+		if err != nil {
+			return err
+		}
+		answer, err := http.DefaultClient.Do(ask)
 		if err != nil {
 			return err
 		}
