@@ -14,7 +14,7 @@ import (
 const noTraces = "grpcnotrace"
 
 // Nothing in the binary calls a method whose name is only known when it runs. One such call has the
-// linker keep every exported method: 6 MB of the file, and as much of every node's memory (ADR 56).
+// linker keep every exported method: 6 MB of the file, and 4 MiB of every node's memory (ADR 56).
 func TestTheLinkerLeavesOutWhatNobodyCalls(t *testing.T) {
 	root, err := cluster.Root()
 	if err != nil {
