@@ -43,6 +43,12 @@ func (w Watermarks) Mark(total int64) int64 {
 	return max(w.FreeBytes, int64(w.FreePercent/100*float64(total)))
 }
 
+// Needed is how many bytes have to be free on a file system of that size for Low to end.
+func (w Watermarks) Needed(total int64) int64 {
+	mark := w.Mark(total)
+	return mark + mark/4
+}
+
 // Next returns the level by the bytes that are free, less those that are on their way to the disk.
 // Below the mark the level is Low, below half of it Full; for a level to end a quarter more than
 // where it began must be free, so that a node does not go back and forth with every file that
@@ -54,7 +60,7 @@ func (w Watermarks) Next(before Level, free, total int64) Level {
 	}
 	low, full := mark, mark/2
 	if before >= Low {
-		low += low / 4
+		low = w.Needed(total)
 	}
 	if before >= Full {
 		full += full / 4

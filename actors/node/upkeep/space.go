@@ -48,6 +48,7 @@ type Space struct {
 	low     local.NodeSet // peers whose disk is low or full
 	full    local.NodeSet // of them
 	told    time.Time     // when the peers were told last; Watch's
+	logged  space.Level   // the level that the log told of last; Watch's
 	claims  claims
 }
 
@@ -80,7 +81,11 @@ func (s *Space) watch(now time.Time) {
 	level := s.look()
 	if level != before || now.Sub(s.told) >= spaceAgain {
 		s.told = now
-		s.tell(before, level)
+		s.tell()
+	}
+	if level != s.logged {
+		s.logged = level
+		s.log(level)
 	}
 }
 
@@ -121,16 +126,20 @@ func (s *Space) look() space.Level {
 	return level
 }
 
-// tell tells the peers and the log of a level.
-func (s *Space) tell(before, level space.Level) {
+// tell tells the peers how full this node's disk is.
+func (s *Space) tell() {
 	for _, tell := range s.tellings() {
 		s.here.Do(tell)
 	}
-	if level == before {
-		return
+}
+
+// log writes to the log that a level has begun.
+func (s *Space) log(level space.Level) {
+	room, marks := s.options.Store.Room(), s.options.Disk.Watermarks
+	attributes := []any{"free", room.Free, "mark", marks.Mark(room.Total), "size", room.Total, "dir", s.options.Dir}
+	if level != space.Ample {
+		attributes = append(attributes, "needed", marks.Needed(room.Total), "settings", "disk.free.min.bytes, disk.free.min.percent")
 	}
-	room := s.options.Store.Room()
-	attributes := []any{"free", room.Free, "mark", s.options.Disk.Watermarks.Mark(room.Total), "size", room.Total, "dir", s.options.Dir}
 	switch level {
 	case space.Ample:
 		s.here.Log.Info("the disk has space again: writes are taken", attributes...)

@@ -3,7 +3,9 @@ package upkeep
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,4 +55,31 @@ func TestASpaciousDiskIsToldOfAgain(t *testing.T) {
 	}
 	here.Stop()
 	here.End()
+}
+
+// Each level is in the log once, also the one that a node starts with, and with how much has to be
+// free for writes to be taken: that is more than the mark.
+func TestTheLogSaysWhyWritesAreRefused(t *testing.T) {
+	const mark = 1 << 20
+	var log strings.Builder
+	here := local.New(local.Options{ID: 1, Runtime: actors.Goroutines{}, Links: &deaf{}, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	defer here.End()
+	defer here.Stop()
+	disk := memory.New()
+	disk.Limit(mark * 3 / 4)
+	s := NewSpace(here, SpaceOptions{Store: disk, Disk: Disk{Watermarks: space.Watermarks{FreeBytes: mark}}, Unwritten: func() int64 { return 0 }})
+	const needed = mark + mark/4
+	now := time.Unix(1000, 0)
+	for _, step := range []struct {
+		free  int64
+		lines int
+		says  string
+	}{{mark * 3 / 4, 1, "nearly full"}, {needed - 1, 1, fmt.Sprint("needed=", needed)}, {needed, 2, "has space again"}, {needed, 2, ""}} {
+		disk.Limit(step.free)
+		now = now.Add(spaceAgain)
+		s.watch(now)
+		if got := log.String(); strings.Count(got, "\n") != step.lines || !strings.Contains(got, step.says) {
+			t.Errorf("with %d bytes free, want %d lines and %q:\n%s", step.free, step.lines, step.says, got)
+		}
+	}
 }
