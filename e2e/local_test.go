@@ -57,6 +57,7 @@ func start(t *testing.T, dir string, args ...string) *run {
 	}
 	r := &run{t: t, cmd: exec.Command(bin, args...), done: make(chan error, 1)}
 	r.cmd.Dir, r.cmd.Stdout, r.cmd.Stderr = dir, r, r
+	r.cmd.Env = append(os.Environ(), "TROUPE_DISK_FREE_MIN_PERCENT=0") // it is not the test's disk
 	if err := r.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

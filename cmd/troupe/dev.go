@@ -38,7 +38,8 @@ and is found again by the next run. A node that ends is started again, with a pa
 The nodes share the memory that one node would take. Ctrl-C stops them in good order; a second one stops at once.
 
 It is made for development: groups do not wait for more members before they begin, and a topic that asks for more
-replicas than there are nodes gets as many as there are, and a warning. --set says otherwise.
+replicas than there are nodes gets as many as there are, and a warning. Of the disk 2 GiB stay free, however large it is.
+--set says otherwise.
 
 What a program does when a node hangs, dies, is cut off, is slow or has no room, or an answer is lost, is seen by asking
 for that over HTTP, on this machine only: curl http://127.0.0.1:9097 (the first node's port +5) says how.

@@ -85,7 +85,11 @@ func (n Node) ServerArgs() []string {
 }
 
 // forDevelopment are settings of every node that only production needs otherwise; Options.Set wins.
-var forDevelopment = []string{"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0", "replication.factor.clamp.enable=true"}
+var forDevelopment = []string{
+	"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0", "replication.factor.clamp.enable=true",
+	// The disk is mostly other people's: a twentieth of a laptop's is tens of gigabytes.
+	"disk.free.min.percent=0",
+}
 
 // nodes lays the nodes out.
 func (o *Options) nodes() []Node {
