@@ -16,10 +16,10 @@ const directBytes = 128 << 10
 // hundreds of keys, while everybody on the node waits for it, and so makes the next one larger.
 const (
 	smallEntry = 64 << 10
-	mostBytes  = 768 << 10 // of a write to the log: behind a full layer it fits into the file
+	mostBytes  = 768 << 10 // of a write that needs no credit
 )
 
-// bulk reports whether a write is too large for the log.
+// bulk reports whether a write is too large for the log, unless there is credit for it.
 func (w *write) bulk() bool {
 	all, small := w.dataBytes(), int64(0)
 	for i := range w.appends {
@@ -67,7 +67,7 @@ func cutsOff(before storage.State, a *storage.Append) bool {
 // may not follow; of what is not for the log Badger's store says so.
 func (s *Store) decide(w write) (steps []step, small bool, err error) {
 	cost := w.cost()
-	if s.segments == nil || w.bulk() || cost.Bytes >= directBytes || cost.Keys > storage.MaxKeys/2 ||
+	if s.segments == nil || w.bulk() && !s.credit.covers(w.dataBytes()) || cost.Bytes >= directBytes || cost.Keys > storage.MaxKeys/2 ||
 		w.node != nil && (s.node == nil || !badger.OnlyReach(*w.node, *s.node)) {
 		return nil, false, nil
 	}

@@ -17,7 +17,7 @@ import (
 
 const (
 	magic        = "troupe commitlog"
-	segmentBytes = 4 << 20 // a layer, and a write of more than all that goes here
+	segmentBytes = 4 << 20 // a full layer and mostBytes; a larger write may begin the other file
 	blockBytes   = 4 << 10
 	headBytes    = 24 // of a record
 )

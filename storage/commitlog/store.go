@@ -24,6 +24,7 @@ type Store struct {
 	broken   error         // why nothing is written any more: nobody knows what is there of a write
 	node     *storage.Node // the record as it was written last, nil before
 	settling *settling     // the last one that began, nil before the first
+	credit   credit
 
 	number atomic.Uint64 // of the newest write
 
@@ -134,6 +135,7 @@ func (s *Store) write(w write) error {
 		err = s.through(w.appends, w.node)
 	default:
 		err = s.log(w, steps)
+		s.credit = s.credit.after(&w)
 	}
 	if err == nil && w.node != nil {
 		s.node = w.node
