@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"regexp"
@@ -200,16 +199,11 @@ func TestRejoinWithAnEmptyDisk(t *testing.T) {
 	r.end()
 }
 
-// settle has all nodes write to Badger what lies ahead of it in their commit logs: a large record
+// settle has all nodes write to Badger what lies ahead of it in their commit logs: a new replica
 // goes there at once, and takes with it what was written before.
 func (r *rejoin) settle() {
 	r.t.Helper()
-	r.c.CreateTopic("large", 1, 3)
-	record := &kgo.Record{Topic: "large", Value: bytes.Repeat([]byte("x"), 300_000)}
-	if err := r.c.Client(plainBytes).ProduceSync(within(r.t, 30*time.Second), record).FirstErr(); err != nil {
-		r.t.Fatalf("a large record: %v", err)
-	}
-	r.c.WaitInSync("large")
+	r.c.CreateTopic("settling", 1, 3) // which waits until every replica is in sync
 }
 
 // A node returns with a byte of its newest log flipped. What cannot be proved is

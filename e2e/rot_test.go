@@ -60,6 +60,7 @@ func TestColdRotIsFound(t *testing.T) {
 	r := &rejoin{t: t, c: c, rec: history.NewRecorder(), victim: c.Node(3)}
 	r.fill(300)
 	c.WaitInSync(rejoinTopic)
+	r.settle()
 	t.Logf("flipped %s", r.victim.FlipAt("filling-300 "))
 	r.says("damage was found where nobody had read")
 	r.healed()

@@ -207,18 +207,24 @@ func TestAFullLogIsTakenUp(t *testing.T) {
 	if cost.Fits() {
 		t.Fatalf("%+v is a write: the test shows nothing", cost)
 	}
+	copyLog(t, s, slow)
+	want := []uint64{states[0].Last.Index, 10, 10}
+	if ends, doubted := holds(t, slow, 20); !slices.Equal(ends, want) || doubted > 0 {
+		t.Errorf("the logs end at %v, want %v; %d are suspect", ends, want, doubted)
+	}
+}
+
+// copyLog puts the log and the floor of a store into another directory.
+func copyLog(t *testing.T, s *Store, to string) {
+	t.Helper()
 	for _, name := range append([]string{"FLOOR"}, segmentNames...) {
 		b, err := os.ReadFile(filepath.Join(dirOf(s), name))
 		if err == nil {
-			err = os.WriteFile(filepath.Join(slow, name), b, 0o600)
+			err = os.WriteFile(filepath.Join(to, name), b, 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	want := []uint64{states[0].Last.Index, 10, 10}
-	if ends, doubted := holds(t, slow, 20); !slices.Equal(ends, want) || doubted > 0 {
-		t.Errorf("the logs end at %v, want %v; %d are suspect", ends, want, doubted)
 	}
 }
 
