@@ -94,10 +94,23 @@ func take(ctx context.Context, s *client.Session) (now sample, err error) {
 		now.read = s.Admin.FetchManyOffsets(ctx, listed.Groups()...)
 		shared, _ := s.Admin.DescribeShareGroupOffsets(ctx) // older clusters have none
 		for name, g := range shared {
-			now.read[name] = kadm.FetchOffsetsResponse{Group: name, Fetched: groups.DoneWith(g), Err: g.Err}
+			now.read[name] = kadm.FetchOffsetsResponse{Group: name, Fetched: asFarAs(g, now.ends), Err: g.Err}
 		}
 	}
 	return now, nil
+}
+
+// asFarAs is where a group of another kind would be that has as much left to read as a share group,
+// which may be done with records beyond where it is.
+func asFarAs(g kadm.DescribedShareGroupOffsets, ends kadm.ListedOffsets) kadm.OffsetResponses {
+	all := groups.DoneWith(g)
+	for _, o := range all.Sorted() {
+		if end, ok := ends.Lookup(o.Topic, o.Partition); ok && o.At >= 0 && g.Offsets[o.Topic][o.Partition].Lag >= 0 {
+			o.At = max(o.At, end.Offset-g.Offsets[o.Topic][o.Partition].Lag)
+			all.Add(o)
+		}
+	}
+	return all
 }
 
 type topicPace struct {

@@ -23,3 +23,14 @@ func TestMovement(t *testing.T) {
 		t.Errorf("%+v", m.Groups)
 	}
 }
+
+// Records that a share group is done with are no lag, also behind one that it still has to read.
+func TestAShareGroupIsAsFarAsItsLagSays(t *testing.T) {
+	ends := kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: 100}}}
+	for lag, want := range map[int64]int64{1: 99, 0: 100, 95: 10, -1: 10} { // 95: written since
+		g := kadm.DescribedShareGroupOffsets{Offsets: kadm.ShareOffsets{"a": {0: {Topic: "a", StartOffset: 10, Lag: lag}}}}
+		if got := asFarAs(g, ends)["a"][0].At; got != want {
+			t.Errorf("with a lag of %d it is at %d, want %d", lag, got, want)
+		}
+	}
+}
