@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,7 +17,8 @@ func readShared(ctx context.Context, t *client.Tool, c *cobra.Command, o *consum
 	if c.Flags().Changed("offset") || o.exit || o.partitions != nil || o.grep != "" {
 		return errors.New("a share group says itself which records its members get: --share-group goes with --num, not with --exit, --partition, --offset or --grep")
 	}
-	opts := append(o.subscribing(topics), kgo.ShareGroup(o.sharing))
+	refused := make(refusal, 1)
+	opts := append(o.subscribing(topics), kgo.ShareGroup(o.sharing), kgo.ShareAckCallback(refused.note))
 	if o.most > 0 {
 		opts = append(opts, kgo.ShareMaxRecords(int32(min(o.most, 500))), kgo.ShareMaxRecordsStrict())
 	}
@@ -47,5 +49,29 @@ func readShared(ctx context.Context, t *client.Tool, c *cobra.Command, o *consum
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return client.End(errors.Join(err, told))
+	return client.End(errors.Join(err, told, refused.first()))
+}
+
+// refusal holds why the first acknowledgement that failed did. Safe for any goroutine.
+type refusal chan error
+
+func (r refusal) note(_ *kgo.Client, results kgo.ShareAckResults) {
+	for _, one := range results {
+		if one.Err == nil {
+			continue
+		}
+		select {
+		case r <- fmt.Errorf("%s-%d was not acknowledged, so what was printed of it may be read again: %s", client.Harmless(one.Topic), one.Partition, client.InWords(one.Err, "")):
+		default:
+		}
+	}
+}
+
+func (r refusal) first() error {
+	select {
+	case err := <-r:
+		return err
+	default:
+		return nil
+	}
 }
