@@ -2,6 +2,7 @@ package commands
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -84,6 +85,40 @@ func rights(s shell) {
 		expect{line: "kafka-configs --alter --ip 10.0.0.1 --add-config producer_byte_rate=1", err: "ips have no", code: 2},
 		expect{line: "quota list --format json", out: "[]"},
 	)
+	imports(s)
+}
+
+// imports begins and ends with a cluster without quotas.
+func imports(s shell) {
+	const (
+		ofRpk = `quotas:
+- entity: [{type: client-id, name: <default>}, {type: user, name: "CN=a,OU=b"}]
+  values: [{key: producer_byte_rate, values: "1000"}, {key: request_percentage, values: "12.5"}]
+`
+		both = "user=CN=a,OU=b,client-id=<default>"
+		ip   = "[{entity: ip=10.0.0.1, quotas: [connection_creation_rate=5]}]"
+		head = "ENTITY QUOTA OLD NEW "
+	)
+	s.awaits(expect{line: "quota import - --replace --format json", in: "[]", out: "[]", err: "nothing to change"})
+	s.expects(
+		expect{line: "quota import -", in: ofRpk, out: head + both + " producer_byte_rate - 1000", err: "this is the plan", code: 1},
+		expect{line: "quota import - --dry-run --format json", in: ofRpk, out: `"quota": "request_percentage", "old": null, "new": 12.5`},
+		expect{line: "quota import - --yes", in: "[{entity: user=a, quotas: [producer_byte_rate=1]}, {entity: user=b, quotas: [speed=1]}]", err: "user=b: INVALID_REQUEST", code: 1},
+		expect{line: "quota import - --yes", in: "[{entity: user=a, quotas: [producer_byte_rate=1, speed=high]}]", err: "standard input: entry 1", code: 2},
+		expect{line: "quota import - --replace --yes", err: "no list of quotas", code: 2},
+		expect{line: "quota import nowhere.json", err: "nowhere.json", code: 2},
+		expect{line: "quota list --format json", out: "[]"},
+		expect{line: "quota import - --yes", in: ofRpk, out: both + " request_percentage - 12.5"},
+		expect{line: "quota import - --yes --format awk", in: ip, out: "ip=10.0.0.1 connection_creation_rate - 5"},
+	)
+	s.awaits(expect{line: "quota import - --dry-run", in: strings.Replace(ofRpk, "12.5", "20", 1), out: head + both + " request_percentage 12.5 20"})
+	listed := s.awaits(expect{line: "quota list --format json", out: "ip=10.0.0.1"}).out
+	s.awaits(expect{line: "quota import - --replace", in: listed, err: "nothing to change"})
+	s.awaits(expect{line: "quota import - --replace --yes", in: ip, out: head + both + " producer_byte_rate 1000 -"})
+	s.awaits(expect{line: "quota import - --yes", in: listed, out: head + both + " producer_byte_rate - 1000"})
+	s.awaits(expect{line: "quota import - --replace --dry-run", in: "[]", out: both})
+	s.awaits(expect{line: "quota import - --replace --yes", in: "[]", out: "connection_creation_rate 5 -"})
+	s.expects(expect{line: "quota list --format json", out: "[]"})
 }
 
 // A new password takes the place of the old one for all mechanisms: what is made anew has other

@@ -40,6 +40,7 @@ var Names = map[string]string{
 	"cluster partitions move-status":         "topic moves",
 	"cluster partitions transfer-leadership": "topic elect",
 	"cluster quotas":                         "quota",
+	"cluster quotas import":                  "quota import",
 	"cluster self-test":                      "self-test",
 	"cluster txn":                            "txn",
 	"container":                              "dev",

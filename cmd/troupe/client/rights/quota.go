@@ -20,7 +20,7 @@ func Quota(t *client.Tool) *cobra.Command {
 		Use: "quota", Aliases: []string{"quotas"}, Short: "How much clients may ask of the cluster",
 		Example: "  troupe quota alter --user alice --set producer_byte_rate=1048576\n  troupe quota list",
 	}
-	c.AddCommand(quotaList(t), quotaAlter(t))
+	c.AddCommand(quotaList(t), quotaAlter(t), quotaImport(t))
 	return c
 }
 
