@@ -42,5 +42,9 @@ func brokers(s shell) {
 		expect{line: "explain error 16", out: "error 16 is NOT_COORDINATOR: This is not the correct coordinator. Clients try again"},
 		expect{line: "explain error unknown_topic_or_partition --format json", out: `"about": "error 3"`},
 		expect{line: "explain error 999", err: "Kafka has no error 999", code: 1},
+		expect{line: "explain error", out: "CODE NAME RETRIABLE MEANING -1 UNKNOWN_SERVER_ERROR no"},
+		expect{line: "explain error --format awk", out: "16 NOT_COORDINATOR yes This is not the correct coordinator. 17 INVALID_TOPIC_EXCEPTION no"},
+		expect{line: "explain error --format json", out: `"code": 133, "name": "SHARE_SESSION_LIMIT_REACHED"`},
+		expect{line: "explain error 16 17", err: "at most 1", code: 2},
 	)
 }

@@ -46,6 +46,8 @@ var Names = map[string]string{
 	"container":                              "dev",
 	"debug":                                  "bundle",
 	"group lag":                              "group describe",
+	"misc errcode":                           "explain error",
+	"misc errtext":                           "explain error",
 	"redpanda":                               "server",
 	"security acl":                           "acl",
 	"security":                               "user",

@@ -14,12 +14,16 @@ import (
 // code is the command that knows what programs log as a number or a name.
 func code() *cobra.Command {
 	return &cobra.Command{
-		Use: "error CODE|NAME", Short: "What an error of Kafka's protocol means, and what helps", Args: cobra.ExactArgs(1),
-		Example: "  troupe explain error 16\n  troupe explain error NOT_COORDINATOR",
+		Use: "error [CODE|NAME]", Short: "What an error of Kafka's protocol means, and what helps", Args: cobra.MaximumNArgs(1),
+		Long:    "Tells what an error means, by its code or its name. Without either it lists all errors. It needs no cluster.",
+		Example: "  troupe explain error 16\n  troupe explain error NOT_COORDINATOR\n  troupe explain error | grep -i leader",
 		RunE: func(c *cobra.Command, args []string) error {
 			format, err := client.FormatOf(c)
 			if err != nil {
 				return err
+			}
+			if len(args) == 0 {
+				return client.NewPrinter(c, format).Rows(errorRows())
 			}
 			found := errorNamed(args[0])
 			if found == nil {
@@ -40,11 +44,35 @@ func code() *cobra.Command {
 // lastCode is beyond the codes that Kafka will have for long; there are gaps between them.
 const lastCode = 1000
 
-func errorNamed(name string) *kerr.Error {
+// allErrors are Kafka's errors in the order of their codes.
+func allErrors() (all []*kerr.Error) {
 	for code := int16(-1); code < lastCode; code++ {
-		if e := kerr.TypedErrorForCode(code); e != nil && e.Code == code && (strconv.Itoa(int(code)) == name || strings.EqualFold(e.Message, name)) {
+		if e := kerr.TypedErrorForCode(code); e != nil && e.Code == code {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+func errorNamed(name string) *kerr.Error {
+	for _, e := range allErrors() {
+		if strconv.Itoa(int(e.Code)) == name || strings.EqualFold(e.Message, name) {
 			return e
 		}
 	}
 	return nil
+}
+
+type errorRow struct {
+	Code      int16  `json:"code"`
+	Name      string `json:"name"`
+	Retriable bool   `json:"retriable"`
+	Meaning   string `json:"meaning"`
+}
+
+func errorRows() (rows []errorRow) {
+	for _, e := range allErrors() {
+		rows = append(rows, errorRow{e.Code, e.Message, e.Retriable, e.Description})
+	}
+	return rows
 }
