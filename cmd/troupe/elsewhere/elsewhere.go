@@ -48,6 +48,7 @@ var Names = map[string]string{
 	"group lag":                              "group describe",
 	"misc errcode":                           "explain error",
 	"misc errtext":                           "explain error",
+	"misc probe-version":                     "broker apis --release",
 	"redpanda":                               "server",
 	"security acl":                           "acl",
 	"security":                               "user",

@@ -23,26 +23,56 @@ type apiRow struct {
 }
 
 func brokerAPIs(t *client.Tool) *cobra.Command {
-	return &cobra.Command{
+	var release bool
+	c := &cobra.Command{
 		Use: "apis", Aliases: []string{"api-versions"}, Short: "Which requests the brokers know, and in which versions", Args: cobra.NoArgs,
-		Long: "Lists the requests that the brokers know. Where brokers differ, as they do while a cluster is upgraded, a request has several rows.",
+		Long: "Lists the requests that the brokers know. Where brokers differ, as they do while a cluster is upgraded, a request has several rows.\n\n" +
+			"--release guesses from them which release of Kafka each broker is: the protocol has no way to ask. Of a broker that is not Apache\n" +
+			"Kafka, as Troupe is not, the guess says little: `troupe cluster status` has the versions of Troupe's nodes.",
+		Example: "  troupe broker apis\n  troupe broker apis --release    # which brokers an upgrade of Kafka has reached",
 		RunE: t.Ask(func(ctx context.Context, s *client.Session, _ []string) error {
 			all, err := s.Admin.ApiVersions(ctx)
 			if err != nil {
 				return err
 			}
-			rows, failed := apiRows(all)
-			return errors.Join(s.Rows(rows), client.Failures(failed))
+			told, failed := answered(all)
+			if release {
+				return errors.Join(s.Rows(releaseRows(told)), failed)
+			}
+			return errors.Join(s.Rows(apiRows(told)), failed)
 		}),
 	}
+	c.Flags().BoolVar(&release, "release", false, "only a guess at each broker's release of Kafka")
+	return c
 }
 
-func apiRows(all kadm.BrokersApiVersions) (rows []apiRow, failed []client.Result) {
+// answered are the brokers that have told their versions; the error names the others.
+func answered(all kadm.BrokersApiVersions) (told []kadm.BrokerApiVersions, err error) {
+	var failed []client.Result
 	for _, b := range all.Sorted() {
 		if b.Err != nil {
 			failed = append(failed, client.ResultOf("broker "+strconv.Itoa(int(b.NodeID)), "", b.Err, ""))
-			continue
+		} else {
+			told = append(told, b)
 		}
+	}
+	return told, client.Failures(failed)
+}
+
+type releaseRow struct {
+	Broker int32  `json:"broker"`
+	Guess  string `json:"guess"`
+}
+
+func releaseRows(told []kadm.BrokerApiVersions) (rows []releaseRow) {
+	for _, b := range told {
+		rows = append(rows, releaseRow{b.NodeID, b.VersionGuess()})
+	}
+	return rows
+}
+
+func apiRows(told []kadm.BrokerApiVersions) (rows []apiRow) {
+	for _, b := range told {
 		b.EachKeySorted(func(key, low, high int16) {
 			i := slices.IndexFunc(rows, func(r apiRow) bool { return r.Key == key && r.Min == low && r.Max == high })
 			if i < 0 {
@@ -52,7 +82,7 @@ func apiRows(all kadm.BrokersApiVersions) (rows []apiRow, failed []client.Result
 		})
 	}
 	slices.SortStableFunc(rows, func(a, b apiRow) int { return int(a.Key) - int(b.Key) })
-	return rows, failed
+	return rows
 }
 
 type featureRow struct {
