@@ -53,7 +53,8 @@ members cannot be moved: they would commit over it. The plan names them. rpk's -
   troupe group reset billing --to @1h --yes
   troupe group reset billing --to start --topic orders --yes
   troupe group reset billing --shift -100 --yes    # a hundred back in each partition
-  troupe group reset audit --like billing --yes    # to where another group is`,
+  troupe group reset audit --like billing --yes    # to where another group is
+  echo '[{"topic": "orders", "partition": 0, "offset": 42}]' | troupe group reset billing --offsets - --yes`,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		r.in = c.InOrStdin()
@@ -62,7 +63,7 @@ members cannot be moved: they would commit over it. The plan names them. rpk's -
 	c.Flags().StringVar(&r.to, "to", "", "where to")
 	c.Flags().Int64Var(&r.shift, "shift", 0, "move every partition by so many offsets from where it is")
 	c.Flags().StringVar(&r.like, "like", "", "a group: to where that one is, in all topics that it reads or in those of --topic")
-	c.Flags().StringVar(&r.offsets, "offsets", "", "a file with lines of topic,partition,offset, or with blanks between them; - is standard input")
+	c.Flags().StringVar(&r.offsets, "offsets", "", "a file with lines of topic,partition,offset, or with blanks between them, or kcl's JSON; - is standard input")
 	c.Flags().StringSliceVarP(&r.topics, "topic", "t", nil, "only these topics; one that the group has not read yet, too (default: all that it has)")
 	r.Flags(c)
 	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {

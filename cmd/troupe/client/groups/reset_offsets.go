@@ -1,8 +1,10 @@
 package groups
 
 import (
+	"bytes"
 	"context"
 	"encoding/csv"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,9 +19,8 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/client/records"
 )
 
-// readOffsets reads lines of topic, partition and offset from a file; - is what the command reads.
-// Kafka's scripts have commas between them, rpk has blanks.
-func readOffsets(name string, in io.Reader) (to kadm.Offsets, err error) {
+// readOffsets reads offsets from a file; - is what the command reads.
+func readOffsets(name string, in io.Reader) (kadm.Offsets, error) {
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -28,6 +29,41 @@ func readOffsets(name string, in io.Reader) (to kadm.Offsets, err error) {
 		defer f.Close()
 		in = f
 	}
+	text, err := io.ReadAll(in)
+	if err != nil {
+		return nil, err
+	}
+	if bytes.IndexAny(bytes.TrimSpace(text), "[{") == 0 { // no topic's name begins so
+		return offsetsOfJSON(text)
+	}
+	return offsetsOfLines(bytes.NewReader(text))
+}
+
+// offsetsOfJSON reads kcl's file. A number that is missing is not 0: a misspelled field would have
+// the group read everything again.
+func offsetsOfJSON(text []byte) (kadm.Offsets, error) {
+	const form = `[{"topic": "orders", "partition": 0, "offset": 42}]`
+	var all []struct {
+		Topic     string
+		Partition *int32
+		Offset    *int64
+	}
+	if err := json.Unmarshal(text, &all); err != nil {
+		return nil, fmt.Errorf("JSON is to be as %s: %w", form, err)
+	}
+	to := kadm.Offsets{}
+	for i, o := range all {
+		if o.Topic == "" || o.Partition == nil || o.Offset == nil {
+			return nil, fmt.Errorf("entry %d is to have a topic, a partition and an offset, as %s", i+1, form)
+		}
+		to.AddOffset(o.Topic, *o.Partition, *o.Offset, -1)
+	}
+	return to, nil
+}
+
+// offsetsOfLines reads lines of topic, partition and offset. Kafka's scripts have commas between
+// them, rpk has blanks.
+func offsetsOfLines(in io.Reader) (to kadm.Offsets, err error) {
 	lines := csv.NewReader(in)
 	lines.FieldsPerRecord = -1
 	to = kadm.Offsets{}
