@@ -29,6 +29,7 @@ var Names = map[string]string{
 	"kafka-streams-groups":               "group",
 	"kafka-transactions":                 "txn",
 
+	"client-metrics":                         "config describe client-metrics",
 	"cluster config":                         "config",
 	"cluster health":                         "cluster status",
 	"cluster info":                           "broker list",

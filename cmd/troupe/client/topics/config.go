@@ -84,8 +84,15 @@ func configDescribe(t *client.Tool) *cobra.Command {
 	var defaults bool
 	c := &cobra.Command{
 		Use: "describe topic|broker|group|client-metrics NAME…", Aliases: []string{"get", "list", "ls"}, Short: "Settings that were set, and with --defaults all others",
-		Args: cobra.MinimumNArgs(2), ValidArgs: kinds,
-		Example: "  troupe config describe topic orders\n  troupe config describe broker all      # what is set for the whole cluster\n  troupe config describe broker 1 --defaults",
+		Long: "Shows the settings of what is named. client-metrics without a name are all subscriptions to clients' metrics.",
+		Args: func(c *cobra.Command, args []string) error {
+			if allSubscriptions(args) {
+				return nil
+			}
+			return cobra.MinimumNArgs(2)(c, args)
+		},
+		ValidArgs: kinds,
+		Example:   "  troupe config describe topic orders\n  troupe config describe broker all      # what is set for the whole cluster\n  troupe config describe broker 1 --defaults\n  troupe config list client-metrics      # all subscriptions",
 		RunE: t.Ask(func(ctx context.Context, s *client.Session, args []string) error {
 			found, err := configsOf(ctx, s, args[0], args[1:])
 			if err != nil {
@@ -101,7 +108,7 @@ func configDescribe(t *client.Tool) *cobra.Command {
 					all = append(all, configured{name, configRows(r.Configs, defaults)})
 				}
 			}
-			if err := printConfigs(s, all); err != nil {
+			if err := printConfigs(s, all, len(all) > 1 || allSubscriptions(args)); err != nil {
 				return err
 			}
 			return client.Failures(failed)
@@ -111,12 +118,16 @@ func configDescribe(t *client.Tool) *cobra.Command {
 	return c
 }
 
-func printConfigs(s *client.Session, all []configured) error {
+// allSubscriptions reports whether arguments ask for subscriptions and name none. Topics, brokers
+// and groups have a list of their own.
+func allSubscriptions(args []string) bool { return slices.Equal(args, []string{"client-metrics"}) }
+
+func printConfigs(s *client.Session, all []configured, withNames bool) error {
 	if s.JSON {
 		return s.Rows(all)
 	}
 	for i, one := range all {
-		if len(all) > 1 {
+		if withNames {
 			fmt.Fprintf(s.Out, "%s%s\n", client.Choose(i > 0, "\n", ""), client.Harmless(one.Name))
 		}
 		if err := s.Rows(one.Configs); err != nil {
@@ -136,6 +147,10 @@ func configsOf(ctx context.Context, s *client.Session, kind string, names []stri
 			return nil, client.Usage(err)
 		}
 		return s.Admin.DescribeBrokerConfigs(ctx, ids...)
+	case "client-metrics":
+		if len(names) == 0 {
+			return subscriptions(ctx, s)
+		}
 	}
 	if of, known := namedKinds[kind]; known {
 		return namedConfigs(ctx, s, of, names...)

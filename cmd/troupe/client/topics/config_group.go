@@ -1,7 +1,9 @@
 package topics
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,6 +20,26 @@ var namedKinds = map[string]kmsg.ConfigResourceType{"group": kmsg.ConfigResource
 // GroupConfigs are the settings of groups.
 func GroupConfigs(ctx context.Context, s *client.Session, groups ...string) (kadm.ResourceConfigs, error) {
 	return namedConfigs(ctx, s, kmsg.ConfigResourceTypeGroupConfig, groups...)
+}
+
+// subscriptions are the settings of all subscriptions to clients' metrics, by name.
+func subscriptions(ctx context.Context, s *client.Session) (kadm.ResourceConfigs, error) {
+	// Before Kafka 4.1 the request has no kinds, and lists just these.
+	listed, err := s.Admin.ListConfigResources(ctx, kmsg.ConfigResourceTypeClientMetrics)
+	if err = cmp.Or(err, listed.Err); err != nil {
+		return nil, err
+	}
+	if len(listed.Resources) == 0 {
+		s.Note("there are no subscriptions: `troupe config alter client-metrics NAME --set metrics=…` makes one")
+		return nil, nil
+	}
+	var names []string
+	for _, r := range listed.Resources {
+		names = append(names, r.Name)
+	}
+	all, err := namedConfigs(ctx, s, kmsg.ConfigResourceTypeClientMetrics, names...)
+	slices.SortFunc(all, func(a, b kadm.ResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
+	return all, err
 }
 
 // namedConfigs are the settings of resources of a kind.
