@@ -88,15 +88,32 @@ func Refusal(code int16, message *string) error {
 }
 
 // End is how a command ends: what the cluster said becomes words, and a reader of the output that
-// has gone is no failure.
+// has gone is no failure, and hides none.
 func End(err error) error {
-	switch {
-	case err == nil, readerGone(err):
+	switch err = besidesTheReader(err); {
+	case err == nil:
 		return nil
 	case errors.As(err, new(Failure)), errors.As(err, new(usage)):
 		return err
 	}
 	return Failure{errors.New(InWords(err, ""))}
+}
+
+// joined is what errors.Join makes.
+type joined interface{ Unwrap() []error }
+
+// besidesTheReader is what else has gone wrong than that the reader of the output has gone.
+func besidesTheReader(err error) error {
+	if !readerGone(err) {
+		return err
+	}
+	var others []error
+	if all, ok := err.(joined); ok {
+		for _, one := range all.Unwrap() {
+			others = append(others, besidesTheReader(one))
+		}
+	}
+	return errors.Join(others...)
 }
 
 // readerGone reports whether an error is that of writing to a pipe that nobody reads any more.

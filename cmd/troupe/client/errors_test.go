@@ -23,3 +23,22 @@ func TestAReaderThatHasGoneIsNoFailure(t *testing.T) {
 		t.Error("another error is no failure either")
 	}
 }
+
+// That nobody reads the output is no failure, and hides none.
+func TestAReaderThatHasGoneHidesNoFailure(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	r.Close()
+	_, gone := w.WriteString("a row")
+	if err := End(errors.Join(gone, errors.Join(gone))); gone == nil || err != nil {
+		t.Errorf("%v ends with %v", gone, err)
+	}
+	for _, failed := range []error{Failf("refused"), errors.New("refused")} {
+		if err := End(errors.Join(errors.Join(gone, failed), gone)); !errors.As(err, new(Failure)) || err.Error() != "refused" {
+			t.Errorf("a %T ends with %v", failed, err)
+		}
+	}
+}

@@ -3,7 +3,6 @@ package records
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -49,7 +48,7 @@ func readShared(ctx context.Context, t *client.Tool, c *cobra.Command, o *consum
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return client.End(errors.Join(err, told, refused.first()))
+	return errors.Join(client.End(errors.Join(err, told)), refused.first())
 }
 
 // refusal holds why the first acknowledgement that failed did. Safe for any goroutine.
@@ -61,7 +60,7 @@ func (r refusal) note(_ *kgo.Client, results kgo.ShareAckResults) {
 			continue
 		}
 		select {
-		case r <- fmt.Errorf("%s-%d was not acknowledged, so what was printed of it may be read again: %s", client.Harmless(one.Topic), one.Partition, client.InWords(one.Err, "")):
+		case r <- client.Failf("%s-%d was not acknowledged, so what was printed of it may be read again: %s", client.Harmless(one.Topic), one.Partition, client.InWords(one.Err, "")):
 		default:
 		}
 	}
