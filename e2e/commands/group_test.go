@@ -23,6 +23,8 @@ func groups(s shell) {
 		expect{line: "group reset billing --offsets - --yes", in: `[{"topic": "bills", "partition": 0, "at": 3}]`, err: "entry 1 is to have", code: 2},
 		expect{line: "group reset billing --offsets - --yes", in: `{"bills": {"0": 3}}`, err: "JSON is to be as", code: 2},
 		expect{line: "group reset billing --offsets - --yes", in: `[{"topic": "bills", "partition": 7, "offset": 3}]`, err: "no partition bills-7", code: 1},
+		expect{line: "group reset billing --offsets - --yes", in: `[{"topic": "bills", "partition": 0, "offset": -1}]`, err: "an offset of 0 or more", code: 2},
+		expect{line: "group reset billing --offsets - --yes", in: `[{"topic": "bills", "partition": 0, "offset": 1}, {"topic": "bills", "partition": 0, "offset": 2}]`, err: "entry 2", code: 2},
 		expect{line: "group reset billing --offsets - --yes", in: "[]", err: "there are no offsets", code: 1},
 		expect{line: "group seek other --to-group billing --topics bills --dry-run", out: "bills 0 - 1"},
 		expect{line: "group reset billing", err: "say where to", code: 2},

@@ -99,6 +99,9 @@ func imports(s shell) {
 		ip   = "[{entity: ip=10.0.0.1, quotas: [connection_creation_rate=5]}]"
 		head = "ENTITY QUOTA OLD NEW "
 	)
+	if s.kafka == nil { // a node that has not heard of the last change would plan another
+		s = shell{t: s.t, cluster: troupetest.Start(s.t, troupetest.Nodes(1))}
+	}
 	s.awaits(expect{line: "quota import - --replace --format json", in: "[]", out: "[]", err: "nothing to change"})
 	s.expects(
 		expect{line: "quota import -", in: ofRpk, out: head + both + " producer_byte_rate - 1000", err: "this is the plan", code: 1},

@@ -56,6 +56,9 @@ func offsetsOfJSON(text []byte) (kadm.Offsets, error) {
 		if o.Topic == "" || o.Partition == nil || o.Offset == nil {
 			return nil, fmt.Errorf("entry %d is to have a topic, a partition and an offset, as %s", i+1, form)
 		}
+		if _, twice := to.Lookup(o.Topic, *o.Partition); twice || *o.Offset < 0 {
+			return nil, fmt.Errorf("entry %d is to have an offset of 0 or more, for a partition that no other entry has", i+1)
+		}
 		to.AddOffset(o.Topic, *o.Partition, *o.Offset, -1)
 	}
 	return to, nil

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -38,10 +39,18 @@ func entityKey(e kadm.ClientQuotaEntity) (key string) {
 	for _, p := range ordered(e) {
 		key += strconv.Quote(p.Type)
 		if p.Name != nil {
-			key += "=" + strconv.Quote(*p.Name)
+			key += "=" + strconv.Quote(canonical(p.Type, *p.Name))
 		}
 	}
 	return key
+}
+
+// canonical is the name of an entity in one spelling: an address has many.
+func canonical(kind, name string) string {
+	if address, err := netip.ParseAddr(name); kind == "ip" && err == nil {
+		return address.Unmap().WithZone("").String()
+	}
+	return name
 }
 
 // writtenQuotas are those of one entity as a file has them. The names of the fields are rpk's.

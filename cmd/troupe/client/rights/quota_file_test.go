@@ -43,9 +43,20 @@ func TestWrongFilesOfQuotas(t *testing.T) {
 		"[{entity: user=a, quotas: [a]}]":        "is a number",
 		"[{entity: user=a, quotas: [a=NaN]}]":    "is a number",
 		"[{entity: user=a, quotas: [a=1, a=2]}]": "twice",
+
+		`[{entity: "ip=::ffff:10.0.0.1", quotas: [a=1]}, {entity: ip=10.0.0.1, quotas: [a=2]}]`: "twice",
 	} {
 		if _, err := parseQuotas([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
+	}
+}
+
+// A cluster has its own way to write an address.
+func TestAnAddressIsTheSameHoweverItIsWritten(t *testing.T) {
+	now, err := parseQuotas([]byte(`[{entity: "ip=2001:db8::1", quotas: [a=1]}]`))
+	wanted, wrong := parseQuotas([]byte(`[{entity: "ip=2001:DB8:0:0:0:0:0:1", quotas: [a=1]}]`))
+	if changes := difference(now, wanted, true); err != nil || wrong != nil || len(changes) > 0 {
+		t.Errorf("%+v, %v, %v", changes, err, wrong)
 	}
 }
