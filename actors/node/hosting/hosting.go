@@ -27,6 +27,8 @@ type Journal interface {
 // Leaderships hear of views.
 type Leaderships interface {
 	Changed(v *replica.View)
+	// Arrived tells that a replica which leads already can be found here from now on.
+	Arrived()
 	Forget(s storage.ShardID)
 }
 

@@ -48,6 +48,7 @@ type deaf struct{}
 
 func (deaf) Changed(*replica.View)  {}
 func (deaf) Forget(storage.ShardID) {}
+func (deaf) Arrived()               {}
 
 // resting is a Hosting with one replica that does nothing.
 func resting(t *testing.T, begin storage.Append, d *disks, links remote.Links) (*Hosting, *mailbox) {

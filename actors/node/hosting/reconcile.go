@@ -142,8 +142,19 @@ func (hs *Hosting) add(missing map[storage.ShardID]metadata.Placed) error {
 	if err := hs.beginAll(begins, newest); err != nil {
 		return err
 	}
-	hs.replicas.change(hs.openAll(missing, states), nil)
+	hs.publish(hs.openAll(missing, states))
 	return nil
+}
+
+// publish lets replicas be found. They run since they were opened, and may have won an election.
+func (hs *Hosting) publish(added map[storage.ShardID]*hosted) {
+	hs.replicas.change(added, nil)
+	for _, h := range added {
+		if h.ref.View().Role == replica.Leader {
+			hs.Leaders.Arrived()
+			return
+		}
+	}
 }
 
 // openAll returns the replicas that could be opened. One that is damaged is lost; one that only

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/node/local"
+	"github.com/troupe-mq/troupe/actors/remote"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -136,6 +137,7 @@ type unasked struct{ Leaderships }
 
 func (unasked) Changed(*replica.View)  {}
 func (unasked) Forget(storage.ShardID) {}
+func (unasked) Arrived()               {}
 
 // ungrouped has no coordinators.
 type ungrouped struct{ Groups }
@@ -146,3 +148,62 @@ func (ungrouped) Forget(storage.ShardID) {}
 type roomy struct{ Space }
 
 func (roomy) Roomy() bool { return true }
+
+// eager is a host of one actor, which has done all that follows from a message when Send returns.
+type eager struct {
+	nobody
+	actor   actors.Actor
+	waiting []any
+	turning bool
+}
+
+func (e *eager) Spawn(_ string, a actors.Actor) (actors.Address, error) {
+	e.actor = a
+	return e, nil
+}
+
+func (e *eager) Send(m any) {
+	e.waiting = append(e.waiting, m)
+	for !e.turning && len(e.waiting) > 0 {
+		now := e.waiting
+		e.waiting, e.turning = nil, true
+		e.actor.Turn(now)
+		e.turning = false
+	}
+}
+
+// unlinked are the links of a node that is alone.
+type unlinked struct{ remote.Links }
+
+func (unlinked) Flush() {}
+
+// woken is somebody who looks at every word of leaderships.
+type woken struct {
+	unasked
+	look func()
+}
+
+func (w woken) Changed(*replica.View) { w.look() }
+func (w woken) Arrived()              { w.look() }
+
+// A replica that is alone may lead before it can be found. Who waits for its leader, as the maker
+// of a topic does, is woken once it can.
+func TestALeaderThatIsQuickIsFound(t *testing.T) {
+	disk := memory.New()
+	if err := disk.Write([]storage.Append{founded(256)}); err != nil {
+		t.Fatal(err)
+	}
+	here := local.New(local.Options{ID: 1, Runtime: actors.Goroutines{}, Links: unlinked{}, Log: slog.New(slog.DiscardHandler)})
+	hs, found := hostingOf(here, disk, &eager{}), false
+	hs.Journal = direct{disk: disk}
+	hs.Leaders = woken{look: func() {
+		ref := hs.replicas.Get(256)
+		found = found || ref != nil && ref.View().Role == replica.Leader
+	}}
+	if err := hs.add(placedHere(256)); err != nil {
+		t.Fatal(err)
+	}
+	if role := hs.replicas.Get(256).View().Role; role != replica.Leader || !found {
+		t.Errorf("it is a %v, and was found as the leader: %v", role, found)
+	}
+}

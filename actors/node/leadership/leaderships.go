@@ -57,6 +57,10 @@ func (l *Leaderships) News() *local.Signal { return &l.known.news }
 // Changed takes the view of a replica on this node.
 func (l *Leaderships) Changed(v *replica.View) { l.known.own(v) }
 
+// Arrived tells that a replica which leads already can be found on this node from now on. Who heard
+// of its leadership before did not find it, and waits.
+func (l *Leaderships) Arrived() { l.News().Fire() }
+
 // Forget tells that a shard has no replica here any more.
 func (l *Leaderships) Forget(s storage.ShardID) { l.known.forget(s) }
 
