@@ -52,7 +52,9 @@ func (s *Store) RestoreBallast() error {
 	return nil
 }
 
-// writeBallast makes a file of bytes that no file system finds shorter words for.
+// writeBallast makes a file of bytes that no file system finds shorter words for. Each piece is
+// synced before the next is written: clients are served meanwhile, and their syncs wait for all
+// that the disk has been given.
 func writeBallast(path string, n int64) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -63,9 +65,10 @@ func writeBallast(path string, n int64) error {
 	for n > 0 && err == nil {
 		_, _ = random.Read(chunk) // never fails
 		_, err = f.Write(chunk[:min(n, int64(len(chunk)))])
+		err = errors.Join(err, f.Sync())
 		n -= int64(len(chunk))
 	}
-	return errors.Join(err, f.Sync(), f.Close())
+	return errors.Join(err, f.Close())
 }
 
 // Usage implements storage.Store.
