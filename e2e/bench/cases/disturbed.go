@@ -29,28 +29,26 @@ type disturbance struct {
 // is seen only beyond that.
 var disturbances = []disturbance{{"nothing", nil, 0}, {"handshakes", crowd, 0}, {"tenant", greed, greedySpan}}
 
-// How much others write, and by how much their p99 may grow.
-const (
-	othersRate = 1000
-	othersGoal = 1.2
-)
+// othersGoal is by how much the p99 of others may grow.
+const othersGoal = 1.2
 
 // disturbAll has others write once without and once beside each disturbance, for every run, and
-// prints what that did to their p99.
-func disturbAll(ctx context.Context, o *measure.Options, d *door, out io.Writer) error {
+// prints what that did to their p99. They write so many records a second.
+func disturbAll(ctx context.Context, o *measure.Options, d *door, rate int, out io.Writer) error {
 	for _, x := range disturbances {
 		if !o.Wanted(x.name) {
 			continue
 		}
 		var all pairs
 		err := d.within(ctx, o, func(b *measure.Bench) (err error) {
-			all, err = x.among(ctx, d, b, o.Runs)
+			all, err = x.among(ctx, d, b, rate, o.Runs)
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", x.name, err)
 		}
 		fmt.Fprintf(out, "%-10s %v (goal %.2f×)\n", x.name, all, othersGoal)
+		fmt.Fprintf(out, "%-10s others wrote %d records a second, and without it left %.0f %% of the processors idle\n", x.name, rate, 100*all.idle())
 		if quiet := all.quiet(); 0 < len(quiet) && len(quiet) < len(all) {
 			fmt.Fprintf(out, "%-10s while the host took little of the processors: %v\n", x.name, quiet)
 		}
@@ -61,14 +59,19 @@ func disturbAll(ctx context.Context, o *measure.Options, d *door, out io.Writer)
 // among measures others as often without the disturbance as beside it. What comes first changes
 // from run to run, so that a disk that becomes slower or faster meanwhile does so for both. All
 // runs have the same topics: the cluster would else have more partitions with each.
-func (x disturbance) among(ctx context.Context, d *door, b *measure.Bench, runs int) (all pairs, err error) {
+func (x disturbance) among(ctx context.Context, d *door, b *measure.Bench, rate, runs int) (all pairs, err error) {
 	theirs, own := b.Topic(b.Partitions), b.Topic(b.Partitions)
 	b = b.With(func(o *measure.Options) { o.For = max(o.For, x.least) })
-	others := func() (*measure.Sample, error) { return measure.OpenLoopTo(ctx, b, theirs, othersRate, 0) }
+	others := func() (*measure.Sample, error) { return measure.OpenLoopTo(ctx, b, theirs, rate, 0) }
 	for run := range runs {
 		var p pair
 		turns := []func() (err error){
-			func() (err error) { p.alone, err = p99Of(others()); return err },
+			func() (err error) {
+				before := measure.ReadTicks()
+				p.alone, err = p99Of(others())
+				p.idle = measure.ReadTicks().IdleSince(before)
+				return err
+			},
 			func() (err error) { p.beside, err = p99Of(x.beside(ctx, d, b, own, others)); return err },
 		}
 		if run%2 == 1 {

@@ -94,7 +94,7 @@ const doorsHelp = `Floods clusters of three, one at a time and in turn, and prin
 
 Each is on empty directories, warmed up by the same number of bytes, and the order changes from round to round.
 
-Then it looks what some clients do to others, who write 1,000 records a second: for every run once without and once beside
+Then it looks what some clients do to others, who write 1,000 records a second (--others): for every run once without and once beside
 
   nothing     nothing: how far two figures differ by chance
   handshakes  5,000 clients a minute who connect by TLS
@@ -106,7 +106,7 @@ some hundred pairs of runs to tell 1.1 times as much from 1.2 times, and the res
 // DoorsCommand is the command that measures what it costs to lock a cluster, and what that holds
 // back.
 func DoorsCommand() *cobra.Command {
-	o := measure.Options{}
+	o, others := measure.Options{}, 0
 	c := &cobra.Command{
 		Use: "doors", Short: "What TLS and ACLs cost a flood, and what clients notice of others", Long: doorsHelp, Args: cobra.NoArgs, SilenceUsage: true,
 		Example: "  go run ./e2e/bench doors --for 4s --runs 4\n  go run ./e2e/bench doors --only TLS-nodes,Kafka-TLS\n" +
@@ -114,18 +114,22 @@ func DoorsCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
-			return throughDoors(ctx, &o, c.OutOrStdout())
+			return throughDoors(ctx, &o, others, c.OutOrStdout())
 		},
 	}
 	o.AddTo(c)
 	c.Flags().IntVar(&o.Runs, "runs", 3, "how often everybody has a turn")
+	c.Flags().IntVar(&others, "others", 1000, "how many records a second those write who are to notice little")
 	c.Flags().StringSliceVar(&o.Only, "only", nil, "only these, by the names above")
 	return c
 }
 
-func throughDoors(ctx context.Context, o *measure.Options, out io.Writer) error {
+func throughDoors(ctx context.Context, o *measure.Options, others int, out io.Writer) error {
 	if err := o.ValidateCommon(); err != nil {
 		return err
+	}
+	if others < 1 {
+		return errors.New("--others: they write one record a second at least")
 	}
 	dir, err := os.MkdirTemp(o.Dir, "doors")
 	if err != nil {
@@ -142,7 +146,7 @@ func throughDoors(ctx context.Context, o *measure.Options, out io.Writer) error 
 	if err := floodAll(ctx, o, slices.DeleteFunc(all, func(d door) bool { return !o.Wanted(d.name) }), out); err != nil {
 		return err
 	}
-	return disturbAll(ctx, o, &closed, out)
+	return disturbAll(ctx, o, &closed, others, out)
 }
 
 // floodAll floods doors in turn and prints the medians.

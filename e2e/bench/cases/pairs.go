@@ -12,6 +12,7 @@ import (
 type pair struct {
 	alone, beside float64
 	stolen        float64 // share of the processors' time that the host took during both, 0 to 1
+	idle          float64 // share of it that was left over in the run without the disturbance
 }
 
 // pairs are those of one disturbance, at least one.
@@ -24,6 +25,10 @@ const littleStolen = 0.02
 func (all pairs) quiet() pairs {
 	return slices.DeleteFunc(slices.Clone(all), func(p pair) bool { return p.stolen >= littleStolen })
 }
+
+// idle is the median of what the others left over of the processors: where that is little, whatever
+// else the machine does holds them up.
+func (all pairs) idle() float64 { return measure.Median(all, func(p pair) float64 { return p.idle }) }
 
 func (p pair) ratio() float64 { return p.beside / p.alone }
 

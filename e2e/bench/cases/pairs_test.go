@@ -16,9 +16,12 @@ func TestTheIntervalAroundAMedian(t *testing.T) {
 }
 
 func TestPairsTellBothRatios(t *testing.T) {
-	all := pairs{{10, 11, 0}, {20, 20, 0.3}, {5, 15, 0}}
+	all := pairs{{10, 11, 0, 0.1}, {20, 20, 0.3, 0.5}, {5, 15, 0, 0.2}}
 	if got, want := all.String(), "p99 of others 15.00 ms, without 10.00 ms: 1.50×; the median of 3 pairs 1.10×, likely 1.00 to 3.00"; got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+	if got := all.idle(); got != 0.2 {
+		t.Errorf("%v of the processors were idle", got)
 	}
 	if quiet := all.quiet(); len(quiet) != 2 || len(all) != 3 || all[1].stolen == 0 {
 		t.Errorf("quiet are %d of %d", len(quiet), len(all))

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Machine is where it was measured.
@@ -42,18 +43,28 @@ func LineOf(path, name string) string {
 
 // Ticks are the time of all processors since the machine started, and what of it was stolen: the
 // host of a virtual machine gave it to others though there was work here.
-type Ticks struct{ all, stolen int64 }
+type Ticks struct {
+	all, idle, stolen int64
+	at                time.Time
+}
+
+// tick is the unit of /proc/stat (USER_HZ).
+const tick = 10 * time.Millisecond
 
 // muchStolen is the share of stolen time from which on a run says so.
 const muchStolen = 0.05
 
 // ReadTicks asks /proc; they are zero where there is none.
 func ReadTicks() (t Ticks) {
-	const steal = 7 // the columns behind it count time of the first ones again, see proc_stat(5)
+	// columns; those behind steal count time of the first ones again, see proc_stat(5)
+	const idle, iowait, steal = 3, 4, 7
+	t.at = time.Now()
 	fields := strings.Fields(LineOf("/proc/stat", "cpu "))
-	for _, field := range fields[:min(steal+1, len(fields))] {
+	for i, field := range fields[:min(steal+1, len(fields))] {
 		t.stolen, _ = strconv.ParseInt(field, 10, 64)
-		t.all += t.stolen
+		if t.all += t.stolen; i == idle || i == iowait {
+			t.idle += t.stolen
+		}
 	}
 	return t
 }
@@ -61,6 +72,12 @@ func ReadTicks() (t Ticks) {
 // StolenSince is the share of the time since then that was stolen, 0 to 1.
 func (t Ticks) StolenSince(before Ticks) float64 {
 	return float64(t.stolen-before.stolen) / float64(max(t.all-before.all, 1))
+}
+
+// IdleSince is the share of the time since then in which processors had nothing to do, 0 to 1. It
+// goes by the clock: the kernel only samples the other kinds of time, and an even rate beats with it.
+func (t Ticks) IdleSince(before Ticks) float64 {
+	return float64(time.Duration(t.idle-before.idle)*tick) / float64(t.at.Sub(before.at)) / float64(runtime.NumCPU())
 }
 
 // fileSystem returns the type of the file system that holds a directory: that of the longest mount
