@@ -73,7 +73,25 @@ func next(state *storage.State, size int) storage.Append {
 	return a
 }
 
+// mixed stands for a size: most writes are small, and every eleventh is large. Two large ones of
+// three are within the credit that the small ones have earned, and go to the commit log.
+const mixed = 0
+
+// sizeAt is the size of an entry.
+func sizeAt(index uint64, size int) int {
+	switch write := (index + 1) / 4; { // the first has the entries from 11 to 14
+	case size != mixed:
+		return size
+	case write%33 == 0:
+		return 256 << 10
+	case write%11 == 0:
+		return 64 << 10
+	}
+	return 300
+}
+
 func content(index uint64, size int) []byte {
+	size = sizeAt(index, size)
 	b := make([]byte, size)
 	for i := 0; i+8 <= size; i += 8 {
 		binary.BigEndian.PutUint64(b[i:], index*0x9e3779b97f4a7c15+uint64(i))
@@ -158,7 +176,7 @@ func holds(t *testing.T, dir string, size int) (*commitlog.Store, storage.State)
 func TestASyncThatFails(t *testing.T) {
 	for _, fs := range filesystems {
 		// in the tree, whose tables are written and compacted when the disk refuses, and in the value log
-		for size, writes := range map[int]int{300: 4000, 5000: 1500} {
+		for size, writes := range map[int]int{300: 4000, 5000: 1500, mixed: 300} {
 			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) { testASyncThatFails(t, fs, size, writes) })
 		}
 	}
@@ -229,7 +247,7 @@ func lasts(t *testing.T, dir string, size int, counted uint64) {
 func TestAPowerLoss(t *testing.T) {
 	hosts.Need(t)
 	for _, fs := range filesystems {
-		for _, size := range []int{300, 5000} {
+		for _, size := range []int{300, 5000, mixed} {
 			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) {
 				if _, err := exec.LookPath("mkfs." + fs); err != nil {
 					t.Skipf("mkfs.%s is not installed", fs)
