@@ -14,7 +14,7 @@ import (
 // follow that of the kind.
 var guests = []Kind{
 	{
-		Name: "transactions", transacts: true, commits: true, topics: []clients.TopicPlan{clients.CopiesPlan},
+		Name: "transactions", transacts: true, topics: []clients.TopicPlan{clients.CopiesPlan},
 		crew: []role{{"txn-a", clients.Transact}, {"txn-b", clients.Transact}, {"committed", clients.CommittedReader}},
 	},
 	{
@@ -40,7 +40,7 @@ const besideOdds = 4
 // with is the kind with a guest, if that is not what it is about. A kind whose groups lose their
 // offsets after a minute has no guests that count on theirs.
 func (k Kind) with(guest Kind) Kind {
-	if of, _, _ := strings.Cut(k.Name, "+"); of == guest.Name || guest.commits && k.settings["offsets.retention.minutes"] != "" {
+	if of, _, _ := strings.Cut(k.Name, "+"); of == guest.Name || guest.commits && k.expiring() {
 		return k
 	}
 	k.Name += "+" + guest.Name
@@ -55,6 +55,9 @@ func (k Kind) with(guest Kind) Kind {
 	k.settings = settings
 	return k
 }
+
+// expiring reports whether groups lose their offsets after a minute.
+func (k Kind) expiring() bool { return k.settings["offsets.retention.minutes"] != "" }
 
 // invited are the guests of a world that is drawn. Transactions came first: whether a seed has them
 // is drawn with its kind, the others apart from all else.

@@ -24,7 +24,7 @@ func TestGuests(t *testing.T) {
 		more, _ := shape(&all)
 		of, _, _ := strings.Cut(more.Name, "+")
 		for _, g := range guests {
-			if there := strings.Contains(more.Name, g.Name); !there && (of != "many" && of != "scant" || !g.commits) {
+			if there := strings.Contains(more.Name, g.Name); !there && (of != "many" && of != "scant" || g.Name != "consumers") {
 				t.Errorf("seed %d makes %s, without %s", seed, more.Name, g.Name)
 			}
 		}

@@ -94,7 +94,9 @@ func newScene(o world.Options) *scene {
 	}
 	w := world.New(o, kind.settings, late)
 	w.Memory = kind.memory
-	return &scene{Load: clients.New(w, kind.topics, replicas, kind.transacts), kind: kind}
+	load := clients.New(w, kind.topics, replicas, kind.transacts)
+	load.Expiring = kind.expiring()
+	return &scene{Load: load, kind: kind}
 }
 
 // live lets the world live through its trouble and heal.

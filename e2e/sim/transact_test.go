@@ -28,6 +28,23 @@ func TestTransactions(t *testing.T) {
 	t.Log(ends)
 }
 
+// Transactions are whole where offsets expire, and where there is hardly room for them.
+func TestTransactionsWhereOffsetsExpire(t *testing.T) {
+	for _, kind := range []string{"many+transactions", "scant+transactions"} {
+		committed := 0
+		for seed := range seeds(1) {
+			r := Run(world.Options{Seed: seed, World: kind, For: 90 * time.Second})
+			for _, v := range r.Violations {
+				t.Errorf("%s, seed %d: %v", kind, seed, v)
+			}
+			committed += r.Ends[history.EndCommitted]
+		}
+		if committed < 20 {
+			t.Errorf("%s: %d transactions were committed", kind, committed)
+		}
+	}
+}
+
 // TestAPartitionIsAwayForAnHour: of partitions that were written to in transactions the only
 // replica is gone for an hour. Their coordinator has not given up: once it is back every
 // transaction ends there, too, and committed readers go on.

@@ -151,17 +151,13 @@ func (w *Load) Atomic() {
 		return
 	}
 	var final []history.Seen
-	offsets := make(map[string]int64)
+	var offsets map[string]int64
 	done, open := false, ""
 	judge := func(c *Client) {
 		for n := range int32(copiesPartitions) {
 			final = append(final, c.allCommitted(Partition{copiesTopic, n})...)
 		}
-		for _, t := range w.transactions {
-			if _, known := offsets[t.Producer]; !known {
-				offsets[t.Producer] = c.finalOffset(t.Producer)
-			}
-		}
+		offsets = c.finalOffsets()
 		for open = c.Unfinished(); open != ""; open = c.Unfinished() {
 			c.Rest(time.Second)
 		}
@@ -218,6 +214,22 @@ func (c *Client) allCommitted(p Partition) (all []history.Seen) {
 		}
 		c.Rest(time.Second)
 	}
+}
+
+// finalOffsets is how far the groups of transactors have got in the end, but for those that may
+// have lost their offsets with time.
+func (c *Client) finalOffsets() map[string]int64 {
+	offsets, asked := make(map[string]int64), make(map[string]bool)
+	for _, t := range c.World.transactions {
+		if asked[t.Producer] {
+			continue
+		}
+		asked[t.Producer] = true
+		if at := c.finalOffset(t.Producer); !c.World.lapsed(t.Producer, at) {
+			offsets[t.Producer] = at
+		}
+	}
+	return offsets
 }
 
 // finalOffset is how far a transactor's group has got in the end.

@@ -23,6 +23,7 @@ type Load struct {
 	plans     []TopicPlan // of the topics beside the main one
 	Replicas  int         // of topics that clients make
 	transacts bool        // programs work in transactions
+	Expiring  bool        // groups lose their offsets a minute after they were committed
 
 	connections []*connection
 	connected   uint64 // how many there ever were
@@ -57,6 +58,8 @@ type Load struct {
 	committed    []history.Seen // what committed readers were given
 	// values of transactions whose commit somebody has asked for
 	asked map[string]bool
+	// by group: when the last transaction began whose commit was acknowledged
+	moved map[string]world.Instant
 	// who was given a producer id and epoch of a transactional id
 	named map[identity]string
 	// brokers that are to be killed in the middle of transactions
@@ -73,7 +76,7 @@ func New(w *world.World, plans []TopicPlan, replicas int, transacts bool) *Load 
 		At: make(map[Partition]map[int64]string), Trimmed: make(map[Partition]int64), deleted: make(map[string]bool),
 		keyed: make(map[Partition]map[string]keyedRecord), ends: make(map[Partition]int64), rows: make(map[Partition]int),
 		sent:  make(map[Partition]map[int64]time.Time),
-		asked: make(map[string]bool), named: make(map[identity]string),
+		asked: make(map[string]bool), named: make(map[identity]string), moved: make(map[string]world.Instant),
 		History: history.History{Commits: map[history.Committed][]history.Answer{}, Reads: map[history.Committed][]history.Answer{}},
 	}
 	if slices.ContainsFunc(plans, func(t TopicPlan) bool { return t.Name == jobsTopic }) {

@@ -31,6 +31,7 @@ type transactor struct {
 	next     map[Partition]int32 // sequence numbers
 	added    map[Partition]bool  // to the transaction, in version 1
 	at       int64               // the group's offset
+	lapses   int                 // how many of its groups have lost their offsets with time
 	count    int                 // of its transactions, its former lives' included
 	position map[Partition]int64 // up to where it has read what others wrote
 	asked    bool                // somebody may have heard that the transaction is to be committed
@@ -125,8 +126,10 @@ func (c *Client) coordinates(kind int8, key string) (metadata.NodeID, bool) {
 // resume asks how far the group has got. While a former life's transaction is open nobody can tell.
 func (t *transactor) resume() bool {
 	for range 40 {
-		if at, ok := t.stableOffset(t.name); ok {
-			t.at = at
+		if at, ok := t.stableOffset(t.group()); ok {
+			if t.at = at; t.count > 0 && t.World.lapsed(t.group(), at) {
+				t.lapses++
+			}
 			return true
 		}
 		t.Rest(time.Second)
@@ -177,11 +180,11 @@ func (t *transactor) transaction() bool {
 	w := t.World
 	t.count++
 	t.added, t.asked, t.stale = make(map[Partition]bool), false, false
-	work := history.Transaction{Producer: t.name, Records: map[history.Partition][]string{}, From: t.at, To: t.at + 1 + int64(w.Pick(3)), Outcome: history.EndAborted}
+	work := history.Transaction{Producer: t.group(), Records: map[history.Partition][]string{}, From: t.at, To: t.at + 1 + int64(w.Pick(3)), Outcome: history.EndAborted}
 	if w.Chance(3) {
 		work.Reads = t.consume()
 	}
-	number := len(w.transactions)
+	number, began := len(w.transactions), w.Now
 	w.transactions = append(w.transactions, work)
 	if w.Chance(8) && !t.writeAside() {
 		return false
@@ -207,7 +210,7 @@ func (t *transactor) transaction() bool {
 	ended, alive := t.end(commit)
 	w.transactions[number].Outcome = ended
 	if ended == history.EndCommitted {
-		t.at = work.To
+		t.at, w.moved[work.Producer] = work.To, began
 	}
 	return alive && !t.stale
 }
@@ -353,12 +356,12 @@ func (t *transactor) commitOffset(to int64) bool {
 		return false
 	}
 	return t.persist(func() (int16, bool) {
-		n, ok := t.coordinates(0, t.name)
+		n, ok := t.coordinates(0, t.group())
 		if !ok {
 			return 0, false
 		}
 		r := kmsg.NewPtrTxnOffsetCommitRequest()
-		r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = t.World.version(0, 4), t.name, t.name, t.id, t.epoch
+		r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = t.World.version(0, 4), t.name, t.group(), t.id, t.epoch
 		if t.implicit {
 			r.Version = t.World.version(5, 6)
 		}
@@ -379,7 +382,7 @@ func (t *transactor) commitOffset(to int64) bool {
 
 func (t *transactor) addGroup() (int16, bool) {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = t.World.version(0, 4), t.name, t.id, t.epoch, t.name
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = t.World.version(0, 4), t.name, t.id, t.epoch, t.group()
 	answer, err := t.ask(t.coordinator, r)
 	if err != nil {
 		t.find()
