@@ -5,13 +5,10 @@
 package schemas
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -22,15 +19,6 @@ import (
 type Schema interface {
 	JSON(data []byte) ([]byte, error)
 	Data(json []byte) ([]byte, error)
-}
-
-// Options are how a registry is reached.
-type Options struct {
-	URL     string
-	Login   string        // name:password; "": as the URL has it, or nobody's
-	TLS     *tls.Config   // for https; nil: as this machine has it
-	Timeout time.Duration // of one question
-	Agent   string        // who asks
 }
 
 // What is kept of a registry.
@@ -45,8 +33,7 @@ const (
 // Registry knows the schemas of a registry that it has asked for. All methods are safe for any
 // goroutine.
 type Registry struct {
-	client   *sr.Client
-	links    *http.Transport
+	client   *Client
 	working  chan struct{} // a place for who compiles or decodes: it may take much memory
 	compiler func(sr.Schema, []part) (Schema, error)
 
@@ -65,34 +52,12 @@ type answer struct {
 
 // New makes a registry. It is asked once a record needs it.
 func New(o Options) (*Registry, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = o.TLS, 4
-	options := []sr.ClientOpt{sr.URLs(o.URL), sr.UserAgent(cmp.Or(o.Agent, "troupe")), sr.HTTPClient(&http.Client{
-		Transport: bounded{transport}, Timeout: o.Timeout,
-		// it has one address: where it leads to may be anybody's
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	})}
-	if name, password, ok := strings.Cut(o.Login, ":"); ok {
-		options = append(options, sr.BasicAuth(name, password))
-	}
-	client, err := sr.NewClient(options...)
-	return &Registry{client: client, links: transport, working: make(chan struct{}, 1), compiler: compile, known: map[int]answer{}}, err
+	client, err := NewClient(o, 2*schemaBytes) // as JSON a schema is longer
+	return &Registry{client: client, working: make(chan struct{}, 1), compiler: compile, known: map[int]answer{}}, err
 }
 
 // Close ends the connections that nobody uses.
-func (r *Registry) Close() { r.links.CloseIdleConnections() }
-
-// bounded has no answer be longer than a schema may be.
-type bounded struct{ http.RoundTripper }
-
-// RoundTrip implements http.RoundTripper.
-func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := b.RoundTripper.RoundTrip(r)
-	if err == nil {
-		answer.Body = http.MaxBytesReader(nil, answer.Body, 2*schemaBytes) // as JSON it is longer
-	}
-	return answer, err
-}
+func (r *Registry) Close() { r.client.Close() }
 
 // Names reports whether data may be of a schema in a registry, and which. Whole numbers of eight
 // bytes begin with a zero too, but no registry gives the id 0.

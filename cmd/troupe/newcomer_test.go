@@ -72,6 +72,7 @@ func TestVerbsThatThereAreNot(t *testing.T) {
 		"security user list":           "`troupe user` does it",
 		"kafka-log-dirs --describe":    "`troupe broker storage` does it",
 		"kafka-reassign-partitions.sh": "`troupe topic move` does it",
+		"sr compat test orders-value":  "`troupe registry schema check-compatibility` does it",
 		"kafka-jmx":                    "Kafka's own script",
 		"help topic":                   "",
 	} {

@@ -34,6 +34,9 @@ func described(s shell) {
 		expect{line: "consume payslips -e -X schema.registry.url=" + of.URL() + " -n 1", out: `{"total":9,"of":null}`},
 		expect{line: "consume payslips -e -n 1 -f '%v{hex}'", out: "00000000"},
 		expect{line: "consume payslips -e --registry ftp://nowhere", err: "a registry of schemas is at a URL", code: 2},
+		expect{line: "registry schema create names-value --schema - --type avro" + at, in: `"string"`, out: "names-value 1 4 AVRO"},
+		expect{line: "produce payslips --schema names-value" + at, in: `"Ann"`, err: "1 record"},
+		expect{line: "registry subject delete names-value" + at, out: "would be deleted", err: "--yes carries it out", code: 1},
 		expect{line: "consume payslips -e --proto order", err: "--proto is FILE:MESSAGE", code: 2},
 	)
 	s.t.Run("a registry that is gone", func(t *testing.T) {

@@ -28,14 +28,19 @@ func Record(out io.Writer, text []byte) []byte {
 // shownBytes is how much of a record a terminal gets, unless --raw.
 const shownBytes = 16 << 10
 
-// ForTerminal is a record's text without what a terminal would obey: control characters are shown
-// by their codes, but for tabs and ends of lines.
+// ForTerminal is a record's text as Inert has it, and of a very long one the beginning.
 func ForTerminal(b []byte) []byte {
 	cut := ""
 	if len(b) > shownBytes {
 		b, cut = b[:shownBytes], fmt.Sprintf("… (%d bytes; --raw shows all)\n", len(b))
 	}
-	out := make([]byte, 0, len(b)+len(cut))
+	return append(Inert(b), cut...)
+}
+
+// Inert is a text without what a terminal would obey: control characters are shown by their codes,
+// but for tabs and ends of lines.
+func Inert(b []byte) []byte {
+	out := make([]byte, 0, len(b))
 	for len(b) > 0 {
 		r, n := utf8.DecodeRune(b)
 		if r == '\n' || r == '\t' || strconv.IsPrint(r) && (r != utf8.RuneError || n > 1) {
@@ -47,5 +52,5 @@ func ForTerminal(b []byte) []byte {
 		}
 		b = b[n:]
 	}
-	return append(out, cut...)
+	return out
 }

@@ -1,6 +1,6 @@
 // Package client is what the command line does as a client of a cluster: topics, records, groups,
 // settings, transactions, rights. It speaks Kafka's protocol only, and so works on any cluster that
-// does.
+// does; and to a registry of schemas what that speaks.
 //
 // The commands of a noun, or of a few, are a room below this package; commands puts them together.
 // They share a Tool, which holds what their flags say, and run in a Session: a connection, and a

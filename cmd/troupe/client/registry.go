@@ -17,6 +17,29 @@ const registryTimeout = 5 * time.Second
 // Registry is where schemas are kept: at an address, or where the settings say; nil if neither
 // does.
 func (t *Tool) Registry(at string) (*schemas.Registry, error) {
+	o, err := t.registry(at)
+	if o == nil {
+		return nil, err
+	}
+	o.Timeout = min(t.Timeout, registryTimeout)
+	return schemas.New(*o)
+}
+
+// ErrNoRegistry is the error of a command that needs a registry, and is told of none.
+var ErrNoRegistry = Usagef("schemas are in a registry: --registry URL, or the setting schema.registry.url")
+
+// RegistryClient is for asking that registry anything, for as long as the context of a question
+// allows, and with answers of so many bytes at most.
+func (t *Tool) RegistryClient(at string, answerBytes int64) (*schemas.Client, error) {
+	o, err := t.registry(at)
+	if o == nil {
+		return nil, cmp.Or(err, ErrNoRegistry)
+	}
+	return schemas.NewClient(*o, answerBytes)
+}
+
+// registry is how it is reached; nil if nothing says where it is.
+func (t *Tool) registry(at string) (*schemas.Options, error) {
 	s, err := t.settings()
 	if err != nil {
 		return nil, err
@@ -39,7 +62,7 @@ func (t *Tool) Registry(at string) (*schemas.Registry, error) {
 		all.AppendCertsFromPEM(pem)
 		c.RootCAs = all // whom the brokers have, and whom else this machine trusts
 	}
-	return schemas.New(schemas.Options{
-		URL: at, Login: s["schema.registry.basic.auth.user.info"], TLS: c, Timeout: min(t.Timeout, registryTimeout), Agent: "troupe/" + t.Version,
-	})
+	return &schemas.Options{
+		URL: at, Login: s["schema.registry.basic.auth.user.info"], Token: s["schema.registry.bearer.auth.token"], TLS: c, Agent: "troupe/" + t.Version,
+	}, nil
 }

@@ -39,13 +39,14 @@ var known = []setting{
 	{"sasl.password", "pass", "better in TROUPE_X_SASL_PASSWORD or a profile than in a command line, which others see"},
 	{"sasl.tokenauth", "", "true: the user is the id of a delegation token, and the password its secret"},
 	{"sasl.oauthbearer.token", "", "a token for OAUTHBEARER"},
-	{"schema.registry.url", "registry.hosts", "URL of the registry where schemas are kept, for consume and produce, such as http://localhost:8081"},
+	{"schema.registry.url", "registry.hosts", "URL of the registry where schemas are kept, for consume, produce and registry, such as http://localhost:8081"},
 	{"schema.registry.basic.auth.user.info", "basic.auth.user.info", "name:password for it"},
+	{"schema.registry.bearer.auth.token", "bearer.auth.token", "a token for it, instead"},
 	{"client.id", "", "what brokers call this client; default: troupe/VERSION"},
 }
 
 // secrets are never shown.
-var secrets = []string{"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info"}
+var secrets = []string{"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info", "schema.registry.bearer.auth.token"}
 
 // shown is a setting's value for whoever looks.
 func shown(name, value string) string {

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/client/explain"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/groups"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/records"
+	"github.com/troupe-mq/troupe/cmd/troupe/client/registry"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/rights"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/topics"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/txn"
@@ -23,5 +24,5 @@ func All(version string) []*cobra.Command {
 	for _, c := range all {
 		t.Flags(c)
 	}
-	return append(all, t.Profiles())
+	return append(all, registry.Command(t), t.Profiles())
 }

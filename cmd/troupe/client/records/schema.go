@@ -78,7 +78,7 @@ func (d describing) encoder(ctx context.Context, t *client.Tool) (func(*kgo.Reco
 		return nil, err
 	}
 	if registry == nil {
-		return nil, client.Usagef("schemas are in a registry: --registry URL, or the setting schema.registry.url")
+		return nil, client.ErrNoRegistry
 	}
 	key, err := encoding(ctx, registry, d.key)
 	if err != nil {
