@@ -91,7 +91,7 @@ type Cluster interface {
 	// Ends asks the leaders of shards, wherever they are, where their high watermarks are. Of those
 	// that do not answer until ctx ends nothing is said.
 	Ends(ctx context.Context, shards []storage.ShardID) map[storage.ShardID]int64
-	// Disk tells what is on this node's data directory.
+	// Disk tells where this node's data directory is, and how much room it has.
 	Disk(ctx context.Context) Disk
 	// Settings are Kafka's own broker settings on this node by Kafka's names
 	// (auto.create.topics.enable, num.partitions, …): static ones overlaid by the dynamic ones in the
@@ -127,16 +127,8 @@ type MemberStanding struct {
 	Behind  time.Duration // for how long the oldest of them has been in the log
 }
 
-// Disk is what a node's data directory holds, in bytes.
+// Disk is a node's data directory.
 type Disk struct {
 	Dir         string
-	Total, Free int64           // of the file system; -1 if unknown
-	Replicas    []ReplicaOnDisk // in order of topic and partition
-}
-
-// ReplicaOnDisk is what is kept of a partition.
-type ReplicaOnDisk struct {
-	Topic     string
-	Partition int32
-	Bytes     int64 // of the record batches kept, about
+	Total, Free int64 // bytes of the file system; -1 if unknown
 }

@@ -1,10 +1,15 @@
 package api
 
 import (
+	"maps"
+	"slices"
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/access"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // Version notes
@@ -30,31 +35,56 @@ func describeLogDirs(c *Call) {
 		disk := c.Cluster.Disk(ctx)
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		dir.Dir, dir.TotalBytes, dir.UsableBytes = disk.Dir, disk.Total, disk.Free
-		asked := make(map[string]map[int32]bool)
-		for _, t := range request.Topics {
-			asked[t.Topic] = make(map[int32]bool)
-			for _, p := range t.Partitions {
-				asked[t.Topic][p] = true
-			}
-		}
-		for _, held := range disk.Replicas {
-			if request.Topics != nil && !asked[held.Topic][held.Partition] {
-				continue
-			}
-			if n := len(dir.Topics); n == 0 || dir.Topics[n-1].Topic != held.Topic {
-				t := kmsg.NewDescribeLogDirsResponseDirTopic()
-				t.Topic = held.Topic
-				dir.Topics = append(dir.Topics, t)
-			}
-			p := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-			// there are no moves between directories that could lag
-			p.Partition, p.Size = held.Partition, held.Bytes
-			t := &dir.Topics[len(dir.Topics)-1]
-			t.Partitions = append(t.Partitions, p)
-		}
+		dir.Topics = keptHere(c.Cluster, request)
 		r.Dirs = append(r.Dirs, dir)
 		c.Answer(r)
 	})
+}
+
+// keptHere are the sizes of this node's replicas among those asked for, in order of topic and
+// partition. To ask for a few costs the same however many there are.
+func keptHere(c Cluster, request *kmsg.DescribeLogDirsRequest) (all []kmsg.DescribeLogDirsResponseDirTopic) {
+	topics, asked := askedOfDirs(c.Image(), request)
+	for _, t := range topics {
+		out := kmsg.NewDescribeLogDirsResponseDirTopic()
+		out.Topic = t.Name
+		for _, p := range t.Partitions {
+			if request.Topics != nil && !asked[t][p.Index] {
+				continue
+			}
+			if ref := c.Replica(p.Shard); ref != nil {
+				one := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
+				one.Partition, one.Size = p.Index, ref.Bytes() // no moves between directories could lag
+				out.Partitions = append(out.Partitions, one)
+			}
+		}
+		if len(out.Partitions) > 0 {
+			all = append(all, out)
+		}
+	}
+	return all
+}
+
+// askedOfDirs are the topics that a request names, in order, and the partitions of each; all topics
+// for null.
+func askedOfDirs(image *metadata.Image, request *kmsg.DescribeLogDirsRequest) ([]*metadata.Topic, map[*metadata.Topic]map[int32]bool) {
+	if request.Topics == nil {
+		return allTopics(image), nil
+	}
+	asked := make(map[*metadata.Topic]map[int32]bool)
+	for _, want := range request.Topics {
+		t, err := topicNamed(image, want.Topic)
+		if err != nil {
+			continue
+		}
+		if asked[t] == nil {
+			asked[t] = make(map[int32]bool)
+		}
+		for _, p := range want.Partitions {
+			asked[t][p] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(asked), func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) }), asked
 }
 
 // alterReplicaLogDirs moves replicas between the directories of a node. A node has one: replicas

@@ -140,7 +140,9 @@ func describeMetadata(c *Call, request *kmsg.MetadataRequest, refused map[string
 		b.NodeID, b.Host, b.Port, b.Rack = int32(id), at.Host, at.Port, rack(image.Nodes[id])
 		r.Brokers = append(r.Brokers, b)
 	}
-	for _, t := range c.wanted(image, request) {
+	wanted := c.wanted(image, request)
+	r.Topics = slices.Grow(r.Topics, len(wanted))
+	for _, t := range wanted {
 		r.Topics = append(r.Topics, c.describeTopic(image, t, request, refused))
 	}
 	return r
@@ -168,11 +170,10 @@ func (c *Call) wanted(image *metadata.Image, request *kmsg.MetadataRequest) []km
 	if request.Topics != nil && (request.Version > 0 || len(request.Topics) > 0) {
 		return distinct(request.Topics, topicAskedBy)
 	}
-	var all []kmsg.MetadataRequestTopic
-	for _, name := range c.TopicsOf(image, access.Describe) {
-		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = &name
-		all = append(all, t)
+	names := c.TopicsOf(image, access.Describe)
+	all := make([]kmsg.MetadataRequestTopic, len(names))
+	for i := range names {
+		all[i].Topic = &names[i]
 	}
 	return all
 }
@@ -278,7 +279,7 @@ func describePartition(c Cluster, p *metadata.Partition) kmsg.MetadataResponseTo
 	}
 	out.Leader, out.LeaderEpoch, out.ISR = int32(l.Node), l.Epoch, brokerIDs(l.InSync)
 	// else the ISR would seem to have more that count for min.insync.replicas
-	if len(l.InSync)+len(readers) == len(out.Replicas) {
+	if len(readers) > 0 && len(l.InSync)+len(readers) == len(out.Replicas) {
 		out.ISR = brokerIDs(slices.Concat(l.InSync, slices.DeleteFunc(readers, func(n metadata.NodeID) bool { return !c.Alive(n) })))
 	}
 	return out

@@ -274,4 +274,8 @@ func topicsByID(image *metadata.Image) member.TopicNamed {
 }
 
 // topicNames are the names of all topics, in order.
-func topicNames(image *metadata.Image) []string { return slices.Sorted(maps.Keys(image.Topics)) }
+func topicNames(image *metadata.Image) []string {
+	names := slices.AppendSeq(make([]string, 0, len(image.Topics)), maps.Keys(image.Topics))
+	slices.Sort(names)
+	return names
+}

@@ -107,6 +107,12 @@ func TestTheConsoleShowsABroker(t *testing.T) {
 	says(t, look(t, b, "/console/topics"), `href="/console/topics/orders"`, `<div class="chips"><span>retention.ms = 86400000</span></div>`, `<td class="n">12`, " B<td>")
 	says(t, look(t, b, "/console/topics/orders"), `href="/console/topics/orders/2"`, "min.insync.replicas", `<td class="n">12`)
 	says(t, look(t, b, "/console/topics/orders/2"), "Partition 2", "in sync", "producer id")
+	topic(t, client, "bills", 1, nil)
+	page := look(t, b, "/console/nodes/1") // it is there at once
+	if got, want := regexp.MustCompile(`(bills|orders)-\d`).FindAllString(page, -1), []string{"bills-0", "orders-0", "orders-1", "orders-2"}; !slices.Equal(got, want) {
+		t.Errorf("the node has %v, want %v", got, want)
+	}
+	says(t, page, " B</tr>")
 }
 
 // offsets are the records that a page of messages has, in its order.

@@ -125,7 +125,7 @@ func (p Picture) Assess() Cluster {
 	for _, id := range slices.Sorted(maps.Keys(p.Image.Nodes)) {
 		c.Nodes = append(c.Nodes, p.node(p.Image.Nodes[id], &c))
 	}
-	p.each(func(part *metadata.Partition) { p.partition(part, &c) })
+	p.partitions(&c)
 	for _, id := range slices.Sorted(maps.Keys(p.Reports)) {
 		p.report(p.Reports[id], &c)
 	}
@@ -141,6 +141,29 @@ func (p Picture) Assess() Cluster {
 // reports whether it stays.
 func (c *Cluster) Passing() bool {
 	return !c.Healthy && !slices.ContainsFunc(c.Problems, func(x Problem) bool { return !slices.Contains(harmless, x.Kind) && !slices.Contains(passing, x.Kind) })
+}
+
+// partitions judges all of them. Their problems come in the order of Each, but only topics that
+// have some are sorted: as a rule those are few of thousands.
+func (p Picture) partitions(c *Cluster) {
+	if p.Image.Meta != nil {
+		p.partition(p.Image.Meta, c)
+	}
+	all := c.Problems
+	ailing := make(map[string][]Problem)
+	for name, t := range p.Image.Topics {
+		c.Problems = nil
+		for _, part := range t.Partitions {
+			p.partition(part, c)
+		}
+		if c.Problems != nil {
+			ailing[name] = c.Problems
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(ailing)) {
+		all = append(all, ailing[name]...)
+	}
+	c.Problems = all
 }
 
 func (p Picture) each(visit func(*metadata.Partition)) { Each(p.Image, visit) }
@@ -219,10 +242,10 @@ func (p Picture) partition(part *metadata.Partition, c *Cluster) {
 	problem := func(k Kind, format string, args ...any) {
 		c.Problems = append(c.Problems, Problem{Kind: k, Node: -1, Partition: Name(part), Reason: fmt.Sprintf(format, args...), Because: because})
 	}
-	up, behind := p.voters(part, l)
-	switch {
+	switch behind := notInSync(part, l); {
 	case !l.Known:
 		c.Partitions.Leaderless++
+		up := p.votersUp(part)
 		because = p.missed(part, up)
 		problem(Leaderless, "%s", p.whyLeaderless(part, up))
 	case len(behind) > 0:
@@ -234,7 +257,7 @@ func (p Picture) partition(part *metadata.Partition, c *Cluster) {
 	if l.Known && !meta {
 		c.nodeOf(l.Node).Leaders++
 	}
-	if more := min(part.Wanted, p.Image.Homes()); part.Voters() < more {
+	if has := part.Voters(); has < part.Wanted && has < p.Image.Homes() {
 		problem(TooFew, "%d of the %d replicas that it should have; the others come by themselves", part.Voters(), part.Wanted)
 	}
 	if part.Moving() {
@@ -244,13 +267,18 @@ func (p Picture) partition(part *metadata.Partition, c *Cluster) {
 	}
 }
 
-// voters returns the nodes of a partition's voters that are up, and those that are not in sync.
-func (p Picture) voters(part *metadata.Partition, l Leader) (up, behind []metadata.NodeID) {
+// votersUp returns the nodes of a partition's voters that are up.
+func (p Picture) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
 	for _, r := range part.Members() {
 		if r.Role == metadata.Voter && !r.Lost && p.Alive(r.Node) && !slices.Contains(up, r.Node) {
 			up = append(up, r.Node)
 		}
 	}
+	return up
+}
+
+// notInSync returns the nodes of a partition's voters that are not in sync.
+func notInSync(part *metadata.Partition, l Leader) (behind []metadata.NodeID) {
 	for _, r := range part.Replicas {
 		if r.Role != metadata.Voter {
 			continue
@@ -259,7 +287,7 @@ func (p Picture) voters(part *metadata.Partition, l Leader) (up, behind []metada
 			behind = append(behind, r.Node)
 		}
 	}
-	return up, behind
+	return behind
 }
 
 func (p Picture) whyLeaderless(part *metadata.Partition, up []metadata.NodeID) string {

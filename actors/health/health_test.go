@@ -184,3 +184,29 @@ func TestMayStop(t *testing.T) {
 	want(t, s.MayStop(1), "t-0: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be refused",
 		"t-1: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be refused")
 }
+
+// Problems of one kind come in order of topic and partition, whichever way a map is walked.
+func TestProblemsComeInOrder(t *testing.T) {
+	s := stage(t)
+	image := *s.Image
+	image.Topics = map[string]*metadata.Topic{}
+	var want []string
+	for i := range 40 {
+		name := fmt.Sprintf("t%02d", i/2)
+		if i%2 == 0 {
+			image.Topics[name] = &metadata.Topic{Name: name}
+		}
+		// nobody leads it
+		part := &metadata.Partition{Topic: name, Index: int32(i % 2), Shard: storage.ShardID(1000 + i)}
+		image.Topics[name].Partitions = append(image.Topics[name].Partitions, part)
+		want = append(want, Name(part))
+	}
+	s.Image = &image
+	var got []string
+	for _, x := range s.Assess().Problems {
+		got = append(got, x.Partition)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the problems are of %v", got)
+	}
+}

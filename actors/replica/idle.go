@@ -82,6 +82,13 @@ func (b *beat) is(m *remote.Raft) bool {
 // Idle reports whether the replica is idle at the moment. One that is has a leader.
 func (r *Ref) Idle() bool { return r.idle.Load() != nil }
 
+// Followed reports whether the replica is an idle leader of whom no member is absent: all have the
+// whole log and are within reach, so that Observe would tell of nobody who is behind.
+func (r *Ref) Followed() bool {
+	i := r.idle.Load()
+	return i != nil && i.leads && len(i.says) == len(i.beats)
+}
+
 // Rested reports whether the replica was idle all the time since the last call; what it shows is
 // what it was then. To be called by one goroutine.
 func (r *Ref) Rested() bool {

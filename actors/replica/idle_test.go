@@ -240,6 +240,36 @@ func TestWhoIsLookedAtStaysIdle(t *testing.T) {
 	}
 }
 
+// Who is told that a leader is followed does not ask it: it would have nothing to tell, whatever
+// becomes of a follower and whenever one looks.
+func TestAFollowedLeaderKnowsOfNobodyBehind(t *testing.T) {
+	w := newTrio(t)
+	w.settle()
+	l := w.leader()
+	for _, n := range w.nodes {
+		if n.ref.Followed() != (n == l) {
+			t.Fatalf("node %d is followed: %t; node %d leads", n.id, n.ref.Followed(), l.id)
+		}
+	}
+	look := func() {
+		followed := l.ref.Followed()
+		l.ref.Send(&Observe{Done: func(s Standing) {
+			if followed && slices.ContainsFunc(s.Followers, func(f FollowerStanding) bool { return f.Lag > 0 || !f.InReach }) {
+				t.Errorf("it is followed, and says %+v", s.Followers)
+			}
+		}})
+		w.run()
+	}
+	w.deaf = l.id%3 + 1
+	for range 20 {
+		w.pass()
+		look()
+	}
+	if !l.ref.Idle() || l.ref.Followed() {
+		t.Errorf("without a follower it is idle: %t, and followed: %t", l.ref.Idle(), l.ref.Followed())
+	}
+}
+
 // What is written to an idle shard is acknowledged as ever.
 func TestAnIdleShardWakes(t *testing.T) {
 	w := newTrio(t)

@@ -34,8 +34,8 @@ func (o *Observer) Health(ctx context.Context) health.Cluster {
 	return c
 }
 
-// look returns a picture that is begun from now on. It costs a turn of every replica in the
-// cluster, so that all who look at once are given the same.
+// look returns a picture that is begun from now on. It costs a turn of every leader in the
+// cluster that is not idle, so that all who look at once are given the same.
 func (o *Observer) look() health.Picture {
 	return o.pictures.get(o.here, func() health.Picture { return o.picture(o.here.Context) })
 }

@@ -113,7 +113,7 @@ func (o *Observer) observe() *Observation {
 	o.aside(ctx, readsWithin, func(ctx context.Context) { shared.Add(o.Shares(ctx)) })
 	groups := local.GatherFrom[GroupReading](1)
 	o.aside(ctx, partWithin, func(ctx context.Context) { groups.Add(o.readGroups(ctx)...) })
-	seen.Replicas = o.readReplicas(ctx, seen.Image)
+	seen.Replicas = o.readReplicas(ctx, seen.Image, o.Replicas.All())
 	seen.Gone = o.tally.rest(seen.Replicas, seen.Image)
 	seen.Groups = groups.Wait(ctx, o.here)
 	if read := held.Wait(ctx, o.here); len(read) > 0 {
@@ -134,9 +134,8 @@ func (o *Observer) aside(ctx context.Context, within time.Duration, gather func(
 	})
 }
 
-// readReplicas asks all replicas where they stand.
-func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image) []ReplicaReading {
-	running := o.Replicas.All()
+// readReplicas asks replicas where they stand.
+func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, running []*replica.Ref) []ReplicaReading {
 	answers := local.GatherFrom[replica.Standing](len(running))
 	refs := make(map[storage.ShardID]*replica.Ref, len(running))
 	for _, ref := range running {

@@ -42,7 +42,7 @@ func (o *Observer) WatchOutOfService() {
 }
 
 // quarantinedQuestion asks a node which of its replicas are out of service. A whole report takes a
-// turn of every replica: where things wait because processors are short, they would wait longer.
+// turn of many replicas: where things wait because processors are short, they would wait longer.
 var quarantinedQuestion = question.Question[question.Nothing, []health.Quarantined]{Name: "quarantined"}
 
 func (o *Observer) quarantinedAsked(metadata.NodeID, question.Nothing) ([]health.Quarantined, error) {

@@ -146,7 +146,8 @@ func (o *Observer) missing(p *metadata.Partition) string {
 	return ""
 }
 
-// report tells how this node is, for other nodes and for this one's own judgement.
+// report tells how this node is, for other nodes and for this one's own judgement. Only leaders
+// that may know of a member who is behind are asked: it takes a turn of each.
 func (o *Observer) report(ctx context.Context) health.Report {
 	image, usage := o.here.Image(), o.Disk.Usage()
 	r := health.Report{
@@ -156,22 +157,33 @@ func (o *Observer) report(ctx context.Context) health.Report {
 		r.SetAside = append(r.SetAside, health.SetAside{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.here.Now().Sub(e.At).Milliseconds()})
 	}
 	r.Quarantined = o.quarantined()
-	for _, at := range o.readReplicas(ctx, image) {
-		s := at.Standing
+	var unsure []*replica.Ref
+	o.Replicas.Each(func(ref *replica.Ref) {
 		r.Replicas++
-		if !s.Established {
-			continue
+		if ref.Followed() {
+			r.Leaders++
+		} else if ref.View().Role == replica.Leader {
+			r.Leaders++
+			unsure = append(unsure, ref)
 		}
-		r.Leaders++
-		for _, f := range s.Followers {
-			if ms := f.Behind.Milliseconds(); ms >= health.SlowAfter || !f.InReach {
-				r.Behind = append(r.Behind, health.Behind{Shard: s.Shard, Replica: f.Replica, Node: f.Node, Learner: f.Learner, InReach: f.InReach, Entries: f.Lag, MS: ms})
-			}
-		}
-	}
+	})
+	r.Behind = behindOf(o.readReplicas(ctx, image, unsure))
 	r.Members, r.Held, r.Late = o.changing(image), o.held(ctx), o.late(ctx)
 	r.Held = append(r.Held, o.awaited(ctx)...)
 	return r
+}
+
+// behindOf returns the members that leaders know to lack something for long, or do not hear of.
+func behindOf(read []ReplicaReading) (all []health.Behind) {
+	for i := range read {
+		s := &read[i].Standing
+		for _, f := range s.Followers {
+			if ms := f.Behind.Milliseconds(); s.Established && (ms >= health.SlowAfter || !f.InReach) {
+				all = append(all, health.Behind{Shard: s.Shard, Replica: f.Replica, Node: f.Node, Learner: f.Learner, InReach: f.InReach, Entries: f.Lag, MS: ms})
+			}
+		}
+	}
+	return all
 }
 
 // quarantined returns the replicas of this node that are out of service.
@@ -189,8 +201,10 @@ func (o *Observer) quarantined() (all []health.Quarantined) {
 // changing returns who votes in the shards that this node leads and whose members change.
 func (o *Observer) changing(image *metadata.Image) (all []health.Members) {
 	o.Replicas.Each(func(ref *replica.Ref) {
-		p := image.Shard(ref.Shard)
-		if p == nil || !p.Moving() || ref.View().Role != replica.Leader {
+		if ref.View().Role != replica.Leader {
+			return
+		}
+		if p := image.Shard(ref.Shard); p == nil || !p.Moving() {
 			return
 		}
 		if sets := o.Hosting.Electorates(ref); sets != nil {

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -31,7 +30,17 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*view, error) 
 		return nil, err
 	}
 	id, err := strconv.ParseInt(r.PathValue("node"), 10, 32)
-	h := c.options.Node.Health(ctx)
+	var h health.Cluster
+	var ask *asker
+	var topics []*kmsg.MetadataResponseTopic
+	unknown := together( // each looks at all partitions
+		func() error { h = c.options.Node.Health(ctx); return nil },
+		func() (err error) {
+			if ask, err = c.ask(r); err == nil {
+				topics, err = ask.everyTopic(ctx)
+			}
+			return err
+		})
 	at := slices.IndexFunc(h.Nodes, func(n health.Node) bool { return err == nil && n.ID == metadata.NodeID(id) })
 	if at < 0 {
 		return nil, notFound("there is no node " + strconv.Quote(r.PathValue("node")))
@@ -48,36 +57,45 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*view, error) 
 			p.More++
 		}
 	}
-	ask, err := c.ask(r)
-	if err == nil {
-		err = p.fill(ctx, ask, v, r)
+	if unknown == nil {
+		p.list(r, topics)
+		unknown = p.fill(ctx, ask, v)
 	}
-	v.note("its partitions and settings are not known", err)
+	v.note("its partitions and settings are not known", unknown)
 	return v, nil
 }
 
-// fill adds what clients are told.
-func (p *nodeView) fill(ctx context.Context, ask *asker, v *view, r *http.Request) error {
-	topics, err := ask.ListTopicsWithInternal(ctx)
-	if err != nil {
-		return err
+// list adds the partitions of the page that is asked for, the cluster's own last.
+func (p *nodeView) list(r *http.Request, topics []*kmsg.MetadataResponseTopic) {
+	type partition struct {
+		of *kmsg.MetadataResponseTopic
+		*kmsg.MetadataResponseTopicPartition
 	}
-	var all []partitionRow
-	for _, t := range topics.Sorted() {
-		for _, one := range t.Partitions.Sorted() {
-			if one.Leader == int32(p.ID) || !p.Leads && slices.Contains(one.Replicas, int32(p.ID)) {
-				all = append(all, partitionRowOf(one, extent{}))
+	var all [2][]partition
+	for _, t := range topics {
+		for i := range t.Partitions { // which a node tells in order
+			if one := &t.Partitions[i]; one.Leader == int32(p.ID) || !p.Leads && slices.Contains(one.Replicas, int32(p.ID)) {
+				all[sign(t.IsInternal)] = append(all[sign(t.IsInternal)], partition{t, one})
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b partitionRow) int { // the cluster's own last
-		return cmp.Compare(sign(topics[a.Topic].IsInternal), sign(topics[b.Topic].IsInternal))
-	})
-	p.pager, p.Rows = turn(r, all)
-	v.note("sizes are not known", p.weigh(ctx, ask))
+	var shown []partition
+	p.pager, shown = turn(r, append(all[0], all[1]...))
+	for _, one := range shown {
+		d := kadm.PartitionDetail{Topic: *one.of.Topic, Partition: one.Partition, Leader: one.Leader, LeaderEpoch: one.LeaderEpoch, Replicas: one.Replicas, ISR: one.ISR}
+		p.Rows = append(p.Rows, partitionRowOf(d, extent{Size: -1}))
+	}
+}
+
+// fill adds what the node itself tells clients.
+func (p *nodeView) fill(ctx context.Context, ask *asker, v *view) error {
 	if !p.Up {
 		return nil
 	}
+	if err := ask.refresh(ctx); err != nil {
+		return err
+	}
+	v.note("sizes are not known", p.weigh(ctx, ask))
 	configs, err := ask.DescribeBrokerConfigs(ctx, int32(p.ID))
 	if err == nil && len(configs) == 1 {
 		err = configs[0].Err
@@ -98,9 +116,8 @@ func (p *nodeView) weigh(ctx context.Context, ask *asker) error {
 	set := kadm.TopicsSet{}
 	for i := range p.Rows {
 		set.Add(p.Rows[i].Topic, p.Rows[i].Partition)
-		p.Rows[i].Size = -1
 	}
-	if len(set) == 0 || !p.Up {
+	if len(set) == 0 {
 		return nil
 	}
 	dirs, err := ask.DescribeBrokerLogDirs(ctx, int32(p.ID), set)

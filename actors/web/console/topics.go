@@ -72,8 +72,9 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*view, error
 	if err != nil {
 		return nil, err
 	}
+	find := strings.ToLower(p.Find)
 	all = slices.DeleteFunc(all, func(t topicRow) bool {
-		return t.Internal && !p.Internal || p.Ailing && t.Leaderless+t.Behind == 0 || !strings.Contains(strings.ToLower(t.Name), strings.ToLower(p.Find))
+		return t.Internal && !p.Internal || p.Ailing && t.Leaderless+t.Behind == 0 || !strings.Contains(strings.ToLower(t.Name), find)
 	})
 	p.pager, p.Rows = turn(r, all)
 	v := &view{Title: "Topics", Body: p, Live: 5}
@@ -83,16 +84,12 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*view, error
 
 // topicList are all topics that the user may know of, by name, as far as the metadata tells.
 func topicList(ctx context.Context, ask *asker) ([]topicRow, error) {
-	answer, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, ask.raw)
+	topics, err := ask.everyTopic(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all := make([]topicRow, 0, len(answer.Topics))
-	for i := range answer.Topics {
-		t := &answer.Topics[i]
-		if t.Topic == nil {
-			continue
-		}
+	all := make([]topicRow, 0, len(topics))
+	for _, t := range topics {
 		row := topicRow{Name: *t.Topic, Partitions: len(t.Partitions), Internal: t.IsInternal}
 		for _, p := range t.Partitions {
 			row.Replicas = max(row.Replicas, len(p.Replicas))
@@ -104,7 +101,6 @@ func topicList(ctx context.Context, ask *asker) ([]topicRow, error) {
 		}
 		all = append(all, row)
 	}
-	slices.SortFunc(all, func(a, b topicRow) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
 }
 
@@ -116,6 +112,7 @@ func measure(ctx context.Context, ask *asker, rows []topicRow) error {
 			of.Add(t.Name, int32(p))
 		}
 	}
+	stale := ask.refresh(ctx, of.Topics()...)
 	var all logs
 	set := map[string][]setting{}
 	err := together(
@@ -132,7 +129,7 @@ func measure(ctx context.Context, ask *asker, rows []topicRow) error {
 			}
 		}
 	}
-	return err
+	return cmp.Or(err, stale)
 }
 
 // setting is one of a topic's.

@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -32,6 +35,36 @@ type asker struct {
 	*kadm.Client
 	raw *kgo.Client // for requests that kadm has no words for
 	by  string      // who that is, however they have said it
+}
+
+// everyTopic is the metadata of all topics that the user may know of, by name. This node is asked
+// directly: of an answer that it sees the client keeps copies, which for thousands of topics takes
+// longer than the answer.
+func (a *asker) everyTopic(ctx context.Context) ([]*kmsg.MetadataResponseTopic, error) {
+	answer, err := a.raw.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+	if err != nil {
+		return nil, err
+	}
+	topics := answer.(*kmsg.MetadataResponse).Topics
+	all := make([]*kmsg.MetadataResponseTopic, 0, len(topics))
+	for i := range topics {
+		if topics[i].Topic != nil {
+			all = append(all, &topics[i])
+		}
+	}
+	slices.SortFunc(all, func(a, b *kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
+	return all, nil
+}
+
+// refresh has the client learn where the nodes are now, and who leads some topics.
+func (a *asker) refresh(ctx context.Context, topics ...string) error {
+	r := kmsg.NewPtrMetadataRequest()
+	r.Topics = make([]kmsg.MetadataRequestTopic, len(topics)) // nil would be all
+	for i := range topics {
+		r.Topics[i].Topic = &topics[i]
+	}
+	_, err := r.RequestWith(ctx, a.raw)
+	return err
 }
 
 // visitor is somebody who looks, with a client that is theirs.
