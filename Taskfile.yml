@@ -18,7 +18,7 @@ tasks:
     cmds: ['bin/troupe dev {{.CLI_ARGS}}']
 
   test:
-    desc: Everything that must be green - lint, links of documents, known vulnerabilities, unit tests with the race detector, end to end tests
+    desc: Everything that must be green - lint, links of documents, known vulnerabilities, unit tests with the race detector, end to end tests, the console in a browser
     cmds:
       - task: lint
       - task: race:tools # not while others compile
@@ -37,11 +37,20 @@ tasks:
 
   test:checks:
     internal: true
-    cmds: [{task: site}, {task: vulncheck}]
+    cmds: [{task: site}, {task: vulncheck}, {task: 'console:tools'}] # so that it does not install beside first:tools
 
   test:packages:
     internal: true
-    cmds: [{task: unit}, {task: 'e2e:first'}, {task: 'bench:alive'}]
+    cmds: [{task: unit}, {task: 'test:last'}]
+
+  # These do one thing at a time and often wait: the browser has what they leave of the processors.
+  test:last:
+    internal: true
+    deps: ['test:tries', 'console:short']
+
+  test:tries:
+    internal: true
+    cmds: [{task: 'e2e:first'}, {task: 'bench:alive'}]
 
   unit:
     desc: Unit tests and twenty clusters in one process with the race detector, and once more those that it cannot run
@@ -79,7 +88,7 @@ tasks:
   e2e:first:
     desc: What a newcomer does first - the first message of the README in each language, from its own text, and the examples of tests
     deps: [build, 'first:tools']
-    cmds: ["go test -tags clients -timeout 20m -run 'TestClients/readme|TestExamples/(pytest|node|junit)' ./e2e/clients"] # Rust's compiles for minutes: e2e:clients
+    cmds: ["go test -tags clients -timeout 20m -run 'TestClients/readme|TestExamples/(pytest|node|junit)' ./e2e/clients"] # Rust's takes two minutes of the processors even unoptimised, and Debian's librdkafka is too old for its crate: e2e:clients
 
   e2e:newcomer:
     desc: The README word for word in empty homes - go install, and a first message in each language with today's clients - and how long each takes (ten minutes)
@@ -142,16 +151,38 @@ tasks:
     deps: ['console:binary', 'console:tools']
     cmds: ['node e2e/console/check.mjs']
 
+  console:short:
+    desc: What the gate has of console:check - every page once with axe-core, the attack's records, a user with few rights; pictures in .task/console/shots
+    deps: ['console:binary', 'console:tools']
+    cmds:
+      - rm -rf .task/console/shots
+      - SHOTS=.task/console/shots node e2e/console/check.mjs --short
+
   console:binary:
     desc: What console:check looks at, unless E2E_BIN names it
     status: ['[ -n "$E2E_BIN" ]']
     cmds: [{task: build}]
 
   console:tools:
-    desc: Chromium (Debian's, unless there is one), and what steers it and judges the pages, as pinned in e2e/console/package.json
+    desc: What steers Chromium and judges the pages, as pinned in e2e/console/package.json
+    run: once
+    deps: ['console:browser']
+    status: ['cmp -s e2e/console/package.json .task/console/installed']
     cmds:
-      - 'command -v chromium || { p=chromium; i="apt-get -o DPkg::Lock::Timeout=300 install -y -q $p"; $i || { apt-get update -q && $i; }; }'
       - mkdir -p .task/console && cp e2e/console/package.json .task/console/ && npm install --prefix .task/console --no-audit --no-fund --ignore-scripts
+      - cp e2e/console/package.json .task/console/installed
+
+  console:browser:
+    desc: Chromium and Node.js, Debian's where there are none
+    run: once
+    vars:
+      MISSING:
+        sh: |
+          for t in node:nodejs npm:npm; do command -v ${t%:*} >/dev/null || printf "%s " ${t#*:}; done
+          [ -n "$CHROMIUM" ] || command -v chromium-headless-shell >/dev/null || command -v chromium >/dev/null || printf chromium-headless-shell
+    status: ['[ -z "{{.MISSING}}" ]']
+    ignore_error: true # the check fails then, and says what it misses
+    cmds: ['i="apt-get -o DPkg::Lock::Timeout=300 install -y -q --no-install-recommends {{.MISSING}}"; $i || { apt-get update -q && $i; }']
 
   observe:
     desc: A local cluster with an OpenTelemetry Collector and a Prometheus beside it (arguments as for run-cluster)

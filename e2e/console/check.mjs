@@ -1,11 +1,11 @@
 // Uses the console of a real cluster in a real browser. Each page is looked at small, wide, light
 // and dark (look.mjs), and no template may be left out. `task console:check` runs it; with
-// SHOTS=dir it leaves pictures, and with names of scenes as arguments it plays only those.
-import { execFileSync } from 'node:child_process'
+// SHOTS=dir it leaves pictures, and with names of scenes as arguments it plays only those. With --short
+// it is what `task test` has time for: a few scenes, and each page in one way.
 import { readFileSync } from 'node:fs'
 import { alice, attack, beyond, fill, highest, hostile, large, start } from './cluster.mjs'
 import { found, seen, Tab, unvisited } from './look.mjs'
-import { chromium, until } from './tools.mjs'
+import { browserPath, chromium, only, short, until } from './tools.mjs'
 
 const shown = '␇␛[31m⟨202E⟩' + attack // what people see of a hostile name
 const hostileGroup = '/console/group?name=' + encodeURIComponent(hostile)
@@ -23,6 +23,23 @@ async function links(open, cluster) {
       const page = url.origin === cluster.root && /^\/(console\/|statusz)(?!login)/.test(url.pathname) && !/\/(key|value)$/.test(url.pathname)
       if (page && !kinds.has(kind)) kinds.set(kind, url.pathname + url.search)
     }
+    await tab.look()
+  }
+}
+
+// everyPage looks at a page of each template.
+async function everyPage(open) {
+  const tab = await open()
+  for (const [path, ...texts] of [
+    ['', 'nodes up 3 of 3'], ['nodes/1', 'orders-0'], ['topics', 'payments', 'retention.ms = 3600000'], ['new-topic'],
+    ['topics/orders', 'retention.ms'], ['topics/payments/0', 'open since offset 2'], ['topics/orders/new'],
+    ['topics/payments/messages', 'aborted taken back', 'open undecided'], ['topics/orders/2/0', 'traced'], ['topics/dlq.orders/0/0/redrive'],
+    ['groups', 'billing', 'crew', shown], ['group?name=billing', 'orders-0 3 6 3'], ['group/reset?name=billing'],
+    ['group/letters?name=crew', `orders-0 at ${beyond}`], ['group/redrive?name=crew'],
+    ['transactions', `${shown} Ongoing`], ['access', 'alice', 'shelf-0'], ['quotas', 'alice'],
+  ]) {
+    await tab.go('/console/' + path)
+    await tab.has(...texts)
     await tab.look()
   }
 }
@@ -240,23 +257,26 @@ async function deadNode(open, cluster) {
 // The open transaction has a quarter of an hour, and comes first; what changes something, last.
 const scenes = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, wrongPassword,
   withoutScripts, liveTail, forms, reset, redrive, redriveAll, throttled, deadNode]
+const shortScenes = [everyPage, attacks, largeValue, limited]
 
 async function play(scene, browser, cluster) {
+  const [begun, pages] = [Date.now(), seen.pages]
   try {
     await scene(options => Tab.open(browser, cluster.root, options), cluster)
   } catch (e) {
     found(scene.name, e.stack)
   }
   for (const context of browser.contexts()) await context.close()
+  console.log(`${scene.name}: ${seen.pages - pages} pages in ${Math.round((Date.now() - begun) / 1000)} s`)
 }
 
-const only = process.argv.slice(2)
-for (const name of only) if (!scenes.some(s => s.name === name)) found(name, 'there is no such scene')
-const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim() })
+const program = short ? shortScenes : scenes
+for (const name of only) if (!program.some(s => s.name === name)) found(name, 'there is no such scene')
+const browser = await chromium.launch({ executablePath: browserPath() })
 const cluster = await start()
 try {
   await fill(cluster)
-  for (const scene of scenes) if (only.length === 0 || only.includes(scene.name)) await play(scene, browser, cluster)
+  for (const scene of program) if (only.length === 0 || only.includes(scene.name)) await play(scene, browser, cluster)
 } finally {
   await browser.close()
   await cluster.stop()

@@ -3,7 +3,7 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { kafkajs } from './tools.mjs'
+import { kafkajs, patience } from './tools.mjs'
 
 const binary = process.env.E2E_BIN ?? 'bin/troupe'
 
@@ -36,7 +36,9 @@ class Cluster {
 
   // client is for what the command line does not do.
   client(clientId) {
-    return new kafkajs.Kafka({ clientId, brokers: this.ready.brokers, logLevel: kafkajs.logLevel.NOTHING })
+    return new kafkajs.Kafka({
+      clientId, brokers: this.ready.brokers, logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: patience, requestTimeout: patience, retry: { retries: 10 },
+    })
   }
 
   async producer(clientId, options) {

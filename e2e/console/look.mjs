@@ -1,8 +1,15 @@
 // What is asked of every page that is shown, and what was found.
 import { mkdirSync, readdirSync } from 'node:fs'
-import { axe } from './tools.mjs'
+import { axe, patience, short, within } from './tools.mjs'
 
 const screens = { small: { width: 360, height: 740 }, wide: { width: 1280, height: 800 } }
+
+// ways are how the page of a number is looked at. Most of the time goes into axe-core, once for each
+// way: in the short pass pages take turns.
+function ways(number) {
+  const all = [['wide', 'light'], ['small', 'light'], ['wide', 'dark'], ['small', 'dark']]
+  return short ? [all.at(number % 2 ? 0 : -1)] : all
+}
 
 export const seen = { pages: 0, findings: 0, templates: new Set() }
 
@@ -22,15 +29,16 @@ export class Tab {
   // Unless it is live its pages are not loaded again, so that they stay as they are while judged.
   static async open(browser, root, { live, ...options } = {}) {
     const page = await browser.newPage({ baseURL: root, viewport: screens.wide, ...options })
+    page.setDefaultTimeout(patience)
     if (!live) await page.addInitScript(() => { window.setInterval = () => {} })
-    return new Tab(page)
+    return new Tab(page, live)
   }
 
-  constructor(page) {
-    this.page = page
+  constructor(page, live) {
+    Object.assign(this, { page, live })
     page.on('pageerror', e => this.found(e.message))
     page.on('console', m => { // statuses are judged by who expects them
-      if (m.type() === 'error' && !/status of 40[0-9]/.test(m.text())) this.found(m.text())
+      if (m.type() === 'error' && !/status of (40[0-9]|50[234])/.test(m.text())) this.found(m.text())
     })
   }
 
@@ -47,17 +55,35 @@ export class Tab {
   }
 
   async arrive(coming, status = 200) {
-    const answer = await coming
-    if (answer.status() !== status) this.found(`status ${answer.status()}, not ${status}: ${(await this.text()).slice(0, 300)}`)
-    return answer
+    this.answer = await coming
+    await this.reloadUntil(() => this.answer.status() < 502)
+    if (this.answer.status() !== status) this.found(`status ${this.answer.status()}, not ${status}: ${(await this.text()).slice(0, 300)}`)
+    return this.answer
+  }
+
+  // reloadUntil gives a cluster on a busy machine time. What a form has led to has to be right at
+  // once, a live page is to load itself, and after a finding nothing is waited for.
+  async reloadUntil(is) {
+    let first = this.answer.request()
+    while (first.redirectedFrom()) first = first.redirectedFrom()
+    if (await is() || first.method() !== 'GET' || this.live || seen.findings > 0) return
+    await within(patience, async () => {
+      this.answer = await this.page.reload()
+      return is()
+    })
   }
 
   // text is what can be read, with plain blanks, and numbers in one piece.
   async text() { return (await this.page.innerText('body')).replaceAll('\u202f', '').replace(/\s+/g, ' ') }
 
   async has(...wanted) {
-    const text = await this.text()
-    for (const w of wanted) if (!text.includes(w)) this.found(`does not say "${w}"`)
+    let missing
+    await this.reloadUntil(async () => {
+      const text = await this.text()
+      missing = wanted.filter(w => !text.includes(w))
+      return missing.length === 0
+    })
+    for (const w of missing) this.found(`does not say "${w}"`)
   }
 
   // lacks looks at all that was sent, whether it is shown or not.
@@ -66,21 +92,20 @@ export class Tab {
     for (const s of secrets) if (all.includes(s)) this.found(`has "${s}"`)
   }
 
-  // look judges the page on all screens. In the dark what is folded is opened.
+  // look judges the page. In the dark what is folded is opened.
   async look(name = this.path) {
     seen.pages++
     seen.templates.add(await this.page.getAttribute('body', 'data-page'))
     for (const w of await this.page.evaluate(harm)) this.found(w)
     await this.page.evaluate(axe)
-    for (const colorScheme of ['light', 'dark']) {
+    for (const [screen, colorScheme] of ways(seen.pages)) {
       await this.page.emulateMedia({ colorScheme })
       if (colorScheme === 'dark') await this.page.$$eval('details', all => all.forEach(d => { d.open = true }))
-      for (const [screen, size] of Object.entries(screens)) {
-        await this.page.setViewportSize(size)
-        for (const w of await this.page.evaluate(hindrances)) this.found(`(${screen}, ${colorScheme}) ${w}`)
-        await this.picture(`${name}-${screen}-${colorScheme}`)
-      }
+      await this.page.setViewportSize(screens[screen])
+      for (const w of await this.page.evaluate(hindrances)) this.found(`(${screen}, ${colorScheme}) ${w}`)
+      await this.picture(`${name}-${screen}-${colorScheme}`)
     }
+    await this.page.setViewportSize(screens.wide)
   }
 
   async picture(name) {

@@ -1,17 +1,36 @@
-// What `task console:tools` has installed, and a way to wait.
-import { readFileSync } from 'node:fs'
+// What `task console:tools` has installed, what was asked for, and a way to wait.
+import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { resolve } from 'node:path'
+import { delimiter, join, resolve } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
 
 const require = createRequire(resolve('.task/console') + '/')
 export const { chromium } = require('playwright-core')
 export const kafkajs = require('kafkajs')
 export const axe = readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8')
 
-// until asks again and again, for a minute at most.
-export async function until(what, is) {
-  for (const end = Date.now() + 60_000; !await is(); await setTimeout(200)) {
-    if (Date.now() > end) throw new Error(`waited in vain until ${what}`)
+export const { values: { short }, positionals: only } = parseArgs({ options: { short: { type: 'boolean' } }, allowPositionals: true })
+
+// patience is how many ms anything may take: other tests may have the processors.
+export const patience = 120_000
+
+// browserPath is that of Chromium; of its headless shell, which is quicker, if there is one.
+export function browserPath() {
+  const all = ['chromium-headless-shell', 'chromium'].flatMap(name => process.env.PATH.split(delimiter).map(dir => join(dir, name)))
+  const path = process.env.CHROMIUM ?? all.find(p => existsSync(p))
+  if (!path) throw new Error('there is no Chromium: apt-get install chromium-headless-shell, or say where one is by CHROMIUM=')
+  return path
+}
+
+// within asks again and again, for so many ms at most, and returns whether it came to be so.
+export async function within(ms, is) {
+  for (const end = Date.now() + ms; !await is(); await setTimeout(200)) {
+    if (Date.now() > end) return false
   }
+  return true
+}
+
+export async function until(what, is) {
+  if (!await within(patience, is)) throw new Error(`waited in vain until ${what}`)
 }
