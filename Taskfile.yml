@@ -86,9 +86,9 @@ tasks:
     cmds: ["go test -timeout 30m -p 2 $(go list ./e2e/... | grep -v '/e2e$')"]
 
   e2e:first:
-    desc: What a newcomer does first - the first message of the README in each language, from its own text, and the examples of tests
+    desc: What a newcomer does first - the first message of the README in each language, from its own text, and the examples of tests; and that the table of clients is the tests' own
     deps: [build, 'first:tools']
-    cmds: ["go test -tags clients -timeout 20m -run 'TestClients/readme|TestExamples/(pytest|node|junit)' ./e2e/clients"] # Rust's takes two minutes of the processors even unoptimised, and Debian's librdkafka is too old for its crate: e2e:clients
+    cmds: ["go test -tags clients -timeout 20m -run 'TestClients/readme|TestExamples/(pytest|node|junit)|TestTheClientsAreDocumented' ./e2e/clients"] # Rust's takes two minutes of the processors even unoptimised, and Debian's librdkafka is too old for its crate: e2e:clients
 
   e2e:newcomer:
     desc: The README word for word in empty homes - go install, and a first message in each language with today's clients - and how long each takes (ten minutes)

@@ -15,47 +15,58 @@ func TestClients(t *testing.T) {
 	for topic, partitions := range bystanders {
 		c.CreateTopic(topic, partitions, 3)
 	}
-	for _, client := range []struct {
-		name string
-		test func(*testing.T, *cluster.Cluster)
-	}{
-		{"readme", readme},
-		{"kcat", kcat},
-		{"java", java},
-		{"java-consumer-protocol", javaConsumerProtocol},
-		{"java-migration", javaMigration},
-		{"java-share", javaShare},
-		{"java-verifiable", verifiable},
-		{"console", console},
-		{"tools", tools},
-		{"formatters", formatters},
-		{"kafka-python", kafkaPython},
-		{"confluent-kafka-python", confluentKafka},
-		{"confluent-kafka-consumer-protocol", confluentKafkaConsumerProtocol},
-		{"kafkajs", kafkaJS},
-		{"platformatic", platformatic},
-		{"platformatic-consumer-protocol", platformaticConsumerProtocol},
-		{"sarama", sarama},
-		{"kafka-go", kafkaGo},
-		{"kafka-python-2.0.2", kafkaPython202},
-		{"franz-go", franz},
-		{"confluent-kafka-transactions", confluentTransactions},
-		{"aiokafka-transactions", aiokafkaTransactions},
-		{"kafkajs-transactions", kafkaJSTransactions},
-		{"sarama-transactions", saramaTransactions},
-		{"franz-go-transactions", franzTransactions},
-		{"java-transactions", javaTransactions},
-		{"message-copier", messageCopier},
-		{"kafka-connect", connect},
-		{"kafka-streams", streams},
-		{"kafka-streams-protocol", streamsProtocol},
-		{"kafka-streams-scale", streamsScale},
-		{"flink-incrementing", flinkIncrementing},
-		{"flink-pooling", flinkPooling},
-		{"spring-kafka", spring},
-	} {
+	for _, client := range inTurn {
 		t.Run(client.name, func(t *testing.T) { client.test(t, c) })
 	}
+}
+
+// What several clients do; docs/compatibility.md explains the words.
+const (
+	theContract     = "the contract"
+	theContractAnew = "the contract by the consumer protocol"
+	inTransactions  = "transactions"
+)
+
+// inTurn are the parts of TestClients.
+var inTurn = []struct {
+	name string
+	test func(*testing.T, *cluster.Cluster)
+	deed
+}{
+	{"readme", readme, does("the README's program", byJava, byConfluent, byKafkaJS, byFranz, byKcat)},
+	{"kcat", kcat, does(theContract, byKcat)},
+	{"java", java, does(theContract, byJava)},
+	{"java-consumer-protocol", javaConsumerProtocol, does(theContractAnew, byJava)},
+	{"java-migration", javaMigration, does("from one protocol of groups to the other and back", byJava)},
+	{"java-share", javaShare, does("a share group", byJava, byTools)},
+	{"java-verifiable", verifiable, does("the verifiable consumers while nodes are killed", byTools)},
+	{"console", console, does(theContract, byTools)},
+	{"tools", tools, does("the life of a topic and of a group", byTools)},
+	{"formatters", formatters, does("the formatters of internal topics", byTools)},
+	{"kafka-python", kafkaPython, does(theContract, byKafkaPython)},
+	{"confluent-kafka-python", confluentKafka, does(theContract, byConfluent)},
+	{"confluent-kafka-consumer-protocol", confluentKafkaConsumerProtocol, does(theContractAnew, byConfluent)},
+	{"kafkajs", kafkaJS, does(theContract, byKafkaJS)},
+	{"platformatic", platformatic, does(theContract, byPlatformatic)},
+	{"platformatic-consumer-protocol", platformaticConsumerProtocol, does(theContractAnew, byPlatformatic)},
+	{"sarama", sarama, does(theContract, bySarama)},
+	{"kafka-go", kafkaGo, does(theContract, byKafkaGo)},
+	{"kafka-python-2.0.2", kafkaPython202, does(theContract, byKafkaPythonOld)},
+	{"franz-go", franz, does(theContract, byFranz)},
+	{"confluent-kafka-transactions", confluentTransactions, does(inTransactions, byConfluent)},
+	{"aiokafka-transactions", aiokafkaTransactions, does(inTransactions, byAiokafka)},
+	{"kafkajs-transactions", kafkaJSTransactions, does(inTransactions, byKafkaJS)},
+	{"sarama-transactions", saramaTransactions, does(inTransactions, bySarama)},
+	{"franz-go-transactions", franzTransactions, does(inTransactions, byFranz)},
+	{"java-transactions", javaTransactions, does("copies a topic in transactions while it and a node are killed", byJava)},
+	{"message-copier", messageCopier, does("`TransactionalMessageCopier` while each of three nodes is killed", byTools)},
+	{"kafka-connect", connect, does("a source, exactly once, while its worker and a node are killed", byConnect)},
+	{"kafka-streams", streams, does("counts words exactly once while an instance and a node are killed", byStreams)},
+	{"kafka-streams-protocol", streamsProtocol, does("counts words in a streams group, from one instance to four", byStreams)},
+	{"kafka-streams-scale", streamsScale, does("tasks move when their state is there", byStreams)},
+	{"flink-incrementing", flinkIncrementing, does("its exactly-once sink while the job fails and a node is killed", byFlink)},
+	{"flink-pooling", flinkPooling, does("that sink with a pool of transactional ids", byFlink)},
+	{"spring-kafka", spring, does("a listener with transactions, some of which fail, while a node is killed", bySpring)},
 }
 
 // bystanders are topics that nobody uses and that every client has to see, with names of every kind

@@ -5,4 +5,7 @@
 // clients, because they download what they run, once, into .task/clients; `task e2e:clients` runs
 // them. A tool that the machine lacks fails the test that needs it, and the failure says what to
 // install. One client alone: go test -tags clients -run TestClients/kcat ./e2e/clients
+//
+// The table of clients in docs/compatibility.md is written from the tables of these tests and from
+// what pins the clients' versions (documented_test.go).
 package clients

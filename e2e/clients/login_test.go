@@ -145,21 +145,25 @@ func (h *house) getsIn(t *testing.T, cl client, l login, topic string) {
 	m.stop()
 }
 
+// loggingIn are the clients of TestLogins.
+var loggingIn = []struct {
+	name   string
+	by     *pinned
+	client func(*testing.T, brokers) client
+	tokens bool // whether it can say that what it shows is a delegation token
+}{
+	{"java", byJava, javaClient, true},
+	{"franz-go", byFranz, franzClient, true},
+	{"librdkafka", byConfluent, librdkafka, false},
+	{"kafka-python", byKafkaPython, kafkaPythonClient, false},
+	{"sarama", bySarama, saramaClient, false},
+	{"kafkajs", byKafkaJS, kafkaJSClient, false},
+}
+
 // TestLogins has every client get in over SASL_SSL by every mechanism that it has.
 func TestLogins(t *testing.T) {
 	h := newHouse(t)
-	for _, one := range []struct {
-		name   string
-		client func(*testing.T, brokers) client
-		tokens bool // whether it can say that what it shows is a delegation token
-	}{
-		{"java", javaClient, true},
-		{"franz-go", franzClient, true},
-		{"librdkafka", librdkafka, false},
-		{"kafka-python", kafkaPythonClient, false},
-		{"sarama", saramaClient, false},
-		{"kafkajs", kafkaJSClient, false},
-	} {
+	for _, one := range loggingIn {
 		t.Run(one.name, func(t *testing.T) {
 			cl := one.client(t, h)
 			for _, l := range h.logins {

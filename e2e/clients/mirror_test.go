@@ -22,11 +22,14 @@ import (
 
 const mirrorMaker = "org.apache.kafka.connect.mirror.MirrorMaker"
 
+// mirroredKafka is the version of the cluster that is moved from.
+const mirroredKafka = "4.4.0"
+
 // TestMirrorMaker moves what a Kafka cluster holds to one of ours, by MirrorMaker 2 and the file
 // that docs/operate/from-kafka.md shows, while producers still write to the old one.
 func TestMirrorMaker(t *testing.T) {
 	const topic, group, first, all, done = "orders", "billing", 900, 1200, 250
-	jars, err := cluster.KafkaJars(t.Context(), "4.4.0")
+	jars, err := cluster.KafkaJars(t.Context(), mirroredKafka)
 	if err != nil {
 		t.Fatal(err)
 	}

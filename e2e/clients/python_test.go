@@ -14,7 +14,7 @@ import (
 // What a user of kafka-python installs to have every codec, and 2.0.2 on a Python of today.
 var kafkaPythonExtras = []string{"python-snappy==0.7.3", "lz4==4.4.5", "zstandard==0.25.0", "six==1.17.0"}
 
-const kafkaPythonNewest = "kafka-python==3.0.12"
+const kafkaPythonNewest, kafkaPythonOld = "kafka-python==3.0.12", "kafka-python==2.0.2"
 
 // python installs packages in a virtual environment, and returns the client that is a program of
 // testdata.
@@ -55,7 +55,7 @@ func kafkaPythonClient(t *testing.T, c brokers) client {
 
 // kafkaPython202 is the version of 2020 that many still have installed.
 func kafkaPython202(t *testing.T, c *cluster.Cluster) {
-	packages := append([]string{"kafka-python==2.0.2"}, kafkaPythonExtras...)
+	packages := append([]string{kafkaPythonOld}, kafkaPythonExtras...)
 	keepsContract(t, c, python(t, c, "kafka-python-2.0.2", "kafka_python.py", python3(t), packages...))
 }
 

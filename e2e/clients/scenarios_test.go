@@ -23,34 +23,47 @@ type inTest struct{ *troupetest.Cluster }
 // Seeds implements brokers.
 func (c *inTest) Seeds() []string { return c.Addresses() }
 
-// TestScenarios has the clients that most others are built on, write and read while a
-// broker of three meets one thing after the other.
+// inScenarios are the clients that most others are built on.
+var inScenarios = []struct {
+	name   string
+	by     *pinned
+	client func(*testing.T, brokers) client
+	// transactions is its program for those; nil if that is the client's own
+	transactions func(*testing.T) func(args ...string) *exec.Cmd
+}{
+	{"franz-go", byFranz, franzClient, nil},
+	{"sarama", bySarama, saramaClient, nil},
+	{"librdkafka", byConfluent, librdkafka, confluentTransactor},
+}
+
+// The scenarios that are no writer's alone.
+const (
+	readersScenario      = "the group's coordinator is killed"
+	transactionsScenario = "the transactions' coordinator is killed"
+)
+
+// TestScenarios has clients write and read while a broker of three meets one thing after the other.
 func TestScenarios(t *testing.T) {
 	c := &inTest{}
-	franz, sarama, librdkafka := franzClient(t, c), saramaClient(t, c), librdkafka(t, c)
-	confluent := script(t, pythonWith(t, "confluent-kafka-python", python3(t), confluentPackage), "confluent_transactions.py")
-	for _, one := range []struct {
-		name string
-		client
-		transactions func(args ...string) *exec.Cmd
-	}{
-		{"franz-go", franz, franz.verb},
-		{"sarama", sarama, sarama.verb},
-		{"librdkafka", librdkafka, confluent},
-	} {
+	for _, one := range inScenarios {
+		cl := one.client(t, c)
+		transactions := cl.verb
+		if one.transactions != nil {
+			transactions = one.transactions(t)
+		}
 		for _, s := range scenarios {
 			t.Run(one.name+"/"+s.name, func(t *testing.T) {
 				c.Cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(scene, partitions))
-				writesThrough(t, c.Cluster, one.client, s)
+				writesThrough(t, c.Cluster, cl, s)
 			})
 		}
-		t.Run(one.name+"/the group's coordinator is killed", func(t *testing.T) {
+		t.Run(one.name+"/"+readersScenario, func(t *testing.T) {
 			c.Cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(scene, partitions))
-			readsThrough(t, c.Cluster, one.client)
+			readsThrough(t, c.Cluster, cl)
 		})
-		t.Run(one.name+"/the transactions' coordinator is killed", func(t *testing.T) {
+		t.Run(one.name+"/"+transactionsScenario, func(t *testing.T) {
 			c.Cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(scene, partitions))
-			transactsThrough(t, c.Cluster, one.transactions)
+			transactsThrough(t, c.Cluster, transactions)
 		})
 	}
 }

@@ -55,13 +55,17 @@ func transacts(t *testing.T, c *cluster.Cluster, command func(args ...string) *e
 	}
 }
 
-func confluentTransactions(t *testing.T, c *cluster.Cluster) {
-	bin := pythonWith(t, "confluent-kafka-python", python3(t), confluentPackage)
-	transacts(t, c, script(t, bin, "confluent_transactions.py"))
+func confluentTransactions(t *testing.T, c *cluster.Cluster) { transacts(t, c, confluentTransactor(t)) }
+
+func confluentTransactor(t *testing.T) func(args ...string) *exec.Cmd {
+	t.Helper()
+	return script(t, pythonWith(t, "confluent-kafka-python", python3(t), confluentPackage), "confluent_transactions.py")
 }
 
+const aiokafkaPackage = "aiokafka==0.14.0"
+
 func aiokafkaTransactions(t *testing.T, c *cluster.Cluster) {
-	bin := pythonWith(t, "aiokafka", python3(t), "aiokafka==0.14.0")
+	bin := pythonWith(t, "aiokafka", python3(t), aiokafkaPackage)
 	transacts(t, c, script(t, bin, "aiokafka_transactions.py"))
 }
 
