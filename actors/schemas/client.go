@@ -3,7 +3,9 @@ package schemas
 import (
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -26,13 +28,18 @@ type Client struct {
 	links *http.Transport
 }
 
-// NewClient makes a client to which an answer of more than so many bytes is an
-// http.MaxBytesError. It connects once it asks.
+// NewClient makes a client to which an answer of more than so many bytes, or of more than
+// MostValues, is an http.MaxBytesError. It connects once it asks.
 func NewClient(o Options, answerBytes int64) (*Client, error) {
+	// sr knows schemes in small letters only, and takes HTTPS://a for a host without TLS
+	at, err := url.Parse(o.URL)
+	if err != nil || at.Scheme != "http" && at.Scheme != "https" {
+		return nil, errors.New("a registry of schemas is at a URL such as http://localhost:8081")
+	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = o.TLS, 8
-	options := []sr.ClientOpt{sr.URLs(o.URL), sr.UserAgent(cmp.Or(o.Agent, "troupe")), sr.BearerToken(o.Token), sr.HTTPClient(&http.Client{
-		Transport: bounded{transport, answerBytes}, Timeout: o.Timeout,
+	options := []sr.ClientOpt{sr.URLs(at.String()), sr.UserAgent(cmp.Or(o.Agent, "troupe")), sr.BearerToken(o.Token), sr.HTTPClient(&http.Client{
+		Transport: wary{transport, answerBytes}, Timeout: o.Timeout,
 		// it has one address: where it leads to may be anybody's
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	})}
@@ -45,18 +52,3 @@ func NewClient(o Options, answerBytes int64) (*Client, error) {
 
 // Close ends the connections that nobody uses.
 func (c *Client) Close() { c.links.CloseIdleConnections() }
-
-// bounded has no answer be longer than so many bytes.
-type bounded struct {
-	http.RoundTripper
-	bytes int64
-}
-
-// RoundTrip implements http.RoundTripper.
-func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := b.RoundTripper.RoundTrip(r)
-	if err == nil {
-		answer.Body = http.MaxBytesReader(nil, answer.Body, b.bytes)
-	}
-	return answer, err
-}

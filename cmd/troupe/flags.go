@@ -1,12 +1,13 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
+
 	"github.com/spf13/pflag"
+	"github.com/troupe-mq/troupe/cmd/troupe/client"
 )
 
 // forPrograms gives a command --format, as those of the client have it. --json says the same, and
@@ -18,9 +19,7 @@ func forPrograms(c *cobra.Command, asJSON *bool) {
 
 // printJSON prints an answer for programs.
 func printJSON(c *cobra.Command, answer any) error {
-	e := json.NewEncoder(c.OutOrStdout())
-	e.SetIndent("", "  ")
-	if err := e.Encode(answer); err != nil {
+	if err := client.NewPrinter(c, "json").Value(answer); err != nil {
 		return failure{err}
 	}
 	return nil

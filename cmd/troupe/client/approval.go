@@ -15,6 +15,17 @@ func (a *Approval) Flags(c *cobra.Command) {
 	c.Flags().BoolVar(&a.dry, "dry-run", false, "only print the plan: exit code 0")
 }
 
+// FlagsFor is Flags for a command that destroys something in some cases only, and calls Waive in
+// the others.
+func (a *Approval) FlagsFor(c *cobra.Command, cases string) {
+	a.Flags(c)
+	yes := c.Flags().Lookup("yes")
+	yes.Usage = cases + ": " + yes.Usage
+}
+
+// Waive has a command go on without --yes: it destroys nothing this time.
+func (a *Approval) Waive() { a.yes = true }
+
 // Planned reports whether a plan is all that is wanted.
 func (a *Approval) Planned() bool { return a.dry || !a.yes }
 

@@ -111,3 +111,20 @@ func TestNewTopicsAreWaitedFor(t *testing.T) {
 		}
 	}
 }
+
+func TestLoginsInAddressesAreNotShown(t *testing.T) {
+	for setting, want := range map[string]string{
+		"schema.registry.url=alice:hunter2@reg:8081":  "(secret)@reg:8081",
+		"schema.registry.url=http://alice:pa#s@s@reg": "http://(secret)@reg",
+		"schema.registry.url=alice:a://b@reg":         "(secret)@reg",
+		"registry.hosts=HTTPS://key@reg":              "HTTPS://(secret)@reg",
+		"schema.registry.url=http://reg:8081":         "http://reg:8081",
+		"sasl.username=alice@example.org":             "alice@example.org",
+		"pass=hunter2":                                "(secret)",
+	} {
+		name, value, _ := strings.Cut(setting, "=")
+		if got := shown(name, value); got != want {
+			t.Errorf("%s is shown as %s, want %s", setting, got, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"os"
+	"strings"
 	"testing"
 )
 
@@ -39,6 +40,25 @@ func TestAReaderThatHasGoneHidesNoFailure(t *testing.T) {
 	for _, failed := range []error{Failf("refused"), errors.New("refused")} {
 		if err := End(errors.Join(errors.Join(gone, failed), gone)); !errors.As(err, new(Failure)) || err.Error() != "refused" {
 			t.Errorf("a %T ends with %v", failed, err)
+		}
+	}
+}
+
+// As with `troupe topic delete nothing orders --yes | true`.
+func TestResultsThatNobodyReads(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	r.Close()
+	for _, p := range []Printer{{Out: w}, {Out: w, JSON: true}, {Out: w, awk: true}} {
+		all := []Result{{Name: "a", Result: "deleted"}, {"b", "failed", "refused"}}
+		if err := End(p.Results(all)); !errors.As(err, new(Failure)) || !strings.HasSuffix(err.Error(), "b: refused") {
+			t.Errorf("%+v ends with %v", p, err)
+		}
+		if err := End(p.Results(all[:1])); err != nil {
+			t.Errorf("%+v ends with %v, though nothing has failed", p, err)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -48,10 +50,35 @@ func (p *Printer) Note(format string, args ...any) { fmt.Fprintf(p.err, format+"
 
 // Value prints a value as JSON.
 func (p *Printer) Value(v any) error {
-	e := json.NewEncoder(p.Out)
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
-	return e.Encode(v)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := p.Out.Write(InertJSON(text.Bytes()))
+	return err
+}
+
+// InertJSON is the same JSON without the control characters that its encoder leaves as they are,
+// DEL and C1: terminals obey them, too.
+func InertJSON(text []byte) []byte {
+	const del, beforeC1 = 0x7f, 0xc2 // in UTF-8
+	if bytes.IndexByte(text, del) < 0 && bytes.IndexByte(text, beforeC1) < 0 {
+		return text
+	}
+	out := make([]byte, 0, len(text))
+	for len(text) > 0 {
+		r, n := utf8.DecodeRune(text)
+		if r >= del && unicode.IsControl(r) {
+			out = fmt.Appendf(out, `\u%04x`, r)
+		} else {
+			out = append(out, text[:n]...)
+		}
+		text = text[n:]
+	}
+	return out
 }
 
 // Rows prints a slice of structs. Its columns are the fields, by their names in JSON.
@@ -105,7 +132,6 @@ func (p *Printer) Sections(v any, wanted string, parts ...Section) error {
 // awk finds the n-th. For awk itself there are no names, and each row begins with the section's.
 func (p *Printer) table(section string, rows any) error {
 	v := reflect.ValueOf(rows)
-	w := tabwriter.NewWriter(p.Out, 0, 0, 2, ' ', 0)
 	var columns []int
 	var heads []string
 	for i := range v.Type().Elem().NumField() {
@@ -115,8 +141,9 @@ func (p *Printer) table(section string, rows any) error {
 			columns, heads = append(columns, i), append(heads, strings.ToUpper(strings.ReplaceAll(name, "_", "-")))
 		}
 	}
+	var lines [][]string
 	if !p.awk {
-		fmt.Fprintln(w, strings.Join(heads, "\t"))
+		lines = append(lines, heads)
 	}
 	for i := range v.Len() {
 		var cells []string
@@ -126,13 +153,44 @@ func (p *Printer) table(section string, rows any) error {
 		for _, column := range columns {
 			cells = append(cells, Cell(v.Index(i).Field(column).Interface()))
 		}
-		if line := strings.Join(cells, "\t"); p.awk {
-			fmt.Fprintln(p.Out, line)
-		} else {
-			fmt.Fprintln(w, line)
-		}
+		lines = append(lines, cells)
 	}
-	return w.Flush()
+	return p.write(lines)
+}
+
+// write writes the lines of a table: for people in columns, if that does not take too many blanks.
+func (p *Printer) write(lines [][]string) error {
+	out := bufio.NewWriter(p.Out) // it keeps its first error for Flush
+	if p.awk || blanks(lines) > mostBlanks {
+		for _, cells := range lines {
+			fmt.Fprintln(out, strings.Join(cells, Choose(p.awk, "\t", "  ")))
+		}
+		return out.Flush()
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, cells := range lines {
+		fmt.Fprintln(w, strings.Join(cells, "\t"))
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+// mostBlanks is how many blanks may fill up the cells of a table: one wide cell widens all rows.
+const mostBlanks = 32 << 20
+
+// blanks is how many it takes to fill up all columns but the last, of one line or more.
+func blanks(lines [][]string) (n int64) {
+	for column := range len(lines[0]) - 1 {
+		var widest int64
+		for _, cells := range lines {
+			width := int64(utf8.RuneCountInString(cells[column]))
+			widest, n = max(widest, width), n-width
+		}
+		n += widest * int64(len(lines))
+	}
+	return n
 }
 
 // Cell is a value in a table.
@@ -207,9 +265,7 @@ func (p *Printer) Results(all []Result) error {
 	slices.SortStableFunc(all, func(a, b Result) int { return strings.Compare(a.Name, b.Name) })
 	failed := Failures(all)
 	if p.JSON || slices.ContainsFunc(all, func(r Result) bool { return r.Error == "" }) {
-		if err := p.Rows(all); err != nil {
-			return err
-		}
+		return errors.Join(p.Rows(all), failed)
 	}
 	return failed
 }

@@ -6,8 +6,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -48,16 +48,23 @@ var known = []setting{
 // secrets are never shown.
 var secrets = []string{"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info", "schema.registry.bearer.auth.token"}
 
-// shown is a setting's value for whoever looks.
+// shown is a setting's value for whoever looks. Of an address all before its last @ is a secret: a
+// password may be what keeps it from being a URL.
 func shown(name, value string) string {
+	if i := slices.IndexFunc(known, func(k setting) bool { return name == k.alias }); i >= 0 {
+		name = known[i].name
+	}
 	if slices.Contains(secrets, name) {
 		return "(secret)"
 	}
-	if u, err := url.Parse(value); err == nil && u.User != nil {
-		return u.Redacted()
+	at := strings.LastIndex(value, "@")
+	if at < 0 || name != "schema.registry.url" && name != "bootstrap.servers" && !strings.Contains(value, "://") {
+		return value
 	}
-	return value
+	return webScheme.FindString(value) + "(secret)" + value[at:]
 }
+
+var webScheme = regexp.MustCompile(`^(?i)https?://`)
 
 // variable is the environment's name of a setting.
 func (s setting) variable() string {

@@ -245,7 +245,7 @@ the age of the oldest record that it has not committed. Offsets count markers of
 					fmt.Fprintln(s.Out)
 				}
 				if err := s.Sections(g, part, client.Section{Name: "summary", Rows: []GroupDescription{*g}}, client.Section{Name: "members", Rows: g.Members}, client.Section{Name: "lag", Rows: g.Partitions}); err != nil {
-					return err
+					return errors.Join(err, client.Failures(failed))
 				}
 			}
 			return client.Failures(failed)

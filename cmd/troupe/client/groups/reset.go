@@ -208,8 +208,5 @@ func reset(ctx context.Context, s *client.Session, group *GroupDescription, rows
 			failed = append(failed, client.Result{Name: client.PartitionName(r.Topic, r.Partition), Error: r.Error})
 		}
 	}
-	if err := s.Rows(rows); err != nil {
-		return err
-	}
-	return client.Failures(failed)
+	return errors.Join(s.Rows(rows), client.Failures(failed))
 }

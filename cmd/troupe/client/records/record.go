@@ -15,6 +15,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/client"
 )
 
 // recordJSON is a record as one line of JSON, which consume writes and produce reads. A key or
@@ -75,7 +77,7 @@ func AppendJSON(b []byte, r *kgo.Record) ([]byte, error) {
 	e := json.NewEncoder(out)
 	e.SetEscapeHTML(false)
 	err := e.Encode(j)
-	return out.Bytes(), err
+	return append(out.Bytes()[:len(b)], client.InertJSON(out.Bytes()[len(b):])...), err
 }
 
 // recordForm writes records one after the other: by a format of franz-go's, or as JSON.

@@ -129,10 +129,10 @@ func (r *redriving) carryOut(ctx context.Context, p *reading) error {
 	for _, s := range out.Stuck {
 		err = errors.Join(err, stuckAt(s))
 	}
-	if err = errors.Join(err, r.Rows(out.Topics)); err == nil && r.Planned() {
-		return r.End()
+	if err == nil && r.Planned() {
+		err = r.End()
 	}
-	return err
+	return errors.Join(r.Rows(out.Topics), err)
 }
 
 // stuckAt says which letter holds up those behind it, and why.

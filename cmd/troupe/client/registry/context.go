@@ -26,6 +26,30 @@ func splitSubject(subject string) (context, name string) {
 	return "", subject
 }
 
+// dotted is a context as registries name it; they take it without its dot, too.
+func dotted(name string) string { return "." + strings.TrimPrefix(name, ".") }
+
+// isContext reports whether a name is that of a context. Registries drop colons around it.
+func isContext(name string) bool {
+	return strings.TrimSpace(name) != "" && name != ".." && !strings.Contains(name, ":")
+}
+
+// isSubject reports whether a name is that of one subject. To a registry :.staging is a context,
+// with or without a colon behind it, and :*: is all of them.
+func isSubject(subject string) bool {
+	in, name := splitSubject(subject)
+	return (in == "" || isContext(in)) && !slices.Contains([]string{"", ".", ".."}, strings.TrimSpace(name)) &&
+		!strings.HasPrefix(name, ":.") && !strings.HasPrefix(name, ":*:")
+}
+
+// elsewhere reports whether an answer names a subject of another context than was asked about:
+// what the default context does not have, registries look for in all others.
+func (s *session) elsewhere(asked, answered string) bool {
+	want, _ := splitSubject(asked)
+	got, _ := splitSubject(answered)
+	return got != "" && got != cmp.Or(want, s.context)
+}
+
 // inContextOf has ids be those of the context that a subject says, if it says one.
 func inContextOf(ctx context.Context, subject string) context.Context {
 	if name, _ := splitSubject(subject); name != "" {
@@ -95,7 +119,7 @@ func (r *registry) contextDelete() *cobra.Command {
 			}
 			var all []client.Result
 			for _, name := range args {
-				switch name = "." + strings.TrimPrefix(name, "."); {
+				switch name = dotted(name); {
 				case name == defaultContext:
 					err = errors.New("the default context stays")
 				case !slices.Contains(there, name):
@@ -105,7 +129,7 @@ func (r *registry) contextDelete() *cobra.Command {
 				}
 				all = append(all, resultOf(name, d.did(), err))
 			}
-			return d.end(s, all...)
+			return s.end(d.Approval, all...)
 		}),
 	}
 	d.Flags(c)

@@ -41,16 +41,17 @@ func (d *deletion) carryOut(remove func(sr.DeleteHow) error) error {
 	if !d.permanent || err != nil && !absent(err) {
 		return err
 	}
-	if err := remove(sr.HardDelete); err != nil {
+	deleted := err == nil || says(err, sr.ErrSubjectSoftDeleted, sr.ErrSchemaVersionSoftDeleted)
+	if err = remove(sr.HardDelete); err != nil && deleted {
 		return errors.New("it is deleted, but not for good: " + inWords(err))
 	}
-	return nil
+	return err
 }
 
 // end prints what became of all items, or would.
-func (d *deletion) end(s *session, all ...client.Result) error {
-	if d.Planned() {
-		return errors.Join(s.Results(all), d.End())
+func (s *session) end(a client.Approval, all ...client.Result) error {
+	if a.Planned() {
+		return errors.Join(s.Results(all), a.End())
 	}
 	return s.Results(all)
 }
@@ -74,7 +75,7 @@ func (r *registry) subjectDelete() *cobra.Command {
 				did := fmt.Sprintf("%s, with %d %s", d.did(), len(versions), client.Choose(len(versions) == 1, "version", "versions"))
 				all = append(all, resultOf(subject, did, err))
 			}
-			return d.end(s, all...)
+			return s.end(d.Approval, all...)
 		}),
 	}
 	d.flags(c)
@@ -96,7 +97,7 @@ func (r *registry) schemaDelete() *cobra.Command {
 			if err == nil {
 				err = d.carryOut(func(how sr.DeleteHow) error { return s.DeleteSchema(ctx, args[0], found.Version, how) })
 			}
-			return d.end(s, resultOf(args[0], fmt.Sprintf("version %d (id %d) %s", found.Version, found.ID, d.did()), err))
+			return s.end(d.Approval, resultOf(args[0], fmt.Sprintf("version %d (id %d) %s", found.Version, found.ID, d.did()), err))
 		}),
 	}
 	v.flag(c, "its number, or latest")

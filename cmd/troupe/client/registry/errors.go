@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/troupe-mq/troupe/actors/schemas"
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
 )
 
@@ -52,7 +53,7 @@ func inWords(err error) string {
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
 	case errors.As(err, new(*http.MaxBytesError)):
-		return fmt.Sprintf("an answer of the registry has more than %d MiB", answerBytes>>20)
+		return fmt.Sprintf("an answer of the registry has more than %d MiB, or more than %d values", answerBytes>>20, schemas.MostValues(answerBytes))
 	case errors.As(err, new(*json.SyntaxError)), errors.As(err, new(*json.UnmarshalTypeError)):
 		return errNoRegistry.Error()
 	case unanswered:

@@ -112,7 +112,7 @@ func (s *session) byID(ctx context.Context, id int, subject string) (told, error
 		_, name := splitSubject(subject)
 		all = slices.DeleteFunc(all, func(v sr.SubjectVersion) bool {
 			_, other := splitSubject(v.Subject)
-			return other != name
+			return other != name || s.elsewhere(subject, v.Subject)
 		})
 		if len(all) == 0 {
 			return told{}, fmt.Errorf("schema %d is no version of %s: --id alone shows whose it is", id, subject)

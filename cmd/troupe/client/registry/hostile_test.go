@@ -70,6 +70,8 @@ func TestRegistriesThatAreNone(t *testing.T) {
 		"a page":             {saying(http.StatusOK, "<html>"), "", "not one of a registry"},
 		"a proxy that tells": {saying(http.StatusBadGateway, "you said "+secret), "", "502: Bad Gateway"},
 		"wants a login":      {saying(http.StatusUnauthorized, ""), "", "log in by the setting"},
+		"repeats the login":  {saying(http.StatusUnauthorized, `{"error_code": 401, "message": "who is `+secret+`?"}`), "", "401: who is ***?"},
+		"many rules":         {saying(http.StatusOK, `{"ruleSet": {"domainRules": [`+strings.Repeat("{},", 300_000)+`{}]}}`), "", "more than 262144 values"},
 		"shouts":             {saying(http.StatusInternalServerError, `{"error_code": 50001, "message": "\u001b[2J`+strings.Repeat("a", 1<<16)+`"}`), "", `500: \x1b[2Jaaa`},
 	} {
 		t.Run(name, func(t *testing.T) {

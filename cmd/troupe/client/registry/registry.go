@@ -67,7 +67,8 @@ type registry struct {
 type session struct {
 	*client.Printer
 	*schemas.Client
-	kept atomic.Int64 // bytes of rows
+	context string       // of subjects that say none
+	kept    atomic.Int64 // bytes of rows
 }
 
 // ask makes what a command runs of what it asks the registry, within the time that the flags give
@@ -79,6 +80,9 @@ func (r *registry) ask(do func(ctx context.Context, s *session, args []string) e
 		if err != nil {
 			return err
 		}
+		if err := r.check(c); err != nil {
+			return err
+		}
 		link, err := r.tool.RegistryClient(r.url, answerBytes)
 		if err != nil {
 			return err
@@ -86,9 +90,21 @@ func (r *registry) ask(do func(ctx context.Context, s *session, args []string) e
 		defer link.Close()
 		ctx, cancel := context.WithTimeout(client.Interruptible(c), r.tool.Timeout)
 		defer cancel()
-		s := &session{Printer: client.NewPrinter(c, format), Client: link}
+		s := &session{Printer: client.NewPrinter(c, format), Client: link, context: dotted(r.context)}
 		return client.End(do(sr.InContext(ctx, r.context), s, args))
 	}
+}
+
+// check refuses what is left of an empty variable: it would mean another registry, or the default
+// context.
+func (r *registry) check(c *cobra.Command) error {
+	switch {
+	case c.Flags().Changed("registry") && r.url == "":
+		return client.Usagef("--registry is empty: give it a URL, or leave it out for the setting schema.registry.url")
+	case c.Flags().Changed("context") && !isContext(r.context):
+		return client.Usagef("--context %q is no context: name one such as .staging, or . for the default one", r.context)
+	}
+	return nil
 }
 
 var errTooMany = fmt.Errorf("the registry tells of more than a list may hold (%d MiB): name fewer subjects", keptBytes>>20)
@@ -115,12 +131,12 @@ func each[T any](ctx context.Context, all []T, ask func(ctx context.Context, i i
 }
 
 // named has arguments be subjects. What is left of an empty variable would mean the whole registry
-// in a URL, and so would dots.
+// in a URL, or a whole context, and so would dots.
 func named(count cobra.PositionalArgs) cobra.PositionalArgs {
 	return cobra.MatchAll(count, func(_ *cobra.Command, args []string) error {
 		for _, name := range args {
-			if name == "" || name == "." || name == ".." {
-				return fmt.Errorf("%q is no subject: `troupe registry subject list` shows those that there are", name)
+			if !isSubject(name) {
+				return fmt.Errorf("%q is no subject, which is NAME or :.CONTEXT:NAME: `troupe registry subject list` shows those that there are", name)
 			}
 		}
 		return nil

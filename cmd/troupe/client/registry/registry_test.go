@@ -168,6 +168,15 @@ func TestCommandLinesThatAreWrong(t *testing.T) {
 	if _, errs, code := s.run("", "mode", "set", "", "--mode", "READONLY"); code != 2 {
 		t.Errorf("an empty name is taken for all subjects: %d %s", code, errs)
 	}
+	for _, name := range []string{":.:", ":.", ":.staging:", ":.staging", ":.:..", ":.::.:", ":..:a", ":*:", ":*:a"} {
+		for _, verb := range []string{"compat set --level NONE ", "mode reset ", "schema create -s order.avsc "} {
+			s.expects(expect{line: verb + name, err: "is no subject", code: 2})
+		}
+	}
+	for _, name := range []string{"", "..", ":", ":.:"} {
+		s.expects(expect{line: "subject delete orders --permanent --yes --context=" + name, err: "is no context", code: 2})
+	}
+	shell{t, ""}.expects(expect{line: "subject delete orders --yes --registry= -X schema.registry.url=" + s.url, err: "--registry is empty", code: 2})
 	shell{t, ""}.expects(expect{line: "subject list", err: "--registry URL", code: 2})
 }
 
@@ -222,6 +231,12 @@ func TestWhatIsHalfDeletedIsTold(t *testing.T) {
 	s, fake := withOrders(t)
 	answers(fake, "DELETE /subjects/orders?permanent=true", http.StatusForbidden, "")
 	s.expects(expect{line: "subject delete orders --permanent --yes", err: "it is deleted, but not for good: the registry says 403", code: 1})
+	answers(fake, "DELETE /subjects/orders/versions/1 ", http.StatusNotFound, `{"error_code": 40406}`)
+	answers(fake, "DELETE /subjects/orders/versions/", http.StatusMethodNotAllowed, "")
+	s.expects(
+		expect{line: "schema delete orders -v 1 --permanent --yes", err: "orders: it is deleted, but not for good", code: 1},
+		expect{line: "schema delete orders -v 2 --permanent --yes", err: "orders: the registry says 405", code: 1},
+	)
 }
 
 func TestCompatibility(t *testing.T) {
@@ -265,16 +280,34 @@ func TestLevelsAndModes(t *testing.T) {
 		expect{line: "mode get orders --global -o awk", out: "(global) READWRITE orders READONLY"},
 		expect{line: "subject delete orders --yes", err: "`troupe registry mode get` shows", code: 1},
 		expect{line: "mode reset orders -o awk", out: "orders reset, was READONLY"},
-		expect{line: "mode set --mode IMPORT -o awk", out: "(global) is IMPORT"},
+		expect{line: "mode set --mode import -o awk", err: "--yes carries it out", code: 1,
+			out: "(global) is READWRITE, would be IMPORT, and the registry may forget its deleted schemas for good"},
+		expect{line: "mode get -o awk", out: "(global) READWRITE"},
+		expect{line: "mode set --mode IMPORT --yes -o awk", out: "(global) is IMPORT"},
 		expect{line: "mode reset --global -o awk", out: "(global) reset, was IMPORT"},
 		expect{line: "mode get -o awk", out: "(global) READWRITE"},
 	)
 	answers(fake, "PUT /mode ", http.StatusUnprocessableEntity, `{"error_code": 42205, "message": "there are subjects"}`)
 	answers(fake, "GET /mode?", http.StatusOK, `{"mode": "FORWARD"}`)
 	s.expects(
-		expect{line: "mode set --mode IMPORT", err: "(global): the registry says 422: there are subjects", code: 1},
-		expect{line: "mode set --mode IMPORT --force -o awk", out: "(global) is IMPORT"},
+		expect{line: "mode set --mode IMPORT --yes", err: "(global): the registry says 422: there are subjects", code: 1},
+		expect{line: "mode set --mode IMPORT --force --yes -o awk", out: "(global) is IMPORT"},
 		expect{line: "mode get -o awk", out: "(global) FORWARD"},
+	)
+}
+
+func TestAResetThatDropsMoreIsAPlanUntilYes(t *testing.T) {
+	s, fake := withOrders(t)
+	s.expects(expect{line: "compat set a b orders --level FULL -o awk", out: "a is FULL b is FULL orders is FULL"})
+	answers(fake, "GET /config/orders ", http.StatusOK, `{"compatibilityLevel": "FULL", "normalize": true, "defaultRuleSet": {}}`)
+	answers(fake, "GET /config/b ", http.StatusOK, `{"compatibilityLevel": "FULL", "alias": null}`)
+	answers(fake, "GET /config/c ", http.StatusOK, `{"alias": "orders"}`)
+	s.expects(
+		expect{line: "compat reset a orders -o awk", err: "--yes carries it out", code: 1,
+			out: "a is FULL, would be reset orders is FULL, would be reset, and lose defaultRuleSet, normalize"},
+		expect{line: "compat reset c --dry-run -o awk", out: "c is not set, would be reset, and lose alias"},
+		expect{line: "compat reset a b -o awk", out: "a reset, was FULL b reset, was FULL"},
+		expect{line: "compat reset orders --yes -o awk", out: "orders reset, was FULL, has lost defaultRuleSet, normalize"},
 	)
 }
 
@@ -325,4 +358,22 @@ func TestContexts(t *testing.T) {
 		expect{line: "context ls -o awk", out: ". BACKWARD READWRITE"},
 		expect{line: "schema list -o awk", out: "orders 1 1 AVRO orders 2 2 AVRO"},
 	)
+}
+
+// What the default context does not have, registries look for in all others.
+func TestAnswersAboutAnotherContext(t *testing.T) {
+	s, fake := withOrders(t)
+	s.expects(
+		expect{line: "schema create :.staging:money -s money.proto -o awk", out: ":.staging:money 1 1 PROTOBUF"},
+		expect{line: "schema create money -s money.proto --dry-run -o awk", out: "money would be made, with this as its first version"},
+		expect{line: "schema delete money -v 1 --dry-run", err: "`troupe registry subject list` shows", code: 1},
+		expect{line: "schema references money", err: "404", code: 1},
+		expect{line: "schema get money", err: "404", code: 1},
+		expect{line: "schema get money --context staging -o awk", out: ":.staging:money 1 1 PROTOBUF"},
+
+		expect{line: "schema create :.staging:orders -s - -t avro -o awk", in: `"long"`, out: ":.staging:orders 1 2 AVRO"},
+		expect{line: "schema create orders -s - -t avro --dry-run -o awk", in: `"long"`, out: "orders would have it as a new version"},
+	)
+	answers(fake, "GET /schemas/ids/1/versions", http.StatusOK, `[{"subject": ":.staging:money", "version": 1}]`)
+	s.expects(expect{line: "schema get money --id 1", err: "no version of money", code: 1})
 }

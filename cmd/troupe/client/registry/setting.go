@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -25,6 +26,8 @@ type setting struct {
 	example           string // of the values
 	path, field       string // in the registry's interface
 	forced            string // what --force does, if there is one
+	purging           string // the value that makes a registry forget deleted schemas, if there is one
+	besides           string // what a registry keeps with it, and drops with it
 }
 
 var level = setting{
@@ -36,7 +39,7 @@ NONE       any schema is taken
 
 With _TRANSITIVE behind one of the first three that holds for all versions before, and not for the latest only.`,
 	flag: "level", values: []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}, example: "FULL",
-	path: "/config", field: "compatibility",
+	path: "/config", field: "compatibility", besides: "an alias, normalize, metadata, rule sets",
 }
 
 var mode = setting{
@@ -44,9 +47,12 @@ var mode = setting{
 	long: `READWRITE          schemas are registered and deleted
 READONLY           they are not
 READONLY_OVERRIDE  as the global mode: they are not, whatever mode a subject has
-IMPORT             schemas are registered with the ids and versions that they have in another registry (schema create --id)`,
+IMPORT             schemas are registered with the ids and versions that they have in another registry (schema create --id)
+
+On the change to IMPORT Confluent's registry forgets deleted schemas for good, and records that name their ids may never be read
+again: that change is a plan until --yes.`,
 	flag: "mode", values: []string{"READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"}, example: "READONLY",
-	path: "/mode", field: "mode", forced: "IMPORT although there are schemas already, whose ids may be in the way",
+	path: "/mode", field: "mode", forced: "IMPORT although there are schemas already, whose ids may be in the way", purging: "IMPORT",
 }
 
 // global stands for all subjects that have no setting of their own.
@@ -66,24 +72,48 @@ func (k setting) at(subject string) string {
 	return strings.TrimSuffix(k.path+"/"+url.PathEscape(subject), "/")
 }
 
-// ask sends a request whose answer is a value. The registry's client would refuse those that it
+// entry is what a registry keeps at a setting's path.
+type entry struct {
+	value  string   // "" if it has only others
+	others []string // names of what else it has
+}
+
+// ask sends a request whose answer is an entry. The registry's client would refuse values that it
 // does not know, and take an answer without any for IMPORT.
-func (k setting) ask(ctx context.Context, s *session, method, subject string, body any) (string, error) {
-	var said struct{ CompatibilityLevel, Compatibility, Mode string }
+func (k setting) ask(ctx context.Context, s *session, method, subject string, body any) (e entry, err error) {
+	var said map[string]json.RawMessage
 	if err := s.Do(ctx, method, k.at(subject), body, &said); err != nil {
-		return "", err
+		return e, err
+	}
+	for name, value := range said {
+		switch {
+		case string(value) == "null":
+		case name == "compatibilityLevel", name == k.field:
+			err = cmp.Or(err, json.Unmarshal(value, &e.value))
+		case k.besides != "":
+			e.others = append(e.others, name)
+		}
 	}
 	const longest = 64
-	value := cmp.Or(said.CompatibilityLevel, said.Compatibility, said.Mode)
-	if value == "" || len(value) > longest {
-		return "", errNoRegistry
+	if err != nil || e.value == "" && e.others == nil || len(e.value) > longest {
+		return entry{}, errNoRegistry
 	}
-	return value, nil
+	slices.Sort(e.others)
+	return e, nil
+}
+
+// value is ask where the answer has to have a value.
+func (k setting) value(ctx context.Context, s *session, method, subject string, body any) (string, error) {
+	e, err := k.ask(ctx, s, method, subject, body)
+	if err == nil && e.value == "" {
+		err = errNoRegistry
+	}
+	return e.value, err
 }
 
 // counts finds the value that counts for a subject, whether that is its own or not.
 func (k setting) counts(ctx context.Context, s *session, subject string) (string, error) {
-	return k.ask(sr.WithParams(ctx, sr.DefaultToGlobal), s, http.MethodGet, subject, nil)
+	return k.value(sr.WithParams(ctx, sr.DefaultToGlobal), s, http.MethodGet, subject, nil)
 }
 
 func (r *registry) settings(k setting) *cobra.Command {
@@ -129,14 +159,15 @@ func (k setting) get(ctx context.Context, s *session, subject string) (string, e
 	if subject == global {
 		return k.counts(ctx, s, subject)
 	}
-	value, err := k.ask(ctx, s, http.MethodGet, subject, nil)
-	if !absent(err) {
-		return value, err
+	own, err := k.ask(ctx, s, http.MethodGet, subject, nil)
+	if own.value != "" || err != nil && !absent(err) {
+		return own.value, err
 	}
 	if _, err := s.SubjectVersions(ctx, subject); err != nil {
 		return "", err
 	}
-	if value, err = k.counts(ctx, s, subject); err == nil {
+	value, err := k.counts(ctx, s, subject)
+	if err == nil {
 		s.Note("%s has no %s of its own.", client.Harmless(subject), k.flag)
 	}
 	return value, err
@@ -144,7 +175,8 @@ func (k setting) get(ctx context.Context, s *session, subject string) (string, e
 
 func (r *registry) settingSet(k setting) *cobra.Command {
 	var value string
-	var globalToo, force, dry bool
+	var globalToo, force bool
+	var a client.Approval
 	c := &cobra.Command{
 		Use: fmt.Sprintf("set [SUBJECT…] --%s %s", k.flag, strings.ToUpper(k.flag)), Short: "Give subjects a " + k.flag + " of their own, or change the global one",
 		Args: named(cobra.ArbitraryArgs), ValidArgsFunction: r.complete,
@@ -157,25 +189,37 @@ func (r *registry) settingSet(k setting) *cobra.Command {
 			if force {
 				ctx = sr.WithParams(ctx, sr.Force)
 			}
+			would := "would be " + value
+			if value == k.purging {
+				would += ", and the registry may forget its deleted schemas for good"
+			} else {
+				a.Waive()
+			}
 			var all []client.Result
 			for _, subject := range meant(args, globalToo) {
-				if dry {
-					all = append(all, k.plan(ctx, s, subject, "would be "+value))
+				if a.Planned() {
+					all = append(all, k.plan(ctx, s, subject, would))
 				} else {
 					all = append(all, k.set(ctx, s, subject, value))
 				}
 			}
-			return s.Results(all)
+			return s.end(a, all...)
 		}),
 	}
 	c.Flags().StringVar(&value, k.flag, "", strings.Join(k.values, ", "))
 	_ = c.RegisterFlagCompletionFunc(k.flag, cobra.FixedCompletions(k.values, cobra.ShellCompDirectiveNoFileComp))
 	c.Flags().BoolVar(&globalToo, "global", false, "the global one, too")
-	c.Flags().BoolVar(&dry, "dry-run", false, "only print the plan")
+	approvalFlags(c, &a, k.purging != "", "for "+k.purging)
 	if k.forced != "" {
 		c.Flags().BoolVar(&force, "force", false, k.forced)
 	}
 	return c
+}
+
+// approvalFlags shows --yes only where some cases need it.
+func approvalFlags(c *cobra.Command, a *client.Approval, needed bool, cases string) {
+	a.FlagsFor(c, cases)
+	c.Flags().Lookup("yes").Hidden = !needed
 }
 
 func (k setting) plan(ctx context.Context, s *session, subject, would string) client.Result {
@@ -184,44 +228,9 @@ func (k setting) plan(ctx context.Context, s *session, subject, would string) cl
 }
 
 func (k setting) set(ctx context.Context, s *session, subject, value string) client.Result {
-	is, err := k.ask(ctx, s, http.MethodPut, subject, map[string]string{k.field: value})
+	is, err := k.value(ctx, s, http.MethodPut, subject, map[string]string{k.field: value})
 	if err == nil && is != value {
 		err = fmt.Errorf("the registry has made it %s", is)
 	}
 	return resultOf(nameOf(subject), "is "+value, err)
-}
-
-func (r *registry) settingReset(k setting) *cobra.Command {
-	var globalToo, dry bool
-	c := &cobra.Command{
-		Use: "reset SUBJECT…", Short: "Have the global " + k.flag + " count for subjects again", Args: named(cobra.ArbitraryArgs), ValidArgsFunction: r.complete,
-		RunE: r.ask(func(ctx context.Context, s *session, args []string) error {
-			if len(args) == 0 && !globalToo {
-				return client.Usagef("say which: a SUBJECT, or --global")
-			}
-			var all []client.Result
-			for _, subject := range meant(args, globalToo) {
-				all = append(all, k.reset(ctx, s, subject, dry))
-			}
-			return s.Results(all)
-		}),
-	}
-	c.Flags().BoolVar(&globalToo, "global", false, "the global one, which becomes what the registry was started with")
-	c.Flags().BoolVar(&dry, "dry-run", false, "only print the plan")
-	return c
-}
-
-// reset tells what it takes away, for who wants it back.
-func (k setting) reset(ctx context.Context, s *session, subject string, dry bool) client.Result {
-	own, err := k.ask(ctx, s, http.MethodGet, subject, nil)
-	switch {
-	case absent(err) && subject != global:
-		_, err := s.SubjectVersions(ctx, subject)
-		return resultOf(subject, "has none of its own", err)
-	case dry:
-		return resultOf(nameOf(subject), "is "+own+", would be reset", err)
-	case err == nil:
-		err = s.Do(ctx, http.MethodDelete, k.at(subject), nil, nil)
-	}
-	return resultOf(nameOf(subject), "reset, was "+own, err)
 }

@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -66,6 +67,9 @@ func (v *versionOrAll) Set(s string) error {
 // next.
 func (s *session) version(ctx context.Context, subject string, v version) (sr.SubjectSchema, error) {
 	found, err := s.SchemaByVersion(ctx, subject, int(v))
+	if err == nil && s.elsewhere(subject, found.Subject) {
+		return sr.SubjectSchema{}, s.notHere(ctx, subject, sr.ErrVersionNotFound)
+	}
 	if err == nil && (found.Version < 1 || v != latest && found.Version != int(v)) {
 		err = errNoRegistry
 	}
@@ -75,8 +79,20 @@ func (s *session) version(ctx context.Context, subject string, v version) (sr.Su
 // lookUp asks which version of a subject a schema is.
 func (s *session) lookUp(ctx context.Context, subject string, schema sr.Schema) (sr.SubjectSchema, error) {
 	found, err := s.LookupSchema(ctx, subject, schema)
+	if err == nil && s.elsewhere(subject, found.Subject) {
+		return sr.SubjectSchema{}, s.notHere(ctx, subject, sr.ErrSchemaNotFound)
+	}
 	if err == nil && found.Version < 1 {
 		err = errNoRegistry
 	}
 	return found, err
+}
+
+// notHere is what a registry would have said had it not looked into other contexts: that there is
+// no such subject, or else that something of it is missing.
+func (s *session) notHere(ctx context.Context, subject string, missing *sr.Error) error {
+	if _, err := s.SubjectVersions(ctx, subject); err != nil {
+		return err
+	}
+	return &sr.ResponseError{StatusCode: http.StatusNotFound, ErrorCode: missing.Code, Message: "only a subject of that name in another context has it"}
 }

@@ -3,6 +3,7 @@ package rights
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"strings"
 	"time"
 
@@ -170,13 +171,13 @@ func tokenExpire(t *client.Tool) *cobra.Command {
 				_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, -time.Millisecond)
 				return "ended", err
 			})
-			if err == nil {
-				err = s.Results(done)
+			switch {
+			case err != nil:
+				return err
+			case a.Planned():
+				return errors.Join(s.Results(done), a.End())
 			}
-			if err == nil && a.Planned() {
-				err = a.End()
-			}
-			return err
+			return s.Results(done)
 		}),
 	}
 	a.Flags(c)

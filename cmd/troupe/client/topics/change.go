@@ -218,8 +218,5 @@ func planDeletion(ctx context.Context, s *client.Session, names []string, a *cli
 		}
 		all = append(all, client.ResultOf(d.Topic, fmt.Sprintf("would be deleted, partitions: %d, offsets: %d", len(d.Partitions), offsets), d.Err, ""))
 	}
-	if err := s.Results(all); err != nil {
-		return err
-	}
-	return a.End()
+	return errors.Join(s.Results(all), a.End())
 }

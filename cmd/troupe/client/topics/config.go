@@ -108,10 +108,7 @@ func configDescribe(t *client.Tool) *cobra.Command {
 					all = append(all, configured{name, configRows(r.Configs, defaults)})
 				}
 			}
-			if err := printConfigs(s, all, len(all) > 1 || allSubscriptions(args)); err != nil {
-				return err
-			}
-			return client.Failures(failed)
+			return errors.Join(printConfigs(s, all, len(all) > 1 || allSubscriptions(args)), client.Failures(failed))
 		}),
 	}
 	c.Flags().BoolVar(&defaults, "defaults", false, "also those that nobody has set")

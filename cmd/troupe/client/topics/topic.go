@@ -3,6 +3,7 @@ package topics
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -74,10 +75,7 @@ func topicList(t *client.Tool) *cobra.Command {
 					rows = append(rows, row)
 				}
 			}
-			if err := s.Rows(rows); err != nil {
-				return err
-			}
-			return client.Failures(failed)
+			return errors.Join(s.Rows(rows), client.Failures(failed))
 		}),
 	}
 	c.Flags().BoolVarP(&internal, "internal", "i", false, "those of the cluster itself, too")
@@ -135,17 +133,14 @@ func topicDescribe(t *client.Tool) *cobra.Command {
 				return err
 			}
 			if s.JSON {
-				if err := s.Rows(all); err != nil {
-					return err
-				}
-				return client.Failures(failed)
+				return errors.Join(s.Rows(all), client.Failures(failed))
 			}
 			for i, d := range all {
 				if i > 0 {
 					fmt.Fprintln(s.Out)
 				}
 				if err := s.Sections(d, part, client.Section{Name: "summary", Rows: []topicDescription{d}}, client.Section{Name: "partitions", Rows: d.Partitions}, client.Section{Name: "configs", Rows: d.Configs}); err != nil {
-					return err
+					return errors.Join(err, client.Failures(failed))
 				}
 			}
 			return client.Failures(failed)

@@ -100,8 +100,5 @@ func trim(ctx context.Context, s *client.Session, places kadm.Offsets, rows []tr
 			r.NewStart = done.LowWatermark
 		}
 	}
-	if err := s.Rows(rows); err != nil {
-		return err
-	}
-	return client.Failures(failed)
+	return errors.Join(s.Rows(rows), client.Failures(failed))
 }
