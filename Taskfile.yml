@@ -109,7 +109,7 @@ tasks:
     desc: What there is of Troupe on Windows, under Wine - the command line, the cluster in a test (some minutes; Debian, amd64)
     deps: ['wine:tools']
     cmds:
-      - e2e/tools/wine.sh ./e2e/troupetest ./e2e/commands ./cmd/troupe/client/... ./cmd/troupe/scripts
+      - e2e/tools/wine.sh ./e2e/troupetest ./e2e/commands ./cmd/troupe/client/... ./cmd/troupe/scripts/...
       - e2e/tools/wine.sh -run Windows ./cmd/troupe
 
   wine:tools:
@@ -131,7 +131,7 @@ tasks:
 
   e2e:commands:
     desc: The command line as a client of three brokers of a real Apache Kafka (needs Java and Maven)
-    cmds: ['go test -tags kafka -count=1 -timeout 20m -v -run TestCommandsOnKafka ./e2e/commands {{.CLI_ARGS}}']
+    cmds: ["go test -tags kafka -count=1 -timeout 20m -v -run 'TestCommandsOnKafka|TestScriptsPrintAsKafkas' ./e2e/commands {{.CLI_ARGS}}"]
 
   e2e:groups:
     desc: What Kafka's tools say of groups of every kind, and do to them, beside a real Apache Kafka (needs Java and Maven)

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -60,7 +61,7 @@ func wrongVerb(noun *cobra.Command, args []string) error {
 		return fmt.Errorf("%s: `troupe %s` does it", text, own)
 	}
 	if strings.HasPrefix(verb, "kafka-") && !noun.HasParent() {
-		return fmt.Errorf("%s: Kafka's own script works with this cluster, too", text)
+		return fmt.Errorf("%s: %s", text, cmp.Or(elsewhere.Otherwise[strings.TrimSuffix(verb, ".sh")], "Kafka's own script works with this cluster, too"))
 	}
 	if !noun.HasParent() || slices.Contains(flags.Args(), "--help") || slices.Contains(flags.Args(), "-h") {
 		return nil // cobra knows more commands of the root, and what to suggest

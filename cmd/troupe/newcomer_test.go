@@ -73,7 +73,8 @@ func TestVerbsThatThereAreNot(t *testing.T) {
 		"kafka-log-dirs --describe":    "`troupe broker storage` does it",
 		"kafka-reassign-partitions.sh": "`troupe topic move` does it",
 		"sr compat test orders-value":  "`troupe registry schema check-compatibility` does it",
-		"kafka-jmx":                    "Kafka's own script",
+		"kafka-jmx.sh":                 "/metrics",
+		"kafka-run-class":              "Kafka's own script",
 		"help topic":                   "",
 	} {
 		c := root()

@@ -27,7 +27,7 @@ func TestCommandsOnKafka(t *testing.T) {
 	}{
 		{"readme", readme}, {"topic", topics}, {"places", places}, {"epochs", epochs}, {"analyze", analyses}, {"brokers", brokers}, {"requests", requests},
 		{"records", records}, {"schemas", described}, {"group", groups}, {"config", configs}, {"explain", explanations}, {"transactions", transactions},
-		{"scripts", kafkaScripts}, {"rights", rights}, {"users", users},
+		{"scripts", kafkaScripts}, {"batches", batches}, {"reset", applicationReset}, {"measure", measures}, {"verifiable", verifies}, {"rights", rights}, {"users", users},
 	} {
 		t.Run(noun.name, func(t *testing.T) { noun.test(shell{t: t, kafka: kafka}) })
 	}

@@ -162,5 +162,8 @@ func (b Batch) SetCRC() { binary.BigEndian.PutUint32(b[crcAt:], b.checksum()) }
 
 func (b Batch) checksum() uint32 { return crc32.Checksum(b[attributeAt:], castagnoli) }
 
+// Intact reports whether the batch is what its checksum says.
+func (b Batch) Intact() bool { return b.CRC() == b.checksum() }
+
 // CRC is the checksum that the batch carries.
 func (b Batch) CRC() uint32 { return binary.BigEndian.Uint32(b[crcAt:]) }

@@ -14,6 +14,7 @@ var Names = map[string]string{
 	"kafka-console-share-consumer":       "consume --share-group",
 	"kafka-delegation-tokens":            "token",
 	"kafka-delete-records":               "topic trim",
+	"kafka-dump-log":                     "topic batches",
 	"kafka-features":                     "broker features",
 	"kafka-groups":                       "group list",
 	"kafka-json-schema-console-consumer": "consume --registry",
@@ -60,6 +61,15 @@ var Names = map[string]string{
 	"topic alter-config":                     "topic alter",
 	"topic consume":                          "consume",
 	"topic produce":                          "produce",
+}
+
+// Otherwise are Kafka's scripts that have no command here and are of no use with a node, and why.
+var Otherwise = map[string]string{
+	"kafka-jmx":                  "a node has no JVM: its metrics are at /metrics of metrics.listen",
+	"kafka-metadata-shell":       "a node has none of Kafka's files: `troupe topic describe`, `config describe`, `acl list` and `broker list` ask a running cluster",
+	"kafka-replica-verification": "Raft keeps replicas equal: /debug/replica of each node's metrics.listen has a digest to compare",
+	"kafka-server-stop":          "SIGTERM stops a node, which hands over what it leads",
+	"kafka-storage":              "nothing has to be formatted: `troupe server` makes its data directory",
 }
 
 // Own is how a command of another tool is named here, by the words of a command line; "" if

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/cmd/troupe/scripts/java"
 )
 
 // Quotas of users, clients and addresses, and the passwords of users.
@@ -34,7 +35,7 @@ func (o *configsRun) tellClients(ctx context.Context, r *run) error {
 	for _, q := range all {
 		var values []string
 		for _, v := range q.Values {
-			values = append(values, v.Key+"="+javaDouble(v.Value))
+			values = append(values, v.Key+"="+java.Double(v.Value))
 		}
 		r.print("Quota configs for %s are %s\n", whose(q.Entity), strings.Join(values, ", "))
 	}
@@ -88,23 +89,6 @@ func whose(parts kadm.ClientQuotaEntity) string {
 		}
 	}
 	return strings.Join(all, ", ")
-}
-
-// javaDouble is a number as Java prints it.
-func javaDouble(v float64) string {
-	if v != 0 && (v < 1e-3 || v >= 1e7) {
-		digits, exponent, _ := strings.Cut(strconv.FormatFloat(v, 'E', -1, 64), "E")
-		if !strings.Contains(digits, ".") {
-			digits += ".0"
-		}
-		n, _ := strconv.Atoi(exponent) // FormatFloat wrote it
-		return fmt.Sprintf("%sE%d", digits, n)
-	}
-	text := strconv.FormatFloat(v, 'f', -1, 64)
-	if !strings.Contains(text, ".") {
-		text += ".0"
-	}
-	return text
 }
 
 func (o *configsRun) changeClients(ctx context.Context, r *run, changes []kadm.AlterConfig) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/cmd/troupe/scripts/java"
 )
 
 // consumerRun is what the flags of kafka-console-consumer say.
@@ -47,7 +48,7 @@ func consoleConsumer(s *script) *cobra.Command {
 	f.StringArrayVar(&o.formatter, "formatter-property", nil, "the same")
 	f.StringVar(&o.key, "key-deserializer", "", "as --formatter-property key.deserializer")
 	f.StringVar(&o.value, "value-deserializer", "", "as --formatter-property value.deserializer")
-	o.asBefore(f, "consumer")
+	o.AsBefore(f, "consumer")
 	c.MarkFlagsMutuallyExclusive("group", "partition")
 	c.MarkFlagsMutuallyExclusive("topic", "include")
 	c.MarkFlagsMutuallyExclusive("include", "partition")
@@ -93,7 +94,7 @@ func (o *consumerRun) run(c *cobra.Command) error {
 
 // form is how records are printed.
 func (o *consumerRun) form() (*printed, error) {
-	set, err := pairs("--formatter-property", append(o.property, o.formatter...))
+	set, err := java.Pairs("--formatter-property", append(o.property, o.formatter...))
 	if err != nil {
 		return nil, err
 	}
@@ -107,15 +108,15 @@ func (o *consumerRun) form() (*printed, error) {
 
 // take reads what a file for a Java consumer says of reading.
 func (o *consumerRun) take(f *pflag.FlagSet) error {
-	java, err := o.java()
+	settings, err := o.Settings()
 	if err != nil {
 		return err
 	}
-	o.begin = o.begin || java["auto.offset.reset"] == "earliest"
+	o.begin = o.begin || settings["auto.offset.reset"] == "earliest"
 	if o.partition < 0 {
-		err = unless(f, "group", java, "group.id")
+		err = settings.Unless(f, "group", "group.id")
 	}
-	return errors.Join(err, unless(f, "isolation-level", java, "isolation.level"))
+	return errors.Join(err, settings.Unless(f, "isolation-level", "isolation.level"))
 }
 
 func (o *consumerRun) options() ([]kgo.Opt, error) {

@@ -15,7 +15,7 @@ import (
 // is given; into nil it goes to the script's output as it is. Names that others chose come last,
 // behind a "--".
 func (s *script) own(c *cobra.Command, answer any, args ...string) error {
-	set, err := s.connection()
+	set, err := s.Connection()
 	if err != nil {
 		return err
 	}
@@ -23,14 +23,14 @@ func (s *script) own(c *cobra.Command, answer any, args ...string) error {
 	for _, pair := range set {
 		flags = append(flags, "-X", pair)
 	}
-	if s.servers != "" {
-		flags = append(flags, "--brokers", s.servers)
+	if s.Servers != "" {
+		flags = append(flags, "--brokers", s.Servers)
 	}
 	if s.timeout > 0 {
 		flags = append(flags, "--timeout", fmt.Sprintf("%dms", s.timeout))
 	}
 	root := &cobra.Command{SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(commands.All(s.version)...)
+	root.AddCommand(commands.All(s.Version)...)
 	root.SetIn(c.InOrStdin())
 	root.SetOut(c.OutOrStdout())
 	root.SetErr(c.ErrOrStderr())

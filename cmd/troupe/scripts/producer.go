@@ -3,26 +3,12 @@ package scripts
 import (
 	"bufio"
 	"errors"
-	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/cmd/troupe/scripts/java"
 )
-
-// properties are what flags such as --property say: name=value.
-func pairs(flag string, all []string) (map[string]string, error) {
-	set := map[string]string{}
-	for _, one := range all {
-		name, value, ok := strings.Cut(one, "=")
-		if !ok {
-			return nil, client.Usage(fmt.Errorf("%s: %q is not name=value", flag, one))
-		}
-		set[name] = value
-	}
-	return set, nil
-}
 
 func consoleProducer(s *script) *cobra.Command {
 	var topic, codec, acks string
@@ -31,7 +17,7 @@ func consoleProducer(s *script) *cobra.Command {
 		Use: "kafka-console-producer", Short: "Kafka's script that writes a record a line",
 		Example: "  troupe kafka-console-producer --topic orders < lines\n  troupe kafka-console-producer --topic orders --property parse.key=true --property key.separator=:",
 		RunE: func(c *cobra.Command, _ []string) error {
-			set, err := pairs("--property", append(property, reader...))
+			set, err := java.Pairs("--property", append(property, reader...))
 			if err != nil {
 				return err
 			}
@@ -47,8 +33,8 @@ func consoleProducer(s *script) *cobra.Command {
 				reads = "json"
 				c.SetIn(&translated{form: form, in: bufio.NewReader(c.InOrStdin())})
 			}
-			java, err := s.java()
-			if err = errors.Join(err, unless(c.Flags(), "compression-codec", java, "compression.type"), unless(c.Flags(), "request-required-acks", java, "acks")); err != nil {
+			settings, err := s.Settings()
+			if err = errors.Join(err, settings.Unless(c.Flags(), "compression-codec", "compression.type"), settings.Unless(c.Flags(), "request-required-acks", "acks")); err != nil {
 				return err
 			}
 			return s.own(c, nil, "produce", "--format", reads, "--compression", codec, "--acks", acks, "--", topic)
@@ -60,7 +46,7 @@ func consoleProducer(s *script) *cobra.Command {
 	f.StringArrayVar(&reader, "reader-property", nil, "the same")
 	f.StringVar(&codec, "compression-codec", "none", "none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&acks, "request-required-acks", "all", "all (-1), 1 or 0")
-	s.asBefore(f, "producer")
-	f.StringVar(&s.servers, "broker-list", "", "as --bootstrap-server")
+	s.AsBefore(f, "producer")
+	f.StringVar(&s.Servers, "broker-list", "", "as --bootstrap-server")
 	return c
 }

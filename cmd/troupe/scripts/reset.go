@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/cmd/troupe/scripts/java"
 )
 
 // resetting is what the flags of --reset-offsets say.
@@ -212,22 +212,8 @@ func (g *groupsRun) where() ([]string, error) {
 	case g.datetime != "":
 		return append(args, "--to", "@"+g.datetime), nil
 	case g.duration != "":
-		ago, err := ago(g.duration)
+		ago, err := java.Duration(g.duration)
 		return append(args, "--to", "@"+ago), err
 	}
 	return nil, errors.New("say where to: --" + strings.Join(scenarios, ", --"))
-}
-
-var isoDuration = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$`)
-
-// ago writes an ISO 8601 duration as Go does.
-func ago(iso string) (string, error) {
-	m := isoDuration.FindStringSubmatch(strings.ToUpper(iso))
-	if m == nil || m[1]+m[2]+m[3]+m[4] == "" {
-		return "", fmt.Errorf("--by-duration: %q is none: write P1D or PT1H30M", iso)
-	}
-	var days, hours int
-	_, _ = fmt.Sscan(cmp.Or(m[1], "0"), &days) // digits
-	_, _ = fmt.Sscan(cmp.Or(m[2], "0"), &hours)
-	return fmt.Sprintf("%dh%sm%ss", 24*days+hours, cmp.Or(m[3], "0"), cmp.Or(m[4], "0")), nil
 }

@@ -14,35 +14,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/cmd/troupe/scripts/java"
+	"github.com/troupe-mq/troupe/cmd/troupe/scripts/measure"
+	"github.com/troupe-mq/troupe/cmd/troupe/scripts/streams"
+	"github.com/troupe-mq/troupe/cmd/troupe/scripts/verifiable"
 )
 
 // script is what the flags that all scripts have say.
 type script struct {
-	version  string // of the binary
-	servers  string
-	settings string   // a file
-	property []string // what could be lines of it
-	named    []string // the same, by the name that the flag had before Kafka 4.2
-	timeout  int64    // ms; 0: as long as the command gives it
+	java.Client
+	timeout int64 // ms; 0: as long as the command gives it
 }
 
 // Commands are the scripts.
 func Commands(version string) []*cobra.Command {
 	var all []*cobra.Command
-	for _, make := range []func(*script) *cobra.Command{topics, consumerGroups, configs, aclsScript, getOffsets, consoleProducer, consoleConsumer} {
-		s := &script{version: version}
+	for _, make := range []func(*script) *cobra.Command{
+		topics, consumerGroups, configs, aclsScript, getOffsets, consoleProducer, consoleConsumer,
+		below(streams.Reset), below(measure.Producer), below(measure.Consumer), below(measure.ShareConsumer), below(measure.Latency),
+		below(verifiable.Producer), below(verifiable.Consumer),
+	} {
+		s := &script{Client: java.Client{Version: version}}
 		c := make(s)
 		c.Aliases = []string{c.Name() + ".sh"}
 		if c.Args == nil {
 			c.Args = cobra.NoArgs
 		}
 		c.Flags().SortFlags = false
-		c.Flags().StringVar(&s.servers, "bootstrap-server", "", "host:port of any brokers, with commas (default: as of the profile and TROUPE_BROKERS)")
-		c.Flags().StringVar(&s.settings, "command-config", "", "a properties file of a Java client; certificates have to be PEM")
-		c.Flags().StringArrayVar(&s.property, "command-property", nil, "name=value, what could be a line of that file")
+		s.Flags(c.Flags())
 		all = append(all, c)
 	}
 	return all
+}
+
+// below is a script of a room below this one.
+func below(make func(*java.Client) *cobra.Command) func(*script) *cobra.Command {
+	return func(s *script) *cobra.Command { return make(&s.Client) }
 }
 
 // Called returns the command line of a script by whose name this program was called, as by a link
@@ -99,11 +106,7 @@ func (s *script) ask(do func(context.Context, *run) error) func(*cobra.Command, 
 }
 
 func (s *script) connect(ctx context.Context, c *cobra.Command, more ...kgo.Opt) (*run, error) {
-	set, err := s.connection()
-	if err != nil {
-		return nil, err
-	}
-	k, err := client.Connect(ctx, s.version, s.servers, set, more...)
+	k, err := s.Connect(ctx, more...)
 	if err != nil {
 		return nil, err
 	}

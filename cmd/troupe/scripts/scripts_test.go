@@ -10,45 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client/acls"
+	"github.com/troupe-mq/troupe/cmd/troupe/scripts/java"
 )
-
-// A file for Java's clients says how a cluster is reached, as far as it can be understood.
-func TestCommandConfig(t *testing.T) {
-	got, err := connectionOf(map[string]string{
-		"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "request.timeout.ms": "1000", "ssl.truststore.type": "PEM", "ssl.truststore.location": "ca.pem",
-		"sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required username="a b" password="c\"d;";`,
-	})
-	want := []string{"sasl.mechanism=SCRAM-SHA-512", "sasl.password=c\"d;", "sasl.username=a b", "security.protocol=SASL_SSL", "ssl.ca.location=ca.pem"}
-	if err != nil || !slices.Equal(got, want) {
-		t.Errorf("%q %v, want %q", got, err, want)
-	}
-	got, err = connectionOf(map[string]string{"sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required username="ID" password="x" tokenauth="true";`})
-	if want := []string{"sasl.password=x", "sasl.tokenauth=true", "sasl.username=ID"}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("%q %v, want %q", got, err, want)
-	}
-	for name, set := range map[string]map[string]string{
-		"no user":     {"sasl.jaas.config": "org.example.Kerberos required;"},
-		"a JKS store": {"ssl.truststore.type": "JKS", "ssl.truststore.location": "x.jks"},
-		"any broker":  {"ssl.endpoint.identification.algorithm": ""},
-	} {
-		if got, err := connectionOf(set); err == nil {
-			t.Errorf("%s: %q", name, got)
-		}
-	}
-}
-
-func TestDurationsOfJava(t *testing.T) {
-	for iso, want := range map[string]string{"PT1H": "1h0m0s", "P2DT3M4S": "48h3m4s", "pt5s": "0h0m5s"} {
-		if got, err := ago(iso); got != want || err != nil {
-			t.Errorf("%s: %s %v, want %s", iso, got, err, want)
-		}
-	}
-	for _, wrong := range []string{"", "P", "1h", "PT", "PT1.5H"} {
-		if got, err := ago(wrong); err == nil {
-			t.Errorf("%q is %s", wrong, got)
-		}
-	}
-}
 
 func TestConfigsToAdd(t *testing.T) {
 	got, err := added("retention.ms=1,cleanup.policy=[compact,delete],segment.ms=")
@@ -63,14 +26,6 @@ func TestConfigsToAdd(t *testing.T) {
 }
 
 // Numbers are printed as Java does.
-func TestNumbersOfJava(t *testing.T) {
-	for n, want := range map[float64]string{0: "0.0", 50: "50.0", 0.5: "0.5", 1048576: "1048576.0", 1e7: "1.0E7", 10485760: "1.048576E7", 0.0001: "1.0E-4"} {
-		if got := javaDouble(n); got != want {
-			t.Errorf("%v is %s, want %s", n, got, want)
-		}
-	}
-}
-
 // What Kafka's documentation of --topic-partitions says of its patterns.
 func TestTopicPartitions(t *testing.T) {
 	for list, want := range map[string]string{
@@ -110,7 +65,7 @@ func TestLinesOfRecords(t *testing.T) {
 		"print.key=True print.epoch=TRUE print.value=no":            "Epoch:0\tk",
 		"value.deserializer=" + asItIs:                              "null",
 	} {
-		set, err := pairs("--property", strings.Fields(set))
+		set, err := java.Pairs("--property", strings.Fields(set))
 		form, wrong := printedBy(set)
 		if err != nil || wrong != nil {
 			t.Fatal(err, wrong)

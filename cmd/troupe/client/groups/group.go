@@ -98,6 +98,8 @@ type GroupDescription struct {
 	*Epochs
 	// Late are the members that have yet to follow the newest assignment, where that is known.
 	Late []string `json:"-" table:"-"`
+	// Topology is what the application of a streams group has said that it does.
+	Topology *kmsg.StreamsGroupDescribeResponseGroupTopology `json:"-" table:"-"`
 
 	assigned map[string]map[int32]string // to whom
 	shared   kadm.ShareOffsets           // of a share group, once it was asked how far it is
@@ -189,7 +191,7 @@ func DescribeGroup(ctx context.Context, s *client.Session, name string) (*GroupD
 			return g, nil
 		}
 		if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
-			return nil, errNoGroup
+			return nil, ErrNoGroup
 		}
 		return nil, err
 	}
@@ -212,7 +214,8 @@ func (g *GroupDescription) addAll(d kadm.DescribedConsumerGroup) {
 	}
 }
 
-var errNoGroup = errors.New("there is no such group, and nothing was committed for it (`troupe group list` shows those that there are)")
+// ErrNoGroup is what DescribeGroup says of a group that the cluster does not know.
+var ErrNoGroup = errors.New("there is no such group, and nothing was committed for it (`troupe group list` shows those that there are)")
 
 func groupDescribe(t *client.Tool) *cobra.Command {
 	var part string

@@ -80,7 +80,7 @@ func (r *resetting) run(ctx context.Context, s *client.Session, name string) err
 		return client.Usagef("say where to: --to start, --to @2026-01-31T12:00:00Z, --to OFFSET …, --shift N, --like GROUP, or --offsets FILE")
 	}
 	group, err := DescribeGroup(ctx, s, name)
-	if errors.Is(err, errNoGroup) && (len(r.topics) > 0 || r.like != "" || r.offsets != "") {
+	if errors.Is(err, ErrNoGroup) && (len(r.topics) > 0 || r.like != "" || r.offsets != "") {
 		group, err = &GroupDescription{Group: name}, nil // it begins with this
 	}
 	if err != nil {

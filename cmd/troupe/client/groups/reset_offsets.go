@@ -19,8 +19,8 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/client/records"
 )
 
-// readOffsets reads offsets from a file; - is what the command reads.
-func readOffsets(name string, in io.Reader) (kadm.Offsets, error) {
+// ReadOffsets reads offsets from a file; - is what the command reads.
+func ReadOffsets(name string, in io.Reader) (kadm.Offsets, error) {
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -95,7 +95,7 @@ func offsetsOfLines(in io.Reader) (to kadm.Offsets, err error) {
 
 // planOffsets takes offsets that were written down, as far as the logs still have them.
 func (r *resetting) planOffsets(ctx context.Context, s *client.Session, committed kadm.OffsetResponses) (rows []resetRow, to kadm.Offsets, err error) {
-	written, err := readOffsets(r.offsets, r.in)
+	written, err := ReadOffsets(r.offsets, r.in)
 	if err != nil {
 		return nil, nil, client.Usagef("--offsets: %w", err)
 	}

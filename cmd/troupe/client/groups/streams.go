@@ -28,7 +28,7 @@ func describeStreams(ctx context.Context, s *client.Session, g *GroupDescription
 		return false
 	}
 	d := &all[0]
-	g.State, g.Type = d.State, "streams"
+	g.State, g.Type, g.Topology = d.State, "streams", d.Topology
 	g.coordinatedBy(kadm.BrokerDetail{NodeID: at.NodeID, Host: at.Host, Port: at.Port})
 	if d.AssignorName != nil {
 		g.Assignor = *d.AssignorName

@@ -68,7 +68,7 @@ func (r *reading) batches(ctx context.Context, d kadm.TopicDetail, partition int
 			break // the last one may be cut off, the first never is
 		}
 		if !whole {
-			return nil, fmt.Errorf("what follows offset %d is not in batches as of Kafka 0.11: choose a later --time-range", offset)
+			return nil, fmt.Errorf("what follows offset %d is not in batches as of Kafka 0.11: begin later", offset)
 		}
 		all, rest = append(all, b), after
 	}
