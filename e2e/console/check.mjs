@@ -114,6 +114,7 @@ async function limited(open) {
   const others = ['payments', 'undecided', 'scans', 'dlq.orders', 'crew', 'shelf', 'bob']
   await tab.go('/console/topics')
   await tab.has('payments', 'scans') // so far as who may do everything
+  tab.secrets = others
   await tab.press('Log in')
   await tab.has('alice', 'Topics 1 ')
   for (const [path, status, ...texts] of [
@@ -123,9 +124,9 @@ async function limited(open) {
   ]) {
     await tab.go('/console/' + path, status)
     await tab.has('alice', ...texts)
-    await tab.lacks(...others)
     await tab.look('alice-' + path)
   }
+  tab.secrets = [] // from here on she names them herself
   await tab.go('/console/access')
   await tab.lacks('There are none.', 'None.') // there are, and they are not hers to see
   for (const path of ['topics/payments', 'topics/payments/messages', 'topics/payments/0/2', 'topics/payments/0/2/value', 'group?name=crew', 'group/letters?name=crew']) {

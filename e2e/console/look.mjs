@@ -11,6 +11,9 @@ function ways(number) {
   return short ? [all.at(number % 2 ? 0 : -1)] : all
 }
 
+// passing is what a page says when the cluster was too slow, or is not ready yet.
+const passing = /deadline|timed?.?out|in time|not.available|not.leader|not.coordinator|load.in.progress/i
+
 export const seen = { pages: 0, findings: 0, templates: new Set() }
 
 export function found(where, what) {
@@ -35,7 +38,7 @@ export class Tab {
   }
 
   constructor(page, live) {
-    Object.assign(this, { page, live })
+    Object.assign(this, { page, live, secrets: [] }) // no load of a page may have any of the secrets
     page.on('pageerror', e => this.found(e.message))
     page.on('console', m => { // statuses are judged by who expects them
       if (m.type() === 'error' && !/status of (40[0-9]|50[234])/.test(m.text())) this.found(m.text())
@@ -55,11 +58,24 @@ export class Tab {
   }
 
   async arrive(coming, status = 200) {
-    this.answer = await coming
-    await this.reloadUntil(() => this.answer.status() < 502)
-    if (this.answer.status() !== status) this.found(`status ${this.answer.status()}, not ${status}: ${(await this.text()).slice(0, 300)}`)
+    this.status = status
+    await this.loaded(await coming)
+    await this.reloadUntil(async () => !await this.late())
+    if (await this.late()) await this.wrongStatus()
     return this.answer
   }
+
+  // loaded judges a load of a page, so that the next one hides nothing.
+  async loaded(answer) {
+    this.answer = answer
+    if (this.secrets.length > 0) await this.lacks(...this.secrets)
+    if (await this.late()) console.log(`${this.path.slice(0, 100)} is late: ${(await this.text()).slice(0, 300)}`)
+    else if (answer.status() !== this.status) await this.wrongStatus()
+  }
+
+  async late() { return this.answer.status() >= 502 && passing.test(await this.text()) }
+
+  async wrongStatus() { this.found(`status ${this.answer.status()}, not ${this.status}: ${(await this.text()).slice(0, 300)}`) }
 
   // reloadUntil gives a cluster on a busy machine time. What a form has led to has to be right at
   // once, a live page is to load itself, and after a finding nothing is waited for.
@@ -68,8 +84,8 @@ export class Tab {
     while (first.redirectedFrom()) first = first.redirectedFrom()
     if (await is() || first.method() !== 'GET' || this.live || seen.findings > 0) return
     await within(patience, async () => {
-      this.answer = await this.page.reload()
-      return is()
+      await this.loaded(await this.page.reload())
+      return await is() || seen.findings > 0
     })
   }
 
