@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,7 +19,8 @@ import (
 func batches(s shell) {
 	s.expects(expect{line: "topic create heads -p 1", out: "heads created"}, expect{line: "produce heads a --acks 1 -z none"})
 	ctx := s.t.Context()
-	writer := s.client(kgo.TransactionalID("heads"), kgo.DefaultProduceTopic("heads"), kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.ManualFlushing())
+	writer := s.client(kgo.TransactionalID("heads"), kgo.DefaultProduceTopic("heads"), kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.ManualFlushing(),
+		kgo.TransactionTimeout(10*time.Minute))
 	for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
 		if err := writer.BeginTransaction(); err != nil {
 			s.t.Fatal(err)

@@ -71,6 +71,12 @@ func plans(s shell) {
 		expect{line: reset + "shop --input-topics sales --internal-topics shop-out", err: "shop-out is no internal topic of shop", code: 1},
 		expect{line: reset + "shop --internal-topics shop-totals-changelog,shop-eu-totals-changelog", err: "nothing was changed", code: 1},
 		expect{line: reset + "shop --internal-topics=", err: "names no topic", code: 2},
+		expect{line: reset + "shop --input-topics=", err: "--input-topics names no topic", code: 2},
+		expect{line: reset + "shop --intermediate-topics sales,", err: "--intermediate-topics names no topic", code: 2},
+		expect{line: dry + " --config-file=", err: "--config-file is empty", code: 2},
+		expect{line: dry + " --to-datetime 20260131", err: "write 2026-01-31T", code: 2},
+		expect{line: "kafka-consumer-groups --reset-offsets --group shop --topic sales --to-datetime 20260131", err: "write 2026-01-31T", code: 2},
+		expect{line: dry + " --by-duration P99999999999999999999D", err: "at most", code: 2},
 		expect{line: dry + " --by-duration 1h", err: "write P1D or PT1H30M", code: 2},
 		expect{line: "kafka-streams-application-reset --input-topics sales", err: "--application-id is needed", code: 2},
 	)
@@ -103,7 +109,8 @@ func (s shell) has(prefix, want string) {
 
 // The topology of a streams group says which topics are its own, whatever their names.
 func TestResetOfAStreamsGroup(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("shop-users-changelog", 1), troupetest.Topic("shop-eu-totals-changelog", 1))}
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("shop-users-changelog", 1), troupetest.Topic("shop-eu-totals-changelog", 1),
+		troupetest.Setting("group.streams.max.session.timeout.ms", "600000"), troupetest.Setting("group.streams.session.timeout.ms", "600000"))}
 	s.expects(expect{line: "group reset shop-eu --topic shop-users-changelog --to end --yes"})
 	k := s.client()
 	join := kmsg.NewPtrStreamsGroupHeartbeatRequest()
@@ -112,8 +119,15 @@ func TestResetOfAStreamsGroup(t *testing.T) {
 	join.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 		{SubtopologyID: "0", SourceTopics: []string{"shop-users-changelog"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "shop-eu-sales-changelog"}}},
 	}}
-	if answer, err := join.RequestWith(t.Context(), k.SeedBrokers()[0]); err != nil || answer.ErrorCode != 0 {
-		t.Fatal(answer, err)
+	// Its coordinator may be loading.
+	for end := time.Now().Add(time.Minute); ; <-time.After(20 * time.Millisecond) {
+		answer, err := join.RequestWith(t.Context(), k.SeedBrokers()[0])
+		if err == nil && answer.ErrorCode == 0 {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatal(answer, err)
+		}
 	}
 	s.has("shop-", "shop-eu-sales-changelog shop-eu-totals-changelog shop-users-changelog")
 	s.expects(

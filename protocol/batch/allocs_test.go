@@ -22,3 +22,19 @@ func TestVerifyAllocatesNothing(t *testing.T) {
 		}
 	}
 }
+
+// Headers say nothing of a marker, and a small batch may have millions.
+func TestAMarkerKeepsNoHeaders(t *testing.T) {
+	want := Marker{ProducerID: 7, Commit: true}
+	key, value := want.Record()
+	b := Build([]Record{{Key: key, Value: value, Headers: make([]Header, 100_000)}})
+	b.SetProducer(want.ProducerID, want.ProducerEpoch, NoSequence)
+	b.SetTransaction(true, true)
+	if n := testing.AllocsPerRun(10, func() {
+		if got, ok := b.Marker(); !ok || got != want {
+			t.Error(got, ok)
+		}
+	}); n > 2 {
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -73,7 +73,7 @@ func (b Batch) Marker() (m Marker, ok bool) {
 	if !b.Control() || b.ProducerID() < 0 || b.Count() != 1 {
 		return m, false
 	}
-	err := b.Each(func(r Record) bool {
+	err := b.EachWith(0, func(r Record) bool { // whoever made the batch may have put millions there
 		m, ok = MarkerOf(b.ProducerID(), b.ProducerEpoch(), r.Key, r.Value)
 		return false
 	})

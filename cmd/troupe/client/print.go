@@ -62,16 +62,17 @@ func (p *Printer) Value(v any) error {
 }
 
 // InertJSON is the same JSON without the control characters that its encoder leaves as they are,
-// DEL and C1: terminals obey them, too.
+// DEL, C1 and those that turn the direction of writing: terminals obey them, too.
 func InertJSON(text []byte) []byte {
-	const del, beforeC1 = 0x7f, 0xc2 // in UTF-8
-	if bytes.IndexByte(text, del) < 0 && bytes.IndexByte(text, beforeC1) < 0 {
+	const del = 0x7f
+	firsts := []byte{del, 0xc2, 0xd8, 0xe2} // with which they begin in UTF-8
+	if !slices.ContainsFunc(firsts, func(b byte) bool { return bytes.IndexByte(text, b) >= 0 }) {
 		return text
 	}
 	out := make([]byte, 0, len(text))
 	for len(text) > 0 {
 		r, n := utf8.DecodeRune(text)
-		if r >= del && unicode.IsControl(r) {
+		if r >= del && unicode.In(r, unicode.Cc, unicode.Bidi_Control) {
 			out = fmt.Appendf(out, `\u%04x`, r)
 		} else {
 			out = append(out, text[:n]...)

@@ -210,7 +210,7 @@ func (g *groupsRun) where() ([]string, error) {
 	case g.offset != "":
 		return append(args, "--to", g.offset), nil
 	case g.datetime != "":
-		return append(args, "--to", "@"+g.datetime), nil
+		return append(args, "--to", "@"+g.datetime), java.CheckDatetime(g.datetime)
 	case g.duration != "":
 		ago, err := java.Duration(g.duration)
 		return append(args, "--to", "@"+ago), err

@@ -22,11 +22,14 @@ type Client struct {
 	File     string   // of settings
 	property []string // what could be lines of it
 	Named    []string // the same, by the name that the flag had before Kafka 4.2
+
+	flags *pflag.FlagSet
 }
 
 // Flags gives a script the flags that all have.
 func (s *Client) Flags(f *pflag.FlagSet) {
-	f.StringVar(&s.Servers, "bootstrap-server", "", "host:port of any brokers, with commas (default: as of the profile and TROUPE_BROKERS)")
+	s.flags = f
+	f.StringVar(&s.Servers, "bootstrap-server", "", "host:port of any brokers, with commas (default: bootstrap.servers of the settings, else as of the profile and TROUPE_BROKERS)")
 	f.StringVar(&s.File, "command-config", "", "a properties file of a Java client; certificates have to be PEM")
 	f.StringArrayVar(&s.property, "command-property", nil, "name=value, what could be a line of that file")
 }
@@ -84,8 +87,12 @@ func (s *Client) Settings() (Settings, error) {
 	return set, err
 }
 
-// Connection are the settings that say how a cluster is reached, as name=value.
+// Connection are the settings that say how a cluster is reached, as name=value. They also say
+// which cluster, unless a flag does.
 func (s *Client) Connection() ([]string, error) {
+	if err := s.blank(); err != nil {
+		return nil, err
+	}
 	java, err := s.Settings()
 	if err != nil {
 		return nil, err
@@ -94,7 +101,26 @@ func (s *Client) Connection() ([]string, error) {
 	if err != nil {
 		return nil, client.Usage(fmt.Errorf("--command-config: %w", err))
 	}
+	if servers := strings.Join(strings.Fields(java[serversName]), ""); servers != "" && s.Servers == "" {
+		set = append(set, serversName+"="+servers)
+	}
 	return set, nil
+}
+
+const serversName = "bootstrap.servers"
+
+// blank refuses an empty flag that says which cluster is meant: the profile's may be another.
+func (s *Client) blank() (err error) {
+	if s.flags == nil {
+		return nil
+	}
+	s.flags.Visit(func(f *pflag.Flag) {
+		where := slices.Contains([]string{"bootstrap-server", "broker-list", "command-config", "config-file", "producer.config", "consumer.config"}, f.Name)
+		if where && f.Value.String() == "" {
+			err = client.Usagef("--%s is empty: see whether a variable is not set", f.Name)
+		}
+	})
+	return err
 }
 
 // AsBefore gives the scripts for records the names that --command-config and --command-property had

@@ -35,10 +35,29 @@ func Duration(iso string) (string, error) {
 	if m == nil || m[1]+m[2]+m[3]+m[4] == "" {
 		return "", fmt.Errorf("--by-duration: %q is none: write P1D or PT1H30M", iso)
 	}
-	var days, hours int
-	_, _ = fmt.Sscan(cmp.Or(m[1], "0"), &days) // digits
-	_, _ = fmt.Sscan(cmp.Or(m[2], "0"), &hours)
-	return fmt.Sprintf("%dh%sm%ss", 24*days+hours, cmp.Or(m[3], "0"), cmp.Or(m[4], "0")), nil
+	var seconds float64
+	for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
+		n, _ := strconv.ParseFloat(cmp.Or(m[i+1], "0"), 64) // of digits; too many are infinite
+		seconds += n * unit.Seconds()
+	}
+	if seconds > mostDays*24*time.Hour.Seconds() {
+		return "", fmt.Errorf("--by-duration is P%dD at most, not %q: --to-earliest goes to the oldest record", mostDays, iso)
+	}
+	return (time.Duration(seconds) * time.Second).String(), nil
+}
+
+// mostDays bounds a duration, so that it does not reach back before 1970.
+const mostDays = 20_000
+
+var date = regexp.MustCompile(`^\d{4}-\d\d-\d\d`)
+
+// CheckDatetime refuses what does not begin with a date. The project's own commands would take
+// 20260131 for milliseconds since 1970.
+func CheckDatetime(text string) error {
+	if !date.MatchString(text) {
+		return fmt.Errorf("--to-datetime: %q is none: write 2026-01-31T12:00:00.000", text)
+	}
+	return nil
 }
 
 var datePart = regexp.MustCompile(`'[^']*'|y+|M+|d+|H+|m+|s+|S+|(?s:.)`)

@@ -35,12 +35,12 @@ func TestCommandConfig(t *testing.T) {
 }
 
 func TestDurationsOfJava(t *testing.T) {
-	for iso, want := range map[string]string{"PT1H": "1h0m0s", "P2DT3M4S": "48h3m4s", "pt5s": "0h0m5s"} {
+	for iso, want := range map[string]string{"PT1H": "1h0m0s", "P2DT3M4S": "48h3m4s", "pt5s": "5s"} {
 		if got, err := Duration(iso); got != want || err != nil {
 			t.Errorf("%s: %s %v, want %s", iso, got, err, want)
 		}
 	}
-	for _, wrong := range []string{"", "P", "1h", "PT", "PT1.5H"} {
+	for _, wrong := range []string{"", "P", "1h", "PT", "PT1.5H", "P99999999999999999999D", "PT99999999999999999999H", "P768614336404564651D", "P20001D"} {
 		if got, err := Duration(wrong); err == nil {
 			t.Errorf("%q is %s", wrong, got)
 		}
@@ -87,6 +87,16 @@ func TestSettingsOfAProducer(t *testing.T) {
 		o, _ := (&Client{Named: strings.Fields(wrong)}).Options()
 		if o.Producer(100); o.Check(&notes) == nil {
 			t.Errorf("%s is taken", wrong)
+		}
+	}
+}
+
+// The settings say which cluster is meant, unless the flag does.
+func TestServersOfTheSettings(t *testing.T) {
+	for flag, want := range map[string][]string{"": {"bootstrap.servers=a:1,b:2"}, "c:3": nil} {
+		got, err := (&Client{Servers: flag, Named: []string{"bootstrap.servers=a:1, b:2"}}).Connection()
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("with %q: %q %v, want %q", flag, got, err, want)
 		}
 	}
 }

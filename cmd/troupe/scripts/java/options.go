@@ -21,14 +21,31 @@ import (
 // measured is to be what was asked for. It remembers which settings were read, and what was wrong.
 type Options struct {
 	Settings
-	read  map[string]bool
-	wrong error
+	read      map[string]bool
+	overruled []string // settings, each with what counts in its place
+	wrong     error
 }
 
 // Options are those of the file and the flags.
 func (s *Client) Options() (*Options, error) {
 	set, err := s.Settings()
-	return &Options{Settings: set, read: map[string]bool{"bootstrap.servers": true}}, err
+	if err != nil {
+		return nil, err
+	}
+	o := &Options{Settings: set, read: map[string]bool{serversName: true}}
+	if s.Servers != "" {
+		o.Overrule(serversName, s.Servers, "--bootstrap-server")
+	}
+	return o, nil
+}
+
+// Overrule sets what Kafka's script sets whatever the user has: by is a flag, or the script itself.
+// Check tells of a value that was another.
+func (o *Options) Overrule(name, value, by string) {
+	if was := o.Text(name); was != "" && was != value {
+		o.overruled = append(o.overruled, fmt.Sprintf("%s (%s sets it to %s)", name, by, value))
+	}
+	o.Settings[name] = value
 }
 
 // Default sets what is not set.
@@ -69,7 +86,7 @@ func choice[T any](o *Options, name, usual string, all map[string]T) T {
 	return all[usual]
 }
 
-// Check tells what is wrong with the settings that were read, and names the others.
+// Check tells what is wrong with the settings that were read, and names those without effect.
 func (o *Options) Check(notes io.Writer) error {
 	if o.wrong != nil {
 		return client.Usage(o.wrong)
@@ -77,7 +94,7 @@ func (o *Options) Check(notes io.Writer) error {
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Settings)), func(name string) bool {
 		return o.read[name] || slices.Contains(taken, name) || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 	})
-	if len(unread) > 0 {
+	if unread = append(unread, o.overruled...); len(unread) > 0 {
 		fmt.Fprintf(notes, "without effect here: %s\n", client.Harmless(strings.Join(unread, ", ")))
 	}
 	return nil
@@ -90,6 +107,9 @@ const MostBytes = 64 << 20
 func (o *Options) Delivery() time.Duration {
 	return o.millis("delivery.timeout.ms", 120_000, 1000, math.MaxInt32)
 }
+
+// Blocking is how long a producer waits for its topic.
+func (o *Options) Blocking() time.Duration { return o.millis("max.block.ms", 60_000, 0, math.MaxInt32) }
 
 // Producer are the options of a producer whose records have up to so many bytes.
 func (o *Options) Producer(largest int) []kgo.Opt {

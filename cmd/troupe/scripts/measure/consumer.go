@@ -49,8 +49,8 @@ func (o *consumer) member(c *cobra.Command) ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
-	set.Settings["auto.offset.reset"] = client.Choose(o.latest, "latest", "earliest")
-	set.Settings["max.partition.fetch.bytes"] = strconv.FormatInt(o.fetch, 10)
+	set.Overrule("auto.offset.reset", client.Choose(o.latest, "latest", "earliest"), client.Choose(o.latest, "--from-latest", "the lack of --from-latest"))
+	set.Overrule("max.partition.fetch.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
 	all := append(set.Member(cmp.Or(o.group, fmt.Sprint("perf-consumer-", rand.Int32()))), kgo.DisableFetchCRCValidation(),
 		kgo.ClientID(cmp.Or(set.Text("client.id"), "perf-consumer-client")), kgo.OnPartitionsAssigned(o.joins.assigned), kgo.OnPartitionsRevoked(o.joins.revoked))
 	if o.include == "" {

@@ -76,7 +76,9 @@ func (l *latency) options(c *cobra.Command) (writer, reader []kgo.Opt, err error
 		bounded("num-headers", l.headers, 0, 1000), bounded("record-header-key-size", l.headerKey, 0, 1<<20), bounded("record-header-size", l.headerValue, -1, 1<<20)); err != nil {
 		return nil, nil, err
 	}
-	o.Settings["acks"], o.Settings["linger.ms"] = l.acks, "0"
+	o.Overrule("acks", l.acks, "--producer-acks")
+	o.Overrule("linger.ms", "0", "the script")
+	o.Overrule("fetch.max.wait.ms", "0", "the script")
 	writer, reader = o.Producer(java.MostBytes), o.Consumer() // a batch has one record
 	return writer, reader, o.Check(c.ErrOrStderr())
 }

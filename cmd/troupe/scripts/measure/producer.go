@@ -25,6 +25,7 @@ type producer struct {
 	throttle                   java.Throttle
 
 	delivery time.Duration // how long a record may take
+	blocking time.Duration // and the topic
 	progress *progress
 }
 
@@ -73,11 +74,12 @@ func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	if err := p.prepare(c.OutOrStdout()); err != nil {
 		return nil, err
 	}
-	p.Servers, p.transactional = cmp.Or(p.Servers, o.Text("bootstrap.servers")), cmp.Or(p.transactional, o.Text("transactional.id"))
+	p.transactional = cmp.Or(p.transactional, o.Text("transactional.id"))
 	if p.transactional == "" && c.Flags().Changed("transaction-duration-ms") {
 		p.transactional = "performance-producer-" + uuid.NewString()
 	}
-	o.Settings["transactional.id"], p.delivery = p.transactional, o.Delivery()
+	o.Overrule("transactional.id", p.transactional, "--transactional-id")
+	p.delivery, p.blocking = o.Delivery(), o.Blocking()
 	all := append(o.Producer(p.largest), kgo.DefaultProduceTopic(p.topic), kgo.ClientID(cmp.Or(o.Text("client.id"), "perf-producer-client")))
 	return all, o.Check(c.ErrOrStderr())
 }
@@ -94,6 +96,7 @@ func (p *producer) run(c *cobra.Command) error {
 		return err
 	}
 	defer k.Close()
+	java.AwaitTopic(ctx, k, p.topic, p.blocking)
 	p.progress = newProgress(c.OutOrStdout(), millis(p.reportingMS), p.warmup, fail)
 	if p.transactional == "" {
 		err = p.write(ctx, k)

@@ -55,7 +55,7 @@ func (o *sharing) run(c *cobra.Command) error {
 	if err := cmp.Or(err, bounded("threads", o.threads, 1, 1000)); err != nil {
 		return err
 	}
-	set.Settings["fetch.max.bytes"] = strconv.FormatInt(o.fetch, 10)
+	set.Overrule("fetch.max.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
 	options := append(set.Consumer(), kgo.ShareGroup(o.group), kgo.ConsumeTopics(o.topic), kgo.DisableFetchCRCValidation())
 	if err := set.Check(c.ErrOrStderr()); err != nil {
 		return err

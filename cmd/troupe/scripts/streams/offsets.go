@@ -52,7 +52,7 @@ func (s *scenario) read(c *cobra.Command) (err error) {
 			return fmt.Errorf("--from-file: %w", err)
 		}
 	case given("to-datetime"):
-		where = "@" + s.datetime
+		where, err = "@"+s.datetime, java.CheckDatetime(s.datetime)
 	case given("by-duration"):
 		where, err = java.Duration(s.duration)
 		where = "@" + where
@@ -87,14 +87,14 @@ func (r *reset) targets(ctx context.Context, said io.Writer, inputs, through []s
 		}
 	}
 	for _, o := range to.Sorted() {
-		fmt.Fprintf(said, "Topic: %s Partition: %d Offset: %d\n", o.Topic, o.Partition, o.At)
+		fmt.Fprintf(said, "Topic: %s Partition: %d Offset: %d\n", client.Printable(o.Topic), o.Partition, o.At)
 	}
 	if len(through) > 0 {
 		fmt.Fprintf(said, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n", client.Printable(r.id))
 	}
 	for _, o := range b.Ends.Offsets().Sorted() {
 		if slices.Contains(through, o.Topic) {
-			fmt.Fprintf(said, "Topic: %s\n", o.Topic)
+			fmt.Fprintf(said, "Topic: %s\n", client.Printable(o.Topic))
 			to.AddOffset(o.Topic, o.Partition, o.At, -1)
 		}
 	}
@@ -110,7 +110,7 @@ func (s *scenario) target(said io.Writer, o kadm.Offset, b records.Bounds, commi
 		return 0, err
 	case at == nil:
 		if s.position.From == 't' && o.At >= end {
-			fmt.Fprintf(said, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", o.Partition, o.Topic)
+			fmt.Fprintf(said, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", o.Partition, client.Printable(o.Topic))
 		}
 		return o.At, nil
 	case *at >= end:

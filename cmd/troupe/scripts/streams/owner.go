@@ -57,15 +57,18 @@ func (e *evidence) judge(topic string) (v verdict, why string) {
 		return unrelated, ""
 	}
 	name, kind := parts[1]+parts[3], parts[2]
-	rival := e.rival(topic)
+	rival, read := e.rival(topic), slices.Contains(e.read, topic)
+	used := read || slices.Contains(e.read, e.id+"-"+name+"-repartition")
 	switch {
 	case slices.Contains(e.internal, topic):
 		return own, ""
+	case read && kind == "changelog": // state is restored without commits
+		return foreign, "the application reads it as input"
+	case len(rival) > len(e.id) && used: // the name says one thing, and the commits another
+		return doubtful, ""
 	case len(rival) > len(e.id):
 		return foreign, "it is named as those of " + rival + " are"
-	case slices.Contains(e.read, topic) && kind == "changelog": // state is restored without commits
-		return foreign, "the application reads it as input"
-	case slices.Contains(e.read, topic), slices.Contains(e.read, e.id+"-"+name+"-repartition"), generated.MatchString(name):
+	case used, generated.MatchString(name):
 		return own, ""
 	case rival != "", strings.Contains(name, "-"): // a group is forgotten long before its topics
 		return doubtful, ""

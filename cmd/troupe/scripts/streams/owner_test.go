@@ -5,6 +5,7 @@ import "testing"
 func TestWhoseATopicIs(t *testing.T) {
 	alone, beside := evidence{id: "shop"}, evidence{id: "shop", others: []string{"shop-eu", "sho"}}
 	longer := evidence{id: "shop-eu", others: []string{"shop"}}
+	torn := evidence{id: "shop", others: []string{"shop-daily"}, read: []string{"shop-daily-totals-repartition", "shop-daily-join-subscription-response-topic", "shop-daily-users-changelog"}}
 	for _, c := range []struct {
 		evidence
 		topic string
@@ -27,6 +28,12 @@ func TestWhoseATopicIs(t *testing.T) {
 		{longer, "shop-eu-changelog", unrelated},
 		{longer, "shop-eu-totals-changelog", doubtful},
 		{longer, "shop-eu-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog", own},
+
+		{torn, "shop-daily-totals-repartition", doubtful},
+		{torn, "shop-daily-totals-changelog", doubtful},
+		{torn, "shop-daily-join-subscription-response-topic", doubtful},
+		{torn, "shop-daily-users-changelog", foreign},
+		{torn, "shop-daily-sales-changelog", foreign},
 
 		// the group of shop-eu has expired, or may not be seen
 		{alone, "shop-eu-totals-changelog", doubtful},

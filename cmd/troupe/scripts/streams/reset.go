@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,10 +48,7 @@ is named after another group. Where it cannot tell whose a topic is, it changes 
 		if r.id == "" {
 			return client.Usagef("--application-id is needed")
 		}
-		if c.Flags().Changed("internal-topics") && len(r.internal) == 0 { // a variable that is not set
-			return client.Usagef("--internal-topics names no topic: without the flag all are deleted")
-		}
-		if err := r.read(c); err != nil {
+		if err := cmp.Or(r.named(c), r.read(c)); err != nil {
 			return client.Usage(err)
 		}
 		ctx, cancel := context.WithTimeout(client.Interruptible(c), within)
@@ -73,6 +71,16 @@ is named after another group. Where it cannot tell whose a topic is, it changes 
 	f.BoolVar(&r.dry, "dry-run", false, "only print what would be done")
 	f.StringVar(&j.File, "config-file", "", "as --command-config")
 	return c
+}
+
+// named refuses a list of topics with a gap, which is what a variable that is not set leaves.
+func (r *reset) named(c *cobra.Command) error {
+	for flag, topics := range map[string][]string{"input-topics": r.inputs, "intermediate-topics": r.through, "internal-topics": r.internal} {
+		if c.Flags().Changed(flag) && (len(topics) == 0 || slices.Contains(topics, "")) {
+			return fmt.Errorf("--%s names no topic, or one without a name: see whether a variable is not set", flag)
+		}
+	}
+	return nil
 }
 
 // plan is what is to be done.

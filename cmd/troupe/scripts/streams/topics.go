@@ -22,13 +22,14 @@ func (r *reset) doomed(e *evidence, all []string) ([]string, error) {
 		case doubtful:
 			unsure = append(unsure, topic)
 		case foreign:
-			r.Note("%s is not deleted: %s", topic, client.Harmless(why))
+			r.Note("%s is not deleted: %s", client.Harmless(topic), client.Harmless(why))
 		}
 	}
 	if len(unsure) > 0 {
 		// To leave them would be as bad: an application that finds its old state counts twice.
 		return nil, client.Failf("nothing was changed: it cannot be told whether these are topics of %s, or of an application with a longer or shorter id: %s\n"+
-			"name those that are to be deleted; all would be --internal-topics %s", client.Harmless(r.id), strings.Join(unsure, ", "), strings.Join(append(sure, unsure...), ","))
+			"name those that are to be deleted; all would be --internal-topics %s", client.Harmless(r.id),
+			client.Printable(strings.Join(unsure, ", ")), client.Printable(strings.Join(append(sure, unsure...), ",")))
 	}
 	return sure, nil
 }
@@ -40,7 +41,7 @@ func (r *reset) mayGo(e *evidence, all []string) error {
 		case v == unrelated || !slices.Contains(all, topic):
 			return client.Failf("nothing was changed: %s is no internal topic of %s (--dry-run without --internal-topics lists those)", client.Harmless(topic), client.Harmless(r.id))
 		case v == foreign:
-			return client.Failf("nothing was changed: %s is not deleted: %s (`troupe topic delete` deletes any topic)", topic, client.Harmless(why))
+			return client.Failf("nothing was changed: %s is not deleted: %s (`troupe topic delete` deletes any topic)", client.Harmless(topic), client.Harmless(why))
 		}
 	}
 	return nil

@@ -69,7 +69,7 @@ func (o *consumer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	}
 	for _, s := range settingFlags {
 		if f := c.Flags().Lookup(s.flag); f.Changed {
-			set.Settings[s.setting] = f.Value.String()
+			set.Overrule(s.setting, f.Value.String(), "--"+s.flag)
 		} else if s.usual != "" {
 			set.Default(s.setting, s.usual)
 		}

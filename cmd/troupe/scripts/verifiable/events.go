@@ -30,7 +30,7 @@ func (e *events) say(name string, more fields) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if _, err := fmt.Fprintf(e.out, `{"timestamp":%d,"name":%q%s`+"\n", time.Now().UnixMilli(), name, rest); err != nil {
+	if _, err := fmt.Fprintf(e.out, `{"timestamp":%d,"name":%q%s`+"\n", time.Now().UnixMilli(), name, client.InertJSON(rest)); err != nil {
 		e.fail(unwritten{err})
 	}
 }

@@ -26,6 +26,9 @@ type producer struct {
 	most, throughput, created int64
 	keys                      uint32
 	acknowledged              atomic.Int64
+
+	blocking   time.Duration // how long the topic is waited for
+	unanswered bool          // acks is 0
 }
 
 // Producer is kafka-verifiable-producer.
@@ -58,6 +61,7 @@ func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	}
 	o.Default("acks", p.acks)
 	o.Default("retries", "0") // each failure is to be seen
+	p.blocking, p.unanswered = o.Blocking(), o.Text("acks") == "0"
 	all := o.Producer(len(p.prefix) + 32)
 	return all, o.Check(c.ErrOrStderr())
 }
@@ -76,6 +80,7 @@ func (p *producer) run(c *cobra.Command) error {
 	defer k.Close()
 	p.out, p.fail = c.OutOrStdout(), fail
 	p.say("startup_complete", nil)
+	java.AwaitTopic(ctx, k, p.topic, p.blocking)
 	var open sync.WaitGroup
 	start, sent := time.Now(), int64(0)
 	for ; (p.most < 0 || sent < p.most) && java.Throttle(p.throughput).Wait(ctx, start, sent); sent++ {
@@ -113,6 +118,9 @@ func (p *producer) outcome(r *kgo.Record, err error) {
 	if err == nil {
 		p.acknowledged.Add(1)
 		said["partition"], said["offset"] = r.Partition, r.Offset
+		if p.unanswered { // the client has made one up
+			said["offset"] = -1
+		}
 		p.say("producer_send_success", said)
 		return
 	}
