@@ -74,8 +74,9 @@ func (t Ticks) StolenSince(before Ticks) float64 {
 	return float64(t.stolen-before.stolen) / float64(max(t.all-before.all, 1))
 }
 
-// IdleSince is the share of the time since then in which processors had nothing to do, 0 to 1. It
-// goes by the clock: the kernel only samples the other kinds of time, and an even rate beats with it.
+// IdleSince is the share of the time since then in which processors had nothing to do, 0 to 1.
+// It goes by the clock: the kernel only samples the other kinds of time, and an even rate of work
+// can fall between the samples.
 func (t Ticks) IdleSince(before Ticks) float64 {
 	return float64(time.Duration(t.idle-before.idle)*tick) / float64(t.at.Sub(before.at)) / float64(runtime.NumCPU())
 }

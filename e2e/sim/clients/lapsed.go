@@ -16,6 +16,20 @@ func (t *transactor) group() string {
 	return fmt.Sprintf("%s/%d", t.name, t.lapses)
 }
 
+// resume asks how far the group has got. While a former life's transaction is open nobody can tell.
+func (t *transactor) resume() bool {
+	for range 40 {
+		if at, ok := t.stableOffset(t.group()); ok {
+			if t.at = at; t.count > 0 && t.World.lapsed(t.group(), at) {
+				t.lapses++
+			}
+			return true
+		}
+		t.Rest(time.Second)
+	}
+	return false
+}
+
 // lapsed reports whether a transactor's group, of which this offset has just been told, may have
 // lost a later one with time. To have lost it before its time is a violation.
 func (w *Load) lapsed(group string, told int64) bool {

@@ -123,20 +123,6 @@ func (c *Client) coordinates(kind int8, key string) (metadata.NodeID, bool) {
 	return metadata.NodeID(a.NodeID), a.ErrorCode == 0
 }
 
-// resume asks how far the group has got. While a former life's transaction is open nobody can tell.
-func (t *transactor) resume() bool {
-	for range 40 {
-		if at, ok := t.stableOffset(t.group()); ok {
-			if t.at = at; t.count > 0 && t.World.lapsed(t.group(), at) {
-				t.lapses++
-			}
-			return true
-		}
-		t.Rest(time.Second)
-	}
-	return false
-}
-
 // stableOffset is how far a group of a transactor has got; false if it cannot be told now.
 func (c *Client) stableOffset(group string) (int64, bool) {
 	n, ok := c.coordinates(0, group)
