@@ -76,6 +76,8 @@ func kafkaScripts(s shell) {
 		expect{line: "kafka-consumer-groups --list --verbose", err: "belong to --describe", code: 2},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1 --to-earliest", out: "GROUP TOPIC PARTITION NEW-OFFSET readers book-1 0 0"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --all-topics --shift-by -1 --execute", out: "readers book-1"},
+		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1:0,1,2 --to-offset -1", out: "readers book-1 0 0 readers book-1 1 0 readers book-1 2 0"},
+		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1 --to-offset end", err: "is a number", code: 2},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1:1,2 --to-offset 0 --execute", out: "NEW-OFFSET readers book-1 1 0 readers book-1 2 0"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --all-topics", err: "say where to", code: 2},
 	)

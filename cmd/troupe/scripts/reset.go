@@ -208,7 +208,12 @@ func (g *groupsRun) where() ([]string, error) {
 	case g.latest, g.current, g.shift != 0: // the end, where the group has committed nothing
 		return append(args, "--to", "end"), nil
 	case g.offset != "":
-		return append(args, "--to", g.offset), nil
+		// to the script a negative number lies before the start; to group reset, before the end
+		n, err := strconv.ParseInt(g.offset, 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("--to-offset is a number, not %q", g.offset)
+		}
+		return append(args, "--to", strconv.FormatInt(max(n, 0), 10)), nil
 	case g.datetime != "":
 		return append(args, "--to", "@"+g.datetime), java.CheckDatetime(g.datetime)
 	case g.duration != "":
