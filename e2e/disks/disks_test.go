@@ -73,8 +73,9 @@ func next(state *storage.State, size int) storage.Append {
 	return a
 }
 
-// mixed stands for a size: most writes are small, and every eleventh is large. Two large ones of
-// three are within the credit that the small ones have earned, and go to the commit log.
+// mixed stands for a size: most writes are small, and every eleventh is large. The sizes are
+// chosen so that some of those are within the credit that the small ones have earned (ADR 51), and
+// go to the commit log; no test here looks where they went.
 const mixed = 0
 
 // sizeAt is the size of an entry.
