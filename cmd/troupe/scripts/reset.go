@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/cmd/troupe/client/records"
 	"github.com/troupe-mq/troupe/cmd/troupe/scripts/java"
 )
 
@@ -27,6 +28,7 @@ type resetting struct {
 	earliest, latest, current, execute, plan bool
 	datetime, duration, offset, file         string
 	shift                                    int64
+	shifted                                  bool // --shift-by was given: 0 is a value of it
 	export                                   bool
 }
 
@@ -59,6 +61,7 @@ type target struct {
 
 // move sets what groups have committed.
 func (g *groupsRun) move(c *cobra.Command) error {
+	g.shifted = c.Flags().Changed("shift-by")
 	where, err := g.where()
 	if err != nil {
 		return client.Usage(err)
@@ -139,10 +142,10 @@ func (g *groupsRun) fromCommitted(p *target) error {
 	switch {
 	case g.current:
 		p.New = *cmp.Or(p.Committed, &p.New)
-	case g.shift != 0 && p.Committed == nil: // a guess might skip records that nobody has read
+	case g.shifted && p.Committed == nil: // a guess might skip records that nobody has read
 		return client.Failf("cannot shift %s: the group has committed nothing there", client.Harmless(client.PartitionName(p.Topic, p.Partition)))
-	case g.shift != 0:
-		p.New = *p.Committed + g.shift
+	case g.shifted:
+		p.New = records.Shifted(*p.Committed, g.shift)
 	}
 	return nil
 }
@@ -205,7 +208,7 @@ func (g *groupsRun) where() ([]string, error) {
 	switch {
 	case g.earliest:
 		return append(args, "--to", "start"), nil
-	case g.latest, g.current, g.shift != 0: // the end, where the group has committed nothing
+	case g.latest, g.current, g.shifted: // the end, where the group has committed nothing
 		return append(args, "--to", "end"), nil
 	case g.offset != "":
 		// to the script a negative number lies before the start; to group reset, before the end

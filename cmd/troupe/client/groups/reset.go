@@ -36,6 +36,8 @@ type resetting struct {
 	shift  int64
 	topics []string
 
+	shifted bool // --shift was given: 0 is a value of it
+
 	offsets string    // a file
 	in      io.Reader // what the command reads
 }
@@ -57,7 +59,7 @@ members cannot be moved: they would commit over it. The plan names them. rpk's -
   echo '[{"topic": "orders", "partition": 0, "offset": 42}]' | troupe group reset billing --offsets - --yes`,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r.in = c.InOrStdin()
+		r.in, r.shifted = c.InOrStdin(), c.Flags().Changed("shift")
 		return t.Ask(func(ctx context.Context, s *client.Session, args []string) error { return r.run(ctx, s, args[0]) })(c, args)
 	}
 	c.Flags().StringVar(&r.to, "to", "", "where to")
@@ -76,7 +78,7 @@ members cannot be moved: they would commit over it. The plan names them. rpk's -
 var seekFlags = map[string]string{"to-file": "offsets", "to-group": "like", "topics": "topic"}
 
 func (r *resetting) run(ctx context.Context, s *client.Session, name string) error {
-	if ways := []bool{r.to != "", r.shift != 0, r.like != "", r.offsets != ""}; len(slices.DeleteFunc(ways, func(on bool) bool { return !on })) != 1 {
+	if ways := []bool{r.to != "", r.shifted, r.like != "", r.offsets != ""}; len(slices.DeleteFunc(ways, func(on bool) bool { return !on })) != 1 {
 		return client.Usagef("say where to: --to start, --to @2026-01-31T12:00:00Z, --to OFFSET …, --shift N, --like GROUP, or --offsets FILE")
 	}
 	group, err := DescribeGroup(ctx, s, name)
@@ -149,14 +151,14 @@ func (r *resetting) plan(ctx context.Context, s *client.Session, group *GroupDes
 	to = kadm.Offsets{}
 	for _, o := range places.Sorted() {
 		row := resetRowOf(committed, o)
-		if r.shift != 0 && row.Committed == nil {
+		if r.shifted && row.Committed == nil {
 			// any offset would be a guess, and might skip what the group has yet to read
 			s.Note("%s stays as it is: the group has committed nothing there that could be shifted (--to says where to)", client.Harmless(client.PartitionName(o.Topic, o.Partition)))
 			continue
 		}
-		if r.shift != 0 {
+		if r.shifted {
 			start, end := client.OffsetOf(b.Starts, o.Topic, o.Partition), client.OffsetOf(b.Ends, o.Topic, o.Partition)
-			o.At = min(max(*row.Committed+r.shift, *start), *end)
+			o.At = min(max(records.Shifted(*row.Committed, r.shift), *start), *end)
 		}
 		row.New = o.At
 		rows = append(rows, row)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -96,6 +97,10 @@ func parseRange(s string, now time.Time) (from Position, to *Position, err error
 	return from, nil, err
 }
 
+// Shifted is the offset that lies so many after another, or before it. It ends at the largest one:
+// a sum that went round would lie before the start, and mean the opposite.
+func Shifted(offset, by int64) int64 { return offset + min(by, math.MaxInt64-max(offset, 0)) }
+
 // Bounds are where the logs of some topics begin and end.
 type Bounds struct{ Starts, Ends kadm.ListedOffsets }
 
@@ -160,9 +165,9 @@ func resolve(ctx context.Context, s *client.Session, p Position, b Bounds, topic
 		case 't':
 			o, _ = at.Lookup(start.Topic, start.Partition)
 		case 's':
-			o.Offset = start.Offset + p.n
+			o.Offset = Shifted(start.Offset, p.n)
 		case 'e':
-			o.Offset = end.Offset + p.n
+			o.Offset = Shifted(end.Offset, p.n)
 		default:
 			o.Offset = p.n
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"time"
 
@@ -132,7 +131,7 @@ func (s *scenario) number(o kadm.Offset, committed kadm.OffsetResponses) (*int64
 		if !known || was.At < 0 { // a guess might skip records that nobody has read
 			return nil, client.Failf("nothing was changed: cannot shift %s: the application has committed nothing there", name)
 		}
-		return new(was.At + min(s.shift, math.MaxInt64-was.At)), nil
+		return new(records.Shifted(was.At, s.shift)), nil
 	case s.file != "":
 		written, known := s.written.Lookup(o.Topic, o.Partition)
 		if !known {
