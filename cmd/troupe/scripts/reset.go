@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,7 +65,7 @@ func (g *groupsRun) move(c *cobra.Command) error {
 	if err != nil {
 		return client.Usage(err)
 	}
-	written, err := g.written()
+	written, err := g.written(c.InOrStdin())
 	if err != nil {
 		return client.Usage(fmt.Errorf("--from-file: %w", err))
 	}
@@ -161,16 +160,15 @@ func (g *groupsRun) names(p target) bool {
 }
 
 // written are the targets of --from-file by group; nil without it.
-func (g *groupsRun) written() (map[string][]target, error) {
+func (g *groupsRun) written(in io.Reader) (map[string][]target, error) {
 	if g.file == "" {
 		return nil, nil
 	}
-	f, err := os.Open(g.file)
+	text, err := client.ReadInput(g.file, in, client.ListBytes)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	lines, err := csv.NewReader(f).ReadAll()
+	lines, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
 	if err != nil {
 		return nil, err
 	}

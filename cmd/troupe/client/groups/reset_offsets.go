@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,15 +20,7 @@ import (
 
 // ReadOffsets reads offsets from a file; - is what the command reads.
 func ReadOffsets(name string, in io.Reader) (kadm.Offsets, error) {
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		in = f
-	}
-	text, err := io.ReadAll(in)
+	text, err := client.ReadInput(name, in, client.ListBytes)
 	if err != nil {
 		return nil, err
 	}

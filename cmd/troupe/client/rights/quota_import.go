@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -48,11 +47,7 @@ A name with ",user=", ",client-id=" or ",ip=" in it needs rpk's form, which has 
 }
 
 func readQuotas(name string, in io.Reader) (quotaSet, error) {
-	read := func() ([]byte, error) { return os.ReadFile(name) }
-	if name == "-" {
-		read = func() ([]byte, error) { return io.ReadAll(in) }
-	}
-	text, err := read()
+	text, err := client.ReadInput(name, in, client.ListBytes)
 	if err != nil {
 		return nil, err
 	}
