@@ -7,10 +7,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/config"
 )
 
 // Options are what a cluster is run with.
@@ -78,17 +81,25 @@ func (n Node) ServerArgs() []string {
 	if n.Memory > 0 {
 		args = append(args, fmt.Sprintf("--memory=%d", n.Memory))
 	}
-	for _, s := range append(slices.Clone(forDevelopment), n.Set...) {
+	for _, s := range append(slices.DeleteFunc(slices.Clone(forDevelopment), inEnvironment), n.Set...) {
 		args = append(args, "--set="+s)
 	}
 	return args
 }
 
-// forDevelopment are settings of every node that only production needs otherwise; Options.Set wins.
+// forDevelopment are settings of every node that only production needs otherwise. Options.Set wins,
+// and so does a variable.
 var forDevelopment = []string{
 	"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0", "replication.factor.clamp.enable=true",
 	// The disk is mostly other people's: a twentieth of a laptop's is tens of gigabytes.
 	"disk.free.min.percent=0",
+}
+
+// inEnvironment reports whether a variable, which nodes inherit, has the setting of a name=value.
+func inEnvironment(setting string) bool {
+	name, _, _ := strings.Cut(setting, "=")
+	_, is := os.LookupEnv(config.Setting{Name: name}.Env())
+	return is
 }
 
 // nodes lays the nodes out.

@@ -69,4 +69,8 @@ func TestSettingsOfDevelopment(t *testing.T) {
 	if ours < 0 || theirs < ours {
 		t.Errorf("%q", args)
 	}
+	t.Setenv("TROUPE_DISK_FREE_MIN_PERCENT", "10")
+	if args := (Node{}).ServerArgs(); strings.Contains(strings.Join(args, " "), "disk.free.min.percent") {
+		t.Errorf("a flag wins over the variable: %q", args)
+	}
 }
