@@ -27,7 +27,9 @@ type disturbance struct {
 
 // Beside nothing, the two figures differ by what else the machine and its disk do: a disturbance
 // is seen only beyond that.
-var disturbances = []disturbance{{"nothing", nil, 0}, {"handshakes", crowd, 0}, {"tenant", greed, greedySpan}}
+var disturbances = []disturbance{
+	{"nothing", nil, 0}, {"handshakes", crowd, 0}, {"tenant", greed, greedySpan}, {"modest", modesty, 0}, {"disk", bareDisk, 0},
+}
 
 // othersGoal is by how much the p99 of others may grow.
 const othersGoal = 1.2
@@ -123,7 +125,7 @@ func (x disturbance) begin(ctx context.Context, d *door, b *measure.Bench, topic
 	if err != nil {
 		return nil, err
 	}
-	c := humbly(ctx, self, disturbName, x.name, "--seeds", strings.Join(b.Cluster.Seeds(), ","), "--authority", d.authority, "--topic", topic)
+	c := humbly(ctx, self, disturbName, x.name, "--seeds", strings.Join(b.Cluster.Seeds(), ","), "--authority", d.authority, "--topic", topic, "--dir", b.Dir)
 	// Else it collects its garbage twice a second on all processors, and even a process of the idle
 	// class was seen to lengthen the p99 of others.
 	c.Stderr, c.Env = os.Stderr, append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=256MiB")

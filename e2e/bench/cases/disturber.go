@@ -26,7 +26,14 @@ import (
 type target struct {
 	seeds  []string
 	topic  string // for what they write
+	dir    string // on the nodes' disk
 	trusts *tls.Config
+}
+
+// producer is a client that writes to all partitions of the topic in turn.
+func (t target) producer(more ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(more, kgo.SeedBrokers(t.seeds...), kgo.DialTLSConfig(t.trusts), kgo.DefaultProduceTopic(t.topic),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))...)
 }
 
 const disturbName = "disturb"
@@ -61,6 +68,7 @@ func DisturbCommand() *cobra.Command {
 	}}
 	c.Flags().StringSliceVar(&t.seeds, "seeds", nil, "addresses of brokers")
 	c.Flags().StringVar(&t.topic, "topic", "", "where to write")
+	c.Flags().StringVar(&t.dir, "dir", "", "a directory on the disk of the nodes")
 	c.Flags().StringVar(&authority, "authority", "", "the file of the authority that the brokers' certificates are from")
 	return c
 }
@@ -151,8 +159,7 @@ func greed(ctx context.Context, t target, counts func()) (string, error) {
 	defer giveUp()
 	unheld := time.AfterFunc(time.Minute, giveUp) // or it would fill the disk
 	hook := &silenced{nodes: len(t.seeds), all: func() { unheld.Stop(); counts() }, by: map[int32]bool{}}
-	client, err := kgo.NewClient(kgo.SeedBrokers(t.seeds...), kgo.DialTLSConfig(t.trusts), kgo.ClientID(id), kgo.DefaultProduceTopic(t.topic),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.WithHooks(hook))
+	client, err := t.producer(kgo.ClientID(id), kgo.WithHooks(hook))
 	if err != nil {
 		return "", err
 	}

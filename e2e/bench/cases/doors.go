@@ -99,6 +99,8 @@ Then it looks what some clients do to others, who write 1,000 records a second (
   nothing     nothing: how far two figures differ by chance
   handshakes  5,000 clients a minute who connect by TLS
   tenant      a client that writes all it can, once its quota holds it back on every node; these runs last 10 s at least
+  modest      a client that writes as much as that one may, evenly and in records of 64 KiB
+  disk        no client, but those bytes written and synced once for each replica: what any broker that syncs does at least
 
 These clients are a process of the lowest priority, as others' machines would take no time from this one. A p99 differs much from run to run: it takes
 some hundred pairs of runs to tell 1.1 times as much from 1.2 times, and the result says between which ratios the truth is likely to lie.`
