@@ -35,7 +35,7 @@ func (p *plain) Step(token []byte) ([]byte, *Outcome, error) {
 // parsePlain reads authorization identity, user and password with a zero byte between. The first is
 // empty or the user's name: nobody acts as somebody else.
 func parsePlain(token []byte) (user, password string, err error) {
-	parts := bytes.Split(token, []byte{0})
+	parts := bytes.SplitN(token, []byte{0}, 4) // one more than it has, however many there are
 	switch {
 	case len(parts) != 3:
 		return "", "", errors.New("the token of PLAIN is not identity, user and password")

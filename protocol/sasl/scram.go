@@ -43,15 +43,28 @@ const LongestName = 1 << 10
 
 var errName = errors.New("the user's name is empty or too long")
 
+// What a stranger has sent is kept until its next message, and counted in no budget meanwhile: so
+// it is little. A message has room for the longest name, twice or escaped, with a nonce and
+// extensions; the nonces of clients have some tens of bytes.
+const (
+	longestScram = 4 << 10
+	longestNonce = 512
+)
+
+var errLong = fmt.Errorf("a message of SCRAM has at most %d bytes, and the client's nonce %d", longestScram, longestNonce)
+
 // Step implements Exchange.
 func (e *scramExchange) Step(token []byte) ([]byte, *Outcome, error) {
 	if e.talk.Done() {
 		return nil, nil, errOver
 	}
+	first := e.talk.Username() == ""
+	if len(token) > longestScram || first && longNonce(token) {
+		return nil, nil, errLong
+	}
 	if !utf8.Valid(token) {
 		return nil, nil, errors.New("the token is not UTF-8")
 	}
-	first := e.talk.Username() == ""
 	if first {
 		e.byToken = byToken(token)
 	}
@@ -71,7 +84,18 @@ func (e *scramExchange) Step(token []byte) ([]byte, *Outcome, error) {
 	case first:
 		return []byte(answer), nil, nil
 	}
-	return []byte(answer), &Outcome{User: user, ByToken: e.byToken}, nil
+	// the name is a part of the first message, which the connection is not to keep
+	return []byte(answer), &Outcome{User: strings.Clone(user), ByToken: e.byToken}, nil
+}
+
+// longNonce reports whether the first message of SCRAM has a nonce that is longer than any.
+func longNonce(first []byte) bool {
+	for field := range strings.SplitSeq(string(first), ",") {
+		if nonce, ok := strings.CutPrefix(field, "r="); ok && len(nonce) > longestNonce {
+			return true
+		}
+	}
+	return false
 }
 
 // byToken reports whether the first message of SCRAM says that the user is a delegation token
