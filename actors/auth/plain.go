@@ -6,11 +6,11 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
-	"regexp"
 	"runtime"
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/watched"
+	"github.com/troupe-mq/troupe/protocol/jaas"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
@@ -26,7 +26,7 @@ func (p passwords) add(user, password string) {
 // SCRAM).
 func (l *Listener) plain(in listenerSettings) (func() (sasl.Exchange, error), error) {
 	text := in.ofMechanism(sasl.NamePlain, "sasl.jaas.config")
-	if strings.TrimSpace(text) != "" && !strings.Contains(text, plainModule) {
+	if given, err := parseJAAS(text); err == nil && given == nil && strings.TrimSpace(text) != "" {
 		return nil, errors.New("sasl.jaas.config for PLAIN has no " + plainModule)
 	}
 	check, err := l.passwords(in)
@@ -35,7 +35,10 @@ func (l *Listener) plain(in listenerSettings) (func() (sasl.Exchange, error), er
 
 // passwords returns what says whether a user has a password.
 func (l *Listener) passwords(in listenerSettings) (func(user, password string) bool, error) {
-	given := parseJAAS(in.ofMechanism(sasl.NamePlain, "sasl.jaas.config"))
+	given, err := parseJAAS(in.ofMechanism(sasl.NamePlain, "sasl.jaas.config"))
+	if err != nil {
+		return nil, err
+	}
 	files := watched.Files(in.of("sasl.plain.users.file"))
 	file, err := watched.New("the users of PLAIN", files, parseUsers)
 	if err != nil {
@@ -119,19 +122,30 @@ func ReadUsers(text []byte) (all []User, err error) {
 	return all, nil
 }
 
-// jaasUser is how Kafka's text for the PLAIN module names users: user_NAME="PASSWORD".
-var jaasUser = regexp.MustCompile(`\buser_([^\s=]+)\s*=\s*"((?:[^"\\]|\\.)*)"`)
-
 // plainModule is whose users count; those of other modules are for other mechanisms.
 const plainModule = "PlainLoginModule"
 
-func parseJAAS(text string) passwords {
-	all := passwords{}
+// parseJAAS returns the users of Kafka's text, user_NAME="PASSWORD"; nil if it has no plainModule.
+func parseJAAS(text string) (all passwords, err error) {
 	if !strings.Contains(text, plainModule) {
-		return all
+		return nil, nil // whatever it is, nothing here reads it
 	}
-	for _, m := range jaasUser.FindAllStringSubmatch(text, -1) {
-		all.add(m[1], strings.NewReplacer(`\"`, `"`, `\\`, `\`).Replace(m[2]))
+	modules, err := jaas.Read(text)
+	if err != nil {
+		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
-	return all
+	for _, m := range modules {
+		if !strings.HasSuffix(m.Class, plainModule) {
+			continue
+		}
+		if all == nil {
+			all = passwords{}
+		}
+		for name, password := range m.Options {
+			if user, ok := strings.CutPrefix(name, "user_"); ok && password != "" {
+				all.add(user, password)
+			}
+		}
+	}
+	return all, nil
 }

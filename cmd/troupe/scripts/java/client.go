@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/protocol/jaas"
 )
 
 // Client is what the flags that all scripts have say.
@@ -164,13 +164,15 @@ func connectionOf(java map[string]string) (set []string, err error) {
 	return set, nil
 }
 
-var option = regexp.MustCompile(`\b(username|password|tokenauth)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|([^\s;]+))`)
-
 // login finds who logs in in what Java calls a JAAS configuration.
-func login(jaas string) ([]string, error) {
-	found := map[string]string{}
-	for _, m := range option.FindAllStringSubmatch(jaas, -1) {
-		found[m[1]] = strings.NewReplacer(`\"`, `"`, `\\`, `\`).Replace(m[2]) + m[3] + m[4]
+func login(text string) ([]string, error) {
+	modules, err := jaas.Read(text)
+	if err != nil {
+		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
+	}
+	var found map[string]string
+	if len(modules) > 0 { // Kafka takes no more than one
+		found = modules[0].Options
 	}
 	if found["username"] == "" {
 		return nil, fmt.Errorf("sasl.jaas.config names no user: only modules with username and password are known here")

@@ -23,6 +23,10 @@ func TestCommandConfig(t *testing.T) {
 	if want := []string{"sasl.password=x", "sasl.tokenauth=true", "sasl.username=ID"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q %v, want %q", got, err, want)
 	}
+	got, err = connectionOf(map[string]string{"sasl.jaas.config": `PlainLoginModule required username='a' password="b//c" /* password="old" */ // username="old"` + "\n;"})
+	if want := []string{"sasl.password=b//c", "sasl.username=a"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("with comments: %q %v, want %q", got, err, want)
+	}
 	for name, set := range map[string]map[string]string{
 		"no user":     {"sasl.jaas.config": "org.example.Kerberos required;"},
 		"a JKS store": {"ssl.truststore.type": "JKS", "ssl.truststore.location": "x.jks"},
