@@ -100,7 +100,7 @@ func describeResource(c *Call, request *kmsg.DescribeConfigsRequest, names []str
 // describeConfig tells of a setting by its values, the one that counts first.
 func describeConfig(request *kmsg.DescribeConfigsRequest, d *settings.Setting, layers []layer) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType = d.Name, &layers[0].value, d.ReadOnly, layers[0].source, d.Type
+	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType = d.Name, new(settings.Shown(d.Name, layers[0].value)), d.ReadOnly, layers[0].source, d.Type
 	out.IsDefault = layers[0].source == kmsg.ConfigSourceDefaultConfig
 	if request.IncludeDocumentation {
 		out.Documentation = &d.Doc
@@ -114,7 +114,7 @@ func describeConfig(request *kmsg.DescribeConfigsRequest, d *settings.Setting, l
 			break
 		}
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-		s.Name, s.Value, s.Source = l.name, &l.value, l.source
+		s.Name, s.Value, s.Source = l.name, new(settings.Shown(l.name, l.value)), l.source
 		out.ConfigSynonyms = append(out.ConfigSynonyms, s)
 	}
 	return out

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/watched"
+	"github.com/troupe-mq/troupe/raft/settings"
 )
 
 // How an issuer is asked for its keys: how long it may take, how soon again for a key that is not
@@ -40,11 +41,14 @@ type keySet struct {
 	asked time.Time  // when it was last, and had answered
 }
 
+// keysURL is the setting that says where they are. It may have a password: see settings.Shown.
+const keysURL = "sasl.oauthbearer.jwks.endpoint.url"
+
 // keys returns what finds the keys of an issuer, by the settings sasl.oauthbearer.jwks.*.
 func (s *Security) keys(in listenerSettings, endpoint string) (func(kid string) []jose.JSONWebKey, error) {
 	u, err := url.Parse(endpoint)
-	if err != nil {
-		return nil, fmt.Errorf("sasl.oauthbearer.jwks.endpoint.url is no URL: %w", err)
+	if err != nil { // without the cause, which shows parts of it
+		return nil, fmt.Errorf("%s = %q is no URL; signs in a password are written as %%2F and the like", keysURL, settings.Shown(keysURL, endpoint))
 	}
 	switch u.Scheme {
 	case "file":
@@ -63,7 +67,7 @@ func (s *Security) keys(in listenerSettings, endpoint string) (func(kid string) 
 		s.tokens = append(s.tokens, k)
 		return k.find, nil
 	}
-	return nil, fmt.Errorf("sasl.oauthbearer.jwks.endpoint.url = %q: must begin with https, http or file", endpoint)
+	return nil, fmt.Errorf("%s = %q: must begin with https, http or file", keysURL, settings.Shown(keysURL, endpoint))
 }
 
 // find returns the keys with an id, and asks the issuer if there are none; it waits for that.
@@ -99,6 +103,9 @@ func (k *keySet) fetch(ctx context.Context) (*jose.JSONWebKeySet, error) {
 		return nil, err
 	}
 	answer, err := asking.Do(r)
+	if failed := (*url.Error)(nil); errors.As(err, &failed) {
+		err = failed.Err // without the URL
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +126,7 @@ func (k *keySet) refresh(ctx context.Context, r actors.Runtime, log *slog.Logger
 		err := k.ask(ctx, 0)
 		next := k.every
 		if err != nil && ctx.Err() == nil {
-			log.Error("the keys of the tokens' issuer cannot be fetched: those that are known go on to count", "url", k.url, "error", err)
+			log.Error("the keys of the tokens' issuer cannot be fetched: those that are known go on to count", "url", settings.Shown(keysURL, k.url), "error", err)
 			next = min(next, retry)
 		}
 		if r.Wait(next, ctx.Done()) == 0 {

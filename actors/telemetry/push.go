@@ -7,6 +7,8 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetricgrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetrichttp"
 	"go.opentelemetry.io/otel/sdk/metric"
+
+	"github.com/troupe-mq/troupe/raft/settings"
 )
 
 // push makes the exporter of metrics.
@@ -17,7 +19,7 @@ func (t *Telemetry) push() (e metric.Exporter, err error) {
 		e, err = otlpmetricgrpc.New(context.Background(), otlpmetricgrpc.WithEndpointURL(t.options.Endpoint))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("prepare to push metrics to %s: %w", t.options.Endpoint, err)
+		return nil, fmt.Errorf("prepare to push metrics to %s: %w", settings.Shown("otlp.endpoint", t.options.Endpoint), err)
 	}
 	return e, nil
 }

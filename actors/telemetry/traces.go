@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/spans"
+	"github.com/troupe-mq/troupe/raft/settings"
 )
 
 // deliverer gives spans to the SDK on a goroutine of its own: an actor's turn only puts them into a
@@ -189,7 +190,7 @@ func (t *Telemetry) spanExporter() (sdk.SpanExporter, error) {
 	}
 	e, err := otlptrace.New(context.Background(), client)
 	if err != nil {
-		return nil, fmt.Errorf("prepare to send traces to %s: %w", t.options.Endpoint, err)
+		return nil, fmt.Errorf("prepare to send traces to %s: %w", settings.Shown("otlp.endpoint", t.options.Endpoint), err)
 	}
 	return e, nil
 }

@@ -3,11 +3,12 @@ package config
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/troupe-mq/troupe/raft/settings"
 )
 
 // Listener is an endpoint for Kafka clients.
@@ -75,9 +76,6 @@ type Config struct {
 	catalog   Catalog
 }
 
-// login is who logs in at a URL, with a password or a token.
-var login = regexp.MustCompile(`://[^/\s]*@`)
-
 // String is the effective configuration as a troupe.yaml, but for what is secret.
 func (c *Config) String() string {
 	var b strings.Builder
@@ -86,7 +84,7 @@ func (c *Config) String() string {
 			fmt.Fprintf(&b, "# %s is set\n", name)
 			continue
 		}
-		fmt.Fprintf(&b, "%s: %q\n", name, login.ReplaceAllString(c.effective[name], "://xxxxx@"))
+		fmt.Fprintf(&b, "%s: %q\n", name, settings.Shown(name, c.effective[name]))
 	}
 	return b.String()
 }
@@ -161,7 +159,7 @@ func (r *resolver) checkAll(c *Config) {
 		if err := check(r.values[name]); err != nil && r.catalog.secret(name) {
 			r.complain("%s: %s has a value that cannot be", r.where(name), name)
 		} else if err != nil {
-			r.complain("%s: %s = %q: %w", r.where(name), name, r.values[name], err)
+			r.complain("%s: %s = %q: %w", r.where(name), name, settings.Shown(name, r.values[name]), err)
 		}
 	}
 }

@@ -145,6 +145,21 @@ func TestSecretsAreNotShown(t *testing.T) {
 	}
 }
 
+// A password in a URL is not shown, least of all where it keeps the URL from being one.
+func TestPasswordsInURLsAreNotShown(t *testing.T) {
+	for _, name := range []string{"otlp.endpoint", "schema.registry.url", "sasl.oauthbearer.jwks.endpoint.url"} {
+		for _, at := range []string{"http://shop:hunter2@host", "http://shop:hunter2/x@host", "http://shop:hunter2 x@host", "shop:hunter2@host", "http://host/?key=hunter2"} {
+			c, err := Load(Sources{Set: []string{name + "=" + at}, Catalog: Catalog{Known: func(string) bool { return true }}})
+			if err == nil {
+				err = errors.New(c.String())
+			}
+			if said := err.Error(); strings.Contains(said, "hunter2") || !strings.Contains(said, "host") {
+				t.Errorf("%s = %s is shown, or its host is not", name, at)
+			}
+		}
+	}
+}
+
 func TestDefaultsFollowTheKafkaPort(t *testing.T) {
 	c, err := Load(Sources{})
 	if err != nil {

@@ -1,0 +1,39 @@
+package broker_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// Who may describe a broker is not told the password in a URL, nor by the setting's synonyms.
+func TestDescribeConfigsShowsNoPasswordOfAURL(t *testing.T) {
+	const name, want = "sasl.oauthbearer.jwks.endpoint.url", "https://xxxxx@issuer.example/keys"
+	b := alone(t, memory.New(), func(c *broker.Config) {
+		c.Node.Settings = map[string]string{name: "https://troupe:hunter2@issuer.example/keys"}
+	})
+	defer stop(t, b)
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Listen))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	all, err := kadm.NewClient(client).DescribeBrokerConfigs(t.Context(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range all[0].Configs {
+		if c.Key != name {
+			continue
+		}
+		if c.MaybeValue() != want || len(c.Synonyms) == 0 || *c.Synonyms[0].Value != want {
+			t.Errorf("it is %s, or so by its %d synonyms; want %s", c.MaybeValue(), len(c.Synonyms), want)
+		}
+		return
+	}
+	t.Error("the setting is not told of")
+}
