@@ -176,15 +176,18 @@ func (g *Gate) Look(next http.HandlerFunc) http.HandlerFunc {
 		if refusal == nil && !g.May(v, access.Describe, access.TheCluster) {
 			refusal = g.denied(v, "see how the cluster is", access.Describe)
 		}
+		if refusal == nil && r.Header.Get("Authorization") == "" { // ACLs let nobody in particular look
+			refusal = g.rebound(r)
+		}
 		g.note(r, v, access.Describe, refusal)
 		g.through(w, r, refusal, next)
 	}
 }
 
-// rebound refuses what a page may have caused, where nobody is asked who they are: a site that
-// points its own name at this machine (DNS rebinding) reads what a browser here is answered. Who
-// comes from elsewhere could ask by itself, over TLS the name is proved by the certificate, and a
-// request without a name is of no browser.
+// rebound refuses what a page may have caused, where nobody has proved who they are: a site that
+// points its own name at this machine (DNS rebinding) reads what a browser here is answered. Over
+// TLS the name is proved by the certificate, and a request without a name is of no browser. A
+// browser elsewhere cannot be told from a scrape by the name of a service, and is let through.
 func (g *Gate) rebound(r *http.Request) *Refusal {
 	if r.TLS != nil || !here(r) || r.Host == "" || ownName(r.Host, g.options.Names...) {
 		return nil

@@ -141,6 +141,34 @@ func TestNoSiteLooksByItsOwnName(t *testing.T) {
 	}
 }
 
+// An authorizer that lets everybody look does not let such a site look. Who says who it is comes
+// by any name, as by a proxy on this machine, and so do scrapes from other machines.
+func TestNoSiteLooksAsNobody(t *testing.T) {
+	everybody := access.NewRules(access.Settings{AllowEveryone: true})
+	nothing := func(*http.Request) {}
+	for name, c := range map[string]struct {
+		by   access.Authorizer
+		host string
+		more func(*http.Request)
+		want int
+	}{
+		"such a name":               {everybody, "evil.example:9094", nothing, 403},
+		"one that plays a proxy":    {everybody, "evil.example:9094", func(r *http.Request) { r.Header.Set("Via", "1.1 proxy") }, 403},
+		"one that makes up a token": {everybody, "evil.example:9094", bearing("guess"), 401},
+		"a name of the machine":     {everybody, "localhost:9094", nothing, 200},
+		"a name that clients use":   {everybody, "kafka-1.example:9094", nothing, 200},
+		"a scrape by a service":     {everybody, "troupe.svc:9094", func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" }, 200},
+		"a user":                    {everybody, "proxy.example", func(r *http.Request) { r.SetBasicAuth("guest", "secret") }, 200},
+		"an operator":               {everybody, "proxy.example", bearing("operators"), 200},
+		"who is yet to log in":      {authorized{}, "proxy.example", nothing, 401},
+	} {
+		g := New(Options{Token: "operators", Users: users{}, Names: []string{"kafka-1.example"}, Access: func() access.Authorizer { return c.by }})
+		if got := asked(g.Look, func(r *http.Request) { r.Host = c.host; c.more(r) }).StatusCode; got != c.want {
+			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
+	}
+}
+
 // Programs on this machine are told where the node's own token is, and others are not; nobody is
 // led to send another file.
 func TestTheOwnToken(t *testing.T) {
