@@ -83,12 +83,12 @@ func (b *Broker) serve() (err error) {
 		return nil
 	}
 	c := &b.config.Node
-	own, err := gate.WriteOwnToken(c.Dir)
-	if err != nil {
-		return err
-	}
 	users := b.node.Security().Web()
 	if b.http, err = web.Listen(b.config.HTTP, c.Logger); err != nil {
+		return err
+	}
+	own, err := gate.WriteOwnToken(c.Dir, b.http.Address())
+	if err != nil {
 		return err
 	}
 	g := gate.New(gate.Options{Token: b.config.AdminToken, Own: own, Access: b.node.Access, Users: users, Names: b.names(), Audit: c.Audit})

@@ -11,6 +11,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"net/netip"
 	"net/url"
 	"os"
 	"strings"
@@ -74,11 +76,15 @@ func (a *admin) begin(ctx context.Context, method, path string, q url.Values) (i
 	if len(q) > 0 {
 		path += "?" + q.Encode()
 	}
-	answer, err := a.send(ctx, client, method, path, token)
-	if err == nil && answer.StatusCode == http.StatusUnauthorized && answer.Request.Header.Get("Authorization") == "" {
-		if token = gate.ReadOwnToken(answer); token != "" {
+	var peer netip.AddrPort // who answers; that may be a proxy
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
+		peer, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String()) // else it is nobody's
+	}})
+	answer, err := a.send(traced, client, method, path, token)
+	if err == nil && asksWho(answer) {
+		if token = gate.ReadOwnToken(answer, peer); token != "" {
 			_ = answer.Body.Close() // nothing of it is read
-			answer, err = a.send(ctx, client, method, path, token)
+			answer, err = a.send(ctx, onlyTo(peer, client), method, path, token)
 		}
 	}
 	if err != nil {
@@ -87,9 +93,27 @@ func (a *admin) begin(ctx context.Context, method, path string, q url.Values) (i
 	if answer.StatusCode != http.StatusOK {
 		defer answer.Body.Close()
 		why, err := io.ReadAll(io.LimitReader(answer.Body, longestRefusal))
-		return nil, failure{cmp.Or(err, errors.New(strings.TrimSpace(string(why))))}
+		return nil, failure{cmp.Or(err, errors.New(cmp.Or(strings.TrimSpace(string(why)), answer.Status)))}
 	}
 	return answer.Body, nil
+}
+
+// asksWho reports whether who was asked wants to know who asks, and was not told. One that the
+// request was redirected to is not who was asked.
+func asksWho(answer *http.Response) bool {
+	return answer.StatusCode == http.StatusUnauthorized && answer.Request.Header.Get("Authorization") == "" && answer.Request.Response == nil
+}
+
+// onlyTo is a client that talks to one address, whatever a name stands for by now: by no proxy, and
+// without following a redirect.
+func onlyTo(peer netip.AddrPort, like *http.Client) *http.Client {
+	transport := like.Transport.(*http.Transport).Clone()
+	dial := transport.DialContext
+	transport.Proxy = nil
+	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return dial(ctx, network, peer.String())
+	}
+	return &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
 // errSilent is the error of a node that does not answer at all.

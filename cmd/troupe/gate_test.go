@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/pem"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,12 +18,14 @@ import (
 // a word about who asks: the command line reads the token that the node has written.
 func TestTheCommandLineFindsTheNodesToken(t *testing.T) {
 	dir := t.TempDir()
-	own, err := gate.WriteOwnToken(dir)
+	server := httptest.NewUnstartedServer(nil)
+	own, err := gate.WriteOwnToken(dir, server.Listener.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &stagedCluster{}
-	server := httptest.NewTLSServer(web.Handler(web.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: gate.New(gate.Options{Token: "for operators", Own: own})}))
+	server.Config.Handler = web.Handler(web.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: gate.New(gate.Options{Token: "for operators", Own: own})})
+	server.StartTLS()
 	defer server.Close()
 	authority := filepath.Join(dir, "ca.crt")
 	if err := os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
@@ -54,5 +57,60 @@ func TestTheCommandLineFindsTheNodesToken(t *testing.T) {
 	}
 	if err := change("--ca", authority); err == nil || !strings.Contains(err.Error(), "admin.token") {
 		t.Errorf("who cannot read the token: %v", err)
+	}
+}
+
+// The node's token goes to the node that wrote it: not to another port that asks for it, however
+// that comes by the question, and not to where the node's port points.
+func TestTheNodesTokenGoesToNobodyElse(t *testing.T) {
+	t.Setenv("TROUPE_ADMIN_TOKEN", "")
+	asks := func(w http.ResponseWriter, file string) {
+		w.Header().Set("WWW-Authenticate", fmt.Sprintf("Bearer token_file=%q", file))
+		w.WriteHeader(http.StatusUnauthorized)
+	}
+	node, other := httptest.NewUnstartedServer(nil), httptest.NewUnstartedServer(nil)
+	own, err := gate.WriteOwnToken(t.TempDir(), node.Listener.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	link := filepath.Join(t.TempDir(), filepath.Base(own.File))
+	if err := os.Symlink(own.File, link); err != nil {
+		t.Skip(err)
+	}
+	node.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Header.Get("Authorization") == "":
+			asks(w, own.File)
+		case r.URL.Path == "/away":
+			http.Redirect(w, r, "http://"+other.Listener.Addr().String(), http.StatusFound)
+		}
+	})
+	other.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			t.Errorf("another port is sent the token, at %s", r.URL.Path)
+		}
+		switch r.URL.Path {
+		case "/link":
+			asks(w, link)
+		case "/to-the-node":
+			http.Redirect(w, r, "http://"+node.Listener.Addr().String(), http.StatusFound)
+		default:
+			asks(w, own.File)
+		}
+	})
+	for _, s := range []*httptest.Server{node, other} {
+		s.Start()
+		defer s.Close()
+	}
+	for _, c := range []struct {
+		at, path string
+		answered bool
+	}{
+		{node.URL, "/", true}, {strings.Replace(node.URL, "127.0.0.1", "localhost", 1), "/", true}, {node.URL, "/away", false},
+		{other.URL, "/file", false}, {other.URL, "/link", false}, {other.URL, "/to-the-node", false},
+	} {
+		if _, err := (&admin{address: c.at}).text(t.Context(), http.MethodGet, c.path, nil); (err == nil) != c.answered {
+			t.Errorf("%s%s: %v", c.at, c.path, err)
+		}
 	}
 }

@@ -116,7 +116,7 @@ func (g *Gate) Who(r *http.Request) (Visitor, *Refusal) {
 		}
 		v.Principal = p
 	case said != "":
-		if !g.bears(said) {
+		if !g.bearsOwn(r) && !bears(r, g.options.Token) {
 			return v, g.guessed("this is not a token of this node (admin.token; --token, TROUPE_ADMIN_TOKEN)")
 		}
 		v.Operator = true
@@ -130,17 +130,17 @@ func (g *Gate) Who(r *http.Request) (Visitor, *Refusal) {
 	return v, nil
 }
 
-// bears reports whether an Authorization header has a token of the node, in a time that tells
-// nothing of the token.
-func (g *Gate) bears(said string) bool {
-	token, ok := strings.CutPrefix(said, "Bearer ")
-	got, is := sha256.Sum256([]byte(token)), 0
-	for _, one := range []string{g.options.Token, g.options.Own.text()} {
-		if want := sha256.Sum256([]byte(one)); one != "" {
-			is |= subtle.ConstantTimeCompare(got[:], want[:])
-		}
-	}
-	return ok && is == 1
+// bearsOwn reports whether a request has the node's own token, and is from where that counts.
+func (g *Gate) bearsOwn(r *http.Request) bool {
+	return here(r) && !Forwarded(r) && bears(r, g.options.Own.text())
+}
+
+// bears reports whether a request has a token, in a time that tells nothing of the token. Nobody
+// has an empty one.
+func bears(r *http.Request, token string) bool {
+	said, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	got, want := sha256.Sum256([]byte(said)), sha256.Sum256([]byte(token))
+	return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && ok && token != ""
 }
 
 // guessed refuses a token that is none, at a bounded rate. Who brings none guesses nothing, and

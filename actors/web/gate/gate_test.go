@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -15,6 +16,9 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/access"
 )
+
+// node is where requests go.
+var node = netip.MustParseAddrPort("127.0.0.1:9094")
 
 // asked sends a request through what guards it, and returns its answer.
 func asked(through func(http.HandlerFunc) http.HandlerFunc, change func(*http.Request)) *http.Response {
@@ -28,6 +32,16 @@ func asked(through func(http.HandlerFunc) http.HandlerFunc, change func(*http.Re
 
 func bearing(token string) func(*http.Request) {
 	return func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token) }
+}
+
+// written is the own token of the node that asked asks.
+func written(t *testing.T) *OwnToken {
+	t.Helper()
+	own, err := WriteOwnToken(t.TempDir(), net.TCPAddrFromAddrPort(node))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return own
 }
 
 // users are two: admin, whose ACLs are those of authorized, and guest, who has none.
@@ -57,10 +71,7 @@ func (authorized) Allows(c access.Client, o access.Operation, r access.Resource)
 // Who may look at a cluster with ACLs and who may change it are those whom ACLs let, however they
 // prove who they are; and operators. No password and no token counts that came in the clear.
 func TestACLsCountOverHTTP(t *testing.T) {
-	own, err := WriteOwnToken(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := written(t)
 	g := New(Options{Token: "operators", Own: own, Users: users{}, Access: func() access.Authorizer { return authorized{} }})
 	as := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth(user, password) }
@@ -90,6 +101,8 @@ func TestACLsCountOverHTTP(t *testing.T) {
 		"a wrong password":                  {as("admin", "guess"), 401, 401},
 		"the token of operators":            {bearing("operators"), 200, 200},
 		"the node's own token":              {bearing(own.token), 200, 200},
+		"the same, elsewhere":               {secure("", bearing(own.token)), 401, 401},
+		"the same, by a proxy":              {func(r *http.Request) { bearing(own.token)(r); r.Header.Set("Via", "1.1 proxy") }, 401, 401},
 		"another token":                     {bearing("guess"), 401, 401},
 		"no token":                          {bearing(""), 401, 401},
 		"nobody elsewhere":                  {elsewhere(nothing), 401, 403},
@@ -173,7 +186,7 @@ func TestNoSiteLooksAsNobody(t *testing.T) {
 // led to send another file.
 func TestTheOwnToken(t *testing.T) {
 	dir := t.TempDir()
-	own, err := WriteOwnToken(dir)
+	own, err := WriteOwnToken(dir, net.TCPAddrFromAddrPort(node))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +195,7 @@ func TestTheOwnToken(t *testing.T) {
 	}
 	g := New(Options{Token: "secret", Own: own})
 	answer := asked(g.Change, func(*http.Request) {})
-	token := ReadOwnToken(answer)
+	token := ReadOwnToken(answer, node)
 	if got := asked(g.Change, bearing(token)).StatusCode; got != http.StatusOK {
 		t.Errorf("with the token %q that was pointed to: %d", token, got)
 	}
@@ -201,8 +214,40 @@ func TestTheOwnToken(t *testing.T) {
 			t.Fatal(err)
 		}
 		answer.Header.Set("WWW-Authenticate", `Bearer token_file="`+file+`"`)
-		if got := ReadOwnToken(answer); got != "" {
+		if got := ReadOwnToken(answer, node); got != "" {
 			t.Errorf("%s is read: %q", file, got)
+		}
+	}
+}
+
+// The token is read for where its node listens, and for nowhere else.
+func TestTheOwnTokenIsForItsNode(t *testing.T) {
+	for _, c := range []struct {
+		bound, peer string
+		read        bool
+	}{
+		{"127.0.0.1:9094", "127.0.0.1:9094", true}, {"127.0.0.1:9094", "127.0.0.1:9095", false},
+		{"127.0.0.1:9094", "127.0.0.2:9094", false}, {"127.0.0.1:9094", "[::1]:9094", false},
+		{"[::]:9094", "127.0.0.1:9094", true}, {"[::]:9094", "[::1]:9094", true}, {"[::]:9094", "192.0.2.1:9094", false},
+		{"0.0.0.0:9094", "127.0.0.1:9094", true}, {"0.0.0.0:9094", "[::1]:9094", false},
+		{"192.0.2.1:9094", "127.0.0.1:9094", false},
+	} {
+		own, err := WriteOwnToken(t.TempDir(), net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.bound)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		g := New(Options{Token: "secret", Own: own})
+		answer, peer := asked(g.Change, func(*http.Request) {}), netip.MustParseAddrPort(c.peer)
+		if got := ReadOwnToken(answer, peer); (got != "") != c.read {
+			t.Errorf("the token of %s, for %s: %q", c.bound, c.peer, got)
+		}
+		// the command line of an older build sends all that is in the file
+		text, err := os.ReadFile(own.File)
+		if got := asked(g.Change, bearing(strings.TrimSpace(string(text)))).StatusCode; err != nil || got != http.StatusOK {
+			t.Errorf("the file of %s as a whole: %d, %v", c.bound, got, err)
+		}
+		if err := os.WriteFile(own.File, []byte(ownPrefix+"OLDER\n"), 0o600); err != nil || ReadOwnToken(answer, peer) != "" {
+			t.Errorf("a token that does not say where its node is, is read for %s: %v", c.peer, err)
 		}
 	}
 }
@@ -246,15 +291,12 @@ func TestChangesComeAtABoundedRate(t *testing.T) {
 // Who brings no token guesses none: however often strangers ask, a program on this machine is told
 // where the node's own token is.
 func TestStrangersKeepNobodyOut(t *testing.T) {
-	own, err := WriteOwnToken(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := written(t)
 	g := New(Options{Own: own, Access: func() access.Authorizer { return authorized{} }})
 	for range 3 * changesAtOnce {
 		asked(g.Look, func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" })
 	}
-	if answer := asked(g.Look, func(*http.Request) {}); ReadOwnToken(answer) == "" {
+	if answer := asked(g.Look, func(*http.Request) {}); ReadOwnToken(answer, node) == "" {
 		t.Errorf("it is told %s", answer.Status)
 	}
 }
