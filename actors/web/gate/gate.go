@@ -27,9 +27,8 @@ import (
 )
 
 // Changes are taken at this rate, from all who ask together: far more than operators and their
-// scripts need, far less than it takes to keep the metadata busy. Requests with a wrong token, or
-// without what a change needs, are bounded by the same rate apart from those: guesses are few, and
-// keep no operator out.
+// scripts need, far less than it takes to keep the metadata busy. Requests that are refused take
+// nothing of it.
 const (
 	changesPerSecond = 10
 	changesAtOnce    = 50
@@ -60,9 +59,10 @@ type Options struct {
 
 // Gate lets requests through. All methods are safe for any goroutine.
 type Gate struct {
-	options          Options
-	changes, guesses *rate.Limiter
-	now              func() time.Time
+	options Options
+	changes *rate.Limiter
+	guesses guesses
+	now     func() time.Time
 }
 
 // New makes a gate.
@@ -70,10 +70,7 @@ func New(o Options) *Gate {
 	if o.Access == nil {
 		o.Access = func() access.Authorizer { return access.Open{} }
 	}
-	return &Gate{
-		options: o, now: time.Now,
-		changes: rate.NewLimiter(changesPerSecond, changesAtOnce), guesses: rate.NewLimiter(changesPerSecond, changesAtOnce),
-	}
+	return &Gate{options: o, now: time.Now, changes: rate.NewLimiter(changesPerSecond, changesAtOnce)}
 }
 
 // Visitor is who asks.
@@ -116,8 +113,8 @@ func (g *Gate) Who(r *http.Request) (Visitor, *Refusal) {
 		}
 		v.Principal = p
 	case said != "":
-		if !g.bearsOwn(r) && !bears(r, g.options.Token) {
-			return v, g.guessed("this is not a token of this node (admin.token; --token, TROUPE_ADMIN_TOKEN)")
+		if refusal := g.token(r); refusal != nil {
+			return v, refusal
 		}
 		v.Operator = true
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && g.options.Users != nil:
@@ -128,6 +125,23 @@ func (g *Gate) Who(r *http.Request) (Visitor, *Refusal) {
 		v.Principal = p
 	}
 	return v, nil
+}
+
+// token refuses a request whose token is not the node's. Who has guessed too often is refused
+// whatever it bears, or it would learn when it is right; but for the node's own token, which is
+// too long to be guessed.
+func (g *Gate) token(r *http.Request) *Refusal {
+	if g.bearsOwn(r) {
+		return nil
+	}
+	right := bears(r, g.options.Token)
+	switch {
+	case !g.guesses.try(r, g.now(), right):
+		return refuse(http.StatusTooManyRequests, "too many wrong tokens have come from this address: try again in a second")
+	case !right:
+		return refuse(http.StatusUnauthorized, "this is not a token of this node (admin.token; --token, TROUPE_ADMIN_TOKEN)")
+	}
+	return nil
 }
 
 // bearsOwn reports whether a request has the node's own token, and is from where that counts.
@@ -141,15 +155,6 @@ func bears(r *http.Request, token string) bool {
 	said, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	got, want := sha256.Sum256([]byte(said)), sha256.Sum256([]byte(token))
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && ok && token != ""
-}
-
-// guessed refuses a token that is none, at a bounded rate. Who brings none guesses nothing, and
-// does not take the rate from others.
-func (g *Gate) guessed(why string) *Refusal {
-	if !g.guesses.AllowN(g.now(), 1) {
-		return tooMany
-	}
-	return &Refusal{http.StatusUnauthorized, why}
 }
 
 var tooMany = &Refusal{http.StatusTooManyRequests, "too many changes at once: try again in a second"}

@@ -253,14 +253,14 @@ func TestTheOwnTokenIsForItsNode(t *testing.T) {
 }
 
 // What changes something is taken at a bounded rate, and so are guesses of the token, which keep
-// nobody out who has it; looks are not counted.
+// nobody out who has it at another address; looks are not counted.
 func TestChangesComeAtABoundedRate(t *testing.T) {
 	now := time.Unix(1000, 0)
 	g := New(Options{Token: "secret"})
 	g.now = func() time.Time { return now }
-	count := func(token string) (taken int) {
+	count := func(address, token string) (taken int) {
 		for range 2 * changesAtOnce {
-			if answer := asked(g.Change, bearing(token)); answer.StatusCode != http.StatusTooManyRequests {
+			if answer := asked(g.Change, func(r *http.Request) { from(address)(r); bearing(token)(r) }); answer.StatusCode != http.StatusTooManyRequests {
 				taken++
 			} else if answer.Header.Get("Retry-After") == "" {
 				t.Fatal("it is not said when to try again")
@@ -273,16 +273,16 @@ func TestChangesComeAtABoundedRate(t *testing.T) {
 		guesses int
 		changes int
 	}{
-		{0, changesAtOnce, changesAtOnce},
-		{time.Second, changesPerSecond, changesPerSecond},
-		{time.Hour, changesAtOnce, changesAtOnce},
+		{0, guessesAtOnce, changesAtOnce},
+		{time.Second, guessesPerSecond, changesPerSecond},
+		{time.Hour, guessesAtOnce, changesAtOnce},
 		{-time.Hour, 0, 0}, // by a clock that went back
 	} {
 		now = now.Add(step.after)
-		if n := count("guessed"); n != step.guesses {
+		if n := count("192.0.2.1:4", "guessed"); n != step.guesses {
 			t.Errorf("%s later %d guesses, want %d", step.after, n, step.guesses)
 		}
-		if n := count("secret"); n != step.changes {
+		if n := count("127.0.0.1:4", "secret"); n != step.changes {
 			t.Errorf("%s later %d changes, want %d", step.after, n, step.changes)
 		}
 	}
