@@ -92,10 +92,10 @@ func (b *Broker) serve() (err error) {
 		return err
 	}
 	g := gate.New(gate.Options{Token: b.config.AdminToken, Own: own, Access: b.node.Access, Users: users, Names: b.names(), Audit: c.Audit})
-	b.http.Serve(web.Handler(web.Options{
+	b.http.Serve(g.Audited(web.Handler(web.Options{
 		Node: b.node, Metrics: b.telemetry.Metrics(), OpenMetrics: b.config.OpenMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
 		Gate: g, Console: b.openConsole(g), Faults: b.config.Faults,
-	}), users.TLS)
+	})), users.TLS)
 	go b.watch()
 	return nil
 }

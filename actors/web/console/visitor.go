@@ -93,21 +93,26 @@ func (c *Console) who(r *http.Request) (gate.Visitor, error) {
 	if refused != nil {
 		return v, refusal{refused.Code, refused.Why}
 	}
+	gate.Known(r, v)
 	return v, nil
 }
 
 // mayLook refuses who may not know how the cluster is.
 func (c *Console) mayLook(r *http.Request) error {
 	v, err := c.who(r)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case c.options.Gate.May(v, access.Describe, access.TheCluster):
-		return nil
-	case v.Principal == access.Anonymous:
-		return refusal{http.StatusUnauthorized, "who are you? Only who may Describe the cluster sees how it is"}
 	}
-	return refusal{http.StatusForbidden, v.Principal.String() + " may not see how the cluster is: that takes an ACL for Describe of the cluster"}
+	if c.options.Gate.May(v, access.Describe, access.TheCluster) {
+		c.options.Gate.Note(r, v, access.Describe, nil)
+		return nil
+	}
+	no := refusal{http.StatusForbidden, v.Principal.String() + " may not see how the cluster is: that takes an ACL for Describe of the cluster"}
+	if v.Principal == access.Anonymous {
+		no = refusal{http.StatusUnauthorized, "who are you? Only who may Describe the cluster sees how it is"}
+	}
+	c.options.Gate.Note(r, v, access.Describe, &gate.Refusal{Code: no.status})
+	return no
 }
 
 // login has the browser ask for a name and a password, and sends them from then on.

@@ -211,6 +211,7 @@ func (g *Gate) Change(next http.HandlerFunc) http.HandlerFunc {
 
 // note has the audit log know what was decided of the cluster as a whole.
 func (g *Gate) note(r *http.Request, v Visitor, o access.Operation, refusal *Refusal) {
+	noted(r, refusal)
 	if v.Operator {
 		v.Principal = operator
 	}

@@ -1,0 +1,61 @@
+package broker_test
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+)
+
+// superUser is a client of a locked node, once that has its first users, and has made some topics.
+func superUser(t *testing.T, options []kgo.Opt, topics ...string) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	for err = kerr.SaslAuthenticationFailed; errors.Is(err, kerr.SaslAuthenticationFailed); {
+		_, err = kadm.NewClient(client).CreateTopics(t.Context(), 1, 1, nil, topics...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
+}
+
+// from asks for a page over TLS as a user at an address of loopback, with headers (name, value).
+func from(t *testing.T, b *broker.Broker, host, user, path string, header ...string) (int, string) {
+	t.Helper()
+	url := "https://" + b.Addresses().HTTP + path
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.SetBasicAuth(user, "secret")
+	for i := 0; i < len(header); i += 2 {
+		r.Header.Set(header[i], header[i+1])
+	}
+	there := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(host)}}
+	answer, err := (&http.Transport{
+		DialContext: there.DialContext, DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+	}).RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	page, err := io.ReadAll(answer.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answer.StatusCode, string(page)
+}
