@@ -33,7 +33,7 @@ func (b *Broker) openConsole(g *gate.Gate) http.Handler {
 	if c.Console == ConsoleOff {
 		return nil
 	}
-	o := console.Options{Node: b.node, Gate: g, Logger: c.Node.Logger, Version: c.Node.Version}
+	o := console.Options{Node: b.node, Gate: g, Access: b.node.Access, Logger: c.Node.Logger, Version: c.Node.Version}
 	var anywhere []string
 	for i, l := range b.node.Addresses().Listeners {
 		p, err := auth.ProtocolOf(l.Name, c.Node.Settings["listener.security.protocol.map"])

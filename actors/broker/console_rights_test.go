@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -58,4 +59,41 @@ func from(t *testing.T, b *broker.Broker, host, user, path string, header ...str
 		t.Fatal(err)
 	}
 	return answer.StatusCode, string(page)
+}
+
+// The console asks from the node's address, and gives nobody more than they have from their own.
+func TestTheConsoleKeepsToTheHostsOfACLs(t *testing.T) {
+	b, options := locked(t, func(c *broker.Config) { c.HTTPS = true })
+	client := superUser(t, options, "hers")
+	write(t, client, &kgo.Record{Topic: "hers", Value: []byte("for alice")})
+	given := func(rule *kadm.ACLBuilder) {
+		t.Helper()
+		made, err := kadm.NewClient(client).CreateACLs(t.Context(), rule.Topics("hers").Operations(kadm.OpRead))
+		if err != nil || made[0].Err != nil {
+			t.Fatal(made, err)
+		}
+	}
+	reads := func(want bool, host, user string, header ...string) {
+		t.Helper()
+		code, page := from(t, b, host, user, "/console/topics/hers/messages", header...)
+		refused := code == http.StatusForbidden && strings.Contains(page, "troupe consume")
+		if shown := strings.Contains(page, "for alice"); shown != want || refused == want {
+			t.Errorf("%s from %s %q: %d, and the record is shown: %t", user, host, header, code, shown)
+		}
+	}
+
+	given(kadm.NewACLs().Allow("User:alice").AllowHosts("127.0.0.1"))
+	reads(true, "127.0.0.1", "alice")
+	reads(false, "127.0.0.9", "alice")
+	reads(false, "127.0.0.1", "alice", "X-Forwarded-For", "127.0.0.1")
+
+	given(kadm.NewACLs().Allow("User:alice").AllowHosts("*"))
+	reads(true, "127.0.0.9", "alice")
+	reads(true, "127.0.0.1", "alice", "X-Forwarded-For", "192.0.2.1")
+
+	given(kadm.NewACLs().Deny("User:*").DenyHosts("127.0.0.9"))
+	reads(false, "127.0.0.9", "alice")
+	reads(false, "127.0.0.8", "alice", "X-Forwarded-For", "192.0.2.1")
+	reads(true, "127.0.0.8", "alice")
+	reads(true, "127.0.0.9", "admin")
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/actors/health"
 	"github.com/troupe-mq/troupe/actors/letters/redrive"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -41,6 +42,8 @@ type Options struct {
 	Schemas *schemas.Registry // decodes messages; nil: none is decoded
 	Logger  *slog.Logger      // nil: nothing is logged
 	Version string            // of the build
+	// Access returns who may do what as of now; nil: everybody everything.
+	Access func() access.Authorizer
 	// PageTime is what a page may take; 0: pageTime.
 	PageTime time.Duration
 }
@@ -78,6 +81,9 @@ var files embed.FS
 func New(o Options) *Console {
 	if o.Gate == nil {
 		o.Gate = gate.New(gate.Options{})
+	}
+	if o.Access == nil {
+		o.Access = func() access.Authorizer { return access.Open{} }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

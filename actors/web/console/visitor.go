@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -138,11 +139,59 @@ func (c *Console) ask(r *http.Request) (*asker, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.keepsToHosts(who, r); err != nil {
+		return nil, err
+	}
 	ask, err := c.askAs(who, r)
 	if err == nil {
 		ask.by = fmt.Sprint(who.Operator, who.Principal)
 	}
 	return ask, err
+}
+
+// keepsToHosts refuses a visitor who might be allowed more through the console than from where they
+// are. Nodes see its clients come from this machine, and Kafka's protocol has no way to tell them
+// for whom.
+func (c *Console) keepsToHosts(who gate.Visitor, r *http.Request) error {
+	as := who.Client
+	if _, _, said := r.BasicAuth(); !said {
+		as.Principal = access.Anonymous // a certificate is not passed on
+	}
+	rules, some := c.options.Access().(*access.Rules)
+	if who.Operator || !some || !rules.NamesHosts(as.Principal) {
+		return nil
+	}
+	own, err := ownAddresses()
+	if err != nil {
+		return err
+	}
+	where := as.Host.String()
+	if gate.Forwarded(r) { // anybody can write such a header: what it says is not believed
+		as.Host, where = netip.Addr{}, "behind a proxy"
+	}
+	// who is on this machine can ask from any of its addresses anyway
+	if slices.Contains(own, as.Host) || !rules.Gains(as, own) {
+		return nil
+	}
+	return refusal{http.StatusForbidden, fmt.Sprintf("the console asks from this node's address, and ACLs "+
+		"that name hosts may allow %s more from there than from %s: use a client of your own "+
+		"(troupe consume), or have the ACLs of this user and of User:* say the same of both "+
+		"(troupe acl list)", as.Principal, where)}
+}
+
+// ownAddresses are those that this machine's connections come from.
+func ownAddresses() ([]netip.Addr, error) {
+	networks, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, fmt.Errorf("ACLs name hosts, and this node's addresses are not known: %w", err)
+	}
+	all := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
+	for _, n := range networks {
+		if p, err := netip.ParsePrefix(n.String()); err == nil {
+			all = append(all, p.Addr().Unmap())
+		}
+	}
+	return all, nil
 }
 
 func (c *Console) askAs(who gate.Visitor, r *http.Request) (*asker, error) {
