@@ -75,7 +75,7 @@ var apis = []API{
 	{Key: kmsg.CreatePartitions, Max: 3, Needs: needs(alterOnTopic), bind: plain(createPartitions)},
 	{Key: kmsg.CreateDelegationToken, Min: 1, Max: 3, Also: needs(createTokensOnUser), bind: plain(createDelegationToken)},
 	{Key: kmsg.RenewDelegationToken, Min: 1, Max: 2, bind: plain(renewDelegationToken)},
-	{Key: kmsg.ExpireDelegationToken, Min: 1, Max: 2, bind: plain(expireDelegationToken)},
+	{Key: kmsg.ExpireDelegationToken, Min: 1, Max: 2, Also: needs(alterOnCluster), bind: plain(expireDelegationToken)},
 	{Key: kmsg.DescribeDelegationToken, Min: 1, Max: 3, Also: []Need{{describeOnToken, describeTokensOnUser}}, bind: plain(describeDelegationToken)},
 	{Key: kmsg.DeleteGroups, Max: 3, Needs: needs(deleteOnGroup), bind: plain(deleteGroups)},
 	{Key: kmsg.ElectLeaders, Max: 2, Needs: needs(alterOnCluster), bind: plain(electLeaders)},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/protocol/sasl"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // DelegationSecret returns the secret that belongs to a delegation token (KIP-48). In base64 it is
@@ -65,6 +66,12 @@ func (d *delegated) credential(by sasl.Scram, id string) sasl.Credential {
 	return made
 }
 
+// live returns a token, and whether it holds now.
+func (d *delegated) live(id string) (metadata.Token, bool) {
+	t, ok := d.users.Token(id)
+	return t, ok && t.Live(d.now().UnixMilli())
+}
+
 // delegation is an exchange in which a client may show a delegation token: it is its owner then,
 // for as long as the token holds.
 type delegation struct {
@@ -78,10 +85,11 @@ func (d delegation) Step(token []byte) ([]byte, *sasl.Outcome, error) {
 	if err != nil || outcome == nil || !outcome.ByToken {
 		return answer, outcome, err
 	}
-	t, ok := d.tokens.users.Token(outcome.User)
+	t, ok := d.tokens.live(outcome.User)
 	owner, unreadable := access.ParsePrincipal(t.Owner)
-	if !ok || unreadable != nil || !t.Live(d.tokens.now().UnixMilli()) {
+	if !ok || unreadable != nil {
 		return nil, nil, &sasl.Refused{User: outcome.User, Err: sasl.ErrCredentials}
 	}
-	return answer, &sasl.Outcome{User: owner.Name, ByToken: true, Expires: time.UnixMilli(min(t.Expires, t.Ends))}, nil
+	ends := time.UnixMilli(min(t.Expires, t.Ends))
+	return answer, &sasl.Outcome{User: owner.Name, ByToken: true, Token: outcome.User, Expires: ends}, nil
 }

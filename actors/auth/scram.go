@@ -30,6 +30,16 @@ func (s *Security) credential(by sasl.Scram, user string) sasl.Credential {
 	return decoy
 }
 
+// has reports whether a user has a password in the cluster.
+func (s *Security) has(user string) bool {
+	for _, by := range sasl.Scrams {
+		if _, ok := s.options.Users.Credential(by, user); ok {
+			return true
+		}
+	}
+	return false
+}
+
 // decoys are the cluster's, or this run's in a cluster that never had users.
 func (s *Security) decoys() *sasl.Decoys {
 	if d := s.options.Users.Decoys(); d != nil {

@@ -23,7 +23,8 @@ type Session struct {
 
 	principal access.Principal
 	known     bool      // who the client is
-	byToken   bool      // it is known by a delegation token
+	token     string    // the id of the delegation token that it is known by; empty: by none
+	stored    bool      // its user had a password in the cluster when it logged in
 	expires   time.Time // when it is to log in again; zero: never
 	mechanism string    // by which it logs in, or has; empty before
 	exchange  sasl.Exchange
@@ -44,9 +45,13 @@ func (s *Session) Principal() access.Principal { return s.principal }
 func (s *Session) Known() bool { return s == nil || s.known }
 
 // MayHaveTokens reports whether the client may ask for delegation tokens and change them: it has
-// proved who it is, and not by such a token.
+// proved who it is, and not by such a token. A user that was deleted since may not, or they would
+// come back by one.
 func (s *Session) MayHaveTokens() bool {
-	return s != nil && s.known && !s.byToken && (s.of.Protocol.SASL() || s.principal != access.Anonymous)
+	if s == nil || !s.known || s.token != "" || s.stored && !s.of.security.has(s.principal.Name) {
+		return false
+	}
+	return s.of.Protocol.SASL() || s.principal != access.Anonymous
 }
 
 // Refused says why the connection is to end; nil if it is not.
@@ -91,6 +96,10 @@ func (s *Session) Admits(key int16) error {
 		return fmt.Errorf("it sent %s before it has logged in: set the client's security.protocol to %s", kmsg.NameForKey(key), s.of.Protocol)
 	case !s.expires.IsZero() && s.of.security.options.Now().After(s.expires):
 		return errors.New("its login has expired, and it has not logged in again")
+	case s.token != "":
+		if _, ok := s.of.security.delegated.live(s.token); !ok {
+			return errors.New("the delegation token that it has logged in by has ended")
+		}
 	}
 	return nil
 }
@@ -169,7 +178,8 @@ func (s *Session) login(o *sasl.Outcome, now time.Time) error {
 	if s.known && o.User != s.principal.Name {
 		return &sasl.Refused{User: o.User, Err: fmt.Errorf("it was %s before, and a login is renewed by the same user", s.principal)}
 	}
-	s.principal.Name, s.known, s.byToken = o.User, true, o.ByToken
+	s.principal.Name, s.known, s.token = o.User, true, o.Token
+	s.stored = s.of.security.has(o.User)
 	s.expires = o.Expires
 	if life := s.of.session; life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
 		s.expires = now.Add(life)

@@ -32,6 +32,8 @@ type Outcome struct {
 	Expires time.Time
 	// ByToken is whether User is the id of a delegation token: the client is its owner then.
 	ByToken bool
+	// Token is the id of that token, once User has been replaced by its owner.
+	Token string
 }
 
 // ErrCredentials is the error for a wrong password as for a user that there is not: nobody learns
