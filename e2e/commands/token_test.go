@@ -38,7 +38,31 @@ func TestTokens(t *testing.T) {
 		expect{line: "token expire --yes " + all[0].ID, out: "ended"},
 		expect{line: "token list --format json", out: "[]"},
 	)
+	ofOthers(s)
 	loggedIn(s)
+}
+
+// ofOthers: tokens go with their user, and those of who is no user of SCRAM by their owner's name.
+func ofOthers(s shell) {
+	s.t.Helper()
+	s.expects(
+		expect{line: "user create frank", in: "secret\n"},
+		expect{line: "token create --owner frank"},
+		expect{line: "token create --owner robot --renewer frank"},
+		expect{line: "user delete frank", out: "would end", err: "this is the plan", code: 1},
+		expect{line: "token list", out: "User:frank User:alice"},
+		expect{line: "user delete frank --yes", out: "ended"},
+		expect{line: "token expire", err: "--owner", code: 2},
+		expect{line: "token expire --owner frank --yes --format json", out: "[]"},
+		expect{line: "token expire --owner robot", out: "would end", err: "this is the plan", code: 1},
+		expect{line: "token expire --owner robot --yes", out: "ended"},
+		expect{line: "token list --format json", out: "[]"},
+	)
+	nobody := shell{t: s.t, cluster: s.cluster}
+	nobody.expects(
+		expect{line: "user create frank", in: "secret\n"},
+		expect{line: "user delete frank --yes", out: "frank deleted", err: "troupe token expire --owner"},
+	)
 }
 
 // loggedIn has commands log in by a token, which may do what its owner may.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -161,16 +162,23 @@ func tokenRenew(t *client.Tool) *cobra.Command {
 
 func tokenExpire(t *client.Tool) *cobra.Command {
 	var a client.Approval
+	var owners []string
 	c := &cobra.Command{
-		Use: "expire ID…", Aliases: []string{"rm", "delete"}, Short: "End tokens at once", Args: cobra.MinimumNArgs(1),
-		RunE: t.Ask(func(ctx context.Context, s *client.Session, args []string) error {
-			done, err := altered(ctx, s, args, func(d kadm.DelegationToken) (string, error) {
-				if a.Planned() {
-					return "would end", nil
-				}
-				_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, -time.Millisecond)
-				return "ended", err
-			})
+		Use: "expire [ID…]", Aliases: []string{"rm", "delete"}, Short: "End tokens at once, and their connections",
+		Long: "Ends tokens that you own or may renew. Those of others need alter on the cluster, and describe_tokens on their owner to be found.",
+		Args: func(_ *cobra.Command, ids []string) error {
+			if (len(ids) == 0) == (len(owners) == 0) {
+				return client.Usagef("name the ids of tokens, or their --owner")
+			}
+			return nil
+		},
+		RunE: t.Ask(func(ctx context.Context, s *client.Session, ids []string) (err error) {
+			var done []client.Result
+			if len(ids) > 0 {
+				done, err = altered(ctx, s, ids, func(d kadm.DelegationToken) (string, error) { return end(ctx, s, &a, d) })
+			} else {
+				done, err = endAllOf(ctx, s, &a, principals(owners))
+			}
 			switch {
 			case err != nil:
 				return err
@@ -180,6 +188,33 @@ func tokenExpire(t *client.Tool) *cobra.Command {
 			return s.Results(done)
 		}),
 	}
+	c.Flags().StringSliceVar(&owners, "owner", nil, "all that these users own, or have made for others")
 	a.Flags(c)
 	return c
+}
+
+// end ends a token, unless that is only planned.
+func end(ctx context.Context, s *client.Session, a *client.Approval, d kadm.DelegationToken) (string, error) {
+	if a.Planned() {
+		return "would end", nil
+	}
+	_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, -time.Millisecond)
+	return "ended", err
+}
+
+// endAllOf ends the tokens that some users own, and those whose secrets they were given as they
+// made them for others. One that they may only renew is somebody else's, and is named.
+func endAllOf(ctx context.Context, s *client.Session, a *client.Approval, users []kadm.Principal) ([]client.Result, error) {
+	all, err := s.Admin.DescribeDelegationTokens(ctx, users...)
+	var done []client.Result
+	for _, d := range all {
+		if !slices.Contains(users, d.Owner) && !slices.Contains(users, d.TokenRequesterPrincipal) {
+			s.Note("the token %s of %s stays: as its renewer, the user may have read its secret",
+				client.Harmless(d.TokenID), client.Harmless(named(d.Owner)))
+			continue
+		}
+		did, err := end(ctx, s, a, d)
+		done = append(done, client.ResultOf(d.TokenID, did, err, ""))
+	}
+	return done, err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/term"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
@@ -121,7 +122,8 @@ func readPassword(in io.Reader, prompt io.Writer) (string, error) {
 func userDelete(t *client.Tool) *cobra.Command {
 	var a client.Approval
 	c := &cobra.Command{
-		Use: "delete NAME…", Aliases: []string{"rm"}, Short: "Delete users with all their passwords", Args: cobra.MinimumNArgs(1),
+		Use: "delete NAME…", Aliases: []string{"rm"}, Short: "Delete users with all their passwords and delegation tokens", Args: cobra.MinimumNArgs(1),
+		Long: "Deletes the passwords of users, and ends the delegation tokens that they own or have made, as far as you may see those (describe_tokens).",
 		RunE: t.Ask(func(ctx context.Context, s *client.Session, args []string) error {
 			users, err := s.Admin.DescribeUserSCRAMs(ctx, args...)
 			if err != nil {
@@ -135,14 +137,41 @@ func userDelete(t *client.Tool) *cobra.Command {
 					all = append(all, client.ResultOf(u.User, "would be deleted", u.Err, u.ErrMessage))
 				}
 			}
-			if a.Planned() {
-				return errors.Join(s.Results(all), a.End())
+			tokens, err := endTokens(ctx, s, &a, all) // last: until then the users could make more
+			if all = append(all, tokens...); a.Planned() {
+				return errors.Join(s.Results(all), err, a.End())
 			}
-			return s.Results(all)
+			return errors.Join(s.Results(all), err)
 		}),
 	}
 	a.Flags(c)
 	return c
+}
+
+// endTokens ends the delegation tokens of the users that were deleted, or would be.
+func endTokens(ctx context.Context, s *client.Session, a *client.Approval, users []client.Result) ([]client.Result, error) {
+	var gone []kadm.Principal
+	for _, u := range users {
+		if u.Error == "" {
+			gone = append(gone, kadm.Principal{Type: "User", Name: u.Name})
+		}
+	}
+	if len(gone) == 0 {
+		return nil, nil
+	}
+	done, err := endAllOf(ctx, s, a, gone)
+	for i := range done {
+		done[i].Name = "token " + done[i].Name
+	}
+	const later = "`troupe token expire --owner NAME` ends them"
+	switch {
+	case err == nil || errors.Is(err, kerr.DelegationTokenAuthDisabled):
+		return done, nil
+	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed): // also where there are none
+		s.Note("delegation tokens, if the cluster has any, stay: only who has logged in sees them, and then %s", later)
+		return nil, nil
+	}
+	return nil, client.Failf("delegation tokens could not be looked for (%s): %s", client.InWords(err, ""), later)
 }
 
 // deleteUser deletes passwords one by one: Kafka refuses a request that names a user twice.
