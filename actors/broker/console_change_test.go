@@ -162,6 +162,7 @@ func TestTheConsoleWritesManyLettersBack(t *testing.T) {
 	if answer, err := set.RequestWith(t.Context(), client); err != nil || answer.Resources[0].ErrorCode != 0 {
 		t.Fatal(answer, err)
 	}
+	hasRead(t, client, "jobs")
 	letter := func(group, topic, value string) *kgo.Record {
 		r := &kgo.Record{Topic: "dlq.jobs", Value: []byte(value)}
 		for _, h := range [][2]string{{"group", group}, {"topic", topic}, {"partition", "0"}, {"offset", "7"}, {"message", "<b>too often"}} {
@@ -212,6 +213,7 @@ func TestTheConsoleWritesManyLettersBack(t *testing.T) {
 		t.Errorf("%q are left", rows)
 	}
 	topic(t, client, "gone", 1, nil)
+	hasRead(t, client, "gone")
 	fields, _ = form(page, nil)
 	code, to := submit(t, b, "", page, fields, nil)
 	if code != http.StatusSeeOther {

@@ -40,6 +40,21 @@ func keepsLetters(t *testing.T, client *kgo.Client) {
 	}
 }
 
+// hasRead gives the group crew offsets in some topics, as if it had read them.
+func hasRead(t *testing.T, client *kgo.Client, topics ...string) {
+	t.Helper()
+	r := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	r.GroupID = "crew"
+	for _, name := range topics {
+		r.Topics = append(r.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{
+			Topic: name, Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1),
+		})
+	}
+	if answer, err := r.RequestWith(t.Context(), client); err != nil || answer.ErrorCode != 0 {
+		t.Fatal(answer, err)
+	}
+}
+
 // letterOf is a dead letter of the group crew; without a value the record itself has to be read.
 func letterOf(topic string, partition int32, offset int64, value []byte) *kgo.Record {
 	r := &kgo.Record{Topic: "dlq.jobs", Value: value}
@@ -96,6 +111,7 @@ func TestARecordWithoutALeaderIsNotGone(t *testing.T) {
 	placed(t, client, "jobs", 1, 3)
 	placed(t, client, "dlq.jobs", 1, 3)
 	keepsLetters(t, client)
+	hasRead(t, client, "jobs")
 	write(t, client, &kgo.Record{Topic: "jobs", Partition: 1, Value: []byte("v")})
 	write(t, client, letterOf("jobs", 1, 0, nil))
 	says(t, look(t, all[0], crewsLetters), "jobs-1 at 0")
@@ -129,6 +145,7 @@ func TestALetterThatTakesTooLongHoldsUpNoMemory(t *testing.T) {
 	topic(t, client, "dlq.jobs", 1, nil)
 	topic(t, client, "full", 1, map[string]*string{"min.insync.replicas": new("2")}) // never
 	keepsLetters(t, client)
+	hasRead(t, client, "jobs", "full")
 	for _, to := range []string{"jobs", "jobs", "full", "jobs"} {
 		write(t, client, letterOf(to, 0, 7, []byte("v")))
 	}

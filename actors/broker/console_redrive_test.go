@@ -29,6 +29,7 @@ func givenUp(t *testing.T, n int) (*broker.Broker, *kgo.Client) {
 	topic(t, client, "jobs", 1, nil)
 	topic(t, client, "dlq.jobs", 2, nil)
 	keepsLetters(t, client)
+	hasRead(t, client, "jobs")
 	var all []*kgo.Record
 	for i := range n {
 		value := fmt.Append(nil, "job ", i)
@@ -140,6 +141,7 @@ func TestARefusedLetterIsTriedAlone(t *testing.T) {
 	_, client := shown(t)
 	topic(t, client, "jobs", 2, map[string]*string{"max.message.bytes": new("1000")})
 	topic(t, client, "dlq.jobs", 1, nil)
+	hasRead(t, client, "jobs")
 	large := make([]byte, 2000)
 	_, _ = rand.Read(large) // it never fails
 	write(t, client, letterOf("jobs", 1, 0, large), letterOf("jobs", 0, 0, []byte("behind it")))

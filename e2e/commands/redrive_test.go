@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // redrives: dead letters go back to the topics of their records, each once; of a letter without a
@@ -18,6 +19,7 @@ func redrives(s shell) {
 		expect{line: "group redrive workers", err: "has no topic for dead letters", code: 1},
 		expect{line: "config alter group workers --set errors.deadletterqueue.topic.name=dlq.tasks"},
 	)
+	hasRead(s, "workers", "tasks")
 	letter("workers", 0, []byte("copied"))
 	letter("others", 1, []byte("not ours"))
 	letter("workers", 1, nil)
@@ -34,10 +36,46 @@ func redrives(s shell) {
 		expect{line: "group redrive workers --rate 0", err: "--rate", code: 2},
 		// what could not be written is not passed over the next time
 		expect{line: "group redrive others --letters dlq.tasks --to nowhere --yes", err: "there is no topic nowhere", code: 1},
-		expect{line: "group redrive others --letters dlq.tasks --yes", out: "tasks tasks 1 0"},
+		expect{line: "group redrive others --letters dlq.tasks --topic tasks --yes", out: "tasks tasks 1 0"},
 	)
 	refusals(s)
 	large(s)
+	forged(s)
+}
+
+// hasRead gives a share group offsets in some topics, as if it had read them.
+func hasRead(s shell, group string, topics ...string) {
+	s.t.Helper()
+	r := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	r.GroupID = group
+	for _, name := range topics {
+		r.Topics = append(r.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{
+			Topic: name, Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1),
+		})
+	}
+	if answer, err := r.RequestWith(s.t.Context(), s.client()); err != nil || answer.ErrorCode != 0 {
+		s.t.Fatal(answer, err)
+	}
+}
+
+// forged: a topic that the group does not read is neither written nor read for a letter, and the
+// letter can be passed over.
+func forged(s shell) {
+	client := s.client()
+	s.expects(expect{line: "topic create wages --partitions 1"}, expect{line: "produce wages secret"})
+	hasRead(s, "duped", "tasks")
+	writeLetter(s, client, "duped", "wages", 0, nil)
+	writeLetter(s, client, "duped", "wages", 0, []byte("more for me"))
+	writeLetter(s, client, "duped", "tasks", 0, []byte("true"))
+	const redrive = "group redrive duped --letters dlq.tasks "
+	s.expects(
+		expect{line: redrive + "--dry-run", err: "may be forged", code: 1},
+		expect{line: redrive + "--to tasks --yes", err: "dlq.tasks-0 at 9 holds up", code: 1},
+		expect{line: redrive + "--offset 10 --yes", err: "dlq.tasks-0 at 10 holds up", code: 1},
+		expect{line: "group reset redrive.duped --offsets - --yes", in: "dlq.tasks,0,11\n"},
+		expect{line: redrive + "--yes", out: "GONE tasks tasks 1 0"},
+		expect{line: "consume wages --exit -o -1 -f %o=%v", out: "0=secret"},
+	)
 }
 
 // writeLetter writes a dead letter of a record of a topic.
@@ -56,6 +94,7 @@ func writeLetter(s shell, client *kgo.Client, group, topic string, offset int, v
 func refusals(s shell) {
 	client := s.client()
 	s.expects(expect{line: "topic create wide --partitions 1"}, expect{line: "topic create narrow --partitions 1 --set max.message.bytes=1000"})
+	hasRead(s, "hasty", "wide", "narrow")
 	writeLetter(s, client, "hasty", "wide", 0, []byte("fits"))
 	writeLetter(s, client, "hasty", "narrow", 0, noise(2000))
 	refused := expect{line: "group redrive hasty --letters dlq.tasks --yes", err: "the letter dlq.tasks-0 at 5 could not be written to narrow: MESSAGE_TOO_LARGE", code: 1}
@@ -72,6 +111,7 @@ func refusals(s shell) {
 func large(s shell) {
 	client := s.client()
 	s.expects(expect{line: "topic create large-ones --partitions 1"})
+	hasRead(s, "heavy", "large-ones")
 	for i := range 3 {
 		writeLetter(s, client, "heavy", "large-ones", i, noise(700_000))
 	}

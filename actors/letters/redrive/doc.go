@@ -15,5 +15,7 @@
 //     remembered beyond the first that is not.
 //   - A letter that cannot be written holds up those behind it in its partition, and no others.
 //     An order that begins with it writes none of them.
+//   - Whatever the letters say, records are read and written only in topics in which the group
+//     has offsets, or that the order names.
 //   - Whatever the letters say, an order holds few of them at a time.
 package redrive

@@ -19,6 +19,9 @@ type Order struct {
 	// comes. It is for orders that mean all letters: what one passes over, the next does too.
 	Remember bool
 
+	// Believed are topics that letters may name besides those in which the group has offsets.
+	Believed []string
+
 	To   string // the topic for all records; "": those that they came from
 	Rate int    // the most records in a second; 0: as many as the cluster takes
 	Plan bool   // nothing is written or remembered

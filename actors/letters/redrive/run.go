@@ -27,6 +27,7 @@ type run struct {
 
 	topics          map[string]topic
 	read, originals window
+	begun           *kadm.ShareOffsets // of the group; nil until they are needed
 
 	held []sending // for one topic, and of one partition of letters
 	due  time.Time // when the rate allows the next record
@@ -173,6 +174,9 @@ func (r *run) take(ctx context.Context, letter *kgo.Record) bool {
 
 // recordOf is what is written for a letter, nil if there is nothing left of its record.
 func (r *run) recordOf(ctx context.Context, l letters.Opened, letter *kgo.Record) (*kgo.Record, error) {
+	if err := r.believes(ctx, l); err != nil {
+		return nil, err
+	}
 	var original *kgo.Record
 	if l.Bare {
 		var err error

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -111,6 +112,9 @@ func (c *Console) redriveNow(ctx context.Context, ask *asker, o redrive.Order) (
 
 // stuckAt says which letter holds up those behind it, and why.
 func stuckAt(s redrive.Stuck) string {
+	if errors.Is(s.Err, redrive.ErrNotRead) {
+		s.Err = fmt.Errorf("%w (if it is not: its own page writes it, or troupe group redrive --topic)", s.Err)
+	}
 	if s.To == "" {
 		return fmt.Sprintf("letter %s-%d at %d holds up those behind it: %s", s.Topic, s.Partition, s.Offset, inWords(s.Err))
 	}
@@ -127,7 +131,9 @@ func (c *Console) redrive(ctx context.Context, r *http.Request) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	out, err := c.redriveNow(ctx, ask, redrive.Order{Group: p.Group, Letters: p.Letters, Spans: []redrive.Span{p.span}})
+	// the button that was pressed names the topic
+	order := redrive.Order{Group: p.Group, Letters: p.Letters, Spans: []redrive.Span{p.span}, Believed: []string{p.Topic}}
+	out, err := c.redriveNow(ctx, ask, order)
 	if out.Written == 0 {
 		return "", cmp.Or(err, notFound("there is nothing left of the record of this letter"))
 	}

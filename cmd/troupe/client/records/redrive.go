@@ -21,6 +21,7 @@ type redriving struct {
 	client.Approval
 	consumption
 	letters, to string
+	believed    []string // topics
 	rate        int
 
 	*client.Session
@@ -39,7 +40,10 @@ other readers of those topics. Without --yes it tells how many there are.
 Without --offset, --partition, --num or --grep it goes on where it ended last, which is committed for the group redrive.GROUP, and so writes
 each letter once; a letter that is refused holds up those behind it in its partition, until its cause is mended.
 With one of them it writes what they say, again if need be. A record written again has a header ` + letters.HeaderRedriven + `,
-which names its letter.`,
+which names its letter.
+
+Whoever may write to the topic of the letters can make one up. So a letter is refused that names a topic in which the group has no offsets,
+unless --topic names that too.`,
 		Example: `  troupe group redrive orders                         # how many there are
   troupe group redrive orders --yes --rate 50         # all that are new, 50 a second
   troupe group redrive orders --partition 0 --offset 17:18 --yes        # one
@@ -49,6 +53,7 @@ which names its letter.`,
 	f := c.Flags()
 	f.StringVar(&r.letters, "letters", "", "the topic of the letters (default: what the group's settings say)")
 	f.StringVar(&r.to, "to", "", "write all records to this topic")
+	f.StringSliceVar(&r.believed, "topic", nil, "believe letters of these topics too, though the group has no offsets in them")
 	f.IntVar(&r.rate, "rate", 100, "the most records in a second")
 	f.StringVar(&r.offset, "offset", "", "where to begin among the letters, or FROM:TO")
 	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "only letters in these partitions")
@@ -120,6 +125,7 @@ func (r *redriving) carryOut(ctx context.Context, p *reading) error {
 	}
 	order := redrive.Order{
 		Group: r.group, Letters: r.letters, Matches: wanted.matches, Most: r.most, Remember: !r.chosen(), To: r.to, Rate: r.rate, Plan: r.Planned(),
+		Believed: r.believed,
 	}
 	for _, from := range p.next.Sorted() {
 		stop, _ := p.stop.Lookup(from.Topic, from.Partition)
@@ -141,6 +147,8 @@ func stuckAt(s redrive.Stuck) error {
 	switch {
 	case errors.Is(s.Err, redrive.ErrNoTopic):
 		return client.Failf("there is no topic %s for the letter %s at %d: --to names another", client.Harmless(s.To), letter, s.Offset)
+	case errors.Is(s.Err, redrive.ErrNotRead):
+		return client.Failf("the letter %s at %d holds up those behind it: %s; if it is not, --topic names the topic", letter, s.Offset, why)
 	case s.To == "":
 		return client.Failf("the letter %s at %d holds up those behind it: %s", letter, s.Offset, why)
 	}
