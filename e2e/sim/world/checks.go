@@ -209,6 +209,9 @@ func (w *World) shown(p *Process, v, before *replica.View) {
 		w.Violate(NeverBack, "%s shows shard %d from %d to %d (stable %d) after %d to %d (stable %d)", p.Name(), v.Shard,
 			v.LogStart, v.HighWatermark, v.LastStable, before.LogStart, before.HighWatermark, before.LastStable)
 	}
+	if v.Role == replica.Leader || k.leaders[uint64(v.Epoch)] == v.Replica {
+		k.counts(v, before)
+	}
 	if v.Role != replica.Leader {
 		return
 	}
@@ -220,10 +223,21 @@ func (w *World) shown(p *Process, v, before *replica.View) {
 		k.Start = v.LogStart
 	}
 	w.leads(v.Shard, uint64(v.Epoch), v.Replica)
-	if led := k.led[v.Epoch]; led[0] != v.Conf {
-		k.led[v.Epoch] = [2]*raftpb.ConfState{v.Conf, led[0]}
-	}
 	k.show(w, p, v)
+}
+
+// counts notes the members by which an elected replica counts. It does from its election on, before
+// it shows itself as the leader: its first entry may commit a change of members that it had not
+// applied, and is itself committed by those before the change.
+func (k *shadow) counts(v, before *replica.View) {
+	led := k.led[v.Epoch]
+	if led[0] == nil && before != nil && before.Epoch == v.Epoch {
+		led[0] = before.Conf
+	}
+	if led[0] != v.Conf {
+		led = [2]*raftpb.ConfState{v.Conf, led[0]}
+	}
+	k.led[v.Epoch] = led
 }
 
 // show holds a leader's high watermark against other epochs': what a later leader begins with is at
