@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -43,7 +42,7 @@ type Session struct {
 	*Printer
 	Tool   *Tool
 	Client *kgo.Client
-	Admin  *kadm.Client
+	Admin  Admin
 }
 
 // Ask makes what a command runs of what it asks a cluster: within the time that the flags give it.
@@ -69,7 +68,7 @@ func (t *Tool) Connect(ctx context.Context, c *cobra.Command, more ...kgo.Opt) (
 	if err != nil {
 		return nil, err
 	}
-	return &Session{Printer: NewPrinter(c, t.format), Tool: t, Client: client, Admin: kadm.NewClient(client)}, nil
+	return &Session{Printer: NewPrinter(c, t.format), Tool: t, Client: client, Admin: NewAdmin(client)}, nil
 }
 
 func (t *Tool) dial(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {

@@ -183,6 +183,9 @@ func DescribeGroup(ctx context.Context, s *client.Session, name string) (*GroupD
 		}
 		return g, nil
 	}
+	if client.NoCoordinator(err) {
+		return nil, err
+	}
 	// of the protocol of KIP-848, perhaps: a classic request does not know those
 	newer, other := s.Admin.DescribeConsumerGroups(ctx, name)
 	d, ok := newer[name]

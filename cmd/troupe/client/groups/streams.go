@@ -13,8 +13,8 @@ import (
 // describeStreams tells the state and members of a Kafka Streams application whose coordinator
 // gives tasks to its members (KIP-1071), and reports whether the group is one.
 func describeStreams(ctx context.Context, s *client.Session, g *GroupDescription) bool {
-	at, ok := s.Admin.FindGroupCoordinators(ctx, g.Group)[g.Group]
-	if !ok || at.Err != nil {
+	at, err := s.Admin.Coordinator(ctx, g.Group)
+	if err != nil {
 		return false
 	}
 	r := kmsg.NewPtrStreamsGroupDescribeRequest()

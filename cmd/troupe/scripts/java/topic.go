@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +28,7 @@ func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, within time.Du
 		}
 		if err = kerr.ErrorForCode(answer.Topics[0].ErrorCode); err == nil {
 			// Any broker may be asked next.
-			(&client.Session{Client: k, Admin: kadm.NewClient(k)}).AwaitKnown(ctx, []string{topic})
+			(&client.Session{Client: k, Admin: client.NewAdmin(k)}).AwaitKnown(ctx, []string{topic})
 		}
 		if !kerr.IsRetriable(err) {
 			return

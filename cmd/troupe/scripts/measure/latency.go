@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -99,7 +98,7 @@ func (l *latency) run(c *cobra.Command) error {
 		return err
 	}
 	defer reader.Close()
-	if err := l.follow(ctx, c.OutOrStdout(), &client.Session{Client: reader, Admin: kadm.NewClient(reader)}); err != nil {
+	if err := l.follow(ctx, c.OutOrStdout(), &client.Session{Client: reader, Admin: client.NewAdmin(reader)}); err != nil {
 		return client.End(err)
 	}
 	all := newLatencies(time.Now())

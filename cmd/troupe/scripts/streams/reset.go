@@ -58,7 +58,7 @@ is named after another group. Where it cannot tell whose a topic is, it changes 
 			return err
 		}
 		defer k.Close()
-		r.Session = &client.Session{Printer: client.NewPrinter(c, "text"), Tool: &client.Tool{Timeout: within}, Client: k, Admin: kadm.NewClient(k)}
+		r.Session = &client.Session{Printer: client.NewPrinter(c, "text"), Tool: &client.Tool{Timeout: within}, Client: k, Admin: client.NewAdmin(k)}
 		return client.End(r.run(ctx))
 	}
 	f := c.Flags()
