@@ -1,7 +1,8 @@
 package storage
 
-// termsApart is more elections than there are between the moments at which two disks are saved.
-const termsApart = 1 << 16
+// TermsApart is more elections than a replica is taken to have missed: between the moments at which
+// two disks are saved, or while it was away before a recovery.
+const TermsApart = 1 << 16
 
 // Restored notes on the disk of a node that does not run that it is to be used as it is, though it
 // holds what it held some time ago, as the disks of all other nodes do: see Node.Restored.
@@ -34,7 +35,7 @@ func raiseTerms(s Store, states []State) error {
 	var appends []Append
 	var cost Cost
 	for _, state := range states {
-		state.Term, state.Vote = state.Term+termsApart, 0
+		state.Term, state.Vote = state.Term+TermsApart, 0
 		a := Append{State: state}
 		if !cost.Plus(a.Cost()).Fits() {
 			if err := s.Write(appends); err != nil {
