@@ -146,8 +146,12 @@ func (c *Call) add(a txn.Addition, verify bool, done func(outcomes)) {
 // addAllowed adds partitions to a transaction, or only looks whether they are in it.
 func (c *Call) addAllowed(a txn.Addition, verify bool, done func(outcomes)) {
 	to := Transactional{id: a.TransactionalID, transactions: c.transactions}
-	if !c.Cluster.Image().Extended() {
+	image := c.Cluster.Image()
+	if !image.Extended() {
 		to = Transactional{err: errNoTransactions}
+	}
+	for _, t := range a.Topics { // or the first batch for each would have to wait for another write
+		a.Shard = max(a.Shard, firstShard(image.Topics[t.Name]))
 	}
 	to.Do(func(now int64, core *txn.Coordinator) {
 		if !verify {

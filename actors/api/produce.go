@@ -211,7 +211,7 @@ func (p *producing) partition(t *metadata.Topic, request *kmsg.ProduceRequestTop
 	p.left++
 	p.mu.Unlock()
 	p.books.Take(ledger.Records, 1)
-	of := transactionOf(p.call.Body.(*kmsg.ProduceRequest), b, t.Name, request.Partition)
+	of := transactionOf(p.call.Body.(*kmsg.ProduceRequest), b, t, request.Partition)
 	p.give(portion{l.ref, &replica.Records{Batches: b, Epoch: -1, StampTime: door.settings.AppendTime, Transaction: of, From: p.call.From, Trace: p.call.trace(l.partition, b), Done: func(a replica.Appended) {
 		p.books.Give(ledger.Records, 1)
 		p.outcome(func() { p.settle(l.partition, part, a) })

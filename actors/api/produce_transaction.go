@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/txn"
 )
 
@@ -44,14 +45,22 @@ func transactional(r *kmsg.ProduceRequest) bool {
 
 // transactionOf is what the coordinator of a batch's transaction is asked; nil for a batch that is
 // part of none.
-func transactionOf(r *kmsg.ProduceRequest, b batch.Batch, topic string, partition int32) *txn.Join {
+func transactionOf(r *kmsg.ProduceRequest, b batch.Batch, topic *metadata.Topic, partition int32) *txn.Join {
 	if !b.Transactional() {
 		return nil
 	}
 	return &txn.Join{
 		TransactionalID: *r.TransactionID, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
-		Topic: topic, Partition: partition, VerifyOnly: r.Version < addsFrom,
+		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < addsFrom, Shard: firstShard(topic),
 	}
+}
+
+// firstShard tells a topic from those that had its name before: theirs is lower. t may be nil.
+func firstShard(t *metadata.Topic) uint64 {
+	if t == nil || len(t.Partitions) == 0 {
+		return 0
+	}
+	return uint64(t.Partitions[0].Shard)
 }
 
 // producerError is an error as the request's version knows it.

@@ -15,6 +15,9 @@ type Addition struct {
 	// Version of transactions: 2 if the partitions' leader asks, 0 if the producer does.
 	Version int16
 	Topics  []Topic
+	// Shard is the newest among those of the topics' first partitions, 0 if it is not known. Shards are
+	// numbered as they are made: who knows this one takes no name for that of a deleted topic.
+	Shard uint64
 }
 
 // Add adds partitions to the transaction of an id, and begins it with the first. done is told once
@@ -34,14 +37,14 @@ func (c *Coordinator) Add(now int64, a Addition, done func(*kerr.Error)) {
 		return
 	}
 	err := t.speaks(a.ProducerID, a.ProducerEpoch)
-	if err == nil && partitions(a.Topics) > 0 && !(t.state == ongoing && t.covers(a.Topics)) {
+	if err == nil && partitions(a.Topics) > 0 && !(t.state == ongoing && t.covers(a.Topics) && a.Shard <= t.shard) {
 		err = c.add(now, t, a)
 	}
 	c.answer(a.TransactionalID, err, done)
 }
 
 func (c *Coordinator) add(now int64, t *transaction, a Addition) *kerr.Error {
-	to := t.added(now, a.Version, a.Topics)
+	to := t.added(now, a.Version, a.Topics).upTo(a.Shard)
 	if partitions(to.topics) > MostPartitions {
 		return tooMany(a.Version)
 	}
@@ -90,6 +93,9 @@ func (c *Coordinator) Verify(now int64, a Addition, done func(has func(topic str
 		return
 	}
 	err := t.speaks(a.ProducerID, a.ProducerEpoch)
+	if err == nil && t.state == ongoing && a.Shard > t.shard && t.covers(a.Topics) {
+		err = c.write(t.id, t.upTo(a.Shard)) // the topic was made again since it was added
+	}
 	var is *entry
 	if err == nil {
 		is = t.entry
@@ -101,7 +107,7 @@ func (c *Coordinator) Verify(now int64, a Addition, done func(has func(topic str
 
 // Join does what a partition's leader asks for; see Join.
 func (c *Coordinator) Join(now int64, j Join, done func(*kerr.Error)) {
-	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, []Topic{{j.Topic, []int32{j.Partition}}}}
+	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, []Topic{{j.Topic, []int32{j.Partition}}}, j.Shard}
 	if !j.VerifyOnly {
 		c.Add(now, a, done)
 		return
@@ -116,7 +122,7 @@ func (c *Coordinator) Join(now int64, j Join, done func(*kerr.Error)) {
 
 // JoinAll does what the leaders of several partitions ask for; see Joins.
 func (c *Coordinator) JoinAll(now int64, j Joins, done func(*kerr.Error)) {
-	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, nil}
+	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, nil, j.Shard}
 	for _, name := range slices.Sorted(maps.Keys(j.Topics)) {
 		a.Topics = append(a.Topics, Topic{name, j.Topics[name]})
 	}

@@ -13,7 +13,7 @@ func TestOnlyOwnMarkersEndATransaction(t *testing.T) {
 	s := newScript()
 	s.init("a", None, None, 60_000, 4)
 	s.settle()
-	s.core.Add(s.now, Addition{"a", 1, 0, 0, []Topic{{"t", []int32{0}}}}, func(err *kerr.Error) { s.say("add %s", name(err)) })
+	s.core.Add(s.now, Addition{"a", 1, 0, 0, []Topic{{"t", []int32{0}}}, 0}, func(err *kerr.Error) { s.say("add %s", name(err)) })
 	s.settle()
 	s.end("a", 1, 0, true, 4)
 	s.settle()
@@ -29,4 +29,39 @@ func TestOnlyOwnMarkersEndATransaction(t *testing.T) {
 	if is := s.core.Describe("a").State; is != "CompleteCommit" {
 		t.Fatalf("it is in state %s after its markers are written", is)
 	}
+}
+
+// Whoever ends a transaction is told the newest shard of its topics, also of one that was made again
+// since it was added. The next transaction begins without.
+func TestAnEndingTellsTheNewestShard(t *testing.T) {
+	s := newScript()
+	s.init("a", None, None, 60_000, 4)
+	join := func(shard uint64, verify bool) {
+		s.settle()
+		s.core.Join(s.now, Join{"a", 1, 0, "t", 0, verify, shard}, func(err *kerr.Error) {
+			if err != nil {
+				t.Error(err)
+			}
+		})
+		s.settle()
+	}
+	ends := func(want uint64) {
+		t.Helper()
+		s.end("a", 1, 0, true, 4)
+		s.settle()
+		s.restart()
+		s.settle()
+		if got := s.endings[len(s.endings)-1].Shard; got != want {
+			t.Errorf("shard %d, want %d", got, want)
+		}
+		s.marked()
+	}
+	for _, verify := range []bool{false, true} {
+		join(300, false)
+		join(400, verify)
+		join(350, verify)
+		ends(400)
+	}
+	join(300, false)
+	ends(300)
 }

@@ -38,7 +38,8 @@ type entry struct {
 	updated  int64 // ms since the epoch, as started
 	started  int64 // None before the first transaction
 	topics   []Topic
-	unused   bool // it never had a transaction
+	shard    uint64 // the newest of the topics, as Addition.Shard; 0 without a transaction
+	unused   bool   // it never had a transaction
 }
 
 // Topic are partitions of one topic, in order.
@@ -61,6 +62,10 @@ const lastEpochTag = 1000
 // transaction. Of one that was taken once the rest of the entry says so. A build that does not know
 // it leaves it out when it writes the id again, which then is taken for one that had a transaction.
 const unusedTag = 1001
+
+// shardTag is a third. Without it, as after a build that does not know it, markers go to the topics
+// that the coordinator's node knows by those names.
+const shardTag = 1002
 
 // untouched reports whether an entry is what the first producer of an id is given.
 func (e *entry) untouched() bool { return e.state == empty && e.epoch == 0 && e.previous == None }
@@ -86,6 +91,9 @@ func (e *entry) record(id string) coordination.Record {
 	}
 	if e.unused && !e.untouched() {
 		v.UnknownTags.Set(unusedTag, nil)
+	}
+	if e.shard != 0 {
+		v.UnknownTags.Set(shardTag, binary.BigEndian.AppendUint64(nil, e.shard))
 	}
 	if e.state != empty {
 		v.Topics = make([]kmsg.TxnMetadataValueTopic, len(e.topics))
@@ -142,6 +150,9 @@ func readEntry(b []byte) (*entry, error) {
 	v.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == lastEpochTag && len(b) == 2 {
 			e.last = int16(binary.BigEndian.Uint16(b))
+		}
+		if tag == shardTag && len(b) == 8 {
+			e.shard = binary.BigEndian.Uint64(b)
 		}
 		e.unused = e.unused || tag == unusedTag
 	})

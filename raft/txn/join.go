@@ -17,6 +17,8 @@ type Join struct {
 	// VerifyOnly is for requests of version 1 of transactions, whose clients add partitions themselves
 	// (KIP-890 part 1).
 	VerifyOnly bool `json:",omitempty"`
+	// Shard is that of the topic's first partition; see Addition. An earlier build does not say it.
+	Shard uint64 `json:",omitempty"`
 }
 
 // Joins asks for several partitions to become part of the producer's transaction, all or none; the
@@ -26,4 +28,5 @@ type Joins struct {
 	ProducerID      int64
 	ProducerEpoch   int16
 	Topics          map[string][]int32
+	Shard           uint64 `json:",omitempty"` // the newest of theirs; see Addition
 }

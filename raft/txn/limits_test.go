@@ -26,7 +26,7 @@ func TestATransactionHasSoManyPartitions(t *testing.T) {
 		{0, Topic{"u", all[:1]}, kerr.InvalidTxnState},
 	} {
 		told := false
-		s.core.Add(s.now, Addition{"a", 1, 0, test.version, []Topic{test.topic}}, func(err *kerr.Error) {
+		s.core.Add(s.now, Addition{"a", 1, 0, test.version, []Topic{test.topic}, 0}, func(err *kerr.Error) {
 			if told = true; err != test.want {
 				t.Errorf("%d partitions of %s: %v, want %v", len(test.topic.Partitions), test.topic.Name, err, test.want)
 			}
@@ -62,7 +62,7 @@ func (s *script) used(id string) {
 	if t == nil {
 		return
 	}
-	s.core.Add(s.now, Addition{id, t.producer, t.epoch, 2, []Topic{{"t", []int32{0}}}}, func(*kerr.Error) {})
+	s.core.Add(s.now, Addition{id, t.producer, t.epoch, 2, []Topic{{"t", []int32{0}}}, 0}, func(*kerr.Error) {})
 	s.settle()
 	s.end(id, t.producer, t.epoch, true, 5)
 	s.settle()
@@ -156,7 +156,7 @@ func (s *script) widens(id string, partitions int) (told *kerr.Error) {
 		all[i] = int32(i)
 	}
 	t := s.core.ids[id]
-	s.core.Add(s.now, Addition{id, t.producer, t.epoch, 2, []Topic{{"t", all}}}, func(err *kerr.Error) { told = err })
+	s.core.Add(s.now, Addition{id, t.producer, t.epoch, 2, []Topic{{"t", all}}, 0}, func(err *kerr.Error) { told = err })
 	s.settle()
 	return told
 }

@@ -137,7 +137,7 @@ func (w *world) add(c *client) {
 		c.txn, c.added = w.txns, false
 	}
 	txn := c.txn
-	a := Addition{c.id, c.is.producer, c.is.epoch, 0, []Topic{{"t", []int32{c.txn}}}}
+	a := Addition{c.id, c.is.producer, c.is.epoch, 0, []Topic{{"t", []int32{c.txn}}}, 0}
 	if c.rises {
 		a.Version = 2
 	}

@@ -147,10 +147,10 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		if a.number("version", 2) == 1 {
 			version = 0
 		}
-		s.core.Add(s.now, Addition{id, producer, epoch, version, a.topics()}, func(err *kerr.Error) { s.say("add %s", name(err)) })
+		s.core.Add(s.now, Addition{id, producer, epoch, version, a.topics(), 0}, func(err *kerr.Error) { s.say("add %s", name(err)) })
 	case "verify":
 		topic := a.topics()[0]
-		s.core.Join(s.now, Join{id, producer, epoch, topic.Name, topic.Partitions[0], true}, func(err *kerr.Error) { s.say("verify %s", name(err)) })
+		s.core.Join(s.now, Join{id, producer, epoch, topic.Name, topic.Partitions[0], true, 0}, func(err *kerr.Error) { s.say("verify %s", name(err)) })
 	case "commit", "abort":
 		s.end(id, producer, epoch, d.Cmd == "commit", int16(a.number("version", 5)))
 	case "marked":

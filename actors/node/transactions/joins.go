@@ -70,6 +70,7 @@ func together(all []joining) txn.Joins {
 	out := txn.Joins{TransactionalID: j.TransactionalID, ProducerID: j.ProducerID, ProducerEpoch: j.ProducerEpoch, Topics: map[string][]int32{}}
 	for _, j := range all {
 		out.Topics[j.Topic] = append(out.Topics[j.Topic], j.Partition)
+		out.Shard = max(out.Shard, j.Shard)
 	}
 	return out
 }

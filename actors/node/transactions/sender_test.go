@@ -246,3 +246,27 @@ func TestMarkersOfFarMajorities(t *testing.T) {
 		w.await(t)
 	}
 }
+
+// An image that is older than a topic may have a deleted one of its name.
+func TestMarkersWaitForAnImageWithTheirTopics(t *testing.T) {
+	var asked, looked atomic.Int32
+	w := sending(t, 1, func(storage.ShardID) api.Leadership { return api.Leadership{Known: true, Node: 1} },
+		func(string) (int16, error) { asked.Add(1); return 0, nil })
+	w.ours = func(*ending) bool {
+		if looked.Add(1) == 3 {
+			if asked.Load() > 0 {
+				t.Error("the marker was sent by the old image")
+			}
+			newer := *w.here.Image()
+			newer.NextShard = 8
+			w.here.SetImage(&newer)
+		}
+		return true
+	}
+	e := transaction(1, 0)
+	e.Shard = 7
+	w.end(e)
+	if w.await(t); looked.Load() < 3 || asked.Load() != 1 {
+		t.Errorf("sent %d times, after %d looks", asked.Load(), looked.Load())
+	}
+}
