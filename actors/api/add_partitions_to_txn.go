@@ -151,7 +151,8 @@ func (c *Call) addAllowed(a txn.Addition, verify bool, done func(outcomes)) {
 		to = Transactional{err: errNoTransactions}
 	}
 	for _, t := range a.Topics { // or the first batch for each would have to wait for another write
-		a.Shard = max(a.Shard, firstShard(image.Topics[t.Name]))
+		topic, _ := topicNamed(image, t.Name)
+		a.Shard = max(a.Shard, firstShard(topic))
 	}
 	to.Do(func(now int64, core *txn.Coordinator) {
 		if !verify {

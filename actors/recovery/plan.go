@@ -187,8 +187,8 @@ func plan(image *metadata.Image, lost []metadata.NodeID, left []Survivor, late f
 			step.Lost = append(step.Lost, r)
 		}
 	}
-	// Terms of those who are lost are known elsewhere: to nodes, which believe the latest leader, and to
-	// partitions, which take no marker of a coordinator before the latest.
+	// Terms of those who are lost are known elsewhere: to nodes, which believe the latest leader,
+	// and to partitions, which take no marker of a coordinator before the latest.
 	for _, s := range left {
 		step.Term = max(step.Term, s.Term+storage.TermsApart, s.LastTerm+storage.TermsApart)
 	}

@@ -15,7 +15,7 @@ type Addition struct {
 	// Version of transactions: 2 if the partitions' leader asks, 0 if the producer does.
 	Version int16
 	Topics  []Topic
-	// Shard is the newest among those of the topics' first partitions, 0 if it is not known. Shards are
+	// Shard is the newest among those of the topics' first partitions, 0 if not known. Shards are
 	// numbered as they are made: who knows this one takes no name for that of a deleted topic.
 	Shard uint64
 }

@@ -31,8 +31,8 @@ func TestOnlyOwnMarkersEndATransaction(t *testing.T) {
 	}
 }
 
-// Whoever ends a transaction is told the newest shard of its topics, also of one that was made again
-// since it was added. The next transaction begins without.
+// Whoever ends a transaction is told the newest shard of its topics, also of one that was made
+// again since it was added. The next transaction begins without.
 func TestAnEndingTellsTheNewestShard(t *testing.T) {
 	s := newScript()
 	s.init("a", None, None, 60_000, 4)
