@@ -27,7 +27,7 @@ func (m *EndTransaction) stage(c *records) {
 		return
 	}
 	c.joins.ended(m.Marker, m.Version)
-	until, err := c.machine.StageMarker(m.Marker, m.Version, c.now())
+	until, err := c.machine.StageMarker(m.Marker, m.Version, c.producers.forAll(), c.now())
 	switch {
 	case err == nil && until <= c.machine.HighWatermark():
 		c.checks.add(func() { m.Done(nil) }, m.refuse)

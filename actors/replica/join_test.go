@@ -167,8 +167,8 @@ func TestMarkersThatAreNotWritten(t *testing.T) {
 	if n.ref.Send(end); got == nil || got.Kafka != kerr.NotLeaderForPartition || n.ref.View().HighWatermark != 1 {
 		t.Fatalf("one to another leadership: %v", got)
 	}
-	for _, producer := range []int64{1, 1, 2} {
-		if err := n.end(producer, 0, false); err != nil {
+	for _, producer := range []int64{1, 1, 2} { // the one that is not known here is of version 2
+		if err := n.end(producer, int16(producer-1), false); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -67,14 +67,19 @@ func (p *Producers) limit() int {
 	return int(min(max(p.most-p.held.Load(), leastProducers), partition.MostProducers))
 }
 
+// forAll is the part of the limit that anybody's producers may take.
+func (p *Producers) forAll() int {
+	limit := p.limit()
+	return limit - limit/othersShare
+}
+
 // stage stages a client's records. Only where there is no room but what is for others does it
 // matter whose they are.
 func (p *Producers) stage(to *partition.Partition, m *Records, o partition.StageOptions, s *share, now func() int64) (partition.Staged, *protocol.Error) {
-	limit := p.limit()
-	o.Producers = limit - limit/othersShare
+	o.Producers = p.forAll()
 	at, err := to.Stage(m.Batches, o)
 	if err == partition.ErrCrowded && !p.greedy(m.From, now()) {
-		o.Producers = s.others(to.Producers(), limit, now())
+		o.Producers = s.others(to.Producers(), p.limit(), now())
 		if at, err = to.Stage(m.Batches, o); at.New {
 			s.late++
 		}

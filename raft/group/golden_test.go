@@ -88,6 +88,7 @@ var written = map[string]string{
 	"static_metadata":      "2e1f223f9f91d351",
 	"static_waiting":       "093dc6ce70953264",
 	"transactions":         "f020215ec1f0f6b8",
+	"transactions_late":    "42c5c135206f0735",
 	"transactions_members": "4d7b78701715e270",
 	"trusted":              "1166c0ca0e569b16",
 	"trusted_upgrade":      "db5e59d08b92fe03",

@@ -36,11 +36,11 @@ type sequences struct {
 func (s sequences) next() int64 { return s.base + int64((s.last-s.first)&0x7fffffff) + 1 }
 
 // with returns the producer as it is after a batch that brings the log's largest timestamp to
-// logTime. nil is a producer that is not known. A marker makes none known, and has one forgotten of
-// which there are no numbers: whoever of it comes next asks the coordinator in any case. Those are
-// the producers that commit offsets in transactions, who may be many.
+// logTime. nil is a producer that is not known. A marker that ends a transaction has one forgotten
+// of which there are no numbers. Those are the producers that commit offsets in transactions, who
+// may be many, and whom the coordinator of groups remembers.
 func (p *producer) with(b batch.Batch, logTime int64) *producer {
-	if b.Control() && !p.numbered() {
+	if b.Control() && !p.numbered() && p.transaction() != noTransaction {
 		return nil
 	}
 	next := &producer{epoch: b.ProducerEpoch(), coordinator: -1, heard: min(logTime, silenceBase-1), open: noTransaction}

@@ -15,13 +15,14 @@ const bumped = 2
 // that of transactions by which its producer works (KIP-1228). It returns the high watermark at
 // which the marker is committed.
 //
-// Where the newest transaction is over by this very marker, or the producer is not known, nothing
-// is to be written. That may be committed already, as far as a replica knows that leads for sure.
-// Any other marker is taken without an open transaction, too, so that no older one ends the next.
+// Where the newest transaction is over by this very marker nothing is to be written. That may be
+// committed already, as far as a replica knows that leads for sure. Any other marker is taken
+// without an open transaction, too, so that no older one ends the next. For a producer that is not
+// known that is needed by version 1 only, and done while fewer than most are remembered (0: any).
 //
 // Refused with INVALID_PRODUCER_EPOCH or TRANSACTION_COORDINATOR_FENCED it is old: what it would
 // end has ended.
-func (p *Partition) StageMarker(m batch.Marker, version int8, now int64) (until int64, _ *protocol.Error) {
+func (p *Partition) StageMarker(m batch.Marker, version int8, most int, now int64) (until int64, _ *protocol.Error) {
 	if p.staged == nil {
 		return 0, errNotLeading
 	}
@@ -29,7 +30,8 @@ func (p *Partition) StageMarker(m batch.Marker, version int8, now int64) (until 
 	if err := known.ends(m, version); err != nil {
 		return 0, err
 	}
-	if known == nil || known.ended(m) {
+	crowded := most > 0 && len(p.producers)+len(p.staged.producers) >= most
+	if known == nil && (version >= bumped || crowded) || known != nil && known.ended(m) {
 		return p.staged.producers[m.ProducerID].next, nil
 	}
 	return p.staged.add(m.Batch(now), 1, StageOptions{AppendTime: -1}, p).Until, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -18,7 +19,7 @@ func in(producer int64, epoch int16, seq int32) sent {
 // end commits or aborts a transaction by a marker.
 func (s *solo) end(producer int64, epoch int16, commit bool) (until int64) {
 	s.t.Helper()
-	until, err := s.p.StageMarker(batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: 4, Commit: commit}, 0, 10)
+	until, err := s.p.StageMarker(batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: 4, Commit: commit}, 0, 0, 10)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -88,7 +89,7 @@ func TestMarkersThatAreOld(t *testing.T) {
 			}
 			s.bring(where)
 			test.marker.ProducerID = id
-			_, err := s.p.StageMarker(test.marker, test.version, 0)
+			_, err := s.p.StageMarker(test.marker, test.version, 0, 0)
 			if (err == nil) != (test.want == nil) || err != nil && err.Kafka != test.want {
 				t.Errorf("%s, %s: %v, want %v", name, where, err, test.want)
 			}
@@ -102,7 +103,7 @@ func TestAMarkerIsWrittenOnce(t *testing.T) {
 	s.commit(in(7, 0, 0))
 	m := batch.Marker{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 4}
 	for _, where := range []string{"staged", "in the log", "committed", "restored"} {
-		until, err := s.p.StageMarker(m, 2, 0)
+		until, err := s.p.StageMarker(m, 2, 0, 0)
 		applied := where == "committed" || where == "restored"
 		if err != nil || until != 2 && !(applied && until <= s.p.HighWatermark()) {
 			t.Fatalf("%s: it is committed at %d: %v", where, until, err)
@@ -113,29 +114,60 @@ func TestAMarkerIsWrittenOnce(t *testing.T) {
 		}
 	}
 	m.ProducerID = 8
-	if until, err := s.p.StageMarker(m, 2, 0); err != nil || until != 0 {
+	if until, err := s.p.StageMarker(m, 2, 0, 0); err != nil || until != 0 {
 		t.Fatalf("one for nobody is committed at %d: %v", until, err)
 	}
 }
 
-// A producer may be forgotten while a marker for it is on its way: the leader has to forget it,
-// too.
+// A producer may be forgotten while a marker for it is on its way: the leader has to know no more
+// of it than the others.
 func TestAMarkerForAProducerThatIsForgotten(t *testing.T) {
 	s := newSolo(t, Limits{})
 	s.commit(in(7, 0, 0))
 	s.end(7, 0, true)
 	s.read(10_000, 1000)
 	s.p.StageClock(20_000, 1000)
-	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 7, ProducerEpoch: 1}, 2, 0); err == nil {
+	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 7, ProducerEpoch: 1}, 2, 0, 0); err == nil {
 		t.Fatal("the marker is of an older coordinator")
 	}
-	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 5}, 2, 0); err != nil {
+	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 5}, 2, 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	s.propose()
 	s.apply()
-	if s.p.Producers() != 0 || s.p.producer(7) != nil {
-		t.Fatalf("%d producers, and the leader knows %+v", s.p.Producers(), s.p.producer(7))
+	if known := s.p.producer(7); known != s.p.producers[7] || known.numbered() || len(s.p.staged.producers) != 0 {
+		t.Fatalf("the log says %+v, and the leader knows %+v", s.p.producers[7], known)
+	}
+}
+
+// By version 1 a transaction has the partition and no batch in it. The marker of its first
+// coordinator comes after that of the second, and in the middle of the next transaction.
+func TestAnEarlierCoordinatorEndsNoLaterTransaction(t *testing.T) {
+	s := newSolo(t, Limits{})
+	mark := func(coordinator int32, commit bool) *protocol.Error {
+		_, err := s.p.StageMarker(batch.Marker{ProducerID: 7, CoordinatorEpoch: coordinator, Commit: commit}, 0, 0, 0)
+		s.propose()
+		s.apply()
+		return err
+	}
+	first := mark(6, false)
+	s.commit(in(7, 0, 0))
+	late := mark(5, false)
+	if next := mark(6, true); first != nil || late == nil || next != nil || len(s.p.Aborted()) > 0 || s.p.OpenTransactions() > 0 {
+		t.Fatalf("the markers are told %v, %v and %v; aborted: %+v", first, late, next, s.p.Aborted())
+	}
+}
+
+func TestMarkersFillNoPartitionWithProducers(t *testing.T) {
+	s := newSolo(t, Limits{})
+	for id := range int64(10) {
+		if _, err := s.p.StageMarker(batch.Marker{ProducerID: id}, 0, 4, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.propose()
+	if s.apply(); s.p.Producers() != 4 {
+		t.Fatalf("%d producers are remembered", s.p.Producers())
 	}
 }
 

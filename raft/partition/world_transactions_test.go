@@ -55,7 +55,7 @@ func (h *host) stage(s sent, version int8) (Staged, *protocol.Error) {
 	if s.marker == nil {
 		return h.p.Stage(s.batch(), StageOptions{AppendTime: -1})
 	}
-	until, err := h.p.StageMarker(*s.marker, version, s.time)
+	until, err := h.p.StageMarker(*s.marker, version, 0, s.time)
 	return Staged{BaseOffset: until - 1, Until: until}, err
 }
 

@@ -14,7 +14,7 @@ func (c *Groups) Open(producer int64) bool {
 }
 
 // EndTransaction ends a producer's transaction in this partition: its offsets count, or are gone.
-// Where nothing is open there is nothing to do, which is no error: the coordinator says so until it
+// Where nothing is open nothing is ended, which is no error: the coordinator says so until it
 // is heard, and may have been. From version 2 of transactions on a marker has the epoch after that
 // of its transaction, so that one that comes late does not end the next. done is told once all of
 // it is committed, or why not.
@@ -36,16 +36,31 @@ func (c *Groups) endTransaction(m batch.Marker, version int8) *kerr.Error {
 		return kerr.InvalidProducerEpoch
 	}
 	c.overtake(m, version)
-	if !open {
+	var touched []string
+	if open {
+		touched = p.touched()
+	} else if !c.fences(p, m, version) {
 		return nil
 	}
-	touched := p.touched()
 	by := coordination.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch, Transactional: true, Control: true}
 	if err := c.writer.WriteBy(by, markersKey, []coordination.Record{markerRecord(m)}); err != nil {
 		return err
 	}
 	c.Concerns(touched...)
 	return nil
+}
+
+// fences reports whether a marker that ends nothing is written all the same. By version 1 only its
+// coordinator's epoch keeps a late one of the coordinator before from ending the next transaction.
+// p may be nil.
+func (c *Groups) fences(p *producer, m batch.Marker, version int8) bool {
+	switch {
+	case version >= 2:
+		return false
+	case p == nil:
+		return len(c.producers) < mostProducers && c.memory.Room(producerOverhead)
+	}
+	return m.CoordinatorEpoch > p.coordinator
 }
 
 // markersKey is what markers are written about: no group has this id.
@@ -78,12 +93,9 @@ func (m *markerChange) Record() coordination.Record { return markerRecord(m.Mark
 
 // Apply implements coordination.Change.
 func (m *markerChange) Apply() {
-	p := m.in.producers[m.ProducerID]
-	if p == nil {
-		return // what it ended is compacted away
-	}
+	p := m.in.producer(m.ProducerID)
 	for _, id := range p.touched() {
 		m.in.Changed(id, true, func(g *Group) { g.end(m.ProducerID, m.Commit) })
 	}
-	p.epoch, p.coordinator, p.groups = m.ProducerEpoch, m.CoordinatorEpoch, nil
+	p.epoch, p.coordinator, p.groups, p.idle = m.ProducerEpoch, m.CoordinatorEpoch, nil, 0
 }

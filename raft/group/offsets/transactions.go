@@ -38,17 +38,23 @@ func (t *transactions) place() int64 {
 	return t.written
 }
 
-// opened returns a producer with an open transaction of the epoch.
-func (c *Groups) opened(by coordination.Producer) *producer {
-	p := c.producers[by.ID]
+// producer returns one that is remembered from now on.
+func (c *Groups) producer(id int64) *producer {
+	p := c.producers[id]
 	if p == nil {
 		if c.producers == nil {
 			c.producers = make(map[int64]*producer)
 		}
 		p = &producer{coordinator: -1}
-		c.producers[by.ID] = p
+		c.producers[id] = p
 		c.memory.Charge(producerOverhead)
 	}
+	return p
+}
+
+// opened returns a producer with an open transaction of the epoch.
+func (c *Groups) opened(by coordination.Producer) *producer {
+	p := c.producer(by.ID)
 	if p.groups == nil {
 		p.groups = make(map[string]struct{})
 	}
