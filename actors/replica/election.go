@@ -21,6 +21,8 @@ type eager struct {
 	votes int // since others were asked for their votes
 	no    int // how many have refused theirs
 	gone  int // how many voters are known to be away
+
+	tied uint64 // the last term in which it stood together with a replica of a lower id
 }
 
 // nobody is no node.
@@ -84,6 +86,9 @@ func (a *Actor) lookForLeader() {
 
 // hear takes note of another replica's part in an election.
 func (a *Actor) hear(m *raftpb.Message) {
+	if a.eager.on && a.rival(m) {
+		a.giveWay(m)
+	}
 	switch e := &a.eager; {
 	case !e.on:
 	case m.GetType() == raftpb.MsgVoteResp && m.GetReject() && m.GetTerm() == a.status.Term:
@@ -95,6 +100,26 @@ func (a *Actor) hear(m *raftpb.Message) {
 	case (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && a.replica.Matched(m):
 		e.wait = max(e.wait, patience+e.behind()) // it can win
 	}
+}
+
+// rival reports whether a message asks for votes in the term in which this replica stands itself.
+func (a *Actor) rival(m *raftpb.Message) bool {
+	return m.GetType() == raftpb.MsgVote && a.replica.Voting() && m.GetTerm() == a.replica.Status().Term
+}
+
+// giveWay puts this replica behind all others if it stands together with one of a lower id, and not
+// for the first time. Ranks come from what each node knows, so two may have the same: they would
+// split every vote, and always try again before raft's own timer, which has chance in it, parts
+// them. Ids are the same for everybody.
+func (a *Actor) giveWay(request *raftpb.Message) {
+	e, term := &a.eager, request.GetTerm()
+	if request.GetFrom() > uint64(a.ref.Replica) {
+		return
+	}
+	if e.tied != 0 && e.tied != term {
+		e.rank += len(a.members)
+	}
+	e.tied = term
 }
 
 // seek begins to look for a leader. skip is a node whose replicas are known to be down.
