@@ -12,8 +12,10 @@
 //   - There is an actor only while its replica is here, and a member that reads the partition or
 //     has still to report on records of it. Whoever comes after that finds the state as it is
 //     kept, not as an actor remembers it.
-//   - A Take is answered at once, with nothing while the state is not known: no partition that
-//     does not answer holds up what others have.
+//   - A Take that gets nothing is answered at once, also while the state is not known: no state
+//     that does not answer holds up what other partitions have.
+//   - A Take that gets records is answered when a majority has said since that the replica leads,
+//     or refused when it steps down: nobody gets what was done with at the next leader.
 //   - A Report is answered once what it says is durable, or with an error if that is not known:
 //     then the actor forgets everything, and reads the state again before it hands out more.
 //   - A Report that came before the time of its records was up counts, however late its turn is.

@@ -18,10 +18,11 @@ func TestALateTurnTakesReportsThatCameInTime(t *testing.T) {
 	d.produce(3)
 	d.admit("a")
 	d.admit("b")
+	d.is("a takes", d.take("a", 3), acquired(0, 2, 1))
 	held, free := make(chan struct{}), make(chan struct{})
 	d.Take(d.at, &Take{Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 3, Done: func(Taken) {
 		close(held)
-		<-free // the actor is held up
+		<-free // the actor is held up: it answers by itself that there is nothing
 	}})
 	<-held
 	says := func(v delivery.Verdict, offset int64) <-chan *protocol.Error {

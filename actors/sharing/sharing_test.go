@@ -50,6 +50,7 @@ type desk struct {
 	keeps   actors.Turn // who has the core
 	failing atomic.Bool // nothing is kept
 	crowded atomic.Bool // there is no memory for what states grow by
+	deposed atomic.Bool // no majority says that the replica leads, which has not heard of it
 	lock    int64
 	ago     time.Duration      // where the group begins; 0: with the log
 	letters chan letters.Order // what was ordered
@@ -89,7 +90,13 @@ func open(t *testing.T) *desk {
 		if err != nil {
 			return nil, err
 		}
-		return address.Send, nil
+		return func(m any) {
+			if c, ok := m.(*replica.Confirm); ok && d.deposed.Load() {
+				c.Unanswered()
+				return
+			}
+			address.Send(m)
+		}, nil
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -119,9 +119,8 @@ func (t *Take) run(now int64, p *actor) {
 			return
 		}
 		if !more || len(out.Acquired) > 0 {
-			p.host.handedOut(out.Acquired)
 			p.traces.acquired(now, t, v, &out)
-			t.Done(out)
+			p.hand(t, out)
 			return
 		}
 	}
