@@ -24,7 +24,8 @@ import (
 //	1  whether a description of the topology is wanted (KIP-1331)
 
 // streamsGroupHeartbeat keeps a member of a Kafka Streams application in its group and tells it its
-// tasks (KIP-1071). Topics of the application that are missing are made before it is answered.
+// tasks (KIP-1071). Topics of the application that are missing are made before it is answered,
+// if its client has sent the topology that names them.
 func streamsGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
 	request := c.Body.(*kmsg.StreamsGroupHeartbeatRequest)
 	refuse := func(err *protocol.Error) {
@@ -85,6 +86,7 @@ func streamsSurroundings(c *Call, seen *coordinator.TopicsSeen, id string) strea
 			SessionTimeoutMS:    GroupSetting(c.Cluster, id, "streams.session.timeout.ms"),
 			HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "streams.heartbeat.interval.ms"),
 		},
+		Principal:     c.Principal().String(),
 		Standbys:      int(GroupSetting(c.Cluster, id, "streams.num.standby.replicas")),
 		Tags:          settings.List(groupWord(c.Cluster, id, settings.RackTags)),
 		TaskOffsetsMS: int32(GroupSetting(c.Cluster, id, "streams.task.offset.interval.ms")),

@@ -332,3 +332,36 @@ func TestOffsetsOutliveTheLastMember(t *testing.T) {
 		}
 	}
 }
+
+// The next coordinator does not know who has sent the topology. Where topics are missing it has a
+// member join again, once; where none are, members go on.
+func TestTheNextCoordinatorAsksWhoHasTheTopology(t *testing.T) {
+	s, epoch := newScript(), int32(0)
+	s.sizes["in"], s.sizes["between"], s.sizes["state"] = 2, 0, 0
+	beat := func(want error, missing bool) (topics []kmsg.TopicInfo) {
+		t.Helper()
+		r := joinsStreams("a")
+		if r.MemberEpoch = epoch; epoch != member.Joins {
+			r.Topology = nil
+		}
+		around := streams.Surroundings{Surroundings: s.surroundings()}
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, around, func(out *kmsg.StreamsGroupHeartbeatResponse, toMake []kmsg.TopicInfo) {
+			if err := kerr.ErrorForCode(out.ErrorCode); err != want || (len(toMake) > 0) != missing {
+				t.Errorf("in epoch %d it is told %v, and to make %v", epoch, err, toMake)
+			}
+			epoch, topics = out.MemberEpoch, toMake
+		})
+		s.settle()
+		return topics
+	}
+	beat(nil, true)
+	s.restart()
+	beat(kerr.FencedMemberEpoch, false)
+	beat(nil, true)
+	for _, topic := range beat(nil, true) {
+		s.sizes[topic.Topic] = int(topic.NumPartitions)
+	}
+	s.version++
+	s.restart()
+	beat(nil, false)
+}

@@ -18,6 +18,7 @@ func (g *group) Learn(of string, v member.Value) {
 	case *shape:
 		g.Lose(g.Key(topologyType, ""))
 		g.shape, g.description, g.reads = v.Topology, v.description, topology.Readers(v.Topology)
+		g.digest = digestOf(g.shape)
 		g.Settle(topology.Size(g.shape) + topology.DescriptionSize(g.description))
 	case *workTarget:
 		g.Lose(g.Key(targetType, of))

@@ -17,6 +17,8 @@ import (
 // Surroundings are what a streams group has to know beside what it holds itself.
 type Surroundings struct {
 	member.Surroundings
+	// Principal is who the client is.
+	Principal string
 	// Standbys is how many copies of a task's state are kept beside it, by the group's own settings,
 	// or else the node's.
 	Standbys int
@@ -30,7 +32,8 @@ type Surroundings struct {
 }
 
 // Reply answers a heartbeat, and tells which topics of the application are missing and to be
-// made: -1 replicas are for the cluster to choose.
+// made with the rights of its client, which has named them itself: -1 replicas are for the cluster
+// to choose.
 type Reply func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo)
 
 // Heartbeat takes a StreamsGroupHeartbeat request (KIP-1071): it is how members join, say
@@ -44,28 +47,30 @@ func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.StreamsGroup
 	var missing []kmsg.TopicInfo
 	answer := func(out kmsg.Response) { reply(out.(*kmsg.StreamsGroupHeartbeatResponse), missing) }
 	c.all.Answer(r.Group, answer, refuse, func() (kmsg.Response, *protocol.Error) {
-		out, err := c.beat(now, client, r, around)
-		if g := c.group(r.Group); g != nil && err == nil && r.MemberEpoch >= 0 {
-			missing = g.plan.Missing
+		out, makes, err := c.beat(now, client, r, around)
+		if makes {
+			missing = c.group(r.Group).plan.Missing
 		}
 		return out, err
 	})
 }
 
-func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, around Surroundings) (*kmsg.StreamsGroupHeartbeatResponse, *protocol.Error) {
+// beat answers a heartbeat, and reports whether missing topics are to be made for it.
+func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, around Surroundings) (out *kmsg.StreamsGroupHeartbeatResponse, makes bool, err *protocol.Error) {
 	if err := refused(r); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	g, err := c.groupFor(now, r)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if r.MemberEpoch < 0 {
-		return g.left(now, r)
+		out, err = g.left(now, r)
+		return out, false, err
 	}
 	m, joined, err := g.welcome(r)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	says := workOf(r)
 	g.there(now, m, says, around.SessionTimeoutMS)
@@ -78,13 +83,16 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 	had := m.working
 	said := m.streamer.heard(client.Cut(), r)
 	if err := g.note(m, said, joined, r.Topology, around); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	m = g.members[m.id]
 	m.Seen(now, around.SessionTimeoutMS)
+	if makes, err = g.makes(m, r.Topology, around.Principal, client.Host); err != nil {
+		return nil, false, err
+	}
 	g.listen(m, r)
 	if err := g.advance(now, m, says, around); err != nil {
-		return nil, &protocol.Error{Kafka: err}
+		return nil, false, &protocol.Error{Kafka: err}
 	}
 	m.Hear(now, g.Group, nil)
 	g.Renewed(coordination.Sooner(m.revokeBy, m.HeardBy))
@@ -93,9 +101,9 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 	}
 	// who says that it has something else does not know what became of its last request
 	full := r.MemberEpoch != m.epoch || !m.assigned.equal(had.assigned) || says != nil && !says.equal(m.assigned)
-	out := g.answer(r, m, around, full)
+	out = g.answer(r, m, around, full)
 	out.TopologyDescriptionRequired = r.Version >= 1 && g.asks(now, m)
-	return out, nil
+	return out, makes, nil
 }
 
 // advance has targets decided if it is time, and a member take its next step towards its own.

@@ -23,6 +23,7 @@ type group struct {
 	groupEpoch
 	targeted member.TargetEpoch
 	shape    *topology.Topology // nil before the first member
+	digest   digest             // of shape
 	reads    map[string]string  // the subtopology that reads a topic
 	// description is that of shape, nil until a member has sent one
 	description *topology.Description
@@ -52,7 +53,8 @@ type worker struct {
 	working
 	member.Session
 
-	revokeBy int64 // when it must have given up what it is to give up, 0 if nothing
+	revokeBy int64  // when it must have given up what it is to give up, 0 if nothing
+	sent     digest // the last topology of the group that it sent, and who did: see sentBy
 	states   []state
 	tells    voice
 }
