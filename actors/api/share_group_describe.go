@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/group"
+	"github.com/troupe-mq/troupe/raft/group/member"
 )
 
 // shareGroupDescribe describes share groups.
@@ -36,9 +37,14 @@ func shareGroupDescribe(c *Call) {
 	describeEach(c, request.GroupIDs, how, func(all []kmsg.ShareGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
 }
 
-// seesShared reports whether the client may know of all topics that a group's members read.
+// seesShared reports whether the client may know of all topics that a group's members read or have:
+// they have one until the next assignment after they have ceased to read it.
 func (c *Call) seesShared(g kmsg.ShareGroupDescribeResponseGroup) bool {
 	return !slices.ContainsFunc(g.Members, func(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
-		return slices.ContainsFunc(m.SubscribedTopicNames, func(name string) bool { return !c.decide(access.Describe, access.Topic, name) })
+		names := slices.Clone(m.SubscribedTopicNames)
+		for _, t := range m.Assignment.TopicPartitions {
+			names = append(names, t.Topic)
+		}
+		return slices.ContainsFunc(member.Sorted(names), func(name string) bool { return !c.decide(access.Describe, access.Topic, name) })
 	})
 }

@@ -46,11 +46,12 @@ func streamsGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
 	around := streamsSurroundings(c, seen, request.Group)
 	c.Group(request.Group, access.Read).Do(func(now int64, core *group.Coordinator) {
 		core.Streams.Heartbeat(now, c.client(), request, around, func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
-			if len(missing) == 0 {
+			if len(missing) == 0 && len(r.PartitionsByUserEndpoint) == 0 {
 				c.Answer(r)
 				return
 			}
 			c.Go(func() {
+				streams.HideEndpoints(request, r, around.Hidden)
 				if why := c.createMissing(missing); why != "" {
 					r.Status = append(r.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(topology.MissingInternalTopics), StatusDetail: why})
 				}
@@ -87,6 +88,7 @@ func streamsSurroundings(c *Call, seen *coordinator.TopicsSeen, id string) strea
 			HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "streams.heartbeat.interval.ms"),
 		},
 		Principal:     c.Principal().String(),
+		Hidden:        func(topic string) bool { return !c.may(access.Describe, access.Topic, topic) },
 		Standbys:      int(GroupSetting(c.Cluster, id, "streams.num.standby.replicas")),
 		Tags:          settings.List(groupWord(c.Cluster, id, settings.RackTags)),
 		TaskOffsetsMS: int32(GroupSetting(c.Cluster, id, "streams.task.offset.interval.ms")),
@@ -100,6 +102,9 @@ func streamsSurroundings(c *Call, seen *coordinator.TopicsSeen, id string) strea
 // createMissing creates topics that an application keeps for itself, and tells why some cannot be,
 // in words that Kafka Streams looks for.
 func (c *Call) createMissing(topics []kmsg.TopicInfo) (why string) {
+	if len(topics) == 0 {
+		return ""
+	}
 	ctx, cancel := c.timeout(autoCreateTimeoutMS)
 	defer cancel()
 	anyTopic := c.ClusterWide(access.Create) == nil

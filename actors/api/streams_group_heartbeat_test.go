@@ -11,11 +11,13 @@ import (
 	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/actors/server"
 	"github.com/troupe-mq/troupe/raft/group"
+	"github.com/troupe-mq/troupe/raft/group/member"
+	sharegroup "github.com/troupe-mq/troupe/raft/group/share"
 	"github.com/troupe-mq/troupe/raft/group/streams"
 	"github.com/troupe-mq/troupe/raft/group/topology"
 )
 
-// application is a cluster with one streams group, whose members are of several users.
+// application is a cluster with one group, whose members are of several users.
 type application struct {
 	*guarded
 	t     *testing.T
@@ -34,9 +36,17 @@ func (a *application) AllowsAny(access.Client, access.Operation, access.Kind) bo
 
 func newApplication(t *testing.T) *application {
 	a := &application{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}, t: t}
-	core := group.New(group.Config{Streams: streams.Config{MaxSize: 9}}, func() string { return "" })
+	config := group.Config{Streams: streams.Config{MaxSize: 9}, Share: sharegroup.Config{MaxSize: 9, AssignmentInterval: member.Every(1000)}}
+	core := group.New(config, func() string { return "" })
 	a.table = NewTable(a, &turns{coordinated: coordinated{core: core}}, nil, unshared{}, slog.New(slog.DiscardHandler))
 	return a
+}
+
+func (a *application) ask(from access.Client, r kmsg.Request) kmsg.Response {
+	p, by := server.NewPending(), &server.Connection{Closed: a.t.Context().Done(), Values: map[string]any{}}
+	a.table.Handle(&server.Request{Body: r, Client: sender(from.Host.String() + ":1"), From: from, Connection: by}, p)
+	<-p.Ready()
+	return p.Response()
 }
 
 // instance is a member of the application. As Kafka Streams it says its topology when it joins
@@ -47,6 +57,7 @@ type instance struct {
 	id    string
 	does  *topology.Topology
 	epoch int32
+	where int32 // the epoch of the endpoints that it knows
 }
 
 func (a *application) instance(from access.Client, id string, epoch int32, source string, changelogs ...string) *instance {
@@ -59,16 +70,15 @@ func (a *application) instance(from access.Client, id string, epoch int32, sourc
 
 func (i *instance) beat() *kmsg.StreamsGroupHeartbeatResponse {
 	i.of.t.Helper()
-	r, p := kmsg.NewPtrStreamsGroupHeartbeatRequest(), server.NewPending()
+	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	if r.Group, r.MemberID, r.MemberEpoch = "g", i.id, i.epoch; i.epoch == 0 {
 		r.Topology, r.RebalanceTimeoutMillis, r.ProcessID = i.does, 60_000, &i.id
 		r.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: i.id, Port: 1}
 	}
-	by := &server.Connection{Closed: i.of.t.Context().Done(), Values: map[string]any{}}
-	i.of.table.Handle(&server.Request{Body: r, Client: sender(i.from.Host.String() + ":1"), From: i.from, Connection: by}, p)
-	<-p.Ready()
-	out := p.Response().(*kmsg.StreamsGroupHeartbeatResponse)
+	r.EndpointInformationEpoch = i.where
+	out := i.of.ask(i.from, r).(*kmsg.StreamsGroupHeartbeatResponse)
+	i.where = out.EndpointInformationEpoch
 	if i.epoch = out.MemberEpoch; out.ErrorCode != 0 && out.ErrorCode != kerr.FencedMemberEpoch.Code {
 		i.of.t.Fatalf("%s is answered by %v", i.id, kerr.ErrorForCode(out.ErrorCode))
 	}

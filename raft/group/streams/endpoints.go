@@ -79,11 +79,16 @@ func found(at map[endpoint]*[2]byTopic) endpoints {
 		}
 		all = append(all, one)
 	}
+	return endpoints{fresh: true, epoch: epochOf(all), all: all}
+}
+
+// epochOf stands for what members are told of endpoints.
+func epochOf(all []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint) int32 {
 	if len(all) == 0 {
-		return endpoints{fresh: true, all: all}
+		return 0
 	}
 	told := kmsg.StreamsGroupHeartbeatResponse{PartitionsByUserEndpoint: all}
-	return endpoints{fresh: true, epoch: int32(crc32.ChecksumIEEE(told.AppendTo(nil)) & math.MaxInt32), all: all}
+	return int32(crc32.ChecksumIEEE(told.AppendTo(nil)) & math.MaxInt32)
 }
 
 func sortedNumbers(all []int32) []int32 {

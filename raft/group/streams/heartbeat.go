@@ -19,6 +19,8 @@ type Surroundings struct {
 	member.Surroundings
 	// Principal is who the client is.
 	Principal string
+	// Hidden reports whether the client may not know of a topic; nil if it may know of all.
+	Hidden func(topic string) bool
 	// Standbys is how many copies of a task's state are kept beside it, by the group's own settings,
 	// or else the node's.
 	Standbys int
@@ -33,7 +35,7 @@ type Surroundings struct {
 
 // Reply answers a heartbeat, and tells which topics of the application are missing and to be
 // made with the rights of its client, which has named them itself: -1 replicas are for the cluster
-// to choose.
+// to choose. The answer's endpoints are all of the group's: see HideEndpoints.
 type Reply func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo)
 
 // Heartbeat takes a StreamsGroupHeartbeat request (KIP-1071): it is how members join, say
@@ -74,12 +76,7 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 	}
 	says := workOf(r)
 	g.there(now, m, says, around.SessionTimeoutMS)
-	if delay := c.config.InitialDelay.Of(g.ID); len(g.members) == 0 && delay > 0 {
-		g.waits = now + delay
-	}
-	if now >= g.waits {
-		g.waits = 0
-	}
+	g.gather(now)
 	had := m.working
 	said := m.streamer.heard(client.Cut(), r)
 	if err := g.note(m, said, joined, r.Topology, around); err != nil {
@@ -104,6 +101,16 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 	out = g.answer(r, m, around, full)
 	out.TopologyDescriptionRequired = r.Version >= 1 && g.asks(now, m)
 	return out, makes, nil
+}
+
+// gather has a group that its first member comes to wait for more, until that time is over.
+func (g *group) gather(now int64) {
+	if delay := g.in.config.InitialDelay.Of(g.ID); len(g.members) == 0 && delay > 0 {
+		g.waits = now + delay
+	}
+	if now >= g.waits {
+		g.waits = 0
+	}
 }
 
 // advance has targets decided if it is time, and a member take its next step towards its own.
@@ -143,7 +150,7 @@ func (g *group) answer(r *kmsg.StreamsGroupHeartbeatRequest, m *worker, around S
 	}
 	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy = around.Warmups.Lag, int32(min(around.Warmups.Lag, math.MaxInt32))
 	out.TaskOffsetIntervalMillis = around.TaskOffsetsMS
-	out.Status = g.statuses(m, around.Tags)
+	out.Status = g.statuses(m, around)
 	if full {
 		out.ActiveTasks, out.StandbyTasks, out.WarmupTasks = m.assigned[active].wire(), m.assigned[standby].wire(), m.assigned[warmup].wire()
 	}
@@ -155,7 +162,7 @@ func (g *group) answer(r *kmsg.StreamsGroupHeartbeatRequest, m *worker, around S
 }
 
 // statuses tell a member what is with its group beside errors.
-func (g *group) statuses(m *worker, tags []string) (all []kmsg.StreamsGroupHeartbeatResponseStatus) {
+func (g *group) statuses(m *worker, around Surroundings) (all []kmsg.StreamsGroupHeartbeatResponseStatus) {
 	say := func(s topology.Status, detail string, args ...any) {
 		all = append(all, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(s), StatusDetail: fmt.Sprintf(detail, args...)})
 	}
@@ -163,12 +170,12 @@ func (g *group) statuses(m *worker, tags []string) (all []kmsg.StreamsGroupHeart
 		say(topology.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, g.shape.Epoch)
 	}
 	if !g.plan.Ready() {
-		say(g.plan.Status, "%s", g.plan.Detail)
+		say(g.plan.Status, "%s", g.unready(around.Hidden))
 	}
 	if g.ends != "" {
 		say(topology.ShutdownApplication, "Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.ends)
 	}
-	if without := m.without(tags); len(without) > 0 {
+	if without := m.without(around.Tags); len(without) > 0 {
 		say(topology.MissingClientTags, "Missing required client tags for rack-aware standby assignment: %s. "+
 			"Configure them via 'client.tag.<tagKey>' in your Streams config.", strings.Join(without, ", "))
 	}

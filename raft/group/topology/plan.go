@@ -33,6 +33,8 @@ type Planned struct {
 	Tasks  []int32
 	Status Status
 	Detail string
+	// Named are the topics that Detail tells of: not everybody may know of them.
+	Named []string
 	// Missing are the internal topics that are to be made, in order of name; -1 replicas are for the
 	// cluster to choose.
 	Missing []kmsg.TopicInfo
@@ -46,13 +48,13 @@ func (p *Planned) Ready() bool { return p.Tasks != nil }
 func Plan(t *Topology, sizes func(topic string) int) (Planned, *protocol.Error) {
 	p := planner{topology: t, there: sizes, decided: make(map[string]int)}
 	if missing := p.missingSources(); len(missing) > 0 {
-		return Planned{Status: MissingSourceTopics, Detail: "Source topics " + some(missing) + " are missing."}, nil
+		return Planned{Status: MissingSourceTopics, Detail: "Source topics " + some(missing) + " are missing.", Named: first(missing)}, nil
 	}
 	if err := p.repartition(); err != nil {
 		return Planned{}, err
 	}
-	if wrong := p.copartition(); wrong != "" {
-		return Planned{Status: IncorrectlyPartitioned, Detail: wrong}, nil
+	if wrong, named := p.copartition(); wrong != "" {
+		return Planned{Status: IncorrectlyPartitioned, Detail: wrong, Named: named}, nil
 	}
 	return p.result()
 }
@@ -156,20 +158,20 @@ func (p *planner) feeds(s *Subtopology) (most int) {
 }
 
 // copartition gives topics that are read together as many partitions as one another, or tells why
-// that cannot be.
-func (p *planner) copartition() (wrong string) {
+// that cannot be, and which topics that names.
+func (p *planner) copartition() (wrong string, named []string) {
 	for i := range p.topology.Subtopologies {
 		s := &p.topology.Subtopologies[i]
 		for j := range s.CopartitionGroups {
-			if wrong := p.together(s, &s.CopartitionGroups[j]); wrong != "" {
-				return wrong
+			if wrong, named := p.together(s, &s.CopartitionGroups[j]); wrong != "" {
+				return wrong, named
 			}
 		}
 	}
-	return ""
+	return "", nil
 }
 
-func (p *planner) together(s *Subtopology, g *CopartitionGroup) (wrong string) {
+func (p *planner) together(s *Subtopology, g *CopartitionGroup) (wrong string, named []string) {
 	// sizes that cannot be chosen, and that can
 	given, own := make(map[string]int), make(map[string]int)
 	for _, at := range g.SourceTopics {
@@ -187,17 +189,18 @@ func (p *planner) together(s *Subtopology, g *CopartitionGroup) (wrong string) {
 	names := slices.Sorted(maps.Keys(given))
 	for _, name := range names {
 		if n = given[name]; n != given[names[0]] {
-			return fmt.Sprintf("Following topics do not have the same number of partitions: [%s]", listed(given))
+			return fmt.Sprintf("Following topics do not have the same number of partitions: [%s]", listed(given)), names
 		}
 	}
 	for _, at := range g.RepartitionSourceTopics {
 		t := &s.RepartitionSourceTopics[at]
 		if t.NumPartitions > 0 && own[t.Topic] != n {
-			return fmt.Sprintf("Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.", own[t.Topic], t.Topic, n)
+			return fmt.Sprintf("Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.",
+				own[t.Topic], t.Topic, n), append(names, t.Topic)
 		}
 		p.decided[t.Topic] = n
 	}
-	return ""
+	return "", nil
 }
 
 // listed writes sizes as Kafka does.
@@ -241,7 +244,7 @@ func (p *planner) result() (Planned, *protocol.Error) {
 		case 0:
 			missing = append(missing, t)
 		default:
-			return Planned{Status: IncorrectlyPartitioned,
+			return Planned{Status: IncorrectlyPartitioned, Named: []string{name},
 				Detail: fmt.Sprintf("Existing topic %s has different number of partitions: expected %d, found %d", name, t.NumPartitions, n)}, nil
 		}
 	}
@@ -252,7 +255,7 @@ func (p *planner) result() (Planned, *protocol.Error) {
 	for i := range missing {
 		names[i] = missing[i].Topic
 	}
-	return Planned{Missing: missing, Status: MissingInternalTopics, Detail: "Internal topics are missing: " + some(names)}, nil
+	return Planned{Missing: missing, Status: MissingInternalTopics, Detail: "Internal topics are missing: " + some(names), Named: first(names)}, nil
 }
 
 // made is an internal topic as it is to be made.
@@ -266,9 +269,12 @@ func made(t kmsg.TopicInfo, partitions int) kmsg.TopicInfo {
 
 // some names the first of so many topics.
 func some(names []string) string {
-	const first = 3
-	if len(names) <= first {
+	named := first(names)
+	if len(named) == len(names) {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d additional topics", strings.Join(names[:first], ", "), len(names)-first)
+	return fmt.Sprintf("%s and %d additional topics", strings.Join(named, ", "), len(names)-len(named))
 }
+
+// first are the topics that some names.
+func first(names []string) []string { return slices.Clone(names[:min(len(names), 3)]) }
