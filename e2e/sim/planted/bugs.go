@@ -378,7 +378,7 @@ var Bugs = []Bug{
 		New: "		if b.State == Acquired {\n			b.State = Available\n		}\n		if b.State == Archiving && planted.Is(\"forgotten-letters\") {\n			b.State = Archived\n		}\n		r := run{Batch: b}\n",
 	},
 	{
-		Name: "early-letters", World: "shares", Seeds: 40, Seed: 8, File: "raft/delivery/letters.go",
+		Name: "early-letters", World: "shares", Seeds: 90, Seed: 50, File: "raft/delivery/letters.go",
 		Why: "a dead letter is written before it is durable that its record does not come again",
 		Old: "		if r := &p.runs[i]; r.State == Archiving && r.letter.step == owed {\n",
 		New: "		if r := &p.runs[i]; r.State == Archiving && (r.letter.step == owed || planted.Is(\"early-letters\") && r.letter.step < owed) {\n",
