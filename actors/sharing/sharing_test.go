@@ -57,6 +57,8 @@ type desk struct {
 	written atomic.Int64       // up to where letters are written; 0 leaves them under way
 	ending  chan func(int64)   // to be told of those
 	trail   trail              // spans that were recorded
+
+	changed atomic.Pointer[func()] // told when a state is written
 }
 
 const patience = 20 * time.Second
@@ -139,7 +141,17 @@ func (d *desk) state(c share.Command, done share.Outcome) {
 		defer d.keeps.Leave()
 		d.core.Do(1, c, done)
 		d.core.Committed(1, len(d.core.TakeWrites()))
+		if tell := d.changed.Load(); tell != nil && c.Act == share.Write {
+			(*tell)()
+		}
 	}()
+}
+
+// watchStates has tell called whenever a state was written. Members are woken only if there is
+// something to take.
+func (d *desk) watchStates(tell func()) (cancel func()) {
+	d.changed.Store(&tell)
+	return func() { d.changed.Store(nil) }
 }
 
 func (d *desk) produce(n int) {
@@ -407,7 +419,7 @@ func TestLettersAreOrdered(t *testing.T) {
 	if err := d.accept("b", 0, 0); err != nil {
 		t.Fatal(err)
 	}
-	d.until("the letters are done with", func(f func()) func() { return d.Watch(d.at, "b", f) }, func() bool {
+	d.until("the letters are done with", d.watchStates, func() bool {
 		is := make(chan share.State, 1)
 		d.state(share.Command{Act: share.Look, Key: d.at.Key}, func(s share.State, _ *kerr.Error) { is <- s })
 		return (<-is).Start == 3
