@@ -160,41 +160,67 @@ func (f *shareFetching) take() (all []shared, later <-chan struct{}) {
 	if room == 0 {
 		return nil, later
 	}
-	bytes, records := 0, int64(r.MaxRecords)
-	for _, p := range f.reads {
-		if bytes >= room || records <= 0 {
-			break
-		}
-		got := f.takeFrom(p, room-bytes, records)
-		for _, a := range got.Acquired {
-			records -= a.Last - a.First + 1
-		}
-		if bytes += len(got.Records); got.Err != nil || len(got.Acquired) > 0 {
-			all = append(all, shared{p, got})
+	begin, bytes := f.call.look(), 0
+	all = takeOfAll(f.call.Cluster.Runtime(), f.reads, room, int64(r.MaxRecords), f.takeFrom)
+	for _, got := range all {
+		bytes += len(got.Records)
+		for _, s := range got.Traced {
+			s.Begin = begin
+			f.call.pending.Hand(s)
 		}
 	}
 	f.call.pending.Took(bytes)
 	return all, nil
 }
 
-func (f *shareFetching) takeFrom(p sharedPartition, bytes int, records int64) (got sharing.Taken) {
+// takeOfAll asks one partition after the other for what those before have left of bytes and
+// records, and returns those that have something to say. It does not wait between them for their
+// leaders to be confirmed: a fetch takes one round trip, and one election if majorities are gone.
+func takeOfAll(runtime actors.Runtime, of []sharedPartition, bytes int, records int64, ask func(sharedPartition, *sharing.Take)) []shared {
+	var all []*shared
+	var told []chan struct{}
+	for _, p := range of {
+		if bytes <= 0 || records <= 0 {
+			break
+		}
+		got, held, done := &shared{at: p}, make(chan struct{}), make(chan struct{})
+		all, told = append(all, got), append(told, done)
+		ask(p, &sharing.Take{
+			MaxBytes: bytes, MaxRecords: records,
+			Held: func(t sharing.Taken) {
+				bytes -= len(t.Records)
+				for _, a := range t.Acquired {
+					records -= a.Last - a.First + 1
+				}
+				close(held)
+			},
+			Done: func(t sharing.Taken) { got.Taken = t; close(done) },
+		})
+		runtime.Wait(actors.Forever, held, done)
+	}
+	var saying []shared
+	for i, got := range all {
+		if runtime.Wait(actors.Forever, told[i]); got.Err != nil || len(got.Acquired) > 0 {
+			saying = append(saying, *got)
+		}
+	}
+	return saying
+}
+
+// takeFrom hands a Take that has its bounds to a partition.
+func (f *shareFetching) takeFrom(p sharedPartition, t *sharing.Take) {
 	at, l, err := f.place(p)
 	if err != nil {
-		return sharing.Taken{Err: err}
+		t.Done(sharing.Taken{Err: err})
+		return
 	}
-	begin := f.call.look()
-	actors.AwaitAll(f.call.Cluster.Runtime(), func(done func()) {
-		f.sessions.take(f.advanced, at, &sharing.Take{
-			Member: f.who.member, Settings: f.settings, MaxBytes: bytes, MaxRecords: records, Aligned: f.request.ShareAcquireMode != limitedRecords,
-			Done: func(t sharing.Taken) { got = t; done() },
-		})
-	})
-	l.ref.Fetched(len(got.Records))
-	for _, s := range got.Traced {
-		s.Begin = begin
-		f.call.pending.Hand(s)
+	t.Member, t.Settings, t.Aligned = f.who.member, f.settings, f.request.ShareAcquireMode != limitedRecords
+	done := t.Done
+	t.Done = func(got sharing.Taken) {
+		l.ref.Fetched(len(got.Records))
+		done(got)
 	}
-	return got
+	f.sessions.take(f.advanced, at, t)
 }
 
 // answer tells of the partitions that have something to say; of all in the first answer of a

@@ -16,6 +16,9 @@ func (p *actor) hand(t *Take, out Taken) {
 		t.Done(out)
 		return
 	}
+	if t.Held != nil {
+		t.Held(out)
+	}
 	host := p.host
 	p.place.Replica.Send(&replica.Confirm{Epoch: p.epoch, Done: func(err *protocol.Error) {
 		if err != nil {

@@ -35,6 +35,9 @@ type Take struct {
 	MaxRecords int64
 	// Aligned has the last batch handed out whole even if that is more than MaxRecords.
 	Aligned bool
+	// Held is called before Done if records were acquired, with what Done brings once a majority has
+	// confirmed the leader. Nothing of it may reach the member. It must not block, and may be nil.
+	Held func(Taken)
 	// Done is called once. It must not block.
 	Done func(Taken)
 
