@@ -98,3 +98,54 @@ func TestMechanismsAreNotTalkedDown(t *testing.T) {
 		}
 	}
 }
+
+// changing is a cluster whose user alice changes, or is deleted.
+type changing struct {
+	nobody
+	credential *sasl.Credential
+}
+
+func (c *changing) Credential(_ sasl.Scram, user string) (sasl.Credential, bool) {
+	if c.credential == nil || user != "alice" {
+		return sasl.Credential{}, false
+	}
+	return *c.credential, true
+}
+
+// Who holds the last message of a login back does not log in by a password that was changed or
+// deleted meanwhile.
+func TestALoginThatIsHeldBackEndsWithItsPassword(t *testing.T) {
+	credential := func(password string) *sasl.Credential {
+		salted, err := sasl.ScramSHA256.SaltPassword(password, []byte("salt"), sasl.MinIterations)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return new(sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations))
+	}
+	for meanwhile, c := range map[string]struct {
+		becomes *sasl.Credential
+		known   bool
+	}{"the same": {credential("secret"), true}, "changed": {credential("other"), false}, "deleted": {nil, false}} {
+		users := &changing{credential: credential("secret")}
+		security, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Settings: map[string]string{"sasl.enabled.mechanisms": "SCRAM-SHA-256"}, Users: users})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := security.Listener("SASL_PLAINTEXT").begins(t, sasl.NameScramSHA256)
+		client, err := scram.SHA256.NewClient("alice", "secret", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		talk := client.NewConversation()
+		first, _ := talk.Step("")
+		answer, _ := s.Authenticate([]byte(first))
+		last, err := talk.Step(string(answer.Token))
+		if err != nil {
+			t.Fatal(err)
+		}
+		users.credential = c.becomes
+		if answer, _ = s.Authenticate([]byte(last)); s.Known() != c.known || (answer.Err == nil) != c.known {
+			t.Errorf("%s: known is %v after %v", meanwhile, s.Known(), answer.Err)
+		}
+	}
+}

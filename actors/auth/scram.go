@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/base64"
 
@@ -10,14 +11,40 @@ import (
 // scram offers a mechanism of SCRAM for the users of the cluster, and for delegation tokens.
 func (l *Listener) scram(s sasl.Scram) func() (sasl.Exchange, error) {
 	return func() (sasl.Exchange, error) {
-		e, err := sasl.NewScram(s, func(user string, byToken bool) sasl.Credential {
+		e := &unchanged{security: l.security, by: s}
+		var err error
+		e.Exchange, err = sasl.NewScram(s, func(user string, byToken bool) sasl.Credential {
 			if byToken {
 				return l.security.delegated.credential(s, user)
 			}
-			return l.security.credential(s, user)
+			c := l.security.credential(s, user)
+			e.key = c.StoredKey
+			return c
 		}, nonce)
 		return delegation{e, l.security.delegated}, err
 	}
+}
+
+// unchanged is an exchange that lets a user in only by the password that it has at the end. The
+// proof is held against what was looked up at the first message, and the client chooses when it
+// sends the last.
+type unchanged struct {
+	sasl.Exchange
+	security *Security
+	by       sasl.Scram
+	key      []byte // the stored key that the exchange began with
+}
+
+// Step implements sasl.Exchange.
+func (u *unchanged) Step(token []byte) ([]byte, *sasl.Outcome, error) {
+	answer, outcome, err := u.Exchange.Step(token)
+	if err != nil || outcome == nil || outcome.ByToken {
+		return answer, outcome, err
+	}
+	if now, ok := u.security.options.Users.Credential(u.by, outcome.User); !ok || !bytes.Equal(now.StoredKey, u.key) {
+		return nil, nil, &sasl.Refused{User: outcome.User, Err: sasl.ErrCredentials}
+	}
+	return answer, outcome, nil
 }
 
 // credential returns a user's, or for one that there is not one that no password has. It is made in
