@@ -268,10 +268,13 @@ func loggedIn(t *testing.T, handle func(*Call)) func(*Call) {
 
 func TestANewTokenIsFoundAtANodeThatIsBehind(t *testing.T) {
 	one := &bounded{operate(t, 3), 1000}
-	second, third := issuing{lag(one)}, issuing{lag(one)}
+	second, third, fourth := issuing{lag(one)}, issuing{lag(one)}, issuing{lag(one)}
 	made := answer[*kmsg.CreateDelegationTokenResponse](t, issuing{one}, loggedIn(t, createDelegationToken), kmsg.NewPtrCreateDelegationTokenRequest())
 	if err := kerr.ErrorForCode(made.ErrorCode); err != nil {
 		t.Fatal(err)
+	}
+	if seen := answer[*kmsg.DescribeDelegationTokenResponse](t, fourth, loggedIn(t, describeDelegationToken), kmsg.NewPtrDescribeDelegationTokenRequest()); len(seen.TokenDetails) != 1 {
+		t.Errorf("%d tokens are described: %v", len(seen.TokenDetails), kerr.ErrorForCode(seen.ErrorCode))
 	}
 	renewed := answer[*kmsg.RenewDelegationTokenResponse](t, second, loggedIn(t, renewDelegationToken), &kmsg.RenewDelegationTokenRequest{HMAC: made.HMAC})
 	if err := kerr.ErrorForCode(renewed.ErrorCode); err != nil {

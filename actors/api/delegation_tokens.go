@@ -227,6 +227,20 @@ func describeDelegationToken(c *Call) {
 		c.Answer(r)
 		return
 	}
+	c.Go(func() {
+		ctx, cancel := c.timeout(alterTimeoutMS)
+		defer cancel()
+		// who ends the tokens of a user would miss one that was just made by way of another node
+		if err := catchUp(ctx, c.Cluster); err != nil {
+			r.ErrorCode = err.Kafka.Code
+		} else {
+			r.TokenDetails = c.describeTokens(request)
+		}
+		c.Answer(r)
+	})
+}
+
+func (c *Call) describeTokens(request *kmsg.DescribeDelegationTokenRequest) (details []kmsg.DescribeDelegationTokenResponseTokenDetail) {
 	owners := make(map[string]bool)
 	for _, o := range request.Owners {
 		owners[access.Principal{Type: o.PrincipalType, Name: o.PrincipalName}.String()] = true
@@ -235,10 +249,10 @@ func describeDelegationToken(c *Call) {
 	for _, id := range slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(cmp.Compare(all[a].Issued, all[b].Issued), cmp.Compare(a, b)) }) {
 		t := all[id]
 		if (request.Owners == nil || t.OfAny(owners)) && (t.Of(c.Principal().String()) || c.may(access.Describe, access.DelegationToken, id) || c.may(access.DescribeTokens, access.User, t.Owner)) {
-			r.TokenDetails = append(r.TokenDetails, c.describeToken(t))
+			details = append(details, c.describeToken(t))
 		}
 	}
-	c.Answer(r)
+	return details
 }
 
 func (c *Call) describeToken(t metadata.Token) kmsg.DescribeDelegationTokenResponseTokenDetail {
