@@ -15,6 +15,7 @@ import (
 	"crypto/subtle"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -146,7 +147,14 @@ func (g *Gate) token(r *http.Request) *Refusal {
 
 // bearsOwn reports whether a request has the node's own token, and is from where that counts.
 func (g *Gate) bearsOwn(r *http.Request) bool {
-	return here(r) && !Forwarded(r) && bears(r, g.options.Own.text())
+	return (here(r) || fromOwnAddress(r)) && !Forwarded(r) && bears(r, g.options.Own.text())
+}
+
+// fromOwnAddress reports whether a request comes from the address that it was sent to, as do those
+// of the node's machine where the node does not listen on loopback.
+func fromOwnAddress(r *http.Request) bool {
+	to, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return ok && to.AddrPort().Addr().Unmap() == remoteOf(r)
 }
 
 // bears reports whether a request has a token, in a time that tells nothing of the token. Nobody

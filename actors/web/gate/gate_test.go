@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -42,6 +43,11 @@ func written(t *testing.T) *OwnToken {
 		t.Fatal(err)
 	}
 	return own
+}
+
+// comesTo has a request arrive at an address of the node.
+func comesTo(r *http.Request, at string) {
+	*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(at))))
 }
 
 // users are two: admin, whose ACLs are those of authorized, and guest, who has none.
@@ -102,6 +108,8 @@ func TestACLsCountOverHTTP(t *testing.T) {
 		"the token of operators":            {bearing("operators"), 200, 200},
 		"the node's own token":              {bearing(own.token), 200, 200},
 		"the same, elsewhere":               {secure("", bearing(own.token)), 401, 401},
+		"the same, at the node's address":   {secure("", func(r *http.Request) { bearing(own.token)(r); comesTo(r, "192.0.2.1:9094") }), 200, 200},
+		"the same, from the next machine":   {secure("", func(r *http.Request) { bearing(own.token)(r); comesTo(r, "192.0.2.2:9094") }), 401, 401},
 		"the same, by a proxy":              {func(r *http.Request) { bearing(own.token)(r); r.Header.Set("Via", "1.1 proxy") }, 401, 401},
 		"another token":                     {bearing("guess"), 401, 401},
 		"no token":                          {bearing(""), 401, 401},
