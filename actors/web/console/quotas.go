@@ -82,7 +82,7 @@ func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*view, error
 	}
 	p.pager, p.Rows = turn(r, rows)
 	v := &view{Title: "Quotas", Body: p, Live: 5}
-	if err = c.mayLook(r); err == nil {
+	if err = c.maySeeToo(r); err == nil {
 		err = p.addThrottled(ctx, c.options.Node)
 	}
 	v.note("who is throttled now is not all known", err)

@@ -135,7 +135,7 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*view, er
 	v.note("offsets and sizes are not all known", err)
 	p := &partitionView{partitionRow: partitionRowOf(one, all.at(place{d.Topic, one.Partition}))}
 	v.Body = p
-	if err := c.mayLook(r); err != nil {
+	if err := c.maySeeToo(r); err != nil {
 		v.note("how its replicas are is not told", err)
 	} else {
 		members, err := c.options.Node.Topic(ctx, d.Topic)

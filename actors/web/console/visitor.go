@@ -98,22 +98,43 @@ func (c *Console) who(r *http.Request) (gate.Visitor, error) {
 	return v, nil
 }
 
-// mayLook refuses who may not know how the cluster is.
+// mayLook refuses who may not know how the cluster is, and has asked for a page of that.
 func (c *Console) mayLook(r *http.Request) error {
 	v, err := c.who(r)
 	if err != nil {
 		return err
 	}
-	if c.options.Gate.May(v, access.Describe, access.TheCluster) {
-		c.options.Gate.Note(r, v, access.Describe, nil)
-		return nil
+	if no, refused := c.hiddenFrom(v); refused {
+		c.options.Gate.Note(r, v, access.Describe, &gate.Refusal{Code: no.status})
+		return no
 	}
-	no := refusal{http.StatusForbidden, v.Principal.String() + " may not see how the cluster is: that takes an ACL for Describe of the cluster"}
-	if v.Principal == access.Anonymous {
-		no = refusal{http.StatusUnauthorized, "who are you? Only who may Describe the cluster sees how it is"}
+	c.options.Gate.Note(r, v, access.Describe, nil)
+	return nil
+}
+
+// maySeeToo is mayLook for a part of a page about something else. Who does not get it has asked for
+// nothing that is denied, so the audit log says nothing.
+func (c *Console) maySeeToo(r *http.Request) error {
+	v, err := c.who(r)
+	if err != nil {
+		return err
 	}
-	c.options.Gate.Note(r, v, access.Describe, &gate.Refusal{Code: no.status})
-	return no
+	if no, refused := c.hiddenFrom(v); refused {
+		return no
+	}
+	c.options.Gate.Note(r, v, access.Describe, nil)
+	return nil
+}
+
+// hiddenFrom tells why a visitor may not know how the cluster is.
+func (c *Console) hiddenFrom(v gate.Visitor) (why refusal, hidden bool) {
+	switch {
+	case c.options.Gate.May(v, access.Describe, access.TheCluster):
+		return refusal{}, false
+	case v.Principal == access.Anonymous:
+		return refusal{http.StatusUnauthorized, "who are you? Only who may Describe the cluster sees how it is"}, true
+	}
+	return refusal{http.StatusForbidden, v.Principal.String() + " may not see how the cluster is: that takes an ACL for Describe of the cluster"}, true
 }
 
 // login has the browser ask for a name and a password, and sends them from then on.
