@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/admin"
 	"github.com/troupe-mq/troupe/actors/letters"
 )
 
@@ -196,7 +197,7 @@ func (r *run) recall(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
-	known, err := kadm.NewClient(r.Kafka).FetchOffsets(ctx, letters.Memory(r.Group))
+	known, err := admin.New(r.Kafka).FetchOffsets(ctx, letters.Memory(r.Group))
 	if err = cmp.Or(err, known.Error()); err != nil {
 		r.Remember = false // or what is committed might be taken back
 		return fmt.Errorf("which letters were written again already is not known: %w", err)

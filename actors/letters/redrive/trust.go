@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/admin"
 	"github.com/troupe-mq/troupe/actors/letters"
 )
 
@@ -29,7 +29,7 @@ func (r *run) believes(ctx context.Context, l letters.Opened) error {
 		return err
 	}
 	if r.begun == nil {
-		all, err := kadm.NewClient(r.Kafka).DescribeShareGroupOffsets(ctx, r.Group)
+		all, err := admin.New(r.Kafka).DescribeShareGroupOffsets(ctx, r.Group)
 		if err = cmp.Or(err, all[r.Group].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			return fmt.Errorf("which topics the group reads is not known: %w", err)
 		}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/admin"
 )
 
 // Tool is what the flags that all commands have say.
@@ -42,7 +44,7 @@ type Session struct {
 	*Printer
 	Tool   *Tool
 	Client *kgo.Client
-	Admin  Admin
+	Admin  admin.Client
 }
 
 // Ask makes what a command runs of what it asks a cluster: within the time that the flags give it.
@@ -68,7 +70,7 @@ func (t *Tool) Connect(ctx context.Context, c *cobra.Command, more ...kgo.Opt) (
 	if err != nil {
 		return nil, err
 	}
-	return &Session{Printer: NewPrinter(c, t.format), Tool: t, Client: client, Admin: NewAdmin(client)}, nil
+	return &Session{Printer: NewPrinter(c, t.format), Tool: t, Client: client, Admin: admin.New(client)}, nil
 }
 
 func (t *Tool) dial(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/admin"
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/records"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/topics"
@@ -183,7 +184,7 @@ func DescribeGroup(ctx context.Context, s *client.Session, name string) (*GroupD
 		}
 		return g, nil
 	}
-	if client.NoCoordinator(err) {
+	if admin.NoCoordinator(err) {
 		return nil, err
 	}
 	// of the protocol of KIP-848, perhaps: a classic request does not know those

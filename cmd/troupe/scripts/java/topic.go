@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/admin"
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
 )
 
@@ -28,7 +29,7 @@ func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, within time.Du
 		}
 		if err = kerr.ErrorForCode(answer.Topics[0].ErrorCode); err == nil {
 			// Any broker may be asked next.
-			(&client.Session{Client: k, Admin: client.NewAdmin(k)}).AwaitKnown(ctx, []string{topic})
+			(&client.Session{Client: k, Admin: admin.New(k)}).AwaitKnown(ctx, []string{topic})
 		}
 		if !kerr.IsRetriable(err) {
 			return

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/admin"
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/records"
 	"github.com/troupe-mq/troupe/cmd/troupe/scripts/java"
@@ -98,7 +99,7 @@ func (l *latency) run(c *cobra.Command) error {
 		return err
 	}
 	defer reader.Close()
-	if err := l.follow(ctx, c.OutOrStdout(), &client.Session{Client: reader, Admin: client.NewAdmin(reader)}); err != nil {
+	if err := l.follow(ctx, c.OutOrStdout(), &client.Session{Client: reader, Admin: admin.New(reader)}); err != nil {
 		return client.End(err)
 	}
 	all := newLatencies(time.Now())

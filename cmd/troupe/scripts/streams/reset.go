@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/admin"
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
 	"github.com/troupe-mq/troupe/cmd/troupe/client/groups"
 	"github.com/troupe-mq/troupe/cmd/troupe/scripts/java"
@@ -58,7 +59,7 @@ is named after another group. Where it cannot tell whose a topic is, it changes 
 			return err
 		}
 		defer k.Close()
-		r.Session = &client.Session{Printer: client.NewPrinter(c, "text"), Tool: &client.Tool{Timeout: within}, Client: k, Admin: client.NewAdmin(k)}
+		r.Session = &client.Session{Printer: client.NewPrinter(c, "text"), Tool: &client.Tool{Timeout: within}, Client: k, Admin: admin.New(k)}
 		return client.End(r.run(ctx))
 	}
 	f := c.Flags()

@@ -1,4 +1,7 @@
-package client
+// Package admin asks a cluster about groups and transactions as a Kafka client does, and waits for
+// a coordinator that is being elected. It is for the command line and for who writes dead letters
+// again.
+package admin
 
 import (
 	"context"
@@ -12,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Admin is kadm's client, and waits for a coordinator that is being elected. franz-go asks once who
-// coordinates if a request may be about several groups or transactions, and nobody does for a
-// moment whenever a leadership is handed over.
-type Admin struct{ *kadm.Client }
+// Client is kadm's, and waits for a coordinator. franz-go asks once who coordinates if a request
+// may be about several groups or transactions, and nobody does for a moment whenever a leadership
+// is handed over.
+type Client struct{ *kadm.Client }
 
-// NewAdmin returns the Admin that asks by a client.
-func NewAdmin(k *kgo.Client) Admin { return Admin{kadm.NewClient(k)} }
+// New returns the Client that asks by k.
+func New(k *kgo.Client) Client { return Client{kadm.NewClient(k)} }
 
 // electedWithin is how long a coordinator is waited for: a few elections. One that is gone for
 // longer is told of, and leaves the command time for what else it asks.
@@ -48,37 +51,37 @@ func allCoordinated[T any](ctx context.Context, ask func(context.Context, ...str
 }
 
 // DescribeGroups describes classic groups.
-func (a Admin) DescribeGroups(ctx context.Context, groups ...string) (kadm.DescribedGroups, error) {
+func (a Client) DescribeGroups(ctx context.Context, groups ...string) (kadm.DescribedGroups, error) {
 	return allCoordinated(ctx, a.Client.DescribeGroups, groups)
 }
 
 // DescribeConsumerGroups describes groups of the consumer protocol.
-func (a Admin) DescribeConsumerGroups(ctx context.Context, groups ...string) (kadm.DescribedConsumerGroups, error) {
+func (a Client) DescribeConsumerGroups(ctx context.Context, groups ...string) (kadm.DescribedConsumerGroups, error) {
 	return allCoordinated(ctx, a.Client.DescribeConsumerGroups, groups)
 }
 
 // DescribeShareGroups describes share groups.
-func (a Admin) DescribeShareGroups(ctx context.Context, groups ...string) (kadm.DescribedShareGroups, error) {
+func (a Client) DescribeShareGroups(ctx context.Context, groups ...string) (kadm.DescribedShareGroups, error) {
 	return allCoordinated(ctx, a.Client.DescribeShareGroups, groups)
 }
 
 // DescribeShareGroupOffsets tells where share groups are.
-func (a Admin) DescribeShareGroupOffsets(ctx context.Context, groups ...string) (kadm.DescribedShareGroupsOffsets, error) {
+func (a Client) DescribeShareGroupOffsets(ctx context.Context, groups ...string) (kadm.DescribedShareGroupsOffsets, error) {
 	return allCoordinated(ctx, a.Client.DescribeShareGroupOffsets, groups)
 }
 
 // DescribeTransactions describes the transactions of transactional ids.
-func (a Admin) DescribeTransactions(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error) {
+func (a Client) DescribeTransactions(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error) {
 	return allCoordinated(ctx, a.Client.DescribeTransactions, ids)
 }
 
 // FetchOffsets tells what a group has committed.
-func (a Admin) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
+func (a Client) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
 	return coordinated(ctx, a.Client.FetchOffsets, group)
 }
 
 // Coordinator tells who coordinates a group.
-func (a Admin) Coordinator(ctx context.Context, group string) (kadm.FindCoordinatorResponse, error) {
+func (a Client) Coordinator(ctx context.Context, group string) (kadm.FindCoordinatorResponse, error) {
 	return coordinated(ctx, func(ctx context.Context, group string) (kadm.FindCoordinatorResponse, error) {
 		at := a.FindGroupCoordinators(ctx, group)[group]
 		return at, at.Err
@@ -86,7 +89,7 @@ func (a Admin) Coordinator(ctx context.Context, group string) (kadm.FindCoordina
 }
 
 // DeleteGroups deletes groups. One of which something was said is not asked about again.
-func (a Admin) DeleteGroups(ctx context.Context, groups ...string) (kadm.DeleteGroupResponses, error) {
+func (a Client) DeleteGroups(ctx context.Context, groups ...string) (kadm.DeleteGroupResponses, error) {
 	all := kadm.DeleteGroupResponses{}
 	return coordinated(ctx, func(ctx context.Context, groups []string) (kadm.DeleteGroupResponses, error) {
 		left := slices.DeleteFunc(slices.Clone(groups), func(name string) bool { _, told := all[name]; return told })
