@@ -95,8 +95,10 @@ func alterReplicaLogDirs(c *Call) {
 		r := request.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
 		ctx, cancel := c.timeout(logDirsTimeoutMS)
 		defer cancel()
-		denied := c.ClusterWide(access.Alter)
-		own := c.Cluster.Disk(ctx).Dir
+		own, denied := "", c.ClusterWide(access.Alter)
+		if denied == nil { // a look at the disk makes it work
+			own = c.Cluster.Disk(ctx).Dir
+		}
 		image := c.Cluster.Image()
 		for _, d := range request.Dirs {
 			for _, t := range d.Topics {
