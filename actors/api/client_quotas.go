@@ -29,6 +29,11 @@ func describeClientQuotas(c *Call) {
 		c.Answer(r)
 		return
 	}
+	for _, f := range request.Components {
+		if f.EntityType == quota.IPType && f.Match != nil {
+			*f.Match, _ = quota.Address(*f.Match)
+		}
+	}
 	r.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
 	for _, q := range c.Cluster.Image().Quotas.All() {
 		parts := quota.Parts(q.Entity)

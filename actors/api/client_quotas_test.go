@@ -152,3 +152,18 @@ func TestAWaitingFetchGoesByTheQuotaOfNow(t *testing.T) {
 		t.Errorf("without any quota: overdrawn %v, may have %d bytes", overdrawn, most)
 	}
 }
+
+// kafka-configs describes an entity before it removes a quota, and Java writes addresses in full.
+func TestAnAddressIsFoundAsItWasGiven(t *testing.T) {
+	for _, ip := range []string{"2001:db8:0:0:0:0:0:1", "2001:DB8::1", "::ffff:10.0.0.1", "10.0.0.1"} {
+		c := newGuarding(t, metadata.Newest())
+		set := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry("ip", &ip, "connection_creation_rate", 1)}}
+		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, set)
+		for asked, want := range map[string]int{ip: 1, "10.0.0.2": 0, "host": 0} {
+			r := &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "ip", Match: kmsg.StringPtr(asked)}}}
+			if got := answer[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, r); got.ErrorCode != 0 || len(got.Entries) != want {
+				t.Errorf("a quota of %s, asked for as %s: %+v", ip, asked, got)
+			}
+		}
+	}
+}

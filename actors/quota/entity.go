@@ -62,13 +62,22 @@ func Entity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 	case e.IP != "" && (e.User != "" || e.ClientID != ""):
 		return e, protocol.Errorf(kerr.InvalidRequest, "Invalid quota entity combination, IP entity should not be combined with User or ClientId")
 	case e.IP != "" && e.IP != metadata.EveryOther:
-		a, bad := netip.ParseAddr(e.IP)
-		if bad != nil {
+		var valid bool
+		if e.IP, valid = Address(e.IP); !valid {
 			return e, protocol.Errorf(kerr.InvalidRequest, "%s is not a valid IP.", e.IP)
 		}
-		e.IP = a.Unmap().WithZone("").String() // as limitOf looks for it
 	}
 	return e, nil
+}
+
+// Address returns the one of its spellings that an IP address has in entities, as limitOf looks for
+// it. What is no address stays as it is.
+func Address(ip string) (_ string, valid bool) {
+	a, err := netip.ParseAddr(ip)
+	if err != nil {
+		return ip, false
+	}
+	return a.Unmap().WithZone("").String(), true
 }
 
 // CheckLimit tells why an entity cannot have a quota, in Kafka's words; nil if it can.
