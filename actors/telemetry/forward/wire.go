@@ -175,7 +175,7 @@ func without(resource []byte, names []clientmetrics.Attribute) (left []byte) {
 		key := ""
 		if f.number == attributesOf {
 			fields(f.value, func(f field) bool {
-				if f.number == keyOfAttribute {
+				if f.number == keyOfAttribute && f.kind == protowire.BytesType { // as decoders read it
 					key = string(f.value)
 				}
 				return true

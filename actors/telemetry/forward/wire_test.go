@@ -6,6 +6,7 @@ import (
 	common "go.opentelemetry.io/proto/otlp/common/v1"
 	metrics "go.opentelemetry.io/proto/otlp/metrics/v1"
 	resource "go.opentelemetry.io/proto/otlp/resource/v1"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
@@ -64,6 +65,23 @@ func TestClientsAreNamedInTheirMetrics(t *testing.T) {
 	of := said(got.ResourceMetrics[0])
 	if len(of) != 2 || of["client_id"] != "shop" || of["group_id"] != "g" || got.ResourceMetrics[0].ScopeMetrics[1].Metrics[0].Name != "b" {
 		t.Errorf("%v", got)
+	}
+}
+
+// Decoders pass over a field that is not of the type of its number: it hides no name.
+func TestNobodyPassesForAnother(t *testing.T) {
+	lie := pair("principal", "User:admin")
+	lie.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, keyOfAttribute, protowire.VarintType), 0))
+	b, _ := proto.Marshal(&metrics.MetricsData{ResourceMetrics: []*metrics.ResourceMetrics{
+		{Resource: &resource.Resource{Attributes: []*common.KeyValue{lie}}, ScopeMetrics: []*metrics.ScopeMetrics{{}}},
+	}})
+	b, err := signed(b, []clientmetrics.Attribute{{Name: "principal", Value: "User:guest"}})
+	got := &metrics.MetricsData{}
+	if err != nil || proto.Unmarshal(b, got) != nil {
+		t.Fatalf("% x: %v", b, err)
+	}
+	if who := said(got.ResourceMetrics[0])["principal"]; who != "User:guest" {
+		t.Errorf("the metrics are of %q", who)
 	}
 }
 
