@@ -3,6 +3,7 @@ package clientmetrics
 import (
 	"errors"
 	"maps"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,9 @@ type Receiver interface {
 type Keeper struct {
 	receiver Receiver
 	books    *ledger.Ledger
+	// opening bounds how many pushes are inflated and looked through at a time: a few bytes of one
+	// can take megabytes meanwhile. There is nothing to wait for but the processor.
+	opening chan struct{}
 
 	pushed, throttled atomic.Uint64
 
@@ -39,7 +43,10 @@ type Keeper struct {
 // NewKeeper makes the keeper of a node. Without a receiver (nil) clients are not told that they may
 // send anything, and what they send nevertheless is dropped, as in Kafka.
 func NewKeeper(r Receiver, books *ledger.Ledger) *Keeper {
-	return &Keeper{receiver: r, books: books, instances: NewInstances(), subscriptions: Subscribe(nil, 1)}
+	return &Keeper{
+		receiver: r, books: books, opening: make(chan struct{}, max(2, runtime.GOMAXPROCS(0))),
+		instances: NewInstances(), subscriptions: Subscribe(nil, 1),
+	}
 }
 
 // Receives reports whether anybody wants metrics of clients.
@@ -115,6 +122,8 @@ func (k *Keeper) Push(now time.Time, image *metadata.Image, c *Client, p Push, m
 	if err != nil || len(p.Metrics) == 0 || k.receiver == nil {
 		return err
 	}
+	k.opening <- struct{}{}
+	defer func() { <-k.opening }()
 	plain, failed := batch.Decompress(p.Codec, p.Metrics, most)
 	if errors.Is(failed, batch.ErrTooLarge) {
 		return tooLarge(c.Instance, most)
