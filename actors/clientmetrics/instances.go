@@ -24,13 +24,14 @@ const (
 type Instances struct {
 	by   map[InstanceID]*list.Element
 	used list.List // of *instance, the one used last in front
-	// of are those of each connection: many connections may end at a time
-	of map[<-chan struct{}]map[InstanceID]struct{}
+	// of are those of each connection, as InstanceIDs: many connections may end at a time. They are
+	// in lists, since a map would stay as large as it has ever been.
+	of map[<-chan struct{}]*list.List
 }
 
 // NewInstances remembers nobody yet.
 func NewInstances() *Instances {
-	return &Instances{by: make(map[InstanceID]*list.Element), of: make(map[<-chan struct{}]map[InstanceID]struct{})}
+	return &Instances{by: make(map[InstanceID]*list.Element), of: make(map[<-chan struct{}]*list.List)}
 }
 
 // Caller is who asks or pushes.
@@ -43,10 +44,11 @@ type Caller struct {
 // instance is what is remembered of one. It is forgotten with the connection that it used last.
 type instance struct {
 	Caller
-	last  time.Time // when it was last told something else than to wait
-	asked bool      // since then it has asked what is wanted, and pushed nothing
-	anew  bool      // it was told to ask anew
-	over  bool      // it said that it ends
+	owned *list.Element // among those of its connection
+	last  time.Time     // when it was last told something else than to wait
+	asked bool          // since then it has asked what is wanted, and pushed nothing
+	anew  bool          // it was told to ask anew
+	over  bool          // it said that it ends
 }
 
 // Len is how many instances are remembered.
@@ -140,15 +142,19 @@ func (i *Instances) find(now time.Time, c Caller) *instance {
 	}
 	one.Caller = c
 	if i.of[c.Owner] == nil {
-		i.of[c.Owner] = make(map[InstanceID]struct{}, 1)
+		i.of[c.Owner] = list.New()
 	}
-	i.of[c.Owner][c.Instance] = struct{}{}
+	one.owned = i.of[c.Owner].PushBack(c.Instance)
 	return one
 }
 
 // disown takes an instance from the connection that it used last.
 func (i *Instances) disown(one *instance) {
-	if delete(i.of[one.Owner], one.Instance); len(i.of[one.Owner]) == 0 {
+	if one.owned == nil {
+		return
+	}
+	all := i.of[one.Owner]
+	if all.Remove(one.owned); all.Len() == 0 {
 		delete(i.of, one.Owner)
 	}
 }
@@ -170,7 +176,7 @@ func (i *Instances) drop(e *list.Element) {
 
 // Leave forgets the instances of a connection that has ended.
 func (i *Instances) Leave(owner <-chan struct{}) {
-	for id := range i.of[owner] {
-		i.drop(i.by[id])
+	for i.of[owner] != nil {
+		i.drop(i.by[i.of[owner].Front().Value.(InstanceID)])
 	}
 }

@@ -3,6 +3,7 @@ package clientmetrics
 import (
 	"encoding/binary"
 	"errors"
+	"runtime"
 	"testing"
 	"time"
 
@@ -188,4 +189,33 @@ func TestInstancesEndWithTheirConnection(t *testing.T) {
 	if i.Leave(b); i.Len() != 0 || i.used.Len() != 0 || len(i.of) != 0 {
 		t.Errorf("%d are remembered, %d in order, of %d connections", i.Len(), i.used.Len(), len(i.of))
 	}
+}
+
+// A connection that had many instances once takes no more memory than those that it has now.
+func TestConnectionsKeepNothingOfInstancesThatAreGone(t *testing.T) {
+	const connections = 32
+	i, now, before := NewInstances(), time.Unix(1000, 0), heap()
+	var kept []Caller
+	for n := range connections {
+		c := Caller{Instance: InstanceID{15: byte(n)}, Owner: make(chan struct{})}
+		for id := range uint32(mostInstances - 2*connections) {
+			binary.BigEndian.PutUint32(c.Instance[:], id)
+			if _ = i.Get(now, c); id < 2 {
+				kept = append(kept, c)
+			}
+		}
+		for _, c := range kept {
+			_ = i.Get(now, c)
+		}
+	}
+	if took, counted := heap()-before, int64(i.Len()*instanceBytes); took > counted {
+		t.Errorf("%d instances of %d connections take %d bytes, and %d are counted", i.Len(), len(i.of), took, counted)
+	}
+}
+
+func heap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
 }
