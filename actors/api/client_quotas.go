@@ -150,6 +150,10 @@ func quotaChange(e kmsg.AlterClientQuotasRequestEntry) (metadata.QuotaChange, *p
 	}
 	entity, err := quota.Entity(parts)
 	change := metadata.QuotaChange{Entity: entity, Set: make(map[string]*float64)}
+	sets := func(o kmsg.AlterClientQuotasRequestEntryOp) bool { return !o.Remove }
+	if err == nil && slices.ContainsFunc(e.Ops, sets) { // what older builds took can be removed
+		err = entity.TooLong()
+	}
 	for _, o := range e.Ops {
 		if _, twice := change.Set[o.Key]; twice && err == nil {
 			err = protocol.Errorf(kerr.InvalidRequest, "Duplicate quota key %s", o.Key)

@@ -129,7 +129,7 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 	t.ID, t.Issued = newTokenID(), c.nowMS()
 	t.Ends = c.after(t.Issued, "delegation.token.max.lifetime.ms", request.MaxLifetimeMillis)
 	t.Expires = min(t.Ends, c.after(t.Issued, "delegation.token.expiry.time.ms", 0))
-	return t, nil
+	return t, t.TooLong()
 }
 
 func newTokenID() string {

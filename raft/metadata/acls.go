@@ -42,6 +42,11 @@ type ACLs struct {
 
 func (a ACL) bytes() int { return len(a.Name) + len(a.Principal) + len(a.Host) }
 
+// TooLong tells why an ACL with its names is not to be made; nil if it may be.
+func (a ACL) TooLong() *protocol.Error {
+	return tooLong("an ACL", MaxACLBytes, a.Name, a.Principal, a.Host)
+}
+
 // compare orders ACLs by resource, so that what is told of one stands together.
 func (a ACL) compare(b ACL) int {
 	return cmp.Or(

@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"encoding/json"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
@@ -29,6 +31,23 @@ func ValidateTopicName(name string) *protocol.Error {
 
 func legal(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-'
+}
+
+// tooLong tells why names take more than so many bytes as they are written; nil if they do not. In
+// JSON a byte can take six, and a snapshot must fit one message. It is for who makes a command:
+// what is applied counts bytes as they are, in every build alike.
+func tooLong(of string, most int, names ...string) *protocol.Error {
+	n := 0
+	for _, name := range names {
+		if n += len(name); n <= most {
+			written, _ := json.Marshal(name) // every string can be
+			n += len(written) - len(name) - len(`""`)
+		}
+	}
+	if n > most {
+		return protocol.Errorf(kerr.PolicyViolation, "The names in %s take more than %d bytes, as JSON writes them", of, most)
+	}
+	return nil
 }
 
 // WithoutDash makes of a random UUID one whose text, in base64 for URLs, does not begin with "-".

@@ -45,6 +45,11 @@ func (e QuotaEntity) compare(o QuotaEntity) int {
 	return cmp.Or(cmp.Compare(e.User, o.User), cmp.Compare(e.ClientID, o.ClientID), cmp.Compare(e.IP, o.IP), cmp.Compare(e.Unknown, o.Unknown))
 }
 
+// TooLong tells why an entity with its names is not to be given a quota; nil if it may be.
+func (e QuotaEntity) TooLong() *protocol.Error {
+	return tooLong("a quota's entity", maxQuotaNamesBytes, e.User, e.ClientID, e.IP)
+}
+
 // All returns every quota in order of entity; those of a nil Quotas are none.
 func (q *Quotas) All() []Quota {
 	if q == nil {

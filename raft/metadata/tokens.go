@@ -57,6 +57,11 @@ func (t *Token) bytes() (n int) {
 	return n + len(t.Owner) + len(t.Requester)
 }
 
+// TooLong tells why a token with its names is not to be made; nil if it may be.
+func (t *Token) TooLong() *protocol.Error {
+	return tooLong("a token", maxTokenBytes, append([]string{t.Owner, t.Requester}, t.Renewers...)...)
+}
+
 // AlterTokens makes, prolongs and removes delegation tokens, all or none. Needs a cluster that is
 // Extended.
 type AlterTokens struct {
