@@ -15,7 +15,8 @@ import (
 //	2  version of transactions (KIP-1228)
 
 // writeTxnMarkers ends transactions on partitions that this node leads. Coordinators have another
-// way; this one is for operators who end what hangs (KIP-664).
+// way; this one is for operators who end what hangs (KIP-664). Which coordinator's epoch they
+// name does not count: they speak for none, and of __consumer_offsets nobody tells them the last.
 func writeTxnMarkers(c *Call) {
 	request := c.Body.(*kmsg.WriteTxnMarkersRequest)
 	if err := c.mayEndTransactions(); err != nil {
@@ -25,7 +26,7 @@ func writeTxnMarkers(c *Call) {
 	all := make([]markers.Ending, len(request.Markers))
 	for i, m := range request.Markers {
 		all[i] = markers.Ending{
-			Marker:  batch.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed},
+			Marker:  batch.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: batch.NoCoordinator, Commit: m.Committed},
 			Version: m.TransactionVersion,
 		}
 		for _, t := range m.Topics {

@@ -111,15 +111,19 @@ func (w *wire) list(pattern string) int16 {
 	return soon(func() int16 { return w.ask(r, 2).(*kmsg.ListTransactionsResponse).ErrorCode })
 }
 
-// refuses has a broker told everything that is wrong, one after the other; afterwards it works.
-func refuses(t *testing.T, address string) {
-	t.Helper()
-	w := dial(t, address)
+func (w *wire) findCoordinators() {
 	for kind := range int8(2) { // groups, transactions: the first who asks has their topic made
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.CoordinatorType, find.CoordinatorKeys = kind, []string{"right"}
 		soon(func() int16 { return w.ask(find, 4).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode })
 	}
+}
+
+// refuses has a broker told everything that is wrong, one after the other; afterwards it works.
+func refuses(t *testing.T, address string) {
+	t.Helper()
+	w := dial(t, address)
+	w.findCoordinators()
 	for _, r := range refusals {
 		x := w.begin(strings.ReplaceAll(r.name, " ", "-"))
 		if got := kerr.TypedErrorForCode(r.do(w, x)); got != r.want {

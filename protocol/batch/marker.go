@@ -1,6 +1,9 @@
 package batch
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // Marker ends a producer's transaction on a partition: the one record of a control batch, as Kafka
 // writes it (EndTransactionMarker).
@@ -13,6 +16,19 @@ type Marker struct {
 	// takes no marker of an older one than it knows.
 	CoordinatorEpoch int32
 	Commit           bool // else the transaction is aborted
+}
+
+// NoCoordinator is the CoordinatorEpoch of an operator's marker until it is written; see After.
+const NoCoordinator = math.MinInt32
+
+// After returns the marker as it is written where the producer's last one had a coordinator's
+// epoch, -1 if there was none. An operator's leaves that as it is: by a later one the producer's
+// own coordinator would be refused, and none of its transactions would end there again.
+func (m Marker) After(coordinator int32) Marker {
+	if m.CoordinatorEpoch == NoCoordinator {
+		m.CoordinatorEpoch = max(coordinator, 0)
+	}
+	return m
 }
 
 // MayEnd reports whether a marker may be that of a producer's transaction of an epoch. version is

@@ -27,6 +27,7 @@ func (p *Partition) StageMarker(m batch.Marker, version int8, most int, now int6
 		return 0, errNotLeading
 	}
 	known := p.producer(m.ProducerID)
+	m = m.After(known.lastCoordinator())
 	if err := known.ends(m, version); err != nil {
 		return 0, err
 	}
@@ -35,6 +36,14 @@ func (p *Partition) StageMarker(m batch.Marker, version int8, most int, now int6
 		return p.staged.producers[m.ProducerID].next, nil
 	}
 	return p.staged.add(m.Batch(now), 1, StageOptions{AppendTime: -1}, p).Until, nil
+}
+
+// lastCoordinator is the epoch of who ended the producer's last transaction. p may be nil.
+func (p *producer) lastCoordinator() int32 {
+	if p == nil {
+		return -1
+	}
+	return p.coordinator
 }
 
 // ends tells why a marker does not end the producer's transaction, by the rules of Kafka's

@@ -305,7 +305,9 @@ func (s *sender) unanswered(all []marker) {
 	s.again(late)
 }
 
-// final reports whether the transaction is not open on a partition, by what it says.
+// final reports whether the transaction is not open on a partition, by what it says. Who is
+// told of a later coordinator is deposed, and cannot write that the transaction is over: only
+// coordinators raise that epoch (batch.Marker.After).
 func final(code int16) bool {
 	return code == kerr.InvalidProducerEpoch.Code || code == kerr.TransactionCoordinatorFenced.Code
 }

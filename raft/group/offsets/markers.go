@@ -29,6 +29,7 @@ func (c *Groups) EndTransaction(m batch.Marker, version int8, done func(*kerr.Er
 func (c *Groups) endTransaction(m batch.Marker, version int8) *kerr.Error {
 	p := c.producers[m.ProducerID]
 	open := c.Open(m.ProducerID)
+	m = m.After(p.lastCoordinator())
 	switch {
 	case p != nil && m.CoordinatorEpoch < p.coordinator:
 		return kerr.TransactionCoordinatorFenced
@@ -48,6 +49,14 @@ func (c *Groups) endTransaction(m batch.Marker, version int8) *kerr.Error {
 	}
 	c.Concerns(touched...)
 	return nil
+}
+
+// lastCoordinator is the epoch of who ended the producer's last transaction. p may be nil.
+func (p *producer) lastCoordinator() int32 {
+	if p == nil {
+		return -1
+	}
+	return p.coordinator
 }
 
 // fences reports whether a marker that ends nothing is written all the same. By version 1 only its
