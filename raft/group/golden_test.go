@@ -62,6 +62,7 @@ var written = map[string]string{
 	"consumer_regex":       "9ca0c8f7941d6fa3",
 	"consumer_turns":       "d865dc6a98b53a12",
 	"cooperative":          "1475ce537af7690c",
+	"ended_rejoined":       "c1797d50660ee218",
 	"expiry":               "24f9966781931dd5",
 	"failed_writes":        "b1fd0bd85ecf7099",
 	"fencing":              "c5612e95de1e4cce",

@@ -33,7 +33,7 @@ func Unreadable(err error) error {
 }
 
 // Changed changes a group as a record says. Nothing is left of one that was deleted and has no
-// offsets; a deletion makes none.
+// offsets, unless somebody has joined it; a deletion makes none.
 func (c *Groups) Changed(id string, deletion bool, change func(*Group)) {
 	g := c.groups[id]
 	if g == nil {
@@ -45,7 +45,12 @@ func (c *Groups) Changed(id string, deletion bool, change func(*Group)) {
 	g.recorded = true
 	g.Rescheduled()
 	change(g)
-	if g.Ended && len(g.offsets) == 0 && len(g.transactional) == 0 {
-		c.drop(g)
+	if !g.Ended || len(g.offsets) > 0 || len(g.transactional) > 0 {
+		return
 	}
+	if g.kind.Vacant() {
+		c.drop(g)
+		return
+	}
+	g.Ended, g.recorded = false, false // as if those who have joined since had made it
 }
