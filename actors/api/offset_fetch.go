@@ -29,6 +29,7 @@ func offsetFetch(c *Call) {
 		wanted = []kmsg.OffsetFetchRequestGroup{oneGroup(request)}
 	}
 	wanted = distinct(wanted, wholeGroups())
+	nameOnce(wanted)
 	r := request.ResponseKind().(*kmsg.OffsetFetchResponse)
 	r.Groups = make([]kmsg.OffsetFetchResponseGroup, len(wanted))
 	all := &several{left: len(wanted) + 1, done: func() {
@@ -68,6 +69,20 @@ func wholeGroups() func(kmsg.OffsetFetchRequestGroup) string {
 		}
 		n++
 		return strconv.Itoa(n)
+	}
+}
+
+// nameOnce leaves each partition of a group where it is named first: its offset is told with
+// kilobytes of metadata.
+func nameOnce(wanted []kmsg.OffsetFetchRequestGroup) {
+	named := make(map[string]mentions)
+	for _, g := range wanted {
+		for i, t := range g.Topics {
+			if named[g.Group] == nil {
+				named[g.Group] = make(mentions)
+			}
+			g.Topics[i].Partitions = named[g.Group].once(t.Topic+string(t.TopicID[:]), t.Partitions)
+		}
 	}
 }
 
@@ -142,7 +157,7 @@ func fetchGroup(c *Call, core *group.Coordinator, version int16, want kmsg.Offse
 			continue
 		}
 		id, partitions := topics(name)
-		for _, f := range core.Fetch(want.Group, name, id, distinct(t.Partitions, func(n int32) int32 { return n })) {
+		for _, f := range core.Fetch(want.Group, name, id, t.Partitions) {
 			part := fetchedPartition(f, stable)
 			if version >= 10 && partitions == 0 {
 				part.ErrorCode = kerr.UnknownTopicID.Code

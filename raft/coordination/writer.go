@@ -58,13 +58,16 @@ func (w *Writer) Write(key string, records []Record) *kerr.Error {
 	return w.WriteBy(NoProducer, key, records)
 }
 
+// Takes reports whether a write may have so many bytes of records.
+func (w *Writer) Takes(bytes int) bool { return bytes <= w.limit }
+
 // WriteBy is Write in the name of a producer.
 func (w *Writer) WriteBy(by Producer, key string, records []Record) *kerr.Error {
 	if w.uncommitted.readOnly {
 		return kerr.CoordinatorNotAvailable
 	}
 	write := &Write{Producer: by, Records: records, key: key}
-	if write.Bytes() > w.limit {
+	if !w.Takes(write.Bytes()) {
 		return kerr.RecordListTooLarge
 	}
 	changes := make([]Change, len(records))

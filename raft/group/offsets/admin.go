@@ -104,9 +104,11 @@ func (c *Groups) DeleteOffsets(r *kmsg.OffsetDeleteRequest, reply coordination.R
 	reply(out)
 }
 
-// deletable answers a request as if all that may be deleted was, and says what that is.
+// deletable answers a request as if all that may be deleted was, and says what that is: each
+// offset once, however often it is named.
 func (g *Group) deletable(r *kmsg.OffsetDeleteRequest, consumed func(topic string) bool) (out *kmsg.OffsetDeleteResponse, keys []offsetKey) {
 	out = r.ResponseKind().(*kmsg.OffsetDeleteResponse)
+	named := make(map[offsetKey]bool)
 	for _, t := range r.Topics {
 		topic := kmsg.NewOffsetDeleteResponseTopic()
 		topic.Topic = t.Topic
@@ -116,8 +118,8 @@ func (g *Group) deletable(r *kmsg.OffsetDeleteRequest, consumed func(topic strin
 			k := offsetKey{t.Topic, p.Partition}
 			if _, has := g.offsets[k]; consumed(t.Topic) {
 				part.ErrorCode = kerr.GroupSubscribedToTopic.Code
-			} else if has || g.unstable(k) {
-				keys = append(keys, k)
+			} else if (has || g.unstable(k)) && !named[k] {
+				keys, named[k] = append(keys, k), true
 			}
 			topic.Partitions = append(topic.Partitions, part)
 		}

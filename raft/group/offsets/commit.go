@@ -54,6 +54,7 @@ func (c *Groups) commit(now int64, by coordination.Producer, r *kmsg.OffsetCommi
 	expires := expiresAt(now, r)
 	var records []coordination.Record
 	var grows int64
+	var bytes int // of records
 	if g == nil {
 		grows += groupOverhead
 	}
@@ -68,7 +69,10 @@ func (c *Groups) commit(now int64, by coordination.Producer, r *kmsg.OffsetCommi
 		o.expires = expires
 		k := offsetKey{t.Topic, p.Partition}
 		grows += g.grows(by, k, o)
-		records = append(records, offsetRecord(r.Group, k, o))
+		if c.writer.Takes(bytes) { // else they are refused as they are, and may be a gigabyte in all
+			record := offsetRecord(r.Group, k, o)
+			records, bytes = append(records, record), bytes+record.Bytes()
+		}
 		return nil
 	})
 	if !c.memory.Room(grows) {
