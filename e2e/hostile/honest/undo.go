@@ -19,8 +19,8 @@ var undone = map[kmsg.Key]func(h *Client) error{
 func (h *Client) hangUp() error { h.Close(); return nil }
 
 // disown has the client begin anew with another producer and another topic. Whoever may write
-// markers can name a later coordinator than the real one, whose transaction then never ends there,
-// as in Kafka.
+// markers can name a later epoch of the producer than it has, which shuts it out there, as in
+// Kafka.
 func (h *Client) disown() error {
 	h.producer = producer{}
 	return h.remove(h.topic)

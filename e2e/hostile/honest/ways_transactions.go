@@ -53,7 +53,6 @@ var waysOfTransactions = map[kmsg.Key][]Way{
 	},
 	kmsg.WriteTxnMarkers: {
 		by("", func(h *Client, r *kmsg.WriteTxnMarkersRequest) error {
-			h.producer = producer{} // the partition has heard from no coordinator of a new one
 			err := h.begins()
 			r.Markers[0].ProducerID, r.Markers[0].ProducerEpoch = h.producer.id, h.producer.epoch
 			return err
