@@ -138,8 +138,8 @@ func newTokenID() string {
 }
 
 // withToken calls f, on another goroutine, with the token of a secret, and with why the client may
-// not prolong and end it; atOnce if it only wants it ended now.
-func (c *Call) withToken(secret []byte, atOnce bool, f func(context.Context, metadata.Token, error)) {
+// not prolong and end it; anybodys if it asks to end it whoever owns it.
+func (c *Call) withToken(secret []byte, anybodys bool, f func(context.Context, metadata.Token, error)) {
 	refused := c.tokens() // here: the session belongs to the connection's reader
 	c.Go(func() {
 		ctx, cancel := c.timeout(alterTimeoutMS)
@@ -148,15 +148,15 @@ func (c *Call) withToken(secret []byte, atOnce bool, f func(context.Context, met
 			f(ctx, metadata.Token{}, refused)
 			return
 		}
-		t, err := c.renewable(ctx, secret, atOnce)
+		t, err := c.renewable(ctx, secret, anybodys)
 		f(ctx, t, err)
 	})
 }
 
 // renewable finds a token that the client may prolong and end. It may just have been made or
-// prolonged by way of another node. Unlike in Kafka, who may delete users may also end any token at
-// once: else nobody could lock out who has one.
-func (c *Call) renewable(ctx context.Context, secret []byte, atOnce bool) (t metadata.Token, err error) {
+// prolonged by way of another node. Unlike in Kafka, who may delete users may also end any token,
+// if they say so: else nobody could lock out who has one.
+func (c *Call) renewable(ctx context.Context, secret []byte, anybodys bool) (t metadata.Token, err error) {
 	if err := c.Cluster.Image().NotExtended("Delegation tokens"); err != nil {
 		return t, err
 	}
@@ -167,7 +167,7 @@ func (c *Call) renewable(ctx context.Context, secret []byte, atOnce bool) (t met
 	if !ok {
 		return t, protocol.Errorf(kerr.DelegationTokenNotFound, "There is no such token")
 	}
-	if !t.RenewedBy(c.Principal().String()) && (!atOnce || c.ClusterWide(access.Alter) != nil) {
+	if !t.RenewedBy(c.Principal().String()) && (!anybodys || c.ClusterWide(access.Alter) != nil) {
 		return t, protocol.Errorf(kerr.DelegationTokenOwnerMismatch, "Neither owner nor renewer of the token")
 	}
 	return t, nil
@@ -198,7 +198,7 @@ func renewDelegationToken(c *Call) {
 func expireDelegationToken(c *Call) {
 	request := c.Body.(*kmsg.ExpireDelegationTokenRequest)
 	r := request.ResponseKind().(*kmsg.ExpireDelegationTokenResponse)
-	c.withToken(request.HMAC, request.ExpiryPeriodMillis < 0, func(ctx context.Context, t metadata.Token, err error) {
+	c.withToken(request.HMAC, request.ExpiryPeriodMillis == protocol.EndAnyTokenMS, func(ctx context.Context, t metadata.Token, err error) {
 		until, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
 		if request.ExpiryPeriodMillis >= 0 {
 			if err == nil && !t.Live(until) {

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/troupe-mq/troupe/protocol"
 )
 
 // connected is a connection to the first node, once that lets it in.
@@ -48,22 +50,25 @@ func TestAnEndedTokensConnectionEnds(t *testing.T) {
 	}
 }
 
-// Who may alter the cluster ends anybody's token at once, and prolongs none.
+// Who may alter the cluster ends anybody's token at once, and prolongs none. What Kafka's tools
+// send is refused, as by Kafka.
 func TestAnOperatorEndsTokens(t *testing.T) {
 	s, ctx := withTokens(t), within(t, patience)
 	token, err := s.users["bob"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, ended := s.users["carol"].ExpireDelegationToken(ctx, token.HMAC, -time.Millisecond)
+	const anybodys = protocol.EndAnyTokenMS * time.Millisecond
+	_, ended := s.users["carol"].ExpireDelegationToken(ctx, token.HMAC, anybodys)
+	_, byKafkas := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, -time.Millisecond)
 	_, later := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, 48*time.Hour)
 	_, renewed := s.users["alice"].RenewDelegationToken(ctx, token.HMAC, time.Hour)
-	for i, err := range []error{ended, later, renewed} {
+	for i, err := range []error{ended, byKafkas, later, renewed} {
 		if !errors.Is(err, kerr.DelegationTokenOwnerMismatch) {
 			t.Errorf("%d: %v", i, err)
 		}
 	}
-	if _, err := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, -time.Millisecond); err != nil {
+	if _, err := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, anybodys); err != nil {
 		t.Fatal(err)
 	}
 	s.until("the token holds on", func() bool {

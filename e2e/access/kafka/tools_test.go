@@ -95,6 +95,9 @@ tokens --renew --renew-time-period -1 --hmac HMAC
 tokens --expire --expiry-time-period -1 --hmac HMAC
 tokens --renew --renew-time-period -1 --hmac bm90aGluZw==
 tokens --describe
+tokens --create --max-life-time-period 3600000
+tokens --expire --expiry-time-period -2 --hmac HMAC
+tokens --renew --renew-time-period -1 --hmac HMAC
 `
 
 // secrets are those of tokens.

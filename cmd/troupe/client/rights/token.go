@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/protocol"
 )
 
 // Token is the command for delegation tokens.
@@ -198,7 +199,7 @@ func end(ctx context.Context, s *client.Session, a *client.Approval, d kadm.Dele
 	if a.Planned() {
 		return "would end", nil
 	}
-	_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, -time.Millisecond)
+	_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, protocol.EndAnyTokenMS*time.Millisecond)
 	return "ended", err
 }
 
