@@ -36,3 +36,23 @@ func TestADeposedLeaderHandsOutNothing(t *testing.T) {
 		t.Errorf("%d records count as handed out", n)
 	}
 }
+
+// A fetch learns from Held how much is left for its next partition: without it, it would take all
+// that it may from each.
+func TestWhatIsHeldIsToldBeforeItIsHandedOut(t *testing.T) {
+	d := open(t)
+	d.produce(4)
+	d.admit("a")
+	var held Taken
+	told := make(chan Taken, 1)
+	d.Take(d.at, &Take{
+		Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 3,
+		Held: func(t Taken) { held = t }, Done: func(t Taken) { told <- t },
+	})
+	got := <-told
+	d.is("a is given", got.Acquired, acquired(0, 2, 1))
+	d.is("a held", held.Acquired, acquired(0, 2, 1))
+	if len(held.Records) != len(got.Records) {
+		t.Errorf("%d bytes were held, and %d given", len(held.Records), len(got.Records))
+	}
+}
