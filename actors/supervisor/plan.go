@@ -122,25 +122,35 @@ type state struct {
 
 // home is a node that replicas may be on.
 type home struct {
-	id       metadata.NodeID
-	rack     string
-	usable   bool
-	spared   bool // gets only what must be somewhere
-	replicas int
-	leaders  int // partitions that prefer it
+	id           metadata.NodeID
+	rack         string
+	usable       bool
+	spared       bool // gets only what must be somewhere
+	replicas     int
+	leaders      int // partitions that prefer it
+	coordinators int // those of them that are of the cluster's own topics
 
 	parts   []*part // with a target there when the searches began, in order of shard
 	changed []*part // that had one there after their targets changed since
 }
 
+// count notes that a partition prefers the node (1), or does so no more (-1).
+func (h *home) count(p *part, n int) {
+	h.leaders += n
+	if p.internal {
+		h.coordinators += n
+	}
+}
+
 // part is a partition.
 type part struct {
-	is      *metadata.Partition
-	targets []metadata.Target
-	settled bool // its members are as the metadata wants them: only then is it moved without need
-	changed bool
-	wanted  int // voters that it should have; 0 is what it has
-	why     Reason
+	is       *metadata.Partition
+	targets  []metadata.Target
+	settled  bool // its members are as the metadata wants them: only then is it moved without need
+	changed  bool
+	internal bool // of the cluster's own topics
+	wanted   int  // voters that it should have; 0 is what it has
+	why      Reason
 }
 
 func survey(in planning) *state {
@@ -161,13 +171,13 @@ func survey(in planning) *state {
 	s.racks = len(racks)
 	for _, t := range image.Topics {
 		for _, is := range t.Partitions {
-			p := &part{is: is, settled: !is.Moving(), wanted: wanted(image, is, in.internal)}
+			p := &part{is: is, settled: !is.Moving(), internal: t.Internal, wanted: wanted(image, is, in.internal)}
 			for i, r := range is.Replicas {
 				p.targets = append(p.targets, metadata.Target{Node: r.Node, Role: r.Role})
 				if h := s.byID[r.Node]; h != nil {
 					h.replicas++
 					if i == 0 {
-						h.leaders++
+						h.count(p, 1)
 					}
 				}
 			}
@@ -219,12 +229,12 @@ func (s *state) replace(p *part, i int, to *home, why Reason) {
 	if from := s.byID[p.targets[i].Node]; from != nil {
 		from.replicas--
 		if i == 0 {
-			from.leaders--
+			from.count(p, -1)
 		}
 	}
 	to.replicas++
 	if i == 0 {
-		to.leaders++
+		to.count(p, 1)
 	}
 	p.targets[i].Node = to.id
 	p.change(why)

@@ -367,7 +367,9 @@ func (h *house) crowd(t *rapid.T) {
 			})).Draw(t, "order")
 			placement = append(placement, all[:replicas])
 		}
-		h.topic(fmt.Sprint("t", i), placement...)
+		h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{
+			Name: fmt.Sprint("t", i), ID: metadata.TopicID{byte(i + 1), 1}, Internal: rapid.Bool().Draw(t, "internal"), Placement: placement,
+		}})
 	}
 }
 

@@ -19,11 +19,13 @@ type way struct {
 
 // The conditions on which a partition can be taken, by the targets that it has at the moment.
 const (
-	follows  = iota // its replica on from can go to to, and does not lead
-	heads           // the same, and it leads
-	diverted        // a newcomer on from can go to to instead
-	arrived         // there is a newcomer on from
-	passed          // it is led by from, and to may lead it instead
+	follows        = iota // its replica on from can go to to, and does not lead
+	heads                 // the same, and it leads
+	diverted              // a newcomer on from can go to to instead
+	arrived               // there is a newcomer on from
+	passed                // it is led by from, and to may lead it instead
+	passedOrdinary        // the same, and it is not of the cluster's own topics
+	passedInternal        // the same, and it is
 )
 
 var conditions = [...]func(*state, *part, *home, *home) bool{
@@ -32,9 +34,13 @@ var conditions = [...]func(*state, *part, *home, *home) bool{
 	diverted: func(s *state, p *part, from, to *home) bool {
 		return p.came(from) && s.fits(p, p.at(from.id), from, to)
 	},
-	arrived: func(_ *state, p *part, from, _ *home) bool { return p.came(from) },
-	passed:  func(_ *state, p *part, from, to *home) bool { return p.leads(from.id) && p.mayLead(to) },
+	arrived:        func(_ *state, p *part, from, _ *home) bool { return p.came(from) },
+	passed:         func(_ *state, p *part, from, to *home) bool { return p.passes(from, to) },
+	passedOrdinary: func(_ *state, p *part, from, to *home) bool { return !p.internal && p.passes(from, to) },
+	passedInternal: func(_ *state, p *part, from, to *home) bool { return p.internal && p.passes(from, to) },
 }
+
+func (p *part) passes(from, to *home) bool { return p.leads(from.id) && p.mayLead(to) }
 
 func (s *state) moves(p *part, from, to *home) bool {
 	return (p.settled || p.changed) && s.fits(p, p.at(from.id), from, to)

@@ -82,16 +82,24 @@ func (s plain) movable(from, to *home) (best *part, at int) {
 }
 
 func (s plain) lead() {
-	for {
-		full := slices.Clone(s.homes)
-		slices.SortStableFunc(full, func(a, b *home) int { return cmp.Compare(b.leaders, a.leaders) })
-		if !slices.ContainsFunc(full, func(h *home) bool { return h.usable && s.relieve(h) }) {
-			return
-		}
+	ordinary, all := func(h *home) bool { return s.relieve(h, false) }, func(h *home) bool { return s.relieve(h, true) }
+	for s.unburden(s.share) || s.unburden(ordinary) || s.unburden(all) {
 	}
 }
 
-func (s plain) relieve(from *home) bool {
+func (s plain) share(from *home) bool {
+	for _, to := range s.homes {
+		for _, p := range s.parts {
+			if to.needs(from) && p.internal && p.passes(from, to) {
+				s.passOn(from, to, map[*home]pass{to: {p, p.at(to.id)}})
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (s plain) relieve(from *home, internal bool) bool {
 	came := map[*home]pass{} // by which pass a node was reached
 	queue := []*home{from}
 	for len(queue) > 0 {
@@ -102,7 +110,7 @@ func (s plain) relieve(from *home) bool {
 			return true
 		}
 		for _, p := range s.parts {
-			if !p.leads(at.id) {
+			if !p.leads(at.id) || p.internal && !internal {
 				continue
 			}
 			for i, t := range p.targets {
