@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/coordination"
 	"github.com/troupe-mq/troupe/raft/group/consumer"
 	"github.com/troupe-mq/troupe/raft/group/member"
@@ -42,7 +43,7 @@ func (s *sharing) beat(id string, epoch int32) string {
 	}
 	around := member.Surroundings{
 		Version: uint64(s.size), SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100,
-		Topics: func(string) ([16]byte, int) { return [16]byte{1}, s.size },
+		Topics: s.topics,
 	}
 	said := "nothing"
 	s.core.Share.Heartbeat(s.now, member.Client{ID: "c", Host: "/h"}, r, around, func(r kmsg.Response) {
@@ -58,6 +59,26 @@ func (s *sharing) beat(id string, epoch int32) string {
 			}
 		}
 		said = fmt.Sprint(out.MemberEpoch, has)
+	})
+	s.commit()
+	return said
+}
+
+func (s *sharing) topics(string) ([16]byte, int) { return [16]byte{1}, s.size }
+
+// transact returns what producer 0 is told that commits an offset for the group.
+func (s *sharing) transact(id string, generation int32) string {
+	s.Helper()
+	r := kmsg.NewPtrTxnOffsetCommitRequest()
+	r.Version, r.Group, r.MemberID, r.Generation = 5, "g", id, generation
+	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
+	admission, err := s.core.Admit(r)
+	if err != nil {
+		s.Fatal(err)
+	}
+	said := "nothing"
+	s.core.CommitInTransaction(s.now, r, admission, s.topics, func(r kmsg.Response) {
+		said = code(r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 	})
 	s.commit()
 	return said
@@ -131,6 +152,41 @@ func TestMembersShare(t *testing.T) {
 	if s.commit(); s.core.Kind("g") != nil || next.left != plenty {
 		t.Errorf("%d bytes are left of it", plenty-next.left)
 	}
+}
+
+// A share group has no offsets, with members or without, whoever commits and however.
+func TestNobodyCommitsForAShareGroup(t *testing.T) {
+	config := Config{Share: share.Config{SessionTimeoutMS: sessionsOf(1000), MaxSize: 1}}
+	s := &sharing{T: t, core: New(config, nil), now: 1, size: 1}
+	refused := func(id string, generation int32) {
+		t.Helper()
+		plain := "nothing"
+		s.core.Commit(s.now, commits(id, generation, "t", 0, 7), s.topics, func(r kmsg.Response) {
+			plain = code(r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+		})
+		s.commit()
+		s.says(plain, "GROUP_ID_NOT_FOUND")
+		s.says(s.transact(id, generation), "GROUP_ID_NOT_FOUND")
+	}
+	s.says(s.beat("a", 0), "1 1")
+	refused("a", 1)
+	refused("", -1)
+	s.says(s.beat("a", -1), "-1 -1")
+	refused("", -1)
+	if s.core.Open(0) {
+		t.Error("a transaction is open")
+	}
+}
+
+// Nor does it come by offsets that a transaction was about to commit before it was one.
+func TestPendingOffsetsKeepShareMembersOut(t *testing.T) {
+	config := Config{Share: share.Config{SessionTimeoutMS: sessionsOf(1000), MaxSize: 1}}
+	s := &sharing{T: t, core: New(config, nil), now: 1, size: 1}
+	s.says(s.transact("", -1), "ok")
+	s.says(s.beat("a", 0), "GROUP_ID_NOT_FOUND")
+	s.core.EndTransaction(batch.Marker{ProducerEpoch: 1}, 2, func(err *kerr.Error) { s.says(name(err), "ok") })
+	s.commit()
+	s.says(s.beat("a", 0), "1 1")
 }
 
 // Who may read one topic of ten thousand partitions makes no groups of it beyond the memory that is

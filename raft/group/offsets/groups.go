@@ -84,8 +84,11 @@ func (c *Groups) Kind(id string) Kind {
 	return nil
 }
 
-// HasOffsets reports whether any are committed for a group.
-func (c *Groups) HasOffsets(id string) bool { g := c.groups[id]; return g != nil && len(g.offsets) > 0 }
+// HasOffsets reports whether any are committed for a group, or are about to be by a transaction.
+func (c *Groups) HasOffsets(id string) bool {
+	g := c.groups[id]
+	return g != nil && len(g.offsets)+len(g.transactional) > 0
+}
 
 // Request begins a request about a group. Its answer leaves once all is committed that it rests on;
 // refusal makes the answer if it never is. What may have made a group, or left nothing of it, ends

@@ -142,8 +142,10 @@ func RefuseInTransaction(r *kmsg.TxnOffsetCommitRequest, err *kerr.Error) *kmsg.
 
 // mayCommitInTransaction is mayCommit for a transaction. A producer that names no member may commit
 // whoever is one (before KIP-447 it could not name any), and a member also while the others join.
+// Nobody may for a share group, which has no offsets.
 func mayCommitInTransaction(g *Group, now int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
-	if r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil {
+	shares := g != nil && g.kind.Type() == Share
+	if r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil && !shares {
 		return nil
 	}
 	err := mayCommit(g, now, coordination.NoProducer, r)
