@@ -85,6 +85,7 @@ var written = map[string]string{
 	"slow_member":          "316b8d2b9bdb5acc",
 	"static":               "ce1dc4db3d3da295",
 	"static_expiry":        "b1bacc61c1627d78",
+	"static_handed_id":     "6a10cdafbe36381c",
 	"static_handover":      "1fff841839185a6a",
 	"static_metadata":      "2e1f223f9f91d351",
 	"static_waiting":       "093dc6ce70953264",

@@ -17,6 +17,7 @@ import (
 // log is slow, refuses and moves, and holds the coordinator to:
 //   - every request is answered once;
 //   - a generation has one leader and gives a member one assignment;
+//   - a static instance is one member;
 //   - what was acknowledged as committed is what a fetch tells, here and after the coordinator
 //     moved, until somebody deletes it or its time is over; what was acknowledged as deleted does
 //     not come back;
@@ -38,6 +39,7 @@ func TestGroupsKeepTheirPromises(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"join":   func(t *rapid.T) { w.join(w.anyone(t), rapid.Int16Range(3, 9).Draw(t, "version")) },
+			"pose":   func(t *rapid.T) { w.pose(w.anyone(t)) },
 			"sync":   func(t *rapid.T) { w.sync(w.anyone(t)) },
 			"beat":   func(t *rapid.T) { w.beat(w.anyone(t)) },
 			"leave":  func(t *rapid.T) { w.leave(w.anyone(t)) },
@@ -137,6 +139,18 @@ func (w *groupWorld) join(p *player, version int16) {
 		}
 	}))
 	w.settle()
+}
+
+// pose has a stranger ask for a member id, and come back with it as a player's instance. It leaves
+// at once: the others would wait for it.
+func (w *groupWorld) pose(as *player) {
+	p := &player{index: 9, generation: -1}
+	w.join(p, 9)
+	id := p.id
+	p.instance = as.instance
+	w.join(p, 9)
+	w.check()
+	w.leave(&player{id: id})
 }
 
 // leads: a generation has one leader, unless a static one came back under another id.

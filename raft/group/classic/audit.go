@@ -30,6 +30,9 @@ func (g *Group) counted() error {
 		if m.bytes != m.size() {
 			return fmt.Errorf("member %s is charged %d, not %d", m.ID, m.bytes, m.size())
 		}
+		if m.Instance != nil && g.static[*m.Instance] != m.ID {
+			return fmt.Errorf("member %s is instance %s, which is said to be %q", m.ID, *m.Instance, g.static[*m.Instance])
+		}
 		for _, p := range m.Protocols {
 			supported[p.Name]++
 		}

@@ -105,9 +105,10 @@ func (g *Group) joinNew(now int64, client member.Client, w *waiting, r *kmsg.Joi
 	}
 }
 
-// joinKnown takes a join of somebody who has a member id.
+// joinKnown takes a join of somebody who has a member id. One that was only handed out is no static
+// member's: its instance may have a member already.
 func (g *Group) joinKnown(now int64, client member.Client, w *waiting, r *kmsg.JoinGroupRequest) {
-	if g.expected(r.MemberID) {
+	if r.InstanceID == nil && g.expected(r.MemberID) {
 		g.addMember(now, r.MemberID, client, w, r)
 		return
 	}
