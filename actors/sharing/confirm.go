@@ -1,8 +1,11 @@
 package sharing
 
 import (
+	"slices"
+
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/delivery"
 )
 
 // hand gives a member what was acquired for it, once a majority has said that the replica still
@@ -29,3 +32,26 @@ func (p *actor) hand(t *Take, out Taken) {
 		t.Done(out)
 	}})
 }
+
+// confirmRenewal has a report that renews wait for a majority, too, after what else it says is
+// kept. Renewing writes nothing either, and the next leader does not know who has which records.
+func (p *actor) confirmRenewal(r *Report) {
+	if !slices.ContainsFunc(r.Verdicts, renews) {
+		return
+	}
+	ref, epoch, done := p.place.Replica, p.epoch, r.Done
+	r.Done = func(err *protocol.Error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		ref.Send(&replica.Confirm{Epoch: epoch, Done: func(err *protocol.Error) {
+			if err != nil {
+				err = errUnled
+			}
+			done(err)
+		}})
+	}
+}
+
+func renews(j delivery.Judged) bool { return slices.Contains(j.Verdicts, int8(delivery.Renew)) }

@@ -56,3 +56,25 @@ func TestWhatIsHeldIsToldBeforeItIsHandedOut(t *testing.T) {
 		t.Errorf("%d bytes were held, and %d given", len(held.Records), len(got.Records))
 	}
 }
+
+// Nor does it tell a member that it may keep records: the next leader does not know who has them.
+func TestADeposedLeaderRenewsNothing(t *testing.T) {
+	d := open(t)
+	d.produce(4)
+	d.admit("a")
+	d.is("a takes", d.take("a", 4), acquired(0, 3, 1))
+	if err := d.judge("a", delivery.Renew, 0, 3); err != nil {
+		t.Errorf("a renews at the leader: %v", err)
+	}
+	d.deposed.Store(true)
+	if err := d.judge("a", delivery.Renew, 0, 3); err != kerr.NotLeaderForPartition {
+		t.Errorf("a renews: %v", err)
+	}
+	both := []delivery.Judged{{First: 0, Last: 1, Verdicts: []int8{int8(delivery.Accept), int8(delivery.Renew)}}}
+	if err := d.report("a", both); err != kerr.NotLeaderForPartition {
+		t.Errorf("a accepts one and renews another: %v", err)
+	}
+	if err := d.accept("a", 2, 3); err != nil { // it is kept before the next leader has read
+		t.Errorf("a accepts: %v", err)
+	}
+}

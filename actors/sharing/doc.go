@@ -18,6 +18,8 @@
 //     or refused when it steps down: nobody gets what was done with at the next leader.
 //   - A Report is answered once what it says is durable, or with an error if that is not known:
 //     then the actor forgets everything, and reads the state again before it hands out more.
+//   - A Report that renews waits for a majority besides, as a Take does: nobody is told to keep
+//     what the next leader has handed out.
 //   - A Report that came before the time of its records was up counts, however late its turn is.
 //   - A state has a start before the first record is handed out: the next leader begins there too.
 //   - An actor hands out records only in the epoch in which it read the state.

@@ -104,6 +104,7 @@ func (r *Report) run(now int64, p *actor) {
 		return
 	}
 	p.traces.reported(now, r)
+	p.confirmRenewal(r)
 	p.unsaved, p.fresh = append(p.unsaved, r.Done), true
 }
 
