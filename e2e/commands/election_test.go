@@ -1,12 +1,15 @@
 package commands
 
 import (
+	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/letters"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -25,6 +28,32 @@ func TestCommandsWaitForACoordinator(t *testing.T) {
 	} {
 		s.cluster.ControlKey(kmsg.FindCoordinator.Int16(), nobodyCoordinates)
 		s.expects(e)
+	}
+}
+
+// Who writes dead letters again asks two coordinators: how far it came, and what the group reads.
+func TestARedriveWaitsForItsCoordinators(t *testing.T) {
+	for _, group := range []string{letters.Memory("workers"), "workers"} {
+		t.Run(group, func(t *testing.T) {
+			s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("tasks", 1), troupetest.Topic("dlq.tasks", 1))}
+			hasRead(s, "workers", "tasks")
+			writeLetter(s, s.client(), "workers", "tasks", 0, []byte("again"))
+			var refused atomic.Bool
+			s.cluster.ControlKey(kmsg.FindCoordinator.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+				if !slices.Contains(r.(*kmsg.FindCoordinatorRequest).CoordinatorKeys, group) {
+					return nil, nil, false
+				}
+				refused.Store(true)
+				return nobodyCoordinates(r)
+			})
+			s.expects(
+				expect{line: "group redrive workers --letters dlq.tasks --yes", out: "GONE tasks tasks 1 0"},
+				expect{line: "consume tasks --exit", out: "again"},
+			)
+			if !refused.Load() {
+				t.Error("nobody has asked who coordinates")
+			}
+		})
 	}
 }
 
