@@ -6,9 +6,9 @@
 // outcome yet; an outcome is what became of it, as it is told to the node that forwarded it; the
 // supervisor is the actor around actors/supervisor, which looks at the cluster and moves replicas.
 //
-// It owns the room for proposals, and the supervisor with its plan. Its neighbours are in Options:
-// who leads, which replicas run here, whose disk is low, and the hosting of replicas, which a
-// recovery forces.
+// It owns the room for proposals, the scale that keeps the metadata small enough to be sent, and
+// the supervisor with its plan. Its neighbours are in Options: who leads, which replicas run here,
+// whose disk is low, and the hosting of replicas, which a recovery forces.
 //
 // Invariants: a command whose outcome is not known is never submitted again by the room itself;
 // Submit returns a result only once this node's image contains it; proposals are bounded, and each

@@ -63,6 +63,7 @@ type Operator struct {
 	Options
 	here       *local.Node
 	proposals  proposals
+	scale      scale
 	plan       atomic.Pointer[supervisor.Status] // nil where the metadata does not lead
 	recovering atomic.Bool                       // a plan of recovery is carried out
 	skipped    atomic.Bool                       // see afterSkip

@@ -131,6 +131,19 @@ func (o *Operator) propose(c metadata.Command, size int, done func(outcome)) {
 		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
+	more := adds(o.here.Image(), &c)
+	if err := o.scale.take(more, o.here.Image); err != nil {
+		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
+		return
+	}
+	o.proposeWeighed(c, size, func(got outcome) {
+		o.scale.give(more)
+		done(got)
+	})
+}
+
+// proposeWeighed is propose for a command that the metadata has room for.
+func (o *Operator) proposeWeighed(c metadata.Command, size int, done func(outcome)) {
 	if !o.proposals.take(size) {
 		done(outcome{NotLeader: true, Full: true})
 		return
