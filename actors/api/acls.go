@@ -19,9 +19,14 @@ const (
 	aclTimeoutMS = 30_000
 	// mostACLsAtOnce is the most ACLs that one request creates or deletes, as in Kafka.
 	mostACLsAtOnce = 10_000
+	// mostACLsCompared bounds how often one request has an ACL held against a filter.
+	mostACLsCompared = 200 * metadata.MaxACLs
 )
 
-var errTooManyACLs = protocol.Errorf(kerr.PolicyViolation, "More than %d ACLs in one request: make it in parts", mostACLsAtOnce)
+var (
+	errTooManyACLs  = protocol.Errorf(kerr.PolicyViolation, "More than %d ACLs in one request: make it in parts", mostACLsAtOnce)
+	errFiltersVague = protocol.Errorf(kerr.PolicyViolation, "The filters would be compared with ACLs more than %d times: name principals in them, or make the request in parts", mostACLsCompared)
+)
 
 // mayACLs tells why the client may not do something to ACLs; nil if it may.
 func (c *Call) mayACLs(o access.Operation) *protocol.Error {
@@ -156,6 +161,7 @@ func (c *Call) deleteMatching(request *kmsg.DeleteACLsRequest, r *kmsg.DeleteACL
 		return err
 	}
 	all, going, found := c.Cluster.Image().ACLs.All(), make(map[metadata.ACL]bool), 0
+	index, compared := access.NewIndex(all), 0
 	for at, f := range request.Filters {
 		filter := access.Filter{
 			Kind: int8(f.ResourceType), Pattern: int8(f.ResourcePatternType), Name: f.ResourceName,
@@ -165,7 +171,11 @@ func (c *Call) deleteMatching(request *kmsg.DeleteACLsRequest, r *kmsg.DeleteACL
 			r.Results[at].ErrorCode, r.Results[at].ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 			continue
 		}
-		for _, a := range filter.Among(all) {
+		candidates := index.Candidates(filter)
+		if compared += len(candidates); compared > mostACLsCompared {
+			return errFiltersVague
+		}
+		for _, a := range filter.Among(candidates) {
 			going[a] = true
 			found++
 			r.Results[at].MatchingACLs = append(r.Results[at].MatchingACLs, deletedACL(a))
