@@ -21,10 +21,12 @@ func createPartitions(c *Call) {
 		defer cancel()
 		named := times(request.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 		r.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(request.Topics))
-		beside := new(siblings)
+		beside, behind := new(siblings), c.catchUpForTopics(ctx, access.Alter)
 		inParts(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t, err := request.Topics[i], error(errTopicTwice)
-			if named[t.Topic] == 1 {
+			if behind != nil {
+				err = behind
+			} else if named[t.Topic] == 1 {
 				err = c.addPartitions(ctx, t, beside, request.ValidateOnly)
 			}
 			r.Topics[i] = kmsg.NewCreatePartitionsResponseTopic()

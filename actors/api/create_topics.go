@@ -28,6 +28,9 @@ func createTopics(c *Call) {
 		whole, named := tooManyTopics(c.Cluster, request), times(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 		ctx, cancel := c.timeout(request.TimeoutMillis)
 		defer cancel()
+		if whole == nil {
+			whole = c.catchUpForTopics(ctx, access.Create)
+		}
 		beside := new(siblings)
 		inParts(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t := &request.Topics[i]

@@ -25,13 +25,20 @@ func deleteTopics(c *Call) {
 		named := times(topics, topicDeletedBy)
 		ctx, cancel := c.timeout(request.TimeoutMillis)
 		defer cancel()
+		behind := c.catchUpForTopics(ctx, access.Delete)
 		r.Topics = make([]kmsg.DeleteTopicsResponseTopic, len(topics))
 		inParts(c.Cluster.Runtime(), len(topics), func(i int) {
-			r.Topics[i] = c.deleteTopic(ctx, topics[i], named[topicDeletedBy(topics[i])] > 1)
+			refused := behind
+			if named[topicDeletedBy(topics[i])] > 1 {
+				refused = errDeletedTwice
+			}
+			r.Topics[i] = c.deleteTopic(ctx, topics[i], refused)
 		})
 		c.Answer(r)
 	})
 }
+
+var errDeletedTwice = protocol.Errorf(kerr.InvalidRequest, "Duplicate topic name or id.")
 
 func topicDeletedBy(t kmsg.DeleteTopicsRequestTopic) topicAsked {
 	if t.Topic == nil {
@@ -40,12 +47,12 @@ func topicDeletedBy(t kmsg.DeleteTopicsRequestTopic) topicAsked {
 	return topicAsked{t.TopicID, *t.Topic}
 }
 
-// deleteTopic deletes one topic, unless the request names it twice.
-func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTopic, twice bool) kmsg.DeleteTopicsResponseTopic {
+// deleteTopic deletes one topic, unless that is refused already.
+func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTopic, refused *protocol.Error) kmsg.DeleteTopicsResponseTopic {
 	out := kmsg.NewDeleteTopicsResponseTopic()
 	out.Topic, out.TopicID = want.Topic, want.TopicID
-	if twice {
-		out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, kmsg.StringPtr("Duplicate topic name or id.")
+	if refused != nil {
+		out.ErrorCode, out.ErrorMessage = refused.Kafka.Code, protocol.Detail(refused)
 		return out
 	}
 	t, err := c.deletable(want)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -76,7 +77,7 @@ func finalized(name string, level int16) kmsg.ApiVersionsResponseFinalizedFeatur
 }
 
 // update has the levels set, or only looks whether they could be.
-func (c *Call) update(command *metadata.UpdateFeatures, request *kmsg.UpdateFeaturesRequest) error {
+func (c *Call) update(ctx context.Context, command *metadata.UpdateFeatures, request *kmsg.UpdateFeaturesRequest) error {
 	if len(command.Updates) == 0 {
 		return nil
 	}
@@ -86,8 +87,6 @@ func (c *Call) update(command *metadata.UpdateFeatures, request *kmsg.UpdateFeat
 	if request.ValidateOnly {
 		return nil
 	}
-	ctx, cancel := c.timeout(request.TimeoutMillis)
-	defer cancel()
 	return submit(ctx, c.Cluster, metadata.Command{UpdateFeatures: command})
 }
 
@@ -108,6 +107,11 @@ func updateFeatures(c *Call) {
 			c.Answer(r)
 			return
 		}
+		ctx, cancel := c.timeout(request.TimeoutMillis)
+		defer cancel()
+		if behind := catchUp(ctx, c.Cluster); behind != nil {
+			err = behind
+		}
 		for _, u := range request.FeatureUpdates {
 			if f, is := kafkaFeatures[u.Feature]; is {
 				if kafkas := f.level(c.Cluster.Image()); u.MaxVersionLevel != kafkas && err == nil {
@@ -123,7 +127,7 @@ func updateFeatures(c *Call) {
 			command.Updates = append(command.Updates, metadata.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Downgrade: back})
 		}
 		if err == nil {
-			err = c.update(command, request)
+			err = c.update(ctx, command, request)
 		}
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		for _, u := range request.FeatureUpdates {

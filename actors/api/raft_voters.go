@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -47,7 +46,7 @@ type choose func(image *metadata.Image, usable func(metadata.NodeID) bool, id me
 
 // changeVoters changes who votes in __meta, for who may.
 func (c *Call) changeVoters(ctx context.Context, clusterID *string, id metadata.NodeID, directory [16]byte, change choose) error {
-	if err := c.ClusterWide(access.Alter); err != nil {
+	if err := c.readyToAlter(ctx); err != nil {
 		return err
 	}
 	return changeVoters(ctx, c.Cluster, clusterID, id, directory, change)

@@ -25,19 +25,19 @@ func alterPartitionAssignments(c *Call) {
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 		r.AllowReplicationFactorChange = request.Version < 1 || request.AllowReplicationFactorChange
-		denied := c.ClusterWide(access.Alter)
-		if denied != nil {
-			r.ErrorCode, r.ErrorMessage = denied.Kafka.Code, protocol.Detail(denied)
-		}
 		ctx, cancel := c.timeout(request.TimeoutMillis)
 		defer cancel()
+		whole := c.readyToAlter(ctx)
+		if whole != nil {
+			r.ErrorCode, r.ErrorMessage = whole.Kafka.Code, protocol.Detail(whole)
+		}
 		var each []func()
 		named := make(mentions)
 		for _, t := range request.Topics {
 			topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 			topic.Topic, topic.Partitions = t.Topic, make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
 			for i, p := range t.Partitions {
-				refused := denied
+				refused := whole
 				if refused == nil && !named.first(t.Topic, p.Partition) {
 					refused = errPartitionTwice
 				}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -32,6 +33,29 @@ func catchUp(ctx context.Context, c Cluster) *protocol.Error {
 			"nothing was changed, as this node could not catch up with the metadata: a majority of the nodes that hold it must be up")
 	}
 	return nil
+}
+
+// readyToAlter catches up for a client that may alter the cluster, and else tells why not. The
+// right comes first: to catch up takes an entry of the log, which is not for everybody to make.
+func (c *Call) readyToAlter(ctx context.Context) *protocol.Error {
+	if denied := c.ClusterWide(access.Alter); denied != nil {
+		return denied
+	}
+	return catchUp(ctx, c.Cluster)
+}
+
+// catchUpForTopics is catchUp for a request that creates, deletes or grows topics, if the client
+// may do so to any. Programs send those whenever they start, as a rule to the controller, which has
+// all that was acknowledged: there it takes no commit. Nor does it without any time, with which
+// clients validate.
+func (c *Call) catchUpForTopics(ctx context.Context, o access.Operation) *protocol.Error {
+	if c.Cluster.MetaLeader() == c.Cluster.Self() || ctx.Err() != nil {
+		return nil
+	}
+	if !c.mayAll(o) && !c.Cluster.Access().AllowsAny(c.From, o, access.Topic) {
+		return nil
+	}
+	return catchUp(ctx, c.Cluster)
 }
 
 // frugal is the cluster for a request with many changes: what is so already is not committed once

@@ -15,7 +15,7 @@ import (
 )
 
 // together is a cluster that commits changes only when mostAtOnce of them are there, as if the disk
-// were slow: who brings them one by one brings none.
+// were slow: who brings them one by one brings none. Who only catches up does not wait.
 type together struct {
 	*bounded
 	mu        sync.Mutex
@@ -24,6 +24,9 @@ type together struct {
 }
 
 func (o *together) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	if c.AllocateProducerIDs != nil {
+		return o.bounded.Submit(ctx, c)
+	}
 	o.mu.Lock()
 	o.submitted++
 	full := o.full
@@ -54,7 +57,7 @@ func TestManyChangesAreMadeTogetherAndOnce(t *testing.T) {
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	r.Topics = append(r.Topics, topic)
-	for again, want := range []int{parts * mostAtOnce, mostAtOnce} {
+	for again, want := range []int{parts * mostAtOnce, 0} {
 		c.submitted = 0
 		for _, p := range answer[*kmsg.AlterPartitionAssignmentsResponse](t, c, alterPartitionAssignments, r).Topics[0].Partitions {
 			if p.ErrorCode != 0 {

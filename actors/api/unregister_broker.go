@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -19,14 +18,14 @@ func unregisterBroker(c *Call) {
 	request := c.Body.(*kmsg.UnregisterBrokerRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.UnregisterBrokerResponse)
+		ctx, cancel := c.timeout(unregisterTimeoutMS)
+		defer cancel()
 		err := error(nil)
-		if denied := c.ClusterWide(access.Alter); denied != nil {
-			err = denied
+		if refused := c.readyToAlter(ctx); refused != nil {
+			err = refused
 		} else if c.Cluster.Image().Nodes[metadata.NodeID(request.BrokerID)] == nil {
 			err = protocol.Errorf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", request.BrokerID)
 		} else {
-			ctx, cancel := c.timeout(unregisterTimeoutMS)
-			defer cancel()
 			err = submit(ctx, c.Cluster, metadata.Command{DrainNode: &metadata.DrainNode{Node: metadata.NodeID(request.BrokerID)}})
 		}
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
