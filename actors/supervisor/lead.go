@@ -14,11 +14,25 @@ import (
 //
 // The leader of a partition of the cluster's own topics is a coordinator, and one that moves costs
 // its groups a rebalance that is under way. So those are passed only to a node that has clearly
-// fewer of them, or if no other partition would do.
+// fewer of them, or if no other partition would do. That is not known while replicas are on their
+// way: they can lead once they have come.
 func (s *state) lead() {
 	s.index()
-	for s.unburden(s.share) || s.unburden(s.by(passedOrdinary)) || s.unburden(s.by(passed)) {
+	known := !slices.ContainsFunc(s.parts, s.arrives)
+	for s.unburden(s.share) || s.unburden(s.by(passedOrdinary)) || known && s.unburden(s.by(passed)) {
 	}
+}
+
+// arrives reports whether a replica of a partition is on its way to a node that is usable, or is
+// planned to be.
+func (s *state) arrives(p *part) bool {
+	for i, t := range p.targets {
+		pending := func(r metadata.Replica) bool { return r.Node == t.Node && r.Pending }
+		if h := s.byID[t.Node]; h != nil && h.usable && (p.newcomer(i) || slices.ContainsFunc(p.is.Replicas, pending)) {
+			return true
+		}
+	}
+	return false
 }
 
 // unburden takes one leadership off the fullest node that it can be taken off; false if none is.

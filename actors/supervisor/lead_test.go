@@ -54,20 +54,48 @@ func TestCoordinatorsStayWhileTopicsComeAndGo(t *testing.T) {
 	})
 }
 
-func TestNodesThatComeGetTheirShareOfCoordinators(t *testing.T) {
+// grown is a cluster of three nodes with 50 coordinators and a topic, to which two have just come.
+func grown(t *testing.T, partitions int) *house {
 	h := newHouse(t, nodes(3, 0)...)
 	h.coordinate(50)
-	h.place("t", 300, 3)
+	h.place("t", partitions, 3)
 	h.settle()
 	for _, n := range nodes(5, 0)[3:] {
 		h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
 	}
-	h.run()
-	has := map[metadata.NodeID]int{1: 0, 2: 0, 3: 0, 4: 0, 5: 0}
-	for _, n := range h.coordinators() {
-		has[n]++
+	return h
+}
+
+// spreadOf counts the replicas and the preferred leaders of a topic, by node.
+func (h *house) spreadOf(topic string) (replicas, leaders map[metadata.NodeID]int) {
+	replicas, leaders = map[metadata.NodeID]int{}, map[metadata.NodeID]int{}
+	for id := range h.image().Nodes {
+		replicas[id], leaders[id] = 0, 0
 	}
-	if _, leaders := h.load(); apart(leaders) > 1 || apart(has) > 4 {
-		t.Fatalf("leaders %v, of them coordinators %v", leaders, has)
+	for _, p := range h.image().Topics[topic].Partitions {
+		leaders[p.Replicas[0].Node]++
+		for _, r := range p.Replicas {
+			replicas[r.Node]++
+		}
+	}
+	return replicas, leaders
+}
+
+// A plan is made anew whenever a topic or a node comes or goes, or another node leads the metadata.
+// What is still on its way then is no reason to pass coordinators in its place.
+func TestNodesThatComeGetTheirShareOfCoordinators(t *testing.T) {
+	for _, interruptions := range []int{0, 100} {
+		h := grown(t, 300)
+		for range interruptions {
+			for _, c := range New(DefaultLimits).Look(Input{Image: h.image(), Usable: h.usable}).Commands {
+				h.must(c)
+			}
+			h.settle()
+		}
+		h.run()
+		_, has := h.spreadOf(metadata.ConsumerOffsets)
+		if _, leaders := h.load(); apart(leaders) > 1 || apart(has) > 4 {
+			t.Errorf("after %d interruptions: leaders %v, of them coordinators %v", interruptions, leaders, has)
+		}
 	}
 }

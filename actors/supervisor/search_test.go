@@ -83,7 +83,8 @@ func (s plain) movable(from, to *home) (best *part, at int) {
 
 func (s plain) lead() {
 	ordinary, all := func(h *home) bool { return s.relieve(h, false) }, func(h *home) bool { return s.relieve(h, true) }
-	for s.unburden(s.share) || s.unburden(ordinary) || s.unburden(all) {
+	known := !slices.ContainsFunc(s.parts, s.arrives)
+	for s.unburden(s.share) || s.unburden(ordinary) || known && s.unburden(all) {
 	}
 }
 
