@@ -91,10 +91,27 @@ func (s *state) fits(p *part, i int, from, to *home) bool {
 	return !p.on(to.id) && s.inRack(p, i, to.rack) <= s.inRack(p, i, from.rack)
 }
 
-// movable finds a replica that can go from one node to another, rather one that does not lead.
-func (s *state) movable(from, to *home) (p *part, at int) {
-	if p = s.first(way{follows, from, to}); p != nil {
-		return p, p.at(from.id)
+// movable finds a replica that can go from one node to another.
+func (s *state) movable(from, to *home) (*part, int) {
+	for _, what := range takenFirst(from, to) {
+		if p := s.first(way{what, from, to}); p != nil {
+			return p, p.at(from.id)
+		}
 	}
-	return s.first(way{heads, from, to}), 0
+	return nil, 0
+}
+
+// ordinarySlack is by how many more ordinary replicas than others a node may be behind another one
+// before those are moved: a small topic that is deleted is no reason to copy a large one.
+const ordinarySlack = 4
+
+// takenFirst is the order in which replicas go from one node to another. The cluster's own are many
+// and small: were they taken for all that a node lacks, one that comes would get no work. So it
+// gets of the kind that it lacks more, rather one that does not lead, and a coordinator last.
+func takenFirst(from, to *home) [4]int {
+	internal := from.internal - to.internal
+	if ordinary := from.replicas - to.replicas - internal; ordinary > internal+ordinarySlack {
+		return [...]int{followsOrdinary, headsOrdinary, followsInternal, headsInternal}
+	}
+	return [...]int{followsInternal, followsOrdinary, headsOrdinary, headsInternal}
 }

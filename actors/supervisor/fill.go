@@ -46,7 +46,7 @@ func (s *state) fill(p *part) {
 		if to == nil {
 			return
 		}
-		to.replicas++
+		to.hold(p, 1)
 		at := slices.IndexFunc(p.targets, func(t metadata.Target) bool { return t.Role == metadata.Reader })
 		if at < 0 {
 			at = len(p.targets)

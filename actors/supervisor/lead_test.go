@@ -99,3 +99,13 @@ func TestNodesThatComeGetTheirShareOfCoordinators(t *testing.T) {
 		}
 	}
 }
+
+// The cluster's own partitions are the oldest, and often the most: they alone could make the counts
+// even, and the nodes that came would take no work off the others.
+func TestNodesThatComeGetTheirShareOfOrdinaryPartitions(t *testing.T) {
+	h := grown(t, 30)
+	h.run()
+	if replicas, leaders := h.spreadOf("t"); apart(replicas) > ordinarySlack || apart(leaders) > 4 {
+		t.Errorf("replicas %v, leaders %v", replicas, leaders)
+	}
+}

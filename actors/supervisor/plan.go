@@ -127,11 +127,20 @@ type home struct {
 	usable       bool
 	spared       bool // gets only what must be somewhere
 	replicas     int
+	internal     int // those of them that are of the cluster's own topics
 	leaders      int // partitions that prefer it
 	coordinators int // those of them that are of the cluster's own topics
 
 	parts   []*part // with a target there when the searches began, in order of shard
 	changed []*part // that had one there after their targets changed since
+}
+
+// hold notes that a partition has a replica on the node (1), or has so no more (-1).
+func (h *home) hold(p *part, n int) {
+	h.replicas += n
+	if p.internal {
+		h.internal += n
+	}
 }
 
 // count notes that a partition prefers the node (1), or does so no more (-1).
@@ -175,7 +184,7 @@ func survey(in planning) *state {
 			for i, r := range is.Replicas {
 				p.targets = append(p.targets, metadata.Target{Node: r.Node, Role: r.Role})
 				if h := s.byID[r.Node]; h != nil {
-					h.replicas++
+					h.hold(p, 1)
 					if i == 0 {
 						h.count(p, 1)
 					}
@@ -227,12 +236,12 @@ func (s *state) restore(p *part) {
 // replace gives a target to another node.
 func (s *state) replace(p *part, i int, to *home, why Reason) {
 	if from := s.byID[p.targets[i].Node]; from != nil {
-		from.replicas--
+		from.hold(p, -1)
 		if i == 0 {
 			from.count(p, -1)
 		}
 	}
-	to.replicas++
+	to.hold(p, 1)
 	if i == 0 {
 		to.count(p, 1)
 	}

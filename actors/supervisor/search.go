@@ -19,18 +19,22 @@ type way struct {
 
 // The conditions on which a partition can be taken, by the targets that it has at the moment.
 const (
-	follows        = iota // its replica on from can go to to, and does not lead
-	heads                 // the same, and it leads
-	diverted              // a newcomer on from can go to to instead
-	arrived               // there is a newcomer on from
-	passed                // it is led by from, and to may lead it instead
-	passedOrdinary        // the same, and it is not of the cluster's own topics
-	passedInternal        // the same, and it is
+	followsOrdinary = iota // its replica on from can go to to, and does not lead
+	followsInternal        // the same of one of the cluster's own topics
+	headsOrdinary          // its replica on from can go to to, and leads
+	headsInternal          // the same of one of the cluster's own topics
+	diverted               // a newcomer on from can go to to instead
+	arrived                // there is a newcomer on from
+	passed                 // it is led by from, and to may lead it instead
+	passedOrdinary         // the same, and it is not of the cluster's own topics
+	passedInternal         // the same, and it is
 )
 
 var conditions = [...]func(*state, *part, *home, *home) bool{
-	follows: func(s *state, p *part, from, to *home) bool { return p.at(from.id) > 0 && s.moves(p, from, to) },
-	heads:   func(s *state, p *part, from, to *home) bool { return p.at(from.id) == 0 && s.moves(p, from, to) },
+	followsOrdinary: func(s *state, p *part, from, to *home) bool { return !p.internal && s.follows(p, from, to) },
+	followsInternal: func(s *state, p *part, from, to *home) bool { return p.internal && s.follows(p, from, to) },
+	headsOrdinary:   func(s *state, p *part, from, to *home) bool { return !p.internal && s.heads(p, from, to) },
+	headsInternal:   func(s *state, p *part, from, to *home) bool { return p.internal && s.heads(p, from, to) },
 	diverted: func(s *state, p *part, from, to *home) bool {
 		return p.came(from) && s.fits(p, p.at(from.id), from, to)
 	},
@@ -41,6 +45,14 @@ var conditions = [...]func(*state, *part, *home, *home) bool{
 }
 
 func (p *part) passes(from, to *home) bool { return p.leads(from.id) && p.mayLead(to) }
+
+func (s *state) follows(p *part, from, to *home) bool {
+	return p.at(from.id) > 0 && s.moves(p, from, to)
+}
+
+func (s *state) heads(p *part, from, to *home) bool {
+	return p.at(from.id) == 0 && s.moves(p, from, to)
+}
 
 func (s *state) moves(p *part, from, to *home) bool {
 	return (p.settled || p.changed) && s.fits(p, p.at(from.id), from, to)

@@ -65,20 +65,17 @@ func (s plain) divert(from *home) bool {
 	return false
 }
 
-func (s plain) movable(from, to *home) (best *part, at int) {
-	for _, p := range s.parts {
-		i := p.at(from.id)
-		if i < 0 || !p.settled && !p.changed || !s.fits(p, i, from, to) {
-			continue
-		}
-		if i > 0 {
-			return p, i
-		}
-		if best == nil {
-			best = p
+func (s plain) movable(from, to *home) (*part, int) {
+	for _, what := range takenFirst(from, to) {
+		internal, leads := what == followsInternal || what == headsInternal, what == headsOrdinary || what == headsInternal
+		for _, p := range s.parts {
+			i := p.at(from.id)
+			if i >= 0 && (p.settled || p.changed) && s.fits(p, i, from, to) && p.internal == internal && (i == 0) == leads {
+				return p, i
+			}
 		}
 	}
-	return best, 0
+	return nil, 0
 }
 
 func (s plain) lead() {
