@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"reflect"
 	"slices"
@@ -13,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// MetaLeader is another node, as one that leads is not behind.
-func (*lagging) MetaLeader() metadata.NodeID { return 2 }
+// LeadsMeta is not so yet, though it is the controller: one that was just elected may be behind.
+func (*lagging) LeadsMeta() bool { return false }
 
 // sequel is a request that is granted only by who knows of a change before it.
 type sequel struct {
@@ -115,6 +116,31 @@ func TestChangesBuildOnWhatAnotherNodeHasAcknowledged(t *testing.T) {
 			if err := s.at(t, node); err != nil {
 				t.Errorf("%T at a node that is behind (%v): %v", s.request, behind, err)
 			}
+		}
+	}
+}
+
+// punctual commits nothing for who has no time left, as a node does.
+type punctual struct{ *lagging }
+
+func (p punctual) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	if ctx.Err() != nil {
+		return metadata.Result{}, kerr.RequestTimedOut
+	}
+	return p.lagging.Submit(ctx, c)
+}
+
+func TestToValidateTakesNoTime(t *testing.T) {
+	for _, s := range []sequel{
+		{handle: createPartitions, request: &kmsg.CreatePartitionsRequest{ValidateOnly: true, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}}}},
+		{handle: updateFeatures, request: &kmsg.UpdateFeaturesRequest{ValidateOnly: true, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+			{Feature: metadata.ClusterVersion, MaxVersionLevel: metadata.Level5},
+		}}},
+	} {
+		one := upgrading(t)
+		one.give(t, registration(4, metadata.Level5))
+		if err := s.at(t, punctual{lag(one)}); err != nil {
+			t.Errorf("%T: %v", s.request, err)
 		}
 	}
 }

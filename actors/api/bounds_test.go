@@ -42,6 +42,7 @@ func (b *bounded) TopicSetting(_ *metadata.Topic, name string) string {
 func (b *bounded) Self() metadata.NodeID        { return 1 }
 func (b *bounded) Static(string) (string, bool) { return "", false }
 func (b *bounded) MetaLeader() metadata.NodeID  { return 1 }
+func (b *bounded) LeadsMeta() bool              { return true }
 
 // answer has one handler answer one request; it fails the test if no answer comes.
 func answer[R kmsg.Response](t *testing.T, c Cluster, handle func(*Call), body kmsg.Request) R {

@@ -53,6 +53,9 @@ type Cluster interface {
 	AwaitLeaderships(ctx context.Context, ok func() bool) error
 	// MetaLeader is the node that leads __meta, -1 if unknown (Kafka's controller).
 	MetaLeader() metadata.NodeID
+	// LeadsMeta reports whether that is this node, and it has applied all that leaders before it have
+	// committed.
+	LeadsMeta() bool
 	// Replica is the shard's replica on this node, nil if there is none.
 	Replica(s storage.ShardID) *replica.Ref
 	// Submit has a command committed by __meta, from whichever node it is called on, and returns its

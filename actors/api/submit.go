@@ -26,7 +26,12 @@ func submit(ctx context.Context, c Cluster, command metadata.Command) error {
 // catchUp waits until this node's image has all that was committed before. Clients send some
 // changes to any node, where Kafka hands them on to its controller: what is worked out from an old
 // image would undo a change that another node has acknowledged, or be refused for lack of it.
+//
+// Without any time, with which clients validate, it does nothing: no change is made then either.
 func catchUp(ctx context.Context, c Cluster) *protocol.Error {
+	if ctx.Err() != nil {
+		return nil
+	}
 	if err := submit(ctx, c, metadata.Refresh()); err != nil {
 		// not with the words of err, which may say that "the change" was made
 		return protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)),
@@ -46,10 +51,9 @@ func (c *Call) readyToAlter(ctx context.Context) *protocol.Error {
 
 // catchUpForTopics is catchUp for a request that creates, deletes or grows topics, if the client
 // may do so to any. Programs send those whenever they start, as a rule to the controller, which has
-// all that was acknowledged: there it takes no commit. Nor does it without any time, with which
-// clients validate.
+// all that was acknowledged unless it was just elected: there it takes no commit.
 func (c *Call) catchUpForTopics(ctx context.Context, o access.Operation) *protocol.Error {
-	if c.Cluster.MetaLeader() == c.Cluster.Self() || ctx.Err() != nil {
+	if c.Cluster.LeadsMeta() {
 		return nil
 	}
 	if !c.mayAll(o) && !c.Cluster.Access().AllowsAny(c.From, o, access.Topic) {

@@ -62,6 +62,9 @@ func (n *Node) EndTransactions(all []markers.Ending, done func([]markers.Failure
 // MetaLeader implements api.Cluster.
 func (n *Node) MetaLeader() metadata.NodeID { return n.here.MetaLeader() }
 
+// LeadsMeta implements api.Cluster.
+func (n *Node) LeadsMeta() bool { return n.here.LeadsMeta() }
+
 // Store is what the node has stored, for those who look at it. Only the node writes to it.
 func (n *Node) Store() storage.Store { return n.hosting.Store() }
 
