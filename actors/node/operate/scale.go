@@ -23,6 +23,56 @@ type scale struct {
 	weighed *metadata.Image // nil before the first command that adds something
 	weight  int             // of that image
 	coming  int             // what proposals add
+	altered map[any]int     // how many of them change the settings of something; see subject
+}
+
+// admit takes room for a command, or tells why there is none. give is to be called at its outcome.
+func (s *scale) admit(c *metadata.Command, image func() *metadata.Image) (give func(), _ *protocol.Error) {
+	of := subject(c)
+	changing, before := s.alter(of, 1) > 1, image()
+	if changing { // what the image has of these settings may be gone by then: all that is set counts
+		before = &metadata.Image{}
+	}
+	more := adds(before, c)
+	if err := s.take(more, image); err != nil {
+		s.alter(of, -1)
+		return nil, err
+	}
+	return func() { s.give(more); s.alter(of, -1) }, nil
+}
+
+// subject stands for that whose settings a command changes; nil if it changes none.
+func subject(c *metadata.Command) any {
+	type group string
+	type subscription string
+	switch {
+	case c.AlterConfigs != nil && c.AlterConfigs.Topic != nil:
+		return *c.AlterConfigs.Topic
+	case c.AlterConfigs != nil && c.AlterConfigs.Node != nil:
+		return *c.AlterConfigs.Node
+	case c.AlterGroup != nil:
+		return group(c.AlterGroup.Group)
+	case c.AlterClientMetrics != nil:
+		return subscription(c.AlterClientMetrics.Name)
+	}
+	return nil
+}
+
+// alter notes that a change of settings begins (1) or ends (-1), and returns how many of them are
+// under way then.
+func (s *scale) alter(of any, n int) int {
+	if of == nil {
+		return 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.altered == nil {
+		s.altered = make(map[any]int)
+	}
+	if s.altered[of] += n; s.altered[of] == 0 {
+		delete(s.altered, of)
+	}
+	return s.altered[of]
 }
 
 // take tells why there is no room for so much more; nil if there is, which is then taken. The image
@@ -63,7 +113,7 @@ func adds(i *metadata.Image, c *metadata.Command) int {
 	case c.CreatePartitions != nil:
 		return placed(topicOf(i, c.CreatePartitions.ID).Name, c.CreatePartitions.Placement)
 	case c.AlterReplicas != nil:
-		return addsReplicas(i.Shard(c.AlterReplicas.Shard), len(c.AlterReplicas.Targets))
+		return addsReplicas(i, i.Shard(c.AlterReplicas.Shard), len(c.AlterReplicas.Targets))
 	case c.AlterConfigs != nil && c.AlterConfigs.Topic != nil:
 		t := topicOf(i, *c.AlterConfigs.Topic)
 		return addsSettings(t.Name, t.Configs, c.AlterConfigs.Set, c.AlterConfigs.Replace)
@@ -97,11 +147,12 @@ func placed(topic string, placement [][]metadata.NodeID) int {
 
 // addsReplicas counts only those beyond what a partition has or should have: to move, replace and
 // fill up is how the cluster keeps its records.
-func addsReplicas(p *metadata.Partition, targets int) int {
-	if p == nil || p.Shard == metadata.MetaShard {
+func addsReplicas(i *metadata.Image, p *metadata.Partition, targets int) int {
+	if p == nil || p.Shard == metadata.MetaShard || topicOf(i, p.TopicID).Internal {
 		return 0
 	}
-	return max(0, targets-max(len(p.Replicas)+len(p.Leaving), p.Wanted)) * replicaBytes
+	readers := len(p.Replicas) - p.Voters()
+	return max(0, targets-max(len(p.Replicas)+len(p.Leaving), p.Wanted+readers)) * replicaBytes
 }
 
 func addsSettings(of string, before map[string]string, set map[string]*string, replace bool) int {

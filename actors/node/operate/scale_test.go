@@ -130,6 +130,21 @@ func TestAClusterWhoseMetadataIsFullGoesOn(t *testing.T) {
 	}
 }
 
+// The supervisor's moves are how the cluster keeps its records.
+func TestPartitionsAreFilledUpWhenTheMetadataIsFull(t *testing.T) {
+	m, apply := formed(t)
+	one := [][]metadata.NodeID{{1}}
+	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "read", ID: metadata.TopicID{1}, Placement: one, Wanted: 2}})
+	apply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: metadata.FirstShard, Targets: []metadata.Target{{Node: 1}, {Node: 2, Role: metadata.Reader}}}})
+	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{2}, Placement: one, Internal: true}})
+	for topic, last := range map[string]metadata.Role{"read": metadata.Reader, metadata.ConsumerOffsets: metadata.Voter} {
+		fill := metadata.AlterReplicas{Shard: m.Image().Partition(topic, 0).Shard, Targets: []metadata.Target{{Node: 1}, {Node: 3}, {Node: 2, Role: last}}}
+		if refusedWhenFull(m.Image(), metadata.Command{AlterReplicas: &fill}) {
+			t.Errorf("%s is not filled up", topic)
+		}
+	}
+}
+
 // What a snapshot grows by was foreseen, and is found afterwards, whatever JSON makes of names.
 func TestNothingIsHeavierThanItIsReckoned(t *testing.T) {
 	for _, letter := range []string{"a", "é", "<", ">", "&", `"`, `\`, "\x01", "\u2028", "\u2029"} {
@@ -180,5 +195,40 @@ func TestWhatIsProposedIsWeighedUntilItsOutcome(t *testing.T) {
 	o.scale.give(mostWeight)
 	if err := o.scale.take(1, m.Image); err != nil {
 		t.Error(err)
+	}
+}
+
+// Each of two changes may add nothing to the image, and both together something: one gives the room
+// of a setting to another, and the other sets that again. So they could go on for ever.
+func TestChangesOfTheSameSettingsTakeNoRoomTwice(t *testing.T) {
+	m, apply := formed(t)
+	value := "value"
+	alter := func(group string, set map[string]*string) *metadata.Command {
+		return &metadata.Command{AlterGroup: &metadata.AlterGroup{Group: group, Set: set}}
+	}
+	again, other := alter("g", map[string]*string{"a": &value}), alter("h", map[string]*string{"a": &value})
+	apply(*again)
+	apply(*other)
+	var s scale
+	s.coming = mostWeight // it is full
+	fits := func(c *metadata.Command) bool {
+		give, err := s.admit(c, m.Image)
+		if err == nil {
+			give()
+		}
+		return err == nil
+	}
+	give, err := s.admit(alter("g", map[string]*string{"a": nil, "b": &value}), m.Image)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if fits(again) {
+		t.Error("a setting is set again whose room is about to be another's")
+	}
+	if !fits(other) || !fits(alter("g", map[string]*string{"a": nil})) {
+		t.Error("what cannot add anything is refused")
+	}
+	if give(); !fits(again) {
+		t.Error("a change counts after its outcome")
 	}
 }

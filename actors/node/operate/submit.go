@@ -131,13 +131,13 @@ func (o *Operator) propose(c metadata.Command, size int, done func(outcome)) {
 		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
-	more := adds(o.here.Image(), &c)
-	if err := o.scale.take(more, o.here.Image); err != nil {
+	give, err := o.scale.admit(&c, o.here.Image)
+	if err != nil {
 		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
 	o.proposeWeighed(c, size, func(got outcome) {
-		o.scale.give(more)
+		give()
 		done(got)
 	})
 }
