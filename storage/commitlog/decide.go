@@ -21,15 +21,23 @@ const (
 
 // bulk reports whether a write is too large for the log, unless there is credit for it.
 func (w *write) bulk() bool {
-	all, small := w.dataBytes(), int64(0)
+	all := w.dataBytes()
+	small, _ := w.entryBytes()
+	return all-small >= directBytes || all >= mostBytes
+}
+
+// entryBytes is the data of a write's entries: of those that are small, and of the others.
+func (w *write) entryBytes() (small, large int64) {
 	for i := range w.appends {
 		for _, e := range w.appends[i].Entries {
 			if len(e.Data) < smallEntry {
 				small += int64(len(e.Data))
+			} else {
+				large += int64(len(e.Data))
 			}
 		}
 	}
-	return all-small >= directBytes || all >= mostBytes
+	return small, large
 }
 
 // dataBytes is the data of a write's entries and checkpoints.

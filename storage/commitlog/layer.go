@@ -17,6 +17,7 @@ type layer struct {
 	node    *storage.Node
 	cost    storage.Cost
 	bytes   int64 // of the records that hold it
+	large   int64 // the data of its entries that are not small
 	writes  int   // that are in it
 	trims   bool  // a log begins later: Badger, which is to give its space back, must hear of it
 }
@@ -40,10 +41,27 @@ func (l *layer) full() bool {
 	return l.cost.Keys > storage.MaxKeys/2 || l.cost.Bytes > storage.MaxBytes/2 || l.bytes > layerBytes
 }
 
+// earlyBytes is with how much in large entries a layer is settled before it is full. They fill it
+// every second or so, and small writes wait as long as it takes on its way to Badger. Small entries
+// do not count: for them fewer transactions are worth more.
+const (
+	earlyBytes  = 256 << 10
+	earlyWrites = 16
+)
+
+// early reports whether a layer has enough in large entries, and is still settled quickly. One that
+// has leapt beyond that holds others up anyway, and had better do so seldom. And where few writes
+// bring that much the node is busy with them, and has no time for more transactions.
+func (l *layer) early() bool {
+	return earlyBytes <= l.large && l.large < 2*earlyBytes && l.writes >= earlyWrites
+}
+
 // add takes in a write whose record has so many bytes, with what each of its appends changes.
 func (l *layer) add(number uint64, w write, steps []step, bytes int) {
 	l.number = number
 	l.bytes += int64(bytes)
+	_, large := w.entryBytes()
+	l.large += large
 	l.writes++
 	if w.node != nil {
 		l.node = w.node

@@ -184,10 +184,15 @@ func (s *Store) log(w write, steps []step) error {
 	s.fresh.add(number, own, steps, blocks(headBytes+len(body)))
 	s.mu.Unlock()
 	s.number.Store(number)
-	if s.fresh.full() || s.fresh.writes >= burdenWrites && s.below.Burdened() && s.idle() {
+	if s.fresh.full() || s.due() && s.idle() {
 		return s.turn()
 	}
 	return nil
+}
+
+// due reports whether there is a reason to settle the fresh layer before it is full.
+func (s *Store) due() bool {
+	return s.fresh.early() || s.fresh.writes >= burdenWrites && s.below.Burdened()
 }
 
 // burdenWrites is after how many writes a layer is settled if deletions wait to ride on it: under a
