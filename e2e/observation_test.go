@@ -197,16 +197,16 @@ func (w *watched) quiet(t *testing.T) {
 			t.Errorf("node %d shows an ISR though it does not lead", n.ID)
 		}
 	}
-	// A question from one node to another, counted once on each side of it: a topic made where __meta
-	// is not led.
+	// Questions from one node to another are counted once each. A topic made where __meta is not led
+	// takes two: to catch up, and to make it.
 	asking := w.c.Node(w.c.Controller().ID%3 + 1)
 	target := []string{"rpc_type", "submit", "target_node", id(w.c.Controller())}
 	before := w.of(asking)
 	createAt(t, asking, "asked", 3)
 	after := w.of(asking)
-	want(t, "rpc calls", after.Value("troupe_raft_rpc_calls_total", target...)-before.Value("troupe_raft_rpc_calls_total", target...), 1)
+	want(t, "rpc calls", after.Value("troupe_raft_rpc_calls_total", target...)-before.Value("troupe_raft_rpc_calls_total", target...), 2)
 	want(t, "rpc errors", after.Value("troupe_raft_rpc_errors_total", target...)-before.Value("troupe_raft_rpc_errors_total", target...), 0)
-	want(t, "rpc latencies", after.Count("troupe_raft_rpc_latency_ms", target...)-before.Count("troupe_raft_rpc_latency_ms", target...), 1)
+	want(t, "rpc latencies", after.Count("troupe_raft_rpc_latency_ms", target...)-before.Count("troupe_raft_rpc_latency_ms", target...), 2)
 }
 
 // grouped commits an offset in the middle and compares the group's lag in records and in seconds.
