@@ -39,7 +39,7 @@ func evenly(ctx context.Context, rate int, write func() error) (string, error) {
 // modesty is a tenant that writes what the greedy one may, in small pieces and evenly: as if nodes
 // cut its batches up, at no cost.
 func modesty(ctx context.Context, t target, counts func()) (string, error) {
-	client, err := t.producer(kgo.ProducerLinger(0))
+	client, err := t.producer(kgo.RoundRobinPartitioner(), kgo.ProducerLinger(0))
 	if err != nil {
 		return "", err
 	}

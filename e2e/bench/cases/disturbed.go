@@ -28,7 +28,8 @@ type disturbance struct {
 // Beside nothing, the two figures differ by what else the machine and its disk do: a disturbance
 // is seen only beyond that.
 var disturbances = []disturbance{
-	{"nothing", nil, 0}, {"handshakes", crowd, 0}, {"tenant", greed, greedySpan}, {"modest", modesty, 0}, {"disk", bareDisk, 0},
+	{"nothing", nil, 0}, {"handshakes", crowd, 0}, {"tenant-one", greedAtOne, greedySpan}, {"tenant", greedAtAll, greedySpan},
+	{"modest", modesty, 0}, {"disk", bareDisk, 0},
 }
 
 // othersGoal is by how much the p99 of others may grow.

@@ -30,10 +30,29 @@ type target struct {
 	trusts *tls.Config
 }
 
-// producer is a client that writes to all partitions of the topic in turn.
-func (t target) producer(more ...kgo.Opt) (*kgo.Client, error) {
+// producer is a client that writes to the topic, uncompressed.
+func (t target) producer(to kgo.Partitioner, more ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(more, kgo.SeedBrokers(t.seeds...), kgo.DialTLSConfig(t.trusts), kgo.DefaultProduceTopic(t.topic),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))...)
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(to))...)
+}
+
+// ledBy returns the partitions of the topic that so many of its leaders lead, one at least.
+func (t target) ledBy(ctx context.Context, c *kgo.Client, nodes int) ([]int32, error) {
+	topics, err := kadm.NewClient(c).ListTopics(ctx, t.topic)
+	if err = errors.Join(err, topics.Error()); err != nil {
+		return nil, err
+	}
+	var chosen []int32
+	leaders := map[int32]bool{}
+	for _, p := range topics[t.topic].Partitions.Sorted() {
+		if p.Leader >= 0 && (leaders[p.Leader] || len(leaders) < nodes) {
+			leaders[p.Leader], chosen = true, append(chosen, p.Partition)
+		}
+	}
+	if len(leaders) < nodes {
+		return nil, fmt.Errorf("%d nodes are to be flooded, and %d lead partitions of %s: give it more", nodes, len(leaders), t.topic)
+	}
+	return chosen, nil
 }
 
 const disturbName = "disturb"
@@ -142,7 +161,7 @@ func (s *silenced) told() (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.since.IsZero() {
-		return "", errors.New("the tenant was not held back by all nodes")
+		return "", errors.New("the tenant was not held back by all nodes that it floods")
 	}
 	rate, may := float64(s.sent)/measure.MiB/time.Since(s.since).Seconds(), float64(s.nodes*greedyRate)/measure.MiB
 	if rate < may/3 {
@@ -151,27 +170,40 @@ func (s *silenced) told() (string, error) {
 	return fmt.Sprintf("%.1f MiB/s of a tenant that may write %.0f and wants more", rate, may), nil
 }
 
-// greed is a client that writes all it can, and may write little. It counts from when its quota
-// holds it back on every node.
-func greed(ctx context.Context, t target, counts func()) (string, error) {
+// greedAtOne floods one node, and greedAtAll every node. A quota is a node's, so the second may
+// write as many times more as there are nodes.
+func greedAtOne(ctx context.Context, t target, counts func()) (string, error) {
+	return greed(ctx, t, 1, counts)
+}
+
+func greedAtAll(ctx context.Context, t target, counts func()) (string, error) {
+	return greed(ctx, t, len(t.seeds), counts)
+}
+
+// greed is a client that writes all it can to the partitions that so many nodes lead, in turn, and
+// may write little. It counts from when its quota holds it back on each of them.
+func greed(ctx context.Context, t target, nodes int, counts func()) (string, error) {
 	id := "greedy-" + rand.Text() // the one of the run before may owe still
 	ctx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	unheld := time.AfterFunc(time.Minute, giveUp) // or it would fill the disk
-	hook := &silenced{nodes: len(t.seeds), all: func() { unheld.Stop(); counts() }, by: map[int32]bool{}}
-	client, err := t.producer(kgo.ClientID(id), kgo.WithHooks(hook))
+	hook := &silenced{nodes: nodes, all: func() { unheld.Stop(); counts() }, by: map[int32]bool{}}
+	// With the usual ten seconds it gives up a request that a silent connection does not take yet,
+	// and sends it again by a new one.
+	client, err := t.producer(kgo.ManualPartitioner(), kgo.ClientID(id), kgo.WithHooks(hook), kgo.RequestTimeoutOverhead(time.Minute))
 	if err != nil {
 		return "", err
 	}
 	defer client.Close()
-	if err := holdBack(ctx, client, id); err != nil {
+	flooded, err := t.ledBy(ctx, client, nodes)
+	if err = errors.Join(err, holdBack(ctx, client, id)); err != nil {
 		return "", err
 	}
 	value := make([]byte, 1<<10)
 	_, _ = rand.Read(value) // never fails
 	var first measure.FirstError
-	for ctx.Err() == nil {
-		client.Produce(ctx, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
+	for n := 0; ctx.Err() == nil; n++ {
+		client.Produce(ctx, &kgo.Record{Value: value, Partition: flooded[n%len(flooded)]}, func(_ *kgo.Record, err error) {
 			if err != nil && ctx.Err() == nil {
 				first.Set(err)
 			}
