@@ -60,9 +60,8 @@ func peerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, error)
 	return source, err
 }
 
-// checkOpenDoors looks for listeners that others reach and that ask nobody who they are. A new node
-// does not start with one; a node that has been in a cluster is warned, as it has clients that
-// would be locked out by an upgrade (ADR 38).
+// checkOpenDoors looks for listeners that others reach and that ask nobody who they are, those for
+// peers among them.
 func checkOpenDoors(c *config.Config, s *auth.Security) error {
 	var open []string
 	for _, l := range c.Listeners {
@@ -70,6 +69,13 @@ func checkOpenDoors(c *config.Config, s *auth.Security) error {
 			open = append(open, l.Name+"://"+l.Listen)
 		}
 	}
+	return errors.Join(refuseOpen(c, open, openToClients), refuseOpen(c, c.OpenToPeers(), openToPeers))
+}
+
+// refuseOpen keeps a new node from starting with open doors; one that has been in a cluster is
+// warned, as it has clients and peers that would be locked out by an upgrade (ADR 38). refusal
+// takes what is wrong and the node's id.
+func refuseOpen(c *config.Config, open []string, refusal string) error {
 	if len(open) == 0 || c.Insecure {
 		return nil
 	}
@@ -78,14 +84,22 @@ func checkOpenDoors(c *config.Config, s *auth.Security) error {
 		c.Warnings = append(c.Warnings, what+": 'troupe tls init' and 'troupe tls node' make what is needed to ask; or set security.insecure to true if it is meant so")
 		return nil
 	}
-	return fmt.Errorf(openDoors, what, c.NodeID)
+	return fmt.Errorf(refusal, what, c.NodeID)
 }
 
-const openDoors = `listeners: %s. A new node does not start like that. Either
+const openToClients = `listeners: %s. A new node does not start like that. Either
   let in who has a certificate: run "troupe tls init", then "troupe tls node %d --host NAME", and set what that prints
   (for passwords see https://github.com/troupe-mq/troupe/blob/main/docs/operate/security.md);
   or listen for this machine alone: --listeners PLAINTEXT://localhost:9092;
-  or say that it is meant so: security.insecure: true (--security.insecure=true, TROUPE_SECURITY_INSECURE=true)`
+` + meantSo
+
+const openToPeers = `links between nodes: %s. Who connects there can read and change everything, and a new node does not start like that. Either
+  have nodes prove who they are: run "troupe tls init" once for the cluster, then "troupe tls node %d", and set peer.tls.certificate
+  and peer.tls.authorities as that prints them, with peer.tls.stage left at required;
+  or, if all nodes are on this machine, give control.listen and bulk.listen addresses on localhost;
+` + meantSo
+
+const meantSo = `  or say that it is meant so: security.insecure: true (--security.insecure=true, TROUPE_SECURITY_INSECURE=true)`
 
 // fresh reports whether no node has ever had its store in a directory, a damaged one that was set
 // aside included. What cannot be read is for the store to complain about.

@@ -61,6 +61,41 @@ func TestANewNodeHasNoOpenDoor(t *testing.T) {
 	}
 }
 
+// Who is taken for a peer may do everything, whatever clients are asked: those doors count, too.
+func TestANewNodeHasNoOpenDoorForPeers(t *testing.T) {
+	lived := t.TempDir()
+	if err := os.Mkdir(filepath.Join(lived, "store"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	mustTLS(t, lived, "init")
+	mustTLS(t, lived, "node", "1")
+	const peers = "--peers=1@a.example:9093,2@b.example:9093,3@c.example:9093"
+	own, by := "--peer.tls.certificate="+filepath.Join(lived, "node-1.crt")+","+filepath.Join(lived, "node-1.key"), "--peer.tls.authorities="+filepath.Join(lived, "ca.crt")
+	for _, c := range []struct {
+		args []string
+		open string
+	}{
+		{args: nil},
+		{args: []string{peers}, open: "control.listen :9093 and bulk.listen :9095"},
+		{args: []string{"--join=a.example:9093"}, open: "control.listen :9093 and bulk.listen :9095"},
+		{args: []string{"--bulk.listen=10.0.0.1:9095"}, open: "bulk.listen 10.0.0.1:9095"},
+		{args: []string{peers, "--security.insecure=true"}},
+		{args: []string{peers, own, by}},
+		{args: []string{peers, own, by, "--peer.tls.stage=offered"}, open: "control.listen :9093"},
+		{args: []string{peers, own, by, "--peer.tls.stage=accepted"}, open: "control.listen :9093"},
+	} {
+		args := append(c.args, "--listeners=SASL_PLAINTEXT://:9092")
+		_, err := checked(t, append(args, "--data.dir="+t.TempDir())...)
+		if (err != nil) != (c.open != "") || err != nil && !strings.Contains(err.Error(), "others reach "+c.open) {
+			t.Errorf("a new node, %+v: %v", c, err)
+		}
+		said, err := checked(t, append(args, "--data.dir="+lived)...)
+		if err != nil || strings.Contains(said, "warning: others reach "+c.open) != (c.open != "") {
+			t.Errorf("a node with a store, %+v: %v\n%s", c, err, said)
+		}
+	}
+}
+
 // What is there to begin with starts, and says what it means.
 func TestExamplesStart(t *testing.T) {
 	for _, file := range []string{"troupe.yaml", "packages/troupe.yaml"} {

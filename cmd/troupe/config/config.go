@@ -31,6 +31,20 @@ type Peer struct{ Control, Bulk string }
 // PeerTLS is how nodes prove to each other who they are; the zero value does not.
 type PeerTLS struct{ Certificate, Authorities, Stage, KeyPassword string }
 
+// OpenToPeers returns the settings, each with its address, by which others reach the node and are
+// taken for its peers without proof.
+func (c *Config) OpenToPeers() (open []string) {
+	if c.PeerTLS.Certificate != "" && c.PeerTLS.Stage == "required" {
+		return nil
+	}
+	for _, at := range [][2]string{{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}} {
+		if host, _, _ := splitAddress(at[1]); !loopback(host) {
+			open = append(open, at[0]+" "+at[1])
+		}
+	}
+	return open
+}
+
 // Telemetry is how the node is observed.
 type Telemetry struct {
 	Partitions             string // a telemetry.Scope

@@ -28,7 +28,7 @@ settings: {}
 # in settings and env.
 security: PLAINTEXT
 # Whether it is meant that clients need not say who they are (PLAINTEXT, or SSL without
-# ssl.client.auth: required). New nodes do not start like that otherwise.
+# ssl.client.auth: required), or nodes (no peerTLS). New nodes do not start like that otherwise.
 insecure: false
 # Secrets that settings name files of: each is at /etc/troupe/secrets/NAME.
 secrets: []
