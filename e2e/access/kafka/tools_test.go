@@ -96,6 +96,7 @@ tokens --expire --expiry-time-period -1 --hmac HMAC
 tokens --renew --renew-time-period -1 --hmac bm90aGluZw==
 tokens --describe
 tokens --create --max-life-time-period 3600000
+tokens --describe
 tokens --expire --expiry-time-period -2 --hmac HMAC
 tokens --renew --renew-time-period -1 --hmac HMAC
 `
