@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/troupe-mq/troupe/protocol"
@@ -14,7 +15,7 @@ import (
 // What connections may take whose clients have not proved who they are, on listeners that ask for
 // it: time, number, and bytes of requests on all of them together, apart from everybody else's. If
 // there are too many, an address makes room that has most of them: who can log in does so within
-// moments.
+// moments. The first two are defaults of Options.
 const (
 	loginTimeout  = 30 * time.Second
 	mostStrangers = 4096
@@ -36,14 +37,14 @@ func (c *conn) meet() error {
 	if out, full := c.server.lobby.Enter(c, c.state.From.Host); full {
 		out.close()
 		c.server.meters.turnedAway.Add(1)
-		c.server.log.warn("a client that had not logged in was closed for others that want to", "client", out.nc.RemoteAddr(), "listener", out.listener, "most", mostStrangers)
+		c.server.log.warn("a client that had not logged in was closed for others that want to", "client", out.nc.RemoteAddr(), "listener", out.listener, "most", c.server.options.MaxStrangers)
 	}
-	c.login = time.Now().Add(loginTimeout)
+	c.login = time.Now().Add(c.server.options.LoginTimeout)
 	t, encrypted := c.nc.(*tls.Conn)
 	if !encrypted {
 		return nil
 	}
-	if err := c.within(loginTimeout); err != nil {
+	if err := c.within(c.server.options.LoginTimeout); err != nil {
 		return err
 	}
 	c.nc.SetWriteDeadline(c.login)
@@ -70,6 +71,20 @@ func (c *conn) met() {
 	if c.state.Session.Known() {
 		c.server.lobby.Leave(c)
 	}
+}
+
+// tooLate reports whether reading ended because the time of a client was over that is not known
+// yet. A server that stops ends reading by a deadline too, which is no client's fault.
+func (c *conn) tooLate(err error) bool {
+	return errors.Is(err, os.ErrDeadlineExceeded) && !c.state.Session.Known() && !c.server.isStopping()
+}
+
+// awaited is what a client that is not known has yet to do.
+func (c *conn) awaited() string {
+	if t, encrypted := c.nc.(*tls.Conn); encrypted && !t.ConnectionState().HandshakeComplete {
+		return "the TLS handshake"
+	}
+	return "a login by SASL"
 }
 
 // handshakeError says in words what is wrong with most clients whose TLS handshake fails.

@@ -59,10 +59,7 @@ func handshakes(r *Request, p *Pending) {
 
 // Tokens that are begun and do not arrive keep nobody from logging in for as long as they may take.
 func TestHalfTokensKeepNobodyWaiting(t *testing.T) {
-	security := guarded(t, "SASL_PLAINTEXT", map[string]string{
-		"sasl.enabled.mechanisms": "PLAIN", "sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`,
-	})
-	_, address, _ := serve(t, Options{Security: security, HurryTimeout: 20 * time.Millisecond, StallTimeout: time.Hour}, handshakes)
+	_, address, _ := serve(t, Options{Security: byPassword(t), HurryTimeout: 20 * time.Millisecond, StallTimeout: time.Hour}, handshakes)
 	bare := func(size int, token string) client {
 		c, shake := dial(t, address), kmsg.NewPtrSASLHandshakeRequest()
 		shake.Mechanism = "PLAIN"

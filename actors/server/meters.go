@@ -17,7 +17,7 @@ type meters struct {
 	accepted   atomic.Uint64
 	turnedAway atomic.Uint64
 	gaveWay    atomic.Uint64 // idle connections closed for others
-	refused    atomic.Uint64 // connections closed over what they sent, and requests closed over
+	refused    atomic.Uint64 // connections closed over what they sent, or did not send in time
 }
 
 // outcome is how requests of a kind ended.
@@ -35,7 +35,7 @@ type Reading struct {
 	Answered      []Answered
 	Connections   int
 	Accepted      uint64 // connections ever
-	Refused       uint64 // connections closed over what was sent
+	Refused       uint64 // connections closed over what was sent, or not sent in time
 	TurnedAway    uint64 // connections that there was no room for
 	GaveWay       uint64 // idle connections closed for others
 	BytesIn       uint64 // of requests

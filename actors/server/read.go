@@ -313,6 +313,10 @@ func (c *conn) report(err error) {
 	case errors.As(err, new(refused)):
 		c.server.meters.refused.Add(1)
 		c.server.log.warn("a client was refused", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
+	case c.tooLate(err):
+		c.server.meters.refused.Add(1)
+		c.server.log.warn("a client was closed that had not logged in in time", "client", c.nc.RemoteAddr(), "listener", c.listener,
+			"awaited", c.awaited(), "after", time.Since(c.since).Round(time.Millisecond))
 	case err == io.EOF || errors.Is(err, errStopped) || errors.Is(err, net.ErrClosed):
 	case ended(err) && (c.server.isStopping() || !errors.As(err, new(unfinished))):
 	case ended(err):

@@ -42,11 +42,14 @@ type Options struct {
 	MaxPending     int // most requests of one connection that wait for an answer, 256
 	MaxConnections int // 100,000
 	MaxPerAddress  int // most connections from one IP address, MaxConnections
+	MaxStrangers   int // most connections whose clients have yet to prove who they are, 4,096
 	// how many files and connections the process may have open; some are kept for its files. Default:
 	// what the system says
 	Descriptors int
 	// a connection silent this long is closed (connections.max.idle.ms), 10 min; negative: never
 	IdleTimeout time.Duration
+	// how long a client may take to prove who it is, on a listener that asks for it, 30 s
+	LoginTimeout time.Duration
 	// how long a connection must have been idle to be closed for another one where there is no more
 	// room, 1 s
 	LeastIdle time.Duration
@@ -91,6 +94,9 @@ func (o *Options) setDefaults() {
 	if o.MaxPerAddress <= 0 {
 		o.MaxPerAddress = o.MaxConnections
 	}
+	if o.MaxStrangers <= 0 {
+		o.MaxStrangers = mostStrangers
+	}
 	if o.Descriptors <= 0 {
 		o.Descriptors = descriptorLimit()
 	}
@@ -104,6 +110,9 @@ func (o *Options) setDefaults() {
 func (o *Options) setTimes() {
 	if o.IdleTimeout == 0 {
 		o.IdleTimeout = 10 * time.Minute
+	}
+	if o.LoginTimeout <= 0 {
+		o.LoginTimeout = loginTimeout
 	}
 	if o.LeastIdle <= 0 {
 		o.LeastIdle = leastIdle
@@ -163,7 +172,7 @@ func Listen(o Options) (*Server, error) {
 		options: o, log: newLimitedLog(o.Logger, time.Second, linesPerSecond), strangers: newLimitedLog(o.Logger, time.Minute, strangersPerMinute),
 		stopping: make(chan struct{}), conns: make(map[*conn]struct{}), from: make(map[string]int), answers: &answers{limit: o.AnswerBytes, ledger: o.Ledger},
 		budget: &budget{limit: o.InFlightBytes, reserve: o.InFlightBytes / reserveShare, hurry: o.HurryTimeout, crowded: o.Crowded, ledger: o.Ledger},
-		lobby:  lobby.New[*conn](min(mostStrangers, o.MaxConnections)), storeroom: storeroom{limit: o.AnswerBytes / stowedShare},
+		lobby:  lobby.New[*conn](min(o.MaxStrangers, o.MaxConnections)), storeroom: storeroom{limit: o.AnswerBytes / stowedShare},
 	}
 	s.strangersBudget = &budget{limit: strangerBytes, reserve: strangerBytes / reserveShare, hurry: o.HurryTimeout, ledger: o.Ledger}
 	for _, l := range o.Listeners {

@@ -70,7 +70,7 @@ var requestFamilies = []family{
 	}},
 	{"troupe_connections", gauge, "{connection}", nil, "Clients connected.", number(func(o *node.Observation) int { return o.Server.Connections })},
 	{"troupe_connections_total", counter, "{connection}", nil, "Clients that ever connected.", number(func(o *node.Observation) uint64 { return o.Server.Accepted })},
-	{"troupe_connections_refused_total", counter, "{connection}", nil, "Connections closed over what was sent on them.", number(func(o *node.Observation) uint64 { return o.Server.Refused })},
+	{"troupe_connections_refused_total", counter, "{connection}", nil, "Connections closed over what was sent on them, or because their clients had not logged in in time.", number(func(o *node.Observation) uint64 { return o.Server.Refused })},
 	{"troupe_connections_turned_away_total", counter, "{connection}", nil, "Connections that there was no room for: max.connections, max.connections.per.ip, or too few descriptors.",
 		number(func(o *node.Observation) uint64 { return o.Server.TurnedAway })},
 	{"troupe_connections_gave_way_total", counter, "{connection}", nil, "Idle connections that were closed for others, as there was no more room: max.connections, or too few descriptors.",
