@@ -204,6 +204,9 @@ func (l *local) Send(to metadata.NodeID, m Raft) {
 // Read implements Links: nothing is measured.
 func (l *local) Read() []PeerReading { return nil }
 
+// Refused implements Links: nobody is asked for proof.
+func (l *local) Refused() uint64 { return 0 }
+
 // SendAll implements Links.
 func (l *local) SendAll(to metadata.NodeID, beats []Raft) {
 	for _, m := range beats {

@@ -87,6 +87,16 @@ func (r *Remotes) Read() []PeerReading {
 	return all
 }
 
+// Refused implements Links.
+func (r *Remotes) Refused() (n uint64) {
+	for _, s := range r.secure {
+		if s != nil {
+			n += s.refused.Load()
+		}
+	}
+	return n
+}
+
 func (p *peer) read() PeerReading {
 	out := PeerReading{Peer: p.id, Up: p.up.Load()}
 	for l := range lanes {

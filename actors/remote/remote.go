@@ -79,6 +79,8 @@ type Links interface {
 	AskAt(ctx context.Context, address, kind string, body []byte) ([]byte, error)
 	// Read returns what was exchanged with each peer, in order of node.
 	Read() []PeerReading
+	// Refused is how many connections were ended because the other side did not prove who it is.
+	Refused() uint64
 	// Up reports whether the control link to a peer is up.
 	Up(n metadata.NodeID) bool
 	// Stop ends all connections.

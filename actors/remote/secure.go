@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -69,7 +70,8 @@ type secure struct {
 
 	unproved *lobby.Lobby[net.Conn] // connections of the lane whose peers have not proved who they are
 
-	refused atomic.Int64 // when a refusal was logged last, ns since the epoch
+	refused atomic.Uint64 // connections ever
+	logged  atomic.Int64  // when a refusal was logged last, ns since the epoch
 }
 
 // proved is a connection over which a peer has proved who it is.
@@ -208,7 +210,9 @@ func (s *secure) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, 
 	}
 	conn := tls.Server(raw, s.config())
 	if err := conn.Handshake(); err != nil { // gRPC has set a deadline
-		s.refuse("a connection that is not one of this cluster's nodes was refused", from, err)
+		if err != io.EOF { // who only looks whether somebody listens is not refused
+			s.refuse("a connection that is not one of this cluster's nodes was refused", from, err)
+		}
 		return nil, nil, err
 	}
 	p, m, err := s.prove(conn)
@@ -252,15 +256,17 @@ func (s *secure) review(aside func(func())) {
 	s.looked = now
 	s.mu.Unlock()
 	for _, p := range gone {
+		s.refused.Add(1)
 		s.log.Warn("a connection between nodes is closed: its certificate is not taken any more", "address", p.RemoteAddr())
 		aside(func() { _ = p.Close() }) // it is of no use any more
 	}
 }
 
-// refuse logs a refusal, once in a few seconds: whoever is refused comes again.
+// refuse counts a refusal, and logs one in a few seconds: whoever is refused comes again.
 func (s *secure) refuse(what, address string, cause error) {
-	now, last := time.Now().UnixNano(), s.refused.Load()
-	if time.Duration(now-last) >= 5*time.Second && s.refused.CompareAndSwap(last, now) {
+	s.refused.Add(1)
+	now, last := time.Now().UnixNano(), s.logged.Load()
+	if time.Duration(now-last) >= 5*time.Second && s.logged.CompareAndSwap(last, now) {
 		s.log.Warn(what, "address", address, "error", cause)
 	}
 }

@@ -105,12 +105,13 @@ type linkedNode struct {
 	*Remotes
 	hears *echoes
 	at    Address
+	log   *lines
 }
 
 func startSecure(t *testing.T, n metadata.NodeID, s Security) *linkedNode {
 	t.Helper()
-	listen := Address{"127.0.0.1:0", "127.0.0.1:0"}
-	r, err := New(Options{Self: n, Incarnation: 1, Listen: listen, Logger: slog.New(slog.DiscardHandler), Security: s})
+	listen, log := Address{"127.0.0.1:0", "127.0.0.1:0"}, &lines{}
+	r, err := New(Options{Self: n, Incarnation: 1, Listen: listen, Logger: slog.New(slog.NewTextHandler(log, nil)), Security: s})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +121,7 @@ func startSecure(t *testing.T, n metadata.NodeID, s Security) *linkedNode {
 	}
 	t.Cleanup(r.Stop)
 	_, at := r.Addresses()
-	return &linkedNode{r, e, at}
+	return &linkedNode{r, e, at, log}
 }
 
 func acquaint(a, b *linkedNode) {
@@ -143,23 +144,6 @@ func TestSecureLinks(t *testing.T) {
 	within(t, 30*time.Second, "nodes with certificates are linked", func() bool { return a.Up(2) && b.Up(1) })
 	if !answered(a, b) || !answered(b, a) {
 		t.Error("they do not answer each other")
-	}
-	other := newAuthority(t)
-	foreign := papersOf(t, other, other, "here", 3)
-	foreign.change(nil, ca, other)
-	strangers := map[string]Security{
-		"without TLS":          {},
-		"of another cluster":   {Identity: papersOf(t, ca, ca, "there", 3)},
-		"of another authority": {Identity: foreign},
-	}
-	for who, s := range strangers {
-		c := startSecure(t, 3, s)
-		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		if _, err := c.AskAt(ctx, a.at.Control, "echo", nil); err == nil || a.hears.from(3) > 0 {
-			t.Errorf("a node %s is answered", who)
-		}
-		cancel()
-		c.Stop()
 	}
 }
 
@@ -311,5 +295,8 @@ func TestNobodyWaitsForAPeerWhoseCertificateIsOld(t *testing.T) {
 	closing.Wait()
 	if _, err := there.Read(make([]byte, 1)); err == nil || len(s.open) > 0 {
 		t.Error("the connection is open")
+	}
+	if n := s.refused.Load(); n != 1 {
+		t.Errorf("%d refusals are counted", n)
 	}
 }

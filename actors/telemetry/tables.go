@@ -215,6 +215,8 @@ var remoteFamilies = []family{
 			p.put(truth(peer.Up), strconv.Itoa(int(peer.Peer)))
 		}
 	}},
+	{"troupe_remote_refused_total", counter, "{connection}", nil, "Connections from or to other nodes that were ended because the other side did not prove to be the right node of this cluster (peer.tls).",
+		number(func(o *node.Observation) uint64 { return o.PeersRefused })},
 	{"troupe_remote_frames_sent_total", counter, "{frame}", ofLane, "Frames sent to the node on the lane (control: votes, heartbeats, questions; bulk: entries, snapshots).", lanes(func(l *lane) float64 { return float64(l.FramesSent) })},
 	{"troupe_remote_frames_received_total", counter, "{frame}", ofLane, "Frames received from it.", lanes(func(l *lane) float64 { return float64(l.FramesReceived) })},
 	{"troupe_remote_bytes_sent_total", counter, "By", ofLane, "Bytes of the frames sent.", lanes(func(l *lane) float64 { return float64(l.BytesSent) })},

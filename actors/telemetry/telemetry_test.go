@@ -229,6 +229,15 @@ func TestSeriesOfTopicsAndOfTheNode(t *testing.T) {
 	}
 }
 
+func TestRefusedPeersAreShown(t *testing.T) {
+	o := observation(0)
+	o.PeersRefused = 3
+	f, _, _ := scrape(t, Off, o)
+	if got := at(t, f, "troupe_remote_refused_total"); got != 3 {
+		t.Errorf("%g were refused, want 3", got)
+	}
+}
+
 // TestLagsOfManyGroups: few partitions and many groups that consume them make many series, too.
 func TestLagsOfManyGroups(t *testing.T) {
 	o := observation(30)

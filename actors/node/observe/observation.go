@@ -38,6 +38,8 @@ type Observation struct {
 	Peers  []remote.PeerReading
 	Groups []GroupReading // coordinated here
 
+	PeersRefused uint64 // connections between nodes whose other side did not prove who it is
+
 	GroupBytes       int64 // what groups take in memory, about
 	GroupsUnreadable int64 // records that could not be read when groups were loaded
 
@@ -95,7 +97,7 @@ func (o *Observer) observe() *Observation {
 	seen := &Observation{
 		Status: o.Status(), Version: o.Version, Image: o.here.Image(),
 		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), SetAside: storage.EvidenceIn(o.Disk), Scrub: o.Upkeep.Scrubbed(),
-		Server: o.Server.Read(), Peers: o.here.Links.Read(),
+		Server: o.Server.Read(), Peers: o.here.Links.Read(), PeersRefused: o.here.Links.Refused(),
 	}
 	seen.GroupBytes, seen.GroupsUnreadable = o.Groups.Bytes(), o.Groups.Damaged()
 	seen.Letters = o.Letters()

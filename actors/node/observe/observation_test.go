@@ -68,6 +68,7 @@ func (a asked) Ask(ctx context.Context, to metadata.NodeID, kind string, body []
 	return a.answer(ctx, to, kind, body)
 }
 func (asked) Read() []remote.PeerReading { return nil }
+func (asked) Refused() uint64            { return 3 }
 func (asked) Up(metadata.NodeID) bool    { return true }
 
 // paced is a clock on which time-outs are as long as a function says.
@@ -104,6 +105,13 @@ func TestWhatIsKnownIsShownThoughSomeAreSilent(t *testing.T) {
 	o := observer(paced{of: patient}, asked{}, bare{})
 	if seen := o.Observe(ctx); seen.Transactions.Committed != 7 || ctx.Err() != nil {
 		t.Errorf("%d transactions were committed, want 7; %v", seen.Transactions.Committed, ctx.Err())
+	}
+}
+
+func TestRefusedPeersAreObserved(t *testing.T) {
+	o := observer(paced{of: func(time.Duration) time.Duration { return time.Millisecond }}, asked{}, bare{})
+	if got := o.Observe(t.Context()).PeersRefused; got != 3 {
+		t.Errorf("%d were refused, the links say 3", got)
 	}
 }
 

@@ -110,6 +110,9 @@ func isBulk(m *raftpb.Message) bool {
 // Read implements remote.Links: nothing is measured.
 func (l *links) Read() []remote.PeerReading { return nil }
 
+// Refused implements remote.Links: nobody is asked for proof.
+func (l *links) Refused() uint64 { return 0 }
+
 // SendAll implements remote.Links.
 func (l *links) SendAll(to metadata.NodeID, beats []remote.Raft) {
 	if k := l.peers[to]; k != nil {
