@@ -173,17 +173,18 @@ func TestDowngrade(t *testing.T) {
 	}
 }
 
-// Thousands who never log in do not keep out those who do, nor disturb those who have.
+// Hundreds who never log in, and send more than there is memory for all such, do not keep out those
+// who do, nor disturb clients at another listener.
 func TestFloodBeforeLogin(t *testing.T) {
+	t.Parallel() // it waits for the broker to find requests too slow
 	c, _ := open(t)
 	at := c.AddressesAt("SASL_PLAINTEXT")[0]
 	alice := plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()
-	for range 500 {
-		r := dial(t, at)
-		if _, err := r.Write(append(binary.BigEndian.AppendUint32(nil, 500<<10), make([]byte, 8<<10)...)); err != nil {
-			t.Fatal(err)
-		}
+	begun := append(binary.BigEndian.AppendUint32(nil, 500<<10), make([]byte, 40<<10)...)
+	for range 500 { // nearly 20 MiB, and there are 16
+		_, _ = dial(t, at).Write(begun) // it may be closed for others already
 	}
+	until(t, "the flood has not used up the memory for it", func() bool { return strings.Contains(c.Log(1), "others waited for the memory") })
 	if err := logIn(t, at, alice); err != nil {
 		t.Errorf("behind a flood: %v", err)
 	}
