@@ -307,20 +307,23 @@ tasks:
     cmds: ["go test -timeout 10m -run '^$' -bench 'BenchmarkFirstWrite$' -benchtime 50x ./e2e/troupetest"]
 
   fuzz:
-    desc: Fuzz the readers of what clients and nodes send, a minute each
+    desc: Fuzz the readers of what clients and nodes send, a minute each (FOR=2s)
+    vars:
+      EACH: '{{.FOR | default "60s"}}'
     cmds:
-      - go test -run '^$' -fuzz FuzzReadFrame -fuzztime 60s -fuzzminimizetime 1s ./protocol
-      - go test -run '^$' -fuzz FuzzParseHeader -fuzztime 60s -fuzzminimizetime 1s ./protocol
-      - go test -run '^$' -fuzz FuzzParseBody -fuzztime 60s -fuzzminimizetime 1s ./protocol
-      - go test -run '^$' -fuzz FuzzVerify -fuzztime 60s -fuzzminimizetime 1s ./protocol/batch
-      - go test -run '^$' -fuzz FuzzSteps -fuzztime 60s -fuzzminimizetime 1s ./protocol/sasl
-      - go test -run '^$' -fuzz FuzzClaimed -fuzztime 60s -fuzzminimizetime 1s ./protocol/sasl
-      - go test -run '^$' -fuzz FuzzToken -fuzztime 60s -fuzzminimizetime 1s ./actors/auth
-      - go test -run '^$' -fuzz FuzzSession -fuzztime 60s -fuzzminimizetime 1s ./actors/auth
-      - go test -run '^$' -fuzz FuzzNames -fuzztime 60s -fuzzminimizetime 1s ./actors/auth
-      - go test -run '^$' -fuzz 'FuzzParse$' -fuzztime 60s -fuzzminimizetime 1s ./actors/remote
-      - go test -run '^$' -fuzz 'FuzzParseMessage$' -fuzztime 60s -fuzzminimizetime 1s ./actors/remote
-      - go test -run '^$' -fuzz 'FuzzTheCodec$' -fuzztime 60s -fuzzminimizetime 1s ./actors/remote
+      - go test -run '^$' -fuzz FuzzReadFrame -fuzztime {{.EACH}} -fuzzminimizetime 1s ./protocol
+      - go test -run '^$' -fuzz FuzzParseHeader -fuzztime {{.EACH}} -fuzzminimizetime 1s ./protocol
+      - go test -run '^$' -fuzz FuzzParseBody -fuzztime {{.EACH}} -fuzzminimizetime 1s ./protocol
+      - go test -run '^$' -fuzz FuzzVerify -fuzztime {{.EACH}} -fuzzminimizetime 1s ./protocol/batch
+      - go test -run '^$' -fuzz FuzzSteps -fuzztime {{.EACH}} -fuzzminimizetime 1s ./protocol/sasl
+      - go test -run '^$' -fuzz FuzzClaimed -fuzztime {{.EACH}} -fuzzminimizetime 1s ./protocol/sasl
+      - go test -run '^$' -fuzz FuzzToken -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/auth
+      - go test -run '^$' -fuzz FuzzSession -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/auth
+      - go test -run '^$' -fuzz FuzzNames -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/auth
+      - go test -run '^$' -fuzz FuzzHead -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/web
+      - go test -run '^$' -fuzz 'FuzzParse$' -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/remote
+      - go test -run '^$' -fuzz 'FuzzParseMessage$' -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/remote
+      - go test -run '^$' -fuzz 'FuzzTheCodec$' -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/remote
 
   vulncheck:
     desc: Known vulnerabilities in what the binary calls, by Go's database as pinned in .ci/vulndb (-- -db https://vuln.go.dev asks for today's)
