@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -129,16 +132,48 @@ func TestAClientDoesWhatItsACLsAllow(t *testing.T) {
 	}
 }
 
-// What is taken from a client is taken on every node at once, while it writes.
+// keepWriting has the operator write to every partition without a pause, until stop is called,
+// which says how many records that were. None may be refused for what changes for others.
+func keepWriting(t *testing.T, c *troupetest.Cluster) (stop func() int64) {
+	client := c.Client(from(operator), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	var writers sync.WaitGroup
+	var written atomic.Int64
+	var enough atomic.Bool
+	for p := range int32(3) {
+		writers.Go(func() {
+			for more := true; more; more = !enough.Load() {
+				records := make([]*kgo.Record, 20)
+				for i := range records {
+					records[i] = &kgo.Record{Topic: "orders", Partition: p, Value: make([]byte, 1000)}
+				}
+				if err := client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+					t.Errorf("the operator writes to partition %d: %v", p, err)
+					return
+				}
+				written.Add(int64(len(records)))
+			}
+		})
+	}
+	return func() int64 {
+		enough.Store(true)
+		writers.Wait()
+		return written.Load()
+	}
+}
+
+// What is given to a client and what is taken from it counts for all partitions within a second of
+// being asked for, while it and others write. A machine that does much else may be late now and
+// then, so the median counts: of grants and of revocations, each by themselves.
 func TestACLsChangeUnderLoad(t *testing.T) {
 	c, admin := guarded(t)
+	stop := keepWriting(t, c)
+	defer func() { t.Logf("%d records were written meanwhile", stop()) }()
 	client := c.Client(from(guest), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(20*time.Millisecond))
 	write := func(partition int32) error { // each is led by another node
 		return client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: partition, Value: []byte("v")}).FirstErr()
 	}
-	// until returns how long it takes for every partition to answer so.
-	until := func(want error) time.Duration {
-		began := time.Now()
+	// until returns how long after a time every partition has answered so.
+	until := func(began time.Time, want error) time.Duration {
 		for p := range int32(3) {
 			for err := write(p); !errors.Is(err, want); err = write(p) {
 				if time.Since(began) > time.Minute {
@@ -148,16 +183,23 @@ func TestACLsChangeUnderLoad(t *testing.T) {
 		}
 		return time.Since(began)
 	}
-	quickest := time.Hour // a machine that does much else may keep all of it waiting
-	for range 3 {
+	var grants, revocations []time.Duration
+	for range 9 {
+		began := time.Now()
 		create(t, admin, mayUse("orders", "g"))
-		until(nil)
+		grants = append(grants, until(began, nil))
+		began = time.Now()
 		if deleted, err := admin.DeleteACLs(t.Context(), mayUse("orders", "g")); err != nil || len(deleted) == 0 {
 			t.Fatal(deleted, err)
 		}
-		quickest = min(quickest, until(kerr.TopicAuthorizationFailed))
+		revocations = append(revocations, until(began, kerr.TopicAuthorizationFailed))
 	}
-	if quickest > time.Second {
-		t.Errorf("what was taken from a client was refused after %v", quickest)
+	for what, took := range map[string][]time.Duration{"grants": grants, "revocations": revocations} {
+		slices.Sort(took)
+		median := took[len(took)/2]
+		t.Logf("%s: the median %v, the slowest %v", what, median, slices.Max(took))
+		if median > time.Second {
+			t.Errorf("%s were in force after %v, want most within a second", what, took)
+		}
 	}
 }

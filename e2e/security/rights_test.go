@@ -36,7 +36,8 @@ func may(ctx context.Context, t *testing.T, node *kgo.Broker) bool {
 }
 
 // What an ACL says is in force on every node within a second, on connections that are open and in
-// use. A machine that is busy may be late; a way that takes longer always is.
+// use. A machine that is busy may be late now and then, so the median counts: of grants and of
+// revocations, each by themselves, for the one must not make up for the other.
 func TestRightsAreInForceEverywhere(t *testing.T) {
 	ca := newAuthority(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
@@ -49,8 +50,8 @@ func TestRightsAreInForceEverywhere(t *testing.T) {
 		nodes = append(nodes, client.SeedBrokers()[0])
 	}
 	rights := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics("orders").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
-	var took []time.Duration
-	for round := range 6 {
+	took := make(map[bool][]time.Duration)
+	for round := range 2 * 15 {
 		allowed := round%2 == 0
 		began := time.Now()
 		var err error
@@ -69,10 +70,19 @@ func TestRightsAreInForceEverywhere(t *testing.T) {
 				}
 			}
 		}
-		took = append(took, time.Since(began))
+		took[allowed] = append(took[allowed], time.Since(began))
 	}
-	t.Log(took)
-	if slices.Min(took) > inForce {
-		t.Errorf("changes were in force after %v, at most %s", took, inForce)
+	promptly(t, "grants", took[true])
+	promptly(t, "revocations", took[false])
+}
+
+// promptly fails the test unless most changes were in force in time.
+func promptly(t *testing.T, what string, took []time.Duration) {
+	t.Helper()
+	slices.Sort(took)
+	median := took[len(took)/2]
+	t.Logf("%s: the median %v, the slowest %v", what, median, slices.Max(took))
+	if median > inForce {
+		t.Errorf("%s were in force after %v, want most within %s", what, took, inForce)
 	}
 }
