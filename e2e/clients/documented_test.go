@@ -27,6 +27,7 @@ func does(what string, by ...*pinned) deed { return deed{what, by} }
 // byThemselves are the tests that have no table of clients.
 var byThemselves = map[string]deed{
 	"TestClientMetrics":                    does("client metrics", byJava, byTools),
+	"TestDevSecure":                        does("writes and reads with what `troupe dev --secure` prints and writes", byKcat, byTools),
 	"TestFranzGoItself":                    does("its own `TestTxnEtl`", byFranz),
 	"TestKafkaTransactions":                does("`kafka-transactions.sh` finds and ends transactions", byTools),
 	"TestKgo":                              does("its own tests, of groups and share groups too", byFranz),

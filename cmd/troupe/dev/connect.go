@@ -52,7 +52,8 @@ func (d Door) configurations() (java, rdkafka string) {
 	}
 	if d.User != "" {
 		java += fmt.Sprintf("sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=\"%s\" password=\"%s\";\n", d.User, d.Password)
-		rdkafka += fmt.Sprintf("sasl.mechanism=SCRAM-SHA-512\nsasl.username=%s\nsasl.password=%s\n", d.User, d.Password)
+		// Before 2.6.1, as in Debian's kcat, librdkafka repeats its nonce and cannot log in by SCRAM.
+		rdkafka += fmt.Sprintf("sasl.mechanism=PLAIN\nsasl.username=%s\nsasl.password=%s\n", d.User, d.Password)
 	}
 	return java, rdkafka
 }
