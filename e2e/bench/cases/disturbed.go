@@ -28,7 +28,7 @@ type disturbance struct {
 // Beside nothing, the two figures differ by what else the machine and its disk do: a disturbance
 // is seen only beyond that.
 var disturbances = []disturbance{
-	{"nothing", nil, 0}, {"handshakes", crowd, 0}, {"tenant-one", greedAtOne, greedySpan}, {"tenant", greedAtAll, greedySpan},
+	{"nothing", nil, 0}, {"handshakes", crowd, 0}, {"tenant-one", greedAtOne, 3 * greedySpan}, {"tenant", greedAtAll, greedySpan},
 	{"modest", modesty, 0}, {"disk", bareDisk, 0},
 }
 

@@ -11,7 +11,6 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -97,33 +96,41 @@ const handshakesPerMinute = 5000
 
 // crowd are clients who connect by TLS, each with a handshake of its own, and go again.
 func crowd(ctx context.Context, t target, counts func()) (string, error) {
+	const apart = time.Minute / handshakesPerMinute
 	var all sync.WaitGroup
-	var came atomic.Int64
-	first, begin, next := measure.FirstError{}, time.Now(), 0
+	var first measure.FirstError
+	begin, came := time.Now(), 0
 	counts()
-	// until it is cancelled
-	_ = measure.Pace(ctx, handshakesPerMinute/60, time.Hour, func(time.Time) {
-		next++
-		to := t.seeds[next%len(t.seeds)]
-		all.Go(func() {
-			c, err := (&tls.Dialer{Config: t.trusts}).DialContext(context.WithoutCancel(ctx), "tcp", to)
-			if err != nil {
-				first.Set(err)
-				return
-			}
-			came.Add(1)
-			_ = c.Close() // it has said nothing
-		})
-	})
+	// Not measure.Pace: it sleeps in the kernel to be punctual, which keeps Go's monitor busy.
+	for ticks := time.Tick(apart); ctx.Err() == nil; <-ticks {
+		for ; came < int(time.Since(begin)/apart); came++ {
+			to := t.seeds[came%len(t.seeds)]
+			all.Go(func() { first.Set(t.visit(context.WithoutCancel(ctx), to)) })
+		}
+	}
 	all.Wait()
-	return fmt.Sprintf("%.0f handshakes a minute", float64(came.Load())/time.Since(begin).Minutes()), first.Get()
+	rate := float64(came) / time.Since(begin).Minutes()
+	if rate < 0.9*handshakesPerMinute {
+		first.Set(fmt.Errorf("%.0f of %d clients came in a minute: is the machine busy?", rate, handshakesPerMinute))
+	}
+	return fmt.Sprintf("%.0f handshakes a minute", rate), first.Get()
+}
+
+// visit is a handshake and nothing else.
+func (t target) visit(ctx context.Context, to string) error {
+	c, err := (&tls.Dialer{Config: t.trusts}).DialContext(ctx, "tcp", to)
+	if err == nil {
+		_ = c.Close() // it has said nothing
+	}
+	return err
 }
 
 // greedyRate is how many bytes a second the greedy tenant may write to a node.
 const greedyRate = 1 << 20
 
 // greedySpan is how long a run beside the greedy tenant lasts at least. It sends a node some 5 MB
-// at once and is then silent for as many seconds: a shorter run may see nothing of it.
+// at once and is then silent for as many seconds: a shorter run may see nothing of it. One that
+// floods a single node has a third of the bursts, and so runs that are three times as long.
 const greedySpan = 10 * time.Second
 
 // silenced watches a client that is to be held back by some nodes.
@@ -164,8 +171,8 @@ func (s *silenced) told() (string, error) {
 		return "", errors.New("the tenant was not held back by all nodes that it floods")
 	}
 	rate, may := float64(s.sent)/measure.MiB/time.Since(s.since).Seconds(), float64(s.nodes*greedyRate)/measure.MiB
-	if rate < may/3 {
-		return "", fmt.Errorf("the tenant wrote %.1f MiB/s of the %.0f that it may, and disturbed nobody: is the machine busy?", rate, may)
+	if rate < may*2/3 {
+		return "", fmt.Errorf("the tenant wrote %.1f MiB/s of the %.0f that it may, too little to judge by: is the machine busy?", rate, may)
 	}
 	return fmt.Sprintf("%.1f MiB/s of a tenant that may write %.0f and wants more", rate, may), nil
 }
