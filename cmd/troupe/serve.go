@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/telemetry"
 	"github.com/troupe-mq/troupe/actors/watched"
 	"github.com/troupe-mq/troupe/cmd/troupe/config"
+	"github.com/troupe-mq/troupe/cmd/troupe/wakeups"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
@@ -37,6 +38,9 @@ func serve(ctx context.Context, c *config.Config, f *faults.Faults) error {
 		log.Warn("configuration", "warning", w)
 	}
 	limitMemory(c.Memory, log)
+	if err := wakeups.Gather(); err != nil {
+		log.Debug("threads wake as often as the system has them", "why", err)
+	}
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("telemetry could not be delivered", "error", err) }))
 	settings := brokerConfig(c, log, level)
 	if f != nil {
