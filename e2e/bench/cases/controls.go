@@ -3,19 +3,62 @@ package cases
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"time"
 	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/certs"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// The disturbances here are parts of the greedy tenant's: they tell how little others could notice
-// of it at best.
+// The disturbances here are parts of the crowd's and the greedy tenant's: they tell how little
+// others could notice of those at best.
+
+// crowdAside is the crowd at a listener of its own process, and asks no node: as if nodes made
+// their handshakes in time that nobody else wants.
+func crowdAside(ctx context.Context, _ target, counts func()) (string, error) {
+	authority, err := certs.NewAuthority("bench")
+	if err != nil {
+		return "", err
+	}
+	l, err := listenBy(authority)
+	if err != nil {
+		return "", err
+	}
+	defer l.Close()
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go func() {
+				defer c.Close()
+				_, _ = io.Copy(io.Discard, c) // the client tells of a handshake that fails
+			}()
+		}
+	}()
+	trusts := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
+	trusts.RootCAs.AddCert(authority.Certificate)
+	return crowd(ctx, target{seeds: []string{l.Addr().String()}, trusts: trusts}, counts)
+}
+
+// listenBy listens on this machine, with a certificate like those of the nodes.
+func listenBy(a *certs.Authority) (net.Listener, error) {
+	chain, key, err := a.Issue(certs.Request{Name: "aside", Hosts: []string{"127.0.0.1"}})
+	if err != nil {
+		return nil, err
+	}
+	own, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		return nil, err
+	}
+	return tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS13})
+}
 
 // pieceBytes is what they write at a time.
 const pieceBytes = 64 << 10
