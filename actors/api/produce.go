@@ -34,6 +34,7 @@ type producing struct {
 	response *kmsg.ProduceResponse
 	acks     int16
 	named    int       // faulty records in the answer; the request's goroutine's
+	firsts   int       // see firstBatches
 	portions []portion // that wait for their turn
 
 	mu   sync.Mutex
@@ -49,7 +50,7 @@ type producing struct {
 func produce(c *Call) {
 	request := c.Body.(*kmsg.ProduceRequest)
 	r := request.ResponseKind().(*kmsg.ProduceResponse)
-	p := &producing{call: c, response: r, acks: request.Acks, left: 1, drop: c.pending.Hold(), books: c.Cluster.Ledger()}
+	p := &producing{call: c, response: r, acks: request.Acks, firsts: firstBatches(request), left: 1, drop: c.pending.Hold(), books: c.Cluster.Ledger()}
 	image, whole := p.call.Cluster.Image(), c.checkProduce(request)
 	r.Topics = make([]kmsg.ProduceResponseTopic, len(request.Topics))
 	for i := range request.Topics {
@@ -211,7 +212,7 @@ func (p *producing) partition(t *metadata.Topic, request *kmsg.ProduceRequestTop
 	p.left++
 	p.mu.Unlock()
 	p.books.Take(ledger.Records, 1)
-	of := transactionOf(p.call.Body.(*kmsg.ProduceRequest), b, t, request.Partition)
+	of := p.transactionOf(b, t, request.Partition)
 	p.give(portion{l.ref, &replica.Records{Batches: b, Epoch: -1, StampTime: door.settings.AppendTime, Transaction: of, From: p.call.From, Trace: p.call.trace(l.partition, b), Done: func(a replica.Appended) {
 		p.books.Give(ledger.Records, 1)
 		p.outcome(func() { p.settle(l.partition, part, a) })

@@ -43,15 +43,32 @@ func transactional(r *kmsg.ProduceRequest) bool {
 	return false
 }
 
+// firstBatches counts the batches of a request that are the first of their transaction in their
+// partitions. By version 2 those have sequence number 0, as each transaction has its own epoch.
+func firstBatches(r *kmsg.ProduceRequest) (n int) {
+	if r.TransactionID == nil || r.Version < addsFrom {
+		return 0
+	}
+	for i := range r.Topics {
+		for k := range r.Topics[i].Partitions {
+			if b, _, ok := batch.Next(r.Topics[i].Partitions[k].Records); ok && b.Transactional() && b.BaseSequence() == 0 {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 // transactionOf is what the coordinator of a batch's transaction is asked; nil for a batch that is
 // part of none.
-func transactionOf(r *kmsg.ProduceRequest, b batch.Batch, topic *metadata.Topic, partition int32) *txn.Join {
+func (p *producing) transactionOf(b batch.Batch, topic *metadata.Topic, partition int32) *txn.Join {
 	if !b.Transactional() {
 		return nil
 	}
+	r := p.call.Body.(*kmsg.ProduceRequest)
 	return &txn.Join{
 		TransactionalID: *r.TransactionID, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
-		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < addsFrom, Shard: firstShard(topic),
+		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < addsFrom, Shard: firstShard(topic), Among: p.firsts,
 	}
 }
 

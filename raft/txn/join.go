@@ -19,6 +19,9 @@ type Join struct {
 	VerifyOnly bool `json:",omitempty"`
 	// Shard is that of the topic's first partition; see Addition. An earlier build does not say it.
 	Shard uint64 `json:",omitempty"`
+	// Among is for how many partitions of its node the producer's request is expected to ask, this one
+	// included; 0 if that is not known. It is a hint for that node, and is not sent.
+	Among int `json:"-"`
 }
 
 // Joins asks for several partitions to become part of the producer's transaction, all or none; the

@@ -3,9 +3,11 @@ package transactions
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/raft/txn"
 )
 
@@ -45,3 +47,42 @@ func TestJoinsGoTogether(t *testing.T) {
 		t.Errorf("%d transactions are remembered", len(g.by))
 	}
 }
+
+// The joins of one request are one question. Those that never come are not waited for long.
+func TestJoinsOfARequestAreOneQuestion(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		among, come    int
+		atOnce, inTime []int
+	}{
+		{"alone", 1, 1, []int{1}, []int{1}},
+		{"all come", 5, 5, []int{5}, []int{5}},
+		{"one is refused", 5, 4, nil, []int{4}},
+		{"a second request", 3, 5, []int{3}, []int{3, 2}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var sizes []int
+			var timers []func()
+			g, told := gatherer{by: map[producing]*gathering{}}, 0
+			g.ask = func(all []joining, done func(*kerr.Error)) { sizes = append(sizes, len(all)); done(nil) }
+			g.after = func(_ time.Duration, f func()) actors.Timer { timers = append(timers, f); return unstoppable{} }
+			for p := range c.come {
+				g.join(joining{txn.Join{TransactionalID: "a", Partition: int32(p), Among: c.among}, func(*kerr.Error) { told++ }})
+			}
+			if !slices.Equal(sizes, c.atOnce) {
+				t.Errorf("asked at once for %v, want %v", sizes, c.atOnce)
+			}
+			for _, fire := range timers {
+				fire()
+			}
+			if !slices.Equal(sizes, c.inTime) || told != c.come || len(g.by) != 0 {
+				t.Errorf("asked for %v, want %v; %d were told; %d transactions are remembered", sizes, c.inTime, told, len(g.by))
+			}
+		})
+	}
+}
+
+// unstoppable is a timer that is always stopped too late.
+type unstoppable struct{ actors.Timer }
+
+func (unstoppable) Stop() bool { return false }

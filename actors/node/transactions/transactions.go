@@ -52,7 +52,7 @@ type Transactions struct {
 func New(here *local.Node, o Options) *Transactions {
 	t := &Transactions{Options: o, here: here}
 	t.producers.room = t
-	t.joins = gatherer{ask: t.ask, by: make(map[producing]*gathering)}
+	t.joins = gatherer{ask: t.ask, after: here.After, by: make(map[producing]*gathering)}
 	t.sender = sender{
 		here: here, leaders: o.Leaders, write: o.End, refresh: t.refresh, ours: t.coordinates, over: t.ended,
 		ends: make(map[string]*ending), lanes: make(map[way]*lane),
