@@ -35,6 +35,7 @@ type ending struct {
 	by    *metadata.Partition // of __transaction_state
 	epoch int32               // in which that decided
 	left  int                 // markers that are not committed, by sender.mu
+	sent  time.Time           // when they first left, by sender.mu
 	// told is what the core is told once they are: a core that was loaded since, in the same epoch,
 	// has one of its own. By sender.mu
 	told *txn.Ending
@@ -84,10 +85,12 @@ type sender struct {
 	ours func(*ending) bool
 	over func(*ending) // all partitions know
 
-	mu     sync.Mutex
-	ends   map[string]*ending // those under way, by transactional id
-	lanes  map[way]*lane
-	unsent int64 // markers that are not committed
+	mu        sync.Mutex
+	ends      map[string]*ending // those under way, by transactional id
+	lanes     map[way]*lane
+	unsent    int64 // markers that are not committed
+	linger    linger
+	lingering []marker // that have not left yet; if there are any, one call of release is to come
 }
 
 // end has all partitions of a transaction learn of its end. They are told once: of two that are
@@ -106,9 +109,34 @@ func (s *sender) end(e *ending) {
 		s.over(e)
 		return
 	}
+	switch wait, first := s.gather(e, all); {
+	case first && wait == 0:
+		s.release()
+	case first:
+		s.here.After(wait, s.release)
+	}
+}
+
+// gather puts the markers of an ending with those that linger. If they are the first, the caller
+// releases them all after a wait.
+func (s *sender) gather(e *ending, all []marker) (wait time.Duration, first bool) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	e.left, e.told, s.ends[e.TransactionalID] = len(all), e.Ending, e
 	s.unsent += int64(len(all))
+	first = len(s.lingering) == 0
+	s.lingering = append(s.lingering, all...)
+	return s.linger.wait(s.here.Now(), len(s.ends)), first
+}
+
+// release sends the markers that linger.
+func (s *sender) release() {
+	s.mu.Lock()
+	all, now := s.lingering, s.here.Now()
+	s.lingering = nil
+	for _, m := range all {
+		m.of.sent = now
+	}
 	s.mu.Unlock()
 	s.send(all)
 }
@@ -211,6 +239,7 @@ func (s *sender) committed(m place) {
 	told := &ending{Ending: m.of.told, by: m.of.by, epoch: m.of.epoch}
 	if over {
 		s.done(m.of)
+		s.linger.took(s.here.Now().Sub(m.of.sent))
 	}
 	s.mu.Unlock()
 	if over {
