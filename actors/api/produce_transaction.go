@@ -45,6 +45,7 @@ func transactional(r *kmsg.ProduceRequest) bool {
 
 // firstBatches counts the batches of a request that are the first of their transaction in their
 // partitions. By version 2 those have sequence number 0, as each transaction has its own epoch.
+// Those count, too, that will be refused or were taken before: they cost a wait of some ms.
 func firstBatches(r *kmsg.ProduceRequest) (n int) {
 	if r.TransactionID == nil || r.Version < addsFrom {
 		return 0

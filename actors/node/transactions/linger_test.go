@@ -2,7 +2,6 @@ package transactions
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,44 +13,70 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// lingerAfter has seen markers take so many ms.
-func lingerAfter(ms ...[]int) (l linger) {
-	for _, n := range slices.Concat(ms...) {
-		l.took(time.Duration(n) * time.Millisecond)
-	}
-	return l
+// answers are what nodes 0, 1 and so on take, in ms, for some seconds.
+type answers struct {
+	seconds int
+	ms      []time.Duration
 }
 
-func often(ms int) []int { return slices.Repeat([]int{ms}, 100) }
+// lingerAfter has had a hundred answers a second of each node, and tells when the last came.
+func lingerAfter(all ...answers) (l linger, now time.Time) {
+	for _, a := range all {
+		for range 100 * a.seconds {
+			now = now.Add(10 * time.Millisecond)
+			for node, ms := range a.ms {
+				l.answered(metadata.NodeID(node), now.Add(-ms*time.Millisecond), now)
+			}
+		}
+	}
+	return l, now
+}
 
-func TestWhoLingers(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		linger linger
-		ending int
-		want   time.Duration
+var calm, busy = answers{1, []time.Duration{1, 2}}, answers{1, []time.Duration{20, 30}}
+
+func TestOnlyOnBusyNodesDoesACrowdLinger(t *testing.T) {
+	for name, c := range map[string]struct {
+		answers []answers
+		want    time.Duration
 	}{
-		{"the first ones", linger{}, 100, 0},
-		{"a crowd on busy nodes", lingerAfter(often(2), often(30)), crowd, longestLinger},
-		{"a few on busy nodes", lingerAfter(often(2), often(30)), crowd - 1, 0},
-		{"a crowd on quick nodes", lingerAfter(often(2), often(3)), 100, 0},
-		{"nodes far apart", lingerAfter(often(100), often(101)), 100, 0},
-		{"nodes that moved apart long ago", lingerAfter(often(2), slices.Repeat(often(100), 300)), 100, 0},
-		{"busy no more", lingerAfter(often(2), often(30), often(2)), 100, 0},
-		{"after a partition was away", lingerAfter(often(2), []int{3_600_000}, often(2)[:12]), 100, 0},
+		"new":          {nil, 0},
+		"calm":         {[]answers{calm}, 0},
+		"busy":         {[]answers{calm, busy}, longestLinger},
+		"busy no more": {[]answers{calm, busy, calm}, 0},
+		"far apart":    {[]answers{{1, []time.Duration{40, 80, 200}}}, 0},
+		"moved apart":  {[]answers{calm, {21, []time.Duration{40, 80}}}, 0},
 	} {
-		if got := c.linger.wait(time.Now(), c.ending); got != c.want {
-			t.Errorf("%s: markers wait %v, want %v", c.name, got, c.want)
+		l, now := lingerAfter(c.answers...)
+		var got time.Duration
+		for producer := range int64(crowd) {
+			got = l.wait(now, transaction(producer, 0).Ending)
+		}
+		if got != c.want {
+			t.Errorf("%s: markers wait %v, want %v", name, got, c.want)
 		}
 	}
 }
 
-func TestACrowdIsForgotten(t *testing.T) {
-	l, now := lingerAfter(often(2), often(30)), time.Now()
-	l.wait(now, crowd)
-	for since, want := range map[time.Duration]time.Duration{crowdedFor: longestLinger, 2 * crowdedFor: 0, -time.Hour: 0} {
-		if got := l.wait(now.Add(since), 1); got != want {
-			t.Errorf("%v after a crowd markers wait %v, want %v", since, got, want)
+func TestOnBusyNodesOnlyACrowdLingers(t *testing.T) {
+	l, now := lingerAfter(calm, busy)
+	for _, step := range []struct {
+		name    string
+		later   time.Duration
+		ending  *ending
+		lingers bool
+	}{
+		{"one", 0, transaction(1, 0), false},
+		{"the same again", 0, transaction(1, 0), false},
+		{"two", 0, transaction(2, 0), false},
+		{"three", 0, transaction(3, 0), true},
+		{"one in another partition", 0, transaction(4, 1), false},
+		{"one who shares no more than half", 0, transaction(4, 0, 1), false},
+		{"soon after a crowd", crowdWithin, transaction(1, 0), true},
+		{"long after", crowdWithin, transaction(1, 0), false},
+	} {
+		now = now.Add(step.later)
+		if got := l.wait(now, step.ending.Ending); got > 0 != step.lingers {
+			t.Errorf("%s: markers wait %v", step.name, got)
 		}
 	}
 }
@@ -102,8 +127,10 @@ func TestLingeringMarkersOfADeposedCoordinator(t *testing.T) {
 		w, asked := slowed(t, 0)
 		var deposed atomic.Bool
 		w.ours = func(*ending) bool { return !deposed.Load() }
-		w.linger = lingerAfter(often(2), often(30))
-		w.linger.crowded = time.Now()
+		w.linger, _ = lingerAfter(calm, busy)
+		for producer := range int64(crowd) {
+			w.linger.wait(time.Now(), transaction(producer, 0).Ending)
+		}
 		w.end(transaction(1, 0))
 		deposed.Store(true)
 		<-time.After(longestLinger)

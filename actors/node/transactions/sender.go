@@ -35,7 +35,6 @@ type ending struct {
 	by    *metadata.Partition // of __transaction_state
 	epoch int32               // in which that decided
 	left  int                 // markers that are not committed, by sender.mu
-	sent  time.Time           // when they first left, by sender.mu
 	// told is what the core is told once they are: a core that was loaded since, in the same epoch,
 	// has one of its own. By sender.mu
 	told *txn.Ending
@@ -85,10 +84,11 @@ type sender struct {
 	ours func(*ending) bool
 	over func(*ending) // all partitions know
 
-	mu        sync.Mutex
-	ends      map[string]*ending // those under way, by transactional id
-	lanes     map[way]*lane
-	unsent    int64 // markers that are not committed
+	mu     sync.Mutex
+	ends   map[string]*ending // those under way, by transactional id
+	lanes  map[way]*lane
+	unsent int64 // markers that are not committed
+
 	linger    linger
 	lingering []marker // that have not left yet; if there are any, one call of release is to come
 }
@@ -109,34 +109,33 @@ func (s *sender) end(e *ending) {
 		s.over(e)
 		return
 	}
-	switch wait, first := s.gather(e, all); {
-	case first && wait == 0:
-		s.release()
-	case first:
-		s.here.After(wait, s.release)
+	if lingers := s.begin(e, all); !lingers {
+		s.send(all)
 	}
 }
 
-// gather puts the markers of an ending with those that linger. If they are the first, the caller
-// releases them all after a wait.
-func (s *sender) gather(e *ending, all []marker) (wait time.Duration, first bool) {
+// begin notes that the markers of an ending are under way, and keeps them if they are to linger.
+func (s *sender) begin(e *ending, all []marker) (lingers bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e.left, e.told, s.ends[e.TransactionalID] = len(all), e.Ending, e
 	s.unsent += int64(len(all))
-	first = len(s.lingering) == 0
+	wait := s.linger.wait(s.here.Now(), e.Ending)
+	if wait == 0 {
+		return false
+	}
+	if len(s.lingering) == 0 {
+		s.here.After(wait, s.release)
+	}
 	s.lingering = append(s.lingering, all...)
-	return s.linger.wait(s.here.Now(), len(s.ends)), first
+	return true
 }
 
 // release sends the markers that linger.
 func (s *sender) release() {
 	s.mu.Lock()
-	all, now := s.lingering, s.here.Now()
+	all := s.lingering
 	s.lingering = nil
-	for _, m := range all {
-		m.of.sent = now
-	}
 	s.mu.Unlock()
 	s.send(all)
 }
@@ -239,7 +238,6 @@ func (s *sender) committed(m place) {
 	told := &ending{Ending: m.of.told, by: m.of.by, epoch: m.of.epoch}
 	if over {
 		s.done(m.of)
-		s.linger.took(s.here.Now().Sub(m.of.sent))
 	}
 	s.mu.Unlock()
 	if over {
@@ -287,11 +285,15 @@ func (s *sender) ask(node metadata.NodeID, all []marker) {
 	ctx, cancel := s.here.Timeout(s.here.Context, markersWithin)
 	defer cancel()
 	endings, of := request(all)
+	asked := s.here.Now()
 	failures, err := s.write(ctx, node, endings)
 	if err != nil {
 		s.here.Log.Debug("markers of transactions could not be sent; they are sent again", "node", node, "markers", len(all), "error", err)
 		s.unanswered(all)
 		return
+	}
+	if len(failures) == 0 && all[0].pause == markerAgain {
+		s.answered(node, asked)
 	}
 	failed := make(map[place]bool)
 	for _, f := range failures {
@@ -315,6 +317,13 @@ func (s *sender) ask(node metadata.NodeID, all []marker) {
 		}
 	}
 	s.again(again)
+}
+
+// answered notes how long a node took for markers that met no trouble.
+func (s *sender) answered(by metadata.NodeID, asked time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.linger.answered(by, asked, s.here.Now())
 }
 
 // unanswered sends markers again that may have been written, or may be still. By version 1 of
