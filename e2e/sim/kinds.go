@@ -102,6 +102,19 @@ var Kinds = []Kind{
 		topics: []clients.TopicPlan{{Name: clients.LargeTopic, Partitions: 1, Apart: true, Configs: map[string]string{"max.message.bytes": strconv.Itoa(raftpartition.MaxBatchBytes)}}},
 		crew:   append([]role{{"groups-a", clients.ManyGroups}, {"groups-b", clients.ManyGroups}, {"producers", clients.ManyProducers}, {"large", clients.LargeProducer}}, everyday...),
 	},
+	{
+		Name: "rush", Text: "a crowd whose transactions begin at the same moments, and write to all partitions at once", fewest: 3, most: 3,
+		transacts: true, topics: []clients.TopicPlan{clients.CopiesPlan},
+		crew: append(crowdOf(12, "rush", clients.Rush), role{"committed", clients.CommittedReader}, role{"admin", clients.Admin}),
+	},
+}
+
+// crowdOf are so many clients that do the same.
+func crowdOf(n int, name string, do func(*clients.Client)) (all []role) {
+	for i := range n {
+		all = append(all, role{fmt.Sprintf("%s-%c", name, 'a'+i), do})
+	}
+	return all
 }
 
 // scantMemory is so little that half of the groups of a scant world fit into their share, and one
@@ -109,8 +122,9 @@ var Kinds = []Kind{
 const scantMemory = 4 << 20
 
 // The last kinds came later. One seed in newerOdds draws one of them, and the others are still the
-// worlds that they were.
+// worlds that they were. Behind them are those that have to be asked for by name.
 const (
+	undrawn   = 1
 	newer     = 4
 	newerOdds = 4
 )
@@ -172,9 +186,9 @@ func KindNames() string {
 // given is the one that the seed alone makes of them.
 func shape(o *world.Options) (k Kind, replicas int) {
 	r := rand.New(rand.NewPCG(o.Seed, 0x7368617065))
-	drawn, nodes, of := r.IntN(len(Kinds)-newer), r.IntN(1<<16), r.IntN(1<<16)
+	drawn, nodes, of := r.IntN(len(Kinds)-undrawn-newer), r.IntN(1<<16), r.IntN(1<<16)
 	if late := rand.New(rand.NewPCG(o.Seed, 0x6e65776572)); late.IntN(newerOdds) == 0 {
-		drawn = len(Kinds) - 1 - late.IntN(newer)
+		drawn = len(Kinds) - undrawn - 1 - late.IntN(newer)
 	}
 	if o.Operations > 0 {
 		drawn = 0 // an operator's cluster is not the place for other trouble

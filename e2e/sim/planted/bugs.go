@@ -309,6 +309,18 @@ var Bugs = []Bug{
 		New: "			if !planted.Is(\"dropped-markers\") {\n				c.endings = append(c.endings, t.tell())\n			}\n		} else {\n",
 	},
 	{
+		Name: "lingering-lost", World: "rush", Seeds: 24, Seed: 3, File: "actors/node/transactions/sender.go",
+		Why: "markers that linger are lost when those of another transaction come",
+		Old: "	s.lingering = append(s.lingering, all...)\n",
+		New: "	if planted.Is(\"lingering-lost\") {\n		s.lingering = nil\n	}\n	s.lingering = append(s.lingering, all...)\n",
+	},
+	{
+		Name: "awaited-joins", World: "rush", Seeds: 12, File: "actors/node/transactions/gather.go",
+		Why: "a join waits for ever for one of its request whose batch was refused",
+		Old: "			if t.rest == r {\n",
+		New: "			if t.rest == r && !planted.Is(\"awaited-joins\") {\n",
+	},
+	{
 		Name: "latest-open", World: "transactions", Seeds: 4, File: "raft/partition/transactions.go",
 		Why: "the last stable offset is where the latest open transaction began, so that it goes back when that ends",
 		Old: "	return max(p.transactions.open[0].first, p.start)\n",
