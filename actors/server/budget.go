@@ -118,6 +118,16 @@ func (c *claim) try(n int64) <-chan struct{} {
 	return nil
 }
 
+// ample reports whether three quarters of the budget would be free with n bytes more.
+func (b *budget) ample(n int) bool {
+	if b.crowded != nil && b.crowded() {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used+int64(n) <= b.limit/4
+}
+
 // mayExceed lets one request that has begun finish at any rate.
 func (c *claim) mayExceed() bool {
 	if c.bytes > 0 && c.budget.over == nil {

@@ -37,6 +37,8 @@ type conn struct {
 	said     atomic.Pointer[said] // nil before its first request
 	queue    chan *Pending        // from read to write, in the order of the requests; closed by read
 	queued   uint64               // requests ever; read's
+	brought  int                  // bytes of its largest request, halved with each since; read's
+	leisure  time.Duration        // for how long the reading of the next request may pause; read's
 	line     line                 // guarded by the server's answers
 
 	stowed     stowed
@@ -51,10 +53,9 @@ type conn struct {
 	polls atomic.Int64
 	// an answer is being written, which takes long if the client does not take it
 	blocked  atomic.Bool
-	answered chan struct{} // holds a token after an answer has left
-	tooSlow  atomic.Bool   // it was closed for others who waited
-	// no request is taken before; nil: the connection is not muted
-	mutedUntil atomic.Pointer[time.Time]
+	answered chan struct{}           // holds a token after an answer has left
+	tooSlow  atomic.Bool             // it was closed for others who waited
+	muted    atomic.Pointer[silence] // nil: the connection is not muted
 }
 
 func (s *Server) newConn(listener string, nc net.Conn) *conn {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"io"
 	"net"
 	"time"
 
@@ -19,15 +20,24 @@ func (p *Pending) Throttle(hold, mute time.Duration) {
 	now := time.Now()
 	p.heldUntil = now.Add(min(hold, longestThrottle))
 	if p.conn != nil {
-		p.conn.mute(now.Add(min(mute, longestThrottle)))
+		p.conn.mute(silence{now, now.Add(min(mute, longestThrottle))})
 	}
 }
 
-// mute has the connection take no request before a moment.
-func (c *conn) mute(until time.Time) {
+// silence is a time in which a connection takes no request.
+type silence struct{ from, until time.Time }
+
+// leisure is for how long the request that follows may be drawn out: a quarter of the silence, less
+// what the client has waited beyond it by itself.
+func (s *silence) leisure(now time.Time) time.Duration {
+	return min(s.until.Sub(s.from)/4-now.Sub(s.until), longestLeisure)
+}
+
+// mute has the connection take no request until a silence is over.
+func (c *conn) mute(s silence) {
 	for {
-		before := c.mutedUntil.Load()
-		if before != nil && !before.Before(until) || c.mutedUntil.CompareAndSwap(before, &until) {
+		before := c.muted.Load()
+		if before != nil && !before.until.Before(s.until) || c.muted.CompareAndSwap(before, &s) {
 			return
 		}
 	}
@@ -36,15 +46,55 @@ func (c *conn) mute(until time.Time) {
 // awaitUnmuted waits until the connection may take another request. Nothing of that is read by
 // then, so it holds none of the memory of others.
 func (c *conn) awaitUnmuted() error {
-	for until := c.mutedUntil.Load(); until != nil && c.server.passes(*until, c.closed, c.server.stopping); until = c.mutedUntil.Load() {
-		if c.mutedUntil.CompareAndSwap(until, nil) {
-			return nil
+	c.leisure = 0
+	for s := c.muted.Load(); s != nil; s = c.muted.Load() {
+		if !c.server.passes(s.until, c.closed, c.server.stopping) {
+			return errStopped
+		}
+		if c.muted.CompareAndSwap(s, nil) {
+			c.leisure = s.leisure(time.Now())
+			break
 		}
 	}
-	if c.mutedUntil.Load() != nil {
-		return errStopped
-	}
 	return nil
+}
+
+// A client that was silenced has megabytes ready. To take and decrypt them at once would keep a
+// processor from those who are within their quotas, so they are read sipBytes at a time. What it may
+// use grows meanwhile: it gets no less through.
+const (
+	sipBytes       = 128 << 10
+	sipPause       = 5 * time.Millisecond
+	longestLeisure = 500 * time.Millisecond
+)
+
+// sipping reads a request with pauses, until a moment and while nobody is short of memory.
+type sipping struct {
+	steady
+	until time.Time
+	left  int // bytes until the next pause
+}
+
+// unhurried is what a request is read from.
+func (c *conn) unhurried(held *claim) io.Reader {
+	if c.leisure < sipPause || held.size <= sipBytes {
+		return steady{c, held}
+	}
+	return &sipping{steady{c, held}, time.Now().Add(c.leisure), sipBytes}
+}
+
+// Read implements io.Reader.
+func (s *sipping) Read(b []byte) (int, error) {
+	if s.left == 0 {
+		s.left = sipBytes
+		next := time.Now().Add(sipPause)
+		if next.Before(s.until) && s.held.budget.ample(0) && !s.c.server.passes(next, s.c.closed, s.c.server.stopping) {
+			return 0, errStopped
+		}
+	}
+	n, err := s.steady.Read(b[:min(len(b), s.left)])
+	s.left -= n
+	return n, err
 }
 
 // hold waits until an answer may be sent, writing what is gathered before it.

@@ -79,3 +79,36 @@ func TestAThrottleEndsWithItsConnection(t *testing.T) {
 		})
 	}
 }
+
+func TestALargeRequestAfterASilenceIsReadWithPauses(t *testing.T) {
+	const mute, sips = 2 * time.Second, 32
+	books, handled := &ledger.Ledger{}, make(chan time.Time, 2)
+	_, address, _ := serve(t, Options{Ledger: books}, func(r *Request, p *Pending) {
+		handled <- time.Now()
+		p.Throttle(0, mute)
+		p.Resolve(r.Body.ResponseKind())
+	})
+	c := dial(t, address)
+	c.send(append(produceOf(100), produceOf(sips*sipBytes)...))
+	c.receive()
+	c.receive()
+	if first, second := <-handled, <-handled; second.Sub(first) < mute+(sips-1)*sipPause {
+		t.Errorf("it is handled %s after the first, which mutes for %s", second.Sub(first), mute)
+	}
+	until(t, books, 0)
+}
+
+func TestLeisureIsAPartOfTheSilence(t *testing.T) {
+	now := time.Now()
+	for _, c := range []struct{ silent, ago, want time.Duration }{
+		{0, 0, 0},
+		{time.Second, 0, time.Second / 4},
+		{time.Second, time.Second / 4, 0},
+		{time.Minute, 0, longestLeisure},
+	} {
+		s := silence{now.Add(-c.ago - c.silent), now.Add(-c.ago)}
+		if got := s.leisure(now); got != c.want {
+			t.Errorf("%v after a silence of %v: %v, want %v", c.ago, c.silent, got, c.want)
+		}
+	}
+}
