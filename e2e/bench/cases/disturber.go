@@ -203,7 +203,7 @@ func greed(ctx context.Context, t target, nodes int, counts func()) (string, err
 	}
 	defer client.Close()
 	flooded, err := t.ledBy(ctx, client, nodes)
-	if err = errors.Join(err, holdBack(ctx, client, id)); err != nil {
+	if err = errors.Join(err, holdBack(ctx, client, id, greedyRate)); err != nil {
 		return "", err
 	}
 	value := make([]byte, 1<<10)
@@ -217,22 +217,22 @@ func greed(ctx context.Context, t target, nodes int, counts func()) (string, err
 		})
 	}
 	what, err := hook.told()
-	return what, errors.Join(err, first.Get(), seeThrough(client))
+	return what, errors.Join(err, first.Get(), seeThrough(client, id))
 }
 
 // seeThrough waits for what a client has sent ahead. Nodes would else write that while others are
-// measured as if they were alone.
-func seeThrough(client *kgo.Client) error {
+// measured as if they were alone. At its quota that would take longer than the run did.
+func seeThrough(client *kgo.Client, id string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	return client.Flush(ctx)
+	return errors.Join(holdBack(ctx, client, id, 8*greedyRate), client.AbortBufferedRecords(ctx))
 }
 
-// holdBack gives a client a quota.
-func holdBack(ctx context.Context, c *kgo.Client, id string) error {
+// holdBack gives a client a quota of so many bytes a second.
+func holdBack(ctx context.Context, c *kgo.Client, id string, rate float64) error {
 	name := id
 	set, err := kadm.NewClient(c).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &name}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: greedyRate}},
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &name}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},
 	}})
 	if err == nil {
 		err = set[0].Err
