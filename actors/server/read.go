@@ -160,10 +160,11 @@ func (c *conn) whole(held *claim) (h protocol.Header, err error) {
 }
 
 // trusted is for how many bytes of a request memory is taken before they come: for all, if the
-// connection has lately brought half as many and nobody is short of memory. In steps the request
-// would leave as much garbage as it has bytes.
+// connection has lately brought half as many and three quarters of the budget are free. In steps
+// the request would leave as much garbage as it has bytes. One with room reserved for its answer
+// keeps to steps, each of which has to come in time.
 func (c *conn) trusted(held *claim) int {
-	if held.size <= littleBody || held.size > 2*c.brought || !c.state.Session.Known() || !held.budget.ample(held.size) {
+	if held.size <= littleBody || held.size > 2*c.brought || held.reserved > 0 || !c.state.Session.Known() || !held.budget.within(held.size, 4) {
 		return 0
 	}
 	return held.size

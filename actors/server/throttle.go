@@ -33,11 +33,22 @@ func (s *silence) leisure(now time.Time) time.Duration {
 	return min(s.until.Sub(s.from)/4-now.Sub(s.until), longestLeisure)
 }
 
+// with is the silence together with one that began before it, which may be nil.
+func (s silence) with(before *silence) *silence {
+	switch {
+	case before == nil || before.until.Before(s.from):
+		return &s
+	case before.until.Before(s.until):
+		return &silence{before.from, s.until}
+	}
+	return before
+}
+
 // mute has the connection take no request until a silence is over.
 func (c *conn) mute(s silence) {
 	for {
 		before := c.muted.Load()
-		if before != nil && !before.until.Before(s.until) || c.muted.CompareAndSwap(before, &s) {
+		if c.muted.CompareAndSwap(before, s.with(before)) {
 			return
 		}
 	}
@@ -60,15 +71,15 @@ func (c *conn) awaitUnmuted() error {
 }
 
 // A client that was silenced has megabytes ready. To take and decrypt them at once would keep a
-// processor from those who are within their quotas, so they are read sipBytes at a time. What it may
-// use grows meanwhile: it gets no less through.
+// processor from those who are within their quotas, so they are read sipBytes at a time. What it
+// may use grows meanwhile: it gets no less through.
 const (
 	sipBytes       = 128 << 10
 	sipPause       = 5 * time.Millisecond
 	longestLeisure = 500 * time.Millisecond
 )
 
-// sipping reads a request with pauses, until a moment and while nobody is short of memory.
+// sipping reads a request with pauses, until a moment and while half the budget is free.
 type sipping struct {
 	steady
 	until time.Time
@@ -88,7 +99,7 @@ func (s *sipping) Read(b []byte) (int, error) {
 	if s.left == 0 {
 		s.left = sipBytes
 		next := time.Now().Add(sipPause)
-		if next.Before(s.until) && s.held.budget.ample(0) && !s.c.server.passes(next, s.c.closed, s.c.server.stopping) {
+		if next.Before(s.until) && s.held.budget.within(0, 2) && !s.c.server.passes(next, s.c.closed, s.c.server.stopping) {
 			return 0, errStopped
 		}
 	}

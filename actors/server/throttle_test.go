@@ -98,6 +98,16 @@ func TestALargeRequestAfterASilenceIsReadWithPauses(t *testing.T) {
 	until(t, books, 0)
 }
 
+// A request that writes mutes when it comes, and for about the rest of that time with its answer.
+func TestSilencesThatOverlapAreOne(t *testing.T) {
+	of := func(from, until int64) silence { return silence{time.Unix(from, 0), time.Unix(until, 0)} }
+	for next, want := range map[silence]silence{of(5, 9): of(0, 10), of(5, 11): of(0, 11), of(12, 13): of(12, 13)} {
+		if got := *next.with(new(of(0, 10))); got != want {
+			t.Errorf("%v makes %v, want %v", next, got, want)
+		}
+	}
+}
+
 func TestLeisureIsAPartOfTheSilence(t *testing.T) {
 	now := time.Now()
 	for _, c := range []struct{ silent, ago, want time.Duration }{

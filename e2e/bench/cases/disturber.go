@@ -221,11 +221,12 @@ func greed(ctx context.Context, t target, nodes int, counts func()) (string, err
 }
 
 // seeThrough waits for what a client has sent ahead. Nodes would else write that while others are
-// measured as if they were alone. At its quota that would take longer than the run did.
+// measured as if they were alone. At its quota that would take longer than the run did; with much
+// more it would be a flood, of which the next run might see something.
 func seeThrough(client *kgo.Client, id string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	return errors.Join(holdBack(ctx, client, id, 8*greedyRate), client.AbortBufferedRecords(ctx))
+	return errors.Join(holdBack(ctx, client, id, 2*greedyRate), client.AbortBufferedRecords(ctx))
 }
 
 // holdBack gives a client a quota of so many bytes a second.
