@@ -42,7 +42,7 @@ type role struct {
 	do   func(*clients.Client)
 }
 
-// Kinds are all sorts of worlds. A seed draws one of them, unless Options name it.
+// Kinds are all sorts of worlds. A seed draws one, but for the undrawn, unless Options name it.
 var Kinds = []Kind{
 	{
 		Name: "plain", Text: "three nodes under every fault there is; a few clients of every sort", fewest: 3, most: 3,

@@ -52,10 +52,6 @@ const transactionTimeout = 10 * time.Second
 // Transact is a program that consumes, transforms and produces in transactions.
 func Transact(c *Client) { transact(c, false) }
 
-// Rush is Transact for one of a crowd: all begin their transactions at the same moments, and write
-// to all partitions in one request.
-func Rush(c *Client) { transact(c, true) }
-
 func transact(c *Client, rushes bool) {
 	t := &transactor{Client: c, position: make(map[Partition]int64)}
 	w := c.World
@@ -78,16 +74,6 @@ func transact(c *Client, rushes bool) {
 			t = t.succeeded(c.name)
 		}
 	}
-}
-
-// pause waits for the next transaction.
-func (t *transactor) pause() {
-	think := t.World.Think()
-	if t.rushes {
-		t.Wait(think - time.Duration(t.World.Now)%think)
-		return
-	}
-	t.Rest(think)
 }
 
 // begin becomes the only one with its transactional id.
@@ -192,7 +178,7 @@ func (t *transactor) transaction() bool {
 	if w.Chance(8) && !t.writeAside() {
 		return false
 	}
-	if t.rushes && t.implicit && !t.writeAll(work.Records) {
+	if !t.writeAll(work.Records) {
 		return false
 	}
 	for k := range 1 + w.Pick(4) {
@@ -256,29 +242,6 @@ func (t *transactor) writeAside() bool {
 		return true
 	}
 	return t.write(p, "aside")
-}
-
-// writeAll has a record in every partition. It sends them in one request to one node, which may not
-// lead them all, and then one by one, whatever came of that.
-func (t *transactor) writeAll(records map[history.Partition][]string) bool {
-	value := func(p Partition) string { return fmt.Sprintf("%s-%d-all-%d", t.name, t.count, p.Number) }
-	var r *kmsg.ProduceRequest
-	for n := range int32(copiesPartitions) {
-		p := Partition{copiesTopic, n}
-		records[p.History()] = append(records[p.History()], value(p))
-		if one := t.production(p, t.following(p, value(p))); r == nil {
-			r = one
-		} else {
-			r.Topics[0].Partitions = append(r.Topics[0].Partitions, one.Topics[0].Partitions...)
-		}
-	}
-	_, _ = t.ask(t.Anyone(), r) // what it took is known again by its sequence number
-	for n := range int32(copiesPartitions) {
-		if p := (Partition{copiesTopic, n}); !t.write(p, value(p)) {
-			return false
-		}
-	}
-	return true
 }
 
 // write has a record in the transaction, sending it again until it is acknowledged.
