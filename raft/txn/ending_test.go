@@ -38,7 +38,7 @@ func TestAnEndingTellsTheNewestShard(t *testing.T) {
 	s.init("a", None, None, 60_000, 4)
 	join := func(shard uint64, verify bool) {
 		s.settle()
-		s.core.Join(s.now, Join{"a", 1, 0, "t", 0, verify, shard}, func(err *kerr.Error) {
+		s.core.Join(s.now, Join{"a", 1, 0, "t", 0, verify, shard, 0}, func(err *kerr.Error) {
 			if err != nil {
 				t.Error(err)
 			}

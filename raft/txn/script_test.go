@@ -150,7 +150,7 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		s.core.Add(s.now, Addition{id, producer, epoch, version, a.topics(), 0}, func(err *kerr.Error) { s.say("add %s", name(err)) })
 	case "verify":
 		topic := a.topics()[0]
-		s.core.Join(s.now, Join{id, producer, epoch, topic.Name, topic.Partitions[0], true, 0}, func(err *kerr.Error) { s.say("verify %s", name(err)) })
+		s.core.Join(s.now, Join{id, producer, epoch, topic.Name, topic.Partitions[0], true, 0, 0}, func(err *kerr.Error) { s.say("verify %s", name(err)) })
 	case "commit", "abort":
 		s.end(id, producer, epoch, d.Cmd == "commit", int16(a.number("version", 5)))
 	case "marked":
