@@ -36,12 +36,6 @@ func malformed(format string, args ...any) error {
 // Memory follows what has arrived, not what the size claims. Before each step grow is told how many
 // more bytes of memory the frame takes; it may wait. Its error ends the reading and is returned.
 func ReadFrame(r io.Reader, limit int, grow func(n int) error) ([]byte, error) {
-	return ReadFrameTrusting(r, limit, 0, grow)
-}
-
-// ReadFrameTrusting is ReadFrame that takes memory for trusted bytes of the frame before they have
-// arrived. A frame that is no larger is not copied.
-func ReadFrameTrusting(r io.Reader, limit, trusted int, grow func(n int) error) ([]byte, error) {
 	n, err := readSize(r, limit)
 	if err != nil {
 		return nil, err
@@ -52,7 +46,7 @@ func ReadFrameTrusting(r io.Reader, limit, trusted int, grow func(n int) error) 
 		if len(frame) >= largeFrame {
 			factor = largeStepFactor
 		}
-		step := min(n, max(firstStep, trusted, factor*len(frame)))
+		step := min(n, max(firstStep, factor*len(frame)))
 		if err := grow(step - len(frame)); err != nil {
 			return nil, err
 		}

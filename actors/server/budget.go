@@ -15,7 +15,7 @@ import (
 // connections with half a request each. Therefore one request may go beyond the limit, and another
 // only once all are within it again: the bound is the limit and one request. Small requests, but
 // for those that bring records, have a reserve beyond it, so that what floods keeps nobody from
-// asking. While there is plenty, some requests take all their bytes in one step (conn.trusted).
+// asking.
 //
 // A client that has sent half a request and goes on slowly would hold what others wait for. So
 // smaller requests overtake it (lane.go), and while somebody waits, those that bring too little are
@@ -116,17 +116,6 @@ func (c *claim) try(n int64) <-chan struct{} {
 	}
 	c.change(n)
 	return nil
-}
-
-// within reports whether, with n bytes more, one of so many parts of the budget would do. It takes
-// nothing: several who ask at the same moment may all be told so.
-func (b *budget) within(n int, parts int64) bool {
-	if b.crowded != nil && b.crowded() {
-		return false
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.used+int64(n) <= b.limit/parts
 }
 
 // mayExceed lets one request that has begun finish at any rate.

@@ -37,7 +37,6 @@ type conn struct {
 	said     atomic.Pointer[said] // nil before its first request
 	queue    chan *Pending        // from read to write, in the order of the requests; closed by read
 	queued   uint64               // requests ever; read's
-	brought  int                  // bytes of its largest request, halved with each since; read's
 	leisure  time.Duration        // for how long the reading of the next request may pause; read's
 	line     line                 // guarded by the server's answers
 

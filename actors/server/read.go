@@ -140,8 +140,7 @@ func (c *conn) one() error {
 
 // whole reads a request that has begun to arrive, and hands it over.
 func (c *conn) whole(held *claim) (h protocol.Header, err error) {
-	frame, err := protocol.ReadFrameTrusting(c.unhurried(held), c.largest(), c.trusted(held), func(n int) error { return c.grow(held, n) })
-	c.brought = max(len(frame), c.brought/2)
+	frame, err := protocol.ReadFrame(c.unhurried(held), c.largest(), func(n int) error { return c.grow(held, n) })
 	c.owes.Store(0)
 	if err != nil {
 		if ended(err) {
@@ -157,17 +156,6 @@ func (c *conn) whole(held *claim) (h protocol.Header, err error) {
 		err = c.hand(h, rest, held, len(frame))
 	}
 	return h, err
-}
-
-// trusted is for how many bytes of a request memory is taken before they come: for all, if the
-// connection has lately brought half as many and three quarters of the budget are free. In steps
-// the request would leave as much garbage as it has bytes. One with room reserved for its answer
-// keeps to steps, each of which has to come in time.
-func (c *conn) trusted(held *claim) int {
-	if held.size <= littleBody || held.size > 2*c.brought || held.reserved > 0 || !c.state.Session.Known() || !held.budget.within(held.size, 4) {
-		return 0
-	}
-	return held.size
 }
 
 // claim looks at how a request begins: how large it is to be, and of what kind.

@@ -289,28 +289,3 @@ func TestStrangersAreCalledByTheirNames(t *testing.T) {
 		t.Errorf("53 of them made %d lines", n)
 	}
 }
-
-// Memory is taken ahead only for who has brought as much before, and for all of them together no
-// more than a quarter.
-func TestWhoIsGivenMemoryAhead(t *testing.T) {
-	const mib, firstStep = 1 << 20, 4 << 10
-	s, address, _ := serve(t, Options{InFlightBytes: 10 * mib, StallTimeout: time.Hour}, echo)
-	held := int64(0)
-	for _, step := range []struct {
-		name          string
-		brought, gets int
-	}{
-		{"who has brought little", 100, firstStep},
-		{"who has brought as much", mib, mib},
-		{"a second one", mib, mib},
-		{"one too many", mib, firstStep},
-	} {
-		c := dial(t, address)
-		c.send(produceOf(step.brought))
-		c.receive()
-		eventually(t, "its request is given back", func() bool { return s.budget.inUse() == held })
-		half(c, mib, 10)
-		held += int64(step.gets)
-		eventually(t, step.name+" has what it is to get", func() bool { return s.budget.inUse() == held })
-	}
-}

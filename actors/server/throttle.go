@@ -94,12 +94,15 @@ func (c *conn) unhurried(held *claim) io.Reader {
 	return &sipping{steady{c, held}, time.Now().Add(c.leisure), sipBytes}
 }
 
+// ample reports whether half the budget is free: else others may need what the request holds.
+func (s *sipping) ample() bool { return s.held.budget.inUse() <= s.held.budget.limit/2 }
+
 // Read implements io.Reader.
 func (s *sipping) Read(b []byte) (int, error) {
 	if s.left == 0 {
 		s.left = sipBytes
 		next := time.Now().Add(sipPause)
-		if next.Before(s.until) && s.held.budget.within(0, 2) && !s.c.server.passes(next, s.c.closed, s.c.server.stopping) {
+		if next.Before(s.until) && s.ample() && !s.c.server.passes(next, s.c.closed, s.c.server.stopping) {
 			return 0, errStopped
 		}
 	}
