@@ -254,7 +254,7 @@ func loggedIn(t *testing.T, handle func(*Call)) func(*Call) {
 		t.Fatal(err)
 	}
 	listener := security.Listener("SASL_PLAINTEXT")
-	session := listener.Open(netip.Addr{})
+	session := listener.Open(netip.Addr{}, nil)
 	listener.Protocol = auth.SSL // for a moment: there a client is known without an exchange
 	if err := session.Encrypted(tls.ConnectionState{}); err != nil {
 		t.Fatal(err)

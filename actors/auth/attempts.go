@@ -78,8 +78,8 @@ func (a *attempts) origins(from netip.Addr, user string) [2]origin {
 	return [2]origin{{n, 0}, {n, uint16(maphash.String(a.seed, user)%usersPerAddress) + 1}}
 }
 
-// may reports whether an attempt is to be looked at. Several at once may go beyond the bound
-// together; they are paid for with time.
+// may reports whether an attempt is to be looked at. As many as are looked at at once, one for each
+// processor or so, may go beyond the bound together; they are paid for with time.
 func (a *attempts) may(from netip.Addr, user string, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -1,14 +1,20 @@
 package auth
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/lobby"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
@@ -33,7 +39,7 @@ func guarded(t *testing.T) (l *Listener, pass func(time.Duration)) {
 // errTooMany if nobody looked at it.
 func (l *Listener) tries(t *testing.T, from, user, password string) error {
 	t.Helper()
-	s := l.Open(netip.MustParseAddr(from))
+	s := l.Open(netip.MustParseAddr(from), nil)
 	if _, err := s.Handshake(sasl.NamePlain, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +138,7 @@ func TestGuessesAtManyUsersAreBounded(t *testing.T) {
 func TestWhoSaysNoNameLocksNobodyOut(t *testing.T) {
 	l, _ := guarded(t)
 	for range 2 * attemptsAtOnce {
-		s := l.Open(netip.MustParseAddr("192.0.2.1"))
+		s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
 		if _, err := s.Handshake(sasl.NamePlain, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -142,24 +148,71 @@ func TestWhoSaysNoNameLocksNobodyOut(t *testing.T) {
 	}
 }
 
-// Half of the processors are for others than those who send passwords.
+// occupied takes all turns of proving, until what it returns is called.
+func occupied() (free func()) {
+	for range lobby.HalfTheProcessors() {
+		proving.Take(netip.Addr{}, nil)
+	}
+	return func() {
+		for range lobby.HalfTheProcessors() {
+			proving.Give()
+		}
+	}
+}
+
+// guessers are the ways to send a password, from one address and until ctx ends.
+func guessers(ctx context.Context, l *Listener) map[string]func(user string) error {
+	from := netip.MustParseAddr("192.0.2.1")
+	return map[string]func(string) error{
+		"PLAIN": func(user string) error {
+			s := l.Open(from, ctx.Done())
+			_, _ = s.Handshake(sasl.NamePlain, 1) // it is offered
+			_, err := s.Authenticate([]byte("\x00" + user + "\x00guess"))
+			return cmp.Or(err, sasl.ErrCredentials)
+		},
+		"HTTP": func(user string) error {
+			_, err := l.security.Web().Password(ctx, from, user, "guess")
+			return err
+		},
+	}
+}
+
+// Half of the processors are for others than those who send passwords, who wait until they are gone.
 func TestPasswordsWaitForAProcessor(t *testing.T) {
-	l, _ := guarded(t)
-	for range cap(proving) {
-		proving <- struct{}{}
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := guarded(t)
+		defer occupied()()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for way, guess := range guessers(ctx, l) {
+			if err := guess("bob"); err != errGone {
+				t.Errorf("%s, beside as many as may be looked at: %v", way, err)
+			}
+		}
+	})
+}
+
+// Guesses that are sent all at once are bounded as those are that come one by one.
+func TestGuessesAtOnceAreBounded(t *testing.T) {
+	for _, way := range []string{"PLAIN", "HTTP"} {
+		synctest.Test(t, func(t *testing.T) {
+			l, _ := guarded(t)
+			guess, free := guessers(t.Context(), l)[way], occupied()
+			var all sync.WaitGroup
+			var looked atomic.Int64
+			for range 10 * attemptsAtOnce {
+				all.Go(func() {
+					if guess("alice") != errTooMany {
+						looked.Add(1)
+					}
+				})
+			}
+			synctest.Wait()
+			free()
+			all.Wait()
+			if n := int(looked.Load()); n < attemptsAtOnce || n >= attemptsAtOnce+lobby.HalfTheProcessors() {
+				t.Errorf("%s: %d guesses were looked at, want %d", way, n, attemptsAtOnce)
+			}
+		})
 	}
-	looked := make(chan struct{})
-	go func() {
-		l.security.proves("bob", "guess")
-		close(looked)
-	}()
-	select {
-	case <-looked:
-		t.Error("one is looked at beside as many as may be")
-	case <-time.After(100 * time.Millisecond):
-	}
-	for range cap(proving) {
-		<-proving
-	}
-	<-looked
 }

@@ -6,9 +6,9 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 
+	"github.com/troupe-mq/troupe/actors/lobby"
 	"github.com/troupe-mq/troupe/actors/watched"
 	"github.com/troupe-mq/troupe/protocol/jaas"
 	"github.com/troupe-mq/troupe/protocol/sasl"
@@ -66,15 +66,17 @@ func (p passwords) holds(user, password string) bool {
 	return found == 1
 }
 
-// proving bounds how many passwords are held against credentials at a time: each takes a processor
-// for some ms, whoever sends it, and half of them are for those who are logged in.
-var proving = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+// proving are the turns in which passwords are held against credentials: each takes a processor for
+// some ms, whoever sends it. Whether an attempt may be made is asked within its turn, and its
+// failure noted: of thousands that are sent at once, all would else be looked at.
+var proving = lobby.NewTurns(lobby.HalfTheProcessors())
+
+// errGone ends an attempt of somebody who was closed, or left, before its turn.
+var errGone = errors.New("it was gone before its password was looked at")
 
 // proves reports whether a password is that of a user's credential for SCRAM. Of a user that there
-// is not it is held against a decoy, which takes as long.
+// is not it is held against a decoy, which takes as long. The caller has a turn of proving.
 func (s *Security) proves(user, password string) bool {
-	proving <- struct{}{}
-	defer func() { <-proving }()
 	by, c := s.decoys().Plain(user)
 	for _, one := range sasl.Scrams {
 		if own, ok := s.options.Users.Credential(one, user); ok {

@@ -31,7 +31,7 @@ func TestWhoIsAUserOfJAAS(t *testing.T) {
 		if err := s.Listener("SASL_PLAINTEXT").tries(t, "192.0.2.1", user, password); (err == nil) != in {
 			t.Errorf("%s by PLAIN: %v", login, err)
 		}
-		if _, err := s.Web().Password(netip.MustParseAddr("192.0.2.1"), user, password); (err == nil) != in {
+		if _, err := s.Web().Password(t.Context(), netip.MustParseAddr("192.0.2.1"), user, password); (err == nil) != in {
 			t.Errorf("%s over HTTP: %v", login, err)
 		}
 	}

@@ -38,7 +38,7 @@ func withAlice(t *testing.T) *Listener {
 
 func (l *Listener) begins(t *testing.T, mechanism string) *Session {
 	t.Helper()
-	s := l.Open(netip.MustParseAddr("192.0.2.1"))
+	s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
 	if _, err := s.Handshake(mechanism, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestALoginIsNotRepeated(t *testing.T) {
 func TestMechanismsAreNotTalkedDown(t *testing.T) {
 	l := withAlice(t)
 	for _, weaker := range []string{sasl.NamePlain, "ANONYMOUS", "scram-sha-256", ""} {
-		s := l.Open(netip.MustParseAddr("192.0.2.1"))
+		s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
 		if offered, err := s.Handshake(weaker, 1); err != kerr.UnsupportedSaslMechanism || len(offered) != 2 || s.Refused() == nil {
 			t.Errorf("%q: %v, %v", weaker, offered, err)
 		}

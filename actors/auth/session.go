@@ -20,6 +20,7 @@ import (
 type Session struct {
 	of   *Listener
 	from netip.Addr
+	gone <-chan struct{} // closed when the connection is
 
 	principal access.Principal
 	known     bool      // who the client is
@@ -33,9 +34,9 @@ type Session struct {
 	refused   error  // nothing more is taken from it
 }
 
-// Open begins the session of a connection.
-func (l *Listener) Open(from netip.Addr) *Session {
-	return &Session{of: l, from: from, principal: access.Anonymous}
+// Open begins the session of a connection. Nothing of it waits any longer once gone is closed.
+func (l *Listener) Open(from netip.Addr, gone <-chan struct{}) *Session {
+	return &Session{of: l, from: from, gone: gone, principal: access.Anonymous}
 }
 
 // Principal is who the client is.
@@ -142,6 +143,17 @@ func (s *Session) Authenticate(token []byte) (Answer, error) {
 		s.refused = errors.New("it sent a token of SASL out of order")
 		return Answer{Err: protocol.Errorf(kerr.IllegalSaslState, "a SaslHandshake comes first")}, nil
 	}
+	if s.mechanism == sasl.NamePlain {
+		if !proving.Take(s.from, s.gone) {
+			return Answer{}, s.refuse(s.mechanism, errGone)
+		}
+		defer proving.Give()
+	}
+	return s.step(token)
+}
+
+// step takes a token of an exchange that has begun.
+func (s *Session) step(token []byte) (Answer, error) {
 	now, attempts := s.of.security.options.Now(), &s.of.security.attempts
 	if s.claimed == "" {
 		s.claimed = sasl.Claimed(s.mechanism, token)

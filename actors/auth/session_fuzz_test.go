@@ -69,7 +69,7 @@ func FuzzSession(f *testing.F) {
 	f.Add("SCRAM-SHA-256", "PLAIN", []byte("n,,n=token,r=abc,tokenauth=true"), []byte("c=biws,r=abc,p=AAAA"))
 	f.Add("OAUTHBEARER", "OAUTHBEARER", []byte("n,,\x01auth=Bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSJ9.\x01\x01"), []byte("\x01"))
 	f.Fuzz(func(t *testing.T, mechanism, other string, one, two []byte) {
-		s := l.Open(netip.MustParseAddr("192.0.2.1"))
+		s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
 		for at, name := range []string{mechanism, other, mechanism} {
 			_, _ = s.Handshake(name, int16(at%2)) // refused, the next comes anyway
 			for _, token := range [][]byte{one, two} {

@@ -20,7 +20,7 @@ func TestTimeTellsNoNames(t *testing.T) {
 	}
 	ways := map[string]func(user string){
 		"PLAIN": func(user string) { _, _, _ = sasl.NewPlain(holds).Step([]byte("\x00" + user + "\x00guess")) },
-		"HTTP":  func(user string) { _, _ = s.Web().Password(netip.Addr{}, user, "guess") },
+		"HTTP":  func(user string) { _, _ = s.Web().Password(t.Context(), netip.Addr{}, user, "guess") },
 	}
 	for way, guess := range ways {
 		fastest := map[string]time.Duration{"alice": math.MaxInt64, "mallory": math.MaxInt64}

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -40,8 +41,13 @@ func (s *Security) openWeb(encrypted bool) error {
 	return err
 }
 
-// Password returns whose a password is: those of SCRAM and PLAIN count.
-func (w *Web) Password(from netip.Addr, user, password string) (access.Principal, error) {
+// Password returns whose a password is: those of SCRAM and PLAIN count. It waits for its turn
+// until ctx ends.
+func (w *Web) Password(ctx context.Context, from netip.Addr, user, password string) (access.Principal, error) {
+	if !proving.Take(from, ctx.Done()) {
+		return access.Anonymous, errGone
+	}
+	defer proving.Give()
 	now, attempts := w.listener.security.options.Now(), &w.listener.security.attempts
 	if !attempts.may(from, user, now) {
 		w.count("BASIC", "refused")

@@ -63,7 +63,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 	host, _ := netip.ParseAddr(address)
 	raw, session, below := nc, (*auth.Session)(nil), (*shaking)(nil)
 	if l := s.options.Security.Listener(listener); l != nil {
-		session = l.Open(host)
+		session = l.Open(host, closed)
 		if l.TLS != nil {
 			below = &shaking{Conn: raw}
 			nc = tls.Server(below, l.TLS)

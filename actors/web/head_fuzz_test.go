@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"bufio"
 	"crypto/tls"
 	"crypto/x509"
@@ -24,7 +25,7 @@ import (
 // and everybody else nothing.
 type adminAlone struct{ access.Open }
 
-func (adminAlone) Password(_ netip.Addr, user, password string) (access.Principal, error) {
+func (adminAlone) Password(_ context.Context, _ netip.Addr, user, password string) (access.Principal, error) {
 	if (user != "admin" && user != "guest") || password != "secret" {
 		return access.Anonymous, errors.New("wrong user or password")
 	}

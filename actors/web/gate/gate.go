@@ -11,6 +11,7 @@
 package gate
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
@@ -38,7 +39,7 @@ const (
 // Users are those of the cluster. Safe for any goroutine.
 type Users interface {
 	// Password returns whose a password is. Guesses are bounded by where they come from.
-	Password(from netip.Addr, user, password string) (access.Principal, error)
+	Password(ctx context.Context, from netip.Addr, user, password string) (access.Principal, error)
 	// Certificate returns whose a certificate is that TLS has taken.
 	Certificate(*x509.Certificate) (access.Principal, error)
 }
@@ -108,7 +109,7 @@ func (g *Gate) Who(r *http.Request) (Visitor, *Refusal) {
 	case said != "" && r.TLS == nil && !here(r):
 		return v, refuse(http.StatusForbidden, "passwords and tokens are taken from this machine only, or over TLS (metrics.listen: https://…): this one has crossed the network in the clear")
 	case basic && g.options.Users != nil:
-		p, err := g.options.Users.Password(v.Host, user, password)
+		p, err := g.options.Users.Password(r.Context(), v.Host, user, password)
 		if err != nil {
 			return v, refuse(http.StatusUnauthorized, "%v", err)
 		}

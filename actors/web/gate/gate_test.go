@@ -53,7 +53,7 @@ func comesTo(r *http.Request, at string) {
 // users are two: admin, whose ACLs are those of authorized, and guest, who has none.
 type users struct{}
 
-func (users) Password(_ netip.Addr, user, password string) (access.Principal, error) {
+func (users) Password(_ context.Context, _ netip.Addr, user, password string) (access.Principal, error) {
 	if (user != "admin" && user != "guest") || password != "secret" {
 		return access.Anonymous, errors.New("wrong user or password")
 	}
