@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/youmark/pkcs8"
@@ -276,6 +277,45 @@ func TestNamesDifferFromTheAuthoritys(t *testing.T) {
 	if _, _, err := newMaterial(t).authority.Issue(Request{Name: "test"}); err == nil {
 		t.Error("it was issued")
 	}
+}
+
+// A ticket is good for a day at most: the key that has sealed it is gone then.
+func TestTheKeyOfTicketsIsChanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMaterial(t)
+		source, err := Open("test", Stores{Keys: Store{Text: string(m.key) + string(m.certificate)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		server, err := Server(source, ServerOptions{Protocols: []string{"TLSv1.2"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		client := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost", ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+		client.RootCAs.AddCert(m.authority.Certificate)
+		for _, c := range []struct {
+			after   time.Duration
+			resumes bool
+		}{{0, false}, {time.Hour, true}, {ticketKeyLife, false}, {time.Hour, true}} {
+			<-time.After(c.after)
+			if got := resumes(t, client, server); got != c.resumes {
+				t.Errorf("%v later a session is resumed: %t", c.after, got)
+			}
+		}
+	})
+}
+
+// resumes shakes hands, and reports whether that was by the ticket of an earlier session.
+func resumes(t *testing.T, client, server *tls.Config) bool {
+	t.Helper()
+	here, there := net.Pipe()
+	defer here.Close()
+	go tls.Server(there, server).Handshake() // the client says what came of it
+	c := tls.Client(here, client)
+	if err := c.Handshake(); err != nil {
+		t.Fatal(err)
+	}
+	return c.ConnectionState().DidResume
 }
 
 func TestServerOptions(t *testing.T) {

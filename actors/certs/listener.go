@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
 // ServerOptions are how clients are received over TLS, by Kafka's settings.
@@ -16,6 +17,10 @@ type ServerOptions struct {
 	Protocols  []string // ssl.enabled.protocols: TLSv1.2, TLSv1.3
 	Ciphers    []string // ssl.cipher.suites; empty: those that are held to be safe
 }
+
+// ticketKeyLife is for how long one key seals the tickets of sessions. Whoever gets it can read
+// those of TLS 1.2 that were recorded meanwhile (RFC 5077, 5.5).
+const ticketKeyLife = 24 * time.Hour
 
 // Server returns a configuration that always serves the newest identity of a source.
 func Server(from *Source, o ServerOptions) (*tls.Config, error) {
@@ -32,11 +37,12 @@ func Server(from *Source, o ServerOptions) (*tls.Config, error) {
 	type served struct {
 		identity *Identity
 		config   *tls.Config
+		since    time.Time
 	}
 	var newest atomic.Pointer[served]
 	current := func() *tls.Config {
 		i := from.Get()
-		if s := newest.Load(); s != nil && s.identity == i {
+		if s := newest.Load(); s != nil && s.identity == i && time.Since(s.since) < ticketKeyLife {
 			return s.config
 		}
 		c := base.Clone()
@@ -45,7 +51,7 @@ func Server(from *Source, o ServerOptions) (*tls.Config, error) {
 		var key [32]byte
 		rand.Read(key[:]) // never fails
 		c.SetSessionTicketKeys([][32]byte{key})
-		newest.Store(&served{i, c})
+		newest.Store(&served{i, c, time.Now()})
 		return c
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return current(), nil }}, nil
