@@ -91,7 +91,9 @@ func (s *Session) Admits(key int16) error {
 	switch {
 	case s.refused != nil:
 		return s.refused
-	case key == kmsg.ApiVersions.Int16() || login && s.of.Protocol.SASL():
+	case login && s.of.Protocol.SASL():
+		return nil
+	case !s.known && key == kmsg.ApiVersions.Int16(): // not once a login has ended: it would stay for ever
 		return nil
 	case !s.known:
 		return fmt.Errorf("it sent %s before it has logged in: set the client's security.protocol to %s", kmsg.NameForKey(key), s.of.Protocol)
@@ -137,11 +139,23 @@ type Answer struct {
 // errTooMany ends a connection without an answer: that is for the client to try again.
 var errTooMany = errors.New("too many logins as its user, or from its address, have failed: nobody has looked at this one")
 
+// Takes returns an error if the connection is to end over a token of so many bytes. Who renews a
+// login may send no more than anybody: the mechanisms read it all the same.
+func (s *Session) Takes(bytes int) error {
+	if bytes < 0 || bytes > s.of.MaxBytes {
+		return s.refuse(s.mechanism, fmt.Errorf("it sent a token of %d bytes, at most %d (sasl.server.max.receive.size)", bytes, s.of.MaxBytes))
+	}
+	return nil
+}
+
 // Authenticate takes a token. It returns an error if the connection is to end without an answer.
 func (s *Session) Authenticate(token []byte) (Answer, error) {
 	if s.exchange == nil {
 		s.refused = errors.New("it sent a token of SASL out of order")
 		return Answer{Err: protocol.Errorf(kerr.IllegalSaslState, "a SaslHandshake comes first")}, nil
+	}
+	if err := s.Takes(len(token)); err != nil {
+		return Answer{}, err
 	}
 	if s.mechanism == sasl.NamePlain {
 		if !proving.Take(s.from, s.gone) {

@@ -28,7 +28,7 @@ func (lending) Token(id string) (metadata.Token, bool) {
 
 // withEverything is a listener with all mechanisms, and users whose secrets nobody knows. Its time
 // goes on, so that no attempt is one too many.
-func withEverything(f *testing.F) *Listener {
+func withEverything(f testing.TB) *Listener {
 	f.Helper()
 	salted, err := sasl.ScramSHA256.SaltPassword(rand.Text(), []byte("salt"), sasl.MinIterations)
 	if err != nil {

@@ -52,8 +52,16 @@ func (l *Listener) bearer(in listenerSettings) (func() (sasl.Exchange, error), e
 	return func() (sasl.Exchange, error) { return sasl.NewBearer(v.verify), nil }, nil
 }
 
+// longestHeader bounds the part of a token that is decoded before its signature is looked at, which
+// can take a hundred times its size in memory. Most have 100 bytes; one with a chain of
+// certificates has some thousands.
+const longestHeader = 16 << 10
+
 // verify returns who a token is of. Errors have nothing of the token.
 func (v *verifier) verify(token string) (sasl.Outcome, error) {
+	if header, _, _ := strings.Cut(token, "."); len(header) > longestHeader {
+		return sasl.Outcome{}, fmt.Errorf("the header of the token has %d bytes, at most %d", len(header), longestHeader)
+	}
 	parsed, err := jwt.ParseSigned(token, signatures)
 	if err != nil || len(parsed.Headers) != 1 {
 		return sasl.Outcome{}, errors.New("the token is not a JWT with a signature by RSA, ECDSA or EdDSA")

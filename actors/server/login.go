@@ -154,8 +154,11 @@ func (c *conn) token() error {
 		return begun(err)
 	}
 	n := int32(binary.BigEndian.Uint32(size[:]))
-	if n < 0 || int(n) > c.largest() {
-		return refused{fmt.Errorf("it sent a token of %d bytes, at most %d", n, c.largest())}
+	if err := c.state.Session.Takes(int(n)); err != nil {
+		return refused{err}
+	}
+	if int(n) > c.server.options.MaxRequestBytes {
+		return refused{fmt.Errorf("it sent a token of %d bytes, at most %d", n, c.server.options.MaxRequestBytes)}
 	}
 	held := &claim{budget: c.budget(), slow: c.closeSlow}
 	defer held.giveBack()

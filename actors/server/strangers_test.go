@@ -68,6 +68,34 @@ func TestTheTimeToLogInEnds(t *testing.T) {
 	}
 }
 
+// What is too large to log in by ends the connection at once, and not when its time is over: before
+// a login, and when one is renewed.
+func TestNothingLargeLogsIn(t *testing.T) {
+	bare := func(c client) {
+		shake := kmsg.NewPtrSASLHandshakeRequest()
+		shake.Mechanism = "PLAIN"
+		c.send(encode(shake, 0, 1))
+		c.receive()
+	}
+	for name, large := range map[string]struct {
+		before func(client)
+		says   string
+	}{
+		"a request":            {func(client) {}, "a request of 524289 bytes before it has logged in"},
+		"a token":              {bare, "a token of 524289 bytes"},
+		"a token of a renewal": {func(c client) { c.logIn(); bare(c) }, "a token of 524289 bytes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, address, logged := serve(t, Options{Security: byPassword(t), LoginTimeout: time.Hour, StallTimeout: time.Hour}, handshakes)
+			c := dial(t, address)
+			large.before(c)
+			c.send(binary.BigEndian.AppendUint32(nil, 512<<10+1))
+			eventually(t, "it is refused", func() bool { return strings.Contains(logged.String(), large.says) })
+			c.ends()
+		})
+	}
+}
+
 // What may be asked before login does not make the time for it longer.
 func TestChattingIsNoLogin(t *testing.T) {
 	s, address, _ := serve(t, Options{Security: byPassword(t), LoginTimeout: 200 * time.Millisecond}, echo)
