@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"math/rand/v2"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -19,6 +20,7 @@ type layer struct {
 	bytes   int64 // of the records that hold it
 	large   int64 // the data of its entries that are not small
 	writes  int   // that are in it
+	until   int   // it is settled with so many writes in it, once it has leapt; 0 before
 	trims   bool  // a log begins later: Badger, which is to give its space back, must hear of it
 }
 
@@ -37,8 +39,9 @@ func (l *layer) empty() bool { return l.number == 0 }
 // still fits.
 const layerBytes = 3 << 20
 
+// full reports whether the layer takes no more. One that has leapt may use the rest of its file.
 func (l *layer) full() bool {
-	return l.cost.Keys > storage.MaxKeys/2 || l.cost.Bytes > storage.MaxBytes/2 || l.bytes > layerBytes
+	return l.cost.Keys > storage.MaxKeys/2 || l.cost.Bytes > storage.MaxBytes/2 || l.bytes > layerBytes && l.writes >= l.until
 }
 
 // earlyBytes is with how much in large entries a layer is settled before it is full. They fill it
@@ -49,12 +52,14 @@ const (
 	earlyWrites = 16
 )
 
-// early reports whether a layer has enough in large entries, and is still settled quickly. One that
-// has leapt beyond that holds others up anyway, and had better do so seldom. And where few writes
+// A layer that leaps to twice earlyBytes has a large batch in it, which the partition's other
+// replicas write in the same moment. If all went on to Badger then, no majority would be free for
+// others' records. So each does after a number of writes between these two, which it draws.
+const leastAfterLeap, mostAfterLeap = 8, 64
+
+// early reports whether a layer has enough in large entries to be settled now. Where few writes
 // bring that much the node is busy with them, and has no time for more transactions.
-func (l *layer) early() bool {
-	return earlyBytes <= l.large && l.large < 2*earlyBytes && l.writes >= earlyWrites
-}
+func (l *layer) early() bool { return l.large >= earlyBytes && l.writes >= max(earlyWrites, l.until) }
 
 // add takes in a write whose record has so many bytes, with what each of its appends changes.
 func (l *layer) add(number uint64, w write, steps []step, bytes int) {
@@ -63,6 +68,9 @@ func (l *layer) add(number uint64, w write, steps []step, bytes int) {
 	_, large := w.entryBytes()
 	l.large += large
 	l.writes++
+	if l.until == 0 && l.large >= 2*earlyBytes {
+		l.until = l.writes + leastAfterLeap + rand.IntN(mostAfterLeap-leastAfterLeap+1)
+	}
 	if w.node != nil {
 		l.node = w.node
 	}

@@ -26,8 +26,8 @@ func TestALayerKnowsWhatIsCold(t *testing.T) {
 	}
 }
 
-// Large entries among small writes go on to Badger in small layers, unless a write leaps beyond
-// what is small. All else waits until its layer is full. Either way it outlives its process.
+// Large entries among small writes go on to Badger in small layers, though not at once behind
+// a leap. All else waits until its layer is full. Either way it outlives its process.
 func TestLargeEntriesAreSettledEarly(t *testing.T) {
 	for name, c := range map[string]struct{ small, writes, size, left int }{
 		"too little":       {20, 1, smallEntry, 21},
@@ -51,5 +51,47 @@ func TestLargeEntriesAreSettledEarly(t *testing.T) {
 		if ends, doubted := holds(t, killed(t, s), c.size); !slices.Equal(ends, want) || doubted > 0 {
 			t.Errorf("%s: the logs end at %v, want %v; %d are suspect", name, ends, want, doubted)
 		}
+	}
+}
+
+// A large batch goes on to Badger some writes later, also if it has filled its layer, and not after
+// the same number on every node. It outlives its process before and after.
+func TestNodesSettleALeapAtDifferentMoments(t *testing.T) {
+	const size = 600 << 10 / replicas
+	for name, small := range map[string]int{"in a small layer": 20, "that fills its layer": 215} {
+		s, states := begun(t)
+		survives := func(last int) {
+			want := slices.Repeat([]uint64{states[0].Last.Index}, replicas)
+			if ends, doubted := holds(t, killed(t, s), last); !slices.Equal(ends, want) || doubted > 0 {
+				t.Errorf("%s: the logs end at %v, want %v; %d are suspect", name, ends, want, doubted)
+			}
+		}
+		s.credit = mostCredit
+		for range small {
+			grow(t, s, states, 3000) // three blocks
+		}
+		grow(t, s, states, size)
+		if s.fresh.writes != small+1 || small > 20 && s.fresh.bytes <= layerBytes {
+			t.Fatalf("%s: %d writes of %d bytes lie ahead of Badger", name, s.fresh.writes, s.fresh.bytes)
+		}
+		survives(size)
+		after := 0
+		for ; !s.fresh.empty(); after++ {
+			grow(t, s, states, 10)
+		}
+		if after < leastAfterLeap || after > mostAfterLeap {
+			t.Errorf("%s: it went on after %d writes", name, after)
+		}
+		survives(10)
+	}
+	moments := map[int]bool{}
+	for range 20 {
+		l := newLayer()
+		l.large = 2 * earlyBytes
+		l.add(1, write{}, nil, blockBytes)
+		moments[l.until] = true
+	}
+	if len(moments) < 3 {
+		t.Errorf("twenty nodes settle it at %v", moments)
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	magic        = "troupe commitlog"
-	segmentBytes = 4 << 20 // a full layer and mostBytes; a larger write may begin the other file
+	segmentBytes = 4 << 20 // a full layer and mostBytes; what does not fit begins the other file
 	blockBytes   = 4 << 10
 	headBytes    = 24 // of a record
 )
