@@ -3,6 +3,7 @@ package broker_test
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -28,5 +29,17 @@ func TestMetricsAreForWhoMayLook(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Logins are counted by where they were tried and what came of them.
+func TestLoginsAreCounted(t *testing.T) {
+	b, _ := locked(t, func(c *broker.Config) { c.OpenMetrics = true })
+	for range 3 {
+		as(t, b, "mallory", "guess", "/statusz")
+	}
+	refused := regexp.MustCompile(`troupe_logins_total\{.*listener="HTTPS",mechanism="BASIC",.*result="refused".*\} 3\n`)
+	if text := look(t, b, "/metrics"); !refused.MatchString(text) {
+		t.Errorf("the metrics do not have three that were refused:\n%s", text)
 	}
 }

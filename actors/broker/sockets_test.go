@@ -5,7 +5,9 @@
 package broker_test
 
 import (
+	"regexp"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/auth"
@@ -66,6 +68,10 @@ func TestTheEndOfAPeersCertificateIsTold(t *testing.T) {
 	got := b.Node().Observe(t.Context()).Server.Security.Certificates
 	if want := (auth.Expiry{What: "peer.tls", NotAfter: own.Get().NotAfter}); !slices.Contains(got, want) {
 		t.Errorf("%+v are told, without %+v", got, want)
+	}
+	ends := strconv.FormatFloat(float64(own.Get().NotAfter.Unix()), 'g', -1, 64)
+	if text := look(t, b, "/metrics"); !regexp.MustCompile(`troupe_certificate_not_after_seconds\{.*"peer.tls".*\} ` + regexp.QuoteMeta(ends) + "\n").MatchString(text) {
+		t.Errorf("the metrics do not say that it ends at %s:\n%s", ends, text)
 	}
 }
 

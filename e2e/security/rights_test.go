@@ -36,7 +36,7 @@ func may(ctx context.Context, t *testing.T, node *kgo.Broker) bool {
 }
 
 // What an ACL says is in force on every node within a second, on connections that are open and in
-// use. A machine that is busy may be late now and then, so the median counts: of grants and of
+// use. A machine that is busy may be late now and then, so four in five count: of grants and of
 // revocations, each by themselves, for the one must not make up for the other.
 func TestRightsAreInForceEverywhere(t *testing.T) {
 	ca := newAuthority(t)
@@ -76,13 +76,12 @@ func TestRightsAreInForceEverywhere(t *testing.T) {
 	promptly(t, "revocations", took[false])
 }
 
-// promptly fails the test unless most changes were in force in time.
+// promptly fails the test unless four changes in five were in force in time.
 func promptly(t *testing.T, what string, took []time.Duration) {
 	t.Helper()
 	slices.Sort(took)
-	median := took[len(took)/2]
-	t.Logf("%s: the median %v, the slowest %v", what, median, slices.Max(took))
-	if median > inForce {
-		t.Errorf("%s were in force after %v, want most within %s", what, took, inForce)
+	t.Logf("%s: the median %v, the slowest %v", what, took[len(took)/2], slices.Max(took))
+	if took[len(took)*4/5-1] > inForce {
+		t.Errorf("%s were in force after %v, want four in five within %s", what, took, inForce)
 	}
 }
