@@ -177,7 +177,7 @@ func guessers(ctx context.Context, l *Listener) map[string]func(user string) err
 	}
 }
 
-// Half of the processors are for others than those who send passwords, who wait until they are gone.
+// Half of the processors are for others than those who send passwords. These wait, until gone.
 func TestPasswordsWaitForAProcessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := guarded(t)

@@ -93,7 +93,7 @@ func (s *Session) Admits(key int16) error {
 		return s.refused
 	case login && s.of.Protocol.SASL():
 		return nil
-	case !s.known && key == kmsg.ApiVersions.Int16(): // not once a login has ended: it would stay for ever
+	case !s.known && key == kmsg.ApiVersions.Int16(): // an ended login would stay by it
 		return nil
 	case !s.known:
 		return fmt.Errorf("it sent %s before it has logged in: set the client's security.protocol to %s", kmsg.NameForKey(key), s.of.Protocol)

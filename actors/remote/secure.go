@@ -69,6 +69,7 @@ type secure struct {
 	looked *certs.Identity // by which the open ones were judged last
 
 	unproved *lobby.Lobby[net.Conn] // connections of the lane whose peers have not proved who they are
+	shaking  *lobby.Turns           // in which their handshakes are worked on
 
 	refused atomic.Uint64 // connections ever
 	logged  atomic.Int64  // when a refusal was logged last, ns since the epoch
@@ -96,7 +97,10 @@ type member struct {
 }
 
 func newSecure(o Options, at func(string) []metadata.NodeID) *secure {
-	return &secure{self: o.Self, security: o.Security, log: o.Logger, at: at, open: make(map[*proved]struct{}), unproved: lobby.New[net.Conn](mostUnproved)}
+	return &secure{
+		self: o.Self, security: o.Security, log: o.Logger, at: at, open: make(map[*proved]struct{}),
+		unproved: lobby.New[net.Conn](mostUnproved), shaking: lobby.NewTurns(lobby.HalfTheProcessors()),
+	}
 }
 
 // Check tells why the certificate of a node would not be taken by its peers.
@@ -194,7 +198,9 @@ func (s *secure) ClientHandshake(ctx context.Context, address string, raw net.Co
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (s *secure) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	from := raw.RemoteAddr().String()
+	from, inTurn := raw.RemoteAddr().String(), s.shaking.Handshake(raw)
+	defer inTurn.End()
+	raw = inTurn
 	if out, full := s.unproved.Enter(raw, lobby.AddressOf(raw)); full {
 		_ = out.Close() // it is of no use any more
 	}

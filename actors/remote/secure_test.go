@@ -12,6 +12,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -24,6 +25,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/troupe-mq/troupe/actors/certs"
+	"github.com/troupe-mq/troupe/actors/lobby"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -260,6 +262,33 @@ func TestSilenceKeepsNoNodeOut(t *testing.T) {
 		if err := <-ended; errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("%d connections that say nothing stay open", cap(ended)-n)
 		}
+	}
+}
+
+// Handshakes wait for their turn, and nodes that are linked do not.
+func TestHandshakesWaitAndLinksDoNot(t *testing.T) {
+	ca := newAuthority(t)
+	a := startSecure(t, 1, Security{Identity: papersOf(t, ca, ca, "here", 1)})
+	b := startSecure(t, 2, Security{Identity: papersOf(t, ca, ca, "here", 2)})
+	acquaint(a, b)
+	within(t, 30*time.Second, "nodes with certificates are linked", func() bool { return a.Up(2) && b.Up(1) })
+	turns := a.secure[control].shaking
+	for range lobby.HalfTheProcessors() {
+		turns.Take(netip.Addr{}, nil)
+	}
+	late, shaken := tls.Client(knock(t, a.at.Control), showing(*issue(t, ca, "here", 3))), make(chan error, 1)
+	go func() { shaken <- late.Handshake() }()
+	for range 200 { // far longer than a handshake takes
+		if !answered(b, a) {
+			t.Fatal("a node that is linked is not answered")
+		}
+	}
+	if len(shaken) > 0 {
+		t.Fatalf("a handshake had no turn, and ended: %v", <-shaken)
+	}
+	turns.Give()
+	if err := <-shaken; err != nil {
+		t.Error(err)
 	}
 }
 

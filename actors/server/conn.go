@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/access"
 	"github.com/troupe-mq/troupe/actors/auth"
+	"github.com/troupe-mq/troupe/actors/lobby"
 	"github.com/troupe-mq/troupe/actors/stages"
 )
 
@@ -27,9 +28,10 @@ type conn struct {
 	listener string
 	address  string // IP of the client
 	state    *Connection
-	raw      net.Conn  // nc below TLS
-	below    *shaking  // raw as TLS reads it; nil without TLS
-	login    time.Time // by when the client must have proved who it is
+	raw      net.Conn         // nc below TLS
+	below    *shaking         // raw as TLS reads it; nil without TLS
+	inTurn   *lobby.Handshake // between that and TLS; nil without TLS
+	login    time.Time        // by when the client must have proved who it is
 	closed   chan struct{}
 	began    stages.Moment // the first byte of the request being read was there, if tracing is on
 	once     sync.Once
@@ -61,12 +63,13 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 	closed := make(chan struct{})
 	address, _, _ := net.SplitHostPort(nc.RemoteAddr().String())
 	host, _ := netip.ParseAddr(address)
-	raw, session, below := nc, (*auth.Session)(nil), (*shaking)(nil)
+	raw, session, below, inTurn := nc, (*auth.Session)(nil), (*shaking)(nil), (*lobby.Handshake)(nil)
 	if l := s.options.Security.Listener(listener); l != nil {
 		session = l.Open(host, closed)
 		if l.TLS != nil {
 			below = &shaking{Conn: raw}
-			nc = tls.Server(below, l.TLS)
+			inTurn = s.handshakes.Handshake(below)
+			nc = tls.Server(inTurn, l.TLS)
 		}
 	}
 	c := &conn{
@@ -77,6 +80,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 		queue:    make(chan *Pending, s.options.MaxPending),
 		answered: make(chan struct{}, 1),
 		below:    below,
+		inTurn:   inTurn,
 	}
 	c.used.Store(int64(stages.Now()))
 	if below != nil {
@@ -90,6 +94,9 @@ func (c *conn) close() {
 	c.once.Do(func() {
 		close(c.closed)
 		c.raw.Close() // not nc: TLS would wait for a client that reads nothing
+		if c.inTurn != nil {
+			c.inTurn.End()
+		}
 		c.server.forget(c)
 	})
 }

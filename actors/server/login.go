@@ -49,6 +49,7 @@ func (c *conn) meet() error {
 	}
 	c.nc.SetWriteDeadline(c.login)
 	err := t.Handshake()
+	c.inTurn.End()
 	c.below.end()
 	if err != nil {
 		if err != io.EOF { // who only looks whether somebody listens is no client

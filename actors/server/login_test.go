@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/auth"
 	"github.com/troupe-mq/troupe/actors/certs"
+	"github.com/troupe-mq/troupe/actors/lobby"
 )
 
 // guarded is the security of the listener of serve by another protocol.
@@ -100,6 +102,30 @@ func TestHalfHandshakesKeepNobodyWaiting(t *testing.T) {
 	}
 	if most := int64(strangerBytes + strangerBytes/reserveShare + record); s.strangersBudget.inUse() > most {
 		t.Errorf("handshakes take %d bytes, at most %d", s.strangersBudget.inUse(), most)
+	}
+}
+
+// Handshakes wait for their turn, and who has shaken hands does not.
+func TestHandshakesWaitAndRequestsDoNot(t *testing.T) {
+	security, trusts := encrypted(t)
+	s, address, _ := serve(t, Options{Security: security}, echo)
+	in := dial(t, address)
+	in.Conn = tls.Client(in.Conn, trusts)
+	in.chats()
+	for range lobby.HalfTheProcessors() {
+		s.handshakes.Take(netip.Addr{}, nil)
+	}
+	late, shaken := tls.Client(dial(t, address), trusts), make(chan error, 1)
+	go func() { shaken <- late.Handshake() }()
+	for range 500 { // far longer than a handshake takes
+		in.chats()
+	}
+	if len(shaken) > 0 {
+		t.Fatalf("a handshake had no turn, and ended: %v", <-shaken)
+	}
+	s.handshakes.Give()
+	if err := <-shaken; err != nil {
+		t.Error(err)
 	}
 }
 

@@ -144,6 +144,7 @@ type Server struct {
 	// of requests of clients that are not known yet, who are in the lobby
 	strangersBudget *budget
 	lobby           *lobby.Lobby[*conn]
+	handshakes      *lobby.Turns // in which those of TLS are worked on
 	answers         *answers
 	storeroom       storeroom
 	meters          meters
@@ -174,6 +175,7 @@ func Listen(o Options) (*Server, error) {
 		budget: &budget{limit: o.InFlightBytes, reserve: o.InFlightBytes / reserveShare, hurry: o.HurryTimeout, crowded: o.Crowded, ledger: o.Ledger},
 		lobby:  lobby.New[*conn](min(o.MaxStrangers, o.MaxConnections)), storeroom: storeroom{limit: o.AnswerBytes / stowedShare},
 	}
+	s.handshakes = lobby.NewTurns(lobby.HalfTheProcessors())
 	s.strangersBudget = &budget{limit: strangerBytes, reserve: strangerBytes / reserveShare, hurry: o.HurryTimeout, ledger: o.Ledger}
 	for _, l := range o.Listeners {
 		ln, err := keepAlive.Listen(context.Background(), "tcp", l.Listen)

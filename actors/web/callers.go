@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -28,7 +29,8 @@ const (
 // address that has most: it keeps neither operators out nor clients, who need descriptors too.
 type callers struct {
 	net.Listener
-	in *lobby.Lobby[*caller]
+	in         *lobby.Lobby[*caller]
+	handshakes *lobby.Turns // in which those of TLS are worked on; nil without TLS
 }
 
 // caller is one of their connections. Each write has to end in time.
@@ -43,11 +45,22 @@ func (l *callers) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if l.handshakes != nil {
+		raw = l.handshakes.Handshake(raw)
+	}
 	c := &caller{Conn: raw, of: l}
 	if out, full := l.in.Enter(c, lobby.AddressOf(raw)); full {
 		_ = out.Close() // it is of no use any more
 	}
 	return c, nil
+}
+
+// shakenHands ends the turns of a connection by TLS with the head of its first request: net/http
+// tells of nothing sooner.
+func shakenHands(c net.Conn, state http.ConnState) {
+	if state == http.StateActive {
+		c.(*tls.Conn).NetConn().(*caller).Conn.(*lobby.Handshake).End()
+	}
 }
 
 // Write implements net.Conn.

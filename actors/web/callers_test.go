@@ -1,13 +1,17 @@
 package web
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/lobby"
 )
 
 // answering is the address of a server that answers with what it was sent.
@@ -95,5 +99,43 @@ func TestBodiesArriveOrAreRefused(t *testing.T) {
 	}
 	if answer, err := io.ReadAll(c); err != nil || !strings.Contains(string(answer), "400 Bad Request") {
 		t.Errorf("half a body: %s, %v", answer, err)
+	}
+}
+
+// Handshakes of TLS wait for their turn, and requests of who has shaken hands do not.
+func TestHandshakesWaitAndRequestsDoNot(t *testing.T) {
+	known := httptest.NewTLSServer(nil) // for its certificate, and a client that trusts it
+	defer known.Close()
+	s, client := listen(t), known.Client()
+	s.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), known.TLS)
+	defer s.Close()
+	asks := func() {
+		answer, err := client.Get("https://" + s.Address().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+	}
+	asks()
+	for range lobby.HalfTheProcessors() {
+		s.listener.handshakes.Take(netip.Addr{}, nil)
+	}
+	shaken := make(chan error, 1)
+	go func() {
+		c, err := tls.Dial("tcp", s.Address().String(), &tls.Config{InsecureSkipVerify: true})
+		if err == nil {
+			c.Close()
+		}
+		shaken <- err
+	}()
+	for range 100 { // far longer than a handshake takes
+		asks()
+	}
+	if len(shaken) > 0 {
+		t.Fatalf("a handshake had no turn, and ended: %v", <-shaken)
+	}
+	s.listener.handshakes.Give()
+	if err := <-shaken; err != nil {
+		t.Error(err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // Server listens for a node's endpoints. Listen binds, Serve answers.
 type Server struct {
-	listener net.Listener
+	listener *callers
 	http     http.Server
 	cancel   context.CancelFunc // of the requests under way
 	done     chan struct{}      // closed when it has ended
@@ -37,7 +37,7 @@ func Listen(address string, log *slog.Logger) (*Server, error) {
 		return nil, fmt.Errorf("listen for HTTP on %s: %w", address, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &Server{listener: &callers{server.Spare(l), lobby.New[*caller](mostCallers)}, cancel: cancel, done: make(chan struct{})}
+	s := &Server{listener: &callers{Listener: server.Spare(l), in: lobby.New[*caller](mostCallers)}, cancel: cancel, done: make(chan struct{})}
 	s.http.ReadHeaderTimeout, s.http.IdleTimeout = headerTimeout, idleTimeout
 	s.http.MaxHeaderBytes = largestHead
 	s.http.BaseContext = func(net.Listener) context.Context { return ctx }
@@ -52,9 +52,11 @@ func (s *Server) Address() net.Addr { return s.listener.Addr() }
 // given.
 func (s *Server) Serve(h http.Handler, secure *tls.Config) {
 	s.http.Handler = whole(h, headerTimeout)
-	listener := s.listener
+	listener := net.Listener(s.listener)
 	if secure != nil {
 		listener = tls.NewListener(listener, secure)
+		s.listener.handshakes = lobby.NewTurns(lobby.HalfTheProcessors())
+		s.http.ConnState = shakenHands
 	}
 	go func() {
 		defer close(s.done)

@@ -29,7 +29,7 @@ type disturbance struct {
 // is seen only beyond that.
 var disturbances = []disturbance{
 	{"nothing", nil, 0}, {"handshakes", crowd, 0}, {"tenant-one", greedAtOne, 3 * greedySpan}, {"tenant", greedAtAll, greedySpan},
-	{"aside", crowdAside, 0}, {"modest", modesty, 0}, {"disk", bareDisk, 0},
+	{"siege", siege, 0}, {"aside", crowdAside, 0}, {"modest", modesty, 0}, {"disk", bareDisk, 0},
 }
 
 // othersGoal is by how much the p99 of others may grow.

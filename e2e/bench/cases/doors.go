@@ -100,7 +100,8 @@ Then it looks what some clients do to others, who write 1,000 records a second (
   handshakes  5,000 clients a minute who connect by TLS
   tenant-one  a client that writes all it can to one node, once its quota holds it back there; these runs last 30 s at least
   tenant      the same on every node, which lets three times as much through; 10 s at least
-  aside       those handshakes with a listener of the clients' own, and no node: what they cost this machine at least
+  siege       500 connections at a time that have one node begin handshakes as fast as it will
+  aside       the 5,000 handshakes with a listener of the clients' own, and no node: what they cost this machine at least
   modest      a client that writes as much as that one may, evenly and in records of 64 KiB
   disk        no client, but those bytes written and synced once for each replica: what any broker that syncs does at least
 
