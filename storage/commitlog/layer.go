@@ -41,7 +41,7 @@ const layerBytes = 3 << 20
 
 // full reports whether the layer takes no more. One that has leapt may use the rest of its file.
 func (l *layer) full() bool {
-	return l.cost.Keys > storage.MaxKeys/2 || l.cost.Bytes > storage.MaxBytes/2 || l.bytes > layerBytes && l.writes >= l.until
+	return l.cost.Keys > storage.MaxKeys/2 || l.cost.Bytes > storage.MaxBytes/2 || l.bytes > layerBytes && !l.lingers()
 }
 
 // earlyBytes is with how much in large entries a layer is settled before it is full. They fill it
@@ -52,14 +52,20 @@ const (
 	earlyWrites = 16
 )
 
-// A layer that leaps to twice earlyBytes has a large batch in it, which the partition's other
+// A write that brings earlyBytes by itself is a leap: a large batch, which the partition's other
 // replicas write in the same moment. If all went on to Badger then, no majority would be free for
 // others' records. So each does after a number of writes between these two, which it draws.
 const leastAfterLeap, mostAfterLeap = 8, 64
 
-// early reports whether a layer has enough in large entries to be settled now. Where few writes
-// bring that much the node is busy with them, and has no time for more transactions.
-func (l *layer) early() bool { return l.large >= earlyBytes && l.writes >= max(earlyWrites, l.until) }
+// lingers reports whether a leap is too recent for the layer to be settled without need.
+func (l *layer) lingers() bool { return l.writes < l.until }
+
+// early reports whether a layer has leapt, or has enough in large entries and is still settled
+// quickly. Where few writes bring that much the node is busy with them, and has no time for more
+// transactions.
+func (l *layer) early() bool {
+	return l.writes >= earlyWrites && (l.until > 0 || earlyBytes <= l.large && l.large < 2*earlyBytes)
+}
 
 // add takes in a write whose record has so many bytes, with what each of its appends changes.
 func (l *layer) add(number uint64, w write, steps []step, bytes int) {
@@ -68,7 +74,7 @@ func (l *layer) add(number uint64, w write, steps []step, bytes int) {
 	_, large := w.entryBytes()
 	l.large += large
 	l.writes++
-	if l.until == 0 && l.large >= 2*earlyBytes {
+	if l.until == 0 && large >= earlyBytes {
 		l.until = l.writes + leastAfterLeap + rand.IntN(mostAfterLeap-leastAfterLeap+1)
 	}
 	if w.node != nil {

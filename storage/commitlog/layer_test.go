@@ -84,11 +84,10 @@ func TestNodesSettleALeapAtDifferentMoments(t *testing.T) {
 		}
 		survives(10)
 	}
-	moments := map[int]bool{}
+	moments, leap := map[int]bool{}, write{appends: []storage.Append{{Entries: []*raftpb.Entry{{Data: make([]byte, earlyBytes)}}}}}
 	for range 20 {
 		l := newLayer()
-		l.large = 2 * earlyBytes
-		l.add(1, write{}, nil, blockBytes)
+		l.add(1, leap, make([]step, 1), earlyBytes)
 		moments[l.until] = true
 	}
 	if len(moments) < 3 {

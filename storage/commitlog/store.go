@@ -192,7 +192,7 @@ func (s *Store) log(w write, steps []step) error {
 
 // due reports whether there is a reason to settle the fresh layer before it is full.
 func (s *Store) due() bool {
-	return s.fresh.early() || s.fresh.writes >= burdenWrites && s.below.Burdened()
+	return !s.fresh.lingers() && (s.fresh.early() || s.fresh.writes >= burdenWrites && s.below.Burdened())
 }
 
 // burdenWrites is after how many writes a layer is settled if deletions wait to ride on it: under a
