@@ -148,13 +148,16 @@ func TestWhoSaysNoNameLocksNobodyOut(t *testing.T) {
 	}
 }
 
+// turns is how many proving has: -cpu changes the number of processors later.
+var turns = lobby.HalfTheProcessors()
+
 // occupied takes all turns of proving, until what it returns is called.
 func occupied() (free func()) {
-	for range lobby.HalfTheProcessors() {
+	for range turns {
 		proving.Take(netip.Addr{}, nil)
 	}
 	return func() {
-		for range lobby.HalfTheProcessors() {
+		for range turns {
 			proving.Give()
 		}
 	}
@@ -210,7 +213,7 @@ func TestGuessesAtOnceAreBounded(t *testing.T) {
 			synctest.Wait()
 			free()
 			all.Wait()
-			if n := int(looked.Load()); n < attemptsAtOnce || n >= attemptsAtOnce+lobby.HalfTheProcessors() {
+			if n := int(looked.Load()); n < attemptsAtOnce || n >= attemptsAtOnce+turns {
 				t.Errorf("%s: %d guesses were looked at, want %d", way, n, attemptsAtOnce)
 			}
 		})

@@ -17,7 +17,7 @@ type Listener struct {
 	Name     string
 	Protocol Protocol
 	TLS      *tls.Config // nil if connections are not encrypted
-	// MaxBytes is the largest token, and request before login (sasl.server.max.receive.size).
+	// MaxBytes is the largest request of who is logging in (sasl.server.max.receive.size).
 	MaxBytes int
 
 	security   *Security

@@ -45,6 +45,10 @@ func (s *Session) Principal() access.Principal { return s.principal }
 // Known reports whether the client has proved who it is. nil is a session where nobody is asked.
 func (s *Session) Known() bool { return s == nil || s.known }
 
+// LoggingIn reports whether the client is not known yet, or has begun to renew its login. What it
+// sends then is for the mechanisms, which are made for Listener.MaxBytes.
+func (s *Session) LoggingIn() bool { return s != nil && (!s.known || s.exchange != nil) }
+
 // MayHaveTokens reports whether the client may ask for delegation tokens and change them: it has
 // proved who it is, and not by such a token. A user that was deleted since may not, or they would
 // come back by one.
@@ -139,23 +143,11 @@ type Answer struct {
 // errTooMany ends a connection without an answer: that is for the client to try again.
 var errTooMany = errors.New("too many logins as its user, or from its address, have failed: nobody has looked at this one")
 
-// Takes returns an error if the connection is to end over a token of so many bytes. Who renews a
-// login may send no more than anybody: the mechanisms read it all the same.
-func (s *Session) Takes(bytes int) error {
-	if bytes < 0 || bytes > s.of.MaxBytes {
-		return s.refuse(s.mechanism, fmt.Errorf("it sent a token of %d bytes, at most %d (sasl.server.max.receive.size)", bytes, s.of.MaxBytes))
-	}
-	return nil
-}
-
 // Authenticate takes a token. It returns an error if the connection is to end without an answer.
 func (s *Session) Authenticate(token []byte) (Answer, error) {
 	if s.exchange == nil {
 		s.refused = errors.New("it sent a token of SASL out of order")
 		return Answer{Err: protocol.Errorf(kerr.IllegalSaslState, "a SaslHandshake comes first")}, nil
-	}
-	if err := s.Takes(len(token)); err != nil {
-		return Answer{}, err
 	}
 	if s.mechanism == sasl.NamePlain {
 		if !proving.Take(s.from, s.gone) {

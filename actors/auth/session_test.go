@@ -50,19 +50,6 @@ func TestALoginThatHasEndedAdmitsOnlyAnother(t *testing.T) {
 	}
 }
 
-// A login is renewed by tokens that are no larger than those of the first.
-func TestTokensAreBoundedAfterLoginToo(t *testing.T) {
-	l, _ := guarded(t)
-	s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
-	s.logsIn(t)
-	if _, err := s.Handshake(sasl.NamePlain, 1); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Authenticate(make([]byte, l.MaxBytes+1)); err == nil || !strings.Contains(err.Error(), "sasl.server.max.receive.size") {
-		t.Errorf("a token of %d bytes: %v", l.MaxBytes+1, err)
-	}
-}
-
 // hostileTokens are first tokens of all mechanisms, of about so many bytes, in which something is
 // repeated wherever a reader might keep each of them.
 func hostileTokens(bytes int) (all []string) {

@@ -112,7 +112,7 @@ func (c *conn) budget() *budget {
 
 // largest is the largest request that the client may send now.
 func (c *conn) largest() int {
-	if !c.state.Session.Known() {
+	if c.state.Session.LoggingIn() {
 		if l := c.server.options.Security.Listener(c.listener); l.MaxBytes > 0 {
 			return min(l.MaxBytes, c.server.options.MaxRequestBytes)
 		}
@@ -155,11 +155,8 @@ func (c *conn) token() error {
 		return begun(err)
 	}
 	n := int32(binary.BigEndian.Uint32(size[:]))
-	if err := c.state.Session.Takes(int(n)); err != nil {
-		return refused{err}
-	}
-	if int(n) > c.server.options.MaxRequestBytes {
-		return refused{fmt.Errorf("it sent a token of %d bytes, at most %d", n, c.server.options.MaxRequestBytes)}
+	if n < 0 || int(n) > c.largest() {
+		return refused{fmt.Errorf("it sent a token of %d bytes, at most %d", n, c.largest())}
 	}
 	held := &claim{budget: c.budget(), slow: c.closeSlow}
 	defer held.giveBack()

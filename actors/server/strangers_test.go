@@ -71,19 +71,20 @@ func TestTheTimeToLogInEnds(t *testing.T) {
 // What is too large to log in by ends the connection at once, and not when its time is over: before
 // a login, and when one is renewed.
 func TestNothingLargeLogsIn(t *testing.T) {
-	bare := func(c client) {
+	begin := func(c client, version int16) {
 		shake := kmsg.NewPtrSASLHandshakeRequest()
 		shake.Mechanism = "PLAIN"
-		c.send(encode(shake, 0, 1))
+		c.send(encode(shake, version, 1))
 		c.receive()
 	}
 	for name, large := range map[string]struct {
 		before func(client)
 		says   string
 	}{
-		"a request":            {func(client) {}, "a request of 524289 bytes before it has logged in"},
-		"a token":              {bare, "a token of 524289 bytes"},
-		"a token of a renewal": {func(c client) { c.logIn(); bare(c) }, "a token of 524289 bytes"},
+		"a request":              {func(client) {}, "a request of 524289 bytes before it has logged in"},
+		"a token":                {func(c client) { begin(c, 0) }, "a token of 524289 bytes"},
+		"a token of a renewal":   {func(c client) { c.logIn(); begin(c, 0) }, "a token of 524289 bytes"},
+		"a request of a renewal": {func(c client) { c.logIn(); begin(c, 1) }, "a request of 524289 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, address, logged := serve(t, Options{Security: byPassword(t), LoginTimeout: time.Hour, StallTimeout: time.Hour}, handshakes)

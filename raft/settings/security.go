@@ -28,7 +28,7 @@ var securitySettings = []Setting{
 	secret("sasl.jaas.config", "Users of PLAIN as Kafka's JAAS text has them: user_NAME=\"PASSWORD\"."),
 	text("sasl.scram.first.users.file", "", "", "Who can log in to a cluster that has no users yet: a file with lines of user:password. They become users as all others; afterwards the file says nothing."),
 	text("sasl.plain.users.file", "", "", "Users of PLAIN besides those that have credentials for SCRAM: a file with lines of user:password. Read again when it changes."),
-	integer("sasl.server.max.receive.size", "524288", "", 1024, "The largest request before a client has logged in, in bytes."),
+	integer("sasl.server.max.receive.size", "524288", "", 1024, "The largest request before a client has logged in, and while it renews its login, in bytes."),
 	long("connections.max.reauth.ms", "0", "", 0, maxLong, "How long a login holds; clients renew it on the same connection (KIP-368). 0: as long as the connection, or the token."),
 	integer("connection.failed.authentication.delay.ms", "100", "", 0, "How long a client waits to hear that it was refused."),
 	text("sasl.oauthbearer.jwks.endpoint.url", "", "", "Where the keys are that tokens are signed by: https, http or file."),
