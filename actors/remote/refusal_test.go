@@ -9,10 +9,13 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/certs"
 )
 
 // lines are what a node has logged.
@@ -49,6 +52,12 @@ func showing(own ...tls.Certificate) *tls.Config {
 	return &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}, Certificates: own}
 }
 
+// chained is a certificate with which an authority's is sent so many times.
+func chained(own *tls.Certificate, by *certs.Authority, n int) tls.Certificate {
+	own.Certificate = append(own.Certificate[:1], slices.Repeat([][]byte{by.Certificate.Raw}, n)...)
+	return *own
+}
+
 // greeted reports whether gRPC answers at an address, or the connection ends instead: silence is
 // neither. Without a config the client does not speak TLS.
 func greeted(t *testing.T, address string, config *tls.Config) bool {
@@ -78,6 +87,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	}{
 		"without TLS":           {nil, "does not look like a TLS handshake"},
 		"without a certificate": {showing(), "didn't provide a certificate"},
+		"with a long chain":     {showing(chained(issue(t, ca, "here", 3), ca, mostBetween+1)), "other certificates come with it"},
 		"of another cluster":    {showing(*issue(t, ca, "there", 3)), "the peer is a node of the cluster"},
 		"of another authority":  {showing(*issue(t, newAuthority(t), "here", 3)), "unknown authority"},
 	} {

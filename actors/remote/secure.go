@@ -115,10 +115,22 @@ func Check(own *certs.Identity, self metadata.NodeID) error {
 	if !m.Is(m.Cluster, self) {
 		return fmt.Errorf("the certificate for links between nodes is of node %d, and this is node %d", m.Node, self)
 	}
-	if err := certs.Verify(own.Leaf(), own.Certificate.Certificate[1:], own.Authorities); err != nil {
+	if err := verify(own.Leaf(), own.Certificate.Certificate[1:], own.Authorities); err != nil {
 		return fmt.Errorf("the certificate for links between nodes would be refused by the others: %w", err)
 	}
 	return nil
+}
+
+// mostBetween bounds the certificates that come with a node's. Anybody can make some that all vouch
+// for each other: of three 15 signatures are checked, of five a hundred, while peers wait.
+const mostBetween = 3
+
+// verify is certs.Verify within that bound.
+func verify(leaf *x509.Certificate, between [][]byte, by *x509.CertPool) error {
+	if len(between) > mostBetween {
+		return fmt.Errorf("%d other certificates come with it, at most %d: name those nearest to the root in peer.tls.authorities instead", len(between), mostBetween)
+	}
+	return certs.Verify(leaf, between, by)
 }
 
 // Replaces tells why a node that runs cannot go on with another identity: its peers would not take
@@ -144,7 +156,7 @@ func (s *secure) peerOf(chain []*x509.Certificate) (certs.Member, error) {
 		rest = append(rest, c.Raw)
 	}
 	now := s.security.Identity.Get()
-	if err := certs.Verify(chain[0], rest, now.Authorities); err != nil {
+	if err := verify(chain[0], rest, now.Authorities); err != nil {
 		return certs.Member{}, err
 	}
 	m, err := certs.MemberOf(chain[0])
@@ -200,6 +212,7 @@ func (s *secure) ClientHandshake(ctx context.Context, address string, raw net.Co
 func (s *secure) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	from, inTurn := raw.RemoteAddr().String(), s.shaking.Handshake(raw)
 	defer inTurn.End()
+	defer time.AfterFunc(proofTimeout, inTurn.End).Stop() // gRPC's deadline ends no wait for a turn
 	raw = inTurn
 	if out, full := s.unproved.Enter(raw, lobby.AddressOf(raw)); full {
 		_ = out.Close() // it is of no use any more
@@ -215,7 +228,9 @@ func (s *secure) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, 
 		}
 	}
 	conn := tls.Server(raw, s.config())
-	if err := conn.Handshake(); err != nil { // gRPC has set a deadline
+	err := conn.Handshake() // gRPC has set a deadline
+	inTurn.End()            // before anything is logged
+	if err != nil {
 		if err != io.EOF { // who only looks whether somebody listens is not refused
 			s.refuse("a connection that is not one of this cluster's nodes was refused", from, err)
 		}

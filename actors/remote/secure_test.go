@@ -278,17 +278,11 @@ func TestHandshakesWaitAndLinksDoNot(t *testing.T) {
 	}
 	late, shaken := tls.Client(knock(t, a.at.Control), showing(*issue(t, ca, "here", 3))), make(chan error, 1)
 	go func() { shaken <- late.Handshake() }()
-	for range 200 { // far longer than a handshake takes
-		if !answered(b, a) {
-			t.Fatal("a node that is linked is not answered")
-		}
+	if !answered(b, a) {
+		t.Error("a node that is linked is not answered")
 	}
-	if len(shaken) > 0 {
-		t.Fatalf("a handshake had no turn, and ended: %v", <-shaken)
-	}
-	turns.Give()
-	if err := <-shaken; err != nil {
-		t.Error(err)
+	if err := <-shaken; err == nil || os.IsTimeout(err) {
+		t.Errorf("a handshake that never has its turn is to be closed: %v", err)
 	}
 }
 

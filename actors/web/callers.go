@@ -2,12 +2,15 @@ package web
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/lobby"
@@ -61,6 +64,27 @@ func shakenHands(c net.Conn, state http.ConnState) {
 	if state == http.StateActive {
 		c.(*tls.Conn).NetConn().(*caller).Conn.(*lobby.Handshake).End()
 	}
+}
+
+// complaints is the log of net/http. It tells of a handshake that failed within that one's turn, so
+// those lines are written aside, and left out while another is being written.
+type complaints struct {
+	slog.Handler
+	busy atomic.Bool
+}
+
+// Handle implements slog.Handler.
+func (c *complaints) Handle(ctx context.Context, r slog.Record) error {
+	if !strings.HasPrefix(r.Message, "http: TLS handshake error") {
+		return c.Handler.Handle(ctx, r)
+	}
+	if c.busy.CompareAndSwap(false, true) {
+		go func() {
+			defer c.busy.Store(false)
+			_ = c.Handler.Handle(ctx, r) // there is nowhere else to tell
+		}()
+	}
+	return nil
 }
 
 // Write implements net.Conn.

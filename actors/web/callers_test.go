@@ -1,12 +1,15 @@
 package web
 
 import (
+	"bufio"
 	"crypto/tls"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -102,33 +105,45 @@ func TestBodiesArriveOrAreRefused(t *testing.T) {
 	}
 }
 
+// encrypted is a server by TLS that logs to a handler, and what shakes hands with it.
+func encrypted(t *testing.T, log slog.Handler) (*Server, func() (*tls.Conn, error)) {
+	t.Helper()
+	known := httptest.NewTLSServer(nil) // for its certificate
+	known.Close()
+	s, err := Listen("127.0.0.1:0", slog.New(log))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), known.TLS)
+	t.Cleanup(func() { _ = s.Close() })
+	return s, func() (*tls.Conn, error) {
+		return tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", s.Address().String(), &tls.Config{InsecureSkipVerify: true})
+	}
+}
+
 // Handshakes of TLS wait for their turn, and requests of who has shaken hands do not.
 func TestHandshakesWaitAndRequestsDoNot(t *testing.T) {
-	known := httptest.NewTLSServer(nil) // for its certificate, and a client that trusts it
-	defer known.Close()
-	s, client := listen(t), known.Client()
-	s.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), known.TLS)
-	defer s.Close()
+	s, shake := encrypted(t, slog.DiscardHandler)
+	in, err := shake()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer in.Close()
+	in.SetDeadline(time.Now().Add(time.Minute))
+	answers := bufio.NewReader(in)
 	asks := func() {
-		answer, err := client.Get("https://" + s.Address().String())
-		if err != nil {
+		_, _ = io.WriteString(in, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n") // the answer tells
+		if _, err := http.ReadResponse(answers, nil); err != nil {
 			t.Fatal(err)
 		}
-		answer.Body.Close()
 	}
 	asks()
 	for range lobby.HalfTheProcessors() {
 		s.listener.handshakes.Take(netip.Addr{}, nil)
 	}
 	shaken := make(chan error, 1)
-	go func() {
-		c, err := tls.Dial("tcp", s.Address().String(), &tls.Config{InsecureSkipVerify: true})
-		if err == nil {
-			c.Close()
-		}
-		shaken <- err
-	}()
-	for range 100 { // far longer than a handshake takes
+	go func() { _, err := shake(); shaken <- err }()
+	for end := time.Now().Add(100 * time.Millisecond); time.Now().Before(end); {
 		asks()
 	}
 	if len(shaken) > 0 {
@@ -137,5 +152,30 @@ func TestHandshakesWaitAndRequestsDoNot(t *testing.T) {
 	s.listener.handshakes.Give()
 	if err := <-shaken; err != nil {
 		t.Error(err)
+	}
+}
+
+// A log that takes nothing keeps nobody from shaking hands, whoever has failed to before.
+func TestAStalledLogKeepsNoTurn(t *testing.T) {
+	read, log := io.Pipe()
+	defer read.Close()
+	s, shake := encrypted(t, slog.NewTextHandler(log, nil))
+	for range lobby.HalfTheProcessors() + 1 {
+		c, err := net.Dial("tcp", s.Address().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		c.SetDeadline(time.Now().Add(30 * time.Second))
+		_, _ = io.WriteString(c, "no TLS") // the read tells
+		if _, err := io.ReadAll(c); os.IsTimeout(err) {
+			t.Fatal("who speaks no TLS is not closed")
+		}
+	}
+	if _, err := shake(); err != nil {
+		t.Error(err)
+	}
+	if line, err := bufio.NewReader(read).ReadString('\n'); !strings.Contains(line, "TLS handshake error") {
+		t.Errorf("the log has %q, %v", line, err)
 	}
 }

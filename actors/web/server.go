@@ -41,7 +41,7 @@ func Listen(address string, log *slog.Logger) (*Server, error) {
 	s.http.ReadHeaderTimeout, s.http.IdleTimeout = headerTimeout, idleTimeout
 	s.http.MaxHeaderBytes = largestHead
 	s.http.BaseContext = func(net.Listener) context.Context { return ctx }
-	s.http.ErrorLog = slog.NewLogLogger(log.Handler(), slog.LevelWarn)
+	s.http.ErrorLog = slog.NewLogLogger(&complaints{Handler: log.Handler()}, slog.LevelWarn)
 	return s, nil
 }
 
