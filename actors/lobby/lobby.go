@@ -1,7 +1,7 @@
 // Package lobby holds those at a door who have not proved yet who they are, and says who has to
 // leave when there are too many: one of those whose address has the most of the room. Many from one
-// address keep nobody out who comes from another. Nor do they keep it
-// waiting for the work that its proof takes (Turns).
+// address keep nobody out who comes from another, nor waiting for long for the work that a proof
+// takes (Turns).
 package lobby
 
 import (
