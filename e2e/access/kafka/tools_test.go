@@ -91,6 +91,7 @@ tokens --describe --owner-principal User:nobody
 tokens --renew --renew-time-period -1 --hmac HMAC
 tokens --expire --expiry-time-period 1000000 --hmac HMAC
 tokens --expire --expiry-time-period -1 --hmac HMAC
+tokens --describe
 tokens --renew --renew-time-period -1 --hmac HMAC
 tokens --expire --expiry-time-period -1 --hmac HMAC
 tokens --renew --renew-time-period -1 --hmac bm90aGluZw==
@@ -98,6 +99,7 @@ tokens --describe
 tokens --create --max-life-time-period 3600000
 tokens --describe
 tokens --expire --expiry-time-period -2 --hmac HMAC
+tokens --describe
 tokens --renew --renew-time-period -1 --hmac HMAC
 `
 
