@@ -230,7 +230,10 @@ func TestLinksBecomeSecureInSteps(t *testing.T) {
 
 func TestACertificateOfAnotherNodeIsToldAtTheStart(t *testing.T) {
 	ca := newAuthority(t)
+	long := &papers{}
+	long.change(new(chained(issue(t, ca, "here", 1), ca, mostBetween+1)), ca)
 	for want, p := range map[string]*papers{
+		"in peer.tls.authorities":       long,
 		"of node 2, and this is node 1": papersOf(t, ca, ca, "here", 2),
 		"unknown authority":             papersOf(t, ca, newAuthority(t), "here", 1),
 	} {
