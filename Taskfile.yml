@@ -59,7 +59,7 @@ tasks:
       - 'race=-race; [ "$(go env CGO_ENABLED)" = 1 ] || { race=; echo "no C compiler, which the race detector needs: the tests run without it" >&2; }; go test $race -timeout 15m $(go list ./... | grep -v /e2e)'
       - '[ "$(go env CGO_ENABLED)" != 1 ] || go test -race -timeout 10m -run "^TestManyAtOnce\$" ./e2e/troupetest' # all below it is compiled by now; task e2e runs it without
       - |
-        packages="./actors/api ./actors/broker ./actors/node ./actors/remote ./protocol ./protocol/batch ./storage/badger ./storage/badger/tree ./storage/commitlog"
+        packages="./actors/kafka/handler ./actors/broker ./actors/node ./actors/transport ./protocol ./protocol/batch ./storage/badger ./storage/badger/internal/manifest ./storage/wal"
         tests=$(grep -rl '^//go:build !race' --include='*_test.go' $packages | xargs sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' | paste -sd '|' -)
         go test -timeout 10m -run "^($tests)\$" $packages
 
@@ -93,7 +93,7 @@ tasks:
   e2e:newcomer:
     desc: The README word for word in empty homes - go install, and a first message in each language with today's clients - and how long each takes (ten minutes)
     deps: ['first:tools']
-    cmds: ['go test -tags newcomer -count=1 -timeout 30m -v ./e2e/newcomer {{.CLI_ARGS}}']
+    cmds: ['go test -tags newcomer -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']
 
   first:tools:
     desc: The languages of the README's first messages, Debian's where there are none
@@ -109,8 +109,8 @@ tasks:
     desc: What there is of Troupe on Windows, under Wine - the command line, the cluster in a test (some minutes; Debian, amd64)
     deps: ['wine:tools']
     cmds:
-      - e2e/tools/wine.sh ./e2e/troupetest ./e2e/commands ./cmd/troupe/client/... ./cmd/troupe/scripts/...
-      - e2e/tools/wine.sh -run Windows ./cmd/troupe
+      - .ci/wine.sh ./e2e/troupetest ./e2e/cli ./cmd/troupe/cli/... ./cmd/troupe/kafkatools/...
+      - .ci/wine.sh -run Windows ./cmd/troupe
 
   wine:tools:
     internal: true
@@ -131,7 +131,7 @@ tasks:
 
   e2e:commands:
     desc: The command line as a client of three brokers of a real Apache Kafka (needs Java and Maven)
-    cmds: ["go test -tags kafka -count=1 -timeout 20m -v -run 'TestCommandsOnKafka|TestScriptsPrintAsKafkas' ./e2e/commands {{.CLI_ARGS}}"]
+    cmds: ["go test -tags kafka -count=1 -timeout 20m -v -run 'TestCommandsOnKafka|TestScriptsPrintAsKafkas' ./e2e/cli {{.CLI_ARGS}}"]
 
   e2e:groups:
     desc: What Kafka's tools say of groups of every kind, and do to them, beside a real Apache Kafka (needs Java and Maven)
@@ -206,7 +206,7 @@ tasks:
     deps: [build]
     cmds:
       - task: chaos:tools
-      - 'E2E_BIN=bin/troupe go run ./e2e/chaos/command {{.CLI_ARGS}}'
+      - 'E2E_BIN=bin/troupe go run ./e2e/cmd/chaos {{.CLI_ARGS}}'
 
   chaos:tools:
     desc: What makes the disks of hosts that tests break
@@ -229,17 +229,17 @@ tasks:
   hostile:
     desc: Send a node every field of every request at its extremes, alone and in pairs (-- --for 1h, -- --only Fetch, -- --help)
     deps: [build]
-    cmds: ['E2E_BIN=bin/troupe go run ./e2e/hostile/command {{.CLI_ARGS}}']
+    cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/apifuzz {{.CLI_ARGS}}']
 
   failing:
     desc: Have each system call of a store fail, then of a node, and look for what was acknowledged (an hour; ONLY=fsync.*MANIFEST)
     env: {TROUPE_FAILING: all, TROUPE_FAILING_ONLY: '{{.ONLY}}'}
-    cmds: ['go test -count=1 -timeout 3h -p 1 -v -run "TestACallThatFails|TestAnOpeningThatFails|TestANodeWhoseCallFails" ./storage/commitlog ./e2e/disks']
+    cmds: ['go test -count=1 -timeout 3h -p 1 -v -run "TestACallThatFails|TestAnOpeningThatFails|TestANodeWhoseCallFails" ./storage/wal ./e2e/disks']
 
   soak:
     desc: Write for long while retention keeps the logs at a fixed size; disk and write amplification are reported (-- --for 1h, -- --help)
     deps: [build]
-    cmds: ['E2E_BIN=bin/troupe go run ./e2e/soak {{.CLI_ARGS}}']
+    cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/soak {{.CLI_ARGS}}']
 
   bench:kafka:
     desc: The same programs against Apache Kafka and Troupe in turn, and the ratios (needs Java and Maven; see -- --help)
@@ -254,7 +254,7 @@ tasks:
       - .task/bin/benchstat docs/bench/core.txt .task/core.txt
       - '{{if .RECORD}}cp .task/core.txt docs/bench/core.txt{{end}}'
     vars:
-      CORE: ./protocol/batch ./raft ./actors ./actors/api ./actors/server ./actors/replica ./actors/remote ./actors/stages ./storage/badger
+      CORE: ./protocol/batch ./raft ./actors ./actors/kafka/handler ./actors/kafka/server ./actors/replica ./actors/transport ./actors/instrument/latency ./storage/badger
 
   bench:alive:
     desc: Runs the code of all benchmarks once, to see that it works
@@ -317,13 +317,13 @@ tasks:
       - go test -run '^$' -fuzz FuzzVerify -fuzztime {{.EACH}} -fuzzminimizetime 1s ./protocol/batch
       - go test -run '^$' -fuzz FuzzSteps -fuzztime {{.EACH}} -fuzzminimizetime 1s ./protocol/sasl
       - go test -run '^$' -fuzz FuzzClaimed -fuzztime {{.EACH}} -fuzzminimizetime 1s ./protocol/sasl
-      - go test -run '^$' -fuzz FuzzToken -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/auth
-      - go test -run '^$' -fuzz FuzzSession -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/auth
-      - go test -run '^$' -fuzz FuzzNames -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/auth
-      - go test -run '^$' -fuzz FuzzHead -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/web
-      - go test -run '^$' -fuzz 'FuzzParse$' -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/remote
-      - go test -run '^$' -fuzz 'FuzzParseMessage$' -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/remote
-      - go test -run '^$' -fuzz 'FuzzTheCodec$' -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/remote
+      - go test -run '^$' -fuzz FuzzToken -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/security/authn
+      - go test -run '^$' -fuzz FuzzSession -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/security/authn
+      - go test -run '^$' -fuzz FuzzNames -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/security/authn
+      - go test -run '^$' -fuzz FuzzHead -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/broker/httpapi
+      - go test -run '^$' -fuzz 'FuzzParse$' -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/transport
+      - go test -run '^$' -fuzz 'FuzzParseMessage$' -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/transport
+      - go test -run '^$' -fuzz 'FuzzTheCodec$' -fuzztime {{.EACH}} -fuzzminimizetime 1s ./actors/transport
 
   vulncheck:
     desc: Known vulnerabilities in what the binary calls, by Go's database as pinned in .ci/vulndb (-- -db https://vuln.go.dev asks for today's)

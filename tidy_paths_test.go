@@ -10,7 +10,7 @@ import (
 // every kind of message, or of entry: none is to be added.
 var winding = map[string]bool{
 	"actors/replica one":          true,
-	"actors/sharing Turn":         true,
+	"actors/sharepartition Turn":  true,
 	"storage joins":               true,
 	"storage/badger transactions": true,
 }

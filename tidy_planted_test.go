@@ -3,13 +3,13 @@ package troupe
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/sim/planted"
+	"github.com/troupe-mq/troupe/e2e/sim/mutants"
 )
 
 // TestPlantedBugsFindTheirPlaces: the bugs that show what the simulator finds are changes of lines
 // as they stand in the code. Who changes such a line adapts its bug.
 func TestPlantedBugsFindTheirPlaces(t *testing.T) {
-	for _, err := range planted.Misplaced(".") {
+	for _, err := range mutants.Misplaced(".") {
 		t.Error(err)
 	}
 }

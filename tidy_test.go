@@ -41,20 +41,20 @@ type ban struct {
 var bans = []ban{
 	{"github.com/asynkron/protoactor-go", []string{"actors", "cmd"}, false,
 		"the actor library is a shell's business: a core that knows it cannot be stepped by the simulator"},
-	{"go.opentelemetry.io/", []string{"actors/telemetry", "cmd", "e2e"}, false,
+	{"go.opentelemetry.io/", []string{"actors/broker/telemetry", "cmd", "e2e"}, false,
 		"logic emits events; what they mean to OpenTelemetry is decided in one place"},
 	{"github.com/dgraph-io/badger", []string{"storage/badger", "e2e"}, false,
 		"the store's contract is storage.Store; who bypasses it bypasses its checks"},
-	{"go.etcd.io/raft/v3", []string{"raft", "storage", "actors/remote", "actors/replica", "actors/node", "actors/journal", "cmd/troupe/storage", "e2e"}, false,
+	{"go.etcd.io/raft/v3", []string{"raft", "storage", "actors/transport", "actors/replica", "actors/node", "actors/groupcommit", "cmd/troupe/internal/storagecmd", "e2e"}, false,
 		"only raft.Replica steps etcd/raft; other packages carry its messages and entries at most"},
 	{"github.com/spf13/cobra", []string{"cmd", "e2e"}, false,
 		"flags are the command's"},
-	{"github.com/troupe-mq/troupe/actors/web", []string{"actors/broker", "actors/web", "cmd"}, false,
+	{"github.com/troupe-mq/troupe/actors/broker/httpapi", []string{"actors/broker", "actors/broker/httpapi", "cmd"}, false,
 		"a node is shown over HTTP, and knows nothing of it: it runs without, as in the simulator"},
 	{"github.com/troupe-mq/troupe/actors/broker", []string{"actors/broker", "cmd", "e2e"}, false,
 		"it assembles all the others, and none of them knows how"},
-	{"github.com/troupe-mq/troupe/e2e/cluster", []string{"e2e"}, false, "the binary holds the simulator for its users, and no other test"},
-	{"github.com/troupe-mq/troupe/e2e/load", []string{"e2e"}, false, "the binary holds the simulator for its users, and no other test"},
+	{"github.com/troupe-mq/troupe/e2e/internal/cluster", []string{"e2e"}, false, "the binary holds the simulator for its users, and no other test"},
+	{"github.com/troupe-mq/troupe/e2e/internal/load", []string{"e2e"}, false, "the binary holds the simulator for its users, and no other test"},
 	{"testing", []string{"e2e", "storage/storagetest"}, true,
 		"what the binary holds does not know tests"},
 }
@@ -188,7 +188,7 @@ func TestPureFloors(t *testing.T) {
 
 // waiting are the packages of a node that wait by actors.Runtime only: what else waits or looks at
 // a clock cannot be run by the simulator.
-var waiting = []string{"actors/node", "actors/api", "actors/coordinator", "actors/auth", "actors/watched"}
+var waiting = []string{"actors/node", "actors/kafka/handler", "actors/coordinator", "actors/security/authn", "actors/security/filewatch"}
 
 func TestNodesWaitByTheirRuntime(t *testing.T) {
 	for _, s := range sources(t) {
@@ -198,7 +198,7 @@ func TestNodesWaitByTheirRuntime(t *testing.T) {
 		ast.Inspect(s.file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.GoStmt:
-				t.Errorf("%s starts a goroutine: use Runtime.Go (in a node: Do of local.Node), so that the simulator can run it", s.set.Position(n.Pos()))
+				t.Errorf("%s starts a goroutine: use Runtime.Go (in a node: Do of nodectx.Node), so that the simulator can run it", s.set.Position(n.Pos()))
 			case *ast.SelectStmt:
 				if !polls(n) {
 					t.Errorf("%s waits: use Runtime.Wait, so that the simulator can run it", s.set.Position(n.Pos()))
@@ -268,7 +268,7 @@ func TestSmallRooms(t *testing.T) {
 
 // crowded are the packages that have more files than a room holds, and how many: none is to grow.
 var crowded = map[string]int{
-	"actors/api": 80, // a handler for each API key
+	"actors/kafka/handler": 80, // a handler for each API key
 }
 
 // TestRoomsHaveOneIdea: whoever opens a package can keep in mind what its files are.
@@ -433,7 +433,7 @@ func TestWhatTheRaceDetectorCannotRunIsRun(t *testing.T) {
 	}
 }
 
-// unguarded are the files of actors/api that may look for topics whatever the client may do, and
+// unguarded are the files of actors/kafka/handler that may look for topics whatever the client may do, and
 // why.
 var unguarded = map[string]string{
 	"add_partitions_to_txn.go":   "who acts for the cluster may know any",
@@ -453,14 +453,14 @@ var unguarded = map[string]string{
 	"txn_offset_commit.go":       "looks for the topic of the offsets; names topics by their ids, and asks then",
 }
 
-// TestOneWayToTopicsAndGroups: requests reach topics and groups by actors/api/seam.go, which asks
+// TestOneWayToTopicsAndGroups: requests reach topics and groups by actors/kafka/handler/seam.go, which asks
 // whether the client may.
 func TestOneWayToTopicsAndGroups(t *testing.T) {
 	ways := []string{"Topics", "ByID", "Shards", "Partition", "Shard"} // of an image
 	finds := []string{"topicNamed", "partitionNamed", "allTopics", "eachTopic", "topicNames", "topicBy", "anyTopic"}
 	for _, s := range sources(t) {
 		name := path.Base(s.path)
-		if s.test || s.dir != "actors/api" || name == "seam.go" {
+		if s.test || s.dir != "actors/kafka/handler" || name == "seam.go" {
 			continue
 		}
 		images := imagesIn(s.file)

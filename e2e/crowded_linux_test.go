@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/hosts"
+	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 )
 
 // A local cluster needs room on the disk, not a share of it: it takes writes on a large one that

@@ -39,7 +39,7 @@
 // Environment:
 //
 //	E2E_UNPRIVILEGED=1  leave out what needs root: hosts with networks and disks of their own
-//	                    (e2e/hosts, e2e/chaos)
+//	                    (e2e/internal/hosts, e2e/chaos)
 //	E2E_SEED=n          repeat the schedule of a run of faults
 //	E2E_LONG=1          the full lengths and sizes of tests (minutes) instead of the short ones
 //	E2E_RACE=1          build the server with the race detector

@@ -19,10 +19,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/api"
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/history"
-	"github.com/troupe-mq/troupe/e2e/load"
+	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -60,7 +60,7 @@ func TestBadInputHarmsNobody(t *testing.T) {
 // anyRequest is a request of a key and version that the nodes know, in a frame, filled with
 // defaults.
 func anyRequest(random *rand.Rand) []byte {
-	all := api.APIs()
+	all := handler.APIs()
 	known := all[random.IntN(len(all))]
 	r := kmsg.RequestForKey(int16(known.Key))
 	r.SetVersion(known.Min + int16(random.IntN(int(known.Max-known.Min)+1)))

@@ -28,10 +28,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/troupe-mq/troupe/actors/certs"
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/issuer"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // planted is in every secret that these tests may choose, and in nothing else.
@@ -83,7 +83,7 @@ func spellings(secret []byte) []string {
 
 // secretive writes the configuration of a node full of secrets, and returns a line of each of its
 // private keys.
-func secretive(t *testing.T, dir, collector string, tokens *issuer.Issuer) (file string, keys []string) {
+func secretive(t *testing.T, dir, collector string, tokens *oauthserver.Issuer) (file string, keys []string) {
 	t.Helper()
 	a, err := certs.NewAuthority("test")
 	if err != nil {
@@ -112,14 +112,14 @@ func secretive(t *testing.T, dir, collector string, tokens *issuer.Issuer) (file
 	listenersChain, listenersKey := issue()
 	peersChain, peersKey := issue()
 	all := map[string]string{
-		"admin.token": planted + "-token", settings.TokenSecret: planted + "-key",
+		"admin.token": planted + "-token", configdef.TokenSecret: planted + "-key",
 		"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,OAUTHBEARER", "connection.failed.authentication.delay.ms": "0",
 		"sasl.jaas.config": fmt.Sprintf(jaas, "dave"), "listener.name.sasl_plaintext.plain.sasl.jaas.config": fmt.Sprintf(jaas, "alice"),
 		"sasl.plain.users.file": write("users", "bob:"+planted+"\n"), "sasl.scram.first.users.file": write("first", "root:"+planted+"\n"),
 		"ssl.keystore.type": "PEM", "ssl.keystore.certificate.chain": chain, "ssl.keystore.key": key, "ssl.keystore.password": planted, "ssl.key.password": planted,
 		"listener.name.ssl.ssl.keystore.certificate.chain": listenersChain, "listener.name.ssl.ssl.keystore.key": listenersKey, "listener.name.ssl.ssl.key.password": planted,
 		"peer.tls.certificate": write("peer.pem", peersKey+peersChain), "peer.tls.authorities": write("ca.crt", string(authority)),
-		"authorizer.class.name": settings.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice",
+		"authorizer.class.name": configdef.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice",
 		"audit.log": filepath.Join(dir, "audit"), "audit.allowed": "all", "log.level": "debug",
 		"otlp.endpoint": collector, "otlp.protocol": "http", "otlp.metrics.interval": "100ms", "trace.ratio": "1",
 	}
@@ -178,7 +178,7 @@ func usePasswords(t *testing.T, d door, said *shown) {
 
 // useBearers has clients log in by an issuer's token, and fail to by one that is forged and by one
 // that is none. It returns the signatures, which are what is secret of tokens.
-func useBearers(t *testing.T, d door, said *shown, tokens *issuer.Issuer) []string {
+func useBearers(t *testing.T, d door, said *shown, tokens *oauthserver.Issuer) []string {
 	t.Helper()
 	right, other := strings.Split(tokens.Token("erin"), "."), strings.Split(tokens.Token("frank"), ".")
 	d.admits(t, oauth.Auth{Token: strings.Join(right, ".")}.AsMechanism())
@@ -290,7 +290,7 @@ func TestSecretsAreShownNowhere(t *testing.T) {
 	defer collector.Close()
 	c := cluster.New(t, 1, cluster.NoVerify())
 	onlyTroupe(t, c)
-	n, dir, port, tokens := c.Node(1), t.TempDir(), cluster.FreeRange(t, 2), issuer.Start(t)
+	n, dir, port, tokens := c.Node(1), t.TempDir(), cluster.FreeRange(t, 2), oauthserver.Start(t)
 	file, keys := secretive(t, dir, collector.URL, tokens)
 	listeners := fmt.Sprintf("PLAINTEXT://%s,SASL_PLAINTEXT://127.0.0.1:%d,SSL://127.0.0.1:%d", n.Addr(), port, port+1)
 	args := []string{"--config", file, "--listeners", listeners, "--advertised.listeners", listeners}

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/history"
-	"github.com/troupe-mq/troupe/e2e/load"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
 // A rolling upgrade to a build that has more to say of a node than the present one, and back: every

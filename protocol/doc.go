@@ -1,5 +1,5 @@
 // Package protocol is Kafka's wire, without sockets: frames, headers and errors. Bodies are kmsg's,
-// and which versions of them are spoken is said by actors/api.
+// and which versions of them are spoken is said by actors/kafka/handler.
 //
 // A request and its answer on a connection:
 //

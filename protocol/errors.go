@@ -10,7 +10,7 @@ import (
 )
 
 // Error is a failure that a client is told about: one of Kafka's error codes and what is worth
-// saying beside it. Cores return it; actors/api writes Code into answers. Any other error is
+// saying beside it. Cores return it; actors/kafka/handler writes Code into answers. Any other error is
 // UNKNOWN_SERVER_ERROR at that edge.
 type Error struct {
 	Kafka  *kerr.Error

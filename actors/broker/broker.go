@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/troupe-mq/troupe/actors/audit"
+	"github.com/troupe-mq/troupe/actors/broker/console"
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/telemetry"
-	"github.com/troupe-mq/troupe/actors/web"
-	"github.com/troupe-mq/troupe/actors/web/console"
-	"github.com/troupe-mq/troupe/actors/web/gate"
+	"github.com/troupe-mq/troupe/actors/security/audit"
 )
 
 // Broker is a running broker. All methods are safe for any goroutine.
@@ -19,7 +19,7 @@ type Broker struct {
 	config    Config
 	telemetry *telemetry.Telemetry // nil if nothing is told
 	node      *node.Node
-	http      *web.Server      // nil if there is none
+	http      *httpapi.Server  // nil if there is none
 	console   *console.Console // nil if there is none
 
 	started chan struct{}         // closed once all of the above is set, or Start has failed
@@ -84,15 +84,15 @@ func (b *Broker) serve() (err error) {
 	}
 	c := &b.config.Node
 	users := b.node.Security().Web()
-	if b.http, err = web.Listen(b.config.HTTP, c.Logger); err != nil {
+	if b.http, err = httpapi.Listen(b.config.HTTP, c.Logger); err != nil {
 		return err
 	}
-	own, err := gate.WriteOwnToken(c.Dir, b.http.Address())
+	own, err := httpauth.WriteOwnToken(c.Dir, b.http.Address())
 	if err != nil {
 		return err
 	}
-	g := gate.New(gate.Options{Token: b.config.AdminToken, Own: own, Access: b.node.Access, Users: users, Names: b.names(), Audit: c.Audit})
-	b.http.Serve(g.Audited(web.Handler(web.Options{
+	g := httpauth.New(httpauth.Options{Token: b.config.AdminToken, Own: own, Access: b.node.Access, Users: users, Names: b.names(), Audit: c.Audit})
+	b.http.Serve(g.Audited(httpapi.Handler(httpapi.Options{
 		Node: b.node, Metrics: b.telemetry.Metrics(), OpenMetrics: b.config.OpenMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
 		Gate: g, Console: b.openConsole(g), Faults: b.config.Faults,
 	})), users.TLS)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -108,9 +108,9 @@ func use(t *testing.T, all ...*broker.Broker) {
 // within starts n founders of a cluster that find each other inside the process.
 func within(t *testing.T, n int, world func(metadata.NodeID) *node.World) []*broker.Broker {
 	t.Helper()
-	network, peers := broker.NewNetwork(), map[metadata.NodeID]remote.Address{}
+	network, peers := broker.NewNetwork(), map[metadata.NodeID]transport.Address{}
 	for id := range metadata.NodeID(n) {
-		peers[id+1] = remote.Address{Control: fmt.Sprintf("n%d:1", id+1), Bulk: fmt.Sprintf("n%d:2", id+1)}
+		peers[id+1] = transport.Address{Control: fmt.Sprintf("n%d:1", id+1), Bulk: fmt.Sprintf("n%d:2", id+1)}
 	}
 	var all []*broker.Broker
 	for id := range peers {

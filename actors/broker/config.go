@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/audit"
+	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/schemas"
-	"github.com/troupe-mq/troupe/actors/telemetry"
+	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
 // Config is what a broker is started with.
@@ -38,7 +38,7 @@ type Config struct {
 	// ConsoleOff.
 	Console string
 	// Schemas is the registry by whose schemas the console decodes messages; without a URL none is.
-	Schemas schemas.Options
+	Schemas schema.Options
 	// Faults has tests do things to the node over HTTP, below /dev/; nil: there is no such thing.
 	Faults http.Handler
 	// Telemetry is what is told of the node, and to whom; node id, version and logger are the node's.

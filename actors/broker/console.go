@@ -9,13 +9,13 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/troupe-mq/troupe/actors/auth"
-	"github.com/troupe-mq/troupe/actors/certs"
+	"github.com/troupe-mq/troupe/actors/broker/console"
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/schemas"
-	"github.com/troupe-mq/troupe/actors/web"
-	"github.com/troupe-mq/troupe/actors/web/console"
-	"github.com/troupe-mq/troupe/actors/web/gate"
+	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
 // Who may look at the console.
@@ -28,7 +28,7 @@ const (
 )
 
 // openConsole makes the console, and says who may look at it.
-func (b *Broker) openConsole(g *gate.Gate) http.Handler {
+func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	c := &b.config
 	if c.Console == ConsoleOff {
 		return nil
@@ -36,11 +36,11 @@ func (b *Broker) openConsole(g *gate.Gate) http.Handler {
 	o := console.Options{Node: b.node, Gate: g, Access: b.node.Access, Logger: c.Node.Logger, Version: c.Node.Version}
 	var anywhere []string
 	for i, l := range b.node.Addresses().Listeners {
-		p, err := auth.ProtocolOf(l.Name, c.Node.Settings["listener.security.protocol.map"])
+		p, err := authn.ProtocolOf(l.Name, c.Node.Settings["listener.security.protocol.map"])
 		if err == nil && p.SASL() && (o.Door == nil || p.TLS()) {
 			o.Door = b.door(l, b.Addresses().Kafka[i].Advertised)
 		}
-		if err != nil || p != auth.Plaintext {
+		if err != nil || p != authn.Plaintext {
 			continue
 		}
 		address, private := dialled(l)
@@ -56,17 +56,17 @@ func (b *Broker) openConsole(g *gate.Gate) http.Handler {
 	}
 	o.Schemas = b.schemas()
 	b.console = console.New(o)
-	return web.Console(b.console, open, b.names())
+	return httpapi.Console(b.console, open, b.names())
 }
 
 // schemas is the registry that the console asks; nil if there is none.
-func (b *Broker) schemas() *schemas.Registry {
+func (b *Broker) schemas() *schema.Registry {
 	o := b.config.Schemas
 	if o.URL == "" {
 		return nil
 	}
 	o.Timeout, o.Agent = console.RegistryTimeout, "troupe-console/"+b.config.Node.Version
-	r, err := schemas.New(o)
+	r, err := schema.New(o)
 	if err != nil {
 		b.config.Node.Logger.Warn("the console decodes no messages by schemas", "error", err)
 		return nil
@@ -116,7 +116,7 @@ func (b *Broker) door(l node.Listener, advertised string) *console.Door {
 // that this node's own listener, its peers or this machine believe, or the certificate this node's
 // own, as where all nodes share one. host is what was dialled: s does not have it if it is an IP
 // address.
-func (b *Broker) trusts(l *auth.Listener, host string, s tls.ConnectionState) error {
+func (b *Broker) trusts(l *authn.Listener, host string, s tls.ConnectionState) error {
 	leaf := s.PeerCertificates[0]
 	if err := leaf.VerifyHostname(host); err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/letters/redrive"
+	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
 )
 
 const crewsRedrive = "/console/group/redrive?name=crew"

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/schemas"
+	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
 // Messages whose schema is in a registry are shown as what they mean, and as their bytes. Without
@@ -27,7 +27,7 @@ func TestTheConsoleDecodesMessages(t *testing.T) {
 		_, _ = w.Write([]byte(`{"schema": "{\"type\": \"record\", \"name\": \"r\", \"fields\": [{\"name\": \"said\", \"type\": \"string\"}]}"}`))
 	}))
 	defer registry.Close()
-	b, client := shownWith(t, func(c *broker.Config) { c.Schemas = schemas.Options{URL: registry.URL} })
+	b, client := shownWith(t, func(c *broker.Config) { c.Schemas = schema.Options{URL: registry.URL} })
 	topic(t, client, "t", 1, nil)
 	value := func(id byte, said string) *kgo.Record {
 		return &kgo.Record{Topic: "t", Value: append([]byte{0, 0, 0, 0, id, byte(2 * len(said))}, said...)}

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/auth"
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/certs"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -66,7 +66,7 @@ func TestTheEndOfAPeersCertificateIsTold(t *testing.T) {
 	b := start(t, c)
 	defer stop(t, b)
 	got := b.Node().Observe(t.Context()).Server.Security.Certificates
-	if want := (auth.Expiry{What: "peer.tls", NotAfter: own.Get().NotAfter}); !slices.Contains(got, want) {
+	if want := (authn.Expiry{What: "peer.tls", NotAfter: own.Get().NotAfter}); !slices.Contains(got, want) {
 		t.Errorf("%+v are told, without %+v", got, want)
 	}
 	ends := strconv.FormatFloat(float64(own.Get().NotAfter.Unix()), 'g', -1, 64)

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/raft/coordination"
+	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
 // coordinator is the actor around a core: it loads one when its partition is led here, appends what

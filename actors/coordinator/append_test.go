@@ -3,13 +3,13 @@ package coordinator
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/raft/coordination"
+	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
 // split takes the batches of a chunk apart.
-func split(t *testing.T, chunk committed.Chunk) (all []batch.Batch) {
+func split(t *testing.T, chunk logreader.Chunk) (all []batch.Batch) {
 	t.Helper()
 	for rest := []byte(chunk); len(rest) > 0; {
 		b, after, ok := batch.Next(rest)

@@ -11,23 +11,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/journal"
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/group/classic"
+	"github.com/troupe-mq/troupe/protocol/group/offsets"
 	"github.com/troupe-mq/troupe/raft"
-	"github.com/troupe-mq/troupe/raft/group"
-	"github.com/troupe-mq/troupe/raft/group/classic"
-	"github.com/troupe-mq/troupe/raft/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
 // ground is a node with one replica that is the whole shard: what it sends goes nowhere.
-type ground struct{ *journal.Journal }
+type ground struct{ *groupcommit.Journal }
 
-func (ground) Send(metadata.NodeID, remote.Raft) bool                       { return true }
+func (ground) Send(metadata.NodeID, transport.Raft) bool                    { return true }
 func (ground) Pull(metadata.NodeID, *raft.Pull)                             {}
 func (ground) Flush()                                                       {}
 func (ground) Changed(*replica.View)                                        {}
@@ -58,7 +58,7 @@ type led struct {
 	t       *testing.T
 	system  *actors.System
 	store   storage.Store
-	journal *journal.Journal
+	journal *groupcommit.Journal
 	image   *metadata.Image
 	full    atomic.Bool // the replicas take no records
 	deposed atomic.Bool // the replicas hear that they do not lead only when they ask
@@ -67,7 +67,7 @@ type led struct {
 func newLed(t *testing.T) *led {
 	store := memory.New()
 	l := &led{
-		t: t, store: store, journal: journal.New(store, journal.Options{Fatal: func(err error) { panic(err) }}),
+		t: t, store: store, journal: groupcommit.New(store, groupcommit.Options{Fatal: func(err error) { panic(err) }}),
 		system: actors.NewSystem(actors.Options{Logger: slog.New(slog.DiscardHandler), Fatal: func(name string, cause any, _ []byte) { panic(cause) }}),
 		image:  &metadata.Image{Topics: map[string]*metadata.Topic{}},
 	}

@@ -1,4 +1,4 @@
-// Package coordinator hosts coordinators: the cores of raft/coordination, each beside the replica
+// Package coordinator hosts coordinators: the cores of protocol/coordination, each beside the replica
 // that leads its partition.
 //
 // # Nouns

@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/raft/group"
+	"github.com/troupe-mq/troupe/protocol/group"
 )
 
 // A transaction outlives the coordinator that its offsets were committed at, and the partition

@@ -5,9 +5,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/troupe-mq/troupe/raft/coordination"
-	"github.com/troupe-mq/troupe/raft/group"
-	"github.com/troupe-mq/troupe/raft/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/raft/coordination"
+	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
 // reloadPause is how soon after a failed write or load a partition is loaded anew: what failed
@@ -76,14 +76,14 @@ type damaged struct {
 
 // log is what a core is loaded from: the committed records of a partition.
 type log interface {
-	Read(offset int64, limits committed.Limits) ([]committed.Chunk, error)
+	Read(offset int64, limits logreader.Limits) ([]logreader.Chunk, error)
 }
 
 // load replays the committed records of a partition up to its high watermark. What cannot be read
 // to there is an error: a core that was loaded in part would have lost what was acknowledged.
 func load(core coordination.Core, from log, start, end int64, d *damaged) error {
 	for offset := start; offset < end; {
-		chunks, err := from.Read(offset, committed.Limits{MaxBytes: loadBytes, MinOne: true, Upto: end})
+		chunks, err := from.Read(offset, logreader.Limits{MaxBytes: loadBytes, MinOne: true, Upto: end})
 		if err != nil {
 			return err
 		}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/raft/coordination"
+	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -258,7 +258,7 @@ func TestABatchIsAsLargeAsItsKindSays(t *testing.T) {
 		c.WhenAll(func(*kerr.Error) { close(done) })
 	}, func(err *protocol.Error) { t.Error(err); close(done) })
 	<-done
-	chunks, err := ref.View().Read(before, committed.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: before + 9})
+	chunks, err := ref.View().Read(before, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: before + 9})
 	if err != nil {
 		t.Fatal(err)
 	}

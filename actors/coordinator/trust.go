@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/raft/coordination"
+	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
 // trustedFor is how long a coordinator answers from what it knows after it was last certain that

@@ -14,9 +14,9 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/raft/coordination"
-	"github.com/troupe-mq/troupe/raft/group"
-	"github.com/troupe-mq/troupe/raft/group/member"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
 // committing makes a request that commits offset at for so many partitions.

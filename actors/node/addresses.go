@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -19,7 +19,7 @@ type Addresses struct {
 // Addresses are the node's.
 func (n *Node) Addresses() Addresses {
 	a := Addresses{slices.Clone(n.config.Listeners), n.config.Control, n.config.Bulk}
-	if listen, advertised := n.here.Links.Addresses(); listen != (remote.Address{}) {
+	if listen, advertised := n.here.Links.Addresses(); listen != (transport.Address{}) {
 		a.Control = Endpoint{listen.Control, advertised.Control}
 		a.Bulk = Endpoint{listen.Bulk, advertised.Bulk}
 	}
@@ -33,7 +33,7 @@ func (n *Node) bound(at []net.Addr) {
 		l := &n.config.Listeners[i]
 		l.Listen = a.String()
 		advertised := net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort)))
-		host, port, _ := net.SplitHostPort(remote.Advertise(advertised, l.Listen))
+		host, port, _ := net.SplitHostPort(transport.Advertise(advertised, l.Listen))
 		number, _ := strconv.ParseInt(port, 10, 32) // a listener's, or as given
 		l.AdvertisedHost, l.AdvertisedPort = host, int32(number)
 	}

@@ -5,19 +5,19 @@ import (
 	"fmt"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/access"
-	"github.com/troupe-mq/troupe/actors/clientmetrics"
-	"github.com/troupe-mq/troupe/actors/journal"
-	"github.com/troupe-mq/troupe/actors/node/hosting"
-	"github.com/troupe-mq/troupe/actors/node/leadership"
-	"github.com/troupe-mq/troupe/actors/node/local"
-	"github.com/troupe-mq/troupe/actors/node/membership"
-	"github.com/troupe-mq/troupe/actors/node/observe"
-	"github.com/troupe-mq/troupe/actors/node/operate"
-	"github.com/troupe-mq/troupe/actors/node/upkeep"
-	"github.com/troupe-mq/troupe/actors/quota"
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/node/internal/controller"
+	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
+	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/status"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -28,10 +28,10 @@ func build(w World, c Config) (*Node, error) {
 	}
 	c.Settings = kafkaSettings(c)
 	n := &Node{
-		here:      local.New(local.Options{ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal}),
+		here:      nodectx.New(nodectx.Options{ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal}),
 		config:    c,
 		world:     w,
-		replicas:  &hosting.Replicas{},
+		replicas:  &replicamgr.Replicas{},
 		producers: replica.NewProducers(mostProducers(c.Memory)),
 		quotas:    quota.NewKeeper(),
 		ready:     make(chan struct{}),
@@ -64,8 +64,8 @@ func (n *Node) openStore() error {
 	for r, cause := range store.Suspect() {
 		n.here.Log.Error("a replica on this disk cannot be proved whole and stays out of service", "replica", r, "error", cause)
 	}
-	n.journal = n.world.Journal(store, journal.Options{Fatal: n.config.Fatal, Stages: &n.stages, Slow: n.config.Disk.SlowSync, Stalled: func(s journal.Stall) { upkeep.LogStall(n.here.Log, s) }})
-	n.space = upkeep.NewSpace(n.here, upkeep.SpaceOptions{Disk: n.config.Disk, Dir: n.config.Dir, Store: store, Unwritten: n.journal.Unwritten})
+	n.journal = n.world.Journal(store, groupcommit.Options{Fatal: n.config.Fatal, Stages: &n.stages, Slow: n.config.Disk.SlowSync, Stalled: func(s groupcommit.Stall) { logmgr.LogStall(n.here.Log, s) }})
+	n.space = logmgr.NewSpace(n.here, logmgr.SpaceOptions{Disk: n.config.Disk, Dir: n.config.Dir, Store: store, Unwritten: n.journal.Unwritten})
 	n.leaders = leadership.New(n.here, n.replicas, n.space)
 	n.host = n.world.Host(actors.Options{Logger: n.here.Log, Fatal: n.panicked})
 	return nil
@@ -91,11 +91,11 @@ func (n *Node) identify() error {
 }
 
 func (n *Node) openLinks() error {
-	links, err := n.world.Links(remote.Options{
+	links, err := n.world.Links(transport.Options{
 		Self:        n.here.ID,
 		Incarnation: n.here.Identity().Incarnation,
-		Listen:      remote.Address{Control: n.config.Control.Listen, Bulk: n.config.Bulk.Listen},
-		Advertised:  remote.Address{Control: n.config.Control.Advertised, Bulk: n.config.Bulk.Advertised},
+		Listen:      transport.Address{Control: n.config.Control.Listen, Bulk: n.config.Bulk.Listen},
+		Advertised:  transport.Address{Control: n.config.Control.Advertised, Bulk: n.config.Bulk.Advertised},
 		Window:      n.windowBytes(),
 		Logger:      n.here.Log,
 		Fatal:       n.config.Fatal,
@@ -111,11 +111,11 @@ func (n *Node) openLinks() error {
 
 // openHosting makes the rooms for operators and for replicas.
 func (n *Node) openHosting() (err error) {
-	n.operator = operate.New(n.here, operate.Options{
+	n.operator = controller.New(n.here, controller.Options{
 		Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Space: n.space, Standing: n.Standing, Setting: n.Setting, ProposalBytes: n.config.changeBytes(),
 		Skipped: n.members.Skipped,
 	})
-	n.hosting, err = hosting.New(n.here, n.replicas, hosting.Options{
+	n.hosting, err = replicamgr.New(n.here, n.replicas, replicamgr.Options{
 		Disk: n.store, Journal: n.journal, Host: n.host, Leaders: n.leaders, Groups: coordinators{n}, Space: n.space, Membership: n.members, Describe: n.describe, Submit: n.operator,
 		Replica: replica.Options{Limits: n.limits(), Stages: &n.stages, Producers: n.producers, Meters: &n.meters, Tracer: n.config.Tracer, Join: n.transactions.Join},
 		Local:   n.local(), CacheBytes: n.cacheBytes, Crowded: n.crowded, LogBytes: n.config.LendBytes,
@@ -124,11 +124,11 @@ func (n *Node) openHosting() (err error) {
 		return err
 	}
 	n.operator.Hosting, n.members.Hosting = n.hosting, n.hosting
-	n.upkeep = upkeep.New(n.here, upkeep.Options{
+	n.upkeep = logmgr.New(n.here, logmgr.Options{
 		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.hosting.UnhurriedStore(), Dir: n.config.Dir, Settings: n.Setting,
 		ScrubBy: n.config.Scrub, Keys: n.config.cleanerKeys(), Clocks: n.members.Clocks, Needs: n.members.Needs,
 	})
-	n.observer = observe.New(n.here, observe.Options{
+	n.observer = status.New(n.here, status.Options{
 		Version: n.config.Version, Leaders: n.leaders, Hosting: n.hosting, Replicas: n.replicas, Space: n.space, Upkeep: n.upkeep,
 		Journal: n.journal, Groups: n.groups, Transactions: n.transactions, Letters: n.shares.Letters, Shares: n.shares.Read, Quotas: n.quotas, ClientMetrics: n.told, Disk: n.store, Ledger: &n.ledger, Meters: &n.meters, Stages: &n.stages,
 		Ready: n.ready, Outside: n.members.Refusal, TopicSetting: n.TopicSetting,
@@ -138,12 +138,12 @@ func (n *Node) openHosting() (err error) {
 
 // openGuard has clients held to ACLs if the settings say so.
 func (n *Node) openGuard() error {
-	s, on, err := access.ReadSettings(func(name string) string { return n.local().Setting(n.here.Image(), name) })
+	s, on, err := authz.ReadSettings(func(name string) string { return n.local().Setting(n.here.Image(), name) })
 	if err != nil {
 		return err
 	}
 	if on {
-		n.guard = access.NewGuard(s)
+		n.guard = authz.NewGuard(s)
 	}
 	return nil
 }

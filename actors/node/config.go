@@ -3,11 +3,11 @@ package node
 import (
 	"log/slog"
 
-	"github.com/troupe-mq/troupe/actors/audit"
-	"github.com/troupe-mq/troupe/actors/clientmetrics"
-	"github.com/troupe-mq/troupe/actors/node/upkeep"
-	"github.com/troupe-mq/troupe/actors/remote"
-	"github.com/troupe-mq/troupe/actors/spans"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -27,10 +27,10 @@ type Endpoint struct {
 }
 
 // Disk is how much of its disk a node leaves free, and when it is slow.
-type Disk = upkeep.Disk
+type Disk = logmgr.Disk
 
 // Scrub is how a node looks through what it has stored.
-type Scrub = upkeep.Scrub
+type Scrub = logmgr.Scrub
 
 // Config is what a node is started with.
 type Config struct {
@@ -40,11 +40,11 @@ type Config struct {
 	Listeners     []Listener // one at least
 	Control, Bulk Endpoint
 	// Security is how this node and its peers prove to each other who they are.
-	Security remote.Security
+	Security transport.Security
 	// HTTPS has the node's security know a certificate for HTTP, which whoever serves it asks for.
 	HTTPS bool
 	// Peers are the founders of the cluster, this node among them; empty makes a cluster of one.
-	Peers map[metadata.NodeID]remote.Address
+	Peers map[metadata.NodeID]transport.Address
 	// Join are the control addresses (host:port) of nodes of a cluster that is there already, for this
 	// node to become a member of: asked in this order; empty for founders.
 	Join     []string
@@ -58,9 +58,9 @@ type Config struct {
 	Scrub     Scrub
 	Memory    int64 // bytes that the process may use; 0: not known
 	Logger    *slog.Logger
-	Level     *slog.LevelVar // of Logger, which clients may change; nil if it is fixed
-	Tracer    *spans.Tracer  // nil while tracing is off
-	Audit     *audit.Log     // where it is written who may do what; nil: nowhere
+	Level     *slog.LevelVar  // of Logger, which clients may change; nil if it is fixed
+	Tracer    *tracing.Tracer // nil while tracing is off
+	Audit     *audit.Log      // where it is written who may do what; nil: nowhere
 	// ClientMetrics takes what clients tell of themselves (KIP-714); nil: they are not asked.
 	ClientMetrics clientmetrics.Receiver
 	// Fatal is called, from any goroutine and maybe more than once, when the node is broken: a promise

@@ -1,9 +1,9 @@
 package node
 
 import (
-	"github.com/troupe-mq/troupe/actors/ledger"
+	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/raft"
 )
 
@@ -79,7 +79,7 @@ func (n *Node) limits() raft.Limits {
 // Bounds of what one replica keeps of its newest records: more is of no use, and with less every
 // consumer reads from disk.
 const (
-	mostCache  = committed.TailBytes
+	mostCache  = logreader.TailBytes
 	leastCache = 32 << 10
 )
 
@@ -100,7 +100,7 @@ func (n *Node) MostReplicas() int {
 }
 
 // Ledger implements api.Cluster.
-func (n *Node) Ledger() *ledger.Ledger { return &n.ledger }
+func (n *Node) Ledger() *inflight.Ledger { return &n.ledger }
 
 // sessionsShare is the part of the memory that is for fetch sessions, sessionsBytes what there is
 // without a bound.

@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/actors/node/upkeep"
+	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -49,7 +49,7 @@ func TestANodeIsCrowdedByWhatWaitsForItsDisk(t *testing.T) {
 		t.Error("without a budget it is crowded")
 	}
 	entries := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Entries: []*raftpb.Entry{{}}}
-	if upkeep.Bulky(metadata.MetaShard, entries) || !upkeep.Bulky(metadata.MetaShard+1, entries) || upkeep.Bulky(metadata.MetaShard+1, &raftpb.Message{Type: raftpb.MsgApp.Enum()}) {
+	if logmgr.Bulky(metadata.MetaShard, entries) || !logmgr.Bulky(metadata.MetaShard+1, entries) || logmgr.Bulky(metadata.MetaShard+1, &raftpb.Message{Type: raftpb.MsgApp.Enum()}) {
 		t.Error("of a crowded node's messages only entries of partitions are dropped")
 	}
 }

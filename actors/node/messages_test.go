@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/node/local"
-	"github.com/troupe-mq/troupe/actors/node/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -24,7 +24,7 @@ var update = flag.Bool("update", false, "write the golden files anew: only for w
 // messages are all that nodes send each other as JSON, by the question that it is asked or answered
 // with: a zero value of each.
 func messages() map[string]reflect.Value {
-	n := &Node{here: local.New(local.Options{Runtime: actors.Goroutines{}})}
+	n := &Node{here: nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})}
 	n.members = membership.New(n.here, membership.Options{})
 	n.answerQuestions()
 	all := make(map[string]reflect.Value)

@@ -5,60 +5,60 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/troupe-mq/troupe/actors/access"
-	"github.com/troupe-mq/troupe/actors/auth"
-	"github.com/troupe-mq/troupe/actors/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/coordinator"
-	"github.com/troupe-mq/troupe/actors/ledger"
-	"github.com/troupe-mq/troupe/actors/node/hosting"
-	"github.com/troupe-mq/troupe/actors/node/leadership"
-	"github.com/troupe-mq/troupe/actors/node/local"
-	"github.com/troupe-mq/troupe/actors/node/membership"
-	"github.com/troupe-mq/troupe/actors/node/observe"
-	"github.com/troupe-mq/troupe/actors/node/operate"
-	"github.com/troupe-mq/troupe/actors/node/question"
-	"github.com/troupe-mq/troupe/actors/node/shares"
-	"github.com/troupe-mq/troupe/actors/node/transactions"
-	"github.com/troupe-mq/troupe/actors/node/upkeep"
-	"github.com/troupe-mq/troupe/actors/quota"
+	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/node/internal/controller"
+	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
+	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/node/internal/sharemgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/status"
+	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/actors/server"
-	"github.com/troupe-mq/troupe/actors/stages"
-	"github.com/troupe-mq/troupe/raft/group"
+	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/storage"
 )
 
 // Node is a running node: its store, journal and links, its replicas, and the Kafka server in
 // front. All methods are safe for any goroutine.
 type Node struct {
-	here   *local.Node
+	here   *nodectx.Node
 	config Config
-	stages stages.Clock
+	stages latency.Clock
 	meters replica.Meters
-	ledger ledger.Ledger
+	ledger inflight.Ledger
 
 	world        World
 	store        storage.Store
 	journal      Journal
 	host         Host
 	groups       *coordinator.Host[*group.Coordinator]
-	transactions *transactions.Transactions
-	shares       *shares.Shares
+	transactions *txnmgr.Transactions
+	shares       *sharemgr.Shares
 	server       Server
-	guard        *access.Guard  // nil: everybody may do everything
-	security     *auth.Security // how clients prove who they are
+	guard        *authz.Guard    // nil: everybody may do everything
+	security     *authn.Security // how clients prove who they are
 	quotas       *quota.Keeper
 	told         *clientmetrics.Keeper // what clients tell of themselves
 
 	leaders   *leadership.Leaderships
-	questions *question.Table
+	questions *rpc.Table
 	members   *membership.Membership
-	hosting   *hosting.Hosting
-	replicas  *hosting.Replicas
-	observer  *observe.Observer
-	space     *upkeep.Space
-	operator  *operate.Operator
-	upkeep    *upkeep.Upkeep
+	hosting   *replicamgr.Hosting
+	replicas  *replicamgr.Replicas
+	observer  *status.Observer
+	space     *logmgr.Space
+	operator  *controller.Operator
+	upkeep    *logmgr.Upkeep
 	producers *replica.Producers
 
 	ready chan struct{}
@@ -115,7 +115,7 @@ func (n *Node) Left() <-chan struct{} { return n.members.Left() }
 func (n *Node) AwaitFormed(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
 
 // Stages tells where the time of produce requests has gone since the node started.
-func (n *Node) Stages() stages.Reading { return n.stages.Read() }
+func (n *Node) Stages() latency.Reading { return n.stages.Read() }
 
 // Clients are connections of clients to this node: see server.Server.
 func (n *Node) Clients(find string, most int) []server.Client { return n.server.Clients(find, most) }

@@ -3,31 +3,31 @@ package node
 import (
 	"context"
 
-	"github.com/troupe-mq/troupe/actors/api"
-	"github.com/troupe-mq/troupe/actors/health"
-	"github.com/troupe-mq/troupe/actors/node/local"
-	"github.com/troupe-mq/troupe/actors/node/observe"
-	"github.com/troupe-mq/troupe/actors/trend"
+	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/status"
+	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
 // What those who look at a node are told.
 type (
-	Observation    = observe.Observation
-	Status         = observe.Status
-	ReplicaReading = observe.ReplicaReading
-	GroupReading   = observe.GroupReading
-	LagReading     = observe.LagReading
-	Digest         = observe.Digest
-	Throttled      = observe.Throttled
+	Observation    = status.Observation
+	Status         = status.Status
+	ReplicaReading = status.ReplicaReading
+	GroupReading   = status.GroupReading
+	LagReading     = status.LagReading
+	Digest         = status.Digest
+	Throttled      = status.Throttled
 )
 
 // MetaTopic is what observers call the shard of the metadata.
-const MetaTopic = local.MetaTopic
+const MetaTopic = nodectx.MetaTopic
 
 // ErrNoReplica is returned for a partition that has no replica on this node.
-var ErrNoReplica = observe.ErrNoReplica
+var ErrNoReplica = status.ErrNoReplica
 
 // Observe gathers an observation. One is made at a time.
 func (n *Node) Observe(ctx context.Context) *Observation { return n.observer.Observe(ctx) }
@@ -47,7 +47,7 @@ func (n *Node) Throttled(ctx context.Context) ([]Throttled, error) { return n.ob
 
 // Trends returns how far groups were behind, as their coordinator remembers it; nil if it does
 // not.
-func (n *Node) Trends(ctx context.Context, coordinator metadata.NodeID, of []trend.Group) []trend.Series {
+func (n *Node) Trends(ctx context.Context, coordinator metadata.NodeID, of []lagtrend.Group) []lagtrend.Series {
 	return n.observer.Trends(ctx, coordinator, of)
 }
 
@@ -61,12 +61,12 @@ func (n *Node) Digest(topic string, partition int32) (Digest, error) {
 	return n.observer.Digest(topic, partition)
 }
 
-// Ends implements api.Cluster.
+// Ends implements handler.Cluster.
 func (n *Node) Ends(ctx context.Context, shards []storage.ShardID) map[storage.ShardID]int64 {
 	return n.observer.Ends(ctx, shards)
 }
 
-// Standing implements api.Cluster.
-func (n *Node) Standing(ctx context.Context, s storage.ShardID) (api.Standing, error) {
+// Standing implements handler.Cluster.
+func (n *Node) Standing(ctx context.Context, s storage.ShardID) (handler.Standing, error) {
 	return n.observer.Standing(ctx, s)
 }

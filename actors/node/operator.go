@@ -3,17 +3,17 @@ package node
 import (
 	"context"
 
-	"github.com/troupe-mq/troupe/actors/node/operate"
-	"github.com/troupe-mq/troupe/actors/recovery"
+	"github.com/troupe-mq/troupe/actors/node/internal/controller"
+	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // What operators are told.
 type (
-	ClusterStatus = operate.ClusterStatus
-	Replacement   = operate.Replacement
-	ReplicaStatus = operate.ReplicaStatus
+	ClusterStatus = controller.ClusterStatus
+	Replacement   = controller.Replacement
+	ReplicaStatus = controller.ReplicaStatus
 )
 
 // Submit implements api.Cluster.

@@ -3,10 +3,10 @@ package node
 import (
 	"errors"
 
-	"github.com/troupe-mq/troupe/actors/node/hosting"
-	"github.com/troupe-mq/troupe/actors/node/membership"
-	"github.com/troupe-mq/troupe/actors/node/question"
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/node/internal/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -14,26 +14,26 @@ import (
 // receiver gets what the peers send.
 type receiver struct{ n *Node }
 
-var _ remote.Receiver = receiver{}
+var _ transport.Receiver = receiver{}
 
-// Raft implements remote.Receiver.
+// Raft implements transport.Receiver.
 //
 // Messages of a node that was not seen to be of the same cluster are dropped: the replicas of
 // __meta have the same names in every cluster. When a link breaks, what came over it is all handed
 // out before a replica hears that the node is down, or not at all: a heartbeat behind that word
 // would give the replica its dead leader back, and have it wait for an election timeout.
-func (r receiver) Raft(from metadata.NodeID, messages []remote.Raft) {
+func (r receiver) Raft(from metadata.NodeID, messages []transport.Raft) {
 	r.n.members.While(from, func() { r.n.hosting.HandOut(from, messages) })
 }
 
-// Told implements remote.Receiver.
+// Told implements transport.Receiver.
 func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
 	var err error
 	switch {
 	case !r.n.members.Verified(from):
-	case kind == hosting.TellPull:
+	case kind == replicamgr.TellPull:
 		err = r.n.hosting.Pulled(from, body)
-	case kind == hosting.TellChunk:
+	case kind == replicamgr.TellChunk:
 		err = r.n.hosting.Chunk(body)
 	case kind == membership.TellRun:
 		err = r.n.members.Told(from, body)
@@ -45,17 +45,17 @@ func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
 	}
 }
 
-// Ask implements remote.Receiver.
+// Ask implements transport.Receiver.
 func (r receiver) Ask(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
 	r.n.members.Ask(from, kind, body, reply)
 }
 
-// Unreachable implements remote.Receiver.
+// Unreachable implements transport.Receiver.
 func (r receiver) Unreachable(s storage.ShardID, to storage.ReplicaID) {
 	r.n.hosting.Unreachable(s, to)
 }
 
-// Linked implements remote.Receiver.
+// Linked implements transport.Receiver.
 func (r receiver) Linked(peer metadata.NodeID, up bool) {
 	r.n.here.Log.Info("link to a node changed", "peer", peer, "up", up)
 	if up {
@@ -73,7 +73,7 @@ func (r receiver) Linked(peer metadata.NodeID, up bool) {
 
 // answerQuestions says who answers what other nodes ask.
 func (n *Node) answerQuestions() {
-	t := question.NewTable(n.here)
+	t := rpc.NewTable(n.here)
 	n.questions = t
 	n.leaders.Answer(t)
 	n.space.Answer(t)

@@ -8,30 +8,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/api"
-	"github.com/troupe-mq/troupe/actors/auth"
 	"github.com/troupe-mq/troupe/actors/coordinator"
-	"github.com/troupe-mq/troupe/actors/markers"
-	"github.com/troupe-mq/troupe/actors/node/hosting"
-	"github.com/troupe-mq/troupe/actors/node/local"
-	"github.com/troupe-mq/troupe/actors/node/shares"
-	"github.com/troupe-mq/troupe/actors/node/transactions"
-	"github.com/troupe-mq/troupe/actors/server"
+	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
+	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/sharemgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
+	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/raft/group"
-	"github.com/troupe-mq/troupe/raft/group/classic"
-	"github.com/troupe-mq/troupe/raft/group/consumer"
-	"github.com/troupe-mq/troupe/raft/group/offsets"
-	"github.com/troupe-mq/troupe/raft/group/share"
-	"github.com/troupe-mq/troupe/raft/group/streams"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/group/classic"
+	"github.com/troupe-mq/troupe/protocol/group/consumer"
+	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/group/share"
+	"github.com/troupe-mq/troupe/protocol/group/streams"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
 // openServer binds the listeners for clients, who wait until the node is a member.
 func (n *Node) openServer() error {
-	security, err := auth.New(auth.Options{
+	security, err := authn.New(authn.Options{
 		Listeners: n.config.listenerNames(), Settings: n.config.Settings, HTTPS: n.config.HTTPS, Links: n.config.Security.Identity,
 		Users: &users{n: n}, Logger: n.here.Log, Now: n.here.Now,
 	})
@@ -41,7 +41,7 @@ func (n *Node) openServer() error {
 	n.security = security
 	o := server.Options{
 		Security:        security,
-		Handler:         api.NewTable(n, n.groups, n.transactions, n.shares, n.here.Log),
+		Handler:         handler.NewTable(n, n.groups, n.transactions, n.shares, n.here.Log),
 		Logger:          n.here.Log,
 		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
@@ -80,37 +80,37 @@ func (n *Node) openCoordinators() error {
 		Logger:  n.here.Log,
 	}
 	n.groups = coordinator.New(kind, options)
-	n.transactions = transactions.New(n.here, transactions.Options{
+	n.transactions = txnmgr.New(n.here, txnmgr.Options{
 		Coordinator: options, Leaders: n.leaders, Settings: n.Setting, Memory: n.config.Memory / transactionsShare, End: n.endTransactions, Submit: n.Submit,
 	})
-	n.shares = shares.New(n.here, shares.Options{Coordinator: options, Groups: n.groups, Leader: n.leaders.Of, Memory: n.config.Memory / sharesShare, Client: n.client(), Tracer: n.config.Tracer})
+	n.shares = sharemgr.New(n.here, sharemgr.Options{Coordinator: options, Groups: n.groups, Leader: n.leaders.Of, Memory: n.config.Memory / sharesShare, Client: n.client(), Tracer: n.config.Tracer})
 	return nil
 }
 
 // client has this node do what clients do.
-func (n *Node) client() shares.Client {
-	return shares.Client{
+func (n *Node) client() sharemgr.Client {
+	return sharemgr.Client{
 		Append: func(topic string, partition int32, b batch.Batch, done func(*protocol.Error)) {
 			t := n.Image().Topics[topic]
 			if t == nil {
 				done(protocol.Errorf(kerr.UnknownTopicOrPartition, "there is no topic %q", topic))
 				return
 			}
-			api.Append(n, t, partition, b, done)
+			handler.Append(n, t, partition, b, done)
 		},
 		Create: func(ctx context.Context, topic string, settings map[string]string) error {
-			return api.CreateTopic(ctx, n, topic, settings)
+			return handler.CreateTopic(ctx, n, topic, settings)
 		},
 		Setting: n.Setting,
 	}
 }
 
 // endTransactions has a node write markers to the partitions that it leads.
-func (n *Node) endTransactions(ctx context.Context, at metadata.NodeID, endings []markers.Ending) ([]markers.Failure, error) {
+func (n *Node) endTransactions(ctx context.Context, at metadata.NodeID, endings []txnmarker.Ending) ([]txnmarker.Failure, error) {
 	if at == n.here.ID {
-		return hosting.EndQuestion.AskBy(endings, func(body []byte) ([]byte, error) { return n.askHere(ctx, hosting.EndQuestion.Name, body) })
+		return replicamgr.EndQuestion.AskBy(endings, func(body []byte) ([]byte, error) { return n.askHere(ctx, replicamgr.EndQuestion.Name, body) })
 	}
-	return hosting.EndQuestion.Ask(ctx, n.here.Links, at, endings)
+	return replicamgr.EndQuestion.Ask(ctx, n.here.Links, at, endings)
 }
 
 // askHere puts a question to this node itself, and waits for the answer no longer than ctx.
@@ -131,7 +131,7 @@ func (n *Node) askHere(ctx context.Context, name string, body []byte) ([]byte, e
 // coordinators are those that stand beside replicas.
 type coordinators struct{ n *Node }
 
-// Forget implements hosting.Groups.
+// Forget implements replicamgr.Groups.
 func (c coordinators) Forget(s storage.ShardID) {
 	c.n.groups.Forget(s)
 	c.n.transactions.Forget(s)
@@ -141,7 +141,7 @@ func (c coordinators) Forget(s storage.ShardID) {
 func (n *Node) groupConfig() group.Config {
 	migration := n.Setting("group.consumer.migration.policy")
 	own := func(setting string) func(group string) int64 {
-		return func(group string) int64 { return api.GroupSetting(n, group, setting) }
+		return func(group string) int64 { return handler.GroupSetting(n, group, setting) }
 	}
 	return group.Config{
 		Offsets: offsets.Config{
@@ -187,9 +187,9 @@ func wordsOf(list string) []string {
 }
 
 // settings are Kafka's broker settings on this node.
-func (n *Node) settings() local.Settings { return n.Setting }
+func (n *Node) settings() nodectx.Settings { return n.Setting }
 
-// EndTransaction implements hosting.Groups.
+// EndTransaction implements replicamgr.Groups.
 func (c coordinators) EndTransaction(partition int32, m batch.Marker, version int8, done func(*protocol.Error)) {
 	coordinator.EndTransaction(c.n.groups, partition, m, version, done)
 }

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/troupe-mq/troupe/actors/auth"
+	"github.com/troupe-mq/troupe/actors/security/authn"
 )
 
 // kafkaSettings are the broker settings that were given and, by Kafka's names, what the node was
@@ -21,8 +21,8 @@ func kafkaSettings(c Config) map[string]string {
 	for _, l := range c.Listeners {
 		listen = append(listen, l.Name+"://"+l.Listen)
 		advertised = append(advertised, fmt.Sprintf("%s://%s:%d", l.Name, bracketed(l.AdvertisedHost), l.AdvertisedPort))
-		// what is wrong is told by auth.New
-		p, _ := auth.ProtocolOf(l.Name, c.Settings["listener.security.protocol.map"])
+		// what is wrong is told by authn.New
+		p, _ := authn.ProtocolOf(l.Name, c.Settings["listener.security.protocol.map"])
 		protocols = append(protocols, l.Name+":"+string(p))
 	}
 	if len(listen) > 0 {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/node/local"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -32,7 +32,7 @@ func TestATopicsSettingIsItsOwnElseTheBrokers(t *testing.T) {
 		{"rolling in hours", map[string]string{"log.roll.hours": "3"}, nil, plain, "segment.ms", "10800000"},
 		{"the topic's own retention", map[string]string{"log.retention.hours": "2"}, nil, own, "retention.ms", "5"},
 	} {
-		n := &Node{config: Config{ID: 1, Settings: c.static}, here: local.New(local.Options{ID: 1, Runtime: actors.Goroutines{}})}
+		n := &Node{config: Config{ID: 1, Settings: c.static}, here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
 		n.here.SetImage(&metadata.Image{NodeConfigs: c.dynamic})
 		if got := n.TopicSetting(c.topic, c.setting); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)

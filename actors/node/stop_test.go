@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/node/local"
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -35,7 +35,7 @@ func TestNothingRunsAfterStop(t *testing.T) {
 	n, err := Start(Config{
 		ID: 1, Dir: t.TempDir(), Listeners: []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0", AdvertisedHost: "127.0.0.1", AdvertisedPort: 27001}},
 		Control: Endpoint{Listen: "127.0.0.1:0", Advertised: "127.0.0.1:27002"}, Bulk: Endpoint{Listen: "127.0.0.1:0", Advertised: "127.0.0.1:27003"},
-		Peers:  map[metadata.NodeID]remote.Address{1: {Control: "127.0.0.1:27002", Bulk: "127.0.0.1:27003"}},
+		Peers:  map[metadata.NodeID]transport.Address{1: {Control: "127.0.0.1:27002", Bulk: "127.0.0.1:27003"}},
 		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 	})
 	if err != nil {
@@ -71,7 +71,7 @@ func TestNothingRunsAfterStop(t *testing.T) {
 	for range 4 {
 		select {
 		case err := <-answers:
-			if !errors.Is(err, local.ErrStopping) {
+			if !errors.Is(err, nodectx.ErrStopping) {
 				t.Errorf("a node that has stopped went to work on a question: %v", err)
 			}
 		case <-time.After(time.Minute):

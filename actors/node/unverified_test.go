@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/node/hosting"
-	"github.com/troupe-mq/troupe/actors/node/leadership"
-	"github.com/troupe-mq/troupe/actors/node/local"
-	"github.com/troupe-mq/troupe/actors/node/membership"
-	"github.com/troupe-mq/troupe/actors/node/upkeep"
+	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
+	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
@@ -25,9 +25,9 @@ func TestWhatIsOpenToAll(t *testing.T) {
 }
 
 func unverifying(t *testing.T) *Node {
-	n := &Node{here: local.New(local.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})}
-	n.space = upkeep.NewSpace(n.here, upkeep.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
-	n.leaders = leadership.New(n.here, &hosting.Replicas{}, n.space)
+	n := &Node{here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})}
+	n.space = logmgr.NewSpace(n.here, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
+	n.leaders = leadership.New(n.here, &replicamgr.Replicas{}, n.space)
 	n.members = membership.New(n.here, membership.Options{})
 	n.answerQuestions()
 	n.here.SetIdentity(&storage.Node{NodeID: 1}) // no founder: it verifies nobody

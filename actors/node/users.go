@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/auth"
-	"github.com/troupe-mq/troupe/actors/node/local"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -26,12 +26,12 @@ type decoys struct {
 	*sasl.Decoys
 }
 
-// Credential implements auth.Users.
+// Credential implements authn.Users.
 func (u *users) Credential(s sasl.Scram, user string) (sasl.Credential, bool) {
 	return u.n.Image().Credential(s, user)
 }
 
-// Decoys implements auth.Users.
+// Decoys implements authn.Users.
 func (u *users) Decoys() *sasl.Decoys {
 	image, made := u.n.Image(), u.decoys.Load()
 	// an image shares the credentials with the one before unless it changed them
@@ -42,7 +42,7 @@ func (u *users) Decoys() *sasl.Decoys {
 	return made.Decoys
 }
 
-// Token implements auth.Users.
+// Token implements authn.Users.
 func (u *users) Token(id string) (metadata.Token, bool) {
 	t, ok := u.n.Image().Tokens[id]
 	return t, ok
@@ -54,7 +54,7 @@ func (n *Node) expireTokens() {
 		if n.MetaLeader() != n.here.ID || !n.anyExpired(now.UnixMilli()) {
 			return
 		}
-		ctx, cancel := n.here.Timeout(n.here.Context, local.CommandTimeout)
+		ctx, cancel := n.here.Timeout(n.here.Context, nodectx.CommandTimeout)
 		defer cancel()
 		if _, err := n.Submit(ctx, metadata.Command{AlterTokens: &metadata.AlterTokens{Before: now.UnixMilli()}}); err != nil {
 			n.here.Log.Warn("delegation tokens that have expired are still there: they count no more, and are removed next time", "error", err)
@@ -87,7 +87,7 @@ func (n *Node) firstUsers() {
 			return
 		}
 		n.here.Log.Warn("the first users could not be made, trying again", "file", file, "error", err)
-		n.here.Pause(local.CommandTimeout)
+		n.here.Pause(nodectx.CommandTimeout)
 	}
 }
 
@@ -110,11 +110,11 @@ func (n *Node) makeUsers(file string) error {
 	if err != nil {
 		return err
 	}
-	all, err := auth.ReadUsers(text)
+	all, err := authn.ReadUsers(text)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	c := metadata.AlterCredentials{First: true, Secret: auth.NewSecret()}
+	c := metadata.AlterCredentials{First: true, Secret: authn.NewSecret()}
 	for _, u := range all {
 		for _, by := range sasl.Scrams {
 			one, err := newCredential(by, u)
@@ -124,7 +124,7 @@ func (n *Node) makeUsers(file string) error {
 			c.Set = append(c.Set, one)
 		}
 	}
-	ctx, cancel := n.here.Timeout(n.here.Context, local.CommandTimeout)
+	ctx, cancel := n.here.Timeout(n.here.Context, nodectx.CommandTimeout)
 	defer cancel()
 	result, err := n.Submit(ctx, metadata.Command{AlterCredentials: &c})
 	if err == nil && result.Err != nil {
@@ -136,7 +136,7 @@ func (n *Node) makeUsers(file string) error {
 	return err
 }
 
-func newCredential(by sasl.Scram, u auth.User) (metadata.Credential, error) {
+func newCredential(by sasl.Scram, u authn.User) (metadata.Credential, error) {
 	salt := make([]byte, 24)
 	rand.Read(salt) // never fails
 	salted, err := by.SaltPassword(u.Password, salt, sasl.MinIterations)

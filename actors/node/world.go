@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/journal"
-	"github.com/troupe-mq/troupe/actors/remote"
-	"github.com/troupe-mq/troupe/actors/server"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
-	"github.com/troupe-mq/troupe/storage/commitlog"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
 
 // World is what a node lives in: time, a disk, a network, clients. A process is one; the
@@ -24,16 +24,16 @@ type World struct {
 	// SetAside puts an empty store, which begins with a node record, in the place of one that Store
 	// found unreadable, and returns what that one is called now.
 	SetAside func(c Config, cause error, begin storage.Node) (where string, err error)
-	Journal  func(storage.Store, journal.Options) Journal
+	Journal  func(storage.Store, groupcommit.Options) Journal
 	Host     func(actors.Options) Host
-	Links    func(remote.Options) (remote.Links, error)
+	Links    func(transport.Options) (transport.Links, error)
 	Server   func(server.Options) (Server, error)
 }
 
-// Journal is a journal.Journal, or what stands for it.
+// Journal is a groupcommit.Journal, or what stands for it.
 type Journal interface {
-	Write(journal.Write)
-	Writes([]journal.Write)
+	Write(groupcommit.Write)
+	Writes([]groupcommit.Write)
 	// Unwritten is how many bytes of entries wait for the disk, Queued what of it waits for a
 	// transaction, and Busy for how long the one under way has been.
 	Unwritten() int64
@@ -69,15 +69,15 @@ func Process() World {
 		SetAside: func(c Config, cause error, begin storage.Node) (string, error) {
 			return badger.SetAside(storeDir(c), cause, begin)
 		},
-		Journal: func(s storage.Store, o journal.Options) Journal { return journal.New(s, o) },
+		Journal: func(s storage.Store, o groupcommit.Options) Journal { return groupcommit.New(s, o) },
 		Host:    func(o actors.Options) Host { return actors.NewSystem(o) },
 		Links:   openRemotes,
 		Server:  listen,
 	}
 }
 
-func openRemotes(o remote.Options) (remote.Links, error) {
-	r, err := remote.New(o)
+func openRemotes(o transport.Options) (transport.Links, error) {
+	r, err := transport.New(o)
 	if err != nil {
 		return nil, err // not a nil *Remotes in Links that are not nil
 	}
@@ -95,7 +95,7 @@ func listen(o server.Options) (Server, error) {
 func storeDir(c Config) string { return filepath.Join(c.Dir, "store") }
 
 func openBadger(c Config) (storage.Store, error) {
-	store, err := commitlog.Open(badger.Options{Dir: storeDir(c), Logger: c.Logger, Fatal: c.Fatal, BallastBytes: c.Disk.BallastBytes})
+	store, err := wal.Open(badger.Options{Dir: storeDir(c), Logger: c.Logger, Fatal: c.Fatal, BallastBytes: c.Disk.BallastBytes})
 	if err != nil {
 		return nil, fmt.Errorf("open the data directory %s: %w", c.Dir, err)
 	}

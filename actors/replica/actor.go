@@ -5,8 +5,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/actors/journal"
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -16,10 +16,10 @@ import (
 // Node is what a replica actor asks of the node it runs on. Safe for any goroutine; nothing blocks.
 type Node interface {
 	// Write gives an append to the journal.
-	Write(journal.Write)
+	Write(groupcommit.Write)
 	// Send hands a message to the node that a replica of the shard lives on; false if that is known to
 	// be down. What is lost later is reported as Unreachable.
-	Send(to metadata.NodeID, m remote.Raft) bool
+	Send(to metadata.NodeID, m transport.Raft) bool
 	// Pull asks the node that a replica of the shard lives on for a part of its log. It may be lost.
 	Pull(to metadata.NodeID, p *raft.Pull)
 	// Flush tells that the turn's messages are all sent.
@@ -258,7 +258,7 @@ func (a *Actor) effects(fx raft.Effects) {
 	}
 	for _, w := range fx.Writes {
 		a.clock.given(w.State.Last.Index, a.gauge.gave(&w))
-		a.node.Write(journal.Write{Append: w, Times: a.traces.times(&w), Done: func() { a.ref.send(wasWritten) }, Refused: func(err error) { a.ref.send(&Damaged{Cause: err}) }})
+		a.node.Write(groupcommit.Write{Append: w, Times: a.traces.times(&w), Done: func() { a.ref.send(wasWritten) }, Refused: func(err error) { a.ref.send(&Damaged{Cause: err}) }})
 	}
 	before := a.status
 	a.status = a.replica.Status()
@@ -303,7 +303,7 @@ func (a *Actor) send(m *raftpb.Message) {
 	a.gauge.sent(m)
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
-	if node == nobody || !a.node.Send(node, remote.Raft{Shard: a.ref.Shard, Message: m, Marks: a.traces.of(m)}) {
+	if node == nobody || !a.node.Send(node, transport.Raft{Shard: a.ref.Shard, Message: m, Marks: a.traces.of(m)}) {
 		a.unreachable(to)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft/partition"
-	"github.com/troupe-mq/troupe/raft/txn"
 )
 
 // questions are all messages that ask a replica of a partition, each with what counts its answer.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -32,7 +32,7 @@ func BenchmarkProduce(b *testing.B) {
 // which is not.
 func BenchmarkFetch(b *testing.B) {
 	n := newAlone(b)
-	for range 4 * committed.TailBytes / (128 << 10) {
+	for range 4 * logreader.TailBytes / (128 << 10) {
 		n.ref.Append(&Records{Batches: benchBatch(128), Epoch: -1, Done: func(a Appended) {
 			if a.Err != nil {
 				b.Fatal(a.Err)
@@ -44,7 +44,7 @@ func BenchmarkFetch(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.SetBytes(1 << 20)
 			for b.Loop() {
-				chunks, err := v.Read(offset, committed.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
+				chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 				if err != nil || len(chunks) == 0 {
 					b.Fatal(err, len(chunks))
 				}

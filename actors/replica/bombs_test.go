@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
@@ -74,29 +74,29 @@ func TestReadersComePastBombsAndRubbish(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		stored []batch.Batch
-		search committed.TimestampOffset // the first record of 2000 or later
+		search logreader.TimestampOffset // the first record of 2000 or later
 		lag    int64                     // time of the first record from offset 1 on
 		bound  uint64                    // of what one reader allocates, in bytes
 	}{
 		"a record of many headers": {
 			[]batch.Batch{plain(1000, "a"), zipped(2000, 1, recordOf(0, "b", headers)), plain(3000, "a")},
-			committed.TimestampOffset{Offset: 1, Timestamp: 2000}, 2000, 4 << 20,
+			logreader.TimestampOffset{Offset: 1, Timestamp: 2000}, 2000, 4 << 20,
 		},
 		"one that is superseded, beside another": {
 			[]batch.Batch{plain(1000, "a"), zipped(2000, 2, append(recordOf(0, "b", headers), recordOf(1, "c", 1)...)), plain(3000, "b")},
-			committed.TimestampOffset{Offset: 1, Timestamp: 2000}, 2000, 4 << 20,
+			logreader.TimestampOffset{Offset: 1, Timestamp: 2000}, 2000, 4 << 20,
 		},
 		"rubbish": {
 			[]batch.Batch{plain(1000, "a"), unzippable(2000, 1, []byte("no gzip")), plain(3000, "a")},
-			committed.TimestampOffset{Offset: 2, Timestamp: 3000}, 3000, 4 << 20,
+			logreader.TimestampOffset{Offset: 2, Timestamp: 3000}, 3000, 4 << 20,
 		},
 		"a thousand records that say a million": {
 			[]batch.Batch{plain(1000, "a"), zipped(2000, 1_000_000, make([]byte, 1000)), plain(3000, "a")},
-			committed.TimestampOffset{Offset: 1_000_001, Timestamp: 3000}, 3000, 4 << 20,
+			logreader.TimestampOffset{Offset: 1_000_001, Timestamp: 3000}, 3000, 4 << 20,
 		},
 		"a record of 2 GiB that is not there": {
 			[]batch.Batch{plain(1000, "a"), zipped(2000, 1, binary.AppendVarint(nil, math.MaxInt32)), plain(3000, "a")},
-			committed.TimestampOffset{Offset: 2, Timestamp: 3000}, 3000, 4 << 20,
+			logreader.TimestampOffset{Offset: 2, Timestamp: 3000}, 3000, 4 << 20,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestReadersComePastBombsAndRubbish(t *testing.T) {
 			trimmed.ref.Send(&Trim{Offset: 1, Done: func(int64, *protocol.Error) {}})
 			readers["latest"] = func() {
 				v := trimmed.ref.View()
-				want := committed.TimestampOffset{Offset: v.HighWatermark - 1, Timestamp: 3000}
+				want := logreader.TimestampOffset{Offset: v.HighWatermark - 1, Timestamp: 3000}
 				at, found, err := v.MaxTimestamp(nil)
 				if at.Epoch = 0; err != nil || !found || at != want || v.LogStart != 1 {
 					t.Errorf("the latest: %+v, %v, %v; want %+v", at, found, err, want)

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/storage"
@@ -57,7 +57,7 @@ func TestWhoReadsOnFindsThePlace(t *testing.T) {
 	offset := int64(0)
 	for turn := range 20 {
 		store.reads = 0
-		chunks, err := v.Read(offset, committed.Limits{MaxBytes: 300, MinOne: true, Upto: v.HighWatermark})
+		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 300, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
 			t.Fatalf("offset %d: %d chunks, %v", offset, len(chunks), err)
 		}

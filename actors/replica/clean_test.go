@@ -14,15 +14,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/journal"
-	"github.com/troupe-mq/troupe/actors/remote"
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
-	"github.com/troupe-mq/troupe/raft/txn"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
@@ -45,7 +45,7 @@ type alone struct {
 	join      func(txn.Join, func(*protocol.Error))
 }
 
-func (n *alone) Write(w journal.Write) {
+func (n *alone) Write(w groupcommit.Write) {
 	if n.slow {
 		return
 	}
@@ -58,8 +58,8 @@ func (n *alone) Write(w journal.Write) {
 	}
 	w.Done()
 }
-func (n *alone) Send(metadata.NodeID, remote.Raft) bool { return true }
-func (*alone) Pull(metadata.NodeID, *raft.Pull)         {}
+func (n *alone) Send(metadata.NodeID, transport.Raft) bool { return true }
+func (*alone) Pull(metadata.NodeID, *raft.Pull)            {}
 
 func (*alone) Restored(storage.ShardID, storage.ReplicaID, uint64) {}
 
@@ -172,7 +172,7 @@ func (n *alone) read(from int64) []batch.Record {
 func (n *alone) readView(v *View, from int64) (all []batch.Record) {
 	n.t.Helper()
 	for offset := from; offset < v.HighWatermark; {
-		chunks, err := v.Read(offset, committed.Limits{MaxBytes: 300, MinOne: true, Upto: v.HighWatermark})
+		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 300, MinOne: true, Upto: v.HighWatermark})
 		if err != nil {
 			n.t.Fatalf("offset %d: %v", offset, err)
 		}
@@ -364,7 +364,7 @@ func TestAnOldViewReadsOn(t *testing.T) {
 	n := newAlone(t)
 	for i := range 50 {
 		// most do not fit into the tail
-		n.produce(batch.Record{Key: fmt.Append(nil, i%5), Value: make([]byte, committed.TailBytes/20)})
+		n.produce(batch.Record{Key: fmt.Append(nil, i%5), Value: make([]byte, logreader.TailBytes/20)})
 	}
 	old := n.ref.View()
 	n.clean(1)
@@ -372,7 +372,7 @@ func TestAnOldViewReadsOn(t *testing.T) {
 	if _, err := n.store.Entries(aloneReplica, first, first+1, 0); !errors.Is(err, storage.ErrOutOfRange) {
 		t.Fatalf("the store has not given the entries up: %v", err)
 	}
-	chunks, err := old.Read(0, committed.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: old.HighWatermark})
+	chunks, err := old.Read(0, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: old.HighWatermark})
 	if err != nil || len(chunks) == 0 {
 		t.Fatalf("%d chunks, %v", len(chunks), err)
 	}
@@ -401,7 +401,7 @@ func TestTrimmedByPolicy(t *testing.T) {
 		t.Fatalf("[%d, %d)", v.LogStart, v.HighWatermark)
 	}
 	var refused *protocol.Error
-	if _, err := v.Read(9, committed.Limits{MaxBytes: 1, Upto: 10}); !errors.As(err, &refused) || refused.Kafka != kerr.OffsetOutOfRange {
+	if _, err := v.Read(9, logreader.Limits{MaxBytes: 1, Upto: 10}); !errors.As(err, &refused) || refused.Kafka != kerr.OffsetOutOfRange {
 		t.Fatalf("a read below the start: %v", err)
 	}
 	n.ref.Send(&Keep{Epoch: v.Epoch - 1, Done: func(err *protocol.Error) { refused = err }})

@@ -1,13 +1,13 @@
 package replica
 
-import "github.com/troupe-mq/troupe/actors/stages"
+import "github.com/troupe-mq/troupe/actors/instrument/latency"
 
 // clock measures the stages of what a replica proposes while it leads. The actor owns it. Without
 // stages it does nothing.
 type clock struct {
-	stages    *stages.Clock
-	turn      stages.Moment // when the turn under way began
-	writes    []given       // that the journal has not reported, oldest first
+	stages    *latency.Clock
+	turn      latency.Moment // when the turn under way began
+	writes    []given        // that the journal has not reported, oldest first
 	meters    *Meters
 	proposals []proposal // that are not applied, oldest first
 }
@@ -16,18 +16,18 @@ type clock struct {
 type given struct {
 	last uint64 // the log's last entry then
 	kind writeKind
-	turn stages.Moment // when the turn began that gave it
+	turn latency.Moment // when the turn began that gave it
 }
 
 // proposal is what one turn proposed.
 type proposal struct {
-	last    uint64        // its last entry
-	turn    stages.Moment // when that turn began
-	durable stages.Moment // when this replica heard that it is durable here, 0 if not yet
+	last    uint64         // its last entry
+	turn    latency.Moment // when that turn began
+	durable latency.Moment // when this replica heard that it is durable here, 0 if not yet
 }
 
 // begin tells that a turn begins.
-func (c *clock) begin() { c.turn = stages.Now() }
+func (c *clock) begin() { c.turn = latency.Now() }
 
 // taken tells that the turn took a request.
 func (c *clock) taken(r *Records) {
@@ -47,7 +47,7 @@ func (c *clock) proposed(last uint64, data [][]byte) {
 		n += len(d)
 	}
 	c.stages.ProposalBytes.Record(int64(n))
-	c.stages.Stage.Record(c.turn.To(stages.Now()))
+	c.stages.Stage.Record(c.turn.To(latency.Now()))
 }
 
 // given tells that the journal was given a write, after which the log ends at last.
@@ -57,7 +57,7 @@ func (c *clock) given(last uint64, k writeKind) {
 
 // written tells that the oldest write is durable, and returns what it was and when the turn began
 // that gave it.
-func (c *clock) written() (writeKind, stages.Moment) {
+func (c *clock) written() (writeKind, latency.Moment) {
 	if len(c.writes) == 0 {
 		return plainWrite, 0
 	}
@@ -76,10 +76,10 @@ func (c *clock) applied(index uint64) {
 	for len(c.proposals) > 0 && c.proposals[0].last <= index {
 		if p := c.proposals[0]; c.stages != nil && p.durable != 0 {
 			c.stages.Replicate.Record(p.durable.To(c.turn))
-			c.stages.Apply.Record(c.turn.To(stages.Now()))
+			c.stages.Apply.Record(c.turn.To(latency.Now()))
 		}
 		if c.meters != nil {
-			c.meters.CommitLatency.Record(c.proposals[0].turn.To(stages.Now()))
+			c.meters.CommitLatency.Record(c.proposals[0].turn.To(latency.Now()))
 		}
 		c.proposals = c.proposals[1:]
 	}

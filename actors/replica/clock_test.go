@@ -3,15 +3,15 @@ package replica
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/stages"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
 )
 
 // turns is a clock with readings that a test can predict: each turn begins at the moment it is
 // told.
-func turns() (*clock, *stages.Clock, func(stages.Moment)) {
-	s := &stages.Clock{}
+func turns() (*clock, *latency.Clock, func(latency.Moment)) {
+	s := &latency.Clock{}
 	c := &clock{stages: s}
-	return c, s, func(at stages.Moment) { c.turn = at }
+	return c, s, func(at latency.Moment) { c.turn = at }
 }
 
 func TestClockFollowsProposals(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/storage"
@@ -158,7 +158,7 @@ func (h *history) check() {
 func (h *history) checkBelow(v *View, from int64) {
 	h.t.Helper()
 	upto := from + 1 + h.Int64N(v.HighWatermark-from)
-	chunks, err := v.Read(from, committed.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: upto})
+	chunks, err := v.Read(from, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: upto})
 	if err != nil || len(chunks) == 0 {
 		h.t.Fatalf("offset %d up to %d: %d chunks, %v", from, upto, len(chunks), err)
 	}

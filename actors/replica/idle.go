@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -51,7 +51,7 @@ type Said struct {
 // Hear takes a message that came for the replica if it is idle and this is only a beat; false if
 // the actor is to have it. The answer is to be sent, if it has a message. Of a beat that is not
 // decoded only that is known which is as expected to the last byte.
-func (r *Ref) Hear(m *remote.Raft) (answer Said, ok bool) {
+func (r *Ref) Hear(m *transport.Raft) (answer Said, ok bool) {
 	i := r.idle.Load()
 	if i == nil {
 		return answer, false
@@ -72,7 +72,7 @@ func (r *Ref) Hear(m *remote.Raft) (answer Said, ok bool) {
 }
 
 // is reports whether a message is what is heard at this beat.
-func (b *beat) is(m *remote.Raft) bool {
+func (b *beat) is(m *transport.Raft) bool {
 	if m.Message == nil {
 		return bytes.Equal(m.Wire, b.in)
 	}

@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-mq/troupe/actors/journal"
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -49,7 +49,7 @@ type sent struct {
 	m  *raftpb.Message
 }
 
-func (n *trioNode) Write(w journal.Write) {
+func (n *trioNode) Write(w groupcommit.Write) {
 	if err := n.store.Write([]storage.Append{w.Append}); err != nil {
 		n.trio.t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func (n *trioNode) Write(w journal.Write) {
 	}
 	w.Done()
 }
-func (n *trioNode) Send(to metadata.NodeID, m remote.Raft) bool {
+func (n *trioNode) Send(to metadata.NodeID, m transport.Raft) bool {
 	n.sent = append(n.sent, sent{to, m.Message})
 	return true
 }
@@ -137,7 +137,7 @@ func (w *trio) carry(from metadata.NodeID, s sent) {
 		return
 	}
 	n := w.nodes[s.to-1]
-	switch answer, ok := n.ref.Hear(&remote.Raft{Message: s.m}); {
+	switch answer, ok := n.ref.Hear(&transport.Raft{Message: s.m}); {
 	case !ok:
 		n.ref.Send(&Step{From: from, Message: s.m})
 	case answer.Message != nil:
@@ -582,7 +582,7 @@ func TestABeatIsKnownByItsBytes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			answer, ok := n.ref.Hear(&remote.Raft{Wire: in})
+			answer, ok := n.ref.Hear(&transport.Raft{Wire: in})
 			if !ok || (answer.Message == nil) != i.leads {
 				t.Errorf("node %d does not know %v, or answers it with %v", n.id, b.In, answer.Message)
 			}
@@ -594,7 +594,7 @@ func TestABeatIsKnownByItsBytes(t *testing.T) {
 			if in, err = proto.Marshal(another); err != nil {
 				t.Fatal(err)
 			}
-			if _, ok := n.ref.Hear(&remote.Raft{Wire: in}); ok {
+			if _, ok := n.ref.Hear(&transport.Raft{Wire: in}); ok {
 				t.Errorf("node %d takes %v for a beat", n.id, another)
 			}
 		}

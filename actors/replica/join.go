@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/raft/txn"
+	"github.com/troupe-mq/troupe/protocol/txn"
 )
 
 // joins are the producers whose first batch of a transaction waits until the coordinator has said

@@ -8,11 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft/partition"
-	"github.com/troupe-mq/troupe/raft/txn"
 )
 
 // transacted is a partition whose transactions a script coordinates.
@@ -304,11 +304,11 @@ func TestReadCommitted(t *testing.T) {
 	read := func(offset int64) (next int64, aborted []partition.Aborted) {
 		t.Helper()
 		v := n.ref.View()
-		chunks, aborted, err := v.ReadCommitted(offset, committed.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.LastStable})
+		chunks, aborted, err := v.ReadCommitted(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.LastStable})
 		if err != nil || len(chunks) == 0 {
 			t.Fatal(err, len(chunks))
 		}
-		return committed.Batches(chunks, func(batch.Batch) {}), aborted
+		return logreader.Batches(chunks, func(batch.Batch) {}), aborted
 	}
 	for range 2 {
 		if next, aborted := read(0); next != 5 || len(aborted) != 1 || aborted[0].ProducerID != 1 || aborted[0].First != 0 {
@@ -343,13 +343,13 @@ func TestReadCommittedWithoutMemory(t *testing.T) {
 		t.Fatalf("only %d transactions were aborted", len(all))
 	}
 	seen := func(v View, offset int64) (all []int64) {
-		chunks, aborted, err := v.ReadCommitted(offset, committed.Limits{MaxBytes: 300, MinOne: true, Upto: v.LastStable})
+		chunks, aborted, err := v.ReadCommitted(offset, logreader.Limits{MaxBytes: 300, MinOne: true, Upto: v.LastStable})
 		if err != nil {
 			t.Fatal(err)
 		}
 		slices.SortFunc(aborted, func(a, b partition.Aborted) int { return int(a.First - b.First) })
 		hidden := map[int64]bool{}
-		committed.Batches(chunks, func(b batch.Batch) {
+		logreader.Batches(chunks, func(b batch.Batch) {
 			for ; len(aborted) > 0 && aborted[0].First <= b.LastOffset(); aborted = aborted[1:] {
 				hidden[aborted[0].ProducerID] = true
 			}

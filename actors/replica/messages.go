@@ -3,8 +3,8 @@ package replica
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/actors/spans"
-	"github.com/troupe-mq/troupe/actors/stages"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -16,8 +16,8 @@ import (
 type Step struct {
 	From    metadata.NodeID // who sent it
 	Message *raftpb.Message
-	Marks   []spans.Mark  // of entries in it that are traced
-	Arrived stages.Moment // when it came, if it has marks
+	Marks   []tracing.Mark // of entries in it that are traced
+	Arrived latency.Moment // when it came, if it has marks
 }
 
 // Tick is that many steps of time; one value is shared by all.

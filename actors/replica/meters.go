@@ -3,23 +3,23 @@ package replica
 import (
 	"sync/atomic"
 
-	"github.com/troupe-mq/troupe/actors/stages"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
 )
 
 // Meters are the histograms that all replicas of a node share. Safe for any goroutine; the methods
 // of nil Meters do nothing.
 type Meters struct {
 	// ns from the turn that proposed until the turn that answers; one per proposal
-	CommitLatency stages.Histogram
-	CommitEntries stages.Histogram // entries that one turn found committed
+	CommitLatency latency.Histogram
+	CommitEntries latency.Histogram // entries that one turn found committed
 	// ns from standing for election until leading; one per election won
-	Election stages.Histogram
+	Election latency.Histogram
 	// bytes of entry data in one message to a follower that brings some
-	AppendBytes    stages.Histogram
-	SnapshotBytes  stages.Histogram // of a machine's state
-	SnapshotCreate stages.Histogram // ns from the turn that took a snapshot until it is durable
+	AppendBytes    latency.Histogram
+	SnapshotBytes  latency.Histogram // of a machine's state
+	SnapshotCreate latency.Histogram // ns from the turn that took a snapshot until it is durable
 	// ns from being offered a snapshot until it and its log are durable
-	SnapshotApply stages.Histogram
+	SnapshotApply latency.Histogram
 
 	// reads of committed records for consumers that found them in memory, or had to go to the store
 	TailReads, StoreReads atomic.Uint64

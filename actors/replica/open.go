@@ -3,12 +3,12 @@ package replica
 import (
 	"fmt"
 
-	"github.com/troupe-mq/troupe/actors/spans"
-	"github.com/troupe-mq/troupe/actors/stages"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
-	"github.com/troupe-mq/troupe/raft/txn"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -25,7 +25,7 @@ type Options struct {
 	Limits  raft.Limits
 	// the clock for LogAppendTime, in ms since the epoch; nil takes the process's
 	Now    func() int64
-	Stages *stages.Clock // where the time of proposals is counted; may be nil
+	Stages *latency.Clock // where the time of proposals is counted; may be nil
 	// whether the disk has room for records; nil: always. Safe for any goroutine
 	Room func() bool
 	// how many bytes of its newest records the replica keeps in memory; nil: 2 MiB. Safe for any
@@ -35,9 +35,9 @@ type Options struct {
 	// once, from any goroutine. nil: there are no transactions
 	Join func(txn.Join, func(*protocol.Error))
 
-	Producers *Producers    // shared by all replicas of the node; nil bounds nothing
-	Meters    *Meters       // shared by all replicas of the node; may be nil
-	Tracer    *spans.Tracer // nil while tracing is off
+	Producers *Producers      // shared by all replicas of the node; nil bounds nothing
+	Meters    *Meters         // shared by all replicas of the node; may be nil
+	Tracer    *tracing.Tracer // nil while tracing is off
 }
 
 // Spawner starts an actor and returns where to send to it.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupe-mq/troupe/actors/access"
-	"github.com/troupe-mq/troupe/actors/lobby"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/partition"
 )
@@ -39,15 +39,15 @@ const (
 
 // owner is a user from wherever it comes, or the network of one who has said no name.
 type owner struct {
-	who  access.Principal
+	who  authz.Principal
 	from netip.Prefix
 }
 
-func ownerOf(c access.Client) owner {
-	if c.Principal != access.Anonymous {
+func ownerOf(c authz.Client) owner {
+	if c.Principal != authz.Anonymous {
 		return owner{who: c.Principal}
 	}
-	return owner{c.Principal, lobby.Network(c.Host)}
+	return owner{c.Principal, preauth.Network(c.Host)}
 }
 
 // NewProducers makes a count of at most so many.
@@ -113,8 +113,8 @@ func (s *share) others(held, limit int, now int64) int {
 
 // greedy reports whether a client has brought an eighth of all that there is room for. The node
 // itself, which is the zero client, never has.
-func (p *Producers) greedy(c access.Client, now int64) bool {
-	if p == nil || c == (access.Client{}) {
+func (p *Producers) greedy(c authz.Client, now int64) bool {
+	if p == nil || c == (authz.Client{}) {
 		return false
 	}
 	p.mu.Lock()
@@ -123,8 +123,8 @@ func (p *Producers) greedy(c access.Client, now int64) bool {
 }
 
 // bring counts a new producer.
-func (p *Producers) bring(c access.Client, now int64) {
-	if p == nil || c == (access.Client{}) {
+func (p *Producers) bring(c authz.Client, now int64) {
+	if p == nil || c == (authz.Client{}) {
 		return
 	}
 	p.mu.Lock()
@@ -134,7 +134,7 @@ func (p *Producers) bring(c access.Client, now int64) {
 
 // known returns as whom a client counts, and halves what was brought if it is time. The caller
 // holds mu.
-func (p *Producers) known(c access.Client, now int64) owner {
+func (p *Producers) known(c authz.Client, now int64) owner {
 	if passed := now - p.halved; passed <= -halveAfter || passed >= halveAfter {
 		p.halved = now
 		for o, n := range p.brought {

@@ -7,17 +7,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/access"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
 // idempotent has a new producer write one record, and returns what it was told.
 func (n *alone) idempotent(id int64, sequence int32) (got Appended) {
 	n.t.Helper()
-	return n.idempotentFrom(access.Client{}, id, sequence)
+	return n.idempotentFrom(authz.Client{}, id, sequence)
 }
 
-func (n *alone) idempotentFrom(from access.Client, id int64, sequence int32) (got Appended) {
+func (n *alone) idempotentFrom(from authz.Client, id int64, sequence int32) (got Appended) {
 	n.t.Helper()
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(id, 0, sequence)
@@ -137,8 +137,8 @@ func TestWhatIsRefusedIsNotWaitedForForEver(t *testing.T) {
 // in the partition or in others of the node.
 func TestNobodyBringsAllProducers(t *testing.T) {
 	shared := NewProducers(1000)
-	user := func(name string) access.Client {
-		return access.Client{Principal: access.Principal{Type: "User", Name: name}}
+	user := func(name string) authz.Client {
+		return authz.Client{Principal: authz.Principal{Type: "User", Name: name}}
 	}
 	next := int64(0)
 	bring := func(n *alone, from string) (taken int) {
@@ -168,8 +168,8 @@ func TestNobodyBringsAllProducers(t *testing.T) {
 // apart is bounded.
 func TestWhoBringsProducersIsForgotten(t *testing.T) {
 	p := NewProducers(80)
-	from := func(i int) access.Client {
-		return access.Client{Principal: access.Anonymous, Host: netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})}
+	from := func(i int) authz.Client {
+		return authz.Client{Principal: authz.Anonymous, Host: netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})}
 	}
 	for range 10 {
 		p.bring(from(0), 0)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -18,7 +18,7 @@ type records struct {
 	machine *partition.Partition
 	store   storage.Store
 	replica storage.ReplicaID
-	tail    committed.Tail
+	tail    logreader.Tail
 	last    uint64 // last applied entry
 	largest int64  // largest timestamp of the log
 	now     func() int64
@@ -54,7 +54,7 @@ type trimming struct {
 }
 
 func (c *records) opened(applied uint64) {
-	c.last, c.largest, c.tail = applied, c.machine.MaxTimestamp(), committed.Tail{Limit: c.tail.Limit}
+	c.last, c.largest, c.tail = applied, c.machine.MaxTimestamp(), logreader.Tail{Limit: c.tail.Limit}
 }
 
 func (c *records) lead(term uint64) {
@@ -265,7 +265,7 @@ func (c *records) view(v *View, first uint64) {
 	v.HighWatermark = c.machine.HighWatermark()
 	v.logEnd = c.machine.End()
 	v.LastStable = c.machine.LastStable()
-	v.ReadFrom(committed.Source{
+	v.ReadFrom(logreader.Source{
 		Store: c.store, Replica: c.replica, First: max(first, c.machine.Reclaimable()+1), Applied: c.last, Records: c.machine.LastRecords(),
 		Cleaned: c.machine.Cleaned(), Runs: c.machine.Runs(), Aborted: c.machine.Aborted(), AbortedFrom: c.machine.AbortedFrom(),
 		Epochs: c.machine.Epochs(), Largest: c.largest, Written: c.machine.Written(), Counter: c.clock.meters,
@@ -284,7 +284,7 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 	var ref *Ref // whoever waits for a coordinator's answer has come by it
 	ref, err := open(o, machine, &records{
 		machine: machine, store: o.Store, replica: o.Replica, largest: -1,
-		now: o.Now, clock: k, room: o.Room, traces: t, tail: committed.Tail{Limit: o.Tail}, producers: o.Producers,
+		now: o.Now, clock: k, room: o.Room, traces: t, tail: logreader.Tail{Limit: o.Tail}, producers: o.Producers,
 		joins: joins{ask: o.Join, tell: func(m any) { ref.send(m) }},
 	}, k, t, false, spawn)
 	return ref, err

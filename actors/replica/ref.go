@@ -3,12 +3,12 @@ package replica
 import (
 	"sync/atomic"
 
-	"github.com/troupe-mq/troupe/actors/access"
-	"github.com/troupe-mq/troupe/actors/spans"
-	"github.com/troupe-mq/troupe/actors/stages"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft/partition"
-	"github.com/troupe-mq/troupe/raft/txn"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -42,15 +42,15 @@ type Records struct {
 	// the first one is appended. Coordinators leave it out of what they append themselves.
 	Transaction *txn.Join
 	// From is who brings the records; the zero value is the node itself.
-	From access.Client
+	From authz.Client
 	// Done is called exactly once, on the actor's turn when all is committed or known to fail. It must
 	// not block.
 	Done func(Appended)
 
 	// Trace is set for a batch that is traced.
-	Trace *spans.Traced
+	Trace *tracing.Traced
 
-	sent stages.Moment
+	sent latency.Moment
 }
 
 // Trim asks the leader to move the log's start to Offset (DeleteRecords, retention). -1 is the high
@@ -104,7 +104,7 @@ func (r *Ref) Bytes() int64 { return r.bytes.Load() }
 
 // Append sends records to the actor. It never blocks.
 func (r *Ref) Append(p *Records) {
-	p.sent = stages.Now()
+	p.sent = latency.Now()
 	r.send(p)
 }
 

@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/storage"
@@ -45,7 +45,7 @@ func TestTheLatestRecordBeforeAMarkerIsFoundAtOnce(t *testing.T) {
 	if v.LastStable != 41 {
 		t.Fatalf("the transaction is open at %d", v.LastStable)
 	}
-	var at committed.TimestampOffset
+	var at logreader.TimestampOffset
 	if got := taken(func() { at, _, _ = v.MaxTimestamp(nil) }); got > 4<<20 || at.Offset != 39 {
 		t.Errorf("found %+v with %d KiB", at, got>>10)
 	}
@@ -67,9 +67,9 @@ func TestASearchEndsWithItsClient(t *testing.T) {
 		t.Errorf("the latest that is left: %+v, %v, %v", at, found, err)
 	}
 	close(gone)
-	for name, search := range map[string]func() (committed.TimestampOffset, bool, error){
-		"latest": func() (committed.TimestampOffset, bool, error) { return v.MaxTimestamp(gone) },
-		"since":  func() (committed.TimestampOffset, bool, error) { return v.OffsetForTime(9000, gone) },
+	for name, search := range map[string]func() (logreader.TimestampOffset, bool, error){
+		"latest": func() (logreader.TimestampOffset, bool, error) { return v.MaxTimestamp(gone) },
+		"since":  func() (logreader.TimestampOffset, bool, error) { return v.OffsetForTime(9000, gone) },
 	} {
 		if got := taken(func() { search() }); got > 8<<20 {
 			t.Errorf("%s: a search that nobody waits for took %d KiB", name, got>>10)

@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/actors/stages"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -60,19 +60,19 @@ type gauge struct {
 	ages    ages
 	start   uint64
 	conf    *raftpb.ConfState
-	stood   stages.Moment // when it stood for election, 0 while it does not
+	stood   latency.Moment // when it stood for election, 0 while it does not
 	votes   int
 	votesIn uint64 // the term of those votes
 	// index of a snapshot that a leader sent and that is not in force yet, 0 if there is none
 	offered  uint64
-	offer    stages.Moment // when it came
+	offer    latency.Moment // when it came
 	snapshot uint64
 	bytes    int
 	asked    []*Observe
 }
 
 // stepped counts a message of another replica.
-func (g *gauge) stepped(m *raftpb.Message, applied uint64, turn stages.Moment) {
+func (g *gauge) stepped(m *raftpb.Message, applied uint64, turn latency.Moment) {
 	switch m.GetType() {
 	case raftpb.MsgApp:
 		g.counts.AppendsReceived++
@@ -150,7 +150,7 @@ const (
 )
 
 // durable tells how long a write took that was given in a turn that began then.
-func (g *gauge) durable(k writeKind, given, now stages.Moment) {
+func (g *gauge) durable(k writeKind, given, now latency.Moment) {
 	if g.meters == nil {
 		return
 	}
@@ -178,7 +178,7 @@ func (g *gauge) applied(n int, conf *raftpb.ConfState) {
 }
 
 // turned counts elections.
-func (g *gauge) turned(before, after raft.Status, turn stages.Moment) {
+func (g *gauge) turned(before, after raft.Status, turn latency.Moment) {
 	switch {
 	case after.Role == raft.Leader && before.Role != raft.Leader:
 		g.counts.Won++
@@ -187,7 +187,7 @@ func (g *gauge) turned(before, after raft.Status, turn stages.Moment) {
 			g.stood = turn // it had the only vote
 		}
 		if g.meters != nil {
-			g.meters.Election.Record(g.stood.To(stages.Now()))
+			g.meters.Election.Record(g.stood.To(latency.Now()))
 		}
 		g.stood = 0
 		g.ages.begin(turn)
@@ -225,7 +225,7 @@ func (a *Actor) stands() Standing {
 		f := FollowerStanding{Replica: p.Replica, Node: a.nodeOf(p.Replica), Learner: p.Learner, InReach: p.InReach}
 		if p.Match < a.status.Last {
 			f.Lag = a.status.Last - p.Match
-			f.Behind = time.Duration(g.ages.of(p.Match + 1).To(stages.Now()))
+			f.Behind = time.Duration(g.ages.of(p.Match + 1).To(latency.Now()))
 		}
 		s.Followers = append(s.Followers, f)
 	}
@@ -253,7 +253,7 @@ type ages struct {
 
 type age struct {
 	index uint64
-	at    stages.Moment
+	at    latency.Moment
 }
 
 const (
@@ -262,12 +262,12 @@ const (
 )
 
 // begin begins a leadership: what is in the log already counts from now on.
-func (g *ages) begin(now stages.Moment) {
+func (g *ages) begin(now latency.Moment) {
 	*g = ages{samples: append(g.samples[:0], age{0, now}), distance: agesDistance}
 }
 
 // note tells that entries from an index on are in the log since now.
-func (g *ages) note(first uint64, now stages.Moment) {
+func (g *ages) note(first uint64, now latency.Moment) {
 	n := len(g.samples)
 	if n == 0 || g.samples[n-1].at.To(now) < g.distance {
 		return
@@ -283,9 +283,9 @@ func (g *ages) note(first uint64, now stages.Moment) {
 }
 
 // of tells since when an entry is in the log: never later than it is.
-func (g *ages) of(index uint64) stages.Moment {
+func (g *ages) of(index uint64) latency.Moment {
 	if len(g.samples) == 0 {
-		return stages.Now()
+		return latency.Now()
 	}
 	n := len(g.samples)
 	for n > 1 && g.samples[n-1].index > index {

@@ -3,14 +3,14 @@ package replica
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
 // TestATailKeepsItsLimit: what is kept in memory stays bounded when a snapshot replaces the log.
 func TestATailKeepsItsLimit(t *testing.T) {
-	c := &records{machine: partition.New(partition.Limits{}), tail: committed.Tail{Limit: func() int { return 10 }}}
+	c := &records{machine: partition.New(partition.Limits{}), tail: logreader.Tail{Limit: func() int { return 10 }}}
 	if c.opened(40); c.tail.Limit == nil || c.tail.Limit() != 10 {
 		t.Error("the limit is forgotten")
 	}
@@ -20,7 +20,7 @@ func TestATailKeepsItsLimit(t *testing.T) {
 // observers are not; what is in memory is told.
 func TestReadsAreCounted(t *testing.T) {
 	n := newAlone(t)
-	const size = committed.TailBytes / 4
+	const size = logreader.TailBytes / 4
 	for range 12 {
 		n.produce(batch.Record{Value: make([]byte, size)})
 	}
@@ -33,7 +33,7 @@ func TestReadsAreCounted(t *testing.T) {
 	}
 	read := func(offset int64) {
 		t.Helper()
-		if chunks, err := v.Read(offset, committed.Limits{MaxBytes: 1, MinOne: true, Upto: v.HighWatermark}); err != nil || len(chunks) != 1 {
+		if chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1, MinOne: true, Upto: v.HighWatermark}); err != nil || len(chunks) != 1 {
 			t.Fatal(len(chunks), err)
 		}
 	}
@@ -47,7 +47,7 @@ func TestReadsAreCounted(t *testing.T) {
 	counted("an observer", 1, 1)
 	var s Standing
 	n.ref.Send(&Observe{Done: func(at Standing) { s = at }})
-	if s.TailBytes < size || s.TailBytes > committed.TailBytes {
-		t.Errorf("%d bytes are kept in memory of %d, want a record at least and %d at most", s.TailBytes, s.LogBytes, committed.TailBytes)
+	if s.TailBytes < size || s.TailBytes > logreader.TailBytes {
+		t.Errorf("%d bytes are kept in memory of %d, want a record at least and %d at most", s.TailBytes, s.LogBytes, logreader.TailBytes)
 	}
 }

@@ -3,10 +3,10 @@ package replica
 import (
 	"slices"
 
-	"github.com/troupe-mq/troupe/actors/journal"
-	"github.com/troupe-mq/troupe/actors/remote"
-	"github.com/troupe-mq/troupe/actors/spans"
-	"github.com/troupe-mq/troupe/actors/stages"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -23,31 +23,31 @@ import (
 //	        │        └ replicate ─ receive, append, sync on each follower: arrived → durable there
 //	        └ apply                                      on followers below commit
 type traces struct {
-	tracer  *spans.Tracer // nil while tracing is off
+	tracer  *tracing.Tracer // nil while tracing is off
 	shard   storage.ShardID
 	replica storage.ReplicaID
 	staged  []staging // in this turn
 	marks   []mark    // of entries in the log and not applied, in order of index
 	// the newest traced records that are committed, for the fetches that hand them out
-	done []spans.Handed
+	done []tracing.Handed
 }
 
 // staging is a traced batch that is staged.
 type staging struct {
-	traced     *spans.Traced
+	traced     *tracing.Traced
 	base, next int64
 }
 
 // mark is an entry that a traced batch is in.
 type mark struct {
-	staging                // traced is nil on a follower
-	index    uint64        // of the entry
-	term     uint64        // in which it was learned of
-	own      spans.Context // of commit on the leader, of replicate on a follower
-	parent   spans.SpanID  // of that span
-	arrived  stages.Moment // on a follower: the message that brought the entry
-	handed   stages.Moment // to the journal, on the leader to the links too
-	times    *journal.Timing
+	staging                  // traced is nil on a follower
+	index    uint64          // of the entry
+	term     uint64          // in which it was learned of
+	own      tracing.Context // of commit on the leader, of replicate on a follower
+	parent   tracing.SpanID  // of that span
+	arrived  latency.Moment  // on a follower: the message that brought the entry
+	handed   latency.Moment  // to the journal, on the leader to the links too
+	times    *groupcommit.Timing
 	recorded bool // that it is durable
 }
 
@@ -62,8 +62,8 @@ func newTraces(o Options) *traces {
 	return &traces{tracer: o.Tracer, shard: o.Shard, replica: o.Replica}
 }
 
-func (t *traces) place(m *mark) spans.Place {
-	p := spans.Place{Partition: -1, Offset: m.base}
+func (t *traces) place(m *mark) tracing.Place {
+	p := tracing.Place{Partition: -1, Offset: m.base}
 	if m.traced != nil {
 		p = m.traced.Place()
 	}
@@ -71,17 +71,17 @@ func (t *traces) place(m *mark) spans.Place {
 	return p
 }
 
-func (t *traces) record(m *mark, c spans.Context, parent spans.SpanID, name string, begin, end stages.Moment) {
-	t.tracer.Record(spans.Span{Context: c, Parent: parent, Name: name, Begin: begin, End: end, Place: t.place(m)})
+func (t *traces) record(m *mark, c tracing.Context, parent tracing.SpanID, name string, begin, end latency.Moment) {
+	t.tracer.Record(tracing.Span{Context: c, Parent: parent, Name: name, Begin: begin, End: end, Place: t.place(m)})
 }
 
 // child records a span below a mark's own.
-func (t *traces) child(m *mark, name string, begin, end stages.Moment) {
-	t.record(m, spans.Context{Trace: m.own.Trace, Span: spans.NewSpanID()}, m.own.Span, name, begin, end)
+func (t *traces) child(m *mark, name string, begin, end latency.Moment) {
+	t.record(m, tracing.Context{Trace: m.own.Trace, Span: tracing.NewSpanID()}, m.own.Span, name, begin, end)
 }
 
 // stage takes a request that was staged.
-func (t *traces) stage(r *Records, base, next int64, turn stages.Moment) {
+func (t *traces) stage(r *Records, base, next int64, turn latency.Moment) {
 	if r.Trace == nil || t.tracer == nil {
 		return
 	}
@@ -105,7 +105,7 @@ func (t *traces) proposed(first, term uint64, data [][]byte) {
 				at = i
 			}
 		}
-		own := spans.Context{Trace: s.traced.Trace, Span: spans.NewSpanID()}
+		own := tracing.Context{Trace: s.traced.Trace, Span: tracing.NewSpanID()}
 		t.marks = append(t.marks, mark{staging: s, index: first + uint64(at), term: term, own: own, parent: s.traced.Span})
 	}
 }
@@ -115,7 +115,7 @@ func (t *traces) handedOver() {
 	if len(t.staged) == 0 {
 		return
 	}
-	now := stages.Now()
+	now := latency.Now()
 	for i := len(t.marks) - len(t.staged); i < len(t.marks); i++ {
 		if i < 0 || t.marks[i].traced == nil {
 			continue
@@ -132,15 +132,15 @@ func (t *traces) handedOver() {
 func (t *traces) forget() { t.marks, t.staged = nil, nil }
 
 // of returns what travels beside a message: the marks of its entries.
-func (t *traces) of(m *raftpb.Message) []spans.Mark {
+func (t *traces) of(m *raftpb.Message) []tracing.Mark {
 	if len(t.marks) == 0 || len(m.Entries) == 0 || m.GetType() != raftpb.MsgApp {
 		return nil
 	}
-	var all []spans.Mark
+	var all []tracing.Mark
 	first, last := m.Entries[0].GetIndex(), m.Entries[len(m.Entries)-1].GetIndex()
 	for _, k := range t.marks {
 		if k.traced != nil && k.index >= first && k.index <= last {
-			all = append(all, spans.Mark{Index: k.index, Context: k.own})
+			all = append(all, tracing.Mark{Index: k.index, Context: k.own})
 		}
 	}
 	return all
@@ -157,7 +157,7 @@ func (t *traces) follow(s *Step) {
 		if known || len(t.marks) >= marksKept {
 			continue
 		}
-		own := spans.Context{Trace: k.Trace, Span: spans.NewSpanID()}
+		own := tracing.Context{Trace: k.Trace, Span: tracing.NewSpanID()}
 		m := mark{index: k.Index, term: s.Message.GetTerm(), own: own, parent: k.Span, arrived: s.Arrived}
 		at, _ := slices.BinarySearchFunc(t.marks, k.Index, func(m mark, index uint64) int { return int(int64(m.index - index)) })
 		t.marks = slices.Insert(t.marks, at, m)
@@ -165,11 +165,11 @@ func (t *traces) follow(s *Step) {
 }
 
 // times returns where the journal is to say how a write went, nil if nothing in it is traced.
-func (t *traces) times(w *storage.Append) *journal.Timing {
+func (t *traces) times(w *storage.Append) *groupcommit.Timing {
 	if len(t.marks) == 0 || len(w.Entries) == 0 {
 		return nil
 	}
-	var times *journal.Timing
+	var times *groupcommit.Timing
 	first, last := w.Entries[0].GetIndex(), w.Entries[len(w.Entries)-1].GetIndex()
 	for i := range t.marks {
 		m := &t.marks[i]
@@ -177,9 +177,9 @@ func (t *traces) times(w *storage.Append) *journal.Timing {
 			continue
 		}
 		if times == nil {
-			times = &journal.Timing{}
+			times = &groupcommit.Timing{}
 		}
-		m.times, m.handed = times, stages.Now()
+		m.times, m.handed = times, latency.Now()
 		if m.traced == nil {
 			if h, ok, err := partition.ParseHeader(w.Entries[m.index-first].Data); ok && err == nil {
 				m.base = h.BaseOffset
@@ -211,18 +211,18 @@ func (t *traces) written() {
 }
 
 // applied records what is committed and applied, up to an entry, by a turn.
-func (t *traces) applied(index uint64, turn stages.Moment) {
+func (t *traces) applied(index uint64, turn latency.Moment) {
 	n := 0
 	for ; n < len(t.marks) && t.marks[n].index <= index; n++ {
 		m := &t.marks[n]
-		now := stages.Now()
+		now := latency.Now()
 		if m.traced == nil {
-			t.record(m, spans.Context{Trace: m.own.Trace, Span: spans.NewSpanID()}, m.parent, "apply", turn, now)
+			t.record(m, tracing.Context{Trace: m.own.Trace, Span: tracing.NewSpanID()}, m.parent, "apply", turn, now)
 			continue
 		}
 		m.traced.NextAs(m.own, "commit", turn)
 		m.traced.Next("apply", now)
-		t.hand(spans.Handed{Base: m.base, Next: m.next, Context: m.traced.Context})
+		t.hand(tracing.Handed{Base: m.base, Next: m.next, Context: m.traced.Context})
 	}
 	if n > 0 {
 		t.marks = slices.Delete(t.marks, 0, n)
@@ -230,7 +230,7 @@ func (t *traces) applied(index uint64, turn stages.Moment) {
 }
 
 // hand remembers traced records. What views show is never changed in place.
-func (t *traces) hand(h spans.Handed) {
+func (t *traces) hand(h tracing.Handed) {
 	from := max(len(t.done)+1-handedKept, 0)
 	t.done = append(slices.Clone(t.done[from:]), h)
 }
@@ -239,8 +239,8 @@ func (t *traces) hand(h spans.Handed) {
 func (v *View) Traces() bool { return len(v.traced) > 0 }
 
 // Traced returns which records in [from, to) are traced, of those that were committed here last.
-func (v *View) Traced(from, to int64) []spans.Handed {
-	var all []spans.Handed
+func (v *View) Traced(from, to int64) []tracing.Handed {
+	var all []tracing.Handed
 	for _, h := range v.traced {
 		if h.Base < to && h.Next > from {
 			all = append(all, h)
@@ -250,7 +250,7 @@ func (v *View) Traced(from, to int64) []spans.Handed {
 }
 
 // StepOf is the message that brings what came over a link from a node.
-func StepOf(from metadata.NodeID, m remote.Raft) *Step {
+func StepOf(from metadata.NodeID, m transport.Raft) *Step {
 	return &Step{From: from, Message: m.Message, Marks: m.Marks, Arrived: m.Arrived}
 }
 

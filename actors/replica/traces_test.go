@@ -8,10 +8,10 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/actors/journal"
-	"github.com/troupe-mq/troupe/actors/remote"
-	"github.com/troupe-mq/troupe/actors/spans"
-	"github.com/troupe-mq/troupe/actors/stages"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -20,12 +20,12 @@ import (
 )
 
 // recorded is a tracer that keeps what is recorded.
-func recorded() (*spans.Tracer, func() []spans.Span) {
-	var all []spans.Span
-	return spans.NewTracer(1, func(s spans.Span) { all = append(all, s) }), func() []spans.Span { return all }
+func recorded() (*tracing.Tracer, func() []tracing.Span) {
+	var all []tracing.Span
+	return tracing.NewTracer(1, func(s tracing.Span) { all = append(all, s) }), func() []tracing.Span { return all }
 }
 
-func names(all []spans.Span) (names []string) {
+func names(all []tracing.Span) (names []string) {
 	for _, s := range all {
 		names = append(names, s.Name)
 	}
@@ -50,8 +50,8 @@ func appendOf(index uint64, data []byte) *storage.Append {
 func TestATracedBatchOnItsWay(t *testing.T) {
 	tracer, seen := recorded()
 	leader, follower := &traces{tracer: tracer, shard: 7, replica: 1}, &traces{tracer: tracer, shard: 7, replica: 2}
-	root := spans.Context{Trace: spans.TraceID{1}, Span: spans.SpanID{9}}
-	request := &Records{Trace: &spans.Traced{Context: root, Name: "produce", Tracer: tracer}, sent: 1}
+	root := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}
+	request := &Records{Trace: &tracing.Traced{Context: root, Name: "produce", Tracer: tracer}, sent: 1}
 	data := stagedEntry(t)
 
 	leader.stage(request, 0, 1, 2)
@@ -63,12 +63,12 @@ func TestATracedBatchOnItsWay(t *testing.T) {
 	}
 	here := leader.times(appendOf(11, data[0]))
 	leader.handedOver()
-	step := StepOf(2, remote.Raft{Message: message, Marks: marks, Arrived: 20})
+	step := StepOf(2, transport.Raft{Message: message, Marks: marks, Arrived: 20})
 	follower.follow(step)
 	follower.follow(step) // raft repeats
 	there := follower.times(appendOf(11, data[0]))
-	here.Set(journal.Times{Begin: 30, Durable: 40})
-	there.Set(journal.Times{Begin: 31, Durable: 41})
+	here.Set(groupcommit.Times{Begin: 30, Durable: 40})
+	there.Set(groupcommit.Times{Begin: 31, Durable: 41})
 	leader.written()
 	follower.written()
 	leader.applied(11, 50)
@@ -78,7 +78,7 @@ func TestATracedBatchOnItsWay(t *testing.T) {
 	if got := names(seen()); !slices.Equal(got, want) {
 		t.Fatalf("recorded %v, want %v", got, want)
 	}
-	by := map[spans.SpanID]spans.Span{}
+	by := map[tracing.SpanID]tracing.Span{}
 	for _, s := range seen() {
 		by[s.Span] = s
 		if s.Trace != root.Trace || s.Place.Index != 11 && s.Name != "queue" || s.Place.Offset != 0 {
@@ -107,7 +107,7 @@ func TestATracedBatchOnItsWay(t *testing.T) {
 func TestTracesEndWithTheLeadership(t *testing.T) {
 	tracer, seen := recorded()
 	tr := &traces{tracer: tracer}
-	tr.stage(&Records{Trace: &spans.Traced{Context: spans.Context{Trace: spans.TraceID{1}}, Tracer: tracer}}, 0, 1, 2)
+	tr.stage(&Records{Trace: &tracing.Traced{Context: tracing.Context{Trace: tracing.TraceID{1}}, Tracer: tracer}}, 0, 1, 2)
 	tr.proposed(11, 5, stagedEntry(t))
 	tr.turned(raft.Status{Role: raft.Leader, Term: 5}, raft.Status{Role: raft.Follower, Term: 6})
 	tr.applied(11, 50)
@@ -120,7 +120,7 @@ func TestHandedOutIsBounded(t *testing.T) {
 	tr := &traces{}
 	for i := range int64(3 * handedKept) {
 		before := tr.done
-		tr.hand(spans.Handed{Base: i, Next: i + 1})
+		tr.hand(tracing.Handed{Base: i, Next: i + 1})
 		if len(before) > 0 && before[len(before)-1].Base != i-1 {
 			t.Fatal("a list that a view may show was changed")
 		}
@@ -132,8 +132,8 @@ func TestHandedOutIsBounded(t *testing.T) {
 
 func TestWithoutATracerNothingIsFollowed(t *testing.T) {
 	tr := newTraces(Options{})
-	tr.stage(&Records{}, 0, 1, stages.Now())
-	tr.follow(&Step{Message: &raftpb.Message{}, Marks: []spans.Mark{{Index: 1}}})
+	tr.stage(&Records{}, 0, 1, latency.Now())
+	tr.follow(&Step{Message: &raftpb.Message{}, Marks: []tracing.Mark{{Index: 1}}})
 	if tr.times(appendOf(1, nil)) != nil || len(tr.marks) != 0 {
 		t.Error("something is followed")
 	}
@@ -147,14 +147,14 @@ func TestTheJournalWritesWhileAReplicaLooks(t *testing.T) {
 	follower := &traces{tracer: tracer, shard: 7, replica: 2}
 	data := stagedEntry(t)
 	message := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Term: new(uint64(5)), Entries: appendOf(11, data[0]).Entries}
-	follower.follow(StepOf(2, remote.Raft{Message: message, Marks: []spans.Mark{{Index: 11, Context: spans.Context{Trace: spans.TraceID{1}, Span: spans.SpanID{9}}}}, Arrived: 20}))
-	j := journal.New(memory.New(), journal.Options{Fatal: func(err error) { t.Error(err) }})
+	follower.follow(StepOf(2, transport.Raft{Message: message, Marks: []tracing.Mark{{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}}}, Arrived: 20}))
+	j := groupcommit.New(memory.New(), groupcommit.Options{Fatal: func(err error) { t.Error(err) }})
 	defer j.Close()
 	at := storage.Position{Index: 10, Term: 5}
 	a := appendOf(11, data[0])
 	a.State = storage.State{Shard: 7, Replica: 2, Start: at, Last: storage.Position{Index: 11, Term: 5}}
 	a.Entries[0].Term = new(uint64(5))
-	j.Writes([]journal.Write{{Append: *a, Times: follower.times(a)}})
+	j.Writes([]groupcommit.Write{{Append: *a, Times: follower.times(a)}})
 	for deadline := time.Now().Add(time.Minute); len(seen()) == 0 && time.Now().Before(deadline); {
 		follower.written()
 	}
@@ -167,20 +167,20 @@ func TestTheJournalWritesWhileAReplicaLooks(t *testing.T) {
 // with its batch. The race detector sees what is wrong; the way is recorded to its end.
 func TestARequestIsAnsweredBeforeItsBatchIsCommitted(t *testing.T) {
 	var mu sync.Mutex
-	var all []spans.Span
-	tracer := spans.NewTracer(1, func(s spans.Span) { mu.Lock(); defer mu.Unlock(); all = append(all, s) })
-	traced := &spans.Traced{Context: spans.Context{Trace: spans.TraceID{1}, Span: spans.SpanID{9}}, Name: "produce", Tracer: tracer}
+	var all []tracing.Span
+	tracer := tracing.NewTracer(1, func(s tracing.Span) { mu.Lock(); defer mu.Unlock(); all = append(all, s) })
+	traced := &tracing.Traced{Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}, Name: "produce", Tracer: tracer}
 	leader, data := &traces{tracer: tracer, shard: 7, replica: 1}, stagedEntry(t)
 	var answered sync.WaitGroup
 	answered.Go(func() { traced.End(1000, "REQUEST_TIMED_OUT") })
 	leader.stage(&Records{Trace: traced}, 0, 1, 2)
 	leader.proposed(11, 5, data)
 	leader.handedOver()
-	proposed := stages.Now()
+	proposed := latency.Now()
 	answered.Wait()
 	leader.applied(11, proposed+1)
 	for _, want := range []string{"answer", "produce", "commit"} {
-		at := slices.IndexFunc(all, func(s spans.Span) bool { return s.Name == want })
+		at := slices.IndexFunc(all, func(s tracing.Span) bool { return s.Name == want })
 		if at < 0 || want == "commit" && (all[at].Begin < 2 || all[at].Begin > proposed) {
 			t.Errorf("%s is missing, or begins with the answer: %+v", want, all)
 		}

@@ -3,9 +3,9 @@ package replica
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/blocks"
-	"github.com/troupe-mq/troupe/actors/ledger"
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/internal/bufpool"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -46,14 +46,14 @@ func TestWhatIsNotReturnedTakesNoMemory(t *testing.T) {
 	for _, c := range []struct{ room, least, blocks int }{
 		{1 << 20, 1 << 19, 2}, {16 << 20, records * size, 4}, {size / 2, 0, 0},
 	} {
-		l := &ledger.Ledger{}
-		memory := blocks.Blocks{Ledger: l}
-		chunks, err := v.Read(0, committed.Limits{MaxBytes: c.room, Upto: v.HighWatermark, Blocks: &memory})
+		l := &inflight.Ledger{}
+		memory := bufpool.Blocks{Ledger: l}
+		chunks, err := v.Read(0, logreader.Limits{MaxBytes: c.room, Upto: v.HighWatermark, Blocks: &memory})
 		got := 0
 		for _, chunk := range chunks {
 			got += len(chunk)
 		}
-		if err != nil || got < c.least || committed.Batches(chunks, func(batch.Batch) {}) != int64(len(chunks)) {
+		if err != nil || got < c.least || logreader.Batches(chunks, func(batch.Batch) {}) != int64(len(chunks)) {
 			t.Fatalf("%d bytes in %d chunks, %v; there is room for %d", got, len(chunks), err, c.room)
 		}
 		if used := l.Read()["buffers"]; used > int64(c.blocks) {

@@ -6,8 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/actors/replica/committed"
-	"github.com/troupe-mq/troupe/actors/spans"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -39,11 +39,11 @@ type View struct {
 	// they vote or not.
 	Readers []storage.ReplicaID
 
-	committed.Log // what is committed
+	logreader.Log // what is committed
 
-	logEnd int64          // see LogEnd; does not make a view another one
-	traced []spans.Handed // the newest traced records that this leader committed
-	views  *views         // where later views of the replica are
+	logEnd int64            // see LogEnd; does not make a view another one
+	traced []tracing.Handed // the newest traced records that this leader committed
+	views  *views           // where later views of the replica are
 }
 
 // LogEnd is, on the leader, the first offset after its log, what is not committed included: at
@@ -71,7 +71,7 @@ func (v *View) EpochEnd(epoch int32) (int32, int64) {
 type views struct {
 	current atomic.Pointer[View]
 	end     atomic.Int64 // of the log, what is not committed included
-	logs    committed.Shared
+	logs    logreader.Shared
 
 	mu       sync.Mutex
 	watchers map[*watcher]struct{}

@@ -21,7 +21,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/troupe-mq/troupe/actors/web/gate"
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 )
 
 // admin is an operator's connection to a node, by the address of its health and metrics.
@@ -82,7 +82,7 @@ func (a *admin) begin(ctx context.Context, method, path string, q url.Values) (i
 	}})
 	answer, err := a.send(traced, client, method, path, token)
 	if err == nil && asksWho(answer) {
-		if token = gate.ReadOwnToken(answer, peer); token != "" {
+		if token = httpauth.ReadOwnToken(answer, peer); token != "" {
 			_ = answer.Body.Close() // nothing of it is read
 			answer, err = a.send(ctx, onlyTo(peer, client), method, path, token)
 		}

@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/health"
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/recovery"
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/supervisor"
-	"github.com/troupe-mq/troupe/actors/web"
-	"github.com/troupe-mq/troupe/actors/web/gate"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -27,7 +27,7 @@ import (
 
 // stagedCluster is a cluster of one node that is down, as an operator reaches it.
 type stagedCluster struct {
-	web.Node
+	httpapi.Node
 	asked []string
 	looks []supervisor.NodeStatus // what is seen of node 7 one look after the other, if it is staged
 }
@@ -199,15 +199,15 @@ func TestMovesAreShown(t *testing.T) {
 }
 
 // operator runs the command line against a cluster and returns what it printed and its error.
-func operator(t *testing.T, s web.Node, args ...string) (string, error) {
+func operator(t *testing.T, s httpapi.Node, args ...string) (string, error) {
 	t.Helper()
 	return operatorTypes(t, s, "", args...)
 }
 
 // operatorTypes is operator with something on standard input.
-func operatorTypes(t *testing.T, s web.Node, typed string, args ...string) (string, error) {
+func operatorTypes(t *testing.T, s httpapi.Node, typed string, args ...string) (string, error) {
 	t.Helper()
-	server := httptest.NewServer(web.Handler(web.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: gate.New(gate.Options{Token: os.Getenv("TROUPE_ADMIN_TOKEN")})}))
+	server := httptest.NewServer(httpapi.Handler(httpapi.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: httpauth.New(httpauth.Options{Token: os.Getenv("TROUPE_ADMIN_TOKEN")})}))
 	defer server.Close()
 	c := root()
 	var out strings.Builder

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/cmd/troupe/config"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
 // announce says that a node serves clients, and where: to a person what to do next, too.

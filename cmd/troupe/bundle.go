@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/cmd/troupe/bundle"
-	"github.com/troupe-mq/troupe/cmd/troupe/config"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/bundle"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
 // told are what a node is asked for, by the names of the files.

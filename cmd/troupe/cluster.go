@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/health"
-	"github.com/troupe-mq/troupe/actors/web"
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/actors/node/health"
 )
 
 func clusterCommand() *cobra.Command {
@@ -86,7 +86,7 @@ func canRestartCommand(a *admin) *cobra.Command {
 		Long: `Reports whether a node can be stopped now without any partition losing its majority, or writes with acks=all being refused. Exit
 code 0 if so; else 1, with a line for each partition that speaks against it.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			var answer web.RestartAnswer
+			var answer httpapi.RestartAnswer
 			if err := a.ask(c.Context(), http.MethodGet, "/admin/can-restart", url.Values{"node": {args[0]}}, &answer); err != nil {
 				return err
 			}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
 // acceptance is what an operator has to type.
@@ -27,7 +27,7 @@ func confirm(c *cobra.Command, question string) error {
 	fmt.Fprintf(c.OutOrStdout(), "\n%s: ", fmt.Sprintf(question, acceptance))
 	in, typed := c.InOrStdin(), make(chan string, 1)
 	var late <-chan time.Time
-	if f, ok := in.(io.Writer); !ok || !client.Terminal(f) {
+	if f, ok := in.(io.Writer); !ok || !cli.Terminal(f) {
 		late = time.After(pipeTime)
 	}
 	go func() {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/server"
-	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
 func connectionsCommand(a *admin) *cobra.Command {
@@ -24,7 +24,7 @@ func connectionsCommand(a *admin) *cobra.Command {
 			if err := a.ask(c.Context(), http.MethodGet, "/admin/connections", url.Values{"find": {find}, "count": {strconv.Itoa(count + 1)}}, &all); err != nil {
 				return err
 			}
-			p := client.NewPrinter(c, choose(asJSON, "json", "text"))
+			p := cli.NewPrinter(c, choose(asJSON, "json", "text"))
 			if len(all) > count {
 				all = all[:count]
 				p.Note("these are the first %d: --find names others, --count up to 9999", count)

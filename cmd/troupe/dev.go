@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/faults"
-	"github.com/troupe-mq/troupe/cmd/troupe/config"
-	"github.com/troupe-mq/troupe/cmd/troupe/dev"
+	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/dev"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
@@ -76,15 +76,15 @@ addresses, and closes the pipe at its end; if the test dies, so does the cluster
 func devNodeCommand() *cobra.Command {
 	var release string
 	var cut []string
-	c := nodeCommand(func() (f *faults.Faults, err error) {
-		f = &faults.Faults{Dropped: &faults.Drops{}}
-		peers, err := faults.ParseNodes(cut)
+	c := nodeCommand(func() (f *faultinject.Faults, err error) {
+		f = &faultinject.Faults{Dropped: &faultinject.Drops{}}
+		peers, err := faultinject.ParseNodes(cut)
 		if err != nil {
 			return nil, fmt.Errorf("--cut-from: %w", err)
 		}
 		f.CutFrom(peers...)
 		if release != "" {
-			f.Release, err = faults.ParseRelease(release)
+			f.Release, err = faultinject.ParseRelease(release)
 		}
 		return f, err
 	})
@@ -106,7 +106,7 @@ func (l *local) complete() (err error) {
 		return fmt.Errorf("--topic: %w", err)
 	}
 	if l.Release != "" {
-		if _, err := faults.ParseRelease(l.Release); err != nil {
+		if _, err := faultinject.ParseRelease(l.Release); err != nil {
 			return fmt.Errorf("--as-version: %w", err)
 		}
 	}

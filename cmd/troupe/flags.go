@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spf13/pflag"
-	"github.com/troupe-mq/troupe/cmd/troupe/client"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
 // forPrograms gives a command --format, as those of the client have it. --json says the same, and
@@ -19,7 +19,7 @@ func forPrograms(c *cobra.Command, asJSON *bool) {
 
 // printJSON prints an answer for programs.
 func printJSON(c *cobra.Command, answer any) error {
-	if err := client.NewPrinter(c, "json").Value(answer); err != nil {
+	if err := cli.NewPrinter(c, "json").Value(answer); err != nil {
 		return failure{err}
 	}
 	return nil

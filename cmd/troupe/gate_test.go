@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/web"
-	"github.com/troupe-mq/troupe/actors/web/gate"
+	"github.com/troupe-mq/troupe/actors/broker/httpapi"
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 )
 
 // A node that takes changes from operators only, over TLS, is operated from its own machine without
@@ -19,12 +19,12 @@ import (
 func TestTheCommandLineFindsTheNodesToken(t *testing.T) {
 	dir := t.TempDir()
 	server := httptest.NewUnstartedServer(nil)
-	own, err := gate.WriteOwnToken(dir, server.Listener.Addr())
+	own, err := httpauth.WriteOwnToken(dir, server.Listener.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &stagedCluster{}
-	server.Config.Handler = web.Handler(web.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: gate.New(gate.Options{Token: "for operators", Own: own})})
+	server.Config.Handler = httpapi.Handler(httpapi.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: httpauth.New(httpauth.Options{Token: "for operators", Own: own})})
 	server.StartTLS()
 	defer server.Close()
 	authority := filepath.Join(dir, "ca.crt")
@@ -69,7 +69,7 @@ func TestTheNodesTokenGoesToNobodyElse(t *testing.T) {
 		w.WriteHeader(http.StatusUnauthorized)
 	}
 	node, other := httptest.NewUnstartedServer(nil), httptest.NewUnstartedServer(nil)
-	own, err := gate.WriteOwnToken(t.TempDir(), node.Listener.Addr())
+	own, err := httpauth.WriteOwnToken(t.TempDir(), node.Listener.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/audit"
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/certs"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/cmd/troupe/config"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
 // importCommand is the one command for settings that asks no cluster.

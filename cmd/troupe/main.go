@@ -14,13 +14,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/cmd/troupe/client"
-	"github.com/troupe-mq/troupe/cmd/troupe/elsewhere"
-	"github.com/troupe-mq/troupe/cmd/troupe/scripts"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
+	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools"
 )
 
 func main() {
-	args := scripts.Called(os.Args)
+	args := kafkatools.Called(os.Args)
 	if args == nil {
 		args = os.Args[1:]
 	}
@@ -29,7 +29,7 @@ func main() {
 		return
 	}
 	fmt.Fprintln(os.Stderr, "troupe:", err)
-	if errors.As(err, new(failure)) || errors.As(err, new(client.Failure)) {
+	if errors.As(err, new(failure)) || errors.As(err, new(cli.Failure)) {
 		os.Exit(1)
 	}
 	fmt.Fprintf(os.Stderr, "%s --help says how it is used\n", ran.CommandPath())
@@ -57,11 +57,11 @@ func wrongVerb(noun *cobra.Command, args []string) error {
 	}
 	verb := flags.Arg(0)
 	text := fmt.Sprintf("%q is no command of %s", verb, noun.CommandPath())
-	if own := elsewhere.Own(append(strings.Fields(noun.CommandPath())[1:], flags.Args()...)); own != "" {
+	if own := suggest.Own(append(strings.Fields(noun.CommandPath())[1:], flags.Args()...)); own != "" {
 		return fmt.Errorf("%s: `troupe %s` does it", text, own)
 	}
 	if strings.HasPrefix(verb, "kafka-") && !noun.HasParent() {
-		return fmt.Errorf("%s: %s", text, cmp.Or(elsewhere.Otherwise[strings.TrimSuffix(verb, ".sh")], "Kafka's own script works with this cluster, too"))
+		return fmt.Errorf("%s: %s", text, cmp.Or(suggest.Otherwise[strings.TrimSuffix(verb, ".sh")], "Kafka's own script works with this cluster, too"))
 	}
 	if !noun.HasParent() || slices.Contains(flags.Args(), "--help") || slices.Contains(flags.Args(), "-h") {
 		return nil // cobra knows more commands of the root, and what to suggest

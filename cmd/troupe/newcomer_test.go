@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/health"
-	"github.com/troupe-mq/troupe/cmd/troupe/elsewhere"
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -89,7 +89,7 @@ func TestVerbsThatThereAreNot(t *testing.T) {
 // What other tools have is told by names that there are, and only where ours does not have it.
 func TestCommandsOfOtherTools(t *testing.T) {
 	c := root()
-	for theirs, own := range elsewhere.Names {
+	for theirs, own := range suggest.Names {
 		if found, rest, err := c.Find(strings.Fields(own)); err != nil || !found.HasParent() || !found.Runnable() && len(rest) > 0 {
 			t.Errorf("%s: there is no troupe %s", theirs, own)
 		}

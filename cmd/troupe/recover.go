@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/recovery"
+	"github.com/troupe-mq/troupe/actors/node/recovery"
 )
 
 func recoverCommand(a *admin) *cobra.Command {

@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/faults"
-	"github.com/troupe-mq/troupe/cmd/troupe/client/commands"
-	"github.com/troupe-mq/troupe/cmd/troupe/config"
-	"github.com/troupe-mq/troupe/cmd/troupe/manual"
-	"github.com/troupe-mq/troupe/cmd/troupe/scripts"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/docgen"
+	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
@@ -46,12 +46,12 @@ func root() *cobra.Command {
 		}
 		group(c, "use", noun)
 	}
-	group(c, "scripts", scripts.Commands(version())...)
+	group(c, "scripts", kafkatools.Commands(version())...)
 	c.AddCommand(&cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
 		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), version()) },
 	})
-	c.AddCommand(manual.Tree(), manual.Pages(version()))
+	c.AddCommand(docgen.Tree(), docgen.Pages(version()))
 	readable(c)
 	return c
 }
@@ -92,11 +92,11 @@ func versionLine() string {
 }
 
 func serverCommand() *cobra.Command {
-	return nodeCommand(func() (*faults.Faults, error) { return nil, nil })
+	return nodeCommand(func() (*faultinject.Faults, error) { return nil, nil })
 }
 
 // nodeCommand runs a node, with faults if there are to be some.
-func nodeCommand(with func() (*faults.Faults, error)) *cobra.Command {
+func nodeCommand(with func() (*faultinject.Faults, error)) *cobra.Command {
 	var file string
 	var check bool
 	var set []string
@@ -140,18 +140,18 @@ func nodeCommand(with func() (*faults.Faults, error)) *cobra.Command {
 // catalog holds Kafka's settings against the table that the broker itself uses.
 var catalog = config.Catalog{
 	Holds: badger.Holds,
-	Known: func(name string) bool { return settings.Broker(name) != nil },
+	Known: func(name string) bool { return configdef.Broker(name) != nil },
 	Unused: func(name string) bool {
-		c := settings.Broker(name)
+		c := configdef.Broker(name)
 		_, ours := config.Find(name)
 		return c != nil && c.Unused && !ours
 	},
 	Secret: func(name string) bool {
-		c := settings.Broker(name)
+		c := configdef.Broker(name)
 		return c != nil && c.Secret()
 	},
 	Validate: func(name, value string) error {
-		if err := settings.CheckBroker(name, value); err != nil {
+		if err := configdef.CheckBroker(name, value); err != nil {
 			return err
 		}
 		return nil

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-mq/troupe/actors/audit"
-	"github.com/troupe-mq/troupe/actors/auth"
-	"github.com/troupe-mq/troupe/actors/certs"
-	"github.com/troupe-mq/troupe/actors/remote"
-	"github.com/troupe-mq/troupe/cmd/troupe/config"
+	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -23,7 +23,7 @@ func checkSecurity(c *config.Config) error {
 	for _, l := range c.Listeners {
 		names = append(names, l.Name)
 	}
-	s, err := auth.New(auth.Options{Listeners: names, Settings: c.Kafka, HTTPS: c.HTTPS})
+	s, err := authn.New(authn.Options{Listeners: names, Settings: c.Kafka, HTTPS: c.HTTPS})
 	if err == nil {
 		err = checkOpenDoors(c, s)
 	}
@@ -42,7 +42,7 @@ func auditOptions(c *config.Config) (audit.Options, error) {
 }
 
 // stages are the values of peer.tls.stage.
-var stages = map[string]remote.Stage{"required": remote.Required, "offered": remote.Offered, "accepted": remote.Accepted}
+var stages = map[string]transport.Stage{"required": transport.Required, "offered": transport.Offered, "accepted": transport.Accepted}
 
 // peerIdentity reads what the node proves to its peers with who it is; nil if they do without. It
 // follows its files for as long as the peers would take what is in them.
@@ -56,13 +56,13 @@ func peerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, error)
 	source, err := certs.Open("peer.tls", certs.Stores{
 		Keys: certs.Store{Location: c.Certificate, KeyPassword: c.KeyPassword}, Trust: certs.Store{Location: c.Authorities},
 	})
-	source.Accept(func(now, next *certs.Identity) error { return remote.Replaces(now, next, self) })
+	source.Accept(func(now, next *certs.Identity) error { return transport.Replaces(now, next, self) })
 	return source, err
 }
 
 // checkOpenDoors looks for listeners that others reach and that ask nobody who they are, those for
 // peers among them.
-func checkOpenDoors(c *config.Config, s *auth.Security) error {
+func checkOpenDoors(c *config.Config, s *authn.Security) error {
 	var open []string
 	for _, l := range c.Listeners {
 		if !l.Private() && !s.Listener(l.Name).Asks() {

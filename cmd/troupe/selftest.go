@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/cmd/troupe/client"
-	"github.com/troupe-mq/troupe/cmd/troupe/selftest"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/selftest"
 )
 
 // selfTestTime is how long a self-test may take in all, and clockTime how long a node to tell the
@@ -33,7 +33,7 @@ func selfTestCommand() *cobra.Command {
 running cluster take to answer, and whether clocks agree with this machine's. Exit code 1 if something failed; what is slow is said.`,
 		Example: "  troupe self-test --dir /var/lib/troupe\n  troupe self-test --brokers a.example:9092 --address a.example:9094,b.example:9094",
 		RunE: func(c *cobra.Command, _ []string) error {
-			ctx, cancel := context.WithTimeout(client.Interruptible(c), selfTestTime)
+			ctx, cancel := context.WithTimeout(cli.Interruptible(c), selfTestTime)
 			defer cancel()
 			asker, err := a.client()
 			if err != nil {
@@ -65,8 +65,8 @@ running cluster take to answer, and whether clocks agree with this machine's. Ex
 
 // networkOf measures the brokers of a cluster. That none answers is a result like others.
 func networkOf(ctx context.Context, brokers string, set []string) ([]selftest.Result, error) {
-	k, err := client.Connect(ctx, version(), brokers, set)
-	if errors.As(err, new(client.Failure)) {
+	k, err := cli.Connect(ctx, version(), brokers, set)
+	if errors.As(err, new(cli.Failure)) {
 		return []selftest.Result{{Test: "network", Subject: brokers, Result: "failed", Measured: "no broker answers"}}, nil
 	}
 	if err != nil {

@@ -13,21 +13,21 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/faults"
+	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/remote"
-	"github.com/troupe-mq/troupe/actors/schemas"
-	"github.com/troupe-mq/troupe/actors/space"
-	"github.com/troupe-mq/troupe/actors/telemetry"
-	"github.com/troupe-mq/troupe/actors/watched"
-	"github.com/troupe-mq/troupe/cmd/troupe/config"
-	"github.com/troupe-mq/troupe/cmd/troupe/wakeups"
+	"github.com/troupe-mq/troupe/actors/security/filewatch"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/timerslack"
+	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
 // serve runs a node until a signal or until it fails. With faults it is one of `troupe dev`.
-func serve(ctx context.Context, c *config.Config, f *faults.Faults) error {
+func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	if err := files.Supported(); err != nil {
 		return failure{err}
 	}
@@ -38,7 +38,7 @@ func serve(ctx context.Context, c *config.Config, f *faults.Faults) error {
 		log.Warn("configuration", "warning", w)
 	}
 	limitMemory(c.Memory, log)
-	if err := wakeups.Gather(); err != nil {
+	if err := timerslack.Gather(); err != nil {
 		log.Debug("threads wake as often as the system has them", "why", err)
 	}
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("telemetry could not be delivered", "error", err) }))
@@ -52,10 +52,10 @@ func serve(ctx context.Context, c *config.Config, f *faults.Faults) error {
 		return err
 	}
 	if links != nil {
-		settings.Node.Security = remote.Security{Identity: links, Stage: stages[c.PeerTLS.Stage]}
+		settings.Node.Security = transport.Security{Identity: links, Stage: stages[c.PeerTLS.Stage]}
 		watching, stop := context.WithCancel(ctx)
 		defer stop()
-		go watched.Watch(watching, actors.Goroutines{}, log, []watched.Looker{links}, nil)
+		go filewatch.Watch(watching, actors.Goroutines{}, log, []filewatch.Looker{links}, nil)
 	}
 	b, err := broker.Start(ctx, settings)
 	if err != nil {
@@ -114,16 +114,16 @@ func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) brok
 	audited, _ := auditOptions(c) // checkSecurity has looked
 	return broker.Config{
 		Audit: audited,
-		Node:  n, HTTP: c.MetricsListen, HTTPS: c.HTTPS, AdminToken: c.AdminToken, Console: c.Console, Schemas: schemas.Options{URL: c.Registry.URL, Login: c.Registry.Login},
+		Node:  n, HTTP: c.MetricsListen, HTTPS: c.HTTPS, AdminToken: c.AdminToken, Console: c.Console, Schemas: schema.Options{URL: c.Registry.URL, Login: c.Registry.Login},
 		Telemetry: telemetryOptions(c), OpenMetrics: c.Telemetry.Open, StopTimeout: c.ShutdownTimeout,
 		Broken: func(error) { os.Exit(1) },
 	}
 }
 
 func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
-	peers := map[metadata.NodeID]remote.Address{}
+	peers := map[metadata.NodeID]transport.Address{}
 	for id, p := range c.Peers {
-		peers[metadata.NodeID(id)] = remote.Address{Control: p.Control, Bulk: p.Bulk}
+		peers[metadata.NodeID(id)] = transport.Address{Control: p.Control, Bulk: p.Bulk}
 	}
 	listeners := make([]node.Listener, len(c.Listeners))
 	for i, l := range c.Listeners {
@@ -134,7 +134,7 @@ func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 		Control: node.Endpoint{Listen: c.ControlListen, Advertised: c.ControlAdvertised},
 		Bulk:    node.Endpoint{Listen: c.BulkListen, Advertised: c.BulkAdvertised},
 		Disk: node.Disk{
-			Watermarks:   space.Watermarks{FreeBytes: c.DiskFreeBytes, FreePercent: c.DiskFreePercent},
+			Watermarks:   diskspace.Watermarks{FreeBytes: c.DiskFreeBytes, FreePercent: c.DiskFreePercent},
 			BallastBytes: c.DiskBallastBytes, SlowSync: c.DiskSlowSync,
 		},
 		Scrub: node.Scrub{Every: c.ScrubInterval, Bytes: c.ScrubBytes}, LendBytes: c.RebuildBytes,

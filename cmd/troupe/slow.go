@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	timing "github.com/troupe-mq/troupe/actors/stages"
-	"github.com/troupe-mq/troupe/cmd/troupe/client"
-	"github.com/troupe-mq/troupe/cmd/troupe/client/explain"
+	timing "github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 )
 
 // withSlow gives the client's explanations one that only a node can tell.
@@ -21,11 +21,11 @@ func withSlow(noun *cobra.Command) *cobra.Command {
 		Use: "slow", Short: "Where the time of writes goes on a node, and what would make them faster", Args: cobra.NoArgs,
 		Long: "Watches what the node at --address takes for which step of a write. It tells only its own machine.",
 		RunE: func(c *cobra.Command, _ []string) error {
-			format, err := client.FormatOf(c)
+			format, err := cli.FormatOf(c)
 			if err != nil {
 				return err
 			}
-			ctx := client.Interruptible(c)
+			ctx := cli.Interruptible(c)
 			var before, after timing.Reading
 			if err := a.ask(ctx, http.MethodGet, "/debug/stages", nil, &before); err != nil {
 				return err
@@ -36,7 +36,7 @@ func withSlow(noun *cobra.Command) *cobra.Command {
 			if err := a.ask(ctx, http.MethodGet, "/debug/stages", nil, &after); err != nil {
 				return err
 			}
-			return slowness(a.shown(), after.Since(before), watch).Print(client.NewPrinter(c, format))
+			return slowness(a.shown(), after.Since(before), watch).Print(cli.NewPrinter(c, format))
 		},
 	}
 	a.flag(c)

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	timing "github.com/troupe-mq/troupe/actors/stages"
+	timing "github.com/troupe-mq/troupe/actors/instrument/latency"
 )
 
 // The step that takes longest is the cause, and a node that is quick has none.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/cmd/troupe/storage"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/storagecmd"
 )
 
 func storageCommand() *cobra.Command {
@@ -37,12 +37,12 @@ directory for temporary files (TMPDIR).`,
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 		defer stop()
-		r := &storage.Report{Out: c.OutOrStdout(), Progress: c.ErrOrStderr()}
+		r := &storagecmd.Report{Out: c.OutOrStdout(), Progress: c.ErrOrStderr()}
 		err := error(nil)
 		if node.address != "" {
 			err = verifyRunning(ctx, &node, r)
 		} else {
-			err = storage.Stopped(ctx, dir, r)
+			err = storagecmd.Stopped(ctx, dir, r)
 		}
 		if err != nil {
 			return failure{err}
@@ -53,13 +53,13 @@ directory for temporary files (TMPDIR).`,
 }
 
 // verifyRunning has a node verify its own data.
-func verifyRunning(ctx context.Context, node *admin, r *storage.Report) error {
+func verifyRunning(ctx context.Context, node *admin, r *storagecmd.Report) error {
 	answer, err := node.begin(ctx, http.MethodGet, "/debug/storage", nil)
 	if err != nil {
 		return err
 	}
 	defer answer.Close()
-	return storage.Running(answer, r)
+	return storagecmd.Running(answer, r)
 }
 
 func restoredCommand() *cobra.Command {
@@ -76,7 +76,7 @@ disks was saved may be gone.`,
 	}
 	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if err := storage.Restored(dir, c.OutOrStdout()); err != nil {
+		if err := storagecmd.Restored(dir, c.OutOrStdout()); err != nil {
 			return failure{err}
 		}
 		return nil

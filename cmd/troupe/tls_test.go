@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/certs"
-	"github.com/troupe-mq/troupe/cmd/troupe/config"
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
 // makesTLS runs 'troupe tls' in a directory.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // from has a client come from an address of this machine, by which ACLs know it.
@@ -34,7 +34,7 @@ const (
 func guarded(t *testing.T) (*troupetest.Cluster, *kadm.Client) {
 	t.Helper()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Topic("secret", 3),
-		troupetest.Setting("authorizer.class.name", settings.StandardAuthorizer), troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
 	admin := kadm.NewClient(c.Client(from(operator)))
 	create(t, admin, kadm.NewACLs().Topics("*").Groups("*").TransactionalIDs("*").Clusters().
 		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll).Allow("User:ANONYMOUS").AllowHosts(operator))

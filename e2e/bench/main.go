@@ -10,13 +10,13 @@ import (
 	"os"
 
 	"github.com/troupe-mq/troupe/e2e/bench/cases"
+	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
-	"github.com/troupe-mq/troupe/e2e/bench/versus"
 )
 
 func main() {
 	c := measure.Command()
-	c.AddCommand(versus.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.DoorsCommand(), cases.DisturbCommand(), cases.StormCommand(), cases.OthersCommand(), cases.DistanceCommand(),
+	c.AddCommand(compare.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.DoorsCommand(), cases.DisturbCommand(), cases.StormCommand(), cases.OthersCommand(), cases.DistanceCommand(),
 		cases.HourCommand(), cases.FootprintCommand())
 	if err := c.Execute(); err != nil {
 		os.Exit(1)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/hosts"
+	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 )
 
 // mostLoss and mostDelay are what a fault of strength 1 does to packets.

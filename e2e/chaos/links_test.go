@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/hosts"
+	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 )
 
 func TestLinksAndWhoIsCutOff(t *testing.T) {

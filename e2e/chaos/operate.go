@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/troupe-mq/troupe/actors/health"
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/history"
-	"github.com/troupe-mq/troupe/e2e/operations"
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 )
 
 // calmWithin is how long an operation may take on two busy cores until the cluster is calm again.
@@ -28,7 +28,7 @@ const operationsAnEpisode = 15
 // Operate operates the cluster under load, one operation after the other, each until the cluster is
 // calm again, and checks what came of it. In the end the cluster must be even again. It ends early,
 // and returns false, when the context does.
-func (r *Run) Operate(ctx context.Context, ops []operations.Operation) bool {
+func (r *Run) Operate(ctx context.Context, ops []opsplan.Operation) bool {
 	r.t.Helper()
 	done := 0
 	for list := range slices.Chunk(ops, operationsAnEpisode) {
@@ -61,7 +61,7 @@ func (r *Run) Operate(ctx context.Context, ops []operations.Operation) bool {
 }
 
 // operate performs one operation.
-func (r *Run) operate(op operations.Operation, l *traffic) {
+func (r *Run) operate(op opsplan.Operation, l *traffic) {
 	r.t.Helper()
 	switch op.Kind {
 	case "join":
@@ -172,7 +172,7 @@ func (r *Run) command(args ...string) {
 	})
 }
 
-func (r *Run) reassign(topic string, op operations.Operation) {
+func (r *Run) reassign(topic string, op opsplan.Operation) {
 	r.t.Helper()
 	var req kadm.AlterPartitionAssignmentsReq
 	to := make([]int32, len(op.Replicas))

@@ -1,12 +1,12 @@
 package chaos
 
-import "github.com/troupe-mq/troupe/e2e/operations"
+import "github.com/troupe-mq/troupe/e2e/internal/opsplan"
 
 // Operations are n operations on the cluster that the plan is for.
-func (p Plan) Operations(number, n int) []operations.Operation {
-	c := operations.Cluster{Partitions: loaded, Replicas: replicas}
+func (p Plan) Operations(number, n int) []opsplan.Operation {
+	c := opsplan.Cluster{Partitions: loaded, Replicas: replicas}
 	for i := range p.Nodes {
 		c.Members = append(c.Members, i+1)
 	}
-	return operations.Plan(p.random(number), c, n, operations.OnProcesses())
+	return opsplan.Plan(p.random(number), c, n, opsplan.OnProcesses())
 }

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/history"
-	"github.com/troupe-mq/troupe/e2e/hosts"
-	"github.com/troupe-mq/troupe/e2e/load"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/e2e/internal/hosts"
+	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
 // Run is a cluster that is being broken. Its methods belong to the test's goroutine.

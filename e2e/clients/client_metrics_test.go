@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/otlp"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/otlp"
 )
 
 const kafkaClientMetrics = "org.apache.kafka.tools.ClientMetricsCommand"

@@ -5,7 +5,7 @@ package clients
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 // TestClients runs all clients against one cluster, one after the other: each finds what those

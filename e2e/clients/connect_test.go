@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 // connectWorker are the settings of a worker, but for its brokers, its address and where plugins

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 const kafkaCopier = "org.apache.kafka.tools.TransactionalMessageCopier"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 func flinkIncrementing(t *testing.T, c *cluster.Cluster) { flink(t, c, "INCREMENTING") }

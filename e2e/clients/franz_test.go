@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 // franz is franz-go at the version of Troupe's own go.mod, with its defaults: the tests of e2e tune

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // librdkafkaSource is the package of Debian with the source, as apt-get names it, and where it is.
@@ -28,7 +28,7 @@ func TestLibrdkafkaItself(t *testing.T) {
 	dir := librdkafkaTests(t)
 	// These call kafka-acls.sh, which is Troupe's here, and without a login.
 	open := func(t *testing.T, nodes int) []string {
-		c := troupetest.Start(t, troupetest.Nodes(nodes), troupetest.Setting("authorizer.class.name", settings.StandardAuthorizer), troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
+		c := troupetest.Start(t, troupetest.Nodes(nodes), troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
 		return []string{"bootstrap.servers=" + c.Address(1)}
 	}
 	t.Run("rights", func(t *testing.T) { librdkafkaRun(t, dir, open(t, 1), "0115_producer_auth", "0119_consumer_auth") })

@@ -18,10 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/troupe-mq/troupe/actors/certs"
-	"github.com/troupe-mq/troupe/e2e/issuer"
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // login is how a client gets in over SASL_SSL. Programs read it from their environment, where it is
@@ -67,12 +67,12 @@ func newHouse(t *testing.T, more ...troupetest.Option) *house {
 		t.Fatal(err)
 	}
 	public, _ := authority.PEM()
-	tokens := issuer.Start(t)
-	options := []troupetest.Option{troupetest.Listener("SASL_SSL"), troupetest.Setting(settings.TokenSecret, "secret"),
+	tokens := oauthserver.Start(t)
+	options := []troupetest.Option{troupetest.Listener("SASL_SSL"), troupetest.Setting(configdef.TokenSecret, "secret"),
 		troupetest.Setting("ssl.keystore.location", write("broker.pem", key, certificate)),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"),
 		troupetest.Setting("sasl.plain.users.file", write("users", []byte("alice:"+password+"\n"))),
-		troupetest.Setting("authorizer.class.name", settings.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
 	}
 	for name, value := range tokens.Settings() {
 		options = append(options, troupetest.Setting(name, value))
@@ -84,7 +84,7 @@ func newHouse(t *testing.T, more ...troupetest.Option) *house {
 }
 
 // admit makes what alice gets in by.
-func (h *house) admit(admin *kadm.Client, tokens *issuer.Issuer) {
+func (h *house) admit(admin *kadm.Client, tokens *oauthserver.Issuer) {
 	h.t.Helper()
 	var set []kadm.UpsertSCRAM
 	for _, by := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
@@ -96,7 +96,7 @@ func (h *house) admit(admin *kadm.Client, tokens *issuer.Issuer) {
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		h.logins = append(h.logins, h.by(mechanism, "alice", password))
 	}
-	bearer := h.by("OAUTHBEARER", "alice", issuer.Secret, "SASL_TOKEN="+tokens.Token("alice"), "SASL_TOKEN_URL="+tokens.TokenURL())
+	bearer := h.by("OAUTHBEARER", "alice", oauthserver.Secret, "SASL_TOKEN="+tokens.Token("alice"), "SASL_TOKEN_URL="+tokens.TokenURL())
 	h.logins = append(h.logins, bearer, h.lent())
 }
 

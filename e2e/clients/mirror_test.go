@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 const mirrorMaker = "org.apache.kafka.connect.mirror.MirrorMaker"
@@ -33,7 +33,7 @@ func TestMirrorMaker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rights := []cluster.Option{cluster.Set("authorizer.class.name", settings.StandardAuthorizer), cluster.Set("super.users", "User:ANONYMOUS")}
+	rights := []cluster.Option{cluster.Set("authorizer.class.name", configdef.StandardAuthorizer), cluster.Set("super.users", "User:ANONYMOUS")}
 	old := cluster.Start(t, 1, append(rights, cluster.As(cluster.Kafka{Jars: jars}), cluster.NoVerify())...)
 	c := cluster.Start(t, 3, rights...)
 

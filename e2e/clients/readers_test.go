@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 // TestReadersForKafkasTools has Kafka's tools look at a topic with a read-only replica and write

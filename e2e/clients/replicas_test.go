@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/load"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
 // With kafka-python: ten records, exactly these on every replica.

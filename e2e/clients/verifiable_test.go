@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 const kafkaVerifier = "org.apache.kafka.tools.VerifiableConsumer"

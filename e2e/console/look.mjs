@@ -23,7 +23,7 @@ export function found(where, what) {
 
 // unvisited are the templates of which no page was looked at.
 export function unvisited() {
-  const all = readdirSync('actors/web/console/pages').filter(f => f.endsWith('.html')).map(f => f.slice(0, -'.html'.length))
+  const all = readdirSync('actors/broker/console/pages').filter(f => f.endsWith('.html')).map(f => f.slice(0, -'.html'.length))
   return all.filter(name => !['frame', 'parts'].includes(name) && !seen.templates.has(name)) // these are in all
 }
 

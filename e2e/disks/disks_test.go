@@ -17,10 +17,10 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/troupe-mq/troupe/e2e/hosts"
+	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
-	"github.com/troupe-mq/troupe/storage/commitlog"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
 
 // What tells the test binary that it is a process that writes to a store: where, and entries of
@@ -40,7 +40,7 @@ func TestWriter(t *testing.T) {
 		t.Skip("it is run by other tests")
 	}
 	size, _ := strconv.Atoi(os.Getenv(writerSize))
-	s, err := commitlog.Open(options(dir, func(err error) { fmt.Fprintln(os.Stderr, "fatal:", err); os.Exit(1) }))
+	s, err := wal.Open(options(dir, func(err error) { fmt.Fprintln(os.Stderr, "fatal:", err); os.Exit(1) }))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "open:", err)
 		os.Exit(1)
@@ -146,9 +146,9 @@ func (w *writer) kill() {
 }
 
 // holds opens a store, checks that it is whole, and returns where its log ends.
-func holds(t *testing.T, dir string, size int) (*commitlog.Store, storage.State) {
+func holds(t *testing.T, dir string, size int) (*wal.Store, storage.State) {
 	t.Helper()
-	s, err := commitlog.Open(options(dir, func(err error) { t.Errorf("fatal: %v", err) }))
+	s, err := wal.Open(options(dir, func(err error) { t.Errorf("fatal: %v", err) }))
 	if err != nil {
 		t.Fatal(err)
 	}

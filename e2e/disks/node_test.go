@@ -21,9 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/load"
-	"github.com/troupe-mq/troupe/storage/storagetest/calls"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
 
 // refusal is what a node meets: of its calls of a kind, the one with a number fails.
@@ -48,7 +48,7 @@ type met struct {
 }
 
 func (m *met) start(cmd *exec.Cmd) error {
-	return calls.Start(cmd, func(c calls.Call) unix.Errno {
+	return syscallfault.Start(cmd, func(c syscallfault.Call) unix.Errno {
 		file, ours := strings.CutPrefix(c.Path, m.dir)
 		if !ours {
 			return 0

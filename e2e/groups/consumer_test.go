@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 const topic, group, partitions = "work", "workers", 6
@@ -331,7 +331,7 @@ func TestSettingsOfOneGroup(t *testing.T) {
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}}
 	got, err := r.RequestWith(context.Background(), client)
-	if err != nil || len(got.Resources[0].Configs) != len(settings.OfGroups) {
+	if err != nil || len(got.Resources[0].Configs) != len(configdef.OfGroups) {
 		t.Fatal(err, got)
 	}
 	if interval := got.Resources[0].Configs[0]; *interval.Value != "7000" || interval.Source != kmsg.ConfigSourceGroupConfig {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/e2e/tools"
+	"github.com/troupe-mq/troupe/e2e/internal/javatools"
 )
 
 // second is a topic beside the one that the others have in common. Members of one group read
@@ -25,7 +25,7 @@ const records, deleted = 10, 4
 
 // side is a server with groups of every kind, about which Kafka's tools are asked.
 type side struct {
-	tools.Operator
+	javatools.Operator
 	client func(...kgo.Opt) *kgo.Client
 	admin  *kadm.Client
 }

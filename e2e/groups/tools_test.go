@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/tools"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/javatools"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -142,7 +142,7 @@ func deletes() (lines []string) {
 }
 
 // masks cover the ids that members are given.
-var masks = []tools.Mask{
+var masks = []javatools.Mask{
 	{Found: regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`), Instead: "UUID"},
 	{Found: regexp.MustCompile(`\b[A-Za-z0-9+/_-]{22}==`), Instead: "ID"},
 }
@@ -174,7 +174,7 @@ func withoutOwn(out string) string {
 
 func (s *side) types(line string) string {
 	out, code := s.Type(line)
-	return tools.Wording(withoutOwn(out), code, masks...)
+	return javatools.Wording(withoutOwn(out), code, masks...)
 }
 
 // learns is how long what the tools see may take to be the same.
@@ -183,13 +183,13 @@ const learns = 5 * time.Second
 // Kafka's tools for groups of all kinds say the same of Troupe as of Kafka, whatever they are asked
 // and told to do.
 func TestToolsSayTheSame(t *testing.T) {
-	process := tools.Start(t)
-	there := cluster.Start(t, 1, cluster.As(cluster.Kafka{Jars: tools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "4"),
+	process := javatools.Start(t)
+	there := cluster.Start(t, 1, cluster.As(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "4"),
 		cluster.Set("share.coordinator.state.topic.num.partitions", "4"), cluster.Set("group.initial.rebalance.delay.ms", "0"),
 		cluster.Set("group.streams.initial.rebalance.delay.ms", "0"))
 	here := troupetest.Start(t, troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"))
-	kafka := side{Operator: tools.Operator{Java: process, Server: there.Seeds()[0]}, client: there.Client}
-	troupe := side{Operator: tools.Operator{Java: process, Server: here.Address(1)}, client: here.Client}
+	kafka := side{Operator: javatools.Operator{Java: process, Server: there.Seeds()[0]}, client: there.Client}
+	troupe := side{Operator: javatools.Operator{Java: process, Server: here.Address(1)}, client: here.Client}
 	for _, s := range []*side{&kafka, &troupe} {
 		s.fill(t)
 		defer s.inhabit(t)()

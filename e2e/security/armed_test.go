@@ -22,10 +22,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/troupe-mq/troupe/actors/certs"
-	"github.com/troupe-mq/troupe/e2e/issuer"
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // armed is a broker with everything on: certificates of clients at one door, every mechanism of
@@ -33,19 +33,19 @@ import (
 type armed struct {
 	*testing.T
 	ca                     *authority
-	issuer                 *issuer.Issuer
+	issuer                 *oauthserver.Issuer
 	byCertificate, byLogin string // where the doors are
 	alice                  sasl.Mechanism
 	encrypting             kgo.Opt
 }
 
 func startArmed(t *testing.T) armed {
-	ca, tokens := newAuthority(t), issuer.Start(t)
+	ca, tokens := newAuthority(t), oauthserver.Start(t)
 	options := append(ca.brokers(), troupetest.Topic("orders", 3), troupetest.Listener("SSL"), troupetest.Listener("SASL_SSL"),
-		troupetest.Setting("listener.name.ssl.ssl.client.auth", "required"), troupetest.Setting(settings.TokenSecret, "planted-secret"),
+		troupetest.Setting("listener.name.ssl.ssl.client.auth", "required"), troupetest.Setting(configdef.TokenSecret, "planted-secret"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"),
 		troupetest.Setting("sasl.plain.users.file", ca.write("users", []byte("alice:planted-secret\n"))),
-		troupetest.Setting("authorizer.class.name", settings.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "1"))
 	for name, value := range tokens.Settings() {
 		options = append(options, troupetest.Setting(name, value))
@@ -108,7 +108,7 @@ func (a armed) forgeries() {
 	}
 	text := base64.RawURLEncoding.EncodeToString
 	real := strings.Split(a.issuer.Token("bob"), ".")
-	claims := text(fmt.Appendf(nil, `{"iss":%q,"aud":%q,"sub":"alice","exp":%d}`, issuer.Name, issuer.Audience, time.Now().Add(time.Hour).Unix()))
+	claims := text(fmt.Appendf(nil, `{"iss":%q,"aud":%q,"sub":"alice","exp":%d}`, oauthserver.Name, oauthserver.Audience, time.Now().Add(time.Hour).Unix()))
 	byKey := text([]byte(`{"alg":"HS256","kid":"key-0"}`)) + "." + claims
 	mac := hmac.New(sha256.New, public)
 	mac.Write([]byte(byKey))

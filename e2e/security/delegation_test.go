@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 func showing(d kadm.DelegationToken) scram.Auth {
@@ -34,8 +34,8 @@ func withTokens(t *testing.T) tokens {
 	users := newAuthority(t).write("users", []byte("alice:a\nbob:b\ncarol:c\n"))
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"), troupetest.Setting("sasl.plain.users.file", users),
-		troupetest.Setting("authorizer.class.name", settings.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
-		troupetest.Setting(settings.TokenSecret, "planted-secret"), troupetest.Setting("delegation.token.expiry.check.interval.ms", "100"),
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
+		troupetest.Setting(configdef.TokenSecret, "planted-secret"), troupetest.Setting("delegation.token.expiry.check.interval.ms", "100"),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)
 	at, super := c.AddressesAt("SASL_PLAINTEXT"), c.Client()

@@ -10,14 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
-	"github.com/troupe-mq/troupe/e2e/issuer"
+	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
 // An issuer takes another key, and goes down: who has a token of a key that is known gets in all
 // the while, and one of a new key opens the door as soon as the broker can ask for it.
 func TestIssuerRotatesAndFails(t *testing.T) {
-	i := issuer.Start(t)
+	i := oauthserver.Start(t)
 	options := []troupetest.Option{troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.enabled.mechanisms", "OAUTHBEARER"),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10")}
 	for name, value := range i.Settings() {

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/troupe-mq/troupe/actors/certs"
+	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // writers write all the while: one by the same connections, whose logins are renewed, and one that
@@ -100,7 +100,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	users := ca.write("users", []byte("alice:old\n"))
 	c := troupetest.Start(t, append(ca.brokers(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"), troupetest.Setting("sasl.plain.users.file", users),
-		troupetest.Setting("authorizer.class.name", settings.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS"),
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS"),
 		troupetest.Setting("connections.max.reauth.ms", "2000"), troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)...)
 	rights(t, c, "orders", kmsg.ACLResourcePatternTypeLiteral, true)

@@ -5,7 +5,7 @@
 //
 // After every event the invariants of docs/invariants.md are checked ([world.Invariant]); at the
 // end everything is healed, has to converge, and the history that clients recorded is checked
-// (e2e/history).
+// (e2e/internal/history).
 //
 // The machines, the network and time are package world, which knows nobody who lives in it. Who
 // does, and what they recorded, is package clients. Here are the kinds of worlds, the faults that a

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/e2e/operations"
+	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -23,7 +23,7 @@ type Fault struct {
 	begin  func(*scene)
 	end    func(*scene)
 
-	operation *operations.Operation // that it is, if it is one
+	operation *opsplan.Operation // that it is, if it is one
 }
 
 // never is when an operation comes that has not come yet, where each waits for the one before.

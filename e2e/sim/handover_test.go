@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/operations"
+	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 )
@@ -49,7 +49,7 @@ func TestPlannedHandOversAreShort(t *testing.T) {
 	for seed := range seeds(4) {
 		r := run(world.Options{Seed: seed, World: "plain", Operations: 12}, func(w *scene) []Fault {
 			w.Pace = 1
-			plan := w.arranged(operations.Plan(w.Random, operations.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas, Members: []int{0, 1, 2}}, 12, planned))
+			plan := w.arranged(opsplan.Plan(w.Random, opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas, Members: []int{0, 1, 2}}, 12, planned))
 			for i := range plan {
 				plan[i].Number = i + 1
 			}
@@ -96,7 +96,7 @@ func TestMovesAreShort(t *testing.T) {
 			w.Spawn("mover", func(c *clients.Client) {
 				o := &operator{Client: c, world: w, patience: briefly}
 				for ; !over; c.Wait(400 * time.Millisecond) {
-					op := operations.Operation{Partition: int32(w.Pick(clients.MainPartitions)), Replicas: w.anyNodes()}
+					op := opsplan.Operation{Partition: int32(w.Pick(clients.MainPartitions)), Replicas: w.anyNodes()}
 					if o.reassignTo(clients.MainTopic, op) == nil {
 						moves++
 					}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/e2e/operations"
+	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -21,7 +21,7 @@ func jostle() Fault {
 				at := clients.Partition{Topic: w.kind.topics[0].Name, Number: int32(w.Pick(int(w.kind.topics[0].Partitions)))}
 				w.Spawn("operator", func(c *clients.Client) {
 					o := &operator{Client: c, world: w, patience: briefly}
-					_ = o.reassignTo(at.Topic, operations.Operation{Partition: at.Number, Replicas: w.anyNodes()})
+					_ = o.reassignTo(at.Topic, opsplan.Operation{Partition: at.Number, Replicas: w.anyNodes()})
 				})
 				for range 3 {
 					w.After(w.UpTo(2*time.Second), func() { w.handOver(at) })

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -155,7 +155,7 @@ func intruder(w *scene, d time.Duration) Fault {
 			if w.Machines[id] != nil {
 				return
 			}
-			m := &world.Machine{ID: id, Disk: world.NewDisk(), Excused: true, Intruder: true, Peers: map[metadata.NodeID]remote.Address{
+			m := &world.Machine{ID: id, Disk: world.NewDisk(), Excused: true, Intruder: true, Peers: map[metadata.NodeID]transport.Address{
 				id: {Control: "n90:9093", Bulk: "n90:9095"}, other: w.Machines[other].Peers[other],
 			}}
 			w.Machines[id] = m

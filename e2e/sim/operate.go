@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/health"
-	"github.com/troupe-mq/troupe/e2e/operations"
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -15,15 +15,15 @@ import (
 // operating draws what an operator does in a world, and makes the machines that it will bring.
 // Without other troubles it is all there is.
 func (w *scene) operating() []Fault {
-	if w.Options.Nodes < operations.Fewest || w.Options.Nodes > operations.Most {
+	if w.Options.Nodes < opsplan.Fewest || w.Options.Nodes > opsplan.Most {
 		return nil
 	}
-	c := operations.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas}
+	c := opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas}
 	for _, id := range w.Order {
 		c.Members = append(c.Members, int(id))
 	}
 	if n := w.Options.Operations; n > 0 {
-		return w.arranged(operations.Plan(w.Random, c, n, operations.Names()))
+		return w.arranged(opsplan.Plan(w.Random, c, n, opsplan.Names()))
 	}
 	if w.Chance(3) && !w.kind.restless {
 		return nil
@@ -35,7 +35,7 @@ func (w *scene) operating() []Fault {
 		gap /= 4
 		kinds = append(kinds, "reassign", "reassign", "reassign", "reassign")
 	}
-	plan := w.arranged(operations.Plan(w.Random, c, int(w.Options.For/gap), kinds))
+	plan := w.arranged(opsplan.Plan(w.Random, c, int(w.Options.For/gap), kinds))
 	for i := range plan {
 		plan[i].At = 6*time.Second + gap*time.Duration(i) + w.UpTo(gap)
 	}
@@ -43,7 +43,7 @@ func (w *scene) operating() []Fault {
 }
 
 // arranged makes operations parts of a world's plan.
-func (w *scene) arranged(ops []operations.Operation) (plan []Fault) {
+func (w *scene) arranged(ops []opsplan.Operation) (plan []Fault) {
 	for _, op := range ops {
 		w.operated = true
 		id := metadata.NodeID(op.Node)

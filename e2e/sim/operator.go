@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/health"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/e2e/operations"
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/protocol"
@@ -93,7 +93,7 @@ func (o *operator) command(but metadata.NodeID, c metadata.Command) error {
 const nobody metadata.NodeID = -1
 
 // perform does one operation.
-func (o *operator) perform(op operations.Operation) error {
+func (o *operator) perform(op opsplan.Operation) error {
 	m := o.world.Machines[metadata.NodeID(op.Node)]
 	switch op.Kind {
 	case "join":
@@ -250,7 +250,7 @@ func (o *operator) maintain(m *world.Machine) error {
 }
 
 // reassign gives a partition other replicas.
-func (o *operator) reassign(op operations.Operation) error {
+func (o *operator) reassign(op opsplan.Operation) error {
 	topic := clients.MainTopic
 	if o.world.kind.restless {
 		topic = o.world.OneOf(func(clients.TopicPlan) bool { return true }).Topic
@@ -259,7 +259,7 @@ func (o *operator) reassign(op operations.Operation) error {
 }
 
 // reassignTo gives a partition of a topic the replicas that an operation says.
-func (o *operator) reassignTo(topic string, op operations.Operation) error {
+func (o *operator) reassignTo(topic string, op opsplan.Operation) error {
 	r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	r.TimeoutMillis = 5000
 	t := kmsg.NewAlterPartitionAssignmentsRequestTopic()

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/sim/planted"
+	"github.com/troupe-mq/troupe/e2e/sim/mutants"
 )
 
 // found is a run that shows a bug.
@@ -27,13 +27,13 @@ func TestPlantedBugsAreFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	binary, err := planted.Build(root, t.TempDir())
+	binary, err := mutants.Build(root, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	by := make([]found, len(planted.Bugs))
+	by := make([]found, len(mutants.Bugs))
 	t.Run("with", func(t *testing.T) {
-		for i, bug := range planted.Bugs {
+		for i, bug := range mutants.Bugs {
 			t.Run(bug.Name, func(t *testing.T) {
 				t.Parallel()
 				by[i] = find(t, binary, bug)
@@ -58,13 +58,13 @@ func TestPlantedBugsAreFound(t *testing.T) {
 }
 
 // find looks for a bug where it was found last, and from the first seed on if it is there no more.
-func find(t *testing.T, binary string, bug planted.Bug) found {
+func find(t *testing.T, binary string, bug mutants.Bug) found {
 	t.Helper()
 	world := cmp.Or(bug.World, "plain")
 	seed, why := hunt(t, binary, world, bug.Name, bug.Seed, 1)
 	if why == "" {
 		seed, why = hunt(t, binary, world, bug.Name, 0, bug.Seeds)
-		t.Logf("seed %d does not find it any more: write down another one in e2e/sim/planted", bug.Seed)
+		t.Logf("seed %d does not find it any more: write down another one in e2e/sim/mutants", bug.Seed)
 	}
 	if why == "" {
 		t.Fatalf("not found within %d seeds: %s", bug.Seeds, bug.Why)
@@ -77,7 +77,7 @@ func find(t *testing.T, binary string, bug planted.Bug) found {
 func hunt(t *testing.T, binary, world, bug string, first, seeds int) (seed int, why string) {
 	t.Helper()
 	c := exec.Command(binary, world, strconv.Itoa(first))
-	c.Env = append(os.Environ(), planted.Variable+"="+bug)
+	c.Env = append(os.Environ(), mutants.Variable+"="+bug)
 	out, err := c.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

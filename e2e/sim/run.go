@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/e2e/history"
+	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/operations"
+	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 )
 
@@ -57,7 +57,7 @@ func TestOperations(t *testing.T) {
 			t.Errorf("seed %d: only %d records were acknowledged", seed, r.Acked)
 		}
 	}
-	if len(done) != len(operations.Names()) {
+	if len(done) != len(opsplan.Names()) {
 		t.Errorf("only these were done: %v", done)
 	}
 	t.Log(done)

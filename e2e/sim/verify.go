@@ -4,8 +4,8 @@ import (
 	"bytes"
 
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/actors/replica/committed"
-	"github.com/troupe-mq/troupe/e2e/history"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
+	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -87,7 +87,7 @@ func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metad
 func (w *scene) readAll(p clients.Partition, v *replica.View, n metadata.NodeID) (all []byte, ok bool) {
 	reader := w.NewClient("verify")
 	for offset := v.LogStart; offset < v.HighWatermark; {
-		chunks, err := v.Read(offset, committed.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
+		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
 			s, _ := w.Machines[n].Disk.Store.State(memory.Live, v.Replica)
 			w.Note(w.Clients, "view %+v state %+v", v, s)

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/tools"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/javatools"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -204,7 +204,7 @@ var unlike = []string{
 }
 
 // masks cover what differs from run to run, and from one program to the other by design.
-var masks = []tools.Mask{
+var masks = []javatools.Mask{
 	{Found: regexp.MustCompile(`\b[A-Za-z0-9_-]{22}\b`), Instead: "ID"},
 	{Found: regexp.MustCompile(`"(log_dirs":\["|logDir":")/[^"]*`), Instead: `"${1}DIR`},
 	{Found: regexp.MustCompile(`127\.0\.0\.1 +\d+`), Instead: "ADDRESS"},
@@ -220,21 +220,21 @@ var looks = regexp.MustCompile(`--(describe|list|verify)\b|get-offsets| (list|de
 
 // Kafka's tools for topics, settings and the cluster say the same of Troupe as of Kafka.
 func TestToolsSayTheSame(t *testing.T) {
-	process := tools.Start(t)
-	there := cluster.Start(t, 1, cluster.As(cluster.Kafka{Jars: tools.Jars(t)}), cluster.NoVerify())
+	process := javatools.Start(t)
+	there := cluster.Start(t, 1, cluster.As(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify())
 	here := troupetest.Start(t, troupetest.Setting("replication.factor.clamp.enable", "false"),
 		troupetest.Setting("min.insync.replicas", "1")) // as the other is started
-	kafka := tools.Operator{Java: process, Server: there.Seeds()[0]}
-	troupe := tools.Operator{Java: process, Server: here.Address(1)}
+	kafka := javatools.Operator{Java: process, Server: there.Seeds()[0]}
+	troupe := javatools.Operator{Java: process, Server: here.Address(1)}
 	dir := t.TempDir()
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	says := func(o tools.Operator, line string) string {
+	says := func(o javatools.Operator, line string) string {
 		out, code := o.Type(line)
-		return tools.Wording(out, code, masks...)
+		return javatools.Wording(out, code, masks...)
 	}
 	for _, line := range unlike {
 		if out, code := kafka.Type(line); code != 0 {

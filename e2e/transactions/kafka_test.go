@@ -5,7 +5,7 @@ package transactions
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 // TestKafkaRefusesTheSame holds the list of refusals against Apache Kafka itself.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/faults"
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
@@ -25,11 +25,11 @@ type Cluster struct {
 	t       testing.TB
 	options options
 	network *broker.Network
-	peers   map[metadata.NodeID]remote.Address
+	peers   map[metadata.NodeID]transport.Address
 	nodes   []*member // by id, from 1 on
 
 	clients  clients
-	drops    faults.Drops
+	drops    faultinject.Drops
 	controls controls
 
 	began  time.Time
@@ -44,7 +44,7 @@ func Start(t testing.TB, all ...Option) *Cluster {
 	if err != nil {
 		t.Fatalf("troupetest: %v", err)
 	}
-	c := &Cluster{t: t, options: options, began: time.Now(), network: broker.NewNetwork(), peers: make(map[metadata.NodeID]remote.Address)}
+	c := &Cluster{t: t, options: options, began: time.Now(), network: broker.NewNetwork(), peers: make(map[metadata.NodeID]transport.Address)}
 	if c.options.nodes < 1 {
 		t.Fatalf("troupetest: a cluster of %d nodes", c.options.nodes)
 	}
@@ -52,7 +52,7 @@ func Start(t testing.TB, all ...Option) *Cluster {
 		t.Skipf("troupetest: OnDisk: %v", err)
 	}
 	for id := 1; id <= c.options.nodes; id++ {
-		c.peers[metadata.NodeID(id)] = remote.Address{Control: fmt.Sprintf("node-%d:1", id), Bulk: fmt.Sprintf("node-%d:2", id)}
+		c.peers[metadata.NodeID(id)] = transport.Address{Control: fmt.Sprintf("node-%d:1", id), Bulk: fmt.Sprintf("node-%d:2", id)}
 		c.nodes = append(c.nodes, c.newMember(id))
 	}
 	t.Cleanup(c.end)

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/space"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
 // Slow has clients get every answer of a broker so much later than it is there, as over a long
@@ -62,9 +62,9 @@ func (c *Cluster) EmptyDisk(id int) {
 // fill does so, and waits until the broker has noticed, if it runs.
 func (c *Cluster) fill(id int, full bool) {
 	c.t.Helper()
-	m, want := c.node(id), space.Ample
+	m, want := c.node(id), diskspace.Ample
 	if full {
-		want = space.Full
+		want = diskspace.Full
 	}
 	m.faults.Fill(full)
 	c.await(fmt.Sprintf("the disk of node %d to be %s", id, want), func(context.Context, *kadm.Client) error {

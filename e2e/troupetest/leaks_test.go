@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/ledger"
+	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 )
 
 // failing is a test that may fail, within one that looks at what it says.
@@ -52,7 +52,7 @@ func TestLeaksAreFound(t *testing.T) {
 	f, release := mayFail(t), make(chan struct{})
 	defer close(release)
 	c := Start(f, func(o *options) { o.goneWithin = 0 })
-	c.Broker(1).Node().Ledger().Take(ledger.InstanceBytes, 7)
+	c.Broker(1).Node().Ledger().Take(inflight.InstanceBytes, 7)
 	c.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.DropControl()
 		go outlives(release)

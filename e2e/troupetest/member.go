@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker"
-	"github.com/troupe-mq/troupe/actors/faults"
+	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -19,7 +19,7 @@ type member struct {
 	dir     string
 	store   *memory.Store // nil if the data is on disk
 	gate    gate
-	faults  faults.Faults
+	faults  faultinject.Faults
 	clock   clock
 	dying   atomic.Bool // without power: what it complains of is meant
 	log     *tail
@@ -32,10 +32,10 @@ type member struct {
 
 func (c *Cluster) newMember(id int) *member {
 	c.t.Helper()
-	m := &member{id: id, dir: c.t.TempDir(), log: &tail{}, faults: faults.Faults{Dropped: &c.drops, Spared: ownClient}, clock: clock{call: c.labelled, passed: -headStart, alarms: map[*alarm]struct{}{}}}
+	m := &member{id: id, dir: c.t.TempDir(), log: &tail{}, faults: faultinject.Faults{Dropped: &c.drops, Spared: ownClient}, clock: clock{call: c.labelled, passed: -headStart, alarms: map[*alarm]struct{}{}}}
 	if name := c.options.release; name != "" {
 		var err error
-		if m.faults.Release, err = faults.ParseRelease(name); err != nil {
+		if m.faults.Release, err = faultinject.ParseRelease(name); err != nil {
 			c.t.Fatalf("troupetest: %v", err)
 		}
 	}
@@ -68,7 +68,7 @@ func (c *Cluster) config(m *member) broker.Config {
 		World: broker.Within(&m.world, c.network, id),
 		Node: node.Config{
 			ID: id, Dir: m.dir, Peers: c.peers, Settings: c.options.settings, Version: "troupetest", Memory: memoryOfEach,
-			Listeners: listeners, Disk: node.Disk{Watermarks: faults.Watermarks},
+			Listeners: listeners, Disk: node.Disk{Watermarks: faultinject.Watermarks},
 			Logger: slog.New(slog.NewTextHandler(m.log, nil)),
 		},
 		Broken: func(err error) {

@@ -12,7 +12,7 @@ import (
 
 // ACL says that a principal may, or may not, do an operation to the resources that a pattern names.
 // Kinds, patterns, operations and permissions have the numbers of Kafka's protocol; what they mean
-// is the business of who decides (actors/access). Comparable: two ACLs that say the same are one.
+// is the business of who decides (actors/security/authz). Comparable: two ACLs that say the same are one.
 type ACL struct {
 	Kind       int8   // of the resource, e.g. 2 for topics
 	Pattern    int8   // how Name is meant: 3 literal, 4 prefixed

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // Levels are the levels of a feature that a build supports.
@@ -59,7 +59,7 @@ func (i *Image) Unreadable(c *Command) *protocol.Error {
 			return err
 		}
 	}
-	if c.AlterGroup != nil && settings.StartsByTime(c.AlterGroup.Set) {
+	if c.AlterGroup != nil && configdef.StartsByTime(c.AlterGroup.Set) {
 		// the others would begin with what comes
 		return i.notAt(Level4, "Share groups that begin some time ago")
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/partition"
-	"github.com/troupe-mq/troupe/raft/settings"
 )
 
 // TopicSettings are the settings of a topic as they count on one node, read once: the topic's own,
@@ -99,7 +99,7 @@ func (l Local) Setting(i *Image, name string) string {
 	if v, ok := l.Set(i, name); ok {
 		return v
 	}
-	v, _ := settings.BrokerDefault(name)
+	v, _ := configdef.BrokerDefault(name)
 	return v
 }
 
@@ -109,7 +109,7 @@ func (l Local) TopicSetting(i *Image, t *Topic, name string) string {
 	if v, own := t.Configs[name]; own {
 		return v
 	}
-	c := settings.Topic(name)
+	c := configdef.Topic(name)
 	if c.Broker == "" {
 		return c.Default
 	}
@@ -129,7 +129,7 @@ var older = map[string][]struct {
 }
 
 // older returns a topic's setting that the node has not been told by its name.
-func (l Local) older(i *Image, c *settings.Setting) string {
+func (l Local) older(i *Image, c *configdef.Setting) string {
 	for _, o := range older[c.Broker] {
 		v, set := l.Set(i, o.name)
 		switch n := wholeNumber(v); {

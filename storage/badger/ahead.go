@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Ahead is a log in front of the store (storage/commitlog): what is written goes there first, is
+// Ahead is a log in front of the store (storage/wal): what is written goes there first, is
 // durable there, and comes to the store later, many transactions as one. Transactions are numbered
 // through, whether they lie there or here.
 type Ahead interface {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
-	"github.com/troupe-mq/troupe/storage/badger/tree"
+	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
 )
 
 // examine looks at Badger's files before Badger does, which panics over some damage, and over other
@@ -55,7 +55,7 @@ func (o *Options) checkList(log *failStop) (tables []uint64, err error) {
 	if tables, err = checkManifest(o.Dir, o.badger(log)); err != nil {
 		return nil, err
 	}
-	undone, err := tree.Finish(o.Dir)
+	undone, err := manifest.Finish(o.Dir)
 	if err != nil || !undone {
 		return tables, err
 	}

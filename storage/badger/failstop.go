@@ -12,7 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
-	"github.com/troupe-mq/troupe/storage/badger/tree"
+	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
 )
 
 // failStop is Badger's logger. Badger 4.9.6 logs a failed sync of the value log and goes on to
@@ -24,7 +24,7 @@ type failStop struct {
 	failed atomic.Pointer[error]     // the first of the failures
 	db     atomic.Pointer[badger.DB] // nil until it is open
 	loaded atomic.Bool               // nothing is read any more that opening the store takes
-	tree   *tree.Watch               // is told of the tables that compactions write
+	tree   *manifest.Watch           // is told of the tables that compactions write
 	// rewrites is asked before a file of the value log is rewritten, and panics if it must not be; nil
 	// allows all
 	rewrites func(file uint32)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
-	"github.com/troupe-mq/troupe/storage/badger/tree"
+	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
 )
 
 // Store is storage.Store on Badger.
@@ -144,7 +144,7 @@ func (o *Options) load(f *floor, said reading) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if log.tree, err = tree.New(o.Dir, func(err error) { log.fail(err.Error()) }); err != nil {
+	if log.tree, err = manifest.New(o.Dir, func(err error) { log.fail(err.Error()) }); err != nil {
 		return nil, err
 	}
 	var db *badger.DB

@@ -20,11 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/troupe-mq/troupe/actors/access"
-	"github.com/troupe-mq/troupe/actors/api"
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/tools"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/javatools"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // guest is somebody with some rights, known by the address that requests come from.
@@ -35,30 +35,30 @@ type guest struct {
 }
 
 // operations are those that Kafka has ACLs of, by kind of resource.
-var operations = map[access.Kind][]access.Operation{
-	access.Topic:           {access.Read, access.Write, access.Create, access.Delete, access.Alter, access.Describe, access.DescribeConfigs, access.AlterConfigs},
-	access.Group:           {access.Read, access.Delete, access.Describe, access.DescribeConfigs, access.AlterConfigs},
-	access.Cluster:         {access.Create, access.Alter, access.Describe, access.ClusterAction, access.DescribeConfigs, access.AlterConfigs, access.IdempotentWrite},
-	access.TransactionalID: {access.Write, access.Describe, access.TwoPhaseCommit},
-	access.DelegationToken: {access.Describe},
-	access.User:            {access.CreateTokens, access.DescribeTokens},
+var operations = map[authz.Kind][]authz.Operation{
+	authz.Topic:           {authz.Read, authz.Write, authz.Create, authz.Delete, authz.Alter, authz.Describe, authz.DescribeConfigs, authz.AlterConfigs},
+	authz.Group:           {authz.Read, authz.Delete, authz.Describe, authz.DescribeConfigs, authz.AlterConfigs},
+	authz.Cluster:         {authz.Create, authz.Alter, authz.Describe, authz.ClusterAction, authz.DescribeConfigs, authz.AlterConfigs, authz.IdempotentWrite},
+	authz.TransactionalID: {authz.Write, authz.Describe, authz.TwoPhaseCommit},
+	authz.DelegationToken: {authz.Describe},
+	authz.User:            {authz.CreateTokens, authz.DescribeTokens},
 }
 
-func (g *guest) add(permission int8, o access.Operation, k access.Kind) {
-	name := access.Wildcard
-	if k == access.Cluster {
-		name = access.TheCluster.Name
+func (g *guest) add(permission int8, o authz.Operation, k authz.Kind) {
+	name := authz.Wildcard
+	if k == authz.Cluster {
+		name = authz.TheCluster.Name
 	}
 	g.acls = append(g.acls, kmsg.CreateACLsRequestCreation{
 		ResourceType: kmsg.ACLResourceType(k), ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-		Principal: access.Anonymous.String(), Host: g.address, Operation: kmsg.ACLOperation(o), PermissionType: kmsg.ACLPermissionType(permission),
+		Principal: authz.Anonymous.String(), Host: g.address, Operation: kmsg.ACLOperation(o), PermissionType: kmsg.ACLPermissionType(permission),
 	})
 }
 
 // everything allows a guest everything.
 func (g *guest) everything() {
 	for k := range operations {
-		g.add(access.Allow, access.All, k)
+		g.add(authz.Allow, authz.All, k)
 	}
 }
 
@@ -70,9 +70,9 @@ func guests() []*guest {
 		for _, o := range operations[k] {
 			with := &guest{address: fmt.Sprintf("127.0.2.%d", len(all)), may: fmt.Sprint("only ", o, " ", k)}
 			without := &guest{address: fmt.Sprintf("127.0.3.%d", len(all)), may: fmt.Sprint("all but ", o, " ", k)}
-			with.add(access.Allow, o, k)
+			with.add(authz.Allow, o, k)
 			without.everything()
-			without.add(access.Deny, o, k)
+			without.add(authz.Deny, o, k)
 			all = append(all, with, without)
 		}
 	}
@@ -89,7 +89,7 @@ type server struct {
 // broker asks its controller from there.
 func serve(t *testing.T, of cluster.Flavor, all []*guest) *server {
 	t.Helper()
-	c := cluster.Start(t, 1, cluster.As(of), cluster.NoVerify(), cluster.Set("authorizer.class.name", settings.StandardAuthorizer),
+	c := cluster.Start(t, 1, cluster.As(of), cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
 		cluster.Set("allow.everyone.if.no.acl.found", "true"), cluster.Set("group.initial.rebalance.delay.ms", "0"))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -214,7 +214,7 @@ func (s *server) answers(t *testing.T, g *guest) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, a := range api.APIs() {
+		for _, a := range handler.APIs() {
 			for _, q := range asks(&a) {
 				w := s.world
 				w.fresh = strings.ReplaceAll(g.address+form, " ", "-")
@@ -236,7 +236,7 @@ func (s *server) answers(t *testing.T, g *guest) map[string]string {
 // With the same ACLs every API allows, refuses and tells what it does in Kafka.
 func TestBrokersAllowTheSame(t *testing.T) {
 	all := guests()
-	kafka, troupe := serve(t, cluster.Kafka{Jars: tools.Jars(t)}, all), serve(t, cluster.Troupe{}, all)
+	kafka, troupe := serve(t, cluster.Kafka{Jars: javatools.Jars(t)}, all), serve(t, cluster.Troupe{}, all)
 	asked, different := 0, 0
 	for _, g := range all {
 		want, got := kafka.answers(t, g), troupe.answers(t, g)

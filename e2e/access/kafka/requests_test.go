@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/api"
+	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -31,7 +31,7 @@ type ask struct {
 }
 
 // asks returns the requests of an API.
-func asks(a *api.API) (all []ask) {
+func asks(a *handler.API) (all []ask) {
 	add := func(form string, change func(r kmsg.Request, w world)) {
 		all = append(all, ask{strings.TrimSpace(a.Key.Name() + " " + form), func(w world) kmsg.Request {
 			r := kmsg.RequestForKey(int16(a.Key))

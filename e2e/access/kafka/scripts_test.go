@@ -9,17 +9,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/cmd/troupe/scripts"
-	"github.com/troupe-mq/troupe/e2e/tools"
+	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools"
+	"github.com/troupe-mq/troupe/e2e/internal/javatools"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // ours types at our own form of a script, and returns what it says.
 func ours(t *testing.T, server, login, line string) (out string, failed bool) {
 	t.Helper()
 	root := &cobra.Command{SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(scripts.Commands("test")...)
+	root.AddCommand(kafkatools.Commands("test")...)
 	var said bytes.Buffer
 	root.SetOut(&said)
 	root.SetErr(&said)
@@ -37,10 +37,10 @@ func TestScriptsSayTheSame(t *testing.T) {
 	login, users := loginOfAlice(t)
 	start := func() string {
 		return troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users),
-			troupetest.Setting("authorizer.class.name", settings.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
+			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
 			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN")).AddressesAt("SASL_PLAINTEXT")[0]
 	}
-	kafka, here := operator{Operator: tools.Operator{Java: tools.Start(t), Login: login, Server: start()}}, start()
+	kafka, here := operator{Operator: javatools.Operator{Java: javatools.Start(t), Login: login, Server: start()}}, start()
 	for _, server := range []string{kafka.Server, here} {
 		if out, failed := ours(t, server, login, "topics --create --topic orders"); failed {
 			t.Fatal(out)

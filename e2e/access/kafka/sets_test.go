@@ -5,7 +5,7 @@ package kafka
 import (
 	"math/rand/v2"
 
-	"github.com/troupe-mq/troupe/actors/access"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 )
 
 // What sets are drawn from: few enough that ACLs and questions meet, and what is special among
@@ -40,23 +40,23 @@ func (d dice) name() string {
 
 func (d dice) kind() int8 {
 	if d.IntN(3) > 0 {
-		return int8(access.Topic)
+		return int8(authz.Topic)
 	}
-	return int8(access.Topic) + int8(d.IntN(6))
+	return int8(authz.Topic) + int8(d.IntN(6))
 }
 
-func (d dice) operation() int8 { return int8(access.Read) + int8(d.IntN(13)) }
+func (d dice) operation() int8 { return int8(authz.Read) + int8(d.IntN(13)) }
 
 func (d dice) acl() acl {
 	a := acl{
-		Kind: d.kind(), Pattern: pick(d, []int8{access.Literal, access.Prefixed}), Name: d.name(), Principal: pick(d, principals), Host: pick(d, hosts),
-		Operation: d.operation(), Permission: pick(d, []int8{access.Deny, access.Allow, access.Allow}),
+		Kind: d.kind(), Pattern: pick(d, []int8{authz.Literal, authz.Prefixed}), Name: d.name(), Principal: pick(d, principals), Host: pick(d, hosts),
+		Operation: d.operation(), Permission: pick(d, []int8{authz.Deny, authz.Allow, authz.Allow}),
 	}
-	if a.Kind == int8(access.Cluster) && d.IntN(4) > 0 {
-		a.Name = access.TheCluster.Name
+	if a.Kind == int8(authz.Cluster) && d.IntN(4) > 0 {
+		a.Name = authz.TheCluster.Name
 	}
 	if d.IntN(4) == 0 {
-		a.Operation = int8(access.All)
+		a.Operation = int8(authz.All)
 	}
 	if d.IntN(20) == 0 { // something that may not be
 		switch d.IntN(6) {
@@ -82,15 +82,15 @@ func (d dice) question(acls []acl) question {
 	q := question{Principal: pick(d, askers), Host: pick(d, from), Operation: d.operation(), Kind: d.kind(), Name: d.name(), Any: d.IntN(8) == 0}
 	if len(acls) > 0 && d.IntN(3) > 0 {
 		about := pick(d, acls)
-		if about.Kind >= int8(access.Topic) && about.Kind <= int8(access.User) && about.Name != "" {
+		if about.Kind >= int8(authz.Topic) && about.Kind <= int8(authz.User) && about.Name != "" {
 			q.Kind, q.Name = about.Kind, about.Name
 		}
-		if about.Operation >= int8(access.Read) && about.Operation <= int8(access.TwoPhaseCommit) && d.IntN(2) == 0 {
+		if about.Operation >= int8(authz.Read) && about.Operation <= int8(authz.TwoPhaseCommit) && d.IntN(2) == 0 {
 			q.Operation = about.Operation
 		}
 		// What begins with a star and is more than that only groups and transactional ids could be.
 		// Kafka then forgets the ACLs of *, also those that deny.
-		if q.Name != access.Wildcard && d.IntN(3) == 0 {
+		if q.Name != authz.Wildcard && d.IntN(3) == 0 {
 			q.Name += pick(d, words)
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/tools"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/javatools"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // commands are what an operator types at Kafka's tools, in this order. HMAC is the secret of the
@@ -107,7 +107,7 @@ tokens --renew --renew-time-period -1 --hmac HMAC
 var secrets = regexp.MustCompile(`[A-Za-z0-9+/]{86}==`)
 
 // masks cover what differs from run to run: secrets and ids of tokens, and times.
-var masks = []tools.Mask{
+var masks = []javatools.Mask{
 	{Found: secrets, Instead: "SECRET"},
 	{Found: regexp.MustCompile(`\b[A-Za-z0-9_-]{22}(\s|$)`), Instead: "ID "},
 	{Found: regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d|1[78]\d{11}`), Instead: "TIME"},
@@ -124,7 +124,7 @@ const learns = 10 * time.Second
 
 // operator types at one server, and knows the secret of the token that was made last.
 type operator struct {
-	tools.Operator
+	javatools.Operator
 	hmac string
 }
 
@@ -137,7 +137,7 @@ func (o *operator) types(line string) string {
 	return wording(out, code)
 }
 
-func wording(out string, code int) string { return tools.Wording(out, code, masks...) }
+func wording(out string, code int) string { return javatools.Wording(out, code, masks...) }
 
 // loginOfAlice returns the file by which Kafka's tools log in as her, and the one by which a node
 // knows her.
@@ -158,17 +158,17 @@ func loginOfAlice(t *testing.T) (login, users string) {
 func TestToolsSayTheSame(t *testing.T) {
 	login, users := loginOfAlice(t)
 	settings := map[string]string{
-		"authorizer.class.name": settings.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice", settings.TokenSecret: "secret", "sasl.enabled.mechanisms": "PLAIN",
+		"authorizer.class.name": configdef.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice", configdef.TokenSecret: "secret", "sasl.enabled.mechanisms": "PLAIN",
 	}
 	here := []troupetest.Option{troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users)}
-	real := cluster.Kafka{Jars: tools.Jars(t), Users: map[string]string{"alice": "a"}}
+	real := cluster.Kafka{Jars: javatools.Jars(t), Users: map[string]string{"alice": "a"}}
 	there := []cluster.Option{cluster.As(real), cluster.NoVerify()}
 	for name, value := range settings {
 		here, there = append(here, troupetest.Setting(name, value)), append(there, cluster.Set(name, value))
 	}
-	process := tools.Start(t)
-	kafka := operator{Operator: tools.Operator{Java: process, Login: login, Server: real.LoginAt(cluster.Start(t, 1, there...).Nodes[0])}}
-	troupe := operator{Operator: tools.Operator{Java: process, Login: login, Server: troupetest.Start(t, here...).AddressesAt("SASL_PLAINTEXT")[0]}}
+	process := javatools.Start(t)
+	kafka := operator{Operator: javatools.Operator{Java: process, Login: login, Server: real.LoginAt(cluster.Start(t, 1, there...).Nodes[0])}}
+	troupe := operator{Operator: javatools.Operator{Java: process, Login: login, Server: troupetest.Start(t, here...).AddressesAt("SASL_PLAINTEXT")[0]}}
 	typed, different := 0, 0
 	for line := range strings.Lines(commands) {
 		if line = strings.TrimSpace(line); line == "" {

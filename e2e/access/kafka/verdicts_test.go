@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/access"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -122,33 +122,33 @@ func decide(t *testing.T, s set) (v verdict) {
 	var valid []metadata.ACL
 	for _, a := range s.ACLs {
 		one := metadata.ACL{Kind: a.Kind, Pattern: a.Pattern, Name: a.Name, Principal: a.Principal, Host: a.Host, Operation: a.Operation, Permission: a.Permission}
-		ok := access.CheckACL(one) == nil
+		ok := authz.CheckACL(one) == nil
 		v.Valid = append(v.Valid, ok)
 		if ok {
 			valid = append(valid, one)
 		}
 	}
-	super, err := access.ParseSuperUsers(s.Super)
+	super, err := authz.ParseSuperUsers(s.Super)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := access.NewRules(access.Settings{SuperUsers: super, AllowEveryone: s.Open}).With(kept(t, valid))
+	rules := authz.NewRules(authz.Settings{SuperUsers: super, AllowEveryone: s.Open}).With(kept(t, valid))
 	for _, q := range s.Questions {
-		who, err := access.ParsePrincipal(q.Principal)
+		who, err := authz.ParsePrincipal(q.Principal)
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, o, k := access.Client{Principal: who, Host: netip.MustParseAddr(q.Host)}, access.Operation(q.Operation), access.Kind(q.Kind)
+		c, o, k := authz.Client{Principal: who, Host: netip.MustParseAddr(q.Host)}, authz.Operation(q.Operation), authz.Kind(q.Kind)
 		if q.Any {
 			v.Allowed = append(v.Allowed, rules.AllowsAny(c, o, k))
 		} else {
-			v.Allowed = append(v.Allowed, rules.Allows(c, o, access.Resource{Kind: k, Name: q.Name}))
+			v.Allowed = append(v.Allowed, rules.Allows(c, o, authz.Resource{Kind: k, Name: q.Name}))
 		}
 	}
 	for _, f := range s.Filters {
 		matched := make([]bool, len(valid))
 		for i, a := range valid {
-			matched[i] = access.Filter(f).Matches(a)
+			matched[i] = authz.Filter(f).Matches(a)
 		}
 		v.Matched = append(v.Matched, matched)
 	}

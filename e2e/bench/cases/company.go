@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
-	"github.com/troupe-mq/troupe/e2e/storm"
+	"github.com/troupe-mq/troupe/e2e/rebalance"
 )
 
 // company are the groups of a storm, and who lives in them.
@@ -17,7 +17,7 @@ type company struct {
 	*measure.Bench
 	gale   *gale
 	admin  *kadm.Client
-	groups []*storm.Group
+	groups []*rebalance.Group
 	seats  []*seat
 	in     [][]*stormer // by group
 	beats  latencies
@@ -37,9 +37,9 @@ func (g *gale) gather(ctx context.Context, b *measure.Bench) (*company, error) {
 	if err != nil {
 		return nil, err
 	}
-	topic := storm.Topic{Name: name, ID: found[name].ID, Partitions: int32(g.members)}
+	topic := rebalance.Topic{Name: name, ID: found[name].ID, Partitions: int32(g.members)}
 	for i := range g.groups {
-		group := storm.NewGroup(fmt.Sprint(c.kind(i), "-", i), c.kind(i), topic)
+		group := rebalance.NewGroup(fmt.Sprint(c.kind(i), "-", i), c.kind(i), topic)
 		c.groups, c.in, c.seats = append(c.groups, group), append(c.in, nil), append(c.seats, &seat{admin: c.admin, group: group.Name})
 	}
 	return c, nil

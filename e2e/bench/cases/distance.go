@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
-	"github.com/troupe-mq/troupe/e2e/bench/versus"
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 const distanceHelp = `Starts three nodes that are so far apart, and clients near all of them, and measures for each distance:
@@ -68,7 +68,7 @@ func distances(ctx context.Context, o *measure.Options, trips []time.Duration, o
 		all = append(all, &apart{t, make(map[string][]*measure.Sample)})
 	}
 	for round := range o.Runs {
-		for _, a := range versus.Order(all, round) {
+		for _, a := range compare.Order(all, round) {
 			if err := errors.Join(a.measure(ctx, o), ctx.Err()); err != nil {
 				return fmt.Errorf("%v apart: %w", a.trip, err)
 			}
@@ -102,10 +102,10 @@ func (a *apart) measure(ctx context.Context, o *measure.Options) error {
 	a.runs["alone"] = append(a.runs["alone"], &measure.Sample{Latency: &trips})
 	return measure.Guarded(func(h *measure.Host) error {
 		b := measure.NewBench(o, cluster.New(h, 3, cluster.NoVerify()))
-		if err := versus.Apart(a.trip)(h, b.Cluster); err != nil {
+		if err := compare.Apart(a.trip)(h, b.Cluster); err != nil {
 			return err
 		}
-		versus.Start(b)
+		compare.Start(b)
 		if err := b.WarmUp(ctx); err != nil {
 			return err
 		}
@@ -129,7 +129,7 @@ func (a *apart) run(ctx context.Context, b *measure.Bench, what string, run func
 
 // alone are round trips to who answers at once, so far away.
 func alone(ctx context.Context, trip time.Duration) (measure.Latency, error) {
-	var between versus.Relays
+	var between compare.Relays
 	defer between.Close()
 	return measure.RoundTrips(ctx, func(to string) (string, error) { return between.To(to, trip) })
 }

@@ -19,11 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/certs"
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
-	"github.com/troupe-mq/troupe/e2e/bench/versus"
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/raft/settings"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // door is how clients get into a cluster, and what that is to cost at most.
@@ -74,7 +74,7 @@ func doors(dir string) ([]door, error) {
 		{name: openDoor, of: openDoor, goal: 1},
 		{name: closedDoor, of: openDoor, goal: 0.85, trusts: trusts, authority: by, settings: closed},
 		{name: guardedDoor, of: openDoor, goal: 0.99, acls: strangers, settings: map[string]string{
-			"authorizer.class.name": settings.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
+			"authorizer.class.name": configdef.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
 		}},
 		{name: closedHouse, of: closedKafkas, goal: 1.5, trusts: trusts, settings: between},
 		{name: closedKafkas, of: closedKafkas, goal: 1, trusts: trusts, kafka: true, settings: map[string]string{
@@ -158,8 +158,8 @@ func throughDoors(ctx context.Context, o *measure.Options, others int, out io.Wr
 func floodAll(ctx context.Context, o *measure.Options, all []door, out io.Writer) error {
 	runs := make(map[string][]*measure.Sample)
 	for round := range o.Runs {
-		for _, d := range versus.Order(all, round) {
-			versus.Settle()
+		for _, d := range compare.Order(all, round) {
+			compare.Settle()
 			s, err := d.flooded(ctx, o)
 			if err = errors.Join(err, ctx.Err()); err != nil {
 				return fmt.Errorf("%s: %w", d.name, err)

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/e2e/bench/day"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/bench/mixedload"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 const hourHelp = `Starts three nodes and has them live through an hour: a producer at a steady rate, a group of four that reads and commits, and a reader who catches
@@ -28,8 +28,8 @@ they do not drift, and that no record waits more than 250 ms.`
 type Hour struct {
 	Machine  measure.Machine  `json:"machine"`
 	Versions measure.Versions `json:"versions"`
-	Plan     day.Plan         `json:"plan"`
-	Day      *day.Day         `json:"day"`
+	Plan     mixedload.Plan   `json:"plan"`
+	Day      *mixedload.Day   `json:"day"`
 	Nodes    []measure.Usage  `json:"nodes"`
 }
 
@@ -99,8 +99,8 @@ func (h *Hour) print(w io.Writer) {
 		fmt.Fprintf(t, "%v\t%s\t%s\t\n", (time.Duration(to) * h.Plan.Window).Round(time.Second), summed(h.Day.Acknowledged[at:to]), summed(h.Day.Read[at:to]))
 	}
 	t.Flush()
-	stalled := slices.DeleteFunc(slices.Clone(h.Day.Acknowledged), func(l *measure.Latency) bool { return l.Max <= day.Stall })
-	fmt.Fprintf(w, "\n%d of %d windows have a record that waited more than %d ms (goal 0)\n", len(stalled), len(h.Day.Acknowledged), day.Stall)
+	stalled := slices.DeleteFunc(slices.Clone(h.Day.Acknowledged), func(l *measure.Latency) bool { return l.Max <= mixedload.Stall })
+	fmt.Fprintf(w, "\n%d of %d windows have a record that waited more than %d ms (goal 0)\n", len(stalled), len(h.Day.Acknowledged), mixedload.Stall)
 }
 
 // summed are the cells of some windows.

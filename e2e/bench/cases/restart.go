@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
-	"github.com/troupe-mq/troupe/e2e/bench/versus"
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 const restartHelp = `Fills a cluster of one node, or of several that all hold everything, kills all nodes at once (SIGKILL) as soon as the last record is acknowledged,
@@ -115,7 +115,7 @@ func restart(ctx context.Context, o *measure.Options, nodes int, bytes int64) (*
 }
 
 func (r *Restart) measure(ctx context.Context, b *measure.Bench, bytes int64) error {
-	versus.Start(b)
+	compare.Start(b)
 	measure.Say("writing %.1f GiB to %d partitions", float64(bytes)/measure.GiB, b.Partitions)
 	s, err := measure.Floods(ctx, b, 1, restartLinger, func(_ time.Duration, sent int) bool { return int64(sent)*int64(b.Record) < bytes })
 	if err != nil {
@@ -194,7 +194,7 @@ func restartAll(ctx context.Context, b *measure.Bench, forget bool) (*restartFro
 			return nil, err
 		}
 	}
-	usages, err := versus.Usages(b)
+	usages, err := compare.Usages(b)
 	for _, u := range usages {
 		s.Resident = max(s.Resident, float64(u.Resident)/measure.MiB)
 	}

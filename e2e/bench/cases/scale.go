@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
-	"github.com/troupe-mq/troupe/e2e/bench/versus"
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 const scaleHelp = `For each number of partitions, starts three nodes on empty directories, creates a topic of that many at replication factor 3, and measures how
@@ -72,11 +72,11 @@ func scale(ctx context.Context, o *measure.Options, sizes []int) (*Scale, error)
 		measure.Say("%d partitions", n)
 		err := measure.Guarded(func(h *measure.Host) error {
 			b := measure.NewBench(o, cluster.New(h, 3, cluster.NoVerify()))
-			formed, err := versus.Form(ctx, b)
+			formed, err := compare.Form(ctx, b)
 			if err != nil {
 				return err
 			}
-			crowded, err := versus.Crowd(int32(n))(ctx, b)
+			crowded, err := compare.Crowd(int32(n))(ctx, b)
 			if err != nil {
 				return err
 			}
@@ -103,7 +103,7 @@ func (s *Scale) print(w io.Writer) {
 		fmt.Fprintf(t, "%d\t", size.Partitions)
 	}
 	fmt.Fprintln(t)
-	for _, r := range versus.RowsOfLife {
+	for _, r := range compare.RowsOfLife {
 		for _, f := range r.Read {
 			fmt.Fprintf(t, "%s, %s\t", f.Title, f.Unit)
 			for _, size := range s.Sizes {

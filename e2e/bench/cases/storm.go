@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/e2e/bench/compare"
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
-	"github.com/troupe-mq/troupe/e2e/bench/versus"
-	"github.com/troupe-mq/troupe/e2e/cluster"
-	"github.com/troupe-mq/troupe/e2e/storm"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/rebalance"
 )
 
 const stormHelp = `Has members of groups of every kind (classic, consumer, share, streams) join a cluster of three, all at once, each by a connection of its own. Then
@@ -57,7 +57,7 @@ func StormCommand() *cobra.Command {
 	f.IntVar(&g.members, "members", 100, "members of each, and partitions of the topic that all read; share groups have 200 members at most")
 	f.IntVar(&g.rate, "rate", 500, "records that others write a second")
 	f.DurationVar(&g.within, "within", 3*time.Minute, "how long everybody may take to settle")
-	f.StringSliceVar(&g.kinds, "kinds", storm.Kinds(), "kinds of groups")
+	f.StringSliceVar(&g.kinds, "kinds", rebalance.Kinds(), "kinds of groups")
 	return c
 }
 
@@ -65,8 +65,8 @@ func (g *gale) blow(ctx context.Context, out io.Writer) error {
 	if err := g.ValidateCommon(); err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(g.kinds, func(k string) bool { return !slices.Contains(storm.Kinds(), k) }); i >= 0 || len(g.kinds) == 0 {
-		return fmt.Errorf("--kinds: there are %s", strings.Join(storm.Kinds(), ", "))
+	if i := slices.IndexFunc(g.kinds, func(k string) bool { return !slices.Contains(rebalance.Kinds(), k) }); i >= 0 || len(g.kinds) == 0 {
+		return fmt.Errorf("--kinds: there are %s", strings.Join(rebalance.Kinds(), ", "))
 	}
 	os.Setenv("E2E_BIN", g.Binary)
 	os.Setenv("TMPDIR", g.Dir)
@@ -106,7 +106,7 @@ func (c *company) phases(ctx context.Context, out io.Writer) error {
 
 // phase measures from when something happens until everybody has a part.
 func (c *company) phase(ctx context.Context, out io.Writer, name string, noticed bool, do func(context.Context)) error {
-	before, err := versus.Usages(c.Bench)
+	before, err := compare.Usages(c.Bench)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c *company) phase(ctx context.Context, out io.Writer, name string, noticed
 	if err != nil {
 		return err
 	}
-	after, err := versus.Usages(c.Bench)
+	after, err := compare.Usages(c.Bench)
 	if err != nil {
 		return err
 	}

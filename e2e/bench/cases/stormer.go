@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/e2e/storm"
+	"github.com/troupe-mq/troupe/e2e/rebalance"
 )
 
 // seat is where the coordinator of a group is, looked for by one of its members for all.
@@ -43,7 +43,7 @@ func (s *seat) find(ctx context.Context, again bool) string {
 
 // stormer is a member with a connection.
 type stormer struct {
-	*storm.Member
+	*rebalance.Member
 	at     *seat
 	beats  *latencies
 	to     string
@@ -56,7 +56,7 @@ type stormer struct {
 func (s *stormer) live(ctx context.Context) {
 	s.to = s.at.find(ctx, false)
 	for ctx.Err() == nil {
-		r, then := s.Ask(), storm.Again
+		r, then := s.Ask(), rebalance.Again
 		asked := time.Now()
 		answer, err := s.ask(ctx, r)
 		if err != nil {
@@ -68,7 +68,7 @@ func (s *stormer) live(ctx context.Context) {
 		if !waits(r) && ctx.Err() == nil {
 			s.beats.add(time.Since(asked))
 		}
-		if then == storm.Again {
+		if then == rebalance.Again {
 			if to := s.at.find(ctx, true); to != s.to {
 				s.hangUp()
 				s.to = to

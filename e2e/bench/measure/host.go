@@ -1,12 +1,12 @@
 package measure
 
-import "github.com/troupe-mq/troupe/e2e/program"
+import "github.com/troupe-mq/troupe/e2e/internal/standalone"
 
-// Host stands in for a test: e2e/cluster wants one to hang its processes on.
-type Host = program.Host
+// Host stands in for a test: e2e/internal/cluster wants one to hang its processes on.
+type Host = standalone.Host
 
 // Guarded runs f with a host and cleans up behind it, whatever happened.
-func Guarded(f func(*Host) error) error { return program.Guarded("bench", f) }
+func Guarded(f func(*Host) error) error { return standalone.Guarded("bench", f) }
 
 // Say tells whoever watches how the work goes.
-func Say(format string, args ...any) { program.Say(format, args...) }
+func Say(format string, args ...any) { standalone.Say(format, args...) }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/e2e/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
 const help = `Starts three nodes on this machine in a temporary directory and measures them with franz-go: replication factor 3,

@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/stages"
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
 )
 
 // print writes the report for people.
@@ -80,4 +80,4 @@ func (r *Result) printStages(w io.Writer) {
 	}
 }
 
-func quantileMS(c stages.Counts, q float64) float64 { return float64(c.Quantile(q)) / 1e6 }
+func quantileMS(c latency.Counts, q float64) float64 { return float64(c.Quantile(q)) / 1e6 }

@@ -17,7 +17,7 @@ const (
 	feedTopic     = "feed"
 	feedMost      = 5 // partitions
 	sessionFor    = 6 * time.Second
-	lostAfter     = sessionFor / 3 // of a member whose connection is gone; raft/group/member
+	lostAfter     = sessionFor / 3 // of a member whose connection is gone; protocol/group/member
 	rebalancesFor = 8 * time.Second
 )
 

@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/sharing"
+	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/raft/delivery"
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -100,20 +100,20 @@ func (j *jobs) took(w *Load, t taken, value string) {
 }
 
 // says notes that a member is about to say what became of a job.
-func (j *jobs) says(t taken, v delivery.Verdict) {
-	if v != delivery.Release {
+func (j *jobs) says(t taken, v sharedelivery.Verdict) {
+	if v != sharedelivery.Release {
 		j.at(t.at, t.offset).said[t.by] = true
 	}
 }
 
 // judged notes that this counts. If the member had the job for too long, that may be because it was
 // done with by somebody else before.
-func (j *jobs) judged(w *Load, t taken, v delivery.Verdict, asked world.Instant) {
+func (j *jobs) judged(w *Load, t taken, v sharedelivery.Verdict, asked world.Instant) {
 	is := j.at(t.at, t.offset)
-	if v == delivery.Release {
+	if v == sharedelivery.Release {
 		j.released(w, t)
 	}
-	if v == delivery.Release || len(is.said) > 1 || w.Now >= t.asked.Plus(lockedFor) {
+	if v == sharedelivery.Release || len(is.said) > 1 || w.Now >= t.asked.Plus(lockedFor) {
 		return
 	}
 	for _, o := range is.had {
@@ -121,7 +121,7 @@ func (j *jobs) judged(w *Load, t taken, v delivery.Verdict, asked world.Instant)
 			w.Violate(world.Shared, "%s has the record at %s-%d offset %d, and so has %s", t.by, t.at.Topic, t.at.Number, t.offset, o.by)
 		}
 	}
-	is.over, is.done = w.Now, v == delivery.Accept
+	is.over, is.done = w.Now, v == sharedelivery.Accept
 }
 
 // JobProducer sets up the share group, and sends it jobs.
@@ -139,7 +139,7 @@ func JobProducer(c *Client) {
 			if w.Chance(3) {
 				due := w.Now.Time().Add(w.UpTo(latest)).Truncate(time.Millisecond)
 				w.jobs.due[string(r.Value)] = due
-				r.Headers = []batch.Header{{Key: sharing.TimeHeader, Value: strconv.AppendInt(nil, due.UnixMilli(), 10)}}
+				r.Headers = []batch.Header{{Key: sharepartition.TimeHeader, Value: strconv.AppendInt(nil, due.UnixMilli(), 10)}}
 			}
 			records = append(records, r)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/actors/replica/committed"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -113,7 +113,7 @@ func (w *Load) CompactedRight(p Partition, v *replica.View, n metadata.NodeID) {
 	rows := 0
 	offset := v.LogStart
 	for offset < v.HighWatermark {
-		chunks, err := v.Read(offset, committed.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
+		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
 			w.Violate(world.Kept, "%s-%d ends at %d on n%d, and a reader comes no further than %d: %v", p.Topic, p.Number, v.HighWatermark, n, offset, err)
 			return
@@ -203,7 +203,7 @@ func (w *Load) rowsOf(part *metadata.Partition) (rows int) {
 		}
 		v := ref.View()
 		for offset := v.LogStart; offset < v.HighWatermark; {
-			chunks, err := v.Read(offset, committed.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
+			chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 			if err != nil || len(chunks) == 0 {
 				break
 			}

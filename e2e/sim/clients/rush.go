@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/e2e/history"
+	"github.com/troupe-mq/troupe/e2e/internal/history"
 )
 
 // Rush is Transact for one of a crowd: all begin their transactions at the same moments, and write

@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/protocol/batch"
-	"github.com/troupe-mq/troupe/raft/delivery"
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -173,14 +173,14 @@ func (s *sharer) taken(p Partition, asked world.Instant, part kmsg.ShareFetchRes
 }
 
 // verdict is what becomes of a job.
-func (s *sharer) verdict() delivery.Verdict {
+func (s *sharer) verdict() sharedelivery.Verdict {
 	switch n := s.World.Pick(8); {
 	case s.diligent || n > 1:
-		return delivery.Accept
+		return sharedelivery.Accept
 	case n == 1:
-		return delivery.Release
+		return sharedelivery.Release
 	}
-	return delivery.Reject
+	return sharedelivery.Reject
 }
 
 // report says what became of each job, all in one request to a leader.
@@ -195,7 +195,7 @@ func (s *sharer) report(p Partition, all []taken) {
 	t.TopicID = s.IDs[jobsTopic]
 	part := kmsg.NewShareAcknowledgeRequestTopicPartition()
 	part.Partition = p.Number
-	var said []delivery.Verdict
+	var said []sharedelivery.Verdict
 	var of []taken
 	for _, one := range all {
 		if one.at != p {

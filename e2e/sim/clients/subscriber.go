@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/sim/world"
-	of "github.com/troupe-mq/troupe/raft/group/member"
+	of "github.com/troupe-mq/troupe/protocol/group/member"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

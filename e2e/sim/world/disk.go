@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/journal"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
@@ -46,7 +46,7 @@ type journaling struct {
 	p      *Process
 	disk   *Disk
 	fatal  func(error)
-	queue  []journal.Write
+	queue  []groupcommit.Write
 	waits  int64 // bytes of entry data that are not durable
 	busy   bool
 	closed bool
@@ -55,7 +55,7 @@ type journaling struct {
 var _ node.Journal = (*journaling)(nil)
 
 // Write implements node.Journal.
-func (j *journaling) Write(w journal.Write) {
+func (j *journaling) Write(w groupcommit.Write) {
 	if j.closed {
 		return
 	}
@@ -65,7 +65,7 @@ func (j *journaling) Write(w journal.Write) {
 }
 
 // Writes implements node.Journal.
-func (j *journaling) Writes(all []journal.Write) {
+func (j *journaling) Writes(all []groupcommit.Write) {
 	for _, w := range all {
 		j.Write(w)
 	}
@@ -93,10 +93,10 @@ func (j *journaling) start() {
 
 // begin writes a group; until it is synced it is there to be read and lost in a crash.
 func (j *journaling) begin() {
-	n := journal.Fitting(j.queue, groupBytes)
+	n := groupcommit.Fitting(j.queue, groupBytes)
 	group := j.queue[:n:n]
 	j.queue = j.queue[n:]
-	for _, appends := range journal.Merge(group) {
+	for _, appends := range groupcommit.Merge(group) {
 		if err := j.disk.Store.Write(appends); err != nil {
 			j.fatal(err)
 			return
@@ -114,7 +114,7 @@ func (j *journaling) begin() {
 }
 
 // end makes the group durable and reports it.
-func (j *journaling) end(group []journal.Write) {
+func (j *journaling) end(group []groupcommit.Write) {
 	j.disk.Store.Sync(j.disk.Store.Pending())
 	for _, w := range group {
 		j.waits -= w.Append.DataBytes()

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/remote"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -18,7 +18,7 @@ import (
 // links are a process's connections to the others.
 type links struct {
 	p        *Process
-	receiver remote.Receiver
+	receiver transport.Receiver
 	peers    map[metadata.NodeID]*link
 	order    []metadata.NodeID // of the peers
 	sent     bool              // something waits for Flush
@@ -26,22 +26,22 @@ type links struct {
 
 type link struct {
 	up  bool
-	out [2][]remote.Raft // gathered until Flush, by lane
+	out [2][]transport.Raft // gathered until Flush, by lane
 }
 
-var _ remote.Links = (*links)(nil)
+var _ transport.Links = (*links)(nil)
 
-// Start implements remote.Links.
-func (l *links) Start(r remote.Receiver) error {
+// Start implements transport.Links.
+func (l *links) Start(r transport.Receiver) error {
 	l.receiver = r
 	return nil
 }
 
-// Addresses implements remote.Links.
-func (l *links) Addresses() (listen, advertised remote.Address) { return listen, advertised }
+// Addresses implements transport.Links.
+func (l *links) Addresses() (listen, advertised transport.Address) { return listen, advertised }
 
-// SetPeer implements remote.Links. Machines are found by their id.
-func (l *links) SetPeer(n metadata.NodeID, _ remote.Address) {
+// SetPeer implements transport.Links. Machines are found by their id.
+func (l *links) SetPeer(n metadata.NodeID, _ transport.Address) {
 	if _, known := l.peers[n]; known || n == l.p.Machine.ID {
 		return
 	}
@@ -51,7 +51,7 @@ func (l *links) SetPeer(n metadata.NodeID, _ remote.Address) {
 	l.p.world.WatchLink(n, l.p.Machine.ID)
 }
 
-// RemovePeer implements remote.Links.
+// RemovePeer implements transport.Links.
 func (l *links) RemovePeer(n metadata.NodeID) {
 	delete(l.peers, n)
 	for i, o := range l.order {
@@ -79,8 +79,8 @@ func (l *links) set(n metadata.NodeID, up bool) {
 // of a shard's on one.
 const bulkBytes = 4 << 10
 
-// Send implements remote.Links.
-func (l *links) Send(to metadata.NodeID, m remote.Raft) {
+// Send implements transport.Links.
+func (l *links) Send(to metadata.NodeID, m transport.Raft) {
 	w := l.p.world
 	w.sending(l.p, m)
 	k := l.peers[to]
@@ -107,14 +107,14 @@ func isBulk(m *raftpb.Message) bool {
 	return n > bulkBytes
 }
 
-// Read implements remote.Links: nothing is measured.
-func (l *links) Read() []remote.PeerReading { return nil }
+// Read implements transport.Links: nothing is measured.
+func (l *links) Read() []transport.PeerReading { return nil }
 
-// Refused implements remote.Links: nobody is asked for proof.
+// Refused implements transport.Links: nobody is asked for proof.
 func (l *links) Refused() uint64 { return 0 }
 
-// SendAll implements remote.Links.
-func (l *links) SendAll(to metadata.NodeID, beats []remote.Raft) {
+// SendAll implements transport.Links.
+func (l *links) SendAll(to metadata.NodeID, beats []transport.Raft) {
 	if k := l.peers[to]; k != nil {
 		k.out[0] = slices.Grow(k.out[0], len(beats))
 	}
@@ -123,7 +123,7 @@ func (l *links) SendAll(to metadata.NodeID, beats []remote.Raft) {
 	}
 }
 
-// Flush implements remote.Links.
+// Flush implements transport.Links.
 func (l *links) Flush() {
 	if !l.sent {
 		return
@@ -140,7 +140,7 @@ func (l *links) Flush() {
 	}
 }
 
-func (l *links) transmit(to metadata.NodeID, bulk bool, messages []remote.Raft) {
+func (l *links) transmit(to metadata.NodeID, bulk bool, messages []transport.Raft) {
 	w := l.p.world
 	other := w.Machines[to].Process
 	if other == nil {
@@ -151,10 +151,10 @@ func (l *links) transmit(to metadata.NodeID, bulk bool, messages []remote.Raft) 
 		if other.links.receiver == nil {
 			return
 		}
-		copies, own := make([]remote.Raft, len(messages)), make([]raftpb.Message, len(messages))
+		copies, own := make([]transport.Raft, len(messages)), make([]raftpb.Message, len(messages))
 		for i, m := range messages {
 			w.received(other, m)
-			copies[i] = remote.Raft{Shard: m.Shard, Message: copied(&own[i], m.Message, w.wire)}
+			copies[i] = transport.Raft{Shard: m.Shard, Message: copied(&own[i], m.Message, w.wire)}
 		}
 		other.links.receiver.Raft(from, copies)
 	})
@@ -174,7 +174,7 @@ func copied(c, m *raftpb.Message, wire bool) *raftpb.Message {
 
 var errUnlinked = errors.New("sim: the node is not linked")
 
-// Ask implements remote.Links.
+// Ask implements transport.Links.
 func (l *links) Ask(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	k := l.peers[to]
 	if k == nil || !k.up || l.p.world.Machines[to].Process == nil {
@@ -183,7 +183,7 @@ func (l *links) Ask(ctx context.Context, to metadata.NodeID, kind string, body [
 	return l.ask(ctx, l.p.world.Machines[to].Process, kind, body)
 }
 
-// AskAt implements remote.Links.
+// AskAt implements transport.Links.
 func (l *links) AskAt(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
 	for _, id := range l.p.world.Order {
 		if m := l.p.world.Machines[id]; m.control() == address && m.Process != nil {
@@ -215,7 +215,7 @@ func (l *links) ask(ctx context.Context, other *Process, kind string, body []byt
 					answered = true
 					answer, failed = b, err
 					if err != nil {
-						failed = &remote.RemoteError{Text: err.Error()}
+						failed = &transport.RemoteError{Text: err.Error()}
 					}
 					close(done)
 				})
@@ -228,10 +228,10 @@ func (l *links) ask(ctx context.Context, other *Process, kind string, body []byt
 	return answer, failed
 }
 
-// Tell implements remote.Links.
+// Tell implements transport.Links.
 func (l *links) Tell(to metadata.NodeID, kind string, body []byte) { l.tell(to, false, kind, body) }
 
-// Carry implements remote.Links.
+// Carry implements transport.Links.
 func (l *links) Carry(to metadata.NodeID, kind string, body []byte) bool {
 	return l.tell(to, true, kind, body)
 }
@@ -250,10 +250,10 @@ func (l *links) tell(to metadata.NodeID, bulk bool, kind string, body []byte) bo
 	return true
 }
 
-// Up implements remote.Links.
+// Up implements transport.Links.
 func (l *links) Up(n metadata.NodeID) bool { return l.peers[n] != nil && l.peers[n].up }
 
-// Stop implements remote.Links.
+// Stop implements transport.Links.
 func (l *links) Stop() { l.receiver = nil }
 
 // linger has an answer from node to node leave at once, or, where there are transactions, now and

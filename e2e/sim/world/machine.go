@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/journal"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/remote"
-	"github.com/troupe-mq/troupe/actors/server"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -22,7 +22,7 @@ type Machine struct {
 	ID      metadata.NodeID
 	Disk    *Disk
 	Process *Process // nil while it is down
-	Peers   map[metadata.NodeID]remote.Address
+	Peers   map[metadata.NodeID]transport.Address
 	Skew    time.Duration // by how much its clock is wrong
 	Lives   int
 	Excused bool // its process may end by itself: something was done to its disk
@@ -78,12 +78,12 @@ func (w *World) world(p *Process) node.World {
 	return node.World{
 		Runtime: Runtime{p},
 		Store:   func(node.Config) (storage.Store, error) { return p.Machine.Disk.Store, nil },
-		Journal: func(_ storage.Store, o journal.Options) node.Journal {
+		Journal: func(_ storage.Store, o groupcommit.Options) node.Journal {
 			p.journal = &journaling{p: p, disk: p.Machine.Disk, fatal: o.Fatal}
 			return p.journal
 		},
 		Host: func(actors.Options) node.Host { return hosting{p} },
-		Links: func(remote.Options) (remote.Links, error) {
+		Links: func(transport.Options) (transport.Links, error) {
 			p.links = &links{p: p, peers: make(map[metadata.NodeID]*link)}
 			return p.links, nil
 		},

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node"
-	"github.com/troupe-mq/troupe/actors/server"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

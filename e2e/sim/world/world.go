@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/remote"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -94,9 +94,9 @@ func New(o Options, settings map[string]string, strays int) *World {
 	}
 	w.wire = w.Chance(8)
 	w.Clients = newProcess(w, nil)
-	peers := make(map[metadata.NodeID]remote.Address)
+	peers := make(map[metadata.NodeID]transport.Address)
 	for id := range metadata.NodeID(o.Nodes) {
-		peers[id] = remote.Address{Control: fmt.Sprintf("n%d:9093", id), Bulk: fmt.Sprintf("n%d:9095", id)}
+		peers[id] = transport.Address{Control: fmt.Sprintf("n%d:9093", id), Bulk: fmt.Sprintf("n%d:9095", id)}
 	}
 	for id := range metadata.NodeID(o.Nodes) {
 		w.Machines[id] = &Machine{ID: id, Disk: NewDisk(), Peers: peers}

@@ -1,0 +1,66 @@
+package templatetest
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	template "github.com/DataDog/datadog-agent/pkg/template/html"
+)
+
+type row struct {
+	Name string
+	At   time.Time
+}
+
+type frame struct {
+	Body   any
+	Rows   []*row
+	Err    error
+	Share  float64
+	Titled titled
+}
+
+// titled has a method by the name of a field of what it embeds.
+type titled struct{ row }
+
+func (*titled) Name() string { return "another" }
+
+func TestFaultsAreFoundOnEveryBranch(t *testing.T) {
+	functions := template.FuncMap{"upper": strings.ToUpper, "first": func(all []*row) *row { return all[0] }}
+	for text, want := range map[string]string{
+		`{{range $i, $r := .Rows}}{{$i}}{{upper $r.Name}}{{.Name | upper}}{{$.Body.At}}{{else}}{{len .Rows}}{{end}}`: "",
+		`{{define "x"}}{{.Name}}{{end}}{{with first .Rows}}{{template "x" .}}{{end}}{{(first .Rows).At}}`:            "",
+
+		`{{if false}}{{.Body.At.IsZero}}{{end}}`:               "time.Time has no field IsZero",
+		`{{if true}}{{else if .Body.At.wall}}{{end}}`:          "has no field wall",
+		`{{range .Rows}}{{else}}{{.Name}}{{end}}`:              "frame has no field Name",
+		`{{with .Body}}{{.Rows}}{{end}}`:                       "row has no field Rows",
+		`{{$b := .Body}}{{range .Rows}}{{upper $b.At}}{{end}}`: "upper takes string, not time.Time",
+		`{{range $i, $r := .Rows}}{{$i | upper}}{{end}}`:       "upper takes string, not int",
+		`{{define "x"}}{{$.Name}}{{end}}{{template "x" .}}`:    "frame has no field Name",
+		`{{if and .Rows (eq (first .Rows).Names "")}}{{end}}`:  "has no field Names",
+		`{{upper}}`:              "takes 1 arguments",
+		`{{.Body.Name 1}}`:       "is no function",
+		`{{range .Body}}{{end}}`: "is no slice",
+		`{{if false}}{{template "missing" .}}{{end}}`: "no template",
+
+		`{{if and (ge .Share 0.0) (eq (len .Rows) 1 2) (not .Err)}}{{or .Body.Name 0}}{{end}}`: "",
+
+		`{{.Titled.Name}}`: "has a method Name",
+		`{{.Err.Name}}`:    "error has no field Name",
+		`{{define "x"}}{{.Name}}{{end}}{{template "x"}}`: "nothing has no field Name",
+		`{{with or .Body .Body.At}}{{.Name}}{{end}}`:     "either has no field Name",
+		`{{$r := .Body}}{{if .Err}}{{$r = .}}{{end}}`:    "$r is *pagetest.row, not",
+		`{{upper 1}}`:                   "upper takes string, not int",
+		`{{if ge .Share 0}}{{end}}`:     "ge is not known to take [float64 int]",
+		`{{if eq .Body.Name 0}}{{end}}`: "eq is not known to take [string int]",
+		`{{len .Share}}`:                "len is not known to take",
+	} {
+		page := Page{template.Must(template.New("page").Funcs(functions).Parse(text)), functions, reflect.TypeFor[frame](), reflect.TypeFor[*row]()}
+		if err := page.Check(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", text, err, want)
+		}
+	}
+}

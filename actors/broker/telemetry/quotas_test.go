@@ -1,0 +1,36 @@
+package telemetry
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+func TestQuotasAreShown(t *testing.T) {
+	o := observation(1)
+	o.Quotas = []quota.Use{
+		{Kind: quota.Produced, Entity: metadata.QuotaEntity{User: "u", ClientID: "c"}, Used: 7, Limit: 3, Throttled: 2 * time.Second},
+		{Kind: quota.Produced, Entity: metadata.QuotaEntity{User: metadata.EveryOther}, Used: 1, Limit: 3},
+	}
+	families, _, _ := scrape(t, Auto, o)
+	for name, want := range map[string]float64{"troupe_quota_used_total": 7, "troupe_quota_limit": 3, "troupe_quota_throttled_seconds_total": 2} {
+		f := families[name]
+		if f == nil || len(f.Metric) != 2 {
+			t.Errorf("%s: %v", name, f)
+			continue
+		}
+		for _, m := range f.Metric {
+			user := ""
+			for _, l := range m.Label {
+				if l.GetName() == "user" {
+					user = l.GetValue()
+				}
+			}
+			if got := m.GetCounter().GetValue() + m.GetGauge().GetValue(); user == "u" && got != want {
+				t.Errorf("%s: %v, want %v", name, got, want)
+			}
+		}
+	}
+}

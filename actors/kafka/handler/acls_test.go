@@ -1,0 +1,148 @@
+package handler
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// guarding is a cluster whose authorizer decides by its own ACLs; what none names is for everybody.
+type guarding struct {
+	*operated
+	guard *authz.Guard
+}
+
+func (g guarding) Access() authz.Authorizer { return g.guard.By(g.Image().ACLs) }
+
+func newGuarding(t *testing.T, levels map[string]int16) guarding {
+	t.Helper()
+	g := guarding{&operated{machine: metadata.NewMachine()}, authz.NewGuard(authz.Settings{AllowEveryone: true})}
+	form := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1}, Levels: levels}}
+	if r, err := g.Submit(context.Background(), form); err != nil || r.Err != nil {
+		t.Fatal(r, err)
+	}
+	return g
+}
+
+// creations are ACLs that allow User:p to read, each on a topic by its name, or by "team*".
+func creations(names ...string) *kmsg.CreateACLsRequest {
+	r := kmsg.NewPtrCreateACLsRequest()
+	r.Version = 3
+	for _, name := range names {
+		n := kmsg.NewCreateACLsRequestCreation()
+		n.ResourceType, n.ResourceName, n.Principal, n.Host = kmsg.ACLResourceTypeTopic, name, "User:p", "*"
+		n.Operation, n.PermissionType = kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+		if before, ok := strings.CutSuffix(name, "*"); ok && before != "" {
+			n.ResourceName, n.ResourcePatternType = before, kmsg.ACLResourcePatternTypePrefixed
+		}
+		r.Creations = append(r.Creations, n)
+	}
+	return r
+}
+
+// described returns the names that ACLs are told of by a filter for topics.
+func described(t *testing.T, c Cluster, pattern kmsg.ACLResourcePatternType, name *string) string {
+	t.Helper()
+	r := kmsg.NewPtrDescribeACLsRequest()
+	r.Version, r.ResourceType, r.ResourcePatternType, r.ResourceName = 3, kmsg.ACLResourceTypeTopic, pattern, name
+	r.Operation, r.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	got := answer[*kmsg.DescribeACLsResponse](t, c, describeACLs, r)
+	if got.ErrorCode != 0 {
+		return kerr.TypedErrorForCode(got.ErrorCode).Message
+	}
+	var names []string
+	for _, of := range got.Resources {
+		names = append(names, fmt.Sprintf("%s:%d", of.ResourceName, len(of.ACLs)))
+	}
+	return strings.Join(names, " ")
+}
+
+func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
+	c := newGuarding(t, metadata.Newest())
+	other := creations("orders")
+	other.Creations[0].Principal = "User:q"
+	for _, r := range []*kmsg.CreateACLsRequest{creations("orders", "*", "or*", "x"), other} {
+		for _, one := range answer[*kmsg.CreateACLsResponse](t, c, createACLs, r).Results {
+			if one.ErrorCode != 0 {
+				t.Errorf("%+v", one)
+			}
+		}
+	}
+	for _, want := range []struct {
+		pattern kmsg.ACLResourcePatternType
+		name    *string
+		names   string
+	}{
+		{kmsg.ACLResourcePatternTypeAny, nil, "*:1 or:1 orders:2 x:1"},
+		{kmsg.ACLResourcePatternTypeMatch, kmsg.StringPtr("orders"), "*:1 or:1 orders:2"},
+		{kmsg.ACLResourcePatternTypeLiteral, kmsg.StringPtr("orders"), "orders:2"},
+		{kmsg.ACLResourcePatternTypeLiteral, nil, "*:1 orders:2 x:1"},
+		{kmsg.ACLResourcePatternTypePrefixed, kmsg.StringPtr("or"), "or:1"},
+		{kmsg.ACLResourcePatternTypePrefixed, kmsg.StringPtr("orders"), ""},
+		{kmsg.ACLResourcePatternTypeUnknown, nil, "INVALID_REQUEST"},
+	} {
+		if got := described(t, c, want.pattern, want.name); got != want.names {
+			t.Errorf("%v %v: %q, want %q", want.pattern, want.name, got, want.names)
+		}
+	}
+	r := kmsg.NewPtrDeleteACLsRequest()
+	r.Version = 3
+	for _, pattern := range []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeMatch, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypeUnknown} {
+		f := kmsg.NewDeleteACLsRequestFilter()
+		f.ResourceType, f.ResourcePatternType, f.ResourceName = kmsg.ACLResourceTypeTopic, pattern, kmsg.StringPtr("orders")
+		f.Operation, f.PermissionType, f.Principal = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny, kmsg.StringPtr("User:p")
+		r.Filters = append(r.Filters, f)
+	}
+	got := answer[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results
+	if len(got[0].MatchingACLs) != 3 || len(got[1].MatchingACLs) != 1 || got[1].MatchingACLs[0].ResourceName != "orders" || got[2].ErrorCode != kerr.InvalidRequest.Code {
+		t.Errorf("%+v", got)
+	}
+	if left := described(t, c, kmsg.ACLResourcePatternTypeAny, nil); left != "orders:1 x:1" {
+		t.Errorf("%q is left", left)
+	}
+}
+
+// What is wrong with one ACL does not keep the others from being created.
+func TestACLsAreChecked(t *testing.T) {
+	c := newGuarding(t, metadata.Newest())
+	r := creations("good", "", "kind", "cluster", "pattern", "operation", "permission", "host", "principal", "network")
+	r.Creations[2].ResourceType = 8
+	r.Creations[3].ResourceType = kmsg.ACLResourceTypeCluster
+	r.Creations[4].ResourcePatternType = kmsg.ACLResourcePatternTypeMatch
+	r.Creations[5].Operation = kmsg.ACLOperationAny
+	r.Creations[6].PermissionType = kmsg.ACLPermissionTypeAny
+	r.Creations[7].Host = ""
+	r.Creations[8].Principal = "alice"
+	r.Creations[9].Host = "10.0.0.0/33"
+	for at, one := range answer[*kmsg.CreateACLsResponse](t, c, createACLs, r).Results {
+		if want := map[bool]int16{true: 0, false: kerr.InvalidRequest.Code}[at == 0]; one.ErrorCode != want || (one.ErrorMessage == nil) != (at == 0) {
+			t.Errorf("%d: %+v", at, one)
+		}
+	}
+	if got := described(t, c, kmsg.ACLResourcePatternTypeAny, nil); got != "good:1" {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestACLsAreRefusedWhereTheyCannotBe(t *testing.T) {
+	for what, c := range map[kerr.Error]Cluster{*kerr.SecurityDisabled: operate(t, 3), *kerr.UnsupportedVersion: newGuarding(t, nil)} {
+		if got := answer[*kmsg.CreateACLsResponse](t, c, createACLs, creations("a")).Results[0]; got.ErrorCode != what.Code || got.ErrorMessage == nil {
+			t.Errorf("created: %+v, want %s", got, what.Message)
+		}
+		r := kmsg.NewPtrDeleteACLsRequest()
+		r.Filters = make([]kmsg.DeleteACLsRequestFilter, 1)
+		if got := answer[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results[0]; got.ErrorCode != what.Code || got.ErrorMessage == nil {
+			t.Errorf("deleted: %+v, want %s", got, what.Message)
+		}
+	}
+	if got := described(t, operate(t, 3), kmsg.ACLResourcePatternTypeAny, nil); got != "SECURITY_DISABLED" {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,50 @@
+package handler
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Version notes
+//
+//	2  PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH (KIP-588)
+//	4  the last one: later producers have the group's coordinator ask (KIP-890)
+
+// addOffsetsToTxn adds the partition that a group's offsets are in to a transaction.
+func addOffsetsToTxn(c *Call) {
+	request := c.Body.(*kmsg.AddOffsetsToTxnRequest)
+	answer := func(err *kerr.Error) {
+		r := request.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
+		if err != nil {
+			r.ErrorCode = fencedBefore(err, request.Version, 2)
+		}
+		c.Answer(r)
+	}
+	if err := c.TransactionalID(request.TransactionalID, authz.Write); err != nil {
+		answer(err.Kafka)
+		return
+	}
+	if !c.decide(authz.Read, authz.Group, request.Group) {
+		answer(errGroupDenied.Kafka)
+		return
+	}
+	c.withTopicOf(groupCoordinators, func(t *metadata.Topic) {
+		if t == nil {
+			answer(kerr.CoordinatorNotAvailable)
+			return
+		}
+		a := txn.Addition{
+			TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch,
+			Topics: []txn.Topic{{Name: t.Name, Partitions: []int32{coordination.PartitionOf(request.Group, len(t.Partitions))}}},
+		}
+		c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, core *txn.Coordinator) {
+			core.Add(now, a, answer)
+		}, func(err *protocol.Error) { answer(err.Kafka) })
+	})
+}

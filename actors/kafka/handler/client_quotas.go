@@ -1,0 +1,168 @@
+package handler
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// quotaTimeoutMS bounds how long a change of quotas waits for the metadata.
+const quotaTimeoutMS = 30_000
+
+// describeClientQuotas tells the quotas of the entities that a filter matches (KIP-546).
+func describeClientQuotas(c *Call) {
+	request := c.Body.(*kmsg.DescribeClientQuotasRequest)
+	r := request.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
+	err := c.ClusterWide(authz.DescribeConfigs)
+	if err == nil {
+		err = checkQuotaFilter(request.Components)
+	}
+	if err != nil {
+		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		c.Answer(r)
+		return
+	}
+	for _, f := range request.Components {
+		if f.EntityType == quota.IPType && f.Match != nil {
+			*f.Match, _ = quota.Address(*f.Match)
+		}
+	}
+	r.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
+	for _, q := range c.Cluster.Image().Quotas.All() {
+		parts := quota.Parts(q.Entity)
+		if !quotaMatches(request, parts) {
+			continue
+		}
+		out := kmsg.NewDescribeClientQuotasResponseEntry()
+		for _, p := range parts {
+			out.Entity = append(out.Entity, kmsg.DescribeClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
+		}
+		for _, name := range slices.Sorted(maps.Keys(q.Limits)) {
+			out.Values = append(out.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: name, Value: q.Limits[name]})
+		}
+		r.Entries = append(r.Entries, out)
+	}
+	c.Answer(r)
+}
+
+// checkQuotaFilter tells why Kafka would not take a filter; nil if it would.
+func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *protocol.Error {
+	seen := make(map[string]bool)
+	for _, f := range components {
+		switch {
+		case f.EntityType == "":
+			return protocol.Errorf(kerr.InvalidRequest, "Invalid empty entity type.")
+		case seen[f.EntityType]:
+			return protocol.Errorf(kerr.InvalidRequest, "Entity type %s cannot appear more than once in the filter.", f.EntityType)
+		case f.EntityType != quota.UserType && f.EntityType != quota.ClientIDType && f.EntityType != quota.IPType:
+			return protocol.Errorf(kerr.UnsupportedVersion, "Unsupported entity type %s", f.EntityType)
+		case f.MatchType < kmsg.QuotasMatchTypeExact || f.MatchType > kmsg.QuotasMatchTypeAny:
+			return protocol.Errorf(kerr.InvalidRequest, "Unknown match type %d", f.MatchType)
+		case (f.MatchType == kmsg.QuotasMatchTypeExact) != (f.Match != nil):
+			return protocol.Errorf(kerr.InvalidRequest, "An exact match needs a name, and no other match has one.")
+		}
+		seen[f.EntityType] = true
+	}
+	if seen[quota.IPType] && len(seen) > 1 {
+		return protocol.Errorf(kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
+	}
+	return nil
+}
+
+// quotaMatches reports whether an entity has every part that is asked for, and no other if the
+// request is strict.
+func quotaMatches(request *kmsg.DescribeClientQuotasRequest, parts []quota.Part) bool {
+	if request.Strict && len(parts) != len(request.Components) {
+		return false
+	}
+	for _, f := range request.Components {
+		if !slices.ContainsFunc(parts, func(p quota.Part) bool {
+			if p.Type != f.EntityType || f.MatchType == kmsg.QuotasMatchTypeAny {
+				return p.Type == f.EntityType
+			}
+			return (p.Name == nil) == (f.Match == nil) && (p.Name == nil || *p.Name == *f.Match)
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+// alterClientQuotas changes those that are right, all or none, and tells of each other one why it
+// is not (KIP-546).
+func alterClientQuotas(c *Call) {
+	request := c.Body.(*kmsg.AlterClientQuotasRequest)
+	r := request.ResponseKind().(*kmsg.AlterClientQuotasResponse)
+	why := c.ClusterWide(authz.AlterConfigs)
+	if why == nil {
+		why = c.Cluster.Image().NotExtended("Client quotas")
+	}
+	var changes []metadata.QuotaChange
+	seen := make(map[metadata.QuotaEntity]bool)
+	for _, e := range request.Entries {
+		out := kmsg.NewAlterClientQuotasResponseEntry()
+		for _, p := range e.Entity {
+			out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
+		}
+		change, err := quotaChange(e)
+		if err == nil && seen[change.Entity] {
+			err = protocol.Errorf(kerr.InvalidRequest, "Ignoring duplicate entity")
+		}
+		if why != nil {
+			err = why
+		}
+		if err != nil {
+			out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		} else {
+			seen[change.Entity], changes = true, append(changes, change)
+		}
+		r.Entries = append(r.Entries, out)
+	}
+	if len(changes) == 0 || request.ValidateOnly {
+		c.Answer(r)
+		return
+	}
+	c.Go(func() {
+		ctx, cancel := c.timeout(quotaTimeoutMS)
+		defer cancel()
+		err := submit(ctx, c.Cluster, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: changes}})
+		for at := range r.Entries {
+			if err != nil && r.Entries[at].ErrorCode == 0 {
+				r.Entries[at].ErrorCode, r.Entries[at].ErrorMessage = protocol.Code(err), protocol.Detail(err)
+			}
+		}
+		c.Answer(r)
+	})
+}
+
+// quotaChange reads what is to change of one entity.
+func quotaChange(e kmsg.AlterClientQuotasRequestEntry) (metadata.QuotaChange, *protocol.Error) {
+	var parts []quota.Part
+	for _, p := range e.Entity {
+		parts = append(parts, quota.Part{Type: p.Type, Name: p.Name})
+	}
+	entity, err := quota.Entity(parts)
+	change := metadata.QuotaChange{Entity: entity, Set: make(map[string]*float64)}
+	sets := func(o kmsg.AlterClientQuotasRequestEntryOp) bool { return !o.Remove }
+	if err == nil && slices.ContainsFunc(e.Ops, sets) { // what older builds took can be removed
+		err = entity.TooLong()
+	}
+	for _, o := range e.Ops {
+		if _, twice := change.Set[o.Key]; twice && err == nil {
+			err = protocol.Errorf(kerr.InvalidRequest, "Duplicate quota key %s", o.Key)
+		}
+		if change.Set[o.Key] = &o.Value; o.Remove {
+			change.Set[o.Key] = nil
+		} else if err == nil {
+			err = quota.CheckLimit(entity, o.Key, o.Value)
+		}
+	}
+	return change, err
+}

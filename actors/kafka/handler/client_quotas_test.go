@@ -1,0 +1,169 @@
+package handler
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// entry asks for a quota of a client id; nil is every other.
+func entry(kind string, name *string, key string, value float64) kmsg.AlterClientQuotasRequestEntry {
+	return kmsg.AlterClientQuotasRequestEntry{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: kind, Name: name}}, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: key, Value: value}},
+	}
+}
+
+func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
+	c, id := newGuarding(t, metadata.Newest()), "c"
+	r := kmsg.NewPtrAlterClientQuotasRequest()
+	r.Entries = []kmsg.AlterClientQuotasRequestEntry{
+		entry("client-id", &id, "producer_byte_rate", 100), entry("client-id", &id, "consumer_byte_rate", 100), entry("user", nil, "request_percentage", 0.5),
+		entry("user", &id, "connection_creation_rate", 1), entry("ip", &id, "connection_creation_rate", 1), entry("group", &id, "x", 1),
+	}
+	r.ValidateOnly = true
+	for range 2 {
+		got := ""
+		for _, e := range answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries {
+			got += fmt.Sprint(e.ErrorCode, " ")
+		}
+		if got != "0 42 0 42 42 42 " {
+			t.Errorf("%q", got)
+		}
+		if r.ValidateOnly && c.Image().Quotas != nil {
+			t.Error("a request that only validates changes quotas")
+		}
+		r.ValidateOnly = false
+	}
+	component := func(kind string, match kmsg.QuotasMatchType, name *string) []kmsg.DescribeClientQuotasRequestComponent {
+		return []kmsg.DescribeClientQuotasRequestComponent{{EntityType: kind, MatchType: match, Match: name}}
+	}
+	for _, w := range []struct {
+		components []kmsg.DescribeClientQuotasRequestComponent
+		strict     bool
+		code       int16
+		n          int
+	}{
+		{n: 2}, {strict: true}, {components: component("user", 2, nil), n: 1}, {components: component("user", 1, nil), strict: true, n: 1},
+		{components: component("client-id", 0, &id), n: 1}, {components: component("user", 0, &id)}, {components: component("user", 0, nil), code: kerr.InvalidRequest.Code},
+		{components: component("group", 2, nil), code: kerr.UnsupportedVersion.Code}, {components: component("user", 3, nil), code: kerr.InvalidRequest.Code},
+	} {
+		d := kmsg.NewPtrDescribeClientQuotasRequest()
+		d.Components, d.Strict = w.components, w.strict
+		if got := answer[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, d); got.ErrorCode != w.code || len(got.Entries) != w.n {
+			t.Errorf("%+v: %+v", w, got)
+		}
+	}
+}
+
+// quoted is a cluster that counts what clients use.
+type quoted struct {
+	guarding
+	keeper *quota.Keeper
+}
+
+func (q quoted) Quotas() *quota.Keeper { return q.keeper }
+
+// KIP-599: who creates too many partitions is refused if the client knows of that, else it waits.
+func TestChangesOfTheMetadataAreThrottled(t *testing.T) {
+	c := quoted{newGuarding(t, metadata.Newest()), quota.NewKeeper()}
+	r := kmsg.NewPtrAlterClientQuotasRequest()
+	r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "controller_mutation_rate", 1)}
+	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
+	create := func(version int16) (*kmsg.CreateTopicsResponse, error) {
+		p := server.NewPending()
+		body := kmsg.NewPtrCreateTopicsRequest()
+		body.Version = version
+		call := &Call{Request: &server.Request{Body: body}, Cluster: c, pending: p}
+		call.From.Principal.Name = "u"
+		var err error
+		call.metered(c.Image().Quotas, func(*Call) {
+			err = call.mutate(15, 6)
+			call.Answer(body.ResponseKind())
+		})
+		return p.Response().(*kmsg.CreateTopicsResponse), err
+	}
+	for at, version := range []int16{6, 6, 5, 5} {
+		got, err := create(version)
+		wait := time.Duration(got.ThrottleMillis) * time.Millisecond
+		if refused := protocol.Code(err) == kerr.ThrottlingQuotaExceeded.Code; refused != (at == 1) || wait < 4*time.Second {
+			t.Errorf("request %d: %v, to be silent for %v", at, err, wait)
+		}
+	}
+}
+
+// Before login everybody has the same name: what one of them uses must not keep the others from
+// logging in.
+func TestWhoHasNotLoggedInHasNoQuota(t *testing.T) {
+	c := quoted{newGuarding(t, metadata.Newest()), quota.NewKeeper()}
+	r := kmsg.NewPtrAlterClientQuotasRequest()
+	r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "request_percentage", 1)}
+	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
+	security, err := authn.New(authn.Options{Listeners: []string{"SASL_PLAINTEXT"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	body, counted := kmsg.NewPtrApiVersionsRequest(), false
+	table := &Table{cluster: c, handlers: map[int16]handler{body.Key(): {handle: func(c *Call) { counted = c.usage != nil }}}}
+	for _, w := range []struct {
+		session *authn.Session
+		counts  bool
+	}{{security.Listener("SASL_PLAINTEXT").Open(netip.Addr{}, nil), false}, {nil, true}} {
+		table.Handle(&server.Request{Body: body, Connection: &server.Connection{Session: w.session}}, server.NewPending())
+		if counted != w.counts {
+			t.Errorf("counted: %v, want %v", counted, w.counts)
+		}
+	}
+}
+
+// A fetch waits for as long as its client likes. If it went by the quotas of its arrival, each of
+// its looks would have the meter forgive what is owed by a lower one.
+func TestAWaitingFetchGoesByTheQuotaOfNow(t *testing.T) {
+	c := quoted{newGuarding(t, metadata.Newest()), quota.NewKeeper()}
+	alter := func(rate float64, remove bool) {
+		r := kmsg.NewPtrAlterClientQuotasRequest()
+		r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "consumer_byte_rate", rate)}
+		r.Entries[0].Ops[0].Remove = remove
+		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
+	}
+	alter(1e9, false)
+	waiting := &Call{Request: &server.Request{Body: kmsg.NewPtrFetchRequest()}, Cluster: c, pending: server.NewPending()}
+	waiting.From.Principal.Name = "u"
+	waiting.metered(c.Image().Quotas, func(*Call) {})
+	alter(100, false)
+	c.keeper.Charge(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched, 1e6)
+	if overdrawn, most := waiting.overdrawn(), waiting.mostFetched(1<<20); !overdrawn || most != 1000 {
+		t.Errorf("overdrawn %v, may have %d bytes", overdrawn, most)
+	}
+	if !c.keeper.Overdrawn(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched) {
+		t.Error("the debt is forgiven")
+	}
+	alter(0, true)
+	if overdrawn, most := waiting.overdrawn(), waiting.mostFetched(1<<20); overdrawn || most != 1<<20 {
+		t.Errorf("without any quota: overdrawn %v, may have %d bytes", overdrawn, most)
+	}
+}
+
+// kafka-configs describes an entity before it removes a quota, and Java writes addresses in full.
+func TestAnAddressIsFoundAsItWasGiven(t *testing.T) {
+	for _, ip := range []string{"2001:db8:0:0:0:0:0:1", "2001:DB8::1", "::ffff:10.0.0.1", "10.0.0.1"} {
+		c := newGuarding(t, metadata.Newest())
+		set := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry("ip", &ip, "connection_creation_rate", 1)}}
+		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, set)
+		for asked, want := range map[string]int{ip: 1, "10.0.0.2": 0, "host": 0} {
+			r := &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "ip", Match: kmsg.StringPtr(asked)}}}
+			if got := answer[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, r); got.ErrorCode != 0 || len(got.Entries) != want {
+				t.Errorf("a quota of %s, asked for as %s: %+v", ip, asked, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package handler
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// deleteTopics deletes topics by name or, from version 6 on, by id.
+func deleteTopics(c *Call) {
+	c.Go(func() {
+		request := c.Body.(*kmsg.DeleteTopicsRequest)
+		r := request.ResponseKind().(*kmsg.DeleteTopicsResponse)
+		topics := request.Topics
+		for _, name := range request.TopicNames {
+			t := kmsg.NewDeleteTopicsRequestTopic()
+			t.Topic = &name
+			topics = append(topics, t)
+		}
+		named := times(topics, topicDeletedBy)
+		ctx, cancel := c.timeout(request.TimeoutMillis)
+		defer cancel()
+		behind := c.catchUpForTopics(ctx, authz.Delete)
+		r.Topics = make([]kmsg.DeleteTopicsResponseTopic, len(topics))
+		inParts(c.Cluster.Runtime(), len(topics), func(i int) {
+			refused := behind
+			if named[topicDeletedBy(topics[i])] > 1 {
+				refused = errDeletedTwice
+			}
+			r.Topics[i] = c.deleteTopic(ctx, topics[i], refused)
+		})
+		c.Answer(r)
+	})
+}
+
+var errDeletedTwice = protocol.Errorf(kerr.InvalidRequest, "Duplicate topic name or id.")
+
+func topicDeletedBy(t kmsg.DeleteTopicsRequestTopic) topicAsked {
+	if t.Topic == nil {
+		return topicAsked{id: t.TopicID}
+	}
+	return topicAsked{t.TopicID, *t.Topic}
+}
+
+// deleteTopic deletes one topic, unless that is refused already.
+func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTopic, refused *protocol.Error) kmsg.DeleteTopicsResponseTopic {
+	out := kmsg.NewDeleteTopicsResponseTopic()
+	out.Topic, out.TopicID = want.Topic, want.TopicID
+	if refused != nil {
+		out.ErrorCode, out.ErrorMessage = refused.Kafka.Code, protocol.Detail(refused)
+		return out
+	}
+	t, err := c.deletable(want)
+	if t != nil && protocol.Code(err) != kerr.TopicAuthorizationFailed.Code {
+		out.Topic, out.TopicID = &t.Name, t.ID
+	}
+	if err == nil {
+		err = c.mutate(len(t.Partitions), 5)
+	}
+	if err == nil {
+		err = submit(ctx, c.Cluster, metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: t.ID}})
+	}
+	out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+	return out
+}
+
+// deletable finds a topic that the client may delete: that topic, or any. To who may describe it,
+// it is told whether it is there.
+func (c *Call) deletable(want kmsg.DeleteTopicsRequestTopic) (*metadata.Topic, error) {
+	if c.Cluster.Setting("delete.topic.enable") != "true" {
+		return nil, protocol.Errorf(kerr.TopicDeletionDisabled, "topic deletion is disabled (delete.topic.enable)")
+	}
+	name := ""
+	if want.Topic != nil {
+		name = *want.Topic
+	}
+	byID := want.TopicID != [16]byte{}
+	var t *metadata.Topic
+	var err *protocol.Error
+	if c.mayAll(authz.Delete) {
+		t, err = c.anyTopic(name, want.TopicID, byID)
+	} else if t, err = c.Topic(name, want.TopicID, byID, authz.Describe); err == nil {
+		t, err = c.Topic(t.Name, t.ID, false, authz.Delete)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if t.Internal {
+		return t, protocol.Errorf(kerr.InvalidTopicException, "the internal topic %s cannot be deleted: it says what groups have read, and which transactions are to end", t.Name)
+	}
+	return t, nil
+}

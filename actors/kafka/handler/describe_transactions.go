@@ -1,0 +1,43 @@
+package handler
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/txn"
+)
+
+// describeTransactions describes transactional ids, with the topics that the client may describe
+// (KIP-664).
+func describeTransactions(c *Call) {
+	request := c.Body.(*kmsg.DescribeTransactionsRequest)
+	r := request.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+	ids := distinct(request.TransactionalIDs, func(id string) string { return id })
+	r.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(ids))
+	all := &several{left: len(ids) + 1, done: func() { c.Answer(r) }}
+	for i, id := range ids {
+		refuse := func(err *kerr.Error) {
+			out := kmsg.NewDescribeTransactionsResponseTransactionState()
+			out.TransactionalID, out.ErrorCode = id, err.Code
+			all.one(func() { r.TransactionStates[i] = out })
+		}
+		c.Transaction(id, authz.Describe).Sure(func(_ int64, core *txn.Coordinator) {
+			out := core.Describe(id)
+			out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+				return !c.may(authz.Describe, authz.Topic, t.Topic)
+			})
+			core.When(id, func(err *kerr.Error) {
+				if err != nil {
+					refuse(err)
+					return
+				}
+				all.one(func() { r.TransactionStates[i] = out })
+			})
+		}, func(err *protocol.Error) { refuse(err.Kafka) })
+	}
+	all.one(func() {})
+}

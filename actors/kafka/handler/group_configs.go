@@ -1,0 +1,131 @@
+package handler
+
+import (
+	"context"
+	"math"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// groupLayers returns the values of a group's setting, the one that counts first: its own, then
+// those of the broker setting that is for all groups.
+func groupLayers(c Cluster, id string, d *configdef.Setting) (all []layer) {
+	if own, ok := c.Image().GroupConfigs[id][d.Name]; ok {
+		all = append(all, layer{d.Name, own, kmsg.ConfigSourceGroupConfig})
+	}
+	if d.Broker == "" {
+		return append(all, layer{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
+	}
+	return append(all, brokerLayers(c, c.Self(), configdef.Broker(d.Broker))...)
+}
+
+// GroupSetting is the value of a group's setting, a whole number.
+func GroupSetting(c Cluster, id, name string) int64 {
+	if own, err := strconv.ParseInt(c.Image().GroupConfigs[id][name], 10, 64); err == nil {
+		return own
+	}
+	return setting(c, configdef.Group(name).Broker)
+}
+
+// groupNumber is the value of a group's setting, a whole number that no setting of the brokers
+// counts for.
+func groupNumber(c Cluster, id, name string) int64 {
+	n, _ := strconv.ParseInt(groupWord(c, id, name), 10, 64) // was checked
+	return n
+}
+
+// groupWord is the value of a group's setting.
+func groupWord(c Cluster, id, name string) string {
+	if own, ok := c.Image().GroupConfigs[id][name]; ok {
+		return own
+	}
+	d := configdef.Group(name)
+	if d.Broker == "" {
+		return d.Default
+	}
+	return c.Setting(d.Broker)
+}
+
+var errNoGroupName = protocol.Errorf(kerr.InvalidRequest, "Default group resources are not allowed.")
+
+// describeGroupConfigs lists the settings of a group, whether or not there is one of this id.
+func (c *Call) describeGroupConfigs(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) (out []kmsg.DescribeConfigsResponseResourceConfig, err error) {
+	if !c.decide(authz.DescribeConfigs, authz.Group, want.ResourceName) {
+		return nil, errGroupDenied
+	}
+	if want.ResourceName == "" {
+		return nil, errNoGroupName
+	}
+	for i := range configdef.OfGroups {
+		if d := &configdef.OfGroups[i]; asksFor(want.ConfigNames, d.Name) {
+			out = append(out, describeConfig(request, d, groupLayers(c.Cluster, want.ResourceName, d)))
+		}
+	}
+	return out, nil
+}
+
+// alterGroupConfigs checks and submits a change; a nil value removes the setting.
+func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]*string, replace, validateOnly bool) error {
+	if !c.decide(authz.AlterConfigs, authz.Group, id) {
+		return errGroupDenied
+	}
+	if id == "" {
+		return errNoGroupName
+	}
+	for name, value := range set {
+		if err := checkGroupConfig(c.Cluster, name, value); err != nil {
+			return err
+		}
+	}
+	change := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: id, Set: set, Replace: replace}}
+	if refused := c.Cluster.Image().Unreadable(&change); refused != nil {
+		return refused
+	}
+	if validateOnly {
+		return nil
+	}
+	return submit(ctx, c.Cluster, change)
+}
+
+// checkGroupConfig tells why a group's setting may not have a value. The brokers' settings bound
+// it.
+func checkGroupConfig(c Cluster, name string, value *string) *protocol.Error {
+	if value == nil {
+		return nil // only what remains is checked, as in Kafka
+	}
+	d := configdef.Group(name)
+	if d == nil {
+		return protocol.Errorf(kerr.InvalidConfig, "Unknown group config name: %s", name)
+	}
+	if err := d.Check(*value); err != nil {
+		return err
+	}
+	if name == configdef.DeadLetterTopic && *value != "" {
+		if err := metadata.ValidateTopicName(*value); err != nil {
+			return protocol.Errorf(kerr.InvalidConfig, "%s: %s", name, err.Detail)
+		}
+	}
+	low, high := configdef.BoundsOf(name)
+	if d.Broker == "" || low == "" && high == "" {
+		return nil
+	}
+	n, err := strconv.ParseInt(*value, 10, 64)
+	least, most := int64(0), int64(math.MaxInt64)
+	if low != "" {
+		least = setting(c, low)
+	}
+	if high != "" {
+		most = setting(c, high)
+	}
+	if err != nil || n < least || n > most {
+		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)", name, least, most, low, high)
+	}
+	return nil
+}

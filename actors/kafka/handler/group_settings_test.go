@@ -1,0 +1,30 @@
+package handler
+
+import "testing"
+
+// A group may set for itself what the brokers' settings allow.
+func TestGroupSettingsHaveBounds(t *testing.T) {
+	c := operate(t, 3)
+	for _, one := range []struct {
+		name, value string
+		allowed     bool
+	}{
+		{"consumer.assignment.interval.ms", "0", true},
+		{"share.assignment.interval.ms", "15000", true},
+		{"streams.assignment.interval.ms", "15001", false},
+		{"streams.initial.rebalance.delay.ms", "600000", true},
+		{"streams.initial.rebalance.delay.ms", "-1", false},
+		{"consumer.session.timeout.ms", "44999", false},
+		{"share.auto.offset.reset", "by_duration:PT1H", true},
+		{"streams.task.offset.interval.ms", "14999", false},
+		{"streams.task.offset.interval.ms", "3600000", true},
+		{"streams.rack.aware.assignment.tags", "zone,cluster", true},
+		{"streams.assignor.name", "mine", false},
+		{"consumer.assignor.offload.enable", "false", true},
+		{"share.auto.offset.reset", "by_duration:1h", false},
+	} {
+		if err := checkGroupConfig(c, one.name, &one.value); (err == nil) != one.allowed {
+			t.Errorf("%s=%s: %v", one.name, one.value, err)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package handler
+
+import (
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol/group"
+	sharegroup "github.com/troupe-mq/troupe/protocol/group/share"
+	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// busy is a cluster that counts how often a replica, or the state of a share partition, is asked.
+type busy struct {
+	*guarded
+	unshared
+	replicas, states int
+}
+
+func (b *busy) Replica(storage.ShardID) *replica.Ref {
+	b.replicas++
+	return nil
+}
+
+func (b *busy) State(c sharestate.Command, done sharestate.Outcome) {
+	b.states++
+	b.unshared.State(c, done)
+}
+
+// A partition costs its leader, and other nodes, much more than the four bytes by which a client
+// names it: named a thousand times it is asked once, and one that is not there never.
+func TestWhatIsNamedAgainIsAskedOnce(t *testing.T) {
+	partitions := append(slices.Repeat([]int32{0}, 1000), 1, 2, 3)
+	producers, offsets, alter := kmsg.NewPtrDescribeProducersRequest(), kmsg.NewPtrDescribeShareGroupOffsetsRequest(), kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	list := kmsg.NewPtrListOffsetsRequest()
+	alter.GroupID = "g"
+	for range 3 {
+		producers.Topics = append(producers.Topics, kmsg.DescribeProducersRequestTopic{Topic: "t", Partitions: partitions})
+		list.Topics = append(list.Topics, kmsg.ListOffsetsRequestTopic{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1000)})
+		offsets.Groups = append(offsets.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{
+			GroupID: "g", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: partitions}, {Topic: "t", Partitions: partitions}},
+		})
+		alter.Topics = append(alter.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: "t"}, kmsg.AlterShareGroupOffsetsRequestTopic{
+			Topic: "t", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1000),
+		})
+	}
+	for _, r := range []kmsg.Request{producers, list, offsets, alter} {
+		c, groups := &busy{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
+		c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{
+			Name: metadata.ShareGroupState, ID: metadata.TopicID{2}, Internal: true, Placement: [][]metadata.NodeID{{1}},
+		}})
+		if r != alter {
+			groups.core.Share.Begin(1, "g", []sharegroup.BegunTopic{{ID: c.Image().Topics["t"].ID, Name: "t", Partitions: []int32{0}}}, nil, func(*kerr.Error) {})
+			groups.core.Committed(1, len(groups.core.TakeWrites()))
+		}
+		p := server.NewPending()
+		NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: r, Client: sender("10.0.0.1:1"), Connection: &server.Connection{}}, p)
+		select {
+		case <-p.Ready():
+		case <-time.After(time.Minute):
+			t.Fatalf("%T is not answered within a minute", r)
+		}
+		if max(c.replicas, c.states) != 1 {
+			t.Errorf("%T: %d replicas and %d states were asked", r, c.replicas, c.states)
+		}
+		if begun, _ := groups.core.Share.Begun("g"); r == alter && len(begun) != 1 {
+			t.Errorf("the group has begun with %d topics", len(begun))
+		}
+	}
+}
+
+// Nobody looks for offsets that nobody waits for any more.
+func TestOffsetsAreListedForWhoIsThere(t *testing.T) {
+	r, c := kmsg.NewPtrListOffsetsRequest(), &busy{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}}
+	r.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)}}
+	p, closed := server.NewPending(), make(chan struct{})
+	close(closed)
+	listOffsets(&Call{Request: &server.Request{Body: r, Connection: &server.Connection{Closed: closed}}, Cluster: c, pending: p})
+	select {
+	case <-p.Ready():
+	case <-time.After(time.Minute):
+		t.Fatal("it does not end within a minute")
+	}
+	if c.replicas != 0 {
+		t.Error("a replica was asked")
+	}
+}

@@ -1,0 +1,71 @@
+//go:build !race
+
+package handler_test
+
+import (
+	"encoding/binary"
+	"io"
+	"math"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+// A client that has used more than it may writes nothing more before it has been silent, though it
+// has sent the next request ahead.
+func TestWhatIsSentAheadWaitsForTheQuota(t *testing.T) {
+	c := newCluster(t, map[string]string{"message.timestamp.type": "LogAppendTime"})
+	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+		t.Fatalf("%+v", p)
+	}
+	id, first, second := "greedy", batch.Build(values(1000)), batch.Build(values(1))
+	rate := math.Round(float64(len(first)) / 10.5) // ten seconds' worth are saved up
+	set, err := kadm.NewClient(c.Client).AlterClientQuotas(c.ctx, []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},
+	}})
+	if err != nil || set[0].Err != nil {
+		t.Fatal(set, err)
+	}
+	conn, err := net.Dial("tcp", c.address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(30 * time.Second))
+	var ahead []byte
+	for _, records := range [][]byte{first, second} {
+		r, topic, partition := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
+		topic.Topic, partition.Records = c.topic, records
+		topic.Partitions = append(topic.Partitions, partition)
+		r.Version, r.Acks, r.TimeoutMillis, r.Topics = 8, -1, 10_000, append(r.Topics, topic)
+		ahead = append(ahead, kmsg.NewRequestFormatter(kmsg.FormatterClientID(id)).AppendRequest(nil, r, 0)...)
+	}
+	if _, err := conn.Write(ahead); err != nil {
+		t.Fatal(err)
+	}
+	one, two := produced(t, conn), produced(t, conn)
+	apart := two.Topics[0].Partitions[0].LogAppendTime - one.Topics[0].Partitions[0].LogAppendTime
+	if apart < int64(one.ThrottleMillis)-2 { // both are rounded
+		t.Errorf("the client is told to be silent for %d ms, and writes again after %d", one.ThrottleMillis, apart)
+	}
+}
+
+// produced reads the answer to a produce request of version 8.
+func produced(t *testing.T, conn net.Conn) *kmsg.ProduceResponse {
+	t.Helper()
+	head, answer := make([]byte, 8), kmsg.NewPtrProduceResponse()
+	answer.Version = 8
+	if _, err := io.ReadFull(conn, head); err != nil {
+		t.Fatal(err)
+	}
+	body := make([]byte, binary.BigEndian.Uint32(head)-4)
+	if _, err := io.ReadFull(conn, body); err != nil || answer.ReadFrom(body) != nil || answer.Topics[0].Partitions[0].ErrorCode != 0 {
+		t.Fatalf("%+v %v", answer, err)
+	}
+	return answer
+}

@@ -1,0 +1,50 @@
+package handler
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/group/member"
+)
+
+// shareGroupDescribe describes share groups.
+func shareGroupDescribe(c *Call) {
+	request := c.Body.(*kmsg.ShareGroupDescribeRequest)
+	r := request.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
+	image := c.Cluster.Image()
+	how := describing[kmsg.ShareGroupDescribeResponseGroup]{
+		as: func(core *group.Coordinator, id string) (kmsg.ShareGroupDescribeResponseGroup, *protocol.Error) {
+			out := core.Share.Describe(id, topicsByID(image))
+			switch {
+			case out.ErrorCode != 0:
+			case !c.seesShared(out):
+				return out, errTopicDenied
+			default:
+				out.AuthorizedOperations = c.operations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
+			}
+			return out, nil
+		},
+		not: func(id string, why *protocol.Error) kmsg.ShareGroupDescribeResponseGroup {
+			out := kmsg.NewShareGroupDescribeResponseGroup()
+			out.GroupID, out.ErrorCode, out.ErrorMessage = id, why.Kafka.Code, protocol.Detail(why)
+			return out
+		},
+	}
+	describeEach(c, request.GroupIDs, how, func(all []kmsg.ShareGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
+}
+
+// seesShared reports whether the client may know of all topics that a group's members read or have:
+// they have one until the next assignment after they have ceased to read it.
+func (c *Call) seesShared(g kmsg.ShareGroupDescribeResponseGroup) bool {
+	return !slices.ContainsFunc(g.Members, func(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
+		names := slices.Clone(m.SubscribedTopicNames)
+		for _, t := range m.Assignment.TopicPartitions {
+			names = append(names, t.Topic)
+		}
+		return slices.ContainsFunc(member.Sorted(names), func(name string) bool { return !c.decide(authz.Describe, authz.Topic, name) })
+	})
+}

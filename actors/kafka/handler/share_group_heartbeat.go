@@ -1,0 +1,44 @@
+package handler
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/coordinator"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// shareGroupHeartbeat keeps a member in its share group and tells it where to read (KIP-932). The
+// first one has the topic created in which is kept what groups have done.
+func shareGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
+	request := c.Body.(*kmsg.ShareGroupHeartbeatRequest)
+	refuse := func(err *protocol.Error) {
+		r := request.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
+		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		c.Answer(r)
+	}
+	image := c.Cluster.Image()
+	switch {
+	case !image.Extended():
+		refuse(errNoShares)
+		return
+	case !c.decide(authz.Read, authz.Group, request.GroupID):
+		refuse(errGroupDenied)
+		return
+	case slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool { return !c.decide(authz.Describe, authz.Topic, name) }):
+		refuse(errTopicDenied)
+		return
+	}
+	c.withTopicOf(shareStates, func(*metadata.Topic) {
+		around := surroundings(c, seen, request.GroupID)()
+		around.SessionTimeoutMS = GroupSetting(c.Cluster, request.GroupID, "share.session.timeout.ms")
+		around.HeartbeatIntervalMS = GroupSetting(c.Cluster, request.GroupID, "share.heartbeat.interval.ms")
+		c.Group(request.GroupID, authz.Read).Do(func(now int64, core *group.Coordinator) {
+			core.Share.Heartbeat(now, c.client(), request, around, c.Answer)
+		}, refuse)
+	})
+}

@@ -1,0 +1,109 @@
+package handler
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/group/classic"
+	"github.com/troupe-mq/troupe/protocol/group/member"
+)
+
+// syncs takes SyncGroup requests, and answers all others at once.
+type syncs struct {
+	server.Handler
+	mu     sync.Mutex
+	groups one
+	taken  int
+}
+
+func (*syncs) Speaks(int16, int16) bool { return true }
+func (*syncs) Waits(int16) bool         { return false }
+
+func (s *syncs) Handle(r *server.Request, p *server.Pending) {
+	if _, ok := r.Body.(*kmsg.SyncGroupRequest); !ok {
+		p.Resolve(r.Body.ResponseKind())
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	syncGroup(&Call{Request: r, Cluster: &operated{}, groups: s.groups, pending: p})
+	s.taken++
+}
+
+func (s *syncs) took() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.taken
+}
+
+// follower makes a group of two and returns what the one sends that does not lead.
+func follower(core *group.Coordinator, id string) *kmsg.SyncGroupRequest {
+	join := func(who string) *kmsg.JoinGroupResponse {
+		r, out := kmsg.NewPtrJoinGroupRequest(), &kmsg.JoinGroupResponse{}
+		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType = 3, id, who, 60_000, "consumer"
+		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
+		core.Classic.Join(1, member.Client{}, r, func(r kmsg.Response) { *out = *r.(*kmsg.JoinGroupResponse) })
+		return out
+	}
+	leader, other := join(""), join("")
+	join(leader.MemberID)
+	r := kmsg.NewPtrSyncGroupRequest()
+	r.Group, r.MemberID, r.Generation = id, other.MemberID, other.Generation
+	return r
+}
+
+// Who waits for its group keeps nobody from sending, though what it sent was large.
+func TestWhoWaitsForItsGroupLeavesTheMemoryToOthers(t *testing.T) {
+	const room = 1 << 20
+	ids := 0
+	core := group.New(group.Config{Classic: classic.Config{MaxSessionTimeoutMS: 60_000, MaxSize: 10}}, func() string { ids++; return fmt.Sprint(ids) })
+	members := &syncs{groups: one{core: core}}
+	s, err := server.Listen(server.Options{
+		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: members,
+		Logger: slog.New(slog.DiscardHandler), InFlightBytes: room, CloseGrace: time.Millisecond,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	requests := []kmsg.Request{follower(core, "a"), follower(core, "b")}
+	s.Start()
+	defer s.Close()
+	send := func(r kmsg.Request, version int16) net.Conn {
+		c, err := net.Dial("tcp", s.Addresses()[0].String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		c.SetDeadline(time.Now().Add(20 * time.Second))
+		r.SetVersion(version)
+		if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, r, 1)); err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	for i, r := range requests {
+		r.(*kmsg.SyncGroupRequest).GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberAssignment: make([]byte, room)}}
+		send(r, 2)
+		for end := time.Now().Add(20 * time.Second); members.took() <= i; <-time.After(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("of the requests that wait for groups %d are taken", i)
+			}
+		}
+	}
+	produce, topic, partition := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
+	partition.Records = make([]byte, room)
+	topic.Partitions = append(topic.Partitions, partition)
+	produce.Topics = append(produce.Topics, topic)
+	if _, err := io.ReadFull(send(produce, 9), make([]byte, 8)); err != nil {
+		t.Errorf("records are not taken while members wait: %v", err)
+	}
+}

@@ -1,0 +1,124 @@
+package server
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+)
+
+// throttled has a server throttle the first request of a connection, sends two, and returns when
+// each was handled, and the ledger.
+func throttled(t *testing.T, hold, mute time.Duration) (s *Server, c client, handled chan time.Time, books *inflight.Ledger) {
+	t.Helper()
+	books, handled = &inflight.Ledger{}, make(chan time.Time, 2)
+	first := true // of the one connection's reader
+	s, address, _ := serve(t, Options{Ledger: books}, func(r *Request, p *Pending) {
+		handled <- time.Now()
+		if first {
+			first = false
+			p.Throttle(hold, mute)
+		}
+		p.Resolve(r.Body.ResponseKind())
+	})
+	c = dial(t, address)
+	for i := range int32(2) {
+		c.send(encode(kmsg.NewPtrMetadataRequest(), 12, i))
+	}
+	return s, c, handled, books
+}
+
+// until polls for a number of waits in the ledger.
+func until(t *testing.T, books *inflight.Ledger, waits int64) {
+	t.Helper()
+	for end := time.Now().Add(20 * time.Second); books.Read()[inflight.Waits.String()] != waits; <-time.After(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("%d waits are in the ledger after 20 s, want %d", books.Read()[inflight.Waits.String()], waits)
+		}
+	}
+}
+
+func TestAMutedConnectionTakesItsNextRequestLater(t *testing.T) {
+	const mute = 50 * time.Millisecond
+	_, c, handled, books := throttled(t, 0, mute)
+	c.receive()
+	c.receive()
+	if first, second := <-handled, <-handled; second.Sub(first) < mute {
+		t.Errorf("the second request is handled %s after the first, which mutes for %s", second.Sub(first), mute)
+	}
+	until(t, books, 0)
+}
+
+func TestAHeldAnswerIsSentLater(t *testing.T) {
+	const hold = 50 * time.Millisecond
+	_, c, handled, books := throttled(t, hold, 0)
+	c.receive()
+	if took := time.Since(<-handled); took < hold {
+		t.Errorf("the answer came after %s, held for %s", took, hold)
+	}
+	until(t, books, 0)
+}
+
+// What a throttle takes is given back with the connection.
+func TestAThrottleEndsWithItsConnection(t *testing.T) {
+	for name, hold := range map[string]time.Duration{"muted": 0, "held": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			s, c, handled, books := throttled(t, hold, time.Hour-hold)
+			<-handled
+			until(t, books, 1)
+			if hold == 0 {
+				c.receive() // the client is told at once
+			}
+			if len(handled) > 0 && hold == 0 {
+				t.Error("a muted connection brings requests")
+			}
+			s.Close()
+			until(t, books, 0)
+		})
+	}
+}
+
+func TestALargeRequestAfterASilenceIsReadWithPauses(t *testing.T) {
+	const mute, sips = 2 * time.Second, 32
+	books, handled := &inflight.Ledger{}, make(chan time.Time, 2)
+	_, address, _ := serve(t, Options{Ledger: books}, func(r *Request, p *Pending) {
+		handled <- time.Now()
+		p.Throttle(0, mute)
+		p.Resolve(r.Body.ResponseKind())
+	})
+	c := dial(t, address)
+	c.send(append(produceOf(100), produceOf(sips*sipBytes)...))
+	c.receive()
+	c.receive()
+	if first, second := <-handled, <-handled; second.Sub(first) < mute+(sips-1)*sipPause {
+		t.Errorf("it is handled %s after the first, which mutes for %s", second.Sub(first), mute)
+	}
+	until(t, books, 0)
+}
+
+// A request that writes mutes when it comes, and for about the rest of that time with its answer.
+func TestSilencesThatOverlapAreOne(t *testing.T) {
+	of := func(from, until int64) silence { return silence{time.Unix(from, 0), time.Unix(until, 0)} }
+	for next, want := range map[silence]silence{of(5, 9): of(0, 10), of(5, 11): of(0, 11), of(12, 13): of(12, 13)} {
+		if got := *next.with(new(of(0, 10))); got != want {
+			t.Errorf("%v makes %v, want %v", next, got, want)
+		}
+	}
+}
+
+func TestLeisureIsAPartOfTheSilence(t *testing.T) {
+	now := time.Now()
+	for _, c := range []struct{ silent, ago, want time.Duration }{
+		{0, 0, 0},
+		{time.Second, 0, time.Second / 4},
+		{time.Second, time.Second / 4, 0},
+		{time.Minute, 0, longestLeisure},
+	} {
+		s := silence{now.Add(-c.ago - c.silent), now.Add(-c.ago)}
+		if got := s.leisure(now); got != c.want {
+			t.Errorf("%v after a silence of %v: %v, want %v", c.ago, c.silent, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,55 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+)
+
+// Tracer decides what of the request is traced; nil while tracing is off.
+func (p *Pending) Tracer() *tracing.Tracer { return p.tracer }
+
+// Trace begins the span of a request, or of one batch of it that was just checked, under the
+// context that was sampled. It ends when the answer is written. It must be called before anything
+// that resolves the Pending can.
+func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, place tracing.Place) *tracing.Traced {
+	t := &tracing.Traced{Context: c, Parent: parent, Name: name, Tracer: p.tracer, Began: p.began}
+	t.SetPlace(place)
+	t.Next("read", p.read)
+	t.Next("check", latency.Now())
+	p.traced = append(p.traced, t)
+	return t
+}
+
+// Hand begins the span of a request that hands traced records out; it has just found them. The
+// span ends when the answer is written.
+func (p *Pending) Hand(s tracing.Span) {
+	t := &tracing.Traced{Context: s.Context, Parent: s.Parent, Name: s.Name, Tracer: p.tracer, Began: s.Begin, Delivery: s.Delivery}
+	t.SetPlace(s.Place)
+	t.Next("find", latency.Now())
+	p.traced = append(p.traced, t)
+}
+
+// longRequest is from when on a traced request is worth a line in the log.
+const longRequest = time.Second
+
+// trace records the spans of requests whose answer was written.
+func (p *Pending) trace(now latency.Moment, log *slog.Logger) {
+	failed := ""
+	if p.code != 0 {
+		failed = kerr.ErrorForCode(p.code).Error()
+	}
+	for _, t := range p.traced {
+		t.End(now, failed)
+		if took := time.Duration(t.Began.To(now)); failed != "" || took > longRequest {
+			at := t.Place()
+			log.WarnContext(tracing.ContextWith(context.Background(), t.Context), "a traced request failed or took long",
+				"request", t.Name, "topic", at.Topic, "partition", at.Partition, "took", took, "error", failed)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package controller
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Earlier builds end over a command that they do not know, even one that would be refused: none
+// reaches the log while there may be such nodes, whoever proposes it.
+func TestNothingIsProposedThatEarlierBuildsCannotRead(t *testing.T) {
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	o := New(here, Options{ProposalBytes: 1 << 20})
+	for _, w := range []struct {
+		level   int16
+		command metadata.Command
+		refused bool
+	}{
+		{2, metadata.Command{AlterCredentials: &metadata.AlterCredentials{First: true}}, true},
+		{2, metadata.Command{DeleteACLs: &metadata.DeleteACLs{}}, true},
+		{2, metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}, false},
+		{3, metadata.Command{AlterCredentials: &metadata.AlterCredentials{First: true}}, false},
+	} {
+		here.SetImage(&metadata.Image{Levels: map[string]int16{metadata.ClusterVersion: w.level}})
+		var got outcome
+		o.propose(w.command, 1, func(out outcome) { got = out })
+		if refused := got.Code == kerr.UnsupportedVersion.Code; refused != w.refused || refused == got.NotLeader {
+			t.Errorf("%+v at level %d: %+v", w.command, w.level, got)
+		}
+	}
+}
+
+// Who was told that the time was up does not find the change made later.
+func TestNothingIsProposedWhenTheTimeIsUp(t *testing.T) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	o := New(nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}}), Options{ProposalBytes: 1 << 20})
+	if _, err := o.Submit(ctx, metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}); err != errTimeIsUp || protocol.Code(err) != kerr.RequestTimedOut.Code {
+		t.Errorf("%v", err)
+	}
+}
+
+// A node that is behind when the time is up says rightly whether the change was made.
+func TestWhatWasRefusedIsNotSaidToBeMade(t *testing.T) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	here.SetImage(&metadata.Image{Index: 1})
+	o := New(here, Options{ProposalBytes: 1 << 20})
+	for code, want := range map[int16]string{0: "the change was made", kerr.InvalidRequest.Code: "nothing was changed"} {
+		if err := o.awaitSeen(ctx, outcome{Index: 2, Code: code}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("code %d: %v", code, err)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package logmgr
+
+import (
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Clean cleans the led logs of compacted topics until the node stops: those of the cluster's own
+// topics one after the other, and those of users beside them. One log may take half an hour, and
+// groups and transactions are loaded from theirs.
+func (u *Upkeep) Clean() {
+	rate, _ := strconv.ParseFloat(u.Settings("log.cleaner.io.max.bytes.per.second"), 64)
+	var pace *replica.Pace
+	if rate > 0 && rate < unlimited {
+		pace = &replica.Pace{BytesPerSecond: rate}
+	}
+	actors.Together(u.here, u.cleaner(true, pace).run, u.cleaner(false, pace).run)
+}
+
+// unlimited is a rate that no disk has.
+const unlimited = 1e15
+
+// cleaner cleans one log after the other.
+type cleaner struct {
+	*Upkeep
+	internal bool // those of the cluster's own topics, else all others
+	pace     *replica.Pace
+	tight    map[storage.ShardID]tight
+}
+
+// tight is a cleaning for which there was no space.
+type tight struct {
+	partition.Cleaning
+	stays int64 // bytes that it would have written
+}
+
+func (u *Upkeep) cleaner(internal bool, pace *replica.Pace) *cleaner {
+	return &cleaner{u, internal, pace, map[storage.ShardID]tight{}}
+}
+
+func (c *cleaner) run() {
+	for c.awaitClean() {
+		if now := c.agreedNow(); now.ok {
+			c.cleanAll(now.ms)
+		}
+	}
+}
+
+// cleanAll goes through the logs once.
+func (c *cleaner) cleanAll(now int64) {
+	began := c.here.Now()
+	c.led(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
+		policy := t.Settings().Policy
+		if policy.Compact && t.Internal == c.internal && !c.here.Stopped() {
+			c.cleanOne(p, ref, policy, now+c.here.Now().Sub(began).Milliseconds())
+		}
+	})
+}
+
+const (
+	// between two looks, however little a client sets: each asks all nodes and goes through all that
+	// is led
+	leastBackoff = 100 * time.Millisecond
+	backoffAgain = 10 * time.Second // between two looks at the setting
+)
+
+// awaitClean waits until compacted topics are to be looked through again; false if the node
+// stops. The setting may change meanwhile.
+func (u *Upkeep) awaitClean() bool {
+	for {
+		left := actors.UntilDue(u.here.Now(), u.here.Began, max(u.Settings.Millis("log.cleaner.backoff.ms"), leastBackoff))
+		if u.here.Wait(min(left, backoffAgain), u.here.Stopping) >= 0 {
+			return false
+		}
+		if left <= backoffAgain {
+			return true
+		}
+	}
+}
+
+func (c *cleaner) cleanOne(p *metadata.Partition, ref *replica.Ref, policy partition.Policy, now int64) {
+	var t replica.Tended
+	done := make(chan struct{})
+	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) { t = got; close(done) }})
+	if c.here.Wait(actors.Forever, done, c.here.Stopping) != 0 || t.Err != nil || !t.Due || c.hopeless(ref, t.Cleaning) {
+		return
+	}
+	if c.Keys > 0 {
+		t.Cleaning.Keys = min(t.Cleaning.Keys, c.Keys)
+	}
+	begin := c.here.Now()
+	read, kept, err := (&replica.Cleaner{
+		Runtime: c.here, Stop: c.here.Stopping, Pace: c.pace,
+		Wanted: func() bool { return c.compacted(ref.Shard) },
+		Fits:   func(left int64, begun bool) bool { return c.claim(ref, left, begun) },
+	}).Clean(ref, t)
+	c.giveUp(ref.Shard)
+	took := c.here.Now().Sub(begin)
+	delete(c.tight, ref.Shard)
+	var none *replica.NoRoomError
+	switch {
+	case c.here.Stopped():
+	case errors.As(err, &none):
+		c.tight[ref.Shard] = tight{t.Cleaning, none.Bytes}
+		c.here.Log.Warn("a log is not cleaned for want of space", "topic", p.Topic, "partition", p.Index, "bytes", none.Bytes)
+	case err != nil:
+		c.here.Log.Info("a log was not cleaned to the end and will be cleaned again", "topic", p.Topic, "partition", p.Index, "error", err)
+	default:
+		c.here.Log.Info("a log was cleaned", "topic", p.Topic, "partition", p.Index, "upto", t.Cleaning.Upto, "bytes_read", read, "bytes_kept", kept, "took", took)
+	}
+}
+
+// hopeless reports whether there was no space for a cleaning that is much like this one, and is
+// none yet. To find out how much stays of a log is to read all of it.
+func (c *cleaner) hopeless(ref *replica.Ref, now partition.Cleaning) bool {
+	t, ok := c.tight[ref.Shard]
+	return ok && now.Bytes < t.Bytes+t.Bytes/4 && now.Tombstones == t.Tombstones && !c.fits(ref, t.stays, false)
+}
+
+// compacted reports whether a shard is of a topic that is compacted.
+func (u *Upkeep) compacted(s storage.ShardID) bool {
+	image := u.here.Image()
+	p := image.Shard(s)
+	return p != nil && image.Topics[p.Topic] != nil && image.Topics[p.Topic].Settings().Policy.Compact
+}

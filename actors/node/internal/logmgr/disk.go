@@ -1,0 +1,20 @@
+package logmgr
+
+import (
+	"path/filepath"
+
+	"github.com/troupe-mq/troupe/actors/kafka/handler"
+)
+
+// OnDisk returns where this node's data directory is, and how much room it has.
+func (u *Upkeep) OnDisk() handler.Disk {
+	usage := u.Store.Usage()
+	d := handler.Disk{Dir: u.Dir, Total: -1, Free: -1}
+	if dir, err := filepath.Abs(u.Dir); err == nil {
+		d.Dir = dir
+	}
+	if usage.Free > 0 {
+		d.Total, d.Free = usage.Disk+usage.Free, usage.Free
+	}
+	return d
+}

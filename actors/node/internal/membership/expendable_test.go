@@ -1,0 +1,50 @@
+package membership
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// near are links to a node that is up.
+type near struct{ heard }
+
+func (near) Up(metadata.NodeID) bool { return true }
+
+// A node asks whoever leads a shard whether that can do without what it holds of it; without a
+// leader nobody knows.
+func TestWhoLeadsTellsWhatIsNotNeeded(t *testing.T) {
+	here := nodectx.New(nodectx.Options{ID: 3, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	leaders := leadership.New(here, nil, nil)
+	told, leader := rpc.NewTable(here), rpc.NewTable(here)
+	leaders.Answer(told)
+	// node 1 leads the shards 3 and 4 in epoch 1
+	told.Answer(1, "lead", []byte{3, 1, 1, 0, 4, 1, 2, 0}, func([]byte, error) {})
+	asked := 0
+	expendableQuestion.Answered(leader, func(from, node metadata.NodeID) ([]storage.ShardID, error) {
+		asked++
+		if node != 3 {
+			t.Errorf("it is asked what node %d holds", node)
+		}
+		return []storage.ShardID{4}, nil
+	})
+	here.Links = &near{heard{by: leader}}
+	m := New(here, Options{Leaders: leaders})
+	for _, c := range []struct {
+		shard         storage.ShardID
+		spared, known bool
+	}{{3, false, true}, {4, true, true}, {5, false, false}} {
+		if spared, known := m.Spared(c.shard); spared != c.spared || known != c.known {
+			t.Errorf("shard %d: %v, %v", c.shard, spared, known)
+		}
+	}
+	if asked != 1 {
+		t.Errorf("node 1 was asked %d times in a moment", asked)
+	}
+}

@@ -1,0 +1,209 @@
+package replicamgr
+
+import (
+	"errors"
+	"log/slog"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// hiccup is a store whose checkpoints cannot be read while err is set.
+type hiccup struct {
+	storage.Store
+	err error
+}
+
+func (h *hiccup) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
+	if h.err != nil {
+		return nil, h.err
+	}
+	return h.Store.Checkpoint(r)
+}
+
+// crowd is a host that has no room for one more actor while full is set.
+type crowd struct{ full error }
+
+func (c *crowd) Spawn(string, actors.Actor) (actors.Address, error) { return nobody{}, c.full }
+
+type nobody struct{}
+
+func (nobody) Send(any)         {}
+func (nobody) Stop(done func()) { done() }
+
+// founded is a shard's founding on the disk of its one replica, 7.
+func founded(s storage.ShardID) storage.Append {
+	return Begin(metadata.Placed{Partition: &metadata.Partition{Shard: s, Founders: []storage.ReplicaID{7}}, Replica: metadata.Replica{ID: 7, Founding: true}})
+}
+
+// placedHere has that replica on node 1, where it was for long.
+func placedHere(s storage.ShardID) map[storage.ShardID]metadata.Placed {
+	p := &metadata.Partition{Shard: s, Topic: "t", Replicas: []metadata.Replica{{ID: 7, Node: 1}}}
+	return map[storage.ShardID]metadata.Placed{s: {Partition: p, Replica: p.Replicas[0]}}
+}
+
+// hostingOf makes a room on some disk.
+func hostingOf(here *nodectx.Node, disk storage.Store, host actors.Host) *Hosting {
+	return &Hosting{
+		Options: Options{Disk: disk, Host: host, Space: roomy{}, Leaders: unasked{}, Groups: ungrouped{}, CacheBytes: func(int64) int { return 0 }},
+		here:    here, replicas: &Replicas{}, lost: newOutOfService(),
+	}
+}
+
+// A replica that cannot be opened now is opened later. Only one that is damaged is given up:
+// another that takes its place may find nobody left to copy from.
+func TestAPassingErrorCondemnsNoReplica(t *testing.T) {
+	many := errors.New("too many open files")
+	for _, c := range []struct {
+		name       string
+		read, room error
+		lost       int
+	}{
+		{"nothing can be read", many, nil, 0},
+		{"the store is closing", storage.ErrClosed, nil, 0},
+		{"no actor can be started", nil, many, 0},
+		{"the checkpoint is damaged", storage.ErrCorrupt, nil, 1},
+	} {
+		disk, host := &hiccup{Store: memory.New()}, &crowd{}
+		if err := disk.Write([]storage.Append{founded(256)}); err != nil {
+			t.Fatal(err)
+		}
+		here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+		hs := hostingOf(here, disk, host)
+		disk.err, host.full = c.read, c.room
+		if err := hs.add(placedHere(256)); err != nil {
+			t.Fatal(err)
+		}
+		if got := hs.Lost(); len(got) != c.lost || hs.unopened != (c.lost == 0) {
+			t.Errorf("%s: lost are %v, and it is tried again: %v", c.name, got, hs.unopened)
+		}
+		disk.err, host.full = nil, nil
+		if err := hs.add(placedHere(256)); err != nil {
+			t.Fatal(err)
+		}
+		if c.lost == 0 && (hs.replicas.Get(256) == nil || hs.unopened) {
+			t.Errorf("%s: it is not opened afterwards", c.name)
+		}
+	}
+}
+
+// member is the place of a node that stays in its cluster.
+type member struct{ Membership }
+
+func (member) Reach(*metadata.Image)         {}
+func (member) Expelled(*metadata.Image) bool { return false }
+
+// A replica that is found damaged when it is opened never runs. It leaves the disk all the same
+// when another one has taken its place, and not before.
+func TestADamagedReplicaThatNeverRanLeavesTheDisk(t *testing.T) {
+	disk := &hiccup{Store: memory.New(), err: storage.ErrCorrupt}
+	if err := disk.Write([]storage.Append{founded(256)}); err != nil {
+		t.Fatal(err)
+	}
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	here.SetIdentity(&storage.Node{Incarnation: 1})
+	hs := hostingOf(here, disk, &crowd{})
+	hs.Membership, hs.Journal = member{}, direct{disk: disk}
+	hs.upToDate.Store(true)
+	for _, c := range []struct {
+		name     string
+		replicas []metadata.Replica
+		onDisk   bool
+	}{
+		{"it has no successor", []metadata.Replica{{ID: 7, Node: 1, Incarnation: 1}}, true},
+		{"it has one", []metadata.Replica{{ID: 8, Node: 1, Incarnation: 1, Pending: true}}, false},
+	} {
+		i := metadata.NewMachine().Image()
+		i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{Shard: 256, Topic: "t", Replicas: c.replicas}}}
+		i.Shards[256] = metadata.ShardRef{Topic: "t"}
+		if err := hs.match(i); err != nil {
+			t.Fatal(err)
+		}
+		states, err := hs.states()
+		if _, there := states[7]; err != nil || there != c.onDisk {
+			t.Errorf("%s: it is on the disk: %v, %v", c.name, there, err)
+		}
+	}
+}
+
+// unasked is told of views.
+type unasked struct{ Leaderships }
+
+func (unasked) Changed(*replica.View)  {}
+func (unasked) Forget(storage.ShardID) {}
+func (unasked) Arrived()               {}
+
+// ungrouped has no coordinators.
+type ungrouped struct{ Groups }
+
+func (ungrouped) Forget(storage.ShardID) {}
+
+// roomy is a disk with room.
+type roomy struct{ Space }
+
+func (roomy) Roomy() bool { return true }
+
+// eager is a host of one actor, which has done all that follows from a message when Send returns.
+type eager struct {
+	nobody
+	actor   actors.Actor
+	waiting []any
+	turning bool
+}
+
+func (e *eager) Spawn(_ string, a actors.Actor) (actors.Address, error) {
+	e.actor = a
+	return e, nil
+}
+
+func (e *eager) Send(m any) {
+	e.waiting = append(e.waiting, m)
+	for !e.turning && len(e.waiting) > 0 {
+		now := e.waiting
+		e.waiting, e.turning = nil, true
+		e.actor.Turn(now)
+		e.turning = false
+	}
+}
+
+// unlinked are the links of a node that is alone.
+type unlinked struct{ transport.Links }
+
+func (unlinked) Flush() {}
+
+// woken is somebody who looks at every word of leaderships.
+type woken struct {
+	unasked
+	look func()
+}
+
+func (w woken) Changed(*replica.View) { w.look() }
+func (w woken) Arrived()              { w.look() }
+
+// A replica that is alone may lead before it can be found. Who waits for its leader, as the maker
+// of a topic does, is woken once it can.
+func TestALeaderThatIsQuickIsFound(t *testing.T) {
+	disk := memory.New()
+	if err := disk.Write([]storage.Append{founded(256)}); err != nil {
+		t.Fatal(err)
+	}
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Links: unlinked{}, Log: slog.New(slog.DiscardHandler)})
+	hs, found := hostingOf(here, disk, &eager{}), false
+	hs.Journal = direct{disk: disk}
+	hs.Leaders = woken{look: func() {
+		ref := hs.replicas.Get(256)
+		found = found || ref != nil && ref.View().Role == replica.Leader
+	}}
+	if err := hs.add(placedHere(256)); err != nil {
+		t.Fatal(err)
+	}
+	if role := hs.replicas.Get(256).View().Role; role != replica.Leader || !found {
+		t.Errorf("it is a %v, and was found as the leader: %v", role, found)
+	}
+}

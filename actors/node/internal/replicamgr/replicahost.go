@@ -1,0 +1,84 @@
+package replicamgr
+
+import (
+	"errors"
+
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// replicaHost is the node as its replica actors see it.
+type replicaHost struct{ hosting *Hosting }
+
+var _ replica.Node = replicaHost{}
+
+// Write implements replica.Node.
+func (g replicaHost) Write(w groupcommit.Write) { g.hosting.Journal.Write(w) }
+
+// Send implements replica.Node.
+func (g replicaHost) Send(to metadata.NodeID, m transport.Raft) bool {
+	switch {
+	case !g.hosting.here.Links.Up(to):
+		return false // the links would say so, too, by a message that costs the replica a turn
+	case g.hosting.Space.PeerFull(to) && logmgr.Bulky(m.Shard, m.Message):
+		return true // it would be dropped there
+	}
+	g.hosting.here.Links.Send(to, m)
+	return true
+}
+
+// Pull implements replica.Node.
+func (g replicaHost) Pull(to metadata.NodeID, p *raft.Pull) {
+	if g.hosting.noRoom() {
+		return // what came would be dropped; the replica asks again
+	}
+	g.hosting.here.Links.Tell(to, TellPull, p.Encode())
+}
+
+// Flush implements replica.Node.
+func (g replicaHost) Flush() { g.hosting.here.Links.Flush() }
+
+// Current implements replica.Node.
+func (g replicaHost) Current(r *replica.Ref, term uint64) { g.hosting.unsure.ask(r, term) }
+
+// Changed implements replica.Node.
+func (g replicaHost) Changed(v *replica.View) { g.hosting.Leaders.Changed(v) }
+
+// Restored implements replica.Node.
+func (g replicaHost) Restored(s storage.ShardID, r storage.ReplicaID, index uint64) {
+	g.hosting.here.Log.Info("a replica caught up by a snapshot and the log that goes with it", "shard", s, "replica", r, "index", index)
+	g.hosting.restored.Add(1)
+}
+
+// Quarantine implements replica.Node.
+func (g replicaHost) Quarantine(s storage.ShardID, r storage.ReplicaID, cause error) {
+	if errors.Is(cause, errPassing) && errors.Is(cause, storage.ErrCorrupt) {
+		g.hosting.stalled(s, r, cause)
+		return
+	}
+	if errors.Is(cause, metadata.ErrBeyond) || errors.Is(cause, errPassing) {
+		// a newer build goes on with it, or this one once the disk can be read again
+		g.hosting.here.Fail(cause)
+		return
+	}
+	g.hosting.here.Log.Error("a replica is quarantined: it neither votes nor serves any more", "shard", s, "replica", r, "error", cause)
+	g.hosting.Journal.Write(groupcommit.Write{
+		// a restart must not make it forget that
+		Append: storage.Append{State: storage.State{Shard: s, Replica: r}, Distrust: true},
+		// it was never there
+		Refused: func(error) {},
+		Done: func() {
+			if s == metadata.MetaShard {
+				g.hosting.here.Fail(cause)
+			}
+		},
+	})
+	if p := g.hosting.here.Image().Shard(s); p != nil && s != metadata.MetaShard {
+		g.hosting.lose(metadata.Placed{Partition: p, Replica: metadata.Replica{ID: r}}, cause)
+	}
+}

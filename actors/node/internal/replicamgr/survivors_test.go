@@ -1,0 +1,248 @@
+package replicamgr
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/node/recovery"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// A node that has just started does not tell what it has before it has opened all of it: what it
+// left out would be given up as lost.
+func TestOnlyWhoHasOpenedAllTellsWhatIsLeft(t *testing.T) {
+	const shard, commit = 256, 70
+	placed := placedHere(shard)[shard]
+	for _, c := range []struct {
+		name  string
+		begun storage.ReplicaID
+		disk  bool   // it knows the replica
+		meta  bool   // __meta runs
+		image uint64 // the last entry that it shows
+		then  func(*Hosting) error
+		tells bool
+	}{
+		{"nothing runs", 7, true, false, commit, nil, false},
+		{"the metadata is that of a checkpoint", 7, true, true, commit - 1, openIt, false},
+		{"the replica is still to be opened", 7, true, true, commit, nil, false},
+		{"the replica is still to begin", 0, false, true, commit, nil, false},
+		{"the replica runs", 7, true, true, commit, openIt, true},
+		{"the replica is out of service", 7, true, true, commit, func(hs *Hosting) error { hs.lose(placed, errors.New("a byte is wrong")); return nil }, true},
+		{"the replica was deleted", 7, false, true, commit, nil, true},
+	} {
+		hs := seeing(placed, c.image, &crowd{})
+		if c.disk {
+			if err := hs.Disk.Write([]storage.Append{founded(shard)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := hs.Disk.SetBegun(c.begun); err != nil {
+			t.Fatal(err)
+		}
+		if c.meta {
+			hs.replicas.change(map[storage.ShardID]*hosted{metadata.MetaShard: {ref: &replica.Ref{Replica: 1}, commit: commit}}, nil)
+		}
+		if c.then != nil {
+			if err := c.then(hs); err != nil {
+				t.Fatal(err)
+			}
+		}
+		left, err := hs.Survivors()
+		if (err == nil) != c.tells || c.tells && len(left) != len(hs.replicas.All())-1+len(hs.Lost()) {
+			t.Errorf("%s: it tells of %+v, %v", c.name, left, err)
+		}
+	}
+}
+
+// A node whose replica of the metadata was lost is let in again, and has a blank one at first. It
+// knows of none of its partitions then: who took that for all that is left would give them up.
+func TestABlankReplicaOfTheMetadataTellsOfNothing(t *testing.T) {
+	hs := seeing(placedHere(256)[256], 0, &crowd{})
+	hs.here.SetIdentity(&storage.Node{NodeID: 1, Founders: map[storage.NodeID]uint64{1: 5}})
+	hs.here.SetImage(metadata.NewMachine().Image())
+	if err := hs.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaShard, 9)}); err != nil {
+		t.Fatal(err)
+	}
+	hs.Membership = entrant(70)
+	if err := hs.OpenMeta(); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := hs.Survivors(); err == nil {
+		t.Errorf("it tells of %+v", left)
+	}
+	if lost, err := hs.metaLostAsked(2, rpc.Nothing{}); !lost || err != nil {
+		t.Errorf("it has not lost the metadata: %v", err)
+	}
+}
+
+// entrant is a node that was let in with replica 9 of __meta, as of this entry.
+type entrant uint64
+
+func (e entrant) MetaState() (storage.State, replica.Members, uint64, error) {
+	return raft.Join(metadata.MetaShard, 9).State, nil, uint64(e), nil
+}
+
+func (entrant) Reach(*metadata.Image)         {}
+func (entrant) Expelled(*metadata.Image) bool { return false }
+func (entrant) Spared(storage.ShardID) (spared, known bool) {
+	return false, false
+}
+
+// Who asks what is left does so while the members of __meta change.
+func TestWhatIsLeftIsToldWhileMembersChange(t *testing.T) {
+	hs := seeing(placedHere(256)[256], 70, &crowd{})
+	hs.Membership = entrant(70)
+	err := hs.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaShard, 9)})
+	if err := errors.Join(err, openIt(hs), hs.OpenMeta()); err != nil {
+		t.Fatal(err)
+	}
+	var moved sync.WaitGroup
+	moved.Go(func() {
+		hs.tellMembers(hs.replicas.now().byShard[metadata.MetaShard], &metadata.Partition{Version: 71}, 1)
+	})
+	if left, err := hs.Survivors(); err != nil || len(left) != 2 {
+		t.Errorf("it tells of %+v, %v", left, err)
+	}
+	moved.Wait()
+}
+
+// asleep is a node that came back with an image of before a partition was made. It has the
+// partition's one replica, 7, on disk.
+func asleep(t *testing.T) *Hosting {
+	hs := seeing(placedHere(256)[256], 70, &crowd{})
+	i := metadata.NewMachine().Image()
+	i.Index, i.NextReplica = 70, 7
+	hs.here.SetImage(i)
+	hs.Journal = direct{disk: hs.Disk}
+	a := founded(256)
+	a.State.Replica = 6 // deleted before that image
+	if err := hs.Disk.Write([]storage.Append{founded(256), a}); err != nil {
+		t.Fatal(err)
+	}
+	hs.replicas.change(map[storage.ShardID]*hosted{metadata.MetaShard: {ref: &replica.Ref{Replica: 1}, commit: 70}}, nil)
+	return hs
+}
+
+// What was committed last the disk does not tell, and without a leader of __meta nobody does. A
+// replica that was placed by it is told of all the same, and can go on: it may be the only one.
+func TestWhatTheImageIsTooOldToPlaceIsLeftToo(t *testing.T) {
+	hs := asleep(t)
+	left, err := hs.Survivors()
+	if err != nil || len(left) != 1 || left[0].Replica != 7 || left[0].Shard != 256 || left[0].Commit != raft.Founding.Index || !slices.Equal(left[0].Voters, []storage.ReplicaID{7}) {
+		t.Fatalf("it tells of %+v, %v", left, err)
+	}
+	before, err := hs.State(7)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := before
+	a.Last.Index++
+	lost := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(uint64(8))}}}
+	data, err := proto.Marshal(lost)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := &raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Index: new(a.Last.Index), Term: new(a.Last.Term), Data: data}
+	if err := hs.Disk.Write([]storage.Append{{State: a, Entries: []*raftpb.Entry{e}}}); err != nil {
+		t.Fatal(err)
+	}
+	step := recovery.Step{Shard: 256, Replica: 7, Lost: []storage.ReplicaID{8}, Term: before.Term + 1}
+	if err := hs.forceOne(step); err != nil {
+		t.Fatal(err)
+	}
+	if s, err := hs.State(7); err != nil || s.Term != step.Term || s.Commit != a.Last.Index+1 {
+		t.Errorf("it goes on from %+v, %v", s, err)
+	}
+	hs.lose(placedHere(256)[256], errors.New("a byte is wrong"))
+	if hs.forceOne(recovery.Step{Shard: 256, Replica: 7, Lost: []storage.ReplicaID{7}, Term: 99}) == nil {
+		t.Error("a replica that is out of service goes on")
+	}
+}
+
+func openIt(hs *Hosting) error { return hs.add(placedHere(256)) }
+
+// seeing is a Hosting on node 1 with an empty disk, whose image places one replica there.
+func seeing(placed metadata.Placed, image uint64, host actors.Host) *Hosting {
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	here.SetIdentity(&storage.Node{NodeID: 1})
+	i := metadata.NewMachine().Image()
+	i.Index, i.Topics["t"] = image, &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{placed.Partition}}
+	i.Shards[placed.Partition.Shard] = metadata.ShardRef{Topic: "t"}
+	here.SetImage(i)
+	return hostingOf(here, memory.New(), host)
+}
+
+// ward is a host whose actors hear of damage, and of nothing else.
+type ward struct{ nobody }
+
+type patient struct {
+	nobody
+	actors.Actor
+}
+
+func (ward) Spawn(_ string, a actors.Actor) (actors.Address, error) { return patient{Actor: a}, nil }
+
+func (p patient) Send(m any) {
+	if _, ok := m.(*replica.Damaged); ok {
+		p.Turn([]any{m})
+	}
+}
+
+// direct is a journal that writes at once.
+type direct struct{ disk storage.Store }
+
+func (d direct) Write(w groupcommit.Write) {
+	if err := d.disk.Write([]storage.Append{w.Append}); err != nil {
+		w.Refused(err)
+		return
+	}
+	if w.Done != nil {
+		w.Done()
+	}
+}
+
+func (d direct) Writes(all []groupcommit.Write) {
+	for _, w := range all {
+		d.Write(w)
+	}
+}
+
+// Damage that a recovery is the first to find takes one replica out of service. All others are told
+// of when it asks again.
+func TestADamagedReplicaDoesNotHideTheOthers(t *testing.T) {
+	const shard = 256
+	hs := seeing(placedHere(shard)[shard], 0, ward{})
+	disk := hs.Disk.(*memory.Store)
+	hs.Journal = direct{disk: disk}
+	a := founded(shard)
+	a.State.Last.Index++
+	a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
+	if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetBegun(7), openIt(hs)); err != nil {
+		t.Fatal(err)
+	}
+	hs.replicas.change(map[storage.ShardID]*hosted{metadata.MetaShard: {ref: &replica.Ref{Replica: 1}}}, nil)
+	if left, err := hs.Survivors(); err != nil || len(left) != 1 {
+		t.Fatalf("while all is well it tells of %+v, %v", left, err)
+	}
+	disk.Corrupt(7, a.State.Last.Index)
+	if left, err := hs.Survivors(); !errors.Is(err, storage.ErrCorrupt) {
+		t.Fatalf("it tells of %+v, %v", left, err)
+	}
+	if left, err := hs.Survivors(); err != nil || len(left) != 1 || !left[0].OutOfService {
+		t.Errorf("asked again it tells of %+v, %v", left, err)
+	}
+}

@@ -1,0 +1,40 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/protocol/txn"
+)
+
+// A group waits for a transaction if it has read up to there, and there is more.
+func TestWhoIsHeldUp(t *testing.T) {
+	for _, test := range []struct {
+		stable, end, committed int64
+		want                   bool
+	}{
+		{5, 9, 5, true}, {5, 9, 4, true}, {5, 9, 6, false}, {9, 9, 9, false}, {9, 9, 3, false},
+	} {
+		if got := (end{Known: true, Stable: test.stable, End: test.end}).holds(test.committed); got != test.want {
+			t.Errorf("%+v: %v", test, got)
+		}
+	}
+	if (end{}).holds(-1) {
+		t.Error("nobody knows")
+	}
+}
+
+func TestWhatATransactionHolds(t *testing.T) {
+	open := txn.Open{TransactionalID: "till", ProducerID: 7, ProducerEpoch: 2, State: "Ongoing", Began: 1000, Until: 61_000,
+		Topics: []txn.Topic{{Name: "paid", Partitions: []int32{0, 3}}}}
+	for _, want := range []string{`"till" (producer 7, epoch 2) in paid-0, paid-3 is open`, "time-out in 20s", "troupe txn abort"} {
+		if got := holds(open, 41_000); !strings.Contains(got, want) {
+			t.Errorf("%q does not say %q", got, want)
+		}
+	}
+	open.Until, open.State = 0, "PrepareCommit"
+	open.Topics[0].Partitions = make([]int32, 30)
+	if got := holds(open, 41_000); !strings.Contains(got, "and 20 others is decided (PrepareCommit)") {
+		t.Errorf("%q", got)
+	}
+}

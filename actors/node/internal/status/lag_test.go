@@ -1,0 +1,82 @@
+package status
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Records that were trimmed are no lag: nobody can read them any more.
+func TestLagBeginsAtTheLogsStart(t *testing.T) {
+	for _, test := range []struct{ start, end, committed, want int64 }{
+		{0, 10, 4, 6}, {7, 10, 4, 3}, {10, 10, 4, 0}, {0, 10, 12, 0}, {0, 10, 10, 0},
+	} {
+		if got := (end{Known: true, Start: test.start, End: test.end}).lag(test.committed); got != test.want {
+			t.Errorf("%+v: %d", test, got)
+		}
+	}
+}
+
+// slow is a store whose reads take a millisecond each, by the clock of who waits for them.
+type slow struct {
+	storage.Store
+	actors.Goroutines
+	left time.Duration
+	over func()
+}
+
+func (s *slow) Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
+	s.left, s.over = d, cancel
+	return ctx, cancel
+}
+
+func (s *slow) Entries(storage.ReplicaID, uint64, uint64, uint64) ([]*raftpb.Entry, error) {
+	if s.left -= time.Millisecond; s.left <= 0 {
+		s.over()
+	}
+	return nil, storage.ErrNotFound
+}
+
+// Who scrapes waits for half a second. Nobody reads for him after that, or passes pile up.
+func TestTimesAreReadForAsLongAsSomebodyWaits(t *testing.T) {
+	disk := &slow{}
+	here := nodectx.New(nodectx.Options{Runtime: disk, Log: slog.New(slog.DiscardHandler)})
+	v := &replica.View{Role: replica.Leader, Log: logreader.Log{HighWatermark: 10}}
+	v.ReadFrom(logreader.Source{Store: disk, Replica: 1, First: 1, Applied: 1, Records: 1})
+	places := make([]place, 2000)
+	for i := range places {
+		places[i] = place{storage.ShardID(i), 3}
+	}
+	var l lagTimes
+	all := l.ends(here, func(storage.ShardID) *replica.View { return v }, places)
+	if disk.left < -10*time.Millisecond || disk.left > 0 {
+		t.Errorf("reading ended %v after it was due", -disk.left)
+	}
+	if last := all[len(all)-1]; !last.Known || last.lag(3) != 7 {
+		t.Errorf("how many records there are takes no reading: %+v", last)
+	}
+	here.Stop()
+	if l.ends(here, func(storage.ShardID) *replica.View { return v }, places); disk.left < readsWithin {
+		t.Errorf("a node that stops reads for %v", readsWithin-disk.left)
+	}
+}
+
+func TestAFullCacheOfTimesForgetsOne(t *testing.T) {
+	var l lagTimes
+	for i := range int64(lagTimesKept + 5) {
+		l.put(place{1, i}, i)
+		if _, ok := l.get(place{1, i}); !ok || int64(len(l.known)) != min(i+1, lagTimesKept) {
+			t.Fatalf("%d places are known after %d", len(l.known), i+1)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Throttled is somebody whom a node keeps waiting for a quota.
+type Throttled struct {
+	Node metadata.NodeID
+	quota.Silence
+}
+
+// throttledMost is how many a node names.
+const throttledMost = 200
+
+// throttledQuestion asks a node whom it keeps waiting.
+var throttledQuestion = rpc.Question[rpc.Nothing, []quota.Silence]{Name: "throttled"}
+
+func (o *Observer) throttledAsked(metadata.NodeID, rpc.Nothing) ([]quota.Silence, error) {
+	return o.Quotas.Silences(o.here.Now(), throttledMost), nil
+}
+
+// Throttled asks all nodes whom they keep waiting for quotas; the longest wait comes first. The
+// error names nodes that did not say.
+func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
+	ctx, cancel := o.here.Timeout(ctx, reportWithin)
+	defer cancel()
+	var mu sync.Mutex
+	var silent []metadata.NodeID
+	var each []func()
+	for _, id := range slices.Sorted(maps.Keys(o.here.Image().Nodes)) {
+		each = append(each, func() {
+			some, err := o.throttledAt(ctx, id)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				silent = append(silent, id)
+			}
+			for _, s := range some {
+				all = append(all, Throttled{id, s})
+			}
+		})
+	}
+	actors.Together(o.here, each...)
+	slices.SortFunc(all, func(a, b Throttled) int { return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(a.Node, b.Node)) })
+	if len(silent) > 0 {
+		slices.Sort(silent)
+		err = fmt.Errorf("nodes %v did not say", silent)
+	}
+	return all, err
+}
+
+func (o *Observer) throttledAt(ctx context.Context, id metadata.NodeID) ([]quota.Silence, error) {
+	if id == o.here.ID {
+		return o.throttledAsked(id, rpc.Nothing{})
+	}
+	if !o.here.Alive(id) {
+		return nil, nil // it keeps nobody waiting
+	}
+	return throttledQuestion.Ask(ctx, o.here.Links, id, rpc.Nothing{})
+}

@@ -1,0 +1,196 @@
+package authn
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/troupe-mq/troupe/protocol/sasl"
+)
+
+// issuer signs tokens and publishes its keys, unless it is down.
+type issuer struct {
+	t     *testing.T
+	keys  atomic.Pointer[jose.JSONWebKeySet] // nil: it is down
+	asked atomic.Int32
+	*httptest.Server
+}
+
+func newIssuer(t *testing.T) *issuer {
+	i := &issuer{t: t}
+	i.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		i.asked.Add(1)
+		keys := i.keys.Load()
+		if keys == nil {
+			http.Error(w, "down", http.StatusServiceUnavailable)
+			return
+		}
+		_ = json.NewEncoder(w).Encode(keys) // the client says if it cannot be read
+	}))
+	t.Cleanup(i.Close)
+	return i
+}
+
+func newKey(t *testing.T) *ecdsa.PrivateKey {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+// publish has the issuer show the public keys of these ids.
+func (i *issuer) publish(keys map[string]*ecdsa.PrivateKey) {
+	set := &jose.JSONWebKeySet{}
+	for id, k := range keys {
+		set.Keys = append(set.Keys, jose.JSONWebKey{Key: k.Public(), KeyID: id, Algorithm: "ES256", Use: "sig"})
+	}
+	i.keys.Store(set)
+}
+
+func sign(t *testing.T, by jose.SignatureAlgorithm, key any, id string, claims map[string]any) string {
+	t.Helper()
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: by, Key: key}, (&jose.SignerOptions{}).WithHeader("kid", id))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := json.Marshal(claims)
+	if err != nil {
+		t.Fatal(err)
+	}
+	signed, err := signer.Sign(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	token, err := signed.CompactSerialize()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return token
+}
+
+func unsigned(claims map[string]any) string {
+	text, _ := json.Marshal(claims) // of plain values
+	return base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none","kid":"a"}`)) + "." + base64.RawURLEncoding.EncodeToString(text) + "."
+}
+
+// Tokens hold that the issuer made, for us and for now; no other does, however it is signed.
+func TestTokens(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	i, a, stranger := newIssuer(t), newKey(t), newKey(t)
+	i.publish(map[string]*ecdsa.PrivateKey{"a": a})
+	s, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Now: func() time.Time { return now }, Settings: map[string]string{
+		"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": i.URL,
+		"sasl.oauthbearer.expected.audience": "other, troupe", "sasl.oauthbearer.expected.issuer": "https://issuer",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	claims := func(change ...any) map[string]any {
+		all := map[string]any{"iss": "https://issuer", "aud": []string{"troupe"}, "sub": "alice", "exp": now.Add(time.Hour).Unix()}
+		for at := 0; at < len(change); at += 2 {
+			all[change[at].(string)] = change[at+1]
+			if change[at+1] == nil {
+				delete(all, change[at].(string))
+			}
+		}
+		return all
+	}
+	login := func(token string) (*sasl.Outcome, error) {
+		e, err := s.Listener("SASL_PLAINTEXT").find("OAUTHBEARER").begin()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, outcome, err := e.Step([]byte("n,,\x01auth=Bearer " + token + "\x01\x01"))
+		if outcome == nil && err == nil {
+			_, _, err = e.Step([]byte("\x01"))
+		}
+		if err != nil && strings.Contains(err.Error(), token[len(token)/2:]) {
+			t.Errorf("an error shows the token: %v", err)
+		}
+		return outcome, err
+	}
+	if o, err := login(sign(t, jose.ES256, a, "a", claims())); err != nil || o.User != "alice" || !o.Expires.Equal(now.Add(time.Hour)) {
+		t.Errorf("%+v, %v", o, err)
+	}
+	public, err := x509.MarshalPKIXPublicKey(a.Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, token := range map[string]string{
+		"no signature":         unsigned(claims()),
+		"by the public key":    sign(t, jose.HS256, public, "a", claims()),
+		"by another key":       sign(t, jose.ES256, stranger, "a", claims()),
+		"expired":              sign(t, jose.ES256, a, "a", claims("exp", now.Add(-time.Minute).Unix())),
+		"for ever":             sign(t, jose.ES256, a, "a", claims("exp", nil)),
+		"not yet":              sign(t, jose.ES256, a, "a", claims("nbf", now.Add(time.Minute).Unix())),
+		"of another issuer":    sign(t, jose.ES256, a, "a", claims("iss", "https://other")),
+		"for another audience": sign(t, jose.ES256, a, "a", claims("aud", "console")),
+		"of nobody":            sign(t, jose.ES256, a, "a", claims("sub", nil)),
+		"no token":             "hello",
+	} {
+		if o, err := login(token); o != nil || err == nil {
+			t.Errorf("%s: %+v", name, o)
+		}
+	}
+	rotates(t, i, a, &now, func(key crypto.Signer, id string) error {
+		_, err := login(sign(t, jose.ES256, key, id, claims()))
+		return err
+	})
+}
+
+// rotates has the issuer take another key and go down: what was known holds, what is new is asked
+// for once in a while.
+func rotates(t *testing.T, i *issuer, a *ecdsa.PrivateKey, now *time.Time, login func(crypto.Signer, string) error) {
+	t.Helper()
+	b := newKey(t)
+	i.publish(map[string]*ecdsa.PrivateKey{"a": a, "b": b})
+	before := i.asked.Load()
+	for range 3 {
+		if err := login(b, "b"); err == nil {
+			t.Error("a key is known that nobody has asked for")
+		}
+	}
+	if n := i.asked.Load(); n != before {
+		t.Errorf("the issuer was asked %d times within a moment", n-before)
+	}
+	*now = now.Add(askAgain)
+	if err := login(b, "b"); err != nil {
+		t.Errorf("a new key: %v", err)
+	}
+	i.keys.Store(nil)
+	*now = now.Add(askAgain)
+	if err := login(b, "c"); err == nil {
+		t.Error("a key of nobody is taken")
+	}
+	if err := login(a, "a"); err != nil {
+		t.Errorf("while the issuer is down: %v", err)
+	}
+}
+
+// Who is asked for tokens of anybody's, for anybody, is not started.
+func TestTokensNeedAudienceAndIssuer(t *testing.T) {
+	for _, missing := range []string{"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer"} {
+		settings := map[string]string{
+			"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": "https://x",
+			"sasl.oauthbearer.expected.audience": "troupe", "sasl.oauthbearer.expected.issuer": "https://issuer",
+		}
+		delete(settings, missing)
+		if _, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Settings: settings}); err == nil || !strings.Contains(err.Error(), missing) {
+			t.Errorf("without %s: %v", missing, err)
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package authz
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+func TestWhoGainsByAnotherAddress(t *testing.T) {
+	node := []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("10.1.0.1")}
+	const allow, deny = "allow User:alice Read literal foo ", "deny User:* Read literal foo "
+	for _, c := range []struct {
+		acls            string
+		known, anywhere bool // alice gains, at 10.0.0.1 and if it is not known where she is
+	}{
+		{allow + "*," + deny + "*", false, false},
+		{allow + "127.0.0.1", true, true},
+		{allow + "10.1.0.0/16", true, true},
+		{allow + "10.0.0.0/8", false, true},
+		{allow + "10.2.0.1", false, false},
+		{allow + "127.0.0.1," + allow + "10.0.0.1", false, true},
+		{allow + "127.0.0.1," + allow + "*", false, false},
+		{allow + "127.0.0.1,allow User:alice Read literal bar 10.0.0.1", true, true},
+		{deny + "10.0.0.1", true, true},
+		{deny + "10.0.0.0/8", true, true},
+		{deny + "10.2.0.1", false, true},
+		{deny + "0.0.0.0/0", false, false},
+		{"deny User:bob Read literal foo 10.0.0.1", false, false},
+	} {
+		var acls []metadata.ACL
+		for one := range strings.SplitSeq(c.acls, ",") {
+			acls = append(acls, acl(t, one))
+		}
+		rules := NewRules(Settings{}).With(given(t, acls...))
+		known, anywhere := rules.Gains(alice, node), rules.Gains(Client{Principal: alice.Principal}, node)
+		if known != c.known || anywhere != c.anywhere {
+			t.Errorf("%s: %t, and from anywhere %t", c.acls, known, anywhere)
+		}
+		super := NewRules(Settings{SuperUsers: []Principal{alice.Principal}}).With(given(t, acls...))
+		if super.Gains(alice, node) {
+			t.Errorf("%s: a super user gains", c.acls)
+		}
+	}
+}

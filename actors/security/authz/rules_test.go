@@ -1,0 +1,319 @@
+package authz
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+var (
+	alice = Client{Principal{"User", "alice"}, netip.MustParseAddr("10.0.0.1")}
+	foo   = Resource{Topic, "foo"}
+)
+
+// acl reads "allow User:alice Read literal foo [host]", of topics.
+func acl(t testing.TB, s string) metadata.ACL {
+	t.Helper()
+	words := strings.Fields(s)
+	a := metadata.ACL{Kind: int8(Topic), Permission: Allow, Principal: words[1], Pattern: Literal, Name: words[4], Host: Wildcard}
+	if words[0] == "deny" {
+		a.Permission = Deny
+	}
+	if words[3] == "prefix" {
+		a.Pattern = Prefixed
+	}
+	for o, name := range operationNames {
+		if name == words[2] {
+			a.Operation = int8(o)
+		}
+	}
+	if a.Operation == 0 {
+		t.Fatalf("%s: no operation", s)
+	}
+	if len(words) > 5 {
+		a.Host = words[5]
+	}
+	return a
+}
+
+// given returns ACLs as an image has them.
+func given(t testing.TB, acls ...metadata.ACL) *metadata.ACLs {
+	t.Helper()
+	m := metadata.NewMachine()
+	index := uint64(0)
+	for _, c := range []metadata.Command{
+		{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.Newest()}},
+		{CreateACLs: &metadata.CreateACLs{ACLs: acls}},
+	} {
+		data, err := c.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		index++
+		if r, err := m.Apply(index, 1, data); err != nil || r.(metadata.Result).Err != nil {
+			t.Fatal(r, err)
+		}
+	}
+	return m.Image().ACLs
+}
+
+// The answers are those of Kafka 4.4's StandardAuthorizer, which was asked.
+func TestTruthTable(t *testing.T) {
+	for _, c := range []struct {
+		acls   string // with semicolons between them
+		asked  Operation
+		open   bool // allow.everyone.if.no.acl.found
+		allows bool
+	}{
+		{"", Read, false, false},
+		{"", Read, true, true},
+		{"allow User:bob Read literal foo", Read, true, false},
+		{"allow User:bob Read prefix f", Read, true, false},
+		{"allow User:bob Read literal *", Read, true, false},
+		{"allow User:alice Write literal foo", Read, true, false},
+		{"allow User:alice Read literal bar", Read, true, true},
+		{"allow User:alice Read prefix foob", Read, true, true},
+		{"allow User:alice Read literal foo", Read, false, true},
+		{"allow User:alice Read literal foo; deny User:alice Read prefix f", Read, false, false},
+		{"allow User:alice Read literal foo; deny User:* Read literal *", Read, false, false},
+		{"allow User:alice Read literal foo", Describe, false, true},
+		{"allow User:alice Write literal foo", Describe, false, true},
+		{"allow User:alice Delete literal foo", Describe, false, true},
+		{"allow User:alice Alter literal foo", Describe, false, true},
+		{"allow User:alice Create literal foo", Describe, false, false},
+		{"allow User:alice AlterConfigs literal foo", DescribeConfigs, false, true},
+		{"allow User:alice AlterConfigs literal foo", Describe, false, false},
+		{"allow User:alice All literal foo; deny User:alice Read literal foo", Describe, false, true},
+		{"allow User:alice All literal foo; deny User:alice Read literal foo", Read, false, false},
+		{"allow User:alice Read literal foo; deny User:alice Describe literal foo", Read, false, true},
+		{"allow User:alice Read prefix *", Read, false, false},
+		{"allow User:alice Read literal *", Read, false, true},
+		{"allow User:* Read prefix fo", Read, false, true},
+		{"allow User:Alice Read literal foo", Read, false, false},
+		{"allow Group:alice Read literal foo", Read, false, false},
+		{"allow User:alice Read literal foo 10.0.0.1", Read, false, true},
+		{"allow User:alice Read literal foo 10.0.0.2", Read, false, false},
+		{"allow User:alice Read literal foo 10.0.0.0/8", Read, false, true},
+		{"allow User:alice Read literal foo 11.0.0.0/8", Read, false, false},
+		{"allow User:alice Read literal foo; deny User:alice All prefix foo 10.0.0.0/24", Read, false, false},
+		{"allow User:alice Read literal foo client.example", Read, false, false},
+	} {
+		var acls []metadata.ACL
+		for one := range strings.SplitSeq(c.acls, ";") {
+			if one != "" {
+				acls = append(acls, acl(t, one))
+			}
+		}
+		r := NewRules(Settings{AllowEveryone: c.open}).With(given(t, acls...))
+		for _, host := range []string{"10.0.0.1", "::ffff:10.0.0.1"} {
+			if got := r.Allows(Client{alice.Principal, netip.MustParseAddr(host)}, c.asked, foo); got != c.allows {
+				t.Errorf("%q (open: %v): %v foo from %s is %v, want %v", c.acls, c.open, c.asked, host, got, c.allows)
+			}
+		}
+	}
+}
+
+func TestSuperUsers(t *testing.T) {
+	super, err := ParseSuperUsers(" User:CN=a,O=b ;User:alice;")
+	if err != nil || !slices.Equal(super, []Principal{{"User", "CN=a,O=b"}, alice.Principal}) {
+		t.Fatal(super, err)
+	}
+	r := NewRules(Settings{SuperUsers: super}).With(given(t, acl(t, "deny User:alice All literal *")))
+	if !r.Allows(alice, Read, foo) || !r.AllowsAny(alice, Read, Topic) || r.Allows(Client{Principal: Principal{"User", "bob"}}, Read, foo) {
+		t.Error("super users may do everything, and nobody else")
+	}
+	if _, err := ParseSuperUsers("alice"); err == nil {
+		t.Error("a principal without a type was read")
+	}
+}
+
+// KIP-679: who may write to any topic may write idempotently.
+func TestEverybodyIsNoSuperUser(t *testing.T) {
+	r := NewRules(Settings{SuperUsers: []Principal{everybody}}).With(given(t, acl(t, "allow User:alice Read literal foo")))
+	for name, want := range map[string]bool{"alice": true, "bob": false} {
+		if got := r.Allows(Client{Principal: Principal{Type: "User", Name: name}}, Read, Resource{Topic, "foo"}); got != want {
+			t.Errorf("%s may read: %v", name, got)
+		}
+	}
+}
+
+func TestAllowsAny(t *testing.T) {
+	for acls, want := range map[string]bool{
+		"allow User:alice Write literal foo":                                      true,
+		"allow User:alice Read literal foo":                                       false,
+		"allow User:alice Write literal foo 10.0.0.2":                             false,
+		"allow User:alice Write literal foo; deny User:* All literal *":           false,
+		"allow User:alice Write literal foo; deny User:* Write prefix fo":         false,
+		"allow User:alice Write literal foo; deny User:* Write literal foo":       false,
+		"allow User:alice Write prefix foo; deny User:* Write literal foo":        true,
+		"allow User:alice Write literal foo; deny User:* Write prefix foob":       true,
+		"allow User:alice Write literal *; deny User:* Write prefix hardcode":     true,
+		"allow User:* Write prefix f; deny User:alice Write literal f 10.0.0.0/8": true,
+	} {
+		var all []metadata.ACL
+		for one := range strings.SplitSeq(acls, ";") {
+			all = append(all, acl(t, one))
+		}
+		if got := NewRules(Settings{}).With(given(t, all...)).AllowsAny(alice, Write, Topic); got != want {
+			t.Errorf("%s: %v, want %v", acls, got, want)
+		}
+	}
+}
+
+// slowly decides as Kafka's rules read: every ACL is looked at.
+func slowly(acls []metadata.ACL, open bool, c Client, o Operation, r Resource) bool {
+	allowed, denied, named := false, false, false
+	for _, a := range acls {
+		if Kind(a.Kind) != r.Kind || !(a.Pattern == Literal && (a.Name == r.Name || a.Name == "*") || a.Pattern == Prefixed && strings.HasPrefix(r.Name, a.Name)) {
+			continue
+		}
+		named = true
+		if a.Principal != c.Principal.String() && a.Principal != "User:*" || a.Host != "*" && a.Host != c.Host.String() {
+			continue
+		}
+		does := Operation(a.Operation)
+		same := does == o || does == All
+		implies := o == Describe && slices.Contains([]Operation{Read, Write, Delete, Alter}, does) || o == DescribeConfigs && does == AlterConfigs
+		allowed = allowed || a.Permission == Allow && (same || implies)
+		denied = denied || a.Permission == Deny && same
+	}
+	return !denied && (allowed || open && !named)
+}
+
+// Rules that were taken over from change to change decide as a slow reading of the ACLs does.
+func TestRandomRules(t *testing.T) {
+	names := rapid.StringMatching(`[ab]{1,4}`)
+	hosts := rapid.SampledFrom([]string{"10.0.0.1", "10.0.0.2"})
+	users := rapid.SampledFrom([]string{"alice", "bob", "*"})
+	operations := rapid.SampledFrom([]Operation{Read, Write, Create, Describe, DescribeConfigs, AlterConfigs})
+	some := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) metadata.ACL {
+		return metadata.ACL{
+			Kind: int8(rapid.SampledFrom([]Kind{Topic, Group}).Draw(t, "kind")), Pattern: rapid.SampledFrom([]int8{Literal, Prefixed}).Draw(t, "pattern"),
+			Name: rapid.OneOf(names, rapid.Just("*")).Draw(t, "name"), Principal: "User:" + users.Draw(t, "user"), Host: rapid.OneOf(hosts, rapid.Just("*")).Draw(t, "host"),
+			Operation: int8(rapid.OneOf(operations, rapid.Just(All)).Draw(t, "operation")), Permission: rapid.SampledFrom([]int8{Deny, Allow, Allow}).Draw(t, "permission"),
+		}
+	}), 0, 12)
+	rapid.Check(t, func(rt *rapid.T) {
+		open := rapid.Bool().Draw(rt, "open")
+		r := NewRules(Settings{AllowEveryone: open})
+		for range 3 {
+			acls := given(t, some.Draw(rt, "acls")...)
+			r = r.With(acls)
+			for range 20 {
+				c := Client{Principal{"User", users.Draw(rt, "who")}, netip.MustParseAddr(hosts.Draw(rt, "from"))}
+				o, to := operations.Draw(rt, "asked"), Resource{rapid.SampledFrom([]Kind{Topic, Group}).Draw(rt, "of"), names.Draw(rt, "to")}
+				if got, want := r.Allows(c, o, to), slowly(acls.All(), open, c, o, to); got != want {
+					rt.Fatalf("%v %v %v: %v, want %v by %+v", c, o, to, got, want, acls.All())
+				}
+			}
+		}
+	})
+}
+
+// many returns n ACLs: a user's own topics, teams' prefixes, and everybody's.
+func many(t testing.TB, n int) *metadata.ACLs {
+	all := []metadata.ACL{acl(t, "allow User:* Describe literal *"), acl(t, "allow User:alice Write prefix team-7"), acl(t, "deny User:alice Delete prefix team")}
+	for i := range n - len(all) {
+		principal, pattern := "User:alice", "literal"
+		if i%2 == 0 {
+			principal = fmt.Sprintf("User:u%d", i%100)
+		}
+		if i%4 == 1 && i%10 != 1 {
+			pattern = "prefix"
+		}
+		all = append(all, acl(t, fmt.Sprintf("allow %s Write %s team-%d-orders", principal, pattern, i)))
+	}
+	return given(t, all...)
+}
+
+// BenchmarkAllows is a decision among 10,000 ACLs, half of which are the client's own.
+func BenchmarkAllows(b *testing.B) {
+	r := NewRules(Settings{}).With(many(b, 10_000))
+	for what, name := range map[string]string{"by name": "team-7771-orders", "by prefix": "team-7777-orders-eu"} {
+		for _, o := range []Operation{Write, Delete} {
+			b.Run(fmt.Sprint(what, " ", o), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					if r.Allows(alice, o, Resource{Topic, name}) != (o == Write) {
+						b.Fatal("decided otherwise")
+					}
+				}
+			})
+		}
+	}
+}
+
+// BenchmarkChange is what one ACL more among 10,000 costs until the next decision.
+func BenchmarkChange(b *testing.B) {
+	acls := [2]*metadata.ACLs{many(b, 10_000), nil}
+	other := *acls[0]
+	other.Of = make(map[string][]metadata.ACL)
+	for p, list := range acls[0].Of {
+		other.Of[p] = list
+	}
+	other.Of["User:u0"] = slices.Clone(other.Of["User:u0"])
+	acls[1] = &other
+	g, n := NewGuard(Settings{}), 0
+	for b.Loop() {
+		n++
+		g.By(acls[n%2]).Allows(Client{Principal: Principal{"User", "u0"}}, Write, foo)
+	}
+}
+
+func TestDecisionsMakeNoGarbage(t *testing.T) {
+	g, acls := NewGuard(Settings{AllowEveryone: true}), many(t, 1000)
+	from := Client{alice.Principal, netip.MustParseAddr("::ffff:10.0.0.1")}
+	if n := testing.AllocsPerRun(100, func() {
+		g.By(acls).Allows(from, Write, Resource{Topic, "team-77-orders"})
+		g.By(acls).Allows(from, Write, foo)
+	}); n != 0 {
+		t.Errorf("%g allocations", n)
+	}
+}
+
+// Networks are taken as Kafka reads them: one of IPv4 in the form of IPv6 would never match.
+func TestHostsOfACLs(t *testing.T) {
+	for host, want := range map[string]bool{
+		"*": true, "10.0.0.1": true, "client.example": true, "10.0.0.0/8": true, "::/0": true,
+		"": false, "10.0.0.0/33": false, "10.0.0/8": false, "/": false, "::ffff:10.0.0.0/104": false,
+	} {
+		a := acl(t, "allow User:alice Read literal foo")
+		a.Host = host
+		if err := CheckACL(a); (err == nil) != want {
+			t.Errorf("%q: %v", host, err)
+		}
+	}
+}
+
+// Whoever remembers what came of somebody's rights goes by their edition: it is another one when
+// ACLs of that principal change, or of everybody, and not with those of others.
+func TestEditions(t *testing.T) {
+	mine, others, all := []metadata.ACL{acl(t, "allow User:alice Read literal foo")}, []metadata.ACL{acl(t, "allow User:bob Read literal foo")},
+		[]metadata.ACL{acl(t, "deny User:* Read literal foo")}
+	for _, open := range []bool{false, true} {
+		r := NewRules(Settings{AllowEveryone: open}).With(&metadata.ACLs{Of: map[string][]metadata.ACL{"User:alice": mine}})
+		for _, step := range []struct {
+			what string
+			of   map[string][]metadata.ACL
+			same bool
+		}{
+			{"bob's come", map[string][]metadata.ACL{"User:alice": mine, "User:bob": others}, true},
+			{"everybody's come", map[string][]metadata.ACL{"User:alice": mine, "User:*": all}, false},
+			{"alice's go", map[string][]metadata.ACL{"User:*": all}, false},
+			{"everybody's go", nil, false},
+		} {
+			before := r.Edition(alice.Principal)
+			r = r.With(&metadata.ACLs{Of: step.of})
+			after := r.Edition(alice.Principal)
+			if same := before.All == after.All || before.Own == after.Own; same != (step.same && !open) {
+				t.Errorf("%s, open: %v: %v after %v", step.what, open, after, before)
+			}
+		}
+	}
+}

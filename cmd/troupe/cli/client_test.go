@@ -1,0 +1,130 @@
+package cli
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Nothing that others have written commands a terminal.
+func TestTerminalsAreSafe(t *testing.T) {
+	hostile := "\x1b]0;owned\x07\r\x00\u009b2J\u202e\xff"
+	for name, shown := range map[string]string{"cell": Harmless(hostile), "record": string(ForTerminal([]byte(hostile)))} {
+		if strings.ContainsAny(shown, "\x1b\x07\r\x00\u009b\u202e") || !strings.Contains(shown, "owned") {
+			t.Errorf("a %s is shown as %q", name, shown)
+		}
+	}
+	if got := string(ForTerminal([]byte("grüße\t世界\n"))); got != "grüße\t世界\n" {
+		t.Errorf("a text is shown as %q", got)
+	}
+	long := strings.Repeat("ä", 10<<20)
+	if got := Harmless(long); len(got) > 2*cellBytes || !strings.Contains(got, "20971520 bytes") {
+		t.Errorf("a long name takes %d bytes", len(got))
+	}
+	if got := string(ForTerminal([]byte(long))); len(got) > 2*shownBytes || !strings.HasSuffix(got, "(20971520 bytes; --raw shows all)\n") {
+		t.Errorf("a long record takes %d bytes", len(got))
+	}
+}
+
+// A flag wins over a variable, a variable over the profile; names are librdkafka's and rpk's.
+func TestSettings(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "p", "profiles.yaml"))
+	set := func(args ...string) error {
+		c := (&Tool{}).Profiles()
+		c.SetArgs(args)
+		c.SilenceUsage, c.SilenceErrors = true, true
+		return c.Execute()
+	}
+	for _, args := range [][]string{
+		{"set", "prod", "brokers=a:1", "user=alice", "pass=x=y", "tls.ca=/ca"}, {"set", "prod", "tls.ca="}, {"use", "prod"},
+	} {
+		if err := set(args...); err != nil {
+			t.Fatal(args, err)
+		}
+	}
+	if err := set("use", "nowhere"); err == nil || !strings.Contains(err.Error(), "profile list") {
+		t.Error(err)
+	}
+	if err := set("set", "prod", "sasl.usrname=bob"); err == nil || !strings.Contains(err.Error(), "sasl.username") {
+		t.Error(err)
+	}
+	t.Setenv("TROUPE_BROKERS", "b:2")
+	t.Setenv("TROUPE_X_SASL_USERNAME", "bob")
+	got, err := (&Tool{set: []string{"sasl.mechanism=PLAIN"}}).settings()
+	want := settings{"bootstrap.servers": "b:2", "sasl.username": "bob", "sasl.password": "x=y", "sasl.mechanism": "PLAIN"}
+	if err != nil || len(got) != len(want) {
+		t.Fatalf("%v, %v", got, err)
+	}
+	for name, value := range want {
+		if got[name] != value {
+			t.Errorf("%s is %q, want %q", name, got[name], value)
+		}
+	}
+	if got, err := (&Tool{brokers: "c:3"}).settings(); err != nil || got["bootstrap.servers"] != "c:3" {
+		t.Errorf("%v, %v", got, err)
+	}
+	for wrong, say := range map[string]string{"security.protocol=TLS": "SASL_SSL", "ssl.ca.location=/none": "/none", "sasl.mechanism=GSSAPI": "SCRAM"} {
+		s, err := (&Tool{set: []string{wrong}}).settings()
+		if err == nil {
+			_, err = s.options("test")
+		}
+		if err == nil || !strings.Contains(err.Error(), say) {
+			t.Errorf("%s: %v", wrong, err)
+		}
+	}
+}
+
+// A profile keeps its settings under a new name, and stays the one that counts.
+func TestProfileRename(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	for _, step := range []struct{ line, refused string }{
+		{"set old brokers=a:1", ""}, {"set other brokers=b:2", ""}, {"use old", ""},
+		{"rename old other", "no name that is free"}, {"rename nobody new", "there is no profile"},
+		{"rename old new", ""}, {"use old", "there is no profile"}, {"rename other third", ""},
+	} {
+		c := (&Tool{}).Profiles()
+		c.SetArgs(strings.Fields(step.line))
+		c.SilenceUsage, c.SilenceErrors = true, true
+		if err := c.Execute(); (err == nil) != (step.refused == "") || err != nil && !strings.Contains(err.Error(), step.refused) {
+			t.Fatalf("%s: %v", step.line, err)
+		}
+	}
+	for name, want := range map[string]string{"": "a:1", "new": "a:1", "third": "b:2"} {
+		if s := (settings{}); s.profile(name) != nil || s["bootstrap.servers"] != want {
+			t.Errorf("profile %q has %v, want %s", name, s, want)
+		}
+	}
+}
+
+// What was made a moment ago is waited for: the topic, and then its leaders.
+func TestNewTopicsAreWaitedFor(t *testing.T) {
+	for _, c := range []struct {
+		topic, partition error
+		want             bool
+	}{{nil, nil, false}, {kerr.UnknownTopicOrPartition, nil, true}, {nil, kerr.LeaderNotAvailable, true}, {kerr.TopicAuthorizationFailed, nil, false}} {
+		d := kadm.TopicDetail{Topic: "t", Err: c.topic, Partitions: kadm.PartitionDetails{0: {Err: c.partition}}}
+		if got := anyToCome(kadm.TopicDetails{"t": d}); got != c.want {
+			t.Errorf("%+v: %t", c, got)
+		}
+	}
+}
+
+func TestLoginsInAddressesAreNotShown(t *testing.T) {
+	for setting, want := range map[string]string{
+		"schema.registry.url=alice:hunter2@reg:8081":  "(secret)@reg:8081",
+		"schema.registry.url=http://alice:pa#s@s@reg": "http://(secret)@reg",
+		"schema.registry.url=alice:a://b@reg":         "(secret)@reg",
+		"registry.hosts=HTTPS://key@reg":              "HTTPS://(secret)@reg",
+		"schema.registry.url=http://reg:8081":         "http://reg:8081",
+		"sasl.username=alice@example.org":             "alice@example.org",
+		"pass=hunter2":                                "(secret)",
+	} {
+		name, value, _ := strings.Cut(setting, "=")
+		if got := shown(name, value); got != want {
+			t.Errorf("%s is shown as %s, want %s", setting, got, want)
+		}
+	}
+}

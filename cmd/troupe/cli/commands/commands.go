@@ -1,0 +1,28 @@
+// Package commands puts together what the rooms of a client have: the commands of all nouns.
+package commands
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/brokers"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/registry"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/security"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/topics"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/txn"
+)
+
+// All are the commands of a client, one for each noun.
+func All(version string) []*cobra.Command {
+	t := &cli.Tool{Version: version}
+	all := []*cobra.Command{
+		topics.Topic(t), records.Produce(t), records.Consume(t), groups.Command(t), topics.Config(t), brokers.Command(t), txn.Command(t), security.ACL(t), security.User(t), security.Token(t), security.Quota(t), explain.Top(t), explain.Command(t),
+	}
+	for _, c := range all {
+		t.Flags(c)
+	}
+	return append(all, registry.Command(t), t.Profiles())
+}

@@ -1,2 +1,0 @@
-// Package rights says who may do what, and how much of it: users, tokens, ACLs and quotas.
-package rights

@@ -1,3 +1,0 @@
-// Package manual tells the whole command line at once: as a tree for programs, and as pages for
-// man.
-package manual

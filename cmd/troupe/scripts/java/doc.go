@@ -1,3 +1,0 @@
-// Package java is what Kafka's scripts have of Java: the settings of its clients, as options of
-// ours, and its ways to write numbers, dates and durations.
-package java

@@ -1,0 +1,99 @@
+package validreq
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// plausible is a request that names what is there: one element in each array, the
+// client's own topic, short waits.
+func (h *Client) plausible(key kmsg.Key) kmsg.Request {
+	r := kmsg.RequestForKey(int16(key))
+	if d, ok := r.(interface{ Default() }); ok {
+		d.Default()
+	}
+	h.Fill(reflect.ValueOf(r).Elem(), "")
+	return r
+}
+
+// Fill sets a value that has a name in its request to what is plausible for it.
+func (h *Client) Fill(v reflect.Value, name string) {
+	switch {
+	case v.Type() == reflect.TypeFor[kmsg.Tags]():
+	case v.Type() == reflect.TypeFor[[16]byte]():
+		if name == "TopicID" {
+			v.Set(reflect.ValueOf(h.topicID))
+		}
+	case v.Kind() == reflect.Struct:
+		h.fillFields(v)
+	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
+		if name == "Records" {
+			v.SetBytes(Batch)
+		}
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		h.Fill(v.Index(0), strings.TrimSuffix(name, "s"))
+	case v.Kind() == reflect.Pointer:
+		if !slices.Contains(absent, name) {
+			v.Set(reflect.New(v.Type().Elem()))
+			h.Fill(v.Elem(), name)
+		}
+	case v.Kind() == reflect.String:
+		v.SetString(h.text(name))
+	case v.CanInt():
+		v.SetInt(numberOf(name, v.Int()))
+	}
+}
+
+// absent are the names of what most honest clients leave out.
+var absent = []string{"TransactionID", "InstanceID", "ClusterID", "MemberID", "OwnerPrincipalType", "OwnerPrincipalName", "TransactionalIDPattern"}
+
+func (h *Client) fillFields(v reflect.Value) {
+	if d, ok := v.Addr().Interface().(interface{ Default() }); ok {
+		d.Default()
+	}
+	for i := range v.NumField() {
+		if v.Type().Field(i).IsExported() {
+			h.Fill(v.Field(i), v.Type().Field(i).Name)
+		}
+	}
+}
+
+// numberOf is what a number of that name says, as it is unless that would do nothing.
+func numberOf(name string, is int64) int64 {
+	switch {
+	case name == "TimeoutMillis":
+		return 10_000
+	case name == "MaxWaitMillis":
+		return 50
+	case name == "MaxBytes", name == "PartitionMaxBytes":
+		return 1 << 20
+	case name == "Acks":
+		return -1
+	case name == "ReplicationFactor", name == "Replica":
+		return 1
+	case name == "Count", name == "NumPartitions":
+		return 2
+	}
+	return is
+}
+
+// text is what a string of that name says.
+func (h *Client) text(name string) string {
+	switch {
+	case strings.Contains(name, "Topic"), name == "ResourceName":
+		return h.topic
+	case strings.Contains(name, "Group"), name == "CoordinatorKey":
+		return h.name("group")
+	case strings.Contains(name, "Member"):
+		return ""
+	case name == "ClientSoftwareName", name == "ClientSoftwareVersion", name == "Value":
+		return "100000"
+	case name == "Name":
+		return "retention.ms"
+	}
+	return "name"
+}

@@ -1,0 +1,23 @@
+package compare
+
+import (
+	"context"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/bench/measure"
+	"github.com/troupe-mq/troupe/e2e/bench/mixedload"
+)
+
+// mixed is a day of one window, in which somebody catches up on 256 MiB every second. Latencies are
+// of acknowledgements.
+func mixed(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
+	plan := mixedload.Plan{Rate: 2000, Linger: 5 * time.Millisecond, Members: min(4, int(b.Partitions)), Backlog: 256 << 20, Pause: time.Second, Window: b.For}
+	d, err := plan.Run(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	return &measure.Sample{
+		Records: d.Records, Bytes: d.Records * int64(b.Record), Seconds: b.For.Seconds(), Latency: d.Acknowledged[0],
+		Figures: map[string]float64{"read_p99": d.Read[0].P99, "caught_up": d.CaughtUp},
+	}, nil
+}

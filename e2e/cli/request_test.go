@@ -1,0 +1,34 @@
+package cli
+
+// requests: any request is sent as it is written, and what changes something only with --yes.
+func requests(s shell) {
+	const (
+		create = `broker request CreateTopics '{"Topics": [{"Topic": "raw", "NumPartitions": 1, "ReplicationFactor": 3}]}'`
+		ends   = `broker request ListOffsets '{"topics": [{"topic": "raw", "partitions": [{"timestamp": -1}]}]}'`
+	)
+	s.expects(
+		expect{line: create, out: `"Topic": "raw"`, err: "this is the plan", code: 1},
+		expect{line: create + " --dry-run --yes", out: `"NumPartitions": 1`},
+		expect{line: `broker request Metadata '{"Topics": [{"Topic": "raw"}]}' --version 3`, err: "this is the plan", code: 1},
+		expect{line: `broker request Metadata '{"Topics": [{"Topic": "raw"}], "AllowAutoTopicCreation": true}'`, err: "this is the plan", code: 1},
+		expect{line: "topic list raw", err: "UNKNOWN_TOPIC_OR_PARTITION", code: 1},
+		expect{line: create + " --yes", out: `"ErrorCode": 0`},
+		expect{line: create + " --yes", out: `"ErrorCode": 36`, err: "CreateTopics.Topics[0].ErrorCode: TOPIC_ALREADY_EXISTS", code: 1},
+		expect{line: "topic list raw", out: "raw 1 3 0"},
+		expect{line: "produce raw a b", err: "2 records"},
+		expect{line: ends + " --dry-run", out: `"CurrentLeaderEpoch": -1`},
+		expect{line: ends, out: `"Offset": 2`},
+		expect{line: "broker raw-req 3 --version 4 --to 2", in: `{"Topics": [{"Topic": "raw"}]}`, out: `{ "Version": 4,`},
+		expect{line: `broker request apiversions '{"Version": 1}'`, out: `{ "Version": 1, "ErrorCode": 0, "ApiKeys": [`},
+		expect{line: "broker request ApiVersions", out: `"ApiKeys": [`},
+		expect{line: "broker request ApiVersions --to 9", err: "there is no such broker", code: 1},
+		expect{line: "broker request LeaderAndIsr --version 1 --yes", err: "does not know version 1 of LeaderAndISR", code: 1},
+		expect{line: "broker request Metadata --version 99", err: "--version of Metadata is 0 to", code: 2},
+		expect{line: "broker request Fetch", err: "--to says which broker", code: 2},
+		expect{line: "broker request Gossip", err: `there is no request "Gossip"`, code: 2},
+		expect{line: `broker request Metadata '{"Topics": [{"Name": "raw"}]}'`, err: `Metadata.Topics[0] has no field "Name": it has TopicID, Topic`, code: 2},
+		expect{line: `broker request Metadata '{"Topics": "raw"}'`, err: "Metadata.Topics is to be a list", code: 2},
+		expect{line: "broker request Metadata {", err: "is to be an object", code: 2},
+		expect{line: "topic rm raw -y", out: "raw deleted"},
+	)
+}

@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+)
+
+const reset = "kafka-streams-application-reset --application-id "
+
+// applicationReset: of two applications, one of whose ids begins with the other, one is reset.
+func applicationReset(s shell) {
+	s.expects(
+		expect{line: "topic create sales shop-out shop-totals-changelog shop-by-user-repartition shop-eu-totals-changelog -p 1"},
+		expect{line: "produce sales a b c"},
+	)
+	// A Kafka that is new has no coordinator of groups yet.
+	s.awaits(expect{line: "group reset shop --topic sales,shop-by-user-repartition --to end --yes"})
+	s.expects(
+		expect{line: reset + "shop --input-topics sales", err: "all would be --internal-topics shop-by-user-repartition,shop-totals-changelog,shop-eu-totals-changelog", code: 1},
+		expect{line: "group reset shop-eu --topic sales --to end --yes"},
+		expect{line: "group list", out: "shop-eu"},
+	)
+	plans(s)
+	stoppedMember(s, "shop")
+	s.expects(
+		expect{line: reset + "shop --input-topics sales", err: "'shop' is still active and has following members: ", code: 1},
+		expect{line: reset + "shop --input-topics sales --force --dry-run", out: "Force deleting all active members in the group: shop ----Dry run"},
+		expect{line: reset + "shop", err: "still active", code: 1},
+		expect{line: "group describe shop --section lag", out: "sales 0 3"},
+	)
+	s.has("shop-", "shop-by-user-repartition shop-eu-totals-changelog shop-out shop-totals-changelog")
+	s.expects(
+		expect{line: reset + "shop --input-topics sales --force", err: "shop-eu-totals-changelog is not deleted: it is named as those of shop-eu are",
+			out: "Topic: sales Partition: 0 Offset: 0 Done. Deleting inferred internal topics [shop-by-user-repartition, shop-totals-changelog] Done."},
+		expect{line: "group describe shop --section lag", out: "sales 0 0"},
+		expect{line: "group describe shop-eu --section lag", out: "sales 0 3"},
+	)
+	s.has("shop-", "shop-eu-totals-changelog shop-out")
+	s.expects(
+		expect{line: reset + "shop-eu", err: "it cannot be told whether", code: 1},
+		expect{line: reset + "shop-eu --internal-topics shop-eu-totals-changelog", out: "Skipping seek. Deleting specified internal topics [shop-eu-totals-changelog] Done."},
+	)
+	s.has("shop-", "shop-out")
+}
+
+// plans are dry runs, and what is refused.
+func plans(s shell) {
+	const dry = reset + "shop --dry-run --input-topics sales"
+	s.expects(
+		expect{line: dry + " --shift-by -1", out: "Reset-offsets for input topics [sales] Following input topics offsets will be reset to (for consumer group shop) Topic: sales Partition: 0 Offset: 2"},
+		expect{line: dry + " --shift-by 9223372036854775807", out: "Offset: 3"},
+		expect{line: dry + " --to-offset 9", out: "New offset (9) is higher than latest offset. Value will be set to 3"},
+		expect{line: dry + " --to-latest", out: "Offset: 3"},
+		expect{line: dry + " --by-duration PT1H", out: "Offset: 0"},
+		expect{line: dry + " --to-datetime 2999-01-01T00:00:00.000", out: "Falling back to latest known offset. Topic: sales Partition: 0 Offset: 3"},
+		expect{line: dry + " --from-file -", in: "sales,0,1\n", out: "Offset: 1"},
+		expect{line: dry + ",shop-totals-changelog", out: "internal topics [shop-by-user-repartition]"},
+		expect{line: dry + ",nowhere", out: "skipping them Topic: nowhere", err: "there is no topic nowhere", code: 1},
+		expect{line: reset + "shop --dry-run --intermediate-topics sales", out: "reset to end (for consumer group shop) Topic: sales Done."},
+		expect{line: reset + "shop --input-topics sales --from-file -", in: "other,0,1\n", err: "has no line for sales-0", code: 1},
+		expect{line: reset + "shop --input-topics shop-out --shift-by 1", err: "cannot shift shop-out-0", code: 1},
+		expect{line: reset + "shop --input-topics sales --internal-topics shop-out", err: "shop-out is no internal topic of shop", code: 1},
+		expect{line: reset + "shop --internal-topics shop-totals-changelog,shop-eu-totals-changelog", err: "nothing was changed", code: 1},
+		expect{line: reset + "shop --internal-topics=", err: "names no topic", code: 2},
+		expect{line: reset + "shop --input-topics=", err: "--input-topics names no topic", code: 2},
+		expect{line: reset + "shop --intermediate-topics sales,", err: "--intermediate-topics names no topic", code: 2},
+		expect{line: dry + " --config-file=", err: "--config-file is empty", code: 2},
+		expect{line: dry + " --to-datetime 20260131", err: "write 2026-01-31T", code: 2},
+		expect{line: "kafka-consumer-groups --reset-offsets --group shop --topic sales --to-datetime 20260131", err: "write 2026-01-31T", code: 2},
+		expect{line: dry + " --by-duration P99999999999999999999D", err: "at most", code: 2},
+		expect{line: dry + " --by-duration 1h", err: "write P1D or PT1H30M", code: 2},
+		expect{line: "kafka-streams-application-reset --input-topics sales", err: "--application-id is needed", code: 2},
+	)
+}
+
+// stoppedMember joins a group, and is never heard of again.
+func stoppedMember(s shell, group string) {
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = group, "consumer", 300_000, 300_000
+	join.InstanceID, join.Protocols = new("gone"), []kmsg.JoinGroupRequestProtocol{{Name: "stream", Metadata: new(kmsg.ConsumerMemberMetadata).AppendTo(nil)}}
+	if answer, err := join.RequestWith(s.t.Context(), s.client()); err != nil || answer.ErrorCode != 0 {
+		s.t.Fatal(answer, err)
+	}
+}
+
+// has waits until the topics that begin with something are these.
+func (s shell) has(prefix, want string) {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	defer cancel()
+	admin := kadm.NewClient(s.client(kgo.MetadataMinAge(10 * time.Millisecond)))
+	for got := "?"; got != want; <-time.After(20 * time.Millisecond) {
+		all, err := admin.ListTopics(ctx)
+		if err != nil {
+			s.t.Fatalf("%v: there are %s, want %s", err, got, want)
+		}
+		got = strings.Join(slices.DeleteFunc(all.Names(), func(t string) bool { return !strings.HasPrefix(t, prefix) }), " ")
+	}
+}
+
+// The topology of a streams group says which topics are its own, whatever their names.
+func TestResetOfAStreamsGroup(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("shop-users-changelog", 1), troupetest.Topic("shop-eu-totals-changelog", 1),
+		troupetest.Setting("group.streams.max.session.timeout.ms", "600000"), troupetest.Setting("group.streams.session.timeout.ms", "600000"))}
+	s.expects(expect{line: "group reset shop-eu --topic shop-users-changelog --to end --yes"})
+	k := s.client()
+	join := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	join.Group, join.MemberID, join.ProcessID, join.RebalanceTimeoutMillis = "shop", "gone", new("gone"), 300_000
+	join.ActiveTasks, join.StandbyTasks, join.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	join.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+		{SubtopologyID: "0", SourceTopics: []string{"shop-users-changelog"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "shop-eu-sales-changelog"}}},
+	}}
+	// Its coordinator may be loading.
+	for end := time.Now().Add(time.Minute); ; <-time.After(20 * time.Millisecond) {
+		answer, err := join.RequestWith(t.Context(), k.SeedBrokers()[0])
+		if err == nil && answer.ErrorCode == 0 {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatal(answer, err)
+		}
+	}
+	s.has("shop-", "shop-eu-sales-changelog shop-eu-totals-changelog shop-users-changelog")
+	s.expects(
+		expect{line: reset + "shop", err: "still active", code: 1},
+		expect{line: reset + "shop --force", out: "Deleting inferred internal topics [shop-eu-sales-changelog] Done."},
+		expect{line: reset + "shop --input-topics shop-users-changelog", out: "Offset: 0 Done."},
+	)
+	s.has("shop-", "shop-eu-totals-changelog shop-users-changelog")
+}

@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+)
+
+// A record that was printed, and whose acknowledgement the cluster refuses, goes to somebody else,
+// too: whoever runs the command has to hear of it.
+func TestARefusedAcknowledgement(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("jobs", 1))}
+	s.expects(
+		expect{line: "produce jobs", in: "a\n"},
+		expect{line: "config alter group crew --set share.auto.offset.reset=earliest"},
+	)
+	s.cluster.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
+		s.cluster.KeepControl()
+		answer := refusal(r, kerr.InvalidRecordState.Code)
+		return answer, nil, answer != nil
+	})
+	s.expects(expect{line: "consume jobs --share-group crew --num 1", out: "a", err: "jobs-0 was not acknowledged", code: 1})
+}
+
+// refusal answers a request that acknowledges records of a first partition; nil for all others.
+func refusal(r kmsg.Request, code int16) kmsg.Response {
+	switch r := r.(type) {
+	case *kmsg.ShareAcknowledgeRequest:
+		if len(r.Topics) > 0 {
+			p := kmsg.NewShareAcknowledgeResponseTopicPartition()
+			p.ErrorCode = code
+			answer := r.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
+			answer.Topics = []kmsg.ShareAcknowledgeResponseTopic{{TopicID: r.Topics[0].TopicID, Partitions: []kmsg.ShareAcknowledgeResponseTopicPartition{p}}}
+			return answer
+		}
+	case *kmsg.ShareFetchRequest:
+		if len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 && len(r.Topics[0].Partitions[0].AcknowledgementBatches) > 0 {
+			p := kmsg.NewShareFetchResponseTopicPartition()
+			p.AcknowledgeErrorCode = code
+			answer := r.ResponseKind().(*kmsg.ShareFetchResponse)
+			answer.Topics = []kmsg.ShareFetchResponseTopic{{TopicID: r.Topics[0].TopicID, Partitions: []kmsg.ShareFetchResponseTopicPartition{p}}}
+			return answer
+		}
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// The way out that docs/operate/running.md tells, where an earlier build has shut a producer's
+// coordinator out of partitions: what hangs is ended by hand, and the producer takes another id.
+func TestTheWayOutOfATooHighCoordinatorEpoch(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("paid", 1))}
+	s.expects(expect{line: "group reset g --to start --topic paid --yes", out: "paid 0"})
+	offsets := coordination.PartitionOf("g", len(s.cluster.Broker(1).Node().Image().Topics[metadata.ConsumerOffsets].Partitions))
+	both := []txnmarker.Topic{{Name: "paid", Partitions: []int32{0}}, {Name: metadata.ConsumerOffsets, Partitions: []int32{offsets}}}
+	shutOut(s, "till", both)
+	hangs := func(producer int64) {
+		t.Helper()
+		s.awaits(expect{line: "txn hanging paid", out: fmt.Sprint("paid 0 ", producer)})
+		s.awaits(expect{line: "txn hanging __consumer_offsets", out: fmt.Sprint("__consumer_offsets ", offsets, " ", producer)})
+	}
+
+	producer, epoch := pays(s, "till", "first", 1)
+	hangs(producer)
+	s.expects(expect{line: "txn producers paid", out: fmt.Sprint("paid 0 ", producer, " ", epoch, " ", math.MaxInt32)})
+	for _, in := range both {
+		const commit = `broker request WriteTxnMarkers '{"Markers": [{"ProducerID": %d, "ProducerEpoch": %d, "Committed": true, "Topics": [{"Topic": %q, "Partitions": %v}]}]}' --to 1 --yes`
+		s.expects(expect{line: fmt.Sprintf(commit, producer, epoch, in.Name, in.Partitions), out: `"ErrorCode": 0`})
+	}
+	isPaid(s, "first", 1)
+
+	pays(s, "till", "lost", 2) // to start it again is no cure
+	hangs(producer)
+	s.expects(
+		expect{line: "txn hanging paid --abort --yes", out: "paid-0 aborted"},
+		expect{line: "txn hanging __consumer_offsets --abort --yes", out: fmt.Sprint("__consumer_offsets-", offsets, " aborted")},
+	)
+	isPaid(s, "first", 1)
+
+	pays(s, "another-till", "next", 3)
+	isPaid(s, "first next", 3)
+}
+
+// shutOut writes an operator's marker as earlier builds did, with the epoch that was named.
+func shutOut(s shell, id string, of []txnmarker.Topic) {
+	s.t.Helper()
+	producer, epoch, err := s.client(kgo.TransactionalID(id)).ProducerID(s.t.Context())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	m := batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: math.MaxInt32}
+	told := make(chan []txnmarker.Failure, 1)
+	s.cluster.Broker(1).Node().EndTransactions([]txnmarker.Ending{{Marker: m, Topics: of}}, func(failed []txnmarker.Failure) { told <- failed })
+	if failed := <-told; len(failed) > 0 {
+		s.t.Fatal(failed)
+	}
+}
+
+// pays starts a producer that commits one transaction, of a record and an offset of group g.
+func pays(s shell, id, value string, offset int64) (producer int64, epoch int16) {
+	s.t.Helper()
+	ctx, p := s.t.Context(), s.client(kgo.TransactionalID(id), kgo.DefaultProduceTopic("paid"))
+	producer, epoch, err := p.ProducerID(ctx)
+	if err = cmp.Or(err, p.BeginTransaction(), p.ProduceSync(ctx, kgo.StringRecord(value)).FirstErr()); err != nil {
+		s.t.Fatal(err)
+	}
+	r := kmsg.NewPtrTxnOffsetCommitRequest()
+	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group, r.Generation = id, producer, epoch, "g", -1
+	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
+		Topic: "paid", TopicID: s.cluster.Broker(1).Node().Image().Topics["paid"].ID,
+		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
+	}}
+	answer, err := r.RequestWith(ctx, p)
+	if err == nil {
+		err = cmp.Or(kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode), p.EndTransaction(ctx, kgo.TryCommit))
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return producer, epoch
+}
+
+// isPaid waits until some records are all that is committed, and the group has an offset.
+func isPaid(s shell, values string, offset int64) {
+	s.t.Helper()
+	got := s.awaits(expect{line: "consume paid -e --read-committed", out: values})
+	if !contains(values, got.out) {
+		s.t.Errorf("%q is committed, want %q", got.out, values)
+	}
+	s.awaits(expect{line: "group describe g", out: fmt.Sprint("paid 0 ", offset, " ")})
+}

@@ -1,0 +1,19 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+)
+
+// TestMuchIsProducedAtOnce: records come faster than they are written, and are put together to
+// batches of no more than the topic takes; a single one may be as large as that.
+func TestMuchIsProducedAtOnce(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Topic("usual", 1))}
+	s.expects(
+		expect{line: "produce usual --compression none", in: strings.Repeat(strings.Repeat("x", 8000)+"\n", 3000), err: "3000 records written to usual"},
+		expect{line: "topic create large --set max.message.bytes=6000000"},
+		expect{line: "produce large --compression none", in: strings.Repeat("x", 5_000_000), err: "1 record written to large, partition 0, offset 0"},
+	)
+}

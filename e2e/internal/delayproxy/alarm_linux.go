@@ -1,0 +1,45 @@
+package delayproxy
+
+import (
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// alarm waits until a time, by a timer of the kernel's that is read like a connection. Go's own are
+// as coarse as a millisecond in an idle process, and to sleep in a system call would keep one of
+// Go's few processors from all that the process does besides.
+type alarm struct{ timer *os.File }
+
+func newAlarm() (alarm, error) {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err != nil {
+		return alarm{}, os.NewSyscallError("timerfd_create", err)
+	}
+	return alarm{os.NewFile(uintptr(fd), "timer")}, nil
+}
+
+func (a alarm) await(at time.Time) error {
+	left := time.Until(at)
+	if left <= 0 {
+		return nil
+	}
+	raw, err := a.timer.SyscallConn()
+	if err != nil {
+		return err
+	}
+	once := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}
+	var set error
+	if err := raw.Control(func(fd uintptr) { set = unix.TimerfdSettime(int(fd), 0, &once, nil) }); err != nil {
+		return err
+	}
+	if set != nil {
+		return os.NewSyscallError("timerfd_settime", set)
+	}
+	var expirations [8]byte
+	_, err = a.timer.Read(expirations[:])
+	return err
+}
+
+func (a alarm) close() { _ = a.timer.Close() }

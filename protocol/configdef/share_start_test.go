@@ -1,0 +1,27 @@
+package configdef
+
+import (
+	"math"
+	"testing"
+	"time"
+)
+
+// Where a share group begins is said as in Kafka.
+func TestShareStart(t *testing.T) {
+	for value, want := range map[string]time.Duration{
+		"latest": 0, "by_duration:P1D": 24 * time.Hour, "by_duration:PT36H": 36 * time.Hour, "by_duration:pt0.5s": 500 * time.Millisecond,
+		"by_duration:P2DT3H4M5S": 51*time.Hour + 4*time.Minute + 5*time.Second, "by_duration:PT0S": 0, "by_duration:P999999999999D": math.MaxInt64,
+	} {
+		if earliest, ago, ok := ShareStart(value); earliest || ago != want || !ok || Group(shareStart).Check(value) != nil {
+			t.Errorf("%s: %v ago (%v), earliest is %v", value, ago, ok, earliest)
+		}
+	}
+	if earliest, _, ok := ShareStart("earliest"); !earliest || !ok {
+		t.Error("earliest is not known")
+	}
+	for _, value := range []string{"", "none", "by_duration:", "by_duration:P", "by_duration:PT", "by_duration:P1DT", "by_duration:-PT1H", "by_duration:PT-1H", "by_duration:1h", "by_duration:P1W"} {
+		if Group(shareStart).Check(value) == nil {
+			t.Errorf("%q is taken", value)
+		}
+	}
+}

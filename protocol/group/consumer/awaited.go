@@ -1,0 +1,32 @@
+package consumer
+
+import (
+	"fmt"
+
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/protocol/group/offsets"
+)
+
+// Awaited returns the members that have yet to give up what others are to have.
+func (g *group) Awaited(named func(id [16]byte) string) (all []offsets.Awaited) {
+	for _, m := range g.inOrder() {
+		until := coordination.Sooner(m.revokeBy, m.joinBy)
+		if m.Stage != member.Unrevoked || until == 0 {
+			continue
+		}
+		var names []string
+		for _, p := range m.Revoking.All() {
+			if topic := named(p.Topic); topic != "" {
+				names = append(names, fmt.Sprintf("%s-%d", topic, p.Index))
+			}
+		}
+		if len(names) > 0 { // nobody waits for a topic that is gone
+			all = append(all, offsets.Awaited{
+				Group: g.ID, Member: m.id, ClientID: m.ClientID, ClientHost: m.ClientHost, Does: offsets.GiveUp(names),
+				Since: until - int64(m.RebalanceMS), Until: until,
+			})
+		}
+	}
+	return all
+}

@@ -1,0 +1,87 @@
+package consumer
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/group/member"
+)
+
+// owned are the partitions that a member says it has; nil if it does not say.
+type owned []kmsg.ConsumerGroupHeartbeatRequestTopic
+
+func (o owned) count() (n int) {
+	for _, t := range o {
+		n += len(t.Partitions)
+	}
+	return n
+}
+
+// within reports whether a member says what it has, and all of that is in a set.
+func (o owned) within(s member.Partitions) bool {
+	for _, t := range o {
+		for _, p := range t.Partitions {
+			if !s.Has(member.Partition{Topic: t.TopicID, Index: p}) {
+				return false
+			}
+		}
+	}
+	return o != nil
+}
+
+// free reports whether a member says what it has, and none of that is in a set.
+func (o owned) free(s member.Partitions) bool {
+	for _, t := range o {
+		for _, p := range t.Partitions {
+			if s.Has(member.Partition{Topic: t.TopicID, Index: p}) {
+				return false
+			}
+		}
+	}
+	return o != nil
+}
+
+// next is what a member has after a heartbeat in which it said what it owns: the next step towards
+// its target, if it can take one.
+//
+// What it is to keep it keeps. As long as it has to give something up it stays in its epoch, and is
+// given nothing. Then it has the epoch of its target, and of that all that nobody else has; the
+// rest follows when the others gave it up.
+func (g *group) next(m *subscribed, says owned) member.Holding {
+	epoch := m.Epoch
+	switch {
+	case m.Stage == member.Settled && m.Epoch == g.targeted.Epoch:
+		return m.Holding
+	case m.Stage == member.Unrevoked && !says.free(m.Revoking):
+		return m.Holding
+	case m.Stage == member.Unrevoked:
+		epoch++
+	}
+	var to member.Partitions
+	if t := g.targets[m.id]; t != nil {
+		to = t.Partitions
+	}
+	since := func(p member.Partition) int32 { e, _ := m.Assigned.Epoch(p); return e }
+	keeps, leaves := m.Assigned.Divide(to)
+	if revoking := member.SetOf(leaves, since); len(leaves) > 0 && !says.free(revoking) {
+		is := m.In(epoch)
+		is.Stage, is.Assigned, is.Revoking = member.Unrevoked, member.SetOf(keeps, since), revoking
+		return is
+	}
+	is := m.In(g.targeted.Epoch)
+	is.Stage, is.Revoking = member.Settled, nil
+	_, wants := to.Divide(m.Assigned)
+	for _, p := range wants {
+		if owner := g.owners[p]; owner == "" || owner == m.id {
+			keeps = append(keeps, p)
+		} else {
+			is.Stage = member.Unreleased
+		}
+	}
+	is.Assigned = member.SetOf(keeps, func(p member.Partition) int32 {
+		if epoch, had := m.Assigned.Epoch(p); had {
+			return epoch
+		}
+		return g.targeted.Epoch
+	})
+	return is
+}

@@ -1,0 +1,110 @@
+package consumer
+
+import (
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group/member"
+)
+
+// Deadline implements offsets.Kind.
+func (g *group) Deadline() (next int64) {
+	for _, m := range g.members {
+		next = coordination.Sooner(next, m.due())
+	}
+	return next
+}
+
+// due is when a member is removed unless it does something before, 0 if it is waited for anyhow.
+func (m *subscribed) due() int64 {
+	if m.Unanswered > 0 {
+		return m.revokeBy
+	}
+	return coordination.Sooner(m.revokeBy, coordination.Sooner(m.HeardBy, m.joinBy))
+}
+
+// overdue reports whether a member was not heard of for its session, or did not give up in time
+// what others wait for.
+func (m *subscribed) overdue(now int64) bool {
+	late := func(by int64) bool { return by != 0 && by <= now }
+	return late(m.revokeBy) || m.Unanswered == 0 && (late(m.HeardBy) || late(m.joinBy))
+}
+
+// Expire implements offsets.Kind.
+func (g *group) Expire(now int64) {
+	var gone []*subscribed
+	for _, m := range g.inOrder() {
+		if m.overdue(now) {
+			gone = append(gone, m)
+		}
+	}
+	if len(gone) == 0 || g.remove(now, gone...) == nil {
+		return
+	}
+	for _, m := range gone {
+		member.Later(now, &m.HeardBy, &m.revokeBy, &m.joinBy)
+	}
+}
+
+// Lost takes note that the connection is gone by which a member sent heartbeats: nobody knows
+// when it comes. Static members keep their place for all of their session: they are there to come
+// back to it. Only the newest connection that the member was heard by says anything of it: a node
+// may learn minutes later than the client that an older one is gone, also after a new load.
+func (c *Groups) Lost(now int64, group, id string, connection uint64, intervalMS int64) {
+	g := c.group(group)
+	if g == nil {
+		return
+	}
+	m := g.members[id]
+	if m == nil || connection != m.connection {
+		return
+	}
+	if m.comesAt = 0; m.Instance == nil {
+		m.Lose(now, intervalMS)
+		g.Rescheduled()
+	}
+}
+
+// Shift implements offsets.Kind.
+func (g *group) Shift(by int64) {
+	for _, m := range g.members {
+		for _, due := range []*int64{&m.HeardBy, &m.revokeBy, &m.joinBy, &m.comesAt} {
+			if *due != 0 {
+				*due += by
+			}
+		}
+	}
+}
+
+// Loaded implements offsets.Kind: sessions begin anew, and so does the time to give something up.
+func (g *group) Loaded(now int64) {
+	for _, m := range g.members {
+		m.SessionMS = g.in.config.SessionTimeoutMS(g.ID)
+		if m.Classic != nil {
+			m.SessionMS = int64(m.Classic.SessionMS)
+		}
+		m.HeardBy = now + m.SessionMS
+		g.watch(now, m)
+	}
+}
+
+// there takes note that a member asks, whatever it is answered. While the log takes no writes it
+// has more time to do what it has to: nobody can note that it did.
+func (g *group) there(now int64, m *subscribed, says owned, sessionMS int64) {
+	m.Seen(now, sessionMS)
+	if g.in.all.Writable() {
+		return
+	}
+	if says.free(m.Revoking) {
+		g.watch(now, m)
+	}
+	if m.joinBy != 0 {
+		m.joinBy = now + int64(m.RebalanceMS)
+	}
+}
+
+// watch sees that a member gives up in time what it has to.
+func (g *group) watch(now int64, m *subscribed) {
+	m.revokeBy = 0
+	if m.Stage == member.Unrevoked && m.Classic == nil {
+		m.revokeBy = now + int64(m.RebalanceMS)
+	}
+}

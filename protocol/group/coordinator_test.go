@@ -1,0 +1,186 @@
+package group
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group/offsets"
+)
+
+// generation is the record of a classic group in a generation, with one member, or none for "".
+func generation(group string, generation int32, member string) coordination.Record {
+	key, v := kmsg.NewGroupMetadataKey(), kmsg.NewGroupMetadataValue()
+	key.Version, key.Group = 2, group
+	v.Version, v.ProtocolType, v.Generation = 3, "consumer", generation
+	if member != "" {
+		protocol, m := "range", kmsg.NewGroupMetadataValueMember()
+		m.MemberID, m.Subscription, m.Assignment, m.SessionTimeoutMillis = member, []byte("topics"), []byte("assigned"), 10_000
+		v.Protocol, v.Leader, v.Members = &protocol, &member, append(v.Members, m)
+	}
+	return coordination.Record{Key: key.AppendTo(nil), Value: v.AppendTo(nil)}
+}
+
+// committed is the record of an offset of t/0.
+func committed(group string, at int64) coordination.Record {
+	key, v := kmsg.NewOffsetCommitKey(), kmsg.NewOffsetCommitValue()
+	key.Version, key.Group, key.Topic = 1, group, "t"
+	v.Version, v.Offset = 4, at
+	return coordination.Record{Key: key.AppendTo(nil), Value: v.AppendTo(nil)}
+}
+
+// reads has the coordinator read a record.
+func (s *script) reads(t *testing.T, r coordination.Record) {
+	t.Helper()
+	if err := s.core.Replay(coordination.NoProducer, r); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestFetchAllTellsTopicsThatAreThere(t *testing.T) {
+	s := newScript()
+	for _, topic := range []string{"u", "t", "gone", "old"} {
+		s.sizes[topic] = 2
+		for p := range int32(2) {
+			s.core.Commit(s.now, commits("", -1, topic, p, int64(p)), s.known, func(kmsg.Response) {})
+		}
+	}
+	s.sizes["gone"] = 0
+	s.topics["old"]++
+	var got []string
+	for _, f := range s.core.FetchAll("g", s.known) {
+		got = append(got, f.Topic)
+	}
+	if len(got) != 4 || got[0] != "t" || got[3] != "u" {
+		t.Errorf("got offsets of %v, want two of t and two of u", got)
+	}
+	if all := s.core.FetchAll("none", s.known); len(all) != 0 {
+		t.Errorf("a group that is not there has %v", all)
+	}
+}
+
+// KIP-447: a transactional consumer that was replaced must not read offsets, or it would process
+// records twice.
+func TestCheckFetchFencesMembers(t *testing.T) {
+	s := newScript()
+	s.reads(t, generation("g", 3, "m"))
+	one, other := "m", "other"
+	for _, test := range []struct {
+		group       string
+		participant *string
+		epoch       int32
+		want        *kerr.Error
+	}{
+		{"g", nil, -1, nil}, {"g", &one, -1, nil}, {"g", &one, 3, nil}, {"g", &one, 2, kerr.IllegalGeneration},
+		{"g", &other, 3, kerr.UnknownMemberID}, {"none", &one, 3, kerr.UnknownMemberID},
+	} {
+		if got := s.core.CheckFetch(test.group, test.participant, test.epoch); got != test.want {
+			t.Errorf("%+v: %v", test, got)
+		}
+	}
+}
+
+func TestListFilters(t *testing.T) {
+	s := newScript()
+	s.reads(t, generation("idle", 1, ""))
+	s.reads(t, generation("busy", 1, "m"))
+	for _, test := range []struct {
+		states, types []string
+		want          int
+	}{
+		{nil, nil, 2}, {[]string{"stable"}, nil, 1}, {[]string{"Stable", "EMPTY"}, nil, 2}, {[]string{"Dead"}, nil, 0},
+		{nil, []string{"Classic"}, 2}, {nil, []string{"consumer"}, 0},
+	} {
+		if got := s.core.List(offsets.NamesOf(test.states), offsets.NamesOf(test.types)); len(got) != test.want {
+			t.Errorf("states %v, types %v: %d groups, want %d", test.states, test.types, len(got), test.want)
+		}
+	}
+}
+
+// What is not of this version is passed over; what is damaged is told.
+func TestLoadTellsDamage(t *testing.T) {
+	s := newScript()
+	for _, key := range [][]byte{{0, 98, 1, 2, 3}, {0, 99}} {
+		if err := s.core.Replay(coordination.NoProducer, coordination.Record{Key: key, Value: []byte("x")}); err != nil {
+			t.Errorf("% x: %v", key, err)
+		}
+	}
+	good, offset := generation("g", 1, "m"), committed("g", 1)
+	key := good.Key
+	for name, r := range map[string]coordination.Record{
+		"no key":          {Key: nil, Value: nil},
+		"a short key":     {Key: []byte{0}, Value: nil},
+		"a cut key":       {Key: key[:4], Value: good.Value},
+		"a cut value":     {Key: key, Value: good.Value[:len(good.Value)/2]},
+		"a cut offset":    {Key: offset.Key, Value: []byte{0, 4, 0}},
+		"an offset's key": {Key: offset.Key[:5], Value: []byte{0}},
+	} {
+		if err := s.core.Replay(coordination.NoProducer, r); err == nil {
+			t.Errorf("%s was taken", name)
+		}
+	}
+}
+
+// A record that cannot be read costs nobody else anything, and its own group no more than it must.
+func TestLoadGoesOnAfterDamage(t *testing.T) {
+	s := newScript()
+	// its length overflows 16 bits
+	poison := committed(strings.Repeat("x", 40_000), 1).Key
+	broken := committed("g", 8)
+	broken.Value = broken.Value[:5]
+	for _, r := range []coordination.Record{committed("g", 7), committed("h", 3), {Key: poison, Value: committed("g", 1).Value}, broken, committed("i", 4)} {
+		s.log = append(s.log, logged{r, coordination.NoProducer})
+	}
+	s.reload(kerr.NotCoordinator)
+	if len(s.out) != 2 {
+		t.Errorf("told of %q, want two records", s.out)
+	}
+	for group, want := range map[string]offsets.Fetched{"g": {Offset: -1, Lost: true}, "h": {Offset: 3}, "i": {Offset: 4}} {
+		if got := s.core.Fetch(group, "t", s.topicID("t"), []int32{0})[0]; got.Offset != want.Offset || got.Lost != want.Lost {
+			t.Errorf("group %s: %+v, want %+v", group, got, want)
+		}
+	}
+	s.core.ApplyRetention(s.now + 1e12)
+	if got := s.core.Fetch("g", "t", s.topicID("t"), []int32{0})[0]; !got.Lost {
+		t.Error("that a commit was lost is forgotten: the group would begin where it likes")
+	}
+}
+
+// What a coordinator keeps of a record is its own: a group would else keep as much of the log as
+// was read at once with its record.
+func TestLoadKeepsNothingOfTheLog(t *testing.T) {
+	r := generation("g", 1, "m")
+	c := New(Config{}, nil)
+	if err := c.Replay(coordination.NoProducer, r); err != nil {
+		t.Fatal(err)
+	}
+	clear(r.Key)
+	clear(r.Value)
+	if got := c.Classic.Describe("g", 5).Members; len(got) != 1 || string(got[0].MemberAssignment) != "assigned" || string(got[0].ProtocolMetadata) != "topics" {
+		t.Errorf("after the log was let go of: %+v", got)
+	}
+}
+
+// Who asked another core whether it may write in a transaction looks for the coordinator again: it
+// is not told that its transaction has ended.
+func TestAnAdmissionOfAnotherCore(t *testing.T) {
+	s := newScript()
+	r := kmsg.NewPtrTxnOffsetCommitRequest()
+	r.Version, r.Group, r.ProducerID = 3, "g", 7
+	topic := kmsg.NewTxnOffsetCommitRequestTopic()
+	topic.Topic, topic.Partitions = "t", append(topic.Partitions, kmsg.NewTxnOffsetCommitRequestTopicPartition())
+	r.Topics = append(r.Topics, topic)
+	before, _ := s.core.Admit(r)
+	s.reload(kerr.NotCoordinator)
+	if _, err := s.core.Admit(r); err != nil {
+		t.Fatal(err)
+	}
+	s.core.CommitInTransaction(s.now, r, before, s.known, func(out kmsg.Response) {
+		if code := out.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode; code != kerr.NotCoordinator.Code {
+			t.Errorf("it is told %v", kerr.ErrorForCode(code))
+		}
+	})
+}

@@ -1,0 +1,117 @@
+package streams
+
+import (
+	"slices"
+
+	"github.com/troupe-mq/troupe/protocol/group/member"
+	"github.com/troupe-mq/troupe/protocol/group/topology"
+)
+
+// Learn implements member.Learner: it takes what a record says.
+func (g *group) Learn(of string, v member.Value) {
+	g.where.fresh, g.stale = false, true
+	switch v := v.(type) {
+	case *groupEpoch:
+		g.groupEpoch = *v
+	case *member.TargetEpoch:
+		g.targeted = *v
+	case *shape:
+		g.Lose(g.Key(topologyType, ""))
+		g.shape, g.description, g.reads = v.Topology, v.description, topology.Readers(v.Topology)
+		g.digest = digestOf(g.shape)
+		g.Settle(topology.Size(g.shape) + topology.DescriptionSize(g.description))
+	case *workTarget:
+		g.Lose(g.Key(targetType, of))
+		g.targets[of] = v.work
+		g.Settle(v.size())
+	case *streamer:
+		m := g.member(of)
+		g.Settle(v.size() - m.streamer.size())
+		member.SetInstance(g.static, of, m.instance, v.instance)
+		m.streamer = *v
+	case *working:
+		g.have(g.member(of), v)
+	}
+}
+
+// member returns a member, of whom this may be the first that is known.
+func (g *group) member(id string) *worker {
+	m := g.members[id]
+	if m == nil {
+		m = &worker{id: id}
+		g.members[id] = m
+		g.Settle(int64(2*len(id)) + m.streamer.size())
+	}
+	return m
+}
+
+// have gives a member what it has now, and frees what it had.
+func (g *group) have(m *worker, v *working) {
+	for _, w := range []work{m.assigned, m.revoking} {
+		for role, s := range w {
+			for _, t := range s {
+				if role == active && g.does[t.task] == m.id {
+					delete(g.does, t.task)
+				}
+				g.release(t.task, m.id)
+			}
+		}
+		g.Settle(-4 * w.size())
+	}
+	m.working = *v
+	for _, w := range []work{m.assigned, m.revoking} {
+		for role, s := range w {
+			for _, t := range s {
+				if role == active {
+					g.does[t.task] = m.id
+				}
+				g.holds[t.task] = append(g.holds[t.task], m.id)
+			}
+		}
+		g.Settle(4 * w.size())
+	}
+}
+
+func (g *group) release(t task, id string) {
+	all := g.holds[t]
+	if at := slices.Index(all, id); at >= 0 {
+		all = slices.Delete(all, at, at+1)
+	}
+	if g.holds[t] = all; len(all) == 0 {
+		delete(g.holds, t)
+	}
+}
+
+// Lose implements member.Learner: it forgets what a key names. A member is forgotten with what it
+// said of itself.
+func (g *group) Lose(k member.Key) {
+	g.where.fresh = false
+	switch k.Type {
+	case epochType:
+		g.End()
+	case targetEpochType:
+		g.targeted = member.TargetEpoch{}
+	case topologyType:
+		if g.shape != nil {
+			g.Settle(-topology.Size(g.shape) - topology.DescriptionSize(g.description))
+			g.shape, g.description, g.reads, g.asking = nil, nil, nil, asking{}
+		}
+	case targetType:
+		g.Settle(-g.targets[k.Of].size())
+		delete(g.targets, k.Of)
+	case currentType:
+		if m := g.members[k.Of]; m != nil {
+			g.have(m, &working{})
+		}
+	case memberType:
+		if m := g.members[k.Of]; m != nil {
+			g.have(m, &working{})
+			g.remember(m, nil)
+			g.Settle(-int64(2*len(m.id)) - m.streamer.size())
+			g.Settle(-g.interim[k.Of].size())
+			delete(g.interim, k.Of)
+			delete(g.members, k.Of)
+			member.SetInstance(g.static, m.id, m.instance, nil)
+		}
+	}
+}

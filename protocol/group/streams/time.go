@@ -1,0 +1,81 @@
+package streams
+
+import (
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group/member"
+)
+
+// Deadline implements offsets.Kind.
+func (g *group) Deadline() (next int64) {
+	for _, m := range g.members {
+		next = coordination.Sooner(next, m.revokeBy)
+		if m.Unanswered == 0 {
+			next = coordination.Sooner(next, m.HeardBy)
+		}
+	}
+	return next
+}
+
+// Expire implements offsets.Kind: who was not heard of for its session is removed, and who did not
+// give up in time what others wait for.
+func (g *group) Expire(now int64) {
+	var gone []*worker
+	for _, m := range g.inOrder() {
+		if m.revokeBy != 0 && m.revokeBy <= now || m.Unanswered == 0 && m.HeardBy <= now {
+			gone = append(gone, m)
+		}
+	}
+	if len(gone) == 0 || g.remove(now, gone...) == nil {
+		return
+	}
+	for _, m := range gone {
+		member.Later(now, &m.HeardBy, &m.revokeBy)
+	}
+}
+
+// Shift implements offsets.Kind.
+func (g *group) Shift(by int64) {
+	if g.waits != 0 {
+		g.waits += by
+	}
+	if g.asking.next != 0 {
+		g.asking.next += by
+	}
+	if g.unheardUntil != 0 {
+		g.unheardUntil += by
+	}
+	for _, m := range g.members {
+		m.HeardBy += by
+		if m.revokeBy != 0 {
+			m.revokeBy += by
+		}
+	}
+}
+
+// Loaded implements offsets.Kind: sessions begin anew, and so does the time to give something up.
+func (g *group) Loaded(now int64) {
+	g.asking.anew = len(g.members) == 0
+	g.unheardUntil = now + g.in.config.SessionTimeoutMS(g.ID)
+	for _, m := range g.members {
+		m.SessionMS = g.in.config.SessionTimeoutMS(g.ID)
+		m.HeardBy = now + m.SessionMS
+		m.watch(now)
+	}
+}
+
+// there takes note that a member asks, whatever it is answered. While the log takes no writes it
+// has more time to give up what it has to: nobody can note that it did.
+func (g *group) there(now int64, m *worker, says *work, sessionMS int64) {
+	m.Seen(now, sessionMS)
+	if !g.in.all.Writable() && says.free(m.revoking) {
+		m.watch(now)
+	}
+}
+
+// watch sees that a member gives up in time what it has to.
+func (m *worker) watch(now int64) {
+	m.revokeBy = 0
+	if m.stage == member.Unrevoked {
+		m.revokeBy = now + int64(m.rebalanceMS)
+	}
+}

@@ -1,0 +1,76 @@
+package schema
+
+import (
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+func TestASchemeInCapitals(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "[]") }))
+	defer server.Close()
+	c, err := NewClient(Options{URL: strings.ToUpper(server.URL), TLS: &tls.Config{InsecureSkipVerify: true}}, 1<<10)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Subjects(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+// The console shows what the registry says to people who do not know the node's login.
+func TestRefusalsRepeatNoSecret(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, password, _ := r.BasicAuth()
+		said := "who is " + r.Header.Get("Authorization") + " " + name + " " + password
+		w.WriteHeader(http.StatusUnauthorized)
+		if strings.HasSuffix(r.URL.Path, "/1") {
+			json.NewEncoder(w).Encode(map[string]any{"error_code": 401, "message": said})
+		} else {
+			io.WriteString(w, said)
+		}
+	}))
+	defer server.Close()
+	for want, o := range map[string]Options{
+		"who is Bearer ***  ":        {URL: server.URL, Token: "hunter<2"},
+		"who is Basic *** alice ***": {URL: server.URL, Login: "alice:hunter<2"},
+		"who is Basic *** bob ***":   {URL: strings.Replace(server.URL, "//", "//bob:hunter2@", 1)},
+		"who is Basic *** *** ":      {URL: strings.Replace(server.URL, "//", "//hunter2@", 1)},
+	} {
+		r, err := New(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for id, want := range map[int]string{1: want, 2: "Unauthorized"} {
+			if _, err := r.JSON(t.Context(), Header(id)); err == nil || !strings.HasSuffix(err.Error(), "401: "+want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+		r.Close()
+	}
+}
+
+func TestAnswersOfManyValues(t *testing.T) {
+	for answer, refused := range map[string]bool{
+		`{"schema": "\\", "ruleSet": {"domainRules": [` + strings.Repeat("{},", 100) + `{}]}}`: true,
+		`{"references": [` + strings.Repeat("0,", 100) + `0]}`:                                 true,
+		`{"schema": "\"` + strings.Repeat(",", 900) + `"}`:                                     false,
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, answer) }))
+		c, err := NewClient(Options{URL: server.URL}, 1<<10)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.SchemaByID(t.Context(), 1); errors.As(err, new(*http.MaxBytesError)) != refused || !refused && err != nil {
+			t.Errorf("%.40s: %v", answer, err)
+		}
+		c.Close()
+		server.Close()
+	}
+}

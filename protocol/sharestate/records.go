@@ -1,0 +1,146 @@
+package sharestate
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
+)
+
+// Key names a partition as one group has it.
+type Key struct {
+	Group     string
+	Topic     [16]byte
+	Partition int32
+}
+
+// String is the name by which Kafka finds a key's coordinator.
+func (k Key) String() string {
+	return fmt.Sprintf("%s:%s:%d", k.Group, base64.RawURLEncoding.EncodeToString(k.Topic[:]), k.Partition)
+}
+
+func (k Key) compare(o Key) int {
+	return cmp.Or(cmp.Compare(k.Group, o.Group), bytes.Compare(k.Topic[:], o.Topic[:]), cmp.Compare(k.Partition, o.Partition))
+}
+
+// snapshotType is the type of Kafka's records with a whole state. Those with what has changed
+// since, of type 1, are not written: of each key the newest record counts.
+const snapshotType = 0
+
+// is returns the record with which a state is written (ShareSnapshotValue); nil deletes it.
+func (k Key) is(s *State) coordination.Record {
+	key := kbin.AppendString(kbin.AppendInt16(nil, snapshotType), k.Group)
+	r := coordination.Record{Key: kbin.AppendInt32(kbin.AppendUuid(key, k.Topic), k.Partition)}
+	if s == nil {
+		return r
+	}
+	b := kbin.AppendInt16(nil, 0)
+	for _, n := range []int32{s.Snapshot, s.StateEpoch, s.LeaderEpoch} {
+		b = kbin.AppendInt32(b, n)
+	}
+	for _, n := range []int64{s.Start, s.created, s.written} {
+		b = kbin.AppendInt64(b, n)
+	}
+	b = kbin.AppendCompactArrayLen(b, len(s.Batches))
+	for _, batch := range s.Batches {
+		b = kbin.AppendInt64(kbin.AppendInt64(b, batch.First), batch.Last)
+		b = append(kbin.AppendInt16(kbin.AppendInt8(b, int8(batch.State)), batch.Count), 0)
+	}
+	tags := byte(1)
+	if s.Later != nil {
+		tags++
+	}
+	r.Value = kbin.AppendInt32(append(b, tags, doneTag, 4), s.Done)
+	if s.Later != nil {
+		later := appendLater(nil, s.Later)
+		r.Value = append(kbin.AppendUvarint(kbin.AppendUvarint(r.Value, laterTag), uint32(len(later))), later...)
+	}
+	return r
+}
+
+const (
+	doneTag  = 0    // DeliveryCompleteCount (KIP-1226)
+	laterTag = 1000 // Troupe's own, of records that are to be delivered later
+)
+
+func appendLater(b []byte, l *sharedelivery.Later) []byte {
+	b = kbin.AppendCompactArrayLen(kbin.AppendInt64(kbin.AppendInt64(b, l.Past), l.Exact), len(l.PutOff))
+	for _, p := range l.PutOff {
+		b = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(b, p.First), p.Last), p.Due), p.Done)
+	}
+	return b
+}
+
+func readLater(b *kbin.Reader) *sharedelivery.Later {
+	l := &sharedelivery.Later{Past: b.Int64(), Exact: b.Int64()}
+	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
+		l.PutOff = append(l.PutOff, sharedelivery.PutOff{First: b.Int64(), Last: b.Int64(), Due: b.Int64(), Done: b.Int64()})
+	}
+	return l
+}
+
+// decode is coordination.Decode for __share_group_state.
+func (c *Coordinator) decode(by coordination.Producer, r coordination.Record) (coordination.Change, error) {
+	b := kbin.Reader{Src: r.Key}
+	if kind := b.Int16(); by.Control || b.Ok() && kind != snapshotType {
+		return nil, nil
+	}
+	k := Key{Group: b.String(), Topic: b.Uuid(), Partition: b.Int32()}
+	if err := b.Complete(); err != nil || !bytes.Equal(k.is(nil).Key, r.Key) {
+		return nil, fmt.Errorf("share: key of a state: %w", cmp.Or(err, errors.New("it is not what was written")))
+	}
+	if r.Value == nil {
+		return &change{c, k, nil}, nil
+	}
+	s, err := readState(r.Value)
+	if err != nil {
+		return nil, fmt.Errorf("share: value of a state: %w", err)
+	}
+	return &change{c, k, s}, nil
+}
+
+func readState(value []byte) (*State, error) {
+	b := kbin.Reader{Src: value}
+	if version := b.Int16(); version != 0 {
+		return nil, fmt.Errorf("version %d", version)
+	}
+	s := &State{Snapshot: b.Int32(), StateEpoch: b.Int32(), LeaderEpoch: b.Int32()}
+	s.Start, s.created, s.written = b.Int64(), b.Int64(), b.Int64()
+	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
+		s.Batches = append(s.Batches, sharedelivery.Batch{First: b.Int64(), Last: b.Int64(), State: sharedelivery.State(b.Int8()), Count: b.Int16()})
+		readTags(&b, nil)
+	}
+	var bad error
+	readTags(&b, func(tag uint32, in *kbin.Reader) {
+		switch tag {
+		case doneTag:
+			s.Done = in.Int32()
+		case laterTag:
+			s.Later = readLater(in)
+		default:
+			return
+		}
+		bad = cmp.Or(bad, in.Complete())
+	})
+	return s, cmp.Or(b.Complete(), bad)
+}
+
+// readTags reads tags, or passes over them.
+func readTags(b *kbin.Reader, read func(tag uint32, in *kbin.Reader)) {
+	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
+		tag, size := b.Uvarint(), b.Uvarint()
+		if size > uint32(len(b.Src)) {
+			b.Span(len(b.Src) + 1) // it is cut off
+			return
+		}
+		if in := (kbin.Reader{Src: b.Span(int(size))}); read != nil {
+			read(tag, &in)
+		}
+	}
+}

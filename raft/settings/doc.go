@@ -1,3 +1,0 @@
-// Package settings describes Kafka's settings of topics, brokers and groups: names, types,
-// defaults, what they are for, and which values they may have. What is set is in raft/metadata.
-package settings

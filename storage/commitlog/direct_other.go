@@ -1,8 +1,0 @@
-//go:build !linux
-
-package commitlog
-
-import "os"
-
-// openDirect opens a file whose writes are durable when they return.
-func openDirect(path string) (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_SYNC, 0) }

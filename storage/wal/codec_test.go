@@ -1,0 +1,74 @@
+package wal
+
+import (
+	"bytes"
+	"encoding/hex"
+	"reflect"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+func sample() write {
+	s := storage.State{
+		Shard: 1, Replica: 2, Generation: 3, Term: 4, Vote: 5, Commit: 6, Start: storage.Position{Index: 7, Term: 1}, Last: storage.Position{Index: 301, Term: 4},
+		Next: storage.Stretch{Start: storage.Position{Index: 8, Term: 2}, Last: storage.Position{Index: 9, Term: 2}},
+	}
+	return write{
+		node: &storage.Node{ClusterID: "c", NodeID: 3, Incarnation: 9},
+		appends: []storage.Append{
+			{State: s, Entries: []*raftpb.Entry{
+				{Type: raftpb.EntryNormal.Enum(), Index: new(uint64(300)), Term: new(uint64(3)), Data: []byte("ab")},
+				{Type: raftpb.EntryConfChangeV2.Enum(), Index: new(uint64(301)), Term: new(uint64(4))},
+			}},
+			{State: s, Checkpoint: &storage.Checkpoint{Position: storage.Position{Index: 300, Term: 3}, Conf: &raftpb.ConfState{Voters: []uint64{1}}, Machine: []byte("m")}},
+		},
+	}
+}
+
+// TestGoldenBytes holds the form of what is stored: builds to come read what this one wrote.
+func TestGoldenBytes(t *testing.T) {
+	w := sample()
+	b, err := w.encode(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := hex.EncodeToString(b); got != golden {
+		t.Errorf("a write is stored as\n%s, want\n%s", got, golden)
+	}
+	stored, _ := hex.DecodeString(golden)
+	got, err := decode(stored)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !reflect.DeepEqual(got.node, w.node) || !reflect.DeepEqual(got.appends[0].State, w.appends[0].State) || len(got.appends[0].Entries) != 2 {
+		t.Errorf("%+v was read, want %+v", got, w)
+	}
+	again, err := got.encode(nil)
+	if err != nil || !bytes.Equal(again, b) {
+		t.Errorf("what was read is stored as\n%x, %v", again, err)
+	}
+}
+
+const golden = "01727b22436c75737465724944223a2263222c224e6f64654944223a332c22496e6361726e6174696f6e223a39" +
+	"2c22466f756e64657273223a6e756c6c2c2252756e223a7b22496e6361726e6174696f6e223a302c224e756d62" +
+	"6572223a302c224944223a302c2252656163686564223a307d7d020301020405060701ad020408020902020003" +
+	"026162020400000301020405060701ad020408020902000e7b22766f74657273223a5b315d7dac0203016d"
+
+// FuzzDecode expects that nothing makes the reader panic, and that what it reads can be written.
+func FuzzDecode(f *testing.F) {
+	w := sample()
+	b, _ := w.encode(nil)
+	f.Add(b)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		w, err := decode(b)
+		if err != nil {
+			return
+		}
+		if _, err := w.encode(nil); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,31 @@
+package wal
+
+import (
+	"flag"
+	"log/slog"
+	"os"
+	"testing"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/storagetest"
+)
+
+func TestMain(m *testing.M) {
+	if dir := os.Getenv(killDir); dir != "" {
+		untilKilled(dir)
+	}
+	flag.Parse()
+	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {
+		f.Value.Set("20") // each opens a store, several times
+	}
+	os.Exit(m.Run())
+}
+
+func options(t testing.TB, dir string) badger.Options {
+	return badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal: %v", err) }, ValueLogBytes: 64 << 20}
+}
+
+func TestContract(t *testing.T) {
+	storagetest.Run(t, func(dir string) (storage.Store, error) { return Open(options(t, dir)) })
+}

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package wal
+
+import "os"
+
+// openDirect opens a file whose writes are durable when they return.
+func openDirect(path string) (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_SYNC, 0) }

@@ -1,0 +1,130 @@
+package wal
+
+import (
+	"bytes"
+	"math/rand/v2"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// layer is what lies ahead of Badger, as one write: what is newest of each replica in it. It is
+// changed by the writer alone, and read under the store's lock; what was read of it stays as it
+// was.
+type layer struct {
+	number  uint64 // of the newest write in it, 0 in an empty one
+	changed map[storage.ReplicaID]*change
+	node    *storage.Node
+	cost    storage.Cost
+	bytes   int64 // of the records that hold it
+	large   int64 // the data of its entries that are not small
+	writes  int   // that are in it
+	until   int   // it is settled with so many writes in it, once it has leapt; 0 before
+	trims   bool  // a log begins later: Badger, which is to give its space back, must hear of it
+}
+
+// change is what a layer has of one replica.
+type change struct {
+	storage.Pile              // the entries reach from the first one that is not what lies below
+	held         storage.Held // afterwards
+}
+
+func newLayer() *layer { return &layer{changed: make(map[storage.ReplicaID]*change)} }
+
+func (l *layer) empty() bool { return l.number == 0 }
+
+// A layer is settled when it is half as large as a write may be, or holds so much of the log. A
+// write to the log has no more keys than the other half, and far less bytes: what is added last
+// still fits.
+const layerBytes = 3 << 20
+
+// full reports whether the layer takes no more. One that has leapt may use the rest of its file.
+func (l *layer) full() bool {
+	return l.cost.Keys > storage.MaxKeys/2 || l.cost.Bytes > storage.MaxBytes/2 || l.bytes > layerBytes && !l.lingers()
+}
+
+// earlyBytes is with how much in large entries a layer is settled before it is full. They fill it
+// every second or so, and small writes wait as long as it takes on its way to Badger. Small entries
+// do not count: for them fewer transactions are worth more.
+const (
+	earlyBytes  = 256 << 10
+	earlyWrites = 16
+)
+
+// A write that brings earlyBytes by itself is a leap: a large batch, which the partition's other
+// replicas write in the same moment. If all went on to Badger then, no majority would be free for
+// others' records. So each does after a number of writes between these two, which it draws.
+const leastAfterLeap, mostAfterLeap = 8, 64
+
+// lingers reports whether a leap is too recent for the layer to be settled without need.
+func (l *layer) lingers() bool { return l.writes < l.until }
+
+// early reports whether a layer has leapt, or has enough in large entries and is still settled
+// quickly. Where few writes bring that much the node is busy with them, and has no time for more
+// transactions.
+func (l *layer) early() bool {
+	return l.writes >= earlyWrites && (l.until > 0 || earlyBytes <= l.large && l.large < 2*earlyBytes)
+}
+
+// add takes in a write whose record has so many bytes, with what each of its appends changes.
+func (l *layer) add(number uint64, w write, steps []step, bytes int) {
+	l.number = number
+	l.bytes += int64(bytes)
+	_, large := w.entryBytes()
+	l.large += large
+	l.writes++
+	if l.until == 0 && large >= earlyBytes {
+		l.until = l.writes + leastAfterLeap + rand.IntN(mostAfterLeap-leastAfterLeap+1)
+	}
+	if w.node != nil {
+		l.node = w.node
+	}
+	for i := range w.appends {
+		a := &w.appends[i]
+		l.cost = l.cost.Plus(a.Cost())
+		c := l.changed[a.State.Replica]
+		switch {
+		case c == nil:
+			c = &change{Pile: storage.Pile{Append: *a}}
+			l.changed[a.State.Replica] = c
+		case !c.Join(a):
+			panic("storage/wal: two appends that the log took do not make one")
+		}
+		c.held = steps[i].after
+		l.trims = l.trims || steps[i].trims
+	}
+}
+
+// appends returns the layer as one write.
+func (l *layer) appends() []storage.Append {
+	all := make([]storage.Append, 0, len(l.changed))
+	for _, c := range l.changed {
+		all = append(all, c.Append)
+	}
+	return all
+}
+
+// from returns the first index from which on the entries are those of the change.
+func (c *change) from() uint64 {
+	if len(c.Entries) > 0 {
+		return c.Entries[0].GetIndex()
+	}
+	return c.State.Last.Index + 1
+}
+
+// copies returns entries [lo, hi) of a change for somebody who may write over them: as many as fit
+// into a number of bytes besides what is there already, and one if nothing is.
+func copies(entries, of []*raftpb.Entry, lo, hi uint64, left *int64) []*raftpb.Entry {
+	for _, e := range of {
+		if e.GetIndex() < lo || e.GetIndex() >= hi {
+			continue
+		}
+		if *left -= int64(len(e.Data)); *left < 0 && len(entries) > 0 {
+			return entries
+		}
+		kind := e.GetType()
+		entries = append(entries, &raftpb.Entry{Type: &kind, Index: new(e.GetIndex()), Term: new(e.GetTerm()), Data: bytes.Clone(e.Data)})
+	}
+	return entries
+}

@@ -1,0 +1,80 @@
+package wal
+
+import (
+	"errors"
+	"sync"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// TestReadersSeeOneMoment has a log overwritten again and again, by small writes and by large ones,
+// while others read all of it: what they get is the log as one of the writes left it.
+func TestReadersSeeOneMoment(t *testing.T) {
+	const first, last, writes = 11, 60, 120
+	s, states := begun(t)
+	from := func(write uint64) uint64 { return first + write*7919%37 }
+	wrote := func(index, upTo uint64) uint64 { // the write that an entry is of
+		for upTo > 0 && from(upTo) > index {
+			upTo--
+		}
+		return upTo
+	}
+	overwrite := func(write uint64) error {
+		a := storage.Append{State: states[0]}
+		lo := from(write)
+		if write == 0 {
+			lo = first
+		}
+		for i := lo; i <= last; i++ {
+			size := 10
+			if i == last && write%9 == 8 {
+				size = mostOnCredit + 1
+			}
+			a.Entries = append(a.Entries, &raftpb.Entry{Index: new(i), Term: new(5 + write), Type: raftpb.EntryNormal.Enum(), Data: make([]byte, size)})
+		}
+		a.State.Last = storage.Position{Index: last, Term: 5 + write}
+		return s.Write([]storage.Append{a})
+	}
+	if err := overwrite(0); err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan struct{})
+	var readers sync.WaitGroup
+	for range 3 {
+		readers.Go(func() {
+			for {
+				select {
+				case <-done:
+					return
+				default:
+				}
+				got, err := s.Entries(1, first, last+1, 1<<40)
+				if err != nil || len(got) != last-first+1 {
+					t.Errorf("%d entries, %v", len(got), err)
+					return
+				}
+				now := got[len(got)-1].GetTerm() - 5
+				for _, e := range got {
+					if is := e.GetTerm() - 5; is != wrote(e.GetIndex(), now) {
+						t.Errorf("entry %d is of write %d, and the last one of write %d", e.GetIndex(), is, now)
+						return
+					}
+				}
+			}
+		})
+	}
+	var failed error
+	for write := range uint64(writes) {
+		if failed = errors.Join(failed, overwrite(write+1)); write%5 == 4 {
+			_ = s.Usage() // which has a layer settled
+		}
+	}
+	close(done)
+	readers.Wait()
+	if failed != nil {
+		t.Error(failed)
+	}
+}
