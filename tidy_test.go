@@ -436,31 +436,31 @@ func TestWhatTheRaceDetectorCannotRunIsRun(t *testing.T) {
 // unguarded are the files of actors/kafka/handler that may look for topics whatever the client may do, and
 // why.
 var unguarded = map[string]string{
-	"add_partitions_to_txn.go":   "who acts for the cluster may know any",
-	"bounds.go":                  "counts all replicas",
-	"create_partitions.go":       "goes on with a topic that was allowed",
-	"delete_topics.go":           "who may delete from the cluster may delete any",
-	"elect_leaders.go":           "is asked of the cluster as a whole",
-	"fetch_follower.go":          "who acts for the cluster may know any",
-	"find_coordinator.go":        "looks for the topic of the offsets",
-	"list_config_resources.go":   "is asked of the cluster as a whole",
-	"log_dirs.go":                "is asked of the cluster as a whole",
-	"new_topic.go":               "waits for a topic that it has created",
-	"offset_commit.go":           "names topics by their ids, and asks then",
-	"offset_fetch.go":            "names topics by their ids, and asks then",
-	"offset_for_leader_epoch.go": "who acts for the cluster may know any",
-	"reassignments.go":           "is asked of the cluster as a whole",
-	"txn_offset_commit.go":       "looks for the topic of the offsets; names topics by their ids, and asks then",
+	"txn_add_partitions.go":            "who acts for the cluster may know any",
+	"topic_limits.go":                  "counts all replicas",
+	"topic_create_partitions.go":       "goes on with a topic that was allowed",
+	"topic_delete.go":                  "who may delete from the cluster may delete any",
+	"cluster_elect_leaders.go":         "is asked of the cluster as a whole",
+	"fetch_follower.go":                "who acts for the cluster may know any",
+	"group_find_coordinator.go":        "looks for the topic of the offsets",
+	"config_list_resources.go":         "is asked of the cluster as a whole",
+	"cluster_log_dirs.go":              "is asked of the cluster as a whole",
+	"topic_new.go":                     "waits for a topic that it has created",
+	"group_offset_commit.go":           "names topics by their ids, and asks then",
+	"group_offset_fetch.go":            "names topics by their ids, and asks then",
+	"fetch_offset_for_leader_epoch.go": "who acts for the cluster may know any",
+	"cluster_reassignments.go":         "is asked of the cluster as a whole",
+	"txn_offset_commit.go":             "looks for the topic of the offsets; names topics by their ids, and asks then",
 }
 
-// TestOneWayToTopicsAndGroups: requests reach topics and groups by actors/kafka/handler/seam.go, which asks
+// TestOneWayToTopicsAndGroups: requests reach topics and groups by actors/kafka/handler/security_authorize.go, which asks
 // whether the client may.
 func TestOneWayToTopicsAndGroups(t *testing.T) {
 	ways := []string{"Topics", "ByID", "Shards", "Partition", "Shard"} // of an image
 	finds := []string{"topicNamed", "partitionNamed", "allTopics", "eachTopic", "topicNames", "topicBy", "anyTopic"}
 	for _, s := range sources(t) {
 		name := path.Base(s.path)
-		if s.test || s.dir != "actors/kafka/handler" || name == "seam.go" {
+		if s.test || s.dir != "actors/kafka/handler" || name == "security_authorize.go" {
 			continue
 		}
 		images := imagesIn(s.file)
@@ -468,9 +468,9 @@ func TestOneWayToTopicsAndGroups(t *testing.T) {
 			switch n := n.(type) {
 			case *ast.SelectorExpr:
 				if isImage(n.X, images) && slices.Contains(ways, n.Sel.Name) {
-					t.Errorf("%s takes %s from an image: only seam.go does, which asks whether the client may", s.set.Position(n.Pos()), n.Sel.Name)
+					t.Errorf("%s takes %s from an image: only security_authorize.go does, which asks whether the client may", s.set.Position(n.Pos()), n.Sel.Name)
 				}
-				if n.Sel.Name == "groups" && name != "dispatch.go" {
+				if n.Sel.Name == "groups" && name != "request_dispatch.go" {
 					t.Errorf("%s reaches for groups: Call.Group asks whether the client may", s.set.Position(n.Pos()))
 				}
 			case *ast.CallExpr:

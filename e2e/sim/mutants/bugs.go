@@ -209,7 +209,7 @@ var Bugs = append([]Bug{
 			Old:  "		if len(d) > storage.MaxEntryBytes {\n",
 			New:  "		if len(d) > storage.MaxEntryBytes && !planted.Is(\"oversize-entry\") {\n",
 		}, {
-			File: "actors/kafka/handler/admit.go",
+			File: "actors/kafka/handler/produce_validate.go",
 			Old:  "	if most := d.settings.MaxMessageBytes; len(b) > most {\n",
 			New:  "	most := d.settings.MaxMessageBytes\n	if planted.Is(\"oversize-entry\") {\n		most *= 2\n	}\n	if len(b) > most {\n",
 		}},
@@ -227,7 +227,7 @@ var Bugs = append([]Bug{
 		New: "			if part.ErrorCode != 0 && planted.Is(\"kept-budget\") {\n				return\n			}\n			if part.ErrorCode != 0 {\n				p.call.Refuse(",
 	},
 	{
-		Name: "two-replicas", World: "young", Seeds: 75, Seed: 6, File: "actors/kafka/handler/new_topic.go",
+		Name: "two-replicas", World: "young", Seeds: 75, Seed: 6, File: "actors/kafka/handler/topic_new.go",
 		Why: "topics that are created while the cluster forms get as many replicas as there are nodes then, for ever",
 		Old: "	n.replicas = min(n.wanted, max(1, c.Image().Homes()))\n",
 		New: "	n.replicas = min(n.wanted, max(1, c.Image().Homes()))\n	if planted.Is(\"two-replicas\") {\n		n.wanted = n.replicas\n	}\n",
