@@ -1,4 +1,4 @@
-package troupe
+package archtest
 
 import (
 	"go/ast"

@@ -1,5 +1,5 @@
 // Package troupe holds no code, only the test that keeps the house in order.
-package troupe
+package archtest
 
 import (
 	"go/ast"
