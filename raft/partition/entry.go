@@ -13,7 +13,10 @@ import (
 const HeaderBytes = 24
 
 // MaxBatchBytes is the largest batch that can be stored: an entry holds it whole.
-const MaxBatchBytes = storage.MaxEntryBytes - HeaderBytes
+const MaxBatchBytes = batch.MaxBytes
+
+// Compilation fails here if the largest batch does not fit in an entry.
+const _ uint = storage.MaxEntryBytes - HeaderBytes - MaxBatchBytes
 
 // Kinds of entries.
 const (
