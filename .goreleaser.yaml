@@ -4,7 +4,9 @@ project_name: troupe
 before:
   hooks: [deploy/packages/texts.sh]
 builds:
-  - main: ./cmd/troupe
+  - &build
+    id: troupe
+    main: ./cmd/troupe
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -buildvcs=true] # whatever GOFLAGS says: --version tells tag, commit and date by it
     tags: [grpcnotrace] # 6 MB less (ADR 56)
@@ -12,6 +14,10 @@ builds:
     mod_timestamp: "{{ .CommitTimestamp }}"
     goos: [linux, darwin, windows] # on Windows all but nodes (ADR 61)
     goarch: [amd64, arm64]
+  - <<: *build
+    id: troupe-sim
+    binary: troupe-sim
+    main: ./e2e/cmd/troupe-sim
 archives:
   - files: [README.md, LICENSE, deploy/troupe.yaml, deploy/packages/troupe.service]
     format_overrides: [{goos: windows, formats: [zip]}]
@@ -20,9 +26,10 @@ sboms:
   - artifacts: binary # what is linked, and not what go.mod names
     cmd: cyclonedx-gomod
     args: [bin, -json, -output, $document, $artifact]
-    documents: ["troupe_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
+    documents: ["{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
 nfpms:
   - formats: [deb, rpm]
+    ids: [troupe]
     vendor: Troupe
     homepage: https://github.com/troupe-mq/troupe
     maintainer: Troupe <maintainers@troupe-mq.example>

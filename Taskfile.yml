@@ -224,7 +224,7 @@ tasks:
   sim:
     desc: Simulate clusters under faults (-- --hours 10; -- --seed 7 --story), as many processes as there are cores
     deps: [build]
-    cmds: ['bin/troupe sim {{.CLI_ARGS}}']
+    cmds: ['go run ./e2e/cmd/troupe-sim {{.CLI_ARGS}}']
 
   hostile:
     desc: Send a node every field of every request at its extremes, alone and in pairs (-- --for 1h, -- --only Fetch, -- --help)

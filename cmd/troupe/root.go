@@ -33,7 +33,7 @@ func root() *cobra.Command {
 	}
 	c.AddGroup(&cobra.Group{ID: "run", Title: "Run a cluster:"}, &cobra.Group{ID: "operate", Title: "Operate it:"}, &cobra.Group{ID: "use", Title: "Use any cluster that speaks Kafka's protocol:"},
 		&cobra.Group{ID: "scripts", Title: "Kafka's scripts, for run-books (also by links such as kafka-topics.sh to this binary):"})
-	group(c, "run", devCommand(), serverCommand(), simCommand())
+	group(c, "run", devCommand(), serverCommand())
 	group(c, "operate", clusterCommand(), storageCommand(), tlsCommand(), selfTestCommand(), bundleCommand())
 	for _, noun := range commands.All(version()) {
 		switch noun.Name() {

@@ -46,7 +46,7 @@ func TestOperations(t *testing.T) {
 	for _, seed := range append([]uint64{anew}, many(seeds(8))...) {
 		r := Run(world.Options{Seed: seed, Operations: 100})
 		for _, v := range r.Violations {
-			t.Errorf("%v\nagain: troupe sim --operations 100 --seed %d --story", v, seed)
+			t.Errorf("%v\nagain: troupe-sim --operations 100 --seed %d --story", v, seed)
 		}
 		for _, f := range r.Plan {
 			if f.At != never {

@@ -1,3 +1,6 @@
+// Command troupe-sim runs deterministic simulations of Troupe clusters under injected faults.
+//
+// It exits with status 1 if an invariant is violated or a flag is invalid.
 package main
 
 import (
@@ -16,7 +19,13 @@ import (
 	"github.com/troupe-mq/troupe/e2e/sim"
 )
 
-// simulation is what the flags of `troupe sim` say.
+func main() {
+	if err := simCommand().Execute(); err != nil {
+		os.Exit(1)
+	}
+}
+
+// simulation is what the flags of `troupe-sim` say.
 type simulation struct {
 	sim.Fleet
 	worker, story bool
@@ -26,14 +35,15 @@ type simulation struct {
 func simCommand() *cobra.Command {
 	s := simulation{Fleet: sim.Fleet{Tries: 150}}
 	c := &cobra.Command{
-		Use:   "sim",
+		Use:   "troupe-sim",
 		Short: "Simulate clusters under faults, and check that nothing acknowledged is ever lost",
 		Long: `Runs whole clusters of this very build in one goroutine each, under a virtual clock, with a network that loses, delays, reorders and splits, with
 disks that forget what was not synced, fill up, slow down and rot, and with processes that die at any step; clients of every kind work meanwhile. After every
 event the invariants are checked, and at the end everything has to converge. All of it follows from the seed: the same seed does the same again, which the hash
 that is printed shows. A seed that fails is made as small as it can be, and its story is told.`,
-		Example: "  troupe sim --hours 1            # from seed 1 on, until an hour was simulated\n  troupe sim --seed 4711 --story  # one seed, and all that happens in it",
-		Args:    cobra.NoArgs,
+		Example:      "  troupe-sim --hours 1            # from seed 1 on, until an hour was simulated\n  troupe-sim --seed 4711 --story  # one seed, and all that happens in it",
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
 	}
 	f := c.Flags()
 	f.Uint64Var(&s.Options.Seed, "seed", 1, "the first seed")
@@ -100,20 +110,20 @@ func (s *simulation) run(c *cobra.Command) error {
 	}
 	s.Out = out
 	s.Worker = func(ctx context.Context, first, step uint64) *exec.Cmd {
-		return exec.CommandContext(ctx, self, "sim", "--worker", "--seed", strconv.FormatUint(first, 10), "--step", strconv.FormatUint(step, 10),
+		return exec.CommandContext(ctx, self, "--worker", "--seed", strconv.FormatUint(first, 10), "--step", strconv.FormatUint(step, 10),
 			"--world", s.Options.World, "--nodes", strconv.Itoa(s.Options.Nodes), "--for", s.Options.For.String(), "--operations", strconv.Itoa(s.Options.Operations),
 			"--everything="+strconv.FormatBool(s.Options.Everything))
 	}
 	sum, err := s.Fleet.Run(ctx)
 	if err != nil {
-		return failure{err}
+		return err
 	}
 	return verdict(len(sum.Failed))
 }
 
 func verdict(violations int) error {
 	if violations > 0 {
-		return failure{fmt.Errorf("invariants did not hold")}
+		return fmt.Errorf("invariants did not hold")
 	}
 	return nil
 }
