@@ -112,7 +112,7 @@ func (n *Node) openLinks() error {
 // openHosting makes the rooms for operators and for replicas.
 func (n *Node) openHosting() (err error) {
 	n.operator = controller.New(n.here, controller.Options{
-		Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Space: n.space, Standing: n.Standing, Setting: n.Setting, ProposalBytes: n.config.changeBytes(),
+		Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Space: n.space, QuorumStatus: n.QuorumStatus, Setting: n.Setting, ProposalBytes: n.config.changeBytes(),
 		Skipped: n.members.Skipped,
 	})
 	n.hosting, err = replicamgr.New(n.here, n.replicas, replicamgr.Options{

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -22,27 +23,27 @@ import (
 
 var _ handler.Cluster = (*Node)(nil)
 
-// Runtime implements handler.Cluster.
+// Runtime implements handler.LocalNode.
 func (n *Node) Runtime() actors.Runtime { return n.here.Runtime }
 
-// Self implements handler.Cluster.
+// Self implements handler.LocalNode.
 func (n *Node) Self() metadata.NodeID { return n.here.ID }
 
-// Image implements handler.Cluster.
+// Image implements handler.MetadataStore.
 func (n *Node) Image() *metadata.Image { return n.here.Image() }
 
-// Alive implements handler.Cluster.
+// Alive implements handler.Topology.
 func (n *Node) Alive(id metadata.NodeID) bool { return n.here.Alive(id) }
 
-// Leadership implements handler.Cluster.
-func (n *Node) Leadership(s storage.ShardID) handler.Leadership { return n.leaders.Of(s) }
+// Leadership implements handler.Topology.
+func (n *Node) Leadership(s storage.ShardID) clusterinfo.LeaderAndISR { return n.leaders.Of(s) }
 
-// AwaitLeaderships implements handler.Cluster.
+// AwaitLeaderships implements handler.Topology.
 func (n *Node) AwaitLeaderships(ctx context.Context, ok func() bool) error {
 	return n.leaders.Await(ctx, ok)
 }
 
-// Transfer implements handler.Cluster.
+// Transfer implements handler.LeaderClient.
 func (n *Node) Transfer(ctx context.Context, s storage.ShardID, to metadata.NodeID) error {
 	return n.leaders.Transfer(ctx, s, to)
 }
@@ -51,33 +52,33 @@ func (n *Node) Transfer(ctx context.Context, s storage.ShardID, to metadata.Node
 // It returns when none is left that another node could take, or with ctx's error.
 func (n *Node) Drain(ctx context.Context) error { return n.leaders.Drain(ctx) }
 
-// JoinTransaction implements handler.Cluster.
+// JoinTransaction implements handler.TxnParticipant.
 func (n *Node) JoinTransaction(j txn.Join, done func(*protocol.Error)) { n.transactions.Join(j, done) }
 
-// EndTransactions implements handler.Cluster.
+// EndTransactions implements handler.TxnParticipant.
 func (n *Node) EndTransactions(all []txnmarker.Ending, done func([]txnmarker.Failure)) {
 	n.hosting.EndTransactions(all, done)
 }
 
-// MetaLeader implements handler.Cluster.
+// MetaLeader implements handler.MetadataStore.
 func (n *Node) MetaLeader() metadata.NodeID { return n.here.MetaLeader() }
 
-// LeadsMeta implements handler.Cluster.
+// LeadsMeta implements handler.MetadataStore.
 func (n *Node) LeadsMeta() bool { return n.here.LeadsMeta() }
 
 // Store is what the node has stored, for those who look at it. Only the node writes to it.
 func (n *Node) Store() storage.Store { return n.hosting.Store() }
 
-// Replica implements handler.Cluster.
+// Replica implements handler.LocalStorage.
 func (n *Node) Replica(s storage.ShardID) *replica.Ref { return n.replicas.Get(s) }
 
-// Static implements handler.Cluster.
+// Static implements handler.BrokerConfig.
 func (n *Node) Static(name string) (string, bool) {
 	v, ok := n.config.Settings[name]
 	return v, ok
 }
 
-// LogLevel implements handler.Cluster.
+// LogLevel implements handler.BrokerConfig.
 func (n *Node) LogLevel() string {
 	if n.config.Level == nil {
 		return "info"
@@ -85,7 +86,7 @@ func (n *Node) LogLevel() string {
 	return strings.ToLower(n.config.Level.Level().String())
 }
 
-// SetLogLevel implements handler.Cluster.
+// SetLogLevel implements handler.BrokerConfig.
 func (n *Node) SetLogLevel(level string) {
 	if n.config.Level == nil || n.config.Level.UnmarshalText([]byte(level)) != nil {
 		return
@@ -93,7 +94,7 @@ func (n *Node) SetLogLevel(level string) {
 	n.here.Log.Warn("the log level was changed by a client", "level", level)
 }
 
-// Setting implements handler.Cluster.
+// Setting implements handler.BrokerConfig.
 func (n *Node) Setting(name string) string { return n.local().Setting(n.here.Image(), name) }
 
 // local is what decides which settings count on this node.
@@ -101,7 +102,7 @@ func (n *Node) local() metadata.Local {
 	return metadata.Local{Node: n.here.ID, Static: n.config.Settings}
 }
 
-// Access implements handler.Cluster.
+// Access implements handler.ClientServices.
 func (n *Node) Access() authz.Authorizer {
 	if n.guard == nil {
 		return authz.Open{}
@@ -109,16 +110,16 @@ func (n *Node) Access() authz.Authorizer {
 	return n.guard.By(n.here.Image().ACLs)
 }
 
-// Audit implements handler.Cluster.
+// Audit implements handler.ClientServices.
 func (n *Node) Audit() *audit.Log { return n.config.Audit }
 
 // Security is how clients prove who they are on this node.
 func (n *Node) Security() *authn.Security { return n.security }
 
-// Quotas implements handler.Cluster.
+// Quotas implements handler.ClientServices.
 func (n *Node) Quotas() *quota.Keeper { return n.quotas }
 
-// ClientMetrics implements handler.Cluster.
+// ClientMetrics implements handler.ClientServices.
 func (n *Node) ClientMetrics() *clientmetrics.Keeper { return n.told }
 
 // admits reports whether a client may open another connection from an address.
@@ -127,10 +128,10 @@ func (n *Node) admits(from netip.Addr) bool {
 	return q == nil || n.quotas.Admit(q, n.here.Now(), from)
 }
 
-// TopicSetting implements handler.Cluster.
+// TopicSetting implements handler.BrokerConfig.
 func (n *Node) TopicSetting(t *metadata.Topic, name string) string {
 	return n.local().TopicSetting(n.here.Image(), t, name)
 }
 
-// Disk implements handler.Cluster.
-func (n *Node) Disk(context.Context) handler.Disk { return n.upkeep.OnDisk() }
+// Disk implements handler.LocalStorage.
+func (n *Node) Disk(context.Context) clusterinfo.DiskUsage { return n.upkeep.OnDisk() }

@@ -90,7 +90,7 @@ const replicaBytes = 64 << 10
 // mostReplicas is how many replicas a node may hold that has no bound on its memory.
 const mostReplicas = 1_000_000
 
-// MostReplicas implements api.Cluster: the other half of the memory is for what the replicas do. It
+// MostReplicas implements handler.ReplicaPlacer: the other half of the memory is for what the replicas do. It
 // is as if all nodes had as much memory as this one.
 func (n *Node) MostReplicas() int {
 	if n.config.Memory == 0 {
@@ -99,7 +99,7 @@ func (n *Node) MostReplicas() int {
 	return int(min(max(n.config.Memory/2/replicaBytes, leastReplicas), mostReplicas))
 }
 
-// Ledger implements api.Cluster.
+// Ledger implements handler.LocalNode.
 func (n *Node) Ledger() *inflight.Ledger { return &n.ledger }
 
 // sessionsShare is the part of the memory that is for fetch sessions, sessionsBytes what there is
@@ -109,7 +109,7 @@ const (
 	sessionsBytes = 256 << 20
 )
 
-// SessionBytes implements api.Cluster.
+// SessionBytes implements handler.LocalNode.
 func (n *Node) SessionBytes() int64 {
 	if n.config.Memory == 0 {
 		return sessionsBytes

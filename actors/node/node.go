@@ -111,7 +111,7 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 // need not be started again.
 func (n *Node) Left() <-chan struct{} { return n.members.Left() }
 
-// AwaitFormed implements api.Cluster.
+// AwaitFormed implements handler.ReplicaPlacer.
 func (n *Node) AwaitFormed(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
 
 // Stages tells where the time of produce requests has gone since the node started.

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
@@ -61,12 +61,12 @@ func (n *Node) Digest(topic string, partition int32) (Digest, error) {
 	return n.observer.Digest(topic, partition)
 }
 
-// Ends implements handler.Cluster.
+// Ends implements handler.LeaderClient.
 func (n *Node) Ends(ctx context.Context, shards []storage.ShardID) map[storage.ShardID]int64 {
 	return n.observer.Ends(ctx, shards)
 }
 
-// Standing implements handler.Cluster.
-func (n *Node) Standing(ctx context.Context, s storage.ShardID) (handler.Standing, error) {
-	return n.observer.Standing(ctx, s)
+// QuorumStatus implements handler.LeaderClient.
+func (n *Node) QuorumStatus(ctx context.Context, s storage.ShardID) (clusterinfo.QuorumStatus, error) {
+	return n.observer.QuorumStatus(ctx, s)
 }

@@ -16,17 +16,17 @@ type (
 	ReplicaStatus = controller.ReplicaStatus
 )
 
-// Submit implements api.Cluster.
+// Submit implements handler.MetadataStore.
 func (n *Node) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	return n.operator.Submit(ctx, c)
 }
 
-// Place implements api.Cluster.
+// Place implements handler.ReplicaPlacer.
 func (n *Node) Place(beside *supervisor.Placing, partitions, replicationFactor int) ([][]metadata.NodeID, error) {
 	return n.operator.Place(beside, partitions, replicationFactor)
 }
 
-// Readers implements api.Cluster.
+// Readers implements handler.ReplicaPlacer.
 func (n *Node) Readers(t *metadata.Topic, readers int) ([]metadata.AlterReplicas, error) {
 	return n.operator.Readers(t, readers)
 }

@@ -160,7 +160,7 @@ func (p *producing) spread(patience time.Duration) {
 }
 
 // inTurn calls do for each of some moments, which are counted from now, never two at a time.
-func inTurn(c Cluster, moments []time.Duration, do func(i int)) {
+func inTurn(c LocalNode, moments []time.Duration, do func(i int)) {
 	runtime, books, began := c.Runtime(), c.Ledger(), c.Runtime().Now()
 	var from func(i int)
 	from = func(i int) {

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
@@ -31,7 +32,7 @@ type operated struct {
 	machine *metadata.Machine
 	ledger  inflight.Ledger
 	down    []metadata.NodeID
-	leads   map[storage.ShardID]Leadership
+	leads   map[storage.ShardID]clusterinfo.LeaderAndISR
 	asked   []metadata.NodeID // whom leaderships were handed to
 	rights  authz.Authorizer  // nil: everybody may do everything
 	audit   *audit.Log
@@ -52,8 +53,8 @@ func (o *operated) Image() *metadata.Image {
 	return o.machine.Image()
 }
 
-func (o *operated) Alive(n metadata.NodeID) bool            { return !slices.Contains(o.down, n) }
-func (o *operated) Leadership(s storage.ShardID) Leadership { return o.leads[s] }
+func (o *operated) Alive(n metadata.NodeID) bool                          { return !slices.Contains(o.down, n) }
+func (o *operated) Leadership(s storage.ShardID) clusterinfo.LeaderAndISR { return o.leads[s] }
 
 // ClientMetrics are wanted by nobody, and asked for nevertheless.
 func (o *operated) ClientMetrics() *clientmetrics.Keeper {
@@ -133,7 +134,7 @@ func operate(t *testing.T, n int) *operated {
 		must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 1, Incarnation: uint64(id) + 1, Features: metadata.Features}}})
 	}
 	must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}}}})
-	o.leads = map[storage.ShardID]Leadership{o.Image().Partition("t", 0).Shard: {Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}}}
+	o.leads = map[storage.ShardID]clusterinfo.LeaderAndISR{o.Image().Partition("t", 0).Shard: {Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}}}
 	return o
 }
 
@@ -231,7 +232,7 @@ func TestMetadataNamesReaders(t *testing.T) {
 		{"the reader is down", []metadata.NodeID{1, 2, 3}, []metadata.NodeID{4}, "[1 2 3 4] [1 2 3] [4]"},
 		{"a voter is down, and no reader counts for it", []metadata.NodeID{1, 2}, []metadata.NodeID{3}, "[1 2 3 4] [1 2] [3]"},
 	} {
-		o.down, o.leads[p.Shard] = test.down, Leadership{Known: true, Node: 2, InSync: test.inSync}
+		o.down, o.leads[p.Shard] = test.down, clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: test.inSync}
 		d := describePartition(o, p)
 		if got := fmt.Sprint(d.Replicas, d.ISR, d.OfflineReplicas); got != test.want || d.Leader != 2 {
 			t.Errorf("%s: %s, led by %d, want %s", test.name, got, d.Leader, test.want)
@@ -292,16 +293,16 @@ func TestElectLeaders(t *testing.T) {
 		t.Errorf("the leadership was handed to %v, want node 1", o.asked)
 	}
 	says(t, "unclean with a leader", elect(1), kerr.ElectionNotNeeded, "has a leader")
-	o.leads[shard] = Leadership{Known: true, Node: 2, InSync: []metadata.NodeID{2, 3}}
+	o.leads[shard] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{2, 3}}
 	says(t, "one that is behind", elect(0), kerr.PreferredLeaderNotAvailable, "not in sync")
 	o.down = []metadata.NodeID{1}
 	says(t, "one that is down", elect(0), kerr.PreferredLeaderNotAvailable, "is down")
-	o.leads[shard] = Leadership{}
+	o.leads[shard] = clusterinfo.LeaderAndISR{}
 	says(t, "unclean", elect(1), kerr.EligibleLeadersNotAvailable, "troupe cluster recover")
 	o.down = nil
-	o.leads[shard] = Leadership{Known: true, Node: 1, InSync: []metadata.NodeID{1}}
+	o.leads[shard] = clusterinfo.LeaderAndISR{Known: true, Node: 1, InSync: []metadata.NodeID{1}}
 	says(t, "one that leads", elect(0), kerr.ElectionNotNeeded, "leads already")
-	o.leads[shard] = Leadership{Known: true, Node: 2, InSync: []metadata.NodeID{1, 2}}
+	o.leads[shard] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{1, 2}}
 	if r, err := o.Submit(context.Background(), metadata.Command{RestNode: &metadata.RestNode{Node: 1, On: true}}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}

@@ -71,7 +71,7 @@ func (c *Call) describeQuorum(topic string, partition int32) kmsg.DescribeQuorum
 	}
 	ctx, cancel := c.timeout(quorumTimeoutMS)
 	defer cancel()
-	s, err := c.Cluster.Standing(ctx, metadata.MetaShard)
+	s, err := c.Cluster.QuorumStatus(ctx, metadata.MetaShard)
 	if err != nil {
 		return refuse(err)
 	}
@@ -85,9 +85,9 @@ func (c *Call) describeQuorum(topic string, partition int32) kmsg.DescribeQuorum
 		if node := image.Nodes[m.Node]; node != nil {
 			state.ReplicaDirectoryID = DirectoryID(node)
 		}
-		if m.InReach {
+		if m.RecentActive {
 			state.LastFetchTimestamp = now
-			state.LastCaughtUpTimestamp = now - m.Behind.Milliseconds()
+			state.LastCaughtUpTimestamp = now - m.LagTime.Milliseconds()
 		}
 		if m.Learner {
 			out.Observers = append(out.Observers, state)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -141,7 +142,7 @@ func elect(ctx context.Context, c Cluster, topic string, n int32, kind int8) err
 const leaderWithin = 3 * time.Second
 
 // knownLeader tells who leads a shard, waiting a moment for it if nobody is known to.
-func knownLeader(ctx context.Context, c Cluster, s storage.ShardID) Leadership {
+func knownLeader(ctx context.Context, c Cluster, s storage.ShardID) clusterinfo.LeaderAndISR {
 	ctx, cancel := c.Runtime().Timeout(ctx, leaderWithin)
 	defer cancel()
 	// else the answer says that there is none

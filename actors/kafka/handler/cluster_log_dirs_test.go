@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 )
 
 // weighed is a cluster that counts the looks at its disk.
@@ -14,7 +16,7 @@ type weighed struct {
 	looks int
 }
 
-func (w *weighed) Disk(ctx context.Context) Disk {
+func (w *weighed) Disk(ctx context.Context) clusterinfo.DiskUsage {
 	w.looks++
 	return w.guarded.Disk(ctx)
 }

@@ -112,7 +112,7 @@ func reserved(name string) bool {
 // cutOff reports whether this node reaches no majority of the cluster's nodes. It then names all of
 // them to clients: whom it does not reach they may well, and a client that is told of this node
 // alone forgets the others and asks nobody else until the cut is healed.
-func cutOff(c Cluster, image *metadata.Image) bool {
+func cutOff(c Topology, image *metadata.Image) bool {
 	alive := 0
 	for id := range image.Nodes {
 		if c.Alive(id) {
@@ -259,7 +259,7 @@ func nodeIDs(ids []int32) []metadata.NodeID {
 	return nodes
 }
 
-func describePartition(c Cluster, p *metadata.Partition) kmsg.MetadataResponseTopicPartition {
+func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseTopicPartition {
 	out := kmsg.NewMetadataResponseTopicPartition()
 	out.Partition, out.Leader, out.LeaderEpoch = p.Index, -1, -1
 	out.OfflineReplicas = []int32{}

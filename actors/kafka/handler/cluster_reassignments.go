@@ -70,7 +70,7 @@ func (c *Call) reassign(ctx context.Context, topic string, want kmsg.AlterPartit
 }
 
 // reassign moves one partition; null replicas call its move off.
-func reassign(ctx context.Context, c Cluster, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, resize bool) error {
+func reassign(ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, resize bool) error {
 	t, unknown := topicNamed(c.Image(), topic)
 	if unknown != nil {
 		return unknown

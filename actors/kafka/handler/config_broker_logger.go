@@ -21,7 +21,7 @@ const rootLogger = "root"
 var levels = map[string]string{"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warn", "ERROR": "error", "FATAL": "error"}
 
 // checkLogger tells why a resource is not the logger of this node; nil if it is.
-func checkLogger(c Cluster, name string) *protocol.Error {
+func checkLogger(c LocalNode, name string) *protocol.Error {
 	id, err := strconv.ParseInt(name, 10, 32)
 	switch {
 	case name == "":
@@ -35,7 +35,7 @@ func checkLogger(c Cluster, name string) *protocol.Error {
 }
 
 // describeLogger tells the level that is logged from on.
-func describeLogger(c Cluster, names []string) []kmsg.DescribeConfigsResponseResourceConfig {
+func describeLogger(c BrokerConfig, names []string) []kmsg.DescribeConfigsResponseResourceConfig {
 	if !asksFor(names, rootLogger) {
 		return nil
 	}

@@ -96,7 +96,7 @@ func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]
 
 // checkGroupConfig tells why a group's setting may not have a value. The brokers' settings bound
 // it.
-func checkGroupConfig(c Cluster, name string, value *string) *protocol.Error {
+func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Error {
 	if value == nil {
 		return nil // only what remains is checked, as in Kafka
 	}

@@ -16,7 +16,7 @@ const leastLag, mostLag = "min.compaction.lag.ms", "max.compaction.lag.ms"
 // checkPairs tells why settings of a topic do not go together, its own and those that it takes from
 // the broker, as Kafka's LogConfig.validateValues does; nil if they do. Each of them is known to be
 // right by itself.
-func checkPairs(c Cluster, name string, configs map[string]string) *protocol.Error {
+func checkPairs(c BrokerConfig, name string, configs map[string]string) *protocol.Error {
 	topic := &metadata.Topic{Name: name, Configs: configs}
 	number := func(name string) int64 {
 		n, _ := strconv.ParseInt(c.TopicSetting(topic, name), 10, 64)

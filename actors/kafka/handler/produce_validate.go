@@ -39,7 +39,7 @@ type door struct {
 	unreadable bool
 }
 
-func newDoor(c Cluster, t *metadata.Topic) *door {
+func newDoor(c LocalNode, t *metadata.Topic) *door {
 	return &door{topic: t, now: c.Runtime().Now().UnixMilli(), settings: t.Settings()}
 }
 

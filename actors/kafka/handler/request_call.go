@@ -98,7 +98,7 @@ func (c *Call) await(d time.Duration, news, later, advanced <-chan struct{}) wok
 }
 
 // setting returns a broker setting that is a whole number.
-func setting(c Cluster, name string) int64 {
+func setting(c BrokerConfig, name string) int64 {
 	n, err := strconv.ParseInt(c.Setting(name), 10, 64)
 	if err != nil {
 		return math.MaxInt32

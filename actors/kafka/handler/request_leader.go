@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -26,7 +27,7 @@ func errNotLeader(p *metadata.Partition) *protocol.Error {
 
 // leading finds a partition that this node must lead, at the epoch that the client knows (-1: any),
 // by the rules of KIP-320.
-func leading(c Cluster, t *metadata.Topic, n, epoch int32) (led, *protocol.Error) {
+func leading(c LocalStorage, t *metadata.Topic, n, epoch int32) (led, *protocol.Error) {
 	p, err := partitionOf(t, n)
 	if err != nil {
 		return led{}, err
@@ -49,7 +50,7 @@ func leading(c Cluster, t *metadata.Topic, n, epoch int32) (led, *protocol.Error
 
 // reading finds a partition that a consumer may read here: one that this node leads, or from
 // version 11 on (KIP-392) one that it follows a leader in.
-func reading(c Cluster, t *metadata.Topic, n, epoch int32, version int16) (led, *protocol.Error) {
+func reading(c LocalStorage, t *metadata.Topic, n, epoch int32, version int16) (led, *protocol.Error) {
 	l, err := leading(c, t, n, epoch)
 	if err == nil || err.Kafka != kerr.NotLeaderForPartition || l.view == nil || version < 11 {
 		return l, err
@@ -105,7 +106,7 @@ func (c *Call) hintFor(p *metadata.Partition) hint {
 // successor returns the newest leader of a partition, of the last one that told this node, and the
 // one that this node's replica follows: after a change of leaders it knows sooner. Without a leader
 // the node is -1.
-func successor(p *metadata.Partition, told Leadership, own *replica.View) (node metadata.NodeID, epoch int32) {
+func successor(p *metadata.Partition, told clusterinfo.LeaderAndISR, own *replica.View) (node metadata.NodeID, epoch int32) {
 	node, epoch = -1, -1
 	if told.Known {
 		node, epoch = told.Node, told.Epoch

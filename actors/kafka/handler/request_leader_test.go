@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -23,22 +24,22 @@ func TestSuccessorOfADeposedLeader(t *testing.T) {
 	follows := func(leader storage.ReplicaID, epoch int32) *replica.View {
 		return &replica.View{Role: replica.Follower, Leader: leader, Epoch: epoch}
 	}
-	two := Leadership{Known: true, Node: 2, Epoch: 7}
+	two := clusterinfo.LeaderAndISR{Known: true, Node: 2, Epoch: 7}
 	for name, c := range map[string]struct {
-		told  Leadership
+		told  clusterinfo.LeaderAndISR
 		own   *replica.View
 		node  metadata.NodeID
 		epoch int32
 	}{
-		"nothing is known":                       {Leadership{}, nil, -1, -1},
+		"nothing is known":                       {clusterinfo.LeaderAndISR{}, nil, -1, -1},
 		"only what a leader told":                {two, nil, 2, 7},
-		"deposed, and nobody told anything yet":  {Leadership{}, follows(12, 8), 2, 8},
+		"deposed, and nobody told anything yet":  {clusterinfo.LeaderAndISR{}, follows(12, 8), 2, 8},
 		"what is told is of an earlier leader":   {two, follows(11, 8), 1, 8},
 		"what is told is newer":                  {two, follows(11, 6), 2, 7},
 		"the leader is one that leaves":          {two, follows(13, 8), 3, 8},
 		"a vote is going on":                     {two, follows(0, 8), -1, 8},
 		"the leader is no member that is known":  {two, follows(99, 8), -1, 8},
-		"this replica leads, and told it itself": {Leadership{Known: true, Node: 1, Epoch: 8}, &replica.View{Role: replica.Leader, Leader: 11, Epoch: 8}, 1, 8},
+		"this replica leads, and told it itself": {clusterinfo.LeaderAndISR{Known: true, Node: 1, Epoch: 8}, &replica.View{Role: replica.Leader, Leader: 11, Epoch: 8}, 1, 8},
 	} {
 		if node, epoch := successor(p, c.told, c.own); node != c.node || epoch != c.epoch {
 			t.Errorf("%s: node %d in epoch %d, want %d in %d", name, node, epoch, c.node, c.epoch)
@@ -54,7 +55,7 @@ func (d deposed) Self() metadata.NodeID                { return 1 }
 
 // The epoch is told also where the leader cannot be: the client then knows that its own is old.
 func TestHintWithoutALeaderToGoTo(t *testing.T) {
-	o := &operated{machine: metadata.NewMachine(), leads: map[storage.ShardID]Leadership{300: {Known: true, Node: 2, Epoch: 8}}}
+	o := &operated{machine: metadata.NewMachine(), leads: map[storage.ShardID]clusterinfo.LeaderAndISR{300: {Known: true, Node: 2, Epoch: 8}}}
 	o.Image().Nodes[2] = &metadata.Node{ID: 2, Listeners: []metadata.Listener{{Name: "PLAINTEXT", Host: "two", Port: 9092}}}
 	p := &metadata.Partition{Shard: 300}
 	for _, c := range []struct {

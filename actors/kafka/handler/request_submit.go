@@ -12,7 +12,7 @@ import (
 )
 
 // submit has a command carried out whose result is only whether it was.
-func submit(ctx context.Context, c Cluster, command metadata.Command) error {
+func submit(ctx context.Context, c MetadataStore, command metadata.Command) error {
 	result, err := c.Submit(ctx, command)
 	if err != nil {
 		return err
@@ -28,7 +28,7 @@ func submit(ctx context.Context, c Cluster, command metadata.Command) error {
 // image would undo a change that another node has acknowledged, or be refused for lack of it.
 //
 // Without any time, with which clients validate, it does nothing: no change is made then either.
-func catchUp(ctx context.Context, c Cluster) *protocol.Error {
+func catchUp(ctx context.Context, c MetadataStore) *protocol.Error {
 	if ctx.Err() != nil {
 		return nil
 	}

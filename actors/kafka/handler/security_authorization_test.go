@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/audit"
@@ -55,11 +56,13 @@ type guarded struct {
 	leveled bool
 }
 
-func (g *guarded) Replica(storage.ShardID) *replica.Ref                { return nil }
-func (g *guarded) Disk(context.Context) Disk                           { return Disk{Dir: "d"} }
-func (g *guarded) LogLevel() string                                    { return "info" }
-func (g *guarded) SetLogLevel(string)                                  { g.leveled = true }
-func (g *guarded) Leadership(storage.ShardID) Leadership               { return Leadership{Node: -1} }
+func (g *guarded) Replica(storage.ShardID) *replica.Ref       { return nil }
+func (g *guarded) Disk(context.Context) clusterinfo.DiskUsage { return clusterinfo.DiskUsage{Dir: "d"} }
+func (g *guarded) LogLevel() string                           { return "info" }
+func (g *guarded) SetLogLevel(string)                         { g.leveled = true }
+func (g *guarded) Leadership(storage.ShardID) clusterinfo.LeaderAndISR {
+	return clusterinfo.LeaderAndISR{Node: -1}
+}
 func (g *guarded) AwaitLeaderships(context.Context, func() bool) error { return nil }
 
 func (g *guarded) JoinTransaction(_ txn.Join, done func(*protocol.Error)) { done(nil) }
@@ -68,8 +71,8 @@ func (g *guarded) EndTransactions(_ []txnmarker.Ending, done func([]txnmarker.Fa
 
 func (g *guarded) Ends(context.Context, []storage.ShardID) map[storage.ShardID]int64 { return nil }
 
-func (g *guarded) Standing(context.Context, storage.ShardID) (Standing, error) {
-	return Standing{}, protocol.Errorf(kerr.RequestTimedOut, "")
+func (g *guarded) QuorumStatus(context.Context, storage.ShardID) (clusterinfo.QuorumStatus, error) {
+	return clusterinfo.QuorumStatus{}, protocol.Errorf(kerr.RequestTimedOut, "")
 }
 
 // coordinated coordinates all groups at once, and counts who asks.

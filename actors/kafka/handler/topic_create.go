@@ -41,7 +41,7 @@ func createTopics(c *Call) {
 }
 
 // tooManyTopics tells why a request asks for more partitions than one may; nil if it does not.
-func tooManyTopics(c Cluster, request *kmsg.CreateTopicsRequest) *protocol.Error {
+func tooManyTopics(c BrokerConfig, request *kmsg.CreateTopicsRequest) *protocol.Error {
 	total := 0
 	for _, t := range request.Topics {
 		switch {

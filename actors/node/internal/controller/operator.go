@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
@@ -19,7 +19,7 @@ import (
 
 // Leaderships are who leads what.
 type Leaderships interface {
-	Of(storage.ShardID) handler.Leadership
+	Of(storage.ShardID) clusterinfo.LeaderAndISR
 	News() *nodectx.Signal
 	// NoLeader reports whether a node should lead nothing.
 	NoLeader(metadata.NodeID) bool
@@ -48,9 +48,9 @@ type Options struct {
 	Replicas Replicas
 	Space    Space
 	Hosting  Hosting // may be set later, before anything runs
-	// Standing asks the leader of a shard how its members stand.
-	Standing func(context.Context, storage.ShardID) (handler.Standing, error)
-	Setting  func(name string) string // of Kafka's for brokers
+	// QuorumStatus requests the replication status of a Raft group from its leader.
+	QuorumStatus func(context.Context, storage.ShardID) (clusterinfo.QuorumStatus, error)
+	Setting      func(name string) string // of Kafka's for brokers
 	// Skipped has the node's record say that the metadata skipped ids: see storage.Node.Rewound.
 	Skipped func()
 	// ProposalBytes is how much may be taken by commands that have no outcome yet.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -104,7 +104,7 @@ func (o *Operator) Topic(ctx context.Context, topic string) ([]ReplicaStatus, er
 	all := []ReplicaStatus{}
 	for _, p := range t.Partitions {
 		l := o.Leaders.Of(p.Shard)
-		s, _ := o.Standing(ctx, p.Shard) // what is not known is said to be
+		s, _ := o.QuorumStatus(ctx, p.Shard) // what is not known is said to be
 		for _, r := range p.Replicas {
 			one := ReplicaStatus{Partition: p.Index, Node: r.Node, Replica: r.ID, Role: "voter", Up: o.here.Alive(r.Node), Coming: r.Pending, Lag: -1}
 			switch {
@@ -113,10 +113,10 @@ func (o *Operator) Topic(ctx context.Context, topic string) ([]ReplicaStatus, er
 			case l.Known && l.Node == r.Node:
 				one.Role = "leader"
 			}
-			if at := slices.IndexFunc(s.Members, func(m handler.MemberStanding) bool { return m.Replica == r.ID }); at >= 0 {
+			if at := slices.IndexFunc(s.Members, func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID }); at >= 0 {
 				m := s.Members[at]
-				one.Lag, one.BehindMS = int64(m.Lag), m.Behind.Milliseconds()
-				one.InSync = m.InReach && m.Lag <= nearEnough || slices.Contains(l.InSync, r.Node)
+				one.Lag, one.BehindMS = int64(m.Lag), m.LagTime.Milliseconds()
+				one.InSync = m.RecentActive && m.Lag <= nearEnough || slices.Contains(l.InSync, r.Node)
 			}
 			all = append(all, one)
 		}

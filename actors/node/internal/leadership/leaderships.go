@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -65,12 +65,12 @@ func (l *Leaderships) Arrived() { l.News().Fire() }
 func (l *Leaderships) Forget(s storage.ShardID) { l.known.forget(s) }
 
 // Of tells who leads a shard, if that is known and the leader is up.
-func (l *Leaderships) Of(s storage.ShardID) handler.Leadership {
+func (l *Leaderships) Of(s storage.ShardID) clusterinfo.LeaderAndISR {
 	w, ok := l.known.get(s)
 	if !ok || !l.here.Alive(w.node) || w.node == l.here.ID && !l.leads(s, w.epoch) {
-		return handler.Leadership{}
+		return clusterinfo.LeaderAndISR{}
 	}
-	return handler.Leadership{Known: true, Node: w.node, Epoch: w.epoch, InSync: l.NodesOf(s, w.inSync)}
+	return clusterinfo.LeaderAndISR{Known: true, Node: w.node, Epoch: w.epoch, InSync: l.NodesOf(s, w.inSync)}
 }
 
 // Await waits until ok says so, asking again whenever leaderships became known, or until ctx ends.

@@ -3,13 +3,13 @@ package logmgr
 import (
 	"path/filepath"
 
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 )
 
 // OnDisk returns where this node's data directory is, and how much room it has.
-func (u *Upkeep) OnDisk() handler.Disk {
+func (u *Upkeep) OnDisk() clusterinfo.DiskUsage {
 	usage := u.Store.Usage()
-	d := handler.Disk{Dir: u.Dir, Total: -1, Free: -1}
+	d := clusterinfo.DiskUsage{Dir: u.Dir, Total: -1, Free: -1}
 	if dir, err := filepath.Abs(u.Dir); err == nil {
 		d.Dir = dir
 	}

@@ -7,23 +7,31 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
+// GroupReader reads the state of the group coordinators on this node.
+type GroupReader interface {
+	// Sure calls run on the group's coordinator once a quorum has confirmed its leadership, or
+	// calls reject with the error. Exactly one of the two is called, once.
+	Sure(id string, run coordinator.Command[*group.Coordinator], reject func(*protocol.Error))
+}
+
 // Options are what the room works with. All functions are safe for any goroutine.
 type Options struct {
 	Coordinator coordinator.Options
-	Groups      handler.Groups // of this node
-	Leader      func(storage.ShardID) handler.Leadership
+	Groups      GroupReader // of this node
+	Leader      func(storage.ShardID) clusterinfo.LeaderAndISR
 	Memory      int64 // for states; 0 does not bound it
 	Client      Client
 	Tracer      *tracing.Tracer // nil while tracing is off

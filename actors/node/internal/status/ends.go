@@ -42,7 +42,7 @@ func (o *Observer) gatherEnds(ctx context.Context, groups []offsets.Surveyed) ma
 	return all.ends
 }
 
-// Ends implements api.Cluster.
+// Ends implements handler.LeaderClient.
 func (o *Observer) Ends(ctx context.Context, shards []storage.ShardID) map[storage.ShardID]int64 {
 	asks, seen := make(map[metadata.NodeID][]place), make(map[storage.ShardID]bool)
 	for _, s := range shards {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -68,7 +68,7 @@ func leads(questions int) asked {
 func TestLagsOfManyPlaces(t *testing.T) {
 	image, groups := crowd()
 	for _, c := range []struct{ questions, times int }{{1000, manyGroups * manyPartitions}, {2, manyGroups}} {
-		o := observer(actors.Goroutines{}, leads(c.questions), bare{handler.Leadership{Known: true, Node: 2}})
+		o := observer(actors.Goroutines{}, leads(c.questions), bare{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
 		o.here.SetImage(image)
 		ends := o.gatherEnds(t.Context(), groups)
 		lags, times, timed := 0, 0, make(map[int64]bool)

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node/health"
@@ -30,9 +30,9 @@ import (
 )
 
 // bare is all that an Observer looks at, with nothing in it.
-type bare struct{ leader handler.Leadership }
+type bare struct{ leader clusterinfo.LeaderAndISR }
 
-func (b bare) Of(storage.ShardID) handler.Leadership        { return b.leader }
+func (b bare) Of(storage.ShardID) clusterinfo.LeaderAndISR  { return b.leader }
 func (bare) InSync(storage.ShardID, storage.ReplicaID) bool { return true }
 func (bare) Draining() bool                                 { return false }
 func (bare) Lost() []replicamgr.Loss                        { return nil }

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node/health"
@@ -29,7 +29,7 @@ import (
 
 // Leaderships are who leads what.
 type Leaderships interface {
-	Of(storage.ShardID) handler.Leadership
+	Of(storage.ShardID) clusterinfo.LeaderAndISR
 	// InSync reports whether a replica is in sync by the last word of its leader.
 	InSync(storage.ShardID, storage.ReplicaID) bool
 	// Draining reports whether this node hands its leaderships over, to stop.

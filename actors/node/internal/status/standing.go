@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -18,10 +18,10 @@ import (
 // errNotLeading answers a node that takes this one for a leader which it is not, or not any more.
 var errNotLeading = errors.New("node: the shard is not led here")
 
-// Standing implements handler.Cluster.
-func (o *Observer) Standing(ctx context.Context, s storage.ShardID) (handler.Standing, error) {
+// QuorumStatus implements handler.LeaderClient.
+func (o *Observer) QuorumStatus(ctx context.Context, s storage.ShardID) (clusterinfo.QuorumStatus, error) {
 	l := o.Leaders.Of(s)
-	var out handler.Standing
+	var out clusterinfo.QuorumStatus
 	var err error
 	switch {
 	case !l.Known:
@@ -37,10 +37,10 @@ func (o *Observer) Standing(ctx context.Context, s storage.ShardID) (handler.Sta
 	return out, nil
 }
 
-func (o *Observer) standingHere(ctx context.Context, s storage.ShardID) (handler.Standing, error) {
+func (o *Observer) standingHere(ctx context.Context, s storage.ShardID) (clusterinfo.QuorumStatus, error) {
 	ref := o.Replicas.Get(s)
 	if ref == nil {
-		return handler.Standing{}, errNotLeading
+		return clusterinfo.QuorumStatus{}, errNotLeading
 	}
 	asked := nodectx.GatherFrom[replica.Standing](1)
 	ref.Send(&replica.Observe{Done: func(s replica.Standing) { asked.Add(s) }, Gone: func() { asked.Add() }})
@@ -49,26 +49,27 @@ func (o *Observer) standingHere(ctx context.Context, s storage.ShardID) (handler
 			return o.standingOf(at), nil
 		}
 	}
-	return handler.Standing{}, errNotLeading
+	return clusterinfo.QuorumStatus{}, errNotLeading
 }
 
 // standingOf makes of what a leader says what is told of it.
-func (o *Observer) standingOf(at replica.Standing) handler.Standing {
-	out := handler.Standing{Leader: o.here.ID, Epoch: int32(at.Term), Commit: at.Commit, Members: []handler.MemberStanding{
-		{Replica: at.Replica, Node: o.here.ID, InReach: true, Match: at.Last},
+func (o *Observer) standingOf(at replica.Standing) clusterinfo.QuorumStatus {
+	out := clusterinfo.QuorumStatus{Leader: o.here.ID, Epoch: int32(at.Term), Commit: at.Commit, Members: []clusterinfo.ReplicaProgress{
+		{Replica: at.Replica, Node: o.here.ID, RecentActive: true, Match: at.Last},
 	}}
 	for _, f := range at.Followers {
-		out.Members = append(out.Members, handler.MemberStanding{
-			Replica: f.Replica, Node: f.Node, Learner: f.Learner, InReach: f.InReach, Match: at.Last - f.Lag, Lag: f.Lag, Behind: f.Behind,
+		out.Members = append(out.Members, clusterinfo.ReplicaProgress{
+			Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.InReach,
+			Match: at.Last - f.Lag, Lag: f.Lag, LagTime: f.Behind,
 		})
 	}
 	return out
 }
 
 // standingQuestion asks the leader of a shard how its members stand.
-var standingQuestion = rpc.Question[storage.ShardID, handler.Standing]{Name: "standing"}
+var standingQuestion = rpc.Question[storage.ShardID, clusterinfo.QuorumStatus]{Name: "standing"}
 
-func (o *Observer) standingAsked(_ metadata.NodeID, s storage.ShardID) (handler.Standing, error) {
+func (o *Observer) standingAsked(_ metadata.NodeID, s storage.ShardID) (clusterinfo.QuorumStatus, error) {
 	ctx, cancel := o.here.Timeout(o.here.Context, observeWithin)
 	defer cancel()
 	return o.standingHere(ctx, s)

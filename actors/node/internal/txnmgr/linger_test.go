@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -84,7 +84,7 @@ func TestOnBusyNodesOnlyACrowdLingers(t *testing.T) {
 // slowed makes a sender whose first markers were written at once, and whose next take so long. It
 // counts the questions from then on.
 func slowed(t *testing.T, took time.Duration) (*written, *atomic.Int64) {
-	leaders := leading(func(storage.ShardID) handler.Leadership { return handler.Leadership{Known: true, Node: 2} })
+	leaders := leading(func(storage.ShardID) clusterinfo.LeaderAndISR { return clusterinfo.LeaderAndISR{Known: true, Node: 2} })
 	w, asked := sending(t, 1, leaders, func(string) (int16, error) { return 0, nil }), new(atomic.Int64)
 	w.end(transaction(-1, 0))
 	w.await(t)

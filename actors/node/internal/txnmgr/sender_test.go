@@ -15,7 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -23,10 +23,10 @@ import (
 )
 
 // leading says who leads a shard, by a function.
-type leading func(storage.ShardID) handler.Leadership
+type leading func(storage.ShardID) clusterinfo.LeaderAndISR
 
-func (f leading) Of(s storage.ShardID) handler.Leadership { return f(s) }
-func (f leading) News() *nodectx.Signal                   { return nil }
+func (f leading) Of(s storage.ShardID) clusterinfo.LeaderAndISR { return f(s) }
+func (f leading) News() *nodectx.Signal                         { return nil }
 
 // written is a sender among nodes that write markers by a function, and what came of it.
 type written struct {
@@ -110,8 +110,8 @@ func (w *written) await(t *testing.T) *ending {
 // Leaders move, answers are lost and partitions refuse: a transaction is over once every partition
 // has its marker, and not before.
 func TestMarkersArriveWhateverHappens(t *testing.T) {
-	leaders := leading(func(storage.ShardID) handler.Leadership {
-		return handler.Leadership{Known: rand.IntN(4) > 0, Node: metadata.NodeID(1 + rand.IntN(3))}
+	leaders := leading(func(storage.ShardID) clusterinfo.LeaderAndISR {
+		return clusterinfo.LeaderAndISR{Known: rand.IntN(4) > 0, Node: metadata.NodeID(1 + rand.IntN(3))}
 	})
 	w := sending(t, 20, leaders, func(string) (int16, error) {
 		switch rand.IntN(20) {
@@ -143,7 +143,9 @@ func TestMarkersArriveWhateverHappens(t *testing.T) {
 	}
 }
 
-func anywhere(storage.ShardID) handler.Leadership { return handler.Leadership{Known: true, Node: 2} }
+func anywhere(storage.ShardID) clusterinfo.LeaderAndISR {
+	return clusterinfo.LeaderAndISR{Known: true, Node: 2}
+}
 
 // Partitions that are deleted have no marker; that is believed only of a new image.
 func TestDeletedPartitionsNeedNoMarker(t *testing.T) {
@@ -250,7 +252,7 @@ func TestMarkersOfFarMajorities(t *testing.T) {
 // An image that is older than a topic may have a deleted one of its name.
 func TestMarkersWaitForAnImageWithTheirTopics(t *testing.T) {
 	var asked, looked atomic.Int32
-	w := sending(t, 1, func(storage.ShardID) handler.Leadership { return handler.Leadership{Known: true, Node: 1} },
+	w := sending(t, 1, func(storage.ShardID) clusterinfo.LeaderAndISR { return clusterinfo.LeaderAndISR{Known: true, Node: 1} },
 		func(string) (int16, error) { asked.Add(1); return 0, nil })
 	w.ours = func(*ending) bool {
 		if looked.Add(1) == 3 {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -19,7 +19,7 @@ import (
 
 // Leaderships are who leads what.
 type Leaderships interface {
-	Of(storage.ShardID) handler.Leadership
+	Of(storage.ShardID) clusterinfo.LeaderAndISR
 	News() *nodectx.Signal
 }
 

@@ -1,0 +1,46 @@
+// Package clusterinfo defines the status types that a node reports to the Kafka request handlers.
+// It imports no other package in actors, so node components can use it without depending on the
+// handlers.
+package clusterinfo
+
+import (
+	"time"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// LeaderAndISR is a node's cached view of a Raft group's leader and in-sync replicas. It is
+// announced by the leader itself, so it may be stale but was accurate when it was sent.
+type LeaderAndISR struct {
+	Known  bool              // false if the leader is unknown
+	Node   metadata.NodeID   // the leader
+	Epoch  int32             // leader epoch, equal to the Raft term
+	InSync []metadata.NodeID // ISR in replica assignment order; never empty if Known
+}
+
+// QuorumStatus is the replication status of a Raft group as reported by its leader. It is sent
+// between nodes as JSON, so the JSON field names must not change.
+type QuorumStatus struct {
+	Leader  metadata.NodeID   `json:"Leader"`
+	Epoch   int32             `json:"Epoch"`   // leader epoch
+	Commit  uint64            `json:"Commit"`  // commit index
+	Members []ReplicaProgress `json:"Members"` // the leader is first
+}
+
+// ReplicaProgress is the replication progress of one member of a Raft group.
+type ReplicaProgress struct {
+	Replica      storage.ReplicaID `json:"Replica"`
+	Node         metadata.NodeID   `json:"Node"` // -1 if unknown
+	Learner      bool              `json:"Learner"`
+	RecentActive bool              `json:"InReach"` // responded to the leader recently
+	Match        uint64            `json:"Match"`   // highest index known to be replicated
+	Lag          uint64            `json:"Lag"`     // number of leader entries after Match
+	LagTime      time.Duration     `json:"Behind"`  // age of the first entry after Match
+}
+
+// DiskUsage describes the file system that contains a node's data directory.
+type DiskUsage struct {
+	Dir         string // path of the data directory
+	Total, Free int64  // in bytes; -1 if unknown
+}
