@@ -39,7 +39,6 @@ type conn struct {
 	said     atomic.Pointer[said] // nil before its first request
 	queue    chan *Pending        // from read to write, in the order of the requests; closed by read
 	queued   uint64               // requests ever; read's
-	leisure  time.Duration        // for how long the reading of the next request may pause; read's
 	line     line                 // guarded by the server's answers
 
 	stowed     stowed
@@ -54,9 +53,10 @@ type conn struct {
 	polls atomic.Int64
 	// an answer is being written, which takes long if the client does not take it
 	blocked  atomic.Bool
-	answered chan struct{}           // holds a token after an answer has left
-	tooSlow  atomic.Bool             // it was closed for others who waited
-	muted    atomic.Pointer[silence] // nil: the connection is not muted
+	answered chan struct{} // holds a token after an answer has left
+	tooSlow  atomic.Bool   // it was closed for others who waited
+	// mutedUntil is the end of the current throttle, or nil if the connection is not muted.
+	mutedUntil atomic.Pointer[time.Time]
 }
 
 func (s *Server) newConn(listener string, nc net.Conn) *conn {

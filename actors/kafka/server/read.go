@@ -140,7 +140,7 @@ func (c *conn) one() error {
 
 // whole reads a request that has begun to arrive, and hands it over.
 func (c *conn) whole(held *claim) (h protocol.Header, err error) {
-	frame, err := protocol.ReadFrame(c.unhurried(held), c.largest(), func(n int) error { return c.grow(held, n) })
+	frame, err := protocol.ReadFrame(steady{c, held}, c.largest(), func(n int) error { return c.grow(held, n) })
 	c.owes.Store(0)
 	if err != nil {
 		if ended(err) {

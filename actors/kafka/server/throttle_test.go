@@ -80,45 +80,13 @@ func TestAThrottleEndsWithItsConnection(t *testing.T) {
 	}
 }
 
-func TestALargeRequestAfterASilenceIsReadWithPauses(t *testing.T) {
-	const mute, sips = 2 * time.Second, 32
-	books, handled := &inflight.Ledger{}, make(chan time.Time, 2)
-	_, address, _ := serve(t, Options{Ledger: books}, func(r *Request, p *Pending) {
-		handled <- time.Now()
-		p.Throttle(0, mute)
-		p.Resolve(r.Body.ResponseKind())
-	})
-	c := dial(t, address)
-	c.send(append(produceOf(100), produceOf(sips*sipBytes)...))
-	c.receive()
-	c.receive()
-	if first, second := <-handled, <-handled; second.Sub(first) < mute+(sips-1)*sipPause {
-		t.Errorf("it is handled %s after the first, which mutes for %s", second.Sub(first), mute)
-	}
-	until(t, books, 0)
-}
-
-// A request that writes mutes when it comes, and for about the rest of that time with its answer.
-func TestSilencesThatOverlapAreOne(t *testing.T) {
-	of := func(from, until int64) silence { return silence{time.Unix(from, 0), time.Unix(until, 0)} }
-	for next, want := range map[silence]silence{of(5, 9): of(0, 10), of(5, 11): of(0, 11), of(12, 13): of(12, 13)} {
-		if got := *next.with(new(of(0, 10))); got != want {
-			t.Errorf("%v makes %v, want %v", next, got, want)
-		}
-	}
-}
-
-func TestLeisureIsAPartOfTheSilence(t *testing.T) {
-	now := time.Now()
-	for _, c := range []struct{ silent, ago, want time.Duration }{
-		{0, 0, 0},
-		{time.Second, 0, time.Second / 4},
-		{time.Second, time.Second / 4, 0},
-		{time.Minute, 0, longestLeisure},
-	} {
-		s := silence{now.Add(-c.ago - c.silent), now.Add(-c.ago)}
-		if got := s.leisure(now); got != c.want {
-			t.Errorf("%v after a silence of %v: %v, want %v", c.ago, c.silent, got, c.want)
+// A Produce request mutes its connection twice: when it is read and when it completes.
+func TestMuteNeverShortensThrottle(t *testing.T) {
+	var c conn
+	for _, step := range []struct{ until, want int64 }{{10, 10}, {9, 10}, {11, 11}} {
+		c.mute(time.Unix(step.until, 0))
+		if got := c.mutedUntil.Load().Unix(); got != step.want {
+			t.Errorf("after mute(%d): muted until %d, want %d", step.until, got, step.want)
 		}
 	}
 }
