@@ -19,7 +19,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/filewatch"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
-	"github.com/troupe-mq/troupe/cmd/troupe/internal/timerslack"
 	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/badger/files"
@@ -38,9 +37,6 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		log.Warn("configuration", "warning", w)
 	}
 	limitMemory(c.Memory, log)
-	if err := timerslack.Gather(); err != nil {
-		log.Debug("threads wake as often as the system has them", "why", err)
-	}
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("telemetry could not be delivered", "error", err) }))
 	settings := brokerConfig(c, log, level)
 	if f != nil {

@@ -102,8 +102,8 @@ func build(name string, flags ...string) (string, error) {
 // releaseTags are the build tags of a release, and of task build.
 const releaseTags = "grpcnotrace"
 
-// buildIn builds the server of a source tree as it is released, without cgo: with it a node would
-// not have its timer slack (ADR 62). The race detector needs it.
+// buildIn builds the server from a source tree. As in a release, cgo is disabled, unless the race
+// detector requires it.
 func buildIn(root, path string, flags ...string) (string, error) {
 	// Test processes build at the same time, and a running binary cannot be written: each builds its
 	// own and moves it.
