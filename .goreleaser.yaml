@@ -9,7 +9,6 @@ builds:
     main: ./cmd/troupe
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -buildvcs=true] # whatever GOFLAGS says: --version tells tag, commit and date by it
-    tags: [grpcnotrace] # 6 MB less (ADR 56)
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
     goos: [linux, darwin, windows] # on Windows all but nodes (ADR 61)

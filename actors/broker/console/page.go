@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"html/template"
 	"net/http"
 	"path"
 	"slices"
@@ -12,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	template "github.com/DataDog/datadog-agent/pkg/template/html"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 

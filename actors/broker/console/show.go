@@ -2,16 +2,15 @@ package console
 
 import (
 	"fmt"
+	"html/template"
 	"strings"
 	"time"
-
-	template "github.com/DataDog/datadog-agent/pkg/template/html"
 
 	"github.com/troupe-mq/troupe/actors/node/health"
 	"github.com/troupe-mq/troupe/actors/node/lagtrend"
 )
 
-// functions are what templates can call; methods they cannot (ADR 56).
+// functions are the functions available to the console templates.
 var functions = template.FuncMap{
 	"took": span, "behind": behind, "visible": func(s string) string { return visible(s, false) },
 	"spark": spark, "peak": peak, "lasts": lasts,

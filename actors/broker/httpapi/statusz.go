@@ -4,11 +4,10 @@ import (
 	"bytes"
 	_ "embed"
 	"fmt"
+	"html/template"
 	"net/http"
 	"strings"
 	"time"
-
-	template "github.com/DataDog/datadog-agent/pkg/template/html"
 
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -18,7 +17,7 @@ import (
 //go:embed statusz.html
 var statuszText string
 
-// statuszFunctions are what the page can call; methods it cannot (ADR 56).
+// statuszFunctions are the functions available to the /statusz template.
 var statuszFunctions = template.FuncMap{"bytes": sizeOf, "open": inflight.Reading.Open}
 
 var statuszPage = parseStatusz()

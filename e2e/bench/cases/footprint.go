@@ -26,7 +26,7 @@ const footprintHelp = `What Troupe takes before it is given anything to do: the 
   resident  the memory of the largest node after it was left alone (--for), with the pages of the binary
   used      the same after a topic was made, a record written to it and read by a group
 
-Goals: 28 MB, 0.3 s, 45 MiB idle. The container image is the binary and 0.2 MB of authorities; registries keep it compressed.`
+Goals: 0.3 s, 45 MiB idle. The container image is the binary and 0.2 MB of authorities; registries keep it compressed.`
 
 // footprint is what the nodes of one start took.
 type footprint struct {
@@ -86,7 +86,7 @@ func printSize(binary string, out io.Writer) error {
 	if err := errors.Join(err, w.Close()); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "binary     %.1f MB (goal 28), compressed %.1f MB\n", float64(len(whole))/1e6, float64(packed.Len())/1e6)
+	fmt.Fprintf(out, "binary     %.1f MB, compressed %.1f MB\n", float64(len(whole))/1e6, float64(packed.Len())/1e6)
 	return nil
 }
 

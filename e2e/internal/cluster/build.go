@@ -24,7 +24,7 @@ var builtTomorrow = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("E2E_BIN_TOMORROW"); path != "" {
 		return filepath.Abs(path)
 	}
-	return build("troupe-tomorrow", "-tags", releaseTags+",troupe_next")
+	return build("troupe-tomorrow", "-tags", "troupe_next")
 })
 
 // Before is Binary of the build that .ci/before names, the one that landed last. E2E_BEFORE names
@@ -99,16 +99,13 @@ func build(name string, flags ...string) (string, error) {
 	return buildIn(root, filepath.Join(root, "bin", "e2e", name), flags...)
 }
 
-// releaseTags are the build tags of a release, and of task build.
-const releaseTags = "grpcnotrace"
-
 // buildIn builds the server from a source tree. As in a release, cgo is disabled, unless the race
 // detector requires it.
 func buildIn(root, path string, flags ...string) (string, error) {
 	// Test processes build at the same time, and a running binary cannot be written: each builds its
 	// own and moves it.
 	mine := fmt.Sprintf("%s.%d", path, os.Getpid())
-	c := exec.Command("go", slices.Concat([]string{"build", "-tags", releaseTags}, flags, []string{"-o", mine, "./cmd/troupe"})...)
+	c := exec.Command("go", slices.Concat([]string{"build"}, flags, []string{"-o", mine, "./cmd/troupe"})...)
 	c.Dir = root
 	if !slices.Contains(flags, "-race") {
 		c.Env = append(os.Environ(), "CGO_ENABLED=0")

@@ -1,18 +1,16 @@
-// Package templatetest checks the templates of pages against the types that fill them, on every branch,
-// taken or not. Templates cannot call methods (ADR 56), and one that tries fails only when it gets
-// there: on the day when a partition is stalled, or a letter is dead.
+// Package templatetest type-checks every branch of an HTML template. Without it, a reference to a
+// renamed field would fail only when its branch executes, for example during an outage (ADR 56).
 package templatetest
 
 import (
 	"errors"
 	"fmt"
+	"html/template"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
 	"text/template/parse"
-
-	template "github.com/DataDog/datadog-agent/pkg/template/html"
 )
 
 // Page is a template and what it is given.
@@ -23,9 +21,8 @@ type Page struct {
 	Any       reflect.Type // what fields of the type any hold; nil if there are none
 }
 
-// Check tells of every name in a page that is no exported field or that of a method too, and of
-// every function that is given what it does not take; nil if there is none. Templates must not call
-// themselves.
+// Check returns an error for each unknown field or method and each function call with invalid
+// arguments. Recursive templates and methods with arguments are not supported.
 func (p Page) Check() error {
 	var faults []error
 	scope{Page: p, faults: &faults}.enter(p.Template.Name(), p.Data)
@@ -186,6 +183,21 @@ func (s scope) field(at parse.Node, t reflect.Type, path []string) reflect.Type 
 	if t == nil || len(path) == 0 {
 		return t
 	}
+	if m, ok := t.MethodByName(path[0]); ok {
+		params := m.Type.NumIn()
+		if t.Kind() != reflect.Interface {
+			params-- // the receiver
+		}
+		if params != 0 || m.Type.NumOut() != 1 {
+			s.fault(at, "method %s of %v must take no arguments and return one value", m.Name, t)
+			return nil
+		}
+		return s.field(at, m.Type.Out(0), path[1:])
+	}
+	if _, ok := reflect.PointerTo(t).MethodByName(path[0]); ok {
+		s.fault(at, "%v has a method %s with a pointer receiver; pass a pointer to the template", t, path[0])
+		return nil
+	}
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -194,11 +206,8 @@ func (s scope) field(at parse.Node, t reflect.Type, path []string) reflect.Type 
 		f, _ = t.FieldByName(path[0])
 	}
 	if f.Type == nil || !f.IsExported() {
-		s.fault(at, "%v has no field %s; a method is called by way of the page's functions", t, path[0])
+		s.fault(at, "%v has no field %s", t, path[0])
 		return nil
-	}
-	if _, is := reflect.PointerTo(t).MethodByName(path[0]); is {
-		s.fault(at, "%v has a method %s, and the page would show the field that it hides", t, path[0])
 	}
 	if f.Type == reflect.TypeFor[any]() && s.Any != nil {
 		f.Type = s.Any

@@ -1,12 +1,11 @@
 package templatetest
 
 import (
+	"html/template"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
-
-	template "github.com/DataDog/datadog-agent/pkg/template/html"
 )
 
 type row struct {
@@ -33,7 +32,10 @@ func TestFaultsAreFoundOnEveryBranch(t *testing.T) {
 		`{{range $i, $r := .Rows}}{{$i}}{{upper $r.Name}}{{.Name | upper}}{{$.Body.At}}{{else}}{{len .Rows}}{{end}}`: "",
 		`{{define "x"}}{{.Name}}{{end}}{{with first .Rows}}{{template "x" .}}{{end}}{{(first .Rows).At}}`:            "",
 
-		`{{if false}}{{.Body.At.IsZero}}{{end}}`:               "time.Time has no field IsZero",
+		`{{.Body.At.UTC.IsZero}}{{upper .Err.Error}}`:          "",
+		`{{if false}}{{.Body.At.IsNever}}{{end}}`:              "time.Time has no field IsNever",
+		`{{upper .Body.At.IsZero}}`:                            "upper takes string, not bool",
+		`{{.Body.At.Format}}`:                                  "must take no arguments",
 		`{{if true}}{{else if .Body.At.wall}}{{end}}`:          "has no field wall",
 		`{{range .Rows}}{{else}}{{.Name}}{{end}}`:              "frame has no field Name",
 		`{{with .Body}}{{.Rows}}{{end}}`:                       "row has no field Rows",
@@ -52,7 +54,7 @@ func TestFaultsAreFoundOnEveryBranch(t *testing.T) {
 		`{{.Err.Name}}`:    "error has no field Name",
 		`{{define "x"}}{{.Name}}{{end}}{{template "x"}}`: "nothing has no field Name",
 		`{{with or .Body .Body.At}}{{.Name}}{{end}}`:     "either has no field Name",
-		`{{$r := .Body}}{{if .Err}}{{$r = .}}{{end}}`:    "$r is *pagetest.row, not",
+		`{{$r := .Body}}{{if .Err}}{{$r = .}}{{end}}`:    "$r is *templatetest.row, not",
 		`{{upper 1}}`:                   "upper takes string, not int",
 		`{{if ge .Share 0}}{{end}}`:     "ge is not known to take [float64 int]",
 		`{{if eq .Body.Name 0}}{{end}}`: "eq is not known to take [string int]",
