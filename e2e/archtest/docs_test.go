@@ -1,102 +1,92 @@
 package archtest
 
 import (
+	"go/ast"
 	"io/fs"
-	"os"
-	"path/filepath"
+	"path"
 	"regexp"
 	"strings"
 	"testing"
 )
 
 var (
-	quoted = regexp.MustCompile("`((?:actors|raft|storage|protocol|cmd|e2e|docs|deploy)/[\\w./-]*\\w)`")
-	linked = regexp.MustCompile(`\]\(([^)#: ]+)(?:#[^)]*)?\)`)
+	quotedPath   = regexp.MustCompile("`((?:actors|raft|storage|protocol|cmd|e2e|docs|deploy)/[\\w./-]*\\w)`")
+	relativeLink = regexp.MustCompile(`\]\(([^)#: ]+)(?:#[^)]*)?\)`)
+	symbolSuffix = regexp.MustCompile(`\.[A-Z]\w*$`)
+	testName     = regexp.MustCompile(`\bTest[A-Z]\w+`)
 )
 
-// What a document names is there: paths between backquotes from the top, links from the document.
-func TestPathsInDocumentsExist(t *testing.T) {
-	looked := 0
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() && (d.Name() == ".git" || d.Name() == ".task" || d.Name() == "node_modules") {
-			if err == nil {
-				err = filepath.SkipDir
-			}
-			return err
-		}
-		if filepath.Ext(path) != ".md" {
-			return nil
-		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		for i, line := range strings.Split(string(text), "\n") {
-			for _, m := range quoted.FindAllStringSubmatch(line, -1) {
-				looked++
-				if !there(m[1]) {
-					t.Errorf("%s:%d names %s, which is not there", path, i+1, m[1])
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := fs.ReadFile(repo, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// Paths in backquotes are relative to the repository root. They may omit the .go extension or end
+// in an exported identifier. Links are relative to the document.
+func TestDocumentedPathsExist(t *testing.T) {
+	docs, err := findFiles(".md", func(dir string) bool { return path.Base(dir) == "node_modules" })
+	if err != nil {
+		t.Fatal(err)
+	}
+	checked := 0
+	for _, doc := range docs {
+		for i, line := range strings.Split(readFile(t, doc), "\n") {
+			for _, m := range quotedPath.FindAllStringSubmatch(line, -1) {
+				checked++
+				if name := symbolSuffix.ReplaceAllString(m[1], ""); !exists(name) && !exists(name+".go") {
+					t.Errorf("%s:%d: path %s does not exist", doc, i+1, m[1])
 				}
 			}
-			for _, m := range linked.FindAllStringSubmatch(line, -1) {
-				looked++
-				if !there(filepath.Join(filepath.Dir(path), m[1])) {
-					t.Errorf("%s:%d links to %s, which is not there", path, i+1, m[1])
+			for _, m := range relativeLink.FindAllStringSubmatch(line, -1) {
+				checked++
+				if !exists(path.Join(path.Dir(doc), m[1])) {
+					t.Errorf("%s:%d: link target %s does not exist", doc, i+1, m[1])
 				}
 			}
 		}
-		return nil
-	})
-	if err != nil || looked < 100 {
-		t.Fatalf("%v: %d paths were found", err, looked)
+	}
+	if checked < 100 {
+		t.Errorf("found only %d paths in the documentation, want at least 100", checked)
 	}
 }
 
-var exported = regexp.MustCompile(`\.[A-Z]\w*$`)
-
-// there reports whether a path is that of a file, a directory, a Go file without its ending, or
-// something in a package.
-func there(path string) bool {
-	path = exported.ReplaceAllString(path, "")
-	for _, p := range []string{path, path + ".go"} {
-		if _, err := os.Stat(p); err == nil {
-			return true
-		}
-	}
-	return false
-}
-
-var (
-	testNamed    = regexp.MustCompile(`\bTest[A-Z]\w+`)
-	testDeclared = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
-)
-
-// The page of the nets says which test holds which fault: one that is renamed or deleted is missed.
-func TestTheTestsOfOldFaultsExist(t *testing.T) {
+// These documents cite tests as evidence, so renaming or deleting a test must update them.
+func TestDocumentedTestsExist(t *testing.T) {
 	declared := make(map[string]bool)
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && path != "." && strings.HasPrefix(d.Name(), ".") {
-			return filepath.SkipDir
+	for _, f := range allFiles(t) {
+		for _, decl := range f.syntax.Decls {
+			if fn, ok := decl.(*ast.FuncDecl); ok && f.isTest {
+				declared[fn.Name.Name] = true
+			}
 		}
-		if err != nil || !strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		text, err := os.ReadFile(path)
-		for _, m := range testDeclared.FindAllSubmatch(text, -1) {
-			declared[string(m[1])] = true
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
-	page, err := os.ReadFile("docs/nets.md")
-	if err != nil {
-		t.Fatal(err)
+	for _, doc := range []string{"ARCHITECTURE.md", "docs/nets.md"} {
+		for _, name := range testName.FindAllString(readFile(t, doc), -1) {
+			if !declared[name] {
+				t.Errorf("%s: test %s does not exist", doc, name)
+			}
+		}
 	}
-	for _, name := range testNamed.FindAllString(string(page), -1) {
-		if !declared[name] {
-			t.Errorf("docs/nets.md names %s, which is not there", name)
+}
+
+func TestADRNumbersAreUnique(t *testing.T) {
+	docs, err := fs.Glob(repo, "docs/adr/[0-9]*.md")
+	if err != nil || len(docs) == 0 {
+		t.Fatalf("listing ADRs: found %d files, error %v", len(docs), err)
+	}
+	byNumber := make(map[string]string)
+	for _, doc := range docs {
+		number, _, _ := strings.Cut(path.Base(doc), "-")
+		if other, ok := byNumber[number]; ok {
+			t.Errorf("%s and %s have the same number", doc, other)
+		}
+		byNumber[number] = doc
+		if want := "# " + strings.TrimLeft(number, "0") + ". "; !strings.HasPrefix(readFile(t, doc), want) {
+			t.Errorf("%s: title must start with %q", doc, want)
 		}
 	}
 }

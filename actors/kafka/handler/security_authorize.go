@@ -18,7 +18,7 @@ import (
 )
 
 // This file is the only way from a request to a topic or a group: what a client may not do is
-// refused on it, with the error that Kafka has for it. tidy_test.go sees that there is no other.
+// refused on it, with the error that Kafka has for it. e2e/archtest sees that there is no other.
 
 // What clients are told who may not do what they ask for.
 var (

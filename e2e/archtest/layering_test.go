@@ -1,0 +1,68 @@
+package archtest
+
+import (
+	"strings"
+	"testing"
+)
+
+// layers maps each top-level directory to the other top-level directories that it may import.
+var layers = map[string][]string{
+	"e2e":      {"cmd", "actors", "raft", "storage", "protocol"},
+	"cmd":      {"actors", "raft", "storage", "protocol"},
+	"actors":   {"raft", "storage", "protocol"},
+	"raft":     {"storage", "protocol"},
+	"storage":  nil,
+	"protocol": nil,
+}
+
+// sharedTestHelper may be imported by tests in any layer.
+const sharedTestHelper = "storage/storagetest/cputime"
+
+func TestLayeringOfTopLevelDirectories(t *testing.T) {
+	for _, f := range allFiles(t) {
+		layer, _, _ := strings.Cut(f.dir, "/")
+		allowed, ok := layers[layer]
+		if !ok {
+			t.Errorf("%s: Go files must be in one of the existing top-level source directories", f.path)
+			continue
+		}
+		for _, dir := range f.moduleImports() {
+			if within(dir, layer) || within(dir, allowed...) || f.isTest && dir == sharedTestHelper {
+				continue
+			}
+			t.Errorf("%s imports %s, but %s may only import %v", f.path, dir, layer, allowed)
+		}
+	}
+}
+
+func TestLayeringWithinActors(t *testing.T) {
+	for _, rule := range []struct {
+		from, to string
+		reason   string
+	}{
+		{"actors", "actors/broker", "the broker assembles the other packages, and the simulator runs without it"},
+		{"actors/node/internal", "actors/kafka/handler", "put shared types in actors/kafka/clusterinfo"},
+		{"actors/kafka", "actors/node", "handlers access the node through handler.Cluster"},
+		{"actors/kafka/clusterinfo", "actors", "clusterinfo is a leaf package"},
+	} {
+		requireExist(t, rule.to)
+		for _, f := range productionFiles(t, rule.from) {
+			for _, dir := range f.moduleImports() {
+				if within(dir, rule.to) && !within(f.dir, "actors/broker") {
+					t.Errorf("%s must not import %s: %s", f.path, dir, rule.reason)
+				}
+			}
+		}
+	}
+}
+
+func TestBrokerBinaryExcludesTestPackages(t *testing.T) {
+	isProduction := func(f sourceFile) bool { return !within(f.dir, "e2e") }
+	for _, f := range transitiveFiles(t, isProduction, "cmd/troupe") {
+		for _, dir := range f.moduleImports() {
+			if within(dir, "e2e", "storage/storagetest") {
+				t.Errorf("%s imports %s, which links test code into cmd/troupe", f.path, dir)
+			}
+		}
+	}
+}
