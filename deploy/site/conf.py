@@ -13,7 +13,8 @@ in_backquotes = re.compile('(actors|raft|storage|protocol|cmd|e2e|docs|deploy)/'
 project = html_title = 'Troupe'
 extensions = ['myst_parser']
 root_doc = 'README'
-include_patterns = ['README.md', 'ARCHITECTURE.md', 'docs/**']
+include_patterns = [
+    'README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'docs/**']
 exclude_patterns = [d.name for d in top.iterdir() if d.is_dir() and d.name != 'docs']
 highlight_language = 'none'  # where a document names none
 smartquotes = False
@@ -36,6 +37,7 @@ menus = {
         'Background': [
             'docs/compatibility', 'docs/bench/README', 'ARCHITECTURE', 'docs/adr/README',
             'docs/*'],
+        'Project': ['CONTRIBUTING', 'SECURITY', 'CHANGELOG'],
     },
     'docs/adr/README': {'': ['docs/adr/*']},
 }
