@@ -1,0 +1,46 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  suite:
+    name: ${{ matrix.task }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    # Setup installs Debian packages. Fault injection needs root, loop devices and network namespaces.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+      volumes: ["/dev:/dev"]
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {task: sim, args: -- --hours 20}
+          - {task: chaos, args: -- --for 1h, setup: true}
+          - {task: fuzz}
+          - {task: "e2e:clients", setup: true}
+          - {task: bench}
+          - {task: release}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # Upgrade tests build earlier commits.
+          persist-credentials: false
+      - name: Make root the owner of the checkout, as Git requires
+        run: chown -R root:root .
+      - if: matrix.setup
+        run: ./task setup
+      - run: ./task ${{ matrix.task }} ${{ matrix.args }}
+      - name: Upload failing fuzz inputs
+        if: failure() && matrix.task == 'fuzz'
+        uses: actions/upload-artifact@v7
+        with:
+          name: fuzz-inputs
+          path: "**/testdata/fuzz/"
