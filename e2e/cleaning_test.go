@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // often makes a cluster look for what is to be deleted and to be cleaned many times a second.
@@ -80,6 +81,7 @@ func waitEarliest(t *testing.T, c *cluster.Cluster, topic, what string, ok func(
 // What retention.bytes and retention.ms delete is gone on every replica, reads of it are out of
 // range, and what they promise to keep is there.
 func TestRetention(t *testing.T) {
+	longtest.Require(t)
 	c := cluster.Start(t, 3, often()...)
 	onlyTroupe(t, c) // Kafka deletes whole segments only
 	const size, keep = 16 << 10, 1 << 20
@@ -196,6 +198,7 @@ func (k *keyed) check(got []*kgo.Record) error {
 // value of every key, at its offset, in order; what it does not see is old; tombstones go when
 // their time has come; all replicas hold the same bytes.
 func TestCompaction(t *testing.T) {
+	longtest.Require(t)
 	c := cluster.Start(t, 3, often()...)
 	onlyTroupe(t, c) // Kafka's cleaner needs longer
 	createWith(t, c, "table", map[string]string{
@@ -280,6 +283,7 @@ func TestCompaction(t *testing.T) {
 // The offsets that a group committed are right after __consumer_offsets was compacted and another
 // node coordinates.
 func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
+	longtest.Require(t)
 	c := cluster.Start(t, 3, often(cluster.Set("log.segment.bytes", "2000"), cluster.Set("log.cleaner.min.cleanable.ratio", "0.01"), cluster.Set("offsets.topic.num.partitions", "1"))...)
 	onlyTroupe(t, c)
 	c.CreateTopic("t", 10, 3)

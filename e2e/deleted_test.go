@@ -11,10 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // What a deleted topic took of the disk is given back, and the other topic has all that it had.
 func TestADeletedTopicReturnsItsDisk(t *testing.T) {
+	longtest.Require(t)
 	c := cluster.Start(t, 1)
 	onlyTroupe(t, c) // Kafka waits for file.delete.delay.ms
 	c.CreateTopic("stays", 1, 1)

@@ -36,10 +36,15 @@
 //	                what tests are made of
 //	bench, soak     programs that measure
 //
+// Tests without a build tag need only Go and run as an ordinary user. Tests that assert latency run
+// sequentially. These tags enable more tests:
+//
+//	long            slow or resource-intensive tests (see e2e/internal/longtest)
+//	root            tests that create network namespaces or mount file systems (Linux)
+//	clients, kafka  tests that need other languages or Apache Kafka
+//
 // Environment:
 //
-//	E2E_UNPRIVILEGED=1  leave out what needs root: hosts with networks and disks of their own
-//	                    (e2e/internal/hosts, e2e/chaos)
 //	E2E_SEED=n          repeat the schedule of a run of faults
 //	E2E_LONG=1          the full lengths and sizes of tests (minutes) instead of the short ones
 //	E2E_RACE=1          build the server with the race detector

@@ -17,6 +17,7 @@ import (
 
 // Any order, with delays, a restart in between.
 func TestNodesFormOneClusterInAnyOrder(t *testing.T) {
+	t.Parallel()
 	for _, order := range [][3]int32{{3, 1, 2}, {2, 3, 1}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
 			c := cluster.New(t, 3)

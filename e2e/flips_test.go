@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // longFlips is how many bits TestBitFlipsHeal flips with E2E_LONG=1.
@@ -20,6 +21,7 @@ const longFlips = 100
 // heals without a human. The first ones are in files without which nothing can be said of a store,
 // then some at once. E2E_LONG=1 flips a hundred, the others anywhere and one by one.
 func TestBitFlipsHeal(t *testing.T) {
+	longtest.Require(t)
 	rounds := [][]string{{"*.sst", "MANIFEST"}, {"*.vlog", "KEYREGISTRY", "*"}}
 	flips := 5
 	if os.Getenv("E2E_LONG") != "" {

@@ -1,3 +1,5 @@
+//go:build linux && root
+
 package e2e
 
 import (
@@ -27,7 +29,6 @@ import (
 const (
 	lowMiB     = 112
 	ballastMiB = 16
-	mib        = 1 << 20
 )
 
 // small puts a node's data on a file system of its own, with so much space for the node, and so
@@ -38,11 +39,12 @@ func small(t *testing.T, n *cluster.Node, ownMiB, takenMiB int) {
 	if err := os.MkdirAll(n.Data(), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := mountSmall(n.Data(), ownMiB+takenMiB); err != nil {
+	options := fmt.Sprintf("size=%dm,mode=755", ownMiB+takenMiB)
+	if err := syscall.Mount("tmpfs", n.Data(), "tmpfs", 0, options); err != nil {
 		t.Fatalf("mount a file system of %d MiB: %v", ownMiB+takenMiB, err)
 	}
 	n.AfterEnd(func() {
-		if err := unmount(n.Data()); err != nil {
+		if err := syscall.Unmount(n.Data(), syscall.MNT_DETACH); err != nil {
 			t.Errorf("unmount the small file system: %v", err)
 		}
 	})

@@ -197,6 +197,7 @@ func measure(cl *kgo.Client, topic string, partition int32, d time.Duration) (la
 
 // One address is enough, whichever it is.
 func TestOneAddressIsEnough(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3)
 	c.CreateTopic("all", 3, 3)
 	for _, n := range c.Nodes {

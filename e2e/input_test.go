@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -30,6 +31,7 @@ import (
 // every request the nodes know, while a producer works: connections end or errors are answered, and
 // nothing else happens.
 func TestBadInputHarmsNobody(t *testing.T) {
+	longtest.Require(t)
 	random := seeded(t)
 	c := cluster.Start(t, 3)
 	onlyTroupe(t, c)

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // killEvery is the time from one kill to the next; killsLast is how long it goes on, in the full
@@ -24,6 +25,7 @@ const (
 // producers and a consumer group: nothing acknowledged is lost, reordered or (idempotent) twice in
 // the log. E2E_LONG=1 gives the full three minutes, E2E_SEED a certain run.
 func TestKillsUnderLoad(t *testing.T) {
+	longtest.Require(t)
 	random := seeded(t)
 	c := cluster.Start(t, 3)
 	rec := history.NewRecorder()

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -63,6 +64,7 @@ func (w *atWork) finish(t *testing.T) {
 // homes from what they have, the cluster forgets it, and when it comes back after all it is not let
 // in under its old identity.
 func TestADeadNodeIsDecommissioned(t *testing.T) {
+	longtest.Require(t)
 	c := cluster.Start(t, 4)
 	onlyTroupe(t, c)
 	w := startWork(t, c, "buried")
@@ -96,6 +98,7 @@ func TestADeadNodeIsDecommissioned(t *testing.T) {
 // A decommission is cancelled when half of the partitions have left: the node gets its share again,
 // and leads again.
 func TestADecommissionIsCancelled(t *testing.T) {
+	longtest.Require(t)
 	c := cluster.Start(t, 4)
 	onlyTroupe(t, c)
 	w := startWork(t, c, "kept")

@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // What people do first, with the binary as they would call it.
@@ -57,7 +58,8 @@ func start(t *testing.T, dir string, args ...string) *run {
 	}
 	r := &run{t: t, cmd: exec.Command(bin, args...), done: make(chan error, 1)}
 	r.cmd.Dir, r.cmd.Stdout, r.cmd.Stderr = dir, r, r
-	r.cmd.Env = append(os.Environ(), "TROUPE_DISK_FREE_MIN_PERCENT=0") // it is not the test's disk
+	// The result must not depend on the free space of this machine's disk.
+	r.cmd.Env = append(os.Environ(), "TROUPE_DISK_FREE_MIN_PERCENT=0", "TROUPE_DISK_FREE_MIN_BYTES=0")
 	if err := r.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -167,6 +169,7 @@ func values(t *testing.T, port int, topic string, n int) (got []string) {
 // keeps its data, and stops when told to. For others it does not open its door unasked, until it
 // has data: then an upgrade must not lock out who came in before.
 func TestServerAlone(t *testing.T) {
+	longtest.Require(t)
 	if err := busy(9092, 9093, 9094, 9095); err != nil {
 		t.Skip(err)
 	}
@@ -287,6 +290,7 @@ func busy(ports ...int) error {
 // at Ctrl-C and stops at once at a second, finds its data again, forgets it when told to, and can
 // be larger.
 func TestLocalCluster(t *testing.T) {
+	longtest.Require(t)
 	base := cluster.FreeRange(t, 50)
 	dir := t.TempDir()
 	local := func(args ...string) *run {

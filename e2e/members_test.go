@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -118,6 +119,7 @@ func watchLeaving(t *testing.T, asked *cluster.Node, id int32) (left []int) {
 // A node whose disk is lost comes back with an empty one once the operator has said so, and holds
 // all again. What cannot be is refused with a message that says what to do, and changes nothing.
 func TestALostDiskIsReplaced(t *testing.T) {
+	longtest.Require(t)
 	c := cluster.Start(t, 3)
 	onlyTroupe(t, c)
 	c.CreateTopic("kept", 3, 3)

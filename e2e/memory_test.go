@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // memory is what each node may use in these tests, and tolerance how much more: Go holds its limit
@@ -197,6 +198,7 @@ func (f *torrent) poured() {
 // there. Those who write to partitions that it only follows go on meanwhile. Those who write to
 // its own go on before and after: a client was seen to wait half a minute for a paused leader.
 func TestMemoryUnderFlood(t *testing.T) {
+	longtest.Require(t)
 	c := frugal(t)
 	c.CreateTopicAt("t", slices.Repeat([][]int32{{1, 2, 3}, {2, 1, 3}}, 6)...)
 	c.CreateTopicAt("own", slices.Repeat([][]int32{{3, 1, 2}}, 4)...)
@@ -258,6 +260,7 @@ func connect(t *testing.T, n *cluster.Node, many int) []net.Conn {
 // 5,000 clients of one node, silent at first, then each with a request: the node stays within its
 // memory, all are answered, and others go on.
 func TestMemoryWithManyConnections(t *testing.T) {
+	longtest.Require(t)
 	c := frugal(t)
 	c.CreateTopic("t", 16, 3)
 	all := connect(t, c.Node(1), 5000)
@@ -295,6 +298,7 @@ func wholeTopic(topic string, partitions int32) kmsg.Request {
 // Consumers that ask for all there is, many times over, and never read an answer: the nodes stay
 // within their memory, and a consumer that reads gets everything.
 func TestMemoryWithDeafConsumers(t *testing.T) {
+	longtest.Require(t)
 	c := frugal(t)
 	c.CreateTopic("t", 16, 3)
 	f := pour(t, c, "t", 2)

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -130,6 +131,7 @@ func handsOver(t *testing.T, n *cluster.Node) {
 // An operator looks at the cluster, takes a node out of the lead for as long as it needs, and is
 // told what is wrong when something is.
 func TestOperator(t *testing.T) {
+	longtest.Require(t)
 	c := cluster.Start(t, 3)
 	onlyTroupe(t, c)
 	c.CreateTopic("nine", 9, 3)

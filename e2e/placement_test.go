@@ -60,6 +60,7 @@ func createAt(t *testing.T, n *cluster.Node, topic string, replicas int16) {
 // Nine partitions are spread evenly, and again after a node was away, without an
 // operator.
 func TestNinePartitionsAreEven(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3)
 	c.CreateTopic("nine", 9, 3)
 	waitEven(t, c)
@@ -100,6 +101,7 @@ func waitEven(t *testing.T, c *cluster.Cluster) {
 
 // One of three killed, the leader of __meta killed: everything goes on.
 func TestOneNodeKilled(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3)
 	c.CreateTopic("life", 3, 3)
 	for _, victim := range []struct {

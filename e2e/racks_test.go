@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // fetchedFrom counts by node what a client is sent in answers to fetches.
@@ -56,6 +57,7 @@ func inRacks(t *testing.T, more int) *cluster.Cluster {
 // KIP-392: a consumer reads from the replica in its rack, and sees there what it would see at the
 // leader.
 func TestConsumersReadInTheirRack(t *testing.T) {
+	longtest.Require(t)
 	c := inRacks(t, 0)
 	c.CreateTopicAt("near", []int32{1, 2, 3})
 	waitPreferred(t, c, "near", 1)
@@ -105,6 +107,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 // A consumer whose replica is gone asks the leader again, in its own time, and is not sent back to
 // where nobody is.
 func TestConsumersOutliveTheirReplica(t *testing.T) {
+	longtest.Require(t)
 	c := inRacks(t, 0)
 	c.CreateTopicAt("outlived", []int32{1, 2, 3})
 	waitPreferred(t, c, "outlived", 1)
@@ -141,6 +144,7 @@ func TestConsumersOutliveTheirReplica(t *testing.T) {
 
 // A follower serves what is committed, says so of what is not there, and sends nobody anywhere.
 func TestFollowersServeWhatIsCommitted(t *testing.T) {
+	longtest.Require(t)
 	c := inRacks(t, 0)
 	c.CreateTopicAt("followed", []int32{1, 2, 3})
 	waitPreferred(t, c, "followed", 1)

@@ -16,12 +16,14 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // A read-only replica serves consumers in its rack, is a replica in sync to Kafka's clients, delays
 // nothing, votes for nothing, and votes once it is promoted.
 func TestReadReplicas(t *testing.T) {
+	longtest.Require(t)
 	c := inRacks(t, 1)
 	c.CreateTopicAt("read", []int32{1, 2, 3})
 	waitPreferred(t, c, "read", 1)

@@ -22,6 +22,7 @@ import (
 // operator is told what is left and what may be lost, and brings it back, and the record of it
 // stays. The lost nodes come back with empty disks, and the cluster is whole again.
 func TestTwoNodesLostForGood(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, 3, cluster.NoVerify())
 	onlyTroupe(t, c)
 	c.CreateTopic("kept", 3, 3)

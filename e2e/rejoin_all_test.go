@@ -3,11 +3,14 @@ package e2e
 import (
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // All nodes die at once and one of them returns with a copy of its disk that was made while it ran.
 // What the others remember of it outlived their end.
 func TestAnOlderDiskIsRecognisedThoughAllNodesDied(t *testing.T) {
+	longtest.Require(t)
 	r := startRejoin(t)
 	r.begin()
 	r.follow()

@@ -93,6 +93,7 @@ func (r *rejoin) end() {
 
 // A node is away for a moment.
 func TestRejoinAfterAMoment(t *testing.T) {
+	t.Parallel()
 	r := startRejoin(t)
 	r.begin()
 	r.follow()
@@ -105,6 +106,7 @@ func TestRejoinAfterAMoment(t *testing.T) {
 // A node returns after the log was trimmed past where it stood. It is sent a
 // snapshot and pulls the log that goes with it.
 func TestRejoinBehindATrimmedLog(t *testing.T) {
+	t.Parallel()
 	r := startRejoin(t)
 	r.fill(1000)
 	r.victim.Kill()
@@ -187,6 +189,7 @@ func (r *rejoin) whole() {
 // A node returns with an empty disk, after the old one was declared lost. It is
 // given other replicas, which pull their logs.
 func TestRejoinWithAnEmptyDisk(t *testing.T) {
+	t.Parallel()
 	r := startRejoin(t)
 	r.begin()
 	r.follow()
@@ -209,6 +212,7 @@ func (r *rejoin) settle() {
 // A node returns with a byte of its newest log flipped. What cannot be proved is
 // replaced.
 func TestRejoinWithAFlippedByte(t *testing.T) {
+	t.Parallel()
 	r := startRejoin(t)
 	r.begin()
 	r.follow()
@@ -231,6 +235,7 @@ func TestRejoinWithAFlippedByte(t *testing.T) {
 // A node returns with an older copy of its disk. The others know better, and it is
 // given other replicas.
 func TestRejoinWithAnOlderDisk(t *testing.T) {
+	t.Parallel()
 	r := startRejoin(t)
 	r.begin()
 	r.follow()

@@ -9,12 +9,14 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // Two of three stores are damaged at once. Neither node gives up what it held, for what both
 // acknowledged may be nowhere else: they wait, and say so. With the stores repaired, which are
 // still there, everything goes on.
 func TestTwoDamagedStoresWait(t *testing.T) {
+	longtest.Require(t)
 	random := rand.New(rand.NewPCG(1, 1))
 	r := startRejoin(t)
 	r.begin()
@@ -49,6 +51,7 @@ func TestTwoDamagedStoresWait(t *testing.T) {
 // What nobody reads rots on one node. The pass through all that is stored finds it; what it was of
 // is replaced. Then a table rots, and the node ends, and mends itself when it is started again.
 func TestColdRotIsFound(t *testing.T) {
+	longtest.Require(t)
 	c := cluster.New(t, 3)
 	onlyTroupe(t, c)
 	for _, n := range c.Nodes {

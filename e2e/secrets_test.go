@@ -30,6 +30,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -284,6 +285,7 @@ var pages = []string{
 // Passwords, keys and tokens are nowhere to be read, whatever happens with them: not in the log, in
 // metrics, in traces, on any page, in the configuration as it is shown, nor in the data directory.
 func TestSecretsAreShownNowhere(t *testing.T) {
+	longtest.Require(t)
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "authorization="+planted)
 	said := &shown{all: make(map[string]string)}
 	collector := httptest.NewServer(said)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
 )
 
@@ -147,6 +148,7 @@ func checkParents(t *testing.T, got otlp.Trace) {
 
 // One trace leads to every member of a share group that had a record, and to what became of it.
 func TestOneTraceThroughAShareGroup(t *testing.T) {
+	longtest.Require(t)
 	receiver := otlp.Listen(t)
 	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"), cluster.Set("errors.deadletterqueue.auto.create.topics.enable", "true"))
 	onlyTroupe(t, c)

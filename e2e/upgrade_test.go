@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -16,12 +15,14 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // A rolling upgrade to a build that has more to say of a node than the present one, and back: every
 // node is let in at once, whichever build leads the metadata; no node writes to it again and again;
 // nothing is lost.
 func TestARollingUpgradeToABuildThatSaysMoreOfANode(t *testing.T) {
+	longtest.Require(t)
 	tomorrow, err := cluster.Tomorrow()
 	if err != nil {
 		t.Fatal(err)
@@ -58,10 +59,8 @@ func TestARollingUpgradeToABuildThatSaysMoreOfANode(t *testing.T) {
 // A cluster of the build that landed last is upgraded node by node under load, and back: the data
 // directories of each are read by the other, they work together at every step, nothing is lost.
 func TestABuildBeforeRollsForwardAndBack(t *testing.T) {
+	longtest.Require(t)
 	before, err := cluster.Before()
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err, "; E2E_BEFORE=path names the binary of an earlier build")
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,14 +92,10 @@ const (
 	beforeCommitLog = "e972b389eadf1a584856f2b793bcb999fcae1a61"
 )
 
-// buildAt is the binary of a commit; the test is left out where there is no history to build it
-// from.
+// buildAt builds the binary of a commit from the Git history.
 func buildAt(t *testing.T, commit string) string {
 	t.Helper()
 	binary, err := cluster.At(commit)
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,6 +122,7 @@ func refuses(t *testing.T, n *cluster.Node, before string) {
 // A node that was killed has its newest records in a log that builds before it do not know. They do
 // not take the store for one that lost them: they say who can read it, and change nothing.
 func TestABuildBeforeLeavesAKilledNodeAlone(t *testing.T) {
+	longtest.Require(t)
 	before := buildAt(t, beforeCommitLog)
 	c := cluster.Start(t, 1)
 	onlyTroupe(t, c)
@@ -144,6 +140,7 @@ func TestABuildBeforeLeavesAKilledNodeAlone(t *testing.T) {
 // cluster does not go back to a level that would let that build in, and one that is started all the
 // same says so, breaks nothing, and makes room for the right one.
 func TestABuildBeforeDoesNotReadWhatItCannot(t *testing.T) {
+	longtest.Require(t)
 	before := buildAt(t, beforeLevel3)
 	c := cluster.Start(t, 1)
 	onlyTroupe(t, c)

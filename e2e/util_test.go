@@ -3,8 +3,10 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +16,11 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
+
+const mib = 1 << 20
+
+// blocks returns the disk space allocated to a file, in bytes.
+func blocks(info fs.FileInfo) int64 { return info.Sys().(*syscall.Stat_t).Blocks * 512 }
 
 // onlyTroupe skips a test that asks for more than Kafka has.
 func onlyTroupe(t *testing.T, c *cluster.Cluster) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -80,6 +81,7 @@ func TestWhatIsSpreadIsWritten(t *testing.T) {
 // What one tenant sends beyond its quota it waits for itself, for seconds at a time. The requests
 // of another take what they always take.
 func TestAFloodHoldsNobodyElseUp(t *testing.T) {
+	longtest.Require(t)
 	c := troupetest.Start(t, troupetest.Topic("orders", 1))
 	id := greedy(t, c)
 	ctx, end := context.WithCancel(t.Context())

@@ -13,11 +13,13 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/apifuzz/validreq"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 // TestHostile sends a part of all hostile requests, each time another one: E2E_SEED sends the same
 // again. The whole of it is `task hostile`.
 func TestHostile(t *testing.T) {
+	longtest.Require(t)
 	if _, err := cluster.Anonymous(os.Getpid()); err != nil {
 		t.Skipf("this system does not tell what a process uses: %v", err)
 	}
@@ -38,6 +40,7 @@ func TestHostile(t *testing.T) {
 // A request without extremes is carried out, of every API in every version and in every way that it
 // is asked: or a hostile one would be refused at the door, whatever its extreme.
 func TestHonestRequestsAreCarriedOut(t *testing.T) {
+	longtest.Require(t)
 	h := validreq.New(t.Context(), Node(t).Address, "0")
 	defer h.Close()
 	for _, s := range shapes() {

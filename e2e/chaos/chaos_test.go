@@ -1,29 +1,15 @@
-//go:build linux
+//go:build linux && root
 
 package chaos
 
 import (
-	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 )
-
-// seed is E2E_SEED, or one that is new every time.
-func seed(t *testing.T) uint64 {
-	t.Helper()
-	s, err := strconv.ParseUint(os.Getenv("E2E_SEED"), 10, 64)
-	if err != nil {
-		s = uint64(time.Now().UnixNano())
-	}
-	t.Logf("E2E_SEED=%d", s)
-	return s
-}
 
 // In short: every fault once, then mixes of them.
 func TestFaults(t *testing.T) {

@@ -13,6 +13,9 @@ type Config struct {
 	Dir      string
 	lie      bool              // syncs of the nodes do nothing: for tests of the tests
 	Settings map[string]string // Kafka's broker settings of all nodes
+	// local runs the nodes as ordinary processes, which does not require root. It supports only the
+	// kill and pause faults.
+	local bool
 }
 
 // replicas is how many each partition has.

@@ -105,6 +105,9 @@ func (r *Run) fill(f *Fault, w what) {
 
 func (r *Run) thaw(n int) {
 	r.t.Helper()
+	if r.lab == nil {
+		return
+	}
 	r.must(fmt.Sprintf("thaw the disk of node %d", n), r.lab.Host(n).Disk.Thaw())
 }
 

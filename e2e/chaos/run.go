@@ -20,7 +20,7 @@ type Run struct {
 	Transactions load.Tally
 
 	t        testing.TB
-	lab      *hosts.Lab
+	lab      *hosts.Lab        // nil in a local run
 	rec      *history.Recorder // of the episode
 	episodes int
 
@@ -44,16 +44,21 @@ func Start(t testing.TB, cfg Config) *Run {
 		cfg.Disk = DefaultDisk
 	}
 	r := &Run{t: t, links: map[*Fault]map[hosts.Path]hosts.Link{}, held: map[int]int{}, dark: map[int]int{}, full: map[int]int{}}
+	var options []cluster.Option
+	for name, value := range cfg.Settings {
+		options = append(options, cluster.Set(name, value))
+	}
+	if cfg.local {
+		r.Cluster = cluster.Start(t, cfg.Nodes, options...)
+		return r
+	}
 	r.lab = hosts.New(t, hosts.Options{Hosts: cfg.Nodes, Disk: cfg.Disk, FS: cfg.FS, Dir: cfg.Dir})
 	for _, h := range r.lab.Hosts {
 		if cfg.lie {
 			r.must("make the disk lie", h.Lie())
 		}
 	}
-	options := []cluster.Option{cluster.On(func(id int32) cluster.Machine { return r.lab.Host(int(id)) })}
-	for name, value := range cfg.Settings {
-		options = append(options, cluster.Set(name, value))
-	}
+	options = append(options, cluster.On(func(id int32) cluster.Machine { return r.lab.Host(int(id)) }))
 	if cfg.lie {
 		options = append(options, cluster.NoVerify())
 	}
@@ -83,7 +88,12 @@ func (r *Run) release() {
 	r.power.check(r.t)
 }
 
-func (r *Run) nodes() int { return len(r.lab.Hosts) }
+func (r *Run) nodes() int {
+	if r.lab == nil {
+		return len(r.Cluster.Nodes)
+	}
+	return len(r.lab.Hosts)
+}
 
 func (r *Run) node(n int) *cluster.Node { return r.Cluster.Node(int32(n)) }
 

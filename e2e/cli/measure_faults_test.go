@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -48,6 +49,7 @@ func (s shell) deafens(passing int) <-chan int {
 
 // The client itself would try again for ever.
 func TestProducersEndWithTheCluster(t *testing.T) {
+	longtest.Require(t)
 	const perf = "kafka-producer-perf-test --num-records 100000 --record-size 1 --throughput 100"
 	for name, line := range map[string]string{
 		"plain": perf, "transactions": perf + " --transaction-duration-ms 100", "verifiable": "kafka-verifiable-producer --max-messages 30 --throughput 100",

@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
 // TestMuchIsProducedAtOnce: records come faster than they are written, and are put together to
 // batches of no more than the topic takes; a single one may be as large as that.
 func TestMuchIsProducedAtOnce(t *testing.T) {
+	longtest.Require(t)
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Topic("usual", 1))}
 	s.expects(
 		expect{line: "produce usual --compression none", in: strings.Repeat(strings.Repeat("x", 8000)+"\n", 3000), err: "3000 records written to usual"},

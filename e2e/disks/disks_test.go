@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && root
 
 package disks
 
@@ -251,7 +251,7 @@ func TestAPowerLoss(t *testing.T) {
 		for _, size := range []int{300, 5000, mixed} {
 			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) {
 				if _, err := exec.LookPath("mkfs." + fs); err != nil {
-					t.Skipf("mkfs.%s is not installed", fs)
+					t.Fatalf("mkfs.%s is not installed: run ./task setup", fs)
 				}
 				d := hosts.Alone(t, fs, 1<<30)
 				dir := filepath.Join(d.Dir, "store")

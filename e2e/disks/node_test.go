@@ -23,6 +23,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
 
@@ -148,6 +149,7 @@ func produced(t *testing.T, c *cluster.Cluster, n *cluster.Node, from int) (acke
 // goes on, and what it acknowledged is there when it is started again. With TROUPE_FAILING=all it
 // tries a few of every kind.
 func TestANodeWhoseCallFails(t *testing.T) {
+	longtest.Require(t)
 	all := []refusal{
 		{"open /store/N.vlog", 3, unix.EMFILE},
 		{"fsync /store/MANIFEST", 1, unix.EIO},

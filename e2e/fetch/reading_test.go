@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -157,6 +158,7 @@ func (s *stage) restart() { s.cluster.Restart(1 + s.random.IntN(3)) }
 // TestConsumersGetWhatWasWritten: whatever consumers do, and whatever happens to the logs that they
 // read meanwhile, each byte that they get is the one that was written there.
 func TestConsumersGetWhatWasWritten(t *testing.T) {
+	longtest.Require(t)
 	s := open(t)
 	rounds, answers := 1, 100
 	if os.Getenv("E2E_LONG") != "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/rebalance"
 )
 
@@ -28,6 +29,7 @@ type crowd struct {
 // half of each group leaves at once while another coordinator takes over. Once calm everybody has
 // something to read, and no partition ever has two owners.
 func TestARebalanceStormSettles(t *testing.T) {
+	longtest.Require(t)
 	c := &crowd{world: newWorld(rebalance.Topic{Name: "t", ID: [16]byte{1}, Partitions: members}), t: t}
 	for i := range groups {
 		name := rebalance.Kinds()[i%len(rebalance.Kinds())]

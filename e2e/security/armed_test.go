@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -173,6 +174,7 @@ func (a armed) stolen() {
 
 // None of these gets in where everything is on, and alice works after each.
 func TestAttacksOnABrokerWithEverythingOn(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel() // it waits for files to be looked at
 	a := startArmed(t)
 	for name, attack := range map[string]func(armed){"guesses": armed.guesses, "forgeries": armed.forgeries, "a token too large": armed.tooLarge, "a stolen certificate": armed.stolen} {

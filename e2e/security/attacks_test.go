@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -176,6 +177,7 @@ func TestDowngrade(t *testing.T) {
 // Hundreds who never log in, and send more than there is memory for all such, do not keep out those
 // who do, nor disturb clients at another listener.
 func TestFloodBeforeLogin(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel() // it waits for the broker to find requests too slow
 	c, _ := open(t)
 	at := c.AddressesAt("SASL_PLAINTEXT")[0]

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
@@ -24,6 +25,7 @@ func (w *writers) goOn() {
 // A user of SCRAM gets another password, and the issuer of tokens another key, while clients write:
 // no client sees an error that its own retries do not absorb.
 func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
+	longtest.Require(t)
 	tokens := oauthserver.Start(t)
 	options := []troupetest.Option{troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
 		troupetest.Setting("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"), troupetest.Setting("connections.max.reauth.ms", "1000")}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -45,9 +46,10 @@ func TestCertificatesChangeUnderLoad(t *testing.T) {
 // A handshake is made once for a connection: clients that ask for another could have the node do
 // nothing else.
 func TestNothingIsRenegotiated(t *testing.T) {
+	longtest.Require(t)
 	openssl, err := exec.LookPath("openssl")
 	if err != nil {
-		t.Skip("openssl is not there, and Go's own client never asks")
+		t.Fatal("openssl is required because crypto/tls cannot initiate renegotiation: run ./task setup")
 	}
 	c, ca := open(t)
 	client := exec.CommandContext(within(t, patience), openssl, "s_client", "-connect", c.AddressesAt("SSL")[0], "-tls1_2", "-CAfile", ca.file)

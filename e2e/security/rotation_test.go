@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -91,6 +92,7 @@ func rights(t *testing.T, c *troupetest.Cluster, name string, kind kmsg.ACLResou
 // Certificate, password and ACLs are replaced while clients write, and no client sees an error that
 // its own retries do not absorb.
 func TestRotationUnderLoad(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel() // it waits for files to be looked at
 	ca := newAuthority(t)
 	issue := func() *tls.Certificate {

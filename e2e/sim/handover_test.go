@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
@@ -45,6 +46,7 @@ const unwritable = 100 * time.Millisecond
 // them out of the lead and reassigns partitions. Nothing fails meanwhile, so no partition is
 // without a leader that takes records for longer than a hand-over takes.
 func TestPlannedHandOversAreShort(t *testing.T) {
+	longtest.Require(t)
 	planned := []string{"join", "decommission", "maintenance", "reassign", "readers", "restart"}
 	for seed := range seeds(4) {
 		r := run(world.Options{Seed: seed, World: "plain", Operations: 12}, func(w *scene) []Fault {
@@ -85,6 +87,7 @@ func (w *scene) pulses(t *testing.T, over *bool) {
 // TestMovesAreShort: five nodes, between which partitions are moved all the time, while topics are
 // made and deleted and the balancer hands leaderships back. Each partition goes on taking records.
 func TestMovesAreShort(t *testing.T) {
+	longtest.Require(t)
 	for seed := range seeds(2) {
 		moves := 0
 		r := run(world.Options{Seed: seed, World: "plain", Nodes: 5}, func(w *scene) []Fault {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -117,6 +118,7 @@ func (p *patient) beat() bool {
 // that no coordinator lives long. Members get into their group all the same, one of them later than
 // the others, and stay in it.
 func TestAGroupGetsOnWhileNodesDie(t *testing.T) {
+	longtest.Require(t)
 	for seed := range uint64(3) {
 		r := run(world.Options{Seed: seed, World: "plain", Without: everybody()}, func(w *scene) []Fault {
 			w.Settings = map[string]string{"group.initial.rebalance.delay.ms": "3000"}

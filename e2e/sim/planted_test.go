@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/sim/mutants"
 )
 
@@ -23,6 +24,7 @@ type found struct {
 // number of seeds, and in the very same runs nothing is found without it. The seed that found a bug
 // last is tried first, so that as a rule one run is all that a bug takes.
 func TestPlantedBugsAreFound(t *testing.T) {
+	longtest.Require(t)
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 )
@@ -22,7 +23,11 @@ func seeds(few uint64) uint64 {
 // TestSeeds runs clusters through their trouble.
 func TestSeeds(t *testing.T) {
 	began, acked, commits, simulated := time.Now(), 0, 0, time.Duration(0)
-	for seed := range seeds(24) {
+	count := uint64(24)
+	if testing.Short() {
+		count = 6
+	}
+	for seed := range seeds(count) {
 		r := Run(world.Options{Seed: seed, For: 2 * time.Minute})
 		acked += r.Acked
 		commits += r.Commits
@@ -41,6 +46,7 @@ func TestSeeds(t *testing.T) {
 // operation asks for comes about, the cluster is calm again after each and even in the end, and no
 // invariant is violated. One of the seeds is another one in every run.
 func TestOperations(t *testing.T) {
+	longtest.Require(t)
 	anew := uint64(time.Now().UnixNano()) % 1e9
 	done := map[string]int{}
 	for _, seed := range append([]uint64{anew}, many(seeds(8))...) {

@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 )
 
 // Worlds of transactions have some of every sort, or their checks would prove nothing.
 func TestTransactions(t *testing.T) {
+	longtest.Require(t)
 	ends := map[history.Ended]int{}
 	for seed := range seeds(3) {
 		r := Run(world.Options{Seed: seed, World: "transactions", For: time.Minute})
@@ -30,6 +32,7 @@ func TestTransactions(t *testing.T) {
 
 // Transactions are whole where offsets expire, and where there is hardly room for them.
 func TestTransactionsWhereOffsetsExpire(t *testing.T) {
+	longtest.Require(t)
 	for _, kind := range []string{"many+transactions", "scant+transactions"} {
 		committed := 0
 		for seed := range seeds(1) {
@@ -49,6 +52,7 @@ func TestTransactionsWhereOffsetsExpire(t *testing.T) {
 // replica is gone for an hour. Their coordinator has not given up: once it is back every
 // transaction ends there, too, and committed readers go on.
 func TestAPartitionIsAwayForAnHour(t *testing.T) {
+	longtest.Require(t)
 	r := run(world.Options{Seed: 1, World: "transactions", Nodes: 3, For: 30 * time.Second}, func(w *scene) []Fault {
 		w.Pace, w.Replicas = 1, 1
 		w.begun()

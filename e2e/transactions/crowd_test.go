@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/protocol"
 )
 
@@ -31,6 +32,7 @@ const (
 // a million with E2E_LONG. Others list them, and an honest producer notices nothing of it, nor
 // after the node was killed.
 func TestAMillionTransactionalIDs(t *testing.T) {
+	longtest.Require(t)
 	ids := 50_000
 	if os.Getenv("E2E_LONG") != "" {
 		ids = 1_000_000
@@ -76,6 +78,7 @@ func TestAMillionTransactionalIDs(t *testing.T) {
 // TestMoreIDsThanFitAreTakenOver: the memory for ids is full on all nodes, and one of them dies.
 // The others have more than fit then, and producers go on.
 func TestMoreIDsThanFitAreTakenOver(t *testing.T) {
+	longtest.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c := cluster.New(t, 3)

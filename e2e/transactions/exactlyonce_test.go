@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -29,6 +30,7 @@ var versions = map[string][]kgo.Opt{
 // TestExactlyOnce copies a topic with two programs of one group, while each node of the cluster is
 // killed in turn.
 func TestExactlyOnce(t *testing.T) {
+	longtest.Require(t)
 	const records, partitions = 2000, 3
 	for name, opts := range versions {
 		t.Run(name, func(t *testing.T) {

@@ -7,11 +7,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
 // Where every majority is 80 ms away, there and back, transactions take longer, and end.
 func TestTransactionsOverLongLines(t *testing.T) {
+	longtest.Require(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	for _, pair := range [][2]int{{1, 2}, {1, 3}, {2, 3}} {
 		c.SlowLink(pair[0], pair[1], 40*time.Millisecond)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/txn"
 )
@@ -47,6 +48,7 @@ func TestAWideTransaction(t *testing.T) {
 // TestTheWidestTransaction has as many partitions as a transaction may, on a real node and by both
 // versions. With one more it is aborted, and nothing of it is seen.
 func TestTheWidestTransaction(t *testing.T) {
+	longtest.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	c := cluster.Start(t, 1)

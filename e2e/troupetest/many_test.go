@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/goleak"
 
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -29,8 +30,9 @@ var seldom = troupetest.Setting("log.cleaner.backoff.ms", "5000")
 
 // Twenty clusters of one process know nothing of each other, and nothing is left of them. None is
 // used before all have started, and none ends before all were used, whatever -parallel says. Task
-// unit runs this with the race detector.
+// test:race runs this with the race detector.
 func TestManyAtOnce(t *testing.T) {
+	longtest.Require(t)
 	running := goleak.IgnoreCurrent()
 	var started, used meeting
 	var tests []func()

@@ -31,6 +31,9 @@ import (
 // would panic over most of them in its tables, delete tables over some in its list of them, and
 // drop what lies behind some in its logs.
 func TestAnyFlippedBitIsFound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: reopens the store for each flipped bit")
+	}
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, c := range []struct {
 		name  string
@@ -269,6 +272,9 @@ func TestAListThatEndsEarly(t *testing.T) {
 // TestAYoungListWithAnyBitFlipped flips every bit of a list that is as short as can be: some
 // damaged lengths point behind its end, as of a record that a crash cut off.
 func TestAYoungListWithAnyBitFlipped(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: reopens the store for each flipped bit")
+	}
 	dir := t.TempDir()
 	s := opened(t, dir)
 	written(t, s, newRetained(1, 8, 100).next(1))

@@ -66,6 +66,9 @@ func fewFiles(t *testing.T, s *Store, want int) {
 // TestSpaceComesBackUnderLoad writes 16 files of the value log without a pause and keeps a quarter
 // of one.
 func TestSpaceComesBackUnderLoad(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: writes 16 value log files")
+	}
 	dir := t.TempDir()
 	s := opened(t, dir)
 	defer closed(t, s)

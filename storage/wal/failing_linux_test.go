@@ -289,6 +289,9 @@ func (f fault) meets(t *testing.T, begin string, done uint64) {
 // store is opened again. With TROUPE_FAILING=all it tries every kind of call, early, late and in
 // between, which takes an hour.
 func TestACallThatFails(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a process for each injected fault")
+	}
 	killed := t.TempDir()
 	done := failing(t, killed, 0, failKilled, fault{}).acked
 	if done != failKilled {
@@ -322,6 +325,9 @@ var lossy = []fault{
 // TestAnOpeningThatFails has a call fail while a store is opened and closed, which an earlier fault
 // has left. With TROUPE_FAILING=all it tries all calls, once each.
 func TestAnOpeningThatFails(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a process for each injected fault")
+	}
 	killed := t.TempDir()
 	done := failing(t, killed, 0, failKilled, fault{}).acked
 	before := lossy[:1]

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -28,7 +27,7 @@ var builtTomorrow = sync.OnceValues(func() (string, error) {
 })
 
 // Before is Binary of the build that .ci/before names, the one that landed last. E2E_BEFORE names
-// one that is there already. ErrNoHistory where the history is not at hand.
+// one that is there already.
 func Before() (string, error) {
 	if path := os.Getenv("E2E_BEFORE"); path != "" {
 		return filepath.Abs(path)
@@ -44,9 +43,6 @@ func Before() (string, error) {
 	return At(strings.TrimSpace(string(commit)))
 }
 
-// ErrNoHistory tells that the commit of an earlier build is not in the repository.
-var ErrNoHistory = errors.New("the commit of an earlier build is not at hand: a shallow clone, or no repository")
-
 // earlier are the binaries of earlier builds, by commit.
 var earlier struct {
 	sync.Mutex // held while one is built
@@ -54,7 +50,6 @@ var earlier struct {
 }
 
 // At is Binary of the build of a commit, made from the repository's history, once in a process.
-// ErrNoHistory where that is not at hand.
 func At(commit string) (string, error) {
 	earlier.Lock()
 	defer earlier.Unlock()
@@ -72,7 +67,7 @@ func At(commit string) (string, error) {
 	defer os.RemoveAll(source)
 	for _, args := range [][]string{{"clone", "-q", "--shared", "--no-checkout", root, source}, {"-C", source, "checkout", "-q", commit}} {
 		if out, err := exec.Command("git", args...).CombinedOutput(); err != nil {
-			return "", fmt.Errorf("%w: git %s: %w\n%s", ErrNoHistory, args[0], err, out)
+			return "", fmt.Errorf("check out %s (requires git and a clone with full history): %w\n%s", commit, err, out)
 		}
 	}
 	path, err := buildIn(source, filepath.Join(root, "bin", "e2e", "troupe-"+commit))

@@ -20,9 +20,10 @@ type Ports struct {
 }
 
 const (
-	// below the kernel's range for outgoing connections, so that no client sits on a node's port
-	firstPort  = 20000
-	lastPort   = 32000
+	// This range is below the ephemeral ports and the ports of "troupe dev --ports auto", so that
+	// neither can take the port of a stopped node.
+	firstPort  = 10000
+	lastPort   = 19900
 	portsBlock = 10
 )
 
@@ -42,7 +43,8 @@ func reservePorts() (p Ports, release func(), err error) {
 // reserve takes blocks of ports that no other test process has, for as long as this process lives
 // or until release. The locks are file locks, so that a crashed test leaves nothing behind.
 func reserve(n int) (base int, release func(), err error) {
-	dir := filepath.Join(os.TempDir(), "troupe-e2e-ports")
+	// The directory is per user, because lock files left by root are not writable by other users.
+	dir := filepath.Join(os.TempDir(), "troupe-e2e-ports-"+strconv.Itoa(os.Getuid()))
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return 0, nil, err
 	}

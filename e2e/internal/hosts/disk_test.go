@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && root
 
 package hosts
 
@@ -24,7 +24,7 @@ func disk(t *testing.T, fs string) *Disk {
 	t.Helper()
 	Need(t)
 	if _, err := exec.LookPath("mkfs." + fs); err != nil {
-		t.Skipf("mkfs.%s is not installed", fs)
+		t.Fatalf("mkfs.%s is not installed: run ./task setup", fs)
 	}
 	return New(t, Options{Hosts: 1, Disk: 512 << 20, FS: fs}).Host(1).Disk
 }

@@ -10,17 +10,12 @@ import (
 	"testing"
 )
 
-// Unprivileged is the environment variable that leaves out tests that need hosts.
-const Unprivileged = "E2E_UNPRIVILEGED"
-
-// Need skips a test where the environment says so, and fails it where hosts cannot be made.
+// Need fails the test if this machine cannot create hosts. Tests that call it belong in files with
+// the "root" build tag.
 func Need(t testing.TB) {
 	t.Helper()
-	if os.Getenv(Unprivileged) != "" {
-		t.Skip(Unprivileged + " is set")
-	}
 	if err := Missing(); err != nil {
-		t.Fatalf("this test makes hosts and disks: %v; or set %s=1 to leave such tests out", err, Unprivileged)
+		t.Fatalf("cannot create test hosts and disks: %v", err)
 	}
 }
 

@@ -29,7 +29,7 @@ func NewRefusing(t testing.TB, fs string, size int64) *Refusing {
 	t.Helper()
 	Need(t)
 	if _, err := exec.LookPath("mkfs." + fs); err != nil {
-		t.Skipf("mkfs.%s is not installed", fs)
+		t.Fatalf("mkfs.%s is not installed: run ./task setup", fs)
 	}
 	sweep()
 	dir, err := os.MkdirTemp("", fmt.Sprintf("%s%d-", dirPrefix, os.Getpid()))

@@ -1,3 +1,5 @@
+//go:build root
+
 package files
 
 import (
@@ -14,7 +16,7 @@ import (
 func TestAFileSystemInMemoryIsBelieved(t *testing.T) {
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
-		t.Skipf("this process may not mount: %v", err)
+		t.Fatalf("mount tmpfs (requires root): %v", err)
 	}
 	defer unix.Unmount(dir, unix.MNT_DETACH)
 	if !inMemory(dir) {

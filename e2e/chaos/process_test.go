@@ -1,0 +1,30 @@
+//go:build linux
+
+package chaos
+
+import (
+	"os"
+	"strconv"
+	"testing"
+	"time"
+)
+
+// seed is E2E_SEED, or one that is new every time.
+func seed(t *testing.T) uint64 {
+	t.Helper()
+	s, err := strconv.ParseUint(os.Getenv("E2E_SEED"), 10, 64)
+	if err != nil {
+		s = uint64(time.Now().UnixNano())
+	}
+	t.Logf("E2E_SEED=%d", s)
+	return s
+}
+
+// TestProcessFaults kills and pauses nodes under a load of idempotent, transactional and plain
+// producers and a consumer group, then checks the history. It does not require root.
+func TestProcessFaults(t *testing.T) {
+	plan := Plan{Seed: seed(t), Nodes: 3, Kinds: []string{"kill", "pause"}}
+	rounds := append(plan.Singles(0), Round{{Kind: "kill", Nodes: []int{1, 2, 3}, For: time.Second}})
+	rounds = append(rounds, plan.Mixed(1, 2, 3)...)
+	Start(t, Config{local: true}).Episode(t.Context(), rounds)
+}
