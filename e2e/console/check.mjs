@@ -1,7 +1,7 @@
 // Uses the console of a real cluster in a real browser. Each page is looked at small, wide, light
 // and dark (look.mjs), and no template may be left out. `task console:check` runs it; with
 // SHOTS=dir it leaves pictures, and with names of scenes as arguments it plays only those. With --short
-// it is what `task test` has time for: a few scenes, and each page in one way.
+// it is what `task test:full` has time for: a few scenes, and each page in one way.
 import { readFileSync } from 'node:fs'
 import { alice, attack, beyond, fill, highest, hostile, large, start } from './cluster.mjs'
 import { found, seen, Tab, unvisited } from './look.mjs'

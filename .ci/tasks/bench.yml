@@ -1,0 +1,62 @@
+# Benchmarks
+version: '3.39'
+
+tasks:
+  bench:kafka:
+    summary: Compare Troupe with Apache Kafka on the same workloads (requires Java and Maven)
+    deps: [build]
+    cmds: ['go run ./e2e/bench kafka {{.CLI_ARGS}}']
+
+  bench:core:
+    summary: Compare the microbenchmarks with docs/bench/core.txt (RECORD=1 updates that baseline)
+    cmds:
+      - go build -C .ci/tools -o ../../.task/bin/benchstat golang.org/x/perf/cmd/benchstat
+      - >-
+        go test -run '^$' -bench . -count {{.COUNT | default "6"}} -benchtime {{.FOR | default "300ms"}}
+        {{.CORE}} | tee .task/core.txt
+      - .task/bin/benchstat docs/bench/core.txt .task/core.txt
+      - '{{if .RECORD}}cp .task/core.txt docs/bench/core.txt{{end}}'
+    vars:
+      CORE: >-
+        ./protocol/batch ./raft ./actors ./actors/kafka/handler ./actors/kafka/server ./actors/replica
+        ./actors/transport ./actors/instrument/latency ./storage/badger
+
+  bench:scale:
+    summary: Measure topic creation, idle cost, latency, failover and restart with many partitions
+    deps: [build]
+    cmds: ['go run ./e2e/bench scale {{.CLI_ARGS}}']
+
+  bench:distance:
+    summary: Measure performance with 2, 10 and 50 ms of latency between nodes (-- --apart 10ms)
+    deps: [build]
+    cmds: ['go run ./e2e/bench distance {{.CLI_ARGS}}']
+
+  bench:doors:
+    summary: Measure the cost of TLS and ACLs, and the isolation between clients (-- --only TLS,open)
+    deps: [build]
+    cmds: ['go run ./e2e/bench doors {{.CLI_ARGS}}']
+
+  bench:storm:
+    summary: Measure rebalances with 10,000 members in 100 groups (-- --groups 8 --members 1250)
+    deps: [build]
+    cmds: ['go run ./e2e/bench storm {{.CLI_ARGS}}']
+
+  bench:footprint:
+    summary: Measure the size, startup time and idle memory of the release binary
+    cmds:
+      - go build -ldflags '-s -w' -o .task/bin/troupe-stripped ./cmd/troupe
+      - go run ./e2e/bench footprint --binary .task/bin/troupe-stripped {{.CLI_ARGS}}
+
+  bench:hour:
+    summary: Report p99.9 latency per minute for a one-hour mixed workload (-- --plot hour.svg)
+    deps: [build]
+    cmds: ['go run ./e2e/bench hour {{.CLI_ARGS}}']
+
+  bench:restart:
+    summary: Measure crash recovery with 10 GB in 1,000 partitions (-- --nodes 3 --gib 2)
+    deps: [build]
+    cmds: ['go run ./e2e/bench restart {{.CLI_ARGS}}']
+
+  bench:troupetest:
+    summary: Measure the startup and shutdown time of an in-process test cluster
+    cmds: ["go test -timeout 10m -run '^$' -bench 'BenchmarkFirstWrite$' -benchtime 50x ./e2e/troupetest"]

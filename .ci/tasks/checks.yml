@@ -1,0 +1,93 @@
+# Parts of test:full
+version: '3.39'
+
+tasks:
+  # The long tests mostly wait, so the CPU-bound suites run concurrently with them.
+  test:full:suites:
+    internal: true
+    deps: ['test:long', 'test:full:sequential']
+
+  test:full:sequential:
+    internal: true
+    cmds:
+      - task: site
+      - task: vulncheck
+      - task: test:race
+      - task: e2e:first
+      - task: console:short
+      - task: bench:alive
+
+  require:root:
+    internal: true
+    preconditions:
+      - sh: '[ "$(uname -s)" = Linux ] && [ "$(id -u)" = 0 ]'
+        msg: The disk and network fault tests require root on Linux. "./task test" runs without root.
+
+  test:race:
+    summary: Run the unit tests and 20 in-process clusters with the race detector (requires a C compiler)
+    deps: ['tools:gotestsum']
+    vars:
+      TAGS: {sh: 'if [ "$(id -u)" = 0 ]; then echo long,root; else echo long; fi'}
+    cmds:
+      - >-
+        CGO_ENABLED=1 {{.GOTESTSUM}} --jsonfile .task/test-race.json --
+        -race -tags {{.TAGS}} -vet=off -timeout 20m $(go list ./... | grep -v /e2e)
+      - CGO_ENABLED=1 go test -race -tags long -vet=off -run '^TestManyAtOnce$' ./e2e/troupetest
+
+  test:long:
+    summary: Run the long tests and the disk and network fault tests (requires root)
+    deps: ['require:root', build, 'tools:gotestsum']
+    env:
+      E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'
+      TROUPETEST_LEDGER: '1' # check every in-process cluster for leaked resources
+    cmds:
+      - .ci/long-tests > .task/long-tests.txt
+      - >-
+        {{.GOTESTSUM}} --jsonfile .task/test-long.json -- -tags long,root -count=1 -vet=off -p 2 -timeout 40m
+        -run "^($(cut -d ' ' -f 2 .task/long-tests.txt | paste -sd '|' -))\$"
+        ./e2e $(cut -d ' ' -f 1 .task/long-tests.txt | uniq)
+
+  # The Rust example takes minutes to compile, so only e2e:clients runs it.
+  e2e:first:
+    summary: Run the README and test framework examples in each language, and check the client table
+    deps: [build]
+    cmds:
+      - >-
+        go test -tags clients -count=1 -vet=off -timeout 20m
+        -run 'TestClients/readme|TestExamples/(pytest|node|junit)|TestTheClientsAreDocumented' ./e2e/clients
+
+  console:short:
+    summary: Check each console page once in Chromium and save screenshots in .task/console/shots
+    deps: ['console:binary', 'console:tools']
+    cmds:
+      - rm -rf .task/console/shots
+      - SHOTS=.task/console/shots node e2e/console/check.mjs --short
+
+  bench:alive:
+    summary: Run the benchmarks briefly to check that they work
+    deps: [build]
+    cmds:
+      - >-
+        go test -short -vet=off -run '^$' -bench . -benchtime 1x ./protocol/batch ./raft ./storage/badger
+        $(grep -rl '^func Benchmark' --include='*_test.go' ./actors | sed 's,/[^/]*$,,' | sort -u)
+      - go run ./e2e/bench --for 1s --runs 1 --rates 1000 --only flood,consume,one,rate
+      - go run ./e2e/bench hour --for 1s --rate 500
+
+  vulncheck:
+    summary: Scan for known vulnerabilities using the pinned database (-- -db https://vuln.go.dev uses the latest)
+    set: [pipefail]
+    cmds:
+      - go build -C .ci/tools -o ../../.task/bin/ golang.org/x/vuln/cmd/govulncheck
+      - go build -C .ci/vulndb -o ../../.task/bin/ . golang.org/x/vulndb/cmd/indexdb
+      - >-
+        [ .task/vulndb/index/db.json -nt .ci/vulndb/go.mod ] || .task/bin/indexdb -out .task/vulndb
+        -vulns "$(go list -C .ci/vulndb -m -f '{{`{{.Dir}}`}}' golang.org/x/vulndb)/data/osv"
+      - .task/bin/govulncheck -db "file://$PWD/.task/vulndb" -format json {{.CLI_ARGS}} ./cmd/troupe | .task/bin/vulndb
+
+  site:
+    summary: Build the documentation site in .task/site and fail on broken links
+    deps: ['site:tools']
+    cmds:
+      - rm -rf .task/site
+      - .task/sphinx/bin/python -m sphinx -qWE -j auto -c deploy/site -d .task/sphinx/read . .task/site
+      - cp .task/site/README.html .task/site/index.html

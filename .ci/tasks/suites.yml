@@ -1,0 +1,77 @@
+# Additional test suites
+version: '3.39'
+
+tasks:
+  e2e:acls:
+    summary: Compare ACL decisions and tool output with Apache Kafka (requires Java and Maven)
+    deps: [build]
+    cmds: ['go test -tags kafka -count=1 -timeout 30m -v ./e2e/access/kafka {{.CLI_ARGS}}']
+
+  e2e:commands:
+    summary: Test the CLI against an Apache Kafka cluster (requires Java and Maven)
+    cmds:
+      - >-
+        go test -tags kafka -count=1 -timeout 20m -v -run 'TestCommandsOnKafka|TestScriptsPrintAsKafkas'
+        ./e2e/cli {{.CLI_ARGS}}
+
+  e2e:groups:
+    summary: Compare the output of Kafka's group tools with Apache Kafka (requires Java and Maven)
+    cmds:
+      - >-
+        go test -tags kafka -count=1 -timeout 30m -v -run 'TestToolsSayTheSame|TestMigrationPolicies'
+        ./e2e/groups {{.CLI_ARGS}}
+
+  e2e:topics:
+    summary: Compare the output of Kafka's topic and config tools with Apache Kafka (requires Java and Maven)
+    cmds: ['go test -tags kafka -count=1 -timeout 15m -v ./e2e/topics {{.CLI_ARGS}}']
+
+  e2e:newcomer:
+    summary: Run and time the README quick start in empty home directories with the latest clients
+    cmds: ['go test -tags newcomer -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']
+
+  e2e:observe:
+    summary: Check dashboards, alerts and traces with Prometheus and a collector (SHOTS=dir saves screenshots)
+    deps: [build, 'observe:tools']
+    cmds: ['go test -tags observe -count=1 -timeout 15m -v -run TestObserve ./e2e']
+
+  e2e:windows:
+    summary: Test the Windows CLI and in-process cluster under Wine (requires setup:wine; amd64)
+    cmds:
+      - .ci/system-packages check wine
+      - .ci/wine.sh -tags long ./e2e/troupetest ./e2e/cli ./cmd/troupe/cli/... ./cmd/troupe/kafkatools/...
+      - .ci/wine.sh -run Windows ./cmd/troupe
+
+  console:check:
+    summary: Check every console page in Chromium in all sizes and themes (SHOTS=dir saves screenshots)
+    deps: ['console:binary', 'console:tools']
+    cmds: ['node e2e/console/check.mjs']
+
+  sim:tla:
+    summary: Write traces for the etcd/raft TLA+ specification to .task/tla (TLC=classpath validates them)
+    cmds:
+      - mkdir -p .task/tla
+      - go test -tags with_tla -count=1 -timeout 60m -v -run 'TLA|TLC' -artifacts -outputdir .task/tla ./e2e/sim
+
+  hostile:
+    summary: Send boundary values in every request field, singly and in pairs (-- --for 1h, -- --only Fetch)
+    deps: [build]
+    cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/apifuzz {{.CLI_ARGS}}']
+
+  failing:
+    summary: Fail each storage system call and check for data loss (one hour; ONLY=fsync.*MANIFEST)
+    env: {TROUPE_FAILING: all, TROUPE_FAILING_ONLY: '{{.ONLY}}'}
+    cmds:
+      - >-
+        go test -tags long -count=1 -timeout 3h -p 1 -v -run
+        "TestACallThatFails|TestAnOpeningThatFails|TestANodeWhoseCallFails" ./storage/wal ./e2e/disks
+
+  soak:
+    summary: Measure disk usage and write amplification under sustained load with retention (-- --for 1h)
+    deps: [build]
+    cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/soak {{.CLI_ARGS}}']
+
+  release:chart:
+    summary: Lint and render the Helm chart
+    cmds:
+      - go build -C .ci/release -o ../../.task/bin/ helm.sh/helm/v3/cmd/helm
+      - deploy/helm/check.sh .task/bin/helm

@@ -1,0 +1,44 @@
+# Tool installation
+version: '3.39'
+
+tasks:
+  setup:wine:
+    summary: Install the system packages for e2e:windows (runs apt-get)
+    cmds: ['.ci/system-packages install wine']
+
+  tools:gotestsum:
+    internal: true
+    silent: true
+    cmds: ['cd .ci/tools && ../go-build gotestsum -o ../../.task/bin/ gotest.tools/gotestsum']
+
+  console:binary:
+    internal: true
+    status: ['[ -n "$E2E_BIN" ]']
+    cmds: [{task: build}]
+
+  console:tools:
+    summary: Install the browser test libraries in .task/console (requires Node.js)
+    status: ['cmp -s e2e/console/package.json .task/console/installed']
+    cmds:
+      - mkdir -p .task/console && cp e2e/console/package.json .task/console/
+      - npm install --prefix .task/console --no-audit --no-fund --ignore-scripts
+      - cp e2e/console/package.json .task/console/installed
+
+  site:tools:
+    summary: Install Sphinx in .task/sphinx (requires Python 3.11 or later)
+    status: ['cmp -s deploy/site/requirements.txt .task/sphinx/requirements.txt']
+    preconditions:
+      - sh: python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 11))'
+        msg: Sphinx requires Python 3.11 or later with the venv module.
+    cmds:
+      - python3 -m venv --clear .task/sphinx
+      - .task/sphinx/bin/pip install -q --no-compile -r deploy/site/requirements.txt
+      - cp deploy/site/requirements.txt .task/sphinx/
+
+  observe:tools:
+    summary: Build the pinned OpenTelemetry Collector and Prometheus in .task/bin
+    cmds:
+      - go build -C .ci/collector -o ../../.task/bin/collector .
+      - >-
+        go build -C .ci/prometheus -tags netgo,remove_all_sd -o ../../.task/bin/
+        github.com/prometheus/prometheus/cmd/prometheus github.com/prometheus/prometheus/cmd/promtool
