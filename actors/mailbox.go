@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -14,13 +15,12 @@ type batch struct{ messages []any }
 // keepQueue is the largest queue, in messages, that an idle mailbox keeps for the next burst.
 const keepQueue = 256
 
-// turnsInARow is how many turns an actor that always has something to do takes before those that
-// wait for a goroutine have theirs.
-const turnsInARow = 8
+// batchesPerYield is the number of consecutive batches after which a busy mailbox yields the CPU.
+const batchesPerYield = 8
 
-// mailbox is a protoactor mailbox that hands over everything queued as one message. It owns no
-// goroutine while idle; system messages go first. Stopping (a PoisonPill) is delivered alone,
-// behind what was queued before it.
+// mailbox is a protoactor mailbox that delivers all queued messages as one batch. An active mailbox runs on its own
+// goroutine, started by protoactor's default dispatcher; an idle mailbox has none (ADR 21). System messages have
+// priority. A PoisonPill is delivered separately, after the messages that precede it.
 type mailbox struct {
 	mu     sync.Mutex
 	user   []any
@@ -89,19 +89,20 @@ func (m *mailbox) schedule() {
 	}
 }
 
-// run turns until nothing is left, or others have a right to the goroutine. What is posted after
-// the last look finds scheduled false and schedules again.
+// run is the mailbox goroutine. It processes batches until the mailbox is empty. A message that arrives after the
+// final check finds scheduled false and starts a new goroutine.
 func (m *mailbox) run() {
-	for range turnsInARow {
-		if m.turn() {
-			continue
+	for {
+		for batches := 1; m.turn(); batches++ {
+			if batches%batchesPerYield == 0 {
+				runtime.Gosched()
+			}
 		}
 		m.scheduled.Store(false)
 		if !m.waiting() || !m.scheduled.CompareAndSwap(false, true) {
 			return
 		}
 	}
-	m.dispatch.Schedule(m.turns)
 }
 
 func (m *mailbox) waiting() bool {

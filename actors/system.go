@@ -27,9 +27,6 @@ type Options struct {
 	// could be trusted, and starting it anew would forget what it promised. Where it returns, the
 	// actor is called no more, not by Stopped either, and what it is asked is Unanswered.
 	Fatal func(actor string, cause any, stack []byte)
-	// Turns is how many turns there are at once at most; by default four for each processor, sixteen
-	// at least. Turns that wait for others than actors need more.
-	Turns int
 }
 
 // System runs actors. All methods are safe for any goroutine.
@@ -38,7 +35,6 @@ type System struct {
 	system  *actor.ActorSystem
 	// of all actors: one that panicked is stopped, never started anew
 	guardian actor.SupervisorStrategy
-	turns    *dispatcher
 }
 
 // NewSystem makes a system with no actors.
@@ -53,7 +49,6 @@ func NewSystem(o Options) *System {
 		options:  o,
 		system:   system,
 		guardian: actor.NewOneForOneStrategy(0, 0, func(any) actor.Directive { return actor.StopDirective }),
-		turns:    newDispatcher(o.Turns),
 	}
 }
 
@@ -113,7 +108,6 @@ func (s *System) Spawn(name string, a Actor) (Address, error) {
 			return &shell{system: s, name: name, actor: a, box: address.box, done: address.done}
 		},
 		actor.WithMailbox(func() actor.Mailbox { return address.box }),
-		actor.WithDispatcher(s.turns),
 		actor.WithGuardian(s.guardian),
 	)
 	pid, err := s.system.Root.SpawnNamed(props, name)
@@ -140,7 +134,6 @@ func (a *address) Stop(done func()) {
 // Shutdown ends the system. Stop the actors before.
 func (s *System) Shutdown() {
 	s.system.Shutdown()
-	s.turns.close()
 }
 
 // shell is the protoactor actor around an Actor.

@@ -49,10 +49,7 @@ const (
 	silentFor  = 1500 * time.Millisecond
 	probeEvery = 10 * time.Second // between two pings to a peer without a connection
 	// what waits for a connection this long is dropped
-	dialFor = 10 * time.Second
-	// a peer that does not read what it is sent holds up a turn until it is taken for dead; most
-	// peers may do so at once
-	manyTurns    = 1024
+	dialFor      = 10 * time.Second
 	dialAttempt  = time.Second
 	dialMaxDelay = 150 * time.Millisecond
 )

@@ -90,7 +90,7 @@ func New(o Options) (*Remotes, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.systems[l] = actors.NewSystem(actors.Options{Turns: manyTurns, Logger: quiet(o.Logger), Fatal: func(name string, cause any, stack []byte) {
+		r.systems[l] = actors.NewSystem(actors.Options{Logger: quiet(o.Logger), Fatal: func(name string, cause any, stack []byte) {
 			o.Fatal(fmt.Errorf("link actor %s panicked: %v\n%s", name, cause, stack))
 		}})
 		r.remotes[l] = remote.NewRemote(r.systems[l].Protoactor(), c)
