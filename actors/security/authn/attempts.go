@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 )
 
@@ -32,7 +34,7 @@ const (
 // attempts are the logins that failed, by who tried, and who has succeeded.
 type attempts struct {
 	mu   sync.Mutex
-	by   map[origin]bucket
+	by   map[origin]*bucket
 	seed maphash.Seed // set with by
 }
 
@@ -42,37 +44,19 @@ type origin struct {
 	user    uint16       // 1 to usersPerAddress; 0 is all of the address
 }
 
-// bucket is how often an origin has failed, as of a moment; it flows off with time.
+// bucket limits the failed logins of one origin. Each failure consumes a token.
 type bucket struct {
-	failed float64
-	at     time.Time
-	known  bool // it has logged in
+	limiter *rate.Limiter
+	known   bool // the origin has logged in successfully
 }
 
-func (o origin) perSecond() float64 {
-	if o.user == 0 {
-		return addressPerSecond
-	}
-	return attemptsPerSecond
-}
-
-func (o origin) atOnce() float64 {
-	if o.user == 0 {
-		return addressAtOnce
-	}
-	return attemptsAtOnce
-}
-
-// failures is how much of an origin's failures is left.
-func (a *attempts) failures(o origin, now time.Time) float64 {
-	b := a.by[o]
-	return max(b.failed-now.Sub(b.at).Seconds()*o.perSecond(), 0)
-}
+// hasToken reports whether another failure is within the limit. A nil bucket is full.
+func (b *bucket) hasToken(now time.Time) bool { return b == nil || b.limiter.TokensAt(now) >= 1 }
 
 // origins are those that an attempt counts for. The caller holds mu.
 func (a *attempts) origins(from netip.Addr, user string) [2]origin {
 	if a.by == nil {
-		a.by, a.seed = make(map[origin]bucket), maphash.MakeSeed()
+		a.by, a.seed = make(map[origin]*bucket), maphash.MakeSeed()
 	}
 	n := preauth.Network(from)
 	return [2]origin{{n, 0}, {n, uint16(maphash.String(a.seed, user)%usersPerAddress) + 1}}
@@ -84,18 +68,15 @@ func (a *attempts) may(from netip.Addr, user string, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	origins := a.origins(from, user)
-	all, own := origins[0], origins[1]
-	return a.failures(own, now) <= own.atOnce()-1 && (a.by[own].known || a.failures(all, now) <= all.atOnce()-1)
+	all, own := a.by[origins[0]], a.by[origins[1]]
+	return own.hasToken(now) && (own != nil && own.known || all.hasToken(now))
 }
 
 // succeeded notes a login.
 func (a *attempts) succeeded(from netip.Addr, user string, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	own := a.origins(from, user)[1]
-	if !a.by[own].known {
-		a.set(own, bucket{a.failures(own, now), now, true}, now)
-	}
+	a.bucketLocked(a.origins(from, user)[1], now).known = true
 }
 
 // failed notes an attempt that was looked at and failed.
@@ -103,22 +84,31 @@ func (a *attempts) failed(from netip.Addr, user string, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, o := range a.origins(from, user) {
-		a.set(o, bucket{a.failures(o, now) + 1, now, a.by[o].known}, now)
+		// Unlike AllowN, ReserveN also charges concurrent failures that exceed the burst.
+		a.bucketLocked(o, now).limiter.ReserveN(now, 1)
 	}
 }
 
-// set notes what an origin has failed. The caller holds mu.
-func (a *attempts) set(o origin, b bucket, now time.Time) {
-	if _, there := a.by[o]; !there && len(a.by) >= mostRemembered {
+// bucketLocked returns the bucket for o, creating it if necessary. The caller must hold a.mu.
+func (a *attempts) bucketLocked(o origin, now time.Time) *bucket {
+	if b := a.by[o]; b != nil {
+		return b
+	}
+	if len(a.by) >= mostRemembered {
 		a.forget(now)
 	}
-	a.by[o] = b
+	limit, burst := rate.Limit(attemptsPerSecond), attemptsAtOnce
+	if o.user == 0 {
+		limit, burst = addressPerSecond, addressAtOnce
+	}
+	a.by[o] = &bucket{limiter: rate.NewLimiter(limit, burst)}
+	return a.by[o]
 }
 
 // forget makes room: first go those that have nothing left, then any.
 func (a *attempts) forget(now time.Time) {
 	for o, b := range a.by {
-		if a.failures(o, now) == 0 && !b.known {
+		if !b.known && b.limiter.TokensAt(now) >= float64(b.limiter.Burst()) {
 			delete(a.by, o)
 		}
 	}

@@ -219,3 +219,13 @@ func TestGuessesAtOnceAreBounded(t *testing.T) {
 		})
 	}
 }
+
+func TestAttemptsChargeFailuresBeyondBurst(t *testing.T) {
+	a, now, from := attempts{}, time.Unix(1_000_000, 0), netip.MustParseAddr("192.0.2.1")
+	for range attemptsAtOnce + attemptsPerSecond {
+		a.failed(from, "alice", now)
+	}
+	if a.may(from, "alice", now.Add(time.Second)) || !a.may(from, "alice", now.Add(2*time.Second)) {
+		t.Error("the excess failures must delay the next attempt by one second")
+	}
+}
