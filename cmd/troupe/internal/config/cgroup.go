@@ -12,6 +12,9 @@ import (
 // MachineMemory is the memory in bytes that this process may use: that of the machine, or the least
 // that one of its control groups allows (a container's, a systemd unit's MemoryMax or MemoryHigh);
 // 0 where the system does not tell.
+//
+// The automemlimit library (v1.0.2) cannot replace this code because it ignores memory.high. The
+// kernel throttles a process above that limit, so the memory budget must respect it.
 func MachineMemory() int64 { return machineMemory("/") }
 
 // machineMemory looks below root, which is "/" but in tests.
