@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
@@ -57,6 +58,9 @@ const defaultStopTimeout = 10 * time.Second
 func (c *Config) complete() error {
 	if len(c.Node.Listeners) == 0 {
 		return errors.New("broker: a listener for clients is needed")
+	}
+	if err := configdef.CheckResolved("admin.token", c.AdminToken); err != nil {
+		return err
 	}
 	if c.Node.Logger == nil {
 		c.Node.Logger = slog.New(slog.DiscardHandler)

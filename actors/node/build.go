@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -26,10 +27,18 @@ func build(w World, c Config) (*Node, error) {
 	if c.Logger == nil || c.Fatal == nil || len(c.Listeners) == 0 {
 		return nil, errors.New("node: a logger, somebody to tell that it is broken, and a listener are needed")
 	}
-	c.Settings = kafkaSettings(c)
+	static, err := configdef.ParseBroker(kafkaSettings(c))
+	if err != nil {
+		return nil, fmt.Errorf("node: invalid configuration: %w", err)
+	}
+	c.Settings = make(map[string]string, len(static))
+	for name, v := range static {
+		c.Settings[name] = v.Text()
+	}
 	n := &Node{
 		here:      nodectx.New(nodectx.Options{ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal}),
 		config:    c,
+		static:    static,
 		world:     w,
 		replicas:  &replicamgr.Replicas{},
 		producers: replica.NewProducers(mostProducers(c.Memory)),
@@ -83,6 +92,7 @@ func (n *Node) identify() error {
 	n.members = membership.New(n.here, membership.Options{
 		Join: n.config.Join, Dir: n.config.Dir, Disk: n.store, Space: n.space, Leaders: n.leaders, Replicas: n.replicas, Submit: n.Submit, Describe: n.describe,
 		Serve: func() {
+			n.warnMalformedSettings()
 			n.server.Start()
 			close(n.ready)
 		},
@@ -131,14 +141,14 @@ func (n *Node) openHosting() (err error) {
 	n.observer = status.New(n.here, status.Options{
 		Version: n.config.Version, Leaders: n.leaders, Hosting: n.hosting, Replicas: n.replicas, Space: n.space, Upkeep: n.upkeep,
 		Journal: n.journal, Groups: n.groups, Transactions: n.transactions, Letters: n.shares.Letters, Shares: n.shares.Read, Quotas: n.quotas, ClientMetrics: n.told, Disk: n.store, Ledger: &n.ledger, Meters: &n.meters, Stages: &n.stages,
-		Ready: n.ready, Outside: n.members.Refusal, TopicSetting: n.TopicSetting,
+		Ready: n.ready, Outside: n.members.Refusal,
 	})
 	return nil
 }
 
 // openGuard has clients held to ACLs if the settings say so.
 func (n *Node) openGuard() error {
-	s, on, err := authz.ReadSettings(func(name string) string { return n.local().Setting(n.here.Image(), name) })
+	s, on, err := authz.ReadSettings(n.Setting)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -95,11 +96,11 @@ func (n *Node) SetLogLevel(level string) {
 }
 
 // Setting implements handler.BrokerConfig.
-func (n *Node) Setting(name string) string { return n.local().Setting(n.here.Image(), name) }
+func (n *Node) Setting(name string) configdef.Value { return n.local().Setting(n.here.Image(), name) }
 
 // local is what decides which settings count on this node.
 func (n *Node) local() metadata.Local {
-	return metadata.Local{Node: n.here.ID, Static: n.config.Settings}
+	return metadata.Local{Node: n.here.ID, Static: n.static}
 }
 
 // Access implements handler.ClientServices.
@@ -129,7 +130,7 @@ func (n *Node) admits(from netip.Addr) bool {
 }
 
 // TopicSetting implements handler.BrokerConfig.
-func (n *Node) TopicSetting(t *metadata.Topic, name string) string {
+func (n *Node) TopicSetting(t *metadata.Topic, name string) configdef.Value {
 	return n.local().TopicSetting(n.here.Image(), t, name)
 }
 

@@ -48,7 +48,7 @@ type Config struct {
 	// Join are the control addresses (host:port) of nodes of a cluster that is there already, for this
 	// node to become a member of: asked in this order; empty for founders.
 	Join     []string
-	Settings map[string]string // Kafka's broker settings by Kafka's names
+	Settings map[string]string // Kafka's broker settings by name; invalid or unknown settings prevent startup
 	Version  string            // of the build
 	Limits   raft.Limits       // zero fields take defaults
 	// LendBytes is how many bytes of its logs the node gives in a second to replicas elsewhere that

@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -33,6 +34,7 @@ import (
 type Node struct {
 	here   *nodectx.Node
 	config Config
+	static configdef.Values // parsed config.Settings
 	stages latency.Clock
 	meters replica.Meters
 	ledger inflight.Ledger

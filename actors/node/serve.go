@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -139,7 +138,7 @@ func (c coordinators) Forget(s storage.ShardID) {
 }
 
 func (n *Node) groupConfig() group.Config {
-	migration := n.Setting("group.consumer.migration.policy")
+	migration := n.Setting("group.consumer.migration.policy").Text()
 	own := func(setting string) func(group string) int64 {
 		return func(group string) int64 { return handler.GroupSetting(n, group, setting) }
 	}
@@ -157,7 +156,7 @@ func (n *Node) groupConfig() group.Config {
 		Consumer: consumer.Config{
 			SessionTimeoutMS:   own("consumer.session.timeout.ms"),
 			MaxSize:            int(n.settings().Number("group.consumer.max.size")),
-			Assignors:          wordsOf(n.Setting("group.consumer.assignors")),
+			Assignors:          n.Setting("group.consumer.assignors").List(),
 			Separate:           migration == "disabled",
 			NoUpgrades:         migration == "downgrade",
 			Downgrades:         migration == "downgrade" || migration == "bidirectional",
@@ -175,15 +174,6 @@ func (n *Node) groupConfig() group.Config {
 			AssignmentInterval: own("streams.assignment.interval.ms"),
 		},
 	}
-}
-
-// wordsOf are the items of a setting that is a list.
-func wordsOf(list string) []string {
-	all := strings.Split(list, ",")
-	for i, s := range all {
-		all[i] = strings.TrimSpace(s)
-	}
-	return all
 }
 
 // settings are Kafka's broker settings on this node.

@@ -49,3 +49,12 @@ func bracketed(host string) string {
 	}
 	return host
 }
+
+// warnMalformedSettings logs the dynamic settings that this version cannot parse.
+func (n *Node) warnMalformedSettings() {
+	const maxLogged = 20
+	if found := n.here.Image().MalformedSettings(); len(found) > 0 {
+		n.here.Log.Warn("ignoring malformed settings in cluster metadata; set valid values or delete them",
+			"count", len(found), "settings", found[:min(len(found), maxLogged)])
+	}
+}

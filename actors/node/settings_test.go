@@ -1,10 +1,13 @@
 package node
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -32,10 +35,37 @@ func TestATopicsSettingIsItsOwnElseTheBrokers(t *testing.T) {
 		{"rolling in hours", map[string]string{"log.roll.hours": "3"}, nil, plain, "segment.ms", "10800000"},
 		{"the topic's own retention", map[string]string{"log.retention.hours": "2"}, nil, own, "retention.ms", "5"},
 	} {
-		n := &Node{config: Config{ID: 1, Settings: c.static}, here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
+		static := configdef.StoredValues(configdef.Broker, c.static)
+		n := &Node{static: static, here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
 		n.here.SetImage(&metadata.Image{NodeConfigs: c.dynamic})
-		if got := n.TopicSetting(c.topic, c.setting); got != c.want {
+		if got := n.TopicSetting(c.topic, c.setting).Text(); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestGroupConfigReadsPaddedRetention(t *testing.T) {
+	static, err := configdef.ParseBroker(map[string]string{"offsets.retention.minutes": "2 "})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &Node{static: static, here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
+	if got := n.groupConfig().Offsets.RetentionMS; got != 120_000 {
+		t.Errorf("offset retention is %d ms, want 120000", got)
+	}
+}
+
+// Embedded nodes bypass the command's validation. The empty World panics if storage is opened.
+func TestBuildRejectsInvalidSettings(t *testing.T) {
+	for name, text := range map[string]string{
+		"offsets.retention.minutes": "7d", "sasl.jaas.config": "${env:X}", "no.such.setting": "1",
+	} {
+		_, err := build(World{}, Config{
+			Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {}, Listeners: []Listener{{Name: "PLAINTEXT"}},
+			Settings: map[string]string{name: text},
+		})
+		if err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("%s=%s: got %v, want an error that names the setting", name, text, err)
 		}
 	}
 }

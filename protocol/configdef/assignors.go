@@ -1,7 +1,5 @@
 package configdef
 
-import "strings"
-
 // RackTags is the setting of a streams group that names the client tags by which copies of a task's
 // state are kept apart.
 const RackTags = "streams.rack.aware.assignment.tags"
@@ -28,16 +26,6 @@ func assignorBrokerSettings() []Setting {
 	}
 	for i := range all {
 		all[i] = fixed(all[i])
-	}
-	return all
-}
-
-// List are the words of a setting that is a list.
-func List(value string) (all []string) {
-	for word := range strings.SplitSeq(value, ",") {
-		if word = strings.TrimSpace(word); word != "" {
-			all = append(all, word)
-		}
 	}
 	return all
 }

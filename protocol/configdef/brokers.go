@@ -67,7 +67,6 @@ func brokers() []Setting {
 	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()), fixed(telemetryBytes()))
 	for _, t := range OfTopics {
 		if t.Broker != "" {
-			t.Check = renamed(t.Check, t.Name, t.Broker)
 			t.Name = t.Broker
 			t.Broker = ""
 			all = append(all, t)
@@ -99,17 +98,6 @@ func timesAndLogs() []Setting {
 	}
 }
 
-// renamed is a check of a topic's setting that names the broker's in what it says.
-func renamed(check func(string) *protocol.Error, topics, brokers string) func(string) *protocol.Error {
-	return func(value string) *protocol.Error {
-		err := check(value)
-		if err == nil {
-			return nil
-		}
-		return &protocol.Error{Kafka: err.Kafka, Detail: strings.ReplaceAll(err.Detail, "configuration "+topics+":", "configuration "+brokers+":")}
-	}
-}
-
 // fixed marks a setting that is given at the start.
 func fixed(c Setting) Setting {
 	c.ReadOnly = true
@@ -126,30 +114,12 @@ func Broker(name string) *Setting {
 	return ofListener(name)
 }
 
-// BrokerDefault returns the value a broker setting has if nobody sets it; false for a name that is
-// not known.
-func BrokerDefault(name string) (string, bool) {
-	c := Broker(name)
-	if c == nil {
-		return "", false
-	}
-	return c.Default, true
-}
-
 // CheckBroker tells why a broker setting may not be given a value; nil if it may.
 func CheckBroker(name, value string) *protocol.Error {
 	c := Broker(name)
 	if c == nil {
 		return protocol.Errorf(kerr.InvalidConfig, "Unknown broker config name: %s", name)
 	}
-	return c.Check(value)
-}
-
-// Alterable tells why a broker setting may not be altered while the broker runs; nil if
-// it may.
-func Alterable(name, value string) *protocol.Error {
-	if c := Broker(name); c != nil && c.ReadOnly {
-		return protocol.Errorf(kerr.InvalidRequest, "Cannot update these configs dynamically: %s: set it where the node is started", name)
-	}
-	return CheckBroker(name, value)
+	_, err := c.Parse(value)
+	return err
 }

@@ -2,7 +2,6 @@ package configdef
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +28,7 @@ const (
 // may be matched by is checked where they are.
 var OfClientMetrics = []Setting{
 	{
-		Name: SubscribedInterval, Type: kmsg.ConfigTypeInt, Default: strconv.Itoa(DefaultInterval), Check: checkInterval,
+		Name: SubscribedInterval, Type: kmsg.ConfigTypeInt, Default: strconv.Itoa(DefaultInterval), validate: checkInterval,
 		Doc: "How often clients send their metrics, in ms.",
 	},
 	list(SubscribedMatch, "", "Which clients are meant: name=pattern, all of which hold; empty for every client."),
@@ -40,7 +39,7 @@ var OfClientMetrics = []Setting{
 func telemetryBytes() Setting {
 	const name = "telemetry.max.bytes"
 	return Setting{
-		Name: name, Type: kmsg.ConfigTypeInt, Default: "1048576", Check: limits(name, 1, 8<<20),
+		Name: name, Type: kmsg.ConfigTypeInt, Default: "1048576", validate: limits(1, 8<<20),
 		Doc: "The most bytes of metrics that a client may send at once, compressed or not; 8388608 at most.",
 	}
 }
@@ -51,23 +50,9 @@ var clientMetrics = byName(OfClientMetrics)
 // known.
 func ClientMetrics(name string) *Setting { return clientMetrics[name] }
 
-func checkInterval(value string) *protocol.Error {
-	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
-	if err != nil {
-		return protocol.Errorf(kerr.InvalidConfig, "Invalid value %s for configuration %s: Not a number of type INT", value, SubscribedInterval)
-	}
-	if n < leastInterval || n > mostInterval {
+func checkInterval(v Value) *protocol.Error {
+	if n := v.Int(); n < leastInterval || n > mostInterval {
 		return protocol.Errorf(kerr.InvalidRequest, "Invalid value %d for %s, interval must be between %d and %d (1 hour)", n, SubscribedInterval, leastInterval, mostInterval)
 	}
 	return nil
-}
-
-// Items are the elements of a list, as Kafka reads it.
-func Items(value string) (items []string) {
-	for item := range strings.SplitSeq(value, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
 }

@@ -70,8 +70,8 @@ func consumerBrokerSettings() (all []Setting) {
 	return append(all,
 		fixed(integer("group.consumer.max.size", strconv.Itoa(1<<31-1), "", 1, "The most members of a consumer group.")),
 		fixed(words("group.consumer.assignors", "uniform,range", "", "The assignors that members of consumer groups may ask for; the first is for who does not.", "uniform", "range")),
-		fixed(word("group.consumer.migration.policy", "bidirectional", "", "Whether a group with members of the classic protocol becomes one of the consumer protocol when somebody joins by that (upgrade), "+
+		fixed(ignoreCase(word("group.consumer.migration.policy", "bidirectional", "", "Whether a group with members of the classic protocol becomes one of the consumer protocol when somebody joins by that (upgrade), "+
 			"classic again when only members of the classic protocol are left (downgrade), both, or neither: then a group has members of one protocol.",
-			"bidirectional", "upgrade", "downgrade", "disabled")),
+			"bidirectional", "upgrade", "downgrade", "disabled"))),
 	)
 }

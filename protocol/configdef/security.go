@@ -20,7 +20,7 @@ var securitySettings = []Setting{
 	text("ssl.truststore.location", "", "", "The authorities that vouch for clients' certificates: files with commas between. Read again when they change."),
 	secret("ssl.truststore.password", "The password of a PKCS12 trust store."),
 	text("ssl.truststore.certificates", "", "", "The authorities as PEM, in place of a file."),
-	word("ssl.client.auth", "none", "", "Whether clients show a certificate: required, requested (they may) or none.", "required", "requested", "none"),
+	ignoreCase(word("ssl.client.auth", "none", "", "Whether clients show a certificate: required, requested (they may) or none.", "required", "requested", "none")),
 	list("ssl.enabled.protocols", "TLSv1.2,TLSv1.3", "Versions of TLS that are spoken; older ones are not."),
 	list("ssl.cipher.suites", "", "Cipher suites of TLS 1.2; empty: all that are safe. Those of TLS 1.3 are always there."),
 	text("ssl.principal.mapping.rules", "DEFAULT", "", "How the name in a client's certificate becomes a user's: RULE:pattern/replacement/[L|U] or DEFAULT, with commas between; the first that fits counts."),
@@ -52,7 +52,7 @@ const TokenSecret = "delegation.token.secret.key"
 
 // secret describes a setting whose value is never told.
 func secret(name, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypePassword, Doc: doc, Check: anything}
+	return Setting{Name: name, Type: kmsg.ConfigTypePassword, Doc: doc}
 }
 
 // Secret reports whether the value of the setting is never told.

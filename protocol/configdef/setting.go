@@ -2,10 +2,9 @@ package configdef
 
 import (
 	"math"
-	"strconv"
+	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol"
@@ -24,142 +23,131 @@ type Setting struct {
 	ReadOnly bool
 	// Unused broker settings are accepted for Kafka's tools and files, and read by nothing.
 	Unused bool
-	// Check tells why a value may not be set; nil if it may.
-	Check func(value string) *protocol.Error
+
+	// refine optionally completes the conversion of a string setting that has its own syntax.
+	refine func(Value) (Value, *protocol.Error)
+	// validate optionally restricts new values.
+	validate     validator
+	defaultValue Value
 }
 
-// limits returns a check for whole numbers between two bounds.
-func limits(name string, low, high int64) func(string) *protocol.Error {
-	kind := "LONG"
-	if high <= math.MaxInt32 {
-		kind = "INT"
-	}
-	return func(value string) *protocol.Error {
-		n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-		if err != nil {
-			return protocol.Errorf(kerr.InvalidConfig, "Invalid value %s for configuration %s: Not a number of type %s", value, name, kind)
-		}
+// validator returns an error if a value of the correct type is not allowed.
+type validator func(Value) *protocol.Error
+
+// limits accepts integers in the inclusive range from low to high.
+func limits(low, high int64) validator {
+	return func(v Value) *protocol.Error {
 		switch {
-		case n < low:
-			return protocol.Errorf(kerr.InvalidConfig, "Invalid value %d for configuration %s: Value must be at least %d", n, name, low)
-		case n > high:
-			return protocol.Errorf(kerr.InvalidConfig, "Invalid value %d for configuration %s: Value must be no more than %d", n, name, high)
+		case v.Int() < low:
+			return v.invalid("Value must be at least %d", low)
+		case v.Int() > high:
+			return v.invalid("Value must be no more than %d", high)
 		}
 		return nil
 	}
 }
 
-// oneOf returns a check for one of some words; list allows several behind commas.
-func oneOf(name string, list bool, words ...string) func(string) *protocol.Error {
-	return func(value string) *protocol.Error {
-		parts := []string{value}
-		if list {
-			parts = strings.Split(value, ",")
+// oneOf accepts the given choices. For a list it checks every item; "" allows the empty list.
+func oneOf(choices ...string) validator {
+	return func(v Value) *protocol.Error {
+		items := []string{v.text}
+		if v.setting.Type == kmsg.ConfigTypeList && v.text != "" {
+			items = v.List()
 		}
-		for _, part := range parts {
-			if !contains(words, strings.TrimSpace(part)) {
-				return protocol.Errorf(kerr.InvalidConfig, "Invalid value %s for configuration %s: String must be one of: %s", value, name, strings.Join(words, ", "))
+		for _, item := range items {
+			if !slices.Contains(choices, item) {
+				return v.invalid("String must be one of: %s", strings.Join(choices, ", "))
 			}
 		}
 		return nil
 	}
 }
 
-func contains(words []string, word string) bool {
-	for _, w := range words {
-		if w == word {
-			return true
-		}
+func validateRatio(v Value) *protocol.Error {
+	if v.Float() < 0 || v.Float() > 1 {
+		return v.invalid("Value must be between 0 and 1")
 	}
-	return false
+	return nil
 }
 
-func share(name string) func(string) *protocol.Error {
-	return func(value string) *protocol.Error {
-		f, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-		if err != nil || f < 0 || f > 1 {
-			return protocol.Errorf(kerr.InvalidConfig, "Invalid value %s for configuration %s: Value must be between 0 and 1", value, name)
-		}
-		return nil
+func validatePositive(v Value) *protocol.Error {
+	if v.Float() <= 0 {
+		return v.invalid("Value must be larger than 0")
 	}
+	return nil
 }
 
-func positive(name string) func(string) *protocol.Error {
-	return func(value string) *protocol.Error {
-		f, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-		if err != nil || f <= 0 {
-			return protocol.Errorf(kerr.InvalidConfig, "Invalid value %s for configuration %s: Value must be larger than 0", value, name)
-		}
-		return nil
+// ignoreCase converts the values of s to lower case.
+func ignoreCase(s Setting) Setting {
+	s.refine = func(v Value) (Value, *protocol.Error) {
+		v.text = strings.ToLower(v.text)
+		return v, nil
 	}
+	return s
 }
-
-func anything(string) *protocol.Error { return nil }
 
 func long(name, value, broker string, low, high int64, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeLong, Default: value, Broker: broker, Doc: doc, Check: limits(name, low, high)}
+	return Setting{Name: name, Type: kmsg.ConfigTypeLong, Default: value, Broker: broker, Doc: doc, validate: limits(low, high)}
 }
 
 func integer(name, value, broker string, low int64, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeInt, Default: value, Broker: broker, Doc: doc, Check: limits(name, low, math.MaxInt32)}
+	return Setting{Name: name, Type: kmsg.ConfigTypeInt, Default: value, Broker: broker, Doc: doc, validate: limits(low, math.MaxInt32)}
 }
 
 func number(name, value, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeDouble, Default: value, Doc: doc, Check: positive(name)}
+	return Setting{Name: name, Type: kmsg.ConfigTypeDouble, Default: value, Doc: doc, validate: validatePositive}
 }
 
 func boolean(name, value, broker, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeBoolean, Default: value, Broker: broker, Doc: doc, Check: oneOf(name, false, "true", "false")}
+	return Setting{Name: name, Type: kmsg.ConfigTypeBoolean, Default: value, Broker: broker, Doc: doc}
 }
 
 func word(name, value, broker, doc string, words ...string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: value, Broker: broker, Doc: doc, Check: oneOf(name, false, words...)}
+	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: value, Broker: broker, Doc: doc, validate: oneOf(words...)}
 }
 
 func words(name, value, broker, doc string, all ...string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: value, Broker: broker, Doc: doc, Check: oneOf(name, true, all...)}
+	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: value, Broker: broker, Doc: doc, validate: oneOf(all...)}
 }
 
 func text(name, value, broker, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: value, Broker: broker, Doc: doc, Check: anything}
+	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: value, Broker: broker, Doc: doc}
 }
 
 // maxValue is the longest value of a setting, in bytes: what a string of Kafka's older versions
 // holds. Every node keeps the settings of all topics in memory.
 const maxValue = math.MaxInt16
 
-// bounded returns a check that refuses longer values before it looks at them.
-func bounded(name string, check func(string) *protocol.Error) func(string) *protocol.Error {
-	return func(value string) *protocol.Error {
-		if len(value) > maxValue {
-			return protocol.Errorf(kerr.InvalidConfig, "The value for configuration %s has %d bytes, more than %d", name, len(value), maxValue)
-		}
-		return check(value)
-	}
-}
-
 func list(name, value, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: value, Doc: doc, Check: anything}
+	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: value, Doc: doc}
 }
 
 // principals is a list of principals as ACLs name them. They have commas: semicolons are between
 // them.
 func principals(name, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeString, Doc: doc, Check: func(value string) *protocol.Error {
-		for one := range strings.SplitSeq(value, ";") {
+	return Setting{Name: name, Type: kmsg.ConfigTypeString, Doc: doc, validate: func(v Value) *protocol.Error {
+		for one := range strings.SplitSeq(v.text, ";") {
 			if one = strings.TrimSpace(one); one != "" && !strings.Contains(one, ":") {
-				return protocol.Errorf(kerr.InvalidConfig, "Invalid value %s for configuration %s: %s is no principal, which are written Type:name, as User:alice", value, name, one)
+				return v.invalid("%s is no principal, which are written Type:name, as User:alice", one)
 			}
 		}
 		return nil
 	}}
 }
 
+// byName indexes a table of settings and parses their defaults.
 func byName(all []Setting) map[string]*Setting {
 	m := make(map[string]*Setting, len(all))
 	for i := range all {
-		all[i].Check = bounded(all[i].Name, all[i].Check)
-		m[all[i].Name] = &all[i]
+		s := &all[i]
+		m[s.Name], s.defaultValue = s, Value{setting: s}
+		if s.Default == "" {
+			continue
+		}
+		var err *protocol.Error
+		if s.defaultValue, err = s.convert(s.Default); err != nil {
+			panic("configdef: invalid default: " + err.Detail)
+		}
 	}
 	return m
 }

@@ -13,14 +13,12 @@ import (
 // DeadLetterTopic is the setting of a group by which it has dead letters.
 const DeadLetterTopic = "errors.deadletterqueue.topic.name"
 
-// notInternal refuses names of topics that only the brokers write to.
-func notInternal(name string) func(string) *protocol.Error {
-	return func(topic string) *protocol.Error {
-		if strings.HasPrefix(topic, "__") {
-			return protocol.Errorf(kerr.InvalidConfig, "%s: DLQ topic name must not start with '__'", name)
-		}
-		return nil
+// notInternal rejects the names of internal topics.
+func notInternal(v Value) *protocol.Error {
+	if strings.HasPrefix(v.text, "__") {
+		return protocol.Errorf(kerr.InvalidConfig, "%s: DLQ topic name must not start with '__'", v.setting.Name)
 	}
+	return nil
 }
 
 // shareSettings are the settings that a share group may have of its own (KIP-932), by Kafka
@@ -28,11 +26,11 @@ func notInternal(name string) func(string) *protocol.Error {
 var shareSettings = []Setting{
 	boolean("errors.deadletterqueue.copy.record.enable", "false", "", "Whether a dead letter has the key, the value and the headers of its record, or only says which record it is."),
 	{
-		Name: DeadLetterTopic, Type: kmsg.ConfigTypeString, Check: notInternal(DeadLetterTopic),
+		Name: DeadLetterTopic, Type: kmsg.ConfigTypeString, validate: notInternal,
 		Doc: "The topic to which a dead letter is written of each record that the share group gives up or rejects; empty for none.",
 	},
 	{
-		Name: shareStart, Type: kmsg.ConfigTypeString, Default: "latest", Check: checkShareStart,
+		Name: shareStart, Type: kmsg.ConfigTypeString, Default: "latest", refine: refineShareStart,
 		Doc: "Where a share group begins in a partition that it has not read: with the records to come (latest), with the first that there is (earliest), or with the first of so long ago (by_duration:PnDTnHnMnS).",
 	},
 	integer("share.assignment.interval.ms", "1000", "group.share.assignment.interval.ms", 0, "The least time between two assignments of a share group: members that come or go together make one."),
@@ -50,7 +48,7 @@ var shareSettings = []Setting{
 
 // pause is a time for which a record waits: a day at most.
 func pause(name, value, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeInt, Default: value, Doc: doc, Check: limits(name, 0, 24*60*60*1000)}
+	return Setting{Name: name, Type: kmsg.ConfigTypeInt, Default: value, Doc: doc, validate: limits(0, 24*60*60*1000)}
 }
 
 // shareBounds are the least and the most that a share group may set for itself.
@@ -73,7 +71,7 @@ func shareBrokerSettings() (all []Setting) {
 		all = append(all, ownOrBrokers(c, bounds[0], bounds[1])...)
 	}
 	size := integer("group.share.max.size", "200", "", 1, "The most members of a share group.")
-	size.Check = limits(size.Name, 1, math.MaxInt16)
+	size.validate = limits(1, math.MaxInt16)
 	return append(all, fixed(size),
 		boolean("errors.deadletterqueue.auto.create.topics.enable", "false", "", "Whether a topic for dead letters that a share group names is made if it is not there."),
 		text("errors.deadletterqueue.topic.name.prefix", "dlq.", "", "How the names of topics begin that share groups may have their dead letters written to; empty for any."),

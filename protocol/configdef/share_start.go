@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/troupe-mq/troupe/protocol"
 )
 
@@ -20,23 +18,6 @@ const byDuration = "by_duration:"
 
 // iso8601 is a duration in days, hours, minutes and seconds (PnDTnHnMn.nS).
 var iso8601 = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d{1,9})?)S)?)?$`)
-
-// ShareStart reads where a share group begins in a partition that it has not read: with the log,
-// with the first record of some time ago, or else behind the log. ok is false if it does not say.
-func ShareStart(value string) (earliest bool, ago time.Duration, ok bool) {
-	switch value {
-	case "earliest":
-		return true, 0, true
-	case "latest":
-		return false, 0, true
-	}
-	text, is := strings.CutPrefix(value, byDuration)
-	if !is {
-		return false, 0, false
-	}
-	ago, ok = duration(strings.ToUpper(text))
-	return false, ago, ok
-}
 
 // duration reads one as ISO 8601 writes it. The longest that there is stands for longer ones.
 func duration(text string) (time.Duration, bool) {
@@ -61,9 +42,16 @@ func StartsByTime(set map[string]*string) bool {
 	return value != nil && strings.HasPrefix(*value, byDuration)
 }
 
-func checkShareStart(value string) *protocol.Error {
-	if _, _, ok := ShareStart(value); !ok {
-		return protocol.Errorf(kerr.InvalidConfig, "Invalid value %s for configuration %s: it is latest, earliest, or by_duration:PnDTnHnMn.nS", value, shareStart)
+// refineShareStart parses share.auto.offset.reset for Value.ShareStart.
+func refineShareStart(v Value) (Value, *protocol.Error) {
+	if v.text == "earliest" || v.text == "latest" {
+		return v, nil
 	}
-	return nil
+	text, hasPrefix := strings.CutPrefix(v.text, byDuration)
+	ago, ok := duration(strings.ToUpper(text))
+	if !hasPrefix || !ok {
+		return Value{}, v.invalid("Value must be latest, earliest, or by_duration:PnDTnHnMn.nS")
+	}
+	v.number = int64(ago)
+	return v, nil
 }

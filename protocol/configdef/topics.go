@@ -16,9 +16,9 @@ const maxLong = math.MaxInt64
 var OfTopics = []Setting{
 	words("cleanup.policy", "delete", "log.cleanup.policy", "What happens to old records: delete, compact, or both.", "delete", "compact", ""),
 	integer("compression.gzip.level", "-1", "compression.gzip.level", -1, "Level of gzip where compression.type is gzip."),
-	{Name: "compression.lz4.level", Type: kmsg.ConfigTypeInt, Default: "9", Broker: "compression.lz4.level", Doc: "Level of lz4 where compression.type is lz4.", Check: limits("compression.lz4.level", 1, 17)},
+	{Name: "compression.lz4.level", Type: kmsg.ConfigTypeInt, Default: "9", Broker: "compression.lz4.level", Doc: "Level of lz4 where compression.type is lz4.", validate: limits(1, 17)},
 	word("compression.type", "producer", "compression.type", "Codec that records are stored in; producer keeps the producer's.", "uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
-	{Name: "compression.zstd.level", Type: kmsg.ConfigTypeInt, Default: "3", Broker: "compression.zstd.level", Doc: "Level of zstd where compression.type is zstd.", Check: limits("compression.zstd.level", -131072, 22)},
+	{Name: "compression.zstd.level", Type: kmsg.ConfigTypeInt, Default: "3", Broker: "compression.zstd.level", Doc: "Level of zstd where compression.type is zstd.", validate: limits(-131072, 22)},
 	long("delete.retention.ms", "86400000", "log.cleaner.delete.retention.ms", 0, maxLong, "How long a tombstone stays after it was first compacted, in ms."),
 	boolean("errors.deadletterqueue.group.enable", "false", "", "Whether share groups may have their dead letters written to the topic."),
 	long("file.delete.delay.ms", "60000", "log.segment.delete.delay.ms", 0, maxLong, "Accepted for Kafka's tools; Troupe has no segment files."),
@@ -30,12 +30,12 @@ var OfTopics = []Setting{
 	long("local.retention.bytes", "-2", "log.local.retention.bytes", -2, maxLong, "Accepted for Kafka's tools; there is no remote storage."),
 	long("local.retention.ms", "-2", "log.local.retention.ms", -2, maxLong, "Accepted for Kafka's tools; there is no remote storage."),
 	long("max.compaction.lag.ms", "9223372036854775807", "log.cleaner.max.compaction.lag.ms", 1, maxLong, "The longest a record of a compacted topic stays uncompacted, in ms."),
-	{Name: "max.decompressed.message.bytes", Type: kmsg.ConfigTypeInt, Default: "2147483639", Doc: "The largest record that a compressed batch may hold. Batches are bounded by what they inflate to: only the default is taken.", Check: oneOf("max.decompressed.message.bytes", false, "2147483639")},
-	{Name: "max.message.bytes", Type: kmsg.ConfigTypeInt, Default: "1048588", Broker: "message.max.bytes", Doc: "The largest record batch, in bytes after compression; 33554408 at most, what one entry of a log takes.", Check: limits("max.message.bytes", 0, batch.MaxBytes)},
+	{Name: "max.decompressed.message.bytes", Type: kmsg.ConfigTypeInt, Default: "2147483639", Doc: "The largest record that a compressed batch may hold. Batches are bounded by what they inflate to: only the default is taken.", validate: oneOf("2147483639")},
+	{Name: "max.message.bytes", Type: kmsg.ConfigTypeInt, Default: "1048588", Broker: "message.max.bytes", Doc: "The largest record batch, in bytes after compression; 33554408 at most, what one entry of a log takes.", validate: limits(0, batch.MaxBytes)},
 	long("message.timestamp.after.max.ms", "3600000", "log.message.timestamp.after.max.ms", 0, maxLong, "How far a record's timestamp may lie ahead of the broker's clock."),
 	long("message.timestamp.before.max.ms", "9223372036854775807", "log.message.timestamp.before.max.ms", 0, maxLong, "How far a record's timestamp may lie behind the broker's clock."),
 	word("message.timestamp.type", "CreateTime", "log.message.timestamp.type", "Whose clock a record's timestamp is of.", "CreateTime", "LogAppendTime"),
-	{Name: "min.cleanable.dirty.ratio", Type: kmsg.ConfigTypeDouble, Default: "0.5", Broker: "log.cleaner.min.cleanable.ratio", Doc: "The share of uncompacted bytes from which a topic is compacted.", Check: share("min.cleanable.dirty.ratio")},
+	{Name: "min.cleanable.dirty.ratio", Type: kmsg.ConfigTypeDouble, Default: "0.5", Broker: "log.cleaner.min.cleanable.ratio", Doc: "The share of uncompacted bytes from which a topic is compacted.", validate: validateRatio},
 	long("min.compaction.lag.ms", "0", "log.cleaner.min.compaction.lag.ms", 0, maxLong, "The shortest time a record of a compacted topic stays uncompacted, in ms."),
 	integer("min.insync.replicas", "1", "min.insync.replicas", 1, "Replicas that must be in sync for a write. An acknowledgement is a majority's sync whatever it says; a larger value refuses more."),
 	boolean("preallocate", "false", "log.preallocate", "Accepted for Kafka's tools."),
@@ -43,14 +43,14 @@ var OfTopics = []Setting{
 	long("remote.copy.lag.ms", "0", "log.remote.copy.lag.ms", -1, maxLong, "Accepted for Kafka's tools; there is no remote storage."),
 	boolean("remote.log.copy.disable", "false", "", "Accepted for Kafka's tools; there is no remote storage."),
 	boolean("remote.log.delete.on.disable", "false", "", "Accepted for Kafka's tools; there is no remote storage."),
-	{Name: "remote.storage.enable", Type: kmsg.ConfigTypeBoolean, Default: "false", Doc: "Troupe has no remote storage: only false is taken.", Check: oneOf("remote.storage.enable", false, "false")},
+	{Name: "remote.storage.enable", Type: kmsg.ConfigTypeBoolean, Default: "false", Doc: "Troupe has no remote storage: only false is taken.", validate: oneOf("false")},
 	long("retention.bytes", "-1", "log.retention.bytes", -1, maxLong, "Bytes of a partition that are kept at least when the rest is deleted; -1 keeps all."),
 	long("retention.ms", "604800000", "log.retention.ms", -1, maxLong, "How long records are kept, in ms; -1 keeps them for ever."),
 	integer("segment.bytes", "1073741824", "log.segment.bytes", 14, "How large the end of a log may become before compaction may touch it; Troupe has no segment files."),
 	integer("segment.index.bytes", "10485760", "log.index.size.max.bytes", 4, "Accepted for Kafka's tools; Troupe has no index files."),
 	long("segment.jitter.ms", "0", "log.roll.jitter.ms", 0, maxLong, "Accepted for Kafka's tools."),
 	long("segment.ms", "604800000", "log.roll.ms", 1, maxLong, "How old the end of a log may become before compaction may touch it, in ms; Troupe has no segment files."),
-	{Name: "unclean.leader.election.enable", Type: kmsg.ConfigTypeBoolean, Default: "false", Broker: "unclean.leader.election.enable", Doc: "Raft has no unclean elections: only false is taken.", Check: oneOf("unclean.leader.election.enable", false, "false")},
+	{Name: "unclean.leader.election.enable", Type: kmsg.ConfigTypeBoolean, Default: "false", Broker: "unclean.leader.election.enable", Doc: "Raft has no unclean elections: only false is taken.", validate: oneOf("false")},
 }
 
 var topics = byName(OfTopics)
@@ -59,11 +59,11 @@ var topics = byName(OfTopics)
 // know.
 func Topic(name string) *Setting { return topics[name] }
 
-// CheckTopic tells why a topic may not be given a setting; nil if it may.
-func CheckTopic(name, value string) *protocol.Error {
-	c := topics[name]
-	if c == nil {
-		return protocol.Errorf(kerr.InvalidConfig, "Unknown topic config name: %s", name)
+// ParseTopic parses a new value for the named topic setting.
+func ParseTopic(name, text string) (Value, *protocol.Error) {
+	s := topics[name]
+	if s == nil {
+		return Value{}, protocol.Errorf(kerr.InvalidConfig, "Unknown topic config name: %s", name)
 	}
-	return c.Check(value)
+	return s.Parse(text)
 }

@@ -95,7 +95,7 @@ var unusedSettings = []unused{
 	{"transaction.state.log.segment.bytes", kmsg.ConfigTypeInt, "104857600", true},
 }
 
-// config makes a description of it that takes any value.
+// config returns a definition that accepts any value of the correct type.
 func (u unused) config() Setting {
-	return Setting{Name: u.name, Type: u.kind, Default: u.value, Doc: unusedDoc, ReadOnly: u.static, Unused: true, Check: anything}
+	return Setting{Name: u.name, Type: u.kind, Default: u.value, Doc: unusedDoc, ReadOnly: u.static, Unused: true}
 }

@@ -83,6 +83,9 @@ type Image struct {
 	local    Local
 	broker   *BrokerSettings
 	defaults *TopicSettings
+
+	nodeValues  parsedConfigs[NodeID] // parsed NodeConfigs
+	groupValues parsedConfigs[string] // parsed GroupConfigs
 }
 
 // DefaultNode stands for all nodes in NodeConfigs.

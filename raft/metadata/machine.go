@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -140,6 +141,8 @@ func (s *snapshot) image(l Local) *Image {
 	if s.NodeConfigs != nil {
 		i.NodeConfigs = s.NodeConfigs
 	}
+	i.nodeValues = parseConfigs(configdef.Broker, i.NodeConfigs)
+	i.groupValues = parseConfigs(configdef.Group, i.GroupConfigs)
 	for _, n := range s.Nodes {
 		i.Nodes[n.ID] = n
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // Bounds of what has settings by name, which every node holds in memory. Each client is held
@@ -71,6 +72,7 @@ func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
 		return protocol.Errorf(kerr.PolicyViolation, "%d groups have settings of their own, which is the most: set the brokers' group.consumer.* instead", len(i.GroupConfigs))
 	}
 	i.GroupConfigs = all
+	i.groupValues = i.groupValues.with(c.Group, configdef.Group, all[c.Group])
 	return nil
 }
 

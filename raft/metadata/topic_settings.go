@@ -2,8 +2,6 @@ package metadata
 
 import (
 	"maps"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -19,6 +17,7 @@ type TopicSettings struct {
 	BeforeMS        int64 // how far a record's time may lie behind the leader's
 	AfterMS         int64 // and ahead of it
 	Codec           int8  // of the batches that are stored, by its number; -1: the producer's
+	DeadLetters     bool  // share groups may write dead-letter records to the topic
 	Policy          partition.Policy
 }
 
@@ -28,25 +27,18 @@ type BrokerSettings struct {
 	RackAware     bool // consumers are sent to replicas in their rack
 }
 
-// settingsOf reads a topic's settings from their values, which were checked when they were set.
-func settingsOf(raw func(name string) string) *TopicSettings {
-	value := func(name string) string { return strings.TrimSpace(raw(name)) }
-	number := func(name string) int64 { return wholeNumber(value(name)) }
+// settingsOf builds TopicSettings from a topic's effective values.
+func settingsOf(value func(name string) configdef.Value) *TopicSettings {
 	return &TopicSettings{
-		MaxMessageBytes: int(min(number("max.message.bytes"), partition.MaxBatchBytes)),
-		MinInSync:       int(number("min.insync.replicas")),
-		AppendTime:      value("message.timestamp.type") == "LogAppendTime",
-		BeforeMS:        number("message.timestamp.before.max.ms"),
-		AfterMS:         number("message.timestamp.after.max.ms"),
-		Codec:           codecNumber(value("compression.type")),
+		MaxMessageBytes: int(min(value("max.message.bytes").Int(), partition.MaxBatchBytes)),
+		MinInSync:       int(value("min.insync.replicas").Int()),
+		AppendTime:      value("message.timestamp.type").Text() == "LogAppendTime",
+		BeforeMS:        value("message.timestamp.before.max.ms").Int(),
+		AfterMS:         value("message.timestamp.after.max.ms").Int(),
+		Codec:           codecNumber(value("compression.type").Text()),
+		DeadLetters:     value("errors.deadletterqueue.group.enable").Bool(),
 		Policy:          partition.PolicyOf(value),
 	}
-}
-
-// wholeNumber reads a number that was checked when it was set.
-func wholeNumber(value string) int64 {
-	n, _ := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-	return n
 }
 
 // codecNumber returns the codec of compression.type, -1 to keep the producer's.
@@ -79,14 +71,14 @@ func (i *Image) Broker() *BrokerSettings {
 // Local is what decides which settings count on a node, besides the metadata.
 type Local struct {
 	Node   NodeID
-	Static map[string]string // broker settings that the node was started with
+	Static configdef.Values // broker settings that the node was started with
 }
 
 // Set returns what somebody has set a broker setting to: for the node alone, for the whole cluster,
 // or where the node was started.
-func (l Local) Set(i *Image, name string) (string, bool) {
+func (l Local) Set(i *Image, name string) (configdef.Value, bool) {
 	for _, node := range [...]NodeID{l.Node, DefaultNode} {
-		if v, ok := i.NodeConfigs[node][name]; ok {
+		if v, ok := i.nodeValues.get(node, configdef.Broker, i.NodeConfigs)[name]; ok {
 			return v, true
 		}
 	}
@@ -95,23 +87,22 @@ func (l Local) Set(i *Image, name string) (string, bool) {
 }
 
 // Setting returns the value of a broker setting that counts.
-func (l Local) Setting(i *Image, name string) string {
+func (l Local) Setting(i *Image, name string) configdef.Value {
 	if v, ok := l.Set(i, name); ok {
 		return v
 	}
-	v, _ := configdef.BrokerDefault(name)
-	return v
+	return configdef.Broker(name).DefaultValue()
 }
 
 // TopicSetting returns the value of a topic's setting that counts: the topic's own, else that of
 // the broker setting which is its default.
-func (l Local) TopicSetting(i *Image, t *Topic, name string) string {
-	if v, own := t.Configs[name]; own {
+func (l Local) TopicSetting(i *Image, t *Topic, name string) configdef.Value {
+	c := configdef.Topic(name)
+	if v, own := c.Stored(t.Configs); own {
 		return v
 	}
-	c := configdef.Topic(name)
 	if c.Broker == "" {
-		return c.Default
+		return c.DefaultValue()
 	}
 	if _, set := l.Set(i, c.Broker); !set {
 		return l.older(i, c)
@@ -129,28 +120,23 @@ var older = map[string][]struct {
 }
 
 // older returns a topic's setting that the node has not been told by its name.
-func (l Local) older(i *Image, c *configdef.Setting) string {
+func (l Local) older(i *Image, c *configdef.Setting) configdef.Value {
 	for _, o := range older[c.Broker] {
-		v, set := l.Set(i, o.name)
-		switch n := wholeNumber(v); {
-		case !set:
-		case n < 0:
-			return "-1"
-		default:
-			return strconv.FormatInt(n*o.unit.Milliseconds(), 10)
+		if v, set := l.Set(i, o.name); set {
+			return c.IntValue(max(v.Int()*o.unit.Milliseconds(), -1))
 		}
 	}
 	return l.Setting(i, c.Broker)
 }
 
 func (l Local) settings(i *Image, t *Topic) *TopicSettings {
-	return settingsOf(func(name string) string { return l.TopicSetting(i, t, name) })
+	return settingsOf(func(name string) configdef.Value { return l.TopicSetting(i, t, name) })
 }
 
 func (l Local) broker(i *Image) *BrokerSettings {
 	return &BrokerSettings{
-		FetchMaxBytes: int(wholeNumber(l.Setting(i, "fetch.max.bytes"))),
-		RackAware:     l.Setting(i, "replica.selector.class") != "",
+		FetchMaxBytes: int(l.Setting(i, "fetch.max.bytes").Int()),
+		RackAware:     l.Setting(i, "replica.selector.class").Text() != "",
 	}
 }
 
@@ -187,6 +173,7 @@ func (i *Image) setNodeConfigs(node NodeID, configs map[string]string) {
 	if i.NodeConfigs[node] = configs; configs == nil {
 		delete(i.NodeConfigs, node)
 	}
+	i.nodeValues = i.nodeValues.with(node, configdef.Broker, configs)
 	if node == DefaultNode || node == i.local.Node {
 		i.resolveAll()
 	}

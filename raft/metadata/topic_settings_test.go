@@ -1,11 +1,15 @@
 package metadata
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
 
 // resolving returns the machine of node 1 with topics "own", which has a setting, and "plain".
 func resolving(t *testing.T, static map[string]string) (m *Machine, do func(Command)) {
 	t.Helper()
-	m = NewMachineOn(Local{Node: 1, Static: static})
+	m = NewMachineOn(Local{Node: 1, Static: configdef.StoredValues(configdef.Broker, static)})
 	do = func(c Command) {
 		t.Helper()
 		data, err := c.Encode()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // aged is a partition of ten stretches of one entry each, of the times 100, 200, … 1000 ms, and an
@@ -240,7 +241,8 @@ func TestPolicyOf(t *testing.T) {
 		"cleanup.policy": "compact, delete", "retention.ms": "5", "retention.bytes": "6", "segment.ms": "7", "segment.bytes": "8",
 		"min.compaction.lag.ms": "9", "max.compaction.lag.ms": "10", "delete.retention.ms": "11", "min.cleanable.dirty.ratio": "0.25",
 	}
-	got := PolicyOf(func(name string) string { return set[name] })
+	values := configdef.StoredValues(configdef.Topic, set)
+	got := PolicyOf(func(name string) configdef.Value { return values[name] })
 	if want := (Policy{true, true, 5, 6, 7, 8, 9, 10, 11, 0.25}); got != want {
 		t.Fatalf("%+v, want %+v", got, want)
 	}

@@ -1,9 +1,9 @@
 package partition
 
 import (
-	"math"
-	"strconv"
-	"strings"
+	"slices"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // Policy is what a topic's settings say about its old records. Times are in ms; what does not count
@@ -20,33 +20,21 @@ type Policy struct {
 	DirtyRatio              float64
 }
 
-// PolicyOf reads a policy from the values of a topic's settings, which were checked when they were
-// set.
-func PolicyOf(setting func(name string) string) Policy {
-	number := func(name string) int64 {
-		n, err := strconv.ParseInt(strings.TrimSpace(setting(name)), 10, 64)
-		if err != nil {
-			return -1
-		}
-		return n
+// PolicyOf builds a policy from a topic's effective settings.
+func PolicyOf(setting func(name string) configdef.Value) Policy {
+	cleanup := setting("cleanup.policy").List()
+	return Policy{
+		Delete:         slices.Contains(cleanup, "delete"),
+		Compact:        slices.Contains(cleanup, "compact"),
+		RetentionMS:    setting("retention.ms").Int(),
+		RetentionBytes: setting("retention.bytes").Int(),
+		SegmentMS:      setting("segment.ms").Int(),
+		SegmentBytes:   setting("segment.bytes").Int(),
+		MinLagMS:       setting("min.compaction.lag.ms").Int(),
+		MaxLagMS:       setting("max.compaction.lag.ms").Int(),
+		TombstoneMS:    setting("delete.retention.ms").Int(),
+		DirtyRatio:     setting("min.cleanable.dirty.ratio").Float(),
 	}
-	p := Policy{
-		RetentionMS: number("retention.ms"), RetentionBytes: number("retention.bytes"),
-		SegmentMS: number("segment.ms"), SegmentBytes: number("segment.bytes"),
-		MinLagMS: number("min.compaction.lag.ms"), MaxLagMS: number("max.compaction.lag.ms"), TombstoneMS: number("delete.retention.ms"),
-	}
-	for _, word := range strings.Split(setting("cleanup.policy"), ",") {
-		switch strings.TrimSpace(word) {
-		case "delete":
-			p.Delete = true
-		case "compact":
-			p.Compact = true
-		}
-	}
-	if p.DirtyRatio, _ = strconv.ParseFloat(strings.TrimSpace(setting("min.cleanable.dirty.ratio")), 64); p.MaxLagMS < 0 {
-		p.MaxLagMS = math.MaxInt64
-	}
-	return p
 }
 
 // dirty reports whether so many bytes that were not cleaned are a reason to clean.

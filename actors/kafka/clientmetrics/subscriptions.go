@@ -89,7 +89,7 @@ func Check(set map[string]string) *protocol.Error {
 		if d == nil {
 			return protocol.Errorf(kerr.InvalidRequest, "Unknown client metrics configuration: %s", name)
 		}
-		if err := d.Check(set[name]); err != nil {
+		if _, err := d.Parse(set[name]); err != nil {
 			return err
 		}
 	}
@@ -100,7 +100,7 @@ func Check(set map[string]string) *protocol.Error {
 // patterns reads which clients are meant: name=pattern,name=pattern.
 func patterns(text string) (map[int]*regexp.Regexp, *protocol.Error) {
 	match := make(map[int]*regexp.Regexp)
-	for _, item := range configdef.Items(text) {
+	for _, item := range configdef.List(text) {
 		name, pattern, _ := strings.Cut(item, "=")
 		pattern = strings.TrimSpace(pattern)
 		at, known := matchable[strings.TrimSpace(name)]
@@ -117,8 +117,12 @@ func patterns(text string) (map[int]*regexp.Regexp, *protocol.Error) {
 // build cannot read is for nobody.
 func read(set map[string]string) (s subscription, ok bool) {
 	match, err := patterns(set[configdef.SubscribedMatch])
-	ms, bad := strconv.Atoi(strings.TrimSpace(cmp.Or(set[configdef.SubscribedInterval], strconv.Itoa(configdef.DefaultInterval))))
-	return subscription{configdef.Items(set[configdef.SubscribedMetrics]), time.Duration(ms) * time.Millisecond, match}, err == nil && bad == nil
+	d := configdef.ClientMetrics(configdef.SubscribedInterval)
+	interval, bad := d.ParseStored(cmp.Or(set[d.Name], d.Default))
+	if err != nil || bad != nil {
+		return subscription{}, false
+	}
+	return subscription{configdef.List(set[configdef.SubscribedMetrics]), interval.Millis(), match}, true
 }
 
 // Wanted is what a client is asked for.

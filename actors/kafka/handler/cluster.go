@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -134,12 +135,12 @@ type TxnParticipant interface {
 // BrokerConfig provides this node's configuration, using Kafka's setting names.
 type BrokerConfig interface {
 	// Setting returns the effective value of a broker setting. Dynamic values override static values.
-	Setting(name string) string
+	Setting(name string) configdef.Value
 	// Static returns the value configured at startup, or false if the setting was not specified.
 	Static(name string) (string, bool)
 	// TopicSetting returns the topic's override for a setting, or the broker default if it is not
 	// set.
-	TopicSetting(t *metadata.Topic, name string) string
+	TopicSetting(t *metadata.Topic, name string) configdef.Value
 	// LogLevel returns the minimum log level: debug, info, warn or error.
 	LogLevel() string
 	// SetLogLevel changes the log level until the process exits.

@@ -87,9 +87,8 @@ func (o *operated) AwaitFormed(ctx context.Context) error {
 	return protocol.Errorf(kerr.RequestTimedOut, "forming")
 }
 
-func (o *operated) Setting(name string) string {
-	v, _ := configdef.BrokerDefault(name)
-	return v
+func (o *operated) Setting(name string) configdef.Value {
+	return configdef.Broker(name).DefaultValue()
 }
 
 func (o *operated) AwaitLeaderships(_ context.Context, ok func() bool) error {

@@ -84,7 +84,7 @@ func (c *Call) createOnTheWay(ctx context.Context, n *newTopic) error {
 // client may not create.
 func creatable(c *Call, request *kmsg.MetadataRequest) (names []string, denied map[string]error) {
 	denied = make(map[string]error)
-	if c.Cluster.Setting("auto.create.topics.enable") != "true" || request.Version >= 4 && !request.AllowAutoTopicCreation {
+	if !c.Cluster.Setting("auto.create.topics.enable").Bool() || request.Version >= 4 && !request.AllowAutoTopicCreation {
 		return nil, denied
 	}
 	anyTopic := c.mayAll(authz.Create)

@@ -162,6 +162,11 @@ func (c *Call) alter(ctx context.Context, kind kmsg.ConfigResourceType, name str
 		// the metadata would keep them by another name
 		return protocol.Errorf(kerr.InvalidRequest, "what has settings needs a name in UTF-8")
 	}
+	for key, value := range a.set {
+		if value != nil {
+			a.set[key] = new(*value) // Validation rewrites the value, and must not modify the request.
+		}
+	}
 	switch kind {
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return c.alterGroupConfigs(ctx, name, a.set, a.replace, a.validateOnly)
@@ -198,6 +203,7 @@ func (c *Call) alter(ctx context.Context, kind kmsg.ConfigResourceType, name str
 	return submit(ctx, c.Cluster, metadata.Command{AlterConfigs: command})
 }
 
+// checkSetting validates a topic or broker setting, and replaces *value with its canonical text.
 func checkSetting(at resource, name string, value *string, replace bool) *protocol.Error {
 	if value == nil && replace {
 		return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
@@ -212,7 +218,17 @@ func checkSetting(at resource, name string, value *string, replace bool) *protoc
 	case d == nil:
 		return protocol.Errorf(kerr.InvalidConfig, "Unknown topic config name: %s", name)
 	}
-	return d.Check(*value)
+	return canonicalize(d, value)
+}
+
+// canonicalize validates *text and replaces it with the canonical form, which older nodes in a
+// mixed cluster also read correctly.
+func canonicalize(d *configdef.Setting, text *string) *protocol.Error {
+	v, err := d.Parse(*text)
+	if err == nil {
+		*text = v.Text()
+	}
+	return err
 }
 
 // checkBrokers tells why a broker setting may not be set to a value. One that is not known is kept,
@@ -222,6 +238,8 @@ func checkBrokers(name string, value *string) *protocol.Error {
 	switch {
 	case d == nil && name == "":
 		return protocol.Errorf(kerr.InvalidRequest, "a setting needs a name")
+	case d == nil && value != nil:
+		return configdef.CheckResolved(name, *value)
 	case d == nil:
 		return nil
 	case d.ReadOnly:
@@ -229,7 +247,7 @@ func checkBrokers(name string, value *string) *protocol.Error {
 	case value == nil:
 		return nil
 	}
-	if err := d.Check(*value); err != nil {
+	if err := canonicalize(d, value); err != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "%s", err.Detail)
 	}
 	return nil
@@ -347,8 +365,7 @@ func increment(config kmsg.IncrementalAlterConfigsRequestResourceConfig, before 
 
 // changeList adds the items of one list to another, or takes them out.
 func changeList(before, items string, add bool) string {
-	list := strings.FieldsFunc(before, func(r rune) bool { return r == ',' })
-	changed := strings.Split(items, ",")
+	list, changed := configdef.List(before), configdef.List(items)
 	if add {
 		return strings.Join(distinct(slices.Concat(list, changed), func(s string) string { return s }), ",")
 	}

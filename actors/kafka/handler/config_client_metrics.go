@@ -51,6 +51,11 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 		if value == nil && a.replace {
 			return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
 		}
+		if d := configdef.ClientMetrics(name); d != nil && value != nil {
+			if err := canonicalize(d, value); err != nil {
+				return err
+			}
+		}
 	}
 	if err := clientmetrics.Check(changed(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)); err != nil {
 		return err

@@ -3,7 +3,6 @@ package handler
 import (
 	"context"
 	"math"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,8 +16,8 @@ import (
 // groupLayers returns the values of a group's setting, the one that counts first: its own, then
 // those of the broker setting that is for all groups.
 func groupLayers(c Cluster, id string, d *configdef.Setting) (all []layer) {
-	if own, ok := c.Image().GroupConfigs[id][d.Name]; ok {
-		all = append(all, layer{d.Name, own, kmsg.ConfigSourceGroupConfig})
+	if own, ok := c.Image().GroupOverride(id, d.Name); ok {
+		all = append(all, layer{d.Name, own.Text(), kmsg.ConfigSourceGroupConfig})
 	}
 	if d.Broker == "" {
 		return append(all, layer{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
@@ -26,29 +25,17 @@ func groupLayers(c Cluster, id string, d *configdef.Setting) (all []layer) {
 	return append(all, brokerLayers(c, c.Self(), configdef.Broker(d.Broker))...)
 }
 
-// GroupSetting is the value of a group's setting, a whole number.
-func GroupSetting(c Cluster, id, name string) int64 {
-	if own, err := strconv.ParseInt(c.Image().GroupConfigs[id][name], 10, 64); err == nil {
-		return own
-	}
-	return setting(c, configdef.Group(name).Broker)
-}
+// GroupSetting returns the effective value of an integer group setting.
+func GroupSetting(c Cluster, id, name string) int64 { return groupValue(c, id, name).Int() }
 
-// groupNumber is the value of a group's setting, a whole number that no setting of the brokers
-// counts for.
-func groupNumber(c Cluster, id, name string) int64 {
-	n, _ := strconv.ParseInt(groupWord(c, id, name), 10, 64) // was checked
-	return n
-}
-
-// groupWord is the value of a group's setting.
-func groupWord(c Cluster, id, name string) string {
-	if own, ok := c.Image().GroupConfigs[id][name]; ok {
+// groupValue returns the group's own value, or else the broker's value, or else the default.
+func groupValue(c Cluster, id, name string) configdef.Value {
+	if own, ok := c.Image().GroupOverride(id, name); ok {
 		return own
 	}
 	d := configdef.Group(name)
 	if d.Broker == "" {
-		return d.Default
+		return d.DefaultValue()
 	}
 	return c.Setting(d.Broker)
 }
@@ -94,8 +81,8 @@ func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]
 	return submit(ctx, c.Cluster, change)
 }
 
-// checkGroupConfig tells why a group's setting may not have a value. The brokers' settings bound
-// it.
+// checkGroupConfig validates a group setting against the broker's limits, and replaces *value with
+// its canonical text.
 func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Error {
 	if value == nil {
 		return nil // only what remains is checked, as in Kafka
@@ -104,9 +91,11 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 	if d == nil {
 		return protocol.Errorf(kerr.InvalidConfig, "Unknown group config name: %s", name)
 	}
-	if err := d.Check(*value); err != nil {
+	v, err := d.Parse(*value)
+	if err != nil {
 		return err
 	}
+	*value = v.Text()
 	if name == configdef.DeadLetterTopic && *value != "" {
 		if err := metadata.ValidateTopicName(*value); err != nil {
 			return protocol.Errorf(kerr.InvalidConfig, "%s: %s", name, err.Detail)
@@ -116,7 +105,6 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 	if d.Broker == "" || low == "" && high == "" {
 		return nil
 	}
-	n, err := strconv.ParseInt(*value, 10, 64)
 	least, most := int64(0), int64(math.MaxInt64)
 	if low != "" {
 		least = setting(c, low)
@@ -124,7 +112,7 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 	if high != "" {
 		most = setting(c, high)
 	}
-	if err != nil || n < least || n > most {
+	if n := v.Int(); n < least || n > most {
 		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)", name, least, most, low, high)
 	}
 	return nil

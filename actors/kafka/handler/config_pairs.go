@@ -2,7 +2,6 @@ package handler
 
 import (
 	"maps"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -18,10 +17,7 @@ const leastLag, mostLag = "min.compaction.lag.ms", "max.compaction.lag.ms"
 // right by itself.
 func checkPairs(c BrokerConfig, name string, configs map[string]string) *protocol.Error {
 	topic := &metadata.Topic{Name: name, Configs: configs}
-	number := func(name string) int64 {
-		n, _ := strconv.ParseInt(c.TopicSetting(topic, name), 10, 64)
-		return n
-	}
+	number := func(name string) int64 { return c.TopicSetting(topic, name).Int() }
 	const least, most = leastLag, mostLag
 	if number(least) > number(most) {
 		return protocol.Errorf(kerr.InvalidConfig, "conflict topic config setting %s (%d) > %s (%d)", least, number(least), most, number(most))

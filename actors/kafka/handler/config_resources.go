@@ -93,8 +93,8 @@ type layer struct {
 // topicLayers returns the values of a topic's setting, the one that counts first: the topic's own,
 // then those of the broker setting that is its default.
 func topicLayers(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []layer) {
-	if own, ok := t.Configs[d.Name]; ok {
-		all = append(all, layer{d.Name, own, kmsg.ConfigSourceDynamicTopicConfig})
+	if own, ok := d.Stored(t.Configs); ok {
+		all = append(all, layer{d.Name, own.Text(), kmsg.ConfigSourceDynamicTopicConfig})
 	}
 	b := configdef.Broker(d.Broker)
 	if b == nil {
@@ -103,7 +103,7 @@ func topicLayers(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []laye
 	all = append(all, brokerLayers(c, c.Self(), b)...)
 	if all[0].source != kmsg.ConfigSourceDynamicTopicConfig {
 		// some follow a second broker setting, as retention.ms does
-		all[0].value = c.TopicSetting(t, d.Name)
+		all[0].value = c.TopicSetting(t, d.Name).Text()
 	}
 	return all
 }
@@ -112,11 +112,11 @@ func topicLayers(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []laye
 func brokerLayers(c Cluster, node metadata.NodeID, d *configdef.Setting) (all []layer) {
 	image := c.Image()
 	own, of := image.NodeConfigs[node], image.NodeConfigs[metadata.DefaultNode]
-	if v, ok := own[d.Name]; ok && node != metadata.DefaultNode {
-		all = append(all, layer{d.Name, v, kmsg.ConfigSourceDynamicBrokerConfig})
+	if v, ok := d.Stored(own); ok && node != metadata.DefaultNode {
+		all = append(all, layer{d.Name, v.Text(), kmsg.ConfigSourceDynamicBrokerConfig})
 	}
-	if v, ok := of[d.Name]; ok {
-		all = append(all, layer{d.Name, v, kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+	if v, ok := d.Stored(of); ok {
+		all = append(all, layer{d.Name, v.Text(), kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 	}
 	if v, ok := c.Static(d.Name); ok && node == c.Self() {
 		all = append(all, layer{d.Name, v, kmsg.ConfigSourceStaticBrokerConfig})

@@ -90,7 +90,7 @@ func streamsSurroundings(c *Call, seen *coordinator.TopicsSeen, id string) strea
 		Principal:     c.Principal().String(),
 		Hidden:        func(topic string) bool { return !c.may(authz.Describe, authz.Topic, topic) },
 		Standbys:      int(GroupSetting(c.Cluster, id, "streams.num.standby.replicas")),
-		Tags:          configdef.List(groupWord(c.Cluster, id, configdef.RackTags)),
+		Tags:          groupValue(c.Cluster, id, configdef.RackTags).List(),
 		TaskOffsetsMS: int32(GroupSetting(c.Cluster, id, "streams.task.offset.interval.ms")),
 		Warmups: streams.Warmups{
 			Most: warmups,

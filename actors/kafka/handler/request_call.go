@@ -3,8 +3,6 @@ package handler
 import (
 	"context"
 	"log/slog"
-	"math"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -97,14 +95,8 @@ func (c *Call) await(d time.Duration, news, later, advanced <-chan struct{}) wok
 	}
 }
 
-// setting returns a broker setting that is a whole number.
-func setting(c BrokerConfig, name string) int64 {
-	n, err := strconv.ParseInt(c.Setting(name), 10, 64)
-	if err != nil {
-		return math.MaxInt32
-	}
-	return n
-}
+// setting returns an integer broker setting.
+func setting(c BrokerConfig, name string) int64 { return c.Setting(name).Int() }
 
 // partitionOf finds a partition of a topic.
 func partitionOf(t *metadata.Topic, n int32) (*metadata.Partition, *protocol.Error) {

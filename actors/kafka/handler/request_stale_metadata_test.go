@@ -239,9 +239,9 @@ func TestANodeThatCannotCatchUpChangesNothing(t *testing.T) {
 // issuing is a cluster that has a secret for delegation tokens.
 type issuing struct{ Cluster }
 
-func (i issuing) Setting(name string) string {
+func (i issuing) Setting(name string) configdef.Value {
 	if name == configdef.TokenSecret {
-		return "secret"
+		return configdef.StoredValues(configdef.Broker, map[string]string{name: "secret"})[name]
 	}
 	return i.Cluster.Setting(name)
 }

@@ -33,7 +33,7 @@ func (c *Call) tokens() *protocol.Error {
 	if !c.Connection.Session.MayHaveTokens() {
 		return protocol.Errorf(kerr.DelegationTokenRequestNotAllowed, "Delegation tokens are for clients that have proved who they are, and not by one")
 	}
-	if c.Cluster.Setting(configdef.TokenSecret) == "" {
+	if c.Cluster.Setting(configdef.TokenSecret).Text() == "" {
 		return errNoTokens
 	}
 	return nil
@@ -41,7 +41,7 @@ func (c *Call) tokens() *protocol.Error {
 
 // secretOf is the secret of a token.
 func (c *Call) secretOf(id string) []byte {
-	return authn.DelegationSecret(c.Cluster.Setting(configdef.TokenSecret), id)
+	return authn.DelegationSecret(c.Cluster.Setting(configdef.TokenSecret).Text(), id)
 }
 
 // tokenBy finds the token of a secret.

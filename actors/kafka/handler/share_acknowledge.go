@@ -65,7 +65,7 @@ func (r *reporting) check(group, id *string, renews bool) *protocol.Error {
 		return err
 	}
 	r.who, r.settings = sharer{*group, *id}, sharingOf(r.call.Cluster, *group)
-	renews = renews && groupWord(r.call.Cluster, *group, "share.renew.acknowledge.enable") == "true"
+	renews = renews && groupValue(r.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
 	for _, report := range r.reports {
 		if err := sharedelivery.Check(report.verdicts, renews); err != nil {
 			report.err = protocol.Errorf(err, "the acknowledgements are not ones")

@@ -37,21 +37,24 @@ var errNoShares = protocol.Errorf(kerr.UnsupportedVersion, "Share groups are not
 
 // sharingOf are the settings by which the members of a group share partitions.
 func sharingOf(c Cluster, group string) sharepartition.Settings {
-	earliest, ago, _ := configdef.ShareStart(groupWord(c, group, "share.auto.offset.reset"))
-	dead := deadletter.Destination{Topic: groupWord(c, group, configdef.DeadLetterTopic), Copy: groupWord(c, group, "errors.deadletterqueue.copy.record.enable") == "true"}
+	earliest, ago := groupValue(c, group, "share.auto.offset.reset").ShareStart()
+	dead := deadletter.Destination{
+		Topic: groupValue(c, group, configdef.DeadLetterTopic).Text(),
+		Copy:  groupValue(c, group, "errors.deadletterqueue.copy.record.enable").Bool(),
+	}
 	return sharepartition.Settings{
 		Config: sharedelivery.Config{
 			LockMS:     GroupSetting(c, group, "share.record.lock.duration.ms"),
 			MaxRecords: GroupSetting(c, group, "share.partition.max.record.locks"),
 			Deliveries: int16(GroupSetting(c, group, "share.delivery.count.limit")),
 			Letters:    dead.Topic != "",
-			PauseMS:    groupNumber(c, group, "troupe.share.retry.backoff.ms"),
-			LongestMS:  groupNumber(c, group, "troupe.share.retry.backoff.max.ms"),
-			Timed:      groupWord(c, group, "troupe.share.delivery.time.enable") == "true",
+			PauseMS:    GroupSetting(c, group, "troupe.share.retry.backoff.ms"),
+			LongestMS:  GroupSetting(c, group, "troupe.share.retry.backoff.max.ms"),
+			Timed:      groupValue(c, group, "troupe.share.delivery.time.enable").Bool(),
 		},
 		Dead:      dead,
 		Earliest:  earliest,
 		Ago:       ago,
-		Committed: groupWord(c, group, "share.isolation.level") == "read_committed",
+		Committed: groupValue(c, group, "share.isolation.level").Text() == "read_committed",
 	}
 }

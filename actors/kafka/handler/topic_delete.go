@@ -72,7 +72,7 @@ func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTop
 // deletable finds a topic that the client may delete: that topic, or any. To who may describe it,
 // it is told whether it is there.
 func (c *Call) deletable(want kmsg.DeleteTopicsRequestTopic) (*metadata.Topic, error) {
-	if c.Cluster.Setting("delete.topic.enable") != "true" {
+	if !c.Cluster.Setting("delete.topic.enable").Bool() {
 		return nil, protocol.Errorf(kerr.TopicDeletionDisabled, "topic deletion is disabled (delete.topic.enable)")
 	}
 	name := ""

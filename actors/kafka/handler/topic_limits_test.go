@@ -30,13 +30,12 @@ func (b *bounded) MostReplicas() int { return b.most }
 
 func (b *bounded) SessionBytes() int64 { return 1 << 20 }
 
-func (b *bounded) Setting(name string) string {
-	v, _ := configdef.BrokerDefault(name)
-	return v
+func (b *bounded) Setting(name string) configdef.Value {
+	return configdef.Broker(name).DefaultValue()
 }
 
-func (b *bounded) TopicSetting(_ *metadata.Topic, name string) string {
-	return configdef.Topic(name).Default
+func (b *bounded) TopicSetting(_ *metadata.Topic, name string) configdef.Value {
+	return configdef.Topic(name).DefaultValue()
 }
 
 func (b *bounded) Self() metadata.NodeID        { return 1 }

@@ -41,10 +41,13 @@ func (n *newTopic) plan(c Cluster) error {
 	if err := metadata.ValidateTopicName(n.name); err != nil {
 		return err
 	}
-	for name, value := range n.configs {
-		if err := configdef.CheckTopic(name, value); err != nil {
+	n.configs = maps.Clone(n.configs) // The caller may share the map.
+	for name, text := range n.configs {
+		v, err := configdef.ParseTopic(name, text)
+		if err != nil {
 			return err
 		}
+		n.configs[name] = v.Text()
 	}
 	if err := checkPairs(c, n.name, n.configs); err != nil {
 		return err
@@ -76,7 +79,7 @@ func (n *newTopic) place(c Cluster) error {
 	if n.replicas == -1 {
 		n.wants(c, "default.replication.factor")
 	}
-	if homes := c.Image().Homes(); n.replicas > homes && homes > 0 && c.Setting("replication.factor.clamp.enable") == "true" {
+	if homes := c.Image().Homes(); n.replicas > homes && homes > 0 && c.Setting("replication.factor.clamp.enable").Bool() {
 		n.wanted, n.replicas, n.clamped = n.replicas, homes, true
 	}
 	if n.partitions < 1 {

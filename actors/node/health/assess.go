@@ -21,8 +21,6 @@ type Picture struct {
 	// Coordinated are the producers of Late transactions that a coordinator knows to be open, nil if
 	// not all nodes could be asked.
 	Coordinated map[int64]bool
-	// TopicSetting is the value of a topic's setting that counts here.
-	TopicSetting func(t *metadata.Topic, name string) string
 }
 
 // Leader is who leads a shard, as far as it is known.

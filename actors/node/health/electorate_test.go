@@ -28,8 +28,7 @@ func moving() Picture {
 	image.Shards = map[storage.ShardID]metadata.ShardRef{300: {Topic: "t"}}
 	return Picture{
 		Image: &image, Alive: func(n metadata.NodeID) bool { return n <= 3 },
-		Leader:       func(storage.ShardID) Leader { return Leader{Known: true, Node: 1, InSync: []metadata.NodeID{1, 2, 3}} },
-		TopicSetting: func(*metadata.Topic, string) string { return "1" },
+		Leader: func(storage.ShardID) Leader { return Leader{Known: true, Node: 1, InSync: []metadata.NodeID{1, 2, 3}} },
 	}
 }
 

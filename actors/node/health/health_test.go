@@ -40,10 +40,9 @@ func stage(t *testing.T) *scene {
 	s := &scene{leaders: map[storage.ShardID]Leader{}}
 	s.Picture = Picture{
 		Image: m.Image(), MetaLeader: 1,
-		Alive:        func(n metadata.NodeID) bool { return !slices.Contains(s.down, n) },
-		Leader:       func(shard storage.ShardID) Leader { return s.leaders[shard] },
-		Reports:      map[metadata.NodeID]Report{1: {Node: 1}, 2: {Node: 2}, 3: {Node: 3}},
-		TopicSetting: func(t *metadata.Topic, name string) string { return t.Configs[name] },
+		Alive:   func(n metadata.NodeID) bool { return !slices.Contains(s.down, n) },
+		Leader:  func(shard storage.ShardID) Leader { return s.leaders[shard] },
+		Reports: map[metadata.NodeID]Report{1: {Node: 1}, 2: {Node: 2}, 3: {Node: 3}},
 	}
 	s.each(func(p *metadata.Partition) {
 		l := Leader{Known: true, Node: p.Replicas[0].Node}
@@ -180,7 +179,10 @@ func TestMayStop(t *testing.T) {
 	want(t, s.MayStop(3), "t-2: it has no leader now, so nobody knows who is in sync")
 
 	s = stage(t)
-	s.Image.Topics["t"].Configs = map[string]string{"min.insync.replicas": "3"}
+	old := s.Image.Topics["t"]
+	s.Image.Topics["t"] = &metadata.Topic{
+		Name: old.Name, ID: old.ID, Partitions: old.Partitions, Configs: map[string]string{"min.insync.replicas": "3"},
+	}
 	want(t, s.MayStop(1), "t-0: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be refused",
 		"t-1: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be refused")
 }

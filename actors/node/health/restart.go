@@ -3,7 +3,6 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -32,7 +31,7 @@ func (p Picture) without(part *metadata.Partition, n metadata.NodeID) string {
 	rest := without(l.InSync, []metadata.NodeID{n})
 	least := 0
 	if t := p.Image.Topics[part.Topic]; t != nil && part.Shard != metadata.MetaShard {
-		least, _ = strconv.Atoi(p.TopicSetting(t, "min.insync.replicas"))
+		least = t.Settings().MinInSync
 	}
 	switch {
 	case !l.Known:

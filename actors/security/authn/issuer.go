@@ -59,10 +59,7 @@ func (s *Security) keys(in listenerSettings, endpoint string) (func(kid string) 
 		s.looked = append(s.looked, file)
 		return func(kid string) []jose.JSONWebKey { return of(file.Get(), kid) }, nil
 	case "http", "https":
-		every, err := in.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms")
-		if err != nil {
-			return nil, err
-		}
+		every := in.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms")
 		k := &keySet{url: endpoint, every: max(every, retry), now: s.options.Now}
 		s.tokens = append(s.tokens, k)
 		return k.find, nil

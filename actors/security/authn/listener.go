@@ -35,9 +35,9 @@ type mechanism struct {
 }
 
 func (s *Security) listener(name string) (l *Listener, err error) {
-	in := listenerSettings{s.options.Settings, name}
+	in := listenerSettings{s.settings, name}
 	l = &Listener{Name: name, security: s}
-	if l.Protocol, err = ProtocolOf(name, s.options.Settings["listener.security.protocol.map"]); err != nil || l.Protocol == Plaintext {
+	if l.Protocol, err = ProtocolOf(name, s.settings["listener.security.protocol.map"].Text()); err != nil || l.Protocol == Plaintext {
 		return l, err
 	}
 	if l.Protocol.TLS() {
@@ -87,15 +87,10 @@ func (l *Listener) offer(in listenerSettings) error {
 		}
 		l.mechanisms = append(l.mechanisms, mechanism{strings.ToUpper(name), begin})
 	}
-	most, err := in.millis("sasl.server.max.receive.size") // a whole number, too
-	l.MaxBytes = max(int(most/time.Millisecond), 1<<10)
-	if err == nil {
-		l.session, err = in.millis("connections.max.reauth.ms")
-	}
-	if err == nil {
-		l.delay, err = in.millis("connection.failed.authentication.delay.ms")
-	}
-	return err
+	l.MaxBytes = int(in.value("sasl.server.max.receive.size").Int())
+	l.session = in.millis("connections.max.reauth.ms")
+	l.delay = in.millis("connection.failed.authentication.delay.ms")
+	return nil
 }
 
 func (l *Listener) mechanism(in listenerSettings, name string) (begin func() (sasl.Exchange, error), err error) {

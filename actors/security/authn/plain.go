@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/filewatch"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/jaas"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
@@ -118,6 +119,9 @@ func ReadUsers(text []byte) (all []User, err error) {
 		if !ok || user == "" || password == "" {
 			// without the line, which may have one
 			return nil, fmt.Errorf("line %d is not user:password", n)
+		}
+		if configdef.Placeholder.MatchString(line) {
+			return nil, fmt.Errorf("line %d contains a config provider placeholder; specify the actual password", n)
 		}
 		all = append(all, User{user, password})
 	}

@@ -50,6 +50,7 @@ func (nobody) Token(string) (metadata.Token, bool)                   { return me
 // nil Security has no listener that asks for anything.
 type Security struct {
 	options   Options
+	settings  configdef.Values // parsed options.Settings
 	listeners map[string]*Listener
 	web       *Web
 	sources   []*certs.Source
@@ -75,7 +76,11 @@ func New(o Options) (*Security, error) {
 		o.Users = nobody{}
 	}
 	s := &Security{options: o, listeners: make(map[string]*Listener), outcomes: make(map[Outcome]uint64), ownDecoys: sasl.NewDecoys(NewSecret(), nil)}
-	s.delegated = &delegated{users: o.Users, key: o.Settings[configdef.TokenSecret], now: o.Now, decoys: s.ownDecoys}
+	var err error
+	if s.settings, err = configdef.ParseBroker(o.Settings); err != nil {
+		return nil, err
+	}
+	s.delegated = &delegated{users: o.Users, key: s.settings[configdef.TokenSecret].Text(), now: o.Now, decoys: s.ownDecoys}
 	for _, name := range o.Listeners {
 		l, err := s.listener(name)
 		if err != nil {

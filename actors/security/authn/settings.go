@@ -1,8 +1,6 @@
 package authn
 
 import (
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -12,45 +10,37 @@ import (
 
 // listenerSettings are Kafka's broker settings as they count for one listener.
 type listenerSettings struct {
-	all      map[string]string
+	all      configdef.Values
 	listener string
 }
 
-// of returns a setting: listener.name.LISTENER.NAME, else NAME, else Kafka's default.
-func (s listenerSettings) of(name string) string {
+// value returns a setting: listener.name.LISTENER.NAME, else NAME, else Kafka's default.
+func (s listenerSettings) value(name string) configdef.Value {
 	if v, ok := s.all["listener.name."+strings.ToLower(s.listener)+"."+name]; ok {
 		return v
 	}
 	if v, ok := s.all[name]; ok {
 		return v
 	}
-	v, _ := configdef.BrokerDefault(name)
-	return v
+	return configdef.Broker(name).DefaultValue()
 }
+
+// of returns the text of a string or password setting.
+func (s listenerSettings) of(name string) string { return s.value(name).Text() }
 
 // ofMechanism is of for what is set for a mechanism of the listener.
 func (s listenerSettings) ofMechanism(mechanism, name string) string {
 	if v, ok := s.all["listener.name."+strings.ToLower(s.listener)+"."+strings.ToLower(mechanism)+"."+name]; ok {
-		return v
+		return v.Text()
 	}
 	return s.of(name)
 }
 
-func (s listenerSettings) list(name string) (all []string) {
-	for item := range strings.SplitSeq(s.of(name), ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			all = append(all, item)
-		}
-	}
-	return all
-}
+func (s listenerSettings) list(name string) []string { return s.value(name).List() }
 
-func (s listenerSettings) millis(name string) (time.Duration, error) {
-	n, err := strconv.ParseInt(strings.TrimSpace(s.of(name)), 10, 64)
-	if err != nil || n < 0 || n > int64(1<<62/time.Millisecond) {
-		return 0, fmt.Errorf("%s = %q: must be milliseconds, 0 or more", name, s.of(name))
-	}
-	return time.Duration(n) * time.Millisecond, nil
+// millis returns a duration setting, capped at 146 years so that deadline arithmetic cannot overflow.
+func (s listenerSettings) millis(name string) time.Duration {
+	return min(s.value(name).Millis(), 1<<62)
 }
 
 // stores are the key store and the trust store.

@@ -41,11 +41,8 @@ func (l *Listener) bearer(in listenerSettings) (func() (sasl.Exchange, error), e
 		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience: " +
 			"without the last two, tokens that were made for others would open the door")
 	}
-	seconds, err := in.millis("sasl.oauthbearer.clock.skew.seconds")
-	if err != nil {
-		return nil, err
-	}
-	v.skew = seconds * 1000
+	v.skew = time.Duration(in.value("sasl.oauthbearer.clock.skew.seconds").Int()) * time.Second
+	var err error
 	if v.keys, err = l.security.keys(in, endpoint); err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func (s *Security) Web() *Web { return s.web }
 
 // openWeb makes it.
 func (s *Security) openWeb(encrypted bool) error {
-	in := listenerSettings{s.options.Settings, WebListener}
+	in := listenerSettings{s.settings, WebListener}
 	l := &Listener{Name: WebListener, security: s}
 	if encrypted {
 		if err := l.secure(in); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -47,12 +48,12 @@ func ParseSuperUsers(s string) (all []Principal, err *protocol.Error) {
 
 // ReadSettings returns what Kafka's settings say; false if there is no authorizer, and everybody
 // may do everything.
-func ReadSettings(value func(name string) string) (s Settings, on bool, err *protocol.Error) {
-	if value("authorizer.class.name") == "" {
+func ReadSettings(value func(name string) configdef.Value) (s Settings, on bool, err *protocol.Error) {
+	if value("authorizer.class.name").Text() == "" {
 		return Settings{}, false, nil
 	}
-	s.AllowEveryone = value("allow.everyone.if.no.acl.found") == "true"
-	s.SuperUsers, err = ParseSuperUsers(value("super.users"))
+	s.AllowEveryone = value("allow.everyone.if.no.acl.found").Bool()
+	s.SuperUsers, err = ParseSuperUsers(value("super.users").Text())
 	return s, true, err
 }
 

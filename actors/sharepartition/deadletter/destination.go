@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -25,8 +26,8 @@ type Destination struct {
 // refusal tells why letters may not go to a topic, which is nil if it is not there; nil if they
 // may. Whoever names a group's topic need not be allowed to write to it: the name and the topic's
 // own setting say that it is meant for this.
-func refusal(name string, t *metadata.Topic, setting func(string) string) *protocol.Error {
-	prefix := setting(prefixSetting)
+func refusal(name string, t *metadata.Topic, setting func(string) configdef.Value) *protocol.Error {
+	prefix := setting(prefixSetting).Text()
 	switch {
 	case name == "":
 		return protocol.Errorf(kerr.InvalidConfig, "the group has no topic for dead letters any more")
@@ -34,9 +35,9 @@ func refusal(name string, t *metadata.Topic, setting func(string) string) *proto
 		return protocol.Errorf(kerr.InvalidConfig, "topic %q is internal", name)
 	case !strings.HasPrefix(name, prefix):
 		return protocol.Errorf(kerr.InvalidConfig, "the name of topic %q does not begin with %q (%s)", name, prefix, prefixSetting)
-	case t == nil && setting(createSetting) != "true":
+	case t == nil && !setting(createSetting).Bool():
 		return protocol.Errorf(kerr.InvalidConfig, "there is no topic %q, and %s is false", name, createSetting)
-	case t != nil && t.Configs[topicSetting] != "true":
+	case t != nil && !t.Settings().DeadLetters:
 		return protocol.Errorf(kerr.InvalidConfig, "topic %q takes no dead letters (%s)", name, topicSetting)
 	case t != nil && t.Settings().Policy.Compact:
 		return protocol.Errorf(kerr.InvalidConfig, "topic %q is compacted: of the dead letters of a key it would keep the last one", name)

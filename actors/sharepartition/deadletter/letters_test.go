@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -52,7 +53,10 @@ func newDesk(t *testing.T) *desk {
 	d.image = &metadata.Image{Topics: map[string]*metadata.Topic{source: jobs, target: dead}, ByID: map[metadata.TopicID]*metadata.Topic{jobs.ID: jobs, dead.ID: dead}}
 	d.w = New(Options{
 		Runtime: hurried{}, Logger: slog.New(slog.DiscardHandler), Context: context.Background(), Do: func(f func()) bool { go f(); return true },
-		Image: func() *metadata.Image { return d.image }, Setting: func(name string) string { return d.settings[name] },
+		Image: func() *metadata.Image { return d.image },
+		Setting: func(name string) configdef.Value {
+			return metadata.Local{Static: configdef.StoredValues(configdef.Broker, d.settings)}.Setting(d.image, name)
+		},
 		Create: func(_ context.Context, name string, configs map[string]string) error {
 			d.image.Topics[name] = of(name, 3, configs)
 			return nil

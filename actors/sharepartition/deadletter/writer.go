@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -28,7 +29,7 @@ type Options struct {
 	Context context.Context     // ends with the node
 	Do      func(f func()) bool // on a goroutine of the node; false if it has stopped
 	Image   func() *metadata.Image
-	Setting func(name string) string // of the brokers
+	Setting func(name string) configdef.Value // of the brokers
 	// Create makes a topic with the cluster's number of partitions and replicas. It may be there by
 	// then.
 	Create func(ctx context.Context, topic string, settings map[string]string) error
@@ -191,7 +192,7 @@ func (w *Writer) attempt(t *task) (upto int64, err error) {
 	of := w.options.Image().ByID[t.Topic]
 	s := sheet{
 		group: t.Group, topic: w.name(t), partition: t.Partition, now: w.options.Runtime.Now().UnixMilli(), most: min(mostBytes, largest), largest: largest,
-		copies: t.To.Copy, again: of != nil && of.Configs[topicSetting] == "true",
+		copies: t.To.Copy, again: of != nil && of.Settings().DeadLetters,
 	}
 	if s.topic == to.Name {
 		return 0, protocol.Errorf(kerr.InvalidConfig, "the records are in the topic for their letters: they would come again and again")

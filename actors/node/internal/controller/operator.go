@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -50,7 +51,7 @@ type Options struct {
 	Hosting  Hosting // may be set later, before anything runs
 	// QuorumStatus requests the replication status of a Raft group from its leader.
 	QuorumStatus func(context.Context, storage.ShardID) (clusterinfo.QuorumStatus, error)
-	Setting      func(name string) string // of Kafka's for brokers
+	Setting      func(name string) configdef.Value // of Kafka's for brokers
 	// Skipped has the node's record say that the metadata skipped ids: see storage.Node.Rewound.
 	Skipped func()
 	// ProposalBytes is how much may be taken by commands that have no outcome yet.

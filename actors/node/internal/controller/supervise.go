@@ -4,7 +4,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -118,7 +117,7 @@ func (s *supervising) decide(reports []supervisor.Report) {
 	image := s.o.here.Image()
 	usable := s.o.usableNodes(image, now)
 	in := supervisor.Input{Image: image, Reports: reports, Usable: func(id metadata.NodeID) bool { return slices.Contains(usable, id) }}
-	in.Internal, _ = strconv.Atoi(s.o.Setting("offsets.topic.replication.factor"))
+	in.Internal = int(s.o.Setting("offsets.topic.replication.factor").Int())
 	if !s.looked.IsZero() {
 		in.Seconds = now.Sub(s.looked).Seconds()
 	}

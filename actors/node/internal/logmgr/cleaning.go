@@ -2,7 +2,6 @@ package logmgr
 
 import (
 	"errors"
-	"strconv"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -16,7 +15,7 @@ import (
 // topics one after the other, and those of users beside them. One log may take half an hour, and
 // groups and transactions are loaded from theirs.
 func (u *Upkeep) Clean() {
-	rate, _ := strconv.ParseFloat(u.Settings("log.cleaner.io.max.bytes.per.second"), 64)
+	rate := u.Settings("log.cleaner.io.max.bytes.per.second").Float()
 	var pace *replica.Pace
 	if rate > 0 && rate < unlimited {
 		pace = &replica.Pace{BytesPerSecond: rate}

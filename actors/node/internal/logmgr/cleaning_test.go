@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -165,7 +166,9 @@ func TestCleanedByThePolicyOfTheMoment(t *testing.T) {
 func TestOwnTopicsDoNotWaitForUsers(t *testing.T) {
 	s := several{lead(t, 256), lead(t, 257)}
 	u := s.cleaner(1 << 30).Upkeep
-	u.Settings = func(string) string { return "0" }
+	u.Settings = func(name string) configdef.Value {
+		return configdef.StoredValues(configdef.Broker, map[string]string{name: "0"})[name]
+	}
 	u.Clocks = func([]metadata.NodeID) map[metadata.NodeID]int64 { return nil }
 	image := s.image("compact", "compact")
 	image.Topics["topic 1"].Internal = true

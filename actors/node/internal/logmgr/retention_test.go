@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -43,7 +44,7 @@ func TestTheCleanersPauseIsBounded(t *testing.T) {
 	} {
 		p := &patient{now: time.Unix(1_700_000_000, 0)}
 		u := New(nodectx.New(nodectx.Options{Runtime: p}), Options{})
-		u.Settings = func(name string) string { return metadata.Local{}.Setting(u.here.Image(), name) }
+		u.Settings = func(name string) configdef.Value { return metadata.Local{}.Setting(u.here.Image(), name) }
 		set := func(ms int64) {
 			i := metadata.NewMachine().Image()
 			i.NodeConfigs = map[metadata.NodeID]map[string]string{metadata.DefaultNode: {"log.cleaner.backoff.ms": strconv.FormatInt(ms, 10)}}

@@ -1,22 +1,16 @@
 package nodectx
 
 import (
-	"math"
-	"strconv"
 	"time"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // Settings returns a broker setting by Kafka's name, as it is at the moment.
-type Settings func(name string) string
+type Settings func(name string) configdef.Value
 
-// Number returns a setting that is a whole number; it was checked when the node was configured.
-func (s Settings) Number(name string) int64 {
-	v, _ := strconv.ParseInt(s(name), 10, 64)
-	return v
-}
+// Number returns an integer setting.
+func (s Settings) Number(name string) int64 { return s(name).Int() }
 
-// Millis is a setting in ms; one that is longer than a Duration, as the largest number that stands
-// for never, is the longest.
-func (s Settings) Millis(name string) time.Duration {
-	return time.Duration(min(s.Number(name), int64(math.MaxInt64/time.Millisecond))) * time.Millisecond
-}
+// Millis returns a setting in milliseconds as a duration.
+func (s Settings) Millis(name string) time.Duration { return s(name).Millis() }

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -20,7 +21,7 @@ type Client struct {
 	Append func(topic string, partition int32, b batch.Batch, done func(*protocol.Error))
 	// Create makes a topic with the cluster's number of partitions and replicas, unless it is there.
 	Create  func(ctx context.Context, topic string, settings map[string]string) error
-	Setting func(name string) string // of the brokers
+	Setting func(name string) configdef.Value // of the brokers
 }
 
 // post is a batch of dead letters for a partition.

@@ -54,7 +54,7 @@ func (o *Observer) picture(ctx context.Context) health.Picture {
 			l := o.Leaders.Of(s)
 			return health.Leader{Known: l.Known, Node: l.Node, InSync: l.InSync}
 		},
-		Reports: o.reports(ctx, image), TopicSetting: o.TopicSetting,
+		Reports: o.reports(ctx, image),
 	}
 	// anew: a node that is silent has used all of the time for reports
 	ctx, cancel := o.here.Timeout(ctx, reportWithin)

@@ -96,8 +96,7 @@ type Options struct {
 	Stages        *latency.Clock
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
 	// Outside is why the cluster did not let the node in when it last asked, empty if it did.
-	Outside      func() string
-	TopicSetting func(t *metadata.Topic, name string) string
+	Outside func() string
 }
 
 // Observer looks at a node, and by the reports of the others at its cluster. Safe for any

@@ -1,0 +1,58 @@
+package handler
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+func TestAlterConfigsStoresCanonicalText(t *testing.T) {
+	const set, subtract = kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpSubtract
+	topic, broker := configured{kmsg.ConfigResourceTypeTopic, "t"}, configured{kmsg.ConfigResourceTypeBroker, ""}
+	group := configured{kmsg.ConfigResourceTypeGroupConfig, "g"}
+	metrics := configured{kmsg.ConfigResourceTypeClientMetrics, "m"}
+	c := &bounded{operate(t, 3), 1000}
+	for _, step := range []struct {
+		edit
+		want string // empty if the change must be rejected
+	}{
+		{edit{topic, replacing, "preallocate", "TRUE"}, "true"},
+		{edit{topic, set, "cleanup.policy", "compact, delete"}, "compact,delete"},
+		{edit{topic, subtract, "cleanup.policy", " delete "}, "compact"},
+		{edit{broker, set, "log.cleaner.backoff.ms", "20000 "}, "20000"},
+		{edit{group, set, "share.isolation.level", "read_committed "}, "read_committed"},
+		{edit{group, set, "consumer.session.timeout.ms", " 50000"}, "50000"},
+		{edit{metrics, set, "interval.ms", "1000\x00"}, "1000"},
+		{edit{topic, set, "leader.replication.throttled.replicas", "${env:X}"}, ""},
+		{edit{broker, set, "errors.deadletterqueue.topic.name.prefix", "${env:X}"}, ""},
+		{edit{broker, set, "plugin.password", "${file:/a:b}"}, ""},
+		{edit{group, set, "streams.rack.aware.assignment.tags", "${env:X}"}, ""},
+		{edit{metrics, set, "metrics", "${env:X}"}, ""},
+	} {
+		err := step.at(t, c)
+		i := c.Image()
+		got := map[configured]map[string]string{
+			topic: i.Topics["t"].Configs, broker: i.NodeConfigs[metadata.DefaultNode],
+			group: i.GroupConfigs["g"], metrics: i.ClientMetrics["m"],
+		}[step.of][step.name]
+		if got != step.want || (err != nil) != (step.want == "") {
+			t.Errorf("%v: stored %q with error %v, want %q", step.edit, got, err, step.want)
+		}
+	}
+}
+
+func TestShareSettingsReadPaddedStoredValues(t *testing.T) {
+	c := operate(t, 3)
+	set := map[string]*string{
+		"share.isolation.level": new("read_committed "), "troupe.share.retry.backoff.ms": new("50 "),
+	}
+	command := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: "g", Set: set}}
+	if err := submit(t.Context(), c, command); err != nil {
+		t.Fatal(err)
+	}
+	if got := sharingOf(c, "g"); !got.Committed || got.PauseMS != 50 {
+		t.Errorf("got %+v, want read_committed and a backoff of 50 ms", got)
+	}
+}
