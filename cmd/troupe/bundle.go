@@ -50,7 +50,7 @@ same throughout. What a node tells its own machine only is missing from others. 
 				return err
 			}
 			if file != "" {
-				set, err := config.Load(config.Sources{File: file, Catalog: catalog})
+				set, err := config.Load(config.Sources{File: file, Catalog: catalog, KeepPlaceholders: true})
 				if err != nil {
 					return fmt.Errorf("--config: %w", err)
 				}

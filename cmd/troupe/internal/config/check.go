@@ -82,7 +82,7 @@ func atLeastOne(v string) error {
 }
 
 func percent(v string) error {
-	if f, err := strconv.ParseFloat(v, 64); err != nil || f < 0 || f > 90 {
+	if f, err := strconv.ParseFloat(v, 64); err != nil || !(f >= 0 && f <= 90) {
 		return errors.New("must be a number from 0 to 90")
 	}
 	return nil

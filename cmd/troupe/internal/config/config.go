@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -87,6 +89,7 @@ type Config struct {
 	// what was given and has no effect, a sentence each
 	Warnings  []string
 	effective map[string]string
+	templates map[string]string // printed instead of the values that providers resolved
 	catalog   Catalog
 }
 
@@ -98,15 +101,18 @@ func (c *Config) String() string {
 			fmt.Fprintf(&b, "# %s is set\n", name)
 			continue
 		}
-		fmt.Fprintf(&b, "%s: %q\n", name, configdef.Shown(name, c.effective[name]))
+		fmt.Fprintf(&b, "%s: %q\n", name, configdef.Shown(name, cmp.Or(c.templates[name], c.effective[name])))
 	}
 	return b.String()
 }
 
 func (r *resolver) resolve() *Config {
-	c := &Config{Kafka: map[string]string{}, effective: r.values, catalog: r.catalog}
+	c := &Config{Kafka: map[string]string{}, effective: r.values, templates: r.templates, catalog: r.catalog}
 	r.brokerID()
 	r.checkAll(c)
+	if len(r.unresolved) > 0 {
+		return c // The remaining checks combine settings and need all values.
+	}
 	v := r.values
 	id, _ := strconv.ParseInt(v["node.id"], 10, 32)
 	c.NodeID, c.DataDir, c.Rack = int32(id), v["data.dir"], v["broker.rack"]
@@ -148,14 +154,22 @@ func (r *resolver) brokerID() {
 	}
 	if _, both := r.from["node.id"]; !both {
 		r.values["node.id"], r.from["node.id"] = r.values["broker.id"], old
+		r.templates["node.id"] = r.templates["broker.id"]
+		if r.unresolved["broker.id"] {
+			r.unresolved["node.id"] = true
+		}
 	}
-	if r.values["node.id"] != r.values["broker.id"] {
-		r.complain("%s: broker.id = %q: node.id (%s) is %q: leave broker.id out", old, r.values["broker.id"], r.where("node.id"), r.values["node.id"])
+	if len(r.unresolved) == 0 && r.values["node.id"] != r.values["broker.id"] {
+		r.complain("%s: broker.id = %q: node.id (%s) is %q: leave broker.id out",
+			old, r.printable("broker.id"), r.where("node.id"), r.printable("node.id"))
 	}
 }
 
 func (r *resolver) checkAll(c *Config) {
 	for _, name := range sorted(r.values) {
+		if r.unresolved[name] || configprovider.IsSetting(name) {
+			continue
+		}
 		s, known := Find(name)
 		check := s.check
 		if !known || s.Kafka {
@@ -172,10 +186,19 @@ func (r *resolver) checkAll(c *Config) {
 		}
 		if err := check(r.values[name]); err != nil && r.catalog.secret(name) {
 			r.complain("%s: %s has a value that cannot be", r.where(name), name)
+		} else if err != nil && r.templates[name] != "" {
+			// The validation error may quote the resolved value.
+			r.complain("%s: %s = %q resolves to an invalid value; check its type and range",
+				r.where(name), name, r.printable(name))
 		} else if err != nil {
 			r.complain("%s: %s = %q: %w", r.where(name), name, configdef.Shown(name, r.values[name]), err)
 		}
 	}
+}
+
+// printable returns a non-secret value as the operator wrote it, without URL credentials.
+func (r *resolver) printable(name string) string {
+	return configdef.Shown(name, cmp.Or(r.templates[name], r.values[name]))
 }
 
 func (r *resolver) where(name string) string {

@@ -9,13 +9,9 @@ import (
 // Import makes of a server.properties of Kafka the troupe.yaml that says the same, passwords
 // included, and tells what of it has no effect here. The error joins everything that is wrong.
 func Import(file string, known Catalog) (text string, warnings []string, err error) {
-	r := resolver{values: map[string]string{}, from: map[string]string{}, catalog: known}
-	for _, d := range Settings {
-		if !d.Kafka {
-			r.values[d.Name] = d.Default
-		}
-	}
+	r := newResolver(Sources{Catalog: known, KeepPlaceholders: true})
 	r.properties(file)
+	r.expandAll(true)
 	r.resolve()
 	r.unused()
 	var b strings.Builder

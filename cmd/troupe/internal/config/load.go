@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 )
 
 // Catalog knows Kafka's broker settings; raft/metadata has the real one. The zero Catalog knows the
@@ -37,28 +39,30 @@ type Sources struct {
 	Flags   map[string]string // by setting name, only what was given
 	Set     []string          // name=value, as given to --set
 	Catalog Catalog
+
+	// KeepPlaceholders leaves placeholders unresolved, for tools that run without the node's secrets.
+	// The resulting Config is only suitable for printing.
+	KeepPlaceholders bool
 }
 
-// Load merges the sources and resolves them. The error joins everything that is wrong, one line
-// each.
+// Load merges the sources, resolves placeholders and validates the result. The error lists one
+// problem per line.
 func Load(s Sources) (*Config, error) {
-	r := resolver{values: map[string]string{}, from: map[string]string{}, catalog: s.Catalog}
-	for _, d := range Settings {
-		if !d.Kafka {
-			r.values[d.Name] = d.Default
-		}
+	r := newResolver(s)
+	r.environ(s.Environ)
+	for _, name := range sorted(s.Flags) {
+		r.set(name, s.Flags[name], "flag --"+name)
 	}
+	r.sets(s.Set)
+	// The file has the lowest precedence, but is read last because its translation may need
+	// providers that the other sources declare.
 	switch {
 	case isProperties(s.File):
 		r.properties(s.File)
 	case s.File != "":
 		r.file(s.File)
 	}
-	r.environ(s.Environ)
-	for _, name := range sorted(s.Flags) {
-		r.set(name, s.Flags[name], "flag --"+name)
-	}
-	r.sets(s.Set)
+	r.expandAll(s.KeepPlaceholders)
 	c := r.resolve()
 	r.unused()
 	c.Warnings = r.warnings
@@ -66,6 +70,23 @@ func Load(s Sources) (*Config, error) {
 		return nil, errors.Join(r.wrong...)
 	}
 	return c, nil
+}
+
+// newResolver returns a resolver that contains only the defaults.
+func newResolver(s Sources) *resolver {
+	r := &resolver{
+		values: map[string]string{}, from: map[string]string{}, catalog: s.Catalog,
+		templates: map[string]string{}, unresolved: map[string]bool{}, providerEnviron: s.Environ,
+	}
+	if s.KeepPlaceholders {
+		r.providerEnviron = os.Environ() // Only translatedSettings use it.
+	}
+	for _, d := range Settings {
+		if !d.Kafka {
+			r.values[d.Name] = d.Default
+		}
+	}
+	return r
 }
 
 // unused warns of what was set and has no effect.
@@ -84,6 +105,12 @@ type resolver struct {
 	catalog Catalog
 	wrong   []error
 
+	providers       *configprovider.Set // nil before openProviders
+	providersValid  bool
+	providerEnviron []string
+	templates       map[string]string // original text of the values that contain placeholders
+	unresolved      map[string]bool   // settings that cannot be validated because of a placeholder
+
 	warnings []string
 	// where a server.properties of Kafka says that controllers are, if it is one of several nodes'
 	controllers string
@@ -96,7 +123,7 @@ func (r *resolver) complain(format string, a ...any) {
 // known reports whether there is a setting of that name, Troupe's own or Kafka's.
 func (r *resolver) known(name string) bool {
 	_, ours := Find(name)
-	return ours || r.catalog.knows(name)
+	return ours || configprovider.IsSetting(name) || r.catalog.knows(name)
 }
 
 func (r *resolver) set(name, value, where string) {
@@ -105,6 +132,13 @@ func (r *resolver) set(name, value, where string) {
 		return
 	}
 	r.values[name], r.from[name] = value, where
+}
+
+// setFromFile sets a value unless a flag or variable has already set it.
+func (r *resolver) setFromFile(name, value, path string) {
+	if r.from[name] == "" {
+		r.set(name, value, path)
+	}
 }
 
 func (r *resolver) file(path string) {
@@ -121,7 +155,7 @@ func (r *resolver) file(path string) {
 	flat := map[string]string{}
 	flatten(flat, "", doc)
 	for _, name := range sorted(flat) {
-		r.set(name, flat[name], path)
+		r.setFromFile(name, flat[name], path)
 	}
 }
 

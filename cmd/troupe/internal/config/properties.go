@@ -22,11 +22,12 @@ func (r *resolver) properties(path string) {
 		return
 	}
 	values := p.Map()
+	r.expandTranslated(values, path)
 	r.kafkaNames(values, path)
 	var unused []string
 	for _, name := range sorted(values) {
 		if r.known(name) {
-			r.set(name, values[name], path)
+			r.setFromFile(name, values[name], path)
 		} else {
 			unused = append(unused, name)
 		}

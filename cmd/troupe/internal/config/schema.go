@@ -14,6 +14,8 @@ type Setting struct {
 	Secret  bool   // never shown
 	Kafka   bool   // Kafka's own setting by Kafka's own name, handed to the broker as it is
 	check   func(value string) error
+
+	ignoreCase bool // the value is converted to lower case, as for Kafka's booleans
 }
 
 // Env is the variable of a setting: node.id is TROUPE_NODE_ID.
@@ -36,14 +38,14 @@ var Settings = []Setting{
 	{Name: "peer.tls.certificate", Group: "Cluster", Doc: "Files (PEM) with the certificate that this node proves to its peers with who it is, and its key; with a comma between if they are two. `troupe tls node` makes them. Read again when they change. Empty: links between nodes are neither encrypted nor proved."},
 	{Name: "peer.tls.authorities", Group: "Cluster", Doc: "File (PEM) with the authorities whose certificates of nodes are taken."},
 	{Name: "listeners", Group: "Network", Default: "PLAINTEXT://:9092", Doc: "Where Kafka clients connect: NAME://host:port, comma separated. PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL are protected as they say, other names by listener.security.protocol.map; see security.md."},
-	{Name: "security.insecure", Group: "Network", Default: "false", Doc: "Whether listeners that ask nobody who they are, at addresses that others reach, are meant to be so: those for clients, and those for peers unless peer.tls is required. false: a node with a new data.dir does not start with one, any other warns.", check: oneOf("true", "false")},
+	{Name: "security.insecure", Group: "Network", Default: "false", Doc: "Whether listeners that ask nobody who they are, at addresses that others reach, are meant to be so: those for clients, and those for peers unless peer.tls is required. false: a node with a new data.dir does not start with one, any other warns.", check: oneOf("true", "false"), ignoreCase: true},
 	{Name: "advertised.listeners", Group: "Network", Doc: "What clients are told to connect to. Default: the listener; in place of a wildcard host, localhost if the node is alone or all peers are on loopback, else the host name."},
 	{Name: "control.listen", Group: "Network", Doc: "Where peers connect for raft and questions. Default: the first listener's host and its port+1; 127.0.0.1 if alone on a wildcard host."},
 	{Name: "control.advertised", Group: "Network", Doc: "What peers are told. Default: this node's entry in peers, else as for listeners."},
 	{Name: "bulk.listen", Group: "Network", Doc: "Where peers connect for snapshots and log transfer. Default: as control.listen, with port+3."},
 	{Name: "bulk.advertised", Group: "Network", Doc: "What peers are told. Default: this node's entry in peers, else as for listeners."},
 	{Name: "metrics.listen", Group: "Network", Doc: "HTTP: /metrics, /statusz, /healthz and /readyz; with an authorizer the first two for who may Describe the cluster; what costs something only from this machine, what changes something from there or from who proves who they are. https://host:port encrypts it, with the certificate of ssl.keystore.location or of listener.name.https.ssl.keystore.location. Default: the first listener's host and its port+2."},
-	{Name: "console.enabled", Group: "Network", Default: "auto", Doc: "Who may look at the console, pages for people at metrics.listen: auto, browsers on this machine, and who logs in over TLS; true, also whoever reaches the address, if clients that reach the node need not log in either; false, nobody. See console.md.", check: oneOf("auto", "true", "false")},
+	{Name: "console.enabled", Group: "Network", Default: "auto", Doc: "Who may look at the console, pages for people at metrics.listen: auto, browsers on this machine, and who logs in over TLS; true, also whoever reaches the address, if clients that reach the node need not log in either; false, nobody. See console.md.", check: oneOf("auto", "true", "false"), ignoreCase: true},
 	{Name: "schema.registry.url", Group: "Network", Doc: "URL of a registry of schemas, such as http://localhost:8081, by which the console shows Avro and Protobuf as JSON. Only the console asks it. Empty: it shows bytes.", check: webAddress("http://localhost:8081")},
 	{Name: "schema.registry.basic.auth.user.info", Group: "Network", Secret: true, Doc: "name:password that the node has there.", check: nameAndPassword},
 	{Name: "admin.token", Group: "Network", Secret: true, Doc: "What operators bear over HTTP, who may do everything (Authorization: Bearer; the command line's --token or TROUPE_ADMIN_TOKEN). Without an authorizer nobody else changes anything; empty: whoever asks from this machine. The command line on the node's machine reads a token of its own from data.dir, if it may."},
@@ -60,7 +62,7 @@ var Settings = []Setting{
 	{Name: "log.level", Group: "Process", Default: "info", Doc: "debug, info, warn or error.", check: oneOf("debug", "info", "warn", "error")},
 	{Name: "log.format", Group: "Process", Default: "auto", Doc: "text, json, or auto: text on a terminal, else json.", check: oneOf("auto", "text", "json")},
 	{Name: "shutdown.timeout", Group: "Process", Default: "10s", Doc: "Longest time from SIGTERM to the end of the process.", check: positiveDuration},
-	{Name: "metrics.open", Group: "Telemetry", Default: "false", Doc: "With an authorizer: whether /metrics answers everybody who reaches it, and not only who may Describe the cluster. It names topics, groups and users; see security.md.", check: oneOf("true", "false")},
+	{Name: "metrics.open", Group: "Telemetry", Default: "false", Doc: "With an authorizer: whether /metrics answers everybody who reaches it, and not only who may Describe the cluster. It names topics, groups and users; see security.md.", check: oneOf("true", "false"), ignoreCase: true},
 	{Name: "metrics.partitions", Group: "Telemetry", Default: "auto", Doc: "How finely metrics of partitions are shown: partitions, topics, off (one series for the node), or auto: partitions up to 1,000 replicas on the node, else off.", check: oneOf("auto", "partitions", "topics", "off")},
 	{Name: "otlp.endpoint", Group: "Telemetry", Doc: "URL of an OpenTelemetry receiver, such as http://localhost:4317, that metrics and traces are sent to. Empty: none are sent. OpenTelemetry's own variables for headers and certificates hold (OTEL_EXPORTER_OTLP_HEADERS, …).", check: webAddress("http://localhost:4317 or https://collector:4317")},
 	{Name: "otlp.protocol", Group: "Telemetry", Default: "grpc", Doc: "grpc or http (protobuf).", check: oneOf("grpc", "http")},

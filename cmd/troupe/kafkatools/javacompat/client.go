@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 	"github.com/troupe-mq/troupe/protocol/jaas"
 )
 
@@ -83,8 +85,14 @@ func (s *Client) Settings() (Settings, error) {
 		set = p.Map()
 	}
 	more, err := Pairs("--command-property", slices.Concat(s.Named, s.property))
+	if err != nil {
+		return nil, err
+	}
 	maps.Copy(set, more)
-	return set, err
+	if err := configprovider.ResolveAll(set, os.Environ()); err != nil {
+		return nil, cli.Usage(fmt.Errorf("client configuration: %w", err))
+	}
+	return set, nil
 }
 
 // Connection are the settings that say how a cluster is reached, as name=value. They also say
