@@ -22,7 +22,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {task: sim, args: -- --hours 20}
+          - {task: sim, args: "-- --hours 20 --seed ${{ github.run_id }}"} # New seeds on every run.
           - {task: chaos, args: -- --for 1h, setup: true}
           - {task: fuzz}
           - {task: "e2e:clients", setup: true}
