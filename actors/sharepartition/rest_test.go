@@ -140,7 +140,8 @@ func TestTimesAreFoundInLittleMemory(t *testing.T) {
 	if took := after.TotalAlloc - before.TotalAlloc; took > large/2 {
 		t.Errorf("it took %d bytes", took)
 	}
-	if got := core.Acquire(1, "a", 0, 1, 10); len(got) != 1 || got[0] != acquired(0, 0, 1) {
+	got := core.Acquire(1, &sharedelivery.Fetch{Member: "a"}, 0, 1, 10)
+	if len(got) != 1 || got[0] != acquired(0, 0, 1) {
 		t.Errorf("handed out %+v", got)
 	}
 }

@@ -523,7 +523,8 @@ func TestWhatIsNoRecordIsPassedOver(t *testing.T) {
 	from := int64(0)
 	for _, b := range []batch.Batch{sent(7), sent(8), batch.Marker{ProducerID: 7}.Batch(1), batch.Marker{ProducerID: 8, Commit: true}.Batch(1), sent(7)} {
 		b.SetBaseOffset(from)
-		if !take.batch(1, core, b, from, []partition.Aborted{{ProducerID: 7, First: 0, Last: 4}}, &out) {
+		fetch := &sharedelivery.Fetch{Member: take.Member}
+		if !take.batch(1, core, fetch, b, from, []partition.Aborted{{ProducerID: 7, First: 0, Last: 4}}, &out) {
 			t.Fatal("the member has enough")
 		}
 		from = b.NextOffset()

@@ -153,10 +153,11 @@ func (t *Take) look(now int64, p *actor, v *replica.View, out *Taken) (more bool
 	if err != nil {
 		return false, protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err)
 	}
+	fetch := &sharedelivery.Fetch{Member: t.Member}
 	for _, c := range chunks {
 		for rest := []byte(c); len(rest) > 0; {
 			b, after, whole := batch.Next(rest)
-			if !whole || !t.batch(now, p.core, b, next, aborted, out) {
+			if !whole || !t.batch(now, p.core, fetch, b, next, aborted, out) {
 				return whole && t.room(out) > 0, nil
 			}
 			next, rest = b.NextOffset(), after
@@ -176,7 +177,10 @@ func (t *Take) room(out *Taken) int64 {
 
 // batch takes of a batch what there is from an offset on; false if the member has enough, or the
 // batch is to be looked at again.
-func (t *Take) batch(now int64, core *sharedelivery.Partition, b batch.Batch, from int64, aborted []partition.Aborted, out *Taken) bool {
+func (t *Take) batch(
+	now int64, core *sharedelivery.Partition, fetch *sharedelivery.Fetch,
+	b batch.Batch, from int64, aborted []partition.Aborted, out *Taken,
+) bool {
 	if b.BaseOffset() > from { // what was between was cleaned
 		core.Skip(from, b.BaseOffset()-1)
 		from = b.BaseOffset()
@@ -193,10 +197,10 @@ func (t *Take) batch(now int64, core *sharedelivery.Partition, b batch.Batch, fr
 	if t.Aligned {
 		room = max(room, b.LastOffset()-from+1)
 	}
-	if got := core.Acquire(now, t.Member, from, upto-1, room); len(got) > 0 {
+	if got := core.Acquire(now, fetch, from, upto-1, room); len(got) > 0 {
 		out.Records, out.Acquired = append(out.Records, b...), append(out.Acquired, got...)
 	}
-	return upto == b.NextOffset()
+	return upto == b.NextOffset() && !fetch.Full()
 }
 
 func wasAborted(b batch.Batch, aborted []partition.Aborted) bool {

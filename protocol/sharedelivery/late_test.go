@@ -37,7 +37,7 @@ func TestAnyNumberOfRecordsWait(t *testing.T) {
 				}
 				p.Read(now, first, upto, all)
 			}
-			for _, b := range p.Acquire(now, "a", first, upto-1, step) {
+			for _, b := range p.Acquire(now, &Fetch{Member: "a"}, first, upto-1, step) {
 				for o := b.First; o <= b.Last; o++ {
 					if got[o]++; due(o) > now {
 						t.Fatalf("at %d offset %d is delivered, which is due at %d", now, o, due(o))

@@ -18,6 +18,7 @@
 //   - A record is acquired by one member at most, and by none once it is done with.
 //   - A record that is done with stays so.
 //   - Its count grows by one with every delivery, and with nothing else.
+//   - With a delivery limit above 2, a record on its final attempt is the only record of its Fetch.
 //   - What a request is refused has changed nothing.
 //   - Between two runs that are not done with lies one at most that is. Of the others there are no
 //     more than records that are delivered or due soon, and some thousands of those that are put
@@ -92,6 +93,9 @@ type run struct {
 	member string
 	until  int64 // it is acquired, or waits if it is Available; 0 if it does not
 	letter letter
+	// batchSize is the length of the longest contiguous range in which these records were delivered.
+	// It is not persisted; a new leader uses the length of the stored range. See Config.fetchLimit.
+	batchSize int64
 	times
 }
 
@@ -116,6 +120,9 @@ func New(c Config, s Saved) *Partition {
 			b.State = Available
 		}
 		r := run{Batch: b}
+		if b.Count > 0 {
+			r.batchSize = b.Last - b.First + 1
+		}
 		if b.State == Archiving {
 			r.letter = letter{step: owed, rejected: b.Count < c.Deliveries}
 		}
@@ -158,22 +165,27 @@ func (p *Partition) Next() (offset int64, ok bool) {
 	return p.end, room > 0 && !p.crowded()
 }
 
-// Acquire gives a member what may be delivered of the offsets from first to last, up to so many
-// records.
-func (p *Partition) Acquire(now int64, member string, first, last, most int64) (got []Batch) {
+// Acquire locks available records with offsets in [first, last] for f.Member and returns their
+// ranges. It acquires up to most records, and fewer if they are close to the delivery limit.
+func (p *Partition) Acquire(now int64, f *Fetch, first, last, most int64) (got []Batch) {
 	room := p.room()
 	if last >= p.end && first <= p.end {
 		p.reach(min(last, p.end+min(most, room)-1))
 	}
-	p.each(first, last, func(r *run) bool { return p.free(r) && most > 0 && (r.Count > 0 || room > 0) }, func(r *run) {
-		n := min(most, r.Last-r.First+1)
+	admit := func(r *run) bool {
+		return p.free(r) && most > 0 && (r.Count > 0 || room > 0) && f.admit(p.config.fetchLimit(r))
+	}
+	p.each(first, last, admit, func(r *run) {
+		n := min(most, r.Last-r.First+1, f.limit-f.acquired)
 		if r.Count == 0 {
 			n = min(n, room)
 			room -= n
 		}
 		r.Last = r.First + n - 1
 		most -= n
-		r.State, r.Count, r.member, r.until, r.times = Acquired, r.Count+1, member, now+p.config.LockMS, times{}
+		f.acquired += n
+		r.batchSize = max(r.batchSize, n)
+		r.State, r.Count, r.member, r.until, r.times = Acquired, r.Count+1, f.Member, now+p.config.LockMS, times{}
 		got = append(got, r.Batch)
 	})
 	return got
@@ -385,6 +397,10 @@ func (p *Partition) join(r, next *run) bool {
 		return p.putOffWith(r, next)
 	}
 	r.Last, r.over = next.Last, r.over+next.over
+	r.batchSize = max(r.batchSize, next.batchSize)
+	if r.State == Acquired { // one fetch acquired several log batches
+		r.batchSize = max(r.batchSize, r.Last-r.First+1)
+	}
 	return true
 }
 

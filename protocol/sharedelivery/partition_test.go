@@ -108,15 +108,16 @@ func (m *model) acquire(t *rapid.T, member string) {
 	}
 	last := first + rapid.Int64Range(0, 15).Draw(t, "more")
 	limit := rapid.Int64Range(1, 20).Draw(t, "limit")
-	taken := int64(0)
+	taken, finalAttempt := int64(0), false
 	times, unread := m.read(t, first, last+1), m.Unread(first, last)
 	if unread {
 		m.Read(m.now, first, last+1, times)
 	}
 	m.check(t)
-	for _, b := range m.Acquire(m.now, member, first, last, limit) {
+	for _, b := range m.Acquire(m.now, &Fetch{Member: member}, first, last, limit) {
 		for o := b.First; o <= b.Last; o++ {
 			taken++
+			finalAttempt = finalAttempt || b.Count == deliveries
 			if m.config.Timed && b.Count == 1 && m.log[o] > m.now {
 				t.Fatalf("at %d offset %d is delivered, which is due at %d", m.now, o, m.log[o])
 			}
@@ -125,6 +126,9 @@ func (m *model) acquire(t *rapid.T, member string) {
 			}
 			m.holder[o], m.until[o] = member, m.now+locked
 		}
+	}
+	if finalAttempt && taken > 1 {
+		t.Fatalf("a final delivery attempt is in a fetch of %d records, want 1", taken)
 	}
 	if taken == 0 && !unread || taken > limit {
 		t.Fatalf("%d of at most %d records from %d on", taken, limit, first)
@@ -187,7 +191,7 @@ func (m *model) drain(t *rapid.T) {
 		if m.Unread(first, last) {
 			m.Read(m.now, first, last+1, m.read(t, first, last+1))
 		}
-		for _, b := range m.Acquire(m.now, "last", first, last, 10) {
+		for _, b := range m.Acquire(m.now, &Fetch{Member: "last"}, first, last, 10) {
 			for o := b.First; o <= b.Last; o++ {
 				if m.over[o] || m.config.Timed && b.Count == 1 && m.log[o] > m.now {
 					t.Fatalf("at %d offset %d is delivered, due at %d, over %v", m.now, o, m.log[o], m.over[o])
@@ -346,7 +350,7 @@ func TestRecordsWait(t *testing.T) {
 	p := New(Config{LockMS: 10, MaxRecords: 100, Deliveries: 9, PauseMS: 100, LongestMS: 300}, Saved{})
 	now := int64(1)
 	for _, ms := range []int64{100, 200, 300, 300} {
-		if got := p.Acquire(now, "a", 0, 0, 1); len(got) != 1 {
+		if got := p.Acquire(now, &Fetch{Member: "a"}, 0, 0, 1); len(got) != 1 {
 			t.Fatalf("at %d a gets %+v", now, got)
 		}
 		p.Release(now, "a")
@@ -364,7 +368,7 @@ func TestRecordsWait(t *testing.T) {
 func TestLettersAreOwed(t *testing.T) {
 	c := Config{LockMS: 10, MaxRecords: 100, Deliveries: 1, Letters: true}
 	p := New(c, Saved{})
-	p.Acquire(0, "a", 0, 3, 4)
+	p.Acquire(0, &Fetch{Member: "a"}, 0, 3, 4)
 	if err := p.Acknowledge(1, "a", []Judged{{0, 1, []int8{3}}, {2, 2, []int8{2}}, {3, 3, []int8{1}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -393,7 +397,7 @@ func TestLettersAreOwed(t *testing.T) {
 // The log may begin behind what was acquired: that is given up, whoever has it.
 func TestWhatIsNotInTheLogIsGivenUp(t *testing.T) {
 	p := New(Config{LockMS: 10, MaxRecords: 100, Deliveries: 5}, Saved{Start: 10})
-	p.Acquire(0, "a", 10, 19, 100)
+	p.Acquire(0, &Fetch{Member: "a"}, 10, 19, 100)
 	p.Trim(15)
 	if err := p.Acknowledge(1, "a", []Judged{{10, 19, []int8{1}}}); err != nil || p.start != 20 {
 		t.Errorf("%v, from %d on", err, p.start)
@@ -428,7 +432,8 @@ func TestWhatWasLostIsForgotten(t *testing.T) {
 		if p.Cut(10) || p.changed {
 			t.Errorf("%+v: it is cut twice", c.saved)
 		}
-		if all := p.Acquire(1, "a", 10, 12, 10); len(all) != 1 || all[0] != (Batch{10, 12, Acquired, 1}) {
+		all := p.Acquire(1, &Fetch{Member: "a"}, 10, 12, 10)
+		if len(all) != 1 || all[0] != (Batch{10, 12, Acquired, 1}) {
 			t.Errorf("%+v: handed out %+v", c.saved, all)
 		}
 	}
@@ -451,8 +456,8 @@ func TestVerdictsAreChecked(t *testing.T) {
 // What is written says nothing of who has a record, and as little as possible.
 func TestSavedIsShort(t *testing.T) {
 	p := New(Config{LockMS: 10, MaxRecords: 100, Deliveries: 5}, Saved{})
-	p.Acquire(0, "a", 0, 9, 5)
-	p.Acquire(0, "b", 5, 9, 5)
+	p.Acquire(0, &Fetch{Member: "a"}, 0, 9, 5)
+	p.Acquire(0, &Fetch{Member: "b"}, 5, 9, 5)
 	if _, changed := p.Save(); changed {
 		t.Error("a delivery alone is written")
 	}
@@ -469,7 +474,7 @@ func TestSavedIsShort(t *testing.T) {
 // A record that is given up has its letter written even if the log does not have it any more.
 func TestTheLogIsCutBeforeTheLettersAreWritten(t *testing.T) {
 	p := New(Config{LockMS: locked, MaxRecords: most, Deliveries: deliveries, Letters: true}, Saved{})
-	p.Acquire(1, "a", 0, 9, 10)
+	p.Acquire(1, &Fetch{Member: "a"}, 0, 9, 10)
 	if err := p.Acknowledge(1, "a", []Judged{{2, 3, []int8{int8(Reject)}}, {5, 5, []int8{int8(Release)}}}); err != nil {
 		t.Fatal(err)
 	}
