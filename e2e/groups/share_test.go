@@ -261,3 +261,64 @@ func fetchShared(t *testing.T, client *kgo.Client, group string, topic kadm.Topi
 	}
 	return &got.Topics[0].Partitions[0]
 }
+
+// With share.auto.offset.reset=latest, a group skips the existing records of the original partitions
+// but not those of added partitions. Several partitions are added so that some have a leader other than
+// the group coordinator.
+func TestShareGroupConsumesAddedPartitionsFromStart(t *testing.T) {
+	const partitions = 4
+	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(topic, 1),
+		troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"))
+	client := c.Client()
+	admin := kadm.NewClient(client)
+	join := kmsg.NewPtrShareGroupHeartbeatRequest()
+	join.GroupID, join.MemberID, join.SubscribedTopicNames = group, "a", []string{topic}
+	awaitAssignment := func(n int) {
+		await(t, "the assignment", func() bool {
+			got, err := join.RequestWith(t.Context(), client)
+			return err == nil && got.Assignment != nil && len(got.Assignment.TopicPartitions) == 1 &&
+				len(got.Assignment.TopicPartitions[0].Partitions) == n
+		})
+	}
+	awaitAssignment(1)
+	if got, err := admin.UpdatePartitions(t.Context(), partitions, topic); err != nil || got.Error() != nil {
+		t.Fatalf("add partitions: %v, %+v", err, got)
+	}
+	awaitAssignment(partitions)
+	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for p := range int32(partitions) {
+		await(t, "a record to be produced", func() bool {
+			producer.ForceMetadataRefresh()
+			return producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: p}).FirstErr() == nil
+		})
+	}
+	awaitOffsets := func(partition int32, start, lag int64) {
+		r := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+		r.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
+		await(t, fmt.Sprintf("start offset %d and lag %d in partition %d", start, lag, partition), func() bool {
+			got, err := r.RequestWith(t.Context(), client)
+			if err != nil || len(got.Groups) != 1 || len(got.Groups[0].Topics) != 1 {
+				return false
+			}
+			p := got.Groups[0].Topics[0].Partitions[partition]
+			return p.StartOffset == start && p.Lag == lag
+		})
+	}
+	awaitOffsets(1, 0, 1) // reported before the first fetch
+
+	join.MemberEpoch = -1
+	if _, err := join.RequestWith(t.Context(), client); err != nil {
+		t.Fatal(err)
+	}
+	consumer := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group), kgo.FetchMaxWait(100*time.Millisecond))
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	delivered := make(map[int32]bool)
+	for len(delivered) < partitions-1 && ctx.Err() == nil {
+		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { delivered[r.Partition] = true })
+	}
+	if len(delivered) != partitions-1 || delivered[0] {
+		t.Fatalf("received records from partitions %v, want 1, 2 and 3", delivered)
+	}
+	awaitOffsets(0, 1, 0)
+}

@@ -207,3 +207,49 @@ func TestWhereAGroupBeginsHasToFit(t *testing.T) {
 		t.Errorf("%d of 10 are refused, %d bytes are left", refused, left.left)
 	}
 }
+
+func TestShareGroupTracksAddedPartitions(t *testing.T) {
+	config := Config{Share: share.Config{SessionTimeoutMS: sessionsOf(1000), MaxSize: 3}}
+	s := &sharing{T: t, core: New(config, nil), now: 1}
+	id := [16]byte{1}
+	grown := []share.BegunTopic{{ID: id, Name: "t", Partitions: []int32{0, 1, 2, 3}}}
+	consume := func(partitions int) {
+		s.size = partitions
+		s.beat("a", member.Joins)
+		s.beat("a", member.Leaves)
+	}
+	alter := func(set []share.BegunTopic, deleted ...[16]byte) {
+		s.core.Share.Begin(s.now, "g", set, deleted, func(err *kerr.Error) {
+			if err != nil {
+				t.Error(err)
+			}
+		})
+		s.commit()
+	}
+	for _, step := range []struct {
+		name       string
+		do         func()
+		firstAdded int32
+	}{
+		{"first assignment", func() { consume(2) }, 0},
+		{"stale metadata", func() { consume(1); consume(2) }, 0},
+		{"partition added", func() { consume(3) }, 2},
+		{"second partition added", func() { consume(4) }, 2},
+		{"offsets altered", func() { alter(grown) }, 2},
+		{"offsets deleted", func() { alter(nil, id); consume(5) }, 0},
+	} {
+		step.do()
+		// Fail over after every step to check the persisted value.
+		s.core = New(config, nil)
+		for _, r := range s.log {
+			if err := s.core.Replay(coordination.NoProducer, r); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s.core.Loaded(s.now)
+		topics, _ := s.core.Share.Begun("g")
+		if got := share.FindTopic(topics, id); got.FirstAdded != step.firstAdded || len(got.Partitions) != s.size {
+			t.Fatalf("%s: got %+v, want %d partitions and FirstAdded %d", step.name, got, s.size, step.firstAdded)
+		}
+	}
+}

@@ -44,6 +44,10 @@ const Unset = -1
 // and no leader has written since. Its start may lie ahead of the log.
 const Untouched = -1
 
+// Uninitialized reports whether the state was created by Read and neither a partition leader nor an
+// administrator has set its start offset yet.
+func (s *State) Uninitialized() bool { return s.Start == Unset && s.Done != Untouched }
+
 // Config is what a coordinator needs to know.
 type Config struct {
 	Budget coordination.Budget

@@ -80,8 +80,12 @@ func (c *Call) shareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, beg
 			if _, missing := partitionOf(topic, n); missing != nil {
 				continue // nobody has been there, nor need anybody be asked
 			}
+			added := sharegroup.FindTopic(begun, topic.ID).IsAdded(n)
 			all.more()
 			c.shares.State(sharestate.Command{Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n}}, func(is sharestate.State, err *kerr.Error) {
+				if added && (err == kerr.GroupIDNotFound || err == nil && is.Uninitialized()) {
+					is.Start, err = 0, nil // the first fetch will persist this start offset
+				}
 				all.one(func() { describeShare(topic, p, is, err, lags) })
 			})
 		}

@@ -25,6 +25,15 @@ func Tagged(b []byte, tags ...[]byte) []byte {
 
 // ReadTags reads tags: each of them with one of the functions, by its number.
 func ReadTags(b *kbin.Reader, read ...func(*kbin.Reader)) {
+	EachTag(b, func(tag uint32, field *kbin.Reader) {
+		if tag < uint32(len(read)) {
+			read[tag](field)
+		}
+	})
+}
+
+// EachTag consumes a section of tagged fields and calls read for each field.
+func EachTag(b *kbin.Reader, read func(tag uint32, field *kbin.Reader)) {
 	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
 		tag, size := b.Uvarint(), b.Uvarint()
 		if size > uint32(len(b.Src)) {
@@ -32,9 +41,7 @@ func ReadTags(b *kbin.Reader, read ...func(*kbin.Reader)) {
 			return
 		}
 		in := kbin.Reader{Src: b.Span(int(size))}
-		if tag < uint32(len(read)) {
-			read[tag](&in)
-		}
+		read(tag, &in)
 	}
 }
 

@@ -242,7 +242,7 @@ func upTo(n int) []int32 {
 }
 
 func (t BegunTopic) equal(o BegunTopic) bool {
-	return t.ID == o.ID && t.Name == o.Name && slices.Equal(t.Partitions, o.Partitions)
+	return t.ID == o.ID && t.Name == o.Name && t.FirstAdded == o.FirstAdded && slices.Equal(t.Partitions, o.Partitions)
 }
 
 // with adds topics, and leaves out those that are gone.
@@ -254,7 +254,7 @@ func (v begun) with(more []BegunTopic, topics offsets.Topics) begun {
 			all = append(all, t)
 		}
 	}
-	all = append(all, more...)
+	all = append(all, v.trackAdded(more)...)
 	slices.SortFunc(all, func(a, b BegunTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	return all
 }

@@ -78,13 +78,26 @@ type BegunTopic struct {
 	ID         [16]byte
 	Name       string
 	Partitions []int32 // in order
+	// FirstAdded is the index of the first partition that was added after the group started to consume
+	// the topic, or 0 if no partition was added.
+	FirstAdded int32
 }
+
+// firstAddedTag is the tagged field for BegunTopic.FirstAdded. It is a Troupe extension, which Kafka's
+// tools and older Troupe versions skip.
+const firstAddedTag = 1000
 
 // AppendTo implements member.Value.
 func (v *begun) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactArrayLen(kbin.AppendCompactArrayLen(b, 0), len(*v))
 	for _, t := range *v {
-		b = member.Tagged(member.AppendNumbers(kbin.AppendCompactString(kbin.AppendUuid(b, t.ID), t.Name), t.Partitions))
+		b = member.AppendNumbers(kbin.AppendCompactString(kbin.AppendUuid(b, t.ID), t.Name), t.Partitions)
+		if t.FirstAdded == 0 {
+			b = member.Tagged(b)
+			continue
+		}
+		b = kbin.AppendUvarint(kbin.AppendUvarint(b, 1), firstAddedTag) // field count, tag
+		b = kbin.AppendInt32(kbin.AppendUvarint(b, 4), t.FirstAdded)    // size, value
 	}
 	return member.Tagged(kbin.AppendCompactArrayLen(b, 0))
 }
@@ -97,7 +110,11 @@ func (v *begun) ReadFrom(b *kbin.Reader) {
 			if numbers {
 				t.Partitions = member.ReadNumbers(b)
 			}
-			member.ReadTags(b)
+			member.EachTag(b, func(tag uint32, field *kbin.Reader) {
+				if tag == firstAddedTag {
+					t.FirstAdded = field.Int32()
+				}
+			})
 			all = append(all, t)
 		}
 		return all

@@ -28,7 +28,7 @@ func TestShareRecordsAreKafkas(t *testing.T) {
 		"holding": {currentType, "m", &holding{member.Holding{Epoch: 4, Previous: 3, Assigned: had}}, [2]string{
 			"000e00016700016d", "000000000004000000030002010000000000000000000000000000000300000000000000020000",
 		}},
-		"begun": {begunType, "", &begun{{[16]byte{1}, "t", []int32{0, 2}}}, [2]string{
+		"begun": {begunType, "", &begun{{ID: [16]byte{1}, Name: "t", Partitions: []int32{0, 2}}}, [2]string{
 			"000f000167", "00000102010000000000000000000000000000000274030000000000000002000100",
 		}},
 	} {

@@ -32,16 +32,29 @@ func (s *Shares) State(c sharestate.Command, done sharestate.Outcome) {
 	first := c
 	first.There = true
 	s.do(first, until, func(is sharestate.State, err *kerr.Error) {
-		if err != kerr.GroupIDNotFound {
-			done(is, err)
+		if err == kerr.GroupIDNotFound || err == nil && is.Uninitialized() {
+			s.initialize(c, until, done)
 			return
 		}
-		s.begun(c.Key, until, func(err *kerr.Error) {
-			if err != nil {
-				done(sharestate.State{}, err)
+		done(is, err)
+	})
+}
+
+// initialize executes a Read command for a state that is missing or uninitialized. For an added
+// partition, it also persists start offset 0. Otherwise the caller applies the group's reset policy.
+func (s *Shares) initialize(read sharestate.Command, until time.Time, done sharestate.Outcome) {
+	s.begun(read.Key, until, func(added bool, err *kerr.Error) {
+		if err != nil {
+			done(sharestate.State{}, err)
+			return
+		}
+		s.do(read, until, func(state sharestate.State, err *kerr.Error) {
+			if err != nil || !added || !state.Uninitialized() {
+				done(state, err)
 				return
 			}
-			s.do(c, until, done)
+			state.Start = 0
+			s.do(sharestate.Command{Act: sharestate.Write, Key: read.Key, Is: state}, until, done)
 		})
 	})
 }

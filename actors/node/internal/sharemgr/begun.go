@@ -20,24 +20,43 @@ import (
 // partition, and is answered with Kafka's code: INVALID_REQUEST if not.
 var begunQuestion = rpc.Question[sharestate.Key, int16]{Name: "share-begun"}
 
-// begun tells done why there is to be no state, nil if its group has begun to read the partition.
-func (s *Shares) begun(k sharestate.Key, until time.Time, done func(*kerr.Error)) {
-	e := &errand[struct{}]{
-		Shares: s, topic: metadata.ConsumerOffsets, key: k.Group, until: until,
-		done: func(_ struct{}, err *kerr.Error) { done(err) },
-		here: func(done func(struct{}, *kerr.Error)) {
-			s.begunHere(k, func(err *kerr.Error) { done(struct{}{}, err) })
-		},
-		there: func(at metadata.NodeID) (none struct{}, _ *kerr.Error) {
-			code, err := ask(s, begunQuestion, at, k, until)
-			var older *transport.RemoteError
-			switch {
-			case errors.As(err, &older): // its build does not know the question
-				return none, nil
-			case err != nil:
-				return none, kerr.CoordinatorNotAvailable
+// partitionInitRPC supersedes begunQuestion. Its response also specifies where the group starts.
+var partitionInitRPC = rpc.Question[sharestate.Key, partitionInitResponse]{Name: "share-partition-init"}
+
+type partitionInitResponse struct {
+	Code  int16 // Kafka error code, as for begunQuestion
+	Added bool  // see sharegroup.BegunTopic.IsAdded
+}
+
+func (s *Shares) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply func(partitionInitResponse, error)) {
+	s.begunHere(k, func(added bool, err *kerr.Error) {
+		resp := partitionInitResponse{Added: added}
+		if err != nil {
+			resp.Code = err.Code
+		}
+		reply(resp, nil)
+	})
+}
+
+// begun queries the group coordinator. It calls done with INVALID_REQUEST if the group does not consume
+// the partition. added is true if the partition was added after the group started to consume the topic.
+func (s *Shares) begun(k sharestate.Key, until time.Time, done func(added bool, err *kerr.Error)) {
+	e := &errand[bool]{
+		Shares: s, topic: metadata.ConsumerOffsets, key: k.Group, until: until, done: done,
+		here: func(done func(bool, *kerr.Error)) { s.begunHere(k, done) },
+		there: func(at metadata.NodeID) (bool, *kerr.Error) {
+			var unsupported *transport.RemoteError
+			resp, err := ask(s, partitionInitRPC, at, k, until)
+			if errors.As(err, &unsupported) {
+				resp.Code, err = ask(s, begunQuestion, at, k, until)
 			}
-			return none, kerr.TypedErrorForCode(code)
+			switch {
+			case errors.As(err, &unsupported): // the peer predates both RPCs
+				return false, nil
+			case err != nil:
+				return false, kerr.CoordinatorNotAvailable
+			}
+			return resp.Added, kerr.TypedErrorForCode(resp.Code)
 		},
 	}
 	e.run(askAgain)
@@ -46,7 +65,7 @@ func (s *Shares) begun(k sharestate.Key, until time.Time, done func(*kerr.Error)
 // check has the coordinator of a state on this node forget it if its group has not begun to read
 // the partition.
 func (s *Shares) check(k sharestate.Key, snapshot int32) {
-	s.begun(k, s.here.Now().Add(askWithin), func(err *kerr.Error) {
+	s.begun(k, s.here.Now().Add(askWithin), func(_ bool, err *kerr.Error) {
 		if err == kerr.InvalidRequest {
 			s.states.Do(k.String(), func(_ int64, core *sharestate.Coordinator) { core.Forsake(k, snapshot) }, func(*protocol.Error) {})
 		}
@@ -54,15 +73,14 @@ func (s *Shares) check(k sharestate.Key, snapshot int32) {
 }
 
 // begunHere asks the coordinator on this node.
-func (s *Shares) begunHere(k sharestate.Key, done func(*kerr.Error)) {
+func (s *Shares) begunHere(k sharestate.Key, done func(added bool, err *kerr.Error)) {
 	s.options.Groups.Sure(k.Group, func(_ int64, core *group.Coordinator) {
 		all, _ := core.Share.Begun(k.Group)
-		if !slices.ContainsFunc(all, func(t sharegroup.BegunTopic) bool {
-			return t.ID == k.Topic && slices.Contains(t.Partitions, k.Partition)
-		}) {
-			done(kerr.InvalidRequest)
+		topic := sharegroup.FindTopic(all, k.Topic)
+		if !slices.Contains(topic.Partitions, k.Partition) {
+			done(false, kerr.InvalidRequest)
 			return
 		}
-		done(nil)
-	}, func(err *protocol.Error) { done(err.Kafka) })
+		done(topic.IsAdded(k.Partition), nil)
+	}, func(err *protocol.Error) { done(false, err.Kafka) })
 }

@@ -94,7 +94,7 @@ var shareQuestion = rpc.Question[sharestate.Command, answer]{Name: "share-state"
 func (s *Shares) Answer(table *rpc.Table) {
 	lettersQuestion.AnsweredLater(table, s.appendAsked)
 	begunQuestion.AnsweredLater(table, func(_ metadata.NodeID, k sharestate.Key, reply func(int16, error)) {
-		s.begunHere(k, func(err *kerr.Error) {
+		s.begunHere(k, func(_ bool, err *kerr.Error) {
 			if err != nil {
 				reply(err.Code, nil)
 				return
@@ -102,6 +102,7 @@ func (s *Shares) Answer(table *rpc.Table) {
 			reply(0, nil)
 		})
 	})
+	partitionInitRPC.AnsweredLater(table, s.handlePartitionInit)
 	shareQuestion.AnsweredLater(table, func(_ metadata.NodeID, c sharestate.Command, reply func(answer, error)) {
 		s.doHere(c, func(is sharestate.State, err *kerr.Error) {
 			if err != nil {
