@@ -22,32 +22,33 @@ type actor struct {
 	unwatch func()
 	*waiters
 
+	phase  phase
+	demand demand
+
 	// epoch is the leader's in which the state was read, or is being read.
 	epoch int32
-	core  *sharedelivery.Partition // nil until it was read
+	core  *sharedelivery.Partition // non-nil in phaseInitializing and phaseActive
 	group Settings                 // as the last request had them
 	state sharestate.State         // as it is kept
 	// asked counts what was asked of the state: other answers than the last are late.
-	asked   int
-	pending bool  // an answer
-	rests   int64 // until when nothing is written
+	asked int
+	rests int64 // until when nothing is written
 
-	posting bool    // dead letters are being written
-	before  *posted // for a core that was forgotten, or an actor that was here before
+	stateWriteInFlight  bool    // only while the state is loaded
+	deadLettersInFlight bool    // in any phase: the write continues when the state is unloaded
+	before              *posted // for a core that was forgotten, or an actor that was here before
 
-	unknown *protocol.Error         // why the state could not be read; the next Take is told
-	early   []*Report               // that wait for the state
-	unsaved []func(*protocol.Error) // that wait for the next write
-	writing []func(*protocol.Error) // that wait for the one under way
-	timer   actors.Timer            // nil if nothing is due
-	due     int64
-	expired int64                                  // until when that was done which was due
-	shown   atomic.Pointer[sharedelivery.Standing] // nil while nothing is known
-	stamp   atomic.Pointer[stamp]                  // of the oldest record that was looked at last
-	fresh   bool                                   // there may be something for those who wait
-	over    bool                                   // nobody comes any more
-	unread  bool                                   // nobody takes any more, as far as is known
-	traces  traces
+	unknown     *protocol.Error         // why the state could not be read; the next Take is told
+	early       []*Report               // that wait for the state
+	unsaved     []func(*protocol.Error) // that wait for the next write
+	writing     []func(*protocol.Error) // that wait for the one under way
+	timer       actors.Timer            // nil if nothing is due
+	due         int64
+	expired     int64                                  // until when that was done which was due
+	shown       atomic.Pointer[sharedelivery.Standing] // nil while nothing is known
+	stamp       atomic.Pointer[stamp]                  // of the oldest record that was looked at last
+	wakeWaiters bool                                   // records may have become available during the current Turn
+	traces      traces
 }
 
 // What an actor is told, besides requests.
@@ -81,7 +82,7 @@ type request interface {
 func (p *actor) Turn(messages []any) {
 	p.follow()
 	now := p.host.now()
-	if p.core != nil {
+	if p.loaded() {
 		p.clock(now)
 	}
 	for _, m := range messages {
@@ -97,46 +98,35 @@ func (p *actor) Turn(messages []any) {
 		case *posted:
 			p.posted(m)
 		case left:
-			if p.core != nil {
+			if p.loaded() {
 				p.core.Release(now, m.member)
 				p.traces.left(m.member, &p.group)
 			}
 		case over:
-			p.over = true
+			p.demand = demandClosing
 		case unread:
-			p.unread = true
+			if p.demand == demandInUse {
+				p.demand = demandIdle
+			}
 		case rung:
 			p.timer = nil
 			p.expire(m.at)
 		}
-		p.fresh = true
+		p.wakeWaiters = true
 	}
 	p.shown.Store(nil)
-	if p.core != nil {
+	if p.loaded() {
 		p.post()
 		p.save(now)
 		standing := p.core.Standing()
 		p.shown.Store(&standing)
 	}
 	p.wakeAt(now)
-	if p.fresh && p.worthAsking() {
+	if p.wakeWaiters && p.worthAsking() {
 		p.wake()
 	}
-	p.fresh = false
-	p.end(now)
-}
-
-// end has the actor end if nobody needs it, and it has nothing left to write. Members that read
-// elsewhere may still say what became of the records that they have.
-func (p *actor) end(now int64) {
-	switch {
-	case p.pending, p.posting, p.core != nil && p.rests > now:
-	case p.over:
-		p.host.ended(p)
-	case p.unread && (p.core == nil || p.core.Standing().Locked == 0):
-		p.unread = false // or else somebody came back, who forgets it again
-		p.host.vacate(p)
-	}
+	p.wakeWaiters = false
+	p.stopIfUnused(now)
 }
 
 // Stopped implements actors.Actor.
@@ -158,7 +148,7 @@ func (p *actor) follow() {
 // abandon forgets everything but what is kept elsewhere.
 func (p *actor) abandon(why *protocol.Error) {
 	p.asked++
-	p.core, p.pending, p.unknown = nil, false, nil
+	p.phase, p.core, p.stateWriteInFlight, p.unknown = phaseUnloaded, nil, false, nil
 	p.traces.forget()
 	refused := append(p.writing, p.unsaved...)
 	for _, r := range p.early {
@@ -171,21 +161,21 @@ func (p *actor) abandon(why *protocol.Error) {
 }
 
 // ready reports whether records may be handed out.
-func (p *actor) ready() bool { return p.core != nil && p.state.Start != sharestate.Unset }
+func (p *actor) ready() bool { return p.phase == phaseActive }
 
 // available reports whether there is something to take.
 func (p *actor) available() bool {
+	if !p.ready() {
+		return false
+	}
 	next, ok := p.core.Next()
-	return p.ready() && ok && next < p.place.Replica.View().HighWatermark
+	return ok && next < p.place.Replica.View().HighWatermark
 }
 
 // worthAsking reports whether who waits may be told something else than before: also that the state
 // is not known, which has it read again. While it is being read there is nothing to be had.
 func (p *actor) worthAsking() bool {
-	if p.core == nil {
-		return !p.pending
-	}
-	return p.available()
+	return p.phase == phaseUnloaded || p.available()
 }
 
 func (p *actor) request(now int64, r request) {
@@ -197,7 +187,8 @@ func (p *actor) request(now int64, r request) {
 		p.core.Configure(p.group.Config)
 		r.run(now, p)
 	default:
-		if r.unready(p); p.core == nil && !p.pending {
+		if r.unready(p); p.phase == phaseUnloaded {
+			p.phase = phaseLoading
 			p.ask(sharestate.Read, sharestate.State{LeaderEpoch: p.epoch})
 		}
 	}
@@ -206,7 +197,6 @@ func (p *actor) request(now int64, r request) {
 // ask has something done with the state. The answer comes as a message.
 func (p *actor) ask(act sharestate.Act, is sharestate.State) {
 	p.asked++
-	p.pending = true
 	asked, send := p.asked, p.send
 	p.host.options.State(sharestate.Command{Act: act, Key: p.place.Key, Is: is}, func(is sharestate.State, err *kerr.Error) {
 		send(&kept{asked, is, err})
@@ -215,16 +205,16 @@ func (p *actor) ask(act sharestate.Act, is sharestate.State) {
 
 // answered takes how the state is kept now.
 func (p *actor) answered(k *kept) {
-	if k.asked != p.asked || !p.pending {
+	if k.asked != p.asked || !p.awaitingResponse() {
 		return
 	}
-	p.pending = false
-	if k.err == sharestate.NoRoom && p.core != nil {
+	p.stateWriteInFlight = false
+	if k.err == sharestate.NoRoom && p.loaded() {
 		p.crowded()
 		return
 	}
 	if k.err != nil {
-		reading := p.core == nil
+		reading := p.phase == phaseLoading
 		if p.abandon(unkept(k.err)); reading {
 			p.unknown = unkept(k.err)
 		}
@@ -232,8 +222,9 @@ func (p *actor) answered(k *kept) {
 	}
 	p.state = k.is
 	switch {
-	case p.core != nil:
+	case p.loaded():
 		p.core.Kept()
+		p.phase = phaseActive
 	case p.seeks():
 		p.seek(p.group.Ago)
 	default:
@@ -274,13 +265,16 @@ func (p *actor) crowded() {
 func (p *actor) begin(first int64) {
 	p.core = sharedelivery.New(p.group.Config, p.state.Saved)
 	p.clock(p.host.now())
-	if p.state.Start == sharestate.Unset {
+	switch {
+	case p.state.Start == sharestate.Unset:
 		p.core.Trim(first)
-		return
-	}
-	// A leader has all that was committed, unless that was lost. What somebody set is waited for.
-	if p.state.Done != sharestate.Untouched && p.core.Cut(p.place.Replica.View().HighWatermark) {
-		p.state.Start = sharestate.Unset // until it is kept anew
+		p.phase = phaseInitializing
+	case p.state.Done != sharestate.Untouched && p.core.Cut(p.place.Replica.View().HighWatermark):
+		// The state extended beyond the log, so committed records were lost. A start offset set by an
+		// administrator (Untouched) is allowed to be beyond the log.
+		p.phase = phaseInitializing
+	default:
+		p.phase = phaseActive
 	}
 }
 
@@ -305,7 +299,7 @@ const batchesWritten = 200
 
 // save writes what has changed, one write at a time.
 func (p *actor) save(now int64) {
-	if p.pending || now < p.rests {
+	if p.stateWriteInFlight || now < p.rests {
 		return
 	}
 	saved, changed := p.core.Save()
@@ -320,6 +314,7 @@ func (p *actor) save(now int64) {
 	p.rests = now + int64(len(saved.Batches))/batchesWritten
 	next := p.state
 	next.Saved, p.writing = saved, done
+	p.stateWriteInFlight = true
 	p.ask(sharestate.Write, next)
 }
 
@@ -329,8 +324,8 @@ const longestMS = 24 * 60 * 60 * 1000
 // wakeAt has a turn taken when the next record is taken back, or something may be written again.
 func (p *actor) wakeAt(now int64) {
 	due := int64(0)
-	if p.core != nil {
-		if due = p.core.Due(); !p.pending && p.rests > now && (due == 0 || p.rests < due) {
+	if p.loaded() {
+		if due = p.core.Due(); !p.stateWriteInFlight && p.rests > now && (due == 0 || p.rests < due) {
 			due = p.rests
 		}
 	}

@@ -16,10 +16,10 @@ func (h *Host) ring(send func(message any)) {
 // expire takes back what was not reported on until a message came. The time of the turn will not
 // do: if that is late, reports that came in time are still waiting.
 func (p *actor) expire(came int64) {
-	if p.core == nil || came <= p.expired {
+	if !p.loaded() || came <= p.expired {
 		return
 	}
 	p.expired = came
-	p.fresh = p.core.Expire(came) || p.fresh
+	p.wakeWaiters = p.core.Expire(came) || p.wakeWaiters
 	p.traces.expired(came, &p.group)
 }

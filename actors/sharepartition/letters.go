@@ -21,7 +21,7 @@ type posted struct {
 
 // post has the dead letters written that are owed, one order at a time.
 func (p *actor) post() {
-	if p.posting || !p.ready() {
+	if p.deadLettersInFlight || !p.ready() {
 		return
 	}
 	owed := p.core.Post()
@@ -32,7 +32,7 @@ func (p *actor) post() {
 	if p.before = nil; len(owed) == 0 {
 		return
 	}
-	p.posting = true
+	p.deadLettersInFlight = true
 	ref, epoch := p.place.Replica, p.epoch
 	p.host.order(p, p.core, deadletter.Order{
 		Key: p.place.Key, To: p.group.Dead, Letters: owed, Read: func(offset int64) (batch.Batch, error) { return batchAt(ref, offset) },
@@ -67,12 +67,12 @@ func (h *Host) order(by *actor, core *sharedelivery.Partition, o deadletter.Orde
 // posted takes what became of letters. If the state was read anew since, it says of them that they
 // are still to be written.
 func (p *actor) posted(m *posted) {
-	if p.posting = false; m.core == p.core {
+	if p.deadLettersInFlight = false; m.core == p.core {
 		p.core.Posted(m.upto)
 		p.traces.posted(m)
 		return
 	}
-	if p.before = m; p.core != nil {
+	if p.before = m; p.loaded() {
 		p.core.Posted(0) // nothing of its own was written: it waited
 	}
 }

@@ -20,7 +20,7 @@ type sought struct {
 // the answer comes as a message.
 func (p *actor) seek(ago time.Duration) {
 	p.asked++
-	p.pending = true
+	p.phase = phaseSeeking
 	asked, send, v := p.asked, p.send, p.place.Replica.View()
 	since := p.host.options.Runtime.Now().Add(-ago).UnixMilli()
 	p.host.options.Runtime.Go(func() {
@@ -34,10 +34,9 @@ func (p *actor) seek(ago time.Duration) {
 
 // found begins there, or has the next who asks look again.
 func (p *actor) found(s *sought) {
-	if s.asked != p.asked || !p.pending {
+	if s.asked != p.asked || p.phase != phaseSeeking {
 		return
 	}
-	p.pending = false
 	if s.err != nil {
 		err := protocol.Errorf(kerr.CoordinatorNotAvailable, "where the group begins cannot be found now: %v", s.err)
 		p.abandon(err)

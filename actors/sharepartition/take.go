@@ -105,7 +105,7 @@ func (r *Report) run(now int64, p *actor) {
 	}
 	p.traces.reported(now, r)
 	p.confirmRenewal(r)
-	p.unsaved, p.fresh = append(p.unsaved, r.Done), true
+	p.unsaved, p.wakeWaiters = append(p.unsaved, r.Done), true
 }
 
 // mostLooks is how often a turn reads on if there was nothing to hand out in what it read.
@@ -128,7 +128,7 @@ func (t *Take) run(now int64, p *actor) {
 			return
 		}
 	}
-	p.fresh = true // the next turn goes on
+	p.wakeWaiters = true // the next turn goes on
 	t.Done(out)
 }
 

@@ -293,8 +293,8 @@ var Bugs = append([]Bug{
 	{
 		Name: "unkept-reports", World: "shares", Seeds: 20, File: "actors/sharepartition/take.go",
 		Why: "a member is told that its acknowledgement counts before it is durable",
-		Old: "	p.unsaved, p.fresh = append(p.unsaved, r.Done), true\n",
-		New: "	if p.fresh = true; planted.Is(\"unkept-reports\") {\n		r.Done(nil)\n		return\n	}\n	p.unsaved = append(p.unsaved, r.Done)\n",
+		Old: "	p.unsaved, p.wakeWaiters = append(p.unsaved, r.Done), true\n",
+		New: "	if p.wakeWaiters = true; planted.Is(\"unkept-reports\") {\n		r.Done(nil)\n		return\n	}\n	p.unsaved = append(p.unsaved, r.Done)\n",
 	},
 	{
 		Name: "shared-locks", World: "shares", Seeds: 8, File: "protocol/sharedelivery/late.go",

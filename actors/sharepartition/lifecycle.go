@@ -1,0 +1,54 @@
+package sharepartition
+
+// phase is the actor's progress in loading the persisted share-partition state.
+//
+//	unloaded     -> loading       a request arrives while the replica is the leader
+//	loading      -> active        the persisted start offset is valid
+//	loading      -> seeking       the start offset must be looked up by timestamp
+//	loading      -> initializing  the start offset is new, or the log was truncated
+//	seeking      -> initializing  the lookup completed
+//	initializing -> active        the start offset is durable
+//	any          -> unloaded      leadership changed or an operation failed; see actor.abandon
+type phase int8
+
+const (
+	phaseUnloaded     phase = iota // no state in memory and no read in flight
+	phaseLoading                   // reading the state from the share coordinator
+	phaseSeeking                   // searching the log for the start offset
+	phaseInitializing              // persisting the start offset; no records are delivered yet
+	phaseActive                    // serving fetches and acknowledgements
+)
+
+// demand describes whether members still need the actor. It is independent of the phase. The actor
+// always completes its in-flight operations before it stops.
+type demand int8
+
+const (
+	demandInUse   demand = iota // a share session may fetch from the partition
+	demandIdle                  // no session includes the partition; stop once no records are locked
+	demandClosing               // the group's last member has left this node; terminal
+)
+
+// loaded reports whether the delivery state is in memory, that is, whether p.core is non-nil.
+func (p *actor) loaded() bool { return p.phase == phaseInitializing || p.phase == phaseActive }
+
+// awaitingResponse reports whether a state read, an offset lookup or a state write is in flight. At most
+// one of them is in flight at a time.
+func (p *actor) awaitingResponse() bool {
+	return p.phase == phaseLoading || p.phase == phaseSeeking || p.stateWriteInFlight
+}
+
+// stopIfUnused stops the actor if no member needs it and all writes have completed. Members that no
+// longer fetch from the partition can still acknowledge the records that they hold.
+func (p *actor) stopIfUnused(now int64) {
+	if p.awaitingResponse() || p.deadLettersInFlight || p.loaded() && p.rests > now {
+		return
+	}
+	switch {
+	case p.demand == demandClosing:
+		p.host.ended(p)
+	case p.demand == demandIdle && (!p.loaded() || p.core.Standing().Locked == 0):
+		p.demand = demandInUse // vacate keeps the actor running if a member has returned
+		p.host.vacate(p)
+	}
+}
