@@ -7,9 +7,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// epochsRise is the version of EndTxn from which on the answer tells the producer what it is to
-// call itself next (KIP-890).
-const epochsRise = 5
+// minEndTxnVersionV2 is the first EndTxn request version that uses transaction protocol V2 (KIP-890).
+// Its response contains the producer ID and epoch for the next transaction.
+const minEndTxnVersionV2 = 5
 
 // End takes an EndTxn request. It is answered when the decision is committed; the partitions learn
 // of it afterwards.
@@ -44,26 +44,26 @@ func (c *Coordinator) end(now int64, t *transaction, r *kmsg.EndTxnRequest) *ker
 		return kerr.InvalidRequest
 	case t == nil:
 		return kerr.InvalidProducerIDMapping
-	case r.Version < epochsRise:
-		return c.endStaying(now, t, r)
+	case r.Version < minEndTxnVersionV2:
+		return c.endTxnV1(now, t, r)
 	case t.following(r.ProducerID, r.ProducerEpoch):
-		return t.endedBefore(r.Commit)
+		return t.retriedEndResultV2(r.Commit)
 	}
 	if err := t.speaks(r.ProducerID, r.ProducerEpoch); err != nil {
 		return err
 	}
 	switch {
 	case t.state == ongoing:
-		return c.endRising(now, t, r.Commit)
+		return c.endTxnV2(now, t, r.Commit)
 	case r.Commit:
 		return kerr.InvalidTxnState // there is nothing to commit
 	}
-	return c.endNothing(now, t)
+	return c.abortEmptyTxnV2(now, t)
 }
 
-// endedBefore is what a producer is told by version 2 that asks again for an end that was decided:
-// by itself, or for it when its time was up.
-func (t *transaction) endedBefore(commit bool) *kerr.Error {
+// retriedEndResultV2 returns the result of a V2 EndTxn request for a transaction that has already
+// ended, either through an earlier request or through a timeout.
+func (t *transaction) retriedEndResultV2(commit bool) *kerr.Error {
 	switch {
 	case t.state == completeCommit && commit, t.state == completeAbort && !commit:
 		return nil
@@ -73,38 +73,38 @@ func (t *transaction) endedBefore(commit bool) *kerr.Error {
 	return kerr.ProducerFenced
 }
 
-// endStaying ends a transaction by version 1. A request that is late cannot be told from one for
-// the next transaction; version 2 is there for that.
-func (c *Coordinator) endStaying(now int64, t *transaction, r *kmsg.EndTxnRequest) *kerr.Error {
+// endTxnV1 ends a transaction without bumping the producer epoch. In protocol V1, a delayed request is
+// therefore indistinguishable from a request for the next transaction.
+func (c *Coordinator) endTxnV1(now int64, t *transaction, r *kmsg.EndTxnRequest) *kerr.Error {
 	if err := t.speaks(r.ProducerID, r.ProducerEpoch); err != nil {
 		return err
 	}
 	switch {
 	case t.state == ongoing:
-		return c.decide(t, t.decided(now, r.Commit), ByProducer)
+		return c.decide(t, t.prepareEndV1(now, r.Commit), ByProducer)
 	case t.state == completeCommit && r.Commit, t.state == completeAbort && !r.Commit:
 		return nil
 	}
 	return kerr.InvalidTxnState
 }
 
-// endRising ends a transaction by version 2.
-func (c *Coordinator) endRising(now int64, t *transaction, commit bool) *kerr.Error {
+// endTxnV2 ends an ongoing transaction and bumps the producer epoch.
+func (c *Coordinator) endTxnV2(now int64, t *transaction, commit bool) *kerr.Error {
 	next, err := c.nextProducer(t)
 	if err != nil {
 		return err
 	}
-	return c.decide(t, t.raised(now, commit, next, t.epoch), ByProducer)
+	return c.decide(t, t.prepareEndV2(now, commit, next, t.epoch), ByProducer)
 }
 
-// endNothing aborts a transaction that has no partitions: all there is to do is to raise the epoch,
-// so that nothing which is under way still can begin one.
-func (c *Coordinator) endNothing(now int64, t *transaction) *kerr.Error {
+// abortEmptyTxnV2 aborts a transaction that has no partitions. It only bumps the producer epoch, so
+// that in-flight requests cannot start a transaction.
+func (c *Coordinator) abortEmptyTxnV2(now int64, t *transaction) *kerr.Error {
 	next, err := c.nextProducer(t)
 	if err != nil {
 		return err
 	}
-	return c.write(t.id, t.raised(now, false, next, t.epoch).completed(now))
+	return c.write(t.id, t.prepareEndV2(now, false, next, t.epoch).completed(now))
 }
 
 // nextProducer is the producer id for an id whose epoch is raised, None if there are epochs left.

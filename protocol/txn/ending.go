@@ -71,7 +71,7 @@ func (c *Coordinator) abort(now int64, t *transaction, last int16, why Cause) *k
 	if err != nil {
 		return err
 	}
-	return c.decide(t, t.raised(now, false, next, last), why)
+	return c.decide(t, t.prepareEndV2(now, false, next, last), why)
 }
 
 // Ended tells that all markers of a transaction are committed on their partitions, or that those

@@ -67,9 +67,9 @@ func (e *entry) initialised(now int64, timeout int32, next int64, last int16) *e
 	return &n
 }
 
-// decided ends the transaction with the epoch that it has. That is version 1, whichever its
-// partitions were added by: they are told, and take the marker for what it is.
-func (e *entry) decided(now int64, commit bool) *entry {
+// prepareEndV1 returns the PrepareCommit or PrepareAbort entry with an unchanged producer epoch. The
+// markers use protocol V1, regardless of the version with which the partitions were added.
+func (e *entry) prepareEndV1(now int64, commit bool) *entry {
 	n := *e
 	n.state, n.version, n.updated = prepareAbort, 0, now
 	if commit {
@@ -78,11 +78,11 @@ func (e *entry) decided(now int64, commit bool) *entry {
 	return &n
 }
 
-// raised is decided with another epoch than before, so that nothing that was sent until now is of
-// the next transaction. next is the producer id from then on if there is no epoch left. last is as
-// for initialised.
-func (e *entry) raised(now int64, commit bool, next int64, last int16) *entry {
-	n := e.decided(now, commit)
+// prepareEndV2 is like prepareEndV1 but bumps the producer epoch, so that earlier requests cannot become
+// part of the next transaction. The coordinator also uses it to fence producers of either version. next
+// is the new producer ID if the epoch is exhausted. last is as for initialised.
+func (e *entry) prepareEndV2(now int64, commit bool, next int64, last int16) *entry {
+	n := e.prepareEndV1(now, commit)
 	n.version = 2
 	if n.last, n.epoch = last, e.epoch+1; e.epoch >= lastEpoch {
 		n.next, n.epoch = next, math.MaxInt16

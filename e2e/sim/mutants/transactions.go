@@ -12,7 +12,7 @@ var ofTransactions = []Bug{
 		Name: "late-end", World: "transactions", Seeds: 12, Seed: 1, File: "protocol/txn/end.go",
 		Why: "an EndTxn that comes late ends the next transaction, by version 2 as well",
 		Old: "	case t.following(r.ProducerID, r.ProducerEpoch):\n",
-		New: "	case planted.Is(\"late-end\") && t.state == ongoing && t.producer == r.ProducerID:\n		return c.endRising(now, t, r.Commit)\n	case t.following(r.ProducerID, r.ProducerEpoch):\n",
+		New: "	case planted.Is(\"late-end\") && t.state == ongoing && t.producer == r.ProducerID:\n		return c.endTxnV2(now, t, r.Commit)\n	case t.following(r.ProducerID, r.ProducerEpoch):\n",
 	},
 	{
 		Name: "early-markers", World: "transactions", Seeds: 20, Seed: 1, File: "protocol/txn/ending.go",
