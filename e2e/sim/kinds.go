@@ -105,7 +105,8 @@ var Kinds = []Kind{
 	{
 		Name: "rush", Text: "a crowd whose transactions begin at the same moments, and write to all partitions at once", fewest: 3, most: 3,
 		transacts: true, topics: []clients.TopicPlan{clients.CopiesPlan},
-		crew: append(crowdOf(12, "rush", clients.Rush), role{"committed", clients.CommittedReader}, role{"admin", clients.Admin}),
+		settings: map[string]string{"transaction.marker.linger.ms": "20"},
+		crew:     append(crowdOf(12, "rush", clients.Rush), role{"committed", clients.CommittedReader}, role{"admin", clients.Admin}),
 	},
 }
 

@@ -89,6 +89,9 @@ func timesAndLogs() []Setting {
 		fixed(integer("offsets.retention.minutes", "10080", "", 1, "How long offsets are kept of a group without members, and of topics that a group reads no more.")),
 		fixed(integer("offsets.topic.num.partitions", "50", "", 1, "Partitions of __consumer_offsets.")),
 		fixed(integer("offsets.topic.replication.factor", "3", "", 1, "Replicas of __consumer_offsets; fewer if there are fewer nodes.")),
+		fixed(long("transaction.marker.linger.ms", "0", "", 0, 500,
+			"Maximum time in milliseconds (0 to 500) that transaction markers are delayed for batching. "+
+				"Also delays read_committed consumers and the producer's next transaction. Troupe only.")),
 		fixed(integer("transaction.max.timeout.ms", "900000", "", 1, "The longest time-out of transactions that a producer may ask for.")),
 		fixed(integer("transaction.state.log.num.partitions", "50", "", 1, "Partitions of __transaction_state.")),
 		fixed(integer("transaction.state.log.replication.factor", "3", "", 1, "Replicas of __transaction_state; fewer if there are fewer nodes.")),

@@ -7,7 +7,7 @@
 //     for the partitions that this node leads (Join), wherever that is.
 //   - A sender has the leaders of partitions write the markers of transactions whose end is
 //     decided. Its marker is one partition that is to learn of one transaction, an ending all of
-//     them. On a busy node markers linger for those of other transactions.
+//     them. transaction.marker.linger.ms optionally batches markers across transactions.
 //   - A gatherer makes one question of the joins that one request brings.
 //   - Producers hands out producer ids from a block that only this node has.
 //

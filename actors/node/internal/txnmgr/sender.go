@@ -83,14 +83,16 @@ type sender struct {
 	// markers.
 	ours func(*ending) bool
 	over func(*ending) // all partitions know
+	// linger is the maximum time that new markers are delayed to batch them with the markers of other
+	// transactions (transaction.marker.linger.ms). Zero sends them immediately.
+	linger time.Duration
 
 	mu     sync.Mutex
 	ends   map[string]*ending // those under way, by transactional id
 	lanes  map[way]*lane
 	unsent int64 // markers that are not committed
 
-	linger    linger
-	lingering []marker // that have not left yet; if there are any, one call of release is to come
+	lingering []marker // delayed by linger; if non-empty, one call of release is scheduled
 }
 
 // end has all partitions of a transaction learn of its end. They are told once: of two that are
@@ -120,12 +122,11 @@ func (s *sender) begin(e *ending, all []marker) (lingers bool) {
 	defer s.mu.Unlock()
 	e.left, e.told, s.ends[e.TransactionalID] = len(all), e.Ending, e
 	s.unsent += int64(len(all))
-	wait := s.linger.wait(s.here.Now(), e.Ending)
-	if wait == 0 {
+	if s.linger == 0 {
 		return false
 	}
 	if len(s.lingering) == 0 {
-		s.here.After(wait, s.release)
+		s.here.After(s.linger, s.release)
 	}
 	s.lingering = append(s.lingering, all...)
 	return true
@@ -285,15 +286,11 @@ func (s *sender) ask(node metadata.NodeID, all []marker) {
 	ctx, cancel := s.here.Timeout(s.here.Context, markersWithin)
 	defer cancel()
 	endings, of := request(all)
-	asked := s.here.Now()
 	failures, err := s.write(ctx, node, endings)
 	if err != nil {
 		s.here.Log.Debug("markers of transactions could not be sent; they are sent again", "node", node, "markers", len(all), "error", err)
 		s.unanswered(all)
 		return
-	}
-	if len(failures) == 0 && all[0].pause == markerAgain {
-		s.answered(node, asked)
 	}
 	failed := make(map[place]bool)
 	for _, f := range failures {
@@ -317,13 +314,6 @@ func (s *sender) ask(node metadata.NodeID, all []marker) {
 		}
 	}
 	s.again(again)
-}
-
-// answered notes how long a node took for markers that met no trouble.
-func (s *sender) answered(by metadata.NodeID, asked time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.linger.answered(by, asked, s.here.Now())
 }
 
 // unanswered sends markers again that may have been written, or may be still. By version 1 of

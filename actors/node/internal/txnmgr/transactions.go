@@ -56,6 +56,7 @@ func New(here *nodectx.Node, o Options) *Transactions {
 	t.sender = sender{
 		here: here, leaders: o.Leaders, write: o.End, refresh: t.refresh, ours: t.coordinates, over: t.ended,
 		ends: make(map[string]*ending), lanes: make(map[way]*lane),
+		linger: o.Settings.Millis("transaction.marker.linger.ms"),
 	}
 	t.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
 		Name: "transactions", Topic: metadata.TransactionState, Partition: coordination.PartitionOf,
