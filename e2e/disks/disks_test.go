@@ -74,8 +74,7 @@ func next(state *storage.State, size int) storage.Append {
 }
 
 // mixed stands for a size: most writes are small, and every eleventh is large. The sizes are
-// chosen so that some of those are within the credit that the small ones have earned (ADR 51), and
-// go to the commit log; no test here looks where they went.
+// chosen so that some large writes are appended to the WAL and the largest bypass it (ADR 51).
 const mixed = 0
 
 // sizeAt is the size of an entry.
@@ -86,7 +85,7 @@ func sizeAt(index uint64, size int) int {
 	case write%33 == 0:
 		return 256 << 10
 	case write%11 == 0:
-		return 64 << 10
+		return 63 << 10
 	}
 	return 300
 }

@@ -154,7 +154,7 @@ func TestWhatIsAcknowledgedOutlivesItsProcess(t *testing.T) {
 	}
 }
 
-// TestManySmallEntriesGoToTheLog writes more than directBytes at a time, through several layers. It
+// TestManySmallEntriesGoToTheLog writes more than bypassBytes at a time, through several layers. It
 // lies ahead of Badger if the entries are small and not too many, and outlives its process wherever
 // it lies.
 func TestManySmallEntriesGoToTheLog(t *testing.T) {
@@ -162,8 +162,9 @@ func TestManySmallEntriesGoToTheLog(t *testing.T) {
 		size, entries int
 		ahead         bool
 	}{
-		{smallEntry - 1, mostBytes / smallEntry, true}, {1500, 500, true},
-		{smallEntry - 1, mostBytes/smallEntry + 1, false}, {smallEntry, directBytes / smallEntry, false},
+		{largeEntryBytes - 1, maxRecordBytes / largeEntryBytes, true}, {1500, 500, true},
+		{largeEntryBytes - 1, maxRecordBytes/largeEntryBytes + 1, false},
+		{largeEntryBytes, bypassBytes / largeEntryBytes, false},
 	} {
 		s, states := begun(t)
 		for range 13 { // the last one fills no layer

@@ -7,37 +7,16 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-// directBytes is the size from which a write goes to Badger at once: it would be written twice, and
-// its sync weighs less than its bytes. See docs/adr/0051 for what was measured.
-const directBytes = 128 << 10
-
-// Small entries do not count for directBytes. Where many clients write a little each, every few
-// writes one happens to be larger. On its way to Badger it would take along all that lies ahead,
-// hundreds of keys, while everybody on the node waits for it, and so makes the next one larger.
-const (
-	smallEntry = 64 << 10
-	mostBytes  = 768 << 10 // of a write that needs no credit
-)
-
-// bulk reports whether a write is too large for the log, unless there is credit for it.
-func (w *write) bulk() bool {
-	all := w.dataBytes()
-	small, _ := w.entryBytes()
-	return all-small >= directBytes || all >= mostBytes
-}
-
-// entryBytes is the data of a write's entries: of those that are small, and of the others.
-func (w *write) entryBytes() (small, large int64) {
+// smallEntryBytes returns the total data size of the entries below largeEntryBytes.
+func (w *write) smallEntryBytes() (n int64) {
 	for i := range w.appends {
 		for _, e := range w.appends[i].Entries {
-			if len(e.Data) < smallEntry {
-				small += int64(len(e.Data))
-			} else {
-				large += int64(len(e.Data))
+			if len(e.Data) < largeEntryBytes {
+				n += int64(len(e.Data))
 			}
 		}
 	}
-	return small, large
+	return n
 }
 
 // dataBytes is the data of a write's entries and checkpoints.
@@ -74,9 +53,7 @@ func cutsOff(before storage.State, a *storage.Append) bool {
 // decide returns what each append changes, if the write is one for the log. An error says that one
 // may not follow; of what is not for the log Badger's store says so.
 func (s *Store) decide(w write) (steps []step, small bool, err error) {
-	cost := w.cost()
-	if s.segments == nil || w.bulk() && !s.credit.covers(w.dataBytes()) || cost.Bytes >= directBytes || cost.Keys > storage.MaxKeys/2 ||
-		w.node != nil && (s.node == nil || !badger.OnlyReach(*w.node, *s.node)) {
+	if s.segments == nil || w.large() || w.node != nil && (s.node == nil || !badger.OnlyReach(*w.node, *s.node)) {
 		return nil, false, nil
 	}
 	return s.steps(w.appends)

@@ -6,9 +6,9 @@
 // [Store] is a storage.Store. Every write has a number, one more than that before it, whether it
 // goes to the log or to Badger. What is in the log and not yet in Badger lies in memory, too, in
 // two layers: the fresh one, which grows, and the one that is being written to Badger. Who reads
-// looks at them first. Small writes that concern one generation of known replicas go to the log,
-// and so does a large one among many small ones (credit.go); all others go to Badger at once, with
-// all that lay ahead of them, in one transaction.
+// looks at them first. Small writes that concern one generation of known replicas go to the log.
+// All other writes commit directly to Badger, together with the buffered writes. thresholds.go
+// defines the limits for routing and flushing.
 //
 // The log is two files of 4 MiB beside Badger's, each for one layer, and used again when the layer
 // is in Badger. They are full of zeros before they are used, so that a sync has nothing to write

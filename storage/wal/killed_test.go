@@ -220,7 +220,7 @@ func changed(model *memory.Store, held []storage.State, place storage.ReplicaID,
 	case k < 73:
 		grow(state.Last.Index+1, between(100, 900), 20)
 	case k < 75:
-		grow(state.Last.Index+1, 2, []int{100_000, mostOnCredit/2 + 1}[k%2]) // on credit, and beyond it
+		grow(state.Last.Index+1, 2, []int{largeEntryBytes - 1, maxRecordBytes}[k%2]) // logged or bypassing
 	case k < 80:
 		state.Last = term(between(c.Index, state.Last.Index))
 	case k < 85:

@@ -2,7 +2,6 @@ package wal
 
 import (
 	"bytes"
-	"math/rand/v2"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -18,9 +17,7 @@ type layer struct {
 	node    *storage.Node
 	cost    storage.Cost
 	bytes   int64 // of the records that hold it
-	large   int64 // the data of its entries that are not small
 	writes  int   // that are in it
-	until   int   // it is settled with so many writes in it, once it has leapt; 0 before
 	trims   bool  // a log begins later: Badger, which is to give its space back, must hear of it
 }
 
@@ -34,49 +31,11 @@ func newLayer() *layer { return &layer{changed: make(map[storage.ReplicaID]*chan
 
 func (l *layer) empty() bool { return l.number == 0 }
 
-// A layer is settled when it is half as large as a write may be, or holds so much of the log. A
-// write to the log has no more keys than the other half, and far less bytes: what is added last
-// still fits.
-const layerBytes = 3 << 20
-
-// full reports whether the layer takes no more. One that has leapt may use the rest of its file.
-func (l *layer) full() bool {
-	return l.cost.Keys > storage.MaxKeys/2 || l.cost.Bytes > storage.MaxBytes/2 || l.bytes > layerBytes && !l.lingers()
-}
-
-// earlyBytes is with how much in large entries a layer is settled before it is full. They fill it
-// every second or so, and small writes wait as long as it takes on its way to Badger. Small entries
-// do not count: for them fewer transactions are worth more.
-const (
-	earlyBytes  = 256 << 10
-	earlyWrites = 16
-)
-
-// A write that brings earlyBytes by itself is a leap: a large batch, which the partition's other
-// replicas write in the same moment. If all went on to Badger then, no majority would be free for
-// others' records. So each does after a number of writes between these two, which it draws.
-const leastAfterLeap, mostAfterLeap = 8, 64
-
-// lingers reports whether a leap is too recent for the layer to be settled without need.
-func (l *layer) lingers() bool { return l.writes < l.until }
-
-// early reports whether a layer has leapt, or has enough in large entries and is still settled
-// quickly. Where few writes bring that much the node is busy with them, and has no time for more
-// transactions.
-func (l *layer) early() bool {
-	return l.writes >= earlyWrites && (l.until > 0 || earlyBytes <= l.large && l.large < 2*earlyBytes)
-}
-
 // add takes in a write whose record has so many bytes, with what each of its appends changes.
 func (l *layer) add(number uint64, w write, steps []step, bytes int) {
 	l.number = number
 	l.bytes += int64(bytes)
-	_, large := w.entryBytes()
-	l.large += large
 	l.writes++
-	if l.until == 0 && large >= earlyBytes {
-		l.until = l.writes + leastAfterLeap + rand.IntN(mostAfterLeap-leastAfterLeap+1)
-	}
 	if w.node != nil {
 		l.node = w.node
 	}

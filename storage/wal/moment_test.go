@@ -31,7 +31,7 @@ func TestReadersSeeOneMoment(t *testing.T) {
 		for i := lo; i <= last; i++ {
 			size := 10
 			if i == last && write%9 == 8 {
-				size = mostOnCredit + 1
+				size = bypassBytes
 			}
 			a.Entries = append(a.Entries, &raftpb.Entry{Index: new(i), Term: new(5 + write), Type: raftpb.EntryNormal.Enum(), Data: make([]byte, size)})
 		}

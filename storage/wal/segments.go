@@ -16,10 +16,9 @@ import (
 )
 
 const (
-	magic        = "troupe commitlog"
-	segmentBytes = 4 << 20 // a full layer and mostBytes; what does not fit begins the other file
-	blockBytes   = 4 << 10
-	headBytes    = 24 // of a record
+	magic      = "troupe commitlog"
+	blockBytes = 4 << 10
+	headBytes  = 24 // of a record
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -24,7 +24,6 @@ type Store struct {
 	broken   error         // why nothing is written any more: nobody knows what is there of a write
 	node     *storage.Node // the record as it was written last, nil before
 	settling *settling     // the last one that began, nil before the first
-	credit   credit
 
 	number atomic.Uint64 // of the newest write
 
@@ -135,7 +134,6 @@ func (s *Store) write(w write) error {
 		err = s.through(w.appends, w.node)
 	default:
 		err = s.log(w, steps)
-		s.credit = s.credit.after(&w)
 	}
 	if err == nil && w.node != nil {
 		s.node = w.node
@@ -184,20 +182,11 @@ func (s *Store) log(w write, steps []step) error {
 	s.fresh.add(number, own, steps, blocks(headBytes+len(body)))
 	s.mu.Unlock()
 	s.number.Store(number)
-	if s.fresh.full() || s.due() && s.idle() {
+	if s.shouldFlush() {
 		return s.turn()
 	}
 	return nil
 }
-
-// due reports whether there is a reason to settle the fresh layer before it is full.
-func (s *Store) due() bool {
-	return !s.fresh.lingers() && (s.fresh.early() || s.fresh.writes >= burdenWrites && s.below.Burdened())
-}
-
-// burdenWrites is after how many writes a layer is settled if deletions wait to ride on it: under a
-// trickle that never ends it would not be full for minutes, and space comes back with it.
-const burdenWrites = 32
 
 // turn has the fresh layer written to Badger while the log goes on in the other file.
 func (s *Store) turn() error {
