@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // smallLog writes a thousand entries of 4 KiB, with as many of another replica between them, and
@@ -130,9 +131,9 @@ func cachedShare(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) flo
 			if err != nil {
 				return err
 			}
-			p, _ := pointerOf(item)
-			there += cachedOf(t, filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", p.file)), int64(p.offset), int(p.length))
-			all += int(p.offset&4095+p.length+4095) >> 12
+			p, _ := compat.ValuePointerOf(item)
+			there += cachedOf(t, filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", p.File)), int64(p.Offset), int(p.Length))
+			all += int(p.Offset&4095+p.Length+4095) >> 12
 		}
 		return nil
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // filled returns a directory with replicas 1 to 3, each with 40 entries of 1 to 9 KiB and entry 50
@@ -307,15 +308,15 @@ func TestPointerFields(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if p, ok := pointerOf(small); ok {
+		if p, ok := compat.ValuePointerOf(small); ok {
 			t.Errorf("a small value lies at %+v", p)
 		}
 		large, err := txn.Get(entryKey(1, 0, 11))
 		if err != nil {
 			return err
 		}
-		p, ok := pointerOf(large)
-		if !ok || p.in(logs) != nil || int64(p.length) != large.EstimatedSize() {
+		p, ok := compat.ValuePointerOf(large)
+		if !ok || checkPointer(p, logs) != nil || int64(p.Length) != large.EstimatedSize() {
 			t.Errorf("a large value of %d bytes lies at %+v (%v) of %v", large.EstimatedSize(), p, ok, logs)
 		}
 		return nil

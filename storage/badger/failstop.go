@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"strings"
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
 )
 
@@ -30,36 +30,17 @@ type failStop struct {
 	rewrites func(file uint32)
 }
 
-// fatalLines are what Badger 4.9.6 logs where something was not written (value.go, db.go), the
-// beginning of each; and where the log of a memtable that is in a table now could not be deleted
-// (memtable.go). It would be read again by the next start, long after, and bring back keys whose
-// deletion is forgotten and whose values are gone. If the process ends at once, nothing is
-// forgotten yet.
-var fatalLines = []string{
-	"Error while curlf sync", "writeRequests:", notFlushed, "While trying to flush memtable",
-	"while deleting file",
-}
-
-// notFlushed is logged by the goroutine that does nothing else, and that tries it again for ever.
-// Where the process lives on (see docs/adr/0035) the store could never be closed: so with that line
-// the goroutine flushes nothing more.
-const notFlushed = "error flushing memtable to disk"
-
-// Errorf implements badger.Logger.
+// Errorf implements badger.Logger. Write failures are fatal.
 func (l *failStop) Errorf(format string, v ...any) {
 	line := strings.TrimSpace(fmt.Sprintf(format, v...))
 	l.log.Error("badger", "line", line)
-	for _, f := range fatalLines {
-		if strings.HasPrefix(line, f) {
-			l.fail(line)
-			if f == notFlushed {
-				if db := l.db.Load(); db != nil {
-					files.DropFlushes(db)
-				}
-				runtime.Goexit()
-			}
-			return
-		}
+	switch compat.ParseMessage(slog.LevelError, format, v).Kind {
+	case compat.ValueLogSyncFailed, compat.WriteFailed, compat.MemtableDeleteFailed:
+		l.fail(line)
+	case compat.FlushFailed:
+		l.fail(line)
+		// An embedded broker's process continues (ADR 35) and must be able to close the store.
+		compat.ExitFlushLoop(l.db.Load())
 	}
 }
 
@@ -83,7 +64,7 @@ func (o *Options) flushLeft(log *failStop) error {
 func (l *failStop) fail(line string) {
 	err := fmt.Errorf("storage/badger: Badger could not write: %s", line)
 	if l.failed.CompareAndSwap(nil, &err) && l.loaded.Load() {
-		go files.EndWaits(l.db.Load()) // who waits would keep the store from being closed
+		go compat.UnblockWriters(l.db.Load()) // who waits would keep the store from being closed
 	}
 	l.fatal(err)
 }
@@ -101,7 +82,7 @@ func (l *failStop) err() error {
 func (l *failStop) Warningf(format string, v ...any) {
 	line := strings.TrimSpace(fmt.Sprintf(format, v...))
 	l.log.Warn("badger", "line", line)
-	if strings.Contains(line, "LOG Compact FAILED") && strings.Contains(line, badger.ManifestFilename+": ") {
+	if compat.ParseMessage(slog.LevelWarn, format, v).Kind == compat.ManifestUpdateFailed {
 		l.fail(line)
 	}
 }
@@ -111,20 +92,17 @@ func (l *failStop) Warningf(format string, v ...any) {
 // in it may be nowhere else on the disk.
 func (l *failStop) Infof(format string, v ...any) {
 	l.log.Debug("badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
-	if format != rewriting && format != removing {
+	e := compat.ParseMessage(slog.LevelInfo, format, v)
+	if e.Kind != compat.GCRewriteStarted && e.Kind != compat.GCDeleteStarted {
 		return
 	}
 	if err := l.err(); err != nil {
 		panic(err)
 	}
-	if format == rewriting && l.rewrites != nil {
-		l.rewrites(v[0].(uint32))
+	if e.Kind == compat.GCRewriteStarted && l.rewrites != nil {
+		l.rewrites(e.File)
 	}
 }
-
-// tableBegun is what Badger 4.9.6 logs before it writes a table of a compaction: the compactor's
-// number, how many keys are in the table, and more.
-const tableBegun = "[%d] LOG Compact. Added %d keys."
 
 // everyStep is the level of what Badger tells of each step of each write.
 const everyStep = slog.LevelDebug - 4
@@ -134,10 +112,7 @@ func (l *failStop) Debugf(format string, v ...any) {
 	if l.log.Enabled(context.Background(), everyStep) {
 		l.log.Log(context.Background(), everyStep, "badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
 	}
-	if l.tree == nil || !strings.HasPrefix(format, tableBegun) {
-		return
-	}
-	if keys, ok := v[1].(uint64); ok && keys > 0 {
-		l.tree.Begun(keys)
+	if e := compat.ParseMessage(slog.LevelDebug, format, v); e.Kind == compat.TableStarted && l.tree != nil {
+		l.tree.Begun(e.Keys)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // Inspect opens the store in a directory to be looked at, as it would be found by Open: what is
@@ -22,6 +23,9 @@ import (
 // when done. Errors are those of Open; a directory in use is refused. ahead is the log in front of
 // the store, nil if there is none.
 func Inspect(dir string, ahead Ahead) (*Store, error) {
+	if err := compat.Check(); err != nil {
+		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
+	}
 	release, err := files.Lock(dir, true)
 	if err != nil {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)

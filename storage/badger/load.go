@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // loader reads all records and proves each log as far as keys, the places they point to and the
@@ -74,7 +75,7 @@ const tailsAhead = 256 << 20
 // expectTails has the kernel read the newest entries of all logs at once. Else the loader would
 // wait for one after the other, and for as much around each as the kernel reads ahead.
 func (l *loader) expectTails() {
-	var all []pointer
+	var all []compat.ValuePointer
 	for _, h := range l.records {
 		s := h.State
 		for i := s.Last.Index; h.Known && i > s.Start.Index && i+storage.TailEntries > s.Last.Index; i-- {
@@ -82,30 +83,32 @@ func (l *loader) expectTails() {
 			if err != nil {
 				break // which the scan will find
 			}
-			if p, ok := pointerOf(item); ok && p.in(l.files) == nil {
+			if p, ok := compat.ValuePointerOf(item); ok && checkPointer(p, l.files) == nil {
 				all = append(all, p)
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b pointer) int { return cmp.Or(cmp.Compare(a.file, b.file), cmp.Compare(a.offset, b.offset)) })
+	slices.SortFunc(all, func(a, b compat.ValuePointer) int {
+		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Offset, b.Offset))
+	})
 	log, left := files.NewLog(l.options.Dir), int64(tailsAhead)
 	defer log.Close()
 	for _, p := range all {
-		if left -= int64(p.length); left < 0 {
+		if left -= int64(p.Length); left < 0 {
 			return
 		}
-		log.Expect(files.Value{File: p.file, Offset: int64(p.offset), Bytes: int(p.length)})
+		log.Expect(files.Value{File: p.File, Offset: int64(p.Offset), Bytes: int(p.Length)})
 	}
 }
 
 // point checks where the value of an item lies.
 func (l *loader) point(item *badger.Item) {
-	p, ok := pointerOf(item)
+	p, ok := compat.ValuePointerOf(item)
 	if !ok {
 		return
 	}
-	l.live += int64(p.length)
-	if err := p.in(l.files); err != nil {
+	l.live += int64(p.Length)
+	if err := checkPointer(p, l.files); err != nil {
 		l.doubt(parseReplica(item.Key()), fmt.Errorf("a value of %q: %w", item.Key()[:1], err))
 	}
 }

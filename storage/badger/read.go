@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // readTries bounds how often a read begins anew because writes changed the log under it.
@@ -183,8 +184,8 @@ func (r *entryReads) find(index uint64) (entryRead, error) {
 	e := entryRead{index: index}
 	item, err := r.txn.Get(key)
 	if err == nil {
-		if p, ok := pointerOf(item); ok {
-			if v, ok := files.ValueAt(p.file, p.offset, p.length, len(key)+versionBytes); ok {
+		if p, ok := compat.ValuePointerOf(item); ok {
+			if v, ok := files.ValueAt(p.File, p.Offset, p.Length, len(key)+versionBytes); ok {
 				r.expected(&e, v, p)
 				return e, nil
 			}
@@ -198,8 +199,8 @@ func (r *entryReads) find(index uint64) (entryRead, error) {
 }
 
 // expected notes where an entry lies, so that it is ready when it is read.
-func (r *entryReads) expected(e *entryRead, v files.Value, p pointer) {
-	if p.length >= largeValue {
+func (r *entryReads) expected(e *entryRead, v files.Value, p compat.ValuePointer) {
+	if p.Length >= largeValue {
 		e.large = v
 		r.log.Expect(v)
 		return

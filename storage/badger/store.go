@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
 )
 
@@ -72,11 +73,14 @@ var (
 
 // Open opens the store in a directory, creating it if it is missing, and checks every replica's
 // log. Close it when done. The error is a *storage.Unreadable if it is damaged so that nothing can
-// be said of it.
+// be said of it. With an unsupported Badger version, Open fails before it accesses the directory.
 func Open(o Options) (*Store, error) {
 	o.setDefaults()
 	if err := errors.Join(files.Supported(), o.validate()); err != nil {
 		return nil, err
+	}
+	if err := compat.Check(); err != nil {
+		return nil, fmt.Errorf("storage/badger: open %s: %w", o.Dir, err)
 	}
 	s, err := o.open()
 	if errors.Is(err, storage.ErrCorrupt) {

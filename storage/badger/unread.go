@@ -8,6 +8,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // Badger reads a file of the value log up to the first entry that is damaged, and takes that for
@@ -31,14 +32,6 @@ func checkNewest(dir string) error {
 	}
 	return nil
 }
-
-// What Badger 4.9.6 logs before it begins to read a file that it will delete, and before it deletes
-// it, when all that was live is written elsewhere. It holds no lock there, and undoes what it began
-// when it is left by a panic, which is the only way to keep it from going on.
-const (
-	rewriting = "Rewriting fid: %d"
-	removing  = "Removing fid: %d"
-)
 
 // unread is why a file is not given back. The logger panics with it.
 type unread struct {
@@ -103,8 +96,8 @@ func (s *Store) liveFrom(version uint64, file uint32, from int64) (live int64) {
 		it := txn.NewIterator(o)
 		defer it.Close()
 		for it.Rewind(); it.Valid(); it.Next() {
-			if p, ok := pointerOf(it.Item()); ok && p.file == file && int64(p.offset) >= from {
-				live += int64(p.length)
+			if p, ok := compat.ValuePointerOf(it.Item()); ok && p.File == file && int64(p.Offset) >= from {
+				live += int64(p.Length)
 			}
 		}
 		return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // step is one append of a Write with what is held before and after it.
@@ -55,7 +56,7 @@ func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) 
 				return fmt.Errorf("storage/badger: replica %d of shard %d: %w", a.Replica, a.Shard, err)
 			}
 		}
-		defer files.WriteLast(txn, coldKeys)
+		defer compat.WriteLast(txn, coldKeys)
 		return s.housekeep(txn, after, deletions(int(number-s.version), len(steps), cost))
 	}, func() { s.publish(after) })
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // Stretch is a part of a file of the value log, in whole pages; the zero value is none.
@@ -52,7 +54,7 @@ func (e *Evictor) Add(s Stretch) {
 // evict is advice: what fails leaves the pages where they are.
 func (e *Evictor) evict(s Stretch) {
 	// the kernel keeps what is mapped; the file may have been cut or deleted since
-	inMap(e.db, s.File, func(file []byte) {
+	compat.WithMapping(e.db, s.File, func(file []byte) {
 		page, size := int64(os.Getpagesize()), int64(len(file))
 		empty(file[min(s.From/page*page, size):min(s.To, size)])
 	})

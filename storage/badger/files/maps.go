@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // Maps reads small values through Badger's maps, many at a time and past Badger, whom a sector that
@@ -75,7 +77,7 @@ func (m *Maps) Read() {
 		return
 	}
 	m.next, m.values = all[:0], append(m.values, make([][]byte, len(all))...)
-	inMap(m.db, all[0].File, func(file []byte) {
+	compat.WithMapping(m.db, all[0].File, func(file []byte) {
 		if m.doubt != nil {
 			m.bring(file, all)
 		}

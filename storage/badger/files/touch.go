@@ -7,6 +7,8 @@ import (
 	"syscall"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // Touch has a part of the value log in memory, and returns an error if the disk cannot read it. It
@@ -14,7 +16,7 @@ import (
 // process, and who has Badger survive that is left with a lock that nobody gives back. A part that
 // is not mapped is no error: it is gone, and Badger knows what became of it.
 func Touch(db *badger.DB, file, offset, length uint32) (err error) {
-	inMap(db, file, func(m []byte) {
+	compat.WithMapping(db, file, func(m []byte) {
 		from, to := int64(offset), int64(offset)+int64(length)
 		switch {
 		case to > int64(len(m)):

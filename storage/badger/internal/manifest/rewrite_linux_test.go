@@ -8,16 +8,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"sync"
 	"testing"
-	"unsafe"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
 
@@ -45,8 +44,7 @@ func rewriteList(dir string) {
 	db, err := badger.OpenManaged(badger.DefaultOptions(dir).WithLogger(nil).WithCompression(options.None).WithNumLevelZeroTables(1).
 		WithMemTableSize(1 << 20).WithValueThreshold(1 << 10))
 	end(err)
-	list := reflect.ValueOf(db).Elem().FieldByName("manifest").Elem()
-	*(*int)(unsafe.Pointer(list.FieldByName("deletionsRewriteThreshold").UnsafeAddr())) = 0
+	compat.SetManifestRewriteThreshold(db, 0)
 	for ts := uint64(1); ts <= 900; ts++ {
 		txn := db.NewTransactionAt(ts-1, true)
 		for i := range 20 {

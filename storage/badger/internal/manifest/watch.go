@@ -7,27 +7,17 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	_ "unsafe" // for go:linkname
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
-
-// syncList is what Badger calls to sync the list of tables: with the list locked, after a change
-// was written, and before the file of a table that the change takes away is deleted. Badger keeps
-// it in a variable for tests of its own.
-//
-//go:linkname syncList github.com/dgraph-io/badger/v4.syncFunc
-var syncList func(list *os.File) error
-
-func init() { syncList = syncChecked }
-
-// watches are the directories whose lists are checked: the path of a list, and its *Watch.
-var watches sync.Map
 
 // Watch checks the changes of one list of tables.
 type Watch struct {
 	dir    string
 	fail   func(error)
+	unhook func()
 	tables tables // that the list named after the last change; guarded by Badger's lock of it
 
 	mu    sync.Mutex
@@ -52,14 +42,14 @@ func New(dir string, fail func(error)) (*Watch, error) {
 			return nil, err
 		}
 	}
-	watches.Store(w.path(), w)
+	w.unhook = compat.InterceptManifestSync(dir, w.sync)
 	return w, nil
 }
 
 func (w *Watch) path() string { return filepath.Join(w.dir, badger.ManifestFilename) }
 
 // Stop ends the checks. Badger has closed the directory.
-func (w *Watch) Stop() { watches.Delete(w.path()) }
+func (w *Watch) Stop() { w.unhook() }
 
 // Begun notes that a compaction is about to write a table of so many keys. Whoever calls it for
 // each spares the changes of the list a look at every key: a table that was begun and is not on the
@@ -84,13 +74,6 @@ func (w *Watch) written(made *opened) bool {
 		}
 	}
 	return known && len(w.begun) == 0
-}
-
-func syncChecked(list *os.File) error {
-	if w, ok := watches.Load(list.Name()); ok {
-		return w.(*Watch).sync(list)
-	}
-	return list.Sync()
 }
 
 // sync makes a change durable that was written, if it loses nothing.

@@ -1,19 +1,20 @@
-package files
+package compat
 
 import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
 )
 
-// What is written last is what the transaction said of a key last, and it is committed whichever
-// keys are named, all included.
-func TestWriteLastChangesNothingButTheOrder(t *testing.T) {
+// WriteLast must commit the final value of every key, even if the caller lists all keys.
+func TestWriteLastOnlyChangesOrder(t *testing.T) {
 	dir := t.TempDir()
-	db, err := badger.OpenManaged(badger.DefaultOptions(dir).WithLogger(nil).WithValueThreshold(16).WithValueLogFileSize(1 << 20))
+	db, err := badger.OpenManaged(badger.DefaultOptions(dir).WithLogger(nil).
+		WithValueThreshold(16).WithValueLogFileSize(1 << 20))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,11 +40,11 @@ func TestWriteLastChangesNothingButTheOrder(t *testing.T) {
 		}
 	}
 	if _, err := read.Get(key("gone")); !errors.Is(err, badger.ErrKeyNotFound) {
-		t.Errorf("what was deleted: %v", err)
+		t.Errorf("deleted key: %v", err)
 	}
-	log, err := os.ReadFile(Newest(dir, "*.vlog"))
+	log, err := os.ReadFile(filepath.Join(dir, "000001.vlog"))
 	a, b, c := bytes.Index(log, value("a")), bytes.Index(log, value("b")), bytes.Index(log, value("c"))
 	if err != nil || !(0 <= c && c < b && b < a) {
-		t.Errorf("a, b and c lie at %d, %d and %d, want c first and a last; %v", a, b, c, err)
+		t.Errorf("a, b and c are at offsets %d, %d and %d, want c first and a last; %v", a, b, c, err)
 	}
 }

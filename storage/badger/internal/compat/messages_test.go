@@ -1,0 +1,50 @@
+//go:build unix
+
+package compat
+
+import "testing"
+
+// TestMessagesMatchBadger triggers each recognized condition in a real database, which verifies the
+// text, level and arguments of its log message.
+func TestMessagesMatchBadger(t *testing.T) {
+	runGC := func(f *fixture) {
+		f.markForGC()
+		f.openWith("first", "second")
+		f.must(f.db.RunValueLogGC(0.5))
+	}
+	cases := map[EventKind]struct {
+		trigger func(*fixture)
+		file    uint32
+		keys    uint64
+	}{
+		ValueLogSyncFailed:   {trigger: func(f *fixture) { _ = f.commitWithFailedSync() }},
+		FlushFailed:          {trigger: func(f *fixture) { _ = f.closeWithFailedFlush() }},
+		MemtableDeleteFailed: {trigger: func(f *fixture) { _ = f.closeWithFailedMemtableDelete() }},
+		ManifestUpdateFailed: {trigger: (*fixture).compactWithFailedManifestSync},
+		GCRewriteStarted:     {trigger: runGC, file: 1},
+		GCDeleteStarted:      {trigger: runGC, file: 1},
+		TableStarted: {keys: 1, trigger: func(f *fixture) {
+			f.openForCompaction("first")
+			f.must(f.db.Close())
+		}},
+		WriteFailed: {trigger: func(f *fixture) {
+			f.openWith("first")
+			f.blockCreation("000002.vlog")
+			_ = f.put("second")
+			f.waitFor(Event{Kind: WriteFailed}) // logged after the commit returns
+		}},
+	}
+	for _, m := range messages {
+		t.Run(m.prefix, func(t *testing.T) {
+			tc, ok := cases[m.kind]
+			if !ok {
+				t.Fatal("no test case triggers this message")
+			}
+			f := newFixture(t)
+			tc.trigger(f)
+			if want := (Event{Kind: m.kind, File: tc.file, Keys: tc.keys}); !f.logged(want) {
+				t.Errorf("Badger logged no message that parses as %+v", want)
+			}
+		})
+	}
+}

@@ -1,0 +1,104 @@
+package compat
+
+import (
+	"encoding/binary"
+	"reflect"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+const (
+	bitValuePointer   = 1 << 1 // set in Item.meta if the value is stored in the value log
+	valuePointerBytes = 12
+)
+
+// ValuePointer locates a value log entry, including its header, key and checksum.
+type ValuePointer struct{ File, Length, Offset uint32 }
+
+// ValuePointerOf returns the location of item's value, or false if the value is stored in the LSM
+// tree. A malformed pointer is returned with file number 0, which never exists.
+func ValuePointerOf(item *badger.Item) (ValuePointer, bool) {
+	v := reflect.ValueOf(item)
+	if *fields.meta.addr(v)&bitValuePointer == 0 {
+		return ValuePointer{}, false
+	}
+	b := *fields.vptr.addr(v)
+	if len(b) != valuePointerBytes {
+		return ValuePointer{}, true
+	}
+	order := binary.NativeEndian
+	return ValuePointer{File: order.Uint32(b), Length: order.Uint32(b[4:]), Offset: order.Uint32(b[8:])}, true
+}
+
+// DatabaseOf returns the database from which item was read.
+func DatabaseOf(item *badger.Item) *badger.DB {
+	txn := *fields.txn.addr(reflect.ValueOf(item))
+	return *fields.db.addr(reflect.ValueOf(txn))
+}
+
+// WithMapping calls f with the memory mapping of a value log file, unless the file does not exist.
+// It holds the file's read lock during the call; f must not retain the mapping.
+func WithMapping(db *badger.DB, number uint32, f func(mapping []byte)) {
+	file := valueLogFile(db, number)
+	if !file.IsValid() || file.IsNil() {
+		return
+	}
+	lock := fields.lock.addr(file)
+	lock.RLock()
+	defer lock.RUnlock()
+	if m := *fields.mmapFile.addr(file); m != nil {
+		f(m.Data)
+	}
+}
+
+// valueLogFile returns a *badger.logFile, or the zero Value if the file does not exist.
+func valueLogFile(db *badger.DB, number uint32) reflect.Value {
+	vlog := fields.vlog.value(reflect.ValueOf(db))
+	lock := fields.filesLock.addr(vlog)
+	lock.RLock()
+	defer lock.RUnlock()
+	return fields.filesMap.value(vlog).MapIndex(reflect.ValueOf(number))
+}
+
+// ForEachSealedMapping is like WithMapping for every value log file except the active file. It
+// never blocks: it skips any file that it cannot lock immediately.
+func ForEachSealedMapping(db *badger.DB, f func(mapping []byte)) {
+	vlog := fields.vlog.value(reflect.ValueOf(db))
+	filesLock := fields.filesLock.addr(vlog)
+	if !filesLock.TryRLock() {
+		return
+	}
+	var files []reflect.Value
+	maxNumber, active := uint64(0), 0
+	for it := fields.filesMap.value(vlog).MapRange(); it.Next(); {
+		if n := it.Key().Uint(); n > maxNumber {
+			maxNumber, active = n, len(files)
+		}
+		files = append(files, it.Value())
+	}
+	filesLock.RUnlock()
+	for i, file := range files {
+		if lock := fields.lock.addr(file); i != active && lock.TryRLock() {
+			if m := *fields.mmapFile.addr(file); m != nil {
+				f(m.Data)
+			}
+			lock.RUnlock()
+		}
+	}
+}
+
+// WriteLast places the values of keys after the transaction's other values in the value log, in the
+// given order. Unknown keys are ignored. The caller must not access the keys in txn afterwards.
+//
+// Badger commits the pendingWrites map in random order, followed by the duplicateWrites slice. At
+// least one key remains in the map, because Badger skips the commit if the map is empty.
+func WriteLast(txn *badger.Txn, keys [][]byte) {
+	v := reflect.ValueOf(txn)
+	unordered, last := *fields.pendingWrites.addr(v), fields.duplicateWrites.addr(v)
+	for _, key := range keys {
+		if e, ok := unordered[string(key)]; ok && len(unordered) > 1 {
+			delete(unordered, string(key))
+			*last = append(*last, e)
+		}
+	}
+}
