@@ -94,16 +94,16 @@ func build(name string, flags ...string) (string, error) {
 	return buildIn(root, filepath.Join(root, "bin", "e2e", name), flags...)
 }
 
-// buildIn builds the server from a source tree. As in a release, cgo is disabled, unless the race
-// detector requires it.
+// buildIn builds the server from a source tree. It inherits the build settings of the test, so that
+// it reuses the compiled packages. The Taskfile disables cgo, as in a release.
 func buildIn(root, path string, flags ...string) (string, error) {
 	// Test processes build at the same time, and a running binary cannot be written: each builds its
 	// own and moves it.
 	mine := fmt.Sprintf("%s.%d", path, os.Getpid())
 	c := exec.Command("go", slices.Concat([]string{"build"}, flags, []string{"-o", mine, "./cmd/troupe"})...)
 	c.Dir = root
-	if !slices.Contains(flags, "-race") {
-		c.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if slices.Contains(flags, "-race") {
+		c.Env = append(os.Environ(), "CGO_ENABLED=1")
 	}
 	if out, err := c.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./cmd/troupe: %w\n%s", err, out)
