@@ -34,9 +34,9 @@ var plainBytes = kgo.ProducerBatchCompression(kgo.NoCompression())
 // rejoinTopic has three partitions, each of them on every node.
 const rejoinTopic = "rejoin"
 
-func startRejoin(t *testing.T) *rejoin {
+func startRejoin(t *testing.T, options ...cluster.Option) *rejoin {
 	t.Helper()
-	c := cluster.Start(t, 3)
+	c := cluster.Start(t, 3, options...)
 	onlyTroupe(t, c)
 	c.CreateTopic(rejoinTopic, 3, 3)
 	return &rejoin{t: t, c: c, rec: history.NewRecorder(), victim: c.Node(3), pause: 2 * time.Millisecond}
@@ -103,11 +103,11 @@ func TestRejoinAfterAMoment(t *testing.T) {
 	r.end()
 }
 
-// A node returns after the log was trimmed past where it stood. It is sent a
-// snapshot and pulls the log that goes with it.
-func TestRejoinBehindATrimmedLog(t *testing.T) {
-	t.Parallel()
-	r := startRejoin(t)
+// rejoinFromSnapshot kills the victim, truncates the log past its position, restarts it under load
+// and waits until all three partitions are restored from snapshots.
+func (r *rejoin) rejoinFromSnapshot() {
+	t := r.t
+	t.Helper()
 	r.fill(1000)
 	r.victim.Kill()
 	r.fill(2500)
@@ -124,7 +124,6 @@ func TestRejoinBehindATrimmedLog(t *testing.T) {
 	r.load.Wait(4000, 60*time.Second) // each replica writes a checkpoint, and its log begins there
 	r.victim.Restart()
 	waitRestored(t, r.victim, 3)
-	r.end()
 }
 
 // waitRestored waits until a node's replicas were restored by snapshots so often.

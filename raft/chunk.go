@@ -2,6 +2,7 @@ package raft
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 
@@ -46,7 +47,8 @@ const (
 	chunkEntries = 2000
 )
 
-// Encode writes a Pull as it travels: its eight numbers.
+// Encode returns the legacy encoding for peers without snapshot actors (ADR 68): all eight fields
+// as big-endian integers.
 func (p *Pull) Encode() []byte {
 	b := make([]byte, 0, pullBytes)
 	for _, v := range []uint64{uint64(p.Shard), uint64(p.From), uint64(p.To), p.Stream, p.Seq, p.Next, p.Upto, p.Credit} {
@@ -67,7 +69,7 @@ func ParsePull(b []byte) (*Pull, error) {
 	}, nil
 }
 
-// Encode writes a Chunk as it travels.
+// Encode returns the legacy encoding for peers without snapshot actors (ADR 68).
 //
 //	0         4         12     20         28    36     37        45
 //	+---------+---------+------+----------+-----+------+---------+---------+
@@ -103,5 +105,8 @@ func ParseChunk(b []byte) (*Chunk, error) {
 	}
 	var err error
 	c.Entries, err = parseEntries(b[45:], c.First)
+	if err == nil && len(c.Entries) == 0 && !c.Gone {
+		return nil, errors.New("raft: snapshot chunk contains no entries")
+	}
 	return c, err
 }

@@ -432,3 +432,13 @@ func TestASnapshotThatIsTooOldWhenItArrives(t *testing.T) {
 	}
 	t.Fatalf("it is at %+v, the leader at %+v", late.replica.Status(), leader.replica.Status())
 }
+
+// An empty chunk would panic in performPull.
+func TestParseChunkRejectsEmptyChunk(t *testing.T) {
+	if _, err := ParseChunk((&Chunk{First: 1}).Encode()); err == nil {
+		t.Error("chunk without entries was accepted")
+	}
+	if _, err := ParseChunk((&Chunk{Gone: true}).Encode()); err != nil {
+		t.Errorf("chunk that reports an unavailable log was rejected: %v", err)
+	}
+}

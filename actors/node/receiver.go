@@ -4,9 +4,9 @@ import (
 	"errors"
 
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
-	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -31,10 +31,6 @@ func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
 	var err error
 	switch {
 	case !r.n.members.Verified(from):
-	case kind == replicamgr.TellPull:
-		err = r.n.hosting.Pulled(from, body)
-	case kind == replicamgr.TellChunk:
-		err = r.n.hosting.Chunk(body)
 	case kind == membership.TellRun:
 		err = r.n.members.Told(from, body)
 	default:
@@ -42,6 +38,20 @@ func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
 	}
 	if err != nil {
 		r.n.here.Log.Warn("what a node told could not be used", "from", from, "what", kind, "error", err)
+	}
+}
+
+// ChunkRequest implements transport.Receiver. It ignores nodes that are not verified members.
+func (r receiver) ChunkRequest(from metadata.NodeID, request *raft.Pull) {
+	if r.n.members.Verified(from) {
+		r.n.hosting.Pulled(from, request)
+	}
+}
+
+// Chunk implements transport.Receiver. It ignores nodes that are not verified members.
+func (r receiver) Chunk(from metadata.NodeID, chunk *raft.Chunk) {
+	if r.n.members.Verified(from) {
+		r.n.hosting.Chunk(chunk)
 	}
 }
 

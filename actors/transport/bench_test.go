@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -120,8 +121,10 @@ func (c counting) Raft(_ metadata.NodeID, messages []Raft) { c.arrived <- len(me
 func (counting) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
 	reply(nil, nil)
 }
-func (counting) Told(metadata.NodeID, string, []byte) {}
-func (counting) Linked(metadata.NodeID, bool)         {}
+func (counting) Told(metadata.NodeID, string, []byte)     {}
+func (counting) ChunkRequest(metadata.NodeID, *raft.Pull) {}
+func (counting) Chunk(metadata.NodeID, *raft.Chunk)       {}
+func (counting) Linked(metadata.NodeID, bool)             {}
 func (counting) Unreachable(storage.ShardID, storage.ReplicaID) {
 	panic("the benchmark sent more than the window takes")
 }

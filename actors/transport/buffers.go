@@ -56,7 +56,7 @@ func (p *buffers) Put(b *[]byte) {
 // sent is a frame as gRPC is to send it: one of raft's, which nobody holds but the message, is
 // given back then.
 func (p *buffers) sent(data []byte) mem.Buffer {
-	if len(data) < frameHeader || frameKind(data[1]) != frameRaft {
+	if len(data) < frameHeader || data[0] != frameVersion || frameKind(data[1]) != frameRaft {
 		return mem.SliceBuffer(data)
 	}
 	return mem.NewBuffer(&data, p)

@@ -19,6 +19,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -167,9 +168,20 @@ func (c *child) tell(to metadata.NodeID, lane string, size int) {
 	body := append(binary.BigEndian.AppendUint64(nil, c.sent), make([]byte, size)...)
 	if lane == "tell" {
 		c.links.Tell(to, lane, body)
-	} else if !c.links.Carry(to, lane, body) {
+		return
+	}
+	entries := []*raftpb.Entry{{Index: new(c.sent), Data: body}}
+	if !c.links.SendChunk(to, &raft.Chunk{First: c.sent, Entries: entries}) {
 		c.unreachable.Add(1)
 	}
+}
+
+// ChunkRequest implements Receiver.
+func (c *child) ChunkRequest(metadata.NodeID, *raft.Pull) {}
+
+// Chunk implements Receiver.
+func (c *child) Chunk(from metadata.NodeID, chunk *raft.Chunk) {
+	c.Told(from, "carry", chunk.Entries[0].Data)
 }
 
 // Told implements Receiver.

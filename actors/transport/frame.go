@@ -22,7 +22,8 @@ import (
 //	| :1      | :1   | :1   |        |      | of from       |           |              |
 //	+---------+------+------+--------+------+---------------+-----------+--------------+
 //
-// Bodies: ping and pong: return address (the rest). credit: session:8, bytes:8. ask: id:8, length
+// Bodies: ping: return address (the rest). pong: feature flags (see featureSnapshotActors).
+// credit: session:8, bytes:8. ask: id:8, length
 // of kind:1, kind, length of return address:1, return address, question. answer: id:8, failed:1,
 // answer or error text. tell: length of kind:1, kind, what is told. raft: again and again shard:8,
 // length:4, raftpb.Message. marks: again and again shard:8, index:8, trace:16, span:8, of entries

@@ -4,20 +4,23 @@ import (
 	"context"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 
 	"github.com/asynkron/protoactor-go/remote"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// guard takes the frames for the link out of what a peer sends, and lets nothing else of it through
-// to protoactor but greetings. Protoactor panics over indexes out of range, and would let any peer
-// stop or start any actor.
+// guard filters incoming streams. It handles frames directly, passes connection requests and
+// allowlisted snapshot messages to protoactor, and drops all other envelopes. Without it, a peer
+// could stop or spawn any actor, or crash protoactor with an out-of-range index.
 type guard struct {
 	log *slog.Logger
 	in  *inbound
@@ -31,7 +34,9 @@ func (g guard) stream(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, ne
 			err = status.Errorf(codes.InvalidArgument, "malformed message: %v", cause)
 		}
 	}()
-	return next(srv, guarded{s, g})
+	stream := &guarded{ServerStream: s, guard: g}
+	defer stream.awaitDelivery()
+	return next(srv, stream)
 }
 
 // unary refuses: the links stream.
@@ -44,10 +49,26 @@ func (g guard) unary(ctx context.Context, _ any, info *grpc.UnaryServerInfo, _ g
 type guarded struct {
 	grpc.ServerStream
 	guard guard
+	// delivering is set if messages from the last batch may be in the snapshot actor's mailbox.
+	delivering bool
+}
+
+// awaitDelivery waits until the snapshot actor has processed the last batch. This bounds its
+// mailbox to one batch per stream, and prevents calls to the Receiver after Stop returns. The wait
+// needs no timeout, because the actor never blocks and outlives all streams.
+func (s *guarded) awaitDelivery() {
+	if !s.delivering {
+		return
+	}
+	s.delivering = false
+	done := make(mailboxBarrier)
+	s.guard.in.snapshotActor.Send(done)
+	<-done
 }
 
 // RecvMsg implements grpc.ServerStream.
-func (s guarded) RecvMsg(m any) error {
+func (s *guarded) RecvMsg(m any) error {
+	s.awaitDelivery()
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
@@ -61,24 +82,48 @@ func (s guarded) RecvMsg(m any) error {
 	}
 	who, proved := memberOf(s.Context())
 	foreign := 0
+	var allowed []*remote.MessageEnvelope
 	for _, e := range batch.Envelopes {
 		if isFrame(batch, e) && (!proved || who.Is(who.Cluster, senderOf(e.MessageData))) {
 			s.guard.in.arrived(e.MessageData)
-		} else {
-			foreign++
+			continue
 		}
+		if sender, ok := snapshotSender(s.guard.in.lane, batch, e); ok && (!proved || who.Is(who.Cluster, sender)) {
+			allowed = append(allowed, e)
+			continue
+		}
+		foreign++
 	}
 	if foreign > 0 {
 		s.guard.log.Warn("messages that no node sends were dropped", "address", from(s.Context()), "messages", foreign)
 	}
-	batch.Envelopes = nil
+	batch.Envelopes, s.delivering = allowed, len(allowed) > 0
 	return nil
 }
 
+// isValidEnvelope reports whether e is a one-way protobuf message with in-range type and target
+// indexes.
+func isValidEnvelope(b *remote.MessageBatch, e *remote.MessageEnvelope) bool {
+	return e != nil && e.SerializerId == 0 && e.Sender == 0 && e.MessageHeader == nil && e.TargetRequestId == 0 &&
+		uint(e.TypeId) < uint(len(b.TypeNames)) && uint(e.Target) < uint(len(b.Targets))
+}
+
 func isFrame(b *remote.MessageBatch, e *remote.MessageEnvelope) bool {
-	return e != nil && e.SerializerId == 0 && e.Sender == 0 && e.MessageHeader == nil &&
-		uint(e.TypeId) < uint(len(b.TypeNames)) && b.TypeNames[e.TypeId] == messageName &&
-		uint(e.Target) < uint(len(b.Targets)) && b.Targets[e.Target] == linkName
+	return isValidEnvelope(b, e) && b.TypeNames[e.TypeId] == messageName && b.Targets[e.Target] == linkName
+}
+
+// snapshotSender returns the node ID that a snapshot message claims as its sender. It returns false
+// if the lane's allowlist excludes the envelope or the header is invalid.
+func snapshotSender(l lane, b *remote.MessageBatch, e *remote.MessageEnvelope) (metadata.NodeID, bool) {
+	allowed := snapshotActors[l]
+	if !isValidEnvelope(b, e) || b.Targets[e.Target] != allowed.name ||
+		!slices.Contains(allowed.types, b.TypeNames[e.TypeId]) {
+		return 0, false
+	}
+	// Use the same decoder as protoactor, so that both resolve duplicate fields identically.
+	var m snapshotpb.HeaderOnly
+	err := proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(e.MessageData, &m)
+	return metadata.NodeID(m.Header.GetFromNode()), err == nil && m.Header != nil
 }
 
 // senderOf returns who sent a frame, as it says itself.

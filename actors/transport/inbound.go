@@ -7,7 +7,9 @@ import (
 	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -15,7 +17,9 @@ import (
 // them to another one would cost more than most frames do. It is an actor as well, for what the
 // node asks itself.
 type inbound struct {
-	remotes *Remotes
+	remotes       *Remotes
+	lane          lane
+	snapshotActor actors.Address // set before the lane starts listening
 
 	mu   sync.Mutex
 	from map[metadata.NodeID]*arrivals // of nodes that are or were peers
@@ -56,13 +60,17 @@ func (i *inbound) Turn(messages []any) {
 // Stopped implements actors.Actor.
 func (i *inbound) Stopped() {}
 
-// arrived takes a frame. What panics over one is the node, and its state is half changed.
+// reportPanic must be deferred. It reports a panic as fatal, because the node's state may be
+// inconsistent.
+func (i *inbound) reportPanic() {
+	if cause := recover(); cause != nil {
+		i.remotes.options.Fatal(fmt.Errorf("panic while handling a peer message: %v\n%s", cause, debug.Stack()))
+	}
+}
+
+// arrived handles a received frame.
 func (i *inbound) arrived(frame []byte) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			i.remotes.options.Fatal(fmt.Errorf("a frame of a peer was taken with a panic: %v\n%s", cause, debug.Stack()))
-		}
-	}()
+	defer i.reportPanic()
 	if err := i.take(frame); err != nil {
 		i.remotes.log.Warn("a frame of a peer was dropped", "error", err, "bytes", len(frame))
 	}
@@ -128,6 +136,9 @@ func (i *inbound) raft(p *peer, a *arrivals, f frame) error {
 	n := 0
 	for _, m := range messages {
 		n += weight(m.Message)
+		if m.Message.GetType() == raftpb.MsgSnap {
+			p.countSnapshotMessage(typeOffer, viaFrame)
+		}
 	}
 	i.counted(p, a, f, n, func() { i.remotes.receiver.Raft(f.from, messages) })
 	return nil
@@ -151,8 +162,8 @@ func (i *inbound) told(p *peer, a *arrivals, f frame) error {
 	if err != nil {
 		return err
 	}
-	i.counted(p, a, f, told{kind, body}.weight(), func() { i.remotes.receiver.Told(f.from, kind, body) })
-	return nil
+	i.counted(p, a, f, told{kind, body}.weight(), func() { err = i.deliverTell(p, f.from, kind, body) })
+	return err
 }
 
 // counted delivers n bytes and gives credit for them, unless the frame is of a connection that
@@ -195,15 +206,18 @@ func (r *Remotes) pong(to metadata.NodeID, address string) {
 	}
 	f := r.frame(framePong, control, to)
 	f.session = r.lifeFor(to)
-	r.reply(address, f.begin(0))
+	r.reply(address, append(f.begin(len(r.features)), r.features...))
 }
+
+// nonPeerLifeBit is the only bit in which the two values that lifeFor can return differ.
+const nonPeerLifeBit = 2
 
 // lifeFor is the life that a node is told of. One that is no peer here is told another one: what it
 // sends brings no credit, and its windows fill. Once it is a peer it hears of the real one, takes
 // this process for a new one, and begins anew.
 func (r *Remotes) lifeFor(n metadata.NodeID) uint64 {
 	if r.peer(n) == nil {
-		return r.life ^ 2 // never 0: lives are odd
+		return r.life ^ nonPeerLifeBit // never 0: lives are odd
 	}
 	return r.life
 }

@@ -6,6 +6,10 @@ import (
 	"maps"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -258,12 +262,29 @@ func (l *local) AskAt(ctx context.Context, address, kind string, body []byte) ([
 }
 
 // Tell implements Links.
-func (l *local) Tell(to metadata.NodeID, kind string, body []byte) { l.Carry(to, kind, body) }
-
-// Carry implements Links.
-func (l *local) Carry(to metadata.NodeID, kind string, body []byte) bool {
+func (l *local) Tell(to metadata.NodeID, kind string, body []byte) {
 	b := append([]byte(nil), body...)
-	return l.Up(to) && l.network.carry(l.self, to, func(other *local) { other.receiver.Told(l.self, kind, b) })
+	l.deliver(to, func(r Receiver) { r.Told(l.self, kind, b) })
+}
+
+// RequestChunks implements Links.
+func (l *local) RequestChunks(to metadata.NodeID, request *raft.Pull) {
+	m := snapshotpb.NewChunkRequest(request)
+	l.deliver(to, func(r Receiver) { r.ChunkRequest(l.self, m.ToRaft()) })
+}
+
+// SendChunk implements Links.
+func (l *local) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
+	received, err := proto.CloneOf(snapshotpb.NewChunk(chunk)).ToRaft()
+	if err != nil {
+		panic(err)
+	}
+	return l.deliver(to, func(r Receiver) { r.Chunk(l.self, received) })
+}
+
+// deliver schedules f on the peer's goroutine. It returns false if the peer is unreachable.
+func (l *local) deliver(to metadata.NodeID, f func(Receiver)) bool {
+	return l.Up(to) && l.network.carry(l.self, to, func(other *local) { f(other.receiver) })
 }
 
 // Up implements Links.

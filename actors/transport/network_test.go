@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -41,6 +42,8 @@ func (p *probe) Ask(_ metadata.NodeID, kind string, body []byte, reply func([]by
 func (p *probe) Told(_ metadata.NodeID, kind string, body []byte) {
 	p.told <- kind + " " + string(body)
 }
+func (p *probe) ChunkRequest(metadata.NodeID, *raft.Pull)            { p.told <- "chunk request" }
+func (p *probe) Chunk(_ metadata.NodeID, c *raft.Chunk)              { p.told <- string(c.Entries[0].Data) }
 func (p *probe) Linked(_ metadata.NodeID, up bool)                   { p.linked <- up }
 func (p *probe) Unreachable(_ storage.ShardID, to storage.ReplicaID) { p.unreachable <- to }
 
@@ -81,7 +84,10 @@ func TestNetwork(t *testing.T) {
 
 	a.Tell(2, "news", []byte("of a"))
 	receive(t, pb.told, "news of a")
-	if !b.Carry(1, "load", []byte("of b")) || b.Carry(3, "load", nil) {
+	a.RequestChunks(2, &raft.Pull{})
+	receive(t, pb.told, "chunk request")
+	chunk := &raft.Chunk{Entries: []*raftpb.Entry{{Data: []byte("load of b")}}}
+	if !b.SendChunk(1, chunk) || b.SendChunk(3, chunk) {
 		t.Error("carried to whom it could not be, or not to whom it could")
 	}
 	receive(t, pa.told, "load of b")

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -34,6 +35,8 @@ type peer struct {
 	lost      atomic.Bool   // the connection, or the peer's process, ended since the last look
 	connected atomic.Bool   // this node's own connection on the control lane is there
 	probed    atomic.Int64  // when a ping was sent that waits for the connection; 0 if none
+	// snapshotActorsLife is the life of the last peer process that advertised snapshot actors.
+	snapshotActorsLife atomic.Uint64
 
 	mu        sync.Mutex
 	snapshots map[snapshot]struct{} // sent in this session of the bulk lane
@@ -49,6 +52,9 @@ type snapshot struct {
 // hear notes a frame of the control lane and reports whether the peer's state may have changed by
 // it. Only an answer to a ping brings a link up, because both ways must work; anything keeps it up.
 func (p *peer) hear(f frame, now int64) bool {
+	if f.kind == framePong {
+		p.recordFeatures(f)
+	}
 	if f.kind == framePing || f.kind == framePong {
 		if before := p.life.Swap(f.session); before != 0 && before != f.session {
 			p.lost.Store(true) // another process than before, even if no connection was seen to end
@@ -94,6 +100,9 @@ func (o *outbound) Turn(messages []any) {
 		case told:
 			p.send() // in the order told
 			o.send(o.tell(m))
+		case snapshotpb.Message:
+			p.send()
+			o.sendToSnapshotActor(m)
 		case []byte:
 			o.send(m)
 		case *message:
@@ -187,11 +196,6 @@ func (o *outbound) tell(t told) []byte {
 // Tell implements Links.
 func (r *Remotes) Tell(to metadata.NodeID, kind string, body []byte) {
 	r.tell(control, to, told{kind, body})
-}
-
-// Carry implements Links.
-func (r *Remotes) Carry(to metadata.NodeID, kind string, body []byte) bool {
-	return r.tell(bulk, to, told{kind, body})
 }
 
 func (r *Remotes) tell(l lane, to metadata.NodeID, t told) bool {
@@ -290,6 +294,10 @@ func (r *Remotes) Send(to metadata.NodeID, m Raft) {
 		p.mu.Lock()
 		p.snapshots[snapshot{m.Shard, storage.ReplicaID(m.Message.GetTo())}] = struct{}{}
 		p.mu.Unlock()
+		if p.hasSnapshotActors() {
+			p.out[l].Send(snapshotpb.NewOffer(m.Shard, m.Message))
+			return
+		}
 	}
 	p.out[l].Send(m)
 }

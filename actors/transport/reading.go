@@ -17,6 +17,42 @@ type PeerReading struct {
 	Up    bool
 	Lanes [lanes]LaneReading
 	Asks  []AskReading
+	// Snapshots has one element per message type and delivery method.
+	Snapshots []SnapshotReading
+}
+
+// SnapshotReading counts the snapshot messages received from a peer.
+type SnapshotReading struct {
+	Type     string // "offer", "chunk_request" or "chunk"
+	Delivery string // "actor" for protoactor remoting, "frame" for the legacy encoding
+	Received uint64
+}
+
+type snapshotType int
+
+const (
+	typeOffer snapshotType = iota
+	typeChunkRequest
+	typeChunk
+)
+
+type deliveryMethod int
+
+const (
+	viaActor deliveryMethod = iota
+	viaFrame
+)
+
+var (
+	snapshotTypeNames = [...]string{typeOffer: "offer", typeChunkRequest: "chunk_request", typeChunk: "chunk"}
+	deliveryNames     = [...]string{viaActor: "actor", viaFrame: "frame"}
+)
+
+// countSnapshotMessage counts a received message. p is nil if the sender is not a known peer.
+func (p *peer) countSnapshotMessage(t snapshotType, d deliveryMethod) {
+	if p != nil {
+		p.meter.snapshots[t][d].Add(1)
+	}
 }
 
 // LaneReading is one lane's part.
@@ -42,7 +78,8 @@ type peerMeter struct {
 	lanes [lanes]struct {
 		framesOut, bytesOut, framesIn, bytesIn, dropped atomic.Uint64
 	}
-	asks sync.Map // kind → *askMeter
+	asks      sync.Map // kind → *askMeter
+	snapshots [len(snapshotTypeNames)][len(deliveryNames)]atomic.Uint64
 }
 
 type askMeter struct {
@@ -104,6 +141,11 @@ func (p *peer) read() PeerReading {
 		out.Lanes[l] = LaneReading{
 			Name: laneNames[l], FramesSent: m.framesOut.Load(), BytesSent: m.bytesOut.Load(), FramesReceived: m.framesIn.Load(),
 			BytesReceived: m.bytesIn.Load(), Dropped: m.dropped.Load(), UnderWay: p.windows[l].underWay(),
+		}
+	}
+	for t, typeName := range snapshotTypeNames {
+		for d, delivery := range deliveryNames {
+			out.Snapshots = append(out.Snapshots, SnapshotReading{typeName, delivery, p.meter.snapshots[t][d].Load()})
 		}
 	}
 	p.meter.asks.Range(func(k, v any) bool {

@@ -1,5 +1,6 @@
 // Package transport carries messages between the nodes: two protoactor remotes a node (control and
 // bulk), one link actor per peer on each, frames, byte windows, and questions with an answer.
+// Snapshot messages are sent to actor PIDs and delivered by protoactor remoting (see snapshot.go).
 package transport
 
 import (
@@ -9,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -35,13 +37,18 @@ type Raft struct {
 // Receiver gets what peers send. Its methods are called by link actors: they must not block and
 // must not keep the slice.
 type Receiver interface {
-	// Raft delivers raft messages of one peer, in the order sent per lane. Messages whose From or To
-	// is a local storage thread of etcd/raft were dropped already, or are by Decode.
+	// Raft delivers raft messages of one peer, in the order sent per lane, except that later
+	// messages can overtake a MsgSnap. Messages whose From or To is a local storage thread of
+	// etcd/raft were dropped already, or are by Decode.
 	Raft(from metadata.NodeID, messages []Raft)
 	// Ask delivers a question; reply is called exactly once, now or later, from any goroutine.
 	Ask(from metadata.NodeID, kind string, body []byte, reply func(body []byte, err error))
 	// Told delivers what a peer told, in the order told per lane. It may keep the body.
 	Told(from metadata.NodeID, kind string, body []byte)
+	// ChunkRequest delivers a request for snapshot chunks. The receiver may retain it.
+	ChunkRequest(from metadata.NodeID, request *raft.Pull)
+	// Chunk delivers a snapshot chunk with a verified checksum. The receiver may retain it.
+	Chunk(from metadata.NodeID, chunk *raft.Chunk)
 	// Linked tells that the control link to a peer came up or went down.
 	Linked(peer metadata.NodeID, up bool)
 	// Unreachable tells that messages of this shard to this replica were dropped: raft must probe
@@ -69,11 +76,13 @@ type Links interface {
 	// Ask puts a question to a peer and waits for the answer. An error answered by the other side is a
 	// *RemoteError.
 	Ask(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error)
-	// Tell tells a peer something, which may be lost, and never blocks. What is large goes by Carry,
-	// behind what raft sends.
+	// Tell sends a small one-way notification, which may be lost. It never blocks.
 	Tell(to metadata.NodeID, kind string, body []byte)
-	// Carry is Tell on the bulk lane, within its window; false if it cannot take more now.
-	Carry(to metadata.NodeID, kind string, body []byte) bool
+	// RequestChunks requests snapshot chunks from a peer. It never blocks. The request may be lost.
+	RequestChunks(to metadata.NodeID, request *raft.Pull)
+	// SendChunk queues a snapshot chunk without blocking. It returns false if the peer is down or its
+	// window is full. The caller must not modify the chunk's entries afterwards.
+	SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool
 	// AskAt is Ask to whatever node listens at a control address: how a node that knows nobody yet
 	// finds the cluster.
 	AskAt(ctx context.Context, address, kind string, body []byte) ([]byte, error)

@@ -34,6 +34,7 @@ type Remotes struct {
 	receiver           Receiver
 	started            time.Time
 	life               uint64 // odd; tells this process from those that were this node before
+	features           []byte // feature flags advertised in pongs
 
 	mu     sync.RWMutex
 	peers  map[metadata.NodeID]*peer
@@ -67,6 +68,7 @@ func New(o Options) (*Remotes, error) {
 		log:      o.Logger,
 		started:  time.Now(),
 		life:     rand.Uint64() | 1,
+		features: []byte{featureSnapshotActors},
 		peers:    make(map[metadata.NodeID]*peer),
 		meters:   make(map[metadata.NodeID]*peerMeter),
 		wake:     make(chan struct{}, 1),
@@ -85,7 +87,7 @@ func New(o Options) (*Remotes, error) {
 			listen, advertised = o.Listen.Bulk, o.Advertised.Bulk
 		}
 		r.dials[l] = newDials()
-		r.in[l] = &inbound{remotes: r, from: make(map[metadata.NodeID]*arrivals)}
+		r.in[l] = &inbound{remotes: r, lane: l, from: make(map[metadata.NodeID]*arrivals)}
 		c, err := config(listen, advertised, o.Window, guard{o.Logger, r.in[l]}, r.dials[l], r.credentials(l))
 		if err != nil {
 			return nil, err
@@ -130,6 +132,10 @@ func (r *Remotes) Start(receiver Receiver) (err error) {
 	}()
 	for l := range lanes {
 		if _, err := r.systems[l].Spawn(linkName, r.in[l]); err != nil {
+			return err
+		}
+		r.in[l].snapshotActor, err = r.systems[l].Spawn(snapshotActors[l].name, snapshotActor{r.in[l]})
+		if err != nil {
 			return err
 		}
 		r.remotes[l].Start()

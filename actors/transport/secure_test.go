@@ -26,6 +26,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -99,6 +100,8 @@ func (e *echoes) Ask(from metadata.NodeID, _ string, b []byte, reply func([]byte
 }
 func (e *echoes) Raft(from metadata.NodeID, _ []Raft)            { e.note(from) }
 func (e *echoes) Told(from metadata.NodeID, _ string, _ []byte)  { e.note(from) }
+func (e *echoes) ChunkRequest(metadata.NodeID, *raft.Pull)       {}
+func (e *echoes) Chunk(metadata.NodeID, *raft.Chunk)             {}
 func (e *echoes) Linked(metadata.NodeID, bool)                   {}
 func (e *echoes) Unreachable(storage.ShardID, storage.ReplicaID) {}
 

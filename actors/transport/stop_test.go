@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -24,6 +25,8 @@ func (nobody) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, erro
 	reply(nil, nil)
 }
 func (nobody) Told(metadata.NodeID, string, []byte)           {}
+func (nobody) ChunkRequest(metadata.NodeID, *raft.Pull)       {}
+func (nobody) Chunk(metadata.NodeID, *raft.Chunk)             {}
 func (nobody) Linked(metadata.NodeID, bool)                   {}
 func (nobody) Unreachable(storage.ShardID, storage.ReplicaID) {}
 

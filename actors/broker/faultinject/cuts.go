@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -136,9 +137,16 @@ func (l *cutLinks) Tell(to metadata.NodeID, kind string, body []byte) {
 	}
 }
 
-// Carry implements transport.Links.
-func (l *cutLinks) Carry(to metadata.NodeID, kind string, body []byte) bool {
-	return !l.cuts.has(to) && l.Links.Carry(to, kind, body)
+// RequestChunks implements transport.Links.
+func (l *cutLinks) RequestChunks(to metadata.NodeID, request *raft.Pull) {
+	if !l.cuts.has(to) {
+		l.Links.RequestChunks(to, request)
+	}
+}
+
+// SendChunk implements transport.Links.
+func (l *cutLinks) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
+	return !l.cuts.has(to) && l.Links.SendChunk(to, chunk)
 }
 
 // Ask implements transport.Links.

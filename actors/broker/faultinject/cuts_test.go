@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -21,13 +22,14 @@ type wire struct {
 
 func (w *wire) note(what ...any) { w.got = append(w.got, fmt.Sprint(what...)) }
 
-func (w *wire) Start(r transport.Receiver) error                { w.above = r; return nil }
-func (w *wire) SetPeer(metadata.NodeID, transport.Address)      {}
-func (w *wire) Up(metadata.NodeID) bool                         { return true }
-func (w *wire) Send(metadata.NodeID, transport.Raft)            { w.note("send") }
-func (w *wire) SendAll(metadata.NodeID, []transport.Raft)       { w.note("beats") }
-func (w *wire) Tell(metadata.NodeID, string, []byte)            { w.note("tell") }
-func (w *wire) Carry(metadata.NodeID, string, []byte) (ok bool) { w.note("carry"); return true }
+func (w *wire) Start(r transport.Receiver) error            { w.above = r; return nil }
+func (w *wire) SetPeer(metadata.NodeID, transport.Address)  {}
+func (w *wire) Up(metadata.NodeID) bool                     { return true }
+func (w *wire) Send(metadata.NodeID, transport.Raft)        { w.note("send") }
+func (w *wire) SendAll(metadata.NodeID, []transport.Raft)   { w.note("beats") }
+func (w *wire) Tell(metadata.NodeID, string, []byte)        { w.note("tell") }
+func (w *wire) RequestChunks(metadata.NodeID, *raft.Pull)   { w.note("request") }
+func (w *wire) SendChunk(metadata.NodeID, *raft.Chunk) bool { w.note("chunk"); return true }
 
 func (w *wire) Read() []transport.PeerReading {
 	return []transport.PeerReading{{Peer: 2, Up: true}, {Peer: 3, Up: true}}
@@ -74,13 +76,14 @@ func TestCutFrom(t *testing.T) {
 		links.Send(to, transport.Raft{})
 		links.SendAll(to, []transport.Raft{{}})
 		links.Tell(to, "", nil)
+		links.RequestChunks(to, nil)
 		_, asked := links.Ask(t.Context(), to, "", nil)
 		_, askedAt := links.AskAt(t.Context(), fmt.Sprint(to), "", nil)
-		if said := []bool{links.Up(to), links.Read()[to-2].Up, links.Carry(to, "", nil), asked == nil, askedAt == nil}; slices.Contains(said, !up) {
+		if said := []bool{links.Up(to), links.Read()[to-2].Up, links.SendChunk(to, nil), asked == nil, askedAt == nil}; slices.Contains(said, !up) {
 			t.Errorf("node %d: %v, want all %v", to, said, up)
 		}
 	}
-	all := []string{"send", "beats", "tell", "ask", "ask at", "carry"}
+	all := []string{"send", "beats", "tell", "request", "ask", "ask at", "chunk"}
 
 	f.CutFrom(2)
 	w.above.Linked(2, true) // its connection was made anew

@@ -43,6 +43,7 @@ func observation(partitions int) *node.Observation {
 	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, Reclaimed: 2000}
 	o.Meters.TailReads.Store(7)
 	o.Peers[0].Lanes[0].Name, o.Peers[0].Lanes[1].Name = "control", "bulk"
+	o.Peers[0].Snapshots = []transport.SnapshotReading{{Type: "offer", Delivery: "actor", Received: 1}}
 	for i := range partitions {
 		r := node.ReplicaReading{Topic: fmt.Sprintf("topic-%03d", i/10), Partition: int32(i % 10), Wanted: 3, View: &replica.View{Log: logreader.Log{HighWatermark: int64(i)}}}
 		r.Standing.Status = raft.Status{Role: raft.Follower, Term: uint64(5 + i), Last: 30, Commit: 20, Applied: 20}

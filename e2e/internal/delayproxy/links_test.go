@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -100,5 +101,7 @@ func (receiver) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, er
 	reply(nil, nil)
 }
 func (receiver) Told(metadata.NodeID, string, []byte)                {}
+func (receiver) ChunkRequest(metadata.NodeID, *raft.Pull)            {}
+func (receiver) Chunk(metadata.NodeID, *raft.Chunk)                  {}
 func (receiver) Linked(metadata.NodeID, bool)                        {}
 func (receiver) Unreachable(s storage.ShardID, to storage.ReplicaID) {}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -229,22 +231,38 @@ func (l *links) ask(ctx context.Context, other *Process, kind string, body []byt
 }
 
 // Tell implements transport.Links.
-func (l *links) Tell(to metadata.NodeID, kind string, body []byte) { l.tell(to, false, kind, body) }
-
-// Carry implements transport.Links.
-func (l *links) Carry(to metadata.NodeID, kind string, body []byte) bool {
-	return l.tell(to, true, kind, body)
+func (l *links) Tell(to metadata.NodeID, kind string, body []byte) {
+	l.deliver(to, false, func(r transport.Receiver) { r.Told(l.p.Machine.ID, kind, slices.Clone(body)) })
 }
 
-func (l *links) tell(to metadata.NodeID, bulk bool, kind string, body []byte) bool {
+// RequestChunks implements transport.Links.
+func (l *links) RequestChunks(to metadata.NodeID, request *raft.Pull) {
+	m := snapshotpb.NewChunkRequest(request)
+	l.deliver(to, false, func(r transport.Receiver) { r.ChunkRequest(l.p.Machine.ID, m.ToRaft()) })
+}
+
+// SendChunk implements transport.Links.
+func (l *links) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
+	m := snapshotpb.NewChunk(chunk)
+	return l.deliver(to, true, func(r transport.Receiver) {
+		received, err := proto.CloneOf(m).ToRaft()
+		if err != nil {
+			panic(err) // The simulated network never corrupts messages, so the sender has a bug.
+		}
+		r.Chunk(l.p.Machine.ID, received)
+	})
+}
+
+// deliver calls f on the peer, subject to network faults. It returns false if the peer is down.
+func (l *links) deliver(to metadata.NodeID, bulk bool, f func(transport.Receiver)) bool {
 	k := l.peers[to]
 	if k == nil || !k.up || l.p.world.Machines[to].Process == nil {
 		return false
 	}
-	other, from := l.p.world.Machines[to].Process, l.p.Machine.ID
+	other := l.p.world.Machines[to].Process
 	l.p.world.post(l.p, other, bulk, func() {
 		if other.links.receiver != nil {
-			other.links.receiver.Told(from, kind, append([]byte(nil), body...))
+			f(other.links.receiver)
 		}
 	})
 	return true

@@ -9,12 +9,6 @@ import (
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
-// What nodes tell each other of their logs.
-const (
-	TellPull  = "pull"  // a raft.Pull
-	TellChunk = "chunk" // a raft.Chunk
-)
-
 // noRoom reports whether the disk is full, or so much waits for it, that nothing is taken from
 // other nodes that needs space. It is dropped as if it were lost: they send it again.
 func (hs *Hosting) noRoom() bool { return hs.Space.Own() == diskspace.Full || hs.Crowded() }

@@ -47,31 +47,24 @@ func (hs *Hosting) openSource() error {
 }
 
 // Pulled takes a Pull of another node. One whose disk is full would drop what it asks for.
-func (hs *Hosting) Pulled(from metadata.NodeID, body []byte) error {
+func (hs *Hosting) Pulled(from metadata.NodeID, p *raft.Pull) {
 	if hs.Space.PeerFull(from) {
-		return nil
-	}
-	p, err := raft.ParsePull(body)
-	if err != nil {
-		return err
+		return
 	}
 	if ref := hs.replicas.Get(p.Shard); ref != nil && ref.Replica == p.To {
 		ref.Send(&replica.Lend{To: p.From, Next: p.Next})
 	}
 	hs.source.Send(&pulled{from, p})
-	return nil
 }
 
 // Chunk takes a piece of a log that a replica here pulls, which asks again for one that is dropped.
-func (hs *Hosting) Chunk(body []byte) error {
-	c, err := raft.ParseChunk(body)
-	if err != nil || !c.Gone && hs.noRoom() {
-		return err
+func (hs *Hosting) Chunk(c *raft.Chunk) {
+	if !c.Gone && hs.noRoom() {
+		return
 	}
 	if ref := hs.replicas.Get(c.Shard); ref != nil && ref.Replica == c.To {
 		ref.Send(&replica.Pulled{Chunk: c})
 	}
-	return nil
 }
 
 // Turn implements actors.Actor.
@@ -106,7 +99,7 @@ func (l *logSource) give() {
 	if ref := l.hosting.replicas.Get(c.Shard); c.Gone && ref != nil {
 		ref.Send(&replica.Lost{To: c.To})
 	}
-	l.hosting.here.Links.Carry(l.nodes[c.To], TellChunk, c.Encode())
+	l.hosting.here.Links.SendChunk(l.nodes[c.To], c)
 }
 
 // Stopped implements actors.Actor.

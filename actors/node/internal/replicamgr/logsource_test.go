@@ -27,13 +27,13 @@ func (d *disks) Own() diskspace.Level             { return d.own }
 func (d *disks) PeerFull(id metadata.NodeID) bool { return slices.Contains(d.full, id) }
 func (d *disks) Roomy() bool                      { return d.own == diskspace.Ample }
 
-// asking are links that count what is told.
+// asking are links that count chunk requests.
 type asking struct {
 	transport.Links
 	told int
 }
 
-func (a *asking) Tell(metadata.NodeID, string, []byte) { a.told++ }
+func (a *asking) RequestChunks(metadata.NodeID, *raft.Pull) { a.told++ }
 
 // mailbox is an actor that only counts what it is sent.
 type mailbox struct {
@@ -85,9 +85,7 @@ func TestAFullDiskTakesNoLogs(t *testing.T) {
 	}{{diskspace.Low, 2, 1}, {diskspace.Full, 1, 0}, {diskspace.Ample, 2, 1}} {
 		d.own, box.messages, links.told = c.level, 0, 0
 		for _, chunk := range []*raft.Chunk{piece, gone} {
-			if err := hs.Chunk(chunk.Encode()); err != nil {
-				t.Fatal(err)
-			}
+			hs.Chunk(chunk)
 		}
 		replicaHost{hs}.Pull(2, &raft.Pull{Shard: own.Shard, From: own.Replica})
 		if box.messages != c.chunks || links.told != c.pulls {
@@ -101,11 +99,9 @@ func TestAFullPeerIsGivenNoLogs(t *testing.T) {
 	d, source := &disks{full: []metadata.NodeID{3}}, &mailbox{}
 	hs, box := resting(t, raft.Join(300, 7), d, nil)
 	hs.source = source
-	ask := (&raft.Pull{Shard: 300, From: 8, To: 7}).Encode()
+	ask := &raft.Pull{Shard: 300, From: 8, To: 7}
 	for _, from := range []metadata.NodeID{2, 3} {
-		if err := hs.Pulled(from, ask); err != nil {
-			t.Fatal(err)
-		}
+		hs.Pulled(from, ask)
 	}
 	if source.messages != 1 || box.messages != 1 {
 		t.Errorf("%d pulls were taken, and %d held the log, want those of one node", source.messages, box.messages)

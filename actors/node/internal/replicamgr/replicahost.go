@@ -37,7 +37,7 @@ func (g replicaHost) Pull(to metadata.NodeID, p *raft.Pull) {
 	if g.hosting.noRoom() {
 		return // what came would be dropped; the replica asks again
 	}
-	g.hosting.here.Links.Tell(to, TellPull, p.Encode())
+	g.hosting.here.Links.RequestChunks(to, p)
 }
 
 // Flush implements replica.Node.

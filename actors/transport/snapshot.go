@@ -1,0 +1,192 @@
+package transport
+
+import (
+	"fmt"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
+	"github.com/troupe-mq/troupe/raft"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// snapshotActors lists the snapshot actor of each lane and the message types that peers may send to
+// it. The guard enforces this allowlist. All names are part of the wire format (ADR 68).
+var snapshotActors = [lanes]struct {
+	name  string
+	types []string
+}{
+	control: {"snapshot-source", []string{"troupe.snapshot.v1.ChunkRequest"}},
+	bulk:    {"snapshot-receiver", []string{"troupe.snapshot.v1.Offer", "troupe.snapshot.v1.Chunk"}},
+}
+
+// featureSnapshotActors is a flag in the first byte of a pong body. It indicates that the sender
+// runs the snapshot actors. Older versions send an empty body and ignore a received body.
+const featureSnapshotActors byte = 1 << 0
+
+// Tell frame kinds that carry chunk requests and chunks if either node lacks snapshot actors.
+const (
+	legacyChunkRequest = "pull"
+	legacyChunk        = "chunk"
+)
+
+// recordFeatures stores the features that the peer advertised in a pong.
+func (p *peer) recordFeatures(pong frame) {
+	if len(pong.body) > 0 && pong.body[0]&featureSnapshotActors != 0 {
+		p.snapshotActorsLife.Store(pong.session)
+	}
+}
+
+// hasSnapshotActors reports whether the peer's current process advertised featureSnapshotActors.
+// An advertisement expires when the peer restarts, because it may have been downgraded.
+func (p *peer) hasSnapshotActors() bool {
+	life := p.life.Load()
+	return life != 0 && life|nonPeerLifeBit == p.snapshotActorsLife.Load()|nonPeerLifeBit
+}
+
+// RequestChunks implements Links.
+func (r *Remotes) RequestChunks(to metadata.NodeID, request *raft.Pull) {
+	if p := r.peer(to); p != nil && p.hasSnapshotActors() {
+		p.enqueueSnapshotMessage(control, snapshotpb.NewChunkRequest(request))
+		return
+	}
+	r.tell(control, to, told{legacyChunkRequest, request.Encode()})
+}
+
+// SendChunk implements Links.
+func (r *Remotes) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
+	if p := r.peer(to); p != nil && p.hasSnapshotActors() {
+		return p.enqueueSnapshotMessage(bulk, snapshotpb.NewChunk(chunk))
+	}
+	return r.tell(bulk, to, told{legacyChunk, chunk.Encode()})
+}
+
+// enqueueSnapshotMessage passes m to the outbound actor. It returns false if the peer is down or
+// the window is full. The window also bounds protoactor's send queue, which has no limit.
+func (p *peer) enqueueSnapshotMessage(l lane, m snapshotpb.Message) bool {
+	if !p.up.Load() || !p.windows[l].take(snapshotWeight(m)) {
+		return false
+	}
+	p.out[l].Send(m)
+	return true
+}
+
+// snapshotWeight returns the number of bytes that m is charged in the flow control window. The
+// sender and the receiver must compute the same value.
+func snapshotWeight(m snapshotpb.Message) int {
+	switch m := m.(type) {
+	case *snapshotpb.Offer:
+		return weight(m.Message)
+	case *snapshotpb.Chunk:
+		return weight(&raftpb.Message{Entries: m.Entries})
+	}
+	return weight(nil)
+}
+
+// sendToSnapshotActor fills in the header and sends m to the PID of the peer's snapshot actor.
+// Later frames can overtake m, because they bypass protoactor's endpoint writer.
+func (o *outbound) sendToSnapshotActor(m snapshotpb.Message) {
+	h := m.GetHeader()
+	h.FromNode, h.ToNode = int32(o.remotes.options.Self), int32(o.peer.id)
+	h.Session = o.peer.windows[o.lane].now()
+	o.peer.meter.sent(o.lane, proto.Size(m))
+	pid := actor.NewPID(o.peer.host(o.lane), snapshotActors[o.lane].name)
+	o.remotes.systems[o.lane].Protoactor().Root.Send(pid, m)
+}
+
+// snapshotActor receives one lane's snapshot messages from protoactor remoting. It validates them,
+// passes them to the Receiver and returns flow control credit. It never blocks.
+type snapshotActor struct{ in *inbound }
+
+// mailboxBarrier is a local message. The snapshot actor closes it after processing all earlier
+// messages.
+type mailboxBarrier chan struct{}
+
+// Turn implements actors.Actor.
+func (s snapshotActor) Turn(messages []any) {
+	for _, m := range messages {
+		switch m := m.(type) {
+		case snapshotpb.Message:
+			s.receive(m)
+		case mailboxBarrier:
+			close(m)
+		}
+	}
+}
+
+// Stopped implements actors.Actor.
+func (snapshotActor) Stopped() {}
+
+// receive handles one message. The guard has already checked the sender ID in its header.
+func (s snapshotActor) receive(m snapshotpb.Message) {
+	defer s.in.reportPanic() // The actor must survive to release pending barriers.
+	r, h := s.in.remotes, m.GetHeader()
+	if metadata.NodeID(h.GetToNode()) != r.options.Self {
+		return // The recipient is a previous owner of this address.
+	}
+	from := metadata.NodeID(h.GetFromNode())
+	p := r.peer(from)
+	if p != nil {
+		p.meter.received(s.in.lane, proto.Size(m))
+	}
+	a := s.in.of(from, p)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	// Invalid messages are credited too; otherwise each would shrink the sender's window.
+	s.in.counted(p, a, frame{lane: s.in.lane, from: from, session: h.GetSession()}, snapshotWeight(m), func() {
+		if err := s.deliver(p, from, m); err != nil {
+			r.log.Warn("dropped invalid snapshot message", "peer", from, "error", err)
+		}
+	})
+}
+
+func (s snapshotActor) deliver(p *peer, from metadata.NodeID, m snapshotpb.Message) error {
+	receiver := s.in.remotes.receiver
+	switch m := m.(type) {
+	case *snapshotpb.Offer:
+		offer, err := m.ToRaft()
+		if err != nil {
+			return err
+		}
+		p.countSnapshotMessage(typeOffer, viaActor)
+		receiver.Raft(from, []Raft{{Shard: storage.ShardID(m.Group), Message: offer}})
+	case *snapshotpb.ChunkRequest:
+		p.countSnapshotMessage(typeChunkRequest, viaActor)
+		receiver.ChunkRequest(from, m.ToRaft())
+	case *snapshotpb.Chunk:
+		chunk, err := m.ToRaft()
+		if err != nil {
+			return err
+		}
+		p.countSnapshotMessage(typeChunk, viaActor)
+		receiver.Chunk(from, chunk)
+	}
+	return nil
+}
+
+// deliverTell passes the body of a tell frame to the Receiver, decoding legacy snapshot messages.
+func (i *inbound) deliverTell(p *peer, from metadata.NodeID, kind string, body []byte) error {
+	receiver := i.remotes.receiver
+	switch kind {
+	case legacyChunkRequest:
+		request, err := raft.ParsePull(body)
+		if err != nil {
+			return fmt.Errorf("decode chunk request from node %d: %w", from, err)
+		}
+		p.countSnapshotMessage(typeChunkRequest, viaFrame)
+		receiver.ChunkRequest(from, request)
+	case legacyChunk:
+		chunk, err := raft.ParseChunk(body)
+		if err != nil {
+			return fmt.Errorf("decode chunk from node %d: %w", from, err)
+		}
+		p.countSnapshotMessage(typeChunk, viaFrame)
+		receiver.Chunk(from, chunk)
+	default:
+		receiver.Told(from, kind, body)
+	}
+	return nil
+}

@@ -1,0 +1,359 @@
+//go:build !race
+
+// Starting several protoactor remotes in one process races on gRPC's global logger.
+
+package transport
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/hex"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/remote"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
+	"github.com/troupe-mq/troupe/raft"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// snapshotNode is an in-process node that records the snapshot messages it receives.
+type snapshotNode struct {
+	nobody
+	links    *Remotes
+	received chan string
+	paused   sync.Mutex // Holding it blocks chunk delivery.
+}
+
+func (n *snapshotNode) Raft(from metadata.NodeID, messages []Raft) {
+	for _, m := range messages {
+		n.received <- fmt.Sprintf("offer %d from %d: %s", m.Shard, from, m.Message.GetSnapshot().GetData())
+	}
+}
+
+func (n *snapshotNode) ChunkRequest(from metadata.NodeID, p *raft.Pull) {
+	n.received <- fmt.Sprintf("request %d from %d", p.Seq, from)
+}
+
+func (n *snapshotNode) Chunk(from metadata.NodeID, c *raft.Chunk) {
+	n.paused.Lock()
+	defer n.paused.Unlock()
+	n.received <- fmt.Sprintf("chunk %d from %d", c.Seq, from)
+}
+
+func (n *snapshotNode) expect(t *testing.T, want string) {
+	t.Helper()
+	select {
+	case got := <-n.received:
+		if got != want {
+			t.Fatalf("received %q, want %q", got, want)
+		}
+	case <-time.After(time.Minute):
+		t.Fatalf("timed out waiting for %q", want)
+	}
+}
+
+func startSnapshotNode(t *testing.T, id metadata.NodeID, features []byte, s Security) *snapshotNode {
+	t.Helper()
+	r, err := New(Options{
+		Self: id, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Window: minWindow, Security: s,
+		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.features = features
+	n := &snapshotNode{links: r, received: make(chan string, 1000)}
+	if err := r.Start(n); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.Stop)
+	return n
+}
+
+// startSnapshotPair connects nodes 1 and 2 with mutual TLS. Both advertise the given features.
+func startSnapshotPair(t *testing.T, features ...byte) (a, b *snapshotNode) {
+	t.Helper()
+	ca := newAuthority(t)
+	a = startSnapshotNode(t, 1, features, Security{Identity: papersOf(t, ca, ca, "here", 1)})
+	b = startSnapshotNode(t, 2, features, Security{Identity: papersOf(t, ca, ca, "here", 2)})
+	a.links.SetPeer(2, b.links.advertised)
+	b.links.SetPeer(1, a.links.advertised)
+	connected := func(r, to *Remotes) bool {
+		p := r.peer(to.options.Self)
+		return p.life.Load() == to.life && !p.lost.Load() && p.up.Load()
+	}
+	within(t, time.Minute, "nodes connect", func() bool {
+		return connected(a.links, b.links) && connected(b.links, a.links)
+	})
+	return a, b
+}
+
+func testOffer() *raftpb.Message {
+	return &raftpb.Message{
+		Type: raftpb.MsgSnap.Enum(), From: new(uint64(1)), To: new(uint64(2)),
+		Snapshot: &raftpb.Snapshot{Data: []byte("state")},
+	}
+}
+
+func testChunk(seq uint64, size int) *raft.Chunk {
+	entry := &raftpb.Entry{Index: new(uint64(5)), Term: new(uint64(6)), Data: bytes.Repeat([]byte("x"), size)}
+	return &raft.Chunk{Shard: 7, To: 2, Stream: 3, Seq: seq, First: 5, Entries: []*raftpb.Entry{entry}}
+}
+
+// snapshotBatch encodes m as protoactor's endpoint writer does.
+func snapshotBatch(t *testing.T, target string, from, to int32, m snapshotpb.Message) *remote.MessageBatch {
+	t.Helper()
+	m.GetHeader().FromNode, m.GetHeader().ToNode = from, to
+	data, typeName, err := remote.Serialize(m, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return batchOf(typeName, target, data)
+}
+
+func TestSnapshotDeliveryIsNegotiated(t *testing.T) {
+	for delivery, features := range map[string][]byte{"actor": {featureSnapshotActors}, "frame": nil} {
+		t.Run(delivery, func(t *testing.T) {
+			a, b := startSnapshotPair(t, features...)
+			a.links.Send(2, Raft{Shard: 7, Message: testOffer()})
+			b.expect(t, "offer 7 from 1: state")
+			a.links.RequestChunks(2, &raft.Pull{Seq: 4})
+			b.expect(t, "request 4 from 1")
+			a.links.SendChunk(2, testChunk(4, 8*mebi)) // larger than the window and gRPC's default limit
+			b.expect(t, "chunk 4 from 1")
+
+			isZero := func(s SnapshotReading) bool { return s.Received == 0 }
+			got := slices.DeleteFunc(b.links.Read()[0].Snapshots, isZero)
+			want := []SnapshotReading{{"offer", delivery, 1}, {"chunk_request", delivery, 1}, {"chunk", delivery, 1}}
+			if !slices.Equal(got, want) {
+				t.Errorf("received %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+func TestSnapshotFeatureExpiresOnPeerRestart(t *testing.T) {
+	p := &peer{}
+	for _, step := range []struct {
+		name  string
+		frame frame
+		want  bool
+	}{
+		{"no pong yet", frame{kind: frameCredit}, false},
+		{"old version", frame{kind: framePong, session: 21}, false},
+		{"upgrade", frame{kind: framePong, session: 3, body: []byte{1}}, true},
+		{"ping from the same process", frame{kind: framePing, session: 3}, true},
+		{"same process, new peer list", frame{kind: framePing, session: 3 ^ nonPeerLifeBit}, true},
+		{"ping after downgrade", frame{kind: framePing, session: 5, body: []byte("127.0.0.1:1")}, false},
+		{"pong after downgrade", frame{kind: framePong, session: 5}, false},
+		{"unknown features only", frame{kind: framePong, session: 7, body: []byte{2}}, false},
+		{"additional features", frame{kind: framePong, session: 9, body: []byte{3, 1}}, true},
+	} {
+		p.hear(step.frame, 1)
+		if got := p.hasSnapshotActors(); got != step.want {
+			t.Errorf("%s: hasSnapshotActors() = %t, want %t", step.name, got, step.want)
+		}
+	}
+}
+
+func TestSnapshotChunksRespectWindow(t *testing.T) {
+	const size = minWindow / 4
+	a, b := startSnapshotPair(t, featureSnapshotActors)
+	b.paused.Lock()
+	var sent uint64
+	for sent < 100 && a.links.SendChunk(2, testChunk(sent, size)) {
+		sent++
+	}
+	b.paused.Unlock()
+	if sent != 3 { // The per-message overhead excludes the fourth chunk.
+		t.Fatalf("sent %d chunks to a blocked receiver, want 3", sent)
+	}
+	for seq := range sent {
+		b.expect(t, fmt.Sprintf("chunk %d from 1", seq))
+	}
+	drained := func() bool { return a.links.Read()[0].Lanes[bulk].UnderWay == 0 }
+	within(t, time.Minute, "all chunks are credited", drained)
+
+	corrupt := snapshotpb.NewChunk(testChunk(3, size))
+	corrupt.Checksum++
+	if !a.links.peer(2).enqueueSnapshotMessage(bulk, corrupt) {
+		t.Fatal("empty window rejected a chunk")
+	}
+	within(t, time.Minute, "the corrupt chunk is credited", drained)
+	a.links.SendChunk(2, testChunk(4, size))
+	b.expect(t, "chunk 4 from 1")
+}
+
+func TestSnapshotSenderCannotBeForged(t *testing.T) {
+	ca := newAuthority(t)
+	n := startSnapshotNode(t, 1, nil, Security{Identity: papersOf(t, ca, ca, "here", 1)})
+	conn, err := grpc.NewClient(n.links.advertised.Bulk, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{
+		InsecureSkipVerify: true, Certificates: []tls.Certificate{*issue(t, ca, "here", 3)},
+	})))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	stream, err := remote.NewRemotingClient(conn).Receive(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const target = "snapshot-receiver"
+	chunk := func(seq uint64, from, to int32) *remote.MessageBatch {
+		return snapshotBatch(t, target, from, to, snapshotpb.NewChunk(testChunk(seq, 1)))
+	}
+	// Protobuf merges repeated occurrences of a field, so a second header overrides the sender.
+	twoHeaders := chunk(1, 3, 1)
+	twoHeaders.Envelopes[0].MessageData = append(twoHeaders.Envelopes[0].MessageData, 0x0a, 2, 0x08, 2)
+	for _, batch := range []*remote.MessageBatch{
+		twoHeaders,
+		chunk(2, 2, 1),
+		chunk(3, -1, 1), // wildcard node ID
+		chunk(4, 3, 9),  // wrong recipient
+		snapshotBatch(t, target, 2, 1, snapshotpb.NewOffer(7, testOffer())),
+		batchOf("actor.Stop", target, nil),
+		chunk(5, 3, 1),
+	} {
+		m := &remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: batch}}
+		if err := stream.Send(m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.expect(t, "chunk 5 from 3") // Delivery is ordered, so all earlier messages were dropped.
+}
+
+// repeatingStream is a plaintext server stream that receives the same batch indefinitely.
+type repeatingStream struct {
+	grpc.ServerStream
+	batch *remote.MessageBatch
+}
+
+func (repeatingStream) Context() context.Context { return context.Background() }
+
+func (s repeatingStream) RecvMsg(m any) error {
+	m.(*remote.RemoteMessage).MessageType = &remote.RemoteMessage_MessageBatch{MessageBatch: proto.CloneOf(s.batch)}
+	return nil
+}
+
+func guardedStream(in *inbound, batch *remote.MessageBatch) *guarded {
+	return &guarded{ServerStream: repeatingStream{batch: batch}, guard: guard{slog.New(slog.DiscardHandler), in}}
+}
+
+// reachesProtoactor reports whether the guard passes the next batch on.
+func reachesProtoactor(t *testing.T, s *guarded) bool {
+	var m remote.RemoteMessage
+	if err := s.RecvMsg(&m); err != nil {
+		t.Error(err)
+	}
+	return len(m.GetMessageBatch().GetEnvelopes()) > 0
+}
+
+func TestGuardAllowlist(t *testing.T) {
+	var got []string
+	for l := range lanes {
+		for _, target := range []string{"snapshot-source", "snapshot-receiver", linkName, "activator", ""} {
+			for _, m := range []proto.Message{
+				&snapshotpb.Offer{}, &snapshotpb.ChunkRequest{}, &snapshotpb.Chunk{}, &snapshotpb.HeaderOnly{},
+				&actor.PoisonPill{}, &actor.Stop{}, &actor.Watch{}, &actor.Terminated{}, &remote.ActorPidRequest{},
+				&raftpb.Message{},
+			} {
+				name := string(proto.MessageName(m))
+				batch := batchOf(name, target, []byte{0x0a, 2, 0x08, 2}) // a valid header
+				if reachesProtoactor(t, guardedStream(&inbound{lane: l}, batch)) {
+					got = append(got, laneNames[l]+" "+target+" "+name)
+				}
+			}
+		}
+	}
+	want := []string{
+		"control snapshot-source troupe.snapshot.v1.ChunkRequest",
+		"bulk snapshot-receiver troupe.snapshot.v1.Offer",
+		"bulk snapshot-receiver troupe.snapshot.v1.Chunk",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("allowed %q, want %q", got, want)
+	}
+}
+
+func TestGuardRejectsInvalidEnvelopes(t *testing.T) {
+	for name, modify := range map[string]func(*remote.MessageEnvelope){
+		"JSON serializer":     func(e *remote.MessageEnvelope) { e.SerializerId = 1 },
+		"sender PID":          func(e *remote.MessageEnvelope) { e.Sender = 1 },
+		"request ID":          func(e *remote.MessageEnvelope) { e.TargetRequestId = 1 },
+		"protoactor header":   func(e *remote.MessageEnvelope) { e.MessageHeader = &remote.MessageHeader{} },
+		"type out of range":   func(e *remote.MessageEnvelope) { e.TypeId = 1 },
+		"target out of range": func(e *remote.MessageEnvelope) { e.Target = -1 },
+		"missing header":      func(e *remote.MessageEnvelope) { e.MessageData = nil },
+		"truncated":           func(e *remote.MessageEnvelope) { e.MessageData = e.MessageData[:len(e.MessageData)-1] },
+	} {
+		batch := snapshotBatch(t, "snapshot-receiver", 2, 1, snapshotpb.NewChunk(testChunk(1, 1)))
+		modify(batch.Envelopes[0])
+		if reachesProtoactor(t, guardedStream(&inbound{lane: bulk}, batch)) {
+			t.Errorf("%s: envelope was accepted", name)
+		}
+	}
+}
+
+// manualMailbox queues messages until the test processes them.
+type manualMailbox struct {
+	actors.Address
+	queue chan any
+}
+
+func (m manualMailbox) Send(message any) { m.queue <- message }
+
+// A peer that ignores flow control cannot queue more than one batch per stream.
+func TestGuardWaitsForSnapshotActor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mailbox := manualMailbox{queue: make(chan any, 1)}
+		batch := snapshotBatch(t, "snapshot-receiver", 2, 1, snapshotpb.NewChunk(testChunk(1, 1)))
+		stream := guardedStream(&inbound{lane: bulk, snapshotActor: mailbox}, batch)
+		read := make(chan bool, 2)
+		go func() {
+			read <- reachesProtoactor(t, stream)
+			read <- reachesProtoactor(t, stream)
+		}()
+		synctest.Wait()
+		if len(read) != 1 {
+			t.Fatalf("read %d batches before the actor ran, want 1", len(read))
+		}
+		snapshotActor{}.Turn([]any{<-mailbox.queue})
+		synctest.Wait()
+		if len(read) != 2 {
+			t.Fatalf("read %d batches after the actor ran, want 2", len(read))
+		}
+	})
+}
+
+// Versions without snapshot actors depend on these encodings.
+func TestSnapshotLegacyGoldenEncodings(t *testing.T) {
+	request := &raft.Pull{Shard: 1, From: 2, To: 3, Stream: 4, Seq: 5, Next: 6, Upto: 7, Credit: 8}
+	for _, c := range []struct {
+		message told
+		want    string
+	}{
+		{told{legacyChunkRequest, request.Encode()}, "pull " +
+			"0000000000000001000000000000000200000000000000030000000000000004" +
+			"0000000000000005000000000000000600000000000000070000000000000008"},
+		{told{legacyChunk, testChunk(4, 1).Encode()}, "chunk fa8e5ae7" +
+			"0000000000000007000000000000000200000000000000030000000000000004" + "00000000000000000500060178"},
+	} {
+		if got := c.message.kind + " " + hex.EncodeToString(c.message.body); got != c.want {
+			t.Errorf("got %s, want %s", got, c.want)
+		}
+	}
+}
