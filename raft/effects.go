@@ -23,6 +23,8 @@ type Effects struct {
 	// Confirmed is the latest Confirm that a majority answered: this replica led when it was called. 0
 	// if none was.
 	Confirmed uint64
+	// Reads are the responses to ReadIndex calls.
+	Reads []ReadState
 	// Restored is the index of a snapshot that replaced machine and log, before what is in Applied; 0
 	// if none did.
 	Restored uint64

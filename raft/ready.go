@@ -1,7 +1,6 @@
 package raft
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -50,7 +49,7 @@ func (r *Replica) drain(fx *Effects) error {
 			r.turn(ready.SoftState)
 		}
 		for _, s := range ready.ReadStates {
-			fx.Confirmed = max(fx.Confirmed, binary.BigEndian.Uint64(s.RequestCtx))
+			fx.addReadState(s)
 		}
 		for _, m := range ready.Messages {
 			if err := r.perform(m, fx); err != nil {

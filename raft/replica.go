@@ -154,6 +154,10 @@ func (r *Replica) Step(m *raftpb.Message) error {
 	case raftpb.MsgTimeoutNow:
 		r.called = call{Message: m, left: callTicks, fresh: true}
 		return nil
+	case raftpb.MsgReadIndex:
+		if !r.servesReads() {
+			return nil // the sender retries
+		}
 	case raftpb.MsgHeartbeatResp:
 		r.alone.answered = true
 	case raftpb.MsgAppResp:

@@ -88,6 +88,7 @@ type member struct {
 	heard []*raftpb.Message // of them, not stepped yet
 
 	confirmed uint64
+	reads     []ReadState
 }
 
 // small are limits that are often reached.
@@ -214,6 +215,7 @@ func (w *world) settle(m *member) {
 		w.t.Fatalf("replica %d: %v", m.id, err)
 	}
 	m.confirmed = max(m.confirmed, fx.Confirmed)
+	m.reads = append(m.reads, fx.Reads...)
 	for _, msg := range fx.Messages {
 		w.network = append(w.network, packet{storage.ReplicaID(msg.GetTo()), msg})
 	}

@@ -43,6 +43,7 @@ type leader struct {
 	expire    time.Duration             // of the next coordinators; 0 is an hour
 	retention int64                     // of offsets; 0 is 1e9
 	agreed    func(int64) (int64, bool) // see Options
+	syncMeta  func() error
 }
 
 const shard, own = storage.ShardID(300), storage.ReplicaID(1 << 33)
@@ -135,10 +136,11 @@ func (o *leader) coordinators() *Host[*group.Coordinator] {
 func (o *leader) options() Options {
 	return Options{
 		Host: o.system, Runtime: actors.Goroutines{},
-		Image:   func() *metadata.Image { return o.image },
-		Replica: func(storage.ShardID) *replica.Ref { return o.ref },
-		Agreed:  o.agreed,
-		Logger:  slog.New(slog.DiscardHandler),
+		Image:        func() *metadata.Image { return o.image },
+		Replica:      func(storage.ShardID) *replica.Ref { return o.ref },
+		Agreed:       o.agreed,
+		SyncMetadata: o.syncMeta,
+		Logger:       slog.New(slog.DiscardHandler),
 	}
 }
 

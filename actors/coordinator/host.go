@@ -27,15 +27,19 @@ type Options struct {
 	Agreed func(now int64) (int64, bool)
 	Room   func() bool // the disk takes writes; nil if always
 	Logger *slog.Logger
+	// SyncMetadata blocks until Image contains all committed changes. Retention is skipped if it
+	// fails. It must return when the node stops. If it is nil, Image is always current.
+	SyncMetadata func() error
 }
 
 // Host runs the coordinators of one kind on a node: one actor for each partition of the kind's
 // topic that it has been asked about. Safe for any goroutine.
 type Host[C coordination.Core] struct {
-	kind    Kind[C]
-	options Options
-	budget  *budget
-	damaged atomic.Int64
+	kind     Kind[C]
+	options  Options
+	budget   *budget
+	damaged  atomic.Int64
+	sweeping atomic.Bool // sweepOnce is running
 
 	// mu is held while an actor is sent a request: none comes after the message that stops it, so all
 	// are answered.
@@ -60,10 +64,26 @@ func (h *Host[C]) sweepLater() {
 	defer h.mu.Unlock()
 	if !h.closed {
 		h.sweep = h.options.Runtime.After(h.kind.Retention, func() {
-			h.Each(h.applyRetention, func(*protocol.Error) {})
+			h.options.Runtime.Go(h.sweepOnce)
 			h.sweepLater()
 		})
 	}
+}
+
+// sweepOnce applies retention after confirming that the metadata is current. A stale image would,
+// for example, make a new topic appear deleted.
+func (h *Host[C]) sweepOnce() {
+	if h.options.Image().Topics[h.kind.Topic] == nil || h.sweeping.Swap(true) {
+		return
+	}
+	defer h.sweeping.Store(false)
+	if h.options.SyncMetadata != nil {
+		if err := h.options.SyncMetadata(); err != nil {
+			h.options.Logger.Info("skipping coordinator state expiration", "kind", h.kind.Name, "error", err)
+			return
+		}
+	}
+	h.Each(h.applyRetention, func(*protocol.Error) {})
 }
 
 // applyRetention has things expire by the earlier of two clocks: they carry the time of the node

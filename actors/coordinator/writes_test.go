@@ -226,6 +226,33 @@ func TestOffsetsOutliveAClockAhead(t *testing.T) {
 	await("offsets do not expire", func() bool { return o.ref.View().HighWatermark > before })
 }
 
+func TestOffsetExpirationRequiresCurrentMetadata(t *testing.T) {
+	var current atomic.Bool
+	var failures atomic.Int64
+	o := lead(t)
+	o.expire, o.retention = time.Millisecond, 1
+	o.syncMeta = func() error {
+		if current.Load() {
+			return nil
+		}
+		failures.Add(1)
+		return kerr.RequestTimedOut
+	}
+	c := o.coordinators()
+	commit(t, c, 5)
+	failures.Store(0)
+	for deadline := time.After(20 * time.Second); committedOffset(t, c) == 5; current.Store(failures.Load() > 20) {
+		select {
+		case <-deadline:
+			t.Fatal("the offset did not expire")
+		case <-time.After(time.Millisecond):
+		}
+	}
+	if !current.Load() {
+		t.Error("the offset expired although the metadata was stale")
+	}
+}
+
 // A barrier is passed once all is committed that was sent before it.
 func TestABarrierIsPassedAfterWhatCameBefore(t *testing.T) {
 	o := lead(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/metasync"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
@@ -46,6 +47,7 @@ func build(w World, c Config) (*Node, error) {
 		ready:     make(chan struct{}),
 	}
 	n.config.Fatal = n.here.Break
+	n.metaSync = metasync.New(n.here)
 	n.told = clientmetrics.NewKeeper(c.ClientMetrics, &n.ledger)
 	for _, step := range []func() error{n.openStore, n.identify, n.openLinks, n.openCoordinators, n.openHosting, n.openGuard, n.openServer} {
 		if err := step(); err != nil {
@@ -137,6 +139,7 @@ func (n *Node) openHosting() (err error) {
 	n.upkeep = logmgr.New(n.here, logmgr.Options{
 		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.hosting.UnhurriedStore(), Dir: n.config.Dir, Settings: n.Setting,
 		ScrubBy: n.config.Scrub, Keys: n.config.cleanerKeys(), Clocks: n.members.Clocks, Needs: n.members.Needs,
+		SyncMetadata: n.metaSync.Sync,
 	})
 	n.observer = status.New(n.here, status.Options{
 		Version: n.config.Version, Leaders: n.leaders, Hosting: n.hosting, Replicas: n.replicas, Space: n.space, Upkeep: n.upkeep,

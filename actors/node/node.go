@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
+	"github.com/troupe-mq/troupe/actors/node/internal/metasync"
 	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
@@ -62,6 +63,7 @@ type Node struct {
 	operator  *controller.Operator
 	upkeep    *logmgr.Upkeep
 	producers *replica.Producers
+	metaSync  *metasync.Syncer
 
 	ready chan struct{}
 }
@@ -102,6 +104,7 @@ func (n *Node) run() {
 	for _, f := range []func(){n.members.Register, n.members.KeepOldBuildsOut, n.firstUsers, n.expireTokens, n.leaders.Balance, n.hosting.ReplaceLost, n.hosting.TellMembers, n.hosting.Assure, n.members.NoticeRemoval, n.operator.Supervise, n.upkeep.Retain, n.upkeep.Clean, n.observer.WatchWaits, n.observer.WatchOutOfService, n.upkeep.Scrub, n.transactions.Watch} {
 		n.here.Do(f)
 	}
+	n.here.Do(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })
 	n.hosting.Reconcile()
 }
 

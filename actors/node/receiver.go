@@ -92,5 +92,6 @@ func (n *Node) answerQuestions() {
 	n.observer.Answer(t)
 	n.transactions.Answer(t)
 	n.shares.Answer(t)
+	n.metaSync.Register(t)
 	n.members.Answer(t)
 }

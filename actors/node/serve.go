@@ -40,7 +40,7 @@ func (n *Node) openServer() error {
 	n.security = security
 	o := server.Options{
 		Security:        security,
-		Handler:         handler.NewTable(n, n.groups, n.transactions, n.shares, n.here.Log),
+		Handler:         fencingHandler{handler.NewTable(n, n.groups, n.transactions, n.shares, n.here.Log), n.here},
 		Logger:          n.here.Log,
 		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
@@ -66,6 +66,22 @@ func (n *Node) openServer() error {
 	return nil
 }
 
+// fencingHandler closes client connections while the node is fenced, because its ACLs, credentials
+// and topic configurations are outdated. Clients then refresh their metadata from another node.
+type fencingHandler struct {
+	server.Handler
+	node *nodectx.Node
+}
+
+// Handle implements server.Handler.
+func (h fencingHandler) Handle(r *server.Request, p *server.Pending) {
+	if h.node.Fenced() {
+		p.Refuse(nodectx.ErrFenced)
+		return
+	}
+	h.Handler.Handle(r, p)
+}
+
 // openCoordinators makes those of groups, of transactions, and of what share groups have done.
 func (n *Node) openCoordinators() error {
 	kind := coordinator.Groups(n.groupConfig, n.settings().Millis("offsets.retention.check.interval.ms"), n.config.Memory/groupsShare)
@@ -77,6 +93,8 @@ func (n *Node) openCoordinators() error {
 		Agreed:  func(now int64) (int64, bool) { return n.upkeep.AgreedOf(now) },
 		Room:    n.space.Roomy,
 		Logger:  n.here.Log,
+
+		SyncMetadata: n.metaSync.Sync,
 	}
 	n.groups = coordinator.New(kind, options)
 	n.transactions = txnmgr.New(n.here, txnmgr.Options{

@@ -132,6 +132,7 @@ type Actor struct {
 	ticks   uint64
 	resting bool // the node drains: do not look for leaderships
 	waiting []*Checkpoint
+	reads   pendingReads
 
 	idle   *idle             // also in ref; nil while something happens
 	beaten bool              // the turn under way is one in which the replica may become idle
@@ -196,6 +197,9 @@ func (a *Actor) one(message any) error {
 		a.transfer(m.To)
 	case *Checkpoint:
 		return a.checkpoint(m)
+	case *ReadIndex:
+		a.reads.add(m)
+		a.replica.ReadIndex(m.ID)
 	case *Rest:
 		a.resting = m.On
 	case *Observe:
@@ -272,6 +276,7 @@ func (a *Actor) effects(fx raft.Effects) {
 	for _, e := range fx.Applied {
 		a.content.applied(e)
 	}
+	a.reads.complete(fx.Reads)
 	if fx.Confirmed != 0 {
 		a.content.leadershipChecks().confirmed(fx.Confirmed)
 	}
@@ -386,7 +391,8 @@ func (a *Actor) refuseAll(messages []any) {
 
 func own(m any) bool {
 	switch m.(type) {
-	case *Step, *written, *Tick, *Unreachable, *Pulled, *Lend, *Lost, *Damaged, *Down, *Transfer, *Rest, *Moved, *start:
+	case *Step, *written, *Tick, *Unreachable, *Pulled, *Lend, *Lost, *Damaged, *Down, *Transfer, *Rest, *Moved, *start,
+		*ReadIndex:
 		return true
 	}
 	return false

@@ -24,6 +24,9 @@ type Cleaner struct {
 	// Wanted is asked again and again whether the log is to be cleaned still: its topic's policy may
 	// be another one meanwhile. nil is always.
 	Wanted func() bool
+	// SyncMetadata, if set, is called before each entry is appended, so that Wanted then sees the
+	// current policy. An error aborts the compaction.
+	SyncMetadata func() error
 	// Fits is asked whether there is space for what is left to be written, so many bytes at most:
 	// before anything is, and with begun before each entry that follows. nil is always.
 	Fits func(left int64, begun bool) bool
@@ -111,7 +114,7 @@ func (p *pass) between(from, to int64, f func(batch.Batch) error) error {
 var (
 	errStopping = errors.New("the node stops")
 	errDeposed  = errors.New("the replica does not lead any more")
-	errUnwanted = errors.New("the topic is not compacted any more")
+	errUnwanted = errors.New("the compaction policy of the topic changed")
 	errFilling  = errors.New("the disk of a replica fills up")
 )
 
@@ -133,6 +136,11 @@ func (p *pass) ended() error {
 
 // append puts an entry into the log and waits until it is applied.
 func (p *pass) append(entry []byte) error {
+	if p.SyncMetadata != nil {
+		if err := p.SyncMetadata(); err != nil {
+			return err
+		}
+	}
 	if err := p.ended(); err != nil {
 		return err
 	}

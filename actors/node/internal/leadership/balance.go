@@ -28,6 +28,7 @@ func (l *Leaderships) settle(now time.Time, before bool) (away bool) {
 	if l.draining.Load() {
 		return before
 	}
+	l.announceFencing()
 	if away = l.moveAway(before); !away {
 		l.handBack(now)
 	}

@@ -48,7 +48,34 @@ func (l *Leaderships) TellAll(peer metadata.NodeID) {
 	if words := l.known.tell(true); len(words) > 0 {
 		rpc.Tell(l.here, peer, leadQuestion, words)
 	}
-	rpc.Tell(l.here, peer, stoppingQuestion, l.draining.Load())
+	l.sendEligibility(peer)
+}
+
+// sendEligibility notifies a peer whether it may transfer leadership to this node. A fenced node
+// reports itself as stopping, which older builds also honor.
+func (l *Leaderships) sendEligibility(peer metadata.NodeID) {
+	rpc.Tell(l.here, peer, stoppingQuestion, l.draining.Load() || l.here.Fenced())
+}
+
+// fencingAnnouncements is the number of rounds in which a node announces the end of its fencing,
+// because a notification can be lost. TellAll covers peers that are disconnected for longer.
+const fencingAnnouncements = 30
+
+// announceFencing notifies the connected peers while this node is fenced, and shortly afterward.
+func (l *Leaderships) announceFencing() {
+	switch {
+	case l.here.Fenced():
+		l.announcementsLeft = fencingAnnouncements
+	case l.announcementsLeft == 0:
+		return
+	default:
+		l.announcementsLeft--
+	}
+	for _, peer := range l.here.Peers() {
+		if l.here.Links.Up(peer) {
+			l.here.Do(func() { l.sendEligibility(peer) })
+		}
+	}
 }
 
 // leadQuestion tells of leaderships of the asking node's.

@@ -34,9 +34,11 @@ type Leaderships struct {
 	replicas Replicas
 	space    Space
 	known    *known
-	stopping nodectx.NodeSet // peers that said so
+	stopping nodectx.NodeSet // peers that are stopping or fenced
 	up       upSince
 	draining atomic.Bool // this node stops: set once
+	// announcementsLeft counts the remaining rounds of announceFencing. Only Balance accesses it.
+	announcementsLeft int
 }
 
 // New makes the room of a node.

@@ -8,9 +8,11 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// NoLeader reports whether a node should lead nothing: it stops or is in maintenance, or its disk
-// has no room for what it would have to write.
-func (l *Leaderships) NoLeader(id metadata.NodeID) bool { return l.maintained(id) || l.space.Low(id) }
+// NoLeader reports whether a node should lead nothing: it stops, is fenced or in maintenance, or
+// its disk has no room for what it would have to write.
+func (l *Leaderships) NoLeader(id metadata.NodeID) bool {
+	return l.maintained(id) || l.space.Low(id) || id == l.here.ID && l.here.Fenced()
+}
 
 // maintained reports whether a node stops, or the operator does not want it to lead.
 func (l *Leaderships) maintained(id metadata.NodeID) bool {

@@ -46,7 +46,7 @@ func (u *Upkeep) cleaner(internal bool, pace *replica.Pace) *cleaner {
 
 func (c *cleaner) run() {
 	for c.awaitClean() {
-		if now := c.agreedNow(); now.ok {
+		if now := c.agreedNow(); now.ok && c.metadataCurrent("compaction") {
 			c.cleanAll(now.ms)
 		}
 	}
@@ -96,8 +96,8 @@ func (c *cleaner) cleanOne(p *metadata.Partition, ref *replica.Ref, policy parti
 	}
 	begin := c.here.Now()
 	read, kept, err := (&replica.Cleaner{
-		Runtime: c.here, Stop: c.here.Stopping, Pace: c.pace,
-		Wanted: func() bool { return c.compacted(ref.Shard) },
+		Runtime: c.here, Stop: c.here.Stopping, Pace: c.pace, SyncMetadata: c.SyncMetadata,
+		Wanted: func() bool { return c.mayCompact(ref.Shard, policy) },
 		Fits:   func(left int64, begun bool) bool { return c.claim(ref, left, begun) },
 	}).Clean(ref, t)
 	c.giveUp(ref.Shard)
@@ -123,9 +123,14 @@ func (c *cleaner) hopeless(ref *replica.Ref, now partition.Cleaning) bool {
 	return ok && now.Bytes < t.Bytes+t.Bytes/4 && now.Tombstones == t.Tombstones && !c.fits(ref, t.stays, false)
 }
 
-// compacted reports whether a shard is of a topic that is compacted.
-func (u *Upkeep) compacted(s storage.ShardID) bool {
+// mayCompact reports whether a compaction that started under the given policy deletes only records
+// that the topic's current policy also allows it to delete.
+func (u *Upkeep) mayCompact(s storage.ShardID, started partition.Policy) bool {
 	image := u.here.Image()
 	p := image.Shard(s)
-	return p != nil && image.Topics[p.Topic] != nil && image.Topics[p.Topic].Settings().Policy.Compact
+	if p == nil || image.Topics[p.Topic] == nil {
+		return false
+	}
+	current := image.Topics[p.Topic].Settings().Policy
+	return current.Compact && current.MinLagMS <= started.MinLagMS && current.TombstoneMS <= started.TombstoneMS
 }

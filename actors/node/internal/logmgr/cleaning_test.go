@@ -170,6 +170,7 @@ func TestOwnTopicsDoNotWaitForUsers(t *testing.T) {
 		return configdef.StoredValues(configdef.Broker, map[string]string{name: "0"})[name]
 	}
 	u.Clocks = func([]metadata.NodeID) map[metadata.NodeID]int64 { return nil }
+	u.SyncMetadata = func() error { return nil }
 	image := s.image("compact", "compact")
 	image.Topics["topic 1"].Internal = true
 	u.here.SetImage(image)

@@ -15,6 +15,9 @@ func (u *Upkeep) Retain() {
 	u.here.Every(every, func(time.Time) {
 		expiration := u.Settings.Number("producer.id.expiration.ms")
 		now := u.agreedNow()
+		if !u.metadataCurrent("retention") {
+			return
+		}
 		if !now.ok {
 			now.ms = 0 // nothing is old: what is too much is deleted all the same
 		}

@@ -30,6 +30,9 @@ type Options struct {
 	Clocks func([]metadata.NodeID) map[metadata.NodeID]int64
 	// Needs returns why the cluster cannot do without what a node's disk holds, empty if it can.
 	Needs func(metadata.NodeID) string
+	// SyncMetadata blocks until the image contains all committed changes. No data may be deleted
+	// if it fails.
+	SyncMetadata func() error
 }
 
 // Upkeep keeps what is stored in order: what is old or superseded is deleted, and what rots is
@@ -46,3 +49,13 @@ type Upkeep struct {
 
 // New makes the room of a node.
 func New(here *nodectx.Node, o Options) *Upkeep { return &Upkeep{Options: o, here: here} }
+
+// metadataCurrent reports whether a task that deletes data may run, and logs the cause if not.
+// Callers read the time first, so that they never apply a policy to a time after its replacement.
+func (u *Upkeep) metadataCurrent(task string) bool {
+	err := u.SyncMetadata()
+	if err != nil && !u.here.Stopped() {
+		u.here.Log.Warn("skipping log cleanup: metadata may be stale", "task", task, "error", err)
+	}
+	return err == nil
+}

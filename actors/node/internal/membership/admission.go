@@ -258,6 +258,7 @@ func (m *Membership) checkIn() {
 // inquire asks once where the other nodes are, as a node does that knows of no leader. One that was
 // removed hears it by that.
 func (m *Membership) inquire() {
+	applied := m.here.Image().Index
 	a, err := m.ask(m.joinRequest(0))
 	var refused *transport.RemoteError
 	switch {
@@ -265,8 +266,15 @@ func (m *Membership) inquire() {
 		m.here.Fail(fmt.Errorf("the cluster does not know this node any more: %s", refused.Text))
 	case err == nil:
 		m.meet(a.Nodes)
+		if a.Again == "" { // the peer committed a RegisterNode command
+			m.commitBound.Store(applied + 1)
+		}
 	}
 }
+
+// TakeCommitBound returns a lower bound of the metadata commit index if the node has registered
+// through a peer since the last call, and 0 otherwise.
+func (m *Membership) TakeCommitBound() uint64 { return m.commitBound.Swap(0) }
 
 // meet links nodes that came while this one was away: one of them may lead by now, and is only
 // heard if it is answered.

@@ -62,7 +62,8 @@ type Membership struct {
 	unregistered reminder // of founders that have not registered
 	// outside is why the cluster did not let the node in when it last asked
 	outside     atomic.Pointer[string]
-	accompanied atomic.Bool // a leader of the metadata was known in this run
+	accompanied atomic.Bool   // a leader of the metadata was known in this run
+	commitBound atomic.Uint64 // see TakeCommitBound
 
 	left  chan struct{} // closed once the node was removed from the cluster
 	leave func()        // closes it

@@ -2,6 +2,7 @@ package nodectx
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -50,6 +51,7 @@ type Node struct {
 	image    atomic.Pointer[metadata.Image] // never nil
 	identity atomic.Pointer[storage.Node]   // nil until the disk was read
 	meta     atomic.Pointer[replica.Ref]    // of __meta, nil until it is opened
+	fenced   atomic.Bool
 	fatal    func(error)
 	stop     func()
 	breaks   func() // closes Broken and stops
@@ -79,6 +81,15 @@ func (n *Node) SetImage(i *metadata.Image) {
 	n.image.Store(i)
 	n.Imaged.Fire()
 }
+
+// ErrFenced is the reason that a fenced node rejects requests and is not ready.
+var ErrFenced = errors.New("node is fenced: its metadata is stale; check its disk and its link to the metadata leader")
+
+// Fenced reports whether the image is stale, so that the node must not serve clients or lead.
+func (n *Node) Fenced() bool { return n.fenced.Load() }
+
+// SetFenced fences or unfences the node.
+func (n *Node) SetFenced(fenced bool) { n.fenced.Store(fenced) }
 
 // Identity is the node's record as it is on disk. Not to be changed.
 func (n *Node) Identity() *storage.Node { return n.identity.Load() }

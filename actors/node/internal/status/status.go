@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -95,6 +96,8 @@ func (o *Observer) Unready() error {
 		return fmt.Errorf("not a member of the cluster yet: %s", o.Outside())
 	case !s.Joined:
 		return errors.New("not a member of the cluster yet")
+	case o.here.Fenced():
+		return nodectx.ErrFenced
 	case s.MetaLeader < 0:
 		return errors.New("the metadata has no leader")
 	case s.Astray > 0:

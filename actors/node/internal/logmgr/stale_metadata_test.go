@@ -1,0 +1,41 @@
+package logmgr
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/replica"
+)
+
+func TestCompactionRequiresCurrentPolicy(t *testing.T) {
+	for _, tc := range []struct {
+		key, value string // a change that only the metadata barrier reveals
+		err        error
+		want       bool
+	}{
+		{"retention.ms", "-1", nil, true},
+		{"retention.ms", "-1", errors.New("no quorum"), false},
+		{"cleanup.policy", "delete", nil, false},
+		{"min.compaction.lag.ms", "1000", nil, false},
+		{"delete.retention.ms", "999999999", nil, false},
+	} {
+		s := several{lead(t, 256)}
+		s[0].produce(5, 1, 1<<20-1000)
+		c := s.cleaner(1 << 30)
+		c.here.SetImage(s.image("compact"))
+		c.SyncMetadata = func() error {
+			image := s.image("compact")
+			image.Topics["topic 0"].Configs[tc.key] = tc.value
+			c.here.SetImage(image)
+			return tc.err
+		}
+		compacted := false
+		s[0].hear = func(m any) {
+			_, ok := m.(*replica.Keep)
+			compacted = compacted || ok
+		}
+		if c.cleanAll(1); compacted != tc.want {
+			t.Errorf("%s=%s, barrier error %v: compacted = %v, want %v", tc.key, tc.value, tc.err, compacted, tc.want)
+		}
+	}
+}

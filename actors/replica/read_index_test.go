@@ -1,0 +1,20 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/troupe-mq/troupe/raft"
+)
+
+func TestPendingReadsNeverUseResponseToEarlierRequest(t *testing.T) {
+	var p pendingReads
+	var completed []uint64
+	for id := range uint64(maxPendingReads + 1) { // evicts request 0
+		p.add(&ReadIndex{ID: id, Done: func(uint64) { completed = append(completed, id) }})
+	}
+	p.complete([]raft.ReadState{{ID: 0}, {ID: 2}, {ID: 2}, {ID: 1}})
+	if want := []uint64{1, 2}; !slices.Equal(completed, want) {
+		t.Errorf("completed requests = %v, want %v", completed, want)
+	}
+}

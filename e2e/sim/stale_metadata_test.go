@@ -1,0 +1,198 @@
+package sim
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/sim/clients"
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// retentionScene is a cluster with one topic, each partition of which holds a record that expires
+// a few seconds after the test begins: before a stale node can be fenced.
+type retentionScene struct {
+	*scene
+	t                    *testing.T
+	metaLeader, follower metadata.NodeID
+}
+
+func runRetentionScene(t *testing.T, replicas int16, test func(retentionScene)) {
+	r := run(world.Options{Seed: 1, World: "plain", Without: everybody()}, func(w *scene) []Fault {
+		w.Settings, w.Pace = map[string]string{"log.retention.check.interval.ms": "500"}, 1
+		w.begun()
+		s := retentionScene{scene: w, t: t}
+		s.advance(8 * time.Second)
+		s.metaLeader = w.Up()[0].Process.Node.MetaLeader()
+		s.follower = w.Order[(slices.Index(w.Order, s.metaLeader)+1)%len(w.Order)]
+		s.request(s.metaLeader, &kmsg.CreateTopicsRequest{TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{
+			{Topic: crowdedTopic, NumPartitions: 3, ReplicationFactor: replicas},
+		}})
+		s.configure("retention.ms", "6000")
+		s.advance(10 * time.Second)
+		if !s.followerLeads() {
+			t.Fatal("setup: the metadata follower leads no partition")
+		}
+		s.produceToAll()
+		test(s)
+		return nil
+	})
+	for _, v := range r.Violations {
+		t.Error(v)
+	}
+}
+
+func (s retentionScene) advance(d time.Duration) { s.Run(s.Now.Plus(d)) }
+
+// request returns the node's response, or nil if the request failed.
+func (s retentionScene) request(to metadata.NodeID, r kmsg.Request) (response kmsg.Response) {
+	done := false
+	send := func(c *clients.Client) {
+		var err error
+		if response, err = c.Ask(to, r); err != nil {
+			s.t.Logf("%T to node %d: %v", r, to, err)
+		}
+		done = true
+	}
+	s.After(0, func() { s.Spawn("client", send) })
+	for !done && !s.Over {
+		s.advance(10 * time.Millisecond)
+	}
+	return response
+}
+
+// configure replaces the topic's configuration with one setting.
+func (s retentionScene) configure(key, value string) {
+	s.t.Helper()
+	r, ok := s.request(s.metaLeader, &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: crowdedTopic,
+		Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+	}}}).(*kmsg.AlterConfigsResponse)
+	if !ok || r.Resources[0].ErrorCode != 0 {
+		s.t.Fatalf("set %s: %+v", key, r)
+	}
+}
+
+func (s retentionScene) produceToAll() {
+	s.t.Helper()
+	for _, p := range s.Image().Topics[crowdedTopic].Partitions {
+		records := batch.Build([]batch.Record{{Timestamp: s.Now.Time().UnixMilli(), Value: make([]byte, 65<<10)}})
+		r, ok := s.request(s.leaders()[p.Shard], &kmsg.ProduceRequest{
+			Version: 9, Acks: -1, TimeoutMillis: 4000, Topics: []kmsg.ProduceRequestTopic{{
+				Topic:      crowdedTopic,
+				Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Index, Records: records}},
+			}},
+		}).(*kmsg.ProduceResponse)
+		if !ok || r.Topics[0].Partitions[0].ErrorCode != 0 {
+			s.t.Errorf("produce to partition %d: %+v", p.Index, r)
+		}
+	}
+}
+
+// sever cuts the link between two nodes if by is 1, and restores it if by is -1.
+func (s retentionScene) sever(a, b metadata.NodeID, by int) {
+	s.Sever(a, b, by)
+	s.Sever(b, a, by)
+}
+
+func (s retentionScene) followerLeads() bool {
+	return slices.Contains(slices.Collect(maps.Values(s.leaders())), s.follower)
+}
+
+func (s retentionScene) expectLogStart(want int64) {
+	s.t.Helper()
+	for shard, id := range s.leaders() {
+		if start := s.Machines[id].Process.Node.Replica(shard).View().LogStart; start != want {
+			s.t.Errorf("shard %d starts at offset %d, want %d", shard, start, want)
+		}
+	}
+}
+
+func TestStaleMetadataFencesNodeWithoutDeletingRecords(t *testing.T) {
+	runRetentionScene(t, 3, func(s retentionScene) {
+		node := s.Machines[s.follower].Process.Node
+		s.sever(s.metaLeader, s.follower, 1)
+		s.configure("retention.ms", "-1")
+		s.advance(15 * time.Second)
+		for range 400 {
+			if s.advance(50 * time.Millisecond); s.followerLeads() {
+				s.t.Error("the stale node leads a partition")
+				break
+			}
+		}
+		if s.request(s.follower, &kmsg.MetadataRequest{}) != nil || node.Unready() == nil {
+			t.Error("the stale node serves clients or is ready")
+		}
+		s.expectLogStart(0)
+		s.produceToAll()
+
+		s.sever(s.metaLeader, s.follower, -1)
+		s.advance(10 * time.Second)
+		if err := node.Unready(); err != nil || !s.followerLeads() {
+			t.Errorf("after catching up: readiness error = %v, leads = %v", err, s.followerLeads())
+		}
+		s.expectLogStart(0)
+		s.produceToAll()
+	})
+}
+
+func TestBriefMetadataLagCausesNoFailover(t *testing.T) {
+	runRetentionScene(t, 3, func(s retentionScene) {
+		for range 5 {
+			s.sever(s.metaLeader, s.follower, 1)
+			s.configure("retention.ms", "6000")
+			s.advance(8 * time.Second)
+			s.produceToAll()
+			if !s.followerLeads() {
+				t.Error("the node lost its leadership")
+			}
+			s.sever(s.metaLeader, s.follower, -1)
+			s.advance(3 * time.Second)
+		}
+	})
+}
+
+func TestMetadataChecksTolerateOverload(t *testing.T) {
+	runRetentionScene(t, 3, func(s retentionScene) {
+		before := s.leaders()
+		s.TurnCost = 50 * time.Millisecond
+		for i := range 30 {
+			s.configure("retention.ms", strconv.Itoa(6000+i))
+			s.advance(2 * time.Second)
+			if after := s.leaders(); !maps.Equal(after, before) {
+				t.Errorf("leaders changed from %v to %v", before, after)
+				break
+			}
+		}
+		s.expectLogStart(1)
+	})
+}
+
+func TestMetadataQuorumLossSuspendsDeletionButNotService(t *testing.T) {
+	runRetentionScene(t, 1, func(s retentionScene) {
+		severAll := func(by int) {
+			for i, id := range s.Order {
+				s.sever(id, s.Order[(i+1)%len(s.Order)], by)
+			}
+		}
+		// Retention by size, unlike retention by time, does not depend on the clocks of peers.
+		s.configure("retention.bytes", "0")
+		s.advance(2 * time.Second)
+		s.expectLogStart(1)
+		severAll(1)
+		s.advance(time.Second)
+		s.produceToAll()
+		s.advance(time.Minute)
+		s.expectLogStart(1)
+		s.produceToAll()
+		severAll(-1)
+		s.advance(15 * time.Second)
+		s.expectLogStart(3)
+	})
+}
