@@ -2,12 +2,12 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
 const snapshotMessagesMetric = "troupe_remote_snapshot_messages_received_total"
@@ -25,10 +25,8 @@ func TestSnapshotDeliveredByProtoactorRemoting(t *testing.T) {
 
 // A node changes its version while it is down, then needs snapshots from the other version.
 func TestSnapshotTransferBetweenVersions(t *testing.T) {
+	longtest.Require(t)
 	previous, err := cluster.Before()
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err, "; set E2E_BEFORE to the binary of an earlier version")
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
