@@ -200,13 +200,18 @@ func (w *watched) quiet(t *testing.T) {
 	// Questions from one node to another are counted once each. A topic made where __meta is not led
 	// takes two: to catch up, and to make it.
 	asking := w.c.Node(w.c.Controller().ID%3 + 1)
-	target := []string{"rpc_type", "submit", "target_node", id(w.c.Controller())}
+	controller := id(w.c.Controller())
 	before := w.of(asking)
 	createAt(t, asking, "asked", 3)
 	after := w.of(asking)
-	want(t, "rpc calls", after.Value("troupe_raft_rpc_calls_total", target...)-before.Value("troupe_raft_rpc_calls_total", target...), 2)
-	want(t, "rpc errors", after.Value("troupe_raft_rpc_errors_total", target...)-before.Value("troupe_raft_rpc_errors_total", target...), 0)
-	want(t, "rpc latencies", after.Count("troupe_raft_rpc_latency_ms", target...)-before.Count("troupe_raft_rpc_latency_ms", target...), 2)
+	for _, rpc := range []string{"submit", "place"} {
+		labels := []string{"rpc_type", rpc, "target_node", controller}
+		increase := func(name string) float64 { return after.Value(name, labels...) - before.Value(name, labels...) }
+		want(t, rpc+" calls", increase("troupe_raft_rpc_calls_total"), 1)
+		want(t, rpc+" errors", increase("troupe_raft_rpc_errors_total"), 0)
+		const latency = "troupe_raft_rpc_latency_ms"
+		want(t, rpc+" latencies", after.Count(latency, labels...)-before.Count(latency, labels...), 1)
+	}
 }
 
 // grouped commits an offset in the middle and compares the group's lag in records and in seconds.

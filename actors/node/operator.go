@@ -22,13 +22,8 @@ func (n *Node) Submit(ctx context.Context, c metadata.Command) (metadata.Result,
 }
 
 // Place implements handler.ReplicaPlacer.
-func (n *Node) Place(beside *supervisor.Placing, partitions, replicationFactor int) ([][]metadata.NodeID, error) {
-	return n.operator.Place(beside, partitions, replicationFactor)
-}
-
-// Readers implements handler.ReplicaPlacer.
-func (n *Node) Readers(t *metadata.Topic, readers int) ([]metadata.AlterReplicas, error) {
-	return n.operator.Readers(t, readers)
+func (n *Node) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return n.operator.Place(ctx, r)
 }
 
 // Cluster returns the cluster's status as the supervisor sees it, wherever that is.

@@ -1,10 +1,11 @@
-// Package supervisor places partitions and leaders evenly over the nodes: pure planning, without a
-// clock or a network. The actor that runs it where __meta leads, and submits what it says, is in
-// actors/node/internal/controller (supervise.go).
+// Package supervisor decides which nodes host each partition's replicas and which replica is the preferred leader.
 //
-// It says where replicas are to be, as commands to the metadata. To start and stop them is for
-// actors/node/internal/replicamgr of the node in question.
+// Actor runs on every node and is active on the metadata leader. It reaches the rest of the node only through the
+// Node interface, and it owns two deterministic components that use no clock, goroutine or I/O:
 //
-// Begin to read in supervisor.go (Look), then plan.go (why a partition changes) and place.go (new
-// partitions).
+//   - Placer (placer.go) assigns nodes to new topics, added partitions and read replicas.
+//   - Supervisor (supervisor.go, plan.go) plans the reassignments that repair and rebalance existing partitions.
+//
+// Every decision takes the form of a metadata command. After the command commits, each node's replica manager starts
+// and stops the affected replicas. See ADR 69.
 package supervisor

@@ -13,7 +13,7 @@ import (
 // coordinate makes the topic of groups, as even as a new cluster has it.
 func (h *house) coordinate(partitions int) {
 	h.t.Helper()
-	placement, err := new(Placing).Place(h.image(), h.usable, partitions, 3)
+	placement, err := measure(h.image(), h.usable).placePartitions(partitions, 3)
 	if err != nil {
 		h.t.Fatalf("%v", err)
 	}
@@ -42,7 +42,7 @@ func TestCoordinatorsStayWhileTopicsComeAndGo(t *testing.T) {
 			if is := h.image().Topics[name]; is != nil {
 				h.must(metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: is.ID}})
 			} else {
-				placement, _ := new(Placing).Place(h.image(), h.usable, rapid.IntRange(1, 4).Draw(t, "partitions"), 3)
+				placement, _ := measure(h.image(), h.usable).placePartitions(rapid.IntRange(1, 4).Draw(t, "partitions"), 3)
 				h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: metadata.TopicID{byte(i), 3}, Placement: placement}})
 			}
 			h.settle()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -12,43 +11,39 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Placing places the partitions of topics that are planned side by side: each is placed as if those
-// before were there, which no image shows yet. The zero value is ready. Safe for any goroutine.
-type Placing struct {
-	mu   sync.Mutex
-	load *load
+// CheckReplicationFactor returns INVALID_REPLICATION_FACTOR unless a cluster with the given number of eligible nodes
+// can provide replicationFactor replicas. The message matches Kafka's.
+func CheckReplicationFactor(replicationFactor, nodes int) error {
+	if replicationFactor < 1 || replicationFactor > nodes {
+		return protocol.Errorf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): "+
+			"The target replication factor of %d cannot be reached because only %d broker(s) are registered.",
+			replicationFactor, replicationFactor, nodes)
+	}
+	return nil
 }
 
-// Place chooses nodes for the replicas of n new partitions: partition by partition, the preferred
-// leader first. Leaders and replicas are spread evenly over what all topics together have, each
-// partition over as many racks as there are; so are those that lead in the place of each node when
-// it is gone, the second of each partition. Nodes that are not usable are taken only if there are
-// too few others. It depends on nothing but its arguments and what was placed before.
-func (p *Placing) Place(image *metadata.Image, usable func(metadata.NodeID) bool, n, replicationFactor int) ([][]metadata.NodeID, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.load == nil || !p.load.renew(image, usable) {
-		p.load = measure(image, usable)
+// placePartitions selects the nodes for n new partitions, preferred leader first, and adds them to l. It balances
+// replicas, preferred leaders and failover leaders (the second node of each partition) across all topics, and spreads
+// each partition over as many racks as possible. It selects unusable nodes only if too few other nodes exist.
+func (l *load) placePartitions(n, replicationFactor int) ([][]metadata.NodeID, error) {
+	if err := CheckReplicationFactor(replicationFactor, len(l.nodes)); err != nil {
+		return nil, err
 	}
-	load := p.load
-	if replicationFactor < 1 || replicationFactor > len(load.nodes) {
-		return nil, protocol.Errorf(kerr.InvalidReplicationFactor,
-			"Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.",
-			replicationFactor, replicationFactor, len(load.nodes))
-	}
-	if n < 1 {
-		return nil, protocol.Errorf(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
+	if n < 1 || n > MaxPartitionsPerRequest {
+		return nil, protocol.Errorf(kerr.InvalidPartitions,
+			"cannot place %d partitions: the count must be between 1 and %d", n, MaxPartitionsPerRequest)
 	}
 	placement := make([][]metadata.NodeID, n)
 	for i := range placement {
-		placement[i] = load.partition(replicationFactor)
+		placement[i] = l.partition(replicationFactor)
 	}
 	return placement, nil
 }
 
 // load is how much each node has, kept up to date as partitions are placed.
 type load struct {
-	nodes []*burden
+	nodes  []*burden
+	byNode map[metadata.NodeID]*burden
 	// partitions that the second is the next to lead when the first, the preferred leader, is gone
 	heirs map[pair]int
 	// partitions of which the second has a replica, and the first is the preferred leader
@@ -66,21 +61,9 @@ type burden struct {
 	leaders  int // partitions that prefer the node as leader
 }
 
-// renew looks which nodes are usable now. It reports whether they are still those that replicas may
-// be placed on.
-func (l *load) renew(image *metadata.Image, usable func(metadata.NodeID) bool) bool {
-	for _, b := range l.nodes {
-		if image.MayPlace(b.node) != nil {
-			return false
-		}
-		b.usable = usable(b.node)
-	}
-	return len(l.nodes) == image.Homes()
-}
-
 func measure(image *metadata.Image, usable func(metadata.NodeID) bool) *load {
 	byNode := make(map[metadata.NodeID]*burden, len(image.Nodes))
-	l := &load{heirs: make(map[pair]int), follows: make(map[pair]int)}
+	l := &load{byNode: byNode, heirs: make(map[pair]int), follows: make(map[pair]int)}
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		if image.MayPlace(id) != nil {
 			continue

@@ -40,31 +40,3 @@ func TestAnUnusableNodeIsTheLastToLead(t *testing.T) {
 		}
 	}
 }
-
-// Between the topics of one request nodes come, go, and fail.
-func TestWhatIsPlacedSideBySideKnowsTheNodes(t *testing.T) {
-	h, p := newHouse(t, nodes(3, 0)...), new(Placing)
-	next := func(what string, want ...metadata.NodeID) {
-		t.Helper()
-		got, err := p.Place(h.image(), h.usable, len(want), 1)
-		if err != nil {
-			t.Fatalf("%s: %v", what, err)
-		}
-		for i, nodes := range got {
-			if nodes[0] != want[i] {
-				t.Errorf("%s: the partitions are on %v, want %v", what, got, want)
-				return
-			}
-		}
-	}
-	next("three nodes", 1)
-	next("as if the first were there", 2)
-	h.down[3] = true
-	next("one is down", 1, 2)
-	h.down[3] = false
-	next("it is back", 3, 3, 1)
-	h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: nodes(4, 0)[3]}})
-	next("another one comes", 1, 2, 3, 4)
-	h.must(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
-	next("one is to go", 2, 3, 4, 2)
-}

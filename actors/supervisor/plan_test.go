@@ -92,7 +92,7 @@ func (h *house) topic(name string, placement ...[]metadata.NodeID) {
 // place has Place create a topic.
 func (h *house) place(name string, partitions, replicas int) {
 	h.t.Helper()
-	placement, err := new(Placing).Place(h.image(), h.usable, partitions, replicas)
+	placement, err := measure(h.image(), h.usable).placePartitions(partitions, replicas)
 	if err != nil {
 		h.t.Fatalf("%v", err)
 	}

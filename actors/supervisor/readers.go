@@ -9,11 +9,13 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Readers chooses where the read-only replicas of a topic's partitions are to be, n of each, and
+// planReadReplicas chooses where the read-only replicas of a topic's partitions are to be, n of each, and
 // returns for each partition that has to change for it all places of its replicas. Readers that are
 // there stay as far as they are wanted; new ones go to racks that have no replica of the partition
 // yet first, then to where fewest replicas are.
-func Readers(image *metadata.Image, usable func(metadata.NodeID) bool, t *metadata.Topic, n int) ([]metadata.AlterReplicas, error) {
+func planReadReplicas(
+	image *metadata.Image, usable func(metadata.NodeID) bool, t *metadata.Topic, n int,
+) ([]metadata.AlterReplicas, error) {
 	if n < 0 {
 		return nil, protocol.Errorf(kerr.InvalidReplicationFactor, "%d read replicas", n)
 	}
@@ -27,11 +29,7 @@ func Readers(image *metadata.Image, usable func(metadata.NodeID) bool, t *metada
 		if same {
 			continue
 		}
-		c := metadata.AlterReplicas{Shard: p.Shard, Targets: targets}
-		for _, r := range p.Replicas {
-			c.Seen = append(c.Seen, r.ID)
-		}
-		changes = append(changes, c)
+		changes = append(changes, metadata.AlterReplicas{Shard: p.Shard, Targets: targets, Seen: partitionReplicaIDs(p)})
 	}
 	return changes, nil
 }

@@ -33,7 +33,7 @@ func TestReaders(t *testing.T) {
 	image, topic := racked()
 	places := func(n int) string {
 		t.Helper()
-		changes, err := Readers(image, everywhere, topic, n)
+		changes, err := planReadReplicas(image, everywhere, topic, n)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,10 +52,10 @@ func TestReaders(t *testing.T) {
 	if got, want := places(3), "[{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}] [{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}]"; got != want {
 		t.Errorf("three each: %s, want %s", got, want)
 	}
-	if _, err := Readers(image, everywhere, topic, 4); err == nil || !strings.Contains(err.Error(), "there is room for 3 read replicas, not 4") {
+	if _, err := planReadReplicas(image, everywhere, topic, 4); err == nil || !strings.Contains(err.Error(), "there is room for 3 read replicas, not 4") {
 		t.Errorf("four each: %v", err)
 	}
-	if _, err := Readers(image, everywhere, topic, -1); err == nil {
+	if _, err := planReadReplicas(image, everywhere, topic, -1); err == nil {
 		t.Error("-1 each")
 	}
 
@@ -65,7 +65,7 @@ func TestReaders(t *testing.T) {
 	if got, want := places(2), "[{1 0} {6 1} {2 1}]"; got != want {
 		t.Errorf("another: %s, want %s", got, want)
 	}
-	changes, err := Readers(image, func(n metadata.NodeID) bool { return n != 2 }, topic, 2)
+	changes, err := planReadReplicas(image, func(n metadata.NodeID) bool { return n != 2 }, topic, 2)
 	if err != nil || fmt.Sprint(changes[0].Targets) != "[{1 0} {6 1} {5 1}]" {
 		t.Errorf("another, node 2 being down: %v, %v", changes, err)
 	}

@@ -20,19 +20,27 @@ func (i *Image) checks() bool { return i.Feature(ClusterVersion) >= checkedComma
 // anything is done, and the command when it is applied, so that what is only validated and what is
 // carried out are answered alike.
 func (i *Image) Creatable(c *CreateTopic) *protocol.Error {
-	if i.Topics[c.Name] != nil {
-		return protocol.Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", c.Name)
-	}
-	if err := ValidateTopicName(c.Name); err != nil {
+	if err := i.CheckNewTopicName(c.Name, c.Internal); err != nil {
 		return err
-	}
-	if other := i.collides(c.Name); other != "" && !c.Internal {
-		return protocol.Errorf(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", c.Name, other)
 	}
 	if len(c.Placement) == 0 {
 		return protocol.Errorf(kerr.InvalidPartitions, "Number of partitions must be larger than 0, or -1 to use the default value.")
 	}
 	return i.Placeable(c.Placement, len(c.Placement[0]))
+}
+
+// CheckNewTopicName returns an error if name is invalid, is in use or collides with an existing topic name.
+func (i *Image) CheckNewTopicName(name string, internal bool) *protocol.Error {
+	if i.Topics[name] != nil {
+		return protocol.Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
+	}
+	if err := ValidateTopicName(name); err != nil {
+		return err
+	}
+	if other := i.collides(name); other != "" && !internal {
+		return protocol.Errorf(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, other)
+	}
+	return nil
 }
 
 // Placeable tells why new partitions cannot be placed so, each with so many replicas; nil if they

@@ -107,12 +107,9 @@ type LocalStorage interface {
 
 // ReplicaPlacer assigns new replicas to nodes.
 type ReplicaPlacer interface {
-	// Place returns the replica nodes for each of n new partitions, preferred leader first. It
-	// accounts for earlier placements that are not in the metadata yet. It returns
-	// INVALID_REPLICATION_FACTOR if too few nodes are available.
-	Place(beside *supervisor.Placing, n, replicationFactor int) ([][]metadata.NodeID, error)
-	// Readers returns the changes needed to give each partition of t n read-only replicas.
-	Readers(t *metadata.Topic, n int) ([]metadata.AlterReplicas, error)
+	// Place sends r to the supervisor, which selects nodes for the new replicas and commits the resulting command.
+	// Results and errors are the same as for Submit.
+	Place(ctx context.Context, r supervisor.Request) (metadata.Result, error)
 	// AwaitFormed blocks until the initial members have registered or their grace period has expired,
 	// so that new topics get the full replication factor. It returns REQUEST_TIMED_OUT if ctx is done
 	// first.

@@ -30,6 +30,7 @@ type operated struct {
 	Cluster
 	mu      sync.Mutex // machine's
 	machine *metadata.Machine
+	placer  supervisor.Placer // guarded by mu
 	ledger  inflight.Ledger
 	down    []metadata.NodeID
 	leads   map[storage.ShardID]clusterinfo.LeaderAndISR
@@ -71,12 +72,24 @@ func (o *operated) MostReplicas() int { return 1000 }
 
 func (o *operated) Runtime() actors.Runtime { return actors.Goroutines{} }
 
-func (o *operated) Place(beside *supervisor.Placing, n, replicas int) ([][]metadata.NodeID, error) {
-	return beside.Place(o.Image(), o.Alive, n, replicas)
+func (o *operated) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return o.placeAndSubmit(ctx, o, r)
 }
 
-func (o *operated) Readers(t *metadata.Topic, n int) ([]metadata.AlterReplicas, error) {
-	return supervisor.Readers(o.Image(), o.Alive, t, n)
+// placeAndSubmit places r and submits the command through c, which may be a wrapper that overrides Submit.
+func (o *operated) placeAndSubmit(ctx context.Context, c Cluster, r supervisor.Request) (metadata.Result, error) {
+	o.mu.Lock()
+	command, err := o.placer.Place(o.machine.Image(), o.Alive, r)
+	o.mu.Unlock()
+	if err != nil {
+		return metadata.Result{}, err
+	}
+	defer func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.placer.Release(command)
+	}()
+	return c.Submit(ctx, *command)
 }
 
 func (o *operated) AwaitFormed(ctx context.Context) error {

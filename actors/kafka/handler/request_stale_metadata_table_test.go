@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -122,6 +123,10 @@ func TestChangesBuildOnWhatAnotherNodeHasAcknowledged(t *testing.T) {
 
 // punctual commits nothing for who has no time left, as a node does.
 type punctual struct{ *lagging }
+
+func (p punctual) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return p.placeAndSubmit(ctx, p, r)
+}
 
 func (p punctual) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	if ctx.Err() != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -28,6 +29,10 @@ type lagging struct {
 func lag(b *bounded) *lagging { return &lagging{b, b.Image()} }
 
 func (l *lagging) Image() *metadata.Image { return l.image }
+
+func (l *lagging) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return l.placeAndSubmit(ctx, l, r)
+}
 
 func (l *lagging) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	r, err := l.bounded.Submit(ctx, c)

@@ -13,7 +13,11 @@ import (
 
 // submit has a command carried out whose result is only whether it was.
 func submit(ctx context.Context, c MetadataStore, command metadata.Command) error {
-	result, err := c.Submit(ctx, command)
+	return commandError(c.Submit(ctx, command))
+}
+
+// commandError returns the failure or rejection of a metadata command, or nil if the command was applied.
+func commandError(result metadata.Result, err error) error {
 	if err != nil {
 		return err
 	}

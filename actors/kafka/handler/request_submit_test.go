@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -21,6 +22,10 @@ type together struct {
 	mu        sync.Mutex
 	submitted int
 	full      chan struct{}
+}
+
+func (o *together) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return o.placeAndSubmit(ctx, o, r)
 }
 
 func (o *together) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
@@ -86,6 +91,10 @@ type stuck struct {
 	until map[time.Time]bool
 }
 
+func (s *stuck) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+	return s.placeAndSubmit(ctx, s, r)
+}
+
 func (s *stuck) Submit(ctx context.Context, _ metadata.Command) (metadata.Result, error) {
 	until, _ := ctx.Deadline()
 	s.mu.Lock()
@@ -131,6 +140,10 @@ func TestATopicThatCannotBeMadeNowIsAskedForAgain(t *testing.T) {
 type refusing struct {
 	*bounded
 	why *kerr.Error
+}
+
+func (r *refusing) Place(ctx context.Context, request supervisor.Request) (metadata.Result, error) {
+	return r.placeAndSubmit(ctx, r, request)
 }
 
 func (r *refusing) Submit(context.Context, metadata.Command) (metadata.Result, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -75,9 +76,10 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 	if err != nil {
 		return err
 	}
+	homes := c.Image().Homes()
+	replicas := max(first.Voters(), min(first.Wanted, homes))
 	if placement == nil {
-		replicas := max(first.Voters(), min(first.Wanted, c.Image().Homes()))
-		if placement, err = c.Place(&beside.placing, more, replicas); err != nil {
+		if err := supervisor.CheckReplicationFactor(replicas, homes); err != nil {
 			return err
 		}
 	} else if refused := c.Image().Placeable(placement, first.Voters()); refused != nil {
@@ -89,7 +91,13 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 	if validateOnly {
 		return nil
 	}
-	err = submit(ctx, c, metadata.Command{CreatePartitions: &metadata.CreatePartitions{ID: t.ID, From: have, Placement: placement, Wanted: first.Wanted}})
+	command := &metadata.CreatePartitions{ID: t.ID, From: have, Placement: placement, Wanted: first.Wanted}
+	if placement != nil {
+		err = submit(ctx, c, metadata.Command{CreatePartitions: command})
+	} else {
+		r := supervisor.Request{CreatePartitions: command, Partitions: more, ReplicationFactor: replicas}
+		err = commandError(c.Place(ctx, r))
+	}
 	if err != nil {
 		return err
 	}
@@ -111,11 +119,11 @@ func addReaders(ctx context.Context, c Cluster, topic string, from int) error {
 	}
 	added := *t
 	added.Partitions = t.Partitions[from:]
-	changes, err := c.Readers(&added, readers)
+	requests, err := supervisor.ReadReplicaRequests(image, &added, readers)
 	if err == nil {
-		failed := make([]error, len(changes))
-		inParts(c.Runtime(), len(changes), func(i int) {
-			failed[i] = submit(ctx, c, metadata.Command{AlterReplicas: &changes[i]})
+		failed := make([]error, len(requests))
+		inParts(c.Runtime(), len(requests), func(i int) {
+			failed[i] = commandError(c.Place(ctx, requests[i]))
 		})
 		err = cmp.Or(failed...)
 	}

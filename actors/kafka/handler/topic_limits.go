@@ -13,7 +13,7 @@ import (
 
 // mostPartitionsAtOnce is the most partitions that one request may create (Kafka's
 // MAX_PARTITIONS_PER_BATCH).
-const mostPartitionsAtOnce = 10_000
+const mostPartitionsAtOnce = supervisor.MaxPartitionsPerRequest
 
 // mostAtOnce is how many parts of one request are worked on at a time: enough to share syncs, few
 // enough to leave the processors to other clients.
@@ -26,8 +26,6 @@ var errTooManyAtOnce = protocol.Errorf(kerr.PolicyViolation,
 // siblings are the topics of one request that are planned side by side: what they get is in no
 // image yet when the next one is looked at. The zero value is of a request that has got nothing.
 type siblings struct {
-	placing supervisor.Placing
-
 	mu         sync.Mutex
 	partitions int // that topics were let add
 	// replicas of the cluster, as of its image before the first of them and what they got

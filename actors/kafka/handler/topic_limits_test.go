@@ -210,9 +210,9 @@ func (l *late) Runtime() actors.Runtime { return noTime{} }
 
 func (l *late) MetaLeader() metadata.NodeID { return 1 }
 
-func (l *late) Place(beside *supervisor.Placing, n, replicas int) ([][]metadata.NodeID, error) {
+func (l *late) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
 	l.placed++
-	return l.bounded.Place(beside, n, replicas)
+	return l.bounded.Place(ctx, r)
 }
 
 // A request that has topics created, however many it names, ends with its time: clients ask for the

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -21,7 +22,6 @@ type newTopic struct {
 	placement  [][]metadata.NodeID // given by the client; nil to have it chosen
 	configs    map[string]string
 	internal   bool
-	chosen     bool // the placement is the cluster's choice, not the client's
 	// replicas by the settings, if the client did not say, or those that it did say if they are
 	// clamped: more than replicas while there are too few nodes
 	wanted  int
@@ -52,10 +52,13 @@ func (n *newTopic) plan(c Cluster) error {
 	if err := checkPairs(c, n.name, n.configs); err != nil {
 		return err
 	}
-	if err := n.place(c); err != nil {
+	if err := n.resolveCounts(c); err != nil {
 		return err
 	}
-	if err := c.Image().Creatable(n.command()); err != nil {
+	if err := c.Image().CheckNewTopicName(n.name, n.internal); err != nil {
+		return err
+	}
+	if err := c.Image().Placeable(n.placement, n.replicas); err != nil {
 		return err
 	}
 	if n.internal {
@@ -67,8 +70,8 @@ func (n *newTopic) plan(c Cluster) error {
 	return nil
 }
 
-// place chooses the nodes, unless the client has.
-func (n *newTopic) place(c Cluster) error {
+// resolveCounts determines and validates the partition count and the replication factor.
+func (n *newTopic) resolveCounts(c Cluster) error {
 	if n.placement != nil {
 		n.partitions, n.replicas = len(n.placement), len(n.placement[0])
 		return nil
@@ -88,12 +91,7 @@ func (n *newTopic) place(c Cluster) error {
 	if n.partitions > mostPartitionsAtOnce {
 		return errTooManyAtOnce
 	}
-	placement, err := c.Place(&n.beside.placing, n.partitions, n.replicas)
-	if err != nil {
-		return err
-	}
-	n.placement, n.chosen = placement, true
-	return nil
+	return supervisor.CheckReplicationFactor(n.replicas, c.Image().Homes())
 }
 
 // wants takes the number of replicas from a setting: as many of them as there are nodes, and the
@@ -113,9 +111,18 @@ func (n *newTopic) command() *metadata.CreateTopic {
 	}
 }
 
+// commit submits the topic with the client's assignment, or through the supervisor if the client specified none.
+func (n *newTopic) commit(ctx context.Context, c Cluster) (metadata.Result, error) {
+	if n.placement != nil {
+		return c.Submit(ctx, metadata.Command{CreateTopic: n.command()})
+	}
+	r := supervisor.Request{CreateTopic: n.command(), Partitions: n.partitions, ReplicationFactor: n.replicas}
+	return c.Place(ctx, r)
+}
+
 // create has the planned topic created, and waits until its leaders are known here or for a while.
 func (n *newTopic) create(ctx context.Context, c Cluster) (metadata.TopicID, error) {
-	result, err := c.Submit(ctx, metadata.Command{CreateTopic: n.command()})
+	result, err := n.commit(ctx, c)
 	if err != nil {
 		return metadata.TopicID{}, err
 	}

@@ -29,10 +29,9 @@ func (c *Call) warnOfTwo(topic string, replicas int) *string {
 // more, it is planned once more.
 func (n *newTopic) createAgain(ctx context.Context, c Cluster) (metadata.TopicID, error) {
 	id, err := n.create(ctx, c)
-	if !n.chosen || protocol.Code(err) != kerr.InvalidReplicaAssignment.Code {
+	if n.placement != nil || protocol.Code(err) != kerr.InvalidReplicaAssignment.Code {
 		return id, err
 	}
-	n.placement = nil
 	if err := n.plan(c); err != nil {
 		return id, err
 	}

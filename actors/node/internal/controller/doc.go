@@ -4,7 +4,7 @@
 //
 // Its nouns: a proposal is a command that was given to the metadata's replica here and has no
 // outcome yet; an outcome is what became of it, as it is told to the node that forwarded it; the
-// supervisor is the actor around actors/supervisor, which looks at the cluster and moves replicas.
+// supervisor is the actor in actors/supervisor, which places and moves replicas.
 //
 // It owns the room for proposals, the scale that keeps the metadata small enough to be sent, and
 // the supervisor with its plan. Its neighbours are in Options: who leads, which replicas run here,
@@ -14,6 +14,6 @@
 // Submit returns a result only once this node's image contains it; proposals are bounded, and each
 // is given back with its outcome; one look of the supervisor is under way at a time.
 //
-// Begin to read in submit.go, then supervise.go; admin.go, readers.go and recover.go are what
+// Begin to read in submit.go, then place.go and supervise.go; admin.go, readers.go and recover.go are what
 // operators call.
 package controller

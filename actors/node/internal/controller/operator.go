@@ -65,9 +65,9 @@ type Operator struct {
 	here       *nodectx.Node
 	proposals  proposals
 	scale      scale
-	plan       atomic.Pointer[supervisor.Status] // nil where the metadata does not lead
-	recovering atomic.Bool                       // a plan of recovery is carried out
-	skipped    atomic.Bool                       // see afterSkip
+	supervisor atomic.Pointer[supervisor.Actor] // nil until Supervise starts it
+	recovering atomic.Bool                      // a plan of recovery is carried out
+	skipped    atomic.Bool                      // see afterSkip
 }
 
 // New makes the room of a node.
@@ -78,6 +78,7 @@ func New(here *nodectx.Node, o Options) *Operator {
 // Answer has the room answer what other nodes ask of it.
 func (o *Operator) Answer(t *rpc.Table) {
 	submitQuestion.AnsweredLater(t, o.submitted)
+	placeRPC.AnsweredLater(t, o.handlePlace)
 	movesQuestion.Answered(t, o.moves)
 	planQuestion.Answered(t, o.planned)
 }

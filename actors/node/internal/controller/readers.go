@@ -20,33 +20,20 @@ func (o *Operator) SetReaders(ctx context.Context, topic string, readers int) er
 	if t == nil {
 		return errNoTopic(topic)
 	}
-	changes, err := o.Readers(t, readers)
+	requests, err := supervisor.ReadReplicaRequests(image, t, readers)
 	if err != nil {
 		return err
 	}
-	for _, c := range changes {
-		if err := o.alterReplicas(ctx, c); err != nil {
+	for _, request := range requests {
+		result, err := o.Place(ctx, request)
+		if err != nil {
 			return err
+		}
+		if result.Err != nil {
+			return result.Err
 		}
 	}
 	return nil
-}
-
-// Place chooses nodes for the replicas of new partitions.
-func (o *Operator) Place(beside *supervisor.Placing, partitions, replicationFactor int) ([][]metadata.NodeID, error) {
-	return beside.Place(o.here.Image(), o.takes, partitions, replicationFactor)
-}
-
-// Readers chooses where the read-only replicas of a topic's partitions are to be, and returns the
-// changes that takes.
-func (o *Operator) Readers(t *metadata.Topic, readers int) ([]metadata.AlterReplicas, error) {
-	return supervisor.Readers(o.here.Image(), o.takes, t, readers)
-}
-
-// takes reports whether a node is to be given new replicas before others: it is up, stays so, and
-// has room.
-func (o *Operator) takes(id metadata.NodeID) bool {
-	return o.here.Alive(id) && !o.Leaders.NoLeader(id)
 }
 
 // Promote has the read-only replica of a partition on a node vote, besides those that do.

@@ -62,11 +62,17 @@ const submitRetry = 50 * time.Millisecond
 // Submit has a command committed by the metadata, from whichever node it is called on, and returns
 // its result once this node's image contains it.
 func (o *Operator) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+	return o.retryOnLeader(ctx, func() (outcome, error) { return o.submitOnce(ctx, c) })
+}
+
+// retryOnLeader calls attempt until a metadata leader accepts the request, then waits until the local image includes
+// the result. It never retries an attempt whose outcome is unknown.
+func (o *Operator) retryOnLeader(ctx context.Context, attempt func() (outcome, error)) (metadata.Result, error) {
 	for {
 		if ctx.Err() != nil { // else it might still be made after its client was told that it was not
 			return metadata.Result{}, errTimeIsUp
 		}
-		got, err := o.submitOnce(ctx, c)
+		got, err := attempt()
 		switch {
 		case err == nil && got.Unknown:
 			return metadata.Result{}, errUnknownOutcome
@@ -115,9 +121,14 @@ func (o *Operator) submitOnce(ctx context.Context, c metadata.Command) (outcome,
 }
 
 func (o *Operator) submitHere(ctx context.Context, c metadata.Command, size int) (outcome, error) {
+	return o.awaitOutcome(ctx, func(done func(outcome)) { o.propose(c, size, done) })
+}
+
+// awaitOutcome starts an asynchronous operation and waits for its outcome or for ctx to end.
+func (o *Operator) awaitOutcome(ctx context.Context, start func(done func(outcome))) (outcome, error) {
 	done := make(chan struct{})
 	var out outcome
-	o.propose(c, size, func(got outcome) { out = got; close(done) })
+	start(func(got outcome) { out = got; close(done) })
 	if o.here.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return outcome{}, ctx.Err()
 	}

@@ -2,8 +2,6 @@ package controller
 
 import (
 	"errors"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,192 +11,50 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
-	"github.com/troupe-mq/troupe/storage"
 )
 
 const (
-	superviseEvery = 500 * time.Millisecond
-	superviseAgain = 5 * time.Second // while nothing changes, so that what the nodes hold is known
-	movesTimeout   = time.Second     // for one node to tell of its moves
-	settledIn      = 5 * time.Second // a node must be up this long before anything is moved to it
+	movesTimeout = time.Second     // for one node to tell of its moves
+	settledIn    = 5 * time.Second // a node must be up this long before anything is moved to it
 )
 
-// supervising is the supervisor's actor: it looks at the cluster where __meta leads, and does what
-// the plan says. One look is under way at a time.
-type supervising struct {
-	o      *Operator
-	send   func(any)
-	core   *supervisor.Supervisor // nil where __meta does not lead
-	looked time.Time
-	busy   bool
-	calm   *calmly // when the last look found nothing to do; nil if it found something
-}
-
-// calmly is what the supervisor looked at when there was nothing to do: as long as it is the same,
-// there is nothing either.
-type calmly struct {
-	image  *metadata.Image
-	usable []metadata.NodeID
-}
-
-// look asks the actor to look at the cluster.
-type look struct{}
-
-// gathered brings what the leaders of the shards tell.
-type gathered struct{ reports []supervisor.Report }
-
-// done tells what became of the commands of a look.
-type done struct{ answers []answered }
-
-// answered is a command that __meta answered: with a refusal, or nil.
-type answered struct {
-	command metadata.Command
-	refusal error
-}
-
-// Supervise runs the supervisor's actor until the node stops.
+// Supervise runs the supervisor actor until the node stops.
 func (o *Operator) Supervise() {
-	s := &supervising{o: o}
-	address, err := o.Host.Spawn("supervisor", s)
+	actor, err := supervisor.Spawn(o.Host, supervisorNode{o.here, o}, o.here.Log)
 	if err != nil {
 		o.here.Fail(err)
 		return
 	}
-	s.send = address.Send
-	o.here.Every(superviseEvery, func(time.Time) { address.Send(&look{}) })
-	actors.AwaitAll(o.here, address.Stop)
+	o.supervisor.Store(actor)
+	o.here.Every(supervisor.TickInterval, func(time.Time) { actor.Tick() })
+	actors.AwaitAll(o.here, actor.Stop)
 }
 
-// Turn implements actors.Actor.
-func (s *supervising) Turn(messages []any) {
-	for _, m := range messages {
-		switch m := m.(type) {
-		case *look:
-			s.begin()
-		case *gathered:
-			s.decide(m.reports)
-		case *done:
-			s.busy = false
-			for _, a := range m.answers {
-				if s.core != nil {
-					s.core.Answered(a.command, a.refusal)
-				}
-			}
-		}
-	}
+// supervisorNode implements supervisor.Node.
+type supervisorNode struct {
+	*nodectx.Node
+	operator *Operator
 }
 
-// Stopped implements actors.Actor.
-func (s *supervising) Stopped() {}
-
-// begin asks the nodes what moves.
-func (s *supervising) begin() {
-	if !s.o.here.LeadsMeta() {
-		s.core = nil
-		s.o.plan.Store(nil)
-		return
-	}
-	if s.busy || s.o.here.Image().ClusterID == "" {
-		return
-	}
-	if s.core == nil {
-		s.core, s.looked, s.calm = supervisor.New(supervisor.DefaultLimits), time.Time{}, nil
-	}
-	if image, now := s.o.here.Image(), s.o.here.Now(); s.calm.holds(image, s.o.usableNodes(image, now)) && now.Sub(s.looked) < superviseAgain {
-		return
-	}
-	s.busy = true
-	s.o.here.Do(func() { s.send(&gathered{s.o.gather()}) })
+func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
+	return n.Alive(id) && !n.operator.Leaders.NoLeader(id)
 }
 
-// decide has the core look, and carries out what it says.
-func (s *supervising) decide(reports []supervisor.Report) {
-	now := s.o.here.Now()
-	image := s.o.here.Image()
-	usable := s.o.usableNodes(image, now)
-	in := supervisor.Input{Image: image, Reports: reports, Usable: func(id metadata.NodeID) bool { return slices.Contains(usable, id) }}
-	in.Internal = int(s.o.Setting("offsets.topic.replication.factor").Int())
-	if !s.looked.IsZero() {
-		in.Seconds = now.Sub(s.looked).Seconds()
-	}
-	s.looked = now
-	if s.core == nil || !s.o.here.LeadsMeta() {
-		s.busy = false
-		return
-	}
-	out := s.core.Look(in)
-	s.o.plan.Store(&out.Status)
-	if s.calm = nil; len(out.Commands)+len(out.Status.Planned)+len(out.Status.Moving)+len(out.Status.Refused) == 0 {
-		s.calm = &calmly{image, usable}
-	}
-	s.o.here.Do(func() {
-		s.send(&done{s.o.carryOut(out)})
-	})
+func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
+	stable := id == n.ID || n.Links.Up(id) && n.operator.Leaders.UpFor(id, n.Now()) >= settledIn
+	return stable && !n.operator.Space.Low(id)
 }
 
-// holds reports whether all is as it was.
-func (c *calmly) holds(image *metadata.Image, usable []metadata.NodeID) bool {
-	return c != nil && c.image == image && slices.Equal(c.usable, usable)
+func (n supervisorNode) InternalReplicationFactor() int {
+	return int(n.operator.Setting("offsets.topic.replication.factor").Int())
 }
 
-// usableNodes are the nodes that replicas may be moved to, in order.
-func (o *Operator) usableNodes(image *metadata.Image, now time.Time) (all []metadata.NodeID) {
-	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		if o.usable(id, now) {
-			all = append(all, id)
-		}
-	}
-	return all
-}
+func (n supervisorNode) Reports() []supervisor.Report { return n.operator.gather() }
 
-// usable reports whether replicas may be moved to a node: it is up, for some time, and has room for
-// them.
-func (o *Operator) usable(id metadata.NodeID, now time.Time) bool {
-	return !o.Space.Low(id) && (id == o.here.ID || o.here.Links.Up(id) && o.Leaders.UpFor(id, now) >= settledIn)
-}
-
-// carryOut gives __meta the supervisor's commands and returns its answers.
-func (o *Operator) carryOut(out supervisor.Output) []answered {
-	answers := carryOutAll(out.Commands, func(c metadata.Command) (metadata.Result, error) {
-		ctx, cancel := o.here.Timeout(o.here.Context, nodectx.CommandTimeout)
-		defer cancel()
-		return o.Submit(ctx, c)
-	})
-	for _, a := range answers {
-		o.logCarriedOut(a, out.Why)
-	}
-	return answers
-}
-
-// carryOutAll gives commands to __meta one after the other. One that is refused does not keep the
-// others back; one that gets no answer does, since the next look has to see first what became of
-// it.
-func carryOutAll(commands []metadata.Command, submit func(metadata.Command) (metadata.Result, error)) (answers []answered) {
-	for _, c := range commands {
-		r, err := submit(c)
-		if err != nil {
-			break
-		}
-		answers = append(answers, answered{c, refusal(r)})
-	}
-	return answers
-}
-
-func (o *Operator) logCarriedOut(a answered, why map[storage.ShardID]supervisor.Reason) {
-	c := a.command
-	switch {
-	case a.refusal != nil:
-		o.here.Log.Warn("the metadata refused a planned change, which is tried again later", "error", a.refusal)
-	case c.RemoveNode != nil:
-		o.here.Log.Info("a node was removed from the cluster", "removed", c.RemoveNode.Node)
-	case c.AlterReplicas != nil:
-		reason, planned := why[c.AlterReplicas.Shard]
-		if !planned { // of __meta
-			o.here.Log.Info("reassigning partition", "partition", o.here.NameOf(c.AlterReplicas.Shard), "targets", c.AlterReplicas.Targets)
-			return
-		}
-		o.here.Log.Info("reassigning partition", "partition", o.here.NameOf(c.AlterReplicas.Shard), "targets", c.AlterReplicas.Targets, "reason", reason)
-	}
+func (n supervisorNode) Commit(c metadata.Command) (metadata.Result, error) {
+	ctx, cancel := n.Timeout(n.Context, nodectx.CommandTimeout)
+	defer cancel()
+	return n.operator.Submit(ctx, c)
 }
 
 func refusal(r metadata.Result) error {
@@ -265,7 +121,10 @@ func (o *Operator) moves(metadata.NodeID, rpc.Nothing) ([]supervisor.Report, err
 var planQuestion = rpc.Question[rpc.Nothing, supervisor.Status]{Name: "plan"}
 
 func (o *Operator) planned(metadata.NodeID, rpc.Nothing) (supervisor.Status, error) {
-	s := o.plan.Load()
+	var s *supervisor.Status
+	if actor := o.supervisor.Load(); actor != nil {
+		s = actor.Status()
+	}
 	if s == nil {
 		return supervisor.Status{}, errors.New("this node does not lead the metadata, or has only just begun to: ask again")
 	}

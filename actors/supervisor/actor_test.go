@@ -1,4 +1,4 @@
-package controller
+package supervisor
 
 import (
 	"errors"
@@ -11,9 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A command that __meta refuses must not keep those after it back, however often it comes; one
-// whose outcome is unknown ends the round.
-func TestARefusedCommandKeepsNobodyBack(t *testing.T) {
+// A rejected command does not block later commands. An unknown outcome ends the round.
+func TestCommitAllContinuesAfterRejection(t *testing.T) {
 	command := func(s storage.ShardID) metadata.Command {
 		return metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: s}}
 	}
@@ -26,8 +25,9 @@ func TestARefusedCommandKeepsNobodyBack(t *testing.T) {
 		}
 		return metadata.Result{}, nil
 	}
-	answers := carryOutAll([]metadata.Command{command(1), command(2), command(3), command(4)}, submit)
-	if len(answers) != 2 || answers[0].refusal == nil || answers[1].refusal != nil || answers[1].command.AlterReplicas.Shard != 2 {
-		t.Errorf("%+v", answers)
+	results := commitAll([]metadata.Command{command(1), command(2), command(3), command(4)}, submit)
+	if len(results) != 2 || results[0].rejection == nil || results[1].rejection != nil ||
+		results[1].command.AlterReplicas.Shard != 2 {
+		t.Errorf("%+v", results)
 	}
 }

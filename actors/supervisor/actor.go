@@ -1,0 +1,257 @@
+package supervisor
+
+import (
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+const (
+	// TickInterval is the interval at which the node must call Actor.Tick.
+	TickInterval = 500 * time.Millisecond
+	// idleInterval is the interval between rounds in a balanced, unchanged cluster. These rounds refresh the status.
+	idleInterval = 5 * time.Second
+)
+
+// ErrStopped is the result of a placement request that arrives after the actor has stopped.
+var ErrStopped = errors.New("supervisor has stopped")
+
+// Node is the supervisor's interface to its node. All methods must be safe for concurrent use. Only Reports and
+// Commit may block, and the actor calls them through Do.
+type Node interface {
+	// Now returns the current time.
+	Now() time.Time
+	// Do runs f in the background. It returns false, without running f, if the node has stopped.
+	Do(f func()) bool
+	// Image returns the latest metadata that the node has applied.
+	Image() *metadata.Image
+	// LeadsMeta reports whether the node is the metadata leader.
+	LeadsMeta() bool
+	// NameOf returns a partition's name for log messages.
+	NameOf(storage.ShardID) string
+	// AcceptsNewPartitions reports whether a node is reachable, may lead partitions and has free disk space.
+	AcceptsNewPartitions(metadata.NodeID) bool
+	// AcceptsMoves reports whether a node has a stable connection and free disk space.
+	AcceptsMoves(metadata.NodeID) bool
+	// InternalReplicationFactor returns the configured replication factor for internal topics.
+	InternalReplicationFactor() int
+	// Reports collects partition sizes and reassignment progress from all reachable nodes, with a timeout.
+	Reports() []Report
+	// Commit submits a metadata command and waits for its result, with a timeout. After an error the command may or
+	// may not have been applied.
+	Commit(metadata.Command) (metadata.Result, error)
+}
+
+// Actor is the supervisor actor. It places new replicas on request and, on the metadata leader, runs rebalancing
+// rounds. A round collects reports, plans reassignments and commits them. At most one round is in progress.
+//
+// Tick, Place, Status and Stop are safe for concurrent use and do not block.
+type Actor struct {
+	node    Node
+	log     *slog.Logger
+	address actors.Address
+	status  atomic.Pointer[Status]
+
+	// Only Turn accesses the remaining fields.
+	placer    Placer
+	planner   *Supervisor // nil unless the node is the metadata leader
+	inRound   bool
+	lastRound time.Time
+	// idleImage and idleNodes are the inputs of the last round. idleImage is nil if that round found work.
+	idleImage *metadata.Image
+	idleNodes []metadata.NodeID
+}
+
+// PlaceFunc receives the result of a placement request. It must not block. If err is nil, it must arrange for release
+// to be called after the command has failed or the node's metadata image includes it.
+type PlaceFunc func(c metadata.Command, release func(), err error)
+
+// Actor messages.
+type (
+	tickMsg      struct{}
+	reportsMsg   struct{ reports []Report }
+	committedMsg struct{ results []commandResult }
+	releaseMsg   struct{ command *metadata.Command }
+	placeMsg     struct {
+		request Request
+		done    PlaceFunc
+	}
+)
+
+// Unanswered implements actors.Asking.
+func (m *placeMsg) Unanswered() { m.done(metadata.Command{}, nil, ErrStopped) }
+
+// commandResult is the outcome of a planned command.
+type commandResult struct {
+	command   metadata.Command
+	rejection error // nil if the command was applied
+}
+
+// Spawn starts the supervisor actor on host.
+func Spawn(host actors.Host, node Node, log *slog.Logger) (*Actor, error) {
+	a := &Actor{node: node, log: log}
+	address, err := host.Spawn("supervisor", a)
+	if err != nil {
+		return nil, err
+	}
+	a.address = address
+	return a, nil
+}
+
+// Tick starts a rebalancing round if one is due.
+func (a *Actor) Tick() { a.address.Send(&tickMsg{}) }
+
+// Place selects the nodes for r and calls done exactly once. Callbacks run sequentially in placement order. If each
+// callback proposes its command directly, every prefix of the metadata log is balanced.
+func (a *Actor) Place(r Request, done PlaceFunc) { a.address.Send(&placeMsg{r, done}) }
+
+// Status returns the status from the last round, or nil if the node has not run a round as the current leader.
+func (a *Actor) Status() *Status { return a.status.Load() }
+
+// Stop stops the actor after it has processed its queued messages, then calls done.
+func (a *Actor) Stop(done func()) { a.address.Stop(done) }
+
+// Turn implements actors.Actor.
+func (a *Actor) Turn(messages []any) {
+	// Using one image for the whole batch lets the placer reuse its replica counts. The image includes every committed
+	// command that this batch releases.
+	image := a.node.Image()
+	for _, m := range messages {
+		switch m := m.(type) {
+		case *placeMsg:
+			a.handlePlace(image, m)
+		case *releaseMsg:
+			a.placer.Release(m.command)
+		case *tickMsg:
+			a.startRound()
+		case *reportsMsg:
+			a.planRound(m.reports)
+		case *committedMsg:
+			a.finishRound(m.results)
+		}
+	}
+}
+
+// Stopped implements actors.Actor.
+func (a *Actor) Stopped() {}
+
+func (a *Actor) handlePlace(image *metadata.Image, m *placeMsg) {
+	c, err := a.placer.Place(image, a.node.AcceptsNewPartitions, m.request)
+	if err != nil {
+		m.done(metadata.Command{}, nil, err)
+		return
+	}
+	m.done(*c, func() { a.address.Send(&releaseMsg{c}) }, nil)
+}
+
+// startRound collects reports in the background if a round is due.
+func (a *Actor) startRound() {
+	if !a.node.LeadsMeta() {
+		a.planner = nil
+		a.status.Store(nil)
+		return
+	}
+	image := a.node.Image()
+	if a.inRound || image.ClusterID == "" {
+		return
+	}
+	if a.planner == nil {
+		a.planner, a.lastRound, a.idleImage = New(DefaultLimits), time.Time{}, nil
+	}
+	unchanged := a.idleImage == image && slices.Equal(a.idleNodes, a.moveTargets(image))
+	if unchanged && a.node.Now().Sub(a.lastRound) < idleInterval {
+		return
+	}
+	a.inRound = true
+	a.node.Do(func() { a.address.Send(&reportsMsg{a.node.Reports()}) })
+}
+
+// planRound runs the planner and commits its commands in the background.
+func (a *Actor) planRound(reports []Report) {
+	now, image := a.node.Now(), a.node.Image()
+	targets := a.moveTargets(image)
+	in := Input{
+		Image:    image,
+		Reports:  reports,
+		Usable:   func(id metadata.NodeID) bool { return slices.Contains(targets, id) },
+		Internal: a.node.InternalReplicationFactor(),
+	}
+	if !a.lastRound.IsZero() {
+		in.Seconds = now.Sub(a.lastRound).Seconds()
+	}
+	a.lastRound = now
+	if a.planner == nil || !a.node.LeadsMeta() {
+		a.inRound = false
+		return
+	}
+	out := a.planner.Look(in)
+	a.status.Store(&out.Status)
+	a.idleImage = nil
+	if len(out.Commands)+len(out.Status.Planned)+len(out.Status.Moving)+len(out.Status.Refused) == 0 {
+		a.idleImage, a.idleNodes = image, targets
+	}
+	a.node.Do(func() {
+		results := commitAll(out.Commands, a.node.Commit)
+		for _, r := range results {
+			a.logResult(r, out.Why)
+		}
+		a.address.Send(&committedMsg{results})
+	})
+}
+
+func (a *Actor) finishRound(results []commandResult) {
+	a.inRound = false
+	if a.planner == nil {
+		return
+	}
+	for _, r := range results {
+		a.planner.Answered(r.command, r.rejection)
+	}
+}
+
+// moveTargets returns the sorted IDs of the nodes that may receive reassigned replicas.
+func (a *Actor) moveTargets(image *metadata.Image) []metadata.NodeID {
+	ids := slices.Sorted(maps.Keys(image.Nodes))
+	return slices.DeleteFunc(ids, func(id metadata.NodeID) bool { return !a.node.AcceptsMoves(id) })
+}
+
+// commitAll commits commands sequentially and continues after a rejection. It stops at the first unknown outcome,
+// because the next round must first determine whether that command was applied.
+func commitAll(commands []metadata.Command, commit func(metadata.Command) (metadata.Result, error)) []commandResult {
+	var results []commandResult
+	for _, c := range commands {
+		r, err := commit(c)
+		if err != nil {
+			break
+		}
+		result := commandResult{command: c}
+		if r.Err != nil {
+			result.rejection = r.Err
+		}
+		results = append(results, result)
+	}
+	return results
+}
+
+func (a *Actor) logResult(r commandResult, reasons map[storage.ShardID]Reason) {
+	switch c := r.command; {
+	case r.rejection != nil:
+		a.log.Warn("the metadata refused a planned change, which is tried again later", "error", r.rejection)
+	case c.RemoveNode != nil:
+		a.log.Info("a node was removed from the cluster", "removed", c.RemoveNode.Node)
+	case c.AlterReplicas != nil:
+		name, targets := a.node.NameOf(c.AlterReplicas.Shard), c.AlterReplicas.Targets
+		if reason, ok := reasons[c.AlterReplicas.Shard]; ok {
+			a.log.Info("reassigning partition", "partition", name, "targets", targets, "reason", reason)
+		} else { // the metadata partition has no reason
+			a.log.Info("reassigning partition", "partition", name, "targets", targets)
+		}
+	}
+}

@@ -1,0 +1,204 @@
+package supervisor
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// MaxPartitionsPerRequest is the maximum value of Request.Partitions.
+const MaxPartitionsPerRequest = 10_000
+
+// Request describes replicas for which the supervisor must choose nodes. Exactly one of the pointers is set.
+// Nodes exchange it as JSON, so its field names are part of the wire format.
+type Request struct {
+	// CreateTopic and CreatePartitions are commands without a Placement. The supervisor adds a placement for
+	// Partitions partitions with ReplicationFactor voters each.
+	CreateTopic       *metadata.CreateTopic      `json:",omitempty"`
+	CreatePartitions  *metadata.CreatePartitions `json:",omitempty"`
+	Partitions        int                        `json:",omitempty"`
+	ReplicationFactor int                        `json:",omitempty"`
+
+	ReadReplicas *ReadReplicas `json:",omitempty"`
+}
+
+// ReadReplicas sets the number of read replicas of an existing partition.
+type ReadReplicas struct {
+	Shard storage.ShardID
+	Count int
+}
+
+// ReadReplicaRequests returns a request for each partition of t that does not have count read replicas. It returns
+// an error and no requests if the cluster has too few nodes for any partition.
+func ReadReplicaRequests(image *metadata.Image, t *metadata.Topic, count int) ([]Request, error) {
+	// This is a dry run: the chosen nodes are discarded.
+	changes, err := planReadReplicas(image, func(metadata.NodeID) bool { return true }, t, count)
+	if err != nil {
+		return nil, err
+	}
+	requests := make([]Request, len(changes))
+	for i, c := range changes {
+		requests[i].ReadReplicas = &ReadReplicas{Shard: c.Shard, Count: count}
+	}
+	return requests, nil
+}
+
+// Placer converts requests to metadata commands. It reserves the replicas of each command until Release is called,
+// so that it balances a new request against both the metadata image and the uncommitted commands.
+//
+// The zero value is ready to use. A Placer is not safe for concurrent use.
+type Placer struct {
+	reserved []*metadata.Command // in placement order
+
+	// load caches the replica counts of image plus the reservations. A nil image invalidates the cache.
+	image   *metadata.Image
+	load    *load
+	counted map[target]bool // targets of the reservations included in load
+}
+
+// target identifies the object that a command creates or modifies. Of several concurrent commands with the same
+// target, only the first succeeds.
+type target struct {
+	name  string
+	topic metadata.TopicID
+	shard storage.ShardID
+}
+
+// Place returns the command for r and reserves its replicas. It selects a node for which preferred returns false only
+// if too few other nodes exist. The caller must not modify the command, and must pass it to Release.
+func (p *Placer) Place(
+	image *metadata.Image, preferred func(metadata.NodeID) bool, r Request,
+) (*metadata.Command, error) {
+	p.refresh(image, preferred)
+	c, err := p.load.buildCommand(image, r)
+	if err != nil {
+		p.image = nil // load may include a partial placement
+		return nil, err
+	}
+	p.reserved = append(p.reserved, c)
+	if !p.markCounted(c) {
+		p.image = nil // load includes a command that will be rejected
+	}
+	return c, nil
+}
+
+// Release removes the reservation for c. Call it after c has failed or the metadata image includes it.
+func (p *Placer) Release(c *metadata.Command) {
+	p.reserved = slices.DeleteFunc(p.reserved, func(other *metadata.Command) bool { return other == c })
+	if p.image == nil {
+		return
+	}
+	if _, pending := pendingTarget(p.image, c); pending || len(p.reserved) == 0 {
+		p.image = nil
+	}
+}
+
+// refresh updates the cached load.
+func (p *Placer) refresh(image *metadata.Image, preferred func(metadata.NodeID) bool) {
+	if p.image == image {
+		for _, b := range p.load.nodes {
+			b.usable = preferred(b.node)
+		}
+		return
+	}
+	p.image, p.load, p.counted = image, measure(image, preferred), make(map[target]bool)
+	for _, c := range p.reserved {
+		if p.markCounted(c) {
+			p.load.addCommand(image, c)
+		}
+	}
+}
+
+// markCounted records that load includes c. It returns false if c must not be counted, because the image or an
+// earlier reservation already includes its target.
+func (p *Placer) markCounted(c *metadata.Command) bool {
+	t, pending := pendingTarget(p.image, c)
+	if !pending || p.counted[t] {
+		return false
+	}
+	p.counted[t] = true
+	return true
+}
+
+// pendingTarget returns the target of c and reports whether c can still be applied to image.
+func pendingTarget(image *metadata.Image, c *metadata.Command) (_ target, pending bool) {
+	switch {
+	case c.CreateTopic != nil:
+		return target{name: c.CreateTopic.Name}, image.Topics[c.CreateTopic.Name] == nil
+	case c.CreatePartitions != nil:
+		t := image.ByID[c.CreatePartitions.ID]
+		return target{topic: c.CreatePartitions.ID}, t != nil && len(t.Partitions) == c.CreatePartitions.From
+	default:
+		p := image.Shard(c.AlterReplicas.Shard)
+		pending = p != nil && slices.Equal(partitionReplicaIDs(p), c.AlterReplicas.Seen)
+		return target{shard: c.AlterReplicas.Shard}, pending
+	}
+}
+
+func partitionReplicaIDs(p *metadata.Partition) []storage.ReplicaID {
+	ids := make([]storage.ReplicaID, len(p.Replicas))
+	for i, r := range p.Replicas {
+		ids[i] = r.ID
+	}
+	return ids
+}
+
+// buildCommand selects the nodes for r and adds the new replicas to l.
+func (l *load) buildCommand(image *metadata.Image, r Request) (_ *metadata.Command, err error) {
+	switch {
+	case r.CreateTopic != nil:
+		c := *r.CreateTopic
+		c.Placement, err = l.placePartitions(r.Partitions, r.ReplicationFactor)
+		return &metadata.Command{CreateTopic: &c}, err
+	case r.CreatePartitions != nil:
+		c := *r.CreatePartitions
+		c.Placement, err = l.placePartitions(r.Partitions, r.ReplicationFactor)
+		return &metadata.Command{CreatePartitions: &c}, err
+	case r.ReadReplicas != nil:
+		p := image.Shard(r.ReadReplicas.Shard)
+		if p == nil {
+			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "cannot place read replicas: topic was deleted")
+		}
+		c := metadata.AlterReplicas{Shard: p.Shard, Seen: partitionReplicaIDs(p)}
+		c.Targets, _, err = l.readers(image, p, r.ReadReplicas.Count)
+		return &metadata.Command{AlterReplicas: &c}, err
+	}
+	return nil, protocol.Errorf(kerr.InvalidRequest, "unsupported placement request; upgrade the metadata leader")
+}
+
+// addCommand adds the new replicas of a pending command to l.
+func (l *load) addCommand(image *metadata.Image, c *metadata.Command) {
+	switch {
+	case c.CreateTopic != nil:
+		l.addPartitions(c.CreateTopic.Placement)
+	case c.CreatePartitions != nil:
+		l.addPartitions(c.CreatePartitions.Placement)
+	default:
+		existing := image.Shard(c.AlterReplicas.Shard).Replicas
+		for _, t := range c.AlterReplicas.Targets {
+			exists := slices.ContainsFunc(existing, func(r metadata.Replica) bool { return r.Node == t.Node })
+			if b := l.byNode[t.Node]; b != nil && !exists {
+				b.replicas++
+			}
+		}
+	}
+}
+
+// addPartitions adds partitions to l. Each slice lists the nodes of one partition, preferred leader first.
+func (l *load) addPartitions(placement [][]metadata.NodeID) {
+	for _, nodes := range placement {
+		l.inherit(nodes)
+		for i, id := range nodes {
+			if b := l.byNode[id]; b != nil {
+				b.replicas++
+				if i == 0 {
+					b.leaders++
+				}
+			}
+		}
+	}
+}

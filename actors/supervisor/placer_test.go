@@ -1,0 +1,109 @@
+package supervisor
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+func topicRequest(id byte, partitions int) Request {
+	topic := &metadata.CreateTopic{Name: fmt.Sprint("topic-", id), ID: metadata.TopicID{id, 9}}
+	return Request{CreateTopic: topic, Partitions: partitions, ReplicationFactor: 1}
+}
+
+func (h *house) reserve(p *Placer, r Request) *metadata.Command {
+	h.t.Helper()
+	c, err := p.Place(h.image(), h.usable, r)
+	if err != nil {
+		h.t.Fatalf("Place: %v", err)
+	}
+	return c
+}
+
+// expectPlacement reserves a topic with one single-replica partition per expected node.
+func (h *house) expectPlacement(p *Placer, id byte, want ...metadata.NodeID) {
+	h.t.Helper()
+	c := h.reserve(p, topicRequest(id, len(want)))
+	if got := slices.Concat(c.CreateTopic.Placement...); !slices.Equal(got, want) {
+		h.t.Fatalf("placement = %v, want %v", got, want)
+	}
+}
+
+func TestPlacerTracksNodeChanges(t *testing.T) {
+	h, p := newHouse(t, nodes(3, 0)...), new(Placer)
+	h.expectPlacement(p, 1, 1)
+	h.expectPlacement(p, 2, 2)
+	h.down[3] = true
+	h.expectPlacement(p, 3, 1, 2)
+	h.down[3] = false
+	h.expectPlacement(p, 4, 3, 3, 1)
+	h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: nodes(4, 0)[3]}})
+	h.expectPlacement(p, 5, 4, 4, 2, 3)
+	h.must(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
+	h.expectPlacement(p, 6, 4, 2, 3, 4)
+}
+
+// A reserved replica is counted exactly once at every stage of its command, and not at all after a failure.
+func TestPlacerCountsReservationOnce(t *testing.T) {
+	for _, kind := range []string{"topic", "partitions", "read replicas"} {
+		for _, stage := range []string{"reserved", "new image", "duplicate", "committed", "released", "failed"} {
+			t.Run(kind+"/"+stage, func(t *testing.T) {
+				h, p := newHouse(t, nodes(3, 0)...), new(Placer)
+				h.topic("t", []metadata.NodeID{1})
+				topic, r := h.image().Topics["t"], topicRequest(1, 1)
+				switch kind {
+				case "partitions":
+					r.CreateTopic, r.CreatePartitions = nil, &metadata.CreatePartitions{ID: topic.ID, From: 1}
+				case "read replicas":
+					r = Request{ReadReplicas: &ReadReplicas{Shard: topic.Partitions[0].Shard, Count: 1}}
+				}
+				c, want := h.reserve(p, r), []int{1, 1, 1}
+				h.expectPlacement(p, 2, 3) // an unrelated reservation
+				switch stage {
+				case "new image":
+					h.do(metadata.Refresh())
+				case "duplicate":
+					h.reserve(p, r)
+				case "committed":
+					h.must(*c)
+				case "released":
+					h.must(*c)
+					p.Release(c)
+				case "failed":
+					p.Release(c)
+					want[1] = 0
+				}
+				p.refresh(h.image(), h.usable)
+				for i, b := range p.load.nodes {
+					if b.replicas != want[i] {
+						t.Errorf("node %d has %d replicas, want %d", b.node, b.replicas, want[i])
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestPlacerRejectsInvalidRequests(t *testing.T) {
+	h, p := newHouse(t, nodes(3, 0)...), new(Placer)
+	for _, test := range []struct {
+		request Request
+		want    *kerr.Error
+	}{
+		{Request{}, kerr.InvalidRequest},
+		{topicRequest(1, 0), kerr.InvalidPartitions},
+		{topicRequest(1, MaxPartitionsPerRequest+1), kerr.InvalidPartitions},
+		{Request{CreateTopic: &metadata.CreateTopic{}, ReplicationFactor: 4}, kerr.InvalidReplicationFactor},
+		{Request{ReadReplicas: &ReadReplicas{Shard: 999, Count: 1}}, kerr.UnknownTopicOrPartition},
+	} {
+		if _, err := p.Place(h.image(), h.usable, test.request); protocol.Code(err) != test.want.Code {
+			t.Errorf("Place(%+v) = %v, want %v", test.request, err, test.want)
+		}
+	}
+	h.expectPlacement(p, 1, 1, 2, 3)
+}
