@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 
 from docutils import nodes
+from pygments.lexers.special import TextLexer
 from sphinx import addnodes
 
 top = Path(__file__).parents[2]
@@ -35,17 +36,18 @@ menus = {
             'installing', 'running', 'security', 'observability', 'from-kafka', 'cli', 'console',
             'testing', 'configuration', 'sharing', 'durability', '*')],
         'Background': [
-            'docs/compatibility', 'docs/bench/README', 'ARCHITECTURE', 'docs/adr/README',
-            'docs/*'],
+            'docs/compatibility', 'docs/bench/README', 'ARCHITECTURE', 'docs/internals/README',
+            'docs/adr/README'],
         'Project': ['CONTRIBUTING', 'SECURITY', 'CHANGELOG'],
     },
+    'docs/internals/README': {'': ['docs/internals/*']},
     'docs/adr/README': {'': ['docs/adr/*']},
 }
 
 
 def add_menu(app, page, text):
     for heading, pages in menus.get(page, {}).items():
-        options = f':caption: {heading}\n:hidden:\n' if heading else ''
+        options = f':caption: {heading}\n:hidden:\n' if heading else ':hidden:\n'
         entries = '\n'.join('/' + p for p in pages)
         text[0] += f'\n\n```{{toctree}}\n:glob:\n:titlesonly:\n{options}\n{entries}\n```\n'
 
@@ -86,6 +88,7 @@ def add_access(app, page, template, context, doctree):
 
 
 def setup(app):
+    app.add_lexer('mermaid', TextLexer)  # GitHub renders the diagrams; the site shows their source.
     app.connect('source-read', add_menu)
     app.connect('doctree-read', link_sources, priority=100)  # before Sphinx copies linked files
     app.connect('html-page-context', add_access, priority=900)  # after the theme

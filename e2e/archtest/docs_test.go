@@ -64,7 +64,11 @@ func TestDocumentedTestsExist(t *testing.T) {
 			}
 		}
 	}
-	for _, doc := range []string{"ARCHITECTURE.md", "docs/nets.md"} {
+	docs, err := fs.Glob(repo, "docs/internals/*.md")
+	if err != nil || len(docs) == 0 {
+		t.Fatalf("listing docs/internals: found %d files, error %v", len(docs), err)
+	}
+	for _, doc := range append(docs, "ARCHITECTURE.md") {
 		for _, name := range testName.FindAllString(readFile(t, doc), -1) {
 			if !declared[name] {
 				t.Errorf("%s: test %s does not exist", doc, name)

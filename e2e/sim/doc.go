@@ -3,7 +3,7 @@
 // and splits, whose disks forget what was not synced, fill up, slow down and rot, and whose
 // processes die at any step. What happens follows from a seed and repeats bit for bit.
 //
-// After every event the invariants of docs/invariants.md are checked ([world.Invariant]); at the
+// After every event the invariants of docs/internals/invariants.md are checked ([world.Invariant]); at the
 // end everything is healed, has to converge, and the history that clients recorded is checked
 // (e2e/internal/history).
 //

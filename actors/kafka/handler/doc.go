@@ -22,6 +22,6 @@
 // request_table.go and request_apis.go, then produce.go, or group_offset_commit.go for one that asks a coordinator.
 // Files are named after a key where it has one of its own, else after their subject: group_classic.go
 // has the members of groups, group_admin.go what is told of groups and how they are deleted,
-// config_resources.go what handlers of settings share. What a new key takes is in ARCHITECTURE.md, Where to
-// change what.
+// config_resources.go what handlers of settings share. To add an API, see
+// docs/internals/making-changes.md.
 package handler

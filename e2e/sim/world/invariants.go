@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Invariant is something that always holds; docs/invariants.md has them in full.
+// Invariant is something that always holds; docs/internals/invariants.md has them in full.
 type Invariant struct {
-	Number int // in docs/invariants.md, 0 for what the simulator wants beyond it
+	Number int // in docs/internals/invariants.md, 0 for what the simulator wants beyond it
 	Name   string
 	Text   string
 }
