@@ -13,8 +13,8 @@ import (
 // saying beside it. Cores return it; actors/kafka/handler writes Code into answers. Any other error is
 // UNKNOWN_SERVER_ERROR at that edge.
 type Error struct {
-	Kafka  *kerr.Error
-	Detail string // says what was wrong and what to do about it; may be empty
+	Kafka  *kerr.Error `json:"Kafka"`
+	Detail string      `json:"Detail"` // says what was wrong and what to do about it; may be empty
 }
 
 // mostDetail is the most bytes of a detail. It often names what the client named, which may be a

@@ -63,15 +63,15 @@ const (
 
 // Status is where a replica stands.
 type Status struct {
-	Role        Role
-	Term        uint64
-	Leader      storage.ReplicaID // 0 if unknown
-	Last        uint64            // last entry in the log, durable or not
-	Commit      uint64
-	Applied     uint64
-	Established bool // leads, and has applied an entry of its own term
-	Transferee  storage.ReplicaID
-	Elections   uint64 // elections this replica started since it was opened
+	Role        Role              `json:"Role"`
+	Term        uint64            `json:"Term"`
+	Leader      storage.ReplicaID `json:"Leader"` // 0 if unknown
+	Last        uint64            `json:"Last"`   // last entry in the log, durable or not
+	Commit      uint64            `json:"Commit"`
+	Applied     uint64            `json:"Applied"`
+	Established bool              `json:"Established"` // leads, and has applied an entry of its own term
+	Transferee  storage.ReplicaID `json:"Transferee"`
+	Elections   uint64            `json:"Elections"` // elections this replica started since it was opened
 }
 
 // repeated reports whether an append is among what a turn sends already. Where appends overtake one

@@ -90,30 +90,30 @@ type Append struct {
 
 // Node is what a node knows about itself before it can talk to anyone.
 type Node struct {
-	ClusterID   string // empty until the cluster was formed or joined
-	NodeID      NodeID
-	Incarnation uint64 // drawn when the data directory was created; another one means another disk
+	ClusterID   string `json:"ClusterID"` // empty until the cluster was formed or joined
+	NodeID      NodeID `json:"NodeID"`
+	Incarnation uint64 `json:"Incarnation"` // drawn when the data directory was created; another one means another disk
 	// Founders are the nodes that formed the cluster and their incarnations then; nil until this node
 	// took part or joined.
-	Founders map[NodeID]uint64
+	Founders map[NodeID]uint64 `json:"Founders"`
 	// Gave is the incarnation that this disk gave up when it was found to hold what it held some time
 	// ago; 0 if it never did.
-	Gave uint64 `json:",omitempty"`
+	Gave uint64 `json:"Gave,omitempty"`
 	// GaveFounders are Founders as of the incarnation that was given up, as long as what the disk
 	// holds of it is still there: see Restored.
-	GaveFounders map[NodeID]uint64 `json:",omitempty"`
+	GaveFounders map[NodeID]uint64 `json:"GaveFounders,omitempty"`
 	// Run is the node's present run, or the last one if it does not run; Peers are those of other
 	// nodes as far as they were told. By them the others recognise a disk that holds what it held some
 	// time ago.
-	Run   Run
-	Peers map[NodeID]Run `json:",omitempty"`
+	Run   Run            `json:"Run"`
+	Peers map[NodeID]Run `json:"Peers,omitempty"`
 	// Rewound tells that the disk was restored together with those of all other nodes, and that the
 	// metadata has not skipped ids since. It may be of before ids that disks of the cluster know, and
 	// would give them out again.
-	Rewound bool `json:",omitempty"`
+	Rewound bool `json:"Rewound,omitempty"`
 	// Extended tells that the cluster has worked at the level from which on there is what builds
 	// before that level cannot read (metadata.Extended): they must not open the store.
-	Extended bool `json:",omitempty"`
+	Extended bool `json:"Extended,omitempty"`
 }
 
 // Restored returns the record of a disk that is to be used as it is though it holds what it held
@@ -132,10 +132,10 @@ func (n Node) Restored() Node {
 
 // Run is one run of a node's process on one disk.
 type Run struct {
-	Incarnation uint64 // of the disk
-	Number      uint64 // counts the runs on it
-	ID          uint64 // drawn anew for every run
-	Reached     uint64 // how far the store was, as Store.Reached tells
+	Incarnation uint64 `json:"Incarnation"` // of the disk
+	Number      uint64 `json:"Number"`      // counts the runs on it
+	ID          uint64 `json:"ID"`          // drawn anew for every run
+	Reached     uint64 `json:"Reached"`     // how far the store was, as Store.Reached tells
 }
 
 // ErrClosed is returned by operations on a closed store.

@@ -10,13 +10,13 @@ import (
 
 // Proof is what Verify found of one replica.
 type Proof struct {
-	Shard      ShardID `json:",omitempty"` // 0 if the disk does not tell
-	Replica    ReplicaID
-	First      uint64   // first entry
-	Last       uint64   // last entry; First-1 if there is none
-	Bytes      int64    // of entries, read and found to be what was written
-	Checkpoint uint64   // index of the checkpoint, 0 if there is none
-	Damage     []string `json:",omitempty"` // what is not what was written, each with its place
+	Shard      ShardID   `json:"Shard,omitempty"` // 0 if the disk does not tell
+	Replica    ReplicaID `json:"Replica"`
+	First      uint64    `json:"First"`            // first entry
+	Last       uint64    `json:"Last"`             // last entry; First-1 if there is none
+	Bytes      int64     `json:"Bytes"`            // of entries, read and found to be what was written
+	Checkpoint uint64    `json:"Checkpoint"`       // index of the checkpoint, 0 if there is none
+	Damage     []string  `json:"Damage,omitempty"` // what is not what was written, each with its place
 }
 
 // Whole tells that nothing is wrong.
@@ -24,9 +24,10 @@ func (p *Proof) Whole() bool { return len(p.Damage) == 0 }
 
 // Verified is how far a Verify is.
 type Verified struct {
-	Replicas, Of int   // replicas done, and there
-	Bytes        int64 // of entries read
-	Proof        *Proof
+	Replicas int    `json:"Replicas"`
+	Of       int    `json:"Of"`    // replicas done, and there
+	Bytes    int64  `json:"Bytes"` // of entries read
+	Proof    *Proof `json:"Proof"`
 }
 
 const (

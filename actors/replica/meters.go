@@ -27,18 +27,20 @@ type Meters struct {
 
 // Counts are what a replica has counted since it was opened.
 type Counts struct {
-	Commits           uint64 // entries committed
-	Won, Lost         uint64 // elections it stood for
-	AppendsSent       uint64 // messages with entries or a commit index, to followers
-	AppendsReceived   uint64
-	AppendsRejected   uint64 // by followers whose log did not match
-	Snapshots         uint64 // taken of the own state
-	SnapshotsSent     uint64
-	SnapshotsReceived uint64
-	Compactions       uint64 // the log's start moved forward
-	ConfigChanges     uint64 // changes of members applied
-	Records, Bytes    uint64 // committed while leading: records, and bytes of record batches
-	FetchedBytes      uint64 // handed out to consumers
+	Commits           uint64 `json:"Commits"` // entries committed
+	Won               uint64 `json:"Won"`
+	Lost              uint64 `json:"Lost"`        // elections it stood for
+	AppendsSent       uint64 `json:"AppendsSent"` // messages with entries or a commit index, to followers
+	AppendsReceived   uint64 `json:"AppendsReceived"`
+	AppendsRejected   uint64 `json:"AppendsRejected"` // by followers whose log did not match
+	Snapshots         uint64 `json:"Snapshots"`       // taken of the own state
+	SnapshotsSent     uint64 `json:"SnapshotsSent"`
+	SnapshotsReceived uint64 `json:"SnapshotsReceived"`
+	Compactions       uint64 `json:"Compactions"`   // the log's start moved forward
+	ConfigChanges     uint64 `json:"ConfigChanges"` // changes of members applied
+	Records           uint64 `json:"Records"`
+	Bytes             uint64 `json:"Bytes"`        // committed while leading: records, and bytes of record batches
+	FetchedBytes      uint64 `json:"FetchedBytes"` // handed out to consumers
 }
 
 // Plus adds two counts.

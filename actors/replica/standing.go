@@ -22,35 +22,35 @@ type Observe struct {
 
 // Standing is where a replica stands, as of the end of a turn. Not to be changed.
 type Standing struct {
-	Shard   storage.ShardID
-	Replica storage.ReplicaID
+	Shard   storage.ShardID   `json:"Shard"`
+	Replica storage.ReplicaID `json:"Replica"`
 
 	raft.Status
-	Broken    bool   // it is quarantined
-	Start     uint64 // entries up to this one are gone
-	InSync    int    // on a leader that serves: replicas within reach of its log
-	Members   int    // of the shard: voters and learners
-	Voters    int
-	Waiting   int // requests taken and not answered
-	Votes     int // in its last election, its own among them
-	Followers []FollowerStanding
+	Broken    bool               `json:"Broken"`  // it is quarantined
+	Start     uint64             `json:"Start"`   // entries up to this one are gone
+	InSync    int                `json:"InSync"`  // on a leader that serves: replicas within reach of its log
+	Members   int                `json:"Members"` // of the shard: voters and learners
+	Voters    int                `json:"Voters"`
+	Waiting   int                `json:"Waiting"` // requests taken and not answered
+	Votes     int                `json:"Votes"`   // in its last election, its own among them
+	Followers []FollowerStanding `json:"Followers"`
 
-	TailBytes int   // of committed records in memory
-	LogBytes  int64 // of the log that is kept, to what a mark is apart; -1 if it is not known
+	TailBytes int   `json:"TailBytes"` // of committed records in memory
+	LogBytes  int64 `json:"LogBytes"`  // of the log that is kept, to what a mark is apart; -1 if it is not known
 	// of the newest snapshot taken or received since the replica was opened, 0 if there is none
-	SnapshotIndex uint64
-	SnapshotBytes int
-	Counts        Counts
+	SnapshotIndex uint64 `json:"SnapshotIndex"`
+	SnapshotBytes int    `json:"SnapshotBytes"`
+	Counts        Counts `json:"Counts"`
 }
 
 // FollowerStanding is how far a leader knows a follower to be.
 type FollowerStanding struct {
-	Replica storage.ReplicaID
-	Node    metadata.NodeID // -1 if unknown
-	Learner bool
-	InReach bool          // heard of lately
-	Lag     uint64        // entries of the leader's log that it is not known to have
-	Behind  time.Duration // for how long the oldest of them has been in the log
+	Replica storage.ReplicaID `json:"Replica"`
+	Node    metadata.NodeID   `json:"Node"` // -1 if unknown
+	Learner bool              `json:"Learner"`
+	InReach bool              `json:"InReach"` // heard of lately
+	Lag     uint64            `json:"Lag"`     // entries of the leader's log that it is not known to have
+	Behind  time.Duration     `json:"Behind"`  // for how long the oldest of them has been in the log
 }
 
 // gauge counts what a replica does, for Observe. The actor owns it.

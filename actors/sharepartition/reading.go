@@ -10,16 +10,17 @@ import (
 
 // Reading is how the share partitions of a node are.
 type Reading struct {
-	First, Again int64 // records handed out for the first time, and to somebody after another
-	Groups       []GroupReading
+	First  int64          `json:"First"`
+	Again  int64          `json:"Again"` // records handed out for the first time, and to somebody after another
+	Groups []GroupReading `json:"Groups"`
 }
 
 // GroupReading is how those of one group are, in no order.
 type GroupReading struct {
-	Group  string
-	Locked int64 // records that members have
+	Group  string `json:"Group"`
+	Locked int64  `json:"Locked"` // records that members have
 	// Oldest is the age of the oldest record that is not done with and does not wait for its time.
-	Oldest time.Duration
+	Oldest time.Duration `json:"Oldest"`
 }
 
 // counts are of all groups: who comes and goes chooses their names.

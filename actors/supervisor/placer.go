@@ -18,18 +18,18 @@ const MaxPartitionsPerRequest = 10_000
 type Request struct {
 	// CreateTopic and CreatePartitions are commands without a Placement. The supervisor adds a placement for
 	// Partitions partitions with ReplicationFactor voters each.
-	CreateTopic       *metadata.CreateTopic      `json:",omitempty"`
-	CreatePartitions  *metadata.CreatePartitions `json:",omitempty"`
-	Partitions        int                        `json:",omitempty"`
-	ReplicationFactor int                        `json:",omitempty"`
+	CreateTopic       *metadata.CreateTopic      `json:"CreateTopic,omitempty"`
+	CreatePartitions  *metadata.CreatePartitions `json:"CreatePartitions,omitempty"`
+	Partitions        int                        `json:"Partitions,omitempty"`
+	ReplicationFactor int                        `json:"ReplicationFactor,omitempty"`
 
-	ReadReplicas *ReadReplicas `json:",omitempty"`
+	ReadReplicas *ReadReplicas `json:"ReadReplicas,omitempty"`
 }
 
 // ReadReplicas sets the number of read replicas of an existing partition.
 type ReadReplicas struct {
-	Shard storage.ShardID
-	Count int
+	Shard storage.ShardID `json:"Shard"`
+	Count int             `json:"Count"`
 }
 
 // ReadReplicaRequests returns a request for each partition of t that does not have count read replicas. It returns

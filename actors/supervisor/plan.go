@@ -46,12 +46,12 @@ func (r *Reason) UnmarshalText(b []byte) error {
 
 // Move is one partition's change of replicas.
 type Move struct {
-	Topic     string
-	Partition int32
-	Shard     storage.ShardID
-	Why       Reason
-	Seen      []storage.ReplicaID // the replicas that the move was planned for
-	Targets   []metadata.Target
+	Topic     string              `json:"Topic"`
+	Partition int32               `json:"Partition"`
+	Shard     storage.ShardID     `json:"Shard"`
+	Why       Reason              `json:"Why"`
+	Seen      []storage.ReplicaID `json:"Seen"` // the replicas that the move was planned for
+	Targets   []metadata.Target   `json:"Targets"`
 }
 
 // Plan returns the moves that make the cluster as it shall be, the urgent first: nothing on nodes

@@ -12,56 +12,56 @@ import (
 // Status is what the supervisor shows: the nodes, the moves under way, and those that wait for
 // room.
 type Status struct {
-	Nodes       []NodeStatus
-	Moving      []Moving
-	Planned     []Move    // not begun yet, in order
-	BytesLeft   int64     // of the moves under way
-	BytesPerSec float64   // at which replicas under way receive their logs
-	Refused     []Refused `json:",omitempty"` // what __meta refuses, and is tried again later
+	Nodes       []NodeStatus `json:"Nodes"`
+	Moving      []Moving     `json:"Moving"`
+	Planned     []Move       `json:"Planned"`           // not begun yet, in order
+	BytesLeft   int64        `json:"BytesLeft"`         // of the moves under way
+	BytesPerSec float64      `json:"BytesPerSec"`       // at which replicas under way receive their logs
+	Refused     []Refused    `json:"Refused,omitempty"` // what __meta refuses, and is tried again later
 }
 
 // Refused is a change that __meta refused.
 type Refused struct {
-	What    string
-	Why     string
-	Seconds float64 // until it is tried again
+	What    string  `json:"What"`
+	Why     string  `json:"Why"`
+	Seconds float64 `json:"Seconds"` // until it is tried again
 }
 
 // NodeStatus is one node.
 type NodeStatus struct {
-	ID       metadata.NodeID
-	State    string
-	Up       bool
-	Rack     string    `json:",omitempty"`
-	Version  string    `json:",omitempty"`
-	Replicas int       // of partitions, those that come and those that leave included
-	Leaders  int       // partitions that prefer it as leader
-	Bytes    int64     // about what its replicas hold
-	Meta     string    // its part in __meta: voter, learner or none
-	Drain    *Draining `json:",omitempty"`
+	ID       metadata.NodeID `json:"ID"`
+	State    string          `json:"State"`
+	Up       bool            `json:"Up"`
+	Rack     string          `json:"Rack,omitempty"`
+	Version  string          `json:"Version,omitempty"`
+	Replicas int             `json:"Replicas"` // of partitions, those that come and those that leave included
+	Leaders  int             `json:"Leaders"`  // partitions that prefer it as leader
+	Bytes    int64           `json:"Bytes"`    // about what its replicas hold
+	Meta     string          `json:"Meta"`     // its part in __meta: voter, learner or none
+	Drain    *Draining       `json:"Drain,omitempty"`
 }
 
 // Draining is how far the emptying of a node is.
 type Draining struct {
-	Partitions int     // that still have a replica there
-	Bytes      int64   // about what the others still have to receive
-	Seconds    float64 // how long that takes at the present rate; -1 if nothing moves
+	Partitions int     `json:"Partitions"` // that still have a replica there
+	Bytes      int64   `json:"Bytes"`      // about what the others still have to receive
+	Seconds    float64 `json:"Seconds"`    // how long that takes at the present rate; -1 if nothing moves
 }
 
 // Moving is a partition whose members change.
 type Moving struct {
-	Topic     string
-	Partition int32
-	To        []metadata.NodeID // on the way
-	From      []metadata.NodeID // leaving
+	Topic     string            `json:"Topic"`
+	Partition int32             `json:"Partition"`
+	To        []metadata.NodeID `json:"To"`   // on the way
+	From      []metadata.NodeID `json:"From"` // leaving
 	// how much of the log the slowest newcomer has, 0 to 1; -1 if no leader tells
-	Done      float64
-	BytesLeft int64
-	Waits     string `json:",omitempty"` // what for
+	Done      float64 `json:"Done"`
+	BytesLeft int64   `json:"BytesLeft"`
+	Waits     string  `json:"Waits,omitempty"` // what for
 	// changes that raft turned into nothing, and that were tried again
-	Refused int `json:",omitempty"`
+	Refused int `json:"Refused,omitempty"`
 	// why it cannot end as things are; it then counts against no limit
-	Stalled string `json:",omitempty"`
+	Stalled string `json:"Stalled,omitempty"`
 }
 
 // partitions are all partitions of an image, without __meta, in order of topic and number.

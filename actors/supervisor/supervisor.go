@@ -27,20 +27,20 @@ var DefaultLimits = Limits{Moves: 32, PerNode: 4, Bytes: 16 << 30, Reordered: 64
 // Report is what the leader of a shard tells of it, or, with Pulled and nothing else, a replica
 // that receives the log as a whole.
 type Report struct {
-	Shard   storage.ShardID
-	Bytes   int64 // about how large the log is
-	Last    uint64
-	Start   uint64
-	Matches []Match `json:",omitempty"` // while members change
-	Waits   string  `json:",omitempty"`
-	Refused int     `json:",omitempty"`
-	Pulled  *Match  `json:",omitempty"`
+	Shard   storage.ShardID `json:"Shard"`
+	Bytes   int64           `json:"Bytes"` // about how large the log is
+	Last    uint64          `json:"Last"`
+	Start   uint64          `json:"Start"`
+	Matches []Match         `json:"Matches,omitempty"` // while members change
+	Waits   string          `json:"Waits,omitempty"`
+	Refused int             `json:"Refused,omitempty"`
+	Pulled  *Match          `json:"Pulled,omitempty"`
 }
 
 // Match is how far a member's log is known to be the leader's.
 type Match struct {
-	Replica storage.ReplicaID
-	Upto    uint64
+	Replica storage.ReplicaID `json:"Replica"`
+	Upto    uint64            `json:"Upto"`
 }
 
 // Input is what the supervisor looks at.

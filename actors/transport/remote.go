@@ -97,6 +97,8 @@ type Links interface {
 }
 
 // RemoteError is an error that the asked node answered.
-type RemoteError struct{ Text string }
+type RemoteError struct {
+	Text string `json:"Text"`
+}
 
 func (e *RemoteError) Error() string { return e.Text }

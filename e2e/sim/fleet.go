@@ -31,15 +31,15 @@ type Fleet struct {
 
 // Result is what a worker tells of a seed. JSON on its standard output.
 type Result struct {
-	Seed      uint64
-	World     string
-	Hash      string
-	Simulated time.Duration
-	Events    uint64
-	Acked     int
+	Seed      uint64        `json:"Seed"`
+	World     string        `json:"World"`
+	Hash      string        `json:"Hash"`
+	Simulated time.Duration `json:"Simulated"`
+	Events    uint64        `json:"Events"`
+	Acked     int           `json:"Acked"`
 	// Transactions that programs began, however they ended
-	Transactions int
-	Violations   []string
+	Transactions int      `json:"Transactions"`
+	Violations   []string `json:"Violations"`
 }
 
 func resultOf(r Report) Result {

@@ -23,10 +23,10 @@ func (c *Cluster) note(method string, args ...any) {
 
 // status is how a broker is.
 type status struct {
-	Running bool
-	Paused  bool         `json:",omitempty"`
-	Unready string       `json:",omitempty"` // why clients should not come
-	Status  *node.Status `json:",omitempty"`
+	Running bool         `json:"Running"`
+	Paused  bool         `json:"Paused,omitempty"`
+	Unready string       `json:"Unready,omitempty"` // why clients should not come
+	Status  *node.Status `json:"Status,omitempty"`
 }
 
 // noteStatus notes how a broker is, if it runs.

@@ -8,14 +8,14 @@ import (
 // Marker ends a producer's transaction on a partition: the one record of a control batch, as Kafka
 // writes it (EndTransactionMarker).
 type Marker struct {
-	ProducerID int64
+	ProducerID int64 `json:"ProducerID"`
 	// ProducerEpoch is that of the transaction's batches, or by KIP-890 the one after it, with which
 	// the producer goes on.
-	ProducerEpoch int16
+	ProducerEpoch int16 `json:"ProducerEpoch"`
 	// CoordinatorEpoch is the leader epoch of the coordinator's partition when it decided. A partition
 	// takes no marker of an older one than it knows.
-	CoordinatorEpoch int32
-	Commit           bool // else the transaction is aborted
+	CoordinatorEpoch int32 `json:"CoordinatorEpoch"`
+	Commit           bool  `json:"Commit"` // else the transaction is aborted
 }
 
 // NoCoordinator is the CoordinatorEpoch of an operator's marker until it is written; see After.

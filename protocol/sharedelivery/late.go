@@ -254,13 +254,19 @@ func (p *Partition) crowded() bool {
 
 // Later is what is durable of records that are to be delivered later.
 type Later struct {
-	Past, Exact int64 // no record from Exact on was delivered that was due after Past
-	PutOff      []PutOff
+	Past   int64    `json:"Past"`
+	Exact  int64    `json:"Exact"` // no record from Exact on was delivered that was due after Past
+	PutOff []PutOff `json:"PutOff"`
 }
 
 // PutOff is a batch of which only those records are left that are due at a time or later. The log
 // says which.
-type PutOff struct{ First, Last, Due, Done int64 }
+type PutOff struct {
+	First int64 `json:"First"`
+	Last  int64 `json:"Last"`
+	Due   int64 `json:"Due"`
+	Done  int64 `json:"Done"`
+}
 
 // later is what is written of runs that are.
 func (p *Partition) later(all []run) *Later {

@@ -74,17 +74,18 @@ func (s State) done() bool { return s == Acknowledged || s == Archived }
 
 // Batch is a range of offsets that are in one state.
 type Batch struct {
-	First, Last int64
-	State       State
-	Count       int16 // how often it was delivered
+	First int64 `json:"First"`
+	Last  int64 `json:"Last"`
+	State State `json:"State"`
+	Count int16 `json:"Count"` // how often it was delivered
 }
 
 // Saved is what is durable of a share partition.
 type Saved struct {
-	Start   int64
-	Batches []Batch // in order
-	Done    int32   // records behind the start that are done with
-	Later   *Later  `json:",omitempty"` // nil of a group for which records do not say when
+	Start   int64   `json:"Start"`
+	Batches []Batch `json:"Batches"`         // in order
+	Done    int32   `json:"Done"`            // records behind the start that are done with
+	Later   *Later  `json:"Later,omitempty"` // nil of a group for which records do not say when
 }
 
 // run is a batch with whose it is.

@@ -29,10 +29,10 @@ import (
 
 // State is what is durable of a partition as a group has it.
 type State struct {
-	sharedelivery.Saved // Start is Unset before the first leader has decided where the group begins
-	StateEpoch          int32
-	LeaderEpoch         int32
-	Snapshot            int32 // grows with every write
+	sharedelivery.Saved       // Start is Unset before the first leader has decided where the group begins
+	StateEpoch          int32 `json:"StateEpoch"`
+	LeaderEpoch         int32 `json:"LeaderEpoch"`
+	Snapshot            int32 `json:"Snapshot"` // grows with every write
 
 	created, written int64 // in ms
 }
@@ -101,13 +101,13 @@ const (
 
 // Command has something done with a state.
 type Command struct {
-	Act Act
-	Key Key
+	Act Act `json:"Act"`
+	Key Key `json:"Key"`
 	// Is is, to Write, the state as it was told last with what has changed since. Read has of it the
 	// leader's epoch alone, and Set the start.
-	Is State
+	Is State `json:"Is"`
 	// There says that a state is read only if there is one. Builds that do not know it make one.
-	There bool `json:",omitempty"`
+	There bool `json:"There,omitempty"`
 }
 
 // Do carries out a command.

@@ -15,9 +15,9 @@ import (
 
 // Key names a partition as one group has it.
 type Key struct {
-	Group     string
-	Topic     [16]byte
-	Partition int32
+	Group     string   `json:"Group"`
+	Topic     [16]byte `json:"Topic"`
+	Partition int32    `json:"Partition"`
 }
 
 // String is the name by which Kafka finds a key's coordinator.

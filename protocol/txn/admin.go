@@ -76,22 +76,22 @@ func (f *Filter) takes(now int64, t *transaction) bool {
 
 // Surveyed is how the transactions of a partition are, for those who observe.
 type Surveyed struct {
-	IDs int // transactional ids that are known
+	IDs int `json:"IDs"` // transactional ids that are known
 	// of all transactions that are not over those that began first, at most as many as asked for
-	Open []Open
-	All  int // transactions that are not over
+	Open []Open `json:"Open"`
+	All  int    `json:"All"` // transactions that are not over
 }
 
 // Open is a transaction that is not over.
 type Open struct {
-	TransactionalID string
-	ProducerID      int64
-	ProducerEpoch   int16
-	State           string // Ongoing, PrepareCommit or PrepareAbort
-	Began           int64  // ms since the epoch
+	TransactionalID string `json:"TransactionalID"`
+	ProducerID      int64  `json:"ProducerID"`
+	ProducerEpoch   int16  `json:"ProducerEpoch"`
+	State           string `json:"State"` // Ongoing, PrepareCommit or PrepareAbort
+	Began           int64  `json:"Began"` // ms since the epoch
 	// Until is when the coordinator aborts it; 0 if its end is decided and partitions are told.
-	Until  int64
-	Topics []Topic
+	Until  int64   `json:"Until"`
+	Topics []Topic `json:"Topics"`
 }
 
 // Survey tells how transactions are, with so many of those that are not over.

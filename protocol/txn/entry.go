@@ -44,8 +44,8 @@ type entry struct {
 
 // Topic are partitions of one topic, in order.
 type Topic struct {
-	Name       string
-	Partitions []int32
+	Name       string  `json:"Name"`
+	Partitions []int32 `json:"Partitions"`
 }
 
 // Versions of Kafka's records in __transaction_state.

@@ -14,13 +14,13 @@ import (
 // Kinds, patterns, operations and permissions have the numbers of Kafka's protocol; what they mean
 // is the business of who decides (actors/security/authz). Comparable: two ACLs that say the same are one.
 type ACL struct {
-	Kind       int8   // of the resource, e.g. 2 for topics
-	Pattern    int8   // how Name is meant: 3 literal, 4 prefixed
-	Name       string // of the resource, or how it begins; a literal * is every one
-	Principal  string // Type:name; User:* is everybody
-	Host       string // an IP address, a network such as 10.0.0.0/8, or * for any
-	Operation  int8
-	Permission int8 // 2 deny, 3 allow
+	Kind       int8   `json:"Kind"`      // of the resource, e.g. 2 for topics
+	Pattern    int8   `json:"Pattern"`   // how Name is meant: 3 literal, 4 prefixed
+	Name       string `json:"Name"`      // of the resource, or how it begins; a literal * is every one
+	Principal  string `json:"Principal"` // Type:name; User:* is everybody
+	Host       string `json:"Host"`      // an IP address, a network such as 10.0.0.0/8, or * for any
+	Operation  int8   `json:"Operation"`
+	Permission int8   `json:"Permission"` // 2 deny, 3 allow
 
 	Unknown Unknown `json:"-"`
 }
@@ -35,9 +35,9 @@ const (
 // ACLs are those of an image. Immutable: a change makes others, which share the lists that did not
 // change, so that who derives something of a list knows by its identity whether it has to again.
 type ACLs struct {
-	Of    map[string][]ACL // by principal, in order, none of them empty
-	Count int
-	bytes int // of all names
+	Of    map[string][]ACL `json:"Of"` // by principal, in order, none of them empty
+	Count int              `json:"Count"`
+	bytes int              // of all names
 }
 
 func (a ACL) bytes() int { return len(a.Name) + len(a.Principal) + len(a.Host) }
@@ -121,11 +121,15 @@ func (a *ACLs) count(list []ACL, sign int) {
 
 // CreateACLs adds ACLs, all or none; those that are there already stay. Needs a cluster that is
 // Extended.
-type CreateACLs struct{ ACLs []ACL }
+type CreateACLs struct {
+	ACLs []ACL `json:"ACLs"`
+}
 
 // DeleteACLs removes ACLs; those that are not there any more do not matter. Needs a cluster that is
 // Extended.
-type DeleteACLs struct{ ACLs []ACL }
+type DeleteACLs struct {
+	ACLs []ACL `json:"ACLs"`
+}
 
 // NotExtended tells who wants something that needs an Extended cluster what to do; nil if it is
 // one.

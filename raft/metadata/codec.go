@@ -53,27 +53,27 @@ const snapshotVersion = 1
 
 // snapshot is an image without what follows from the rest.
 type snapshot struct {
-	Index          uint64
-	ClusterID      string
-	Nodes          []*Node
-	Topics         []*Topic
-	Meta           *Partition
-	Gone           map[NodeID][]uint64
-	NodeConfigs    map[NodeID]map[string]string
-	NextShard      uint64
-	NextReplica    uint64
-	NextProducerID int64
-	Levels         map[string]int16 `json:",omitempty"`
-	LevelsAt       uint64           `json:",omitempty"`
-	Recoveries     []Recovery       `json:",omitempty"`
-	ACLs           []ACL            `json:",omitempty"`
-	Quotas         []Quota          `json:",omitempty"`
-	Credentials    []Credential     `json:",omitempty"`
-	UserSecret     []byte           `json:",omitempty"`
+	Index          uint64                       `json:"Index"`
+	ClusterID      string                       `json:"ClusterID"`
+	Nodes          []*Node                      `json:"Nodes"`
+	Topics         []*Topic                     `json:"Topics"`
+	Meta           *Partition                   `json:"Meta"`
+	Gone           map[NodeID][]uint64          `json:"Gone"`
+	NodeConfigs    map[NodeID]map[string]string `json:"NodeConfigs"`
+	NextShard      uint64                       `json:"NextShard"`
+	NextReplica    uint64                       `json:"NextReplica"`
+	NextProducerID int64                        `json:"NextProducerID"`
+	Levels         map[string]int16             `json:"Levels,omitempty"`
+	LevelsAt       uint64                       `json:"LevelsAt,omitempty"`
+	Recoveries     []Recovery                   `json:"Recoveries,omitempty"`
+	ACLs           []ACL                        `json:"ACLs,omitempty"`
+	Quotas         []Quota                      `json:"Quotas,omitempty"`
+	Credentials    []Credential                 `json:"Credentials,omitempty"`
+	UserSecret     []byte                       `json:"UserSecret,omitempty"`
 
-	GroupConfigs  map[string]map[string]string `json:",omitempty"`
-	Tokens        []Token                      `json:",omitempty"`
-	ClientMetrics map[string]map[string]string `json:",omitempty"`
+	GroupConfigs  map[string]map[string]string `json:"GroupConfigs,omitempty"`
+	Tokens        []Token                      `json:"Tokens,omitempty"`
+	ClientMetrics map[string]map[string]string `json:"ClientMetrics,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }

@@ -14,20 +14,20 @@ import (
 // Credential is what the cluster keeps of a user's password for one mechanism of SCRAM: enough to
 // recognise it, not to log in with. Never shown.
 type Credential struct {
-	User       string
-	Mechanism  sasl.Scram
-	Salt       []byte
-	StoredKey  []byte
-	ServerKey  []byte
-	Iterations int
+	User       string     `json:"User"`
+	Mechanism  sasl.Scram `json:"Mechanism"`
+	Salt       []byte     `json:"Salt"`
+	StoredKey  []byte     `json:"StoredKey"`
+	ServerKey  []byte     `json:"ServerKey"`
+	Iterations int        `json:"Iterations"`
 
 	Unknown Unknown `json:"-"`
 }
 
 // CredentialOf names a credential.
 type CredentialOf struct {
-	User      string
-	Mechanism sasl.Scram
+	User      string     `json:"User"`
+	Mechanism sasl.Scram `json:"Mechanism"`
 }
 
 // Bounds of what every node holds of users.
@@ -40,13 +40,13 @@ const (
 // AlterCredentials sets credentials, in place of those that there are, and deletes others; who is
 // not there need not be deleted. Needs a cluster that is Extended.
 type AlterCredentials struct {
-	Set    []Credential   `json:",omitempty"`
-	Delete []CredentialOf `json:",omitempty"`
+	Set    []Credential   `json:"Set,omitempty"`
+	Delete []CredentialOf `json:"Delete,omitempty"`
 	// First has the command do nothing in a cluster that has users, or had: several nodes may bring
 	// the first ones, and who deletes all does not want those back.
-	First bool `json:",omitempty"`
+	First bool `json:"First,omitempty"`
 	// Secret becomes Image.UserSecret if there is none: random, at least minSecretBytes long.
-	Secret []byte `json:",omitempty"`
+	Secret []byte `json:"Secret,omitempty"`
 }
 
 // minSecretBytes is how long a secret is at least that nobody can guess.

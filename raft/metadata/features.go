@@ -14,7 +14,8 @@ import (
 
 // Levels are the levels of a feature that a build supports.
 type Levels struct {
-	Min, Max int16
+	Min int16 `json:"Min"`
+	Max int16 `json:"Max"`
 
 	Unknown Unknown `json:"-"`
 }
@@ -197,13 +198,15 @@ func errBeyond(feature string, level int16) error {
 }
 
 // UpdateFeatures sets the levels that the whole cluster works at, all or none.
-type UpdateFeatures struct{ Updates []FeatureUpdate }
+type UpdateFeatures struct {
+	Updates []FeatureUpdate `json:"Updates"`
+}
 
 // FeatureUpdate sets one feature's level. A lower one than before must be asked for by Downgrade.
 type FeatureUpdate struct {
-	Name      string
-	Level     int16
-	Downgrade bool `json:",omitempty"`
+	Name      string `json:"Name"`
+	Level     int16  `json:"Level"`
+	Downgrade bool   `json:"Downgrade,omitempty"`
 }
 
 func (c *UpdateFeatures) apply(i *Image, _ *Result) *protocol.Error {

@@ -32,49 +32,49 @@ const (
 // Image is the cluster's metadata as of one applied entry. It is immutable: applying a command
 // makes another one that shares what did not change. Readers get it by pointer and need no lock.
 type Image struct {
-	Index     uint64 // the last entry of __meta contained
-	ClusterID string // Kafka's cluster id: 22 characters of base64; empty before the first command
+	Index     uint64 `json:"Index"`     // the last entry of __meta contained
+	ClusterID string `json:"ClusterID"` // Kafka's cluster id: 22 characters of base64; empty before the first command
 
-	Nodes  map[NodeID]*Node
-	Topics map[string]*Topic
-	ByID   map[TopicID]*Topic
-	Shards map[storage.ShardID]ShardRef // where each shard belongs
+	Nodes  map[NodeID]*Node             `json:"Nodes"`
+	Topics map[string]*Topic            `json:"Topics"`
+	ByID   map[TopicID]*Topic           `json:"ByID"`
+	Shards map[storage.ShardID]ShardRef `json:"Shards"` // where each shard belongs
 
 	// Meta is MetaShard itself, with a replica on every node; nil before the cluster has formed.
-	Meta *Partition
+	Meta *Partition `json:"Meta"`
 	// Gone are the incarnations of nodes that were removed or lost their disk, by node: none of them
 	// comes back.
-	Gone map[NodeID][]uint64
+	Gone map[NodeID][]uint64 `json:"Gone"`
 
 	// NodeConfigs holds dynamic broker configs by node; the entry for DefaultNode is the cluster-wide
 	// default.
-	NodeConfigs map[NodeID]map[string]string
+	NodeConfigs map[NodeID]map[string]string `json:"NodeConfigs"`
 
 	// Levels are the features' levels that were set (see Feature), as of entry LevelsAt of __meta.
-	Levels   map[string]int16
-	LevelsAt uint64
+	Levels   map[string]int16 `json:"Levels"`
+	LevelsAt uint64           `json:"LevelsAt"`
 
 	// Recoveries are the times when the operator gave up majorities, the first one first.
-	Recoveries []Recovery
+	Recoveries []Recovery `json:"Recoveries"`
 
-	ACLs   *ACLs   // nil if there are none
-	Quotas *Quotas // of clients; nil if there are none
+	ACLs   *ACLs   `json:"ACLs"`   // nil if there are none
+	Quotas *Quotas `json:"Quotas"` // of clients; nil if there are none
 
-	Credentials map[CredentialOf]Credential // by which users log in; nil if there are none
+	Credentials map[CredentialOf]Credential `json:"Credentials"` // by which users log in; nil if there are none
 	// UserSecret came with the first users and stays when all are gone: that there were some, and what
 	// decoys are made of. Never shown; nil if there never were any.
-	UserSecret []byte
+	UserSecret []byte `json:"UserSecret"`
 	// Tokens are delegation tokens, by which others log in as users; nil if there are none.
-	Tokens map[string]Token
+	Tokens map[string]Token `json:"Tokens"`
 	// GroupConfigs holds the settings of groups that have some of their own; nil if none has.
-	GroupConfigs map[string]map[string]string
+	GroupConfigs map[string]map[string]string `json:"GroupConfigs"`
 	// ClientMetrics are the subscriptions of clients' metrics by name, as settings; nil if there are
 	// none.
-	ClientMetrics map[string]map[string]string
+	ClientMetrics map[string]map[string]string `json:"ClientMetrics"`
 
-	NextShard      storage.ShardID
-	NextReplica    storage.ReplicaID
-	NextProducerID int64
+	NextShard      storage.ShardID   `json:"NextShard"`
+	NextReplica    storage.ReplicaID `json:"NextReplica"`
+	NextProducerID int64             `json:"NextProducerID"`
 
 	Unknown Unknown `json:"-"`
 
@@ -93,19 +93,19 @@ const DefaultNode NodeID = -1
 
 // Node is a registered member of the cluster.
 type Node struct {
-	ID          NodeID
-	Incarnation uint64 // of its disk (storage.Node); replicas placed on another incarnation are lost
-	Rack        string
-	Listeners   []Listener // advertised, the first is the default
-	Control     string     // host:port of the control remote
-	Bulk        string     // host:port of the bulk remote
-	Version     string     // build version
+	ID          NodeID     `json:"ID"`
+	Incarnation uint64     `json:"Incarnation"` // of its disk (storage.Node); replicas placed on another incarnation are lost
+	Rack        string     `json:"Rack"`
+	Listeners   []Listener `json:"Listeners"` // advertised, the first is the default
+	Control     string     `json:"Control"`   // host:port of the control remote
+	Bulk        string     `json:"Bulk"`      // host:port of the bulk remote
+	Version     string     `json:"Version"`   // build version
 
 	// that its build supports; nil is those of the first builds
-	Features map[string]Levels `json:",omitempty"`
+	Features map[string]Levels `json:"Features,omitempty"`
 
 	// the operator's; what the node says of itself does not change it
-	State NodeState `json:",omitempty"`
+	State NodeState `json:"State,omitempty"`
 
 	//lint:ignore U1000 a test of mixed clusters builds one that has fields (next_on.go)
 	nextFields
@@ -114,20 +114,20 @@ type Node struct {
 
 // Listener is an advertised Kafka endpoint.
 type Listener struct {
-	Name string // e.g. PLAINTEXT; a client is told the endpoint of the listener it came in by
-	Host string
-	Port int32
+	Name string `json:"Name"` // e.g. PLAINTEXT; a client is told the endpoint of the listener it came in by
+	Host string `json:"Host"`
+	Port int32  `json:"Port"`
 
 	Unknown Unknown `json:"-"`
 }
 
 // Topic is a topic; its partitions are numbered by position.
 type Topic struct {
-	Name       string
-	ID         TopicID
-	Internal   bool
-	Partitions []*Partition
-	Configs    map[string]string // only what was set; defaults are in settings.OfTopics
+	Name       string            `json:"Name"`
+	ID         TopicID           `json:"ID"`
+	Internal   bool              `json:"Internal"`
+	Partitions []*Partition      `json:"Partitions"`
+	Configs    map[string]string `json:"Configs"` // only what was set; defaults are in settings.OfTopics
 
 	Unknown Unknown `json:"-"`
 
@@ -136,35 +136,35 @@ type Topic struct {
 
 // Partition is one partition: a shard and its members.
 type Partition struct {
-	Topic   string
-	TopicID TopicID
-	Index   int32
-	Shard   storage.ShardID
+	Topic   string          `json:"Topic"`
+	TopicID TopicID         `json:"TopicID"`
+	Index   int32           `json:"Index"`
+	Shard   storage.ShardID `json:"Shard"`
 	// Founders are the replicas the shard began with, all voters: what each of them founds its log
 	// with, however late.
-	Founders []storage.ReplicaID
+	Founders []storage.ReplicaID `json:"Founders"`
 	// Replicas as they shall be, in the order of preference: the first is the preferred leader. At
 	// most one a node.
-	Replicas []Replica
+	Replicas []Replica `json:"Replicas"`
 	// Leaving are members that go. They stay, and vote, until the shard is seen to be without them.
-	Leaving []Replica `json:",omitempty"`
+	Leaving []Replica `json:"Leaving,omitempty"`
 	// Wanted is how many voters the partition should have, more than Replicas if there were too few
 	// nodes when it was made; 0 is what it has.
-	Wanted int `json:",omitempty"`
+	Wanted int `json:"Wanted,omitempty"`
 	// Version is the entry of __meta that changed Replicas or Leaving last, other than by what was
 	// seen of the shard.
-	Version uint64
+	Version uint64 `json:"Version"`
 	// Settled is the index of the shard's log as of which its members were seen last; what was seen
 	// earlier does not count any more.
-	Settled uint64 `json:",omitempty"`
+	Settled uint64 `json:"Settled,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }
 
 // ShardRef says which partition a shard is.
 type ShardRef struct {
-	Topic     string
-	Partition int32
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
 }
 
 // Partition returns a partition by topic name and number, nil if there is none.

@@ -55,9 +55,9 @@ func (b Basis) lost(i *Image, own map[string]string) *protocol.Error {
 // AlterGroup changes the settings of a group, whether or not there is one of this id. The values
 // are already checked; nil removes a setting. Needs a cluster that is Extended.
 type AlterGroup struct {
-	Group   string
-	Set     map[string]*string
-	Replace bool // as in AlterConfigs
+	Group   string             `json:"Group"`
+	Set     map[string]*string `json:"Set"`
+	Replace bool               `json:"Replace"` // as in AlterConfigs
 }
 
 func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
@@ -97,10 +97,10 @@ func alteredOne(before map[string]map[string]string, name string, c *AlterConfig
 // without settings is gone. The values are already checked; nil removes a setting. Needs a cluster
 // at Level4.
 type AlterClientMetrics struct {
-	Name    string
-	Set     map[string]*string
-	Replace bool  `json:",omitempty"` // as in AlterConfigs
-	Basis   Basis `json:",omitempty"`
+	Name    string             `json:"Name"`
+	Set     map[string]*string `json:"Set"`
+	Replace bool               `json:"Replace,omitempty"` // as in AlterConfigs
+	Basis   Basis              `json:"Basis,omitempty"`
 }
 
 func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {

@@ -13,9 +13,9 @@ import (
 // QuotaEntity is whom quotas are for: a user, a client id, one with the other, or an IP address
 // (KIP-546). What is empty is no part of it.
 type QuotaEntity struct {
-	User     string `json:",omitempty"`
-	ClientID string `json:",omitempty"`
-	IP       string `json:",omitempty"`
+	User     string `json:"User,omitempty"`
+	ClientID string `json:"ClientID,omitempty"`
+	IP       string `json:"IP,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }
@@ -26,8 +26,8 @@ const EveryOther = "\x00"
 
 // Quota is what an entity may use, by Kafka's names.
 type Quota struct {
-	Entity QuotaEntity
-	Limits map[string]float64
+	Entity QuotaEntity        `json:"Entity"`
+	Limits map[string]float64 `json:"Limits"`
 
 	Unknown Unknown `json:"-"`
 }
@@ -39,7 +39,9 @@ const (
 )
 
 // Quotas are those of an image. Immutable.
-type Quotas struct{ Of map[QuotaEntity]Quota }
+type Quotas struct {
+	Of map[QuotaEntity]Quota `json:"Of"`
+}
 
 func (e QuotaEntity) compare(o QuotaEntity) int {
 	return cmp.Or(cmp.Compare(e.User, o.User), cmp.Compare(e.ClientID, o.ClientID), cmp.Compare(e.IP, o.IP), cmp.Compare(e.Unknown, o.Unknown))
@@ -71,12 +73,14 @@ func quotasOf(all []Quota) *Quotas {
 }
 
 // AlterClientQuotas changes quotas, all or none. Needs a cluster that is Extended.
-type AlterClientQuotas struct{ Entries []QuotaChange }
+type AlterClientQuotas struct {
+	Entries []QuotaChange `json:"Entries"`
+}
 
 // QuotaChange is what changes of an entity's quotas; nil removes one.
 type QuotaChange struct {
-	Entity QuotaEntity
-	Set    map[string]*float64
+	Entity QuotaEntity         `json:"Entity"`
+	Set    map[string]*float64 `json:"Set"`
 }
 
 func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {

@@ -12,22 +12,22 @@ import (
 // Replica is a member of a shard, or is to be one. Its id is given out once: a replica that is
 // placed anew gets another.
 type Replica struct {
-	ID          storage.ReplicaID
-	Node        NodeID
-	Incarnation uint64 // of the node when the replica was placed
+	ID          storage.ReplicaID `json:"ID"`
+	Node        NodeID            `json:"Node"`
+	Incarnation uint64            `json:"Incarnation"` // of the node when the replica was placed
 	// Founding replicas start with all founders of the partition as voters. One that is not starts
 	// empty and joins by a change of members.
-	Founding bool `json:",omitempty"`
-	Role     Role `json:",omitempty"`
+	Founding bool `json:"Founding,omitempty"`
+	Role     Role `json:"Role,omitempty"`
 	// Pending means that the shard has not been seen with the replica in its role: a voter is still a
 	// learner, or no member yet.
-	Pending bool `json:",omitempty"`
+	Pending bool `json:"Pending,omitempty"`
 	// Back means that it was to leave before: should the shard be seen without it, it has left, and
 	// its id is used up. Only while Pending.
-	Back bool `json:",omitempty"`
+	Back bool `json:"Back,omitempty"`
 	// Lost means that nothing it holds may be used: it never votes again, and its node drops what is
 	// left of it. Only in Leaving.
-	Lost bool `json:",omitempty"`
+	Lost bool `json:"Lost,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }

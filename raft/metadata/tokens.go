@@ -14,13 +14,13 @@ import (
 // of the ID and a key that nodes are started with, and is kept nowhere. Times are in milliseconds
 // since 1970, principals as ACLs name them.
 type Token struct {
-	ID        string
-	Owner     string
-	Requester string   // who had it made
-	Renewers  []string `json:",omitempty"` // who may prolong and end it, besides the owner
-	Issued    int64
-	Expires   int64 // unless it is renewed
-	Ends      int64 // however often it is renewed
+	ID        string   `json:"ID"`
+	Owner     string   `json:"Owner"`
+	Requester string   `json:"Requester"`          // who had it made
+	Renewers  []string `json:"Renewers,omitempty"` // who may prolong and end it, besides the owner
+	Issued    int64    `json:"Issued"`
+	Expires   int64    `json:"Expires"` // unless it is renewed
+	Ends      int64    `json:"Ends"`    // however often it is renewed
 
 	Unknown Unknown `json:"-"`
 }
@@ -65,11 +65,11 @@ func (t *Token) TooLong() *protocol.Error {
 // AlterTokens makes, prolongs and removes delegation tokens, all or none. Needs a cluster that is
 // Extended.
 type AlterTokens struct {
-	Create []Token `json:",omitempty"`
+	Create []Token `json:"Create,omitempty"`
 	// Expire has tokens expire at other times, by id; refused if one is not there any more.
-	Expire map[string]int64 `json:",omitempty"`
-	Delete []string         `json:",omitempty"`
-	Before int64            `json:",omitempty"` // what expired earlier is removed
+	Expire map[string]int64 `json:"Expire,omitempty"`
+	Delete []string         `json:"Delete,omitempty"`
+	Before int64            `json:"Before,omitempty"` // what expired earlier is removed
 }
 
 func (c *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {

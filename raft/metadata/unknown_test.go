@@ -179,7 +179,7 @@ func TestACommandOfTomorrowSurvivesThisBuild(t *testing.T) {
 func TestValuesWithinOtherTypesKeepWhatIsUnknown(t *testing.T) {
 	type message struct {
 		Node  Node
-		Nodes []*Node `json:",omitempty"`
+		Nodes []*Node `json:"Nodes,omitempty"`
 	}
 	in := []byte(`{"Node":{"ID":1,"Zone":"z"},"Nodes":[{"ID":2,"Listeners":[{"Name":"P","Port":1,"TLS":true}],"Zone":"y"},null],"Else":1}`)
 	var m message

@@ -8,14 +8,14 @@ import (
 // ProducerState is what is remembered of an idempotent producer, as those who look at producers see
 // it.
 type ProducerState struct {
-	ID            int64
-	Epoch         int16
-	LastSequence  int32 // -1 if it has numbered none in this epoch
-	LastTimestamp int64 // the largest of its newest batch, ms since the epoch
+	ID            int64 `json:"ID"`
+	Epoch         int16 `json:"Epoch"`
+	LastSequence  int32 `json:"LastSequence"`  // -1 if it has numbered none in this epoch
+	LastTimestamp int64 `json:"LastTimestamp"` // the largest of its newest batch, ms since the epoch
 
-	TransactionStart int64 // first offset of its open transaction, -1 if there is none
+	TransactionStart int64 `json:"TransactionStart"` // first offset of its open transaction, -1 if there is none
 	// CoordinatorEpoch is that of who ended its last transaction, -1 if nobody did.
-	CoordinatorEpoch int32
+	CoordinatorEpoch int32 `json:"CoordinatorEpoch"`
 }
 
 // Remembered returns what is remembered of each idempotent producer by what is applied, in order of

@@ -21,7 +21,7 @@ const identityName = "NODE"
 // identity is the body of the file.
 type identity struct {
 	storage.Node
-	Format int
+	Format int `json:"Format"`
 }
 
 // errNewer tells that a store was written by a build that is newer than this one.

@@ -13,14 +13,14 @@ import (
 // stands, or with Error why it ended.
 type Line struct {
 	storage.Verified
-	End   *End   `json:",omitempty"`
-	Error string `json:",omitempty"`
+	End   *End   `json:"End,omitempty"`
+	Error string `json:"Error,omitempty"`
 }
 
 // End is where a store stands.
 type End struct {
-	Reached uint64 // the last durable transaction
-	Floor   uint64 // the one that had to be reached when the store was opened, 0 if that was not known
+	Reached uint64 `json:"Reached"` // the last durable transaction
+	Floor   uint64 `json:"Floor"`   // the one that had to be reached when the store was opened, 0 if that was not known
 }
 
 // EndOf tells where a store stands.

@@ -11,11 +11,11 @@ import (
 // Silence is that of an entity which has used more than it may, as observers are told. JSON
 // between nodes.
 type Silence struct {
-	Quota  string // Kafka's name
-	Entity metadata.QuotaEntity
-	Limit  float64       // a second
-	Last   time.Duration // how long the last one is, or was
-	All    time.Duration // ever
+	Quota  string               `json:"Quota"` // Kafka's name
+	Entity metadata.QuotaEntity `json:"Entity"`
+	Limit  float64              `json:"Limit"` // a second
+	Last   time.Duration        `json:"Last"`  // how long the last one is, or was
+	All    time.Duration        `json:"All"`   // ever
 }
 
 // lately is for how long a silence is told after it: who uses too much all the time is silent

@@ -7,94 +7,94 @@ import (
 
 // Report is what a node tells of itself. JSON between nodes.
 type Report struct {
-	Node     metadata.NodeID
-	Version  string
-	Draining bool // it hands its leaderships over, in order to stop
-	Replicas int  // that run, __meta's included
-	Leaders  int  // of them
-	DiskUsed int64
-	DiskFree int64 // 0 if unknown
+	Node     metadata.NodeID `json:"Node"`
+	Version  string          `json:"Version"`
+	Draining bool            `json:"Draining"` // it hands its leaderships over, in order to stop
+	Replicas int             `json:"Replicas"` // that run, __meta's included
+	Leaders  int             `json:"Leaders"`  // of them
+	DiskUsed int64           `json:"DiskUsed"`
+	DiskFree int64           `json:"DiskFree"` // 0 if unknown
 
-	Quarantined []Quarantined // replicas out of service
-	SetAside    []SetAside    // damaged stores that the node has put aside
+	Quarantined []Quarantined `json:"Quarantined"` // replicas out of service
+	SetAside    []SetAside    `json:"SetAside"`    // damaged stores that the node has put aside
 	// members of shards that the node leads which lack something for longer than SlowAfter, or are not
 	// heard of
-	Behind []Behind
-	Waits  []Wait // what waits longer than SlowAfter
+	Behind []Behind `json:"Behind"`
+	Waits  []Wait   `json:"Waits"` // what waits longer than SlowAfter
 	// transactions and members of groups that the node coordinates and that hold others back for long
-	Held []Held `json:",omitempty"`
+	Held []Held `json:"Held,omitempty"`
 	// transactions in partitions that the node leads which are open for longer than any may be
-	Late []Late `json:",omitempty"`
+	Late []Late `json:"Late,omitempty"`
 	// of shards that the node leads and whose members change
-	Members []Members `json:",omitempty"`
+	Members []Members `json:"Members,omitempty"`
 }
 
 // Members are the nodes of those that vote in a shard, in one set or, while members are exchanged,
 // in two; -1 for a replica that the metadata does not know any more.
 type Members struct {
-	Shard storage.ShardID
-	Sets  [][]metadata.NodeID
+	Shard storage.ShardID     `json:"Shard"`
+	Sets  [][]metadata.NodeID `json:"Sets"`
 }
 
 // Quarantined is a replica that is out of service, and why.
 type Quarantined struct {
-	Shard   storage.ShardID
-	Replica storage.ReplicaID
-	Cause   string
+	Shard   storage.ShardID   `json:"Shard"`
+	Replica storage.ReplicaID `json:"Replica"`
+	Cause   string            `json:"Cause"`
 }
 
 // SetAside is a damaged store of which nothing is used any more.
 type SetAside struct {
-	Dir   string
-	Bytes int64
-	Cause string
-	MS    int64 // since when
+	Dir   string `json:"Dir"`
+	Bytes int64  `json:"Bytes"`
+	Cause string `json:"Cause"`
+	MS    int64  `json:"MS"` // since when
 }
 
 // Behind is a member that does not have the whole log of its shard.
 type Behind struct {
-	Shard   storage.ShardID
-	Replica storage.ReplicaID
-	Node    metadata.NodeID
-	Learner bool
-	InReach bool   // heard of lately
-	Entries uint64 // that it is not known to have
-	MS      int64  // for how long the oldest of them has been in the log
+	Shard   storage.ShardID   `json:"Shard"`
+	Replica storage.ReplicaID `json:"Replica"`
+	Node    metadata.NodeID   `json:"Node"`
+	Learner bool              `json:"Learner"`
+	InReach bool              `json:"InReach"` // heard of lately
+	Entries uint64            `json:"Entries"` // that it is not known to have
+	MS      int64             `json:"MS"`      // for how long the oldest of them has been in the log
 }
 
 // Wait is something that does not go on, and in which phase it is.
 type Wait struct {
-	Shard   storage.ShardID
-	Replica storage.ReplicaID
-	Phase   Phase
-	MS      int64  // since when
-	Detail  string // whom or what for
+	Shard   storage.ShardID   `json:"Shard"`
+	Replica storage.ReplicaID `json:"Replica"`
+	Phase   Phase             `json:"Phase"`
+	MS      int64             `json:"MS"`     // since when
+	Detail  string            `json:"Detail"` // whom or what for
 }
 
 // Held is a transaction behind which those wait who read what is committed, or a member that keeps
 // others of its group from what they are to read.
 type Held struct {
-	Shard  storage.ShardID // one of the transaction's partitions
-	MS     int64           // since when they wait
-	Reason string          // whose it is, and what ends it
+	Shard  storage.ShardID `json:"Shard"`  // one of the transaction's partitions
+	MS     int64           `json:"MS"`     // since when they wait
+	Reason string          `json:"Reason"` // whose it is, and what ends it
 	// Shards are the first of its partitions.
-	Shards []storage.ShardID `json:",omitempty"`
+	Shards []storage.ShardID `json:"Shards,omitempty"`
 }
 
 // Late is a transaction that is open in a partition for so long that its coordinator should have
 // ended it.
 type Late struct {
-	Shard    storage.ShardID
-	Producer int64
-	Epoch    int16
-	Offset   int64 // of its first record
-	MS       int64 // since then
+	Shard    storage.ShardID `json:"Shard"`
+	Producer int64           `json:"Producer"`
+	Epoch    int16           `json:"Epoch"`
+	Offset   int64           `json:"Offset"` // of its first record
+	MS       int64           `json:"MS"`     // since then
 }
 
 // HeldUp is a group that has read a partition up to an open transaction, and not what is behind it.
 type HeldUp struct {
-	Shard storage.ShardID
-	Group string
+	Shard storage.ShardID `json:"Shard"`
+	Group string          `json:"Group"`
 }
 
 // Phase is what a replica, or a node, waits in.

@@ -12,8 +12,8 @@ import (
 // Group is one of which a series is kept: its name, and the partitions that were measured. Who
 // may see only some of them has a series of their own. JSON between nodes.
 type Group struct {
-	Name string
-	In   []byte // made of the partitions
+	Name string `json:"Name"`
+	In   []byte `json:"In"` // made of the partitions
 }
 
 // Of makes a Group of the names of the partitions that were measured, in any order.

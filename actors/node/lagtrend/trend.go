@@ -15,8 +15,8 @@ import (
 
 // Point is how far a group was behind at one time. JSON between nodes.
 type Point struct {
-	At      int64 // ms since the epoch
-	Records int64
+	At      int64 `json:"At"` // ms since the epoch
+	Records int64 `json:"Records"`
 }
 
 // Series are points in the order of time.

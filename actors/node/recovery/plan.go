@@ -19,23 +19,25 @@ import (
 
 // Survivor is a replica that is left, as its disk has it. JSON between nodes.
 type Survivor struct {
-	Shard            storage.ShardID
-	Replica          storage.ReplicaID
-	Node             metadata.NodeID
-	Term             uint64 // the highest it has seen
-	LastTerm, Last   uint64 // of its last entry
-	Commit           uint64
-	HighWatermark    int64
-	Voters, Learners []storage.ReplicaID // the shard's members as of its last entry
-	OutgoingVoters   []storage.ReplicaID // of a change of members that was under way
+	Shard          storage.ShardID     `json:"Shard"`
+	Replica        storage.ReplicaID   `json:"Replica"`
+	Node           metadata.NodeID     `json:"Node"`
+	Term           uint64              `json:"Term"` // the highest it has seen
+	LastTerm       uint64              `json:"LastTerm"`
+	Last           uint64              `json:"Last"` // of its last entry
+	Commit         uint64              `json:"Commit"`
+	HighWatermark  int64               `json:"HighWatermark"`
+	Voters         []storage.ReplicaID `json:"Voters"`
+	Learners       []storage.ReplicaID `json:"Learners"`       // the shard's members as of its last entry
+	OutgoingVoters []storage.ReplicaID `json:"OutgoingVoters"` // of a change of members that was under way
 	// Asked are the voters as of what is known to be committed, and AskedToo those of a change that
 	// was under way by then: whom raft asks, whatever the log holds behind it. Older builds do not
 	// say.
-	Asked    []storage.ReplicaID `json:",omitempty"`
-	AskedToo []storage.ReplicaID `json:",omitempty"`
+	Asked    []storage.ReplicaID `json:"Asked,omitempty"`
+	AskedToo []storage.ReplicaID `json:"AskedToo,omitempty"`
 	// OutOfService is a replica that is damaged and has no successor yet, of which nothing else is
 	// told. Older builds do not tell of it, and take one that they are told of for blank.
-	OutOfService bool `json:",omitempty"`
+	OutOfService bool `json:"OutOfService,omitempty"`
 }
 
 // Blank reports whether a replica has nothing of its shard, not even its members: it was on its way

@@ -97,8 +97,10 @@ func (g *groupsRun) check() error {
 
 // listed is a group in a list.
 type listed struct {
-	Group, State, Type string
-	Protocol           string `json:"protocol_type"`
+	Group    string `json:"Group"`
+	State    string `json:"State"`
+	Type     string `json:"Type"`
+	Protocol string `json:"protocol_type"`
 }
 
 // consumes reports whether it is a group of consumers: the script knows no others.

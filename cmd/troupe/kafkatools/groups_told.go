@@ -15,27 +15,32 @@ import (
 
 // told is a group as the project's own command describes it.
 type told struct {
-	Group, State, Assignor string
-	Coordinator            int32
-	Address                string `json:"coordinator_address"`
-	Epoch                  *int32 // nil: a classic group has none
-	AssignmentEpoch        *int32 `json:"assignment_epoch"`
-	Members                []toldMember
-	Lag                    []struct {
+	Group           string       `json:"Group"`
+	State           string       `json:"State"`
+	Assignor        string       `json:"Assignor"`
+	Coordinator     int32        `json:"Coordinator"`
+	Address         string       `json:"coordinator_address"`
+	Epoch           *int32       `json:"Epoch"` // nil: a classic group has none
+	AssignmentEpoch *int32       `json:"assignment_epoch"`
+	Members         []toldMember `json:"Members"`
+	Lag             []struct {
 		Topic               string
 		Partition           int32
 		Epoch               *int32 `json:"committed_leader_epoch"`
 		Committed, End, Lag *int64
 		Member              string
-	}
+	} `json:"Lag"`
 }
 
 type toldMember struct {
-	Member, Client, Host string
-	Instance             *string
-	Assigned, Target     []string
-	Epoch                *int32
-	Classic              *bool
+	Member   string   `json:"Member"`
+	Client   string   `json:"Client"`
+	Host     string   `json:"Host"`
+	Instance *string  `json:"Instance"`
+	Assigned []string `json:"Assigned"`
+	Target   []string `json:"Target"`
+	Epoch    *int32   `json:"Epoch"`
+	Classic  *bool    `json:"Classic"`
 }
 
 func (g *groupsRun) tell(c *cobra.Command) error {

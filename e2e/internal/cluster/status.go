@@ -8,12 +8,12 @@ import (
 
 // Status is what a node says of itself at /statusz, as far as tests ask.
 type Status struct {
-	Replicas    int
-	Quarantined int64
-	Restored    int64
-	Disk        string // ample, low or full
-	DiskFree    int64
-	InFlight    map[string]int64 // by the ledger's account
+	Replicas    int              `json:"Replicas"`
+	Quarantined int64            `json:"Quarantined"`
+	Restored    int64            `json:"Restored"`
+	Disk        string           `json:"Disk"` // ample, low or full
+	DiskFree    int64            `json:"DiskFree"`
+	InFlight    map[string]int64 `json:"InFlight"` // by the ledger's account
 }
 
 // Status asks the node how it is.

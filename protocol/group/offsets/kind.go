@@ -78,12 +78,12 @@ func (g *Group) While(read func(topic string) bool) (until func(topic string) in
 
 // Summary is how a group shows.
 type Summary struct {
-	State        string
-	ProtocolType string
-	Members      int
-	Epoch        int32 // it grows with every change of who reads what; a classic group's generation
+	State        string `json:"State"`
+	ProtocolType string `json:"ProtocolType"`
+	Members      int    `json:"Members"`
+	Epoch        int32  `json:"Epoch"` // it grows with every change of who reads what; a classic group's generation
 	// Assigned is when its work was given out last, in ms; 0 if that is not known.
-	Assigned int64
+	Assigned int64 `json:"Assigned"`
 }
 
 // Kafka's names of kinds. A group that nobody is in becomes one of another kind when somebody joins

@@ -8,17 +8,17 @@ import (
 
 // Surveyed is how one group is, for those who observe.
 type Surveyed struct {
-	Group string
-	Kind  string // Kafka's name of it
+	Group string `json:"Group"`
+	Kind  string `json:"Kind"` // Kafka's name of it
 	Summary
-	Offsets []SurveyedOffset // committed, in order of topic and partition
+	Offsets []SurveyedOffset `json:"Offsets"` // committed, in order of topic and partition
 }
 
 // SurveyedOffset is a committed offset.
 type SurveyedOffset struct {
-	Topic     string
-	Partition int32
-	Offset    int64
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
+	Offset    int64  `json:"Offset"`
 }
 
 // Survey tells how every group is, in order of name; offsets of topics that are not there any more

@@ -16,10 +16,10 @@ import (
 
 // ClusterStatus is the cluster in one view.
 type ClusterStatus struct {
-	ClusterID  string
-	MetaLeader metadata.NodeID // -1 if unknown
+	ClusterID  string          `json:"ClusterID"`
+	MetaLeader metadata.NodeID `json:"MetaLeader"` // -1 if unknown
 	supervisor.Status
-	Lost []replicamgr.Loss `json:",omitempty"` // replicas out of service on the node that was asked
+	Lost []replicamgr.Loss `json:"Lost,omitempty"` // replicas out of service on the node that was asked
 }
 
 // Cluster returns the cluster's status as the supervisor sees it, wherever that is.

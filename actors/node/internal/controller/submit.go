@@ -16,15 +16,15 @@ import (
 
 // outcome is the answer to a forwarded command. JSON on the wire.
 type outcome struct {
-	Index           uint64
-	FirstProducerID int64
-	TopicID         metadata.TopicID
-	Code            int16  // of a refused command, 0 if it was carried out
-	Detail          string // of a refused command
-	NotLeader       bool   // the asked node does not lead __meta; nothing was done
+	Index           uint64           `json:"Index"`
+	FirstProducerID int64            `json:"FirstProducerID"`
+	TopicID         metadata.TopicID `json:"TopicID"`
+	Code            int16            `json:"Code"`      // of a refused command, 0 if it was carried out
+	Detail          string           `json:"Detail"`    // of a refused command
+	NotLeader       bool             `json:"NotLeader"` // the asked node does not lead __meta; nothing was done
 	// with NotLeader, which is all that other nodes are told: this one has no room
 	Full    bool `json:"-"`
-	Unknown bool // the command may or may not be carried out
+	Unknown bool `json:"Unknown"` // the command may or may not be carried out
 }
 
 func (o outcome) result() metadata.Result {

@@ -20,8 +20,8 @@ const (
 
 // transfer asks a leader to hand a leadership over. JSON on the wire.
 type transfer struct {
-	Shard storage.ShardID
-	To    metadata.NodeID
+	Shard storage.ShardID `json:"Shard"`
+	To    metadata.NodeID `json:"To"`
 }
 
 // Transfer has the replica on a node lead a shard, and waits until it does, but not for long.

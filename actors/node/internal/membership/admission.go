@@ -20,26 +20,26 @@ import (
 // joinRequest is what a node tells that asks to become a member of a cluster that is there already,
 // or to be a whole one again. JSON on the wire.
 type joinRequest struct {
-	Node metadata.Node
+	Node metadata.Node `json:"Node"`
 	// of the cluster that its disk is of; nil on an empty one
-	Founders map[metadata.NodeID]uint64 `json:",omitempty"`
+	Founders map[metadata.NodeID]uint64 `json:"Founders,omitempty"`
 	// Gave is the incarnation that the node's disk gave up, so that it is gone, by the word of the one
 	// who had it.
-	Gave uint64 `json:",omitempty"`
+	Gave uint64 `json:"Gave,omitempty"`
 	// LostMeta says that the disk holds no usable replica of the metadata any more: another one is to
 	// take its place. Lost is the one, or a question that comes late would replace the one after it;
 	// 0 from a node of before.
-	LostMeta bool              `json:",omitempty"`
-	Lost     storage.ReplicaID `json:",omitempty"`
+	LostMeta bool              `json:"LostMeta,omitempty"`
+	Lost     storage.ReplicaID `json:"Lost,omitempty"`
 }
 
 // joinResponse is the answer: all that the node needs to receive the metadata.
 type joinResponse struct {
 	// why the node should ask again; the rest is then empty
-	Again    string                     `json:",omitempty"`
-	Founders map[metadata.NodeID]uint64 `json:",omitempty"`
-	Nodes    []*metadata.Node           `json:",omitempty"`
-	Meta     *metadata.Partition        `json:",omitempty"`
+	Again    string                     `json:"Again,omitempty"`
+	Founders map[metadata.NodeID]uint64 `json:"Founders,omitempty"`
+	Nodes    []*metadata.Node           `json:"Nodes,omitempty"`
+	Meta     *metadata.Partition        `json:"Meta,omitempty"`
 }
 
 const (

@@ -16,20 +16,20 @@ import (
 // hello is what a node tells of itself to a node it greets, and is told in answer. JSON on the
 // wire.
 type hello struct {
-	Node        metadata.NodeID
-	Incarnation uint64
-	Peers       string // the peer list it was started with, in canonical form
+	Node        metadata.NodeID `json:"Node"`
+	Incarnation uint64          `json:"Incarnation"`
+	Peers       string          `json:"Peers"` // the peer list it was started with, in canonical form
 	// incarnation by node; nil until it founded __meta, or joined
-	Founders map[metadata.NodeID]uint64
+	Founders map[metadata.NodeID]uint64 `json:"Founders"`
 	// Expelled tells the node that is answered that it is no member any more.
-	Expelled bool `json:",omitempty"`
+	Expelled bool `json:"Expelled,omitempty"`
 	// Gone tells the node that is asked that the disk of this incarnation, if it has it, is no
 	// member's any more; 0 tells nothing.
-	Gone uint64 `json:",omitempty"`
+	Gone uint64 `json:"Gone,omitempty"`
 	// Clock is what the node's clock shows, in ms since the epoch; 0 from a build that does not tell.
-	Clock int64 `json:",omitempty"`
+	Clock int64 `json:"Clock,omitempty"`
 	// Features are the levels that the node's build supports; nil from one of the first builds.
-	Features map[string]metadata.Levels `json:",omitempty"`
+	Features map[string]metadata.Levels `json:"Features,omitempty"`
 }
 
 // decision is what a node that has not founded yet does next.

@@ -26,14 +26,14 @@ import (
 // runReport is what a node tells of its run.
 type runReport struct {
 	storage.Run        // Reached is how far the store is now
-	Opened      uint64 // how far it was when the run began
+	Opened      uint64 `json:"Opened"` // how far it was when the run began
 }
 
 // runVerdict is the answer to a runReport.
 type runVerdict struct {
-	Of   uint64    // id of the run that was looked at
-	Back string    `json:",omitempty"` // how the disk went back in time, if it did
-	Life runReport // of the node that answers
+	Of   uint64    `json:"Of"`             // id of the run that was looked at
+	Back string    `json:"Back,omitempty"` // how the disk went back in time, if it did
+	Life runReport `json:"Life"`           // of the node that answers
 }
 
 // rolledBack tells what speaks for a disk having gone back in time, by what is remembered of it.

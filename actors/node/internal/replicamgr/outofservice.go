@@ -17,12 +17,12 @@ import (
 
 // Loss is a replica on this node whose data cannot be used, and why.
 type Loss struct {
-	Shard     storage.ShardID
-	Replica   storage.ReplicaID
-	Topic     string
-	Partition int32
-	Cause     string
-	Refused   string `json:",omitempty"` // why no other replica takes its place, if none does
+	Shard     storage.ShardID   `json:"Shard"`
+	Replica   storage.ReplicaID `json:"Replica"`
+	Topic     string            `json:"Topic"`
+	Partition int32             `json:"Partition"`
+	Cause     string            `json:"Cause"`
+	Refused   string            `json:"Refused,omitempty"` // why no other replica takes its place, if none does
 }
 
 // outOfService are the replicas on this node that are out of service until others have taken their

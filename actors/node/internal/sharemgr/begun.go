@@ -24,8 +24,8 @@ var begunQuestion = rpc.Question[sharestate.Key, int16]{Name: "share-begun"}
 var partitionInitRPC = rpc.Question[sharestate.Key, partitionInitResponse]{Name: "share-partition-init"}
 
 type partitionInitResponse struct {
-	Code  int16 // Kafka error code, as for begunQuestion
-	Added bool  // see sharegroup.BegunTopic.IsAdded
+	Code  int16 `json:"Code"`  // Kafka error code, as for begunQuestion
+	Added bool  `json:"Added"` // see sharegroup.BegunTopic.IsAdded
 }
 
 func (s *Shares) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply func(partitionInitResponse, error)) {

@@ -26,15 +26,15 @@ type Client struct {
 
 // post is a batch of dead letters for a partition.
 type post struct {
-	Topic     string
-	Partition int32
-	Batch     []byte
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
+	Batch     []byte `json:"Batch"`
 }
 
 // posted is what became of it.
 type posted struct {
-	Code    int16 // Kafka's
-	Message string
+	Code    int16  `json:"Code"` // Kafka's
+	Message string `json:"Message"`
 }
 
 // lettersQuestion has the leader of a partition write dead letters to it.

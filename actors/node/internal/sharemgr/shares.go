@@ -83,8 +83,8 @@ func (s *Shares) Close() {
 
 // answer is what a node says to a command of another one.
 type answer struct {
-	Code  int16 // Kafka's
-	State sharestate.State
+	Code  int16            `json:"Code"` // Kafka's
+	State sharestate.State `json:"State"`
 }
 
 // shareQuestion has the coordinator of a state do something with it.

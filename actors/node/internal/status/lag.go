@@ -18,40 +18,40 @@ import (
 
 // GroupReading is how a consumer group that this node coordinates is.
 type GroupReading struct {
-	Group   string
-	Kind    string // Kafka's, as is State
-	State   string
-	Members int
-	Epoch   int32         // it grows with every change of who reads what
-	Age     time.Duration // of its assignment, 0 if that is not known
-	Places  int           // committed offsets that it has
-	Lags    []LagReading  // of those whose partition's leader answered in time
+	Group   string        `json:"Group"`
+	Kind    string        `json:"Kind"` // Kafka's, as is State
+	State   string        `json:"State"`
+	Members int           `json:"Members"`
+	Epoch   int32         `json:"Epoch"`  // it grows with every change of who reads what
+	Age     time.Duration `json:"Age"`    // of its assignment, 0 if that is not known
+	Places  int           `json:"Places"` // committed offsets that it has
+	Lags    []LagReading  `json:"Lags"`   // of those whose partition's leader answered in time
 }
 
 // LagReading is how far a group is behind the end of one partition.
 type LagReading struct {
-	Topic     string
-	Partition int32
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
 	// from the committed offset, or the log's start if that is later, to the high watermark
-	Records int64
+	Records int64 `json:"Records"`
 	// age of the first of those records by its timestamp: 0 if there is none, -1 if it could not be
 	// read in time
-	Behind time.Duration
+	Behind time.Duration `json:"Behind"`
 }
 
 // place is an offset in a shard's log, and end what its leader says of it. JSON on the wire.
 type (
 	place struct {
-		Shard  storage.ShardID
-		Offset int64
+		Shard  storage.ShardID `json:"Shard"`
+		Offset int64           `json:"Offset"`
 	}
 	end struct {
-		Known bool // the asked node leads the shard
-		Start int64
-		End   int64
-		Time  int64 // of the record at the place, in ms since the epoch; -1 if there is none
+		Known bool  `json:"Known"` // the asked node leads the shard
+		Start int64 `json:"Start"`
+		End   int64 `json:"End"`
+		Time  int64 `json:"Time"` // of the record at the place, in ms since the epoch; -1 if there is none
 		// Stable is where the first open transaction begins, End if there is none.
-		Stable int64
+		Stable int64 `json:"Stable"`
 	}
 )
 

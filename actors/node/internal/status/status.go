@@ -12,23 +12,23 @@ import (
 
 // Status is how a node is, for health checks and people.
 type Status struct {
-	Node       metadata.NodeID
-	ClusterID  string
-	MetaLeader metadata.NodeID // -1 if unknown
-	Replicas   int             // that run here, __meta's included
-	Leaders    int             // of them
-	Leaderless int             // replicas here that know no leader
+	Node       metadata.NodeID `json:"Node"`
+	ClusterID  string          `json:"ClusterID"`
+	MetaLeader metadata.NodeID `json:"MetaLeader"` // -1 if unknown
+	Replicas   int             `json:"Replicas"`   // that run here, __meta's included
+	Leaders    int             `json:"Leaders"`    // of them
+	Leaderless int             `json:"Leaderless"` // replicas here that know no leader
 	// of those: others are up that make a majority, so that this node could know one
-	Astray int
+	Astray int `json:"Astray"`
 	// voting replicas here that have not been in sync since the node started
-	Behind      int
-	Quarantined int64 // replicas here that are out of service
-	Restored    int64 // times a replica here caught up by a snapshot since the start
-	Draining    bool
-	Disk        string           // ample, low (writes are refused) or full
-	DiskFree    int64            // bytes
-	InFlight    inflight.Reading // all at zero if no client wants anything
-	Joined      bool             // a member that serves clients
+	Behind      int              `json:"Behind"`
+	Quarantined int64            `json:"Quarantined"` // replicas here that are out of service
+	Restored    int64            `json:"Restored"`    // times a replica here caught up by a snapshot since the start
+	Draining    bool             `json:"Draining"`
+	Disk        string           `json:"Disk"`     // ample, low (writes are refused) or full
+	DiskFree    int64            `json:"DiskFree"` // bytes
+	InFlight    inflight.Reading `json:"InFlight"` // all at zero if no client wants anything
+	Joined      bool             `json:"Joined"`   // a member that serves clients
 }
 
 // Status tells how the node is.

@@ -35,19 +35,19 @@ func (c *counts) ended(now int64, e *txn.Ending) { c.markers.Record(max(now-e.De
 
 // Reading is how the transactions are that this node coordinates.
 type Reading struct {
-	IDs  int // transactional ids
-	Open int // transactions that are not over
+	IDs  int `json:"IDs"`  // transactional ids
+	Open int `json:"Open"` // transactions that are not over
 	// Oldest are those of them that began first.
-	Oldest []txn.Open
-	Age    time.Duration // since the first of them began
+	Oldest []txn.Open    `json:"Oldest"`
+	Age    time.Duration `json:"Age"` // since the first of them began
 	// Committed and Aborted count those that were decided since the node started, the latter by Cause;
 	// by txn.TakenOver those that the coordinator before had decided, either way.
-	Committed uint64
-	Aborted   [txn.Causes]uint64
-	Markers   int64          // that partitions are to get
-	Told      latency.Counts // ns from the decision until all partitions knew
-	Bytes     int64          // that transactional ids take in memory, about
-	Damaged   int64          // records that could not be read
+	Committed uint64             `json:"Committed"`
+	Aborted   [txn.Causes]uint64 `json:"Aborted"`
+	Markers   int64              `json:"Markers"` // that partitions are to get
+	Told      latency.Counts     `json:"Told"`    // ns from the decision until all partitions knew
+	Bytes     int64              `json:"Bytes"`   // that transactional ids take in memory, about
+	Damaged   int64              `json:"Damaged"` // records that could not be read
 }
 
 // oldest is how many transactions are named that are not over.

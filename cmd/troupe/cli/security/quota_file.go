@@ -55,16 +55,20 @@ func canonical(kind, name string) string {
 
 // writtenQuotas are those of one entity as a file has them. The names of the fields are rpk's.
 type writtenQuotas struct {
-	Entity []writtenPart
-	Values []writtenValue
+	Entity []writtenPart  `json:"Entity"`
+	Values []writtenValue `json:"Values"`
 }
 
-type writtenPart struct{ Type, Name string }
+type writtenPart struct {
+	Type string `json:"Type"`
+	Name string `json:"Name"`
+}
 
 // writtenValue has its number in Value or in Values: releases of rpk differ.
 type writtenValue struct {
-	Key           string
-	Value, Values json.Number
+	Key    string      `json:"Key"`
+	Value  json.Number `json:"Value"`
+	Values json.Number `json:"Values"`
 }
 
 // parseQuotas reads what `quota list --format json` prints, which is a list, or what rpk's
