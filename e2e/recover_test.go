@@ -97,7 +97,7 @@ func goesOn(t *testing.T, c *cluster.Cluster, rec *history.Recorder, left *clust
 		t.Errorf("producer id %d may have been given out by a node that is lost", id)
 	}
 	h := healthAt(t, left)
-	if len(h.Recoveries) != 1 || fmt.Sprint(h.Recoveries[0].Lost, h.Recoveries[0].Gone, len(h.Recoveries[0].Shards)) != "[2 3] [gone-0] 4" {
+	if len(h.Recoveries) != 1 || fmt.Sprint(h.Recoveries[0].Lost, h.Recoveries[0].Gone, len(h.Recoveries[0].RaftGroups)) != "[2 3] [gone-0] 4" {
 		t.Errorf("the record is %+v", h.Recoveries)
 	}
 }

@@ -13,12 +13,12 @@ import (
 
 // Chunk is a piece of a log, in answer to a Pull.
 type Chunk struct {
-	Shard  storage.ShardID
-	To     storage.ReplicaID // who pulls
-	Stream uint64            // of the Pull
-	Seq    uint64            // counts the chunks of a stream
-	Gone   bool              // the source cannot give this part of the log
-	First  uint64            // index of the first entry
+	RaftGroup storage.RaftGroupID
+	To        storage.ReplicaID // who pulls
+	Stream    uint64            // of the Pull
+	Seq       uint64            // counts the chunks of a stream
+	Gone      bool              // the source cannot give this part of the log
+	First     uint64            // index of the first entry
 	// Entries follow one another; at most as many as fit a chunk, and one at least unless Gone.
 	Entries []*raftpb.Entry
 }
@@ -26,14 +26,14 @@ type Chunk struct {
 // Pull asks for a log: chunk after chunk, as many as there is credit for. It repeats itself and may
 // be lost.
 type Pull struct {
-	Shard  storage.ShardID
-	From   storage.ReplicaID // who pulls
-	To     storage.ReplicaID // who has the log
-	Stream uint64            // another one for every new beginning
-	Seq    uint64            // of the chunk that begins with Next
-	Next   uint64            // first index that did not come yet
-	Upto   uint64            // last index wanted
-	Credit uint64            // chunks below this number may be sent
+	RaftGroup storage.RaftGroupID
+	From      storage.ReplicaID // who pulls
+	To        storage.ReplicaID // who has the log
+	Stream    uint64            // another one for every new beginning
+	Seq       uint64            // of the chunk that begins with Next
+	Next      uint64            // first index that did not come yet
+	Upto      uint64            // last index wanted
+	Credit    uint64            // chunks below this number may be sent
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -51,7 +51,7 @@ const (
 // as big-endian integers.
 func (p *Pull) Encode() []byte {
 	b := make([]byte, 0, pullBytes)
-	for _, v := range []uint64{uint64(p.Shard), uint64(p.From), uint64(p.To), p.Stream, p.Seq, p.Next, p.Upto, p.Credit} {
+	for _, v := range []uint64{uint64(p.RaftGroup), uint64(p.From), uint64(p.To), p.Stream, p.Seq, p.Next, p.Upto, p.Credit} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	return b
@@ -64,7 +64,7 @@ func ParsePull(b []byte) (*Pull, error) {
 	}
 	v := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
 	return &Pull{
-		Shard: storage.ShardID(v(0)), From: storage.ReplicaID(v(1)), To: storage.ReplicaID(v(2)),
+		RaftGroup: storage.RaftGroupID(v(0)), From: storage.ReplicaID(v(1)), To: storage.ReplicaID(v(2)),
 		Stream: v(3), Seq: v(4), Next: v(5), Upto: v(6), Credit: v(7),
 	}, nil
 }
@@ -78,7 +78,7 @@ func ParsePull(b []byte) (*Pull, error) {
 //	+---------+---------+------+----------+-----+------+---------+---------+
 func (c *Chunk) Encode() []byte {
 	b := make([]byte, 4, chunkHead+8+entriesSize(c.Entries))
-	for _, v := range []uint64{uint64(c.Shard), uint64(c.To), c.Stream, c.Seq} {
+	for _, v := range []uint64{uint64(c.RaftGroup), uint64(c.To), c.Stream, c.Seq} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	b = append(b, 0)
@@ -101,7 +101,7 @@ func ParseChunk(b []byte) (*Chunk, error) {
 	}
 	v := func(at int) uint64 { return binary.BigEndian.Uint64(b[at:]) }
 	c := &Chunk{
-		Shard: storage.ShardID(v(4)), To: storage.ReplicaID(v(12)), Stream: v(20), Seq: v(28), Gone: b[36] != 0, First: v(37),
+		RaftGroup: storage.RaftGroupID(v(4)), To: storage.ReplicaID(v(12)), Stream: v(20), Seq: v(28), Gone: b[36] != 0, First: v(37),
 	}
 	var err error
 	c.Entries, err = parseEntries(b[45:], c.First)

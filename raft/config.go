@@ -85,7 +85,7 @@ type Config struct {
 
 func (c *Config) validate() error {
 	switch {
-	case c.State.Shard == 0 || c.State.Replica == 0:
+	case c.State.RaftGroup == 0 || c.State.Replica == 0:
 		return errors.New("raft: a replica needs a shard id and a replica id")
 	case c.Checkpoint == nil || c.Checkpoint.Conf == nil:
 		return errors.New("raft: a replica needs a checkpoint with the shard's members")
@@ -99,15 +99,15 @@ func (c *Config) validate() error {
 
 // Join returns what the store of a replica holds at first that is to become a member of a shard
 // that is there already: nothing, not even the members, which it learns with a snapshot.
-func Join(s storage.ShardID, r storage.ReplicaID) storage.Append {
+func Join(s storage.RaftGroupID, r storage.ReplicaID) storage.Append {
 	return storage.Append{
-		State:      storage.State{Shard: s, Replica: r},
+		State:      storage.State{RaftGroup: s, Replica: r},
 		Checkpoint: &storage.Checkpoint{Conf: &raftpb.ConfState{}},
 	}
 }
 
 // Found returns what the store of a founding replica holds at first.
-func Found(s storage.ShardID, r storage.ReplicaID, voters, learners []storage.ReplicaID) storage.Append {
+func Found(s storage.RaftGroupID, r storage.ReplicaID, voters, learners []storage.ReplicaID) storage.Append {
 	conf := &raftpb.ConfState{}
 	for _, v := range voters {
 		conf.Voters = append(conf.Voters, uint64(v))
@@ -117,7 +117,7 @@ func Found(s storage.ShardID, r storage.ReplicaID, voters, learners []storage.Re
 	}
 	return storage.Append{
 		State: storage.State{
-			Shard: s, Replica: r,
+			RaftGroup: s, Replica: r,
 			Term: Founding.Term, Commit: Founding.Index,
 			Start: Founding, Last: Founding,
 		},

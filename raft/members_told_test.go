@@ -14,18 +14,18 @@ import (
 
 // toldShard is a shard on up to four nodes. Its leader hears late of the metadata, which hears late
 // of the shard's members.
-type toldShard struct {
-	t       *rapid.T
-	meta    *metadata.Machine
-	index   uint64 // last command of the metadata
-	shard   storage.ShardID
-	conf    *raftpb.ConfState
-	applied uint64
-	heard   *metadata.Partition // as the leader knows it
-	reports []metadata.Settled  // on their way
+type toldRaftGroup struct {
+	t         *rapid.T
+	meta      *metadata.Machine
+	index     uint64 // last command of the metadata
+	raftGroup storage.RaftGroupID
+	conf      *raftpb.ConfState
+	applied   uint64
+	heard     *metadata.Partition // as the leader knows it
+	reports   []metadata.Settled  // on their way
 }
 
-func (s *toldShard) do(c metadata.Command) metadata.Result {
+func (s *toldRaftGroup) do(c metadata.Command) metadata.Result {
 	data, err := c.Encode()
 	if err != nil {
 		s.t.Fatal(err)
@@ -38,10 +38,10 @@ func (s *toldShard) do(c metadata.Command) metadata.Result {
 	return r.(metadata.Result)
 }
 
-func (s *toldShard) partition() *metadata.Partition { return s.meta.Image().Shard(s.shard) }
+func (s *toldRaftGroup) partition() *metadata.Partition { return s.meta.Image().RaftGroup(s.raftGroup) }
 
 // wanted is what a leader takes from the metadata.
-func (s *toldShard) wanted() (w Wanted) {
+func (s *toldRaftGroup) wanted() (w Wanted) {
 	for _, r := range s.heard.Replicas {
 		w.Voters = append(w.Voters, r.ID)
 		if !r.Pending || r.Back {
@@ -52,7 +52,7 @@ func (s *toldShard) wanted() (w Wanted) {
 }
 
 // lead takes the next step with the members; all are in reach, and a step is committed at once.
-func (s *toldShard) lead() {
+func (s *toldRaftGroup) lead() {
 	standing := map[storage.ReplicaID]Standing{}
 	for _, r := range append(numbers(s.conf.Voters), numbers(s.conf.Learners)...) {
 		standing[r] = Standing{InReach: true, Ready: true}
@@ -68,10 +68,10 @@ func (s *toldShard) lead() {
 	}
 }
 
-func (s *toldShard) report() {
+func (s *toldRaftGroup) report() {
 	voters, learners := numbers(s.conf.Voters), numbers(s.conf.Learners)
 	if s.heard.Settles(voters, learners) {
-		s.reports = append(s.reports, metadata.Settled{Shard: s.shard, Version: s.heard.Version, Index: s.applied, Voters: voters, Learners: learners})
+		s.reports = append(s.reports, metadata.Settled{RaftGroup: s.raftGroup, Version: s.heard.Version, Index: s.applied, Voters: voters, Learners: learners})
 	}
 }
 
@@ -80,7 +80,7 @@ func (s *toldShard) report() {
 // and that they agree in the end.
 func TestNoMemberIsGivenUp(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := &toldShard{t: t, meta: metadata.NewMachine(), conf: &raftpb.ConfState{}}
+		s := &toldRaftGroup{t: t, meta: metadata.NewMachine(), conf: &raftpb.ConfState{}}
 		founders := map[metadata.NodeID]uint64{1: 100, 2: 200, 3: 300, 4: 400}
 		s.do(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: founders}})
 		for n, life := range founders {
@@ -88,7 +88,7 @@ func TestNoMemberIsGivenUp(t *testing.T) {
 		}
 		s.do(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}}}})
 		s.heard = s.meta.Image().Partition("t", 0)
-		s.shard = s.heard.Shard
+		s.raftGroup = s.heard.RaftGroup
 		for _, r := range s.heard.Replicas {
 			s.conf.Voters = append(s.conf.Voters, uint64(r.ID))
 		}
@@ -98,7 +98,7 @@ func TestNoMemberIsGivenUp(t *testing.T) {
 				for _, n := range rapid.Permutation([]metadata.NodeID{1, 2, 3, 4}).Draw(t, "nodes")[:rapid.IntRange(1, 4).Draw(t, "replicas")] {
 					targets = append(targets, metadata.Target{Node: n})
 				}
-				s.do(metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: s.shard, Targets: targets}})
+				s.do(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: s.raftGroup, Targets: targets}})
 			},
 			"hear":   func(*rapid.T) { s.heard = s.partition() },
 			"lead":   func(*rapid.T) { s.lead() },
@@ -108,7 +108,7 @@ func TestNoMemberIsGivenUp(t *testing.T) {
 					return // nothing was told
 				}
 				at := rapid.IntRange(0, len(s.reports)-1).Draw(t, "report")
-				s.do(metadata.Command{SettleMembers: &metadata.SettleMembers{Shards: s.reports[at : at+1]}})
+				s.do(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: s.reports[at : at+1]}})
 				s.reports = slices.Delete(s.reports, at, at+1)
 			},
 			"": func(t *rapid.T) { s.noneGivenUp(t) },
@@ -117,7 +117,7 @@ func TestNoMemberIsGivenUp(t *testing.T) {
 			s.heard = s.partition()
 			s.lead()
 			if s.report(); len(s.reports) > 0 {
-				s.do(metadata.Command{SettleMembers: &metadata.SettleMembers{Shards: s.reports}})
+				s.do(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: s.reports}})
 				s.reports = nil
 			}
 			s.noneGivenUp(t)
@@ -128,7 +128,7 @@ func TestNoMemberIsGivenUp(t *testing.T) {
 	})
 }
 
-func (s *toldShard) noneGivenUp(t *rapid.T) {
+func (s *toldRaftGroup) noneGivenUp(t *rapid.T) {
 	members := s.partition().Members()
 	for _, r := range append(numbers(s.conf.Voters), numbers(s.conf.Learners)...) {
 		if !slices.ContainsFunc(members, func(m metadata.Replica) bool { return m.ID == r }) {

@@ -185,7 +185,7 @@ func (r *Replica) performPull(fx *Effects) {
 	}
 	p.asked, p.due = max(credit, p.asked), false
 	fx.Pulls = append(fx.Pulls, &Pull{
-		Shard: r.state.Shard, From: r.id, To: storage.ReplicaID(p.offer.GetFrom()),
+		RaftGroup: r.state.RaftGroup, From: r.id, To: storage.ReplicaID(p.offer.GetFrom()),
 		Stream: p.stream, Seq: p.seq, Next: p.got.Index + 1, Upto: p.upto.Index, Credit: p.asked,
 	})
 }

@@ -369,7 +369,7 @@ func TestAHeartbeatBehindItsEntriesIsNoDoubt(t *testing.T) {
 }
 
 func TestChunksAreChecked(t *testing.T) {
-	c := &Chunk{Shard: 7, To: 3, Stream: 2, Seq: 1, First: 30, Entries: []*raftpb.Entry{
+	c := &Chunk{RaftGroup: 7, To: 3, Stream: 2, Seq: 1, First: 30, Entries: []*raftpb.Entry{
 		{Type: raftpb.EntryNormal.Enum(), Term: new(uint64(5)), Index: new(uint64(30)), Data: []byte("some data")},
 		{Type: raftpb.EntryConfChangeV2.Enum(), Term: new(uint64(6)), Index: new(uint64(31))},
 	}}

@@ -63,7 +63,7 @@ func (s *Source) Next(logs Reader) (c *Chunk, bytes int, err error) {
 	by := s.turn[0]
 	s.turn = s.turn[1:]
 	st := s.streams[by]
-	c = &Chunk{Shard: st.pull.Shard, To: by, Stream: st.pull.Stream, Seq: st.seq, First: st.next}
+	c = &Chunk{RaftGroup: st.pull.RaftGroup, To: by, Stream: st.pull.Stream, Seq: st.seq, First: st.next}
 	c.Entries, err = logs.Entries(st.pull.To, st.next, min(st.pull.Upto+1, st.next+chunkEntries), s.ChunkBytes)
 	if err != nil {
 		c.Gone = true

@@ -43,8 +43,8 @@ func (s *Source) rests(t *testing.T) {
 
 func TestASourceGivesInTurnAndWithinCredit(t *testing.T) {
 	logs, s := sources(t), &Source{ChunkBytes: 40}
-	a := Pull{Shard: 7, From: 8, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 2}
-	b := Pull{Shard: 7, From: 9, To: 2, Stream: 1, Next: 51, Upto: 110, Credit: 2}
+	a := Pull{RaftGroup: 7, From: 8, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 2}
+	b := Pull{RaftGroup: 7, From: 9, To: 2, Stream: 1, Next: 51, Upto: 110, Credit: 2}
 	s.Pull(&a)
 	s.Pull(&b)
 	s.Pull(&a) // once more

@@ -10,16 +10,16 @@ import (
 
 // Trace is given every event of the replicas of this process, for etcd/raft's TLA+ specification.
 // It is set before the first replica is opened.
-var Trace func(storage.ShardID, *raft.TracingEvent)
+var Trace func(storage.RaftGroupID, *raft.TracingEvent)
 
 // tracer is etcd/raft's logger of one shard's events.
-type tracer struct{ shard storage.ShardID }
+type tracer struct{ raftGroup storage.RaftGroupID }
 
 // TraceEvent implements raft.TraceLogger.
-func (t tracer) TraceEvent(e *raft.TracingEvent) { Trace(t.shard, e) }
+func (t tracer) TraceEvent(e *raft.TracingEvent) { Trace(t.raftGroup, e) }
 
 func (r *Replica) traced(c *raft.Config) {
 	if Trace != nil {
-		c.TraceLogger = tracer{r.state.Shard}
+		c.TraceLogger = tracer{r.state.RaftGroup}
 	}
 }

@@ -35,14 +35,14 @@ type Held struct {
 // ErrRemoved or ErrCorrupt). It is the contract of Append as code: all stores decide by it.
 func (h Held) After(a *Append) (Held, error) {
 	switch {
-	case a.State.Shard == 0 || a.State.Replica == 0:
+	case a.State.RaftGroup == 0 || a.State.Replica == 0:
 		return h, refuse("a shard id and a replica id are needed")
 	case h.Removed && a.Remove:
 		return h, nil // done already
 	case h.Removed:
 		return h, ErrRemoved
 	case a.Remove:
-		return Held{State: State{Shard: a.State.Shard, Replica: a.State.Replica}, Removed: true}, nil
+		return Held{State: State{RaftGroup: a.State.RaftGroup, Replica: a.State.Replica}, Removed: true}, nil
 	case a.Distrust && !h.Known && !h.Suspect:
 		return h, refuse("there is no replica to be distrusted")
 	case a.Distrust:
@@ -105,8 +105,8 @@ func (h Held) joins(a *Append) error {
 	s, before := a.State, h.State
 	log, there := h.log(s.Generation)
 	switch {
-	case h.Known && s.Shard != before.Shard:
-		return refuse("it belongs to shard %d", before.Shard)
+	case h.Known && s.RaftGroup != before.RaftGroup:
+		return refuse("it belongs to shard %d", before.RaftGroup)
 	case h.Known && s.Generation < before.Generation:
 		return refuse("generation %d comes after generation %d", s.Generation, before.Generation)
 	case there && s.Generation == before.Generation && s.Start.Index < log.Start.Index:

@@ -16,7 +16,7 @@ import (
 type NodeID int32
 
 // ShardID names a shard, one Raft group. Allocated once by __meta, never reused. 0 is no shard.
-type ShardID uint64
+type RaftGroupID uint64
 
 // ReplicaID names one member of a shard. Unique in the whole cluster, allocated once by __meta,
 // never reused: a replica that lost its disk comes back under another id. 0 is no replica.
@@ -34,8 +34,8 @@ type Stretch struct{ Start, Last Position }
 // State is the one small durable record of a replica. It is written in the same transaction as the
 // entries it speaks of, so that it never claims an entry that is not there.
 type State struct {
-	Shard   ShardID
-	Replica ReplicaID
+	RaftGroup RaftGroupID
+	Replica   ReplicaID
 	// Generation is the keyspace of the entries that is current.
 	Generation uint32
 	// Next is what is there of the log in generation Generation+1, which nothing reads yet: a log that

@@ -10,13 +10,13 @@ import (
 
 // Proof is what Verify found of one replica.
 type Proof struct {
-	Shard      ShardID   `json:"Shard,omitempty"` // 0 if the disk does not tell
-	Replica    ReplicaID `json:"Replica"`
-	First      uint64    `json:"First"`            // first entry
-	Last       uint64    `json:"Last"`             // last entry; First-1 if there is none
-	Bytes      int64     `json:"Bytes"`            // of entries, read and found to be what was written
-	Checkpoint uint64    `json:"Checkpoint"`       // index of the checkpoint, 0 if there is none
-	Damage     []string  `json:"Damage,omitempty"` // what is not what was written, each with its place
+	RaftGroup  RaftGroupID `json:"Shard,omitempty"` // 0 if the disk does not tell
+	Replica    ReplicaID   `json:"Replica"`
+	First      uint64      `json:"First"`            // first entry
+	Last       uint64      `json:"Last"`             // last entry; First-1 if there is none
+	Bytes      int64       `json:"Bytes"`            // of entries, read and found to be what was written
+	Checkpoint uint64      `json:"Checkpoint"`       // index of the checkpoint, 0 if there is none
+	Damage     []string    `json:"Damage,omitempty"` // what is not what was written, each with its place
 }
 
 // Whole tells that nothing is wrong.
@@ -74,7 +74,7 @@ func (v *verifying) done(p *Proof) {
 }
 
 func (v *verifying) replica(ctx context.Context, s State) (*Proof, error) {
-	p := &Proof{Shard: s.Shard, Replica: s.Replica, First: s.Start.Index + 1, Last: s.Last.Index}
+	p := &Proof{RaftGroup: s.RaftGroup, Replica: s.Replica, First: s.Start.Index + 1, Last: s.Last.Index}
 	v.met = nil
 	for next := p.First; next <= p.Last; {
 		if err := ctx.Err(); err != nil {

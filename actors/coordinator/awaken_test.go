@@ -15,7 +15,7 @@ import (
 // hands out is taken after its turns, with the epoch in which it leads.
 func TestCoordinatorsAwaken(t *testing.T) {
 	l := newLed(t)
-	ref := l.lead(toyTopic, toyShard, toyReplica)
+	ref := l.lead(toyTopic, toyRaftGroup, toyReplica)
 	turned := make(chan int32, 100)
 	h := New(Kind[*counters]{
 		Name: "counters", Topic: toyTopic, New: newCounters, Partition: func(string, int) int32 { return 0 },
@@ -30,7 +30,7 @@ func TestCoordinatorsAwaken(t *testing.T) {
 		},
 	}, Options{
 		Host: l.system, Runtime: actors.Goroutines{}, Image: func() *metadata.Image { return l.image },
-		Replica: func(storage.ShardID) *replica.Ref { return ref }, Logger: slog.New(slog.DiscardHandler),
+		Replica: func(storage.RaftGroupID) *replica.Ref { return ref }, Logger: slog.New(slog.DiscardHandler),
 	})
 	t.Cleanup(h.Close)
 	h.Awaken()

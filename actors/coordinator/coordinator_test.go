@@ -27,13 +27,13 @@ import (
 // ground is a node with one replica that is the whole shard: what it sends goes nowhere.
 type ground struct{ *groupcommit.Journal }
 
-func (ground) Send(metadata.NodeID, transport.Raft) bool                    { return true }
-func (ground) Pull(metadata.NodeID, *raft.Pull)                             {}
-func (ground) Flush()                                                       {}
-func (ground) Changed(*replica.View)                                        {}
-func (ground) Restored(storage.ShardID, storage.ReplicaID, uint64)          {}
-func (ground) Current(*replica.Ref, uint64)                                 {}
-func (ground) Quarantine(_ storage.ShardID, _ storage.ReplicaID, err error) { panic(err) }
+func (ground) Send(metadata.NodeID, transport.Raft) bool                        { return true }
+func (ground) Pull(metadata.NodeID, *raft.Pull)                                 {}
+func (ground) Flush()                                                           {}
+func (ground) Changed(*replica.View)                                            {}
+func (ground) Restored(storage.RaftGroupID, storage.ReplicaID, uint64)          {}
+func (ground) Current(*replica.Ref, uint64)                                     {}
+func (ground) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error) { panic(err) }
 
 // leader is a node that leads the one partition of __consumer_offsets.
 type leader struct {
@@ -46,12 +46,12 @@ type leader struct {
 	syncMeta  func() error
 }
 
-const shard, own = storage.ShardID(300), storage.ReplicaID(1 << 33)
+const raftGroup, own = storage.RaftGroupID(300), storage.ReplicaID(1 << 33)
 
 func lead(t *testing.T) *leader {
 	t.Helper()
 	l := newLed(t)
-	return &leader{led: l, ref: l.lead(metadata.ConsumerOffsets, shard, own)}
+	return &leader{led: l, ref: l.lead(metadata.ConsumerOffsets, raftGroup, own)}
 }
 
 // led is a node that leads whole shards by itself, each the one partition of a topic.
@@ -77,15 +77,15 @@ func newLed(t *testing.T) *led {
 }
 
 // lead makes the node lead the partition of one more topic.
-func (l *led) lead(topic string, shard storage.ShardID, own storage.ReplicaID) *replica.Ref {
+func (l *led) lead(topic string, raftGroup storage.RaftGroupID, own storage.ReplicaID) *replica.Ref {
 	l.t.Helper()
-	found := raft.Found(shard, own, []storage.ReplicaID{own}, nil)
+	found := raft.Found(raftGroup, own, []storage.ReplicaID{own}, nil)
 	if err := l.store.Write([]storage.Append{found}); err != nil {
 		l.t.Fatal(err)
 	}
-	l.image.Topics[topic] = &metadata.Topic{Name: topic, Partitions: []*metadata.Partition{{Topic: topic, Shard: shard}}}
+	l.image.Topics[topic] = &metadata.Topic{Name: topic, Partitions: []*metadata.Partition{{Topic: topic, RaftGroup: raftGroup}}}
 	ref, err := replica.OpenPartition(replica.Options{
-		Shard: shard, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}}, State: found.State, Store: l.store, Node: ground{l.journal},
+		RaftGroup: raftGroup, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}}, State: found.State, Store: l.store, Node: ground{l.journal},
 		Now: func() int64 { return time.Now().UnixMilli() }, Room: func() bool { return !l.full.Load() },
 	}, func(a *replica.Actor) (replica.Mailbox, error) {
 		address, err := l.system.Spawn(a.Name(), a)
@@ -137,7 +137,7 @@ func (o *leader) options() Options {
 	return Options{
 		Host: o.system, Runtime: actors.Goroutines{},
 		Image:        func() *metadata.Image { return o.image },
-		Replica:      func(storage.ShardID) *replica.Ref { return o.ref },
+		Replica:      func(storage.RaftGroupID) *replica.Ref { return o.ref },
 		Agreed:       o.agreed,
 		SyncMetadata: o.syncMeta,
 		Logger:       slog.New(slog.DiscardHandler),
@@ -222,7 +222,7 @@ func TestAForgottenCoordinatorIsLoadedAgain(t *testing.T) {
 	o := lead(t)
 	c := o.coordinators()
 	commit(t, c, 5)
-	c.Forget(shard)
+	c.Forget(raftGroup)
 	for limit := time.Now().Add(20 * time.Second); ; { // its name is free once it has stopped
 		outcome := do(t, c, func(int64, *group.Coordinator) {})
 		if outcome == nil {

@@ -30,12 +30,12 @@ func (r *ahead) Now() time.Time { return time.Now().Add(time.Duration(r.by.Load(
 func TestNobodyExpiresWhoWasHeardDuringALongTurn(t *testing.T) {
 	const session = 45_000
 	l, clock := newLed(t), &ahead{}
-	ref := l.lead(toyTopic, toyShard, toyReplica)
+	ref := l.lead(toyTopic, toyRaftGroup, toyReplica)
 	h := New(Kind[*counters]{
 		Name: "counters", Topic: toyTopic, New: newCounters, Partition: func(string, int) int32 { return 0 },
 	}, Options{
 		Host: l.system, Runtime: clock, Image: func() *metadata.Image { return l.image },
-		Replica: func(storage.ShardID) *replica.Ref { return ref }, Logger: slog.New(slog.DiscardHandler),
+		Replica: func(storage.RaftGroupID) *replica.Ref { return ref }, Logger: slog.New(slog.DiscardHandler),
 	})
 	t.Cleanup(h.Close)
 	var expired atomic.Bool
@@ -79,7 +79,7 @@ func (r *settable) Now() time.Time {
 func TestAClockSetWithinATurnLengthensNoSession(t *testing.T) {
 	const session = 45_000
 	l, clock := newLed(t), &settable{}
-	h := hostCounters(l, l.lead(toyTopic, toyShard, toyReplica), 0)
+	h := hostCounters(l, l.lead(toyTopic, toyRaftGroup, toyReplica), 0)
 	h.options.Runtime = clock
 	refused, left := func(err *protocol.Error) { t.Error(err) }, make(chan int64, 1)
 	hear := func(now int64, c *counters) {

@@ -21,7 +21,7 @@ type Options struct {
 	Host    actors.Host
 	Runtime actors.Runtime
 	Image   func() *metadata.Image
-	Replica func(storage.ShardID) *replica.Ref // nil if none runs here
+	Replica func(storage.RaftGroupID) *replica.Ref // nil if none runs here
 	// Agreed returns the time by which things expire, of a time on this node's clock; false if it is
 	// not known, then none do. nil is the node's own.
 	Agreed func(now int64) (int64, bool)
@@ -44,14 +44,14 @@ type Host[C coordination.Core] struct {
 	// mu is held while an actor is sent a request: none comes after the message that stops it, so all
 	// are answered.
 	mu     sync.Mutex
-	actors map[storage.ShardID]actors.Address
+	actors map[storage.RaftGroupID]actors.Address
 	closed bool
 	sweep  actors.Timer // nil if the kind has no retention
 }
 
 // New makes the host of a kind.
 func New[C coordination.Core](k Kind[C], o Options) *Host[C] {
-	h := &Host[C]{kind: k, options: o, budget: &budget{limit: k.Memory}, actors: make(map[storage.ShardID]actors.Address)}
+	h := &Host[C]{kind: k, options: o, budget: &budget{limit: k.Memory}, actors: make(map[storage.RaftGroupID]actors.Address)}
 	if k.Retention > 0 {
 		h.sweepLater()
 	}
@@ -160,7 +160,7 @@ func (h *Host[C]) Each(run Command[C], refuse func(*protocol.Error)) (asked int)
 		return 0
 	}
 	for _, p := range t.Partitions {
-		if ref := h.options.Replica(p.Shard); ref != nil && ref.View().Role == replica.Leader {
+		if ref := h.options.Replica(p.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
 			asked++
 			h.at(p, &request[C]{run, refuse, false})
 		}
@@ -176,7 +176,7 @@ func (h *Host[C]) Awaken() {
 		return
 	}
 	for _, p := range t.Partitions {
-		if ref := h.options.Replica(p.Shard); ref != nil && ref.View().Role == replica.Leader {
+		if ref := h.options.Replica(p.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
 			h.awaken(p, ref)
 		}
 	}
@@ -191,7 +191,7 @@ func (h *Host[C]) awaken(p *metadata.Partition, ref *replica.Ref) {
 }
 
 func (h *Host[C]) at(p *metadata.Partition, r *request[C]) {
-	ref := h.options.Replica(p.Shard)
+	ref := h.options.Replica(p.RaftGroup)
 	if ref == nil || ref.View().Role != replica.Leader {
 		r.refuse(errNotCoordinator)
 		return
@@ -217,7 +217,7 @@ func (h *Host[C]) actor(p *metadata.Partition, ref *replica.Ref) (actors.Address
 	if h.closed {
 		return nil, fmt.Errorf("this node is stopping")
 	}
-	if a := h.actors[p.Shard]; a != nil {
+	if a := h.actors[p.RaftGroup]; a != nil {
 		return a, nil
 	}
 	a := &coordinator[C]{host: h, kind: h.kind, options: h.options, ref: ref, name: fmt.Sprintf("%s-%d", h.kind.Name, ref.Replica)}
@@ -227,13 +227,13 @@ func (h *Host[C]) actor(p *metadata.Partition, ref *replica.Ref) (actors.Address
 	}
 	a.send = address.Send
 	a.unwatch = ref.Watch(func() { address.Send(viewed) })
-	h.actors[p.Shard] = address
+	h.actors[p.RaftGroup] = address
 	address.Send(viewed)
 	return address, nil
 }
 
 // Forget stops the coordinator of a shard that is gone from this node.
-func (h *Host[C]) Forget(s storage.ShardID) {
+func (h *Host[C]) Forget(s storage.RaftGroupID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if address := h.actors[s]; address != nil {

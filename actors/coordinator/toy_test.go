@@ -138,9 +138,9 @@ func (c *counters) Abandon(cause *kerr.Error) {
 }
 
 const (
-	toyTopic             = "__counters"
-	toyShard, toyReplica = storage.ShardID(301), storage.ReplicaID(2 << 33)
-	answeredWithin       = 20 * time.Second
+	toyTopic                 = "__counters"
+	toyRaftGroup, toyReplica = storage.RaftGroupID(301), storage.ReplicaID(2 << 33)
+	answeredWithin           = 20 * time.Second
 )
 
 // hostCounters runs counters beside whatever else the node coordinates.
@@ -150,8 +150,8 @@ func hostCounters(l *led, ref *replica.Ref, retention time.Duration) *Host[*coun
 		Partition: func(key string, partitions int) int32 { return int32(len(key) % partitions) },
 	}, Options{
 		Host: l.system, Runtime: actors.Goroutines{}, Image: func() *metadata.Image { return l.image },
-		Replica: func(s storage.ShardID) *replica.Ref {
-			if s != toyShard {
+		Replica: func(s storage.RaftGroupID) *replica.Ref {
+			if s != toyRaftGroup {
 				return nil
 			}
 			return ref
@@ -196,7 +196,7 @@ func add(t *testing.T, h *Host[*counters], key string, n int64) int64 {
 func TestAnyCoreIsHosted(t *testing.T) {
 	o := lead(t)
 	groups := o.coordinators()
-	ref := o.led.lead(toyTopic, toyShard, toyReplica)
+	ref := o.led.lead(toyTopic, toyRaftGroup, toyReplica)
 	toys := hostCounters(o.led, ref, 0)
 	commit(t, groups, 5)
 	for i := range int64(10) {
@@ -246,7 +246,7 @@ func TestAnyCoreIsHosted(t *testing.T) {
 // A turn's writes are batches of the kind's size.
 func TestABatchIsAsLargeAsItsKindSays(t *testing.T) {
 	l := newLed(t)
-	ref := l.lead(toyTopic, toyShard, toyReplica)
+	ref := l.lead(toyTopic, toyRaftGroup, toyReplica)
 	toys := hostCounters(l, ref, 0)
 	add(t, toys, "key", 1)
 	before := ref.View().HighWatermark

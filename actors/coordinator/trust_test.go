@@ -38,7 +38,7 @@ func asked(t *testing.T, h *Host[*counters]) *kerr.Error {
 // tells nobody what was true once.
 func TestADeposedCoordinatorIsNotBelieved(t *testing.T) {
 	l := newLed(t)
-	h, clock := hostCounters(l, l.lead(toyTopic, toyShard, toyReplica), 0), &still{began: time.Now()}
+	h, clock := hostCounters(l, l.lead(toyTopic, toyRaftGroup, toyReplica), 0), &still{began: time.Now()}
 	h.options.Runtime = clock
 	add(t, h, "a", 1)
 	l.deposed.Store(true)
@@ -59,7 +59,7 @@ func TestADeposedCoordinatorIsNotBelieved(t *testing.T) {
 // session from then on.
 func TestSessionsBeginWhenTheOneBeforeIsSilent(t *testing.T) {
 	l := newLed(t)
-	h, clock := hostCounters(l, l.lead(toyTopic, toyShard, toyReplica), 0), &still{began: time.Now()}
+	h, clock := hostCounters(l, l.lead(toyTopic, toyRaftGroup, toyReplica), 0), &still{began: time.Now()}
 	h.options.Runtime = clock
 	loaded := make(chan int64, 1)
 	h.Do("a", func(_ int64, c *counters) { loaded <- c.loaded }, func(err *protocol.Error) { t.Error(err); loaded <- 0 })

@@ -155,7 +155,7 @@ func TestEverythingIsAnsweredByWhoStops(t *testing.T) {
 		case <-done:
 			running = false
 		default:
-			c.Forget(shard)
+			c.Forget(raftGroup)
 		}
 	}
 	if n := c.Bytes(); n < 0 {
@@ -301,7 +301,7 @@ func TestALoadThatNobodyWaitsForGivesItsMemoryBack(t *testing.T) {
 	refused := make(chan struct{})
 	c.Do("group", func(int64, *group.Coordinator) {}, func(*protocol.Error) { close(refused) })
 	load := <-runtime.work
-	c.Forget(shard)
+	c.Forget(raftGroup)
 	<-refused
 	if load(); c.Bytes() != 0 {
 		for end := time.Now().Add(20 * time.Second); c.Bytes() != 0; runtime.Wait(time.Millisecond) {

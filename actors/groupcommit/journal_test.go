@@ -19,7 +19,7 @@ var founding = storage.Position{Index: 10, Term: 5}
 
 func found(r storage.ReplicaID) storage.Append {
 	return storage.Append{
-		State:      storage.State{Shard: 1, Replica: r, Start: founding, Last: founding},
+		State:      storage.State{RaftGroup: 1, Replica: r, Start: founding, Last: founding},
 		Checkpoint: &storage.Checkpoint{Position: founding, Conf: &raftpb.ConfState{Voters: []uint64{1}}},
 	}
 }
@@ -242,7 +242,7 @@ func appendMany(t *testing.T, j *Journal, s storage.Store, r storage.ReplicaID, 
 // A barrier writes nothing and tells that all before it is durable, alone and among others.
 func TestBarrier(t *testing.T) {
 	found := func(r storage.ReplicaID) storage.Append {
-		return storage.Append{State: storage.State{Shard: 9, Replica: r, Term: 1, Last: storage.Position{Index: 1}, Start: storage.Position{Index: 1}},
+		return storage.Append{State: storage.State{RaftGroup: 9, Replica: r, Term: 1, Last: storage.Position{Index: 1}, Start: storage.Position{Index: 1}},
 			Checkpoint: &storage.Checkpoint{Position: storage.Position{Index: 1}, Conf: &raftpb.ConfState{Voters: []uint64{uint64(r)}}}}
 	}
 	store := memory.New()

@@ -48,9 +48,9 @@ func stores(t *testing.T) map[string]storage.Store {
 func TestARefusedAppendHurtsNoOtherShard(t *testing.T) {
 	for kind, store := range stores(t) {
 		one, two := found(1).State, found(2).State
-		two.Shard = 2
+		two.RaftGroup = 2
 		second := found(2)
-		second.State.Shard = 2
+		second.State.RaftGroup = 2
 		// or what follows is merged with it, and nobody hears that a founding append is refused
 		founded := make(chan struct{})
 		g := []Write{{Append: found(1)}, {Append: second, Done: func() { close(founded) }}}
@@ -63,10 +63,10 @@ func TestARefusedAppendHurtsNoOtherShard(t *testing.T) {
 		hole := grown(huge.State, 1, []byte("behind what is not there"))
 		j.Writes([]Write{
 			l.write("good", good), l.write("huge", huge), l.write("barrier", storage.Append{}), l.write("hole", hole),
-			l.write("distrust", storage.Append{State: storage.State{Shard: 1, Replica: 1}, Distrust: true}),
+			l.write("distrust", storage.Append{State: storage.State{RaftGroup: 1, Replica: 1}, Distrust: true}),
 			l.write("better", grown(good.State, 2, []byte("better"))),
 		})
-		j.Writes([]Write{l.write("later", grown(one, 1, []byte("later"))), l.write("stranger", storage.Append{State: storage.State{Shard: 9, Replica: 9}, Distrust: true})})
+		j.Writes([]Write{l.write("later", grown(one, 1, []byte("later"))), l.write("stranger", storage.Append{State: storage.State{RaftGroup: 9, Replica: 9}, Distrust: true})})
 		j.Close()
 		if want := []string{"good", "barrier", "distrust", "better"}; !slices.Equal(l.durable, want) {
 			t.Errorf("%s: %v are durable, want %v", kind, l.durable, want)

@@ -37,7 +37,7 @@ func (n *Node) Image() *metadata.Image { return n.here.Image() }
 func (n *Node) Alive(id metadata.NodeID) bool { return n.here.Alive(id) }
 
 // Leadership implements handler.Topology.
-func (n *Node) Leadership(s storage.ShardID) clusterinfo.LeaderAndISR { return n.leaders.Of(s) }
+func (n *Node) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return n.leaders.Of(s) }
 
 // AwaitLeaderships implements handler.Topology.
 func (n *Node) AwaitLeaderships(ctx context.Context, ok func() bool) error {
@@ -45,7 +45,7 @@ func (n *Node) AwaitLeaderships(ctx context.Context, ok func() bool) error {
 }
 
 // Transfer implements handler.LeaderClient.
-func (n *Node) Transfer(ctx context.Context, s storage.ShardID, to metadata.NodeID) error {
+func (n *Node) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
 	return n.leaders.Transfer(ctx, s, to)
 }
 
@@ -71,7 +71,7 @@ func (n *Node) LeadsMeta() bool { return n.here.LeadsMeta() }
 func (n *Node) Store() storage.Store { return n.hosting.Store() }
 
 // Replica implements handler.LocalStorage.
-func (n *Node) Replica(s storage.ShardID) *replica.Ref { return n.replicas.Get(s) }
+func (n *Node) Replica(s storage.RaftGroupID) *replica.Ref { return n.replicas.Get(s) }
 
 // Static implements handler.BrokerConfig.
 func (n *Node) Static(name string) (string, bool) {

@@ -49,7 +49,7 @@ func TestANodeIsCrowdedByWhatWaitsForItsDisk(t *testing.T) {
 		t.Error("without a budget it is crowded")
 	}
 	entries := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Entries: []*raftpb.Entry{{}}}
-	if logmgr.Bulky(metadata.MetaShard, entries) || !logmgr.Bulky(metadata.MetaShard+1, entries) || logmgr.Bulky(metadata.MetaShard+1, &raftpb.Message{Type: raftpb.MsgApp.Enum()}) {
+	if logmgr.Bulky(metadata.MetaRaftGroup, entries) || !logmgr.Bulky(metadata.MetaRaftGroup+1, entries) || logmgr.Bulky(metadata.MetaRaftGroup+1, &raftpb.Message{Type: raftpb.MsgApp.Enum()}) {
 		t.Error("of a crowded node's messages only entries of partitions are dropped")
 	}
 }

@@ -62,11 +62,11 @@ func (n *Node) Digest(topic string, partition int32) (Digest, error) {
 }
 
 // Ends implements handler.LeaderClient.
-func (n *Node) Ends(ctx context.Context, shards []storage.ShardID) map[storage.ShardID]int64 {
-	return n.observer.Ends(ctx, shards)
+func (n *Node) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+	return n.observer.Ends(ctx, raftGroups)
 }
 
 // QuorumStatus implements handler.LeaderClient.
-func (n *Node) QuorumStatus(ctx context.Context, s storage.ShardID) (clusterinfo.QuorumStatus, error) {
+func (n *Node) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
 	return n.observer.QuorumStatus(ctx, s)
 }

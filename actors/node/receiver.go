@@ -61,7 +61,7 @@ func (r receiver) Ask(from metadata.NodeID, kind string, body []byte, reply func
 }
 
 // Unreachable implements transport.Receiver.
-func (r receiver) Unreachable(s storage.ShardID, to storage.ReplicaID) {
+func (r receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {
 	r.n.hosting.Unreachable(s, to)
 }
 

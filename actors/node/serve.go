@@ -149,7 +149,7 @@ func (n *Node) askHere(ctx context.Context, name string, body []byte) ([]byte, e
 type coordinators struct{ n *Node }
 
 // Forget implements replicamgr.Groups.
-func (c coordinators) Forget(s storage.ShardID) {
+func (c coordinators) Forget(s storage.RaftGroupID) {
 	c.n.groups.Forget(s)
 	c.n.transactions.Forget(s)
 	c.n.shares.Forget(s)

@@ -30,10 +30,10 @@ type Node interface {
 	// Changed tells that another view was published.
 	Changed(*View)
 	// Restored tells that the replica was given a snapshot, and all of the log that goes with it.
-	Restored(s storage.ShardID, r storage.ReplicaID, index uint64)
+	Restored(s storage.RaftGroupID, r storage.ReplicaID, index uint64)
 	// Quarantine tells that the replica found a broken invariant or unreadable data and will do
 	// nothing any more.
-	Quarantine(s storage.ShardID, r storage.ReplicaID, cause error)
+	Quarantine(s storage.RaftGroupID, r storage.ReplicaID, cause error)
 }
 
 // Members says where the replicas of a shard live, in the order of preference: the first is the
@@ -271,7 +271,7 @@ func (a *Actor) effects(fx raft.Effects) {
 	}
 	if fx.Restored != 0 {
 		a.content.opened(fx.Restored)
-		a.node.Restored(a.ref.Shard, a.ref.Replica, fx.Restored)
+		a.node.Restored(a.ref.RaftGroup, a.ref.Replica, fx.Restored)
 	}
 	for _, e := range fx.Applied {
 		a.content.applied(e)
@@ -308,7 +308,7 @@ func (a *Actor) send(m *raftpb.Message) {
 	a.gauge.sent(m)
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
-	if node == nobody || !a.node.Send(node, transport.Raft{Shard: a.ref.Shard, Message: m, Marks: a.traces.of(m)}) {
+	if node == nobody || !a.node.Send(node, transport.Raft{RaftGroup: a.ref.RaftGroup, Message: m, Marks: a.traces.of(m)}) {
 		a.unreachable(to)
 	}
 }
@@ -366,7 +366,7 @@ func (a *Actor) quarantine(err error) {
 	a.node.Changed(&shown)
 	a.content.refuse(errQuarantined(err))
 	a.forgetCheckpoints()
-	a.node.Quarantine(a.ref.Shard, a.ref.Replica, err)
+	a.node.Quarantine(a.ref.RaftGroup, a.ref.Replica, err)
 }
 
 func (a *Actor) refuseAll(messages []any) {

@@ -61,12 +61,12 @@ func (n *alone) Write(w groupcommit.Write) {
 func (n *alone) Send(metadata.NodeID, transport.Raft) bool { return true }
 func (*alone) Pull(metadata.NodeID, *raft.Pull)            {}
 
-func (*alone) Restored(storage.ShardID, storage.ReplicaID, uint64) {}
+func (*alone) Restored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
 
 func (n *alone) Flush()               {}
 func (n *alone) Changed(*View)        {}
 func (n *alone) Current(*Ref, uint64) {}
-func (n *alone) Quarantine(_ storage.ShardID, _ storage.ReplicaID, cause error) {
+func (n *alone) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, cause error) {
 	n.t.Fatalf("quarantined: %v", cause)
 }
 
@@ -106,7 +106,7 @@ func (n *alone) open() {
 	}
 	var queue []any
 	n.ref, err = OpenPartition(Options{
-		Shard: 256, Replica: aloneReplica, Self: 1, Members: Members{{Replica: aloneReplica, Node: 1}}, State: states[0], Store: n.store, Node: n, Meters: &n.meters, Producers: n.producers, Join: n.join,
+		RaftGroup: 256, Replica: aloneReplica, Self: 1, Members: Members{{Replica: aloneReplica, Node: 1}}, State: states[0], Store: n.store, Node: n, Meters: &n.meters, Producers: n.producers, Join: n.join,
 	}, func(a *Actor) (Mailbox, error) {
 		n.actor = a
 		return func(m any) { queue = append(queue, m); n.take(&queue) }, nil

@@ -40,7 +40,7 @@ func TestThePreferredReplicaWinsAfterASplitVote(t *testing.T) {
 // startedWith is a shard whose first replicas are about to start, each with an order of preference
 // of its own. The others are gone.
 func startedWith(t *testing.T, orders ...[]int) *trio {
-	w := newShard(t, len(orders[0]))
+	w := newRaftGroup(t, len(orders[0]))
 	w.nodes = w.nodes[:len(orders)]
 	for i, n := range w.nodes {
 		n.actor.members = nil

@@ -70,19 +70,19 @@ func (n *trioNode) Current(r *Ref, term uint64) {
 		r.Send(&Moved{Members: n.trio.members, Version: n.trio.version, Index: n.trio.version, Term: term})
 	}
 }
-func (n *trioNode) Flush()                                              {}
-func (n *trioNode) Changed(*View)                                       {}
-func (n *trioNode) Restored(storage.ShardID, storage.ReplicaID, uint64) {}
-func (n *trioNode) Quarantine(_ storage.ShardID, _ storage.ReplicaID, c error) {
+func (n *trioNode) Flush()                                                  {}
+func (n *trioNode) Changed(*View)                                           {}
+func (n *trioNode) Restored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
+func (n *trioNode) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, c error) {
 	if !n.breaks {
 		n.trio.t.Fatal(c)
 	}
 }
 
-func newTrio(t testing.TB) *trio { return newShard(t, 3) }
+func newTrio(t testing.TB) *trio { return newRaftGroup(t, 3) }
 
 // newShard is a trio of as many.
-func newShard(t testing.TB, replicas int) *trio {
+func newRaftGroup(t testing.TB, replicas int) *trio {
 	w := &trio{t: t}
 	var ids []storage.ReplicaID
 	var members Members
@@ -99,7 +99,7 @@ func newShard(t testing.TB, replicas int) *trio {
 			t.Fatal(err)
 		}
 		n.ref, err = OpenPartition(Options{
-			Shard: 256, Replica: id, Self: n.id, Members: members, Version: 1, State: states[0], Store: n.store, Node: n,
+			RaftGroup: 256, Replica: id, Self: n.id, Members: members, Version: 1, State: states[0], Store: n.store, Node: n,
 		}, func(a *Actor) (Mailbox, error) {
 			n.actor = a
 			return func(m any) { n.mailbox = append(n.mailbox, m) }, nil

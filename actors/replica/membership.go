@@ -52,7 +52,7 @@ type current struct {
 // not. The log of __meta tells its leader itself.
 func (a *Actor) upToDate() bool {
 	c, term := &a.current, a.status.Term
-	if a.ref.Shard == metadata.MetaShard {
+	if a.ref.RaftGroup == metadata.MetaRaftGroup {
 		return !a.content.outdated(a.change.version)
 	}
 	if c.known == term || !a.due() {

@@ -14,15 +14,15 @@ import (
 
 // Options are what a replica actor is opened with.
 type Options struct {
-	Shard   storage.ShardID
-	Replica storage.ReplicaID
-	Self    metadata.NodeID
-	Members Members
-	Version uint64 // of the partition that Members are of; 0 changes no members
-	State   storage.State
-	Store   storage.Store
-	Node    Node
-	Limits  raft.Limits
+	RaftGroup storage.RaftGroupID
+	Replica   storage.ReplicaID
+	Self      metadata.NodeID
+	Members   Members
+	Version   uint64 // of the partition that Members are of; 0 changes no members
+	State     storage.State
+	Store     storage.Store
+	Node      Node
+	Limits    raft.Limits
 	// the clock for LogAppendTime, in ms since the epoch; nil takes the process's
 	Now    func() int64
 	Stages *latency.Clock // where the time of proposals is counted; may be nil
@@ -58,9 +58,9 @@ func OpenMetadata(o Options, l metadata.Local, spawn Spawner, published func(*me
 func open(o Options, machine raft.Machine, c content, k *clock, t *traces, compact bool, spawn Spawner) (*Ref, error) {
 	checkpoint, err := o.Store.Checkpoint(o.Replica)
 	if err != nil {
-		return nil, fmt.Errorf("replica %d of shard %d: read the checkpoint: %w", o.Replica, o.Shard, err)
+		return nil, fmt.Errorf("replica %d of shard %d: read the checkpoint: %w", o.Replica, o.RaftGroup, err)
 	}
-	ref := &Ref{Shard: o.Shard, Replica: o.Replica, Total: &Total{}}
+	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, Total: &Total{}}
 	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, content: c, clock: k, traces: t}
 	config := raft.Config{State: o.State, Checkpoint: checkpoint, Entries: o.Store, Machine: machine, Limits: o.Limits, Compact: compact}
 	if !compact { // every node reads the metadata of its own replica
@@ -68,7 +68,7 @@ func open(o Options, machine raft.Machine, c content, k *clock, t *traces, compa
 	}
 	r, err := raft.Open(config)
 	if err != nil {
-		return nil, fmt.Errorf("replica %d of shard %d: %w", o.Replica, o.Shard, err)
+		return nil, fmt.Errorf("replica %d of shard %d: %w", o.Replica, o.RaftGroup, err)
 	}
 	c.opened(checkpoint.Index)
 	ref.members.Store(&o.Members)

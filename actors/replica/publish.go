@@ -16,15 +16,15 @@ func (a *Actor) publish() {
 		return // what the machine speaks of cannot be read yet
 	}
 	a.next = View{
-		Shard:   a.ref.Shard,
-		Replica: a.ref.Replica,
-		Role:    a.shownRole(),
-		Leader:  a.status.Leader,
-		Epoch:   int32(a.status.Term),
-		InSync:  a.shownInSync(),
-		Readers: a.shownReaders(),
-		Conf:    a.replica.Members(),
-		views:   &a.ref.views,
+		RaftGroup: a.ref.RaftGroup,
+		Replica:   a.ref.Replica,
+		Role:      a.shownRole(),
+		Leader:    a.status.Leader,
+		Epoch:     int32(a.status.Term),
+		InSync:    a.shownInSync(),
+		Readers:   a.shownReaders(),
+		Conf:      a.replica.Members(),
+		views:     &a.ref.views,
 	}
 	a.content.view(&a.next, a.replica.Start().Index+1)
 	a.ref.end.Store(a.next.logEnd)

@@ -67,9 +67,9 @@ type Mailbox func(message any)
 
 // Ref is the handle of a running replica on this node. Safe for any number of goroutines.
 type Ref struct {
-	Shard   storage.ShardID
-	Replica storage.ReplicaID
-	Total   *Total
+	RaftGroup storage.RaftGroupID
+	Replica   storage.ReplicaID
+	Total     *Total
 
 	send       Mailbox
 	members    atomic.Pointer[Members]

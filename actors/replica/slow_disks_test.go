@@ -19,7 +19,7 @@ func TestAnElectionWaitsForSlowDisks(t *testing.T) {
 		{600, []int{0, 0, 26, 26}}, {600, []int{26, 0, 26, 0}}, {600, []int{13, 26, 26, 26}},
 	} {
 		t.Run(fmt.Sprint(c.takes), func(t *testing.T) {
-			w := newShard(t, len(c.takes)+1)
+			w := newRaftGroup(t, len(c.takes)+1)
 			w.settle()
 			w.deaf = w.leader().id
 			var left slowNodes

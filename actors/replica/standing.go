@@ -22,8 +22,8 @@ type Observe struct {
 
 // Standing is where a replica stands, as of the end of a turn. Not to be changed.
 type Standing struct {
-	Shard   storage.ShardID   `json:"Shard"`
-	Replica storage.ReplicaID `json:"Replica"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Replica   storage.ReplicaID   `json:"Replica"`
 
 	raft.Status
 	Broken    bool               `json:"Broken"`  // it is quarantined
@@ -204,7 +204,7 @@ func (a *Actor) stands() Standing {
 	g := &a.gauge
 	conf := a.replica.Members()
 	s := Standing{
-		Shard: a.ref.Shard, Replica: a.ref.Replica,
+		RaftGroup: a.ref.RaftGroup, Replica: a.ref.Replica,
 		Status: a.status, Broken: a.broken != nil, Start: g.start,
 		Voters: len(conf.GetVoters()), Members: len(conf.GetVoters()) + len(conf.GetLearners()),
 		Votes:         g.votes,

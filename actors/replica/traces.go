@@ -23,11 +23,11 @@ import (
 //	        │        └ replicate ─ receive, append, sync on each follower: arrived → durable there
 //	        └ apply                                      on followers below commit
 type traces struct {
-	tracer  *tracing.Tracer // nil while tracing is off
-	shard   storage.ShardID
-	replica storage.ReplicaID
-	staged  []staging // in this turn
-	marks   []mark    // of entries in the log and not applied, in order of index
+	tracer    *tracing.Tracer // nil while tracing is off
+	raftGroup storage.RaftGroupID
+	replica   storage.ReplicaID
+	staged    []staging // in this turn
+	marks     []mark    // of entries in the log and not applied, in order of index
 	// the newest traced records that are committed, for the fetches that hand them out
 	done []tracing.Handed
 }
@@ -59,7 +59,7 @@ const (
 )
 
 func newTraces(o Options) *traces {
-	return &traces{tracer: o.Tracer, shard: o.Shard, replica: o.Replica}
+	return &traces{tracer: o.Tracer, raftGroup: o.RaftGroup, replica: o.Replica}
 }
 
 func (t *traces) place(m *mark) tracing.Place {
@@ -67,7 +67,7 @@ func (t *traces) place(m *mark) tracing.Place {
 	if m.traced != nil {
 		p = m.traced.Place()
 	}
-	p.Shard, p.Replica, p.Term, p.Index = uint64(t.shard), uint64(t.replica), m.term, m.index
+	p.RaftGroup, p.Replica, p.Term, p.Index = uint64(t.raftGroup), uint64(t.replica), m.term, m.index
 	return p
 }
 

@@ -49,7 +49,7 @@ func appendOf(index uint64, data []byte) *storage.Append {
 
 func TestATracedBatchOnItsWay(t *testing.T) {
 	tracer, seen := recorded()
-	leader, follower := &traces{tracer: tracer, shard: 7, replica: 1}, &traces{tracer: tracer, shard: 7, replica: 2}
+	leader, follower := &traces{tracer: tracer, raftGroup: 7, replica: 1}, &traces{tracer: tracer, raftGroup: 7, replica: 2}
 	root := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}
 	request := &Records{Trace: &tracing.Traced{Context: root, Name: "produce", Tracer: tracer}, sent: 1}
 	data := stagedEntry(t)
@@ -144,7 +144,7 @@ func TestWithoutATracerNothingIsFollowed(t *testing.T) {
 // wrong.
 func TestTheJournalWritesWhileAReplicaLooks(t *testing.T) {
 	tracer, seen := recorded()
-	follower := &traces{tracer: tracer, shard: 7, replica: 2}
+	follower := &traces{tracer: tracer, raftGroup: 7, replica: 2}
 	data := stagedEntry(t)
 	message := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Term: new(uint64(5)), Entries: appendOf(11, data[0]).Entries}
 	follower.follow(StepOf(2, transport.Raft{Message: message, Marks: []tracing.Mark{{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}}}, Arrived: 20}))
@@ -152,7 +152,7 @@ func TestTheJournalWritesWhileAReplicaLooks(t *testing.T) {
 	defer j.Close()
 	at := storage.Position{Index: 10, Term: 5}
 	a := appendOf(11, data[0])
-	a.State = storage.State{Shard: 7, Replica: 2, Start: at, Last: storage.Position{Index: 11, Term: 5}}
+	a.State = storage.State{RaftGroup: 7, Replica: 2, Start: at, Last: storage.Position{Index: 11, Term: 5}}
 	a.Entries[0].Term = new(uint64(5))
 	j.Writes([]groupcommit.Write{{Append: *a, Times: follower.times(a)}})
 	for deadline := time.Now().Add(time.Minute); len(seen()) == 0 && time.Now().Before(deadline); {
@@ -170,7 +170,7 @@ func TestARequestIsAnsweredBeforeItsBatchIsCommitted(t *testing.T) {
 	var all []tracing.Span
 	tracer := tracing.NewTracer(1, func(s tracing.Span) { mu.Lock(); defer mu.Unlock(); all = append(all, s) })
 	traced := &tracing.Traced{Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}, Name: "produce", Tracer: tracer}
-	leader, data := &traces{tracer: tracer, shard: 7, replica: 1}, stagedEntry(t)
+	leader, data := &traces{tracer: tracer, raftGroup: 7, replica: 1}, stagedEntry(t)
 	var answered sync.WaitGroup
 	answered.Go(func() { traced.End(1000, "REQUEST_TIMED_OUT") })
 	leader.stage(&Records{Trace: traced}, 0, 1, 2)

@@ -27,8 +27,8 @@ const (
 // View is what a replica shows to readers: immutable, published as a whole after the turn that
 // changed it.
 type View struct {
-	Shard   storage.ShardID
-	Replica storage.ReplicaID
+	RaftGroup storage.RaftGroupID
+	Replica   storage.ReplicaID
 
 	Role   Role
 	Leader storage.ReplicaID   // 0 if unknown

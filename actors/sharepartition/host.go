@@ -186,12 +186,12 @@ func (h *Host) seat(at Place, member string) (*seat, error) {
 
 // Forget ends the actors of a shard that is gone from this node: its topic was deleted, or it has
 // moved. The members of their groups may stay for years.
-func (h *Host) Forget(s storage.ShardID) {
+func (h *Host) Forget(s storage.RaftGroupID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, a := range h.groups {
 		maps.DeleteFunc(a.actors, func(_ sharestate.Key, is *seat) bool {
-			gone := is.of.place.Replica.Shard == s
+			gone := is.of.place.Replica.RaftGroup == s
 			if gone {
 				is.Send(over{})
 			}

@@ -32,13 +32,13 @@ import (
 // ground is a node with one replica that is the whole shard: what it sends goes nowhere.
 type ground struct{ *groupcommit.Journal }
 
-func (ground) Send(metadata.NodeID, transport.Raft) bool                    { return true }
-func (ground) Pull(metadata.NodeID, *raft.Pull)                             {}
-func (ground) Flush()                                                       {}
-func (ground) Changed(*replica.View)                                        {}
-func (ground) Restored(storage.ShardID, storage.ReplicaID, uint64)          {}
-func (ground) Current(*replica.Ref, uint64)                                 {}
-func (ground) Quarantine(_ storage.ShardID, _ storage.ReplicaID, err error) { panic(err) }
+func (ground) Send(metadata.NodeID, transport.Raft) bool                        { return true }
+func (ground) Pull(metadata.NodeID, *raft.Pull)                                 {}
+func (ground) Flush()                                                           {}
+func (ground) Changed(*replica.View)                                            {}
+func (ground) Restored(storage.RaftGroupID, storage.ReplicaID, uint64)          {}
+func (ground) Current(*replica.Ref, uint64)                                     {}
+func (ground) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error) { panic(err) }
 
 // desk is a node that leads one partition, which members of a group share. Their states are kept by
 // a core in memory, on an actor of its own.
@@ -79,13 +79,13 @@ func open(t *testing.T) *desk {
 		}
 	}})
 	t.Cleanup(func() { d.Close(); system.Shutdown(); log.Close() })
-	const shard, own = storage.ShardID(300), storage.ReplicaID(1 << 33)
-	found := raft.Found(shard, own, []storage.ReplicaID{own}, nil)
+	const raftGroup, own = storage.RaftGroupID(300), storage.ReplicaID(1 << 33)
+	found := raft.Found(raftGroup, own, []storage.ReplicaID{own}, nil)
 	if err := store.Write([]storage.Append{found}); err != nil {
 		t.Fatal(err)
 	}
 	ref, err := replica.OpenPartition(replica.Options{
-		Shard: shard, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}}, State: found.State, Store: store, Node: ground{log},
+		RaftGroup: raftGroup, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}}, State: found.State, Store: store, Node: ground{log},
 		Now: func() int64 { return time.Now().UnixMilli() }, Tracer: d.trail.tracer,
 	}, func(a *replica.Actor) (replica.Mailbox, error) {
 		address, err := system.Spawn(a.Name(), a)
@@ -487,13 +487,13 @@ func TestAReplicaThatIsGoneTakesItsActorAlong(t *testing.T) {
 	d.produce(1)
 	d.admit("a")
 	d.is("a takes", d.take("a", 1), acquired(0, 0, 1))
-	d.Forget(d.at.Replica.Shard + 1)
+	d.Forget(d.at.Replica.RaftGroup + 1)
 	if err := d.accept("a", 0, 0); err != nil {
 		t.Errorf("another shard went, and a accepts: %v", err)
 	}
 	forgotten := func(wake func()) func() {
 		cancel := d.Watch(d.at, "a", wake)
-		d.Forget(d.at.Replica.Shard)
+		d.Forget(d.at.Replica.RaftGroup)
 		return cancel
 	}
 	d.until("the actor has ended, and who waits is told", forgotten, func() bool {

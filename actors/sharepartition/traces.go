@@ -123,7 +123,7 @@ func (t *traces) trim(start int64) {
 func (t *traces) span(h *hold, name string) tracing.Span {
 	at := tracing.Place{Topic: t.place.Name, Partition: t.place.Partition, Offset: h.first}
 	if t.place.Replica != nil {
-		at.Shard, at.Replica = uint64(t.place.Replica.Shard), uint64(t.place.Replica.Replica)
+		at.RaftGroup, at.Replica = uint64(t.place.Replica.RaftGroup), uint64(t.place.Replica.Replica)
 	}
 	return tracing.Span{
 		Context: h.of.Below(), Parent: h.of.Span, Name: name, Begin: h.since, Place: at,

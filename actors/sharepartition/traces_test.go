@@ -75,7 +75,7 @@ func TestATracedRecordIsShared(t *testing.T) {
 		for _, s := range all {
 			below[s.Span] = fmt.Sprint("acquire ", s.Delivery.Count)
 			got = append(got, fmt.Sprintf("%d-%d", s.Place.Offset, s.Delivery.Last))
-			if s.Parent != root.Span || s.Trace != root.Trace || s.Name != "acquire" || s.Delivery.Group != "g" || s.Place.Topic != "jobs" || s.Place.Shard == 0 {
+			if s.Parent != root.Span || s.Trace != root.Trace || s.Name != "acquire" || s.Delivery.Group != "g" || s.Place.Topic != "jobs" || s.Place.RaftGroup == 0 {
 				t.Errorf("acquired by %+v, %+v", s, s.Delivery)
 			}
 		}

@@ -35,7 +35,7 @@ type Node interface {
 	// LeadsMeta reports whether the node is the metadata leader.
 	LeadsMeta() bool
 	// NameOf returns a partition's name for log messages.
-	NameOf(storage.ShardID) string
+	NameOf(storage.RaftGroupID) string
 	// AcceptsNewPartitions reports whether a node is reachable, may lead partitions and has free disk space.
 	AcceptsNewPartitions(metadata.NodeID) bool
 	// AcceptsMoves reports whether a node has a stable connection and free disk space.
@@ -240,15 +240,15 @@ func commitAll(commands []metadata.Command, commit func(metadata.Command) (metad
 	return results
 }
 
-func (a *Actor) logResult(r commandResult, reasons map[storage.ShardID]Reason) {
+func (a *Actor) logResult(r commandResult, reasons map[storage.RaftGroupID]Reason) {
 	switch c := r.command; {
 	case r.rejection != nil:
 		a.log.Warn("the metadata refused a planned change, which is tried again later", "error", r.rejection)
 	case c.RemoveNode != nil:
 		a.log.Info("a node was removed from the cluster", "removed", c.RemoveNode.Node)
 	case c.AlterReplicas != nil:
-		name, targets := a.node.NameOf(c.AlterReplicas.Shard), c.AlterReplicas.Targets
-		if reason, ok := reasons[c.AlterReplicas.Shard]; ok {
+		name, targets := a.node.NameOf(c.AlterReplicas.RaftGroup), c.AlterReplicas.Targets
+		if reason, ok := reasons[c.AlterReplicas.RaftGroup]; ok {
 			a.log.Info("reassigning partition", "partition", name, "targets", targets, "reason", reason)
 		} else { // the metadata partition has no reason
 			a.log.Info("reassigning partition", "partition", name, "targets", targets)

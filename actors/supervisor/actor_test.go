@@ -13,11 +13,11 @@ import (
 
 // A rejected command does not block later commands. An unknown outcome ends the round.
 func TestCommitAllContinuesAfterRejection(t *testing.T) {
-	command := func(s storage.ShardID) metadata.Command {
-		return metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: s}}
+	command := func(s storage.RaftGroupID) metadata.Command {
+		return metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: s}}
 	}
 	submit := func(c metadata.Command) (metadata.Result, error) {
-		switch c.AlterReplicas.Shard {
+		switch c.AlterReplicas.RaftGroup {
 		case 1:
 			return metadata.Result{Err: protocol.Errorf(kerr.InvalidRequest, "no")}, nil
 		case 3:
@@ -27,7 +27,7 @@ func TestCommitAllContinuesAfterRejection(t *testing.T) {
 	}
 	results := commitAll([]metadata.Command{command(1), command(2), command(3), command(4)}, submit)
 	if len(results) != 2 || results[0].rejection == nil || results[1].rejection != nil ||
-		results[1].command.AlterReplicas.Shard != 2 {
+		results[1].command.AlterReplicas.RaftGroup != 2 {
 		t.Errorf("%+v", results)
 	}
 }

@@ -17,9 +17,9 @@ func TestPartitionsAreFilledUp(t *testing.T) {
 	h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{3}, Internal: true, Placement: [][]metadata.NodeID{{1, 2}}}})
 	s := New(DefaultLimits)
 	look := func() Output { return s.Look(Input{Image: h.image(), Usable: h.usable, Seconds: 1, Internal: 3}) }
-	for shard, why := range look().Why {
+	for raftGroup, why := range look().Why {
 		if why == Fill {
-			t.Fatalf("shard %d is filled up, and there is no third node", shard)
+			t.Fatalf("shard %d is filled up, and there is no third node", raftGroup)
 		}
 	}
 	for id := range metadata.NodeID(2) {
@@ -30,7 +30,7 @@ func TestPartitionsAreFilledUp(t *testing.T) {
 	for range 20 {
 		out := look()
 		for _, c := range out.Commands {
-			if c.AlterReplicas != nil && out.Why[c.AlterReplicas.Shard] == Fill && c.AlterReplicas.Shard != metadata.MetaShard {
+			if c.AlterReplicas != nil && out.Why[c.AlterReplicas.RaftGroup] == Fill && c.AlterReplicas.RaftGroup != metadata.MetaRaftGroup {
 				filled++
 			}
 			h.must(c)

@@ -45,7 +45,7 @@ func without(voters []metadata.NodeID, meta *metadata.Partition, hopeless func(m
 // not registered.
 func metaMove(image *metadata.Image, voters []metadata.NodeID, hopeless func(metadata.Replica) bool) (Move, bool) {
 	c := withVoters(image, voters)
-	m := Move{Topic: "__meta", Shard: c.Shard, Seen: c.Seen, Targets: c.Targets}
+	m := Move{Topic: "__meta", RaftGroup: c.RaftGroup, Seen: c.Seen, Targets: c.Targets}
 	changed := false
 	for _, r := range image.Meta.Replicas {
 		switch {

@@ -6,9 +6,9 @@ import (
 
 // meter knows how large the shards are and how fast replicas under way receive their logs.
 type meter struct {
-	reports map[storage.ShardID]Report
-	pulled  map[storage.ReplicaID]uint64 // the last entry that a newcomer has, by its own word
-	togo    map[storage.ShardID]int64    // bytes that newcomers still have to receive
+	reports map[storage.RaftGroupID]Report
+	pulled  map[storage.ReplicaID]uint64  // the last entry that a newcomer has, by its own word
+	togo    map[storage.RaftGroupID]int64 // bytes that newcomers still have to receive
 	got     map[storage.ReplicaID]int64
 	left    int64   // sum of togo
 	rate    float64 // bytes a second, smoothed
@@ -21,19 +21,19 @@ const smooth = 0.3
 // last counts.
 func (m *meter) read(in Input) {
 	if m.reports == nil {
-		m.reports, m.pulled = make(map[storage.ShardID]Report), make(map[storage.ReplicaID]uint64)
+		m.reports, m.pulled = make(map[storage.RaftGroupID]Report), make(map[storage.ReplicaID]uint64)
 	}
 	m.take(in)
 	for s := range m.reports {
-		if in.Image.Shard(s) == nil {
+		if in.Image.RaftGroup(s) == nil {
 			delete(m.reports, s)
 		}
 	}
 	got := make(map[storage.ReplicaID]int64)
-	m.togo, m.left = make(map[storage.ShardID]int64), 0
+	m.togo, m.left = make(map[storage.RaftGroupID]int64), 0
 	received := int64(0)
 	for p := range partitions(in.Image) {
-		r, told := m.reports[p.Shard]
+		r, told := m.reports[p.RaftGroup]
 		if !told || !p.Moving() {
 			continue
 		}
@@ -42,9 +42,9 @@ func (m *meter) read(in Input) {
 			if before, known := m.got[id]; known {
 				received += max(0, got[id]-before)
 			}
-			m.togo[p.Shard] += r.Bytes - got[id]
+			m.togo[p.RaftGroup] += r.Bytes - got[id]
 		}
-		m.left += m.togo[p.Shard]
+		m.left += m.togo[p.RaftGroup]
 	}
 	m.got = got
 	if in.Seconds > 0 {
@@ -57,7 +57,7 @@ func (m *meter) read(in Input) {
 func (m *meter) take(in Input) {
 	for _, r := range in.Reports {
 		if r.Pulled == nil {
-			m.reports[r.Shard] = r
+			m.reports[r.RaftGroup] = r
 		} else {
 			m.pulled[r.Pulled.Replica] = max(m.pulled[r.Pulled.Replica], r.Pulled.Upto)
 		}
@@ -73,8 +73,8 @@ func (m *meter) take(in Input) {
 	m.pulled = coming
 }
 
-func (m *meter) size(s storage.ShardID) int64   { return m.reports[s].Bytes }
-func (m *meter) leftOf(s storage.ShardID) int64 { return m.togo[s] }
+func (m *meter) size(s storage.RaftGroupID) int64   { return m.reports[s].Bytes }
+func (m *meter) leftOf(s storage.RaftGroupID) int64 { return m.togo[s] }
 
 // done tells how much of a shard's log the slowest of some members has, 0 to 1, by its leader's
 // word or its own.

@@ -13,19 +13,19 @@ func TestProgressOfAPullIsSeen(t *testing.T) {
 	h := newHouse(t, nodes(4, 0)...)
 	h.topic("t", []metadata.NodeID{1, 2, 3})
 	p := h.image().Partition("t", 0)
-	move := metadata.AlterReplicas{Shard: p.Shard}
+	move := metadata.AlterReplicas{RaftGroup: p.RaftGroup}
 	for _, n := range []metadata.NodeID{1, 2, 4} {
 		move.Targets = append(move.Targets, metadata.Target{Node: n})
 	}
 	h.must(metadata.Command{AlterReplicas: &move})
 	comes := h.image().Partition("t", 0).Replicas[2].ID
-	led := Report{Shard: p.Shard, Bytes: 1000, Last: 150, Start: 50, Matches: []Match{{Replica: comes}}}
+	led := Report{RaftGroup: p.RaftGroup, Bytes: 1000, Last: 150, Start: 50, Matches: []Match{{Replica: comes}}}
 	s := New(DefaultLimits)
 	look := func(pulled uint64) Moving {
 		t.Helper()
 		in := Input{Image: h.image(), Usable: h.usable, Seconds: 1, Reports: []Report{led}}
 		if pulled > 0 { // told before and after the leader's word: nodes answer in any order
-			in.Reports = []Report{{Shard: p.Shard, Pulled: &Match{comes, pulled}}, led, {Shard: p.Shard + 1, Pulled: &Match{storage.ReplicaID(1), 1}}}
+			in.Reports = []Report{{RaftGroup: p.RaftGroup, Pulled: &Match{comes, pulled}}, led, {RaftGroup: p.RaftGroup + 1, Pulled: &Match{storage.ReplicaID(1), 1}}}
 		}
 		out := s.Look(in)
 		if len(out.Status.Moving) != 1 {

@@ -19,10 +19,10 @@ type model struct {
 	house
 	rt    *rapid.T
 	core  *Supervisor
-	confs map[storage.ShardID]*members
+	confs map[storage.RaftGroupID]*members
 	disks map[metadata.NodeID]uint64 // incarnation that the node runs with
 	// of which __meta refuses every change, for a reason the plan does not know
-	poisoned map[storage.ShardID]bool
+	poisoned map[storage.RaftGroupID]bool
 	slow     bool // shards do not change their members for now
 	topics   int
 }
@@ -36,7 +36,7 @@ type members struct{ voters, learners []metadata.Replica }
 // every move ends, every decommissioned node is gone and nothing more is planned.
 func TestMovesEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &model{house: house{t: t}, rt: t, confs: map[storage.ShardID]*members{}, disks: map[metadata.NodeID]uint64{}, poisoned: map[storage.ShardID]bool{}}
+		m := &model{house: house{t: t}, rt: t, confs: map[storage.RaftGroupID]*members{}, disks: map[metadata.NodeID]uint64{}, poisoned: map[storage.RaftGroupID]bool{}}
 		m.build(nodes(rapid.IntRange(1, 7).Draw(t, "nodes"), rapid.SampledFrom([]int{0, 0, 3}).Draw(t, "racks")))
 		for id, n := range m.image().Nodes {
 			m.disks[id] = n.Incarnation
@@ -70,7 +70,7 @@ func (m *model) looks(n int) {
 
 // give gives __meta a command and holds that whatever is new is on a node that may have it.
 func (m *model) give(c metadata.Command) error {
-	if c.AlterReplicas != nil && m.poisoned[c.AlterReplicas.Shard] {
+	if c.AlterReplicas != nil && m.poisoned[c.AlterReplicas.RaftGroup] {
 		return errors.New("no")
 	}
 	before := m.image().NextReplica
@@ -114,7 +114,7 @@ func (m *model) event() {
 		m.operate()
 	case 9:
 		for p := range partitions(image) {
-			m.poisoned[p.Shard] = rapid.IntRange(0, 7).Draw(m.rt, "poisoned") == 0
+			m.poisoned[p.RaftGroup] = rapid.IntRange(0, 7).Draw(m.rt, "poisoned") == 0
 		}
 	}
 }
@@ -159,7 +159,7 @@ func (m *model) operate() {
 	nodes := some()
 	for p := range partitions(image) {
 		if rapid.Bool().Draw(m.rt, "this") {
-			_ = m.give(metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: p.Shard, Targets: p.Voting(nodes), Wanted: len(nodes)}})
+			_ = m.give(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: p.Voting(nodes), Wanted: len(nodes)}})
 		}
 	}
 }
@@ -192,7 +192,7 @@ func (m *model) settleAll() {
 	image := m.image()
 	all := slices.Collect(partitions(image))
 	for _, p := range append(all, image.Meta) {
-		c := m.confs[p.Shard]
+		c := m.confs[p.RaftGroup]
 		if c == nil {
 			c = &members{}
 			for _, r := range p.Members() {
@@ -200,7 +200,7 @@ func (m *model) settleAll() {
 					c.voters = append(c.voters, r)
 				}
 			}
-			m.confs[p.Shard] = c
+			m.confs[p.RaftGroup] = c
 		}
 		if !m.slow {
 			m.step(p, c)
@@ -257,8 +257,8 @@ func (m *model) step(p *metadata.Partition, c *members) {
 			c.learners = append(c.learners, r)
 		}
 	}
-	if s := (metadata.Settled{Shard: p.Shard, Version: p.Version, Index: p.Settled + 1, Voters: replicaIDs(c.voters), Learners: replicaIDs(c.learners)}); p.Settles(s.Voters, s.Learners) {
-		m.must(metadata.Command{SettleMembers: &metadata.SettleMembers{Shards: []metadata.Settled{s}}})
+	if s := (metadata.Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.Settled + 1, Voters: replicaIDs(c.voters), Learners: replicaIDs(c.learners)}); p.Settles(s.Voters, s.Learners) {
+		m.must(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.Settled{s}}})
 	}
 }
 
@@ -283,11 +283,11 @@ func (m *model) majority(voters []metadata.Replica) bool {
 // of them.
 func (m *model) othersWentOn() {
 	image := m.image()
-	if !m.majority(m.confs[metadata.MetaShard].voters) {
+	if !m.majority(m.confs[metadata.MetaRaftGroup].voters) {
 		return // nothing could be changed
 	}
 	needs := func(p *metadata.Partition) bool { // one that is down or poisoned
-		return m.poisoned[p.Shard] || !m.majority(m.confs[p.Shard].voters) ||
+		return m.poisoned[p.RaftGroup] || !m.majority(m.confs[p.RaftGroup].voters) ||
 			slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return !m.works(r) })
 	}
 	out := m.core.Look(Input{Image: image, Usable: m.usable, Seconds: 1})
@@ -298,7 +298,7 @@ func (m *model) othersWentOn() {
 	}
 	m.elsewhere(out)
 	for _, v := range out.Status.Planned {
-		if p := image.Shard(v.Shard); !m.poisoned[v.Shard] && v.Why <= Fill && !needs(p) {
+		if p := image.RaftGroup(v.RaftGroup); !m.poisoned[v.RaftGroup] && v.Why <= Fill && !needs(p) {
 			m.rt.Fatalf("%+v waits, under way are %+v", v, out.Status.Moving)
 		}
 	}
@@ -319,7 +319,7 @@ func (m *model) elsewhere(out Output) {
 	for p := range partitions(image) {
 		for _, r := range p.Replicas {
 			rebuilt := slices.ContainsFunc(p.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
-			if r.Pending && !r.Back && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt && m.majority(m.confs[p.Shard].voters) && !m.poisoned[p.Shard] && free(p) > 0 {
+			if r.Pending && !r.Back && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt && m.majority(m.confs[p.RaftGroup].voters) && !m.poisoned[p.RaftGroup] && free(p) > 0 {
 				m.rt.Fatalf("%+v waits for node %d, which is down; under way are %+v", p, r.Node, out.Status.Moving)
 			}
 		}

@@ -28,8 +28,8 @@ type Request struct {
 
 // ReadReplicas sets the number of read replicas of an existing partition.
 type ReadReplicas struct {
-	Shard storage.ShardID `json:"Shard"`
-	Count int             `json:"Count"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Count     int                 `json:"Count"`
 }
 
 // ReadReplicaRequests returns a request for each partition of t that does not have count read replicas. It returns
@@ -42,7 +42,7 @@ func ReadReplicaRequests(image *metadata.Image, t *metadata.Topic, count int) ([
 	}
 	requests := make([]Request, len(changes))
 	for i, c := range changes {
-		requests[i].ReadReplicas = &ReadReplicas{Shard: c.Shard, Count: count}
+		requests[i].ReadReplicas = &ReadReplicas{RaftGroup: c.RaftGroup, Count: count}
 	}
 	return requests, nil
 }
@@ -63,9 +63,9 @@ type Placer struct {
 // target identifies the object that a command creates or modifies. Of several concurrent commands with the same
 // target, only the first succeeds.
 type target struct {
-	name  string
-	topic metadata.TopicID
-	shard storage.ShardID
+	name      string
+	topic     metadata.TopicID
+	raftGroup storage.RaftGroupID
 }
 
 // Place returns the command for r and reserves its replicas. It selects a node for which preferred returns false only
@@ -133,9 +133,9 @@ func pendingTarget(image *metadata.Image, c *metadata.Command) (_ target, pendin
 		t := image.ByID[c.CreatePartitions.ID]
 		return target{topic: c.CreatePartitions.ID}, t != nil && len(t.Partitions) == c.CreatePartitions.From
 	default:
-		p := image.Shard(c.AlterReplicas.Shard)
+		p := image.RaftGroup(c.AlterReplicas.RaftGroup)
 		pending = p != nil && slices.Equal(partitionReplicaIDs(p), c.AlterReplicas.Seen)
-		return target{shard: c.AlterReplicas.Shard}, pending
+		return target{raftGroup: c.AlterReplicas.RaftGroup}, pending
 	}
 }
 
@@ -159,11 +159,11 @@ func (l *load) buildCommand(image *metadata.Image, r Request) (_ *metadata.Comma
 		c.Placement, err = l.placePartitions(r.Partitions, r.ReplicationFactor)
 		return &metadata.Command{CreatePartitions: &c}, err
 	case r.ReadReplicas != nil:
-		p := image.Shard(r.ReadReplicas.Shard)
+		p := image.RaftGroup(r.ReadReplicas.RaftGroup)
 		if p == nil {
 			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "cannot place read replicas: topic was deleted")
 		}
-		c := metadata.AlterReplicas{Shard: p.Shard, Seen: partitionReplicaIDs(p)}
+		c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, Seen: partitionReplicaIDs(p)}
 		c.Targets, _, err = l.readers(image, p, r.ReadReplicas.Count)
 		return &metadata.Command{AlterReplicas: &c}, err
 	}
@@ -178,7 +178,7 @@ func (l *load) addCommand(image *metadata.Image, c *metadata.Command) {
 	case c.CreatePartitions != nil:
 		l.addPartitions(c.CreatePartitions.Placement)
 	default:
-		existing := image.Shard(c.AlterReplicas.Shard).Replicas
+		existing := image.RaftGroup(c.AlterReplicas.RaftGroup).Replicas
 		for _, t := range c.AlterReplicas.Targets {
 			exists := slices.ContainsFunc(existing, func(r metadata.Replica) bool { return r.Node == t.Node })
 			if b := l.byNode[t.Node]; b != nil && !exists {

@@ -60,7 +60,7 @@ func TestPlacerCountsReservationOnce(t *testing.T) {
 				case "partitions":
 					r.CreateTopic, r.CreatePartitions = nil, &metadata.CreatePartitions{ID: topic.ID, From: 1}
 				case "read replicas":
-					r = Request{ReadReplicas: &ReadReplicas{Shard: topic.Partitions[0].Shard, Count: 1}}
+					r = Request{ReadReplicas: &ReadReplicas{RaftGroup: topic.Partitions[0].RaftGroup, Count: 1}}
 				}
 				c, want := h.reserve(p, r), []int{1, 1, 1}
 				h.expectPlacement(p, 2, 3) // an unrelated reservation
@@ -99,7 +99,7 @@ func TestPlacerRejectsInvalidRequests(t *testing.T) {
 		{topicRequest(1, 0), kerr.InvalidPartitions},
 		{topicRequest(1, MaxPartitionsPerRequest+1), kerr.InvalidPartitions},
 		{Request{CreateTopic: &metadata.CreateTopic{}, ReplicationFactor: 4}, kerr.InvalidReplicationFactor},
-		{Request{ReadReplicas: &ReadReplicas{Shard: 999, Count: 1}}, kerr.UnknownTopicOrPartition},
+		{Request{ReadReplicas: &ReadReplicas{RaftGroup: 999, Count: 1}}, kerr.UnknownTopicOrPartition},
 	} {
 		if _, err := p.Place(h.image(), h.usable, test.request); protocol.Code(err) != test.want.Code {
 			t.Errorf("Place(%+v) = %v, want %v", test.request, err, test.want)

@@ -48,7 +48,7 @@ func (r *Reason) UnmarshalText(b []byte) error {
 type Move struct {
 	Topic     string              `json:"Topic"`
 	Partition int32               `json:"Partition"`
-	Shard     storage.ShardID     `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
 	Why       Reason              `json:"Why"`
 	Seen      []storage.ReplicaID `json:"Seen"` // the replicas that the move was planned for
 	Targets   []metadata.Target   `json:"Targets"`
@@ -193,12 +193,12 @@ func survey(in planning) *state {
 			s.parts = append(s.parts, p)
 		}
 	}
-	slices.SortFunc(s.parts, func(a, b *part) int { return cmp.Compare(a.is.Shard, b.is.Shard) })
+	slices.SortFunc(s.parts, func(a, b *part) int { return cmp.Compare(a.is.RaftGroup, b.is.RaftGroup) })
 	return s
 }
 
 func (p *part) move() Move {
-	m := Move{Topic: p.is.Topic, Partition: p.is.Index, Shard: p.is.Shard, Why: p.why, Targets: p.targets}
+	m := Move{Topic: p.is.Topic, Partition: p.is.Index, RaftGroup: p.is.RaftGroup, Why: p.why, Targets: p.targets}
 	for _, r := range p.is.Replicas {
 		m.Seen = append(m.Seen, r.ID)
 	}

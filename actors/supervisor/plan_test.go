@@ -113,7 +113,7 @@ func (h *house) settle() {
 		}) {
 			continue
 		}
-		s := metadata.Settled{Shard: p.Shard, Version: p.Version, Index: p.Settled + 1}
+		s := metadata.Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.Settled + 1}
 		for _, r := range p.Replicas {
 			if r.Role == metadata.Voter {
 				s.Voters = append(s.Voters, r.ID)
@@ -121,7 +121,7 @@ func (h *house) settle() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.must(metadata.Command{SettleMembers: &metadata.SettleMembers{Shards: []metadata.Settled{s}}})
+		h.must(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.Settled{s}}})
 	}
 }
 

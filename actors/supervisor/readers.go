@@ -29,7 +29,7 @@ func planReadReplicas(
 		if same {
 			continue
 		}
-		changes = append(changes, metadata.AlterReplicas{Shard: p.Shard, Targets: targets, Seen: partitionReplicaIDs(p)})
+		changes = append(changes, metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets, Seen: partitionReplicaIDs(p)})
 	}
 	return changes, nil
 }

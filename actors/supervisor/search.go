@@ -120,7 +120,7 @@ func (s *state) first(w way) *part {
 }
 
 func (f *search) take(p *part) {
-	if at, there := slices.BinarySearchFunc(f.again, p, byShard); !there {
+	if at, there := slices.BinarySearchFunc(f.again, p, byRaftGroup); !there {
 		f.again = slices.Insert(f.again, at, p)
 	}
 }
@@ -129,13 +129,13 @@ func (f *search) first(from *home) (best *part) {
 	if len(f.again) > 0 {
 		best = f.again[0]
 	}
-	if f.next < len(from.parts) && (best == nil || byShard(from.parts[f.next], best) < 0) {
+	if f.next < len(from.parts) && (best == nil || byRaftGroup(from.parts[f.next], best) < 0) {
 		best = from.parts[f.next]
 	}
 	return best
 }
 
-func byShard(a, b *part) int { return cmp.Compare(a.is.Shard, b.is.Shard) }
+func byRaftGroup(a, b *part) int { return cmp.Compare(a.is.RaftGroup, b.is.RaftGroup) }
 
 // step is a node that something of a partition can go to.
 type step struct {
@@ -155,7 +155,7 @@ func (s *state) steps(what int, from *home, but func(*home) bool) (all []step) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b step) int {
-		return cmp.Or(byShard(a.p, b.p), cmp.Compare(a.p.at(a.to.id), b.p.at(b.to.id)))
+		return cmp.Or(byRaftGroup(a.p, b.p), cmp.Compare(a.p.at(a.to.id), b.p.at(b.to.id)))
 	})
 	return all
 }

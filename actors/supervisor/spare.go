@@ -26,7 +26,7 @@ func (s *Supervisor) spare(image *metadata.Image, m Move) {
 	if m.Why != Redirect {
 		return
 	}
-	for _, r := range image.Shard(m.Shard).Replicas {
+	for _, r := range image.RaftGroup(m.RaftGroup).Replicas {
 		if !r.Pending || m.to(r.Node) {
 			continue
 		}

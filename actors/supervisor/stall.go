@@ -13,7 +13,7 @@ import (
 // the seconds between looks, so a new leader of __meta begins to count anew.
 type watch struct {
 	away  map[metadata.NodeID]float64
-	moves map[storage.ShardID]progress
+	moves map[storage.RaftGroupID]progress
 }
 
 // progress is how far a move was when it was seen to progress last, and for how long it has not
@@ -38,16 +38,16 @@ func (w *watch) read(in Input, m *meter) {
 			away[id] = w.away[id] + in.Seconds
 		}
 	}
-	moves := make(map[storage.ShardID]progress)
+	moves := make(map[storage.RaftGroupID]progress)
 	for p := range partitions(in.Image) {
 		if !p.Moving() {
 			continue
 		}
 		now := progress{at: m.mark(p)}
-		if before, known := w.moves[p.Shard]; known && before.at == now.at {
+		if before, known := w.moves[p.RaftGroup]; known && before.at == now.at {
 			now.seconds = before.seconds + in.Seconds
 		}
-		moves[p.Shard] = now
+		moves[p.RaftGroup] = now
 	}
 	w.away, w.moves = away, moves
 }
@@ -58,7 +58,7 @@ func (m *meter) mark(p *metadata.Partition) mark {
 	at := mark{version: p.Version, settled: p.Settled, pending: len(pending), leaving: len(p.Leaving)}
 	for _, id := range pending {
 		upto := m.pulled[id]
-		for _, match := range m.reports[p.Shard].Matches {
+		for _, match := range m.reports[p.RaftGroup].Matches {
 			if match.Replica == id {
 				upto = max(upto, match.Upto)
 			}
@@ -94,7 +94,7 @@ func (s *Supervisor) stalled(in Input, p *metadata.Partition) string {
 	if !majority(in, to) {
 		return fmt.Sprintf("too few of the %d replicas that shall vote are up", len(to))
 	}
-	if still := s.watch.moves[p.Shard].seconds; still >= s.limits.Patience {
+	if still := s.watch.moves[p.RaftGroup].seconds; still >= s.limits.Patience {
 		return fmt.Sprintf("no progress for %d s", int(still))
 	}
 	return ""
@@ -129,7 +129,7 @@ const (
 func key(c metadata.Command) string {
 	switch {
 	case c.AlterReplicas != nil:
-		return fmt.Sprint("replicas of shard ", c.AlterReplicas.Shard)
+		return fmt.Sprint("replicas of shard ", c.AlterReplicas.RaftGroup)
 	case c.RemoveNode != nil:
 		return fmt.Sprint("removal of node ", c.RemoveNode.Node)
 	}

@@ -84,7 +84,7 @@ func (s *Supervisor) status(in Input) Status {
 		nodes[id] = describe(in, in.Image.Nodes[id])
 	}
 	for p := range partitions(in.Image) {
-		bytes := s.meter.size(p.Shard)
+		bytes := s.meter.size(p.RaftGroup)
 		for i, n := range p.Nodes() {
 			node := nodes[n]
 			if node == nil {
@@ -120,7 +120,7 @@ func (s *Supervisor) status(in Input) Status {
 // none has been chosen yet.
 func (s *Supervisor) toGo(p *metadata.Partition, bytes int64) int64 {
 	if p.Moving() {
-		return s.meter.leftOf(p.Shard)
+		return s.meter.leftOf(p.RaftGroup)
 	}
 	return bytes
 }
@@ -146,7 +146,7 @@ func describe(in Input, n *metadata.Node) *NodeStatus {
 }
 
 func (s *Supervisor) moving(in Input, p *metadata.Partition) Moving {
-	m := Moving{Topic: p.Topic, Partition: p.Index, Done: -1, BytesLeft: s.meter.leftOf(p.Shard), Stalled: s.stalled(in, p)}
+	m := Moving{Topic: p.Topic, Partition: p.Index, Done: -1, BytesLeft: s.meter.leftOf(p.RaftGroup), Stalled: s.stalled(in, p)}
 	for _, r := range p.Replicas {
 		if r.Pending {
 			m.To = append(m.To, r.Node)
@@ -155,7 +155,7 @@ func (s *Supervisor) moving(in Input, p *metadata.Partition) Moving {
 	for _, r := range p.Leaving {
 		m.From = append(m.From, r.Node)
 	}
-	if r, ok := s.meter.reports[p.Shard]; ok {
+	if r, ok := s.meter.reports[p.RaftGroup]; ok {
 		m.Done, m.Waits, m.Refused = s.meter.done(r, pendingOf(p)), r.Waits, r.Refused
 	}
 	return m

@@ -27,14 +27,14 @@ var DefaultLimits = Limits{Moves: 32, PerNode: 4, Bytes: 16 << 30, Reordered: 64
 // Report is what the leader of a shard tells of it, or, with Pulled and nothing else, a replica
 // that receives the log as a whole.
 type Report struct {
-	Shard   storage.ShardID `json:"Shard"`
-	Bytes   int64           `json:"Bytes"` // about how large the log is
-	Last    uint64          `json:"Last"`
-	Start   uint64          `json:"Start"`
-	Matches []Match         `json:"Matches,omitempty"` // while members change
-	Waits   string          `json:"Waits,omitempty"`
-	Refused int             `json:"Refused,omitempty"`
-	Pulled  *Match          `json:"Pulled,omitempty"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Bytes     int64               `json:"Bytes"` // about how large the log is
+	Last      uint64              `json:"Last"`
+	Start     uint64              `json:"Start"`
+	Matches   []Match             `json:"Matches,omitempty"` // while members change
+	Waits     string              `json:"Waits,omitempty"`
+	Refused   int                 `json:"Refused,omitempty"`
+	Pulled    *Match              `json:"Pulled,omitempty"`
 }
 
 // Match is how far a member's log is known to be the leader's.
@@ -58,7 +58,7 @@ type Input struct {
 type Output struct {
 	// to be given to __meta, all of them before the next look; Answered is told what became of each
 	Commands []metadata.Command
-	Why      map[storage.ShardID]Reason
+	Why      map[storage.RaftGroupID]Reason
 	Status   Status
 }
 
@@ -100,7 +100,7 @@ func (s *Supervisor) Look(in Input) Output {
 	s.meter.read(in)
 	s.watch.read(in, &s.meter)
 	gone := s.watch.gaveUp(s.limits.Patience)
-	out := Output{Why: make(map[storage.ShardID]Reason)}
+	out := Output{Why: make(map[storage.RaftGroupID]Reason)}
 	add := func(c metadata.Command) {
 		if !s.waits(c) {
 			out.Commands = append(out.Commands, c)
@@ -117,7 +117,7 @@ func (s *Supervisor) Look(in Input) Output {
 	s.planned = nil
 	for i, m := range moves {
 		if slices.Contains(begun, i) {
-			out.Commands, out.Why[m.Shard] = append(out.Commands, m.command()), m.Why
+			out.Commands, out.Why[m.RaftGroup] = append(out.Commands, m.command()), m.Why
 			s.spare(in.Image, m)
 		} else {
 			s.planned = append(s.planned, m)
@@ -133,7 +133,7 @@ func (s *Supervisor) Look(in Input) Output {
 func (s *Supervisor) plan(in Input, gone map[metadata.NodeID]bool) []Move {
 	now := basisOf(in, gone)
 	stale := func(m Move) bool {
-		p := in.Image.Shard(m.Shard)
+		p := in.Image.RaftGroup(m.RaftGroup)
 		return p == nil || !slices.EqualFunc(m.Seen, p.Replicas, func(id storage.ReplicaID, r metadata.Replica) bool { return id == r.ID })
 	}
 	if len(s.planned) > 0 && slices.Equal(s.basis, now) && !slices.ContainsFunc(s.planned, stale) {
@@ -149,13 +149,13 @@ func basisOf(in Input, gone map[metadata.NodeID]bool) (all []basis) {
 		all = append(all, basis{uint64(id), true, n.Incarnation, n.State, n.Rack, in.Usable(id), gone[id], 0})
 	}
 	for p := range partitions(in.Image) {
-		all = append(all, basis{id: uint64(p.Shard), wanted: wanted(in.Image, p, in.Internal)})
+		all = append(all, basis{id: uint64(p.RaftGroup), wanted: wanted(in.Image, p, in.Internal)})
 	}
 	return all
 }
 
 func (m *Move) command() metadata.Command {
-	return metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: m.Shard, Seen: m.Seen, Targets: m.Targets}}
+	return metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: m.RaftGroup, Seen: m.Seen, Targets: m.Targets}}
 }
 
 // begin chooses which of the planned moves the limits let begin now.
@@ -182,7 +182,7 @@ func (s *Supervisor) begin(in Input, moves []Move) (begun []int) {
 // newcomers are the nodes that a move brings a replica to; one that is taken back before it has
 // left brings nothing.
 func (m *Move) newcomers(image *metadata.Image) (nodes []metadata.NodeID) {
-	p := image.Shard(m.Shard)
+	p := image.RaftGroup(m.RaftGroup)
 	for _, t := range m.Targets {
 		if !slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return r.Node == t.Node && !image.Lost(r) }) {
 			nodes = append(nodes, t.Node)

@@ -22,9 +22,9 @@ func besieged(t *testing.T) (*house, []Report) {
 	h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 1, Incarnation: 11}}})
 	var reports []Report
 	for _, p := range h.image().Topics["moved"].Partitions {
-		h.must(metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: p.Shard, Targets: []metadata.Target{{Node: 2}, {Node: 3}, {Node: 1}}}})
-		comes := h.image().Shard(p.Shard).Replicas[2].ID
-		reports = append(reports, Report{Shard: p.Shard, Bytes: 2 << 30, Last: 150, Start: 50, Matches: []Match{{Replica: comes}}})
+		h.must(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: []metadata.Target{{Node: 2}, {Node: 3}, {Node: 1}}}})
+		comes := h.image().RaftGroup(p.RaftGroup).Replicas[2].ID
+		reports = append(reports, Report{RaftGroup: p.RaftGroup, Bytes: 2 << 30, Last: 150, Start: 50, Matches: []Match{{Replica: comes}}})
 	}
 	return h, reports
 }
@@ -38,9 +38,9 @@ func TestLostReplicasDoNotWaitForMoves(t *testing.T) {
 		out := s.Look(Input{Image: h.image(), Usable: h.usable, Seconds: 1, Reports: reports})
 		begun := 0
 		for _, c := range out.Commands {
-			if c.AlterReplicas != nil && c.AlterReplicas.Shard != metadata.MetaShard {
+			if c.AlterReplicas != nil && c.AlterReplicas.RaftGroup != metadata.MetaRaftGroup {
 				begun++
-				if out.Why[c.AlterReplicas.Shard] != Restore {
+				if out.Why[c.AlterReplicas.RaftGroup] != Restore {
 					t.Errorf("%+v begins beyond the limits", c.AlterReplicas)
 				}
 			}

@@ -98,7 +98,7 @@ func count(nodes []metadata.NodeID, which func(metadata.NodeID) bool) (n int) {
 
 // withVoters has these nodes vote in __meta, and the others follow: a voter must be first.
 func withVoters(image *metadata.Image, voters []metadata.NodeID) metadata.AlterReplicas {
-	c := metadata.AlterReplicas{Shard: metadata.MetaShard}
+	c := metadata.AlterReplicas{RaftGroup: metadata.MetaRaftGroup}
 	for _, role := range []metadata.Role{metadata.Voter, metadata.Reader} {
 		for _, r := range image.Meta.Replicas {
 			if slices.Contains(voters, r.Node) == (role == metadata.Voter) {

@@ -73,6 +73,6 @@ func (r *Remotes) SendAll(to metadata.NodeID, beats []Raft) {
 		p.meter.lanes[control].dropped.Add(uint64(len(beats)))
 	}
 	for _, m := range beats {
-		r.receiver.Unreachable(m.Shard, storage.ReplicaID(m.Message.GetTo()))
+		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 	}
 }

@@ -17,7 +17,7 @@ func TestBeatsAreDecodedWhenAskedFor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	beat, encoded, other := heartbeat(5), Raft{Shard: 8, Message: answer, Wire: wire}, entries(9, 10)
+	beat, encoded, other := heartbeat(5), Raft{RaftGroup: 8, Message: answer, Wire: wire}, entries(9, 10)
 	var b []byte
 	for _, m := range []Raft{beat, encoded, other} {
 		if b, err = appendRaft(b, m); err != nil {
@@ -32,7 +32,7 @@ func TestBeatsAreDecodedWhenAskedFor(t *testing.T) {
 		if weight(out[i].Message) != weight(want.Message) {
 			t.Errorf("message %d weighs %d where it is received and %d where it was sent", i, weight(out[i].Message), weight(want.Message))
 		}
-		if err := out[i].Decode(); err != nil || out[i].Shard != want.Shard || !proto.Equal(out[i].Message, want.Message) {
+		if err := out[i].Decode(); err != nil || out[i].RaftGroup != want.RaftGroup || !proto.Equal(out[i].Message, want.Message) {
 			t.Errorf("sent %v, got %v, %v", want, out[i], err)
 		}
 	}

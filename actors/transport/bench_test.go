@@ -33,7 +33,7 @@ func BenchmarkLink(b *testing.B) {
 	links := twoNodes(b, counting{arrived: arrived})
 	for _, size := range sizes {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
-			m := Raft{Shard: 7, Message: &raftpb.Message{
+			m := Raft{RaftGroup: 7, Message: &raftpb.Message{
 				Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
 				Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, size)}},
 			}}
@@ -46,7 +46,7 @@ func BenchmarkLink(b *testing.B) {
 func BenchmarkAlone(b *testing.B) {
 	arrived := make(chan int, 1)
 	links := twoNodes(b, counting{arrived: arrived})
-	m := Raft{Shard: 7, Message: &raftpb.Message{
+	m := Raft{RaftGroup: 7, Message: &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
 		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<10)}},
 	}}
@@ -125,7 +125,7 @@ func (counting) Told(metadata.NodeID, string, []byte)     {}
 func (counting) ChunkRequest(metadata.NodeID, *raft.Pull) {}
 func (counting) Chunk(metadata.NodeID, *raft.Chunk)       {}
 func (counting) Linked(metadata.NodeID, bool)             {}
-func (counting) Unreachable(storage.ShardID, storage.ReplicaID) {
+func (counting) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
 	panic("the benchmark sent more than the window takes")
 }
 

@@ -159,7 +159,7 @@ func (c *child) send(to metadata.NodeID, lane string, count, size int) {
 			m.Type = raftpb.MsgApp.Enum()
 			m.Entries = []*raftpb.Entry{{Index: new(c.sent), Term: new(uint64(3)), Data: bytes.Repeat([]byte{byte(c.sent)}, size)}}
 		}
-		c.links.Send(to, Raft{Shard: 7, Message: m})
+		c.links.Send(to, Raft{RaftGroup: 7, Message: m})
 	}
 	c.links.Flush()
 }
@@ -288,4 +288,4 @@ func (c *child) Linked(_ metadata.NodeID, up bool) {
 }
 
 // Unreachable implements Receiver.
-func (c *child) Unreachable(storage.ShardID, storage.ReplicaID) { c.unreachable.Add(1) }
+func (c *child) Unreachable(storage.RaftGroupID, storage.ReplicaID) { c.unreachable.Add(1) }

@@ -104,7 +104,7 @@ func parseFrame(b []byte) (frame, error) {
 
 // appendRaft adds a message to the body of a raft frame.
 func appendRaft(b []byte, m Raft) ([]byte, error) {
-	b = binary.BigEndian.AppendUint64(b, uint64(m.Shard))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.RaftGroup))
 	at := len(b)
 	b = append(b, 0, 0, 0, 0)
 	if m.Wire != nil {
@@ -129,7 +129,7 @@ func parseRaft(all []Raft, b []byte) ([]Raft, error) {
 		}
 		end := raftHeader + int(binary.BigEndian.Uint32(b[8:]))
 		if body := b[raftHeader:end:end]; isBeat(body) {
-			all = append(all, Raft{Shard: storage.ShardID(binary.BigEndian.Uint64(b)), Wire: body})
+			all = append(all, Raft{RaftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b)), Wire: body})
 			b = b[end:]
 			continue
 		}
@@ -138,7 +138,7 @@ func parseRaft(all []Raft, b []byte) ([]Raft, error) {
 			return nil, err
 		}
 		if !raft.IsLocalMsgTarget(m.GetFrom()) && !raft.IsLocalMsgTarget(m.GetTo()) && !raft.IsLocalMsg(m.GetType()) {
-			all = append(all, Raft{Shard: storage.ShardID(binary.BigEndian.Uint64(b)), Message: m})
+			all = append(all, Raft{RaftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b)), Message: m})
 		}
 		b = b[end:]
 	}

@@ -18,7 +18,7 @@ func entries(index uint64, sizes ...int) Raft {
 	for i, size := range sizes {
 		m.Entries = append(m.Entries, &raftpb.Entry{Index: new(index + uint64(i)), Data: bytes.Repeat([]byte{byte(i)}, size)})
 	}
-	return Raft{Shard: storage.ShardID(index), Message: m}
+	return Raft{RaftGroup: storage.RaftGroupID(index), Message: m}
 }
 
 func TestRaftMessagesSurviveTheirFrame(t *testing.T) {
@@ -38,7 +38,7 @@ func TestRaftMessagesSurviveTheirFrame(t *testing.T) {
 			t.Fatalf("%d messages of %d, %v", len(out), len(in), err)
 		}
 		for i := range in {
-			if out[i].Shard != in[i].Shard || !proto.Equal(out[i].Message, in[i].Message) {
+			if out[i].RaftGroup != in[i].RaftGroup || !proto.Equal(out[i].Message, in[i].Message) {
 				t.Fatalf("sent %v, got %v", in[i], out[i])
 			}
 		}
@@ -114,7 +114,7 @@ func TestLocalMessagesAreDropped(t *testing.T) {
 		{Type: raftpb.MsgAppResp.Enum(), From: new(uint64(1)), To: new(uint64(raft.LocalApplyThread))},
 		{Type: raftpb.MsgHup.Enum(), From: new(uint64(1)), To: new(uint64(2))},
 	} {
-		b, _ = appendRaft(b, Raft{Shard: 1, Message: m})
+		b, _ = appendRaft(b, Raft{RaftGroup: 1, Message: m})
 	}
 	if out, err := parseRaft(nil, b); err != nil || len(out) != 0 {
 		t.Fatalf("%v, %v", out, err)

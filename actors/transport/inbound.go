@@ -29,9 +29,9 @@ type inbound struct {
 // when it connects anew.
 type arrivals struct {
 	mu       sync.Mutex
-	inbox    *inbox      // of a peer; nil before the first
-	messages []Raft      // of the frame before, empty: for the next one
-	marks    []shardMark // that wait for their raft frame
+	inbox    *inbox          // of a peer; nil before the first
+	messages []Raft          // of the frame before, empty: for the next one
+	marks    []raftGroupMark // that wait for their raft frame
 }
 
 // of returns the arrivals from a node; those from one that is no peer are not kept.

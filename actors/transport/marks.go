@@ -16,28 +16,28 @@ const (
 )
 
 // shardMark is a mark and the shard that it is of.
-type shardMark struct {
-	shard storage.ShardID
+type raftGroupMark struct {
+	raftGroup storage.RaftGroupID
 	tracing.Mark
 }
 
 // appendMarks adds a message's marks to the body of a frame of marks.
 func appendMarks(b []byte, m Raft) []byte {
 	for _, k := range m.Marks {
-		b = binary.BigEndian.AppendUint64(b, uint64(m.Shard))
+		b = binary.BigEndian.AppendUint64(b, uint64(m.RaftGroup))
 		b = binary.BigEndian.AppendUint64(b, k.Index)
 		b = append(append(b, k.Trace[:]...), k.Span[:]...)
 	}
 	return b
 }
 
-func parseMarks(b []byte) ([]shardMark, error) {
+func parseMarks(b []byte) ([]raftGroupMark, error) {
 	if len(b)%markBytes != 0 || len(b) > marksKept*markBytes {
 		return nil, errFrame
 	}
-	all := make([]shardMark, 0, len(b)/markBytes)
+	all := make([]raftGroupMark, 0, len(b)/markBytes)
 	for ; len(b) > 0; b = b[markBytes:] {
-		k := shardMark{shard: storage.ShardID(binary.BigEndian.Uint64(b))}
+		k := raftGroupMark{raftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b))}
 		k.Index = binary.BigEndian.Uint64(b[8:])
 		copy(k.Trace[:], b[16:])
 		copy(k.Span[:], b[32:])
@@ -90,7 +90,7 @@ func (a *arrivals) mark(messages []Raft) {
 		}
 		first, last := entries[0].GetIndex(), entries[len(entries)-1].GetIndex()
 		for _, k := range marks {
-			if k.shard == m.Shard && k.Index >= first && k.Index <= last {
+			if k.raftGroup == m.RaftGroup && k.Index >= first && k.Index <= last {
 				m.Marks, m.Arrived = append(m.Marks, k.Mark), now
 			}
 		}

@@ -23,7 +23,7 @@ func TestMarksFindTheirEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	out := []Raft{entries(10, 1, 1, 1), entries(20, 1), entries(11, 1)}
-	out[2].Shard = 12
+	out[2].RaftGroup = 12
 	a.mark(out)
 	if len(out[0].Marks) != 1 || out[0].Marks[0] != in[0].Marks[0] || out[0].Arrived == 0 {
 		t.Errorf("marks %v, arrived %d, want entry 11", out[0].Marks, out[0].Arrived)

@@ -201,7 +201,7 @@ func (l *local) Send(to metadata.NodeID, m Raft) {
 		other.receiver.Raft(l.self, messages)
 	})
 	if !sent {
-		l.receiver.Unreachable(m.Shard, storage.ReplicaID(m.Message.GetTo()))
+		l.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 	}
 }
 

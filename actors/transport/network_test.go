@@ -42,10 +42,10 @@ func (p *probe) Ask(_ metadata.NodeID, kind string, body []byte, reply func([]by
 func (p *probe) Told(_ metadata.NodeID, kind string, body []byte) {
 	p.told <- kind + " " + string(body)
 }
-func (p *probe) ChunkRequest(metadata.NodeID, *raft.Pull)            { p.told <- "chunk request" }
-func (p *probe) Chunk(_ metadata.NodeID, c *raft.Chunk)              { p.told <- string(c.Entries[0].Data) }
-func (p *probe) Linked(_ metadata.NodeID, up bool)                   { p.linked <- up }
-func (p *probe) Unreachable(_ storage.ShardID, to storage.ReplicaID) { p.unreachable <- to }
+func (p *probe) ChunkRequest(metadata.NodeID, *raft.Pull)                { p.told <- "chunk request" }
+func (p *probe) Chunk(_ metadata.NodeID, c *raft.Chunk)                  { p.told <- string(c.Entries[0].Data) }
+func (p *probe) Linked(_ metadata.NodeID, up bool)                       { p.linked <- up }
+func (p *probe) Unreachable(_ storage.RaftGroupID, to storage.ReplicaID) { p.unreachable <- to }
 
 // receive takes a value that must come soon.
 func receive[T comparable](t *testing.T, from chan T, want T) {
@@ -61,7 +61,7 @@ func receive[T comparable](t *testing.T, from chan T, want T) {
 }
 
 func heartbeat(commit uint64) Raft {
-	return Raft{Shard: 7, Message: &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(2)), Commit: new(commit)}}
+	return Raft{RaftGroup: 7, Message: &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(2)), Commit: new(commit)}}
 }
 
 func TestNetwork(t *testing.T) {
@@ -96,7 +96,7 @@ func TestNetwork(t *testing.T) {
 	}
 	for n := range uint64(50) {
 		got := <-pb.raft
-		if err := got.Decode(); err != nil || got.Message.GetCommit() != n || got.Shard != 7 {
+		if err := got.Decode(); err != nil || got.Message.GetCommit() != n || got.RaftGroup != 7 {
 			t.Fatalf("got %v, want %d", got, n)
 		}
 	}

@@ -45,8 +45,8 @@ type peer struct {
 // snapshot is a raft snapshot to a replica. Raft waits for word of it, where it repeats everything
 // else unasked.
 type snapshot struct {
-	shard storage.ShardID
-	to    storage.ReplicaID
+	raftGroup storage.RaftGroupID
+	to        storage.ReplicaID
 }
 
 // hear notes a frame of the control lane and reports whether the peer's state may have changed by
@@ -285,17 +285,17 @@ func (r *Remotes) Send(to metadata.NodeID, m Raft) {
 			p.meter.lanes[l].dropped.Add(1)
 		}
 		if n := weight(m.Message); n > largestFrame {
-			r.log.Error("a raft message is too large to be sent: the replica stays behind", "shard", m.Shard, "to", to, "type", m.Message.GetType(), "bytes", n, "limit", largestFrame)
+			r.log.Error("a raft message is too large to be sent: the replica stays behind", "shard", m.RaftGroup, "to", to, "type", m.Message.GetType(), "bytes", n, "limit", largestFrame)
 		}
-		r.receiver.Unreachable(m.Shard, storage.ReplicaID(m.Message.GetTo()))
+		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 		return
 	}
 	if m.Message.GetType() == raftpb.MsgSnap {
 		p.mu.Lock()
-		p.snapshots[snapshot{m.Shard, storage.ReplicaID(m.Message.GetTo())}] = struct{}{}
+		p.snapshots[snapshot{m.RaftGroup, storage.ReplicaID(m.Message.GetTo())}] = struct{}{}
 		p.mu.Unlock()
 		if p.hasSnapshotActors() {
-			p.out[l].Send(snapshotpb.NewOffer(m.Shard, m.Message))
+			p.out[l].Send(snapshotpb.NewOffer(m.RaftGroup, m.Message))
 			return
 		}
 	}
@@ -311,7 +311,7 @@ func (r *Remotes) resetBulk(p *peer) {
 	p.snapshots = make(map[snapshot]struct{})
 	p.mu.Unlock()
 	for s := range gone {
-		r.receiver.Unreachable(s.shard, s.to)
+		r.receiver.Unreachable(s.raftGroup, s.to)
 	}
 }
 

@@ -23,8 +23,8 @@ type Address struct {
 
 // Raft is one raft message of one shard.
 type Raft struct {
-	Shard   storage.ShardID
-	Message *raftpb.Message // nil of a beat that came over a link, until Decode
+	RaftGroup storage.RaftGroupID
+	Message   *raftpb.Message // nil of a beat that came over a link, until Decode
 	// Wire is the encoding of a beat: of one that is sent, if its sender has it already, and of one
 	// that came. Not to be changed.
 	Wire []byte
@@ -53,7 +53,7 @@ type Receiver interface {
 	Linked(peer metadata.NodeID, up bool)
 	// Unreachable tells that messages of this shard to this replica were dropped: raft must probe
 	// again.
-	Unreachable(s storage.ShardID, to storage.ReplicaID)
+	Unreachable(s storage.RaftGroupID, to storage.ReplicaID)
 }
 
 // Links are a node's connections to its peers. Safe for any number of goroutines.

@@ -98,12 +98,12 @@ func (e *echoes) Ask(from metadata.NodeID, _ string, b []byte, reply func([]byte
 	e.note(from)
 	reply(b, nil)
 }
-func (e *echoes) Raft(from metadata.NodeID, _ []Raft)            { e.note(from) }
-func (e *echoes) Told(from metadata.NodeID, _ string, _ []byte)  { e.note(from) }
-func (e *echoes) ChunkRequest(metadata.NodeID, *raft.Pull)       {}
-func (e *echoes) Chunk(metadata.NodeID, *raft.Chunk)             {}
-func (e *echoes) Linked(metadata.NodeID, bool)                   {}
-func (e *echoes) Unreachable(storage.ShardID, storage.ReplicaID) {}
+func (e *echoes) Raft(from metadata.NodeID, _ []Raft)                { e.note(from) }
+func (e *echoes) Told(from metadata.NodeID, _ string, _ []byte)      { e.note(from) }
+func (e *echoes) ChunkRequest(metadata.NodeID, *raft.Pull)           {}
+func (e *echoes) Chunk(metadata.NodeID, *raft.Chunk)                 {}
+func (e *echoes) Linked(metadata.NodeID, bool)                       {}
+func (e *echoes) Unreachable(storage.RaftGroupID, storage.ReplicaID) {}
 
 // linkedNode is a node of this process.
 type linkedNode struct {

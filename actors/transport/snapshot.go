@@ -152,7 +152,7 @@ func (s snapshotActor) deliver(p *peer, from metadata.NodeID, m snapshotpb.Messa
 			return err
 		}
 		p.countSnapshotMessage(typeOffer, viaActor)
-		receiver.Raft(from, []Raft{{Shard: storage.ShardID(m.Group), Message: offer}})
+		receiver.Raft(from, []Raft{{RaftGroup: storage.RaftGroupID(m.Group), Message: offer}})
 	case *snapshotpb.ChunkRequest:
 		p.countSnapshotMessage(typeChunkRequest, viaActor)
 		receiver.ChunkRequest(from, m.ToRaft())

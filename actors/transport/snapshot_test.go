@@ -40,7 +40,7 @@ type snapshotNode struct {
 
 func (n *snapshotNode) Raft(from metadata.NodeID, messages []Raft) {
 	for _, m := range messages {
-		n.received <- fmt.Sprintf("offer %d from %d: %s", m.Shard, from, m.Message.GetSnapshot().GetData())
+		n.received <- fmt.Sprintf("offer %d from %d: %s", m.RaftGroup, from, m.Message.GetSnapshot().GetData())
 	}
 }
 
@@ -111,7 +111,7 @@ func testOffer() *raftpb.Message {
 
 func testChunk(seq uint64, size int) *raft.Chunk {
 	entry := &raftpb.Entry{Index: new(uint64(5)), Term: new(uint64(6)), Data: bytes.Repeat([]byte("x"), size)}
-	return &raft.Chunk{Shard: 7, To: 2, Stream: 3, Seq: seq, First: 5, Entries: []*raftpb.Entry{entry}}
+	return &raft.Chunk{RaftGroup: 7, To: 2, Stream: 3, Seq: seq, First: 5, Entries: []*raftpb.Entry{entry}}
 }
 
 // snapshotBatch encodes m as protoactor's endpoint writer does.
@@ -129,7 +129,7 @@ func TestSnapshotDeliveryIsNegotiated(t *testing.T) {
 	for delivery, features := range map[string][]byte{"actor": {featureSnapshotActors}, "frame": nil} {
 		t.Run(delivery, func(t *testing.T) {
 			a, b := startSnapshotPair(t, features...)
-			a.links.Send(2, Raft{Shard: 7, Message: testOffer()})
+			a.links.Send(2, Raft{RaftGroup: 7, Message: testOffer()})
 			b.expect(t, "offer 7 from 1: state")
 			a.links.RequestChunks(2, &raft.Pull{Seq: 4})
 			b.expect(t, "request 4 from 1")
@@ -341,7 +341,7 @@ func TestGuardWaitsForSnapshotActor(t *testing.T) {
 
 // Versions without snapshot actors depend on these encodings.
 func TestSnapshotLegacyGoldenEncodings(t *testing.T) {
-	request := &raft.Pull{Shard: 1, From: 2, To: 3, Stream: 4, Seq: 5, Next: 6, Upto: 7, Credit: 8}
+	request := &raft.Pull{RaftGroup: 1, From: 2, To: 3, Stream: 4, Seq: 5, Next: 6, Upto: 7, Credit: 8}
 	for _, c := range []struct {
 		message told
 		want    string

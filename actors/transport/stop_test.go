@@ -24,11 +24,11 @@ func (nobody) Raft(metadata.NodeID, []Raft) {}
 func (nobody) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
 	reply(nil, nil)
 }
-func (nobody) Told(metadata.NodeID, string, []byte)           {}
-func (nobody) ChunkRequest(metadata.NodeID, *raft.Pull)       {}
-func (nobody) Chunk(metadata.NodeID, *raft.Chunk)             {}
-func (nobody) Linked(metadata.NodeID, bool)                   {}
-func (nobody) Unreachable(storage.ShardID, storage.ReplicaID) {}
+func (nobody) Told(metadata.NodeID, string, []byte)               {}
+func (nobody) ChunkRequest(metadata.NodeID, *raft.Pull)           {}
+func (nobody) Chunk(metadata.NodeID, *raft.Chunk)                 {}
+func (nobody) Linked(metadata.NodeID, bool)                       {}
+func (nobody) Unreachable(storage.RaftGroupID, storage.ReplicaID) {}
 
 // Links that stop end the connections that they have, those that peers have to them, and those that
 // they are still trying to make.

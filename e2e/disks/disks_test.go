@@ -45,7 +45,7 @@ func TestWriter(t *testing.T) {
 		fmt.Fprintln(os.Stderr, "open:", err)
 		os.Exit(1)
 	}
-	state := storage.State{Shard: 7, Replica: 1, Start: storage.Position{Index: 10, Term: 5}, Last: storage.Position{Index: 10, Term: 5}}
+	state := storage.State{RaftGroup: 7, Replica: 1, Start: storage.Position{Index: 10, Term: 5}, Last: storage.Position{Index: 10, Term: 5}}
 	if held, _ := s.Replicas(); len(held) == 1 {
 		state = held[0]
 	}

@@ -61,7 +61,7 @@ func (w *scene) startsOf(t *testing.T, m *world.Machine) (led int) {
 	for name, topic := range m.Process.Node.Image().Topics {
 		for i, part := range topic.Partitions {
 			p := clients.Partition{Topic: name, Number: int32(i)}
-			ref := m.Process.Node.Replica(part.Shard)
+			ref := m.Process.Node.Replica(part.RaftGroup)
 			if ref == nil {
 				continue
 			}

@@ -51,13 +51,13 @@ func TestADeadNodesPartitionsAreLedAgain(t *testing.T) {
 func TestShardsRestWhileANodeIsAway(t *testing.T) {
 	r := run(world.Options{World: "plain", Without: everybody()}, func(w *scene) []Fault {
 		w.Pace = 1
-		shards, dead := w.crowded(t), w.Machines[w.Order[0]]
+		raftGroups, dead := w.crowded(t), w.Machines[w.Order[0]]
 		w.Crash(dead, world.KeepsSome, "it is killed")
 		w.Run(w.Now.Plus(5 * time.Second))
 		awake := 0
 		for end := w.Now.Plus(3 * time.Second); w.Now < end; w.Run(w.Now.Plus(50 * time.Millisecond)) {
 			for _, m := range w.Up() {
-				for s := range shards {
+				for s := range raftGroups {
 					if !m.Process.Node.Replica(s).Idle() {
 						awake++
 					}
@@ -108,7 +108,7 @@ func everybody() (all []int) {
 
 // crowded makes the partitions and tells who leads them once all are led, the dead node of the
 // story a third of them.
-func (w *scene) crowded(t *testing.T) map[storage.ShardID]metadata.NodeID {
+func (w *scene) crowded(t *testing.T) map[storage.RaftGroupID]metadata.NodeID {
 	w.begun()
 	w.Run(world.Instant(8 * time.Second))
 	w.Spawn("creator", func(c *clients.Client) {
@@ -137,16 +137,16 @@ func (w *scene) crowded(t *testing.T) map[storage.ShardID]metadata.NodeID {
 }
 
 // leaders tells where the partitions of the crowded topic are led.
-func (w *scene) leaders() map[storage.ShardID]metadata.NodeID {
-	led := make(map[storage.ShardID]metadata.NodeID)
+func (w *scene) leaders() map[storage.RaftGroupID]metadata.NodeID {
+	led := make(map[storage.RaftGroupID]metadata.NodeID)
 	for _, m := range w.Up() {
 		topic := m.Process.Node.Image().Topics[crowdedTopic]
 		if topic == nil {
 			continue
 		}
 		for _, p := range topic.Partitions {
-			if ref := m.Process.Node.Replica(p.Shard); ref != nil && ref.View().Role == replica.Leader {
-				led[p.Shard] = m.ID
+			if ref := m.Process.Node.Replica(p.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
+				led[p.RaftGroup] = m.ID
 			}
 		}
 	}

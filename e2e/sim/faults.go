@@ -296,7 +296,7 @@ func transfers(d time.Duration) Fault {
 						if part == nil {
 							continue
 						}
-						if ref := p.Node.Replica(part.Shard); ref != nil {
+						if ref := p.Node.Replica(part.RaftGroup); ref != nil {
 							ref.Send(&replica.Transfer{})
 						}
 					}

@@ -64,7 +64,7 @@ func (w *scene) handOver(at clients.Partition) {
 			if part == nil {
 				return
 			}
-			if ref := p.Node.Replica(part.Shard); ref != nil && ref.View().Role == replica.Leader {
+			if ref := p.Node.Replica(part.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
 				ref.Send(&replica.Transfer{})
 			}
 		})

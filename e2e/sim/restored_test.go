@@ -128,15 +128,15 @@ func (w *scene) alike(t *testing.T, p *metadata.Partition) {
 	for _, r := range p.Replicas {
 		store := w.Machines[r.Node].Disk.Store
 		s, ok := store.State(memory.Live, r.ID)
-		if ref := w.Machines[r.Node].Process.Node.Replica(p.Shard); !ok || ref == nil || ref.Replica != r.ID {
-			t.Errorf("seed %d: replica %d of shard %d does not run on n%d", w.Options.Seed, r.ID, p.Shard, r.Node)
+		if ref := w.Machines[r.Node].Process.Node.Replica(p.RaftGroup); !ok || ref == nil || ref.Replica != r.ID {
+			t.Errorf("seed %d: replica %d of shard %d does not run on n%d", w.Options.Seed, r.ID, p.RaftGroup, r.Node)
 			continue
 		}
 		for i := s.Start.Index + 1; i <= s.Last.Index; i++ {
 			seal, _ := store.Seal(memory.Live, r.ID, i)
 			entry := fmt.Sprintf("of term %d, %08x", seal.Term, seal.CRC)
 			if first, known := held[i]; known && entry != first {
-				t.Errorf("seed %d: entry %d of shard %d is %s on n%d, and %s elsewhere", w.Options.Seed, i, p.Shard, entry, r.Node, first)
+				t.Errorf("seed %d: entry %d of shard %d is %s on n%d, and %s elsewhere", w.Options.Seed, i, p.RaftGroup, entry, r.Node, first)
 				return
 			}
 			held[i] = entry

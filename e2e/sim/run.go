@@ -251,13 +251,13 @@ func (w *scene) served() {
 func (w *scene) survey() {
 	for _, m := range w.Up() {
 		image := m.Process.Node.Image()
-		for _, s := range slices.Sorted(maps.Keys(w.Checks.Shards)) {
+		for _, s := range slices.Sorted(maps.Keys(w.Checks.RaftGroups)) {
 			if ref := m.Process.Node.Replica(s); ref != nil {
 				v := ref.View()
 				w.Note(m.Process, "shard %d: replica %d, role %d in epoch %d, leader %d, shows %d to %d, entry %d, members %v", s, v.Replica, v.Role, v.Epoch, v.Leader,
 					v.LogStart, v.HighWatermark, v.Applied(), v.Conf)
 			}
-			if p := image.Shard(s); p != nil {
+			if p := image.RaftGroup(s); p != nil {
 				w.Note(m.Process, "shard %d in its image: %+v", s, *p)
 			}
 		}
@@ -287,12 +287,12 @@ func (w *scene) unrest() string {
 	if why := lopsided(image); why != "" && w.operated {
 		return why
 	}
-	if why := w.uneven(metadata.MetaShard, placement(image.Meta)); why != "" {
+	if why := w.uneven(metadata.MetaRaftGroup, placement(image.Meta)); why != "" {
 		return why
 	}
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		for _, p := range image.Topics[name].Partitions {
-			if why := w.uneven(p.Shard, placement(p)); why != "" {
+			if why := w.uneven(p.RaftGroup, placement(p)); why != "" {
 				return fmt.Sprintf("%s-%d: %s", name, p.Index, why)
 			}
 		}
@@ -310,7 +310,7 @@ func placement(p *metadata.Partition) map[storage.ReplicaID]metadata.NodeID {
 }
 
 // uneven tells how the replicas of a shard differ.
-func (w *scene) uneven(s storage.ShardID, replicas map[storage.ReplicaID]metadata.NodeID) string {
+func (w *scene) uneven(s storage.RaftGroupID, replicas map[storage.ReplicaID]metadata.NodeID) string {
 	var first *replica.View
 	leaders := 0
 	for _, r := range slices.Sorted(maps.Keys(replicas)) {

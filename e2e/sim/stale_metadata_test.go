@@ -83,7 +83,7 @@ func (s retentionScene) produceToAll() {
 	s.t.Helper()
 	for _, p := range s.Image().Topics[crowdedTopic].Partitions {
 		records := batch.Build([]batch.Record{{Timestamp: s.Now.Time().UnixMilli(), Value: make([]byte, 65<<10)}})
-		r, ok := s.request(s.leaders()[p.Shard], &kmsg.ProduceRequest{
+		r, ok := s.request(s.leaders()[p.RaftGroup], &kmsg.ProduceRequest{
 			Version: 9, Acks: -1, TimeoutMillis: 4000, Topics: []kmsg.ProduceRequestTopic{{
 				Topic:      crowdedTopic,
 				Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Index, Records: records}},
@@ -107,9 +107,9 @@ func (s retentionScene) followerLeads() bool {
 
 func (s retentionScene) expectLogStart(want int64) {
 	s.t.Helper()
-	for shard, id := range s.leaders() {
-		if start := s.Machines[id].Process.Node.Replica(shard).View().LogStart; start != want {
-			s.t.Errorf("shard %d starts at offset %d, want %d", shard, start, want)
+	for raftGroup, id := range s.leaders() {
+		if start := s.Machines[id].Process.Node.Replica(raftGroup).View().LogStart; start != want {
+			s.t.Errorf("shard %d starts at offset %d, want %d", raftGroup, start, want)
 		}
 	}
 }

@@ -77,8 +77,8 @@ func TestTLATraces(t *testing.T) {
 func traced(t *testing.T, seed uint64) []traceLine {
 	t.Helper()
 	var all []traceLine
-	raft.Trace = func(s storage.ShardID, e *etcd.TracingEvent) {
-		if s == metadata.FirstShard {
+	raft.Trace = func(s storage.RaftGroupID, e *etcd.TracingEvent) {
+		if s == metadata.FirstRaftGroup {
 			all = append(all, traceLine{"trace", e})
 		}
 	}

@@ -61,7 +61,7 @@ func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metad
 		if w.OutOfService(r.ID) {
 			continue
 		}
-		v := w.Machines[r.Node].Process.Node.Replica(part.Shard).View()
+		v := w.Machines[r.Node].Process.Node.Replica(part.RaftGroup).View()
 		if plan.Compacted {
 			w.CompactedRight(p, v, r.Node)
 		}

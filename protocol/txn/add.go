@@ -17,7 +17,7 @@ type Addition struct {
 	Topics  []Topic
 	// Shard is the newest among those of the topics' first partitions, 0 if not known. Shards are
 	// numbered as they are made: who knows this one takes no name for that of a deleted topic.
-	Shard uint64
+	RaftGroup uint64
 }
 
 // Add adds partitions to the transaction of an id, and begins it with the first. done is told once
@@ -37,14 +37,14 @@ func (c *Coordinator) Add(now int64, a Addition, done func(*kerr.Error)) {
 		return
 	}
 	err := t.speaks(a.ProducerID, a.ProducerEpoch)
-	if err == nil && partitions(a.Topics) > 0 && !(t.state == ongoing && t.covers(a.Topics) && a.Shard <= t.shard) {
+	if err == nil && partitions(a.Topics) > 0 && !(t.state == ongoing && t.covers(a.Topics) && a.RaftGroup <= t.raftGroup) {
 		err = c.add(now, t, a)
 	}
 	c.answer(a.TransactionalID, err, done)
 }
 
 func (c *Coordinator) add(now int64, t *transaction, a Addition) *kerr.Error {
-	to := t.added(now, a.Version, a.Topics).upTo(a.Shard)
+	to := t.added(now, a.Version, a.Topics).upTo(a.RaftGroup)
 	if partitions(to.topics) > MostPartitions {
 		return tooMany(a.Version)
 	}
@@ -93,8 +93,8 @@ func (c *Coordinator) Verify(now int64, a Addition, done func(has func(topic str
 		return
 	}
 	err := t.speaks(a.ProducerID, a.ProducerEpoch)
-	if err == nil && t.state == ongoing && a.Shard > t.shard && t.covers(a.Topics) {
-		err = c.write(t.id, t.upTo(a.Shard)) // the topic was made again since it was added
+	if err == nil && t.state == ongoing && a.RaftGroup > t.raftGroup && t.covers(a.Topics) {
+		err = c.write(t.id, t.upTo(a.RaftGroup)) // the topic was made again since it was added
 	}
 	var is *entry
 	if err == nil {
@@ -107,7 +107,7 @@ func (c *Coordinator) Verify(now int64, a Addition, done func(has func(topic str
 
 // Join does what a partition's leader asks for; see Join.
 func (c *Coordinator) Join(now int64, j Join, done func(*kerr.Error)) {
-	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, []Topic{{j.Topic, []int32{j.Partition}}}, j.Shard}
+	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, []Topic{{j.Topic, []int32{j.Partition}}}, j.RaftGroup}
 	if !j.VerifyOnly {
 		c.Add(now, a, done)
 		return
@@ -122,7 +122,7 @@ func (c *Coordinator) Join(now int64, j Join, done func(*kerr.Error)) {
 
 // JoinAll does what the leaders of several partitions ask for; see Joins.
 func (c *Coordinator) JoinAll(now int64, j Joins, done func(*kerr.Error)) {
-	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, nil, j.Shard}
+	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, nil, j.RaftGroup}
 	for _, name := range slices.Sorted(maps.Keys(j.Topics)) {
 		a.Topics = append(a.Topics, Topic{name, j.Topics[name]})
 	}

@@ -29,7 +29,7 @@ type Ending struct {
 	Commit         bool
 	Version        int16 // of transactions
 	Topics         []Topic
-	Shard          uint64 // that has to be known before Topics are looked up; see Addition
+	RaftGroup      uint64 // that has to be known before Topics are looked up; see Addition
 	Cause          Cause
 	Began, Decided int64 // in ms since the epoch
 }
@@ -38,7 +38,7 @@ type Ending struct {
 func (t *transaction) tell() *Ending {
 	t.told = &Ending{
 		TransactionalID: t.id, ProducerID: t.producer, ProducerEpoch: t.epoch, Commit: t.state == prepareCommit, Version: t.version,
-		Topics: t.topics, Shard: t.shard, Cause: t.cause, Began: t.started, Decided: t.updated,
+		Topics: t.topics, RaftGroup: t.raftGroup, Cause: t.cause, Began: t.started, Decided: t.updated,
 	}
 	return t.told
 }

@@ -36,9 +36,9 @@ func TestOnlyOwnMarkersEndATransaction(t *testing.T) {
 func TestAnEndingTellsTheNewestShard(t *testing.T) {
 	s := newScript()
 	s.init("a", None, None, 60_000, 4)
-	join := func(shard uint64, verify bool) {
+	join := func(raftGroup uint64, verify bool) {
 		s.settle()
-		s.core.Join(s.now, Join{"a", 1, 0, "t", 0, verify, shard, 0}, func(err *kerr.Error) {
+		s.core.Join(s.now, Join{"a", 1, 0, "t", 0, verify, raftGroup, 0}, func(err *kerr.Error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -51,7 +51,7 @@ func TestAnEndingTellsTheNewestShard(t *testing.T) {
 		s.settle()
 		s.restart()
 		s.settle()
-		if got := s.endings[len(s.endings)-1].Shard; got != want {
+		if got := s.endings[len(s.endings)-1].RaftGroup; got != want {
 			t.Errorf("shard %d, want %d", got, want)
 		}
 		s.marked()

@@ -27,19 +27,19 @@ const None = -1
 // entry is what the log says of a transactional id. The topics of one are never changed: whoever
 // adds to them makes others.
 type entry struct {
-	state    kmsg.TransactionState
-	version  int16 // of transactions, by which the newest one stands: 0 (as 1) or 2
-	epoch    int16
-	last     int16 // the epoch before, if the same producer was given this one after it; else None
-	timeout  int32 // ms
-	producer int64
-	previous int64 // the producer id before, whose epochs were used up; else None
-	next     int64 // the producer id from the end of this transaction on; else None
-	updated  int64 // ms since the epoch, as started
-	started  int64 // None before the first transaction
-	topics   []Topic
-	shard    uint64 // the newest of the topics, as Addition.Shard; 0 without a transaction
-	unused   bool   // it never had a transaction
+	state     kmsg.TransactionState
+	version   int16 // of transactions, by which the newest one stands: 0 (as 1) or 2
+	epoch     int16
+	last      int16 // the epoch before, if the same producer was given this one after it; else None
+	timeout   int32 // ms
+	producer  int64
+	previous  int64 // the producer id before, whose epochs were used up; else None
+	next      int64 // the producer id from the end of this transaction on; else None
+	updated   int64 // ms since the epoch, as started
+	started   int64 // None before the first transaction
+	topics    []Topic
+	raftGroup uint64 // the newest of the topics, as Addition.Shard; 0 without a transaction
+	unused    bool   // it never had a transaction
 }
 
 // Topic are partitions of one topic, in order.
@@ -65,7 +65,7 @@ const unusedTag = 1001
 
 // shardTag is a third. Without it, as after a build that does not know it, markers go to the topics
 // that the coordinator's node knows by those names.
-const shardTag = 1002
+const raftGroupTag = 1002
 
 // untouched reports whether an entry is what the first producer of an id is given.
 func (e *entry) untouched() bool { return e.state == empty && e.epoch == 0 && e.previous == None }
@@ -92,8 +92,8 @@ func (e *entry) record(id string) coordination.Record {
 	if e.unused && !e.untouched() {
 		v.UnknownTags.Set(unusedTag, nil)
 	}
-	if e.shard != 0 {
-		v.UnknownTags.Set(shardTag, binary.BigEndian.AppendUint64(nil, e.shard))
+	if e.raftGroup != 0 {
+		v.UnknownTags.Set(raftGroupTag, binary.BigEndian.AppendUint64(nil, e.raftGroup))
 	}
 	if e.state != empty {
 		v.Topics = make([]kmsg.TxnMetadataValueTopic, len(e.topics))
@@ -151,8 +151,8 @@ func readEntry(b []byte) (*entry, error) {
 		if tag == lastEpochTag && len(b) == 2 {
 			e.last = int16(binary.BigEndian.Uint16(b))
 		}
-		if tag == shardTag && len(b) == 8 {
-			e.shard = binary.BigEndian.Uint64(b)
+		if tag == raftGroupTag && len(b) == 8 {
+			e.raftGroup = binary.BigEndian.Uint64(b)
 		}
 		e.unused = e.unused || tag == unusedTag
 	})

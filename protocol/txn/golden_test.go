@@ -32,7 +32,7 @@ func TestRecordsAreWhatTheyWere(t *testing.T) {
 			"0001" + "0000000000000001" + "0001" + "00000005" + "00" + "00" + "0000000000000009" + "ffffffffffffffff" + "01" + "e90700",
 		},
 		"with its newest shard": {
-			&entry{state: ongoing, last: None, timeout: 5, producer: 1, previous: None, next: None, updated: 9, started: 8, topics: []Topic{{"t", []int32{0}}}, shard: 300},
+			&entry{state: ongoing, last: None, timeout: 5, producer: 1, previous: None, next: None, updated: 9, started: 8, topics: []Topic{{"t", []int32{0}}}, raftGroup: 300},
 			"0001" + "0000000000000001" + "0000" + "00000005" + "01" + "02" + "0274" + "02" + "00000000" + "00" + "0000000000000009" + "0000000000000008" +
 				"01" + "ea0708" + "000000000000012c",
 		},

@@ -18,7 +18,7 @@ type Join struct {
 	// (KIP-890 part 1).
 	VerifyOnly bool `json:"VerifyOnly,omitempty"`
 	// Shard is that of the topic's first partition; see Addition. An earlier build does not say it.
-	Shard uint64 `json:"Shard,omitempty"`
+	RaftGroup uint64 `json:"Shard,omitempty"`
 	// Among is for how many partitions of its node the producer's request is expected to ask, this one
 	// included; 0 if that is not known. It is a hint for that node, and is not sent.
 	Among int `json:"-"`
@@ -31,5 +31,5 @@ type Joins struct {
 	ProducerID      int64              `json:"ProducerID"`
 	ProducerEpoch   int16              `json:"ProducerEpoch"`
 	Topics          map[string][]int32 `json:"Topics"`
-	Shard           uint64             `json:"Shard,omitempty"` // the newest of theirs; see Addition
+	RaftGroup       uint64             `json:"Shard,omitempty"` // the newest of theirs; see Addition
 }

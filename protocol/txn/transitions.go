@@ -39,7 +39,7 @@ func (e *entry) following(producer int64, epoch int16) bool {
 func (e *entry) added(now int64, version int16, topics []Topic) *entry {
 	n := *e
 	if e.state != ongoing {
-		n.state, n.started, n.topics, n.shard = ongoing, now, nil, 0
+		n.state, n.started, n.topics, n.raftGroup = ongoing, now, nil, 0
 	}
 	n.version, n.last, n.updated, n.unused = version, None, now, false
 	n.topics = union(n.topics, topics)
@@ -47,9 +47,9 @@ func (e *entry) added(now int64, version int16, topics []Topic) *entry {
 }
 
 // upTo has the transaction's topics be no older than a shard; see Addition.Shard.
-func (e *entry) upTo(shard uint64) *entry {
+func (e *entry) upTo(raftGroup uint64) *entry {
 	n := *e
-	n.shard = max(e.shard, shard)
+	n.raftGroup = max(e.raftGroup, raftGroup)
 	return &n
 }
 
@@ -93,7 +93,7 @@ func (e *entry) prepareEndV2(now int64, commit bool, next int64, last int16) *en
 // completed has a decided transaction over.
 func (e *entry) completed(now int64) *entry {
 	n := *e
-	n.state, n.topics, n.shard, n.updated = completeAbort, nil, 0, now
+	n.state, n.topics, n.raftGroup, n.updated = completeAbort, nil, 0, now
 	if e.state == prepareCommit {
 		n.state = completeCommit
 	}

@@ -104,10 +104,10 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 
 // place adds partitions to a topic and the topic to the image.
 func (i *Image) place(t *Topic, placement [][]NodeID, wanted int) *protocol.Error {
-	i.Shards = maps.Clone(i.Shards)
+	i.RaftGroups = maps.Clone(i.RaftGroups)
 	for _, nodes := range placement {
-		p := &Partition{Topic: t.Name, TopicID: t.ID, Index: int32(len(t.Partitions)), Shard: i.NextShard, Version: i.Index}
-		i.NextShard++
+		p := &Partition{Topic: t.Name, TopicID: t.ID, Index: int32(len(t.Partitions)), RaftGroup: i.NextRaftGroup, Version: i.Index}
+		i.NextRaftGroup++
 		for at, n := range nodes {
 			node := i.Nodes[n]
 			if node == nil || slices.Contains(nodes[:at], n) {
@@ -124,7 +124,7 @@ func (i *Image) place(t *Topic, placement [][]NodeID, wanted int) *protocol.Erro
 			p.Wanted = wanted
 		}
 		t.Partitions = append(t.Partitions, p)
-		i.Shards[p.Shard] = ShardRef{t.Name, p.Index}
+		i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
 	}
 	i.setTopic(t)
 	return nil
@@ -141,11 +141,11 @@ func (c *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
 	if t == nil {
 		return protocol.Errorf(kerr.UnknownTopicID, "there is no topic with this id")
 	}
-	i.Topics, i.ByID, i.Shards = maps.Clone(i.Topics), maps.Clone(i.ByID), maps.Clone(i.Shards)
+	i.Topics, i.ByID, i.RaftGroups = maps.Clone(i.Topics), maps.Clone(i.ByID), maps.Clone(i.RaftGroups)
 	delete(i.Topics, t.Name)
 	delete(i.ByID, t.ID)
 	for _, p := range t.Partitions {
-		delete(i.Shards, p.Shard)
+		delete(i.RaftGroups, p.RaftGroup)
 	}
 	return nil
 }
@@ -207,7 +207,7 @@ func (c *AllocateProducerIDs) apply(i *Image, r *Result) *protocol.Error {
 	r.FirstProducerID = i.NextProducerID
 	i.NextProducerID += c.Count
 	if i.checks() {
-		i.NextShard += c.SkipShards
+		i.NextRaftGroup += c.SkipRaftGroups
 		i.NextReplica += c.SkipReplicas
 	}
 	return nil

@@ -60,7 +60,7 @@ type snapshot struct {
 	Meta           *Partition                   `json:"Meta"`
 	Gone           map[NodeID][]uint64          `json:"Gone"`
 	NodeConfigs    map[NodeID]map[string]string `json:"NodeConfigs"`
-	NextShard      uint64                       `json:"NextShard"`
+	NextRaftGroup  uint64                       `json:"NextShard"`
 	NextReplica    uint64                       `json:"NextReplica"`
 	NextProducerID int64                        `json:"NextProducerID"`
 	Levels         map[string]int16             `json:"Levels,omitempty"`

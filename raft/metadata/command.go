@@ -98,9 +98,9 @@ type AlterConfigs struct {
 // leave out ids of shards and replicas, as a recovery does: what the lost nodes were given is not
 // known any more, and must not be given out again (see Skip).
 type AllocateProducerIDs struct {
-	Count        int64             `json:"Count"`
-	SkipShards   storage.ShardID   `json:"SkipShards,omitempty"` // from level 2 of ClusterVersion on
-	SkipReplicas storage.ReplicaID `json:"SkipReplicas,omitempty"`
+	Count          int64               `json:"Count"`
+	SkipRaftGroups storage.RaftGroupID `json:"SkipShards,omitempty"` // from level 2 of ClusterVersion on
+	SkipReplicas   storage.ReplicaID   `json:"SkipReplicas,omitempty"`
 }
 
 // Refresh changes next to nothing, at every level of ClusterVersion. Who has it committed and
@@ -111,14 +111,14 @@ func Refresh() Command { return Command{AllocateProducerIDs: &AllocateProducerID
 // given out by entries that only the lost nodes had. It stands in the log before anything else can
 // be allocated.
 func Skip() Command {
-	return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1 << 32, SkipShards: 1 << 20, SkipReplicas: 1 << 24}}
+	return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1 << 32, SkipRaftGroups: 1 << 20, SkipReplicas: 1 << 24}}
 }
 
 // AlterReplicas says where the replicas of a shard shall be. Replicas that stay keep their ids,
 // every other target is given one; what is not named any more leaves. Naming nodes whose replicas
 // are leaving takes those back, which is how a move is cancelled.
 type AlterReplicas struct {
-	Shard storage.ShardID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
 	// Seen are the ids of the replicas as the caller saw them: if they are others by now, the command
 	// is refused. nil does not look.
 	Seen    []storage.ReplicaID `json:"Seen,omitempty"`
@@ -137,13 +137,13 @@ type Target struct {
 // SettleMembers tells what members shards were seen to have. It is what ends a move: replicas that
 // have come are pending no longer, those that have gone are forgotten.
 type SettleMembers struct {
-	Shards []Settled `json:"Shards"`
+	RaftGroups []Settled `json:"Shards"`
 }
 
 // Settled are the members of a shard, outside of a joint configuration, as of an applied entry of
 // its log.
 type Settled struct {
-	Shard storage.ShardID `json:"Shard"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
 	// of the partition as the observer knew it: what was seen of another version says nothing about
 	// this one
 	Version  uint64              `json:"Version"`
@@ -156,8 +156,8 @@ type Settled struct {
 // a new id, takes its place on the same node. Refused if no other voter is left that could give the
 // new one the log.
 type ReplaceReplica struct {
-	Shard   storage.ShardID   `json:"Shard"`
-	Replica storage.ReplicaID `json:"Replica"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Replica   storage.ReplicaID   `json:"Replica"`
 }
 
 // RestNode puts a node into maintenance or takes it out.

@@ -58,7 +58,7 @@ func TestNothingIsPlacedWhereNothingMayBe(t *testing.T) {
 		for what, c := range map[string]Command{
 			"a topic":         create("v", 7, []NodeID{node}),
 			"partitions":      {CreatePartitions: &CreatePartitions{ID: TopicID{9}, From: 1, Placement: [][]NodeID{{1, node}}}},
-			"a move":          {AlterReplicas: &AlterReplicas{Shard: h.m.Image().Partition("u", 0).Shard, Targets: voters(1, node)}},
+			"a move":          {AlterReplicas: &AlterReplicas{RaftGroup: h.m.Image().Partition("u", 0).RaftGroup, Targets: voters(1, node)}},
 			"one named twice": create("v", 7, []NodeID{1, 1}),
 		} {
 			if err := h.refused(c); err.Kafka != kerr.InvalidReplicaAssignment {
@@ -95,7 +95,7 @@ func TestLevelOneChecksAsTheFirstBuildsDid(t *testing.T) {
 	h.must(create("c", 4, []NodeID{3}))
 	before := h.m.Image()
 	h.must(Skip())
-	if after := h.m.Image(); after.NextShard != before.NextShard || after.NextReplica != before.NextReplica || after.NextProducerID == before.NextProducerID {
+	if after := h.m.Image(); after.NextRaftGroup != before.NextRaftGroup || after.NextReplica != before.NextReplica || after.NextProducerID == before.NextProducerID {
 		t.Errorf("%+v", after)
 	}
 }
@@ -133,9 +133,9 @@ func TestNothingIsGivenOutTwiceAfterARecovery(t *testing.T) {
 	ids := left.do(Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1000}})
 	left.must(create("new", 9, []NodeID{1, 2}))
 	p := left.m.Image().Partition("new", 0)
-	if p.Shard < lost.NextShard || p.Replicas[0].ID < lost.NextReplica || ids.FirstProducerID < lost.NextProducerID {
+	if p.RaftGroup < lost.NextRaftGroup || p.Replicas[0].ID < lost.NextReplica || ids.FirstProducerID < lost.NextProducerID {
 		t.Errorf("given out again: shard %d (%d), replica %d (%d), producers from %d (%d)",
-			p.Shard, lost.NextShard, p.Replicas[0].ID, lost.NextReplica, ids.FirstProducerID, lost.NextProducerID)
+			p.RaftGroup, lost.NextRaftGroup, p.Replicas[0].ID, lost.NextReplica, ids.FirstProducerID, lost.NextProducerID)
 	}
 }
 

@@ -39,7 +39,7 @@ func (c *AlterConfigs) done(i *Image) bool {
 // done takes no notice of Seen: if the replicas are where they should be, it does not matter who
 // has put them there. One that is lost is to be replaced, and to be known as lost if it leaves.
 func (c *AlterReplicas) done(i *Image) bool {
-	p := i.Shard(c.Shard)
+	p := i.RaftGroup(c.RaftGroup)
 	if p == nil || len(c.Targets) != len(p.Replicas) || c.Wanted > 0 && c.Wanted != p.Wanted {
 		return false
 	}

@@ -84,13 +84,13 @@ func (h *house) partition() *Partition { return h.m.Image().Partition("t", 0) }
 func (h *house) settle(index uint64, voters, learners []storage.ReplicaID) *Partition {
 	h.t.Helper()
 	p := h.partition()
-	h.must(Command{SettleMembers: &SettleMembers{[]Settled{{p.Shard, p.Version, index, voters, learners}}}})
+	h.must(Command{SettleMembers: &SettleMembers{[]Settled{{p.RaftGroup, p.Version, index, voters, learners}}}})
 	return h.partition()
 }
 
 func (h *house) alter(nodes ...NodeID) *Partition {
 	h.t.Helper()
-	h.must(Command{AlterReplicas: &AlterReplicas{Shard: h.partition().Shard, Targets: voters(nodes...)}})
+	h.must(Command{AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voters(nodes...)}})
 	return h.partition()
 }
 

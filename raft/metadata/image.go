@@ -10,7 +10,7 @@ type TopicID [16]byte
 
 // MetaShard is the shard of the metadata itself; its founding replica on node n has the id
 // MetaReplica(n).
-const MetaShard storage.ShardID = 1
+const MetaRaftGroup storage.RaftGroupID = 1
 
 // MetaReplica returns the id of node n's founding replica of MetaShard.
 func MetaReplica(n NodeID) storage.ReplicaID { return storage.ReplicaID(n) + 1 }
@@ -18,8 +18,8 @@ func MetaReplica(n NodeID) storage.ReplicaID { return storage.ReplicaID(n) + 1 }
 // FirstShard and FirstReplica are where allocation starts: ids below are the founders' of
 // MetaShard.
 const (
-	FirstShard   storage.ShardID   = 1 << 8
-	FirstReplica storage.ReplicaID = 1 << 32
+	FirstRaftGroup storage.RaftGroupID = 1 << 8
+	FirstReplica   storage.ReplicaID   = 1 << 32
 )
 
 // Names of the topics that Troupe keeps for itself, as Kafka names them.
@@ -35,10 +35,10 @@ type Image struct {
 	Index     uint64 `json:"Index"`     // the last entry of __meta contained
 	ClusterID string `json:"ClusterID"` // Kafka's cluster id: 22 characters of base64; empty before the first command
 
-	Nodes  map[NodeID]*Node             `json:"Nodes"`
-	Topics map[string]*Topic            `json:"Topics"`
-	ByID   map[TopicID]*Topic           `json:"ByID"`
-	Shards map[storage.ShardID]ShardRef `json:"Shards"` // where each shard belongs
+	Nodes      map[NodeID]*Node                     `json:"Nodes"`
+	Topics     map[string]*Topic                    `json:"Topics"`
+	ByID       map[TopicID]*Topic                   `json:"ByID"`
+	RaftGroups map[storage.RaftGroupID]RaftGroupRef `json:"Shards"` // where each shard belongs
 
 	// Meta is MetaShard itself, with a replica on every node; nil before the cluster has formed.
 	Meta *Partition `json:"Meta"`
@@ -72,9 +72,9 @@ type Image struct {
 	// none.
 	ClientMetrics map[string]map[string]string `json:"ClientMetrics"`
 
-	NextShard      storage.ShardID   `json:"NextShard"`
-	NextReplica    storage.ReplicaID `json:"NextReplica"`
-	NextProducerID int64             `json:"NextProducerID"`
+	NextRaftGroup  storage.RaftGroupID `json:"NextShard"`
+	NextReplica    storage.ReplicaID   `json:"NextReplica"`
+	NextProducerID int64               `json:"NextProducerID"`
 
 	Unknown Unknown `json:"-"`
 
@@ -136,10 +136,10 @@ type Topic struct {
 
 // Partition is one partition: a shard and its members.
 type Partition struct {
-	Topic   string          `json:"Topic"`
-	TopicID TopicID         `json:"TopicID"`
-	Index   int32           `json:"Index"`
-	Shard   storage.ShardID `json:"Shard"`
+	Topic     string              `json:"Topic"`
+	TopicID   TopicID             `json:"TopicID"`
+	Index     int32               `json:"Index"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
 	// Founders are the replicas the shard began with, all voters: what each of them founds its log
 	// with, however late.
 	Founders []storage.ReplicaID `json:"Founders"`
@@ -162,7 +162,7 @@ type Partition struct {
 }
 
 // ShardRef says which partition a shard is.
-type ShardRef struct {
+type RaftGroupRef struct {
 	Topic     string `json:"Topic"`
 	Partition int32  `json:"Partition"`
 }
@@ -177,11 +177,11 @@ func (i *Image) Partition(topic string, partition int32) *Partition {
 }
 
 // Shard returns the partition that is the given shard, nil if there is none.
-func (i *Image) Shard(s storage.ShardID) *Partition {
-	if s == MetaShard {
+func (i *Image) RaftGroup(s storage.RaftGroupID) *Partition {
+	if s == MetaRaftGroup {
 		return i.Meta
 	}
-	ref, ok := i.Shards[s]
+	ref, ok := i.RaftGroups[s]
 	if !ok {
 		return nil
 	}

@@ -25,10 +25,10 @@ func empty(l Local) *Image {
 		Nodes:          map[NodeID]*Node{},
 		Topics:         map[string]*Topic{},
 		ByID:           map[TopicID]*Topic{},
-		Shards:         map[storage.ShardID]ShardRef{},
+		RaftGroups:     map[storage.RaftGroupID]RaftGroupRef{},
 		Gone:           map[NodeID][]uint64{},
 		NodeConfigs:    map[NodeID]map[string]string{},
-		NextShard:      FirstShard,
+		NextRaftGroup:  FirstRaftGroup,
 		NextReplica:    FirstReplica,
 		NextProducerID: 0,
 		local:          l,
@@ -85,7 +85,7 @@ func (m *Machine) Snapshot() []byte {
 	i := m.image
 	s := snapshot{
 		Index: i.Index, ClusterID: i.ClusterID, Meta: i.Meta, Gone: i.Gone, NodeConfigs: i.NodeConfigs,
-		NextShard: uint64(i.NextShard), NextReplica: uint64(i.NextReplica), NextProducerID: i.NextProducerID,
+		NextRaftGroup: uint64(i.NextRaftGroup), NextReplica: uint64(i.NextReplica), NextProducerID: i.NextProducerID,
 		Levels: i.Levels, LevelsAt: i.LevelsAt, Recoveries: i.Recoveries, ACLs: i.ACLs.All(), Quotas: i.Quotas.All(), Credentials: i.credentials(), UserSecret: i.UserSecret, GroupConfigs: i.GroupConfigs,
 		Tokens: i.tokens(), ClientMetrics: i.ClientMetrics, Unknown: i.Unknown,
 	}
@@ -124,7 +124,7 @@ func (m *Machine) Restore(b []byte) error {
 func (s *snapshot) image(l Local) *Image {
 	i := empty(l)
 	i.Index, i.ClusterID = s.Index, s.ClusterID
-	i.NextShard, i.NextReplica, i.NextProducerID = storage.ShardID(s.NextShard), storage.ReplicaID(s.NextReplica), s.NextProducerID
+	i.NextRaftGroup, i.NextReplica, i.NextProducerID = storage.RaftGroupID(s.NextRaftGroup), storage.ReplicaID(s.NextReplica), s.NextProducerID
 	i.Meta, i.Levels, i.LevelsAt, i.Recoveries, i.Unknown = s.Meta, s.Levels, s.LevelsAt, s.Recoveries, s.Unknown
 	i.ACLs, i.Quotas = i.ACLs.with(s.ACLs, nil), quotasOf(s.Quotas)
 	for _, c := range s.Credentials {
@@ -149,7 +149,7 @@ func (s *snapshot) image(l Local) *Image {
 	for _, t := range s.Topics {
 		i.Topics[t.Name], i.ByID[t.ID] = t, t
 		for _, p := range t.Partitions {
-			i.Shards[p.Shard] = ShardRef{t.Name, p.Index}
+			i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
 		}
 	}
 	i.resolveAll()

@@ -17,7 +17,7 @@ func (p *Partition) leave(r Replica, lost bool) {
 
 // set replaces a partition by another version of itself.
 func (i *Image) set(p *Partition) {
-	if p.Shard == MetaShard {
+	if p.RaftGroup == MetaRaftGroup {
 		i.Meta = p
 		return
 	}
@@ -28,7 +28,7 @@ func (i *Image) set(p *Partition) {
 }
 
 func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
-	before := i.Shard(c.Shard)
+	before := i.RaftGroup(c.RaftGroup)
 	if before == nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "there is no such partition any more")
 	}
@@ -92,7 +92,7 @@ func (c *AlterReplicas) check(i *Image, p *Partition) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "at least one replica must be a voter")
 	case c.Targets[0].Role != Voter:
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "the first replica is the preferred leader: it must be a voter")
-	case p.Shard == MetaShard && !slices.Equal(sortedNodes(c.Targets), sortedNodes(targetsOf(p))):
+	case p.RaftGroup == MetaRaftGroup && !slices.Equal(sortedNodes(c.Targets), sortedNodes(targetsOf(p))):
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "every node has a replica of the metadata")
 	}
 	return nil
@@ -141,8 +141,8 @@ func ids(replicas []Replica) []storage.ReplicaID {
 }
 
 func (c *SettleMembers) apply(i *Image, _ *Result) *protocol.Error {
-	for _, s := range c.Shards {
-		if p := i.Shard(s.Shard); p != nil && s.Version == p.Version && s.Index > p.Settled {
+	for _, s := range c.RaftGroups {
+		if p := i.RaftGroup(s.RaftGroup); p != nil && s.Version == p.Version && s.Index > p.Settled {
 			i.set(i.settled(p, s))
 		}
 	}
@@ -187,7 +187,7 @@ func (i *Image) Replaceable(p *Partition, r storage.ReplicaID) *protocol.Error {
 }
 
 func (c *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
-	before := i.Shard(c.Shard)
+	before := i.RaftGroup(c.RaftGroup)
 	if before == nil {
 		return nil
 	}

@@ -36,7 +36,7 @@ func TestWhatWasSeenEarlierDoesNotCount(t *testing.T) {
 	if got := ids(h.partition().Replicas); got[2] != all[2] {
 		t.Fatalf("replica %d became %d by an old report", all[2], got[2])
 	}
-	h.must(Command{SettleMembers: &SettleMembers{[]Settled{{p.Shard, p.Version + 7, 40, all[:2], nil}}}})
+	h.must(Command{SettleMembers: &SettleMembers{[]Settled{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}}})
 	if got := ids(h.partition().Replicas); got[2] != all[2] {
 		t.Fatalf("replica %d became %d by a report about another version", all[2], got[2])
 	}
@@ -67,7 +67,7 @@ func TestALostReplicaIsReplacedUnderAnotherID(t *testing.T) {
 	h := newHouse(t, 3)
 	p := h.partition()
 	lost := p.Replicas[1]
-	replace := Command{ReplaceReplica: &ReplaceReplica{p.Shard, lost.ID}}
+	replace := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, lost.ID}}
 	h.must(replace)
 	h.want("1 2? 3 | 2!")
 	after := h.partition()
@@ -75,10 +75,10 @@ func TestALostReplicaIsReplacedUnderAnotherID(t *testing.T) {
 	if got := h.partition(); shape(got) != shape(after) || got.Replicas[1] != after.Replicas[1] {
 		t.Fatalf("the same command once more changed %q to %q", shape(after), shape(got))
 	}
-	if _, ok := h.m.Image().On(2, life(2))[p.Shard]; !ok {
+	if _, ok := h.m.Image().On(2, life(2))[p.RaftGroup]; !ok {
 		t.Fatal("node 2 is to run nothing")
 	}
-	if got := h.m.Image().On(2, life(2))[p.Shard].Replica.ID; got != after.Replicas[1].ID {
+	if got := h.m.Image().On(2, life(2))[p.RaftGroup].Replica.ID; got != after.Replicas[1].ID {
 		t.Fatalf("node 2 is to run replica %d, want the new one, %d", got, after.Replicas[1].ID)
 	}
 }
@@ -86,8 +86,8 @@ func TestALostReplicaIsReplacedUnderAnotherID(t *testing.T) {
 func TestTheLastWholeReplicaIsNotReplaced(t *testing.T) {
 	h := newHouse(t, 2)
 	p := h.partition()
-	h.must(Command{ReplaceReplica: &ReplaceReplica{p.Shard, p.Replicas[0].ID}})
-	err := h.refused(Command{ReplaceReplica: &ReplaceReplica{p.Shard, p.Replicas[1].ID}})
+	h.must(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[0].ID}})
+	err := h.refused(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[1].ID}})
 	if !strings.Contains(err.Error(), "last one") {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestTheLastOneThatHasTheLogStaysWhileItLeaves(t *testing.T) {
 	h := newHouseAtLevel4(t, 3)
 	h.settle(20, ids(h.alter(1).Replicas), nil)
 	p := h.alter(2)
-	replace := Command{ReplaceReplica: &ReplaceReplica{p.Shard, p.Leaving[0].ID}}
+	replace := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Leaving[0].ID}}
 	if err := h.refused(replace); !strings.Contains(err.Error(), "last one") {
 		t.Error(err)
 	}
@@ -134,8 +134,8 @@ func TestTheLastOneThatHasTheLogStaysWhileItLeaves(t *testing.T) {
 func TestMembersAreSeenAnewAfterARecovery(t *testing.T) {
 	h := newHouseAtLevel4(t, 3)
 	p := h.settle(1000, ids(h.alter(1, 2, 3).Replicas[:2]), nil)
-	late := Settled{Shard: p.Shard, Version: p.Version, Index: 2000, Voters: ids(p.Replicas)[:1]}
-	h.must(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{2}, Shards: []RecoveredShard{{Shard: p.Shard, Node: 1}}}}})
+	late := Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: 2000, Voters: ids(p.Replicas)[:1]}
+	h.must(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{2}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: p.RaftGroup, Node: 1}}}}})
 	before := shape(h.partition())
 	h.must(Command{SettleMembers: &SettleMembers{[]Settled{late}}})
 	if got := shape(h.partition()); got != before {
@@ -148,8 +148,8 @@ func TestMembersAreSeenAnewAfterARecovery(t *testing.T) {
 
 func TestReadersNeverCountAsVoters(t *testing.T) {
 	h := newHouse(t, 3)
-	shard := h.partition().Shard
-	h.must(Command{AlterReplicas: &AlterReplicas{Shard: shard, Targets: []Target{{Node: 1}, {Node: 2}, {Node: 3, Role: Reader}}}})
+	raftGroup := h.partition().RaftGroup
+	h.must(Command{AlterReplicas: &AlterReplicas{RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2}, {Node: 3, Role: Reader}}}})
 	h.want("1 2 3r?")
 	p := h.partition()
 	h.settle(20, ids(p.Replicas), nil) // still a voter
@@ -160,20 +160,20 @@ func TestReadersNeverCountAsVoters(t *testing.T) {
 
 func TestReplicasThatCannotBe(t *testing.T) {
 	h := newHouse(t, 3)
-	shard := h.partition().Shard
+	raftGroup := h.partition().RaftGroup
 	h.must(Command{RegisterNode: &RegisterNode{Node{ID: 4, Incarnation: 400}}})
 	h.must(Command{DrainNode: &DrainNode{Node: 4}})
 	for name, c := range map[string]AlterReplicas{
-		"a node that is not there":  {Shard: shard, Targets: voters(1, 9)},
-		"one node twice":            {Shard: shard, Targets: voters(1, 1)},
-		"none":                      {Shard: shard},
-		"only readers":              {Shard: shard, Targets: []Target{{Node: 1, Role: Reader}}},
-		"a reader in front":         {Shard: shard, Targets: []Target{{Node: 1, Role: Reader}, {Node: 2}}},
-		"a role that is none":       {Shard: shard, Targets: []Target{{Node: 1}, {Node: 2, Role: 7}}},
-		"a node that is emptied":    {Shard: shard, Targets: voters(1, 4)},
-		"a shard that is not there": {Shard: 99, Targets: voters(1)},
-		"replicas seen long ago":    {Shard: shard, Seen: []storage.ReplicaID{1, 2, 3}, Targets: voters(1, 2)},
-		"metadata not on all nodes": {Shard: MetaShard, Targets: voters(1, 2)},
+		"a node that is not there":  {RaftGroup: raftGroup, Targets: voters(1, 9)},
+		"one node twice":            {RaftGroup: raftGroup, Targets: voters(1, 1)},
+		"none":                      {RaftGroup: raftGroup},
+		"only readers":              {RaftGroup: raftGroup, Targets: []Target{{Node: 1, Role: Reader}}},
+		"a reader in front":         {RaftGroup: raftGroup, Targets: []Target{{Node: 1, Role: Reader}, {Node: 2}}},
+		"a role that is none":       {RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2, Role: 7}}},
+		"a node that is emptied":    {RaftGroup: raftGroup, Targets: voters(1, 4)},
+		"a shard that is not there": {RaftGroup: 99, Targets: voters(1)},
+		"replicas seen long ago":    {RaftGroup: raftGroup, Seen: []storage.ReplicaID{1, 2, 3}, Targets: voters(1, 2)},
+		"metadata not on all nodes": {RaftGroup: MetaRaftGroup, Targets: voters(1, 2)},
 	} {
 		t.Run(name, func(t *testing.T) { h.t = t; h.refused(Command{AlterReplicas: &c}) })
 	}
@@ -183,8 +183,8 @@ func TestReplicasThatCannotBe(t *testing.T) {
 // meanwhile: then that is to be known.
 func TestAMoveIsAskedForTwice(t *testing.T) {
 	h := newHouse(t, 3)
-	shard := h.m.Image().Partition("t", 0).Shard
-	move := Command{AlterReplicas: &AlterReplicas{Shard: shard, Targets: []Target{{Node: 1}, {Node: 2}}}}
+	raftGroup := h.m.Image().Partition("t", 0).RaftGroup
+	move := Command{AlterReplicas: &AlterReplicas{RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2}}}}
 	if image := h.must(move); !move.Done(image) {
 		t.Error("it is to be done again")
 	}

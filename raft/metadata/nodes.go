@@ -17,7 +17,7 @@ func (c *FormCluster) apply(i *Image, _ *Result) *protocol.Error {
 	if len(c.Levels) > 0 {
 		i.Levels, i.LevelsAt = maps.Clone(c.Levels), i.Index
 	}
-	i.Meta = &Partition{Shard: MetaShard, Version: i.Index}
+	i.Meta = &Partition{RaftGroup: MetaRaftGroup, Version: i.Index}
 	for at, n := range slices.Sorted(maps.Keys(c.Founders)) {
 		r := Replica{ID: MetaReplica(n), Node: n, Incarnation: c.Founders[n], Founding: true}
 		if at >= MetaVoters(len(c.Founders)) {

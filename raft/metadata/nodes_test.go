@@ -89,7 +89,7 @@ func TestDecommission(t *testing.T) {
 		t.Fatal(err)
 	}
 	targets := []Target{{Node: 1}, {Node: 2}, {Node: 4}, {Node: 3, Role: Reader}}
-	i := h.must(Command{AlterReplicas: &AlterReplicas{Shard: MetaShard, Targets: targets}})
+	i := h.must(Command{AlterReplicas: &AlterReplicas{RaftGroup: MetaRaftGroup, Targets: targets}})
 	h.settleMeta(30, ids(i.Meta.Replicas)[:3], ids(i.Meta.Replicas)[3:])
 	i = h.must(Command{RemoveNode: &RemoveNode{Node: 3}})
 	if i.Nodes[3] != nil || shape(i.Meta) != "1 2 4 | 3" {
@@ -103,7 +103,7 @@ func TestDecommission(t *testing.T) {
 
 func (h *house) settleMeta(index uint64, voters, learners []storage.ReplicaID) {
 	h.t.Helper()
-	h.must(Command{SettleMembers: &SettleMembers{[]Settled{{MetaShard, h.m.Image().Meta.Version, index, voters, learners}}}})
+	h.must(Command{SettleMembers: &SettleMembers{[]Settled{{MetaRaftGroup, h.m.Image().Meta.Version, index, voters, learners}}}})
 }
 
 func TestTheLastHomeIsNotDecommissioned(t *testing.T) {

@@ -27,7 +27,7 @@ type world struct {
 	t     *rapid.T
 	m     *Machine
 	index uint64
-	logs  map[storage.ShardID]*Settled // members as of now
+	logs  map[storage.RaftGroupID]*Settled // members as of now
 	// of every replica id ever given out: shard, node and incarnation
 	owners map[storage.ReplicaID]string
 	lives  map[NodeID]uint64 // the newest incarnation that was tried
@@ -35,7 +35,7 @@ type world struct {
 }
 
 func newWorld(t *rapid.T) *world {
-	w := &world{t: t, m: NewMachine(), logs: map[storage.ShardID]*Settled{}, owners: map[storage.ReplicaID]string{}, lives: map[NodeID]uint64{}}
+	w := &world{t: t, m: NewMachine(), logs: map[storage.RaftGroupID]*Settled{}, owners: map[storage.ReplicaID]string{}, lives: map[NodeID]uint64{}}
 	founders := map[NodeID]uint64{}
 	for n := range NodeID(3) {
 		w.lives[n], founders[n] = uint64(n)+1, uint64(n)+1
@@ -69,13 +69,13 @@ func (w *world) step() {
 		for at := range targets {
 			targets[at].Role = Role(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(w.t, "role"))
 		}
-		w.apply(Command{AlterReplicas: &AlterReplicas{Shard: w.shard(), Targets: targets}})
+		w.apply(Command{AlterReplicas: &AlterReplicas{RaftGroup: w.raftGroup(), Targets: targets}})
 	case 5, 6, 7:
 		w.move()
 	case 8:
-		if p := i.Shard(w.shard()); p != nil && len(p.Replicas) > 0 {
+		if p := i.RaftGroup(w.raftGroup()); p != nil && len(p.Replicas) > 0 {
 			r := rapid.SampledFrom(p.Members()).Draw(w.t, "lost")
-			w.apply(Command{ReplaceReplica: &ReplaceReplica{p.Shard, r.ID}})
+			w.apply(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, r.ID}})
 		}
 	case 9:
 		w.apply(Command{DrainNode: &DrainNode{node(), rapid.Bool().Draw(w.t, "cancel")}})
@@ -90,20 +90,20 @@ func (w *world) some(label string) []NodeID {
 	return rapid.SliceOfNDistinct(rapid.Map(rapid.IntRange(0, 6), func(n int) NodeID { return NodeID(n) }), 1, 4, rapid.ID).Draw(w.t, label)
 }
 
-func (w *world) shard() storage.ShardID {
-	return FirstShard + storage.ShardID(rapid.IntRange(0, 4).Draw(w.t, "shard"))
+func (w *world) raftGroup() storage.RaftGroupID {
+	return FirstRaftGroup + storage.RaftGroupID(rapid.IntRange(0, 4).Draw(w.t, "shard"))
 }
 
 // move has a shard come a step nearer to what it shall be, and maybe tells of it, now or of an
 // earlier time.
 func (w *world) move() {
-	p := w.m.Image().Shard(w.shard())
+	p := w.m.Image().RaftGroup(w.raftGroup())
 	if p == nil {
 		return
 	}
-	now := w.logs[p.Shard]
+	now := w.logs[p.RaftGroup]
 	before := *now
-	next := Settled{Shard: p.Shard, Version: p.Version, Index: now.Index + 1}
+	next := Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: now.Index + 1}
 	for _, r := range p.Replicas {
 		if r.Role == Voter && (slices.Contains(now.Voters, r.ID) || slices.Contains(now.Learners, r.ID)) {
 			next.Voters = append(next.Voters, r.ID)
@@ -180,8 +180,8 @@ func (w *world) holds(i *Image, last []byte) {
 }
 
 func (w *world) partition(i *Image, p *Partition, last []byte) {
-	if w.logs[p.Shard] == nil {
-		w.logs[p.Shard] = &Settled{Shard: p.Shard, Index: 10, Voters: p.Founders}
+	if w.logs[p.RaftGroup] == nil {
+		w.logs[p.RaftGroup] = &Settled{RaftGroup: p.RaftGroup, Index: 10, Voters: p.Founders}
 	}
 	taken := map[NodeID]bool{}
 	votes := 0
@@ -199,17 +199,17 @@ func (w *world) partition(i *Image, p *Partition, last []byte) {
 	}
 	seen := map[storage.ReplicaID]bool{}
 	for _, r := range p.Members() {
-		owner := fmt.Sprint(p.Shard, r.Node, r.Incarnation)
-		if seen[r.ID] || w.owners[r.ID] != "" && w.owners[r.ID] != owner || r.ID >= i.NextReplica && p.Shard != MetaShard {
+		owner := fmt.Sprint(p.RaftGroup, r.Node, r.Incarnation)
+		if seen[r.ID] || w.owners[r.ID] != "" && w.owners[r.ID] != owner || r.ID >= i.NextReplica && p.RaftGroup != MetaRaftGroup {
 			w.t.Fatalf("after %s replica id %d is used twice: %+v", last, r.ID, p.Members())
 		}
 		seen[r.ID], w.owners[r.ID] = true, owner
 	}
-	if p.Moving() || !w.logs[p.Shard].is(p) {
+	if p.Moving() || !w.logs[p.RaftGroup].is(p) {
 		return
 	}
 	for _, r := range p.Replicas {
-		if !slices.Contains(w.logs[p.Shard].Voters, r.ID) && !slices.Contains(w.logs[p.Shard].Learners, r.ID) {
+		if !slices.Contains(w.logs[p.RaftGroup].Voters, r.ID) && !slices.Contains(w.logs[p.RaftGroup].Learners, r.ID) {
 			w.t.Fatalf("after %s replica %d counts as settled, and is no member", last, r.ID)
 		}
 	}

@@ -26,7 +26,7 @@ func moving(t *testing.T) *Machine {
 func alter(t *testing.T, m *Machine, targets []Target) *Partition {
 	t.Helper()
 	p := m.Image().Partition("t", 0)
-	if r := apply(t, m, Command{AlterReplicas: &AlterReplicas{Shard: p.Shard, Targets: targets}}); r.Err != nil {
+	if r := apply(t, m, Command{AlterReplicas: &AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets}}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	return m.Image().Partition("t", 0)
@@ -82,7 +82,7 @@ func TestCallingOffKeepsTheNumberOfReplicas(t *testing.T) {
 	} {
 		m := moving(t)
 		p := alter(t, m, m.Image().Partition("t", 0).Voting([]NodeID{1, 2, 4}))
-		if r := apply(t, m, Command{ReplaceReplica: &ReplaceReplica{Shard: p.Shard, Replica: lose(p).ID}}); r.Err != nil {
+		if r := apply(t, m, Command{ReplaceReplica: &ReplaceReplica{RaftGroup: p.RaftGroup, Replica: lose(p).ID}}); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 		p = m.Image().Partition("t", 0)

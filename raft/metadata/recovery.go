@@ -9,19 +9,19 @@ import (
 
 // Recovery is the record of a time when the operator had shards go on without their majority.
 type Recovery struct {
-	At     int64            `json:"At"` // ms since the epoch
-	Lost   []NodeID         `json:"Lost"`
-	Shards []RecoveredShard `json:"Shards"`
-	Gone   []string         `json:"Gone,omitempty"` // partitions of which nothing was left
+	At         int64                `json:"At"` // ms since the epoch
+	Lost       []NodeID             `json:"Lost"`
+	RaftGroups []RecoveredRaftGroup `json:"Shards"`
+	Gone       []string             `json:"Gone,omitempty"` // partitions of which nothing was left
 
 	Unknown Unknown `json:"-"`
 }
 
 // RecoveredShard is one of the shards.
-type RecoveredShard struct {
-	Shard storage.ShardID `json:"Shard"`
-	Name  string          `json:"Name"`
-	Node  NodeID          `json:"Node"` // whose replica went on
+type RecoveredRaftGroup struct {
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Name      string              `json:"Name"`
+	Node      NodeID              `json:"Node"` // whose replica went on
 	// what it knew to be committed; what lay behind may be lost, or may have come to count without
 	// having been acknowledged
 	HighWatermark int64 `json:"HighWatermark"`
@@ -46,8 +46,8 @@ func (c *RecordRecovery) apply(i *Image, r *Result) *protocol.Error {
 	}
 	i.Recoveries = append(slices.Clone(i.Recoveries), c.Recovery)
 	if i.AtLevel4() {
-		for _, s := range c.Recovery.Shards {
-			i.begunAnew(s.Shard)
+		for _, s := range c.Recovery.RaftGroups {
+			i.begunAnew(s.RaftGroup)
 		}
 	}
 	return nil
@@ -55,8 +55,8 @@ func (c *RecordRecovery) apply(i *Image, r *Result) *protocol.Error {
 
 // begunAnew has a shard's members count as they are seen from now on: the log that it goes on with
 // may end before the entry as of which they were seen last.
-func (i *Image) begunAnew(s storage.ShardID) {
-	if before := i.Shard(s); before != nil {
+func (i *Image) begunAnew(s storage.RaftGroupID) {
+	if before := i.RaftGroup(s); before != nil {
 		p := *before
 		p.Settled, p.Version = 0, i.Index
 		i.set(&p)

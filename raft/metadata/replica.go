@@ -118,12 +118,12 @@ func (p *Partition) Moving() bool {
 
 // On returns the replicas that a node shall run with the data directory of the given incarnation,
 // by shard; __meta's is not among them.
-func (i *Image) On(n NodeID, incarnation uint64) map[storage.ShardID]Placed {
-	placed := make(map[storage.ShardID]Placed)
+func (i *Image) On(n NodeID, incarnation uint64) map[storage.RaftGroupID]Placed {
+	placed := make(map[storage.RaftGroupID]Placed)
 	for _, t := range i.Topics {
 		for _, p := range t.Partitions {
 			if r, ok := p.on(n, incarnation); ok {
-				placed[p.Shard] = Placed{p, r}
+				placed[p.RaftGroup] = Placed{p, r}
 			}
 		}
 	}

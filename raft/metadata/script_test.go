@@ -68,7 +68,7 @@ func (h *house) topic(t *testing.T, d *datadriven.TestData) Command {
 // seen has the leader of every shard tell that its members are as they shall be.
 func (h *house) seen() {
 	for _, p := range h.partitions() {
-		s := Settled{Shard: p.Shard, Version: p.Version, Index: p.Settled + 1}
+		s := Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.Settled + 1}
 		for _, r := range p.Replicas {
 			if r.Role == Voter {
 				s.Voters = append(s.Voters, r.ID)
@@ -93,7 +93,7 @@ func (h *house) told() string {
 	var out []string
 	for _, p := range h.partitions() {
 		name := "__meta"
-		if p.Shard != MetaShard {
+		if p.RaftGroup != MetaRaftGroup {
 			name = fmt.Sprintf("%s-%d", p.Topic, p.Index)
 		}
 		out = append(out, name+": "+shape(p))

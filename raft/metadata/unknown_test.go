@@ -80,7 +80,7 @@ func furnished(t *testing.T) *house {
 	h.alter(1, 2, 5)
 	h.must(Command{AlterConfigs: &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"retention.ms": &value}}})
 	h.must(Command{AlterConfigs: &AlterConfigs{Node: &node, Set: map[string]*string{"replica.selector.class": &value}}})
-	h.must(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{4}, Shards: []RecoveredShard{{Shard: 256, Name: "t-0", Node: 1}}, Gone: []string{"x-0"}}}})
+	h.must(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{4}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: 256, Name: "t-0", Node: 1}}, Gone: []string{"x-0"}}}})
 	return h
 }
 
@@ -116,14 +116,14 @@ func TestASnapshotOfTomorrowSurvivesThisBuild(t *testing.T) {
 	}
 	for _, c := range []Command{
 		{RestNode: &RestNode{Node: 2, On: true}},
-		{AlterReplicas: &AlterReplicas{Shard: h.partition().Shard, Targets: voters(2, 1)}},
+		{AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voters(2, 1)}},
 		{CreatePartitions: &CreatePartitions{ID: TopicID{1}, From: 1, Placement: [][]NodeID{{1}}}},
 	} {
 		h.must(c)
 	}
 	i := h.m.Image()
 	left := []Unknown{i.Unknown, i.Nodes[2].Unknown, i.Nodes[5].Listeners[0].Unknown, i.Nodes[5].Features[ClusterVersion].Unknown, i.Topics["t"].Unknown,
-		i.Partition("t", 0).Unknown, i.Partition("t", 0).Replicas[0].Unknown, i.Recoveries[0].Unknown, i.Recoveries[0].Shards[0].Unknown}
+		i.Partition("t", 0).Unknown, i.Partition("t", 0).Replicas[0].Unknown, i.Recoveries[0].Unknown, i.Recoveries[0].RaftGroups[0].Unknown}
 	for at, u := range left {
 		if !strings.Contains(string(u), "Tomorrow") {
 			t.Errorf("part %d has only %q after commands", at, u)

@@ -114,7 +114,7 @@ type record struct {
 func (h *record) words() [recordWords]uint64 {
 	s := &h.State
 	return [recordWords]uint64{
-		uint64(s.Shard), uint64(s.Replica), uint64(s.Generation), s.Term, s.Vote, s.Commit,
+		uint64(s.RaftGroup), uint64(s.Replica), uint64(s.Generation), s.Term, s.Vote, s.Commit,
 		s.Start.Index, s.Start.Term, s.Last.Index, s.Last.Term,
 		h.Checkpoint.Index, h.Checkpoint.Term, uint64(h.chunks),
 		s.Next.Start.Index, s.Next.Start.Term, s.Next.Last.Index, s.Next.Last.Term, boolean(h.Suspect),
@@ -150,7 +150,7 @@ func decodeRecord(value []byte) (h record, err error) {
 	v := func(i int) uint64 { return binary.BigEndian.Uint64(body[8*i:]) }
 	h.Known = true
 	h.State = storage.State{
-		Shard: storage.ShardID(v(0)), Replica: storage.ReplicaID(v(1)), Generation: uint32(v(2)),
+		RaftGroup: storage.RaftGroupID(v(0)), Replica: storage.ReplicaID(v(1)), Generation: uint32(v(2)),
 		Term: v(3), Vote: v(4), Commit: v(5),
 		Start: storage.Position{Index: v(6), Term: v(7)},
 		Last:  storage.Position{Index: v(8), Term: v(9)},

@@ -45,7 +45,7 @@ func writeUntilKilled(dir string) {
 	held, _ := s.Replicas()
 	for i := range states {
 		p := storage.Position{Index: 10, Term: 5}
-		states[i] = storage.State{Shard: 1, Replica: storage.ReplicaID(i + 1), Start: p, Last: p}
+		states[i] = storage.State{RaftGroup: 1, Replica: storage.ReplicaID(i + 1), Start: p, Last: p}
 		if len(held) == crashReplicas {
 			states[i] = held[i]
 		}

@@ -25,7 +25,7 @@ func filled(t *testing.T) string {
 	for r := storage.ReplicaID(1); r <= 3; r++ {
 		p := storage.Position{Index: 10, Term: 5}
 		a := storage.Append{
-			State:      storage.State{Shard: 7, Replica: r, Term: 5, Start: p, Last: storage.Position{Index: 50, Term: 5}},
+			State:      storage.State{RaftGroup: 7, Replica: r, Term: 5, Start: p, Last: storage.Position{Index: 50, Term: 5}},
 			Checkpoint: &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{Voters: []uint64{1}}, Machine: make([]byte, 3000)},
 		}
 		for i := uint64(11); i <= 50; i++ {
@@ -127,7 +127,7 @@ func onlySuspect(t *testing.T, dir, reason string) {
 			t.Fatal("not suspect any more")
 		}
 	}
-	if err := s.Write([]storage.Append{{State: storage.State{Shard: 7, Replica: 2}, Remove: true}}); err != nil {
+	if err := s.Write([]storage.Append{{State: storage.State{RaftGroup: 7, Replica: 2}, Remove: true}}); err != nil {
 		t.Fatal(err)
 	}
 	tidied(t, s)
@@ -173,7 +173,7 @@ func keysOf(t *testing.T, s *Store, r storage.ReplicaID) (n int) {
 func TestReappeared(t *testing.T) {
 	dir := filled(t)
 	s := opened(t, dir)
-	state := storage.State{Shard: 7, Replica: 2, Term: 5, Start: storage.Position{Index: 20, Term: 5}, Last: storage.Position{Index: 40, Term: 5}}
+	state := storage.State{RaftGroup: 7, Replica: 2, Term: 5, Start: storage.Position{Index: 20, Term: 5}, Last: storage.Position{Index: 40, Term: 5}}
 	at := storage.Position{Index: 30, Term: 5}
 	if err := s.Write([]storage.Append{{State: state, Checkpoint: &storage.Checkpoint{Position: at, Conf: &raftpb.ConfState{}}}}); err != nil {
 		t.Fatal(err)
@@ -350,7 +350,7 @@ func TestLostHistory(t *testing.T) {
 			t.Fatalf("round %d: suspect %v, want all three", round, bad)
 		}
 		p := storage.Position{Index: 10, Term: 5}
-		fresh := storage.Append{State: storage.State{Shard: 8, Replica: 10 + storage.ReplicaID(round), Start: p, Last: p}}
+		fresh := storage.Append{State: storage.State{RaftGroup: 8, Replica: 10 + storage.ReplicaID(round), Start: p, Last: p}}
 		if err := s.Write([]storage.Append{fresh}); err != nil {
 			t.Fatal(err)
 		}

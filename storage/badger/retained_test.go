@@ -18,7 +18,7 @@ type retained struct {
 
 func newRetained(r storage.ReplicaID, keep uint64, size int) *retained {
 	p := storage.Position{Index: 10, Term: 5}
-	return &retained{state: storage.State{Shard: 1, Replica: r, Start: p, Last: p}, keep: keep, data: make([]byte, size)}
+	return &retained{state: storage.State{RaftGroup: 1, Replica: r, Start: p, Last: p}, keep: keep, data: make([]byte, size)}
 }
 
 func (l *retained) next(n int) storage.Append {

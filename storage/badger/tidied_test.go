@@ -50,7 +50,7 @@ func TestWriteOfNothingKeepsItsNumber(t *testing.T) {
 	dir := t.TempDir()
 	s := opened(t, dir)
 	written(t, s, newRetained(1, 8, 100).next(1))
-	remove := storage.Append{State: storage.State{Shard: 1, Replica: 1}, Remove: true}
+	remove := storage.Append{State: storage.State{RaftGroup: 1, Replica: 1}, Remove: true}
 	written(t, s, remove)
 	written(t, s, newRetained(2, 8, 100).next(1))
 	written(t, s, remove)

@@ -53,7 +53,7 @@ func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) 
 		for i := range steps {
 			if err := s.put(txn, &steps[i], &left); err != nil {
 				a := steps[i].State
-				return fmt.Errorf("storage/badger: replica %d of shard %d: %w", a.Replica, a.Shard, err)
+				return fmt.Errorf("storage/badger: replica %d of shard %d: %w", a.Replica, a.RaftGroup, err)
 			}
 		}
 		defer compat.WriteLast(txn, coldKeys)
@@ -81,7 +81,7 @@ func (s *Store) plan(appends []storage.Append) (_ []step, _ map[storage.ReplicaI
 		}
 		p, err := newStep(a, before)
 		if err != nil {
-			return nil, nil, cost, fmt.Errorf("storage/badger: replica %d of shard %d: %w", r, a.State.Shard, err)
+			return nil, nil, cost, fmt.Errorf("storage/badger: replica %d of shard %d: %w", r, a.State.RaftGroup, err)
 		}
 		steps[i], after[r] = p, p.after
 		cost = cost.Plus(a.Cost())

@@ -14,7 +14,7 @@ import (
 func TestLimit(t *testing.T) {
 	s := New()
 	p := storage.Position{Index: 10, Term: 5}
-	state := storage.State{Shard: 7, Replica: 1, Start: p, Last: p}
+	state := storage.State{RaftGroup: 7, Replica: 1, Start: p, Last: p}
 	write := func(entries ...*raftpb.Entry) error {
 		a := storage.Append{State: state, Entries: entries}
 		if n := len(entries); n > 0 {

@@ -168,7 +168,7 @@ func (s *Store) check(appends []storage.Append) ([]change, error) {
 		}
 		after, err := before.After(a)
 		if err != nil {
-			return nil, fmt.Errorf("storage/memory: replica %d of shard %d: %w", id, a.State.Shard, err)
+			return nil, fmt.Errorf("storage/memory: replica %d of shard %d: %w", id, a.State.RaftGroup, err)
 		}
 		held[id] = after
 		cost = cost.Plus(a.Cost())

@@ -42,7 +42,7 @@ func TestContractDelayed(t *testing.T) {
 func founded(t *testing.T, s *Store, r storage.ReplicaID) storage.State {
 	t.Helper()
 	p := storage.Position{Index: 10, Term: 5}
-	state := storage.State{Shard: 1, Replica: r, Start: p, Last: p}
+	state := storage.State{RaftGroup: 1, Replica: r, Start: p, Last: p}
 	write(t, s, storage.Append{State: state, Checkpoint: &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{}}})
 	return state
 }

@@ -14,7 +14,7 @@ func testDistrust(t *testing.T, open Opener) {
 	a, other := found(1), found(2)
 	b := appended(a.State, run(11, 21, 5, 2000)...)
 	f.write(a, b, other)
-	bad := storage.Append{State: storage.State{Shard: shard, Replica: 1}, Distrust: true}
+	bad := storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Distrust: true}
 	f.write(bad)
 	f.write(bad) // once more does no harm
 	for range 2 {
@@ -39,7 +39,7 @@ func testDistrust(t *testing.T, open Opener) {
 	f.isGone(1)
 	f.reopen()
 	f.isGone(1)
-	if err := f.Write([]storage.Append{{State: storage.State{Shard: shard, Replica: 9}, Distrust: true}}); !errors.Is(err, storage.ErrRefused) {
+	if err := f.Write([]storage.Append{{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Distrust: true}}); !errors.Is(err, storage.ErrRefused) {
 		t.Fatalf("distrust of a replica that is not there: %v, want ErrRefused", err)
 	}
 }

@@ -123,14 +123,14 @@ func same(got, want []*raftpb.Entry) error {
 	return nil
 }
 
-const shard = storage.ShardID(70)
+const raftGroup = storage.RaftGroupID(70)
 
 // founding is where the logs of these tests begin.
 var founding = storage.Position{Index: 10, Term: 5}
 
 func found(r storage.ReplicaID) storage.Append {
 	return storage.Append{
-		State: storage.State{Shard: shard, Replica: r, Term: 5, Commit: 10, Start: founding, Last: founding},
+		State: storage.State{RaftGroup: raftGroup, Replica: r, Term: 5, Commit: 10, Start: founding, Last: founding},
 		Checkpoint: &storage.Checkpoint{
 			Position: founding,
 			Conf:     &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}},

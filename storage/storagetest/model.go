@@ -211,7 +211,7 @@ func (m *model) Flip(t *rapid.T) {
 // Remove removes a replica for good.
 func (m *model) Remove(t *rapid.T) {
 	r := m.pick(t)
-	m.group = append(m.group, storage.Append{State: storage.State{Shard: shard, Replica: r.state.Replica}, Remove: true})
+	m.group = append(m.group, storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: r.state.Replica}, Remove: true})
 	*r = modelReplica{removed: true}
 }
 

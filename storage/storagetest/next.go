@@ -83,7 +83,7 @@ func testNextAbandoned(t *testing.T, open Opener) {
 
 	four := filling(whole.State, storage.Position{Index: 40, Term: 5}, run(41, 90, 7, 1500)...)
 	f.write(four)
-	f.write(storage.Append{State: storage.State{Shard: shard, Replica: 1}, Remove: true})
+	f.write(storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Remove: true})
 	f.isGone(1)
 	f.tidy()
 	f.reopen()

@@ -16,9 +16,9 @@ func testRefusals(t *testing.T, open Opener) {
 	b.Checkpoint = checkpointAt(20, 5, nil)
 	f.write(a, b)
 	for name, change := range map[string]func(*storage.Append){
-		"no shard":         func(c *storage.Append) { c.State.Shard = 0 },
+		"no shard":         func(c *storage.Append) { c.State.RaftGroup = 0 },
 		"no replica":       func(c *storage.Append) { c.State.Replica = 0 },
-		"another shard":    func(c *storage.Append) { c.State.Shard++ },
+		"another shard":    func(c *storage.Append) { c.State.RaftGroup++ },
 		"a hole":           func(c *storage.Append) { *c = appended(b.State, run(32, 34, 5, 1)...) },
 		"a hole inside":    func(c *storage.Append) { c.Entries = append(run(31, 33, 5, 1), run(34, 35, 5, 1)...) },
 		"another end":      func(c *storage.Append) { c.State.Last.Index++ },

@@ -97,7 +97,7 @@ func testRemove(t *testing.T, open Opener) {
 	c := appended(other.State, run(11, 21, 5, 2000)...)
 	f.write(a, other, c)
 	f.write(b)
-	gone := storage.Append{State: storage.State{Shard: shard, Replica: 1}, Remove: true}
+	gone := storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Remove: true}
 	f.write(gone)
 	for _, after := range []func(){func() {}, f.reopen, f.tidy, f.reopen} {
 		after()
@@ -111,7 +111,7 @@ func testRemove(t *testing.T, open Opener) {
 		t.Fatalf("removed: 1 %t, 2 %t, 77 %t", f.Removed(1), f.Removed(2), f.Removed(77))
 	}
 	f.write(gone) // once more does no harm
-	f.write(storage.Append{State: storage.State{Shard: shard, Replica: 9}, Remove: true})
+	f.write(storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Remove: true})
 	if err := f.Write([]storage.Append{found(9)}); !errors.Is(err, storage.ErrRemoved) {
 		t.Fatalf("a write to a replica removed before it was there: %v, want ErrRemoved", err)
 	}

@@ -45,7 +45,7 @@ func testVerify(t *testing.T, open Opener) {
 // provesWhatIsHeld compares the proofs of a whole replica, an empty and a distrusted one.
 func provesWhatIsHeld(t *testing.T, got map[storage.ReplicaID]storage.Proof) {
 	t.Helper()
-	if p := got[1]; !p.Whole() || p.Shard != shard || p.First != 21 || p.Last != 810 || p.Bytes != 790*5000 || p.Checkpoint != 400 {
+	if p := got[1]; !p.Whole() || p.RaftGroup != raftGroup || p.First != 21 || p.Last != 810 || p.Bytes != 790*5000 || p.Checkpoint != 400 {
 		t.Errorf("replica 1: %+v", p)
 	}
 	if p := got[2]; !p.Whole() || p.First != 11 || p.Last != 10 || p.Checkpoint != 10 {

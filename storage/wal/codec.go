@@ -57,7 +57,7 @@ func appendBytes(b, data []byte) []byte {
 // words are the numbers of a state but for its generation.
 func words(s *storage.State) [13]*uint64 {
 	return [13]*uint64{
-		(*uint64)(&s.Shard), (*uint64)(&s.Replica), &s.Term, &s.Vote, &s.Commit,
+		(*uint64)(&s.RaftGroup), (*uint64)(&s.Replica), &s.Term, &s.Vote, &s.Commit,
 		&s.Start.Index, &s.Start.Term, &s.Last.Index, &s.Last.Term,
 		&s.Next.Start.Index, &s.Next.Start.Term, &s.Next.Last.Index, &s.Next.Last.Term,
 	}

@@ -40,7 +40,7 @@ func begun(t *testing.T) (s *Store, states []storage.State) {
 	var all []storage.Append
 	for r := range storage.ReplicaID(replicas) {
 		at := storage.Position{Index: 10, Term: 5}
-		a := storage.Append{State: storage.State{Shard: 9, Replica: r + 1, Term: 5, Start: at, Last: at}}
+		a := storage.Append{State: storage.State{RaftGroup: 9, Replica: r + 1, Term: 5, Start: at, Last: at}}
 		a.Checkpoint = &storage.Checkpoint{Position: at, Conf: &raftpb.ConfState{Voters: []uint64{1}}}
 		all, states = append(all, a), append(states, a.State)
 	}

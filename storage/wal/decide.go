@@ -75,7 +75,7 @@ func (s *Store) steps(appends []storage.Append) (steps []step, all bool, err err
 			return nil, false, nil
 		}
 		if steps[i], err = newStep(before, a); err != nil {
-			return nil, false, fmt.Errorf("storage/wal: replica %d of shard %d: %w", a.State.Replica, a.State.Shard, err)
+			return nil, false, fmt.Errorf("storage/wal: replica %d of shard %d: %w", a.State.Replica, a.State.RaftGroup, err)
 		}
 	}
 	return steps, true, nil

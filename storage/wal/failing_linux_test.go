@@ -372,7 +372,7 @@ func TestAnEndThatCannotBeRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := storage.Position{Index: 10, Term: 5}
-	a := storage.Append{State: storage.State{Shard: 9, Replica: 1, Term: 5, Start: at, Last: storage.Position{Index: 11, Term: 5}}}
+	a := storage.Append{State: storage.State{RaftGroup: 9, Replica: 1, Term: 5, Start: at, Last: storage.Position{Index: 11, Term: 5}}}
 	a.Entries = []*raftpb.Entry{entry(a.State, 100_000)}
 	if err := errors.Join(s.WriteNode(storage.Node{NodeID: 3}), s.Write([]storage.Append{a}), s.Close()); err != nil {
 		t.Fatal(err)

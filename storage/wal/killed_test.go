@@ -189,7 +189,7 @@ func changed(model *memory.Store, held []storage.State, place storage.ReplicaID,
 			place += 4
 		}
 		p := storage.Position{Index: 10, Term: step}
-		return storage.Append{State: storage.State{Shard: 9, Replica: place, Term: step, Start: p, Last: p}, Checkpoint: checkpoint(p, 0)}
+		return storage.Append{State: storage.State{RaftGroup: 9, Replica: place, Term: step, Start: p, Last: p}, Checkpoint: checkpoint(p, 0)}
 	}
 	state := held[at]
 	c, _ := model.Checkpoint(state.Replica)

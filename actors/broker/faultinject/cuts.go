@@ -126,7 +126,7 @@ func (l *cutLinks) SendAll(to metadata.NodeID, beats []transport.Raft) {
 
 func (l *cutLinks) drop(all ...transport.Raft) {
 	for _, m := range all {
-		l.receiver.Unreachable(m.Shard, storage.ReplicaID(m.Message.GetTo()))
+		l.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 	}
 }
 

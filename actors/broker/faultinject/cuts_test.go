@@ -50,8 +50,8 @@ type hearer struct {
 	wire *wire
 }
 
-func (h hearer) Linked(peer metadata.NodeID, up bool)           { h.wire.note(peer, up) }
-func (h hearer) Unreachable(storage.ShardID, storage.ReplicaID) { h.wire.note("dropped") }
+func (h hearer) Linked(peer metadata.NodeID, up bool)               { h.wire.note(peer, up) }
+func (h hearer) Unreachable(storage.RaftGroupID, storage.ReplicaID) { h.wire.note("dropped") }
 
 // Nothing goes over a link that is cut, the others are as they were, and the node hears of it.
 func TestCutFrom(t *testing.T) {

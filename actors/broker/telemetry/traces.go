@@ -113,7 +113,7 @@ func (d *deliverer) deliver(s *tracing.Span) {
 // attributesOf says where a span was, by OpenTelemetry's conventions where they have a word for it.
 func attributesOf(s *tracing.Span) []attribute.KeyValue {
 	p := &s.Place
-	all := []attribute.KeyValue{attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.shard", int64(p.Shard))}
+	all := []attribute.KeyValue{attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.shard", int64(p.RaftGroup))}
 	if p.Topic != "" {
 		all = append(all, attribute.String("messaging.destination.name", p.Topic),
 			attribute.String("messaging.destination.partition.id", strconv.Itoa(int(p.Partition))))

@@ -20,7 +20,7 @@ import (
 // Leaders writes markers to the partitions that this node leads.
 type Leaders struct {
 	Image   func() *metadata.Image
-	Replica func(storage.ShardID) *replica.Ref
+	Replica func(storage.RaftGroupID) *replica.Ref
 	// Offsets ends a transaction in a partition of __consumer_offsets: there the coordinator of the
 	// groups has to know it.
 	Offsets func(partition int32, m batch.Marker, version int8, done func(*protocol.Error))
@@ -76,7 +76,7 @@ func (l Leaders) end(e Ending, topic string, n int32, done func(*protocol.Error)
 		l.Offsets(n, e.Marker, e.Version, done)
 		return
 	}
-	ref := l.Replica(p.Shard)
+	ref := l.Replica(p.RaftGroup)
 	if ref == nil {
 		done(notLed(topic, n))
 		return

@@ -53,7 +53,7 @@ func FromContext(ctx context.Context) Context {
 type Place struct {
 	Topic     string
 	Partition int32
-	Shard     uint64
+	RaftGroup uint64
 	Replica   uint64
 	Term      uint64
 	Index     uint64 // of the entry

@@ -79,7 +79,7 @@ type Topology interface {
 	// Alive reports whether node n is considered live. The local node is always live.
 	Alive(n metadata.NodeID) bool
 	// Leadership returns the leader and ISR of a Raft group.
-	Leadership(s storage.ShardID) clusterinfo.LeaderAndISR
+	Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR
 	// AwaitLeaderships blocks until ok returns true or ctx is done. It calls ok again after each
 	// leadership update.
 	AwaitLeaderships(ctx context.Context, ok func() bool) error
@@ -89,18 +89,18 @@ type Topology interface {
 type LeaderClient interface {
 	// Transfer transfers leadership to the replica on the given node. It blocks until the transfer
 	// completes, ctx is done or an internal timeout expires.
-	Transfer(ctx context.Context, s storage.ShardID, to metadata.NodeID) error
+	Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error
 	// QuorumStatus returns the replication status of a Raft group.
-	QuorumStatus(ctx context.Context, s storage.ShardID) (clusterinfo.QuorumStatus, error)
+	QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error)
 	// Ends returns the high watermark of each partition. Partitions whose leader does not respond
 	// before ctx is done are omitted.
-	Ends(ctx context.Context, shards []storage.ShardID) map[storage.ShardID]int64
+	Ends(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64
 }
 
 // LocalStorage provides access to this node's replicas and data directory.
 type LocalStorage interface {
 	// Replica returns the local replica of a Raft group, or nil if this node does not host one.
-	Replica(s storage.ShardID) *replica.Ref
+	Replica(s storage.RaftGroupID) *replica.Ref
 	// Disk returns the path, capacity and free space of the data directory.
 	Disk(ctx context.Context) clusterinfo.DiskUsage
 }

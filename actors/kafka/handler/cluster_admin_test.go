@@ -33,7 +33,7 @@ type operated struct {
 	placer  supervisor.Placer // guarded by mu
 	ledger  inflight.Ledger
 	down    []metadata.NodeID
-	leads   map[storage.ShardID]clusterinfo.LeaderAndISR
+	leads   map[storage.RaftGroupID]clusterinfo.LeaderAndISR
 	asked   []metadata.NodeID // whom leaderships were handed to
 	rights  authz.Authorizer  // nil: everybody may do everything
 	audit   *audit.Log
@@ -54,8 +54,8 @@ func (o *operated) Image() *metadata.Image {
 	return o.machine.Image()
 }
 
-func (o *operated) Alive(n metadata.NodeID) bool                          { return !slices.Contains(o.down, n) }
-func (o *operated) Leadership(s storage.ShardID) clusterinfo.LeaderAndISR { return o.leads[s] }
+func (o *operated) Alive(n metadata.NodeID) bool                              { return !slices.Contains(o.down, n) }
+func (o *operated) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return o.leads[s] }
 
 // ClientMetrics are wanted by nobody, and asked for nevertheless.
 func (o *operated) ClientMetrics() *clientmetrics.Keeper {
@@ -111,7 +111,7 @@ func (o *operated) AwaitLeaderships(_ context.Context, ok func() bool) error {
 	return nil
 }
 
-func (o *operated) Transfer(_ context.Context, _ storage.ShardID, to metadata.NodeID) error {
+func (o *operated) Transfer(_ context.Context, _ storage.RaftGroupID, to metadata.NodeID) error {
 	o.asked = append(o.asked, to)
 	return nil
 }
@@ -146,7 +146,7 @@ func operate(t *testing.T, n int) *operated {
 		must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 1, Incarnation: uint64(id) + 1, Features: metadata.Features}}})
 	}
 	must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}}}})
-	o.leads = map[storage.ShardID]clusterinfo.LeaderAndISR{o.Image().Partition("t", 0).Shard: {Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}}}
+	o.leads = map[storage.RaftGroupID]clusterinfo.LeaderAndISR{o.Image().Partition("t", 0).RaftGroup: {Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}}}
 	return o
 }
 
@@ -197,7 +197,7 @@ func (o *operated) read(t *testing.T) *metadata.Partition {
 	t.Helper()
 	p := o.Image().Partition("t", 0)
 	targets := append(p.Voting([]metadata.NodeID{1, 2, 3}), metadata.Target{Node: 4, Role: metadata.Reader})
-	if r, err := o.Submit(context.Background(), metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: p.Shard, Seen: replicaIDs(p), Targets: targets}}); err != nil || r.Err != nil {
+	if r, err := o.Submit(context.Background(), metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Seen: replicaIDs(p), Targets: targets}}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	return o.Image().Partition("t", 0)
@@ -244,7 +244,7 @@ func TestMetadataNamesReaders(t *testing.T) {
 		{"the reader is down", []metadata.NodeID{1, 2, 3}, []metadata.NodeID{4}, "[1 2 3 4] [1 2 3] [4]"},
 		{"a voter is down, and no reader counts for it", []metadata.NodeID{1, 2}, []metadata.NodeID{3}, "[1 2 3 4] [1 2] [3]"},
 	} {
-		o.down, o.leads[p.Shard] = test.down, clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: test.inSync}
+		o.down, o.leads[p.RaftGroup] = test.down, clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: test.inSync}
 		d := describePartition(o, p)
 		if got := fmt.Sprint(d.Replicas, d.ISR, d.OfflineReplicas); got != test.want || d.Leader != 2 {
 			t.Errorf("%s: %s, led by %d, want %s", test.name, got, d.Leader, test.want)
@@ -281,7 +281,7 @@ func TestReassignCountsReplacedVoters(t *testing.T) {
 	o := operate(t, 4)
 	o.read(t)
 	p := o.Image().Partition("t", 0)
-	lost := metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{Shard: p.Shard, Replica: p.Replicas[0].ID}}
+	lost := metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: p.RaftGroup, Replica: p.Replicas[0].ID}}
 	if r, err := o.Submit(context.Background(), lost); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
@@ -298,23 +298,23 @@ func TestReassignCountsReplacedVoters(t *testing.T) {
 
 func TestElectLeaders(t *testing.T) {
 	o := operate(t, 3)
-	shard := o.Image().Partition("t", 0).Shard
+	raftGroup := o.Image().Partition("t", 0).RaftGroup
 	elect := func(kind int8) error { return elect(context.Background(), o, "t", 0, kind) }
 	says(t, "the preferred one", elect(0), nil, "")
 	if !slices.Equal(o.asked, []metadata.NodeID{1}) {
 		t.Errorf("the leadership was handed to %v, want node 1", o.asked)
 	}
 	says(t, "unclean with a leader", elect(1), kerr.ElectionNotNeeded, "has a leader")
-	o.leads[shard] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{2, 3}}
+	o.leads[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{2, 3}}
 	says(t, "one that is behind", elect(0), kerr.PreferredLeaderNotAvailable, "not in sync")
 	o.down = []metadata.NodeID{1}
 	says(t, "one that is down", elect(0), kerr.PreferredLeaderNotAvailable, "is down")
-	o.leads[shard] = clusterinfo.LeaderAndISR{}
+	o.leads[raftGroup] = clusterinfo.LeaderAndISR{}
 	says(t, "unclean", elect(1), kerr.EligibleLeadersNotAvailable, "troupe cluster recover")
 	o.down = nil
-	o.leads[shard] = clusterinfo.LeaderAndISR{Known: true, Node: 1, InSync: []metadata.NodeID{1}}
+	o.leads[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 1, InSync: []metadata.NodeID{1}}
 	says(t, "one that leads", elect(0), kerr.ElectionNotNeeded, "leads already")
-	o.leads[shard] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{1, 2}}
+	o.leads[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{1, 2}}
 	if r, err := o.Submit(context.Background(), metadata.Command{RestNode: &metadata.RestNode{Node: 1, On: true}}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}

@@ -71,7 +71,7 @@ func (c *Call) describeQuorum(topic string, partition int32) kmsg.DescribeQuorum
 	}
 	ctx, cancel := c.timeout(quorumTimeoutMS)
 	defer cancel()
-	s, err := c.Cluster.QuorumStatus(ctx, metadata.MetaShard)
+	s, err := c.Cluster.QuorumStatus(ctx, metadata.MetaRaftGroup)
 	if err != nil {
 		return refuse(err)
 	}

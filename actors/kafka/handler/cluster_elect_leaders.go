@@ -116,7 +116,7 @@ func elect(ctx context.Context, c Cluster, topic string, n int32, kind int8) err
 	if unknown != nil {
 		return unknown
 	}
-	l := knownLeader(ctx, c, p.Shard)
+	l := knownLeader(ctx, c, p.RaftGroup)
 	if kind == uncleanElection {
 		if l.Known {
 			return protocol.Errorf(kerr.ElectionNotNeeded, "%s-%d has a leader, node %d", topic, n, l.Node)
@@ -135,14 +135,14 @@ func elect(ctx context.Context, c Cluster, topic string, n int32, kind int8) err
 	case !slices.Contains(l.InSync, preferred):
 		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, which is to lead %s-%d, is not in sync", preferred, topic, n)
 	}
-	return c.Transfer(ctx, p.Shard, preferred)
+	return c.Transfer(ctx, p.RaftGroup, preferred)
 }
 
 // leaderWithin is how long an election that may be under way by itself is waited for.
 const leaderWithin = 3 * time.Second
 
 // knownLeader tells who leads a shard, waiting a moment for it if nobody is known to.
-func knownLeader(ctx context.Context, c Cluster, s storage.ShardID) clusterinfo.LeaderAndISR {
+func knownLeader(ctx context.Context, c Cluster, s storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	ctx, cancel := c.Runtime().Timeout(ctx, leaderWithin)
 	defer cancel()
 	// else the answer says that there is none

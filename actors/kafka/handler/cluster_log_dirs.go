@@ -52,7 +52,7 @@ func keptHere(c Cluster, request *kmsg.DescribeLogDirsRequest) (all []kmsg.Descr
 			if request.Topics != nil && !asked[t][p.Index] {
 				continue
 			}
-			if ref := c.Replica(p.Shard); ref != nil {
+			if ref := c.Replica(p.RaftGroup); ref != nil {
 				one := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 				one.Partition, one.Size = p.Index, ref.Bytes() // no moves between directories could lag
 				out.Partitions = append(out.Partitions, one)
@@ -115,7 +115,7 @@ func alterReplicaLogDirs(c *Call) {
 						p.ErrorCode = kerr.LogDirNotFound.Code
 					case unknown != nil:
 						p.ErrorCode = kerr.UnknownTopicOrPartition.Code
-					case c.Cluster.Replica(at.Shard) == nil:
+					case c.Cluster.Replica(at.RaftGroup) == nil:
 						p.ErrorCode = kerr.ReplicaNotAvailable.Code
 					}
 					out.Partitions = append(out.Partitions, p)

@@ -271,7 +271,7 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 			out.OfflineReplicas = append(out.OfflineReplicas, n)
 		}
 	}
-	l := c.Leadership(p.Shard)
+	l := c.Leadership(p.RaftGroup)
 	if !l.Known {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
 		out.ISR = []int32{}

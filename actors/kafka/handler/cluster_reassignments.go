@@ -92,7 +92,7 @@ func reassign(ctx context.Context, c MetadataStore, topic string, want kmsg.Alte
 			return err
 		}
 	}
-	return submit(ctx, c, metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: p.Shard, Seen: replicaIDs(p), Targets: p.Voting(nodes), Wanted: len(nodes)}})
+	return submit(ctx, c, metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Seen: replicaIDs(p), Targets: p.Voting(nodes), Wanted: len(nodes)}})
 }
 
 // voting returns the nodes of a list that are meant to vote. Tools write back lists that they read,

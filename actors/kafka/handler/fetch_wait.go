@@ -52,7 +52,7 @@ func (f *fetching) refs() []*replica.Ref {
 		key := e.Value.(*fetched).key
 		if t, err := f.topic(image, key); err == nil {
 			if p, err := partitionOf(t, key.partition); err == nil {
-				if ref := f.call.Cluster.Replica(p.Shard); ref != nil {
+				if ref := f.call.Cluster.Replica(p.RaftGroup); ref != nil {
 					refs = append(refs, ref)
 				}
 			}

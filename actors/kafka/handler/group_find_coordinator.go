@@ -119,7 +119,7 @@ func locate(c *Call, number int8, key string) (metadata.Listener, metadata.NodeI
 	if missing != nil {
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable, "%s is being created", kind.topic)
 	}
-	l := c.Cluster.Leadership(t.Partitions[coordination.PartitionOf(key, len(t.Partitions))].Shard)
+	l := c.Cluster.Leadership(t.Partitions[coordination.PartitionOf(key, len(t.Partitions))].RaftGroup)
 	node := image.Nodes[l.Node]
 	if !l.Known || node == nil {
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable, "the %s's partition of %s has no leader now", kind.what, kind.topic)

@@ -69,7 +69,7 @@ func (c *Call) parentOf(b batch.Batch) []byte {
 }
 
 func place(p *metadata.Partition, offset int64) tracing.Place {
-	return tracing.Place{Topic: p.Topic, Partition: p.Index, Shard: uint64(p.Shard), Offset: offset}
+	return tracing.Place{Topic: p.Topic, Partition: p.Index, RaftGroup: uint64(p.RaftGroup), Offset: offset}
 }
 
 // look is the present moment if tracing is on.

@@ -69,16 +69,16 @@ func (p *producing) transactionOf(b batch.Batch, topic *metadata.Topic, partitio
 	r := p.call.Body.(*kmsg.ProduceRequest)
 	return &txn.Join{
 		TransactionalID: *r.TransactionID, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
-		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < addsFrom, Shard: firstShard(topic), Among: p.firsts,
+		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < addsFrom, RaftGroup: firstRaftGroup(topic), Among: p.firsts,
 	}
 }
 
 // firstShard tells a topic from those that had its name before: theirs is lower. t may be nil.
-func firstShard(t *metadata.Topic) uint64 {
+func firstRaftGroup(t *metadata.Topic) uint64 {
 	if t == nil || len(t.Partitions) == 0 {
 		return 0
 	}
-	return uint64(t.Partitions[0].Shard)
+	return uint64(t.Partitions[0].RaftGroup)
 }
 
 // producerError is an error as the request's version knows it.

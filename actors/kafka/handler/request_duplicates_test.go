@@ -25,7 +25,7 @@ type busy struct {
 	replicas, states int
 }
 
-func (b *busy) Replica(storage.ShardID) *replica.Ref {
+func (b *busy) Replica(storage.RaftGroupID) *replica.Ref {
 	b.replicas++
 	return nil
 }

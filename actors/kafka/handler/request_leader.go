@@ -32,7 +32,7 @@ func leading(c LocalStorage, t *metadata.Topic, n, epoch int32) (led, *protocol.
 	if err != nil {
 		return led{}, err
 	}
-	ref := c.Replica(p.Shard)
+	ref := c.Replica(p.RaftGroup)
 	if ref == nil {
 		return led{partition: p}, errNotLeader(p)
 	}
@@ -81,10 +81,10 @@ func (c *Call) hintFor(p *metadata.Partition) hint {
 		return h
 	}
 	var own *replica.View
-	if ref := c.Cluster.Replica(p.Shard); ref != nil {
+	if ref := c.Cluster.Replica(p.RaftGroup); ref != nil {
 		own = ref.View()
 	}
-	leader, epoch := successor(p, c.Cluster.Leadership(p.Shard), own)
+	leader, epoch := successor(p, c.Cluster.Leadership(p.RaftGroup), own)
 	node := c.Cluster.Image().Nodes[leader]
 	switch {
 	case leader == c.Cluster.Self():

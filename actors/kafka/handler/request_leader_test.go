@@ -50,14 +50,14 @@ func TestSuccessorOfADeposedLeader(t *testing.T) {
 // deposed is a cluster of whose partition this node, 1, has no replica.
 type deposed struct{ *operated }
 
-func (d deposed) Replica(storage.ShardID) *replica.Ref { return nil }
-func (d deposed) Self() metadata.NodeID                { return 1 }
+func (d deposed) Replica(storage.RaftGroupID) *replica.Ref { return nil }
+func (d deposed) Self() metadata.NodeID                    { return 1 }
 
 // The epoch is told also where the leader cannot be: the client then knows that its own is old.
 func TestHintWithoutALeaderToGoTo(t *testing.T) {
-	o := &operated{machine: metadata.NewMachine(), leads: map[storage.ShardID]clusterinfo.LeaderAndISR{300: {Known: true, Node: 2, Epoch: 8}}}
+	o := &operated{machine: metadata.NewMachine(), leads: map[storage.RaftGroupID]clusterinfo.LeaderAndISR{300: {Known: true, Node: 2, Epoch: 8}}}
 	o.Image().Nodes[2] = &metadata.Node{ID: 2, Listeners: []metadata.Listener{{Name: "PLAINTEXT", Host: "two", Port: 9092}}}
-	p := &metadata.Partition{Shard: 300}
+	p := &metadata.Partition{RaftGroup: 300}
 	for _, c := range []struct {
 		down    []metadata.NodeID
 		node    int32
@@ -85,7 +85,7 @@ type seeking struct {
 	ref *replica.Ref
 }
 
-func (s seeking) Replica(storage.ShardID) *replica.Ref { return s.ref }
+func (s seeking) Replica(storage.RaftGroupID) *replica.Ref { return s.ref }
 
 // A replica that is about to lead hears of the first batch of a producer which was refused because
 // it did not lead: what came behind that one is not to overtake it.
@@ -95,12 +95,12 @@ func TestAReplicaHearsWhatWasRefusedInFrontOfIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	var told []any
-	ref, err := replica.OpenPartition(replica.Options{Shard: 300, Replica: 7, Self: 1, State: begin.State, Store: store, Node: quiet{}},
+	ref, err := replica.OpenPartition(replica.Options{RaftGroup: 300, Replica: 7, Self: 1, State: begin.State, Store: store, Node: quiet{}},
 		func(*replica.Actor) (replica.Mailbox, error) { return func(m any) { told = append(told, m) }, nil })
 	if err != nil {
 		t.Fatal(err)
 	}
-	topic := &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{Topic: "t", Shard: 300}}}
+	topic := &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{Topic: "t", RaftGroup: 300}}}
 	p := &producing{call: &Call{Cluster: seeking{ref: ref}}, response: kmsg.NewPtrProduceResponse()}
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(7, 0, 0)

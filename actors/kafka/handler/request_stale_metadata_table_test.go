@@ -52,7 +52,7 @@ func sequels() []sequel {
 	const ms = 10_000
 	made := metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "new", ID: metadata.TopicID{2}, Placement: placements(1, 1)}}
 	voting := func(voters ...metadata.NodeID) metadata.Command {
-		c := &metadata.AlterReplicas{Shard: metadata.MetaShard}
+		c := &metadata.AlterReplicas{RaftGroup: metadata.MetaRaftGroup}
 		for n := metadata.NodeID(1); n <= 4; n++ {
 			c.Targets = append(c.Targets, metadata.Target{Node: n, Role: metadata.Reader})
 			if slices.Contains(voters, n) {

@@ -56,11 +56,11 @@ type guarded struct {
 	leveled bool
 }
 
-func (g *guarded) Replica(storage.ShardID) *replica.Ref       { return nil }
+func (g *guarded) Replica(storage.RaftGroupID) *replica.Ref   { return nil }
 func (g *guarded) Disk(context.Context) clusterinfo.DiskUsage { return clusterinfo.DiskUsage{Dir: "d"} }
 func (g *guarded) LogLevel() string                           { return "info" }
 func (g *guarded) SetLogLevel(string)                         { g.leveled = true }
-func (g *guarded) Leadership(storage.ShardID) clusterinfo.LeaderAndISR {
+func (g *guarded) Leadership(storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	return clusterinfo.LeaderAndISR{Node: -1}
 }
 func (g *guarded) AwaitLeaderships(context.Context, func() bool) error { return nil }
@@ -69,9 +69,11 @@ func (g *guarded) JoinTransaction(_ txn.Join, done func(*protocol.Error)) { done
 
 func (g *guarded) EndTransactions(_ []txnmarker.Ending, done func([]txnmarker.Failure)) { done(nil) }
 
-func (g *guarded) Ends(context.Context, []storage.ShardID) map[storage.ShardID]int64 { return nil }
+func (g *guarded) Ends(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+	return nil
+}
 
-func (g *guarded) QuorumStatus(context.Context, storage.ShardID) (clusterinfo.QuorumStatus, error) {
+func (g *guarded) QuorumStatus(context.Context, storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
 	return clusterinfo.QuorumStatus{}, protocol.Errorf(kerr.RequestTimedOut, "")
 }
 

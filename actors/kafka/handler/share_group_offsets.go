@@ -105,7 +105,7 @@ func describeShare(t *metadata.Topic, out *kmsg.DescribeShareGroupOffsetsRespons
 	}
 	out.StartOffset, out.LeaderEpoch = is.Start, is.LeaderEpoch
 	if p, missing := partitionOf(t, out.Partition); missing == nil && is.Start != sharestate.Unset {
-		lags.add(shareLag{out: &out.Lag, shard: p.Shard, done: is.Start + int64(max(is.Done, 0))})
+		lags.add(shareLag{out: &out.Lag, raftGroup: p.RaftGroup, done: is.Start + int64(max(is.Done, 0))})
 	}
 }
 
@@ -115,9 +115,9 @@ const lagsWithinMS = 1000
 // shareLag is how far a share group is behind the end of a partition, which only the partition's
 // leader knows.
 type shareLag struct {
-	out   *int64 // -1 until it is known
-	shard storage.ShardID
-	done  int64 // where the group would be if the records that it has done came first
+	out       *int64 // -1 until it is known
+	raftGroup storage.RaftGroupID
+	done      int64 // where the group would be if the records that it has done came first
 }
 
 // shareLags are those of a request. They are found together: each leader is asked once.
@@ -142,13 +142,13 @@ func (l *shareLags) find(done func()) {
 	l.call.Go(func() {
 		ctx, cancel := l.call.timeout(lagsWithinMS)
 		defer cancel()
-		shards := make([]storage.ShardID, len(l.all))
+		raftGroups := make([]storage.RaftGroupID, len(l.all))
 		for i, one := range l.all {
-			shards[i] = one.shard
+			raftGroups[i] = one.raftGroup
 		}
-		ends := l.call.Cluster.Ends(ctx, shards)
+		ends := l.call.Cluster.Ends(ctx, raftGroups)
 		for _, one := range l.all {
-			if end, known := ends[one.shard]; known {
+			if end, known := ends[one.raftGroup]; known {
 				*one.out = max(end-one.done, 0)
 			}
 		}

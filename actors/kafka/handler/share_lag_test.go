@@ -21,10 +21,12 @@ import (
 type afar struct {
 	*guarded
 	unshared
-	ends map[storage.ShardID]int64 // what leaders say
+	ends map[storage.RaftGroupID]int64 // what leaders say
 }
 
-func (a *afar) Ends(context.Context, []storage.ShardID) map[storage.ShardID]int64 { return a.ends }
+func (a *afar) Ends(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+	return a.ends
+}
 
 func (a *afar) State(_ sharestate.Command, done sharestate.Outcome) {
 	done(sharestate.State{Saved: sharedelivery.Saved{Start: 3, Done: 2}}, nil)
@@ -40,7 +42,7 @@ func TestLagOfShareGroupsFromAfar(t *testing.T) {
 		c, groups := &afar{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
 		topic := c.Image().Topics["t"]
 		if one.known {
-			c.ends = map[storage.ShardID]int64{topic.Partitions[0].Shard: 10}
+			c.ends = map[storage.RaftGroupID]int64{topic.Partitions[0].RaftGroup: 10}
 		}
 		read := []sharegroup.BegunTopic{{ID: [16]byte{99}, Name: "deleted", Partitions: []int32{0}}, {ID: topic.ID, Name: "t", Partitions: []int32{0}}}
 		groups.core.Share.Begin(1, "g", read, nil, func(*kerr.Error) {})

@@ -143,7 +143,7 @@ func awaitLeaders(ctx context.Context, c Cluster, topic string) {
 			return true
 		}
 		for _, p := range t.Partitions {
-			if !c.Leadership(p.Shard).Known {
+			if !c.Leadership(p.RaftGroup).Known {
 				return false
 			}
 		}

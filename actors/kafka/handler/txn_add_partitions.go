@@ -152,7 +152,7 @@ func (c *Call) addAllowed(a txn.Addition, verify bool, done func(outcomes)) {
 	}
 	for _, t := range a.Topics { // or the first batch for each would have to wait for another write
 		topic, _ := topicNamed(image, t.Name)
-		a.Shard = max(a.Shard, firstShard(topic))
+		a.RaftGroup = max(a.RaftGroup, firstRaftGroup(topic))
 	}
 	to.Do(func(now int64, core *txn.Coordinator) {
 		if !verify {

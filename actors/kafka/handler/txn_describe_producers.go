@@ -49,7 +49,7 @@ func (c *Call) askProducers(topic string, n int32, done func([]partition.Produce
 		done(nil, err)
 		return
 	}
-	ref := c.Cluster.Replica(p.Shard)
+	ref := c.Cluster.Replica(p.RaftGroup)
 	if ref == nil {
 		done(nil, errNotLeader(p))
 		return

@@ -15,7 +15,7 @@ type Picture struct {
 	Image      *metadata.Image
 	MetaLeader metadata.NodeID // -1 if unknown
 	Alive      func(metadata.NodeID) bool
-	Leader     func(storage.ShardID) Leader
+	Leader     func(storage.RaftGroupID) Leader
 	Reports    map[metadata.NodeID]Report // of the nodes that answered
 	HeldUp     []HeldUp                   // groups that wait for transactions which are Held or Late
 	// Coordinated are the producers of Late transactions that a coordinator knows to be open, nil if
@@ -180,7 +180,7 @@ func Each(i *metadata.Image, visit func(*metadata.Partition)) {
 
 // Name is what a partition is called.
 func Name(p *metadata.Partition) string {
-	if p.Shard == metadata.MetaShard {
+	if p.RaftGroup == metadata.MetaRaftGroup {
 		return "__meta"
 	}
 	return fmt.Sprintf("%s-%d", p.Topic, p.Index)
@@ -221,8 +221,8 @@ func (c *Cluster) nodeOf(id metadata.NodeID) *Node {
 
 func (p Picture) partition(part *metadata.Partition, c *Cluster) {
 	c.Partitions.Total++
-	meta := part.Shard == metadata.MetaShard
-	l := p.Leader(part.Shard)
+	meta := part.RaftGroup == metadata.MetaRaftGroup
+	l := p.Leader(part.RaftGroup)
 	for i, r := range part.Replicas {
 		n := c.nodeOf(r.Node)
 		switch {
@@ -327,15 +327,15 @@ func without(all, some []metadata.NodeID) []metadata.NodeID {
 
 // report takes in what a node says of what is on it.
 func (p Picture) report(r Report, c *Cluster) {
-	name := func(s storage.ShardID) string {
-		if part := p.Image.Shard(s); part != nil {
+	name := func(s storage.RaftGroupID) string {
+		if part := p.Image.RaftGroup(s); part != nil {
 			return Name(part)
 		}
 		return fmt.Sprintf("shard %d", s)
 	}
 	for _, q := range r.Quarantined {
 		c.Partitions.Quarantined++
-		c.Problems = append(c.Problems, Problem{Kind: OutOfService, Node: r.Node, Partition: name(q.Shard), Replica: q.Replica, Reason: q.Cause})
+		c.Problems = append(c.Problems, Problem{Kind: OutOfService, Node: r.Node, Partition: name(q.RaftGroup), Replica: q.Replica, Reason: q.Cause})
 	}
 	for _, a := range r.SetAside {
 		c.Problems = append(c.Problems, Problem{Kind: Aside, Node: r.Node, MS: a.MS,
@@ -350,25 +350,25 @@ func (p Picture) report(r Report, c *Cluster) {
 		if b.Learner {
 			why += ", does not vote"
 		}
-		c.Problems = append(c.Problems, Problem{Kind: Lagging, Node: b.Node, Partition: name(b.Shard), Replica: b.Replica, MS: b.MS, Reason: why,
+		c.Problems = append(c.Problems, Problem{Kind: Lagging, Node: b.Node, Partition: name(b.RaftGroup), Replica: b.Replica, MS: b.MS, Reason: why,
 			Because: p.allDown([]metadata.NodeID{b.Node})})
 	}
 	for _, h := range r.Held {
-		x := Problem{Kind: HeldBack, Node: r.Node, MS: h.MS, Reason: h.Reason + p.heldUpBy(h.Shards...)}
-		if h.Shard != 0 {
-			x.Partition = name(h.Shard)
+		x := Problem{Kind: HeldBack, Node: r.Node, MS: h.MS, Reason: h.Reason + p.heldUpBy(h.RaftGroups...)}
+		if h.RaftGroup != 0 {
+			x.Partition = name(h.RaftGroup)
 		}
 		c.Problems = append(c.Problems, x)
 	}
 	for _, l := range r.Late {
 		if p.Coordinated != nil && !p.Coordinated[l.Producer] {
-			c.Problems = append(c.Problems, Problem{Kind: HeldBack, Node: r.Node, Partition: name(l.Shard), MS: l.MS, Reason: l.hangs() + p.heldUpBy(l.Shard)})
+			c.Problems = append(c.Problems, Problem{Kind: HeldBack, Node: r.Node, Partition: name(l.RaftGroup), MS: l.MS, Reason: l.hangs() + p.heldUpBy(l.RaftGroup)})
 		}
 	}
 	for _, w := range r.Waits {
 		x := Problem{Kind: Waiting, Node: r.Node, Replica: w.Replica, MS: w.MS, Reason: string(w.Phase)}
-		if w.Shard != 0 {
-			x.Partition = name(w.Shard)
+		if w.RaftGroup != 0 {
+			x.Partition = name(w.RaftGroup)
 		}
 		if w.Detail != "" {
 			x.Reason += ": " + w.Detail

@@ -13,7 +13,7 @@ import (
 func TestADeadNodeIsOneCause(t *testing.T) {
 	s := stage(t)
 	s.kill(3)
-	s.Reports[1] = Report{Node: 1, Behind: []Behind{{Shard: s.Image.Topics["t"].Partitions[0].Shard, Node: 3, Entries: 7}}}
+	s.Reports[1] = Report{Node: 1, Behind: []Behind{{RaftGroup: s.Image.Topics["t"].Partitions[0].RaftGroup, Node: 3, Entries: 7}}}
 	c := s.Assess()
 	if len(c.Problems) < 5 {
 		t.Fatalf("only %d problems: %+v", len(c.Problems), c.Problems)
@@ -29,9 +29,9 @@ func TestWhatHasItsOwnCauseStaysApart(t *testing.T) {
 	s := stage(t)
 	s.kill(3)
 	part := s.Image.Topics["t"].Partitions[0]
-	l := s.leaders[part.Shard]
+	l := s.leaders[part.RaftGroup]
 	l.InSync = []metadata.NodeID{1}
-	s.leaders[part.Shard] = l
+	s.leaders[part.RaftGroup] = l
 	c := s.Assess()
 	kinds := ""
 	for _, x := range c.Causes() {

@@ -10,7 +10,7 @@ import (
 // moving is a cluster of five in which a topic of one partition has voters that leave: it goes from
 // five replicas to three.
 func moving() Picture {
-	p := &metadata.Partition{Topic: "t", Shard: 300}
+	p := &metadata.Partition{Topic: "t", RaftGroup: 300}
 	for n := range int32(5) {
 		r := metadata.Replica{ID: storage.ReplicaID(n + 1), Node: metadata.NodeID(n + 1)}
 		if n < 3 {
@@ -25,10 +25,12 @@ func moving() Picture {
 		image.Nodes[metadata.NodeID(n+1)] = &metadata.Node{ID: metadata.NodeID(n + 1)}
 	}
 	image.Topics = map[string]*metadata.Topic{"t": {Name: "t", Partitions: []*metadata.Partition{p}}}
-	image.Shards = map[storage.ShardID]metadata.ShardRef{300: {Topic: "t"}}
+	image.RaftGroups = map[storage.RaftGroupID]metadata.RaftGroupRef{300: {Topic: "t"}}
 	return Picture{
 		Image: &image, Alive: func(n metadata.NodeID) bool { return n <= 3 },
-		Leader: func(storage.ShardID) Leader { return Leader{Known: true, Node: 1, InSync: []metadata.NodeID{1, 2, 3}} },
+		Leader: func(storage.RaftGroupID) Leader {
+			return Leader{Known: true, Node: 1, InSync: []metadata.NodeID{1, 2, 3}}
+		},
 	}
 }
 
@@ -39,7 +41,7 @@ func TestMayStopWhileMembersChange(t *testing.T) {
 	want(t, p.MayStop(1), "t-0: 2 of 5 voters are in sync without it, 3 are needed; not in sync: node 4 (down), node 5 (down)")
 
 	told := func(sets ...[]metadata.NodeID) {
-		p.Reports = map[metadata.NodeID]Report{1: {Node: 1, Members: []Members{{Shard: 300, Sets: sets}}}}
+		p.Reports = map[metadata.NodeID]Report{1: {Node: 1, Members: []Members{{RaftGroup: 300, Sets: sets}}}}
 	}
 	told([]metadata.NodeID{1, 2, 3}) // they have left, and the metadata has not heard of it
 	want(t, p.MayStop(1))
@@ -96,6 +98,6 @@ func TestWhatGoesOnWithoutALostReplica(t *testing.T) {
 	p.Leaving[0].Lost = true
 	p.Replicas = []metadata.Replica{p.Replicas[0], {ID: 99, Node: 2, Incarnation: 2, Pending: true}}
 	s.Image.Topics["t"].Partitions[0] = &p
-	s.leaders[p.Shard] = Leader{}
+	s.leaders[p.RaftGroup] = Leader{}
 	want(t, s.problems()[:1], `leaderless -1 t-0: of 2 voters only 1 are up, 2 are needed: a replica that is lost; it goes on without it by: troupe cluster recover --lost ""`)
 }

@@ -15,7 +15,7 @@ import (
 type scene struct {
 	Picture
 	down    []metadata.NodeID
-	leaders map[storage.ShardID]Leader
+	leaders map[storage.RaftGroupID]Leader
 }
 
 func stage(t *testing.T) *scene {
@@ -37,11 +37,11 @@ func stage(t *testing.T) *scene {
 		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n + 1, Incarnation: uint64(n) + 1}}})
 	}
 	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}, {2, 3, 1}, {3}}}})
-	s := &scene{leaders: map[storage.ShardID]Leader{}}
+	s := &scene{leaders: map[storage.RaftGroupID]Leader{}}
 	s.Picture = Picture{
 		Image: m.Image(), MetaLeader: 1,
 		Alive:   func(n metadata.NodeID) bool { return !slices.Contains(s.down, n) },
-		Leader:  func(shard storage.ShardID) Leader { return s.leaders[shard] },
+		Leader:  func(raftGroup storage.RaftGroupID) Leader { return s.leaders[raftGroup] },
 		Reports: map[metadata.NodeID]Report{1: {Node: 1}, 2: {Node: 2}, 3: {Node: 3}},
 	}
 	s.each(func(p *metadata.Partition) {
@@ -49,7 +49,7 @@ func stage(t *testing.T) *scene {
 		for _, r := range p.Replicas {
 			l.InSync = append(l.InSync, r.Node)
 		}
-		s.leaders[p.Shard] = l
+		s.leaders[p.RaftGroup] = l
 	})
 	return s
 }
@@ -60,14 +60,14 @@ func (s *scene) kill(n metadata.NodeID) {
 	s.down = append(s.down, n)
 	delete(s.Reports, n)
 	s.each(func(p *metadata.Partition) {
-		l := s.leaders[p.Shard]
+		l := s.leaders[p.RaftGroup]
 		l.InSync = without(l.InSync, []metadata.NodeID{n})
 		if len(l.InSync) <= p.Voters()/2 {
 			l = Leader{}
 		} else if l.Node == n {
 			l.Node = l.InSync[0]
 		}
-		s.leaders[p.Shard] = l
+		s.leaders[p.RaftGroup] = l
 	})
 }
 
@@ -111,11 +111,11 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 
 	s = stage(t)
 	delete(s.Reports, 2)
-	shard := s.Image.Partition("t", 0).Shard
+	raftGroup := s.Image.Partition("t", 0).RaftGroup
 	s.Reports[1] = Report{
-		Node: 1, Draining: true, Quarantined: []Quarantined{{shard, 7, "a byte flipped"}},
-		Behind: []Behind{{Shard: metadata.MetaShard, Replica: 3, Node: 2, Entries: 12, MS: 9000, Learner: true}},
-		Waits:  []Wait{{Shard: shard, Replica: 7, Phase: NoQuorum, MS: 6000, Detail: "nodes [2 3], which are down"}, {Phase: Syncing, MS: 7000}},
+		Node: 1, Draining: true, Quarantined: []Quarantined{{raftGroup, 7, "a byte flipped"}},
+		Behind: []Behind{{RaftGroup: metadata.MetaRaftGroup, Replica: 3, Node: 2, Entries: 12, MS: 9000, Learner: true}},
+		Waits:  []Wait{{RaftGroup: raftGroup, Replica: 7, Phase: NoQuorum, MS: 6000, Detail: "nodes [2 3], which are down"}, {Phase: Syncing, MS: 7000}},
 	}
 	want(t, s.problems(), "quarantined 1 t-0: a byte flipped", "node-silent 2 : it is linked but did not report in time", "waiting 1 t-0: waiting for quorum: nodes [2 3], which are down",
 		"waiting 1 : syncing", "lagging 2 __meta: 12 entries behind, not heard of, does not vote", "not-active 1 : it hands its leaderships over, in order to stop")
@@ -142,10 +142,10 @@ func TestWhatMayPass(t *testing.T) {
 		return c.Passing()
 	}
 	behind := func(s *scene) {
-		shard := s.Image.Topics["t"].Partitions[0].Shard
-		l := s.leaders[shard]
+		raftGroup := s.Image.Topics["t"].Partitions[0].RaftGroup
+		l := s.leaders[raftGroup]
 		l.InSync = l.InSync[:2]
-		s.leaders[shard] = l
+		s.leaders[raftGroup] = l
 	}
 	for what, c := range map[string]struct {
 		change func(*scene)
@@ -153,7 +153,7 @@ func TestWhatMayPass(t *testing.T) {
 	}{
 		"nothing is wrong":              {func(*scene) {}, false},
 		"a voter is behind":             {behind, true},
-		"a partition has no leader":     {func(s *scene) { s.leaders[s.Image.Topics["t"].Partitions[1].Shard] = Leader{} }, true},
+		"a partition has no leader":     {func(s *scene) { s.leaders[s.Image.Topics["t"].Partitions[1].RaftGroup] = Leader{} }, true},
 		"a voter is behind, and drains": {func(s *scene) { behind(s); s.Reports[3] = Report{Node: 3, Draining: true} }, true},
 		"a node is down":                {func(s *scene) { s.kill(3) }, false},
 		"a voter is behind for long":    {func(s *scene) { behind(s); s.Reports[1] = Report{Node: 1, Waits: []Wait{{MS: SlowAfter}}} }, false},
@@ -199,7 +199,7 @@ func TestProblemsComeInOrder(t *testing.T) {
 			image.Topics[name] = &metadata.Topic{Name: name}
 		}
 		// nobody leads it
-		part := &metadata.Partition{Topic: name, Index: int32(i % 2), Shard: storage.ShardID(1000 + i)}
+		part := &metadata.Partition{Topic: name, Index: int32(i % 2), RaftGroup: storage.RaftGroupID(1000 + i)}
 		image.Topics[name].Partitions = append(image.Topics[name].Partitions, part)
 		want = append(want, Name(part))
 	}

@@ -18,10 +18,10 @@ func (l Late) hangs() string {
 }
 
 // heldUpBy says which groups wait for a transaction in some partitions; nothing if none does.
-func (p Picture) heldUpBy(shards ...storage.ShardID) string {
+func (p Picture) heldUpBy(raftGroups ...storage.RaftGroupID) string {
 	var groups []string
 	for _, w := range p.HeldUp {
-		if slices.Contains(shards, w.Shard) {
+		if slices.Contains(raftGroups, w.RaftGroup) {
 			groups = append(groups, w.Group)
 		}
 	}

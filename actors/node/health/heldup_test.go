@@ -11,8 +11,8 @@ import (
 // A transaction that holds partitions back is told with the groups that wait for it, each once.
 func TestHeldBackNamesGroups(t *testing.T) {
 	s := stage(t)
-	first, second := s.Image.Partition("t", 0).Shard, s.Image.Partition("t", 1).Shard
-	s.Reports[2] = Report{Node: 2, Held: []Held{{Shard: first, MS: 40_000, Reason: "it is open", Shards: []storage.ShardID{first, second}}}}
+	first, second := s.Image.Partition("t", 0).RaftGroup, s.Image.Partition("t", 1).RaftGroup
+	s.Reports[2] = Report{Node: 2, Held: []Held{{RaftGroup: first, MS: 40_000, Reason: "it is open", RaftGroups: []storage.RaftGroupID{first, second}}}}
 	told := func() string {
 		t.Helper()
 		c := s.Assess()

@@ -32,15 +32,15 @@ type Report struct {
 // Members are the nodes of those that vote in a shard, in one set or, while members are exchanged,
 // in two; -1 for a replica that the metadata does not know any more.
 type Members struct {
-	Shard storage.ShardID     `json:"Shard"`
-	Sets  [][]metadata.NodeID `json:"Sets"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Sets      [][]metadata.NodeID `json:"Sets"`
 }
 
 // Quarantined is a replica that is out of service, and why.
 type Quarantined struct {
-	Shard   storage.ShardID   `json:"Shard"`
-	Replica storage.ReplicaID `json:"Replica"`
-	Cause   string            `json:"Cause"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Replica   storage.ReplicaID   `json:"Replica"`
+	Cause     string              `json:"Cause"`
 }
 
 // SetAside is a damaged store of which nothing is used any more.
@@ -53,48 +53,48 @@ type SetAside struct {
 
 // Behind is a member that does not have the whole log of its shard.
 type Behind struct {
-	Shard   storage.ShardID   `json:"Shard"`
-	Replica storage.ReplicaID `json:"Replica"`
-	Node    metadata.NodeID   `json:"Node"`
-	Learner bool              `json:"Learner"`
-	InReach bool              `json:"InReach"` // heard of lately
-	Entries uint64            `json:"Entries"` // that it is not known to have
-	MS      int64             `json:"MS"`      // for how long the oldest of them has been in the log
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Replica   storage.ReplicaID   `json:"Replica"`
+	Node      metadata.NodeID     `json:"Node"`
+	Learner   bool                `json:"Learner"`
+	InReach   bool                `json:"InReach"` // heard of lately
+	Entries   uint64              `json:"Entries"` // that it is not known to have
+	MS        int64               `json:"MS"`      // for how long the oldest of them has been in the log
 }
 
 // Wait is something that does not go on, and in which phase it is.
 type Wait struct {
-	Shard   storage.ShardID   `json:"Shard"`
-	Replica storage.ReplicaID `json:"Replica"`
-	Phase   Phase             `json:"Phase"`
-	MS      int64             `json:"MS"`     // since when
-	Detail  string            `json:"Detail"` // whom or what for
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Replica   storage.ReplicaID   `json:"Replica"`
+	Phase     Phase               `json:"Phase"`
+	MS        int64               `json:"MS"`     // since when
+	Detail    string              `json:"Detail"` // whom or what for
 }
 
 // Held is a transaction behind which those wait who read what is committed, or a member that keeps
 // others of its group from what they are to read.
 type Held struct {
-	Shard  storage.ShardID `json:"Shard"`  // one of the transaction's partitions
-	MS     int64           `json:"MS"`     // since when they wait
-	Reason string          `json:"Reason"` // whose it is, and what ends it
+	RaftGroup storage.RaftGroupID `json:"Shard"`  // one of the transaction's partitions
+	MS        int64               `json:"MS"`     // since when they wait
+	Reason    string              `json:"Reason"` // whose it is, and what ends it
 	// Shards are the first of its partitions.
-	Shards []storage.ShardID `json:"Shards,omitempty"`
+	RaftGroups []storage.RaftGroupID `json:"Shards,omitempty"`
 }
 
 // Late is a transaction that is open in a partition for so long that its coordinator should have
 // ended it.
 type Late struct {
-	Shard    storage.ShardID `json:"Shard"`
-	Producer int64           `json:"Producer"`
-	Epoch    int16           `json:"Epoch"`
-	Offset   int64           `json:"Offset"` // of its first record
-	MS       int64           `json:"MS"`     // since then
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Producer  int64               `json:"Producer"`
+	Epoch     int16               `json:"Epoch"`
+	Offset    int64               `json:"Offset"` // of its first record
+	MS        int64               `json:"MS"`     // since then
 }
 
 // HeldUp is a group that has read a partition up to an open transaction, and not what is behind it.
 type HeldUp struct {
-	Shard storage.ShardID `json:"Shard"`
-	Group string          `json:"Group"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Group     string              `json:"Group"`
 }
 
 // Phase is what a replica, or a node, waits in.

@@ -27,10 +27,10 @@ func (p Picture) without(part *metadata.Partition, n metadata.NodeID) string {
 	if !slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return slices.Contains(voters, n) }) {
 		return ""
 	}
-	l := p.Leader(part.Shard)
+	l := p.Leader(part.RaftGroup)
 	rest := without(l.InSync, []metadata.NodeID{n})
 	least := 0
-	if t := p.Image.Topics[part.Topic]; t != nil && part.Shard != metadata.MetaShard {
+	if t := p.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
 		least = t.Settings().MinInSync
 	}
 	switch {
@@ -59,8 +59,8 @@ const nobody metadata.NodeID = -1
 // tells, else the metadata knows about.
 func (p Picture) electorates(part *metadata.Partition) [][]metadata.NodeID {
 	for _, r := range p.Reports {
-		at := slices.IndexFunc(r.Members, func(m Members) bool { return m.Shard == part.Shard })
-		if at >= 0 && p.Leader(part.Shard).Node == r.Node {
+		at := slices.IndexFunc(r.Members, func(m Members) bool { return m.RaftGroup == part.RaftGroup })
+		if at >= 0 && p.Leader(part.RaftGroup).Node == r.Node {
 			return r.Members[at].Sets
 		}
 	}

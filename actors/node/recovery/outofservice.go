@@ -11,16 +11,16 @@ import (
 // which a whole voter is left. Where there is none, the damaged one has more than whoever was on
 // its way there, and is kept.
 func outOfService(image *metadata.Image, survivors []Survivor) map[storage.ReplicaID]bool {
-	whole := make(map[storage.ShardID]bool)
+	whole := make(map[storage.RaftGroupID]bool)
 	for _, s := range survivors {
-		if part := image.Shard(s.Shard); part != nil && !s.Blank() {
+		if part := image.RaftGroup(s.RaftGroup); part != nil && !s.Blank() {
 			votes := func(r metadata.Replica) bool { return r.ID == s.Replica }
-			whole[s.Shard] = whole[s.Shard] || slices.ContainsFunc(part.Electorate(), votes)
+			whole[s.RaftGroup] = whole[s.RaftGroup] || slices.ContainsFunc(part.Electorate(), votes)
 		}
 	}
 	damaged := make(map[storage.ReplicaID]bool)
 	for _, s := range survivors {
-		damaged[s.Replica] = damaged[s.Replica] || s.OutOfService && whole[s.Shard]
+		damaged[s.Replica] = damaged[s.Replica] || s.OutOfService && whole[s.RaftGroup]
 	}
 	return damaged
 }

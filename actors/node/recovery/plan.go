@@ -19,7 +19,7 @@ import (
 
 // Survivor is a replica that is left, as its disk has it. JSON between nodes.
 type Survivor struct {
-	Shard          storage.ShardID     `json:"Shard"`
+	RaftGroup      storage.RaftGroupID `json:"Shard"`
 	Replica        storage.ReplicaID   `json:"Replica"`
 	Node           metadata.NodeID     `json:"Node"`
 	Term           uint64              `json:"Term"` // the highest it has seen
@@ -55,7 +55,7 @@ type Plan struct {
 
 // Step is what is done about one shard.
 type Step struct {
-	Shard         storage.ShardID     `json:"shard"`
+	RaftGroup     storage.RaftGroupID `json:"shard"`
 	Name          string              `json:"partition"`
 	Node          metadata.NodeID     `json:"node"` // whose replica goes on
 	Replica       storage.ReplicaID   `json:"replica"`
@@ -83,16 +83,16 @@ func Make(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor) P
 	if len(lost) == 0 {
 		late = countedOn(image)
 	}
-	byShard := make(map[storage.ShardID][]Survivor)
+	byRaftGroup := make(map[storage.RaftGroupID][]Survivor)
 	for _, s := range survivors {
 		if !slices.Contains(lost, s.Node) && !s.Blank() {
-			byShard[s.Shard] = append(byShard[s.Shard], s)
+			byRaftGroup[s.RaftGroup] = append(byRaftGroup[s.RaftGroup], s)
 		}
 	}
 	damaged := outOfService(image, survivors)
 	tells := func(r storage.ReplicaID) bool { return late(r) && !damaged[r] }
-	for _, shard := range slices.Sorted(maps.Keys(byShard)) { // __meta is shard 1
-		if step, needed := plan(image, lost, byShard[shard], tells); needed {
+	for _, raftGroup := range slices.Sorted(maps.Keys(byRaftGroup)) { // __meta is shard 1
+		if step, needed := plan(image, lost, byRaftGroup[raftGroup], tells); needed {
 			p.Steps = append(p.Steps, step)
 		} else {
 			p.Intact++
@@ -100,7 +100,7 @@ func Make(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor) P
 	}
 	health.Each(image, func(part *metadata.Partition) {
 		has := func(r metadata.Replica) bool { return !r.Pending && late(r.ID) }
-		if len(byShard[part.Shard]) == 0 && !slices.ContainsFunc(part.Members(), has) {
+		if len(byRaftGroup[part.RaftGroup]) == 0 && !slices.ContainsFunc(part.Members(), has) {
 			p.Gone = append(p.Gone, health.Name(part))
 		}
 	})
@@ -122,7 +122,7 @@ func MakeMeta(image *metadata.Image, lost, without []metadata.NodeID, survivors 
 	}
 	var left []Survivor
 	for _, s := range survivors {
-		if s.Shard == metadata.MetaShard {
+		if s.RaftGroup == metadata.MetaRaftGroup {
 			left = append(left, s)
 		}
 	}
@@ -144,7 +144,7 @@ func countedOn(image *metadata.Image) func(storage.ReplicaID) bool {
 // left, and would have to give way to them. What a log says of the members may be old.
 func awaited(image *metadata.Image, left []Survivor, late func(storage.ReplicaID) bool) bool {
 	var voters []storage.ReplicaID
-	if part := image.Shard(left[0].Shard); part != nil {
+	if part := image.RaftGroup(left[0].RaftGroup); part != nil {
 		for _, r := range part.Electorate() {
 			voters = append(voters, r.ID)
 		}
@@ -176,12 +176,12 @@ func plan(image *metadata.Image, lost []metadata.NodeID, left []Survivor, late f
 		return Step{}, false
 	}
 	step := Step{
-		Shard: best.Shard, Name: fmt.Sprintf("shard %d", best.Shard), Node: best.Node, Replica: best.Replica, Left: len(left), Voters: len(voters),
+		RaftGroup: best.RaftGroup, Name: fmt.Sprintf("shard %d", best.RaftGroup), Node: best.Node, Replica: best.Replica, Left: len(left), Voters: len(voters),
 		HighWatermark: best.HighWatermark, Uncommitted: best.Last - min(best.Commit, best.Last),
 	}
-	if part := image.Shard(best.Shard); part != nil {
+	if part := image.RaftGroup(best.RaftGroup); part != nil {
 		step.Name = health.Name(part)
-	} else if best.Shard == metadata.MetaShard {
+	} else if best.RaftGroup == metadata.MetaRaftGroup {
 		step.Name = "__meta"
 	}
 	for _, r := range slices.Concat(best.Voters, best.Asked, best.AskedToo, learnersOn(image, lost, best)) {
@@ -201,7 +201,7 @@ func plan(image *metadata.Image, lost []metadata.NodeID, left []Survivor, late f
 // have nothing yet: they decide nothing, and a node whose blank replica of __meta was taken out
 // would wait for the metadata for ever.
 func learnersOn(image *metadata.Image, nodes []metadata.NodeID, s Survivor) (on []storage.ReplicaID) {
-	part := image.Shard(s.Shard)
+	part := image.RaftGroup(s.RaftGroup)
 	if part == nil {
 		return nil
 	}

@@ -10,18 +10,18 @@ import (
 
 type ids = []storage.ReplicaID
 
-func survivor(shard storage.ShardID, replica storage.ReplicaID, node metadata.NodeID, term, last uint64, voters, learners ids) Survivor {
-	return Survivor{Shard: shard, Replica: replica, Node: node, Term: term, LastTerm: term, Last: last, Commit: last - 1, HighWatermark: int64(last) * 10, Voters: voters, Learners: learners}
+func survivor(raftGroup storage.RaftGroupID, replica storage.ReplicaID, node metadata.NodeID, term, last uint64, voters, learners ids) Survivor {
+	return Survivor{RaftGroup: raftGroup, Replica: replica, Node: node, Term: term, LastTerm: term, Last: last, Commit: last - 1, HighWatermark: int64(last) * 10, Voters: voters, Learners: learners}
 }
 
 // image has a topic t with partitions of the shards 300 on, one for each number of replicas.
 func image() *metadata.Image {
-	i := &metadata.Image{Topics: map[string]*metadata.Topic{}, Shards: map[storage.ShardID]metadata.ShardRef{}, Meta: &metadata.Partition{Shard: metadata.MetaShard}}
+	i := &metadata.Image{Topics: map[string]*metadata.Topic{}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{}, Meta: &metadata.Partition{RaftGroup: metadata.MetaRaftGroup}}
 	t := &metadata.Topic{Name: "t"}
 	for n := range int32(4) {
-		shard := storage.ShardID(300 + n)
-		t.Partitions = append(t.Partitions, &metadata.Partition{Topic: "t", Index: n, Shard: shard})
-		i.Shards[shard] = metadata.ShardRef{Topic: "t", Partition: n}
+		raftGroup := storage.RaftGroupID(300 + n)
+		t.Partitions = append(t.Partitions, &metadata.Partition{Topic: "t", Index: n, RaftGroup: raftGroup})
+		i.RaftGroups[raftGroup] = metadata.RaftGroupRef{Topic: "t", Partition: n}
 	}
 	i.Topics["t"] = t
 	return i
@@ -29,8 +29,8 @@ func image() *metadata.Image {
 
 func TestMake(t *testing.T) {
 	p := Make(image(), []metadata.NodeID{3, 2}, []Survivor{
-		survivor(metadata.MetaShard, 2, 1, 7, 40, ids{2, 3, 4}, ids{5}), // nodes 2 and 3 had 3 and 4
-		survivor(metadata.MetaShard, 5, 4, 7, 41, ids{2, 3, 4}, ids{5}), // a learner that has more
+		survivor(metadata.MetaRaftGroup, 2, 1, 7, 40, ids{2, 3, 4}, ids{5}), // nodes 2 and 3 had 3 and 4
+		survivor(metadata.MetaRaftGroup, 5, 4, 7, 41, ids{2, 3, 4}, ids{5}), // a learner that has more
 		survivor(300, 10, 1, 7, 100, ids{10, 20, 30}, nil),
 		survivor(301, 11, 1, 9, 50, ids{11, 21, 41}, nil), // one of three is lost
 		survivor(301, 41, 4, 9, 50, ids{11, 21, 41}, nil),
@@ -44,9 +44,9 @@ func TestMake(t *testing.T) {
 		t.Errorf("lost %v, gone %v, intact %d", p.Lost, p.Gone, p.Intact)
 	}
 	want := []Step{
-		{Shard: metadata.MetaShard, Name: "__meta", Node: 4, Replica: 5, Lost: ids{3, 4}, Left: 2, Voters: 3, HighWatermark: 410, Uncommitted: 1, Term: 7 + storage.TermsApart},
-		{Shard: 300, Name: "t-0", Node: 1, Replica: 10, Lost: ids{20, 30}, Left: 1, Voters: 3, HighWatermark: 1000, Uncommitted: 1, Term: 7 + storage.TermsApart},
-		{Shard: 302, Name: "t-2", Node: 4, Replica: 42, Lost: ids{22, 32, 52}, Left: 2, Voters: 5, HighWatermark: 800, Uncommitted: 1, Term: 8 + storage.TermsApart},
+		{RaftGroup: metadata.MetaRaftGroup, Name: "__meta", Node: 4, Replica: 5, Lost: ids{3, 4}, Left: 2, Voters: 3, HighWatermark: 410, Uncommitted: 1, Term: 7 + storage.TermsApart},
+		{RaftGroup: 300, Name: "t-0", Node: 1, Replica: 10, Lost: ids{20, 30}, Left: 1, Voters: 3, HighWatermark: 1000, Uncommitted: 1, Term: 7 + storage.TermsApart},
+		{RaftGroup: 302, Name: "t-2", Node: 4, Replica: 42, Lost: ids{22, 32, 52}, Left: 2, Voters: 5, HighWatermark: 800, Uncommitted: 1, Term: 8 + storage.TermsApart},
 	}
 	if fmt.Sprint(p.Steps) != fmt.Sprint(want) {
 		t.Errorf("steps\n%+v\nwant\n%+v", p.Steps, want)
@@ -95,8 +95,8 @@ func TestPlansHaveNames(t *testing.T) {
 // even the members: the partition is gone, and the operator is told so. Beside one that has the log
 // such a replica counts for nothing.
 func TestBlankReplicasAreNothing(t *testing.T) {
-	blank := Survivor{Shard: 300, Replica: 11, Node: 3}
-	p := Make(image(), []metadata.NodeID{2}, []Survivor{blank, survivor(301, 12, 1, 3, 9, ids{12, 22, 32}, nil), {Shard: 301, Replica: 32, Node: 3}})
+	blank := Survivor{RaftGroup: 300, Replica: 11, Node: 3}
+	p := Make(image(), []metadata.NodeID{2}, []Survivor{blank, survivor(301, 12, 1, 3, 9, ids{12, 22, 32}, nil), {RaftGroup: 301, Replica: 32, Node: 3}})
 	if fmt.Sprint(p.Gone) != "[__meta t-0 t-2 t-3]" || p.Intact > 0 {
 		t.Errorf("gone %v, untouched %d", p.Gone, p.Intact)
 	}
@@ -118,7 +118,7 @@ func TestNoNodeIsLost(t *testing.T) {
 	// out of service, and kept
 	i.Topics["t"].Partitions[3].Replicas = []metadata.Replica{{ID: 13, Node: 1}}
 	p := Make(i, nil, []Survivor{survivor(300, 10, 1, 7, 100, ids{10, 20}, nil), survivor(301, 11, 1, 7, 100, ids{11, 21}, nil)})
-	if len(p.Steps) != 1 || p.Steps[0].Shard != 300 || fmt.Sprint(p.Steps[0].Lost) != "[20]" || p.Intact != 1 || fmt.Sprint(p.Gone) != "[__meta t-2]" {
+	if len(p.Steps) != 1 || p.Steps[0].RaftGroup != 300 || fmt.Sprint(p.Steps[0].Lost) != "[20]" || p.Intact != 1 || fmt.Sprint(p.Gone) != "[__meta t-2]" {
 		t.Errorf("%+v", p)
 	}
 }
@@ -131,8 +131,8 @@ func TestDamagedReplicasAreGoneOnWithout(t *testing.T) {
 	i.Nodes = map[metadata.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2}, 3: {ID: 3}}
 	i.Topics["t"].Partitions[0].Replicas = []metadata.Replica{{ID: 10, Node: 1}, {ID: 20, Node: 2}, {ID: 30, Node: 3}}
 	i.Topics["t"].Partitions[1].Replicas = []metadata.Replica{{ID: 11, Node: 1}, {ID: 21, Node: 2, Pending: true}}
-	damaged := func(shard storage.ShardID, r storage.ReplicaID, n metadata.NodeID) Survivor {
-		return Survivor{Shard: shard, Replica: r, Node: n, OutOfService: true}
+	damaged := func(raftGroup storage.RaftGroupID, r storage.ReplicaID, n metadata.NodeID) Survivor {
+		return Survivor{RaftGroup: raftGroup, Replica: r, Node: n, OutOfService: true}
 	}
 	whole, comes := survivor(300, 30, 3, 7, 100, ids{10, 20, 30}, nil), survivor(301, 21, 2, 7, 50, ids{11}, ids{21})
 	p := Make(i, nil, []Survivor{damaged(300, 10, 1), damaged(300, 20, 2), whole, damaged(301, 11, 1), comes})
@@ -169,10 +169,10 @@ func TestNobodyGoesOnBeforeAVoterThatIsLate(t *testing.T) {
 // Node 4 was let in, and has nothing of __meta yet. It is up: its replica stays, and is given the
 // metadata by whoever leads next. One on a lost node goes.
 func TestABlankReaderStays(t *testing.T) {
-	i := &metadata.Image{Meta: &metadata.Partition{Shard: metadata.MetaShard, Replicas: []metadata.Replica{
+	i := &metadata.Image{Meta: &metadata.Partition{RaftGroup: metadata.MetaRaftGroup, Replicas: []metadata.Replica{
 		{ID: 1, Node: 1}, {ID: 2, Node: 2}, {ID: 3, Node: 3}, {ID: 40, Node: 4, Role: metadata.Reader}, {ID: 50, Node: 5, Role: metadata.Reader},
 	}}}
-	left := []Survivor{survivor(metadata.MetaShard, 1, 1, 7, 40, ids{1, 2, 3}, ids{40, 50})}
+	left := []Survivor{survivor(metadata.MetaRaftGroup, 1, 1, 7, 40, ids{1, 2, 3}, ids{40, 50})}
 	for name, p := range map[string]Plan{
 		"of the metadata": MakeMeta(i, []metadata.NodeID{2, 3, 5}, []metadata.NodeID{4}, left),
 		"of all":          Make(i, []metadata.NodeID{2, 3, 5}, left),

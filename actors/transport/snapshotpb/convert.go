@@ -26,7 +26,7 @@ type Message interface {
 }
 
 // NewOffer wraps a MsgSnap. The result references m.
-func NewOffer(group storage.ShardID, m *raftpb.Message) *Offer {
+func NewOffer(group storage.RaftGroupID, m *raftpb.Message) *Offer {
 	return &Offer{Header: &Header{}, Group: uint64(group), Message: m}
 }
 
@@ -47,7 +47,7 @@ func (o *Offer) ToRaft() (*raftpb.Message, error) {
 // NewChunkRequest converts p to its wire format.
 func NewChunkRequest(p *raft.Pull) *ChunkRequest {
 	return &ChunkRequest{
-		Header: &Header{}, Group: uint64(p.Shard), FromReplica: uint64(p.From), ToReplica: uint64(p.To),
+		Header: &Header{}, Group: uint64(p.RaftGroup), FromReplica: uint64(p.From), ToReplica: uint64(p.To),
 		Stream: p.Stream, Sequence: p.Seq, NextIndex: p.Next, LastIndex: p.Upto, Credit: p.Credit,
 	}
 }
@@ -55,7 +55,7 @@ func NewChunkRequest(p *raft.Pull) *ChunkRequest {
 // ToRaft is the inverse of NewChunkRequest.
 func (r *ChunkRequest) ToRaft() *raft.Pull {
 	return &raft.Pull{
-		Shard: storage.ShardID(r.Group), From: storage.ReplicaID(r.FromReplica), To: storage.ReplicaID(r.ToReplica),
+		RaftGroup: storage.RaftGroupID(r.Group), From: storage.ReplicaID(r.FromReplica), To: storage.ReplicaID(r.ToReplica),
 		Stream: r.Stream, Seq: r.Sequence, Next: r.NextIndex, Upto: r.LastIndex, Credit: r.Credit,
 	}
 }
@@ -64,7 +64,7 @@ func (r *ChunkRequest) ToRaft() *raft.Pull {
 // c.Entries.
 func NewChunk(c *raft.Chunk) *Chunk {
 	m := &Chunk{
-		Header: &Header{}, Group: uint64(c.Shard), ToReplica: uint64(c.To), Stream: c.Stream, Sequence: c.Seq,
+		Header: &Header{}, Group: uint64(c.RaftGroup), ToReplica: uint64(c.To), Stream: c.Stream, Sequence: c.Seq,
 		Unavailable: c.Gone, FirstIndex: c.First, Entries: c.Entries,
 	}
 	m.Checksum = m.computeChecksum()
@@ -87,7 +87,7 @@ func (c *Chunk) ToRaft() (*raft.Chunk, error) {
 		}
 	}
 	return &raft.Chunk{
-		Shard: storage.ShardID(c.Group), To: storage.ReplicaID(c.ToReplica), Stream: c.Stream, Seq: c.Sequence,
+		RaftGroup: storage.RaftGroupID(c.Group), To: storage.ReplicaID(c.ToReplica), Stream: c.Stream, Seq: c.Sequence,
 		Gone: c.Unavailable, First: c.FirstIndex, Entries: c.Entries,
 	}, nil
 }

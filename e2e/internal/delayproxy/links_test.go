@@ -23,7 +23,7 @@ func TestLinksBringAWindowAtOnce(t *testing.T) {
 	)
 	arrived := make(chan int, entries)
 	links := far(t, delay, receiver{arrived: arrived})
-	m := transport.Raft{Shard: 7, Message: &raftpb.Message{
+	m := transport.Raft{RaftGroup: 7, Message: &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
 		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<20)}},
 	}}
@@ -100,8 +100,8 @@ func (r receiver) Raft(_ metadata.NodeID, messages []transport.Raft) { r.arrived
 func (receiver) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
 	reply(nil, nil)
 }
-func (receiver) Told(metadata.NodeID, string, []byte)                {}
-func (receiver) ChunkRequest(metadata.NodeID, *raft.Pull)            {}
-func (receiver) Chunk(metadata.NodeID, *raft.Chunk)                  {}
-func (receiver) Linked(metadata.NodeID, bool)                        {}
-func (receiver) Unreachable(s storage.ShardID, to storage.ReplicaID) {}
+func (receiver) Told(metadata.NodeID, string, []byte)                    {}
+func (receiver) ChunkRequest(metadata.NodeID, *raft.Pull)                {}
+func (receiver) Chunk(metadata.NodeID, *raft.Chunk)                      {}
+func (receiver) Linked(metadata.NodeID, bool)                            {}
+func (receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {}

@@ -36,7 +36,7 @@ func (w *Load) Aged(p *world.Process, v *replica.View, from int64) {
 	if p.Node == nil {
 		return
 	}
-	part := p.Node.Image().Shard(v.Shard)
+	part := p.Node.Image().RaftGroup(v.RaftGroup)
 	if part == nil {
 		return
 	}

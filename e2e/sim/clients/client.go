@@ -223,7 +223,7 @@ func (w *Load) promised(p *world.Process, at Partition, end int64) {
 		return
 	}
 	high := int64(0)
-	for _, m := range w.Checks.Shard(part.Shard).Marks {
+	for _, m := range w.Checks.RaftGroup(part.RaftGroup).Marks {
 		high = max(high, m.High)
 	}
 	if end > high {

@@ -132,7 +132,7 @@ func (w *Load) Hanging() string {
 	for _, name := range SortedKeys(image.Topics) {
 		for _, p := range image.Topics[name].Partitions {
 			for _, m := range w.Members() {
-				ref := m.Process.Node.Replica(p.Shard)
+				ref := m.Process.Node.Replica(p.RaftGroup)
 				if ref == nil {
 					continue
 				}

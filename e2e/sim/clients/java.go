@@ -146,7 +146,7 @@ func (w *Load) startOf(p Partition) int64 {
 	if part == nil {
 		return 0
 	}
-	return w.Checks.Shard(part.Shard).Start
+	return w.Checks.RaftGroup(part.RaftGroup).Start
 }
 
 // AnImage is the newest image that a running node has, or that one had when none runs.

@@ -67,11 +67,11 @@ func keyedValue(v []byte) string {
 // Committed implements Above: it notes the records of a compacted partition as they are committed.
 // Clients do not know them all: a tombstone whose producer was told nothing, or an error, may be
 // written, delete its key and be cleaned away before anybody reads it.
-func (w *Load) Committed(p *world.Process, s storage.ShardID, data []byte) {
+func (w *Load) Committed(p *world.Process, s storage.RaftGroupID, data []byte) {
 	if p.Node == nil {
 		return
 	}
-	part := p.Node.Image().Shard(s)
+	part := p.Node.Image().RaftGroup(s)
 	if part == nil || !w.compacts(part.Topic) {
 		return
 	}
@@ -197,7 +197,7 @@ func (w *Load) uncleaned() string {
 // rowsOf counts the records that the leader of a partition shows.
 func (w *Load) rowsOf(part *metadata.Partition) (rows int) {
 	for _, m := range w.Up() {
-		ref := m.Process.Node.Replica(part.Shard)
+		ref := m.Process.Node.Replica(part.RaftGroup)
 		if ref == nil || ref.View().Role != replica.Leader {
 			continue
 		}

@@ -15,20 +15,20 @@ import (
 // checks is what the invariants are held against: everything that was ever committed, shown and
 // given out.
 type checks struct {
-	Shards    map[storage.ShardID]*shadow
-	replicas  map[storage.ReplicaID]owner // every replica id ever given out
-	forgotten map[storage.ReplicaID]string
-	Cluster   string
-	Newest    *metadata.Image // metadata that was looked at
-	damaged   map[place]bool
-	votes     map[vote]uint64
+	RaftGroups map[storage.RaftGroupID]*shadow
+	replicas   map[storage.ReplicaID]owner // every replica id ever given out
+	forgotten  map[storage.ReplicaID]string
+	Cluster    string
+	Newest     *metadata.Image // metadata that was looked at
+	damaged    map[place]bool
+	votes      map[vote]uint64
 }
 
 // vote is a replica's in a term.
 type vote struct {
-	shard   storage.ShardID
-	replica storage.ReplicaID
-	term    uint64
+	raftGroup storage.RaftGroupID
+	replica   storage.ReplicaID
+	term      uint64
 }
 
 // place is an entry on one replica's disk.
@@ -39,8 +39,8 @@ type place struct {
 
 // owner is what a replica id was given out for.
 type owner struct {
-	shard storage.ShardID
-	node  metadata.NodeID
+	raftGroup storage.RaftGroupID
+	node      metadata.NodeID
 }
 
 // shadow is what a shard has shown of itself.
@@ -72,16 +72,16 @@ type mark struct {
 
 func newChecks() *checks {
 	return &checks{
-		Shards: make(map[storage.ShardID]*shadow), replicas: make(map[storage.ReplicaID]owner),
+		RaftGroups: make(map[storage.RaftGroupID]*shadow), replicas: make(map[storage.ReplicaID]owner),
 		forgotten: make(map[storage.ReplicaID]string), Newest: &metadata.Image{}, damaged: make(map[place]bool), votes: make(map[vote]uint64),
 	}
 }
 
-func (c *checks) Shard(s storage.ShardID) *shadow {
-	k := c.Shards[s]
+func (c *checks) RaftGroup(s storage.RaftGroupID) *shadow {
+	k := c.RaftGroups[s]
 	if k == nil {
 		k = &shadow{members: make(map[storage.ReplicaID]metadata.NodeID), leaders: make(map[uint64]storage.ReplicaID), led: make(map[int32][2]*raftpb.ConfState)}
-		c.Shards[s] = k
+		c.RaftGroups[s] = k
 	}
 	return k
 }
@@ -99,18 +99,18 @@ func (w *World) sending(p *Process, m transport.Raft) {
 	from := storage.ReplicaID(m.Message.GetFrom())
 	switch m.Message.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
-		w.leads(m.Shard, m.Message.GetTerm(), from)
+		w.leads(m.RaftGroup, m.Message.GetTerm(), from)
 	case raftpb.MsgVote:
 		// or the votes would count for who stands once more in this term, with less of a log
 		w.holds(p, m, "asks for votes")
 	case raftpb.MsgVoteResp:
 		if !m.Message.GetReject() {
-			w.remembers(m.Shard, from, "votes")
+			w.remembers(m.RaftGroup, from, "votes")
 			w.voting(p, m)
 		}
 	case raftpb.MsgAppResp:
 		if !m.Message.GetReject() {
-			w.remembers(m.Shard, from, "acknowledges")
+			w.remembers(m.RaftGroup, from, "acknowledges")
 			w.holds(p, m, "acknowledges")
 		}
 	}
@@ -122,30 +122,30 @@ func (w *World) holds(p *Process, m transport.Raft, does string) {
 	term := m.Message.GetTerm()
 	if !ok || s.Term < term || s.Term == term && s.Last.Index < m.Message.GetIndex() {
 		w.Violate(DurableFirst, "replica %d of shard %d %s in term %d with entries up to %d, on its disk are term %d and entries up to %d",
-			m.Message.GetFrom(), m.Shard, does, term, m.Message.GetIndex(), s.Term, s.Last.Index)
+			m.Message.GetFrom(), m.RaftGroup, does, term, m.Message.GetIndex(), s.Term, s.Last.Index)
 	}
 }
 
 // voting checks that a replica's disk holds the vote that it gives, and that it gave no other.
 func (w *World) voting(p *Process, m transport.Raft) {
 	term, from, to := m.Message.GetTerm(), storage.ReplicaID(m.Message.GetFrom()), m.Message.GetTo()
-	w.votes(m.Shard, term, from, to)
+	w.votes(m.RaftGroup, term, from, to)
 	s, ok := p.Machine.Disk.Store.State(memory.Durable, from)
 	if !ok || s.Term < term || s.Term == term && s.Vote != to {
-		w.Violate(DurableFirst, "replica %d of shard %d votes for %d in term %d, on its disk is term %d, vote %d", from, m.Shard, to, term, s.Term, s.Vote)
+		w.Violate(DurableFirst, "replica %d of shard %d votes for %d in term %d, on its disk is term %d, vote %d", from, m.RaftGroup, to, term, s.Term, s.Vote)
 	}
 }
 
 // received looks at a raft message that reaches a process.
 func (w *World) received(_ *Process, m transport.Raft) {
-	w.Mix(uint64(m.Shard)<<32 | uint64(m.Message.GetType()))
+	w.Mix(uint64(m.RaftGroup)<<32 | uint64(m.Message.GetType()))
 	w.Mix(m.Message.GetTo() ^ m.Message.GetFrom()<<20)
 	w.Mix(m.Message.GetTerm()<<32 | m.Message.GetIndex())
 	w.Mix(m.Message.GetCommit()<<16 | uint64(len(m.Message.GetEntries())))
 }
 
-func (w *World) leads(s storage.ShardID, term uint64, r storage.ReplicaID) {
-	k := w.Checks.Shard(s)
+func (w *World) leads(s storage.RaftGroupID, term uint64, r storage.ReplicaID) {
+	k := w.Checks.RaftGroup(s)
 	if k.leader == (leader{term, r}) {
 		return // as with every heartbeat but the first
 	}
@@ -156,7 +156,7 @@ func (w *World) leads(s storage.ShardID, term uint64, r storage.ReplicaID) {
 }
 
 // votes holds a vote against those that the replica gave before: one a term.
-func (w *World) votes(s storage.ShardID, term uint64, r storage.ReplicaID, to uint64) {
+func (w *World) votes(s storage.RaftGroupID, term uint64, r storage.ReplicaID, to uint64) {
 	key := vote{s, r, term}
 	if before, ok := w.Checks.votes[key]; ok && before != to {
 		w.Violate(OneLeader, "replica %d of shard %d votes for %d in term %d, before it voted for %d", r, s, to, term, before)
@@ -165,7 +165,7 @@ func (w *World) votes(s storage.ShardID, term uint64, r storage.ReplicaID, to ui
 }
 
 // remembers holds what a replica does against what its disk lost.
-func (w *World) remembers(s storage.ShardID, r storage.ReplicaID, does string) {
+func (w *World) remembers(s storage.RaftGroupID, r storage.ReplicaID, does string) {
 	if why := w.Checks.forgotten[r]; why != "" {
 		w.Violate(Forgetful, "replica %d of shard %d %s, although %s", r, s, does, why)
 	}
@@ -197,16 +197,16 @@ func (w *World) turned(m *mailbox) {
 	w.Mix(uint64(v.Epoch)<<32 | uint64(v.HighWatermark))
 	w.shown(m.process, v, before)
 	w.committed(m, v)
-	if v.Shard == metadata.MetaShard {
+	if v.RaftGroup == metadata.MetaRaftGroup {
 		w.imaged(m.process)
 	}
 }
 
 // shown checks a view against those that were shown before.
 func (w *World) shown(p *Process, v, before *replica.View) {
-	k := w.Checks.Shard(v.Shard)
+	k := w.Checks.RaftGroup(v.RaftGroup)
 	if before != nil && (v.HighWatermark < before.HighWatermark || v.LastStable < before.LastStable || v.LogStart < before.LogStart) {
-		w.Violate(NeverBack, "%s shows shard %d from %d to %d (stable %d) after %d to %d (stable %d)", p.Name(), v.Shard,
+		w.Violate(NeverBack, "%s shows shard %d from %d to %d (stable %d) after %d to %d (stable %d)", p.Name(), v.RaftGroup,
 			v.LogStart, v.HighWatermark, v.LastStable, before.LogStart, before.HighWatermark, before.LastStable)
 	}
 	if v.Role == replica.Leader || k.leaders[uint64(v.Epoch)] == v.Replica {
@@ -216,13 +216,13 @@ func (w *World) shown(p *Process, v, before *replica.View) {
 		return
 	}
 	if before == nil || before.Role != replica.Leader || before.Epoch != v.Epoch {
-		w.Event(p, "leads shard %d in epoch %d, shows up to %d", v.Shard, v.Epoch, v.HighWatermark)
+		w.Event(p, "leads shard %d in epoch %d, shows up to %d", v.RaftGroup, v.Epoch, v.HighWatermark)
 	}
 	if v.LogStart > k.Start {
 		w.Above.Aged(p, v, k.Start)
 		k.Start = v.LogStart
 	}
-	w.leads(v.Shard, uint64(v.Epoch), v.Replica)
+	w.leads(v.RaftGroup, uint64(v.Epoch), v.Replica)
 	k.show(w, p, v)
 }
 
@@ -241,15 +241,15 @@ func (k *shadow) show(w *World, p *Process, v *replica.View) {
 	k.Marks[at].High = max(k.Marks[at].High, v.HighWatermark)
 	k.Marks[at].stable = max(k.Marks[at].stable, v.LastStable)
 	if at > 0 && k.Marks[at-1].stable > k.Marks[at].firstStable {
-		w.Violate(NeverBack, "%s begins to lead shard %d in epoch %d with last stable offset %d, epoch %d showed %d", p.Name(), v.Shard, v.Epoch,
+		w.Violate(NeverBack, "%s begins to lead shard %d in epoch %d with last stable offset %d, epoch %d showed %d", p.Name(), v.RaftGroup, v.Epoch,
 			k.Marks[at].firstStable, k.Marks[at-1].epoch, k.Marks[at-1].stable)
 	}
 	if at > 0 && k.Marks[at-1].High > k.Marks[at].first {
-		w.Violate(NeverBack, "%s begins to lead shard %d in epoch %d with high watermark %d, epoch %d showed %d", p.Name(), v.Shard, v.Epoch,
+		w.Violate(NeverBack, "%s begins to lead shard %d in epoch %d with high watermark %d, epoch %d showed %d", p.Name(), v.RaftGroup, v.Epoch,
 			k.Marks[at].first, k.Marks[at-1].epoch, k.Marks[at-1].High)
 	}
 	if at+1 < len(k.Marks) && v.HighWatermark > k.Marks[at+1].first {
-		w.Violate(NeverBack, "%s shows %d of shard %d in epoch %d, but epoch %d began with %d", p.Name(), v.HighWatermark, v.Shard, v.Epoch,
+		w.Violate(NeverBack, "%s shows %d of shard %d in epoch %d, but epoch %d began with %d", p.Name(), v.HighWatermark, v.RaftGroup, v.Epoch,
 			k.Marks[at+1].epoch, k.Marks[at+1].first)
 	}
 }
@@ -257,7 +257,7 @@ func (k *shadow) show(w *World, p *Process, v *replica.View) {
 // committed looks at the entries that a view shows and the last one did not.
 func (w *World) committed(m *mailbox, v *replica.View) {
 	last := v.Applied()
-	if v.Shard == metadata.MetaShard {
+	if v.RaftGroup == metadata.MetaRaftGroup {
 		last = uint64(v.HighWatermark)
 	}
 	store := m.process.Machine.Disk.Store
@@ -267,7 +267,7 @@ func (w *World) committed(m *mailbox, v *replica.View) {
 			first = s.Start.Index + 1
 		}
 	}
-	k := w.Checks.Shard(v.Shard)
+	k := w.Checks.RaftGroup(v.RaftGroup)
 	for i := first; i <= last; i++ {
 		if w.Checks.damaged[place{v.Replica, i}] {
 			continue
@@ -282,10 +282,10 @@ func (w *World) committed(m *mailbox, v *replica.View) {
 			w.Mix(held.Term<<32 | uint64(held.CRC))
 			w.durable(v, m.seen.before, i, held)
 			if raftpb.EntryType(held.Type) == raftpb.EntryNormal {
-				w.Above.Committed(m.process, v.Shard, held.Data)
+				w.Above.Committed(m.process, v.RaftGroup, held.Data)
 			}
 		case *known != sealOf(held):
-			w.Violate(SameBytes, "entry %d of shard %d is of term %d on replica %d, of term %d elsewhere, or of other bytes", i, v.Shard, held.Term, v.Replica, known.term)
+			w.Violate(SameBytes, "entry %d of shard %d is of term %d on replica %d, of term %d elsewhere, or of other bytes", i, v.RaftGroup, held.Term, v.Replica, known.term)
 		}
 	}
 	m.seen.applied = max(m.seen.applied, last)
@@ -338,20 +338,20 @@ func (w *World) counted(i *metadata.Image, part *metadata.Partition) {
 
 // placed holds a partition's ids against all that were given out.
 func (w *World) placed(topic metadata.TopicID, part *metadata.Partition) {
-	k := w.Checks.Shard(part.Shard)
+	k := w.Checks.RaftGroup(part.RaftGroup)
 	if k.topic == (metadata.TopicID{}) {
 		k.topic = topic
 	}
 	if k.topic != topic {
-		w.Violate(FreshIDs, "shard %d was given to topic %x and to %x", part.Shard, k.topic, topic)
+		w.Violate(FreshIDs, "shard %d was given to topic %x and to %x", part.RaftGroup, k.topic, topic)
 	}
 	for _, r := range part.Replicas {
 		o, known := w.Checks.replicas[r.ID]
 		if !known {
-			w.Checks.replicas[r.ID] = owner{part.Shard, r.Node}
+			w.Checks.replicas[r.ID] = owner{part.RaftGroup, r.Node}
 			k.lives(r.ID, r.Node)
-		} else if o != (owner{part.Shard, r.Node}) {
-			w.Violate(FreshIDs, "replica id %d was given to shard %d on n%d and to shard %d on n%d", r.ID, o.shard, o.node, part.Shard, r.Node)
+		} else if o != (owner{part.RaftGroup, r.Node}) {
+			w.Violate(FreshIDs, "replica id %d was given to shard %d on n%d and to shard %d on n%d", r.ID, o.raftGroup, o.node, part.RaftGroup, r.Node)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func (w *World) Damage(m *Machine, vanish, near bool) {
 			return
 		}
 		s := replicas[w.Pick(len(replicas))]
-		if s.Shard == metadata.MetaShard || s.Last.Index <= s.Start.Index || w.Checks.forgotten[s.Replica] != "" {
+		if s.RaftGroup == metadata.MetaRaftGroup || s.Last.Index <= s.Start.Index || w.Checks.forgotten[s.Replica] != "" {
 			continue
 		}
 		held := s.Last.Index - s.Start.Index
@@ -37,7 +37,7 @@ func (w *World) Damage(m *Machine, vanish, near bool) {
 			store.Corrupt(s.Replica, index)
 		}
 		w.Event(w.Clients, "damage")
-		w.Note(w.Clients, "entry %d of replica %d of shard %d (of %d to %d) on %s is damaged, gone: %t", index, s.Replica, s.Shard, s.Start.Index+1, s.Last.Index, m.Name(), vanish)
+		w.Note(w.Clients, "entry %d of replica %d of shard %d (of %d to %d) on %s is damaged, gone: %t", index, s.Replica, s.RaftGroup, s.Start.Index+1, s.Last.Index, m.Name(), vanish)
 		if vanish || s.Last.Index-index < storage.TailEntries {
 			w.Checks.forgotten[s.Replica] = fmt.Sprintf("entry %d was lost", index)
 		}
@@ -52,7 +52,7 @@ func (w *World) Forget(m *Machine) (forgotten int) {
 		panic(err)
 	}
 	for _, s := range replicas {
-		if s.Shard == metadata.MetaShard {
+		if s.RaftGroup == metadata.MetaRaftGroup {
 			continue
 		}
 		m.Disk.Store.Forget(s.Replica)
@@ -109,6 +109,6 @@ func (w *World) Rewind() {
 	w.Rewound, w.Checks = true, newChecks()
 	w.Checks.Cluster = cluster
 	for _, id := range w.Order {
-		w.Checks.Shard(metadata.MetaShard).lives(metadata.MetaReplica(id), id)
+		w.Checks.RaftGroup(metadata.MetaRaftGroup).lives(metadata.MetaReplica(id), id)
 	}
 }

@@ -34,7 +34,7 @@ func (w *World) durable(v, before *replica.View, index uint64, seal memory.Seal)
 	if before != nil && before.Conf != v.Conf {
 		confs = append(confs, before.Conf)
 	}
-	k := w.Checks.Shard(v.Shard)
+	k := w.Checks.RaftGroup(v.RaftGroup)
 	for epoch := int32(seal.Term); epoch <= v.Epoch; epoch++ {
 		for _, c := range k.led[epoch] {
 			if c != nil {
@@ -42,8 +42,8 @@ func (w *World) durable(v, before *replica.View, index uint64, seal memory.Seal)
 			}
 		}
 	}
-	have := w.holders(v.Shard, index, seal)
-	if w.Checks.Shard(v.Shard).topic == (metadata.TopicID{}) && v.Shard != metadata.MetaShard {
+	have := w.holders(v.RaftGroup, index, seal)
+	if w.Checks.RaftGroup(v.RaftGroup).topic == (metadata.TopicID{}) && v.RaftGroup != metadata.MetaRaftGroup {
 		return // no image that was looked at has the shard yet
 	}
 	for _, c := range confs {
@@ -51,7 +51,7 @@ func (w *World) durable(v, before *replica.View, index uint64, seal memory.Seal)
 			return
 		}
 	}
-	w.Violate(DurableFirst, "entry %d of shard %d is shown as committed by replica %d, and durable on %v of %v", index, v.Shard, v.Replica, have, v.Conf)
+	w.Violate(DurableFirst, "entry %d of shard %d is shown as committed by replica %d, and durable on %v of %v", index, v.RaftGroup, v.Replica, have, v.Conf)
 }
 
 func majority(of []uint64, have []storage.ReplicaID) bool {
@@ -66,8 +66,8 @@ func majority(of []uint64, have []storage.ReplicaID) bool {
 
 // holders are the replicas of a shard that hold an entry, or have no need of it any more, whatever
 // happens to the power.
-func (w *World) holders(s storage.ShardID, index uint64, seal memory.Seal) (have []storage.ReplicaID) {
-	k := w.Checks.Shard(s)
+func (w *World) holders(s storage.RaftGroupID, index uint64, seal memory.Seal) (have []storage.ReplicaID) {
+	k := w.Checks.RaftGroup(s)
 	for _, r := range k.order {
 		store := w.Machines[k.members[r]].Disk.Store
 		// it was deleted or moved, and this node has heard of it, or it had the entry until its disk was

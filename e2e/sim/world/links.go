@@ -87,7 +87,7 @@ func (l *links) Send(to metadata.NodeID, m transport.Raft) {
 	w.sending(l.p, m)
 	k := l.peers[to]
 	if k == nil || !k.up {
-		l.p.After(0, func() { l.receiver.Unreachable(m.Shard, storage.ReplicaID(m.Message.GetTo())) })
+		l.p.After(0, func() { l.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo())) })
 		return
 	}
 	at := 0
@@ -156,7 +156,7 @@ func (l *links) transmit(to metadata.NodeID, bulk bool, messages []transport.Raf
 		copies, own := make([]transport.Raft, len(messages)), make([]raftpb.Message, len(messages))
 		for i, m := range messages {
 			w.received(other, m)
-			copies[i] = transport.Raft{Shard: m.Shard, Message: copied(&own[i], m.Message, w.wire)}
+			copies[i] = transport.Raft{RaftGroup: m.RaftGroup, Message: copied(&own[i], m.Message, w.wire)}
 		}
 		other.links.receiver.Raft(from, copies)
 	})

@@ -38,7 +38,7 @@ type Above interface {
 	// Aged holds the records that a leader has just deleted, from one offset on, against their ages.
 	Aged(p *Process, v *replica.View, from int64)
 	// Committed is given the data of an entry when it is first shown to be committed.
-	Committed(p *Process, s storage.ShardID, data []byte)
+	Committed(p *Process, s storage.RaftGroupID, data []byte)
 }
 
 // World is one simulated cluster: machines, the network between them, and time.
@@ -101,7 +101,7 @@ func New(o Options, settings map[string]string, strays int) *World {
 	for id := range metadata.NodeID(o.Nodes) {
 		w.Machines[id] = &Machine{ID: id, Disk: NewDisk(), Peers: peers}
 		w.Order = append(w.Order, id)
-		w.Checks.Shard(metadata.MetaShard).lives(metadata.MetaReplica(id), id)
+		w.Checks.RaftGroup(metadata.MetaRaftGroup).lives(metadata.MetaReplica(id), id)
 	}
 	return w
 }

@@ -20,7 +20,7 @@ import (
 
 // Leaderships are who leads what.
 type Leaderships interface {
-	Of(storage.ShardID) clusterinfo.LeaderAndISR
+	Of(storage.RaftGroupID) clusterinfo.LeaderAndISR
 	News() *nodectx.Signal
 	// NoLeader reports whether a node should lead nothing.
 	NoLeader(metadata.NodeID) bool
@@ -50,7 +50,7 @@ type Options struct {
 	Space    Space
 	Hosting  Hosting // may be set later, before anything runs
 	// QuorumStatus requests the replication status of a Raft group from its leader.
-	QuorumStatus func(context.Context, storage.ShardID) (clusterinfo.QuorumStatus, error)
+	QuorumStatus func(context.Context, storage.RaftGroupID) (clusterinfo.QuorumStatus, error)
 	Setting      func(name string) configdef.Value // of Kafka's for brokers
 	// Skipped has the node's record say that the metadata skipped ids: see storage.Node.Rewound.
 	Skipped func()

@@ -42,7 +42,7 @@ func (o *Operator) Promote(ctx context.Context, topic string, partition int32, n
 	if p == nil {
 		return errNoTopic(topic)
 	}
-	c := metadata.AlterReplicas{Shard: p.Shard, Wanted: p.Voters() + 1}
+	c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, Wanted: p.Voters() + 1}
 	found := false
 	for _, r := range p.Replicas {
 		role := r.Role
@@ -90,8 +90,8 @@ func (o *Operator) Topic(ctx context.Context, topic string) ([]ReplicaStatus, er
 	}
 	all := []ReplicaStatus{}
 	for _, p := range t.Partitions {
-		l := o.Leaders.Of(p.Shard)
-		s, _ := o.QuorumStatus(ctx, p.Shard) // what is not known is said to be
+		l := o.Leaders.Of(p.RaftGroup)
+		s, _ := o.QuorumStatus(ctx, p.RaftGroup) // what is not known is said to be
 		for _, r := range p.Replicas {
 			one := ReplicaStatus{Partition: p.Index, Node: r.Node, Replica: r.ID, Role: "voter", Up: o.here.Alive(r.Node), Coming: r.Pending, Lag: -1}
 			switch {

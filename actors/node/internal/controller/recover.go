@@ -83,7 +83,7 @@ func (o *Operator) askWhatIsLeft(ctx context.Context, image *metadata.Image, los
 // knows what it has tells of one: builds from before answer without it, when they have opened
 // nothing else yet.
 func knowsMembers(s recovery.Survivor) bool {
-	return s.Shard == metadata.MetaShard && !s.Blank()
+	return s.RaftGroup == metadata.MetaRaftGroup && !s.Blank()
 }
 
 func (o *Operator) isBlind(ctx context.Context, id metadata.NodeID) bool {
@@ -162,7 +162,7 @@ func (o *Operator) recoverBy(ctx context.Context, p recovery.Plan, submit submit
 // it: there would be nothing left to recover. What breaks off after it is finished by another try.
 func (o *Operator) recoverAll(ctx context.Context, p recovery.Plan, submit submitter) error {
 	steps, r := p.Steps, o.recordOf(p)
-	if steps[0].Shard == metadata.MetaShard {
+	if steps[0].RaftGroup == metadata.MetaRaftGroup {
 		if err := o.recoverMeta(ctx, steps[0], r); err != nil {
 			return fmt.Errorf("the metadata was not recovered, and nothing else was tried: %w", err)
 		}
@@ -217,7 +217,7 @@ func recorded(i *metadata.Image, r metadata.Recovery) bool {
 func (o *Operator) recordOf(p recovery.Plan) metadata.Recovery {
 	r := metadata.Recovery{At: o.here.Now().UnixMilli(), Lost: p.Lost, Gone: p.Gone}
 	for _, s := range p.Steps {
-		r.Shards = append(r.Shards, metadata.RecoveredShard{Shard: s.Shard, Name: s.Name, Node: s.Node, HighWatermark: s.HighWatermark})
+		r.RaftGroups = append(r.RaftGroups, metadata.RecoveredRaftGroup{RaftGroup: s.RaftGroup, Name: s.Name, Node: s.Node, HighWatermark: s.HighWatermark})
 	}
 	return r
 }

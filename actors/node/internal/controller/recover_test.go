@@ -68,7 +68,7 @@ func TestTheLostAreBuriedThoughTheOperatorIsGone(t *testing.T) {
 	left := make(chan struct{})
 	h := &slowly{leave: leave, left: left}
 	o := New(here, Options{Hosting: h})
-	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{Shard: 256, Name: "t-0"}, {Shard: 257, Name: "t-1"}, {Shard: 258, Name: "t-2"}}}
+	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{RaftGroup: 256, Name: "t-0"}, {RaftGroup: 257, Name: "t-1"}, {RaftGroup: 258, Name: "t-2"}}}
 	if err := o.recoverBy(ctx, p, submit); err == nil {
 		t.Error("it says that all is done, and one shard was not")
 	}
@@ -99,7 +99,7 @@ func TestTheLostAreBuriedWithTheirMajority(t *testing.T) {
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	submit := register(t, here)
 	h := &brief{}
-	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{Shard: metadata.MetaShard, Name: "__meta"}, {Shard: 256, Name: "t-0"}}}
+	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{RaftGroup: metadata.MetaRaftGroup, Name: "__meta"}, {RaftGroup: 256, Name: "t-0"}}}
 	if err := New(here, Options{Hosting: h}).recoverBy(t.Context(), p, submit); err == nil {
 		t.Error("it says that all is done")
 	}
@@ -149,7 +149,7 @@ func (l *left) Ask(context.Context, metadata.NodeID, string, []byte) ([]byte, er
 
 // onlyMeta is what a node tells that has nothing but the metadata.
 func onlyMeta(r storage.ReplicaID, n metadata.NodeID) []recovery.Survivor {
-	return []recovery.Survivor{{Shard: metadata.MetaShard, Replica: r, Node: n, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: []storage.ReplicaID{r}}}
+	return []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: r, Node: n, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: []storage.ReplicaID{r}}}
 }
 
 // A node of an older build whose replica of __meta is blank has opened nothing else, and tells of
@@ -157,8 +157,8 @@ func onlyMeta(r storage.ReplicaID, n metadata.NodeID) []recovery.Survivor {
 func TestWhoHasNoMetadataIsNotTakenAtItsWord(t *testing.T) {
 	all := []storage.ReplicaID{2, 3, 4}
 	l := &left{
-		here:  []recovery.Survivor{{Shard: metadata.MetaShard, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: all, Asked: all}},
-		there: []recovery.Survivor{{Shard: metadata.MetaShard, Replica: 9, Node: 2}},
+		here:  []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: all, Asked: all}},
+		there: []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 9, Node: 2}},
 		down:  3,
 	}
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Links: l})
@@ -177,16 +177,16 @@ func TestWhoHasNoMetadataIsNotTakenAtItsWord(t *testing.T) {
 // left has everything, and is never elected: nobody has to be dead for it to go on alone.
 func TestAReplicaGoesOnWithoutOneThatADiskLost(t *testing.T) {
 	pair := []storage.ReplicaID{10, 20}
-	l := &left{there: onlyMeta(3, 2), here: []recovery.Survivor{{Shard: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair}}}
+	l := &left{there: onlyMeta(3, 2), here: []recovery.Survivor{{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair}}}
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Links: l})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{
-		Topic: "t", Shard: 300,
+		Topic: "t", RaftGroup: 300,
 		Replicas: []metadata.Replica{{ID: 10, Node: 1}, {ID: 30, Node: 2, Pending: true}},
 		Leaving:  []metadata.Replica{{ID: 20, Node: 2, Lost: true}},
 	}}}
-	i.Shards[300] = metadata.ShardRef{Topic: "t"}
+	i.RaftGroups[300] = metadata.RaftGroupRef{Topic: "t"}
 	here.SetImage(i)
 	p, err := New(here, Options{Hosting: l}).PlanRecovery(t.Context(), nil)
 	if err != nil || len(p.Steps) != 1 || p.Steps[0].Node != 1 || !slices.Equal(p.Steps[0].Lost, pair[1:]) {
@@ -209,21 +209,21 @@ func (b *blind) Ask(_ context.Context, _ metadata.NodeID, question string, _ []b
 func TestTheMetadataGoesOnWithoutAReplicaThatADiskLost(t *testing.T) {
 	metas, pair := []storage.ReplicaID{2, 3}, []storage.ReplicaID{10, 20}
 	b := &blind{left{here: []recovery.Survivor{
-		{Shard: metadata.MetaShard, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: metas, Asked: metas},
-		{Shard: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair},
+		{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: metas, Asked: metas},
+		{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair},
 	}}}
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Links: b})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
-	i.Meta = &metadata.Partition{Shard: metadata.MetaShard, Replicas: []metadata.Replica{{ID: 2, Node: 1}, {ID: 3, Node: 2}}}
+	i.Meta = &metadata.Partition{RaftGroup: metadata.MetaRaftGroup, Replicas: []metadata.Replica{{ID: 2, Node: 1}, {ID: 3, Node: 2}}}
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{
-		{Topic: "t", Shard: 300, Replicas: []metadata.Replica{{ID: 10, Node: 1}, {ID: 20, Node: 2}}},
-		{Topic: "t", Shard: 301, Index: 1, Replicas: []metadata.Replica{{ID: 21, Node: 2}}},
+		{Topic: "t", RaftGroup: 300, Replicas: []metadata.Replica{{ID: 10, Node: 1}, {ID: 20, Node: 2}}},
+		{Topic: "t", RaftGroup: 301, Index: 1, Replicas: []metadata.Replica{{ID: 21, Node: 2}}},
 	}}
-	i.Shards[300], i.Shards[301] = metadata.ShardRef{Topic: "t"}, metadata.ShardRef{Topic: "t", Partition: 1}
+	i.RaftGroups[300], i.RaftGroups[301] = metadata.RaftGroupRef{Topic: "t"}, metadata.RaftGroupRef{Topic: "t", Partition: 1}
 	here.SetImage(i)
 	p, err := New(here, Options{Hosting: b}).PlanRecovery(t.Context(), nil)
-	if err != nil || len(p.Steps) != 1 || p.Steps[0].Shard != metadata.MetaShard || !slices.Equal(p.Steps[0].Lost, metas[1:]) || len(p.Lost)+len(p.Gone) > 0 {
+	if err != nil || len(p.Steps) != 1 || p.Steps[0].RaftGroup != metadata.MetaRaftGroup || !slices.Equal(p.Steps[0].Lost, metas[1:]) || len(p.Lost)+len(p.Gone) > 0 {
 		t.Errorf("%+v, %v", p, err)
 	}
 	if i.Meta.Replicas[1].Lost {

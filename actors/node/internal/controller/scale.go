@@ -113,7 +113,7 @@ func adds(i *metadata.Image, c *metadata.Command) int {
 	case c.CreatePartitions != nil:
 		return placed(topicOf(i, c.CreatePartitions.ID).Name, c.CreatePartitions.Placement)
 	case c.AlterReplicas != nil:
-		return addsReplicas(i, i.Shard(c.AlterReplicas.Shard), len(c.AlterReplicas.Targets))
+		return addsReplicas(i, i.RaftGroup(c.AlterReplicas.RaftGroup), len(c.AlterReplicas.Targets))
 	case c.AlterConfigs != nil && c.AlterConfigs.Topic != nil:
 		t := topicOf(i, *c.AlterConfigs.Topic)
 		return addsSettings(t.Name, t.Configs, c.AlterConfigs.Set, c.AlterConfigs.Replace)
@@ -148,7 +148,7 @@ func placed(topic string, placement [][]metadata.NodeID) int {
 // addsReplicas counts only those beyond what a partition has or should have: to move, replace and
 // fill up is how the cluster keeps its records.
 func addsReplicas(i *metadata.Image, p *metadata.Partition, targets int) int {
-	if p == nil || p.Shard == metadata.MetaShard || topicOf(i, p.TopicID).Internal {
+	if p == nil || p.RaftGroup == metadata.MetaRaftGroup || topicOf(i, p.TopicID).Internal {
 		return 0
 	}
 	readers := len(p.Replicas) - p.Voters()

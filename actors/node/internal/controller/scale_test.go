@@ -24,7 +24,7 @@ type sample struct {
 // samples add one of each kind of thing, in this order, by a name where any may be chosen.
 func samples(name string) []sample {
 	type command = metadata.Command
-	id, node, rate, shard := metadata.TopicID{255, 255, 255}, metadata.DefaultNode, 1e15, metadata.FirstShard
+	id, node, rate, raftGroup := metadata.TopicID{255, 255, 255}, metadata.DefaultNode, 1e15, metadata.FirstRaftGroup
 	set, unset, key := map[string]*string{"a": &name}, map[string]*string{"a": nil}, make([]byte, 64)
 	places := [][]metadata.NodeID{{1, 2}, {2, 3}, {3, 1}}
 	acls := []metadata.ACL{{Name: name, Principal: name, Host: name}}
@@ -41,8 +41,8 @@ func samples(name string) []sample {
 		{"a topic", command{CreateTopic: &metadata.CreateTopic{Name: strings.Repeat("t", 249), ID: id, Placement: places, Configs: map[string]string{"b": name}}}, gone},
 		{"partitions", command{CreatePartitions: &metadata.CreatePartitions{ID: id, From: 3, Placement: places}}, gone},
 		{
-			"a replica", command{AlterReplicas: &metadata.AlterReplicas{Shard: shard, Targets: []metadata.Target{{Node: 1}, {Node: 2}, {Node: 3, Role: metadata.Reader}}}},
-			command{AlterReplicas: &metadata.AlterReplicas{Shard: shard, Targets: []metadata.Target{{Node: 1}, {Node: 2}}}},
+			"a replica", command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: raftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2}, {Node: 3, Role: metadata.Reader}}}},
+			command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: raftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2}}}},
 		},
 		{"a topic's setting", command{AlterConfigs: &metadata.AlterConfigs{Topic: &id, Set: set}}, command{AlterConfigs: &metadata.AlterConfigs{Topic: &id, Replace: true}}},
 		{"a node's setting", command{AlterConfigs: &metadata.AlterConfigs{Node: &node, Set: set}}, command{AlterConfigs: &metadata.AlterConfigs{Node: &node, Set: unset}}},
@@ -119,7 +119,7 @@ func TestAClusterWhoseMetadataIsFullGoesOn(t *testing.T) {
 	for what, c := range map[string]metadata.Command{
 		"another password": password,
 		"a shorter value":  {AlterGroup: &metadata.AlterGroup{Group: "name", Set: map[string]*string{"a": new("n")}}},
-		"a move":           {AlterReplicas: &metadata.AlterReplicas{Shard: metadata.FirstShard + 1, Targets: []metadata.Target{{Node: 1}, {Node: 2}}}},
+		"a move":           {AlterReplicas: &metadata.AlterReplicas{RaftGroup: metadata.FirstRaftGroup + 1, Targets: []metadata.Target{{Node: 1}, {Node: 2}}}},
 		"a node":           {RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 4}}},
 		"its own topic":    {CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, Internal: true, Placement: [][]metadata.NodeID{{1}}}},
 		"producer ids":     metadata.Refresh(),
@@ -135,10 +135,10 @@ func TestPartitionsAreFilledUpWhenTheMetadataIsFull(t *testing.T) {
 	m, apply := formed(t)
 	one := [][]metadata.NodeID{{1}}
 	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "read", ID: metadata.TopicID{1}, Placement: one, Wanted: 2}})
-	apply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{Shard: metadata.FirstShard, Targets: []metadata.Target{{Node: 1}, {Node: 2, Role: metadata.Reader}}}})
+	apply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: metadata.FirstRaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2, Role: metadata.Reader}}}})
 	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{2}, Placement: one, Internal: true}})
 	for topic, last := range map[string]metadata.Role{"read": metadata.Reader, metadata.ConsumerOffsets: metadata.Voter} {
-		fill := metadata.AlterReplicas{Shard: m.Image().Partition(topic, 0).Shard, Targets: []metadata.Target{{Node: 1}, {Node: 3}, {Node: 2, Role: last}}}
+		fill := metadata.AlterReplicas{RaftGroup: m.Image().Partition(topic, 0).RaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 3}, {Node: 2, Role: last}}}
 		if refusedWhenFull(m.Image(), metadata.Command{AlterReplicas: &fill}) {
 			t.Errorf("%s is not filled up", topic)
 		}

@@ -98,14 +98,14 @@ var movesQuestion = rpc.Question[rpc.Nothing, []supervisor.Report]{Name: "moves"
 func (o *Operator) moves(metadata.NodeID, rpc.Nothing) ([]supervisor.Report, error) {
 	reports := []supervisor.Report{}
 	for _, ref := range o.Replicas.All() {
-		shard := ref.Shard
+		raftGroup := ref.RaftGroup
 		if ref.View().Role != replica.Leader {
 			if g := ref.Membership(); g != nil && g.Pulled > 0 {
-				reports = append(reports, supervisor.Report{Shard: shard, Pulled: &supervisor.Match{Replica: ref.Replica, Upto: g.Pulled}})
+				reports = append(reports, supervisor.Report{RaftGroup: raftGroup, Pulled: &supervisor.Match{Replica: ref.Replica, Upto: g.Pulled}})
 			}
 			continue
 		}
-		r := supervisor.Report{Shard: shard, Bytes: ref.Bytes()}
+		r := supervisor.Report{RaftGroup: raftGroup, Bytes: ref.Bytes()}
 		if g := ref.Membership(); g != nil && g.Leads {
 			r.Last, r.Start, r.Waits, r.Refused = g.Last, g.Start, g.Waits, g.Refused
 			for _, p := range g.Progress {

@@ -52,7 +52,7 @@ func (l *Leaderships) handBack(now time.Time) {
 // preferred returns the replica that a led shard should be handed to; 0 to keep it.
 func (l *Leaderships) preferred(ref *replica.Ref, now time.Time) storage.ReplicaID {
 	v := ref.View()
-	if ref.Shard == metadata.MetaShard || v.Role != replica.Leader || len(ref.Members()) == 0 {
+	if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || len(ref.Members()) == 0 {
 		return 0
 	}
 	first := ref.Members()[0]

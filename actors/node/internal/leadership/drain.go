@@ -28,10 +28,10 @@ func (l *Leaderships) Drain(ctx context.Context) error {
 	rest := &replica.Rest{On: true}
 	l.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
 	l.tellStopping()
-	began, h := l.here.Now(), handover{asked: make(map[storage.ShardID]time.Time)}
+	began, h := l.here.Now(), handover{asked: make(map[storage.RaftGroupID]time.Time)}
 	err := l.handAll(ctx, &h)
 	now := l.here.Now()
-	h.look(now, func(s storage.ShardID) bool { return !l.stillLeads(s) })
+	h.look(now, func(s storage.RaftGroupID) bool { return !l.stillLeads(s) })
 	l.here.Log.Info("leaderships were handed over", "handed", h.handed, "longest", h.longest, "took", now.Sub(began), "left", len(h.asked))
 	return err
 }
@@ -64,7 +64,7 @@ func (l *Leaderships) inheritable() []*replica.Ref {
 func (l *Leaderships) heirs(r *replica.Ref) []storage.ReplicaID {
 	var first, last []storage.ReplicaID
 	v := r.View()
-	for _, m := range l.here.Members(r.Shard) {
+	for _, m := range l.here.Members(r.RaftGroup) {
 		switch {
 		case m.Node == l.here.ID || !slices.Contains(v.InSync, m.Replica) || l.stopping.Has(m.Node):
 		case l.NoLeader(m.Node):
@@ -105,7 +105,7 @@ func (l *Leaderships) handAll(ctx context.Context, h *handover) error {
 		if len(led) > 0 && now.Sub(asked) > drainAgain {
 			asked = now
 			for _, r := range led {
-				h.ask(r.Shard, now)
+				h.ask(r.RaftGroup, now)
 				r.Send(&replica.Transfer{To: l.heir(r)})
 			}
 		}
@@ -116,7 +116,7 @@ func (l *Leaderships) handAll(ctx context.Context, h *handover) error {
 }
 
 // successorOf reports whether the replica here knows another one that leads, or is no more.
-func (l *Leaderships) successorOf(s storage.ShardID) bool {
+func (l *Leaderships) successorOf(s storage.RaftGroupID) bool {
 	r := l.replicas.Get(s)
 	if r == nil {
 		return true
@@ -125,28 +125,28 @@ func (l *Leaderships) successorOf(s storage.ShardID) bool {
 	return v.Role != replica.Leader && v.Leader != 0 && v.Leader != r.Replica
 }
 
-func (l *Leaderships) stillLeads(s storage.ShardID) bool {
+func (l *Leaderships) stillLeads(s storage.RaftGroupID) bool {
 	r := l.replicas.Get(s)
 	return r != nil && r.View().Role == replica.Leader
 }
 
 // handover follows leaderships on their way to other nodes.
 type handover struct {
-	asked  map[storage.ShardID]time.Time // those under way, and since when
+	asked  map[storage.RaftGroupID]time.Time // those under way, and since when
 	handed int
 	// that one took, from when it was asked for until the next leader was heard of, or to the end
 	longest time.Duration
 }
 
 // ask notes that a leadership is to go.
-func (h *handover) ask(s storage.ShardID, now time.Time) {
+func (h *handover) ask(s storage.RaftGroupID, now time.Time) {
 	if _, before := h.asked[s]; !before {
 		h.asked[s] = now
 	}
 }
 
 // look notes which of them have arrived.
-func (h *handover) look(now time.Time, arrived func(storage.ShardID) bool) {
+func (h *handover) look(now time.Time, arrived func(storage.RaftGroupID) bool) {
 	for s, since := range h.asked {
 		if arrived(s) {
 			delete(h.asked, s)
@@ -161,7 +161,7 @@ func (l *Leaderships) movable() []*replica.Ref {
 	var led []*replica.Ref
 	l.replicas.Each(func(r *replica.Ref) {
 		v := r.View()
-		if v.Role == replica.Leader && len(l.NodesOf(r.Shard, v.InSync)) > 1 {
+		if v.Role == replica.Leader && len(l.NodesOf(r.RaftGroup, v.InSync)) > 1 {
 			led = append(led, r)
 		}
 	})

@@ -11,10 +11,10 @@ import (
 func TestHandover(t *testing.T) {
 	start := time.Unix(0, 0)
 	at := func(ms int) time.Time { return start.Add(time.Duration(ms) * time.Millisecond) }
-	h := handover{asked: make(map[storage.ShardID]time.Time)}
-	arrived := map[storage.ShardID]bool{}
-	look := func(ms int) { h.look(at(ms), func(s storage.ShardID) bool { return arrived[s] }) }
-	for s := range storage.ShardID(3) {
+	h := handover{asked: make(map[storage.RaftGroupID]time.Time)}
+	arrived := map[storage.RaftGroupID]bool{}
+	look := func(ms int) { h.look(at(ms), func(s storage.RaftGroupID) bool { return arrived[s] }) }
+	for s := range storage.RaftGroupID(3) {
 		h.ask(s, at(0))
 	}
 	look(5)

@@ -15,11 +15,11 @@ import (
 
 // lead is a leader's word about itself.
 type lead struct {
-	shard  storage.ShardID
-	epoch  int32
-	node   metadata.NodeID
-	inSync []storage.ReplicaID
-	order  uint64 // of the leader's words: of two about one epoch the higher is the later
+	raftGroup storage.RaftGroupID
+	epoch     int32
+	node      metadata.NodeID
+	inSync    []storage.ReplicaID
+	order     uint64 // of the leader's words: of two about one epoch the higher is the later
 }
 
 // known is what a node knows of who leads what: its own leaderships, and what leaders on other
@@ -28,9 +28,9 @@ type known struct {
 	self metadata.NodeID
 
 	mu    sync.RWMutex
-	leads map[storage.ShardID]lead
-	fresh map[storage.ShardID]struct{} // own, not told to the peers yet
-	order uint64                       // of the last own word
+	leads map[storage.RaftGroupID]lead
+	fresh map[storage.RaftGroupID]struct{} // own, not told to the peers yet
+	order uint64                           // of the last own word
 
 	news nodectx.Signal // fires when something became known
 	due  chan struct{}  // holds one token while fresh is not empty
@@ -39,14 +39,14 @@ type known struct {
 func newKnown(self metadata.NodeID) *known {
 	return &known{
 		self:  self,
-		leads: make(map[storage.ShardID]lead),
-		fresh: make(map[storage.ShardID]struct{}),
+		leads: make(map[storage.RaftGroupID]lead),
+		fresh: make(map[storage.RaftGroupID]struct{}),
 		due:   make(chan struct{}, 1),
 	}
 }
 
 // get returns the leader of a shard, if one is known.
-func (l *known) get(s storage.ShardID) (lead, bool) {
+func (l *known) get(s storage.RaftGroupID) (lead, bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	known, ok := l.leads[s]
@@ -60,13 +60,13 @@ func (l *known) own(v *replica.View) {
 		return
 	}
 	l.mu.Lock()
-	before, ok := l.leads[v.Shard]
+	before, ok := l.leads[v.RaftGroup]
 	same := ok && before.epoch == v.Epoch && before.node == l.self && slices.Equal(before.inSync, v.InSync)
 	same = same || ok && before.epoch > v.Epoch
 	if !same {
 		l.order++
-		l.leads[v.Shard] = lead{v.Shard, v.Epoch, l.self, v.InSync, l.order}
-		l.fresh[v.Shard] = struct{}{}
+		l.leads[v.RaftGroup] = lead{v.RaftGroup, v.Epoch, l.self, v.InSync, l.order}
+		l.fresh[v.RaftGroup] = struct{}{}
 	}
 	l.mu.Unlock()
 	if same {
@@ -84,8 +84,8 @@ func (l *known) told(from metadata.NodeID, words []lead) {
 	l.mu.Lock()
 	for _, w := range words {
 		w.node = from
-		if before, ok := l.leads[w.shard]; !ok || w.later(before) {
-			l.leads[w.shard] = w
+		if before, ok := l.leads[w.raftGroup]; !ok || w.later(before) {
+			l.leads[w.raftGroup] = w
 		}
 	}
 	l.mu.Unlock()
@@ -98,7 +98,7 @@ func (w lead) later(than lead) bool {
 
 // forget drops the own word about a shard that has no replica here any more. What another node told
 // stays: the shard has moved, and clients ask here who leads it.
-func (l *known) forget(s storage.ShardID) {
+func (l *known) forget(s storage.RaftGroupID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.leads[s].node == l.self {
@@ -113,7 +113,7 @@ func (l *known) sweep(i *metadata.Image) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for s := range l.leads {
-		if s != metadata.MetaShard && s < i.NextShard && i.Shard(s) == nil {
+		if s != metadata.MetaRaftGroup && s < i.NextRaftGroup && i.RaftGroup(s) == nil {
 			delete(l.leads, s)
 			delete(l.fresh, s)
 		}
@@ -147,7 +147,7 @@ func (l *known) tell(all bool) []lead {
 func encodeLeads(words []lead) ([]byte, error) {
 	var b []byte
 	for _, w := range words {
-		b = binary.AppendUvarint(b, uint64(w.shard))
+		b = binary.AppendUvarint(b, uint64(w.raftGroup))
 		b = binary.AppendUvarint(b, uint64(w.epoch))
 		b = binary.AppendUvarint(b, w.order)
 		b = binary.AppendUvarint(b, uint64(len(w.inSync)))
@@ -173,7 +173,7 @@ func decodeLeads(b []byte) ([]lead, error) {
 		return v
 	}
 	for len(b) > 0 && !bad {
-		w := lead{shard: storage.ShardID(next()), epoch: int32(next()), order: next()}
+		w := lead{raftGroup: storage.RaftGroupID(next()), epoch: int32(next()), order: next()}
 		for n := next(); n > 0 && !bad; n-- {
 			w.inSync = append(w.inSync, storage.ReplicaID(next()))
 		}

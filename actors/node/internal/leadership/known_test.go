@@ -9,8 +9,8 @@ import (
 )
 
 // leading is the view of a replica that leads a shard.
-func leading(s storage.ShardID, epoch int32) *replica.View {
-	return &replica.View{Shard: s, Role: replica.Leader, Epoch: epoch}
+func leading(s storage.RaftGroupID, epoch int32) *replica.View {
+	return &replica.View{RaftGroup: s, Role: replica.Leader, Epoch: epoch}
 }
 
 // A node that gave a partition away is asked who leads it, like any other.
@@ -18,7 +18,7 @@ func TestWhoLeadsWhatWasGivenAwayStaysKnown(t *testing.T) {
 	l := newKnown(1)
 	l.own(leading(256, 6))
 	l.own(leading(257, 6))
-	l.told(2, []lead{{shard: 256, epoch: 7, order: 1}})
+	l.told(2, []lead{{raftGroup: 256, epoch: 7, order: 1}})
 	l.own(leading(256, 6)) // late
 	l.forget(256)
 	l.forget(257)
@@ -34,11 +34,11 @@ func TestWhoLeadsWhatWasGivenAwayStaysKnown(t *testing.T) {
 // not heard of yet is kept.
 func TestWordsOfDeletedShardsAreSwept(t *testing.T) {
 	l := newKnown(1)
-	image := &metadata.Image{NextShard: 300}
+	image := &metadata.Image{NextRaftGroup: 300}
 	l.own(leading(257, 6))
-	l.told(2, []lead{{shard: metadata.MetaShard, epoch: 6}, {shard: 256, epoch: 6}, {shard: 300, epoch: 6}})
+	l.told(2, []lead{{raftGroup: metadata.MetaRaftGroup, epoch: 6}, {raftGroup: 256, epoch: 6}, {raftGroup: 300, epoch: 6}})
 	l.sweep(image)
-	for s, kept := range map[storage.ShardID]bool{metadata.MetaShard: true, 256: false, 257: false, 300: true} {
+	for s, kept := range map[storage.RaftGroupID]bool{metadata.MetaRaftGroup: true, 256: false, 257: false, 300: true} {
 		if _, ok := l.get(s); ok != kept {
 			t.Errorf("shard %d is known: %v", s, ok)
 		}

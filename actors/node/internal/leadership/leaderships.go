@@ -17,7 +17,7 @@ import (
 // Replicas are those that run on this node.
 type Replicas interface {
 	// Get returns the replica of a shard, nil if none runs here.
-	Get(storage.ShardID) *replica.Ref
+	Get(storage.RaftGroupID) *replica.Ref
 	// Each calls f with every replica, in the order of shards.
 	Each(f func(*replica.Ref))
 }
@@ -64,10 +64,10 @@ func (l *Leaderships) Changed(v *replica.View) { l.known.own(v) }
 func (l *Leaderships) Arrived() { l.News().Fire() }
 
 // Forget tells that a shard has no replica here any more.
-func (l *Leaderships) Forget(s storage.ShardID) { l.known.forget(s) }
+func (l *Leaderships) Forget(s storage.RaftGroupID) { l.known.forget(s) }
 
 // Of tells who leads a shard, if that is known and the leader is up.
-func (l *Leaderships) Of(s storage.ShardID) clusterinfo.LeaderAndISR {
+func (l *Leaderships) Of(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	w, ok := l.known.get(s)
 	if !ok || !l.here.Alive(w.node) || w.node == l.here.ID && !l.leads(s, w.epoch) {
 		return clusterinfo.LeaderAndISR{}
@@ -81,7 +81,7 @@ func (l *Leaderships) Await(ctx context.Context, ok func() bool) error {
 }
 
 // leads reports whether this node's replica of a shard leads in an epoch.
-func (l *Leaderships) leads(s storage.ShardID, epoch int32) bool {
+func (l *Leaderships) leads(s storage.RaftGroupID, epoch int32) bool {
 	ref := l.replicas.Get(s)
 	if ref == nil {
 		return false
@@ -92,7 +92,7 @@ func (l *Leaderships) leads(s storage.ShardID, epoch int32) bool {
 
 // NodesOf returns the nodes of replicas of a shard that are up, in the order of the partition's
 // replicas.
-func (l *Leaderships) NodesOf(s storage.ShardID, replicas []storage.ReplicaID) []metadata.NodeID {
+func (l *Leaderships) NodesOf(s storage.RaftGroupID, replicas []storage.ReplicaID) []metadata.NodeID {
 	var nodes []metadata.NodeID
 	for _, m := range l.here.Members(s) {
 		if slices.Contains(replicas, m.Replica) && l.here.Alive(m.Node) {
@@ -103,7 +103,7 @@ func (l *Leaderships) NodesOf(s storage.ShardID, replicas []storage.ReplicaID) [
 }
 
 // InSync reports whether a replica is in sync by the last word of its shard's leader.
-func (l *Leaderships) InSync(s storage.ShardID, r storage.ReplicaID) bool {
+func (l *Leaderships) InSync(s storage.RaftGroupID, r storage.ReplicaID) bool {
 	w, ok := l.known.get(s)
 	return ok && slices.Contains(w.inSync, r)
 }

@@ -32,7 +32,7 @@ func (l *Leaderships) moveAway(before bool) (away bool) {
 		return false
 	}
 	for _, r := range l.movable() {
-		if to := l.successor(r.Shard, r.View()); to != 0 {
+		if to := l.successor(r.RaftGroup, r.View()); to != 0 {
 			r.Send(&replica.Transfer{To: to})
 		}
 	}
@@ -41,7 +41,7 @@ func (l *Leaderships) moveAway(before bool) (away bool) {
 
 // successor is the replica that should lead instead of this node's: in sync, on a node that does
 // not rest either, the most preferred first; 0 if there is none.
-func (l *Leaderships) successor(s storage.ShardID, v *replica.View) storage.ReplicaID {
+func (l *Leaderships) successor(s storage.RaftGroupID, v *replica.View) storage.ReplicaID {
 	for _, m := range l.here.Members(s) {
 		if m.Node != l.here.ID && slices.Contains(v.InSync, m.Replica) && l.here.Alive(m.Node) && !l.NoLeader(m.Node) {
 			return m.Replica

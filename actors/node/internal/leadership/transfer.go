@@ -20,12 +20,12 @@ const (
 
 // transfer asks a leader to hand a leadership over. JSON on the wire.
 type transfer struct {
-	Shard storage.ShardID `json:"Shard"`
-	To    metadata.NodeID `json:"To"`
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	To        metadata.NodeID     `json:"To"`
 }
 
 // Transfer has the replica on a node lead a shard, and waits until it does, but not for long.
-func (l *Leaderships) Transfer(ctx context.Context, s storage.ShardID, to metadata.NodeID) error {
+func (l *Leaderships) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
 	ctx, cancel := l.here.Timeout(ctx, transferWithin)
 	defer cancel()
 	there := func() bool { at := l.Of(s); return at.Known && at.Node == to }
@@ -43,14 +43,14 @@ func (l *Leaderships) Transfer(ctx context.Context, s storage.ShardID, to metada
 
 // askTransfer asks the leader, wherever it is.
 func (l *Leaderships) askTransfer(ctx context.Context, t transfer) {
-	leader := l.Of(t.Shard)
+	leader := l.Of(t.RaftGroup)
 	switch {
 	case !leader.Known:
 	case leader.Node == l.here.ID:
 		_, _ = l.handOver(l.here.ID, t)
 	default:
 		if _, err := transferQuestion.Ask(ctx, l.here.Links, leader.Node, t); err != nil {
-			l.here.Log.Debug("a leader could not be asked to hand over", "leader", leader.Node, "shard", t.Shard, "error", err)
+			l.here.Log.Debug("a leader could not be asked to hand over", "leader", leader.Node, "shard", t.RaftGroup, "error", err)
 		}
 	}
 }
@@ -60,7 +60,7 @@ var transferQuestion = rpc.Question[transfer, rpc.Nothing]{Name: "transfer"}
 
 // handOver has this node's replica of a shard hand its leadership over.
 func (l *Leaderships) handOver(_ metadata.NodeID, t transfer) (none rpc.Nothing, err error) {
-	ref := l.replicas.Get(t.Shard)
+	ref := l.replicas.Get(t.RaftGroup)
 	if ref == nil {
 		return none, nil
 	}

@@ -19,27 +19,27 @@ import (
 
 // claims are what cleanings have yet to write. Safe for any goroutine.
 type claims struct {
-	mu     sync.Mutex
-	shards map[storage.ShardID]int64 // led here
-	peers  map[metadata.NodeID]word
+	mu         sync.Mutex
+	raftGroups map[storage.RaftGroupID]int64 // led here
+	peers      map[metadata.NodeID]word
 }
 
 // set notes what a cleaning that is led here has yet to write.
-func (c *claims) set(s storage.ShardID, bytes int64) {
+func (c *claims) set(s storage.RaftGroupID, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.shards == nil {
-		c.shards = make(map[storage.ShardID]int64)
+	if c.raftGroups == nil {
+		c.raftGroups = make(map[storage.RaftGroupID]int64)
 	}
-	c.shards[s] = bytes
+	c.raftGroups[s] = bytes
 }
 
 // drop forgets such a cleaning; false if there is none.
-func (c *claims) drop(s storage.ShardID) bool {
+func (c *claims) drop(s storage.RaftGroupID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, ok := c.shards[s]
-	delete(c.shards, s)
+	_, ok := c.raftGroups[s]
+	delete(c.raftGroups, s)
 	return ok
 }
 
@@ -47,7 +47,7 @@ func (c *claims) drop(s storage.ShardID) bool {
 func (c *claims) own() (bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, n := range c.shards {
+	for _, n := range c.raftGroups {
 		bytes += n
 	}
 	return bytes
@@ -74,11 +74,11 @@ func (c *claims) spare(peer metadata.NodeID) int64 {
 
 // rivals returns what all cleanings but that of a shard have yet to write, and whether that one is
 // to give up if there is no space for it besides them.
-func (u *Upkeep) rivals(s storage.ShardID) (bytes int64, yields bool) {
+func (u *Upkeep) rivals(s storage.RaftGroupID) (bytes int64, yields bool) {
 	c := &u.Space.claims
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for other, n := range c.shards {
+	for other, n := range c.raftGroups {
 		if other != s {
 			bytes, yields = bytes+n, yields || other < s
 		}
@@ -100,14 +100,14 @@ func (u *Upkeep) claim(ref *replica.Ref, left int64, begun bool) bool {
 	if !u.fits(ref, left, begun) {
 		return false
 	}
-	u.Space.claims.set(ref.Shard, left)
+	u.Space.claims.set(ref.RaftGroup, left)
 	if begun {
 		return true
 	}
 	actors.Together(u.here, u.Space.tellings()...)
 	for until := u.here.Now().Add(claimWait); !u.fits(ref, left, false); u.here.Pause(spaceEvery) {
-		if _, yields := u.rivals(ref.Shard); yields || u.here.Stopped() || !u.here.Now().Before(until) {
-			u.giveUp(ref.Shard)
+		if _, yields := u.rivals(ref.RaftGroup); yields || u.here.Stopped() || !u.here.Now().Before(until) {
+			u.giveUp(ref.RaftGroup)
 			return false
 		}
 	}
@@ -115,7 +115,7 @@ func (u *Upkeep) claim(ref *replica.Ref, left int64, begun bool) bool {
 }
 
 // giveUp gives back what a cleaning has claimed and did not write.
-func (u *Upkeep) giveUp(s storage.ShardID) {
+func (u *Upkeep) giveUp(s storage.RaftGroupID) {
 	if !u.Space.claims.drop(s) {
 		return
 	}
@@ -143,6 +143,6 @@ func (u *Upkeep) fits(ref *replica.Ref, left int64, begun bool) bool {
 	if low {
 		room = math.MaxInt64 // there is none above the mark
 	}
-	others, _ := u.rivals(ref.Shard)
+	others, _ := u.rivals(ref.RaftGroup)
 	return left <= min(room, u.Space.spare(low))-others
 }

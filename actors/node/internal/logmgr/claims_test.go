@@ -71,7 +71,7 @@ func TestTwoCleaningsDoNotFillADisk(t *testing.T) {
 		var cleaners [2]*cleaner
 		var tables [2]*rpc.Table
 		for i := range cleaners {
-			c := several{lead(t, storage.ShardID(256+i))}.cleaner(15 * mib)
+			c := several{lead(t, storage.RaftGroupID(256+i))}.cleaner(15 * mib)
 			c.here.ID, c.here.Configured = metadata.NodeID(i+1), map[metadata.NodeID]transport.Address{1: {}, 2: {}}
 			cleaners[i], tables[i] = c, rpc.NewTable(c.here)
 			c.Space.Answer(tables[i])
@@ -86,7 +86,7 @@ func TestTwoCleaningsDoNotFillADisk(t *testing.T) {
 			t.Fatalf("they begin: %v, want one of them to", begins)
 		}
 		for i, c := range cleaners {
-			c.giveUp(storage.ShardID(256 + i))
+			c.giveUp(storage.RaftGroupID(256 + i))
 			c.here.Stop()
 			c.here.End()
 		}

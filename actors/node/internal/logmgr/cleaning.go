@@ -31,7 +31,7 @@ type cleaner struct {
 	*Upkeep
 	internal bool // those of the cluster's own topics, else all others
 	pace     *replica.Pace
-	tight    map[storage.ShardID]tight
+	tight    map[storage.RaftGroupID]tight
 }
 
 // tight is a cleaning for which there was no space.
@@ -41,7 +41,7 @@ type tight struct {
 }
 
 func (u *Upkeep) cleaner(internal bool, pace *replica.Pace) *cleaner {
-	return &cleaner{u, internal, pace, map[storage.ShardID]tight{}}
+	return &cleaner{u, internal, pace, map[storage.RaftGroupID]tight{}}
 }
 
 func (c *cleaner) run() {
@@ -97,17 +97,17 @@ func (c *cleaner) cleanOne(p *metadata.Partition, ref *replica.Ref, policy parti
 	begin := c.here.Now()
 	read, kept, err := (&replica.Cleaner{
 		Runtime: c.here, Stop: c.here.Stopping, Pace: c.pace, SyncMetadata: c.SyncMetadata,
-		Wanted: func() bool { return c.mayCompact(ref.Shard, policy) },
+		Wanted: func() bool { return c.mayCompact(ref.RaftGroup, policy) },
 		Fits:   func(left int64, begun bool) bool { return c.claim(ref, left, begun) },
 	}).Clean(ref, t)
-	c.giveUp(ref.Shard)
+	c.giveUp(ref.RaftGroup)
 	took := c.here.Now().Sub(begin)
-	delete(c.tight, ref.Shard)
+	delete(c.tight, ref.RaftGroup)
 	var none *replica.NoRoomError
 	switch {
 	case c.here.Stopped():
 	case errors.As(err, &none):
-		c.tight[ref.Shard] = tight{t.Cleaning, none.Bytes}
+		c.tight[ref.RaftGroup] = tight{t.Cleaning, none.Bytes}
 		c.here.Log.Warn("a log is not cleaned for want of space", "topic", p.Topic, "partition", p.Index, "bytes", none.Bytes)
 	case err != nil:
 		c.here.Log.Info("a log was not cleaned to the end and will be cleaned again", "topic", p.Topic, "partition", p.Index, "error", err)
@@ -119,15 +119,15 @@ func (c *cleaner) cleanOne(p *metadata.Partition, ref *replica.Ref, policy parti
 // hopeless reports whether there was no space for a cleaning that is much like this one, and is
 // none yet. To find out how much stays of a log is to read all of it.
 func (c *cleaner) hopeless(ref *replica.Ref, now partition.Cleaning) bool {
-	t, ok := c.tight[ref.Shard]
+	t, ok := c.tight[ref.RaftGroup]
 	return ok && now.Bytes < t.Bytes+t.Bytes/4 && now.Tombstones == t.Tombstones && !c.fits(ref, t.stays, false)
 }
 
 // mayCompact reports whether a compaction that started under the given policy deletes only records
 // that the topic's current policy also allows it to delete.
-func (u *Upkeep) mayCompact(s storage.ShardID, started partition.Policy) bool {
+func (u *Upkeep) mayCompact(s storage.RaftGroupID, started partition.Policy) bool {
 	image := u.here.Image()
-	p := image.Shard(s)
+	p := image.RaftGroup(s)
 	if p == nil || image.Topics[p.Topic] == nil {
 		return false
 	}

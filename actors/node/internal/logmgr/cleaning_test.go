@@ -40,13 +40,13 @@ func (l *lone) Write(w groupcommit.Write) {
 	}
 	w.Done()
 }
-func (*lone) Send(metadata.NodeID, transport.Raft) bool           { return true }
-func (*lone) Pull(metadata.NodeID, *raft.Pull)                    {}
-func (*lone) Flush()                                              {}
-func (*lone) Changed(*replica.View)                               {}
-func (*lone) Restored(storage.ShardID, storage.ReplicaID, uint64) {}
-func (l *lone) Current(*replica.Ref, uint64)                      {}
-func (l *lone) Quarantine(_ storage.ShardID, _ storage.ReplicaID, cause error) {
+func (*lone) Send(metadata.NodeID, transport.Raft) bool               { return true }
+func (*lone) Pull(metadata.NodeID, *raft.Pull)                        {}
+func (*lone) Flush()                                                  {}
+func (*lone) Changed(*replica.View)                                   {}
+func (*lone) Restored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
+func (l *lone) Current(*replica.Ref, uint64)                          {}
+func (l *lone) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, cause error) {
 	l.t.Fatal(cause)
 }
 
@@ -65,15 +65,15 @@ func (l *lone) send(m any) {
 }
 
 // lead makes a replica that leads a shard.
-func lead(t *testing.T, shard storage.ShardID) *lone {
+func lead(t *testing.T, raftGroup storage.RaftGroupID) *lone {
 	l := &lone{t: t, store: memory.New()}
-	own := storage.ReplicaID(shard) << 32
-	found := raft.Found(shard, own, []storage.ReplicaID{own}, nil)
+	own := storage.ReplicaID(raftGroup) << 32
+	found := raft.Found(raftGroup, own, []storage.ReplicaID{own}, nil)
 	if err := l.store.Write([]storage.Append{found}); err != nil {
 		t.Fatal(err)
 	}
 	ref, err := replica.OpenPartition(replica.Options{
-		Shard: shard, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}, {Replica: own + 1, Node: 2}}, State: found.State, Store: l.store, Node: l, Meters: new(replica.Meters),
+		RaftGroup: raftGroup, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}, {Replica: own + 1, Node: 2}}, State: found.State, Store: l.store, Node: l, Meters: new(replica.Meters),
 	}, func(a *replica.Actor) (replica.Mailbox, error) { l.actor = a; return l.send, nil })
 	if err != nil {
 		t.Fatal(err)
@@ -119,12 +119,12 @@ func (s several) Each(f func(*replica.Ref)) {
 
 // image is one in which each replica is of a topic of its own, with one of the policies.
 func (s several) image(policies ...string) *metadata.Image {
-	i := &metadata.Image{Topics: map[string]*metadata.Topic{}, Shards: map[storage.ShardID]metadata.ShardRef{}}
+	i := &metadata.Image{Topics: map[string]*metadata.Topic{}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{}}
 	for n, l := range s {
 		name := fmt.Sprint("topic ", n)
-		i.Shards[l.ref.Shard] = metadata.ShardRef{Topic: name}
+		i.RaftGroups[l.ref.RaftGroup] = metadata.RaftGroupRef{Topic: name}
 		i.Topics[name] = &metadata.Topic{
-			Name: name, Partitions: []*metadata.Partition{{Topic: name, Shard: l.ref.Shard}},
+			Name: name, Partitions: []*metadata.Partition{{Topic: name, RaftGroup: l.ref.RaftGroup}},
 			Configs: map[string]string{"cleanup.policy": policies[n], "segment.bytes": "14"},
 		}
 	}

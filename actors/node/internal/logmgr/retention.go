@@ -39,7 +39,7 @@ func (u *Upkeep) Retain() {
 func (u *Upkeep) led(f func(*metadata.Partition, *replica.Ref, *metadata.Topic)) {
 	for _, ref := range u.Replicas.All() {
 		image := u.here.Image()
-		p := image.Shard(ref.Shard)
+		p := image.RaftGroup(ref.RaftGroup)
 		if p == nil || image.Topics[p.Topic] == nil || ref.View().Role != replica.Leader {
 			continue // __meta is no topic's
 		}

@@ -56,9 +56,9 @@ func (u *Upkeep) scrubLogs() {
 		u.scrubbed.bytes.Add(v.Bytes - before)
 		r.Spend(int(v.Bytes - before))
 		before = v.Bytes
-		if p := v.Proof; p != nil && !p.Whole() && p.Shard != 0 { // else it was known to be damaged
+		if p := v.Proof; p != nil && !p.Whole() && p.RaftGroup != 0 { // else it was known to be damaged
 			u.scrubbed.damaged.Add(1)
-			u.here.Log.Error("damage was found where nobody had read", "shard", p.Shard, "replica", p.Replica, "damage", p.Damage)
+			u.here.Log.Error("damage was found where nobody had read", "shard", p.RaftGroup, "replica", p.Replica, "damage", p.Damage)
 		}
 		for u.ScrubBy.Bytes > 0 {
 			wait := r.Wait(u.here.Now())

@@ -201,8 +201,8 @@ func (s *Space) spare(low bool) int64 {
 }
 
 // Bulky reports whether a message brings what takes space.
-func Bulky(shard storage.ShardID, m *raftpb.Message) bool {
-	if shard == metadata.MetaShard {
+func Bulky(raftGroup storage.RaftGroupID, m *raftpb.Message) bool {
+	if raftGroup == metadata.MetaRaftGroup {
 		return false // without metadata no topic could be deleted
 	}
 	return m.GetType() == raftpb.MsgSnap || m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0

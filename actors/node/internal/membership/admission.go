@@ -103,7 +103,7 @@ func (m *Membership) admitting(e joinRequest) (commands []metadata.Command, agai
 	commands = append(commands, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: e.Node}})
 	p, ok := m.here.Image().MetaOn(e.Node.ID, e.Node.Incarnation)
 	if ok && e.LostMeta && (e.Lost == 0 || e.Lost == p.Replica.ID) {
-		commands = append(commands, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{Shard: metadata.MetaShard, Replica: p.Replica.ID}})
+		commands = append(commands, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: metadata.MetaRaftGroup, Replica: p.Replica.ID}})
 	}
 	return commands, ""
 }
@@ -295,7 +295,7 @@ func (m *Membership) MetaState() (state storage.State, members replica.Members, 
 		return state, nil, 0, err
 	}
 	for _, s := range all { // the newest has the highest id
-		if s.Shard == metadata.MetaShard && !m.gaveUpDisk() {
+		if s.RaftGroup == metadata.MetaRaftGroup && !m.gaveUpDisk() {
 			state = s
 		}
 	}

@@ -145,8 +145,8 @@ func TestWhoStopsRefusesNobody(t *testing.T) {
 // metaOn4 is a metadata partition with a replica on node 4.
 func metaOn4(id storage.ReplicaID) *metadata.Partition {
 	return &metadata.Partition{
-		Shard:    metadata.MetaShard,
-		Replicas: []metadata.Replica{{ID: id, Node: 4, Incarnation: 7}},
+		RaftGroup: metadata.MetaRaftGroup,
+		Replicas:  []metadata.Replica{{ID: id, Node: 4, Incarnation: 7}},
 	}
 }
 
@@ -211,7 +211,7 @@ func (directly) Spawn(string, actors.Actor) (actors.Address, error) { return nil
 // A node that gave its disk up may end between the beginning of the replica that it was let in with
 // and the note that it was. It is told of the same replica then, which is not of what it gave up.
 func TestACrashWhileANodeIsLetIn(t *testing.T) {
-	old, in := storage.Append{State: storage.State{Shard: 300, Replica: 5}}, metaOn4(12)
+	old, in := storage.Append{State: storage.State{RaftGroup: 300, Replica: 5}}, metaOn4(12)
 	store := memory.New()
 	d := directly{t, store}
 	d.Writes([]groupcommit.Write{{Append: old}, {Append: replicamgr.Begin(metadata.Placed{Partition: in, Replica: in.Replicas[0]})}})

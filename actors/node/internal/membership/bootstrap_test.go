@@ -135,7 +135,7 @@ func TestFoundersAreVotersUpToFive(t *testing.T) {
 	var first storage.Append
 	for n := range all {
 		a := foundMeta(n, all)
-		if a.State.Replica != metadata.MetaReplica(n) || a.State.Shard != metadata.MetaShard {
+		if a.State.Replica != metadata.MetaReplica(n) || a.State.RaftGroup != metadata.MetaRaftGroup {
 			t.Errorf("node %d founds %+v", n, a.State)
 		}
 		conf := a.Checkpoint.Conf

@@ -22,10 +22,10 @@ import (
 
 // missed returns the shards whose voters on a node are needed: that none of the others said it
 // leads and can do without. In order of the metadata.
-func missed(i *metadata.Image, id metadata.NodeID, expendableShards []storage.ShardID) (needed []string) {
+func missed(i *metadata.Image, id metadata.NodeID, expendableRaftGroups []storage.RaftGroupID) (needed []string) {
 	health.Each(i, func(p *metadata.Partition) {
 		votes := slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return r.Node == id && r.Role == metadata.Voter && !r.Lost })
-		if votes && !slices.Contains(expendableShards, p.Shard) {
+		if votes && !slices.Contains(expendableRaftGroups, p.RaftGroup) {
 			needed = append(needed, health.Name(p))
 		}
 	})
@@ -33,33 +33,33 @@ func missed(i *metadata.Image, id metadata.NodeID, expendableShards []storage.Sh
 }
 
 // expendableHere returns the shards that this node leads and that can do without what a node holds.
-func (m *Membership) expendableHere(id metadata.NodeID) []storage.ShardID {
+func (m *Membership) expendableHere(id metadata.NodeID) []storage.RaftGroupID {
 	i := m.here.Image()
-	expendableShards := []storage.ShardID{}
+	expendableRaftGroups := []storage.RaftGroupID{}
 	m.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
-		p := i.Shard(ref.Shard)
-		if v.Role == replica.Leader && p != nil && health.Spares(m.Hosting.Electorates(ref), m.Leaders.NodesOf(ref.Shard, v.InSync), id) {
-			expendableShards = append(expendableShards, ref.Shard)
+		p := i.RaftGroup(ref.RaftGroup)
+		if v.Role == replica.Leader && p != nil && health.Spares(m.Hosting.Electorates(ref), m.Leaders.NodesOf(ref.RaftGroup, v.InSync), id) {
+			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}
 	})
-	return expendableShards
+	return expendableRaftGroups
 }
 
 // expendableQuestion asks for the shards that the asked node leads and that can do without what a
 // node holds.
-var expendableQuestion = rpc.Question[metadata.NodeID, []storage.ShardID]{Name: "spared"}
+var expendableQuestion = rpc.Question[metadata.NodeID, []storage.RaftGroupID]{Name: "spared"}
 
-func (m *Membership) answerExpendable(_ metadata.NodeID, id metadata.NodeID) ([]storage.ShardID, error) {
+func (m *Membership) answerExpendable(_ metadata.NodeID, id metadata.NodeID) ([]storage.RaftGroupID, error) {
 	return m.expendableHere(id), nil
 }
 
 // sparing is what a leader said of what it can do without. It names all of its shards at once, and
 // thousands may be asked about: so it holds for a moment, as does that no answer came.
 type sparing struct {
-	at     time.Time
-	shards []storage.ShardID
-	known  bool
+	at         time.Time
+	raftGroups []storage.RaftGroupID
+	known      bool
 }
 
 // sparingHolds is how old such a word may be.
@@ -68,7 +68,7 @@ const sparingHolds = time.Second
 // Spared reports whether a shard can do without what this node holds of it, by the word of who
 // leads it; not known if nobody else is known to lead, or it does not tell. To be called by one
 // goroutine.
-func (m *Membership) Spared(s storage.ShardID) (spared, known bool) {
+func (m *Membership) Spared(s storage.RaftGroupID) (spared, known bool) {
 	leader := m.Leaders.Of(s)
 	if !leader.Known || leader.Node == m.here.ID {
 		return false, false
@@ -77,18 +77,18 @@ func (m *Membership) Spared(s storage.ShardID) (spared, known bool) {
 	if !ok || m.here.Now().Sub(said.at) > sparingHolds {
 		ctx, cancel := m.here.Timeout(m.here.Context, enterTimeout/3)
 		defer cancel()
-		shards, err := expendableQuestion.Ask(ctx, m.here.Links, leader.Node, m.here.ID)
-		said = sparing{m.here.Now(), shards, err == nil}
+		raftGroups, err := expendableQuestion.Ask(ctx, m.here.Links, leader.Node, m.here.ID)
+		said = sparing{m.here.Now(), raftGroups, err == nil}
 		m.sparing[leader.Node] = said
 	}
-	return slices.Contains(said.shards, s), said.known
+	return slices.Contains(said.raftGroups, s), said.known
 }
 
 // Needs tells why the cluster cannot do without what a node's disk held; empty if it can.
 func (m *Membership) Needs(id metadata.NodeID) string {
 	ctx, cancel := m.here.Timeout(m.here.Context, enterTimeout/3)
 	defer cancel()
-	expendableShards := m.expendableHere(id)
+	expendableRaftGroups := m.expendableHere(id)
 	var mu sync.Mutex
 	var each []func()
 	for _, peer := range m.here.Peers() {
@@ -102,11 +102,11 @@ func (m *Membership) Needs(id metadata.NodeID) string {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			expendableShards = append(expendableShards, more...)
+			expendableRaftGroups = append(expendableRaftGroups, more...)
 		})
 	}
 	actors.Together(m.here, each...)
-	needed := missed(m.here.Image(), id, expendableShards)
+	needed := missed(m.here.Image(), id, expendableRaftGroups)
 	if len(needed) == 0 {
 		return ""
 	}

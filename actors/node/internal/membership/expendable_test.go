@@ -27,21 +27,21 @@ func TestWhoLeadsTellsWhatIsNotNeeded(t *testing.T) {
 	// node 1 leads the shards 3 and 4 in epoch 1
 	told.Answer(1, "lead", []byte{3, 1, 1, 0, 4, 1, 2, 0}, func([]byte, error) {})
 	asked := 0
-	expendableQuestion.Answered(leader, func(from, node metadata.NodeID) ([]storage.ShardID, error) {
+	expendableQuestion.Answered(leader, func(from, node metadata.NodeID) ([]storage.RaftGroupID, error) {
 		asked++
 		if node != 3 {
 			t.Errorf("it is asked what node %d holds", node)
 		}
-		return []storage.ShardID{4}, nil
+		return []storage.RaftGroupID{4}, nil
 	})
 	here.Links = &near{heard{by: leader}}
 	m := New(here, Options{Leaders: leaders})
 	for _, c := range []struct {
-		shard         storage.ShardID
+		raftGroup     storage.RaftGroupID
 		spared, known bool
 	}{{3, false, true}, {4, true, true}, {5, false, false}} {
-		if spared, known := m.Spared(c.shard); spared != c.spared || known != c.known {
-			t.Errorf("shard %d: %v, %v", c.shard, spared, known)
+		if spared, known := m.Spared(c.raftGroup); spared != c.spared || known != c.known {
+			t.Errorf("shard %d: %v, %v", c.raftGroup, spared, known)
 		}
 	}
 	if asked != 1 {

@@ -269,7 +269,7 @@ func (m *Membership) lastImage() *metadata.Image {
 		return nil
 	}
 	for _, s := range slices.Backward(states) { // the newest has the highest id
-		if s.Shard != metadata.MetaShard {
+		if s.RaftGroup != metadata.MetaRaftGroup {
 			continue
 		}
 		c, err := m.Disk.Checkpoint(s.Replica)
@@ -314,7 +314,7 @@ func (m *Membership) distrust(but storage.ReplicaID) error {
 	var all []storage.Append
 	for _, s := range states {
 		if s.Replica != but {
-			all = append(all, storage.Append{State: storage.State{Shard: s.Shard, Replica: s.Replica}, Distrust: true})
+			all = append(all, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Distrust: true})
 		}
 	}
 	m.Hosting.Write(all)

@@ -151,11 +151,11 @@ func (n *Node) Peers() []metadata.NodeID {
 }
 
 // Members are the replicas of a shard, nil if it is not known.
-func (n *Node) Members(s storage.ShardID) replica.Members {
-	if p := n.Image().Shard(s); p != nil {
+func (n *Node) Members(s storage.RaftGroupID) replica.Members {
+	if p := n.Image().RaftGroup(s); p != nil {
 		return replica.Of(p)
 	}
-	if s == metadata.MetaShard {
+	if s == metadata.MetaRaftGroup {
 		return MetaMembers(n.Identity().Founders)
 	}
 	return nil
@@ -175,10 +175,10 @@ func MetaMembers(founders map[metadata.NodeID]uint64) replica.Members {
 const MetaTopic = "__meta"
 
 // NameOf is what people call a shard, empty if it is not known.
-func (n *Node) NameOf(s storage.ShardID) string {
-	p := n.Image().Shard(s)
+func (n *Node) NameOf(s storage.RaftGroupID) string {
+	p := n.Image().RaftGroup(s)
 	switch {
-	case s == metadata.MetaShard:
+	case s == metadata.MetaRaftGroup:
 		return MetaTopic
 	case s == 0 || p == nil:
 		return ""

@@ -19,7 +19,7 @@ type beatsTo struct {
 }
 
 // add adds what a shard's replica says.
-func (b *beats) add(s storage.ShardID, said replica.Said) {
+func (b *beats) add(s storage.RaftGroupID, said replica.Said) {
 	i := 0
 	for i < len(b.to) && b.to[i].node != said.To {
 		i++
@@ -27,7 +27,7 @@ func (b *beats) add(s storage.ShardID, said replica.Said) {
 	if i == len(b.to) {
 		b.to = append(b.to, beatsTo{said.To, make([]transport.Raft, 0, b.room)})
 	}
-	b.to[i].all = append(b.to[i].all, transport.Raft{Shard: s, Message: said.Message, Wire: said.Wire})
+	b.to[i].all = append(b.to[i].all, transport.Raft{RaftGroup: s, Message: said.Message, Wire: said.Wire})
 }
 
 // send sends it, and returns how many were the most to one node.

@@ -25,7 +25,7 @@ var errLed = errors.New("the shard has a leader")
 // forceOne writes the operator's word into the log of a replica. One that runs is stopped for it
 // and opened again; one that the image is too old to place begins with it.
 func (hs *Hosting) forceOne(s recovery.Step) error {
-	h := hs.replicas.now().byShard[s.Shard]
+	h := hs.replicas.now().byRaftGroup[s.RaftGroup]
 	switch {
 	case h == nil && hs.sleeps(s):
 	case h == nil || h.ref.Replica != s.Replica:
@@ -33,15 +33,15 @@ func (hs *Hosting) forceOne(s recovery.Step) error {
 	case h.ref.View().Leader != 0:
 		return errLed
 	default:
-		hs.halt(s.Shard, h)
+		hs.halt(s.RaftGroup, h)
 	}
 	a, err := hs.forced(s)
 	if err == nil {
-		hs.here.Log.Warn("the operator has a replica go on without the majority of its shard", "partition", s.Name, "shard", s.Shard, "replica", s.Replica,
+		hs.here.Log.Warn("the operator has a replica go on without the majority of its shard", "partition", s.Name, "shard", s.RaftGroup, "replica", s.Replica,
 			"lost", s.Lost, "at", a.State.Commit, "term", a.State.Term)
 		hs.Write([]storage.Append{a})
 	}
-	if s.Shard != metadata.MetaShard {
+	if s.RaftGroup != metadata.MetaRaftGroup {
 		return err // the next look at the image opens it
 	}
 	return errors.Join(err, hs.openMetaAgain())
@@ -61,12 +61,12 @@ func (hs *Hosting) openMetaAgain() error {
 // yet.
 func (hs *Hosting) sleeps(s recovery.Step) bool {
 	state, err := hs.State(s.Replica)
-	return err == nil && state.Shard == s.Shard && s.Shard != metadata.MetaShard && !hs.lost.has(s.Replica)
+	return err == nil && state.RaftGroup == s.RaftGroup && s.RaftGroup != metadata.MetaRaftGroup && !hs.lost.has(s.Replica)
 }
 
 // halt stops a replica and waits until all that it wrote is durable.
-func (hs *Hosting) halt(s storage.ShardID, h *hosted) {
-	hs.replicas.change(nil, []storage.ShardID{s})
+func (hs *Hosting) halt(s storage.RaftGroupID, h *hosted) {
+	hs.replicas.change(nil, []storage.RaftGroupID{s})
 	actors.AwaitAll(hs.here, h.address.Stop)
 	hs.Groups.Forget(s)
 	hs.Leaders.Forget(s)
@@ -85,7 +85,7 @@ func (hs *Hosting) forced(s recovery.Step) (storage.Append, error) {
 	}
 	f := raft.Forcing{State: state, Checkpoint: checkpoint, Entries: hs.Disk, Lost: s.Lost, Term: s.Term}
 	// what the lost nodes gave out last is not known, and must not be given out again
-	if s.Shard == metadata.MetaShard {
+	if s.RaftGroup == metadata.MetaRaftGroup {
 		skip := metadata.Skip()
 		data, err := skip.Encode()
 		if err != nil {

@@ -55,14 +55,14 @@ func TestANodeWithoutMetadataEnds(t *testing.T) {
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed = err }})
 	hs := hostingOf(here, memory.New(), &crowd{})
 	hs.Membership, hs.Journal = nowhere{}, &written{}
-	const meta = metadata.MetaShard
+	const meta = metadata.MetaRaftGroup
 	if err := hs.Disk.Write([]storage.Append{founded(meta)}); err != nil {
 		t.Fatal(err)
 	}
 	if err := hs.add(placedHere(meta)); err != nil {
 		t.Fatal(err)
 	}
-	if err := hs.forceOne(recovery.Step{Shard: meta, Replica: 7}); err == nil || failed == nil {
+	if err := hs.forceOne(recovery.Step{RaftGroup: meta, Replica: 7}); err == nil || failed == nil {
 		t.Errorf("the operator is told %v, and the node ends over %v", err, failed)
 	}
 }

@@ -19,17 +19,17 @@ func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
 	running, answers := hs.replicas.now(), beats{room: len(messages)}
 	for i := range messages {
 		m := &messages[i]
-		if full && logmgr.Bulky(m.Shard, m.Message) {
+		if full && logmgr.Bulky(m.RaftGroup, m.Message) {
 			continue
 		}
-		h := running.byShard[m.Shard]
+		h := running.byRaftGroup[m.RaftGroup]
 		if h == nil {
 			continue
 		}
 		answer, ok := h.ref.Hear(m)
 		if !ok && m.Message == nil {
 			if err := m.Decode(); err != nil {
-				hs.here.Log.Warn("a message of a peer was dropped", "peer", from, "partition", hs.here.NameOf(m.Shard), "error", err)
+				hs.here.Log.Warn("a message of a peer was dropped", "peer", from, "partition", hs.here.NameOf(m.RaftGroup), "error", err)
 				continue
 			}
 			answer, ok = h.ref.Hear(m)
@@ -38,7 +38,7 @@ func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
 		case !ok:
 			h.ref.Send(replica.StepOf(from, *m))
 		case answer.Message != nil:
-			answers.add(m.Shard, answer)
+			answers.add(m.RaftGroup, answer)
 		}
 	}
 	answers.send(hs.here.Links)
@@ -46,7 +46,7 @@ func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
 }
 
 // Unreachable tells a replica here that another one was not reached.
-func (hs *Hosting) Unreachable(s storage.ShardID, to storage.ReplicaID) {
+func (hs *Hosting) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {
 	if ref := hs.replicas.Get(s); ref != nil {
 		ref.Send(&replica.Unreachable{To: to})
 	}

@@ -29,12 +29,12 @@ type Leaderships interface {
 	Changed(v *replica.View)
 	// Arrived tells that a replica which leads already can be found here from now on.
 	Arrived()
-	Forget(s storage.ShardID)
+	Forget(s storage.RaftGroupID)
 }
 
 // Groups are the coordinators beside the replicas.
 type Groups interface {
-	Forget(s storage.ShardID)
+	Forget(s storage.RaftGroupID)
 	// EndTransaction ends a transaction in a partition of __consumer_offsets.
 	EndTransaction(partition int32, m batch.Marker, version int8, done func(*protocol.Error))
 }
@@ -56,7 +56,7 @@ type Membership interface {
 	MetaState() (state storage.State, members replica.Members, version uint64, err error)
 	// Spared reports whether who leads a shard has a majority in sync without what this node holds of
 	// it; not known if nobody else is known to lead, or it does not tell.
-	Spared(s storage.ShardID) (spared, known bool)
+	Spared(s storage.RaftGroupID) (spared, known bool)
 }
 
 // Submitter has commands committed by the metadata.

@@ -51,7 +51,7 @@ func (hs *Hosting) Pulled(from metadata.NodeID, p *raft.Pull) {
 	if hs.Space.PeerFull(from) {
 		return
 	}
-	if ref := hs.replicas.Get(p.Shard); ref != nil && ref.Replica == p.To {
+	if ref := hs.replicas.Get(p.RaftGroup); ref != nil && ref.Replica == p.To {
 		ref.Send(&replica.Lend{To: p.From, Next: p.Next})
 	}
 	hs.source.Send(&pulled{from, p})
@@ -62,7 +62,7 @@ func (hs *Hosting) Chunk(c *raft.Chunk) {
 	if !c.Gone && hs.noRoom() {
 		return
 	}
-	if ref := hs.replicas.Get(c.Shard); ref != nil && ref.Replica == c.To {
+	if ref := hs.replicas.Get(c.RaftGroup); ref != nil && ref.Replica == c.To {
 		ref.Send(&replica.Pulled{Chunk: c})
 	}
 }
@@ -94,9 +94,9 @@ func (l *logSource) give() {
 	c, bytes, err := l.source.Next(l.hosting.Store())
 	l.rate.Spend(bytes)
 	if err != nil {
-		l.hosting.here.Log.Error("the log of a replica here cannot be given to another", "shard", c.Shard, "error", err)
+		l.hosting.here.Log.Error("the log of a replica here cannot be given to another", "shard", c.RaftGroup, "error", err)
 	}
-	if ref := l.hosting.replicas.Get(c.Shard); c.Gone && ref != nil {
+	if ref := l.hosting.replicas.Get(c.RaftGroup); c.Gone && ref != nil {
 		ref.Send(&replica.Lost{To: c.To})
 	}
 	l.hosting.here.Links.SendChunk(l.nodes[c.To], c)

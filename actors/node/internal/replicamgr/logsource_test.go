@@ -46,9 +46,9 @@ func (m *mailbox) Send(any) { m.messages++ }
 // deaf hears of views and does nothing.
 type deaf struct{}
 
-func (deaf) Changed(*replica.View)  {}
-func (deaf) Forget(storage.ShardID) {}
-func (deaf) Arrived()               {}
+func (deaf) Changed(*replica.View)      {}
+func (deaf) Forget(storage.RaftGroupID) {}
+func (deaf) Arrived()                   {}
 
 // resting is a Hosting with one replica that does nothing.
 func resting(t *testing.T, begin storage.Append, d *disks, links transport.Links) (*Hosting, *mailbox) {
@@ -60,12 +60,12 @@ func resting(t *testing.T, begin storage.Append, d *disks, links transport.Links
 		t.Fatal(err)
 	}
 	ref, err := replica.OpenPartition(replica.Options{
-		Shard: own.Shard, Replica: own.Replica, Self: 1, State: own, Store: store, Node: replicaHost{hs},
+		RaftGroup: own.RaftGroup, Replica: own.Replica, Self: 1, State: own, Store: store, Node: replicaHost{hs},
 	}, func(*replica.Actor) (replica.Mailbox, error) { return box.Send, nil })
 	if err != nil {
 		t.Fatal(err)
 	}
-	hs.replicas.change(map[storage.ShardID]*hosted{own.Shard: {ref: ref}}, nil)
+	hs.replicas.change(map[storage.RaftGroupID]*hosted{own.RaftGroup: {ref: ref}}, nil)
 	box.messages = 0
 	return hs, box
 }
@@ -77,8 +77,8 @@ func TestAFullDiskTakesNoLogs(t *testing.T) {
 	begin := raft.Join(300, 7)
 	own := begin.State
 	hs, box := resting(t, begin, d, links)
-	piece := &raft.Chunk{Shard: own.Shard, To: own.Replica, First: 1, Entries: []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1))}}}
-	gone := &raft.Chunk{Shard: own.Shard, To: own.Replica, Gone: true}
+	piece := &raft.Chunk{RaftGroup: own.RaftGroup, To: own.Replica, First: 1, Entries: []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1))}}}
+	gone := &raft.Chunk{RaftGroup: own.RaftGroup, To: own.Replica, Gone: true}
 	for _, c := range []struct {
 		level         diskspace.Level
 		chunks, pulls int
@@ -87,7 +87,7 @@ func TestAFullDiskTakesNoLogs(t *testing.T) {
 		for _, chunk := range []*raft.Chunk{piece, gone} {
 			hs.Chunk(chunk)
 		}
-		replicaHost{hs}.Pull(2, &raft.Pull{Shard: own.Shard, From: own.Replica})
+		replicaHost{hs}.Pull(2, &raft.Pull{RaftGroup: own.RaftGroup, From: own.Replica})
 		if box.messages != c.chunks || links.told != c.pulls {
 			t.Errorf("disk at level %d: %d chunks were taken and %d asked for, want %d and %d", c.level, box.messages, links.told, c.chunks, c.pulls)
 		}
@@ -99,7 +99,7 @@ func TestAFullPeerIsGivenNoLogs(t *testing.T) {
 	d, source := &disks{full: []metadata.NodeID{3}}, &mailbox{}
 	hs, box := resting(t, raft.Join(300, 7), d, nil)
 	hs.source = source
-	ask := &raft.Pull{Shard: 300, From: 8, To: 7}
+	ask := &raft.Pull{RaftGroup: 300, From: 8, To: 7}
 	for _, from := range []metadata.NodeID{2, 3} {
 		hs.Pulled(from, ask)
 	}

@@ -50,16 +50,16 @@ func (hs *Hosting) seen(i *metadata.Image, sameImage bool) (seen []metadata.Sett
 		if rested := ref.Rested(); rested && sameImage || v.Role != replica.Leader {
 			continue
 		}
-		p, g := i.Shard(ref.Shard), ref.Membership()
+		p, g := i.RaftGroup(ref.RaftGroup), ref.Membership()
 		if p == nil || g == nil || g.Version != p.Version || !g.Durable || len(g.Conf.GetVotersOutgoing()) > 0 {
 			continue
 		}
-		s := metadata.Settled{Shard: ref.Shard, Version: g.Version, Index: asOf(v, g), Voters: ReplicaIDs(g.Conf.GetVoters()), Learners: ReplicaIDs(g.Conf.GetLearners())}
+		s := metadata.Settled{RaftGroup: ref.RaftGroup, Version: g.Version, Index: asOf(v, g), Voters: ReplicaIDs(g.Conf.GetVoters()), Learners: ReplicaIDs(g.Conf.GetLearners())}
 		switch {
 		case !p.Settles(s.Voters, s.Learners):
 		case s.Index > p.Settled:
 			seen = append(seen, s)
-		case v.Conf == g.Conf && s.Shard != metadata.MetaShard:
+		case v.Conf == g.Conf && s.RaftGroup != metadata.MetaRaftGroup:
 			s.Index = p.Settled + 1
 			behind = append(behind, sighting{ref, v.Epoch, s})
 		}
@@ -83,12 +83,12 @@ func (hs *Hosting) confirmed(seen []metadata.Settled) []metadata.Settled {
 		return nil
 	}
 	at := make(map[metadata.NodeID][]metadata.Settled) // whom to ask about what
-	votes := make(map[storage.ShardID]int)
+	votes := make(map[storage.RaftGroupID]int)
 	for _, s := range seen {
-		members := hs.here.Members(s.Shard)
+		members := hs.here.Members(s.RaftGroup)
 		for _, v := range s.Voters {
 			if node := members.NodeOf(v); node == hs.here.ID {
-				votes[s.Shard]++
+				votes[s.RaftGroup]++
 			} else {
 				at[node] = append(at[node], s)
 			}
@@ -107,11 +107,11 @@ func (hs *Hosting) confirmed(seen []metadata.Settled) []metadata.Settled {
 		})
 	}
 	actors.Together(hs.here, asks...)
-	return slices.DeleteFunc(seen, func(s metadata.Settled) bool { return votes[s.Shard] <= len(s.Voters)/2 })
+	return slices.DeleteFunc(seen, func(s metadata.Settled) bool { return votes[s.RaftGroup] <= len(s.Voters)/2 })
 }
 
 // askGroup asks a node which of the shards' members its replicas cannot forget.
-func (hs *Hosting) askGroup(node metadata.NodeID, about []metadata.Settled) (yes []storage.ShardID) {
+func (hs *Hosting) askGroup(node metadata.NodeID, about []metadata.Settled) (yes []storage.RaftGroupID) {
 	if !hs.here.Links.Up(node) {
 		return nil
 	}
@@ -125,19 +125,19 @@ func (hs *Hosting) askGroup(node metadata.NodeID, about []metadata.Settled) (yes
 }
 
 // groupQuestion asks which members of shards the asked node cannot forget.
-var groupQuestion = rpc.Question[[]metadata.Settled, []storage.ShardID]{Name: "group"}
+var groupQuestion = rpc.Question[[]metadata.Settled, []storage.RaftGroupID]{Name: "group"}
 
-func (hs *Hosting) confirm(_ metadata.NodeID, about []metadata.Settled) ([]storage.ShardID, error) {
-	yes := []storage.ShardID{}
+func (hs *Hosting) confirm(_ metadata.NodeID, about []metadata.Settled) ([]storage.RaftGroupID, error) {
+	yes := []storage.RaftGroupID{}
 	for _, s := range about {
-		ref := hs.replicas.Get(s.Shard)
+		ref := hs.replicas.Get(s.RaftGroup)
 		if ref == nil {
 			continue
 		}
 		g := ref.Membership()
 		if g != nil && g.Durable && len(g.Conf.GetVotersOutgoing()) == 0 &&
 			same(g.Conf.GetVoters(), s.Voters) && same(g.Conf.GetLearners(), s.Learners) {
-			yes = append(yes, s.Shard)
+			yes = append(yes, s.RaftGroup)
 		}
 	}
 	return yes, nil
@@ -153,14 +153,14 @@ func same(a []uint64, b []storage.ReplicaID) bool {
 func (hs *Hosting) tellSettled(seen []metadata.Settled) {
 	ctx, cancel := hs.here.Timeout(hs.here.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if _, err := hs.Submit.Submit(ctx, metadata.Command{SettleMembers: &metadata.SettleMembers{Shards: seen}}); err != nil {
+	if _, err := hs.Submit.Submit(ctx, metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: seen}}); err != nil {
 		if !hs.here.Stopped() {
 			hs.here.Log.Debug("the metadata could not be told of members", "error", err)
 		}
 		return
 	}
 	for _, s := range seen {
-		hs.here.Log.Info("the members of a shard changed", "partition", hs.here.NameOf(s.Shard), "voters", s.Voters, "learners", s.Learners)
+		hs.here.Log.Info("the members of a shard changed", "partition", hs.here.NameOf(s.RaftGroup), "voters", s.Voters, "learners", s.Learners)
 	}
 }
 
@@ -171,9 +171,9 @@ func (hs *Hosting) Electorates(ref *replica.Ref) (sets [][]metadata.NodeID) {
 	if g == nil || g.Conf == nil {
 		return nil
 	}
-	members := hs.here.Members(ref.Shard)
+	members := hs.here.Members(ref.RaftGroup)
 	lost := func(id storage.ReplicaID) bool {
-		p := hs.here.Image().Shard(ref.Shard)
+		p := hs.here.Image().RaftGroup(ref.RaftGroup)
 		return p != nil && slices.ContainsFunc(p.Leaving, func(r metadata.Replica) bool { return r.ID == id && r.Lost })
 	}
 	for _, voters := range [][]uint64{g.Conf.GetVoters(), g.Conf.GetVotersOutgoing()} {

@@ -108,7 +108,7 @@ func (hs *Hosting) readAgain(r storage.ReplicaID, again func() error) {
 
 // stalled takes care of a replica that does nothing any more because the disk could not read its
 // log: it is opened again if that was once, and quarantined else.
-func (hs *Hosting) stalled(s storage.ShardID, r storage.ReplicaID, cause error) {
+func (hs *Hosting) stalled(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
 	hs.here.Log.Warn("a replica waits for the disk, which could not read its log", "shard", s, "replica", r, "error", cause)
 	m := hs.misreads.of(r)
 	hs.here.Do(func() {
@@ -125,13 +125,13 @@ func (hs *Hosting) stalled(s storage.ShardID, r storage.ReplicaID, cause error) 
 
 // reopen stops a replica and has it opened again, by the next look at the image. The reconciling
 // goroutine calls it.
-func (hs *Hosting) reopen(s storage.ShardID, r storage.ReplicaID) {
-	h := hs.replicas.now().byShard[s]
+func (hs *Hosting) reopen(s storage.RaftGroupID, r storage.ReplicaID) {
+	h := hs.replicas.now().byRaftGroup[s]
 	if h == nil || h.ref.Replica != r {
 		return
 	}
 	hs.halt(s, h)
-	if s == metadata.MetaShard {
+	if s == metadata.MetaRaftGroup {
 		_ = hs.openMetaAgain() // or the node ends
 	}
 }

@@ -59,16 +59,16 @@ func (w *worn) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.
 // What the disk cannot read once, and reads a moment later, condemns no replica, whether a consumer
 // came upon it or the replica itself, which is opened again. What it cannot read then either does.
 func TestWhatTheDiskReadsInTheEndCondemnsNoReplica(t *testing.T) {
-	const shard, r = 256, 7
+	const raftGroup, r = 256, 7
 	for _, c := range []struct {
 		fails      int
 		itself     bool // the replica reads
 		distrusted bool
 	}{{1, false, false}, {2, false, true}, {1, true, false}, {2, true, true}} {
-		hs := seeing(placedHere(shard)[shard], 0, ward{})
+		hs := seeing(placedHere(raftGroup)[raftGroup], 0, ward{})
 		clock, journal, disk := &later{}, &written{}, &worn{Store: memory.New()}
 		hs.here.Runtime, hs.Journal, hs.Disk = clock, journal, disk
-		a := founded(shard)
+		a := founded(raftGroup)
 		a.State.Last.Index++
 		a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
 		if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetBegun(r), openIt(hs)); err != nil {
@@ -83,9 +83,9 @@ func TestWhatTheDiskReadsInTheEndCondemnsNoReplica(t *testing.T) {
 		if !errors.Is(err, unix.EIO) {
 			t.Fatalf("%+v: the reader is told %v", c, err)
 		}
-		before := hs.replicas.Get(shard)
+		before := hs.replicas.Get(raftGroup)
 		if c.itself {
-			replicaHost{hs}.Quarantine(shard, r, err)
+			replicaHost{hs}.Quarantine(raftGroup, r, err)
 		}
 		if len(journal.all) > 0 {
 			t.Errorf("%+v: it is distrusted at once", c)
@@ -99,10 +99,10 @@ func TestWhatTheDiskReadsInTheEndCondemnsNoReplica(t *testing.T) {
 		if c.distrusted {
 			continue
 		}
-		if stopped := hs.replicas.Get(shard) != before; stopped != c.itself {
+		if stopped := hs.replicas.Get(raftGroup) != before; stopped != c.itself {
 			t.Errorf("%+v: it was stopped: %v", c, stopped)
 		}
-		if err := errors.Join(openIt(hs), read()); err != nil || hs.replicas.Get(shard) == nil {
+		if err := errors.Join(openIt(hs), read()); err != nil || hs.replicas.Get(raftGroup) == nil {
 			t.Errorf("%+v: afterwards: %v", c, err)
 		}
 	}
@@ -131,15 +131,15 @@ func TestWhoLooksForDamageWaitsForTheSecondReading(t *testing.T) {
 // A replica that stands still until the disk has been read again hears of nothing. Damage that
 // somebody else finds in it meanwhile condemns it all the same: it must not vote again.
 func TestDamageIsNotForgottenWhileAReplicaWaits(t *testing.T) {
-	const shard, r = 256, 7
-	hs := seeing(placedHere(shard)[shard], 0, ward{})
+	const raftGroup, r = 256, 7
+	hs := seeing(placedHere(raftGroup)[raftGroup], 0, ward{})
 	clock, journal, disk := &later{}, &written{}, &worn{Store: memory.New(), fails: 1}
 	hs.here.Runtime, hs.Journal, hs.Disk = clock, journal, disk
-	if err := errors.Join(disk.Write([]storage.Append{founded(shard)}), disk.SetBegun(r), openIt(hs)); err != nil {
+	if err := errors.Join(disk.Write([]storage.Append{founded(raftGroup)}), disk.SetBegun(r), openIt(hs)); err != nil {
 		t.Fatal(err)
 	}
 	_, err := hs.Store().Entries(r, 1, 2, 0)
-	hs.replicas.Get(shard).Send(&replica.Damaged{Cause: err})
+	hs.replicas.Get(raftGroup).Send(&replica.Damaged{Cause: err})
 	_ = hs.judged(r, fmt.Errorf("a checksum is wrong: %w", storage.ErrCorrupt))
 	disk.Store = whole{disk.Store}
 	clock.run()

@@ -11,7 +11,7 @@ import (
 // options are what a replica of a shard on this node is opened with.
 func (hs *Hosting) options(state storage.State, h *hosted) replica.Options {
 	o := hs.Replica
-	o.Shard, o.Replica, o.Self, o.Members, o.Version = state.Shard, state.Replica, hs.here.ID, h.members, h.version
+	o.RaftGroup, o.Replica, o.Self, o.Members, o.Version = state.RaftGroup, state.Replica, hs.here.ID, h.members, h.version
 	o.Tail = func() int { return hs.CacheBytes(hs.Placed()) }
 	if o.Limits.CacheBytes == 0 {
 		// of entries that the tail holds too, for the most part
@@ -62,7 +62,7 @@ func (hs *Hosting) OpenMeta() error {
 	if err != nil {
 		return err
 	}
-	hs.replicas.change(map[storage.ShardID]*hosted{metadata.MetaShard: h}, nil)
+	hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: h}, nil)
 	hs.here.SetMeta(h.ref)
 	return nil
 }

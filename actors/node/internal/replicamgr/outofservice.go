@@ -17,12 +17,12 @@ import (
 
 // Loss is a replica on this node whose data cannot be used, and why.
 type Loss struct {
-	Shard     storage.ShardID   `json:"Shard"`
-	Replica   storage.ReplicaID `json:"Replica"`
-	Topic     string            `json:"Topic"`
-	Partition int32             `json:"Partition"`
-	Cause     string            `json:"Cause"`
-	Refused   string            `json:"Refused,omitempty"` // why no other replica takes its place, if none does
+	RaftGroup storage.RaftGroupID `json:"Shard"`
+	Replica   storage.ReplicaID   `json:"Replica"`
+	Topic     string              `json:"Topic"`
+	Partition int32               `json:"Partition"`
+	Cause     string              `json:"Cause"`
+	Refused   string              `json:"Refused,omitempty"` // why no other replica takes its place, if none does
 }
 
 // outOfService are the replicas on this node that are out of service until others have taken their
@@ -115,7 +115,7 @@ func (l *outOfService) settle(i *metadata.Image) (over []storage.ReplicaID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for r, loss := range l.all {
-		p := i.Shard(loss.Shard)
+		p := i.RaftGroup(loss.RaftGroup)
 		if p == nil || !slices.ContainsFunc(p.Members(), func(m metadata.Replica) bool { return m.ID == r && !m.Lost }) {
 			delete(l.all, r)
 			delete(l.put, r)
@@ -127,10 +127,10 @@ func (l *outOfService) settle(i *metadata.Image) (over []storage.ReplicaID) {
 
 // lose takes a replica out of service whose data cannot be used. Another one is to take its place.
 func (hs *Hosting) lose(p metadata.Placed, cause error) {
-	loss := Loss{p.Partition.Shard, p.Replica.ID, p.Partition.Topic, p.Partition.Index, cause.Error(), ""}
+	loss := Loss{p.Partition.RaftGroup, p.Replica.ID, p.Partition.Topic, p.Partition.Index, cause.Error(), ""}
 	if hs.lost.add(loss) {
 		hs.here.Log.Error("a replica is out of service and is replaced by a new one", "topic", loss.Topic, "partition", loss.Partition,
-			"shard", loss.Shard, "replica", loss.Replica, "error", cause)
+			"shard", loss.RaftGroup, "replica", loss.Replica, "error", cause)
 	}
 }
 
@@ -168,7 +168,7 @@ func (hs *Hosting) replaceOne(l Loss) bool {
 	}
 	ctx, cancel := hs.here.Timeout(hs.here.Context, nodectx.CommandTimeout)
 	defer cancel()
-	r, err := hs.Submit.Submit(ctx, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{Shard: l.Shard, Replica: l.Replica}})
+	r, err := hs.Submit.Submit(ctx, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: l.RaftGroup, Replica: l.Replica}})
 	switch {
 	case err != nil:
 		return false
@@ -191,7 +191,7 @@ var (
 // has all that was acknowledged: another one may be down, and far behind.
 func (hs *Hosting) needed(l Loss) error {
 	i := hs.here.Image()
-	p := i.Shard(l.Shard)
+	p := i.RaftGroup(l.RaftGroup)
 	if p == nil {
 		return nil
 	}
@@ -201,7 +201,7 @@ func (hs *Hosting) needed(l Loss) error {
 	if len(p.Electorate()) < 3 {
 		return nil
 	}
-	switch spared, known := hs.Membership.Spared(l.Shard); {
+	switch spared, known := hs.Membership.Spared(l.RaftGroup); {
 	case !known:
 		return errNobodyLeads
 	case !spared:
@@ -264,7 +264,7 @@ func (hs *Hosting) buried(i *metadata.Image) []storage.Append {
 	hs.replicas.Each(func(ref *replica.Ref) { delete(suspect, ref.Replica) })
 	var removes []storage.Append
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
-		removes = append(removes, storage.Append{State: storage.State{Shard: metadata.MetaShard, Replica: r}, Remove: true})
+		removes = append(removes, storage.Append{State: storage.State{RaftGroup: metadata.MetaRaftGroup, Replica: r}, Remove: true})
 	}
 	return removes
 }
@@ -283,7 +283,7 @@ func (hs *Hosting) neverOpened(over []storage.ReplicaID) (removes []storage.Appe
 	for _, s := range states {
 		runs := func(ref *replica.Ref) bool { return ref.Replica == s.Replica }
 		if slices.Contains(over, s.Replica) && !slices.ContainsFunc(hs.replicas.All(), runs) {
-			removes = append(removes, storage.Append{State: storage.State{Shard: s.Shard, Replica: s.Replica}, Remove: true})
+			removes = append(removes, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Remove: true})
 		}
 	}
 	return removes
@@ -292,12 +292,12 @@ func (hs *Hosting) neverOpened(over []storage.ReplicaID) (removes []storage.Appe
 // swept returns what deletes the replicas on disk that an image does not know here. The caller
 // knows that the image is not old. Of which shard a suspect replica is, the disk does not tell: it
 // is deleted by its id.
-func (hs *Hosting) swept(placed map[storage.ShardID]metadata.Placed) []storage.Append {
+func (hs *Hosting) swept(placed map[storage.RaftGroupID]metadata.Placed) []storage.Append {
 	here := make(map[storage.ReplicaID]bool, len(placed))
 	for _, p := range placed {
 		here[p.Replica.ID] = true
 	}
-	for _, h := range hs.replicas.now().byShard {
+	for _, h := range hs.replicas.now().byRaftGroup {
 		here[h.ref.Replica] = true
 	}
 	var removes []storage.Append
@@ -307,13 +307,13 @@ func (hs *Hosting) swept(placed map[storage.ShardID]metadata.Placed) []storage.A
 	}
 	for _, s := range states {
 		if !here[s.Replica] {
-			removes = append(removes, storage.Append{State: storage.State{Shard: s.Shard, Replica: s.Replica}, Remove: true})
+			removes = append(removes, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Remove: true})
 		}
 	}
 	suspect := hs.Disk.Suspect()
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
 		if !here[r] {
-			removes = append(removes, storage.Append{State: storage.State{Shard: metadata.MetaShard, Replica: r}, Remove: true})
+			removes = append(removes, storage.Append{State: storage.State{RaftGroup: metadata.MetaRaftGroup, Replica: r}, Remove: true})
 		}
 	}
 	return removes

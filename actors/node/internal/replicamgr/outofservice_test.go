@@ -34,9 +34,9 @@ func losing(answers *counting, p *metadata.Partition) *Hosting {
 	for id := range metadata.NodeID(3) {
 		i.Nodes[id+1] = &metadata.Node{ID: id + 1}
 	}
-	p.Shard, p.Topic = 300, "t"
+	p.RaftGroup, p.Topic = 300, "t"
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{p}}
-	i.Shards[300] = metadata.ShardRef{Topic: "t"}
+	i.RaftGroups[300] = metadata.RaftGroupRef{Topic: "t"}
 	here.SetImage(i)
 	hs := &Hosting{here: here, lost: newOutOfService(), Options: Options{Submit: answers}}
 	hs.lose(metadata.Placed{Partition: p, Replica: metadata.Replica{ID: 7, Node: 1}}, errors.New("a byte is wrong"))
@@ -72,7 +72,7 @@ type asked struct {
 	spared, known bool
 }
 
-func (a asked) Spared(storage.ShardID) (spared, known bool) { return a.spared, a.known }
+func (a asked) Spared(storage.RaftGroupID) (spared, known bool) { return a.spared, a.known }
 
 // Of three voters one is lost already, and another one is down or far behind: neither has what they
 // acknowledged together with the damaged one, in which all but a byte is good.

@@ -46,23 +46,23 @@ func (hs *Hosting) match(i *metadata.Image) error {
 	placed := i.On(hs.here.ID, hs.here.Identity().Incarnation)
 	hs.placed.Store(int64(len(placed)))
 	if p, ok := i.MetaOn(hs.here.ID, hs.here.Identity().Incarnation); ok {
-		placed[metadata.MetaShard] = p
+		placed[metadata.MetaRaftGroup] = p
 	}
-	var gone []storage.ShardID
-	missing := make(map[storage.ShardID]metadata.Placed)
+	var gone []storage.RaftGroupID
+	missing := make(map[storage.RaftGroupID]metadata.Placed)
 	running := hs.replicas.now()
-	for _, s := range running.shards {
-		h := running.byShard[s]
+	for _, s := range running.raftGroups {
+		h := running.byRaftGroup[s]
 		p, ok := placed[s]
 		switch {
 		case ok && p.Replica.ID == h.ref.Replica:
 			hs.tellMembers(h, p.Partition, i.Index)
-		case s != metadata.MetaShard:
+		case s != metadata.MetaRaftGroup:
 			gone = append(gone, s)
 		}
 	}
 	for s, p := range placed {
-		if h := running.byShard[s]; s != metadata.MetaShard && (h == nil || h.ref.Replica != p.Replica.ID) {
+		if h := running.byRaftGroup[s]; s != metadata.MetaRaftGroup && (h == nil || h.ref.Replica != p.Replica.ID) {
 			missing[s] = p
 		}
 	}
@@ -88,27 +88,27 @@ func (hs *Hosting) tellMembers(h *hosted, p *metadata.Partition, index uint64) {
 }
 
 // remove stops replicas and deletes what they hold.
-func (hs *Hosting) remove(shards []storage.ShardID) {
-	if len(shards) == 0 {
+func (hs *Hosting) remove(raftGroups []storage.RaftGroupID) {
+	if len(raftGroups) == 0 {
 		return
 	}
-	running := hs.replicas.now().byShard
-	hs.replicas.change(nil, shards)
+	running := hs.replicas.now().byRaftGroup
+	hs.replicas.change(nil, raftGroups)
 	var stops []func(done func())
 	var removes []storage.Append
-	for _, s := range shards {
+	for _, s := range raftGroups {
 		h := running[s]
 		stops = append(stops, h.address.Stop)
 		hs.Leaders.Forget(s)
 		hs.Groups.Forget(s)
-		removes = append(removes, storage.Append{State: storage.State{Shard: s, Replica: h.ref.Replica}, Remove: true})
+		removes = append(removes, storage.Append{State: storage.State{RaftGroup: s, Replica: h.ref.Replica}, Remove: true})
 	}
 	actors.AwaitAll(hs.here, stops...)
 	hs.Write(removes)
 }
 
 // add opens replicas, writing first what those begin with that the store does not know.
-func (hs *Hosting) add(missing map[storage.ShardID]metadata.Placed) error {
+func (hs *Hosting) add(missing map[storage.RaftGroupID]metadata.Placed) error {
 	hs.unopened = false
 	if len(missing) == 0 {
 		return nil
@@ -147,7 +147,7 @@ func (hs *Hosting) add(missing map[storage.ShardID]metadata.Placed) error {
 }
 
 // publish lets replicas be found. They run since they were opened, and may have won an election.
-func (hs *Hosting) publish(added map[storage.ShardID]*hosted) {
+func (hs *Hosting) publish(added map[storage.RaftGroupID]*hosted) {
 	hs.replicas.change(added, nil)
 	for _, h := range added {
 		if h.ref.View().Role == replica.Leader {
@@ -159,8 +159,8 @@ func (hs *Hosting) publish(added map[storage.ShardID]*hosted) {
 
 // openAll returns the replicas that could be opened. One that is damaged is lost; one that only
 // could not be read now is tried again: its data is good, and may be the last there is.
-func (hs *Hosting) openAll(missing map[storage.ShardID]metadata.Placed, states map[storage.ReplicaID]storage.State) map[storage.ShardID]*hosted {
-	added := make(map[storage.ShardID]*hosted, len(missing))
+func (hs *Hosting) openAll(missing map[storage.RaftGroupID]metadata.Placed, states map[storage.ReplicaID]storage.State) map[storage.RaftGroupID]*hosted {
+	added := make(map[storage.RaftGroupID]*hosted, len(missing))
 	var passing error
 	for _, s := range slices.Sorted(maps.Keys(missing)) {
 		p := missing[s]
@@ -214,9 +214,9 @@ var errForgotten = errors.New("it was a member of its shard, and the disk knows 
 // or nothing.
 func Begin(p metadata.Placed) storage.Append {
 	if p.Replica.Founding {
-		return raft.Found(p.Partition.Shard, p.Replica.ID, p.Partition.Founders, nil)
+		return raft.Found(p.Partition.RaftGroup, p.Replica.ID, p.Partition.Founders, nil)
 	}
-	return raft.Join(p.Partition.Shard, p.Replica.ID)
+	return raft.Join(p.Partition.RaftGroup, p.Replica.ID)
 }
 
 func (hs *Hosting) open(p metadata.Placed, state storage.State) (*hosted, error) {

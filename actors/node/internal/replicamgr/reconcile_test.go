@@ -38,14 +38,14 @@ func (nobody) Send(any)         {}
 func (nobody) Stop(done func()) { done() }
 
 // founded is a shard's founding on the disk of its one replica, 7.
-func founded(s storage.ShardID) storage.Append {
-	return Begin(metadata.Placed{Partition: &metadata.Partition{Shard: s, Founders: []storage.ReplicaID{7}}, Replica: metadata.Replica{ID: 7, Founding: true}})
+func founded(s storage.RaftGroupID) storage.Append {
+	return Begin(metadata.Placed{Partition: &metadata.Partition{RaftGroup: s, Founders: []storage.ReplicaID{7}}, Replica: metadata.Replica{ID: 7, Founding: true}})
 }
 
 // placedHere has that replica on node 1, where it was for long.
-func placedHere(s storage.ShardID) map[storage.ShardID]metadata.Placed {
-	p := &metadata.Partition{Shard: s, Topic: "t", Replicas: []metadata.Replica{{ID: 7, Node: 1}}}
-	return map[storage.ShardID]metadata.Placed{s: {Partition: p, Replica: p.Replicas[0]}}
+func placedHere(s storage.RaftGroupID) map[storage.RaftGroupID]metadata.Placed {
+	p := &metadata.Partition{RaftGroup: s, Topic: "t", Replicas: []metadata.Replica{{ID: 7, Node: 1}}}
+	return map[storage.RaftGroupID]metadata.Placed{s: {Partition: p, Replica: p.Replicas[0]}}
 }
 
 // hostingOf makes a room on some disk.
@@ -120,8 +120,8 @@ func TestADamagedReplicaThatNeverRanLeavesTheDisk(t *testing.T) {
 		{"it has one", []metadata.Replica{{ID: 8, Node: 1, Incarnation: 1, Pending: true}}, false},
 	} {
 		i := metadata.NewMachine().Image()
-		i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{Shard: 256, Topic: "t", Replicas: c.replicas}}}
-		i.Shards[256] = metadata.ShardRef{Topic: "t"}
+		i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{RaftGroup: 256, Topic: "t", Replicas: c.replicas}}}
+		i.RaftGroups[256] = metadata.RaftGroupRef{Topic: "t"}
 		if err := hs.match(i); err != nil {
 			t.Fatal(err)
 		}
@@ -135,14 +135,14 @@ func TestADamagedReplicaThatNeverRanLeavesTheDisk(t *testing.T) {
 // unasked is told of views.
 type unasked struct{ Leaderships }
 
-func (unasked) Changed(*replica.View)  {}
-func (unasked) Forget(storage.ShardID) {}
-func (unasked) Arrived()               {}
+func (unasked) Changed(*replica.View)      {}
+func (unasked) Forget(storage.RaftGroupID) {}
+func (unasked) Arrived()                   {}
 
 // ungrouped has no coordinators.
 type ungrouped struct{ Groups }
 
-func (ungrouped) Forget(storage.ShardID) {}
+func (ungrouped) Forget(storage.RaftGroupID) {}
 
 // roomy is a disk with room.
 type roomy struct{ Space }

@@ -25,7 +25,7 @@ func (g replicaHost) Send(to metadata.NodeID, m transport.Raft) bool {
 	switch {
 	case !g.hosting.here.Links.Up(to):
 		return false // the links would say so, too, by a message that costs the replica a turn
-	case g.hosting.Space.PeerFull(to) && logmgr.Bulky(m.Shard, m.Message):
+	case g.hosting.Space.PeerFull(to) && logmgr.Bulky(m.RaftGroup, m.Message):
 		return true // it would be dropped there
 	}
 	g.hosting.here.Links.Send(to, m)
@@ -50,13 +50,13 @@ func (g replicaHost) Current(r *replica.Ref, term uint64) { g.hosting.unsure.ask
 func (g replicaHost) Changed(v *replica.View) { g.hosting.Leaders.Changed(v) }
 
 // Restored implements replica.Node.
-func (g replicaHost) Restored(s storage.ShardID, r storage.ReplicaID, index uint64) {
+func (g replicaHost) Restored(s storage.RaftGroupID, r storage.ReplicaID, index uint64) {
 	g.hosting.here.Log.Info("a replica caught up by a snapshot and the log that goes with it", "shard", s, "replica", r, "index", index)
 	g.hosting.restored.Add(1)
 }
 
 // Quarantine implements replica.Node.
-func (g replicaHost) Quarantine(s storage.ShardID, r storage.ReplicaID, cause error) {
+func (g replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
 	if errors.Is(cause, errPassing) && errors.Is(cause, storage.ErrCorrupt) {
 		g.hosting.stalled(s, r, cause)
 		return
@@ -69,16 +69,16 @@ func (g replicaHost) Quarantine(s storage.ShardID, r storage.ReplicaID, cause er
 	g.hosting.here.Log.Error("a replica is quarantined: it neither votes nor serves any more", "shard", s, "replica", r, "error", cause)
 	g.hosting.Journal.Write(groupcommit.Write{
 		// a restart must not make it forget that
-		Append: storage.Append{State: storage.State{Shard: s, Replica: r}, Distrust: true},
+		Append: storage.Append{State: storage.State{RaftGroup: s, Replica: r}, Distrust: true},
 		// it was never there
 		Refused: func(error) {},
 		Done: func() {
-			if s == metadata.MetaShard {
+			if s == metadata.MetaRaftGroup {
 				g.hosting.here.Fail(cause)
 			}
 		},
 	})
-	if p := g.hosting.here.Image().Shard(s); p != nil && s != metadata.MetaShard {
+	if p := g.hosting.here.Image().RaftGroup(s); p != nil && s != metadata.MetaRaftGroup {
 		g.hosting.lose(metadata.Placed{Partition: p, Replica: metadata.Replica{ID: r}}, cause)
 	}
 }

@@ -31,10 +31,10 @@ type Replicas struct {
 
 // running are replicas by shard. Immutable.
 type running struct {
-	byShard map[storage.ShardID]*hosted
+	byRaftGroup map[storage.RaftGroupID]*hosted
 	// in order: what is done to all is done in one order, or the simulator could not repeat it
-	shards []storage.ShardID
-	refs   []*replica.Ref // in the same order
+	raftGroups []storage.RaftGroupID
+	refs       []*replica.Ref // in the same order
 }
 
 // now returns the replicas of this moment. What belongs together is to be read from one such
@@ -47,8 +47,8 @@ func (r *Replicas) now() *running {
 }
 
 // Get returns the replica of a shard, nil if none runs here.
-func (r *Replicas) Get(s storage.ShardID) *replica.Ref {
-	if h := r.now().byShard[s]; h != nil {
+func (r *Replicas) Get(s storage.RaftGroupID) *replica.Ref {
+	if h := r.now().byRaftGroup[s]; h != nil {
 		return h.ref
 	}
 	return nil
@@ -65,11 +65,11 @@ func (r *Replicas) Each(f func(*replica.Ref)) {
 func (r *Replicas) All() []*replica.Ref { return r.now().refs }
 
 // change publishes a map with some replicas added and others gone.
-func (r *Replicas) change(add map[storage.ShardID]*hosted, remove []storage.ShardID) {
+func (r *Replicas) change(add map[storage.RaftGroupID]*hosted, remove []storage.RaftGroupID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	before := r.now().byShard
-	next := make(map[storage.ShardID]*hosted, len(before)+len(add))
+	before := r.now().byRaftGroup
+	next := make(map[storage.RaftGroupID]*hosted, len(before)+len(add))
 	for s, h := range before {
 		next[s] = h
 	}
@@ -79,8 +79,8 @@ func (r *Replicas) change(add map[storage.ShardID]*hosted, remove []storage.Shar
 	for _, s := range remove {
 		delete(next, s)
 	}
-	all := &running{byShard: next, shards: slices.Sorted(maps.Keys(next))}
-	for _, s := range all.shards {
+	all := &running{byRaftGroup: next, raftGroups: slices.Sorted(maps.Keys(next))}
+	for _, s := range all.raftGroups {
 		all.refs = append(all.refs, next[s].ref)
 	}
 	r.current.Store(all)
@@ -89,7 +89,7 @@ func (r *Replicas) change(add map[storage.ShardID]*hosted, remove []storage.Shar
 // Stop ends all replicas and waits until each has finished its last turn.
 func (r *Replicas) Stop(w actors.Runtime) {
 	var stops []func(done func())
-	for _, h := range r.now().byShard {
+	for _, h := range r.now().byRaftGroup {
 		stops = append(stops, h.address.Stop)
 	}
 	actors.AwaitAll(w, stops...)

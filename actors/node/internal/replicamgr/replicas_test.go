@@ -11,15 +11,15 @@ import (
 // Whoever goes through the replicas while some come and go sees those of one moment.
 func TestReplicasOfOneMoment(t *testing.T) {
 	var r Replicas
-	const shards = 8
+	const raftGroups = 8
 	var coming sync.WaitGroup
 	coming.Go(func() {
 		for i := range 20_000 {
-			s := storage.ShardID(1 + i%shards)
+			s := storage.RaftGroupID(1 + i%raftGroups)
 			if r.Get(s) == nil {
-				r.change(map[storage.ShardID]*hosted{s: {ref: &replica.Ref{}}}, nil)
+				r.change(map[storage.RaftGroupID]*hosted{s: {ref: &replica.Ref{}}}, nil)
 			} else {
-				r.change(nil, []storage.ShardID{s})
+				r.change(nil, []storage.RaftGroupID{s})
 			}
 		}
 	})

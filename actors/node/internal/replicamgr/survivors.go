@@ -29,8 +29,8 @@ func (hs *Hosting) Survivors() ([]recovery.Survivor, error) {
 		return nil, err
 	}
 	var all []recovery.Survivor
-	for _, s := range hosted.shards {
-		ref := hosted.byShard[s].ref
+	for _, s := range hosted.raftGroups {
+		ref := hosted.byRaftGroup[s].ref
 		state, ok := states[ref.Replica]
 		if !ok {
 			continue
@@ -42,7 +42,7 @@ func (hs *Hosting) Survivors() ([]recovery.Survivor, error) {
 		all = append(all, one)
 	}
 	for _, l := range hs.Lost() {
-		all = append(all, recovery.Survivor{Shard: l.Shard, Replica: l.Replica, Node: hs.here.ID, OutOfService: true})
+		all = append(all, recovery.Survivor{RaftGroup: l.RaftGroup, Replica: l.Replica, Node: hs.here.ID, OutOfService: true})
 	}
 	asleep, err := hs.asleep(i, states)
 	return append(all, asleep...), err
@@ -53,15 +53,15 @@ func (hs *Hosting) Survivors() ([]recovery.Survivor, error) {
 // was committed when it last wrote to it, and without a leader it learns no more.
 func (hs *Hosting) asleep(i *metadata.Image, states map[storage.ReplicaID]storage.State) (all []recovery.Survivor, _ error) {
 	for _, r := range slices.Sorted(maps.Keys(states)) {
-		if r < i.NextReplica || states[r].Shard == metadata.MetaShard {
+		if r < i.NextReplica || states[r].RaftGroup == metadata.MetaRaftGroup {
 			continue
 		}
 		one, err := hs.survivor(states[r], nil)
 		switch {
 		case errors.Is(err, errPassing):
-			return nil, fmt.Errorf("replica %d of shard %d: %w", r, states[r].Shard, err)
+			return nil, fmt.Errorf("replica %d of shard %d: %w", r, states[r].RaftGroup, err)
 		case err != nil:
-			hs.here.Log.Error("a damaged replica is not told of", "shard", states[r].Shard, "replica", r, "error", err)
+			hs.here.Log.Error("a damaged replica is not told of", "shard", states[r].RaftGroup, "replica", r, "error", err)
 		default:
 			all = append(all, one)
 		}
@@ -75,12 +75,12 @@ var errReadsMetadata = errors.New("it has just started, and still reads the meta
 // has just started is that of a checkpoint, and that of one which was let in again is empty until
 // it has the log of __meta: both place here less than there is.
 func (hs *Hosting) allOpen(i *metadata.Image, hosted *running, begun storage.ReplicaID, states map[storage.ReplicaID]storage.State) error {
-	if meta := hosted.byShard[metadata.MetaShard]; meta == nil || i.Index < meta.commit {
+	if meta := hosted.byRaftGroup[metadata.MetaRaftGroup]; meta == nil || i.Index < meta.commit {
 		return errReadsMetadata
 	}
 	left := 0
 	for s, p := range i.On(hs.here.ID, hs.here.Identity().Incarnation) {
-		r, h := p.Replica.ID, hosted.byShard[s]
+		r, h := p.Replica.ID, hosted.byRaftGroup[s]
 		_, known := states[r]
 		// an old image may name one that was deleted
 		nothing := !known && (r <= begun || hs.Disk.Removed(r))
@@ -115,7 +115,7 @@ func (hs *Hosting) survivor(state storage.State, shown *replica.View) (recovery.
 		return recovery.Survivor{}, err
 	}
 	return recovery.Survivor{
-		Shard: state.Shard, Replica: state.Replica, Node: hs.here.ID,
+		RaftGroup: state.RaftGroup, Replica: state.Replica, Node: hs.here.ID,
 		Term: state.Term, LastTerm: state.Last.Term, Last: state.Last.Index, Commit: commit, HighWatermark: mark,
 		Voters: ReplicaIDs(conf.GetVoters()), Learners: ReplicaIDs(conf.GetLearners()), OutgoingVoters: ReplicaIDs(conf.GetVotersOutgoing()),
 		Asked: ReplicaIDs(asked.GetVoters()), AskedToo: ReplicaIDs(asked.GetVotersOutgoing()),
@@ -152,6 +152,6 @@ func (hs *Hosting) metaLostAsked(metadata.NodeID, rpc.Nothing) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	has := func(s storage.State) bool { return s.Shard == metadata.MetaShard && s.Last.Index > 0 }
+	has := func(s storage.State) bool { return s.RaftGroup == metadata.MetaRaftGroup && s.Last.Index > 0 }
 	return hs.here.Identity().Founders != nil && !slices.ContainsFunc(states, has), nil
 }

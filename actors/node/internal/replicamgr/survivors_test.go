@@ -25,8 +25,8 @@ import (
 // A node that has just started does not tell what it has before it has opened all of it: what it
 // left out would be given up as lost.
 func TestOnlyWhoHasOpenedAllTellsWhatIsLeft(t *testing.T) {
-	const shard, commit = 256, 70
-	placed := placedHere(shard)[shard]
+	const raftGroup, commit = 256, 70
+	placed := placedHere(raftGroup)[raftGroup]
 	for _, c := range []struct {
 		name  string
 		begun storage.ReplicaID
@@ -46,7 +46,7 @@ func TestOnlyWhoHasOpenedAllTellsWhatIsLeft(t *testing.T) {
 	} {
 		hs := seeing(placed, c.image, &crowd{})
 		if c.disk {
-			if err := hs.Disk.Write([]storage.Append{founded(shard)}); err != nil {
+			if err := hs.Disk.Write([]storage.Append{founded(raftGroup)}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -54,7 +54,7 @@ func TestOnlyWhoHasOpenedAllTellsWhatIsLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c.meta {
-			hs.replicas.change(map[storage.ShardID]*hosted{metadata.MetaShard: {ref: &replica.Ref{Replica: 1}, commit: commit}}, nil)
+			hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, commit: commit}}, nil)
 		}
 		if c.then != nil {
 			if err := c.then(hs); err != nil {
@@ -74,7 +74,7 @@ func TestABlankReplicaOfTheMetadataTellsOfNothing(t *testing.T) {
 	hs := seeing(placedHere(256)[256], 0, &crowd{})
 	hs.here.SetIdentity(&storage.Node{NodeID: 1, Founders: map[storage.NodeID]uint64{1: 5}})
 	hs.here.SetImage(metadata.NewMachine().Image())
-	if err := hs.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaShard, 9)}); err != nil {
+	if err := hs.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaRaftGroup, 9)}); err != nil {
 		t.Fatal(err)
 	}
 	hs.Membership = entrant(70)
@@ -93,12 +93,12 @@ func TestABlankReplicaOfTheMetadataTellsOfNothing(t *testing.T) {
 type entrant uint64
 
 func (e entrant) MetaState() (storage.State, replica.Members, uint64, error) {
-	return raft.Join(metadata.MetaShard, 9).State, nil, uint64(e), nil
+	return raft.Join(metadata.MetaRaftGroup, 9).State, nil, uint64(e), nil
 }
 
 func (entrant) Reach(*metadata.Image)         {}
 func (entrant) Expelled(*metadata.Image) bool { return false }
-func (entrant) Spared(storage.ShardID) (spared, known bool) {
+func (entrant) Spared(storage.RaftGroupID) (spared, known bool) {
 	return false, false
 }
 
@@ -106,13 +106,13 @@ func (entrant) Spared(storage.ShardID) (spared, known bool) {
 func TestWhatIsLeftIsToldWhileMembersChange(t *testing.T) {
 	hs := seeing(placedHere(256)[256], 70, &crowd{})
 	hs.Membership = entrant(70)
-	err := hs.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaShard, 9)})
+	err := hs.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaRaftGroup, 9)})
 	if err := errors.Join(err, openIt(hs), hs.OpenMeta()); err != nil {
 		t.Fatal(err)
 	}
 	var moved sync.WaitGroup
 	moved.Go(func() {
-		hs.tellMembers(hs.replicas.now().byShard[metadata.MetaShard], &metadata.Partition{Version: 71}, 1)
+		hs.tellMembers(hs.replicas.now().byRaftGroup[metadata.MetaRaftGroup], &metadata.Partition{Version: 71}, 1)
 	})
 	if left, err := hs.Survivors(); err != nil || len(left) != 2 {
 		t.Errorf("it tells of %+v, %v", left, err)
@@ -133,7 +133,7 @@ func asleep(t *testing.T) *Hosting {
 	if err := hs.Disk.Write([]storage.Append{founded(256), a}); err != nil {
 		t.Fatal(err)
 	}
-	hs.replicas.change(map[storage.ShardID]*hosted{metadata.MetaShard: {ref: &replica.Ref{Replica: 1}, commit: 70}}, nil)
+	hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, commit: 70}}, nil)
 	return hs
 }
 
@@ -142,7 +142,7 @@ func asleep(t *testing.T) *Hosting {
 func TestWhatTheImageIsTooOldToPlaceIsLeftToo(t *testing.T) {
 	hs := asleep(t)
 	left, err := hs.Survivors()
-	if err != nil || len(left) != 1 || left[0].Replica != 7 || left[0].Shard != 256 || left[0].Commit != raft.Founding.Index || !slices.Equal(left[0].Voters, []storage.ReplicaID{7}) {
+	if err != nil || len(left) != 1 || left[0].Replica != 7 || left[0].RaftGroup != 256 || left[0].Commit != raft.Founding.Index || !slices.Equal(left[0].Voters, []storage.ReplicaID{7}) {
 		t.Fatalf("it tells of %+v, %v", left, err)
 	}
 	before, err := hs.State(7)
@@ -160,7 +160,7 @@ func TestWhatTheImageIsTooOldToPlaceIsLeftToo(t *testing.T) {
 	if err := hs.Disk.Write([]storage.Append{{State: a, Entries: []*raftpb.Entry{e}}}); err != nil {
 		t.Fatal(err)
 	}
-	step := recovery.Step{Shard: 256, Replica: 7, Lost: []storage.ReplicaID{8}, Term: before.Term + 1}
+	step := recovery.Step{RaftGroup: 256, Replica: 7, Lost: []storage.ReplicaID{8}, Term: before.Term + 1}
 	if err := hs.forceOne(step); err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestWhatTheImageIsTooOldToPlaceIsLeftToo(t *testing.T) {
 		t.Errorf("it goes on from %+v, %v", s, err)
 	}
 	hs.lose(placedHere(256)[256], errors.New("a byte is wrong"))
-	if hs.forceOne(recovery.Step{Shard: 256, Replica: 7, Lost: []storage.ReplicaID{7}, Term: 99}) == nil {
+	if hs.forceOne(recovery.Step{RaftGroup: 256, Replica: 7, Lost: []storage.ReplicaID{7}, Term: 99}) == nil {
 		t.Error("a replica that is out of service goes on")
 	}
 }
@@ -181,7 +181,7 @@ func seeing(placed metadata.Placed, image uint64, host actors.Host) *Hosting {
 	here.SetIdentity(&storage.Node{NodeID: 1})
 	i := metadata.NewMachine().Image()
 	i.Index, i.Topics["t"] = image, &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{placed.Partition}}
-	i.Shards[placed.Partition.Shard] = metadata.ShardRef{Topic: "t"}
+	i.RaftGroups[placed.Partition.RaftGroup] = metadata.RaftGroupRef{Topic: "t"}
 	here.SetImage(i)
 	return hostingOf(here, memory.New(), host)
 }
@@ -224,17 +224,17 @@ func (d direct) Writes(all []groupcommit.Write) {
 // Damage that a recovery is the first to find takes one replica out of service. All others are told
 // of when it asks again.
 func TestADamagedReplicaDoesNotHideTheOthers(t *testing.T) {
-	const shard = 256
-	hs := seeing(placedHere(shard)[shard], 0, ward{})
+	const raftGroup = 256
+	hs := seeing(placedHere(raftGroup)[raftGroup], 0, ward{})
 	disk := hs.Disk.(*memory.Store)
 	hs.Journal = direct{disk: disk}
-	a := founded(shard)
+	a := founded(raftGroup)
 	a.State.Last.Index++
 	a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
 	if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetBegun(7), openIt(hs)); err != nil {
 		t.Fatal(err)
 	}
-	hs.replicas.change(map[storage.ShardID]*hosted{metadata.MetaShard: {ref: &replica.Ref{Replica: 1}}}, nil)
+	hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}}}, nil)
 	if left, err := hs.Survivors(); err != nil || len(left) != 1 {
 		t.Fatalf("while all is well it tells of %+v, %v", left, err)
 	}

@@ -36,7 +36,7 @@ func (hs *Hosting) Tick() {
 			case !r.Idle() && (r.HandsOver() || hurried.free() && r.Hurries()):
 				r.Send(one)
 				hurried.take(at)
-			case (uint64(r.Shard)%parts*(calmTicks/parts)+now)%calmTicks == 0:
+			case (uint64(r.RaftGroup)%parts*(calmTicks/parts)+now)%calmTicks == 0:
 				hs.pass(r, &says)
 			}
 		}
@@ -56,7 +56,7 @@ func (hs *Hosting) pass(r *replica.Ref, says *beats) {
 	for _, s := range say {
 		// the links would answer that it is lost, and that would wake the replica
 		if !s.Absent || hs.here.Links.Up(s.To) {
-			says.add(r.Shard, s)
+			says.add(r.RaftGroup, s)
 		}
 	}
 }

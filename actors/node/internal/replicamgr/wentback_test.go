@@ -48,7 +48,7 @@ func (mute) Send(metadata.NodeID, transport.Raft) {}
 type noted []metadata.Settled
 
 func (n *noted) Submit(_ context.Context, c metadata.Command) (metadata.Result, error) {
-	*n = append(*n, c.SettleMembers.Shards...)
+	*n = append(*n, c.SettleMembers.RaftGroups...)
 	return metadata.Result{}, nil
 }
 

@@ -100,7 +100,7 @@ func (e *errand[T]) run(pause time.Duration) {
 		outcome(none, kerr.CoordinatorNotAvailable)
 		return
 	}
-	l := e.options.Leader(topic.Partitions[coordination.PartitionOf(e.key, len(topic.Partitions))].Shard)
+	l := e.options.Leader(topic.Partitions[coordination.PartitionOf(e.key, len(topic.Partitions))].RaftGroup)
 	switch {
 	case !l.Known:
 		outcome(none, kerr.CoordinatorNotAvailable)

@@ -56,7 +56,7 @@ func (s *Shares) append(ctx context.Context, topic string, partition int32, b ba
 	if p == nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "there is no partition %d of topic %q", partition, topic)
 	}
-	l := s.options.Leader(p.Shard)
+	l := s.options.Leader(p.RaftGroup)
 	switch {
 	case !l.Known:
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%s-%d has no leader", topic, partition)

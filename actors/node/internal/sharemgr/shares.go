@@ -31,7 +31,7 @@ type GroupReader interface {
 type Options struct {
 	Coordinator coordinator.Options
 	Groups      GroupReader // of this node
-	Leader      func(storage.ShardID) clusterinfo.LeaderAndISR
+	Leader      func(storage.RaftGroupID) clusterinfo.LeaderAndISR
 	Memory      int64 // for states; 0 does not bound it
 	Client      Client
 	Tracer      *tracing.Tracer // nil while tracing is off
@@ -70,9 +70,9 @@ func (s *Shares) gone(topic [16]byte) bool { return s.here.Image().ByID[topic] =
 
 // Forget stops whatever there is for a shard that is gone from this node: the coordinator of its
 // states, or those who share its records.
-func (s *Shares) Forget(shard storage.ShardID) {
-	s.states.Forget(shard)
-	s.Host.Forget(shard)
+func (s *Shares) Forget(raftGroup storage.RaftGroupID) {
+	s.states.Forget(raftGroup)
+	s.Host.Forget(raftGroup)
 }
 
 // Close stops everything.

@@ -43,9 +43,9 @@ func (o *Observer) gatherEnds(ctx context.Context, groups []offsets.Surveyed) ma
 }
 
 // Ends implements handler.LeaderClient.
-func (o *Observer) Ends(ctx context.Context, shards []storage.ShardID) map[storage.ShardID]int64 {
-	asks, seen := make(map[metadata.NodeID][]place), make(map[storage.ShardID]bool)
-	for _, s := range shards {
+func (o *Observer) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+	asks, seen := make(map[metadata.NodeID][]place), make(map[storage.RaftGroupID]bool)
+	for _, s := range raftGroups {
 		if l := o.Leaders.Of(s); l.Known && !seen[s] {
 			seen[s] = true
 			asks[l.Node] = append(asks[l.Node], place{s, atEnd})
@@ -53,10 +53,10 @@ func (o *Observer) Ends(ctx context.Context, shards []storage.ShardID) map[stora
 	}
 	all := found{ends: make(map[place]end)}
 	o.askEach(asks, func(node metadata.NodeID, places []place) { o.askInPieces(ctx, node, places, all.put) })
-	ends := make(map[storage.ShardID]int64, len(all.ends))
+	ends := make(map[storage.RaftGroupID]int64, len(all.ends))
 	for p, e := range all.ends {
 		if e.Known { // it may lead no more
-			ends[p.Shard] = e.End
+			ends[p.RaftGroup] = e.End
 		}
 	}
 	return ends
@@ -84,8 +84,8 @@ func (o *Observer) placesOf(groups []offsets.Surveyed) map[metadata.NodeID][]pla
 			if p == nil {
 				continue
 			}
-			at := place{p.Shard, g.Offsets[i].Offset}
-			if l := o.Leaders.Of(p.Shard); l.Known && !seen[at] {
+			at := place{p.RaftGroup, g.Offsets[i].Offset}
+			if l := o.Leaders.Of(p.RaftGroup); l.Known && !seen[at] {
 				seen[at] = true
 				asks[l.Node] = append(asks[l.Node], at)
 			}
@@ -97,18 +97,18 @@ func (o *Observer) placesOf(groups []offsets.Surveyed) map[metadata.NodeID][]pla
 // askEnds asks one node: first where its logs end, which tells how many records lie behind every
 // place, then for the times of those that have some.
 func (o *Observer) askEnds(ctx context.Context, node metadata.NodeID, places []place, all *found) {
-	logs := make(map[storage.ShardID]end)
-	var shards []place
+	logs := make(map[storage.RaftGroupID]end)
+	var raftGroups []place
 	for _, p := range places {
-		if _, known := logs[p.Shard]; !known {
-			logs[p.Shard] = end{}
-			shards = append(shards, place{p.Shard, atEnd})
+		if _, known := logs[p.RaftGroup]; !known {
+			logs[p.RaftGroup] = end{}
+			raftGroups = append(raftGroups, place{p.RaftGroup, atEnd})
 		}
 	}
-	o.askInPieces(ctx, node, shards, func(p place, e end) { logs[p.Shard] = e })
+	o.askInPieces(ctx, node, raftGroups, func(p place, e end) { logs[p.RaftGroup] = e })
 	var behind []place
 	for _, p := range places {
-		e := logs[p.Shard]
+		e := logs[p.RaftGroup]
 		all.put(p, e)
 		if e.lag(p.Offset) > 0 {
 			behind = append(behind, p)

@@ -25,7 +25,7 @@ const (
 func crowd() (*metadata.Image, []offsets.Surveyed) {
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {}}}
 	for i := range int32(manyPartitions) {
-		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: i, Shard: storage.ShardID(1000 + i)})
+		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: i, RaftGroup: storage.RaftGroupID(1000 + i)})
 	}
 	groups := make([]offsets.Surveyed, manyGroups)
 	for i := range groups {

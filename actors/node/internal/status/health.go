@@ -50,7 +50,7 @@ func (o *Observer) picture(ctx context.Context) health.Picture {
 	image := o.here.Image()
 	p := health.Picture{
 		Image: image, MetaLeader: o.here.MetaLeader(), Alive: o.here.Alive,
-		Leader: func(s storage.ShardID) health.Leader {
+		Leader: func(s storage.RaftGroupID) health.Leader {
 			l := o.Leaders.Of(s)
 			return health.Leader{Known: l.Known, Node: l.Node, InSync: l.InSync}
 		},

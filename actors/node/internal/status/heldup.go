@@ -19,30 +19,30 @@ const heldUpMost = 1000
 
 // heldUpQuestion asks a node which groups that it coordinates are held up by transactions in
 // shards.
-var heldUpQuestion = rpc.Question[[]storage.ShardID, []health.HeldUp]{Name: "heldup"}
+var heldUpQuestion = rpc.Question[[]storage.RaftGroupID, []health.HeldUp]{Name: "heldup"}
 
 // heldUp asks the nodes that reported which groups wait for transactions that they hold to be long.
 // Mostly there are none, and nobody is asked.
 func (o *Observer) heldUp(ctx context.Context, p health.Picture) (all []health.HeldUp) {
-	var shards []storage.ShardID
+	var raftGroups []storage.RaftGroupID
 	for _, r := range p.Reports {
 		for _, h := range r.Held {
-			shards = append(shards, h.Shards...)
+			raftGroups = append(raftGroups, h.RaftGroups...)
 		}
 		for _, l := range r.Late {
-			shards = append(shards, l.Shard)
+			raftGroups = append(raftGroups, l.RaftGroup)
 		}
 	}
-	if len(shards) == 0 {
+	if len(raftGroups) == 0 {
 		return nil
 	}
-	slices.Sort(shards)
-	shards = slices.Compact(shards)
+	slices.Sort(raftGroups)
+	raftGroups = slices.Compact(raftGroups)
 	var mu sync.Mutex
 	var each []func()
 	for _, id := range slices.Sorted(maps.Keys(p.Reports)) {
 		each = append(each, func() {
-			found := o.heldUpAt(ctx, id, shards)
+			found := o.heldUpAt(ctx, id, raftGroups)
 			mu.Lock()
 			defer mu.Unlock()
 			all = append(all, found...)
@@ -52,35 +52,35 @@ func (o *Observer) heldUp(ctx context.Context, p health.Picture) (all []health.H
 	return all
 }
 
-func (o *Observer) heldUpAt(ctx context.Context, id metadata.NodeID, shards []storage.ShardID) []health.HeldUp {
+func (o *Observer) heldUpAt(ctx context.Context, id metadata.NodeID, raftGroups []storage.RaftGroupID) []health.HeldUp {
 	if id == o.here.ID {
-		found, _ := o.heldUpAsked(id, shards)
+		found, _ := o.heldUpAsked(id, raftGroups)
 		return found
 	}
-	found, _ := heldUpQuestion.Ask(ctx, o.here.Links, id, shards) // an older build does not know
+	found, _ := heldUpQuestion.Ask(ctx, o.here.Links, id, raftGroups) // an older build does not know
 	return found
 }
 
-func (o *Observer) heldUpAsked(_ metadata.NodeID, shards []storage.ShardID) (all []health.HeldUp, _ error) {
+func (o *Observer) heldUpAsked(_ metadata.NodeID, raftGroups []storage.RaftGroupID) (all []health.HeldUp, _ error) {
 	ctx, cancel := o.here.Timeout(o.here.Context, observeWithin)
 	defer cancel()
 	image := o.here.Image()
-	shard := func(at offsets.SurveyedOffset) storage.ShardID {
-		if p := image.Partition(at.Topic, at.Partition); p != nil && slices.Contains(shards, p.Shard) {
-			return p.Shard
+	raftGroup := func(at offsets.SurveyedOffset) storage.RaftGroupID {
+		if p := image.Partition(at.Topic, at.Partition); p != nil && slices.Contains(raftGroups, p.RaftGroup) {
+			return p.RaftGroup
 		}
 		return 0
 	}
 	surveyed := o.survey(ctx)
 	for i := range surveyed {
-		surveyed[i].Offsets = slices.DeleteFunc(surveyed[i].Offsets, func(at offsets.SurveyedOffset) bool { return shard(at) == 0 })
+		surveyed[i].Offsets = slices.DeleteFunc(surveyed[i].Offsets, func(at offsets.SurveyedOffset) bool { return raftGroup(at) == 0 })
 	}
 	ends := o.gatherEnds(ctx, surveyed)
 	for _, g := range surveyed {
 		for _, at := range g.Offsets {
-			s := shard(at)
+			s := raftGroup(at)
 			if e := ends[place{s, at.Offset}]; e.holds(at.Offset) && len(all) < heldUpMost {
-				all = append(all, health.HeldUp{Shard: s, Group: g.Group})
+				all = append(all, health.HeldUp{RaftGroup: s, Group: g.Group})
 			}
 		}
 	}

@@ -42,8 +42,8 @@ type LagReading struct {
 // place is an offset in a shard's log, and end what its leader says of it. JSON on the wire.
 type (
 	place struct {
-		Shard  storage.ShardID `json:"Shard"`
-		Offset int64           `json:"Offset"`
+		RaftGroup storage.RaftGroupID `json:"Shard"`
+		Offset    int64               `json:"Offset"`
 	}
 	end struct {
 		Known bool  `json:"Known"` // the asked node leads the shard
@@ -91,7 +91,7 @@ func (l *lagTimes) put(p place, t int64) {
 }
 
 // led is what a replica here shows that leads a shard, nil if none does.
-func (o *Observer) led(s storage.ShardID) *replica.View {
+func (o *Observer) led(s storage.RaftGroupID) *replica.View {
 	ref := o.Replicas.Get(s)
 	if ref == nil {
 		return nil
@@ -133,17 +133,17 @@ func (o *Observer) ends(_ metadata.NodeID, places []place) ([]end, error) {
 }
 
 // ends is endIn for many places, in views that led returns.
-func (l *lagTimes) ends(here *nodectx.Node, led func(storage.ShardID) *replica.View, places []place) []end {
+func (l *lagTimes) ends(here *nodectx.Node, led func(storage.RaftGroupID) *replica.View, places []place) []end {
 	ctx, cancel := here.Timeout(here.Context, readsWithin)
 	defer cancel()
 	return l.endsUntil(ctx, led, places)
 }
 
 // endsUntil is ends with times that are read until ctx ends.
-func (l *lagTimes) endsUntil(ctx context.Context, led func(storage.ShardID) *replica.View, places []place) []end {
+func (l *lagTimes) endsUntil(ctx context.Context, led func(storage.RaftGroupID) *replica.View, places []place) []end {
 	all := make([]end, len(places))
 	for i, p := range places {
-		all[i] = l.endIn(ctx, led(p.Shard), p)
+		all[i] = l.endIn(ctx, led(p.RaftGroup), p)
 	}
 	return all
 }
@@ -178,7 +178,7 @@ func (o *Observer) readGroups(ctx context.Context) []GroupReading {
 			if p == nil {
 				continue
 			}
-			e, ok := ends[place{p.Shard, at.Offset}]
+			e, ok := ends[place{p.RaftGroup, at.Offset}]
 			if !ok || !e.Known {
 				continue
 			}

@@ -55,10 +55,10 @@ func TestTimesAreReadForAsLongAsSomebodyWaits(t *testing.T) {
 	v.ReadFrom(logreader.Source{Store: disk, Replica: 1, First: 1, Applied: 1, Records: 1})
 	places := make([]place, 2000)
 	for i := range places {
-		places[i] = place{storage.ShardID(i), 3}
+		places[i] = place{storage.RaftGroupID(i), 3}
 	}
 	var l lagTimes
-	all := l.ends(here, func(storage.ShardID) *replica.View { return v }, places)
+	all := l.ends(here, func(storage.RaftGroupID) *replica.View { return v }, places)
 	if disk.left < -10*time.Millisecond || disk.left > 0 {
 		t.Errorf("reading ended %v after it was due", -disk.left)
 	}
@@ -66,7 +66,7 @@ func TestTimesAreReadForAsLongAsSomebodyWaits(t *testing.T) {
 		t.Errorf("how many records there are takes no reading: %+v", last)
 	}
 	here.Stop()
-	if l.ends(here, func(storage.ShardID) *replica.View { return v }, places); disk.left < readsWithin {
+	if l.ends(here, func(storage.RaftGroupID) *replica.View { return v }, places); disk.left < readsWithin {
 		t.Errorf("a node that stops reads for %v", readsWithin-disk.left)
 	}
 }

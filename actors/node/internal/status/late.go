@@ -30,14 +30,14 @@ func (o *Observer) late(ctx context.Context) (all []health.Late) {
 	now := o.here.Now()
 	o.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
-		if ref.Shard == metadata.MetaShard || v.Role != replica.Leader || v.LastStable >= v.HighWatermark || len(all) == lateMost {
+		if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || v.LastStable >= v.HighWatermark || len(all) == lateMost {
 			return
 		}
-		e := o.lagTimes.endIn(ctx, v, place{ref.Shard, v.LastStable})
+		e := o.lagTimes.endIn(ctx, v, place{ref.RaftGroup, v.LastStable})
 		if e.Time < 0 || now.Sub(time.UnixMilli(e.Time)) < lateAfter {
 			return
 		}
-		all = append(all, health.Late{Shard: ref.Shard, Offset: v.LastStable, MS: now.UnixMilli() - e.Time})
+		all = append(all, health.Late{RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - e.Time})
 	})
 	for i := range all {
 		o.whose(ctx, &all[i])
@@ -48,7 +48,7 @@ func (o *Observer) late(ctx context.Context) (all []health.Late) {
 // whose finds the producer of a transaction; -1 if it is over meanwhile.
 func (o *Observer) whose(ctx context.Context, l *health.Late) {
 	l.Producer = -1
-	ref := o.Replicas.Get(l.Shard)
+	ref := o.Replicas.Get(l.RaftGroup)
 	if ref == nil {
 		return
 	}
@@ -112,7 +112,7 @@ func (o *Observer) coordinated(ctx context.Context, p health.Picture) map[int64]
 // knows.
 func leaderless(p health.Picture) bool {
 	topic := p.Image.Topics[metadata.TransactionState]
-	return topic != nil && slices.ContainsFunc(topic.Partitions, func(part *metadata.Partition) bool { return !p.Leader(part.Shard).Known })
+	return topic != nil && slices.ContainsFunc(topic.Partitions, func(part *metadata.Partition) bool { return !p.Leader(part.RaftGroup).Known })
 }
 
 func (o *Observer) knownAt(ctx context.Context, id metadata.NodeID, producers []int64) ([]int64, error) {

@@ -139,15 +139,15 @@ func (o *Observer) aside(ctx context.Context, within time.Duration, gather func(
 // readReplicas asks replicas where they stand.
 func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, running []*replica.Ref) []ReplicaReading {
 	answers := nodectx.GatherFrom[replica.Standing](len(running))
-	refs := make(map[storage.ShardID]*replica.Ref, len(running))
+	refs := make(map[storage.RaftGroupID]*replica.Ref, len(running))
 	for _, ref := range running {
-		refs[ref.Shard] = ref
+		refs[ref.RaftGroup] = ref
 		ref.Send(&replica.Observe{Done: func(s replica.Standing) { answers.Add(s) }, Gone: func() { answers.Add() }})
 	}
 	all := make([]ReplicaReading, 0, len(running))
 	for _, s := range answers.Wait(ctx, o.here) {
 		if r, ok := readingOf(image, s); ok {
-			ref := refs[s.Shard]
+			ref := refs[s.RaftGroup]
 			r.View, r.total = ref.View(), ref.Total
 			all = append(all, r)
 		}
@@ -161,10 +161,10 @@ func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, runn
 // readingOf tells of which partition a replica is, and how many of it should be in sync. Learners
 // and readers never count as that. False if the partition was deleted meanwhile.
 func readingOf(image *metadata.Image, s replica.Standing) (ReplicaReading, bool) {
-	if s.Shard == metadata.MetaShard {
+	if s.RaftGroup == metadata.MetaRaftGroup {
 		return ReplicaReading{Topic: nodectx.MetaTopic, Wanted: s.Voters, Standing: s}, true
 	}
-	p := image.Shard(s.Shard)
+	p := image.RaftGroup(s.RaftGroup)
 	if p == nil {
 		return ReplicaReading{}, false
 	}

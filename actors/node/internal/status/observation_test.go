@@ -32,21 +32,21 @@ import (
 // bare is all that an Observer looks at, with nothing in it.
 type bare struct{ leader clusterinfo.LeaderAndISR }
 
-func (b bare) Of(storage.ShardID) clusterinfo.LeaderAndISR  { return b.leader }
-func (bare) InSync(storage.ShardID, storage.ReplicaID) bool { return true }
-func (bare) Draining() bool                                 { return false }
-func (bare) Lost() []replicamgr.Loss                        { return nil }
-func (bare) Restored() int64                                { return 0 }
-func (bare) Electorates(*replica.Ref) [][]metadata.NodeID   { return nil }
-func (bare) Get(storage.ShardID) *replica.Ref               { return nil }
-func (bare) All() []*replica.Ref                            { return nil }
-func (bare) Each(func(*replica.Ref))                        {}
-func (bare) Own() diskspace.Level                           { return 0 }
-func (bare) Free() int64                                    { return 0 }
-func (bare) Scrubbed() logmgr.ScrubReading                  { return logmgr.ScrubReading{} }
-func (bare) Queued() (int, int64)                           { return 0, 0 }
-func (bare) Busy() time.Duration                            { return 0 }
-func (bare) Read() server.Reading                           { return server.Reading{} }
+func (b bare) Of(storage.RaftGroupID) clusterinfo.LeaderAndISR  { return b.leader }
+func (bare) InSync(storage.RaftGroupID, storage.ReplicaID) bool { return true }
+func (bare) Draining() bool                                     { return false }
+func (bare) Lost() []replicamgr.Loss                            { return nil }
+func (bare) Restored() int64                                    { return 0 }
+func (bare) Electorates(*replica.Ref) [][]metadata.NodeID       { return nil }
+func (bare) Get(storage.RaftGroupID) *replica.Ref               { return nil }
+func (bare) All() []*replica.Ref                                { return nil }
+func (bare) Each(func(*replica.Ref))                            {}
+func (bare) Own() diskspace.Level                               { return 0 }
+func (bare) Free() int64                                        { return 0 }
+func (bare) Scrubbed() logmgr.ScrubReading                      { return logmgr.ScrubReading{} }
+func (bare) Queued() (int, int64)                               { return 0, 0 }
+func (bare) Busy() time.Duration                                { return 0 }
+func (bare) Read() server.Reading                               { return server.Reading{} }
 
 // slowly tells of transactions when time is up: one of their coordinators does not answer.
 type slowly struct{}
@@ -123,9 +123,9 @@ func TestASilentNodeHidesNoWaitingGroup(t *testing.T) {
 		case to == 3:
 			<-ctx.Done()
 		case kind == reportQuestion.Name:
-			return metadata.Marshal(health.Report{Node: to, Held: []health.Held{{Shard: 300, Shards: []storage.ShardID{300}}}})
+			return metadata.Marshal(health.Report{Node: to, Held: []health.Held{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}}})
 		case kind == heldUpQuestion.Name && ctx.Err() == nil:
-			return metadata.Marshal([]health.HeldUp{{Shard: 300, Group: "waits"}})
+			return metadata.Marshal([]health.HeldUp{{RaftGroup: 300, Group: "waits"}})
 		}
 		return nil, context.DeadlineExceeded
 	}}, bare{})
@@ -137,10 +137,10 @@ func TestASilentNodeHidesNoWaitingGroup(t *testing.T) {
 
 // Replicas that learn are never in sync, and lack nowhere.
 func TestOnlyVotersAreWanted(t *testing.T) {
-	p := &metadata.Partition{Topic: "t", Index: 2, Shard: 300, Replicas: []metadata.Replica{{Node: 1}, {Node: 2}, {Node: 3}, {Node: 4, Role: metadata.Reader}}}
-	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{nil, nil, p}}}, Shards: map[storage.ShardID]metadata.ShardRef{300: {Topic: "t", Partition: 2}}}
-	for _, shard := range []storage.ShardID{metadata.MetaShard, 300} {
-		if r, ok := readingOf(image, replica.Standing{Shard: shard, Members: 4, Voters: 3}); !ok || r.Wanted != 3 {
+	p := &metadata.Partition{Topic: "t", Index: 2, RaftGroup: 300, Replicas: []metadata.Replica{{Node: 1}, {Node: 2}, {Node: 3}, {Node: 4, Role: metadata.Reader}}}
+	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{nil, nil, p}}}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{300: {Topic: "t", Partition: 2}}}
+	for _, raftGroup := range []storage.RaftGroupID{metadata.MetaRaftGroup, 300} {
+		if r, ok := readingOf(image, replica.Standing{RaftGroup: raftGroup, Members: 4, Voters: 3}); !ok || r.Wanted != 3 {
 			t.Errorf("%s wants %d replicas in sync, 3 vote", r.Topic, r.Wanted)
 		}
 	}

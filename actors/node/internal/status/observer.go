@@ -29,9 +29,9 @@ import (
 
 // Leaderships are who leads what.
 type Leaderships interface {
-	Of(storage.ShardID) clusterinfo.LeaderAndISR
+	Of(storage.RaftGroupID) clusterinfo.LeaderAndISR
 	// InSync reports whether a replica is in sync by the last word of its leader.
-	InSync(storage.ShardID, storage.ReplicaID) bool
+	InSync(storage.RaftGroupID, storage.ReplicaID) bool
 	// Draining reports whether this node hands its leaderships over, to stop.
 	Draining() bool
 }
@@ -47,7 +47,7 @@ type Hosting interface {
 
 // Replicas are those that run on this node.
 type Replicas interface {
-	Get(storage.ShardID) *replica.Ref
+	Get(storage.RaftGroupID) *replica.Ref
 	All() []*replica.Ref
 	Each(f func(*replica.Ref))
 }

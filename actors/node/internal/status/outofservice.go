@@ -66,7 +66,7 @@ func (o *Observer) quarantinedOf(ctx context.Context, id metadata.NodeID) (_ []h
 func (o *Observer) suspects() []metadata.NodeID {
 	image, nodes := o.here.Image(), make(map[metadata.NodeID]bool)
 	for _, w := range o.waits.list() {
-		p := image.Shard(w.Shard)
+		p := image.RaftGroup(w.RaftGroup)
 		if p == nil || len(absent(p, o.up)) > 0 {
 			continue
 		}

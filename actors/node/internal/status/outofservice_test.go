@@ -15,7 +15,7 @@ import (
 // A whole report is asked for only of a node that does not know the smaller question: not of one
 // that is too busy to answer it.
 func TestWhoIsOutOfServiceIsAskedCheaply(t *testing.T) {
-	out := []health.Quarantined{{Shard: 7, Replica: 70}}
+	out := []health.Quarantined{{RaftGroup: 7, Replica: 70}}
 	for name, c := range map[string]struct {
 		refusal error
 		asked   []string

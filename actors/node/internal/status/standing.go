@@ -19,7 +19,7 @@ import (
 var errNotLeading = errors.New("node: the shard is not led here")
 
 // QuorumStatus implements handler.LeaderClient.
-func (o *Observer) QuorumStatus(ctx context.Context, s storage.ShardID) (clusterinfo.QuorumStatus, error) {
+func (o *Observer) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
 	l := o.Leaders.Of(s)
 	var out clusterinfo.QuorumStatus
 	var err error
@@ -37,7 +37,7 @@ func (o *Observer) QuorumStatus(ctx context.Context, s storage.ShardID) (cluster
 	return out, nil
 }
 
-func (o *Observer) standingHere(ctx context.Context, s storage.ShardID) (clusterinfo.QuorumStatus, error) {
+func (o *Observer) standingHere(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
 	ref := o.Replicas.Get(s)
 	if ref == nil {
 		return clusterinfo.QuorumStatus{}, errNotLeading
@@ -67,9 +67,9 @@ func (o *Observer) standingOf(at replica.Standing) clusterinfo.QuorumStatus {
 }
 
 // standingQuestion asks the leader of a shard how its members stand.
-var standingQuestion = rpc.Question[storage.ShardID, clusterinfo.QuorumStatus]{Name: "standing"}
+var standingQuestion = rpc.Question[storage.RaftGroupID, clusterinfo.QuorumStatus]{Name: "standing"}
 
-func (o *Observer) standingAsked(_ metadata.NodeID, s storage.ShardID) (clusterinfo.QuorumStatus, error) {
+func (o *Observer) standingAsked(_ metadata.NodeID, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
 	ctx, cancel := o.here.Timeout(o.here.Context, observeWithin)
 	defer cancel()
 	return o.standingHere(ctx, s)

@@ -53,7 +53,7 @@ func (o *Observer) Status() Status {
 		}
 		if v.Leader == 0 {
 			s.Leaderless++
-			if o.missing(image.Shard(r.Shard)) == "" {
+			if o.missing(image.RaftGroup(r.RaftGroup)) == "" {
 				s.Astray++
 			}
 		} else if o.behind(r, v) {
@@ -78,7 +78,7 @@ func (o *Observer) behind(r *replica.Ref, v *replica.View) bool {
 	if _, caught := o.caught.Load(r.Replica); caught {
 		return false
 	}
-	if !o.Leaders.InSync(r.Shard, r.Replica) {
+	if !o.Leaders.InSync(r.RaftGroup, r.Replica) {
 		return true
 	}
 	o.caught.Store(r.Replica, struct{}{})
@@ -110,7 +110,7 @@ func (o *Observer) Unready() error {
 
 // Digest is what one replica holds, to be compared between the nodes.
 type Digest struct {
-	Shard         uint64 `json:"shard"`
+	RaftGroup     uint64 `json:"shard"`
 	Replica       uint64 `json:"replica"`
 	Applied       uint64 `json:"applied"`
 	LogStart      int64  `json:"log_start"`
@@ -128,11 +128,11 @@ func (o *Observer) Digest(topic string, partition int32) (Digest, error) {
 	if p == nil {
 		return Digest{}, ErrNoReplica
 	}
-	ref := o.Replicas.Get(p.Shard)
+	ref := o.Replicas.Get(p.RaftGroup)
 	if ref == nil {
 		return Digest{}, ErrNoReplica
 	}
 	v := ref.View()
 	applied, hash, err := v.Digest()
-	return Digest{uint64(p.Shard), uint64(ref.Replica), applied, v.LogStart, v.HighWatermark, hash}, err
+	return Digest{uint64(p.RaftGroup), uint64(ref.Replica), applied, v.LogStart, v.HighWatermark, hash}, err
 }

@@ -33,9 +33,9 @@ func (o *Observer) held(ctx context.Context) (all []health.Held) {
 		if ms < health.SlowAfter || t.Until != 0 && ms < heldAfter.Milliseconds() || len(t.Topics) == 0 {
 			continue
 		}
-		h := health.Held{MS: ms, Reason: holds(t, now), Shards: shardsOf(o.here.Image(), t.Topics)}
-		if len(h.Shards) > 0 {
-			h.Shard = h.Shards[0]
+		h := health.Held{MS: ms, Reason: holds(t, now), RaftGroups: raftGroupsOf(o.here.Image(), t.Topics)}
+		if len(h.RaftGroups) > 0 {
+			h.RaftGroup = h.RaftGroups[0]
 		}
 		all = append(all, h)
 	}
@@ -46,11 +46,11 @@ func (o *Observer) held(ctx context.Context) (all []health.Held) {
 const namedMost = 10
 
 // shardsOf are the first partitions of a transaction that are there.
-func shardsOf(image *metadata.Image, topics []txn.Topic) (all []storage.ShardID) {
+func raftGroupsOf(image *metadata.Image, topics []txn.Topic) (all []storage.RaftGroupID) {
 	for _, t := range topics {
 		for _, n := range t.Partitions {
 			if p := image.Partition(t.Name, n); p != nil && len(all) < namedMost {
-				all = append(all, p.Shard)
+				all = append(all, p.RaftGroup)
 			}
 		}
 	}

@@ -16,10 +16,10 @@ import (
 
 // waiting is something that does not go on at the moment.
 type waiting struct {
-	shard   storage.ShardID // 0 is the node itself
-	replica storage.ReplicaID
-	phase   health.Phase
-	detail  string
+	raftGroup storage.RaftGroupID // 0 is the node itself
+	replica   storage.ReplicaID
+	phase     health.Phase
+	detail    string
 }
 
 // waits remembers since when things wait, so that what waits for long can be named.
@@ -45,12 +45,12 @@ func (w *waits) look(now time.Time, found []waiting) (named, over []health.Wait)
 		}
 		since[f.key()] = at
 		if ms := now.Sub(at).Milliseconds(); ms >= health.SlowAfter {
-			w.now = append(w.now, health.Wait{Shard: f.shard, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail})
+			w.now = append(w.now, health.Wait{RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail})
 		}
 	}
 	w.since = since
 	slices.SortFunc(w.now, func(a, b health.Wait) int {
-		return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.Phase, b.Phase))
+		return cmp.Or(cmp.Compare(a.RaftGroup, b.RaftGroup), cmp.Compare(a.Phase, b.Phase))
 	})
 	return without(w.now, before), without(before, w.now)
 }
@@ -58,7 +58,9 @@ func (w *waits) look(now time.Time, found []waiting) (named, over []health.Wait)
 // without returns those waits that are not among others. When a majority is down, every partition
 // may wait.
 func without(all, others []health.Wait) (left []health.Wait) {
-	key := func(x health.Wait) waiting { return waiting{shard: x.Shard, replica: x.Replica, phase: x.Phase} }
+	key := func(x health.Wait) waiting {
+		return waiting{raftGroup: x.RaftGroup, replica: x.Replica, phase: x.Phase}
+	}
 	among := make(map[waiting]bool, len(others))
 	for _, x := range others {
 		among[key(x)] = true
@@ -92,14 +94,14 @@ func (o *Observer) WatchWaits() {
 				o.here.Log.Warn("and more wait: see troupe cluster status", "more", len(named)-i)
 				break
 			}
-			o.here.Log.Warn("something waits", "partition", o.here.NameOf(w.Shard), "replica", w.Replica, "phase", string(w.Phase), "for", w.Detail, "since", time.Duration(w.MS)*time.Millisecond)
+			o.here.Log.Warn("something waits", "partition", o.here.NameOf(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "for", w.Detail, "since", time.Duration(w.MS)*time.Millisecond)
 		}
 		for i, w := range over {
 			if i == waitsLogged {
 				o.here.Log.Info("and more go on", "more", len(over)-i)
 				break
 			}
-			o.here.Log.Info("what waited goes on", "partition", o.here.NameOf(w.Shard), "replica", w.Replica, "phase", string(w.Phase), "waited", time.Duration(w.MS)*time.Millisecond)
+			o.here.Log.Info("what waited goes on", "partition", o.here.NameOf(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "waited", time.Duration(w.MS)*time.Millisecond)
 		}
 	})
 }
@@ -112,14 +114,14 @@ func (o *Observer) waitingNow() (found []waiting) {
 			return
 		}
 		v := r.View()
-		w := waiting{shard: r.Shard, replica: r.Replica}
+		w := waiting{raftGroup: r.RaftGroup, replica: r.Replica}
 		switch {
 		case v.Role == replica.Candidate && v.Leader == r.Replica:
-			w.phase, w.detail = health.Beginning, o.missing(image.Shard(r.Shard))
+			w.phase, w.detail = health.Beginning, o.missing(image.RaftGroup(r.RaftGroup))
 		case v.Role == replica.Leader || v.Leader != 0:
 			return
 		default:
-			w.phase, w.detail = health.Electing, o.missing(image.Shard(r.Shard))
+			w.phase, w.detail = health.Electing, o.missing(image.RaftGroup(r.RaftGroup))
 			if w.detail != "" {
 				w.phase = health.NoQuorum
 			}
@@ -179,7 +181,7 @@ func behindOf(read []ReplicaReading) (all []health.Behind) {
 		s := &read[i].Standing
 		for _, f := range s.Followers {
 			if ms := f.Behind.Milliseconds(); s.Established && (ms >= health.SlowAfter || !f.InReach) {
-				all = append(all, health.Behind{Shard: s.Shard, Replica: f.Replica, Node: f.Node, Learner: f.Learner, InReach: f.InReach, Entries: f.Lag, MS: ms})
+				all = append(all, health.Behind{RaftGroup: s.RaftGroup, Replica: f.Replica, Node: f.Node, Learner: f.Learner, InReach: f.InReach, Entries: f.Lag, MS: ms})
 			}
 		}
 	}
@@ -193,7 +195,7 @@ func (o *Observer) quarantined() (all []health.Quarantined) {
 		if l.Refused != "" {
 			cause += "; " + l.Refused
 		}
-		all = append(all, health.Quarantined{Shard: l.Shard, Replica: l.Replica, Cause: cause})
+		all = append(all, health.Quarantined{RaftGroup: l.RaftGroup, Replica: l.Replica, Cause: cause})
 	}
 	return all
 }
@@ -204,11 +206,11 @@ func (o *Observer) changing(image *metadata.Image) (all []health.Members) {
 		if ref.View().Role != replica.Leader {
 			return
 		}
-		if p := image.Shard(ref.Shard); p == nil || !p.Moving() {
+		if p := image.RaftGroup(ref.RaftGroup); p == nil || !p.Moving() {
 			return
 		}
 		if sets := o.Hosting.Electorates(ref); sets != nil {
-			all = append(all, health.Members{Shard: ref.Shard, Sets: sets})
+			all = append(all, health.Members{RaftGroup: ref.RaftGroup, Sets: sets})
 		}
 	})
 	return all

@@ -12,7 +12,7 @@ func TestWaitsAreNamedOnceTheyLast(t *testing.T) {
 	var w waits
 	begin := time.Unix(1000, 0)
 	at := func(ms int64) time.Time { return begin.Add(time.Duration(ms) * time.Millisecond) }
-	electing := waiting{shard: 7, replica: 70, phase: health.Electing}
+	electing := waiting{raftGroup: 7, replica: 70, phase: health.Electing}
 	look := func(ms int64, wantNamed, wantOver int, found ...waiting) {
 		t.Helper()
 		named, over := w.look(at(ms), found)
@@ -37,7 +37,7 @@ func TestWaitsAreNamedOnceTheyLast(t *testing.T) {
 	if len(w.list()) != 0 {
 		t.Errorf("what was over counts on: %v", w.list())
 	}
-	other := waiting{shard: 7, replica: 70, phase: health.NoQuorum}
+	other := waiting{raftGroup: 7, replica: 70, phase: health.NoQuorum}
 	look(2*health.SlowAfter, 0, 0, other) // another phase begins anew too
 }
 
@@ -46,7 +46,7 @@ func TestManyWaitsAreLookedAtQuickly(t *testing.T) {
 	const many = 200_000 // to hold each against each other one would take minutes
 	found := make([]waiting, many)
 	for i := range found {
-		found[i] = waiting{shard: storage.ShardID(i + 1), phase: health.Electing}
+		found[i] = waiting{raftGroup: storage.RaftGroupID(i + 1), phase: health.Electing}
 	}
 	var w waits
 	begin := time.Unix(1000, 0)

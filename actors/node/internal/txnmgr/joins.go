@@ -70,7 +70,7 @@ func together(all []joining) txn.Joins {
 	out := txn.Joins{TransactionalID: j.TransactionalID, ProducerID: j.ProducerID, ProducerEpoch: j.ProducerEpoch, Topics: map[string][]int32{}}
 	for _, j := range all {
 		out.Topics[j.Topic] = append(out.Topics[j.Topic], j.Partition)
-		out.Shard = max(out.Shard, j.Shard)
+		out.RaftGroup = max(out.RaftGroup, j.RaftGroup)
 	}
 	return out
 }
@@ -104,7 +104,7 @@ func (t *Transactions) tryJoin(all []joining, until time.Time, pause time.Durati
 		outcome(kerr.CoordinatorNotAvailable)
 		return
 	}
-	switch l := t.Leaders.Of(p.Shard); {
+	switch l := t.Leaders.Of(p.RaftGroup); {
 	case !l.Known:
 		outcome(kerr.CoordinatorNotAvailable)
 	case l.Node == t.here.ID:

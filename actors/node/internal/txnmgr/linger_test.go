@@ -15,7 +15,9 @@ import (
 
 // newLingerSender returns a sender whose writes succeed immediately, and a counter of its requests.
 func newLingerSender(t *testing.T, linger time.Duration) (*written, *atomic.Int64) {
-	leaders := leading(func(storage.ShardID) clusterinfo.LeaderAndISR { return clusterinfo.LeaderAndISR{Known: true, Node: 2} })
+	leaders := leading(func(storage.RaftGroupID) clusterinfo.LeaderAndISR {
+		return clusterinfo.LeaderAndISR{Known: true, Node: 2}
+	})
 	w, requests := sending(t, 1, leaders, nil), new(atomic.Int64)
 	w.linger = linger
 	w.write = func(context.Context, metadata.NodeID, []txnmarker.Ending) ([]txnmarker.Failure, error) {

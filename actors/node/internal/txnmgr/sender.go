@@ -162,11 +162,11 @@ func (s *sender) send(all []marker) {
 		p := image.Partition(m.topic, m.partition)
 		if !s.ours(m.of) {
 			s.forget(m.of)
-		} else if m.of.Shard != 0 && uint64(image.NextShard) <= m.of.Shard {
+		} else if m.of.RaftGroup != 0 && uint64(image.NextRaftGroup) <= m.of.RaftGroup {
 			later = append(later, m) // the name may be that of a deleted topic, which would take the marker
 		} else if p == nil {
 			missing = append(missing, m)
-		} else if l := s.leaders.Of(p.Shard); l.Known {
+		} else if l := s.leaders.Of(p.RaftGroup); l.Known {
 			w := way{l.Node, m.pause}
 			to[w] = append(to[w], m)
 		} else {

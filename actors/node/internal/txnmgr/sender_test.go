@@ -23,10 +23,10 @@ import (
 )
 
 // leading says who leads a shard, by a function.
-type leading func(storage.ShardID) clusterinfo.LeaderAndISR
+type leading func(storage.RaftGroupID) clusterinfo.LeaderAndISR
 
-func (f leading) Of(s storage.ShardID) clusterinfo.LeaderAndISR { return f(s) }
-func (f leading) News() *nodectx.Signal                         { return nil }
+func (f leading) Of(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return f(s) }
+func (f leading) News() *nodectx.Signal                             { return nil }
 
 // written is a sender among nodes that write markers by a function, and what came of it.
 type written struct {
@@ -43,7 +43,7 @@ func sending(t *testing.T, partitions int, leaders leading, fate func(marker str
 	t.Cleanup(func() { here.Stop(); here.End() })
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Name: "t"}}}
 	for i := range partitions {
-		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: int32(i), Shard: storage.ShardID(i + 1)})
+		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: int32(i), RaftGroup: storage.RaftGroupID(i + 1)})
 	}
 	here.SetImage(image)
 	w := &written{got: map[string]int{}, under: map[string]bool{}, over: make(chan *ending, 10_000)}
@@ -110,7 +110,7 @@ func (w *written) await(t *testing.T) *ending {
 // Leaders move, answers are lost and partitions refuse: a transaction is over once every partition
 // has its marker, and not before.
 func TestMarkersArriveWhateverHappens(t *testing.T) {
-	leaders := leading(func(storage.ShardID) clusterinfo.LeaderAndISR {
+	leaders := leading(func(storage.RaftGroupID) clusterinfo.LeaderAndISR {
 		return clusterinfo.LeaderAndISR{Known: rand.IntN(4) > 0, Node: metadata.NodeID(1 + rand.IntN(3))}
 	})
 	w := sending(t, 20, leaders, func(string) (int16, error) {
@@ -143,7 +143,7 @@ func TestMarkersArriveWhateverHappens(t *testing.T) {
 	}
 }
 
-func anywhere(storage.ShardID) clusterinfo.LeaderAndISR {
+func anywhere(storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	return clusterinfo.LeaderAndISR{Known: true, Node: 2}
 }
 
@@ -157,7 +157,7 @@ func TestDeletedPartitionsNeedNoMarker(t *testing.T) {
 			return errors.New("the metadata has no leader")
 		case 2: // the partition was there, only not known
 			next := *w.here.Image()
-			next.Topics = map[string]*metadata.Topic{"t": {Name: "t", Partitions: append(next.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: 1, Shard: 2})}}
+			next.Topics = map[string]*metadata.Topic{"t": {Name: "t", Partitions: append(next.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: 1, RaftGroup: 2})}}
 			w.here.SetImage(&next)
 		}
 		return nil
@@ -252,7 +252,9 @@ func TestMarkersOfFarMajorities(t *testing.T) {
 // An image that is older than a topic may have a deleted one of its name.
 func TestMarkersWaitForAnImageWithTheirTopics(t *testing.T) {
 	var asked, looked atomic.Int32
-	w := sending(t, 1, func(storage.ShardID) clusterinfo.LeaderAndISR { return clusterinfo.LeaderAndISR{Known: true, Node: 1} },
+	w := sending(t, 1, func(storage.RaftGroupID) clusterinfo.LeaderAndISR {
+		return clusterinfo.LeaderAndISR{Known: true, Node: 1}
+	},
 		func(string) (int16, error) { asked.Add(1); return 0, nil })
 	w.ours = func(*ending) bool {
 		if looked.Add(1) == 3 {
@@ -260,13 +262,13 @@ func TestMarkersWaitForAnImageWithTheirTopics(t *testing.T) {
 				t.Error("the marker was sent by the old image")
 			}
 			newer := *w.here.Image()
-			newer.NextShard = 8
+			newer.NextRaftGroup = 8
 			w.here.SetImage(&newer)
 		}
 		return true
 	}
 	e := transaction(1, 0)
-	e.Shard = 7
+	e.RaftGroup = 7
 	w.end(e)
 	if w.await(t); looked.Load() < 3 || asked.Load() != 1 {
 		t.Errorf("sent %d times, after %d looks", asked.Load(), looked.Load())

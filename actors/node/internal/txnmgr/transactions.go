@@ -19,7 +19,7 @@ import (
 
 // Leaderships are who leads what.
 type Leaderships interface {
-	Of(storage.ShardID) clusterinfo.LeaderAndISR
+	Of(storage.RaftGroupID) clusterinfo.LeaderAndISR
 	News() *nodectx.Signal
 }
 
@@ -122,7 +122,7 @@ func (t *Transactions) coordinates(e *ending) bool {
 	if e.by == nil { // the topic was deleted a moment ago
 		return false
 	}
-	ref := t.Coordinator.Replica(e.by.Shard)
+	ref := t.Coordinator.Replica(e.by.RaftGroup)
 	if ref == nil || t.here.Stopped() {
 		return false
 	}

@@ -60,15 +60,15 @@ func groupList(t *cli.Tool) *cobra.Command {
 func listGroups(ctx context.Context, s *cli.Session, states, types []string) (rows []groupRow, err error) {
 	request := kmsg.NewPtrListGroupsRequest()
 	request.StatesFilter, request.TypesFilter = states, types
-	for _, shard := range s.Client.RequestSharded(ctx, request) {
-		answer, ok := shard.Resp.(*kmsg.ListGroupsResponse)
-		if wrong := shard.Err; wrong != nil || !ok {
+	for _, raftGroup := range s.Client.RequestSharded(ctx, request) {
+		answer, ok := raftGroup.Resp.(*kmsg.ListGroupsResponse)
+		if wrong := raftGroup.Err; wrong != nil || !ok {
 			err = errors.Join(err, wrong)
 			continue
 		}
 		err = errors.Join(err, kerr.ErrorForCode(answer.ErrorCode))
 		for _, g := range answer.Groups {
-			rows = append(rows, groupRow{g.Group, g.GroupState, g.GroupType, g.ProtocolType, shard.Meta.NodeID})
+			rows = append(rows, groupRow{g.Group, g.GroupState, g.GroupType, g.ProtocolType, raftGroup.Meta.NodeID})
 		}
 	}
 	slices.SortFunc(rows, func(a, b groupRow) int { return strings.Compare(a.Group, b.Group) })

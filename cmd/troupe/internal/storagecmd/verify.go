@@ -103,8 +103,8 @@ func (r *Report) take(v store.Verified) {
 func (r *Report) proof(p *store.Proof) {
 	r.replicas++
 	name := fmt.Sprintf("replica %d", p.Replica)
-	if p.Shard != 0 {
-		name += fmt.Sprintf(" of shard %d", p.Shard)
+	if p.RaftGroup != 0 {
+		name += fmt.Sprintf(" of shard %d", p.RaftGroup)
 	}
 	if p.Last+1 > p.First {
 		r.entries += p.Last + 1 - p.First

@@ -25,7 +25,7 @@ func logs() []store.Append {
 	for r := store.ReplicaID(1); r <= 2; r++ {
 		start := store.Position{Index: 10, Term: 5}
 		a := store.Append{
-			State:      store.State{Shard: 7, Replica: r, Term: 5, Start: start, Last: store.Position{Index: 60, Term: 5}},
+			State:      store.State{RaftGroup: 7, Replica: r, Term: 5, Start: start, Last: store.Position{Index: 60, Term: 5}},
 			Checkpoint: &store.Checkpoint{Position: start, Conf: &raftpb.ConfState{Voters: []uint64{1}}},
 		}
 		for i := uint64(11); i <= 60; i++ {
