@@ -99,7 +99,7 @@ func (l *local) complete() (err error) {
 	if l.Binary, err = os.Executable(); err != nil {
 		return err
 	}
-	if l.Memory, err = config.MemoryOfEach(l.memory, l.Nodes); err != nil {
+	if l.Memory, err = config.MemoryPerNode(l.memory, l.Nodes); err != nil {
 		return fmt.Errorf("--memory = %q: %w", l.memory, err)
 	}
 	if l.Topics, err = dev.ParseTopics(l.topics); err != nil {

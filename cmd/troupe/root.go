@@ -139,8 +139,8 @@ func nodeCommand(with func() (*faultinject.Faults, error)) *cobra.Command {
 
 // catalog holds Kafka's settings against the table that the broker itself uses.
 var catalog = config.Catalog{
-	Holds: badger.Holds,
-	Known: func(name string) bool { return configdef.Broker(name) != nil },
+	HasClusterState: badger.Holds,
+	Known:           func(name string) bool { return configdef.Broker(name) != nil },
 	Unused: func(name string) bool {
 		c := configdef.Broker(name)
 		_, ours := config.Find(name)

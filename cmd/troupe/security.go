@@ -47,14 +47,14 @@ var stages = map[string]transport.Stage{"required": transport.Required, "offered
 // peerIdentity reads what the node proves to its peers with who it is; nil if they do without. It
 // follows its files for as long as the peers would take what is in them.
 func peerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, error) {
-	if c.Certificate == "" && c.Authorities == "" {
+	if c.Certificate == "" && c.CAFile == "" {
 		return nil, nil
 	}
-	if c.Certificate == "" || c.Authorities == "" {
+	if c.Certificate == "" || c.CAFile == "" {
 		return nil, errors.New("peer.tls.certificate and peer.tls.authorities belong together: one of them is not set")
 	}
 	source, err := certs.Open("peer.tls", certs.Stores{
-		Keys: certs.Store{Location: c.Certificate, KeyPassword: c.KeyPassword}, Trust: certs.Store{Location: c.Authorities},
+		Keys: certs.Store{Location: c.Certificate, KeyPassword: c.KeyPassword}, Trust: certs.Store{Location: c.CAFile},
 	})
 	source.Accept(func(now, next *certs.Identity) error { return transport.Replaces(now, next, self) })
 	return source, err
@@ -65,11 +65,11 @@ func peerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, error)
 func checkOpenDoors(c *config.Config, s *authn.Security) error {
 	var open []string
 	for _, l := range c.Listeners {
-		if !l.Private() && !s.Listener(l.Name).Asks() {
+		if !l.IsLoopback() && !s.Listener(l.Name).Asks() {
 			open = append(open, l.Name+"://"+l.Listen)
 		}
 	}
-	return errors.Join(refuseOpen(c, open, openToClients), refuseOpen(c, c.OpenToPeers(), openToPeers))
+	return errors.Join(refuseOpen(c, open, openToClients), refuseOpen(c, c.InsecurePeerListeners(), openToPeers))
 }
 
 // refuseOpen keeps a new node from starting with open doors; one that has been in a cluster is

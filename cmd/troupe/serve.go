@@ -110,8 +110,8 @@ func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) brok
 	audited, _ := auditOptions(c) // checkSecurity has looked
 	return broker.Config{
 		Audit: audited,
-		Node:  n, HTTP: c.MetricsListen, HTTPS: c.HTTPS, AdminToken: c.AdminToken, Console: c.Console, Schemas: schema.Options{URL: c.Registry.URL, Login: c.Registry.Login},
-		Telemetry: telemetryOptions(c), OpenMetrics: c.Telemetry.Open, StopTimeout: c.ShutdownTimeout,
+		Node:  n, HTTP: c.MetricsListen, HTTPS: c.HTTPS, AdminToken: c.AdminToken, Console: c.Console, Schemas: schema.Options{URL: c.Registry.URL, Login: c.Registry.UserInfo},
+		Telemetry: telemetryOptions(c), OpenMetrics: c.Telemetry.AllowAnonymous, StopTimeout: c.ShutdownTimeout,
 		Broken: func(error) { os.Exit(1) },
 	}
 }

@@ -35,7 +35,7 @@ func mustTLS(t *testing.T, dir string, args ...string) string {
 func identity(t *testing.T, dir, node string) (*certs.Identity, certs.Member) {
 	t.Helper()
 	at := func(name string) string { return filepath.Join(dir, name) }
-	s, err := peerIdentity(config.PeerTLS{Certificate: at(node+".crt") + "," + at(node+".key"), Authorities: at(authorityFile)}, 3)
+	s, err := peerIdentity(config.PeerTLS{Certificate: at(node+".crt") + "," + at(node+".key"), CAFile: at(authorityFile)}, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestANodeKeepsACertificateThatItsPeersTake(t *testing.T) {
 		}
 	}
 	give(dir, "node-1", authorityFile)
-	source, err := peerIdentity(config.PeerTLS{Certificate: pair, Authorities: authority}, 1)
+	source, err := peerIdentity(config.PeerTLS{Certificate: pair, CAFile: authority}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,34 +8,35 @@ import (
 	"time"
 )
 
-// File is one of a bundle.
+// File is one file in a support bundle.
 type File struct {
 	Name string
 	Text []byte
 }
 
-// Write packs files, below a directory, as a gzipped tar.
-func Write(to io.Writer, dir string, files []File, at time.Time) error {
-	packed := gzip.NewWriter(to)
-	t := tar.NewWriter(packed)
+// Write writes files as a gzipped tar archive with the top-level directory dir.
+func Write(to io.Writer, dir string, files []File, modTime time.Time) error {
+	compressed := gzip.NewWriter(to)
+	t := tar.NewWriter(compressed)
 	for _, f := range files {
-		if err := t.WriteHeader(&tar.Header{Name: dir + "/" + f.Name, Mode: 0o600, Size: int64(len(f.Text)), ModTime: at}); err != nil {
+		if err := t.WriteHeader(&tar.Header{Name: dir + "/" + f.Name, Mode: 0o600, Size: int64(len(f.Text)), ModTime: modTime}); err != nil {
 			return err
 		}
 		if _, err := t.Write(f.Text); err != nil {
 			return err
 		}
 	}
-	return errors.Join(t.Close(), packed.Close())
+	return errors.Join(t.Close(), compressed.Close())
 }
 
-// Redact gives all names in the files others. What stands in one file is learned for all.
+// Redact replaces sensitive names with pseudonyms, in place. A name found in any file is replaced
+// in all files.
 func Redact(files []File) {
-	var n Names
+	var n Redactor
 	for _, f := range files {
-		n.Learn(string(f.Text))
+		n.CollectNames(string(f.Text))
 	}
 	for i := range files {
-		files[i].Text = []byte(n.Hide(string(files[i].Text)))
+		files[i].Text = []byte(n.Redact(string(files[i].Text)))
 	}
 }

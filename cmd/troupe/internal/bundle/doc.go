@@ -1,3 +1,3 @@
-// Package bundle packs what a node tells of itself into one file for whoever is to help, with other
-// names for hosts, topics, groups and users: the same name is the same everywhere in the file.
+// Package bundle creates support bundles: archives of node diagnostics in which host, topic, group
+// and user names are replaced by pseudonyms. A name has the same pseudonym in every file.
 package bundle

@@ -9,23 +9,23 @@ import (
 	"strings"
 )
 
-// MachineMemory is the memory in bytes that this process may use: that of the machine, or the least
-// that one of its control groups allows (a container's, a systemd unit's MemoryMax or MemoryHigh);
-// 0 where the system does not tell.
+// MachineMemory returns the memory available to this process in bytes, or 0 if unknown. It is the
+// minimum of the physical memory and all cgroup limits, such as a container limit or systemd's
+// MemoryMax and MemoryHigh.
 //
 // The automemlimit library (v1.0.2) cannot replace this code because it ignores memory.high. The
 // kernel throttles a process above that limit, so the memory budget must respect it.
 func MachineMemory() int64 { return machineMemory("/") }
 
-// machineMemory looks below root, which is "/" but in tests.
+// machineMemory implements MachineMemory. root is "/" except in tests.
 func machineMemory(root string) int64 {
-	least := totalMemory(filepath.Join(root, "proc/meminfo"))
+	minBytes := totalMemory(filepath.Join(root, "proc/meminfo"))
 	for _, file := range limitFiles(root) {
-		if n, ok := limit(file); ok && (least == 0 || n < least) {
-			least = n
+		if n, ok := readLimit(file); ok && (minBytes == 0 || n < minBytes) {
+			minBytes = n
 		}
 	}
-	return least
+	return minBytes
 }
 
 func totalMemory(meminfo string) int64 {
@@ -39,9 +39,9 @@ func totalMemory(meminfo string) int64 {
 	return 0
 }
 
-// limitFiles are where limits of this process's control groups may stand: those of the group and of
-// every one around it, for each of them holds. The root of the hierarchy is among them: in a
-// container it is the container's group, whatever path /proc/self/cgroup names.
+// limitFiles returns the candidate memory limit files of the process's cgroups and their ancestors,
+// whose limits also apply. It always includes the hierarchy root, which in a container is the
+// container's cgroup regardless of the path in /proc/self/cgroup.
 func limitFiles(root string) (files []string) {
 	text, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	for line := range strings.Lines(string(text) + "\n0::/\n0:memory:/\n") {
@@ -51,7 +51,7 @@ func limitFiles(root string) (files []string) {
 		}
 		mount, names := "sys/fs/cgroup", []string{"memory.max", "memory.high"} // version 2
 		switch {
-		case hasWord(parts[1], "memory"):
+		case listContains(parts[1], "memory"):
 			mount, names = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"} // version 1
 		case parts[1] != "":
 			continue
@@ -68,7 +68,7 @@ func limitFiles(root string) (files []string) {
 	return files
 }
 
-func hasWord(list, word string) bool {
+func listContains(list, word string) bool {
 	for w := range strings.SplitSeq(list, ",") {
 		if w == word {
 			return true
@@ -77,12 +77,13 @@ func hasWord(list, word string) bool {
 	return false
 }
 
-// noLimit is what version 1 of control groups says, rounded down to a page, where there is no
-// limit.
+// noLimit is the threshold at which a limit is treated as unlimited. cgroup v1 reports an unlimited
+// group as MaxInt64 rounded down to the page size.
 const noLimit = math.MaxInt64 >> 13
 
-// limit reads one limit; false if there is none.
-func limit(file string) (int64, bool) {
+// readLimit reads a memory limit in bytes. It returns false if the file is unreadable or sets no
+// limit.
+func readLimit(file string) (int64, bool) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return 0, false

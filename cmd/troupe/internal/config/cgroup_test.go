@@ -6,17 +6,17 @@ import (
 	"testing"
 )
 
-// The memory is that of the machine or the least limit of a control group around the process, in
-// both versions of control groups, with and without a name space of its own.
+// MachineMemory returns the minimum of physical memory and all enclosing cgroup limits, for cgroup
+// v1 and v2, with and without a cgroup namespace.
 func TestMachineMemory(t *testing.T) {
 	const machine = "MemFree: 1 kB\nMemTotal:       4096 kB\n"
 	for name, c := range map[string]struct {
 		files map[string]string
 		want  int64
 	}{
-		"no limit":                 {map[string]string{"sys/fs/cgroup/memory.max": "max\n"}, 4 << 20},
-		"nothing known but memory": {nil, 4 << 20},
-		"a container, version 2":   {map[string]string{"sys/fs/cgroup/memory.max": "1048576\n", "proc/self/cgroup": "0::/\n"}, 1 << 20},
+		"no limit":               {map[string]string{"sys/fs/cgroup/memory.max": "max\n"}, 4 << 20},
+		"no cgroup files":        {nil, 4 << 20},
+		"a container, version 2": {map[string]string{"sys/fs/cgroup/memory.max": "1048576\n", "proc/self/cgroup": "0::/\n"}, 1 << 20},
 		"a systemd unit": {map[string]string{
 			"proc/self/cgroup": "0::/system.slice/troupe.service\n", "sys/fs/cgroup/system.slice/memory.max": "max\n",
 			"sys/fs/cgroup/system.slice/troupe.service/memory.max": "2097152\n",
@@ -25,7 +25,7 @@ func TestMachineMemory(t *testing.T) {
 			"proc/self/cgroup": "0::/troupe.service\n", "sys/fs/cgroup/troupe.service/memory.max": "3145728\n",
 			"sys/fs/cgroup/troupe.service/memory.high": "2097152\n",
 		}, 2 << 20},
-		"the slice around it": {map[string]string{
+		"parent slice": {map[string]string{
 			"proc/self/cgroup": "0::/a.slice/troupe.service\n", "sys/fs/cgroup/a.slice/memory.max": "1048576\n",
 			"sys/fs/cgroup/a.slice/troupe.service/memory.max": "2097152\n",
 		}, 1 << 20},
@@ -36,7 +36,7 @@ func TestMachineMemory(t *testing.T) {
 		"a container, version 1": {map[string]string{
 			"proc/self/cgroup": "4:memory:/docker/ab\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "1048576\n",
 		}, 1 << 20},
-		"more than there is": {map[string]string{"sys/fs/cgroup/memory.max": "1048576000\n"}, 4 << 20},
+		"limit above physical memory": {map[string]string{"sys/fs/cgroup/memory.max": "1048576000\n"}, 4 << 20},
 	} {
 		root := t.TempDir()
 		write := func(file, text string) {
@@ -53,10 +53,10 @@ func TestMachineMemory(t *testing.T) {
 			write(file, text)
 		}
 		if got := machineMemory(root); got != c.want {
-			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
+			t.Errorf("%s: got %d bytes, want %d", name, got, c.want)
 		}
 	}
 	if got := machineMemory(t.TempDir()); got != 0 {
-		t.Errorf("where nothing is told: %d bytes, want 0", got)
+		t.Errorf("empty root: got %d bytes, want 0", got)
 	}
 }

@@ -21,43 +21,43 @@ type Listener struct {
 	AdvertisedPort int32
 }
 
-// Private reports whether only this machine reaches the listener.
-func (l Listener) Private() bool {
+// IsLoopback reports whether the listener is bound to a loopback address.
+func (l Listener) IsLoopback() bool {
 	host, _, _ := splitAddress(l.Listen)
-	return loopback(host)
+	return isLoopback(host)
 }
 
-// Peer is where a founder's two remotes are, host:port each.
+// Peer contains the control and bulk addresses (host:port) of an initial cluster member.
 type Peer struct{ Control, Bulk string }
 
-// PeerTLS is how nodes prove to each other who they are; the zero value does not.
-type PeerTLS struct{ Certificate, Authorities, Stage, KeyPassword string }
+// PeerTLS configures mutual TLS between nodes. The zero value disables it.
+type PeerTLS struct{ Certificate, CAFile, Stage, KeyPassword string }
 
-// OpenToPeers returns the settings, each with its address, by which others reach the node and are
-// taken for its peers without proof.
-func (c *Config) OpenToPeers() (open []string) {
+// InsecurePeerListeners returns the setting name and address of each non-loopback peer listener
+// that accepts unauthenticated connections.
+func (c *Config) InsecurePeerListeners() (open []string) {
 	if c.PeerTLS.Certificate != "" && c.PeerTLS.Stage == "required" {
 		return nil
 	}
-	for _, at := range [][2]string{{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}} {
-		if host, _, _ := splitAddress(at[1]); !loopback(host) {
-			open = append(open, at[0]+" "+at[1])
+	for _, addr := range [][2]string{{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}} {
+		if host, _, _ := splitAddress(addr[1]); !isLoopback(host) {
+			open = append(open, addr[0]+" "+addr[1])
 		}
 	}
 	return open
 }
 
-// Telemetry is how the node is observed.
+// Telemetry configures metrics and tracing.
 type Telemetry struct {
 	Partitions             string // a telemetry.Scope
-	Open                   bool   // /metrics answers everybody
+	AllowAnonymous         bool   // serve /metrics without authorization
 	Endpoint, OTLPProtocol string
 	MetricsInterval        time.Duration
 	TraceRatio             float64
 }
 
-// Registry is where schemas are kept; without a URL nowhere.
-type Registry struct{ URL, Login string }
+// Registry configures the schema registry. An empty URL disables it.
+type Registry struct{ URL, UserInfo string }
 
 // Config is a valid configuration with every default filled in.
 type Config struct {
@@ -67,37 +67,39 @@ type Config struct {
 	ControlListen, ControlAdvertised string
 	BulkListen, BulkAdvertised       string
 	MetricsListen                    string
-	HTTPS                            bool           // it is served by TLS
-	Insecure                         bool           // listeners that ask nobody who they are are meant
-	AdminToken                       string         // "": none is asked for
-	Console                          string         // auto, true or false
-	Registry                         Registry       // of schemas, for the console
-	AuditLog, AuditAllowed           string         // a file, and names of operations
-	Peers                            map[int32]Peer // empty: a cluster of one, unless Join is set
-	PeerTLS                          PeerTLS
-	Join                             []string // control addresses of nodes of a running cluster
-	DiskFreeBytes, DiskBallastBytes  int64
-	DiskFreePercent                  float64
-	DiskSlowSync                     time.Duration
-	ScrubInterval                    time.Duration
-	ScrubBytes, RebuildBytes         int64 // a second
-	LogLevel, LogFormat              string
-	ShutdownTimeout                  time.Duration
-	Memory                           int64 // bytes; 0: not known
-	Telemetry                        Telemetry
-	Kafka                            map[string]string // Kafka's settings that were set
-	// what was given and has no effect, a sentence each
+	HTTPS                            bool // serve MetricsListen over TLS
+	// allow externally reachable listeners without authentication
+	Insecure               bool
+	AdminToken             string   // empty if no token is configured
+	Console                string   // auto, true or false
+	Registry               Registry // schema registry used by the console
+	AuditLog, AuditAllowed string   // file path; operations to log even when allowed
+	// initial members; empty for a single node or if Join is set
+	Peers                           map[int32]Peer
+	PeerTLS                         PeerTLS
+	Join                            []string // control addresses of existing cluster members
+	DiskFreeBytes, DiskBallastBytes int64
+	DiskFreePercent                 float64
+	DiskSlowSync                    time.Duration
+	ScrubInterval                   time.Duration
+	ScrubBytes, RebuildBytes        int64 // rate limits in bytes per second
+	LogLevel, LogFormat             string
+	ShutdownTimeout                 time.Duration
+	Memory                          int64 // in bytes; 0 if unknown
+	Telemetry                       Telemetry
+	Kafka                           map[string]string // explicitly configured Kafka broker settings
+	// Warnings describes settings that were ignored, translated or deprecated.
 	Warnings  []string
 	effective map[string]string
 	templates map[string]string // printed instead of the values that providers resolved
 	catalog   Catalog
 }
 
-// String is the effective configuration as a troupe.yaml, but for what is secret.
+// String returns the effective configuration in troupe.yaml format, omitting secret values.
 func (c *Config) String() string {
 	var b strings.Builder
-	for _, name := range sorted(c.effective) {
-		if c.catalog.secret(name) && c.effective[name] != "" {
+	for _, name := range sortedKeys(c.effective) {
+		if c.catalog.isSecret(name) && c.effective[name] != "" {
 			fmt.Fprintf(&b, "# %s is set\n", name)
 			continue
 		}
@@ -106,10 +108,11 @@ func (c *Config) String() string {
 	return b.String()
 }
 
+// resolve builds a Config from the merged values and records validation errors in r.errs.
 func (r *resolver) resolve() *Config {
 	c := &Config{Kafka: map[string]string{}, effective: r.values, templates: r.templates, catalog: r.catalog}
-	r.brokerID()
-	r.checkAll(c)
+	r.resolveBrokerID()
+	r.validateAll(c)
 	if len(r.unresolved) > 0 {
 		return c // The remaining checks combine settings and need all values.
 	}
@@ -130,48 +133,48 @@ func (r *resolver) resolve() *Config {
 	c.RebuildBytes, _ = strconv.ParseInt(v["rebuild.bytes.per.second"], 10, 64)
 	c.ShutdownTimeout, _ = time.ParseDuration(v["shutdown.timeout"])
 	if c.Memory, _ = parseMemory(v["memory"]); v["memory"] == "" {
-		c.Memory, _ = MemoryOfEach("", 1)
+		c.Memory, _ = MemoryPerNode("", 1)
 	}
-	c.Telemetry = Telemetry{Open: v["metrics.open"] == "true", Partitions: v["metrics.partitions"], Endpoint: strings.TrimSuffix(v["otlp.endpoint"], "/"), OTLPProtocol: v["otlp.protocol"]}
+	c.Telemetry = Telemetry{AllowAnonymous: v["metrics.open"] == "true", Partitions: v["metrics.partitions"], Endpoint: strings.TrimSuffix(v["otlp.endpoint"], "/"), OTLPProtocol: v["otlp.protocol"]}
 	c.Telemetry.TraceRatio, _ = strconv.ParseFloat(v["trace.ratio"], 64)
 	c.Telemetry.MetricsInterval, _ = time.ParseDuration(v["otlp.metrics.interval"])
-	r.peers(c)
-	r.join(c)
-	r.unnamed(c)
-	r.listeners(c)
+	r.resolvePeers(c)
+	r.resolveJoin(c)
+	r.checkPeersConfigured(c)
+	r.resolveListeners(c)
 	if len(c.Listeners) > 0 {
-		r.endpoints(c)
+		r.resolveEndpoints(c)
 	}
 	return c
 }
 
-// brokerID makes of Kafka's older name for the node's id what Kafka does: it counts where node.id
-// is not given, and may not differ from it.
-func (r *resolver) brokerID() {
-	old, given := r.from["broker.id"]
+// resolveBrokerID treats the legacy broker.id setting as Kafka does: it is the default for node.id,
+// and the two must be equal if both are set.
+func (r *resolver) resolveBrokerID() {
+	old, given := r.sources["broker.id"]
 	if !given {
 		return
 	}
-	if _, both := r.from["node.id"]; !both {
-		r.values["node.id"], r.from["node.id"] = r.values["broker.id"], old
+	if _, both := r.sources["node.id"]; !both {
+		r.values["node.id"], r.sources["node.id"] = r.values["broker.id"], old
 		r.templates["node.id"] = r.templates["broker.id"]
 		if r.unresolved["broker.id"] {
 			r.unresolved["node.id"] = true
 		}
 	}
 	if len(r.unresolved) == 0 && r.values["node.id"] != r.values["broker.id"] {
-		r.complain("%s: broker.id = %q: node.id (%s) is %q: leave broker.id out",
-			old, r.printable("broker.id"), r.where("node.id"), r.printable("node.id"))
+		r.addErrorf("%s: broker.id = %q conflicts with node.id (%s) = %q; remove broker.id",
+			old, r.printableValue("broker.id"), r.sourceOf("node.id"), r.printableValue("node.id"))
 	}
 }
 
-func (r *resolver) checkAll(c *Config) {
-	for _, name := range sorted(r.values) {
+func (r *resolver) validateAll(c *Config) {
+	for _, name := range sortedKeys(r.values) {
 		if r.unresolved[name] || configprovider.IsSetting(name) {
 			continue
 		}
 		s, known := Find(name)
-		check := s.check
+		check := s.validate
 		if !known || s.Kafka {
 			c.Kafka[name] = r.values[name]
 			check = func(v string) error {
@@ -184,80 +187,81 @@ func (r *resolver) checkAll(c *Config) {
 		if check == nil {
 			continue
 		}
-		if err := check(r.values[name]); err != nil && r.catalog.secret(name) {
-			r.complain("%s: %s has a value that cannot be", r.where(name), name)
+		if err := check(r.values[name]); err != nil && r.catalog.isSecret(name) {
+			r.addErrorf("%s: %s has an invalid value", r.sourceOf(name), name)
 		} else if err != nil && r.templates[name] != "" {
 			// The validation error may quote the resolved value.
-			r.complain("%s: %s = %q resolves to an invalid value; check its type and range",
-				r.where(name), name, r.printable(name))
+			r.addErrorf("%s: %s = %q resolves to an invalid value; check its type and range",
+				r.sourceOf(name), name, r.printableValue(name))
 		} else if err != nil {
-			r.complain("%s: %s = %q: %w", r.where(name), name, configdef.Shown(name, r.values[name]), err)
+			r.addErrorf("%s: %s = %q: %w", r.sourceOf(name), name, configdef.Shown(name, r.values[name]), err)
 		}
 	}
 }
 
-// printable returns a non-secret value as the operator wrote it, without URL credentials.
-func (r *resolver) printable(name string) string {
+// printableValue returns a non-secret value as the operator wrote it, without URL credentials.
+func (r *resolver) printableValue(name string) string {
 	return configdef.Shown(name, cmp.Or(r.templates[name], r.values[name]))
 }
 
-func (r *resolver) where(name string) string {
-	if w := r.from[name]; w != "" {
+func (r *resolver) sourceOf(name string) string {
+	if w := r.sources[name]; w != "" {
 		return w
 	}
 	return "default"
 }
 
-func (r *resolver) peers(c *Config) {
+func (r *resolver) resolvePeers(c *Config) {
 	c.Peers = map[int32]Peer{}
-	for _, item := range list(r.values["peers"]) {
+	for _, item := range splitList(r.values["peers"]) {
 		id, p, err := parsePeer(item)
 		if err != nil {
-			r.complain("%s: peers: %w", r.where("peers"), err)
+			r.addErrorf("%s: peers: %w", r.sourceOf("peers"), err)
 			continue
 		}
-		if _, twice := c.Peers[id]; twice {
-			r.complain("%s: peers: node %d is there twice", r.where("peers"), id)
+		if _, duplicate := c.Peers[id]; duplicate {
+			r.addErrorf("%s: peers: duplicate node ID %d", r.sourceOf("peers"), id)
 		}
 		c.Peers[id] = p
 	}
 	if _, in := c.Peers[c.NodeID]; len(c.Peers) > 0 && !in && r.values["join"] == "" {
-		r.complain("%s: peers: node.id %d is not in the list; every node's list names all founders, itself included. A node that comes later needs join", r.where("peers"), c.NodeID)
+		r.addErrorf("%s: peers: node.id %d is not in the list; list all initial members including this "+
+			"node, or set join to add it to an existing cluster", r.sourceOf("peers"), c.NodeID)
 	}
 }
 
-func (r *resolver) join(c *Config) {
+func (r *resolver) resolveJoin(c *Config) {
 	if r.values["join"] == "" {
 		return
 	}
-	for at := range strings.SplitSeq(r.values["join"], ",") {
-		at = strings.TrimSpace(at)
-		host, _, err := splitAddress(at)
+	for addr := range strings.SplitSeq(r.values["join"], ",") {
+		addr = strings.TrimSpace(addr)
+		host, _, err := splitAddress(addr)
 		switch {
 		case err != nil:
-			r.complain("%s: join: %w", r.where("join"), err)
-		case wildcard(host):
-			r.complain("%s: join: %q names no host that this node can reach", r.where("join"), at)
+			r.addErrorf("%s: join: %w", r.sourceOf("join"), err)
+		case isWildcard(host):
+			r.addErrorf("%s: join: %q must specify a reachable host, not a wildcard", r.sourceOf("join"), addr)
 		}
-		c.Join = append(c.Join, at)
+		c.Join = append(c.Join, addr)
 	}
-	r.founderOrNot(c)
+	r.chooseBootstrapOrJoin(c)
 }
 
-// founderOrNot decides for a node that is given both, as all nodes are whose settings are the same:
-// those in the list of founders found the cluster, the others join it.
-func (r *resolver) founderOrNot(c *Config) {
-	if _, founder := c.Peers[c.NodeID]; founder {
+// chooseBootstrapOrJoin lets all nodes share a configuration that sets both peers and join. Nodes
+// listed in peers bootstrap the cluster, and the remaining nodes join it.
+func (r *resolver) chooseBootstrapOrJoin(c *Config) {
+	if _, isInitialMember := c.Peers[c.NodeID]; isInitialMember {
 		c.Join = nil
 	} else {
 		c.Peers = map[int32]Peer{}
 	}
 }
 
-// alone reports whether the node has no business with others.
-func (c *Config) alone() bool { return len(c.Peers) == 0 && len(c.Join) == 0 }
+// isSingleNode reports whether neither peers nor join is configured.
+func (c *Config) isSingleNode() bool { return len(c.Peers) == 0 && len(c.Join) == 0 }
 
-// parsePeer reads id@host:control[/bulk].
+// parsePeer parses id@host:control[/bulk].
 func parsePeer(item string) (int32, Peer, error) {
 	id, address, ok := strings.Cut(item, "@")
 	n, err := strconv.ParseInt(id, 10, 32)
@@ -269,28 +273,28 @@ func parsePeer(item string) (int32, Peer, error) {
 	if err != nil {
 		return 0, Peer{}, fmt.Errorf("%q: %w", item, err)
 	}
-	if wildcard(host) {
-		return 0, Peer{}, fmt.Errorf("%q names no host that others can reach", item)
+	if isWildcard(host) {
+		return 0, Peer{}, fmt.Errorf("%q must specify a reachable host, not a wildcard", item)
 	}
 	if !given {
 		bulk = strconv.Itoa(port + 2)
 	}
-	if _, _, err := splitAddress(host2(host) + ":" + bulk); err != nil {
+	if _, _, err := splitAddress(bracketIPv6(host) + ":" + bulk); err != nil {
 		return 0, Peer{}, fmt.Errorf("%q: bulk %w", item, err)
 	}
 	b, _ := strconv.Atoi(bulk)
-	return int32(n), Peer{Control: join(host, port), Bulk: join(host, b)}, nil
+	return int32(n), Peer{Control: joinHostPort(host, port), Bulk: joinHostPort(host, b)}, nil
 }
 
-// host2 puts brackets around an IPv6 address.
-func host2(h string) string {
+// bracketIPv6 encloses h in brackets if it is an IPv6 address.
+func bracketIPv6(h string) string {
 	if strings.Contains(h, ":") {
 		return "[" + h + "]"
 	}
 	return h
 }
 
-func list(v string) (items []string) {
+func splitList(v string) (items []string) {
 	for _, item := range strings.Split(v, ",") {
 		if item = strings.TrimSpace(item); item != "" {
 			items = append(items, item)
@@ -299,17 +303,18 @@ func list(v string) (items []string) {
 	return items
 }
 
-// reachable is what others are told in place of a wildcard host.
-func (c *Config) reachable(host string) string {
-	if !wildcard(host) {
+// advertisedHost returns host unless it is a wildcard. For a wildcard it returns the machine's host
+// name if any peer is remote, and "localhost" otherwise.
+func (c *Config) advertisedHost(host string) string {
+	if !isWildcard(host) {
 		return host
 	}
-	others := slices.Clone(c.Join)
+	peerAddrs := slices.Clone(c.Join)
 	for _, p := range c.Peers {
-		others = append(others, p.Control)
+		peerAddrs = append(peerAddrs, p.Control)
 	}
-	for _, address := range others {
-		if h, _, _ := splitAddress(address); !loopback(h) {
+	for _, address := range peerAddrs {
+		if h, _, _ := splitAddress(address); !isLoopback(h) {
 			if name, err := os.Hostname(); err == nil {
 				return name
 			}

@@ -14,69 +14,79 @@ import (
 
 var update = flag.Bool("update", false, "write docs/operate/configuration.md")
 
-const page = "../../../../docs/operate/configuration.md"
+const referencePath = "../../../../docs/operate/configuration.md"
 
 // groups are the headings of the page, in order.
 var groups = []string{"Node", "Cluster", "Network", "Disk", "Process", "Telemetry", "Kafka"}
 
-// TestTheDocumentationIsTheSchema compares the page with what the schema says; with -update it
-// writes the page.
-func TestTheDocumentationIsTheSchema(t *testing.T) {
+// TestConfigReferenceUpToDate compares the configuration reference with the schema. With -update,
+// it regenerates the reference.
+func TestConfigReferenceUpToDate(t *testing.T) {
 	for _, s := range config.Settings {
 		if !slices.Contains(groups, s.Group) {
-			t.Errorf("%s is of the group %q, which the page does not show", s.Name, s.Group)
+			t.Errorf("%s belongs to undocumented group %q", s.Name, s.Group)
 		}
 	}
-	want := markdown()
+	want := renderReference()
 	if *update {
-		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
+		if err := os.WriteFile(referencePath, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	got, err := os.ReadFile(page)
+	got, err := os.ReadFile(referencePath)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("docs/operate/configuration.md is not what the schema says: go test ./cmd/troupe/internal/config -update")
+		t.Errorf("configuration.md is out of date: run go test ./cmd/troupe/internal/config -update")
 	}
 }
 
-func markdown() string {
+func renderReference() string {
 	var b strings.Builder
 	var unused []string
 	b.WriteString(`# Configuration
 
-Generated from the schema (` + "`cmd/troupe/internal/config`, `raft/metadata`" + `) by ` + "`go test ./cmd/troupe/internal/config -update`" + `.
+Generated from the schema (` + "`cmd/troupe/internal/config`, `protocol/configdef`" + `) by ` + "`go test ./cmd/troupe/internal/config -update`" + `.
 
-A setting is a key of troupe.yaml (dotted or nested), a flag of the same name, and a variable. A flag wins over a variable, a variable over the file, the file over the default.
-` + "`troupe server --check-config`" + ` says everything that is wrong at once, or prints what counts.
-A variable that names no setting is passed over with a warning: Kubernetes sets some for every Service.
+You can specify each setting as a troupe.yaml key (dotted or nested), a flag of the same name, or an environment variable. The order of precedence is flag, environment variable, file, default.
+` + "`troupe server --check-config`" + ` reports all configuration errors, or prints the effective configuration.
+Unknown TROUPE_* variables are ignored with a warning, because Kubernetes injects variables for every Service.
 See [config-values.md](config-values.md) for value syntax and for loading secrets with config providers.
 
-A ` + "`server.properties`" + ` of Kafka can be given as the file: what Troupe has by the same name counts, ` + "`log.dirs`" + ` is ` + "`data.dir`" + `,
-` + "`controller.quorum.voters`" + ` is ` + "`peers`" + ` (what only ` + "`controller.quorum.bootstrap.servers`" + ` says has to be said by ` + "`peers`" + `, as it names no ids), listeners of controllers are left out, and what has no effect is named in a warning.
+You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings apply unchanged, ` + "`log.dirs`" + ` becomes ` + "`data.dir`" + `,
+` + "`controller.quorum.voters`" + ` becomes ` + "`peers`" + ` (if you only have ` + "`controller.quorum.bootstrap.servers`" + `, you must set ` + "`peers`" + ` to provide the node IDs), and controller listeners are removed. A warning lists all ignored settings.
 `)
 	for _, group := range groups {
-		fmt.Fprintf(&b, "\n## %s\n| setting | variable | default | |\n|---|---|---|---|\n", group)
+		fmt.Fprintf(&b, "\n## %s\n| Setting | Environment variable | Default | Description |\n|---|---|---|---|\n", group)
 		for _, s := range config.Settings {
 			if s.Group == group {
-				fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s |\n", s.Name, s.Env(), code(defaultOf(s)), cell(s.Doc))
+				fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s |\n", s.Name, s.Env(), inlineCode(defaultOf(s)), escapeCell(s.Doc))
 			}
 		}
 	}
-	b.WriteString("\n## Kafka's other settings\nBy Kafka's names: a key of the file, --set name=value, or a variable (log.retention.ms: TROUPE_LOG_RETENTION_MS).\n\n| setting | default | |\n|---|---|---|\n")
+	b.WriteString("\n" +
+		"## Other Kafka settings\n" +
+		"Specify these settings in the file, with --set name=value, or as environment " +
+		"variables (TROUPE_LOG_RETENTION_MS for log.retention.ms).\n\n" +
+		"| Setting | Default | Description |\n" +
+		"|---|---|---|\n")
 	for _, c := range configdef.OfBrokers {
 		if c.Unused {
 			unused = append(unused, "`"+c.Name+"`")
 		} else if _, ok := config.Find(c.Name); !ok {
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Name, code(c.Default), cell(c.Doc))
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Name, inlineCode(c.Default), escapeCell(c.Doc))
 		}
 	}
-	fmt.Fprintf(&b, "\nTaken without effect, for Kafka's tools and files: %s.\n", strings.Join(unused, ", "))
-	b.WriteString("\n## Topics\nSet with CreateTopics and IncrementalAlterConfigs (`kafka-configs.sh`); the last column is the broker setting that a topic without its own follows.\n\n| setting | default | | broker setting |\n|---|---|---|---|\n")
+	fmt.Fprintf(&b, "\nThe following settings are accepted for Kafka compatibility but have no effect: %s.\n", strings.Join(unused, ", "))
+	b.WriteString("\n" +
+		"## Topics\n" +
+		"Configure topics with CreateTopics and IncrementalAlterConfigs (`kafka-configs.sh`). " +
+		"A topic without an override inherits the broker setting in the last column.\n\n" +
+		"| Setting | Default | Description | Broker setting |\n" +
+		"|---|---|---|---|\n")
 	for _, c := range configdef.OfTopics {
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", c.Name, code(c.Default), cell(c.Doc), code(c.Broker))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", c.Name, inlineCode(c.Default), escapeCell(c.Doc), inlineCode(c.Broker))
 	}
 	return b.String()
 }
@@ -90,11 +100,11 @@ func defaultOf(s config.Setting) string {
 	return s.Default
 }
 
-func code(s string) string {
+func inlineCode(s string) string {
 	if s == "" {
 		return ""
 	}
 	return "`" + s + "`"
 }
 
-func cell(s string) string { return strings.ReplaceAll(s, "|", "\\|") }
+func escapeCell(s string) string { return strings.ReplaceAll(s, "|", "\\|") }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// What is imported starts the same node as Kafka's file does.
-func TestImportSaysTheSame(t *testing.T) {
+// The imported YAML produces the same effective configuration as the original properties file.
+func TestImportPreservesConfig(t *testing.T) {
 	dir := t.TempDir()
 	old, new := filepath.Join(dir, "server.properties"), filepath.Join(dir, "troupe.yaml")
 	text := "broker.id=2\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\nlog.dirs=/d\nlog.retention.ms=1\nnum.network.threads=3\n" +
@@ -16,18 +16,18 @@ func TestImportSaysTheSame(t *testing.T) {
 	if err := os.WriteFile(old, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	yaml, warnings, err := Import(old, kafkas)
+	yaml, warnings, err := Import(old, testCatalog)
 	if err != nil || !strings.Contains(strings.Join(warnings, "\n"), "num.network.threads") {
 		t.Fatal(warnings, err)
 	}
 	if err := os.WriteFile(new, []byte(yaml), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	want, err := Load(Sources{File: old, Catalog: kafkas})
+	want, err := Load(Sources{File: old, Catalog: testCatalog})
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := Load(Sources{File: new, Catalog: kafkas})
+	got, err := Load(Sources{File: new, Catalog: testCatalog})
 	if err != nil || got.NodeID != 2 || strings.ReplaceAll(want.String(), "broker.id: \"2\"\n", "") != got.String() {
 		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
 	}

@@ -12,31 +12,31 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 )
 
-// Catalog knows Kafka's broker settings; raft/metadata has the real one. The zero Catalog knows the
-// names of Settings only, and takes every value.
+// Catalog describes Kafka's broker settings, which are defined in protocol/configdef. With the zero
+// Catalog, only the names in Settings are recognized and Kafka settings are not validated.
 type Catalog struct {
 	Known    func(name string) bool
-	Validate func(name, value string) error // of a known setting
-	Unused   func(name string) bool         // reports whether a known setting is read by nothing
-	// reports whether the value of a known setting is never shown
+	Validate func(name, value string) error // validates the value of a known setting
+	Unused   func(name string) bool         // reports whether a setting is accepted but ignored
+	// Secret reports whether a setting's value must be redacted.
 	Secret func(name string) bool
-	// Holds reports whether a directory is that of a node which is a member of a cluster already
-	Holds func(dir string) bool
+	// HasClusterState reports whether dir is the data directory of an existing cluster member.
+	HasClusterState func(dir string) bool
 }
 
-// secret reports whether the value of a setting is never shown.
-func (c Catalog) secret(name string) bool {
+// isSecret reports whether a setting's value must be redacted.
+func (c Catalog) isSecret(name string) bool {
 	s, _ := Find(name)
 	return s.Secret || c.Secret != nil && c.Secret(name)
 }
 
-func (c Catalog) knows(name string) bool { return c.Known != nil && c.Known(name) }
+func (c Catalog) isKnown(name string) bool { return c.Known != nil && c.Known(name) }
 
-// Sources are the places values come from.
+// Sources contains the inputs to Load.
 type Sources struct {
-	File    string            // path of a troupe.yaml or of Kafka's server.properties, "" for none
+	File    string            // optional path to troupe.yaml or server.properties
 	Environ []string          // NAME=value, as os.Environ
-	Flags   map[string]string // by setting name, only what was given
+	Flags   map[string]string // explicitly set flags, by setting name
 	Set     []string          // name=value, as given to --set
 	Catalog Catalog
 
@@ -49,25 +49,25 @@ type Sources struct {
 // problem per line.
 func Load(s Sources) (*Config, error) {
 	r := newResolver(s)
-	r.environ(s.Environ)
-	for _, name := range sorted(s.Flags) {
+	r.loadEnviron(s.Environ)
+	for _, name := range sortedKeys(s.Flags) {
 		r.set(name, s.Flags[name], "flag --"+name)
 	}
-	r.sets(s.Set)
+	r.loadSetFlags(s.Set)
 	// The file has the lowest precedence, but is read last because its translation may need
 	// providers that the other sources declare.
 	switch {
 	case isProperties(s.File):
-		r.properties(s.File)
+		r.loadProperties(s.File)
 	case s.File != "":
-		r.file(s.File)
+		r.loadYAML(s.File)
 	}
 	r.expandAll(s.KeepPlaceholders)
 	c := r.resolve()
-	r.unused()
+	r.warnUnused()
 	c.Warnings = r.warnings
-	if len(r.wrong) > 0 {
-		return nil, errors.Join(r.wrong...)
+	if len(r.errs) > 0 {
+		return nil, errors.Join(r.errs...)
 	}
 	return c, nil
 }
@@ -75,7 +75,7 @@ func Load(s Sources) (*Config, error) {
 // newResolver returns a resolver that contains only the defaults.
 func newResolver(s Sources) *resolver {
 	r := &resolver{
-		values: map[string]string{}, from: map[string]string{}, catalog: s.Catalog,
+		values: map[string]string{}, sources: map[string]string{}, catalog: s.Catalog,
 		templates: map[string]string{}, unresolved: map[string]bool{}, providerEnviron: s.Environ,
 	}
 	if s.KeepPlaceholders {
@@ -89,21 +89,21 @@ func newResolver(s Sources) *resolver {
 	return r
 }
 
-// unused warns of what was set and has no effect.
-func (r *resolver) unused() {
-	for _, name := range sorted(r.from) {
+// warnUnused adds a warning for each configured setting that Troupe ignores.
+func (r *resolver) warnUnused() {
+	for _, name := range sortedKeys(r.sources) {
 		if r.catalog.Unused != nil && r.catalog.Unused(name) {
-			r.warn("%s: %s has no effect here", r.from[name], name)
+			r.warnf("%s: %s has no effect in Troupe", r.sources[name], name)
 		}
 	}
 }
 
-// resolver gathers values and everything that is wrong with them.
+// resolver merges settings from all sources and collects errors and warnings.
 type resolver struct {
 	values  map[string]string // by setting name
-	from    map[string]string // where the value was set; absent for a default
+	sources map[string]string // where the value was set; absent for a default
 	catalog Catalog
-	wrong   []error
+	errs    []error
 
 	providers       *configprovider.Set // nil before openProviders
 	providersValid  bool
@@ -112,54 +112,54 @@ type resolver struct {
 	unresolved      map[string]bool   // settings that cannot be validated because of a placeholder
 
 	warnings []string
-	// where a server.properties of Kafka says that controllers are, if it is one of several nodes'
+	// controllers lists the KRaft controllers if server.properties describes a multi-node cluster.
 	controllers string
 }
 
-func (r *resolver) complain(format string, a ...any) {
-	r.wrong = append(r.wrong, fmt.Errorf(format, a...))
+func (r *resolver) addErrorf(format string, a ...any) {
+	r.errs = append(r.errs, fmt.Errorf(format, a...))
 }
 
-// known reports whether there is a setting of that name, Troupe's own or Kafka's.
-func (r *resolver) known(name string) bool {
-	_, ours := Find(name)
-	return ours || configprovider.IsSetting(name) || r.catalog.knows(name)
+// isKnown reports whether name is a Troupe, Kafka or config provider setting.
+func (r *resolver) isKnown(name string) bool {
+	_, native := Find(name)
+	return native || configprovider.IsSetting(name) || r.catalog.isKnown(name)
 }
 
-func (r *resolver) set(name, value, where string) {
-	if !r.known(name) {
-		r.complain("%s: unknown setting %q%s", where, name, suggestion(name))
+func (r *resolver) set(name, value, source string) {
+	if !r.isKnown(name) {
+		r.addErrorf("%s: unknown setting %q%s", source, name, suggestSetting(name))
 		return
 	}
-	r.values[name], r.from[name] = value, where
+	r.values[name], r.sources[name] = value, source
 }
 
 // setFromFile sets a value unless a flag or variable has already set it.
 func (r *resolver) setFromFile(name, value, path string) {
-	if r.from[name] == "" {
+	if r.sources[name] == "" {
 		r.set(name, value, path)
 	}
 }
 
-func (r *resolver) file(path string) {
+func (r *resolver) loadYAML(path string) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		r.complain("config file: %w", err)
+		r.addErrorf("config file: %w", err)
 		return
 	}
 	var doc map[string]any
 	if err := yaml.Unmarshal(text, &doc); err != nil {
-		r.complain("%s: %w", path, err)
+		r.addErrorf("%s: %w", path, err)
 		return
 	}
 	flat := map[string]string{}
 	flatten(flat, "", doc)
-	for _, name := range sorted(flat) {
+	for _, name := range sortedKeys(flat) {
 		r.setFromFile(name, flat[name], path)
 	}
 }
 
-// flatten makes node: {id: 1} the same as node.id: 1, and a list the same as its items with commas.
+// flatten converts nested YAML maps to dotted keys and lists to comma-separated values.
 func flatten(out map[string]string, prefix string, v any) {
 	switch v := v.(type) {
 	case map[string]any:
@@ -179,11 +179,11 @@ func flatten(out map[string]string, prefix string, v any) {
 	}
 }
 
-// environ takes the variables of settings. A variable that names none is told and passed over:
-// Kubernetes sets TROUPE_SERVICE_HOST, TROUPE_PORT_9092_TCP and more in every pod beside a Service
-// named troupe.
-func (r *resolver) environ(environ []string) {
-	// read by commands: the file's path, and those of a client
+// loadEnviron loads the TROUPE_* variables. An unknown variable only causes a warning, because
+// Kubernetes injects TROUPE_SERVICE_HOST, TROUPE_PORT_9092_TCP and similar variables if the
+// namespace has a Service named troupe.
+func (r *resolver) loadEnviron(environ []string) {
+	// These variables configure CLI commands and are not node settings.
 	names := map[string]string{"TROUPE_CONFIG": "", "TROUPE_BROKERS": "", "TROUPE_PROFILE": "", "TROUPE_PROFILES": "", "TROUPE_ADMIN_ADDRESS": "", "TROUPE_ADMIN_CA": ""}
 	for _, s := range Settings {
 		names[s.Env()] = s.Name
@@ -199,26 +199,26 @@ func (r *resolver) environ(environ []string) {
 		}
 		switch {
 		case name == "":
-		case !r.known(name):
-			r.warn("variable %s names no setting and is passed over%s", variable, suggestion(name))
+		case !r.isKnown(name):
+			r.warnf("ignoring environment variable %s because it matches no setting%s", variable, suggestSetting(name))
 		default:
 			r.set(name, value, "variable "+variable)
 		}
 	}
 }
 
-func (r *resolver) sets(all []string) {
+func (r *resolver) loadSetFlags(all []string) {
 	for _, x := range all {
 		name, value, ok := strings.Cut(x, "=")
 		if !ok {
-			r.complain("flag --set: %q is not name=value", x)
+			r.addErrorf("flag --set: %q is not name=value", x)
 			continue
 		}
 		r.set(name, value, "flag --set")
 	}
 }
 
-func sorted(m map[string]string) []string {
+func sortedKeys(m map[string]string) []string {
 	names := make([]string, 0, len(m))
 	for n := range m {
 		names = append(names, n)
@@ -227,22 +227,23 @@ func sorted(m map[string]string) []string {
 	return names
 }
 
-// suggestion names the nearest setting if it is near enough to be a typing error.
-func suggestion(name string) string {
-	best, at := "", len(name)/3+1
+// suggestSetting returns an error message suffix that suggests a similarly spelled setting or
+// refers to the help text.
+func suggestSetting(name string) string {
+	best, minDistance := "", len(name)/3+1
 	for _, s := range Settings {
-		if d := distance(name, s.Name); d < at {
-			best, at = s.Name, d
+		if d := editDistance(name, s.Name); d < minDistance {
+			best, minDistance = s.Name, d
 		}
 	}
 	if best == "" {
-		return "; troupe server --help lists all"
+		return "; run troupe server --help to list the settings"
 	}
 	return fmt.Sprintf("; did you mean %q?", best)
 }
 
-// distance is Levenshtein's, in bytes.
-func distance(a, b string) int {
+// editDistance returns the bytewise Levenshtein distance between a and b.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

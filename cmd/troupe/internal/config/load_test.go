@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// another is a valid value that is not the default, by setting.
-var another = map[string]string{
+// nonDefaultValues maps setting names to valid non-default values.
+var nonDefaultValues = map[string]string{
 	"node.id": "7", "data.dir": "/d", "log.level": "warn", "log.format": "json", "shutdown.timeout": "3s",
 	"listeners": "A://127.0.0.1:7000", "peers": "1@127.0.0.1:5,7@127.0.0.1:9",
 	"advertised.listeners": "PLAINTEXT://h:1",
@@ -19,16 +19,16 @@ var another = map[string]string{
 	"metrics.open": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317", "otlp.protocol": "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
 }
 
-func value(s Setting) string {
-	if v, ok := another[s.Name]; ok {
+func testValue(s Setting) string {
+	if v, ok := nonDefaultValues[s.Name]; ok {
 		return v
 	}
 	return "127.0.0.1:4000"
 }
 
-func TestEverySettingInAllThreeWaysFlagFirst(t *testing.T) {
+func TestLoadSourcePrecedence(t *testing.T) {
 	for _, s := range Settings {
-		want := value(s)
+		want := testValue(s)
 		file := filepath.Join(t.TempDir(), "troupe.yaml")
 		if err := os.WriteFile(file, []byte(s.Name+": "+strings.ReplaceAll(`"V"`, "V", want)+"\n"), 0o600); err != nil {
 			t.Fatal(err)
@@ -37,7 +37,7 @@ func TestEverySettingInAllThreeWaysFlagFirst(t *testing.T) {
 		if err := os.WriteFile(bad, []byte(s.Name+": loser\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		for way, from := range map[string]Sources{
+		for source, from := range map[string]Sources{
 			"file":               {File: file},
 			"variable":           {Environ: []string{s.Env() + "=" + want}},
 			"flag":               {Flags: map[string]string{s.Flag(): want}},
@@ -46,31 +46,31 @@ func TestEverySettingInAllThreeWaysFlagFirst(t *testing.T) {
 		} {
 			c, err := Load(from)
 			if err != nil {
-				t.Errorf("%s by %s: %v", s.Name, way, err)
+				t.Errorf("%s from %s: %v", s.Name, source, err)
 			} else if c.effective[s.Name] != want {
-				t.Errorf("%s by %s: %q, want %q", s.Name, way, c.effective[s.Name], want)
+				t.Errorf("%s from %s: got %q, want %q", s.Name, source, c.effective[s.Name], want)
 			}
 		}
 	}
 }
 
-func TestEverythingWrongIsToldAtOnce(t *testing.T) {
+func TestLoadReportsAllErrors(t *testing.T) {
 	_, err := Load(Sources{
 		Environ: []string{"TROUPE_NODE_ID=-1"}, Set: []string{"log.levl=info"},
 		Flags: map[string]string{"peers": "x@h:1,2@:3", "listeners": "9092", "data.dir": ""},
 	})
 	if err == nil {
-		t.Fatal("accepted")
+		t.Fatal("Load accepted an invalid configuration")
 	}
 	for _, want := range []string{"TROUPE_NODE_ID", `did you mean "log.level"?`, `"x@h:1"`, `"2@:3"`, `"9092"`, "data.dir"} {
 		if !strings.Contains(err.Error(), want) {
-			t.Errorf("no %s in:\n%v", want, err)
+			t.Errorf("error does not contain %s:\n%v", want, err)
 		}
 	}
 }
 
-// kafkas is a catalog of one setting that takes one value.
-var kafkas = Catalog{
+// testCatalog defines broker.id and log.retention.ms, which only accepts the value 1.
+var testCatalog = Catalog{
 	Known: func(name string) bool { return name == "log.retention.ms" || name == "broker.id" },
 	Validate: func(name, value string) error {
 		if name == "log.retention.ms" && value != "1" {
@@ -80,49 +80,49 @@ var kafkas = Catalog{
 	},
 }
 
-// A wrong value of a setting that is known is not an unknown setting, wherever it was set; and
-// --set is of one piece with the rest.
-func TestWrongValuesOfKafkasSettings(t *testing.T) {
+// An invalid value is not reported as an unknown setting, regardless of its source. Errors in --set
+// are reported together with all other errors.
+func TestLoadRejectsInvalidKafkaSetting(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "troupe.yaml")
 	if err := os.WriteFile(file, []byte("log.retention.ms: 7\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for way, from := range map[string]Sources{
+	for source, from := range map[string]Sources{
 		file:                               {File: file},
 		"variable TROUPE_LOG_RETENTION_MS": {Environ: []string{"TROUPE_LOG_RETENTION_MS=7"}},
 		"flag --set":                       {Set: []string{"log.retention.ms=7"}},
 	} {
-		from.Catalog, from.Set = kafkas, append(from.Set, "no.such=1", "nothing")
+		from.Catalog, from.Set = testCatalog, append(from.Set, "no.such=1", "nothing")
 		_, err := Load(from)
-		for _, want := range []string{way + `: log.retention.ms = "7": must be 1`, `flag --set: unknown setting "no.such"`, `flag --set: "nothing" is not name=value`} {
+		for _, want := range []string{source + `: log.retention.ms = "7": must be 1`, `flag --set: unknown setting "no.such"`, `flag --set: "nothing" is not name=value`} {
 			if err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("no %s in:\n%v", want, err)
+				t.Errorf("error does not contain %s:\n%v", want, err)
 			}
 		}
 		if err != nil && strings.Contains(err.Error(), `unknown setting "log.retention.ms"`) {
-			t.Errorf("a known setting is called unknown:\n%v", err)
+			t.Errorf("known setting reported as unknown:\n%v", err)
 		}
 	}
-	if c, err := Load(Sources{Set: []string{"log.retention.ms=1"}, Catalog: kafkas}); err != nil || c.Kafka["log.retention.ms"] != "1" {
-		t.Errorf("a good value: %v", err)
+	if c, err := Load(Sources{Set: []string{"log.retention.ms=1"}, Catalog: testCatalog}); err != nil || c.Kafka["log.retention.ms"] != "1" {
+		t.Errorf("valid value not applied: %v", err)
 	}
 }
 
-// broker.id is what node.id was called before Kafka 3: it is the node's id, and no second one.
-func TestBrokerIDIsTheNodesID(t *testing.T) {
+// broker.id, the name used before Kafka 3, sets the node ID and must not conflict with node.id.
+func TestBrokerIDAliasesNodeID(t *testing.T) {
 	for _, set := range [][]string{{"broker.id=7"}, {"broker.id=7", "node.id=7"}} {
-		c, err := Load(Sources{Set: set, Catalog: kafkas})
+		c, err := Load(Sources{Set: set, Catalog: testCatalog})
 		if err != nil || c.NodeID != 7 {
 			t.Errorf("%q: %+v, %v", set, c, err)
 		}
 	}
-	_, err := Load(Sources{Set: []string{"broker.id=7"}, Environ: []string{"TROUPE_NODE_ID=8"}, Catalog: kafkas})
+	_, err := Load(Sources{Set: []string{"broker.id=7"}, Environ: []string{"TROUPE_NODE_ID=8"}, Catalog: testCatalog})
 	if err == nil || !strings.Contains(err.Error(), "broker.id") || !strings.Contains(err.Error(), "TROUPE_NODE_ID") {
-		t.Errorf("two ids: %v", err)
+		t.Errorf("got %v, want an error for conflicting IDs", err)
 	}
 }
 
-// What is secret is shown neither with the configuration nor with what is wrong with it.
+// Secrets appear in neither the printed configuration nor validation errors.
 func TestSecretsAreNotShown(t *testing.T) {
 	catalog := Catalog{
 		Known: func(name string) bool { return true }, Secret: func(name string) bool { return name == "ssl.key.password" },
@@ -138,14 +138,14 @@ func TestSecretsAreNotShown(t *testing.T) {
 		t.Errorf("%v, %v", c, err)
 	}
 	if c.AdminToken != "hunter2" {
-		t.Errorf("the token is %q", c.AdminToken)
+		t.Errorf("got token %q, want hunter2", c.AdminToken)
 	}
 	if _, err := Load(Sources{Set: []string{"ssl.key.password=wrong-hunter2"}, Catalog: catalog}); err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("%v", err)
 	}
 }
 
-// A password in a URL is not shown, least of all where it keeps the URL from being one.
+// Passwords in URLs are redacted even if the URL cannot be parsed.
 func TestPasswordsInURLsAreNotShown(t *testing.T) {
 	for _, name := range []string{"otlp.endpoint", "schema.registry.url", "sasl.oauthbearer.jwks.endpoint.url"} {
 		for _, at := range []string{"http://shop:hunter2@host", "http://shop:hunter2/x@host", "http://shop:hunter2 x@host", "shop:hunter2@host", "http://host/?key=hunter2"} {
@@ -153,14 +153,14 @@ func TestPasswordsInURLsAreNotShown(t *testing.T) {
 			if err == nil {
 				err = errors.New(c.String())
 			}
-			if said := err.Error(); strings.Contains(said, "hunter2") || !strings.Contains(said, "host") {
-				t.Errorf("%s = %s is shown, or its host is not", name, at)
+			if output := err.Error(); strings.Contains(output, "hunter2") || !strings.Contains(output, "host") {
+				t.Errorf("%s = %s: output exposes the password or omits the host", name, at)
 			}
 		}
 	}
 }
 
-func TestDefaultsFollowTheKafkaPort(t *testing.T) {
+func TestDefaultPortsDerivedFromListener(t *testing.T) {
 	c, err := Load(Sources{})
 	if err != nil {
 		t.Fatal(err)
@@ -180,54 +180,55 @@ func TestDefaultsFollowTheKafkaPort(t *testing.T) {
 	}
 }
 
-// A port that follows the first listener's can be beyond the last one there is, and one that is set
-// can be taken by another setting: both are said once, by the name of the setting to change.
-func TestPortsThatCannotBe(t *testing.T) {
+// Out-of-range derived ports and port conflicts are reported once, with the name of the setting to
+// change.
+func TestLoadRejectsInvalidPorts(t *testing.T) {
 	for _, c := range []struct {
 		flags map[string]string
 		want  []string
 	}{
 		{map[string]string{"listeners": "PLAINTEXT://:65534"}, []string{
-			`bulk.listen: no port can be derived from the first listener's (port of "127.0.0.1:65537" must be 1 to 65535): set bulk.listen`,
-			`metrics.listen: no port can be derived from the first listener's (port of ":65536" must be 1 to 65535): set metrics.listen`,
+			`bulk.listen: cannot derive a port from the first listener (port of "127.0.0.1:65537" must be 1 to 65535): set bulk.listen`,
+			`metrics.listen: cannot derive a port from the first listener (port of ":65536" must be 1 to 65535): set metrics.listen`,
 		}},
 		{map[string]string{"bulk.listen": ":0"}, []string{`flag --bulk.listen: bulk.listen: port of ":0" must be 1 to 65535`}},
-		{map[string]string{"bulk.listen": ":9093"}, []string{`control.listen: "127.0.0.1:9093" and bulk.listen's ":9093" are the same port`}},
-		{map[string]string{"metrics.listen": "10.0.0.1:9092"}, []string{`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners's ":9092" are the same port`}},
+		{map[string]string{"bulk.listen": ":9093"}, []string{`control.listen: "127.0.0.1:9093" and bulk.listen ":9093" use the same port`}},
+		{map[string]string{"metrics.listen": "10.0.0.1:9092"}, []string{`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`}},
 		{map[string]string{"metrics.listen": "127.0.0.2:9093"}, nil},
-		{map[string]string{"metrics.listen": "https://10.0.0.1:9092"}, []string{`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners's ":9092" are the same port`}},
+		{map[string]string{"metrics.listen": "https://10.0.0.1:9092"}, []string{`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`}},
 	} {
 		_, err := Load(Sources{Flags: c.flags})
-		var said []string
+		var output []string
 		if err != nil {
-			said = strings.Split(err.Error(), "\n")
+			output = strings.Split(err.Error(), "\n")
 		}
-		if len(said) != len(c.want) {
-			t.Errorf("%v: %q", c.flags, said)
+		if len(output) != len(c.want) {
+			t.Errorf("%v: %q", c.flags, output)
 			continue
 		}
 		for at, want := range c.want {
-			if !strings.Contains(said[at], want) {
-				t.Errorf("%v: %q, want %q", c.flags, said[at], want)
+			if !strings.Contains(output[at], want) {
+				t.Errorf("%v: %q, want %q", c.flags, output[at], want)
 			}
 		}
 	}
 }
 
-// All nodes may be given the same settings: founders are those in the list, the others join.
-func TestFoundersFoundAndOthersJoin(t *testing.T) {
-	for id, founders := range map[string]int{"1": 2, "2": 2, "3": 0} {
+// With a shared configuration, nodes listed in peers bootstrap the cluster and the remaining nodes
+// join.
+func TestLoadChoosesBootstrapOrJoin(t *testing.T) {
+	for id, wantPeers := range map[string]int{"1": 2, "2": 2, "3": 0} {
 		c, err := Load(Sources{Flags: map[string]string{"node.id": id, "peers": "1@a:9093,2@b:9093", "join": "a:9093"}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(c.Peers) != founders || (len(c.Join) == 0) != (founders > 0) {
+		if len(c.Peers) != wantPeers || (len(c.Join) == 0) != (wantPeers > 0) {
 			t.Errorf("node %s: peers %v, join %v", id, c.Peers, c.Join)
 		}
 	}
 }
 
-func TestSeveralNodesToJoinAt(t *testing.T) {
+func TestJoinMultipleAddresses(t *testing.T) {
 	c, err := Load(Sources{Flags: map[string]string{"node.id": "4", "join": "a:9093, b:9103"}})
 	if err != nil {
 		t.Fatal(err)
@@ -236,12 +237,11 @@ func TestSeveralNodesToJoinAt(t *testing.T) {
 		t.Errorf("%q", c.Join)
 	}
 	if _, err := Load(Sources{Flags: map[string]string{"node.id": "4", "join": "a:9093,b"}}); err == nil || !strings.Contains(err.Error(), "join") {
-		t.Errorf("an address without a port: %v", err)
+		t.Errorf("got %v, want an error for the missing port", err)
 	}
 }
 
-// An IPv6 host is written in brackets and served like any other; what is no address is said to be
-// none.
+// Bracketed IPv6 listeners are accepted, and malformed addresses are rejected.
 func TestIPv6Listeners(t *testing.T) {
 	c, err := Load(Sources{Flags: map[string]string{"listeners": "PLAINTEXT://[::1]:7000"}})
 	if err != nil {
@@ -258,9 +258,9 @@ func TestIPv6Listeners(t *testing.T) {
 	}
 }
 
-// Variables that name no setting are passed over with a warning: in a pod beside a Service named
-// troupe, Kubernetes sets a dozen of them.
-func TestUnknownVariablesAreWarnedOf(t *testing.T) {
+// Unknown variables only cause warnings, because Kubernetes injects them for a Service named
+// troupe.
+func TestLoadWarnsAboutUnknownVariables(t *testing.T) {
 	for _, variable := range []string{
 		"TROUPE_SERVICE_HOST=10.0.0.1", "TROUPE_SERVICE_PORT=9092", "TROUPE_PORT=tcp://10.0.0.1:9092",
 		"TROUPE_PORT_9092_TCP_ADDR=10.0.0.1", "TROUPE_SERVICE_PORT_KAFKA=9092", "TROUPE_LOG_LEVL=info",
@@ -270,20 +270,20 @@ func TestUnknownVariablesAreWarnedOf(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", variable, err)
 		} else if len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], name+" ") {
-			t.Errorf("%s: the warnings are %q", variable, c.Warnings)
+			t.Errorf("%s: got warnings %q, want one warning that names the variable", variable, c.Warnings)
 		}
 	}
 }
 
-// What commands read of a pod's variables is no mistake of its server.
-func TestVariablesOfCommandsAreNotWarnedOf(t *testing.T) {
+// Variables for CLI commands cause no warnings in a server that shares their environment.
+func TestLoadIgnoresCLIVariables(t *testing.T) {
 	c, err := Load(Sources{Environ: []string{"TROUPE_ADMIN_ADDRESS=https://localhost:9094", "TROUPE_ADMIN_CA=ca.crt", "TROUPE_BROKERS=localhost:9092"}})
 	if err != nil || len(c.Warnings) > 0 {
-		t.Errorf("%v, the warnings are %q", err, c.Warnings)
+		t.Errorf("got error %v and warnings %q, want neither", err, c.Warnings)
 	}
 }
 
-// HTTP is encrypted if its address says so, which the configuration that is shown keeps.
+// An https:// prefix enables TLS and is preserved in the printed configuration.
 func TestMetricsOverTLS(t *testing.T) {
 	for listen, want := range map[string]string{"https://:7000": ":7000", "https://": ":9094", "http://:7000": ":7000", ":7000": ":7000"} {
 		c, err := Load(Sources{Flags: map[string]string{"metrics.listen": listen}})

@@ -8,22 +8,23 @@ import (
 	"strings"
 )
 
-// leastMemory is what a node needs for the largest request and its tables.
-const leastMemory = 256 << 20
+// minMemory is the minimum memory budget in bytes. It covers a maximum-size request and the storage
+// tables.
+const minMemory = 256 << 20
 
-// memory checks the setting of that name.
-func memory(v string) error {
+// validateMemory validates the "memory" setting.
+func validateMemory(v string) error {
 	if v == "" {
 		return nil
 	}
 	n, err := parseMemory(v)
-	if err == nil && n < leastMemory {
-		err = fmt.Errorf("a node needs at least %d MiB", leastMemory>>20)
+	if err == nil && n < minMemory {
+		err = fmt.Errorf("a node needs at least %d MiB", minMemory>>20)
 	}
 	return err
 }
 
-// parseMemory reads a number of bytes with or without a unit.
+// parseMemory parses a size in bytes with an optional binary unit suffix.
 func parseMemory(v string) (int64, error) {
 	number, shift := v, 0
 	for unit, s := range map[string]int{"KiB": 10, "MiB": 20, "GiB": 30, "TiB": 40} {
@@ -33,19 +34,19 @@ func parseMemory(v string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(number, 10, 64)
 	if err != nil || n < 0 || n > math.MaxInt64>>shift {
-		return 0, errors.New("must be a whole number of bytes, or one with KiB, MiB, GiB or TiB behind it")
+		return 0, errors.New("must be an integer number of bytes with an optional KiB, MiB, GiB or TiB suffix")
 	}
 	return n << shift, nil
 }
 
-// MemoryOfEach is the memory in bytes of each of so many nodes on this machine: what was given,
-// else an equal part of what one node would take, at least what it needs; 0 if the machine does not
-// tell.
-func MemoryOfEach(given string, nodes int) (int64, error) {
-	if given != "" {
-		n, err := parseMemory(given)
+// MemoryPerNode returns the memory budget in bytes for each node on this machine. If configured is
+// empty, the nodes share one third of the machine's memory, with at least minMemory each; the
+// result is then 0 if the machine's memory is unknown.
+func MemoryPerNode(configured string, nodes int) (int64, error) {
+	if configured != "" {
+		n, err := parseMemory(configured)
 		if err == nil {
-			err = memory(given)
+			err = validateMemory(configured)
 		}
 		return n, err
 	}
@@ -53,5 +54,5 @@ func MemoryOfEach(given string, nodes int) (int64, error) {
 	if machine == 0 {
 		return 0, nil
 	}
-	return max(machine/3/int64(max(nodes, 1)), leastMemory), nil
+	return max(machine/3/int64(max(nodes, 1)), minMemory), nil
 }

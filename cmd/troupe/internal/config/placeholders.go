@@ -13,7 +13,7 @@ func (r *resolver) openProviders() bool {
 	if r.providers == nil {
 		set, err := configprovider.New(r.values, r.providerEnviron)
 		if r.providers, r.providersValid = &set, err == nil; err != nil {
-			r.complain("%w", err)
+			r.addErrorf("%w", err)
 		}
 	}
 	return r.providersValid
@@ -26,7 +26,7 @@ func (r *resolver) expand(name, text, where string) (string, bool) {
 	}
 	resolved, err := r.providers.Resolve(text)
 	if err != nil {
-		r.complain("%s: %s: %w", where, name, err)
+		r.addErrorf("%s: %s: %w", where, name, err)
 	}
 	return configdef.Trim(resolved), err == nil
 }
@@ -34,7 +34,7 @@ func (r *resolver) expand(name, text, where string) (string, bool) {
 // expandAll trims the merged values and, unless keep is set, resolves their placeholders.
 func (r *resolver) expandAll(keep bool) {
 	resolve := !keep && r.openProviders()
-	for _, name := range sorted(r.from) {
+	for _, name := range sortedKeys(r.sources) {
 		text := r.values[name]
 		if name != "data.dir" { // Trimming would move an existing node to an empty directory.
 			text = configdef.Trim(text)
@@ -43,7 +43,7 @@ func (r *resolver) expandAll(keep bool) {
 			r.templates[name] = text
 			ok := false
 			if resolve {
-				text, ok = r.expand(name, text, r.where(name))
+				text, ok = r.expand(name, text, r.sourceOf(name))
 			}
 			if !ok {
 				r.unresolved[name] = true
@@ -56,7 +56,7 @@ func (r *resolver) expandAll(keep bool) {
 	}
 }
 
-// translatedSettings are the server.properties settings that kafkaNames interprets. They contain
+// translatedSettings are the server.properties settings that translateKafkaSettings interprets. They contain
 // addresses, directories and roles, but no secrets.
 var translatedSettings = []string{
 	"log.dirs", "log.dir", "listeners", "advertised.listeners", "process.roles",
@@ -66,7 +66,7 @@ var translatedSettings = []string{
 // expandTranslated resolves translatedSettings in place before translation. Otherwise a placeholder
 // for three voters would count as one voter, and the node would start its own cluster.
 func (r *resolver) expandTranslated(values map[string]string, path string) {
-	for _, name := range sorted(values) {
+	for _, name := range sortedKeys(values) {
 		if configprovider.IsSetting(name) {
 			r.setFromFile(name, values[name], path)
 		}
@@ -75,7 +75,7 @@ func (r *resolver) expandTranslated(values map[string]string, path string) {
 		if !configdef.Placeholder.MatchString(values[name]) {
 			continue
 		}
-		if _, native := Find(name); native && r.from[name] != "" {
+		if _, native := Find(name); native && r.sources[name] != "" {
 			continue // A flag or variable overrides it.
 		}
 		var ok bool

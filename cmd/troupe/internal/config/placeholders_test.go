@@ -44,7 +44,7 @@ func TestPlaceholdersInEverySource(t *testing.T) {
 }
 
 func TestPlaceholderValuesAreNotPrinted(t *testing.T) {
-	catalog := kafkas
+	catalog := testCatalog
 	catalog.Validate = func(_, value string) error { return errors.New("invalid: " + value) }
 	t.Setenv("X", "hunter2")
 	for _, name := range []string{"admin.token", "broker.rack", "log.level", "log.retention.ms", "broker.id"} {
@@ -76,7 +76,7 @@ func TestPlaceholdersResolvedBeforeTranslation(t *testing.T) {
 
 func TestLoadTrimsValues(t *testing.T) {
 	c, err := Load(Sources{Set: []string{"node.id=7 ", "broker.rack= r ", "metrics.open=TRUE "}})
-	if err != nil || c.NodeID != 7 || c.Rack != "r" || !c.Telemetry.Open {
+	if err != nil || c.NodeID != 7 || c.Rack != "r" || !c.Telemetry.AllowAnonymous {
 		t.Errorf("got %v, %v", c, err)
 	}
 }

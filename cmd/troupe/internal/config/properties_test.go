@@ -13,7 +13,7 @@ func loadProperties(t *testing.T, text string) (*Config, error) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return Load(Sources{File: file, Catalog: kafkas})
+	return Load(Sources{File: file, Catalog: testCatalog})
 }
 
 // The file that Kafka ships for a combined KRaft node starts a Troupe node: same id, port and
@@ -59,7 +59,7 @@ log.retention.ms=1
 // other file.
 func TestOneNodesServerProperties(t *testing.T) {
 	c, err := loadProperties(t, "node.id=1\ncontroller.quorum.voters=1@localhost:9093\nlog.dir=/d\n")
-	if err != nil || !c.alone() || c.DataDir != "/d" {
+	if err != nil || !c.isSingleNode() || c.DataDir != "/d" {
 		t.Errorf("%+v, %v", c, err)
 	}
 	if _, err := loadProperties(t, "node.id=x\nlog.retention.ms=7\n"); err == nil || !strings.Contains(err.Error(), "node.id") ||
@@ -84,15 +84,15 @@ func TestBootstrapServersAreNoPeers(t *testing.T) {
 			t.Errorf("a broker with a controller elsewhere: %v", err)
 		}
 	}
-	path, catalog := filepath.Join(t.TempDir(), "server.properties"), kafkas
-	catalog.Holds = func(dir string) bool { return dir == "/d" }
+	path, catalog := filepath.Join(t.TempDir(), "server.properties"), testCatalog
+	catalog.HasClusterState = func(dir string) bool { return dir == "/d" }
 	if err := os.WriteFile(path, []byte("node.id=1\nlog.dir=/d\nprocess.roles=broker\ncontroller.quorum.voters=9@ctl:9093\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Load(Sources{File: path, Catalog: catalog}); err != nil {
 		t.Errorf("a node that has its cluster: %v", err)
 	}
-	if c, err := loadProperties(t, "node.id=1\nlog.dir=/d\nprocess.roles=broker,controller\ncontroller.quorum.bootstrap.servers=localhost:9093\n"); err != nil || !c.alone() {
+	if c, err := loadProperties(t, "node.id=1\nlog.dir=/d\nprocess.roles=broker,controller\ncontroller.quorum.bootstrap.servers=localhost:9093\n"); err != nil || !c.isSingleNode() {
 		t.Errorf("a node alone: %v", err)
 	}
 }

@@ -1,86 +1,135 @@
-// Package config is the one schema of a node's settings. The keys of troupe.yaml, the flags and the
-// TROUPE_* variables are all derived from Settings; a flag wins over a variable, a variable over
-// the file, the file over the default.
+// Package config defines, loads and validates the node configuration. The troupe.yaml keys, flags
+// and TROUPE_* environment variables are all derived from Settings. The order of precedence is
+// flag, environment variable, file, default.
 package config
 
 import "strings"
 
-// Setting is one thing an operator can set.
+// Setting describes a node configuration option.
 type Setting struct {
-	Name    string // dotted: the YAML key and, with two dashes, the flag
-	Group   string // heading in --help and in the documentation
-	Default string // as it would be typed; "" is explained by Doc
-	Doc     string // one sentence
-	Secret  bool   // never shown
-	Kafka   bool   // Kafka's own setting by Kafka's own name, handed to the broker as it is
-	check   func(value string) error
+	Name     string // dotted name, used as the YAML key and flag name
+	Group    string // heading in --help and in the documentation
+	Default  string // in input syntax; if empty, Doc describes the default
+	Doc      string // help text
+	Secret   bool   // the value is redacted in all output
+	Kafka    bool   // a Kafka broker setting, passed to the broker unchanged
+	validate func(value string) error
 
 	ignoreCase bool // the value is converted to lower case, as for Kafka's booleans
 }
 
-// Env is the variable of a setting: node.id is TROUPE_NODE_ID.
+// Env returns the setting's environment variable, such as TROUPE_NODE_ID for node.id.
 func (s Setting) Env() string {
 	return "TROUPE_" + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(s.Name))
 }
 
-// Flag is the command line's spelling, without the dashes.
+// Flag returns the setting's flag name without the leading dashes.
 func (s Setting) Flag() string { return s.Name }
 
-// Settings is the table that file, flags and variables are generated from, in the order people read
-// it.
+// Settings lists the node settings in documentation order.
 var Settings = []Setting{
-	{Name: "node.id", Group: "Node", Default: "1", Doc: "Id of this broker, unique in the cluster, 0 or more.", check: nodeID},
-	{Name: "data.dir", Group: "Node", Default: "./data", Doc: "Directory of everything the node keeps; created if missing.", check: notEmpty},
-	{Name: "broker.rack", Group: "Node", Doc: "Rack or zone of this node; replicas are spread over racks."},
-	{Name: "peers", Group: "Cluster", Doc: "The founders, this node among them: id@host:control[/bulk], comma separated; bulk defaults to control+2. Empty: a cluster of one."},
-	{Name: "join", Group: "Cluster", Doc: "host:control of nodes of a running cluster, for this node to become a member of. With peers too, it counts for nodes that are not among them, so that all nodes may have the same settings. One is enough, several (with commas) are asked in turn. A node that is a member already finds the others itself, unless it has lost what it knew of them."},
-	{Name: "peer.tls.stage", Group: "Cluster", Default: "required", Doc: "With peer.tls.certificate: required, and peers without TLS are refused. A cluster that runs without TLS becomes secure in steps, each done on all nodes before the next: accepted (take both, connect without), offered (take both, connect by TLS), required.", check: oneOf("required", "offered", "accepted")},
-	{Name: "peer.tls.certificate", Group: "Cluster", Doc: "Files (PEM) with the certificate that this node proves to its peers with who it is, and its key; with a comma between if they are two. `troupe tls node` makes them. Read again when they change. Empty: links between nodes are neither encrypted nor proved."},
-	{Name: "peer.tls.authorities", Group: "Cluster", Doc: "File (PEM) with the authorities whose certificates of nodes are taken."},
-	{Name: "listeners", Group: "Network", Default: "PLAINTEXT://:9092", Doc: "Where Kafka clients connect: NAME://host:port, comma separated. PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL are protected as they say, other names by listener.security.protocol.map; see security.md."},
-	{Name: "security.insecure", Group: "Network", Default: "false", Doc: "Whether listeners that ask nobody who they are, at addresses that others reach, are meant to be so: those for clients, and those for peers unless peer.tls is required. false: a node with a new data.dir does not start with one, any other warns.", check: oneOf("true", "false"), ignoreCase: true},
-	{Name: "advertised.listeners", Group: "Network", Doc: "What clients are told to connect to. Default: the listener; in place of a wildcard host, localhost if the node is alone or all peers are on loopback, else the host name."},
-	{Name: "control.listen", Group: "Network", Doc: "Where peers connect for raft and questions. Default: the first listener's host and its port+1; 127.0.0.1 if alone on a wildcard host."},
-	{Name: "control.advertised", Group: "Network", Doc: "What peers are told. Default: this node's entry in peers, else as for listeners."},
-	{Name: "bulk.listen", Group: "Network", Doc: "Where peers connect for snapshots and log transfer. Default: as control.listen, with port+3."},
-	{Name: "bulk.advertised", Group: "Network", Doc: "What peers are told. Default: this node's entry in peers, else as for listeners."},
-	{Name: "metrics.listen", Group: "Network", Doc: "HTTP: /metrics, /statusz, /healthz and /readyz; with an authorizer the first two for who may Describe the cluster; what costs something only from this machine, what changes something from there or from who proves who they are. https://host:port encrypts it, with the certificate of ssl.keystore.location or of listener.name.https.ssl.keystore.location. Default: the first listener's host and its port+2."},
-	{Name: "console.enabled", Group: "Network", Default: "auto", Doc: "Who may look at the console, pages for people at metrics.listen: auto, browsers on this machine, and who logs in over TLS; true, also whoever reaches the address, if clients that reach the node need not log in either; false, nobody. See console.md.", check: oneOf("auto", "true", "false"), ignoreCase: true},
-	{Name: "schema.registry.url", Group: "Network", Doc: "URL of a registry of schemas, such as http://localhost:8081, by which the console shows Avro and Protobuf as JSON. Only the console asks it. Empty: it shows bytes.", check: webAddress("http://localhost:8081")},
-	{Name: "schema.registry.basic.auth.user.info", Group: "Network", Secret: true, Doc: "name:password that the node has there.", check: nameAndPassword},
-	{Name: "admin.token", Group: "Network", Secret: true, Doc: "What operators bear over HTTP, who may do everything (Authorization: Bearer; the command line's --token or TROUPE_ADMIN_TOKEN). Without an authorizer nobody else changes anything; empty: whoever asks from this machine. The command line on the node's machine reads a token of its own from data.dir, if it may."},
-	{Name: "audit.log", Group: "Network", Doc: "File that gets a line for every request of a client's that is refused for what it may not do (JSON, OCSF's API activity); see security.md. Empty: none."},
-	{Name: "audit.allowed", Group: "Network", Doc: "Operations of ACLs, with commas between, of which audit.log has what was allowed too: such as Create,Delete,Alter,AlterConfigs, or all."},
-	{Name: "disk.free.min.bytes", Group: "Disk", Default: "2147483648", Doc: "Bytes that stay free on the disk of data.dir: with less, writes are refused and leaderships move to other nodes; with less than half, the node follows no leader.", check: atLeastZero},
-	{Name: "disk.free.min.percent", Group: "Disk", Default: "5", Doc: "The same as a share of the file system; the larger of the two counts.", check: percent},
-	{Name: "disk.ballast.bytes", Group: "Disk", Default: "67108864", Doc: "Size of a file that only takes space, given up when the disk has become too full for the node to start. 0: none.", check: atLeastZero},
-	{Name: "disk.slow.sync", Group: "Disk", Default: "1s", Doc: "How long a sync may take before the log says so.", check: positiveDuration},
-	{Name: "disk.scrub.interval", Group: "Disk", Default: "1h", Doc: "Time between two passes through all that is stored, which find what has rotted while the other replicas are whole. 0s: none.", check: durationFromZero},
-	{Name: "disk.scrub.bytes.per.second", Group: "Disk", Default: "4194304", Doc: "How fast such a pass reads. 0: as fast as the disk.", check: atLeastZero},
-	{Name: "rebuild.bytes.per.second", Group: "Disk", Default: "67108864", Doc: "How many bytes of its logs the node gives in a second to replicas elsewhere that are filled anew.", check: atLeastOne},
-	{Name: "memory", Group: "Process", Doc: "Memory that the node may use, such as 2GiB or 512MiB: requests, caches and the garbage collector keep to it (GOMEMLIMIT, if set, wins for the last). Files that are mapped do not count. Default: a third of the machine's, or of the container's.", check: memory},
-	{Name: "log.level", Group: "Process", Default: "info", Doc: "debug, info, warn or error.", check: oneOf("debug", "info", "warn", "error")},
-	{Name: "log.format", Group: "Process", Default: "auto", Doc: "text, json, or auto: text on a terminal, else json.", check: oneOf("auto", "text", "json")},
-	{Name: "shutdown.timeout", Group: "Process", Default: "10s", Doc: "Longest time from SIGTERM to the end of the process.", check: positiveDuration},
-	{Name: "metrics.open", Group: "Telemetry", Default: "false", Doc: "With an authorizer: whether /metrics answers everybody who reaches it, and not only who may Describe the cluster. It names topics, groups and users; see security.md.", check: oneOf("true", "false"), ignoreCase: true},
-	{Name: "metrics.partitions", Group: "Telemetry", Default: "auto", Doc: "How finely metrics of partitions are shown: partitions, topics, off (one series for the node), or auto: partitions up to 1,000 replicas on the node, else off.", check: oneOf("auto", "partitions", "topics", "off")},
-	{Name: "otlp.endpoint", Group: "Telemetry", Doc: "URL of an OpenTelemetry receiver, such as http://localhost:4317, that metrics and traces are sent to. Empty: none are sent. OpenTelemetry's own variables for headers and certificates hold (OTEL_EXPORTER_OTLP_HEADERS, …).", check: webAddress("http://localhost:4317 or https://collector:4317")},
-	{Name: "otlp.protocol", Group: "Telemetry", Default: "grpc", Doc: "grpc or http (protobuf).", check: oneOf("grpc", "http")},
-	{Name: "otlp.metrics.interval", Group: "Telemetry", Default: "15s", Doc: "Time between two pushes of metrics.", check: positiveDuration},
-	{Name: "trace.ratio", Group: "Telemetry", Default: "0", Doc: "Share of record batches, from 0 to 1, that are traced though their producer says nothing of tracing. What a traceparent header in a batch's first record says is always followed. Needs otlp.endpoint.", check: share},
-	{Name: "auto.create.topics.enable", Group: "Kafka", Kafka: true, Doc: "Create a topic when a client asks for it."},
-	{Name: "num.partitions", Group: "Kafka", Kafka: true, Doc: "Partitions of a topic created without a number."},
-	{Name: "default.replication.factor", Group: "Kafka", Kafka: true, Doc: "Replicas of a topic created without a number."},
-	{Name: "offsets.topic.num.partitions", Group: "Kafka", Kafka: true, Doc: "Partitions of __consumer_offsets."},
-	{Name: "group.initial.rebalance.delay.ms", Group: "Kafka", Kafka: true, Doc: "How long a new group waits for more members."},
-	{Name: "message.max.bytes", Group: "Kafka", Kafka: true, Doc: "Largest record batch, in bytes; 33554408 at most."},
-	{Name: "socket.request.max.bytes", Group: "Kafka", Kafka: true, Doc: "Largest request, in bytes."},
-	{Name: "authorizer.class.name", Group: "Kafka", Kafka: true, Doc: "org.apache.kafka.metadata.authorizer.StandardAuthorizer: ACLs decide who may do what. Empty: everybody may do everything. The same on every node."},
-	{Name: "super.users", Group: "Kafka", Kafka: true, Doc: "With an authorizer: principals that may do everything whatever ACLs say, with semicolons between them, such as User:admin;User:CN=ops,O=acme."},
-	{Name: "allow.everyone.if.no.acl.found", Group: "Kafka", Kafka: true, Doc: "With an authorizer: everybody may do everything to a resource that no ACL names."},
+	{Name: "node.id", Group: "Node", Default: "1", Doc: "ID of this node. Must be non-negative and unique in the cluster.", validate: validateNodeID},
+	{Name: "data.dir", Group: "Node", Default: "./data", Doc: "Directory for all persistent node data. Created if it does not exist.", validate: validateNonEmpty},
+	{Name: "broker.rack", Group: "Node", Doc: "Rack or availability zone of this node. Replicas are spread across racks."},
+	{Name: "peers", Group: "Cluster", Doc: "Initial cluster members, including this node, as a comma-separated list of " +
+		"id@host:control[/bulk]. The bulk port defaults to the control port + 2. If peers and " +
+		"join are empty, the node forms a single-node cluster."},
+	{Name: "join", Group: "Cluster", Doc: "Comma-separated control addresses (host:port) of an existing cluster to join, tried " +
+		"in order. One address is sufficient. Ignored on nodes listed in peers, so all nodes " +
+		"can share one configuration. An existing member needs it only if it has lost its " +
+		"cluster metadata."},
+	{Name: "peer.tls.stage", Group: "Cluster", Default: "required", Doc: "TLS enforcement between nodes when peer.tls.certificate is set: accepted (accept TLS " +
+		"and plaintext, connect with plaintext), offered (accept both, connect with TLS) or " +
+		"required (TLS only). To enable TLS on a running cluster, roll out each stage to all " +
+		"nodes in that order.", validate: oneOf("required", "offered", "accepted")},
+	{Name: "peer.tls.certificate", Group: "Cluster", Doc: "PEM file with this node's certificate and private key for mutual TLS (mTLS) between " +
+		"nodes, or two comma-separated files. Create it with `troupe tls node`. Reloaded on " +
+		"change. If empty, peer connections are neither encrypted nor authenticated."},
+	{Name: "peer.tls.authorities", Group: "Cluster", Doc: "PEM file with the CA certificates used to verify other nodes."},
+	{Name: "listeners", Group: "Network", Default: "PLAINTEXT://:9092", Doc: "Comma-separated Kafka client listeners, each NAME://host:port. The names PLAINTEXT, " +
+		"SSL, SASL_PLAINTEXT and SASL_SSL select that security protocol. Map other names with " +
+		"listener.security.protocol.map."},
+	{Name: "security.insecure", Group: "Network", Default: "false", Doc: "Allow externally reachable listeners without authentication, including peer " +
+		"listeners that do not require TLS. If false and such a listener exists, a node with " +
+		"a new data.dir fails to start and an existing node logs a warning.", validate: oneOf("true", "false"), ignoreCase: true},
+	{Name: "advertised.listeners", Group: "Network", Doc: "Listener addresses advertised to clients. Defaults to listeners, with a wildcard " +
+		"host replaced by the machine's host name, or by localhost if the node has no remote peers."},
+	{Name: "control.listen", Group: "Network", Doc: "Listen address for Raft messages and RPCs from other nodes. Defaults to the first " +
+		"listener's host and port + 1. A single node binds 127.0.0.1 instead of a wildcard host."},
+	{Name: "control.advertised", Group: "Network", Doc: "Control address advertised to other nodes. Defaults to this node's entry in peers, " +
+		"or else to control.listen with a wildcard host replaced as for advertised.listeners."},
+	{Name: "bulk.listen", Group: "Network", Doc: "Listen address for snapshots and log transfer from other nodes. Defaults to the " +
+		"first listener's host and port + 3. A single node binds 127.0.0.1 instead of a wildcard host."},
+	{Name: "bulk.advertised", Group: "Network", Doc: "Snapshot and log transfer address advertised to other nodes. Defaults to this node's " +
+		"entry in peers, or else to bulk.listen with a wildcard host replaced as for " +
+		"advertised.listeners."},
+	{Name: "metrics.listen", Group: "Network", Doc: "HTTP listen address for /metrics, /statusz, /healthz, /readyz, the admin API and the " +
+		"console. Defaults to the first listener's host and port + 2. With an authorizer, " +
+		"/metrics and /statusz require Describe on the cluster. Expensive endpoints are " +
+		"restricted to local clients, and changes to local or authenticated clients. Use " +
+		"https://host:port to enable TLS with ssl.keystore.location or " +
+		"listener.name.https.ssl.keystore.location."},
+	{Name: "console.enabled", Group: "Network", Default: "auto", Doc: "Access to the web console at metrics.listen. auto allows local browsers and users " +
+		"who log in over TLS. true also allows anonymous remote access if remote Kafka " +
+		"clients can connect without authentication. false disables the console.", validate: oneOf("auto", "true", "false"), ignoreCase: true},
+	{Name: "schema.registry.url", Group: "Network", Doc: "Schema registry URL, such as http://localhost:8081. Used only by the console, to " +
+		"display Avro and Protobuf records as JSON. If empty, the console displays raw bytes.", validate: httpURLValidator("http://localhost:8081")},
+	{Name: "schema.registry.basic.auth.user.info", Group: "Network", Secret: true, Doc: "HTTP basic authentication credentials for the schema registry, as name:password.", validate: validateUserInfo},
+	{Name: "admin.token", Group: "Network", Secret: true, Doc: "Bearer token that grants full access to the HTTP admin API. Pass it to the CLI with " +
+		"--token or TROUPE_ADMIN_TOKEN. Without an authorizer, changes require this token or, " +
+		"if it is empty, a local connection. On the node's machine, the CLI uses a separate " +
+		"token from data.dir if that file is readable."},
+	{Name: "audit.log", Group: "Network", Doc: "Path of the audit log, which records each denied client request as a JSON line in " +
+		"OCSF API Activity format. If empty, audit logging is disabled."},
+	{Name: "audit.allowed", Group: "Network", Doc: "Comma-separated ACL operations that the audit log also records when they are " +
+		"allowed, such as Create,Delete,Alter,AlterConfigs, or all."},
+	{Name: "disk.free.min.bytes", Group: "Disk", Default: "2147483648", Doc: "Minimum free space on the data.dir file system, in bytes. Below this threshold, the " +
+		"node rejects writes and transfers leadership to other nodes. Below half of it, the " +
+		"node also stops replicating.", validate: validateNonNegativeInt},
+	{Name: "disk.free.min.percent", Group: "Disk", Default: "5", Doc: "Minimum free space as a percentage of the data.dir file system. The larger of this " +
+		"threshold and disk.free.min.bytes applies.", validate: validatePercent},
+	{Name: "disk.ballast.bytes", Group: "Disk", Default: "67108864", Doc: "Size in bytes of a ballast file that reserves disk space. The file is deleted if the " +
+		"disk is too full for the node to start. 0 disables it.", validate: validateNonNegativeInt},
+	{Name: "disk.slow.sync", Group: "Disk", Default: "1s", Doc: "Disk sync duration above which the node logs a slow sync warning.", validate: validatePositiveDuration},
+	{Name: "disk.scrub.interval", Group: "Disk", Default: "1h", Doc: "Interval between scrub passes, which read all stored data to detect corruption while " +
+		"other replicas can still repair it. 0s disables scrubbing.", validate: validateNonNegativeDuration},
+	{Name: "disk.scrub.bytes.per.second", Group: "Disk", Default: "4194304", Doc: "Maximum disk read rate of the background corruption scan (scrub), in bytes per " +
+		"second. 0 means unlimited.", validate: validateNonNegativeInt},
+	{Name: "rebuild.bytes.per.second", Group: "Disk", Default: "67108864", Doc: "Maximum rate at which this node sends log data to replicas that are being rebuilt on " +
+		"other nodes, in bytes per second.", validate: validatePositiveInt},
+	{Name: "memory", Group: "Process", Doc: "Memory budget for requests, caches and the Go garbage collector, such as 2GiB or " +
+		"512MiB. GOMEMLIMIT overrides the garbage collector limit. Memory-mapped files are " +
+		"not counted. Defaults to one third of the machine or container memory.", validate: validateMemory},
+	{Name: "log.level", Group: "Process", Default: "info", Doc: "Minimum log level: debug, info, warn or error.", validate: oneOf("debug", "info", "warn", "error")},
+	{Name: "log.format", Group: "Process", Default: "auto", Doc: "Log format: text, json or auto (text on a terminal, otherwise json).", validate: oneOf("auto", "text", "json")},
+	{Name: "shutdown.timeout", Group: "Process", Default: "10s", Doc: "Maximum duration of a graceful shutdown, from SIGTERM to process exit.", validate: validatePositiveDuration},
+	{Name: "metrics.open", Group: "Telemetry", Default: "false", Doc: "Allow anonymous access to /metrics when an authorizer is configured. If false, " +
+		"access requires Describe on the cluster. Metrics expose topic, group and user names.", validate: oneOf("true", "false"), ignoreCase: true},
+	{Name: "metrics.partitions", Group: "Telemetry", Default: "auto", Doc: "Granularity of partition metrics: partitions, topics, off (one series per node) or " +
+		"auto (partitions for up to 1,000 replicas on the node, otherwise off).", validate: oneOf("auto", "partitions", "topics", "off")},
+	{Name: "otlp.endpoint", Group: "Telemetry", Doc: "URL of the OpenTelemetry collector that receives metrics and traces, such as " +
+		"http://localhost:4317. If empty, export is disabled. The standard variables for " +
+		"headers and certificates, such as OTEL_EXPORTER_OTLP_HEADERS, are supported.", validate: httpURLValidator("http://localhost:4317 or https://collector:4317")},
+	{Name: "otlp.protocol", Group: "Telemetry", Default: "grpc", Doc: "OTLP export protocol: grpc or http (protobuf).", validate: oneOf("grpc", "http")},
+	{Name: "otlp.metrics.interval", Group: "Telemetry", Default: "15s", Doc: "Interval between OTLP metric exports.", validate: validatePositiveDuration},
+	{Name: "trace.ratio", Group: "Telemetry", Default: "0", Doc: "Fraction of record batches without a trace context to sample for tracing, from 0 to " +
+		"1. A traceparent header in the first record of a batch always takes precedence. " +
+		"Requires otlp.endpoint.", validate: validateRatio},
+	{Name: "auto.create.topics.enable", Group: "Kafka", Kafka: true, Doc: "Automatically create a topic when a client requests a topic that does not exist."},
+	{Name: "num.partitions", Group: "Kafka", Kafka: true, Doc: "Default number of partitions for new topics."},
+	{Name: "default.replication.factor", Group: "Kafka", Kafka: true, Doc: "Default replication factor for new topics."},
+	{Name: "offsets.topic.num.partitions", Group: "Kafka", Kafka: true, Doc: "Number of partitions in the __consumer_offsets topic."},
+	{Name: "group.initial.rebalance.delay.ms", Group: "Kafka", Kafka: true, Doc: "Time in milliseconds that a new consumer group waits for more members before its first rebalance."},
+	{Name: "message.max.bytes", Group: "Kafka", Kafka: true, Doc: "Maximum record batch size in bytes. Must not exceed 33554408."},
+	{Name: "socket.request.max.bytes", Group: "Kafka", Kafka: true, Doc: "Maximum request size in bytes."},
+	{Name: "authorizer.class.name", Group: "Kafka", Kafka: true, Doc: "Set to org.apache.kafka.metadata.authorizer.StandardAuthorizer to enforce ACLs. If " +
+		"empty, all operations are allowed. Must be the same on every node."},
+	{Name: "super.users", Group: "Kafka", Kafka: true, Doc: "Semicolon-separated principals that bypass ACL checks, such as " +
+		"User:admin;User:CN=ops,O=acme. Applies only with an authorizer."},
+	{Name: "allow.everyone.if.no.acl.found", Group: "Kafka", Kafka: true, Doc: "Allow all operations on a resource that has no matching ACL. Applies only with an authorizer."},
 }
 
-// Find returns the setting of that name.
+// Find looks up a setting by name.
 func Find(name string) (Setting, bool) {
 	for _, s := range Settings {
 		if s.Name == name {

@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-func nodeID(v string) error {
+func validateNodeID(v string) error {
 	if n, err := strconv.ParseInt(v, 10, 32); err != nil || n < 0 {
-		return errors.New("must be a whole number from 0 to 2147483647")
+		return errors.New("must be an integer from 0 to 2147483647")
 	}
 	return nil
 }
 
-func notEmpty(v string) error {
+func validateNonEmpty(v string) error {
 	if v == "" {
 		return errors.New("must not be empty")
 	}
@@ -35,75 +35,75 @@ func oneOf(choices ...string) func(string) error {
 	}
 }
 
-func positiveDuration(v string) error {
+func validatePositiveDuration(v string) error {
 	if d, err := time.ParseDuration(v); err != nil || d <= 0 {
-		return errors.New("must be a duration above zero, such as 10s")
+		return errors.New("must be a positive duration, such as 10s")
 	}
 	return nil
 }
 
-func durationFromZero(v string) error {
+func validateNonNegativeDuration(v string) error {
 	if d, err := time.ParseDuration(v); err != nil || d < 0 {
-		return errors.New("must be a duration of 0s or more, such as 1h")
+		return errors.New("must be a non-negative duration, such as 1h")
 	}
 	return nil
 }
 
-// webAddress holds a URL to what HTTP clients take.
-func webAddress(such string) func(string) error {
+// httpURLValidator returns a validator that accepts an HTTP or HTTPS URL or an empty string.
+func httpURLValidator(example string) func(string) error {
 	return func(v string) error {
 		u, err := url.Parse(v)
 		if v != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-			return errors.New("must be a URL such as " + such)
+			return errors.New("must be a URL such as " + example)
 		}
 		return nil
 	}
 }
 
-func nameAndPassword(v string) error {
+func validateUserInfo(v string) error {
 	if v != "" && !strings.Contains(v, ":") {
 		return errors.New("must be name:password")
 	}
 	return nil
 }
 
-func atLeastZero(v string) error {
+func validateNonNegativeInt(v string) error {
 	if n, err := strconv.ParseInt(v, 10, 64); err != nil || n < 0 {
-		return errors.New("must be a whole number of 0 or more")
+		return errors.New("must be a non-negative integer")
 	}
 	return nil
 }
 
-func atLeastOne(v string) error {
+func validatePositiveInt(v string) error {
 	if n, err := strconv.ParseInt(v, 10, 64); err != nil || n < 1 {
-		return errors.New("must be a whole number of 1 or more")
+		return errors.New("must be a positive integer")
 	}
 	return nil
 }
 
-func percent(v string) error {
+func validatePercent(v string) error {
 	if f, err := strconv.ParseFloat(v, 64); err != nil || !(f >= 0 && f <= 90) {
 		return errors.New("must be a number from 0 to 90")
 	}
 	return nil
 }
 
-func share(v string) error {
+func validateRatio(v string) error {
 	if f, err := strconv.ParseFloat(v, 64); err != nil || !(f >= 0 && f <= 1) {
 		return errors.New("must be a number from 0 to 1")
 	}
 	return nil
 }
 
-// splitAddress parses host:port; the host may be empty, the port is 1 to 65535. An IPv6 host stands
-// in brackets, without them in what is returned.
+// splitAddress parses host:port. The host may be empty and the port must be 1 to 65535. An IPv6
+// host must be enclosed in brackets, which are removed from the result.
 func splitAddress(v string) (host string, port int, err error) {
 	host, p, err := net.SplitHostPort(v)
 	if err != nil {
-		return "", 0, fmt.Errorf("%q is not host:port (an IPv6 address in brackets: [::1]:9092)", v)
+		return "", 0, fmt.Errorf("%q is not host:port (enclose IPv6 addresses in brackets: [::1]:9092)", v)
 	}
 	if _, err := netip.ParseAddr(host); strings.Contains(host, ":") && err != nil {
-		return "", 0, fmt.Errorf("%q: %q is no IPv6 address", v, host)
+		return "", 0, fmt.Errorf("%q: invalid IPv6 address %q", v, host)
 	}
 	port, err = strconv.Atoi(p)
 	if err != nil || port < 1 || port > 65535 {
@@ -112,14 +112,14 @@ func splitAddress(v string) (host string, port int, err error) {
 	return host, port, nil
 }
 
-func join(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+func joinHostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-func wildcard(host string) bool {
+func isWildcard(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
 
-func loopback(host string) bool {
+func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
