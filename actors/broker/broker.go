@@ -68,7 +68,7 @@ func (b *Broker) run() (err error) {
 			return err
 		}
 	}
-	if b.node, err = node.StartIn(*b.config.World, b.config.Node); err != nil {
+	if b.node, err = node.StartWithEnv(*b.config.World, b.config.Node); err != nil {
 		return err
 	}
 	if b.telemetry != nil {

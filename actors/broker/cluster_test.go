@@ -106,7 +106,7 @@ func use(t *testing.T, all ...*broker.Broker) {
 }
 
 // within starts n founders of a cluster that find each other inside the process.
-func within(t *testing.T, n int, world func(metadata.NodeID) *node.World) []*broker.Broker {
+func within(t *testing.T, n int, world func(metadata.NodeID) *node.Env) []*broker.Broker {
 	t.Helper()
 	network, peers := broker.NewNetwork(), map[metadata.NodeID]transport.Address{}
 	for id := range metadata.NodeID(n) {

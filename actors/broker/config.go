@@ -19,7 +19,7 @@ type Config struct {
 	// Logger nothing is logged.
 	Node node.Config
 	// World is where the node keeps its data, and how it reaches others; nil: disk and sockets.
-	World *node.World
+	World *node.Env
 	// HTTP is the host:port of metrics, health and operation, port 0 for one that is free; empty: they
 	// are not served.
 	HTTP string
@@ -69,7 +69,7 @@ func (c *Config) complete() error {
 		c.StopTimeout = defaultStopTimeout
 	}
 	if c.World == nil {
-		w := node.Process()
+		w := node.DefaultEnv()
 		c.World = &w
 	}
 	if c.Telemetry.Partitions == "" {

@@ -58,10 +58,10 @@ func descriptors(t *testing.T) map[string]string {
 	return all
 }
 
-func inMemory(metadata.NodeID) *node.World { return broker.InMemory(memory.New()) }
+func inMemory(metadata.NodeID) *node.Env { return broker.InMemory(memory.New()) }
 
-func onDisk(metadata.NodeID) *node.World {
-	w := node.Process()
+func onDisk(metadata.NodeID) *node.Env {
+	w := node.DefaultEnv()
 	return &w
 }
 

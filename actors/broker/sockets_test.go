@@ -20,7 +20,7 @@ import (
 // together starts three brokers that find each other by sockets, on ports that nobody knew before:
 // one founds the cluster, the others join it. By an authority, unless it is nil, they prove to each
 // other who they are.
-func together(t *testing.T, world func(metadata.NodeID) *node.World, by *certs.Authority) []*broker.Broker {
+func together(t *testing.T, world func(metadata.NodeID) *node.Env, by *certs.Authority) []*broker.Broker {
 	t.Helper()
 	var all []*broker.Broker
 	for id := range metadata.NodeID(3) {

@@ -16,8 +16,8 @@ func NewNetwork() *Network { return transport.NewNetwork() }
 
 // InMemory is a World of goroutines and sockets, whose data is in a store in memory. The store
 // outlives the broker: the next one that is started with it finds what this one left.
-func InMemory(s *memory.Store) *node.World {
-	w := node.Process()
+func InMemory(s *memory.Store) *node.Env {
+	w := node.DefaultEnv()
 	w.Store = func(node.Config) (storage.Store, error) {
 		s.Reopen()
 		return s, nil
@@ -27,8 +27,8 @@ func InMemory(s *memory.Store) *node.World {
 
 // Within has the node of that id reach others by a network inside the process; clients still come
 // by sockets.
-func Within(w *node.World, n *Network, id metadata.NodeID) *node.World {
+func Within(w *node.Env, n *Network, id metadata.NodeID) *node.Env {
 	inside := *w
-	inside.Links = func(transport.Options) (transport.Links, error) { return n.Links(id), nil }
+	inside.Transport = func(transport.Options) (transport.Links, error) { return n.Links(id), nil }
 	return &inside
 }

@@ -9,49 +9,49 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Addresses are where a node listens and what it tells others of that, with the ports that it got
-// where port 0 was asked for.
+// Addresses holds a node's listen and advertised addresses, with port 0 resolved to the assigned
+// port.
 type Addresses struct {
 	Listeners     []Listener
 	Control, Bulk Endpoint
 }
 
-// Addresses are the node's.
+// Addresses returns the node's listen and advertised addresses.
 func (n *Node) Addresses() Addresses {
 	a := Addresses{slices.Clone(n.config.Listeners), n.config.Control, n.config.Bulk}
-	if listen, advertised := n.here.Links.Addresses(); listen != (transport.Address{}) {
+	if listen, advertised := n.nodeCtx.Transport.Addresses(); listen != (transport.Address{}) {
 		a.Control = Endpoint{listen.Control, advertised.Control}
 		a.Bulk = Endpoint{listen.Bulk, advertised.Bulk}
 	}
 	return a
 }
 
-// bound completes the listeners by where they are bound.
-func (n *Node) bound(at []net.Addr) {
+// setBoundAddresses updates the listener configuration with the addresses that were actually bound.
+func (n *Node) setBoundAddresses(addrs []net.Addr) {
 	n.config.Listeners = slices.Clone(n.config.Listeners)
-	for i, a := range at {
+	for i, a := range addrs {
 		l := &n.config.Listeners[i]
 		l.Listen = a.String()
 		advertised := net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort)))
 		host, port, _ := net.SplitHostPort(transport.Advertise(advertised, l.Listen))
-		number, _ := strconv.ParseInt(port, 10, 32) // a listener's, or as given
+		number, _ := strconv.ParseInt(port, 10, 32) // always numeric: the bound or configured port
 		l.AdvertisedHost, l.AdvertisedPort = host, int32(number)
 	}
 }
 
-// describe is what the node says of itself to the metadata.
-func (n *Node) describe() metadata.Node {
-	at := n.Addresses()
+// registration returns the record that this node registers in the cluster metadata.
+func (n *Node) registration() metadata.Node {
+	addrs := n.Addresses()
 	d := metadata.Node{
-		ID:          n.here.ID,
-		Incarnation: n.here.Identity().Incarnation,
+		ID:          n.nodeCtx.ID,
+		Incarnation: n.nodeCtx.Identity().Incarnation,
 		Rack:        n.config.Rack,
-		Control:     at.Control.Advertised,
-		Bulk:        at.Bulk.Advertised,
+		Control:     addrs.Control.Advertised,
+		Bulk:        addrs.Bulk.Advertised,
 		Version:     n.config.Version,
 		Features:    metadata.Features,
 	}
-	for _, l := range at.Listeners {
+	for _, l := range addrs.Listeners {
 		d.Listeners = append(d.Listeners, metadata.Listener{Name: l.Name, Host: l.AdvertisedHost, Port: l.AdvertisedPort})
 	}
 	describeNext(&d)

@@ -23,10 +23,10 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// build makes a node that does not talk to anyone yet.
-func build(w World, c Config) (*Node, error) {
+// newNode constructs a node and its components without contacting peers or accepting clients.
+func newNode(w Env, c Config) (*Node, error) {
 	if c.Logger == nil || c.Fatal == nil || len(c.Listeners) == 0 {
-		return nil, errors.New("node: a logger, somebody to tell that it is broken, and a listener are needed")
+		return nil, errors.New("node: Config requires Logger, Fatal and at least one listener")
 	}
 	static, err := configdef.ParseBroker(kafkaSettings(c))
 	if err != nil {
@@ -37,35 +37,35 @@ func build(w World, c Config) (*Node, error) {
 		c.Settings[name] = v.Text()
 	}
 	n := &Node{
-		here:      nodectx.New(nodectx.Options{ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal}),
+		nodeCtx:   nodectx.New(nodectx.Options{ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal}),
 		config:    c,
 		static:    static,
-		world:     w,
+		env:       w,
 		replicas:  &replicamgr.Replicas{},
-		producers: replica.NewProducers(mostProducers(c.Memory)),
+		producers: replica.NewProducers(maxProducers(c.Memory)),
 		quotas:    quota.NewKeeper(),
 		ready:     make(chan struct{}),
 	}
-	n.config.Fatal = n.here.Break
-	n.metaSync = metasync.New(n.here)
-	n.told = clientmetrics.NewKeeper(c.ClientMetrics, &n.ledger)
-	for _, step := range []func() error{n.openStore, n.identify, n.openLinks, n.openCoordinators, n.openHosting, n.openGuard, n.openServer} {
+	n.config.Fatal = n.nodeCtx.ReportFatal
+	n.metaSync = metasync.New(n.nodeCtx)
+	n.clientMetrics = clientmetrics.NewKeeper(c.ClientMetrics, &n.counters)
+	for _, step := range []func() error{n.openStore, n.initMembership, n.openTransport, n.openCoordinators, n.initManagers, n.initAuthorizer, n.openServer} {
 		if err := step(); err != nil {
 			return nil, errors.Join(err, n.close())
 		}
 	}
-	n.answerQuestions()
+	n.registerRPCHandlers()
 	return n, nil
 }
 
 func (n *Node) openStore() error {
-	store, err := n.world.Store(n.config)
-	// What a store says that could not be written meanwhile, which broke the node, tells nothing of
-	// what it holds.
-	if u := (*storage.Unreadable)(nil); errors.As(err, &u) && !n.here.Stopped() {
-		replace := func(begin storage.Node) (string, error) { return n.world.SetAside(n.config, u.Cause, begin) }
-		if err = membership.SetAside(n.here, n.config.Dir, n.config.Join, u, replace); err == nil {
-			store, err = n.world.Store(n.config)
+	store, err := n.env.Store(n.config)
+	// A write failure during open is fatal and stops the node. The resulting error is no evidence
+	// of corruption, so the store must not be quarantined in that case.
+	if u := (*storage.Unreadable)(nil); errors.As(err, &u) && !n.nodeCtx.Stopped() {
+		replace := func(initial storage.Node) (string, error) { return n.env.QuarantineStore(n.config, u.Cause, initial) }
+		if err = membership.SetAside(n.nodeCtx, n.config.Dir, n.config.Join, u, replace); err == nil {
+			store, err = n.env.Store(n.config)
 		}
 	}
 	if err != nil {
@@ -73,26 +73,26 @@ func (n *Node) openStore() error {
 	}
 	n.store = store
 	for r, cause := range store.Suspect() {
-		n.here.Log.Error("a replica on this disk cannot be proved whole and stays out of service", "replica", r, "error", cause)
+		n.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service", "replica", r, "error", cause)
 	}
-	n.journal = n.world.Journal(store, groupcommit.Options{Fatal: n.config.Fatal, Stages: &n.stages, Slow: n.config.Disk.SlowSync, Stalled: func(s groupcommit.Stall) { logmgr.LogStall(n.here.Log, s) }})
-	n.space = logmgr.NewSpace(n.here, logmgr.SpaceOptions{Disk: n.config.Disk, Dir: n.config.Dir, Store: store, Unwritten: n.journal.Unwritten})
-	n.leaders = leadership.New(n.here, n.replicas, n.space)
-	n.host = n.world.Host(actors.Options{Logger: n.here.Log, Fatal: n.panicked})
+	n.writer = n.env.Writer(store, groupcommit.Options{Fatal: n.config.Fatal, Stages: &n.stages, Slow: n.config.Disk.SlowSync, Stalled: func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) }})
+	n.space = logmgr.NewSpace(n.nodeCtx, logmgr.SpaceOptions{Disk: n.config.Disk, Dir: n.config.Dir, Store: store, Unwritten: n.writer.Unwritten})
+	n.leaders = leadership.New(n.nodeCtx, n.replicas, n.space)
+	n.host = n.env.Host(actors.Options{Logger: n.nodeCtx.Log, Fatal: n.onActorPanic})
 	return nil
 }
 
-// panicked breaks the node: an actor's state is gone with its panic, and nothing it promised could
-// be kept.
-func (n *Node) panicked(actor string, cause any, stack []byte) {
-	n.here.Log.Error("an actor panicked", "actor", actor, "panic", cause, "stack", string(stack))
+// onActorPanic fails the node, because the actor's state is lost and its pending operations cannot
+// complete.
+func (n *Node) onActorPanic(actor string, cause any, stack []byte) {
+	n.nodeCtx.Log.Error("an actor panicked", "actor", actor, "panic", cause, "stack", string(stack))
 	n.config.Fatal(fmt.Errorf("actor %s panicked: %v", actor, cause))
 }
 
-// identify makes the room for the node's place in the cluster, which finds out whose disk this is.
-func (n *Node) identify() error {
-	n.members = membership.New(n.here, membership.Options{
-		Join: n.config.Join, Dir: n.config.Dir, Disk: n.store, Space: n.space, Leaders: n.leaders, Replicas: n.replicas, Submit: n.Submit, Describe: n.describe,
+// initMembership creates the membership manager and loads or creates the node's identity on disk.
+func (n *Node) initMembership() error {
+	n.members = membership.New(n.nodeCtx, membership.Options{
+		Join: n.config.Join, Dir: n.config.Dir, Disk: n.store, Space: n.space, Leaders: n.leaders, Replicas: n.replicas, Submit: n.Submit, Describe: n.registration,
 		Serve: func() {
 			n.warnMalformedSettings()
 			n.server.Start()
@@ -102,60 +102,60 @@ func (n *Node) identify() error {
 	return n.members.Identify()
 }
 
-func (n *Node) openLinks() error {
-	links, err := n.world.Links(transport.Options{
-		Self:        n.here.ID,
-		Incarnation: n.here.Identity().Incarnation,
+func (n *Node) openTransport() error {
+	tr, err := n.env.Transport(transport.Options{
+		Self:        n.nodeCtx.ID,
+		Incarnation: n.nodeCtx.Identity().Incarnation,
 		Listen:      transport.Address{Control: n.config.Control.Listen, Bulk: n.config.Bulk.Listen},
 		Advertised:  transport.Address{Control: n.config.Control.Advertised, Bulk: n.config.Bulk.Advertised},
 		Window:      n.windowBytes(),
-		Logger:      n.here.Log,
+		Logger:      n.nodeCtx.Log,
 		Fatal:       n.config.Fatal,
-		Origin:      n.here.Began,
+		Origin:      n.nodeCtx.Began,
 		Security:    n.config.Security,
 	})
 	if err != nil {
-		return fmt.Errorf("prepare the links to other nodes: %w", err)
+		return fmt.Errorf("create peer transport: %w", err)
 	}
-	n.here.Links = links
+	n.nodeCtx.Transport = tr
 	return nil
 }
 
-// openHosting makes the rooms for operators and for replicas.
-func (n *Node) openHosting() (err error) {
-	n.operator = controller.New(n.here, controller.Options{
-		Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Space: n.space, QuorumStatus: n.QuorumStatus, Setting: n.Setting, ProposalBytes: n.config.changeBytes(),
+// initManagers creates the controller, replica manager, log manager and status observer.
+func (n *Node) initManagers() (err error) {
+	n.controller = controller.New(n.nodeCtx, controller.Options{
+		Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Space: n.space, QuorumStatus: n.QuorumStatus, Setting: n.Setting, ProposalBytes: n.config.maxProposalBytes(),
 		Skipped: n.members.Skipped,
 	})
-	n.hosting, err = replicamgr.New(n.here, n.replicas, replicamgr.Options{
-		Disk: n.store, Journal: n.journal, Host: n.host, Leaders: n.leaders, Groups: coordinators{n}, Space: n.space, Membership: n.members, Describe: n.describe, Submit: n.operator,
-		Replica: replica.Options{Limits: n.limits(), Stages: &n.stages, Producers: n.producers, Meters: &n.meters, Tracer: n.config.Tracer, Join: n.transactions.Join},
-		Local:   n.local(), CacheBytes: n.cacheBytes, Crowded: n.crowded, LogBytes: n.config.LendBytes,
+	n.replicaMgr, err = replicamgr.New(n.nodeCtx, n.replicas, replicamgr.Options{
+		Disk: n.store, Journal: n.writer, Host: n.host, Leaders: n.leaders, Groups: coordinators{n}, Space: n.space, Membership: n.members, Describe: n.registration, Submit: n.controller,
+		Replica: replica.Options{Limits: n.raftLimits(), Stages: &n.stages, Producers: n.producers, Meters: &n.meters, Tracer: n.config.Tracer, Join: n.transactions.Join},
+		Local:   n.localConfig(), CacheBytes: n.cacheBytes, Crowded: n.isWriteBacklogFull, LogBytes: n.config.RebuildBytesPerSecond,
 	})
 	if err != nil {
 		return err
 	}
-	n.operator.Hosting, n.members.Hosting = n.hosting, n.hosting
-	n.upkeep = logmgr.New(n.here, logmgr.Options{
-		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.hosting.UnhurriedStore(), Dir: n.config.Dir, Settings: n.Setting,
-		ScrubBy: n.config.Scrub, Keys: n.config.cleanerKeys(), Clocks: n.members.Clocks, Needs: n.members.Needs,
+	n.controller.Hosting, n.members.Hosting = n.replicaMgr, n.replicaMgr
+	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
+		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.replicaMgr.UnhurriedStore(), Dir: n.config.Dir, Settings: n.Setting,
+		ScrubBy: n.config.Scrub, Keys: n.config.maxCompactionKeys(), Clocks: n.members.Clocks, Needs: n.members.Needs,
 		SyncMetadata: n.metaSync.Sync,
 	})
-	n.observer = status.New(n.here, status.Options{
-		Version: n.config.Version, Leaders: n.leaders, Hosting: n.hosting, Replicas: n.replicas, Space: n.space, Upkeep: n.upkeep,
-		Journal: n.journal, Groups: n.groups, Transactions: n.transactions, Letters: n.shares.Letters, Shares: n.shares.Read, Quotas: n.quotas, ClientMetrics: n.told, Disk: n.store, Ledger: &n.ledger, Meters: &n.meters, Stages: &n.stages,
+	n.observer = status.New(n.nodeCtx, status.Options{
+		Version: n.config.Version, Leaders: n.leaders, Hosting: n.replicaMgr, Replicas: n.replicas, Space: n.space, Upkeep: n.logMgr,
+		Journal: n.writer, Groups: n.groups, Transactions: n.transactions, Letters: n.shares.Letters, Shares: n.shares.Read, Quotas: n.quotas, ClientMetrics: n.clientMetrics, Disk: n.store, Ledger: &n.counters, Meters: &n.meters, Stages: &n.stages,
 		Ready: n.ready, Outside: n.members.Refusal,
 	})
 	return nil
 }
 
-// openGuard has clients held to ACLs if the settings say so.
-func (n *Node) openGuard() error {
-	s, on, err := authz.ReadSettings(n.Setting)
+// initAuthorizer enables ACL enforcement if it is configured.
+func (n *Node) initAuthorizer() error {
+	s, enabled, err := authz.ReadSettings(n.Setting)
 	if err != nil {
 		return err
 	}
-	if on {
+	if enabled {
 		n.guard = authz.NewGuard(s)
 	}
 	return nil

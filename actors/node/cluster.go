@@ -25,16 +25,16 @@ import (
 var _ handler.Cluster = (*Node)(nil)
 
 // Runtime implements handler.LocalNode.
-func (n *Node) Runtime() actors.Runtime { return n.here.Runtime }
+func (n *Node) Runtime() actors.Runtime { return n.nodeCtx.Runtime }
 
 // Self implements handler.LocalNode.
-func (n *Node) Self() metadata.NodeID { return n.here.ID }
+func (n *Node) Self() metadata.NodeID { return n.nodeCtx.ID }
 
 // Image implements handler.MetadataStore.
-func (n *Node) Image() *metadata.Image { return n.here.Image() }
+func (n *Node) Image() *metadata.Image { return n.nodeCtx.Image() }
 
 // Alive implements handler.Topology.
-func (n *Node) Alive(id metadata.NodeID) bool { return n.here.Alive(id) }
+func (n *Node) Alive(id metadata.NodeID) bool { return n.nodeCtx.Alive(id) }
 
 // Leadership implements handler.Topology.
 func (n *Node) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return n.leaders.Of(s) }
@@ -49,8 +49,8 @@ func (n *Node) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.
 	return n.leaders.Transfer(ctx, s, to)
 }
 
-// Drain hands every leadership over and keeps them away, so that the node can stop without a gap.
-// It returns when none is left that another node could take, or with ctx's error.
+// Drain transfers all leaderships away and declines new ones, so that the node can stop without
+// downtime. It returns when no transferable leadership remains or ctx is done.
 func (n *Node) Drain(ctx context.Context) error { return n.leaders.Drain(ctx) }
 
 // JoinTransaction implements handler.TxnParticipant.
@@ -58,17 +58,17 @@ func (n *Node) JoinTransaction(j txn.Join, done func(*protocol.Error)) { n.trans
 
 // EndTransactions implements handler.TxnParticipant.
 func (n *Node) EndTransactions(all []txnmarker.Ending, done func([]txnmarker.Failure)) {
-	n.hosting.EndTransactions(all, done)
+	n.replicaMgr.EndTransactions(all, done)
 }
 
 // MetaLeader implements handler.MetadataStore.
-func (n *Node) MetaLeader() metadata.NodeID { return n.here.MetaLeader() }
+func (n *Node) MetaLeader() metadata.NodeID { return n.nodeCtx.MetaLeader() }
 
 // LeadsMeta implements handler.MetadataStore.
-func (n *Node) LeadsMeta() bool { return n.here.LeadsMeta() }
+func (n *Node) LeadsMeta() bool { return n.nodeCtx.IsMetaLeader() }
 
-// Store is what the node has stored, for those who look at it. Only the node writes to it.
-func (n *Node) Store() storage.Store { return n.hosting.Store() }
+// Store returns the node's store for inspection. The caller must not write to it.
+func (n *Node) Store() storage.Store { return n.replicaMgr.Store() }
 
 // Replica implements handler.LocalStorage.
 func (n *Node) Replica(s storage.RaftGroupID) *replica.Ref { return n.replicas.Get(s) }
@@ -92,15 +92,17 @@ func (n *Node) SetLogLevel(level string) {
 	if n.config.Level == nil || n.config.Level.UnmarshalText([]byte(level)) != nil {
 		return
 	}
-	n.here.Log.Warn("the log level was changed by a client", "level", level)
+	n.nodeCtx.Log.Warn("log level changed by client request", "level", level)
 }
 
 // Setting implements handler.BrokerConfig.
-func (n *Node) Setting(name string) configdef.Value { return n.local().Setting(n.here.Image(), name) }
+func (n *Node) Setting(name string) configdef.Value {
+	return n.localConfig().Setting(n.nodeCtx.Image(), name)
+}
 
-// local is what decides which settings count on this node.
-func (n *Node) local() metadata.Local {
-	return metadata.Local{Node: n.here.ID, Static: n.static}
+// localConfig returns the inputs for resolving this node's effective settings.
+func (n *Node) localConfig() metadata.Local {
+	return metadata.Local{Node: n.nodeCtx.ID, Static: n.static}
 }
 
 // Access implements handler.ClientServices.
@@ -108,31 +110,31 @@ func (n *Node) Access() authz.Authorizer {
 	if n.guard == nil {
 		return authz.Open{}
 	}
-	return n.guard.By(n.here.Image().ACLs)
+	return n.guard.By(n.nodeCtx.Image().ACLs)
 }
 
 // Audit implements handler.ClientServices.
 func (n *Node) Audit() *audit.Log { return n.config.Audit }
 
-// Security is how clients prove who they are on this node.
+// Security returns the node's client authentication configuration.
 func (n *Node) Security() *authn.Security { return n.security }
 
 // Quotas implements handler.ClientServices.
 func (n *Node) Quotas() *quota.Keeper { return n.quotas }
 
 // ClientMetrics implements handler.ClientServices.
-func (n *Node) ClientMetrics() *clientmetrics.Keeper { return n.told }
+func (n *Node) ClientMetrics() *clientmetrics.Keeper { return n.clientMetrics }
 
-// admits reports whether a client may open another connection from an address.
-func (n *Node) admits(from netip.Addr) bool {
-	q := n.here.Image().Quotas
-	return q == nil || n.quotas.Admit(q, n.here.Now(), from)
+// admitConnection reports whether the connection quota allows a new connection from the address.
+func (n *Node) admitConnection(from netip.Addr) bool {
+	q := n.nodeCtx.Image().Quotas
+	return q == nil || n.quotas.Admit(q, n.nodeCtx.Now(), from)
 }
 
 // TopicSetting implements handler.BrokerConfig.
 func (n *Node) TopicSetting(t *metadata.Topic, name string) configdef.Value {
-	return n.local().TopicSetting(n.here.Image(), t, name)
+	return n.localConfig().TopicSetting(n.nodeCtx.Image(), t, name)
 }
 
 // Disk implements handler.LocalStorage.
-func (n *Node) Disk(context.Context) clusterinfo.DiskUsage { return n.upkeep.OnDisk() }
+func (n *Node) Disk(context.Context) clusterinfo.DiskUsage { return n.logMgr.OnDisk() }

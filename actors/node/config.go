@@ -15,56 +15,57 @@ import (
 // Listener is an endpoint for Kafka clients.
 type Listener struct {
 	Name           string // e.g. PLAINTEXT
-	Listen         string // host:port to listen on; port 0 takes one that is free
-	AdvertisedHost string // what clients are told to connect to; empty: where it listens
-	AdvertisedPort int32  // 0: where it listens
+	Listen         string // host:port; port 0 selects a free port
+	AdvertisedHost string // host advertised to clients; defaults to the listen host
+	AdvertisedPort int32  // 0 means the listen port
 }
 
-// Endpoint is where a remote listens, and what the peers are told.
+// Endpoint holds the listen and advertised addresses of a peer listener.
 type Endpoint struct {
-	Listen     string // host:port; port 0 takes one that is free
-	Advertised string // host:port; empty, or with port 0: where it listens
+	Listen     string // host:port; port 0 selects a free port
+	Advertised string // host:port; an empty value or port 0 defaults to the listen address
 }
 
-// Disk is how much of its disk a node leaves free, and when it is slow.
+// Disk configures the free space reserve and the slow sync threshold.
 type Disk = logmgr.Disk
 
-// Scrub is how a node looks through what it has stored.
+// Scrub configures background verification of stored data.
 type Scrub = logmgr.Scrub
 
-// Config is what a node is started with.
+// Config is the startup configuration of a node.
 type Config struct {
 	ID            metadata.NodeID
 	Dir           string // data directory, created if missing
 	Rack          string
-	Listeners     []Listener // one at least
+	Listeners     []Listener // at least one is required
 	Control, Bulk Endpoint
-	// Security is how this node and its peers prove to each other who they are.
+	// Security configures mutual authentication between nodes.
 	Security transport.Security
-	// HTTPS has the node's security know a certificate for HTTP, which whoever serves it asks for.
+	// HTTPS loads a certificate for the HTTP server, which obtains it through Node.Security.
 	HTTPS bool
-	// Peers are the founders of the cluster, this node among them; empty makes a cluster of one.
+	// Peers are the initial cluster members, including this node. If empty, the node bootstraps a
+	// single-node cluster.
 	Peers map[metadata.NodeID]transport.Address
-	// Join are the control addresses (host:port) of nodes of a cluster that is there already, for this
-	// node to become a member of: asked in this order; empty for founders.
+	// Join lists control addresses (host:port) of an existing cluster to join, tried in order. It
+	// is empty for initial members.
 	Join     []string
 	Settings map[string]string // Kafka's broker settings by name; invalid or unknown settings prevent startup
-	Version  string            // of the build
+	Version  string            // build version
 	Limits   raft.Limits       // zero fields take defaults
-	// LendBytes is how many bytes of its logs the node gives in a second to replicas elsewhere that
-	// pull them; 64 MiB by default.
-	LendBytes int64
-	Disk      Disk
-	Scrub     Scrub
-	Memory    int64 // bytes that the process may use; 0: not known
-	Logger    *slog.Logger
-	Level     *slog.LevelVar  // of Logger, which clients may change; nil if it is fixed
-	Tracer    *tracing.Tracer // nil while tracing is off
-	Audit     *audit.Log      // where it is written who may do what; nil: nowhere
-	// ClientMetrics takes what clients tell of themselves (KIP-714); nil: they are not asked.
+	// RebuildBytesPerSecond limits the rate at which the node sends log chunks to rebuilding
+	// replicas. The default is 64 MiB/s.
+	RebuildBytesPerSecond int64
+	Disk                  Disk
+	Scrub                 Scrub
+	Memory                int64 // process memory limit in bytes; 0 if unknown
+	Logger                *slog.Logger
+	Level                 *slog.LevelVar  // Logger's level, adjustable by clients; nil if fixed
+	Tracer                *tracing.Tracer // nil while tracing is off
+	Audit                 *audit.Log      // records authorization decisions; nil disables auditing
+	// ClientMetrics receives metrics pushed by clients (KIP-714). If nil, no metrics are requested.
 	ClientMetrics clientmetrics.Receiver
-	// Fatal is called, from any goroutine and maybe more than once, when the node is broken: a promise
-	// could not be kept. It may end the process. Where it returns the node acknowledges nothing any
-	// more and ends what runs; Stop it.
+	// Fatal is called on an unrecoverable error, from any goroutine and possibly more than once. It
+	// may exit the process. If it returns, the node stops acknowledging requests and cancels its
+	// tasks, and the caller must call Stop.
 	Fatal func(error)
 }

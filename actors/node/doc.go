@@ -1,20 +1,21 @@
-// Package node is a running node: it assembles the rooms that a node consists of, brings it into
-// its cluster, and is what clients' requests, operators and observers call.
+// Package node assembles and runs a broker node. It bootstraps or joins the cluster and provides
+// the API used by Kafka request handlers, administration and monitoring.
 //
-// The rooms, each a package below this one, with a type that owns its state:
+// Each component is a package under internal that owns its state:
+//   - nodectx: state shared by all components.
+//   - rpc: typed inter-node RPCs.
+//   - membership: bootstrap, join, and verification of peers and disks.
+//   - leadership: leader tracking, balancing and draining.
+//   - replicamgr: lifecycle of the local replicas.
+//   - controller: metadata commands, admin operations and the supervisor actor.
+//   - logmgr: disk space, retention, log compaction and scrubbing.
+//   - metasync: metadata freshness and fencing.
+//   - txnmgr and sharemgr: transaction and share group coordination.
+//   - status: node and cluster monitoring.
 //
-//   - local: what all rooms share, and question: what nodes ask each other.
-//   - membership: the node's place in its cluster: founding, joining, recognising peers and disks.
-//   - leadership: who leads what, and where leaderships go.
-//   - hosting: the replicas that run here.
-//   - operate: what changes the cluster, and the supervisor's actor.
-//   - upkeep: the disk: space, retention, cleaning, scrubbing.
-//   - observe: what is seen of the node and of its cluster.
+// This package defines Env, Config, the memory budgets and the receiver for peer messages.
 //
-// Here are the World that a node lives in, its Config, how the memory is divided, and the receiver
-// of what peers send.
+// All of the node's goroutines have exited when Stop returns.
 //
-// When Stop returns no goroutine of the node runs any more.
-//
-// Begin to read in node.go and build.go, then in the doc.go of the room in question.
+// Start reading in node.go and build.go, then in each component's doc.go.
 package node

@@ -7,68 +7,72 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 )
 
-// How a node divides Config.Memory: an eighth for requests under way (queued.max.request.bytes), an
-// eighth for fetched records that consumers have not taken yet, an eighth for the newest records of
-// its replicas, an eighth for entries that wait for the disk, beyond which none are taken from
-// leaders on other nodes, and a sixteenth for what is on its way to each peer, if that is less than
-// a link takes by itself, a sixteenth for the idempotent producers that are remembered, one for
-// consumer groups, a thirty-second for transactional ids, and one for changes of the metadata
-// without an outcome. The rest is for entries on their way to the disk, tables, and what Go needs
-// to collect garbage.
+// Each memory budget is Config.Memory divided by one of these constants. The first five cover
+// in-flight requests (queued.max.request.bytes), unsent fetch responses, entries waiting for the
+// disk (see isWriteBacklogFull), the replicas' tail caches, and the send window of each peer (up to
+// maxWindowBytes). The remaining memory is for entries being written, storage tables and garbage
+// collector headroom.
 const (
-	requestsShare = 8
-	answersShare  = 8
-	backlogShare  = 8
-	cacheShare    = 8
-	windowShare   = 16
-	// producersShare of it is for the idempotent producers that the replicas remember.
-	producersShare = 16
-	// groupsShare of it is for consumer groups and their offsets.
-	groupsShare = 16
-	// transactionsShare of it is for transactional ids and their transactions.
-	transactionsShare = 32
-	// sharesShare of it is for what share groups have done with partitions.
-	sharesShare = 32
-	// keysShare of it is for the keys that each of the two cleanings remembers which may run at once.
-	keysShare = 32
-	// changesShare of it is for changes of the metadata that wait to become durable.
-	changesShare = 32
+	requestMemoryDivisor  = 8
+	responseMemoryDivisor = 8
+	backlogMemoryDivisor  = 8
+	cacheMemoryDivisor    = 8
+	windowMemoryDivisor   = 16
+	// Idempotent producer state.
+	producerMemoryDivisor = 16
+	// Consumer groups and their offsets.
+	groupMemoryDivisor = 16
+	// Transactional IDs and their transactions.
+	txnMemoryDivisor = 32
+	// Share-partition state.
+	shareStateMemoryDivisor = 32
+	// The key map of each of the two concurrent log compactions.
+	compactionMemoryDivisor = 32
+	// Metadata proposals that are not yet durable.
+	proposalMemoryDivisor = 32
 )
 
-// changesBytes is what there is for them without a bound.
-const changesBytes = 256 << 20
+// defaultProposalBytes is the metadata proposal budget when no memory limit is set.
+const defaultProposalBytes = 256 << 20
 
-// changeBytes bounds the changes of the metadata that wait to become durable.
-func (c *Config) changeBytes() int64 {
+// maxProposalBytes returns the budget for metadata proposals that are not yet durable.
+func (c *Config) maxProposalBytes() int64 {
 	if c.Memory == 0 {
-		return changesBytes
+		return defaultProposalBytes
 	}
-	return c.Memory / changesShare
+	return c.Memory / proposalMemoryDivisor
 }
 
-// mostProducers is how many idempotent producers the replicas of a node remember, by its memory.
-func mostProducers(memory int64) int64 {
+// maxProducers returns the maximum number of idempotent producers tracked across all local
+// replicas, given the memory limit in bytes.
+func maxProducers(memory int64) int64 {
 	if memory == 0 {
 		return 1 << 22
 	}
-	return memory / producersShare / replica.ProducerBytes
+	return memory / producerMemoryDivisor / replica.ProducerBytes
 }
 
-// keyBytes is what a key takes that a cleaning remembers, about.
-const keyBytes = 40
+// compactionKeyBytes is the approximate size of an entry in the log compaction key map.
+const compactionKeyBytes = 40
 
-// cleanerKeys is how many keys a cleaning remembers at a time; 0 for as many as a partition allows.
-func (c *Config) cleanerKeys() int { return int(c.Memory / keysShare / keyBytes) }
+// maxCompactionKeys returns the capacity of the log compaction key map. Zero selects the
+// partition's own limit.
+func (c *Config) maxCompactionKeys() int {
+	return int(c.Memory / compactionMemoryDivisor / compactionKeyBytes)
+}
 
-// mostWindow is how much a link to a peer has under way at most: more does not make it faster.
-const mostWindow = 64 << 20
+// maxWindowBytes is the maximum send window per peer. A larger window does not increase throughput.
+const maxWindowBytes = 64 << 20
 
-// windowBytes is how much a link to a peer may have under way; 0 takes the link's default.
-func (n *Node) windowBytes() int { return int(min(n.config.Memory/windowShare, mostWindow)) }
+// windowBytes returns the maximum in-flight bytes per peer. Zero selects the transport default.
+func (n *Node) windowBytes() int {
+	return int(min(n.config.Memory/windowMemoryDivisor, maxWindowBytes))
+}
 
-// limits are what a shard may have under way: to a follower an eighth of what the link lets
-// through, or the link would drop what raft then reads and sends anew.
-func (n *Node) limits() raft.Limits {
+// raftLimits returns the flow control limits of a Raft group. In-flight bytes per follower default
+// to 1/8 of the send window; otherwise the transport would drop entries that Raft must then reread
+// and resend.
+func (n *Node) raftLimits() raft.Limits {
 	l, window := n.config.Limits, n.windowBytes()
 	if l.InflightBytes == 0 && window > 0 {
 		l.InflightBytes = uint64(max(window/8, 1<<20))
@@ -76,72 +80,72 @@ func (n *Node) limits() raft.Limits {
 	return l
 }
 
-// Bounds of what one replica keeps of its newest records: more is of no use, and with less every
+// Bounds on a replica's tail cache. A larger cache has no benefit, and with a smaller one every
 // consumer reads from disk.
 const (
-	mostCache  = logreader.TailBytes
-	leastCache = 32 << 10
+	maxCacheBytes = logreader.TailBytes
+	minCacheBytes = 32 << 10
 )
 
-// replicaBytes is what a replica is taken to need when it is asked whether there is room for more:
-// twice what an idle one takes.
+// replicaBytes is the memory assumed per replica in capacity checks: twice the usage of an idle
+// replica.
 const replicaBytes = 64 << 10
 
-// mostReplicas is how many replicas a node may hold that has no bound on its memory.
-const mostReplicas = 1_000_000
+// maxReplicaLimit is the maximum number of replicas per node, and the limit when no memory limit is
+// set.
+const maxReplicaLimit = 1_000_000
 
-// MostReplicas implements handler.ReplicaPlacer: the other half of the memory is for what the replicas do. It
-// is as if all nodes had as much memory as this one.
+// MaxReplicas implements handler.ReplicaPlacer. It reserves half of the memory for traffic and
+// assumes that all nodes have the same memory limit.
 func (n *Node) MostReplicas() int {
 	if n.config.Memory == 0 {
-		return mostReplicas
+		return maxReplicaLimit
 	}
-	return int(min(max(n.config.Memory/2/replicaBytes, leastReplicas), mostReplicas))
+	return int(min(max(n.config.Memory/2/replicaBytes, minReplicaLimit), maxReplicaLimit))
 }
 
 // Ledger implements handler.LocalNode.
-func (n *Node) Ledger() *inflight.Ledger { return &n.ledger }
+func (n *Node) Ledger() *inflight.Ledger { return &n.counters }
 
-// sessionsShare is the part of the memory that is for fetch sessions, sessionsBytes what there is
-// without a bound.
+// The fetch session budget is Config.Memory/sessionMemoryDivisor, or defaultSessionBytes when no
+// memory limit is set.
 const (
-	sessionsShare = 32
-	sessionsBytes = 256 << 20
+	sessionMemoryDivisor = 32
+	defaultSessionBytes  = 256 << 20
 )
 
 // SessionBytes implements handler.LocalNode.
 func (n *Node) SessionBytes() int64 {
 	if n.config.Memory == 0 {
-		return sessionsBytes
+		return defaultSessionBytes
 	}
-	return n.config.Memory / sessionsShare
+	return n.config.Memory / sessionMemoryDivisor
 }
 
-// leastReplicas is how many a node may hold however little memory it has.
-const leastReplicas = 1000
+// minReplicaLimit is the number of replicas that a node may host regardless of its memory limit.
+const minReplicaLimit = 1000
 
-// cacheBytes is how many bytes of its newest records one of so many replicas here may keep in
-// memory.
+// cacheBytes returns the tail cache size per replica, given the number of local replicas.
 func (n *Node) cacheBytes(replicas int64) int {
 	replicas = max(replicas, 1)
 	if n.config.Memory == 0 {
-		return mostCache
+		return maxCacheBytes
 	}
-	return int(min(max(n.config.Memory/cacheShare/replicas, leastCache), mostCache))
+	return int(min(max(n.config.Memory/cacheMemoryDivisor/replicas, minCacheBytes), maxCacheBytes))
 }
 
-// requestBytes bounds the bytes of requests under way; 0 takes the server's default.
+// requestBytes returns the maximum total size of in-flight requests. Zero selects the server
+// default.
 func (n *Node) requestBytes() int64 {
 	if set := n.settings().Number("queued.max.request.bytes"); set > 0 {
 		return set
 	}
-	return n.config.Memory / requestsShare
+	return n.config.Memory / requestMemoryDivisor
 }
 
-// crowded reports whether so much waits for the disk that no more entries are taken from leaders on
-// other nodes: they are dropped as if they were lost, and the leaders send them again, one at a
-// time, until they are taken. Without it a node whose disk is slower than those of the others would
-// hold whatever those two agree on.
-func (n *Node) crowded() bool {
-	return n.config.Memory > 0 && n.journal.Unwritten() > n.config.Memory/backlogShare
+// isWriteBacklogFull reports whether unwritten entries exceed their memory budget. While they do,
+// appends from remote leaders are dropped, and the leaders retry them one at a time. Otherwise a
+// node with a slower disk than the quorum would buffer entries without bound.
+func (n *Node) isWriteBacklogFull() bool {
+	return n.config.Memory > 0 && n.writer.Unwritten() > n.config.Memory/backlogMemoryDivisor
 }

@@ -9,55 +9,55 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-func TestCachesShareTheMemory(t *testing.T) {
+func TestCacheBudgetDividedAmongReplicas(t *testing.T) {
 	n := &Node{config: Config{Memory: 1 << 30}}
 	for _, c := range []struct {
 		replicas int64
 		want     int
 	}{
-		{0, mostCache}, {16, mostCache}, {64, mostCache}, {1000, 1 << 27 / 1000}, {100_000, leastCache},
+		{0, maxCacheBytes}, {16, maxCacheBytes}, {64, maxCacheBytes}, {1000, 1 << 27 / 1000}, {100_000, minCacheBytes},
 	} {
 		if got := n.cacheBytes(c.replicas); got != c.want {
-			t.Errorf("%d replicas keep %d bytes each, want %d", c.replicas, got, c.want)
+			t.Errorf("cacheBytes(%d) = %d, want %d", c.replicas, got, c.want)
 		}
 	}
-	if got := (&Node{}).cacheBytes(1); got != mostCache {
-		t.Errorf("without a budget a replica keeps %d bytes", got)
+	if got := (&Node{}).cacheBytes(1); got != maxCacheBytes {
+		t.Errorf("cacheBytes without a memory limit = %d, want maxCacheBytes", got)
 	}
 }
 
-// backlog is a journal for which so many bytes wait.
-type backlog struct {
-	Journal
+// backlogWriter is a fake writer that reports a given number of unwritten bytes.
+type backlogWriter struct {
+	GroupCommitWriter
 	bytes int64
 }
 
-func (b *backlog) Unwritten() int64 { return b.bytes }
+func (b *backlogWriter) Unwritten() int64 { return b.bytes }
 
-func TestANodeIsCrowdedByWhatWaitsForItsDisk(t *testing.T) {
-	waits := &backlog{}
-	n := &Node{config: Config{Memory: 1 << 30}, journal: waits}
+func TestWriteBacklogLimit(t *testing.T) {
+	waits := &backlogWriter{}
+	n := &Node{config: Config{Memory: 1 << 30}, writer: waits}
 	for _, c := range []struct {
 		waits int64
 		want  bool
 	}{{0, false}, {1 << 27, false}, {1<<27 + 1, true}} {
-		if waits.bytes = c.waits; n.crowded() != c.want {
-			t.Errorf("with %d bytes it is crowded: %t", c.waits, !c.want)
+		if waits.bytes = c.waits; n.isWriteBacklogFull() != c.want {
+			t.Errorf("backlog of %d bytes: unexpected isWriteBacklogFull = %t", c.waits, !c.want)
 		}
 	}
-	if n.config.Memory = 0; n.crowded() {
-		t.Error("without a budget it is crowded")
+	if n.config.Memory = 0; n.isWriteBacklogFull() {
+		t.Error("backlog reported full without a memory limit")
 	}
 	entries := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Entries: []*raftpb.Entry{{}}}
 	if logmgr.Bulky(metadata.MetaRaftGroup, entries) || !logmgr.Bulky(metadata.MetaRaftGroup+1, entries) || logmgr.Bulky(metadata.MetaRaftGroup+1, &raftpb.Message{Type: raftpb.MsgApp.Enum()}) {
-		t.Error("of a crowded node's messages only entries of partitions are dropped")
+		t.Error("only partition appends with entries may be dropped when the backlog is full")
 	}
 }
 
-func TestLinksTakeLittleOfALittleMemory(t *testing.T) {
-	for memory, want := range map[int64]int{0: 0, 256 << 20: 16 << 20, 8 << 30: mostWindow} {
+func TestSendWindowScalesWithMemory(t *testing.T) {
+	for memory, want := range map[int64]int{0: 0, 256 << 20: 16 << 20, 8 << 30: maxWindowBytes} {
 		if got := (&Node{config: Config{Memory: memory}}).windowBytes(); got != want {
-			t.Errorf("of %d bytes of memory a link takes %d, want %d", memory, got, want)
+			t.Errorf("memory %d: got window %d, want %d", memory, got, want)
 		}
 	}
 }

@@ -24,12 +24,12 @@ var update = flag.Bool("update", false, "write the golden files anew: only for w
 // messages are all that nodes send each other as JSON, by the question that it is asked or answered
 // with: a zero value of each.
 func messages() map[string]reflect.Value {
-	n := &Node{here: nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})}
-	n.members = membership.New(n.here, membership.Options{})
-	n.answerQuestions()
+	n := &Node{nodeCtx: nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})}
+	n.members = membership.New(n.nodeCtx, membership.Options{})
+	n.registerRPCHandlers()
 	all := make(map[string]reflect.Value)
-	for _, name := range n.questions.Names() {
-		f := n.questions.Form(name)
+	for _, name := range n.rpcs.Names() {
+		f := n.rpcs.Schema(name)
 		if f.Request != nil {
 			all[name] = reflect.New(f.Request).Elem()
 		}

@@ -4,5 +4,5 @@ package node
 
 import "github.com/troupe-mq/troupe/raft/metadata"
 
-// describeNext adds to a node's description what the next build says of itself: nothing yet.
+// describeNext is a no-op in regular builds. See next_on.go.
 func describeNext(*metadata.Node) {}

@@ -4,6 +4,6 @@ package node
 
 import "github.com/troupe-mq/troupe/raft/metadata"
 
-// describeNext adds to a node's description what a build of tomorrow might say of itself. Only
-// tests of mixed clusters build it.
+// describeNext adds a field to the node's registration to simulate a future version. It is built
+// only for mixed-version tests.
 func describeNext(d *metadata.Node) { d.Zone = "zone-of-tomorrow" }

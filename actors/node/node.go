@@ -30,115 +30,119 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Node is a running node: its store, journal and links, its replicas, and the Kafka server in
-// front. All methods are safe for any goroutine.
+// Node is a running broker node: its store, group commit writer, peer transport, replicas and Kafka
+// server. All methods are safe for concurrent use.
 type Node struct {
-	here   *nodectx.Node
-	config Config
-	static configdef.Values // parsed config.Settings
-	stages latency.Clock
-	meters replica.Meters
-	ledger inflight.Ledger
+	nodeCtx  *nodectx.Node
+	config   Config
+	static   configdef.Values // parsed config.Settings
+	stages   latency.Clock
+	meters   replica.Meters
+	counters inflight.Ledger
 
-	world        World
-	store        storage.Store
-	journal      Journal
-	host         Host
-	groups       *coordinator.Host[*group.Coordinator]
-	transactions *txnmgr.Transactions
-	shares       *sharemgr.Shares
-	server       Server
-	guard        *authz.Guard    // nil: everybody may do everything
-	security     *authn.Security // how clients prove who they are
-	quotas       *quota.Keeper
-	told         *clientmetrics.Keeper // what clients tell of themselves
+	env           Env
+	store         storage.Store
+	writer        GroupCommitWriter
+	host          Host
+	groups        *coordinator.Host[*group.Coordinator]
+	transactions  *txnmgr.Transactions
+	shares        *sharemgr.Shares
+	server        Server
+	guard         *authz.Guard    // nil if authorization is disabled
+	security      *authn.Security // client authentication
+	quotas        *quota.Keeper
+	clientMetrics *clientmetrics.Keeper // KIP-714 client telemetry
 
-	leaders   *leadership.Leaderships
-	questions *rpc.Table
-	members   *membership.Membership
-	hosting   *replicamgr.Hosting
-	replicas  *replicamgr.Replicas
-	observer  *status.Observer
-	space     *logmgr.Space
-	operator  *controller.Operator
-	upkeep    *logmgr.Upkeep
-	producers *replica.Producers
-	metaSync  *metasync.Syncer
+	leaders    *leadership.Leaderships
+	rpcs       *rpc.Registry
+	members    *membership.Membership
+	replicaMgr *replicamgr.Hosting
+	replicas   *replicamgr.Replicas
+	observer   *status.Observer
+	space      *logmgr.Space
+	controller *controller.Operator
+	logMgr     *logmgr.Upkeep
+	producers  *replica.Producers
+	metaSync   *metasync.Syncer
 
 	ready chan struct{}
 }
 
-// Start opens the data directory, listens, and begins to form or to rejoin the cluster. It returns
-// once the node listens for its peers; Ready tells when it serves clients.
-func Start(c Config) (*Node, error) { return StartIn(Process(), c) }
+// Start opens the data directory, binds the listeners and begins to bootstrap or rejoin the
+// cluster. It returns once the node accepts peer connections. Use Ready to wait until it serves
+// clients.
+func Start(c Config) (*Node, error) { return StartWithEnv(DefaultEnv(), c) }
 
-// StartIn is Start in another world than this process.
-func StartIn(w World, c Config) (*Node, error) {
-	n, err := build(w, c)
+// StartWithEnv is like Start but runs in the given environment, such as the simulator.
+func StartWithEnv(w Env, c Config) (*Node, error) {
+	n, err := newNode(w, c)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.here.Links.Start(receiver{n}); err != nil {
+	if err := n.nodeCtx.Transport.Start(receiver{n}); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for the other nodes: %w", err), n.close())
 	}
-	for _, id := range n.here.ConfiguredPeers() {
-		n.here.Links.SetPeer(id, c.Peers[id])
+	for _, id := range n.nodeCtx.ConfiguredPeers() {
+		n.nodeCtx.Transport.SetPeer(id, c.Peers[id])
 	}
-	n.here.Do(n.run)
-	n.here.Do(n.hosting.Tick)
-	n.here.Do(n.leaders.Gossip)
-	n.here.Do(n.space.Watch)
-	n.here.Do(n.space.KeepBallast)
-	n.here.Do(n.members.DropDamagedStores)
-	n.here.Do(func() { n.security.Watch(n.here.Context, n.here) })
-	n.here.Do(n.members.TellRuns)
+	n.nodeCtx.StartTask(n.run)
+	n.nodeCtx.StartTask(n.replicaMgr.Tick)
+	n.nodeCtx.StartTask(n.leaders.Gossip)
+	n.nodeCtx.StartTask(n.space.Watch)
+	n.nodeCtx.StartTask(n.space.KeepBallast)
+	n.nodeCtx.StartTask(n.members.DropDamagedStores)
+	n.nodeCtx.StartTask(func() { n.security.Watch(n.nodeCtx.Context, n.nodeCtx) })
+	n.nodeCtx.StartTask(n.members.TellRuns)
 	return n, nil
 }
 
-// run brings the node into the cluster and then keeps its replicas in step with the metadata.
+// run joins the cluster, starts the background tasks, and reconciles the local replicas with the
+// metadata until shutdown.
 func (n *Node) run() {
 	if err := n.members.Begin(); err != nil {
-		n.here.Fail(err)
+		n.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
-	for _, f := range []func(){n.members.Register, n.members.KeepOldBuildsOut, n.firstUsers, n.expireTokens, n.leaders.Balance, n.hosting.ReplaceLost, n.hosting.TellMembers, n.hosting.Assure, n.members.NoticeRemoval, n.operator.Supervise, n.upkeep.Retain, n.upkeep.Clean, n.observer.WatchWaits, n.observer.WatchOutOfService, n.upkeep.Scrub, n.transactions.Watch} {
-		n.here.Do(f)
+	for _, f := range []func(){n.members.Register, n.members.KeepOldBuildsOut, n.bootstrapUsers, n.expireTokens, n.leaders.Balance, n.replicaMgr.ReplaceLost, n.replicaMgr.TellMembers, n.replicaMgr.Assure, n.members.NoticeRemoval, n.controller.Supervise, n.logMgr.Retain, n.logMgr.Clean, n.observer.WatchWaits, n.observer.WatchOutOfService, n.logMgr.Scrub, n.transactions.Watch} {
+		n.nodeCtx.StartTask(f)
 	}
-	n.here.Do(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })
-	n.hosting.Reconcile()
+	n.nodeCtx.StartTask(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })
+	n.replicaMgr.Reconcile()
 }
 
 // Ready is closed once the node is a member of the cluster, knows the leader of __meta, and serves
 // clients.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
-// Left is closed when the node was removed from the cluster while it ran: it should be stopped, and
-// need not be started again.
+// Removed is closed when the running node is removed from the cluster. The caller should stop the
+// node and need not restart it.
 func (n *Node) Left() <-chan struct{} { return n.members.Left() }
 
 // AwaitFormed implements handler.ReplicaPlacer.
 func (n *Node) AwaitFormed(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
 
-// Stages tells where the time of produce requests has gone since the node started.
+// Stages returns the cumulative latency of produce requests by stage.
 func (n *Node) Stages() latency.Reading { return n.stages.Read() }
 
-// Clients are connections of clients to this node: see server.Server.
-func (n *Node) Clients(find string, most int) []server.Client { return n.server.Clients(find, most) }
+// Clients returns up to limit client connections that match filter. See server.Server.
+func (n *Node) Clients(filter string, limit int) []server.Client {
+	return n.server.Clients(filter, limit)
+}
 
-// Stop ends the node: clients first, then replicas, journal and store. Hand leaderships over with
-// Drain before.
+// Stop shuts down client connections, replicas, the group commit writer and the store, in that
+// order. Call Drain first to transfer leaderships.
 func (n *Node) Stop() error {
-	n.here.Stop()
+	n.nodeCtx.Stop()
 	return n.close()
 }
 
 func (n *Node) close() error {
-	n.here.Stop()
+	n.nodeCtx.Stop()
 	var errs []error
 	if n.server != nil {
 		errs = append(errs, n.server.Close())
 	}
-	n.here.End()
+	n.nodeCtx.End()
 	if n.groups != nil {
 		n.groups.Close()
 	}
@@ -148,15 +152,15 @@ func (n *Node) close() error {
 	if n.shares != nil {
 		n.shares.Close()
 	}
-	n.replicas.Stop(n.here)
-	if n.here.Links != nil {
-		n.here.Links.Stop()
+	n.replicas.Stop(n.nodeCtx)
+	if n.nodeCtx.Transport != nil {
+		n.nodeCtx.Transport.Stop()
 	}
 	if n.host != nil {
 		n.host.Shutdown()
 	}
-	if n.journal != nil {
-		n.journal.Close()
+	if n.writer != nil {
+		n.writer.Close()
 	}
 	if n.store != nil {
 		errs = append(errs, n.store.Close())

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// What those who look at a node are told.
+// Types returned by the monitoring API.
 type (
 	Observation    = status.Observation
 	Status         = status.Status
@@ -23,36 +23,37 @@ type (
 	Throttled      = status.Throttled
 )
 
-// MetaTopic is what observers call the shard of the metadata.
+// MetaTopic is the display name of the metadata Raft group.
 const MetaTopic = nodectx.MetaTopic
 
 // ErrNoReplica is returned for a partition that has no replica on this node.
 var ErrNoReplica = status.ErrNoReplica
 
-// Observe gathers an observation. One is made at a time.
+// Observe collects a snapshot of the node's metrics. Concurrent calls are serialized.
 func (n *Node) Observe(ctx context.Context) *Observation { return n.observer.Observe(ctx) }
 
-// Status returns how the node is.
+// Status returns the status of the local node.
 func (n *Node) Status() Status { return n.observer.Status() }
 
-// Unready returns why the node should not get new clients now, nil if it should.
+// CheckReady returns nil if the node can accept new clients, and the reason otherwise.
 func (n *Node) Unready() error { return n.observer.Unready() }
 
-// Health returns how the cluster is, as this node sees it and the others report.
+// Health assesses cluster health from local state and the reports of the other nodes.
 func (n *Node) Health(ctx context.Context) health.Cluster { return n.observer.Health(ctx) }
 
-// Throttled returns whom the nodes keep waiting for quotas now; the error names those that did
-// not say.
+// Throttled returns the clients currently throttled by quotas on any node. The error lists the
+// nodes that did not respond.
 func (n *Node) Throttled(ctx context.Context) ([]Throttled, error) { return n.observer.Throttled(ctx) }
 
-// Trends returns how far groups were behind, as their coordinator remembers it; nil if it does
-// not.
-func (n *Node) Trends(ctx context.Context, coordinator metadata.NodeID, of []lagtrend.Group) []lagtrend.Series {
-	return n.observer.Trends(ctx, coordinator, of)
+// Trends returns the consumer lag history that the coordinator holds for the groups, or nil if it
+// is unavailable.
+func (n *Node) Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series {
+	return n.observer.Trends(ctx, coordinator, groups)
 }
 
-// MayStop returns what speaks against stopping a node now: nothing if it is safe.
-func (n *Node) MayStop(ctx context.Context, id metadata.NodeID) []string {
+// StopBlockers returns the reasons why stopping the node is currently unsafe. An empty result means
+// it is safe.
+func (n *Node) StopBlockers(ctx context.Context, id metadata.NodeID) []string {
 	return n.observer.MayStop(ctx, id)
 }
 

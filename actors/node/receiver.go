@@ -11,19 +11,19 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// receiver gets what the peers send.
+// receiver routes peer messages to the node's components.
 type receiver struct{ n *Node }
 
 var _ transport.Receiver = receiver{}
 
 // Raft implements transport.Receiver.
 //
-// Messages of a node that was not seen to be of the same cluster are dropped: the replicas of
-// __meta have the same names in every cluster. When a link breaks, what came over it is all handed
-// out before a replica hears that the node is down, or not at all: a heartbeat behind that word
-// would give the replica its dead leader back, and have it wait for an election timeout.
+// Messages from unverified nodes are dropped, because metadata replicas have the same IDs in every
+// cluster. When a connection fails, its messages are either delivered before the node-down
+// notification or dropped. A heartbeat delivered afterwards would restore the failed leader and
+// force the replica to wait for an election timeout.
 func (r receiver) Raft(from metadata.NodeID, messages []transport.Raft) {
-	r.n.members.While(from, func() { r.n.hosting.HandOut(from, messages) })
+	r.n.members.While(from, func() { r.n.replicaMgr.HandOut(from, messages) })
 }
 
 // Told implements transport.Receiver.
@@ -34,24 +34,24 @@ func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
 	case kind == membership.TellRun:
 		err = r.n.members.Told(from, body)
 	default:
-		err = errors.New("not known here: is the node of a newer version?")
+		err = errors.New("unknown notification type; the peer may be running a newer version")
 	}
 	if err != nil {
-		r.n.here.Log.Warn("what a node told could not be used", "from", from, "what", kind, "error", err)
+		r.n.nodeCtx.Log.Warn("failed to handle peer notification", "from", from, "type", kind, "error", err)
 	}
 }
 
 // ChunkRequest implements transport.Receiver. It ignores nodes that are not verified members.
 func (r receiver) ChunkRequest(from metadata.NodeID, request *raft.Pull) {
 	if r.n.members.Verified(from) {
-		r.n.hosting.Pulled(from, request)
+		r.n.replicaMgr.Pulled(from, request)
 	}
 }
 
 // Chunk implements transport.Receiver. It ignores nodes that are not verified members.
 func (r receiver) Chunk(from metadata.NodeID, chunk *raft.Chunk) {
 	if r.n.members.Verified(from) {
-		r.n.hosting.Chunk(chunk)
+		r.n.replicaMgr.Chunk(chunk)
 	}
 }
 
@@ -62,33 +62,33 @@ func (r receiver) Ask(from metadata.NodeID, kind string, body []byte, reply func
 
 // Unreachable implements transport.Receiver.
 func (r receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {
-	r.n.hosting.Unreachable(s, to)
+	r.n.replicaMgr.Unreachable(s, to)
 }
 
 // Linked implements transport.Receiver.
 func (r receiver) Linked(peer metadata.NodeID, up bool) {
-	r.n.here.Log.Info("link to a node changed", "peer", peer, "up", up)
+	r.n.nodeCtx.Log.Info("peer connection state changed", "peer", peer, "up", up)
 	if up {
-		r.n.here.Do(func() {
+		r.n.nodeCtx.StartTask(func() {
 			r.n.leaders.TellAll(peer)
 			r.n.space.Tell(peer)
 		})
 	} else {
 		r.n.members.Unlinked(peer)
-		r.n.hosting.Down(peer)
+		r.n.replicaMgr.Down(peer)
 	}
-	r.n.here.Linked.Fire()
+	r.n.nodeCtx.PeerConnChanged.Fire()
 	r.n.leaders.News().Fire()
 }
 
-// answerQuestions says who answers what other nodes ask.
-func (n *Node) answerQuestions() {
-	t := rpc.NewTable(n.here)
-	n.questions = t
+// registerRPCHandlers registers the inter-node RPC handlers of all components.
+func (n *Node) registerRPCHandlers() {
+	t := rpc.NewRegistry(n.nodeCtx)
+	n.rpcs = t
 	n.leaders.Answer(t)
 	n.space.Answer(t)
-	n.hosting.Answer(t)
-	n.operator.Answer(t)
+	n.replicaMgr.Answer(t)
+	n.controller.Answer(t)
 	n.observer.Answer(t)
 	n.transactions.Answer(t)
 	n.shares.Answer(t)

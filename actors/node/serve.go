@@ -28,11 +28,12 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// openServer binds the listeners for clients, who wait until the node is a member.
+// openServer binds the client listeners. Connections are not served until the node is a cluster
+// member.
 func (n *Node) openServer() error {
 	security, err := authn.New(authn.Options{
 		Listeners: n.config.listenerNames(), Settings: n.config.Settings, HTTPS: n.config.HTTPS, Links: n.config.Security.Identity,
-		Users: &users{n: n}, Logger: n.here.Log, Now: n.here.Now,
+		Users: &userStore{n: n}, Logger: n.nodeCtx.Log, Now: n.nodeCtx.Now,
 	})
 	if err != nil {
 		return err
@@ -40,16 +41,16 @@ func (n *Node) openServer() error {
 	n.security = security
 	o := server.Options{
 		Security:        security,
-		Handler:         fencingHandler{handler.NewTable(n, n.groups, n.transactions, n.shares, n.here.Log), n.here},
-		Logger:          n.here.Log,
+		Handler:         fencingHandler{handler.NewTable(n, n.groups, n.transactions, n.shares, n.nodeCtx.Log), n.nodeCtx},
+		Logger:          n.nodeCtx.Log,
 		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
-		Crowded:         n.crowded,
-		Admits:          n.admits,
-		AnswerBytes:     n.config.Memory / answersShare,
+		Crowded:         n.isWriteBacklogFull,
+		Admits:          n.admitConnection,
+		AnswerBytes:     n.config.Memory / responseMemoryDivisor,
 		MaxConnections:  int(n.settings().Number("max.connections")),
 		MaxPerAddress:   int(n.settings().Number("max.connections.per.ip")),
-		Ledger:          &n.ledger,
+		Ledger:          &n.counters,
 		Stages:          &n.stages,
 		Tracer:          n.config.Tracer,
 		IdleTimeout:     n.settings().Millis("connections.max.idle.ms"),
@@ -57,12 +58,12 @@ func (n *Node) openServer() error {
 	for _, l := range n.config.Listeners {
 		o.Listeners = append(o.Listeners, server.Listener{Name: l.Name, Listen: l.Listen})
 	}
-	s, err := n.world.Server(o)
+	s, err := n.env.Server(o)
 	if err != nil {
 		return err
 	}
 	n.server, n.observer.Server = s, s
-	n.bound(s.Addresses())
+	n.setBoundAddresses(s.Addresses())
 	return nil
 }
 
@@ -82,35 +83,36 @@ func (h fencingHandler) Handle(r *server.Request, p *server.Pending) {
 	h.Handler.Handle(r, p)
 }
 
-// openCoordinators makes those of groups, of transactions, and of what share groups have done.
+// openCoordinators creates the group, transaction and share coordinators.
 func (n *Node) openCoordinators() error {
-	kind := coordinator.Groups(n.groupConfig, n.settings().Millis("offsets.retention.check.interval.ms"), n.config.Memory/groupsShare)
+	kind := coordinator.Groups(n.groupConfig, n.settings().Millis("offsets.retention.check.interval.ms"), n.config.Memory/groupMemoryDivisor)
 	options := coordinator.Options{
 		Host:    n.host,
-		Runtime: n.here,
+		Runtime: n.nodeCtx,
 		Image:   n.Image,
 		Replica: n.Replica,
-		Agreed:  func(now int64) (int64, bool) { return n.upkeep.AgreedOf(now) },
+		Agreed:  func(now int64) (int64, bool) { return n.logMgr.AgreedOf(now) },
 		Room:    n.space.Roomy,
-		Logger:  n.here.Log,
+		Logger:  n.nodeCtx.Log,
 
 		SyncMetadata: n.metaSync.Sync,
 	}
 	n.groups = coordinator.New(kind, options)
-	n.transactions = txnmgr.New(n.here, txnmgr.Options{
-		Coordinator: options, Leaders: n.leaders, Settings: n.Setting, Memory: n.config.Memory / transactionsShare, End: n.endTransactions, Submit: n.Submit,
+	n.transactions = txnmgr.New(n.nodeCtx, txnmgr.Options{
+		Coordinator: options, Leaders: n.leaders, Settings: n.Setting, Memory: n.config.Memory / txnMemoryDivisor, End: n.endTransactions, Submit: n.Submit,
 	})
-	n.shares = sharemgr.New(n.here, sharemgr.Options{Coordinator: options, Groups: n.groups, Leader: n.leaders.Of, Memory: n.config.Memory / sharesShare, Client: n.client(), Tracer: n.config.Tracer})
+	n.shares = sharemgr.New(n.nodeCtx, sharemgr.Options{Coordinator: options, Groups: n.groups, Leader: n.leaders.Of, Memory: n.config.Memory / shareStateMemoryDivisor, Client: n.internalClient(), Tracer: n.config.Tracer})
 	return nil
 }
 
-// client has this node do what clients do.
-func (n *Node) client() sharemgr.Client {
+// internalClient returns an in-process client that appends records and creates topics for share
+// groups.
+func (n *Node) internalClient() sharemgr.Client {
 	return sharemgr.Client{
 		Append: func(topic string, partition int32, b batch.Batch, done func(*protocol.Error)) {
 			t := n.Image().Topics[topic]
 			if t == nil {
-				done(protocol.Errorf(kerr.UnknownTopicOrPartition, "there is no topic %q", topic))
+				done(protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", topic))
 				return
 			}
 			handler.Append(n, t, partition, b, done)
@@ -122,30 +124,31 @@ func (n *Node) client() sharemgr.Client {
 	}
 }
 
-// endTransactions has a node write markers to the partitions that it leads.
-func (n *Node) endTransactions(ctx context.Context, at metadata.NodeID, endings []txnmarker.Ending) ([]txnmarker.Failure, error) {
-	if at == n.here.ID {
-		return replicamgr.EndQuestion.AskBy(endings, func(body []byte) ([]byte, error) { return n.askHere(ctx, replicamgr.EndQuestion.Name, body) })
+// endTransactions requests that the target node write transaction markers to the partitions that it
+// leads.
+func (n *Node) endTransactions(ctx context.Context, target metadata.NodeID, endings []txnmarker.Ending) ([]txnmarker.Failure, error) {
+	if target == n.nodeCtx.ID {
+		return replicamgr.EndQuestion.CallWith(endings, func(body []byte) ([]byte, error) { return n.callLocal(ctx, replicamgr.EndQuestion.Name, body) })
 	}
-	return replicamgr.EndQuestion.Ask(ctx, n.here.Links, at, endings)
+	return replicamgr.EndQuestion.Call(ctx, n.nodeCtx.Transport, target, endings)
 }
 
-// askHere puts a question to this node itself, and waits for the answer no longer than ctx.
-func (n *Node) askHere(ctx context.Context, name string, body []byte) ([]byte, error) {
+// callLocal dispatches an RPC to the local handler and waits for the response or until ctx is done.
+func (n *Node) callLocal(ctx context.Context, name string, body []byte) ([]byte, error) {
 	done := make(chan struct{})
-	var got []byte
-	var failed error
-	n.questions.Answer(n.here.ID, name, body, func(b []byte, err error) {
-		got, failed = b, err
+	var resp []byte
+	var callErr error
+	n.rpcs.Dispatch(n.nodeCtx.ID, name, body, func(b []byte, err error) {
+		resp, callErr = b, err
 		close(done)
 	})
-	if n.here.Wait(actors.Forever, done, ctx.Done()) == 1 {
+	if n.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return nil, ctx.Err()
 	}
-	return got, failed
+	return resp, callErr
 }
 
-// coordinators are those that stand beside replicas.
+// coordinators exposes the node's coordinators to the replica manager.
 type coordinators struct{ n *Node }
 
 // Forget implements replicamgr.Groups.
@@ -157,7 +160,7 @@ func (c coordinators) Forget(s storage.RaftGroupID) {
 
 func (n *Node) groupConfig() group.Config {
 	migration := n.Setting("group.consumer.migration.policy").Text()
-	own := func(setting string) func(group string) int64 {
+	groupSetting := func(setting string) func(group string) int64 {
 		return func(group string) int64 { return handler.GroupSetting(n, group, setting) }
 	}
 	return group.Config{
@@ -172,29 +175,29 @@ func (n *Node) groupConfig() group.Config {
 			MaxSize:                 int(n.settings().Number("group.max.size")),
 		},
 		Consumer: consumer.Config{
-			SessionTimeoutMS:   own("consumer.session.timeout.ms"),
+			SessionTimeoutMS:   groupSetting("consumer.session.timeout.ms"),
 			MaxSize:            int(n.settings().Number("group.consumer.max.size")),
 			Assignors:          n.Setting("group.consumer.assignors").List(),
 			Separate:           migration == "disabled",
 			NoUpgrades:         migration == "downgrade",
 			Downgrades:         migration == "downgrade" || migration == "bidirectional",
-			AssignmentInterval: own("consumer.assignment.interval.ms"),
+			AssignmentInterval: groupSetting("consumer.assignment.interval.ms"),
 		},
 		Share: share.Config{
-			SessionTimeoutMS:   own("share.session.timeout.ms"),
+			SessionTimeoutMS:   groupSetting("share.session.timeout.ms"),
 			MaxSize:            int(n.settings().Number("group.share.max.size")),
-			AssignmentInterval: own("share.assignment.interval.ms"),
+			AssignmentInterval: groupSetting("share.assignment.interval.ms"),
 		},
 		Streams: streams.Config{
-			SessionTimeoutMS:   own("streams.session.timeout.ms"),
+			SessionTimeoutMS:   groupSetting("streams.session.timeout.ms"),
 			MaxSize:            int(n.settings().Number("group.streams.max.size")),
-			InitialDelay:       own("streams.initial.rebalance.delay.ms"),
-			AssignmentInterval: own("streams.assignment.interval.ms"),
+			InitialDelay:       groupSetting("streams.initial.rebalance.delay.ms"),
+			AssignmentInterval: groupSetting("streams.assignment.interval.ms"),
 		},
 	}
 }
 
-// settings are Kafka's broker settings on this node.
+// settings returns an accessor for the node's effective broker settings.
 func (n *Node) settings() nodectx.Settings { return n.Setting }
 
 // EndTransaction implements replicamgr.Groups.

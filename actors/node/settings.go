@@ -8,8 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authn"
 )
 
-// kafkaSettings are the broker settings that were given and, by Kafka's names, what the node was
-// started with otherwise, so that Kafka's tools find it where they look.
+// kafkaSettings returns c.Settings plus the rest of the startup configuration under Kafka's setting
+// names, where Kafka tools expect it.
 func kafkaSettings(c Config) map[string]string {
 	all := map[string]string{
 		"node.id": fmt.Sprint(c.ID), "broker.id": fmt.Sprint(c.ID), "process.roles": "broker,controller", "log.dirs": c.Dir,
@@ -20,8 +20,8 @@ func kafkaSettings(c Config) map[string]string {
 	var listen, advertised, protocols []string
 	for _, l := range c.Listeners {
 		listen = append(listen, l.Name+"://"+l.Listen)
-		advertised = append(advertised, fmt.Sprintf("%s://%s:%d", l.Name, bracketed(l.AdvertisedHost), l.AdvertisedPort))
-		// what is wrong is told by authn.New
+		advertised = append(advertised, fmt.Sprintf("%s://%s:%d", l.Name, bracketIPv6(l.AdvertisedHost), l.AdvertisedPort))
+		// authn.New reports any error.
 		p, _ := authn.ProtocolOf(l.Name, c.Settings["listener.security.protocol.map"])
 		protocols = append(protocols, l.Name+":"+string(p))
 	}
@@ -33,7 +33,7 @@ func kafkaSettings(c Config) map[string]string {
 	return all
 }
 
-// listenerNames are the names of the listeners, in order.
+// listenerNames returns the listener names in configuration order.
 func (c *Config) listenerNames() []string {
 	names := make([]string, len(c.Listeners))
 	for i, l := range c.Listeners {
@@ -42,8 +42,8 @@ func (c *Config) listenerNames() []string {
 	return names
 }
 
-// bracketed is a host as it stands before a port.
-func bracketed(host string) string {
+// bracketIPv6 encloses an IPv6 address in brackets for use in host:port.
+func bracketIPv6(host string) string {
 	if strings.Contains(host, ":") {
 		return "[" + host + "]"
 	}
@@ -53,8 +53,8 @@ func bracketed(host string) string {
 // warnMalformedSettings logs the dynamic settings that this version cannot parse.
 func (n *Node) warnMalformedSettings() {
 	const maxLogged = 20
-	if found := n.here.Image().MalformedSettings(); len(found) > 0 {
-		n.here.Log.Warn("ignoring malformed settings in cluster metadata; set valid values or delete them",
+	if found := n.nodeCtx.Image().MalformedSettings(); len(found) > 0 {
+		n.nodeCtx.Log.Warn("ignoring malformed settings in cluster metadata; set valid values or delete them",
 			"count", len(found), "settings", found[:min(len(found), maxLogged)])
 	}
 }

@@ -36,8 +36,8 @@ func TestATopicsSettingIsItsOwnElseTheBrokers(t *testing.T) {
 		{"the topic's own retention", map[string]string{"log.retention.hours": "2"}, nil, own, "retention.ms", "5"},
 	} {
 		static := configdef.StoredValues(configdef.Broker, c.static)
-		n := &Node{static: static, here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
-		n.here.SetImage(&metadata.Image{NodeConfigs: c.dynamic})
+		n := &Node{static: static, nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
+		n.nodeCtx.SetImage(&metadata.Image{NodeConfigs: c.dynamic})
 		if got := n.TopicSetting(c.topic, c.setting).Text(); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
@@ -49,7 +49,7 @@ func TestGroupConfigReadsPaddedRetention(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{static: static, here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
+	n := &Node{static: static, nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})}
 	if got := n.groupConfig().Offsets.RetentionMS; got != 120_000 {
 		t.Errorf("offset retention is %d ms, want 120000", got)
 	}
@@ -60,7 +60,7 @@ func TestBuildRejectsInvalidSettings(t *testing.T) {
 	for name, text := range map[string]string{
 		"offsets.retention.minutes": "7d", "sasl.jaas.config": "${env:X}", "no.such.setting": "1",
 	} {
-		_, err := build(World{}, Config{
+		_, err := newNode(Env{}, Config{
 			Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {}, Listeners: []Listener{{Name: "PLAINTEXT"}},
 			Settings: map[string]string{name: text},
 		})

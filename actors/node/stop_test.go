@@ -50,10 +50,10 @@ func TestNothingRunsAfterStop(t *testing.T) {
 	reply := func(_ []byte, err error) { answers <- err }
 	ask := func(times int) {
 		for range times {
-			n.questions.Answer(1, "report", nil, reply)
-			n.questions.Answer(1, "standing", []byte("1"), reply)
-			n.questions.Answer(1, "left", nil, reply)
-			n.questions.Answer(1, "ends", []byte("[]"), reply)
+			n.rpcs.Dispatch(1, "report", nil, reply)
+			n.rpcs.Dispatch(1, "standing", []byte("1"), reply)
+			n.rpcs.Dispatch(1, "left", nil, reply)
+			n.rpcs.Dispatch(1, "ends", []byte("[]"), reply)
 		}
 	}
 	ask(25)

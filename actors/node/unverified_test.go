@@ -17,7 +17,7 @@ import (
 
 // Open to all are the questions alone by which a node is recognised and lets itself be let in.
 func TestWhatIsOpenToAll(t *testing.T) {
-	table := unverifying(t).questions
+	table := unverifying(t).rpcs
 	open := slices.DeleteFunc(table.Names(), func(name string) bool { return !table.Open(name) })
 	if want := []string{"enter", "hello", "run"}; !slices.Equal(open, want) {
 		t.Errorf("%q are answered to whoever asks, want %q", open, want)
@@ -25,21 +25,21 @@ func TestWhatIsOpenToAll(t *testing.T) {
 }
 
 func unverifying(t *testing.T) *Node {
-	n := &Node{here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})}
-	n.space = logmgr.NewSpace(n.here, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
-	n.leaders = leadership.New(n.here, &replicamgr.Replicas{}, n.space)
-	n.members = membership.New(n.here, membership.Options{})
-	n.answerQuestions()
-	n.here.SetIdentity(&storage.Node{NodeID: 1}) // no founder: it verifies nobody
+	n := &Node{nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})}
+	n.space = logmgr.NewSpace(n.nodeCtx, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
+	n.leaders = leadership.New(n.nodeCtx, &replicamgr.Replicas{}, n.space)
+	n.members = membership.New(n.nodeCtx, membership.Options{})
+	n.registerRPCHandlers()
+	n.nodeCtx.SetIdentity(&storage.Node{NodeID: 1}) // no founder: it verifies nobody
 	return n
 }
 
 // Who was not seen to be a member is told nothing and changes nothing, whatever it asks; a node
 // that loses its link hears that its questions failed.
 func TestWhoWasNotVerifiedIsToldNothing(t *testing.T) {
-	for _, kind := range unverifying(t).questions.Names() {
+	for _, kind := range unverifying(t).rpcs.Names() {
 		n, answers := unverifying(t), []error(nil)
-		if n.questions.Open(kind) {
+		if n.rpcs.Open(kind) {
 			continue
 		}
 		r := receiver{n}

@@ -14,55 +14,57 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// users are those of the cluster, as of the newest image.
-type users struct {
+// userStore looks up credentials and delegation tokens in the latest metadata image.
+type userStore struct {
 	n      *Node
-	decoys atomic.Pointer[decoys]
+	decoys atomic.Pointer[cachedDecoys]
 }
 
-// decoys are those of some credentials.
-type decoys struct {
-	of map[metadata.CredentialOf]metadata.Credential
+// cachedDecoys holds the decoy SCRAM credentials derived from one version of the credential map.
+type cachedDecoys struct {
+	credentials map[metadata.CredentialOf]metadata.Credential
 	*sasl.Decoys
 }
 
 // Credential implements authn.Users.
-func (u *users) Credential(s sasl.Scram, user string) (sasl.Credential, bool) {
+func (u *userStore) Credential(s sasl.Scram, user string) (sasl.Credential, bool) {
 	return u.n.Image().Credential(s, user)
 }
 
 // Decoys implements authn.Users.
-func (u *users) Decoys() *sasl.Decoys {
-	image, made := u.n.Image(), u.decoys.Load()
-	// an image shares the credentials with the one before unless it changed them
-	if made == nil || reflect.ValueOf(made.of).Pointer() != reflect.ValueOf(image.Credentials).Pointer() {
-		made = &decoys{image.Credentials, image.Decoys()}
-		u.decoys.Store(made)
+func (u *userStore) Decoys() *sasl.Decoys {
+	image, cached := u.n.Image(), u.decoys.Load()
+	// Successive images share the credential map until it changes, so comparing pointers is
+	// sufficient.
+	if cached == nil || reflect.ValueOf(cached.credentials).Pointer() != reflect.ValueOf(image.Credentials).Pointer() {
+		cached = &cachedDecoys{image.Credentials, image.Decoys()}
+		u.decoys.Store(cached)
 	}
-	return made.Decoys
+	return cached.Decoys
 }
 
 // Token implements authn.Users.
-func (u *users) Token(id string) (metadata.Token, bool) {
+func (u *userStore) Token(id string) (metadata.Token, bool) {
 	t, ok := u.n.Image().Tokens[id]
 	return t, ok
 }
 
-// expireTokens has delegation tokens removed that have expired, from where the metadata are led.
+// expireTokens periodically deletes expired delegation tokens while this node is the metadata
+// leader.
 func (n *Node) expireTokens() {
-	n.here.Every(n.settings().Millis("delegation.token.expiry.check.interval.ms"), func(now time.Time) {
-		if n.MetaLeader() != n.here.ID || !n.anyExpired(now.UnixMilli()) {
+	n.nodeCtx.Every(n.settings().Millis("delegation.token.expiry.check.interval.ms"), func(now time.Time) {
+		if n.MetaLeader() != n.nodeCtx.ID || !n.hasExpiredTokens(now.UnixMilli()) {
 			return
 		}
-		ctx, cancel := n.here.Timeout(n.here.Context, nodectx.CommandTimeout)
+		ctx, cancel := n.nodeCtx.Timeout(n.nodeCtx.Context, nodectx.CommandTimeout)
 		defer cancel()
 		if _, err := n.Submit(ctx, metadata.Command{AlterTokens: &metadata.AlterTokens{Before: now.UnixMilli()}}); err != nil {
-			n.here.Log.Warn("delegation tokens that have expired are still there: they count no more, and are removed next time", "error", err)
+			n.nodeCtx.Log.Warn("failed to delete expired delegation tokens; they remain invalid and deletion will be retried", "error", err)
 		}
 	})
 }
 
-func (n *Node) anyExpired(now int64) bool {
+func (n *Node) hasExpiredTokens(now int64) bool {
 	for _, t := range n.Image().Tokens {
 		if !t.Live(now) {
 			return true
@@ -71,41 +73,43 @@ func (n *Node) anyExpired(now int64) bool {
 	return false
 }
 
-// firstUsers gives a cluster that never had users those of sasl.scram.first.users.file, so that
-// somebody can log in and make the others.
-func (n *Node) firstUsers() {
+// bootstrapUsers creates the users in sasl.scram.first.users.file if the cluster has never had
+// users, so that an administrator can log in.
+func (n *Node) bootstrapUsers() {
 	file := n.config.Settings["sasl.scram.first.users.file"]
 	if file == "" {
 		return
 	}
-	if !n.takesUsers() {
+	if !n.waitForUserSupport() {
 		return
 	}
-	for !n.here.Stopped() && !n.Image().HadUsers() {
-		err := n.makeUsers(file)
+	for !n.nodeCtx.Stopped() && !n.Image().HadUsers() {
+		err := n.createUsersFromFile(file)
 		if err == nil {
 			return
 		}
-		n.here.Log.Warn("the first users could not be made, trying again", "file", file, "error", err)
-		n.here.Pause(nodectx.CommandTimeout)
+		n.nodeCtx.Log.Warn("failed to create initial users; retrying", "file", file, "error", err)
+		n.nodeCtx.Sleep(nodectx.CommandTimeout)
 	}
 }
 
-// takesUsers waits until the cluster is formed and at the level that has users; false if the node
-// stops before.
-func (n *Node) takesUsers() bool {
-	await := func(ok func() bool) bool { return n.here.Until(n.here.Context, &n.here.Imaged, ok) == nil }
+// waitForUserSupport blocks until the cluster is bootstrapped and its feature level supports users.
+// It returns false if the node stops first.
+func (n *Node) waitForUserSupport() bool {
+	await := func(ok func() bool) bool {
+		return n.nodeCtx.WaitUntil(n.nodeCtx.Context, &n.nodeCtx.ImageChanged, ok) == nil
+	}
 	if !await(func() bool { return n.Image().ClusterID != "" }) {
 		return false
 	}
-	if why := n.Image().NotExtended("users"); why != nil {
-		n.here.Log.Warn("the first users are made once the cluster can have users", "error", why)
+	if err := n.Image().NotExtended("users"); err != nil {
+		n.nodeCtx.Log.Warn("deferring creation of initial users until the cluster feature level supports them", "error", err)
 	}
 	return await(func() bool { return n.Image().Extended() })
 }
 
-// makeUsers reads users from a file and has the cluster take them.
-func (n *Node) makeUsers(file string) error {
+// createUsersFromFile submits SCRAM credentials for the users in file to the metadata Raft group.
+func (n *Node) createUsersFromFile(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -116,33 +120,33 @@ func (n *Node) makeUsers(file string) error {
 	}
 	c := metadata.AlterCredentials{First: true, Secret: authn.NewSecret()}
 	for _, u := range all {
-		for _, by := range sasl.Scrams {
-			one, err := newCredential(by, u)
+		for _, mechanism := range sasl.Scrams {
+			credential, err := newCredential(mechanism, u)
 			if err != nil {
 				return err
 			}
-			c.Set = append(c.Set, one)
+			c.Set = append(c.Set, credential)
 		}
 	}
-	ctx, cancel := n.here.Timeout(n.here.Context, nodectx.CommandTimeout)
+	ctx, cancel := n.nodeCtx.Timeout(n.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
 	result, err := n.Submit(ctx, metadata.Command{AlterCredentials: &c})
 	if err == nil && result.Err != nil {
 		err = result.Err
 	}
 	if err == nil {
-		n.here.Log.Info("the cluster has its first users: the file is not needed any more", "file", file, "users", len(all))
+		n.nodeCtx.Log.Info("created initial users; the users file is no longer needed", "file", file, "users", len(all))
 	}
 	return err
 }
 
-func newCredential(by sasl.Scram, u authn.User) (metadata.Credential, error) {
+func newCredential(mechanism sasl.Scram, u authn.User) (metadata.Credential, error) {
 	salt := make([]byte, 24)
 	rand.Read(salt) // never fails
-	salted, err := by.SaltPassword(u.Password, salt, sasl.MinIterations)
+	salted, err := mechanism.SaltPassword(u.Password, salt, sasl.MinIterations)
 	if err != nil {
 		return metadata.Credential{}, err
 	}
-	c := by.NewCredential(salted, salt, sasl.MinIterations)
-	return metadata.Credential{User: u.Name, Mechanism: by, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}, nil
+	c := mechanism.NewCredential(salted, salt, sasl.MinIterations)
+	return metadata.Credential{User: u.Name, Mechanism: mechanism, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}, nil
 }

@@ -28,14 +28,14 @@ var ErrStopped = errors.New("supervisor has stopped")
 type Node interface {
 	// Now returns the current time.
 	Now() time.Time
-	// Do runs f in the background. It returns false, without running f, if the node has stopped.
-	Do(f func()) bool
+	// StartTask runs f in the background. It returns false, without running f, if the node has stopped.
+	StartTask(f func()) bool
 	// Image returns the latest metadata that the node has applied.
 	Image() *metadata.Image
-	// LeadsMeta reports whether the node is the metadata leader.
-	LeadsMeta() bool
-	// NameOf returns a partition's name for log messages.
-	NameOf(storage.RaftGroupID) string
+	// IsMetaLeader reports whether the node is the metadata leader.
+	IsMetaLeader() bool
+	// RaftGroupName returns a partition's name for log messages.
+	RaftGroupName(storage.RaftGroupID) string
 	// AcceptsNewPartitions reports whether a node is reachable, may lead partitions and has free disk space.
 	AcceptsNewPartitions(metadata.NodeID) bool
 	// AcceptsMoves reports whether a node has a stable connection and free disk space.
@@ -153,7 +153,7 @@ func (a *Actor) handlePlace(image *metadata.Image, m *placeMsg) {
 
 // startRound collects reports in the background if a round is due.
 func (a *Actor) startRound() {
-	if !a.node.LeadsMeta() {
+	if !a.node.IsMetaLeader() {
 		a.planner = nil
 		a.status.Store(nil)
 		return
@@ -170,7 +170,7 @@ func (a *Actor) startRound() {
 		return
 	}
 	a.inRound = true
-	a.node.Do(func() { a.address.Send(&reportsMsg{a.node.Reports()}) })
+	a.node.StartTask(func() { a.address.Send(&reportsMsg{a.node.Reports()}) })
 }
 
 // planRound runs the planner and commits its commands in the background.
@@ -187,7 +187,7 @@ func (a *Actor) planRound(reports []Report) {
 		in.Seconds = now.Sub(a.lastRound).Seconds()
 	}
 	a.lastRound = now
-	if a.planner == nil || !a.node.LeadsMeta() {
+	if a.planner == nil || !a.node.IsMetaLeader() {
 		a.inRound = false
 		return
 	}
@@ -197,7 +197,7 @@ func (a *Actor) planRound(reports []Report) {
 	if len(out.Commands)+len(out.Status.Planned)+len(out.Status.Moving)+len(out.Status.Refused) == 0 {
 		a.idleImage, a.idleNodes = image, targets
 	}
-	a.node.Do(func() {
+	a.node.StartTask(func() {
 		results := commitAll(out.Commands, a.node.Commit)
 		for _, r := range results {
 			a.logResult(r, out.Why)
@@ -247,7 +247,7 @@ func (a *Actor) logResult(r commandResult, reasons map[storage.RaftGroupID]Reaso
 	case c.RemoveNode != nil:
 		a.log.Info("a node was removed from the cluster", "removed", c.RemoveNode.Node)
 	case c.AlterReplicas != nil:
-		name, targets := a.node.NameOf(c.AlterReplicas.RaftGroup), c.AlterReplicas.Targets
+		name, targets := a.node.RaftGroupName(c.AlterReplicas.RaftGroup), c.AlterReplicas.Targets
 		if reason, ok := reasons[c.AlterReplicas.RaftGroup]; ok {
 			a.log.Info("reassigning partition", "partition", name, "targets", targets, "reason", reason)
 		} else { // the metadata partition has no reason

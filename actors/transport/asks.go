@@ -99,8 +99,8 @@ func (a *asks) close() {
 	}
 }
 
-// Ask implements Links.
-func (r *Remotes) Ask(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+// Call implements Links.
+func (r *Remotes) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	p := r.peer(to)
 	if p == nil {
 		return nil, fmt.Errorf("remote: node %d is not known here", to)

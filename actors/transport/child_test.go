@@ -125,7 +125,7 @@ func (c *child) do(line []string) string {
 	case "ask": // to kind size milliseconds
 		fmt.Sscan(line[1]+" "+line[3]+" "+line[4], &a, &b, &d)
 		return c.ask(b, time.Duration(d)*time.Millisecond, func(ctx context.Context, body []byte) ([]byte, error) {
-			return c.links.Ask(ctx, metadata.NodeID(a), line[2], body)
+			return c.links.Call(ctx, metadata.NodeID(a), line[2], body)
 		})
 	case "askat": // address kind size milliseconds
 		fmt.Sscan(line[3]+" "+line[4], &b, &d)

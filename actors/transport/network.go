@@ -221,8 +221,8 @@ func (l *local) SendAll(to metadata.NodeID, beats []Raft) {
 // Flush implements Links.
 func (l *local) Flush() {}
 
-// Ask implements Links.
-func (l *local) Ask(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+// Call implements Links.
+func (l *local) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	id, ch, err := l.asks.begin(to)
 	if err != nil {
 		return nil, err

@@ -103,18 +103,18 @@ func TestNetwork(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	if got, err := a.Ask(ctx, 2, "echo", []byte("x")); err != nil || string(got) != "x" {
+	if got, err := a.Call(ctx, 2, "echo", []byte("x")); err != nil || string(got) != "x" {
 		t.Fatalf("%q, %v", got, err)
 	}
 	var refused *RemoteError
-	if _, err := a.Ask(ctx, 2, "refuse", nil); !errors.As(err, &refused) || refused.Text != "not here" {
+	if _, err := a.Call(ctx, 2, "refuse", nil); !errors.As(err, &refused) || refused.Text != "not here" {
 		t.Fatal(err)
 	}
 
 	network.Cut(2, 1)
 	receive(t, pa.linked, false)
 	receive(t, pb.linked, false)
-	if _, err := a.Ask(ctx, 2, "echo", nil); err == nil {
+	if _, err := a.Call(ctx, 2, "echo", nil); err == nil {
 		t.Fatal("a question went over a cut link")
 	}
 	network.Rejoin(1)
@@ -136,7 +136,7 @@ func TestAQuestionFailsWithItsLink(t *testing.T) {
 	receive(t, pa.linked, true)
 	failed := make(chan bool)
 	go func() {
-		_, err := a.Ask(t.Context(), 2, "nothing", nil)
+		_, err := a.Call(t.Context(), 2, "nothing", nil)
 		failed <- err != nil
 	}()
 	network.Isolate(2)

@@ -73,9 +73,9 @@ type Links interface {
 	SendAll(to metadata.NodeID, beats []Raft)
 	// Flush tells that a turn ended: what was sent goes out now. (Send may gather until Flush.)
 	Flush()
-	// Ask puts a question to a peer and waits for the answer. An error answered by the other side is a
+	// Call puts a question to a peer and waits for the answer. An error answered by the other side is a
 	// *RemoteError.
-	Ask(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error)
+	Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error)
 	// Tell sends a small one-way notification, which may be lost. It never blocks.
 	Tell(to metadata.NodeID, kind string, body []byte)
 	// RequestChunks requests snapshot chunks from a peer. It never blocks. The request may be lost.

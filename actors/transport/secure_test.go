@@ -137,7 +137,7 @@ func acquaint(a, b *linkedNode) {
 func answered(a, b *linkedNode) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	answer, err := a.Ask(ctx, b.options.Self, "echo", []byte("hello"))
+	answer, err := a.Call(ctx, b.options.Self, "echo", []byte("hello"))
 	return err == nil && string(answer) == "hello"
 }
 

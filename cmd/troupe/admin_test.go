@@ -37,14 +37,14 @@ func (s *stagedCluster) Health(context.Context) health.Cluster {
 		Problems: []health.Problem{{Kind: health.NodeDown, Node: 7, Partition: "t-0", MS: 61_000, Reason: "it burns"}}}
 }
 
-func (s *stagedCluster) MayStop(_ context.Context, n metadata.NodeID) []string {
+func (s *stagedCluster) StopBlockers(_ context.Context, n metadata.NodeID) []string {
 	if n == 7 {
 		return []string{"t-0: its only replica is there"}
 	}
 	return nil
 }
 
-func (s *stagedCluster) Maintain(_ context.Context, n metadata.NodeID, on bool) error {
+func (s *stagedCluster) SetMaintenance(_ context.Context, n metadata.NodeID, on bool) error {
 	s.asked = append(s.asked, fmt.Sprint(n, on))
 	if n == 9 {
 		return protocol.Errorf(kerr.BrokerIDNotRegistered, "there is no node 9 in the cluster")
@@ -69,7 +69,7 @@ func (s *stagedCluster) Topic(_ context.Context, topic string) ([]node.ReplicaSt
 	return []node.ReplicaStatus{{Partition: 1, Node: 7, Role: "reader", Coming: true, Lag: -1}}, nil
 }
 
-func (s *stagedCluster) SetReaders(_ context.Context, topic string, n int) error {
+func (s *stagedCluster) SetReadOnlyReplicas(_ context.Context, topic string, n int) error {
 	s.asked = append(s.asked, fmt.Sprint(topic, n))
 	return nil
 }
@@ -91,7 +91,7 @@ func (s *stagedCluster) Cluster(context.Context) (node.ClusterStatus, error) {
 	}}, nil
 }
 
-func (s *stagedCluster) Administer(_ context.Context, c metadata.Command) error {
+func (s *stagedCluster) SubmitAdminCommand(_ context.Context, c metadata.Command) error {
 	body, err := c.Encode()
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (s *stagedCluster) Administer(_ context.Context, c metadata.Command) error 
 	return nil
 }
 
-func (s *stagedCluster) Replacing(n metadata.NodeID) (node.Replacement, error) {
+func (s *stagedCluster) PlanReplacement(n metadata.NodeID) (node.Replacement, error) {
 	switch n {
 	case 7:
 		return node.Replacement{Consequences: []string{"t-0: its only replica is there"}}, nil

@@ -40,7 +40,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("telemetry could not be delivered", "error", err) }))
 	settings := brokerConfig(c, log, level)
 	if f != nil {
-		w := f.World(node.Process())
+		w := f.World(node.DefaultEnv())
 		settings.World, settings.Faults = &w, f.Handler()
 	}
 	links, err := peerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
@@ -133,7 +133,7 @@ func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 			Watermarks:   diskspace.Watermarks{FreeBytes: c.DiskFreeBytes, FreePercent: c.DiskFreePercent},
 			BallastBytes: c.DiskBallastBytes, SlowSync: c.DiskSlowSync,
 		},
-		Scrub: node.Scrub{Every: c.ScrubInterval, Bytes: c.ScrubBytes}, LendBytes: c.RebuildBytes,
+		Scrub: node.Scrub{Every: c.ScrubInterval, Bytes: c.ScrubBytes}, RebuildBytesPerSecond: c.RebuildBytes,
 		Memory: c.Memory,
 		Peers:  peers, Join: c.Join, Settings: c.Kafka, Version: version(), Logger: log,
 	}

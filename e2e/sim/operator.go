@@ -85,7 +85,7 @@ func (o *operator) order(but metadata.NodeID, f func(context.Context, *node.Node
 // command gives the metadata a command, until it is taken.
 func (o *operator) command(but metadata.NodeID, c metadata.Command) error {
 	return o.until(func() error {
-		return o.order(but, func(ctx context.Context, n *node.Node) error { return n.Administer(ctx, c) })
+		return o.order(but, func(ctx context.Context, n *node.Node) error { return n.SubmitAdminCommand(ctx, c) })
 	})
 }
 
@@ -126,7 +126,9 @@ func (o *operator) perform(op opsplan.Operation) error {
 		return o.until(func() error { return o.reassign(op) })
 	case "readers":
 		return o.until(func() error {
-			return o.order(nobody, func(ctx context.Context, n *node.Node) error { return n.SetReaders(ctx, clients.MainTopic, op.Readers) })
+			return o.order(nobody, func(ctx context.Context, n *node.Node) error {
+				return n.SetReadOnlyReplicas(ctx, clients.MainTopic, op.Readers)
+			})
 		})
 	}
 	panic("sim: no such operation: " + op.Kind)
@@ -170,7 +172,7 @@ func (o *operator) cancel(m *world.Machine, after time.Duration) error {
 			return nil
 		}
 		return o.order(nobody, func(ctx context.Context, n *node.Node) error {
-			return n.Administer(ctx, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID, Cancel: true}})
+			return n.SubmitAdminCommand(ctx, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID, Cancel: true}})
 		})
 	})
 	if err != nil || !m.Gone {
@@ -201,7 +203,7 @@ func (o *operator) replace(m *world.Machine) error {
 func (o *operator) restart(m *world.Machine) error {
 	err := o.until(func() error {
 		return o.order(m.ID, func(ctx context.Context, n *node.Node) error {
-			if why := n.MayStop(ctx, m.ID); len(why) > 0 {
+			if why := n.StopBlockers(ctx, m.ID); len(why) > 0 {
 				return errors.New(why[0])
 			}
 			return nil
@@ -232,7 +234,7 @@ func (o *operator) maintain(m *world.Machine) error {
 		w.resting = m
 	}
 	err := o.until(func() error {
-		return o.order(nobody, func(ctx context.Context, n *node.Node) error { return n.Maintain(ctx, m.ID, on) })
+		return o.order(nobody, func(ctx context.Context, n *node.Node) error { return n.SetMaintenance(ctx, m.ID, on) })
 	})
 	if err != nil || !on {
 		return err

@@ -190,7 +190,7 @@ func (h controlled) Handle(r *server.Request, p *server.Pending) {
 }
 
 // world is a world whose clients' requests are seen by functions.
-func (cs *controls) world(w node.World, id int) node.World {
+func (cs *controls) world(w node.Env, id int) node.Env {
 	inside := w
 	inside.Server = func(o server.Options) (node.Server, error) {
 		o.Handler = controlled{o.Handler, id, cs}

@@ -166,7 +166,7 @@ func (h gated) Handle(r *server.Request, p *server.Pending) {
 }
 
 // behind is a world whose clients come through a gate.
-func behind(w node.World, g *gate) node.World {
+func behind(w node.Env, g *gate) node.Env {
 	inside := w
 	inside.Server = func(o server.Options) (node.Server, error) {
 		o.Handler = gated{o.Handler, g}
@@ -176,9 +176,9 @@ func behind(w node.World, g *gate) node.World {
 }
 
 // world is where a broker keeps its data, and the store if that is in memory.
-func world(onDisk bool) (node.World, *memory.Store) {
+func world(onDisk bool) (node.Env, *memory.Store) {
 	if onDisk {
-		return node.Process(), nil
+		return node.DefaultEnv(), nil
 	}
 	store := memory.New()
 	return *broker.InMemory(store), store

@@ -15,7 +15,7 @@ import (
 // member is one broker of a cluster through all its lives.
 type member struct {
 	id      int
-	world   node.World // where its data is, and what its clients come through
+	world   node.Env // where its data is, and what its clients come through
 	dir     string
 	store   *memory.Store // nil if the data is on disk
 	gate    gate

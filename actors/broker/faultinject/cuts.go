@@ -149,12 +149,12 @@ func (l *cutLinks) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	return !l.cuts.has(to) && l.Links.SendChunk(to, chunk)
 }
 
-// Ask implements transport.Links.
-func (l *cutLinks) Ask(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+// Call implements transport.Links.
+func (l *cutLinks) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	if l.cuts.has(to) {
 		return nil, errCut(to)
 	}
-	return l.Links.Ask(ctx, to, kind, body)
+	return l.Links.Call(ctx, to, kind, body)
 }
 
 // AskAt implements transport.Links.

@@ -35,7 +35,7 @@ func (w *wire) Read() []transport.PeerReading {
 	return []transport.PeerReading{{Peer: 2, Up: true}, {Peer: 3, Up: true}}
 }
 
-func (w *wire) Ask(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
+func (w *wire) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
 	w.note("ask")
 	return nil, nil
 }
@@ -56,7 +56,7 @@ func (h hearer) Unreachable(storage.RaftGroupID, storage.ReplicaID) { h.wire.not
 // Nothing goes over a link that is cut, the others are as they were, and the node hears of it.
 func TestCutFrom(t *testing.T) {
 	f, w := &Faults{}, &wire{}
-	links, err := f.World(node.World{Links: func(transport.Options) (transport.Links, error) { return w, nil }}).Links(transport.Options{})
+	links, err := f.World(node.Env{Transport: func(transport.Options) (transport.Links, error) { return w, nil }}).Transport(transport.Options{})
 	if err == nil {
 		err = links.Start(hearer{wire: w})
 	}
@@ -77,7 +77,7 @@ func TestCutFrom(t *testing.T) {
 		links.SendAll(to, []transport.Raft{{}})
 		links.Tell(to, "", nil)
 		links.RequestChunks(to, nil)
-		_, asked := links.Ask(t.Context(), to, "", nil)
+		_, asked := links.Call(t.Context(), to, "", nil)
 		_, askedAt := links.AskAt(t.Context(), fmt.Sprint(to), "", nil)
 		if said := []bool{links.Up(to), links.Read()[to-2].Up, links.SendChunk(to, nil), asked == nil, askedAt == nil}; slices.Contains(said, !up) {
 			t.Errorf("node %d: %v, want all %v", to, said, up)

@@ -32,14 +32,14 @@ type Faults struct {
 }
 
 // World is a world whose nodes have the faults.
-func (f *Faults) World(w node.World) node.World {
+func (f *Faults) World(w node.Env) node.Env {
 	inside := w
 	inside.Server = func(o server.Options) (node.Server, error) {
 		o.Handler = faultHandler{o.Handler, f}
 		return w.Server(o)
 	}
 	inside.Store = f.store(w.Store)
-	inside.Links = f.cuts.around(w.Links)
+	inside.Transport = f.cuts.around(w.Transport)
 	return inside
 }
 

@@ -19,16 +19,16 @@ import (
 // Operated is what an operator can see of and do to a cluster by one of its nodes, whichever it is.
 type Operated interface {
 	Health(context.Context) health.Cluster
-	MayStop(context.Context, metadata.NodeID) []string
-	Maintain(ctx context.Context, node metadata.NodeID, on bool) error
+	StopBlockers(context.Context, metadata.NodeID) []string
+	SetMaintenance(ctx context.Context, node metadata.NodeID, on bool) error
 	PlanRecovery(ctx context.Context, lost []metadata.NodeID) (recovery.Plan, error)
 	Recover(ctx context.Context, lost []metadata.NodeID, plan string) (recovery.Plan, error)
 	Topic(ctx context.Context, topic string) ([]node.ReplicaStatus, error)
-	SetReaders(ctx context.Context, topic string, readers int) error
+	SetReadOnlyReplicas(ctx context.Context, topic string, readers int) error
 	Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error
 	Cluster(context.Context) (node.ClusterStatus, error)
-	Administer(context.Context, metadata.Command) error
-	Replacing(node metadata.NodeID) (node.Replacement, error)
+	SubmitAdminCommand(context.Context, metadata.Command) error
+	PlanReplacement(node metadata.NodeID) (node.Replacement, error)
 }
 
 // adminTimeout bounds what an operator asks for.
@@ -42,7 +42,7 @@ func operate(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 		if err != nil {
 			return nil, err
 		}
-		reasons := n.MayStop(ctx, id)
+		reasons := n.StopBlockers(ctx, id)
 		return RestartAnswer{Safe: len(reasons) == 0, Reasons: reasons}, nil
 	})))
 	m.HandleFunc("POST /admin/maintenance", g.Change(asked(func(ctx context.Context, r *http.Request) (any, error) {
@@ -54,7 +54,7 @@ func operate(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 		if err != nil {
 			return nil, badRequest("on is neither true nor false")
 		}
-		return struct{}{}, n.Maintain(ctx, id, on)
+		return struct{}{}, n.SetMaintenance(ctx, id, on)
 	})))
 	m.HandleFunc("GET /admin/recover", g.Look(asked(func(ctx context.Context, r *http.Request) (any, error) {
 		lost, err := nodesIn(r.FormValue("lost"))
@@ -82,7 +82,7 @@ func operateTopics(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 		if err != nil {
 			return nil, badRequest("count is not a number: " + strconv.Quote(r.FormValue("count")))
 		}
-		return struct{}{}, n.SetReaders(ctx, r.FormValue("topic"), count)
+		return struct{}{}, n.SetReadOnlyReplicas(ctx, r.FormValue("topic"), count)
 	})))
 	m.HandleFunc("POST /admin/promote", g.Change(asked(func(ctx context.Context, r *http.Request) (any, error) {
 		partition, err := strconv.ParseInt(r.FormValue("partition"), 10, 32)
@@ -111,7 +111,7 @@ func operateNodes(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 			if err != nil {
 				return nil, err
 			}
-			return struct{}{}, n.Administer(ctx, c)
+			return struct{}{}, n.SubmitAdminCommand(ctx, c)
 		})))
 	}
 	change("/admin/decommission", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
@@ -137,7 +137,7 @@ func operateReplace(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 		if err != nil {
 			return nil, err
 		}
-		return n.Replacing(id)
+		return n.PlanReplacement(id)
 	})))
 }
 

@@ -17,7 +17,7 @@ type operator struct {
 	asked []metadata.NodeID
 }
 
-func (o *operator) Maintain(_ context.Context, node metadata.NodeID, _ bool) error {
+func (o *operator) SetMaintenance(_ context.Context, node metadata.NodeID, _ bool) error {
 	o.asked = append(o.asked, node)
 	return nil
 }

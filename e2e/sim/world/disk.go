@@ -52,7 +52,7 @@ type journaling struct {
 	closed bool
 }
 
-var _ node.Journal = (*journaling)(nil)
+var _ node.GroupCommitWriter = (*journaling)(nil)
 
 // Write implements node.Journal.
 func (j *journaling) Write(w groupcommit.Write) {

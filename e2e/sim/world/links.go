@@ -176,8 +176,8 @@ func copied(c, m *raftpb.Message, wire bool) *raftpb.Message {
 
 var errUnlinked = errors.New("sim: the node is not linked")
 
-// Ask implements transport.Links.
-func (l *links) Ask(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+// Call implements transport.Links.
+func (l *links) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	k := l.peers[to]
 	if k == nil || !k.up || l.p.world.Machines[to].Process == nil {
 		return nil, errUnlinked

@@ -57,7 +57,7 @@ func (w *World) Start(m *Machine) {
 	}
 	w.Event(p, "starts, life %d", m.Lives)
 	w.Within(p, func() {
-		n, err := node.StartIn(w.world(p), w.config(m))
+		n, err := node.StartWithEnv(w.world(p), w.config(m))
 		if err != nil {
 			panic(fatal{err})
 		}
@@ -74,16 +74,16 @@ func (w *World) Start(m *Machine) {
 }
 
 // world is the world of a node: this one.
-func (w *World) world(p *Process) node.World {
-	return node.World{
+func (w *World) world(p *Process) node.Env {
+	return node.Env{
 		Runtime: Runtime{p},
 		Store:   func(node.Config) (storage.Store, error) { return p.Machine.Disk.Store, nil },
-		Journal: func(_ storage.Store, o groupcommit.Options) node.Journal {
+		Writer: func(_ storage.Store, o groupcommit.Options) node.GroupCommitWriter {
 			p.journal = &journaling{p: p, disk: p.Machine.Disk, fatal: o.Fatal}
 			return p.journal
 		},
 		Host: func(actors.Options) node.Host { return hosting{p} },
-		Links: func(transport.Options) (transport.Links, error) {
+		Transport: func(transport.Options) (transport.Links, error) {
 			p.links = &links{p: p, peers: make(map[metadata.NodeID]*link)}
 			return p.links, nil
 		},

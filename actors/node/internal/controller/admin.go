@@ -25,15 +25,15 @@ type ClusterStatus struct {
 // Cluster returns the cluster's status as the supervisor sees it, wherever that is.
 func (o *Operator) Cluster(ctx context.Context) (ClusterStatus, error) {
 	s := ClusterStatus{ClusterID: o.here.Image().ClusterID, MetaLeader: o.here.MetaLeader(), Lost: o.Hosting.Lost()}
-	err := o.here.Until(ctx, o.Leaders.News(), func() bool { return o.here.MetaLeader() >= 0 })
+	err := o.here.WaitUntil(ctx, o.Leaders.News(), func() bool { return o.here.MetaLeader() >= 0 })
 	if err != nil {
 		return s, fmt.Errorf("the metadata has no leader: a majority of the nodes that hold it must be up: %w", err)
 	}
 	leader := o.here.MetaLeader()
 	if leader == o.here.ID {
-		s.Status, err = o.planned(leader, rpc.Nothing{})
+		s.Status, err = o.planned(leader, rpc.Empty{})
 	} else {
-		s.Status, err = planQuestion.Ask(ctx, o.here.Links, leader, rpc.Nothing{})
+		s.Status, err = planQuestion.Call(ctx, o.here.Transport, leader, rpc.Empty{})
 	}
 	if err == nil {
 		s.MetaLeader = leader

@@ -76,9 +76,9 @@ func New(here *nodectx.Node, o Options) *Operator {
 }
 
 // Answer has the room answer what other nodes ask of it.
-func (o *Operator) Answer(t *rpc.Table) {
-	submitQuestion.AnsweredLater(t, o.submitted)
-	placeRPC.AnsweredLater(t, o.handlePlace)
-	movesQuestion.Answered(t, o.moves)
-	planQuestion.Answered(t, o.planned)
+func (o *Operator) Answer(t *rpc.Registry) {
+	submitQuestion.HandleAsync(t, o.submitted)
+	placeRPC.HandleAsync(t, o.handlePlace)
+	movesQuestion.Handle(t, o.moves)
+	planQuestion.Handle(t, o.planned)
 }

@@ -14,7 +14,7 @@ import (
 
 // placeRPC forwards a placement request to the metadata leader. The handler reports every failure in the outcome, so
 // a transport.RemoteError means that the request did not reach the handler and had no effect.
-var placeRPC = rpc.Question[supervisor.Request, outcome]{Name: "place"}
+var placeRPC = rpc.Method[supervisor.Request, outcome]{Name: "place"}
 
 // Place sends r to the supervisor on the metadata leader, which selects the nodes and commits the resulting command.
 // Results, errors and retries are the same as for Submit.
@@ -34,7 +34,7 @@ func (o *Operator) placeOnce(ctx context.Context, r supervisor.Request) (outcome
 		if _, err := (&metadata.Command{CreateTopic: r.CreateTopic}).Encode(); err != nil {
 			return failedOutcome(err), nil
 		}
-		got, err := placeRPC.Ask(ctx, o.here.Links, leader, r)
+		got, err := placeRPC.Call(ctx, o.here.Transport, leader, r)
 		if errors.As(err, new(*transport.RemoteError)) {
 			return o.placeAndForward(ctx, r)
 		}
@@ -49,7 +49,7 @@ func (o *Operator) handlePlace(_ metadata.NodeID, r supervisor.Request, reply fu
 // placeAsLeader places r and proposes the command to the local metadata replica. It does not block.
 func (o *Operator) placeAsLeader(ctx context.Context, r supervisor.Request, done func(outcome)) {
 	actor := o.supervisor.Load()
-	if actor == nil || !o.here.LeadsMeta() { // LeadsMeta is false until a new leader's image is current
+	if actor == nil || !o.here.IsMetaLeader() { // LeadsMeta is false until a new leader's image is current
 		done(outcome{NotLeader: true})
 		return
 	}

@@ -51,9 +51,9 @@ func TestNoRoomForAChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	asked := 0
-	table := rpc.NewTable(op.here)
-	submitQuestion.AnsweredLater(table, op.submitted)
-	table.Answer(2, "submit", body, func(answer []byte, err error) {
+	table := rpc.NewRegistry(op.here)
+	submitQuestion.HandleAsync(table, op.submitted)
+	table.Dispatch(2, "submit", body, func(answer []byte, err error) {
 		asked++
 		var o outcome
 		if err := json.Unmarshal(answer, &o); err != nil || !o.NotLeader {

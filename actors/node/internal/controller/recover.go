@@ -62,7 +62,7 @@ func (o *Operator) askWhatIsLeft(ctx context.Context, image *metadata.Image, los
 		if id == o.here.ID || slices.Contains(lost, id) {
 			continue
 		}
-		theirs, err := replicamgr.LeftQuestion.Ask(ctx, o.here.Links, id, rpc.Nothing{})
+		theirs, err := replicamgr.LeftQuestion.Call(ctx, o.here.Transport, id, rpc.Empty{})
 		switch {
 		case err == nil && !slices.ContainsFunc(theirs, knowsMembers):
 			return nil, nil, refused("node %d has no metadata yet and does not know what else it has: start it with the build of this node, or, if its disk is gone for good, stop it and name it too", id)
@@ -87,7 +87,7 @@ func knowsMembers(s recovery.Survivor) bool {
 }
 
 func (o *Operator) isBlind(ctx context.Context, id metadata.NodeID) bool {
-	is, err := replicamgr.MetaLostQuestion.Ask(ctx, o.here.Links, id, rpc.Nothing{})
+	is, err := replicamgr.MetaLostQuestion.Call(ctx, o.here.Transport, id, rpc.Empty{})
 	return err == nil && is
 }
 
@@ -140,7 +140,7 @@ func (o *Operator) recoverBy(ctx context.Context, p recovery.Plan, submit submit
 	}
 	var failed error
 	done := make(chan struct{})
-	if !o.here.Do(func() {
+	if !o.here.StartTask(func() {
 		defer close(done)
 		defer o.recovering.Store(false)
 		within, cancel := o.here.Timeout(o.here.Context, recoverWithin+time.Duration(len(p.Steps))*forceWithin)
@@ -198,13 +198,13 @@ func (o *Operator) recoverMeta(ctx context.Context, s recovery.Step, r metadata.
 	if err := o.Hosting.ForceAt(ctx, s); err != nil {
 		return err
 	}
-	if err := o.here.Until(ctx, o.Leaders.News(), func() bool { return o.here.MetaLeader() >= 0 }); err != nil {
+	if err := o.here.WaitUntil(ctx, o.Leaders.News(), func() bool { return o.here.MetaLeader() >= 0 }); err != nil {
 		return err
 	}
 	within, cancel := o.here.Timeout(ctx, recordedWithin)
 	defer cancel()
 	// if it does not come it is told
-	_ = o.here.Until(within, &o.here.Imaged, func() bool { return recorded(o.here.Image(), r) })
+	_ = o.here.WaitUntil(within, &o.here.ImageChanged, func() bool { return recorded(o.here.Image(), r) })
 	return nil
 }
 
@@ -233,7 +233,7 @@ func (o *Operator) record(ctx context.Context, r metadata.Recovery, submit submi
 		case err == nil || ctx.Err() != nil:
 			return err
 		}
-		o.here.Pause(submitRetry)
+		o.here.Sleep(submitRetry)
 	}
 	return nil
 }

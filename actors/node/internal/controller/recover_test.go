@@ -143,7 +143,7 @@ type left struct {
 func (l *left) Survivors() ([]recovery.Survivor, error) { return l.here, nil }
 func (l *left) Up(n metadata.NodeID) bool               { return n != l.down }
 
-func (l *left) Ask(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
+func (l *left) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
 	return json.Marshal(l.there)
 }
 
@@ -161,7 +161,7 @@ func TestWhoHasNoMetadataIsNotTakenAtItsWord(t *testing.T) {
 		there: []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 9, Node: 2}},
 		down:  3,
 	}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Links: l})
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
 	register(t, here)
 	o := New(here, Options{Hosting: l})
 	if p, err := o.PlanRecovery(t.Context(), []metadata.NodeID{3}); err == nil {
@@ -178,7 +178,7 @@ func TestWhoHasNoMetadataIsNotTakenAtItsWord(t *testing.T) {
 func TestAReplicaGoesOnWithoutOneThatADiskLost(t *testing.T) {
 	pair := []storage.ReplicaID{10, 20}
 	l := &left{there: onlyMeta(3, 2), here: []recovery.Survivor{{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair}}}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Links: l})
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{
@@ -197,7 +197,7 @@ func TestAReplicaGoesOnWithoutOneThatADiskLost(t *testing.T) {
 // blind are the replicas of node 1, and links to a node whose disk holds everything but __meta.
 type blind struct{ left }
 
-func (b *blind) Ask(_ context.Context, _ metadata.NodeID, question string, _ []byte) ([]byte, error) {
+func (b *blind) Call(_ context.Context, _ metadata.NodeID, question string, _ []byte) ([]byte, error) {
 	if question == replicamgr.MetaLostQuestion.Name {
 		return []byte("true"), nil
 	}
@@ -212,7 +212,7 @@ func TestTheMetadataGoesOnWithoutAReplicaThatADiskLost(t *testing.T) {
 		{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: metas, Asked: metas},
 		{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair},
 	}}}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Links: b})
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: b})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
 	i.Meta = &metadata.Partition{RaftGroup: metadata.MetaRaftGroup, Replicas: []metadata.Replica{{ID: 2, Node: 1}, {ID: 3, Node: 2}}}

@@ -16,7 +16,7 @@ func (o *Operator) afterSkip(propose func(*replica.Command), next func(replica.C
 	}
 	propose(&replica.Command{Command: metadata.Skip(), Done: func(r replica.CommandResult) {
 		if r.Failed == nil && !o.skipped.Swap(true) {
-			o.here.Do(o.Skipped)
+			o.here.StartTask(o.Skipped)
 		}
 		next(r)
 	}})

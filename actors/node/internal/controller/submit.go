@@ -117,7 +117,7 @@ func (o *Operator) submitOnce(ctx context.Context, c metadata.Command) (outcome,
 	if leader == o.here.ID {
 		return o.submitHere(ctx, c, len(body))
 	}
-	return submitQuestion.Ask(ctx, o.here.Links, leader, proposal{c, body})
+	return submitQuestion.Call(ctx, o.here.Transport, leader, proposal{c, body})
 }
 
 func (o *Operator) submitHere(ctx context.Context, c metadata.Command, size int) (outcome, error) {
@@ -159,7 +159,7 @@ func (o *Operator) proposeWeighed(c metadata.Command, size int, done func(outcom
 		done(outcome{NotLeader: true, Full: true})
 		return
 	}
-	meta := o.here.Meta()
+	meta := o.here.MetaReplica()
 	if meta == nil {
 		o.proposals.give(size)
 		done(outcome{NotLeader: true})
@@ -186,7 +186,7 @@ type proposal struct {
 }
 
 // submitQuestion forwards a command to the node that leads the metadata.
-var submitQuestion = rpc.Question[proposal, outcome]{
+var submitQuestion = rpc.Method[proposal, outcome]{
 	Name: "submit",
 	Request: rpc.Codec[proposal]{
 		Encode: func(p proposal) ([]byte, error) { return p.body, nil },
@@ -203,7 +203,7 @@ func (o *Operator) submitted(_ metadata.NodeID, p proposal, reply func(outcome, 
 
 // awaitSeen waits until this node's image contains the entry of __meta that had an outcome.
 func (o *Operator) awaitSeen(ctx context.Context, got outcome) error {
-	switch err := o.here.Until(ctx, &o.here.Imaged, func() bool { return o.here.Image().Index >= got.Index }); {
+	switch err := o.here.WaitUntil(ctx, &o.here.ImageChanged, func() bool { return o.here.Image().Index >= got.Index }); {
 	case err == nil:
 		return nil
 	case got.Code != 0:

@@ -22,7 +22,7 @@ const (
 func (o *Operator) Supervise() {
 	actor, err := supervisor.Spawn(o.Host, supervisorNode{o.here, o}, o.here.Log)
 	if err != nil {
-		o.here.Fail(err)
+		o.here.FatalUnlessStopping(err)
 		return
 	}
 	o.supervisor.Store(actor)
@@ -41,7 +41,7 @@ func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
 }
 
 func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
-	stable := id == n.ID || n.Links.Up(id) && n.operator.Leaders.UpFor(id, n.Now()) >= settledIn
+	stable := id == n.ID || n.Transport.Up(id) && n.operator.Leaders.UpFor(id, n.Now()) >= settledIn
 	return stable && !n.operator.Space.Low(id)
 }
 
@@ -67,16 +67,16 @@ func refusal(r metadata.Result) error {
 // gather asks all nodes that are up what they tell of the shards they lead.
 func (o *Operator) gather() []supervisor.Report {
 	var mu sync.Mutex
-	reports, _ := o.moves(o.here.ID, rpc.Nothing{})
+	reports, _ := o.moves(o.here.ID, rpc.Empty{})
 	var asks []func()
 	for _, peer := range o.here.Peers() {
-		if !o.here.Links.Up(peer) {
+		if !o.here.Transport.Up(peer) {
 			continue
 		}
 		asks = append(asks, func() {
 			ctx, cancel := o.here.Timeout(o.here.Context, movesTimeout)
 			defer cancel()
-			told, err := movesQuestion.Ask(ctx, o.here.Links, peer, rpc.Nothing{})
+			told, err := movesQuestion.Call(ctx, o.here.Transport, peer, rpc.Empty{})
 			if err != nil {
 				return
 			}
@@ -90,12 +90,12 @@ func (o *Operator) gather() []supervisor.Report {
 }
 
 // movesQuestion asks how the changes of members are that the asked node leads.
-var movesQuestion = rpc.Question[rpc.Nothing, []supervisor.Report]{Name: "moves"}
+var movesQuestion = rpc.Method[rpc.Empty, []supervisor.Report]{Name: "moves"}
 
 // moves tells of the shards that this node leads: how large they are and how their changes of
 // members stand; and of the replicas here that receive a log as a whole, how much of it they have,
 // which their leaders do not know before it is all there.
-func (o *Operator) moves(metadata.NodeID, rpc.Nothing) ([]supervisor.Report, error) {
+func (o *Operator) moves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
 	reports := []supervisor.Report{}
 	for _, ref := range o.Replicas.All() {
 		raftGroup := ref.RaftGroup
@@ -118,9 +118,9 @@ func (o *Operator) moves(metadata.NodeID, rpc.Nothing) ([]supervisor.Report, err
 }
 
 // planQuestion asks what the supervisor does, of the node that leads the metadata.
-var planQuestion = rpc.Question[rpc.Nothing, supervisor.Status]{Name: "plan"}
+var planQuestion = rpc.Method[rpc.Empty, supervisor.Status]{Name: "plan"}
 
-func (o *Operator) planned(metadata.NodeID, rpc.Nothing) (supervisor.Status, error) {
+func (o *Operator) planned(metadata.NodeID, rpc.Empty) (supervisor.Status, error) {
 	var s *supervisor.Status
 	if actor := o.supervisor.Load(); actor != nil {
 		s = actor.Status()

@@ -24,7 +24,7 @@ func (l *Leaderships) Balance() {
 
 // settle is what Balance does each time: leaderships go where they belong, or away.
 func (l *Leaderships) settle(now time.Time, before bool) (away bool) {
-	l.up.look(now, l.here.Peers(), l.here.Links.Up)
+	l.up.look(now, l.here.Peers(), l.here.Transport.Up)
 	if l.draining.Load() {
 		return before
 	}

@@ -42,12 +42,12 @@ func (l *Leaderships) Drain(ctx context.Context) error {
 func (l *Leaderships) tellStopping() {
 	var each []func()
 	for _, peer := range l.here.Peers() {
-		if l.here.Links.Up(peer) {
-			each = append(each, func() { rpc.Tell(l.here, peer, stoppingQuestion, true) })
+		if l.here.Transport.Up(peer) {
+			each = append(each, func() { rpc.Notify(l.here, peer, stoppingQuestion, true) })
 		}
 	}
 	told := make(chan struct{})
-	l.here.Do(func() {
+	l.here.StartTask(func() {
 		actors.Together(l.here, each...)
 		close(told)
 	})

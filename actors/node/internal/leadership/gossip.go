@@ -18,7 +18,7 @@ func (l *Leaderships) Gossip() {
 	for {
 		switch l.here.Wait(max(again.Sub(l.here.Now()), 0), l.known.due, l.here.Stopping) {
 		case 0:
-			l.here.Pause(gossipBatch) // many shards elect at once
+			l.here.Sleep(gossipBatch) // many shards elect at once
 			l.tellPeers(l.known.tell(false))
 		case 1:
 			return
@@ -37,8 +37,8 @@ func (l *Leaderships) tellPeers(words []lead) {
 		return
 	}
 	for _, peer := range l.here.Peers() {
-		if l.here.Links.Up(peer) {
-			l.here.Do(func() { rpc.Tell(l.here, peer, leadQuestion, words) })
+		if l.here.Transport.Up(peer) {
+			l.here.StartTask(func() { rpc.Notify(l.here, peer, leadQuestion, words) })
 		}
 	}
 }
@@ -46,7 +46,7 @@ func (l *Leaderships) tellPeers(words []lead) {
 // TellAll tells a peer that was linked anew everything.
 func (l *Leaderships) TellAll(peer metadata.NodeID) {
 	if words := l.known.tell(true); len(words) > 0 {
-		rpc.Tell(l.here, peer, leadQuestion, words)
+		rpc.Notify(l.here, peer, leadQuestion, words)
 	}
 	l.sendEligibility(peer)
 }
@@ -54,7 +54,7 @@ func (l *Leaderships) TellAll(peer metadata.NodeID) {
 // sendEligibility notifies a peer whether it may transfer leadership to this node. A fenced node
 // reports itself as stopping, which older builds also honor.
 func (l *Leaderships) sendEligibility(peer metadata.NodeID) {
-	rpc.Tell(l.here, peer, stoppingQuestion, l.draining.Load() || l.here.Fenced())
+	rpc.Notify(l.here, peer, stoppingQuestion, l.draining.Load() || l.here.Fenced())
 }
 
 // fencingAnnouncements is the number of rounds in which a node announces the end of its fencing,
@@ -72,24 +72,24 @@ func (l *Leaderships) announceFencing() {
 		l.announcementsLeft--
 	}
 	for _, peer := range l.here.Peers() {
-		if l.here.Links.Up(peer) {
-			l.here.Do(func() { l.sendEligibility(peer) })
+		if l.here.Transport.Up(peer) {
+			l.here.StartTask(func() { l.sendEligibility(peer) })
 		}
 	}
 }
 
 // leadQuestion tells of leaderships of the asking node's.
-var leadQuestion = rpc.Question[[]lead, rpc.Nothing]{
+var leadQuestion = rpc.Method[[]lead, rpc.Empty]{
 	Name: "lead", Request: rpc.Codec[[]lead]{Encode: encodeLeads, Decode: decodeLeads},
 }
 
-func (l *Leaderships) leadTold(from metadata.NodeID, words []lead) (none rpc.Nothing, err error) {
+func (l *Leaderships) leadTold(from metadata.NodeID, words []lead) (none rpc.Empty, err error) {
 	l.known.told(from, words)
 	return none, nil
 }
 
 // stoppingQuestion says that the asking node stops, or does not: one byte, 1 or 0.
-var stoppingQuestion = rpc.Question[bool, rpc.Nothing]{
+var stoppingQuestion = rpc.Method[bool, rpc.Empty]{
 	Name: "rest",
 	Request: rpc.Codec[bool]{
 		Encode: func(on bool) ([]byte, error) {
@@ -102,7 +102,7 @@ var stoppingQuestion = rpc.Question[bool, rpc.Nothing]{
 	},
 }
 
-func (l *Leaderships) stoppingTold(from metadata.NodeID, on bool) (none rpc.Nothing, err error) {
+func (l *Leaderships) stoppingTold(from metadata.NodeID, on bool) (none rpc.Empty, err error) {
 	l.stopping.Set(from, on)
 	return none, nil
 }

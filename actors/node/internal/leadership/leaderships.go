@@ -47,10 +47,10 @@ func New(here *nodectx.Node, r Replicas, s Space) *Leaderships {
 }
 
 // Answer has the room answer what other nodes ask of it.
-func (l *Leaderships) Answer(t *rpc.Table) {
-	leadQuestion.Answered(t, l.leadTold)
-	stoppingQuestion.Answered(t, l.stoppingTold)
-	transferQuestion.Answered(t, l.handOver)
+func (l *Leaderships) Answer(t *rpc.Registry) {
+	leadQuestion.Handle(t, l.leadTold)
+	stoppingQuestion.Handle(t, l.stoppingTold)
+	transferQuestion.Handle(t, l.handOver)
 }
 
 // News fires when something became known of leaderships, and when a link changed.
@@ -77,7 +77,7 @@ func (l *Leaderships) Of(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
 
 // Await waits until ok says so, asking again whenever leaderships became known, or until ctx ends.
 func (l *Leaderships) Await(ctx context.Context, ok func() bool) error {
-	return l.here.Until(ctx, l.News(), ok)
+	return l.here.WaitUntil(ctx, l.News(), ok)
 }
 
 // leads reports whether this node's replica of a shard leads in an epoch.

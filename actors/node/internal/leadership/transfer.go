@@ -49,17 +49,17 @@ func (l *Leaderships) askTransfer(ctx context.Context, t transfer) {
 	case leader.Node == l.here.ID:
 		_, _ = l.handOver(l.here.ID, t)
 	default:
-		if _, err := transferQuestion.Ask(ctx, l.here.Links, leader.Node, t); err != nil {
+		if _, err := transferQuestion.Call(ctx, l.here.Transport, leader.Node, t); err != nil {
 			l.here.Log.Debug("a leader could not be asked to hand over", "leader", leader.Node, "shard", t.RaftGroup, "error", err)
 		}
 	}
 }
 
 // transferQuestion has a leader hand its leadership over; the answer is that it was asked.
-var transferQuestion = rpc.Question[transfer, rpc.Nothing]{Name: "transfer"}
+var transferQuestion = rpc.Method[transfer, rpc.Empty]{Name: "transfer"}
 
 // handOver has this node's replica of a shard hand its leadership over.
-func (l *Leaderships) handOver(_ metadata.NodeID, t transfer) (none rpc.Nothing, err error) {
+func (l *Leaderships) handOver(_ metadata.NodeID, t transfer) (none rpc.Empty, err error) {
 	ref := l.replicas.Get(t.RaftGroup)
 	if ref == nil {
 		return none, nil

@@ -105,7 +105,7 @@ func (u *Upkeep) claim(ref *replica.Ref, left int64, begun bool) bool {
 		return true
 	}
 	actors.Together(u.here, u.Space.tellings()...)
-	for until := u.here.Now().Add(claimWait); !u.fits(ref, left, false); u.here.Pause(spaceEvery) {
+	for until := u.here.Now().Add(claimWait); !u.fits(ref, left, false); u.here.Sleep(spaceEvery) {
 		if _, yields := u.rivals(ref.RaftGroup); yields || u.here.Stopped() || !u.here.Now().Before(until) {
 			u.giveUp(ref.RaftGroup)
 			return false
@@ -120,7 +120,7 @@ func (u *Upkeep) giveUp(s storage.RaftGroupID) {
 		return
 	}
 	for _, tell := range u.Space.tellings() {
-		u.here.Do(tell)
+		u.here.StartTask(tell)
 	}
 }
 

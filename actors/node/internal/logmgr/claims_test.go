@@ -55,13 +55,13 @@ func TestACleaningLeavesWhatOthersClaim(t *testing.T) {
 type to struct {
 	transport.Links
 	from metadata.NodeID
-	node *rpc.Table
+	node *rpc.Registry
 }
 
 func (to) Up(metadata.NodeID) bool { return true }
 
-func (l to) Ask(_ context.Context, _ metadata.NodeID, kind string, body []byte) (answer []byte, err error) {
-	l.node.Answer(l.from, kind, body, func(b []byte, e error) { answer, err = b, e })
+func (l to) Call(_ context.Context, _ metadata.NodeID, kind string, body []byte) (answer []byte, err error) {
+	l.node.Dispatch(l.from, kind, body, func(b []byte, e error) { answer, err = b, e })
 	return answer, err
 }
 
@@ -69,17 +69,17 @@ func (l to) Ask(_ context.Context, _ metadata.NodeID, kind string, body []byte) 
 func TestTwoCleaningsDoNotFillADisk(t *testing.T) {
 	for range 20 {
 		var cleaners [2]*cleaner
-		var tables [2]*rpc.Table
+		var tables [2]*rpc.Registry
 		for i := range cleaners {
 			c := several{lead(t, storage.RaftGroupID(256+i))}.cleaner(15 * mib)
-			c.here.ID, c.here.Configured = metadata.NodeID(i+1), map[metadata.NodeID]transport.Address{1: {}, 2: {}}
-			cleaners[i], tables[i] = c, rpc.NewTable(c.here)
+			c.here.ID, c.here.InitialMembers = metadata.NodeID(i+1), map[metadata.NodeID]transport.Address{1: {}, 2: {}}
+			cleaners[i], tables[i] = c, rpc.NewRegistry(c.here)
 			c.Space.Answer(tables[i])
 		}
 		var begins [2]bool
 		var each []func()
 		for i, c := range cleaners {
-			c.here.Links = to{from: c.here.ID, node: tables[1-i]}
+			c.here.Transport = to{from: c.here.ID, node: tables[1-i]}
 			each = append(each, func() { begins[i] = c.claim(c.Replicas.All()[0], 10*mib, false) })
 		}
 		if actors.Together(actors.Goroutines{}, each...); begins[0] == begins[1] {

@@ -135,7 +135,7 @@ func (s several) image(policies ...string) *metadata.Image {
 // disk.
 func (s several) cleaner(free int64) *cleaner {
 	const size = 1 << 40
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Links: up{up: true}, Log: slog.New(slog.DiscardHandler)})
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: up{up: true}, Log: slog.New(slog.DiscardHandler)})
 	disk := memory.New()
 	disk.Limit(size)
 	o := SpaceOptions{Store: disk, Disk: Disk{Watermarks: diskspace.Watermarks{FreeBytes: size - free}}, Unwritten: func() int64 { return 0 }}
@@ -258,7 +258,7 @@ func TestACleaningSparesFollowers(t *testing.T) {
 		s := several{lead(t, 256)}
 		cleaner := s.cleaner(free)
 		cleaner.Space.options.Disk.Watermarks.FreeBytes = free
-		cleaner.here.Links = up{up: c.up}
+		cleaner.here.Transport = up{up: c.up}
 		if _, err := cleaner.Space.hear(2, word{level: c.level, spare: free}); err != nil {
 			t.Fatal(err)
 		}

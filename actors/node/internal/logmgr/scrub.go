@@ -49,19 +49,19 @@ func (u *Upkeep) Scrub() {
 // scrubLogs reads all entries and checkpoints, no faster than the rate. Whatever is damaged is
 // quarantined by being read.
 func (u *Upkeep) scrubLogs() {
-	r := nodectx.Rate{Bytes: u.ScrubBy.Bytes}
+	r := nodectx.RateLimiter{Bytes: u.ScrubBy.Bytes}
 	before := int64(0)
 	// fails only when the node stops
 	_ = storage.Verify(u.here.Context, u.Store, func(v storage.Verified) {
 		u.scrubbed.bytes.Add(v.Bytes - before)
-		r.Spend(int(v.Bytes - before))
+		r.Consume(int(v.Bytes - before))
 		before = v.Bytes
 		if p := v.Proof; p != nil && !p.Whole() && p.RaftGroup != 0 { // else it was known to be damaged
 			u.scrubbed.damaged.Add(1)
 			u.here.Log.Error("damage was found where nobody had read", "shard", p.RaftGroup, "replica", p.Replica, "damage", p.Damage)
 		}
 		for u.ScrubBy.Bytes > 0 {
-			wait := r.Wait(u.here.Now())
+			wait := r.Delay(u.here.Now())
 			if wait == 0 || u.here.Wait(wait, u.here.Stopping) == 0 {
 				return
 			}
@@ -88,5 +88,5 @@ func (u *Upkeep) scrubTables() {
 		u.here.Log.Error("the store is damaged, and the node goes on with what can be read of it", "error", err, "why", why)
 		return
 	}
-	u.here.Fail(fmt.Errorf("the store is damaged: %w; the others can do without what it holds, so start the node again: it sets the store aside and is filled anew", err))
+	u.here.FatalUnlessStopping(fmt.Errorf("the store is damaged: %w; the others can do without what it holds, so start the node again: it sets the store aside and is filled anew", err))
 }

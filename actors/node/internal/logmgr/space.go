@@ -60,7 +60,7 @@ func NewSpace(here *nodectx.Node, o SpaceOptions) *Space {
 }
 
 // Answer has the room answer what other nodes tell of their disks.
-func (s *Space) Answer(t *rpc.Table) { spaceQuestion.Answered(t, s.hear) }
+func (s *Space) Answer(t *rpc.Registry) { spaceQuestion.Handle(t, s.hear) }
 
 // Own is how full this node's disk is.
 func (s *Space) Own() diskspace.Level { return diskspace.Level(s.level.Load()) }
@@ -129,7 +129,7 @@ func (s *Space) look() diskspace.Level {
 // tell tells the peers how full this node's disk is.
 func (s *Space) tell() {
 	for _, tell := range s.tellings() {
-		s.here.Do(tell)
+		s.here.StartTask(tell)
 	}
 }
 
@@ -153,7 +153,7 @@ func (s *Space) log(level diskspace.Level) {
 // tellings tell one peer each how full this node's disk is now.
 func (s *Space) tellings() (all []func()) {
 	for _, peer := range s.here.Peers() {
-		if s.here.Links.Up(peer) {
+		if s.here.Transport.Up(peer) {
 			all = append(all, func() { s.Tell(peer) })
 		}
 	}
@@ -162,11 +162,11 @@ func (s *Space) tellings() (all []func()) {
 
 // Tell tells a peer how full this node's disk is, as when it was linked anew.
 func (s *Space) Tell(peer metadata.NodeID) {
-	rpc.Tell(s.here, peer, spaceQuestion, word{s.Own(), s.spare(false), s.claims.own()})
+	rpc.Notify(s.here, peer, spaceQuestion, word{s.Own(), s.spare(false), s.claims.own()})
 }
 
 // hear takes a peer's word about its disk.
-func (s *Space) hear(from metadata.NodeID, w word) (none rpc.Nothing, err error) {
+func (s *Space) hear(from metadata.NodeID, w word) (none rpc.Empty, err error) {
 	s.low.Set(from, w.level >= diskspace.Low)
 	s.full.Set(from, w.level >= diskspace.Full)
 	s.claims.hear(from, w)

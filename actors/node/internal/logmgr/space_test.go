@@ -25,7 +25,7 @@ type deaf struct {
 
 func (*deaf) Up(metadata.NodeID) bool { return true }
 
-func (d *deaf) Ask(_ context.Context, _ metadata.NodeID, _ string, body []byte) ([]byte, error) {
+func (d *deaf) Call(_ context.Context, _ metadata.NodeID, _ string, body []byte) ([]byte, error) {
 	d.asked <- diskspace.Level(body[0])
 	return nil, errors.New("it was paused for a moment")
 }
@@ -35,7 +35,7 @@ func (d *deaf) Ask(_ context.Context, _ metadata.NodeID, _ string, body []byte) 
 func TestASpaciousDiskIsToldOfAgain(t *testing.T) {
 	const mark = 1 << 20
 	links := &deaf{asked: make(chan diskspace.Level, 1)}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Links: links, Log: slog.New(slog.DiscardHandler), Peers: map[metadata.NodeID]transport.Address{2: {}}})
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: links, Log: slog.New(slog.DiscardHandler), Peers: map[metadata.NodeID]transport.Address{2: {}}})
 	disk := memory.New()
 	disk.Limit(mark / 4)
 	s := NewSpace(here, SpaceOptions{Store: disk, Disk: Disk{Watermarks: diskspace.Watermarks{FreeBytes: mark}}, Unwritten: func() int64 { return 0 }})
@@ -62,7 +62,7 @@ func TestASpaciousDiskIsToldOfAgain(t *testing.T) {
 func TestTheLogSaysWhyWritesAreRefused(t *testing.T) {
 	const mark = 1 << 20
 	var log strings.Builder
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Links: &deaf{}, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: &deaf{}, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	defer here.End()
 	defer here.Stop()
 	disk := memory.New()

@@ -21,7 +21,7 @@ type word struct {
 const wordBytes = 1 + 2*8
 
 // spaceQuestion tells how full the asking node's disk is.
-var spaceQuestion = rpc.Question[word, rpc.Nothing]{
+var spaceQuestion = rpc.Method[word, rpc.Empty]{
 	Name: "space",
 	Request: rpc.Codec[word]{
 		Encode: func(w word) ([]byte, error) {

@@ -48,12 +48,12 @@ const (
 )
 
 // enterQuestion asks to be let in: by a node that nobody can have verified.
-var enterQuestion = rpc.Question[joinRequest, joinResponse]{Name: "enter", Open: true}
+var enterQuestion = rpc.Method[joinRequest, joinResponse]{Name: "enter", Open: true}
 
 // answerEnter answers a node that asks to be let in. That this one stops is no refusal: it asks
 // again.
 func (m *Membership) answerEnter(from metadata.NodeID, e joinRequest, reply func(joinResponse, error)) {
-	if !m.here.Do(func() { reply(m.admit(from, e)) }) {
+	if !m.here.StartTask(func() { reply(m.admit(from, e)) }) {
 		reply(joinResponse{Again: nodectx.ErrStopping.Error()}, nil)
 	}
 }
@@ -196,12 +196,12 @@ type seed func(ctx context.Context, body []byte) ([]byte, error)
 func (m *Membership) seeds() (all []seed) {
 	for _, at := range m.Join {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
-			return m.here.Links.AskAt(ctx, at, enterQuestion.Name, body)
+			return m.here.Transport.AskAt(ctx, at, enterQuestion.Name, body)
 		})
 	}
 	for _, peer := range m.here.ConfiguredPeers() {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
-			return m.here.Links.Ask(ctx, peer, enterQuestion.Name, body)
+			return m.here.Transport.Call(ctx, peer, enterQuestion.Name, body)
 		})
 	}
 	return all
@@ -210,7 +210,7 @@ func (m *Membership) seeds() (all []seed) {
 func (m *Membership) askAt(at seed, e joinRequest) (joinResponse, error) {
 	ctx, cancel := m.here.Timeout(m.here.Context, enterTimeout)
 	defer cancel()
-	return enterQuestion.AskBy(e, func(body []byte) ([]byte, error) { return at(ctx, body) })
+	return enterQuestion.CallWith(e, func(body []byte) ([]byte, error) { return at(ctx, body) })
 }
 
 // takeUp takes up a join response: the links to the others, the beginning of a replica of __meta,
@@ -219,7 +219,7 @@ func (m *Membership) takeUp(a joinResponse) (metadata.Placed, error) {
 	id := *m.here.Identity()
 	for _, node := range a.Nodes {
 		if node.ID != m.here.ID {
-			m.here.Links.SetPeer(node.ID, transport.Address{Control: node.Control, Bulk: node.Bulk})
+			m.here.Transport.SetPeer(node.ID, transport.Address{Control: node.Control, Bulk: node.Bulk})
 			m.reached[node.ID] = transport.Address{Control: node.Control, Bulk: node.Bulk}
 		}
 	}
@@ -251,7 +251,7 @@ func (m *Membership) checkIn() {
 	if err == nil {
 		m.meet(a.Nodes)
 	} else if !m.here.Stopped() {
-		m.here.Fail(err)
+		m.here.FatalUnlessStopping(err)
 	}
 }
 
@@ -263,7 +263,7 @@ func (m *Membership) inquire() {
 	var refused *transport.RemoteError
 	switch {
 	case errors.As(err, &refused):
-		m.here.Fail(fmt.Errorf("the cluster does not know this node any more: %s", refused.Text))
+		m.here.FatalUnlessStopping(fmt.Errorf("the cluster does not know this node any more: %s", refused.Text))
 	case err == nil:
 		m.meet(a.Nodes)
 		if a.Again == "" { // the peer committed a RegisterNode command
@@ -281,8 +281,8 @@ func (m *Membership) TakeCommitBound() uint64 { return m.commitBound.Swap(0) }
 func (m *Membership) meet(nodes []*metadata.Node) {
 	i := m.here.Image()
 	for _, other := range nodes {
-		if _, configured := m.here.Configured[other.ID]; other.ID != m.here.ID && !configured && i.Nodes[other.ID] == nil {
-			m.here.Links.SetPeer(other.ID, transport.Address{Control: other.Control, Bulk: other.Bulk})
+		if _, configured := m.here.InitialMembers[other.ID]; other.ID != m.here.ID && !configured && i.Nodes[other.ID] == nil {
+			m.here.Transport.SetPeer(other.ID, transport.Address{Control: other.Control, Bulk: other.Bulk})
 		}
 	}
 }

@@ -65,7 +65,7 @@ func TestWhoIsAskedToBeLetIn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			links := &doorsTo{answers: make(map[string]any)}
-			m := New(nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Links: links}), Options{})
+			m := New(nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Transport: links}), Options{})
 			for i, answer := range c.answers {
 				address := string(rune('a' + i))
 				links.answers[address] = answer
@@ -102,7 +102,7 @@ func TestWhoNeverHadTheMetadataHearsOfItsRemoval(t *testing.T) {
 	links := &doorsTo{answers: map[string]any{"a": &transport.RemoteError{Text: "removed"}}}
 	var failed error
 	var here *nodectx.Node
-	here = nodectx.New(nodectx.Options{ID: 4, Runtime: hurried{}, Links: links, Fatal: func(err error) {
+	here = nodectx.New(nodectx.Options{ID: 4, Runtime: hurried{}, Transport: links, Fatal: func(err error) {
 		here.Stop()
 		failed = err
 	}})
@@ -118,7 +118,7 @@ func TestWhoNeverHadTheMetadataHearsOfItsRemoval(t *testing.T) {
 func TestWhoWasAwayLearnsWhereTheNewNodesAre(t *testing.T) {
 	known := func(id metadata.NodeID) *metadata.Node { return &metadata.Node{ID: id, Control: "c"} }
 	links := &doorsTo{answers: map[string]any{"a": joinResponse{Nodes: []*metadata.Node{known(1), known(2), known(4), known(5)}}}}
-	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Links: links})
+	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: links})
 	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
 	image := metadata.NewMachine().Image()
 	image.Nodes[1], image.Nodes[4] = known(1), known(4)
@@ -179,7 +179,7 @@ func TestOnlyTheLostReplicaOfTheMetadataIsReplaced(t *testing.T) {
 func TestWhoLostItsMetadataTellsWhichReplicaThatWas(t *testing.T) {
 	in := joinResponse{Founders: map[metadata.NodeID]uint64{1: 1}, Meta: metaOn4(12)}
 	links := &doorsTo{answers: map[string]any{"a": in}}
-	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Links: links})
+	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: links})
 	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
 	_, err := New(here, Options{Join: []string{"a"}, Describe: nobody}).replaceMeta(in)
 	if want := []storage.ReplicaID{12}; err != nil || !slices.Equal(links.lost, want) {
@@ -215,7 +215,7 @@ func TestACrashWhileANodeIsLetIn(t *testing.T) {
 	store := memory.New()
 	d := directly{t, store}
 	d.Writes([]groupcommit.Write{{Append: old}, {Append: replicamgr.Begin(metadata.Placed{Partition: in, Replica: in.Replicas[0]})}})
-	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Links: &doorsTo{}, Log: slog.New(slog.DiscardHandler)})
+	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: &doorsTo{}, Log: slog.New(slog.DiscardHandler)})
 	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, Gave: 6})
 	hosted, err := replicamgr.New(here, nil, replicamgr.Options{Disk: store, Journal: d, Host: d})
 	if err != nil {

@@ -21,7 +21,7 @@ func keeps(here *nodectx.Node, join []string, u *storage.Unreadable) string {
 		return "whose it was cannot be told, for the file NODE in it is missing, damaged, or of a newer version"
 	case u.Held.NodeID != here.ID:
 		return fmt.Sprintf("it belongs to node %d, but this node is %d: check node.id and the directory", u.Held.NodeID, here.ID)
-	case len(join) == 0 && len(here.Configured) < 2:
+	case len(join) == 0 && len(here.InitialMembers) < 2:
 		return "there is no other node to ask for what it held; if there is a cluster, name one of its nodes (join)"
 	}
 	return ""

@@ -48,7 +48,7 @@ func (m *Membership) expendableHere(id metadata.NodeID) []storage.RaftGroupID {
 
 // expendableQuestion asks for the shards that the asked node leads and that can do without what a
 // node holds.
-var expendableQuestion = rpc.Question[metadata.NodeID, []storage.RaftGroupID]{Name: "spared"}
+var expendableQuestion = rpc.Method[metadata.NodeID, []storage.RaftGroupID]{Name: "spared"}
 
 func (m *Membership) answerExpendable(_ metadata.NodeID, id metadata.NodeID) ([]storage.RaftGroupID, error) {
 	return m.expendableHere(id), nil
@@ -77,7 +77,7 @@ func (m *Membership) Spared(s storage.RaftGroupID) (spared, known bool) {
 	if !ok || m.here.Now().Sub(said.at) > sparingHolds {
 		ctx, cancel := m.here.Timeout(m.here.Context, enterTimeout/3)
 		defer cancel()
-		raftGroups, err := expendableQuestion.Ask(ctx, m.here.Links, leader.Node, m.here.ID)
+		raftGroups, err := expendableQuestion.Call(ctx, m.here.Transport, leader.Node, m.here.ID)
 		said = sparing{m.here.Now(), raftGroups, err == nil}
 		m.sparing[leader.Node] = said
 	}
@@ -92,11 +92,11 @@ func (m *Membership) Needs(id metadata.NodeID) string {
 	var mu sync.Mutex
 	var each []func()
 	for _, peer := range m.here.Peers() {
-		if peer == id || !m.here.Links.Up(peer) {
+		if peer == id || !m.here.Transport.Up(peer) {
 			continue
 		}
 		each = append(each, func() {
-			more, err := expendableQuestion.Ask(ctx, m.here.Links, peer, id)
+			more, err := expendableQuestion.Call(ctx, m.here.Transport, peer, id)
 			if err != nil {
 				m.here.Log.Warn("a node did not tell what it leads", "peer", peer, "error", err)
 			}

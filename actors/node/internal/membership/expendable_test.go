@@ -22,19 +22,19 @@ func (near) Up(metadata.NodeID) bool { return true }
 func TestWhoLeadsTellsWhatIsNotNeeded(t *testing.T) {
 	here := nodectx.New(nodectx.Options{ID: 3, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	leaders := leadership.New(here, nil, nil)
-	told, leader := rpc.NewTable(here), rpc.NewTable(here)
+	told, leader := rpc.NewRegistry(here), rpc.NewRegistry(here)
 	leaders.Answer(told)
 	// node 1 leads the shards 3 and 4 in epoch 1
-	told.Answer(1, "lead", []byte{3, 1, 1, 0, 4, 1, 2, 0}, func([]byte, error) {})
+	told.Dispatch(1, "lead", []byte{3, 1, 1, 0, 4, 1, 2, 0}, func([]byte, error) {})
 	asked := 0
-	expendableQuestion.Answered(leader, func(from, node metadata.NodeID) ([]storage.RaftGroupID, error) {
+	expendableQuestion.Handle(leader, func(from, node metadata.NodeID) ([]storage.RaftGroupID, error) {
 		asked++
 		if node != 3 {
 			t.Errorf("it is asked what node %d holds", node)
 		}
 		return []storage.RaftGroupID{4}, nil
 	})
-	here.Links = &near{heard{by: leader}}
+	here.Transport = &near{heard{by: leader}}
 	m := New(here, Options{Leaders: leaders})
 	for _, c := range []struct {
 		raftGroup     storage.RaftGroupID

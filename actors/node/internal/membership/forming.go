@@ -69,7 +69,7 @@ func (m *Membership) AwaitFormed(ctx context.Context) error {
 	}
 	wait, cancel := m.here.Timeout(ctx, left)
 	defer cancel()
-	err := m.here.Until(wait, &m.here.Imaged, func() bool { return m.here.Image().ClusterID != "" && len(m.here.Image().Unregistered()) == 0 })
+	err := m.here.WaitUntil(wait, &m.here.ImageChanged, func() bool { return m.here.Image().ClusterID != "" && len(m.here.Image().Unregistered()) == 0 })
 	if err != nil && ctx.Err() != nil {
 		return protocol.Errorf(kerr.RequestTimedOut, "the cluster is still forming: nodes %v have founded it and are not registered yet", m.here.Image().Unregistered())
 	}

@@ -29,7 +29,7 @@ func (m *Membership) Begin() error {
 	m.proved.Store(true)
 	switch founded := m.here.Identity().Founders != nil; {
 	case founded && len(m.Join) > 0:
-		m.here.Do(m.checkIn)
+		m.here.StartTask(m.checkIn)
 	case founded:
 	case len(m.Join) > 0:
 		if _, err := m.enter(false); err != nil {
@@ -68,7 +68,7 @@ func (m *Membership) hello() hello {
 	id := m.here.Identity()
 	return hello{
 		Node: m.here.ID, Incarnation: id.Incarnation,
-		Peers: canonical(m.here.Configured), Founders: id.Founders, Clock: m.here.Now().UnixMilli(),
+		Peers: canonical(m.here.InitialMembers), Founders: id.Founders, Clock: m.here.Now().UnixMilli(),
 		Features: metadata.Features,
 	}
 }
@@ -78,7 +78,7 @@ func (m *Membership) agree() (map[metadata.NodeID]uint64, error) {
 	expected := m.expected()
 	reported := m.here.Now()
 	for {
-		next := m.here.Linked.Changed()
+		next := m.here.PeerConnChanged.Changed()
 		answers := m.greet(expected)
 		d, err := decide(m.hello(), expected, answers)
 		if err != nil {
@@ -89,7 +89,7 @@ func (m *Membership) agree() (map[metadata.NodeID]uint64, error) {
 			return d.founders, nil
 		}
 		if m.here.Now().Sub(reported) > waitReport {
-			m.here.Log.Info("waiting for nodes to form the cluster with", "nodes", d.wait, "peers", canonical(m.here.Configured))
+			m.here.Log.Info("waiting for nodes to form the cluster with", "nodes", d.wait, "peers", canonical(m.here.InitialMembers))
 			reported = m.here.Now()
 		}
 		if m.here.Wait(greetAgain, next, m.here.Stopping) == 1 {
@@ -135,12 +135,12 @@ func (m *Membership) Clocks(nodes []metadata.NodeID) map[metadata.NodeID]int64 {
 }
 
 // helloQuestion is how a node greets another: they recognise each other by it.
-var helloQuestion = rpc.Question[hello, hello]{Name: "hello", Open: true}
+var helloQuestion = rpc.Method[hello, hello]{Name: "hello", Open: true}
 
 func (m *Membership) greetOne(peer metadata.NodeID, me hello) (hello, bool) {
 	ctx, cancel := m.here.Timeout(m.here.Context, greetTimeout)
 	defer cancel()
-	h, err := helloQuestion.Ask(ctx, m.here.Links, peer, me)
+	h, err := helloQuestion.Call(ctx, m.here.Transport, peer, me)
 	return h, err == nil
 }
 

@@ -41,7 +41,7 @@ type Options struct {
 type Membership struct {
 	Options
 	here      *nodectx.Node
-	questions *rpc.Table
+	questions *rpc.Registry
 
 	verified, verifying nodectx.NodeSet // peers seen to be of this cluster; peers being looked at
 	unverified          waitingRoom     // what peers asked that are not verified yet
@@ -81,12 +81,12 @@ func New(here *nodectx.Node, o Options) *Membership {
 
 // Answer has the room answer what other nodes ask of it, and hand on what they ask of others once
 // they are verified.
-func (m *Membership) Answer(t *rpc.Table) {
+func (m *Membership) Answer(t *rpc.Registry) {
 	m.questions = t
-	helloQuestion.Answered(t, m.greeted)
-	runQuestion.AnsweredLater(t, m.answerRun)
-	enterQuestion.AnsweredLater(t, m.answerEnter)
-	expendableQuestion.Answered(t, m.answerExpendable)
+	helloQuestion.Handle(t, m.greeted)
+	runQuestion.HandleAsync(t, m.answerRun)
+	enterQuestion.HandleAsync(t, m.answerEnter)
+	expendableQuestion.Handle(t, m.answerExpendable)
 }
 
 // Identify reads who the disk belongs to, or makes it this node's, and begins a run on it.

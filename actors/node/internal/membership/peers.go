@@ -22,15 +22,15 @@ func (m *Membership) Reach(i *metadata.Image) {
 		node := i.Nodes[id]
 		a := transport.Address{Control: node.Control, Bulk: node.Bulk}
 		before, known := m.reached[id]
-		_, configured := m.here.Configured[id]
+		_, configured := m.here.InitialMembers[id]
 		if id != m.here.ID && before != a && (known || !configured) {
-			m.here.Links.SetPeer(id, a)
+			m.here.Transport.SetPeer(id, a)
 		}
 		m.reached[id] = a
 	}
 	for id, a := range m.reached {
-		if i.Nodes[id] == nil && len(i.Gone[id]) > 0 && a != (transport.Address{}) && id != m.here.ID && !m.here.Links.Up(id) {
-			m.here.Links.RemovePeer(id)
+		if i.Nodes[id] == nil && len(i.Gone[id]) > 0 && a != (transport.Address{}) && id != m.here.ID && !m.here.Transport.Up(id) {
+			m.here.Transport.RemovePeer(id)
 			m.reached[id] = transport.Address{} // it is linked anew if it comes back, a founder too
 		}
 	}
@@ -57,7 +57,7 @@ func (m *Membership) expel(i *metadata.Image) {
 		m.leave()
 		return
 	}
-	m.here.Fail(errExpelled)
+	m.here.FatalUnlessStopping(errExpelled)
 }
 
 // Left is closed when the node was removed from the cluster while it ran: it should be stopped, and

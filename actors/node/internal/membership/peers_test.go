@@ -39,7 +39,7 @@ func (l *linkedTo) RemovePeer(n metadata.NodeID) {
 func TestReachKeepsWhoIsNotGone(t *testing.T) {
 	founders := map[metadata.NodeID]transport.Address{0: {Control: "a"}, 1: {Control: "b"}, 2: {Control: "c"}}
 	links := &linkedTo{peers: []metadata.NodeID{1, 2}} // as Start links them
-	m := New(nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Links: links, Peers: founders}), Options{})
+	m := New(nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Transport: links, Peers: founders}), Options{})
 	full := metadata.NewMachine().Image()
 	for id, a := range founders {
 		full.Nodes[id] = &metadata.Node{ID: id, Control: a.Control}
@@ -82,7 +82,7 @@ func (l *seeking) SetPeer(n metadata.NodeID, a transport.Address) {
 	}
 }
 
-func (l *seeking) Ask(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
+func (l *seeking) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
 	if l.asked.Add(1) == 100 {
 		l.stop()
 	}
@@ -103,7 +103,7 @@ func TestAFounderIsSoughtWhereItRegistered(t *testing.T) {
 	} {
 		links := &seeking{up: c.up, tries: 5}
 		founders := map[metadata.NodeID]transport.Address{0: {Control: "a"}, 2: {Control: "c"}}
-		here := nodectx.New(nodectx.Options{Runtime: hurried{}, Links: links, Peers: founders})
+		here := nodectx.New(nodectx.Options{Runtime: hurried{}, Transport: links, Peers: founders})
 		here.SetIdentity(&storage.Node{Incarnation: 7})
 		links.stop = here.Stop
 		first := metadata.NewMachine().Image()
@@ -121,11 +121,11 @@ func TestAFounderIsSoughtWhereItRegistered(t *testing.T) {
 // heard are links on which a question is answered by another node.
 type heard struct {
 	linkedTo
-	by *rpc.Table
+	by *rpc.Registry
 }
 
-func (h *heard) Ask(_ context.Context, _ metadata.NodeID, kind string, body []byte) (answer []byte, err error) {
-	h.by.Answer(1, kind, body, func(b []byte, e error) { answer, err = b, e })
+func (h *heard) Call(_ context.Context, _ metadata.NodeID, kind string, body []byte) (answer []byte, err error) {
+	h.by.Dispatch(1, kind, body, func(b []byte, e error) { answer, err = b, e })
 	return answer, err
 }
 
@@ -148,9 +148,9 @@ func TestANodeThatIsGoneIsTold(t *testing.T) {
 	}{{"with the disk that is gone", 30, true}, {"with another one", 31, false}} {
 		var ended, none []error
 		survivor, gone := made(1, 10, &none), made(3, c.disk, &ended)
-		table := rpc.NewTable(gone.here)
+		table := rpc.NewRegistry(gone.here)
 		gone.Answer(table)
-		survivor.here.Links = &heard{by: table}
+		survivor.here.Transport = &heard{by: table}
 		survivor.here.Stop() // do not wait afterwards
 		survivor.tellGone(3, 30)
 		if (len(ended) > 0) != c.ends || c.ends && !errors.Is(ended[0], errExpelled) || len(none) > 0 {

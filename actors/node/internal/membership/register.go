@@ -17,7 +17,7 @@ func (m *Membership) Register() {
 	for !m.registered() {
 		formed := m.here.Image().ClusterID != ""
 		switch {
-		case !formed && m.here.LeadsMeta():
+		case !formed && m.here.IsMetaLeader():
 			m.command(metadata.Command{FormCluster: &metadata.FormCluster{
 				ClusterID: newClusterID(), Founders: m.here.Identity().Founders, Levels: m.formingLevels(),
 			}})
@@ -39,7 +39,7 @@ func (m *Membership) entered() {
 	m.serving = m.here.Now()
 	m.Serve()
 	m.Hosting.Sweep()
-	m.here.Do(m.keepDescribed)
+	m.here.StartTask(m.keepDescribed)
 }
 
 // Pauses between two tries to have the metadata show this node as it is.
@@ -76,7 +76,7 @@ const registerAgain = 50 * time.Millisecond
 
 // awaitImage waits for another image, or a moment, or the end.
 func (m *Membership) awaitImage() {
-	m.here.Wait(registerAgain, m.here.Imaged.Changed(), m.here.Stopping)
+	m.here.Wait(registerAgain, m.here.ImageChanged.Changed(), m.here.Stopping)
 }
 
 // registered reports whether the image describes this node as it is. A node that is stopping need
@@ -102,7 +102,7 @@ func (m *Membership) command(c metadata.Command) bool {
 		m.here.Log.Warn("the metadata could not be changed yet, trying again", "error", err)
 		m.awaitImage()
 	case result.Err != nil:
-		m.here.Fail(result.Err)
+		m.here.FatalUnlessStopping(result.Err)
 	}
 	return err == nil && result.Err == nil
 }

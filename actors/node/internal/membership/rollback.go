@@ -141,7 +141,7 @@ func (m *Membership) updateRecord(change func(*storage.Node)) error {
 // Skipped notes on the disk that the metadata has skipped ids since all disks were restored.
 func (m *Membership) Skipped() {
 	if err := m.updateRecord(func(id *storage.Node) { id.Rewound = false }); err != nil {
-		m.here.Fail(err)
+		m.here.FatalUnlessStopping(err)
 	}
 }
 
@@ -149,11 +149,11 @@ func (m *Membership) Skipped() {
 // it has: they would take the metadata for damaged, and give it up.
 func (m *Membership) KeepOldBuildsOut() {
 	extended := func() bool { return m.here.Image().Extended() }
-	if m.here.Until(m.here.Context, &m.here.Imaged, extended) != nil || m.here.Identity().Extended {
+	if m.here.WaitUntil(m.here.Context, &m.here.ImageChanged, extended) != nil || m.here.Identity().Extended {
 		return
 	}
 	if err := m.updateRecord(func(*storage.Node) {}); err != nil {
-		m.here.Fail(err)
+		m.here.FatalUnlessStopping(err)
 	}
 }
 
@@ -170,10 +170,10 @@ func (m *Membership) answerRun(from metadata.NodeID, told runReport, reply func(
 		reply(j, nil)
 		return
 	}
-	if !m.here.Do(func() {
+	if !m.here.StartTask(func() {
 		err := m.updateRecord(func(*storage.Node) {})
 		if err != nil {
-			m.here.Fail(err)
+			m.here.FatalUnlessStopping(err)
 		}
 		reply(j, err)
 	}) {
@@ -182,14 +182,14 @@ func (m *Membership) answerRun(from metadata.NodeID, told runReport, reply func(
 }
 
 // runQuestion has the asked node look at the disk of the asking one.
-var runQuestion = rpc.Question[runReport, runVerdict]{Name: "run", Open: true}
+var runQuestion = rpc.Method[runReport, runVerdict]{Name: "run", Open: true}
 
 // checkRun has a peer look at this node's disk, and looks at the peer's. back is what it says of
 // this one; an error means that the two may not exchange anything yet.
 func (m *Membership) checkRun(peer metadata.NodeID) (back string, err error) {
 	ctx, cancel := m.here.Timeout(m.here.Context, greetTimeout)
 	defer cancel()
-	j, err := runQuestion.Ask(ctx, m.here.Links, peer, m.runReport())
+	j, err := runQuestion.Call(ctx, m.here.Transport, peer, m.runReport())
 	if err != nil {
 		return "", err
 	}
@@ -216,7 +216,7 @@ const (
 func (m *Membership) checkRollback() error {
 	left := m.others()
 	for end := m.here.Now().Add(rollbackWithin); len(left) > 0 && m.here.Now().Before(end); {
-		next := m.here.Linked.Changed()
+		next := m.here.PeerConnChanged.Changed()
 		backs := make([]string, len(left))
 		seen := make([]bool, len(left))
 		var each []func()
@@ -256,7 +256,7 @@ func (m *Membership) others() []metadata.NodeID {
 		if id == m.here.ID || slices.Contains(others, id) {
 			continue
 		}
-		m.here.Links.SetPeer(id, transport.Address{Control: i.Nodes[id].Control, Bulk: i.Nodes[id].Bulk})
+		m.here.Transport.SetPeer(id, transport.Address{Control: i.Nodes[id].Control, Bulk: i.Nodes[id].Bulk})
 		others = append(others, id)
 	}
 	return others
@@ -335,11 +335,11 @@ func (m *Membership) TellRuns() {
 			return
 		}
 		for _, peer := range m.here.Peers() {
-			m.here.Links.Tell(peer, TellRun, body)
+			m.here.Transport.Tell(peer, TellRun, body)
 		}
 		if m.heardMore() {
 			if err := m.updateRecord(func(*storage.Node) {}); err != nil {
-				m.here.Fail(err)
+				m.here.FatalUnlessStopping(err)
 			}
 		}
 	})

@@ -19,17 +19,17 @@ func (m *Membership) seek(away absent) {
 	i := m.here.Image()
 	for _, id := range m.here.ConfiguredPeers() {
 		node := i.Nodes[id]
-		if node == nil || m.here.Links.Up(id) {
+		if node == nil || m.here.Transport.Up(id) {
 			delete(away, id)
 			continue
 		}
 		away[id]++
 		switch away[id] % (2 * seekLooks) {
 		case seekLooks:
-			m.here.Links.SetPeer(id, transport.Address{Control: node.Control, Bulk: node.Bulk})
+			m.here.Transport.SetPeer(id, transport.Address{Control: node.Control, Bulk: node.Bulk})
 		case 0:
-			if a := m.here.Configured[id]; !m.taken(i, a) {
-				m.here.Links.SetPeer(id, a)
+			if a := m.here.InitialMembers[id]; !m.taken(i, a) {
+				m.here.Transport.SetPeer(id, a)
 			}
 		}
 	}
@@ -39,7 +39,7 @@ func (m *Membership) seek(away absent) {
 // with it may have been moved as well, and one that is not up may have been there long ago.
 func (m *Membership) taken(i *metadata.Image, a transport.Address) bool {
 	for id, node := range i.Nodes {
-		if _, founder := m.here.Configured[id]; !founder && node.Control == a.Control && m.here.Links.Up(id) {
+		if _, founder := m.here.InitialMembers[id]; !founder && node.Control == a.Control && m.here.Transport.Up(id) {
 			return true
 		}
 	}

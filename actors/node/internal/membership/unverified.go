@@ -104,7 +104,7 @@ func (m *Membership) failStale() {
 // else when it is.
 func (m *Membership) Ask(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
 	if m.questions.Open(kind) || m.verified.Has(from) {
-		m.questions.Answer(from, kind, body, reply)
+		m.questions.Dispatch(from, kind, body, reply)
 		return
 	}
 	if !m.unverified.add(from, asked{kind, bytes.Clone(body), reply, m.here.Now()}) {
@@ -120,7 +120,7 @@ func (m *Membership) Ask(from metadata.NodeID, kind string, body []byte, reply f
 // answerWaiting answers what a node asked before it was verified.
 func (m *Membership) answerWaiting(from metadata.NodeID) {
 	for _, q := range m.unverified.leave(from) {
-		m.questions.Answer(from, q.kind, q.body, q.reply)
+		m.questions.Dispatch(from, q.kind, q.body, q.reply)
 	}
 }
 

@@ -58,7 +58,7 @@ func TestWhatWaitedIsAnsweredInOrder(t *testing.T) {
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	here.SetIdentity(&storage.Node{NodeID: 1}) // no founder: it verifies nobody
 	space := logmgr.NewSpace(here, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
-	leaders, table := leadership.New(here, &replicamgr.Replicas{}, space), rpc.NewTable(here)
+	leaders, table := leadership.New(here, &replicamgr.Replicas{}, space), rpc.NewRegistry(here)
 	leaders.Answer(table)
 	space.Answer(table)
 	m, order := New(here, Options{}), []int(nil)

@@ -10,7 +10,7 @@ import (
 // While calls f if a peer is verified, and keeps it so until f returns, which must not block. Else
 // it finds out whether the peer belongs to this cluster.
 func (m *Membership) While(peer metadata.NodeID, f func()) {
-	if !m.verified.While(peer, f) {
+	if !m.verified.RunIfPresent(peer, f) {
 		m.verify(peer)
 	}
 }
@@ -33,10 +33,10 @@ func (m *Membership) Unlinked(peer metadata.NodeID) {
 
 // verify finds out whether a peer belongs to this cluster, unless that is under way already.
 func (m *Membership) verify(peer metadata.NodeID) {
-	if m.here.Identity().Founders == nil || !m.proved.Load() || !m.verifying.Begin(peer) {
+	if m.here.Identity().Founders == nil || !m.proved.Load() || !m.verifying.AddIfAbsent(peer) {
 		return
 	}
-	m.here.Do(func() {
+	m.here.StartTask(func() {
 		defer m.verifying.Set(peer, false)
 		me := m.hello()
 		other, ok := m.greetOne(peer, me)
@@ -49,15 +49,15 @@ func (m *Membership) verify(peer metadata.NodeID) {
 		}
 		if err := compatible(me, other); err != nil {
 			m.here.Log.Error("messages of a foreign node are dropped", "peer", peer, "error", err)
-			m.here.Pause(waitReport)
+			m.here.Sleep(waitReport)
 			return
 		}
 		switch back, err := m.checkRun(peer); {
 		case back != "":
-			m.here.Fail(errors.Join(fmt.Errorf("%w: %s", errRolledBack, back), m.giveUpDisk(peer, back)))
+			m.here.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, back), m.giveUpDisk(peer, back)))
 		case err != nil:
 			m.here.Log.Warn("nothing is exchanged yet with a node", "peer", peer, "error", err)
-			m.here.Pause(greetTimeout)
+			m.here.Sleep(greetTimeout)
 		default:
 			m.verified.Set(peer, true)
 			m.answerWaiting(peer)
@@ -71,5 +71,5 @@ func (m *Membership) tellGone(peer metadata.NodeID, incarnation uint64) {
 	me := m.hello()
 	me.Gone = incarnation
 	m.greetOne(peer, me)
-	m.here.Pause(greetTimeout) // it sends on until it has ended
+	m.here.Sleep(greetTimeout) // it sends on until it has ended
 }

@@ -36,11 +36,11 @@ type Syncer struct{ node *nodectx.Node }
 func New(node *nodectx.Node) *Syncer { return &Syncer{node} }
 
 // readIndexRPC obtains a read index through a peer. Older builds reject it.
-var readIndexRPC = rpc.Question[rpc.Nothing, uint64]{Name: "metadata-read-index"}
+var readIndexRPC = rpc.Method[rpc.Empty, uint64]{Name: "metadata-read-index"}
 
 // Register adds the package's RPC handler to t.
-func (s *Syncer) Register(t *rpc.Table) {
-	readIndexRPC.AnsweredAside(t, func(metadata.NodeID, rpc.Nothing) (uint64, error) { return s.directReadIndex() })
+func (s *Syncer) Register(t *rpc.Registry) {
+	readIndexRPC.HandleInGoroutine(t, func(metadata.NodeID, rpc.Empty) (uint64, error) { return s.directReadIndex() })
 }
 
 // Sync blocks until the image contains every change that was committed before the call. It retries
@@ -64,7 +64,7 @@ func (s *Syncer) syncOnce() error {
 	}
 	ctx, cancel := s.node.Timeout(s.node.Context, stepTimeout)
 	defer cancel()
-	if s.node.Until(ctx, &s.node.Imaged, func() bool { return s.node.Image().Index >= index }) != nil {
+	if s.node.WaitUntil(ctx, &s.node.ImageChanged, func() bool { return s.node.Image().Index >= index }) != nil {
 		return fmt.Errorf("applied index %d is below commit index %d; check the connection to the metadata leader",
 			s.node.Image().Index, index)
 	}
@@ -81,7 +81,7 @@ func (s *Syncer) readIndex() (uint64, error) {
 			continue
 		}
 		ctx, cancel := s.node.Timeout(s.node.Context, stepTimeout)
-		index, err := readIndexRPC.Ask(ctx, s.node.Links, peer, rpc.Nothing{})
+		index, err := readIndexRPC.Call(ctx, s.node.Transport, peer, rpc.Empty{})
 		cancel()
 		if err == nil {
 			return index, nil
@@ -102,7 +102,7 @@ func (s *Syncer) directReadIndex() (uint64, error) {
 	for attempt := 0; attempt < maxAttempts && s.node.MetaLeader() >= 0 && !s.node.Stopped(); attempt++ {
 		var id [8]byte
 		rand.Read(id[:]) // never fails
-		s.node.Meta().Send(&replica.ReadIndex{ID: binary.BigEndian.Uint64(id[:]), Done: deliver})
+		s.node.MetaReplica().Send(&replica.ReadIndex{ID: binary.BigEndian.Uint64(id[:]), Done: deliver})
 		if s.node.Wait(retryInterval, done, s.node.Stopping) == 0 {
 			return index, nil
 		}

@@ -1,17 +1,15 @@
-// Package nodectx is the ground that the rooms of a node stand on: who this node is, what it knows of
-// the cluster, its links, its clock and log, its goroutines, and its end.
+// Package nodectx holds the state shared by all components of a node: its identity, the metadata
+// image, peer connections, the clock, the logger and the lifecycle of background goroutines.
 //
-// A Node is one running node as its rooms share it. It decides nothing. Who changes what is in it:
+// Node contains no policy. Each piece of mutable state has one owner:
+//   - The metadata replica's actor publishes the image (SetImage).
+//   - The code that persists the node record also updates its in-memory copy (SetIdentity).
+//   - The code that opens the metadata replica publishes it (SetMetaReplica).
 //
-//   - the image of the metadata (SetImage): the actor of the metadata's replica.
-//   - the identity (SetIdentity), which stands for the node's record on disk: whoever writes that
-//     record, with it.
-//   - the replica of the metadata (SetMeta): whoever opens it.
+// Invariants: the image is never nil and is immutable once published. Every goroutine started by
+// StartTask has exited when WaitForTasks returns. Stop unblocks all waiters on Stopping and
+// Context.
 //
-// Invariants: an image is never nil, and never changed after it was set; a goroutine that was begun
-// with Do has ended when End returns; after Stop nothing waits any more that waits for Stopping or
-// for Context.
-//
-// Signal, NodeSet and Gathering are what rooms are made of besides: news that many wait for, a set
-// of nodes, and answers that come in by and by. Begin to read in node.go.
+// The package also provides the concurrency helpers Signal, NodeSet and Collector. Start reading in
+// node.go.
 package nodectx

@@ -18,68 +18,69 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Options are what a Node is made of.
+// Options configures a Node.
 type Options struct {
-	ID      metadata.NodeID
-	Runtime actors.Runtime
-	Log     *slog.Logger
-	Links   transport.Links // may be set later, before anything runs
-	// Peers are the founders of the cluster by the configuration.
+	ID        metadata.NodeID
+	Runtime   actors.Runtime
+	Log       *slog.Logger
+	Transport transport.Links // may be set on the Node later, before any task starts
+	// Peers are the configured initial members of the cluster.
 	Peers map[metadata.NodeID]transport.Address
-	// Fatal is told that the node is broken; see Break.
+	// Fatal is called on an unrecoverable error. See Node.ReportFatal.
 	Fatal func(error)
 }
 
-// Node is this node as its rooms share it. Its methods are safe for any goroutine.
+// Node is the state shared by the components of the local node. Its methods are safe for concurrent
+// use.
 type Node struct {
 	actors.Runtime
-	ID    metadata.NodeID
-	Log   *slog.Logger
-	Links transport.Links
-	Began time.Time // the origin of what is done at regular times
-	// Configured are the founders of the cluster by the configuration. Not to be changed.
-	Configured map[metadata.NodeID]transport.Address
-	// Context ends, and Stopping is closed, when the node begins to stop.
+	ID        metadata.NodeID
+	Log       *slog.Logger
+	Transport transport.Links
+	Began     time.Time // periodic tasks are aligned to this time
+	// InitialMembers are the configured initial members of the cluster. The map is read-only.
+	InitialMembers map[metadata.NodeID]transport.Address
+	// Context is canceled and Stopping is closed when shutdown begins.
 	Context  context.Context
 	Stopping <-chan struct{}
-	// Broken is closed after Break.
-	Broken <-chan struct{}
+	// Failed is closed by ReportFatal.
+	Failed <-chan struct{}
 
-	Imaged Signal // fires after every new image
-	Linked Signal // fires after every change of a link
+	ImageChanged    Signal // fires after every new image
+	PeerConnChanged Signal // fires when a peer connects or disconnects
 
-	image    atomic.Pointer[metadata.Image] // never nil
-	identity atomic.Pointer[storage.Node]   // nil until the disk was read
-	meta     atomic.Pointer[replica.Ref]    // of __meta, nil until it is opened
-	fenced   atomic.Bool
-	fatal    func(error)
-	stop     func()
-	breaks   func() // closes Broken and stops
-	running  tasks
+	image      atomic.Pointer[metadata.Image] // never nil
+	identity   atomic.Pointer[storage.Node]   // nil until loaded from disk
+	meta       atomic.Pointer[replica.Ref]    // metadata replica; nil until opened
+	fenced     atomic.Bool
+	fatal      func(error)
+	stop       func()
+	markFailed func() // closes Failed and stops the node
+	tasks      taskGroup
 }
 
-// New makes a node that runs nothing yet.
+// New returns a Node with an empty metadata image and no running tasks.
 func New(o Options) *Node {
 	stopping := make(chan struct{})
-	broken := make(chan struct{})
+	failed := make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{
-		Runtime: o.Runtime, ID: o.ID, Log: o.Log, Links: o.Links, Began: o.Runtime.Now(), Configured: o.Peers,
-		Context: ctx, Stopping: stopping, Broken: broken, fatal: o.Fatal,
+		Runtime: o.Runtime, ID: o.ID, Log: o.Log, Transport: o.Transport, Began: o.Runtime.Now(), InitialMembers: o.Peers,
+		Context: ctx, Stopping: stopping, Failed: failed, fatal: o.Fatal,
 		stop: sync.OnceFunc(func() { close(stopping); cancel() }),
 	}
-	n.breaks = sync.OnceFunc(func() { close(broken); n.stop() })
+	n.markFailed = sync.OnceFunc(func() { close(failed); n.stop() })
 	n.image.Store(metadata.NewMachine().Image())
 	return n
 }
 
-// Image is the newest metadata that this node applied; never nil.
+// Image returns the latest metadata image applied by this node. It is never nil.
 func (n *Node) Image() *metadata.Image { return n.image.Load() }
 
-// SetImage takes a new image.
+// SetImage publishes a metadata image and fires ImageChanged.
 func (n *Node) SetImage(i *metadata.Image) {
 	n.image.Store(i)
-	n.Imaged.Fire()
+	n.ImageChanged.Fire()
 }
 
 // ErrFenced is the reason that a fenced node rejects requests and is not ready.
@@ -91,27 +92,27 @@ func (n *Node) Fenced() bool { return n.fenced.Load() }
 // SetFenced fences or unfences the node.
 func (n *Node) SetFenced(fenced bool) { n.fenced.Store(fenced) }
 
-// Identity is the node's record as it is on disk. Not to be changed.
+// Identity returns the persisted node record. The caller must not modify it.
 func (n *Node) Identity() *storage.Node { return n.identity.Load() }
 
-// SetIdentity takes a new record, which is on disk.
+// SetIdentity publishes a node record that has already been persisted.
 func (n *Node) SetIdentity(id *storage.Node) { n.identity.Store(id) }
 
-// Meta is this node's replica of the metadata, nil if it is not open yet.
-func (n *Node) Meta() *replica.Ref { return n.meta.Load() }
+// MetaReplica returns the local metadata replica, or nil if it is not open yet.
+func (n *Node) MetaReplica() *replica.Ref { return n.meta.Load() }
 
-// SetMeta takes the replica of the metadata.
-func (n *Node) SetMeta(ref *replica.Ref) { n.meta.Store(ref) }
+// SetMetaReplica publishes the local metadata replica.
+func (n *Node) SetMetaReplica(ref *replica.Ref) { n.meta.Store(ref) }
 
-// LeadsMeta reports whether this node leads the metadata.
-func (n *Node) LeadsMeta() bool {
-	meta := n.Meta()
+// IsMetaLeader reports whether this node leads the metadata Raft group.
+func (n *Node) IsMetaLeader() bool {
+	meta := n.MetaReplica()
 	return meta != nil && meta.View().Role == replica.Leader
 }
 
-// MetaLeader is the node that leads the metadata, -1 if none is known that is up.
+// MetaLeader returns the metadata leader's node ID, or -1 if the leader is unknown or disconnected.
 func (n *Node) MetaLeader() metadata.NodeID {
-	meta := n.Meta()
+	meta := n.MetaReplica()
 	if meta == nil {
 		return -1
 	}
@@ -124,13 +125,13 @@ func (n *Node) MetaLeader() metadata.NodeID {
 	return -1
 }
 
-// Alive reports whether a node is up as far as this one knows. This one is always.
-func (n *Node) Alive(id metadata.NodeID) bool { return id == n.ID || n.Links.Up(id) }
+// Alive reports whether id is the local node or a connected peer.
+func (n *Node) Alive(id metadata.NodeID) bool { return id == n.ID || n.Transport.Up(id) }
 
-// ConfiguredPeers are the other founders by the configuration, in order.
+// ConfiguredPeers returns the sorted IDs of the configured initial members, excluding this node.
 func (n *Node) ConfiguredPeers() []metadata.NodeID {
 	var peers []metadata.NodeID
-	for _, id := range slices.Sorted(maps.Keys(n.Configured)) {
+	for _, id := range slices.Sorted(maps.Keys(n.InitialMembers)) {
 		if id != n.ID {
 			peers = append(peers, id)
 		}
@@ -138,7 +139,7 @@ func (n *Node) ConfiguredPeers() []metadata.NodeID {
 	return peers
 }
 
-// Peers are all other nodes of the cluster.
+// Peers returns all other configured or registered nodes, excluding removed nodes.
 func (n *Node) Peers() []metadata.NodeID {
 	i := n.Image()
 	peers := slices.DeleteFunc(n.ConfiguredPeers(), func(id metadata.NodeID) bool { return i.Nodes[id] == nil && len(i.Gone[id]) > 0 })
@@ -150,7 +151,7 @@ func (n *Node) Peers() []metadata.NodeID {
 	return peers
 }
 
-// Members are the replicas of a shard, nil if it is not known.
+// Members returns the replicas of a Raft group, or nil if the group is unknown.
 func (n *Node) Members(s storage.RaftGroupID) replica.Members {
 	if p := n.Image().RaftGroup(s); p != nil {
 		return replica.Of(p)
@@ -161,21 +162,20 @@ func (n *Node) Members(s storage.RaftGroupID) replica.Members {
 	return nil
 }
 
-// MetaMembers returns the replicas of __meta that the founders have: voters first, each in order of
-// node.
-func MetaMembers(founders map[metadata.NodeID]uint64) replica.Members {
+// MetaMembers returns the metadata replicas of the initial members, sorted by node ID.
+func MetaMembers(initialMembers map[metadata.NodeID]uint64) replica.Members {
 	var members replica.Members
-	for _, n := range slices.Sorted(maps.Keys(founders)) {
+	for _, n := range slices.Sorted(maps.Keys(initialMembers)) {
 		members = append(members, replica.Member{Replica: metadata.MetaReplica(n), Node: n})
 	}
 	return members
 }
 
-// MetaTopic is what observers call the shard of the metadata.
+// MetaTopic is the display name of the metadata Raft group.
 const MetaTopic = "__meta"
 
-// NameOf is what people call a shard, empty if it is not known.
-func (n *Node) NameOf(s storage.RaftGroupID) string {
+// RaftGroupName returns the display name of a Raft group, or "" if the group is unknown.
+func (n *Node) RaftGroupName(s storage.RaftGroupID) string {
 	p := n.Image().RaftGroup(s)
 	switch {
 	case s == metadata.MetaRaftGroup:

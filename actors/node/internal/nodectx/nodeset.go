@@ -6,42 +6,42 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// NodeSet is a set of nodes that is safe for any goroutine. The zero value is empty.
+// NodeSet is a set of node IDs that is safe for concurrent use. The zero value is empty.
 type NodeSet struct {
-	mu sync.RWMutex
-	in map[metadata.NodeID]bool
+	mu      sync.RWMutex
+	members map[metadata.NodeID]bool
 }
 
-// Set puts a node in, or takes it out.
-func (s *NodeSet) Set(n metadata.NodeID, in bool) {
+// Set adds n if present is true and removes it otherwise.
+func (s *NodeSet) Set(n metadata.NodeID, present bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.in == nil {
-		s.in = make(map[metadata.NodeID]bool)
+	if s.members == nil {
+		s.members = make(map[metadata.NodeID]bool)
 	}
-	s.in[n] = in
+	s.members[n] = present
 }
 
 // Has reports whether a node is in the set.
 func (s *NodeSet) Has(n metadata.NodeID) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.in[n]
+	return s.members[n]
 }
 
-// While calls f if a node is in the set, and keeps it there until f returns; false if it is not. f
-// must not block, nor touch the set.
-func (s *NodeSet) While(n metadata.NodeID, f func()) bool {
+// RunIfPresent calls f if n is in the set and reports whether it did. Removal of n blocks until f
+// returns. f must not block or access the set.
+func (s *NodeSet) RunIfPresent(n metadata.NodeID, f func()) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.in[n] {
+	if s.members[n] {
 		f()
 	}
-	return s.in[n]
+	return s.members[n]
 }
 
-// Begin adds a node; false if it was in the set already.
-func (s *NodeSet) Begin(n metadata.NodeID) bool {
+// AddIfAbsent adds n and reports whether it was absent. The check and the insertion are not atomic.
+func (s *NodeSet) AddIfAbsent(n metadata.NodeID) bool {
 	if s.Has(n) {
 		return false
 	}

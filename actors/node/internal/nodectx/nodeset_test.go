@@ -6,30 +6,30 @@ import (
 	"testing"
 )
 
-// TestANodeStaysInItsSetMeanwhile: who takes a node out of a set waits for what is being done
-// because it was in it, and nothing more is done afterwards.
-func TestANodeStaysInItsSetMeanwhile(t *testing.T) {
+// Removing a node blocks until a running RunIfPresent callback returns, and prevents further
+// callbacks.
+func TestNodeSetRemovalWaitsForCallback(t *testing.T) {
 	var s NodeSet
-	if s.While(1, func() { t.Error("called for a node that is not in the set") }) {
-		t.Error("a node that was never put into the set is in it")
+	if s.RunIfPresent(1, func() { t.Error("called for a node that is not in the set") }) {
+		t.Error("empty set contains node 1")
 	}
 	s.Set(1, true)
 	var done atomic.Bool
 	out := make(chan bool)
-	in := s.While(1, func() {
+	in := s.RunIfPresent(1, func() {
 		go func() {
 			s.Set(1, false)
 			out <- done.Load()
 		}()
-		for range 1000 { // it has every chance to come first
+		for range 1000 { // give the removal a chance to run first
 			runtime.Gosched()
 		}
 		done.Store(true)
 	})
 	if !in || !<-out {
-		t.Errorf("in the set: %v; it was taken out in the middle of what is done while it is in it", in)
+		t.Errorf("present = %v, want true and removal blocked until the callback returns", in)
 	}
-	if s.While(1, func() { t.Error("called for a node that was taken out") }) {
+	if s.RunIfPresent(1, func() { t.Error("callback ran for a removed node") }) {
 		t.Error("the node is still in the set")
 	}
 }

@@ -2,23 +2,24 @@ package nodectx
 
 import "time"
 
-// Rate bounds bytes per second. It may be overdrawn by one chunk, and saves up a tenth of a second.
-type Rate struct {
-	Bytes int64 // a second
-	left  int64
-	at    time.Time // when left was looked at
+// RateLimiter is a token bucket that limits bytes per second. The balance may go negative by one
+// chunk, and the burst size is 100 ms of traffic.
+type RateLimiter struct {
+	Bytes      int64 // refill rate
+	tokens     int64
+	lastRefill time.Time // time of the last call to Delay
 }
 
-// Wait returns how long nothing may be sent.
-func (r *Rate) Wait(now time.Time) time.Duration {
-	passed := min(max(now.Sub(r.at), 0), time.Hour) // a clock may go back, and begins somewhere
-	r.left = min(r.left+int64(passed.Seconds()*float64(r.Bytes)), r.Bytes/10)
-	r.at = now
-	if r.left > 0 {
+// Delay refills the bucket and returns the time to wait before the next send.
+func (r *RateLimiter) Delay(now time.Time) time.Duration {
+	elapsed := min(max(now.Sub(r.lastRefill), 0), time.Hour) // handles a backward clock jump and the zero lastRefill
+	r.tokens = min(r.tokens+int64(elapsed.Seconds()*float64(r.Bytes)), r.Bytes/10)
+	r.lastRefill = now
+	if r.tokens > 0 {
 		return 0
 	}
-	return time.Duration(float64(1-r.left)/float64(r.Bytes)*float64(time.Second)).Round(time.Millisecond) + time.Millisecond
+	return time.Duration(float64(1-r.tokens)/float64(r.Bytes)*float64(time.Second)).Round(time.Millisecond) + time.Millisecond
 }
 
-// Spend notes bytes that were sent.
-func (r *Rate) Spend(bytes int) { r.left -= int64(bytes) }
+// Consume deducts sent bytes from the bucket.
+func (r *RateLimiter) Consume(bytes int) { r.tokens -= int64(bytes) }

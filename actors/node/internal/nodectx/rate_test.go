@@ -5,29 +5,28 @@ import (
 	"time"
 )
 
-// TestRateHoldsOverTime spends chunks as they come due, and expects the bytes of the time that
-// passed.
-func TestRateHoldsOverTime(t *testing.T) {
+// A sender that sends as soon as the limiter allows must achieve the configured rate.
+func TestRateLimiterSustainsConfiguredRate(t *testing.T) {
 	begin := time.Unix(1000, 0)
-	r, now := Rate{Bytes: 1 << 20}, begin
+	r, now := RateLimiter{Bytes: 1 << 20}, begin
 	sent := 0
 	for now.Sub(begin) < 10*time.Second {
-		if wait := r.Wait(now); wait > 0 {
+		if wait := r.Delay(now); wait > 0 {
 			now = now.Add(wait)
 			continue
 		}
-		r.Spend(256 << 10)
+		r.Consume(256 << 10)
 		sent += 256 << 10
 	}
 	if want := 10 << 20; sent < want*95/100 || sent > want*105/100+(512<<10) {
-		t.Fatalf("%d bytes in 10 s at 1 MiB/s", sent)
+		t.Fatalf("sent %d bytes in 10 s, want about 10 MiB", sent)
 	}
-	now = now.Add(time.Hour) // what is saved up is bounded
-	r.Wait(now)
-	if r.left > r.Bytes/10 {
-		t.Fatalf("%d bytes saved up", r.left)
+	now = now.Add(time.Hour) // the burst size is bounded
+	r.Delay(now)
+	if r.tokens > r.Bytes/10 {
+		t.Fatalf("got %d tokens, want at most 100 ms of traffic", r.tokens)
 	}
-	if wait := r.Wait(now.Add(-time.Minute)); wait < 0 || wait > time.Second {
-		t.Fatalf("after the clock went back: wait %v", wait)
+	if wait := r.Delay(now.Add(-time.Minute)); wait < 0 || wait > time.Second {
+		t.Fatalf("delay after a backward clock jump = %v, want 0 to 1s", wait)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// Settings returns a broker setting by Kafka's name, as it is at the moment.
+// Settings returns the current value of a broker setting, given its Kafka name.
 type Settings func(name string) configdef.Value
 
 // Number returns an integer setting.

@@ -2,15 +2,15 @@ package nodectx
 
 import "sync"
 
-// Signal wakes everybody who waits for a change of something that is read elsewhere. The zero value
-// is ready.
+// Signal broadcasts a change notification to all waiters. It carries no value. The zero value is
+// ready to use.
 type Signal struct {
 	mu sync.Mutex
 	ch chan struct{}
 }
 
-// Changed returns a channel that is closed at the next Fire. Take it before looking at the thing
-// itself.
+// Changed returns a channel that the next Fire closes. To avoid missing a change, call it before
+// reading the watched state.
 func (s *Signal) Changed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -20,7 +20,7 @@ func (s *Signal) Changed() <-chan struct{} {
 	return s.ch
 }
 
-// Fire wakes those who wait.
+// Fire wakes all waiters.
 func (s *Signal) Fire() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

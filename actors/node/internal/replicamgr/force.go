@@ -52,7 +52,7 @@ func (hs *Hosting) forceOne(s recovery.Step) error {
 func (hs *Hosting) openMetaAgain() error {
 	err := hs.OpenMeta()
 	if err != nil {
-		hs.here.Fail(err)
+		hs.here.FatalUnlessStopping(err)
 	}
 	return err
 }
@@ -104,16 +104,16 @@ func (hs *Hosting) awaitJournal() {
 }
 
 // forceQuestion has a replica go on without lost ones; it is answered once that does.
-var forceQuestion = rpc.Question[recovery.Step, rpc.Nothing]{Name: "force"}
+var forceQuestion = rpc.Method[recovery.Step, rpc.Empty]{Name: "force"}
 
-func (hs *Hosting) forceAsked(_ metadata.NodeID, s recovery.Step, reply func(rpc.Nothing, error)) {
-	hs.Force(s, func(err error) { reply(rpc.Nothing{}, err) })
+func (hs *Hosting) forceAsked(_ metadata.NodeID, s recovery.Step, reply func(rpc.Empty, error)) {
+	hs.Force(s, func(err error) { reply(rpc.Empty{}, err) })
 }
 
 // ForceAt has a replica forced wherever it is.
 func (hs *Hosting) ForceAt(ctx context.Context, s recovery.Step) error {
 	if s.Node != hs.here.ID {
-		_, err := forceQuestion.Ask(ctx, hs.here.Links, s.Node, s)
+		_, err := forceQuestion.Call(ctx, hs.here.Transport, s.Node, s)
 		return err
 	}
 	var failed error

@@ -28,11 +28,11 @@ func TestTheJournalOfABrokenNodeIsNotWaitedFor(t *testing.T) {
 	here := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Fatal: func(error) {}})
 	hs := &Hosting{here: here, Options: Options{Journal: silent{}}}
 	ended := make(chan struct{})
-	here.Do(func() {
+	here.StartTask(func() {
 		hs.awaitJournal()
 		t.Error("it went on as if all was durable")
 	})
-	here.Break(errors.New("the disk burns"))
+	here.ReportFatal(errors.New("the disk burns"))
 	go func() { here.End(); close(ended) }()
 	select {
 	case <-ended:

@@ -29,7 +29,7 @@ func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
 		answer, ok := h.ref.Hear(m)
 		if !ok && m.Message == nil {
 			if err := m.Decode(); err != nil {
-				hs.here.Log.Warn("a message of a peer was dropped", "peer", from, "partition", hs.here.NameOf(m.RaftGroup), "error", err)
+				hs.here.Log.Warn("a message of a peer was dropped", "peer", from, "partition", hs.here.RaftGroupName(m.RaftGroup), "error", err)
 				continue
 			}
 			answer, ok = h.ref.Hear(m)
@@ -41,8 +41,8 @@ func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
 			answers.add(m.RaftGroup, answer)
 		}
 	}
-	answers.send(hs.here.Links)
-	hs.here.Links.Flush()
+	answers.send(hs.here.Transport)
+	hs.here.Transport.Flush()
 }
 
 // Unreachable tells a replica here that another one was not reached.

@@ -112,12 +112,12 @@ func New(here *nodectx.Node, r *Replicas, o Options) (*Hosting, error) {
 }
 
 // Answer has the room answer what other nodes ask of it.
-func (hs *Hosting) Answer(t *rpc.Table) {
-	groupQuestion.Answered(t, hs.confirm)
-	LeftQuestion.AnsweredAside(t, hs.leftAsked)
-	MetaLostQuestion.AnsweredAside(t, hs.metaLostAsked)
-	forceQuestion.AnsweredLater(t, hs.forceAsked)
-	EndQuestion.AnsweredLater(t, hs.endAsked)
+func (hs *Hosting) Answer(t *rpc.Registry) {
+	groupQuestion.Handle(t, hs.confirm)
+	LeftQuestion.HandleInGoroutine(t, hs.leftAsked)
+	MetaLostQuestion.HandleInGoroutine(t, hs.metaLostAsked)
+	forceQuestion.HandleAsync(t, hs.forceAsked)
+	EndQuestion.HandleAsync(t, hs.endAsked)
 }
 
 // Placed is how many replicas the metadata places here.
@@ -148,7 +148,7 @@ func (hs *Hosting) Write(appends []storage.Append) {
 // awaitDurable waits for what was given to the journal, whose Done closes the channel. If the node
 // breaks meanwhile it ends the goroutine.
 func (hs *Hosting) awaitDurable(done <-chan struct{}) {
-	if hs.here.Wait(actors.Forever, done, hs.here.Broken) != 0 {
+	if hs.here.Wait(actors.Forever, done, hs.here.Failed) != 0 {
 		runtime.Goexit()
 	}
 }

@@ -16,7 +16,7 @@ type logSource struct {
 	address actors.Address // its own
 	source  raft.Source
 	nodes   map[storage.ReplicaID]metadata.NodeID // where those are that pull
-	rate    nodectx.Rate
+	rate    nodectx.RateLimiter
 	waiting bool // for the rate
 }
 
@@ -79,7 +79,7 @@ func (l *logSource) Turn(messages []any) {
 		}
 	}
 	for !l.waiting && l.source.Due() {
-		if wait := l.rate.Wait(l.hosting.here.Now()); wait > 0 {
+		if wait := l.rate.Delay(l.hosting.here.Now()); wait > 0 {
 			l.waiting = true
 			l.hosting.here.After(wait, func() { l.address.Send(&goOn{}) })
 			return
@@ -92,14 +92,14 @@ func (l *logSource) Turn(messages []any) {
 // asked for again.
 func (l *logSource) give() {
 	c, bytes, err := l.source.Next(l.hosting.Store())
-	l.rate.Spend(bytes)
+	l.rate.Consume(bytes)
 	if err != nil {
 		l.hosting.here.Log.Error("the log of a replica here cannot be given to another", "shard", c.RaftGroup, "error", err)
 	}
 	if ref := l.hosting.replicas.Get(c.RaftGroup); c.Gone && ref != nil {
 		ref.Send(&replica.Lost{To: c.To})
 	}
-	l.hosting.here.Links.SendChunk(l.nodes[c.To], c)
+	l.hosting.here.Transport.SendChunk(l.nodes[c.To], c)
 }
 
 // Stopped implements actors.Actor.

@@ -53,7 +53,7 @@ func (deaf) Arrived()                   {}
 // resting is a Hosting with one replica that does nothing.
 func resting(t *testing.T, begin storage.Append, d *disks, links transport.Links) (*Hosting, *mailbox) {
 	t.Helper()
-	hs := &Hosting{here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Links: links}), replicas: &Replicas{}}
+	hs := &Hosting{here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: links}), replicas: &Replicas{}}
 	hs.Space, hs.Crowded, hs.Leaders = d, func() bool { return false }, deaf{}
 	store, box, own := memory.New(), &mailbox{}, begin.State
 	if err := store.Write([]storage.Append{begin}); err != nil {

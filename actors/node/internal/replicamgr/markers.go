@@ -10,7 +10,7 @@ import (
 
 // EndQuestion has a node write the markers of transactions to the partitions that it leads. The
 // answer is those whose marker is not committed; none if all are.
-var EndQuestion = rpc.Question[[]txnmarker.Ending, []txnmarker.Failure]{Name: "markers"}
+var EndQuestion = rpc.Method[[]txnmarker.Ending, []txnmarker.Failure]{Name: "markers"}
 
 // markersWithin is how long a client waits for markers.
 const markersWithin = 30 * time.Second

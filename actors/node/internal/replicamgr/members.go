@@ -112,12 +112,12 @@ func (hs *Hosting) confirmed(seen []metadata.Settled) []metadata.Settled {
 
 // askGroup asks a node which of the shards' members its replicas cannot forget.
 func (hs *Hosting) askGroup(node metadata.NodeID, about []metadata.Settled) (yes []storage.RaftGroupID) {
-	if !hs.here.Links.Up(node) {
+	if !hs.here.Transport.Up(node) {
 		return nil
 	}
 	ctx, cancel := hs.here.Timeout(hs.here.Context, settleTimeout)
 	defer cancel()
-	yes, err := groupQuestion.Ask(ctx, hs.here.Links, node, about)
+	yes, err := groupQuestion.Call(ctx, hs.here.Transport, node, about)
 	if err != nil {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (hs *Hosting) askGroup(node metadata.NodeID, about []metadata.Settled) (yes
 }
 
 // groupQuestion asks which members of shards the asked node cannot forget.
-var groupQuestion = rpc.Question[[]metadata.Settled, []storage.RaftGroupID]{Name: "group"}
+var groupQuestion = rpc.Method[[]metadata.Settled, []storage.RaftGroupID]{Name: "group"}
 
 func (hs *Hosting) confirm(_ metadata.NodeID, about []metadata.Settled) ([]storage.RaftGroupID, error) {
 	yes := []storage.RaftGroupID{}
@@ -160,7 +160,7 @@ func (hs *Hosting) tellSettled(seen []metadata.Settled) {
 		return
 	}
 	for _, s := range seen {
-		hs.here.Log.Info("the members of a shard changed", "partition", hs.here.NameOf(s.RaftGroup), "voters", s.Voters, "learners", s.Learners)
+		hs.here.Log.Info("the members of a shard changed", "partition", hs.here.RaftGroupName(s.RaftGroup), "voters", s.Voters, "learners", s.Learners)
 	}
 }
 

@@ -81,7 +81,7 @@ func (m *misreads) end(r storage.ReplicaID, damage error) {
 func (hs *Hosting) readTwice(r storage.ReplicaID, again func() error) bool {
 	m, fresh := hs.misreads.begin(r)
 	if fresh {
-		hs.here.Do(func() { hs.readAgain(r, again) })
+		hs.here.StartTask(func() { hs.readAgain(r, again) })
 	}
 	select {
 	case <-m.over:
@@ -92,7 +92,7 @@ func (hs *Hosting) readTwice(r storage.ReplicaID, again func() error) bool {
 }
 
 func (hs *Hosting) readAgain(r storage.ReplicaID, again func() error) {
-	hs.here.Pause(readAgain)
+	hs.here.Sleep(readAgain)
 	if hs.here.Stopped() {
 		return
 	}
@@ -111,7 +111,7 @@ func (hs *Hosting) readAgain(r storage.ReplicaID, again func() error) {
 func (hs *Hosting) stalled(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
 	hs.here.Log.Warn("a replica waits for the disk, which could not read its log", "shard", s, "replica", r, "error", cause)
 	m := hs.misreads.of(r)
-	hs.here.Do(func() {
+	hs.here.StartTask(func() {
 		if m != nil && hs.here.Wait(actors.Forever, m.over, hs.here.Stopping) != 0 {
 			return
 		}

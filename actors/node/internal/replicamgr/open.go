@@ -63,7 +63,7 @@ func (hs *Hosting) OpenMeta() error {
 		return err
 	}
 	hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: h}, nil)
-	hs.here.SetMeta(h.ref)
+	hs.here.SetMetaReplica(h.ref)
 	return nil
 }
 

@@ -237,13 +237,13 @@ func (hs *Hosting) sweepBy(register func(context.Context) (metadata.Result, erro
 		cancel()
 		switch {
 		case err != nil:
-			hs.here.Pause(sweepAgain)
+			hs.here.Sleep(sweepAgain)
 		case r.Err != nil:
-			hs.here.Fail(r.Err)
+			hs.here.FatalUnlessStopping(r.Err)
 			return
 		default:
 			hs.sweepAt.Store(r.Index)
-			hs.here.Imaged.Fire()
+			hs.here.ImageChanged.Fire()
 			return
 		}
 	}

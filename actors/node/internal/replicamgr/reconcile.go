@@ -17,10 +17,10 @@ import (
 // Reconcile makes the running replicas match every new image, until the node stops.
 func (hs *Hosting) Reconcile() {
 	for {
-		next := hs.here.Imaged.Changed()
+		next := hs.here.ImageChanged.Changed()
 		hs.errands.run()
 		if err := hs.match(hs.here.Image()); err != nil {
-			hs.here.Fail(err)
+			hs.here.FatalUnlessStopping(err)
 			return
 		}
 		again := actors.Forever

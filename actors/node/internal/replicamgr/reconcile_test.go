@@ -193,7 +193,7 @@ func TestALeaderThatIsQuickIsFound(t *testing.T) {
 	if err := disk.Write([]storage.Append{founded(256)}); err != nil {
 		t.Fatal(err)
 	}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Links: unlinked{}, Log: slog.New(slog.DiscardHandler)})
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: unlinked{}, Log: slog.New(slog.DiscardHandler)})
 	hs, found := hostingOf(here, disk, &eager{}), false
 	hs.Journal = direct{disk: disk}
 	hs.Leaders = woken{look: func() {

@@ -23,12 +23,12 @@ func (g replicaHost) Write(w groupcommit.Write) { g.hosting.Journal.Write(w) }
 // Send implements replica.Node.
 func (g replicaHost) Send(to metadata.NodeID, m transport.Raft) bool {
 	switch {
-	case !g.hosting.here.Links.Up(to):
+	case !g.hosting.here.Transport.Up(to):
 		return false // the links would say so, too, by a message that costs the replica a turn
 	case g.hosting.Space.PeerFull(to) && logmgr.Bulky(m.RaftGroup, m.Message):
 		return true // it would be dropped there
 	}
-	g.hosting.here.Links.Send(to, m)
+	g.hosting.here.Transport.Send(to, m)
 	return true
 }
 
@@ -37,11 +37,11 @@ func (g replicaHost) Pull(to metadata.NodeID, p *raft.Pull) {
 	if g.hosting.noRoom() {
 		return // what came would be dropped; the replica asks again
 	}
-	g.hosting.here.Links.RequestChunks(to, p)
+	g.hosting.here.Transport.RequestChunks(to, p)
 }
 
 // Flush implements replica.Node.
-func (g replicaHost) Flush() { g.hosting.here.Links.Flush() }
+func (g replicaHost) Flush() { g.hosting.here.Transport.Flush() }
 
 // Current implements replica.Node.
 func (g replicaHost) Current(r *replica.Ref, term uint64) { g.hosting.unsure.ask(r, term) }
@@ -63,7 +63,7 @@ func (g replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 	}
 	if errors.Is(cause, metadata.ErrBeyond) || errors.Is(cause, errPassing) {
 		// a newer build goes on with it, or this one once the disk can be read again
-		g.hosting.here.Fail(cause)
+		g.hosting.here.FatalUnlessStopping(cause)
 		return
 	}
 	g.hosting.here.Log.Error("a replica is quarantined: it neither votes nor serves any more", "shard", s, "replica", r, "error", cause)
@@ -74,7 +74,7 @@ func (g replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		Refused: func(error) {},
 		Done: func() {
 			if s == metadata.MetaRaftGroup {
-				g.hosting.here.Fail(cause)
+				g.hosting.here.FatalUnlessStopping(cause)
 			}
 		},
 	})

@@ -136,18 +136,18 @@ func committed(state storage.State, c *storage.Checkpoint, shown *replica.View) 
 }
 
 // LeftQuestion asks what replicas of the asked node have on disk.
-var LeftQuestion = rpc.Question[rpc.Nothing, []recovery.Survivor]{Name: "left"}
+var LeftQuestion = rpc.Method[rpc.Empty, []recovery.Survivor]{Name: "left"}
 
-func (hs *Hosting) leftAsked(metadata.NodeID, rpc.Nothing) ([]recovery.Survivor, error) {
+func (hs *Hosting) leftAsked(metadata.NodeID, rpc.Empty) ([]recovery.Survivor, error) {
 	return hs.Survivors()
 }
 
 // MetaLostQuestion asks whether the asked node is a member whose disk holds no usable replica of
 // the metadata, or a blank one. It opens nothing before it has the metadata, which needs a leader
 // of __meta. Nodes of before refuse to answer.
-var MetaLostQuestion = rpc.Question[rpc.Nothing, bool]{Name: "meta-lost"}
+var MetaLostQuestion = rpc.Method[rpc.Empty, bool]{Name: "meta-lost"}
 
-func (hs *Hosting) metaLostAsked(metadata.NodeID, rpc.Nothing) (bool, error) {
+func (hs *Hosting) metaLostAsked(metadata.NodeID, rpc.Empty) (bool, error) {
 	states, err := hs.Disk.Replicas()
 	if err != nil {
 		return false, err

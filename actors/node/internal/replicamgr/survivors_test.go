@@ -84,7 +84,7 @@ func TestABlankReplicaOfTheMetadataTellsOfNothing(t *testing.T) {
 	if left, err := hs.Survivors(); err == nil {
 		t.Errorf("it tells of %+v", left)
 	}
-	if lost, err := hs.metaLostAsked(2, rpc.Nothing{}); !lost || err != nil {
+	if lost, err := hs.metaLostAsked(2, rpc.Empty{}); !lost || err != nil {
 		t.Errorf("it has not lost the metadata: %v", err)
 	}
 }

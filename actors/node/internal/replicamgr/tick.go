@@ -40,10 +40,10 @@ func (hs *Hosting) Tick() {
 				hs.pass(r, &says)
 			}
 		}
-		if most := says.send(hs.here.Links); most > 0 {
+		if most := says.send(hs.here.Transport); most > 0 {
 			said = most
 		}
-		hs.here.Links.Flush()
+		hs.here.Transport.Flush()
 	})
 }
 
@@ -55,7 +55,7 @@ func (hs *Hosting) pass(r *replica.Ref, says *beats) {
 	}
 	for _, s := range say {
 		// the links would answer that it is lost, and that would wake the replica
-		if !s.Absent || hs.here.Links.Up(s.To) {
+		if !s.Absent || hs.here.Transport.Up(s.To) {
 			says.add(r.RaftGroup, s)
 		}
 	}

@@ -106,7 +106,7 @@ func (e *errand[T]) run(pause time.Duration) {
 		outcome(none, kerr.CoordinatorNotAvailable)
 	case l.Node == here.ID:
 		e.here(outcome)
-	case !here.Do(func() { outcome(e.there(l.Node)) }):
+	case !here.StartTask(func() { outcome(e.there(l.Node)) }):
 		e.done(none, kerr.CoordinatorNotAvailable)
 	}
 }
@@ -114,10 +114,10 @@ func (e *errand[T]) run(pause time.Duration) {
 // ask asks a coordinator on another node. That it does not answer says nothing of what it has done:
 // a write that is sent again over the state as it was is refused then, and whoever sent it reads
 // again.
-func ask[Req, Resp any](s *Shares, q rpc.Question[Req, Resp], at metadata.NodeID, r Req, until time.Time) (Resp, error) {
+func ask[Req, Resp any](s *Shares, q rpc.Method[Req, Resp], at metadata.NodeID, r Req, until time.Time) (Resp, error) {
 	ctx, cancel := s.here.Timeout(s.here.Context, until.Sub(s.here.Now()))
 	defer cancel()
-	got, err := q.Ask(ctx, s.here.Links, at, r)
+	got, err := q.Call(ctx, s.here.Transport, at, r)
 	if err != nil {
 		s.here.Log.Debug("the coordinator of a share group, or of its states, could not be asked", "node", at, "question", q.Name, "error", err)
 	}

@@ -18,10 +18,10 @@ import (
 
 // begunQuestion asks the coordinator of a share group whether the group has begun to read a
 // partition, and is answered with Kafka's code: INVALID_REQUEST if not.
-var begunQuestion = rpc.Question[sharestate.Key, int16]{Name: "share-begun"}
+var begunQuestion = rpc.Method[sharestate.Key, int16]{Name: "share-begun"}
 
 // partitionInitRPC supersedes begunQuestion. Its response also specifies where the group starts.
-var partitionInitRPC = rpc.Question[sharestate.Key, partitionInitResponse]{Name: "share-partition-init"}
+var partitionInitRPC = rpc.Method[sharestate.Key, partitionInitResponse]{Name: "share-partition-init"}
 
 type partitionInitResponse struct {
 	Code  int16 `json:"Code"`  // Kafka error code, as for begunQuestion

@@ -38,11 +38,11 @@ type posted struct {
 }
 
 // lettersQuestion has the leader of a partition write dead letters to it.
-var lettersQuestion = rpc.Question[post, posted]{Name: "dead-letters"}
+var lettersQuestion = rpc.Method[post, posted]{Name: "dead-letters"}
 
 func (s *Shares) newWriter() *deadletter.Writer {
 	return deadletter.New(deadletter.Options{
-		Runtime: s.here, Logger: s.here.Log, Context: s.here.Context, Do: s.here.Do, Image: s.here.Image,
+		Runtime: s.here, Logger: s.here.Log, Context: s.here.Context, Do: s.here.StartTask, Image: s.here.Image,
 		Setting: s.options.Client.Setting, Create: s.options.Client.Create, Append: s.append,
 	})
 }
@@ -61,7 +61,7 @@ func (s *Shares) append(ctx context.Context, topic string, partition int32, b ba
 	case !l.Known:
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%s-%d has no leader", topic, partition)
 	case l.Node != s.here.ID:
-		got, err := lettersQuestion.Ask(ctx, s.here.Links, l.Node, post{topic, partition, b})
+		got, err := lettersQuestion.Call(ctx, s.here.Transport, l.Node, post{topic, partition, b})
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ func (s *Shares) appendAsked(_ metadata.NodeID, p post, reply func(posted, error
 			reply(posted{}, nil)
 		})
 	}
-	if !s.here.Do(write) { // the batch may have to be compressed
+	if !s.here.StartTask(write) { // the batch may have to be compressed
 		reply(posted{kerr.NotLeaderForPartition.Code, "this node is stopping"}, nil)
 	}
 }

@@ -88,12 +88,12 @@ type answer struct {
 }
 
 // shareQuestion has the coordinator of a state do something with it.
-var shareQuestion = rpc.Question[sharestate.Command, answer]{Name: "share-state"}
+var shareQuestion = rpc.Method[sharestate.Command, answer]{Name: "share-state"}
 
 // Answer has the room answer what other nodes ask of it.
-func (s *Shares) Answer(table *rpc.Table) {
-	lettersQuestion.AnsweredLater(table, s.appendAsked)
-	begunQuestion.AnsweredLater(table, func(_ metadata.NodeID, k sharestate.Key, reply func(int16, error)) {
+func (s *Shares) Answer(table *rpc.Registry) {
+	lettersQuestion.HandleAsync(table, s.appendAsked)
+	begunQuestion.HandleAsync(table, func(_ metadata.NodeID, k sharestate.Key, reply func(int16, error)) {
 		s.begunHere(k, func(_ bool, err *kerr.Error) {
 			if err != nil {
 				reply(err.Code, nil)
@@ -102,8 +102,8 @@ func (s *Shares) Answer(table *rpc.Table) {
 			reply(0, nil)
 		})
 	})
-	partitionInitRPC.AnsweredLater(table, s.handlePartitionInit)
-	shareQuestion.AnsweredLater(table, func(_ metadata.NodeID, c sharestate.Command, reply func(answer, error)) {
+	partitionInitRPC.HandleAsync(table, s.handlePartitionInit)
+	shareQuestion.HandleAsync(table, func(_ metadata.NodeID, c sharestate.Command, reply func(answer, error)) {
 		s.doHere(c, func(is sharestate.State, err *kerr.Error) {
 			if err != nil {
 				reply(answer{Code: err.Code}, nil)

@@ -28,7 +28,7 @@ func (o *Observer) awaited(ctx context.Context) []health.Held {
 		}
 		return ""
 	}
-	answers := nodectx.Gather[health.Held]()
+	answers := nodectx.NewCollector[health.Held]()
 	answers.Expect(o.Groups.Each(
 		func(now int64, c *group.Coordinator) { answers.Add(keeping(c.Awaited(named), now)...) },
 		func(*protocol.Error) { answers.Add() }))

@@ -142,7 +142,7 @@ func (o *Observer) endsAt(ctx context.Context, node metadata.NodeID, places []pl
 	if node == o.here.ID {
 		return o.lagTimes.endsUntil(ctx, o.led, places)
 	}
-	all, err := endsQuestion.Ask(ctx, o.here.Links, node, places)
+	all, err := endsQuestion.Call(ctx, o.here.Transport, node, places)
 	if err != nil || len(all) != len(places) {
 		return nil
 	}

@@ -92,14 +92,14 @@ func (o *Observer) reportOf(ctx context.Context, id metadata.NodeID) (r health.R
 		defer cancel()
 		return o.report(short), true
 	}
-	r, err := reportQuestion.Ask(ctx, o.here.Links, id, rpc.Nothing{})
+	r, err := reportQuestion.Call(ctx, o.here.Transport, id, rpc.Empty{})
 	return r, err == nil
 }
 
 // reportQuestion asks a node how it is.
-var reportQuestion = rpc.Question[rpc.Nothing, health.Report]{Name: "report"}
+var reportQuestion = rpc.Method[rpc.Empty, health.Report]{Name: "report"}
 
-func (o *Observer) reportAsked(metadata.NodeID, rpc.Nothing) (health.Report, error) {
+func (o *Observer) reportAsked(metadata.NodeID, rpc.Empty) (health.Report, error) {
 	ctx, cancel := o.here.Timeout(o.here.Context, observeWithin)
 	defer cancel()
 	return o.report(ctx), nil

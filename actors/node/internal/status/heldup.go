@@ -19,7 +19,7 @@ const heldUpMost = 1000
 
 // heldUpQuestion asks a node which groups that it coordinates are held up by transactions in
 // shards.
-var heldUpQuestion = rpc.Question[[]storage.RaftGroupID, []health.HeldUp]{Name: "heldup"}
+var heldUpQuestion = rpc.Method[[]storage.RaftGroupID, []health.HeldUp]{Name: "heldup"}
 
 // heldUp asks the nodes that reported which groups wait for transactions that they hold to be long.
 // Mostly there are none, and nobody is asked.
@@ -57,7 +57,7 @@ func (o *Observer) heldUpAt(ctx context.Context, id metadata.NodeID, raftGroups 
 		found, _ := o.heldUpAsked(id, raftGroups)
 		return found
 	}
-	found, _ := heldUpQuestion.Ask(ctx, o.here.Links, id, raftGroups) // an older build does not know
+	found, _ := heldUpQuestion.Call(ctx, o.here.Transport, id, raftGroups) // an older build does not know
 	return found
 }
 

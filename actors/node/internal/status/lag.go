@@ -126,7 +126,7 @@ func (l *lagTimes) endIn(ctx context.Context, v *replica.View, p place) end {
 
 // endsQuestion asks how far behind the ends of their logs places are, in shards that the asked node
 // leads.
-var endsQuestion = rpc.Question[[]place, []end]{Name: "ends"}
+var endsQuestion = rpc.Method[[]place, []end]{Name: "ends"}
 
 func (o *Observer) ends(_ metadata.NodeID, places []place) ([]end, error) {
 	return o.lagTimes.ends(o.here, o.led, places), nil
@@ -154,7 +154,7 @@ func (o *Observer) survey(ctx context.Context) []offsets.Surveyed {
 	ctx, cancel := o.here.Timeout(ctx, partWithin/2)
 	defer cancel()
 	topics := coordinator.Topics(o.here.Image())
-	answers := nodectx.Gather[offsets.Surveyed]()
+	answers := nodectx.NewCollector[offsets.Surveyed]()
 	answers.Expect(o.Groups.Each(
 		func(_ int64, c *group.Coordinator) { answers.Add(c.Survey(topics)...) },
 		func(*protocol.Error) { answers.Add() }))

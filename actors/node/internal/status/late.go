@@ -52,7 +52,7 @@ func (o *Observer) whose(ctx context.Context, l *health.Late) {
 	if ref == nil {
 		return
 	}
-	asked := nodectx.GatherFrom[[]partition.ProducerState](1)
+	asked := nodectx.NewCollectorExpecting[[]partition.ProducerState](1)
 	ref.Send(&replica.Remembered{Done: func(all []partition.ProducerState, _ *protocol.Error) { asked.Add(all) }})
 	for _, all := range asked.Wait(ctx, o.here) {
 		for _, p := range all {
@@ -64,7 +64,7 @@ func (o *Observer) whose(ctx context.Context, l *health.Late) {
 }
 
 // knownQuestion asks which producers have a transaction at a coordinator on the asked node.
-var knownQuestion = rpc.Question[[]int64, []int64]{Name: "producers"}
+var knownQuestion = rpc.Method[[]int64, []int64]{Name: "producers"}
 
 func (o *Observer) knownAsked(_ metadata.NodeID, producers []int64) ([]int64, error) {
 	ctx, cancel := o.here.Timeout(o.here.Context, observeWithin)
@@ -119,5 +119,5 @@ func (o *Observer) knownAt(ctx context.Context, id metadata.NodeID, producers []
 	if id == o.here.ID {
 		return o.knownAsked(id, producers)
 	}
-	return knownQuestion.Ask(ctx, o.here.Links, id, producers)
+	return knownQuestion.Call(ctx, o.here.Transport, id, producers)
 }

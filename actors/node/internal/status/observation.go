@@ -97,7 +97,7 @@ func (o *Observer) observe() *Observation {
 	seen := &Observation{
 		Status: o.Status(), Version: o.Version, Image: o.here.Image(),
 		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), SetAside: storage.EvidenceIn(o.Disk), Scrub: o.Upkeep.Scrubbed(),
-		Server: o.Server.Read(), Peers: o.here.Links.Read(), PeersRefused: o.here.Links.Refused(),
+		Server: o.Server.Read(), Peers: o.here.Transport.Read(), PeersRefused: o.here.Transport.Refused(),
 	}
 	seen.GroupBytes, seen.GroupsUnreadable = o.Groups.Bytes(), o.Groups.Damaged()
 	seen.Letters = o.Letters()
@@ -109,11 +109,11 @@ func (o *Observer) observe() *Observation {
 			seen.NodesUp++
 		}
 	}
-	held := nodectx.GatherFrom[txnmgr.Reading](1)
+	held := nodectx.NewCollectorExpecting[txnmgr.Reading](1)
 	o.aside(ctx, partWithin, func(ctx context.Context) { held.Add(o.Transactions.Read(ctx)) })
-	shared := nodectx.GatherFrom[sharepartition.Reading](1)
+	shared := nodectx.NewCollectorExpecting[sharepartition.Reading](1)
 	o.aside(ctx, readsWithin, func(ctx context.Context) { shared.Add(o.Shares(ctx)) })
-	groups := nodectx.GatherFrom[GroupReading](1)
+	groups := nodectx.NewCollectorExpecting[GroupReading](1)
 	o.aside(ctx, partWithin, func(ctx context.Context) { groups.Add(o.readGroups(ctx)...) })
 	seen.Replicas = o.readReplicas(ctx, seen.Image, o.Replicas.All())
 	seen.Gone = o.tally.rest(seen.Replicas, seen.Image)
@@ -129,7 +129,7 @@ func (o *Observer) observe() *Observation {
 
 // aside gathers a part of an observation, for less time than the observation waits for it.
 func (o *Observer) aside(ctx context.Context, within time.Duration, gather func(context.Context)) {
-	o.here.Do(func() {
+	o.here.StartTask(func() {
 		short, cancel := o.here.Timeout(ctx, within)
 		defer cancel()
 		gather(short)
@@ -138,7 +138,7 @@ func (o *Observer) aside(ctx context.Context, within time.Duration, gather func(
 
 // readReplicas asks replicas where they stand.
 func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, running []*replica.Ref) []ReplicaReading {
-	answers := nodectx.GatherFrom[replica.Standing](len(running))
+	answers := nodectx.NewCollectorExpecting[replica.Standing](len(running))
 	refs := make(map[storage.RaftGroupID]*replica.Ref, len(running))
 	for _, ref := range running {
 		refs[ref.RaftGroup] = ref

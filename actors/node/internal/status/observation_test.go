@@ -64,7 +64,7 @@ type asked struct {
 	answer func(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error)
 }
 
-func (a asked) Ask(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+func (a asked) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	return a.answer(ctx, to, kind, body)
 }
 func (asked) Read() []transport.PeerReading { return nil }
@@ -82,7 +82,7 @@ func (p paced) Timeout(parent context.Context, d time.Duration) (context.Context
 }
 
 func observer(r actors.Runtime, links transport.Links, b bare) *Observer {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Links: links})
+	here := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: links})
 	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets}, coordinator.Options{Runtime: here, Image: here.Image})
 	return New(here, Options{
 		Leaders: b, Hosting: b, Replicas: b, Space: b, Upkeep: b, Journal: b, Server: b, Groups: groups, Transactions: slowly{},

@@ -120,13 +120,13 @@ func New(here *nodectx.Node, o Options) *Observer {
 }
 
 // Answer has the room answer what other nodes ask of it.
-func (o *Observer) Answer(t *rpc.Table) {
-	endsQuestion.AnsweredAside(t, o.ends) // it may read from the store
-	standingQuestion.AnsweredAside(t, o.standingAsked)
-	reportQuestion.AnsweredAside(t, o.reportAsked)
-	quarantinedQuestion.AnsweredAside(t, o.quarantinedAsked)
-	heldUpQuestion.AnsweredAside(t, o.heldUpAsked)
-	knownQuestion.AnsweredAside(t, o.knownAsked)
-	throttledQuestion.AnsweredAside(t, o.throttledAsked)
-	trendsQuestion.AnsweredAside(t, o.trendsAsked)
+func (o *Observer) Answer(t *rpc.Registry) {
+	endsQuestion.HandleInGoroutine(t, o.ends) // it may read from the store
+	standingQuestion.HandleInGoroutine(t, o.standingAsked)
+	reportQuestion.HandleInGoroutine(t, o.reportAsked)
+	quarantinedQuestion.HandleInGoroutine(t, o.quarantinedAsked)
+	heldUpQuestion.HandleInGoroutine(t, o.heldUpAsked)
+	knownQuestion.HandleInGoroutine(t, o.knownAsked)
+	throttledQuestion.HandleInGoroutine(t, o.throttledAsked)
+	trendsQuestion.HandleInGoroutine(t, o.trendsAsked)
 }

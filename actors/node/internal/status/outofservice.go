@@ -43,9 +43,9 @@ func (o *Observer) WatchOutOfService() {
 
 // quarantinedQuestion asks a node which of its replicas are out of service. A whole report takes a
 // turn of many replicas: where things wait because processors are short, they would wait longer.
-var quarantinedQuestion = rpc.Question[rpc.Nothing, []health.Quarantined]{Name: "quarantined"}
+var quarantinedQuestion = rpc.Method[rpc.Empty, []health.Quarantined]{Name: "quarantined"}
 
-func (o *Observer) quarantinedAsked(metadata.NodeID, rpc.Nothing) ([]health.Quarantined, error) {
+func (o *Observer) quarantinedAsked(metadata.NodeID, rpc.Empty) ([]health.Quarantined, error) {
 	return o.quarantined(), nil
 }
 
@@ -54,7 +54,7 @@ func (o *Observer) quarantinedOf(ctx context.Context, id metadata.NodeID) (_ []h
 	if id == o.here.ID {
 		return o.quarantined(), true
 	}
-	all, err := quarantinedQuestion.Ask(ctx, o.here.Links, id, rpc.Nothing{})
+	all, err := quarantinedQuestion.Call(ctx, o.here.Transport, id, rpc.Empty{})
 	if errors.As(err, new(*transport.RemoteError)) {
 		r, ok := o.reportOf(ctx, id)
 		return r.Quarantined, ok

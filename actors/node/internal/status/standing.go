@@ -29,7 +29,7 @@ func (o *Observer) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clu
 	case l.Node == o.here.ID:
 		out, err = o.standingHere(ctx, s)
 	default:
-		out, err = standingQuestion.Ask(ctx, o.here.Links, l.Node, s)
+		out, err = standingQuestion.Call(ctx, o.here.Transport, l.Node, s)
 	}
 	if err != nil {
 		return out, protocol.Errorf(kerr.LeaderNotAvailable, "node %d, which leads, did not tell: %v", l.Node, err)
@@ -42,7 +42,7 @@ func (o *Observer) standingHere(ctx context.Context, s storage.RaftGroupID) (clu
 	if ref == nil {
 		return clusterinfo.QuorumStatus{}, errNotLeading
 	}
-	asked := nodectx.GatherFrom[replica.Standing](1)
+	asked := nodectx.NewCollectorExpecting[replica.Standing](1)
 	ref.Send(&replica.Observe{Done: func(s replica.Standing) { asked.Add(s) }, Gone: func() { asked.Add() }})
 	for _, at := range asked.Wait(ctx, o.here) {
 		if at.Established {
@@ -67,7 +67,7 @@ func (o *Observer) standingOf(at replica.Standing) clusterinfo.QuorumStatus {
 }
 
 // standingQuestion asks the leader of a shard how its members stand.
-var standingQuestion = rpc.Question[storage.RaftGroupID, clusterinfo.QuorumStatus]{Name: "standing"}
+var standingQuestion = rpc.Method[storage.RaftGroupID, clusterinfo.QuorumStatus]{Name: "standing"}
 
 func (o *Observer) standingAsked(_ metadata.NodeID, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
 	ctx, cancel := o.here.Timeout(o.here.Context, observeWithin)

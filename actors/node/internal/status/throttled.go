@@ -24,9 +24,9 @@ type Throttled struct {
 const throttledMost = 200
 
 // throttledQuestion asks a node whom it keeps waiting.
-var throttledQuestion = rpc.Question[rpc.Nothing, []quota.Silence]{Name: "throttled"}
+var throttledQuestion = rpc.Method[rpc.Empty, []quota.Silence]{Name: "throttled"}
 
-func (o *Observer) throttledAsked(metadata.NodeID, rpc.Nothing) ([]quota.Silence, error) {
+func (o *Observer) throttledAsked(metadata.NodeID, rpc.Empty) ([]quota.Silence, error) {
 	return o.Quotas.Silences(o.here.Now(), throttledMost), nil
 }
 
@@ -62,10 +62,10 @@ func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
 
 func (o *Observer) throttledAt(ctx context.Context, id metadata.NodeID) ([]quota.Silence, error) {
 	if id == o.here.ID {
-		return o.throttledAsked(id, rpc.Nothing{})
+		return o.throttledAsked(id, rpc.Empty{})
 	}
 	if !o.here.Alive(id) {
 		return nil, nil // it keeps nobody waiting
 	}
-	return throttledQuestion.Ask(ctx, o.here.Links, id, rpc.Nothing{})
+	return throttledQuestion.Call(ctx, o.here.Transport, id, rpc.Empty{})
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // trendsQuestion asks a node how far groups that it coordinates were behind.
-var trendsQuestion = rpc.Question[[]lagtrend.Group, []lagtrend.Series]{Name: "trends"}
+var trendsQuestion = rpc.Method[[]lagtrend.Group, []lagtrend.Series]{Name: "trends"}
 
 // follow remembers how far groups are behind, as often as somebody measures this node. Those of
 // which not every partition was measured would seem to catch up.
@@ -48,7 +48,7 @@ func (o *Observer) Trends(ctx context.Context, coordinator metadata.NodeID, of [
 	} else if o.here.Alive(coordinator) {
 		ctx, cancel := o.here.Timeout(ctx, observeWithin)
 		defer cancel()
-		all, _ = trendsQuestion.Ask(ctx, o.here.Links, coordinator, of) // an older build does not know
+		all, _ = trendsQuestion.Call(ctx, o.here.Transport, coordinator, of) // an older build does not know
 	}
 	if len(all) != len(of) {
 		return nil

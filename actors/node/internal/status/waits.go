@@ -94,14 +94,14 @@ func (o *Observer) WatchWaits() {
 				o.here.Log.Warn("and more wait: see troupe cluster status", "more", len(named)-i)
 				break
 			}
-			o.here.Log.Warn("something waits", "partition", o.here.NameOf(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "for", w.Detail, "since", time.Duration(w.MS)*time.Millisecond)
+			o.here.Log.Warn("something waits", "partition", o.here.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "for", w.Detail, "since", time.Duration(w.MS)*time.Millisecond)
 		}
 		for i, w := range over {
 			if i == waitsLogged {
 				o.here.Log.Info("and more go on", "more", len(over)-i)
 				break
 			}
-			o.here.Log.Info("what waited goes on", "partition", o.here.NameOf(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "waited", time.Duration(w.MS)*time.Millisecond)
+			o.here.Log.Info("what waited goes on", "partition", o.here.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "waited", time.Duration(w.MS)*time.Millisecond)
 		}
 	})
 }

@@ -18,8 +18,8 @@ import (
 // Questions for the coordinator of a transaction, which are answered with Kafka's code: whether one
 // partition belongs to it, and to have several do.
 var (
-	joinQuestion  = rpc.Question[txn.Join, int16]{Name: "join"}
-	joinsQuestion = rpc.Question[txn.Joins, int16]{Name: "joins"}
+	joinQuestion  = rpc.Method[txn.Join, int16]{Name: "join"}
+	joinsQuestion = rpc.Method[txn.Joins, int16]{Name: "joins"}
 )
 
 // How long the coordinator is asked again if it moves or does not answer: about an election. Who
@@ -30,11 +30,11 @@ const (
 )
 
 // answerJoins answers nodes that lead partitions.
-func (t *Transactions) answerJoins(table *rpc.Table) {
-	joinQuestion.AnsweredLater(table, func(_ metadata.NodeID, j txn.Join, reply func(int16, error)) {
+func (t *Transactions) answerJoins(table *rpc.Registry) {
+	joinQuestion.HandleAsync(table, func(_ metadata.NodeID, j txn.Join, reply func(int16, error)) {
 		t.joinHere([]joining{{Join: j}}, byCode(reply))
 	})
-	joinsQuestion.AnsweredLater(table, func(_ metadata.NodeID, j txn.Joins, reply func(int16, error)) {
+	joinsQuestion.HandleAsync(table, func(_ metadata.NodeID, j txn.Joins, reply func(int16, error)) {
 		t.joinsHere(j, byCode(reply))
 	})
 }
@@ -109,7 +109,7 @@ func (t *Transactions) tryJoin(all []joining, until time.Time, pause time.Durati
 		outcome(kerr.CoordinatorNotAvailable)
 	case l.Node == t.here.ID:
 		t.joinHere(all, outcome)
-	case !t.here.Do(func() { outcome(t.askAt(l.Node, all, until)) }):
+	case !t.here.StartTask(func() { outcome(t.askAt(l.Node, all, until)) }):
 		done(kerr.CoordinatorNotAvailable)
 	}
 }
@@ -120,9 +120,9 @@ func (t *Transactions) askAt(at metadata.NodeID, all []joining, until time.Time)
 	defer cancel()
 	code, err := int16(0), error(nil)
 	if len(all) == 1 {
-		code, err = joinQuestion.Ask(ctx, t.here.Links, at, all[0].Join)
+		code, err = joinQuestion.Call(ctx, t.here.Transport, at, all[0].Join)
 	} else {
-		code, err = joinsQuestion.Ask(ctx, t.here.Links, at, together(all))
+		code, err = joinsQuestion.Call(ctx, t.here.Transport, at, together(all))
 	}
 	if older := new(transport.RemoteError); len(all) > 1 && errors.As(err, &older) {
 		return t.askEach(at, all, until)

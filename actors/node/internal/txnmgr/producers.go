@@ -51,7 +51,7 @@ func (p *producers) fetch() {
 		return
 	}
 	over := make(chan struct{})
-	if p.room.here.Do(func() { p.fetched(over) }) {
+	if p.room.here.StartTask(func() { p.fetched(over) }) {
 		p.fetching = over
 	}
 }

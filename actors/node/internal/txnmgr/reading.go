@@ -63,7 +63,7 @@ func (t *Transactions) Read(ctx context.Context) Reading {
 	t.sender.mu.Lock()
 	r.Markers = t.sender.unsent
 	t.sender.mu.Unlock()
-	answers := nodectx.Gather[txn.Surveyed]()
+	answers := nodectx.NewCollector[txn.Surveyed]()
 	answers.Expect(t.Each(func(_ int64, c *txn.Coordinator) { answers.Add(c.Survey(oldest)) }, func(*protocol.Error) { answers.Add() }))
 	for _, s := range answers.Wait(ctx, t.here) {
 		r.IDs += s.IDs
@@ -90,7 +90,7 @@ func (t *Transactions) Known(ctx context.Context, producers []int64) ([]int64, e
 		wanted.Producers[id] = true
 	}
 	var away atomic.Bool
-	answers := nodectx.Gather[[]kmsg.ListTransactionsResponseTransactionState]()
+	answers := nodectx.NewCollector[[]kmsg.ListTransactionsResponseTransactionState]()
 	asked := t.Each(func(now int64, c *txn.Coordinator) { answers.Add(c.List(now, wanted)) }, func(*protocol.Error) { away.Store(true); answers.Add() })
 	answers.Expect(asked)
 	got := answers.Wait(ctx, t.here)

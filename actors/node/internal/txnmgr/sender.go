@@ -178,7 +178,7 @@ func (s *sender) send(all []marker) {
 	}
 	s.again(later)
 	if len(missing) > 0 {
-		s.here.Do(func() { s.missed(missing) })
+		s.here.StartTask(func() { s.missed(missing) })
 	}
 }
 
@@ -260,7 +260,7 @@ func (s *sender) queue(w way, all []marker) {
 		s.lanes[w] = l
 	}
 	l.waiting = append(l.waiting, all...)
-	if l.asks < mostAsks && s.here.Do(func() { s.work(w, l) }) {
+	if l.asks < mostAsks && s.here.StartTask(func() { s.work(w, l) }) {
 		l.asks++
 	}
 }

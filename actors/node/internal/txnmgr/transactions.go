@@ -88,7 +88,7 @@ func (t *Transactions) Watch() {
 }
 
 // Answer has the room answer what other nodes ask of it.
-func (t *Transactions) Answer(table *rpc.Table) { t.answerJoins(table) }
+func (t *Transactions) Answer(table *rpc.Registry) { t.answerJoins(table) }
 
 // coordinatorOf is the partition that a transactional id belongs to; nil if the topic is not there.
 func (t *Transactions) coordinatorOf(id string) *metadata.Partition {

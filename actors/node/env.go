@@ -1,0 +1,105 @@
+package node
+
+import (
+	"fmt"
+	"net"
+	"path/filepath"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/wal"
+)
+
+// Env provides a node's clock, storage, network and client server. The node accesses these only
+// through Env and blocks only through its Runtime, so the simulator can run the production code
+// unchanged.
+type Env struct {
+	actors.Runtime
+	Store func(Config) (storage.Store, error)
+	// QuarantineStore replaces an unreadable store with an empty store that contains only the
+	// initial node record. It returns the new path of the old store.
+	QuarantineStore func(c Config, cause error, initial storage.Node) (path string, err error)
+	Writer          func(storage.Store, groupcommit.Options) GroupCommitWriter
+	Host            func(actors.Options) Host
+	Transport       func(transport.Options) (transport.Links, error)
+	Server          func(server.Options) (Server, error)
+}
+
+// GroupCommitWriter is the interface of the writer in package groupcommit, which the simulator
+// replaces.
+type GroupCommitWriter interface {
+	Write(groupcommit.Write)
+	Writes([]groupcommit.Write)
+	// These methods return the entry bytes not yet on disk, the writes queued for the next
+	// transaction, and the elapsed time of the current transaction.
+	Unwritten() int64
+	Queued() (writes int, bytes int64)
+	Busy() time.Duration
+	Close()
+}
+
+// Host runs the node's actors.
+type Host interface {
+	actors.Host
+	Shutdown()
+}
+
+// Server accepts Kafka client connections. It binds its listeners on creation and serves them after
+// Start.
+type Server interface {
+	Start()
+	// Addresses returns the bound addresses in configuration order, or nil if the server has no
+	// sockets.
+	Addresses() []net.Addr
+	// This method returns the server's cumulative statistics.
+	Read() server.Reading
+	// Clients returns up to limit connections that match filter. See server.Server.
+	Clients(filter string, limit int) []server.Client
+	Close() error
+}
+
+// DefaultEnv returns the production environment: goroutines, Badger, gRPC and sockets.
+func DefaultEnv() Env {
+	return Env{
+		Runtime: actors.Goroutines{},
+		Store:   openBadger,
+		QuarantineStore: func(c Config, cause error, initial storage.Node) (string, error) {
+			return badger.SetAside(storeDir(c), cause, initial)
+		},
+		Writer:    func(s storage.Store, o groupcommit.Options) GroupCommitWriter { return groupcommit.New(s, o) },
+		Host:      func(o actors.Options) Host { return actors.NewSystem(o) },
+		Transport: newTransport,
+		Server:    listen,
+	}
+}
+
+func newTransport(o transport.Options) (transport.Links, error) {
+	r, err := transport.New(o)
+	if err != nil {
+		return nil, err // avoid returning a typed nil in the interface
+	}
+	return r, nil
+}
+
+func listen(o server.Options) (Server, error) {
+	s, err := server.Listen(o)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func storeDir(c Config) string { return filepath.Join(c.Dir, "store") }
+
+func openBadger(c Config) (storage.Store, error) {
+	store, err := wal.Open(badger.Options{Dir: storeDir(c), Logger: c.Logger, Fatal: c.Fatal, BallastBytes: c.Disk.BallastBytes})
+	if err != nil {
+		return nil, fmt.Errorf("open the data directory %s: %w", c.Dir, err)
+	}
+	return store, nil
+}

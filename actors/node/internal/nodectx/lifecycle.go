@@ -1,0 +1,105 @@
+package nodectx
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+)
+
+// CommandTimeout is the timeout for metadata commands that the node issues itself. Callers retry on
+// failure.
+const CommandTimeout = 5 * time.Second
+
+// ErrStopping is returned for requests that arrive during shutdown.
+var ErrStopping = errors.New("this node is stopping")
+
+// StartTask runs f in a goroutine tracked by WaitForTasks. It returns false, without running f,
+// once WaitForTasks has been called.
+func (n *Node) StartTask(f func()) bool { return n.tasks.run(n.Runtime, f) }
+
+// Every calls f at interval d until the node stops. Ticks are aligned to StartTime, so tasks with
+// the same interval wake together.
+func (n *Node) Every(d time.Duration, f func(now time.Time)) {
+	actors.Every(n.Runtime, n.Began, d, n.Stopping, f)
+}
+
+// Sleep blocks for d or until the node stops.
+func (n *Node) Sleep(d time.Duration) { n.Wait(d, n.Stopping) }
+
+// WaitUntil blocks until ok returns true or ctx is done. It reevaluates ok each time s fires.
+func (n *Node) WaitUntil(ctx context.Context, s *Signal, ok func() bool) error {
+	for {
+		next := s.Changed()
+		if ok() {
+			return nil
+		}
+		if n.Wait(actors.Forever, next, ctx.Done()) == 1 {
+			return ctx.Err()
+		}
+	}
+}
+
+// FatalUnlessStopping calls ReportFatal with an unrecoverable error, unless shutdown has already
+// begun.
+func (n *Node) FatalUnlessStopping(err error) {
+	if !n.Stopped() {
+		n.ReportFatal(err)
+	}
+}
+
+// ReportFatal reports that the node can no longer uphold its guarantees. Options.Fatal may exit the
+// process. If it returns, ReportFatal closes Failed and stops the node.
+func (n *Node) ReportFatal(err error) {
+	n.fatal(err)
+	n.markFailed()
+}
+
+// Stopped reports whether the node has begun to stop.
+func (n *Node) Stopped() bool {
+	select {
+	case <-n.Stopping:
+		return true
+	default:
+		return false
+	}
+}
+
+// Stop signals all tasks to exit. It does not wait for them.
+func (n *Node) Stop() { n.stop() }
+
+// WaitForTasks rejects new tasks and blocks until all tasks started by StartTask have exited.
+func (n *Node) End() { n.tasks.closeAndWait() }
+
+// taskGroup tracks the node's goroutines, so that shutdown closes shared resources only after they
+// exit.
+type taskGroup struct {
+	mu     sync.Mutex
+	closed bool // new tasks are rejected
+	wg     sync.WaitGroup
+}
+
+// run starts f in a goroutine. It returns false if the group is closed.
+func (t *taskGroup) run(r actors.Runtime, f func()) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed {
+		return false
+	}
+	t.wg.Add(1)
+	r.Go(func() {
+		defer t.wg.Done()
+		f()
+	})
+	return true
+}
+
+// closeAndWait closes the group and waits for all tasks to exit.
+func (t *taskGroup) closeAndWait() {
+	t.mu.Lock()
+	t.closed = true
+	t.mu.Unlock()
+	t.wg.Wait()
+}

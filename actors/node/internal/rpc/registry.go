@@ -1,0 +1,97 @@
+package rpc
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Registry maps RPC names to handlers. All handlers must be registered before the transport starts.
+type Registry struct {
+	nodeCtx  *nodectx.Node
+	handlers map[string]handler
+}
+
+// handler is the type-erased handler of one RPC.
+type handler struct {
+	allowUnverified bool
+	schema          Schema
+	handle          func(from metadata.NodeID, body []byte, reply func([]byte, error))
+}
+
+// Schema lists the JSON types of an RPC for golden tests. A type is nil if the payload is empty or
+// has a custom encoding.
+type Schema struct {
+	Name              string
+	Request, Response reflect.Type
+}
+
+// NewRegistry returns an empty Registry.
+func NewRegistry(nodeCtx *nodectx.Node) *Registry {
+	return &Registry{nodeCtx, make(map[string]handler)}
+}
+
+// AllowsUnverified reports whether an unverified node may call the named RPC.
+func (t *Registry) Open(name string) bool { return t.handlers[name].allowUnverified }
+
+// Names returns the sorted names of the registered RPCs.
+func (t *Registry) Names() []string { return slices.Sorted(maps.Keys(t.handlers)) }
+
+// Schema returns the JSON types of the named RPC.
+func (t *Registry) Schema(name string) Schema { return t.handlers[name].schema }
+
+// Dispatch passes an already authorized request to its handler. It does not retain body.
+func (t *Registry) Dispatch(from metadata.NodeID, name string, body []byte, reply func([]byte, error)) {
+	a, known := t.handlers[name]
+	if !known {
+		reply(nil, fmt.Errorf("node %d does not support RPC %q; it may be running an older version", t.nodeCtx.ID, name))
+		return
+	}
+	a.handle(from, body, reply)
+}
+
+// Handle registers f as the handler. f runs on the peer connection's goroutine and must not block.
+func (m Method[Req, Resp]) Handle(t *Registry, f func(from metadata.NodeID, r Req) (Resp, error)) {
+	m.HandleAsync(t, func(from metadata.NodeID, r Req, reply func(Resp, error)) { reply(f(from, r)) })
+}
+
+// HandleInGoroutine registers f as the handler. Each call runs in its own node task, so f may
+// block.
+func (m Method[Req, Resp]) HandleInGoroutine(t *Registry, f func(from metadata.NodeID, r Req) (Resp, error)) {
+	m.HandleAsync(t, func(from metadata.NodeID, r Req, reply func(Resp, error)) {
+		if !t.nodeCtx.StartTask(func() { reply(f(from, r)) }) {
+			var zero Resp
+			reply(zero, nodectx.ErrStopping)
+		}
+	})
+}
+
+// HandleAsync registers f as the handler. f must not block, and must eventually call reply exactly
+// once.
+func (m Method[Req, Resp]) HandleAsync(t *Registry, f func(from metadata.NodeID, r Req, reply func(Resp, error))) {
+	if _, exists := t.handlers[m.Name]; exists {
+		panic("rpc: duplicate handler for " + m.Name)
+	}
+	t.handlers[m.Name] = handler{
+		allowUnverified: m.Open,
+		schema:          Schema{m.Name, m.Request.jsonType(), m.Response.jsonType()},
+		handle: func(from metadata.NodeID, body []byte, reply func([]byte, error)) {
+			r, err := m.Request.decode(body)
+			if err != nil {
+				reply(nil, fmt.Errorf("decode request of RPC %q: %w", m.Name, err))
+				return
+			}
+			f(from, r, func(resp Resp, err error) {
+				if err != nil {
+					reply(nil, err)
+					return
+				}
+				reply(m.Response.encode(resp))
+			})
+		},
+	}
+}
