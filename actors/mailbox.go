@@ -8,12 +8,12 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// batch is what a mailbox hands to its actor: all user messages that were there when its turn
-// began.
+// batch holds the queued user messages that a mailbox delivers to its actor in one call.
 type batch struct{ messages []any }
 
-// keepQueue is the largest queue, in messages, that an idle mailbox keeps for the next burst.
-const keepQueue = 256
+// maxIdleQueueCapacity is the maximum capacity, in messages, of a queue buffer that is retained for
+// reuse.
+const maxIdleQueueCapacity = 256
 
 // batchesPerYield is the number of consecutive batches after which a busy mailbox yields the CPU.
 const batchesPerYield = 8
@@ -24,14 +24,14 @@ const batchesPerYield = 8
 type mailbox struct {
 	mu     sync.Mutex
 	user   []any
-	spare  []any // the other buffer, empty, while no turn runs
+	spare  []any // empty buffer that is swapped with user for each batch
 	system []any
 
 	scheduled atomic.Bool
-	suspended bool   // owned by the running turn
-	handed    batch  // what the running turn hands over
-	ended     bool   // guarded by mu: the actor has stopped, and takes nothing any more
-	turns     func() // run
+	suspended bool   // written only by the mailbox goroutine
+	current   batch  // batch being delivered
+	closed    bool   // the actor has stopped; guarded by mu
+	runFunc   func() // m.run, bound once to avoid allocations
 	invoker   actor.MessageInvoker
 	dispatch  actor.Dispatcher
 }
@@ -41,9 +41,9 @@ var _ actor.Mailbox = (*mailbox)(nil)
 // PostUserMessage implements actor.Mailbox.
 func (m *mailbox) PostUserMessage(message any) {
 	m.mu.Lock()
-	if m.ended {
+	if m.closed {
 		m.mu.Unlock()
-		go Unanswered(message) // the sender may hold what its answer needs
+		go NotifyUndelivered(message) // the sender may hold a lock that the response needs
 		return
 	}
 	m.user = append(m.user, message)
@@ -51,13 +51,14 @@ func (m *mailbox) PostUserMessage(message any) {
 	m.schedule()
 }
 
-// end tells all that came after the stop, and what comes later, that the actor does not answer.
-func (m *mailbox) end() {
+// close rejects all further user messages and notifies queued requests that they will not be
+// delivered.
+func (m *mailbox) close() {
 	m.mu.Lock()
-	left := m.user
-	m.user, m.ended = nil, true
+	undelivered := m.user
+	m.user, m.closed = nil, true
 	m.mu.Unlock()
-	Unanswered(left...)
+	NotifyUndelivered(undelivered...)
 }
 
 // PostSystemMessage implements actor.Mailbox.
@@ -70,7 +71,7 @@ func (m *mailbox) PostSystemMessage(message any) {
 
 // RegisterHandlers implements actor.Mailbox.
 func (m *mailbox) RegisterHandlers(invoker actor.MessageInvoker, dispatch actor.Dispatcher) {
-	m.invoker, m.dispatch, m.turns = invoker, dispatch, m.run
+	m.invoker, m.dispatch, m.runFunc = invoker, dispatch, m.run
 }
 
 // Start implements actor.Mailbox.
@@ -85,7 +86,7 @@ func (m *mailbox) UserMessageCount() int {
 
 func (m *mailbox) schedule() {
 	if m.scheduled.CompareAndSwap(false, true) {
-		m.dispatch.Schedule(m.turns)
+		m.dispatch.Schedule(m.runFunc)
 	}
 }
 
@@ -93,54 +94,56 @@ func (m *mailbox) schedule() {
 // final check finds scheduled false and starts a new goroutine.
 func (m *mailbox) run() {
 	for {
-		for batches := 1; m.turn(); batches++ {
+		for batches := 1; m.processNext(); batches++ {
 			if batches%batchesPerYield == 0 {
 				runtime.Gosched()
 			}
 		}
 		m.scheduled.Store(false)
-		if !m.waiting() || !m.scheduled.CompareAndSwap(false, true) {
+		if !m.hasPending() || !m.scheduled.CompareAndSwap(false, true) {
 			return
 		}
 	}
 }
 
-func (m *mailbox) waiting() bool {
+func (m *mailbox) hasPending() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.system) > 0 || len(m.user) > 0 && !m.suspended
 }
 
-// turn handles one system message or all user messages; false if there was neither.
-func (m *mailbox) turn() bool {
+// processNext delivers one system message or all queued user messages. It returns false if nothing
+// was deliverable.
+func (m *mailbox) processNext() bool {
 	m.mu.Lock()
 	if len(m.system) > 0 {
 		message := m.system[0]
 		m.system = m.system[1:]
 		m.mu.Unlock()
-		m.guard(message, func() { m.invokeSystem(message) })
+		m.invokeSupervised(message, func() { m.invokeSystem(message) })
 		return true
 	}
 	if len(m.user) == 0 || m.suspended {
 		m.mu.Unlock()
 		return false
 	}
-	taken := m.user
+	messages := m.user
 	m.user, m.spare = m.spare, nil
 	m.mu.Unlock()
-	m.invokeUser(taken)
-	m.giveBack(taken)
+	m.invokeUser(messages)
+	m.recycleBuffer(messages)
 	return true
 }
 
-// giveBack keeps the buffer of a turn for the next one, unless a burst made it large.
-func (m *mailbox) giveBack(taken []any) {
-	clear(taken)
-	if cap(taken) > keepQueue {
-		taken = nil
+// recycleBuffer retains a processed buffer for the next batch, unless it has grown beyond
+// maxIdleQueueCapacity.
+func (m *mailbox) recycleBuffer(messages []any) {
+	clear(messages)
+	if cap(messages) > maxIdleQueueCapacity {
+		messages = nil
 	}
 	m.mu.Lock()
-	m.spare = taken[:0]
+	m.spare = messages[:0]
 	m.mu.Unlock()
 }
 
@@ -161,25 +164,27 @@ func (m *mailbox) setSuspended(on bool) {
 	m.mu.Unlock()
 }
 
-// invokeUser hands messages over, as one batch up to a message that protoactor must see itself.
+// invokeUser delivers messages in batches, split at each message that protoactor must handle
+// itself.
 func (m *mailbox) invokeUser(messages []any) {
 	for len(messages) > 0 {
-		n := plain(messages)
+		n := batchablePrefixLen(messages)
 		if n > 0 {
-			m.handed.messages = messages[:n]
-			m.guard(nil, func() { m.invoker.InvokeUserMessage(&m.handed) })
-			m.handed.messages = nil
+			m.current.messages = messages[:n]
+			m.invokeSupervised(nil, func() { m.invoker.InvokeUserMessage(&m.current) })
+			m.current.messages = nil
 			messages = messages[n:]
 			continue
 		}
 		message := messages[0]
-		m.guard(message, func() { m.invoker.InvokeUserMessage(message) })
+		m.invokeSupervised(message, func() { m.invoker.InvokeUserMessage(message) })
 		messages = messages[1:]
 	}
 }
 
-// plain returns how many messages from the beginning are ours.
-func plain(messages []any) int {
+// batchablePrefixLen returns the number of leading messages that need no special handling by
+// protoactor.
+func batchablePrefixLen(messages []any) int {
 	for i, m := range messages {
 		switch m.(type) {
 		case *actor.PoisonPill, *actor.MessageEnvelope, actor.AutoReceiveMessage:
@@ -189,8 +194,8 @@ func plain(messages []any) int {
 	return len(messages)
 }
 
-// guard hands a panic to the actor's supervisor.
-func (m *mailbox) guard(message any, f func()) {
+// invokeSupervised calls f and escalates any panic to the actor's supervisor.
+func (m *mailbox) invokeSupervised(message any, f func()) {
 	defer func() {
 		if r := recover(); r != nil {
 			m.invoker.EscalateFailure(r, message)

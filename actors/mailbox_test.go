@@ -11,14 +11,14 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// moody panics over an error and notes everything else.
-type moody struct {
+// recordingActor records its messages, and panics on a message that is an error.
+type recordingActor struct {
 	mu      sync.Mutex
 	got     []any
 	stopped int
 }
 
-func (m *moody) Turn(messages []any) {
+func (m *recordingActor) HandleBatch(messages []any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, v := range messages {
@@ -29,19 +29,18 @@ func (m *moody) Turn(messages []any) {
 	}
 }
 
-func (m *moody) Stopped() {
+func (m *recordingActor) Stopped() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopped++
 }
 
-// What an actor promised before its panic is gone with its state: whatever Fatal does, it never
-// turns again.
-func TestAnActorThatPanickedNeverTurnsAgain(t *testing.T) {
+// A panic invalidates the actor's state, so the actor must not run again even if Fatal returns.
+func TestActorReceivesNoMessagesAfterPanic(t *testing.T) {
 	fatal := make(chan any, 10)
 	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { fatal <- cause }})
 	defer s.Shutdown()
-	m := &moody{}
+	m := &recordingActor{}
 	a, err := s.Spawn("moody", m)
 	if err != nil {
 		t.Fatal(err)
@@ -53,18 +52,18 @@ func TestAnActorThatPanickedNeverTurnsAgain(t *testing.T) {
 	stop(a)
 	for _, v := range m.got {
 		if v == 2 {
-			t.Fatal("it went on after its panic")
+			t.Fatal("actor processed a message after panicking")
 		}
 	}
 	if len(fatal) != 0 {
-		t.Fatalf("a second panic: %v", <-fatal)
+		t.Fatalf("unexpected second panic: %v", <-fatal)
 	}
 }
 
 func TestStopTwiceAndSendAfterwards(t *testing.T) {
 	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
 	defer s.Shutdown()
-	m := &moody{}
+	m := &recordingActor{}
 	a, err := s.Spawn("twice", m)
 	if err != nil {
 		t.Fatal(err)
@@ -78,21 +77,20 @@ func TestStopTwiceAndSendAfterwards(t *testing.T) {
 	}
 }
 
-// pinger sends each message back to where it came from: every turn begins with a mailbox that was
-// idle.
-type pinger struct{ back chan any }
+// echoActor returns each message to the sender, so that every batch starts from an idle mailbox.
+type echoActor struct{ back chan any }
 
-func (p *pinger) Turn(messages []any) {
+func (p *echoActor) HandleBatch(messages []any) {
 	for _, m := range messages {
 		p.back <- m
 	}
 }
-func (*pinger) Stopped() {}
+func (*echoActor) Stopped() {}
 
-func TestNoWakeUpIsLost(t *testing.T) {
+func TestMailboxLosesNoWakeup(t *testing.T) {
 	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
 	defer s.Shutdown()
-	p := &pinger{make(chan any)}
+	p := &echoActor{make(chan any)}
 	a, err := s.Spawn("pinger", p)
 	if err != nil {
 		t.Fatal(err)
@@ -106,19 +104,19 @@ func TestNoWakeUpIsLost(t *testing.T) {
 				t.Fatalf("got %v, want %d", got, n)
 			}
 		case <-limit:
-			t.Fatalf("message %d woke nobody", n)
+			t.Fatalf("message %d did not wake the actor", n)
 		}
 	}
 	stop(a)
 }
 
-func TestAnIdleActorIsSmall(t *testing.T) {
+func TestIdleActorMemoryUsage(t *testing.T) {
 	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
 	defer s.Shutdown()
 	const actors = 8000 // enough to fill the registry's shards
 	keep := make([]Address, 0, actors)
 	routines := runtime.NumGoroutine()
-	before := inUse()
+	before := liveHeapBytes()
 	for n := range actors {
 		a, err := s.Spawn("idle-"+strconv.Itoa(n), &sink{})
 		if err != nil {
@@ -127,38 +125,38 @@ func TestAnIdleActorIsSmall(t *testing.T) {
 		a.Send(n)
 		keep = append(keep, a)
 	}
-	waitUntil(t, "all are idle", func() bool { return runtime.NumGoroutine() <= routines })
-	each := (inUse() - before) / actors
-	t.Logf("%d bytes an idle actor", each)
+	waitUntil(t, "all actors to be idle", func() bool { return runtime.NumGoroutine() <= routines })
+	each := (liveHeapBytes() - before) / actors
+	t.Logf("%d bytes per idle actor", each)
 	if each > 1536 {
-		t.Errorf("an idle actor takes %d bytes", each)
+		t.Errorf("idle actor uses %d bytes, want at most 1536", each)
 	}
 	runtime.KeepAlive(keep)
 }
 
-// idler is an invoker that does nothing.
-type idler struct{ actor.MessageInvoker }
+// noopInvoker discards all messages.
+type noopInvoker struct{ actor.MessageInvoker }
 
-func (idler) InvokeUserMessage(any)   {}
-func (idler) InvokeSystemMessage(any) {}
+func (noopInvoker) InvokeUserMessage(any)   {}
+func (noopInvoker) InvokeSystemMessage(any) {}
 
-func TestABurstLeavesNoLargeQueue(t *testing.T) {
+func TestMailboxReleasesLargeQueueAfterBurst(t *testing.T) {
 	m := &mailbox{}
-	m.RegisterHandlers(idler{}, actor.NewSynchronizedDispatcher(1))
-	m.scheduled.Store(true) // nobody turns yet
+	m.RegisterHandlers(noopInvoker{}, actor.NewSynchronizedDispatcher(1))
+	m.scheduled.Store(true) // prevent delivery while queueing
 	for n := range 100_000 {
 		m.PostUserMessage(n)
 	}
 	m.run()
-	if cap(m.user) > keepQueue || cap(m.spare) > keepQueue {
-		t.Fatalf("queues of %d and %d messages stay", cap(m.user), cap(m.spare))
+	if cap(m.user) > maxIdleQueueCapacity || cap(m.spare) > maxIdleQueueCapacity {
+		t.Fatalf("retained queue capacities are %d and %d, want at most maxIdleQueueCapacity", cap(m.user), cap(m.spare))
 	}
 	if m.UserMessageCount() != 0 {
-		t.Fatal("messages are left")
+		t.Fatal("mailbox is not empty")
 	}
 }
 
-func inUse() uint64 {
+func liveHeapBytes() uint64 {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.GC()
@@ -166,13 +164,13 @@ func inUse() uint64 {
 	return m.HeapAlloc
 }
 
-func waitUntil(t *testing.T, what string, holds func() bool) {
+func waitUntil(t *testing.T, desc string, cond func() bool) {
 	t.Helper()
 	limit := time.After(10 * time.Second)
-	for !holds() {
+	for !cond() {
 		select {
 		case <-limit:
-			t.Fatal("not within 10 s: " + what)
+			t.Fatal("timed out waiting for " + desc)
 		case <-time.After(time.Millisecond):
 		}
 	}

@@ -6,32 +6,32 @@ import (
 	"time"
 )
 
-// Runtime is what code runs on that waits, for time or for news: goroutines and timers in a
-// process, steps of a virtual clock in the simulator. Everything of a node that waits does it by
-// its Runtime, so that the simulator runs the same code.
+// Runtime abstracts time, concurrency and blocking. Production uses goroutines and timers; the
+// simulator uses a virtual clock. Node code must block only through its Runtime, so that the
+// simulator can run the same code.
 type Runtime interface {
 	Now() time.Time
-	// Go runs f besides the caller. f may Wait.
+	// Go runs f concurrently with the caller. f may call Wait.
 	Go(f func())
-	// After calls f once d has passed, unless it is stopped before. f must not Wait.
+	// After calls f after d, unless the timer is stopped first. f must not call Wait.
 	After(d time.Duration, f func()) Timer
-	// Wait waits until one of the channels is closed or brings something, which it takes, and returns
-	// which; -1 if none did within d, which may be Forever. A nil channel never does. At most four.
-	Wait(d time.Duration, news ...<-chan struct{}) int
-	// Timeout is context.WithTimeout by this clock.
+	// Wait blocks until it receives from one of at most four channels and returns that channel's
+	// index. It returns -1 after the timeout d, which may be Forever. Nil channels are ignored.
+	Wait(d time.Duration, signals ...<-chan struct{}) int
+	// Timeout is like context.WithTimeout but uses the runtime's clock.
 	Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc)
 }
 
-// Timer is what After returns.
+// Timer is a callback scheduled by Runtime.After.
 type Timer interface {
-	// Stop keeps the function from being called; false if it was too late for that.
+	// Stop cancels the callback. It returns false if the timer has already fired or been stopped.
 	Stop() bool
 }
 
-// Forever is a Wait without an end.
+// Forever disables the timeout of Runtime.Wait.
 const Forever time.Duration = -1
 
-// Goroutines is the Runtime of a process.
+// Goroutines is the production Runtime, based on goroutines and the system clock.
 type Goroutines struct{}
 
 var _ Runtime = Goroutines{}
@@ -46,20 +46,20 @@ func (Goroutines) Go(f func()) { go f() }
 func (Goroutines) After(d time.Duration, f func()) Timer { return time.AfterFunc(d, f) }
 
 // Wait implements Runtime.
-func (Goroutines) Wait(d time.Duration, news ...<-chan struct{}) int {
+func (Goroutines) Wait(d time.Duration, signals ...<-chan struct{}) int {
 	if d < 0 {
-		return WaitUntil(nil, news...)
+		return WaitUntil(nil, signals...)
 	}
 	t := time.NewTimer(d)
 	defer t.Stop()
-	return WaitUntil(t.C, news...)
+	return WaitUntil(t.C, signals...)
 }
 
-// WaitUntil is Wait of a Runtime of goroutines, until something comes from end.
-func WaitUntil(end <-chan time.Time, news ...<-chan struct{}) int {
+// WaitUntil implements Wait for goroutine-based runtimes. It times out when it receives from end.
+func WaitUntil(end <-chan time.Time, signals ...<-chan struct{}) int {
 	var all [4]<-chan struct{}
-	if copy(all[:], news) < len(news) {
-		panic("actors: a wait for more than four channels")
+	if copy(all[:], signals) < len(signals) {
+		panic("actors: Wait supports at most four channels")
 	}
 	select {
 	case <-all[0]:
@@ -72,7 +72,7 @@ func WaitUntil(end <-chan time.Time, news ...<-chan struct{}) int {
 		return 3
 	case <-end:
 	}
-	select { // what came by the end came in time, however busy the machine is
+	select { // prefer a ready channel to the timeout, in case this goroutine was scheduled late
 	case <-all[0]:
 		return 0
 	case <-all[1]:
@@ -91,63 +91,63 @@ func (Goroutines) Timeout(parent context.Context, d time.Duration) (context.Cont
 	return context.WithTimeout(parent, d)
 }
 
-// Every calls f every d, counted from origin, until stop is closed. A call that is late is one
-// call, however late. What has the same origin falls due together where the periods allow, and the
-// process is woken once for all of it: to wake a process that sleeps costs more than most of what
-// it then does.
+// Every calls f at multiples of d from origin until stop is closed. Missed ticks are coalesced into
+// one call. Tasks with a common origin fire together when their periods align, which saves wakeups:
+// waking an idle process costs more than most periodic tasks.
 func Every(r Runtime, origin time.Time, d time.Duration, stop <-chan struct{}, f func(now time.Time)) {
 	for r.Wait(UntilDue(r.Now(), origin, d), stop) < 0 {
 		f(r.Now())
 	}
 }
 
-// UntilDue is how long it is from now until the next moment of those that lie d apart from origin
-// on.
+// UntilDue returns the time from now to the next tick of a schedule that starts at origin and has
+// period d.
 func UntilDue(now, origin time.Time, d time.Duration) time.Duration {
-	d = max(d, time.Millisecond) // a setting may say 0
+	d = max(d, time.Millisecond) // the configured interval may be 0
 	return d - now.Sub(origin)%d
 }
 
-// Together runs functions besides each other and waits until all have ended.
-func Together(r Runtime, all ...func()) {
-	each := make([]func(done func()), len(all))
+// RunConcurrently runs the functions concurrently and waits for all of them to return.
+func RunConcurrently(r Runtime, all ...func()) {
+	starters := make([]func(done func()), len(all))
 	for i, f := range all {
-		each[i] = func(done func()) { r.Go(func() { defer done(); f() }) }
+		starters[i] = func(done func()) { r.Go(func() { defer done(); f() }) }
 	}
-	AwaitAll(r, each...)
+	AwaitAll(r, starters...)
 }
 
-// AwaitAll starts things that each call done once, and waits until all have.
+// AwaitAll starts asynchronous operations and waits for them to complete. Each operation must call
+// done exactly once.
 func AwaitAll(r Runtime, start ...func(done func())) {
 	if len(start) == 0 {
 		return
 	}
-	var left atomic.Int64
-	left.Store(int64(len(start)))
-	over := make(chan struct{})
+	var remaining atomic.Int64
+	remaining.Store(int64(len(start)))
+	allDone := make(chan struct{})
 	for _, f := range start {
 		f(func() {
-			if left.Add(-1) == 0 {
-				close(over)
+			if remaining.Add(-1) == 0 {
+				close(allDone)
 			}
 		})
 	}
-	r.Wait(Forever, over)
+	r.Wait(Forever, allDone)
 }
 
-// Turn lets one go on at a time. Whoever takes it may wait while having it, as nobody may with a
-// lock: those who want it meanwhile wait by their Runtime, in the order in which they came.
-type Turn chan struct{}
+// Semaphore is a FIFO binary semaphore. Unlike a mutex, it may be held across Runtime.Wait, because
+// waiters block through their Runtime.
+type Semaphore chan struct{}
 
-// NewTurn returns a Turn that nobody has.
-func NewTurn() Turn {
-	t := make(Turn, 1)
+// NewSemaphore returns an available Semaphore.
+func NewSemaphore() Semaphore {
+	t := make(Semaphore, 1)
 	t <- struct{}{}
 	return t
 }
 
-// Enter waits for the turn and takes it.
-func (t Turn) Enter(r Runtime) { r.Wait(Forever, t) }
+// Acquire blocks until the caller holds the semaphore.
+func (t Semaphore) Acquire(r Runtime) { r.Wait(Forever, t) }
 
-// Leave gives it back.
-func (t Turn) Leave() { t <- struct{}{} }
+// Release releases the semaphore.
+func (t Semaphore) Release() { t <- struct{}{} }

@@ -13,27 +13,27 @@ func TestWait(t *testing.T) {
 	close(closed)
 	token <- struct{}{}
 	if got := r.Wait(Forever, never, closed); got != 1 {
-		t.Errorf("a closed channel: %d", got)
+		t.Errorf("Wait on closed channel = %d, want 1", got)
 	}
 	if got := r.Wait(Forever, token, nil, never); got != 0 {
-		t.Errorf("a token: %d", got)
+		t.Errorf("Wait on ready channel = %d, want 0", got)
 	}
 	if got := r.Wait(time.Millisecond, token, nil, never); got != -1 {
-		t.Errorf("the token was not taken: %d", got)
+		t.Errorf("Wait on drained channel = %d, want -1", got)
 	}
 	for range 100 {
 		if got := r.Wait(0, never, closed); got != 1 {
-			t.Fatalf("a closed channel when the time is up: %d", got)
+			t.Fatalf("Wait on closed channel with zero timeout = %d, want 1", got)
 		}
 	}
 	ctx, cancel := r.Timeout(context.Background(), time.Millisecond)
 	defer cancel()
 	if got := r.Wait(Forever, never, ctx.Done()); got != 1 {
-		t.Errorf("a context that ends: %d", got)
+		t.Errorf("Wait on expiring context = %d, want 1", got)
 	}
 }
 
-func TestEveryEndsWithItsStop(t *testing.T) {
+func TestEveryReturnsOnStop(t *testing.T) {
 	stop, calls := make(chan struct{}), 0
 	Every(Goroutines{}, time.Now(), time.Millisecond, stop, func(time.Time) {
 		if calls++; calls == 3 {
@@ -45,43 +45,43 @@ func TestEveryEndsWithItsStop(t *testing.T) {
 	}
 }
 
-func TestWhatHasTheSameOriginFallsDueTogether(t *testing.T) {
+func TestUntilDueAlignsToOrigin(t *testing.T) {
 	origin := time.Now()
 	for _, c := range []struct{ passed, d, want time.Duration }{
 		{0, 100, 100}, {1, 100, 99}, {99, 100, 1}, {100, 100, 100}, {130, 100, 70}, {130, 500, 370}, {1730, 100, 70}, {1730, 500, 270}, {5, 0, 1},
 	} {
 		if got := UntilDue(origin.Add(c.passed*time.Millisecond), origin, c.d*time.Millisecond); got != c.want*time.Millisecond {
-			t.Errorf("%d ms after the origin the next of every %d ms is due in %v, want %d ms", c.passed, c.d, got, c.want)
+			t.Errorf("UntilDue(origin+%d ms, period %d ms) = %v, want %d ms", c.passed, c.d, got, c.want)
 		}
 	}
 }
 
-func TestTogetherWaitsForAll(t *testing.T) {
+func TestRunConcurrentlyWaitsForAll(t *testing.T) {
 	met := make(chan struct{})
 	done := 0
-	Together(Goroutines{},
+	RunConcurrently(Goroutines{},
 		func() { met <- struct{}{} },
 		func() { <-met; done++ },
 	)
-	Together(Goroutines{})
+	RunConcurrently(Goroutines{})
 	if done != 1 {
-		t.Error("it did not wait")
+		t.Error("RunConcurrently returned before all functions completed")
 	}
 }
 
-// One at a time has a turn, and gets it while others wait for it.
-func TestTurn(t *testing.T) {
-	turn, in := NewTurn(), atomic.Int32{}
+// The semaphore provides mutual exclusion, and every waiter eventually acquires it.
+func TestSemaphore(t *testing.T) {
+	sem, holders := NewSemaphore(), atomic.Int32{}
 	var all []func()
 	for range 8 {
 		all = append(all, func() {
-			turn.Enter(Goroutines{})
-			defer turn.Leave()
-			if in.Add(1) != 1 {
-				t.Error("two have the turn")
+			sem.Acquire(Goroutines{})
+			defer sem.Release()
+			if holders.Add(1) != 1 {
+				t.Error("semaphore has multiple holders")
 			}
-			in.Add(-1)
+			holders.Add(-1)
 		})
 	}
-	Together(Goroutines{}, all...)
+	RunConcurrently(Goroutines{}, all...)
 }

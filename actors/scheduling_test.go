@@ -16,9 +16,9 @@ func TestBusyActorsDoNotStarveOtherActors(t *testing.T) {
 	var stop atomic.Bool
 	for i := range 8 * runtime.GOMAXPROCS(0) {
 		var self Address
-		begun := make(chan struct{})
-		self, err := s.Spawn(fmt.Sprint("busy-", i), turning(func([]any) {
-			<-begun
+		started := make(chan struct{})
+		self, err := s.Spawn(fmt.Sprint("busy-", i), actorFunc(func([]any) {
+			<-started
 			if !stop.Load() {
 				self.Send(1)
 			}
@@ -26,41 +26,41 @@ func TestBusyActorsDoNotStarveOtherActors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		close(begun)
+		close(started)
 		self.Send(1)
 	}
 	seen := make(chan struct{})
-	calm, err := s.Spawn("calm", turning(func([]any) { close(seen) }))
+	idle, err := s.Spawn("calm", actorFunc(func([]any) { close(seen) }))
 	if err != nil {
 		t.Fatal(err)
 	}
-	calm.Send(1)
+	idle.Send(1)
 	select {
 	case <-seen:
 	case <-time.After(time.Minute):
-		t.Error("an actor got no turn among others that always had something to do")
+		t.Error("actor was starved by busy actors")
 	}
 	stop.Store(true)
 }
 
-// turning is an actor that only turns.
-type turning func([]any)
+// actorFunc adapts a batch handler function to Actor.
+type actorFunc func([]any)
 
-func (f turning) Turn(messages []any) { f(messages) }
+func (f actorFunc) HandleBatch(messages []any) { f(messages) }
 
-func (f turning) Stopped() {}
+func (f actorFunc) Stopped() {}
 
-// BenchmarkBurst wakes hundreds of actors at once, as a tick does, each for a turn that goes as
-// deep as a replica's.
+// BenchmarkBurst wakes hundreds of actors simultaneously, as a tick does. Each uses about as much
+// stack as a replica.
 func BenchmarkBurst(b *testing.B) {
 	s := NewSystem(Options{})
 	defer s.Shutdown()
-	var turns sync.WaitGroup
+	var pending sync.WaitGroup
 	all := make([]Address, 333)
 	for i := range all {
-		a, err := s.Spawn(fmt.Sprint("actor-", i), turning(func(messages []any) {
-			deep(40)
-			turns.Add(-len(messages))
+		a, err := s.Spawn(fmt.Sprint("actor-", i), actorFunc(func(messages []any) {
+			growStack(40)
+			pending.Add(-len(messages))
 		}))
 		if err != nil {
 			b.Fatal(err)
@@ -69,19 +69,19 @@ func BenchmarkBurst(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		turns.Add(len(all))
+		pending.Add(len(all))
 		for _, a := range all {
 			a.Send(1)
 		}
-		turns.Wait()
+		pending.Wait()
 	}
 }
 
-// deep needs a stack of some KiB.
-func deep(n int) byte {
-	var room [64]byte
+// growStack recurses n times to consume stack space.
+func growStack(n int) byte {
+	var frame [64]byte
 	if n > 0 {
-		room[n%len(room)] = deep(n - 1)
+		frame[n%len(frame)] = growStack(n - 1)
 	}
-	return room[0]
+	return frame[0]
 }

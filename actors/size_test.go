@@ -5,10 +5,9 @@ import (
 	"testing"
 )
 
-// A system is small as long as it has no actors: a machine may have several nodes, and tests a
-// hundred.
-func TestAnEmptySystemIsSmall(t *testing.T) {
-	const most, systems = 1 << 20, 8
+// An empty system must be small, because a host may run several nodes and a test may run a hundred.
+func TestEmptySystemMemoryUsage(t *testing.T) {
+	const maxBytes, systems = 1 << 20, 8
 	heap := func() uint64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -19,8 +18,8 @@ func TestAnEmptySystemIsSmall(t *testing.T) {
 	for i := range all {
 		all[i] = NewSystem(Options{})
 	}
-	if each := (int64(heap()) - int64(before)) / systems; each > most {
-		t.Errorf("a system without actors has %d bytes, %d are allowed", each, most)
+	if each := (int64(heap()) - int64(before)) / systems; each > maxBytes {
+		t.Errorf("empty system uses %d bytes, want at most %d", each, maxBytes)
 	}
 	runtime.KeepAlive(all)
 }

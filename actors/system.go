@@ -1,5 +1,5 @@
-// Package actors is the actor system of a node: named actors that get everything that arrived as
-// one batch a turn, and a process that ends when one of them panics.
+// Package actors provides a node's actor system. Named actors receive their queued messages in
+// batches, and a panic in any actor is fatal.
 package actors
 
 import (
@@ -11,40 +11,40 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// Actor is what a mailbox turns. Its methods are never called concurrently.
+// Actor processes the messages of one mailbox. Its methods are never called concurrently.
 type Actor interface {
-	// Turn gets all messages that arrived since the last turn, in the order of each sender. The slice
-	// is reused after it returns.
-	Turn(messages []any)
-	// Stopped is called once, after the last turn.
+	// HandleBatch processes all messages queued since the previous call, ordered per sender. The
+	// slice is reused after the call returns.
+	HandleBatch(messages []any)
+	// Stopped is called once, after the last batch.
 	Stopped()
 }
 
-// Options are what a system is made with.
+// Options configures a System.
 type Options struct {
 	Logger *slog.Logger
-	// Fatal is called when an actor panics: its state is half changed, so nothing it would still say
-	// could be trusted, and starting it anew would forget what it promised. Where it returns, the
-	// actor is called no more, not by Stopped either, and what it is asked is Unanswered.
+	// Fatal is called when an actor panics. The actor cannot continue, because its state may be
+	// inconsistent, and a restart would lose acknowledged state. If Fatal returns, no further
+	// methods of the actor are called, including Stopped, and requests to it receive OnUndelivered.
 	Fatal func(actor string, cause any, stack []byte)
 }
 
-// System runs actors. All methods are safe for any goroutine.
+// System runs actors. It is safe for concurrent use.
 type System struct {
 	options Options
 	system  *actor.ActorSystem
-	// of all actors: one that panicked is stopped, never started anew
+	// guardian supervises all actors. It stops an actor that panics and never restarts it.
 	guardian actor.SupervisorStrategy
 }
 
-// NewSystem makes a system with no actors.
+// NewSystem returns an empty actor system.
 func NewSystem(o Options) *System {
 	logger := o.Logger
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return logger }))
-	shrink(system.ProcessRegistry.LocalPIDs)
+	shrinkRegistry(system.ProcessRegistry.LocalPIDs)
 	return &System{
 		options:  o,
 		system:   system,
@@ -52,62 +52,62 @@ func NewSystem(o Options) *System {
 	}
 }
 
-// parts is how many parts a system's table of actors has, of 32 maps each.
-const parts = 8
+// registryShards is the number of shards in the process registry. Each consists of 32 maps.
+const registryShards = 8
 
-// shrink has the table of a system that nobody uses yet take no more than it is worth: protoactor
-// makes 1,024 parts, which are 7 MB before the first actor.
-func shrink(table *actor.SliceMap) {
+// shrinkRegistry reduces the process registry to registryShards. By default protoactor allocates
+// 1,024, which use 7 MB when empty. It must be called before the system is used.
+func shrinkRegistry(table *actor.SliceMap) {
 	all := table.LocalPIDs
-	table.LocalPIDs = slices.Clone(all[:parts])
+	table.LocalPIDs = slices.Clone(all[:registryShards])
 	for _, part := range all {
 		if part.IsEmpty() {
 			continue
 		}
-		for name, process := range part.Items() { // its own, which are there from the start
+		for name, process := range part.Items() { // protoactor's built-in processes
 			part.Remove(name)
 			table.GetBucket(name).Set(name, process)
 		}
 	}
 }
 
-// Protoactor returns the system underneath, for the remotes that connect it to others.
+// Protoactor returns the underlying protoactor system, for use by remote transports.
 func (s *System) Protoactor() *actor.ActorSystem { return s.system }
 
-// Host runs actors: a System, or the simulator.
+// Host runs actors. It is implemented by System and by the simulator.
 type Host interface {
 	// Spawn starts an actor. A name can be used again once its actor has stopped.
 	Spawn(name string, a Actor) (Address, error)
 }
 
-// Address is where messages to an actor are sent.
+// Address is a handle for sending messages to an actor and stopping it.
 type Address interface {
-	// Send queues a message. It never blocks. A message that is Asking, and comes to an actor that has
-	// stopped, is told that it is not answered; all others vanish then.
+	// Send queues a message without blocking. If the actor has stopped, a Request receives
+	// OnUndelivered and any other message is dropped.
 	Send(message any)
-	// Stop lets the actor finish what is queued, stops it, and then calls done on a goroutine of its
-	// own.
+	// Stop stops the actor after it has processed its queued messages, then calls done on a
+	// separate goroutine.
 	Stop(done func())
 }
 
-// address is the Address of an actor of a System.
+// address implements Address for actors spawned by a System.
 type address struct {
-	system *System
-	pid    *actor.PID
-	box    *mailbox      // of pid
-	done   chan struct{} // closed after Stopped
+	system  *System
+	pid     *actor.PID
+	mailbox *mailbox      // mailbox of pid
+	done    chan struct{} // closed after Stopped
 }
 
 var _ Host = (*System)(nil)
 
 // Spawn implements Host.
 func (s *System) Spawn(name string, a Actor) (Address, error) {
-	address := &address{system: s, box: &mailbox{}, done: make(chan struct{})}
+	address := &address{system: s, mailbox: &mailbox{}, done: make(chan struct{})}
 	props := actor.PropsFromProducer(
 		func() actor.Actor {
-			return &shell{system: s, name: name, actor: a, box: address.box, done: address.done}
+			return &actorAdapter{system: s, name: name, actor: a, mailbox: address.mailbox, done: address.done}
 		},
-		actor.WithMailbox(func() actor.Mailbox { return address.box }),
+		actor.WithMailbox(func() actor.Mailbox { return address.mailbox }),
 		actor.WithGuardian(s.guardian),
 	)
 	pid, err := s.system.Root.SpawnNamed(props, name)
@@ -118,9 +118,9 @@ func (s *System) Spawn(name string, a Actor) (Address, error) {
 	return address, nil
 }
 
-// Send implements Address. It goes straight to the mailbox: by its PID protoactor would drop what
-// comes to an actor that is stopping.
-func (a *address) Send(message any) { a.box.PostUserMessage(message) }
+// Send implements Address. It posts directly to the mailbox, because protoactor silently drops
+// messages sent to the PID of a stopping actor.
+func (a *address) Send(message any) { a.mailbox.PostUserMessage(message) }
 
 // Stop implements Address.
 func (a *address) Stop(done func()) {
@@ -131,57 +131,59 @@ func (a *address) Stop(done func()) {
 	}()
 }
 
-// Shutdown ends the system. Stop the actors before.
+// Shutdown shuts down the system. The caller must stop all actors first.
 func (s *System) Shutdown() {
 	s.system.Shutdown()
 }
 
-// shell is the protoactor actor around an Actor.
-type shell struct {
-	system *System
-	name   string
-	actor  Actor
-	box    *mailbox
-	done   chan struct{}
-	broken bool // it has panicked
-	// Stopped is under way. If it panics protoactor, which is stopping the actor, says no more of it.
+// actorAdapter adapts an Actor to protoactor's actor interface.
+type actorAdapter struct {
+	system   *System
+	name     string
+	actor    Actor
+	mailbox  *mailbox
+	done     chan struct{}
+	panicked bool
+	// stopping is true while Stopped runs. If Stopped panics, protoactor does not deliver
+	// actor.Stopped.
 	stopping bool
 }
 
-// ended tells those who wait for the end of the actor, or for an answer of it.
-func (s *shell) ended() {
-	s.box.end()
+// signalStopped fails pending requests and wakes the callers of Stop.
+func (s *actorAdapter) signalStopped() {
+	s.mailbox.close()
 	close(s.done)
 }
 
 // Receive implements protoactor's actor.
-func (s *shell) Receive(c actor.Context) {
-	defer s.fatal()
+func (s *actorAdapter) Receive(c actor.Context) {
+	defer s.reportPanic()
 	switch m := c.Message().(type) {
 	case *batch:
-		s.actor.Turn(m.messages)
+		s.actor.HandleBatch(m.messages)
 	case *actor.Stopping:
-		if !s.broken {
+		if !s.panicked {
 			s.stopping = true
 			s.actor.Stopped()
 			s.stopping = false
 		}
 	case *actor.Stopped:
-		s.ended()
+		s.signalStopped()
 	case actor.SystemMessage, actor.AutoReceiveMessage:
-	default: // came in an envelope, alone
-		s.actor.Turn([]any{m})
+	default: // a single message delivered in an envelope
+		s.actor.HandleBatch([]any{m})
 	}
 }
 
-// fatal reports a panic, and has protoactor stop the actor.
-func (s *shell) fatal() {
+// reportPanic passes a panic to Options.Fatal and panics again so that protoactor stops the actor.
+// It must be deferred.
+func (s *actorAdapter) reportPanic() {
 	if cause := recover(); cause != nil {
-		s.broken = true
+		s.panicked = true
 		stack := debug.Stack()
 		s.system.options.Fatal(s.name, cause, stack)
 		if s.stopping {
-			s.ended()
+			s.signalStopped()
 		}
 		panic(cause)
 	}

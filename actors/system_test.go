@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// collector counts what it gets and checks the order of each sender.
+// collector counts messages and verifies per-sender ordering.
 type collector struct {
 	t       *testing.T
 	last    map[int]int
 	count   atomic.Int64
-	turns   atomic.Int64
+	batches atomic.Int64
 	running atomic.Bool
 	stopped bool
 }
 
-type numbered struct{ sender, n int }
+type sequencedMessage struct{ sender, n int }
 
-func (c *collector) Turn(messages []any) {
+func (c *collector) HandleBatch(messages []any) {
 	if c.running.Swap(true) {
-		c.t.Error("two turns at once")
+		c.t.Error("HandleBatch called concurrently")
 	}
 	defer c.running.Store(false)
-	c.turns.Add(1)
+	c.batches.Add(1)
 	for _, m := range messages {
-		v := m.(numbered)
+		v := m.(sequencedMessage)
 		if c.last[v.sender] != v.n-1 {
 			c.t.Errorf("sender %d: %d after %d", v.sender, v.n, c.last[v.sender])
 		}
@@ -43,7 +43,7 @@ func stop(a Address) {
 	<-done
 }
 
-func TestEveryMessageArrivesOnceAndInOrder(t *testing.T) {
+func TestMessagesDeliveredOnceInOrder(t *testing.T) {
 	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
 	defer s.Shutdown()
 	c := &collector{t: t, last: map[int]int{}}
@@ -56,22 +56,22 @@ func TestEveryMessageArrivesOnceAndInOrder(t *testing.T) {
 	for sender := range senders {
 		all.Go(func() {
 			for n := range each {
-				a.Send(numbered{sender, n + 1})
+				a.Send(sequencedMessage{sender, n + 1})
 			}
 		})
 	}
 	all.Wait()
 	stop(a)
 	if got := c.count.Load(); got != senders*each {
-		t.Fatalf("%d messages arrived, %d were sent before the stop", got, senders*each)
+		t.Fatalf("got %d messages, want %d", got, senders*each)
 	}
 	if !c.stopped {
 		t.Fatal("Stopped was not called")
 	}
-	t.Logf("%d messages in %d turns", c.count.Load(), c.turns.Load())
+	t.Logf("%d messages in %d batches", c.count.Load(), c.batches.Load())
 }
 
-func TestANameCanBeUsedAgainAfterStop(t *testing.T) {
+func TestActorNameReusableAfterStop(t *testing.T) {
 	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
 	defer s.Shutdown()
 	for range 20 {
@@ -80,7 +80,7 @@ func TestANameCanBeUsedAgainAfterStop(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a.Send(numbered{1, 1})
+		a.Send(sequencedMessage{1, 1})
 		stop(a)
 		if c.count.Load() != 1 {
 			t.Fatal("the message was lost")
@@ -88,22 +88,22 @@ func TestANameCanBeUsedAgainAfterStop(t *testing.T) {
 	}
 }
 
-type bomb struct{}
+type panickingActor struct{}
 
-func (bomb) Turn([]any) { panic("boom") }
-func (bomb) Stopped()   {}
+func (panickingActor) HandleBatch([]any) { panic("boom") }
+func (panickingActor) Stopped()          {}
 
-func TestAPanicEndsTheProcess(t *testing.T) {
+func TestActorPanicCallsFatal(t *testing.T) {
 	caught := make(chan any, 1)
 	s := NewSystem(Options{Fatal: func(name string, cause any, _ []byte) { caught <- name + ": " + cause.(string) }})
 	defer s.Shutdown()
-	a, err := s.Spawn("bomb", bomb{})
+	a, err := s.Spawn("bomb", panickingActor{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	a.Send(1)
 	if got := <-caught; got != "bomb: boom" {
-		t.Fatalf("fatal was told %v", got)
+		t.Fatalf("Fatal got %v, want bomb: boom", got)
 	}
 }
 
@@ -122,67 +122,66 @@ func BenchmarkSend(b *testing.B) {
 
 type sink struct{ n int }
 
-func (s *sink) Turn(m []any) { s.n += len(m) }
-func (s *sink) Stopped()     {}
+func (s *sink) HandleBatch(m []any) { s.n += len(m) }
+func (s *sink) Stopped()            {}
 
-// fragile panics at once, and notes what is done with it afterwards.
-type fragile struct{ called atomic.Int64 }
+// countingPanicActor panics on every batch and counts calls to its methods.
+type countingPanicActor struct{ called atomic.Int64 }
 
-func (f *fragile) Turn([]any) {
+func (f *countingPanicActor) HandleBatch([]any) {
 	f.called.Add(1)
 	panic("boom")
 }
 
-func (f *fragile) Stopped() { f.called.Add(1) }
+func (f *countingPanicActor) Stopped() { f.called.Add(1) }
 
-// Where the process outlives a panic, its actor is called no more, what it is asked is told so, and
-// it can be stopped.
-func TestAnActorThatPanickedIsLeftAlone(t *testing.T) {
-	told := make(chan any, 1)
-	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { told <- cause }})
+// If Fatal returns, the actor is not called again, requests to it fail, and Stop still completes.
+func TestPanickedActorFailsRequests(t *testing.T) {
+	panics := make(chan any, 1)
+	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { panics <- cause }})
 	defer s.Shutdown()
-	f := &fragile{}
+	f := &countingPanicActor{}
 	a, err := s.Spawn("fragile", f)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var answers atomic.Int64
-	a.Send(&question{new(atomic.Int64)})
-	<-told
-	a.Send(&question{&answers})
+	var responses atomic.Int64
+	a.Send(&countingRequest{new(atomic.Int64)})
+	<-panics
+	a.Send(&countingRequest{&responses})
 	stop(a)
-	within(t, "word that no answer comes", func() bool { return answers.Load() == 1 })
+	eventually(t, "OnUndelivered", func() bool { return responses.Load() == 1 })
 	if n := f.called.Load(); n != 1 {
-		t.Errorf("it was called %d times", n)
+		t.Errorf("actor was called %d times, want 1", n)
 	}
 }
 
-// clumsy panics while it is stopped.
-type clumsy struct{}
+// panicOnStopActor panics in Stopped.
+type panicOnStopActor struct{}
 
-func (clumsy) Turn([]any) {}
-func (clumsy) Stopped()   { panic("boom") }
+func (panicOnStopActor) HandleBatch([]any) {}
+func (panicOnStopActor) Stopped()          { panic("boom") }
 
-// Whoever stops an actor hears of its end also if it panics over that, and so does whoever asks it.
-func TestAnActorThatPanicsOverItsEndHasEnded(t *testing.T) {
-	told := make(chan any, 1)
-	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { told <- cause }})
+// Stop callbacks and requests complete even if Stopped panics.
+func TestStopCompletesIfStoppedPanics(t *testing.T) {
+	panics := make(chan any, 1)
+	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { panics <- cause }})
 	defer s.Shutdown()
-	a, err := s.Spawn("clumsy", clumsy{})
+	a, err := s.Spawn("clumsy", panicOnStopActor{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan struct{})
 	a.Stop(func() { close(ended) })
-	if got := <-told; got != "boom" {
-		t.Errorf("fatal was told %v", got)
+	if got := <-panics; got != "boom" {
+		t.Errorf("Fatal got %v, want boom", got)
 	}
 	select {
 	case <-ended:
 	case <-time.After(20 * time.Second):
-		t.Fatal("nobody hears that it has ended")
+		t.Fatal("timed out waiting for the Stop callback")
 	}
-	var answers atomic.Int64
-	a.Send(&question{&answers})
-	within(t, "word that no answer comes", func() bool { return answers.Load() == 1 })
+	var responses atomic.Int64
+	a.Send(&countingRequest{&responses})
+	eventually(t, "OnUndelivered", func() bool { return responses.Load() == 1 })
 }

@@ -2,17 +2,17 @@ package storage
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// Cost is what an append takes of a transaction's bounds: small values travel with their keys,
-// large ones do not count.
+// Cost measures an append against the transaction size limits. Small values are stored with their
+// keys and count toward Bytes; large values do not.
 type Cost struct {
 	Keys  int
 	Bytes int
 }
 
-// The bounds are what the smallest store takes: see storage/badger, which checks at compile time
-// that its smallest memtable holds them.
+// The limits suit the smallest store. storage/badger checks at compile time that they fit its
+// minimum memtable size.
 const (
-	// MaxKeys and MaxBytes bound the sum of the costs of one Write.
+	// MaxKeys and MaxBytes limit the total cost of one Write.
 	MaxKeys  = 8_000
 	MaxBytes = 768 << 10
 	// MaxEntryBytes bounds the data of one entry. A Write may hold any number of such entries.
@@ -20,32 +20,32 @@ const (
 )
 
 const (
-	costRecord = 160     // key, bookkeeping and a state record
-	costChunk  = 4 << 20 // of a checkpoint under one key
-	costValue  = 1 << 10 // values from this size lie elsewhere
+	recordOverheadBytes  = 160     // key, metadata and a state record
+	checkpointChunkBytes = 4 << 20 // checkpoint bytes per key
+	inlineValueThreshold = 1 << 10 // values of at least this size are stored separately
 )
 
 // Plus adds two costs.
 func (c Cost) Plus(d Cost) Cost { return Cost{c.Keys + d.Keys, c.Bytes + d.Bytes} }
 
-// Fits reports whether one Write may cost this much. Every Store must take as much.
+// Fits reports whether c is within the limits of one Write. Every Store must accept such a write.
 func (c Cost) Fits() bool { return c.Keys <= MaxKeys && c.Bytes <= MaxBytes }
 
-// Cost returns what the append costs.
+// Cost returns the transaction cost of the append.
 func (a *Append) Cost() Cost {
-	c := Cost{Keys: 2, Bytes: 2 * costRecord}.Plus(costOf(a.Entries)).Plus(costOf(a.NextEntries))
+	c := Cost{Keys: 2, Bytes: 2 * recordOverheadBytes}.Plus(entriesCost(a.Entries)).Plus(entriesCost(a.NextEntries))
 	if a.Checkpoint != nil {
-		c.Keys += 1 + len(a.Checkpoint.Machine)/costChunk
-		c.Bytes += costValue + costRecord
+		c.Keys += 1 + len(a.Checkpoint.Machine)/checkpointChunkBytes
+		c.Bytes += inlineValueThreshold + recordOverheadBytes
 	}
 	return c
 }
 
-func costOf(entries []*raftpb.Entry) Cost {
+func entriesCost(entries []*raftpb.Entry) Cost {
 	c := Cost{Keys: len(entries)}
 	for _, e := range entries {
-		c.Bytes += costRecord / 2
-		if len(e.Data) < costValue {
+		c.Bytes += recordOverheadBytes / 2
+		if len(e.Data) < inlineValueThreshold {
 			c.Bytes += len(e.Data)
 		}
 	}

@@ -114,8 +114,8 @@ func (c *coordinator[C]) onWall(at time.Time) int64 {
 // other.
 const setBy = 10
 
-// Turn implements actors.Actor.
-func (c *coordinator[C]) Turn(messages []any) {
+// HandleBatch implements actors.Actor.
+func (c *coordinator[C]) HandleBatch(messages []any) {
 	began := c.options.Runtime.Now()
 	if c.state == serving {
 		c.follow()

@@ -117,8 +117,8 @@ type request[C coordination.Core] struct {
 	sure   bool // run only once a majority has said that this node coordinates
 }
 
-// Unanswered implements actors.Asking: the coordinator has stopped.
-func (r *request[C]) Unanswered() { r.refuse(errNotCoordinator) }
+// OnUndelivered implements actors.Asking: the coordinator has stopped.
+func (r *request[C]) OnUndelivered() { r.refuse(errNotCoordinator) }
 
 // Do runs a command at a key's coordinator, or tells refuse why this node cannot. One of the two
 // is called, once, without blocking the caller.

@@ -129,7 +129,7 @@ func replay(core coordination.Core, b batch.Batch, d *damaged) error {
 
 func (c *coordinator[C]) loaded(m *loaded[C]) {
 	if m.life != c.life {
-		m.Unanswered()
+		m.OnUndelivered()
 		return
 	}
 	if m.err != nil {
@@ -149,9 +149,9 @@ func (c *coordinator[C]) loaded(m *loaded[C]) {
 	c.dequeue(nil)
 }
 
-// Unanswered implements actors.Asking: the coordinator has stopped while its core was loaded,
+// OnUndelivered implements actors.Asking: the coordinator has stopped while its core was loaded,
 // which gives its memory back.
-func (l *loaded[C]) Unanswered() { l.core.Abandon(errNotCoordinator.Kafka) }
+func (l *loaded[C]) OnUndelivered() { l.core.Abandon(errNotCoordinator.Kafka) }
 
 // abandon answers everybody who waits with an error, and lets go of the core: whoever coordinates
 // next loads another.

@@ -26,7 +26,7 @@ type search struct {
 
 // seeker is who has topics looked for.
 type seeker struct {
-	turn     actors.Turn
+	turn     actors.Semaphore
 	searches int // under way, or waiting for the turn
 }
 
@@ -61,7 +61,7 @@ func (s *TopicsSeen) begin(what Sought) (one *search, begun bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.turn == nil {
-		s.turn, s.searches, s.seekers = actors.NewTurn(), make(map[Sought]*search), make(map[any]*seeker)
+		s.turn, s.searches, s.seekers = actors.NewSemaphore(), make(map[Sought]*search), make(map[any]*seeker)
 	}
 	if one, begun = s.searches[what]; !begun {
 		one = &search{over: make(chan struct{})}
@@ -85,7 +85,7 @@ func (s *TopicsSeen) alone(r actors.Runtime, what Sought, gone <-chan struct{}, 
 	if r.Wait(actors.Forever, by.turn, gone) == 1 {
 		return nil, false
 	}
-	defer by.turn.Leave()
+	defer by.turn.Release()
 	return what.among(r, s.turn, gone, may)
 }
 
@@ -94,7 +94,7 @@ func (s *TopicsSeen) enter(who any) *seeker {
 	defer s.mu.Unlock()
 	by := s.seekers[who]
 	if by == nil {
-		by = &seeker{turn: actors.NewTurn()}
+		by = &seeker{turn: actors.NewSemaphore()}
 		s.seekers[who] = by
 	}
 	by.searches++
@@ -110,7 +110,7 @@ func (s *TopicsSeen) leave(who any, by *seeker) {
 }
 
 // among goes through all topics, a part at each turn; done is false if gone was closed before.
-func (w Sought) among(r actors.Runtime, turn actors.Turn, gone <-chan struct{}, may func(name string) bool) (found []string, done bool) {
+func (w Sought) among(r actors.Runtime, turn actors.Semaphore, gone <-chan struct{}, may func(name string) bool) (found []string, done bool) {
 	pattern, err := consumer.WholeNames(w.Regex)
 	if err != nil {
 		return nil, true // as the group says to who asked
@@ -125,7 +125,7 @@ func (w Sought) among(r actors.Runtime, turn actors.Turn, gone <-chan struct{}, 
 				found = append(found, names[0])
 			}
 		}
-		turn.Leave()
+		turn.Release()
 	}
 	slices.Sort(found)
 	return found, true

@@ -16,7 +16,7 @@ type TopicsSeen struct {
 	image *metadata.Image // the newest that was looked at
 	since uint64          // index of the first image with these topics
 
-	turn     actors.Turn // of those who search; nil before the first
+	turn     actors.Semaphore // of those who search; nil before the first
 	searches map[Sought]*search
 	seekers  map[any]*seeker // by Sought.By
 }

@@ -25,11 +25,11 @@ type Write struct {
 	// Times is set before Done is called, for a write whose way is traced; nil for others.
 	Times *Timing
 
-	given latency.Moment // to the journal
+	given latency.Timestamp // to the journal
 }
 
 // Times says when a write's transaction began and when it was durable.
-type Times struct{ Begin, Durable latency.Moment }
+type Times struct{ Begin, Durable latency.Timestamp }
 
 // Timing is where a journal says how a write went. Any goroutine may look at any time: whoever gave
 // the write looks when any of its writes is done, while the journal may be setting this one.
@@ -69,7 +69,7 @@ type Options struct {
 	// Observe is called after every group, on the journal's goroutine; it must not block.
 	Observe func(Group)
 	// Stages is where the time of writes is counted; may be nil.
-	Stages *latency.Clock
+	Stages *latency.Recorder
 	// Slow is how long a transaction may take before Stalled is called: on a goroutine of its own
 	// while the transaction is under way, and again on the journal's when it has ended. 0 is never.
 	Slow    time.Duration
@@ -164,7 +164,7 @@ func (j *Journal) Queued() (writes int, bytes int64) {
 
 // Busy is how long the transaction under way takes already, 0 if none is.
 func (j *Journal) Busy() time.Duration {
-	if began := latency.Moment(j.began.Load()); began != 0 {
+	if began := latency.Timestamp(j.began.Load()); began != 0 {
 		return time.Duration(began.To(latency.Now()))
 	}
 	return 0

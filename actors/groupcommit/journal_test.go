@@ -55,7 +55,7 @@ func (g *gated) Write(a []storage.Append) error {
 	return g.Store.Write(a)
 }
 
-func (g *gated) Tidy() (bool, error) {
+func (g *gated) Reclaim() (bool, error) {
 	g.tidied.Add(1)
 	return g.chores.Add(-1) > 0, nil
 }
@@ -74,7 +74,7 @@ func noFatal(t *testing.T) func(error) {
 func TestWhatQueuesDuringASyncIsOneGroup(t *testing.T) {
 	g := newGated()
 	var groups []Group
-	var clock latency.Clock
+	var clock latency.Recorder
 	j := New(g, Options{Fatal: noFatal(t), Stages: &clock, Observe: func(o Group) { groups = append(groups, o) }})
 	var order []storage.ReplicaID
 	write := func(r storage.ReplicaID, a storage.Append) {

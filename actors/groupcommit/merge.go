@@ -27,18 +27,18 @@ func Merge(g []Write) [][]storage.Append {
 		return cut(g[0].Append)
 	}
 	at := make(map[storage.ReplicaID]int, len(g))
-	merged := make([]storage.Pile, 0, len(g))
+	merged := make([]storage.MergedAppend, 0, len(g))
 	for i := range g {
 		if g[i].barrier() {
 			continue
 		}
 		a := &g[i].Append
 		k, known := at[a.State.Replica]
-		if known && merged[k].Join(a) {
+		if known && merged[k].Merge(a) {
 			continue
 		}
 		at[a.State.Replica] = len(merged)
-		merged = append(merged, storage.Pile{Append: *a})
+		merged = append(merged, storage.MergedAppend{Append: *a})
 	}
 	if len(merged) == 0 {
 		return nil

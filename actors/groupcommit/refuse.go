@@ -10,7 +10,7 @@ import (
 // refusal reports whether an error of the store says that it refused an append and wrote nothing.
 // Any other one leaves open what was written.
 func refusal(err error) bool {
-	return errors.Is(err, storage.ErrRefused) || errors.Is(err, storage.ErrRemoved)
+	return errors.Is(err, storage.ErrInvalidAppend) || errors.Is(err, storage.ErrRemoved)
 }
 
 // ordinary reports whether a write is of a replica's log, not about the replica as a whole.

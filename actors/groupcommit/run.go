@@ -68,12 +68,12 @@ func (j *Journal) idle(untidy bool) bool {
 // tidy lets the store do some of what it put off, until it is done or a write comes; more tells
 // whether some is left, ok is false if the store failed.
 func (j *Journal) tidy() (more, ok bool) {
-	t, able := j.store.(storage.Tidier)
+	t, able := j.store.(storage.Reclaimer)
 	if !able {
 		return false, true
 	}
 	for {
-		more, err := t.Tidy()
+		more, err := t.Reclaim()
 		if err != nil {
 			j.fail(err)
 			return false, false
@@ -112,7 +112,7 @@ func (j *Journal) commit(g []Write) bool {
 }
 
 // measure tells how a group went that began then and is durable now.
-func (j *Journal) measure(g []Write, begin latency.Moment) {
+func (j *Journal) measure(g []Write, begin latency.Timestamp) {
 	if j.options.Observe == nil && j.options.Stages == nil {
 		return
 	}

@@ -105,7 +105,7 @@ func (n *Node) MostReplicas() int {
 }
 
 // Ledger implements handler.LocalNode.
-func (n *Node) Ledger() *inflight.Ledger { return &n.counters }
+func (n *Node) Ledger() *inflight.Counters { return &n.counters }
 
 // The fetch session budget is Config.Memory/sessionMemoryDivisor, or defaultSessionBytes when no
 // memory limit is set.

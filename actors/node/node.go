@@ -36,9 +36,9 @@ type Node struct {
 	nodeCtx  *nodectx.Node
 	config   Config
 	static   configdef.Values // parsed config.Settings
-	stages   latency.Clock
+	stages   latency.Recorder
 	meters   replica.Meters
-	counters inflight.Ledger
+	counters inflight.Counters
 
 	env           Env
 	store         storage.Store
@@ -122,7 +122,7 @@ func (n *Node) Left() <-chan struct{} { return n.members.Left() }
 func (n *Node) AwaitFormed(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
 
 // Stages returns the cumulative latency of produce requests by stage.
-func (n *Node) Stages() latency.Reading { return n.stages.Read() }
+func (n *Node) Stages() latency.Snapshot { return n.stages.Read() }
 
 // Clients returns up to limit client connections that match filter. See server.Server.
 func (n *Node) Clients(filter string, limit int) []server.Client {

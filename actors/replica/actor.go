@@ -145,8 +145,8 @@ func (a *Actor) Ref() *Ref { return a.ref }
 // Name is the actor's name on its node.
 func (a *Actor) Name() string { return fmt.Sprintf("replica-%d", a.ref.Replica) }
 
-// Turn implements actors.Actor: everything that arrived since the last turn.
-func (a *Actor) Turn(messages []any) {
+// HandleBatch implements actors.Actor: everything that arrived since the last turn.
+func (a *Actor) HandleBatch(messages []any) {
 	if a.onlyObserved(messages) {
 		return
 	}

@@ -130,7 +130,7 @@ func TestQuestionsToAReplicaThatStops(t *testing.T) {
 // TestACommandToAStoppedReplica asks in the name of the metadata.
 func TestACommandToAStoppedReplica(t *testing.T) {
 	var got []CommandResult
-	actors.Unanswered(&Command{Done: func(r CommandResult) { got = append(got, r) }})
+	actors.NotifyUndelivered(&Command{Done: func(r CommandResult) { got = append(got, r) }})
 	if len(got) != 1 || got[0].Failed == nil || got[0].Proposed {
 		t.Fatalf("%+v", got)
 	}

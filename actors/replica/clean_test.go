@@ -76,7 +76,7 @@ func (n *alone) send(m any) {
 		n.busy = true
 		all := n.queue
 		n.queue = nil
-		n.actor.Turn(all)
+		n.actor.HandleBatch(all)
 		n.busy = false
 	}
 }

@@ -5,9 +5,9 @@ import "github.com/troupe-mq/troupe/actors/instrument/latency"
 // clock measures the stages of what a replica proposes while it leads. The actor owns it. Without
 // stages it does nothing.
 type clock struct {
-	stages    *latency.Clock
-	turn      latency.Moment // when the turn under way began
-	writes    []given        // that the journal has not reported, oldest first
+	stages    *latency.Recorder
+	turn      latency.Timestamp // when the turn under way began
+	writes    []given           // that the journal has not reported, oldest first
 	meters    *Meters
 	proposals []proposal // that are not applied, oldest first
 }
@@ -16,14 +16,14 @@ type clock struct {
 type given struct {
 	last uint64 // the log's last entry then
 	kind writeKind
-	turn latency.Moment // when the turn began that gave it
+	turn latency.Timestamp // when the turn began that gave it
 }
 
 // proposal is what one turn proposed.
 type proposal struct {
-	last    uint64         // its last entry
-	turn    latency.Moment // when that turn began
-	durable latency.Moment // when this replica heard that it is durable here, 0 if not yet
+	last    uint64            // its last entry
+	turn    latency.Timestamp // when that turn began
+	durable latency.Timestamp // when this replica heard that it is durable here, 0 if not yet
 }
 
 // begin tells that a turn begins.
@@ -57,7 +57,7 @@ func (c *clock) given(last uint64, k writeKind) {
 
 // written tells that the oldest write is durable, and returns what it was and when the turn began
 // that gave it.
-func (c *clock) written() (writeKind, latency.Moment) {
+func (c *clock) written() (writeKind, latency.Timestamp) {
 	if len(c.writes) == 0 {
 		return plainWrite, 0
 	}

@@ -8,10 +8,10 @@ import (
 
 // turns is a clock with readings that a test can predict: each turn begins at the moment it is
 // told.
-func turns() (*clock, *latency.Clock, func(latency.Moment)) {
-	s := &latency.Clock{}
+func turns() (*clock, *latency.Recorder, func(latency.Timestamp)) {
+	s := &latency.Recorder{}
 	c := &clock{stages: s}
-	return c, s, func(at latency.Moment) { c.turn = at }
+	return c, s, func(at latency.Timestamp) { c.turn = at }
 }
 
 func TestClockFollowsProposals(t *testing.T) {

@@ -73,7 +73,7 @@ func (w *trio) cross() (some bool) {
 	for _, n := range w.nodes {
 		if all := n.mailbox; len(all) > 0 {
 			n.mailbox, some = nil, true
-			n.actor.Turn(all)
+			n.actor.HandleBatch(all)
 		}
 	}
 	for _, n := range w.nodes {

@@ -42,5 +42,5 @@ func (m *EndTransaction) stage(c *records) {
 
 func (m *EndTransaction) refuse(cause *protocol.Error) { m.Done(cause) }
 
-// Unanswered implements actors.Asking.
-func (m *EndTransaction) Unanswered() { m.refuse(notLeader(0)) }
+// OnUndelivered implements actors.Asking.
+func (m *EndTransaction) OnUndelivered() { m.refuse(notLeader(0)) }

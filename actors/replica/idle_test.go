@@ -120,7 +120,7 @@ func (w *trio) run() {
 			if all := n.mailbox; len(all) > 0 {
 				n.mailbox, again = nil, true
 				n.turns++
-				n.actor.Turn(all)
+				n.actor.HandleBatch(all)
 			}
 			all := n.sent
 			n.sent = nil
@@ -448,7 +448,7 @@ func TestABrokenReplicaAnswersOnce(t *testing.T) {
 	record := func(i int) *Records {
 		return &Records{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(Appended) { answers[i]++ }}
 	}
-	l.actor.Turn([]any{record(0), &Checkpoint{Done: func() { answers[1]++ }}, &Damaged{Cause: storage.ErrCorrupt}, record(2), &Checkpoint{Done: func() { answers[3]++ }}})
+	l.actor.HandleBatch([]any{record(0), &Checkpoint{Done: func() { answers[1]++ }}, &Damaged{Cause: storage.ErrCorrupt}, record(2), &Checkpoint{Done: func() { answers[3]++ }}})
 	l.actor.Stopped()
 	if answers != [4]int{1, 1, 1, 1} {
 		t.Errorf("the requests were answered %v times", answers)

@@ -164,8 +164,8 @@ func sameProducer(a, b *txn.Join) bool {
 
 func (m *joined) refuse(*protocol.Error) {}
 
-// Unanswered implements actors.Asking: who waited was refused when the replica stopped.
-func (m *joined) Unanswered() {}
+// OnUndelivered implements actors.Asking: who waited was refused when the replica stopped.
+func (m *joined) OnUndelivered() {}
 
 // again remembers that a first batch is to be sent again.
 func (j *joins) again(id int64, m *Records) {

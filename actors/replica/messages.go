@@ -16,8 +16,8 @@ import (
 type Step struct {
 	From    metadata.NodeID // who sent it
 	Message *raftpb.Message
-	Marks   []tracing.Mark // of entries in it that are traced
-	Arrived latency.Moment // when it came, if it has marks
+	Marks   []tracing.EntryTrace // of entries in it that are traced
+	Arrived latency.Timestamp    // when it came, if it has marks
 }
 
 // Tick is that many steps of time; one value is shared by all.

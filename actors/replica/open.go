@@ -25,7 +25,7 @@ type Options struct {
 	Limits    raft.Limits
 	// the clock for LogAppendTime, in ms since the epoch; nil takes the process's
 	Now    func() int64
-	Stages *latency.Clock // where the time of proposals is counted; may be nil
+	Stages *latency.Recorder // where the time of proposals is counted; may be nil
 	// whether the disk has room for records; nil: always. Safe for any goroutine
 	Room func() bool
 	// how many bytes of its newest records the replica keeps in memory; nil: 2 MiB. Safe for any

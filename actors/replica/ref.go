@@ -48,9 +48,9 @@ type Records struct {
 	Done func(Appended)
 
 	// Trace is set for a batch that is traced.
-	Trace *tracing.Traced
+	Trace *tracing.RequestTrace
 
-	sent latency.Moment
+	sent latency.Timestamp
 }
 
 // Trim asks the leader to move the log's start to Offset (DeleteRecords, retention). -1 is the high

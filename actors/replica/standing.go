@@ -60,19 +60,19 @@ type gauge struct {
 	ages    ages
 	start   uint64
 	conf    *raftpb.ConfState
-	stood   latency.Moment // when it stood for election, 0 while it does not
+	stood   latency.Timestamp // when it stood for election, 0 while it does not
 	votes   int
 	votesIn uint64 // the term of those votes
 	// index of a snapshot that a leader sent and that is not in force yet, 0 if there is none
 	offered  uint64
-	offer    latency.Moment // when it came
+	offer    latency.Timestamp // when it came
 	snapshot uint64
 	bytes    int
 	asked    []*Observe
 }
 
 // stepped counts a message of another replica.
-func (g *gauge) stepped(m *raftpb.Message, applied uint64, turn latency.Moment) {
+func (g *gauge) stepped(m *raftpb.Message, applied uint64, turn latency.Timestamp) {
 	switch m.GetType() {
 	case raftpb.MsgApp:
 		g.counts.AppendsReceived++
@@ -150,7 +150,7 @@ const (
 )
 
 // durable tells how long a write took that was given in a turn that began then.
-func (g *gauge) durable(k writeKind, given, now latency.Moment) {
+func (g *gauge) durable(k writeKind, given, now latency.Timestamp) {
 	if g.meters == nil {
 		return
 	}
@@ -178,7 +178,7 @@ func (g *gauge) applied(n int, conf *raftpb.ConfState) {
 }
 
 // turned counts elections.
-func (g *gauge) turned(before, after raft.Status, turn latency.Moment) {
+func (g *gauge) turned(before, after raft.Status, turn latency.Timestamp) {
 	switch {
 	case after.Role == raft.Leader && before.Role != raft.Leader:
 		g.counts.Won++
@@ -253,7 +253,7 @@ type ages struct {
 
 type age struct {
 	index uint64
-	at    latency.Moment
+	at    latency.Timestamp
 }
 
 const (
@@ -262,12 +262,12 @@ const (
 )
 
 // begin begins a leadership: what is in the log already counts from now on.
-func (g *ages) begin(now latency.Moment) {
+func (g *ages) begin(now latency.Timestamp) {
 	*g = ages{samples: append(g.samples[:0], age{0, now}), distance: agesDistance}
 }
 
 // note tells that entries from an index on are in the log since now.
-func (g *ages) note(first uint64, now latency.Moment) {
+func (g *ages) note(first uint64, now latency.Timestamp) {
 	n := len(g.samples)
 	if n == 0 || g.samples[n-1].at.To(now) < g.distance {
 		return
@@ -283,7 +283,7 @@ func (g *ages) note(first uint64, now latency.Moment) {
 }
 
 // of tells since when an entry is in the log: never later than it is.
-func (g *ages) of(index uint64) latency.Moment {
+func (g *ages) of(index uint64) latency.Timestamp {
 	if len(g.samples) == 0 {
 		return latency.Now()
 	}

@@ -39,7 +39,7 @@ type Keep struct {
 
 // asked is a message that waits for its turn to be put into the log.
 type asked interface {
-	actors.Asking
+	actors.Request
 	stage(*records)
 	refuse(*protocol.Error)
 }

@@ -29,24 +29,24 @@ type traces struct {
 	staged    []staging // in this turn
 	marks     []mark    // of entries in the log and not applied, in order of index
 	// the newest traced records that are committed, for the fetches that hand them out
-	done []tracing.Handed
+	done []tracing.TracedRange
 }
 
 // staging is a traced batch that is staged.
 type staging struct {
-	traced     *tracing.Traced
+	traced     *tracing.RequestTrace
 	base, next int64
 }
 
 // mark is an entry that a traced batch is in.
 type mark struct {
-	staging                  // traced is nil on a follower
-	index    uint64          // of the entry
-	term     uint64          // in which it was learned of
-	own      tracing.Context // of commit on the leader, of replicate on a follower
-	parent   tracing.SpanID  // of that span
-	arrived  latency.Moment  // on a follower: the message that brought the entry
-	handed   latency.Moment  // to the journal, on the leader to the links too
+	staging                    // traced is nil on a follower
+	index    uint64            // of the entry
+	term     uint64            // in which it was learned of
+	own      tracing.Context   // of commit on the leader, of replicate on a follower
+	parent   tracing.SpanID    // of that span
+	arrived  latency.Timestamp // on a follower: the message that brought the entry
+	handed   latency.Timestamp // to the journal, on the leader to the links too
 	times    *groupcommit.Timing
 	recorded bool // that it is durable
 }
@@ -62,32 +62,32 @@ func newTraces(o Options) *traces {
 	return &traces{tracer: o.Tracer, raftGroup: o.RaftGroup, replica: o.Replica}
 }
 
-func (t *traces) place(m *mark) tracing.Place {
-	p := tracing.Place{Partition: -1, Offset: m.base}
+func (t *traces) place(m *mark) tracing.Location {
+	p := tracing.Location{Partition: -1, Offset: m.base}
 	if m.traced != nil {
-		p = m.traced.Place()
+		p = m.traced.Location()
 	}
 	p.RaftGroup, p.Replica, p.Term, p.Index = uint64(t.raftGroup), uint64(t.replica), m.term, m.index
 	return p
 }
 
-func (t *traces) record(m *mark, c tracing.Context, parent tracing.SpanID, name string, begin, end latency.Moment) {
-	t.tracer.Record(tracing.Span{Context: c, Parent: parent, Name: name, Begin: begin, End: end, Place: t.place(m)})
+func (t *traces) record(m *mark, c tracing.Context, parent tracing.SpanID, name string, begin, end latency.Timestamp) {
+	t.tracer.Record(tracing.Span{Context: c, Parent: parent, Name: name, Begin: begin, End: end, Location: t.place(m)})
 }
 
 // child records a span below a mark's own.
-func (t *traces) child(m *mark, name string, begin, end latency.Moment) {
+func (t *traces) child(m *mark, name string, begin, end latency.Timestamp) {
 	t.record(m, tracing.Context{Trace: m.own.Trace, Span: tracing.NewSpanID()}, m.own.Span, name, begin, end)
 }
 
 // stage takes a request that was staged.
-func (t *traces) stage(r *Records, base, next int64, turn latency.Moment) {
+func (t *traces) stage(r *Records, base, next int64, turn latency.Timestamp) {
 	if r.Trace == nil || t.tracer == nil {
 		return
 	}
-	at := r.Trace.Place()
+	at := r.Trace.Location()
 	at.Offset = base
-	r.Trace.SetPlace(at)
+	r.Trace.SetLocation(at)
 	r.Trace.Next("queue", turn)
 	t.staged = append(t.staged, staging{r.Trace, base, next})
 }
@@ -121,7 +121,7 @@ func (t *traces) handedOver() {
 			continue
 		}
 		m := &t.marks[i]
-		m.traced.SetPlace(t.place(m))
+		m.traced.SetLocation(t.place(m))
 		m.traced.Next("propose", now)
 		m.handed = now
 	}
@@ -132,15 +132,15 @@ func (t *traces) handedOver() {
 func (t *traces) forget() { t.marks, t.staged = nil, nil }
 
 // of returns what travels beside a message: the marks of its entries.
-func (t *traces) of(m *raftpb.Message) []tracing.Mark {
+func (t *traces) of(m *raftpb.Message) []tracing.EntryTrace {
 	if len(t.marks) == 0 || len(m.Entries) == 0 || m.GetType() != raftpb.MsgApp {
 		return nil
 	}
-	var all []tracing.Mark
+	var all []tracing.EntryTrace
 	first, last := m.Entries[0].GetIndex(), m.Entries[len(m.Entries)-1].GetIndex()
 	for _, k := range t.marks {
 		if k.traced != nil && k.index >= first && k.index <= last {
-			all = append(all, tracing.Mark{Index: k.index, Context: k.own})
+			all = append(all, tracing.EntryTrace{Index: k.index, Context: k.own})
 		}
 	}
 	return all
@@ -211,7 +211,7 @@ func (t *traces) written() {
 }
 
 // applied records what is committed and applied, up to an entry, by a turn.
-func (t *traces) applied(index uint64, turn latency.Moment) {
+func (t *traces) applied(index uint64, turn latency.Timestamp) {
 	n := 0
 	for ; n < len(t.marks) && t.marks[n].index <= index; n++ {
 		m := &t.marks[n]
@@ -220,9 +220,9 @@ func (t *traces) applied(index uint64, turn latency.Moment) {
 			t.record(m, tracing.Context{Trace: m.own.Trace, Span: tracing.NewSpanID()}, m.parent, "apply", turn, now)
 			continue
 		}
-		m.traced.NextAs(m.own, "commit", turn)
+		m.traced.RecordStageAs(m.own, "commit", turn)
 		m.traced.Next("apply", now)
-		t.hand(tracing.Handed{Base: m.base, Next: m.next, Context: m.traced.Context})
+		t.hand(tracing.TracedRange{Base: m.base, Next: m.next, Context: m.traced.Context})
 	}
 	if n > 0 {
 		t.marks = slices.Delete(t.marks, 0, n)
@@ -230,7 +230,7 @@ func (t *traces) applied(index uint64, turn latency.Moment) {
 }
 
 // hand remembers traced records. What views show is never changed in place.
-func (t *traces) hand(h tracing.Handed) {
+func (t *traces) hand(h tracing.TracedRange) {
 	from := max(len(t.done)+1-handedKept, 0)
 	t.done = append(slices.Clone(t.done[from:]), h)
 }
@@ -239,8 +239,8 @@ func (t *traces) hand(h tracing.Handed) {
 func (v *View) Traces() bool { return len(v.traced) > 0 }
 
 // Traced returns which records in [from, to) are traced, of those that were committed here last.
-func (v *View) Traced(from, to int64) []tracing.Handed {
-	var all []tracing.Handed
+func (v *View) Traced(from, to int64) []tracing.TracedRange {
+	var all []tracing.TracedRange
 	for _, h := range v.traced {
 		if h.Base < to && h.Next > from {
 			all = append(all, h)

@@ -51,7 +51,7 @@ func TestATracedBatchOnItsWay(t *testing.T) {
 	tracer, seen := recorded()
 	leader, follower := &traces{tracer: tracer, raftGroup: 7, replica: 1}, &traces{tracer: tracer, raftGroup: 7, replica: 2}
 	root := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}
-	request := &Records{Trace: &tracing.Traced{Context: root, Name: "produce", Tracer: tracer}, sent: 1}
+	request := &Records{Trace: &tracing.RequestTrace{Context: root, Name: "produce", Tracer: tracer}, sent: 1}
 	data := stagedEntry(t)
 
 	leader.stage(request, 0, 1, 2)
@@ -81,8 +81,8 @@ func TestATracedBatchOnItsWay(t *testing.T) {
 	by := map[tracing.SpanID]tracing.Span{}
 	for _, s := range seen() {
 		by[s.Span] = s
-		if s.Trace != root.Trace || s.Place.Index != 11 && s.Name != "queue" || s.Place.Offset != 0 {
-			t.Errorf("%s is of trace %x at %+v", s.Name, s.Trace, s.Place)
+		if s.Trace != root.Trace || s.Location.Index != 11 && s.Name != "queue" || s.Location.Offset != 0 {
+			t.Errorf("%s is of trace %x at %+v", s.Name, s.Trace, s.Location)
 		}
 	}
 	parents := map[string]string{"commit": "", "replicate": "commit", "receive": "replicate", "queue": "", "propose": ""}
@@ -107,7 +107,7 @@ func TestATracedBatchOnItsWay(t *testing.T) {
 func TestTracesEndWithTheLeadership(t *testing.T) {
 	tracer, seen := recorded()
 	tr := &traces{tracer: tracer}
-	tr.stage(&Records{Trace: &tracing.Traced{Context: tracing.Context{Trace: tracing.TraceID{1}}, Tracer: tracer}}, 0, 1, 2)
+	tr.stage(&Records{Trace: &tracing.RequestTrace{Context: tracing.Context{Trace: tracing.TraceID{1}}, Tracer: tracer}}, 0, 1, 2)
 	tr.proposed(11, 5, stagedEntry(t))
 	tr.turned(raft.Status{Role: raft.Leader, Term: 5}, raft.Status{Role: raft.Follower, Term: 6})
 	tr.applied(11, 50)
@@ -120,7 +120,7 @@ func TestHandedOutIsBounded(t *testing.T) {
 	tr := &traces{}
 	for i := range int64(3 * handedKept) {
 		before := tr.done
-		tr.hand(tracing.Handed{Base: i, Next: i + 1})
+		tr.hand(tracing.TracedRange{Base: i, Next: i + 1})
 		if len(before) > 0 && before[len(before)-1].Base != i-1 {
 			t.Fatal("a list that a view may show was changed")
 		}
@@ -133,7 +133,7 @@ func TestHandedOutIsBounded(t *testing.T) {
 func TestWithoutATracerNothingIsFollowed(t *testing.T) {
 	tr := newTraces(Options{})
 	tr.stage(&Records{}, 0, 1, latency.Now())
-	tr.follow(&Step{Message: &raftpb.Message{}, Marks: []tracing.Mark{{Index: 1}}})
+	tr.follow(&Step{Message: &raftpb.Message{}, Marks: []tracing.EntryTrace{{Index: 1}}})
 	if tr.times(appendOf(1, nil)) != nil || len(tr.marks) != 0 {
 		t.Error("something is followed")
 	}
@@ -147,7 +147,7 @@ func TestTheJournalWritesWhileAReplicaLooks(t *testing.T) {
 	follower := &traces{tracer: tracer, raftGroup: 7, replica: 2}
 	data := stagedEntry(t)
 	message := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Term: new(uint64(5)), Entries: appendOf(11, data[0]).Entries}
-	follower.follow(StepOf(2, transport.Raft{Message: message, Marks: []tracing.Mark{{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}}}, Arrived: 20}))
+	follower.follow(StepOf(2, transport.Raft{Message: message, Marks: []tracing.EntryTrace{{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}}}, Arrived: 20}))
 	j := groupcommit.New(memory.New(), groupcommit.Options{Fatal: func(err error) { t.Error(err) }})
 	defer j.Close()
 	at := storage.Position{Index: 10, Term: 5}
@@ -169,7 +169,7 @@ func TestARequestIsAnsweredBeforeItsBatchIsCommitted(t *testing.T) {
 	var mu sync.Mutex
 	var all []tracing.Span
 	tracer := tracing.NewTracer(1, func(s tracing.Span) { mu.Lock(); defer mu.Unlock(); all = append(all, s) })
-	traced := &tracing.Traced{Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}, Name: "produce", Tracer: tracer}
+	traced := &tracing.RequestTrace{Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}, Name: "produce", Tracer: tracer}
 	leader, data := &traces{tracer: tracer, raftGroup: 7, replica: 1}, stagedEntry(t)
 	var answered sync.WaitGroup
 	answered.Go(func() { traced.End(1000, "REQUEST_TIMED_OUT") })

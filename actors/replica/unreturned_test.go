@@ -46,8 +46,8 @@ func TestWhatIsNotReturnedTakesNoMemory(t *testing.T) {
 	for _, c := range []struct{ room, least, blocks int }{
 		{1 << 20, 1 << 19, 2}, {16 << 20, records * size, 4}, {size / 2, 0, 0},
 	} {
-		l := &inflight.Ledger{}
-		memory := bufpool.Blocks{Ledger: l}
+		l := &inflight.Counters{}
+		memory := bufpool.Arena{InFlight: l}
 		chunks, err := v.Read(0, logreader.Limits{MaxBytes: c.room, Upto: v.HighWatermark, Blocks: &memory})
 		got := 0
 		for _, chunk := range chunks {
@@ -59,6 +59,6 @@ func TestWhatIsNotReturnedTakesNoMemory(t *testing.T) {
 		if used := l.Read()["buffers"]; used > int64(c.blocks) {
 			t.Errorf("%d bytes of records take %d blocks, want %d at most", got, used, c.blocks)
 		}
-		memory.GiveBack()
+		memory.Release()
 	}
 }

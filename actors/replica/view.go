@@ -41,9 +41,9 @@ type View struct {
 
 	logreader.Log // what is committed
 
-	logEnd int64            // see LogEnd; does not make a view another one
-	traced []tracing.Handed // the newest traced records that this leader committed
-	views  *views           // where later views of the replica are
+	logEnd int64                 // see LogEnd; does not make a view another one
+	traced []tracing.TracedRange // the newest traced records that this leader committed
+	views  *views                // where later views of the replica are
 }
 
 // LogEnd is, on the leader, the first offset after its log, what is not committed included: at

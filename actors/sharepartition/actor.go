@@ -70,7 +70,7 @@ type (
 
 // request is a Take or a Report.
 type request interface {
-	actors.Asking
+	actors.Request
 	stamped() *arrival
 	settings() Settings
 	refuse(*protocol.Error)
@@ -78,8 +78,8 @@ type request interface {
 	unready(p *actor) // instead of run, before records may be handed out
 }
 
-// Turn implements actors.Actor.
-func (p *actor) Turn(messages []any) {
+// HandleBatch implements actors.Actor.
+func (p *actor) HandleBatch(messages []any) {
 	p.follow()
 	now := p.host.now()
 	if p.loaded() {

@@ -155,7 +155,7 @@ func (h *Host) send(at Place, member string, reads bool, message request) {
 	}
 	h.mu.Unlock()
 	if err != nil {
-		message.Unanswered()
+		message.OnUndelivered()
 	}
 }
 

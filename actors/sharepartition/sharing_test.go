@@ -47,10 +47,10 @@ type desk struct {
 	*Host
 	at      Place
 	core    *sharestate.Coordinator
-	keeps   actors.Turn // who has the core
-	failing atomic.Bool // nothing is kept
-	crowded atomic.Bool // there is no memory for what states grow by
-	deposed atomic.Bool // no majority says that the replica leads, which has not heard of it
+	keeps   actors.Semaphore // who has the core
+	failing atomic.Bool      // nothing is kept
+	crowded atomic.Bool      // there is no memory for what states grow by
+	deposed atomic.Bool      // no majority says that the replica leads, which has not heard of it
 	lock    int64
 	ago     time.Duration         // where the group begins; 0: with the log
 	letters chan deadletter.Order // what was ordered
@@ -67,7 +67,7 @@ func open(t *testing.T) *desk {
 	store := memory.New()
 	log := groupcommit.New(store, groupcommit.Options{Fatal: func(err error) { panic(err) }})
 	system := actors.NewSystem(actors.Options{Logger: slog.New(slog.DiscardHandler), Fatal: func(_ string, cause any, _ []byte) { panic(cause) }})
-	d := &desk{T: t, core: sharestate.New(sharestate.Config{}), keeps: actors.NewTurn(), lock: time.Hour.Milliseconds(), letters: make(chan deadletter.Order, 10), ending: make(chan func(int64), 10)}
+	d := &desk{T: t, core: sharestate.New(sharestate.Config{}), keeps: actors.NewSemaphore(), lock: time.Hour.Milliseconds(), letters: make(chan deadletter.Order, 10), ending: make(chan func(int64), 10)}
 	d.trail.tracer = tracing.NewTracer(0, d.trail.record)
 	d.Host = New(Options{Host: system, Runtime: actors.Goroutines{}, State: d.state, Tracer: d.trail.tracer, Letters: func(o deadletter.Order, done func(int64)) {
 		upto := d.written.Load() // before the test hears of the order, and sets it for the next
@@ -94,7 +94,7 @@ func open(t *testing.T) *desk {
 		}
 		return func(m any) {
 			if c, ok := m.(*replica.Confirm); ok && d.deposed.Load() {
-				c.Unanswered()
+				c.OnUndelivered()
 				return
 			}
 			address.Send(m)
@@ -137,8 +137,8 @@ func (d *desk) state(c sharestate.Command, done sharestate.Outcome) {
 			done(sharestate.State{}, sharestate.NoRoom)
 			return
 		}
-		d.keeps.Enter(actors.Goroutines{})
-		defer d.keeps.Leave()
+		d.keeps.Acquire(actors.Goroutines{})
+		defer d.keeps.Release()
 		d.core.Do(1, c, done)
 		d.core.Committed(1, len(d.core.TakeWrites()))
 		if tell := d.changed.Load(); tell != nil && c.Act == sharestate.Write {
@@ -266,7 +266,7 @@ func TestMembersLeave(t *testing.T) {
 func TestNobodyWaitsForTheState(t *testing.T) {
 	d := open(t)
 	d.produce(4)
-	d.keeps.Enter(actors.Goroutines{})
+	d.keeps.Acquire(actors.Goroutines{})
 	d.Admit("g", "a")
 	d.Admit("g", "b")
 	told := make(chan Taken, 1)
@@ -278,7 +278,7 @@ func TestNobodyWaitsForTheState(t *testing.T) {
 		t.Error("a waits for the state")
 	}
 	d.Leave("g", "a")
-	d.keeps.Leave()
+	d.keeps.Release()
 	var got []sharedelivery.Batch
 	d.until("b is told that there are records", func(wake func()) func() { return d.Watch(d.at, "b", wake) }, func() bool {
 		got = d.take("b", 100)
@@ -596,8 +596,8 @@ func TestShareGroupsAreRead(t *testing.T) {
 // no reason to ask for them.
 func TestWhoWaitsForTheStateIsLeftAlone(t *testing.T) {
 	d := open(t)
-	d.keeps.Enter(actors.Goroutines{})
-	defer d.keeps.Leave()
+	d.keeps.Acquire(actors.Goroutines{})
+	defer d.keeps.Release()
 	d.Admit("g", "a")
 	var woken atomic.Int64
 	defer d.Watch(d.at, "a", func() { woken.Add(1) })()

@@ -75,8 +75,8 @@ func (t *Take) refuse(err *protocol.Error) {
 	t.Done(Taken{Err: err})
 }
 
-// Unanswered implements actors.Asking.
-func (t *Take) Unanswered() { t.refuse(errUnled) }
+// OnUndelivered implements actors.Asking.
+func (t *Take) OnUndelivered() { t.refuse(errUnled) }
 
 // unready gives nothing at once: the member has records of other partitions, whose time runs out
 // while it waits. It is woken when there is something.
@@ -92,8 +92,8 @@ func (t *Take) unready(p *actor) {
 func (r *Report) settings() Settings         { return r.Settings }
 func (r *Report) refuse(err *protocol.Error) { r.Done(err) }
 
-// Unanswered implements actors.Asking.
-func (r *Report) Unanswered() { r.refuse(errUnled) }
+// OnUndelivered implements actors.Asking.
+func (r *Report) OnUndelivered() { r.refuse(errUnled) }
 
 // unready has the report wait: its member must learn whether it counts.
 func (r *Report) unready(p *actor) { p.early = append(p.early, r) }

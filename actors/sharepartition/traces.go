@@ -29,9 +29,9 @@ type hold struct {
 	first, last int64
 	of          tracing.Context // of the acquisition
 	member      string
-	count       int16          // how often they were delivered
-	since       latency.Moment // where the next span begins
-	until       int64          // the member has them, by the actor's clock
+	count       int16             // how often they were delivered
+	since       latency.Timestamp // where the next span begins
+	until       int64             // the member has them, by the actor's clock
 }
 
 // holds are in no order. A record is in one of them at most.
@@ -121,12 +121,12 @@ func (t *traces) trim(start int64) {
 
 // span begins one about records in the hands of a member, below another.
 func (t *traces) span(h *hold, name string) tracing.Span {
-	at := tracing.Place{Topic: t.place.Name, Partition: t.place.Partition, Offset: h.first}
+	at := tracing.Location{Topic: t.place.Name, Partition: t.place.Partition, Offset: h.first}
 	if t.place.Replica != nil {
 		at.RaftGroup, at.Replica = uint64(t.place.Replica.RaftGroup), uint64(t.place.Replica.Replica)
 	}
 	return tracing.Span{
-		Context: h.of.Below(), Parent: h.of.Span, Name: name, Begin: h.since, Place: at,
+		Context: h.of.NewChild(), Parent: h.of.Span, Name: name, Begin: h.since, Location: at,
 		Delivery: &tracing.Delivery{Group: t.place.Group, Member: h.member, Last: h.last, Records: h.last - h.first + 1, Count: h.count},
 	}
 }
@@ -162,7 +162,7 @@ type ended struct {
 func (e *ended) add(name string, h hold) {
 	for i := range e.all {
 		if s := &e.all[i]; s.Parent == h.of.Span && s.Name == name {
-			s.Place.Offset, s.Delivery.Last = min(s.Place.Offset, h.first), max(s.Delivery.Last, h.last)
+			s.Location.Offset, s.Delivery.Last = min(s.Location.Offset, h.first), max(s.Delivery.Last, h.last)
 			s.Delivery.Records += h.last - h.first + 1
 			return
 		}
@@ -173,7 +173,7 @@ func (e *ended) add(name string, h hold) {
 func (e *ended) record(failed string) {
 	now := latency.Now()
 	for _, s := range e.all {
-		s.Kind, s.End, s.Failed = e.kind, now, failed
+		s.Kind, s.End, s.Error = e.kind, now, failed
 		e.tracer.Record(s)
 	}
 }

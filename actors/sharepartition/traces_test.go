@@ -36,7 +36,7 @@ func (r *trail) shared(below map[tracing.SpanID]string) (said []string) {
 	defer r.mu.Unlock()
 	for _, s := range r.all {
 		if d := s.Delivery; d != nil {
-			said = append(said, fmt.Sprintf("%s %s: %s has %d of %d-%d", below[s.Parent], s.Name, d.Member, d.Records, s.Place.Offset, d.Last)+s.Failed)
+			said = append(said, fmt.Sprintf("%s %s: %s has %d of %d-%d", below[s.Parent], s.Name, d.Member, d.Records, s.Location.Offset, d.Last)+s.Error)
 		}
 	}
 	r.all = nil
@@ -49,7 +49,7 @@ func (d *desk) traced(n int, root tracing.Context) {
 	done := make(chan replica.Appended, 1)
 	d.at.Replica.Append(&replica.Records{
 		Batches: batch.Build(make([]batch.Record, n)), Epoch: -1, Done: func(a replica.Appended) { done <- a },
-		Trace: &tracing.Traced{Context: root, Name: "produce", Tracer: d.trail.tracer},
+		Trace: &tracing.RequestTrace{Context: root, Name: "produce", Tracer: d.trail.tracer},
 	})
 	if a := <-done; a.Err != nil {
 		d.Fatal(a.Err)
@@ -74,8 +74,8 @@ func TestATracedRecordIsShared(t *testing.T) {
 		var got []string
 		for _, s := range all {
 			below[s.Span] = fmt.Sprint("acquire ", s.Delivery.Count)
-			got = append(got, fmt.Sprintf("%d-%d", s.Place.Offset, s.Delivery.Last))
-			if s.Parent != root.Span || s.Trace != root.Trace || s.Name != "acquire" || s.Delivery.Group != "g" || s.Place.Topic != "jobs" || s.Place.RaftGroup == 0 {
+			got = append(got, fmt.Sprintf("%d-%d", s.Location.Offset, s.Delivery.Last))
+			if s.Parent != root.Span || s.Trace != root.Trace || s.Name != "acquire" || s.Delivery.Group != "g" || s.Location.Topic != "jobs" || s.Location.RaftGroup == 0 {
 				t.Errorf("acquired by %+v, %+v", s, s.Delivery)
 			}
 		}

@@ -85,8 +85,8 @@ type (
 	}
 )
 
-// Unanswered implements actors.Asking.
-func (m *placeMsg) Unanswered() { m.done(metadata.Command{}, nil, ErrStopped) }
+// OnUndelivered implements actors.Asking.
+func (m *placeMsg) OnUndelivered() { m.done(metadata.Command{}, nil, ErrStopped) }
 
 // commandResult is the outcome of a planned command.
 type commandResult struct {
@@ -118,8 +118,8 @@ func (a *Actor) Status() *Status { return a.status.Load() }
 // Stop stops the actor after it has processed its queued messages, then calls done.
 func (a *Actor) Stop(done func()) { a.address.Stop(done) }
 
-// Turn implements actors.Actor.
-func (a *Actor) Turn(messages []any) {
+// HandleBatch implements actors.Actor.
+func (a *Actor) HandleBatch(messages []any) {
 	// Using one image for the whole batch lets the placer reuse its replica counts. The image includes every committed
 	// command that this batch releases.
 	image := a.node.Image()

@@ -48,8 +48,8 @@ func (i *inbound) of(n metadata.NodeID, p *peer) *arrivals {
 	return a
 }
 
-// Turn implements actors.Actor.
-func (i *inbound) Turn(messages []any) {
+// HandleBatch implements actors.Actor.
+func (i *inbound) HandleBatch(messages []any) {
 	for _, m := range messages {
 		if v, ok := m.(*message); ok {
 			i.arrived(v.frame)

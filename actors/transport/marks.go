@@ -18,7 +18,7 @@ const (
 // shardMark is a mark and the shard that it is of.
 type raftGroupMark struct {
 	raftGroup storage.RaftGroupID
-	tracing.Mark
+	tracing.EntryTrace
 }
 
 // appendMarks adds a message's marks to the body of a frame of marks.
@@ -91,7 +91,7 @@ func (a *arrivals) mark(messages []Raft) {
 		first, last := entries[0].GetIndex(), entries[len(entries)-1].GetIndex()
 		for _, k := range marks {
 			if k.raftGroup == m.RaftGroup && k.Index >= first && k.Index <= last {
-				m.Marks, m.Arrived = append(m.Marks, k.Mark), now
+				m.Marks, m.Arrived = append(m.Marks, k.EntryTrace), now
 			}
 		}
 	}

@@ -15,7 +15,7 @@ func TestMarksFindTheirEntries(t *testing.T) {
 	in := []Raft{entries(10, 1, 1, 1), entries(20, 1)}
 	trace := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{2}}
 	// 99 is in no message
-	in[0].Marks = []tracing.Mark{{Index: 11, Context: trace}, {Index: 99, Context: trace}}
+	in[0].Marks = []tracing.EntryTrace{{Index: 11, Context: trace}, {Index: 99, Context: trace}}
 	for _, m := range in {
 		body = appendMarks(body, m)
 	}

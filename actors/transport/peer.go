@@ -86,8 +86,8 @@ type outbound struct {
 	single  *single
 }
 
-// Turn implements actors.Actor.
-func (o *outbound) Turn(messages []any) {
+// HandleBatch implements actors.Actor.
+func (o *outbound) HandleBatch(messages []any) {
 	p := packing{o: o}
 	for i, m := range messages {
 		switch m := m.(type) {

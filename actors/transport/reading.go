@@ -98,7 +98,7 @@ func (m *peerMeter) received(l lane, bytes int) {
 }
 
 // asked counts a question that began then.
-func (m *peerMeter) asked(kind string, begin latency.Moment, err error) {
+func (m *peerMeter) asked(kind string, begin latency.Timestamp, err error) {
 	a, ok := m.asks.Load(kind)
 	if !ok {
 		a, _ = m.asks.LoadOrStore(kind, &askMeter{})

@@ -30,8 +30,8 @@ type Raft struct {
 	Wire []byte
 	// Marks are of entries in the message that are traced, nil for most; Arrived is when such a
 	// message came over the link. The message itself does not change by being traced.
-	Marks   []tracing.Mark
-	Arrived latency.Moment
+	Marks   []tracing.EntryTrace
+	Arrived latency.Timestamp
 }
 
 // Receiver gets what peers send. Its methods are called by link actors: they must not block and

@@ -105,8 +105,8 @@ type snapshotActor struct{ in *inbound }
 // messages.
 type mailboxBarrier chan struct{}
 
-// Turn implements actors.Actor.
-func (s snapshotActor) Turn(messages []any) {
+// HandleBatch implements actors.Actor.
+func (s snapshotActor) HandleBatch(messages []any) {
 	for _, m := range messages {
 		switch m := m.(type) {
 		case snapshotpb.Message:

@@ -331,7 +331,7 @@ func TestGuardWaitsForSnapshotActor(t *testing.T) {
 		if len(read) != 1 {
 			t.Fatalf("read %d batches before the actor ran, want 1", len(read))
 		}
-		snapshotActor{}.Turn([]any{<-mailbox.queue})
+		snapshotActor{}.HandleBatch([]any{<-mailbox.queue})
 		synctest.Wait()
 		if len(read) != 2 {
 			t.Fatalf("read %d batches after the actor ran, want 2", len(read))

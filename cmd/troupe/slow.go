@@ -26,7 +26,7 @@ func withSlow(noun *cobra.Command) *cobra.Command {
 				return err
 			}
 			ctx := cli.Interruptible(c)
-			var before, after timing.Reading
+			var before, after timing.Snapshot
 			if err := a.ask(ctx, http.MethodGet, "/debug/stages", nil, &before); err != nil {
 				return err
 			}
@@ -70,7 +70,7 @@ var steps = []struct {
 const quick = 10 * time.Millisecond
 
 // slowness says where the time of writes went.
-func slowness(node string, r timing.Reading, watch time.Duration) *explain.Explanation {
+func slowness(node string, r timing.Snapshot, watch time.Duration) *explain.Explanation {
 	e := &explain.Explanation{About: "the node at " + node, Findings: []explain.Cause{}}
 	all := r["request"]
 	if all.Count == 0 {

@@ -20,9 +20,9 @@ func TestWhereTheTimeOfWritesGoes(t *testing.T) {
 		"disk":    {map[string]time.Duration{"request": time.Second, "sync": time.Second, "replicate": time.Millisecond}, "answered 1 writes", "disk"},
 		"network": {map[string]time.Duration{"request": time.Second, "sync": time.Millisecond, "replicate": time.Second}, "answered 1 writes", "other nodes"},
 	} {
-		r := timing.Reading{}
+		r := timing.Snapshot{}
 		for stage, d := range c.took {
-			r[stage] = timing.Counts{Count: 1, Sum: uint64(d), Buckets: []timing.Bucket{{Top: int64(d), Count: 1}}}
+			r[stage] = timing.Counts{Count: 1, Sum: uint64(d), Buckets: []timing.Bucket{{UpperBound: int64(d), Count: 1}}}
 		}
 		e := slowness("a", r, time.Second)
 		if !strings.Contains(e.Is, c.is) || (len(e.Findings) == 1) != (c.why != "") || c.why != "" && !strings.Contains(e.Findings[0].Cause, c.why) {

@@ -64,8 +64,8 @@ func (m *Member) Told(now time.Time, r kmsg.Response) time.Duration {
 	return m.group.kind.told(m, now, r)
 }
 
-// Unanswered takes note that there is no answer to the last request.
-func (m *Member) Unanswered() { m.full = true }
+// OnUndelivered takes note that there is no answer to the last request.
+func (m *Member) OnUndelivered() { m.full = true }
 
 // have is what a member has from now on; false if that is nothing new.
 func (m *Member) have(now time.Time, all []int32) bool { return m.group.have(m, now, all) }

@@ -74,7 +74,7 @@ func restoreAll(t *testing.T, seed uint64) {
 		stop("an operator says that they are to be used")
 		for _, m := range w.Members() {
 			m.Disk.Store.Reopen()
-			if _, err := storage.Restored(m.Disk.Store); err != nil {
+			if _, err := storage.MarkRestored(m.Disk.Store); err != nil {
 				t.Fatal(err)
 			}
 			m.Disk.Store.Sync(m.Disk.Store.Pending())

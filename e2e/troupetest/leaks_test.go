@@ -52,7 +52,7 @@ func TestLeaksAreFound(t *testing.T) {
 	f, release := mayFail(t), make(chan struct{})
 	defer close(release)
 	c := Start(f, func(o *options) { o.goneWithin = 0 })
-	c.Broker(1).Node().Ledger().Take(inflight.InstanceBytes, 7)
+	c.Broker(1).Node().Ledger().Acquire(inflight.InstanceBytes, 7)
 	c.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.DropControl()
 		go outlives(release)

@@ -118,10 +118,10 @@ func comesAfter(value []byte, number uint64) uint64 {
 func (s *Store) Lost() bool { return s.lost }
 
 // Held returns what the store holds of a replica.
-func (s *Store) Held(r storage.ReplicaID) storage.Held {
+func (s *Store) Held(r storage.ReplicaID) storage.ReplicaStatus {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.held(r).Held
+	return s.held(r).ReplicaStatus
 }
 
 // Settle makes durable in one transaction what lay ahead, and what goes there no more: it stands

@@ -107,7 +107,7 @@ const (
 
 // record is what the store keeps in memory, and under 'H', of a replica.
 type record struct {
-	storage.Held
+	storage.ReplicaStatus
 	chunks uint32 // of the checkpoint; 0 if there is none
 }
 

@@ -89,7 +89,7 @@ func TestDamage(t *testing.T) {
 		{"the record is missing", func(txn *badger.Txn) error { return txn.Delete(replicaKey('H', 2)) }, "record is not"},
 		{"the record is torn", func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), []byte("torn")) }, "its record"},
 		{"another's record", func(txn *badger.Txn) error {
-			return txn.Set(replicaKey('H', 2), encodeRecord(record{Held: storage.Held{State: storage.State{Replica: 3}}}))
+			return txn.Set(replicaKey('H', 2), encodeRecord(record{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: 3}}}))
 		}, "replica 3 lies there"},
 		{"an older record", func(txn *badger.Txn) error {
 			return txn.Set(entryKey(2, 0, 51), encodeEntry(make([]byte, 4<<10), crashEntry(2, 51)))
@@ -146,7 +146,7 @@ func tidied(t *testing.T, s *Store) {
 	t.Helper()
 	for more := true; more; {
 		var err error
-		if more, err = s.Tidy(); err != nil {
+		if more, err = s.Reclaim(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -184,7 +184,7 @@ func TestReappeared(t *testing.T) {
 		return errors.Join(txn.Set(entryKey(2, 0, 15), encodeEntry(make([]byte, 4<<10), crashEntry(2, 15))), txn.Set(entryKey(2, 0, 45), encodeEntry(make([]byte, 4<<10), crashEntry(2, 45))))
 	})
 	behind(t, dir, func(txn *badger.Txn) error {
-		return txn.Set(replicaKey('H', 2), encodeRecord(record{Held: storage.Held{State: state, Checkpoint: at}, chunks: 1}))
+		return txn.Set(replicaKey('H', 2), encodeRecord(record{ReplicaStatus: storage.ReplicaStatus{State: state, Checkpoint: at}, chunks: 1}))
 	})
 	s = opened(t, dir)
 	defer closed(t, s)

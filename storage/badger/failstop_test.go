@@ -44,7 +44,7 @@ func TestSwallowedSyncError(t *testing.T) {
 	if err := s.Write([]storage.Append{l.next(1)}); !errors.Is(err, fatal[0]) {
 		t.Fatalf("a write after it: %v, want %v", err, fatal[0])
 	}
-	if _, err := s.Tidy(); err != nil && !errors.Is(err, fatal[0]) {
+	if _, err := s.Reclaim(); err != nil && !errors.Is(err, fatal[0]) {
 		t.Fatalf("tidy: %v", err)
 	}
 	if err := s.WriteNode(storage.Node{}); !errors.Is(err, fatal[0]) {

@@ -151,7 +151,7 @@ func (l *loader) record(item *badger.Item) {
 	h.Suspect = l.records[r].Suspect
 	l.records[r] = h
 	if distrusted {
-		l.doubt(r, storage.ErrDistrusted)
+		l.doubt(r, storage.ErrQuarantined)
 	}
 	l.versions[r] = item.Version()
 	h = l.records[r]

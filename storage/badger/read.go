@@ -62,7 +62,7 @@ func (s *Store) record(r storage.ReplicaID) (record, uint64, error) {
 // not begin anew. A node removes many replicas in its life.
 func (s *Store) held(r storage.ReplicaID) record {
 	if _, gone := s.removed[r]; gone {
-		return record{Held: storage.Held{State: storage.State{Replica: r}, Removed: true}}
+		return record{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: r}, Removed: true}}
 	}
 	return s.records[r]
 }
@@ -76,11 +76,11 @@ func (s *Store) Removed(r storage.ReplicaID) bool {
 
 // Entries implements storage.Store.
 func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	return s.EntriesIn(r, lo, hi, maxBytes, func(bytes int) []byte { return make([]byte, bytes) })
+	return s.EntriesWithAlloc(r, lo, hi, maxBytes, func(bytes int) []byte { return make([]byte, bytes) })
 }
 
-// EntriesIn implements storage.Placer.
-func (s *Store) EntriesIn(r storage.ReplicaID, lo, hi, maxBytes uint64, room func(bytes int) []byte) (entries []*raftpb.Entry, err error) {
+// EntriesWithAlloc implements storage.Placer.
+func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, room func(bytes int) []byte) (entries []*raftpb.Entry, err error) {
 	err = s.read(r, func(txn *badger.Txn, h record) error {
 		start, last := h.State.Start.Index, h.State.Last.Index
 		if lo <= start || hi > last+1 || lo >= hi {

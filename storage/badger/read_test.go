@@ -34,7 +34,7 @@ func TestLargeEntriesAreReadPastBadger(t *testing.T) {
 	given := 0
 	room := func(n int) []byte { given += n; return bytes.Repeat([]byte{0xee}, n) }
 	end := l.state.Last.Index + 1
-	entries, err := s.EntriesIn(1, 11, end, 1<<62, room)
+	entries, err := s.EntriesWithAlloc(1, 11, end, 1<<62, room)
 	if err != nil || len(entries) != len(sizes) {
 		t.Fatalf("%d entries of %d: %v", len(entries), len(sizes), err)
 	}

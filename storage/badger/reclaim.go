@@ -96,8 +96,8 @@ func pad(txn *badger.Txn, n int) error {
 	return nil
 }
 
-// Tidy implements storage.Tidier.
-func (s *Store) Tidy() (more bool, err error) {
+// Reclaim implements storage.Tidier.
+func (s *Store) Reclaim() (more bool, err error) {
 	if err := s.enter(); err != nil {
 		return false, err
 	}

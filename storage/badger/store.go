@@ -62,13 +62,13 @@ type Store struct {
 }
 
 var (
-	_ storage.Store        = (*Store)(nil)
-	_ storage.Placer       = (*Store)(nil)
-	_ storage.Tidier       = (*Store)(nil)
-	_ storage.Floored      = (*Store)(nil)
-	_ storage.TableChecker = (*Store)(nil)
-	_ storage.Ballaster    = (*Store)(nil)
-	_ storage.Keeper       = (*Store)(nil)
+	_ storage.Store           = (*Store)(nil)
+	_ storage.AllocReader     = (*Store)(nil)
+	_ storage.Reclaimer       = (*Store)(nil)
+	_ storage.FloorReporter   = (*Store)(nil)
+	_ storage.TableChecker    = (*Store)(nil)
+	_ storage.BallastRestorer = (*Store)(nil)
+	_ storage.Keeper          = (*Store)(nil)
 )
 
 // Open opens the store in a directory, creating it if it is missing, and checks every replica's

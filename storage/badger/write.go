@@ -88,14 +88,14 @@ func (s *Store) plan(appends []storage.Append) (_ []step, _ map[storage.ReplicaI
 	}
 	if !cost.Fits() {
 		return nil, nil, cost, fmt.Errorf("storage/badger: %w: a write of %d keys and %d small bytes exceeds %d and %d, and split it would not be one: merge less",
-			storage.ErrRefused, cost.Keys, cost.Bytes, storage.MaxKeys, storage.MaxBytes)
+			storage.ErrInvalidAppend, cost.Keys, cost.Bytes, storage.MaxKeys, storage.MaxBytes)
 	}
 	return steps, after, cost, nil
 }
 
 func newStep(a *storage.Append, before record) (p step, err error) {
 	p = step{Append: a, before: before, after: record{chunks: before.chunks}}
-	if p.after.Held, err = before.After(a); err != nil {
+	if p.after.ReplicaStatus, err = before.AfterAppend(a); err != nil {
 		return p, err
 	}
 	switch {
@@ -208,7 +208,7 @@ func (s *Store) publish(after map[storage.ReplicaID]record) {
 			delete(s.records, r)
 			s.removed[r] = struct{}{}
 		case h.Suspect && !known:
-			s.suspect[r] = storage.ErrDistrusted
+			s.suspect[r] = storage.ErrQuarantined
 		}
 	}
 }

@@ -112,7 +112,7 @@ func (s *Store) open() {
 // and that the newest are whole.
 func (r *replica) prove() error {
 	if r.distrusted {
-		return storage.ErrDistrusted
+		return storage.ErrQuarantined
 	}
 	for i, it := range r.entries {
 		if it.lost {

@@ -49,7 +49,7 @@ func (i *item) whole() bool { return !i.lost && crc32.ChecksumIEEE(i.entry.Data)
 // replica is what is held of one replica: entries[k] has the index held.State.Start.Index+1+k,
 // next[k] held.State.Next.Start.Index+1+k.
 type replica struct {
-	held       storage.Held
+	held       storage.ReplicaStatus
 	checkpoint *storage.Checkpoint
 	entries    []*item
 	next       []*item
@@ -112,16 +112,16 @@ func (m *image) bytes() (n int64) {
 }
 
 // held returns what is held of a replica.
-func (m *image) held(id storage.ReplicaID) storage.Held {
+func (m *image) held(id storage.ReplicaID) storage.ReplicaStatus {
 	if r, ok := m.replicas[id]; ok {
 		return r.held
 	}
-	return storage.Held{}
+	return storage.ReplicaStatus{}
 }
 
 // change is an append with what is held after it; it owns its memory.
 type change struct {
-	after      storage.Held
+	after      storage.ReplicaStatus
 	distrust   bool
 	entries    []*item
 	next       []*item

@@ -136,7 +136,7 @@ func (s *Store) Write(appends []storage.Append) error {
 		case c.after.Removed:
 			delete(s.suspect, r)
 		case c.distrust && s.suspect[r] == nil:
-			s.suspect[r] = storage.ErrDistrusted
+			s.suspect[r] = storage.ErrQuarantined
 		}
 	}
 	if s.delayed {
@@ -157,7 +157,7 @@ func (s *Store) Reached() uint64 {
 // check decides about all appends before any of them is performed, and copies them.
 func (s *Store) check(appends []storage.Append) ([]change, error) {
 	var cost storage.Cost
-	held := make(map[storage.ReplicaID]storage.Held, len(appends))
+	held := make(map[storage.ReplicaID]storage.ReplicaStatus, len(appends))
 	changes := make([]change, 0, len(appends))
 	for i := range appends {
 		a := &appends[i]
@@ -166,7 +166,7 @@ func (s *Store) check(appends []storage.Append) ([]change, error) {
 		if !ok {
 			before = s.live.held(id)
 		}
-		after, err := before.After(a)
+		after, err := before.AfterAppend(a)
 		if err != nil {
 			return nil, fmt.Errorf("storage/memory: replica %d of shard %d: %w", id, a.State.RaftGroup, err)
 		}
@@ -175,12 +175,12 @@ func (s *Store) check(appends []storage.Append) ([]change, error) {
 		changes = append(changes, newChange(a, after))
 	}
 	if !cost.Fits() {
-		return nil, fmt.Errorf("storage/memory: %w: a write of %d keys and %d small bytes is too large: split it", storage.ErrRefused, cost.Keys, cost.Bytes)
+		return nil, fmt.Errorf("storage/memory: %w: a write of %d keys and %d small bytes is too large: split it", storage.ErrInvalidAppend, cost.Keys, cost.Bytes)
 	}
 	return changes, nil
 }
 
-func newChange(a *storage.Append, after storage.Held) change {
+func newChange(a *storage.Append, after storage.ReplicaStatus) change {
 	c := change{after: after, distrust: a.Distrust && !after.Removed}
 	if after.Removed || c.distrust {
 		return c

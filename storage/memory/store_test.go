@@ -213,7 +213,7 @@ func TestManyReplicasAreRestored(t *testing.T) {
 	for r := range last {
 		founded(t, s, r+1)
 	}
-	if _, err := storage.Restored(s); err != nil {
+	if _, err := storage.MarkRestored(s); err != nil {
 		t.Fatal(err)
 	}
 	states, err := s.Replicas()

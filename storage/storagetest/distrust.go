@@ -18,7 +18,7 @@ func testDistrust(t *testing.T, open Opener) {
 	f.write(bad)
 	f.write(bad) // once more does no harm
 	for range 2 {
-		if err := f.Suspect()[1]; len(f.Suspect()) != 1 || !errors.Is(err, storage.ErrDistrusted) || !errors.Is(err, storage.ErrCorrupt) {
+		if err := f.Suspect()[1]; len(f.Suspect()) != 1 || !errors.Is(err, storage.ErrQuarantined) || !errors.Is(err, storage.ErrCorrupt) {
 			t.Fatalf("suspect: %v, want replica 1", f.Suspect())
 		}
 		if all, err := f.Replicas(); err != nil || len(all) != 1 || all[0].Replica != 2 {
@@ -39,7 +39,7 @@ func testDistrust(t *testing.T, open Opener) {
 	f.isGone(1)
 	f.reopen()
 	f.isGone(1)
-	if err := f.Write([]storage.Append{{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Distrust: true}}); !errors.Is(err, storage.ErrRefused) {
+	if err := f.Write([]storage.Append{{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Distrust: true}}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("distrust of a replica that is not there: %v, want ErrRefused", err)
 	}
 }

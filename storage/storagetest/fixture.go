@@ -86,7 +86,7 @@ func (f *fixture) holds(r storage.ReplicaID, state storage.State, want []*raftpb
 		f.Fatalf("entries of replica %d: %v", r, err)
 	}
 	room := func(n int) []byte { return make([]byte, n) }
-	if got, err = storage.EntriesIn(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62, room); err == nil {
+	if got, err = storage.EntriesWithAlloc(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62, room); err == nil {
 		err = same(got, want)
 	}
 	if err != nil {

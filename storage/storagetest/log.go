@@ -178,9 +178,9 @@ func testTrimMany(t *testing.T, open Opener) {
 // tidy lets the store do what it puts off.
 func (f *fixture) tidy() {
 	f.Helper()
-	t, ok := f.Store.(storage.Tidier)
+	t, ok := f.Store.(storage.Reclaimer)
 	for n := 0; ok; n++ {
-		more, err := t.Tidy()
+		more, err := t.Reclaim()
 		if err != nil {
 			f.Fatalf("tidy: %v", err)
 		}

@@ -218,8 +218,8 @@ func (m *model) Remove(t *rapid.T) {
 // Tidy lets the store do what it put off.
 func (m *model) Tidy(t *rapid.T) {
 	m.Check(t)
-	if s, ok := m.store.(storage.Tidier); ok {
-		if _, err := s.Tidy(); err != nil {
+	if s, ok := m.store.(storage.Reclaimer); ok {
+		if _, err := s.Reclaim(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -114,7 +114,7 @@ func testNextRefusals(t *testing.T, open Opener) {
 			return c
 		}(),
 	} {
-		if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrRefused) {
+		if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrInvalidAppend) {
 			t.Errorf("%s: %v, want ErrRefused", name, err)
 		}
 	}

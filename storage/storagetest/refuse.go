@@ -41,12 +41,12 @@ func testRefusals(t *testing.T, open Opener) {
 	} {
 		c := appended(b.State, run(31, 34, 5, 1)...)
 		change(&c)
-		if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrRefused) {
+		if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrInvalidAppend) {
 			t.Errorf("%s: %v, want ErrRefused", name, err)
 		}
 	}
 	first := appended(found(7).State, run(15, 20, 5, 1)...)
-	if err := f.Write([]storage.Append{first}); !errors.Is(err, storage.ErrRefused) {
+	if err := f.Write([]storage.Append{first}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Errorf("a new log with a hole: %v, want ErrRefused", err)
 	}
 	f.check(1, b.State, b.Entries)
@@ -59,7 +59,7 @@ func testRefusedWhole(t *testing.T, open Opener) {
 	f.write(a)
 	b := appended(a.State, run(11, 13, 5, 10)...)
 	c := appended(found(2).State, run(20, 21, 5, 10)...)
-	if err := f.Write([]storage.Append{b, c}); !errors.Is(err, storage.ErrRefused) {
+	if err := f.Write([]storage.Append{b, c}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("%v, want ErrRefused", err)
 	}
 	f.check(1, a.State, nil)
@@ -82,7 +82,7 @@ func testLargestWrite(t *testing.T, open Opener) {
 	f.check(1, b.State, b.Entries)
 
 	c := appended(b.State, run(b.State.Last.Index+1, b.State.Last.Index+1+uint64(storage.MaxKeys), 5, 0)...)
-	if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrRefused) {
+	if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("a write beyond the bounds: %v, want ErrRefused", err)
 	}
 	next := b.State.Last.Index + 1
@@ -95,7 +95,7 @@ func testLargestWrite(t *testing.T, open Opener) {
 	if err := same(got, large.Entries); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Write([]storage.Append{appended(large.State, run(next+2, next+3, 5, storage.MaxEntryBytes+1)...)}); !errors.Is(err, storage.ErrRefused) {
+	if err := f.Write([]storage.Append{appended(large.State, run(next+2, next+3, 5, storage.MaxEntryBytes+1)...)}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("an entry beyond the bound: %v, want ErrRefused", err)
 	}
 }

@@ -381,7 +381,7 @@ func TestAnIdleStoreHearsOfWhatWasTrimmed(t *testing.T) {
 	}
 	for more := true; more; {
 		var err error
-		if more, err = s.Tidy(); err != nil {
+		if more, err = s.Reclaim(); err != nil {
 			t.Fatal(err)
 		}
 	}

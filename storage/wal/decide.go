@@ -34,13 +34,13 @@ func (w *write) cost() storage.Cost { return costOf(w.appends) }
 
 // step is what an append changes of its replica.
 type step struct {
-	after storage.Held
+	after storage.ReplicaStatus
 	cuts  bool // entries that are there are taken away
 	trims bool // the log begins later
 }
 
-func newStep(before storage.Held, a *storage.Append) (step, error) {
-	after, err := before.After(a)
+func newStep(before storage.ReplicaStatus, a *storage.Append) (step, error) {
+	after, err := before.AfterAppend(a)
 	return step{after, cutsOff(before.State, a), a.State.Start != before.State.Start}, err
 }
 
@@ -83,20 +83,20 @@ func (s *Store) steps(appends []storage.Append) (steps []step, all bool, err err
 
 // plain reports whether an append concerns but the log that a known replica has: such appends make
 // one, however many there are.
-func plain(before storage.Held, a *storage.Append) bool {
+func plain(before storage.ReplicaStatus, a *storage.Append) bool {
 	return before.Known && !before.Suspect && !a.Remove && !a.Distrust && len(a.NextEntries) == 0 &&
 		a.State.Generation == before.State.Generation && a.State.Next == before.State.Next
 }
 
 // held returns what is newest of a replica. The caller writes, or nobody does.
-func (s *Store) held(r storage.ReplicaID) storage.Held {
+func (s *Store) held(r storage.ReplicaID) storage.ReplicaStatus {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.heldNow(r)
 }
 
 // heldNow is held for who has mu.
-func (s *Store) heldNow(r storage.ReplicaID) storage.Held {
+func (s *Store) heldNow(r storage.ReplicaID) storage.ReplicaStatus {
 	if c := s.newest(r); c != nil {
 		return c.held
 	}

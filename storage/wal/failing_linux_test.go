@@ -67,7 +67,7 @@ func untilFailed(dir string) {
 		end(do(model))
 		fmt.Println(done)
 		if done%7 == 0 {
-			_, err := s.Tidy()
+			_, err := s.Reclaim()
 			end(err)
 		}
 		if done == failReopen {
@@ -103,7 +103,7 @@ func tidied(s *Store, end func(error)) {
 	look := time.NewTicker(10 * time.Millisecond)
 	defer look.Stop()
 	for begin := time.Now(); time.Since(begin) < 8*time.Second && s.below.Usage().Reclaimed == 0; <-look.C {
-		_, err := s.Tidy()
+		_, err := s.Reclaim()
 		end(err)
 	}
 }

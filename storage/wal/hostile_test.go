@@ -64,7 +64,7 @@ func TestATrickleGivesSpaceBack(t *testing.T) {
 		}
 	}
 	trimmed(t, s, &states[0], 1, 0)
-	if _, err := s.Tidy(); err != nil { // Badger's store hears of it
+	if _, err := s.Reclaim(); err != nil { // Badger's store hears of it
 		t.Fatal(err)
 	}
 	if !s.below.Untidy() {

@@ -146,7 +146,7 @@ func untilKilled(dir string) {
 		case 1:
 			_ = s.Usage()
 		case 2, 3, 4:
-			_, err := s.Tidy()
+			_, err := s.Reclaim()
 			die(err)
 		case 5, 6, 7, 8:
 			die(compare(s, model))

@@ -23,8 +23,8 @@ type layer struct {
 
 // change is what a layer has of one replica.
 type change struct {
-	storage.Pile              // the entries reach from the first one that is not what lies below
-	held         storage.Held // afterwards
+	storage.MergedAppend                       // the entries reach from the first one that is not what lies below
+	held                 storage.ReplicaStatus // afterwards
 }
 
 func newLayer() *layer { return &layer{changed: make(map[storage.ReplicaID]*change)} }
@@ -45,9 +45,9 @@ func (l *layer) add(number uint64, w write, steps []step, bytes int) {
 		c := l.changed[a.State.Replica]
 		switch {
 		case c == nil:
-			c = &change{Pile: storage.Pile{Append: *a}}
+			c = &change{MergedAppend: storage.MergedAppend{Append: *a}}
 			l.changed[a.State.Replica] = c
-		case !c.Join(a):
+		case !c.Merge(a):
 			panic("storage/wal: two appends that the log took do not make one")
 		}
 		c.held = steps[i].after

@@ -61,11 +61,11 @@ func (s *Store) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
 // write that takes entries away may come between the two: then both are read anew, at last with the
 // writer held up.
 func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	return s.EntriesIn(r, lo, hi, maxBytes, nil)
+	return s.EntriesWithAlloc(r, lo, hi, maxBytes, nil)
 }
 
-// EntriesIn implements storage.Placer.
-func (s *Store) EntriesIn(r storage.ReplicaID, lo, hi, maxBytes uint64, room func(int) []byte) ([]*raftpb.Entry, error) {
+// EntriesWithAlloc implements storage.Placer.
+func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, room func(int) []byte) ([]*raftpb.Entry, error) {
 	read := reading{s.below, r, lo, hi, maxBytes, room}
 	for range readTries {
 		v := s.look(r)
@@ -95,7 +95,7 @@ type reading struct {
 
 // entries reads from Badger alone.
 func (r reading) entries() ([]*raftpb.Entry, error) {
-	return storage.EntriesIn(r.below, r.replica, r.lo, r.hi, r.maxBytes, r.room)
+	return storage.EntriesWithAlloc(r.below, r.replica, r.lo, r.hi, r.maxBytes, r.room)
 }
 
 // ahead is what lay ahead of a replica at a moment.

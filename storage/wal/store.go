@@ -42,13 +42,13 @@ type settling struct {
 }
 
 var (
-	_ storage.Store        = (*Store)(nil)
-	_ storage.Tidier       = (*Store)(nil)
-	_ storage.Floored      = (*Store)(nil)
-	_ storage.TableChecker = (*Store)(nil)
-	_ storage.Ballaster    = (*Store)(nil)
-	_ storage.Keeper       = (*Store)(nil)
-	_ storage.Placer       = (*Store)(nil)
+	_ storage.Store           = (*Store)(nil)
+	_ storage.Reclaimer       = (*Store)(nil)
+	_ storage.FloorReporter   = (*Store)(nil)
+	_ storage.TableChecker    = (*Store)(nil)
+	_ storage.BallastRestorer = (*Store)(nil)
+	_ storage.Keeper          = (*Store)(nil)
+	_ storage.AllocReader     = (*Store)(nil)
 )
 
 // Open opens the store in a directory as badger.Open does, with a log in front of it. What the log
@@ -144,7 +144,7 @@ func (s *Store) write(w write) error {
 // noted keeps a failure that leaves open what was written: the next write would have the number of
 // the one that failed, and of two with one number only one is found again.
 func (s *Store) noted(err error) error {
-	if err != nil && !errors.Is(err, storage.ErrRefused) && !errors.Is(err, storage.ErrRemoved) && !errors.Is(err, storage.ErrCorrupt) {
+	if err != nil && !errors.Is(err, storage.ErrInvalidAppend) && !errors.Is(err, storage.ErrRemoved) && !errors.Is(err, storage.ErrCorrupt) {
 		s.broken = err
 	}
 	return err
@@ -306,8 +306,8 @@ func costOf(appends []storage.Append) (c storage.Cost) {
 	return c
 }
 
-// Tidy implements storage.Tidier.
-func (s *Store) Tidy() (more bool, err error) {
+// Reclaim implements storage.Tidier.
+func (s *Store) Reclaim() (more bool, err error) {
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	if s.closed {
@@ -322,7 +322,7 @@ func (s *Store) Tidy() (more bool, err error) {
 		}
 		return true, s.noted(s.through(nil, nil))
 	}
-	more, err = s.below.Tidy()
+	more, err = s.below.Reclaim()
 	s.number.Store(s.below.Reached())
 	return more, s.noted(err)
 }

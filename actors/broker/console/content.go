@@ -41,7 +41,7 @@ func traceOf(h batch.Header) *trace {
 	if h.Key != tracing.Header {
 		return nil
 	}
-	c, recorded, ok := tracing.Parent(h.Value)
+	c, recorded, ok := tracing.ParseTraceparent(h.Value)
 	if !ok {
 		return nil
 	}

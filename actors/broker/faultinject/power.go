@@ -38,8 +38,8 @@ func (s onDisk) SetBegun(r storage.ReplicaID) error {
 	return s.write(func() error { return s.Store.SetBegun(r) })
 }
 
-// Tidy implements storage.Tidier.
-func (s onDisk) Tidy() (more bool, err error) {
-	err = s.write(func() (err error) { more, err = s.Store.Tidy(); return err })
+// Reclaim implements storage.Tidier.
+func (s onDisk) Reclaim() (more bool, err error) {
+	err = s.write(func() (err error) { more, err = s.Store.Reclaim(); return err })
 	return more, err
 }

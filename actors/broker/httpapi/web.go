@@ -21,7 +21,7 @@ import (
 type Node interface {
 	Unready() error
 	Status() node.Status
-	Stages() latency.Reading
+	Stages() latency.Snapshot
 	Digest(topic string, partition int32) (node.Digest, error)
 	Store() storage.Store
 	Clients(find string, most int) []server.Client

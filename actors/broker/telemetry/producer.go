@@ -85,7 +85,7 @@ func (s *spread) point(labels []string, w span) metricdata.HistogramDataPoint[fl
 	}
 	at := 0
 	for _, b := range s.of.Buckets {
-		for at < len(s.in.bounds) && float64(b.Top)/s.in.divisor > s.in.bounds[at] {
+		for at < len(s.in.bounds) && float64(b.UpperBound)/s.in.divisor > s.in.bounds[at] {
 			at++
 		}
 		p.BucketCounts[at] += b.Count

@@ -36,8 +36,8 @@ func (s still) Observe(context.Context) *node.Observation { return s.o }
 func observation(partitions int) *node.Observation {
 	o := &node.Observation{
 		Status: node.Status{Node: 1, ClusterID: "c", MetaLeader: 1}, Version: "v1", Image: metadata.NewMachine().Image(),
-		Meters: &replica.Meters{}, Stages: &latency.Clock{}, Gone: map[string]replica.Counts{"": {Won: 60}, "topic-001": {Won: 40, Commits: 1000}},
-		Server: server.Reading{Answered: []server.Answered{{Key: 0, Code: 6, Took: latency.Counts{Count: 2, Sum: 3e6, Buckets: []latency.Bucket{{Top: 1e6, Count: 1}, {Top: 2e6, Count: 1}}}}}},
+		Meters: &replica.Meters{}, Stages: &latency.Recorder{}, Gone: map[string]replica.Counts{"": {Won: 60}, "topic-001": {Won: 40, Commits: 1000}},
+		Server: server.Reading{Answered: []server.Answered{{Key: 0, Code: 6, Took: latency.Counts{Count: 2, Sum: 3e6, Buckets: []latency.Bucket{{UpperBound: 1e6, Count: 1}, {UpperBound: 2e6, Count: 1}}}}}},
 		Peers:  []transport.PeerReading{{Peer: 2, Up: true, Asks: []transport.AskReading{{Kind: "hello", Failed: 1}}}},
 	}
 	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, Reclaimed: 2000}

@@ -104,15 +104,15 @@ func (d *deliverer) deliver(s *tracing.Span) {
 		kind = trace.SpanKindServer
 	}
 	_, span := d.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Begin.Time()), trace.WithSpanKind(kind), trace.WithAttributes(attributesOf(s)...))
-	if s.Failed != "" {
-		span.SetStatus(codes.Error, s.Failed)
+	if s.Error != "" {
+		span.SetStatus(codes.Error, s.Error)
 	}
 	span.End(trace.WithTimestamp(s.End.Time()))
 }
 
 // attributesOf says where a span was, by OpenTelemetry's conventions where they have a word for it.
 func attributesOf(s *tracing.Span) []attribute.KeyValue {
-	p := &s.Place
+	p := &s.Location
 	all := []attribute.KeyValue{attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.shard", int64(p.RaftGroup))}
 	if p.Topic != "" {
 		all = append(all, attribute.String("messaging.destination.name", p.Topic),

@@ -59,7 +59,7 @@ func TestWhatIsLostIsCounted(t *testing.T) {
 // TestWhoseRecordsTheyAre: the spans of a share group say of which records they are, and whose.
 func TestWhoseRecordsTheyAre(t *testing.T) {
 	s := tracing.Span{
-		Name: "release", Kind: tracing.Server, Place: tracing.Place{Topic: "jobs", Partition: 3, Offset: 7},
+		Name: "release", Kind: tracing.Server, Location: tracing.Location{Topic: "jobs", Partition: 3, Offset: 7},
 		Delivery: &tracing.Delivery{Group: "crew", Member: "a", Last: 9, Records: 2, Count: 4},
 	}
 	got := make(map[string]string)

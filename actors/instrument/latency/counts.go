@@ -6,37 +6,37 @@ import (
 	"slices"
 )
 
-// Bucket is how many values lie above the bucket before and not above Top.
+// Bucket counts the values above the previous bucket's bound and at most UpperBound.
 type Bucket struct {
-	Top   int64  `json:"top"`
-	Count uint64 `json:"count"`
+	UpperBound int64  `json:"top"`
+	Count      uint64 `json:"count"`
 }
 
-// Counts is what a histogram held at one moment, or a difference or sum of such. Buckets ascend and
-// are not empty. Immutable.
+// Counts is an immutable histogram snapshot, or a sum or difference of snapshots. Buckets are
+// non-empty and in ascending order.
 type Counts struct {
 	Count   uint64   `json:"count"`
-	Sum     uint64   `json:"sum"` // of the values themselves
+	Sum     uint64   `json:"sum"` // sum of the recorded values
 	Buckets []Bucket `json:"buckets,omitempty"`
 }
 
-// Since returns what was counted since an earlier moment of the same histogram.
+// Since returns the samples recorded after an earlier snapshot of the same histogram.
 func (c Counts) Since(before Counts) Counts {
-	return c.with(before, c.Sum-before.Sum, func(a, b uint64) uint64 { return a - b })
+	return c.combine(before, c.Sum-before.Sum, func(a, b uint64) uint64 { return a - b })
 }
 
-// Plus returns what two histograms hold together.
+// Plus returns the sum of two snapshots.
 func (c Counts) Plus(other Counts) Counts {
-	return c.with(other, c.Sum+other.Sum, func(a, b uint64) uint64 { return a + b })
+	return c.combine(other, c.Sum+other.Sum, func(a, b uint64) uint64 { return a + b })
 }
 
-func (c Counts) with(other Counts, sum uint64, of func(a, b uint64) uint64) Counts {
+func (c Counts) combine(other Counts, sum uint64, op func(a, b uint64) uint64) Counts {
 	counts := make(map[int64]uint64, len(c.Buckets))
 	for _, b := range c.Buckets {
-		counts[b.Top] = b.Count
+		counts[b.UpperBound] = b.Count
 	}
 	for _, b := range other.Buckets {
-		counts[b.Top] = of(counts[b.Top], b.Count)
+		counts[b.UpperBound] = op(counts[b.UpperBound], b.Count)
 	}
 	out := Counts{Sum: sum}
 	for top, n := range counts {
@@ -45,11 +45,11 @@ func (c Counts) with(other Counts, sum uint64, of func(a, b uint64) uint64) Coun
 			out.Count += n
 		}
 	}
-	slices.SortFunc(out.Buckets, func(a, b Bucket) int { return cmp.Compare(a.Top, b.Top) })
+	slices.SortFunc(out.Buckets, func(a, b Bucket) int { return cmp.Compare(a.UpperBound, b.UpperBound) })
 	return out
 }
 
-// Mean is the mean of the values, 0 if there are none.
+// Mean returns the arithmetic mean, or 0 if the histogram is empty.
 func (c Counts) Mean() float64 {
 	if c.Count == 0 {
 		return 0
@@ -57,13 +57,13 @@ func (c Counts) Mean() float64 {
 	return float64(c.Sum) / float64(c.Count)
 }
 
-// Quantile returns a value that the share q (0 to 1) of all values does not exceed: at most a
-// sixteenth too much. 0 if there are none.
+// Quantile returns the q-quantile (0 to 1), overestimated by at most 1/16, or 0 if the histogram is
+// empty.
 func (c Counts) Quantile(q float64) int64 {
 	rank := max(uint64(math.Ceil(q*float64(c.Count))), 1)
 	for _, b := range c.Buckets {
 		if rank <= b.Count {
-			return b.Top
+			return b.UpperBound
 		}
 		rank -= b.Count
 	}

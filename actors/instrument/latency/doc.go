@@ -1,6 +1,7 @@
-// Package latency measures where the time of a node's produce requests goes. A Clock has one
-// Histogram for every stage of the way; what a histogram held at two moments, subtracted, is what
-// happened in between, and those of several nodes add up.
+// Package latency measures the latency of each stage of a produce request. A Recorder has one
+// Histogram per stage. Snapshots can be subtracted to cover an interval, and added to aggregate
+// nodes.
 //
-// Measuring is for every request and costs a few atomic additions; nothing here waits or allocates.
+// Every request is measured. Recording costs a few atomic additions and neither blocks nor
+// allocates.
 package latency

@@ -5,33 +5,33 @@ import (
 	"sync/atomic"
 )
 
-// Buckets of a histogram: values below subBuckets have one each; above, every power of two is cut
-// into subBuckets of equal width, so that no bucket is wider than a sixteenth of its values.
+// Buckets are log-linear. Each value below subBuckets has its own bucket. Each higher power of two
+// is divided into subBuckets equal ranges, which limits the relative error to 1/16.
 const (
 	subBits    = 4
 	subBuckets = 1 << subBits
-	bucketsAll = (64 - subBits) * subBuckets // of values from 0 to 2^63-1
+	numBuckets = (64 - subBits) * subBuckets // covers 0 to 2^63-1
 )
 
-// Histogram counts values from 0 up: ns, bytes or numbers. The zero value is empty. Safe for any
-// number of goroutines, without locks; all methods of a nil histogram do nothing.
+// Histogram is a lock-free histogram of non-negative values. The zero value is empty. It is safe
+// for concurrent use, and methods on a nil Histogram are no-ops.
 type Histogram struct {
 	sum     atomic.Uint64
-	buckets [bucketsAll]atomic.Uint64
+	buckets [numBuckets]atomic.Uint64
 }
 
-// Record counts a value; a negative one counts as 0.
+// Record adds a sample. Negative values are recorded as 0.
 func (h *Histogram) Record(v int64) {
 	if h == nil {
 		return
 	}
 	v = max(v, 0)
 	h.sum.Add(uint64(v))
-	h.buckets[bucketOf(uint64(v))].Add(1)
+	h.buckets[bucketIndex(uint64(v))].Add(1)
 }
 
-// bucketOf returns the bucket of a value.
-func bucketOf(v uint64) int {
+// bucketIndex returns the index of the bucket that contains v.
+func bucketIndex(v uint64) int {
 	if v < subBuckets {
 		return int(v)
 	}
@@ -39,8 +39,8 @@ func bucketOf(v uint64) int {
 	return shift<<subBits + int(v>>shift)
 }
 
-// top returns the largest value of a bucket.
-func top(bucket int) int64 {
+// bucketUpperBound returns the inclusive upper bound of a bucket.
+func bucketUpperBound(bucket int) int64 {
 	if bucket < 2*subBuckets {
 		return int64(bucket)
 	}
@@ -48,7 +48,7 @@ func top(bucket int) int64 {
 	return int64(uint64(bucket&(subBuckets-1)|subBuckets)+1)<<shift - 1
 }
 
-// Read returns what the histogram holds. Values recorded meanwhile may be in it or not.
+// Read returns a snapshot, which may or may not include concurrently recorded values.
 func (h *Histogram) Read() Counts {
 	var c Counts
 	if h == nil {
@@ -56,7 +56,7 @@ func (h *Histogram) Read() Counts {
 	}
 	for i := range h.buckets {
 		if n := h.buckets[i].Load(); n > 0 {
-			c.Buckets = append(c.Buckets, Bucket{top(i), n})
+			c.Buckets = append(c.Buckets, Bucket{bucketUpperBound(i), n})
 			c.Count += n
 		}
 	}

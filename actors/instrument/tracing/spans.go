@@ -1,9 +1,9 @@
-// Package tracing follows sampled record batches on their way through the cluster: from the
-// producer's trace context in a record's header through request, log and replicas to the consumer's
-// fetch. A Span is one stretch of that way; what becomes of it is the Recorder's business.
+// Package tracing traces sampled record batches from the producer's traceparent record header
+// through the request, the log and replication to the consumer's fetch. Each Span covers one stage
+// and is exported through the Tracer's callback.
 //
-// What is not sampled has no Traced and no Mark: it costs a look at the first record's headers
-// where tracing is on, and nothing where it is off.
+// Unsampled batches have no RequestTrace or EntryTrace. They cost one scan of the first record's
+// headers if tracing is enabled, and nothing otherwise.
 package tracing
 
 import (
@@ -17,105 +17,104 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 )
 
-// TraceID and SpanID are W3C's. The zero values are none.
+// TraceID and SpanID are W3C Trace Context identifiers. Zero means unset.
 type (
 	TraceID [16]byte
 	SpanID  [8]byte
 )
 
-// Context names a span of a sampled trace. The zero value is none.
+// Context identifies a span in a sampled trace. The zero value means not sampled.
 type Context struct {
 	Trace TraceID
 	Span  SpanID
 }
 
-// Sampled reports whether there is a trace.
+// Sampled reports whether c belongs to a trace.
 func (c Context) Sampled() bool { return c.Trace != TraceID{} }
 
-// Below names a new span of the same trace.
-func (c Context) Below() Context { return Context{c.Trace, NewSpanID()} }
+// NewChild returns a context with a new span ID in the same trace.
+func (c Context) NewChild() Context { return Context{c.Trace, NewSpanID()} }
 
-// contextKey is under which a context.Context carries a Context.
+// contextKey is the context.Context key for a Context.
 type contextKey struct{}
 
-// ContextWith returns a context that says to the log which span its lines belong to.
+// ContextWith attaches c to parent so that log records can be correlated with the span.
 func ContextWith(parent context.Context, c Context) context.Context {
 	return context.WithValue(parent, contextKey{}, c)
 }
 
-// FromContext returns what ContextWith put in.
+// FromContext returns the Context attached by ContextWith, or the zero value.
 func FromContext(ctx context.Context) Context {
 	c, _ := ctx.Value(contextKey{}).(Context)
 	return c
 }
 
-// Place is where in the cluster's logs a span was; what is zero or -1 is unknown.
-type Place struct {
+// Location identifies the partition and log position of a span. Unknown fields are zero or -1.
+type Location struct {
 	Topic     string
 	Partition int32
 	RaftGroup uint64
 	Replica   uint64
 	Term      uint64
-	Index     uint64 // of the entry
-	Offset    int64  // of the batch's first record, -1 if it has none yet
+	Index     uint64 // Raft entry index
+	Offset    int64  // base offset of the batch, or -1 if unassigned
 }
 
-// Delivery is what a span of a share group says besides: of which records that one of its members
-// has, or had.
+// Delivery holds the span attributes for records delivered to a share group member.
 type Delivery struct {
 	Group, Member string
-	Last          int64 // offset; the first one is that of the place
-	Records       int64 // from the first to the last there may be others
-	Count         int16 // how often they were delivered by then
+	Last          int64 // last offset; the first is Location.Offset
+	Records       int64 // number of records; the range may have gaps
+	Count         int16 // delivery count
 }
 
-// Kind is what a span is to others.
+// Kind is the OpenTelemetry span kind.
 type Kind uint8
 
-// The kinds.
+// Span kinds.
 const (
 	Internal Kind = iota
-	Server        // it answers a request of a client
+	Server        // handles a client request
 )
 
-// Span is one stretch of the way of a record batch.
+// Span is one timed stage in the processing of a record batch.
 type Span struct {
 	Context
-	Parent SpanID // zero for the first span of a trace
-	Kind   Kind
-	Name   string
-	Begin  latency.Moment
-	End    latency.Moment
-	Place  Place
-	Failed string // why it did not go well, empty if it did
-	// Delivery is nil of what no share group does.
+	Parent   SpanID // zero for the first span of a trace
+	Kind     Kind
+	Name     string
+	Begin    latency.Timestamp
+	End      latency.Timestamp
+	Location Location
+	Error    string // failure description; empty on success
+	// Delivery is set only for share group spans.
 	Delivery *Delivery
 }
 
-// Tracer decides what is traced. All methods are safe for any goroutine, and those of a nil Tracer
-// do nothing: tracing is off.
+// Tracer samples batches and records spans. It is safe for concurrent use. A nil *Tracer means that
+// tracing is disabled; callers must check for it.
 type Tracer struct {
 	record    func(Span)
-	threshold uint64 // of 63 random bits, below which a batch without a context is sampled
+	threshold uint64 // a batch without a parent is sampled if 63 random bits are below this
 }
 
-// NewTracer makes a tracer that samples what its parent samples and, of what has no parent, a share
-// from 0 to 1. record must not block.
-func NewTracer(share float64, record func(Span)) *Tracer {
-	t := &Tracer{record: record, threshold: uint64(share * (1 << 63))}
-	if share >= 1 {
+// NewTracer returns a tracer that follows the parent's sampling decision, and samples batches
+// without a parent at sampleRatio (0 to 1). record must not block.
+func NewTracer(sampleRatio float64, record func(Span)) *Tracer {
+	t := &Tracer{record: record, threshold: uint64(sampleRatio * (1 << 63))}
+	if sampleRatio >= 1 {
 		t.threshold = math.MaxUint64
 	}
 	return t
 }
 
-// Record hands a span over that has ended.
+// Record exports a finished span.
 func (t *Tracer) Record(s Span) { t.record(s) }
 
-// Sample decides on a batch by the value of its traceparent header, empty if it has none. ok is
-// false if it is not sampled. A parent that is not well-formed is none (W3C Trace Context).
+// Sample decides whether to trace a batch, given its traceparent header value, which may be empty.
+// A malformed header is treated as absent, as W3C Trace Context requires.
 func (t *Tracer) Sample(traceparent []byte) (c Context, parent SpanID, ok bool) {
-	from, sampled, valid := Parent(traceparent)
+	from, sampled, valid := ParseTraceparent(traceparent)
 	switch {
 	case valid && sampled:
 		return Context{from.Trace, NewSpanID()}, from.Span, true
@@ -125,18 +124,18 @@ func (t *Tracer) Sample(traceparent []byte) (c Context, parent SpanID, ok bool) 
 	return Context{newTraceID(), NewSpanID()}, SpanID{}, true
 }
 
-// Header is the header of a record that carries its producer's trace context (W3C Trace Context).
+// Header is the record header key for the producer's W3C trace context.
 const Header = "traceparent"
 
-// Parent reads the value of that header: version-trace-span-flags, in lower-case hexadecimal
-// digits. ok is false if it is not well-formed.
-func Parent(b []byte) (c Context, sampled, ok bool) {
+// ParseTraceparent parses a header value of the form version-trace-span-flags in lowercase
+// hexadecimal. ok is false if the value is malformed.
+func ParseTraceparent(b []byte) (c Context, sampled, ok bool) {
 	const length = 55
 	if len(b) < length || b[2] != '-' || b[35] != '-' || b[52] != '-' || len(b) > length && (b[length] != '-' || string(b[:2]) == "00") {
 		return c, false, false
 	}
 	var version, flags [1]byte
-	if !decode(version[:], b[:2]) || !decode(c.Trace[:], b[3:35]) || !decode(c.Span[:], b[36:52]) || !decode(flags[:], b[53:55]) {
+	if !decodeLowerHex(version[:], b[:2]) || !decodeLowerHex(c.Trace[:], b[3:35]) || !decodeLowerHex(c.Span[:], b[36:52]) || !decodeLowerHex(flags[:], b[53:55]) {
 		return c, false, false
 	}
 	if version[0] == 0xff || c.Trace == (TraceID{}) || c.Span == (SpanID{}) {
@@ -145,7 +144,7 @@ func Parent(b []byte) (c Context, sampled, ok bool) {
 	return c, flags[0]&1 == 1, true
 }
 
-func decode(into, digits []byte) bool {
+func decodeLowerHex(into, digits []byte) bool {
 	for _, d := range digits {
 		if d >= 'A' && d <= 'F' {
 			return false
@@ -155,7 +154,7 @@ func decode(into, digits []byte) bool {
 	return err == nil
 }
 
-// NewSpanID draws an id.
+// NewSpanID returns a random nonzero span ID.
 func NewSpanID() (id SpanID) {
 	binary.BigEndian.PutUint64(id[:], rand.Uint64()|1)
 	return id
@@ -167,73 +166,72 @@ func newTraceID() (id TraceID) {
 	return id
 }
 
-// Traced is a sampled batch or fetch on its way: its span is that of the request. Safe for any
-// goroutine: a request is answered while its batch is still on the way if its time is up.
-type Traced struct {
+// RequestTrace tracks a sampled batch or fetch. Its Context is the request span. It is safe for
+// concurrent use, because a request can time out while its batch is still in flight.
+type RequestTrace struct {
 	Context
 	Parent SpanID
 	Name   string
 	Tracer *Tracer
-	Began  latency.Moment // the request's first byte
-	// Delivery is set if a member of a share group gets the records.
+	Began  latency.Timestamp // arrival of the request's first byte
+	// Delivery is set if the records are delivered to a share group member.
 	Delivery *Delivery
 
-	mu    sync.Mutex
-	place Place
-	at    latency.Moment // up to where the way is recorded, 0 at its begin
+	mu           sync.Mutex
+	location     Location
+	lastStageEnd latency.Timestamp // 0 until a stage is recorded
 }
 
-// Place is where it is.
-func (t *Traced) Place() Place {
+// Location returns the current log location.
+func (t *RequestTrace) Location() Location {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.place
+	return t.location
 }
 
-// SetPlace tells where it is from now on.
-func (t *Traced) SetPlace(at Place) {
+// SetLocation sets the log location for subsequent spans.
+func (t *RequestTrace) SetLocation(at Location) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.place = at
+	t.location = at
 }
 
-// Next records the next stretch of the way, from where the last one ended: the stretches leave
-// nothing out.
-func (t *Traced) Next(name string, end latency.Moment) {
-	t.NextAs(Context{t.Trace, NewSpanID()}, name, end)
+// RecordStage records a child span that starts where the previous stage ended, so stages have no
+// gaps.
+func (t *RequestTrace) Next(name string, end latency.Timestamp) {
+	t.RecordStageAs(Context{t.Trace, NewSpanID()}, name, end)
 }
 
-// NextAs is Next for a stretch that others lie below already.
-func (t *Traced) NextAs(c Context, name string, end latency.Moment) {
+// RecordStageAs is like RecordStage but uses c, for a span that already has children.
+func (t *RequestTrace) RecordStageAs(c Context, name string, end latency.Timestamp) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.stretch(c, name, end)
-	t.at = end
+	t.recordStageLocked(c, name, end)
+	t.lastStageEnd = end
 }
 
-func (t *Traced) stretch(c Context, name string, end latency.Moment) {
-	t.Tracer.Record(Span{Context: c, Parent: t.Span, Name: name, Begin: max(t.at, t.Began), End: end, Place: t.place})
+func (t *RequestTrace) recordStageLocked(c Context, name string, end latency.Timestamp) {
+	t.Tracer.Record(Span{Context: c, Parent: t.Span, Name: name, Begin: max(t.lastStageEnd, t.Began), End: end, Location: t.location})
 }
 
-// End records the answer and the request's own span. A batch that is still on its way then goes on
-// from where it was.
-func (t *Traced) End(end latency.Moment, failed string) {
+// End records the response stage and the request span. A batch that is still in flight continues
+// from its last recorded stage.
+func (t *RequestTrace) End(end latency.Timestamp, errorMessage string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.stretch(Context{t.Trace, NewSpanID()}, "answer", end)
-	t.Tracer.Record(Span{Context: t.Context, Parent: t.Parent, Kind: Server, Name: t.Name, Begin: t.Began, End: end, Place: t.place, Failed: failed, Delivery: t.Delivery})
+	t.recordStageLocked(Context{t.Trace, NewSpanID()}, "answer", end)
+	t.Tracer.Record(Span{Context: t.Context, Parent: t.Parent, Kind: Server, Name: t.Name, Begin: t.Began, End: end, Location: t.location, Error: errorMessage, Delivery: t.Delivery})
 }
 
-// Mark says that an entry is traced: it travels beside the raft message that brings the entry. What
-// replicas do with it is below the span.
-type Mark struct {
+// EntryTrace is the parent span for replica work on a traced entry. It is sent with the Raft
+// message that carries the entry.
+type EntryTrace struct {
 	Index uint64
 	Context
 }
 
-// Handed says that the records in [Base, Next) are traced, for the fetches that hand them out:
-// those are below the span.
-type Handed struct {
+// TracedRange is the parent span for fetches that return offsets in [Base, Next).
+type TracedRange struct {
 	Base, Next int64
 	Context
 }

@@ -112,7 +112,7 @@ func (d *discard) Take(_ *Client, metrics []byte) error {
 // A client may make up as many ids as it likes: what is remembered of them is bounded, counted, and
 // goes with its connection.
 func TestInventedInstancesHarmNobody(t *testing.T) {
-	books := &inflight.Ledger{}
+	books := &inflight.Counters{}
 	k, closed, now := NewKeeper(&discard{}, books), make(chan struct{}), time.Unix(1e9, 0)
 	for n := range mostInstances + 1000 {
 		c := java()

@@ -26,7 +26,7 @@ type Receiver interface {
 // Keeper is who sends metrics to a node. Safe for any number of goroutines.
 type Keeper struct {
 	receiver Receiver
-	books    *inflight.Ledger
+	books    *inflight.Counters
 	// opening bounds how many pushes are inflated and looked through at a time: a few bytes of one
 	// can take megabytes meanwhile. There is nothing to wait for but the processor.
 	opening chan struct{}
@@ -42,7 +42,7 @@ type Keeper struct {
 
 // NewKeeper makes the keeper of a node. Without a receiver (nil) clients are not told that they may
 // send anything, and what they send nevertheless is dropped, as in Kafka.
-func NewKeeper(r Receiver, books *inflight.Ledger) *Keeper {
+func NewKeeper(r Receiver, books *inflight.Counters) *Keeper {
 	return &Keeper{
 		receiver: r, books: books, opening: make(chan struct{}, max(2, runtime.GOMAXPROCS(0))),
 		instances: NewInstances(), subscriptions: Subscribe(nil, 1),
@@ -98,7 +98,7 @@ func (k *Keeper) decide(by func(*Instances) *protocol.Error) *protocol.Error {
 	defer k.mu.Unlock()
 	before := k.instances.Len()
 	err := by(k.instances)
-	k.books.Take(inflight.InstanceBytes, int64(k.instances.Len()-before)*instanceBytes)
+	k.books.Acquire(inflight.InstanceBytes, int64(k.instances.Len()-before)*instanceBytes)
 	if err != nil && err.Kafka == kerr.ThrottlingQuotaExceeded {
 		k.throttled.Add(1)
 	}

@@ -166,9 +166,9 @@ func inTurn(c LocalNode, moments []time.Duration, do func(i int)) {
 	from = func(i int) {
 		for ; i < len(moments); i++ {
 			if left := moments[i] - runtime.Now().Sub(began); left > 0 {
-				books.Take(inflight.Waits, 1)
+				books.Acquire(inflight.Waits, 1)
 				runtime.After(left, func() {
-					books.Give(inflight.Waits, 1)
+					books.Release(inflight.Waits, 1)
 					do(i)
 					from(i + 1)
 				})

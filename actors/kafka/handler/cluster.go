@@ -41,7 +41,7 @@ type LocalNode interface {
 	// Runtime returns the clock and scheduler. Handlers must use it for all goroutines and waits.
 	Runtime() actors.Runtime
 	// Ledger returns the counters of in-flight operations.
-	Ledger() *inflight.Ledger
+	Ledger() *inflight.Counters
 	// SessionBytes returns the memory limit for fetch sessions. In-flight fetches may use four times
 	// this amount.
 	SessionBytes() int64

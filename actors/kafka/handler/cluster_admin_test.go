@@ -31,7 +31,7 @@ type operated struct {
 	mu      sync.Mutex // machine's
 	machine *metadata.Machine
 	placer  supervisor.Placer // guarded by mu
-	ledger  inflight.Ledger
+	ledger  inflight.Counters
 	down    []metadata.NodeID
 	leads   map[storage.RaftGroupID]clusterinfo.LeaderAndISR
 	asked   []metadata.NodeID // whom leaderships were handed to
@@ -66,7 +66,7 @@ type unwanted struct{}
 
 func (unwanted) Take(*clientmetrics.Client, []byte) error { return nil }
 
-func (o *operated) Ledger() *inflight.Ledger { return &o.ledger }
+func (o *operated) Ledger() *inflight.Counters { return &o.ledger }
 
 func (o *operated) MostReplicas() int { return 1000 }
 

@@ -56,7 +56,7 @@ func (s *fetchSessions) fetch(c *Call) {
 		f.refuse(err)
 		return
 	}
-	s.books.Take(inflight.Fetches, 1)
+	s.books.Acquire(inflight.Fetches, 1)
 	if answer := f.try(f.request.MaxWaitMillis <= 0); answer != nil {
 		f.finish(answer)
 		return
@@ -147,7 +147,7 @@ func (f *fetching) refuse(err *protocol.Error) {
 // finish answers.
 func (f *fetching) finish(r *protocol.Fetched) {
 	f.sessions.crowd.leave(f)
-	f.sessions.books.Give(inflight.Fetches, 1)
+	f.sessions.books.Release(inflight.Fetches, 1)
 	f.call.Answer(r)
 }
 
@@ -155,7 +155,7 @@ func (f *fetching) finish(r *protocol.Fetched) {
 type gathered struct {
 	response *protocol.Fetched
 	topics   map[fetchKey]int // index in response.Topics, by topic
-	blocks   bufpool.Blocks   // that records were read into
+	blocks   bufpool.Arena    // that records were read into
 	room     int              // most bytes of records
 	bytes    int
 	cut      int // bytes that there was room for and batches did not fill, though more follow
@@ -193,7 +193,7 @@ func (f *fetching) gather(image *metadata.Image, last bool) *protocol.Fetched {
 	} else if room, f.later = f.call.pending.Room(f.call.mostFetched(f.request.MaxBytes)); room == 0 && (!last || !f.early.Load() && !f.call.pending.First()) {
 		return nil
 	}
-	g := &gathered{response: f.response(), topics: make(map[fetchKey]int), room: room, blocks: bufpool.Blocks{Ledger: f.call.Cluster.Ledger()}}
+	g := &gathered{response: f.response(), topics: make(map[fetchKey]int), room: room, blocks: bufpool.Arena{InFlight: f.call.Cluster.Ledger()}}
 	g.response.SessionID = f.session.id
 	var parts []part
 	for e := f.session.order.Front(); e != nil; e = e.Next() {
@@ -202,7 +202,7 @@ func (f *fetching) gather(image *metadata.Image, last bool) *protocol.Fetched {
 	f.call.pending.Took(g.bytes)
 	if !last && !g.failed && !g.enough(int(f.request.MinBytes)) {
 		f.call.pending.Took(0)
-		g.blocks.GiveBack()
+		g.blocks.Release()
 		f.growth = growth{int64(g.missing(int(f.request.MinBytes))), g.seen}
 		return nil
 	}
@@ -219,7 +219,7 @@ func (f *fetching) gather(image *metadata.Image, last bool) *protocol.Fetched {
 	for _, want := range g.moved {
 		f.session.order.MoveToBack(want.element)
 	}
-	g.blocks.Settle(g.response, g.bytes)
+	g.blocks.AttachToResponse(g.response, g.bytes)
 	return g.response
 }
 

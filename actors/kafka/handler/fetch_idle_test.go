@@ -21,7 +21,7 @@ func idle(c Cluster, s *fetchSessions, connection chan struct{}, partitions int,
 		growth: growth{missing: 1},
 	}
 	began, took := time.Now(), make(chan time.Duration, 1)
-	s.books.Take(inflight.Fetches, 1)
+	s.books.Acquire(inflight.Fetches, 1)
 	s.crowd.enter(f)
 	go func() {
 		f.wait()
@@ -34,7 +34,7 @@ func idle(c Cluster, s *fetchSessions, connection chan struct{}, partitions int,
 // else's do.
 func TestWhoFillsTheRoomForFetchesMakesIt(t *testing.T) {
 	const forever, wait = time.Hour, 500 * time.Millisecond
-	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 20 }, time.Now, &inflight.Ledger{})
+	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 20 }, time.Now, &inflight.Counters{})
 	c := &bounded{operate(t, 3), 1000}
 	greedy, modest := make(chan struct{}), make(chan struct{})
 	var filling []<-chan time.Duration

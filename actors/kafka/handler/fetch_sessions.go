@@ -22,7 +22,7 @@ type fetchSessions struct {
 	slots func() int   // the most sessions (max.incremental.fetch.session.cache.slots)
 	limit func() int64 // the most bytes that sessions hold together
 	now   func() time.Time
-	books *inflight.Ledger
+	books *inflight.Counters
 
 	crowd *fetchCrowd
 
@@ -45,7 +45,7 @@ const (
 	readBytes      = partitionBytes + watchBytes
 )
 
-func newFetchSessions(slots func() int, limit func() int64, now func() time.Time, books *inflight.Ledger) *fetchSessions {
+func newFetchSessions(slots func() int, limit func() int64, now func() time.Time, books *inflight.Counters) *fetchSessions {
 	crowd := &fetchCrowd{limit: func() int64 { return 4 * limit() }, by: make(map[<-chan struct{}]*fetcher)}
 	return &fetchSessions{slots: slots, limit: limit, now: now, books: books, crowd: crowd, byID: make(map[int32]*list.Element), used: list.New()}
 }
@@ -97,14 +97,14 @@ func (s *fetchSessions) keep(session *fetchSession, by <-chan struct{}) {
 	}
 	session.id = id
 	s.byID[id] = s.used.PushFront(session)
-	s.books.Take(inflight.Sessions, 1)
+	s.books.Acquire(inflight.Sessions, 1)
 	s.count(session.held)
 }
 
 // count notes bytes more that sessions hold. The caller holds mu.
 func (s *fetchSessions) count(bytes int64) {
 	s.bytes += bytes
-	s.books.Take(inflight.SessionBytes, bytes)
+	s.books.Acquire(inflight.SessionBytes, bytes)
 }
 
 // makeRoom reports whether a new session may be kept, and drops others for it by Kafka's rules:
@@ -169,7 +169,7 @@ func (s *fetchSessions) drop(e *list.Element) {
 	session := e.Value.(*fetchSession)
 	delete(s.byID, session.id)
 	s.used.Remove(e)
-	s.books.Give(inflight.Sessions, 1)
+	s.books.Release(inflight.Sessions, 1)
 	s.count(-session.held)
 }
 

@@ -72,7 +72,7 @@ func TestSessionsMakeRoomByKafkasRules(t *testing.T) {
 
 func TestSessionsAreBoundedByTheirMemory(t *testing.T) {
 	const limit = 1 << 20
-	s := newFetchSessions(func() int { return 1000 }, func() int64 { return limit }, time.Now, &inflight.Ledger{})
+	s := newFetchSessions(func() int { return 1000 }, func() int64 { return limit }, time.Now, &inflight.Counters{})
 	c := &bounded{operate(t, 3), 1000}
 	first := fetchOf(strings.Repeat("x", 100_000), 0, 1)
 	id := answer[*kmsg.FetchResponse](t, c, s.fetch, first).SessionID
@@ -135,7 +135,7 @@ func TestASessionKeepsNoRequest(t *testing.T) {
 }
 
 func TestWhatSessionsForgetIsGivenBack(t *testing.T) {
-	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 30 }, time.Now, &inflight.Ledger{})
+	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 30 }, time.Now, &inflight.Counters{})
 	owner, other := make(chan struct{}), make(chan struct{})
 	for i := range 10 {
 		kept(s, fetchOf(fmt.Sprint(i), 0, 10), owner)
@@ -165,7 +165,7 @@ func TestWhatSessionsForgetIsGivenBack(t *testing.T) {
 // A fetch that is still worked on when its connection ends leaves nothing: who forgets the sessions
 // of a connection has been there already.
 func TestAConnectionThatEndedLeavesNoSession(t *testing.T) {
-	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 30 }, time.Now, &inflight.Ledger{})
+	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 30 }, time.Now, &inflight.Counters{})
 	alive, ends := make(chan struct{}), make(chan struct{})
 	taken := kept(s, fetchOf("taken over", 0, 1), alive)
 	close(ends)

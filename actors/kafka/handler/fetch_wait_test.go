@@ -77,7 +77,7 @@ func TestAFetchThatWaitsTakesNothingFromRequests(t *testing.T) {
 		r.Topics = append(r.Topics, topic)
 		_, _ = client.Broker(1).Request(ctx, fixed{r, 12}) // it is given up
 	}()
-	var open inflight.Reading
+	var open inflight.Snapshot
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); <-time.After(time.Millisecond) {
 		if open = c.node.Status().InFlight; open["fetches"] == 1 && open["request_bytes"] < 1<<10 {
 			break

@@ -44,7 +44,7 @@ type producing struct {
 	drop     func()
 	answered bool
 	timer    actors.Timer
-	books    *inflight.Ledger
+	books    *inflight.Counters
 }
 
 func produce(c *Call) {
@@ -78,7 +78,7 @@ func (p *producing) until(timeout time.Duration) {
 	defer p.mu.Unlock()
 	if p.left > 1 {
 		p.timer = p.call.Cluster.Runtime().After(timeout, p.expire)
-		p.books.Take(inflight.Waits, 1)
+		p.books.Acquire(inflight.Waits, 1)
 	}
 }
 
@@ -124,7 +124,7 @@ func (p *producing) outcome(set func()) {
 func (p *producing) answer() {
 	p.answered = true
 	if p.timer != nil {
-		p.books.Give(inflight.Waits, 1)
+		p.books.Release(inflight.Waits, 1)
 	}
 	if p.acks == 0 {
 		p.keepSilent()
@@ -211,10 +211,10 @@ func (p *producing) partition(t *metadata.Topic, request *kmsg.ProduceRequestTop
 	p.mu.Lock()
 	p.left++
 	p.mu.Unlock()
-	p.books.Take(inflight.Records, 1)
+	p.books.Acquire(inflight.Records, 1)
 	of := p.transactionOf(b, t, request.Partition)
 	p.give(portion{l.ref, &replica.Records{Batches: b, Epoch: -1, StampTime: door.settings.AppendTime, Transaction: of, From: p.call.From, Trace: p.call.trace(l.partition, b), Done: func(a replica.Appended) {
-		p.books.Give(inflight.Records, 1)
+		p.books.Release(inflight.Records, 1)
 		p.outcome(func() { p.settle(l.partition, part, a) })
 	}}})
 	return nil

@@ -30,7 +30,7 @@ func (l *looks) wanted() bool {
 
 // trace begins the span of a batch that was checked and is about to be appended; nil if it is not
 // sampled.
-func (c *Call) trace(p *metadata.Partition, b batch.Batch) *tracing.Traced {
+func (c *Call) trace(p *metadata.Partition, b batch.Batch) *tracing.RequestTrace {
 	context, parent, ok := c.sample(c.pending.Tracer(), b)
 	if !ok {
 		return nil
@@ -68,12 +68,12 @@ func (c *Call) parentOf(b batch.Batch) []byte {
 	return value
 }
 
-func place(p *metadata.Partition, offset int64) tracing.Place {
-	return tracing.Place{Topic: p.Topic, Partition: p.Index, RaftGroup: uint64(p.RaftGroup), Offset: offset}
+func place(p *metadata.Partition, offset int64) tracing.Location {
+	return tracing.Location{Topic: p.Topic, Partition: p.Index, RaftGroup: uint64(p.RaftGroup), Offset: offset}
 }
 
 // look is the present moment if tracing is on.
-func (c *Call) look() latency.Moment {
+func (c *Call) look() latency.Timestamp {
 	if c.pending.Tracer() == nil {
 		return 0
 	}
@@ -94,6 +94,6 @@ func (g *gathered) trace(v *replica.View, p *metadata.Partition, offset int64, r
 		next, rest = b.NextOffset(), after
 	}
 	for _, of := range v.Traced(offset, next) {
-		g.handed = append(g.handed, tracing.Span{Context: of.Below(), Parent: of.Span, Name: "fetch", Place: place(p, offset)})
+		g.handed = append(g.handed, tracing.Span{Context: of.NewChild(), Parent: of.Span, Name: "fetch", Location: place(p, offset)})
 	}
 }

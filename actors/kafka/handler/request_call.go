@@ -52,11 +52,11 @@ func (c *Call) Go(f func()) { c.Cluster.Runtime().Go(f) }
 // timeout returns a context that ends after some ms, or with the connection.
 func (c *Call) timeout(ms int32) (context.Context, context.CancelFunc) {
 	ctx, cancel := c.Cluster.Runtime().Timeout(context.Background(), time.Duration(max(ms, 0))*time.Millisecond)
-	c.Cluster.Ledger().Take(inflight.Waits, 1)
+	c.Cluster.Ledger().Acquire(inflight.Waits, 1)
 	c.Go(func() {
 		c.Cluster.Runtime().Wait(actors.Forever, c.Connection.Closed, ctx.Done())
 		cancel()
-		c.Cluster.Ledger().Give(inflight.Waits, 1)
+		c.Cluster.Ledger().Release(inflight.Waits, 1)
 	})
 	return ctx, cancel
 }

@@ -21,7 +21,7 @@ type shareSessions struct {
 	shares Shares
 	most   func() int // sessions
 	limit  func() int64
-	books  *inflight.Ledger
+	books  *inflight.Counters
 
 	mu      sync.Mutex
 	by      map[sharer]*shareSession
@@ -30,7 +30,7 @@ type shareSessions struct {
 }
 
 // newShareSessions makes room for sessions, of which there are none yet.
-func newShareSessions(shares Shares, most func() int, limit func() int64, books *inflight.Ledger) *shareSessions {
+func newShareSessions(shares Shares, most func() int, limit func() int64, books *inflight.Counters) *shareSessions {
 	return &shareSessions{shares: shares, most: most, limit: limit, books: books, by: make(map[sharer]*shareSession), readers: make(map[sharestate.Key]int)}
 }
 
@@ -73,7 +73,7 @@ func (s *shareSessions) begin(who sharer, by <-chan struct{}) (*shareSession, *p
 	}
 	session := &shareSession{sharer: who, epoch: 1, advanced: make(chan struct{}), owner: by}
 	s.by[who] = session
-	s.books.Take(inflight.Sessions, 1)
+	s.books.Acquire(inflight.Sessions, 1)
 	s.shares.Admit(who.group, who.member)
 	return session, nil
 }
@@ -171,7 +171,7 @@ func (s *shareSessions) read(group string, all []sharedPartition, by int) {
 
 func (s *shareSessions) count(bytes int64) {
 	s.bytes += bytes
-	s.books.Take(inflight.SessionBytes, bytes)
+	s.books.Acquire(inflight.SessionBytes, bytes)
 }
 
 // makeRoom makes some for a connection that wants more, until that fits: sessions end of the
@@ -215,7 +215,7 @@ func (s *shareSessions) drop(session *shareSession) {
 	}
 	delete(s.by, session.sharer)
 	close(session.advanced)
-	s.books.Give(inflight.Sessions, 1)
+	s.books.Release(inflight.Sessions, 1)
 	s.count(-int64(len(session.reads)) * partitionBytes)
 	s.shares.Leave(session.group, session.member)
 	s.read(session.group, session.reads, -1)

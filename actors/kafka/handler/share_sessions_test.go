@@ -36,7 +36,7 @@ func (w *warden) Unread(at sharestate.Key) { w.unread = append(w.unread, at.Part
 // group has it.
 func TestWhatNoSessionReadsIsUnread(t *testing.T) {
 	shares := &warden{}
-	s := newShareSessions(shares, func() int { return 9 }, func() int64 { return 1 << 20 }, &inflight.Ledger{})
+	s := newShareSessions(shares, func() int { return 9 }, func() int64 { return 1 << 20 }, &inflight.Counters{})
 	open := func(member string, reads ...sharedPartition) *shareSession {
 		session, err := s.begin(sharer{"g", member}, make(chan struct{}))
 		if err == nil {
@@ -84,7 +84,7 @@ func (c *counter) Take(_ sharepartition.Place, t *sharepartition.Take) {
 // before still takes: that request takes nothing more.
 func TestARequestFromBeforeTakesNothing(t *testing.T) {
 	shares, told := &counter{}, 0
-	s := newShareSessions(shares, func() int { return 2 }, func() int64 { return 1 << 20 }, &inflight.Ledger{})
+	s := newShareSessions(shares, func() int { return 2 }, func() int64 { return 1 << 20 }, &inflight.Counters{})
 	a, request := sharer{"g", "a"}, &sharepartition.Take{Done: func(sharepartition.Taken) { told++ }}
 	open := func() <-chan struct{} {
 		session, err := s.begin(a, make(chan struct{}))
@@ -113,7 +113,7 @@ func TestARequestFromBeforeTakesNothing(t *testing.T) {
 func TestNobodyTakesAllShareSessions(t *testing.T) {
 	for what, bounds := range map[string]struct{ sessions, partitions int }{"sessions": {4, 1000}, "partitions": {1000, 4}} {
 		t.Run(what, func(t *testing.T) {
-			s := newShareSessions(unshared{}, func() int { return bounds.sessions }, func() int64 { return int64(bounds.partitions) * partitionBytes }, &inflight.Ledger{})
+			s := newShareSessions(unshared{}, func() int { return bounds.sessions }, func() int64 { return int64(bounds.partitions) * partitionBytes }, &inflight.Counters{})
 			greedy, modest, third := make(chan struct{}), make(chan struct{}), make(chan struct{})
 			open := func(member string, by chan struct{}) error {
 				session, err := s.begin(sharer{"g", member}, by)
@@ -152,7 +152,7 @@ func TestNobodyTakesAllShareSessions(t *testing.T) {
 // A member has one session, which goes on from request to request on its connection; there are no
 // more of them than there is room for, and what they took is given back.
 func TestShareSessions(t *testing.T) {
-	door, books := &doorman{}, &inflight.Ledger{}
+	door, books := &doorman{}, &inflight.Counters{}
 	s := newShareSessions(door, func() int { return 2 }, func() int64 { return 3 * partitionBytes }, books)
 	connection, other := make(chan struct{}), make(chan struct{})
 	a, b := sharer{"g", "a"}, sharer{"g", "b"}

@@ -117,9 +117,9 @@ func (d *deleting) trim(t *metadata.Topic, part *kmsg.DeleteRecordsResponseTopic
 	d.left++
 	d.mu.Unlock()
 	books := d.call.Cluster.Ledger()
-	books.Take(inflight.Records, 1)
+	books.Acquire(inflight.Records, 1)
 	l.ref.Trim(&replica.Trim{Offset: offset, Done: func(start int64, err *protocol.Error) {
-		books.Give(inflight.Records, 1)
+		books.Release(inflight.Records, 1)
 		d.outcome(func() {
 			part.ErrorCode, part.LowWatermark = 0, start
 			if err != nil {

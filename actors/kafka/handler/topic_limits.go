@@ -89,7 +89,7 @@ func inParts(r actors.Runtime, n int, do func(i int)) {
 		for i := from; i < min(from+mostAtOnce, n); i++ {
 			part = append(part, func() { do(i) })
 		}
-		actors.Together(r, part...)
+		actors.RunConcurrently(r, part...)
 	}
 }
 

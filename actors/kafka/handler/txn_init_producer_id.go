@@ -15,12 +15,12 @@ type producerIDs struct {
 	cluster Cluster
 
 	// taken while a block is fetched: who comes meanwhile wants one of it
-	free      actors.Turn
+	free      actors.Semaphore
 	next, end int64
 }
 
 func newProducerIDs(c Cluster) *producerIDs {
-	return &producerIDs{cluster: c, free: actors.NewTurn()}
+	return &producerIDs{cluster: c, free: actors.NewSemaphore()}
 }
 
 // producerIDBlock is how many ids a node takes at once, as in Kafka.
@@ -66,8 +66,8 @@ func (c *Call) mayProduce() *protocol.Error {
 const blockTimeoutMS = 10_000
 
 func (ids *producerIDs) take(c *Call) (int64, error) {
-	ids.free.Enter(c.Cluster.Runtime())
-	defer ids.free.Leave()
+	ids.free.Acquire(c.Cluster.Runtime())
+	defer ids.free.Release()
 	if ids.next == ids.end {
 		ctx, cancel := c.timeout(blockTimeoutMS)
 		defer cancel()

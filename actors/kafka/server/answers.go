@@ -19,7 +19,7 @@ import (
 // for long, and twice as much if they ask ahead.
 type answers struct {
 	limit  int64
-	ledger *inflight.Ledger
+	ledger *inflight.Counters
 	used   atomic.Int64 // written with mu held
 
 	mu    sync.Mutex
@@ -148,7 +148,7 @@ func (r *ration) leave() {
 func (r *ration) add(n int64) {
 	r.bytes += n
 	r.of.used.Add(n)
-	r.of.ledger.Take(inflight.AnswerBytes, n)
+	r.of.ledger.Acquire(inflight.ResponseBytes, n)
 	if n < 0 {
 		wake(&r.of.freed)
 	}

@@ -24,7 +24,7 @@ type budget struct {
 	limit   int64
 	reserve int64         // what small requests may take beyond limit
 	hurry   time.Duration // how often somebody who waits looks for those that are too slow; 0: never
-	ledger  *inflight.Ledger
+	ledger  *inflight.Counters
 	crowded func() bool // records wait for the disk as it is, so no more are taken; may be nil
 
 	mu       sync.Mutex
@@ -155,7 +155,7 @@ func (c *claim) change(n int64) {
 	if c.arrives {
 		c.lane().unfinished += n
 	}
-	c.budget.ledger.Take(inflight.RequestBytes, n)
+	c.budget.ledger.Acquire(inflight.RequestBytes, n)
 }
 
 // giveBack returns all bytes of the claim.

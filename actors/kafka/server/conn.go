@@ -33,7 +33,7 @@ type conn struct {
 	inTurn   *preauth.Handshake // between that and TLS; nil without TLS
 	login    time.Time          // by when the client must have proved who it is
 	closed   chan struct{}
-	began    latency.Moment // the first byte of the request being read was there, if tracing is on
+	began    latency.Timestamp // the first byte of the request being read was there, if tracing is on
 	once     sync.Once
 	since    time.Time
 	said     atomic.Pointer[said] // nil before its first request

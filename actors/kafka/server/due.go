@@ -41,7 +41,7 @@ func (d *due) begin() time.Duration {
 	if d.since.CompareAndSwap(0, int64(now)) && d.told != nil {
 		close(d.told)
 	}
-	return time.Duration(latency.Moment(d.since.Load()).To(now))
+	return time.Duration(latency.Timestamp(d.since.Load()).To(now))
 }
 
 // hurry makes the answer due that all others of the connection wait for, and those after it as long
@@ -86,13 +86,13 @@ func (c *conn) grow(held *claim, n int) error {
 // clearStoreroom has those answered who have most in it, for one who finds it full.
 func (s *Server) clearStoreroom() {
 	now, looked := latency.Now(), s.storeroom.looked.Load()
-	if time.Duration(latency.Moment(looked).To(now)) < dueEach || !s.storeroom.looked.CompareAndSwap(looked, int64(now)) {
+	if time.Duration(latency.Timestamp(looked).To(now)) < dueEach || !s.storeroom.looked.CompareAndSwap(looked, int64(now)) {
 		return // somebody else has just looked
 	}
-	if time.Duration(latency.Moment(looked).To(now)) > fullPause {
+	if time.Duration(latency.Timestamp(looked).To(now)) > fullPause {
 		s.storeroom.since.Store(int64(now))
 	}
-	full := time.Duration(latency.Moment(s.storeroom.since.Load()).To(now))
+	full := time.Duration(latency.Timestamp(s.storeroom.since.Load()).To(now))
 	most, slow := s.hoarders(now)
 	for _, c := range slow {
 		c.closeSlow()
@@ -110,7 +110,7 @@ func (s *Server) clearStoreroom() {
 // hoarders are the connections with most of the storeroom: those that have half as much as the
 // first of them, or more, and enough for others to notice, which among many is little. Slow are
 // those that have memory reserved for the answer to a request that does not arrive.
-func (s *Server) hoarders(now latency.Moment) (all, slow []*conn) {
+func (s *Server) hoarders(now latency.Timestamp) (all, slow []*conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	most := max(1, s.storeroom.limit/int64(max(50, len(s.conns))))

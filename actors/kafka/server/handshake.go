@@ -17,9 +17,9 @@ type shaking struct {
 	net.Conn
 	of   *conn
 	came int
-	held *claim         // nil while nothing is counted
-	over bool           // the handshake is
-	at   latency.Moment // when the last Read returned, 0 before the first
+	held *claim            // nil while nothing is counted
+	over bool              // the handshake is
+	at   latency.Timestamp // when the last Read returned, 0 before the first
 }
 
 // Read implements net.Conn.

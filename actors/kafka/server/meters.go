@@ -61,7 +61,7 @@ func (s *Server) Read() Reading {
 }
 
 // answered counts a request whose answer was written.
-func (m *meters) answered(p *Pending, now latency.Moment) {
+func (m *meters) answered(p *Pending, now latency.Timestamp) {
 	o := outcome{p.key, p.code}
 	h, ok := m.answers.Load(o)
 	if !ok {
@@ -83,7 +83,7 @@ func (s *Server) handle(r *Request, p *Pending) {
 
 // measure notes answers that were written.
 func (s *Server) measure(sent []*Pending) {
-	now := latency.Moment(0)
+	now := latency.Timestamp(0)
 	for _, p := range sent {
 		if p.read == 0 || !p.encoded {
 			continue
@@ -96,7 +96,7 @@ func (s *Server) measure(sent []*Pending) {
 			p.trace(now, s.options.Logger)
 		}
 		if c := s.options.Stages; c != nil && p.key == kmsg.Produce.Int16() {
-			c.Answer.Record(p.resolved.To(now))
+			c.Response.Record(p.resolved.To(now))
 			c.Request.Record(p.read.To(now))
 		}
 	}

@@ -226,7 +226,7 @@ func (c *conn) hand(h protocol.Header, rest []byte, held *claim, size int) error
 	if err != nil {
 		return err
 	}
-	c.server.options.Ledger.Take(inflight.Requests, 1)
+	c.server.options.Ledger.Acquire(inflight.Requests, 1)
 	c.unanswered.Add(int64(size))
 	c.waiting.Add(1)
 	if p.polls = c.server.options.Handler.Waits(h.Key.Int16()); p.polls {

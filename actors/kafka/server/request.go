@@ -83,11 +83,11 @@ type Pending struct {
 	impairment *Impairment // nil but in tests
 
 	key            int16 // of the request's API
-	read, resolved latency.Moment
+	read, resolved latency.Timestamp
 
 	tracer *tracing.Tracer
-	began  latency.Moment // the request's first byte was there, if tracing is on
-	traced []*tracing.Traced
+	began  latency.Timestamp // the request's first byte was there, if tracing is on
+	traced []*tracing.RequestTrace
 }
 
 // NewPending returns an unresolved Pending.
@@ -133,7 +133,7 @@ func (p *Pending) drop() {
 	if p.holds.Add(-1) >= 0 || p.conn == nil {
 		return
 	}
-	p.conn.server.options.Ledger.Give(inflight.Requests, 1)
+	p.conn.server.options.Ledger.Release(inflight.Requests, 1)
 	p.conn.unanswered.Add(-int64(p.bytes))
 	p.held.giveBack()
 	p.conn.more()

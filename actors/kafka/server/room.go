@@ -35,23 +35,23 @@ const (
 // idler is a connection that may give way, and since when it was idle when it was looked for.
 type idler struct {
 	c     *conn
-	since latency.Moment
+	since latency.Timestamp
 }
 
 // idlers are those that were idle longest when the server looked. What has become idle since then
 // has been so for less long.
 type idlers struct {
-	all  []idler        // the one that was idle longest first
-	none latency.Moment // when there were none; nobody looks again for a moment
+	all  []idler           // the one that was idle longest first
+	none latency.Timestamp // when there were none; nobody looks again for a moment
 }
 
 // idleSince tells when the connection was used last, 0 if it is now: a request is read, or waits
 // for its answer.
-func (c *conn) idleSince() latency.Moment {
+func (c *conn) idleSince() latency.Timestamp {
 	if c.reading.Load() || c.waiting.Load() > 0 {
 		return 0
 	}
-	return latency.Moment(c.used.Load())
+	return latency.Timestamp(c.used.Load())
 }
 
 // rests notes that the server has read what the client has sent, and waits for more.
@@ -99,14 +99,14 @@ func (s *Server) besieged() bool {
 	return silent*silentShare > len(s.conns)
 }
 
-func (s *Server) findIdle(now latency.Moment) (all []idler) {
+func (s *Server) findIdle(now latency.Timestamp) (all []idler) {
 	besieged := s.besieged()
 	for c := range s.conns {
 		since := c.idleSince()
 		if since == 0 || time.Duration(since.To(now)) < s.options.LeastIdle || !s.hasShare(c) || besieged && !c.silent() {
 			continue
 		}
-		at, _ := slices.BinarySearchFunc(all, since, func(i idler, m latency.Moment) int { return cmp.Compare(i.since, m) })
+		at, _ := slices.BinarySearchFunc(all, since, func(i idler, m latency.Timestamp) int { return cmp.Compare(i.since, m) })
 		if at < mostIdlers {
 			all = slices.Insert(all[:min(len(all), mostIdlers-1)], at, idler{c, since})
 		}

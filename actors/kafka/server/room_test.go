@@ -105,7 +105,7 @@ func TestWhoHasOnlyBegunItsFirstRequestGivesWay(t *testing.T) {
 // found is the one that was idle longest, however many there are.
 func TestWhoHasLittleKeepsIt(t *testing.T) {
 	s := &Server{conns: make(map[*conn]struct{}), from: make(map[string]int), options: Options{LeastIdle: time.Second}}
-	now, oldest := latency.Moment(time.Hour), latency.Moment(time.Hour)
+	now, oldest := latency.Timestamp(time.Hour), latency.Timestamp(time.Hour)
 	for n := range 1000 {
 		c := &conn{address: "10.0.0.9"}
 		if n < 10 {
@@ -115,7 +115,7 @@ func TestWhoHasLittleKeepsIt(t *testing.T) {
 				c.address = "10.0.0.10"
 			}
 		} else {
-			since := now - latency.Moment(rand.N(2*time.Second))
+			since := now - latency.Timestamp(rand.N(2*time.Second))
 			c.used.Store(int64(since))
 			oldest = min(oldest, since)
 		}
@@ -155,14 +155,14 @@ func TestAHandshakeIsNoIdleness(t *testing.T) {
 	}
 	begun := latency.Now()
 	read()
-	if since := latency.Moment(c.used.Load()); since < begun {
+	if since := latency.Timestamp(c.used.Load()); since < begun {
 		t.Errorf("the server has waited for it since %d, and began to at %d", since, begun)
 	}
 	const worked, waited = 4 * time.Second, 6 * time.Second
-	s.at = latency.Now() - latency.Moment(worked)
+	s.at = latency.Now() - latency.Timestamp(worked)
 	c.used.Store(int64(s.at) - int64(waited))
 	read()
-	if idle := time.Duration(latency.Moment(c.used.Load()).To(latency.Now())); idle < waited || idle >= waited+worked {
+	if idle := time.Duration(latency.Timestamp(c.used.Load()).To(latency.Now())); idle < waited || idle >= waited+worked {
 		t.Errorf("it counts as idle for %s after the server waited for it for %s", idle, waited)
 	}
 	before := latency.Now()
@@ -177,7 +177,7 @@ func TestAHandshakeIsNoIdleness(t *testing.T) {
 func TestACrowdThatSaysNothingPushesNobodyOut(t *testing.T) {
 	const places, pausing = 100, 10
 	s := &Server{conns: make(map[*conn]struct{}), from: make(map[string]int), options: Options{LeastIdle: time.Second}}
-	now := latency.Moment(time.Hour)
+	now := latency.Timestamp(time.Hour)
 	come := func(n int, address string, idle time.Duration, told *said) {
 		for range n {
 			c := &conn{address: address}

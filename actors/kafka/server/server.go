@@ -66,10 +66,10 @@ type Options struct {
 	Crowded func() bool
 	// reports whether an IP address may open another connection, which is then counted; nil: it may
 	Admits     func(netip.Addr) bool
-	CloseGrace time.Duration    // how long Close waits for answers under way, 1 s
-	Tracer     *tracing.Tracer  // nil while tracing is off
-	Ledger     *inflight.Ledger // where what is in flight is counted; may be nil
-	Stages     *latency.Clock   // where the time of produce requests is counted; may be nil
+	CloseGrace time.Duration      // how long Close waits for answers under way, 1 s
+	Tracer     *tracing.Tracer    // nil while tracing is off
+	Ledger     *inflight.Counters // where what is in flight is counted; may be nil
+	Stages     *latency.Recorder  // where the time of produce requests is counted; may be nil
 }
 
 func (o *Options) setDefaults() {

@@ -65,7 +65,7 @@ func serve(t testing.TB, o Options, handle func(*Request, *Pending)) (*Server, s
 	l := &logs{}
 	o.Listeners = []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}
 	if o.Ledger == nil {
-		o.Ledger = &inflight.Ledger{}
+		o.Ledger = &inflight.Counters{}
 	}
 	o.Handler, o.Logger = fake{handle}, slog.New(slog.NewTextHandler(l, nil))
 	s, err := Listen(o)
@@ -80,9 +80,9 @@ func serve(t testing.TB, o Options, handle func(*Request, *Pending)) (*Server, s
 
 // balanced closes the server and sees that all it has taken is given back, but for requests that
 // the test has not resolved.
-func (s *Server) balanced(t testing.TB, l *inflight.Ledger) {
+func (s *Server) balanced(t testing.TB, l *inflight.Counters) {
 	s.Close()
-	var open inflight.Reading
+	var open inflight.Snapshot
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); <-time.After(time.Millisecond) {
 		if open = l.Read(); open["requests"] > 0 {
 			open["requests"], open["request_bytes"] = 0, 0 // a test may leave them unanswered
@@ -400,7 +400,7 @@ func TestListenTellsWhichListenerFailed(t *testing.T) {
 // TestConnectedClientsHoldNothing: a client that has its answers and stays connected has nothing in
 // flight.
 func TestConnectedClientsHoldNothing(t *testing.T) {
-	o := Options{Ledger: &inflight.Ledger{}}
+	o := Options{Ledger: &inflight.Counters{}}
 	_, address, _ := serve(t, o, echo)
 	c := dial(t, address)
 	for i := range int32(3) {

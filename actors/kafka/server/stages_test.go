@@ -9,7 +9,7 @@ import (
 )
 
 func TestStagesOfProduceRequests(t *testing.T) {
-	var clock latency.Clock
+	var clock latency.Recorder
 	later := make(chan *Pending, 1)
 	_, address, _ := serve(t, Options{Stages: &clock}, func(r *Request, p *Pending) {
 		switch r.Body.(type) {

@@ -11,9 +11,9 @@ import (
 
 // throttled has a server throttle the first request of a connection, sends two, and returns when
 // each was handled, and the ledger.
-func throttled(t *testing.T, hold, mute time.Duration) (s *Server, c client, handled chan time.Time, books *inflight.Ledger) {
+func throttled(t *testing.T, hold, mute time.Duration) (s *Server, c client, handled chan time.Time, books *inflight.Counters) {
 	t.Helper()
-	books, handled = &inflight.Ledger{}, make(chan time.Time, 2)
+	books, handled = &inflight.Counters{}, make(chan time.Time, 2)
 	first := true // of the one connection's reader
 	s, address, _ := serve(t, Options{Ledger: books}, func(r *Request, p *Pending) {
 		handled <- time.Now()
@@ -31,7 +31,7 @@ func throttled(t *testing.T, hold, mute time.Duration) (s *Server, c client, han
 }
 
 // until polls for a number of waits in the ledger.
-func until(t *testing.T, books *inflight.Ledger, waits int64) {
+func until(t *testing.T, books *inflight.Counters, waits int64) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); books.Read()[inflight.Waits.String()] != waits; <-time.After(time.Millisecond) {
 		if time.Now().After(end) {

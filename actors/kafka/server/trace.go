@@ -17,9 +17,9 @@ func (p *Pending) Tracer() *tracing.Tracer { return p.tracer }
 // Trace begins the span of a request, or of one batch of it that was just checked, under the
 // context that was sampled. It ends when the answer is written. It must be called before anything
 // that resolves the Pending can.
-func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, place tracing.Place) *tracing.Traced {
-	t := &tracing.Traced{Context: c, Parent: parent, Name: name, Tracer: p.tracer, Began: p.began}
-	t.SetPlace(place)
+func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, place tracing.Location) *tracing.RequestTrace {
+	t := &tracing.RequestTrace{Context: c, Parent: parent, Name: name, Tracer: p.tracer, Began: p.began}
+	t.SetLocation(place)
 	t.Next("read", p.read)
 	t.Next("check", latency.Now())
 	p.traced = append(p.traced, t)
@@ -29,8 +29,8 @@ func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, p
 // Hand begins the span of a request that hands traced records out; it has just found them. The
 // span ends when the answer is written.
 func (p *Pending) Hand(s tracing.Span) {
-	t := &tracing.Traced{Context: s.Context, Parent: s.Parent, Name: s.Name, Tracer: p.tracer, Began: s.Begin, Delivery: s.Delivery}
-	t.SetPlace(s.Place)
+	t := &tracing.RequestTrace{Context: s.Context, Parent: s.Parent, Name: s.Name, Tracer: p.tracer, Began: s.Begin, Delivery: s.Delivery}
+	t.SetLocation(s.Location)
 	t.Next("find", latency.Now())
 	p.traced = append(p.traced, t)
 }
@@ -39,7 +39,7 @@ func (p *Pending) Hand(s tracing.Span) {
 const longRequest = time.Second
 
 // trace records the spans of requests whose answer was written.
-func (p *Pending) trace(now latency.Moment, log *slog.Logger) {
+func (p *Pending) trace(now latency.Timestamp, log *slog.Logger) {
 	failed := ""
 	if p.code != 0 {
 		failed = kerr.ErrorForCode(p.code).Error()
@@ -47,7 +47,7 @@ func (p *Pending) trace(now latency.Moment, log *slog.Logger) {
 	for _, t := range p.traced {
 		t.End(now, failed)
 		if took := time.Duration(t.Began.To(now)); failed != "" || took > longRequest {
-			at := t.Place()
+			at := t.Location()
 			log.WarnContext(tracing.ContextWith(context.Background(), t.Context), "a traced request failed or took long",
 				"request", t.Name, "topic", at.Topic, "partition", at.Partition, "took", took, "error", failed)
 		}

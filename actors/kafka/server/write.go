@@ -55,7 +55,7 @@ func spare(bytes int) []byte {
 // giveBack leaves a buffer to the next answers, if it is not so large that it had better be
 // collected.
 func giveBack(b []byte) {
-	bufpool.Spoil(b[:cap(b)])
+	bufpool.Poison(b[:cap(b)])
 	switch n := cap(b); {
 	case n <= commonSpare:
 		spares.Put(&b)
@@ -273,9 +273,9 @@ func (w *writer) lend(lent bool) {
 		return
 	}
 	if w.lent = lent; lent {
-		w.c.server.options.Ledger.Take(inflight.Buffers, 1)
+		w.c.server.options.Ledger.Acquire(inflight.Buffers, 1)
 	} else {
-		w.c.server.options.Ledger.Give(inflight.Buffers, 1)
+		w.c.server.options.Ledger.Release(inflight.Buffers, 1)
 	}
 }
 

@@ -192,7 +192,7 @@ func plan(image *metadata.Image, lost []metadata.NodeID, left []Survivor, late f
 	// Terms of those who are lost are known elsewhere: to nodes, which believe the latest leader,
 	// and to partitions, which take no marker of a coordinator before the latest.
 	for _, s := range left {
-		step.Term = max(step.Term, s.Term+storage.TermsApart, s.LastTerm+storage.TermsApart)
+		step.Term = max(step.Term, s.Term+storage.RecoveryTermGap, s.LastTerm+storage.RecoveryTermGap)
 	}
 	return step, true
 }

@@ -44,9 +44,9 @@ func TestMake(t *testing.T) {
 		t.Errorf("lost %v, gone %v, intact %d", p.Lost, p.Gone, p.Intact)
 	}
 	want := []Step{
-		{RaftGroup: metadata.MetaRaftGroup, Name: "__meta", Node: 4, Replica: 5, Lost: ids{3, 4}, Left: 2, Voters: 3, HighWatermark: 410, Uncommitted: 1, Term: 7 + storage.TermsApart},
-		{RaftGroup: 300, Name: "t-0", Node: 1, Replica: 10, Lost: ids{20, 30}, Left: 1, Voters: 3, HighWatermark: 1000, Uncommitted: 1, Term: 7 + storage.TermsApart},
-		{RaftGroup: 302, Name: "t-2", Node: 4, Replica: 42, Lost: ids{22, 32, 52}, Left: 2, Voters: 5, HighWatermark: 800, Uncommitted: 1, Term: 8 + storage.TermsApart},
+		{RaftGroup: metadata.MetaRaftGroup, Name: "__meta", Node: 4, Replica: 5, Lost: ids{3, 4}, Left: 2, Voters: 3, HighWatermark: 410, Uncommitted: 1, Term: 7 + storage.RecoveryTermGap},
+		{RaftGroup: 300, Name: "t-0", Node: 1, Replica: 10, Lost: ids{20, 30}, Left: 1, Voters: 3, HighWatermark: 1000, Uncommitted: 1, Term: 7 + storage.RecoveryTermGap},
+		{RaftGroup: 302, Name: "t-2", Node: 4, Replica: 42, Lost: ids{22, 32, 52}, Left: 2, Voters: 5, HighWatermark: 800, Uncommitted: 1, Term: 8 + storage.RecoveryTermGap},
 	}
 	if fmt.Sprint(p.Steps) != fmt.Sprint(want) {
 		t.Errorf("steps\n%+v\nwant\n%+v", p.Steps, want)

@@ -50,7 +50,7 @@ func (r *gathering) spare() {
 	if b == nil {
 		return
 	}
-	if 2*r.lent < b.Since(r.mark) {
+	if 2*r.lent < b.AllocatedSince(r.mark) {
 		for i := r.before; i < len(r.out) && r.lent > 0; i++ {
 			r.out[i] = bytes.Clone(r.out[i])
 		}

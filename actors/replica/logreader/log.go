@@ -97,7 +97,7 @@ type Limits struct {
 	Upto     int64 // first offset not to return: HighWatermark or LastStable
 	// Blocks are memory for what is read of the store, so that it can be used again: what is read is
 	// immutable only as long as their owner leaves it alone. nil: nobody's.
-	Blocks *bufpool.Blocks
+	Blocks *bufpool.Arena
 }
 
 // Read returns committed record batches from the batch that contains offset on. Empty if offset is

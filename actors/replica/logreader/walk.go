@@ -26,7 +26,7 @@ func (l *Log) readStore(offset int64, r *gathering) error {
 	}
 	var room func(int) []byte
 	if b := r.limits.Blocks; b != nil {
-		room, r.mark = b.Room, b.Mark()
+		room, r.mark = b.Alloc, b.Mark()
 	}
 	var mark *bookmark
 	err = l.walk(from, reading{room: room, worth: r.more}, func(index uint64, data []byte) (bool, error) {
@@ -103,7 +103,7 @@ func (l *Log) walk(from place, r reading, f func(index uint64, data []byte) (mor
 		if err := r.begin(); err != nil {
 			return err
 		}
-		entries, err := storage.EntriesIn(l.src.Store, l.src.Replica, index, l.src.Records+1, n, r.room)
+		entries, err := storage.EntriesWithAlloc(l.src.Store, l.src.Replica, index, l.src.Records+1, n, r.room)
 		if err != nil {
 			return err
 		}

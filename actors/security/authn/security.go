@@ -109,7 +109,7 @@ func (s *Security) Watch(ctx context.Context, r actors.Runtime) {
 	for _, k := range s.tokens {
 		all = append(all, func() { k.refresh(ctx, r, s.options.Logger) })
 	}
-	actors.Together(r, all...)
+	actors.RunConcurrently(r, all...)
 }
 
 // Outcome is how a client's try to prove who it is ended.

@@ -60,7 +60,7 @@ func (s *stormer) live(ctx context.Context) {
 		asked := time.Now()
 		answer, err := s.ask(ctx, r)
 		if err != nil {
-			s.Unanswered()
+			s.OnUndelivered()
 			s.hangUp()
 		} else {
 			then = s.Told(time.Now(), answer)

@@ -16,7 +16,7 @@ import (
 type moment struct {
 	nodes  []Usage
 	client Usage
-	stages []latency.Reading
+	stages []latency.Snapshot
 	ticks  Ticks
 }
 
@@ -48,7 +48,7 @@ func (b *Bench) Measure(ctx context.Context, p Planned, profiled bool) (*Sample,
 // fill adds what happened between two moments.
 func (s *Sample) fill(before, after *moment) {
 	s.Client = after.client.since(before.client)
-	s.Stages, s.Stolen = latency.Reading{}, after.ticks.StolenSince(before.ticks)
+	s.Stages, s.Stolen = latency.Snapshot{}, after.ticks.StolenSince(before.ticks)
 	for i := range after.nodes {
 		s.Nodes = append(s.Nodes, after.nodes[i].since(before.nodes[i]))
 		s.Stages = s.Stages.Plus(after.stages[i].Since(before.stages[i]))
@@ -64,14 +64,14 @@ func (b *Bench) look(ctx context.Context) (*moment, error) {
 		}
 		m.nodes = append(m.nodes, u)
 		if b.Cluster.Flavor() != "troupe" {
-			m.stages = append(m.stages, latency.Reading{})
+			m.stages = append(m.stages, latency.Snapshot{})
 			continue
 		}
 		body, err := ask(ctx, n, "/debug/stages")
 		if err != nil {
 			return nil, err
 		}
-		var r latency.Reading
+		var r latency.Snapshot
 		if err := json.Unmarshal(body, &r); err != nil {
 			return nil, fmt.Errorf("node %d: /debug/stages: %w", n.ID, err)
 		}

@@ -41,10 +41,10 @@ func newReport(o *Options) (*Report, error) {
 
 // Result is a measurement: its runs, and the median of each figure over them.
 type Result struct {
-	Name   string          `json:"name"`
-	Median Figures         `json:"median"`
-	Stages latency.Reading `json:"-"` // of all runs together
-	Runs   []*Sample       `json:"runs"`
+	Name   string           `json:"name"`
+	Median Figures          `json:"median"`
+	Stages latency.Snapshot `json:"-"` // of all runs together
+	Runs   []*Sample        `json:"runs"`
 }
 
 // Figures are what the table shows of a measurement.
@@ -72,7 +72,7 @@ func (r *Result) summarize() {
 			Max:  m(func(s *Sample) float64 { return s.Latency.Max }),
 		}
 	}
-	r.Stages = latency.Reading{}
+	r.Stages = latency.Snapshot{}
 	for _, s := range r.Runs {
 		r.Stages = r.Stages.Plus(s.Stages)
 	}

@@ -24,9 +24,9 @@ type Sample struct {
 	// to others meanwhile. Latencies are the host's from a few hundredths on.
 	Stolen float64 `json:"stolen,omitempty"`
 
-	Nodes  []Usage         `json:"nodes"`  // by node id
-	Client Usage           `json:"client"` // this process
-	Stages latency.Reading `json:"stages"` // of all nodes together
+	Nodes  []Usage          `json:"nodes"`  // by node id
+	Client Usage            `json:"client"` // this process
+	Stages latency.Snapshot `json:"stages"` // of all nodes together
 }
 
 // Latency is the distribution of a run's latencies in ms.

@@ -43,8 +43,8 @@ func (h hosting) Shutdown() {}
 // arrives for them.
 func (m *mailbox) Send(message any) {
 	if m.stopped {
-		if asking, ok := message.(actors.Asking); ok {
-			m.process.After(0, asking.Unanswered)
+		if asking, ok := message.(actors.Request); ok {
+			m.process.After(0, asking.OnUndelivered)
 		}
 		return
 	}
@@ -84,7 +84,7 @@ func (m *mailbox) turn() {
 	}
 	if batch := m.queue; len(batch) > 0 {
 		m.queue = m.spare[:0]
-		m.actor.Turn(batch)
+		m.actor.HandleBatch(batch)
 		clear(batch)
 		m.spare = batch
 		m.process.world.turned(m)
@@ -97,7 +97,7 @@ func (m *mailbox) turn() {
 	delete(m.process.mail, m.name)
 	left := m.queue
 	m.queue = nil
-	actors.Unanswered(left...)
+	actors.NotifyUndelivered(left...)
 	for _, done := range m.stop {
 		m.process.After(0, done)
 	}

@@ -85,7 +85,7 @@ func (o *Operator) gather() []supervisor.Report {
 			reports = append(reports, told...)
 		})
 	}
-	actors.Together(o.here, asks...)
+	actors.RunConcurrently(o.here, asks...)
 	return reports
 }
 

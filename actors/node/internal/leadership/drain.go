@@ -48,7 +48,7 @@ func (l *Leaderships) tellStopping() {
 	}
 	told := make(chan struct{})
 	l.here.StartTask(func() {
-		actors.Together(l.here, each...)
+		actors.RunConcurrently(l.here, each...)
 		close(told)
 	})
 	l.here.Wait(drainTold, told)

@@ -104,7 +104,7 @@ func (u *Upkeep) claim(ref *replica.Ref, left int64, begun bool) bool {
 	if begun {
 		return true
 	}
-	actors.Together(u.here, u.Space.tellings()...)
+	actors.RunConcurrently(u.here, u.Space.tellings()...)
 	for until := u.here.Now().Add(claimWait); !u.fits(ref, left, false); u.here.Sleep(spaceEvery) {
 		if _, yields := u.rivals(ref.RaftGroup); yields || u.here.Stopped() || !u.here.Now().Before(until) {
 			u.giveUp(ref.RaftGroup)

@@ -82,7 +82,7 @@ func TestTwoCleaningsDoNotFillADisk(t *testing.T) {
 			c.here.Transport = to{from: c.here.ID, node: tables[1-i]}
 			each = append(each, func() { begins[i] = c.claim(c.Replicas.All()[0], 10*mib, false) })
 		}
-		if actors.Together(actors.Goroutines{}, each...); begins[0] == begins[1] {
+		if actors.RunConcurrently(actors.Goroutines{}, each...); begins[0] == begins[1] {
 			t.Fatalf("they begin: %v, want one of them to", begins)
 		}
 		for i, c := range cleaners {

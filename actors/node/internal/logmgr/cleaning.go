@@ -20,7 +20,7 @@ func (u *Upkeep) Clean() {
 	if rate > 0 && rate < unlimited {
 		pace = &replica.Pace{BytesPerSecond: rate}
 	}
-	actors.Together(u.here, u.cleaner(true, pace).run, u.cleaner(false, pace).run)
+	actors.RunConcurrently(u.here, u.cleaner(true, pace).run, u.cleaner(false, pace).run)
 }
 
 // unlimited is a rate that no disk has.

@@ -59,7 +59,7 @@ func (l *lone) send(m any) {
 		l.busy = true
 		all := l.queue
 		l.queue = nil
-		l.actor.Turn(all)
+		l.actor.HandleBatch(all)
 		l.busy = false
 	}
 }

@@ -92,7 +92,7 @@ func (s *Space) watch(now time.Time) {
 // KeepBallast has the file made that is given up when a full disk keeps the node from starting,
 // once there is space for it.
 func (s *Space) KeepBallast() {
-	b, ok := s.options.Store.(storage.Ballaster)
+	b, ok := s.options.Store.(storage.BallastRestorer)
 	if !ok || s.options.Disk.BallastBytes == 0 {
 		return
 	}

@@ -105,7 +105,7 @@ func (m *Membership) Needs(id metadata.NodeID) string {
 			expendableRaftGroups = append(expendableRaftGroups, more...)
 		})
 	}
-	actors.Together(m.here, each...)
+	actors.RunConcurrently(m.here, each...)
 	needed := missed(m.here.Image(), id, expendableRaftGroups)
 	if len(needed) == 0 {
 		return ""

@@ -121,7 +121,7 @@ func (m *Membership) greet(nodes []metadata.NodeID) map[metadata.NodeID]hello {
 			}
 		})
 	}
-	actors.Together(m.here, each...)
+	actors.RunConcurrently(m.here, each...)
 	return answers
 }
 

@@ -226,7 +226,7 @@ func (m *Membership) checkRollback() error {
 				backs[i], seen[i] = back, err == nil
 			})
 		}
-		actors.Together(m.here, each...)
+		actors.RunConcurrently(m.here, each...)
 		var again []metadata.NodeID
 		for i, peer := range left {
 			if backs[i] != "" {

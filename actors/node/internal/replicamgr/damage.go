@@ -24,9 +24,9 @@ func (w watched) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftp
 	return entries, w.judged(r, err, func() error { return w.entries(r, lo, hi, maxBytes) })
 }
 
-// EntriesIn implements storage.Placer.
-func (w watched) EntriesIn(r storage.ReplicaID, lo, hi, maxBytes uint64, room func(bytes int) []byte) ([]*raftpb.Entry, error) {
-	entries, err := storage.EntriesIn(w.Store, r, lo, hi, maxBytes, room)
+// EntriesWithAlloc implements storage.Placer.
+func (w watched) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, room func(bytes int) []byte) ([]*raftpb.Entry, error) {
+	entries, err := storage.EntriesWithAlloc(w.Store, r, lo, hi, maxBytes, room)
 	return entries, w.judged(r, err, func() error { return w.entries(r, lo, hi, maxBytes) })
 }
 

@@ -67,8 +67,8 @@ func (hs *Hosting) Chunk(c *raft.Chunk) {
 	}
 }
 
-// Turn implements actors.Actor.
-func (l *logSource) Turn(messages []any) {
+// HandleBatch implements actors.Actor.
+func (l *logSource) HandleBatch(messages []any) {
 	for _, m := range messages {
 		switch m := m.(type) {
 		case *pulled:

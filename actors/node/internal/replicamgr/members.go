@@ -106,7 +106,7 @@ func (hs *Hosting) confirmed(seen []metadata.Settled) []metadata.Settled {
 			}
 		})
 	}
-	actors.Together(hs.here, asks...)
+	actors.RunConcurrently(hs.here, asks...)
 	return slices.DeleteFunc(seen, func(s metadata.Settled) bool { return votes[s.RaftGroup] <= len(s.Voters)/2 })
 }
 

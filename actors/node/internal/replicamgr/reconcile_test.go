@@ -167,7 +167,7 @@ func (e *eager) Send(m any) {
 	for !e.turning && len(e.waiting) > 0 {
 		now := e.waiting
 		e.waiting, e.turning = nil, true
-		e.actor.Turn(now)
+		e.actor.HandleBatch(now)
 		e.turning = false
 	}
 }

@@ -198,7 +198,7 @@ func (ward) Spawn(_ string, a actors.Actor) (actors.Address, error) { return pat
 
 func (p patient) Send(m any) {
 	if _, ok := m.(*replica.Damaged); ok {
-		p.Turn([]any{m})
+		p.HandleBatch([]any{m})
 	}
 }
 

@@ -32,7 +32,7 @@ func (p *player) Send(m any) {
 	for len(p.box) > 0 {
 		next := p.box
 		p.box = nil
-		p.Turn(next)
+		p.HandleBatch(next)
 	}
 	p.busy = false
 }

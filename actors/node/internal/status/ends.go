@@ -68,7 +68,7 @@ func (o *Observer) askEach(asks map[metadata.NodeID][]place, ask func(metadata.N
 	for _, node := range slices.Sorted(maps.Keys(asks)) {
 		each = append(each, func() { ask(node, asks[node]) })
 	}
-	actors.Together(o.here, each...)
+	actors.RunConcurrently(o.here, each...)
 }
 
 // placesOf returns where groups stand, by the node that leads there: a place of each group first,

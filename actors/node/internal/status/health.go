@@ -82,7 +82,7 @@ func (o *Observer) reports(ctx context.Context, image *metadata.Image) map[metad
 			}
 		})
 	}
-	actors.Together(o.here, each...)
+	actors.RunConcurrently(o.here, each...)
 	return all
 }
 

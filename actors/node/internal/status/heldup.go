@@ -48,7 +48,7 @@ func (o *Observer) heldUp(ctx context.Context, p health.Picture) (all []health.H
 			all = append(all, found...)
 		})
 	}
-	actors.Together(o.here, each...)
+	actors.RunConcurrently(o.here, each...)
 	return all
 }
 

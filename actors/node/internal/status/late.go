@@ -101,7 +101,7 @@ func (o *Observer) coordinated(ctx context.Context, p health.Picture) map[int64]
 			}
 		})
 	}
-	actors.Together(o.here, each...)
+	actors.RunConcurrently(o.here, each...)
 	if silent {
 		return nil
 	}

@@ -33,7 +33,7 @@ type Observation struct {
 	// not answer in time. By topic; "" is of topics that are not there any more.
 	Gone   map[string]replica.Counts
 	Meters *replica.Meters
-	Stages *latency.Clock
+	Stages *latency.Recorder
 	Server server.Reading
 	Peers  []transport.PeerReading
 	Groups []GroupReading // coordinated here

@@ -87,7 +87,7 @@ func observer(r actors.Runtime, links transport.Links, b bare) *Observer {
 	return New(here, Options{
 		Leaders: b, Hosting: b, Replicas: b, Space: b, Upkeep: b, Journal: b, Server: b, Groups: groups, Transactions: slowly{},
 		Letters: func() deadletter.Written { return deadletter.Written{} }, Shares: func(context.Context) sharepartition.Reading { return sharepartition.Reading{} },
-		Quotas: quota.NewKeeper(), ClientMetrics: clientmetrics.NewKeeper(nil, &inflight.Ledger{}), Disk: memory.New(), Ledger: &inflight.Ledger{}, Outside: func() string { return "" },
+		Quotas: quota.NewKeeper(), ClientMetrics: clientmetrics.NewKeeper(nil, &inflight.Counters{}), Disk: memory.New(), Ledger: &inflight.Counters{}, Outside: func() string { return "" },
 	})
 }
 

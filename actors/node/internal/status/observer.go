@@ -91,9 +91,9 @@ type Options struct {
 	// ClientMetrics keeps who sends those.
 	ClientMetrics *clientmetrics.Keeper
 	Disk          storage.Store
-	Ledger        *inflight.Ledger
+	Ledger        *inflight.Counters
 	Meters        *replica.Meters
-	Stages        *latency.Clock
+	Stages        *latency.Recorder
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
 	// Outside is why the cluster did not let the node in when it last asked, empty if it did.
 	Outside func() string

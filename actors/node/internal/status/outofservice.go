@@ -37,7 +37,7 @@ func (o *Observer) WatchOutOfService() {
 				}
 			})
 		}
-		actors.Together(o.here, each...)
+		actors.RunConcurrently(o.here, each...)
 	})
 }
 

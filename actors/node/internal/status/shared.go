@@ -9,7 +9,7 @@ import (
 // shared is what takes much to find out, and is told to all who ask meanwhile. At most one is being
 // made, and one waited for: whoever asks gets what was begun after that.
 type shared[T any] struct {
-	turn actors.Turn // to make one
+	turn actors.Semaphore // to make one
 
 	mu   sync.Mutex
 	next *made[T] // is not begun; nil if nobody waits for another one
@@ -21,7 +21,7 @@ type made[T any] struct {
 	is   T
 }
 
-func newShared[T any]() shared[T] { return shared[T]{turn: actors.NewTurn()} }
+func newShared[T any]() shared[T] { return shared[T]{turn: actors.NewSemaphore()} }
 
 // get returns one that is made from now on. Who comes first has the others' made too, so that it
 // must not end with one who asks.
@@ -31,8 +31,8 @@ func (s *shared[T]) get(r actors.Runtime, gather func() T) T {
 		r.Wait(actors.Forever, one.done)
 		return one.is
 	}
-	s.turn.Enter(r)
-	defer s.turn.Leave()
+	s.turn.Acquire(r)
+	defer s.turn.Release()
 	s.begin()
 	one.is = gather()
 	close(one.done)

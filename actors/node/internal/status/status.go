@@ -21,14 +21,14 @@ type Status struct {
 	// of those: others are up that make a majority, so that this node could know one
 	Astray int `json:"Astray"`
 	// voting replicas here that have not been in sync since the node started
-	Behind      int              `json:"Behind"`
-	Quarantined int64            `json:"Quarantined"` // replicas here that are out of service
-	Restored    int64            `json:"Restored"`    // times a replica here caught up by a snapshot since the start
-	Draining    bool             `json:"Draining"`
-	Disk        string           `json:"Disk"`     // ample, low (writes are refused) or full
-	DiskFree    int64            `json:"DiskFree"` // bytes
-	InFlight    inflight.Reading `json:"InFlight"` // all at zero if no client wants anything
-	Joined      bool             `json:"Joined"`   // a member that serves clients
+	Behind      int               `json:"Behind"`
+	Quarantined int64             `json:"Quarantined"` // replicas here that are out of service
+	Restored    int64             `json:"Restored"`    // times a replica here caught up by a snapshot since the start
+	Draining    bool              `json:"Draining"`
+	Disk        string            `json:"Disk"`     // ample, low (writes are refused) or full
+	DiskFree    int64             `json:"DiskFree"` // bytes
+	InFlight    inflight.Snapshot `json:"InFlight"` // all at zero if no client wants anything
+	Joined      bool              `json:"Joined"`   // a member that serves clients
 }
 
 // Status tells how the node is.

@@ -51,7 +51,7 @@ func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
 			}
 		})
 	}
-	actors.Together(o.here, each...)
+	actors.RunConcurrently(o.here, each...)
 	slices.SortFunc(all, func(a, b Throttled) int { return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(a.Node, b.Node)) })
 	if len(silent) > 0 {
 		slices.Sort(silent)

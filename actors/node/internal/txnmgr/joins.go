@@ -141,7 +141,7 @@ func (t *Transactions) askEach(at metadata.NodeID, all []joining, until time.Tim
 	for i := range all {
 		asks[i] = func() { errs[i] = t.askAt(at, all[i:i+1], until) }
 	}
-	actors.Together(t.here.Runtime, asks...)
+	actors.RunConcurrently(t.here.Runtime, asks...)
 	first := slices.IndexFunc(errs, func(err *kerr.Error) bool { return err != nil })
 	if first < 0 {
 		return nil

@@ -25,7 +25,7 @@ func Restored(dir string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	n, err := storage.Restored(s)
+	n, err := storage.MarkRestored(s)
 	if err := errors.Join(err, failed, s.Close()); err != nil {
 		return err
 	}

@@ -2,29 +2,29 @@ package storage
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// Pile is one append made of several of the same replica, as if they were written one after the
-// other. It begins with the first of them as its Append.
-type Pile struct {
+// MergedAppend combines consecutive appends to one replica into a single equivalent append.
+// Initialize Append with the first of them.
+type MergedAppend struct {
 	Append
-	own bool // Entries is this pile's memory, not that of whoever asked for the first append
+	ownsEntries bool // false while Entries aliases the first append's slice
 }
 
-// Join puts an append behind the pile; false if the two do not make one: after a removal the store
-// has to say what it thinks of the next append, and what concerns two generations is for the store
-// to put together. Whoever read Entries before may go on to read them.
-func (p *Pile) Join(a *Append) bool {
+// Merge adds a to p and reports whether that was possible. Appends that follow a removal, involve
+// quarantine or span generations must be passed to the store separately. Previously obtained
+// Entries slices remain valid.
+func (p *MergedAppend) Merge(a *Append) bool {
 	switch {
 	case p.Remove || p.Distrust || a.Distrust || !a.Remove && p.State.Generation != a.State.Generation || p.State.Next != a.State.Next || len(a.NextEntries) > 0:
 		return false
 	case a.Remove:
-		*p = Pile{Append: *a}
+		*p = MergedAppend{Append: *a}
 		return true
 	}
-	entries := p.standing(a)
+	entries := p.survivingEntries(a)
 	if len(a.Entries) > 0 {
-		if !p.own {
+		if !p.ownsEntries {
 			entries = append(make([]*raftpb.Entry, 0, 2*(len(entries)+len(a.Entries))), entries...)
-			p.own = true
+			p.ownsEntries = true
 		}
 		entries = append(entries, a.Entries...)
 	}
@@ -35,8 +35,8 @@ func (p *Pile) Join(a *Append) bool {
 	return true
 }
 
-// standing returns those of the pile's entries that still count after the append.
-func (p *Pile) standing(a *Append) []*raftpb.Entry {
+// survivingEntries returns the entries of p that a neither trims nor truncates.
+func (p *MergedAppend) survivingEntries(a *Append) []*raftpb.Entry {
 	end := a.State.Last.Index + 1
 	if len(a.Entries) > 0 {
 		end = a.Entries[0].GetIndex()
@@ -49,7 +49,7 @@ func (p *Pile) standing(a *Append) []*raftpb.Entry {
 		lo++
 	}
 	if hi < len(p.Entries) {
-		return p.Entries[lo:hi:hi] // what is appended must not lie where a reader still looks
+		return p.Entries[lo:hi:hi] // cap the slice so that appends cannot overwrite a reader's entries
 	}
 	return p.Entries[lo:hi]
 }

@@ -10,29 +10,29 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestBucketsHoldTheirValues(t *testing.T) {
+func TestBucketBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := uint64(rapid.Int64Range(0, math.MaxInt64).Draw(t, "value")) >> rapid.IntRange(0, 62).Draw(t, "shift")
-		b := bucketOf(v)
-		if b < 0 || b >= bucketsAll {
-			t.Fatalf("value %d is in bucket %d of %d", v, b, bucketsAll)
+		b := bucketIndex(v)
+		if b < 0 || b >= numBuckets {
+			t.Fatalf("value %d is in bucket %d of %d", v, b, numBuckets)
 		}
-		if hi := uint64(top(b)); hi < v || hi-v > v/subBuckets {
+		if hi := uint64(bucketUpperBound(b)); hi < v || hi-v > v/subBuckets {
 			t.Fatalf("value %d is in a bucket up to %d", v, hi)
 		}
-		if b > 0 && uint64(top(b-1)) >= v {
-			t.Fatalf("value %d fits into the bucket before, up to %d", v, top(b-1))
+		if b > 0 && uint64(bucketUpperBound(b-1)) >= v {
+			t.Fatalf("value %d belongs in the previous bucket, with upper bound %d", v, bucketUpperBound(b-1))
 		}
 	})
 }
 
 func TestLargestValue(t *testing.T) {
-	if b := bucketOf(math.MaxInt64); b != bucketsAll-1 || top(b) != math.MaxInt64 {
-		t.Fatalf("the largest value is in bucket %d of %d, up to %d", b, bucketsAll, top(b))
+	if b := bucketIndex(math.MaxInt64); b != numBuckets-1 || bucketUpperBound(b) != math.MaxInt64 {
+		t.Fatalf("the largest value is in bucket %d of %d, up to %d", b, numBuckets, bucketUpperBound(b))
 	}
 }
 
-func TestQuantilesAreThoseOfTheSortedValues(t *testing.T) {
+func TestQuantileAccuracy(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOfN(rapid.Int64Range(0, 1<<40), 1, 200).Draw(t, "values")
 		q := rapid.Float64Range(0, 1).Draw(t, "q")
@@ -48,7 +48,7 @@ func TestQuantilesAreThoseOfTheSortedValues(t *testing.T) {
 	})
 }
 
-func TestWhatHappenedInBetween(t *testing.T) {
+func TestCountsSince(t *testing.T) {
 	var h Histogram
 	h.Record(5)
 	h.Record(1000)
@@ -57,15 +57,15 @@ func TestWhatHappenedInBetween(t *testing.T) {
 	h.Record(7)
 	d := h.Read().Since(before)
 	if d.Count != 2 || d.Sum != 1007 || d.Mean() != 503.5 {
-		t.Fatalf("since then: %+v", d)
+		t.Fatalf("Since = %+v, want count 2 and sum 1007", d)
 	}
 	if d.Quantile(0.5) != 7 || d.Quantile(1) < 1000 {
-		t.Fatalf("half lie at %d, all at %d", d.Quantile(0.5), d.Quantile(1))
+		t.Fatalf("median = %d, maximum = %d; want 7 and at least 1000", d.Quantile(0.5), d.Quantile(1))
 	}
 }
 
-func TestNodesAddUp(t *testing.T) {
-	var a, b Clock
+func TestSnapshotPlus(t *testing.T) {
+	var a, b Recorder
 	a.Sync.Record(3)
 	b.Sync.Record(900)
 	b.Queue.Record(1)
@@ -78,40 +78,40 @@ func TestNodesAddUp(t *testing.T) {
 	}
 }
 
-func TestReadingsTravelAsJSON(t *testing.T) {
-	var c Clock
+func TestSnapshotJSONRoundTrip(t *testing.T) {
+	var c Recorder
 	c.Apply.Record(123_456)
 	text, err := json.Marshal(c.Read())
 	if err != nil {
 		t.Fatal(err)
 	}
-	var back Reading
+	var back Snapshot
 	if err := json.Unmarshal(text, &back); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := back["apply"], c.Apply.Read(); got.Count != 1 || !slices.Equal(got.Buckets, want.Buckets) || got.Sum != want.Sum {
-		t.Fatalf("%+v came back as %+v", want, got)
+		t.Fatalf("round trip of %+v returned %+v", want, got)
 	}
 }
 
 func TestNegativeAndNil(t *testing.T) {
 	var h Histogram
-	h.Record(-5) // clocks of two goroutines
+	h.Record(-5) // possible when timestamps come from different goroutines
 	if c := h.Read(); c.Count != 1 || c.Sum != 0 || c.Quantile(1) != 0 {
-		t.Fatalf("a negative value: %+v", c)
+		t.Fatalf("got %+v after a negative value, want one sample of 0", c)
 	}
 	var none *Histogram
 	none.Record(1)
-	var clock *Clock
+	var clock *Recorder
 	if none.Read().Count != 0 || len(clock.Read()) != 0 {
-		t.Fatal("nil holds something")
+		t.Fatal("nil receiver returned samples")
 	}
 	if (Counts{}).Quantile(0.5) != 0 || (Counts{}).Mean() != 0 {
-		t.Fatal("nothing has a quantile")
+		t.Fatal("empty Counts has a nonzero quantile or mean")
 	}
 }
 
-func TestNothingIsLostBetweenGoroutines(t *testing.T) {
+func TestHistogramConcurrentRecord(t *testing.T) {
 	var h Histogram
 	var all sync.WaitGroup
 	for g := range 8 {
