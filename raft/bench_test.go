@@ -31,11 +31,11 @@ func newTrio(b testing.TB, read func() bool) *trio {
 	ids := []storage.ReplicaID{1, 2, 3}
 	for _, id := range ids {
 		disk := memory.New()
-		founding := Found(7, id, ids, nil)
+		founding := Bootstrap(7, id, ids, nil)
 		if err := disk.Write([]storage.Append{founding}); err != nil {
 			b.Fatal(err)
 		}
-		r, err := Open(Config{State: founding.State, Checkpoint: founding.Checkpoint, Entries: disk, Machine: &counter{}, Compact: true, Read: read})
+		r, err := Open(Config{State: founding.State, Checkpoint: founding.Checkpoint, Entries: disk, Machine: &counter{}, Compact: true, HasReaders: read})
 		if err != nil {
 			b.Fatal(err)
 		}

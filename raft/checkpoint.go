@@ -10,32 +10,32 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// checkpointPerEntry is how much of a checkpoint an entry pays for, however small it is: it costs
-// so much more than its bytes to write, and to replay.
-const checkpointPerEntry = 2 << 10
+// checkpointBytesPerEntry is the number of checkpoint bytes amortized by each applied entry. It
+// models the fixed cost of writing and replaying an entry, regardless of its size.
+const checkpointBytesPerEntry = 2 << 10
 
-// checkpointDue reports whether so much was applied since the last checkpoint that the next write
-// should carry one. It has the whole state of the machine: where that is large it comes less often,
-// so that what is written stays in proportion to what the clients write.
+// checkpointDue reports whether enough entries were applied for the next write to include a
+// checkpoint. A checkpoint contains the full state, so the interval grows with the state size to
+// bound write amplification.
 func (r *Replica) checkpointDue() bool {
 	size := uint64(len(r.log.snap.Machine))
-	return r.sinceBytes >= max(r.limits.CheckpointBytes, size) || r.sinceCount >= max(r.limits.CheckpointCount, size/checkpointPerEntry)
+	return r.sinceBytes >= max(r.limits.CheckpointBytes, size) || r.sinceCount >= max(r.limits.CheckpointCount, size/checkpointBytesPerEntry)
 }
 
-// checkpoint adds the machine's state to a write, and drops entries behind it if they are no longer
-// wanted.
-func (r *Replica) checkpoint(w *write) error {
+// attachCheckpoint adds a state machine checkpoint to w and advances the log start past reclaimable
+// entries.
+func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 	w.checkpoint = &storage.Checkpoint{
 		Position: r.applied,
 		Conf:     proto.Clone(r.conf).(*raftpb.ConfState),
 		Machine:  r.machine.Snapshot(),
 	}
 	if r.freed {
-		r.freesAgain = r.quorum.now + freeTicks + uint64(len(w.checkpoint.Machine)/bytesPerTick)
+		r.freesAgain = r.quorum.now + reclaimIntervalTicks + uint64(len(w.checkpoint.Machine)/checkpointBytesPerTick)
 	}
 	r.sinceBytes, r.sinceCount, r.membersChanged, r.freed = 0, 0, false, false
-	start := r.keep(r.dispensable())
-	// the log that came with a snapshot cannot be read yet
+	start := r.clampToPins(r.reclaimableIndex())
+	// While a snapshot is being restored, its log is not yet readable.
 	if start <= r.state.Start.Index || r.Restoring() {
 		return nil
 	}
@@ -48,36 +48,36 @@ func (r *Replica) checkpoint(w *write) error {
 	return nil
 }
 
-// checkpointMembers hands out a checkpoint because entries that come later may be long in coming:
-// with new members, as a replica takes a snapshot only if that names it a member; and with a new
-// start of the log, as the space of what was trimmed may be waited for.
-func (r *Replica) checkpointMembers(fx *Effects) error {
-	w := write{start: r.state.Start}
-	if err := r.checkpoint(&w); err != nil {
+// submitCheckpoint submits a checkpoint without waiting for the next append. This is required after
+// a membership change, because a replica accepts only snapshots that list it as a member, and after
+// a trim, to release disk space promptly.
+func (r *Replica) submitCheckpoint(fx *Effects) error {
+	w := pendingWrite{start: r.state.Start}
+	if err := r.attachCheckpoint(&w); err != nil {
 		return err
 	}
 	r.hand(w, fx)
 	return nil
 }
 
-// freeTicks is how long the next trim waits for its checkpoint after one that had its own: whoever
-// trims a little at a time would have each node write the machine's whole state, and sync, for
-// each. It waits a tick more for so many bytes of that state.
+// Checkpoints that only advance the log start are at least reclaimIntervalTicks apart, plus one
+// tick per checkpointBytesPerTick of state. Otherwise every small trim would write and sync the
+// full state on every node.
 const (
-	freeTicks    = 10
-	bytesPerTick = 64 << 10
+	reclaimIntervalTicks   = 10
+	checkpointBytesPerTick = 64 << 10
 )
 
-// frees notes whether the start of the log can move.
-func (r *Replica) frees() {
-	r.freed = r.freed || !r.compact && r.keep(r.dispensable()) > r.state.Start.Index
+// updateReclaimPending records whether the log start can advance.
+func (r *Replica) updateReclaimPending() {
+	r.freed = r.freed || !r.compact && r.clampToPins(r.reclaimableIndex()) > r.state.Start.Index
 }
 
-// freesNow reports whether a checkpoint is due that moves the start of the log.
-func (r *Replica) freesNow() bool { return r.freed && r.quorum.now >= r.freesAgain }
+// reclaimDue reports whether a checkpoint that advances the log start is due.
+func (r *Replica) reclaimDue() bool { return r.freed && r.quorum.now >= r.freesAgain }
 
-// dispensable returns the last entry that nobody on this node needs any more.
-func (r *Replica) dispensable() uint64 {
+// reclaimableIndex returns the highest index that this node no longer needs, or 0.
+func (r *Replica) reclaimableIndex() uint64 {
 	switch m, ok := r.machine.(Reclaimer); {
 	case r.compact && r.applied.Index >= r.state.Start.Index+2*r.limits.KeepEntries:
 		return r.applied.Index - r.limits.KeepEntries
@@ -87,14 +87,14 @@ func (r *Replica) dispensable() uint64 {
 	return 0
 }
 
-// Checkpoint hands out a write with a checkpoint now, if anything was applied since the last one.
+// Checkpoint returns a checkpoint write if any entry was applied since the last checkpoint.
 func (r *Replica) Checkpoint() (Effects, error) {
 	var fx Effects
 	if r.sinceCount == 0 {
 		return fx, nil
 	}
-	w := write{start: r.state.Start}
-	if err := r.checkpoint(&w); err != nil {
+	w := pendingWrite{start: r.state.Start}
+	if err := r.attachCheckpoint(&w); err != nil {
 		return fx, err
 	}
 	r.hand(w, &fx)

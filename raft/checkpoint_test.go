@@ -19,7 +19,7 @@ func (h *hoarder) Snapshot() []byte { return h.state }
 // multiply what each of their records costs.
 func TestLargeStatesAreWrittenLessOften(t *testing.T) {
 	const entries, size = 256, 64 << 10
-	founding := Found(7, 1, []storage.ReplicaID{1}, nil)
+	founding := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
 	disk := newDisk(t, founding)
 	r, err := Open(Config{State: founding.State, Checkpoint: founding.Checkpoint, Entries: disk, Machine: &hoarder{state: make([]byte, 8<<20)}})
 	if err != nil {
@@ -48,7 +48,7 @@ func (*trimmed) Snapshot() []byte      { return make([]byte, 100) }
 // for each time.
 func TestSmallTrimsShareACheckpoint(t *testing.T) {
 	const trims, perTick = 400, 8
-	founding := Found(7, 1, []storage.ReplicaID{1}, nil)
+	founding := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
 	disk := newDisk(t, founding)
 	r, err := Open(Config{State: founding.State, Checkpoint: founding.Checkpoint, Entries: disk, Machine: &trimmed{}})
 	if err != nil {
@@ -66,11 +66,11 @@ func TestSmallTrimsShareACheckpoint(t *testing.T) {
 			r.Tick()
 		}
 	}
-	if most := trims/perTick/freeTicks + 1; checkpoints > most {
+	if most := trims/perTick/reclaimIntervalTicks + 1; checkpoints > most {
 		t.Errorf("%d trims in %d ticks brought %d checkpoints, want %d at most", trims, trims/perTick, checkpoints, most)
 	}
-	for range freeTicks {
-		if r.Idle() != nil {
+	for range reclaimIntervalTicks {
+		if r.IdleHeartbeats() != nil {
 			break
 		}
 		r.Tick()

@@ -11,59 +11,59 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Chunk is a piece of a log, in answer to a Pull.
+// Chunk is a range of log entries sent in response to a ChunkRequest.
 type Chunk struct {
-	RaftGroup storage.RaftGroupID
-	To        storage.ReplicaID // who pulls
-	Stream    uint64            // of the Pull
-	Seq       uint64            // counts the chunks of a stream
-	Gone      bool              // the source cannot give this part of the log
-	First     uint64            // index of the first entry
-	// Entries follow one another; at most as many as fit a chunk, and one at least unless Gone.
+	RaftGroup   storage.RaftGroupID
+	To          storage.ReplicaID // requesting replica
+	Stream      uint64            // stream ID from the request
+	Seq         uint64            // sequence number within the stream
+	Unavailable bool              // the source cannot serve the requested range
+	First       uint64            // index of the first entry
+	// Entries are consecutive. The slice is non-empty unless Unavailable is set.
 	Entries []*raftpb.Entry
 }
 
-// Pull asks for a log: chunk after chunk, as many as there is credit for. It repeats itself and may
-// be lost.
-type Pull struct {
+// ChunkRequest requests a log range as a stream of chunks with credit-based flow control. Requests
+// may be lost and are retried.
+type ChunkRequest struct {
 	RaftGroup storage.RaftGroupID
-	From      storage.ReplicaID // who pulls
-	To        storage.ReplicaID // who has the log
-	Stream    uint64            // another one for every new beginning
-	Seq       uint64            // of the chunk that begins with Next
-	Next      uint64            // first index that did not come yet
-	Upto      uint64            // last index wanted
-	Credit    uint64            // chunks below this number may be sent
+	From      storage.ReplicaID // requesting replica
+	To        storage.ReplicaID // source replica
+	Stream    uint64            // incremented on every stream restart
+	Seq       uint64            // sequence number of the chunk starting at Next
+	Next      uint64            // first index not yet received
+	Upto      uint64            // last requested index, inclusive
+	Credit    uint64            // the source may send chunks with Seq < Credit
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 const (
-	pullBytes = 64
-	chunkHead = 37
+	chunkRequestSize = 64
+	chunkHeaderSize  = 37
 
-	// chunkEntries is how many entries a piece of a log holds at most, so that it fits one
-	// storage.Append whatever their sizes.
-	chunkEntries = 2000
+	// maxChunkEntries limits the entries per chunk so that a chunk always fits in one
+	// storage.Append.
+	maxChunkEntries = 2000
 )
 
 // Encode returns the legacy encoding for peers without snapshot actors (ADR 68): all eight fields
 // as big-endian integers.
-func (p *Pull) Encode() []byte {
-	b := make([]byte, 0, pullBytes)
+func (p *ChunkRequest) Encode() []byte {
+	b := make([]byte, 0, chunkRequestSize)
 	for _, v := range []uint64{uint64(p.RaftGroup), uint64(p.From), uint64(p.To), p.Stream, p.Seq, p.Next, p.Upto, p.Credit} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	return b
 }
 
-// ParsePull reads what Encode wrote.
-func ParsePull(b []byte) (*Pull, error) {
-	if len(b) != pullBytes {
-		return nil, errUnknownForm
+// ParseChunkRequest decodes the output of ChunkRequest.Encode.
+func ParseChunkRequest(b []byte) (*ChunkRequest, error) {
+	if len(b) != chunkRequestSize {
+		return nil, errUnknownFormat
 	}
 	v := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
-	return &Pull{
+	return &ChunkRequest{
 		RaftGroup: storage.RaftGroupID(v(0)), From: storage.ReplicaID(v(1)), To: storage.ReplicaID(v(2)),
 		Stream: v(3), Seq: v(4), Next: v(5), Upto: v(6), Credit: v(7),
 	}, nil
@@ -73,16 +73,16 @@ func ParsePull(b []byte) (*Pull, error) {
 //
 //	0         4         12     20         28    36     37        45
 //	+---------+---------+------+----------+-----+------+---------+---------+
-//	| crc32c  | shard   | to   | stream   | seq | gone | first   | entries |
+//	| crc32c  | group   | to   | stream   | seq | gone | first   | entries |
 //	| :4      | :8      | :8   | :8       | :8  | :1   | :8      |         |
 //	+---------+---------+------+----------+-----+------+---------+---------+
 func (c *Chunk) Encode() []byte {
-	b := make([]byte, 4, chunkHead+8+entriesSize(c.Entries))
+	b := make([]byte, 4, chunkHeaderSize+8+entriesSize(c.Entries))
 	for _, v := range []uint64{uint64(c.RaftGroup), uint64(c.To), c.Stream, c.Seq} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	b = append(b, 0)
-	if c.Gone {
+	if c.Unavailable {
 		b[36] = 1
 	}
 	b = binary.BigEndian.AppendUint64(b, c.First)
@@ -91,21 +91,21 @@ func (c *Chunk) Encode() []byte {
 	return b
 }
 
-// ParseChunk reads what Encode wrote. The entries keep b.
+// ParseChunk decodes the output of Chunk.Encode and verifies its checksum. The entries alias b.
 func ParseChunk(b []byte) (*Chunk, error) {
-	if len(b) < chunkHead+8 {
-		return nil, errUnknownForm
+	if len(b) < chunkHeaderSize+8 {
+		return nil, errUnknownFormat
 	}
 	if crc32.Checksum(b[4:], castagnoli) != binary.BigEndian.Uint32(b) {
-		return nil, fmt.Errorf("%w: the checksum of a chunk of %d bytes does not match", storage.ErrCorrupt, len(b))
+		return nil, fmt.Errorf("%w: checksum mismatch in snapshot chunk of %d bytes", storage.ErrCorrupt, len(b))
 	}
 	v := func(at int) uint64 { return binary.BigEndian.Uint64(b[at:]) }
 	c := &Chunk{
-		RaftGroup: storage.RaftGroupID(v(4)), To: storage.ReplicaID(v(12)), Stream: v(20), Seq: v(28), Gone: b[36] != 0, First: v(37),
+		RaftGroup: storage.RaftGroupID(v(4)), To: storage.ReplicaID(v(12)), Stream: v(20), Seq: v(28), Unavailable: b[36] != 0, First: v(37),
 	}
 	var err error
 	c.Entries, err = parseEntries(b[45:], c.First)
-	if err == nil && len(c.Entries) == 0 && !c.Gone {
+	if err == nil && len(c.Entries) == 0 && !c.Unavailable {
 		return nil, errors.New("raft: snapshot chunk contains no entries")
 	}
 	return c, err

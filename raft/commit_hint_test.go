@@ -17,7 +17,7 @@ func TestATransfereeThatKnowsLessIsElected(t *testing.T) {
 	leader.replica.Propose([]byte("12345678"))
 	w.settle(leader)
 	w.drainBut(func(m *raftpb.Message) bool { return m.GetTo() == 2 && m.GetCommit() >= leader.replica.Status().Last })
-	leader.replica.Transfer(2)
+	leader.replica.TransferLeadership(2)
 	w.settle(leader)
 	w.drain()
 	if s := w.members[1].replica.Status(); s.Role != Leader {

@@ -21,7 +21,7 @@ func newScene(t *testing.T) *scene {
 	s := &scene{&world{t: t, rng: rand.New(rand.NewSource(1)), pending: map[storage.ReplicaID]map[uint64]uint64{}, stalled: map[storage.ReplicaID]bool{}}}
 	members := ids{1, 2, 3, 4, 5}
 	for _, id := range members {
-		s.open(s.add(Found(7, id, members, nil)))
+		s.open(s.add(Bootstrap(7, id, members, nil)))
 	}
 	return s
 }
@@ -102,7 +102,7 @@ func (s *scene) stand(id storage.ReplicaID, by ...uint64) bool {
 		s.at(id).replica.Campaign()
 		s.settle(s.at(id))
 		s.run(func(m *raftpb.Message) bool {
-			return among(by...)(m) && (vote(m.GetType()) || m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote)
+			return among(by...)(m) && (isVoteResponse(m.GetType()) || m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote)
 		})
 		if s.at(id).replica.Status().Role == Leader {
 			return true

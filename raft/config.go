@@ -11,38 +11,40 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Founding is the position at which the founding replicas of a shard start, as if everything before
-// had been compacted. It is not zero so that a replica which was not there at the founding, and
-// whose log is empty, can only learn the members from a snapshot, never from the entries alone.
-var Founding = storage.Position{Index: 10, Term: 5}
+// BootstrapPosition is the log position at which a group's initial replicas start, as if all
+// earlier entries were compacted. It is nonzero so that a replica that joins later with an empty
+// log must learn the membership from a snapshot.
+var BootstrapPosition = storage.Position{Index: 10, Term: 5}
 
-// Reader reads durable entries; storage.Store is one.
+// Reader reads durable entries. storage.Store implements it.
 type Reader interface {
 	Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error)
 }
 
-// DefaultChunkBytes is how much of a log one chunk brings.
+// DefaultChunkBytes is the default value of Limits.ChunkBytes.
 const DefaultChunkBytes = 256 << 10
 
-// Limits bound what one shard may have under way. Zero fields take the default.
+// Limits configures the timeouts and resource limits of a Raft group. Zero fields use the default.
 type Limits struct {
-	// ticks without a leader before an election; randomized up to twice that. Default 12
+	// ElectionTicks is the election timeout, randomized up to twice this value. Default 12.
 	ElectionTicks  int
 	HeartbeatTicks int // ticks between heartbeats. Default HeartbeatTicks
-	// most entry bytes in one message to a follower, one entry at least. Default 1 MiB
-	MessageBytes    uint64
-	InflightBytes   uint64 // most entry bytes under way to one follower. Default 8 MiB
-	InflightMessage int    // most messages under way to one follower. Default 256
-	CacheBytes      uint64 // newest entries kept in memory for followers. Default 1 MiB
-	// applied entry bytes after which a checkpoint is due, if the last one was no larger. Default 1
-	// MiB
+	// MessageBytes is the maximum entry bytes per append; one entry is always allowed. Default 1
+	// MiB.
+	MessageBytes     uint64
+	InflightBytes    uint64 // maximum in-flight bytes per follower. Default 8 MiB
+	InflightMessages int    // maximum in-flight messages per follower. Default 256
+	CacheBytes       uint64 // size of the recent entry cache. Default 1 MiB
+	// CheckpointBytes is the minimum number of applied bytes that triggers a checkpoint. The size
+	// of the last checkpoint is used if it is larger. Default 1 MiB.
 	CheckpointBytes uint64
-	// applied entries after which one is due; more if the last one was large. Default 512
+	// CheckpointCount is the minimum number of applied entries that triggers a checkpoint. The
+	// threshold grows with the checkpoint size. Default 512.
 	CheckpointCount uint64
-	// most entry bytes in one piece of a log that is pulled, one entry at least; what fits one travels
-	// with the snapshot. Default 256 KiB
+	// ChunkBytes is the maximum entry bytes per chunk; one entry is always allowed. A log that fits
+	// in one chunk is inlined in the snapshot. Default 256 KiB.
 	ChunkBytes  uint64
-	KeepEntries uint64 // with Compact: entries kept behind a checkpoint. Default 1024
+	KeepEntries uint64 // entries retained before a checkpoint with Compact. Default 1024
 }
 
 // HeartbeatTicks is the default of Limits.HeartbeatTicks: a third of the shortest election timeout.
@@ -53,7 +55,7 @@ func (l *Limits) setDefaults() {
 	setDefault(&l.HeartbeatTicks, HeartbeatTicks)
 	setDefault(&l.MessageBytes, 1<<20)
 	setDefault(&l.InflightBytes, 8<<20)
-	setDefault(&l.InflightMessage, 256)
+	setDefault(&l.InflightMessages, 256)
 	setDefault(&l.CacheBytes, 1<<20)
 	setDefault(&l.CheckpointBytes, 1<<20)
 	setDefault(&l.CheckpointCount, 512)
@@ -67,38 +69,39 @@ func setDefault[T int | uint64](field *T, value T) {
 	}
 }
 
-// Config is what a replica is made of.
+// Config contains the parameters for opening a Replica.
 type Config struct {
-	State      storage.State       // what the store holds
-	Checkpoint *storage.Checkpoint // what the store holds; never nil
+	State      storage.State       // persisted replica state
+	Checkpoint *storage.Checkpoint // persisted checkpoint; must not be nil
 	Entries    Reader
 	Machine    Machine
 	Limits     Limits
-	// Compact drops entries behind checkpoints: for machines whose state is all that matters (__meta).
-	// A partition's log is its data and stays.
+	// Compact enables discarding entries covered by a checkpoint, as the metadata Raft group does.
+	// It is false for partitions, whose log contains the records.
 	Compact bool
-	// Read reports whether anybody reads of the replica lately, so that while it follows it is to hear
-	// at once of what is committed; else it hears of it with the next append or heartbeat, and what
-	// it writes is cold (storage.Append). nil: all replicas of the shard are read.
-	Read func() bool
+	// HasReaders reports whether the replica was read recently. A follower with readers receives
+	// commit indexes immediately. Other followers receive them with the next append or heartbeat,
+	// and their writes are marked cold (see storage.Append). If nil, all replicas are assumed to
+	// have readers.
+	HasReaders func() bool
 }
 
 func (c *Config) validate() error {
 	switch {
 	case c.State.RaftGroup == 0 || c.State.Replica == 0:
-		return errors.New("raft: a replica needs a shard id and a replica id")
+		return errors.New("raft: Raft group ID and replica ID must be nonzero")
 	case c.Checkpoint == nil || c.Checkpoint.Conf == nil:
-		return errors.New("raft: a replica needs a checkpoint with the shard's members")
+		return errors.New("raft: a checkpoint with the group membership is required")
 	case c.Checkpoint.Index < c.State.Start.Index || c.Checkpoint.Index > c.State.Last.Index:
-		return fmt.Errorf("raft: checkpoint at %d lies outside the log (%d, %d]", c.Checkpoint.Index, c.State.Start.Index, c.State.Last.Index)
+		return fmt.Errorf("raft: checkpoint index %d is outside the log range (%d, %d]", c.Checkpoint.Index, c.State.Start.Index, c.State.Last.Index)
 	case c.State.Commit > c.State.Last.Index:
-		return fmt.Errorf("raft: commit %d lies above the last entry %d: the log lost its end", c.State.Commit, c.State.Last.Index)
+		return fmt.Errorf("raft: commit index %d exceeds last index %d: the log tail is missing", c.State.Commit, c.State.Last.Index)
 	}
 	return nil
 }
 
-// Join returns what the store of a replica holds at first that is to become a member of a shard
-// that is there already: nothing, not even the members, which it learns with a snapshot.
+// Join returns the initial write for a replica that joins an existing group. Its log and membership
+// are empty until it receives a snapshot.
 func Join(s storage.RaftGroupID, r storage.ReplicaID) storage.Append {
 	return storage.Append{
 		State:      storage.State{RaftGroup: s, Replica: r},
@@ -106,8 +109,8 @@ func Join(s storage.RaftGroupID, r storage.ReplicaID) storage.Append {
 	}
 }
 
-// Found returns what the store of a founding replica holds at first.
-func Found(s storage.RaftGroupID, r storage.ReplicaID, voters, learners []storage.ReplicaID) storage.Append {
+// Bootstrap returns the initial write for a replica of a new group with the given members.
+func Bootstrap(s storage.RaftGroupID, r storage.ReplicaID, voters, learners []storage.ReplicaID) storage.Append {
 	conf := &raftpb.ConfState{}
 	for _, v := range voters {
 		conf.Voters = append(conf.Voters, uint64(v))
@@ -118,14 +121,14 @@ func Found(s storage.RaftGroupID, r storage.ReplicaID, voters, learners []storag
 	return storage.Append{
 		State: storage.State{
 			RaftGroup: s, Replica: r,
-			Term: Founding.Term, Commit: Founding.Index,
-			Start: Founding, Last: Founding,
+			Term: BootstrapPosition.Term, Commit: BootstrapPosition.Index,
+			Start: BootstrapPosition, Last: BootstrapPosition,
 		},
-		Checkpoint: &storage.Checkpoint{Position: Founding, Conf: conf},
+		Checkpoint: &storage.Checkpoint{Position: BootstrapPosition, Conf: conf},
 	}
 }
 
-// raftConfig is what etcd/raft is made with.
+// raftConfig returns the etcd/raft configuration.
 func (r *Replica) raftConfig() *raft.Config {
 	return &raft.Config{
 		ID:                        uint64(r.id),
@@ -136,34 +139,34 @@ func (r *Replica) raftConfig() *raft.Config {
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             r.limits.MessageBytes,
 		MaxCommittedSizePerReady:  math.MaxUint64,
-		MaxInflightMsgs:           r.limits.InflightMessage,
+		MaxInflightMsgs:           r.limits.InflightMessages,
 		MaxInflightBytes:          r.limits.InflightBytes,
 		CheckQuorum:               true,
 		PreVote:                   true,
 		ReadOnlyOption:            raft.ReadOnlySafe,
 		DisableProposalForwarding: true,
-		// who stays must learn first that the change is committed: see Reconfigure
+		// The remaining members must first learn that the removal is committed. See Reconfigure.
 		StepDownOnRemoval: false,
-		Logger:            quiet{},
+		Logger:            discardLogger{},
 	}
 }
 
-// quiet is etcd/raft's logger here: what raft does shows in Effects and Status, so its lines are
-// dropped; what it panics over is a broken invariant and panics.
-type quiet struct{}
+// discardLogger discards etcd/raft's log output, because Effects and Status expose the same events.
+// Fatal and Panic calls indicate invariant violations and panic.
+type discardLogger struct{}
 
-var _ raft.Logger = quiet{}
+var _ raft.Logger = discardLogger{}
 
-func (quiet) Debug(...any)            {}
-func (quiet) Debugf(string, ...any)   {}
-func (quiet) Info(...any)             {}
-func (quiet) Infof(string, ...any)    {}
-func (quiet) Warning(...any)          {}
-func (quiet) Warningf(string, ...any) {}
-func (quiet) Error(...any)            {}
-func (quiet) Errorf(string, ...any)   {}
+func (discardLogger) Debug(...any)            {}
+func (discardLogger) Debugf(string, ...any)   {}
+func (discardLogger) Info(...any)             {}
+func (discardLogger) Infof(string, ...any)    {}
+func (discardLogger) Warning(...any)          {}
+func (discardLogger) Warningf(string, ...any) {}
+func (discardLogger) Error(...any)            {}
+func (discardLogger) Errorf(string, ...any)   {}
 
-func (quiet) Fatal(v ...any)                 { panic(fmt.Sprint(v...)) }
-func (quiet) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
-func (quiet) Panic(v ...any)                 { panic(fmt.Sprint(v...)) }
-func (quiet) Panicf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
+func (discardLogger) Fatal(v ...any)                 { panic(fmt.Sprint(v...)) }
+func (discardLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
+func (discardLogger) Panic(v ...any)                 { panic(fmt.Sprint(v...)) }
+func (discardLogger) Panicf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }

@@ -1,63 +1,65 @@
-// Package raft is one member of one shard: etcd/raft's RawNode with asynchronous storage writes,
-// the log, and the [Machine] that the shard replicates, behind a surface without goroutine, clock
-// or disk. The actor of actors/replica owns one and performs what it asks for; the simulator
-// (e2e/sim) and the tests of this package do the same on one goroutine.
+// Package raft implements one member of a Raft group. It combines etcd/raft's RawNode (with
+// asynchronous storage writes), the log and the replicated [Machine], and has no goroutines, clock
+// or disk writes of its own. The actor in actors/replica owns a Replica and executes its effects.
+// The simulator (e2e/sim) and this package's tests do the same on a single goroutine.
 //
-// # Nouns
+// # Terminology
 //
-//	Replica    one member of one shard, as a value with one owner
-//	Effects    what its owner has to do after a turn: send, write, answer
-//	Machine    what the shard replicates: partition, metadata (packages below)
-//	log        what etcd/raft reads of the store; durable entries only
-//	write      an append handed out that the journal has not reported
-//	checkpoint the machine's state at an index, from which a restart and a snapshot begin
-//	payload    the data of a raft snapshot: a checkpoint, and the log if that is small
-//	Pull       asks for the log that goes with a snapshot; answered by Chunks from a Source
-//	pin        keeps the beginning of a log for a replica that pulls it
-//	Wanted     the members a shard shall have; Reconfigure takes one step towards them
-//	Membership the members a shard has, and how far each has come
-//	Beat       a heartbeat, and its answer, of an idle shard, packed with those of others
+//	Replica        one member of a Raft group; not safe for concurrent use
+//	Effects        messages, writes and results that the owner must process
+//	Machine        the replicated state machine (packages partition and metadata)
+//	durableLog     the raft.Storage implementation; durable entries only
+//	pendingWrite   a submitted write that is not yet reported durable
+//	checkpoint     state machine state at an index, used for restarts and snapshots
+//	ChunkRequest   a request for a snapshot's log, which a source serves as Chunks
+//	logPin         retains the log prefix for a replica that is downloading it
+//	TargetMembers  the desired members; Reconfigure takes one step towards them
+//	Membership     the current members and their replication progress
+//	IdleHeartbeat  the heartbeat and response of an idle group, batched across groups
 //
-// # A turn
+// # Processing loop
 //
-// The owner feeds a Replica (Step, Tick, Propose, Written, Pulled, …), which only notes what came,
-// and then calls Ready once. Ready steps etcd/raft until it has nothing more to say and returns the
-// Effects. Any order of the three kinds of effects is right; within each the order is theirs.
+// The owner supplies inputs (Step, Tick, Propose, Written, ReceiveChunk, ...) and then calls Ready
+// once. Ready drains etcd/raft and returns the Effects. The three kinds of effects may be processed
+// in any order, but the order within each kind must be preserved.
 //
-//	Propose ─┐                       ┌─ Messages to the other members, at once
-//	Step    ─┼─ Ready ─ Effects ─────┼─ Writes to the journal ─ Written, in order, once durable
-//	Written ─┤                       └─ Applied: committed entries with the machine's results
+//	Propose ─┐                       ┌─ Messages: send immediately
+//	Step    ─┼─ Ready ─ Effects ─────┼─ Writes: persist, then call Written in order
+//	Written ─┤                       └─ Applied: committed entries and their results
 //	Tick    ─┘
 //
 // # Three logs
 //
-// Raft's own log holds what was stepped, the one handed out what Ready has passed on as Writes, and
-// the durable one what Written has reported. Each may be ahead of the next. A decision about what
-// this replica holds is made from raft's own or from the one handed out, never from the durable
-// one: a truncation may be on its way to the disk.
+// The etcd/raft log contains all stepped entries, the submitted log contains the entries that Ready
+// returned in Writes, and the durable log contains the entries reported by Written. Each may be
+// ahead of the next. Decisions about the replica's log contents must use one of the first two,
+// never the durable log, because a truncation may be in flight.
 //
-// # What always holds
+// # Invariants
 //
-//   - A message that promises anything (MsgAppResp, votes) leaves only after the write behind it is
-//     durable: it waits in write.responses. Entries and hard state are one write.
-//   - Every index is given to the machine's Append once for each entry that stands there, and to
-//     Apply once, in order. Apply follows only what is committed and durable here, unless a
-//     snapshot is being restored.
-//   - A commit index alone is never synced. It is learned again; where nobody is left to teach it,
-//     from a commit hint.
-//   - The start of the log moves only over what a checkpoint holds, what the machine does not want
-//     (Reclaimer) and what no pin keeps.
-//   - A replica that pulls a log counts nothing of it until all of it is durable in the next
-//     generation of its keys, which one write makes current.
-//   - An error from Ready, Step or Written is a broken invariant or unreadable storage. The owner
-//     quarantines the replica and never uses it again.
+//   - Append responses and votes are held in pendingWrite.responses until the write they depend on
+//     is durable. Entries and hard state are written atomically.
+//   - Machine.Append is called once for every entry written at an index, and Machine.Apply once per
+//     index, in order. Only committed, locally durable entries are applied, unless a snapshot is
+//     being restored.
+//   - A change to only the commit index is never synced. After a crash it is relearned from the
+//     leader or, if no leader can be elected, from a commit hint.
+//   - The log start advances only over entries that are covered by a checkpoint, released by the
+//     state machine (Reclaimer) and not pinned.
+//   - A downloaded log has no effect until it is completely durable in the replica's next key
+//     generation, which a single write then activates.
+//   - An error from Ready, Step or Written indicates an invariant violation or unreadable storage.
+//     The owner must quarantine the replica and never use it again.
 //
-// # Where to start reading
+// # Reading order
 //
-// replica.go (what it is, Open), ready.go (a turn), effects.go, log.go; then, as needed:
-// checkpoint.go and restore in ready.go (snapshots), payload.go, chunk.go, pull.go, source.go,
-// pinned.go (logs that are pulled), members.go and reconfigure.go (members), handover.go (planned
-// change of leader), election.go (votes and slow disks), idle.go (beats), insync.go (Kafka's
-// in-sync replicas), commit_alone.go (who hears when of what is committed), commit_hint.go,
-// force.go (an operator's recovery of a shard without its majority).
+// Start with replica.go (Open), ready.go, effects.go and log.go. Then, as needed:
+//
+//   - snapshots: checkpoint.go, payload.go
+//   - log download: chunk.go, download.go, source.go, log_pin.go
+//   - membership changes: members.go, reconfigure.go
+//   - leadership: leader_transfer.go, election.go (slow disks)
+//   - idle heartbeats and Kafka's ISR: idle.go, insync.go
+//   - commit index propagation: deferred_commit.go, commit_hint.go
+//   - forced recovery without quorum: force.go
 package raft

@@ -8,51 +8,53 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Effects is what the owner of a replica has to do after a turn. Order between the three does not
-// matter; order within each does.
+// Effects is the work that a replica's owner must perform after Ready. The fields may be processed
+// in any order, but the order within each field must be preserved.
 type Effects struct {
-	// Messages go to other replicas of the shard; any of them may be lost.
+	// Messages must be sent to other replicas. Delivery is best effort.
 	Messages []*raftpb.Message
-	// Writes go to the journal, in this order and after those of earlier turns; for each one, once it
-	// is durable, Written is called.
+	// Writes must be submitted to the group commit writer in order, after all earlier writes. The
+	// owner calls Written as each becomes durable.
 	Writes []storage.Append
-	// Applied are the entries committed in this turn.
+	// Applied contains the newly applied entries.
 	Applied []Applied
-	// Pulls go to other replicas of the shard, which answer with Chunks; any of them may be lost.
-	Pulls []*Pull
-	// Confirmed is the latest Confirm that a majority answered: this replica led when it was called. 0
-	// if none was.
+	// ChunkRequests must be sent to other replicas, which respond with Chunks. Delivery is best
+	// effort.
+	ChunkRequests []*ChunkRequest
+	// Confirmed is the ID of the latest leadership confirmation acknowledged by a quorum, or 0.
+	// This replica was the leader when that confirmation was requested.
 	Confirmed uint64
 	// Reads are the responses to ReadIndex calls.
 	Reads []ReadState
-	// Restored is the index of a snapshot that replaced machine and log, before what is in Applied; 0
-	// if none did.
+	// Restored is the index of a snapshot that replaced the state machine and log before the
+	// entries in Applied, or 0.
 	Restored uint64
 }
 
-// Applied is a committed entry and what the machine made of it.
+// Applied is a committed entry and its state machine result.
 type Applied struct {
 	Index, Term uint64
-	Data        []byte // nil for entries of Raft's own
+	Data        []byte // nil for empty and membership entries
 	Result      any
 }
 
-// write is an append that the journal has not reported yet, and what its being durable sets free.
-type write struct {
-	entries    []*raftpb.Entry
-	fills      bool                // brings entries of the next generation
-	next       []*raftpb.Entry     // them
-	snapshot   *storage.Checkpoint // received from the leader: the log is another one
-	checkpoint *storage.Checkpoint // our own
-	start      storage.Position    // where the log starts then
-	responses  []*raftpb.Message
-	given      uint64 // tick in which it was handed out
+// pendingWrite is a submitted write that is not yet reported durable, and the responses that depend
+// on it.
+type pendingWrite struct {
+	entries      []*raftpb.Entry
+	isChunk      bool                // writes downloaded entries to the next generation
+	chunkEntries []*raftpb.Entry     // the downloaded entries
+	snapshot     *storage.Checkpoint // received from the leader; replaces the log
+	checkpoint   *storage.Checkpoint // created locally
+	start        storage.Position    // log start after the write
+	responses    []*raftpb.Message
+	submittedAt  uint64 // in ticks
 }
 
-// Role is what a replica is at the moment.
+// Role is a replica's current Raft role.
 type Role uint8
 
-// The roles. A pre-candidate counts as Candidate; whoever is not a voter, member or not, as
+// A pre-candidate is reported as Candidate. Any non-voter, including a non-member, is reported as
 // Learner.
 const (
 	Follower Role = iota
@@ -61,7 +63,7 @@ const (
 	Learner
 )
 
-// Status is where a replica stands.
+// Status describes a replica's role and log progress.
 type Status struct {
 	Role        Role              `json:"Role"`
 	Term        uint64            `json:"Term"`
@@ -69,16 +71,15 @@ type Status struct {
 	Last        uint64            `json:"Last"`   // last entry in the log, durable or not
 	Commit      uint64            `json:"Commit"`
 	Applied     uint64            `json:"Applied"`
-	Established bool              `json:"Established"` // leads, and has applied an entry of its own term
+	Established bool              `json:"Established"` // leader that has applied an entry of its term
 	Transferee  storage.ReplicaID `json:"Transferee"`
 	Elections   uint64            `json:"Elections"` // elections this replica started since it was opened
 }
 
-// repeated reports whether an append is among what a turn sends already. Where appends overtake one
-// another, a follower refuses some and takes others twice, and raft begins anew with each refusal
-// and with each answer: what came as five answers leaves as fifteen appends, those as fifteen
-// answers, and so on, until nothing else has room. Sent once a turn, they end.
-func repeated(m *raftpb.Message, sent []*raftpb.Message) bool {
+// isDuplicateAppend reports whether sent already contains an append equivalent to m. When appends
+// are reordered, etcd/raft retransmits on every rejection and acknowledgement, so the message count
+// can grow exponentially. Deduplicating within each Ready stops this amplification.
+func isDuplicateAppend(m *raftpb.Message, sent []*raftpb.Message) bool {
 	return slices.ContainsFunc(sent, func(s *raftpb.Message) bool {
 		return s.GetType() == raftpb.MsgApp && s.GetTo() == m.GetTo() && s.GetIndex() == m.GetIndex() &&
 			len(s.Entries) == len(m.Entries) && s.GetCommit() == m.GetCommit()

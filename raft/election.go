@@ -2,20 +2,19 @@ package raft
 
 import "go.etcd.io/raft/v3"
 
-// Raft gives every vote the same time, between one election timeout and two, and begins anew when
-// that is over. But a vote takes as long as the candidate's disk and then those of its voters need
-// to write it down: with slow ones no fixed time is enough. Therefore:
-//   - a replica without a leader has no time pass while a write of its own is on its way: it can
-//     neither win nor vote before, and would only disturb who can;
-//   - a vote has the more time the longer the candidate's last write took;
-//   - each vote that is held for a replica has twice the time of the one before, until there is a
-//     leader.
+// etcd/raft restarts an election after one to two election timeouts. An election needs a sync on
+// the candidate and then on its voters, so no fixed timeout suffices for slow disks. Therefore:
+//   - A leaderless replica does not tick while it has a write in flight. It can neither win nor
+//     vote until then, and would only disrupt other candidates.
+//   - The timeout grows with the latency of the candidate's last write.
+//   - The timeout doubles with each consecutive campaign until a leader is elected.
 
-// mostDoubled is how often the time of a vote is doubled: it is about a minute then.
-const mostDoubled = 5
+// maxElectionBackoffShift is the maximum number of election timeout doublings, which yields about
+// one minute.
+const maxElectionBackoffShift = 5
 
-// count notes that a vote is held for this replica, or that there is a leader.
-func (r *Replica) count(s *raft.SoftState) {
+// trackElectionAttempts counts consecutive campaigns and resets the count when a leader is known.
+func (r *Replica) trackElectionAttempts(s *raft.SoftState) {
 	switch {
 	case s.Lead != raft.None:
 		r.votes = 0
@@ -24,8 +23,9 @@ func (r *Replica) count(s *raft.SoftState) {
 	}
 }
 
-// waits reports whether an election waits for disks, so that this tick is none for raft.
-func (r *Replica) waits() bool {
+// shouldSkipTick reports whether to withhold this tick from etcd/raft to extend the election
+// timeout for slow disks.
+func (r *Replica) shouldSkipTick() bool {
 	switch {
 	case r.Led():
 		return false
@@ -34,6 +34,6 @@ func (r *Replica) waits() bool {
 	case !r.Voting():
 		return false
 	}
-	pace := 1<<min(max(r.votes-1, 0), mostDoubled) + 2*r.took/r.limits.ElectionTicks
-	return (r.quorum.now-r.quorum.since)%uint64(pace) != 0
+	slowdown := 1<<min(max(r.votes-1, 0), maxElectionBackoffShift) + 2*r.took/r.limits.ElectionTicks
+	return (r.quorum.now-r.quorum.since)%uint64(slowdown) != 0
 }

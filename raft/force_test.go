@@ -30,7 +30,7 @@ func forced(t *testing.T, seed int64, n int) {
 		ids = append(ids, storage.ReplicaID(i+1))
 	}
 	for _, id := range ids {
-		w.start(w.add(Found(7, id, ids, nil)))
+		w.start(w.add(Bootstrap(7, id, ids, nil)))
 	}
 	for range 1500 + w.rng.Intn(1500) {
 		w.step(true)
@@ -101,7 +101,7 @@ func (w *world) force(survivors []*member, lost []storage.ReplicaID) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	a, err := Force(Forcing{State: w.held(best), Checkpoint: checkpoint, Entries: best.disk, Lost: lost, Term: term, Then: [][]byte{binary.BigEndian.AppendUint64(nil, thenValue)}})
+	a, err := Force(ForceOptions{State: w.held(best), Checkpoint: checkpoint, Entries: best.disk, Lost: lost, Term: term, ExtraEntries: [][]byte{binary.BigEndian.AppendUint64(nil, thenValue)}})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func (w *world) force(survivors []*member, lost []storage.ReplicaID) {
 // A learner that alone is left becomes the voter.
 func TestForceMakesALearnerVote(t *testing.T) {
 	w := &world{t: t, rng: rand.New(rand.NewSource(1)), naps: 20, limits: small, pending: map[storage.ReplicaID]map[uint64]uint64{}}
-	m := w.add(Found(7, 3, []storage.ReplicaID{1, 2}, []storage.ReplicaID{3, 4}))
+	m := w.add(Bootstrap(7, 3, []storage.ReplicaID{1, 2}, []storage.ReplicaID{3, 4}))
 	w.force([]*member{m}, []storage.ReplicaID{1, 2, 4})
 	w.start(m)
 	for range 100 {
@@ -157,12 +157,12 @@ func TestForceRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	good := Forcing{State: w.held(m), Checkpoint: checkpoint, Entries: m.disk, Lost: []storage.ReplicaID{2, 3}, Term: 99}
-	for name, spoil := range map[string]func(*Forcing){
-		"a term that may be taken":   func(f *Forcing) { f.Term = f.State.Term },
-		"members that are not":       func(f *Forcing) { f.Lost = []storage.ReplicaID{8, 9} },
-		"a log that cannot be read":  func(f *Forcing) { f.State.Last.Index += 5 },
-		"a conf that cannot be true": func(f *Forcing) { f.Checkpoint = &storage.Checkpoint{} },
+	good := ForceOptions{State: w.held(m), Checkpoint: checkpoint, Entries: m.disk, Lost: []storage.ReplicaID{2, 3}, Term: 99}
+	for name, spoil := range map[string]func(*ForceOptions){
+		"a term that may be taken":   func(f *ForceOptions) { f.Term = f.State.Term },
+		"members that are not":       func(f *ForceOptions) { f.Lost = []storage.ReplicaID{8, 9} },
+		"a log that cannot be read":  func(f *ForceOptions) { f.State.Last.Index += 5 },
+		"a conf that cannot be true": func(f *ForceOptions) { f.Checkpoint = &storage.Checkpoint{} },
 	} {
 		f := good
 		spoil(&f)

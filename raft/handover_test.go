@@ -87,7 +87,7 @@ func (d *director) exchange(leader *member) {
 // it does while leadership is handed over. Nobody writes to the shard.
 func TestAJointConfigurationEnds(t *testing.T) {
 	d, leader := led(t)
-	d.want = Wanted{Voters: ids{1, 2, d.blank()}}
+	d.want = TargetMembers{Voters: ids{1, 2, d.blank()}}
 	d.exchange(leader)
 	leader.replica.node.TransferLeader(2) // as an older build does, whatever is under way
 	d.settle(leader)
@@ -109,9 +109,9 @@ func TestAJointConfigurationEnds(t *testing.T) {
 // the change is over, and proposals are taken until then.
 func TestAHandoverWaitsForTheMembers(t *testing.T) {
 	d, leader := led(t)
-	d.want = Wanted{Voters: ids{1, 2, d.blank()}}
+	d.want = TargetMembers{Voters: ids{1, 2, d.blank()}}
 	d.exchange(leader)
-	leader.replica.Transfer(2)
+	leader.replica.TransferLeadership(2)
 	d.settle(leader)
 	if s := leader.replica.Status(); s.Transferee != 0 {
 		t.Fatalf("it is handed over in the middle of a change: %+v", s)
@@ -128,7 +128,7 @@ func TestAHandoverWaitsForTheMembers(t *testing.T) {
 func TestWhoIsCalledTooEarlyTakesOverLater(t *testing.T) {
 	d, leader := led(t)
 	four := d.blank()
-	d.want = Wanted{Voters: ids{1, 2, four}}
+	d.want = TargetMembers{Voters: ids{1, 2, four}}
 	d.exchange(leader)
 	d.settle(leader)
 	var held []*raftpb.Message
@@ -145,7 +145,7 @@ func TestWhoIsCalledTooEarlyTakesOverLater(t *testing.T) {
 	if !d.want.Is(leader.replica.Members()) || d.want.Is(last.Members()) {
 		t.Fatalf("the leader has %v, the new voter %v", leader.replica.Members(), last.Members())
 	}
-	leader.replica.Transfer(four)
+	leader.replica.TransferLeadership(four)
 	d.settle(leader)
 	d.deliverAll(hold)
 	if leader.replica.Status().Transferee != four {
@@ -166,7 +166,7 @@ func TestWhoIsCalledTooEarlyTakesOverLater(t *testing.T) {
 // TestACallIsRepeated loses a leader's call to take over.
 func TestACallIsRepeated(t *testing.T) {
 	d, leader := led(t)
-	leader.replica.Transfer(2)
+	leader.replica.TransferLeadership(2)
 	d.settle(leader)
 	d.network = nil
 	d.live(2)
@@ -179,9 +179,9 @@ func TestACallIsRepeated(t *testing.T) {
 // Proposals are taken again after a few ticks, not only after an election timeout.
 func TestALeaderThatIsNotAnsweredGoesOn(t *testing.T) {
 	d, leader := led(t)
-	leader.replica.Transfer(2)
+	leader.replica.TransferLeadership(2)
 	d.settle(leader)
-	d.live(callTicks, 2)
+	d.live(timeoutNowTicks, 2)
 	if s := leader.replica.Status(); s.Role != Leader || s.Transferee != 0 {
 		t.Fatalf("%+v", s)
 	}
@@ -207,7 +207,7 @@ func TestALeaderThatIsNotAnsweredGoesOn(t *testing.T) {
 // would be stood against by a replica that lacks them.
 func TestTicksThatComeTogetherEndNoCall(t *testing.T) {
 	d, leader := led(t)
-	leader.replica.Transfer(2)
+	leader.replica.TransferLeadership(2)
 	for range leader.replica.limits.ElectionTicks * 3 / 2 { // raft, too, would give up
 		leader.replica.Tick()
 	}
@@ -226,7 +226,7 @@ func TestTicksThatComeTogetherEndNoCall(t *testing.T) {
 // of them together with the call to take over.
 func TestTicksThatComeWithACallDoNotEndIt(t *testing.T) {
 	d, leader := led(t)
-	leader.replica.Transfer(2)
+	leader.replica.TransferLeadership(2)
 	d.settle(leader)
 	called := d.members[1]
 	for _, p := range d.network {
@@ -236,7 +236,7 @@ func TestTicksThatComeWithACallDoNotEndIt(t *testing.T) {
 			}
 		}
 	}
-	for range callTicks {
+	for range timeoutNowTicks {
 		called.replica.Tick()
 	}
 	d.settle(called)
@@ -249,7 +249,7 @@ func TestTicksThatComeWithACallDoNotEndIt(t *testing.T) {
 // one leads: it is not to ask that one for the leadership.
 func TestWhoHasHandedOverAsksForNothingBack(t *testing.T) {
 	d, leader := led(t)
-	leader.replica.Transfer(2)
+	leader.replica.TransferLeadership(2)
 	d.settle(leader)
 	var held []*raftpb.Message
 	d.deliverAll(func(p packet) bool {

@@ -23,26 +23,26 @@ func (w *world) beat(to *member, m *raftpb.Message) bool {
 		w.beats++
 		to.heard = append(to.heard, b.In)
 		if to.replica.Status().Role != Leader {
-			w.network = append(w.network, packet{b.With, b.Out})
+			w.network = append(w.network, packet{b.Peer, b.Out})
 		}
 		return true
 	}
 	return false
 }
 
-func (w *world) changesNothing(to *member, b Beat, m *raftpb.Message) {
+func (w *world) changesNothing(to *member, b IdleHeartbeat, m *raftpb.Message) {
 	before := to.replica.Status()
 	if err := to.replica.Step(m); err != nil {
 		w.t.Fatalf("replica %d: %v", to.id, err)
 	}
 	fx, err := to.replica.Ready()
-	if err != nil || len(fx.Writes)+len(fx.Applied)+len(fx.Pulls) > 0 || to.replica.Status() != before {
+	if err != nil || len(fx.Writes)+len(fx.Applied)+len(fx.ChunkRequests) > 0 || to.replica.Status() != before {
 		w.t.Fatalf("replica %d was idle as %+v, and %v led to %+v, %+v, %v", to.id, before, m, to.replica.Status(), fx, err)
 	}
 	switch n := len(fx.Messages); {
 	case before.Role == Leader && n == 0:
 	case before.Role != Leader && n == 1 && proto.Equal(fx.Messages[0], b.Out):
-		w.network = append(w.network, packet{b.With, b.Out})
+		w.network = append(w.network, packet{b.Peer, b.Out})
 	default:
 		w.t.Fatalf("replica %d was idle as %+v, and answers %v with %v, not with %v", to.id, before, m, fx.Messages, b.Out)
 	}
@@ -107,7 +107,7 @@ func TestWhoIsNotIdle(t *testing.T) {
 			leader = m
 		}
 	}
-	if n := len(leader.replica.Idle()); n != 2 {
+	if n := len(leader.replica.IdleHeartbeats()); n != 2 {
 		t.Fatalf("the idle leader has %d beats", n)
 	}
 	for range leader.replica.limits.HeartbeatTicks + 1 {
@@ -157,7 +157,7 @@ func TestAnIdleLeaderCallsWhoIsAbsent(t *testing.T) {
 	}
 }
 
-func countAbsent(beats []Beat) (n int) {
+func countAbsent(beats []IdleHeartbeat) (n int) {
 	for _, b := range beats {
 		if b.Absent() {
 			n++

@@ -9,90 +9,90 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// quorum is what a leader remembers of its followers to tell who is in sync.
-type quorum struct {
+// followerTracker records follower activity, from which the leader computes the ISR.
+type followerTracker struct {
 	now uint64 // ticks
-	// tick at which this leadership began: nobody counts as silent before it
-	since  uint64
-	last   map[storage.ReplicaID]uint64 // tick of the last message
-	commit uint64                       // commit index at the last call of InSync
+	// since is the tick at which this leadership began. Inactivity is measured from no earlier than
+	// this tick.
+	since       uint64
+	lastContact map[storage.ReplicaID]uint64 // tick of the last message
+	commit      uint64                       // commit index at the last call of InSync
 
-	in   []storage.ReplicaID // what InSync returned then
-	near []storage.ReplicaID // other members that were near the commit index then
+	inSync     []storage.ReplicaID // last result of InSync
+	nearCommit []storage.ReplicaID // result of ReadableFollowers
 }
 
-func (q *quorum) tick() { q.now++ }
+func (q *followerTracker) tick() { q.now++ }
 
-func (q *quorum) reset() { q.last, q.commit, q.since = nil, 0, q.now }
+func (q *followerTracker) reset() { q.lastContact, q.commit, q.since = nil, 0, q.now }
 
-func (q *quorum) heard(from storage.ReplicaID) {
-	if q.last == nil {
-		q.last = make(map[storage.ReplicaID]uint64)
+func (q *followerTracker) recordContact(from storage.ReplicaID) {
+	if q.lastContact == nil {
+		q.lastContact = make(map[storage.ReplicaID]uint64)
 	}
-	q.last[from] = q.now
+	q.lastContact[from] = q.now
 }
 
-// InSync returns, on a leader, the voters that were heard of within an election timeout (or the
-// leadership is younger) and have all that was committed when InSync was called before: Kafka's
-// ISR, to be asked about once a heartbeat. Who has what is known once a majority has the first
-// entry of the leader's term; until then all count that were heard of. In order of id, not to be
-// changed. nil on others.
+// InSync returns Kafka's ISR: the recently active voters that have all entries committed as of the
+// previous call. Call it about once per heartbeat. Until the leader has applied an entry of its
+// term, match indexes are unknown and all recently active voters are included. The result is sorted
+// by ID and must not be modified. It is nil on non-leaders.
 func (r *Replica) InSync() []storage.ReplicaID {
 	if r.role != Leader {
 		return nil
 	}
 	commit, unknown := r.node.BasicStatus().GetCommit(), r.applied.Term != r.term()
-	var ins, nears [8]storage.ReplicaID
-	in, near := ins[:0], nears[:0]
+	var inSyncBuf, nearBuf [8]storage.ReplicaID
+	in, near := inSyncBuf[:0], nearBuf[:0]
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		m := storage.ReplicaID(id)
-		if kind == raft.ProgressTypePeer && (r.inSync(m, p.Match) || unknown && r.heardOf(m)) {
+		if kind == raft.ProgressTypePeer && (r.inSync(m, p.Match) || unknown && r.isRecentlyActive(m)) {
 			in = append(in, m)
 		}
-		if m != r.id && r.heardOf(m) && p.Match+nearEntries >= commit {
+		if m != r.id && r.isRecentlyActive(m) && p.Match+nearEntries >= commit {
 			near = append(near, m)
 		}
 	})
 	r.quorum.commit = commit
 	slices.Sort(in)
 	slices.Sort(near)
-	if !slices.Equal(in, r.quorum.in) { // seldom, and what was returned is read by others
-		r.quorum.in = slices.Clone(in)
+	if !slices.Equal(in, r.quorum.inSync) { // Copy on change, because callers retain the previous slice.
+		r.quorum.inSync = slices.Clone(in)
 	}
-	if !slices.Equal(near, r.quorum.near) {
-		r.quorum.near = slices.Clone(near)
+	if !slices.Equal(near, r.quorum.nearCommit) {
+		r.quorum.nearCommit = slices.Clone(near)
 	}
-	return r.quorum.in
+	return r.quorum.inSync
 }
 
-// Near returns, on a leader, the other members, voters and learners, that were heard of and near
-// the commit index at the last call of InSync: good enough to be read from. Who is in sync may
-// change with every moment of load; this does not.
-func (r *Replica) Near() []storage.ReplicaID { return r.quorum.near }
+// ReadableFollowers returns the other voters and learners that were recently active and close to
+// the commit index at the leader's last InSync call. They are suitable for follower reads. Unlike
+// the ISR, this set is stable under load spikes.
+func (r *Replica) ReadableFollowers() []storage.ReplicaID { return r.quorum.nearCommit }
 
 func (r *Replica) inSync(id storage.ReplicaID, match uint64) bool {
 	if id == r.id {
 		return true
 	}
-	return r.heardOf(id) && match >= r.quorum.commit
+	return r.isRecentlyActive(id) && match >= r.quorum.commit
 }
 
-// heardOf reports whether a member was heard of within an election timeout, or the leadership is
-// younger.
-func (r *Replica) heardOf(id storage.ReplicaID) bool {
-	at := max(r.quorum.last[id], r.quorum.since)
+// isRecentlyActive reports whether the member's last message, or the start of this leadership, is
+// within an election timeout.
+func (r *Replica) isRecentlyActive(id storage.ReplicaID) bool {
+	at := max(r.quorum.lastContact[id], r.quorum.since)
 	return r.quorum.now-at <= uint64(r.limits.ElectionTicks)
 }
 
-// Progress is how far a member's log is known to match the leader's.
+// Progress is a member's replication progress as known to the leader.
 type Progress struct {
-	Replica storage.ReplicaID
-	Learner bool
-	InReach bool // heard of within an election timeout, or the leadership is younger
-	Match   uint64
+	Replica   storage.ReplicaID
+	Learner   bool
+	Reachable bool // see isRecentlyActive
+	Match     uint64
 }
 
-// Progress returns, on a leader, how far every member is, in order of id. nil on others.
+// Progress returns the progress of all members, sorted by ID, or nil on non-leaders.
 func (r *Replica) Progress() []Progress {
 	if r.role != Leader {
 		return nil
@@ -100,7 +100,7 @@ func (r *Replica) Progress() []Progress {
 	var all []Progress
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		m := storage.ReplicaID(id)
-		all = append(all, Progress{m, kind == raft.ProgressTypeLearner, m == r.id || r.heardOf(m), p.Match})
+		all = append(all, Progress{m, kind == raft.ProgressTypeLearner, m == r.id || r.isRecentlyActive(m), p.Match})
 	})
 	slices.SortFunc(all, func(a, b Progress) int { return int(int64(a.Replica - b.Replica)) })
 	return all

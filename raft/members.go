@@ -9,74 +9,76 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Wanted is which members a shard shall have. Whoever else is one, leaves.
-type Wanted struct {
-	Voters   []storage.ReplicaID // in the order in which they shall lead
-	Learners []storage.ReplicaID // for good
-	// Been are those of them that have been members, as far as the metadata knows. Such a one that is
-	// none any more does not come again: the metadata uses up its id, and its node deletes it, as soon
-	// as they hear that it left, even if it is a member again by then.
-	Been []storage.ReplicaID
+// TargetMembers is the desired membership of a Raft group. Unlisted members are removed.
+type TargetMembers struct {
+	Voters   []storage.ReplicaID // in order of leader preference
+	Learners []storage.ReplicaID // permanent learners
+	// Joined lists the target replicas that the metadata records as having joined. They are never
+	// re-added after removal: once the removal is reported, the metadata retires the ID and the
+	// node deletes the replica, even if it has become a member again.
+	Joined []storage.ReplicaID
 }
 
-// Standing is how a member stands with the leader, as far as it decides a change of members.
-type Standing struct {
-	InReach bool // heard of lately, and near the end of the log
-	Ready   bool // has been so for a while: it may be made a voter
+// MemberHealth is the leader's assessment of a member for planning membership changes.
+type MemberHealth struct {
+	Reachable  bool // recently active and close to the log end
+	Promotable bool // reachable for long enough to become a voter
 }
 
-// move is what a leader does next to bring the members nearer to those wanted: at most one of
-// change and transfer is set.
-type move struct {
+// reconfigStep is the leader's next step towards the target membership. At most one of change and
+// transfer is set.
+type reconfigStep struct {
 	change *raftpb.ConfChangeV2
-	// a leader that shall leave does not take itself out: it hands over first
+	// transfer is the transferee. A departing leader transfers leadership instead of removing
+	// itself.
 	transfer storage.ReplicaID
-	// what for, if nothing can be done now; empty if the members are those wanted
-	waits string
+	// waitReason is the awaited condition if no step is possible. It is empty if the target is
+	// reached.
+	waitReason string
 }
 
-// nextMove decides. New members begin as learners. When they have the log they become voters in the
-// same change in which those that are to leave stop being some, so that the shard never has fewer
-// voters than before and after, and only while the new voters have a majority in reach, for behind
-// a change that cannot be committed everything would wait.
-func nextMove(conf *raftpb.ConfState, w Wanted, self storage.ReplicaID, standing map[storage.ReplicaID]Standing) move {
+// nextReconfigStep plans the next step towards w. New members join as learners. Once caught up,
+// they are promoted in the same change that removes departing voters, so the voter count never
+// drops below both the old and the new count. A quorum of the new voters must be reachable, because
+// a change that cannot commit blocks all later entries.
+func nextReconfigStep(conf *raftpb.ConfState, w TargetMembers, self storage.ReplicaID, health map[storage.ReplicaID]MemberHealth) reconfigStep {
 	if len(conf.GetVotersOutgoing()) > 0 {
 		if !conf.GetAutoLeave() {
-			return move{change: &raftpb.ConfChangeV2{}}
+			return reconfigStep{change: &raftpb.ConfChangeV2{}}
 		}
-		return move{waits: "the joint configuration ends"}
+		return reconfigStep{waitReason: "the joint configuration ends"}
 	}
-	m := members{numbers(conf.GetVoters()), numbers(conf.GetLearners()), w, self, standing}
+	m := reconfigPlanner{toReplicaIDs(conf.GetVoters()), toReplicaIDs(conf.GetLearners()), w, self, health}
 	if !slices.Contains(m.voters, self) {
-		return m.handOver()
+		return m.chooseTransferee()
 	}
-	if changes := m.joins(); len(changes) > 0 {
-		return move{change: &raftpb.ConfChangeV2{Changes: changes}}
+	if changes := m.learnerChanges(); len(changes) > 0 {
+		return reconfigStep{change: &raftpb.ConfChangeV2{Changes: changes}}
 	}
-	promote, missing := m.promotions()
-	drop := m.drops(len(promote), missing)
+	promote, missing := m.promotableLearners()
+	drop := m.removableVoters(len(promote), missing)
 	switch {
 	case len(promote)+len(drop) > 0:
-		return m.exchange(promote, drop)
+		return m.changeVoters(promote, drop)
 	case missing > 0:
-		return move{waits: fmt.Sprintf("%d replicas catch up", missing)}
+		return reconfigStep{waitReason: fmt.Sprintf("%d replicas catch up", missing)}
 	case !slices.Contains(w.Voters, self):
-		return m.handOver()
+		return m.chooseTransferee()
 	case !w.Is(conf):
-		return move{waits: "the metadata places another replica for one that left"}
+		return reconfigStep{waitReason: "the metadata assigns a replacement for a removed replica"}
 	}
-	return move{}
+	return reconfigStep{}
 }
 
-// members are a shard's at rest, and what they shall be.
-type members struct {
+// reconfigPlanner holds a group's current non-joint membership and its target.
+type reconfigPlanner struct {
 	voters, learners []storage.ReplicaID
-	want             Wanted
+	target           TargetMembers
 	self             storage.ReplicaID
-	standing         map[storage.ReplicaID]Standing
+	health           map[storage.ReplicaID]MemberHealth
 }
 
-func numbers(ids []uint64) []storage.ReplicaID {
+func toReplicaIDs(ids []uint64) []storage.ReplicaID {
 	out := make([]storage.ReplicaID, len(ids))
 	for i, id := range ids {
 		out[i] = storage.ReplicaID(id)
@@ -84,35 +86,36 @@ func numbers(ids []uint64) []storage.ReplicaID {
 	return out
 }
 
-func changeOf(t raftpb.ConfChangeType, r storage.ReplicaID) *raftpb.ConfChangeSingle {
+func newConfChange(t raftpb.ConfChangeType, r storage.ReplicaID) *raftpb.ConfChangeSingle {
 	return &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: new(uint64(r))}
 }
 
-// joins returns the changes that cost no majority anything: who comes is a learner first, and a
-// learner that is not wanted goes. For one that left and is wanted the metadata places another.
-func (m *members) joins() (changes []*raftpb.ConfChangeSingle) {
-	for _, wanted := range [][]storage.ReplicaID{m.want.Voters, m.want.Learners} {
+// learnerChanges returns the changes that do not affect the quorum: adding new members as learners
+// and removing unwanted learners. Previously removed replicas are skipped; the metadata assigns
+// replacements.
+func (m *reconfigPlanner) learnerChanges() (changes []*raftpb.ConfChangeSingle) {
+	for _, wanted := range [][]storage.ReplicaID{m.target.Voters, m.target.Learners} {
 		for _, r := range wanted {
-			if !slices.Contains(m.voters, r) && !slices.Contains(m.learners, r) && !slices.Contains(m.want.Been, r) {
-				changes = append(changes, changeOf(raftpb.ConfChangeAddLearnerNode, r))
+			if !slices.Contains(m.voters, r) && !slices.Contains(m.learners, r) && !slices.Contains(m.target.Joined, r) {
+				changes = append(changes, newConfChange(raftpb.ConfChangeAddLearnerNode, r))
 			}
 		}
 	}
 	for _, r := range m.learners {
-		if !slices.Contains(m.want.Voters, r) && !slices.Contains(m.want.Learners, r) {
-			changes = append(changes, changeOf(raftpb.ConfChangeRemoveNode, r))
+		if !slices.Contains(m.target.Voters, r) && !slices.Contains(m.target.Learners, r) {
+			changes = append(changes, newConfChange(raftpb.ConfChangeRemoveNode, r))
 		}
 	}
 	return changes
 }
 
-// promotions returns the learners that may become voters now, and how many have yet to catch up for
-// it.
-func (m *members) promotions() (promote []storage.ReplicaID, missing int) {
-	for _, r := range m.want.Voters {
+// promotableLearners returns the learners ready for promotion and the number of target voters still
+// catching up.
+func (m *reconfigPlanner) promotableLearners() (promote []storage.ReplicaID, missing int) {
+	for _, r := range m.target.Voters {
 		switch {
 		case slices.Contains(m.voters, r):
-		case m.standing[r].Ready:
+		case m.health[r].Promotable:
 			promote = append(promote, r)
 		default:
 			missing++
@@ -121,66 +124,66 @@ func (m *members) promotions() (promote []storage.ReplicaID, missing int) {
 	return promote, missing
 }
 
-// drops returns the voters that may stop being some together with n promotions, those out of reach
-// first: all that are not wanted once nobody is missing, else as many as leaves the number that is
-// wanted.
-func (m *members) drops(n, missing int) (drop []storage.ReplicaID) {
+// removableVoters returns the voters to remove along with n promotions, unreachable voters first.
+// While target voters are missing, it preserves the target voter count.
+func (m *reconfigPlanner) removableVoters(n, missing int) (drop []storage.ReplicaID) {
 	for _, r := range m.voters {
-		if !slices.Contains(m.want.Voters, r) && r != m.self {
+		if !slices.Contains(m.target.Voters, r) && r != m.self {
 			drop = append(drop, r)
 		}
 	}
 	slices.SortStableFunc(drop, func(a, b storage.ReplicaID) int {
-		return boolean(m.standing[a].InReach) - boolean(m.standing[b].InReach)
+		return boolToInt(m.health[a].Reachable) - boolToInt(m.health[b].Reachable)
 	})
 	if missing > 0 {
-		drop = drop[:min(len(drop), max(0, len(m.voters)+n-len(m.want.Voters)))]
+		drop = drop[:min(len(drop), max(0, len(m.voters)+n-len(m.target.Voters)))]
 	}
 	return drop
 }
 
-func boolean(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// exchange makes learners voters, and voters learners or nothing.
-func (m *members) exchange(promote, drop []storage.ReplicaID) move {
-	voters, reached := 0, 0
+// changeVoters returns a single change that promotes the learners in promote and demotes or removes
+// the voters in drop. It waits if the new voters lack a reachable quorum.
+func (m *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconfigStep {
+	voters, reachable := 0, 0
 	for _, r := range append(slices.Clone(m.voters), promote...) {
 		if slices.Contains(drop, r) {
 			continue
 		}
 		voters++
-		if r == m.self || m.standing[r].InReach {
-			reached++
+		if r == m.self || m.health[r].Reachable {
+			reachable++
 		}
 	}
-	if reached <= voters/2 {
-		return move{waits: fmt.Sprintf("%d of the %d voters to be are in reach, a majority is needed", reached, voters)}
+	if reachable <= voters/2 {
+		return reconfigStep{waitReason: fmt.Sprintf("a quorum of the new voters is reachable (currently %d of %d)", reachable, voters)}
 	}
 	c := &raftpb.ConfChangeV2{}
 	for _, r := range promote {
-		c.Changes = append(c.Changes, changeOf(raftpb.ConfChangeAddNode, r))
+		c.Changes = append(c.Changes, newConfChange(raftpb.ConfChangeAddNode, r))
 	}
 	for _, r := range drop {
 		kind := raftpb.ConfChangeRemoveNode
-		if slices.Contains(m.want.Learners, r) {
+		if slices.Contains(m.target.Learners, r) {
 			kind = raftpb.ConfChangeAddLearnerNode
 		}
-		c.Changes = append(c.Changes, changeOf(kind, r))
+		c.Changes = append(c.Changes, newConfChange(kind, r))
 	}
-	return move{change: c}
+	return reconfigStep{change: c}
 }
 
-// handOver is the way out for a leader that shall leave, or has left.
-func (m *members) handOver() move {
-	for _, r := range append(slices.Clone(m.want.Voters), m.voters...) {
-		if slices.Contains(m.voters, r) && m.standing[r].InReach && r != m.self {
-			return move{transfer: r}
+// chooseTransferee selects a reachable voter to succeed a departing or removed leader.
+func (m *reconfigPlanner) chooseTransferee() reconfigStep {
+	for _, r := range append(slices.Clone(m.target.Voters), m.voters...) {
+		if slices.Contains(m.voters, r) && m.health[r].Reachable && r != m.self {
+			return reconfigStep{transfer: r}
 		}
 	}
-	return move{waits: "another voter is in reach, to lead"}
+	return reconfigStep{waitReason: "another voter is reachable for leadership transfer"}
 }

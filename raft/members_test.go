@@ -15,7 +15,7 @@ import (
 )
 
 // told writes a move: +l a learner that comes, +v a voter, -r a replica that goes, >r a transfer.
-func told(m move) string {
+func told(m reconfigStep) string {
 	switch {
 	case m.change != nil && len(m.change.Changes) == 0:
 		return "leave"
@@ -28,8 +28,8 @@ func told(m move) string {
 		return strings.Join(parts, " ")
 	case m.transfer != 0:
 		return fmt.Sprint(">", m.transfer)
-	case m.waits != "":
-		return "wait: " + m.waits
+	case m.waitReason != "":
+		return "wait: " + m.waitReason
 	}
 	return "done"
 }
@@ -41,9 +41,9 @@ func conf(voters, learners []uint64) *raftpb.ConfState {
 }
 
 func TestNextMove(t *testing.T) {
-	near, ready := Standing{InReach: true}, Standing{InReach: true, Ready: true}
-	all := func(s Standing, members ...storage.ReplicaID) map[storage.ReplicaID]Standing {
-		m := map[storage.ReplicaID]Standing{}
+	near, ready := MemberHealth{Reachable: true}, MemberHealth{Reachable: true, Promotable: true}
+	all := func(s MemberHealth, members ...storage.ReplicaID) map[storage.ReplicaID]MemberHealth {
+		m := map[storage.ReplicaID]MemberHealth{}
 		for _, r := range members {
 			m[r] = s
 		}
@@ -51,33 +51,33 @@ func TestNextMove(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		conf     *raftpb.ConfState
-		want     Wanted
-		standing map[storage.ReplicaID]Standing
+		want     TargetMembers
+		standing map[storage.ReplicaID]MemberHealth
 		next     string
 	}{
-		"at rest":                              {conf([]uint64{1, 2, 3}, nil), Wanted{ids{3, 1, 2}, nil, nil}, nil, "done"},
-		"who comes is a learner first":         {conf([]uint64{1, 2, 3}, nil), Wanted{ids{1, 2, 4}, nil, nil}, all(ready, 2, 3), "+l4"},
-		"and has to catch up":                  {conf([]uint64{1, 2, 3}, []uint64{4}), Wanted{ids{1, 2, 4}, nil, nil}, all(near, 2, 3, 4), "wait: 1 replicas catch up"},
-		"then takes the place":                 {conf([]uint64{1, 2, 3}, []uint64{4}), Wanted{ids{1, 2, 4}, nil, nil}, all(ready, 2, 3, 4), "+v4 -3"},
-		"a place for each, the dead first":     {conf([]uint64{1, 2, 3}, []uint64{4, 5}), Wanted{ids{1, 4, 5}, nil, nil}, all(ready, 2, 4), "+v4 -3"},
-		"fewer replicas":                       {conf([]uint64{1, 2, 3}, nil), Wanted{ids{1, 2}, nil, nil}, all(ready, 2, 3), "-3"},
-		"a voter becomes a reader":             {conf([]uint64{1, 2, 3}, nil), Wanted{ids{1, 2}, ids{3}, nil}, all(ready, 2, 3), "+l3"},
-		"a reader becomes a voter":             {conf([]uint64{1, 2}, []uint64{3}), Wanted{ids{1, 2, 3}, nil, nil}, all(ready, 2, 3), "+v3"},
-		"who left before it was taken back":    {conf([]uint64{1, 2, 4}, nil), Wanted{ids{1, 2, 3}, nil, ids{3}}, all(ready, 2, 4), "wait: 1 replicas catch up"},
-		"a reader that left before that":       {conf([]uint64{1, 2}, nil), Wanted{ids{1, 2}, ids{3}, ids{3}}, all(ready, 2), "wait: the metadata places another replica for one that left"},
-		"who was taken back in time":           {conf([]uint64{1, 2, 3}, []uint64{4}), Wanted{ids{1, 2, 3}, nil, ids{3}}, all(ready, 2, 3, 4), "-4"},
-		"a learner nobody wants":               {conf([]uint64{1, 2}, []uint64{9}), Wanted{ids{1, 2}, nil, nil}, all(ready, 2), "-9"},
-		"the leader hands over before it goes": {conf([]uint64{1, 2, 3}, nil), Wanted{ids{3, 2}, nil, nil}, all(near, 2, 3), ">3"},
-		"the others go before the leader":      {conf([]uint64{1, 2, 3, 4}, nil), Wanted{ids{4}, nil, nil}, all(ready, 2, 3, 4), "-2 -3"},
-		"a leader that was taken out":          {conf([]uint64{2, 3}, nil), Wanted{ids{4, 5}, nil, nil}, all(ready, 2, 3), ">2"},
-		"nobody to hand over to":               {conf([]uint64{1, 2}, nil), Wanted{ids{2}, nil, nil}, nil, "wait: another voter is in reach, to lead"},
-		"alone: the other comes first":         {conf([]uint64{1}, []uint64{2}), Wanted{ids{2}, nil, nil}, all(ready, 2), "+v2"},
-		"no majority of the new voters":        {conf([]uint64{1, 2, 3}, []uint64{4}), Wanted{ids{2, 3, 4}, nil, nil}, all(ready, 4), "wait: 2 of the 4 voters to be are in reach, a majority is needed"},
-		"in the middle of a joint change":      {&raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}, AutoLeave: new(true)}, Wanted{ids{1}, nil, nil}, nil, "wait: the joint configuration ends"},
-		"a joint change that does not end":     {&raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}}, Wanted{ids{1}, nil, nil}, nil, "leave"},
+		"at rest":                              {conf([]uint64{1, 2, 3}, nil), TargetMembers{ids{3, 1, 2}, nil, nil}, nil, "done"},
+		"who comes is a learner first":         {conf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2, 4}, nil, nil}, all(ready, 2, 3), "+l4"},
+		"and has to catch up":                  {conf([]uint64{1, 2, 3}, []uint64{4}), TargetMembers{ids{1, 2, 4}, nil, nil}, all(near, 2, 3, 4), "wait: 1 replicas catch up"},
+		"then takes the place":                 {conf([]uint64{1, 2, 3}, []uint64{4}), TargetMembers{ids{1, 2, 4}, nil, nil}, all(ready, 2, 3, 4), "+v4 -3"},
+		"a place for each, the dead first":     {conf([]uint64{1, 2, 3}, []uint64{4, 5}), TargetMembers{ids{1, 4, 5}, nil, nil}, all(ready, 2, 4), "+v4 -3"},
+		"fewer replicas":                       {conf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2}, nil, nil}, all(ready, 2, 3), "-3"},
+		"a voter becomes a reader":             {conf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2}, ids{3}, nil}, all(ready, 2, 3), "+l3"},
+		"a reader becomes a voter":             {conf([]uint64{1, 2}, []uint64{3}), TargetMembers{ids{1, 2, 3}, nil, nil}, all(ready, 2, 3), "+v3"},
+		"who left before it was taken back":    {conf([]uint64{1, 2, 4}, nil), TargetMembers{ids{1, 2, 3}, nil, ids{3}}, all(ready, 2, 4), "wait: 1 replicas catch up"},
+		"a reader that left before that":       {conf([]uint64{1, 2}, nil), TargetMembers{ids{1, 2}, ids{3}, ids{3}}, all(ready, 2), "wait: the metadata places another replica for one that left"},
+		"who was taken back in time":           {conf([]uint64{1, 2, 3}, []uint64{4}), TargetMembers{ids{1, 2, 3}, nil, ids{3}}, all(ready, 2, 3, 4), "-4"},
+		"a learner nobody wants":               {conf([]uint64{1, 2}, []uint64{9}), TargetMembers{ids{1, 2}, nil, nil}, all(ready, 2), "-9"},
+		"the leader hands over before it goes": {conf([]uint64{1, 2, 3}, nil), TargetMembers{ids{3, 2}, nil, nil}, all(near, 2, 3), ">3"},
+		"the others go before the leader":      {conf([]uint64{1, 2, 3, 4}, nil), TargetMembers{ids{4}, nil, nil}, all(ready, 2, 3, 4), "-2 -3"},
+		"a leader that was taken out":          {conf([]uint64{2, 3}, nil), TargetMembers{ids{4, 5}, nil, nil}, all(ready, 2, 3), ">2"},
+		"nobody to hand over to":               {conf([]uint64{1, 2}, nil), TargetMembers{ids{2}, nil, nil}, nil, "wait: another voter is in reach, to lead"},
+		"alone: the other comes first":         {conf([]uint64{1}, []uint64{2}), TargetMembers{ids{2}, nil, nil}, all(ready, 2), "+v2"},
+		"no majority of the new voters":        {conf([]uint64{1, 2, 3}, []uint64{4}), TargetMembers{ids{2, 3, 4}, nil, nil}, all(ready, 4), "wait: 2 of the 4 voters to be are in reach, a majority is needed"},
+		"in the middle of a joint change":      {&raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}, AutoLeave: new(true)}, TargetMembers{ids{1}, nil, nil}, nil, "wait: the joint configuration ends"},
+		"a joint change that does not end":     {&raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}}, TargetMembers{ids{1}, nil, nil}, nil, "leave"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := told(nextMove(c.conf, c.want, 1, c.standing)); got != c.next {
+			if got := told(nextReconfigStep(c.conf, c.want, 1, c.standing)); got != c.next {
 				t.Fatalf("%s, want %s", got, c.next)
 			}
 		})
@@ -95,9 +95,9 @@ func TestMovesEnd(t *testing.T) {
 		without := func(list, other ids) ids {
 			return slices.DeleteFunc(slices.Clone(list), func(r storage.ReplicaID) bool { return slices.Contains(other, r) })
 		}
-		before := Wanted{Voters: some("voters", 1)}
+		before := TargetMembers{Voters: some("voters", 1)}
 		before.Learners = without(some("learners", 0), before.Voters)
-		want := Wanted{Voters: some("wanted voters", 1)}
+		want := TargetMembers{Voters: some("wanted voters", 1)}
 		want.Learners = without(some("wanted learners", 0), want.Voters)
 		slow := some("slow", 0)
 
@@ -110,11 +110,11 @@ func TestMovesEnd(t *testing.T) {
 			if n > 20 {
 				slow = nil
 			}
-			standing := map[storage.ReplicaID]Standing{}
+			standing := map[storage.ReplicaID]MemberHealth{}
 			for r := storage.ReplicaID(1); r < 10; r++ {
-				standing[r] = Standing{InReach: true, Ready: !slices.Contains(slow, r)}
+				standing[r] = MemberHealth{Reachable: true, Promotable: !slices.Contains(slow, r)}
 			}
-			next := nextMove(now, want, leader, standing)
+			next := nextReconfigStep(now, want, leader, standing)
 			switch {
 			case next.transfer != 0:
 				if !slices.Contains(now.Voters, uint64(next.transfer)) {
@@ -123,7 +123,7 @@ func TestMovesEnd(t *testing.T) {
 				leader = next.transfer
 			case next.change != nil:
 				now = changed(t, now, next.change, standing)
-			case next.waits == "":
+			case next.waitReason == "":
 				if !want.Is(now) {
 					t.Fatalf("from %v to %v ended at %v", before, want, now)
 				}
@@ -136,7 +136,7 @@ func TestMovesEnd(t *testing.T) {
 	})
 }
 
-func restored(t *rapid.T, w Wanted) *raftpb.ConfState {
+func restored(t *rapid.T, w TargetMembers) *raftpb.ConfState {
 	c := &raftpb.ConfState{}
 	for _, r := range w.Voters {
 		c.Voters = append(c.Voters, uint64(r))
@@ -149,9 +149,9 @@ func restored(t *rapid.T, w Wanted) *raftpb.ConfState {
 
 // changed applies a change by etcd/raft's own rules, and ends the joint configuration if it begins
 // one.
-func changed(t *rapid.T, now *raftpb.ConfState, c *raftpb.ConfChangeV2, standing map[storage.ReplicaID]Standing) *raftpb.ConfState {
+func changed(t *rapid.T, now *raftpb.ConfState, c *raftpb.ConfChangeV2, standing map[storage.ReplicaID]MemberHealth) *raftpb.ConfState {
 	for _, s := range c.Changes {
-		if s.GetType() == raftpb.ConfChangeAddNode && !standing[storage.ReplicaID(s.GetNodeId())].Ready {
+		if s.GetType() == raftpb.ConfChangeAddNode && !standing[storage.ReplicaID(s.GetNodeId())].Promotable {
 			t.Fatalf("%d is made a voter before it is ready", s.GetNodeId())
 		}
 	}

@@ -41,11 +41,11 @@ func (s *toldRaftGroup) do(c metadata.Command) metadata.Result {
 func (s *toldRaftGroup) partition() *metadata.Partition { return s.meta.Image().RaftGroup(s.raftGroup) }
 
 // wanted is what a leader takes from the metadata.
-func (s *toldRaftGroup) wanted() (w Wanted) {
+func (s *toldRaftGroup) wanted() (w TargetMembers) {
 	for _, r := range s.heard.Replicas {
 		w.Voters = append(w.Voters, r.ID)
 		if !r.Pending || r.Back {
-			w.Been = append(w.Been, r.ID)
+			w.Joined = append(w.Joined, r.ID)
 		}
 	}
 	return w
@@ -53,13 +53,13 @@ func (s *toldRaftGroup) wanted() (w Wanted) {
 
 // lead takes the next step with the members; all are in reach, and a step is committed at once.
 func (s *toldRaftGroup) lead() {
-	standing := map[storage.ReplicaID]Standing{}
-	for _, r := range append(numbers(s.conf.Voters), numbers(s.conf.Learners)...) {
-		standing[r] = Standing{InReach: true, Ready: true}
+	standing := map[storage.ReplicaID]MemberHealth{}
+	for _, r := range append(toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)...) {
+		standing[r] = MemberHealth{Reachable: true, Promotable: true}
 	}
 	s.applied++
 	leader := storage.ReplicaID(s.conf.Voters[0])
-	switch next := nextMove(s.conf, s.wanted(), leader, standing); {
+	switch next := nextReconfigStep(s.conf, s.wanted(), leader, standing); {
 	case next.change != nil:
 		s.conf = changed(s.t, s.conf, next.change, standing)
 	case next.transfer != 0:
@@ -69,7 +69,7 @@ func (s *toldRaftGroup) lead() {
 }
 
 func (s *toldRaftGroup) report() {
-	voters, learners := numbers(s.conf.Voters), numbers(s.conf.Learners)
+	voters, learners := toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)
 	if s.heard.Settles(voters, learners) {
 		s.reports = append(s.reports, metadata.Settled{RaftGroup: s.raftGroup, Version: s.heard.Version, Index: s.applied, Voters: voters, Learners: learners})
 	}
@@ -130,7 +130,7 @@ func TestNoMemberIsGivenUp(t *testing.T) {
 
 func (s *toldRaftGroup) noneGivenUp(t *rapid.T) {
 	members := s.partition().Members()
-	for _, r := range append(numbers(s.conf.Voters), numbers(s.conf.Learners)...) {
+	for _, r := range append(toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)...) {
 		if !slices.ContainsFunc(members, func(m metadata.Replica) bool { return m.ID == r }) {
 			t.Fatalf("replica %d is a member of %v, and the metadata gives it up: %+v", r, s.conf, members)
 		}

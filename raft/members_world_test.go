@@ -37,7 +37,7 @@ func TestNothingIsLostWhileMembersChange(t *testing.T) {
 // director has a world change its members.
 type director struct {
 	*world
-	want             Wanted
+	want             TargetMembers
 	changes, refused int
 }
 
@@ -62,7 +62,7 @@ func (d *director) step(faults bool) {
 
 // another changes what is wanted: a new replica comes, or one goes, or changes its role.
 func (d *director) another() {
-	w := Wanted{slices.Clone(d.want.Voters), slices.Clone(d.want.Learners), nil}
+	w := TargetMembers{slices.Clone(d.want.Voters), slices.Clone(d.want.Learners), nil}
 	switch at := d.rng.Intn(len(w.Voters)); d.rng.Intn(6) {
 	case 0, 1, 2:
 		w.Voters[at] = d.blank()

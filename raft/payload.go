@@ -9,48 +9,48 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// payload is what the data of a raft snapshot holds: the machine's state, where the log that goes
-// with it begins, and, if it is small, that log. A log that is not small is pulled (see puller).
+// snapshotPayload is the data of a Raft snapshot: the state machine state, the log start and,
+// if it fits in one chunk, the log. Larger logs are downloaded separately (see logDownload).
 //
 //	0         1             9            17                21
 //	+---------+-------------+------------+-----------------+---------+---------+
 //	| version | start       | start      | machine bytes:4 | machine | entries |
 //	| :1      | index:8     | term:8     |                 |         |         |
 //	+---------+-------------+------------+-----------------+---------+---------+
-type payload struct {
+type snapshotPayload struct {
 	start   storage.Position
 	machine []byte
-	entries []*raftpb.Entry // behind start, all of them or none
+	entries []*raftpb.Entry // entries after start; either all or none
 }
 
 const (
-	payloadVersion = 1
-	payloadHead    = 21
+	payloadVersion    = 1
+	payloadHeaderSize = 21
 )
 
-var errUnknownForm = errors.New("raft: a snapshot or a chunk that this build does not understand")
+var errUnknownFormat = errors.New("raft: malformed or unsupported snapshot or chunk encoding")
 
-// whole reports whether the payload of a snapshot at an index lacks nothing of the log.
-func (p *payload) whole(at uint64) bool {
+// isComplete reports whether the payload contains the entire log up to the snapshot index at.
+func (p *snapshotPayload) isComplete(at uint64) bool {
 	return p.start.Index+uint64(len(p.entries)) == at
 }
 
-func (p *payload) encode() []byte {
-	b := make([]byte, 0, payloadHead+len(p.machine)+entriesSize(p.entries))
+func (p *snapshotPayload) encode() []byte {
+	b := make([]byte, 0, payloadHeaderSize+len(p.machine)+entriesSize(p.entries))
 	b = append(b, payloadVersion)
 	b = appendPosition(b, p.start)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(p.machine)))
 	return appendEntries(append(b, p.machine...), p.entries)
 }
 
-func parsePayload(b []byte) (p payload, err error) {
-	if len(b) < payloadHead || b[0] != payloadVersion || uint64(binary.BigEndian.Uint32(b[17:])) > uint64(len(b)-payloadHead) {
-		return p, errUnknownForm
+func parsePayload(b []byte) (p snapshotPayload, err error) {
+	if len(b) < payloadHeaderSize || b[0] != payloadVersion || uint64(binary.BigEndian.Uint32(b[17:])) > uint64(len(b)-payloadHeaderSize) {
+		return p, errUnknownFormat
 	}
-	p.start = position(b[1:])
-	end := payloadHead + int(binary.BigEndian.Uint32(b[17:]))
-	if end > payloadHead { // an empty shard's state is nil
-		p.machine = b[payloadHead:end:end]
+	p.start = decodePosition(b[1:])
+	end := payloadHeaderSize + int(binary.BigEndian.Uint32(b[17:]))
+	if end > payloadHeaderSize { // The initial state is nil.
+		p.machine = b[payloadHeaderSize:end:end]
 	}
 	p.entries, err = parseEntries(b[end:], p.start.Index+1)
 	return p, err
@@ -61,7 +61,7 @@ func appendPosition(b []byte, p storage.Position) []byte {
 	return binary.BigEndian.AppendUint64(b, p.Term)
 }
 
-func position(b []byte) storage.Position {
+func decodePosition(b []byte) storage.Position {
 	return storage.Position{Index: binary.BigEndian.Uint64(b), Term: binary.BigEndian.Uint64(b[8:])}
 }
 
@@ -72,8 +72,8 @@ func entriesSize(entries []*raftpb.Entry) (n int) {
 	return n
 }
 
-// appendEntries writes entries that follow one another: of each type, term and length as varints,
-// and the data.
+// appendEntries encodes consecutive entries, each as its type, term and data length (uvarints)
+// followed by the data.
 func appendEntries(b []byte, entries []*raftpb.Entry) []byte {
 	for _, e := range entries {
 		b = binary.AppendUvarint(b, uint64(e.GetType()))
@@ -92,13 +92,13 @@ func parseEntries(b []byte, first uint64) ([]*raftpb.Entry, error) {
 		for i := range head {
 			v, n := binary.Uvarint(b)
 			if n <= 0 {
-				return nil, errUnknownForm
+				return nil, errUnknownFormat
 			}
 			head[i], b = v, b[n:]
 		}
 		n := head[2]
 		if n > uint64(len(b)) {
-			return nil, errUnknownForm
+			return nil, errUnknownFormat
 		}
 		e := &raftpb.Entry{Type: raftpb.EntryType(head[0]).Enum(), Term: new(head[1]), Index: new(first + uint64(len(entries)))}
 		if n > 0 {

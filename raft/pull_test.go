@@ -175,7 +175,7 @@ func TestTheSourceStartsAnew(t *testing.T) {
 	next.replica.Campaign()
 	w.settle(next)
 	w.caughtUp(next, late)
-	if w.pulled != 1 || late.replica.pull.tries > 0 {
+	if w.pulled != 1 || late.replica.pull.retries > 0 {
 		t.Fatalf("%d logs pulled, had up to %d", w.pulled, had)
 	}
 }
@@ -193,7 +193,7 @@ func TestTheSourceTrimmedMeanwhile(t *testing.T) {
 	leader.replica.pins = nil // as if it had taken too long
 	w.network = nil
 	w.grow(leader, 200)
-	if from := late.replica.pull.got.Index; from == 0 || from >= w.held(leader).Start.Index {
+	if from := late.replica.pull.lastReceived.Index; from == 0 || from >= w.held(leader).Start.Index {
 		t.Fatalf("the log is still there from %d on: %+v", from, w.held(leader))
 	}
 	w.caughtUp(leader, late)
@@ -204,7 +204,7 @@ func TestTheSourceTrimmedMeanwhile(t *testing.T) {
 func TestALogKeepsItsBeginningForWhoPullsIt(t *testing.T) {
 	w, leader, late := behind(t, 200)
 	w.deaf = true
-	for late.replica.pull.offer == nil {
+	for late.replica.pull.snapshot == nil {
 		w.pass(1)
 	}
 	start := w.held(leader).Start.Index
@@ -213,7 +213,7 @@ func TestALogKeepsItsBeginningForWhoPullsIt(t *testing.T) {
 		t.Fatalf("the log began behind %d and now begins behind %d, while it is pulled", start, got)
 	}
 	w.crash(late)
-	w.pass(pinTicks + 1)
+	w.pass(pinTimeoutTicks + 1)
 	w.grow(leader, 40)
 	if got := w.held(leader).Start.Index; got <= start {
 		t.Fatalf("the log still begins behind %d for a replica that is gone", got)
@@ -225,17 +225,17 @@ func TestALogKeepsItsBeginningForWhoPullsIt(t *testing.T) {
 func TestAPinThatEndsFreesItsSpace(t *testing.T) {
 	for name, end := range map[string]func(*world, *member, *member){
 		"pulled":   func(w *world, leader, late *member) { w.deaf = false; w.caughtUp(leader, late) },
-		"given up": func(w *world, _, late *member) { w.crash(late); w.pass(pinTicks) },
+		"given up": func(w *world, _, late *member) { w.crash(late); w.pass(pinTimeoutTicks) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, leader, late := behind(t, 200)
 			w.deaf = true
-			for late.replica.pull.offer == nil {
+			for late.replica.pull.snapshot == nil {
 				w.pass(1)
 			}
 			w.grow(leader, 40)
 			end(w, leader, late)
-			w.pass(2 * freeTicks)
+			w.pass(2 * reclaimIntervalTicks)
 			if got, free := w.held(leader).Start.Index, leader.ledger.free; got != free {
 				t.Fatalf("the log begins behind %d, and nobody needs what lies up to %d", got, free)
 			}
@@ -420,11 +420,11 @@ func TestASnapshotThatIsTooOldWhenItArrives(t *testing.T) {
 	l.from = 1 << 40
 	leader.replica.pins[late.id] = l
 	w.grow(leader, 100)
-	if at := positionOf(held.what.(*raftpb.Message)); w.held(leader).Start.Index <= at.Index {
+	if at := snapshotPosition(held.what.(*raftpb.Message)); w.held(leader).Start.Index <= at.Index {
 		t.Fatalf("the log still reaches back to the snapshot at %v: %+v", at, w.held(leader))
 	}
 	w.network = append(w.network, held)
-	for range pinTicks / 2 {
+	for range pinTimeoutTicks / 2 {
 		if late.replica.Status().Applied == leader.replica.Status().Last {
 			return
 		}
@@ -438,7 +438,7 @@ func TestParseChunkRejectsEmptyChunk(t *testing.T) {
 	if _, err := ParseChunk((&Chunk{First: 1}).Encode()); err == nil {
 		t.Error("chunk without entries was accepted")
 	}
-	if _, err := ParseChunk((&Chunk{Gone: true}).Encode()); err != nil {
+	if _, err := ParseChunk((&Chunk{Unavailable: true}).Encode()); err != nil {
 		t.Errorf("chunk that reports an unavailable log was rejected: %v", err)
 	}
 }

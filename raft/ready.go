@@ -25,20 +25,20 @@ func (r *Replica) Ready() (Effects, error) {
 		if err := r.judge(); err != nil {
 			return fx, err
 		}
-		if err := r.takeOver(); err != nil {
+		if err := r.maybeStepTimeoutNow(); err != nil {
 			return fx, err
 		}
-		r.beginHandover()
+		r.maybeStartTransfer()
 	}
-	if r.membersChanged || r.freesNow() {
-		if err := r.checkpointMembers(&fx); err != nil {
+	if r.membersChanged || r.reclaimDue() {
+		if err := r.submitCheckpoint(&fx); err != nil {
 			return fx, err
 		}
 	}
-	r.performPull(&fx)
+	r.advanceDownload(&fx)
 	fx.Messages = append(fx.Messages, r.out...)
-	r.out, r.alone.answered, r.handing.called = nil, false, false
-	return fx, r.log.failed
+	r.out, r.alone.heartbeatAcked, r.handing.justRequested = nil, false, false
+	return fx, r.log.readErr
 }
 
 // drain takes all that raft has ready.
@@ -83,9 +83,9 @@ func (r *Replica) turn(s *raft.SoftState) {
 		r.elections++
 	}
 	r.role, r.leader = role, storage.ReplicaID(s.Lead)
-	r.count(s)
+	r.trackElectionAttempts(s)
 	r.quorum.reset()
-	r.changing, r.handing, r.alone = reconfiguration{}, handover{}, alone{}
+	r.changing, r.handing, r.alone = reconfiguration{}, leaderTransfer{}, deferredCommits{}
 }
 
 func (r *Replica) roleNow(s raft.StateType) Role {
@@ -124,13 +124,13 @@ func (r *Replica) perform(m *raftpb.Message, fx *Effects) error {
 	}
 	switch m.GetType() {
 	case raftpb.MsgSnap:
-		r.pinFor(m)
+		r.pinForSnapshot(m)
 	case raftpb.MsgTimeoutNow:
-		r.calling(m)
+		r.annotateTimeoutNow(m)
 	case raftpb.MsgVote:
 		return nil // see ask
 	case raftpb.MsgApp:
-		if r.hold(m) || repeated(m, fx.Messages) {
+		if r.maybeDeferCommit(m) || isDuplicateAppend(m, fx.Messages) {
 			return nil
 		}
 	}
@@ -154,15 +154,15 @@ func (r *Replica) write(m *raftpb.Message, fx *Effects) error {
 	if m.Term != nil {
 		r.state.Commit = m.GetCommit()
 	}
-	w := write{entries: m.Entries, start: r.state.Start, responses: m.Responses}
+	w := pendingWrite{entries: m.Entries, start: r.state.Start, responses: m.Responses}
 	if err := r.append(m.Entries); err != nil {
 		return err
 	}
 	if !voted && len(m.Entries) == 0 {
 		return r.after(m.Responses)
 	}
-	if r.checkpointDue() || r.freesNow() {
-		if err := r.checkpoint(&w); err != nil {
+	if r.checkpointDue() || r.reclaimDue() {
+		if err := r.attachCheckpoint(&w); err != nil {
 			return err
 		}
 	}
@@ -181,15 +181,15 @@ func (r *Replica) after(responses []*raftpb.Message) error {
 }
 
 // hand gives a write to the owner.
-func (r *Replica) hand(w write, fx *Effects) {
+func (r *Replica) hand(w pendingWrite, fx *Effects) {
 	checkpoint := w.checkpoint
 	if checkpoint == nil {
 		checkpoint = w.snapshot
 	}
-	fx.Writes = append(fx.Writes, storage.Append{State: r.state, Entries: w.entries, NextEntries: w.next, Checkpoint: checkpoint, Cold: r.cold()})
-	w.given = r.quorum.now
+	fx.Writes = append(fx.Writes, storage.Append{State: r.state, Entries: w.entries, NextEntries: w.chunkEntries, Checkpoint: checkpoint, Cold: r.cold()})
+	w.submittedAt = r.quorum.now
 	r.inflight = append(r.inflight, w)
-	r.log.leaving = r.state.Start.Index
+	r.log.compactingIndex = r.state.Start.Index
 }
 
 // cold reports whether nobody is expected to read here what is appended now.
@@ -229,7 +229,7 @@ func (r *Replica) restore(s *raftpb.Snapshot, fx *Effects) error {
 		Conf:     s.GetMetadata().GetConfState(),
 		Machine:  p.machine,
 	}
-	if !p.whole(snap.Index) && (r.state.Next.Last != snap.Position || r.state.Next.Start.Index > p.start.Index) {
+	if !p.isComplete(snap.Index) && (r.state.Next.Last != snap.Position || r.state.Next.Start.Index > p.start.Index) {
 		return fmt.Errorf("raft: a snapshot at %v takes effect without its log, of which there is %v", snap.Position, r.state.Next)
 	}
 	if err := r.machine.Restore(snap.Machine); err != nil {
@@ -243,8 +243,8 @@ func (r *Replica) restore(s *raftpb.Snapshot, fx *Effects) error {
 	r.state.Commit = snap.Index
 	r.applied, r.last = snap.Position, snap.Index
 	r.setConf(snap.Conf)
-	r.sinceBytes, r.sinceCount, r.membersChanged, r.freed, r.log.changedAt = 0, 0, false, false, snap.Index
-	r.hand(write{snapshot: snap, entries: p.entries, start: p.start}, fx)
+	r.sinceBytes, r.sinceCount, r.membersChanged, r.freed, r.log.confChangeIndex = 0, 0, false, false, snap.Index
+	r.hand(pendingWrite{snapshot: snap, entries: p.entries, start: p.start}, fx)
 	return nil
 }
 
@@ -264,7 +264,7 @@ func (r *Replica) apply(m *raftpb.Message, fx *Effects) error {
 		r.sinceCount++
 		fx.Applied = append(fx.Applied, Applied{e.GetIndex(), e.GetTerm(), data, result})
 	}
-	r.frees()
+	r.updateReclaimPending()
 	return r.deliver(m.Responses)
 }
 
@@ -276,8 +276,8 @@ func (r *Replica) applyMembers(e *raftpb.Entry) error {
 	}
 	if change != nil {
 		r.setConf(r.node.ApplyConfChange(change))
-		r.membersChanged, r.log.changedAt = true, e.GetIndex()
-		r.yield()
+		r.membersChanged, r.log.confChangeIndex = true, e.GetIndex()
+		r.transferIfRemoved()
 	}
 	return nil
 }
@@ -302,8 +302,8 @@ func (r *Replica) deliver(responses []*raftpb.Message) error {
 			continue // the election was lost meanwhile, and the log may be another one by now
 		}
 		if m.GetTo() != uint64(r.id) {
-			r.addHint(m)
-			r.tellRead(m)
+			r.attachCommitHint(m)
+			r.attachReaderFlag(m)
 			r.out = append(r.out, m)
 			continue
 		}
@@ -320,24 +320,24 @@ func (r *Replica) Written() error {
 		return fmt.Errorf("raft: a write was reported that was never handed out")
 	}
 	w := r.inflight[0]
-	r.inflight[0] = write{}
+	r.inflight[0] = pendingWrite{}
 	r.inflight = r.inflight[1:]
-	r.took = min(int(r.quorum.now-w.given), 2*r.limits.ElectionTicks)
+	r.took = min(int(r.quorum.now-w.submittedAt), 2*r.limits.ElectionTicks)
 	if w.snapshot != nil {
 		r.log.reset(w.start, w.snapshot)
 		r.restored = w.snapshot.Index
-		r.frees()
+		r.updateReclaimPending()
 	}
-	r.log.appended(w.entries)
+	r.log.onAppended(w.entries)
 	if w.checkpoint != nil {
 		r.log.snap = w.checkpoint
 	}
-	r.log.compacted(w.start)
-	if err := r.deliver(w.responses); err != nil || !w.fills {
+	r.log.onCompacted(w.start)
+	if err := r.deliver(w.responses); err != nil || !w.isChunk {
 		return err
 	}
-	r.pull.under--
-	return r.pulled()
+	r.pull.pendingWrites--
+	return r.maybeFinishDownload()
 }
 
 // Took is how many ticks the last write took to be durable, or two election timeouts if it was

@@ -41,7 +41,7 @@ type Reconfigured struct {
 // its log. It then goes on leading, as a member no more, until another voter has all of its log and
 // takes over: if it stopped at once, nobody else might know yet that the change is committed, and
 // its own tail might be the longest, so that it would be asked for a vote it does not give.
-func (r *Replica) Reconfigure(w Wanted) Reconfigured {
+func (r *Replica) Reconfigure(w TargetMembers) Reconfigured {
 	var out Reconfigured
 	if r.role != Leader || r.applied.Term != r.node.BasicStatus().GetTerm() {
 		return out
@@ -54,9 +54,9 @@ func (r *Replica) Reconfigure(w Wanted) Reconfigured {
 		out.Refused = proto.Equal(r.changing.before, r.conf)
 		r.changing.proposed, r.changing.before = 0, nil
 	}
-	next := nextMove(r.conf, w, r.id, standing)
+	next := nextReconfigStep(r.conf, w, r.id, standing)
 	if r.leaveDropped() {
-		next = move{change: &raftpb.ConfChangeV2{}}
+		next = reconfigStep{change: &raftpb.ConfChangeV2{}}
 	}
 	switch {
 	case next.change != nil:
@@ -66,10 +66,10 @@ func (r *Replica) Reconfigure(w Wanted) Reconfigured {
 		}
 	case next.transfer != 0:
 		out.Transfer = next.transfer
-		r.Transfer(next.transfer)
+		r.TransferLeadership(next.transfer)
 	default:
-		out.Waits = next.waits
-		out.Done = next.waits == ""
+		out.Waits = next.waitReason
+		out.Done = next.waitReason == ""
 	}
 	return out
 }
@@ -94,30 +94,30 @@ type Membership struct {
 
 // Membership tells the shard's members.
 func (r *Replica) Membership() Membership {
-	return Membership{r.conf, r.applied.Index, r.log.snap.Index >= r.log.changedAt}
+	return Membership{r.conf, r.applied.Index, r.log.snap.Index >= r.log.confChangeIndex}
 }
 
 // LogStart returns the index behind which the log begins.
 func (r *Replica) LogStart() uint64 { return r.state.Start.Index }
 
 // standings looks how each member stands.
-func (r *Replica) standings() map[storage.ReplicaID]Standing {
-	all := make(map[storage.ReplicaID]Standing)
+func (r *Replica) standings() map[storage.ReplicaID]MemberHealth {
+	all := make(map[storage.ReplicaID]MemberHealth)
 	near := make(map[storage.ReplicaID]int)
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		m := storage.ReplicaID(id)
-		if m != r.id && (!r.heardOf(m) || p.Match+nearEntries < r.last || p.State != tracker.StateReplicate) {
+		if m != r.id && (!r.isRecentlyActive(m) || p.Match+nearEntries < r.last || p.State != tracker.StateReplicate) {
 			return
 		}
 		near[m] = r.changing.near[m] + 1
-		all[m] = Standing{InReach: true, Ready: near[m] >= readyLooks}
+		all[m] = MemberHealth{Reachable: true, Promotable: near[m] >= readyLooks}
 	})
 	r.changing.near = near
 	return all
 }
 
 // Is reports whether members, outside of a joint configuration, are those wanted.
-func (w Wanted) Is(conf *raftpb.ConfState) bool {
+func (w TargetMembers) Is(conf *raftpb.ConfState) bool {
 	return len(conf.GetVotersOutgoing()) == 0 && equal(w.Voters, conf.GetVoters()) && equal(w.Learners, conf.GetLearners())
 }
 

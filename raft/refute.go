@@ -37,7 +37,7 @@ func (r *Replica) refute(m *raftpb.Message) error {
 // refuteSnapshot is refute for a snapshot at or below the commit, which raft ignores with the same
 // answer.
 func (r *Replica) refuteSnapshot(m *raftpb.Message) error {
-	at := positionOf(m)
+	at := snapshotPosition(m)
 	if at.Index > r.state.Commit || m.GetTerm() < r.term() || m.GetTerm() == r.hinted {
 		return nil
 	}

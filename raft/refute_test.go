@@ -45,7 +45,7 @@ func (w *world) leadWithout() (leader, last *member) {
 // TestNobodyAcknowledgesWhatItDoesNotHave has a leader whose log is shorter than what a follower
 // knows to be committed. The follower must not be counted for entries that it does not have.
 func TestNobodyAcknowledgesWhatItDoesNotHave(t *testing.T) {
-	w := savedInTurn(t, [3]int{70, 80, 90}, Founding.Index+89)
+	w := savedInTurn(t, [3]int{70, 80, 90}, BootstrapPosition.Index+89)
 	leader, last := w.leadWithout()
 	before := leader.replica.Status().Commit
 	var refused error
@@ -87,20 +87,20 @@ func TestNobodyAcknowledgesWhatItDoesNotHave(t *testing.T) {
 // committed here.
 func TestASnapshotBelowTheCommitIsCompared(t *testing.T) {
 	for _, another := range []uint64{0, 1} {
-		w := savedInTurn(t, [3]int{70, 80, 90}, Founding.Index+89)
-		m, at := w.members[2], Founding.Index+85
-		p := payload{start: m.replica.Start(), machine: (&ledger{index: at}).Snapshot()}
+		w := savedInTurn(t, [3]int{70, 80, 90}, BootstrapPosition.Index+89)
+		m, at := w.members[2], BootstrapPosition.Index+85
+		p := snapshotPayload{start: m.replica.Start(), machine: (&ledger{index: at}).Snapshot()}
 		err := m.replica.Step(&raftpb.Message{
-			Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(3)), Term: new(Founding.Term + 2),
+			Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(3)), Term: new(BootstrapPosition.Term + 2),
 			Snapshot: &raftpb.Snapshot{Data: p.encode(), Metadata: &raftpb.SnapshotMetadata{
-				ConfState: m.replica.Members(), Index: new(at), Term: new(Founding.Term + another),
+				ConfState: m.replica.Members(), Index: new(at), Term: new(BootstrapPosition.Term + another),
 			}},
 		})
 		if err == nil {
 			_, err = m.replica.Ready()
 		}
 		if errors.Is(err, storage.ErrCorrupt) != (another == 1) {
-			t.Errorf("a snapshot of term %d, the log has term %d there: %v", Founding.Term+another, Founding.Term, err)
+			t.Errorf("a snapshot of term %d, the log has term %d there: %v", BootstrapPosition.Term+another, BootstrapPosition.Term, err)
 		}
 	}
 }
@@ -141,7 +141,7 @@ func TestWhoFollowedAHintCondemnsNobody(t *testing.T) {
 		e.Term = new(e.GetTerm() - 1)
 	}
 	s := m.replica.Status()
-	m.replica.followHint(commitHint{Position: storage.Position{Index: s.Last, Term: s.Term}, from: 3})
+	m.replica.applyCommitHint(commitHint{Position: storage.Position{Index: s.Last, Term: s.Term}, from: 3})
 	w.settle(m)
 	if s = m.replica.Status(); s.Commit != s.Last {
 		t.Fatalf("%+v", s)

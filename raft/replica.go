@@ -33,10 +33,10 @@ type Replica struct {
 	// durable ones are, unless Restoring), and for what can be said to be durable. Whether this
 	// replica holds an entry is not to be decided from it: a truncation may be on its way to the disk.
 	// Raft decides that by its own log (see followHint), or termOf by the one handed out.
-	log *log
+	log *durableLog
 	// inflight are the writes handed out that the journal has not reported, oldest first. It tells
 	// what is on its way to the disk (termOf, Restoring, Durable), never what is on it.
-	inflight []write
+	inflight []pendingWrite
 	took     int           // see Took
 	state    storage.State // as of the last write handed out
 	last     uint64        // last entry of the log handed out; given to the machine's Append
@@ -55,20 +55,20 @@ type Replica struct {
 	restored uint64 // index of a snapshot that is durable and not told yet
 
 	read  func() bool // see Config
-	alone alone
+	alone deferredCommits
 
-	pull puller
-	pins map[storage.ReplicaID]pin
+	pull logDownload
+	pins map[storage.ReplicaID]logPin
 
 	sinceBytes, sinceCount uint64 // applied since the last checkpoint
 
 	elections      uint64
 	votes          int    // held for this replica since it knew a leader
 	confirms       uint64 // questions that Confirm asked
-	quorum         quorum
+	quorum         followerTracker
 	changing       reconfiguration
-	handing        handover
-	called         call
+	handing        leaderTransfer
+	called         pendingTimeoutNow
 	membersChanged bool   // the members changed since the last checkpoint
 	freed          bool   // so much was trimmed since that the log's start can move
 	freesAgain     uint64 // tick from which on that is worth a checkpoint
@@ -85,15 +85,15 @@ func Open(c Config) (*Replica, error) {
 		id:      c.State.Replica,
 		limits:  c.Limits,
 		compact: c.Compact,
-		log:     newLog(&c),
+		log:     newDurableLog(&c),
 		machine: c.Machine,
 		state:   c.State,
 		conf:    c.Checkpoint.Conf,
 		applied: c.Checkpoint.Position,
 		last:    c.Checkpoint.Index,
-		read:    c.Read,
+		read:    c.HasReaders,
 	}
-	r.state.Commit = r.log.hard.GetCommit()
+	r.state.Commit = r.log.hardState.GetCommit()
 	if err := r.replay(); err != nil {
 		return nil, err
 	}
@@ -132,8 +132,8 @@ func (r *Replica) Step(m *raftpb.Message) error {
 	if m.GetTo() != uint64(r.id) || raft.IsLocalMsgTarget(m.GetFrom()) || raft.IsLocalMsg(m.GetType()) {
 		return nil
 	}
-	r.quorum.heard(storage.ReplicaID(m.GetFrom()))
-	r.keepHint(m)
+	r.quorum.recordContact(storage.ReplicaID(m.GetFrom()))
+	r.recordCommitHint(m)
 	switch m.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		if r.blank() {
@@ -152,18 +152,18 @@ func (r *Replica) Step(m *raftpb.Message) error {
 			return nil
 		}
 	case raftpb.MsgTimeoutNow:
-		r.called = call{Message: m, left: callTicks, fresh: true}
+		r.called = pendingTimeoutNow{Message: m, ticksLeft: timeoutNowTicks, fresh: true}
 		return nil
 	case raftpb.MsgReadIndex:
 		if !r.servesReads() {
 			return nil // the sender retries
 		}
 	case raftpb.MsgHeartbeatResp:
-		r.alone.answered = true
+		r.alone.heartbeatAcked = true
 	case raftpb.MsgAppResp:
-		r.hearRead(m)
+		r.handleReaderFlag(m)
 		err := r.step(m)
-		r.returned(m)
+		r.onSnapshotAcked(m)
 		return err
 	}
 	return r.step(m)
@@ -180,7 +180,7 @@ func (r *Replica) judge() error {
 	if len(r.offers) > 0 {
 		m := r.offers[0]
 		r.offers = r.offers[1:]
-		return r.offered(m)
+		return r.handleSnapshot(m)
 	}
 	return r.doubt()
 }
@@ -233,20 +233,20 @@ func (r *Replica) commit() uint64 { return r.node.BasicStatus().GetCommit() }
 // step ignores what raft refuses for reasons of protocol (an unknown peer, a dropped proposal).
 func (r *Replica) step(m *raftpb.Message) error {
 	_ = r.node.Step(m)
-	return r.log.failed
+	return r.log.readErr
 }
 
 // Tick advances time by one tick.
 func (r *Replica) Tick() {
 	r.quorum.tick()
-	if !r.handing.called && !r.waits() { // raft gives a call up by its ticks, too
+	if !r.handing.justRequested && !r.shouldSkipTick() { // raft gives a call up by its ticks, too
 		r.node.Tick()
 	}
 	r.tickSilence()
-	r.tickHint()
-	r.tickHandover()
-	r.tickCall()
-	r.tickPull()
+	r.tickCommitHint()
+	r.tickTransfer()
+	r.tickTimeoutNow()
+	r.tickDownload()
 	r.tickPins()
 }
 
@@ -254,7 +254,7 @@ func (r *Replica) Tick() {
 // election timeouts. Raft has those forget it who may stand for election, so that one that was
 // removed while it was cut off would believe in its last leader for ever.
 func (r *Replica) tickSilence() {
-	if r.role == Learner && r.leader != 0 && r.quorum.now-max(r.quorum.last[r.leader], r.quorum.since) > 2*uint64(r.limits.ElectionTicks) {
+	if r.role == Learner && r.leader != 0 && r.quorum.now-max(r.quorum.lastContact[r.leader], r.quorum.since) > 2*uint64(r.limits.ElectionTicks) {
 		r.ForgetLeader()
 	}
 }

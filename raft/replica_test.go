@@ -125,7 +125,7 @@ func TestMessagesThatAreNotForThisReplicaAreIgnored(t *testing.T) {
 }
 
 func TestOpenRefusesWhatCannotBe(t *testing.T) {
-	good := Found(7, 1, []storage.ReplicaID{1}, nil)
+	good := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
 	for name, spoil := range map[string]func(*Config){
 		"no checkpoint":          func(c *Config) { c.Checkpoint = nil },
 		"commit above the log":   func(c *Config) { c.State.Commit = c.State.Last.Index + 1 },
@@ -160,7 +160,7 @@ func TestInSync(t *testing.T) {
 	if got := fmt.Sprint(leader.replica.InSync()); got != "[1 2]" {
 		t.Fatalf("in sync without replica 3: %v", got)
 	}
-	if got := fmt.Sprint(leader.replica.Near()); got != "[2]" {
+	if got := fmt.Sprint(leader.replica.ReadableFollowers()); got != "[2]" {
 		t.Fatalf("near without replica 3: %v", got)
 	}
 	w.start(w.members[2])
@@ -177,8 +177,8 @@ func TestInSync(t *testing.T) {
 // TestOpenReplaysALongTail opens a replica with more behind its checkpoint than is read at once:
 // what was not replayed would be truncated by the next write.
 func TestOpenReplaysALongTail(t *testing.T) {
-	d := newDisk(t, Found(7, 1, []storage.ReplicaID{1}, nil))
-	a := grown(Found(7, 1, []storage.ReplicaID{1}, nil).State, 10)
+	d := newDisk(t, Bootstrap(7, 1, []storage.ReplicaID{1}, nil))
+	a := grown(Bootstrap(7, 1, []storage.ReplicaID{1}, nil).State, 10)
 	if err := d.Write([]storage.Append{a}); err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func TestOpenReplaysALongTail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if last := Founding.Index + 10; r.Status().Last != last || l.last != last || r.state.Last != a.State.Last {
+	if last := BootstrapPosition.Index + 10; r.Status().Last != last || l.last != last || r.state.Last != a.State.Last {
 		t.Fatalf("replayed up to %d (machine %d, state %v), the log ends at %d", r.Status().Last, l.last, r.state.Last, last)
 	}
 }
@@ -246,7 +246,7 @@ func TestWhatCannotBeReadIsAnError(t *testing.T) {
 		w.settle(leader)
 		w.drain()
 	}
-	leader.disk.Corrupt(leader.id, Founding.Index+3)
+	leader.disk.Corrupt(leader.id, BootstrapPosition.Index+3)
 	w.start(w.members[2])
 	for range 60 {
 		leader.replica.Tick()

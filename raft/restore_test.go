@@ -57,7 +57,7 @@ func (w *world) pullAllButTheLast(m *member) {
 	w.t.Helper()
 	p := &m.replica.pull
 	for range 10_000 {
-		last := p.offer != nil && p.got == p.upto && p.under == 1 && len(m.queue) == 1
+		last := p.snapshot != nil && p.lastReceived == p.target && p.pendingWrites == 1 && len(m.queue) == 1
 		if last {
 			return
 		}
@@ -66,7 +66,7 @@ func (w *world) pullAllButTheLast(m *member) {
 		}
 		w.deliver(false)
 		for _, other := range w.members {
-			if len(other.queue) > 0 && (other != m || p.got != p.upto || len(m.queue) > 1) {
+			if len(other.queue) > 0 && (other != m || p.lastReceived != p.target || len(m.queue) > 1) {
 				w.sync(other)
 				w.settle(other)
 			}
@@ -91,7 +91,7 @@ func TestAPowerLossWithinARestore(t *testing.T) {
 			w.settle(m)
 		}
 	}
-	next := w.entriesAfter(leader, late, late.replica.pull.upto.Index)
+	next := w.entriesAfter(leader, late, late.replica.pull.target.Index)
 	w.sync(late) // the log that belongs to the snapshot is whole
 	if err := late.replica.Step(next); err != nil {
 		t.Fatal(err)
@@ -136,7 +136,7 @@ func TestMembersChangeInTheTurnOfARestore(t *testing.T) {
 	old := late.replica
 	w.crash(late) // it hears nothing for a while
 	// so the log of the snapshot begins before what the machine still needs
-	leader.replica.pin(2, pin{from: at + 40})
+	leader.replica.setPin(2, logPin{from: at + 40})
 	w.grow(leader, 200)
 	late.replica = old
 	leader.replica.Unreachable(late.id)
@@ -195,12 +195,12 @@ func TestASnapshotMeetsATruncation(t *testing.T) {
 	}
 	step(append(s.Term+2, 1)) // the disk stalls
 	at := s.Last + 3
-	p := payload{start: leader.replica.Start(), machine: (&ledger{index: at}).Snapshot()}
+	p := snapshotPayload{start: leader.replica.Start(), machine: (&ledger{index: at}).Snapshot()}
 	step(&raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), From: new(uint64(1)), To: new(uint64(m.id)), Term: new(s.Term + 3),
 		Snapshot: &raftpb.Snapshot{Data: p.encode(), Metadata: &raftpb.SnapshotMetadata{ConfState: m.replica.Members(), Index: new(at), Term: new(s.Term + 1)}},
 	})
-	if _, upto, ok := m.replica.Pulling(); !ok || upto != at {
+	if _, upto, ok := m.replica.DownloadProgress(); !ok || upto != at {
 		t.Fatalf("the log is not being pulled: %+v", m.replica.Status())
 	}
 }

@@ -49,7 +49,7 @@ func (d *director) command(t *testing.T, c *datadriven.TestData) {
 	case "transfer":
 		to := 0
 		c.ScanArgs(t, "to", &to)
-		m.replica.Transfer(storage.ReplicaID(to))
+		m.replica.TransferLeadership(storage.ReplicaID(to))
 	default:
 		c.Fatalf(t, "there is no %s", c.Cmd)
 	}

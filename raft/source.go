@@ -17,7 +17,7 @@ type Source struct {
 
 // stream is how far a replica's pull is.
 type stream struct {
-	pull Pull
+	pull ChunkRequest
 	next uint64 // index
 	seq  uint64 // of the chunk that begins with it
 }
@@ -29,7 +29,7 @@ func (s *stream) ready() bool { return s.seq < s.pull.Credit && s.next <= s.pull
 const maxStreams = 1024
 
 // Pull takes a Pull.
-func (s *Source) Pull(p *Pull) {
+func (s *Source) Pull(p *ChunkRequest) {
 	if s.streams == nil || len(s.streams) >= maxStreams {
 		s.streams, s.turn = make(map[storage.ReplicaID]*stream), nil
 	}
@@ -64,9 +64,9 @@ func (s *Source) Next(logs Reader) (c *Chunk, bytes int, err error) {
 	s.turn = s.turn[1:]
 	st := s.streams[by]
 	c = &Chunk{RaftGroup: st.pull.RaftGroup, To: by, Stream: st.pull.Stream, Seq: st.seq, First: st.next}
-	c.Entries, err = logs.Entries(st.pull.To, st.next, min(st.pull.Upto+1, st.next+chunkEntries), s.ChunkBytes)
+	c.Entries, err = logs.Entries(st.pull.To, st.next, min(st.pull.Upto+1, st.next+maxChunkEntries), s.ChunkBytes)
 	if err != nil {
-		c.Gone = true
+		c.Unavailable = true
 		delete(s.streams, by)
 		if errors.Is(err, storage.ErrOutOfRange) {
 			err = nil // trimmed meanwhile

@@ -13,8 +13,8 @@ func sources(t *testing.T) *memory.Store {
 	t.Helper()
 	s := memory.New()
 	for r := storage.ReplicaID(1); r <= 2; r++ {
-		a := grown(Found(7, r, []storage.ReplicaID{1, 2}, nil).State, 100)
-		a.Checkpoint = Found(7, r, nil, nil).Checkpoint
+		a := grown(Bootstrap(7, r, []storage.ReplicaID{1, 2}, nil).State, 100)
+		a.Checkpoint = Bootstrap(7, r, nil, nil).Checkpoint
 		if err := s.Write([]storage.Append{a}); err != nil {
 			t.Fatal(err)
 		}
@@ -29,7 +29,7 @@ func (s *Source) wants(t *testing.T, logs Reader, to storage.ReplicaID, seq, fir
 		t.Fatalf("nothing is due, want chunk %d for replica %d", seq, to)
 	}
 	c, bytes, err := s.Next(logs)
-	if err != nil || c.Gone || c.To != to || c.Seq != seq || c.First != first || len(c.Entries) != 5 || bytes != 40 {
+	if err != nil || c.Unavailable || c.To != to || c.Seq != seq || c.First != first || len(c.Entries) != 5 || bytes != 40 {
 		t.Fatalf("chunk %+v with %d bytes, %v; want chunk %d for replica %d, from entry %d on", c, bytes, err, seq, to, first)
 	}
 }
@@ -43,8 +43,8 @@ func (s *Source) rests(t *testing.T) {
 
 func TestASourceGivesInTurnAndWithinCredit(t *testing.T) {
 	logs, s := sources(t), &Source{ChunkBytes: 40}
-	a := Pull{RaftGroup: 7, From: 8, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 2}
-	b := Pull{RaftGroup: 7, From: 9, To: 2, Stream: 1, Next: 51, Upto: 110, Credit: 2}
+	a := ChunkRequest{RaftGroup: 7, From: 8, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 2}
+	b := ChunkRequest{RaftGroup: 7, From: 9, To: 2, Stream: 1, Next: 51, Upto: 110, Credit: 2}
 	s.Pull(&a)
 	s.Pull(&b)
 	s.Pull(&a) // once more
@@ -77,25 +77,25 @@ func TestASourceSaysWhatItCannotGive(t *testing.T) {
 	logs, s := sources(t), &Source{ChunkBytes: 40}
 	for _, c := range []struct {
 		name string
-		pull Pull
+		pull ChunkRequest
 		err  error
 	}{
-		{"trimmed", Pull{From: 8, To: 1, Stream: 1, Next: 5, Upto: 110, Credit: 2}, nil},
-		{"no such replica", Pull{From: 8, To: 5, Stream: 2, Next: 11, Upto: 110, Credit: 2}, storage.ErrNotFound},
+		{"trimmed", ChunkRequest{From: 8, To: 1, Stream: 1, Next: 5, Upto: 110, Credit: 2}, nil},
+		{"no such replica", ChunkRequest{From: 8, To: 5, Stream: 2, Next: 11, Upto: 110, Credit: 2}, storage.ErrNotFound},
 	} {
 		s.Pull(&c.pull)
 		if !s.Due() {
 			t.Fatalf("%s: no answer", c.name)
 		}
-		if got, _, err := s.Next(logs); !got.Gone || !errors.Is(err, c.err) {
+		if got, _, err := s.Next(logs); !got.Unavailable || !errors.Is(err, c.err) {
 			t.Errorf("%s: %+v, %v", c.name, got, err)
 		}
 		s.rests(t)
 	}
 	logs.Corrupt(2, 60)
-	s.Pull(&Pull{From: 9, To: 2, Stream: 1, Next: 60, Upto: 110, Credit: 2})
+	s.Pull(&ChunkRequest{From: 9, To: 2, Stream: 1, Next: 60, Upto: 110, Credit: 2})
 	s.Due()
-	if got, _, err := s.Next(logs); !got.Gone || !errors.Is(err, storage.ErrCorrupt) {
+	if got, _, err := s.Next(logs); !got.Unavailable || !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("a damaged log: %+v, %v", got, err)
 	}
 }
@@ -103,7 +103,7 @@ func TestASourceSaysWhatItCannotGive(t *testing.T) {
 func TestASourceForgetsWithoutHarm(t *testing.T) {
 	logs, s := sources(t), &Source{ChunkBytes: 40}
 	for by := storage.ReplicaID(10); by < 10+2*maxStreams; by++ {
-		s.Pull(&Pull{From: by, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 1})
+		s.Pull(&ChunkRequest{From: by, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 1})
 	}
 	n := 0
 	for ; s.Due(); n++ {

@@ -64,7 +64,7 @@ func (w *wide) step() {
 	case p < 22 && m.replica != nil:
 		w.stand(m)
 	case p < 26 && m.replica != nil:
-		m.replica.Transfer(storage.ReplicaID(1 + w.rng.Intn(len(w.members))))
+		m.replica.TransferLeadership(storage.ReplicaID(1 + w.rng.Intn(len(w.members))))
 		w.settle(m)
 	default:
 		w.director.step(true)

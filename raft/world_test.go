@@ -58,7 +58,7 @@ func (l *ledger) Snapshot() []byte {
 }
 
 func (l *ledger) Restore(b []byte) error {
-	*l = ledger{index: Founding.Index, last: Founding.Index}
+	*l = ledger{index: BootstrapPosition.Index, last: BootstrapPosition.Index}
 	if b == nil {
 		return nil
 	}
@@ -84,7 +84,7 @@ type member struct {
 	durable int              // of them, the oldest
 	gone    bool             // it left the shard and never runs again
 
-	beats []Beat            // while it is idle, see idle_test.go
+	beats []IdleHeartbeat   // while it is idle, see idle_test.go
 	heard []*raftpb.Message // of them, not stepped yet
 
 	confirmed uint64
@@ -139,7 +139,7 @@ func newWorldOf(t testing.TB, n int, seed int64, compact bool) *world {
 		ids[i] = storage.ReplicaID(i + 1)
 	}
 	for _, id := range ids {
-		w.start(w.add(Found(7, id, ids, nil)))
+		w.start(w.add(Bootstrap(7, id, ids, nil)))
 	}
 	return w
 }
@@ -195,7 +195,7 @@ func (w *world) start(m *member) {
 	}
 	r, err := Open(Config{
 		State: w.held(m), Checkpoint: checkpoint, Entries: m.disk, Machine: m.ledger, Compact: w.compact,
-		Limits: w.limits, Read: func() bool { return w.read > 0 && w.next/w.read%2 == 0 },
+		Limits: w.limits, HasReaders: func() bool { return w.read > 0 && w.next/w.read%2 == 0 },
 	})
 	if err != nil {
 		w.t.Fatalf("replica %d does not open: %v", m.id, err)
@@ -219,8 +219,8 @@ func (w *world) settle(m *member) {
 	for _, msg := range fx.Messages {
 		w.network = append(w.network, packet{storage.ReplicaID(msg.GetTo()), msg})
 	}
-	w.pulls += len(fx.Pulls)
-	for _, p := range fx.Pulls {
+	w.pulls += len(fx.ChunkRequests)
+	for _, p := range fx.ChunkRequests {
 		w.network = append(w.network, packet{p.To, p})
 	}
 	m.queue = append(m.queue, fx.Writes...)
@@ -233,7 +233,7 @@ func (w *world) settle(m *member) {
 			w.acked = append(w.acked, v)
 		}
 	}
-	m.beats = m.replica.Idle()
+	m.beats = m.replica.IdleHeartbeats()
 }
 
 // step does one random thing.
@@ -262,7 +262,7 @@ func (w *world) step(faults bool) {
 		w.crash(m)
 		return
 	case p == 993 && faults && m.replica.Status().Role == Leader:
-		m.replica.Transfer(storage.ReplicaID(1 + w.rng.Intn(len(w.members))))
+		m.replica.TransferLeadership(storage.ReplicaID(1 + w.rng.Intn(len(w.members))))
 	}
 	w.settle(m)
 }
@@ -284,7 +284,7 @@ func (w *world) deliver(faults bool) {
 		return
 	}
 	to := w.members[p.to-1]
-	if _, pull := p.what.(*Pull); to.replica == nil || pull && w.deaf || faults && w.rng.Intn(30) == 0 {
+	if _, pull := p.what.(*ChunkRequest); to.replica == nil || pull && w.deaf || faults && w.rng.Intn(30) == 0 {
 		return
 	}
 	if err := w.take(to, p.what); err != nil {
@@ -299,7 +299,7 @@ func (w *world) parted(p packet) bool {
 	switch m := p.what.(type) {
 	case *raftpb.Message:
 		return w.cut[storage.ReplicaID(m.GetFrom())] != w.cut[p.to]
-	case *Pull:
+	case *ChunkRequest:
 		return w.cut[m.From] != w.cut[p.to]
 	}
 	return false
@@ -318,20 +318,20 @@ func (w *world) take(to *member, what any) error {
 		if err != nil {
 			return err
 		}
-		return to.replica.Chunk(parsed)
-	case *Pull:
-		parsed, err := ParsePull(m.Encode())
+		return to.replica.ReceiveChunk(parsed)
+	case *ChunkRequest:
+		parsed, err := ParseChunkRequest(m.Encode())
 		if err != nil {
 			return err
 		}
-		to.replica.PulledFrom(parsed.From, parsed.Next)
+		to.replica.RenewLogPin(parsed.From, parsed.Next)
 		to.source.Pull(parsed)
 		for to.source.Due() {
 			c, _, err := to.source.Next(to.disk)
 			if err != nil {
 				return err
 			}
-			if c.Gone {
+			if c.Unavailable {
 				to.replica.SnapshotSent(c.To, false)
 			}
 			w.network = append(w.network, packet{c.To, c})
@@ -419,7 +419,7 @@ func (w *world) checkLogs() {
 	for _, m := range w.members {
 		s := w.held(m)
 		from, last = max(from, s.Start.Index), s.Last.Index
-		if !w.compact && s.Start.Index > max(m.ledger.free, Founding.Index) {
+		if !w.compact && s.Start.Index > max(m.ledger.free, BootstrapPosition.Index) {
 			w.t.Fatalf("the log of replica %d begins behind %d, and what is behind %d is needed", m.id, s.Start.Index, m.ledger.free)
 		}
 	}

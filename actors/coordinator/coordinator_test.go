@@ -28,7 +28,7 @@ import (
 type ground struct{ *groupcommit.Journal }
 
 func (ground) Send(metadata.NodeID, transport.Raft) bool                        { return true }
-func (ground) Pull(metadata.NodeID, *raft.Pull)                                 {}
+func (ground) Pull(metadata.NodeID, *raft.ChunkRequest)                         {}
 func (ground) Flush()                                                           {}
 func (ground) Changed(*replica.View)                                            {}
 func (ground) Restored(storage.RaftGroupID, storage.ReplicaID, uint64)          {}
@@ -79,7 +79,7 @@ func newLed(t *testing.T) *led {
 // lead makes the node lead the partition of one more topic.
 func (l *led) lead(topic string, raftGroup storage.RaftGroupID, own storage.ReplicaID) *replica.Ref {
 	l.t.Helper()
-	found := raft.Found(raftGroup, own, []storage.ReplicaID{own}, nil)
+	found := raft.Bootstrap(raftGroup, own, []storage.ReplicaID{own}, nil)
 	if err := l.store.Write([]storage.Append{found}); err != nil {
 		l.t.Fatal(err)
 	}

@@ -42,7 +42,7 @@ func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
 }
 
 // ChunkRequest implements transport.Receiver. It ignores nodes that are not verified members.
-func (r receiver) ChunkRequest(from metadata.NodeID, request *raft.Pull) {
+func (r receiver) ChunkRequest(from metadata.NodeID, request *raft.ChunkRequest) {
 	if r.n.members.Verified(from) {
 		r.n.replicaMgr.Pulled(from, request)
 	}

@@ -21,7 +21,7 @@ type Node interface {
 	// be down. What is lost later is reported as Unreachable.
 	Send(to metadata.NodeID, m transport.Raft) bool
 	// Pull asks the node that a replica of the shard lives on for a part of its log. It may be lost.
-	Pull(to metadata.NodeID, p *raft.Pull)
+	Pull(to metadata.NodeID, p *raft.ChunkRequest)
 	// Flush tells that the turn's messages are all sent.
 	Flush()
 	// Current asks for the members that the metadata want now: a Moved with the same term, as of a
@@ -161,7 +161,7 @@ func (a *Actor) HandleBatch(messages []any) {
 		return
 	}
 	a.settle()
-	a.ref.hurries.Store(a.replica.Handing())
+	a.ref.hurries.Store(a.replica.IsTransferring())
 	a.doze()
 	a.node.Flush()
 	a.answerObservers()
@@ -184,9 +184,9 @@ func (a *Actor) one(message any) error {
 	case *Unreachable:
 		a.unreachable(m.To)
 	case *Pulled:
-		return a.replica.Chunk(m.Chunk)
+		return a.replica.ReceiveChunk(m.Chunk)
 	case *Lend:
-		a.replica.PulledFrom(m.To, m.Next)
+		a.replica.RenewLogPin(m.To, m.Next)
 	case *Damaged:
 		return m.Cause
 	case *Lost:
@@ -255,7 +255,7 @@ func (a *Actor) effects(fx raft.Effects) {
 	for _, m := range fx.Messages {
 		a.send(m)
 	}
-	for _, p := range fx.Pulls {
+	for _, p := range fx.ChunkRequests {
 		if node := a.nodeOf(p.To); node != nobody {
 			a.node.Pull(node, p)
 		}

@@ -59,7 +59,7 @@ func (n *alone) Write(w groupcommit.Write) {
 	w.Done()
 }
 func (n *alone) Send(metadata.NodeID, transport.Raft) bool { return true }
-func (*alone) Pull(metadata.NodeID, *raft.Pull)            {}
+func (*alone) Pull(metadata.NodeID, *raft.ChunkRequest)    {}
 
 func (*alone) Restored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
 
@@ -90,7 +90,7 @@ func newAlone(t testing.TB) *alone {
 
 func newAloneOn(t testing.TB, store storage.Store, reopen func() storage.Store) *alone {
 	n := &alone{t: t, store: store, reopen: reopen}
-	if err := n.store.Write([]storage.Append{raft.Found(256, aloneReplica, []storage.ReplicaID{aloneReplica}, nil)}); err != nil {
+	if err := n.store.Write([]storage.Append{raft.Bootstrap(256, aloneReplica, []storage.ReplicaID{aloneReplica}, nil)}); err != nil {
 		t.Fatal(err)
 	}
 	n.open()

@@ -32,7 +32,7 @@ func TestThePreferredReplicaWinsAfterASplitVote(t *testing.T) {
 	w := startedWith(t, []int{2, 1, 3}, []int{2, 1, 3})
 	w.nodes[0].actor.replica.Campaign()
 	leader := w.electInStep(300)
-	if votes := leader.actor.status.Term - raft.Founding.Term; leader.id != 2 || votes != 2 {
+	if votes := leader.actor.status.Term - raft.BootstrapPosition.Term; leader.id != 2 || votes != 2 {
 		t.Errorf("replica %d leads after %d votes, want replica 2 after 2", leader.id, votes)
 	}
 }
@@ -63,7 +63,7 @@ func (w *trio) electInStep(most int) *trioNode {
 			n.ref.Send(&Tick{1})
 		}
 	}
-	w.t.Fatalf("there is no leader after %d ticks and %d votes", most, w.nodes[0].actor.status.Term-raft.Founding.Term)
+	w.t.Fatalf("there is no leader after %d ticks and %d votes", most, w.nodes[0].actor.status.Term-raft.BootstrapPosition.Term)
 	return nil
 }
 

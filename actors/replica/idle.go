@@ -34,7 +34,7 @@ type idle struct {
 
 // beat is one of an idle replica's, with one other member.
 type beat struct {
-	raft.Beat
+	raft.IdleHeartbeat
 	in     []byte      // In, encoded
 	recent atomic.Bool // heard since the last look
 	ever   atomic.Bool // heard since the replica became idle
@@ -136,7 +136,7 @@ func (a *Actor) doze() {
 	if !begins || !a.settled() {
 		return
 	}
-	beats := a.replica.Idle()
+	beats := a.replica.IdleHeartbeats()
 	if beats == nil || !a.inSyncShown(beats) {
 		return
 	}
@@ -148,20 +148,20 @@ func (a *Actor) doze() {
 }
 
 // idleWith makes beats ready for the node; nil if it is not known where one of them goes.
-func (a *Actor) idleWith(beats []raft.Beat) *idle {
+func (a *Actor) idleWith(beats []raft.IdleHeartbeat) *idle {
 	i := &idle{leads: a.status.Role == raft.Leader}
 	i.beats, i.says = i.room.beats[:0], i.room.says[:0]
 	wire := encoder(i.room.wire[:0])
 	var absent []Said
 	for _, b := range beats {
-		said := Said{To: a.nodeOf(b.With), Message: b.Out, Wire: wire.encode(b.Out), Absent: b.Absent()}
+		said := Said{To: a.nodeOf(b.Peer), Message: b.Out, Wire: wire.encode(b.Out), Absent: b.Absent()}
 		switch {
 		case said.To == nobody:
 			return nil
 		case said.Absent:
 			absent = append(absent, said)
 		default:
-			i.says, i.beats = append(i.says, said), append(i.beats, beat{Beat: b, in: wire.encode(b.In)})
+			i.says, i.beats = append(i.says, said), append(i.beats, beat{IdleHeartbeat: b, in: wire.encode(b.In)})
 			i.beats[len(i.beats)-1].recent.Store(!i.leads)
 		}
 	}
@@ -171,18 +171,18 @@ func (a *Actor) idleWith(beats []raft.Beat) *idle {
 
 // inSyncShown reports whether a leader shows all as in sync and near who are not absent, and nobody
 // else: it does not look again while it is idle.
-func (a *Actor) inSyncShown(beats []raft.Beat) bool {
+func (a *Actor) inSyncShown(beats []raft.IdleHeartbeat) bool {
 	if a.status.Role != raft.Leader {
 		return true
 	}
-	voters, near := a.replica.Members().GetVoters(), a.replica.Near()
+	voters, near := a.replica.Members().GetVoters(), a.replica.ReadableFollowers()
 	inSync, others := 1, 0
 	for _, b := range beats {
 		if b.Absent() {
 			continue
 		}
-		votes := slices.Contains(voters, uint64(b.With))
-		if !slices.Contains(near, b.With) || votes && !slices.Contains(a.inSync, b.With) {
+		votes := slices.Contains(voters, uint64(b.Peer))
+		if !slices.Contains(near, b.Peer) || votes && !slices.Contains(a.inSync, b.Peer) {
 			return false
 		}
 		if others++; votes {

@@ -63,7 +63,7 @@ func (n *trioNode) Send(to metadata.NodeID, m transport.Raft) bool {
 	n.sent = append(n.sent, sent{to, m.Message})
 	return true
 }
-func (n *trioNode) Pull(metadata.NodeID, *raft.Pull) {}
+func (n *trioNode) Pull(metadata.NodeID, *raft.ChunkRequest) {}
 func (n *trioNode) Current(r *Ref, term uint64) {
 	n.asked++
 	if n.trio.members != nil {
@@ -91,7 +91,7 @@ func newRaftGroup(t testing.TB, replicas int) *trio {
 	}
 	for _, id := range ids {
 		n := &trioNode{trio: w, id: metadata.NodeID(id), store: memory.New()}
-		if err := n.store.Write([]storage.Append{raft.Found(256, id, ids, nil)}); err != nil {
+		if err := n.store.Write([]storage.Append{raft.Bootstrap(256, id, ids, nil)}); err != nil {
 			t.Fatal(err)
 		}
 		states, err := n.store.Replicas()

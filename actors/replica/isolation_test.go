@@ -32,7 +32,7 @@ const laggingLearner = aloneReplica + 1
 func newColdLeader(t *testing.T) (*alone, *blockingStore) {
 	disk := memory.New()
 	store := &blockingStore{Store: disk}
-	bootstrap := raft.Found(256, aloneReplica, []storage.ReplicaID{aloneReplica}, []storage.ReplicaID{laggingLearner})
+	bootstrap := raft.Bootstrap(256, aloneReplica, []storage.ReplicaID{aloneReplica}, []storage.ReplicaID{laggingLearner})
 	if err := store.Write([]storage.Append{bootstrap}); err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestBlockedReplicasDoNotDelayOtherReplicas(t *testing.T) {
 		// The learner acknowledges only the start of the log, so the leader reads the next entries from the store.
 		response := &raftpb.Message{
 			Type: raftpb.MsgAppResp.Enum(), From: new(uint64(laggingLearner)), To: new(uint64(aloneReplica)),
-			Term: new(n.actor.status.Term), Index: new(raft.Founding.Index),
+			Term: new(n.actor.status.Term), Index: new(raft.BootstrapPosition.Index),
 		}
 		spawn(fmt.Sprint("blocked-", i), n)
 		n.ref.Send(&Step{Message: response})

@@ -68,7 +68,7 @@ func (a *Actor) upToDate() bool {
 // change is the change of members that the metadata wants.
 type change struct {
 	version uint64
-	wanted  raft.Wanted
+	wanted  raft.TargetMembers
 	moving  bool // the metadata has not seen the members as wanted yet
 	refused int
 	since   uint64 // applied when the metadata said so
@@ -86,7 +86,7 @@ func (c *change) wants(members Members, version uint64) {
 			c.wanted.Learners = append(c.wanted.Learners, m.Replica)
 		}
 		if !m.Leaving && (!m.Pending || m.Back) {
-			c.wanted.Been = append(c.wanted.Been, m.Replica)
+			c.wanted.Joined = append(c.wanted.Joined, m.Replica)
 		}
 		c.moving = c.moving || m.Leaving || m.Pending
 	}
@@ -147,7 +147,7 @@ func (a *Actor) showGroup(r raft.Reconfigured) {
 		g.Leads, g.Last, g.Start, g.Progress = true, a.status.Last, a.replica.LogStart(), a.replica.Progress()
 		g.Waits, g.Refused = r.Waits, a.change.refused
 	}
-	if got, _, ok := a.replica.Pulling(); ok {
+	if got, _, ok := a.replica.DownloadProgress(); ok {
 		g.Pulled = got
 	}
 	a.ref.membership.Store(g)

@@ -64,7 +64,7 @@ func open(o Options, machine raft.Machine, c content, k *clock, t *traces, compa
 	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, content: c, clock: k, traces: t}
 	config := raft.Config{State: o.State, Checkpoint: checkpoint, Entries: o.Store, Machine: machine, Limits: o.Limits, Compact: compact}
 	if !compact { // every node reads the metadata of its own replica
-		config.Read = func() bool { return ref.consulted.lately(a.ticks) }
+		config.HasReaders = func() bool { return ref.consulted.lately(a.ticks) }
 	}
 	r, err := raft.Open(config)
 	if err != nil {

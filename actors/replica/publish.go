@@ -60,7 +60,7 @@ func (a *Actor) shownInSync() []storage.ReplicaID {
 
 func (a *Actor) shownReaders() []storage.ReplicaID {
 	if a.status.Established {
-		return a.replica.Near()
+		return a.replica.ReadableFollowers()
 	}
 	return nil
 }

@@ -222,7 +222,7 @@ func (a *Actor) stands() Standing {
 		if p.Replica == a.ref.Replica {
 			continue
 		}
-		f := FollowerStanding{Replica: p.Replica, Node: a.nodeOf(p.Replica), Learner: p.Learner, InReach: p.InReach}
+		f := FollowerStanding{Replica: p.Replica, Node: a.nodeOf(p.Replica), Learner: p.Learner, InReach: p.Reachable}
 		if p.Match < a.status.Last {
 			f.Lag = a.status.Last - p.Match
 			f.Behind = time.Duration(g.ages.of(p.Match + 1).To(latency.Now()))

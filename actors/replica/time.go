@@ -105,7 +105,7 @@ func (a *Actor) transfer(to storage.ReplicaID) {
 		to = a.furthest()
 	}
 	if to != 0 && to != a.ref.Replica {
-		a.replica.Transfer(to)
+		a.replica.TransferLeadership(to)
 	}
 }
 

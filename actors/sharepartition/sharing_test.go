@@ -33,7 +33,7 @@ import (
 type ground struct{ *groupcommit.Journal }
 
 func (ground) Send(metadata.NodeID, transport.Raft) bool                        { return true }
-func (ground) Pull(metadata.NodeID, *raft.Pull)                                 {}
+func (ground) Pull(metadata.NodeID, *raft.ChunkRequest)                         {}
 func (ground) Flush()                                                           {}
 func (ground) Changed(*replica.View)                                            {}
 func (ground) Restored(storage.RaftGroupID, storage.ReplicaID, uint64)          {}
@@ -80,7 +80,7 @@ func open(t *testing.T) *desk {
 	}})
 	t.Cleanup(func() { d.Close(); system.Shutdown(); log.Close() })
 	const raftGroup, own = storage.RaftGroupID(300), storage.ReplicaID(1 << 33)
-	found := raft.Found(raftGroup, own, []storage.ReplicaID{own}, nil)
+	found := raft.Bootstrap(raftGroup, own, []storage.ReplicaID{own}, nil)
 	if err := store.Write([]storage.Append{found}); err != nil {
 		t.Fatal(err)
 	}

@@ -121,10 +121,10 @@ func (c counting) Raft(_ metadata.NodeID, messages []Raft) { c.arrived <- len(me
 func (counting) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
 	reply(nil, nil)
 }
-func (counting) Told(metadata.NodeID, string, []byte)     {}
-func (counting) ChunkRequest(metadata.NodeID, *raft.Pull) {}
-func (counting) Chunk(metadata.NodeID, *raft.Chunk)       {}
-func (counting) Linked(metadata.NodeID, bool)             {}
+func (counting) Told(metadata.NodeID, string, []byte)             {}
+func (counting) ChunkRequest(metadata.NodeID, *raft.ChunkRequest) {}
+func (counting) Chunk(metadata.NodeID, *raft.Chunk)               {}
+func (counting) Linked(metadata.NodeID, bool)                     {}
 func (counting) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
 	panic("the benchmark sent more than the window takes")
 }

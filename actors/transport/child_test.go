@@ -177,7 +177,7 @@ func (c *child) tell(to metadata.NodeID, lane string, size int) {
 }
 
 // ChunkRequest implements Receiver.
-func (c *child) ChunkRequest(metadata.NodeID, *raft.Pull) {}
+func (c *child) ChunkRequest(metadata.NodeID, *raft.ChunkRequest) {}
 
 // Chunk implements Receiver.
 func (c *child) Chunk(from metadata.NodeID, chunk *raft.Chunk) {

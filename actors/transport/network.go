@@ -268,7 +268,7 @@ func (l *local) Tell(to metadata.NodeID, kind string, body []byte) {
 }
 
 // RequestChunks implements Links.
-func (l *local) RequestChunks(to metadata.NodeID, request *raft.Pull) {
+func (l *local) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	m := snapshotpb.NewChunkRequest(request)
 	l.deliver(to, func(r Receiver) { r.ChunkRequest(l.self, m.ToRaft()) })
 }

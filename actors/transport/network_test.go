@@ -42,7 +42,7 @@ func (p *probe) Ask(_ metadata.NodeID, kind string, body []byte, reply func([]by
 func (p *probe) Told(_ metadata.NodeID, kind string, body []byte) {
 	p.told <- kind + " " + string(body)
 }
-func (p *probe) ChunkRequest(metadata.NodeID, *raft.Pull)                { p.told <- "chunk request" }
+func (p *probe) ChunkRequest(metadata.NodeID, *raft.ChunkRequest)        { p.told <- "chunk request" }
 func (p *probe) Chunk(_ metadata.NodeID, c *raft.Chunk)                  { p.told <- string(c.Entries[0].Data) }
 func (p *probe) Linked(_ metadata.NodeID, up bool)                       { p.linked <- up }
 func (p *probe) Unreachable(_ storage.RaftGroupID, to storage.ReplicaID) { p.unreachable <- to }
@@ -84,7 +84,7 @@ func TestNetwork(t *testing.T) {
 
 	a.Tell(2, "news", []byte("of a"))
 	receive(t, pb.told, "news of a")
-	a.RequestChunks(2, &raft.Pull{})
+	a.RequestChunks(2, &raft.ChunkRequest{})
 	receive(t, pb.told, "chunk request")
 	chunk := &raft.Chunk{Entries: []*raftpb.Entry{{Data: []byte("load of b")}}}
 	if !b.SendChunk(1, chunk) || b.SendChunk(3, chunk) {

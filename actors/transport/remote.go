@@ -46,7 +46,7 @@ type Receiver interface {
 	// Told delivers what a peer told, in the order told per lane. It may keep the body.
 	Told(from metadata.NodeID, kind string, body []byte)
 	// ChunkRequest delivers a request for snapshot chunks. The receiver may retain it.
-	ChunkRequest(from metadata.NodeID, request *raft.Pull)
+	ChunkRequest(from metadata.NodeID, request *raft.ChunkRequest)
 	// Chunk delivers a snapshot chunk with a verified checksum. The receiver may retain it.
 	Chunk(from metadata.NodeID, chunk *raft.Chunk)
 	// Linked tells that the control link to a peer came up or went down.
@@ -79,7 +79,7 @@ type Links interface {
 	// Tell sends a small one-way notification, which may be lost. It never blocks.
 	Tell(to metadata.NodeID, kind string, body []byte)
 	// RequestChunks requests snapshot chunks from a peer. It never blocks. The request may be lost.
-	RequestChunks(to metadata.NodeID, request *raft.Pull)
+	RequestChunks(to metadata.NodeID, request *raft.ChunkRequest)
 	// SendChunk queues a snapshot chunk without blocking. It returns false if the peer is down or its
 	// window is full. The caller must not modify the chunk's entries afterwards.
 	SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool

@@ -100,7 +100,7 @@ func (e *echoes) Ask(from metadata.NodeID, _ string, b []byte, reply func([]byte
 }
 func (e *echoes) Raft(from metadata.NodeID, _ []Raft)                { e.note(from) }
 func (e *echoes) Told(from metadata.NodeID, _ string, _ []byte)      { e.note(from) }
-func (e *echoes) ChunkRequest(metadata.NodeID, *raft.Pull)           {}
+func (e *echoes) ChunkRequest(metadata.NodeID, *raft.ChunkRequest)   {}
 func (e *echoes) Chunk(metadata.NodeID, *raft.Chunk)                 {}
 func (e *echoes) Linked(metadata.NodeID, bool)                       {}
 func (e *echoes) Unreachable(storage.RaftGroupID, storage.ReplicaID) {}

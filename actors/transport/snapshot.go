@@ -48,7 +48,7 @@ func (p *peer) hasSnapshotActors() bool {
 }
 
 // RequestChunks implements Links.
-func (r *Remotes) RequestChunks(to metadata.NodeID, request *raft.Pull) {
+func (r *Remotes) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	if p := r.peer(to); p != nil && p.hasSnapshotActors() {
 		p.enqueueSnapshotMessage(control, snapshotpb.NewChunkRequest(request))
 		return
@@ -172,7 +172,7 @@ func (i *inbound) deliverTell(p *peer, from metadata.NodeID, kind string, body [
 	receiver := i.remotes.receiver
 	switch kind {
 	case legacyChunkRequest:
-		request, err := raft.ParsePull(body)
+		request, err := raft.ParseChunkRequest(body)
 		if err != nil {
 			return fmt.Errorf("decode chunk request from node %d: %w", from, err)
 		}

@@ -44,7 +44,7 @@ func (n *snapshotNode) Raft(from metadata.NodeID, messages []Raft) {
 	}
 }
 
-func (n *snapshotNode) ChunkRequest(from metadata.NodeID, p *raft.Pull) {
+func (n *snapshotNode) ChunkRequest(from metadata.NodeID, p *raft.ChunkRequest) {
 	n.received <- fmt.Sprintf("request %d from %d", p.Seq, from)
 }
 
@@ -131,7 +131,7 @@ func TestSnapshotDeliveryIsNegotiated(t *testing.T) {
 			a, b := startSnapshotPair(t, features...)
 			a.links.Send(2, Raft{RaftGroup: 7, Message: testOffer()})
 			b.expect(t, "offer 7 from 1: state")
-			a.links.RequestChunks(2, &raft.Pull{Seq: 4})
+			a.links.RequestChunks(2, &raft.ChunkRequest{Seq: 4})
 			b.expect(t, "request 4 from 1")
 			a.links.SendChunk(2, testChunk(4, 8*mebi)) // larger than the window and gRPC's default limit
 			b.expect(t, "chunk 4 from 1")
@@ -341,7 +341,7 @@ func TestGuardWaitsForSnapshotActor(t *testing.T) {
 
 // Versions without snapshot actors depend on these encodings.
 func TestSnapshotLegacyGoldenEncodings(t *testing.T) {
-	request := &raft.Pull{RaftGroup: 1, From: 2, To: 3, Stream: 4, Seq: 5, Next: 6, Upto: 7, Credit: 8}
+	request := &raft.ChunkRequest{RaftGroup: 1, From: 2, To: 3, Stream: 4, Seq: 5, Next: 6, Upto: 7, Credit: 8}
 	for _, c := range []struct {
 		message told
 		want    string

@@ -25,7 +25,7 @@ func (nobody) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, erro
 	reply(nil, nil)
 }
 func (nobody) Told(metadata.NodeID, string, []byte)               {}
-func (nobody) ChunkRequest(metadata.NodeID, *raft.Pull)           {}
+func (nobody) ChunkRequest(metadata.NodeID, *raft.ChunkRequest)   {}
 func (nobody) Chunk(metadata.NodeID, *raft.Chunk)                 {}
 func (nobody) Linked(metadata.NodeID, bool)                       {}
 func (nobody) Unreachable(storage.RaftGroupID, storage.ReplicaID) {}

@@ -138,7 +138,7 @@ func (l *cutLinks) Tell(to metadata.NodeID, kind string, body []byte) {
 }
 
 // RequestChunks implements transport.Links.
-func (l *cutLinks) RequestChunks(to metadata.NodeID, request *raft.Pull) {
+func (l *cutLinks) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	if !l.cuts.has(to) {
 		l.Links.RequestChunks(to, request)
 	}

@@ -22,14 +22,14 @@ type wire struct {
 
 func (w *wire) note(what ...any) { w.got = append(w.got, fmt.Sprint(what...)) }
 
-func (w *wire) Start(r transport.Receiver) error            { w.above = r; return nil }
-func (w *wire) SetPeer(metadata.NodeID, transport.Address)  {}
-func (w *wire) Up(metadata.NodeID) bool                     { return true }
-func (w *wire) Send(metadata.NodeID, transport.Raft)        { w.note("send") }
-func (w *wire) SendAll(metadata.NodeID, []transport.Raft)   { w.note("beats") }
-func (w *wire) Tell(metadata.NodeID, string, []byte)        { w.note("tell") }
-func (w *wire) RequestChunks(metadata.NodeID, *raft.Pull)   { w.note("request") }
-func (w *wire) SendChunk(metadata.NodeID, *raft.Chunk) bool { w.note("chunk"); return true }
+func (w *wire) Start(r transport.Receiver) error                  { w.above = r; return nil }
+func (w *wire) SetPeer(metadata.NodeID, transport.Address)        {}
+func (w *wire) Up(metadata.NodeID) bool                           { return true }
+func (w *wire) Send(metadata.NodeID, transport.Raft)              { w.note("send") }
+func (w *wire) SendAll(metadata.NodeID, []transport.Raft)         { w.note("beats") }
+func (w *wire) Tell(metadata.NodeID, string, []byte)              { w.note("tell") }
+func (w *wire) RequestChunks(metadata.NodeID, *raft.ChunkRequest) { w.note("request") }
+func (w *wire) SendChunk(metadata.NodeID, *raft.Chunk) bool       { w.note("chunk"); return true }
 
 func (w *wire) Read() []transport.PeerReading {
 	return []transport.PeerReading{{Peer: 2, Up: true}, {Peer: 3, Up: true}}

@@ -45,7 +45,7 @@ func (o *Offer) ToRaft() (*raftpb.Message, error) {
 }
 
 // NewChunkRequest converts p to its wire format.
-func NewChunkRequest(p *raft.Pull) *ChunkRequest {
+func NewChunkRequest(p *raft.ChunkRequest) *ChunkRequest {
 	return &ChunkRequest{
 		Header: &Header{}, Group: uint64(p.RaftGroup), FromReplica: uint64(p.From), ToReplica: uint64(p.To),
 		Stream: p.Stream, Sequence: p.Seq, NextIndex: p.Next, LastIndex: p.Upto, Credit: p.Credit,
@@ -53,8 +53,8 @@ func NewChunkRequest(p *raft.Pull) *ChunkRequest {
 }
 
 // ToRaft is the inverse of NewChunkRequest.
-func (r *ChunkRequest) ToRaft() *raft.Pull {
-	return &raft.Pull{
+func (r *ChunkRequest) ToRaft() *raft.ChunkRequest {
+	return &raft.ChunkRequest{
 		RaftGroup: storage.RaftGroupID(r.Group), From: storage.ReplicaID(r.FromReplica), To: storage.ReplicaID(r.ToReplica),
 		Stream: r.Stream, Seq: r.Sequence, Next: r.NextIndex, Upto: r.LastIndex, Credit: r.Credit,
 	}
@@ -65,7 +65,7 @@ func (r *ChunkRequest) ToRaft() *raft.Pull {
 func NewChunk(c *raft.Chunk) *Chunk {
 	m := &Chunk{
 		Header: &Header{}, Group: uint64(c.RaftGroup), ToReplica: uint64(c.To), Stream: c.Stream, Sequence: c.Seq,
-		Unavailable: c.Gone, FirstIndex: c.First, Entries: c.Entries,
+		Unavailable: c.Unavailable, FirstIndex: c.First, Entries: c.Entries,
 	}
 	m.Checksum = m.computeChecksum()
 	return m
@@ -88,7 +88,7 @@ func (c *Chunk) ToRaft() (*raft.Chunk, error) {
 	}
 	return &raft.Chunk{
 		RaftGroup: storage.RaftGroupID(c.Group), To: storage.ReplicaID(c.ToReplica), Stream: c.Stream, Seq: c.Sequence,
-		Gone: c.Unavailable, First: c.FirstIndex, Entries: c.Entries,
+		Unavailable: c.Unavailable, First: c.FirstIndex, Entries: c.Entries,
 	}, nil
 }
 

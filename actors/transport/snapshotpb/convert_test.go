@@ -22,8 +22,8 @@ func testOffer() *Offer {
 	})
 }
 
-func testRequest() *raft.Pull {
-	return &raft.Pull{RaftGroup: 1, From: 2, To: 3, Stream: 4, Seq: 5, Next: 6, Upto: 7, Credit: 8}
+func testRequest() *raft.ChunkRequest {
+	return &raft.ChunkRequest{RaftGroup: 1, From: 2, To: 3, Stream: 4, Seq: 5, Next: 6, Upto: 7, Credit: 8}
 }
 
 func testChunk() *raft.Chunk {
@@ -43,7 +43,7 @@ func TestGoldenEncodings(t *testing.T) {
 		"offer":       {testOffer(), "10071a1108071002180120034a070a017312021009"},
 		"request":     {NewChunkRequest(testRequest()), "10011802200328043005380640074808"},
 		"chunk":       {NewChunk(testChunk()), "1007180220032804380542071006180522017842060802100618064de85d4824"},
-		"unavailable": {NewChunk(&raft.Chunk{RaftGroup: 7, Gone: true}), "100730014d32ce1bff"},
+		"unavailable": {NewChunk(&raft.Chunk{RaftGroup: 7, Unavailable: true}), "100730014d32ce1bff"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			proto.Merge(c.message.GetHeader(), &Header{FromNode: 1, ToNode: 2, Session: 3})
@@ -66,7 +66,7 @@ func TestConversionRoundTrip(t *testing.T) {
 	if got, want := NewChunkRequest(testRequest()).ToRaft(), testRequest(); *got != *want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	for _, want := range []*raft.Chunk{testChunk(), {RaftGroup: 7, Gone: true}} {
+	for _, want := range []*raft.Chunk{testChunk(), {RaftGroup: 7, Unavailable: true}} {
 		if got, err := NewChunk(want).ToRaft(); err != nil || !bytes.Equal(got.Encode(), want.Encode()) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}

@@ -101,7 +101,7 @@ func (receiver) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, er
 	reply(nil, nil)
 }
 func (receiver) Told(metadata.NodeID, string, []byte)                    {}
-func (receiver) ChunkRequest(metadata.NodeID, *raft.Pull)                {}
+func (receiver) ChunkRequest(metadata.NodeID, *raft.ChunkRequest)        {}
 func (receiver) Chunk(metadata.NodeID, *raft.Chunk)                      {}
 func (receiver) Linked(metadata.NodeID, bool)                            {}
 func (receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {}

@@ -236,7 +236,7 @@ func (l *links) Tell(to metadata.NodeID, kind string, body []byte) {
 }
 
 // RequestChunks implements transport.Links.
-func (l *links) RequestChunks(to metadata.NodeID, request *raft.Pull) {
+func (l *links) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	m := snapshotpb.NewChunkRequest(request)
 	l.deliver(to, false, func(r transport.Receiver) { r.ChunkRequest(l.p.Machine.ID, m.ToRaft()) })
 }

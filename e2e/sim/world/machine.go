@@ -153,7 +153,7 @@ func (w *World) allSettings() map[string]string {
 
 // limits are small, so that checkpoints, full windows and caches that are too small are met often.
 func (w *World) limits() raft.Limits {
-	return raft.Limits{CacheBytes: 2 << 10, CheckpointCount: 24, KeepEntries: 16, MessageBytes: 4 << 10, InflightMessage: 16, InflightBytes: 64 << 10}
+	return raft.Limits{CacheBytes: 2 << 10, CheckpointCount: 24, KeepEntries: 16, MessageBytes: 4 << 10, InflightMessages: 16, InflightBytes: 64 << 10}
 }
 
 // Loss is what becomes of the writes under way when a process ends. Each is a transaction: of one

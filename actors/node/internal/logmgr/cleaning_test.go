@@ -41,7 +41,7 @@ func (l *lone) Write(w groupcommit.Write) {
 	w.Done()
 }
 func (*lone) Send(metadata.NodeID, transport.Raft) bool               { return true }
-func (*lone) Pull(metadata.NodeID, *raft.Pull)                        {}
+func (*lone) Pull(metadata.NodeID, *raft.ChunkRequest)                {}
 func (*lone) Flush()                                                  {}
 func (*lone) Changed(*replica.View)                                   {}
 func (*lone) Restored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
@@ -68,7 +68,7 @@ func (l *lone) send(m any) {
 func lead(t *testing.T, raftGroup storage.RaftGroupID) *lone {
 	l := &lone{t: t, store: memory.New()}
 	own := storage.ReplicaID(raftGroup) << 32
-	found := raft.Found(raftGroup, own, []storage.ReplicaID{own}, nil)
+	found := raft.Bootstrap(raftGroup, own, []storage.ReplicaID{own}, nil)
 	if err := l.store.Write([]storage.Append{found}); err != nil {
 		t.Fatal(err)
 	}

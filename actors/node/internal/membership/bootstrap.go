@@ -128,5 +128,5 @@ func foundMeta(n metadata.NodeID, founders map[metadata.NodeID]uint64) storage.A
 			learners = append(learners, m.Replica)
 		}
 	}
-	return raft.Found(metadata.MetaRaftGroup, metadata.MetaReplica(n), voters, learners)
+	return raft.Bootstrap(metadata.MetaRaftGroup, metadata.MetaReplica(n), voters, learners)
 }

@@ -83,7 +83,7 @@ func (hs *Hosting) forced(s recovery.Step) (storage.Append, error) {
 	if err != nil {
 		return storage.Append{}, err
 	}
-	f := raft.Forcing{State: state, Checkpoint: checkpoint, Entries: hs.Disk, Lost: s.Lost, Term: s.Term}
+	f := raft.ForceOptions{State: state, Checkpoint: checkpoint, Entries: hs.Disk, Lost: s.Lost, Term: s.Term}
 	// what the lost nodes gave out last is not known, and must not be given out again
 	if s.RaftGroup == metadata.MetaRaftGroup {
 		skip := metadata.Skip()
@@ -91,7 +91,7 @@ func (hs *Hosting) forced(s recovery.Step) (storage.Append, error) {
 		if err != nil {
 			return storage.Append{}, err
 		}
-		f.Then = append([][]byte{data}, s.Then...)
+		f.ExtraEntries = append([][]byte{data}, s.Then...)
 	}
 	return raft.Force(f)
 }

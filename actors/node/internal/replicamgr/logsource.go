@@ -23,7 +23,7 @@ type logSource struct {
 // pulled is a Pull that came from a node.
 type pulled struct {
 	from metadata.NodeID
-	pull *raft.Pull
+	pull *raft.ChunkRequest
 }
 
 // goOn tells the logSource that it may send again.
@@ -47,7 +47,7 @@ func (hs *Hosting) openSource() error {
 }
 
 // Pulled takes a Pull of another node. One whose disk is full would drop what it asks for.
-func (hs *Hosting) Pulled(from metadata.NodeID, p *raft.Pull) {
+func (hs *Hosting) Pulled(from metadata.NodeID, p *raft.ChunkRequest) {
 	if hs.Space.PeerFull(from) {
 		return
 	}
@@ -59,7 +59,7 @@ func (hs *Hosting) Pulled(from metadata.NodeID, p *raft.Pull) {
 
 // Chunk takes a piece of a log that a replica here pulls, which asks again for one that is dropped.
 func (hs *Hosting) Chunk(c *raft.Chunk) {
-	if !c.Gone && hs.noRoom() {
+	if !c.Unavailable && hs.noRoom() {
 		return
 	}
 	if ref := hs.replicas.Get(c.RaftGroup); ref != nil && ref.Replica == c.To {
@@ -96,7 +96,7 @@ func (l *logSource) give() {
 	if err != nil {
 		l.hosting.here.Log.Error("the log of a replica here cannot be given to another", "shard", c.RaftGroup, "error", err)
 	}
-	if ref := l.hosting.replicas.Get(c.RaftGroup); c.Gone && ref != nil {
+	if ref := l.hosting.replicas.Get(c.RaftGroup); c.Unavailable && ref != nil {
 		ref.Send(&replica.Lost{To: c.To})
 	}
 	l.hosting.here.Transport.SendChunk(l.nodes[c.To], c)

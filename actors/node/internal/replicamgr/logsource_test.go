@@ -33,7 +33,7 @@ type asking struct {
 	told int
 }
 
-func (a *asking) RequestChunks(metadata.NodeID, *raft.Pull) { a.told++ }
+func (a *asking) RequestChunks(metadata.NodeID, *raft.ChunkRequest) { a.told++ }
 
 // mailbox is an actor that only counts what it is sent.
 type mailbox struct {
@@ -78,7 +78,7 @@ func TestAFullDiskTakesNoLogs(t *testing.T) {
 	own := begin.State
 	hs, box := resting(t, begin, d, links)
 	piece := &raft.Chunk{RaftGroup: own.RaftGroup, To: own.Replica, First: 1, Entries: []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1))}}}
-	gone := &raft.Chunk{RaftGroup: own.RaftGroup, To: own.Replica, Gone: true}
+	gone := &raft.Chunk{RaftGroup: own.RaftGroup, To: own.Replica, Unavailable: true}
 	for _, c := range []struct {
 		level         diskspace.Level
 		chunks, pulls int
@@ -87,7 +87,7 @@ func TestAFullDiskTakesNoLogs(t *testing.T) {
 		for _, chunk := range []*raft.Chunk{piece, gone} {
 			hs.Chunk(chunk)
 		}
-		replicaHost{hs}.Pull(2, &raft.Pull{RaftGroup: own.RaftGroup, From: own.Replica})
+		replicaHost{hs}.Pull(2, &raft.ChunkRequest{RaftGroup: own.RaftGroup, From: own.Replica})
 		if box.messages != c.chunks || links.told != c.pulls {
 			t.Errorf("disk at level %d: %d chunks were taken and %d asked for, want %d and %d", c.level, box.messages, links.told, c.chunks, c.pulls)
 		}
@@ -99,7 +99,7 @@ func TestAFullPeerIsGivenNoLogs(t *testing.T) {
 	d, source := &disks{full: []metadata.NodeID{3}}, &mailbox{}
 	hs, box := resting(t, raft.Join(300, 7), d, nil)
 	hs.source = source
-	ask := &raft.Pull{RaftGroup: 300, From: 8, To: 7}
+	ask := &raft.ChunkRequest{RaftGroup: 300, From: 8, To: 7}
 	for _, from := range []metadata.NodeID{2, 3} {
 		hs.Pulled(from, ask)
 	}

@@ -214,7 +214,7 @@ var errForgotten = errors.New("it was a member of its shard, and the disk knows 
 // or nothing.
 func Begin(p metadata.Placed) storage.Append {
 	if p.Replica.Founding {
-		return raft.Found(p.Partition.RaftGroup, p.Replica.ID, p.Partition.Founders, nil)
+		return raft.Bootstrap(p.Partition.RaftGroup, p.Replica.ID, p.Partition.Founders, nil)
 	}
 	return raft.Join(p.Partition.RaftGroup, p.Replica.ID)
 }

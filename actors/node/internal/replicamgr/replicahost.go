@@ -33,7 +33,7 @@ func (g replicaHost) Send(to metadata.NodeID, m transport.Raft) bool {
 }
 
 // Pull implements replica.Node.
-func (g replicaHost) Pull(to metadata.NodeID, p *raft.Pull) {
+func (g replicaHost) Pull(to metadata.NodeID, p *raft.ChunkRequest) {
 	if g.hosting.noRoom() {
 		return // what came would be dropped; the replica asks again
 	}

@@ -142,7 +142,7 @@ func asleep(t *testing.T) *Hosting {
 func TestWhatTheImageIsTooOldToPlaceIsLeftToo(t *testing.T) {
 	hs := asleep(t)
 	left, err := hs.Survivors()
-	if err != nil || len(left) != 1 || left[0].Replica != 7 || left[0].RaftGroup != 256 || left[0].Commit != raft.Founding.Index || !slices.Equal(left[0].Voters, []storage.ReplicaID{7}) {
+	if err != nil || len(left) != 1 || left[0].Replica != 7 || left[0].RaftGroup != 256 || left[0].Commit != raft.BootstrapPosition.Index || !slices.Equal(left[0].Voters, []storage.ReplicaID{7}) {
 		t.Fatalf("it tells of %+v, %v", left, err)
 	}
 	before, err := hs.State(7)

@@ -1,0 +1,203 @@
+package raft
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// logDownload downloads a snapshot's log before the snapshot is stepped into etcd/raft. Until the
+// download is durable, the replica responds and votes based only on its existing log. Entries are
+// written to the next generation, so a download resumes after a restart.
+//
+// Only applied entries are downloaded, and they are identical on all replicas. A download can
+// therefore continue with a different source or a later snapshot.
+type logDownload struct {
+	snapshot *raftpb.Message // nil if no download is active
+	start    storage.Position
+	target   storage.Position
+
+	lastReceived  storage.Position // last accepted entry
+	received      []*Chunk         // since the last Ready
+	pendingWrites int              // chunks submitted but not yet durable
+	stream        uint64
+	seq           uint64 // of the next chunk
+	grantedCredit uint64 // credit in this stream's last request
+	requestDue    bool   // send a request even without new credit
+
+	idleTicks int // ticks since the last chunk
+	retries   int // retries since the last chunk
+}
+
+const (
+	// maxInflightChunks is the maximum number of chunks requested but not yet durable.
+	maxInflightChunks = 2
+	// A chunk request is retried after chunkTimeoutTicks. After maxChunkRetries retries the
+	// snapshot is abandoned, and the leader later sends a new snapshot.
+	chunkTimeoutTicks = 20
+	maxChunkRetries   = 8
+)
+
+// DownloadProgress returns the last received index and the snapshot index of the active log
+// download. ok is false if no download is active.
+func (r *Replica) DownloadProgress() (received, target uint64, ok bool) {
+	return r.pull.lastReceived.Index, r.pull.target.Index, r.pull.snapshot != nil
+}
+
+// handleSnapshot starts downloading the log for a MsgSnap. It steps the message immediately if the
+// payload is complete or etcd/raft does not need the snapshot.
+func (r *Replica) handleSnapshot(m *raftpb.Message) error {
+	p, err := parsePayload(m.GetSnapshot().GetData())
+	if err != nil {
+		// Drop a snapshot in a newer format. The leader retries until this node is upgraded.
+		return nil
+	}
+	if err := r.refuteSnapshot(m); err != nil {
+		return err
+	}
+	at := snapshotPosition(m)
+	if p.isComplete(at.Index) || m.GetTerm() < r.term() || at.Index <= r.commit() || r.containsPosition(at) {
+		return r.step(m)
+	}
+	r.pull.startOrResume(m, at, p.start, r.state.Next)
+	return r.maybeFinishDownload()
+}
+
+func snapshotPosition(m *raftpb.Message) storage.Position {
+	return storage.Position{Index: m.GetSnapshot().GetMetadata().GetIndex(), Term: m.GetSnapshot().GetMetadata().GetTerm()}
+}
+
+// containsPosition reports whether the submitted log has an entry with p's index and term.
+func (r *Replica) containsPosition(p storage.Position) bool {
+	term, ok := r.termOf(p.Index)
+	return ok && term == p.Term
+}
+
+// startOrResume starts or resumes the download for snapshot m. stored is the range already written
+// to the next generation.
+func (p *logDownload) startOrResume(m *raftpb.Message, at, start storage.Position, stored storage.Stretch) {
+	same := p.snapshot != nil && p.snapshot.GetFrom() == m.GetFrom()
+	switch {
+	case same && at.Index < p.target.Index:
+		return // delayed older snapshot
+	case same && start == p.start && at == p.target:
+		return // duplicate
+	}
+	p.snapshot, p.start, p.target = m, start, at
+	if stored.Start.Index > start.Index || stored.Last.Index < start.Index || stored.Last.Index > at.Index || stored == (storage.Stretch{}) {
+		stored.Last, same = start, false // the stored range is unusable
+	}
+	p.requestDue, p.idleTicks, p.retries = true, 0, 0
+	if !same || p.lastReceived != stored.Last {
+		p.restartStream(stored.Last)
+	}
+}
+
+// restartStream starts a new stream after the given position.
+func (p *logDownload) restartStream(after storage.Position) {
+	p.lastReceived, p.received = after, nil
+	p.stream++
+	p.seq, p.grantedCredit, p.requestDue, p.idleTicks = 0, 0, true, 0
+}
+
+// retry requests the missing entries again, or abandons the snapshot after maxChunkRetries.
+func (p *logDownload) retry(stored storage.Stretch) {
+	if p.retries++; p.retries > maxChunkRetries {
+		p.snapshot, p.received = nil, nil
+		return
+	}
+	if stored.Last.Index > p.start.Index && stored.Start.Index <= p.start.Index && stored.Last.Index <= p.target.Index {
+		p.restartStream(stored.Last)
+	} else {
+		p.restartStream(p.start)
+	}
+}
+
+// ReceiveChunk accepts a chunk of the active download and ignores stale chunks. It returns
+// storage.ErrCorrupt if the entries are inconsistent with the snapshot.
+func (r *Replica) ReceiveChunk(c *Chunk) error {
+	p := &r.pull
+	switch {
+	case p.snapshot == nil || c.Stream != p.stream || c.Seq < p.seq:
+		return nil
+	case c.Unavailable:
+		p.snapshot, p.received = nil, nil
+		return nil
+	case c.Seq > p.seq || c.First != p.lastReceived.Index+1:
+		p.retry(r.state.Next) // a chunk was lost, or c predates a restart
+		return nil
+	}
+	last := p.lastReceived
+	for _, e := range c.Entries {
+		if e.GetIndex() > p.target.Index || e.GetTerm() < last.Term {
+			return fmt.Errorf("raft: %w: downloaded entry %d at term %d is not between previous entry %v and snapshot %v", storage.ErrCorrupt, e.GetIndex(), e.GetTerm(), last, p.target)
+		}
+		last = storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}
+	}
+	if last.Index == p.target.Index && last != p.target {
+		return fmt.Errorf("raft: %w: downloaded log ends at %v, expected snapshot position %v", storage.ErrCorrupt, last, p.target)
+	}
+	p.received = append(p.received, c)
+	p.lastReceived, p.idleTicks, p.retries = last, 0, 0
+	p.seq++
+	return nil
+}
+
+// tickDownload retries a stalled download and cancels an obsolete download.
+func (r *Replica) tickDownload() {
+	p := &r.pull
+	if p.snapshot == nil {
+		return
+	}
+	if p.target.Index <= r.commit() {
+		p.snapshot, p.received = nil, nil // caught up by normal replication
+		return
+	}
+	if p.pendingWrites > 0 {
+		return // waiting for the local disk
+	}
+	if p.idleTicks++; p.idleTicks >= chunkTimeoutTicks {
+		p.retry(r.state.Next)
+	}
+}
+
+// advanceDownload submits writes for the received chunks and requests more chunks.
+func (r *Replica) advanceDownload(fx *Effects) {
+	p := &r.pull
+	for _, c := range p.received {
+		last := c.Entries[len(c.Entries)-1]
+		start := r.state.Next.Start
+		if c.First == p.start.Index+1 {
+			start = p.start
+		}
+		r.state.Next = storage.Stretch{Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()}}
+		p.pendingWrites++
+		r.hand(pendingWrite{isChunk: true, start: r.state.Start, chunkEntries: c.Entries}, fx)
+	}
+	p.received = nil
+	if p.snapshot == nil || p.lastReceived.Index >= p.target.Index {
+		return
+	}
+	credit := p.seq + uint64(max(0, maxInflightChunks-p.pendingWrites))
+	if credit <= p.grantedCredit && !p.requestDue {
+		return
+	}
+	p.grantedCredit, p.requestDue = max(credit, p.grantedCredit), false
+	fx.ChunkRequests = append(fx.ChunkRequests, &ChunkRequest{
+		RaftGroup: r.state.RaftGroup, From: r.id, To: storage.ReplicaID(p.snapshot.GetFrom()),
+		Stream: p.stream, Seq: p.seq, Next: p.lastReceived.Index + 1, Upto: p.target.Index, Credit: p.grantedCredit,
+	})
+}
+
+// maybeFinishDownload steps the snapshot once its entire log is durable.
+func (r *Replica) maybeFinishDownload() error {
+	p := &r.pull
+	if p.snapshot == nil || p.pendingWrites > 0 || len(p.received) > 0 || p.lastReceived != p.target || r.state.Next.Last != p.target {
+		return nil
+	}
+	m := p.snapshot
+	p.snapshot = nil
+	return r.step(m)
+}

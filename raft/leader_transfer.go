@@ -1,0 +1,178 @@
+package raft
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// A leader rejects proposals from the start of a leadership transfer until the transferee
+// campaigns. etcd/raft lets this outage last a full election timeout if the transferee cannot
+// campaign: it may be lagging, have an unapplied membership change, not yet know that it is a
+// voter, or have missed MsgTimeoutNow. Therefore:
+//   - The leader starts a transfer only to an in-sync voter and with no membership change in
+//     progress (canTransferTo).
+//   - It resends MsgTimeoutNow on every tick and aborts after a few ticks (tickTransfer).
+//   - The transferee retains MsgTimeoutNow until it can campaign, unless the leader has appended
+//     more entries (maybeStepTimeoutNow).
+
+// leaderTransfer is the state of an outgoing leadership transfer.
+type leaderTransfer struct {
+	to             storage.ReplicaID // transferee; 0 if no transfer is pending
+	ticksLeft      int               // until the transfer is aborted
+	started        bool              // etcd/raft is transferring and rejects proposals
+	startedAt      uint64            // in ticks
+	timeoutNowSent bool              // the transferee has caught up
+	// justRequested is set if the transfer was requested since the last Ready. Ticks in the same
+	// mailbox batch predate the request and are ignored. Aborting because of them would accept
+	// proposals that the campaigning transferee lacks, leaving the group leaderless for an election
+	// timeout.
+	justRequested bool
+}
+
+// timeoutNowTicks is the base number of ticks for which a leader retries MsgTimeoutNow. The
+// estimated latency of two writes is added, because the transferee must persist the log tail and
+// then its vote. Aborting earlier would accept proposals that cause the transferee to lose the
+// election.
+const timeoutNowTicks = 4
+
+// TransferLeadership transfers leadership to a voter as soon as that voter is in sync. The request
+// expires after an election timeout; the caller may then retry.
+func (r *Replica) TransferLeadership(to storage.ReplicaID) {
+	if r.role != Leader || to == r.id || r.handing.started {
+		return
+	}
+	r.handing = leaderTransfer{to: to, ticksLeft: r.limits.ElectionTicks}
+	r.maybeStartTransfer()
+}
+
+// maybeStartTransfer starts the pending transfer if the transferee is eligible.
+func (r *Replica) maybeStartTransfer() {
+	h := &r.handing
+	if h.to == 0 || h.started || !r.canTransferTo(h.to) {
+		return
+	}
+	h.started, h.justRequested, h.startedAt, h.ticksLeft = true, true, r.quorum.now, timeoutNowTicks+2*r.took
+	r.node.TransferLeader(uint64(h.to))
+}
+
+// canTransferTo reports whether to is an in-sync voter and this leader has no membership change in
+// progress.
+func (r *Replica) canTransferTo(to storage.ReplicaID) bool {
+	switch {
+	case r.role != Leader, r.applied.Term != r.term(), r.applied.Index < r.changing.proposed:
+		return false
+	case len(r.conf.GetVotersOutgoing()) > 0, !slices.Contains(r.conf.GetVoters(), uint64(to)):
+		return false
+	}
+	eligible := false
+	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id == uint64(to) {
+			eligible = p.State == tracker.StateReplicate && r.inSync(to, p.Match)
+		}
+	})
+	return eligible
+}
+
+// IsTransferring reports whether a leadership transfer is pending or in progress.
+func (r *Replica) IsTransferring() bool { return r.handing.to != 0 }
+
+// transferIfRemoved transfers leadership to the most up-to-date reachable voter if this leader is
+// no longer a voter and therefore cannot propose.
+func (r *Replica) transferIfRemoved() {
+	if r.role != Leader || len(r.conf.GetVotersOutgoing()) > 0 || slices.Contains(r.conf.GetVoters(), uint64(r.id)) {
+		return
+	}
+	var best Progress
+	for _, p := range r.Progress() {
+		if p.Replica != r.id && !p.Learner && p.Reachable && p.Match >= best.Match {
+			best = p
+		}
+	}
+	if best.Replica != 0 {
+		r.TransferLeadership(best.Replica)
+	}
+}
+
+// tickTransfer starts, retries or aborts the pending leadership transfer.
+func (r *Replica) tickTransfer() {
+	h := &r.handing
+	if h.to == 0 || h.justRequested {
+		return
+	}
+	h.ticksLeft--
+	aborted := h.started && r.node.BasicStatus().LeadTransferee == raft.None // by etcd/raft
+	switch {
+	case aborted, h.ticksLeft <= 0:
+		r.abortTransfer()
+	case h.started:
+		to := h.to
+		h.justRequested = true
+		r.node.TransferLeader(uint64(r.id))
+		r.node.TransferLeader(uint64(to))
+	default:
+		r.maybeStartTransfer()
+	}
+}
+
+// abortTransfer cancels the transfer by transferring to self. It skips that call if etcd/raft has
+// already ended the transfer, because the request would be forwarded to a new leader and take
+// leadership back.
+func (r *Replica) abortTransfer() {
+	if r.node.BasicStatus().LeadTransferee != raft.None {
+		r.node.TransferLeader(uint64(r.id))
+	}
+	r.handing = leaderTransfer{}
+}
+
+// pendingTimeoutNow is a received MsgTimeoutNow that has not yet been stepped.
+type pendingTimeoutNow struct {
+	*raftpb.Message
+	ticksLeft int // until the message expires
+	// fresh is set until Ready first examines the message. Ticks in the same mailbox batch may
+	// predate it and are ignored.
+	fresh bool
+}
+
+// annotateTimeoutNow adds the leader's last index to m, so that a transferee with a longer log can
+// detect a stale message. On the first send, it derives the transfer timeout from the transferee's
+// catch-up time.
+func (r *Replica) annotateTimeoutNow(m *raftpb.Message) {
+	m.Index = new(r.last)
+	if h := &r.handing; !h.timeoutNowSent {
+		h.timeoutNowSent, h.ticksLeft = true, timeoutNowTicks+2*max(r.took, int(r.quorum.now-h.startedAt))
+	}
+}
+
+// maybeStepTimeoutNow steps the pending MsgTimeoutNow once the replica can campaign. etcd/raft
+// would ignore it while a committed membership change is unapplied, a snapshot is not durable, or
+// the replica is not a voter.
+func (r *Replica) maybeStepTimeoutNow() error {
+	m := r.called.Message
+	switch {
+	case m == nil:
+		return nil
+	case m.GetTerm() != r.term(), m.GetIndex() != 0 && m.GetIndex() < r.last:
+		// The message is stale. Older versions leave the index at 0.
+		r.called = pendingTimeoutNow{}
+		return nil
+	case r.applied.Index < r.commit(), r.Restoring(), !r.voter():
+		r.called.fresh = false
+		return nil
+	}
+	r.called = pendingTimeoutNow{}
+	return r.step(m)
+}
+
+func (r *Replica) tickTimeoutNow() {
+	if r.called.fresh {
+		return
+	}
+	if r.called.ticksLeft--; r.called.ticksLeft <= 0 {
+		r.called = pendingTimeoutNow{}
+	}
+}

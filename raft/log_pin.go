@@ -1,0 +1,92 @@
+package raft
+
+import (
+	"maps"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// logPin retains the log prefix for a replica that was sent a snapshot and may download its log.
+type logPin struct {
+	snapshotIndex uint64 // index of the snapshot
+	from          uint64 // first index that the replica still needs
+	expiresAt     uint64 // in ticks
+}
+
+// pinTimeoutTicks is the time allowed for a replica to acknowledge a snapshot or request more
+// chunks. etcd/raft pauses replication meanwhile and has no timeout of its own.
+const pinTimeoutTicks = 50
+
+// pinForSnapshot pins the log for the recipient of the outgoing snapshot m.
+func (r *Replica) pinForSnapshot(m *raftpb.Message) {
+	p, err := parsePayload(m.GetSnapshot().GetData())
+	if err != nil {
+		return // unreachable: the payload was encoded locally
+	}
+	at := m.GetSnapshot().GetMetadata().GetIndex()
+	r.setPin(storage.ReplicaID(m.GetTo()), logPin{snapshotIndex: at, from: p.start.Index + 1})
+}
+
+func (r *Replica) setPin(to storage.ReplicaID, l logPin) {
+	if r.pins == nil {
+		r.pins = make(map[storage.ReplicaID]logPin)
+	}
+	l.expiresAt = r.quorum.now + pinTimeoutTicks
+	r.pins[to] = l
+}
+
+// unpin releases a replica's pin and schedules reclamation, because an idle partition may have no
+// later write to trigger it.
+func (r *Replica) unpin(to storage.ReplicaID) {
+	delete(r.pins, to)
+	r.updateReclaimPending()
+}
+
+// RenewLogPin records that a replica requested the log from index next. The pin is extended only
+// while the replica makes progress.
+func (r *Replica) RenewLogPin(to storage.ReplicaID, next uint64) {
+	l, ok := r.pins[to]
+	switch {
+	case next <= r.state.Start.Index:
+		return // already compacted
+	case !ok || next > l.from:
+		r.setPin(to, logPin{snapshotIndex: l.snapshotIndex, from: next})
+	}
+}
+
+// onSnapshotAcked releases the pin if m acknowledges the snapshot. If a concurrent trim moved the
+// log start past the snapshot, etcd/raft would remain in StateSnapshot, so the snapshot is also
+// reported as failed.
+func (r *Replica) onSnapshotAcked(m *raftpb.Message) {
+	from := storage.ReplicaID(m.GetFrom())
+	if l, ok := r.pins[from]; ok && !m.GetReject() && l.snapshotIndex > 0 && m.GetIndex() >= l.snapshotIndex {
+		r.unpin(from)
+		r.SnapshotSent(from, false) // no-op outside StateSnapshot
+	}
+}
+
+// tickPins expires pins and reports their snapshots as failed, so that etcd/raft probes the
+// replicas.
+func (r *Replica) tickPins() {
+	if len(r.pins) == 0 {
+		return // fast path
+	}
+	for _, to := range slices.Sorted(maps.Keys(r.pins)) {
+		if r.pins[to].expiresAt <= r.quorum.now {
+			r.unpin(to)
+			r.node.ReportSnapshot(uint64(to), raft.SnapshotFailure)
+		}
+	}
+}
+
+// clampToPins lowers the proposed log start so that all pinned entries are retained.
+func (r *Replica) clampToPins(start uint64) uint64 {
+	for _, l := range r.pins {
+		start = min(start, l.from-1)
+	}
+	return start
+}
