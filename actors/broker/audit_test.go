@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/audit"
 )
 
-// Whoever refuses a request over HTTP, the audit log has a line, with the visitor's address.
-func TestWhatIsRefusedOverHTTPIsAudited(t *testing.T) {
+// Every denied HTTP request is audited with the client address, whichever handler denies it.
+func TestAuditLogRecordsDeniedHTTPRequests(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "audit.log")
 	log, err := audit.Open(audit.Options{File: file})
 	if err != nil {
@@ -21,8 +21,8 @@ func TestWhatIsRefusedOverHTTPIsAudited(t *testing.T) {
 	}
 	defer log.Close()
 	b, options := locked(t, func(c *broker.Config) { c.Node.Audit, c.HTTPS = log, true })
-	superUser(t, options, "secret")
-	refusals := []struct {
+	newSuperUserClient(t, options, "secret")
+	denials := []struct {
 		user, path, as, needs string
 		header                []string
 	}{
@@ -34,12 +34,12 @@ func TestWhatIsRefusedOverHTTPIsAudited(t *testing.T) {
 		{"admin", "/console/groups", "ANONYMOUS", "", []string{"Origin", "https://evil.example"}},
 		{"admin", "/debug/stages", "ANONYMOUS", "", []string{"Via", "proxy"}},
 	}
-	for _, r := range refusals {
-		if code, _ := from(t, b, "127.0.0.9", r.user, r.path, r.header...); code/100 != 4 {
+	for _, r := range denials {
+		if code, _ := getFromHost(t, b, "127.0.0.9", r.user, r.path, r.header...); code/100 != 4 {
 			t.Fatal(r.path, code)
 		}
 	}
-	if code, _ := from(t, b, "127.0.0.9", "admin", "/console/"); code != http.StatusOK {
+	if code, _ := getFromHost(t, b, "127.0.0.9", "admin", "/console/"); code != http.StatusOK {
 		t.Fatal(code)
 	}
 	if err := log.Close(); err != nil {
@@ -52,10 +52,10 @@ func TestWhatIsRefusedOverHTTPIsAudited(t *testing.T) {
 	lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool {
 		return !strings.Contains(line, `"HTTP"`)
 	})
-	if len(lines) != len(refusals) {
-		t.Fatalf("%d requests were refused, and there are %d lines: %s", len(refusals), len(lines), lines)
+	if len(lines) != len(denials) {
+		t.Fatalf("want %d audit events for denied requests, got %d: %s", len(denials), len(lines), lines)
 	}
-	for i, r := range refusals {
+	for i, r := range denials {
 		says(t, lines[i], `"GET `+r.path+`"`, `"User:`+r.as+`"`, `"ip":"127.0.0.9"`,
 			`"denied","policy":{"name":"`+r.needs+`"}`)
 	}

@@ -14,43 +14,44 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/audit"
 )
 
-// Broker is a running broker. All methods are safe for any goroutine.
+// Broker is a running broker. Its methods are safe for concurrent use.
 type Broker struct {
 	config    Config
-	telemetry *telemetry.Telemetry // nil if nothing is told
+	telemetry *telemetry.Telemetry // nil if neither HTTP nor OTLP export is configured
 	node      *node.Node
-	http      *httpapi.Server  // nil if there is none
-	console   *console.Console // nil if there is none
+	http      *httpapi.Server  // nil if HTTP is disabled
+	console   *console.Console // nil if the console is disabled
 
-	started chan struct{}         // closed once all of the above is set, or Start has failed
-	ending  atomic.Bool           // it is being ended, by whoever set this
-	broken  atomic.Bool           // Config.Broken was told
-	cause   atomic.Pointer[error] // the first failure of the broker's own
-	done    chan struct{}         // closed when it has ended
-	err     error                 // set before done is closed
+	started       chan struct{}         // closed when the fields above are set or Start has failed
+	stopping      atomic.Bool           // set by the goroutine that performs the shutdown
+	fatalReported atomic.Bool           // ensures that Config.OnFatal is called only once
+	cause         atomic.Pointer[error] // first internal failure
+	done          chan struct{}         // closed when shutdown has finished
+	err           error                 // set before done is closed
 }
 
-// Start starts a broker. It returns once the broker listens; Ready tells when it serves clients.
-// The context is for the start alone.
+// Start starts a broker and returns once its listeners are bound. Wait on [Broker.Ready] before
+// connecting clients. The context applies only to startup. On failure, Start releases all resources
+// that it acquired.
 func Start(ctx context.Context, c Config) (*Broker, error) {
-	if err := errors.Join(ctx.Err(), c.complete()); err != nil {
+	if err := errors.Join(ctx.Err(), c.validateAndSetDefaults()); err != nil {
 		return nil, err
 	}
 	b := &Broker{config: c, started: make(chan struct{}), done: make(chan struct{})}
 	defer close(b.started)
-	b.config.Node.Fatal = b.breaks
-	for _, step := range []func() error{b.observe, b.run, b.serve} {
+	b.config.Node.Fatal = b.handleFatalError
+	for _, step := range []func() error{b.startTelemetry, b.startNode, b.startHTTP} {
 		if err := step(); err != nil {
-			b.ending.Store(true)
-			b.tell(ctx)
-			return nil, errors.Join(err, b.abandon())
+			b.stopping.Store(true)
+			b.flushTelemetry(ctx)
+			return nil, errors.Join(err, b.closeComponents())
 		}
 	}
 	return b, nil
 }
 
-// observe makes what carries the node's telemetry out.
-func (b *Broker) observe() (err error) {
+// startTelemetry creates the telemetry exporters if HTTP or an OTLP endpoint is configured.
+func (b *Broker) startTelemetry() (err error) {
 	if b.config.HTTP == "" && b.config.Telemetry.Endpoint == "" {
 		return nil
 	}
@@ -61,14 +62,14 @@ func (b *Broker) observe() (err error) {
 	return nil
 }
 
-// run starts the node.
-func (b *Broker) run() (err error) {
+// startNode opens the audit log and starts the node.
+func (b *Broker) startNode() (err error) {
 	if b.config.Audit.File != "" {
 		if b.config.Node.Audit, err = audit.Open(b.config.Audit); err != nil {
 			return err
 		}
 	}
-	if b.node, err = node.StartWithEnv(*b.config.World, b.config.Node); err != nil {
+	if b.node, err = node.StartWithEnv(*b.config.Environment, b.config.Node); err != nil {
 		return err
 	}
 	if b.telemetry != nil {
@@ -77,8 +78,8 @@ func (b *Broker) run() (err error) {
 	return nil
 }
 
-// serve starts the endpoints over HTTP.
-func (b *Broker) serve() (err error) {
+// startHTTP starts the HTTP server, if configured.
+func (b *Broker) startHTTP() (err error) {
 	if b.config.HTTP == "" {
 		return nil
 	}
@@ -87,21 +88,21 @@ func (b *Broker) serve() (err error) {
 	if b.http, err = httpapi.Listen(b.config.HTTP, c.Logger); err != nil {
 		return err
 	}
-	own, err := httpauth.WriteOwnToken(c.Dir, b.http.Address())
+	localToken, err := httpauth.WriteOwnToken(c.Dir, b.http.Address())
 	if err != nil {
 		return err
 	}
-	g := httpauth.New(httpauth.Options{Token: b.config.AdminToken, Own: own, Access: b.node.Access, Users: users, Names: b.names(), Audit: c.Audit})
+	g := httpauth.New(httpauth.Options{Token: b.config.AdminToken, Own: localToken, Access: b.node.Access, Users: users, Names: b.advertisedHosts(), Audit: c.Audit})
 	b.http.Serve(g.Audited(httpapi.Handler(httpapi.Options{
-		Node: b.node, Metrics: b.telemetry.Metrics(), OpenMetrics: b.config.OpenMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
-		Gate: g, Console: b.openConsole(g), Faults: b.config.Faults,
+		Node: b.node, Metrics: b.telemetry.Metrics(), OpenMetrics: b.config.PublicMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
+		Gate: g, Console: b.openConsole(g), Faults: b.config.FaultHandler,
 	})), users.TLS)
-	go b.watch()
+	go b.watchHTTPServer()
 	return nil
 }
 
-// watch stops the broker if it cannot be looked at any more.
-func (b *Broker) watch() {
+// watchHTTPServer shuts the broker down gracefully if its HTTP server fails.
+func (b *Broker) watchHTTPServer() {
 	select {
 	case <-b.http.Done():
 	case <-b.done:
@@ -109,46 +110,51 @@ func (b *Broker) watch() {
 	}
 	if err := b.http.Err(); err != nil {
 		b.cause.CompareAndSwap(nil, &err)
-		b.endItself(true)
+		b.shutdownAfterFailure(true)
 	}
 }
 
-// breaks is told of a promise that could not be kept, on the goroutine that found it.
-func (b *Broker) breaks(err error) {
-	b.config.Node.Logger.Error("the node must stop", "error", err)
-	b.cause.CompareAndSwap(nil, &err) // of one that is ended over another failure, that remains
-	if !b.broken.CompareAndSwap(false, true) {
+// handleFatalError reports an unrecoverable node error and starts an asynchronous shutdown. It runs
+// on the goroutine that detected the error.
+func (b *Broker) handleFatalError(err error) {
+	b.config.Node.Logger.Error("stopping node after fatal error", "error", err)
+	b.cause.CompareAndSwap(nil, &err) // keep the first failure as the cause
+	if !b.fatalReported.CompareAndSwap(false, true) {
 		return
 	}
-	if b.config.Broken != nil {
-		b.config.Broken(err)
+	if b.config.OnFatal != nil {
+		b.config.OnFatal(err)
 	}
 	go func() {
 		<-b.started
-		b.endItself(false)
+		b.shutdownAfterFailure(false)
 	}()
 }
 
-// endItself ends the broker though nobody asked for it.
-func (b *Broker) endItself(drain bool) {
-	if !b.ending.CompareAndSwap(false, true) {
+// shutdownAfterFailure shuts the broker down within Config.StopTimeout, unless a shutdown has
+// already started. If drain is true, it transfers leadership first.
+func (b *Broker) shutdownAfterFailure(drain bool) {
+	if !b.stopping.CompareAndSwap(false, true) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), b.config.StopTimeout)
 	defer cancel()
-	b.end(ctx, drain)
+	b.shutdown(ctx, drain)
 }
 
-// Ready is closed once the broker is a member of its cluster and serves clients.
+// Ready returns a channel that is closed when the broker has joined its cluster and serves clients.
 func (b *Broker) Ready() <-chan struct{} { return b.node.Ready() }
 
-// Left is closed once the broker's node was removed from its cluster: it has no more to do there.
+// Removed returns a channel that is closed when the node has been removed from its cluster. The
+// caller should then stop the broker.
 func (b *Broker) Left() <-chan struct{} { return b.node.Left() }
 
-// Done is closed once the broker has ended, by Stop or because it is broken.
+// Done returns a channel that is closed when the broker has shut down, after Stop, Kill or a fatal
+// error.
 func (b *Broker) Done() <-chan struct{} { return b.done }
 
-// Err says why the broker has ended; nil before, and if Stop ended it in good order.
+// Err returns the error that caused or occurred during shutdown. It returns nil while the broker is
+// running and after a clean shutdown.
 func (b *Broker) Err() error {
 	select {
 	case <-b.done:
@@ -158,31 +164,35 @@ func (b *Broker) Err() error {
 	}
 }
 
-// Node is the broker's node, for what is asked of a node itself.
+// Node returns the underlying node. Its methods are not part of the supported API.
 func (b *Broker) Node() *node.Node { return b.node }
 
-// Unready says why clients should not come here; nil if they should.
+// CheckReady returns nil if the broker should currently receive client traffic, or an error that
+// explains why not.
 func (b *Broker) Unready() error { return b.node.Unready() }
 
-// Bound is where a broker listens for one purpose, and what others are told of that; host:port.
-type Bound struct{ Name, Listen, Advertised string }
+// ListenerAddress holds a listener's name and its bound and advertised addresses, both as
+// host:port.
+type ListenerAddress struct{ Name, Listen, Advertised string }
 
-// Addresses are where a broker listens.
+// Addresses lists a broker's listener addresses.
 type Addresses struct {
-	Kafka         []Bound // in the order of the configuration
-	Control, Bulk Bound
-	HTTP          string // empty if it is not served
+	Kafka []ListenerAddress // client listeners, in configuration order
+	// Control and Bulk are the peer listeners for Raft control messages and log data.
+	Control, Bulk ListenerAddress
+	HTTP          string // host:port, or empty if HTTP is disabled
 }
 
-// Addresses are where the broker listens, with the ports that it got where port 0 was asked for.
+// Addresses returns the broker's listener addresses. A configured port of 0 is replaced by the
+// assigned port.
 func (b *Broker) Addresses() Addresses {
-	at := b.node.Addresses()
+	addrs := b.node.Addresses()
 	a := Addresses{
-		Control: Bound{"control", at.Control.Listen, at.Control.Advertised},
-		Bulk:    Bound{"bulk", at.Bulk.Listen, at.Bulk.Advertised},
+		Control: ListenerAddress{"control", addrs.Control.Listen, addrs.Control.Advertised},
+		Bulk:    ListenerAddress{"bulk", addrs.Bulk.Listen, addrs.Bulk.Advertised},
 	}
-	for _, l := range at.Listeners {
-		a.Kafka = append(a.Kafka, Bound{l.Name, l.Listen, fmt.Sprintf("%s:%d", l.AdvertisedHost, l.AdvertisedPort)})
+	for _, l := range addrs.Listeners {
+		a.Kafka = append(a.Kafka, ListenerAddress{l.Name, l.Listen, fmt.Sprintf("%s:%d", l.AdvertisedHost, l.AdvertisedPort)})
 	}
 	if b.http != nil {
 		a.HTTP = b.http.Address().String()

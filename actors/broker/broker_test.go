@@ -18,106 +18,106 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// alone starts a broker that has no business with others, its data in a store in memory.
-func alone(t testing.TB, s *memory.Store, change func(*broker.Config)) *broker.Broker {
+// startSingleBroker starts a single-node cluster on store s and waits until it is ready.
+func startSingleBroker(t testing.TB, s *memory.Store, configure func(*broker.Config)) *broker.Broker {
 	t.Helper()
-	c := config(1, t.TempDir())
-	c.World = broker.Within(broker.InMemory(s), broker.NewNetwork(), 1)
-	if change != nil {
-		change(&c)
+	c := newConfig(1, t.TempDir())
+	c.Environment = broker.WithNetwork(broker.InMemory(s), broker.NewNetwork(), 1)
+	if configure != nil {
+		configure(&c)
 	}
 	b, err := broker.Start(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ready(t, b)
+	waitReady(t, b)
 	return b
 }
 
-// A broker whose store fails tells so once, at once, stops itself and leaves nothing.
-func TestABrokenBrokerStopsItself(t *testing.T) {
-	left := nothingLeft(t)
+// After a store failure the broker calls OnFatal once, shuts down and leaks no resources.
+func TestBrokerStopsAfterStoreFailure(t *testing.T) {
+	checkLeaks := nothingLeft(t)
 	for range 3 {
-		s, told := memory.New(), atomic.Int64{}
-		b := alone(t, s, func(c *broker.Config) {
-			c.Broken = func(error) { told.Add(1) }
+		s, fatalCalls := memory.New(), atomic.Int64{}
+		b := startSingleBroker(t, s, func(c *broker.Config) {
+			c.OnFatal = func(error) { fatalCalls.Add(1) }
 		})
 		if err := b.Err(); err != nil {
-			t.Errorf("it runs, and says why it ended: %v", err)
+			t.Errorf("Err() = %v while running, want nil", err)
 		}
-		cause := errors.New("the disk burns")
+		cause := errors.New("injected disk failure")
 		s.Fail(cause)
 		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.AllowAutoTopicCreation())
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		acknowledged := make(chan error, 1)
 		go func() {
 			acknowledged <- client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr()
 		}()
 		select {
 		case <-b.Done():
-		case <-time.After(patience):
-			t.Fatal("it goes on")
+		case <-time.After(testTimeout):
+			t.Fatal("broker did not stop after the store failed")
 		}
-		if !errors.Is(b.Err(), cause) || told.Load() != 1 {
-			t.Errorf("it ended over %v, and told so %d times", b.Err(), told.Load())
+		if !errors.Is(b.Err(), cause) || fatalCalls.Load() != 1 {
+			t.Errorf("got error %v and %d OnFatal calls, want the store error and 1 call", b.Err(), fatalCalls.Load())
 		}
 		if err := b.Stop(ctx); !errors.Is(err, cause) {
-			t.Errorf("stopped once more: %v", err)
+			t.Errorf("Stop() = %v, want the store error", err)
 		}
 		cancel()
 		client.Close()
 		if err := <-acknowledged; err == nil {
-			t.Error("it acknowledged what it did not write")
+			t.Error("broker acknowledged a record that it did not persist")
 		}
 	}
-	left()
+	checkLeaks()
 }
 
-// What is not started as a whole is not started, and nothing of it is left.
-func TestAStartThatFailsLeavesNothing(t *testing.T) {
-	left := nothingLeft(t)
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
+// A failed Start releases the components that it had already started.
+func TestStartFailureReleasesResources(t *testing.T) {
+	checkLeaks := nothingLeft(t)
+	occupied, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := taken.Addr().String()
-	for what, change := range map[string]func(*broker.Config){
-		"HTTP":         func(c *broker.Config) { c.HTTP = at },
-		"Kafka":        func(c *broker.Config) { c.Node.Listeners[0].Listen = at },
+	addr := occupied.Addr().String()
+	for name, configure := range map[string]func(*broker.Config){
+		"HTTP":         func(c *broker.Config) { c.HTTP = addr },
+		"Kafka":        func(c *broker.Config) { c.Node.Listeners[0].Listen = addr },
 		"no listeners": func(c *broker.Config) { c.Node.Listeners = nil },
 	} {
-		c := config(1, t.TempDir())
-		c.World = broker.Within(broker.InMemory(memory.New()), broker.NewNetwork(), 1)
-		change(&c)
+		c := newConfig(1, t.TempDir())
+		c.Environment = broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1)
+		configure(&c)
 		if b, err := broker.Start(t.Context(), c); err == nil || b != nil {
-			t.Errorf("%s: it started", what)
+			t.Errorf("%s: Start succeeded, want an error", name)
 		}
 	}
-	over, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := broker.Start(over, config(1, t.TempDir())); !errors.Is(err, context.Canceled) {
-		t.Errorf("with a context that is over: %v", err)
+	if _, err := broker.Start(canceled, newConfig(1, t.TempDir())); !errors.Is(err, context.Canceled) {
+		t.Errorf("Start with a canceled context: got %v, want context.Canceled", err)
 	}
-	taken.Close()
-	left()
+	occupied.Close()
+	checkLeaks()
 }
 
-// A broker need not be seen over HTTP.
-func TestABrokerWithoutHTTP(t *testing.T) {
-	b := alone(t, memory.New(), func(c *broker.Config) { c.HTTP = "" })
-	if at := b.Addresses().HTTP; at != "" {
-		t.Errorf("HTTP is served at %s", at)
+// The HTTP server is optional.
+func TestBrokerWithoutHTTP(t *testing.T) {
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) { c.HTTP = "" })
+	if addr := b.Addresses().HTTP; addr != "" {
+		t.Errorf("got HTTP address %s, want none", addr)
 	}
-	use(t, b)
-	stop(t, b)
+	produceAndConsume(t, b)
+	stopBrokers(t, b)
 }
 
-// Every port that is free is told, with what others are to use.
-func TestAddressesAreTold(t *testing.T) {
-	b := alone(t, memory.New(), func(c *broker.Config) {
+// Addresses reports the assigned port and advertised address of each listener.
+func TestAddressesReportAssignedPorts(t *testing.T) {
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
 		second := c.Node.Listeners[0]
 		second.Name, second.AdvertisedHost = "SECOND", "broker.example"
 		third := second
@@ -126,47 +126,47 @@ func TestAddressesAreTold(t *testing.T) {
 		fourth.Name, fourth.Listen, fourth.AdvertisedHost = "FOURTH", ":0", ""
 		c.Node.Listeners = append(c.Node.Listeners, second, third, fourth)
 	})
-	defer stop(t, b)
-	at := b.Addresses()
+	defer stopBrokers(t, b)
+	addr := b.Addresses()
 	for i, host := range []string{"127.0.0.1", "broker.example", "outside.example", "localhost"} {
-		told := at.Kafka[i]
-		_, port, err := net.SplitHostPort(told.Listen)
+		listener := addr.Kafka[i]
+		_, port, err := net.SplitHostPort(listener.Listen)
 		if err != nil || port == "0" {
-			t.Errorf("%s listens on %s", told.Name, told.Listen)
+			t.Errorf("%s listens on %s, want an assigned port", listener.Name, listener.Listen)
 		}
 		if host == "outside.example" {
 			port = "19092"
 		}
-		if want := fmt.Sprintf("%s:%s", host, port); told.Advertised != want {
-			t.Errorf("%s is advertised as %s, want %s", told.Name, told.Advertised, want)
+		if want := fmt.Sprintf("%s:%s", host, port); listener.Advertised != want {
+			t.Errorf("%s is advertised as %s, want %s", listener.Name, listener.Advertised, want)
 		}
 	}
-	resp, err := http.Get("http://" + at.HTTP + "/metrics")
+	resp, err := http.Get("http://" + addr.HTTP + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
 	if text, _ := io.ReadAll(resp.Body); !strings.Contains(string(text), "troupe_") {
-		t.Errorf("metrics say %.200s", text)
+		t.Errorf("no troupe_ metrics in response: %.200s", text)
 	}
 	http.DefaultClient.CloseIdleConnections()
 }
 
-// A broker that was stopped finds its data again, and tells the same cluster.
-func TestABrokerStartsAgain(t *testing.T) {
+// A restarted broker retains its records and cluster ID.
+func TestBrokerRestartRetainsData(t *testing.T) {
 	s := memory.New()
-	b := alone(t, s, nil)
+	b := startSingleBroker(t, s, nil)
 	cluster := b.Node().Image().ClusterID
-	use(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	produceAndConsume(t, b)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if err := b.Kill(ctx); err != nil {
 		t.Error(err)
 	}
-	b = alone(t, s, nil)
-	defer stop(t, b)
+	b = startSingleBroker(t, s, nil)
+	defer stopBrokers(t, b)
 	if got := b.Node().Image().ClusterID; got != cluster {
-		t.Errorf("it is of cluster %q, was of %q", got, cluster)
+		t.Errorf("got cluster ID %q, want %q", got, cluster)
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
@@ -174,6 +174,6 @@ func TestABrokerStartsAgain(t *testing.T) {
 	}
 	defer client.Close()
 	if got := client.PollRecords(ctx, 1); got.Err() != nil || got.NumRecords() != 1 {
-		t.Errorf("%d records, %v", got.NumRecords(), got.Err())
+		t.Errorf("got %d records and error %v, want 1 record", got.NumRecords(), got.Err())
 	}
 }

@@ -17,11 +17,11 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// patience is how long anything may take on a machine that is busy with other tests.
-const patience = 2 * time.Minute
+// testTimeout limits every wait. It allows for a machine that is busy with other tests.
+const testTimeout = 2 * time.Minute
 
-// config is of a broker all of whose ports are free ones.
-func config(id metadata.NodeID, dir string) broker.Config {
+// newConfig returns a broker configuration that uses ephemeral ports.
+func newConfig(id metadata.NodeID, dir string) broker.Config {
 	log := slog.New(slog.DiscardHandler)
 	if os.Getenv("TROUPE_TEST_LOG") != "" {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", id)
@@ -36,10 +36,10 @@ func config(id metadata.NodeID, dir string) broker.Config {
 	}
 }
 
-// start starts a broker.
-func start(t *testing.T, c broker.Config) *broker.Broker {
+// startBroker starts a broker whose fatal errors fail the test.
+func startBroker(t *testing.T, c broker.Config) *broker.Broker {
 	t.Helper()
-	c.Broken = func(err error) { t.Errorf("node %d is broken: %v", c.Node.ID, err) }
+	c.OnFatal = func(err error) { t.Errorf("fatal error on node %d: %v", c.Node.ID, err) }
 	b, err := broker.Start(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
@@ -47,25 +47,25 @@ func start(t *testing.T, c broker.Config) *broker.Broker {
 	return b
 }
 
-// ready waits until brokers are.
-func ready(t testing.TB, all ...*broker.Broker) {
+// waitReady waits until all brokers are ready.
+func waitReady(t testing.TB, brokers ...*broker.Broker) {
 	t.Helper()
-	for _, b := range all {
+	for _, b := range brokers {
 		select {
 		case <-b.Ready():
 		case <-b.Done():
-			t.Fatalf("a broker has ended: %v", b.Err())
-		case <-time.After(patience):
-			t.Fatal("a broker is not ready")
+			t.Fatalf("broker stopped before becoming ready: %v", b.Err())
+		case <-time.After(testTimeout):
+			t.Fatal("timed out waiting for broker to become ready")
 		}
 	}
 }
 
-// stop stops brokers, one after the other.
-func stop(t testing.TB, all ...*broker.Broker) {
+// stopBrokers stops the brokers sequentially.
+func stopBrokers(t testing.TB, brokers ...*broker.Broker) {
 	t.Helper()
-	for _, b := range all {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+	for _, b := range brokers {
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		if err := b.Stop(ctx); err != nil {
 			t.Error(err)
 		}
@@ -73,13 +73,14 @@ func stop(t testing.TB, all ...*broker.Broker) {
 	}
 }
 
-// use makes a topic with a replica on each of the brokers, writes a record to it, and reads it.
-func use(t *testing.T, all ...*broker.Broker) {
+// produceAndConsume creates a topic with a replica on each broker, produces a record and consumes
+// it.
+func produceAndConsume(t *testing.T, brokers ...*broker.Broker) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	var seeds []string
-	for _, b := range all {
+	for _, b := range brokers {
 		seeds = append(seeds, b.Addresses().Kafka[0].Advertised)
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -88,12 +89,12 @@ func use(t *testing.T, all ...*broker.Broker) {
 	}
 	defer client.Close()
 	for {
-		made, err := kadm.NewClient(client).CreateTopic(ctx, 1, int16(len(all)), nil, "t")
-		if err == nil && made.Err == nil {
+		created, err := kadm.NewClient(client).CreateTopic(ctx, 1, int16(len(brokers)), nil, "t")
+		if err == nil && created.Err == nil {
 			break
 		}
 		if ctx.Err() != nil {
-			t.Fatal(err, made.Err)
+			t.Fatal(err, created.Err)
 		}
 	}
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
@@ -101,23 +102,23 @@ func use(t *testing.T, all ...*broker.Broker) {
 	}
 	fetched := client.PollRecords(ctx, 1)
 	if err := fetched.Err(); err != nil || fetched.NumRecords() != 1 || string(fetched.Records()[0].Value) != "v" {
-		t.Fatalf("read %d records, %v", fetched.NumRecords(), err)
+		t.Fatalf("got %d records and error %v, want the produced record", fetched.NumRecords(), err)
 	}
 }
 
-// within starts n founders of a cluster that find each other inside the process.
-func within(t *testing.T, n int, world func(metadata.NodeID) *node.Env) []*broker.Broker {
+// startCluster bootstraps n brokers on an in-process network and waits until they are ready.
+func startCluster(t *testing.T, n int, newEnv func(metadata.NodeID) *node.Env) []*broker.Broker {
 	t.Helper()
 	network, peers := broker.NewNetwork(), map[metadata.NodeID]transport.Address{}
 	for id := range metadata.NodeID(n) {
 		peers[id+1] = transport.Address{Control: fmt.Sprintf("n%d:1", id+1), Bulk: fmt.Sprintf("n%d:2", id+1)}
 	}
-	var all []*broker.Broker
+	var brokers []*broker.Broker
 	for id := range peers {
-		c := config(id, t.TempDir())
-		c.Node.Peers, c.World = peers, broker.Within(world(id), network, id)
-		all = append(all, start(t, c))
+		c := newConfig(id, t.TempDir())
+		c.Node.Peers, c.Environment = peers, broker.WithNetwork(newEnv(id), network, id)
+		brokers = append(brokers, startBroker(t, c))
 	}
-	ready(t, all...)
-	return all
+	waitReady(t, brokers...)
+	return brokers
 }

@@ -13,51 +13,57 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-// Config is what a broker is started with.
+// Config configures a broker. Only Node is required.
 type Config struct {
-	// Node is the node's; its Fatal, Tracer and ClientMetrics are the broker's to set. Without a
-	// Logger nothing is logged.
+	// Node configures the node and must include at least one client listener. The broker sets the
+	// node's fatal error handler, tracer and client metrics receiver. A nil Logger disables
+	// logging.
 	Node node.Config
-	// World is where the node keeps its data, and how it reaches others; nil: disk and sockets.
-	World *node.Env
-	// HTTP is the host:port of metrics, health and operation, port 0 for one that is free; empty: they
-	// are not served.
+	// Environment provides the node's storage and peer transport. If nil, the node uses the disk
+	// and TCP. See [InMemory] and [WithNetwork].
+	Environment *node.Env
+	// HTTP is the host:port on which to serve metrics, health checks, the admin API and the
+	// console. Port 0 selects a free port. An empty value disables HTTP.
 	HTTP string
-	// HTTPS has that served by TLS, with the certificate of the node's settings
-	// (ssl.keystore.location, or listener.name.https.ssl.keystore.location for one of its own).
+	// HTTPS enables TLS on the HTTP listener. The certificate comes from the node setting
+	// listener.name.https.ssl.keystore.location or, if that is unset, ssl.keystore.location.
 	HTTPS bool
-	// AdminToken is what operators bear over HTTP. Without an authorizer only they change something;
-	// empty: whoever asks from this machine.
+	// AdminToken is the bearer token that grants full access to the HTTP API. Without an
+	// authorizer, changes require this token or, if it is empty, a request from the local machine.
 	AdminToken string
-	// OpenMetrics has /metrics answer everybody though there is an authorizer; else it answers who may
-	// Describe the cluster.
-	OpenMetrics bool
-	// Audit is where it is written who may do what, and what of it; node, version and logger are the
-	// node's. Without a file it is not.
+	// PublicMetrics allows unauthenticated access to /metrics when an authorizer is configured.
+	// Otherwise access requires the Describe permission on the cluster.
+	PublicMetrics bool
+	// Audit configures the audit log, which is disabled if File is empty. The node ID, version and
+	// logger are copied from Node.
 	Audit audit.Options
-	// Console is who may look at the pages for people: ConsoleAuto (the default), ConsoleOpen or
-	// ConsoleOff.
+	// Console is the access mode of the web console: [ConsoleAuto] (the default), [ConsoleOpen] or
+	// [ConsoleOff].
 	Console string
-	// Schemas is the registry by whose schemas the console decodes messages; without a URL none is.
-	Schemas schema.Options
-	// Faults has tests do things to the node over HTTP, below /dev/; nil: there is no such thing.
-	Faults http.Handler
-	// Telemetry is what is told of the node, and to whom; node id, version and logger are the node's.
+	// SchemaRegistry configures the registry that the console uses to decode records. An empty URL
+	// disables decoding.
+	SchemaRegistry schema.Options
+	// FaultHandler, if not nil, serves fault injection endpoints under /dev/. Use it only for
+	// testing.
+	FaultHandler http.Handler
+	// Telemetry configures metrics and traces and their export. The node ID, version and logger are
+	// copied from Node.
 	Telemetry telemetry.Options
-	// StopTimeout bounds a stop that nobody asked for, 10 s by default.
+	// StopTimeout limits the automatic shutdown after a failure. The default is 10 seconds.
 	StopTimeout time.Duration
-	// Broken is called once if the broker breaks, at once and on the goroutine that found it, before
-	// anything else is done about it. It may end the process. May be nil.
-	Broken func(error)
+	// OnFatal, if not nil, is called once on the first fatal error. It runs synchronously on the
+	// goroutine that detected the error, before that error triggers shutdown. It may exit the
+	// process.
+	OnFatal func(error)
 }
 
 // defaultStopTimeout is Config.StopTimeout's default.
 const defaultStopTimeout = 10 * time.Second
 
-// complete fills in what may be left out.
-func (c *Config) complete() error {
+// validateAndSetDefaults validates c and fills in its default and derived values.
+func (c *Config) validateAndSetDefaults() error {
 	if len(c.Node.Listeners) == 0 {
-		return errors.New("broker: a listener for clients is needed")
+		return errors.New("broker: Config.Node.Listeners must contain at least one client listener")
 	}
 	if err := configdef.CheckResolved("admin.token", c.AdminToken); err != nil {
 		return err
@@ -68,9 +74,9 @@ func (c *Config) complete() error {
 	if c.StopTimeout == 0 {
 		c.StopTimeout = defaultStopTimeout
 	}
-	if c.World == nil {
+	if c.Environment == nil {
 		w := node.DefaultEnv()
-		c.World = &w
+		c.Environment = &w
 	}
 	if c.Telemetry.Partitions == "" {
 		c.Telemetry.Partitions = telemetry.Auto

@@ -18,73 +18,79 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-// Who may look at the console.
+// Console access modes for Config.Console.
 const (
-	// ConsoleAuto is whoever is on this machine, and who logs in over TLS.
+	// ConsoleAuto allows access from the local machine and by users who authenticate over TLS.
 	ConsoleAuto = "auto"
-	// ConsoleOpen is also whoever reaches Config.HTTP, if clients that do need not log in either.
+	// ConsoleOpen also allows anonymous remote access, provided that the node has an externally
+	// reachable PLAINTEXT Kafka listener.
 	ConsoleOpen = "true"
-	ConsoleOff  = "false" // nobody
+	ConsoleOff  = "false" // disables the console
 )
 
-// openConsole makes the console, and says who may look at it.
+// openConsole creates the console and returns its handler with access control applied. It returns
+// nil if the console is disabled.
 func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	c := &b.config
 	if c.Console == ConsoleOff {
 		return nil
 	}
 	o := console.Options{Node: b.node, Gate: g, Access: b.node.Access, Logger: c.Node.Logger, Version: c.Node.Version}
-	var anywhere []string
+	var publicAddrs []string
 	for i, l := range b.node.Addresses().Listeners {
 		p, err := authn.ProtocolOf(l.Name, c.Node.Settings["listener.security.protocol.map"])
 		if err == nil && p.SASL() && (o.Door == nil || p.TLS()) {
-			o.Door = b.door(l, b.Addresses().Kafka[i].Advertised)
+			o.Door = b.newSASLListener(l, b.Addresses().Kafka[i].Advertised)
 		}
 		if err != nil || p != authn.Plaintext {
 			continue
 		}
-		address, private := dialled(l)
-		if o.Brokers = append(o.Brokers, address); !private {
-			anywhere = append(anywhere, address)
+		address, loopbackOnly := localDialAddress(l)
+		if o.Brokers = append(o.Brokers, address); !loopbackOnly {
+			publicAddrs = append(publicAddrs, address)
 		}
 	}
-	open := c.Console == ConsoleOpen && len(anywhere) > 0
+	open := c.Console == ConsoleOpen && len(publicAddrs) > 0
 	if open {
-		o.Brokers = anywhere // who comes from elsewhere sees what is told there
+		o.Brokers = publicAddrs // remote users get only the access that public listeners provide
 	} else if c.Console == ConsoleOpen {
-		c.Node.Logger.Warn("console.enabled is true, but clients elsewhere must log in: so must who looks at the console, over TLS (metrics.listen: https://...)")
+		c.Node.Logger.Warn("remote console access requires authentication over TLS despite console.enabled=true, " +
+			"because no PLAINTEXT listener is externally reachable; set metrics.listen to an " +
+			"https:// address")
 	}
-	o.Schemas = b.schemas()
+	o.Schemas = b.newSchemaRegistry()
 	b.console = console.New(o)
-	return httpapi.Console(b.console, open, b.names())
+	return httpapi.Console(b.console, open, b.advertisedHosts())
 }
 
-// schemas is the registry that the console asks; nil if there is none.
-func (b *Broker) schemas() *schema.Registry {
-	o := b.config.Schemas
+// newSchemaRegistry returns the console's schema registry client, or nil if the configuration is
+// absent or invalid.
+func (b *Broker) newSchemaRegistry() *schema.Registry {
+	o := b.config.SchemaRegistry
 	if o.URL == "" {
 		return nil
 	}
 	o.Timeout, o.Agent = console.RegistryTimeout, "troupe-console/"+b.config.Node.Version
 	r, err := schema.New(o)
 	if err != nil {
-		b.config.Node.Logger.Warn("the console decodes no messages by schemas", "error", err)
+		b.config.Node.Logger.Warn("console schema decoding disabled: cannot create schema registry client", "error", err)
 		return nil
 	}
 	return r
 }
 
-// names are the hosts that clients are told.
-func (b *Broker) names() (all []string) {
+// advertisedHosts returns the advertised host of each client listener.
+func (b *Broker) advertisedHosts() (hosts []string) {
 	for _, l := range b.node.Addresses().Listeners {
-		all = append(all, l.AdvertisedHost)
+		hosts = append(hosts, l.AdvertisedHost)
 	}
-	return all
+	return hosts
 }
 
-// dialled is where this process reaches a listener, and whether only this machine does.
-func dialled(l node.Listener) (address string, private bool) {
-	host, port, _ := net.SplitHostPort(l.Listen) // it is bound there
+// localDialAddress returns the address at which this process can dial l, and whether l is bound to
+// a loopback address.
+func localDialAddress(l node.Listener) (address string, loopbackOnly bool) {
+	host, port, _ := net.SplitHostPort(l.Listen) // a bound address is always valid
 	ip, err := netip.ParseAddr(host)
 	if err == nil && ip.IsUnspecified() {
 		return net.JoinHostPort("localhost", port), false
@@ -92,60 +98,61 @@ func dialled(l node.Listener) (address string, private bool) {
 	return l.Listen, err == nil && ip.IsLoopback()
 }
 
-// door is a listener where clients log in, and the same of the other nodes. Passwords are sent
-// there, so each has to prove that it is one.
-func (b *Broker) door(l node.Listener, advertised string) *console.Door {
-	of := b.node.Security().Listener(l.Name)
-	own, _ := dialled(l)
-	return &console.Door{Brokers: []string{advertised}, Mechanisms: of.Mechanisms(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		// VerifyConnection verifies
-		secure := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
-		secure.ServerName, _, _ = net.SplitHostPort(address)
-		secure.VerifyConnection = func(s tls.ConnectionState) error { return b.trusts(of, secure.ServerName, s) }
-		if address == advertised { // this process listens there
-			address, secure.VerifyConnection = own, nil
+// newSASLListener describes how the console connects to the SASL listener l on any node. The
+// console sends passwords over these connections, so it verifies the TLS certificates of other
+// nodes.
+func (b *Broker) newSASLListener(l node.Listener, advertised string) *console.Door {
+	listener := b.node.Security().Listener(l.Name)
+	local, _ := localDialAddress(l)
+	return &console.Door{Brokers: []string{advertised}, Mechanisms: listener.Mechanisms(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		// VerifyConnection replaces the default verification.
+		tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
+		tlsConfig.ServerName, _, _ = net.SplitHostPort(address)
+		tlsConfig.VerifyConnection = func(s tls.ConnectionState) error { return b.verifyBrokerCertificate(listener, tlsConfig.ServerName, s) }
+		if address == advertised { // this process's own listener needs no verification
+			address, tlsConfig.VerifyConnection = local, nil
 		}
-		if of.TLS == nil {
+		if listener.TLS == nil {
 			return (&net.Dialer{}).DialContext(ctx, network, address)
 		}
-		return (&tls.Dialer{Config: secure}).DialContext(ctx, network, address)
+		return (&tls.Dialer{Config: tlsConfig}).DialContext(ctx, network, address)
 	}}
 }
 
-// trusts tells why another node's certificate for clients is not taken: its authority has to be one
-// that this node's own listener, its peers or this machine believe, or the certificate this node's
-// own, as where all nodes share one. host is what was dialled: s does not have it if it is an IP
-// address.
-func (b *Broker) trusts(l *authn.Listener, host string, s tls.ConnectionState) error {
+// verifyBrokerCertificate verifies the certificate of another node's client listener. The
+// certificate must match host. It must also chain to a CA trusted by l, the peer transport or the
+// system, or to this node's own certificate, which all nodes may share. host is passed separately
+// because s omits IP addresses.
+func (b *Broker) verifyBrokerCertificate(l *authn.Listener, host string, s tls.ConnectionState) error {
 	leaf := s.PeerCertificates[0]
 	if err := leaf.VerifyHostname(host); err != nil {
 		return err
 	}
-	mine, err := l.TLS.GetConfigForClient(nil)
+	localConfig, err := l.TLS.GetConfigForClient(nil)
 	if err != nil {
 		return err
 	}
-	own := x509.NewCertPool()
-	for _, der := range mine.Certificates[0].Certificate {
+	local := x509.NewCertPool()
+	for _, der := range localConfig.Certificates[0].Certificate {
 		if c, err := x509.ParseCertificate(der); err == nil {
-			own.AddCert(c)
+			local.AddCert(c)
 		}
 	}
-	system, _ := x509.SystemCertPool() // nil if there is none
-	pools := []*x509.CertPool{own, mine.ClientCAs, system}
+	system, _ := x509.SystemCertPool() // nil if unavailable
+	pools := []*x509.CertPool{local, localConfig.ClientCAs, system}
 	if i := b.config.Node.Security.Identity; i != nil {
 		pools = append(pools, i.Get().Authorities)
 	}
-	var between [][]byte
+	var intermediates [][]byte
 	for _, c := range s.PeerCertificates[1:] {
-		between = append(between, c.Raw)
+		intermediates = append(intermediates, c.Raw)
 	}
 	var errs []error
 	for _, pool := range pools {
 		if pool == nil {
 			continue
 		}
-		err := certs.Verify(leaf, between, pool)
+		err := certs.Verify(leaf, intermediates, pool)
 		if err == nil {
 			return nil
 		}

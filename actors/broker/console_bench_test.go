@@ -11,49 +11,50 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// crowd is a broker with many topics. One of them has a record, which a group has yet to read.
-type crowd struct {
+// manyTopicsBroker is a broker with many topics. One topic has a record that a group has not yet
+// consumed.
+type manyTopicsBroker struct {
 	*broker.Broker
 	admin  *kadm.Client
 	topics int
 }
 
-// atOnce is how many topics of a crowd are made by one request.
-const atOnce = 200
+// topicsPerRequest is the number of topics in each CreateTopics request.
+const topicsPerRequest = 200
 
-func newCrowd(t testing.TB) *crowd {
+func newManyTopicsBroker(t testing.TB) *manyTopicsBroker {
 	t.Helper()
-	one := alone(t, memory.New(), func(c *broker.Config) { c.Node.Memory = 2 << 30 })
-	t.Cleanup(func() { stop(t, one) })
-	client, err := kgo.NewClient(kgo.SeedBrokers(one.Addresses().Kafka[0].Advertised))
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) { c.Node.Memory = 2 << 30 })
+	t.Cleanup(func() { stopBrokers(t, b) })
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	c := &crowd{Broker: one, admin: kadm.NewClient(client)}
-	c.grow(t, atOnce)
+	c := &manyTopicsBroker{Broker: b, admin: kadm.NewClient(client)}
+	c.createTopicsUpTo(t, topicsPerRequest)
 	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "topic-00099", Value: []byte("v")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	at := kadm.Offsets{}
-	at.AddOffset("topic-00099", 0, 0, -1)
-	if err := c.admin.CommitAllOffsets(t.Context(), "billing", at); err != nil {
+	offsets := kadm.Offsets{}
+	offsets.AddOffset("topic-00099", 0, 0, -1)
+	if err := c.admin.CommitAllOffsets(t.Context(), "billing", offsets); err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-// grow makes topics until there are so many.
-func (c *crowd) grow(t testing.TB, to int) {
+// createTopicsUpTo creates topics until at least total exist.
+func (c *manyTopicsBroker) createTopicsUpTo(t testing.TB, total int) {
 	t.Helper()
-	for ; c.topics < to; c.topics += atOnce {
-		names := make([]string, atOnce)
+	for ; c.topics < total; c.topics += topicsPerRequest {
+		names := make([]string, topicsPerRequest)
 		for i := range names {
 			names[i] = fmt.Sprintf("topic-%05d", c.topics+i)
 		}
-		made, err := c.admin.CreateTopics(t.Context(), 1, 1, nil, names...)
+		created, err := c.admin.CreateTopics(t.Context(), 1, 1, nil, names...)
 		if err == nil {
-			err = made.Error()
+			err = created.Error()
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -61,34 +62,36 @@ func (c *crowd) grow(t testing.TB, to int) {
 	}
 }
 
-// Bytes that a page may allocate, in the node and in its client, for a topic that it does not show.
+// Maximum bytes that a page may allocate, in the node and its client, per topic that it does not
+// display.
 const (
-	noneOfThem = 20   // for what else the process does meanwhile
-	judged     = 100  // the health of all partitions is judged, and no idle replica is asked
-	listed     = 1000 // the metadata of all topics is read, and not kept
+	baselineBytes     = 20   // allowance for background activity
+	healthCheckBytes  = 100  // evaluates the health of all partitions without querying idle replicas
+	metadataListBytes = 1000 // reads the metadata of all topics without retaining it
 )
 
-// crowdPages are the pages that ask the cluster about topics, or could.
-var crowdPages = []struct {
+// pageAllocationBudgets lists the pages that may query topics, with their per-topic allocation
+// limits.
+var pageAllocationBudgets = []struct {
 	path  string
 	bytes int64
 }{
-	{"", judged}, {"nodes/1", judged + listed}, {"nodes/1?leads=1&page=3", judged + listed},
-	{"topics", listed}, {"topics?find=TOPIC-000", listed}, {"topics?ailing=1", listed},
-	{"topics/topic-00099", noneOfThem}, {"topics/topic-00099/0", judged}, {"topics/topic-00099/messages", noneOfThem},
-	{"topics/topic-00099/0/0", noneOfThem}, {"topics/topic-00099/new", noneOfThem},
-	{"groups", noneOfThem}, {"group?name=billing", noneOfThem}, {"group/reset?name=billing", noneOfThem},
-	{"transactions", noneOfThem}, {"access", noneOfThem}, {"quotas", noneOfThem},
+	{"", healthCheckBytes}, {"nodes/1", healthCheckBytes + metadataListBytes}, {"nodes/1?leads=1&page=3", healthCheckBytes + metadataListBytes},
+	{"topics", metadataListBytes}, {"topics?find=TOPIC-000", metadataListBytes}, {"topics?ailing=1", metadataListBytes},
+	{"topics/topic-00099", baselineBytes}, {"topics/topic-00099/0", healthCheckBytes}, {"topics/topic-00099/messages", baselineBytes},
+	{"topics/topic-00099/0/0", baselineBytes}, {"topics/topic-00099/new", baselineBytes},
+	{"groups", baselineBytes}, {"group?name=billing", baselineBytes}, {"group/reset?name=billing", baselineBytes},
+	{"transactions", baselineBytes}, {"access", baselineBytes}, {"quotas", baselineBytes},
 }
 
-// BenchmarkConsole measures pages of a cluster with 10,000 topics, each of which is to take less
-// than 100 ms; of one with 200 if it is only to be seen that it works (-short).
+// BenchmarkConsole measures page latency with 10,000 topics, or 200 with -short. The target is
+// under 100 ms per page.
 func BenchmarkConsole(b *testing.B) {
-	c := newCrowd(b)
+	c := newManyTopicsBroker(b)
 	if !testing.Short() {
-		c.grow(b, 10_000)
+		c.createTopicsUpTo(b, 10_000)
 	}
-	for _, page := range crowdPages {
+	for _, page := range pageAllocationBudgets {
 		b.Run("/"+page.path, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

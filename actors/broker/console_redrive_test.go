@@ -19,35 +19,36 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition/redrive"
 )
 
-const crewsRedrive = "/console/group/redrive?name=crew"
+const redrivePath = "/console/group/redrive?name=crew"
 
-// givenUp is a node with so many records in jobs, each with a letter in one of two partitions.
-// Every other letter has no copy; every hundredth copy says "poison".
-func givenUp(t *testing.T, n int) (*broker.Broker, *kgo.Client) {
+// startWithDeadLetters starts a broker with n records in jobs, each with a dead-letter record in
+// one of two partitions. Every second dead-letter record has no copy of the value, and every
+// hundredth value contains "poison".
+func startWithDeadLetters(t *testing.T, n int) (*broker.Broker, *kgo.Client) {
 	t.Helper()
 	b, client := shown(t)
 	topic(t, client, "jobs", 1, nil)
 	topic(t, client, "dlq.jobs", 2, nil)
-	keepsLetters(t, client)
-	hasRead(t, client, "jobs")
+	configureDeadLetterTopic(t, client)
+	initShareOffsets(t, client, "jobs")
 	var all []*kgo.Record
 	for i := range n {
 		value := fmt.Append(nil, "job ", i)
 		if i%100 == 0 {
 			value = append(value, " poison"...)
 		}
-		letter := letterOf("jobs", 0, int64(i), value)
-		if letter.Partition = int32(i / 2 % 2); i%2 == 1 {
-			letter.Value = nil
+		deadLetter := newDeadLetter("jobs", 0, int64(i), value)
+		if deadLetter.Partition = int32(i / 2 % 2); i%2 == 1 {
+			deadLetter.Value = nil
 		}
-		all = append(all, &kgo.Record{Topic: "jobs", Value: value}, letter)
+		all = append(all, &kgo.Record{Topic: "jobs", Value: value}, deadLetter)
 	}
 	write(t, client, all...)
 	return b, client
 }
 
-// endOfJobs is how many records jobs has.
-func endOfJobs(t *testing.T, client *kgo.Client) int {
+// jobsEndOffset returns the end offset of partition jobs-0.
+func jobsEndOffset(t *testing.T, client *kgo.Client) int {
 	t.Helper()
 	ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), "jobs")
 	if err = errors.Join(err, ends.Error()); err != nil {
@@ -56,68 +57,69 @@ func endOfJobs(t *testing.T, client *kgo.Client) int {
 	return int(ends["jobs"][0].Offset)
 }
 
-// redrives sends the form, and returns its page when that says something.
-func redrives(t *testing.T, b *broker.Broker, form, until string) string {
+// submitRedriveAndWait submits the redrive form and returns the status page once it contains
+// wantText.
+func submitRedriveAndWait(t *testing.T, b *broker.Broker, form, wantText string) string {
 	t.Helper()
 	fields, _ := url.ParseQuery("name=crew&" + form)
-	code, to := submit(t, b, "", crewsRedrive, fields, nil)
+	code, to := submitForm(t, b, "", redrivePath, fields, nil)
 	if code != http.StatusSeeOther {
 		t.Fatalf("%s: %d", form, code)
 	}
-	for limit := time.Now().Add(patience); ; {
-		if page := look(t, b, to); strings.Contains(page, until) {
+	for deadline := time.Now().Add(testTimeout); ; {
+		if page := look(t, b, to); strings.Contains(page, wantText) {
 			return page
-		} else if time.Now().After(limit) {
-			t.Fatalf("%s: the page never says %q: %s", form, until, page)
+		} else if time.Now().After(deadline) {
+			t.Fatalf("%s: timed out waiting for page to contain %q: %s", form, wantText, page)
 		}
 	}
 }
 
-// All letters are counted, or those that contain something are written, or all at a rate; and all
-// once, although that is stopped on the way.
-func TestTheConsoleWritesAllLettersBack(t *testing.T) {
+// A redrive job supports dry runs, filters and rate limits. A stopped and restarted job redrives
+// each record once.
+func TestConsoleRedriveJob(t *testing.T) {
 	const n = 900
-	b, client := givenUp(t, n)
-	says(t, look(t, b, crewsLetters), "/console/group/redrive?name=crew")
-	says(t, redrives(t, b, "do=count", "Done:"), "900\u00a0letters counted")
-	if got := endOfJobs(t, client); got != n {
-		t.Fatalf("a dry run has written %d records", got-n)
+	b, client := startWithDeadLetters(t, n)
+	says(t, look(t, b, deadLettersPath), "/console/group/redrive?name=crew")
+	says(t, submitRedriveAndWait(t, b, "do=count", "Done:"), "900\u00a0letters counted")
+	if got := jobsEndOffset(t, client); got != n {
+		t.Fatalf("dry run produced %d records, want 0", got-n)
 	}
 	began := time.Now()
-	says(t, redrives(t, b, "do=write&find=poison&rate=20", "Done:"), "9\u00a0records written again")
+	says(t, submitRedriveAndWait(t, b, "do=write&find=poison&rate=20", "Done:"), "9\u00a0records written again")
 	if took := time.Since(began); took < 8*time.Second/20 {
-		t.Errorf("9 records at 20 a second took %v", took)
+		t.Errorf("9 records at 20 per second took %v, want at least 400ms", took)
 	}
 
-	redrives(t, b, "do=write&rate=2", "2\u00a0records written again")
+	submitRedriveAndWait(t, b, "do=write&rate=2", "2\u00a0records written again")
 	for form, want := range map[string]int{"rate=5": http.StatusConflict, "rate=0": http.StatusBadRequest, "rate=100001": http.StatusBadRequest} {
 		fields, _ := url.ParseQuery("name=crew&do=write&" + form)
-		if code, _ := submit(t, b, "", crewsRedrive, fields, nil); code != want {
+		if code, _ := submitForm(t, b, "", redrivePath, fields, nil); code != want {
 			t.Errorf("%s: %d, want %d", form, code, want)
 		}
 	}
-	redrives(t, b, "do=stop", "Stopped:")
-	redrives(t, b, "do=write&rate=100000", "Done:")
-	if got := endOfJobs(t, client); got != 2*n+9 {
-		t.Errorf("%d records were written again, want %d", got-n, n+9)
+	submitRedriveAndWait(t, b, "do=stop", "Stopped:")
+	submitRedriveAndWait(t, b, "do=write&rate=100000", "Done:")
+	if got := jobsEndOffset(t, client); got != 2*n+9 {
+		t.Errorf("redrove %d records, want %d", got-n, n+9)
 	}
-	says(t, look(t, b, crewsLetters), "There are none that were not written again")
-	says(t, redrives(t, b, "do=count&old=1", "Done:"), "900\u00a0letters counted")
+	says(t, look(t, b, deadLettersPath), "There are none that were not written again")
+	says(t, submitRedriveAndWait(t, b, "do=count&old=1", "Done:"), "900\u00a0letters counted")
 }
 
-// A letter that is refused holds up its own partition alone, letters that were trimmed nothing, and
-// what is written is in order.
-func TestARedriveGoesOnWhereItCan(t *testing.T) {
-	_, client := givenUp(t, 8)
-	write(t, client, letterOf("nowhere", 0, 0, []byte("v")), letterOf("jobs", 0, 0, []byte("behind it")))
+// A rejected record blocks only its own partition, trimmed records are skipped, and order is
+// preserved.
+func TestRedriveContinuesWithUnblockedPartitions(t *testing.T) {
+	_, client := startWithDeadLetters(t, 8)
+	write(t, client, newDeadLetter("nowhere", 0, 0, []byte("v")), newDeadLetter("jobs", 0, 0, []byte("behind it")))
 	var trim kadm.Offsets
 	trim.AddOffset("dlq.jobs", 1, 1, -1)
 	if _, err := kadm.NewClient(client).DeleteRecords(t.Context(), trim); err != nil {
 		t.Fatal(err)
 	}
-	order := redrive.Order{Group: "crew", Letters: "dlq.jobs", Remember: true, Spans: []redrive.Span{{Partition: 0, Upto: 6}, {Partition: 1, Upto: 4}}}
+	request := redrive.Order{Group: "crew", Letters: "dlq.jobs", Remember: true, Spans: []redrive.Span{{Partition: 0, Upto: 6}, {Partition: 1, Upto: 4}}}
 	for _, written := range []int64{7, 0} {
-		out, err := redrive.Client{Kafka: client, Patience: patience}.Run(t.Context(), order, nil)
+		out, err := redrive.Client{Kafka: client, Patience: testTimeout}.Run(t.Context(), request, nil)
 		if err != nil || out.Written != written || out.Next[0] != 4 || out.Next[1] != 4 || len(out.Stuck) != 1 || out.Stuck[0].Err != redrive.ErrNoTopic {
 			t.Errorf("%+v, %v; want %d written", out, err, written)
 		}
@@ -132,65 +134,65 @@ func TestARedriveGoesOnWhereItCan(t *testing.T) {
 		reader.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 	}
 	if all := strings.Join(got, ","); all != "job 0 poison,job 1,job 4,job 5,job 3,job 6,job 7" {
-		t.Errorf("%s are written", all)
+		t.Errorf("unexpected redriven records or order: %s", all)
 	}
 }
 
-// Whoever tries again while a letter is refused does not write those behind it again each time.
-func TestARefusedLetterIsTriedAlone(t *testing.T) {
+// Retrying a rejected record does not duplicate the records after it.
+func TestRedriveRetriesRejectedRecordAlone(t *testing.T) {
 	_, client := shown(t)
 	topic(t, client, "jobs", 2, map[string]*string{"max.message.bytes": new("1000")})
 	topic(t, client, "dlq.jobs", 1, nil)
-	hasRead(t, client, "jobs")
+	initShareOffsets(t, client, "jobs")
 	large := make([]byte, 2000)
 	_, _ = rand.Read(large) // it never fails
-	write(t, client, letterOf("jobs", 1, 0, large), letterOf("jobs", 0, 0, []byte("behind it")))
-	order := redrive.Order{Group: "crew", Letters: "dlq.jobs", Remember: true, Spans: []redrive.Span{{Upto: 2}}}
+	write(t, client, newDeadLetter("jobs", 1, 0, large), newDeadLetter("jobs", 0, 0, []byte("behind it")))
+	request := redrive.Order{Group: "crew", Letters: "dlq.jobs", Remember: true, Spans: []redrive.Span{{Upto: 2}}}
 	for range 3 {
-		if out, err := (redrive.Client{Kafka: client, Patience: patience}).Run(t.Context(), order, nil); err != nil || len(out.Stuck) != 1 {
+		if out, err := (redrive.Client{Kafka: client, Patience: testTimeout}).Run(t.Context(), request, nil); err != nil || len(out.Stuck) != 1 {
 			t.Fatalf("%+v, %v", out, err)
 		}
 	}
-	if got := endOfJobs(t, client); got != 0 {
-		t.Errorf("the letter behind it was written %d times", got)
+	if got := jobsEndOffset(t, client); got != 0 {
+		t.Errorf("record after the rejected record was produced %d times, want 0", got)
 	}
 }
 
-// Who cannot commit how far they are learns of it with the first record, not after hundreds.
-func TestARedriveEndsIfNothingIsRemembered(t *testing.T) {
+// A failure to commit progress is detected after the first record.
+func TestRedriveStopsIfCommitFails(t *testing.T) {
 	const n = 40
-	_, client := givenUp(t, n)
+	_, client := startWithDeadLetters(t, n)
 	member, err := kgo.NewClient(append(client.Opts(), kgo.ConsumerGroup("redrive.crew"), kgo.ConsumeTopics("jobs"))...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer member.Close()
-	member.PollFetches(t.Context()) // nobody else commits for a group that has members
-	order := redrive.Order{Group: "crew", Letters: "dlq.jobs", Remember: true, Spans: []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}}}
-	if out, err := (redrive.Client{Kafka: client, Patience: patience}).Run(t.Context(), order, nil); err == nil || out.Written != 1 {
-		t.Errorf("%d records are written: %v", out.Written, err)
+	member.PollFetches(t.Context()) // an active group rejects commits from non-members
+	request := redrive.Order{Group: "crew", Letters: "dlq.jobs", Remember: true, Spans: []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}}}
+	if out, err := (redrive.Client{Kafka: client, Patience: testTimeout}).Run(t.Context(), request, nil); err == nil || out.Written != 1 {
+		t.Errorf("got %d redriven records and error %v, want 1 and an error", out.Written, err)
 	}
 }
 
-// While a job writes, the list still has its letters, and they cannot be written from there too.
-// The job can be stopped, whatever has become of the group's settings.
-func TestWhileAJobWrites(t *testing.T) {
-	b, client := givenUp(t, 50)
-	page := redrives(t, b, "do=write&rate=1", "So far")
-	if code, _ := submit(t, b, "", crewsLetters, formOf(look(t, b, crewsLetters)), nil); code != http.StatusConflict {
-		t.Errorf("the letters of a page are written beside it: %d", code)
+// While a job runs, its records remain listed but cannot be redriven from the list. The job can be
+// stopped even after the group's dead-letter setting is removed.
+func TestConsoleRedriveJobBlocksManualRedrive(t *testing.T) {
+	b, client := startWithDeadLetters(t, 50)
+	page := submitRedriveAndWait(t, b, "do=write&rate=1", "So far")
+	if code, _ := submitForm(t, b, "", deadLettersPath, parseFormFields(look(t, b, deadLettersPath)), nil); code != http.StatusConflict {
+		t.Errorf("manual redrive during a job: got status %d, want 409", code)
 	}
 	unset := kmsg.NewPtrAlterConfigsRequest()
 	unset.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew"}}
-	if answer, err := unset.RequestWith(t.Context(), client); err != nil || answer.Resources[0].ErrorCode != 0 {
-		t.Fatal(answer, err, page)
+	if resp, err := unset.RequestWith(t.Context(), client); err != nil || resp.Resources[0].ErrorCode != 0 {
+		t.Fatal(resp, err, page)
 	}
-	redrives(t, b, "do=stop", "Stopped:")
+	submitRedriveAndWait(t, b, "do=stop", "Stopped:")
 }
 
-// A job is of who has logged in, not of the words by which they did: a certificate has none, and a
-// password may change.
-func TestAJobIsOfItsUser(t *testing.T) {
+// A job belongs to the principal, not to the Authorization header: mTLS users send no header, and
+// passwords can change.
+func TestConsoleRedriveJobOwnedByPrincipal(t *testing.T) {
 	b, options := locked(t)
 	client, err := kgo.NewClient(options...)
 	if err != nil {
@@ -199,23 +201,24 @@ func TestAJobIsOfItsUser(t *testing.T) {
 	defer client.Close()
 	admin := kadm.NewClient(client)
 	for err = kerr.SaslAuthenticationFailed; errors.Is(err, kerr.SaslAuthenticationFailed); {
-		_, err = admin.CreateTopics(t.Context(), 1, 1, nil, "dlq.jobs") // until the first users are made
+		// retry until the bootstrap users exist
+		_, err = admin.CreateTopics(t.Context(), 1, 1, nil, "dlq.jobs")
 	}
-	keepsLetters(t, client)
+	configureDeadLetterTopic(t, client)
 	rule := kadm.NewACLs().Allow("User:alice").AllowHosts().Groups("crew").Operations(kadm.OpDescribeConfigs)
 	if _, err := admin.CreateACLs(t.Context(), rule); err != nil {
 		t.Fatal(err)
 	}
-	if code, _ := submit(t, b, "admin", crewsRedrive, url.Values{"name": {"crew"}}, nil); code != http.StatusSeeOther {
+	if code, _ := submitForm(t, b, "admin", redrivePath, url.Values{"name": {"crew"}}, nil); code != http.StatusSeeOther {
 		t.Fatal(code)
 	}
-	for user, sees := range map[string]bool{"admin": true, "alice": false} {
-		code, page := get(t, b, crewsRedrive, func(r *http.Request) {
+	for user, wantVisible := range map[string]bool{"admin": true, "alice": false} {
+		code, page := get(t, b, redrivePath, func(r *http.Request) {
 			r.SetBasicAuth(user, "secret")
 			r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), "Basic", "basic", 1))
 		})
-		if code != http.StatusOK || strings.Contains(page, "letters counted") != sees {
-			t.Errorf("%s is to see the job: %t; %d %s", user, sees, code, page)
+		if code != http.StatusOK || strings.Contains(page, "letters counted") != wantVisible {
+			t.Errorf("%s: want job visible=%t, got status %d: %s", user, wantVisible, code, page)
 		}
 	}
 }

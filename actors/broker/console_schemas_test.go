@@ -14,23 +14,23 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-// Messages whose schema is in a registry are shown as what they mean, and as their bytes. Without
-// an answer pages lose that and nothing else, and for a while nobody asks again.
-func TestTheConsoleDecodesMessages(t *testing.T) {
-	var silent atomic.Bool
-	var asked atomic.Int32
+// Records with a registered schema are shown both decoded and raw. If the registry does not
+// respond, pages show raw values and the console backs off.
+func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
+	var unresponsive atomic.Bool
+	var requests atomic.Int32
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if asked.Add(1); silent.Load() {
+		if requests.Add(1); unresponsive.Load() {
 			<-r.Context().Done()
 			return
 		}
 		_, _ = w.Write([]byte(`{"schema": "{\"type\": \"record\", \"name\": \"r\", \"fields\": [{\"name\": \"said\", \"type\": \"string\"}]}"}`))
 	}))
 	defer registry.Close()
-	b, client := shownWith(t, func(c *broker.Config) { c.Schemas = schema.Options{URL: registry.URL} })
+	b, client := shownWith(t, func(c *broker.Config) { c.SchemaRegistry = schema.Options{URL: registry.URL} })
 	topic(t, client, "t", 1, nil)
-	value := func(id byte, said string) *kgo.Record {
-		return &kgo.Record{Topic: "t", Value: append([]byte{0, 0, 0, 0, id, byte(2 * len(said))}, said...)}
+	value := func(id byte, text string) *kgo.Record {
+		return &kgo.Record{Topic: "t", Value: append([]byte{0, 0, 0, 0, id, byte(2 * len(text))}, text...)}
 	}
 	write(t, client, value(1, "<b>hi"), &kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x01\x09")}, &kgo.Record{Topic: "t", Key: []byte("plain")})
 
@@ -38,24 +38,24 @@ func TestTheConsoleDecodesMessages(t *testing.T) {
 	says(t, page, "{ &#34;said&#34;: &#34;&lt;b&gt;hi&#34; }", "as it was written", "00 00 00 00 01 0a 3c 62  3e", "not all is decoded: it does not fit schema 1", "plain")
 	says(t, look(t, b, "/console/topics/t/0/0"), "&#34;said&#34;: &#34;&lt;b&gt;hi&#34;", "as it was written")
 	if page := look(t, b, "/console/topics/t/0/0?as=hex"); strings.Contains(page, "said") {
-		t.Errorf("bytes were wanted:\n%s", page)
+		t.Errorf("got a decoded value, want hex:\n%s", page)
 	}
-	if n := asked.Load(); n != 1 {
-		t.Errorf("the registry was asked %d times", n)
+	if n := requests.Load(); n != 1 {
+		t.Errorf("got %d registry requests, want 1", n)
 	}
 
-	silent.Store(true)
+	unresponsive.Store(true)
 	for id := range byte(20) {
 		write(t, client, value(100+id, "later"))
 	}
-	from := time.Now()
+	start := time.Now()
 	for range 3 {
 		says(t, look(t, b, "/console/topics/t/messages"), "&lt;b&gt;hi", "the registry does not answer", "later")
 	}
-	if took := time.Since(from); took > 30*time.Second {
-		t.Errorf("three pages took %v", took)
+	if took := time.Since(start); took > 30*time.Second {
+		t.Errorf("three pages took %v, want at most 30s", took)
 	}
-	if n := asked.Load(); n != 2 {
-		t.Errorf("the registry was asked %d times", n)
+	if n := requests.Load(); n != 2 {
+		t.Errorf("got %d registry requests, want 2", n)
 	}
 }

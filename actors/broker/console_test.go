@@ -34,14 +34,14 @@ import (
 // look returns a page of a broker's console.
 func look(t testing.TB, b *broker.Broker, path string) string {
 	t.Helper()
-	answer, err := http.Get("http://" + b.Addresses().HTTP + path)
+	resp, err := http.Get("http://" + b.Addresses().HTTP + path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	page, err := io.ReadAll(answer.Body)
-	if err != nil || answer.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s %v\n%s", path, answer.Status, err, page)
+	defer resp.Body.Close()
+	page, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %s %v\n%s", path, resp.Status, err, page)
 	}
 	return string(page)
 }
@@ -66,14 +66,14 @@ func shown(t *testing.T, options ...kgo.Opt) (*broker.Broker, *kgo.Client) {
 func shownWith(t *testing.T, change func(*broker.Config), options ...kgo.Opt) (*broker.Broker, *kgo.Client) {
 	t.Helper()
 	left := nothingLeft(t)
-	b := alone(t, memory.New(), change)
+	b := startSingleBroker(t, memory.New(), change)
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		client.Close()
-		stop(t, b)
+		stopBrokers(t, b)
 		left()
 	})
 	return b, client
@@ -220,7 +220,7 @@ func TestMessagesOfTransactions(t *testing.T) {
 			if slices.Equal(got, want) {
 				return
 			}
-			if time.Since(begin) > patience/4 {
+			if time.Since(begin) > testTimeout/4 {
 				t.Fatalf("%q, want %q", got, want)
 			}
 		}
@@ -303,15 +303,15 @@ func TestTheConsoleShowsGroups(t *testing.T) {
 func beat(t *testing.T, client *kgo.Client, r kmsg.Request) {
 	t.Helper()
 	for begin := time.Now(); ; <-time.After(10 * time.Millisecond) {
-		answer, err := client.Broker(1).Request(t.Context(), r)
+		resp, err := client.Broker(1).Request(t.Context(), r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		code := reflect.ValueOf(answer).Elem().FieldByName("ErrorCode").Int()
+		code := reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").Int()
 		if code == 0 {
 			return
 		}
-		if time.Since(begin) > patience {
+		if time.Since(begin) > testTimeout {
 			t.Fatalf("the group is not joined: %v", kerr.ErrorForCode(int16(code)))
 		}
 	}
@@ -344,7 +344,7 @@ func TestTheConsoleShowsGroupsOfEveryKind(t *testing.T) {
 
 	share.MemberEpoch = -1 // it leaves, so that the group can be moved
 	beat(t, client, share)
-	if code, _ := submit(t, b, "", "/console/group/reset?name=crew&to=start", url.Values{"name": {"crew"}, "row": {"t/0/1"}}, nil); code != http.StatusSeeOther {
+	if code, _ := submitForm(t, b, "", "/console/group/reset?name=crew&to=start", url.Values{"name": {"crew"}, "row": {"t/0/1"}}, nil); code != http.StatusSeeOther {
 		t.Errorf("the group is not moved: %d", code)
 	}
 	says(t, look(t, b, "/console/group?name=crew"), `<td class="n">1<td class="n">2<td class="n">1`)
@@ -369,7 +369,7 @@ func locked(t *testing.T, more ...func(*broker.Config)) (*broker.Broker, []kgo.O
 		}
 	}
 	left := nothingLeft(t)
-	b := alone(t, memory.New(), func(c *broker.Config) {
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
 		// this process cannot look the host up
 		c.Node.Listeners[0].Name, c.Node.Listeners[0].AdvertisedHost = "SASL_SSL", "broker.example"
 		c.Node.Settings = map[string]string{
@@ -380,7 +380,7 @@ func locked(t *testing.T, more ...func(*broker.Config)) (*broker.Broker, []kgo.O
 			change(c)
 		}
 	})
-	t.Cleanup(func() { stop(t, b); left() })
+	t.Cleanup(func() { stopBrokers(t, b); left() })
 	own := b.Addresses().Kafka[0]
 	return b, []kgo.Opt{
 		kgo.SeedBrokers(own.Advertised), kgo.SASL(scram.Auth{User: "admin", Pass: "secret"}.AsSha512Mechanism()),
@@ -408,16 +408,16 @@ func get(t *testing.T, b *broker.Broker, path string, change func(*http.Request)
 		t.Fatal(err)
 	}
 	change(r)
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	page, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	page, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer.StatusCode, string(page)
+	return resp.StatusCode, string(page)
 }
 
 // Who logs in sees in the console what ACLs allow, and nobody else sees anything.
@@ -454,10 +454,10 @@ func TestTheConsoleShowsWhatAUserMaySee(t *testing.T) {
 		}
 	}
 	record := url.Values{"value": {"v"}}
-	if code, _ := submit(t, b, "alice", "/console/topics/hers/new", record, nil); code != http.StatusForbidden {
+	if code, _ := submitForm(t, b, "alice", "/console/topics/hers/new", record, nil); code != http.StatusForbidden {
 		t.Errorf("alice may not write, and is answered %d", code)
 	}
-	if code, _ := submit(t, b, "admin", "/console/topics/hers/new", record, nil); code != http.StatusSeeOther {
+	if code, _ := submitForm(t, b, "admin", "/console/topics/hers/new", record, nil); code != http.StatusSeeOther {
 		t.Errorf("admin writes, and is answered %d", code)
 	}
 	if code, page := as(t, b, "alice", "secret", "/console/topics"); code != http.StatusOK || !strings.Contains(page, "hers") || strings.Contains(page, "secret") {

@@ -73,9 +73,9 @@ func TestNothingIsLeftOfThreeWithin(t *testing.T) {
 		if round%2 == 1 {
 			world = onDisk
 		}
-		all := within(t, 3, world)
-		use(t, all...)
-		stop(t, all...)
+		all := startCluster(t, 3, world)
+		produceAndConsume(t, all...)
+		stopBrokers(t, all...)
 	}
 	left()
 }

@@ -25,12 +25,12 @@ func TestLogDirsTellWhatIsAskedFor(t *testing.T) {
 		{asked{{Topic: "c", Partitions: []int32{1, 7, 1, -1}}, {Topic: "none", Partitions: []int32{0}}, {Topic: "b"}, {Topic: "a", Partitions: []int32{1}}, {Topic: "a", Partitions: []int32{0}}},
 			[]string{"a-0", "a-1", "c-1"}},
 	} {
-		answer, err := client.Broker(1).RetriableRequest(t.Context(), &kmsg.DescribeLogDirsRequest{Topics: one.asked})
+		resp, err := client.Broker(1).RetriableRequest(t.Context(), &kmsg.DescribeLogDirsRequest{Topics: one.asked})
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got []string
-		for _, told := range answer.(*kmsg.DescribeLogDirsResponse).Dirs[0].Topics {
+		for _, told := range resp.(*kmsg.DescribeLogDirsResponse).Dirs[0].Topics {
 			for _, p := range told.Partitions {
 				got = append(got, fmt.Sprintf("%s-%d", told.Topic, p.Partition))
 			}

@@ -16,7 +16,7 @@ func TestMetricsAreForWhoMayLook(t *testing.T) {
 	for _, open := range []bool{false, true} {
 		// One ends before the other begins: a goroutine that it starts would count as left by that.
 		t.Run(fmt.Sprint("open=", open), func(t *testing.T) {
-			b, _ := locked(t, func(c *broker.Config) { c.AdminToken, c.OpenMetrics = "for operators", open })
+			b, _ := locked(t, func(c *broker.Config) { c.AdminToken, c.PublicMetrics = "for operators", open })
 			for token, lets := range map[string]bool{"": open, "Bearer guess": open, "Bearer for operators": true} {
 				code, text := get(t, b, "/metrics", func(r *http.Request) { r.Header.Set("Authorization", token) })
 				if (code == http.StatusOK) != lets || strings.Contains(text, "troupe_") != lets || !lets && code != http.StatusUnauthorized {
@@ -34,7 +34,7 @@ func TestMetricsAreForWhoMayLook(t *testing.T) {
 
 // Logins are counted by where they were tried and what came of them.
 func TestLoginsAreCounted(t *testing.T) {
-	b, _ := locked(t, func(c *broker.Config) { c.OpenMetrics = true })
+	b, _ := locked(t, func(c *broker.Config) { c.PublicMetrics = true })
 	for range 3 {
 		as(t, b, "mallory", "guess", "/statusz")
 	}

@@ -13,10 +13,10 @@ import (
 // Who may describe a broker is not told the password in a URL, nor by the setting's synonyms.
 func TestDescribeConfigsShowsNoPasswordOfAURL(t *testing.T) {
 	const name, want = "sasl.oauthbearer.jwks.endpoint.url", "https://xxxxx@issuer.example/keys"
-	b := alone(t, memory.New(), func(c *broker.Config) {
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
 		c.Node.Settings = map[string]string{name: "https://troupe:hunter2@issuer.example/keys"}
 	})
-	defer stop(t, b)
+	defer stopBrokers(t, b)
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Listen))
 	if err != nil {
 		t.Fatal(err)

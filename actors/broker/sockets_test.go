@@ -24,16 +24,16 @@ func together(t *testing.T, world func(metadata.NodeID) *node.Env, by *certs.Aut
 	t.Helper()
 	var all []*broker.Broker
 	for id := range metadata.NodeID(3) {
-		c := config(id+1, t.TempDir())
-		c.World = world(id + 1)
+		c := newConfig(id+1, t.TempDir())
+		c.Environment = world(id + 1)
 		if by != nil {
 			c.Node.Security.Identity = identity(t, by, id+1)
 		}
 		if len(all) > 0 {
 			c.Node.Join = []string{all[0].Addresses().Control.Advertised}
 		}
-		all = append(all, start(t, c))
-		ready(t, all...)
+		all = append(all, startBroker(t, c))
+		waitReady(t, all...)
 	}
 	return all
 }
@@ -59,12 +59,12 @@ func TestTheEndOfAPeersCertificateIsTold(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := config(1, t.TempDir())
-	c.World = inMemory(1)
+	c := newConfig(1, t.TempDir())
+	c.Environment = inMemory(1)
 	own := identity(t, ca, 1)
 	c.Node.Security.Identity = own
-	b := start(t, c)
-	defer stop(t, b)
+	b := startBroker(t, c)
+	defer stopBrokers(t, b)
 	got := b.Node().Observe(t.Context()).Server.Security.Certificates
 	if want := (authn.Expiry{What: "peer.tls", NotAfter: own.Get().NotAfter}); !slices.Contains(got, want) {
 		t.Errorf("%+v are told, without %+v", got, want)
@@ -88,19 +88,19 @@ func TestNothingIsLeft(t *testing.T) {
 		if round%2 == 1 {
 			world = onDisk
 		}
-		c := config(1, t.TempDir())
-		c.World = world(1)
-		alone := start(t, c)
-		ready(t, alone)
-		use(t, alone)
-		stop(t, alone)
+		c := newConfig(1, t.TempDir())
+		c.Environment = world(1)
+		alone := startBroker(t, c)
+		waitReady(t, alone)
+		produceAndConsume(t, alone)
+		stopBrokers(t, alone)
 		by := ca
 		if round%4 > 1 {
 			by = nil
 		}
 		all := together(t, world, by)
-		use(t, all...)
-		stop(t, all...)
+		produceAndConsume(t, all...)
+		stopBrokers(t, all...)
 		t.Logf("round %d", round)
 	}
 	left()

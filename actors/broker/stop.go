@@ -7,17 +7,18 @@ import (
 	"time"
 )
 
-// Stop hands the broker's leaderships over and ends it: for handing over it takes three quarters of
-// the time that the context leaves. What takes longer than all of it is left behind, with an error.
-// Of a broker that has ended it returns why.
-func (b *Broker) Stop(ctx context.Context) error { return b.stop(ctx, true) }
+// Stop transfers the broker's partition leaderships to other nodes and shuts it down. The transfer
+// may use three quarters of the time until the context's deadline. If the context expires, Stop
+// returns an error and cleanup continues in the background. If the broker has already stopped, Stop
+// returns the result of [Broker.Err].
+func (b *Broker) Stop(ctx context.Context) error { return b.stopAndWait(ctx, true) }
 
-// Kill ends the broker without handing anything over.
-func (b *Broker) Kill(ctx context.Context) error { return b.stop(ctx, false) }
+// Kill is like [Broker.Stop] but does not transfer leadership first.
+func (b *Broker) Kill(ctx context.Context) error { return b.stopAndWait(ctx, false) }
 
-func (b *Broker) stop(ctx context.Context, drain bool) error {
-	if b.ending.CompareAndSwap(false, true) {
-		b.end(ctx, drain)
+func (b *Broker) stopAndWait(ctx context.Context, drain bool) error {
+	if b.stopping.CompareAndSwap(false, true) {
+		b.shutdown(ctx, drain)
 	}
 	select {
 	case <-b.done:
@@ -27,16 +28,17 @@ func (b *Broker) stop(ctx context.Context, drain bool) error {
 	}
 }
 
-// end ends the broker, within the context's time. Called once.
-func (b *Broker) end(ctx context.Context, drain bool) {
-	began := time.Now()
-	ended := make(chan error, 1)
-	go func() { ended <- b.close(ctx, drain) }()
+// shutdown stops the broker, records the result and closes b.done, at the latest when ctx expires.
+// It must be called only once.
+func (b *Broker) shutdown(ctx context.Context, drain bool) {
+	start := time.Now()
+	result := make(chan error, 1)
+	go func() { result <- b.drainAndClose(ctx, drain) }()
 	var err error
 	select {
-	case err = <-ended:
+	case err = <-result:
 	case <-ctx.Done():
-		err = fmt.Errorf("not stopped after %s", time.Since(began).Round(time.Millisecond))
+		err = fmt.Errorf("broker shutdown did not complete within %s", time.Since(start).Round(time.Millisecond))
 	}
 	if cause := b.cause.Load(); cause != nil {
 		err = errors.Join(*cause, err)
@@ -45,51 +47,53 @@ func (b *Broker) end(ctx context.Context, drain bool) {
 	close(b.done)
 }
 
-// close hands over, delivers what is left to be told, and closes everything.
-func (b *Broker) close(ctx context.Context, drain bool) error {
+// drainAndClose transfers leadership if drain is true, flushes telemetry and closes all components.
+func (b *Broker) drainAndClose(ctx context.Context, drain bool) error {
 	log := b.config.Node.Logger
 	if drain {
-		b.endJobs(ctx)
-		within, cancel := part(ctx, 3, 4)
-		if err := b.node.Drain(within); err != nil {
-			log.Warn("not every leadership was handed over", "error", err)
+		b.stopConsoleJobs(ctx)
+		stepCtx, cancel := withDeadlineFraction(ctx, 3, 4)
+		if err := b.node.Drain(stepCtx); err != nil {
+			log.Warn("could not transfer all leaderships before shutdown", "error", err)
 		}
 		cancel()
 	}
-	within, cancel := part(ctx, 1, 2)
+	stepCtx, cancel := withDeadlineFraction(ctx, 1, 2)
 	defer cancel()
-	b.tell(within)
-	return b.abandon()
+	b.flushTelemetry(stepCtx)
+	return b.closeComponents()
 }
 
-// endJobs has what was begun at the console note how far it is, while the node still serves.
-func (b *Broker) endJobs(ctx context.Context) {
+// stopConsoleJobs stops the console's background jobs while the node still serves requests, so that
+// they can commit their progress.
+func (b *Broker) stopConsoleJobs(ctx context.Context) {
 	if b.console == nil {
 		return
 	}
-	ctx, cancel := part(ctx, 1, 4)
+	ctx, cancel := withDeadlineFraction(ctx, 1, 4)
 	defer cancel()
 	go func() { b.console.EndJobs(); cancel() }()
 	<-ctx.Done()
 }
 
-// tellTimeout bounds what an unreachable receiver of telemetry costs a stop.
-const tellTimeout = 2 * time.Second
+// telemetryFlushTimeout is the maximum time that an unreachable telemetry collector can delay
+// shutdown.
+const telemetryFlushTimeout = 2 * time.Second
 
-// tell delivers what is left to be told.
-func (b *Broker) tell(ctx context.Context) {
+// flushTelemetry exports buffered telemetry and shuts the exporters down.
+func (b *Broker) flushTelemetry(ctx context.Context) {
 	if b.telemetry == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
+	ctx, cancel := context.WithTimeout(ctx, telemetryFlushTimeout)
 	defer cancel()
 	if err := b.telemetry.Shutdown(ctx); err != nil {
-		b.config.Node.Logger.Warn("the last telemetry was not delivered", "error", err)
+		b.config.Node.Logger.Warn("failed to flush telemetry during shutdown", "error", err)
 	}
 }
 
-// abandon closes what there is.
-func (b *Broker) abandon() error {
+// closeComponents closes every component that was started.
+func (b *Broker) closeComponents() error {
 	var errs []error
 	if b.node != nil {
 		errs = append(errs, b.node.Stop())
@@ -103,10 +107,11 @@ func (b *Broker) abandon() error {
 	return errors.Join(append(errs, b.config.Node.Audit.Close())...)
 }
 
-// part is a context with a part of the time that is left to another; of one without an end, too.
-func part(ctx context.Context, of, whole time.Duration) (context.Context, context.CancelFunc) {
+// withDeadlineFraction returns a context that expires after the given fraction of ctx's remaining
+// time. If ctx has no deadline, neither does the result.
+func withDeadlineFraction(ctx context.Context, numerator, denominator time.Duration) (context.Context, context.CancelFunc) {
 	if end, bounded := ctx.Deadline(); bounded {
-		return context.WithTimeout(ctx, max(time.Until(end)*of/whole, 0))
+		return context.WithTimeout(ctx, max(time.Until(end)*numerator/denominator, 0))
 	}
 	return context.WithCancel(ctx)
 }

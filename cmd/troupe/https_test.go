@@ -46,7 +46,7 @@ func guarded(t *testing.T, audited string) (url, ca string) {
 				"ssl.keystore.location": write("broker.pem", slices.Concat(chain, key)), "sasl.plain.users.file": write("users", []byte("root:secret\nguest:secret")),
 			},
 		},
-		World: broker.Within(broker.InMemory(memory.New()), broker.NewNetwork(), 1), HTTP: "127.0.0.1:0", HTTPS: true, Audit: audit.Options{File: audited},
+		Environment: broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1), HTTP: "127.0.0.1:0", HTTPS: true, Audit: audit.Options{File: audited},
 	})
 	if err != nil {
 		t.Fatal(err)

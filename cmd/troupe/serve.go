@@ -41,7 +41,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	settings := brokerConfig(c, log, level)
 	if f != nil {
 		w := f.World(node.DefaultEnv())
-		settings.World, settings.Faults = &w, f.Handler()
+		settings.Environment, settings.FaultHandler = &w, f.Handler()
 	}
 	links, err := peerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	if err != nil {
@@ -110,9 +110,9 @@ func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) brok
 	audited, _ := auditOptions(c) // checkSecurity has looked
 	return broker.Config{
 		Audit: audited,
-		Node:  n, HTTP: c.MetricsListen, HTTPS: c.HTTPS, AdminToken: c.AdminToken, Console: c.Console, Schemas: schema.Options{URL: c.Registry.URL, Login: c.Registry.UserInfo},
-		Telemetry: telemetryOptions(c), OpenMetrics: c.Telemetry.AllowAnonymous, StopTimeout: c.ShutdownTimeout,
-		Broken: func(error) { os.Exit(1) },
+		Node:  n, HTTP: c.MetricsListen, HTTPS: c.HTTPS, AdminToken: c.AdminToken, Console: c.Console, SchemaRegistry: schema.Options{URL: c.Registry.URL, Login: c.Registry.UserInfo},
+		Telemetry: telemetryOptions(c), PublicMetrics: c.Telemetry.AllowAnonymous, StopTimeout: c.ShutdownTimeout,
+		OnFatal: func(error) { os.Exit(1) },
 	}
 }
 

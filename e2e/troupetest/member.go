@@ -65,13 +65,13 @@ func (c *Cluster) config(m *member) broker.Config {
 	}
 	id := metadata.NodeID(m.id)
 	return broker.Config{
-		World: broker.Within(&m.world, c.network, id),
+		Environment: broker.WithNetwork(&m.world, c.network, id),
 		Node: node.Config{
 			ID: id, Dir: m.dir, Peers: c.peers, Settings: c.options.settings, Version: "troupetest", Memory: memoryOfEach,
 			Listeners: listeners, Disk: node.Disk{Watermarks: faultinject.Watermarks},
 			Logger: slog.New(slog.NewTextHandler(m.log, nil)),
 		},
-		Broken: func(err error) {
+		OnFatal: func(err error) {
 			if !m.dying.Load() {
 				c.t.Errorf("troupetest: node %d is broken: %v", m.id, err)
 			}

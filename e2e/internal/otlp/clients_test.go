@@ -26,7 +26,7 @@ func start(t *testing.T, receiver string) string {
 		ID: 1, Dir: t.TempDir(), Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
 		Control: node.Endpoint{Listen: "127.0.0.1:0"}, Bulk: node.Endpoint{Listen: "127.0.0.1:0"}, Memory: 256 << 20,
 	}}
-	c.World = broker.Within(broker.InMemory(memory.New()), broker.NewNetwork(), 1)
+	c.Environment = broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1)
 	b, err := broker.Start(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,207 @@
+package broker_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/console"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+const deadLettersPath = "/console/group/letters?name=crew"
+
+// configureDeadLetterTopic sets dlq.jobs as the dead-letter topic of group crew.
+func configureDeadLetterTopic(t *testing.T, client *kgo.Client) {
+	t.Helper()
+	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	set.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")},
+		},
+	}}
+	resp, err := set.RequestWith(t.Context(), client)
+	if err != nil || resp.Resources[0].ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+}
+
+// initShareOffsets creates share offsets for group crew, as if it had consumed the topics.
+func initShareOffsets(t *testing.T, client *kgo.Client, topics ...string) {
+	t.Helper()
+	r := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	r.GroupID = "crew"
+	for _, name := range topics {
+		r.Topics = append(r.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{
+			Topic: name, Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1),
+		})
+	}
+	if resp, err := r.RequestWith(t.Context(), client); err != nil || resp.ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+}
+
+// newDeadLetter returns a dead-letter record for group crew. With a nil value, a redrive must read
+// the source record.
+func newDeadLetter(topic string, partition int32, offset int64, value []byte) *kgo.Record {
+	r := &kgo.Record{Topic: "dlq.jobs", Value: value}
+	for name, field := range map[string]any{
+		"group": "crew", "topic": topic, "partition": partition, "offset": offset,
+	} {
+		h := kgo.RecordHeader{Key: "__dlq.errors." + name, Value: fmt.Append(nil, field)}
+		r.Headers = append(r.Headers, h)
+	}
+	return r
+}
+
+var formInputPattern = regexp.MustCompile(`type="(?:hidden|checkbox)" name="([a-z]+)" value="([^"]*)"`)
+
+// parseFormFields returns the fields of a page's POST form with every checkbox selected. The result
+// is empty if the page has no form.
+func parseFormFields(page string) url.Values {
+	fields := url.Values{}
+	_, form, _ := strings.Cut(page, `method="post"`)
+	for _, f := range formInputPattern.FindAllStringSubmatch(form, -1) {
+		fields.Add(f[1], f[2])
+	}
+	return fields
+}
+
+// createTopicOnNodes creates a topic whose partition i has a single replica on nodes[i].
+func createTopicOnNodes(t *testing.T, client *kgo.Client, name string, nodes ...int32) {
+	t.Helper()
+	r, topic := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
+	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
+	for i, n := range nodes {
+		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
+		a.Partition, a.Replicas = int32(i), []int32{n}
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, a)
+	}
+	r.Topics, r.TimeoutMillis = append(r.Topics, topic), int32(testTimeout.Milliseconds())
+	resp, err := r.RequestWith(t.Context(), client)
+	if err != nil || resp.Topics[0].ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+}
+
+// A dead-letter record stays pending while its source is unavailable, and the page reports
+// unreadable partitions.
+func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
+	all := startCluster(t, 3, inMemory)
+	slices.SortFunc(all, func(a, b *broker.Broker) int { return int(a.Node().Self() - b.Node().Self()) })
+	defer func() { stopBrokers(t, all...) }()
+	client, err := kgo.NewClient(kgo.SeedBrokers(all[0].Addresses().Kafka[0].Advertised),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	createTopicOnNodes(t, client, "jobs", 1, 3)
+	createTopicOnNodes(t, client, "dlq.jobs", 1, 3)
+	configureDeadLetterTopic(t, client)
+	initShareOffsets(t, client, "jobs")
+	write(t, client, &kgo.Record{Topic: "jobs", Partition: 1, Value: []byte("v")})
+	write(t, client, newDeadLetter("jobs", 1, 0, nil))
+	says(t, look(t, all[0], deadLettersPath), "jobs-1 at 0")
+
+	stopBrokers(t, all[2])
+	all = all[:2]
+	for hasLeader := true; hasLeader; {
+		topics, err := kadm.NewClient(client).ListTopics(t.Context(), "jobs")
+		if err != nil {
+			t.Fatal(err)
+		}
+		hasLeader = topics["jobs"].Partitions[1].Leader >= 0
+	}
+	page := look(t, all[0], deadLettersPath)
+	says(t, page, "jobs-1 at 0", "partition 1 cannot be read")
+	if code, to := submitForm(t, all[0], "", deadLettersPath, parseFormFields(page), nil); code < 400 {
+		t.Errorf("%d %s", code, to)
+	}
+	says(t, look(t, all[0], deadLettersPath), "jobs-1 at 0")
+}
+
+// stubNode implements only Self, which is sufficient for pages that use the Kafka API.
+type stubNode struct{ console.Node }
+
+func (stubNode) Self() metadata.NodeID { return 1 }
+
+// When one record times out, the preceding records are still redriven only once.
+func TestConsoleRedriveCommitsProgressBeforeTimeout(t *testing.T) {
+	b, client := shown(t)
+	topic(t, client, "jobs", 1, nil)
+	topic(t, client, "dlq.jobs", 1, nil)
+	topic(t, client, "full", 1, map[string]*string{"min.insync.replicas": new("2")}) // unsatisfiable
+	configureDeadLetterTopic(t, client)
+	initShareOffsets(t, client, "jobs", "full")
+	for _, to := range []string{"jobs", "jobs", "full", "jobs"} {
+		write(t, client, newDeadLetter(to, 0, 7, []byte("v")))
+	}
+	request := func(timeout time.Duration, method, path string, fields url.Values) (int, string) {
+		c := console.New(console.Options{
+			Node: stubNode{}, Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTime: timeout,
+		})
+		defer c.Close()
+		_, page := serveConsoleRequest(c, http.MethodGet, path, nil)
+		if method == http.MethodGet {
+			return http.StatusOK, page
+		}
+		fields.Set("token", parseFormFields(page).Get("token"))
+		return serveConsoleRequest(c, method, path, fields)
+	}
+	written := func() int64 {
+		ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), "jobs")
+		if err = errors.Join(err, ends.Error()); err != nil {
+			t.Fatal(err)
+		}
+		return ends["jobs"][0].Offset
+	}
+
+	_, page := request(0, http.MethodGet, deadLettersPath, nil)
+	form := parseFormFields(page)
+	if len(form["row"]) != 4 {
+		t.Fatal(page)
+	}
+	// Resubmit the same form, as a browser reload does.
+	for rejected := 0; rejected < 2 || written() < 2; {
+		if code, _ := request(3*time.Second, http.MethodPost, deadLettersPath, form); code >= 400 {
+			rejected++
+		}
+	}
+	_, page = request(0, http.MethodGet, deadLettersPath, nil)
+	if rows := parseFormFields(page)["row"]; strings.Join(rows, " ") != "0-2 0-3" || written() != 2 {
+		t.Errorf("got remaining rows %q and %d produced records, want 0-2 0-3 and 2", rows, written())
+	}
+
+	// A filtered redrive commits no progress, so the returned form must resume after the redriven
+	// records.
+	_, page = request(0, http.MethodGet, deadLettersPath+"&old=1", nil)
+	code, page := request(0, http.MethodPost, deadLettersPath, parseFormFields(page))
+	says(t, page, "letter dlq.jobs-0 at 2 was refused")
+	if rows := parseFormFields(page)["row"]; code < 400 || strings.Join(rows, " ") != "0-2 0-3" {
+		t.Errorf("got status %d and remaining rows %q, want an error and 0-2 0-3", code, rows)
+	}
+}
+
+// serveConsoleRequest calls the console handler directly and returns the status and body.
+func serveConsoleRequest(c *console.Console, method, path string, fields url.Values) (int, string) {
+	w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, nil)
+	r.Body = io.NopCloser(strings.NewReader(fields.Encode()))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	c.ServeHTTP(w, r)
+	return w.Code, w.Body.String()
+}

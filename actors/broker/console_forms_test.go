@@ -1,0 +1,230 @@
+package broker_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+)
+
+// submitForm submits a page's form as user (anonymously if empty). It returns the status and
+// redirect location, which is empty if the form was rejected.
+func submitForm(t *testing.T, b *broker.Broker, user, path string, fields url.Values, change func(*http.Request)) (code int, location string) {
+	t.Helper()
+	_, page := as(t, b, user, "secret", path)
+	token := regexp.MustCompile(`name="token" value="([0-9a-f]+)"`).FindStringSubmatch(page)
+	if token == nil {
+		t.Fatalf("%s has no form: %s", path, page)
+	}
+	fields.Set("token", token[1])
+	path, _, _ = strings.Cut(path, "?")
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+b.Addresses().HTTP+path, strings.NewReader(fields.Encode()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	if user != "" {
+		r.SetBasicAuth(user, "secret")
+	}
+	if change != nil {
+		change(r)
+	}
+	resp, err := http.DefaultTransport.RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	return resp.StatusCode, resp.Header.Get("Location")
+}
+
+// Forms create topics, produce records and reset offsets. Cross-site submissions are rejected.
+func TestConsoleForms(t *testing.T) {
+	b, client := shown(t)
+	code, location := submitForm(t, b, "", "/console/new-topic", url.Values{"name": {"orders"}, "partitions": {"3"}, "settings": {"retention.ms = 1000\r\n\r\n"}}, nil)
+	if code != http.StatusSeeOther || location != "/console/topics/orders" {
+		t.Fatal(code, location)
+	}
+	says(t, look(t, b, location), "retention.ms", "1000")
+	if code, _ := submitForm(t, b, "", "/console/new-topic", url.Values{"name": {"orders"}}, nil); code < 400 {
+		t.Errorf("creating a duplicate topic: got status %d, want an error", code)
+	}
+
+	record := url.Values{"key": {"k"}, "value": {"one\r\ntwo"}, "headers": {"trace: a:b"}, "partition": {"2"}}
+	if code, location = submitForm(t, b, "", "/console/topics/orders/new", record, nil); code != http.StatusSeeOther || location != "/console/topics/orders/2/0" {
+		t.Fatal(code, location)
+	}
+	says(t, look(t, b, location), "one\ntwo", "trace", "a:b")
+	for name, change := range map[string]func(*http.Request){
+		"cross-site Origin": func(r *http.Request) { r.Header.Set("Origin", "http://evil.example") },
+		"cross-site Sec-Fetch-Site": func(r *http.Request) {
+			r.Header.Set("Sec-Fetch-Site", "cross-site")
+			r.Header.Set("Sec-Fetch-Mode", "navigate")
+			r.Header.Set("Sec-Fetch-Dest", "document")
+		},
+		"invalid CSRF token": func(r *http.Request) {
+			r.Body, r.ContentLength = io.NopCloser(strings.NewReader("value=v&token=0000")), -1
+		},
+	} {
+		if code, _ := submitForm(t, b, "", "/console/topics/orders/new", record, change); code != http.StatusForbidden {
+			t.Errorf("%s: %d", name, code)
+		}
+	}
+
+	admin := kadm.NewClient(client)
+	var at kadm.Offsets
+	at.AddOffset("orders", 2, 1, -1)
+	if err := admin.CommitAllOffsets(t.Context(), "billing", at); err != nil {
+		t.Fatal(err)
+	}
+	plan := "/console/group/reset?name=billing&to=start"
+	says(t, look(t, b, plan), `name="row" value="orders/2/0"`, "Move 1\u00a0partition")
+	committed := func() int64 {
+		all, err := admin.FetchOffsets(t.Context(), "billing")
+		if err != nil {
+			t.Fatal(err)
+		}
+		o, _ := all.Lookup("orders", 2)
+		return o.At
+	}
+	if committed() != 1 {
+		t.Error("reset preview changed the committed offset")
+	}
+	if code, _ := submitForm(t, b, "", plan, url.Values{"name": {"billing"}, "row": {"orders/2/0"}}, nil); code != http.StatusSeeOther || committed() != 0 {
+		t.Errorf("got status %d and offset %d, want 303 and 0", code, committed())
+	}
+	for _, invalid := range []url.Values{
+		{"name": {"billing"}}, {"name": {"billing"}, "row": {"orders/2/-1"}}, {"name": {"billing"}, "row": {"orders/2"}}, {"name": {"nobody"}, "row": {"orders/2/1"}},
+	} {
+		if code, _ := submitForm(t, b, "", plan, invalid, nil); code < 400 || code >= 500 || committed() != 0 {
+			t.Errorf("%v: got status %d and offset %d, want 4xx and 0", invalid, code, committed())
+		}
+	}
+	says(t, look(t, b, "/console/group/reset?name=billing&to=elsewhere"), "to is start, newest, time or offset")
+}
+
+// A redrive produces to the source topic, using the copy in the dead-letter record or else the
+// original record.
+func TestConsoleRedrivesSingleRecord(t *testing.T) {
+	b, client := shown(t)
+	for _, topic := range []string{"jobs", "dlq.jobs"} {
+		if code, _ := submitForm(t, b, "", "/console/new-topic", url.Values{"name": {topic}, "partitions": {"1"}}, nil); code != http.StatusSeeOther {
+			t.Fatal(code)
+		}
+	}
+	deadLetter := func(offset string, value []byte) *kgo.Record {
+		r := &kgo.Record{Topic: "dlq.jobs", Value: value}
+		for _, h := range [][2]string{{"group", "crew"}, {"topic", "jobs"}, {"partition", "0"}, {"offset", offset}} {
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "__dlq.errors." + h[0], Value: []byte(h[1])})
+		}
+		return r
+	}
+	job := &kgo.Record{Topic: "jobs", Value: []byte("as it was")}
+	if err := client.ProduceSync(t.Context(), job, deadLetter("0", nil), deadLetter("0", []byte("a copy")), deadLetter("9", nil)).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	says(t, look(t, b, "/console/topics/dlq.jobs/0/0"), "0/redrive")
+	for deadLetter, want := range []string{"as it was", "a copy"} {
+		at := fmt.Sprintf("/console/topics/dlq.jobs/0/%d/redrive", deadLetter)
+		says(t, look(t, b, at), "jobs-0 at 0", "crew")
+		code, location := submitForm(t, b, "", at, url.Values{}, nil)
+		if code != http.StatusSeeOther || location != fmt.Sprintf("/console/topics/jobs/0/%d", deadLetter+1) {
+			t.Fatal(code, location)
+		}
+		says(t, look(t, b, location), want, "troupe.redriven.letter", fmt.Sprintf("dlq.jobs-0-%d", deadLetter))
+	}
+	if code, _ := submitForm(t, b, "", "/console/topics/dlq.jobs/0/2/redrive", url.Values{}, nil); code != http.StatusNotFound {
+		t.Errorf("missing source record: got status %d, want 404", code)
+	}
+	if code, page := as(t, b, "", "secret", "/console/topics/jobs/0/0/redrive"); code != http.StatusNotFound {
+		t.Errorf("not a dead-letter record: got status %d, want 404: %s", code, page)
+	}
+}
+
+// The console previews a group's dead-letter records and redrives each selected record once. A
+// rejected record is reported and is listed first afterwards.
+func TestConsoleRedrivesSelectedRecords(t *testing.T) {
+	b, client := shown(t)
+	for _, name := range []string{"jobs", "dlq.jobs"} {
+		topic(t, client, name, 1, nil)
+	}
+	says(t, look(t, b, "/console/group/letters?name=crew"), "This group keeps none")
+	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	set.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")}}}}
+	if resp, err := set.RequestWith(t.Context(), client); err != nil || resp.Resources[0].ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+	initShareOffsets(t, client, "jobs")
+	deadLetter := func(group, topic, value string) *kgo.Record {
+		r := &kgo.Record{Topic: "dlq.jobs", Value: []byte(value)}
+		for _, h := range [][2]string{{"group", group}, {"topic", topic}, {"partition", "0"}, {"offset", "7"}, {"message", "<b>too often"}} {
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "__dlq.errors." + h[0], Value: []byte(h[1])})
+		}
+		return r
+	}
+	write(t, client, deadLetter("crew", "jobs", "one"), deadLetter("others", "jobs", "not ours"), deadLetter("crew", "jobs", "two"), deadLetter("crew", "gone", "three"), deadLetter("crew", "jobs", "four"))
+
+	page := "/console/group/letters?name=crew"
+	form := func(path string, change url.Values) (url.Values, []string) {
+		t.Helper()
+		fields, text := url.Values{}, look(t, b, path)
+		for _, f := range regexp.MustCompile(`(?:type="hidden"|type="checkbox") name="([a-z]+)" value="([^"]*)"( checked aria-label)?`).FindAllStringSubmatch(text[strings.Index(text, `method="post"`)+1:], -1) {
+			fields.Add(f[1], f[2])
+		}
+		for name, values := range change {
+			fields[name] = values
+		}
+		return fields, fields["row"]
+	}
+	written := func() (all []string) {
+		t.Helper()
+		for _, row := range regexp.MustCompile(`<span class="line">([a-z ]+)</span> <small`).FindAllStringSubmatch(look(t, b, "/console/topics/jobs/messages?from=start"), -1) {
+			all = append(all, row[1])
+		}
+		return all
+	}
+	says(t, look(t, b, page), "Nothing has been written yet", "jobs-0 at 7", "&lt;b&gt;too often")
+	if _, rows := form(page, nil); strings.Join(rows, " ") != "0-0 0-2 0-3 0-4" || len(written()) != 0 {
+		t.Errorf("got preview %q and produced records %q, want four rows and no records", rows, written())
+	}
+
+	// Redriving a search result does not commit progress.
+	fields, rows := form(page+"&find=two", nil)
+	if code, location := submitForm(t, b, "", page, fields, nil); len(rows) != 1 || code != http.StatusSeeOther || !strings.Contains(location, "written=1") {
+		t.Errorf("%q: %d %s", rows, code, location)
+	}
+	// Redrive all records. One is rejected.
+	fields, _ = form(page, nil)
+	if code, _ := submitForm(t, b, "", page, fields, nil); code < 400 {
+		t.Errorf("redrive to a missing topic: got status %d, want an error", code)
+	}
+	if got := strings.Join(written(), ","); got != "two,one,two" {
+		t.Errorf("got records %s, want two,one,two", got)
+	}
+	if _, rows := form(page, nil); strings.Join(rows, " ") != "0-3 0-4" {
+		t.Errorf("got remaining rows %q, want 0-3 0-4", rows)
+	}
+	topic(t, client, "gone", 1, nil)
+	initShareOffsets(t, client, "gone")
+	fields, _ = form(page, nil)
+	code, location := submitForm(t, b, "", page, fields, nil)
+	if code != http.StatusSeeOther {
+		t.Fatal(code)
+	}
+	says(t, look(t, b, location), "2\u00a0records written again", "There are none that were not written again")
+	if got := strings.Join(written(), ","); got != "two,one,two,four" {
+		t.Errorf("got records %s, want two,one,two,four", got)
+	}
+	if _, rows := form(page+"&old=1", nil); len(rows) != 4 {
+		t.Errorf("got rows %q, want 4 including redriven records", rows)
+	}
+}
