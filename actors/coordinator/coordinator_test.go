@@ -27,13 +27,13 @@ import (
 // ground is a node with one replica that is the whole shard: what it sends goes nowhere.
 type ground struct{ *groupcommit.Journal }
 
-func (ground) Send(metadata.NodeID, transport.Raft) bool                        { return true }
-func (ground) Pull(metadata.NodeID, *raft.ChunkRequest)                         {}
-func (ground) Flush()                                                           {}
-func (ground) Changed(*replica.View)                                            {}
-func (ground) Restored(storage.RaftGroupID, storage.ReplicaID, uint64)          {}
-func (ground) Current(*replica.Ref, uint64)                                     {}
-func (ground) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error) { panic(err) }
+func (ground) Send(metadata.NodeID, transport.Raft) bool                         { return true }
+func (ground) RequestChunks(metadata.NodeID, *raft.ChunkRequest)                 {}
+func (ground) Flush()                                                            {}
+func (ground) OnViewChanged(*replica.View)                                       {}
+func (ground) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
+func (ground) RefreshMembers(*replica.Ref, uint64)                               {}
+func (ground) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error)  { panic(err) }
 
 // leader is a node that leads the one partition of __consumer_offsets.
 type leader struct {
@@ -86,14 +86,14 @@ func (l *led) lead(topic string, raftGroup storage.RaftGroupID, own storage.Repl
 	l.image.Topics[topic] = &metadata.Topic{Name: topic, Partitions: []*metadata.Partition{{Topic: topic, RaftGroup: raftGroup}}}
 	ref, err := replica.OpenPartition(replica.Options{
 		RaftGroup: raftGroup, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}}, State: found.State, Store: l.store, Node: ground{l.journal},
-		Now: func() int64 { return time.Now().UnixMilli() }, Room: func() bool { return !l.full.Load() },
+		Now: func() int64 { return time.Now().UnixMilli() }, HasDiskSpace: func() bool { return !l.full.Load() },
 	}, func(a *replica.Actor) (replica.Mailbox, error) {
 		address, err := l.system.Spawn(a.Name(), a)
 		if err != nil {
 			return nil, err
 		}
 		return func(m any) {
-			if c, asks := m.(*replica.Confirm); asks && l.deposed.Load() {
+			if c, asks := m.(*replica.ConfirmLeadership); asks && l.deposed.Load() {
 				c.Done(protocol.Errorf(kerr.NotLeaderForPartition, "another replica leads"))
 				return
 			}

@@ -46,7 +46,7 @@ func (c *coordinator[C]) ask(done func(*kerr.Error)) {
 func (c *coordinator[C]) confirm(m *request[C]) {
 	now := c.options.Runtime.Now()
 	c.unsure = append(c.unsure, m)
-	c.ref.Send(&replica.Confirm{Epoch: c.epoch, Done: func(err *protocol.Error) { c.send(&confirmed[C]{m, now, err}) }})
+	c.ref.Send(&replica.ConfirmLeadership{Epoch: c.epoch, Done: func(err *protocol.Error) { c.send(&confirmed[C]{m, now, err}) }})
 }
 
 // confirmed runs a request after the replica is sure to have led: the core knows all that was

@@ -42,7 +42,7 @@ func newNode(w Env, c Config) (*Node, error) {
 		static:    static,
 		env:       w,
 		replicas:  &replicamgr.Replicas{},
-		producers: replica.NewProducers(maxProducers(c.Memory)),
+		producers: replica.NewProducerLimiter(maxProducers(c.Memory)),
 		quotas:    quota.NewKeeper(),
 		ready:     make(chan struct{}),
 	}
@@ -129,7 +129,7 @@ func (n *Node) initManagers() (err error) {
 	})
 	n.replicaMgr, err = replicamgr.New(n.nodeCtx, n.replicas, replicamgr.Options{
 		Disk: n.store, Journal: n.writer, Host: n.host, Leaders: n.leaders, Groups: coordinators{n}, Space: n.space, Membership: n.members, Describe: n.registration, Submit: n.controller,
-		Replica: replica.Options{Limits: n.raftLimits(), Stages: &n.stages, Producers: n.producers, Meters: &n.meters, Tracer: n.config.Tracer, Join: n.transactions.Join},
+		Replica: replica.Options{Limits: n.raftLimits(), Stages: &n.stages, Producers: n.producers, Metrics: &n.meters, Tracer: n.config.Tracer, VerifyTxn: n.transactions.Join},
 		Local:   n.localConfig(), CacheBytes: n.cacheBytes, Crowded: n.isWriteBacklogFull, LogBytes: n.config.RebuildBytesPerSecond,
 	})
 	if err != nil {

@@ -37,7 +37,7 @@ type Node struct {
 	config   Config
 	static   configdef.Values // parsed config.Settings
 	stages   latency.Recorder
-	meters   replica.Meters
+	meters   replica.Metrics
 	counters inflight.Counters
 
 	env           Env
@@ -62,7 +62,7 @@ type Node struct {
 	space      *logmgr.Space
 	controller *controller.Operator
 	logMgr     *logmgr.Upkeep
-	producers  *replica.Producers
+	producers  *replica.ProducerLimiter
 	metaSync   *metasync.Syncer
 
 	ready chan struct{}

@@ -13,45 +13,47 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Node is what a replica actor asks of the node it runs on. Safe for any goroutine; nothing blocks.
+// Node provides the services that a replica actor needs from its host node. All methods are
+// non-blocking and safe for concurrent use.
 type Node interface {
-	// Write gives an append to the journal.
+	// Write submits an append to the group commit writer.
 	Write(groupcommit.Write)
-	// Send hands a message to the node that a replica of the shard lives on; false if that is known to
-	// be down. What is lost later is reported as Unreachable.
+	// Send queues a Raft message for a peer. It returns false if the peer is known to be down.
+	// Later delivery failures are reported with an Unreachable message.
 	Send(to metadata.NodeID, m transport.Raft) bool
-	// Pull asks the node that a replica of the shard lives on for a part of its log. It may be lost.
-	Pull(to metadata.NodeID, p *raft.ChunkRequest)
-	// Flush tells that the turn's messages are all sent.
+	// RequestChunks requests part of a peer replica's log. Delivery is not guaranteed.
+	RequestChunks(to metadata.NodeID, p *raft.ChunkRequest)
+	// Flush signals that all messages of the current mailbox batch have been queued.
 	Flush()
-	// Current asks for the members that the metadata want now: a Moved with the same term, as of a
-	// moment after the call. It may take long, and is not to be asked again meanwhile.
-	Current(r *Ref, term uint64)
-	// Changed tells that another view was published.
-	Changed(*View)
-	// Restored tells that the replica was given a snapshot, and all of the log that goes with it.
-	Restored(s storage.RaftGroupID, r storage.ReplicaID, index uint64)
-	// Quarantine tells that the replica found a broken invariant or unreadable data and will do
-	// nothing any more.
+	// RefreshMembers requests the target membership as of some time after the call. The response is
+	// a MembersChanged message with the same term. It may be slow, and the caller must not repeat
+	// the request in the meantime.
+	RefreshMembers(r *Ref, term uint64)
+	// OnViewChanged is called after a new view is published.
+	OnViewChanged(*View)
+	// OnSnapshotRestored is called after the replica has received a snapshot and its complete log.
+	OnSnapshotRestored(s storage.RaftGroupID, r storage.ReplicaID, index uint64)
+	// Quarantine reports that the replica has permanently failed because of an invariant violation
+	// or unreadable data.
 	Quarantine(s storage.RaftGroupID, r storage.ReplicaID, cause error)
 }
 
-// Members says where the replicas of a shard live, in the order of preference: the first is the
-// preferred leader. Those that leave are at the end.
+// Members lists the replicas of a Raft group in preference order. The preferred leader is first,
+// and replicas being removed are last.
 type Members []Member
 
-// Member is one replica of a shard.
+// Member describes one replica of a Raft group.
 type Member struct {
-	Replica storage.ReplicaID
-	Node    metadata.NodeID
-	Role    metadata.Role
-	Pending bool // the shard has not been seen with it in its role
-	Leaving bool
-	Back    bool // it was to leave before; only while Pending
+	Replica    storage.ReplicaID
+	Node       metadata.NodeID
+	Role       metadata.Role
+	Pending    bool // not yet observed in Role in the Raft configuration
+	Leaving    bool
+	Reinstated bool // an earlier removal was canceled; set only while Pending
 }
 
-// Of returns the members of a partition.
-func Of(p *metadata.Partition) Members {
+// MembersOf returns the members of a partition, including replicas being removed.
+func MembersOf(p *metadata.Partition) Members {
 	members := make(Members, 0, len(p.Replicas)+len(p.Leaving))
 	for _, r := range p.Replicas {
 		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, false, r.Back})
@@ -62,138 +64,138 @@ func Of(p *metadata.Partition) Members {
 	return members
 }
 
-// content is what a shard is about: it turns requests into entries and results into answers. Owned
-// by the actor.
-type content interface {
-	// opened tells up to which entry the state reaches that the machine was restored from: a
-	// checkpoint, or later a leader's snapshot, which replaces all that was applied before.
-	opened(applied uint64)
-	// lead begins a leadership: what is staged starts from the whole log.
-	lead(term uint64)
-	// request takes a message that is not the actor's own; false if it does not know it.
-	request(m any) bool
-	// propose returns the entries for the requests taken since. Empty if there is nothing to append.
-	propose() [][]byte
-	// proposed tells where the entries of the last propose went.
-	proposed(first, term uint64)
-	// recycle gives the buffers of proposed entries back: raft has its own copy.
-	recycle(entries [][]byte)
-	// leadershipChecks are the answers that wait until it is sure that this replica leads.
+// requestHandler converts requests to log entries and apply results to responses. Partitions and
+// the metadata Raft group each have an implementation. Only the actor may call it.
+type requestHandler interface {
+	// onRestored is called after the state machine is restored to index applied, from a checkpoint
+	// or from a leader snapshot that replaces all earlier state.
+	onRestored(applied uint64)
+	// onBecomeLeader initializes the staged state from the entire log at the start of a term.
+	onBecomeLeader(term uint64)
+	// enqueueRequest accepts a request. It returns false if the message type is unknown.
+	enqueueRequest(m any) bool
+	// buildEntries returns the log entries, if any, for requests enqueued since the previous call.
+	buildEntries() [][]byte
+	// onProposed reports the first index and term assigned to the last buildEntries result.
+	onProposed(first, term uint64)
+	// recycleBuffers returns entry buffers for reuse after Raft has copied them.
+	recycleBuffers(entries [][]byte)
+	// leadershipChecks returns the responses that await leadership confirmation.
 	leadershipChecks() *leadershipChecks
-	// dropped tells that raft refused them.
-	dropped()
-	// applied brings a committed entry and the machine's result.
-	applied(raft.Applied)
-	// answer answers the requests that what was applied completes, once a view shows it: who has an
-	// answer finds what it tells.
-	answer()
-	// refuse answers all requests that wait, in the log or not: this replica does not lead any more.
-	refuse(cause *protocol.Error)
-	// stopped tells that the actor is gone: what was taken for the whole node is given back.
-	stopped()
-	// outdated reports whether the wanted members of a version are not the newest, as far as the
-	// content itself tells.
-	outdated(version uint64) bool
-	// size is about how many bytes of entries are kept.
-	size() int64
-	// view fills in what the machine knows, where first is the first entry that may be read.
-	view(v *View, first uint64)
-	// standing fills in what the content knows.
-	standing(*Standing)
+	// onProposalDropped reports that Raft rejected the last buildEntries result.
+	onProposalDropped()
+	// onApplied delivers a committed entry and its state machine result.
+	onApplied(raft.Applied)
+	// sendResponses completes the applied requests. It is called after the view is published, so
+	// that clients can read their acknowledged writes.
+	sendResponses()
+	// failPending fails all pending requests, proposed or not, after leadership is lost.
+	failPending(cause *protocol.Error)
+	// onStopped releases node-wide resources when the actor stops.
+	onStopped()
+	// isMembershipStale reports whether the state machine knows that the given version of the
+	// target membership is not current.
+	isMembershipStale(version uint64) bool
+	// logBytes returns the approximate size of the retained entries.
+	logBytes() int64
+	// fillView copies state machine state into v. first is the first readable entry index.
+	fillView(v *View, first uint64)
+	// fillStatus sets the handler-specific status fields.
+	fillStatus(*Standing)
 }
 
-// Actor hosts one raft.Replica: it feeds it what arrived, performs its effects and publishes views.
-// Its methods are called by the actor's mailbox alone.
+// Actor drives one raft.Replica: it delivers messages, executes effects and publishes views. Only
+// the actor's mailbox may call its methods.
 type Actor struct {
 	node    Node
 	ref     *Ref
 	self    metadata.NodeID
 	members Members // also published in ref
-	// strangers are the nodes of replicas that were heard of and are not among the members as this
-	// node's metadata have them: they may be old.
-	strangers map[storage.ReplicaID]metadata.NodeID
-	change    change
-	current   current
+	// unknownReplicas maps message senders that are missing from the local, possibly stale,
+	// metadata to their nodes.
+	unknownReplicas map[storage.ReplicaID]metadata.NodeID
+	change          membershipChange
+	freshness       membershipFreshness
 
-	replica *raft.Replica
-	content content
-	clock   *clock
-	gauge   gauge
-	traces  *traces
-	broken  error
+	replica  *raft.Replica
+	handler  requestHandler
+	timings  *latencyTracker
+	stats    gauge
+	traces   *traces
+	fatalErr error
 
-	refusal   *protocol.Error // see notLeader
-	refusalOf storage.ReplicaID
+	cachedNotLeader *protocol.Error // see notLeaderError
+	cachedLeader    storage.ReplicaID
 
-	status  raft.Status // as of the end of the last turn
-	inSync  []storage.ReplicaID
-	next    View // what was shown last, or would have been had it been new
-	eager   eager
-	ticks   uint64
-	resting bool // the node drains: do not look for leaderships
-	waiting []*Checkpoint
-	reads   pendingReads
+	status             raft.Status // as of the end of the last mailbox batch
+	inSync             []storage.ReplicaID
+	nextView           View // most recently built view; published only if changed
+	election           fastElection
+	ticks              uint64
+	draining           bool // the node is draining, so fast elections are disabled
+	pendingCheckpoints []*Checkpoint
+	reads              pendingReads
 
-	idle   *idle             // also in ref; nil while something happens
-	beaten bool              // the turn under way is one in which the replica may become idle
-	heard  []*raftpb.Message // while it was idle, and not stepped yet
+	idle               *idleState        // also published in ref; nil while active
+	sawHeartbeat       bool              // this batch sent or received a heartbeat
+	deferredHeartbeats []*raftpb.Message // received while idle and not yet passed to Raft
 }
 
-// Ref is the handle that the rest of the node has of the replica.
+// Ref returns the replica's handle.
 func (a *Actor) Ref() *Ref { return a.ref }
 
-// Name is the actor's name on its node.
+// Name returns the actor name, which is unique on the node.
 func (a *Actor) Name() string { return fmt.Sprintf("replica-%d", a.ref.Replica) }
 
-// HandleBatch implements actors.Actor: everything that arrived since the last turn.
+// HandleBatch implements actors.Actor. It processes one mailbox batch.
 func (a *Actor) HandleBatch(messages []any) {
-	if a.onlyObserved(messages) {
+	if a.serveStatusWhileIdle(messages) {
 		return
 	}
-	a.clock.begin()
-	a.wake()
-	if a.broken == nil {
+	a.timings.beginBatch()
+	a.exitIdle()
+	if a.fatalErr == nil {
 		messages = a.take(messages)
 	}
-	if a.broken != nil {
-		a.refuseAll(messages)
+	if a.fatalErr != nil {
+		a.rejectMessages(messages)
 		a.answerObservers()
 		return
 	}
-	a.settle()
+	a.finishBatch()
 	a.ref.hurries.Store(a.replica.IsTransferring())
-	a.doze()
+	a.maybeEnterIdle()
 	a.node.Flush()
 	a.answerObservers()
 }
 
-func (a *Actor) one(message any) error {
+func (a *Actor) handleMessage(message any) error {
 	switch m := message.(type) {
 	case *Step:
-		a.gauge.stepped(m.Message, a.status.Applied, a.clock.turn)
+		a.stats.stepped(m.Message, a.status.Applied, a.timings.batchStart)
 		a.traces.follow(m)
 		a.meet(m)
-		a.hear(m.Message)
-		a.beaten = a.beaten || m.Message.GetType() == raftpb.MsgHeartbeat
+		a.observeElectionMessage(m.Message)
+		a.sawHeartbeat = a.sawHeartbeat || m.Message.GetType() == raftpb.MsgHeartbeat
 		return a.replica.Step(m.Message)
-	case *written:
-		kind, given := a.clock.written()
-		a.gauge.durable(kind, given, a.clock.turn)
+	case *writeDurable:
+		kind, submittedAt := a.timings.onWriteDurable()
+		a.stats.durable(kind, submittedAt, a.timings.batchStart)
 		a.traces.written()
 		return a.replica.Written()
 	case *Unreachable:
-		a.unreachable(m.To)
-	case *Pulled:
+		a.reportUnreachable(m.To)
+	case *ChunkReceived:
 		return a.replica.ReceiveChunk(m.Chunk)
-	case *Lend:
+	case *PinLog:
 		a.replica.RenewLogPin(m.To, m.Next)
-	case *Damaged:
+	case *CorruptionDetected:
 		return m.Cause
-	case *Lost:
+	case *SnapshotFailed:
 		a.replica.SnapshotSent(m.To, false)
-	case *Down:
-		a.down(m.Node)
-	case *Transfer:
+	case *NodeDown:
+		a.onNodeDown(m.Node)
+	case *TransferLeadership:
 		a.transfer(m.To)
 	case *Checkpoint:
 		return a.checkpoint(m)
@@ -201,49 +203,50 @@ func (a *Actor) one(message any) error {
 		a.reads.add(m)
 		a.replica.ReadIndex(m.ID)
 	case *Rest:
-		a.resting = m.On
+		a.draining = m.On
 	case *Observe:
-		a.gauge.asked = append(a.gauge.asked, m)
-	case *start:
-		a.seek(nobody)
-	case *Moved:
-		a.moved(m)
+		a.stats.asked = append(a.stats.asked, m)
+	case *startMessage:
+		a.startFastElection(noNode)
+	case *MembersChanged:
+		a.onMembersChanged(m)
 	default:
-		if !a.content.request(message) {
+		if !a.handler.enqueueRequest(message) {
 			panic("replica: unknown message")
 		}
 	}
 	return nil
 }
 
-// settle performs what the messages led to and shows it, then proposes the requests among them.
-func (a *Actor) settle() {
-	if !a.perform() {
+// finishBatch executes pending Raft effects, publishes the view and proposes queued requests.
+func (a *Actor) finishBatch() {
+	if !a.processReady() {
 		return
 	}
-	a.show()
+	a.publishAndRespond()
 	switch {
 	case a.status.Role != raft.Leader:
-		a.content.refuse(a.notLeader())
-	// while it hands over the requests wait for what becomes of that
-	case a.status.Transferee == 0 && a.propose() && a.broken == nil:
-		a.show()
+		a.handler.failPending(a.notLeaderError())
+	// During a leadership transfer, requests stay queued until its outcome is known.
+	case a.status.Transferee == 0 && a.proposePending() && a.fatalErr == nil:
+		a.publishAndRespond()
 	}
-	if a.broken == nil {
+	if a.fatalErr == nil {
 		a.checkpointed()
 	}
 }
 
-// show publishes what was applied, and only then answers who waits for it.
-func (a *Actor) show() {
-	a.publish()
-	a.content.answer()
+// publishAndRespond publishes the applied state before completing the requests that wait for it.
+func (a *Actor) publishAndRespond() {
+	a.publishView()
+	a.handler.sendResponses()
 }
 
-// perform runs the effects of the replica; false if it broke.
-func (a *Actor) perform() bool {
+// processReady executes pending Raft effects. On error it quarantines the replica and returns
+// false.
+func (a *Actor) processReady() bool {
 	fx, err := a.replica.Ready()
-	a.effects(fx)
+	a.executeEffects(fx)
 	if err != nil {
 		a.quarantine(err)
 		return false
@@ -251,159 +254,161 @@ func (a *Actor) perform() bool {
 	return true
 }
 
-func (a *Actor) effects(fx raft.Effects) {
+func (a *Actor) executeEffects(fx raft.Effects) {
 	for _, m := range fx.Messages {
-		a.send(m)
+		a.sendRaftMessage(m)
 	}
 	for _, p := range fx.ChunkRequests {
-		if node := a.nodeOf(p.To); node != nobody {
-			a.node.Pull(node, p)
+		if node := a.nodeOf(p.To); node != noNode {
+			a.node.RequestChunks(node, p)
 		}
 	}
 	for _, w := range fx.Writes {
-		a.clock.given(w.State.Last.Index, a.gauge.gave(&w))
-		a.node.Write(groupcommit.Write{Append: w, Times: a.traces.times(&w), Done: func() { a.ref.send(wasWritten) }, Refused: func(err error) { a.ref.send(&Damaged{Cause: err}) }})
+		a.timings.onWriteSubmitted(w.State.Last.Index, a.stats.gave(&w))
+		a.node.Write(groupcommit.Write{Append: w, Times: a.traces.times(&w), Done: func() { a.ref.send(writeDurableMessage) }, Refused: func(err error) { a.ref.send(&CorruptionDetected{Cause: err}) }})
 	}
 	before := a.status
 	a.status = a.replica.Status()
 	if a.status.Term != before.Term || a.status.Role != before.Role {
-		a.turned(before)
+		a.onRoleOrTermChange(before)
 	}
 	if fx.Restored != 0 {
-		a.content.opened(fx.Restored)
-		a.node.Restored(a.ref.RaftGroup, a.ref.Replica, fx.Restored)
+		a.handler.onRestored(fx.Restored)
+		a.node.OnSnapshotRestored(a.ref.RaftGroup, a.ref.Replica, fx.Restored)
 	}
 	for _, e := range fx.Applied {
-		a.content.applied(e)
+		a.handler.onApplied(e)
 	}
 	a.reads.complete(fx.Reads)
 	if fx.Confirmed != 0 {
-		a.content.leadershipChecks().confirmed(fx.Confirmed)
+		a.handler.leadershipChecks().completeThrough(fx.Confirmed)
 	}
-	a.gauge.applied(len(fx.Applied), a.replica.Members())
+	a.stats.applied(len(fx.Applied), a.replica.Members())
 	if n := len(fx.Applied); n > 0 {
-		a.clock.applied(fx.Applied[n-1].Index)
-		a.traces.applied(fx.Applied[n-1].Index, a.clock.turn)
+		a.timings.onApplied(fx.Applied[n-1].Index)
+		a.traces.applied(fx.Applied[n-1].Index, a.timings.batchStart)
 	}
 }
 
-// turned handles a change of role or term before anything of the new term is staged.
-func (a *Actor) turned(before raft.Status) {
-	a.gauge.turned(before, a.status, a.clock.turn)
+// onRoleOrTermChange handles a role or term change. It runs before any request is staged in the new
+// term.
+func (a *Actor) onRoleOrTermChange(before raft.Status) {
+	a.stats.turned(before, a.status, a.timings.batchStart)
 	a.traces.turned(before, a.status)
 	if before.Role == raft.Leader {
-		a.clock.deposed()
-		a.content.refuse(a.notLeader())
+		a.timings.onLeadershipLost()
+		a.handler.failPending(a.notLeaderError())
 	}
 	if a.status.Role == raft.Leader {
-		a.content.lead(a.status.Term)
+		a.handler.onBecomeLeader(a.status.Term)
 		a.inSync = a.replica.InSync()
 	}
 	if before.Leader != 0 && a.status.Leader == 0 {
-		a.bereaved()
+		a.onLeaderLost()
 	}
 }
 
-func (a *Actor) send(m *raftpb.Message) {
-	a.gauge.sent(m)
+func (a *Actor) sendRaftMessage(m *raftpb.Message) {
+	a.stats.sent(m)
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
-	if node == nobody || !a.node.Send(node, transport.Raft{RaftGroup: a.ref.RaftGroup, Message: m, Marks: a.traces.of(m)}) {
-		a.unreachable(to)
+	if node == noNode || !a.node.Send(node, transport.Raft{RaftGroup: a.ref.RaftGroup, Message: m, Marks: a.traces.of(m)}) {
+		a.reportUnreachable(to)
 	}
 }
 
-func (a *Actor) unreachable(r storage.ReplicaID) {
+func (a *Actor) reportUnreachable(r storage.ReplicaID) {
 	a.replica.Unreachable(r)
 	a.replica.SnapshotSent(r, false)
 }
 
-// propose appends the entries of the requests that were taken; false if there was nothing to do.
-func (a *Actor) propose() bool {
-	data, asked := a.content.propose(), false
-	if d := a.content.leadershipChecks(); d.open() {
-		asked = true
-		d.asked(a.replica.Confirm())
-		a.perform()
+// proposePending proposes the queued requests and starts any required leadership check. It returns
+// false if no work was pending.
+func (a *Actor) proposePending() bool {
+	data, confirmRequested := a.handler.buildEntries(), false
+	if d := a.handler.leadershipChecks(); d.needsRound() {
+		confirmRequested = true
+		d.assignRound(a.replica.Confirm())
+		a.processReady()
 	}
-	if len(data) == 0 || a.broken != nil {
+	if len(data) == 0 || a.fatalErr != nil {
 		a.traces.staged = nil
-		return asked
+		return confirmRequested
 	}
 	first, ok := a.replica.Propose(data...)
 	if !ok {
-		a.content.dropped()
+		a.handler.onProposalDropped()
 		a.traces.staged = nil
 		return true
 	}
-	a.content.proposed(first, a.status.Term)
+	a.handler.onProposed(first, a.status.Term)
 	a.traces.proposed(first, a.status.Term, data)
-	a.perform()
+	a.processReady()
 	a.traces.handedOver()
-	a.gauge.ages.note(first, a.clock.turn)
-	a.clock.proposed(first+uint64(len(data))-1, data)
-	a.content.recycle(data)
+	a.stats.ages.note(first, a.timings.batchStart)
+	a.timings.onProposed(first+uint64(len(data))-1, data)
+	a.handler.recycleBuffers(data)
 	return true
 }
 
-// notLeader is what requests are refused with while another replica leads. A follower asks for it
-// every turn.
-func (a *Actor) notLeader() *protocol.Error {
-	if a.refusal == nil || a.refusalOf != a.status.Leader {
-		a.refusal, a.refusalOf = notLeader(a.status.Leader), a.status.Leader
+// notLeaderError returns the NOT_LEADER_OR_FOLLOWER error for the current leader. It is cached
+// because followers need it in every mailbox batch.
+func (a *Actor) notLeaderError() *protocol.Error {
+	if a.cachedNotLeader == nil || a.cachedLeader != a.status.Leader {
+		a.cachedNotLeader, a.cachedLeader = notLeader(a.status.Leader), a.status.Leader
 	}
-	return a.refusal
+	return a.cachedNotLeader
 }
 
-// quarantine ends the replica: from now on it answers nothing but refusals, and never votes or
-// acknowledges again.
+// quarantine permanently disables the replica. Afterwards it rejects all requests and never votes
+// or acknowledges entries.
 func (a *Actor) quarantine(err error) {
-	a.broken = err
-	shown := *a.ref.View()
-	shown.Role, shown.Leader, shown.InSync = Candidate, 0, nil
-	shown.DropTail() // what is in the store is not read any more either: the node has it distrusted
-	a.ref.publish(&shown)
-	a.node.Changed(&shown)
-	a.content.refuse(errQuarantined(err))
+	a.fatalErr = err
+	view := *a.ref.View()
+	view.Role, view.Leader, view.InSync = Candidate, 0, nil
+	view.DropTail() // the node separately blocks reads from the store
+	a.ref.publish(&view)
+	a.node.OnViewChanged(&view)
+	a.handler.failPending(errQuarantined(err))
 	a.forgetCheckpoints()
 	a.node.Quarantine(a.ref.RaftGroup, a.ref.Replica, err)
 }
 
-func (a *Actor) refuseAll(messages []any) {
+func (a *Actor) rejectMessages(messages []any) {
 	for _, m := range messages {
 		switch m := m.(type) {
 		case *Checkpoint:
 			m.Done()
 			continue
 		case *Observe:
-			a.gauge.asked = append(a.gauge.asked, m)
+			a.stats.asked = append(a.stats.asked, m)
 			continue
-		case *Remembered:
-			m.refuse(errQuarantined(a.broken)) // what it remembers may be wrong
+		case *DescribeProducers:
+			m.refuse(errQuarantined(a.fatalErr)) // the producer state may be corrupt
 			continue
 		}
-		if !own(m) {
-			a.content.request(m)
+		if !isControlMessage(m) {
+			a.handler.enqueueRequest(m)
 		}
 	}
-	a.content.refuse(errQuarantined(a.broken))
+	a.handler.failPending(errQuarantined(a.fatalErr))
 }
 
-func own(m any) bool {
+func isControlMessage(m any) bool {
 	switch m.(type) {
-	case *Step, *written, *Tick, *Unreachable, *Pulled, *Lend, *Lost, *Damaged, *Down, *Transfer, *Rest, *Moved, *start,
+	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *SnapshotFailed, *CorruptionDetected, *NodeDown, *TransferLeadership, *Rest, *MembersChanged, *startMessage,
 		*ReadIndex:
 		return true
 	}
 	return false
 }
 
-// Stopped implements actors.Actor: what still waits is refused.
+// Stopped implements actors.Actor: it fails all pending requests.
 func (a *Actor) Stopped() {
-	a.wake()
-	a.content.refuse(notLeader(0))
+	a.exitIdle()
+	a.handler.failPending(notLeader(0))
 	a.forgetCheckpoints()
-	a.content.stopped()
+	a.handler.onStopped()
 	a.ref.Total.End(a.stands().Counts)
 	a.ref.views.wake()
 }

@@ -32,13 +32,15 @@ var questions = map[string]func(answered func()) any{
 	"EndTransaction": func(answered func()) any {
 		return &EndTransaction{Marker: batch.Marker{ProducerID: 8}, Done: func(*protocol.Error) { answered() }}
 	},
-	"Trim":    func(answered func()) any { return &Trim{Offset: -1, Done: func(int64, *protocol.Error) { answered() }} },
-	"Tend":    func(answered func()) any { return &Tend{Done: func(Tended) { answered() }} },
-	"Keep":    func(answered func()) any { return &Keep{Epoch: -2, Done: func(*protocol.Error) { answered() }} },
-	"Confirm": func(answered func()) any { return &Confirm{Epoch: 1, Done: func(*protocol.Error) { answered() }} },
+	"Trim": func(answered func()) any { return &Trim{Offset: -1, Done: func(int64, *protocol.Error) { answered() }} },
+	"Tend": func(answered func()) any { return &Tend{Done: func(Tended) { answered() }} },
+	"Keep": func(answered func()) any { return &Keep{Epoch: -2, Done: func(*protocol.Error) { answered() }} },
+	"Confirm": func(answered func()) any {
+		return &ConfirmLeadership{Epoch: 1, Done: func(*protocol.Error) { answered() }}
+	},
 	"Barrier": func(answered func()) any { return &Barrier{Epoch: 1, Done: func(*protocol.Error) { answered() }} },
 	"Remembered": func(answered func()) any {
-		return &Remembered{Done: func([]partition.ProducerState, *protocol.Error) { answered() }}
+		return &DescribeProducers{Done: func([]partition.ProducerState, *protocol.Error) { answered() }}
 	},
 	"Checkpoint": func(answered func()) any { return &Checkpoint{Done: answered} },
 	"Observe":    func(answered func()) any { return &Observe{Done: func(Standing) { answered() }, Gone: answered} },

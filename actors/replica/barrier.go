@@ -2,12 +2,13 @@ package replica
 
 import "github.com/troupe-mq/troupe/protocol"
 
-// Barrier asks the leader of an epoch to tell when everything is committed that its log holds, with
-// what was sent to it before. A refused append may follow others that are in the log and not
-// committed yet: who reads the log to know what became of all of them has to wait for those.
+// Barrier waits until the leader of Epoch has committed its entire log, including all earlier
+// requests. A rejected append may follow uncommitted appends, so a caller that reads the log to
+// determine their outcome must use a Barrier first.
 type Barrier struct {
 	Epoch int32
-	// Done is called exactly once: nil after a view shows all of it. It must not block.
+	// Done is called exactly once, with nil after the published view includes those entries. It
+	// must not block.
 	Done func(*protocol.Error)
 }
 

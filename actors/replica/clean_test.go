@@ -33,9 +33,9 @@ type alone struct {
 	t      testing.TB
 	store  storage.Store
 	reopen func() storage.Store // closes the store and opens it again
-	meters Meters
+	meters Metrics
 	// producers are shared with other replicas; nil bounds nothing
-	producers *Producers
+	producers *ProducerLimiter
 	ref       *Ref
 	actor     *Actor
 	queue     []any
@@ -58,14 +58,14 @@ func (n *alone) Write(w groupcommit.Write) {
 	}
 	w.Done()
 }
-func (n *alone) Send(metadata.NodeID, transport.Raft) bool { return true }
-func (*alone) Pull(metadata.NodeID, *raft.ChunkRequest)    {}
+func (n *alone) Send(metadata.NodeID, transport.Raft) bool       { return true }
+func (*alone) RequestChunks(metadata.NodeID, *raft.ChunkRequest) {}
 
-func (*alone) Restored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
+func (*alone) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
 
-func (n *alone) Flush()               {}
-func (n *alone) Changed(*View)        {}
-func (n *alone) Current(*Ref, uint64) {}
+func (n *alone) Flush()                      {}
+func (n *alone) OnViewChanged(*View)         {}
+func (n *alone) RefreshMembers(*Ref, uint64) {}
 func (n *alone) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, cause error) {
 	n.t.Fatalf("quarantined: %v", cause)
 }
@@ -106,7 +106,7 @@ func (n *alone) open() {
 	}
 	var queue []any
 	n.ref, err = OpenPartition(Options{
-		RaftGroup: 256, Replica: aloneReplica, Self: 1, Members: Members{{Replica: aloneReplica, Node: 1}}, State: states[0], Store: n.store, Node: n, Meters: &n.meters, Producers: n.producers, Join: n.join,
+		RaftGroup: 256, Replica: aloneReplica, Self: 1, Members: Members{{Replica: aloneReplica, Node: 1}}, State: states[0], Store: n.store, Node: n, Metrics: &n.meters, Producers: n.producers, VerifyTxn: n.join,
 	}, func(a *Actor) (Mailbox, error) {
 		n.actor = a
 		return func(m any) { queue = append(queue, m); n.take(&queue) }, nil
@@ -206,8 +206,8 @@ func (n *alone) clean(now int64) {
 	if !t.Due {
 		n.t.Fatal("nothing is due")
 	}
-	c := &Cleaner{Runtime: actors.Goroutines{}}
-	if _, _, err := c.Clean(n.ref, t); err != nil {
+	c := &Compactor{Runtime: actors.Goroutines{}}
+	if _, _, err := c.Compact(n.ref, t); err != nil {
 		n.t.Fatal(err)
 	}
 }
@@ -270,7 +270,7 @@ func TestCleanedInRounds(t *testing.T) {
 		}
 		due := n.tend(compacted, 1)
 		due.Cleaning.Keys = 4
-		if _, _, err := (&Cleaner{Runtime: actors.Goroutines{}}).Clean(n.ref, due); err != nil || !due.Due {
+		if _, _, err := (&Compactor{Runtime: actors.Goroutines{}}).Compact(n.ref, due); err != nil || !due.Due {
 			t.Fatalf("due: %v, %v", due.Due, err)
 		}
 		seen := map[string]bool{}
@@ -315,8 +315,8 @@ func TestACleaningEndsWithItsLeader(t *testing.T) {
 			t.Fatal("it leads on")
 		}
 	}
-	c := &Cleaner{Runtime: interrupted{meanwhile: depose}, Pace: &Pace{BytesPerSecond: 1000}}
-	if read, kept, err := c.Clean(n.ref, due); !errors.Is(err, ErrBrokenOff) || read > 2000 || kept != 0 {
+	c := &Compactor{Runtime: interrupted{meanwhile: depose}, Limiter: &RateLimiter{BytesPerSecond: 1000}}
+	if read, kept, err := c.Compact(n.ref, due); !errors.Is(err, ErrCompactionAborted) || read > 2000 || kept != 0 {
 		t.Errorf("%d bytes were read and %d kept: %v", read, kept, err)
 	}
 }
@@ -325,36 +325,36 @@ func TestACleaningEndsWithItsLeader(t *testing.T) {
 func TestACleaningAsksForSpace(t *testing.T) {
 	n := newAlone(t)
 	for i := range 10 {
-		n.produce(batch.Record{Key: fmt.Append(nil, i), Value: make([]byte, cleanBytes/2)})
+		n.produce(batch.Record{Key: fmt.Append(nil, i), Value: make([]byte, compactionEntryBytes/2)})
 	}
 	due := n.tend(compacted, 1)
 	var asked []int64
 	end := 3
-	c := &Cleaner{Runtime: actors.Goroutines{}, Fits: func(left int64, begun bool) bool {
+	c := &Compactor{Runtime: actors.Goroutines{}, HasSpace: func(left int64, begun bool) bool {
 		asked = append(asked, left)
 		return !begun || len(asked) < end
 	}}
-	if _, kept, err := c.Clean(n.ref, due); !errors.Is(err, errFilling) || kept > 3*cleanBytes || len(asked) != end {
+	if _, kept, err := c.Compact(n.ref, due); !errors.Is(err, errLowDiskSpace) || kept > 3*compactionEntryBytes || len(asked) != end {
 		t.Errorf("%d bytes were kept: %v", kept, err)
 	}
 	asked, end = nil, 1000
-	if _, _, err := c.Clean(n.ref, due); err != nil {
+	if _, _, err := c.Compact(n.ref, due); err != nil {
 		t.Fatal(err)
 	}
-	if !slices.IsSortedFunc(asked, func(a, b int64) int { return cmp.Compare(b, a) }) || asked[0] < 5*cleanBytes || asked[len(asked)-1] > cleanBytes {
+	if !slices.IsSortedFunc(asked, func(a, b int64) int { return cmp.Compare(b, a) }) || asked[0] < 5*compactionEntryBytes || asked[len(asked)-1] > compactionEntryBytes {
 		t.Errorf("it asked for %d", asked)
 	}
 }
 
 // Cleanings that share a pace are no faster together than it is.
 func TestCleaningsShareAPace(t *testing.T) {
-	p, now := &Pace{BytesPerSecond: 1000}, time.Unix(1, 0)
+	p, now := &RateLimiter{BytesPerSecond: 1000}, time.Unix(1, 0)
 	for i, want := range []time.Duration{time.Second, 2 * time.Second, 3 * time.Second} {
-		if wait := p.take(now, 1000); wait != want {
+		if wait := p.reserve(now, 1000); wait != want {
 			t.Errorf("the wait for kilobyte %d is %v, want %v", i, wait, want)
 		}
 	}
-	if wait := p.take(now.Add(time.Minute), 5); wait != 0 {
+	if wait := p.reserve(now.Add(time.Minute), 5); wait != 0 {
 		t.Errorf("after a pause the wait is %v", wait)
 	}
 }

@@ -1,46 +1,44 @@
-// Package replica is the partition-replica actor. It owns one raft.Replica, performs the effects of
-// its turns, and publishes an immutable [View] for everybody who reads. The replica of __meta is
-// the same actor with another content.
+// Package replica implements the partition replica actor. The actor owns one raft.Replica, executes
+// its effects and publishes an immutable [View] for readers. The metadata Raft group uses the same
+// actor with a different request handler.
 //
-// # Nouns
+// # Main types
 //
-//	Actor    the owner of one raft.Replica; its methods run on its mailbox only
-//	Ref      what the rest of the node holds of an actor: tell it something, read its View
-//	View     what readers may see at a moment: role, epoch, and the committed log; never changed
-//	content  what the shard is about: records of a partition (records.go) or commands of the
-//	         metadata (metadata.go); it turns requests into entries and results into answers
-//	Node     what the actor asks of its node: send, write, report damage
-//	Standing how the replica is, for status pages, metrics and the other nodes
+//   - [Actor] owns a raft.Replica. Only its mailbox calls its methods.
+//   - [Ref] is the handle used to send messages to the actor and read its View.
+//   - [View] is a snapshot of the role, leader epoch and committed log.
+//   - requestHandler converts requests to log entries and apply results to responses, for
+//     partitions (records.go) or metadata (metadata.go).
+//   - [Node] provides networking, storage writes and corruption reporting.
+//   - [Status] describes the replica for status pages, metrics and peers.
 //
-// # A turn
+// # Mailbox batches
 //
-// The mailbox hands over all that arrived. The actor gives each message to the raft.Replica or to
-// its content; then the content proposes all that was requested as one step, Ready is called,
-// messages and writes are handed out, what was applied is given to the content, a new View is
-// published if anything in it changed, and only then are answers given: who has an answer finds
-// what it tells.
+// The mailbox delivers all queued messages as one batch. The actor dispatches each message to the
+// raft.Replica or the handler, proposes the pending requests together, calls Ready, submits
+// messages and writes, passes applied entries to the handler, and publishes a new View if it
+// changed. Responses are sent last, so the View always reflects an acknowledged request.
 //
-// # Who owns what
+// # Ownership
 //
-//   - The actor owns the raft.Replica, the content and with it the machine. Nobody else calls them.
-//   - A View is published by pointer and never changed afterwards; a fetch enters no mailbox.
-//   - A request belongs to the content from the moment it is taken until Done is called, exactly
-//     once: with a result, with a refusal (another leads), or because the actor stops.
-//   - Buffers of proposed entries go back to the content (recycle); etcd/raft has its own copy.
+//   - The actor has exclusive access to the raft.Replica, the handler and the state machine.
+//   - A View is published through an atomic pointer, so fetches bypass the mailbox.
+//   - The handler owns an accepted request until it calls Done, exactly once: on success, on
+//     rejection or at shutdown.
+//   - Proposal buffers are returned to the handler for reuse, because etcd/raft copies them.
 //
-// # What always holds
+// # Invariants
 //
-//   - A leader shows itself as one only after it applied an entry of its own term, so that its high
-//     watermark is that of every leader before it or newer.
-//   - The high watermark and the log start of a View never go back, whoever leads.
-//   - A refusal that makes a producer begin anew, and whatever asks Confirm, is answered only
-//     after a majority has said that this replica still leads (leadership_check.go).
-//   - A replica whose raft.Replica returned an error is broken: it refuses everything, never votes,
-//     never acknowledges, and is replaced under another id.
+//   - A leader publishes its role only after applying an entry of its own term, so its high
+//     watermark is at least that of every previous leader.
+//   - The high watermark and log start offset of a View never decrease, even across leader changes.
+//   - Errors that reset a producer, and responses to ConfirmLeadership, are returned only after a
+//     quorum confirms leadership (leadership_check.go).
+//   - If the raft.Replica returns an error, the replica is quarantined: it rejects all requests,
+//     never votes or acknowledges, and is replaced under a new ID.
 //
-// # Where to start reading
+// # Reading order
 //
-// actor.go (the turn), records.go (a partition's requests), publish.go and view.go (what readers
-// see; how they read is the package committed), membership.go (the members), idle.go (shards in
-// which nothing happens), clean.go (compaction), open.go.
+// actor.go (message loop), records.go (partition requests), publish.go and view.go (published
+// state, read through package logreader), membership.go, idle.go, compaction.go and open.go.
 package replica

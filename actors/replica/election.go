@@ -9,121 +9,126 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// eager is the short way to a leader when there is known to be none: replicas campaign one after
-// another in the order of preference instead of waiting for an election timeout, the first at once.
+// fastElection speeds up failover when a Raft group is known to have no leader. Instead of waiting
+// for an election timeout, replicas campaign in preference order, and the first starts immediately.
 //
-// Its time is counted in turns that bring ticks.
-type eager struct {
-	on    bool
-	rank  int // how many replicas are to try before this one
-	wait  int // to the next try
-	again int // from the next try to the one after it
-	votes int // since others were asked for their votes
-	no    int // how many have refused theirs
-	gone  int // how many voters are known to be away
+// Time is measured in mailbox batches that contain ticks.
+type fastElection struct {
+	active       bool
+	rank         int // number of replicas that campaign earlier
+	waitTicks    int // ticks until the next attempt
+	backoffTicks int // interval after the next attempt
+	votingTicks  int // ticks since votes were requested
+	rejections   int // rejected vote requests
+	downVoters   int // voters known to be down
 
-	tied uint64 // the last term in which it stood together with a replica of a lower id
+	lastSplitTerm uint64 // last term contested by a candidate with a lower ID
 }
 
-// nobody is no node.
-const nobody metadata.NodeID = -1
+// noNode represents an unknown or absent node.
+const noNode metadata.NodeID = -1
 
-// Ticks between the first tries of two neighbours in rank, and between two tries of one replica.
-// The first in rank tries again at once: its first try fails if the others are not there yet or
-// have not noticed yet that the leader is gone. When a shard begins, the next waits longer for it,
-// because a leader that is not the preferred one would hand over a moment later, in the middle of
-// the clients' first requests.
+// Fast election delays, in ticks. Rank delays separate the first attempts of consecutive replicas,
+// and backoffs separate the attempts of one replica. The first-ranked replica retries immediately,
+// because its first attempt fails if its peers have not started or have not detected the leader
+// failure. The rank delay is longer at startup, because a non-preferred leader would transfer
+// leadership during the first client requests.
 //
-// Every try gets twice the time of the one before, for a new one ends the one under way: a vote
-// takes as long as the others' disks need. Raft's own timer doubles the time of its votes, too, and
-// goes on with everything else.
+// The backoff doubles after each attempt, because a new attempt cancels the previous election and
+// votes must wait for the peers' disks. The regular Raft election timer also backs off and
+// continues to run.
 const (
-	eagerStep  = 2
-	firstStep  = 5
-	firstAgain = 1
-	eagerAgain = 6
-	mostAgain  = 384
+	rankDelayTicks        = 2
+	startupRankDelayTicks = 5
+	preferredBackoffTicks = 1
+	initialBackoffTicks   = 6
+	maxBackoffTicks       = 384
 )
 
-// voteTicks is how long votes are counted at least before another try may end that. Two candidates
-// of three whose third is gone may each have one vote, and would wait for an election timeout.
-const voteTicks = 6
+// minVoteTicks is the minimum wait for votes before a retry. Without retries, a split vote between
+// the two survivors of three replicas would last a full election timeout.
+const minVoteTicks = 6
 
-// voting is how long votes are counted by now. The others' disks may be as slow as this one.
-func (a *Actor) voting() int { return max(voteTicks, a.eager.again) + 2*a.replica.Took() }
+// voteTimeoutTicks returns the current vote timeout. It assumes that peer disks may be as slow as
+// the local disk.
+func (a *Actor) voteTimeoutTicks() int {
+	return max(minVoteTicks, a.election.backoffTicks) + 2*a.replica.Took()
+}
 
-// pace is how many ticks count as one by now. It doubles like the time between tries: however much
-// slower one disk is than another, two replicas do not stand together for ever.
-func (e *eager) pace() int { return max(1, e.again/eagerAgain) }
+// backoffFactor returns the multiplier for rank delays. It grows with the backoff, so candidates
+// eventually stop colliding regardless of their relative disk latency.
+func (e *fastElection) backoffFactor() int { return max(1, e.backoffTicks/initialBackoffTicks) }
 
-// behind is how many ticks this replica leaves to those before it in rank.
-func (e *eager) behind() int { return e.rank * eagerStep * e.pace() }
+// rankDelay returns the ticks reserved for higher-priority replicas to campaign.
+func (e *fastElection) rankDelay() int { return e.rank * rankDelayTicks * e.backoffFactor() }
 
-// lookForLeader campaigns when it is this replica's turn. To be called when time has passed, behind
-// all that came with it.
-func (a *Actor) lookForLeader() {
-	e := &a.eager
+// maybeCampaign starts an election if this replica's delay has expired. Call it after processing
+// all messages of a batch that contains ticks.
+func (a *Actor) maybeCampaign() {
+	e := &a.election
 	switch {
-	case !e.on:
+	case !e.active:
 		return
-	case a.resting || a.replica.Led():
-		e.on = false
+	case a.draining || a.replica.Led():
+		e.active = false
 		return
 	case !a.replica.Durable():
-		return // its own vote is on its way to the disk: nobody was asked yet, or another is to have it
+		return // the local vote, for this replica or a peer, is not yet durable
 	case a.replica.Voting():
-		if e.votes++; e.votes <= a.voting()+e.behind() {
+		if e.votingTicks++; e.votingTicks <= a.voteTimeoutTicks()+e.rankDelay() {
 			return
 		}
-		e.wait = 0
+		e.waitTicks = 0
 	}
-	e.votes, e.no = 0, 0
-	if e.wait--; e.wait <= 0 {
-		e.wait, e.again = e.again, min(2*e.again, mostAgain)
+	e.votingTicks, e.rejections = 0, 0
+	if e.waitTicks--; e.waitTicks <= 0 {
+		e.waitTicks, e.backoffTicks = e.backoffTicks, min(2*e.backoffTicks, maxBackoffTicks)
 		a.replica.Campaign()
 	}
 }
 
-// hear takes note of another replica's part in an election.
-func (a *Actor) hear(m *raftpb.Message) {
-	if a.eager.on && a.rival(m) {
-		a.giveWay(m)
+// observeElectionMessage adjusts the fast election timers for a peer's vote request or response.
+func (a *Actor) observeElectionMessage(m *raftpb.Message) {
+	if a.election.active && a.isCompetingVoteRequest(m) {
+		a.breakElectionTie(m)
 	}
-	switch e := &a.eager; {
-	case !e.on:
+	switch e := &a.election; {
+	case !e.active:
 	case m.GetType() == raftpb.MsgVoteResp && m.GetReject() && m.GetTerm() == a.status.Term:
-		e.no++
-		// two of three may have voted for themselves, and then nobody wins
-		if voters := len(a.replica.Members().GetVoters()); voters-e.gone-e.no <= voters/2 {
-			e.votes = max(e.votes, a.voting()-e.pace())
+		e.rejections++
+		// Retry early if a split vote has made a quorum impossible.
+		if voters := len(a.replica.Members().GetVoters()); voters-e.downVoters-e.rejections <= voters/2 {
+			e.votingTicks = max(e.votingTicks, a.voteTimeoutTicks()-e.backoffFactor())
 		}
 	case (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && a.replica.Matched(m):
-		e.wait = max(e.wait, patience+e.behind()) // it can win
+		e.waitTicks = max(e.waitTicks, candidateGraceTicks+e.rankDelay()) // the sender can win
 	}
 }
 
-// rival reports whether a message asks for votes in the term in which this replica stands itself.
-func (a *Actor) rival(m *raftpb.Message) bool {
+// isCompetingVoteRequest reports whether m requests a vote in the term in which this replica is a
+// candidate.
+func (a *Actor) isCompetingVoteRequest(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgVote && a.replica.Voting() && m.GetTerm() == a.replica.Status().Term
 }
 
-// giveWay puts this replica behind all others if it stands together with one of a lower id, and not
-// for the first time. Ranks come from what each node knows, so two may have the same: they would
-// split every vote, and always try again before raft's own timer, which has chance in it, parts
-// them. Ids are the same for everybody.
-func (a *Actor) giveWay(request *raftpb.Message) {
-	e, term := &a.eager, request.GetTerm()
+// breakElectionTie ranks this replica last if it repeatedly competes with a candidate that has a
+// lower ID. Ranks derive from local metadata, so two replicas can have the same rank. They would
+// split every vote and always retry before the randomized Raft timeout could separate them. Replica
+// IDs provide an order that all nodes agree on.
+func (a *Actor) breakElectionTie(request *raftpb.Message) {
+	e, term := &a.election, request.GetTerm()
 	if request.GetFrom() > uint64(a.ref.Replica) {
 		return
 	}
-	if e.tied != 0 && e.tied != term {
+	if e.lastSplitTerm != 0 && e.lastSplitTerm != term {
 		e.rank += len(a.members)
 	}
-	e.tied = term
+	e.lastSplitTerm = term
 }
 
-// seek begins to look for a leader. skip is a node whose replicas are known to be down.
-func (a *Actor) seek(skip metadata.NodeID) {
+// startFastElection schedules a campaign according to this replica's rank. skip is a node known to
+// be down, or noNode.
+func (a *Actor) startFastElection(skip metadata.NodeID) {
 	rank := 0
 	for _, m := range a.members {
 		if m.Replica == a.ref.Replica {
@@ -133,34 +138,33 @@ func (a *Actor) seek(skip metadata.NodeID) {
 			rank++
 		}
 	}
-	step, gone := eagerStep, 1
-	if skip == nobody {
-		step, gone = firstStep, 0
+	step, downVoters := rankDelayTicks, 1
+	if skip == noNode {
+		step, downVoters = startupRankDelayTicks, 0
 	}
-	a.eager = eager{on: true, rank: rank, wait: rank * step, again: eagerAgain, gone: gone}
-	if rank == 0 && !a.resting {
-		a.eager.wait, a.eager.again = firstAgain, firstAgain
+	a.election = fastElection{active: true, rank: rank, waitTicks: rank * step, backoffTicks: initialBackoffTicks, downVoters: downVoters}
+	if rank == 0 && !a.draining {
+		a.election.waitTicks, a.election.backoffTicks = preferredBackoffTicks, preferredBackoffTicks
 		a.replica.Campaign()
 	}
 }
 
-// patience is how many ticks an election is given that another replica has begun.
-const patience = 3
+// candidateGraceTicks is the time allowed for another candidate's election to finish.
+const candidateGraceTicks = 3
 
-// bereaved looks for a leader soon if the election comes to nothing for whose sake this replica has
-// just forgotten its leader. An election timeout would be twelve ticks and more, in which the shard
-// does nothing.
-func (a *Actor) bereaved() {
+// onLeaderLost schedules a fast election in case the election that cleared the known leader fails.
+// Otherwise the Raft group would be unavailable for an election timeout of at least 12 ticks.
+func (a *Actor) onLeaderLost() {
 	rank := max(slices.IndexFunc(a.members, func(m Member) bool { return m.Replica == a.ref.Replica }), 0)
-	a.eager = eager{on: true, rank: rank, wait: patience + rank*eagerStep, again: eagerAgain, gone: 1}
+	a.election = fastElection{active: true, rank: rank, waitTicks: candidateGraceTicks + rank*rankDelayTicks, backoffTicks: initialBackoffTicks, downVoters: 1}
 }
 
-// down looks for a new leader if the present one lived on a node that is gone.
-func (a *Actor) down(node metadata.NodeID) {
+// onNodeDown starts a fast election if the failed node hosted the current leader.
+func (a *Actor) onNodeDown(node metadata.NodeID) {
 	if a.status.Role == raft.Leader || a.status.Leader == 0 || a.nodeOf(a.status.Leader) != node {
 		return
 	}
 	a.replica.ForgetLeader()
 	a.status.Leader = 0
-	a.seek(node)
+	a.startFastElection(node)
 }

@@ -7,17 +7,18 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// EndTransaction asks the leader to write the marker that ends a producer's transaction.
+// EndTransaction requests that the leader append a commit or abort marker for a producer's
+// transaction.
 type EndTransaction struct {
 	Marker batch.Marker
-	// Version is that of transactions by which the producer works; see partition.StageMarker.
+	// Version is the producer's transaction protocol version; see partition.StageMarker.
 	Version int8
-	// Epoch is the leader epoch in which it was sent. A marker that waited while others led could end
-	// the next transaction.
+	// Epoch is the leader epoch at send time. It fences markers delayed across leader changes,
+	// which could otherwise end the next transaction.
 	Epoch int32
-	// Done is called exactly once, nil when the marker is committed. INVALID_PRODUCER_EPOCH and
-	// TRANSACTION_COORDINATOR_FENCED are final: the transaction is not open here any more. It must not
-	// block.
+	// Done is called exactly once, with nil if the marker is committed. INVALID_PRODUCER_EPOCH and
+	// TRANSACTION_COORDINATOR_FENCED are not retriable: the transaction is no longer open on this
+	// partition. Done must not block.
 	Done func(*protocol.Error)
 }
 
@@ -26,8 +27,8 @@ func (m *EndTransaction) stage(c *records) {
 		m.refuse(notLeader(0))
 		return
 	}
-	c.joins.ended(m.Marker, m.Version)
-	until, err := c.machine.StageMarker(m.Marker, m.Version, c.producers.forAll(), c.now())
+	c.joins.onMarker(m.Marker, m.Version)
+	until, err := c.machine.StageMarker(m.Marker, m.Version, c.producers.unreservedLimit(), c.now())
 	switch {
 	case err == nil && until <= c.machine.HighWatermark():
 		c.checks.add(func() { m.Done(nil) }, m.refuse)
@@ -35,7 +36,7 @@ func (m *EndTransaction) stage(c *records) {
 		c.wait(waiting{until: until, done: func(a Appended) { m.Done(a.Err) }})
 	case err.Kafka == kerr.NotLeaderForPartition:
 		m.Done(err)
-	default: // a leader that was deposed and does not know it may lack what is open
+	default: // a stale leader may be unaware of the open transaction
 		c.checks.add(func() { m.Done(err) }, m.refuse)
 	}
 }

@@ -89,7 +89,7 @@ func (h *history) tidy() {
 		if !t.Due {
 			return
 		}
-		if _, _, err := (&Cleaner{Runtime: actors.Goroutines{}}).Clean(h.ref, t); err != nil {
+		if _, _, err := (&Compactor{Runtime: actors.Goroutines{}}).Compact(h.ref, t); err != nil {
 			h.t.Fatal(err)
 		}
 	}

@@ -14,250 +14,251 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// idle is an idle replica as its node sees it: while nothing but beats comes, the node says and
-// hears them in the replica's stead, without a turn. Only what was heard is noted; the replica
-// hears of it when it has a turn again, before its time goes on. So a beat costs some atomic
-// accesses where a turn costs microseconds, and to raft all is as if every beat had been stepped.
-type idle struct {
-	leads bool
-	beats []beat // with those who are not absent
-	says  []Said // one for each beat, then one for each who is absent
+// idleState lets the node exchange heartbeats for an idle replica without scheduling its actor.
+// Received heartbeats are recorded, and replayed to Raft before the replica next ticks. A heartbeat
+// therefore costs a few atomic operations instead of microseconds, and Raft behaves as if it had
+// processed each message.
+type idleState struct {
+	isLeader bool
+	peers    []idlePeer      // members that are not absent
+	outbound []IdleHeartbeat // one per peer, followed by one per absent member
 
-	// Where those of a shard of three lie. Among thousands of replicas a beat costs what it takes to
-	// fetch them from memory, and so they are in one piece.
-	room struct {
-		beats [2]beat
-		says  [2]Said
-		wire  [80]byte
+	// inline backs the slices for a three-replica Raft group. With thousands of replicas, cache
+	// misses dominate heartbeat cost, so the data is contiguous.
+	inline struct {
+		peers    [2]idlePeer
+		outbound [2]IdleHeartbeat
+		wire     [80]byte
 	}
 }
 
-// beat is one of an idle replica's, with one other member.
-type beat struct {
+// idlePeer tracks an idle replica's heartbeat exchange with one member.
+type idlePeer struct {
 	raft.IdleHeartbeat
-	in     []byte      // In, encoded
-	recent atomic.Bool // heard since the last look
-	ever   atomic.Bool // heard since the replica became idle
+	expectedWire      []byte      // In, encoded
+	receivedRecently  atomic.Bool // since the last AdvanceTicks
+	receivedWhileIdle atomic.Bool // since the replica became idle
 }
 
-// Said is a message that an idle replica has for a node.
-type Said struct {
+// IdleHeartbeat is a heartbeat or heartbeat response sent on behalf of an idle replica.
+type IdleHeartbeat struct {
 	To      metadata.NodeID
-	Message *raftpb.Message // not to be changed
-	Wire    []byte          // its encoding
-	Absent  bool            // no answer is expected: it need not be sent to a node that is down
+	Message *raftpb.Message // read-only
+	Wire    []byte          // Message, encoded
+	Absent  bool            // no response is expected; may be skipped if the node is down
 }
 
-// Hear takes a message that came for the replica if it is idle and this is only a beat; false if
-// the actor is to have it. The answer is to be sent, if it has a message. Of a beat that is not
-// decoded only that is known which is as expected to the last byte.
-func (r *Ref) Hear(m *transport.Raft) (answer Said, ok bool) {
+// HandleIdleHeartbeat consumes m if the replica is idle and m is an expected heartbeat or heartbeat
+// response. If ok is false, the caller must deliver m to the actor. The caller must send response
+// if its Message is non-nil. An undecoded message must match byte for byte.
+func (r *Ref) HandleIdleHeartbeat(m *transport.Raft) (response IdleHeartbeat, ok bool) {
 	i := r.idle.Load()
 	if i == nil {
-		return answer, false
+		return response, false
 	}
-	for k := range i.beats {
-		b := &i.beats[k]
-		if !b.is(m) {
+	for k := range i.peers {
+		b := &i.peers[k]
+		if !b.matchesHeartbeat(m) {
 			continue
 		}
-		b.ever.Store(true)
-		b.recent.Store(true)
-		if !i.leads {
-			answer = i.says[k]
+		b.receivedWhileIdle.Store(true)
+		b.receivedRecently.Store(true)
+		if !i.isLeader {
+			response = i.outbound[k]
 		}
-		return answer, true
+		return response, true
 	}
-	return answer, false
+	return response, false
 }
 
-// is reports whether a message is what is heard at this beat.
-func (b *beat) is(m *transport.Raft) bool {
+// matchesHeartbeat reports whether m is the message expected from this peer.
+func (b *idlePeer) matchesHeartbeat(m *transport.Raft) bool {
 	if m.Message == nil {
-		return bytes.Equal(m.Wire, b.in)
+		return bytes.Equal(m.Wire, b.expectedWire)
 	}
 	return b.Expects(m.Message)
 }
 
-// Idle reports whether the replica is idle at the moment. One that is has a leader.
-func (r *Ref) Idle() bool { return r.idle.Load() != nil }
+// IsIdle reports whether the replica is idle. An idle replica always has a leader.
+func (r *Ref) IsIdle() bool { return r.idle.Load() != nil }
 
-// Followed reports whether the replica is an idle leader of whom no member is absent: all have the
-// whole log and are within reach, so that Observe would tell of nobody who is behind.
-func (r *Ref) Followed() bool {
+// IsIdleAndFullyReplicated reports whether the replica is an idle leader whose members are all
+// reachable and caught up. If so, GetStatus would report no lag.
+func (r *Ref) IsIdleAndFullyReplicated() bool {
 	i := r.idle.Load()
-	return i != nil && i.leads && len(i.says) == len(i.beats)
+	return i != nil && i.isLeader && len(i.outbound) == len(i.peers)
 }
 
-// Rested reports whether the replica was idle all the time since the last call; what it shows is
-// what it was then. To be called by one goroutine.
-func (r *Ref) Rested() bool {
+// StayedIdle reports whether the replica has been continuously idle, and therefore unchanged, since
+// the previous call. It is not safe for concurrent use.
+func (r *Ref) StayedIdle() bool {
 	i := r.idle.Load()
-	rested := i != nil && i == r.rested
+	stayedIdle := i != nil && i == r.rested
 	r.rested = i
-	return rested
+	return stayedIdle
 }
 
-// Pass tells that the ticks from one heartbeat to the next passed. It returns how many of them the
-// actor is to be told of, and what an idle leader says. For an idle replica that heard all it
-// expects the ticks are as nothing, as a heartbeat takes them back. To be called by one goroutine.
-// What is said is not to be changed.
-func (r *Ref) Pass(ticks int) (due int, say []Said) {
+// AdvanceTicks accounts for one heartbeat interval. It returns the ticks to deliver to the actor
+// and the read-only heartbeats to send for an idle leader. An idle replica that received all
+// expected heartbeats needs no ticks, because heartbeats reset its timers. It is not safe for
+// concurrent use.
+func (r *Ref) AdvanceTicks(ticks int) (due int, heartbeats []IdleHeartbeat) {
 	i := r.idle.Load()
 	if i == nil {
 		return ticks, nil
 	}
-	switch heard := i.heard(); {
-	case !heard && i.leads:
+	switch received := i.checkAndResetReceived(); {
+	case !received && i.isLeader:
 		return ticks, nil
-	case !heard:
-		// those before the last look too: they were taken back for something heard before them
+	case !received:
+		// Include the previous interval, which was skipped because of an earlier heartbeat.
 		return 2 * ticks, nil
-	case !i.leads:
+	case !i.isLeader:
 		return 0, nil
 	}
-	return 0, i.says
+	return 0, i.outbound
 }
 
-// heard reports whether all beats were heard since the last call.
-func (i *idle) heard() bool {
+// checkAndResetReceived reports whether every peer's heartbeat arrived since the previous call.
+func (i *idleState) checkAndResetReceived() bool {
 	all := true
-	for k := range i.beats {
-		all = i.beats[k].recent.Swap(false) && all
+	for k := range i.peers {
+		all = i.peers[k].receivedRecently.Swap(false) && all
 	}
 	return all
 }
 
-// doze makes the replica idle if it is, and this turn is one in which it may begin: a leader's
-// heartbeats have just left, or a follower has just heard one.
-func (a *Actor) doze() {
-	begins := a.beaten
-	a.beaten = false
-	if !begins || !a.settled() {
+// maybeEnterIdle marks the replica idle if it has no pending work and has just sent (leader) or
+// received (follower) a heartbeat.
+func (a *Actor) maybeEnterIdle() {
+	sawHeartbeat := a.sawHeartbeat
+	a.sawHeartbeat = false
+	if !sawHeartbeat || !a.canEnterIdle() {
 		return
 	}
-	beats := a.replica.IdleHeartbeats()
-	if beats == nil || !a.inSyncShown(beats) {
+	heartbeats := a.replica.IdleHeartbeats()
+	if heartbeats == nil || !a.isPublishedISRCurrent(heartbeats) {
 		return
 	}
-	if i := a.idleWith(beats); i != nil {
-		a.ref.bytes.Store(a.content.size())
+	if i := a.newIdleState(heartbeats); i != nil {
+		a.ref.bytes.Store(a.handler.logBytes())
 		a.idle = i
 		a.ref.idle.Store(i)
 	}
 }
 
-// idleWith makes beats ready for the node; nil if it is not known where one of them goes.
-func (a *Actor) idleWith(beats []raft.IdleHeartbeat) *idle {
-	i := &idle{leads: a.status.Role == raft.Leader}
-	i.beats, i.says = i.room.beats[:0], i.room.says[:0]
-	wire := encoder(i.room.wire[:0])
-	var absent []Said
-	for _, b := range beats {
-		said := Said{To: a.nodeOf(b.Peer), Message: b.Out, Wire: wire.encode(b.Out), Absent: b.Absent()}
+// newIdleState pre-encodes the heartbeats. It returns nil if a recipient's node is unknown.
+func (a *Actor) newIdleState(heartbeats []raft.IdleHeartbeat) *idleState {
+	i := &idleState{isLeader: a.status.Role == raft.Leader}
+	i.peers, i.outbound = i.inline.peers[:0], i.inline.outbound[:0]
+	wire := heartbeatEncoder(i.inline.wire[:0])
+	var absent []IdleHeartbeat
+	for _, b := range heartbeats {
+		heartbeat := IdleHeartbeat{To: a.nodeOf(b.Peer), Message: b.Out, Wire: wire.encode(b.Out), Absent: b.Absent()}
 		switch {
-		case said.To == nobody:
+		case heartbeat.To == noNode:
 			return nil
-		case said.Absent:
-			absent = append(absent, said)
+		case heartbeat.Absent:
+			absent = append(absent, heartbeat)
 		default:
-			i.says, i.beats = append(i.says, said), append(i.beats, beat{IdleHeartbeat: b, in: wire.encode(b.In)})
-			i.beats[len(i.beats)-1].recent.Store(!i.leads)
+			i.outbound, i.peers = append(i.outbound, heartbeat), append(i.peers, idlePeer{IdleHeartbeat: b, expectedWire: wire.encode(b.In)})
+			i.peers[len(i.peers)-1].receivedRecently.Store(!i.isLeader)
 		}
 	}
-	i.says = append(i.says, absent...)
+	i.outbound = append(i.outbound, absent...)
 	return i
 }
 
-// inSyncShown reports whether a leader shows all as in sync and near who are not absent, and nobody
-// else: it does not look again while it is idle.
-func (a *Actor) inSyncShown(beats []raft.IdleHeartbeat) bool {
+// isPublishedISRCurrent reports whether a leader's ISR and readable replicas match the members that
+// are not absent. These sets are not recomputed while the replica is idle.
+func (a *Actor) isPublishedISRCurrent(heartbeats []raft.IdleHeartbeat) bool {
 	if a.status.Role != raft.Leader {
 		return true
 	}
-	voters, near := a.replica.Members().GetVoters(), a.replica.ReadableFollowers()
-	inSync, others := 1, 0
-	for _, b := range beats {
+	voters, caughtUp := a.replica.Members().GetVoters(), a.replica.ReadableFollowers()
+	inSync, peers := 1, 0
+	for _, b := range heartbeats {
 		if b.Absent() {
 			continue
 		}
-		votes := slices.Contains(voters, uint64(b.Peer))
-		if !slices.Contains(near, b.Peer) || votes && !slices.Contains(a.inSync, b.Peer) {
+		isVoter := slices.Contains(voters, uint64(b.Peer))
+		if !slices.Contains(caughtUp, b.Peer) || isVoter && !slices.Contains(a.inSync, b.Peer) {
 			return false
 		}
-		if others++; votes {
+		if peers++; isVoter {
 			inSync++
 		}
 	}
-	return len(a.inSync) == inSync && len(near) == others
+	return len(a.inSync) == inSync && len(caughtUp) == peers
 }
 
-// encoder puts encodings one behind the other, as far as they fit.
-type encoder []byte
+// heartbeatEncoder encodes messages consecutively into a buffer, allocating only when it is full.
+type heartbeatEncoder []byte
 
-// encode returns a message as links carry it.
-func (e *encoder) encode(m *raftpb.Message) []byte {
+// encode returns the wire encoding of m.
+func (e *heartbeatEncoder) encode(m *raftpb.Message) []byte {
 	b, err := proto.MarshalOptions{}.MarshalAppend(*e, m)
 	if err != nil {
-		panic(err) // numbers are all there is in a beat
+		panic(err) // unreachable: a heartbeat contains only integers
 	}
 	*e = b[len(b):]
 	return b[:len(b):len(b)]
 }
 
-// settled reports whether time brings nothing that the actor itself has to do: what the others see
-// of its members is what they are.
-func (a *Actor) settled() bool {
+// canEnterIdle reports whether the actor has no tick-driven work and its published membership is
+// current.
+func (a *Actor) canEnterIdle() bool {
 	switch {
-	case a.broken != nil, a.eager.on, a.change.moving, len(a.waiting) > 0, len(a.content.leadershipChecks().all) > 0:
+	case a.fatalErr != nil, a.election.active, a.change.inProgress, len(a.pendingCheckpoints) > 0, len(a.handler.leadershipChecks().pending) > 0:
 		return false
-	case !a.membersShown(a.replica.Membership()):
+	case !a.isMembershipPublished(a.replica.Membership()):
 		return false
 	case a.status.Role != raft.Leader:
 		return true
 	}
-	return a.change.version == 0 || !a.due()
+	return a.change.version == 0 || !a.needsReconfiguration()
 }
 
-// onlyObserved answers those who look at an idle replica, if nobody else has come. It stays idle:
-// to become so again takes it and the other members several turns, and every scrape looks at all.
-func (a *Actor) onlyObserved(messages []any) bool {
-	if a.idle == nil || slices.ContainsFunc(messages, func(m any) bool { _, looks := m.(*Observe); return !looks }) {
+// serveStatusWhileIdle handles a batch that contains only GetStatus requests without leaving the
+// idle state, and reports whether it did so. Every metrics scrape queries all replicas, and
+// becoming idle again costs each member several mailbox batches.
+func (a *Actor) serveStatusWhileIdle(messages []any) bool {
+	if a.idle == nil || slices.ContainsFunc(messages, func(m any) bool { _, isStatusRequest := m.(*Observe); return !isStatusRequest }) {
 		return false
 	}
 	for _, m := range messages {
-		a.gauge.asked = append(a.gauge.asked, m.(*Observe))
+		a.stats.asked = append(a.stats.asked, m.(*Observe))
 	}
 	a.answerObservers()
 	return true
 }
 
-// wake ends being idle: something happens.
-func (a *Actor) wake() {
+// exitIdle leaves the idle state and queues the recorded heartbeats for replay.
+func (a *Actor) exitIdle() {
 	if a.idle == nil {
 		return
 	}
 	a.ref.idle.Store(nil)
-	for k := range a.idle.beats {
-		if b := &a.idle.beats[k]; b.ever.Load() {
-			a.heard = append(a.heard, b.In)
+	for k := range a.idle.peers {
+		if b := &a.idle.peers[k]; b.receivedWhileIdle.Load() {
+			a.deferredHeartbeats = append(a.deferredHeartbeats, b.In)
 		}
 	}
 	a.idle = nil
 }
 
-// catchUp has raft hear what was heard while the replica was idle, before its time goes on.
-func (a *Actor) catchUp() error {
-	for _, m := range a.heard {
+// replayIdleHeartbeats delivers the heartbeats received while idle to Raft. It must run before the
+// next tick.
+func (a *Actor) replayIdleHeartbeats() error {
+	for _, m := range a.deferredHeartbeats {
 		if m.GetTerm() != a.status.Term || m.GetType() == raftpb.MsgHeartbeat && storage.ReplicaID(m.GetFrom()) != a.status.Leader {
-			// of a leadership that is over, or of a leader that is known to be gone since: it would be given
-			// back
+			// Skip messages from an old term or a failed leader, which a replay would reinstate.
 			continue
 		}
 		if err := a.replica.Step(m); err != nil {
 			return err
 		}
 	}
-	a.heard = nil
+	a.deferredHeartbeats = nil
 	return nil
 }

@@ -63,16 +63,16 @@ func (n *trioNode) Send(to metadata.NodeID, m transport.Raft) bool {
 	n.sent = append(n.sent, sent{to, m.Message})
 	return true
 }
-func (n *trioNode) Pull(metadata.NodeID, *raft.ChunkRequest) {}
-func (n *trioNode) Current(r *Ref, term uint64) {
+func (n *trioNode) RequestChunks(metadata.NodeID, *raft.ChunkRequest) {}
+func (n *trioNode) RefreshMembers(r *Ref, term uint64) {
 	n.asked++
 	if n.trio.members != nil {
-		r.Send(&Moved{Members: n.trio.members, Version: n.trio.version, Index: n.trio.version, Term: term})
+		r.Send(&MembersChanged{Members: n.trio.members, Version: n.trio.version, Index: n.trio.version, Term: term})
 	}
 }
-func (n *trioNode) Flush()                                                  {}
-func (n *trioNode) Changed(*View)                                           {}
-func (n *trioNode) Restored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
+func (n *trioNode) Flush()                                                            {}
+func (n *trioNode) OnViewChanged(*View)                                               {}
+func (n *trioNode) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
 func (n *trioNode) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, c error) {
 	if !n.breaks {
 		n.trio.t.Fatal(c)
@@ -137,7 +137,7 @@ func (w *trio) carry(from metadata.NodeID, s sent) {
 		return
 	}
 	n := w.nodes[s.to-1]
-	switch answer, ok := n.ref.Hear(&transport.Raft{Message: s.m}); {
+	switch answer, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Message: s.m}); {
 	case !ok:
 		n.ref.Send(&Step{From: from, Message: s.m})
 	case answer.Message != nil:
@@ -156,7 +156,7 @@ func (w *trio) pass() {
 			}
 			continue
 		}
-		due, say := n.ref.Pass(raft.HeartbeatTicks)
+		due, say := n.ref.AdvanceTicks(raft.HeartbeatTicks)
 		if due > 0 {
 			n.ref.Send(&Tick{due})
 		}
@@ -247,12 +247,12 @@ func TestAFollowedLeaderKnowsOfNobodyBehind(t *testing.T) {
 	w.settle()
 	l := w.leader()
 	for _, n := range w.nodes {
-		if n.ref.Followed() != (n == l) {
-			t.Fatalf("node %d is followed: %t; node %d leads", n.id, n.ref.Followed(), l.id)
+		if n.ref.IsIdleAndFullyReplicated() != (n == l) {
+			t.Fatalf("node %d is followed: %t; node %d leads", n.id, n.ref.IsIdleAndFullyReplicated(), l.id)
 		}
 	}
 	look := func() {
-		followed := l.ref.Followed()
+		followed := l.ref.IsIdleAndFullyReplicated()
 		l.ref.Send(&Observe{Done: func(s Standing) {
 			if followed && slices.ContainsFunc(s.Followers, func(f FollowerStanding) bool { return f.Lag > 0 || !f.InReach }) {
 				t.Errorf("it is followed, and says %+v", s.Followers)
@@ -265,8 +265,8 @@ func TestAFollowedLeaderKnowsOfNobodyBehind(t *testing.T) {
 		w.pass()
 		look()
 	}
-	if !l.ref.Idle() || l.ref.Followed() {
-		t.Errorf("without a follower it is idle: %t, and followed: %t", l.ref.Idle(), l.ref.Followed())
+	if !l.ref.IsIdle() || l.ref.IsIdleAndFullyReplicated() {
+		t.Errorf("without a follower it is idle: %t, and followed: %t", l.ref.IsIdle(), l.ref.IsIdleAndFullyReplicated())
 	}
 }
 
@@ -330,7 +330,7 @@ func TestAnIdleShardHearsThatItsLeaderIsGone(t *testing.T) {
 	w.deaf = dead.id
 	for _, n := range w.nodes {
 		if n != dead {
-			n.ref.Send(&Down{Node: dead.id})
+			n.ref.Send(&NodeDown{Node: dead.id})
 			w.run() // the first asks for votes before the second has heard
 		}
 	}
@@ -400,7 +400,7 @@ func TestANewLeaderIsNotAlone(t *testing.T) {
 	for _, n := range w.nodes {
 		n.slow = true
 	}
-	old.ref.Send(&Transfer{})
+	old.ref.Send(&TransferLeadership{})
 	var next *trioNode
 	for next == nil {
 		w.run()
@@ -448,7 +448,7 @@ func TestABrokenReplicaAnswersOnce(t *testing.T) {
 	record := func(i int) *Records {
 		return &Records{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(Appended) { answers[i]++ }}
 	}
-	l.actor.HandleBatch([]any{record(0), &Checkpoint{Done: func() { answers[1]++ }}, &Damaged{Cause: storage.ErrCorrupt}, record(2), &Checkpoint{Done: func() { answers[3]++ }}})
+	l.actor.HandleBatch([]any{record(0), &Checkpoint{Done: func() { answers[1]++ }}, &CorruptionDetected{Cause: storage.ErrCorrupt}, record(2), &Checkpoint{Done: func() { answers[3]++ }}})
 	l.actor.Stopped()
 	if answers != [4]int{1, 1, 1, 1} {
 		t.Errorf("the requests were answered %v times", answers)
@@ -467,7 +467,7 @@ func TestAnElectionIsGivenTime(t *testing.T) {
 	for _, n := range w.nodes {
 		if n != dead {
 			n.slow = true
-			n.ref.Send(&Down{Node: dead.id})
+			n.ref.Send(&NodeDown{Node: dead.id})
 			left = append(left, n)
 		}
 	}
@@ -557,7 +557,7 @@ func TestAnIdleLeaderMissesItsMajority(t *testing.T) {
 	w.settle()
 	l := w.leader()
 	w.deaf = l.id%3 + 1
-	if w.passes(20); !l.ref.Idle() {
+	if w.passes(20); !l.ref.IsIdle() {
 		t.Fatal("the leader is not idle without its follower")
 	}
 	w.deaf = l.id
@@ -573,28 +573,28 @@ func TestABeatIsKnownByItsBytes(t *testing.T) {
 	w.settle()
 	for _, n := range w.nodes {
 		i := n.ref.idle.Load()
-		if i == nil || len(i.says) != len(i.beats) {
+		if i == nil || len(i.outbound) != len(i.peers) {
 			t.Fatalf("node %d is not idle, or has not one thing to say at each beat", n.id)
 		}
-		for k := range i.beats {
-			b := &i.beats[k]
+		for k := range i.peers {
+			b := &i.peers[k]
 			in, err := proto.Marshal(b.In)
 			if err != nil {
 				t.Fatal(err)
 			}
-			answer, ok := n.ref.Hear(&transport.Raft{Wire: in})
-			if !ok || (answer.Message == nil) != i.leads {
+			answer, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Wire: in})
+			if !ok || (answer.Message == nil) != i.isLeader {
 				t.Errorf("node %d does not know %v, or answers it with %v", n.id, b.In, answer.Message)
 			}
-			if out, err := proto.Marshal(i.says[k].Message); err != nil || !bytes.Equal(out, i.says[k].Wire) {
-				t.Errorf("%v is encoded as %x", i.says[k].Message, i.says[k].Wire)
+			if out, err := proto.Marshal(i.outbound[k].Message); err != nil || !bytes.Equal(out, i.outbound[k].Wire) {
+				t.Errorf("%v is encoded as %x", i.outbound[k].Message, i.outbound[k].Wire)
 			}
 			another := proto.CloneOf(b.In)
 			another.Term = new(b.In.GetTerm() + 1)
 			if in, err = proto.Marshal(another); err != nil {
 				t.Fatal(err)
 			}
-			if _, ok := n.ref.Hear(&transport.Raft{Wire: in}); ok {
+			if _, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Wire: in}); ok {
 				t.Errorf("node %d takes %v for a beat", n.id, another)
 			}
 		}
@@ -606,15 +606,15 @@ func TestAReplicaRestsUntilItsNextTurn(t *testing.T) {
 	w := newTrio(t)
 	w.settle()
 	for _, n := range w.nodes {
-		n.ref.Rested()
+		n.ref.StayedIdle()
 		w.pass()
-		if !n.ref.Rested() {
+		if !n.ref.StayedIdle() {
 			t.Errorf("node %d has done nothing and has not rested", n.id)
 		}
 		n.ref.Send(&Tick{1})
 		w.run()
 		w.settle()
-		if n.ref.Rested() || !n.ref.Idle() || !n.ref.Rested() {
+		if n.ref.StayedIdle() || !n.ref.IsIdle() || !n.ref.StayedIdle() {
 			t.Errorf("node %d has had a turn and is idle again: it has rested since then only", n.id)
 		}
 	}

@@ -6,28 +6,28 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// leadershipChecks are answers that only a leader may give and that wait until a majority confirms
-// that this replica still leads (ReadIndex in etcd's words). A leader that was deposed and does not
-// know it yet (it stood still, it was cut off) lacks what the next one wrote. They are what Confirm
-// asks for, and refusals that are final for a producer, that its sequence or epoch does not fit: a
-// producer that believed a deposed leader would begin anew, and write once more what is in the log
-// already.
-type leadershipChecks struct{ all []leadershipCheck }
+// leadershipChecks holds responses until a quorum confirms that this replica is still the leader
+// (ReadIndex in etcd). A stale leader, for example after a pause or network partition, lacks its
+// successor's writes. Checks guard ConfirmLeadership responses and producer sequence and epoch
+// errors. A producer that received such an error from a stale leader would reset and write
+// duplicates.
+type leadershipChecks struct{ pending []leadershipCheck }
 
 type leadershipCheck struct {
-	round   uint64 // of the raft.Replica's Confirm that decides about it, 0 if none was asked for yet
-	leads   func()
-	deposed func(*protocol.Error)
+	round       uint64 // Raft confirmation round, or 0 if not yet requested
+	onConfirmed func()
+	onFailed    func(*protocol.Error)
 }
 
-// Confirm asks whether this replica leads in an epoch. The answer nil is given when a majority has
-// said so after the question was asked: what the leader of the epoch knew then was not overtaken.
-type Confirm struct {
+// ConfirmLeadership verifies that the replica is the leader in Epoch. Done receives nil once a
+// quorum confirms leadership after the request arrived, which guarantees that the leader's state
+// was current at that time.
+type ConfirmLeadership struct {
 	Epoch int32
 	Done  func(*protocol.Error)
 }
 
-func (m *Confirm) stage(c *records) {
+func (m *ConfirmLeadership) stage(c *records) {
 	if m.Epoch != c.epoch {
 		m.refuse(notLeader(0))
 		return
@@ -35,10 +35,10 @@ func (m *Confirm) stage(c *records) {
 	c.checks.add(func() { m.Done(nil) }, m.refuse)
 }
 
-func (m *Confirm) refuse(cause *protocol.Error) { m.Done(cause) }
+func (m *ConfirmLeadership) refuse(cause *protocol.Error) { m.Done(cause) }
 
-// final reports whether a refusal makes a producer begin anew.
-func final(err *protocol.Error) bool {
+// resetsProducer reports whether err causes a producer to reset its sequence state.
+func resetsProducer(err *protocol.Error) bool {
 	switch err.Kafka {
 	case kerr.OutOfOrderSequenceNumber, kerr.InvalidProducerEpoch, kerr.UnknownProducerID:
 		return true
@@ -46,34 +46,36 @@ func final(err *protocol.Error) bool {
 	return false
 }
 
-func (d *leadershipChecks) add(leads func(), deposed func(*protocol.Error)) {
-	d.all = append(d.all, leadershipCheck{0, leads, deposed})
+func (d *leadershipChecks) add(onConfirmed func(), onFailed func(*protocol.Error)) {
+	d.pending = append(d.pending, leadershipCheck{0, onConfirmed, onFailed})
 }
 
-// open reports whether a Confirm is wanted.
-func (d *leadershipChecks) open() bool { return len(d.all) > 0 && d.all[len(d.all)-1].round == 0 }
+// needsRound reports whether any check has no confirmation round yet.
+func (d *leadershipChecks) needsRound() bool {
+	return len(d.pending) > 0 && d.pending[len(d.pending)-1].round == 0
+}
 
-// asked notes which Confirm decides about those without one.
-func (d *leadershipChecks) asked(round uint64) {
-	for i := range d.all {
-		if d.all[i].round == 0 {
-			d.all[i].round = round
+// assignRound assigns round to all unassigned checks.
+func (d *leadershipChecks) assignRound(round uint64) {
+	for i := range d.pending {
+		if d.pending[i].round == 0 {
+			d.pending[i].round = round
 		}
 	}
 }
 
-// confirmed gives the answers that this replica led when they were thought of.
-func (d *leadershipChecks) confirmed(round uint64) {
-	for len(d.all) > 0 && d.all[0].round != 0 && d.all[0].round <= round {
-		d.all[0].leads()
-		d.all = d.all[1:]
+// completeThrough completes the checks confirmed by round or an earlier round.
+func (d *leadershipChecks) completeThrough(round uint64) {
+	for len(d.pending) > 0 && d.pending[0].round != 0 && d.pending[0].round <= round {
+		d.pending[0].onConfirmed()
+		d.pending = d.pending[1:]
 	}
 }
 
-// fail answers all with another cause, which invites another try.
-func (d *leadershipChecks) fail(cause *protocol.Error) {
-	for _, r := range d.all {
-		r.deposed(cause)
+// failAll fails all pending checks with the retriable error cause.
+func (d *leadershipChecks) failAll(cause *protocol.Error) {
+	for _, r := range d.pending {
+		r.onFailed(cause)
 	}
-	d.all = nil
+	d.pending = nil
 }

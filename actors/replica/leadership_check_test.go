@@ -16,29 +16,29 @@ func TestLeadershipChecksWaitForTheirConfirmation(t *testing.T) {
 		d.add(func() { told = append(told, name+" sure") }, func(err *protocol.Error) { told = append(told, name+" "+err.Kafka.Message) })
 	}
 	add("a")
-	if !d.open() {
+	if !d.needsRound() {
 		t.Error("nothing is asked for")
 	}
-	d.asked(1)
+	d.assignRound(1)
 	add("b")
-	d.asked(2)
+	d.assignRound(2)
 	add("c")
-	d.confirmed(1)
+	d.completeThrough(1)
 	if want := []string{"a sure"}; !slices.Equal(told, want) {
 		t.Errorf("told %q, want %q", told, want)
 	}
-	d.confirmed(9)
-	if len(told) != 2 || !d.open() {
+	d.completeThrough(9)
+	if len(told) != 2 || !d.needsRound() {
 		t.Errorf("told %q; c was not asked about and has to wait", told)
 	}
-	d.fail(notLeader(0))
-	if len(told) != 3 || told[2] != "c "+kerr.NotLeaderForPartition.Message || d.open() {
+	d.failAll(notLeader(0))
+	if len(told) != 3 || told[2] != "c "+kerr.NotLeaderForPartition.Message || d.needsRound() {
 		t.Errorf("told %q, want c to be sent to another leader", told)
 	}
 }
 
 func TestFinalRefusals(t *testing.T) {
-	if !final(protocol.Errorf(kerr.OutOfOrderSequenceNumber, "")) || final(protocol.Errorf(kerr.NotLeaderForPartition, "")) || final(protocol.Errorf(kerr.CorruptMessage, "")) {
+	if !resetsProducer(protocol.Errorf(kerr.OutOfOrderSequenceNumber, "")) || resetsProducer(protocol.Errorf(kerr.NotLeaderForPartition, "")) || resetsProducer(protocol.Errorf(kerr.CorruptMessage, "")) {
 		t.Error("only what makes a producer begin anew is final")
 	}
 }
@@ -48,7 +48,7 @@ func TestConfirm(t *testing.T) {
 	n := newAlone(t)
 	var told []*protocol.Error
 	ask := func(epoch int32) {
-		n.ref.Send(&Confirm{Epoch: epoch, Done: func(err *protocol.Error) { told = append(told, err) }})
+		n.ref.Send(&ConfirmLeadership{Epoch: epoch, Done: func(err *protocol.Error) { told = append(told, err) }})
 	}
 	ask(n.ref.View().Epoch)
 	ask(n.ref.View().Epoch + 1)

@@ -14,7 +14,7 @@ import (
 func TestAMoveThatIsTakenBackIsNews(t *testing.T) {
 	for name, wanted := range map[string]Members{
 		"at once":  {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3, Pending: true}, {Replica: 4, Node: 4, Leaving: true}},
-		"too late": {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 4, Node: 4, Pending: true, Back: true}},
+		"too late": {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 4, Node: 4, Pending: true, Reinstated: true}},
 	} {
 		t.Run(name, func(t *testing.T) { isNews(t, wanted) })
 	}
@@ -34,7 +34,7 @@ func isNews(t *testing.T, wanted Members) {
 	before := leader.actor.status.Applied
 	w.members, w.version = wanted, 2
 	for _, n := range w.nodes {
-		n.ref.Send(&Moved{Members: wanted, Version: 2})
+		n.ref.Send(&MembersChanged{Members: wanted, Version: 2})
 	}
 	for range 20 {
 		w.pass()
@@ -59,7 +59,7 @@ func asksFirst(t *testing.T, newerFirst bool) {
 	w.settle()
 	old := Members{{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 4, Node: 4, Pending: true}, {Replica: 3, Node: 3, Leaving: true}}
 	for _, n := range w.nodes {
-		n.ref.Send(&Moved{Members: old, Version: 2, Index: 2})
+		n.ref.Send(&MembersChanged{Members: old, Version: 2, Index: 2})
 	}
 	for range 20 {
 		w.pass()
@@ -70,11 +70,11 @@ func asksFirst(t *testing.T, newerFirst bool) {
 	}
 	next := Members{{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 5, Node: 5, Pending: true}}
 	if newerFirst {
-		l.ref.Send(&Moved{Members: next, Version: 3, Index: 3})
-		l.ref.Send(&Moved{Members: old, Version: 2, Index: 2, Term: l.actor.status.Term})
+		l.ref.Send(&MembersChanged{Members: next, Version: 3, Index: 3})
+		l.ref.Send(&MembersChanged{Members: old, Version: 2, Index: 2, Term: l.actor.status.Term})
 	} else {
-		l.ref.Send(&Moved{Members: next, Version: 3, Index: 3, Term: l.actor.status.Term})
-		l.ref.Send(&Moved{Members: old, Version: 2, Index: 2}) // from an image that is older
+		l.ref.Send(&MembersChanged{Members: next, Version: 3, Index: 3, Term: l.actor.status.Term})
+		l.ref.Send(&MembersChanged{Members: old, Version: 2, Index: 2}) // from an image that is older
 	}
 	for range 20 {
 		w.pass()
@@ -87,7 +87,7 @@ func asksFirst(t *testing.T, newerFirst bool) {
 // A leader of __meta that has not heard yet who its members shall be by now changes none: it would
 // take out who came meanwhile, whose node goes on with that replica for ever.
 func TestALateLeaderOfTheMetadataChangesNoMembers(t *testing.T) {
-	c := &commands{machine: metadata.NewMachine()}
+	c := &metadataHandler{machine: metadata.NewMachine()}
 	for at, command := range []metadata.Command{
 		{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1}}},
 		{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 1, Incarnation: 1}}},
@@ -101,7 +101,7 @@ func TestALateLeaderOfTheMetadataChangesNoMembers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if !c.outdated(1) || c.outdated(3) {
+	if !c.isMembershipStale(1) || c.isMembershipStale(3) {
 		t.Errorf("__meta has the members of version %d", c.machine.Image().Meta.Version)
 	}
 }

@@ -12,73 +12,77 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Step brings a raft message of another replica.
+// Step delivers a Raft message from another replica.
 type Step struct {
-	From    metadata.NodeID // who sent it
+	From    metadata.NodeID // sending node
 	Message *raftpb.Message
-	Marks   []tracing.EntryTrace // of entries in it that are traced
-	Arrived latency.Timestamp    // when it came, if it has marks
+	Marks   []tracing.EntryTrace // trace contexts of the traced entries
+	Arrived latency.Timestamp    // arrival time; set only if Marks is not empty
 }
 
-// Tick is that many steps of time; one value is shared by all.
+// Tick advances the Raft logical clock. One value is shared by all recipients.
 type Tick struct{ Ticks int }
 
-// Unreachable tells that messages to a replica were lost.
+// Unreachable reports that messages to a replica were lost.
 type Unreachable struct{ To storage.ReplicaID }
 
-// Down tells that a node is gone: a replica led from there looks for another leader at once.
-type Down struct{ Node metadata.NodeID }
+// NodeDown reports a node failure. If the node hosted the leader, the replica starts a fast
+// election.
+type NodeDown struct{ Node metadata.NodeID }
 
-// Transfer asks a leader to hand over to a replica, or with To 0 to the one that is furthest.
-type Transfer struct{ To storage.ReplicaID }
+// TransferLeadership requests a leadership transfer to replica To, or to the most up-to-date
+// replica if To is 0.
+type TransferLeadership struct{ To storage.ReplicaID }
 
-// Lend tells that another replica pulls the log of this one and needs it from an index on.
-type Lend struct {
+// PinLog reports that replica To is copying this replica's log and needs the entries from index
+// Next.
+type PinLog struct {
 	To   storage.ReplicaID
 	Next uint64
 }
 
-// Lost tells that a replica cannot be given the log that it pulls: it needs another snapshot.
-type Lost struct{ To storage.ReplicaID }
+// SnapshotFailed reports that the log requested by replica To is unavailable, so it needs a new
+// snapshot.
+type SnapshotFailed struct{ To storage.ReplicaID }
 
-// Pulled brings a piece of the log that this replica pulls.
-type Pulled struct{ Chunk *raft.Chunk }
+// ChunkReceived delivers a log chunk during a snapshot transfer.
+type ChunkReceived struct{ Chunk *raft.Chunk }
 
-// Damaged tells that something that this replica has stored is not what was written.
-type Damaged struct{ Cause error }
+// CorruptionDetected reports that the replica's stored data is corrupt.
+type CorruptionDetected struct{ Cause error }
 
-// Checkpoint asks for a checkpoint now (before the node stops).
+// Checkpoint requests an immediate checkpoint, typically before shutdown.
 type Checkpoint struct {
-	// Done is called exactly once, when it is durable or the replica is gone. It must not block.
+	// Done is called exactly once, when the checkpoint is durable or the replica stops. It must not
+	// block.
 	Done func()
 }
 
-// Command asks the leader of __meta to append a command.
+// Command requests that the metadata leader propose a command.
 type Command struct {
 	Command metadata.Command
-	// Done is called exactly once when the command is applied here or known not to be by this leader.
-	// NOT_LEADER_OR_FOLLOWER with Proposed false means that the command was never in the log. It must
-	// not block.
+	// Done is called exactly once, when the command is applied locally or this leader can no longer
+	// apply it. NOT_LEADER_OR_FOLLOWER with Proposed false means that the command was never
+	// appended. Done must not block.
 	Done func(CommandResult)
 }
 
-// CommandResult is how a Command ended.
+// CommandResult is the outcome of a Command.
 type CommandResult struct {
 	metadata.Result
-	Failed   *protocol.Error // why it was not applied by this leader; then Result is empty
-	Proposed bool            // it was in the log, so it may yet be applied
+	Failed   *protocol.Error // set if this leader did not apply the command; Result is then empty
+	Proposed bool            // the command was appended and may still be applied
 }
 
-// written tells that the oldest write is durable; one value is shared by all.
-type written struct{}
+// writeDurable reports that the oldest pending write is durable. All replicas share one value.
+type writeDurable struct{}
 
-var wasWritten = &written{}
+var writeDurableMessage = &writeDurable{}
 
-// Remembered asks a replica, whether it leads or not, which idempotent producers it remembers by
-// what it has applied.
-type Remembered struct {
+// DescribeProducers requests the applied idempotent producer state from a replica in any role.
+type DescribeProducers struct {
 	// Done is called exactly once. It must not block.
 	Done func([]partition.ProducerState, *protocol.Error)
 }
 
-func (m *Remembered) refuse(cause *protocol.Error) { m.Done(nil, cause) }
+func (m *DescribeProducers) refuse(cause *protocol.Error) { m.Done(nil, cause) }

@@ -10,14 +10,15 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// commands is the content of __meta: commands in, images out.
-type commands struct {
-	machine   *metadata.Machine
-	published func(*metadata.Image)
+// metadataHandler is the requestHandler of the metadata Raft group. It proposes commands and
+// publishes metadata images.
+type metadataHandler struct {
+	machine      *metadata.Machine
+	publishImage func(*metadata.Image)
 
-	taken []*Command        // since the last propose
-	sent  []*Command        // of the last propose
-	inLog []commandPosition // waiting to be applied, in order of index
+	queued    []*Command        // received since the last buildEntries
+	proposing []*Command        // encoded by the last buildEntries
+	inLog     []commandPosition // waiting to be applied, in order of index
 }
 
 type commandPosition struct {
@@ -25,63 +26,63 @@ type commandPosition struct {
 	command *Command
 }
 
-func (c *commands) opened(uint64) { c.published(c.machine.Image()) }
+func (c *metadataHandler) onRestored(uint64) { c.publishImage(c.machine.Image()) }
 
-func (c *commands) lead(uint64) {}
+func (c *metadataHandler) onBecomeLeader(uint64) {}
 
-func (c *commands) request(m any) bool {
+func (c *metadataHandler) enqueueRequest(m any) bool {
 	command, ok := m.(*Command)
 	if ok {
-		c.taken = append(c.taken, command)
+		c.queued = append(c.queued, command)
 	}
 	return ok
 }
 
-func (c *commands) propose() [][]byte {
+func (c *metadataHandler) buildEntries() [][]byte {
 	var data [][]byte
-	for _, command := range c.taken {
+	for _, command := range c.queued {
 		encoded, err := command.Command.Encode()
 		if err != nil {
-			command.Done(CommandResult{Result: metadata.Result{Err: refusedCommand(err)}})
+			command.Done(CommandResult{Result: metadata.Result{Err: invalidCommandError(err)}})
 			continue
 		}
 		data = append(data, encoded)
-		c.sent = append(c.sent, command)
+		c.proposing = append(c.proposing, command)
 	}
-	c.taken = nil
+	c.queued = nil
 	return data
 }
 
-// refusedCommand is why a command is not even proposed. It is the command's result, not a failure
-// of this leader: another one would refuse it too.
-func refusedCommand(err error) *protocol.Error {
-	var refused *protocol.Error
-	if errors.As(err, &refused) {
-		return refused
+// invalidCommandError converts an encoding failure to a Kafka error. It is reported as the
+// command's result rather than as a leader failure, because every leader would reject the command.
+func invalidCommandError(err error) *protocol.Error {
+	var protocolErr *protocol.Error
+	if errors.As(err, &protocolErr) {
+		return protocolErr
 	}
 	return protocol.Errorf(kerr.InvalidRequest, "%v", err)
 }
 
-func (c *commands) proposed(first, _ uint64) {
-	for i, command := range c.sent {
+func (c *metadataHandler) onProposed(first, _ uint64) {
+	for i, command := range c.proposing {
 		c.inLog = append(c.inLog, commandPosition{first + uint64(i), command})
 	}
-	c.sent = nil
+	c.proposing = nil
 }
 
-func (c *commands) leadershipChecks() *leadershipChecks { return &leadershipChecks{} }
+func (c *metadataHandler) leadershipChecks() *leadershipChecks { return &leadershipChecks{} }
 
-func (c *commands) recycle([][]byte) {}
+func (c *metadataHandler) recycleBuffers([][]byte) {}
 
-func (c *commands) dropped() {
-	for _, command := range c.sent {
+func (c *metadataHandler) onProposalDropped() {
+	for _, command := range c.proposing {
 		command.Done(CommandResult{Failed: notLeader(0)})
 	}
-	c.sent = nil
+	c.proposing = nil
 }
 
-func (c *commands) applied(e raft.Applied) {
-	c.published(c.machine.Image())
+func (c *metadataHandler) onApplied(e raft.Applied) {
+	c.publishImage(c.machine.Image())
 	if len(c.inLog) == 0 || c.inLog[0].index != e.Index {
 		return
 	}
@@ -91,24 +92,26 @@ func (c *commands) applied(e raft.Applied) {
 	command.Done(CommandResult{Result: result, Proposed: true})
 }
 
-// answer has nothing to do: an image is published before its command is answered.
-func (c *commands) answer() {}
+// sendResponses is a no-op, because onApplied publishes the image and then responds.
+func (c *metadataHandler) sendResponses() {}
 
-func (c *commands) refuse(cause *protocol.Error) {
-	for _, command := range c.taken {
+func (c *metadataHandler) failPending(cause *protocol.Error) {
+	for _, command := range c.queued {
 		command.Done(CommandResult{Failed: cause})
 	}
 	for _, p := range c.inLog {
 		p.command.Done(CommandResult{Failed: cause, Proposed: true})
 	}
-	c.taken, c.inLog = nil, nil
+	c.queued, c.inLog = nil, nil
 }
 
-func (c *commands) stopped() {}
+func (c *metadataHandler) onStopped() {}
 
-func (c *commands) standing(s *Standing) { s.Waiting, s.LogBytes = len(c.taken)+len(c.inLog), -1 }
+func (c *metadataHandler) fillStatus(s *Standing) {
+	s.Waiting, s.LogBytes = len(c.queued)+len(c.inLog), -1
+}
 
-func (c *commands) view(v *View, _ uint64) {
+func (c *metadataHandler) fillView(v *View, _ uint64) {
 	image := c.machine.Image()
 	v.HighWatermark = int64(image.Index)
 	v.LastStable = v.HighWatermark

@@ -12,80 +12,83 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Options are what a replica actor is opened with.
+// Options configures a replica actor.
 type Options struct {
 	RaftGroup storage.RaftGroupID
 	Replica   storage.ReplicaID
 	Self      metadata.NodeID
 	Members   Members
-	Version   uint64 // of the partition that Members are of; 0 changes no members
+	Version   uint64 // partition version of Members; 0 disables reconfiguration
 	State     storage.State
 	Store     storage.Store
 	Node      Node
 	Limits    raft.Limits
-	// the clock for LogAppendTime, in ms since the epoch; nil takes the process's
+	// Now returns the time for LogAppendTime, in Unix milliseconds. The default is the system
+	// clock.
 	Now    func() int64
-	Stages *latency.Recorder // where the time of proposals is counted; may be nil
-	// whether the disk has room for records; nil: always. Safe for any goroutine
-	Room func() bool
-	// how many bytes of its newest records the replica keeps in memory; nil: 2 MiB. Safe for any
-	// goroutine
-	Tail func() int
-	// Join asks the coordinator of a transaction; see txn.Join. It must not block, and calls back
-	// once, from any goroutine. nil: there are no transactions
-	Join func(txn.Join, func(*protocol.Error))
+	Stages *latency.Recorder // records proposal stage latencies; may be nil
+	// HasDiskSpace, if set, reports whether the disk can accept records. It must be safe for
+	// concurrent use.
+	HasDiskSpace func() bool
+	// TailCacheBytes returns the capacity of the cache of recent records. The default is 2 MiB. It
+	// must be safe for concurrent use.
+	TailCacheBytes func() int
+	// VerifyTxn requests that the transaction coordinator add or verify this partition. It must not
+	// block, and must invoke the callback once, from any goroutine. If nil, transactions are
+	// rejected.
+	VerifyTxn func(txn.Join, func(*protocol.Error))
 
-	Producers *Producers      // shared by all replicas of the node; nil bounds nothing
-	Meters    *Meters         // shared by all replicas of the node; may be nil
-	Tracer    *tracing.Tracer // nil while tracing is off
+	Producers *ProducerLimiter // shared by all replicas on the node; nil means unlimited
+	Metrics   *Metrics         // shared by all replicas of the node; may be nil
+	Tracer    *tracing.Tracer  // nil while tracing is off
 }
 
-// Spawner starts an actor and returns where to send to it.
+// Spawner starts an actor and returns its mailbox.
 type Spawner func(*Actor) (Mailbox, error)
 
-// OpenMetadata opens the replica of __meta on this node, l. published is called with every new
-// image.
-func OpenMetadata(o Options, l metadata.Local, spawn Spawner, published func(*metadata.Image)) (*Ref, error) {
+// OpenMetadata opens the metadata replica of the local node l. It calls publishImage with each new
+// metadata image.
+func OpenMetadata(o Options, l metadata.Local, spawn Spawner, publishImage func(*metadata.Image)) (*Ref, error) {
 	machine := metadata.NewMachineOn(l)
-	content := &commands{machine: machine, published: published}
-	ref, err := open(o, machine, content, &clock{meters: o.Meters}, newTraces(o), true, spawn)
+	handler := &metadataHandler{machine: machine, publishImage: publishImage}
+	ref, err := openActor(o, machine, handler, &latencyTracker{metrics: o.Metrics}, newTraces(o), true, spawn)
 	if err != nil {
 		return nil, err
 	}
 	return ref, nil
 }
 
-func open(o Options, machine raft.Machine, c content, k *clock, t *traces, compact bool, spawn Spawner) (*Ref, error) {
+func openActor(o Options, machine raft.Machine, c requestHandler, k *latencyTracker, t *traces, compact bool, spawn Spawner) (*Ref, error) {
 	checkpoint, err := o.Store.Checkpoint(o.Replica)
 	if err != nil {
-		return nil, fmt.Errorf("replica %d of shard %d: read the checkpoint: %w", o.Replica, o.RaftGroup, err)
+		return nil, fmt.Errorf("replica %d of Raft group %d: read checkpoint: %w", o.Replica, o.RaftGroup, err)
 	}
-	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, Total: &Total{}}
-	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, content: c, clock: k, traces: t}
+	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, Total: &FinalCounters{}}
+	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, handler: c, timings: k, traces: t}
 	config := raft.Config{State: o.State, Checkpoint: checkpoint, Entries: o.Store, Machine: machine, Limits: o.Limits, Compact: compact}
-	if !compact { // every node reads the metadata of its own replica
+	if !compact { // excludes metadata, which every node reads locally
 		config.HasReaders = func() bool { return ref.consulted.lately(a.ticks) }
 	}
 	r, err := raft.Open(config)
 	if err != nil {
-		return nil, fmt.Errorf("replica %d of shard %d: %w", o.Replica, o.RaftGroup, err)
+		return nil, fmt.Errorf("replica %d of Raft group %d: %w", o.Replica, o.RaftGroup, err)
 	}
-	c.opened(checkpoint.Index)
+	c.onRestored(checkpoint.Index)
 	ref.members.Store(&o.Members)
 	a.replica = r
-	a.gauge = gauge{meters: o.Meters, start: o.State.Start.Index, conf: r.Members()}
-	a.change.wants(o.Members, o.Version)
+	a.stats = gauge{meters: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
+	a.change.setTarget(o.Members, o.Version)
 	a.status = r.Status()
-	a.showGroup(raft.Reconfigured{})
-	a.publish()
+	a.publishMembership(raft.Reconfigured{})
+	a.publishView()
 	if ref.send, err = spawn(a); err != nil {
 		return nil, err
 	}
-	ref.send(startSeeking)
+	ref.send(initialMessage)
 	return ref, nil
 }
 
-// start is the first message of an actor.
-type start struct{}
+// startMessage is the first message an actor receives. It starts a fast election.
+type startMessage struct{}
 
-var startSeeking = &start{}
+var initialMessage = &startMessage{}

@@ -11,149 +11,149 @@ import (
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
-// Producers counts the idempotent producers that all replicas of a node remember, and bounds them.
-// Safe for any number of goroutines; nil bounds nothing.
-type Producers struct {
-	most int64
-	held atomic.Int64
+// ProducerLimiter counts and limits the idempotent producers tracked by all replicas on a node. It
+// is safe for concurrent use. A nil limiter imposes no limit.
+type ProducerLimiter struct {
+	capacity int64
+	count    atomic.Int64
 
-	mu      sync.Mutex    // held for producers that are new, and for no others
-	halved  int64         // when brought was halved last, in ms since the epoch
-	brought map[owner]int // who brought how many, the older ones for less
+	mu        sync.Mutex            // guards the fields below; locked only for new producers
+	lastDecay int64                 // time createdBy was last halved, in Unix milliseconds
+	createdBy map[producerOwner]int // exponentially decayed count of new producers
 }
 
-// ProducerBytes is what a producer takes in memory, about.
+// ProducerBytes is the approximate memory used by one producer's state.
 const ProducerBytes = 256
 
-// leastProducers is how many a partition may remember however many others do.
-const leastProducers = 128
+// minProducersPerPartition is the limit guaranteed to each partition regardless of node-wide usage.
+const minProducersPerPartition = 128
 
-// A producer id costs its client nothing: one that takes another for every batch, or invents them,
-// would soon have all of them remembered, and nobody else's new producers would be taken for as
-// long as that. So an eighth of the room is for others than who has brought as many lately.
+// Producer IDs are free to obtain or forge, so a client that uses a new ID per batch could exhaust
+// the limit and block all new producers until its IDs expire. One eighth of the capacity is
+// therefore reserved for clients that recently created fewer producers than that.
 const (
-	othersShare = 8
-	halveAfter  = 5 * 60_000 // ms: who filled the room is known for longer than producers stay
-	mostOwners  = 10_000     // are told apart, and all others are one
+	reserveDivisor      = 8
+	decayIntervalMillis = 5 * 60_000 // usage history must outlive the producers
+	maxOwners           = 10_000     // additional owners share one counter
 )
 
-// owner is a user from wherever it comes, or the network of one who has said no name.
-type owner struct {
-	who  authz.Principal
-	from netip.Prefix
+// producerOwner identifies a client by principal, or by source network if it is anonymous.
+type producerOwner struct {
+	principal authz.Principal
+	network   netip.Prefix
 }
 
-func ownerOf(c authz.Client) owner {
+func ownerOf(c authz.Client) producerOwner {
 	if c.Principal != authz.Anonymous {
-		return owner{who: c.Principal}
+		return producerOwner{principal: c.Principal}
 	}
-	return owner{c.Principal, preauth.Network(c.Host)}
+	return producerOwner{c.Principal, preauth.Network(c.Host)}
 }
 
-// NewProducers makes a count of at most so many.
-func NewProducers(most int64) *Producers {
-	return &Producers{most: most, brought: make(map[owner]int)}
+// NewProducerLimiter returns a limiter for capacity producers.
+func NewProducerLimiter(capacity int64) *ProducerLimiter {
+	return &ProducerLimiter{capacity: capacity, createdBy: make(map[producerOwner]int)}
 }
 
-// Held is how many are remembered.
-func (p *Producers) Held() int64 { return p.held.Load() }
+// Count returns the number of tracked producers.
+func (p *ProducerLimiter) Count() int64 { return p.count.Load() }
 
-// limit is how many a partition may remember at the moment: as many as there is room for in all
-// others together, so that no partition takes the whole of it. 0 is no limit.
-func (p *Producers) limit() int {
+// partitionLimit returns the current producer limit for one partition, or 0 for no limit. It is
+// based on the node's free capacity, so that a single partition cannot exhaust it.
+func (p *ProducerLimiter) partitionLimit() int {
 	if p == nil {
 		return 0
 	}
-	return int(min(max(p.most-p.held.Load(), leastProducers), partition.MostProducers))
+	return int(min(max(p.capacity-p.count.Load(), minProducersPerPartition), partition.MostProducers))
 }
 
-// forAll is the part of the limit that anybody's producers may take.
-func (p *Producers) forAll() int {
-	limit := p.limit()
-	return limit - limit/othersShare
+// unreservedLimit returns the part of the partition limit that is available to all clients.
+func (p *ProducerLimiter) unreservedLimit() int {
+	limit := p.partitionLimit()
+	return limit - limit/reserveDivisor
 }
 
-// stage stages a client's records. Only where there is no room but what is for others does it
-// matter whose they are.
-func (p *Producers) stage(to *partition.Partition, m *Records, o partition.StageOptions, s *share, now func() int64) (partition.Staged, *protocol.Error) {
-	o.Producers = p.forAll()
+// stageRecords stages a client's records subject to the producer limit. The client's identity
+// matters only when the unreserved capacity is exhausted.
+func (p *ProducerLimiter) stageRecords(to *partition.Partition, m *Records, o partition.StageOptions, s *producerUsage, now func() int64) (partition.Staged, *protocol.Error) {
+	o.Producers = p.unreservedLimit()
 	at, err := to.Stage(m.Batches, o)
-	if err == partition.ErrCrowded && !p.greedy(m.From, now()) {
-		o.Producers = s.others(to.Producers(), p.limit(), now())
+	if err == partition.ErrCrowded && !p.isHeavyCreator(m.From, now()) {
+		o.Producers = s.limitWithReserve(to.Producers(), p.partitionLimit(), now())
 		if at, err = to.Stage(m.Batches, o); at.New {
-			s.late++
+			s.reserveUsed++
 		}
 	}
 	if at.New {
-		p.bring(m.From, now())
+		p.recordCreation(m.From, now())
 	}
 	return at, err
 }
 
-// share is what one replica has of the room.
-type share struct {
-	counted int // its producers, as they are counted in held
-	// Its partition was filled when there was more room, and since then it took so many from those who
-	// have brought few.
-	late  int
-	since int64 // ms since the epoch
+// producerUsage is one replica's usage of the ProducerLimiter.
+type producerUsage struct {
+	counted int // contribution to ProducerLimiter.count
+	// reserveUsed counts the producers admitted from the reserve since windowStart. It matters if
+	// the partition filled up while the limit was higher.
+	reserveUsed int
+	windowStart int64 // Unix milliseconds
 }
 
-// others is how many producers a partition that remembers now so many may have with those that are
-// new and not greedy. However full it is, it has room for some in the time that old ones stay.
-func (s *share) others(held, limit int, now int64) int {
-	if passed := now - s.since; passed <= -halveAfter || passed >= halveAfter {
-		s.late, s.since = 0, now
+// limitWithReserve returns the limit for clients that may use the reserve, given the partition's
+// producer count. Even a partition over its limit admits some producers in each decay interval.
+func (s *producerUsage) limitWithReserve(count, limit int, now int64) int {
+	if elapsed := now - s.windowStart; elapsed <= -decayIntervalMillis || elapsed >= decayIntervalMillis {
+		s.reserveUsed, s.windowStart = 0, now
 	}
-	if held <= limit {
+	if count <= limit {
 		return limit
 	}
-	return min(max(held-s.late+limit/othersShare, limit), partition.MostProducers)
+	return min(max(count-s.reserveUsed+limit/reserveDivisor, limit), partition.MostProducers)
 }
 
-// greedy reports whether a client has brought an eighth of all that there is room for. The node
-// itself, which is the zero client, never has.
-func (p *Producers) greedy(c authz.Client, now int64) bool {
+// isHeavyCreator reports whether c recently created producers for at least one eighth of the
+// capacity. The zero client, which represents the node, is exempt.
+func (p *ProducerLimiter) isHeavyCreator(c authz.Client, now int64) bool {
 	if p == nil || c == (authz.Client{}) {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return int64(p.brought[p.known(c, now)]) >= max(min(p.most, partition.MostProducers)/othersShare, 1)
+	return int64(p.createdBy[p.resolveOwnerLocked(c, now)]) >= max(min(p.capacity, partition.MostProducers)/reserveDivisor, 1)
 }
 
-// bring counts a new producer.
-func (p *Producers) bring(c authz.Client, now int64) {
+// recordCreation attributes a new producer to c.
+func (p *ProducerLimiter) recordCreation(c authz.Client, now int64) {
 	if p == nil || c == (authz.Client{}) {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.brought[p.known(c, now)]++
+	p.createdBy[p.resolveOwnerLocked(c, now)]++
 }
 
-// known returns as whom a client counts, and halves what was brought if it is time. The caller
-// holds mu.
-func (p *Producers) known(c authz.Client, now int64) owner {
-	if passed := now - p.halved; passed <= -halveAfter || passed >= halveAfter {
-		p.halved = now
-		for o, n := range p.brought {
-			if p.brought[o] = n / 2; n < 2 {
-				delete(p.brought, o)
+// resolveOwnerLocked returns the accounting key for c and decays the counters if due. The caller
+// must hold p.mu.
+func (p *ProducerLimiter) resolveOwnerLocked(c authz.Client, now int64) producerOwner {
+	if elapsed := now - p.lastDecay; elapsed <= -decayIntervalMillis || elapsed >= decayIntervalMillis {
+		p.lastDecay = now
+		for o, n := range p.createdBy {
+			if p.createdBy[o] = n / 2; n < 2 {
+				delete(p.createdBy, o)
 			}
 		}
 	}
 	o := ownerOf(c)
-	if _, ok := p.brought[o]; !ok && len(p.brought) >= mostOwners {
-		return owner{}
+	if _, ok := p.createdBy[o]; !ok && len(p.createdBy) >= maxOwners {
+		return producerOwner{}
 	}
 	return o
 }
 
-// note counts that a replica remembers now many.
-func (p *Producers) note(s *share, now int) {
-	if p != nil && s.counted != now {
-		p.held.Add(int64(now - s.counted))
-		s.counted = now
+// updateCount sets a replica's producer count and adjusts the node total.
+func (p *ProducerLimiter) updateCount(s *producerUsage, count int) {
+	if p != nil && s.counted != count {
+		p.count.Add(int64(count - s.counted))
+		s.counted = count
 	}
 }

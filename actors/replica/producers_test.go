@@ -29,7 +29,7 @@ func (n *alone) idempotentFrom(from authz.Client, id int64, sequence int32) (got
 // whole of it, each has room for some, and it is given back when a producer has been silent long
 // enough and when the replica stops.
 func TestProducersAreBoundedForTheNode(t *testing.T) {
-	shared := NewProducers(1000)
+	shared := NewProducerLimiter(1000)
 	first, second := newAlone(t), newAlone(t)
 	for _, n := range []*alone{first, second} {
 		n.producers = shared
@@ -55,26 +55,26 @@ func TestProducersAreBoundedForTheNode(t *testing.T) {
 	if again := first.idempotent(0, 0); again.Err != nil || again.BaseOffset != 0 {
 		t.Errorf("the first producer's repetition: %+v", again)
 	}
-	if shared.Held() != 750 {
-		t.Errorf("%d are held", shared.Held())
+	if shared.Count() != 750 {
+		t.Errorf("%d are held", shared.Count())
 	}
 	const expiration = 1000
 	for _, now := range []int64{1 << 40, 1<<40 + 2*expiration} {
 		second.ref.Send(&Tend{Policy: compacted, Now: now, Retain: true, Expiration: expiration, Done: func(Tended) {}})
 	}
-	if shared.Held() != 500 {
-		t.Errorf("%d are held after the second's were silent for long", shared.Held())
+	if shared.Count() != 500 {
+		t.Errorf("%d are held after the second's were silent for long", shared.Count())
 	}
 	first.actor.Stopped()
-	if shared.Held() != 0 {
-		t.Errorf("%d are held after the first stopped", shared.Held())
+	if shared.Count() != 0 {
+		t.Errorf("%d are held after the first stopped", shared.Count())
 	}
-	many := NewProducers(0)
+	many := NewProducerLimiter(0)
 	for range 3 {
 		n := newAlone(t)
 		n.producers = many
 		n.restart()
-		if taken := fill(n); taken != leastProducers {
+		if taken := fill(n); taken != minProducersPerPartition {
 			t.Errorf("a partition takes %d producers on a node without room", taken)
 		}
 	}
@@ -84,7 +84,7 @@ func TestProducersAreBoundedForTheNode(t *testing.T) {
 // before its client knew, does not come in front of it.
 func TestAFullDiskChangesNoOrder(t *testing.T) {
 	n, full := newAlone(t), true
-	n.actor.content.(*records).room = func() bool { return !full }
+	n.actor.handler.(*records).room = func() bool { return !full }
 	first := n.idempotent(1, 0)
 	full = false
 	second := n.idempotent(1, 1)
@@ -136,7 +136,7 @@ func TestWhatIsRefusedIsNotWaitedForForEver(t *testing.T) {
 // A client that takes another producer id for every batch keeps nobody else's new producers out,
 // in the partition or in others of the node.
 func TestNobodyBringsAllProducers(t *testing.T) {
-	shared := NewProducers(1000)
+	shared := NewProducerLimiter(1000)
 	user := func(name string) authz.Client {
 		return authz.Client{Principal: authz.Principal{Type: "User", Name: name}}
 	}
@@ -167,29 +167,29 @@ func TestNobodyBringsAllProducers(t *testing.T) {
 // Who has brought many is taken like anybody else once that is long ago, and how many are told
 // apart is bounded.
 func TestWhoBringsProducersIsForgotten(t *testing.T) {
-	p := NewProducers(80)
+	p := NewProducerLimiter(80)
 	from := func(i int) authz.Client {
 		return authz.Client{Principal: authz.Anonymous, Host: netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})}
 	}
 	for range 10 {
-		p.bring(from(0), 0)
+		p.recordCreation(from(0), 0)
 	}
-	if !p.greedy(from(0), halveAfter-1) || p.greedy(from(1), halveAfter-1) {
+	if !p.isHeavyCreator(from(0), decayIntervalMillis-1) || p.isHeavyCreator(from(1), decayIntervalMillis-1) {
 		t.Error("who has brought many is not told from who has not")
 	}
-	if p.greedy(from(0), halveAfter) {
+	if p.isHeavyCreator(from(0), decayIntervalMillis) {
 		t.Error("who has brought many is remembered for ever")
 	}
-	if p.greedy(from(0), halveAfter-1); p.brought[ownerOf(from(0))] != 5 {
+	if p.isHeavyCreator(from(0), decayIntervalMillis-1); p.createdBy[ownerOf(from(0))] != 5 {
 		t.Error("two that ask at once have more forgotten")
 	}
-	for i := range 2 * mostOwners {
-		p.bring(from(i), halveAfter)
+	for i := range 2 * maxOwners {
+		p.recordCreation(from(i), decayIntervalMillis)
 	}
-	if n := len(p.brought); n > mostOwners+1 {
+	if n := len(p.createdBy); n > maxOwners+1 {
 		t.Errorf("%d are told apart", n)
 	}
-	if !p.greedy(from(3*mostOwners), halveAfter) {
+	if !p.isHeavyCreator(from(3*maxOwners), decayIntervalMillis) {
 		t.Error("who comes by another address for every producer is always new")
 	}
 }

@@ -10,36 +10,37 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// publish makes a new View current if readers would see a difference.
-func (a *Actor) publish() {
+// publishView publishes a new View if any reader-visible state changed.
+func (a *Actor) publishView() {
 	if a.replica.Restoring() {
-		return // what the machine speaks of cannot be read yet
+		return // the restored state references entries that are not readable yet
 	}
-	a.next = View{
+	a.nextView = View{
 		RaftGroup: a.ref.RaftGroup,
 		Replica:   a.ref.Replica,
-		Role:      a.shownRole(),
+		Role:      a.visibleRole(),
 		Leader:    a.status.Leader,
 		Epoch:     int32(a.status.Term),
-		InSync:    a.shownInSync(),
-		Readers:   a.shownReaders(),
+		InSync:    a.visibleISR(),
+		Readers:   a.visibleReaders(),
 		Conf:      a.replica.Members(),
 		views:     &a.ref.views,
 	}
-	a.content.view(&a.next, a.replica.Start().Index+1)
-	a.ref.end.Store(a.next.logEnd)
+	a.handler.fillView(&a.nextView, a.replica.Start().Index+1)
+	a.ref.end.Store(a.nextView.logEnd)
 	last := a.ref.View()
-	if last != nil && same(last, &a.next) {
+	if last != nil && viewsEqual(last, &a.nextView) {
 		return
 	}
-	published := a.next // after most turns there is nothing new: only what is published is allocated
+	published := a.nextView // allocate only on change, which is the uncommon case
 	a.ref.publish(&published)
-	a.node.Changed(&published)
+	a.node.OnViewChanged(&published)
 }
 
-// shownRole hides a leadership until an entry of its own term is applied: before, the high
-// watermark may lie below one that consumers have seen.
-func (a *Actor) shownRole() Role {
+// visibleRole returns the role to publish. A leader appears as a candidate until it applies an
+// entry of its own term, because its high watermark could be lower than consumers have already
+// seen.
+func (a *Actor) visibleRole() Role {
 	switch {
 	case a.status.Established:
 		return Leader
@@ -51,21 +52,21 @@ func (a *Actor) shownRole() Role {
 	return Follower
 }
 
-func (a *Actor) shownInSync() []storage.ReplicaID {
+func (a *Actor) visibleISR() []storage.ReplicaID {
 	if a.status.Established {
 		return a.inSync
 	}
 	return nil
 }
 
-func (a *Actor) shownReaders() []storage.ReplicaID {
+func (a *Actor) visibleReaders() []storage.ReplicaID {
 	if a.status.Established {
 		return a.replica.ReadableFollowers()
 	}
 	return nil
 }
 
-func same(a, b *View) bool {
+func viewsEqual(a, b *View) bool {
 	return a.Role == b.Role && a.Leader == b.Leader && a.Epoch == b.Epoch &&
 		a.LogStart == b.LogStart && a.HighWatermark == b.HighWatermark && a.LastStable == b.LastStable &&
 		a.Applied() == b.Applied() && a.Conf == b.Conf && slices.Equal(a.InSync, b.InSync) && slices.Equal(a.Readers, b.Readers)
@@ -73,9 +74,9 @@ func same(a, b *View) bool {
 
 func notLeader(leader storage.ReplicaID) *protocol.Error {
 	if leader == 0 {
-		return protocol.Errorf(kerr.NotLeaderForPartition, "this node does not lead the partition and knows no leader yet")
+		return protocol.Errorf(kerr.NotLeaderForPartition, "this node is not the partition leader; the leader is unknown")
 	}
-	return protocol.Errorf(kerr.NotLeaderForPartition, "this node does not lead the partition, replica %d does", leader)
+	return protocol.Errorf(kerr.NotLeaderForPartition, "this node is not the partition leader; the leader is replica %d", leader)
 }
 
 func errQuarantined(cause error) *protocol.Error {

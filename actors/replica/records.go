@@ -22,16 +22,16 @@ type records struct {
 	last    uint64 // last applied entry
 	largest int64  // largest timestamp of the log
 	now     func() int64
-	clock   *clock
+	clock   *latencyTracker
 	room    func() bool
 	traces  *traces
 
-	producers *Producers
-	share     share // of producers
+	producers *ProducerLimiter
+	share     producerUsage // of producers
 
 	taken   []asked // since the last propose
 	checks  leadershipChecks
-	joins   joins
+	joins   txnVerifier
 	waiting []waiting  // staged, in order of the high watermark that they wait for
 	trims   []trimming // staged, in order of index once proposed
 	keeps   []keeping  // staged, in order of index once proposed
@@ -53,18 +53,18 @@ type trimming struct {
 	done  func(int64, *protocol.Error)
 }
 
-func (c *records) opened(applied uint64) {
+func (c *records) onRestored(applied uint64) {
 	c.last, c.largest, c.tail = applied, c.machine.MaxTimestamp(), logreader.Tail{Limit: c.tail.Limit}
 }
 
-func (c *records) lead(term uint64) {
+func (c *records) onBecomeLeader(term uint64) {
 	c.machine.Lead(term)
 	c.epoch, c.led = int32(term), true
 }
 
-func (c *records) request(m any) bool {
+func (c *records) enqueueRequest(m any) bool {
 	switch m := m.(type) {
-	case *Remembered:
+	case *DescribeProducers:
 		m.Done(c.machine.Remembered(), nil)
 		return true
 	case *partition.TurnedAway:
@@ -76,13 +76,13 @@ func (c *records) request(m any) bool {
 		return false
 	}
 	if r, ok := m.(*Records); ok {
-		c.clock.taken(r)
+		c.clock.onRequestDequeued(r)
 	}
 	c.taken = append(c.taken, r)
 	return true
 }
 
-func (c *records) propose() [][]byte {
+func (c *records) buildEntries() [][]byte {
 	if len(c.taken) == 0 {
 		return nil
 	}
@@ -106,7 +106,7 @@ func (c *records) stage(m *Records) *protocol.Error {
 		return errNoRoom
 	}
 	fresh := m.Transaction != nil && !m.Transaction.VerifyOnly
-	at, err := c.producers.stage(c.machine, m, partition.StageOptions{AppendTime: c.appendTime(m), Fresh: fresh}, &c.share, c.now)
+	at, err := c.producers.stageRecords(c.machine, m, partition.StageOptions{AppendTime: c.appendTime(m), Fresh: fresh}, &c.share, c.now)
 	if err != nil {
 		c.refuseRecords(m, err)
 		return err
@@ -118,17 +118,17 @@ func (c *records) stage(m *Records) *protocol.Error {
 		return nil
 	}
 	c.wait(waiting{at.Until, done, m.Done})
-	c.traces.stage(m, at.BaseOffset, at.Until, c.clock.turn)
+	c.traces.stage(m, at.BaseOffset, at.Until, c.clock.batchStart)
 	return nil
 }
 
 // refuseRecords answers that records are not taken.
 func (c *records) refuseRecords(m *Records, err *protocol.Error) {
 	if m.Transaction != nil {
-		err = forProducer(err)
+		err = toProduceError(err)
 	}
 	refused := Appended{Err: err, BaseOffset: -1, LogAppendTime: -1, LogStart: c.machine.Start()}
-	if final(err) {
+	if resetsProducer(err) {
 		c.checks.add(func() { m.Done(refused) }, m.refuse)
 		return
 	}
@@ -166,24 +166,24 @@ func (c *records) stageTrim(m *Trim) {
 	c.trims = append(c.trims, trimming{start, m.Done})
 }
 
-func (c *records) proposed(first, _ uint64) { c.placed(first) }
+func (c *records) onProposed(first, _ uint64) { c.placed(first) }
 
 func (c *records) leadershipChecks() *leadershipChecks { return &c.checks }
 
-func (c *records) recycle(entries [][]byte) {
+func (c *records) recycleBuffers(entries [][]byte) {
 	for _, e := range entries {
 		c.machine.Recycle(e)
 	}
 }
 
-// dropped refuses everything that waits: what of it is in the log may be committed by the next
+// onProposalDropped refuses everything that waits: what of it is in the log may be committed by the next
 // leader.
-func (c *records) dropped() {
+func (c *records) onProposalDropped() {
 	c.fail(notLeader(0))
 	c.machine.Unstage()
 }
 
-func (c *records) applied(e raft.Applied) {
+func (c *records) onApplied(e raft.Applied) {
 	c.last = e.Index
 	a := e.Result.(partition.Applied)
 	if h, ok := c.tail.Push(e.Index, e.Data, a.Next); ok {
@@ -193,7 +193,7 @@ func (c *records) applied(e raft.Applied) {
 	c.tail.Trim(max(a.Start, c.machine.Cleaned().Upto))
 }
 
-func (c *records) answer() {
+func (c *records) sendResponses() {
 	next, start, n := c.machine.HighWatermark(), c.machine.Start(), 0
 	for ; n < len(c.waiting) && c.waiting[n].until <= next; n++ {
 		w := c.waiting[n]
@@ -216,8 +216,8 @@ func (c *records) count(records int64, bytes int) {
 	}
 }
 
-// refuse answers what waits and ends leading.
-func (c *records) refuse(cause *protocol.Error) {
+// failPending answers what waits and ends leading.
+func (c *records) failPending(cause *protocol.Error) {
 	for _, m := range c.taken {
 		if r, ok := m.(*Records); ok {
 			c.machine.TurnAway(r.Batches) // this replica may soon lead again
@@ -243,23 +243,23 @@ func (c *records) fail(cause *protocol.Error) {
 		k.done(cause)
 	}
 	c.waiting, c.trims, c.keeps = nil, nil, nil
-	for _, j := range c.joins.by {
+	for _, j := range c.joins.pending {
 		c.machine.TurnAway(j.waiting[0].Batches)
 	}
-	c.joins.fail(cause)
-	c.checks.fail(cause)
+	c.joins.failAll(cause)
+	c.checks.failAll(cause)
 }
 
-func (c *records) standing(s *Standing) {
+func (c *records) fillStatus(s *Standing) {
 	s.Waiting = len(c.taken) + len(c.waiting) + len(c.trims)
 	s.Counts.Records, s.Counts.Bytes = c.records, c.bytes
 	s.LogBytes, s.TailBytes = c.machine.Bytes(), c.tail.Bytes()
 }
 
-func (c *records) stopped() { c.producers.note(&c.share, 0) }
+func (c *records) onStopped() { c.producers.updateCount(&c.share, 0) }
 
-func (c *records) view(v *View, first uint64) {
-	c.producers.note(&c.share, c.machine.Producers())
+func (c *records) fillView(v *View, first uint64) {
+	c.producers.updateCount(&c.share, c.machine.Producers())
 	v.traced = c.traces.done
 	v.LogStart = c.machine.Start()
 	v.HighWatermark = c.machine.HighWatermark()
@@ -268,7 +268,7 @@ func (c *records) view(v *View, first uint64) {
 	v.ReadFrom(logreader.Source{
 		Store: c.store, Replica: c.replica, First: max(first, c.machine.Reclaimable()+1), Applied: c.last, Records: c.machine.LastRecords(),
 		Cleaned: c.machine.Cleaned(), Runs: c.machine.Runs(), Aborted: c.machine.Aborted(), AbortedFrom: c.machine.AbortedFrom(),
-		Epochs: c.machine.Epochs(), Largest: c.largest, Written: c.machine.Written(), Counter: c.clock.meters,
+		Epochs: c.machine.Epochs(), Largest: c.largest, Written: c.machine.Written(), Counter: c.clock.metrics,
 	})
 	v.Remember(&c.tail, &v.views.logs)
 }
@@ -276,16 +276,16 @@ func (c *records) view(v *View, first uint64) {
 // OpenPartition opens a partition's replica on this node.
 func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 	machine := partition.New(partition.Limits{})
-	k := &clock{stages: o.Stages, meters: o.Meters}
+	k := &latencyTracker{stages: o.Stages, metrics: o.Metrics}
 	t := newTraces(o)
 	if o.Now == nil {
 		o.Now = func() int64 { return time.Now().UnixMilli() }
 	}
 	var ref *Ref // whoever waits for a coordinator's answer has come by it
-	ref, err := open(o, machine, &records{
+	ref, err := openActor(o, machine, &records{
 		machine: machine, store: o.Store, replica: o.Replica, largest: -1,
-		now: o.Now, clock: k, room: o.Room, traces: t, tail: logreader.Tail{Limit: o.Tail}, producers: o.Producers,
-		joins: joins{ask: o.Join, tell: func(m any) { ref.send(m) }},
+		now: o.Now, clock: k, room: o.HasDiskSpace, traces: t, tail: logreader.Tail{Limit: o.TailCacheBytes}, producers: o.Producers,
+		joins: txnVerifier{sendRequest: o.VerifyTxn, sendToSelf: func(m any) { ref.send(m) }},
 	}, k, t, false, spawn)
 	return ref, err
 }

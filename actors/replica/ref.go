@@ -69,15 +69,15 @@ type Mailbox func(message any)
 type Ref struct {
 	RaftGroup storage.RaftGroupID
 	Replica   storage.ReplicaID
-	Total     *Total
+	Total     *FinalCounters
 
 	send       Mailbox
 	members    atomic.Pointer[Members]
 	fetched    atomic.Uint64 // bytes handed out to consumers
 	membership atomic.Pointer[Membership]
 	bytes      atomic.Int64
-	idle       atomic.Pointer[idle]
-	rested     *idle // when Rested was called last; its caller's
+	idle       atomic.Pointer[idleState]
+	rested     *idleState // when Rested was called last; its caller's
 	hurries    atomic.Bool
 	consulted  consulted
 	views

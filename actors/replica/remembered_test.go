@@ -22,7 +22,7 @@ func TestFollowersTellWhatTheyRemember(t *testing.T) {
 	w.settle()
 	for _, n := range w.nodes {
 		var got []partition.ProducerState
-		n.ref.Send(&Remembered{Done: func(all []partition.ProducerState, err *protocol.Error) {
+		n.ref.Send(&DescribeProducers{Done: func(all []partition.ProducerState, err *protocol.Error) {
 			if err != nil {
 				t.Errorf("node %d: %v", n.id, err)
 			}

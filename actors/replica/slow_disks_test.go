@@ -26,7 +26,7 @@ func TestAnElectionWaitsForSlowDisks(t *testing.T) {
 			for _, n := range w.nodes {
 				if n.id != w.deaf {
 					left = append(left, slow(n, c.takes[len(left)]))
-					n.ref.Send(&Down{Node: w.deaf})
+					n.ref.Send(&NodeDown{Node: w.deaf})
 				}
 			}
 			round := 0
@@ -64,7 +64,7 @@ func TestAHandoverWaitsForSlowDisks(t *testing.T) {
 				for round < 3*take {
 					pass()
 				}
-				old.ref.Send(&Transfer{})
+				old.ref.Send(&TransferLeadership{})
 				for old.actor.status.Role == raft.Leader || w.leader() == nil {
 					if pass(); round > 8*take+5 {
 						t.Fatalf("it is not handed over in %d ticks", 5*take+5)

@@ -38,9 +38,9 @@ type Standing struct {
 	TailBytes int   `json:"TailBytes"` // of committed records in memory
 	LogBytes  int64 `json:"LogBytes"`  // of the log that is kept, to what a mark is apart; -1 if it is not known
 	// of the newest snapshot taken or received since the replica was opened, 0 if there is none
-	SnapshotIndex uint64 `json:"SnapshotIndex"`
-	SnapshotBytes int    `json:"SnapshotBytes"`
-	Counts        Counts `json:"Counts"`
+	SnapshotIndex uint64   `json:"SnapshotIndex"`
+	SnapshotBytes int      `json:"SnapshotBytes"`
+	Counts        Counters `json:"Counts"`
 }
 
 // FollowerStanding is how far a leader knows a follower to be.
@@ -55,8 +55,8 @@ type FollowerStanding struct {
 
 // gauge counts what a replica does, for Observe. The actor owns it.
 type gauge struct {
-	meters  *Meters
-	counts  Counts
+	meters  *Metrics
+	counts  Counters
 	ages    ages
 	start   uint64
 	conf    *raftpb.ConfState
@@ -181,7 +181,7 @@ func (g *gauge) applied(n int, conf *raftpb.ConfState) {
 func (g *gauge) turned(before, after raft.Status, turn latency.Timestamp) {
 	switch {
 	case after.Role == raft.Leader && before.Role != raft.Leader:
-		g.counts.Won++
+		g.counts.ElectionsWon++
 		g.vote(after.Term)
 		if g.stood == 0 {
 			g.stood = turn // it had the only vote
@@ -195,27 +195,27 @@ func (g *gauge) turned(before, after raft.Status, turn latency.Timestamp) {
 		g.stood = turn
 	case after.Role != raft.Candidate && g.stood != 0:
 		g.stood = 0
-		g.counts.Lost++
+		g.counts.ElectionsLost++
 	}
 }
 
 // stands returns where the replica stands.
 func (a *Actor) stands() Standing {
-	g := &a.gauge
+	g := &a.stats
 	conf := a.replica.Members()
 	s := Standing{
 		RaftGroup: a.ref.RaftGroup, Replica: a.ref.Replica,
-		Status: a.status, Broken: a.broken != nil, Start: g.start,
+		Status: a.status, Broken: a.fatalErr != nil, Start: g.start,
 		Voters: len(conf.GetVoters()), Members: len(conf.GetVoters()) + len(conf.GetLearners()),
 		Votes:         g.votes,
 		SnapshotIndex: g.snapshot, SnapshotBytes: g.bytes, Counts: g.counts,
 	}
-	a.content.standing(&s)
+	a.handler.fillStatus(&s)
 	s.Counts.FetchedBytes = a.ref.fetched.Load()
 	if a.status.Established {
 		s.InSync = len(a.inSync)
 	}
-	if a.broken != nil {
+	if a.fatalErr != nil {
 		return s
 	}
 	for _, p := range a.replica.Progress() {
@@ -234,14 +234,14 @@ func (a *Actor) stands() Standing {
 
 // answerObservers tells who asked in this turn.
 func (a *Actor) answerObservers() {
-	if len(a.gauge.asked) == 0 {
+	if len(a.stats.asked) == 0 {
 		return
 	}
 	s := a.stands()
-	for _, o := range a.gauge.asked {
+	for _, o := range a.stats.asked {
 		o.Done(s)
 	}
-	a.gauge.asked = nil
+	a.stats.asked = nil
 }
 
 // ages tells since when entries are in a leader's log, to the hundredth of a second or to a

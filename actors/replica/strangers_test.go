@@ -22,14 +22,14 @@ func TestStrangersAreAnswered(t *testing.T) {
 			t.Errorf("replica %d is on node %d, want %d", r, got, node)
 		}
 	}
-	want(7, nobody)
+	want(7, noNode)
 	heard(7, 30)
 	heard(1, 99) // where a member is the metadata know
 	want(7, 30)
 	want(1, 10)
 	heard(7, 40) // it is elsewhere by now
 	want(7, 40)
-	a.moved(&Moved{Members: Members{{Replica: 7, Node: 50}}})
+	a.onMembersChanged(&MembersChanged{Members: Members{{Replica: 7, Node: 50}}})
 	want(7, 50)
-	want(1, nobody)
+	want(1, noNode)
 }

@@ -11,7 +11,7 @@ import (
 // TestATailKeepsItsLimit: what is kept in memory stays bounded when a snapshot replaces the log.
 func TestATailKeepsItsLimit(t *testing.T) {
 	c := &records{machine: partition.New(partition.Limits{}), tail: logreader.Tail{Limit: func() int { return 10 }}}
-	if c.opened(40); c.tail.Limit == nil || c.tail.Limit() != 10 {
+	if c.onRestored(40); c.tail.Limit == nil || c.tail.Limit() != 10 {
 		t.Error("the limit is forgotten")
 	}
 }

@@ -45,7 +45,7 @@ type asked interface {
 }
 
 func (m *Records) stage(c *records) {
-	if m.Transaction == nil || !c.hold(m) {
+	if m.Transaction == nil || !c.deferUntilVerified(m) {
 		c.stage(m)
 	}
 }
@@ -69,7 +69,7 @@ func (m *Tend) stage(c *records) {
 	}
 	if m.Retain && m.Expiration > 0 {
 		c.machine.ForgetTurnedAway(m.Now)
-		if expiration := c.machine.Remembers(m.Now, m.Expiration, c.producers.limit()); c.machine.ClockDue(m.Now, expiration) {
+		if expiration := c.machine.Remembers(m.Now, m.Expiration, c.producers.partitionLimit()); c.machine.ClockDue(m.Now, expiration) {
 			c.machine.StageClock(m.Now, expiration)
 		}
 	}

@@ -32,13 +32,13 @@ func (a *Actor) take(messages []any) (left []any) {
 		if _, time := m.(*Tick); time {
 			continue
 		}
-		if err := a.one(m); err != nil {
+		if err := a.handleMessage(m); err != nil {
 			a.quarantine(err)
 			return messages[i+1:]
 		}
 	}
 	if ticks > 0 {
-		a.lookForLeader()
+		a.maybeCampaign()
 	}
 	return nil
 }
@@ -56,10 +56,10 @@ func ticksIn(messages []any) int {
 }
 
 func (a *Actor) tick(n int) error {
-	if err := a.catchUp(); err != nil {
+	if err := a.replayIdleHeartbeats(); err != nil {
 		return err
 	}
-	a.beaten = a.status.Role == raft.Leader
+	a.sawHeartbeat = a.status.Role == raft.Leader
 	a.ref.consulted.tick(a.ticks + 1)
 	for range n {
 		a.ticks++
@@ -67,33 +67,33 @@ func (a *Actor) tick(n int) error {
 		if a.status.Role == raft.Leader && a.ticks%isrTicks == 0 {
 			a.inSync = a.replica.InSync()
 		}
-		a.stepMembers()
+		a.reconcileMembership()
 	}
 	return nil
 }
 
 // nodeOf returns the node of a replica, nobody if it is unknown.
 func (a *Actor) nodeOf(r storage.ReplicaID) metadata.NodeID {
-	if node := a.members.NodeOf(r); node != nobody {
+	if node := a.members.NodeOf(r); node != noNode {
 		return node
 	}
-	if node, met := a.strangers[r]; met {
+	if node, met := a.unknownReplicas[r]; met {
 		return node
 	}
-	return nobody
+	return noNode
 }
 
 // meet remembers where a replica sends from that the metadata here do not know yet. It may lead the
 // very shard that would bring newer ones, and only gets there if it is answered.
 func (a *Actor) meet(m *Step) {
 	from := storage.ReplicaID(m.Message.GetFrom())
-	if a.members.NodeOf(from) != nobody {
+	if a.members.NodeOf(from) != noNode {
 		return
 	}
-	if a.strangers == nil {
-		a.strangers = make(map[storage.ReplicaID]metadata.NodeID)
+	if a.unknownReplicas == nil {
+		a.unknownReplicas = make(map[storage.ReplicaID]metadata.NodeID)
 	}
-	a.strangers[from] = m.From
+	a.unknownReplicas[from] = m.From
 }
 
 // transfer hands leadership over; without a target to the replica in sync whose log is longest.
@@ -121,14 +121,14 @@ func (a *Actor) furthest() storage.ReplicaID {
 
 // checkpoint writes a checkpoint and answers when all is durable.
 func (a *Actor) checkpoint(c *Checkpoint) error {
-	a.waiting = append(a.waiting, c)
+	a.pendingCheckpoints = append(a.pendingCheckpoints, c)
 	fx, err := a.replica.Checkpoint()
-	a.effects(fx)
+	a.executeEffects(fx)
 	return err
 }
 
 func (a *Actor) checkpointed() {
-	if len(a.waiting) == 0 || !a.replica.Durable() {
+	if len(a.pendingCheckpoints) == 0 || !a.replica.Durable() {
 		return
 	}
 	a.forgetCheckpoints()
@@ -136,8 +136,8 @@ func (a *Actor) checkpointed() {
 
 // forgetCheckpoints answers who waits for a checkpoint.
 func (a *Actor) forgetCheckpoints() {
-	for _, c := range a.waiting {
+	for _, c := range a.pendingCheckpoints {
 		c.Done()
 	}
-	a.waiting = nil
+	a.pendingCheckpoints = nil
 }

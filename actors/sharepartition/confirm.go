@@ -23,7 +23,7 @@ func (p *actor) hand(t *Take, out Taken) {
 		t.Held(out)
 	}
 	host := p.host
-	p.place.Replica.Send(&replica.Confirm{Epoch: p.epoch, Done: func(err *protocol.Error) {
+	p.place.Replica.Send(&replica.ConfirmLeadership{Epoch: p.epoch, Done: func(err *protocol.Error) {
 		if err != nil {
 			t.refuse(errUnled)
 			return
@@ -45,7 +45,7 @@ func (p *actor) confirmRenewal(r *Report) {
 			done(err)
 			return
 		}
-		ref.Send(&replica.Confirm{Epoch: epoch, Done: func(err *protocol.Error) {
+		ref.Send(&replica.ConfirmLeadership{Epoch: epoch, Done: func(err *protocol.Error) {
 			if err != nil {
 				err = errUnled
 			}

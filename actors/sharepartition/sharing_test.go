@@ -32,13 +32,13 @@ import (
 // ground is a node with one replica that is the whole shard: what it sends goes nowhere.
 type ground struct{ *groupcommit.Journal }
 
-func (ground) Send(metadata.NodeID, transport.Raft) bool                        { return true }
-func (ground) Pull(metadata.NodeID, *raft.ChunkRequest)                         {}
-func (ground) Flush()                                                           {}
-func (ground) Changed(*replica.View)                                            {}
-func (ground) Restored(storage.RaftGroupID, storage.ReplicaID, uint64)          {}
-func (ground) Current(*replica.Ref, uint64)                                     {}
-func (ground) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error) { panic(err) }
+func (ground) Send(metadata.NodeID, transport.Raft) bool                         { return true }
+func (ground) RequestChunks(metadata.NodeID, *raft.ChunkRequest)                 {}
+func (ground) Flush()                                                            {}
+func (ground) OnViewChanged(*replica.View)                                       {}
+func (ground) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
+func (ground) RefreshMembers(*replica.Ref, uint64)                               {}
+func (ground) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error)  { panic(err) }
 
 // desk is a node that leads one partition, which members of a group share. Their states are kept by
 // a core in memory, on an actor of its own.
@@ -93,7 +93,7 @@ func open(t *testing.T) *desk {
 			return nil, err
 		}
 		return func(m any) {
-			if c, ok := m.(*replica.Confirm); ok && d.deposed.Load() {
+			if c, ok := m.(*replica.ConfirmLeadership); ok && d.deposed.Load() {
 				c.OnUndelivered()
 				return
 			}

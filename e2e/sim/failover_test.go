@@ -58,7 +58,7 @@ func TestShardsRestWhileANodeIsAway(t *testing.T) {
 		for end := w.Now.Plus(3 * time.Second); w.Now < end; w.Run(w.Now.Plus(50 * time.Millisecond)) {
 			for _, m := range w.Up() {
 				for s := range raftGroups {
-					if !m.Process.Node.Replica(s).Idle() {
+					if !m.Process.Node.Replica(s).IsIdle() {
 						awake++
 					}
 				}

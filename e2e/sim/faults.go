@@ -297,7 +297,7 @@ func transfers(d time.Duration) Fault {
 							continue
 						}
 						if ref := p.Node.Replica(part.RaftGroup); ref != nil {
-							ref.Send(&replica.Transfer{})
+							ref.Send(&replica.TransferLeadership{})
 						}
 					}
 				})

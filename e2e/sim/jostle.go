@@ -65,7 +65,7 @@ func (w *scene) handOver(at clients.Partition) {
 				return
 			}
 			if ref := p.Node.Replica(part.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
-				ref.Send(&replica.Transfer{})
+				ref.Send(&replica.TransferLeadership{})
 			}
 		})
 	}

@@ -32,7 +32,7 @@ var raftFamilies = []family{
 	{"troupe_raft_last_applied", gauge, "{entry}", ofPartition, "Last entry applied. Folded: the sum.",
 		standing(sum, func(s *replica.Standing) float64 { return float64(s.Applied) })},
 	{"troupe_raft_commits_total", counter, "{entry}", ofPartition, "Entries that this replica learned to be committed since it was opened.",
-		total(func(c replica.Counts) uint64 { return c.Commits })},
+		total(func(c replica.Counters) uint64 { return c.Commits })},
 	{"troupe_raft_commit_latency_ms", histogram, "ms", nil, "From proposing until a majority has it on disk and the requests are answered; one per proposal, told by leaders.",
 		whole(millis, func(o *node.Observation) *latency.Histogram { return &o.Meters.CommitLatency })},
 	{"troupe_raft_commit_batch_size", histogram, "{entry}", nil, "Entries found committed at once.",
@@ -42,13 +42,16 @@ var raftFamilies = []family{
 	{"troupe_raft_follower_lag_ms", gauge, "ms", and("follower_id"), "For how long the oldest of those entries has been in the leader's log. Folded: the largest.",
 		followers(func(f *replica.FollowerStanding) float64 { return float64(f.Behind.Microseconds()) / 1000 })},
 	{"troupe_raft_election_count", counter, "{election}", and("result"), "Elections that this replica stood for, by result: won, lost. The elections of a partition are those won on any node.",
-		totals(func(c replica.Counts, emit func(uint64, string)) { emit(c.Lost, "lost"); emit(c.Won, "won") })},
+		totals(func(c replica.Counters, emit func(uint64, string)) {
+			emit(c.ElectionsLost, "lost")
+			emit(c.ElectionsWon, "won")
+		})},
 	{"troupe_raft_election_latency_ms", histogram, "ms", nil, "From standing for election until leading; one per election won here.",
 		whole(millis, func(o *node.Observation) *latency.Histogram { return &o.Meters.Election })},
 	{"troupe_raft_votes_received", gauge, "{vote}", ofPartition, "Votes in the last election that the replica stood for, its own among them. Folded: the smallest.",
 		byReplica(smallest, func(r *node.ReplicaReading) (float64, bool) { return float64(r.Standing.Votes), r.Standing.Votes > 0 })},
 	{"troupe_raft_snapshot_count", counter, "{snapshot}", ofPartition, "Snapshots of its own state that the replica took.",
-		total(func(c replica.Counts) uint64 { return c.Snapshots })},
+		total(func(c replica.Counters) uint64 { return c.Snapshots })},
 	{"troupe_raft_snapshot_size_bytes", gauge, "By", ofPartition, "Size of the newest snapshot taken or received since the replica was opened. Folded: the sum.",
 		byReplica(sum, func(r *node.ReplicaReading) (float64, bool) {
 			return float64(r.Standing.SnapshotBytes), r.Standing.SnapshotIndex > 0
@@ -62,16 +65,16 @@ var raftFamilies = []family{
 	{"troupe_raft_snapshot_apply_latency_ms", histogram, "ms", nil, "From being offered a snapshot until it and the log that goes with it are durable and in force.",
 		whole(millis, func(o *node.Observation) *latency.Histogram { return &o.Meters.SnapshotApply })},
 	{"troupe_raft_snapshot_transfers_total", counter, "{snapshot}", and("direction"), "Snapshots sent to followers and received from leaders.",
-		totals(func(c replica.Counts, emit func(uint64, string)) {
+		totals(func(c replica.Counters, emit func(uint64, string)) {
 			emit(c.SnapshotsReceived, "received")
 			emit(c.SnapshotsSent, "sent")
 		})},
 	{"troupe_raft_append_entries_sent_total", counter, "{message}", ofPartition, "Messages with entries or a commit index, to followers.",
-		total(func(c replica.Counts) uint64 { return c.AppendsSent })},
+		total(func(c replica.Counters) uint64 { return c.AppendsSent })},
 	{"troupe_raft_append_entries_received_total", counter, "{message}", ofPartition, "Messages with entries or a commit index, from leaders.",
-		total(func(c replica.Counts) uint64 { return c.AppendsReceived })},
+		total(func(c replica.Counters) uint64 { return c.AppendsReceived })},
 	{"troupe_raft_append_entries_rejected_total", counter, "{message}", ofPartition, "Of those sent, the ones that a follower refused because its log did not match.",
-		total(func(c replica.Counts) uint64 { return c.AppendsRejected })},
+		total(func(c replica.Counters) uint64 { return c.AppendsRejected })},
 	{"troupe_raft_append_entries_size_bytes", histogram, "By", nil, "Bytes of entry data in one message that brings entries.",
 		whole(sizes, func(o *node.Observation) *latency.Histogram { return &o.Meters.AppendBytes })},
 	{"troupe_raft_log_size_entries", gauge, "{entry}", ofPartition, "Entries in the replica's log. Folded: the sum.",
@@ -81,13 +84,13 @@ var raftFamilies = []family{
 			return float64(r.Standing.LogBytes), r.Standing.LogBytes >= 0
 		})},
 	{"troupe_raft_log_compactions_total", counter, "{compaction}", ofPartition, "How often the log's start moved forward.",
-		total(func(c replica.Counts) uint64 { return c.Compactions })},
+		total(func(c replica.Counters) uint64 { return c.Compactions })},
 	{"troupe_raft_cluster_size", gauge, "{replica}", ofPartition, "Members of the shard, learners included. Folded: the largest.",
 		standing(largest, func(s *replica.Standing) float64 { return float64(s.Members) })},
 	{"troupe_raft_quorum_size", gauge, "{replica}", ofPartition, "Votes that a majority of the shard takes. Folded: the largest.",
 		standing(largest, func(s *replica.Standing) float64 { return float64(s.Voters/2 + 1) })},
 	{"troupe_raft_config_changes_total", counter, "{change}", ofPartition, "Changes of the shard's members applied.",
-		total(func(c replica.Counts) uint64 { return c.ConfigChanges })},
+		total(func(c replica.Counters) uint64 { return c.ConfigChanges })},
 	{"troupe_raft_rpc_latency_ms", histogram, "ms", []string{"rpc_type", "target_node"}, "Questions to other nodes, until the answer or until there was none.", rpcLatency},
 	{"troupe_raft_rpc_calls_total", counter, "{call}", []string{"rpc_type", "target_node"}, "Questions to other nodes.", rpcCalls},
 	{"troupe_raft_rpc_errors_total", counter, "{call}", []string{"rpc_type", "target_node"}, "Of those, the ones without an answer or refused.", rpcErrors},

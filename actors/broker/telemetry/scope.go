@@ -80,15 +80,15 @@ func byReplicaAnd(f fold, of func(r *node.ReplicaReading, emit func(v float64, e
 }
 
 // total reads a counter of every replica. What replicas counted that have gone stays in the sums.
-func total(of func(replica.Counts) uint64) func(*reading, *points) {
-	return totals(func(c replica.Counts, emit func(uint64, string)) { emit(of(c), "") })
+func total(of func(replica.Counters) uint64) func(*reading, *points) {
+	return totals(func(c replica.Counters, emit func(uint64, string)) { emit(of(c), "") })
 }
 
 // totals reads counters of every replica, each with one more label.
-func totals(of func(c replica.Counts, emit func(v uint64, extra string))) func(*reading, *points) {
+func totals(of func(c replica.Counters, emit func(v uint64, extra string))) func(*reading, *points) {
 	return func(r *reading, p *points) {
 		into := folder{fold: sum, at: make(map[folded]float64)}
-		add := func(topic string, partition int32, c replica.Counts) {
+		add := func(topic string, partition int32, c replica.Counters) {
 			of(c, func(v uint64, extra string) { into.add(r.scope.name(topic, partition, extra), float64(v)) })
 		}
 		for i := range r.Replicas {

@@ -17,11 +17,11 @@ import (
 
 var partitionFamilies = []family{
 	{"troupe_produce_records_total", counter, "{record}", ofPartition, "Records committed while this node led the partition.",
-		total(func(c replica.Counts) uint64 { return c.Records })},
+		total(func(c replica.Counters) uint64 { return c.Records })},
 	{"troupe_produce_bytes_total", counter, "By", ofPartition, "Bytes of the record batches they came in.",
-		total(func(c replica.Counts) uint64 { return c.Bytes })},
+		total(func(c replica.Counters) uint64 { return c.Bytes })},
 	{"troupe_fetch_bytes_total", counter, "By", ofPartition, "Bytes of record batches handed out to consumers.",
-		total(func(c replica.Counts) uint64 { return c.FetchedBytes })},
+		total(func(c replica.Counters) uint64 { return c.FetchedBytes })},
 	{"troupe_partition_high_watermark", gauge, "{offset}", ofPartition, "First offset that is not committed, as far as this replica knows. Folded: the sum.",
 		byReplica(sum, func(r *node.ReplicaReading) (float64, bool) {
 			return float64(r.View.HighWatermark), r.Topic != node.MetaTopic

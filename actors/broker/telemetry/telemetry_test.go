@@ -36,7 +36,7 @@ func (s still) Observe(context.Context) *node.Observation { return s.o }
 func observation(partitions int) *node.Observation {
 	o := &node.Observation{
 		Status: node.Status{Node: 1, ClusterID: "c", MetaLeader: 1}, Version: "v1", Image: metadata.NewMachine().Image(),
-		Meters: &replica.Meters{}, Stages: &latency.Recorder{}, Gone: map[string]replica.Counts{"": {Won: 60}, "topic-001": {Won: 40, Commits: 1000}},
+		Meters: &replica.Metrics{}, Stages: &latency.Recorder{}, Gone: map[string]replica.Counters{"": {ElectionsWon: 60}, "topic-001": {ElectionsWon: 40, Commits: 1000}},
 		Server: server.Reading{Answered: []server.Answered{{Key: 0, Code: 6, Took: latency.Counts{Count: 2, Sum: 3e6, Buckets: []latency.Bucket{{UpperBound: 1e6, Count: 1}, {UpperBound: 2e6, Count: 1}}}}}},
 		Peers:  []transport.PeerReading{{Peer: 2, Up: true, Asks: []transport.AskReading{{Kind: "hello", Failed: 1}}}},
 	}
@@ -47,7 +47,7 @@ func observation(partitions int) *node.Observation {
 	for i := range partitions {
 		r := node.ReplicaReading{Topic: fmt.Sprintf("topic-%03d", i/10), Partition: int32(i % 10), Wanted: 3, View: &replica.View{Log: logreader.Log{HighWatermark: int64(i)}}}
 		r.Standing.Status = raft.Status{Role: raft.Follower, Term: uint64(5 + i), Last: 30, Commit: 20, Applied: 20}
-		r.Standing.Counts = replica.Counts{Won: 1, Commits: 10}
+		r.Standing.Counts = replica.Counters{ElectionsWon: 1, Commits: 10}
 		r.Standing.TailBytes = 100
 		r.Standing.Start, r.Standing.Voters, r.Standing.Members = 10, 3, 3
 		if i%3 == 0 {

@@ -77,7 +77,7 @@ func TestHintWithoutALeaderToGoTo(t *testing.T) {
 // quiet is the node of a replica that does nothing.
 type quiet struct{ replica.Node }
 
-func (quiet) Changed(*replica.View) {}
+func (quiet) OnViewChanged(*replica.View) {}
 
 // seeking is a cluster of whose partition this node has a replica that does not lead yet.
 type seeking struct {

@@ -54,7 +54,7 @@ func (c *Call) askProducers(topic string, n int32, done func([]partition.Produce
 		done(nil, errNotLeader(p))
 		return
 	}
-	ref.Send(&replica.Remembered{Done: done})
+	ref.Send(&replica.DescribeProducers{Done: done})
 }
 
 func describedProducers(n int32, states []partition.ProducerState, err *protocol.Error) kmsg.DescribeProducersResponseTopicPartition {

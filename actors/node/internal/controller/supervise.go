@@ -100,14 +100,14 @@ func (o *Operator) moves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error
 	for _, ref := range o.Replicas.All() {
 		raftGroup := ref.RaftGroup
 		if ref.View().Role != replica.Leader {
-			if g := ref.Membership(); g != nil && g.Pulled > 0 {
-				reports = append(reports, supervisor.Report{RaftGroup: raftGroup, Pulled: &supervisor.Match{Replica: ref.Replica, Upto: g.Pulled}})
+			if g := ref.Membership(); g != nil && g.ReceivedIndex > 0 {
+				reports = append(reports, supervisor.Report{RaftGroup: raftGroup, Pulled: &supervisor.Match{Replica: ref.Replica, Upto: g.ReceivedIndex}})
 			}
 			continue
 		}
 		r := supervisor.Report{RaftGroup: raftGroup, Bytes: ref.Bytes()}
 		if g := ref.Membership(); g != nil && g.Leads {
-			r.Last, r.Start, r.Waits, r.Refused = g.Last, g.Start, g.Waits, g.Refused
+			r.Last, r.Start, r.Waits, r.Refused = g.Last, g.Start, g.Waits, g.RejectedChanges
 			for _, p := range g.Progress {
 				r.Matches = append(r.Matches, supervisor.Match{Replica: p.Replica, Upto: p.Match})
 			}

@@ -43,7 +43,7 @@ func (l *Leaderships) handBack(now time.Time) {
 			return
 		}
 		if to := l.preferred(ref, now); to != 0 {
-			ref.Send(&replica.Transfer{To: to})
+			ref.Send(&replica.TransferLeadership{To: to})
 			left--
 		}
 	})

@@ -106,7 +106,7 @@ func (l *Leaderships) handAll(ctx context.Context, h *handover) error {
 			asked = now
 			for _, r := range led {
 				h.ask(r.RaftGroup, now)
-				r.Send(&replica.Transfer{To: l.heir(r)})
+				r.Send(&replica.TransferLeadership{To: l.heir(r)})
 			}
 		}
 		if l.here.Wait(drainLook, ctx.Done()) == 0 {

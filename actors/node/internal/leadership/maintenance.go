@@ -33,7 +33,7 @@ func (l *Leaderships) moveAway(before bool) (away bool) {
 	}
 	for _, r := range l.movable() {
 		if to := l.successor(r.RaftGroup, r.View()); to != 0 {
-			r.Send(&replica.Transfer{To: to})
+			r.Send(&replica.TransferLeadership{To: to})
 		}
 	}
 	return true

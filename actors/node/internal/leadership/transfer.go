@@ -66,7 +66,7 @@ func (l *Leaderships) handOver(_ metadata.NodeID, t transfer) (none rpc.Empty, e
 	}
 	for _, m := range ref.Members() {
 		if m.Node == t.To {
-			ref.Send(&replica.Transfer{To: m.Replica})
+			ref.Send(&replica.TransferLeadership{To: m.Replica})
 			break
 		}
 	}

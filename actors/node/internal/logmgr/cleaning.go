@@ -16,9 +16,9 @@ import (
 // groups and transactions are loaded from theirs.
 func (u *Upkeep) Clean() {
 	rate := u.Settings("log.cleaner.io.max.bytes.per.second").Float()
-	var pace *replica.Pace
+	var pace *replica.RateLimiter
 	if rate > 0 && rate < unlimited {
-		pace = &replica.Pace{BytesPerSecond: rate}
+		pace = &replica.RateLimiter{BytesPerSecond: rate}
 	}
 	actors.RunConcurrently(u.here, u.cleaner(true, pace).run, u.cleaner(false, pace).run)
 }
@@ -30,7 +30,7 @@ const unlimited = 1e15
 type cleaner struct {
 	*Upkeep
 	internal bool // those of the cluster's own topics, else all others
-	pace     *replica.Pace
+	pace     *replica.RateLimiter
 	tight    map[storage.RaftGroupID]tight
 }
 
@@ -40,7 +40,7 @@ type tight struct {
 	stays int64 // bytes that it would have written
 }
 
-func (u *Upkeep) cleaner(internal bool, pace *replica.Pace) *cleaner {
+func (u *Upkeep) cleaner(internal bool, pace *replica.RateLimiter) *cleaner {
 	return &cleaner{u, internal, pace, map[storage.RaftGroupID]tight{}}
 }
 
@@ -95,15 +95,15 @@ func (c *cleaner) cleanOne(p *metadata.Partition, ref *replica.Ref, policy parti
 		t.Cleaning.Keys = min(t.Cleaning.Keys, c.Keys)
 	}
 	begin := c.here.Now()
-	read, kept, err := (&replica.Cleaner{
-		Runtime: c.here, Stop: c.here.Stopping, Pace: c.pace, SyncMetadata: c.SyncMetadata,
-		Wanted: func() bool { return c.mayCompact(ref.RaftGroup, policy) },
-		Fits:   func(left int64, begun bool) bool { return c.claim(ref, left, begun) },
-	}).Clean(ref, t)
+	read, kept, err := (&replica.Compactor{
+		Runtime: c.here, Stop: c.here.Stopping, Limiter: c.pace, SyncMetadata: c.SyncMetadata,
+		ShouldContinue: func() bool { return c.mayCompact(ref.RaftGroup, policy) },
+		HasSpace:       func(left int64, begun bool) bool { return c.claim(ref, left, begun) },
+	}).Compact(ref, t)
 	c.giveUp(ref.RaftGroup)
 	took := c.here.Now().Sub(begin)
 	delete(c.tight, ref.RaftGroup)
-	var none *replica.NoRoomError
+	var none *replica.InsufficientSpaceError
 	switch {
 	case c.here.Stopped():
 	case errors.As(err, &none):

@@ -40,12 +40,12 @@ func (l *lone) Write(w groupcommit.Write) {
 	}
 	w.Done()
 }
-func (*lone) Send(metadata.NodeID, transport.Raft) bool               { return true }
-func (*lone) Pull(metadata.NodeID, *raft.ChunkRequest)                {}
-func (*lone) Flush()                                                  {}
-func (*lone) Changed(*replica.View)                                   {}
-func (*lone) Restored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
-func (l *lone) Current(*replica.Ref, uint64)                          {}
+func (*lone) Send(metadata.NodeID, transport.Raft) bool                         { return true }
+func (*lone) RequestChunks(metadata.NodeID, *raft.ChunkRequest)                 {}
+func (*lone) Flush()                                                            {}
+func (*lone) OnViewChanged(*replica.View)                                       {}
+func (*lone) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
+func (l *lone) RefreshMembers(*replica.Ref, uint64)                             {}
 func (l *lone) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, cause error) {
 	l.t.Fatal(cause)
 }
@@ -73,7 +73,7 @@ func lead(t *testing.T, raftGroup storage.RaftGroupID) *lone {
 		t.Fatal(err)
 	}
 	ref, err := replica.OpenPartition(replica.Options{
-		RaftGroup: raftGroup, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}, {Replica: own + 1, Node: 2}}, State: found.State, Store: l.store, Node: l, Meters: new(replica.Meters),
+		RaftGroup: raftGroup, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}, {Replica: own + 1, Node: 2}}, State: found.State, Store: l.store, Node: l, Metrics: new(replica.Metrics),
 	}, func(a *replica.Actor) (replica.Mailbox, error) { l.actor = a; return l.send, nil })
 	if err != nil {
 		t.Fatal(err)

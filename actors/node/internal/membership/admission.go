@@ -307,7 +307,7 @@ func (m *Membership) MetaState() (state storage.State, members replica.Members, 
 		return state, nil, 0, err
 	}
 	state, err = m.Hosting.State(placed.Replica.ID)
-	return state, replica.Of(placed.Partition), placed.Partition.Version, err
+	return state, replica.MembersOf(placed.Partition), placed.Partition.Version, err
 }
 
 // Refusal is why the cluster did not let this node in when it last asked, empty if it did.

@@ -154,7 +154,7 @@ func (n *Node) Peers() []metadata.NodeID {
 // Members returns the replicas of a Raft group, or nil if the group is unknown.
 func (n *Node) Members(s storage.RaftGroupID) replica.Members {
 	if p := n.Image().RaftGroup(s); p != nil {
-		return replica.Of(p)
+		return replica.MembersOf(p)
 	}
 	if s == metadata.MetaRaftGroup {
 		return MetaMembers(n.Identity().Founders)

@@ -19,7 +19,7 @@ type beatsTo struct {
 }
 
 // add adds what a shard's replica says.
-func (b *beats) add(s storage.RaftGroupID, said replica.Said) {
+func (b *beats) add(s storage.RaftGroupID, said replica.IdleHeartbeat) {
 	i := 0
 	for i < len(b.to) && b.to[i].node != said.To {
 		i++

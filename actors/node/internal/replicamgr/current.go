@@ -65,7 +65,7 @@ func (hs *Hosting) assure(asked map[*replica.Ref]uint64) bool {
 	i := hs.here.Image()
 	for _, r := range slices.SortedFunc(maps.Keys(asked), func(a, b *replica.Ref) int { return cmp.Compare(a.Replica, b.Replica) }) {
 		if p := i.RaftGroup(r.RaftGroup); p != nil {
-			r.Send(&replica.Moved{Members: replica.Of(p), Version: p.Version, Index: i.Index, Term: asked[r]})
+			r.Send(&replica.MembersChanged{Members: replica.MembersOf(p), Version: p.Version, Index: i.Index, Term: asked[r]})
 		}
 	}
 	return true

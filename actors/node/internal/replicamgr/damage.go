@@ -73,7 +73,7 @@ func (hs *Hosting) damaged(r storage.ReplicaID, cause error) {
 	hs.misreads.condemn(r, cause)
 	hs.replicas.Each(func(ref *replica.Ref) {
 		if ref.Replica == r {
-			ref.Send(&replica.Damaged{Cause: cause})
+			ref.Send(&replica.CorruptionDetected{Cause: cause})
 		}
 	})
 }

@@ -26,13 +26,13 @@ func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
 		if h == nil {
 			continue
 		}
-		answer, ok := h.ref.Hear(m)
+		answer, ok := h.ref.HandleIdleHeartbeat(m)
 		if !ok && m.Message == nil {
 			if err := m.Decode(); err != nil {
 				hs.here.Log.Warn("a message of a peer was dropped", "peer", from, "partition", hs.here.RaftGroupName(m.RaftGroup), "error", err)
 				continue
 			}
-			answer, ok = h.ref.Hear(m)
+			answer, ok = h.ref.HandleIdleHeartbeat(m)
 		}
 		switch {
 		case !ok:
@@ -54,5 +54,5 @@ func (hs *Hosting) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {
 
 // Down tells the replicas here that a node is down.
 func (hs *Hosting) Down(peer metadata.NodeID) {
-	hs.replicas.Each(func(ref *replica.Ref) { ref.Send(&replica.Down{Node: peer}) })
+	hs.replicas.Each(func(ref *replica.Ref) { ref.Send(&replica.NodeDown{Node: peer}) })
 }

@@ -52,7 +52,7 @@ func (hs *Hosting) Pulled(from metadata.NodeID, p *raft.ChunkRequest) {
 		return
 	}
 	if ref := hs.replicas.Get(p.RaftGroup); ref != nil && ref.Replica == p.To {
-		ref.Send(&replica.Lend{To: p.From, Next: p.Next})
+		ref.Send(&replica.PinLog{To: p.From, Next: p.Next})
 	}
 	hs.source.Send(&pulled{from, p})
 }
@@ -63,7 +63,7 @@ func (hs *Hosting) Chunk(c *raft.Chunk) {
 		return
 	}
 	if ref := hs.replicas.Get(c.RaftGroup); ref != nil && ref.Replica == c.To {
-		ref.Send(&replica.Pulled{Chunk: c})
+		ref.Send(&replica.ChunkReceived{Chunk: c})
 	}
 }
 
@@ -97,7 +97,7 @@ func (l *logSource) give() {
 		l.hosting.here.Log.Error("the log of a replica here cannot be given to another", "shard", c.RaftGroup, "error", err)
 	}
 	if ref := l.hosting.replicas.Get(c.RaftGroup); c.Unavailable && ref != nil {
-		ref.Send(&replica.Lost{To: c.To})
+		ref.Send(&replica.SnapshotFailed{To: c.To})
 	}
 	l.hosting.here.Transport.SendChunk(l.nodes[c.To], c)
 }

@@ -87,7 +87,7 @@ func TestAFullDiskTakesNoLogs(t *testing.T) {
 		for _, chunk := range []*raft.Chunk{piece, gone} {
 			hs.Chunk(chunk)
 		}
-		replicaHost{hs}.Pull(2, &raft.ChunkRequest{RaftGroup: own.RaftGroup, From: own.Replica})
+		replicaHost{hs}.RequestChunks(2, &raft.ChunkRequest{RaftGroup: own.RaftGroup, From: own.Replica})
 		if box.messages != c.chunks || links.told != c.pulls {
 			t.Errorf("disk at level %d: %d chunks were taken and %d asked for, want %d and %d", c.level, box.messages, links.told, c.chunks, c.pulls)
 		}

@@ -47,7 +47,7 @@ func (hs *Hosting) tellNews(last *metadata.Image) *metadata.Image {
 func (hs *Hosting) seen(i *metadata.Image, sameImage bool) (seen []metadata.Settled, behind []sighting) {
 	for _, ref := range hs.replicas.now().refs {
 		v := ref.View()
-		if rested := ref.Rested(); rested && sameImage || v.Role != replica.Leader {
+		if rested := ref.StayedIdle(); rested && sameImage || v.Role != replica.Leader {
 			continue
 		}
 		p, g := i.RaftGroup(ref.RaftGroup), ref.Membership()

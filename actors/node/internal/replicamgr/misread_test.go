@@ -139,7 +139,7 @@ func TestDamageIsNotForgottenWhileAReplicaWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := hs.Store().Entries(r, 1, 2, 0)
-	hs.replicas.Get(raftGroup).Send(&replica.Damaged{Cause: err})
+	hs.replicas.Get(raftGroup).Send(&replica.CorruptionDetected{Cause: err})
 	_ = hs.judged(r, fmt.Errorf("a checksum is wrong: %w", storage.ErrCorrupt))
 	disk.Store = whole{disk.Store}
 	clock.run()

@@ -12,15 +12,15 @@ import (
 func (hs *Hosting) options(state storage.State, h *hosted) replica.Options {
 	o := hs.Replica
 	o.RaftGroup, o.Replica, o.Self, o.Members, o.Version = state.RaftGroup, state.Replica, hs.here.ID, h.members, h.version
-	o.Tail = func() int { return hs.CacheBytes(hs.Placed()) }
+	o.TailCacheBytes = func() int { return hs.CacheBytes(hs.Placed()) }
 	if o.Limits.CacheBytes == 0 {
 		// of entries that the tail holds too, for the most part
-		o.Limits.CacheBytes = uint64(o.Tail())
+		o.Limits.CacheBytes = uint64(o.TailCacheBytes())
 	}
 	if o.Limits.CheckpointBytes == 0 {
 		o.Limits.CheckpointBytes = checkpointBytes(hs.Placed())
 	}
-	o.State, o.Store, o.Node, o.Room = state, hs.Store(), replicaHost{hs}, hs.Space.Roomy
+	o.State, o.Store, o.Node, o.HasDiskSpace = state, hs.Store(), replicaHost{hs}, hs.Space.Roomy
 	o.Now = func() int64 { return hs.here.Now().UnixMilli() }
 	return o
 }

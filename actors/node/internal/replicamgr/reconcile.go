@@ -80,10 +80,10 @@ func (hs *Hosting) match(i *metadata.Image) error {
 }
 
 func (hs *Hosting) tellMembers(h *hosted, p *metadata.Partition, index uint64) {
-	members := replica.Of(p)
+	members := replica.MembersOf(p)
 	if h.version != p.Version || !slices.Equal(h.members, members) {
 		h.members, h.version = members, p.Version
-		h.ref.Send(&replica.Moved{Members: members, Version: p.Version, Index: index})
+		h.ref.Send(&replica.MembersChanged{Members: members, Version: p.Version, Index: index})
 	}
 }
 
@@ -220,7 +220,7 @@ func Begin(p metadata.Placed) storage.Append {
 }
 
 func (hs *Hosting) open(p metadata.Placed, state storage.State) (*hosted, error) {
-	h := &hosted{members: replica.Of(p.Partition), version: p.Partition.Version}
+	h := &hosted{members: replica.MembersOf(p.Partition), version: p.Partition.Version}
 	var err error
 	h.ref, err = replica.OpenPartition(hs.options(state, h), hs.spawner(h))
 	if err != nil {

@@ -32,8 +32,8 @@ func (g replicaHost) Send(to metadata.NodeID, m transport.Raft) bool {
 	return true
 }
 
-// Pull implements replica.Node.
-func (g replicaHost) Pull(to metadata.NodeID, p *raft.ChunkRequest) {
+// RequestChunks implements replica.Node.
+func (g replicaHost) RequestChunks(to metadata.NodeID, p *raft.ChunkRequest) {
 	if g.hosting.noRoom() {
 		return // what came would be dropped; the replica asks again
 	}
@@ -43,14 +43,14 @@ func (g replicaHost) Pull(to metadata.NodeID, p *raft.ChunkRequest) {
 // Flush implements replica.Node.
 func (g replicaHost) Flush() { g.hosting.here.Transport.Flush() }
 
-// Current implements replica.Node.
-func (g replicaHost) Current(r *replica.Ref, term uint64) { g.hosting.unsure.ask(r, term) }
+// RefreshMembers implements replica.Node.
+func (g replicaHost) RefreshMembers(r *replica.Ref, term uint64) { g.hosting.unsure.ask(r, term) }
 
-// Changed implements replica.Node.
-func (g replicaHost) Changed(v *replica.View) { g.hosting.Leaders.Changed(v) }
+// OnViewChanged implements replica.Node.
+func (g replicaHost) OnViewChanged(v *replica.View) { g.hosting.Leaders.Changed(v) }
 
-// Restored implements replica.Node.
-func (g replicaHost) Restored(s storage.RaftGroupID, r storage.ReplicaID, index uint64) {
+// OnSnapshotRestored implements replica.Node.
+func (g replicaHost) OnSnapshotRestored(s storage.RaftGroupID, r storage.ReplicaID, index uint64) {
 	g.hosting.here.Log.Info("a replica caught up by a snapshot and the log that goes with it", "shard", s, "replica", r, "index", index)
 	g.hosting.restored.Add(1)
 }

@@ -197,7 +197,7 @@ type patient struct {
 func (ward) Spawn(_ string, a actors.Actor) (actors.Address, error) { return patient{Actor: a}, nil }
 
 func (p patient) Send(m any) {
-	if _, ok := m.(*replica.Damaged); ok {
+	if _, ok := m.(*replica.CorruptionDetected); ok {
 		p.HandleBatch([]any{m})
 	}
 }

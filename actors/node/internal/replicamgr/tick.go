@@ -33,7 +33,7 @@ func (hs *Hosting) Tick() {
 		for i := range all {
 			at := hurried.at(i, len(all))
 			switch r := all[at]; {
-			case !r.Idle() && (r.HandsOver() || hurried.free() && r.Hurries()):
+			case !r.IsIdle() && (r.HandsOver() || hurried.free() && r.Hurries()):
 				r.Send(one)
 				hurried.take(at)
 			case (uint64(r.RaftGroup)%parts*(calmTicks/parts)+now)%calmTicks == 0:
@@ -49,7 +49,7 @@ func (hs *Hosting) Tick() {
 
 // pass lets calmTicks pass for a replica.
 func (hs *Hosting) pass(r *replica.Ref, says *beats) {
-	due, say := r.Pass(calmTicks)
+	due, say := r.AdvanceTicks(calmTicks)
 	if due > 0 {
 		r.Send(&replica.Tick{Ticks: due})
 	}

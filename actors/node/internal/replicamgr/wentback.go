@@ -46,7 +46,7 @@ func (hs *Hosting) stillLed(all []sighting) (led []metadata.Settled) {
 	var mu sync.Mutex
 	answers, leads, done := 0, make([]bool, len(all)), make(chan struct{})
 	for at, s := range all {
-		s.ref.Send(&replica.Confirm{Epoch: s.epoch, Done: func(err *protocol.Error) {
+		s.ref.Send(&replica.ConfirmLeadership{Epoch: s.epoch, Done: func(err *protocol.Error) {
 			mu.Lock()
 			defer mu.Unlock()
 			leads[at] = err == nil

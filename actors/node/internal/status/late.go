@@ -53,7 +53,7 @@ func (o *Observer) whose(ctx context.Context, l *health.Late) {
 		return
 	}
 	asked := nodectx.NewCollectorExpecting[[]partition.ProducerState](1)
-	ref.Send(&replica.Remembered{Done: func(all []partition.ProducerState, _ *protocol.Error) { asked.Add(all) }})
+	ref.Send(&replica.DescribeProducers{Done: func(all []partition.ProducerState, _ *protocol.Error) { asked.Add(all) }})
 	for _, all := range asked.Wait(ctx, o.here) {
 		for _, p := range all {
 			if p.TransactionStart == l.Offset {

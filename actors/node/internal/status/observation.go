@@ -31,8 +31,8 @@ type Observation struct {
 	Replicas []ReplicaReading // that run here and answered in time, in order of topic and partition
 	// Gone is what replicas counted that are not among those: they do not run here any more, or did
 	// not answer in time. By topic; "" is of topics that are not there any more.
-	Gone   map[string]replica.Counts
-	Meters *replica.Meters
+	Gone   map[string]replica.Counters
+	Meters *replica.Metrics
 	Stages *latency.Recorder
 	Server server.Reading
 	Peers  []transport.PeerReading
@@ -67,7 +67,7 @@ type ReplicaReading struct {
 	Standing  replica.Standing
 	View      *replica.View
 
-	total *replica.Total
+	total *replica.FinalCounters
 }
 
 // ClientsShown is of how many clients it is shown what they use, by kind of quota: clients choose

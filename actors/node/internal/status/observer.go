@@ -92,7 +92,7 @@ type Options struct {
 	ClientMetrics *clientmetrics.Keeper
 	Disk          storage.Store
 	Ledger        *inflight.Counters
-	Meters        *replica.Meters
+	Meters        *replica.Metrics
 	Stages        *latency.Recorder
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
 	// Outside is why the cluster did not let the node in when it last asked, empty if it did.

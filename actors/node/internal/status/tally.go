@@ -9,27 +9,27 @@ import (
 // tally keeps what replicas have counted, so that sums over them do not go back when one leaves the
 // node, or does not answer in time: whoever reads them would take that for a node that began anew.
 type tally struct {
-	last map[*replica.Total]counted // when the replica answered last; until it has stopped
+	last map[*replica.FinalCounters]counted // when the replica answered last; until it has stopped
 	// gone is of those that have stopped, by topic; "" is of topics that are not there any more
-	gone map[string]replica.Counts
+	gone map[string]replica.Counters
 }
 
 type counted struct {
 	topic  string
-	counts replica.Counts
+	counts replica.Counters
 }
 
 // rest takes what was read of replicas, and returns by topic what all others have counted.
-func (t *tally) rest(read []ReplicaReading, image *metadata.Image) map[string]replica.Counts {
+func (t *tally) rest(read []ReplicaReading, image *metadata.Image) map[string]replica.Counters {
 	if t.last == nil {
-		t.last, t.gone = make(map[*replica.Total]counted), make(map[string]replica.Counts)
+		t.last, t.gone = make(map[*replica.FinalCounters]counted), make(map[string]replica.Counters)
 	}
-	heard := make(map[*replica.Total]bool, len(read))
+	heard := make(map[*replica.FinalCounters]bool, len(read))
 	for i := range read {
 		r := &read[i]
 		heard[r.total], t.last[r.total] = true, counted{r.Topic, r.Standing.Counts}
 	}
-	rest := make(map[string]replica.Counts)
+	rest := make(map[string]replica.Counters)
 	for of, c := range t.last {
 		if heard[of] {
 			continue

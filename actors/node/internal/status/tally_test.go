@@ -10,13 +10,13 @@ import (
 // Sums over replicas only grow, whoever of them is silent, stops or is deleted.
 func TestSumsDoNotGoBack(t *testing.T) {
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"orders": {}}}
-	of := func(total *replica.Total, records uint64) ReplicaReading {
+	of := func(total *replica.FinalCounters, records uint64) ReplicaReading {
 		r := ReplicaReading{Topic: "orders", total: total}
 		r.Standing.Counts.Records = records
 		return r
 	}
 	var counts tally
-	stays, leaves := &replica.Total{}, &replica.Total{}
+	stays, leaves := &replica.FinalCounters{}, &replica.FinalCounters{}
 	look := func(when, topic string, want uint64, read ...ReplicaReading) {
 		t.Helper()
 		got := counts.rest(read, image)[topic].Records
@@ -30,11 +30,11 @@ func TestSumsDoNotGoBack(t *testing.T) {
 	look("both answer", "orders", 30, of(stays, 10), of(leaves, 20))
 	look("one is silent", "orders", 31, of(stays, 11))
 	look("it answers again", "orders", 36, of(stays, 11), of(leaves, 25))
-	leaves.End(replica.Counts{Records: 27})
+	leaves.End(replica.Counters{Records: 27})
 	look("it stopped while it was asked", "orders", 38, of(stays, 11), of(leaves, 27))
 	look("it has gone", "orders", 38, of(stays, 11))
 	look("nobody answers", "orders", 38)
-	stays.End(replica.Counts{Records: 12})
+	stays.End(replica.Counters{Records: 12})
 	image.Topics = nil
 	look("the topic is deleted", "", 39)
 	look("that lasts", "", 39)

@@ -110,7 +110,7 @@ func (o *Observer) WatchWaits() {
 func (o *Observer) waitingNow() (found []waiting) {
 	image := o.here.Image()
 	o.Replicas.Each(func(r *replica.Ref) {
-		if r.Idle() {
+		if r.IsIdle() {
 			return
 		}
 		v := r.View()
@@ -162,7 +162,7 @@ func (o *Observer) report(ctx context.Context) health.Report {
 	var unsure []*replica.Ref
 	o.Replicas.Each(func(ref *replica.Ref) {
 		r.Replicas++
-		if ref.Followed() {
+		if ref.IsIdleAndFullyReplicated() {
 			r.Leaders++
 		} else if ref.View().Role == replica.Leader {
 			r.Leaders++

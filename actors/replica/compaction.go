@@ -1,0 +1,192 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// compactionEntryBytes is the target size of the entries written by log compaction.
+const compactionEntryBytes = 1 << 20
+
+// Compactor runs the log compactions scheduled by a Maintain request. It runs outside the replica
+// actor and submits one entry at a time.
+type Compactor struct {
+	Runtime actors.Runtime
+	Stop    <-chan struct{} // aborts the compaction and discards its progress
+	Limiter *RateLimiter    // limits I/O throughput; nil means unlimited
+	// ShouldContinue, if set, is polled during compaction. It returns false to abort after a topic
+	// policy change.
+	ShouldContinue func() bool
+	// SyncMetadata, if set, is called before each entry is appended, so that ShouldContinue sees
+	// the current policy. An error aborts the compaction.
+	SyncMetadata func() error
+	// HasSpace, if set, reports whether the remaining output (an upper bound, in bytes) fits on
+	// disk. It is called before the first write and, with started set, before each later entry.
+	HasSpace func(remaining int64, started bool) bool
+}
+
+// ErrCompactionAborted indicates that a log compaction did not finish. Its progress is discarded,
+// and it restarts when next scheduled.
+var ErrCompactionAborted = errors.New("replica: log compaction aborted")
+
+// InsufficientSpaceError indicates that compaction wrote no output because disk space was
+// insufficient.
+type InsufficientSpaceError struct{ Bytes int64 } // Bytes is the required space
+
+func (e *InsufficientSpaceError) Error() string {
+	return fmt.Sprintf("insufficient disk space for %d bytes of compacted output", e.Bytes)
+}
+
+// Compact compacts the log of r, which must be the leader in t.Epoch. It returns the number of
+// bytes read and retained. All errors wrap ErrCompactionAborted.
+func (c *Compactor) Compact(r *Ref, t Tended) (read, retained int64, err error) {
+	v := r.View()
+	if v.Epoch != t.Epoch || v.Role != Leader || v.HighWatermark < t.Cleaning.Upto {
+		return 0, 0, fmt.Errorf("%w: replica view does not match the planned leader epoch or end offset", ErrCompactionAborted)
+	}
+	p := &compactionRun{Compactor: c, ref: r, view: v, epoch: t.Epoch, compaction: partition.NewSweep(t.Cleaning, compactionEntryBytes)}
+	if err := p.run(); err != nil {
+		return p.read, p.retained, fmt.Errorf("%w: %w", ErrCompactionAborted, err)
+	}
+	return p.read, p.retained, nil
+}
+
+// compactionRun holds the state of one running log compaction.
+type compactionRun struct {
+	*Compactor
+	ref             *Ref
+	view            *View
+	epoch           int32
+	compaction      *partition.Sweep
+	read, retained  int64
+	maxOutputBytes  int64 // upper bound on the retained bytes
+	readBeforeWrite int64 // bytes read before the write phase
+}
+
+func (p *compactionRun) run() error {
+	if err := p.compaction.Look(p.forEachBatch); err != nil {
+		return err
+	}
+	if err := p.checkSpace(); err != nil {
+		return err
+	}
+	p.readBeforeWrite = p.read
+	return p.compaction.Write(p.forEachBatch, p.appendEntry)
+}
+
+// checkSpace verifies that the output fits on disk. It computes the output size only if the entire
+// input would not fit.
+func (p *compactionRun) checkSpace() (err error) {
+	if p.maxOutputBytes = p.compaction.Bytes; p.HasSpace == nil || p.HasSpace(p.maxOutputBytes, false) {
+		return nil
+	}
+	if p.maxOutputBytes, err = p.compaction.Size(p.forEachBatch); err == nil && !p.HasSpace(p.maxOutputBytes, false) {
+		err = &InsufficientSpaceError{p.maxOutputBytes}
+	}
+	return err
+}
+
+// remainingBytes returns an upper bound on the unwritten output, capped by the unread input.
+func (p *compactionRun) remainingBytes() int64 {
+	return max(0, min(p.maxOutputBytes-p.retained, p.compaction.Bytes-(p.read-p.readBeforeWrite)))
+}
+
+// forEachBatch calls f, subject to the rate limit, for each batch that overlaps the offsets [from,
+// to).
+func (p *compactionRun) forEachBatch(from, to int64, f func(batch.Batch) error) error {
+	return p.view.Between(from, to, func(b batch.Batch) error {
+		if err := p.checkAborted(); err != nil {
+			return err
+		}
+		p.read += int64(len(b))
+		if wait := p.Limiter.reserve(p.Runtime.Now(), len(b)); wait > 0 {
+			p.Runtime.Wait(wait, p.Stop)
+		}
+		return f(b)
+	})
+}
+
+var (
+	errStopping       = errors.New("node is shutting down")
+	errLeadershipLost = errors.New("replica is no longer the leader")
+	errPolicyChanged  = errors.New("the compaction policy of the topic changed")
+	errLowDiskSpace   = errors.New("a replica is running out of disk space")
+)
+
+// checkAborted returns an error if the compaction must stop.
+func (p *compactionRun) checkAborted() error {
+	select {
+	case <-p.Stop:
+		return errStopping
+	default:
+	}
+	if v := p.ref.View(); v.Epoch != p.epoch || v.Role != Leader {
+		return errLeadershipLost
+	}
+	if p.ShouldContinue != nil && !p.ShouldContinue() {
+		return errPolicyChanged
+	}
+	return nil
+}
+
+// appendEntry proposes a compaction entry and waits until it is applied.
+func (p *compactionRun) appendEntry(entry []byte) error {
+	if p.SyncMetadata != nil {
+		if err := p.SyncMetadata(); err != nil {
+			return err
+		}
+	}
+	if err := p.checkAborted(); err != nil {
+		return err
+	}
+	if p.retained > 0 && p.HasSpace != nil && !p.HasSpace(p.remainingBytes(), true) {
+		return errLowDiskSpace
+	}
+	var appendErr *protocol.Error
+	done := make(chan struct{})
+	p.ref.send(&Keep{Entry: entry, Epoch: p.epoch, Done: func(err *protocol.Error) { appendErr = err; close(done) }})
+	if p.Runtime.Wait(actors.Forever, done, p.Stop) != 0 {
+		return errStopping
+	}
+	if appendErr != nil {
+		return appendErr
+	}
+	p.retained += int64(len(entry))
+	return nil
+}
+
+// RateLimiter limits the combined read throughput of log compactions. It is safe for concurrent
+// use.
+type RateLimiter struct {
+	BytesPerSecond float64
+
+	mu            sync.Mutex
+	reservedUntil time.Time // end of the latest reservation
+}
+
+// minWait is the shortest delay that justifies a timer.
+const minWait = 10 * time.Millisecond
+
+// reserve charges bytes to the limiter and returns the required delay.
+func (p *RateLimiter) reserve(now time.Time, bytes int) time.Duration {
+	if p == nil {
+		return 0
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.reservedUntil.Before(now) {
+		p.reservedUntil = now
+	}
+	p.reservedUntil = p.reservedUntil.Add(time.Duration(float64(bytes) / p.BytesPerSecond * float64(time.Second)))
+	if wait := p.reservedUntil.Sub(now); wait >= minWait {
+		return wait
+	}
+	return 0
+}

@@ -1,0 +1,76 @@
+package replica
+
+import (
+	"sync/atomic"
+
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+)
+
+// Metrics holds the metrics shared by all replicas on a node. It is safe for concurrent use.
+// Methods on a nil *Metrics are no-ops.
+type Metrics struct {
+	// CommitLatency is the time from proposal to response, in nanoseconds.
+	CommitLatency latency.Histogram
+	CommitEntries latency.Histogram // entries committed per mailbox batch
+	// Election is the duration of each successful election, in nanoseconds.
+	Election latency.Histogram
+	// AppendBytes is the entry data size of each non-empty append sent to a follower.
+	AppendBytes    latency.Histogram
+	SnapshotBytes  latency.Histogram // state machine snapshot size
+	SnapshotCreate latency.Histogram // nanoseconds from snapshot creation to durability
+	// SnapshotApply is the time from receiving a snapshot until it and its log are durable, in
+	// nanoseconds.
+	SnapshotApply latency.Histogram
+
+	// TailReads and StoreReads count the consumer reads served from memory and from storage.
+	TailReads, StoreReads atomic.Uint64
+}
+
+// Counters holds a replica's cumulative counters since it was opened.
+type Counters struct {
+	Commits           uint64 `json:"Commits"` // entries committed
+	ElectionsWon      uint64 `json:"Won"`
+	ElectionsLost     uint64 `json:"Lost"`        // unsuccessful campaigns
+	AppendsSent       uint64 `json:"AppendsSent"` // messages with entries or a commit index, to followers
+	AppendsReceived   uint64 `json:"AppendsReceived"`
+	AppendsRejected   uint64 `json:"AppendsRejected"` // by followers whose log did not match
+	Snapshots         uint64 `json:"Snapshots"`       // created locally
+	SnapshotsSent     uint64 `json:"SnapshotsSent"`
+	SnapshotsReceived uint64 `json:"SnapshotsReceived"`
+	Compactions       uint64 `json:"Compactions"`   // log start advances
+	ConfigChanges     uint64 `json:"ConfigChanges"` // membership changes applied
+	Records           uint64 `json:"Records"`
+	Bytes             uint64 `json:"Bytes"`        // Records and Bytes count data committed as leader
+	FetchedBytes      uint64 `json:"FetchedBytes"` // returned to consumers
+}
+
+// Plus returns the field-wise sum of c and d.
+func (c Counters) Plus(d Counters) Counters {
+	return Counters{
+		c.Commits + d.Commits, c.ElectionsWon + d.ElectionsWon, c.ElectionsLost + d.ElectionsLost, c.AppendsSent + d.AppendsSent, c.AppendsReceived + d.AppendsReceived,
+		c.AppendsRejected + d.AppendsRejected, c.Snapshots + d.Snapshots, c.SnapshotsSent + d.SnapshotsSent,
+		c.SnapshotsReceived + d.SnapshotsReceived, c.Compactions + d.Compactions, c.ConfigChanges + d.ConfigChanges,
+		c.Records + d.Records, c.Bytes + d.Bytes, c.FetchedBytes + d.FetchedBytes,
+	}
+}
+
+// FinalCounters holds the counters of a stopped replica. It outlives the replica so that node-wide
+// sums never decrease. It is safe for concurrent use.
+type FinalCounters struct{ counts atomic.Pointer[Counters] }
+
+// Store records the final counters.
+func (t *FinalCounters) End(c Counters) { t.counts.Store(&c) }
+
+// Load returns the final counters, or nil while the replica is running.
+func (t *FinalCounters) Read() *Counters { return t.counts.Load() }
+
+// CountRead implements logreader.ReadCounter.
+func (m *Metrics) CountRead(inMemory bool) {
+	switch {
+	case m == nil:
+	case inMemory:
+		m.TailReads.Add(1)
+	default:
+		m.StoreReads.Add(1)
+	}
+}

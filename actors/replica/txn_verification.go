@@ -1,0 +1,214 @@
+package replica
+
+import (
+	"hash/maphash"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/txn"
+)
+
+// txnVerifier delays the first batch of a transaction until the coordinator confirms that the
+// partition belongs to the transaction. Otherwise a late batch could open a hanging transaction
+// (KAFKA-14053). Later batches from the same producer also wait, to preserve order. Other producers
+// are unaffected.
+type txnVerifier struct {
+	sendRequest func(txn.Join, func(*protocol.Error)) // nil if transactions are unavailable
+	// sendToSelf sends a message to the replica actor.
+	sendToSelf func(any)
+	pending    map[int64]*pendingVerification // by producer ID
+	// rejected holds the first batches that must be retried, by producer ID. An unknown producer
+	// may start at any sequence number, but must not skip a rejected batch.
+	rejected map[int64]rejectedBatch
+	// owners maps the producer ID of each open transaction that this leader has verified to the
+	// hash of its transactional ID. Without it, a client could spoof a producer ID, causing the
+	// real producer's records to be dropped as duplicates.
+	owners map[int64]uint64
+}
+
+// rejectedBatch identifies a rejected batch. It includes the transactional ID, which is subject to
+// authorization, because producer IDs can be spoofed.
+type rejectedBatch struct {
+	transactionalID string
+	sequence        int32
+}
+
+// pendingVerification holds one producer's requests until the coordinator responds.
+type pendingVerification struct {
+	waiting []*Records // in arrival order; the first is being verified
+	// markerSeen is set if a marker arrived after the request was sent, so the response may refer
+	// to a completed transaction.
+	markerSeen bool
+}
+
+// verificationResult delivers the coordinator's response to the actor.
+type verificationResult struct {
+	producer     int64
+	verification *pendingVerification
+	err          *protocol.Error
+}
+
+// maxRejectedBatches limits the size of txnVerifier.rejected.
+const maxRejectedBatches = 1 << 12
+
+// ownerSeed is random so that clients cannot construct hash collisions.
+var ownerSeed = maphash.MakeSeed()
+
+// isVerifiedOwner reports whether the coordinator confirmed that the producer's open transaction
+// belongs to transactionalID.
+func (j *txnVerifier) isVerifiedOwner(producer int64, transactionalID string) bool {
+	owner, known := j.owners[producer]
+	return known && owner == maphash.String(ownerSeed, transactionalID)
+}
+
+// recordOwner caches a successful verification until the transaction ends.
+func (j *txnVerifier) recordOwner(producer int64, transactionalID string) {
+	if j.owners == nil {
+		j.owners = make(map[int64]uint64)
+	}
+	j.owners[producer] = maphash.String(ownerSeed, transactionalID)
+}
+
+// deferUntilVerified queues a transactional batch if its producer is awaiting verification. It
+// starts verification if the batch opens a transaction or continues a transaction with an
+// unverified owner. It returns false if the caller should stage the batch immediately, and true if
+// the batch was queued or rejected.
+func (c *records) deferUntilVerified(m *Records) bool {
+	b, _, ok := batch.Next(m.Batches)
+	if !ok {
+		return false
+	}
+	id, continues := b.ProducerID(), c.machine.Continues(b)
+	if continues && c.joins.isVerifiedOwner(id, m.Transaction.TransactionalID) {
+		return false
+	}
+	if j := c.joins.pending[id]; j != nil {
+		j.waiting = append(j.waiting, m)
+		return true
+	}
+	if !continues && !c.machine.Begins(b) {
+		return false
+	}
+	rejected, wasRejected := c.joins.rejected[id]
+	switch {
+	case c.joins.sendRequest == nil:
+		c.refuseRecords(m, errNoTransactions)
+	case wasRejected && m.Transaction.VerifyOnly && m.Transaction.TransactionalID == rejected.transactionalID && b.BaseSequence() > rejected.sequence:
+		c.refuseRecords(m, protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d sent sequence %d, but must first retry sequence %d", id, b.BaseSequence(), rejected.sequence))
+	default:
+		j := &pendingVerification{waiting: []*Records{m}}
+		if c.joins.pending == nil {
+			c.joins.pending = make(map[int64]*pendingVerification)
+		}
+		c.joins.pending[id] = j
+		c.requestVerification(id, j)
+	}
+	return true
+}
+
+var errNoTransactions = protocol.Errorf(kerr.InvalidTxnState, "transaction coordinators are not available on this node")
+
+// errTxnEnded rejects a transaction version 1 batch that was overtaken by a marker. The marker
+// belongs to the batch's transaction, because the next transaction can only start after it.
+// Verifying again is unsafe: the next transaction has the same epoch and could adopt the aborted
+// batch.
+var errTxnEnded = protocol.Errorf(kerr.TransactionAbortable, "transaction ended before the coordinator verified the partition")
+
+func (c *records) requestVerification(id int64, j *pendingVerification) {
+	j.markerSeen = false
+	sendToSelf := c.joins.sendToSelf
+	c.joins.sendRequest(*j.waiting[0].Transaction, func(err *protocol.Error) { sendToSelf(&verificationResult{id, j, err}) })
+}
+
+// stage resumes the requests that awaited this result. Requests from an earlier term have already
+// failed.
+func (m *verificationResult) stage(c *records) {
+	j := m.verification
+	switch {
+	case c.joins.pending[m.producer] != j:
+		return
+	case m.err == nil && j.markerSeen && j.waiting[0].Transaction.VerifyOnly:
+		m.err = errTxnEnded
+	case m.err == nil && j.markerSeen:
+		c.requestVerification(m.producer, j)
+		return
+	}
+	delete(c.joins.pending, m.producer)
+	err := m.err
+	if err != nil {
+		c.refuseRecords(j.waiting[0], err)
+	} else {
+		err = c.stage(j.waiting[0])
+	}
+	if err != nil {
+		c.joins.recordRejected(m.producer, j.waiting[0])
+	} else {
+		delete(c.joins.rejected, m.producer)
+		c.joins.recordOwner(m.producer, j.waiting[0].Transaction.TransactionalID)
+	}
+	for _, r := range j.waiting[1:] {
+		// A failure also fails the producer's later batches. It does not apply to a different
+		// epoch, which may have fenced the first batch, or to a different transactional ID, because
+		// the first batch may have spoofed the producer ID.
+		if err != nil && sameProducer(r.Transaction, j.waiting[0].Transaction) {
+			c.refuseRecords(r, err)
+		} else {
+			r.stage(c)
+		}
+	}
+}
+
+// sameProducer reports whether two requests for one producer ID have the same transactional ID and
+// producer epoch.
+func sameProducer(a, b *txn.Join) bool {
+	return a.TransactionalID == b.TransactionalID && a.ProducerEpoch == b.ProducerEpoch
+}
+
+func (m *verificationResult) refuse(*protocol.Error) {}
+
+// OnUndelivered implements actors.Asking: waiters already failed when the replica stopped.
+func (m *verificationResult) OnUndelivered() {}
+
+// recordRejected records that the producer must retry the first batch of its transaction.
+func (j *txnVerifier) recordRejected(id int64, m *Records) {
+	if len(j.rejected) >= maxRejectedBatches || j.rejected == nil {
+		j.rejected = make(map[int64]rejectedBatch)
+	}
+	b, _, _ := batch.Next(m.Batches)
+	j.rejected[id] = rejectedBatch{m.Transaction.TransactionalID, b.BaseSequence()}
+}
+
+// onMarker clears the producer's cached state and flags a pending verification if the marker may
+// have ended its transaction. In transaction version 2, such a marker has a higher epoch than the
+// batch. A batch with the marker's epoch belongs to the next transaction.
+func (j *txnVerifier) onMarker(m batch.Marker, version int8) {
+	delete(j.rejected, m.ProducerID)
+	delete(j.owners, m.ProducerID)
+	if pending := j.pending[m.ProducerID]; pending != nil && m.MayEnd(pending.waiting[0].Transaction.ProducerEpoch, version) {
+		pending.markerSeen = true
+	}
+}
+
+// failAll fails all waiting requests and resets the verifier.
+func (j *txnVerifier) failAll(cause *protocol.Error) {
+	for _, pending := range j.pending {
+		for _, m := range pending.waiting {
+			m.refuse(cause)
+		}
+	}
+	j.pending, j.rejected, j.owners = nil, nil, nil
+}
+
+// toProduceError maps a coordinator error to a Produce error, as Kafka does. Producers do not
+// handle all coordinator errors, and they retry NOT_ENOUGH_REPLICAS without a leader lookup.
+func toProduceError(err *protocol.Error) *protocol.Error {
+	switch err.Kafka {
+	case kerr.ProducerFenced:
+		return protocol.Errorf(kerr.InvalidProducerEpoch, "%v", err)
+	case kerr.ConcurrentTransactions, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.RequestTimedOut:
+		return protocol.Errorf(kerr.NotEnoughReplicas, "partition could not be added to the transaction yet: %v", err)
+	}
+	return err
+}
