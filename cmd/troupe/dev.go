@@ -22,7 +22,7 @@ type local struct {
 	dev.Options
 	fresh, untilStdin    bool
 	secure               bool
-	asks                 dev.Asks
+	asks                 dev.SecurityOptions
 	memory, ports, print string
 	topics               []string
 }
@@ -133,7 +133,7 @@ func (l *local) run(c *cobra.Command) error {
 		return err
 	}
 	if l.ports == "auto" {
-		base, err := dev.FreePorts(l.Nodes)
+		base, err := dev.FindFreeBasePort(l.Nodes)
 		if err != nil {
 			return failure{err}
 		}
@@ -151,9 +151,9 @@ func (l *local) run(c *cobra.Command) error {
 		}
 	}
 	if l.secure {
-		l.asks = dev.Asks{TLS: true, SASL: true, ACLs: true}
+		l.asks = dev.SecurityOptions{TLS: true, SASL: true, ACLs: true}
 	}
-	if l.asks != (dev.Asks{}) {
+	if l.asks != (dev.SecurityOptions{}) {
 		if err := l.secured(); err != nil {
 			return failure{err}
 		}
@@ -174,10 +174,10 @@ func (l *local) run(c *cobra.Command) error {
 
 // secured has the cluster made secure, and its users told how to connect.
 func (l *local) secured() (err error) {
-	if l.Secure, err = dev.NewSecure(filepath.Join(l.Dir, "secure"), l.asks); err != nil {
+	if l.Secure, err = dev.LoadOrCreateCredentials(filepath.Join(l.Dir, "secure"), l.asks); err != nil {
 		return err
 	}
-	says, err := l.Secure.Clients(l.BasePort)
+	says, err := l.Secure.WriteClientConfigs(l.BasePort)
 	l.FirstMessage = func(address string) string { return firstMessage(address) + says }
 	return err
 }

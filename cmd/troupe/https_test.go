@@ -83,7 +83,7 @@ func TestAGuardedNodeIsOperated(t *testing.T) {
 		}
 	}
 	a := admin{authorities: ca}
-	if asker, err := a.client(); err != nil || !a.clock(t.Context(), asker, url).Good() {
+	if asker, err := a.client(); err != nil || !a.clock(t.Context(), asker, url).Passed() {
 		t.Errorf("a self-test does not hear the node: %v", err)
 	}
 	for end := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {

@@ -34,7 +34,7 @@ func TestASelfTestWithoutBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Close()
-	if all, err := networkOf(t.Context(), l.Addr().String(), nil); err != nil || len(all) != 1 || all[0].Good() {
+	if all, err := networkOf(t.Context(), l.Addr().String(), nil); err != nil || len(all) != 1 || all[0].Passed() {
 		t.Errorf("%+v, %v", all, err)
 	}
 	if _, err := networkOf(t.Context(), l.Addr().String(), []string{"nonsense"}); err == nil {

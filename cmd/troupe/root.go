@@ -51,7 +51,7 @@ func root() *cobra.Command {
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
 		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), version()) },
 	})
-	c.AddCommand(docgen.Tree(), docgen.Pages(version()))
+	c.AddCommand(docgen.TreeCommand(), docgen.ManCommand(version()))
 	readable(c)
 	return c
 }

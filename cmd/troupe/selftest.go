@@ -39,7 +39,7 @@ running cluster take to answer, and whether clocks agree with this machine's. Ex
 			if err != nil {
 				return err
 			}
-			all := selftest.Disk(ctx, dir)
+			all := selftest.CheckDisk(ctx, dir)
 			if brokers != "" {
 				network, err := networkOf(ctx, brokers, set)
 				if err != nil {
@@ -73,7 +73,7 @@ func networkOf(ctx context.Context, brokers string, set []string) ([]selftest.Re
 		return nil, err
 	}
 	defer k.Close()
-	return selftest.Network(ctx, k), nil
+	return selftest.CheckNetwork(ctx, k), nil
 }
 
 func (a admin) clock(ctx context.Context, asker *http.Client, node string) selftest.Result {
@@ -86,7 +86,7 @@ func (a admin) clock(ctx context.Context, asker *http.Client, node string) selft
 		return selftest.Result{Test: "clock", Subject: a.shown(), Result: "failed", Measured: errors.Unwrap(err).Error()}
 	}
 	_ = answer.Body.Close() // the head says it
-	return selftest.Clock(a.shown(), sent, time.Now(), answer.Header)
+	return selftest.CheckClock(a.shown(), sent, time.Now(), answer.Header)
 }
 
 func printSelfTest(c *cobra.Command, all []selftest.Result, asJSON bool) error {
@@ -102,7 +102,7 @@ func printSelfTest(c *cobra.Command, all []selftest.Result, asJSON bool) error {
 		}
 		w.Flush()
 	}
-	if slices.ContainsFunc(all, func(r selftest.Result) bool { return !r.Good() }) {
+	if slices.ContainsFunc(all, func(r selftest.Result) bool { return !r.Passed() }) {
 		return failure{errors.New("a node would have trouble here")}
 	}
 	return nil

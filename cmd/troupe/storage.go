@@ -42,7 +42,7 @@ directory for temporary files (TMPDIR).`,
 		if node.address != "" {
 			err = verifyRunning(ctx, &node, r)
 		} else {
-			err = storagecmd.Stopped(ctx, dir, r)
+			err = storagecmd.VerifyOffline(ctx, dir, r)
 		}
 		if err != nil {
 			return failure{err}
@@ -59,7 +59,7 @@ func verifyRunning(ctx context.Context, node *admin, r *storagecmd.Report) error
 		return err
 	}
 	defer answer.Close()
-	return storagecmd.Running(answer, r)
+	return storagecmd.ReadOnlineResults(answer, r)
 }
 
 func restoredCommand() *cobra.Command {
@@ -76,7 +76,7 @@ disks was saved may be gone.`,
 	}
 	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if err := storagecmd.Restored(dir, c.OutOrStdout()); err != nil {
+		if err := storagecmd.MarkRestored(dir, c.OutOrStdout()); err != nil {
 			return failure{err}
 		}
 		return nil

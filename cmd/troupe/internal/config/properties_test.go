@@ -16,9 +16,8 @@ func loadProperties(t *testing.T, text string) (*Config, error) {
 	return Load(Sources{File: file, Catalog: testCatalog})
 }
 
-// The file that Kafka ships for a combined KRaft node starts a Troupe node: same id, port and
-// directory.
-func TestAServerPropertiesCarriesOver(t *testing.T) {
+// Kafka's sample configuration for a combined KRaft node yields the same ID, port and directory.
+func TestPropertiesCombinedKRaftNode(t *testing.T) {
 	c, err := loadProperties(t, `# The role of this server.
 process.roles=broker,controller
 node.id=2
@@ -47,41 +46,41 @@ log.retention.ms=1
 	all := strings.Join(c.Warnings, "\n")
 	for _, want := range []string{"/var/lib/kafka/b", "num.recovery.threads.per.data.dir", "controller.quorum.voters"} {
 		if !strings.Contains(all, want) {
-			t.Errorf("no %s among the warnings:\n%s", want, all)
+			t.Errorf("warnings do not mention %s:\n%s", want, all)
 		}
 	}
 	if strings.Contains(all, "process.roles") {
-		t.Errorf("a role that every node has is warned of:\n%s", all)
+		t.Errorf("unexpected warning about process.roles:\n%s", all)
 	}
 }
 
-// One controller that is the node itself is a cluster of one; a wrong value is an error like in any
-// other file.
-func TestOneNodesServerProperties(t *testing.T) {
+// A node that is its own only controller forms a single-node cluster. Invalid values are still
+// rejected.
+func TestPropertiesSingleNode(t *testing.T) {
 	c, err := loadProperties(t, "node.id=1\ncontroller.quorum.voters=1@localhost:9093\nlog.dir=/d\n")
 	if err != nil || !c.isSingleNode() || c.DataDir != "/d" {
 		t.Errorf("%+v, %v", c, err)
 	}
 	if _, err := loadProperties(t, "node.id=x\nlog.retention.ms=7\n"); err == nil || !strings.Contains(err.Error(), "node.id") ||
 		!strings.Contains(err.Error(), "log.retention.ms") {
-		t.Errorf("wrong values: %v", err)
+		t.Errorf("got %v, want errors for both invalid values", err)
 	}
 }
 
-// Three nodes of a cluster do not become three clusters.
-func TestBootstrapServersAreNoPeers(t *testing.T) {
+// The nodes of a multi-node configuration must not each bootstrap a separate cluster.
+func TestPropertiesMultiNodeRequiresPeers(t *testing.T) {
 	const file = "node.id=1\nlog.dir=/d\ncontroller.quorum.bootstrap.servers=h1:9093,h2:9093,h3:9093\n"
 	if _, err := loadProperties(t, file); err == nil || !strings.Contains(err.Error(), "peers=1@host:port") {
 		t.Errorf("%v", err)
 	}
-	for _, said := range []string{"peers=1@h1:9093,2@h2:9093,3@h3:9093\n", "join=h2:9093\n"} {
-		if _, err := loadProperties(t, file+said); err != nil {
+	for _, setting := range []string{"peers=1@h1:9093,2@h2:9093,3@h3:9093\n", "join=h2:9093\n"} {
+		if _, err := loadProperties(t, file+setting); err != nil {
 			t.Error(err)
 		}
 	}
-	for _, apart := range []string{"controller.quorum.bootstrap.servers=ctl:9093\n", "controller.quorum.voters=9@ctl:9093\n"} {
-		if _, err := loadProperties(t, "node.id=1\nlog.dir=/d\nprocess.roles=broker\n"+apart); err == nil || !strings.Contains(err.Error(), "ctl:9093") {
-			t.Errorf("a broker with a controller elsewhere: %v", err)
+	for _, controllers := range []string{"controller.quorum.bootstrap.servers=ctl:9093\n", "controller.quorum.voters=9@ctl:9093\n"} {
+		if _, err := loadProperties(t, "node.id=1\nlog.dir=/d\nprocess.roles=broker\n"+controllers); err == nil || !strings.Contains(err.Error(), "ctl:9093") {
+			t.Errorf("broker-only role: got %v, want an error that names the controller", err)
 		}
 	}
 	path, catalog := filepath.Join(t.TempDir(), "server.properties"), testCatalog
@@ -90,15 +89,15 @@ func TestBootstrapServersAreNoPeers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Load(Sources{File: path, Catalog: catalog}); err != nil {
-		t.Errorf("a node that has its cluster: %v", err)
+		t.Errorf("existing cluster member rejected: %v", err)
 	}
 	if c, err := loadProperties(t, "node.id=1\nlog.dir=/d\nprocess.roles=broker,controller\ncontroller.quorum.bootstrap.servers=localhost:9093\n"); err != nil || !c.isSingleNode() {
-		t.Errorf("a node alone: %v", err)
+		t.Errorf("want a single-node configuration, got error %v", err)
 	}
 }
 
-// A listener that is protected under Kafka is so here: the broker is told how.
-func TestAProtectedListenerStaysProtected(t *testing.T) {
+// The security protocol map is passed to the broker, so secured listeners remain secured.
+func TestPropertiesPreserveSecurityProtocolMap(t *testing.T) {
 	catalog := Catalog{Known: func(name string) bool { return name == "listener.security.protocol.map" }}
 	file := filepath.Join(t.TempDir(), "server.properties")
 	if err := os.WriteFile(file, []byte("node.id=1\nlisteners=EXTERNAL://:9092\nlistener.security.protocol.map=EXTERNAL:SASL_SSL,OTHER:SSL\n"), 0o600); err != nil {

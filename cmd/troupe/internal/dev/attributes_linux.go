@@ -2,8 +2,8 @@ package dev
 
 import "syscall"
 
-// childAttributes make a node die with its parent, and keep the terminal's Ctrl-C from it: the
-// parent stops it in good order.
+// childAttributes makes the kernel kill a node when its parent exits. A separate process group
+// shields the node from Ctrl-C so that the parent can stop it gracefully.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }

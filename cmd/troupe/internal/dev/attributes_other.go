@@ -4,5 +4,6 @@ package dev
 
 import "syscall"
 
-// childAttributes keep the terminal's Ctrl-C from a node: the parent stops it in good order.
+// childAttributes puts a node in a separate process group, which shields it from Ctrl-C so that the
+// parent can stop it gracefully.
 func childAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -16,53 +16,54 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
-// Options are what a cluster is run with.
+// Options configures a development cluster.
 type Options struct {
 	Binary   string
 	Nodes    int
 	BasePort int
 	Dir      string
 	Set      []string // name=value, for every node
-	// bytes that each node may use; 0 leaves it to the node, which knows nothing of the others
+	// Memory is the budget per node in bytes. If 0, each node uses its default, which assumes that
+	// it is the only node on the machine.
 	Memory int64
-	// Args makes a node's command line; Node.ServerArgs is it, tests have others.
+	// Args returns a node's command-line arguments. It is Node.ServerArgs except in tests.
 	Args func(Node) []string
 	Out  io.Writer
-	// FirstMessage says what to type for a first message to an address; nil: nothing is said.
+	// FirstMessage, if set, returns instructions for producing a first message to address.
 	FirstMessage func(address string) string
-	// Ready gets one line of JSON once the cluster is ready, see Local; nil: the welcome is told to
-	// Out.
+	// Ready receives a ClusterInfo as one JSON line when the cluster is ready. If it is nil, a
+	// welcome message is written to Out instead.
 	Ready  io.Writer
-	Topics []Topic // made before the cluster is called ready
-	Secure *Secure // nil: plain listeners only
-	// Release is the release of Kafka that the nodes say they are; empty: the newest.
+	Topics []Topic      // created before readiness is reported
+	Secure *Credentials // nil for plaintext listeners only
+	// Release is the Kafka release whose API versions the nodes advertise. Empty means the latest.
 	Release string
-	// Color has each node's lines marked in a color of its own.
+	// Color enables a different log prefix color for each node.
 	Color bool
 }
 
-// Node is one node of the cluster.
+// Node is the configuration of one node.
 type Node struct {
 	ID    int
-	Port  int // Kafka's; control, metrics and bulk are the next three
+	Port  int // Kafka port; the control, HTTP and bulk ports follow it
 	Dir   string
 	Peers string
 	Set   []string
 
-	Memory  int64
-	Release string
-	CutFrom []int // nodes that it does not reach when it starts
+	Memory       int64
+	Release      string
+	BlockedPeers []int // IDs of the peers that are unreachable at startup
 }
 
-// portsEach is how far apart the nodes' ports are; portsUsed how many of them a node takes.
+// Each node uses portsPerNode consecutive ports. The ranges start portStride apart.
 const (
-	portsEach = 10
-	httpPort  = 2 // a node's metrics, health and operation, from its port on
-	portsUsed = doorPort + 1
+	portStride     = 10
+	httpPortOffset = 2 // relative to the node's Kafka port
+	portsPerNode   = faultAPIPortOffset + 1
 )
 
-// ServerArgs is the command line of `troupe dev node` for a node, which is `troupe server` with
-// faults.
+// ServerArgs returns the arguments for `troupe dev node`, which is `troupe server` with fault
+// injection.
 func (n Node) ServerArgs() []string {
 	listener := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", n.Port)
 	args := []string{
@@ -75,42 +76,43 @@ func (n Node) ServerArgs() []string {
 	if n.Release != "" {
 		args = append(args, "--as-version="+n.Release)
 	}
-	for _, id := range n.CutFrom {
+	for _, id := range n.BlockedPeers {
 		args = append(args, fmt.Sprintf("--cut-from=%d", id))
 	}
 	if n.Memory > 0 {
 		args = append(args, fmt.Sprintf("--memory=%d", n.Memory))
 	}
-	for _, s := range append(slices.DeleteFunc(slices.Clone(forDevelopment), inEnvironment), n.Set...) {
+	for _, s := range append(slices.DeleteFunc(slices.Clone(devDefaults), inEnvironment), n.Set...) {
 		args = append(args, "--set="+s)
 	}
 	return args
 }
 
-// forDevelopment are settings of every node that only production needs otherwise. Options.Set wins,
-// and so does a variable.
-var forDevelopment = []string{
+// devDefaults replace production defaults that are inconvenient in development. Options.Set and
+// environment variables override them.
+var devDefaults = []string{
 	"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0", "replication.factor.clamp.enable=true",
-	// The disk is mostly other people's: a twentieth of a laptop's is tens of gigabytes.
+	// The default of 5% would reserve tens of gigabytes on a laptop.
 	"disk.free.min.percent=0",
 }
 
-// inEnvironment reports whether a variable, which nodes inherit, has the setting of a name=value.
+// inEnvironment reports whether an environment variable, which the nodes inherit, overrides a
+// name=value setting.
 func inEnvironment(setting string) bool {
 	name, _, _ := strings.Cut(setting, "=")
-	_, is := os.LookupEnv(config.Setting{Name: name}.Env())
-	return is
+	_, ok := os.LookupEnv(config.Setting{Name: name}.Env())
+	return ok
 }
 
-// nodes lays the nodes out.
-func (o *Options) nodes() []Node {
+// nodeConfigs assigns each node its ID, ports, directory and settings.
+func (o *Options) nodeConfigs() []Node {
 	var peers []string
 	all := make([]Node, o.Nodes)
 	for i := range all {
-		port := o.BasePort + portsEach*i
+		port := o.BasePort + portStride*i
 		all[i] = Node{ID: i + 1, Port: port, Dir: filepath.Join(o.Dir, fmt.Sprintf("node-%d", i+1)), Set: o.Set, Memory: o.Memory, Release: o.Release}
 		if o.Secure != nil {
-			all[i].Set = append(o.Secure.settings(port), o.Set...)
+			all[i].Set = append(o.Secure.nodeSettings(port), o.Set...)
 		}
 		peers = append(peers, fmt.Sprintf("%d@127.0.0.1:%d", i+1, port+1))
 	}
@@ -123,27 +125,28 @@ func (o *Options) nodes() []Node {
 }
 
 const (
-	readyWithin = 60 * time.Second
-	readyLook   = 20 * time.Millisecond
+	readyTimeout      = 60 * time.Second
+	readyPollInterval = 20 * time.Millisecond
 )
 
-// inRange tells which node's ports there are none of.
-func inRange(nodes []Node) error {
+// checkPortRange returns an error if a node requires a port outside 1 to 65535.
+func checkPortRange(nodes []Node) error {
 	for _, n := range nodes {
-		if last := n.Port + portsUsed - 1; n.Port < 1 || last > 65535 {
-			return fmt.Errorf("node %d would need the ports %d to %d: they are 1 to 65535, choose others with --base-port", n.ID, n.Port, last)
+		if last := n.Port + portsPerNode - 1; n.Port < 1 || last > 65535 {
+			return fmt.Errorf("node %d requires ports %d to %d, outside the range 1 to 65535; choose a different --base-port", n.ID, n.Port, last)
 		}
 	}
 	return nil
 }
 
-// free tells which port is taken before anything is started.
-func free(nodes []Node) error {
+// checkPortsFree returns an error if a required port cannot be bound.
+func checkPortsFree(nodes []Node) error {
 	for _, n := range nodes {
-		for p := n.Port; p < n.Port+portsUsed; p++ {
+		for p := n.Port; p < n.Port+portsPerNode; p++ {
 			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))
 			if err != nil {
-				return fmt.Errorf("port %d, which node %d needs, is taken (%w): stop what uses it, or choose others with --base-port", p, n.ID, err)
+				return fmt.Errorf("port %d for node %d is unavailable (%w): stop the process that uses it or choose a "+
+					"different --base-port", p, n.ID, err)
 			}
 			l.Close()
 		}
@@ -151,16 +154,16 @@ func free(nodes []Node) error {
 	return nil
 }
 
-// awaitReady waits until every node says that clients may come.
+// awaitReady waits up to readyTimeout for /readyz to succeed on every node.
 func awaitReady(ctx context.Context, nodes []Node) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for _, n := range nodes {
 		for !isReady(ctx, n) {
 			select {
-			case <-time.After(readyLook):
+			case <-time.After(readyPollInterval):
 			case <-ctx.Done():
-				return fmt.Errorf("node %d is not ready after %s: see its lines above", n.ID, readyWithin)
+				return fmt.Errorf("node %d is not ready after %s: see its log output above", n.ID, readyTimeout)
 			}
 		}
 	}
@@ -168,14 +171,14 @@ func awaitReady(ctx context.Context, nodes []Node) error {
 }
 
 func isReady(ctx context.Context, n Node) bool {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/readyz", n.Port+httpPort), nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/readyz", n.Port+httpPortOffset), nil)
 	if err != nil {
 		return false
 	}
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return false
 	}
-	defer answer.Body.Close()
-	return answer.StatusCode == http.StatusOK
+	defer resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
 }

@@ -5,21 +5,21 @@ import (
 	"math/rand/v2"
 )
 
-// Ports that no connection takes by itself, on Linux and on others.
+// The search range is below the ephemeral port ranges of common operating systems.
 const (
-	lowestPort  = 20000
-	highestPort = 32000
-	portTries   = 100
+	minPort         = 20000
+	maxPort         = 32000
+	maxPortAttempts = 100
 )
 
-// FreePorts finds a base port from which on all ports of so many nodes are free.
-func FreePorts(nodes int) (int, error) {
+// FindFreeBasePort returns a random base port with enough free ports for the given number of nodes.
+func FindFreeBasePort(nodes int) (int, error) {
 	o := Options{Nodes: nodes}
-	for range portTries {
-		o.BasePort = lowestPort + rand.IntN(highestPort-lowestPort)
-		if all := o.nodes(); inRange(all) == nil && free(all) == nil {
+	for range maxPortAttempts {
+		o.BasePort = minPort + rand.IntN(maxPort-minPort)
+		if all := o.nodeConfigs(); checkPortRange(all) == nil && checkPortsFree(all) == nil {
 			return o.BasePort, nil
 		}
 	}
-	return 0, errors.New("no free ports were found between 20000 and 32000: choose some with --base-port")
+	return 0, errors.New("no free ports found between 20000 and 32000: specify --base-port")
 }

@@ -10,90 +10,90 @@ import (
 )
 
 const (
-	drainWithin = 15 * time.Second
-	// after a node died; twice as long each time that it dies soon after its start
-	startAgain  = 2 * time.Second
-	startLatest = 30 * time.Second // the longest that grows to
-	settled     = 10 * time.Second // a node that has run that long is well again
+	shutdownTimeout = 15 * time.Second
+	// minRestartDelay doubles each time a node exits soon after starting.
+	minRestartDelay    = 2 * time.Second
+	maxRestartDelay    = 30 * time.Second // upper bound of the restart backoff
+	backoffResetUptime = 10 * time.Second // uptime after which the backoff is reset
 )
 
-// cluster is what runs.
+// cluster supervises the node processes. Its mutable state is owned by the goroutine of Run.
 type cluster struct {
-	options  Options
-	nodes    []Node
-	out      *lines
-	died     chan *child
-	again    chan Node
-	children map[int]*child // by the node's id
-	ready    bool
-	revived  map[int]revival // by the node's id
-	down     map[int]bool    // by the node's id: it is to stay so
-	cuts     cuts
-	telling  sync.Mutex // held while nodes are told their cuts: the newest are told last
+	options    Options
+	nodes      []Node
+	out        *logMux
+	died       chan *nodeProcess
+	restartDue chan Node
+	children   map[int]*nodeProcess // by node ID
+	ready      bool
+	backoffs   map[int]restartBackoff // by node ID
+	down       map[int]bool           // nodes that must not restart automatically
+	blocked    blockedPeers
+	pushMu     sync.Mutex // serializes pushBlockedPeers so that the latest update arrives last
 
-	context context.Context
-	asked   chan func()   // what the goroutine of Run is to do
-	ended   chan struct{} // closed when it does nothing more
+	context  context.Context
+	requests chan func()   // functions to execute on the event loop
+	done     chan struct{} // closed when the event loop exits
 }
 
-// revival is a node that was started again.
-type revival struct {
-	at    time.Time
-	pause time.Duration // before that
+// restartBackoff records a node's latest automatic restart.
+type restartBackoff struct {
+	startedAt time.Time
+	delay     time.Duration // delay that preceded the restart
 }
 
-// next is the pause before the next start of a node that died now.
-func (r revival) next(now time.Time) time.Duration {
-	if r.pause == 0 || now.Sub(r.at) >= settled {
-		return startAgain
+// nextDelay returns the restart delay for a node that exited at now.
+func (r restartBackoff) nextDelay(now time.Time) time.Duration {
+	if r.delay == 0 || now.Sub(r.startedAt) >= backoffResetUptime {
+		return minRestartDelay
 	}
-	return min(2*r.pause, startLatest)
+	return min(2*r.delay, maxRestartDelay)
 }
 
-// Run runs the cluster until a signal comes or ctx ends. The first signal stops the nodes in good
-// order, the second at once. A node that dies once the cluster is ready is started again, as often
-// as it takes, so that one can see what a kill -9 does; one that ends by itself before ends the
-// cluster.
+// Run runs the cluster until it receives a signal or ctx is canceled. The first signal stops the
+// nodes gracefully and the second kills them. Once the cluster is ready, crashed nodes restart
+// automatically so that users can experiment with kill -9. An exit before that point makes Run
+// fail.
 func Run(ctx context.Context, o Options, signals <-chan os.Signal) error {
 	if o.Nodes < 1 {
-		return fmt.Errorf("%d nodes: one at least", o.Nodes)
+		return fmt.Errorf("invalid node count %d: must be at least 1", o.Nodes)
 	}
-	nodes := o.nodes()
-	err := inRange(nodes)
+	nodes := o.nodeConfigs()
+	err := checkPortRange(nodes)
 	if err == nil {
-		err = free(nodes)
+		err = checkPortsFree(nodes)
 	}
 	if err != nil {
 		return err
 	}
 	c := &cluster{
-		options: o, nodes: nodes, cuts: cuts{}, out: &lines{w: o.Out, color: o.Color},
-		died: make(chan *child, len(nodes)), again: make(chan Node, len(nodes)), children: map[int]*child{}, revived: map[int]revival{},
-		down: map[int]bool{}, context: ctx, asked: make(chan func()), ended: make(chan struct{}),
+		options: o, nodes: nodes, blocked: blockedPeers{}, out: &logMux{w: o.Out, color: o.Color},
+		died: make(chan *nodeProcess, len(nodes)), restartDue: make(chan Node, len(nodes)), children: map[int]*nodeProcess{}, backoffs: map[int]restartBackoff{},
+		down: map[int]bool{}, context: ctx, requests: make(chan func()), done: make(chan struct{}),
 	}
 	defer c.killAll()
-	defer close(c.ended)
+	defer close(c.done)
 	return c.run(nodes, signals)
 }
 
-// run starts the nodes and looks after them.
+// run starts the nodes and runs the event loop.
 func (c *cluster) run(nodes []Node, signals <-chan os.Signal) error {
 	begin := time.Now()
 	for _, n := range nodes {
-		if err := c.start(n); err != nil {
+		if err := c.startNode(n); err != nil {
 			return err
 		}
 	}
-	shut, err := c.open(nodes)
+	closeServer, err := c.serveFaultAPI(nodes)
 	if err != nil {
 		return err
 	}
-	defer shut()
+	defer closeServer()
 	ready := make(chan error, 1)
 	go func() {
 		err := awaitReady(c.context, nodes)
 		if err == nil {
-			err = create(c.context, nodes[0].kafka(), c.options.Topics)
+			err = createTopics(c.context, nodes[0].kafkaAddress(), c.options.Topics)
 		}
 		ready <- err
 	}()
@@ -103,13 +103,13 @@ func (c *cluster) run(nodes []Node, signals <-chan os.Signal) error {
 		case err = <-ready:
 			if err == nil {
 				c.ready = true
-				err = c.announce(nodes, time.Since(begin))
+				err = c.announceReady(nodes, time.Since(begin))
 			}
 		case dead := <-c.died:
-			err = c.bury(dead)
-		case n := <-c.again:
-			c.revive(n)
-		case f := <-c.asked:
+			err = c.handleExit(dead)
+		case n := <-c.restartDue:
+			c.autoRestart(n)
+		case f := <-c.requests:
 			f()
 		case <-c.context.Done():
 			return c.stopAll(signals)
@@ -122,52 +122,54 @@ func (c *cluster) run(nodes []Node, signals <-chan os.Signal) error {
 	}
 }
 
-func (c *cluster) start(n Node) error {
-	n.CutFrom = c.cuts.of(n)
-	started, err := start(c.options, n, c.out, c.died)
+func (c *cluster) startNode(n Node) error {
+	n.BlockedPeers = c.blocked.forNode(n)
+	started, err := startProcess(c.options, n, c.out, c.died)
 	if err == nil {
 		c.children[n.ID] = started
 	}
 	return err
 }
 
-// revive starts a node again, or says why it could not be, and tries once more later.
-func (c *cluster) revive(n Node) {
-	if c.down[n.ID] || !c.children[n.ID].over() {
-		return // somebody wants it down, or has started it
+// autoRestart restarts a crashed node. On failure, it reports the error and schedules a retry.
+func (c *cluster) autoRestart(n Node) {
+	if c.down[n.ID] || !c.children[n.ID].hasExited() {
+		return // The node was stopped or restarted through the fault API.
 	}
-	r := c.revived[n.ID]
-	r.at = time.Now()
-	c.revived[n.ID] = r
-	if err := c.start(n); err != nil {
-		c.later(n, fmt.Sprintf("node %d could not be started (%v)", n.ID, err))
+	r := c.backoffs[n.ID]
+	r.startedAt = time.Now()
+	c.backoffs[n.ID] = r
+	if err := c.startNode(n); err != nil {
+		c.scheduleRestart(n, fmt.Sprintf("node %d could not be started (%v)", n.ID, err))
 	}
 }
 
-// bury has a dead node started again if the cluster was ready.
-func (c *cluster) bury(dead *child) error {
+// handleExit schedules a restart after an unexpected exit, or returns an error during cluster
+// startup.
+func (c *cluster) handleExit(dead *nodeProcess) error {
 	if !c.ready {
-		return dead.obituary()
+		return dead.exitError()
 	}
-	c.later(dead.node, fmt.Sprintf("node %d ended by itself (%s)", dead.node.ID, dead.how()))
+	c.scheduleRestart(dead.node, fmt.Sprintf("node %d exited unexpectedly (%s)", dead.node.ID, dead.exitStatus()))
 	return nil
 }
 
-// later has a node started after a pause.
-func (c *cluster) later(n Node, why string) {
-	pause := c.revived[n.ID].next(time.Now())
-	c.revived[n.ID] = revival{at: time.Now(), pause: pause}
-	c.out.print(fmt.Sprintf("%s: the others go on, it is started again in %s\n", why, pause))
-	time.AfterFunc(pause, func() { c.again <- n })
+// scheduleRestart prints reason and restarts n after its backoff delay.
+func (c *cluster) scheduleRestart(n Node, reason string) {
+	delay := c.backoffs[n.ID].nextDelay(time.Now())
+	c.backoffs[n.ID] = restartBackoff{startedAt: time.Now(), delay: delay}
+	c.out.print(fmt.Sprintf("%s; restarting in %s\n", reason, delay))
+	time.AfterFunc(delay, func() { c.restartDue <- n })
 }
 
-// stopAll stops the nodes in good order, and at once at a second signal or when it takes too long.
+// stopAll stops the nodes gracefully. It returns an error on a second signal or a timeout, after
+// which Run kills them.
 func (c *cluster) stopAll(signals <-chan os.Signal) error {
-	c.out.print("stopping: leaderships are handed over\n")
+	c.out.print("stopping: transferring partition leadership\n")
 	var stopped sync.WaitGroup
 	for _, child := range c.children {
 		child.terminate()
-		stopped.Go(func() { <-child.gone })
+		stopped.Go(func() { <-child.exited })
 	}
 	all := make(chan struct{})
 	go func() { stopped.Wait(); close(all) }()
@@ -175,13 +177,13 @@ func (c *cluster) stopAll(signals <-chan os.Signal) error {
 	case <-all:
 		return nil
 	case <-signals:
-		return errors.New("stopped at once")
-	case <-time.After(drainWithin):
-		return fmt.Errorf("not all nodes stopped within %s; those left were killed", drainWithin)
+		return errors.New("shutdown forced by a second signal")
+	case <-time.After(shutdownTimeout):
+		return fmt.Errorf("not all nodes stopped within %s; the remaining nodes were killed", shutdownTimeout)
 	}
 }
 
-// killAll ends what is left, and waits for it.
+// killAll kills the remaining processes and waits for them to exit.
 func (c *cluster) killAll() {
 	for _, child := range c.children {
 		child.kill()

@@ -13,16 +13,16 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 )
 
-// Asks are what a second listener of every node asks of clients; without TLS and SASL there is
-// none.
-type Asks struct {
+// SecurityOptions configures the additional listener that each node opens if TLS or SASL is
+// enabled.
+type SecurityOptions struct {
 	TLS  bool
 	SASL bool
-	ACLs bool // who may do what is looked up, on every listener
+	ACLs bool // enforce ACLs on all listeners
 }
 
-// Listener is what Kafka calls such a listener.
-func (a Asks) Listener() string {
+// Protocol returns the Kafka security protocol of the listener.
+func (a SecurityOptions) Protocol() string {
 	switch {
 	case a.TLS && a.SASL:
 		return "SASL_SSL"
@@ -32,52 +32,52 @@ func (a Asks) Listener() string {
 	return "SSL"
 }
 
-// Secure is what a cluster on this machine has for a listener with TLS or passwords: an authority,
-// a certificate for all nodes and users, in a directory where the next run finds them again.
-type Secure struct {
-	asks  Asks
-	dir   string
-	users []authn.User
+// Credentials holds the CA, shared node certificate and users of a development cluster. They are
+// stored in a directory and reused across runs.
+type Credentials struct {
+	options SecurityOptions
+	dir     string
+	users   []authn.User
 }
 
-// securePort is where that listener is, from a node's port on.
-const securePort = 4
+// securePortOffset is the offset of the secure listener from the node's Kafka port.
+const securePortOffset = 4
 
-// Names of the files of a Secure.
+// File names in the credentials directory.
 const (
-	authorityFile = "ca.crt"
-	nodeFile      = "node.pem"
-	usersFile     = "users"
-	javaFile      = "java.properties"
-	rdkafkaFile   = "librdkafka.conf"
+	caFile      = "ca.crt"
+	nodeFile    = "node.pem"
+	usersFile   = "users"
+	javaFile    = "java.properties"
+	rdkafkaFile = "librdkafka.conf"
 )
 
-// NewSecure finds what there is in a directory, or makes it.
-func NewSecure(dir string, asks Asks) (*Secure, error) {
+// LoadOrCreateCredentials loads the credentials in dir, generating them if they do not exist.
+func LoadOrCreateCredentials(dir string, options SecurityOptions) (*Credentials, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
-	s := &Secure{asks: asks, dir: dir}
-	text, err := os.ReadFile(s.at(usersFile)) // the last that is written
+	s := &Credentials{options: options, dir: dir}
+	text, err := os.ReadFile(s.path(usersFile)) // generate writes this file last.
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = s.make(); err != nil {
+		if err = s.generate(); err != nil {
 			return nil, err
 		}
-		text, err = os.ReadFile(s.at(usersFile))
+		text, err = os.ReadFile(s.path(usersFile))
 	}
 	if err == nil {
 		s.users, err = authn.ReadUsers(text)
 	}
 	if err == nil && len(s.users) == 0 {
-		err = fmt.Errorf("there is no user in %s: delete the directory, and it is made anew", s.at(usersFile))
+		err = fmt.Errorf("no users in %s: delete the directory to regenerate the credentials", s.path(usersFile))
 	}
 	return s, err
 }
 
-func (s *Secure) at(file string) string { return filepath.Join(s.dir, file) }
+func (s *Credentials) path(file string) string { return filepath.Join(s.dir, file) }
 
-func (s *Secure) make() error {
+func (s *Credentials) generate() error {
 	authority, err := certs.NewAuthority("troupe dev")
 	if err != nil {
 		return err
@@ -99,25 +99,25 @@ func (s *Secure) make() error {
 	for _, f := range []struct {
 		name string
 		text []byte
-	}{{authorityFile, ca}, {nodeFile, append(key, certificate...)}, {usersFile, []byte(users)}} {
-		if err := os.WriteFile(s.at(f.name), f.text, 0o600); err != nil {
+	}{{caFile, ca}, {nodeFile, append(key, certificate...)}, {usersFile, []byte(users)}} {
+		if err := os.WriteFile(s.path(f.name), f.text, 0o600); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// settings are a node's, whose port is given, as name=value.
-func (s *Secure) settings(port int) []string {
-	listeners := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,%s://127.0.0.1:%d", port, s.asks.Listener(), port+securePort)
+// nodeSettings returns the name=value security settings for the node with the given Kafka port.
+func (s *Credentials) nodeSettings(port int) []string {
+	listeners := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,%s://127.0.0.1:%d", port, s.options.Protocol(), port+securePortOffset)
 	all := []string{"listeners=" + listeners, "advertised.listeners=" + listeners}
-	if s.asks.TLS {
-		all = append(all, "ssl.keystore.location="+s.at(nodeFile))
+	if s.options.TLS {
+		all = append(all, "ssl.keystore.location="+s.path(nodeFile))
 	}
-	if s.asks.SASL {
-		all = append(all, "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN", "sasl.scram.first.users.file="+s.at(usersFile))
+	if s.options.SASL {
+		all = append(all, "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN", "sasl.scram.first.users.file="+s.path(usersFile))
 	}
-	if s.asks.ACLs {
+	if s.options.ACLs {
 		all = append(all, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"super.users=User:admin;User:ANONYMOUS", "allow.everyone.if.no.acl.found=true")
 	}

@@ -7,5 +7,5 @@ import (
 	"syscall"
 )
 
-// What has a process stand still, and go on.
-var standStill, goOn os.Signal = syscall.SIGSTOP, syscall.SIGCONT
+// Signals that pause and resume a process.
+var pauseSignal, resumeSignal os.Signal = syscall.SIGSTOP, syscall.SIGCONT

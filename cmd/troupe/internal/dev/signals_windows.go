@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// No node is started on Windows, which has no such signals (ADR 61).
-var standStill, goOn os.Signal
+// Windows has no equivalent signals and does not run nodes (ADR 61).
+var pauseSignal, resumeSignal os.Signal
 
 func childAttributes() *syscall.SysProcAttr { return nil }

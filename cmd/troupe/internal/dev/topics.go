@@ -12,18 +12,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Topic is one that is there when the cluster is ready.
+// Topic is a topic to create at startup.
 type Topic struct {
 	Name       string
-	Partitions int32 // -1: as many as the cluster's settings say
+	Partitions int32 // -1 for the cluster default
 }
 
-// ParseTopics reads topics written as NAME or NAME:PARTITIONS.
+// ParseTopics parses topics in the form NAME or NAME:PARTITIONS.
 func ParseTopics(all []string) (topics []Topic, err error) {
 	for _, s := range all {
-		name, number, counted := strings.Cut(s, ":")
+		name, number, hasCount := strings.Cut(s, ":")
 		t := Topic{name, -1}
-		if counted {
+		if hasCount {
 			n, err := strconv.ParseInt(number, 10, 32)
 			if err != nil || n < 1 {
 				return nil, fmt.Errorf("%q is not NAME or NAME:PARTITIONS", s)
@@ -35,8 +35,8 @@ func ParseTopics(all []string) (topics []Topic, err error) {
 	return topics, nil
 }
 
-// create makes the topics that are not there from an earlier run.
-func create(ctx context.Context, address string, topics []Topic) error {
+// createTopics creates the topics that do not exist yet.
+func createTopics(ctx context.Context, address string, topics []Topic) error {
 	if len(topics) == 0 {
 		return nil
 	}
@@ -46,9 +46,9 @@ func create(ctx context.Context, address string, topics []Topic) error {
 	}
 	defer client.Close()
 	for _, t := range topics {
-		made, err := kadm.NewClient(client).CreateTopic(ctx, t.Partitions, -1, nil, t.Name)
+		resp, err := kadm.NewClient(client).CreateTopic(ctx, t.Partitions, -1, nil, t.Name)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-			return fmt.Errorf("topic %s: %w %s", t.Name, err, made.ErrMessage)
+			return fmt.Errorf("topic %s: %w %s", t.Name, err, resp.ErrMessage)
 		}
 	}
 	return nil

@@ -1,3 +1,2 @@
-// Package docgen tells the whole command line at once: as a tree for programs, and as pages for
-// man.
+// Package docgen generates a JSON command tree and man pages for the CLI.
 package docgen

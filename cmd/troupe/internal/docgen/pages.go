@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra/doc"
 )
 
-// Pages is the command that writes the pages for man.
-func Pages(version string) *cobra.Command {
+// ManCommand returns the command that generates man pages.
+func ManCommand(version string) *cobra.Command {
 	return &cobra.Command{
-		Use: "man DIR", Short: "Write a page for man about each command into a directory", Args: cobra.ExactArgs(1),
+		Use: "man DIR", Short: "Generate man pages for all commands in a directory", Args: cobra.ExactArgs(1),
 		Example: "  troupe man /usr/local/share/man/man1",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {

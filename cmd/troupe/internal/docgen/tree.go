@@ -7,19 +7,19 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// command is a command as programs read it.
-type command struct {
-	Name     string    `json:"name"`
-	Aliases  []string  `json:"aliases,omitempty"`
-	Usage    string    `json:"usage,omitempty"` // empty: it only has commands below it
-	Short    string    `json:"short"`
-	Long     string    `json:"long,omitempty"`
-	Example  string    `json:"example,omitempty"`
-	Flags    []option  `json:"flags,omitempty"` // those of the commands above count, too
-	Commands []command `json:"commands,omitempty"`
+// commandInfo is the JSON description of a command.
+type commandInfo struct {
+	Name     string        `json:"name"`
+	Aliases  []string      `json:"aliases,omitempty"`
+	Usage    string        `json:"usage,omitempty"` // empty if the command only groups subcommands
+	Short    string        `json:"short"`
+	Long     string        `json:"long,omitempty"`
+	Example  string        `json:"example,omitempty"`
+	Flags    []flagInfo    `json:"flags,omitempty"` // excludes inherited flags
+	Commands []commandInfo `json:"commands,omitempty"`
 }
 
-type option struct {
+type flagInfo struct {
 	Name    string `json:"name"`
 	Short   string `json:"shorthand,omitempty"`
 	Type    string `json:"type"`
@@ -27,37 +27,37 @@ type option struct {
 	Usage   string `json:"usage"`
 }
 
-// Tree is the command that prints the command line it is part of.
-func Tree() *cobra.Command {
+// TreeCommand returns the command that prints the whole command tree as JSON.
+func TreeCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "commands", Short: "Print every command and flag as JSON, for programs", Args: cobra.NoArgs,
+		Use: "commands", Short: "Print all commands and flags as JSON", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			e := json.NewEncoder(c.OutOrStdout())
 			e.SetEscapeHTML(false)
 			e.SetIndent("", " ")
-			return e.Encode(treeOf(c.Root()))
+			return e.Encode(describeCommand(c.Root()))
 		},
 	}
 }
 
-func treeOf(c *cobra.Command) command {
-	t := command{Name: c.Name(), Aliases: c.Aliases, Short: c.Short, Long: c.Long, Example: c.Example}
+func describeCommand(c *cobra.Command) commandInfo {
+	t := commandInfo{Name: c.Name(), Aliases: c.Aliases, Short: c.Short, Long: c.Long, Example: c.Example}
 	if c.Runnable() {
 		t.Usage = c.UseLine()
 	}
-	ownFlags(c).VisitAll(func(f *pflag.Flag) {
-		t.Flags = append(t.Flags, option{f.Name, f.Shorthand, f.Value.Type(), f.DefValue, f.Usage})
+	visibleLocalFlags(c).VisitAll(func(f *pflag.Flag) {
+		t.Flags = append(t.Flags, flagInfo{f.Name, f.Shorthand, f.Value.Type(), f.DefValue, f.Usage})
 	})
-	for _, below := range c.Commands() {
-		if below.IsAvailableCommand() {
-			t.Commands = append(t.Commands, treeOf(below))
+	for _, sub := range c.Commands() {
+		if sub.IsAvailableCommand() {
+			t.Commands = append(t.Commands, describeCommand(sub))
 		}
 	}
 	return t
 }
 
-// ownFlags are those that a command adds to what the commands above it have.
-func ownFlags(c *cobra.Command) *pflag.FlagSet {
+// visibleLocalFlags returns the flags that c defines, except --help and hidden flags.
+func visibleLocalFlags(c *cobra.Command) *pflag.FlagSet {
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Name != "help" && !f.Hidden {

@@ -6,29 +6,29 @@ import (
 	"time"
 )
 
-// apart is how far clocks may be from each other: times of records, retention and tokens go by
-// them.
-const apart = 2 * time.Second
+// maxClockSkew is the tolerated clock difference. Record timestamps, retention and token expiry
+// depend on the clock.
+const maxClockSkew = 2 * time.Second
 
-// Clock compares this machine's clock with that of a node that answered between two moments. Its
-// answer says the time in whole seconds: what is told is how far the clocks are apart at least.
-func Clock(node string, sent, got time.Time, answer http.Header) Result {
-	theirs, err := http.ParseTime(answer.Get("Date"))
+// CheckClock compares the local clock with the Date header of a response generated between sent and
+// received. The header has a resolution of one second, so the reported skew is a lower bound.
+func CheckClock(node string, sent, received time.Time, header http.Header) Result {
+	remoteTime, err := http.ParseTime(header.Get("Date"))
 	if err != nil {
-		return failed("clock", node, err)
+		return failedResult("clock", node, err)
 	}
-	off := time.Duration(0)
-	if early := sent.Sub(theirs.Add(time.Second)); early > 0 {
-		off = early
-	} else if late := theirs.Sub(got); late > 0 {
-		off = late
+	skew := time.Duration(0)
+	if early := sent.Sub(remoteTime.Add(time.Second)); early > 0 {
+		skew = early
+	} else if late := remoteTime.Sub(received); late > 0 {
+		skew = late
 	}
-	r := Result{"clock", node, "good", "agrees with this machine's within a second"}
-	if off > 0 {
-		r.Measured = fmt.Sprintf("is at least %v from this machine's", off.Round(time.Millisecond))
+	r := Result{"clock", node, "good", "within 1s of the local clock"}
+	if skew > 0 {
+		r.Measured = fmt.Sprintf("differs from the local clock by at least %v", skew.Round(time.Millisecond))
 	}
-	if off > apart {
-		r.Result, r.Measured = "failed", r.Measured+": let all machines follow a time server"
+	if skew > maxClockSkew {
+		r.Result, r.Measured = "failed", r.Measured+": synchronize all machines with NTP"
 	}
 	return r
 }

@@ -1,3 +1,3 @@
-// Package selftest measures what a node needs of its machine: a disk that syncs, a network, and
-// clocks that agree. Nothing of a running node is touched.
+// Package selftest measures disk performance, network latency and clock skew to check that a
+// machine is suitable for a node. It does not modify the state of running nodes.
 package selftest

@@ -10,25 +10,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// rounds is how often each broker is asked, and slowRound how long half the answers may take: what
-// is written waits for other nodes as long.
+// Each broker receives numProbes requests. A median round-trip time above maxMedianRTT is reported
+// as slow because replication adds it to every write.
 const (
-	rounds    = 100
-	slowRound = 5 * time.Millisecond
+	numProbes    = 100
+	maxMedianRTT = 5 * time.Millisecond
 )
 
-// brokerTime is how long a broker may take for all rounds: one that hangs keeps the others from
-// nothing.
-const brokerTime = 5 * time.Second
+// brokerTimeout limits the total time per broker, so an unresponsive broker does not block the
+// remaining tests.
+const brokerTimeout = 5 * time.Second
 
-// Network measures how long each broker of a cluster takes to answer what costs it nothing.
-func Network(ctx context.Context, client *kgo.Client) (all []Result) {
+// CheckNetwork measures the round-trip time of ApiVersions requests to every broker.
+func CheckNetwork(ctx context.Context, client *kgo.Client) (all []Result) {
 	brokers, err := kadm.NewClient(client).ListBrokers(ctx)
 	if err != nil {
-		return []Result{failed("network", "cluster", err)}
+		return []Result{failedResult("network", "cluster", err)}
 	}
 	for _, b := range brokers {
-		all = append(all, answers(ctx, fmt.Sprintf("broker %d at %s:%d", b.NodeID, b.Host, b.Port), func(ctx context.Context) error {
+		all = append(all, measureRTT(ctx, fmt.Sprintf("broker %d at %s:%d", b.NodeID, b.Host, b.Port), func(ctx context.Context) error {
 			_, err := client.Broker(int(b.NodeID)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
 			return err
 		}))
@@ -36,21 +36,21 @@ func Network(ctx context.Context, client *kgo.Client) (all []Result) {
 	return all
 }
 
-// answers measures how long somebody takes to answer.
-func answers(ctx context.Context, name string, ask func(context.Context) error) Result {
-	ctx, cancel := context.WithTimeout(ctx, brokerTime)
+// measureRTT calls probe repeatedly and summarizes its latency.
+func measureRTT(ctx context.Context, name string, probe func(context.Context) error) Result {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	took := make([]time.Duration, 0, rounds)
-	for i := range rounds + 1 {
+	latencies := make([]time.Duration, 0, numProbes)
+	for i := range numProbes + 1 {
 		begin := time.Now()
-		if err := ask(ctx); ctx.Err() != nil {
-			return failed("network", name, fmt.Errorf("%d of %d answers within %v", i, rounds+1, brokerTime))
+		if err := probe(ctx); ctx.Err() != nil {
+			return failedResult("network", name, fmt.Errorf("received only %d of %d responses within %v", i, numProbes+1, brokerTimeout))
 		} else if err != nil {
-			return failed("network", name, err)
+			return failedResult("network", name, err)
 		}
-		if i > 0 { // the first one connects
-			took = append(took, time.Since(begin))
+		if i > 0 { // The first request includes connection setup.
+			latencies = append(latencies, time.Since(begin))
 		}
 	}
-	return judged("network", name, took, slowRound)
+	return latencyResult("network", name, latencies, maxMedianRTT)
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Result is what was measured of one thing.
+// Result is the outcome of one self-test.
 type Result struct {
 	Test     string `json:"test"`
 	Subject  string `json:"subject"`
@@ -14,27 +14,28 @@ type Result struct {
 	Measured string `json:"measured"`
 }
 
-// Good reports whether a node can do with it.
-func (r Result) Good() bool { return r.Result != "failed" }
+// Passed reports whether the test did not fail. Slow and skipped tests count as passed.
+func (r Result) Passed() bool { return r.Result != "failed" }
 
-func failed(test, subject string, err error) Result {
+func failedResult(test, subject string, err error) Result {
 	return Result{test, subject, "failed", err.Error()}
 }
 
-// judged is a result by its slower half: what is above most is slow.
-func judged(test, subject string, took []time.Duration, most time.Duration) Result {
-	slices.Sort(took)
-	half, late := took[len(took)/2], took[len(took)*99/100]
-	r := Result{test, subject, "good", fmt.Sprintf("half within %v, 99 of 100 within %v", round(half), round(late))}
-	if half > most {
+// latencyResult sorts latencies in place and summarizes them. The result is slow if the median
+// exceeds maxMedian.
+func latencyResult(test, subject string, latencies []time.Duration, maxMedian time.Duration) Result {
+	slices.Sort(latencies)
+	p50, p99 := latencies[len(latencies)/2], latencies[len(latencies)*99/100]
+	r := Result{test, subject, "good", fmt.Sprintf("p50 %v, p99 %v", roundDuration(p50), roundDuration(p99))}
+	if p50 > maxMedian {
 		r.Result = "slow"
-		r.Measured += fmt.Sprintf("; half should be within %v", most)
+		r.Measured += fmt.Sprintf("; p50 should not exceed %v", maxMedian)
 	}
 	return r
 }
 
-// round leaves three digits.
-func round(d time.Duration) time.Duration {
+// roundDuration rounds d to three significant digits, with at most microsecond precision.
+func roundDuration(d time.Duration) time.Duration {
 	unit := time.Microsecond
 	for d/unit >= 1000 {
 		unit *= 10

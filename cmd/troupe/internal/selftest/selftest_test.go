@@ -11,76 +11,76 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A clock is told to be off by what is certain, and by no more.
+// The reported clock skew is a lower bound.
 func TestClock(t *testing.T) {
 	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
-	for theirs, want := range map[time.Duration]string{0: "good", 900 * time.Millisecond: "good", time.Second: "good", 4 * time.Second: "failed", -4 * time.Second: "failed"} {
-		answer := http.Header{"Date": {now.Add(theirs).Format(http.TimeFormat)}}
-		if got := Clock("n", now, now.Add(10*time.Millisecond), answer); got.Result != want {
-			t.Errorf("off by %v: %+v, want %s", theirs, got, want)
+	for skew, want := range map[time.Duration]string{0: "good", 900 * time.Millisecond: "good", time.Second: "good", 4 * time.Second: "failed", -4 * time.Second: "failed"} {
+		header := http.Header{"Date": {now.Add(skew).Format(http.TimeFormat)}}
+		if got := CheckClock("n", now, now.Add(10*time.Millisecond), header); got.Result != want {
+			t.Errorf("skew %v: got %+v, want %s", skew, got, want)
 		}
 	}
-	if got := Clock("n", now, now, http.Header{}); got.Good() {
-		t.Errorf("no time at all: %+v", got)
+	if got := CheckClock("n", now, now, http.Header{}); got.Passed() {
+		t.Errorf("missing Date header: got %+v, want failure", got)
 	}
 }
 
-// What is measured leaves nothing behind, and a directory that cannot be written fails.
+// CheckDisk leaves no files and fails if the directory is not writable.
 func TestDisk(t *testing.T) {
 	dir := t.TempDir()
-	all := Disk(&looking{Context: t.Context(), dir: dir}, dir)
-	if len(all) != 2 || !all[0].Good() || !all[1].Good() {
+	all := CheckDisk(&dirProbeContext{Context: t.Context(), dir: dir}, dir)
+	if len(all) != 2 || !all[0].Passed() || !all[1].Passed() {
 		t.Errorf("%+v", all)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Error(left, err)
 	}
-	if all := Disk(t.Context(), dir+"/nothing"); len(all) != 1 || all[0].Good() {
+	if all := CheckDisk(t.Context(), dir+"/nothing"); len(all) != 1 || all[0].Passed() {
 		t.Errorf("%+v", all)
 	}
 }
 
-// looking lists a directory whenever it is asked whether to go on, and ends each measurement in its
-// tenth round.
-type looking struct {
+// dirProbeContext lists a directory on every call to Err, and reports cancellation on every tenth
+// call.
+type dirProbeContext struct {
 	context.Context
 	dir   string
 	seen  []os.DirEntry
-	asked int
+	calls int
 }
 
-func (l *looking) Err() error {
+func (l *dirProbeContext) Err() error {
 	now, _ := os.ReadDir(l.dir)
 	l.seen = append(l.seen, now...)
-	if l.asked++; l.asked%10 == 0 {
+	if l.calls++; l.calls%10 == 0 {
 		return context.Canceled
 	}
 	return nil
 }
 
-// Who is killed in the middle leaves nothing, either.
-func TestDiskHasNoFile(t *testing.T) {
-	l := &looking{Context: t.Context(), dir: t.TempDir()}
-	if Disk(l, l.dir); len(l.seen) > 0 {
+// No file is visible during the measurement, so a killed process leaves none.
+func TestDiskUsesUnlinkedFile(t *testing.T) {
+	l := &dirProbeContext{Context: t.Context(), dir: t.TempDir()}
+	if CheckDisk(l, l.dir); len(l.seen) > 0 {
 		t.Errorf("%v", l.seen)
 	}
 }
 
-// A test never takes what a node on the same disk needs.
-func TestDiskThatIsNearlyFull(t *testing.T) {
+// The throughput test must not push a node on the same disk below its free space threshold.
+func TestDiskPreservesFreeSpace(t *testing.T) {
 	for free, want := range map[int64]bool{0: false, 2 << 30: false, 3 << 30: true} {
-		if got := roomy(storage.Room{Free: free, Total: 40 << 30}); got != want {
+		if got := hasSpaceForTest(storage.Room{Free: free, Total: 40 << 30}); got != want {
 			t.Errorf("%d MiB free: %t", free>>20, got)
 		}
 	}
 }
 
-// A broker that hangs does not take the time of those after it.
-func TestABrokerThatHangs(t *testing.T) {
+// An unresponsive broker fails within brokerTimeout.
+func TestMeasureRTTTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		r := answers(t.Context(), "b", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
-		if r.Good() || time.Since(began) > brokerTime {
+		r := measureRTT(t.Context(), "b", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+		if r.Passed() || time.Since(began) > brokerTimeout {
 			t.Errorf("%+v after %v", r, time.Since(began))
 		}
 	})

@@ -13,22 +13,22 @@ import (
 	"github.com/troupe-mq/troupe/storage/wal"
 )
 
-// Restored notes in the data directory of a node that does not run that it was restored from a
-// backup, with those of all other nodes, and is to be used as it is.
-func Restored(dir string, out io.Writer) error {
-	at := filepath.Join(dir, "store")
-	if _, err := os.Stat(at); err != nil {
-		return fmt.Errorf("%s is not the data directory of a node: %w", dir, err)
+// MarkRestored records that a stopped node's data directory was restored from a backup of the whole
+// cluster, so that the node accepts its older state.
+func MarkRestored(dir string, out io.Writer) error {
+	storeDir := filepath.Join(dir, "store")
+	if _, err := os.Stat(storeDir); err != nil {
+		return fmt.Errorf("%s is not a node data directory: %w", dir, err)
 	}
-	var failed error
-	s, err := wal.Open(badger.Options{Dir: at, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed = err }})
+	var fatalErr error
+	s, err := wal.Open(badger.Options{Dir: storeDir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { fatalErr = err }})
 	if err != nil {
 		return err
 	}
 	n, err := storage.MarkRestored(s)
-	if err := errors.Join(err, failed, s.Close()); err != nil {
+	if err := errors.Join(err, fatalErr, s.Close()); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s is used as it is when node %d starts. Do the same for all other nodes before you start the first one.\n", dir, n.NodeID)
+	fmt.Fprintf(out, "Marked %s as restored for node %d. Mark every node's data directory before you start any node.\n", dir, n.NodeID)
 	return nil
 }

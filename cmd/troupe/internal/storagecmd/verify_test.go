@@ -19,8 +19,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// logs returns appends of two replicas, with entries whose data can be found in a file.
-func logs() []store.Append {
+// testAppends returns appends for two replicas, with payloads that are easy to locate on disk.
+func testAppends() []store.Append {
 	var all []store.Append
 	for r := store.ReplicaID(1); r <= 2; r++ {
 		start := store.Position{Index: 10, Term: 5}
@@ -37,8 +37,8 @@ func logs() []store.Append {
 	return all
 }
 
-// directory is a stopped node's.
-func directory(t *testing.T) string {
+// newDataDir creates the data directory of a stopped node.
+func newDataDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	at := filepath.Join(dir, "store")
@@ -49,29 +49,29 @@ func directory(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.Write(logs()), s.Close()); err != nil {
+	if err := errors.Join(s.Write(testAppends()), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return dir
 }
 
-func TestAWholeDirectoryIsProved(t *testing.T) {
+func TestVerifyOfflineIntactStore(t *testing.T) {
 	var out, progress bytes.Buffer
-	if err := Stopped(t.Context(), directory(t), &Report{Out: &out, Progress: &progress}); err != nil {
+	if err := VerifyOffline(t.Context(), newDataDir(t), &Report{Out: &out, Progress: &progress}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"replica 1 of shard 7: entries 11 to 60, 98.0 KiB, checkpoint at 10: whole\n",
-		"2 replicas, 100 entries, 196.0 KiB read", "had to reach transaction 1 when it was opened and is at 1",
+		"replica 1 of Raft group 7: entries 11 to 60, 98.0 KiB, checkpoint at 10: OK\n",
+		"2 replicas, 100 entries, 196.0 KiB read", "minimum expected store transaction 1, current 1",
 	} {
 		if !strings.Contains(out.String(), want) {
-			t.Errorf("no %q in\n%s", want, &out)
+			t.Errorf("output does not contain %q:\n%s", want, &out)
 		}
 	}
 }
 
-func TestADamagedDirectoryIsTold(t *testing.T) {
-	dir := directory(t)
+func TestVerifyOfflineReportsCorruption(t *testing.T) {
+	dir := newDataDir(t)
 	files, _ := filepath.Glob(filepath.Join(dir, "store", "*.vlog"))
 	content, err := os.ReadFile(files[0])
 	if err != nil {
@@ -79,52 +79,52 @@ func TestADamagedDirectoryIsTold(t *testing.T) {
 	}
 	at := bytes.Index(content, bytes.Repeat([]byte{2, 30}, 100))
 	if at < 0 {
-		t.Fatal("the entry is not where it should be")
+		t.Fatal("entry not found in the value log")
 	}
 	content[at] ^= 1
 	if err := os.WriteFile(files[0], content, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err = Stopped(t.Context(), dir, &Report{Out: &out, Progress: &out})
-	if !errors.Is(err, ErrDamaged) || !strings.Contains(out.String(), "replica 2") || !strings.Contains(out.String(), "DAMAGED") {
+	err = VerifyOffline(t.Context(), dir, &Report{Out: &out, Progress: &out})
+	if !errors.Is(err, ErrCorrupt) || !strings.Contains(out.String(), "replica 2") || !strings.Contains(out.String(), "CORRUPT") {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	if err := Stopped(t.Context(), t.TempDir(), &Report{Out: &out, Progress: &out}); err == nil || errors.Is(err, ErrDamaged) {
-		t.Fatalf("a directory of something else: %v", err)
+	if err := VerifyOffline(t.Context(), t.TempDir(), &Report{Out: &out, Progress: &out}); err == nil || errors.Is(err, ErrCorrupt) {
+		t.Fatalf("empty directory: got %v, want an error other than ErrCorrupt", err)
 	}
 }
 
-func TestARunningNodeVerifiesItself(t *testing.T) {
+func TestVerifyOnline(t *testing.T) {
 	s := memory.New()
-	if err := s.Write(logs()); err != nil {
+	if err := s.Write(testAppends()); err != nil {
 		t.Fatal(err)
 	}
-	answer := func() io.Reader {
+	response := func() io.Reader {
 		w := httptest.NewRecorder()
 		httpapi.Verify(t.Context(), w, s)
 		return w.Body
 	}
 	var out bytes.Buffer
-	if err := Running(answer(), &Report{Out: &out, Progress: &out}); err != nil {
+	if err := ReadOnlineResults(response(), &Report{Out: &out, Progress: &out}); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
 	}
 	s.Corrupt(1, 20)
 	s.Corrupt(1, 33)
 	out.Reset()
-	err := Running(answer(), &Report{Out: &out, Progress: &out})
-	if !errors.Is(err, ErrDamaged) || !strings.Contains(out.String(), "entry 20 ") || !strings.Contains(out.String(), "entry 33 ") ||
-		!strings.Contains(out.String(), "replica 2 of shard 7: entries 11 to 60") {
+	err := ReadOnlineResults(response(), &Report{Out: &out, Progress: &out})
+	if !errors.Is(err, ErrCorrupt) || !strings.Contains(out.String(), "entry 20 ") || !strings.Contains(out.String(), "entry 33 ") ||
+		!strings.Contains(out.String(), "replica 2 of Raft group 7: entries 11 to 60") {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	if err := Running(io.LimitReader(answer(), 100), &Report{Out: &out, Progress: &out}); err == nil || errors.Is(err, ErrDamaged) {
-		t.Fatalf("half an answer: %v", err)
+	if err := ReadOnlineResults(io.LimitReader(response(), 100), &Report{Out: &out, Progress: &out}); err == nil || errors.Is(err, ErrCorrupt) {
+		t.Fatalf("truncated response: got %v, want an error other than ErrCorrupt", err)
 	}
 }
 
-// TestARestoredDirectoryIsTakenUpAgain restores one whose node had given it up already.
-func TestARestoredDirectoryIsTakenUpAgain(t *testing.T) {
-	dir := directory(t)
+// MarkRestored reinstates an incarnation that the node had already abandoned.
+func TestMarkRestoredRecoversIncarnation(t *testing.T) {
+	dir := newDataDir(t)
 	open := func() *badger.Store {
 		s, err := badger.Open(badger.Options{Dir: filepath.Join(dir, "store"), Fatal: func(err error) { t.Error(err) }})
 		if err != nil {
@@ -133,16 +133,16 @@ func TestARestoredDirectoryIsTakenUpAgain(t *testing.T) {
 		return s
 	}
 	s := open()
-	founders := map[store.NodeID]uint64{1: 10, 2: 20}
-	gaveUp := store.Node{
-		NodeID: 2, Incarnation: 21, Gave: 20, GaveFounders: founders, Run: store.Run{Incarnation: 21, Number: 3},
+	initialMembers := map[store.NodeID]uint64{1: 10, 2: 20}
+	abandoned := store.Node{
+		NodeID: 2, Incarnation: 21, Gave: 20, GaveFounders: initialMembers, Run: store.Run{Incarnation: 21, Number: 3},
 		Peers: map[store.NodeID]store.Run{1: {Incarnation: 10, Number: 7, Reached: 99}},
 	}
-	if err := errors.Join(s.WriteNode(gaveUp), s.Close()); err != nil {
+	if err := errors.Join(s.WriteNode(abandoned), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if err := Restored(dir, &out); err != nil || !strings.Contains(out.String(), "node 2") {
+	if err := MarkRestored(dir, &out); err != nil || !strings.Contains(out.String(), "node 2") {
 		t.Fatalf("%v\n%s", err, &out)
 	}
 	s = open()
@@ -151,19 +151,19 @@ func TestARestoredDirectoryIsTakenUpAgain(t *testing.T) {
 	if err := errors.Join(err, failed, s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	// another disk, saved later, may have entries of the next terms
+	// The term must jump because a later backup of another node may contain later terms.
 	for _, r := range states {
 		if r.Term < 1000 || r.Last != (store.Position{Index: 60, Term: 5}) {
-			t.Errorf("replica %d goes on at %+v", r.Replica, r)
+			t.Errorf("replica %d: got state %+v, want a higher term and an unchanged log", r.Replica, r)
 		}
 	}
 	if !n.Rewound || len(states) != 2 {
-		t.Errorf("%d replicas, ids are to be skipped: %v", len(states), n.Rewound)
+		t.Errorf("got %d replicas and rewound=%v, want 2 and true", len(states), n.Rewound)
 	}
-	if n.Incarnation != 20 || n.Gave != 0 || !maps.Equal(n.Founders, founders) || len(n.Peers)+len(n.GaveFounders) > 0 {
-		t.Errorf("its record: %+v", n)
+	if n.Incarnation != 20 || n.Gave != 0 || !maps.Equal(n.Founders, initialMembers) || len(n.Peers)+len(n.GaveFounders) > 0 {
+		t.Errorf("unexpected node record: %+v", n)
 	}
-	if err := Restored(t.TempDir(), &out); err == nil {
-		t.Error("an empty directory was taken for one")
+	if err := MarkRestored(t.TempDir(), &out); err == nil {
+		t.Error("MarkRestored accepted an empty directory")
 	}
 }

@@ -8,23 +8,22 @@ import (
 	"testing"
 )
 
-// A signal is only on its way when it has been sent: who is told that a node hangs must not get
-// another answer from it.
-func TestAHeldNodeStandsStill(t *testing.T) {
+// Signal delivery is asynchronous, but a node must not respond after setPaused returns.
+func TestPauseWaitsForProcessToStop(t *testing.T) {
 	busy := Options{Binary: "sh", Args: func(Node) []string { return []string{"-c", "while :; do :; done"} }}
-	c, err := start(busy, Node{ID: 1}, &lines{w: io.Discard}, nil)
+	c, err := startProcess(busy, Node{ID: 1}, &logMux{w: io.Discard}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.kill()
 	for round := range 50 {
-		if err := c.hold(true); err != nil {
+		if err := c.setPaused(true); err != nil {
 			t.Fatal(err)
 		}
 		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.cmd.Process.Pid)); !bytes.Contains(stat, []byte(") T ")) {
-			t.Fatalf("in round %d it runs on: %.20s, %v", round, stat, err)
+			t.Fatalf("round %d: process is still running: %.20s, %v", round, stat, err)
 		}
-		if err := c.hold(false); err != nil {
+		if err := c.setPaused(false); err != nil {
 			t.Fatal(err)
 		}
 	}

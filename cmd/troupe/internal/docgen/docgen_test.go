@@ -10,24 +10,24 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func commands() *cobra.Command {
+func newTestRoot() *cobra.Command {
 	root := &cobra.Command{Use: "troupe", Short: "A broker"}
 	topic := &cobra.Command{Use: "topic", Short: "Topics"}
 	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List them", Run: func(*cobra.Command, []string) {}}
-	list.Flags().IntP("count", "n", 7, "how many")
+	list.Flags().IntP("count", "n", 7, "number of topics")
 	secret := &cobra.Command{Use: "secret", Hidden: true, Run: func(*cobra.Command, []string) {}}
 	topic.AddCommand(list, secret)
-	root.AddCommand(topic, Tree(), Pages("v1"))
+	root.AddCommand(topic, TreeCommand(), ManCommand("v1"))
 	return root
 }
 
-// Programs read commands, flags and their defaults.
+// The JSON tree includes commands, flags and defaults.
 func TestTree(t *testing.T) {
-	c := commands()
+	c := newTestRoot()
 	var out strings.Builder
 	c.SetOut(&out)
 	c.SetArgs([]string{"commands"})
-	var got command
+	var got commandInfo
 	if err := c.Execute(); err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestTree(t *testing.T) {
 		if noun.Name != "topic" {
 			continue
 		}
-		if len(noun.Commands) != 1 || noun.Commands[0].Aliases[0] != "ls" || noun.Commands[0].Flags[0] != (option{"count", "n", "int", "7", "how many"}) {
+		if len(noun.Commands) != 1 || noun.Commands[0].Aliases[0] != "ls" || noun.Commands[0].Flags[0] != (flagInfo{"count", "n", "int", "7", "number of topics"}) {
 			t.Errorf("%+v", noun)
 		}
 		return
@@ -46,15 +46,15 @@ func TestTree(t *testing.T) {
 	t.Error("topic is missing")
 }
 
-// There is a page for each command that is shown, with its flags and where to read on.
+// Every visible command has a man page with its flags and cross-references.
 func TestPages(t *testing.T) {
-	c, dir := commands(), filepath.Join(t.TempDir(), "man1")
+	c, dir := newTestRoot(), filepath.Join(t.TempDir(), "man1")
 	c.SetArgs([]string{"man", dir})
 	if err := c.Execute(); err != nil {
 		t.Fatal(err)
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "troupe-topic-list.1"))
-	for _, want := range []string{"List them", "how many", "troupe-topic(1)", "troupe v1"} {
+	for _, want := range []string{"List them", "number of topics", "troupe-topic(1)", "troupe v1"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%v: %q is missing in\n%s", err, want, page)
 		}

@@ -1,0 +1,230 @@
+package dev
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/broker/httpauth"
+)
+
+// faultAPIPortOffset is the offset of the local fault injection API from the first node's Kafka
+// port.
+const faultAPIPortOffset = 5
+
+func (o *Options) faultAPIAddress() string {
+	return fmt.Sprintf("127.0.0.1:%d", o.BasePort+faultAPIPortOffset)
+}
+
+// faultHandlers maps URL paths to fault injection handlers.
+var faultHandlers = map[string]func(*cluster, Node, url.Values) error{
+	"pause":     func(c *cluster, n Node, _ url.Values) error { return c.setPaused(n, true) },
+	"resume":    func(c *cluster, n Node, _ url.Values) error { return c.resume(n) },
+	"kill":      func(c *cluster, n Node, _ url.Values) error { return c.takeDown(n, (*nodeProcess).kill) },
+	"stop":      func(c *cluster, n Node, _ url.Values) error { return c.takeDown(n, (*nodeProcess).stop) },
+	"restart":   func(c *cluster, n Node, _ url.Values) error { return c.restart(n) },
+	"partition": (*cluster).partitionNode,
+	"isolate":   func(c *cluster, n Node, _ url.Values) error { return c.setBlocked(n, c.nodes, true) },
+	"heal":      func(c *cluster, n Node, _ url.Values) error { return c.setBlocked(n, c.nodes, false) },
+	"slow":      forwardFault("slow"), "disk": forwardFault("disk"), "drop": forwardFault("drop"),
+}
+
+// faultAPIHelp is the API's usage page. %[1]s is the API address.
+const faultAPIHelp = `Fault injection API. Set node to a node ID or all.
+
+curl -X POST 'http://%[1]s/pause?node=2'                # freeze the process; connections stay open
+curl -X POST 'http://%[1]s/resume?node=2'
+curl -X POST 'http://%[1]s/kill?node=2'                 # kill -9 without automatic restart
+curl -X POST 'http://%[1]s/stop?node=2'                 # shut down gracefully without automatic restart
+curl -X POST 'http://%[1]s/restart?node=2'              # restart and wait until the node is ready
+curl -X POST 'http://%[1]s/partition?node=1&from=2'     # disconnect two nodes; clients still reach both
+curl -X POST 'http://%[1]s/isolate?node=2'              # disconnect from all other nodes
+curl -X POST 'http://%[1]s/heal?node=all'               # restore peer connections
+curl -X POST 'http://%[1]s/slow?node=2&by=300ms'        # delay every response; 0s resets
+curl -X POST 'http://%[1]s/disk?node=2&full=true'       # simulate a full disk; false resets
+curl -X POST 'http://%[1]s/drop?node=all&api=Produce&next=1'              # drop the next request on each node
+curl -X POST 'http://%[1]s/drop?node=all&api=Produce&next=1&what=answer'  # process the request but drop the response
+`
+
+// serveFaultAPI starts the fault injection HTTP server and returns a function that stops it.
+func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
+	l, err := net.Listen("tcp", c.options.faultAPIAddress())
+	if err != nil {
+		return nil, err
+	}
+	m := http.NewServeMux()
+	m.HandleFunc("GET /{$}", httpauth.Local(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, faultAPIHelp, c.options.faultAPIAddress())
+	}))
+	for name, fault := range faultHandlers {
+		m.HandleFunc("POST /"+name, httpauth.Local(func(w http.ResponseWriter, r *http.Request) {
+			targets, err := selectNodes(nodes, "node", r.FormValue("node"))
+			if err != nil {
+				http.Error(w, err.Error(), http.StatusBadRequest)
+				return
+			}
+			if err := forEachNode(targets, func(n Node) error { return fault(c, n, r.Form) }); err != nil {
+				http.Error(w, err.Error(), http.StatusConflict)
+				return
+			}
+			w.WriteHeader(http.StatusNoContent)
+		}))
+	}
+	s := &http.Server{Handler: m, ReadHeaderTimeout: 5 * time.Second}
+	go func() { _ = s.Serve(l) }() // Serve returns when the server is closed.
+	return func() { _ = s.Close() }, nil
+}
+
+// selectNodes parses a request parameter that contains a node ID or "all".
+func selectNodes(nodes []Node, field, name string) ([]Node, error) {
+	if name == "all" {
+		return nodes, nil
+	}
+	id, err := strconv.Atoi(name)
+	if err != nil || id < 1 || id > len(nodes) {
+		return nil, fmt.Errorf("%s must be 1 to %d or all, got %q", field, len(nodes), name)
+	}
+	return nodes[id-1 : id], nil
+}
+
+// forEachNode calls do for all nodes concurrently, because a node's readiness may depend on its
+// peers.
+func forEachNode(nodes []Node, do func(Node) error) error {
+	errs := make([]error, len(nodes))
+	var all sync.WaitGroup
+	for i, n := range nodes {
+		all.Go(func() {
+			if err := do(n); err != nil {
+				errs[i] = fmt.Errorf("node %d: %w", n.ID, err)
+			}
+		})
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}
+
+// Errors returned for requests during startup and shutdown.
+var (
+	errNotReady     = errors.New("the cluster is not ready yet")
+	errShuttingDown = errors.New("the cluster is shutting down")
+)
+
+// runOnEventLoop runs f on the goroutine that owns the cluster state and returns its error.
+func (c *cluster) runOnEventLoop(f func() error) error {
+	done := make(chan error, 1)
+	do := func() {
+		if !c.ready {
+			done <- errNotReady
+			return
+		}
+		done <- f()
+	}
+	select {
+	case c.requests <- do:
+		return <-done
+	case <-c.done:
+		return errShuttingDown
+	}
+}
+
+// errNodeDown is returned when an operation requires a running node.
+var errNodeDown = errors.New("node is not running; restart it first")
+
+// runningProcess returns the node's process, or errNodeDown if it has exited.
+func (c *cluster) runningProcess(n Node) (process *nodeProcess, err error) {
+	err = c.runOnEventLoop(func() error {
+		if process = c.children[n.ID]; process.hasExited() {
+			return errNodeDown
+		}
+		return nil
+	})
+	return process, err
+}
+
+func (c *cluster) setPaused(n Node, paused bool) error {
+	process, err := c.runningProcess(n)
+	if err != nil {
+		return err
+	}
+	return process.setPaused(paused)
+}
+
+// resume resumes a paused node and sends it any network partition changes that it missed.
+func (c *cluster) resume(n Node) error {
+	if err := c.setPaused(n, false); err != nil {
+		return err
+	}
+	return c.pushBlockedPeers(n)
+}
+
+// takeDown terminates a node by calling end and disables its automatic restart.
+func (c *cluster) takeDown(n Node, end func(*nodeProcess)) error {
+	var process *nodeProcess
+	err := c.runOnEventLoop(func() error {
+		process, c.down[n.ID] = c.children[n.ID], true
+		return nil
+	})
+	if err == nil {
+		end(process)
+	}
+	return err
+}
+
+// restart stops a node if necessary, starts it and waits for readiness. A partitioned node may
+// never become ready, so in that case restart only waits for its HTTP listener.
+func (c *cluster) restart(n Node) error {
+	if err := c.takeDown(n, (*nodeProcess).stop); err != nil {
+		return err
+	}
+	partitioned := false
+	err := c.runOnEventLoop(func() error {
+		if !c.down[n.ID] {
+			return errors.New("node was started by a concurrent request")
+		}
+		c.down[n.ID], partitioned = false, len(c.blocked.forNode(n)) > 0
+		return c.startNode(n)
+	})
+	if err != nil {
+		return err
+	}
+	if partitioned {
+		return c.pushBlockedPeers(n)
+	}
+	return awaitReady(c.context, []Node{n})
+}
+
+// forwardFault returns a handler that forwards the named fault to the node's own HTTP API.
+func forwardFault(name string) func(*cluster, Node, url.Values) error {
+	return func(c *cluster, n Node, q url.Values) error {
+		if _, err := c.runningProcess(n); err != nil {
+			return err
+		}
+		return n.postFault(c.context, name, q)
+	}
+}
+
+// postFault sends a fault injection request to the node.
+func (n Node) postFault(ctx context.Context, name string, q url.Values) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("http://127.0.0.1:%d/dev/%s?%s", n.Port+httpPortOffset, name, q.Encode()), nil)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusNoContent {
+		return nil
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
+	return errors.Join(errors.New(strings.TrimSpace(string(body))), err)
+}

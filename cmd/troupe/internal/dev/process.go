@@ -1,0 +1,167 @@
+package dev
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// nodeProcess is the child process of one node.
+type nodeProcess struct {
+	node     Node
+	cmd      *exec.Cmd
+	stopping atomic.Bool
+	paused   atomic.Bool   // stopped with SIGSTOP
+	exited   chan struct{} // closed when the process has exited
+	err      error         // result of Wait; valid once exited is closed
+
+	mu          sync.Mutex
+	recentLines []string // guarded by mu
+}
+
+// maxRecentLines is the number of output lines included in an exit error.
+const maxRecentLines = 10
+
+// startProcess starts a node. If it exits unexpectedly, the process is sent on died.
+func startProcess(o Options, n Node, out *logMux, died chan<- *nodeProcess) (*nodeProcess, error) {
+	c := &nodeProcess{node: n, cmd: exec.Command(o.Binary, o.Args(n)...), exited: make(chan struct{})}
+	c.cmd.SysProcAttr = childAttributes()
+	r, w := io.Pipe()
+	c.cmd.Stdout, c.cmd.Stderr = w, w
+	if err := c.cmd.Start(); err != nil {
+		return nil, fmt.Errorf("start node %d: %w", n.ID, err)
+	}
+	read := make(chan struct{})
+	go func() {
+		defer close(read)
+		c.forwardOutput(r, out)
+	}()
+	go func() {
+		c.err = c.cmd.Wait()
+		w.Close()
+		<-read
+		close(c.exited)
+		if !c.stopping.Load() {
+			died <- c
+		}
+	}()
+	return c, nil
+}
+
+// forwardOutput copies the node's output to out and retains the most recent lines.
+func (c *nodeProcess) forwardOutput(r io.Reader, out *logMux) {
+	s := bufio.NewScanner(r)
+	s.Buffer(nil, 1<<20)
+	for s.Scan() {
+		out.printNodeLine(c.node.ID, s.Text())
+		c.mu.Lock()
+		c.recentLines = append(c.recentLines, s.Text())
+		if len(c.recentLines) > maxRecentLines {
+			c.recentLines = c.recentLines[1:]
+		}
+		c.mu.Unlock()
+	}
+}
+
+// exitStatus describes the exit status. The process must have exited.
+func (c *nodeProcess) exitStatus() string {
+	if c.err != nil {
+		return c.err.Error()
+	}
+	return "exit code 0"
+}
+
+func (c *nodeProcess) exitError() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return fmt.Errorf("node %d exited unexpectedly (%s); last output:\n%s", c.node.ID, c.exitStatus(), strings.Join(c.recentLines, "\n"))
+}
+
+// hasExited reports whether the process has exited.
+func (c *nodeProcess) hasExited() bool {
+	select {
+	case <-c.exited:
+		return true
+	default:
+		return false
+	}
+}
+
+// pauseTimeout limits the wait for a process to stop. A thread that takes longer is blocked in the
+// kernel, for example on disk I/O, and stops before it returns to user space.
+const pauseTimeout = 10 * time.Second
+
+// setPaused pauses or resumes the process. Pausing waits for all threads to stop, because on a busy
+// machine they can still serve requests after the signal is sent.
+func (c *nodeProcess) setPaused(paused bool) error {
+	c.paused.Store(paused)
+	if !paused {
+		return c.cmd.Process.Signal(resumeSignal)
+	}
+	if err := c.cmd.Process.Signal(pauseSignal); err != nil {
+		return err
+	}
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for end := time.Now().Add(pauseTimeout); c.paused.Load() && isRunning(c.cmd.Process.Pid) && time.Now().Before(end); {
+		<-tick.C
+	}
+	return nil
+}
+
+// stop shuts the node down gracefully, kills it after shutdownTimeout, and waits for it to exit.
+func (c *nodeProcess) stop() {
+	c.terminate()
+	select {
+	case <-c.exited:
+	case <-time.After(shutdownTimeout):
+		c.kill()
+	}
+}
+
+func (c *nodeProcess) terminate() {
+	c.stopping.Store(true)
+	if c.paused.Load() {
+		_ = c.setPaused(false) // A paused process cannot handle SIGTERM.
+	}
+	_ = c.cmd.Process.Signal(syscall.SIGTERM) // The process may have exited.
+}
+
+// kill sends SIGKILL and waits for the process to exit.
+func (c *nodeProcess) kill() {
+	c.stopping.Store(true)
+	_ = c.cmd.Process.Kill() // The process may have exited.
+	<-c.exited
+}
+
+// logMux merges the output of several nodes, prefixing each line with the node name.
+type logMux struct {
+	mu    sync.Mutex
+	w     io.Writer
+	color bool
+}
+
+// colors are the ANSI foreground colors assigned to nodes in round-robin order.
+var colors = []int{36, 33, 35, 32, 34, 31}
+
+func (l *logMux) printNodeLine(id int, line string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	name := fmt.Sprintf("node-%d", id)
+	if l.color {
+		name = fmt.Sprintf("\x1b[%dm%s\x1b[0m", colors[(id-1)%len(colors)], name)
+	}
+	fmt.Fprintln(l.w, name, line)
+}
+
+func (l *logMux) print(text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	fmt.Fprint(l.w, text)
+}
