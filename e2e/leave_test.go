@@ -83,7 +83,7 @@ func TestADeadNodeIsDecommissioned(t *testing.T) {
 	waitSpread(t, c.Node(1), 1, 2, 3)
 	waitHealthy(t, c.Node(1))
 	for _, n := range healthAt(t, c.Node(1)).Nodes {
-		if n.Replicas < 6 || !n.Votes {
+		if n.Replicas < 6 || !n.MetadataVoter {
 			t.Errorf("after node 4 is gone: %+v", n)
 		}
 	}

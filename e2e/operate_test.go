@@ -199,7 +199,7 @@ func twoOfThreeDown(t *testing.T, c *cluster.Cluster) {
 	cluster.Eventually(t, 30*time.Second, "what waits names itself", func(context.Context) error {
 		h := healthAt(t, c.Node(1))
 		named := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
-			return p.Kind == health.Waiting && p.Partition == "nine-4" && p.Reason == "waiting for quorum: nodes [2 3], which are down" && p.MS >= health.SlowAfter
+			return p.Kind == health.Waiting && p.Partition == "nine-4" && p.Reason == "waiting for quorum: nodes [2 3], which are down" && p.MS >= health.StallThresholdMS
 		})
 		if !named || h.Healthy || h.Partitions.Leaderless != 10 {
 			return fmt.Errorf("%+v", h)

@@ -75,7 +75,7 @@ func waitReplica(t *testing.T, c *cluster.Cluster, at int32, role string) {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		for _, r := range all {
-			if r.Node == metadata.NodeID(at) && r.Role == role && r.InSync && !r.Coming {
+			if r.Node == metadata.NodeID(at) && r.Role == role && r.InSync && !r.Pending {
 				return nil
 			}
 		}

@@ -32,22 +32,22 @@ func (n *Node) Cluster(ctx context.Context) (ClusterStatus, error) { return n.co
 // SubmitAdminCommand submits an operator command to the metadata Raft group. A rejection error
 // includes the remedy.
 func (n *Node) SubmitAdminCommand(ctx context.Context, c metadata.Command) error {
-	return n.controller.Administer(ctx, c)
+	return n.controller.SubmitAdminCommand(ctx, c)
 }
 
 // SetMaintenance enables or disables maintenance mode for a node.
 func (n *Node) SetMaintenance(ctx context.Context, id metadata.NodeID, on bool) error {
-	return n.controller.Maintain(ctx, id, on)
+	return n.controller.SetMaintenance(ctx, id, on)
 }
 
 // PlanReplacement returns the effects of declaring a node's disk lost, without applying them.
 func (n *Node) PlanReplacement(id metadata.NodeID) (Replacement, error) {
-	return n.controller.Replacing(id)
+	return n.controller.PlanReplacement(id)
 }
 
 // SetReadOnlyReplicas sets the number of read-only replicas for every partition of a topic.
 func (n *Node) SetReadOnlyReplicas(ctx context.Context, topic string, readers int) error {
-	return n.controller.SetReaders(ctx, topic, readers)
+	return n.controller.SetReadOnlyReplicas(ctx, topic, readers)
 }
 
 // Promote turns the partition's read-only replica on the given node into an additional voter.

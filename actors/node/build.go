@@ -111,7 +111,7 @@ func (n *Node) openTransport() error {
 		Window:      n.windowBytes(),
 		Logger:      n.nodeCtx.Log,
 		Fatal:       n.config.Fatal,
-		Origin:      n.nodeCtx.Began,
+		Origin:      n.nodeCtx.StartTime,
 		Security:    n.config.Security,
 	})
 	if err != nil {
@@ -125,7 +125,7 @@ func (n *Node) openTransport() error {
 func (n *Node) initManagers() (err error) {
 	n.controller = controller.New(n.nodeCtx, controller.Options{
 		Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Space: n.space, QuorumStatus: n.QuorumStatus, Setting: n.Setting, ProposalBytes: n.config.maxProposalBytes(),
-		Skipped: n.members.Skipped,
+		OnIDsSkipped: n.members.Skipped,
 	})
 	n.replicaMgr, err = replicamgr.New(n.nodeCtx, n.replicas, replicamgr.Options{
 		Disk: n.store, Journal: n.writer, Host: n.host, Leaders: n.leaders, Groups: coordinators{n}, Space: n.space, Membership: n.members, Describe: n.registration, Submit: n.controller,
@@ -135,7 +135,7 @@ func (n *Node) initManagers() (err error) {
 	if err != nil {
 		return err
 	}
-	n.controller.Hosting, n.members.Hosting = n.replicaMgr, n.replicaMgr
+	n.controller.ReplicaMgr, n.members.Hosting = n.replicaMgr, n.replicaMgr
 	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
 		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.replicaMgr.UnhurriedStore(), Dir: n.config.Dir, Settings: n.Setting,
 		ScrubBy: n.config.Scrub, Keys: n.config.maxCompactionKeys(), Clocks: n.members.Clocks, Needs: n.members.Needs,

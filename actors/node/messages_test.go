@@ -19,11 +19,11 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew: only for what was added")
+var update = flag.Bool("update", false, "rewrite the golden files; use only for added messages or fields")
 
-// messages are all that nodes send each other as JSON, by the question that it is asked or answered
-// with: a zero value of each.
-func messages() map[string]reflect.Value {
+// rpcMessages returns a zero value of every JSON request and response type, keyed by golden file
+// name.
+func rpcMessages() map[string]reflect.Value {
 	n := &Node{nodeCtx: nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})}
 	n.members = membership.New(n.nodeCtx, membership.Options{})
 	n.registerRPCHandlers()
@@ -40,27 +40,27 @@ func messages() map[string]reflect.Value {
 	return all
 }
 
-// fill sets every field within v to something that is not its zero value.
-func fill(v reflect.Value) {
+// fillNonZero recursively sets every field of v to a non-zero value.
+func fillNonZero(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem())
+		fillNonZero(v.Elem())
 	case reflect.Struct:
-		for at := range v.NumField() {
-			if f := v.Type().Field(at); f.Tag.Get("json") != "-" && (f.IsExported() || f.Anonymous) && v.Field(at).CanSet() {
-				fill(v.Field(at))
+		for i := range v.NumField() {
+			if f := v.Type().Field(i); f.Tag.Get("json") != "-" && (f.IsExported() || f.Anonymous) && v.Field(i).CanSet() {
+				fillNonZero(v.Field(i))
 			}
 		}
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		fill(v.Index(0))
+		fillNonZero(v.Index(0))
 	case reflect.Array:
-		fill(v.Index(0))
+		fillNonZero(v.Index(0))
 	case reflect.Map:
 		k, e := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-		fill(k)
-		fill(e)
+		fillNonZero(k)
+		fillNonZero(e)
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(k, e)
 	case reflect.String:
@@ -78,14 +78,13 @@ func fill(v reflect.Value) {
 	}
 }
 
-// What nodes send each other is written as it was, so that nodes of two builds understand each
-// other. A field may be added: then its file is written anew, and the difference must be that field
-// alone.
+// RPC encodings must stay stable so that different versions interoperate. After adding a field,
+// regenerate the golden file and check that the field is the only difference.
 func TestGoldenMessages(t *testing.T) {
-	all := messages()
+	all := rpcMessages()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		v := all[name]
-		fill(v)
+		fillNonZero(v)
 		got, err := metadata.Marshal(v.Interface())
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -101,26 +100,26 @@ func TestGoldenMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(got, want) {
-			t.Errorf("%s: written as\n%s\nwas\n%s", name, got, want)
+			t.Errorf("%s: encoded as\n%s\nwant\n%s", name, got, want)
 		}
-		back := reflect.New(v.Type())
-		if err := json.Unmarshal(want, back.Interface()); err != nil || !reflect.DeepEqual(back.Elem().Interface(), v.Interface()) {
-			t.Errorf("%s: read as %+v (%v), was %+v", name, back.Elem(), err, v)
+		decoded := reflect.New(v.Type())
+		if err := json.Unmarshal(want, decoded.Interface()); err != nil || !reflect.DeepEqual(decoded.Elem().Interface(), v.Interface()) {
+			t.Errorf("%s: decoded as %+v (%v), want %+v", name, decoded.Elem(), err, v)
 		}
 	}
 }
 
-// Everything that the first build sent is still sent under its name, and read: the files are its
-// own. What is asked for by name alone must not be missing to a node of that build.
-func TestWhatTheFirstBuildSentIsStillSent(t *testing.T) {
+// Every field that the first version sent (testdata/first) must still be sent under the same name,
+// because nodes of that version depend on it.
+func TestMessagesRetainFirstVersionFields(t *testing.T) {
 	files, err := os.ReadDir(filepath.Join("testdata", "first"))
 	if err != nil || len(files) < 16 {
-		t.Fatalf("%d files (%v)", len(files), err)
+		t.Fatalf("got %d files (%v), want at least 16", len(files), err)
 	}
 	for _, f := range files {
 		name := strings.TrimSuffix(f.Name(), ".json")
-		var first, now any
-		for dir, v := range map[string]*any{"first": &first, "messages": &now} {
+		var first, current any
+		for dir, v := range map[string]*any{"first": &first, "messages": &current} {
 			b, err := os.ReadFile(filepath.Join("testdata", dir, name+".json"))
 			if err != nil {
 				t.Fatal(err)
@@ -129,19 +128,19 @@ func TestWhatTheFirstBuildSentIsStillSent(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if !within(first, now) {
-			t.Errorf("%s: %v is not all in %v", name, first, now)
+		if !isJSONSubset(first, current) {
+			t.Errorf("%s: %v is not a subset of %v", name, first, current)
 		}
 	}
 }
 
-// within reports whether all of a JSON value is in another one.
-func within(a, b any) bool {
+// isJSONSubset reports whether the JSON value b contains every field and element of a.
+func isJSONSubset(a, b any) bool {
 	switch a := a.(type) {
 	case map[string]any:
 		b, same := b.(map[string]any)
 		for k, v := range a {
-			if !same || !within(v, b[k]) {
+			if !same || !isJSONSubset(v, b[k]) {
 				return false
 			}
 		}
@@ -151,8 +150,8 @@ func within(a, b any) bool {
 		if !same || len(a) != len(b) {
 			return false
 		}
-		for at := range a {
-			if !within(a[at], b[at]) {
+		for i := range a {
+			if !isJSONSubset(a[i], b[i]) {
 				return false
 			}
 		}
@@ -161,30 +160,30 @@ func within(a, b any) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// What a newer build adds to a message keeps nobody from reading the rest of it: with a field more
-// in every object it is read as without, and what carries the metadata's types has it still.
-func TestUnknownFieldsOfMessages(t *testing.T) {
-	object := regexp.MustCompile(`\{("[A-Z])`) // not a map, whose keys are numbers or small
-	for name, v := range messages() {
+// An unknown field in every object must not affect decoding of the known fields. Metadata types
+// must also preserve the unknown field.
+func TestMessagesTolerateUnknownFields(t *testing.T) {
+	object := regexp.MustCompile(`\{("[A-Z])`) // matches structs only; map keys are numeric or lowercase
+	for name, v := range rpcMessages() {
 		b, err := os.ReadFile(filepath.Join("testdata", "messages", name+".json"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		more := object.ReplaceAll(b, []byte(`{"Tomorrow":{"is":1},$1`))
-		if err := metadata.Unmarshal(more, v.Addr().Interface()); err != nil {
+		extended := object.ReplaceAll(b, []byte(`{"Tomorrow":{"is":1},$1`))
+		if err := metadata.Unmarshal(extended, v.Addr().Interface()); err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		kept, err := metadata.Marshal(v.Interface())
+		reencoded, err := metadata.Marshal(v.Interface())
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		var first, now any
-		if json.Unmarshal(b, &first) != nil || json.Unmarshal(kept, &now) != nil || !within(first, now) {
-			t.Errorf("%s: read as %s, was %s", name, kept, more)
+		var first, current any
+		if json.Unmarshal(b, &first) != nil || json.Unmarshal(reencoded, &current) != nil || !isJSONSubset(first, current) {
+			t.Errorf("%s: round trip produced %s from %s", name, reencoded, extended)
 		}
-		if name == "enter" && !strings.Contains(string(kept), "Tomorrow") {
-			t.Errorf("a node that asks to be let in is handed on as %s, was %s", kept, more)
+		if name == "enter" && !strings.Contains(string(reencoded), "Tomorrow") {
+			t.Errorf("join request lost its unknown field: got %s from %s", reencoded, extended)
 		}
 	}
 }

@@ -60,7 +60,7 @@ type Node struct {
 	replicas   *replicamgr.Replicas
 	observer   *status.Observer
 	space      *logmgr.Space
-	controller *controller.Operator
+	controller *controller.Controller
 	logMgr     *logmgr.Upkeep
 	producers  *replica.ProducerLimiter
 	metaSync   *metasync.Syncer
@@ -116,7 +116,7 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Removed is closed when the running node is removed from the cluster. The caller should stop the
 // node and need not restart it.
-func (n *Node) Left() <-chan struct{} { return n.members.Left() }
+func (n *Node) Removed() <-chan struct{} { return n.members.Left() }
 
 // AwaitFormed implements handler.ReplicaPlacer.
 func (n *Node) AwaitFormed(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
@@ -142,7 +142,7 @@ func (n *Node) close() error {
 	if n.server != nil {
 		errs = append(errs, n.server.Close())
 	}
-	n.nodeCtx.End()
+	n.nodeCtx.WaitForTasks()
 	if n.groups != nil {
 		n.groups.Close()
 	}

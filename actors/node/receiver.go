@@ -88,7 +88,7 @@ func (n *Node) registerRPCHandlers() {
 	n.leaders.Answer(t)
 	n.space.Answer(t)
 	n.replicaMgr.Answer(t)
-	n.controller.Answer(t)
+	n.controller.RegisterRPCs(t)
 	n.observer.Answer(t)
 	n.transactions.Answer(t)
 	n.shares.Answer(t)

@@ -1,6 +1,6 @@
 //go:build !race
 
-// protoactor starts two remotes in one process with a race over the log of gRPC.
+// Starting two protoactor remotes in one process races on the gRPC logger.
 
 package node
 
@@ -17,8 +17,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// ours are the goroutines in which code of this module is, but for the tests' own.
-func ours() (found []string) {
+// moduleGoroutines returns the stacks of goroutines that run this module's code, excluding test
+// runners.
+func moduleGoroutines() (found []string) {
 	buffer := make([]byte, 8<<20)
 	for _, g := range strings.Split(string(buffer[:runtime.Stack(buffer, true)]), "\n\n") {
 		if strings.Contains(g, "troupe-mq/troupe/") && !strings.Contains(g, "testing.tRunner") {
@@ -28,10 +29,9 @@ func ours() (found []string) {
 	return found
 }
 
-// TestNothingRunsAfterStop starts a node, has it asked what it answers on goroutines of its own,
-// stops it, and looks for goroutines that are left.
-func TestNothingRunsAfterStop(t *testing.T) {
-	before := len(ours())
+// The test stops a node while RPC handler goroutines are running and checks for leaks.
+func TestStopLeaksNoGoroutines(t *testing.T) {
+	before := len(moduleGoroutines())
 	n, err := Start(Config{
 		ID: 1, Dir: t.TempDir(), Listeners: []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0", AdvertisedHost: "127.0.0.1", AdvertisedPort: 27001}},
 		Control: Endpoint{Listen: "127.0.0.1:0", Advertised: "127.0.0.1:27002"}, Bulk: Endpoint{Listen: "127.0.0.1:0", Advertised: "127.0.0.1:27003"},
@@ -44,11 +44,11 @@ func TestNothingRunsAfterStop(t *testing.T) {
 	select {
 	case <-n.Ready():
 	case <-time.After(time.Minute):
-		t.Error("it is not ready after a minute")
+		t.Error("node not ready after one minute")
 	}
-	answers := make(chan error, 104)
-	reply := func(_ []byte, err error) { answers <- err }
-	ask := func(times int) {
+	responses := make(chan error, 104)
+	reply := func(_ []byte, err error) { responses <- err }
+	sendRPCs := func(times int) {
 		for range times {
 			n.rpcs.Dispatch(1, "report", nil, reply)
 			n.rpcs.Dispatch(1, "standing", []byte("1"), reply)
@@ -56,33 +56,33 @@ func TestNothingRunsAfterStop(t *testing.T) {
 			n.rpcs.Dispatch(1, "ends", []byte("[]"), reply)
 		}
 	}
-	ask(25)
+	sendRPCs(25)
 	if err := n.Stop(); err != nil {
 		t.Error(err)
 	}
 	for range 100 {
 		select {
-		case <-answers:
+		case <-responses:
 		case <-time.After(time.Minute):
-			t.Fatal("a question was not answered")
+			t.Fatal("timed out waiting for an RPC response")
 		}
 	}
-	ask(1) // nothing that would run beside the stop, or after it, is begun
+	sendRPCs(1) // no task may start after Stop
 	for range 4 {
 		select {
-		case err := <-answers:
+		case err := <-responses:
 			if !errors.Is(err, nodectx.ErrStopping) {
-				t.Errorf("a node that has stopped went to work on a question: %v", err)
+				t.Errorf("stopped node returned %v, want ErrStopping", err)
 			}
 		case <-time.After(time.Minute):
-			t.Fatal("a question was not answered")
+			t.Fatal("timed out waiting for an RPC response")
 		}
 	}
-	left := ours()
-	for deadline := time.Now().Add(20 * time.Second); len(left) > before && time.Now().Before(deadline); left = ours() {
-		<-time.After(20 * time.Millisecond) // those of libraries end a moment later than Stop
+	remaining := moduleGoroutines()
+	for deadline := time.Now().Add(20 * time.Second); len(remaining) > before && time.Now().Before(deadline); remaining = moduleGoroutines() {
+		<-time.After(20 * time.Millisecond) // library goroutines exit shortly after Stop
 	}
-	if len(left) > before {
-		t.Errorf("%d goroutines are left of the node:\n%s", len(left)-before, strings.Join(left, "\n\n"))
+	if len(remaining) > before {
+		t.Errorf("leaked %d goroutines:\n%s", len(remaining)-before, strings.Join(remaining, "\n\n"))
 	}
 }

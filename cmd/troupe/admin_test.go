@@ -66,7 +66,7 @@ func (s *stagedCluster) Recover(_ context.Context, lost []metadata.NodeID, plan 
 }
 
 func (s *stagedCluster) Topic(_ context.Context, topic string) ([]node.ReplicaStatus, error) {
-	return []node.ReplicaStatus{{Partition: 1, Node: 7, Role: "reader", Coming: true, Lag: -1}}, nil
+	return []node.ReplicaStatus{{Partition: 1, Node: 7, Role: "reader", Pending: true, Lag: -1}}, nil
 }
 
 func (s *stagedCluster) SetReadOnlyReplicas(_ context.Context, topic string, n int) error {

@@ -46,7 +46,7 @@ func TestASelfTestWithoutBrokers(t *testing.T) {
 func TestStatusNamesCauses(t *testing.T) {
 	c := health.Cluster{Problems: []health.Problem{{Kind: health.NodeDown, Node: 3, Reason: "it is silent"}}}
 	for _, partition := range []string{"a-0", "a-1"} {
-		c.Problems = append(c.Problems, health.Problem{Kind: health.UnderReplicated, Node: -1, Partition: partition, Because: []metadata.NodeID{3}})
+		c.Problems = append(c.Problems, health.Problem{Kind: health.UnderReplicated, Node: -1, Partition: partition, CausedBy: []metadata.NodeID{3}})
 	}
 	var out strings.Builder
 	printStatus(&out, c)

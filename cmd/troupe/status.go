@@ -31,7 +31,7 @@ func printStatus(out io.Writer, c health.Cluster) {
 	fmt.Fprintln(w, "NODE\tUP\tSTATE\tVERSION\tRACK\tKAFKA\tMETADATA\tLEADERS\tPREFERRED\tREPLICAS\tDISK\tFREE")
 	for _, n := range c.Nodes {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.ID, choose(n.Up, "yes", "NO"), n.State, n.Version, choose(n.Rack == "", "-", n.Rack),
-			n.Kafka, choose(n.Votes, "votes", "follows"), n.Leaders, n.Prefers, n.Replicas, mebibytes(n.DiskUsed), mebibytes(n.DiskFree))
+			n.Kafka, choose(n.MetadataVoter, "votes", "follows"), n.Leaders, n.Prefers, n.Replicas, mebibytes(n.DiskUsed), mebibytes(n.DiskFree))
 	}
 	w.Flush()
 	p := c.Partitions

@@ -100,7 +100,7 @@ func describeTopicCommand(a *admin) *cobra.Command {
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintln(w, "PARTITION\tNODE\tROLE\tUP\tIN SYNC\tLAG\tBEHIND")
 			for _, r := range all {
-				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n", r.Partition, r.Node, r.Role, choose(r.Coming, " (coming)", ""), choose(r.Up, "yes", "NO"),
+				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n", r.Partition, r.Node, r.Role, choose(r.Pending, " (coming)", ""), choose(r.Up, "yes", "NO"),
 					choose(r.InSync, "yes", "NO"), choose(r.Lag < 0, "unknown", strconv.FormatInt(r.Lag, 10)), r.BehindMS)
 			}
 			return w.Flush()

@@ -90,7 +90,7 @@ func waitReader(t *testing.T, c *cluster.Cluster, topic string, at int32) {
 			return err
 		}
 		readers := slices.DeleteFunc(slices.Clone(all), func(r node.ReplicaStatus) bool { return r.Role != "reader" })
-		if len(readers) != 1 || int32(readers[0].Node) != at || !readers[0].InSync || readers[0].Coming {
+		if len(readers) != 1 || int32(readers[0].Node) != at || !readers[0].InSync || readers[0].Pending {
 			return fmt.Errorf("%+v", all)
 		}
 		return nil

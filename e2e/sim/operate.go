@@ -109,7 +109,7 @@ func (o *operator) calm() error {
 		if err := o.serves(m); err != nil {
 			return err
 		}
-		if err := m.Process.Node.Unready(); err != nil {
+		if err := m.Process.Node.CheckReady(); err != nil {
 			return fmt.Errorf("%s: %w", m.Name(), err)
 		}
 	}

@@ -126,7 +126,7 @@ func TestStaleMetadataFencesNodeWithoutDeletingRecords(t *testing.T) {
 				break
 			}
 		}
-		if s.request(s.follower, &kmsg.MetadataRequest{}) != nil || node.Unready() == nil {
+		if s.request(s.follower, &kmsg.MetadataRequest{}) != nil || node.CheckReady() == nil {
 			t.Error("the stale node serves clients or is ready")
 		}
 		s.expectLogStart(0)
@@ -134,7 +134,7 @@ func TestStaleMetadataFencesNodeWithoutDeletingRecords(t *testing.T) {
 
 		s.sever(s.metaLeader, s.follower, -1)
 		s.advance(10 * time.Second)
-		if err := node.Unready(); err != nil || !s.followerLeads() {
+		if err := node.CheckReady(); err != nil || !s.followerLeads() {
 			t.Errorf("after catching up: readiness error = %v, leads = %v", err, s.followerLeads())
 		}
 		s.expectLogStart(0)

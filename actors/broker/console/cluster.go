@@ -109,9 +109,9 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*view, erro
 
 // kinds are the kinds of problems in words.
 var kinds = map[health.Kind]string{
-	health.Apart: "no cluster", health.Leaderless: "without a leader", health.OutOfService: "with a replica out of service", health.NodeDown: "down",
-	health.NodeSilent: "silent", health.Waiting: "waiting", health.UnderReplicated: "with replicas that are not in sync", health.Lagging: "with a replica that is behind",
-	health.Aside: "store set aside", health.Resting: "not active", health.HeldBack: "held back", health.TooFew: "with fewer replicas than wanted", health.Moving: "moving",
+	health.NoCluster: "no cluster", health.Leaderless: "without a leader", health.OutOfService: "with a replica out of service", health.NodeDown: "down",
+	health.NodeUnresponsive: "silent", health.Waiting: "waiting", health.UnderReplicated: "with replicas that are not in sync", health.Lagging: "with a replica that is behind",
+	health.StoreQuarantined: "store set aside", health.NotActive: "not active", health.ConsumersBlocked: "held back", health.TooFewReplicas: "with fewer replicas than wanted", health.Moving: "moving",
 }
 
 func inKind(k health.Kind) string { return cmp.Or(kinds[k], string(k)) }

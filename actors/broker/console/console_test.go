@@ -77,7 +77,7 @@ func TestTheClusterAtAGlance(t *testing.T) {
 	h := health.Cluster{ClusterID: "c", MetaLeader: 1, Nodes: []health.Node{{ID: 1, Up: true, Kafka: evil}, {ID: 3, Rack: `"><img src=x onerror=alert(1)>`}}}
 	h.Problems = []health.Problem{{Kind: health.NodeDown, Node: 3, Reason: "this node cannot reach it"}}
 	for range 100 {
-		h.Problems = append(h.Problems, health.Problem{Kind: health.UnderReplicated, Node: -1, Partition: "orders-1", Reason: evil, Because: []metadata.NodeID{3}})
+		h.Problems = append(h.Problems, health.Problem{Kind: health.UnderReplicated, Node: -1, Partition: "orders-1", Reason: evil, CausedBy: []metadata.NodeID{3}})
 	}
 	h.Problems = append(h.Problems, health.Problem{Kind: health.Leaderless, Node: -1, Partition: "lost-0", Reason: "nobody is up"})
 	moving := []supervisor.Moving{{Topic: "orders", Partition: 2, To: []metadata.NodeID{1}, Done: .5, BytesLeft: 3 << 20, Stalled: evil}}

@@ -48,7 +48,7 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*view, error) 
 	p := &nodeView{Node: h.Nodes[at], This: h.Nodes[at].ID == c.options.Node.Self(), Leads: r.FormValue("leads") != ""}
 	v := &view{Title: "Node " + strconv.FormatInt(id, 10), Section: "cluster", Body: p, Live: 5}
 	for _, x := range h.Problems {
-		if x.Node != p.ID && !slices.Contains(x.Because, p.ID) {
+		if x.Node != p.ID && !slices.Contains(x.CausedBy, p.ID) {
 			continue
 		}
 		if len(p.Wrong) < shownEffects {

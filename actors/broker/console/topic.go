@@ -171,7 +171,7 @@ func (p *partitionView) addProducers(ctx context.Context, ask *asker) error {
 
 // role is what a member is, in words.
 func role(m node.ReplicaStatus) string {
-	if m.Coming {
+	if m.Pending {
 		return strings.TrimSpace(m.Role + ", coming")
 	}
 	return m.Role

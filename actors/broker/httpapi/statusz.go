@@ -45,7 +45,7 @@ func statusz(n Node, version string) http.HandlerFunc {
 			return
 		}
 		p := statusPage{Cluster: n.Health(r.Context()), Self: n.Status(), Version: version, At: time.Now().Format(time.DateTime + " MST")}
-		if err := n.Unready(); err != nil {
+		if err := n.CheckReady(); err != nil {
 			p.Unready = err.Error()
 		}
 		for _, one := range p.Nodes {

@@ -19,7 +19,7 @@ import (
 
 // Node is what the endpoints show of a node, and ask it for.
 type Node interface {
-	Unready() error
+	CheckReady() error
 	Status() node.Status
 	Stages() latency.Snapshot
 	Digest(topic string, partition int32) (node.Digest, error)
@@ -103,7 +103,7 @@ func debug(m *http.ServeMux, n Node) {
 // ready answers 200 while clients should come here, else 503 and why not.
 func ready(n Node) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		if err := n.Unready(); err != nil {
+		if err := n.CheckReady(); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}

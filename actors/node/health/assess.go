@@ -10,28 +10,28 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Picture is what one node knows of a cluster.
-type Picture struct {
-	Image      *metadata.Image
-	MetaLeader metadata.NodeID // -1 if unknown
-	Alive      func(metadata.NodeID) bool
-	Leader     func(storage.RaftGroupID) Leader
-	Reports    map[metadata.NodeID]Report // of the nodes that answered
-	HeldUp     []HeldUp                   // groups that wait for transactions which are Held or Late
-	// Coordinated are the producers of Late transactions that a coordinator knows to be open, nil if
-	// not all nodes could be asked.
-	Coordinated map[int64]bool
+// Snapshot is one node's view of the cluster, and the input of a health assessment.
+type Snapshot struct {
+	Image         *metadata.Image
+	MetaLeader    metadata.NodeID // -1 if unknown
+	Alive         func(metadata.NodeID) bool
+	Leader        func(storage.RaftGroupID) Leader
+	Reports       map[metadata.NodeID]Report // from the nodes that responded
+	BlockedGroups []BlockedGroup             // groups blocked by long-running or overdue transactions
+	// CoordinatedProducers contains the producers of overdue transactions that a coordinator
+	// reports as open. It is nil unless all nodes responded.
+	CoordinatedProducers map[int64]bool
 }
 
-// Leader is who leads a shard, as far as it is known.
+// Leader is the last known leadership of a Raft group.
 type Leader struct {
 	Known  bool
 	Node   metadata.NodeID
-	InSync []metadata.NodeID // nodes whose voters are in sync, its own among them
+	InSync []metadata.NodeID // nodes with in-sync voters, including the leader
 }
 
-// Cluster is how a cluster is. What is printed of it in JSON is for programs: fields are added, not
-// renamed.
+// Cluster is the result of a health assessment. Its JSON form is a public interface: fields may be
+// added but not renamed.
 type Cluster struct {
 	ClusterID  string           `json:"cluster_id"`
 	Healthy    bool             `json:"healthy"`
@@ -40,134 +40,137 @@ type Cluster struct {
 	Nodes      []Node           `json:"nodes"`
 	Partitions Partitions       `json:"partitions"`
 	Problems   []Problem        `json:"problems"`
-	// Recoveries are the times when the operator gave majorities up.
+	// Recoveries lists past forced recoveries from quorum loss.
 	Recoveries []metadata.Recovery `json:"recoveries,omitempty"`
 }
 
-// Node is how one of its nodes is.
+// Node is the health summary of one node.
 type Node struct {
-	ID       metadata.NodeID `json:"id"`
-	Up       bool            `json:"up"`
-	State    string          `json:"state"` // what the operator wants of it
-	Version  string          `json:"version"`
-	Rack     string          `json:"rack,omitempty"`
-	Kafka    string          `json:"kafka"` // its first advertised listener
-	Votes    bool            `json:"metadata_voter"`
-	Replicas int             `json:"replicas"` // of partitions, by the metadata
-	Prefers  int             `json:"preferred_leaders"`
-	Leaders  int             `json:"leaders"`
-	DiskUsed int64           `json:"disk_used_bytes"`
-	DiskFree int64           `json:"disk_free_bytes"`
+	ID            metadata.NodeID `json:"id"`
+	Up            bool            `json:"up"`
+	State         string          `json:"state"` // administrative state
+	Version       string          `json:"version"`
+	Rack          string          `json:"rack,omitempty"`
+	Kafka         string          `json:"kafka"` // its first advertised listener
+	MetadataVoter bool            `json:"metadata_voter"`
+	Replicas      int             `json:"replicas"` // partition replicas assigned in the metadata
+	Prefers       int             `json:"preferred_leaders"`
+	Leaders       int             `json:"leaders"`
+	DiskUsed      int64           `json:"disk_used_bytes"`
+	DiskFree      int64           `json:"disk_free_bytes"`
 }
 
-// Partitions counts partitions, __meta among them.
+// Partitions holds partition counts, including the metadata Raft group.
 type Partitions struct {
 	Total           int `json:"total"`
 	Leaderless      int `json:"leaderless"`
 	UnderReplicated int `json:"under_replicated"`
 	Moving          int `json:"moving"`
-	Quarantined     int `json:"quarantined"` // replicas
-	Lagging         int `json:"lagging"`     // members
+	Quarantined     int `json:"quarantined"` // counts replicas
+	Lagging         int `json:"lagging"`     // counts replicas
 	Readers         int `json:"read_replicas"`
 }
 
-// Problem is one thing that is not as it should be.
+// Problem is one finding of a health assessment.
 type Problem struct {
 	Kind      Kind              `json:"kind"`
-	Node      metadata.NodeID   `json:"node"`                // -1 if it is no node's
+	Node      metadata.NodeID   `json:"node"`                // -1 if not specific to a node
 	Partition string            `json:"partition,omitempty"` // topic-number, __meta for the metadata
 	Replica   storage.ReplicaID `json:"replica,omitempty"`
 	MS        int64             `json:"since_ms,omitempty"`
 	Reason    string            `json:"reason"`
-	// Because are nodes that are down, without which there would not be this problem.
-	Because []metadata.NodeID `json:"because,omitempty"`
+	// CausedBy lists the unreachable nodes that cause this problem.
+	CausedBy []metadata.NodeID `json:"because,omitempty"`
 }
 
-// Kind is what a problem is about, the worst first.
+// Kind classifies a Problem.
 type Kind string
 
-// The kinds.
+// Problem kinds. See kindsBySeverity for their ranking.
 const (
-	Apart           Kind = "no-cluster"
-	Leaderless      Kind = "leaderless"
-	OutOfService    Kind = "quarantined"
-	NodeDown        Kind = "node-down"
-	NodeSilent      Kind = "node-silent"
-	Waiting         Kind = "waiting"
-	UnderReplicated Kind = "under-replicated"
-	Lagging         Kind = "lagging"
-	Aside           Kind = "set-aside"
-	Resting         Kind = "not-active"
-	Moving          Kind = "moving"
-	HeldBack        Kind = "held-back"
-	TooFew          Kind = "too-few-replicas"
+	NoCluster        Kind = "no-cluster"
+	Leaderless       Kind = "leaderless"
+	OutOfService     Kind = "quarantined"
+	NodeDown         Kind = "node-down"
+	NodeUnresponsive Kind = "node-silent"
+	Waiting          Kind = "waiting"
+	UnderReplicated  Kind = "under-replicated"
+	Lagging          Kind = "lagging"
+	StoreQuarantined Kind = "set-aside"
+	NotActive        Kind = "not-active"
+	Moving           Kind = "moving"
+	ConsumersBlocked Kind = "held-back"
+	TooFewReplicas   Kind = "too-few-replicas"
 )
 
-var gravity = []Kind{Apart, Leaderless, OutOfService, NodeDown, NodeSilent, Waiting, UnderReplicated, Lagging, HeldBack, Aside, Resting, TooFew, Moving}
+var kindsBySeverity = []Kind{NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, Waiting, UnderReplicated, Lagging, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving}
 
-// harmless kinds are told, but a cluster with nothing else is healthy: somebody wants it so.
-var harmless = []Kind{HeldBack, Aside, Resting, TooFew, Moving}
+// informationalKinds are reported but do not mark the cluster unhealthy.
+var informationalKinds = []Kind{ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving}
 
-// passing kinds may be over in a moment, if nothing else is wrong.
-var passing = []Kind{Leaderless, UnderReplicated}
+// transientKinds may resolve quickly if no other problem exists.
+var transientKinds = []Kind{Leaderless, UnderReplicated}
 
-// Assess judges.
-func (p Picture) Assess() Cluster {
+// Assess evaluates the snapshot and returns the cluster health, with problems sorted by severity.
+func (p Snapshot) Assess() Cluster {
 	c := Cluster{ClusterID: p.Image.ClusterID, MetaLeader: p.MetaLeader, Features: make(map[string]int16), Problems: []Problem{}, Recoveries: p.Image.Recoveries}
 	for _, name := range p.Image.FeaturesInUse() {
 		c.Features[name] = p.Image.Feature(name)
 	}
 	if c.ClusterID == "" || len(p.Image.Nodes) == 0 {
-		c.Problems = append(c.Problems, Problem{Kind: Apart, Node: -1, Reason: "this node is a member of no cluster: it has not joined or formed one yet, or its disk was given up"})
+		c.Problems = append(c.Problems, Problem{Kind: NoCluster, Node: -1, Reason: "this node is not a cluster member: it has not joined or bootstrapped a cluster yet, " +
+			"or its disk was declared lost"})
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.Image.Nodes)) {
-		c.Nodes = append(c.Nodes, p.node(p.Image.Nodes[id], &c))
+		c.Nodes = append(c.Nodes, p.assessNode(p.Image.Nodes[id], &c))
 	}
-	p.partitions(&c)
+	p.assessPartitions(&c)
 	for _, id := range slices.Sorted(maps.Keys(p.Reports)) {
-		p.report(p.Reports[id], &c)
+		p.assessReport(p.Reports[id], &c)
 	}
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
-		return cmp.Compare(slices.Index(gravity, a.Kind), slices.Index(gravity, b.Kind))
+		return cmp.Compare(slices.Index(kindsBySeverity, a.Kind), slices.Index(kindsBySeverity, b.Kind))
 	})
-	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool { return !slices.Contains(harmless, x.Kind) })
+	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool { return !slices.Contains(informationalKinds, x.Kind) })
 	return c
 }
 
-// Passing reports whether all that is wrong may be over in a moment: a voter that is up is a little
-// behind under load, or a leadership is on its way from one node to another. Only another look
-// reports whether it stays.
-func (c *Cluster) Passing() bool {
-	return !c.Healthy && !slices.ContainsFunc(c.Problems, func(x Problem) bool { return !slices.Contains(harmless, x.Kind) && !slices.Contains(passing, x.Kind) })
+// HasOnlyTransientProblems reports whether the cluster is unhealthy only for reasons that may
+// resolve quickly, such as a voter lagging under load or a leadership transfer. The caller should
+// reassess to confirm.
+func (c *Cluster) HasOnlyTransientProblems() bool {
+	return !c.Healthy && !slices.ContainsFunc(c.Problems, func(x Problem) bool {
+		return !slices.Contains(informationalKinds, x.Kind) && !slices.Contains(transientKinds, x.Kind)
+	})
 }
 
-// partitions judges all of them. Their problems come in the order of Each, but only topics that
-// have some are sorted: as a rule those are few of thousands.
-func (p Picture) partitions(c *Cluster) {
+// assessPartitions assesses every partition and appends problems in ForEachPartition order. It
+// sorts only the topics with problems, which are typically a few out of thousands.
+func (p Snapshot) assessPartitions(c *Cluster) {
 	if p.Image.Meta != nil {
-		p.partition(p.Image.Meta, c)
+		p.assessPartition(p.Image.Meta, c)
 	}
 	all := c.Problems
-	ailing := make(map[string][]Problem)
+	problemsByTopic := make(map[string][]Problem)
 	for name, t := range p.Image.Topics {
 		c.Problems = nil
 		for _, part := range t.Partitions {
-			p.partition(part, c)
+			p.assessPartition(part, c)
 		}
 		if c.Problems != nil {
-			ailing[name] = c.Problems
+			problemsByTopic[name] = c.Problems
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(ailing)) {
-		all = append(all, ailing[name]...)
+	for _, name := range slices.Sorted(maps.Keys(problemsByTopic)) {
+		all = append(all, problemsByTopic[name]...)
 	}
 	c.Problems = all
 }
 
-func (p Picture) each(visit func(*metadata.Partition)) { Each(p.Image, visit) }
+func (p Snapshot) forEachPartition(visit func(*metadata.Partition)) { ForEachPartition(p.Image, visit) }
 
-// Each visits all partitions, __meta first, then in order of topic.
-func Each(i *metadata.Image, visit func(*metadata.Partition)) {
+// ForEachPartition visits the metadata Raft group, then all partitions sorted by topic.
+func ForEachPartition(i *metadata.Image, visit func(*metadata.Partition)) {
 	if i.Meta != nil {
 		visit(i.Meta)
 	}
@@ -178,16 +181,16 @@ func Each(i *metadata.Image, visit func(*metadata.Partition)) {
 	}
 }
 
-// Name is what a partition is called.
-func Name(p *metadata.Partition) string {
+// PartitionName returns the display name of a partition: "topic-index" or "__meta".
+func PartitionName(p *metadata.Partition) string {
 	if p.RaftGroup == metadata.MetaRaftGroup {
 		return "__meta"
 	}
 	return fmt.Sprintf("%s-%d", p.Topic, p.Index)
 }
 
-func (p Picture) node(n *metadata.Node, c *Cluster) Node {
-	r, answered := p.Reports[n.ID]
+func (p Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
+	r, responded := p.Reports[n.ID]
 	out := Node{ID: n.ID, Up: p.Alive(n.ID), State: n.State.String(), Version: n.Version, Rack: n.Rack, DiskUsed: r.DiskUsed, DiskFree: r.DiskFree}
 	if len(n.Listeners) > 0 {
 		out.Kafka = fmt.Sprintf("%s:%d", n.Listeners[0].Host, n.Listeners[0].Port)
@@ -197,29 +200,29 @@ func (p Picture) node(n *metadata.Node, c *Cluster) Node {
 	}
 	switch {
 	case !out.Up:
-		problem(NodeDown, "this node cannot reach it")
-	case !answered:
-		problem(NodeSilent, "it is linked but did not report in time")
+		problem(NodeDown, "unreachable from this node")
+	case !responded:
+		problem(NodeUnresponsive, "connected, but its health report timed out")
 	case r.Draining:
-		problem(Resting, "it hands its leaderships over, in order to stop")
+		problem(NotActive, "transferring leaderships before shutdown")
 	}
 	if n.State != metadata.Active {
-		problem(Resting, "it is %s", n.State)
+		problem(NotActive, "node state is %s", n.State)
 	}
 	return out
 }
 
-// nodeOf returns what was counted for a node so far.
+// nodeOf returns the node's entry in c.Nodes, or a placeholder if the node is unknown.
 func (c *Cluster) nodeOf(id metadata.NodeID) *Node {
 	for i := range c.Nodes {
 		if c.Nodes[i].ID == id {
 			return &c.Nodes[i]
 		}
 	}
-	return &Node{} // a replica on a node that is gone
+	return &Node{} // the replica's node was removed
 }
 
-func (p Picture) partition(part *metadata.Partition, c *Cluster) {
+func (p Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	c.Partitions.Total++
 	meta := part.RaftGroup == metadata.MetaRaftGroup
 	l := p.Leader(part.RaftGroup)
@@ -227,7 +230,7 @@ func (p Picture) partition(part *metadata.Partition, c *Cluster) {
 		n := c.nodeOf(r.Node)
 		switch {
 		case meta:
-			n.Votes = n.Votes || r.Role == metadata.Voter
+			n.MetadataVoter = n.MetadataVoter || r.Role == metadata.Voter
 			continue
 		case r.Role == metadata.Reader:
 			c.Partitions.Readers++
@@ -236,27 +239,27 @@ func (p Picture) partition(part *metadata.Partition, c *Cluster) {
 		}
 		n.Replicas++
 	}
-	var because []metadata.NodeID
+	var causedBy []metadata.NodeID
 	problem := func(k Kind, format string, args ...any) {
-		c.Problems = append(c.Problems, Problem{Kind: k, Node: -1, Partition: Name(part), Reason: fmt.Sprintf(format, args...), Because: because})
+		c.Problems = append(c.Problems, Problem{Kind: k, Node: -1, Partition: PartitionName(part), Reason: fmt.Sprintf(format, args...), CausedBy: causedBy})
 	}
-	switch behind := notInSync(part, l); {
+	switch lagging := notInSync(part, l); {
 	case !l.Known:
 		c.Partitions.Leaderless++
 		up := p.votersUp(part)
-		because = p.missed(part, up)
-		problem(Leaderless, "%s", p.whyLeaderless(part, up))
-	case len(behind) > 0:
+		causedBy = p.downNodesBlockingQuorum(part, up)
+		problem(Leaderless, "%s", p.leaderlessReason(part, up))
+	case len(lagging) > 0:
 		c.Partitions.UnderReplicated++
-		because = p.allDown(behind)
-		problem(UnderReplicated, "not in sync: %s", p.describe(behind))
+		causedBy = p.allDown(lagging)
+		problem(UnderReplicated, "not in sync: %s", p.formatNodes(lagging))
 	}
-	because = nil
+	causedBy = nil
 	if l.Known && !meta {
 		c.nodeOf(l.Node).Leaders++
 	}
-	if has := part.Voters(); has < part.Wanted && has < p.Image.Homes() {
-		problem(TooFew, "%d of the %d replicas that it should have; the others come by themselves", part.Voters(), part.Wanted)
+	if voters := part.Voters(); voters < part.Wanted && voters < p.Image.Homes() {
+		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically", part.Voters(), part.Wanted)
 	}
 	if part.Moving() {
 		c.Partitions.Moving++
@@ -266,7 +269,7 @@ func (p Picture) partition(part *metadata.Partition, c *Cluster) {
 }
 
 // votersUp returns the nodes of a partition's voters that are up.
-func (p Picture) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
+func (p Snapshot) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
 	for _, r := range part.Members() {
 		if r.Role == metadata.Voter && !r.Lost && p.Alive(r.Node) && !slices.Contains(up, r.Node) {
 			up = append(up, r.Node)
@@ -276,42 +279,42 @@ func (p Picture) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
 }
 
 // notInSync returns the nodes of a partition's voters that are not in sync.
-func notInSync(part *metadata.Partition, l Leader) (behind []metadata.NodeID) {
+func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
 	for _, r := range part.Replicas {
 		if r.Role != metadata.Voter {
 			continue
 		}
 		if !slices.Contains(l.InSync, r.Node) && !r.Pending {
-			behind = append(behind, r.Node)
+			lagging = append(lagging, r.Node)
 		}
 	}
-	return behind
+	return lagging
 }
 
-func (p Picture) whyLeaderless(part *metadata.Partition, up []metadata.NodeID) string {
-	for _, voters := range p.electorates(part) {
-		if up, need := both(voters, up), len(voters)/2+1; len(up) < need {
+func (p Snapshot) leaderlessReason(part *metadata.Partition, up []metadata.NodeID) string {
+	for _, voters := range p.voterSets(part) {
+		if up, need := intersect(voters, up), len(voters)/2+1; len(up) < need {
 			missing := without(voters, up)
-			why := fmt.Sprintf("of %d voters only %d are up, %d are needed: %s", len(voters), len(up), need, p.describe(missing))
-			if !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != nobody }) {
-				why += `; it goes on without it by: troupe cluster recover --lost ""`
+			reason := fmt.Sprintf("no quorum: %d voters, %d up, %d required: %s", len(voters), len(up), need, p.formatNodes(missing))
+			if !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != lostVoter }) {
+				reason += `; to continue without it, run: troupe cluster recover --lost ""`
 			}
-			return why
+			return reason
 		}
 	}
-	return "a majority is up and elects"
+	return "quorum is available; election in progress"
 }
 
-// describe names nodes and says which of them are down.
-func (p Picture) describe(nodes []metadata.NodeID) string {
+// formatNodes returns a comma-separated node list that marks unreachable nodes.
+func (p Snapshot) formatNodes(nodes []metadata.NodeID) string {
 	out := ""
 	for i, n := range nodes {
 		if i > 0 {
 			out += ", "
 		}
 		switch {
-		case n == nobody:
-			out += "a replica that is lost"
+		case n == lostVoter:
+			out += "a lost replica"
 		case p.Alive(n):
 			out += fmt.Sprintf("node %d", n)
 		default:
@@ -321,48 +324,48 @@ func (p Picture) describe(nodes []metadata.NodeID) string {
 	return out
 }
 
-func without(all, some []metadata.NodeID) []metadata.NodeID {
-	return slices.DeleteFunc(slices.Clone(all), func(n metadata.NodeID) bool { return slices.Contains(some, n) })
+func without(all, excluded []metadata.NodeID) []metadata.NodeID {
+	return slices.DeleteFunc(slices.Clone(all), func(n metadata.NodeID) bool { return slices.Contains(excluded, n) })
 }
 
-// report takes in what a node says of what is on it.
-func (p Picture) report(r Report, c *Cluster) {
+// assessReport appends the problems in one node's report to c.
+func (p Snapshot) assessReport(r Report, c *Cluster) {
 	name := func(s storage.RaftGroupID) string {
 		if part := p.Image.RaftGroup(s); part != nil {
-			return Name(part)
+			return PartitionName(part)
 		}
-		return fmt.Sprintf("shard %d", s)
+		return fmt.Sprintf("Raft group %d", s)
 	}
 	for _, q := range r.Quarantined {
 		c.Partitions.Quarantined++
 		c.Problems = append(c.Problems, Problem{Kind: OutOfService, Node: r.Node, Partition: name(q.RaftGroup), Replica: q.Replica, Reason: q.Cause})
 	}
-	for _, a := range r.SetAside {
-		c.Problems = append(c.Problems, Problem{Kind: Aside, Node: r.Node, MS: a.MS,
-			Reason: fmt.Sprintf("a damaged store was set aside and what it held was replaced; it is kept as %s (%d MiB): %s", a.Dir, a.Bytes>>20, a.Cause)})
+	for _, a := range r.QuarantinedStores {
+		c.Problems = append(c.Problems, Problem{Kind: StoreQuarantined, Node: r.Node, MS: a.MS,
+			Reason: fmt.Sprintf("a corrupt store was quarantined and its replicas were replaced; it is retained at %s (%d MiB): %s", a.Dir, a.Bytes>>20, a.Cause)})
 	}
 	for _, b := range r.Behind {
 		c.Partitions.Lagging++
-		why := fmt.Sprintf("%d entries behind", b.Entries)
-		if !b.InReach {
-			why += ", not heard of"
+		reason := fmt.Sprintf("%d entries behind", b.Entries)
+		if !b.RecentActive {
+			reason += ", unresponsive"
 		}
 		if b.Learner {
-			why += ", does not vote"
+			reason += ", non-voting"
 		}
-		c.Problems = append(c.Problems, Problem{Kind: Lagging, Node: b.Node, Partition: name(b.RaftGroup), Replica: b.Replica, MS: b.MS, Reason: why,
-			Because: p.allDown([]metadata.NodeID{b.Node})})
+		c.Problems = append(c.Problems, Problem{Kind: Lagging, Node: b.Node, Partition: name(b.RaftGroup), Replica: b.Replica, MS: b.MS, Reason: reason,
+			CausedBy: p.allDown([]metadata.NodeID{b.Node})})
 	}
-	for _, h := range r.Held {
-		x := Problem{Kind: HeldBack, Node: r.Node, MS: h.MS, Reason: h.Reason + p.heldUpBy(h.RaftGroups...)}
+	for _, h := range r.Blockers {
+		x := Problem{Kind: ConsumersBlocked, Node: r.Node, MS: h.MS, Reason: h.Reason + p.formatBlockedGroups(h.RaftGroups...)}
 		if h.RaftGroup != 0 {
 			x.Partition = name(h.RaftGroup)
 		}
 		c.Problems = append(c.Problems, x)
 	}
-	for _, l := range r.Late {
-		if p.Coordinated != nil && !p.Coordinated[l.Producer] {
-			c.Problems = append(c.Problems, Problem{Kind: HeldBack, Node: r.Node, Partition: name(l.RaftGroup), MS: l.MS, Reason: l.hangs() + p.heldUpBy(l.RaftGroup)})
+	for _, l := range r.OverdueTxns {
+		if p.CoordinatedProducers != nil && !p.CoordinatedProducers[l.Producer] {
+			c.Problems = append(c.Problems, Problem{Kind: ConsumersBlocked, Node: r.Node, Partition: name(l.RaftGroup), MS: l.MS, Reason: l.hangingReason() + p.formatBlockedGroups(l.RaftGroup)})
 		}
 	}
 	for _, w := range r.Waits {

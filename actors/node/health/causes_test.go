@@ -9,11 +9,11 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/cputime"
 )
 
-// A dead node is one thing that is wrong, however much it holds back.
-func TestADeadNodeIsOneCause(t *testing.T) {
-	s := stage(t)
+// A failed node is a single root cause, regardless of the number of affected partitions.
+func TestCausesGroupsProblemsUnderDownNode(t *testing.T) {
+	s := newTestCluster(t)
 	s.kill(3)
-	s.Reports[1] = Report{Node: 1, Behind: []Behind{{RaftGroup: s.Image.Topics["t"].Partitions[0].RaftGroup, Node: 3, Entries: 7}}}
+	s.Reports[1] = Report{Node: 1, Behind: []LaggingReplica{{RaftGroup: s.Image.Topics["t"].Partitions[0].RaftGroup, Node: 3, Entries: 7}}}
 	c := s.Assess()
 	if len(c.Problems) < 5 {
 		t.Fatalf("only %d problems: %+v", len(c.Problems), c.Problems)
@@ -24,9 +24,9 @@ func TestADeadNodeIsOneCause(t *testing.T) {
 	}
 }
 
-// A replica that is behind though its node is up is no effect of another node that is down.
-func TestWhatHasItsOwnCauseStaysApart(t *testing.T) {
-	s := stage(t)
+// A lagging replica on a live node is not attributed to another node's failure.
+func TestCausesSeparatesIndependentProblems(t *testing.T) {
+	s := newTestCluster(t)
 	s.kill(3)
 	part := s.Image.Topics["t"].Partitions[0]
 	l := s.leaders[part.RaftGroup]
@@ -42,21 +42,20 @@ func TestWhatHasItsOwnCauseStaysApart(t *testing.T) {
 	}
 }
 
-// Who looks at a large cluster that is in trouble waits no longer than for a small one: here each
-// of many partitions has a trouble of its own.
+// Causes must stay fast when many partitions have independent problems.
 func TestCausesOfManyProblems(t *testing.T) {
 	var c Cluster
 	for i := range 50_000 {
-		c.Problems = append(c.Problems, Problem{Kind: Leaderless, Node: -1, Partition: fmt.Sprint("t-", i), Because: []metadata.NodeID{3}[:i%2]})
+		c.Problems = append(c.Problems, Problem{Kind: Leaderless, Node: -1, Partition: fmt.Sprint("t-", i), CausedBy: []metadata.NodeID{3}[:i%2]})
 	}
 	c.Problems = append(c.Problems, Problem{Kind: NodeDown, Node: 3})
-	took := cputime.Time(t, func() {
+	elapsed := cputime.Time(t, func() {
 		if all := c.Causes(); len(all) != 25_001 || len(all[25_000].Effects) != 25_000 {
-			t.Errorf("%d causes", len(all))
+			t.Errorf("got %d causes, want 25001 with 25000 effects on the last", len(all))
 		}
 	})
-	t.Logf("50,000 problems in %v", took)
-	if took > time.Second {
-		t.Errorf("it took %v", took)
+	t.Logf("50,000 problems in %v", elapsed)
+	if elapsed > time.Second {
+		t.Errorf("took %v, want at most 1s", elapsed)
 	}
 }

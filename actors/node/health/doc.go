@@ -1,6 +1,5 @@
-// Package health judges how a cluster is: a [Picture] of what one node knows and what the others
-// reported becomes a [Cluster] with its [Problem]s, and the question whether a node can be stopped
-// becomes a list of reasons against it. Plain functions, without a clock or a network.
-// Nodes ask each other for reports in actors/node/internal/status (health.go). Begin to read in assess.go,
-// then restart.go.
+// Package health assesses cluster health. From a [Snapshot] of local state and peer reports, it
+// derives a [Cluster] with its [Problem]s, and the reasons why stopping a node would be unsafe. All
+// functions are pure. Package actors/node/internal/status collects the reports. Start reading in
+// assess.go, then restart.go.
 package health

@@ -10,15 +10,15 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// scene is a cluster of three with __meta and a topic of two partitions on all of them; the third
-// partition of it is on node 3 alone.
-type scene struct {
-	Picture
+// testCluster has three nodes. The metadata and partitions t-0 and t-1 are on all nodes; t-2 is
+// only on node 3.
+type testCluster struct {
+	Snapshot
 	down    []metadata.NodeID
 	leaders map[storage.RaftGroupID]Leader
 }
 
-func stage(t *testing.T) *scene {
+func newTestCluster(t *testing.T) *testCluster {
 	t.Helper()
 	m := metadata.NewMachine()
 	apply := func(c metadata.Command) {
@@ -37,14 +37,14 @@ func stage(t *testing.T) *scene {
 		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n + 1, Incarnation: uint64(n) + 1}}})
 	}
 	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}, {2, 3, 1}, {3}}}})
-	s := &scene{leaders: map[storage.RaftGroupID]Leader{}}
-	s.Picture = Picture{
+	s := &testCluster{leaders: map[storage.RaftGroupID]Leader{}}
+	s.Snapshot = Snapshot{
 		Image: m.Image(), MetaLeader: 1,
 		Alive:   func(n metadata.NodeID) bool { return !slices.Contains(s.down, n) },
 		Leader:  func(raftGroup storage.RaftGroupID) Leader { return s.leaders[raftGroup] },
 		Reports: map[metadata.NodeID]Report{1: {Node: 1}, 2: {Node: 2}, 3: {Node: 3}},
 	}
-	s.each(func(p *metadata.Partition) {
+	s.forEachPartition(func(p *metadata.Partition) {
 		l := Leader{Known: true, Node: p.Replicas[0].Node}
 		for _, r := range p.Replicas {
 			l.InSync = append(l.InSync, r.Node)
@@ -54,12 +54,12 @@ func stage(t *testing.T) *scene {
 	return s
 }
 
-// kill takes a node down: it is in sync with nothing, and leads nothing; what has a majority is led
-// by another.
-func (s *scene) kill(n metadata.NodeID) {
+// kill marks a node as down, removes it from all ISRs, and elects a new leader wherever a quorum
+// remains.
+func (s *testCluster) kill(n metadata.NodeID) {
 	s.down = append(s.down, n)
 	delete(s.Reports, n)
-	s.each(func(p *metadata.Partition) {
+	s.forEachPartition(func(p *metadata.Partition) {
 		l := s.leaders[p.RaftGroup]
 		l.InSync = without(l.InSync, []metadata.NodeID{n})
 		if len(l.InSync) <= p.Voters()/2 {
@@ -71,125 +71,127 @@ func (s *scene) kill(n metadata.NodeID) {
 	})
 }
 
-func (s *scene) problems() (all []string) {
+func (s *testCluster) problems() (all []string) {
 	for _, p := range s.Assess().Problems {
 		all = append(all, fmt.Sprintf("%s %d %s: %s", p.Kind, p.Node, p.Partition, p.Reason))
 	}
 	return all
 }
 
-func want(t *testing.T, got []string, want ...string) {
+func checkLines(t *testing.T, got []string, want ...string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
-func TestAHealthyCluster(t *testing.T) {
-	s := stage(t)
+func TestAssessHealthyCluster(t *testing.T) {
+	s := newTestCluster(t)
 	c := s.Assess()
-	want(t, s.problems())
+	checkLines(t, s.problems())
 	if !c.Healthy || c.Partitions != (Partitions{Total: 4}) || c.MetaLeader != 1 || c.Features[metadata.ClusterVersion] != 1 {
 		t.Errorf("%+v", c)
 	}
 	for i, n := range c.Nodes {
 		replicas := []int{2, 2, 3}[i]
-		if !n.Up || !n.Votes || n.Leaders != 1 || n.Prefers != 1 || n.Replicas != replicas || n.State != "active" {
+		if !n.Up || !n.MetadataVoter || n.Leaders != 1 || n.Prefers != 1 || n.Replicas != replicas || n.State != "active" {
 			t.Errorf("node %+v, want 1 leader of %d replicas", n, replicas)
 		}
 	}
 }
 
-func TestWhatIsWrongIsNamed(t *testing.T) {
-	s := stage(t)
+func TestAssessReportsProblems(t *testing.T) {
+	s := newTestCluster(t)
 	s.kill(3)
-	want(t, s.problems(), "leaderless -1 t-2: of 1 voters only 0 are up, 1 are needed: node 3 (down)", "node-down 3 : this node cannot reach it",
+	checkLines(t, s.problems(), "leaderless -1 t-2: no quorum: 1 voters, 0 up, 1 required: node 3 (down)", "node-down 3 : unreachable from this node",
 		"under-replicated -1 __meta: not in sync: node 3 (down)", "under-replicated -1 t-0: not in sync: node 3 (down)", "under-replicated -1 t-1: not in sync: node 3 (down)")
 	if c := s.Assess(); c.Healthy || c.Partitions.Leaderless != 1 || c.Partitions.UnderReplicated != 3 {
 		t.Errorf("%+v", c.Partitions)
 	}
 
-	s = stage(t)
+	s = newTestCluster(t)
 	delete(s.Reports, 2)
 	raftGroup := s.Image.Partition("t", 0).RaftGroup
 	s.Reports[1] = Report{
 		Node: 1, Draining: true, Quarantined: []Quarantined{{raftGroup, 7, "a byte flipped"}},
-		Behind: []Behind{{RaftGroup: metadata.MetaRaftGroup, Replica: 3, Node: 2, Entries: 12, MS: 9000, Learner: true}},
-		Waits:  []Wait{{RaftGroup: raftGroup, Replica: 7, Phase: NoQuorum, MS: 6000, Detail: "nodes [2 3], which are down"}, {Phase: Syncing, MS: 7000}},
+		Behind: []LaggingReplica{{RaftGroup: metadata.MetaRaftGroup, Replica: 3, Node: 2, Entries: 12, MS: 9000, Learner: true}},
+		Waits:  []Stall{{RaftGroup: raftGroup, Replica: 7, Phase: NoQuorum, MS: 6000, Detail: "nodes [2 3], which are down"}, {Phase: Syncing, MS: 7000}},
 	}
-	want(t, s.problems(), "quarantined 1 t-0: a byte flipped", "node-silent 2 : it is linked but did not report in time", "waiting 1 t-0: waiting for quorum: nodes [2 3], which are down",
-		"waiting 1 : syncing", "lagging 2 __meta: 12 entries behind, not heard of, does not vote", "not-active 1 : it hands its leaderships over, in order to stop")
+	checkLines(t, s.problems(), "quarantined 1 t-0: a byte flipped", "node-silent 2 : connected, but its health report timed out", "waiting 1 t-0: waiting for quorum: nodes [2 3], which are down",
+		"waiting 1 : syncing", "lagging 2 __meta: 12 entries behind, unresponsive, non-voting", "not-active 1 : transferring leaderships before shutdown")
 }
 
-func TestWhatSomebodyWantsIsNotUnhealthy(t *testing.T) {
-	s := stage(t)
+func TestAssessMaintenanceIsHealthy(t *testing.T) {
+	s := newTestCluster(t)
 	n := *s.Image.Nodes[2]
 	n.State = metadata.Maintenance
 	s.Image.Nodes[2] = &n
-	want(t, s.problems(), "not-active 2 : it is maintenance")
+	checkLines(t, s.problems(), "not-active 2 : node state is maintenance")
 	if !s.Assess().Healthy {
-		t.Error("a node in maintenance makes a cluster unhealthy")
+		t.Error("cluster with a node in maintenance is unhealthy, want healthy")
 	}
 }
 
-// Who is a little behind, or not known to lead yet, is worth another look; not if anything else is
-// wrong besides.
-func TestWhatMayPass(t *testing.T) {
-	passing := func(change func(*scene)) bool {
-		s := stage(t)
+// Brief lag and missing leaders are transient, unless another problem exists.
+func TestHasOnlyTransientProblems(t *testing.T) {
+	passing := func(change func(*testCluster)) bool {
+		s := newTestCluster(t)
 		change(s)
 		c := s.Assess()
-		return c.Passing()
+		return c.HasOnlyTransientProblems()
 	}
-	behind := func(s *scene) {
+	lagVoter := func(s *testCluster) {
 		raftGroup := s.Image.Topics["t"].Partitions[0].RaftGroup
 		l := s.leaders[raftGroup]
 		l.InSync = l.InSync[:2]
 		s.leaders[raftGroup] = l
 	}
-	for what, c := range map[string]struct {
-		change func(*scene)
+	for name, c := range map[string]struct {
+		change func(*testCluster)
 		want   bool
 	}{
-		"nothing is wrong":              {func(*scene) {}, false},
-		"a voter is behind":             {behind, true},
-		"a partition has no leader":     {func(s *scene) { s.leaders[s.Image.Topics["t"].Partitions[1].RaftGroup] = Leader{} }, true},
-		"a voter is behind, and drains": {func(s *scene) { behind(s); s.Reports[3] = Report{Node: 3, Draining: true} }, true},
-		"a node is down":                {func(s *scene) { s.kill(3) }, false},
-		"a voter is behind for long":    {func(s *scene) { behind(s); s.Reports[1] = Report{Node: 1, Waits: []Wait{{MS: SlowAfter}}} }, false},
+		"healthy":                          {func(*testCluster) {}, false},
+		"lagging voter":                    {lagVoter, true},
+		"a partition has no leader":        {func(s *testCluster) { s.leaders[s.Image.Topics["t"].Partitions[1].RaftGroup] = Leader{} }, true},
+		"lagging voter on a draining node": {func(s *testCluster) { lagVoter(s); s.Reports[3] = Report{Node: 3, Draining: true} }, true},
+		"a node is down":                   {func(s *testCluster) { s.kill(3) }, false},
+		"lagging voter with a stall": {func(s *testCluster) {
+			lagVoter(s)
+			s.Reports[1] = Report{Node: 1, Waits: []Stall{{MS: StallThresholdMS}}}
+		}, false},
 	} {
 		if got := passing(c.change); got != c.want {
-			t.Errorf("%s: %v, want %v", what, got, c.want)
+			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
 }
 
-func TestMayStop(t *testing.T) {
-	s := stage(t)
-	want(t, s.MayStop(1))
-	want(t, s.MayStop(2))
-	want(t, s.MayStop(3), "t-2: its only replica is there")
-	want(t, s.MayStop(9), "there is no node 9 in the cluster")
+func TestStopBlockers(t *testing.T) {
+	s := newTestCluster(t)
+	checkLines(t, s.StopBlockers(1))
+	checkLines(t, s.StopBlockers(2))
+	checkLines(t, s.StopBlockers(3), "t-2: its only replica is on this node")
+	checkLines(t, s.StopBlockers(9), "node 9 does not exist in the cluster")
 
 	s.kill(3)
-	want(t, s.MayStop(1),
+	checkLines(t, s.StopBlockers(1),
 		"__meta: 1 of 3 voters are in sync without it, 2 are needed; not in sync: node 3 (down)",
 		"t-0: 1 of 3 voters are in sync without it, 2 are needed; not in sync: node 3 (down)",
 		"t-1: 1 of 3 voters are in sync without it, 2 are needed; not in sync: node 3 (down)")
-	want(t, s.MayStop(3), "t-2: it has no leader now, so nobody knows who is in sync")
+	checkLines(t, s.StopBlockers(3), "t-2: no leader, so the in-sync replicas are unknown")
 
-	s = stage(t)
+	s = newTestCluster(t)
 	old := s.Image.Topics["t"]
 	s.Image.Topics["t"] = &metadata.Topic{
 		Name: old.Name, ID: old.ID, Partitions: old.Partitions, Configs: map[string]string{"min.insync.replicas": "3"},
 	}
-	want(t, s.MayStop(1), "t-0: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be refused",
-		"t-1: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be refused")
+	checkLines(t, s.StopBlockers(1), "t-0: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be rejected",
+		"t-1: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be rejected")
 }
 
-// Problems of one kind come in order of topic and partition, whichever way a map is walked.
-func TestProblemsComeInOrder(t *testing.T) {
-	s := stage(t)
+// Problems of one kind are sorted by topic and partition, regardless of map iteration order.
+func TestProblemsSortedByPartition(t *testing.T) {
+	s := newTestCluster(t)
 	image := *s.Image
 	image.Topics = map[string]*metadata.Topic{}
 	var want []string
@@ -198,10 +200,10 @@ func TestProblemsComeInOrder(t *testing.T) {
 		if i%2 == 0 {
 			image.Topics[name] = &metadata.Topic{Name: name}
 		}
-		// nobody leads it
+		// The partition has no leader.
 		part := &metadata.Partition{Topic: name, Index: int32(i % 2), RaftGroup: storage.RaftGroupID(1000 + i)}
 		image.Topics[name].Partitions = append(image.Topics[name].Partitions, part)
-		want = append(want, Name(part))
+		want = append(want, PartitionName(part))
 	}
 	s.Image = &image
 	var got []string
@@ -209,6 +211,6 @@ func TestProblemsComeInOrder(t *testing.T) {
 		got = append(got, x.Partition)
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("the problems are of %v", got)
+		t.Errorf("got partitions %v, want sorted order", got)
 	}
 }

@@ -7,108 +7,109 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// MayStop returns what would happen if a node were stopped now, beyond a moment's change of
-// leaders: nothing if it is safe.
-func (p Picture) MayStop(n metadata.NodeID) (reasons []string) {
+// StopBlockers returns the consequences of stopping node n now, other than brief leader changes. An
+// empty result means that stopping is safe.
+func (p Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 	if p.Image.Nodes[n] == nil {
-		return []string{fmt.Sprintf("there is no node %d in the cluster", n)}
+		return []string{fmt.Sprintf("node %d does not exist in the cluster", n)}
 	}
-	p.each(func(part *metadata.Partition) {
-		if why := p.without(part, n); why != "" {
-			reasons = append(reasons, Name(part)+": "+why)
+	p.forEachPartition(func(part *metadata.Partition) {
+		if reason := p.stopBlocker(part, n); reason != "" {
+			reasons = append(reasons, PartitionName(part)+": "+reason)
 		}
 	})
 	return reasons
 }
 
-// without tells what a partition could not do without a node; empty if nothing.
-func (p Picture) without(part *metadata.Partition, n metadata.NodeID) string {
-	sets := p.electorates(part)
+// stopBlocker returns the reason why the partition cannot tolerate stopping node n, or "" if it
+// can.
+func (p Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID) string {
+	sets := p.voterSets(part)
 	if !slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return slices.Contains(voters, n) }) {
 		return ""
 	}
 	l := p.Leader(part.RaftGroup)
 	rest := without(l.InSync, []metadata.NodeID{n})
-	least := 0
+	minISR := 0
 	if t := p.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
-		least = t.Settings().MinInSync
+		minISR = t.Settings().MinInSync
 	}
 	switch {
 	case !l.Known:
-		return "it has no leader now, so nobody knows who is in sync"
+		return "no leader, so the in-sync replicas are unknown"
 	case slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return len(voters) == 1 && voters[0] == n }):
-		return "its only replica is there"
+		return "its only replica is on this node"
 	}
 	for _, voters := range sets {
-		left := both(voters, rest)
-		if need := len(voters)/2 + 1; len(left) < need {
-			return fmt.Sprintf("%d of %d voters are in sync without it, %d are needed; not in sync: %s", len(left), len(voters), need, p.describe(without(voters, append(left, n))))
+		remaining := intersect(voters, rest)
+		if need := len(voters)/2 + 1; len(remaining) < need {
+			return fmt.Sprintf("%d of %d voters are in sync without it, %d are needed; not in sync: %s", len(remaining), len(voters), need, p.formatNodes(without(voters, append(remaining, n))))
 		}
 	}
-	if len(rest) < least {
-		return fmt.Sprintf("%d replicas are in sync without it and min.insync.replicas is %d: writes with acks=all would be refused", len(rest), least)
+	if len(rest) < minISR {
+		return fmt.Sprintf("%d replicas are in sync without it and min.insync.replicas is %d: writes with "+
+			"acks=all would be rejected", len(rest), minISR)
 	}
 	return ""
 }
 
-// nobody stands for a voter whose replica is lost or not known: it is never in sync.
-const nobody metadata.NodeID = -1
+// lostVoter is the placeholder node of a lost or unknown voter. It is never in sync.
+const lostVoter metadata.NodeID = -1
 
-// electorates returns the nodes of those that vote in a partition now, not of those that shall: of
-// each set a majority is needed. There are two while members are exchanged. The shard's leader
-// tells, else the metadata knows about.
-func (p Picture) electorates(part *metadata.Partition) [][]metadata.NodeID {
+// voterSets returns the partition's current voter nodes, not its target assignment. Each set needs
+// a majority, and joint consensus has two sets. The leader's report takes precedence over the
+// metadata.
+func (p Snapshot) voterSets(part *metadata.Partition) [][]metadata.NodeID {
 	for _, r := range p.Reports {
-		at := slices.IndexFunc(r.Members, func(m Members) bool { return m.RaftGroup == part.RaftGroup })
+		at := slices.IndexFunc(r.Members, func(m VoterSets) bool { return m.RaftGroup == part.RaftGroup })
 		if at >= 0 && p.Leader(part.RaftGroup).Node == r.Node {
 			return r.Members[at].Sets
 		}
 	}
-	return [][]metadata.NodeID{Electorate(part)}
+	return [][]metadata.NodeID{VoterNodes(part)}
 }
 
-// Electorate returns the nodes of those that vote in a partition as far as the metadata knows.
-func Electorate(part *metadata.Partition) (nodes []metadata.NodeID) {
+// VoterNodes returns the partition's current voter nodes according to the metadata.
+func VoterNodes(part *metadata.Partition) (nodes []metadata.NodeID) {
 	for _, r := range part.Electorate() {
 		if r.Lost {
-			r.Node = nobody
+			r.Node = lostVoter
 		}
 		nodes = append(nodes, r.Node)
 	}
 	return nodes
 }
 
-// Spares reports whether a shard can do without a node: of every set of voters a majority is in
-// sync without it.
-func Spares(sets [][]metadata.NodeID, inSync []metadata.NodeID, n metadata.NodeID) bool {
+// HasQuorumWithout reports whether every voter set has an in-sync majority without node n.
+func HasQuorumWithout(sets [][]metadata.NodeID, inSync []metadata.NodeID, n metadata.NodeID) bool {
 	rest := without(inSync, []metadata.NodeID{n})
 	for _, voters := range sets {
-		if len(both(voters, rest)) <= len(voters)/2 {
+		if len(intersect(voters, rest)) <= len(voters)/2 {
 			return false
 		}
 	}
 	return len(sets) > 0
 }
 
-// Loses returns what would come of it if the disk of a node were lost: the partitions whose data
-// would be nowhere else, or which would have no majority any more until an operator recovers them.
-// Nodes that are down are counted as those that come back.
-func Loses(i *metadata.Image, n metadata.NodeID) (consequences []string) {
-	Each(i, func(part *metadata.Partition) {
-		voters := Electorate(part)
-		left := without(voters, []metadata.NodeID{n, nobody})
+// DiskLossImpact describes the partitions that would lose their only replica or their quorum if
+// node n lost its disk. It assumes that unreachable nodes will return.
+func DiskLossImpact(i *metadata.Image, n metadata.NodeID) (consequences []string) {
+	ForEachPartition(i, func(part *metadata.Partition) {
+		voters := VoterNodes(part)
+		remaining := without(voters, []metadata.NodeID{n, lostVoter})
 		switch {
-		case !slices.Contains(voters, n) || len(left) > len(voters)/2:
-		case len(left) == 0:
-			consequences = append(consequences, Name(part)+": its only replica is there, what it holds is lost for good")
+		case !slices.Contains(voters, n) || len(remaining) > len(voters)/2:
+		case len(remaining) == 0:
+			consequences = append(consequences, PartitionName(part)+": its only replica is on this node; its data is lost permanently")
 		default:
-			consequences = append(consequences, fmt.Sprintf("%s: %d of %d voters are left, which is no majority: it stops until it is recovered (troupe cluster recover), and records may be lost",
-				Name(part), len(left), len(voters)))
+			consequences = append(consequences, fmt.Sprintf("%s: %d of %d voters remain, which is not a quorum: it is unavailable until recovered "+
+				"(troupe cluster recover), and records may be lost",
+				PartitionName(part), len(remaining), len(voters)))
 		}
 	})
 	return consequences
 }
 
-func both(a, b []metadata.NodeID) []metadata.NodeID {
+func intersect(a, b []metadata.NodeID) []metadata.NodeID {
 	return slices.DeleteFunc(slices.Clone(a), func(n metadata.NodeID) bool { return !slices.Contains(b, n) })
 }

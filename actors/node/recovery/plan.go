@@ -98,10 +98,10 @@ func Make(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor) P
 			p.Intact++
 		}
 	}
-	health.Each(image, func(part *metadata.Partition) {
+	health.ForEachPartition(image, func(part *metadata.Partition) {
 		has := func(r metadata.Replica) bool { return !r.Pending && late(r.ID) }
 		if len(byRaftGroup[part.RaftGroup]) == 0 && !slices.ContainsFunc(part.Members(), has) {
-			p.Gone = append(p.Gone, health.Name(part))
+			p.Gone = append(p.Gone, health.PartitionName(part))
 		}
 	})
 	b, _ := json.Marshal(p)
@@ -132,7 +132,7 @@ func MakeMeta(image *metadata.Image, lost, without []metadata.NodeID, survivors 
 // countedOn returns what reports whether the metadata takes a replica for whole.
 func countedOn(image *metadata.Image) func(storage.ReplicaID) bool {
 	whole := make(map[storage.ReplicaID]bool)
-	health.Each(image, func(part *metadata.Partition) {
+	health.ForEachPartition(image, func(part *metadata.Partition) {
 		for _, r := range part.Members() {
 			whole[r.ID] = !image.Lost(r)
 		}
@@ -180,7 +180,7 @@ func plan(image *metadata.Image, lost []metadata.NodeID, left []Survivor, late f
 		HighWatermark: best.HighWatermark, Uncommitted: best.Last - min(best.Commit, best.Last),
 	}
 	if part := image.RaftGroup(best.RaftGroup); part != nil {
-		step.Name = health.Name(part)
+		step.Name = health.PartitionName(part)
 	} else if best.RaftGroup == metadata.MetaRaftGroup {
 		step.Name = "__meta"
 	}

@@ -63,7 +63,7 @@ func (w *World) Start(m *Machine) {
 		}
 		p.Node = n
 		(Runtime{p}).Go(func() {
-			if (Runtime{p}).Wait(actors.Forever, n.Left()) == 0 {
+			if (Runtime{p}).Wait(actors.Forever, n.Removed()) == 0 {
 				w.After(0, func() { w.departed(p) })
 			}
 		})

@@ -14,26 +14,26 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// ClusterStatus is the cluster in one view.
+// ClusterStatus summarizes the cluster and the supervisor's plan.
 type ClusterStatus struct {
 	ClusterID  string          `json:"ClusterID"`
 	MetaLeader metadata.NodeID `json:"MetaLeader"` // -1 if unknown
 	supervisor.Status
-	Lost []replicamgr.Loss `json:"Lost,omitempty"` // replicas out of service on the node that was asked
+	Lost []replicamgr.Loss `json:"Lost,omitempty"` // out-of-service replicas on the queried node
 }
 
-// Cluster returns the cluster's status as the supervisor sees it, wherever that is.
-func (o *Operator) Cluster(ctx context.Context) (ClusterStatus, error) {
-	s := ClusterStatus{ClusterID: o.here.Image().ClusterID, MetaLeader: o.here.MetaLeader(), Lost: o.Hosting.Lost()}
-	err := o.here.WaitUntil(ctx, o.Leaders.News(), func() bool { return o.here.MetaLeader() >= 0 })
+// Cluster returns the cluster status from the supervisor on the metadata leader.
+func (o *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
+	s := ClusterStatus{ClusterID: o.nodeCtx.Image().ClusterID, MetaLeader: o.nodeCtx.MetaLeader(), Lost: o.ReplicaMgr.Lost()}
+	err := o.nodeCtx.WaitUntil(ctx, o.Leaders.News(), func() bool { return o.nodeCtx.MetaLeader() >= 0 })
 	if err != nil {
-		return s, fmt.Errorf("the metadata has no leader: a majority of the nodes that hold it must be up: %w", err)
+		return s, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
 	}
-	leader := o.here.MetaLeader()
-	if leader == o.here.ID {
+	leader := o.nodeCtx.MetaLeader()
+	if leader == o.nodeCtx.ID {
 		s.Status, err = o.planned(leader, rpc.Empty{})
 	} else {
-		s.Status, err = planQuestion.Call(ctx, o.here.Transport, leader, rpc.Empty{})
+		s.Status, err = planQuestion.Call(ctx, o.nodeCtx.Transport, leader, rpc.Empty{})
 	}
 	if err == nil {
 		s.MetaLeader = leader
@@ -41,33 +41,37 @@ func (o *Operator) Cluster(ctx context.Context) (ClusterStatus, error) {
 	return s, err
 }
 
-// Replacement is what comes of declaring the disk of a node lost.
+// Replacement describes the effects of declaring a node's disk lost.
 type Replacement struct {
-	// partition by partition, and whether the node is back already; none if the others have all of it
+	// Consequences has a warning per affected partition, and one if the node has already rejoined.
+	// It is empty if replacement is safe.
 	Consequences []string `json:"consequences"`
-	Incarnation  uint64   `json:"incarnation,string"` // of the disk that they are of
-	Draining     bool     `json:"draining"`           // the node is being decommissioned, and stays so
+	Incarnation  uint64   `json:"incarnation,string"` // the disk that was evaluated
+	// the node is being decommissioned; replacement does not cancel that
+	Draining bool `json:"draining"`
 }
 
-// Replacing tells what would come of declaring the disk of a node lost. Nothing is changed.
-func (o *Operator) Replacing(id metadata.NodeID) (Replacement, error) {
-	image := o.here.Image()
+// PlanReplacement returns the effects of declaring a node's disk lost, without applying them.
+func (o *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) {
+	image := o.nodeCtx.Image()
 	node := image.Nodes[id]
 	if node == nil {
-		return Replacement{}, protocol.Errorf(kerr.BrokerIDNotRegistered, "there is no node %d in the cluster", id)
+		return Replacement{}, protocol.Errorf(kerr.BrokerIDNotRegistered, "node %d does not exist in the cluster", id)
 	}
 	r := Replacement{Consequences: []string{}, Incarnation: node.Incarnation, Draining: node.State == metadata.Draining}
 	if !image.IsGone(id, node.Incarnation) {
-		if len(image.Gone[id]) > 0 && o.here.Alive(id) { // somebody says it twice
-			r.Consequences = append(r.Consequences, fmt.Sprintf("node %d is back with another disk since it was declared lost: that one would count as lost, too", id))
+		if len(image.Gone[id]) > 0 && o.nodeCtx.Alive(id) { // probably a repeated request
+			r.Consequences = append(r.Consequences, fmt.Sprintf("node %d has rejoined with a new disk since it was declared lost: the new disk would "+
+				"be declared lost too", id))
 		}
-		r.Consequences = append(r.Consequences, health.Loses(image, id)...)
+		r.Consequences = append(r.Consequences, health.DiskLossImpact(image, id)...)
 	}
 	return r, nil
 }
 
-// Administer gives __meta one of the operator's commands. A refusal says what to do.
-func (o *Operator) Administer(ctx context.Context, c metadata.Command) error {
+// SubmitAdminCommand submits an operator command to the metadata Raft group. A rejection is
+// returned as an error that includes the remedy.
+func (o *Controller) SubmitAdminCommand(ctx context.Context, c metadata.Command) error {
 	r, err := o.Submit(ctx, c)
 	if err != nil {
 		return err
@@ -75,8 +79,8 @@ func (o *Operator) Administer(ctx context.Context, c metadata.Command) error {
 	return refusal(r)
 }
 
-// Maintain puts a node into maintenance, or takes it out: its leaderships move away and stay away
-// until then.
-func (o *Operator) Maintain(ctx context.Context, id metadata.NodeID, on bool) error {
-	return o.Administer(ctx, metadata.Command{RestNode: &metadata.RestNode{Node: id, On: on}})
+// SetMaintenance enables or disables maintenance mode. A node in maintenance transfers its
+// leaderships away and receives no new ones.
+func (o *Controller) SetMaintenance(ctx context.Context, id metadata.NodeID, on bool) error {
+	return o.SubmitAdminCommand(ctx, metadata.Command{RestNode: &metadata.RestNode{Node: id, On: on}})
 }

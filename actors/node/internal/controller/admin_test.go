@@ -12,9 +12,9 @@ import (
 
 // Who declares a disk lost once more, after the node has come back with another one, is told.
 func TestADiskIsDeclaredLostOnce(t *testing.T) {
-	here := nodectx.New(nodectx.Options{ID: 2, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	submit := register(t, here)
-	o := New(here, Options{})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 2, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	submit := register(t, nodeCtx)
+	o := New(nodeCtx, Options{})
 	for _, step := range []struct {
 		command metadata.Command
 		says    string
@@ -25,7 +25,7 @@ func TestADiskIsDeclaredLostOnce(t *testing.T) {
 		if r, err := submit(t.Context(), step.command); err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}
-		r, err := o.Replacing(2)
+		r, err := o.PlanReplacement(2)
 		if got := strings.Join(r.Consequences, ", "); err != nil || (got == "") != (step.says == "") || !strings.Contains(got, step.says) {
 			t.Errorf("it says %q, %v, want %q", got, err, step.says)
 		}

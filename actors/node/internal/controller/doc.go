@@ -1,19 +1,19 @@
-// Package controller is the room of a node that changes the cluster: it submits commands to the
-// metadata for everybody, carries out what operators ask for (maintenance, read-only replicas,
-// replaced disks, recovery of lost majorities), and supervises where the metadata leads.
+// Package controller changes cluster state. It submits metadata commands, executes admin operations
+// (maintenance, read-only replicas, disk replacement and recovery from quorum loss), and runs the
+// supervisor on the metadata leader.
 //
-// Its nouns: a proposal is a command that was given to the metadata's replica here and has no
-// outcome yet; an outcome is what became of it, as it is told to the node that forwarded it; the
-// supervisor is the actor in actors/supervisor, which places and moves replicas.
+// A proposal is a command pending in the local metadata replica. An outcome is its result in the
+// form returned to a forwarding node. The supervisor (actors/supervisor) places and moves replicas.
 //
-// It owns the room for proposals, the scale that keeps the metadata small enough to be sent, and
-// the supervisor with its plan. Its neighbours are in Options: who leads, which replicas run here,
-// whose disk is low, and the hosting of replicas, which a recovery forces.
+// The package owns the proposal memory budget, the size limiter that ensures metadata snapshots can
+// be sent, and the supervisor actor. Options lists its dependencies.
 //
-// Invariants: a command whose outcome is not known is never submitted again by the room itself;
-// Submit returns a result only once this node's image contains it; proposals are bounded, and each
-// is given back with its outcome; one look of the supervisor is under way at a time.
+// Invariants:
+//   - Submit never retries a command with an unknown outcome.
+//   - Submit returns a result only after the local image includes it.
+//   - Proposal memory is bounded and is released when the outcome is known.
+//   - At most one supervisor pass runs at a time.
 //
-// Begin to read in submit.go, then place.go and supervise.go; admin.go, readers.go and recover.go are what
-// operators call.
+// Start reading in submit.go, then place.go and supervise.go. The admin operations are in admin.go,
+// readers.go and recover.go.
 package controller

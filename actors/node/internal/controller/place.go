@@ -18,23 +18,23 @@ var placeRPC = rpc.Method[supervisor.Request, outcome]{Name: "place"}
 
 // Place sends r to the supervisor on the metadata leader, which selects the nodes and commits the resulting command.
 // Results, errors and retries are the same as for Submit.
-func (o *Operator) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+func (o *Controller) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
 	return o.retryOnLeader(ctx, func() (outcome, error) { return o.placeOnce(ctx, r) })
 }
 
 // placeOnce sends r to the current metadata leader.
-func (o *Operator) placeOnce(ctx context.Context, r supervisor.Request) (outcome, error) {
-	switch leader := o.here.MetaLeader(); leader {
+func (o *Controller) placeOnce(ctx context.Context, r supervisor.Request) (outcome, error) {
+	switch leader := o.nodeCtx.MetaLeader(); leader {
 	case -1:
 		return outcome{}, errNoMetaLeader
-	case o.here.ID:
+	case o.nodeCtx.ID:
 		return o.awaitOutcome(ctx, func(done func(outcome)) { o.placeAsLeader(ctx, r, done) })
 	default:
 		// Reject an oversized topic configuration here, because a transport error would be reported as a timeout.
 		if _, err := (&metadata.Command{CreateTopic: r.CreateTopic}).Encode(); err != nil {
 			return failedOutcome(err), nil
 		}
-		got, err := placeRPC.Call(ctx, o.here.Transport, leader, r)
+		got, err := placeRPC.Call(ctx, o.nodeCtx.Transport, leader, r)
 		if errors.As(err, new(*transport.RemoteError)) {
 			return o.placeAndForward(ctx, r)
 		}
@@ -42,14 +42,14 @@ func (o *Operator) placeOnce(ctx context.Context, r supervisor.Request) (outcome
 	}
 }
 
-func (o *Operator) handlePlace(_ metadata.NodeID, r supervisor.Request, reply func(outcome, error)) {
-	o.placeAsLeader(o.here.Context, r, func(got outcome) { reply(got, nil) })
+func (o *Controller) handlePlace(_ metadata.NodeID, r supervisor.Request, reply func(outcome, error)) {
+	o.placeAsLeader(o.nodeCtx.Context, r, func(got outcome) { reply(got, nil) })
 }
 
 // placeAsLeader places r and proposes the command to the local metadata replica. It does not block.
-func (o *Operator) placeAsLeader(ctx context.Context, r supervisor.Request, done func(outcome)) {
+func (o *Controller) placeAsLeader(ctx context.Context, r supervisor.Request, done func(outcome)) {
 	actor := o.supervisor.Load()
-	if actor == nil || !o.here.IsMetaLeader() { // LeadsMeta is false until a new leader's image is current
+	if actor == nil || !o.nodeCtx.IsMetaLeader() { // IsMetaLeader is false until a new leader's image is current
 		done(outcome{NotLeader: true})
 		return
 	}
@@ -72,7 +72,7 @@ func (o *Operator) placeAsLeader(ctx context.Context, r supervisor.Request, done
 
 // placeAndForward is the fallback for a metadata leader that does not support placeRPC. The local supervisor places
 // r, and the complete command is forwarded to the leader.
-func (o *Operator) placeAndForward(ctx context.Context, r supervisor.Request) (outcome, error) {
+func (o *Controller) placeAndForward(ctx context.Context, r supervisor.Request) (outcome, error) {
 	actor := o.supervisor.Load()
 	if actor == nil {
 		return outcome{NotLeader: true}, nil
@@ -83,7 +83,7 @@ func (o *Operator) placeAndForward(ctx context.Context, r supervisor.Request) (o
 		err     error
 	)
 	// This wait is bounded: the actor never blocks, and it responds even after it has stopped.
-	actors.AwaitAll(o.here, func(done func()) {
+	actors.AwaitAll(o.nodeCtx, func(done func()) {
 		actor.Place(r, func(c metadata.Command, rel func(), e error) { command, release, err = c, rel, e; done() })
 	})
 	if err != nil {

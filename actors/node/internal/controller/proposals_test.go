@@ -17,26 +17,26 @@ import (
 // more of them are taken than there is room for, neither from here nor from other nodes, and each
 // is given back with its outcome.
 func TestChangesThatNobodyWaitsForAreBounded(t *testing.T) {
-	p := proposals{most: 10 * proposalBytes}
+	p := proposalBudget{maxBytes: 10 * proposalOverheadBytes}
 	taken := 0
-	for p.take(proposalBytes) {
+	for p.tryAcquire(proposalOverheadBytes) {
 		taken++
 	}
 	if taken != 5 {
 		t.Errorf("%d are taken, there is room for 5", taken)
 	}
-	p.give(proposalBytes)
-	if !p.take(0) {
+	p.release(proposalOverheadBytes)
+	if !p.tryAcquire(0) {
 		t.Error("what was given back is not taken again")
 	}
-	p.give(0)
+	p.release(0)
 	for range taken - 1 {
-		p.give(proposalBytes)
+		p.release(proposalOverheadBytes)
 	}
-	if !p.take(1<<30) || p.take(0) {
+	if !p.tryAcquire(1<<30) || p.tryAcquire(0) {
 		t.Error("a large one is taken alone")
 	}
-	if p.give(1 << 30); p.bytes != 0 {
+	if p.release(1 << 30); p.bytes != 0 {
 		t.Errorf("%d bytes are left", p.bytes)
 	}
 }
@@ -44,14 +44,14 @@ func TestChangesThatNobodyWaitsForAreBounded(t *testing.T) {
 // A node without room says that nothing was done, so that who asked tries again, and tells its own
 // client why.
 func TestNoRoomForAChange(t *testing.T) {
-	op := &Operator{here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)}), proposals: proposals{most: 1, bytes: 1}}
+	op := &Controller{nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)}), proposals: proposalBudget{maxBytes: 1, bytes: 1}}
 	c := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "x"}}
 	body, err := c.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
 	asked := 0
-	table := rpc.NewRegistry(op.here)
+	table := rpc.NewRegistry(op.nodeCtx)
 	submitQuestion.HandleAsync(table, op.submitted)
 	table.Dispatch(2, "submit", body, func(answer []byte, err error) {
 		asked++

@@ -13,9 +13,9 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// SetReaders gives every partition of a topic n read-only replicas.
-func (o *Operator) SetReaders(ctx context.Context, topic string, readers int) error {
-	image := o.here.Image()
+// SetReadOnlyReplicas sets the number of read-only replicas for every partition of a topic.
+func (o *Controller) SetReadOnlyReplicas(ctx context.Context, topic string, readers int) error {
+	image := o.nodeCtx.Image()
 	t := image.Topics[topic]
 	if t == nil {
 		return errNoTopic(topic)
@@ -36,9 +36,9 @@ func (o *Operator) SetReaders(ctx context.Context, topic string, readers int) er
 	return nil
 }
 
-// Promote has the read-only replica of a partition on a node vote, besides those that do.
-func (o *Operator) Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error {
-	p := o.here.Image().Partition(topic, partition)
+// Promote turns the partition's read-only replica on the given node into an additional voter.
+func (o *Controller) Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error {
+	p := o.nodeCtx.Image().Partition(topic, partition)
 	if p == nil {
 		return errNoTopic(topic)
 	}
@@ -57,7 +57,7 @@ func (o *Operator) Promote(ctx context.Context, topic string, partition int32, n
 	return o.alterReplicas(ctx, c)
 }
 
-func (o *Operator) alterReplicas(ctx context.Context, c metadata.AlterReplicas) error {
+func (o *Controller) alterReplicas(ctx context.Context, c metadata.AlterReplicas) error {
 	r, err := o.Submit(ctx, metadata.Command{AlterReplicas: &c})
 	if err == nil && r.Err != nil {
 		err = r.Err
@@ -66,10 +66,10 @@ func (o *Operator) alterReplicas(ctx context.Context, c metadata.AlterReplicas) 
 }
 
 func errNoTopic(topic string) error {
-	return protocol.Errorf(kerr.UnknownTopicOrPartition, "there is no topic %q, or not that partition of it", topic)
+	return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q or the requested partition does not exist", topic)
 }
 
-// ReplicaStatus is how one replica of a partition is.
+// ReplicaStatus is the replication status of one partition replica.
 type ReplicaStatus struct {
 	Partition int32             `json:"partition"`
 	Node      metadata.NodeID   `json:"node"`
@@ -77,40 +77,39 @@ type ReplicaStatus struct {
 	Role      string            `json:"role"` // leader, voter or reader
 	Up        bool              `json:"up"`
 	InSync    bool              `json:"in_sync"`
-	Coming    bool              `json:"coming"`      // not yet what it shall be
-	Lag       int64             `json:"lag_entries"` // -1 if its leader does not tell
+	Pending   bool              `json:"coming"`      // has not reached its assigned role yet
+	Lag       int64             `json:"lag_entries"` // -1 if the leader did not report it
 	BehindMS  int64             `json:"behind_ms"`
 }
 
-// Topic tells how the replicas of a topic's partitions are, in order of partition and preference.
-func (o *Operator) Topic(ctx context.Context, topic string) ([]ReplicaStatus, error) {
-	t := o.here.Image().Topics[topic]
+// Topic returns the status of a topic's replicas, ordered by partition and leader preference.
+func (o *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus, error) {
+	t := o.nodeCtx.Image().Topics[topic]
 	if t == nil {
 		return nil, errNoTopic(topic)
 	}
 	all := []ReplicaStatus{}
 	for _, p := range t.Partitions {
 		l := o.Leaders.Of(p.RaftGroup)
-		s, _ := o.QuorumStatus(ctx, p.RaftGroup) // what is not known is said to be
+		s, _ := o.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
 		for _, r := range p.Replicas {
-			one := ReplicaStatus{Partition: p.Index, Node: r.Node, Replica: r.ID, Role: "voter", Up: o.here.Alive(r.Node), Coming: r.Pending, Lag: -1}
+			status := ReplicaStatus{Partition: p.Index, Node: r.Node, Replica: r.ID, Role: "voter", Up: o.nodeCtx.Alive(r.Node), Pending: r.Pending, Lag: -1}
 			switch {
 			case r.Role == metadata.Reader:
-				one.Role = "reader"
+				status.Role = "reader"
 			case l.Known && l.Node == r.Node:
-				one.Role = "leader"
+				status.Role = "leader"
 			}
-			if at := slices.IndexFunc(s.Members, func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID }); at >= 0 {
-				m := s.Members[at]
-				one.Lag, one.BehindMS = int64(m.Lag), m.LagTime.Milliseconds()
-				one.InSync = m.RecentActive && m.Lag <= nearEnough || slices.Contains(l.InSync, r.Node)
+			if i := slices.IndexFunc(s.Members, func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID }); i >= 0 {
+				m := s.Members[i]
+				status.Lag, status.BehindMS = int64(m.Lag), m.LagTime.Milliseconds()
+				status.InSync = m.RecentActive && m.Lag <= maxInSyncLagEntries || slices.Contains(l.InSync, r.Node)
 			}
-			all = append(all, one)
+			all = append(all, status)
 		}
 	}
 	return all, nil
 }
 
-// nearEnough is by how many entries a replica that hears from its leader all the time may lag
-// behind it.
-const nearEnough = 64
+// maxInSyncLagEntries is the maximum lag at which a recently active replica is reported as in sync.
+const maxInSyncLagEntries = 64

@@ -20,7 +20,7 @@ import (
 // slowly has shards go on as a Hosting does, and takes longer for the second than the operator
 // waits.
 type slowly struct {
-	Hosting
+	ReplicaManager
 	forced int
 	leave  func()          // the operator
 	left   <-chan struct{} // closed once he has
@@ -35,7 +35,7 @@ func (s *slowly) ForceAt(ctx context.Context, _ recovery.Step) error {
 }
 
 // register makes metadata of a cluster of three, and returns what commits commands to it.
-func register(t *testing.T, here *nodectx.Node) submitter {
+func register(t *testing.T, nodeCtx *nodectx.Node) submitFunc {
 	m, index := metadata.NewMachine(), uint64(0)
 	commit := func(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 		data, err := c.Encode()
@@ -47,7 +47,7 @@ func register(t *testing.T, here *nodectx.Node) submitter {
 		if err != nil {
 			return metadata.Result{}, err
 		}
-		here.SetImage(m.Image())
+		nodeCtx.SetImage(m.Image())
 		return r.(metadata.Result), nil
 	}
 	for id := range metadata.NodeID(3) {
@@ -62,19 +62,19 @@ func register(t *testing.T, here *nodectx.Node) submitter {
 // A recovery of many shards takes longer than the operator's request. The lost nodes are buried all
 // the same, and all shards go on: a later try would find nothing to do.
 func TestTheLostAreBuriedThoughTheOperatorIsGone(t *testing.T) {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	submit := register(t, here)
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	submit := register(t, nodeCtx)
 	ctx, leave := context.WithCancel(t.Context())
 	left := make(chan struct{})
 	h := &slowly{leave: leave, left: left}
-	o := New(here, Options{Hosting: h})
+	o := New(nodeCtx, Options{ReplicaMgr: h})
 	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{RaftGroup: 256, Name: "t-0"}, {RaftGroup: 257, Name: "t-1"}, {RaftGroup: 258, Name: "t-2"}}}
-	if err := o.recoverBy(ctx, p, submit); err == nil {
+	if err := o.runRecovery(ctx, p, submit); err == nil {
 		t.Error("it says that all is done, and one shard was not")
 	}
 	close(left)
-	here.End()
-	if i := here.Image(); !slices.Equal(i.Gone[2], []uint64{2}) || !slices.Equal(i.Gone[3], []uint64{3}) || len(i.Recoveries) != 1 {
+	nodeCtx.WaitForTasks()
+	if i := nodeCtx.Image(); !slices.Equal(i.Gone[2], []uint64{2}) || !slices.Equal(i.Gone[3], []uint64{3}) || len(i.Recoveries) != 1 {
 		t.Errorf("of the lost nodes %v are buried, by %d records", i.Gone, len(i.Recoveries))
 	}
 	if h.forced != len(p.Steps) {
@@ -84,7 +84,7 @@ func TestTheLostAreBuriedThoughTheOperatorIsGone(t *testing.T) {
 
 // brief dies as soon as __meta goes on without the lost nodes.
 type brief struct {
-	Hosting
+	ReplicaManager
 	log [][]byte // that __meta goes on with
 }
 
@@ -96,14 +96,14 @@ func (b *brief) ForceAt(_ context.Context, s recovery.Step) error {
 // Who has __meta go on and dies has buried the lost nodes: they are not let in again, with the
 // majority of all other shards.
 func TestTheLostAreBuriedWithTheirMajority(t *testing.T) {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	submit := register(t, here)
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	submit := register(t, nodeCtx)
 	h := &brief{}
 	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{RaftGroup: metadata.MetaRaftGroup, Name: "__meta"}, {RaftGroup: 256, Name: "t-0"}}}
-	if err := New(here, Options{Hosting: h}).recoverBy(t.Context(), p, submit); err == nil {
+	if err := New(nodeCtx, Options{ReplicaMgr: h}).runRecovery(t.Context(), p, submit); err == nil {
 		t.Error("it says that all is done")
 	}
-	here.End()
+	nodeCtx.WaitForTasks()
 	for _, data := range h.log {
 		c, err := metadata.Decode(data)
 		if err != nil {
@@ -113,7 +113,7 @@ func TestTheLostAreBuriedWithTheirMajority(t *testing.T) {
 			t.Fatal(err, r.Err)
 		}
 	}
-	if i := here.Image(); !slices.Equal(i.Gone[2], []uint64{2}) || !slices.Equal(i.Gone[3], []uint64{3}) || len(i.Recoveries) != 1 {
+	if i := nodeCtx.Image(); !slices.Equal(i.Gone[2], []uint64{2}) || !slices.Equal(i.Gone[3], []uint64{3}) || len(i.Recoveries) != 1 {
 		t.Errorf("of the lost nodes %v are buried, by %d records", i.Gone, len(i.Recoveries))
 	}
 }
@@ -123,18 +123,18 @@ func TestTheLostAreBuriedWithTheirMajority(t *testing.T) {
 func TestWhoIsBackIsNotLost(t *testing.T) {
 	image := &metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{1: {}, 2: {}, 3: {}}}
 	up := func(id metadata.NodeID) bool { return id != 3 }
-	if _, err := absent(image, []metadata.NodeID{2, 3}, up); err == nil {
+	if _, err := validateLostNodes(image, []metadata.NodeID{2, 3}, up); err == nil {
 		t.Error("a node that is up is recovered without")
 	}
 	image.Recoveries = []metadata.Recovery{{Lost: []metadata.NodeID{2, 3}}}
-	if lost, err := absent(image, []metadata.NodeID{2, 3}, up); err != nil || !slices.Equal(lost, []metadata.NodeID{3}) {
+	if lost, err := validateLostNodes(image, []metadata.NodeID{2, 3}, up); err != nil || !slices.Equal(lost, []metadata.NodeID{3}) {
 		t.Errorf("lost are %v, %v", lost, err)
 	}
 }
 
 // left are the replicas of node 1, and links to nodes that have others.
 type left struct {
-	Hosting
+	ReplicaManager
 	transport.Links
 	here, there []recovery.Survivor
 	down        metadata.NodeID
@@ -161,9 +161,9 @@ func TestWhoHasNoMetadataIsNotTakenAtItsWord(t *testing.T) {
 		there: []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 9, Node: 2}},
 		down:  3,
 	}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
-	register(t, here)
-	o := New(here, Options{Hosting: l})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
+	register(t, nodeCtx)
+	o := New(nodeCtx, Options{ReplicaMgr: l})
 	if p, err := o.PlanRecovery(t.Context(), []metadata.NodeID{3}); err == nil {
 		t.Errorf("%+v", p)
 	}
@@ -178,7 +178,7 @@ func TestWhoHasNoMetadataIsNotTakenAtItsWord(t *testing.T) {
 func TestAReplicaGoesOnWithoutOneThatADiskLost(t *testing.T) {
 	pair := []storage.ReplicaID{10, 20}
 	l := &left{there: onlyMeta(3, 2), here: []recovery.Survivor{{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair}}}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{
@@ -187,8 +187,8 @@ func TestAReplicaGoesOnWithoutOneThatADiskLost(t *testing.T) {
 		Leaving:  []metadata.Replica{{ID: 20, Node: 2, Lost: true}},
 	}}}
 	i.RaftGroups[300] = metadata.RaftGroupRef{Topic: "t"}
-	here.SetImage(i)
-	p, err := New(here, Options{Hosting: l}).PlanRecovery(t.Context(), nil)
+	nodeCtx.SetImage(i)
+	p, err := New(nodeCtx, Options{ReplicaMgr: l}).PlanRecovery(t.Context(), nil)
 	if err != nil || len(p.Steps) != 1 || p.Steps[0].Node != 1 || !slices.Equal(p.Steps[0].Lost, pair[1:]) {
 		t.Errorf("%+v, %v", p, err)
 	}
@@ -212,7 +212,7 @@ func TestTheMetadataGoesOnWithoutAReplicaThatADiskLost(t *testing.T) {
 		{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: metas, Asked: metas},
 		{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair},
 	}}}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: b})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: b})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
 	i.Meta = &metadata.Partition{RaftGroup: metadata.MetaRaftGroup, Replicas: []metadata.Replica{{ID: 2, Node: 1}, {ID: 3, Node: 2}}}
@@ -221,8 +221,8 @@ func TestTheMetadataGoesOnWithoutAReplicaThatADiskLost(t *testing.T) {
 		{Topic: "t", RaftGroup: 301, Index: 1, Replicas: []metadata.Replica{{ID: 21, Node: 2}}},
 	}}
 	i.RaftGroups[300], i.RaftGroups[301] = metadata.RaftGroupRef{Topic: "t"}, metadata.RaftGroupRef{Topic: "t", Partition: 1}
-	here.SetImage(i)
-	p, err := New(here, Options{Hosting: b}).PlanRecovery(t.Context(), nil)
+	nodeCtx.SetImage(i)
+	p, err := New(nodeCtx, Options{ReplicaMgr: b}).PlanRecovery(t.Context(), nil)
 	if err != nil || len(p.Steps) != 1 || p.Steps[0].RaftGroup != metadata.MetaRaftGroup || !slices.Equal(p.Steps[0].Lost, metas[1:]) || len(p.Lost)+len(p.Gone) > 0 {
 		t.Errorf("%+v, %v", p, err)
 	}

@@ -89,9 +89,9 @@ func refusedWhenFull(image *metadata.Image, c metadata.Command) (refused bool) {
 	for n := range 700 {
 		full.NodeConfigs[1][fmt.Sprint(n)] = value
 	}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	here.SetImage(&full)
-	New(here, Options{}).propose(c, 0, func(got outcome) { refused = got.Code == kerr.PolicyViolation.Code })
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	nodeCtx.SetImage(&full)
+	New(nodeCtx, Options{}).propose(c, 0, func(got outcome) { refused = got.Code == kerr.PolicyViolation.Code })
 	return refused
 }
 
@@ -182,18 +182,18 @@ func TestWhatIsDeletedWeighsNothing(t *testing.T) {
 // Many commands at a time would each find room in the same image.
 func TestWhatIsProposedIsWeighedUntilItsOutcome(t *testing.T) {
 	m, _ := formed(t)
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	here.SetImage(m.Image())
-	o := New(here, Options{})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	nodeCtx.SetImage(m.Image())
+	o := New(nodeCtx, Options{})
 	o.propose(samples("name")[0].adds, 0, func(outcome) {})
-	if err := o.scale.take(mostWeight, m.Image); err != nil {
+	if err := o.sizeLimiter.take(mostWeight, m.Image); err != nil {
 		t.Fatal(err)
 	}
-	if o.scale.take(1, m.Image) == nil {
+	if o.sizeLimiter.take(1, m.Image) == nil {
 		t.Error("there is room beside a proposal that takes all")
 	}
-	o.scale.give(mostWeight)
-	if err := o.scale.take(1, m.Image); err != nil {
+	o.sizeLimiter.give(mostWeight)
+	if err := o.sizeLimiter.take(1, m.Image); err != nil {
 		t.Error(err)
 	}
 }

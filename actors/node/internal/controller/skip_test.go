@@ -15,16 +15,16 @@ import (
 // After all disks were restored nothing is proposed before ids were skipped, and they are skipped
 // once.
 func TestIDsAreSkippedFirst(t *testing.T) {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
 	noted := 0
-	o := New(here, Options{Skipped: func() { noted++ }})
+	o := New(nodeCtx, Options{OnIDsSkipped: func() { noted++ }})
 	failure := protocol.Errorf(kerr.NotController, "another one leads")
 	for at, c := range []struct {
 		rewound bool
 		failed  *protocol.Error
 		skips   int
 	}{{false, nil, 0}, {true, failure, 1}, {true, nil, 1}, {true, nil, 0}} {
-		here.SetIdentity(&storage.Node{Rewound: c.rewound})
+		nodeCtx.SetIdentity(&storage.Node{Rewound: c.rewound})
 		skips, told := 0, 0
 		o.afterSkip(func(m *replica.Command) {
 			if skips++; m.Command.AllocateProducerIDs == nil || told > 0 {
@@ -40,7 +40,7 @@ func TestIDsAreSkippedFirst(t *testing.T) {
 			t.Errorf("%d: ids were skipped %d times, what follows was told %d times", at, skips, told)
 		}
 	}
-	here.End()
+	nodeCtx.WaitForTasks()
 	if noted != 1 {
 		t.Errorf("it was noted %d times", noted)
 	}

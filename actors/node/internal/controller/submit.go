@@ -61,13 +61,13 @@ const submitRetry = 50 * time.Millisecond
 
 // Submit has a command committed by the metadata, from whichever node it is called on, and returns
 // its result once this node's image contains it.
-func (o *Operator) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+func (o *Controller) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	return o.retryOnLeader(ctx, func() (outcome, error) { return o.submitOnce(ctx, c) })
 }
 
 // retryOnLeader calls attempt until a metadata leader accepts the request, then waits until the local image includes
 // the result. It never retries an attempt whose outcome is unknown.
-func (o *Operator) retryOnLeader(ctx context.Context, attempt func() (outcome, error)) (metadata.Result, error) {
+func (o *Controller) retryOnLeader(ctx context.Context, attempt func() (outcome, error)) (metadata.Result, error) {
 	for {
 		if ctx.Err() != nil { // else it might still be made after its client was told that it was not
 			return metadata.Result{}, errTimeIsUp
@@ -81,7 +81,7 @@ func (o *Operator) retryOnLeader(ctx context.Context, attempt func() (outcome, e
 		case err != nil && !errors.Is(err, errNoMetaLeader):
 			return metadata.Result{}, timedOut(err)
 		}
-		switch o.here.Wait(submitRetry, o.Leaders.News().Changed(), ctx.Done(), o.here.Stopping) {
+		switch o.nodeCtx.Wait(submitRetry, o.Leaders.News().Changed(), ctx.Done(), o.nodeCtx.Stopping) {
 		case 1:
 			return metadata.Result{}, notTaken(got.Full)
 		case 2:
@@ -105,8 +105,8 @@ func timedOut(err error) error {
 var errNoMetaLeader = errors.New("node: the leader of __meta is not known")
 
 // submitOnce tries the leader that is known now.
-func (o *Operator) submitOnce(ctx context.Context, c metadata.Command) (outcome, error) {
-	leader := o.here.MetaLeader()
+func (o *Controller) submitOnce(ctx context.Context, c metadata.Command) (outcome, error) {
+	leader := o.nodeCtx.MetaLeader()
 	if leader == -1 {
 		return outcome{}, errNoMetaLeader
 	}
@@ -114,22 +114,22 @@ func (o *Operator) submitOnce(ctx context.Context, c metadata.Command) (outcome,
 	if err != nil {
 		return outcome{Code: protocol.Code(err), Detail: err.Error()}, nil
 	}
-	if leader == o.here.ID {
+	if leader == o.nodeCtx.ID {
 		return o.submitHere(ctx, c, len(body))
 	}
-	return submitQuestion.Call(ctx, o.here.Transport, leader, proposal{c, body})
+	return submitQuestion.Call(ctx, o.nodeCtx.Transport, leader, proposal{c, body})
 }
 
-func (o *Operator) submitHere(ctx context.Context, c metadata.Command, size int) (outcome, error) {
+func (o *Controller) submitHere(ctx context.Context, c metadata.Command, size int) (outcome, error) {
 	return o.awaitOutcome(ctx, func(done func(outcome)) { o.propose(c, size, done) })
 }
 
 // awaitOutcome starts an asynchronous operation and waits for its outcome or for ctx to end.
-func (o *Operator) awaitOutcome(ctx context.Context, start func(done func(outcome))) (outcome, error) {
+func (o *Controller) awaitOutcome(ctx context.Context, start func(done func(outcome))) (outcome, error) {
 	done := make(chan struct{})
 	var out outcome
 	start(func(got outcome) { out = got; close(done) })
-	if o.here.Wait(actors.Forever, done, ctx.Done()) == 1 {
+	if o.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return outcome{}, ctx.Err()
 	}
 	return out, nil
@@ -137,12 +137,12 @@ func (o *Operator) awaitOutcome(ctx context.Context, start func(done func(outcom
 
 // propose gives a command of so many bytes to this node's replica of __meta, if there is room and
 // every node can read it.
-func (o *Operator) propose(c metadata.Command, size int, done func(outcome)) {
-	if err := o.here.Image().Unreadable(&c); err != nil {
+func (o *Controller) propose(c metadata.Command, size int, done func(outcome)) {
+	if err := o.nodeCtx.Image().Unreadable(&c); err != nil {
 		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
-	give, err := o.scale.admit(&c, o.here.Image)
+	give, err := o.sizeLimiter.admit(&c, o.nodeCtx.Image)
 	if err != nil {
 		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
@@ -154,19 +154,19 @@ func (o *Operator) propose(c metadata.Command, size int, done func(outcome)) {
 }
 
 // proposeWeighed is propose for a command that the metadata has room for.
-func (o *Operator) proposeWeighed(c metadata.Command, size int, done func(outcome)) {
-	if !o.proposals.take(size) {
+func (o *Controller) proposeWeighed(c metadata.Command, size int, done func(outcome)) {
+	if !o.proposals.tryAcquire(size) {
 		done(outcome{NotLeader: true, Full: true})
 		return
 	}
-	meta := o.here.MetaReplica()
+	meta := o.nodeCtx.MetaReplica()
 	if meta == nil {
-		o.proposals.give(size)
+		o.proposals.release(size)
 		done(outcome{NotLeader: true})
 		return
 	}
 	answer := func(r replica.CommandResult) {
-		o.proposals.give(size)
+		o.proposals.release(size)
 		done(outcomeOf(r))
 	}
 	o.afterSkip(meta.Command, func(r replica.CommandResult) {
@@ -197,13 +197,13 @@ var submitQuestion = rpc.Method[proposal, outcome]{
 	},
 }
 
-func (o *Operator) submitted(_ metadata.NodeID, p proposal, reply func(outcome, error)) {
+func (o *Controller) submitted(_ metadata.NodeID, p proposal, reply func(outcome, error)) {
 	o.propose(p.command, len(p.body), func(got outcome) { reply(got, nil) })
 }
 
 // awaitSeen waits until this node's image contains the entry of __meta that had an outcome.
-func (o *Operator) awaitSeen(ctx context.Context, got outcome) error {
-	switch err := o.here.WaitUntil(ctx, &o.here.ImageChanged, func() bool { return o.here.Image().Index >= got.Index }); {
+func (o *Controller) awaitSeen(ctx context.Context, got outcome) error {
+	switch err := o.nodeCtx.WaitUntil(ctx, &o.nodeCtx.ImageChanged, func() bool { return o.nodeCtx.Image().Index >= got.Index }); {
 	case err == nil:
 		return nil
 	case got.Code != 0:

@@ -16,8 +16,8 @@ import (
 // Earlier builds end over a command that they do not know, even one that would be refused: none
 // reaches the log while there may be such nodes, whoever proposes it.
 func TestNothingIsProposedThatEarlierBuildsCannotRead(t *testing.T) {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
-	o := New(here, Options{ProposalBytes: 1 << 20})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	o := New(nodeCtx, Options{ProposalBytes: 1 << 20})
 	for _, w := range []struct {
 		level   int16
 		command metadata.Command
@@ -28,7 +28,7 @@ func TestNothingIsProposedThatEarlierBuildsCannotRead(t *testing.T) {
 		{2, metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}, false},
 		{3, metadata.Command{AlterCredentials: &metadata.AlterCredentials{First: true}}, false},
 	} {
-		here.SetImage(&metadata.Image{Levels: map[string]int16{metadata.ClusterVersion: w.level}})
+		nodeCtx.SetImage(&metadata.Image{Levels: map[string]int16{metadata.ClusterVersion: w.level}})
 		var got outcome
 		o.propose(w.command, 1, func(out outcome) { got = out })
 		if refused := got.Code == kerr.UnsupportedVersion.Code; refused != w.refused || refused == got.NotLeader {
@@ -51,9 +51,9 @@ func TestNothingIsProposedWhenTheTimeIsUp(t *testing.T) {
 func TestWhatWasRefusedIsNotSaidToBeMade(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
-	here.SetImage(&metadata.Image{Index: 1})
-	o := New(here, Options{ProposalBytes: 1 << 20})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	nodeCtx.SetImage(&metadata.Image{Index: 1})
+	o := New(nodeCtx, Options{ProposalBytes: 1 << 20})
 	for code, want := range map[int16]string{0: "the change was made", kerr.InvalidRequest.Code: "nothing was changed"} {
 		if err := o.awaitSeen(ctx, outcome{Index: 2, Code: code}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("code %d: %v", code, err)

@@ -19,21 +19,21 @@ const (
 )
 
 // Supervise runs the supervisor actor until the node stops.
-func (o *Operator) Supervise() {
-	actor, err := supervisor.Spawn(o.Host, supervisorNode{o.here, o}, o.here.Log)
+func (o *Controller) Supervise() {
+	actor, err := supervisor.Spawn(o.Host, supervisorNode{o.nodeCtx, o}, o.nodeCtx.Log)
 	if err != nil {
-		o.here.FatalUnlessStopping(err)
+		o.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
 	o.supervisor.Store(actor)
-	o.here.Every(supervisor.TickInterval, func(time.Time) { actor.Tick() })
-	actors.AwaitAll(o.here, actor.Stop)
+	o.nodeCtx.Every(supervisor.TickInterval, func(time.Time) { actor.Tick() })
+	actors.AwaitAll(o.nodeCtx, actor.Stop)
 }
 
 // supervisorNode implements supervisor.Node.
 type supervisorNode struct {
 	*nodectx.Node
-	operator *Operator
+	operator *Controller
 }
 
 func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
@@ -65,18 +65,18 @@ func refusal(r metadata.Result) error {
 }
 
 // gather asks all nodes that are up what they tell of the shards they lead.
-func (o *Operator) gather() []supervisor.Report {
+func (o *Controller) gather() []supervisor.Report {
 	var mu sync.Mutex
-	reports, _ := o.moves(o.here.ID, rpc.Empty{})
+	reports, _ := o.moves(o.nodeCtx.ID, rpc.Empty{})
 	var asks []func()
-	for _, peer := range o.here.Peers() {
-		if !o.here.Transport.Up(peer) {
+	for _, peer := range o.nodeCtx.Peers() {
+		if !o.nodeCtx.Transport.Up(peer) {
 			continue
 		}
 		asks = append(asks, func() {
-			ctx, cancel := o.here.Timeout(o.here.Context, movesTimeout)
+			ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, movesTimeout)
 			defer cancel()
-			told, err := movesQuestion.Call(ctx, o.here.Transport, peer, rpc.Empty{})
+			told, err := movesQuestion.Call(ctx, o.nodeCtx.Transport, peer, rpc.Empty{})
 			if err != nil {
 				return
 			}
@@ -85,7 +85,7 @@ func (o *Operator) gather() []supervisor.Report {
 			reports = append(reports, told...)
 		})
 	}
-	actors.RunConcurrently(o.here, asks...)
+	actors.RunConcurrently(o.nodeCtx, asks...)
 	return reports
 }
 
@@ -95,7 +95,7 @@ var movesQuestion = rpc.Method[rpc.Empty, []supervisor.Report]{Name: "moves"}
 // moves tells of the shards that this node leads: how large they are and how their changes of
 // members stand; and of the replicas here that receive a log as a whole, how much of it they have,
 // which their leaders do not know before it is all there.
-func (o *Operator) moves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
+func (o *Controller) moves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
 	reports := []supervisor.Report{}
 	for _, ref := range o.Replicas.All() {
 		raftGroup := ref.RaftGroup
@@ -120,7 +120,7 @@ func (o *Operator) moves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error
 // planQuestion asks what the supervisor does, of the node that leads the metadata.
 var planQuestion = rpc.Method[rpc.Empty, supervisor.Status]{Name: "plan"}
 
-func (o *Operator) planned(metadata.NodeID, rpc.Empty) (supervisor.Status, error) {
+func (o *Controller) planned(metadata.NodeID, rpc.Empty) (supervisor.Status, error) {
 	var s *supervisor.Status
 	if actor := o.supervisor.Load(); actor != nil {
 		s = actor.Status()

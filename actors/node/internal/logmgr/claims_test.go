@@ -88,7 +88,7 @@ func TestTwoCleaningsDoNotFillADisk(t *testing.T) {
 		for i, c := range cleaners {
 			c.giveUp(storage.RaftGroupID(256 + i))
 			c.here.Stop()
-			c.here.End()
+			c.here.WaitForTasks()
 		}
 	}
 }

@@ -74,7 +74,7 @@ const (
 // stops. The setting may change meanwhile.
 func (u *Upkeep) awaitClean() bool {
 	for {
-		left := actors.UntilDue(u.here.Now(), u.here.Began, max(u.Settings.Millis("log.cleaner.backoff.ms"), leastBackoff))
+		left := actors.UntilDue(u.here.Now(), u.here.StartTime, max(u.Settings.Millis("log.cleaner.backoff.ms"), leastBackoff))
 		if u.here.Wait(min(left, backoffAgain), u.here.Stopping) >= 0 {
 			return false
 		}

@@ -52,8 +52,8 @@ func TestTheCleanersPauseIsBounded(t *testing.T) {
 		}
 		set(c.backoff)
 		p.after = func() { set(c.change) }
-		if looks := u.awaitClean(); !looks || p.now.Sub(u.here.Began) != c.want {
-			t.Errorf("%s: looks after %v, want %v", c.name, p.now.Sub(u.here.Began), c.want)
+		if looks := u.awaitClean(); !looks || p.now.Sub(u.here.StartTime) != c.want {
+			t.Errorf("%s: looks after %v, want %v", c.name, p.now.Sub(u.here.StartTime), c.want)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func (u *Upkeep) Scrub() {
 // scrubLogs reads all entries and checkpoints, no faster than the rate. Whatever is damaged is
 // quarantined by being read.
 func (u *Upkeep) scrubLogs() {
-	r := nodectx.RateLimiter{Bytes: u.ScrubBy.Bytes}
+	r := nodectx.RateLimiter{BytesPerSecond: u.ScrubBy.Bytes}
 	before := int64(0)
 	// fails only when the node stops
 	_ = storage.Verify(u.here.Context, u.Store, func(v storage.Verified) {

@@ -54,7 +54,7 @@ func TestASpaciousDiskIsToldOfAgain(t *testing.T) {
 		now = now.Add(spaceAgain)
 	}
 	here.Stop()
-	here.End()
+	here.WaitForTasks()
 }
 
 // Each level is in the log once, also the one that a node starts with, and with how much has to be
@@ -63,7 +63,7 @@ func TestTheLogSaysWhyWritesAreRefused(t *testing.T) {
 	const mark = 1 << 20
 	var log strings.Builder
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: &deaf{}, Log: slog.New(slog.NewTextHandler(&log, nil))})
-	defer here.End()
+	defer here.WaitForTasks()
 	defer here.Stop()
 	disk := memory.New()
 	disk.Limit(mark * 3 / 4)

@@ -48,7 +48,7 @@ const (
 )
 
 // enterQuestion asks to be let in: by a node that nobody can have verified.
-var enterQuestion = rpc.Method[joinRequest, joinResponse]{Name: "enter", Open: true}
+var enterQuestion = rpc.Method[joinRequest, joinResponse]{Name: "enter", AllowUnverified: true}
 
 // answerEnter answers a node that asks to be let in. That this one stops is no refusal: it asks
 // again.

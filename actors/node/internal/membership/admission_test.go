@@ -134,7 +134,7 @@ func TestWhoWasAwayLearnsWhereTheNewNodesAre(t *testing.T) {
 func TestWhoStopsRefusesNobody(t *testing.T) {
 	here := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})
 	here.Stop()
-	here.End()
+	here.WaitForTasks()
 	New(here, Options{}).answerEnter(2, joinRequest{}, func(r joinResponse, err error) {
 		if r.Again == "" || err != nil {
 			t.Errorf("it is answered %+v, %v", r, err)

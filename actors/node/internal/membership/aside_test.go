@@ -62,7 +62,7 @@ func TestADiskIsNeeded(t *testing.T) {
 	t0, t1, t2 := i.Topics["t"].Partitions[0], i.Topics["t"].Partitions[1], i.Topics["t"].Partitions[2]
 	expendableRaftGroups := func(without metadata.NodeID, inSync map[*metadata.Partition][]metadata.NodeID) (all []storage.RaftGroupID) {
 		for _, p := range []*metadata.Partition{i.Meta, t0, t1, t2} {
-			if health.Spares([][]metadata.NodeID{health.Electorate(p)}, inSync[p], without) {
+			if health.HasQuorumWithout([][]metadata.NodeID{health.VoterNodes(p)}, inSync[p], without) {
 				all = append(all, p.RaftGroup)
 			}
 		}

@@ -23,10 +23,10 @@ import (
 // missed returns the shards whose voters on a node are needed: that none of the others said it
 // leads and can do without. In order of the metadata.
 func missed(i *metadata.Image, id metadata.NodeID, expendableRaftGroups []storage.RaftGroupID) (needed []string) {
-	health.Each(i, func(p *metadata.Partition) {
+	health.ForEachPartition(i, func(p *metadata.Partition) {
 		votes := slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return r.Node == id && r.Role == metadata.Voter && !r.Lost })
 		if votes && !slices.Contains(expendableRaftGroups, p.RaftGroup) {
-			needed = append(needed, health.Name(p))
+			needed = append(needed, health.PartitionName(p))
 		}
 	})
 	return needed
@@ -39,7 +39,7 @@ func (m *Membership) expendableHere(id metadata.NodeID) []storage.RaftGroupID {
 	m.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
 		p := i.RaftGroup(ref.RaftGroup)
-		if v.Role == replica.Leader && p != nil && health.Spares(m.Hosting.Electorates(ref), m.Leaders.NodesOf(ref.RaftGroup, v.InSync), id) {
+		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(m.Hosting.Electorates(ref), m.Leaders.NodesOf(ref.RaftGroup, v.InSync), id) {
 			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}
 	})

@@ -135,7 +135,7 @@ func (m *Membership) Clocks(nodes []metadata.NodeID) map[metadata.NodeID]int64 {
 }
 
 // helloQuestion is how a node greets another: they recognise each other by it.
-var helloQuestion = rpc.Method[hello, hello]{Name: "hello", Open: true}
+var helloQuestion = rpc.Method[hello, hello]{Name: "hello", AllowUnverified: true}
 
 func (m *Membership) greetOne(peer metadata.NodeID, me hello) (hello, bool) {
 	ctx, cancel := m.here.Timeout(m.here.Context, greetTimeout)

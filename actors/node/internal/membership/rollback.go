@@ -182,7 +182,7 @@ func (m *Membership) answerRun(from metadata.NodeID, told runReport, reply func(
 }
 
 // runQuestion has the asked node look at the disk of the asking one.
-var runQuestion = rpc.Method[runReport, runVerdict]{Name: "run", Open: true}
+var runQuestion = rpc.Method[runReport, runVerdict]{Name: "run", AllowUnverified: true}
 
 // checkRun has a peer look at this node's disk, and looks at the peer's. back is what it says of
 // this one; an error means that the two may not exchange anything yet.

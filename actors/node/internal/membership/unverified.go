@@ -103,7 +103,7 @@ func (m *Membership) failStale() {
 // Ask answers a question of another node: at once if it is open to all or the node is verified,
 // else when it is.
 func (m *Membership) Ask(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
-	if m.questions.Open(kind) || m.verified.Has(from) {
+	if m.questions.AllowsUnverified(kind) || m.verified.Has(from) {
 		m.questions.Dispatch(from, kind, body, reply)
 		return
 	}

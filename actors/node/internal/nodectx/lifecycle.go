@@ -23,7 +23,7 @@ func (n *Node) StartTask(f func()) bool { return n.tasks.run(n.Runtime, f) }
 // Every calls f at interval d until the node stops. Ticks are aligned to StartTime, so tasks with
 // the same interval wake together.
 func (n *Node) Every(d time.Duration, f func(now time.Time)) {
-	actors.Every(n.Runtime, n.Began, d, n.Stopping, f)
+	actors.Every(n.Runtime, n.StartTime, d, n.Stopping, f)
 }
 
 // Sleep blocks for d or until the node stops.
@@ -71,7 +71,7 @@ func (n *Node) Stopped() bool {
 func (n *Node) Stop() { n.stop() }
 
 // WaitForTasks rejects new tasks and blocks until all tasks started by StartTask have exited.
-func (n *Node) End() { n.tasks.closeAndWait() }
+func (n *Node) WaitForTasks() { n.tasks.closeAndWait() }
 
 // taskGroup tracks the node's goroutines, so that shutdown closes shared resources only after they
 // exit.

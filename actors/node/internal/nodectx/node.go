@@ -37,7 +37,7 @@ type Node struct {
 	ID        metadata.NodeID
 	Log       *slog.Logger
 	Transport transport.Links
-	Began     time.Time // periodic tasks are aligned to this time
+	StartTime time.Time // periodic tasks are aligned to this time
 	// InitialMembers are the configured initial members of the cluster. The map is read-only.
 	InitialMembers map[metadata.NodeID]transport.Address
 	// Context is canceled and Stopping is closed when shutdown begins.
@@ -65,7 +65,7 @@ func New(o Options) *Node {
 	failed := make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{
-		Runtime: o.Runtime, ID: o.ID, Log: o.Log, Transport: o.Transport, Began: o.Runtime.Now(), InitialMembers: o.Peers,
+		Runtime: o.Runtime, ID: o.ID, Log: o.Log, Transport: o.Transport, StartTime: o.Runtime.Now(), InitialMembers: o.Peers,
 		Context: ctx, Stopping: stopping, Failed: failed, fatal: o.Fatal,
 		stop: sync.OnceFunc(func() { close(stopping); cancel() }),
 	}
@@ -183,5 +183,5 @@ func (n *Node) RaftGroupName(s storage.RaftGroupID) string {
 	case s == 0 || p == nil:
 		return ""
 	}
-	return health.Name(p)
+	return health.PartitionName(p)
 }

@@ -8,7 +8,7 @@ import (
 // A sender that sends as soon as the limiter allows must achieve the configured rate.
 func TestRateLimiterSustainsConfiguredRate(t *testing.T) {
 	begin := time.Unix(1000, 0)
-	r, now := RateLimiter{Bytes: 1 << 20}, begin
+	r, now := RateLimiter{BytesPerSecond: 1 << 20}, begin
 	sent := 0
 	for now.Sub(begin) < 10*time.Second {
 		if wait := r.Delay(now); wait > 0 {
@@ -23,7 +23,7 @@ func TestRateLimiterSustainsConfiguredRate(t *testing.T) {
 	}
 	now = now.Add(time.Hour) // the burst size is bounded
 	r.Delay(now)
-	if r.tokens > r.Bytes/10 {
+	if r.tokens > r.BytesPerSecond/10 {
 		t.Fatalf("got %d tokens, want at most 100 ms of traffic", r.tokens)
 	}
 	if wait := r.Delay(now.Add(-time.Minute)); wait < 0 || wait > time.Second {

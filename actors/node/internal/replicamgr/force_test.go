@@ -33,7 +33,7 @@ func TestTheJournalOfABrokenNodeIsNotWaitedFor(t *testing.T) {
 		t.Error("it went on as if all was durable")
 	})
 	here.ReportFatal(errors.New("the disk burns"))
-	go func() { here.End(); close(ended) }()
+	go func() { here.WaitForTasks(); close(ended) }()
 	select {
 	case <-ended:
 	case <-time.After(time.Minute):

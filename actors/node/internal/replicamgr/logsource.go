@@ -34,9 +34,9 @@ func (hs *Hosting) openSource() error {
 	if l.source.ChunkBytes == 0 {
 		l.source.ChunkBytes = raft.DefaultChunkBytes
 	}
-	l.rate.Bytes = hs.LogBytes
-	if l.rate.Bytes == 0 {
-		l.rate.Bytes = defaultLendBytes
+	l.rate.BytesPerSecond = hs.LogBytes
+	if l.rate.BytesPerSecond == 0 {
+		l.rate.BytesPerSecond = defaultLendBytes
 	}
 	address, err := hs.Host.Spawn("log-source", l)
 	if err != nil {

@@ -256,7 +256,7 @@ func (hs *Hosting) buried(i *metadata.Image) []storage.Append {
 	if len(suspect) == 0 {
 		return nil
 	}
-	health.Each(i, func(p *metadata.Partition) {
+	health.ForEachPartition(i, func(p *metadata.Partition) {
 		for _, m := range p.Members() {
 			delete(suspect, m.ID)
 		}

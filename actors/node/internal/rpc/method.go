@@ -22,7 +22,7 @@ type Method[Req, Resp any] struct {
 	Name string // wire name
 	// AllowUnverified permits calls from nodes that are not yet verified as cluster members. Only
 	// the handshake and join RPCs set it.
-	Open bool
+	AllowUnverified bool
 	// Request and Response override the default JSON encoding. Empty is always encoded as zero
 	// bytes.
 	Request  Codec[Req]

@@ -16,7 +16,7 @@ type sum struct{ A, B int }
 
 var (
 	add   = Method[sum, int]{Name: "add"}
-	greet = Method[Empty, Empty]{Name: "greet", Open: true}
+	greet = Method[Empty, Empty]{Name: "greet", AllowUnverified: true}
 	upper = Method[string, string]{Name: "upper", Request: text, Response: text}
 	text  = Codec[string]{
 		Encode: func(s string) ([]byte, error) { return []byte(s), nil },
@@ -57,7 +57,7 @@ func TestCallRoundTrip(t *testing.T) {
 	if want := `add {"A":1,"B":2}|upper a|greet `; strings.Join(tr.sent, "|") != want {
 		t.Errorf("sent %q, want %q", tr.sent, want)
 	}
-	if tr.t.Open("add") || !tr.t.Open("greet") || tr.t.Open("unknown") {
+	if tr.t.AllowsUnverified("add") || !tr.t.AllowsUnverified("greet") || tr.t.AllowsUnverified("unknown") {
 		t.Error("AllowsUnverified must be true only for methods that set AllowUnverified")
 	}
 	for kind, body := range map[string]string{"add": "1", "unknown": ""} {
@@ -90,7 +90,7 @@ func TestHandleInGoroutineRespondsAfterStop(t *testing.T) {
 		t.Error(err)
 	}
 	nodeCtx.Stop()
-	nodeCtx.End()
+	nodeCtx.WaitForTasks()
 	if err := call(); !errors.Is(err, nodectx.ErrStopping) {
 		t.Errorf("stopped node returned %v, want ErrStopping", err)
 	}

@@ -36,7 +36,7 @@ func NewRegistry(nodeCtx *nodectx.Node) *Registry {
 }
 
 // AllowsUnverified reports whether an unverified node may call the named RPC.
-func (t *Registry) Open(name string) bool { return t.handlers[name].allowUnverified }
+func (t *Registry) AllowsUnverified(name string) bool { return t.handlers[name].allowUnverified }
 
 // Names returns the sorted names of the registered RPCs.
 func (t *Registry) Names() []string { return slices.Sorted(maps.Keys(t.handlers)) }
@@ -77,7 +77,7 @@ func (m Method[Req, Resp]) HandleAsync(t *Registry, f func(from metadata.NodeID,
 		panic("rpc: duplicate handler for " + m.Name)
 	}
 	t.handlers[m.Name] = handler{
-		allowUnverified: m.Open,
+		allowUnverified: m.AllowUnverified,
 		schema:          Schema{m.Name, m.Request.jsonType(), m.Response.jsonType()},
 		handle: func(from metadata.NodeID, body []byte, reply func([]byte, error)) {
 			r, err := m.Request.decode(body)

@@ -20,7 +20,7 @@ const awaitedMost = 100
 
 // awaited tells which members of groups coordinated here keep others from their partitions for
 // long.
-func (o *Observer) awaited(ctx context.Context) []health.Held {
+func (o *Observer) awaited(ctx context.Context) []health.Blocker {
 	image := o.here.Image()
 	named := func(id [16]byte) string {
 		if t := image.ByID[id]; t != nil {
@@ -28,23 +28,23 @@ func (o *Observer) awaited(ctx context.Context) []health.Held {
 		}
 		return ""
 	}
-	answers := nodectx.NewCollector[health.Held]()
+	answers := nodectx.NewCollector[health.Blocker]()
 	answers.Expect(o.Groups.Each(
 		func(now int64, c *group.Coordinator) { answers.Add(keeping(c.Awaited(named), now)...) },
 		func(*protocol.Error) { answers.Add() }))
 	all := answers.Wait(ctx, o.here)
-	slices.SortStableFunc(all, func(a, b health.Held) int { return cmp.Compare(b.MS, a.MS) })
+	slices.SortStableFunc(all, func(a, b health.Blocker) int { return cmp.Compare(b.MS, a.MS) })
 	return all[:min(len(all), awaitedMost)]
 }
 
 // keeping are those of some members that others have waited for for long.
-func keeping(members []offsets.Awaited, now int64) (all []health.Held) {
+func keeping(members []offsets.Awaited, now int64) (all []health.Blocker) {
 	for _, m := range members {
-		if now-m.Since < health.SlowAfter {
+		if now-m.Since < health.StallThresholdMS {
 			continue
 		}
 		left := time.Duration(max(m.Until-now, 0)) * time.Millisecond
-		all = append(all, health.Held{MS: now - m.Since, Reason: fmt.Sprintf(
+		all = append(all, health.Blocker{MS: now - m.Since, Reason: fmt.Sprintf(
 			"member %q of group %q, client %q at %s, has yet to %s, and other members wait for it: in %s they go on without it",
 			m.Member, m.Group, m.ClientID, strings.TrimPrefix(m.ClientHost, "/"), m.Does, left.Round(time.Second))})
 	}

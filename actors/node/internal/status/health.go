@@ -28,7 +28,7 @@ const (
 // something is wrong that may pass, and does not.
 func (o *Observer) Health(ctx context.Context) health.Cluster {
 	c := o.look().Assess()
-	for looks := 1; looks < healthLooks && c.Passing() && o.here.Wait(healthAgain, ctx.Done()) != 0; looks++ {
+	for looks := 1; looks < healthLooks && c.HasOnlyTransientProblems() && o.here.Wait(healthAgain, ctx.Done()) != 0; looks++ {
 		c = o.look().Assess()
 	}
 	return c
@@ -36,19 +36,19 @@ func (o *Observer) Health(ctx context.Context) health.Cluster {
 
 // look returns a picture that is begun from now on. It costs a turn of every leader in the
 // cluster that is not idle, so that all who look at once are given the same.
-func (o *Observer) look() health.Picture {
-	return o.pictures.get(o.here, func() health.Picture { return o.picture(o.here.Context) })
+func (o *Observer) look() health.Snapshot {
+	return o.pictures.get(o.here, func() health.Snapshot { return o.picture(o.here.Context) })
 }
 
 // MayStop tells what speaks against stopping a node now: nothing if it is safe.
 func (o *Observer) MayStop(_ context.Context, id metadata.NodeID) []string {
-	return o.look().MayStop(id)
+	return o.look().StopBlockers(id)
 }
 
 // picture gathers what this node knows and what the others report in time.
-func (o *Observer) picture(ctx context.Context) health.Picture {
+func (o *Observer) picture(ctx context.Context) health.Snapshot {
 	image := o.here.Image()
-	p := health.Picture{
+	p := health.Snapshot{
 		Image: image, MetaLeader: o.here.MetaLeader(), Alive: o.here.Alive,
 		Leader: func(s storage.RaftGroupID) health.Leader {
 			l := o.Leaders.Of(s)
@@ -59,7 +59,7 @@ func (o *Observer) picture(ctx context.Context) health.Picture {
 	// anew: a node that is silent has used all of the time for reports
 	ctx, cancel := o.here.Timeout(ctx, reportWithin)
 	defer cancel()
-	p.HeldUp, p.Coordinated = o.heldUp(ctx, p), o.coordinated(ctx, p)
+	p.BlockedGroups, p.CoordinatedProducers = o.heldUp(ctx, p), o.coordinated(ctx, p)
 	return p
 }
 

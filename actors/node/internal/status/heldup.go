@@ -19,17 +19,17 @@ const heldUpMost = 1000
 
 // heldUpQuestion asks a node which groups that it coordinates are held up by transactions in
 // shards.
-var heldUpQuestion = rpc.Method[[]storage.RaftGroupID, []health.HeldUp]{Name: "heldup"}
+var heldUpQuestion = rpc.Method[[]storage.RaftGroupID, []health.BlockedGroup]{Name: "heldup"}
 
 // heldUp asks the nodes that reported which groups wait for transactions that they hold to be long.
 // Mostly there are none, and nobody is asked.
-func (o *Observer) heldUp(ctx context.Context, p health.Picture) (all []health.HeldUp) {
+func (o *Observer) heldUp(ctx context.Context, p health.Snapshot) (all []health.BlockedGroup) {
 	var raftGroups []storage.RaftGroupID
 	for _, r := range p.Reports {
-		for _, h := range r.Held {
+		for _, h := range r.Blockers {
 			raftGroups = append(raftGroups, h.RaftGroups...)
 		}
-		for _, l := range r.Late {
+		for _, l := range r.OverdueTxns {
 			raftGroups = append(raftGroups, l.RaftGroup)
 		}
 	}
@@ -52,7 +52,7 @@ func (o *Observer) heldUp(ctx context.Context, p health.Picture) (all []health.H
 	return all
 }
 
-func (o *Observer) heldUpAt(ctx context.Context, id metadata.NodeID, raftGroups []storage.RaftGroupID) []health.HeldUp {
+func (o *Observer) heldUpAt(ctx context.Context, id metadata.NodeID, raftGroups []storage.RaftGroupID) []health.BlockedGroup {
 	if id == o.here.ID {
 		found, _ := o.heldUpAsked(id, raftGroups)
 		return found
@@ -61,7 +61,7 @@ func (o *Observer) heldUpAt(ctx context.Context, id metadata.NodeID, raftGroups 
 	return found
 }
 
-func (o *Observer) heldUpAsked(_ metadata.NodeID, raftGroups []storage.RaftGroupID) (all []health.HeldUp, _ error) {
+func (o *Observer) heldUpAsked(_ metadata.NodeID, raftGroups []storage.RaftGroupID) (all []health.BlockedGroup, _ error) {
 	ctx, cancel := o.here.Timeout(o.here.Context, observeWithin)
 	defer cancel()
 	image := o.here.Image()
@@ -80,7 +80,7 @@ func (o *Observer) heldUpAsked(_ metadata.NodeID, raftGroups []storage.RaftGroup
 		for _, at := range g.Offsets {
 			s := raftGroup(at)
 			if e := ends[place{s, at.Offset}]; e.holds(at.Offset) && len(all) < heldUpMost {
-				all = append(all, health.HeldUp{RaftGroup: s, Group: g.Group})
+				all = append(all, health.BlockedGroup{RaftGroup: s, Group: g.Group})
 			}
 		}
 	}

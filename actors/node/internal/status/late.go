@@ -26,7 +26,7 @@ const (
 
 // late tells which transactions are open in partitions led here for so long that they may hang. It
 // goes by the time of their first record, which is their producer's.
-func (o *Observer) late(ctx context.Context) (all []health.Late) {
+func (o *Observer) late(ctx context.Context) (all []health.OverdueTxn) {
 	now := o.here.Now()
 	o.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
@@ -37,16 +37,16 @@ func (o *Observer) late(ctx context.Context) (all []health.Late) {
 		if e.Time < 0 || now.Sub(time.UnixMilli(e.Time)) < lateAfter {
 			return
 		}
-		all = append(all, health.Late{RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - e.Time})
+		all = append(all, health.OverdueTxn{RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - e.Time})
 	})
 	for i := range all {
 		o.whose(ctx, &all[i])
 	}
-	return slices.DeleteFunc(all, func(l health.Late) bool { return l.Producer < 0 })
+	return slices.DeleteFunc(all, func(l health.OverdueTxn) bool { return l.Producer < 0 })
 }
 
 // whose finds the producer of a transaction; -1 if it is over meanwhile.
-func (o *Observer) whose(ctx context.Context, l *health.Late) {
+func (o *Observer) whose(ctx context.Context, l *health.OverdueTxn) {
 	l.Producer = -1
 	ref := o.Replicas.Get(l.RaftGroup)
 	if ref == nil {
@@ -74,10 +74,10 @@ func (o *Observer) knownAsked(_ metadata.NodeID, producers []int64) ([]int64, er
 
 // coordinated finds the producers of late transactions that a coordinator knows. It takes every
 // node to say that none does: nil if one is down, and nothing is late.
-func (o *Observer) coordinated(ctx context.Context, p health.Picture) map[int64]bool {
+func (o *Observer) coordinated(ctx context.Context, p health.Snapshot) map[int64]bool {
 	var late []int64
 	for _, r := range p.Reports {
-		for _, l := range r.Late {
+		for _, l := range r.OverdueTxns {
 			late = append(late, l.Producer)
 		}
 	}
@@ -110,7 +110,7 @@ func (o *Observer) coordinated(ctx context.Context, p health.Picture) map[int64]
 
 // leaderless reports whether a partition of the coordinators has no leader that could say what it
 // knows.
-func leaderless(p health.Picture) bool {
+func leaderless(p health.Snapshot) bool {
 	topic := p.Image.Topics[metadata.TransactionState]
 	return topic != nil && slices.ContainsFunc(topic.Partitions, func(part *metadata.Partition) bool { return !p.Leader(part.RaftGroup).Known })
 }

@@ -123,15 +123,15 @@ func TestASilentNodeHidesNoWaitingGroup(t *testing.T) {
 		case to == 3:
 			<-ctx.Done()
 		case kind == reportQuestion.Name:
-			return metadata.Marshal(health.Report{Node: to, Held: []health.Held{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}}})
+			return metadata.Marshal(health.Report{Node: to, Blockers: []health.Blocker{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}}})
 		case kind == heldUpQuestion.Name && ctx.Err() == nil:
-			return metadata.Marshal([]health.HeldUp{{RaftGroup: 300, Group: "waits"}})
+			return metadata.Marshal([]health.BlockedGroup{{RaftGroup: 300, Group: "waits"}})
 		}
 		return nil, context.DeadlineExceeded
 	}}, bare{})
 	o.here.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}, 3: {}}})
-	if p := o.picture(t.Context()); len(p.Reports) != 1 || len(p.HeldUp) != 1 {
-		t.Errorf("%d nodes report, and %v wait", len(p.Reports), p.HeldUp)
+	if p := o.picture(t.Context()); len(p.Reports) != 1 || len(p.BlockedGroups) != 1 {
+		t.Errorf("%d nodes report, and %v wait", len(p.Reports), p.BlockedGroups)
 	}
 }
 

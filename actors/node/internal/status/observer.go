@@ -109,14 +109,14 @@ type Observer struct {
 	trends       lagtrend.Keeper // of groups that are coordinated here
 	caught       sync.Map        // ids of replicas that have been in sync since the node started
 	outOfService sync.Map        // replicas that cannot be used, as their nodes said, by node
-	pictures     shared[health.Picture]
+	pictures     shared[health.Snapshot]
 	observations shared[*Observation]
 	tally        tally // of the observation that is being made
 }
 
 // New makes the room of a node.
 func New(here *nodectx.Node, o Options) *Observer {
-	return &Observer{Options: o, here: here, pictures: newShared[health.Picture](), observations: newShared[*Observation]()}
+	return &Observer{Options: o, here: here, pictures: newShared[health.Snapshot](), observations: newShared[*Observation]()}
 }
 
 // Answer has the room answer what other nodes ask of it.

@@ -26,14 +26,14 @@ type Transactions interface {
 const heldAfter = 30 * time.Second
 
 // held tells which transactions of this node's hold partitions back for long.
-func (o *Observer) held(ctx context.Context) (all []health.Held) {
+func (o *Observer) held(ctx context.Context) (all []health.Blocker) {
 	now := o.here.Now().UnixMilli()
 	for _, t := range o.Transactions.Read(ctx).Oldest {
 		ms := now - t.Began
-		if ms < health.SlowAfter || t.Until != 0 && ms < heldAfter.Milliseconds() || len(t.Topics) == 0 {
+		if ms < health.StallThresholdMS || t.Until != 0 && ms < heldAfter.Milliseconds() || len(t.Topics) == 0 {
 			continue
 		}
-		h := health.Held{MS: ms, Reason: holds(t, now), RaftGroups: raftGroupsOf(o.here.Image(), t.Topics)}
+		h := health.Blocker{MS: ms, Reason: holds(t, now), RaftGroups: raftGroupsOf(o.here.Image(), t.Topics)}
 		if len(h.RaftGroups) > 0 {
 			h.RaftGroup = h.RaftGroups[0]
 		}

@@ -26,13 +26,13 @@ type waiting struct {
 type waits struct {
 	mu    sync.Mutex
 	since map[waiting]time.Time // detail left out of the key
-	now   []health.Wait
+	now   []health.Stall
 }
 
 func (w waiting) key() waiting { w.detail = ""; return w }
 
 // look takes what waits now, and returns what has come to be named and what that was named goes on.
-func (w *waits) look(now time.Time, found []waiting) (named, over []health.Wait) {
+func (w *waits) look(now time.Time, found []waiting) (named, over []health.Stall) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before := w.now
@@ -44,12 +44,12 @@ func (w *waits) look(now time.Time, found []waiting) (named, over []health.Wait)
 			at = now
 		}
 		since[f.key()] = at
-		if ms := now.Sub(at).Milliseconds(); ms >= health.SlowAfter {
-			w.now = append(w.now, health.Wait{RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail})
+		if ms := now.Sub(at).Milliseconds(); ms >= health.StallThresholdMS {
+			w.now = append(w.now, health.Stall{RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail})
 		}
 	}
 	w.since = since
-	slices.SortFunc(w.now, func(a, b health.Wait) int {
+	slices.SortFunc(w.now, func(a, b health.Stall) int {
 		return cmp.Or(cmp.Compare(a.RaftGroup, b.RaftGroup), cmp.Compare(a.Phase, b.Phase))
 	})
 	return without(w.now, before), without(before, w.now)
@@ -57,8 +57,8 @@ func (w *waits) look(now time.Time, found []waiting) (named, over []health.Wait)
 
 // without returns those waits that are not among others. When a majority is down, every partition
 // may wait.
-func without(all, others []health.Wait) (left []health.Wait) {
-	key := func(x health.Wait) waiting {
+func without(all, others []health.Stall) (left []health.Stall) {
+	key := func(x health.Stall) waiting {
 		return waiting{raftGroup: x.RaftGroup, replica: x.Replica, phase: x.Phase}
 	}
 	among := make(map[waiting]bool, len(others))
@@ -74,7 +74,7 @@ func without(all, others []health.Wait) (left []health.Wait) {
 }
 
 // list returns what waits for so long that it is named.
-func (w *waits) list() []health.Wait {
+func (w *waits) list() []health.Stall {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.now)
@@ -117,7 +117,7 @@ func (o *Observer) waitingNow() (found []waiting) {
 		w := waiting{raftGroup: r.RaftGroup, replica: r.Replica}
 		switch {
 		case v.Role == replica.Candidate && v.Leader == r.Replica:
-			w.phase, w.detail = health.Beginning, o.missing(image.RaftGroup(r.RaftGroup))
+			w.phase, w.detail = health.BecomingLeader, o.missing(image.RaftGroup(r.RaftGroup))
 		case v.Role == replica.Leader || v.Leader != 0:
 			return
 		default:
@@ -156,7 +156,7 @@ func (o *Observer) report(ctx context.Context) health.Report {
 		Node: o.here.ID, Version: o.Version, Draining: o.Leaders.Draining(), DiskUsed: usage.Disk, DiskFree: usage.Free, Waits: o.waits.list(),
 	}
 	for _, e := range storage.EvidenceIn(o.Disk) {
-		r.SetAside = append(r.SetAside, health.SetAside{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.here.Now().Sub(e.At).Milliseconds()})
+		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.here.Now().Sub(e.At).Milliseconds()})
 	}
 	r.Quarantined = o.quarantined()
 	var unsure []*replica.Ref
@@ -170,18 +170,18 @@ func (o *Observer) report(ctx context.Context) health.Report {
 		}
 	})
 	r.Behind = behindOf(o.readReplicas(ctx, image, unsure))
-	r.Members, r.Held, r.Late = o.changing(image), o.held(ctx), o.late(ctx)
-	r.Held = append(r.Held, o.awaited(ctx)...)
+	r.Members, r.Blockers, r.OverdueTxns = o.changing(image), o.held(ctx), o.late(ctx)
+	r.Blockers = append(r.Blockers, o.awaited(ctx)...)
 	return r
 }
 
 // behindOf returns the members that leaders know to lack something for long, or do not hear of.
-func behindOf(read []ReplicaReading) (all []health.Behind) {
+func behindOf(read []ReplicaReading) (all []health.LaggingReplica) {
 	for i := range read {
 		s := &read[i].Standing
 		for _, f := range s.Followers {
-			if ms := f.Behind.Milliseconds(); s.Established && (ms >= health.SlowAfter || !f.InReach) {
-				all = append(all, health.Behind{RaftGroup: s.RaftGroup, Replica: f.Replica, Node: f.Node, Learner: f.Learner, InReach: f.InReach, Entries: f.Lag, MS: ms})
+			if ms := f.Behind.Milliseconds(); s.Established && (ms >= health.StallThresholdMS || !f.InReach) {
+				all = append(all, health.LaggingReplica{RaftGroup: s.RaftGroup, Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.InReach, Entries: f.Lag, MS: ms})
 			}
 		}
 	}
@@ -201,7 +201,7 @@ func (o *Observer) quarantined() (all []health.Quarantined) {
 }
 
 // changing returns who votes in the shards that this node leads and whose members change.
-func (o *Observer) changing(image *metadata.Image) (all []health.Members) {
+func (o *Observer) changing(image *metadata.Image) (all []health.VoterSets) {
 	o.Replicas.Each(func(ref *replica.Ref) {
 		if ref.View().Role != replica.Leader {
 			return
@@ -210,7 +210,7 @@ func (o *Observer) changing(image *metadata.Image) (all []health.Members) {
 			return
 		}
 		if sets := o.Hosting.Electorates(ref); sets != nil {
-			all = append(all, health.Members{RaftGroup: ref.RaftGroup, Sets: sets})
+			all = append(all, health.VoterSets{RaftGroup: ref.RaftGroup, Sets: sets})
 		}
 	})
 	return all

@@ -21,24 +21,24 @@ func TestWaitsAreNamedOnceTheyLast(t *testing.T) {
 		}
 	}
 	look(0, 0, 0, electing)
-	look(health.SlowAfter-1, 0, 0, electing)
+	look(health.StallThresholdMS-1, 0, 0, electing)
 	if len(w.list()) != 0 {
 		t.Errorf("named too early: %v", w.list())
 	}
-	look(health.SlowAfter, 1, 0, electing)
+	look(health.StallThresholdMS, 1, 0, electing)
 	changed := electing
 	changed.detail = "more is known by now"
-	look(health.SlowAfter+1000, 0, 0, changed)
-	if l := w.list(); len(l) != 1 || l[0].MS != health.SlowAfter+1000 || l[0].Detail != changed.detail {
+	look(health.StallThresholdMS+1000, 0, 0, changed)
+	if l := w.list(); len(l) != 1 || l[0].MS != health.StallThresholdMS+1000 || l[0].Detail != changed.detail {
 		t.Errorf("listed %+v", l)
 	}
-	look(health.SlowAfter+2000, 0, 1)
-	look(health.SlowAfter+3000, 0, 0, electing) // it begins anew
+	look(health.StallThresholdMS+2000, 0, 1)
+	look(health.StallThresholdMS+3000, 0, 0, electing) // it begins anew
 	if len(w.list()) != 0 {
 		t.Errorf("what was over counts on: %v", w.list())
 	}
 	other := waiting{raftGroup: 7, replica: 70, phase: health.NoQuorum}
-	look(2*health.SlowAfter, 0, 0, other) // another phase begins anew too
+	look(2*health.StallThresholdMS, 0, 0, other) // another phase begins anew too
 }
 
 // When a majority is down, all partitions of a node may wait. They are looked at every second.

@@ -17,7 +17,7 @@ import (
 // answer at first is asked again.
 func TestProducerIDsAreGivenOutOnce(t *testing.T) {
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) }})
-	t.Cleanup(func() { here.Stop(); here.End() })
+	t.Cleanup(func() { here.Stop(); here.WaitForTasks() })
 	var asked atomic.Int64
 	r := &Transactions{here: here, Options: Options{Submit: func(_ context.Context, c metadata.Command) (metadata.Result, error) {
 		n := asked.Add(1)

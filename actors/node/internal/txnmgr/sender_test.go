@@ -40,7 +40,7 @@ type written struct {
 // sending makes a sender in a cluster with a topic of so many partitions.
 func sending(t *testing.T, partitions int, leaders leading, fate func(marker string) (int16, error)) *written {
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) }})
-	t.Cleanup(func() { here.Stop(); here.End() })
+	t.Cleanup(func() { here.Stop(); here.WaitForTasks() })
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Name: "t"}}}
 	for i := range partitions {
 		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: int32(i), RaftGroup: storage.RaftGroupID(i + 1)})

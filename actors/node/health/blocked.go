@@ -1,0 +1,39 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// maxListedGroups is the maximum number of blocked groups listed per transaction.
+const maxListedGroups = 10
+
+// hangingReason describes a transaction that is unknown to all coordinators, including the remedy.
+func (l OverdueTxn) hangingReason() string {
+	return fmt.Sprintf("producer %d, epoch %d, has a hanging transaction at offset %d that no coordinator "+
+		"knows: read_committed consumers are blocked until you abort it with `troupe txn "+
+		"hanging TOPIC --abort`", l.Producer, l.Epoch, l.Offset)
+}
+
+// formatBlockedGroups returns a message suffix that lists the consumer groups blocked in the given
+// partitions, or "" if no group is blocked.
+func (p Snapshot) formatBlockedGroups(raftGroups ...storage.RaftGroupID) string {
+	var groups []string
+	for _, w := range p.BlockedGroups {
+		if slices.Contains(raftGroups, w.RaftGroup) {
+			groups = append(groups, w.Group)
+		}
+	}
+	slices.Sort(groups)
+	groups = slices.Compact(groups)
+	switch n := len(groups); {
+	case n == 0:
+		return ""
+	case n > maxListedGroups:
+		return fmt.Sprintf("; blocked groups: %s and %d more", strings.Join(groups[:maxListedGroups], ", "), n-maxListedGroups)
+	}
+	return "; blocked groups: " + strings.Join(groups, ", ")
+}

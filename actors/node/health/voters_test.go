@@ -1,0 +1,103 @@
+package health
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// shrinkingSnapshot returns a five-node cluster with one partition that is shrinking from five
+// voters to three.
+func shrinkingSnapshot() Snapshot {
+	p := &metadata.Partition{Topic: "t", RaftGroup: 300}
+	for n := range int32(5) {
+		r := metadata.Replica{ID: storage.ReplicaID(n + 1), Node: metadata.NodeID(n + 1)}
+		if n < 3 {
+			p.Replicas = append(p.Replicas, r)
+		} else {
+			p.Leaving = append(p.Leaving, r)
+		}
+	}
+	image := *metadata.NewMachine().Image()
+	image.ClusterID, image.Nodes = "c", map[metadata.NodeID]*metadata.Node{}
+	for n := range int32(5) {
+		image.Nodes[metadata.NodeID(n+1)] = &metadata.Node{ID: metadata.NodeID(n + 1)}
+	}
+	image.Topics = map[string]*metadata.Topic{"t": {Name: "t", Partitions: []*metadata.Partition{p}}}
+	image.RaftGroups = map[storage.RaftGroupID]metadata.RaftGroupRef{300: {Topic: "t"}}
+	return Snapshot{
+		Image: &image, Alive: func(n metadata.NodeID) bool { return n <= 3 },
+		Leader: func(storage.RaftGroupID) Leader {
+			return Leader{Known: true, Node: 1, InSync: []metadata.NodeID{1, 2, 3}}
+		},
+	}
+}
+
+// The current voters, not the target assignment, determine whether a node can stop. The leader's
+// report overrides the metadata.
+func TestStopBlockersDuringMembershipChange(t *testing.T) {
+	p := shrinkingSnapshot()
+	checkLines(t, p.StopBlockers(1), "t-0: 2 of 5 voters are in sync without it, 3 are needed; not in sync: node 4 (down), node 5 (down)")
+
+	reportVoters := func(sets ...[]metadata.NodeID) {
+		p.Reports = map[metadata.NodeID]Report{1: {Node: 1, Members: []VoterSets{{RaftGroup: 300, Sets: sets}}}}
+	}
+	reportVoters([]metadata.NodeID{1, 2, 3}) // the voters were removed, but the metadata is not yet updated
+	checkLines(t, p.StopBlockers(1))
+	checkLines(t, p.StopBlockers(4))
+	reportVoters([]metadata.NodeID{1, 2, 3}, []metadata.NodeID{1, 2, 3, 4, 5}) // joint: both need a majority
+	checkLines(t, p.StopBlockers(2), "t-0: 2 of 5 voters are in sync without it, 3 are needed; not in sync: node 4 (down), node 5 (down)")
+	reportVoters([]metadata.NodeID{1, 2, lostVoter})
+	checkLines(t, p.StopBlockers(2), "t-0: 1 of 3 voters are in sync without it, 2 are needed; not in sync: a lost replica")
+}
+
+// A node outside any cluster is unhealthy and reports the reason.
+func TestAssessNodeWithoutCluster(t *testing.T) {
+	c := Snapshot{Image: metadata.NewMachine().Image(), MetaLeader: -1}.Assess()
+	if c.Healthy || c.HasOnlyTransientProblems() || len(c.Problems) != 1 || c.Problems[0].Kind != NoCluster {
+		t.Errorf("%+v", c)
+	}
+}
+
+// The impact lists partitions that would lose their only replica or their quorum.
+func TestDiskLossImpact(t *testing.T) {
+	s := newTestCluster(t)
+	checkLines(t, DiskLossImpact(s.Image, 1))
+	checkLines(t, DiskLossImpact(s.Image, 3), "t-2: its only replica is on this node; its data is lost permanently")
+	two := *s.Image.Topics["t"]
+	p := *two.Partitions[0]
+	p.Replicas = p.Replicas[:2]
+	two.Partitions = []*metadata.Partition{&p}
+	s.Image.Topics = map[string]*metadata.Topic{"t": &two}
+	checkLines(t, DiskLossImpact(s.Image, 2), "t-0: 1 of 2 voters remain, which is not a quorum: it is unavailable until recovered "+
+		"(troupe cluster recover), and records may be lost")
+	checkLines(t, DiskLossImpact(s.Image, 3))
+}
+
+// A partition below its desired replica count is reported if nodes are available, but the cluster
+// stays healthy.
+func TestAssessTooFewReplicas(t *testing.T) {
+	s := newTestCluster(t)
+	part := s.Image.Topics["t"].Partitions[2]
+	thin := *part
+	thin.Wanted = 3
+	s.Image.Topics["t"].Partitions[2] = &thin
+	checkLines(t, s.problems(), "too-few-replicas -1 t-2: has 1 of 3 desired replicas; the rest will be added automatically")
+	if !s.Assess().Healthy {
+		t.Error("not healthy")
+	}
+}
+
+// When one of two replicas is lost, no restart can restore quorum, so the problem must name the
+// recovery command.
+func TestAssessSuggestsRecoveryForLostReplica(t *testing.T) {
+	s := newTestCluster(t)
+	p := *s.Image.Topics["t"].Partitions[0]
+	p.Leaving = []metadata.Replica{p.Replicas[1]}
+	p.Leaving[0].Lost = true
+	p.Replicas = []metadata.Replica{p.Replicas[0], {ID: 99, Node: 2, Incarnation: 2, Pending: true}}
+	s.Image.Topics["t"].Partitions[0] = &p
+	s.leaders[p.RaftGroup] = Leader{}
+	checkLines(t, s.problems()[:1], `leaderless -1 t-0: no quorum: 2 voters, 1 up, 2 required: a lost replica; to continue without it, run: troupe cluster recover --lost ""`)
+}

@@ -1,0 +1,85 @@
+package controller
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/node/recovery"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// LeaderTracker provides the known leader of each Raft group.
+type LeaderTracker interface {
+	Of(storage.RaftGroupID) clusterinfo.LeaderAndISR
+	News() *nodectx.Signal
+	// IsIneligible reports whether a node must not hold leaderships.
+	NoLeader(metadata.NodeID) bool
+	// Uptime returns the time since a peer connected.
+	UpFor(id metadata.NodeID, now time.Time) time.Duration
+}
+
+// ReplicaManager provides the replica operations needed for recovery.
+type ReplicaManager interface {
+	Survivors() ([]recovery.Survivor, error)
+	// ForceRecovery makes the step's replica, on any node, continue without the lost members.
+	ForceAt(context.Context, recovery.Step) error
+	Lost() []replicamgr.Loss
+}
+
+// Replicas lists the running local replicas.
+type Replicas interface{ All() []*replica.Ref }
+
+// SpaceMonitor reports whether a node is low on disk space.
+type SpaceMonitor interface{ Low(metadata.NodeID) bool }
+
+// Options holds the dependencies of a Controller.
+type Options struct {
+	Host       actors.Host
+	Leaders    LeaderTracker
+	Replicas   Replicas
+	Space      SpaceMonitor
+	ReplicaMgr ReplicaManager // may be set later, before any task starts
+	// QuorumStatus requests the replication status of a Raft group from its leader.
+	QuorumStatus func(context.Context, storage.RaftGroupID) (clusterinfo.QuorumStatus, error)
+	Setting      func(name string) configdef.Value // returns a broker setting by its Kafka name
+	// OnIDsSkipped records in the node record that the metadata has skipped IDs after a disk
+	// rollback. See storage.Node.
+	OnIDsSkipped func()
+	// ProposalBytes is the memory budget for pending proposals.
+	ProposalBytes int64
+}
+
+// Controller submits metadata commands on behalf of clients, operators and the node, and runs the
+// supervisor on the metadata leader. It is safe for concurrent use.
+type Controller struct {
+	Options
+	nodeCtx     *nodectx.Node
+	proposals   proposalBudget
+	sizeLimiter scale
+	supervisor  atomic.Pointer[supervisor.Actor] // nil until Supervise starts it
+	recovering  atomic.Bool                      // a recovery is in progress
+	idsSkipped  atomic.Bool                      // see skip.go
+}
+
+// New returns a Controller for the node.
+func New(nodeCtx *nodectx.Node, o Options) *Controller {
+	return &Controller{Options: o, nodeCtx: nodeCtx, proposals: proposalBudget{maxBytes: o.ProposalBytes}}
+}
+
+// RegisterRPCs registers the controller's RPC handlers.
+func (o *Controller) RegisterRPCs(t *rpc.Registry) {
+	submitQuestion.HandleAsync(t, o.submitted)
+	placeRPC.HandleAsync(t, o.handlePlace)
+	movesQuestion.Handle(t, o.moves)
+	planQuestion.Handle(t, o.planned)
+}
