@@ -8,49 +8,52 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// counter is the smallest machine: it counts.
-type counter struct{ applied uint64 }
+// noopMachine is a state machine that records only the applied index.
+type noopMachine struct{ applied uint64 }
 
-func (c *counter) Append(uint64, uint64, []byte) error          { return nil }
-func (c *counter) Apply(index, _ uint64, _ []byte) (any, error) { c.applied = index; return nil, nil }
-func (c *counter) Snapshot() []byte                             { return nil }
-func (c *counter) Restore([]byte) error                         { return nil }
+func (c *noopMachine) Append(uint64, uint64, []byte) error { return nil }
+func (c *noopMachine) Apply(index, _ uint64, _ []byte) (any, error) {
+	c.applied = index
+	return nil, nil
+}
+func (c *noopMachine) Snapshot() []byte     { return nil }
+func (c *noopMachine) Restore([]byte) error { return nil }
 
-// trio is a shard of three without threads, clocks and network: what costs is what Raft and this
-// package do.
-type trio struct {
+// benchGroup is a synchronous three-member group that measures only the cost of etcd/raft and this
+// package.
+type benchGroup struct {
 	b       testing.TB
 	sent    int         // messages
-	read    func() bool // of all of them; see Config
+	read    func() bool // Config.HasReaders of all members
 	members map[storage.ReplicaID]*Replica
 	disks   map[storage.ReplicaID]*memory.Store
 }
 
-func newTrio(b testing.TB, read func() bool) *trio {
-	t := &trio{b: b, read: read, members: map[storage.ReplicaID]*Replica{}, disks: map[storage.ReplicaID]*memory.Store{}}
+func newBenchGroup(b testing.TB, read func() bool) *benchGroup {
+	t := &benchGroup{b: b, read: read, members: map[storage.ReplicaID]*Replica{}, disks: map[storage.ReplicaID]*memory.Store{}}
 	ids := []storage.ReplicaID{1, 2, 3}
 	for _, id := range ids {
 		disk := memory.New()
-		founding := Bootstrap(7, id, ids, nil)
-		if err := disk.Write([]storage.Append{founding}); err != nil {
+		initial := Bootstrap(7, id, ids, nil)
+		if err := disk.Write([]storage.Append{initial}); err != nil {
 			b.Fatal(err)
 		}
-		r, err := Open(Config{State: founding.State, Checkpoint: founding.Checkpoint, Entries: disk, Machine: &counter{}, Compact: true, HasReaders: read})
+		r, err := Open(Config{State: initial.State, Checkpoint: initial.Checkpoint, Entries: disk, Machine: &noopMachine{}, Compact: true, HasReaders: read})
 		if err != nil {
 			b.Fatal(err)
 		}
 		t.members[id], t.disks[id] = r, disk
 	}
 	t.members[1].Campaign()
-	t.settle(1)
+	t.stabilize(1)
 	if !t.members[1].Status().Established {
-		b.Fatal("the first does not lead")
+		b.Fatal("replica 1 is not the leader")
 	}
 	return t
 }
 
-// settle performs the effects of a member, and of all that hear of it.
-func (t *trio) settle(id storage.ReplicaID) {
+// stabilize executes effects, starting at member id, until none remain.
+func (t *benchGroup) stabilize(id storage.ReplicaID) {
 	fx, err := t.members[id].Ready()
 	if err != nil {
 		t.b.Fatal(err)
@@ -73,16 +76,15 @@ func (t *trio) settle(id storage.ReplicaID) {
 		}
 	}
 	for other := range t.members {
-		t.settle(other)
+		t.stabilize(other)
 	}
 }
 
-// From a proposal until it is applied by the leader and known to be committed by the others, in
-// turns that bring one entry, or several.
+// BenchmarkCommit measures the path from proposal to apply on the leader for several batch sizes.
 func BenchmarkCommit(b *testing.B) {
 	for _, c := range []struct{ entries, size int }{{1, 1 << 10}, {1, 16 << 10}, {1, 128 << 10}, {16, 1 << 10}} {
 		b.Run(fmt.Sprintf("%dx%dKiB", c.entries, c.size>>10), func(b *testing.B) {
-			t := newTrio(b, func() bool { return false })
+			t := newBenchGroup(b, func() bool { return false })
 			leader := t.members[1]
 			all := make([][]byte, c.entries)
 			for i := range all {
@@ -95,9 +97,9 @@ func BenchmarkCommit(b *testing.B) {
 				if !ok {
 					b.Fatal("a proposal was dropped")
 				}
-				t.settle(1)
+				t.stabilize(1)
 				if got, want := leader.Status().Applied, first+uint64(c.entries)-1; got != want {
-					b.Fatalf("%d is applied, %d was proposed", got, want)
+					b.Fatalf("got applied index %d, want %d", got, want)
 				}
 			}
 		})

@@ -19,7 +19,7 @@ const checkpointBytesPerEntry = 2 << 10
 // bound write amplification.
 func (r *Replica) checkpointDue() bool {
 	size := uint64(len(r.log.snap.Machine))
-	return r.sinceBytes >= max(r.limits.CheckpointBytes, size) || r.sinceCount >= max(r.limits.CheckpointCount, size/checkpointBytesPerEntry)
+	return r.bytesSinceCheckpoint >= max(r.limits.CheckpointBytes, size) || r.entriesSinceCheckpoint >= max(r.limits.CheckpointCount, size/checkpointBytesPerEntry)
 }
 
 // attachCheckpoint adds a state machine checkpoint to w and advances the log start past reclaimable
@@ -30,10 +30,10 @@ func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 		Conf:     proto.Clone(r.conf).(*raftpb.ConfState),
 		Machine:  r.machine.Snapshot(),
 	}
-	if r.freed {
-		r.freesAgain = r.quorum.now + reclaimIntervalTicks + uint64(len(w.checkpoint.Machine)/checkpointBytesPerTick)
+	if r.reclaimPending {
+		r.nextReclaimTick = r.tracker.now + reclaimIntervalTicks + uint64(len(w.checkpoint.Machine)/checkpointBytesPerTick)
 	}
-	r.sinceBytes, r.sinceCount, r.membersChanged, r.freed = 0, 0, false, false
+	r.bytesSinceCheckpoint, r.entriesSinceCheckpoint, r.membersChanged, r.reclaimPending = 0, 0, false, false
 	start := r.clampToPins(r.reclaimableIndex())
 	// While a snapshot is being restored, its log is not yet readable.
 	if start <= r.state.Start.Index || r.Restoring() {
@@ -56,7 +56,7 @@ func (r *Replica) submitCheckpoint(fx *Effects) error {
 	if err := r.attachCheckpoint(&w); err != nil {
 		return err
 	}
-	r.hand(w, fx)
+	r.submitWrite(w, fx)
 	return nil
 }
 
@@ -70,11 +70,11 @@ const (
 
 // updateReclaimPending records whether the log start can advance.
 func (r *Replica) updateReclaimPending() {
-	r.freed = r.freed || !r.compact && r.clampToPins(r.reclaimableIndex()) > r.state.Start.Index
+	r.reclaimPending = r.reclaimPending || !r.compact && r.clampToPins(r.reclaimableIndex()) > r.state.Start.Index
 }
 
 // reclaimDue reports whether a checkpoint that advances the log start is due.
-func (r *Replica) reclaimDue() bool { return r.freed && r.quorum.now >= r.freesAgain }
+func (r *Replica) reclaimDue() bool { return r.reclaimPending && r.tracker.now >= r.nextReclaimTick }
 
 // reclaimableIndex returns the highest index that this node no longer needs, or 0.
 func (r *Replica) reclaimableIndex() uint64 {
@@ -90,13 +90,13 @@ func (r *Replica) reclaimableIndex() uint64 {
 // Checkpoint returns a checkpoint write if any entry was applied since the last checkpoint.
 func (r *Replica) Checkpoint() (Effects, error) {
 	var fx Effects
-	if r.sinceCount == 0 {
+	if r.entriesSinceCheckpoint == 0 {
 		return fx, nil
 	}
 	w := pendingWrite{start: r.state.Start}
 	if err := r.attachCheckpoint(&w); err != nil {
 		return fx, err
 	}
-	r.hand(w, &fx)
+	r.submitWrite(w, &fx)
 	return fx, nil
 }

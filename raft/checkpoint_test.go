@@ -7,21 +7,20 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// hoarder is a machine whose state is large.
-type hoarder struct {
-	counter
+// largeStateMachine returns a large fixed snapshot.
+type largeStateMachine struct {
+	noopMachine
 	state []byte
 }
 
-func (h *hoarder) Snapshot() []byte { return h.state }
+func (h *largeStateMachine) Snapshot() []byte { return h.state }
 
-// A large state is written less often than a small one: else few clients that make it large would
-// multiply what each of their records costs.
-func TestLargeStatesAreWrittenLessOften(t *testing.T) {
+// A large state must be checkpointed less often to bound write amplification.
+func TestCheckpointIntervalScalesWithStateSize(t *testing.T) {
 	const entries, size = 256, 64 << 10
-	founding := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
-	disk := newDisk(t, founding)
-	r, err := Open(Config{State: founding.State, Checkpoint: founding.Checkpoint, Entries: disk, Machine: &hoarder{state: make([]byte, 8<<20)}})
+	initial := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
+	disk := newDisk(t, initial)
+	r, err := Open(Config{State: initial.State, Checkpoint: initial.Checkpoint, Entries: disk, Machine: &largeStateMachine{state: make([]byte, 8<<20)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,23 +33,22 @@ func TestLargeStatesAreWrittenLessOften(t *testing.T) {
 		written += writeAll(t, r, disk)
 	}
 	if written == 0 || written > 2*entries*size {
-		t.Errorf("checkpoints of %d bytes for %d bytes of entries", written, entries*size)
+		t.Errorf("got %d checkpoint bytes for %d entry bytes, want a ratio in (0, 2]", written, entries*size)
 	}
 }
 
-// trimmed is a machine of which nobody needs what is applied.
-type trimmed struct{ counter }
+// trimmingMachine reports every applied entry as reclaimable.
+type trimmingMachine struct{ noopMachine }
 
-func (m *trimmed) Reclaimable() uint64 { return m.applied }
-func (*trimmed) Snapshot() []byte      { return make([]byte, 100) }
+func (m *trimmingMachine) Reclaimable() uint64 { return m.applied }
+func (*trimmingMachine) Snapshot() []byte      { return make([]byte, 100) }
 
-// Who trims a log a little at a time has its space freed within a second, and not with a checkpoint
-// for each time.
-func TestSmallTrimsShareACheckpoint(t *testing.T) {
+// Frequent small trims release space within a second without one checkpoint per trim.
+func TestCheckpointCoalescesSmallTrims(t *testing.T) {
 	const trims, perTick = 400, 8
-	founding := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
-	disk := newDisk(t, founding)
-	r, err := Open(Config{State: founding.State, Checkpoint: founding.Checkpoint, Entries: disk, Machine: &trimmed{}})
+	initial := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
+	disk := newDisk(t, initial)
+	r, err := Open(Config{State: initial.State, Checkpoint: initial.Checkpoint, Entries: disk, Machine: &trimmingMachine{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,8 +64,8 @@ func TestSmallTrimsShareACheckpoint(t *testing.T) {
 			r.Tick()
 		}
 	}
-	if most := trims/perTick/reclaimIntervalTicks + 1; checkpoints > most {
-		t.Errorf("%d trims in %d ticks brought %d checkpoints, want %d at most", trims, trims/perTick, checkpoints, most)
+	if limit := trims/perTick/reclaimIntervalTicks + 1; checkpoints > limit {
+		t.Errorf("%d trims in %d ticks: got %d checkpoints, want at most %d", trims, trims/perTick, checkpoints, limit)
 	}
 	for range reclaimIntervalTicks {
 		if r.IdleHeartbeats() != nil {
@@ -76,13 +74,12 @@ func TestSmallTrimsShareACheckpoint(t *testing.T) {
 		r.Tick()
 		writeAll(t, r, disk)
 	}
-	if held, _ := disk.Replicas(); held[0].Start != held[0].Last {
-		t.Errorf("the log is still %+v", held[0])
+	if states, _ := disk.Replicas(); states[0].Start != states[0].Last {
+		t.Errorf("got state %+v, want an empty log", states[0])
 	}
 }
 
-// writeAll performs the effects of a replica that is alone, and returns how much of them was
-// checkpoints.
+// writeAll executes a single-member group's writes and returns the total checkpoint bytes.
 func writeAll(t *testing.T, r *Replica, disk *memory.Store) (checkpoints int) {
 	t.Helper()
 	for {

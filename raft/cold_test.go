@@ -2,14 +2,14 @@ package raft
 
 import "testing"
 
-// Entries are cold where nobody reads them: at followers, unless consumers come there.
-func TestEntriesAreColdWhereNobodyReads(t *testing.T) {
+// Only followers without readers mark their writes as cold.
+func TestWritesAreColdOnFollowersWithoutReaders(t *testing.T) {
 	for _, read := range []bool{false, true} {
 		w := newWorld(t, 1, false)
 		if w.read = 0; read {
 			w.read = 1 << 40
 		}
-		w.quiet()
+		w.runUntilIdle()
 		for _, m := range w.members {
 			w.propose(m)
 			w.settle(m)
@@ -20,12 +20,12 @@ func TestEntriesAreColdWhereNobodyReads(t *testing.T) {
 				for _, a := range m.queue {
 					seen[m] = true
 					if role := m.replica.Status().Role; a.Cold != (role != Leader && !read) {
-						t.Fatalf("read at followers: %v; a write of one whose role is %v is cold: %v", read, role, a.Cold)
+						t.Fatalf("follower reads %v, role %v: unexpected Cold = %v", read, role, a.Cold)
 					}
 				}
 			}
 			if w.step(false); steps > 100_000 {
-				t.Fatalf("%d members have written", len(seen))
+				t.Fatalf("only %d members submitted a write", len(seen))
 			}
 		}
 	}

@@ -65,7 +65,7 @@ func (r *Replica) tickCommitHint() {
 // commit index only from a leader, so this steps a synthetic empty append following h. etcd/raft
 // then compares h with its current log, which may differ from the durable log.
 func (r *Replica) applyCommitHint(h commitHint) {
-	r.hinted = r.term()
+	r.hintedTerm = r.term()
 	_ = r.step(&raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(h.from)), To: new(uint64(r.id)), Term: new(r.term()),
 		Index: new(h.Index), LogTerm: new(h.Term), Commit: new(h.Index),

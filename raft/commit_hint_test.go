@@ -7,26 +7,25 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// TestATransfereeThatKnowsLessIsElected hands leadership over right behind an entry, and loses what
-// tells the next leader that it is committed. Those who vote for it know, and say so; that must not
-// end the candidacy: the shard would be without a leader until an election times out.
-func TestATransfereeThatKnowsLessIsElected(t *testing.T) {
+// The transferee misses the latest commit index and receives it as a hint from its voters. The hint
+// must not end its candidacy, which would leave the group leaderless for an election timeout.
+func TestCommitHintDoesNotAbortTransfereeElection(t *testing.T) {
 	w := newWorld(t, 1, false)
 	leader := w.elect()
 	w.drain()
 	leader.replica.Propose([]byte("12345678"))
 	w.settle(leader)
-	w.drainBut(func(m *raftpb.Message) bool { return m.GetTo() == 2 && m.GetCommit() >= leader.replica.Status().Last })
+	w.drainDropping(func(m *raftpb.Message) bool { return m.GetTo() == 2 && m.GetCommit() >= leader.replica.Status().Last })
 	leader.replica.TransferLeadership(2)
 	w.settle(leader)
 	w.drain()
 	if s := w.members[1].replica.Status(); s.Role != Leader {
-		t.Fatalf("leadership was handed over, and nobody leads: %+v", w.states())
+		t.Fatalf("replica 2 is not the leader after the transfer: %+v", w.states())
 	}
 }
 
-// drainBut is drain on a network that loses some messages.
-func (w *world) drainBut(lost func(*raftpb.Message) bool) {
+// drainDropping is like drain but drops the messages for which lost returns true.
+func (w *world) drainDropping(lost func(*raftpb.Message) bool) {
 	for moved := true; moved; {
 		w.network = slices.DeleteFunc(w.network, func(p packet) bool {
 			m, ok := p.what.(*raftpb.Message)

@@ -20,7 +20,7 @@ var hasReadersContext = []byte{1}
 
 // attachReaderFlag marks an append response if this replica has active readers.
 func (r *Replica) attachReaderFlag(m *raftpb.Message) {
-	if m.GetType() == raftpb.MsgAppResp && r.read != nil && r.read() {
+	if m.GetType() == raftpb.MsgAppResp && r.hasReaders != nil && r.hasReaders() {
 		m.Context = hasReadersContext
 	}
 }
@@ -38,16 +38,16 @@ type deferredCommits struct {
 // any deferred append so that a new reader does not wait.
 func (r *Replica) handleReaderFlag(m *raftpb.Message) {
 	from, read := storage.ReplicaID(m.GetFrom()), len(m.GetContext()) > 0
-	if r.role != Leader || read == r.alone.hasReaders[from] {
+	if r.role != Leader || read == r.commits.hasReaders[from] {
 		return
 	}
-	if r.alone.hasReaders == nil {
-		r.alone.hasReaders = make(map[storage.ReplicaID]bool)
+	if r.commits.hasReaders == nil {
+		r.commits.hasReaders = make(map[storage.ReplicaID]bool)
 	}
-	r.alone.hasReaders[from] = read
-	if deferred := r.alone.deferred[from]; deferred != nil {
-		r.out = append(r.out, deferred)
-		delete(r.alone.deferred, from)
+	r.commits.hasReaders[from] = read
+	if deferred := r.commits.deferred[from]; deferred != nil {
+		r.outbox = append(r.outbox, deferred)
+		delete(r.commits.deferred, from)
 	}
 }
 
@@ -58,17 +58,17 @@ func (r *Replica) maybeDeferCommit(m *raftpb.Message) bool {
 	to := storage.ReplicaID(m.GetTo())
 	switch {
 	case len(m.Entries) > 0:
-		delete(r.alone.deferred, to)
+		delete(r.commits.deferred, to)
 		return false
-	case r.role != Leader, r.read == nil, r.alone.hasReaders[to], r.alone.heartbeatAcked, r.handing.to != 0:
+	case r.role != Leader, r.hasReaders == nil, r.commits.hasReaders[to], r.commits.heartbeatAcked, r.transfer.to != 0:
 		return false
-	case r.changing.proposed != 0, len(r.conf.GetVotersOutgoing()) > 0, !r.isReplicating(m.GetTo()):
+	case r.reconfig.proposedIndex != 0, len(r.conf.GetVotersOutgoing()) > 0, !r.isReplicating(m.GetTo()):
 		return false
 	}
-	if r.alone.deferred == nil {
-		r.alone.deferred = make(map[storage.ReplicaID]*raftpb.Message)
+	if r.commits.deferred == nil {
+		r.commits.deferred = make(map[storage.ReplicaID]*raftpb.Message)
 	}
-	r.alone.deferred[to] = m
+	r.commits.deferred[to] = m
 	return true
 }
 

@@ -43,7 +43,7 @@ const (
 // DownloadProgress returns the last received index and the snapshot index of the active log
 // download. ok is false if no download is active.
 func (r *Replica) DownloadProgress() (received, target uint64, ok bool) {
-	return r.pull.lastReceived.Index, r.pull.target.Index, r.pull.snapshot != nil
+	return r.download.lastReceived.Index, r.download.target.Index, r.download.snapshot != nil
 }
 
 // handleSnapshot starts downloading the log for a MsgSnap. It steps the message immediately if the
@@ -54,14 +54,14 @@ func (r *Replica) handleSnapshot(m *raftpb.Message) error {
 		// Drop a snapshot in a newer format. The leader retries until this node is upgraded.
 		return nil
 	}
-	if err := r.refuteSnapshot(m); err != nil {
+	if err := r.checkSnapshotDivergence(m); err != nil {
 		return err
 	}
 	at := snapshotPosition(m)
 	if p.isComplete(at.Index) || m.GetTerm() < r.term() || at.Index <= r.commit() || r.containsPosition(at) {
 		return r.step(m)
 	}
-	r.pull.startOrResume(m, at, p.start, r.state.Next)
+	r.download.startOrResume(m, at, p.start, r.state.Next)
 	return r.maybeFinishDownload()
 }
 
@@ -118,7 +118,7 @@ func (p *logDownload) retry(stored storage.Stretch) {
 // ReceiveChunk accepts a chunk of the active download and ignores stale chunks. It returns
 // storage.ErrCorrupt if the entries are inconsistent with the snapshot.
 func (r *Replica) ReceiveChunk(c *Chunk) error {
-	p := &r.pull
+	p := &r.download
 	switch {
 	case p.snapshot == nil || c.Stream != p.stream || c.Seq < p.seq:
 		return nil
@@ -147,7 +147,7 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 
 // tickDownload retries a stalled download and cancels an obsolete download.
 func (r *Replica) tickDownload() {
-	p := &r.pull
+	p := &r.download
 	if p.snapshot == nil {
 		return
 	}
@@ -165,7 +165,7 @@ func (r *Replica) tickDownload() {
 
 // advanceDownload submits writes for the received chunks and requests more chunks.
 func (r *Replica) advanceDownload(fx *Effects) {
-	p := &r.pull
+	p := &r.download
 	for _, c := range p.received {
 		last := c.Entries[len(c.Entries)-1]
 		start := r.state.Next.Start
@@ -174,7 +174,7 @@ func (r *Replica) advanceDownload(fx *Effects) {
 		}
 		r.state.Next = storage.Stretch{Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()}}
 		p.pendingWrites++
-		r.hand(pendingWrite{isChunk: true, start: r.state.Start, chunkEntries: c.Entries}, fx)
+		r.submitWrite(pendingWrite{isChunk: true, start: r.state.Start, chunkEntries: c.Entries}, fx)
 	}
 	p.received = nil
 	if p.snapshot == nil || p.lastReceived.Index >= p.target.Index {
@@ -193,7 +193,7 @@ func (r *Replica) advanceDownload(fx *Effects) {
 
 // maybeFinishDownload steps the snapshot once its entire log is durable.
 func (r *Replica) maybeFinishDownload() error {
-	p := &r.pull
+	p := &r.download
 	if p.snapshot == nil || p.pendingWrites > 0 || len(p.received) > 0 || p.lastReceived != p.target || r.state.Next.Last != p.target {
 		return nil
 	}

@@ -17,9 +17,9 @@ const maxElectionBackoffShift = 5
 func (r *Replica) trackElectionAttempts(s *raft.SoftState) {
 	switch {
 	case s.Lead != raft.None:
-		r.votes = 0
+		r.electionAttempts = 0
 	case s.RaftState == raft.StateCandidate:
-		r.votes++
+		r.electionAttempts++
 	}
 }
 
@@ -27,13 +27,13 @@ func (r *Replica) trackElectionAttempts(s *raft.SoftState) {
 // timeout for slow disks.
 func (r *Replica) shouldSkipTick() bool {
 	switch {
-	case r.Led():
+	case r.HasLeader():
 		return false
 	case !r.Durable():
 		return true
-	case !r.Voting():
+	case !r.IsCandidate():
 		return false
 	}
-	slowdown := 1<<min(max(r.votes-1, 0), maxElectionBackoffShift) + 2*r.took/r.limits.ElectionTicks
-	return (r.quorum.now-r.quorum.since)%uint64(slowdown) != 0
+	slowdown := 1<<min(max(r.electionAttempts-1, 0), maxElectionBackoffShift) + 2*r.lastWriteTicks/r.limits.ElectionTicks
+	return (r.tracker.now-r.tracker.since)%uint64(slowdown) != 0
 }

@@ -107,7 +107,7 @@ func MembersAt(index uint64, state storage.State, checkpoint *storage.Checkpoint
 
 // applyConfChangeEntry applies e to t if e is a membership change.
 func applyConfChangeEntry(t *tracker.ProgressTracker, e *raftpb.Entry) error {
-	change, err := changeIn(e)
+	change, err := decodeConfChange(e)
 	if err != nil || change == nil {
 		return err
 	}

@@ -12,18 +12,17 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// TestForceKeepsWhatIsLeft runs a shard through faults, takes a majority of its members away at
-// some moment, and forces the others to go on: they agree, have all that any of them had applied,
-// and commit again. What stands behind is what Raft cannot know: it is compared with nothing.
-func TestForceKeepsWhatIsLeft(t *testing.T) {
+// After random faults, quorum loss and a forced recovery, the survivors must agree, retain every
+// entry that any of them applied, and commit new entries. Unapplied entries may or may not survive.
+func TestForcePreservesSurvivorEntries(t *testing.T) {
 	for seed := range int64(10) {
 		for _, n := range []int{3, 5} {
-			t.Run(fmt.Sprintf("seed=%d,of=%d", seed, n), func(t *testing.T) { forced(t, seed, n) })
+			t.Run(fmt.Sprintf("seed=%d,of=%d", seed, n), func(t *testing.T) { runForcedRecovery(t, seed, n) })
 		}
 	}
 }
 
-func forced(t *testing.T, seed int64, n int) {
+func runForcedRecovery(t *testing.T, seed int64, n int) {
 	w := &world{t: t, rng: rand.New(rand.NewSource(seed)), compact: seed%2 == 1, naps: 20, limits: small, pending: map[storage.ReplicaID]map[uint64]uint64{}}
 	var ids []storage.ReplicaID
 	for i := range n {
@@ -36,9 +35,9 @@ func forced(t *testing.T, seed int64, n int) {
 		w.step(true)
 	}
 	w.rng.Shuffle(n, func(i, k int) { ids[i], ids[k] = ids[k], ids[i] })
-	left, lost := ids[:n/2], ids[n/2:]
+	survivorIDs, lost := ids[:n/2], ids[n/2:]
 	var survivors []*member
-	var applied []uint64 // by any survivor, however far
+	var applied []uint64 // longest applied sequence of any survivor
 	for _, m := range w.members {
 		m.gone = slices.Contains(lost, m.id)
 		if !m.gone {
@@ -49,8 +48,8 @@ func forced(t *testing.T, seed int64, n int) {
 		}
 		w.crash(m)
 	}
-	w.network, w.acked, w.applied = nil, nil, nil // what only the lost ones had is lost
-	w.force(survivors, lost)
+	w.network, w.acked, w.applied = nil, nil, nil // entries stored only on lost members are lost
+	w.forceRecovery(survivors, lost)
 
 	for i := range 40_000 {
 		w.step(false)
@@ -67,27 +66,27 @@ func forced(t *testing.T, seed int64, n int) {
 			t.Fatalf("replicas %d and %d differ", survivors[0].id, m.id)
 		}
 		var voters []uint64
-		if voters = m.replica.Members().GetVoters(); len(voters) != len(left) {
-			t.Fatalf("replica %d has the voters %v, want %v", m.id, voters, left)
+		if voters = m.replica.Members().GetVoters(); len(voters) != len(survivorIDs) {
+			t.Fatalf("replica %d has the voters %v, want %v", m.id, voters, survivorIDs)
 		}
 	}
 	if len(first.applied) < len(applied) || !slices.Equal(first.applied[:len(applied)], applied) {
-		t.Fatalf("of %d values that were applied %d are left", len(applied), len(first.applied))
+		t.Fatalf("recovery lost or changed applied values: %d before, %d after", len(applied), len(first.applied))
 	}
-	at := slices.Index(first.applied, thenValue)
+	at := slices.Index(first.applied, extraEntryValue)
 	if at < len(applied) {
-		t.Fatalf("what was to follow at once stands at %d of %d values, %d were applied before", at, len(first.applied), len(applied))
+		t.Fatalf("got extra entry at position %d of %d, want at least %d", at, len(first.applied), len(applied))
 	}
 	if len(w.acked) == 0 {
-		t.Fatalf("nothing is committed any more: %+v", w.states())
+		t.Fatalf("no entry committed after recovery: %+v", w.states())
 	}
 }
 
-// thenValue is what follows the forced change of members.
-const thenValue = 1 << 60
+// extraEntryValue is the payload passed in ForceOptions.ExtraEntries.
+const extraEntryValue = 1 << 60
 
-// force makes those that are left go on as an operator's tool does.
-func (w *world) force(survivors []*member, lost []storage.ReplicaID) {
+// forceRecovery applies Force to the most up-to-date survivor, as the recovery command does.
+func (w *world) forceRecovery(survivors []*member, lost []storage.ReplicaID) {
 	w.t.Helper()
 	best, term := survivors[0], uint64(0)
 	for _, m := range survivors {
@@ -101,18 +100,18 @@ func (w *world) force(survivors []*member, lost []storage.ReplicaID) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	a, err := Force(ForceOptions{State: w.held(best), Checkpoint: checkpoint, Entries: best.disk, Lost: lost, Term: term, ExtraEntries: [][]byte{binary.BigEndian.AppendUint64(nil, thenValue)}})
+	a, err := Force(ForceOptions{State: w.held(best), Checkpoint: checkpoint, Entries: best.disk, Lost: lost, Term: term, ExtraEntries: [][]byte{binary.BigEndian.AppendUint64(nil, extraEntryValue)}})
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	w.write(best, a)
 }
 
-// A learner that alone is left becomes the voter.
-func TestForceMakesALearnerVote(t *testing.T) {
+// A learner that is the only survivor becomes the voter.
+func TestForcePromotesSurvivingLearner(t *testing.T) {
 	w := &world{t: t, rng: rand.New(rand.NewSource(1)), naps: 20, limits: small, pending: map[storage.ReplicaID]map[uint64]uint64{}}
 	m := w.add(Bootstrap(7, 3, []storage.ReplicaID{1, 2}, []storage.ReplicaID{3, 4}))
-	w.force([]*member{m}, []storage.ReplicaID{1, 2, 4})
+	w.forceRecovery([]*member{m}, []storage.ReplicaID{1, 2, 4})
 	w.start(m)
 	for range 100 {
 		m.replica.Tick()
@@ -127,20 +126,20 @@ func TestForceMakesALearnerVote(t *testing.T) {
 	}
 }
 
-// The last change of members took the lost one out, and it had not told yet that it has that:
-// nothing is to be removed, and raft waits for it all the same.
-func TestForceCommitsThatOneHasLeft(t *testing.T) {
+// The log already removes the lost member, but committing that entry needs the member's
+// acknowledgement. Force must commit it without adding a removal.
+func TestForceCommitsPendingRemoval(t *testing.T) {
 	w := newWorldOf(t, 2, 1, false)
 	leader := w.elect()
 	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(2))}}}
 	if !leader.replica.ProposeMembers(change) {
-		t.Fatal("refused")
+		t.Fatal("proposal dropped")
 	}
 	w.settle(leader)
 	w.sync(leader)
 	w.crash(w.members[1])
 	w.crash(leader)
-	w.force([]*member{leader}, []storage.ReplicaID{2})
+	w.forceRecovery([]*member{leader}, []storage.ReplicaID{2})
 	w.start(leader)
 	w.members, w.network = w.members[:1], nil
 	w.pass(100)
@@ -149,7 +148,7 @@ func TestForceCommitsThatOneHasLeft(t *testing.T) {
 	}
 }
 
-func TestForceRefuses(t *testing.T) {
+func TestForceRejectsInvalidOptions(t *testing.T) {
 	w := newWorld(t, 1, false)
 	m := w.members[0]
 	w.crash(m)
@@ -158,16 +157,16 @@ func TestForceRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	good := ForceOptions{State: w.held(m), Checkpoint: checkpoint, Entries: m.disk, Lost: []storage.ReplicaID{2, 3}, Term: 99}
-	for name, spoil := range map[string]func(*ForceOptions){
-		"a term that may be taken":   func(f *ForceOptions) { f.Term = f.State.Term },
-		"members that are not":       func(f *ForceOptions) { f.Lost = []storage.ReplicaID{8, 9} },
-		"a log that cannot be read":  func(f *ForceOptions) { f.State.Last.Index += 5 },
-		"a conf that cannot be true": func(f *ForceOptions) { f.Checkpoint = &storage.Checkpoint{} },
+	for name, mutate := range map[string]func(*ForceOptions){
+		"term not increased":            func(f *ForceOptions) { f.Term = f.State.Term },
+		"lost replicas are not members": func(f *ForceOptions) { f.Lost = []storage.ReplicaID{8, 9} },
+		"unreadable log":                func(f *ForceOptions) { f.State.Last.Index += 5 },
+		"checkpoint without membership": func(f *ForceOptions) { f.Checkpoint = &storage.Checkpoint{} },
 	} {
 		f := good
-		spoil(&f)
+		mutate(&f)
 		if a, err := Force(f); err == nil {
-			t.Errorf("%s: forced with %+v", name, a)
+			t.Errorf("%s: got %+v, want an error", name, a)
 		}
 	}
 }

@@ -72,22 +72,22 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 // isCaughtUp reports whether a member has the entire log and has responded since the second-to-last
 // heartbeat.
 func (r *Replica) isCaughtUp(m storage.ReplicaID, p *tracker.Progress) bool {
-	return p.State == tracker.StateReplicate && p.Match == r.last && r.quorum.lastContact[m]+uint64(r.limits.HeartbeatTicks) >= r.quorum.now
+	return p.State == tracker.StateReplicate && p.Match == r.last && r.tracker.lastContact[m]+uint64(r.limits.HeartbeatTicks) >= r.tracker.now
 }
 
 // isLocallyIdle reports whether this replica has a leader and no operation in progress.
 func (r *Replica) isLocallyIdle() bool {
 	s := r.node.BasicStatus()
 	switch {
-	case r.leader == 0, r.blank(), r.role == Candidate:
+	case r.leader == 0, r.isUninitialized(), r.role == Candidate:
 		return false
-	case r.handing.to != 0 || r.called.Message != nil:
+	case r.transfer.to != 0 || r.timeoutNow.Message != nil:
 		return false
 	case r.applied.Index != r.last || s.GetCommit() != r.last || s.LeadTransferee != 0:
 		return false
 	case r.hasPendingWork():
 		return false
-	case len(r.conf.GetVotersOutgoing()) > 0 || r.role == Leader && !r.voter():
+	case len(r.conf.GetVotersOutgoing()) > 0 || r.role == Leader && !r.isVoter():
 		return false
 	}
 	return r.role != Leader || r.applied.Term == s.GetTerm()
@@ -96,7 +96,7 @@ func (r *Replica) isLocallyIdle() bool {
 // hasPendingWork reports whether any input or write is unfinished. A delayed checkpoint counts
 // because it needs ticks, which idle replicas do not receive.
 func (r *Replica) hasPendingWork() bool {
-	return r.freed || len(r.inflight)+len(r.offers)+len(r.doubtful)+len(r.pins) > 0 || r.hint.ticksLeft > 0 || r.restored > 0 || r.pull.snapshot != nil
+	return r.reclaimPending || len(r.inflight)+len(r.pendingSnapshots)+len(r.suspectHeartbeats)+len(r.pins) > 0 || r.hint.ticksLeft > 0 || r.restored > 0 || r.download.snapshot != nil
 }
 
 // followerIdleHeartbeat returns a follower's heartbeat exchange with its leader.

@@ -49,39 +49,39 @@ func (r *Replica) InSync() []storage.ReplicaID {
 		if kind == raft.ProgressTypePeer && (r.inSync(m, p.Match) || unknown && r.isRecentlyActive(m)) {
 			in = append(in, m)
 		}
-		if m != r.id && r.isRecentlyActive(m) && p.Match+nearEntries >= commit {
+		if m != r.id && r.isRecentlyActive(m) && p.Match+maxLagEntries >= commit {
 			near = append(near, m)
 		}
 	})
-	r.quorum.commit = commit
+	r.tracker.commit = commit
 	slices.Sort(in)
 	slices.Sort(near)
-	if !slices.Equal(in, r.quorum.inSync) { // Copy on change, because callers retain the previous slice.
-		r.quorum.inSync = slices.Clone(in)
+	if !slices.Equal(in, r.tracker.inSync) { // Copy on change, because callers retain the previous slice.
+		r.tracker.inSync = slices.Clone(in)
 	}
-	if !slices.Equal(near, r.quorum.nearCommit) {
-		r.quorum.nearCommit = slices.Clone(near)
+	if !slices.Equal(near, r.tracker.nearCommit) {
+		r.tracker.nearCommit = slices.Clone(near)
 	}
-	return r.quorum.inSync
+	return r.tracker.inSync
 }
 
 // ReadableFollowers returns the other voters and learners that were recently active and close to
 // the commit index at the leader's last InSync call. They are suitable for follower reads. Unlike
 // the ISR, this set is stable under load spikes.
-func (r *Replica) ReadableFollowers() []storage.ReplicaID { return r.quorum.nearCommit }
+func (r *Replica) ReadableFollowers() []storage.ReplicaID { return r.tracker.nearCommit }
 
 func (r *Replica) inSync(id storage.ReplicaID, match uint64) bool {
 	if id == r.id {
 		return true
 	}
-	return r.isRecentlyActive(id) && match >= r.quorum.commit
+	return r.isRecentlyActive(id) && match >= r.tracker.commit
 }
 
 // isRecentlyActive reports whether the member's last message, or the start of this leadership, is
 // within an election timeout.
 func (r *Replica) isRecentlyActive(id storage.ReplicaID) bool {
-	at := max(r.quorum.lastContact[id], r.quorum.since)
-	return r.quorum.now-at <= uint64(r.limits.ElectionTicks)
+	at := max(r.tracker.lastContact[id], r.tracker.since)
+	return r.tracker.now-at <= uint64(r.limits.ElectionTicks)
 }
 
 // Progress is a member's replication progress as known to the leader.

@@ -43,20 +43,20 @@ const timeoutNowTicks = 4
 // TransferLeadership transfers leadership to a voter as soon as that voter is in sync. The request
 // expires after an election timeout; the caller may then retry.
 func (r *Replica) TransferLeadership(to storage.ReplicaID) {
-	if r.role != Leader || to == r.id || r.handing.started {
+	if r.role != Leader || to == r.id || r.transfer.started {
 		return
 	}
-	r.handing = leaderTransfer{to: to, ticksLeft: r.limits.ElectionTicks}
+	r.transfer = leaderTransfer{to: to, ticksLeft: r.limits.ElectionTicks}
 	r.maybeStartTransfer()
 }
 
 // maybeStartTransfer starts the pending transfer if the transferee is eligible.
 func (r *Replica) maybeStartTransfer() {
-	h := &r.handing
+	h := &r.transfer
 	if h.to == 0 || h.started || !r.canTransferTo(h.to) {
 		return
 	}
-	h.started, h.justRequested, h.startedAt, h.ticksLeft = true, true, r.quorum.now, timeoutNowTicks+2*r.took
+	h.started, h.justRequested, h.startedAt, h.ticksLeft = true, true, r.tracker.now, timeoutNowTicks+2*r.lastWriteTicks
 	r.node.TransferLeader(uint64(h.to))
 }
 
@@ -64,7 +64,7 @@ func (r *Replica) maybeStartTransfer() {
 // progress.
 func (r *Replica) canTransferTo(to storage.ReplicaID) bool {
 	switch {
-	case r.role != Leader, r.applied.Term != r.term(), r.applied.Index < r.changing.proposed:
+	case r.role != Leader, r.applied.Term != r.term(), r.applied.Index < r.reconfig.proposedIndex:
 		return false
 	case len(r.conf.GetVotersOutgoing()) > 0, !slices.Contains(r.conf.GetVoters(), uint64(to)):
 		return false
@@ -79,7 +79,7 @@ func (r *Replica) canTransferTo(to storage.ReplicaID) bool {
 }
 
 // IsTransferring reports whether a leadership transfer is pending or in progress.
-func (r *Replica) IsTransferring() bool { return r.handing.to != 0 }
+func (r *Replica) IsTransferring() bool { return r.transfer.to != 0 }
 
 // transferIfRemoved transfers leadership to the most up-to-date reachable voter if this leader is
 // no longer a voter and therefore cannot propose.
@@ -100,7 +100,7 @@ func (r *Replica) transferIfRemoved() {
 
 // tickTransfer starts, retries or aborts the pending leadership transfer.
 func (r *Replica) tickTransfer() {
-	h := &r.handing
+	h := &r.transfer
 	if h.to == 0 || h.justRequested {
 		return
 	}
@@ -126,7 +126,7 @@ func (r *Replica) abortTransfer() {
 	if r.node.BasicStatus().LeadTransferee != raft.None {
 		r.node.TransferLeader(uint64(r.id))
 	}
-	r.handing = leaderTransfer{}
+	r.transfer = leaderTransfer{}
 }
 
 // pendingTimeoutNow is a received MsgTimeoutNow that has not yet been stepped.
@@ -143,8 +143,8 @@ type pendingTimeoutNow struct {
 // catch-up time.
 func (r *Replica) annotateTimeoutNow(m *raftpb.Message) {
 	m.Index = new(r.last)
-	if h := &r.handing; !h.timeoutNowSent {
-		h.timeoutNowSent, h.ticksLeft = true, timeoutNowTicks+2*max(r.took, int(r.quorum.now-h.startedAt))
+	if h := &r.transfer; !h.timeoutNowSent {
+		h.timeoutNowSent, h.ticksLeft = true, timeoutNowTicks+2*max(r.lastWriteTicks, int(r.tracker.now-h.startedAt))
 	}
 }
 
@@ -152,27 +152,27 @@ func (r *Replica) annotateTimeoutNow(m *raftpb.Message) {
 // would ignore it while a committed membership change is unapplied, a snapshot is not durable, or
 // the replica is not a voter.
 func (r *Replica) maybeStepTimeoutNow() error {
-	m := r.called.Message
+	m := r.timeoutNow.Message
 	switch {
 	case m == nil:
 		return nil
 	case m.GetTerm() != r.term(), m.GetIndex() != 0 && m.GetIndex() < r.last:
 		// The message is stale. Older versions leave the index at 0.
-		r.called = pendingTimeoutNow{}
+		r.timeoutNow = pendingTimeoutNow{}
 		return nil
-	case r.applied.Index < r.commit(), r.Restoring(), !r.voter():
-		r.called.fresh = false
+	case r.applied.Index < r.commit(), r.Restoring(), !r.isVoter():
+		r.timeoutNow.fresh = false
 		return nil
 	}
-	r.called = pendingTimeoutNow{}
+	r.timeoutNow = pendingTimeoutNow{}
 	return r.step(m)
 }
 
 func (r *Replica) tickTimeoutNow() {
-	if r.called.fresh {
+	if r.timeoutNow.fresh {
 		return
 	}
-	if r.called.ticksLeft--; r.called.ticksLeft <= 0 {
-		r.called = pendingTimeoutNow{}
+	if r.timeoutNow.ticksLeft--; r.timeoutNow.ticksLeft <= 0 {
+		r.timeoutNow = pendingTimeoutNow{}
 	}
 }

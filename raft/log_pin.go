@@ -35,7 +35,7 @@ func (r *Replica) setPin(to storage.ReplicaID, l logPin) {
 	if r.pins == nil {
 		r.pins = make(map[storage.ReplicaID]logPin)
 	}
-	l.expiresAt = r.quorum.now + pinTimeoutTicks
+	l.expiresAt = r.tracker.now + pinTimeoutTicks
 	r.pins[to] = l
 }
 
@@ -65,7 +65,7 @@ func (r *Replica) onSnapshotAcked(m *raftpb.Message) {
 	from := storage.ReplicaID(m.GetFrom())
 	if l, ok := r.pins[from]; ok && !m.GetReject() && l.snapshotIndex > 0 && m.GetIndex() >= l.snapshotIndex {
 		r.unpin(from)
-		r.SnapshotSent(from, false) // no-op outside StateSnapshot
+		r.ReportSnapshot(from, false) // no-op outside StateSnapshot
 	}
 }
 
@@ -76,7 +76,7 @@ func (r *Replica) tickPins() {
 		return // fast path
 	}
 	for _, to := range slices.Sorted(maps.Keys(r.pins)) {
-		if r.pins[to].expiresAt <= r.quorum.now {
+		if r.pins[to].expiresAt <= r.tracker.now {
 			r.unpin(to)
 			r.node.ReportSnapshot(uint64(to), raft.SnapshotFailure)
 		}

@@ -64,7 +64,7 @@ func nextReconfigStep(conf *raftpb.ConfState, w TargetMembers, self storage.Repl
 		return reconfigStep{waitReason: fmt.Sprintf("%d replicas catch up", missing)}
 	case !slices.Contains(w.Voters, self):
 		return m.chooseTransferee()
-	case !w.Is(conf):
+	case !w.Matches(conf):
 		return reconfigStep{waitReason: "the metadata assigns a replacement for a removed replica"}
 	}
 	return reconfigStep{}

@@ -99,7 +99,7 @@ func (d *director) reconfigure(m *member) {
 	if r.Proposed {
 		d.changes++
 	}
-	if r.Refused {
+	if r.Rejected {
 		d.refused++
 	}
 	if r.Done && d.durable() {
@@ -113,7 +113,7 @@ func (d *director) durable() bool {
 	n := 0
 	for _, v := range d.want.Voters {
 		if m := d.members[v-1]; m.replica != nil {
-			if g := m.replica.Membership(); g.Durable && d.want.Is(g.Conf) {
+			if g := m.replica.Membership(); g.Durable && d.want.Matches(g.Conf) {
 				n++
 			}
 		}
@@ -170,7 +170,7 @@ func (d *director) agreed() bool {
 		switch {
 		case !d.wanted(m):
 			continue
-		case m.replica == nil || len(m.queue) > 0 || !d.want.Is(m.replica.Members()) || m.replica.Status().Last != m.ledger.index:
+		case m.replica == nil || len(m.queue) > 0 || !d.want.Matches(m.replica.Members()) || m.replica.Status().Last != m.ledger.index:
 			return false
 		case index != 0 && index != m.ledger.index:
 			return false

@@ -175,7 +175,7 @@ func TestTheSourceStartsAnew(t *testing.T) {
 	next.replica.Campaign()
 	w.settle(next)
 	w.caughtUp(next, late)
-	if w.pulled != 1 || late.replica.pull.retries > 0 {
+	if w.pulled != 1 || late.replica.download.retries > 0 {
 		t.Fatalf("%d logs pulled, had up to %d", w.pulled, had)
 	}
 }
@@ -193,7 +193,7 @@ func TestTheSourceTrimmedMeanwhile(t *testing.T) {
 	leader.replica.pins = nil // as if it had taken too long
 	w.network = nil
 	w.grow(leader, 200)
-	if from := late.replica.pull.lastReceived.Index; from == 0 || from >= w.held(leader).Start.Index {
+	if from := late.replica.download.lastReceived.Index; from == 0 || from >= w.held(leader).Start.Index {
 		t.Fatalf("the log is still there from %d on: %+v", from, w.held(leader))
 	}
 	w.caughtUp(leader, late)
@@ -204,7 +204,7 @@ func TestTheSourceTrimmedMeanwhile(t *testing.T) {
 func TestALogKeepsItsBeginningForWhoPullsIt(t *testing.T) {
 	w, leader, late := behind(t, 200)
 	w.deaf = true
-	for late.replica.pull.snapshot == nil {
+	for late.replica.download.snapshot == nil {
 		w.pass(1)
 	}
 	start := w.held(leader).Start.Index
@@ -230,7 +230,7 @@ func TestAPinThatEndsFreesItsSpace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, leader, late := behind(t, 200)
 			w.deaf = true
-			for late.replica.pull.snapshot == nil {
+			for late.replica.download.snapshot == nil {
 				w.pass(1)
 			}
 			w.grow(leader, 40)

@@ -11,18 +11,19 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Ready returns what is to be done after the calls since the last one.
+// Ready processes all inputs since the previous call and returns the effects that the owner must
+// execute.
 func (r *Replica) Ready() (Effects, error) {
 	fx := Effects{Restored: r.restored}
 	r.restored = 0
-	for more := true; more; more = r.node.HasReady() || len(r.offers)+len(r.doubtful) > 0 {
-		if err := r.drain(&fx); err != nil {
+	for more := true; more; more = r.node.HasReady() || len(r.pendingSnapshots)+len(r.suspectHeartbeats) > 0 {
+		if err := r.drainReady(&fx); err != nil {
 			return fx, err
 		}
-		if len(r.offers)+len(r.doubtful) == 0 && r.called.Message == nil && r.handing.to == 0 {
-			break // what follows would do nothing
+		if len(r.pendingSnapshots)+len(r.suspectHeartbeats) == 0 && r.timeoutNow.Message == nil && r.transfer.to == 0 {
+			break // no deferred messages or transfers remain
 		}
-		if err := r.judge(); err != nil {
+		if err := r.processDeferredMessages(); err != nil {
 			return fx, err
 		}
 		if err := r.maybeStepTimeoutNow(); err != nil {
@@ -36,91 +37,92 @@ func (r *Replica) Ready() (Effects, error) {
 		}
 	}
 	r.advanceDownload(&fx)
-	fx.Messages = append(fx.Messages, r.out...)
-	r.out, r.alone.heartbeatAcked, r.handing.justRequested = nil, false, false
+	fx.Messages = append(fx.Messages, r.outbox...)
+	r.outbox, r.commits.heartbeatAcked, r.transfer.justRequested = nil, false, false
 	return fx, r.log.readErr
 }
 
-// drain takes all that raft has ready.
-func (r *Replica) drain(fx *Effects) error {
+// drainReady processes every pending etcd/raft Ready.
+func (r *Replica) drainReady(fx *Effects) error {
 	for r.node.HasReady() {
 		ready := r.node.Ready()
 		if ready.SoftState != nil {
-			r.turn(ready.SoftState)
+			r.onSoftStateChange(ready.SoftState)
 		}
 		for _, s := range ready.ReadStates {
 			fx.addReadState(s)
 		}
 		for _, m := range ready.Messages {
-			if err := r.perform(m, fx); err != nil {
+			if err := r.routeMessage(m, fx); err != nil {
 				return err
 			}
 		}
-		if err := r.ask(ready.Messages); err != nil {
+		if err := r.queueVoteRequests(ready.Messages); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// ask sends the requests for votes among what raft has ready, once the candidate's term and log are
-// durable. Raft would send them at once. But a candidate that forgets its term in a crash may stand
-// in the same term again, with less of a log, and the votes for the one before would count.
-func (r *Replica) ask(messages []*raftpb.Message) error {
+// queueVoteRequests holds the MsgVote messages until the candidate's term and log are durable.
+// etcd/raft would send them immediately, but a candidate that loses its term in a crash could
+// campaign in the same term with a shorter log and count the earlier votes.
+func (r *Replica) queueVoteRequests(messages []*raftpb.Message) error {
 	var votes []*raftpb.Message
 	for _, m := range messages {
 		if m.GetType() == raftpb.MsgVote {
 			votes = append(votes, m)
 		}
 	}
-	return r.after(votes)
+	return r.deliverWhenDurable(votes)
 }
 
-// turn notes a change of role or leader.
-func (r *Replica) turn(s *raft.SoftState) {
-	role := r.roleNow(s.RaftState)
+// onSoftStateChange records a role or leader change and resets all leader state.
+func (r *Replica) onSoftStateChange(s *raft.SoftState) {
+	role := r.roleForState(s.RaftState)
 	if role == Candidate && r.role != Candidate {
 		r.elections++
 	}
 	r.role, r.leader = role, storage.ReplicaID(s.Lead)
 	r.trackElectionAttempts(s)
-	r.quorum.reset()
-	r.changing, r.handing, r.alone = reconfiguration{}, leaderTransfer{}, deferredCommits{}
+	r.tracker.reset()
+	r.reconfig, r.transfer, r.commits = reconfiguration{}, leaderTransfer{}, deferredCommits{}
 }
 
-func (r *Replica) roleNow(s raft.StateType) Role {
+func (r *Replica) roleForState(s raft.StateType) Role {
 	switch s {
 	case raft.StateLeader:
 		return Leader
 	case raft.StateCandidate, raft.StatePreCandidate:
 		return Candidate
 	}
-	if r.voter() {
+	if r.isVoter() {
 		return Follower
 	}
 	return Learner
 }
 
-// voter reports whether the replica counts for the shard's majority as far as it knows.
-func (r *Replica) voter() bool {
+// isVoter reports whether the replica is an incoming or outgoing voter in its applied
+// configuration.
+func (r *Replica) isVoter() bool {
 	return slices.Contains(r.conf.GetVoters(), uint64(r.id)) || slices.Contains(r.conf.GetVotersOutgoing(), uint64(r.id))
 }
 
-// setConf takes new members. They may make a learner of a follower, or the other way round.
+// setConf sets the membership and updates the role of a follower or learner accordingly.
 func (r *Replica) setConf(c *raftpb.ConfState) {
 	r.conf = c
 	if r.role == Follower || r.role == Learner {
-		r.role = r.roleNow(raft.StateFollower)
+		r.role = r.roleForState(raft.StateFollower)
 	}
 }
 
-// perform sorts one message of a Ready: to the journal, to the machine, or out.
-func (r *Replica) perform(m *raftpb.Message, fx *Effects) error {
+// routeMessage dispatches an outgoing etcd/raft message to storage, the state machine or a peer.
+func (r *Replica) routeMessage(m *raftpb.Message, fx *Effects) error {
 	switch m.GetTo() {
 	case raft.LocalAppendThread:
-		return r.write(m, fx)
+		return r.handleStorageAppend(m, fx)
 	case raft.LocalApplyThread:
-		return r.apply(m, fx)
+		return r.applyEntries(m, fx)
 	}
 	switch m.GetType() {
 	case raftpb.MsgSnap:
@@ -128,7 +130,7 @@ func (r *Replica) perform(m *raftpb.Message, fx *Effects) error {
 	case raftpb.MsgTimeoutNow:
 		r.annotateTimeoutNow(m)
 	case raftpb.MsgVote:
-		return nil // see ask
+		return nil // see queueVoteRequests
 	case raftpb.MsgApp:
 		if r.maybeDeferCommit(m) || isDuplicateAppend(m, fx.Messages) {
 			return nil
@@ -138,16 +140,16 @@ func (r *Replica) perform(m *raftpb.Message, fx *Effects) error {
 	return nil
 }
 
-// write turns a MsgStorageAppend into a write for the journal. One that carries nothing that must
-// be durable (a commit alone) waits only for the writes before it: a commit index that is lost in a
-// crash is learned again.
-func (r *Replica) write(m *raftpb.Message, fx *Effects) error {
+// handleStorageAppend converts a MsgStorageAppend into a write. A message that changes only the
+// commit index is not written, because the index is relearned after a crash; its responses wait for
+// earlier writes.
+func (r *Replica) handleStorageAppend(m *raftpb.Message, fx *Effects) error {
 	voted := m.Term != nil && (m.GetTerm() != r.state.Term || m.GetVote() != r.state.Vote)
 	if m.Term != nil {
 		r.state.Term, r.state.Vote = m.GetTerm(), m.GetVote()
 	}
 	if !raft.IsEmptySnap(m.Snapshot) {
-		if err := r.restore(m.Snapshot, fx); err != nil {
+		if err := r.restoreSnapshot(m.Snapshot, fx); err != nil {
 			return err
 		}
 	}
@@ -155,48 +157,48 @@ func (r *Replica) write(m *raftpb.Message, fx *Effects) error {
 		r.state.Commit = m.GetCommit()
 	}
 	w := pendingWrite{entries: m.Entries, start: r.state.Start, responses: m.Responses}
-	if err := r.append(m.Entries); err != nil {
+	if err := r.appendToMachine(m.Entries); err != nil {
 		return err
 	}
 	if !voted && len(m.Entries) == 0 {
-		return r.after(m.Responses)
+		return r.deliverWhenDurable(m.Responses)
 	}
 	if r.checkpointDue() || r.reclaimDue() {
 		if err := r.attachCheckpoint(&w); err != nil {
 			return err
 		}
 	}
-	r.hand(w, fx)
+	r.submitWrite(w, fx)
 	return nil
 }
 
-// after delivers responses once everything handed out so far is durable.
-func (r *Replica) after(responses []*raftpb.Message) error {
+// deliverWhenDurable delivers responses once all submitted writes are durable.
+func (r *Replica) deliverWhenDurable(responses []*raftpb.Message) error {
 	if n := len(r.inflight); n > 0 {
 		w := &r.inflight[n-1]
 		w.responses = append(w.responses, responses...)
 		return nil
 	}
-	return r.deliver(responses)
+	return r.deliverResponses(responses)
 }
 
-// hand gives a write to the owner.
-func (r *Replica) hand(w pendingWrite, fx *Effects) {
+// submitWrite adds w to fx.Writes and tracks it until Written is called.
+func (r *Replica) submitWrite(w pendingWrite, fx *Effects) {
 	checkpoint := w.checkpoint
 	if checkpoint == nil {
 		checkpoint = w.snapshot
 	}
-	fx.Writes = append(fx.Writes, storage.Append{State: r.state, Entries: w.entries, NextEntries: w.chunkEntries, Checkpoint: checkpoint, Cold: r.cold()})
-	w.submittedAt = r.quorum.now
+	fx.Writes = append(fx.Writes, storage.Append{State: r.state, Entries: w.entries, NextEntries: w.chunkEntries, Checkpoint: checkpoint, Cold: r.isCold()})
+	w.submittedAt = r.tracker.now
 	r.inflight = append(r.inflight, w)
 	r.log.compactingIndex = r.state.Start.Index
 }
 
-// cold reports whether nobody is expected to read here what is appended now.
-func (r *Replica) cold() bool { return r.role != Leader && r.read != nil && !r.read() }
+// isCold reports whether newly appended entries are unlikely to be read from this replica.
+func (r *Replica) isCold() bool { return r.role != Leader && r.hasReaders != nil && !r.hasReaders() }
 
-// append gives entries to the machine.
-func (r *Replica) append(entries []*raftpb.Entry) error {
+// appendToMachine passes entries to Machine.Append and advances the last index.
+func (r *Replica) appendToMachine(entries []*raftpb.Entry) error {
 	for _, e := range entries {
 		if err := r.machine.Append(e.GetIndex(), e.GetTerm(), Payload(e)); err != nil {
 			return fmt.Errorf("raft: append entry %d of term %d: %w", e.GetIndex(), e.GetTerm(), err)
@@ -207,8 +209,7 @@ func (r *Replica) append(entries []*raftpb.Entry) error {
 	return nil
 }
 
-// Payload returns what an entry holds for the machine: nothing if it is one of Raft's own (empty,
-// or a change of members).
+// Payload returns an entry's state machine data, or nil for empty and membership entries.
 func Payload(e *raftpb.Entry) []byte {
 	if e.GetType() != raftpb.EntryNormal || len(e.Data) == 0 {
 		return nil
@@ -216,10 +217,10 @@ func Payload(e *raftpb.Entry) []byte {
 	return e.Data
 }
 
-// restore replaces machine and log by a snapshot of the leader, in a write of its own. The log that
-// goes with it came with it, or was pulled. What that write says to be committed is the snapshot:
-// raft may know of more, which is in the next write.
-func (r *Replica) restore(s *raftpb.Snapshot, fx *Effects) error {
+// restoreSnapshot replaces the state machine and log with the leader's snapshot in a separate
+// write. The log must be inlined or already downloaded. The write's commit index is the snapshot
+// index; a higher index goes into the next write.
+func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 	p, err := parsePayload(s.Data)
 	if err != nil {
 		return err
@@ -230,7 +231,7 @@ func (r *Replica) restore(s *raftpb.Snapshot, fx *Effects) error {
 		Machine:  p.machine,
 	}
 	if !p.isComplete(snap.Index) && (r.state.Next.Last != snap.Position || r.state.Next.Start.Index > p.start.Index) {
-		return fmt.Errorf("raft: a snapshot at %v takes effect without its log, of which there is %v", snap.Position, r.state.Next)
+		return fmt.Errorf("raft: cannot restore snapshot at %v: downloaded log %v is incomplete", snap.Position, r.state.Next)
 	}
 	if err := r.machine.Restore(snap.Machine); err != nil {
 		return fmt.Errorf("raft: restore the snapshot at %d: %w", snap.Index, err)
@@ -243,15 +244,15 @@ func (r *Replica) restore(s *raftpb.Snapshot, fx *Effects) error {
 	r.state.Commit = snap.Index
 	r.applied, r.last = snap.Position, snap.Index
 	r.setConf(snap.Conf)
-	r.sinceBytes, r.sinceCount, r.membersChanged, r.freed, r.log.confChangeIndex = 0, 0, false, false, snap.Index
-	r.hand(pendingWrite{snapshot: snap, entries: p.entries, start: p.start}, fx)
+	r.bytesSinceCheckpoint, r.entriesSinceCheckpoint, r.membersChanged, r.reclaimPending, r.log.confChangeIndex = 0, 0, false, false, snap.Index
+	r.submitWrite(pendingWrite{snapshot: snap, entries: p.entries, start: p.start}, fx)
 	return nil
 }
 
-// apply gives committed entries to the machine and tells raft so.
-func (r *Replica) apply(m *raftpb.Message, fx *Effects) error {
+// applyEntries applies committed entries to the state machine and acknowledges them to etcd/raft.
+func (r *Replica) applyEntries(m *raftpb.Message, fx *Effects) error {
 	for _, e := range m.Entries {
-		if err := r.applyMembers(e); err != nil {
+		if err := r.applyConfChange(e); err != nil {
 			return err
 		}
 		data := Payload(e)
@@ -260,17 +261,17 @@ func (r *Replica) apply(m *raftpb.Message, fx *Effects) error {
 			return fmt.Errorf("raft: apply entry %d of term %d: %w", e.GetIndex(), e.GetTerm(), err)
 		}
 		r.applied = storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}
-		r.sinceBytes += uint64(len(e.Data))
-		r.sinceCount++
+		r.bytesSinceCheckpoint += uint64(len(e.Data))
+		r.entriesSinceCheckpoint++
 		fx.Applied = append(fx.Applied, Applied{e.GetIndex(), e.GetTerm(), data, result})
 	}
 	r.updateReclaimPending()
-	return r.deliver(m.Responses)
+	return r.deliverResponses(m.Responses)
 }
 
-// applyMembers applies a change of members.
-func (r *Replica) applyMembers(e *raftpb.Entry) error {
-	change, err := changeIn(e)
+// applyConfChange applies e if it is a membership change.
+func (r *Replica) applyConfChange(e *raftpb.Entry) error {
+	change, err := decodeConfChange(e)
 	if err != nil {
 		return fmt.Errorf("raft: entry %d: %w", e.GetIndex(), err)
 	}
@@ -282,8 +283,8 @@ func (r *Replica) applyMembers(e *raftpb.Entry) error {
 	return nil
 }
 
-// changeIn returns the change of members that an entry is, nil if it is none.
-func changeIn(e *raftpb.Entry) (raftpb.ConfChangeI, error) {
+// decodeConfChange returns the membership change in e, or nil for other entry types.
+func decodeConfChange(e *raftpb.Entry) (raftpb.ConfChangeI, error) {
 	switch e.GetType() {
 	case raftpb.EntryConfChange:
 		c := &raftpb.ConfChange{}
@@ -295,16 +296,16 @@ func changeIn(e *raftpb.Entry) (raftpb.ConfChangeI, error) {
 	return nil, nil
 }
 
-// deliver hands responses to where they are addressed: this replica or others.
-func (r *Replica) deliver(responses []*raftpb.Message) error {
+// deliverResponses steps self-addressed messages and queues the rest for sending.
+func (r *Replica) deliverResponses(responses []*raftpb.Message) error {
 	for _, m := range responses {
-		if m.GetType() == raftpb.MsgVote && (!r.Voting() || m.GetTerm() != r.term()) {
-			continue // the election was lost meanwhile, and the log may be another one by now
+		if m.GetType() == raftpb.MsgVote && (!r.IsCandidate() || m.GetTerm() != r.term()) {
+			continue // the election has ended and the log may have changed
 		}
 		if m.GetTo() != uint64(r.id) {
 			r.attachCommitHint(m)
 			r.attachReaderFlag(m)
-			r.out = append(r.out, m)
+			r.outbox = append(r.outbox, m)
 			continue
 		}
 		if err := r.step(m); err != nil {
@@ -314,15 +315,15 @@ func (r *Replica) deliver(responses []*raftpb.Message) error {
 	return nil
 }
 
-// Written tells that the oldest write handed out and not yet reported is durable.
+// Written marks the oldest in-flight write as durable.
 func (r *Replica) Written() error {
 	if len(r.inflight) == 0 {
-		return fmt.Errorf("raft: a write was reported that was never handed out")
+		return fmt.Errorf("raft: Written called with no write in flight")
 	}
 	w := r.inflight[0]
 	r.inflight[0] = pendingWrite{}
 	r.inflight = r.inflight[1:]
-	r.took = min(int(r.quorum.now-w.submittedAt), 2*r.limits.ElectionTicks)
+	r.lastWriteTicks = min(int(r.tracker.now-w.submittedAt), 2*r.limits.ElectionTicks)
 	if w.snapshot != nil {
 		r.log.reset(w.start, w.snapshot)
 		r.restored = w.snapshot.Index
@@ -333,16 +334,16 @@ func (r *Replica) Written() error {
 		r.log.snap = w.checkpoint
 	}
 	r.log.onCompacted(w.start)
-	if err := r.deliver(w.responses); err != nil || !w.isChunk {
+	if err := r.deliverResponses(w.responses); err != nil || !w.isChunk {
 		return err
 	}
-	r.pull.pendingWrites--
+	r.download.pendingWrites--
 	return r.maybeFinishDownload()
 }
 
-// Took is how many ticks the last write took to be durable, or two election timeouts if it was
-// more: one that took very long says little of the next.
-func (r *Replica) Took() int { return r.took }
+// LastWriteTicks returns the latency of the last write in ticks. It is capped at two election
+// timeouts, because an outlier does not predict the next write.
+func (r *Replica) LastWriteTicks() int { return r.lastWriteTicks }
 
-// Durable tells that no write is under way.
+// Durable reports whether all submitted writes are durable.
 func (r *Replica) Durable() bool { return len(r.inflight) == 0 }

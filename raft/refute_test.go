@@ -32,7 +32,7 @@ func (w *world) leadWithout() (leader, last *member) {
 	leader, last = w.members[1], w.members[2]
 	leader.replica.Campaign()
 	w.settle(leader)
-	w.drainBut(func(m *raftpb.Message) bool {
+	w.drainDropping(func(m *raftpb.Message) bool {
 		return m.GetFrom() == 3 || m.GetTo() == 3 || m.GetType() == raftpb.MsgApp
 	})
 	if s := leader.replica.Status(); s.Role != Leader {

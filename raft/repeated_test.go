@@ -10,10 +10,10 @@ import (
 // appends came in another order than they were sent, and twice: refusals, and again and again the
 // same entry that it has.
 func TestAnswersOutOfTurnMakeNoStorm(t *testing.T) {
-	s := newTrio(t, nil)
+	s := newBenchGroup(t, nil)
 	leader := s.members[1]
 	leader.Propose([]byte("x"))
-	s.settle(1)
+	s.stabilize(1)
 	held := leader.Status().Last
 	for range 5 { // the third hears of none
 		leader.Propose([]byte("x"))

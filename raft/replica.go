@@ -11,12 +11,13 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Replica is one member of one shard: etcd/raft's RawNode, the log as far as it is durable, and the
-// machine. It has one owner. The owner feeds it (Step, Tick, Propose, Written, …) and then calls
-// Ready and performs the Effects.
+// Replica is one member of a Raft group: etcd/raft's RawNode, the durable log and the state
+// machine. It is not safe for concurrent use. Its owner supplies inputs (Step, Tick, Propose,
+// Written, ...), then calls Ready and executes the Effects.
 //
-// Nothing here waits. An error from Ready, Step or Written is a broken invariant or unreadable
-// storage: the owner must quarantine the replica and never use it again.
+// No method waits for a write or a peer. An error from Ready, Step or Written indicates an
+// invariant violation or unreadable storage: the owner must quarantine the replica and never use it
+// again.
 type Replica struct {
 	id      storage.ReplicaID
 	limits  Limits
@@ -25,141 +26,139 @@ type Replica struct {
 	node    *raft.RawNode
 	machine Machine
 
-	// There are three logs, each of which may be ahead of the next. Raft's own holds what was stepped.
-	// The one handed out (state, last, inflight) is equal to it once Ready has taken all that raft has
-	// ready. The durable one (log) lacks the writes that the journal has not reported.
+	// log is the durable log, which excludes in-flight writes. The submitted log (state, last,
+	// inflight) includes them, and equals the etcd/raft log after Ready. See the package
+	// documentation.
 	//
-	// log is for raft, which knows what it has not written yet, for entries that are applied (only
-	// durable ones are, unless Restoring), and for what can be said to be durable. Whether this
-	// replica holds an entry is not to be decided from it: a truncation may be on its way to the disk.
-	// Raft decides that by its own log (see followHint), or termOf by the one handed out.
+	// Use log only for etcd/raft, for applied entries (which are durable unless Restoring) and for
+	// durability checks. It cannot show whether the replica has an entry, because a truncation may
+	// be in flight. Use termOf or etcd/raft (see applyCommitHint) for that.
 	log *durableLog
-	// inflight are the writes handed out that the journal has not reported, oldest first. It tells
-	// what is on its way to the disk (termOf, Restoring, Durable), never what is on it.
-	inflight []pendingWrite
-	took     int           // see Took
-	state    storage.State // as of the last write handed out
-	last     uint64        // last entry of the log handed out; given to the machine's Append
-	conf     *raftpb.ConfState
+	// inflight contains the submitted writes not yet reported durable, oldest first.
+	inflight       []pendingWrite
+	lastWriteTicks int           // see LastWriteTicks
+	state          storage.State // as of the last submitted write
+	last           uint64        // last index of the submitted log
+	conf           *raftpb.ConfState
 
 	role   Role
 	leader storage.ReplicaID
-	// last entry given to the machine's Apply, or the snapshot given to its Restore, which may not be
-	// durable yet
-	applied  storage.Position
-	out      []*raftpb.Message
-	offers   []*raftpb.Message // snapshots that came since the last Ready
-	doubtful []*raftpb.Message // see doubt
-	hint     commitHint
-	hinted   uint64 // the last term in which a hint was followed
-	restored uint64 // index of a snapshot that is durable and not told yet
+	// applied is the position of the last applied entry or restored snapshot. The snapshot may not
+	// be durable yet.
+	applied           storage.Position
+	outbox            []*raftpb.Message
+	pendingSnapshots  []*raftpb.Message // received since the last Ready
+	suspectHeartbeats []*raftpb.Message // see checkSuspectHeartbeats
+	hint              commitHint
+	hintedTerm        uint64 // last term in which a commit hint was applied
+	restored          uint64 // durable snapshot index for the next Effects.Restored
 
-	read  func() bool // see Config
-	alone deferredCommits
+	hasReaders func() bool // see Config
+	commits    deferredCommits
 
-	pull logDownload
-	pins map[storage.ReplicaID]logPin
+	download logDownload
+	pins     map[storage.ReplicaID]logPin
 
-	sinceBytes, sinceCount uint64 // applied since the last checkpoint
+	bytesSinceCheckpoint, entriesSinceCheckpoint uint64 // applied since the last checkpoint
 
-	elections      uint64
-	votes          int    // held for this replica since it knew a leader
-	confirms       uint64 // questions that Confirm asked
-	quorum         followerTracker
-	changing       reconfiguration
-	handing        leaderTransfer
-	called         pendingTimeoutNow
-	membersChanged bool   // the members changed since the last checkpoint
-	freed          bool   // so much was trimmed since that the log's start can move
-	freesAgain     uint64 // tick from which on that is worth a checkpoint
+	elections        uint64
+	electionAttempts int    // campaigns since a leader was last known
+	lastConfirmID    uint64 // see ConfirmLeadership
+	tracker          followerTracker
+	reconfig         reconfiguration
+	transfer         leaderTransfer
+	timeoutNow       pendingTimeoutNow
+	membersChanged   bool   // the members changed since the last checkpoint
+	reclaimPending   bool   // the log start can advance
+	nextReclaimTick  uint64 // earliest tick for a reclaiming checkpoint
 }
 
-// Open makes a replica of what the store holds. Entries behind the checkpoint are read and given to
-// the machine.
+// Open creates a replica from persisted state and replays the entries after its checkpoint.
 func Open(c Config) (*Replica, error) {
 	c.Limits.setDefaults()
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
 	r := &Replica{
-		id:      c.State.Replica,
-		limits:  c.Limits,
-		compact: c.Compact,
-		log:     newDurableLog(&c),
-		machine: c.Machine,
-		state:   c.State,
-		conf:    c.Checkpoint.Conf,
-		applied: c.Checkpoint.Position,
-		last:    c.Checkpoint.Index,
-		read:    c.HasReaders,
+		id:         c.State.Replica,
+		limits:     c.Limits,
+		compact:    c.Compact,
+		log:        newDurableLog(&c),
+		machine:    c.Machine,
+		state:      c.State,
+		conf:       c.Checkpoint.Conf,
+		applied:    c.Checkpoint.Position,
+		last:       c.Checkpoint.Index,
+		hasReaders: c.HasReaders,
 	}
 	r.state.Commit = r.log.hardState.GetCommit()
-	if err := r.replay(); err != nil {
+	if err := r.replayLog(); err != nil {
 		return nil, err
 	}
 	config := r.raftConfig()
-	r.traced(config)
+	r.configureTracing(config)
 	node, err := raft.NewRawNode(config)
 	if err != nil {
 		return nil, err
 	}
 	r.node = node
-	r.role = r.roleNow(raft.StateFollower)
+	r.role = r.roleForState(raft.StateFollower)
 	return r, nil
 }
 
-// replay gives the machine its checkpoint and the entries behind it, committed or not.
-func (r *Replica) replay() error {
+// replayLog restores the checkpoint and appends all later entries, committed or not, to the state
+// machine.
+func (r *Replica) replayLog() error {
 	if err := r.machine.Restore(r.log.snap.Machine); err != nil {
 		return fmt.Errorf("raft: restore the checkpoint at %d: %w", r.applied.Index, err)
 	}
-	last := r.state.Last.Index // append counts it up from what it is given
+	last := r.state.Last.Index // appendToMachine overwrites state.Last
 	for r.last < last {
 		entries, err := r.log.store.Entries(r.id, r.last+1, last+1, r.limits.MessageBytes)
 		if err != nil {
-			return fmt.Errorf("raft: read the log behind the checkpoint: %w", err)
+			return fmt.Errorf("raft: read log after checkpoint: %w", err)
 		}
 		r.log.preload(entries)
-		if err := r.append(entries); err != nil {
+		if err := r.appendToMachine(entries); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Step takes a message of another replica. Messages that are not for this replica are ignored.
+// Step processes a message from another replica. It ignores local and misaddressed messages.
 func (r *Replica) Step(m *raftpb.Message) error {
 	if m.GetTo() != uint64(r.id) || raft.IsLocalMsgTarget(m.GetFrom()) || raft.IsLocalMsg(m.GetType()) {
 		return nil
 	}
-	r.quorum.recordContact(storage.ReplicaID(m.GetFrom()))
+	r.tracker.recordContact(storage.ReplicaID(m.GetFrom()))
 	r.recordCommitHint(m)
 	switch m.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
-		if r.blank() {
+		if r.isUninitialized() {
 			return nil
 		}
 	case raftpb.MsgApp:
-		if err := r.refute(m); err != nil {
+		if err := r.checkAppendDivergence(m); err != nil {
 			return err
 		}
 	case raftpb.MsgSnap:
-		r.offers = append(r.offers, m)
+		r.pendingSnapshots = append(r.pendingSnapshots, m)
 		return nil
 	case raftpb.MsgHeartbeat:
 		if m.GetCommit() > r.last {
-			r.doubtful = append(r.doubtful, m)
+			r.suspectHeartbeats = append(r.suspectHeartbeats, m)
 			return nil
 		}
 	case raftpb.MsgTimeoutNow:
-		r.called = pendingTimeoutNow{Message: m, ticksLeft: timeoutNowTicks, fresh: true}
+		r.timeoutNow = pendingTimeoutNow{Message: m, ticksLeft: timeoutNowTicks, fresh: true}
 		return nil
 	case raftpb.MsgReadIndex:
 		if !r.servesReads() {
 			return nil // the sender retries
 		}
 	case raftpb.MsgHeartbeatResp:
-		r.alone.heartbeatAcked = true
+		r.commits.heartbeatAcked = true
 	case raftpb.MsgAppResp:
 		r.handleReaderFlag(m)
 		err := r.step(m)
@@ -169,31 +168,31 @@ func (r *Replica) Step(m *raftpb.Message) error {
 	return r.step(m)
 }
 
-// blank tells that this replica knows no members yet: it holds nothing, so it votes for nobody.
-// Raft itself would.
-func (r *Replica) blank() bool { return len(r.conf.GetVoters()) == 0 }
+// isUninitialized reports whether the replica has not yet learned the membership. Such a replica
+// has no log and must not vote, although etcd/raft would.
+func (r *Replica) isUninitialized() bool { return len(r.conf.GetVoters()) == 0 }
 
-// judge takes the messages about which this replica has to compare something with its log, once all
-// else that came with them is in the log handed out: one snapshot, or, when there are none left,
-// all heartbeats that are doubtful.
-func (r *Replica) judge() error {
-	if len(r.offers) > 0 {
-		m := r.offers[0]
-		r.offers = r.offers[1:]
+// processDeferredMessages handles messages that must be compared with an up-to-date submitted log.
+// Each call handles one snapshot or, if none remain, all suspect heartbeats.
+func (r *Replica) processDeferredMessages() error {
+	if len(r.pendingSnapshots) > 0 {
+		m := r.pendingSnapshots[0]
+		r.pendingSnapshots = r.pendingSnapshots[1:]
 		return r.handleSnapshot(m)
 	}
-	return r.doubt()
+	return r.checkSuspectHeartbeats()
 }
 
-// doubt looks at heartbeats that spoke of a commit after the end of the log. A leader names no
-// index that this replica has not told it to have, so if it is still missing the disk lost what was
-// acknowledged.
-func (r *Replica) doubt() error {
-	all := r.doubtful
-	r.doubtful = nil
+// checkSuspectHeartbeats rechecks heartbeats whose commit index exceeded the last index on arrival.
+// A leader sends only indexes that this replica acknowledged, so an index that is still missing
+// means data loss and yields storage.ErrCorrupt.
+func (r *Replica) checkSuspectHeartbeats() error {
+	all := r.suspectHeartbeats
+	r.suspectHeartbeats = nil
 	for _, m := range all {
 		if m.GetCommit() > r.last {
-			return fmt.Errorf("raft: %w: replica %d knows that this one had entry %d, and its log ends at %d: the disk lost what was acknowledged",
+			return fmt.Errorf("raft: %w: leader %d reports that this replica acknowledged index %d, but the log "+
+				"ends at %d: acknowledged entries were lost",
 				storage.ErrCorrupt, m.GetFrom(), m.GetCommit(), r.last)
 		}
 		if err := r.step(m); err != nil {
@@ -203,9 +202,8 @@ func (r *Replica) doubt() error {
 	return nil
 }
 
-// termOf returns the term of the entry at an index of the log handed out; ok is false if that has
-// none, or its term cannot be known now because the entry comes with a snapshot that is not
-// durable.
+// termOf returns the term at index in the submitted log. ok is false if the index is out of range
+// or belongs to a snapshot that is not yet durable.
 func (r *Replica) termOf(index uint64) (term uint64, ok bool) {
 	switch {
 	case index < r.state.Start.Index || index > r.last:
@@ -215,7 +213,7 @@ func (r *Replica) termOf(index uint64) (term uint64, ok bool) {
 	}
 	for _, w := range slices.Backward(r.inflight) {
 		if len(w.entries) > 0 && index >= w.entries[0].GetIndex() {
-			// no newer write reaches down to it
+			// This is the latest write that covers index.
 			return w.entries[index-w.entries[0].GetIndex()].GetTerm(), true
 		}
 		if w.snapshot != nil {
@@ -230,7 +228,8 @@ func (r *Replica) term() uint64 { return r.node.BasicStatus().GetTerm() }
 
 func (r *Replica) commit() uint64 { return r.node.BasicStatus().GetCommit() }
 
-// step ignores what raft refuses for reasons of protocol (an unknown peer, a dropped proposal).
+// step passes m to etcd/raft and returns any storage read error. It ignores protocol errors such as
+// an unknown peer or a dropped proposal.
 func (r *Replica) step(m *raftpb.Message) error {
 	_ = r.node.Step(m)
 	return r.log.readErr
@@ -238,11 +237,11 @@ func (r *Replica) step(m *raftpb.Message) error {
 
 // Tick advances time by one tick.
 func (r *Replica) Tick() {
-	r.quorum.tick()
-	if !r.handing.justRequested && !r.shouldSkipTick() { // raft gives a call up by its ticks, too
+	r.tracker.tick()
+	if !r.transfer.justRequested && !r.shouldSkipTick() { // etcd/raft also times out transfers
 		r.node.Tick()
 	}
-	r.tickSilence()
+	r.tickLearnerTimeout()
 	r.tickCommitHint()
 	r.tickTransfer()
 	r.tickTimeoutNow()
@@ -250,36 +249,39 @@ func (r *Replica) Tick() {
 	r.tickPins()
 }
 
-// tickSilence has a replica that does not vote forget a leader that it has not heard of for two
-// election timeouts. Raft has those forget it who may stand for election, so that one that was
-// removed while it was cut off would believe in its last leader for ever.
-func (r *Replica) tickSilence() {
-	if r.role == Learner && r.leader != 0 && r.quorum.now-max(r.quorum.lastContact[r.leader], r.quorum.since) > 2*uint64(r.limits.ElectionTicks) {
+// tickLearnerTimeout clears a non-voter's leader after two election timeouts without contact.
+// etcd/raft does this only for voters, so a replica removed during a network partition would report
+// its last leader indefinitely.
+func (r *Replica) tickLearnerTimeout() {
+	if r.role == Learner && r.leader != 0 && r.tracker.now-max(r.tracker.lastContact[r.leader], r.tracker.since) > 2*uint64(r.limits.ElectionTicks) {
 		r.ForgetLeader()
 	}
 }
 
-// Campaign starts an election (a pre-vote first) unless this replica leads or may not.
+// Campaign starts an election with a pre-vote. It is a no-op on leaders and non-voters.
 func (r *Replica) Campaign() {
 	if r.role != Leader && r.role != Learner {
 		_ = r.node.Campaign()
 	}
 }
 
-// Led reports whether a leader is known as of the last Step; Status tells it as of the last Ready.
-func (r *Replica) Led() bool { return r.node.BasicStatus().Lead != raft.None }
+// HasLeader reports whether a leader is known as of the last Step. Status reflects only the last
+// Ready.
+func (r *Replica) HasLeader() bool { return r.node.BasicStatus().Lead != raft.None }
 
-// Voting reports whether votes are being counted for this replica. Another Campaign ends that.
-func (r *Replica) Voting() bool { return r.node.BasicStatus().RaftState == raft.StateCandidate }
+// IsCandidate reports whether the replica has passed the pre-vote and is collecting votes. Calling
+// Campaign would abort that election.
+func (r *Replica) IsCandidate() bool { return r.node.BasicStatus().RaftState == raft.StateCandidate }
 
-// Matched reports whether who sent a request for votes has at least the log that this replica has.
-func (r *Replica) Matched(request *raftpb.Message) bool {
+// IsCandidateUpToDate reports whether the log of a vote request's sender is at least as up to date
+// as the local log.
+func (r *Replica) IsCandidateUpToDate(request *raftpb.Message) bool {
 	last := r.state.Last
 	return request.GetLogTerm() > last.Term || request.GetLogTerm() == last.Term && request.GetIndex() >= last.Index
 }
 
-// Propose appends entries to the leader's log. It returns the index of the first; ok is false if
-// they were dropped: not the leader, handing leadership over, or an entry that no store takes.
+// Propose appends entries to the leader's log and returns the first index. ok is false if the
+// replica is not the leader, is transferring leadership, or an entry exceeds storage.MaxEntryBytes.
 // Ready must have been called since the last Step.
 func (r *Replica) Propose(data ...[]byte) (first uint64, ok bool) {
 	entries := make([]*raftpb.Entry, len(data))
@@ -296,29 +298,28 @@ func (r *Replica) Propose(data ...[]byte) (first uint64, ok bool) {
 	return r.last + 1, true
 }
 
-// ProposeMembers proposes a change of members. Raft may turn a change it refuses into an empty
-// entry without a word: the caller must look at Members when it is applied.
+// ProposeMembers proposes a membership change. etcd/raft may silently replace it with an empty
+// entry, so the caller must check Members after it is applied.
 func (r *Replica) ProposeMembers(change *raftpb.ConfChangeV2) bool {
 	return r.role == Leader && r.node.ProposeConfChange(change) == nil
 }
 
-// Confirm asks the other members whether this replica leads, and returns the number by which
-// Effects.Confirmed tells that it did. A replica that does not lead any more is never told.
-func (r *Replica) Confirm() uint64 {
-	r.confirms++
-	r.node.ReadIndex(binary.BigEndian.AppendUint64(nil, r.confirms))
-	return r.confirms
+// ConfirmLeadership starts a quorum check and returns its ID, which appears in Effects.Confirmed on
+// success. A deposed leader receives no result.
+func (r *Replica) ConfirmLeadership() uint64 {
+	r.lastConfirmID++
+	r.node.ReadIndex(binary.BigEndian.AppendUint64(nil, r.lastConfirmID))
+	return r.lastConfirmID
 }
 
-// ForgetLeader makes a follower believe that its leader is gone, so that it grants pre-votes at
-// once.
+// ForgetLeader clears a follower's leader so that it grants pre-votes immediately.
 func (r *Replica) ForgetLeader() { _ = r.node.ForgetLeader() }
 
-// Unreachable tells that messages to a replica were lost.
-func (r *Replica) Unreachable(to storage.ReplicaID) { r.node.ReportUnreachable(uint64(to)) }
+// ReportUnreachable notifies etcd/raft that messages to a replica were lost.
+func (r *Replica) ReportUnreachable(to storage.ReplicaID) { r.node.ReportUnreachable(uint64(to)) }
 
-// SnapshotSent tells how the sending of a snapshot ended.
-func (r *Replica) SnapshotSent(to storage.ReplicaID, ok bool) {
+// ReportSnapshot notifies etcd/raft of the outcome of sending a snapshot.
+func (r *Replica) ReportSnapshot(to storage.ReplicaID, ok bool) {
 	status := raft.SnapshotFinish
 	if !ok {
 		status = raft.SnapshotFailure
@@ -326,7 +327,7 @@ func (r *Replica) SnapshotSent(to storage.ReplicaID, ok bool) {
 	r.node.ReportSnapshot(uint64(to), status)
 }
 
-// Restoring tells that a snapshot replaced machine and log, and that this is not durable yet.
+// Restoring reports whether a restored snapshot is not yet durable or not yet reported by Ready.
 func (r *Replica) Restoring() bool {
 	for i := range r.inflight {
 		if r.inflight[i].snapshot != nil {
@@ -336,13 +337,13 @@ func (r *Replica) Restoring() bool {
 	return r.restored != 0
 }
 
-// Start returns the position behind which the log begins.
+// Start returns the position preceding the first log entry.
 func (r *Replica) Start() storage.Position { return r.state.Start }
 
-// Members returns the shard's members as of the last applied entry. Not to be changed.
+// Members returns the membership as of the last applied entry. The caller must not modify it.
 func (r *Replica) Members() *raftpb.ConfState { return r.conf }
 
-// Status tells where the replica stands.
+// Status returns the replica's role and log progress.
 func (r *Replica) Status() Status {
 	b := r.node.BasicStatus()
 	return Status{

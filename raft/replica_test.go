@@ -209,7 +209,7 @@ func grown(s storage.State, n int) storage.Append {
 func TestConfirmWaitsForAMajority(t *testing.T) {
 	w := newWorld(t, 1, false)
 	leader := w.elect()
-	first := leader.replica.Confirm()
+	first := leader.replica.ConfirmLeadership()
 	w.settle(leader)
 	if leader.confirmed != 0 {
 		t.Fatal("confirmed by nobody")
@@ -218,7 +218,7 @@ func TestConfirmWaitsForAMajority(t *testing.T) {
 	if leader.confirmed != first {
 		t.Fatalf("confirmed %d, want %d", leader.confirmed, first)
 	}
-	leader.replica.Confirm()
+	leader.replica.ConfirmLeadership()
 	w.settle(leader)
 	w.network = nil // it is cut off, and the others elect another
 	for _, m := range w.members[1:] {

@@ -55,7 +55,7 @@ func (w *world) entriesAfter(leader *member, m *member, index uint64) *raftpb.Me
 // pullAllButTheLast lets a member pull a log until only its last piece is not durable.
 func (w *world) pullAllButTheLast(m *member) {
 	w.t.Helper()
-	p := &m.replica.pull
+	p := &m.replica.download
 	for range 10_000 {
 		last := p.snapshot != nil && p.lastReceived == p.target && p.pendingWrites == 1 && len(m.queue) == 1
 		if last {
@@ -91,7 +91,7 @@ func TestAPowerLossWithinARestore(t *testing.T) {
 			w.settle(m)
 		}
 	}
-	next := w.entriesAfter(leader, late, late.replica.pull.target.Index)
+	next := w.entriesAfter(leader, late, late.replica.download.target.Index)
 	w.sync(late) // the log that belongs to the snapshot is whole
 	if err := late.replica.Step(next); err != nil {
 		t.Fatal(err)
@@ -126,7 +126,7 @@ func TestMembersChangeInTheTurnOfARestore(t *testing.T) {
 	}
 	w.settle(leader)
 	at := leader.replica.Status().Last
-	w.drainBut(func(m *raftpb.Message) bool { return m.GetTo() == uint64(late.id) && m.GetCommit() >= at })
+	w.drainDropping(func(m *raftpb.Message) bool { return m.GetTo() == uint64(late.id) && m.GetCommit() >= at })
 	if s := late.replica.Status(); s.Last != at || s.Commit >= at {
 		t.Fatalf("the follower is at %+v, the change at %d", s, at)
 	}
@@ -139,7 +139,7 @@ func TestMembersChangeInTheTurnOfARestore(t *testing.T) {
 	leader.replica.setPin(2, logPin{from: at + 40})
 	w.grow(leader, 200)
 	late.replica = old
-	leader.replica.Unreachable(late.id)
+	leader.replica.ReportUnreachable(late.id)
 	leader.replica.log.chunkBytes = DefaultChunkBytes
 	snap := w.snapshotFor(late)
 	for _, m := range []*raftpb.Message{heartbeat, snap} {

@@ -37,7 +37,7 @@ func (d *director) command(t *testing.T, c *datadriven.TestData) {
 	if c.Cmd == "live" {
 		cut := 0
 		c.MaybeScanArgs(t, "cut", &cut)
-		d.live(n, storage.ReplicaID(cut))
+		d.runTicks(n, storage.ReplicaID(cut))
 		return
 	}
 	m := d.members[n-1]

@@ -6,70 +6,69 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Source gives the logs of a node's replicas to those that pull them: a core without a clock, for
-// an owner that decides how fast. What it remembers of a stream may be forgotten at any time, the
-// next Pull brings it back.
-type Source struct {
-	ChunkBytes uint64                        // as in Limits
-	streams    map[storage.ReplicaID]*stream // by who pulls
-	turn       []storage.ReplicaID           // those with credit, the next one first
+// ChunkSource serves chunk requests from a node's replica logs. It has no clock; its owner controls
+// the send rate. Stream state may be discarded at any time, because the next request recreates it.
+type ChunkSource struct {
+	ChunkBytes uint64                             // as in Limits
+	streams    map[storage.ReplicaID]*chunkStream // keyed by requester
+	queue      []storage.ReplicaID                // round-robin queue of streams with credit
 }
 
-// stream is how far a replica's pull is.
-type stream struct {
-	pull ChunkRequest
-	next uint64 // index
-	seq  uint64 // of the chunk that begins with it
+// chunkStream is the progress of one replica's download.
+type chunkStream struct {
+	request ChunkRequest
+	next    uint64 // next index to send
+	seq     uint64 // sequence number of the next chunk
 }
 
-func (s *stream) ready() bool { return s.seq < s.pull.Credit && s.next <= s.pull.Upto }
+func (s *chunkStream) canSend() bool { return s.seq < s.request.Credit && s.next <= s.request.Upto }
 
-// maxStreams bounds what is remembered; beyond it all is forgotten, and comes back with the next
-// Pulls.
+// maxStreams limits the number of tracked streams. At the limit, all are discarded and recreated on
+// demand.
 const maxStreams = 1024
 
-// Pull takes a Pull.
-func (s *Source) Pull(p *ChunkRequest) {
+// HandleRequest creates or updates the requester's stream and queues it if it has credit.
+func (s *ChunkSource) HandleRequest(p *ChunkRequest) {
 	if s.streams == nil || len(s.streams) >= maxStreams {
-		s.streams, s.turn = make(map[storage.ReplicaID]*stream), nil
+		s.streams, s.queue = make(map[storage.ReplicaID]*chunkStream), nil
 	}
 	st := s.streams[p.From]
-	queued := st != nil && st.ready()
-	if st == nil || st.pull.Stream != p.Stream || st.pull.To != p.To || st.seq < p.Seq || st.seq > p.Credit {
-		st = &stream{next: p.Next, seq: p.Seq}
+	queued := st != nil && st.canSend()
+	if st == nil || st.request.Stream != p.Stream || st.request.To != p.To || st.seq < p.Seq || st.seq > p.Credit {
+		st = &chunkStream{next: p.Next, seq: p.Seq}
 		s.streams[p.From] = st
 	}
-	st.pull = *p
-	if st.ready() && !queued {
-		s.turn = append(s.turn, p.From)
+	st.request = *p
+	if st.canSend() && !queued {
+		s.queue = append(s.queue, p.From)
 	}
 }
 
-// Due reports whether there is something to send.
-func (s *Source) Due() bool {
-	for len(s.turn) > 0 {
-		if st := s.streams[s.turn[0]]; st != nil && st.ready() {
+// HasPending reports whether a chunk is ready to send.
+func (s *ChunkSource) HasPending() bool {
+	for len(s.queue) > 0 {
+		if st := s.streams[s.queue[0]]; st != nil && st.canSend() {
 			return true
 		}
-		s.turn = s.turn[1:] // its stream began anew and has no credit yet
+		s.queue = s.queue[1:] // the stream restarted without credit
 	}
 	return false
 }
 
-// Next reads the next chunk that is due, in turn of who pulls, and tells how many bytes of entries
-// it has. An error is about the log that the chunk should have come from and does not concern the
-// others; the chunk then says so to who pulls.
-func (s *Source) Next(logs Reader) (c *Chunk, bytes int, err error) {
-	by := s.turn[0]
-	s.turn = s.turn[1:]
-	st := s.streams[by]
-	c = &Chunk{RaftGroup: st.pull.RaftGroup, To: by, Stream: st.pull.Stream, Seq: st.seq, First: st.next}
-	c.Entries, err = logs.Entries(st.pull.To, st.next, min(st.pull.Upto+1, st.next+maxChunkEntries), s.ChunkBytes)
+// Next returns the next chunk in round-robin order and the size of its entry data. HasPending must
+// have returned true. A read error affects only that stream, and the returned chunk is marked
+// Unavailable.
+func (s *ChunkSource) Next(logs Reader) (c *Chunk, bytes int, err error) {
+	requester := s.queue[0]
+	s.queue = s.queue[1:]
+	st := s.streams[requester]
+	c = &Chunk{RaftGroup: st.request.RaftGroup, To: requester, Stream: st.request.Stream, Seq: st.seq, First: st.next}
+	c.Entries, err = logs.Entries(st.request.To, st.next, min(st.request.Upto+1, st.next+maxChunkEntries), s.ChunkBytes)
 	if err != nil {
 		c.Unavailable = true
-		delete(s.streams, by)
+		delete(s.streams, requester)
 		if errors.Is(err, storage.ErrOutOfRange) {
-			err = nil // trimmed meanwhile
+			err = nil // trimmed concurrently
 		}
 		return c, 0, err
 	}
@@ -78,8 +77,8 @@ func (s *Source) Next(logs Reader) (c *Chunk, bytes int, err error) {
 	}
 	st.seq++
 	st.next += uint64(len(c.Entries))
-	if st.ready() {
-		s.turn = append(s.turn, by)
+	if st.canSend() {
+		s.queue = append(s.queue, requester)
 	}
 	return c, bytes, nil
 }

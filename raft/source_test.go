@@ -23,9 +23,9 @@ func sources(t *testing.T) *memory.Store {
 }
 
 // wants takes the next chunk and compares it with what it should be.
-func (s *Source) wants(t *testing.T, logs Reader, to storage.ReplicaID, seq, first uint64) {
+func (s *ChunkSource) wants(t *testing.T, logs Reader, to storage.ReplicaID, seq, first uint64) {
 	t.Helper()
-	if !s.Due() {
+	if !s.HasPending() {
 		t.Fatalf("nothing is due, want chunk %d for replica %d", seq, to)
 	}
 	c, bytes, err := s.Next(logs)
@@ -34,47 +34,47 @@ func (s *Source) wants(t *testing.T, logs Reader, to storage.ReplicaID, seq, fir
 	}
 }
 
-func (s *Source) rests(t *testing.T) {
+func (s *ChunkSource) rests(t *testing.T) {
 	t.Helper()
-	if s.Due() {
+	if s.HasPending() {
 		t.Fatal("more is due than there is credit for")
 	}
 }
 
 func TestASourceGivesInTurnAndWithinCredit(t *testing.T) {
-	logs, s := sources(t), &Source{ChunkBytes: 40}
+	logs, s := sources(t), &ChunkSource{ChunkBytes: 40}
 	a := ChunkRequest{RaftGroup: 7, From: 8, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 2}
 	b := ChunkRequest{RaftGroup: 7, From: 9, To: 2, Stream: 1, Next: 51, Upto: 110, Credit: 2}
-	s.Pull(&a)
-	s.Pull(&b)
-	s.Pull(&a) // once more
+	s.HandleRequest(&a)
+	s.HandleRequest(&b)
+	s.HandleRequest(&a) // once more
 	s.wants(t, logs, 8, 0, 11)
 	s.wants(t, logs, 9, 0, 51)
 	s.wants(t, logs, 8, 1, 16)
 	s.wants(t, logs, 9, 1, 56)
 	s.rests(t)
-	s.Pull(&a) // late: it changes nothing
+	s.HandleRequest(&a) // late: it changes nothing
 	s.rests(t)
 	a.Seq, a.Next, a.Credit = 1, 16, 3
-	s.Pull(&a)
+	s.HandleRequest(&a)
 	s.wants(t, logs, 8, 2, 21)
 	s.rests(t)
 	a.Stream, a.Seq, a.Next, a.Credit = 2, 0, 16, 2 // something was lost: it begins anew
-	s.Pull(&a)
+	s.HandleRequest(&a)
 	s.wants(t, logs, 8, 0, 16)
 	s.wants(t, logs, 8, 1, 21)
 	s.rests(t)
 
-	forgetful := &Source{ChunkBytes: 40} // another life of the source
+	forgetful := &ChunkSource{ChunkBytes: 40} // another life of the source
 	a.Seq, a.Next, a.Credit = 2, 26, 4
-	forgetful.Pull(&a)
+	forgetful.HandleRequest(&a)
 	forgetful.wants(t, logs, 8, 2, 26)
 	forgetful.wants(t, logs, 8, 3, 31)
 	forgetful.rests(t)
 }
 
 func TestASourceSaysWhatItCannotGive(t *testing.T) {
-	logs, s := sources(t), &Source{ChunkBytes: 40}
+	logs, s := sources(t), &ChunkSource{ChunkBytes: 40}
 	for _, c := range []struct {
 		name string
 		pull ChunkRequest
@@ -83,8 +83,8 @@ func TestASourceSaysWhatItCannotGive(t *testing.T) {
 		{"trimmed", ChunkRequest{From: 8, To: 1, Stream: 1, Next: 5, Upto: 110, Credit: 2}, nil},
 		{"no such replica", ChunkRequest{From: 8, To: 5, Stream: 2, Next: 11, Upto: 110, Credit: 2}, storage.ErrNotFound},
 	} {
-		s.Pull(&c.pull)
-		if !s.Due() {
+		s.HandleRequest(&c.pull)
+		if !s.HasPending() {
 			t.Fatalf("%s: no answer", c.name)
 		}
 		if got, _, err := s.Next(logs); !got.Unavailable || !errors.Is(err, c.err) {
@@ -93,20 +93,20 @@ func TestASourceSaysWhatItCannotGive(t *testing.T) {
 		s.rests(t)
 	}
 	logs.Corrupt(2, 60)
-	s.Pull(&ChunkRequest{From: 9, To: 2, Stream: 1, Next: 60, Upto: 110, Credit: 2})
-	s.Due()
+	s.HandleRequest(&ChunkRequest{From: 9, To: 2, Stream: 1, Next: 60, Upto: 110, Credit: 2})
+	s.HasPending()
 	if got, _, err := s.Next(logs); !got.Unavailable || !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("a damaged log: %+v, %v", got, err)
 	}
 }
 
 func TestASourceForgetsWithoutHarm(t *testing.T) {
-	logs, s := sources(t), &Source{ChunkBytes: 40}
+	logs, s := sources(t), &ChunkSource{ChunkBytes: 40}
 	for by := storage.ReplicaID(10); by < 10+2*maxStreams; by++ {
-		s.Pull(&ChunkRequest{From: by, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 1})
+		s.HandleRequest(&ChunkRequest{From: by, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 1})
 	}
 	n := 0
-	for ; s.Due(); n++ {
+	for ; s.HasPending(); n++ {
 		if _, _, err := s.Next(logs); err != nil {
 			t.Fatal(err)
 		}

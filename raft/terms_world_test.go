@@ -39,12 +39,12 @@ func TestWhatIsTrueMayBeToldAtAnyTime(t *testing.T) {
 
 // terms is a world of five whose leaders follow one another.
 type terms struct {
-	*scene
+	*scriptedGroup
 	misleading int // hints that the disk agreed with, while it was to be truncated
 }
 
 func newTerms(t *testing.T, seed int64) *terms {
-	w := &terms{scene: newScene(t)}
+	w := &terms{scriptedGroup: newScriptedGroup(t)}
 	w.rng, w.naps, w.limits = rand.New(rand.NewSource(seed)), 1, Limits{MessageBytes: 1}
 	w.seeded()
 	for _, m := range w.members {
@@ -73,9 +73,9 @@ func (w *terms) writing() (all []uint64) {
 func (w *terms) term() {
 	m := w.members[w.rng.Intn(len(w.members))]
 	delete(w.stalled, m.id) // a vote waits for the disk
-	w.run(among())
+	w.run(onlyBetween())
 	hearers := w.writing()
-	if !w.stand(m.id, hearers...) {
+	if !w.tryElect(m.id, hearers...) {
 		return
 	}
 	if w.rng.Intn(3) > 0 {
@@ -85,7 +85,7 @@ func (w *terms) term() {
 	}
 	w.world.propose(m)
 	w.settle(m)
-	w.time(4, among(hearers...), m.id)
+	w.tickMembers(4, onlyBetween(hearers...), m.id)
 	if w.rng.Intn(2) == 0 {
 		w.crash(m)
 		w.start(m)
@@ -103,7 +103,7 @@ func (w *terms) tellAll() {
 		if len(news) > 0 {
 			w.tell(m, news[w.rng.Intn(len(news))])
 		}
-		w.time(2*m.replica.limits.ElectionTicks, among(), m.id)
+		w.tickMembers(2*m.replica.limits.ElectionTicks, onlyBetween(), m.id)
 	}
 }
 

@@ -4,5 +4,5 @@ package raft
 
 import "go.etcd.io/raft/v3"
 
-// traced does nothing: etcd/raft's trace hook is there with the build tag with_tla only.
-func (r *Replica) traced(*raft.Config) {}
+// configureTracing is a no-op without the with_tla build tag.
+func (r *Replica) configureTracing(*raft.Config) {}

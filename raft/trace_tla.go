@@ -8,17 +8,17 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Trace is given every event of the replicas of this process, for etcd/raft's TLA+ specification.
-// It is set before the first replica is opened.
+// Trace receives all replica events in this process for validation against etcd/raft's TLA+
+// specification. Set it before opening any replica.
 var Trace func(storage.RaftGroupID, *raft.TracingEvent)
 
-// tracer is etcd/raft's logger of one shard's events.
+// tracer forwards one Raft group's events to Trace.
 type tracer struct{ raftGroup storage.RaftGroupID }
 
 // TraceEvent implements raft.TraceLogger.
 func (t tracer) TraceEvent(e *raft.TracingEvent) { Trace(t.raftGroup, e) }
 
-func (r *Replica) traced(c *raft.Config) {
+func (r *Replica) configureTracing(c *raft.Config) {
 	if Trace != nil {
 		c.TraceLogger = tracer{r.state.RaftGroup}
 	}

@@ -78,7 +78,7 @@ type member struct {
 	id      storage.ReplicaID
 	disk    *memory.Store
 	replica *Replica
-	source  Source
+	source  ChunkSource
 	ledger  *ledger
 	queue   []storage.Append // handed out, not reported
 	durable int              // of them, the oldest
@@ -188,7 +188,7 @@ func (w *world) held(m *member) storage.State {
 }
 
 func (w *world) start(m *member) {
-	m.ledger, m.source = &ledger{}, Source{ChunkBytes: chunk}
+	m.ledger, m.source = &ledger{}, ChunkSource{ChunkBytes: chunk}
 	checkpoint, err := m.disk.Checkpoint(m.id)
 	if err != nil {
 		w.t.Fatalf("replica %d: %v", m.id, err)
@@ -309,7 +309,7 @@ func (w *world) parted(p packet) bool {
 func (w *world) take(to *member, what any) error {
 	switch m := what.(type) {
 	case *raftpb.Message:
-		if w.beat(to, m) {
+		if w.handleIdleHeartbeat(to, m) {
 			return nil
 		}
 		return to.replica.Step(m)
@@ -325,14 +325,14 @@ func (w *world) take(to *member, what any) error {
 			return err
 		}
 		to.replica.RenewLogPin(parsed.From, parsed.Next)
-		to.source.Pull(parsed)
-		for to.source.Due() {
+		to.source.HandleRequest(parsed)
+		for to.source.HasPending() {
 			c, _, err := to.source.Next(to.disk)
 			if err != nil {
 				return err
 			}
 			if c.Unavailable {
-				to.replica.SnapshotSent(c.To, false)
+				to.replica.ReportSnapshot(c.To, false)
 			}
 			w.network = append(w.network, packet{c.To, c})
 		}

@@ -192,7 +192,7 @@ func (a *Actor) handleMessage(message any) error {
 	case *CorruptionDetected:
 		return m.Cause
 	case *SnapshotFailed:
-		a.replica.SnapshotSent(m.To, false)
+		a.replica.ReportSnapshot(m.To, false)
 	case *NodeDown:
 		a.onNodeDown(m.Node)
 	case *TransferLeadership:
@@ -318,8 +318,8 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 }
 
 func (a *Actor) reportUnreachable(r storage.ReplicaID) {
-	a.replica.Unreachable(r)
-	a.replica.SnapshotSent(r, false)
+	a.replica.ReportUnreachable(r)
+	a.replica.ReportSnapshot(r, false)
 }
 
 // proposePending proposes the queued requests and starts any required leadership check. It returns
@@ -328,7 +328,7 @@ func (a *Actor) proposePending() bool {
 	data, confirmRequested := a.handler.buildEntries(), false
 	if d := a.handler.leadershipChecks(); d.needsRound() {
 		confirmRequested = true
-		d.assignRound(a.replica.Confirm())
+		d.assignRound(a.replica.ConfirmLeadership())
 		a.processReady()
 	}
 	if len(data) == 0 || a.fatalErr != nil {

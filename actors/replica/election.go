@@ -52,7 +52,7 @@ const minVoteTicks = 6
 // voteTimeoutTicks returns the current vote timeout. It assumes that peer disks may be as slow as
 // the local disk.
 func (a *Actor) voteTimeoutTicks() int {
-	return max(minVoteTicks, a.election.backoffTicks) + 2*a.replica.Took()
+	return max(minVoteTicks, a.election.backoffTicks) + 2*a.replica.LastWriteTicks()
 }
 
 // backoffFactor returns the multiplier for rank delays. It grows with the backoff, so candidates
@@ -69,12 +69,12 @@ func (a *Actor) maybeCampaign() {
 	switch {
 	case !e.active:
 		return
-	case a.draining || a.replica.Led():
+	case a.draining || a.replica.HasLeader():
 		e.active = false
 		return
 	case !a.replica.Durable():
 		return // the local vote, for this replica or a peer, is not yet durable
-	case a.replica.Voting():
+	case a.replica.IsCandidate():
 		if e.votingTicks++; e.votingTicks <= a.voteTimeoutTicks()+e.rankDelay() {
 			return
 		}
@@ -100,7 +100,7 @@ func (a *Actor) observeElectionMessage(m *raftpb.Message) {
 		if voters := len(a.replica.Members().GetVoters()); voters-e.downVoters-e.rejections <= voters/2 {
 			e.votingTicks = max(e.votingTicks, a.voteTimeoutTicks()-e.backoffFactor())
 		}
-	case (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && a.replica.Matched(m):
+	case (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && a.replica.IsCandidateUpToDate(m):
 		e.waitTicks = max(e.waitTicks, candidateGraceTicks+e.rankDelay()) // the sender can win
 	}
 }
@@ -108,7 +108,7 @@ func (a *Actor) observeElectionMessage(m *raftpb.Message) {
 // isCompetingVoteRequest reports whether m requests a vote in the term in which this replica is a
 // candidate.
 func (a *Actor) isCompetingVoteRequest(m *raftpb.Message) bool {
-	return m.GetType() == raftpb.MsgVote && a.replica.Voting() && m.GetTerm() == a.replica.Status().Term
+	return m.GetType() == raftpb.MsgVote && a.replica.IsCandidate() && m.GetTerm() == a.replica.Status().Term
 }
 
 // breakElectionTie ranks this replica last if it repeatedly competes with a candidate that has a

@@ -113,11 +113,11 @@ func (a *Actor) reconcileMembership() {
 	if a.ticks%membershipCheckTicks != 0 || a.change.version == 0 {
 		return
 	}
-	var r raft.Reconfigured
+	var r raft.ReconfigStatus
 	isLeader := a.status.Role == raft.Leader && a.status.Transferee == 0 && a.ensureMembershipFresh()
 	if isLeader && a.needsReconfiguration() {
 		r = a.replica.Reconfigure(a.change.target)
-		if r.Refused {
+		if r.Rejected {
 			a.change.rejected++
 		}
 	}
@@ -132,11 +132,11 @@ func (a *Actor) reconcileMembership() {
 // needsReconfiguration reports whether the Raft configuration differs from the target or this
 // replica is not a target voter.
 func (a *Actor) needsReconfiguration() bool {
-	return !a.change.target.Is(a.replica.Members()) || !slices.Contains(a.change.target.Voters, a.ref.Replica)
+	return !a.change.target.Matches(a.replica.Members()) || !slices.Contains(a.change.target.Voters, a.ref.Replica)
 }
 
 // publishMembership publishes the membership if it changed or a reconfiguration is in progress.
-func (a *Actor) publishMembership(r raft.Reconfigured) {
+func (a *Actor) publishMembership(r raft.ReconfigStatus) {
 	now := a.replica.Membership()
 	if a.isMembershipPublished(now) {
 		return
@@ -144,7 +144,7 @@ func (a *Actor) publishMembership(r raft.Reconfigured) {
 	g := &Membership{Membership: now, Version: a.change.version}
 	if a.status.Role == raft.Leader && a.change.inProgress {
 		g.Leads, g.Last, g.Start, g.Progress = true, a.status.Last, a.replica.LogStart(), a.replica.Progress()
-		g.Waits, g.RejectedChanges = r.Waits, a.change.rejected
+		g.Waits, g.RejectedChanges = r.WaitReason, a.change.rejected
 	}
 	if got, _, ok := a.replica.DownloadProgress(); ok {
 		g.ReceivedIndex = got

@@ -79,7 +79,7 @@ func openActor(o Options, machine raft.Machine, c requestHandler, k *latencyTrac
 	a.stats = gauge{meters: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
 	a.change.setTarget(o.Members, o.Version)
 	a.status = r.Status()
-	a.publishMembership(raft.Reconfigured{})
+	a.publishMembership(raft.ReconfigStatus{})
 	a.publishView()
 	if ref.send, err = spawn(a); err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 type logSource struct {
 	hosting *Hosting
 	address actors.Address // its own
-	source  raft.Source
+	source  raft.ChunkSource
 	nodes   map[storage.ReplicaID]metadata.NodeID // where those are that pull
 	rate    nodectx.RateLimiter
 	waiting bool // for the rate
@@ -30,7 +30,7 @@ type pulled struct {
 type goOn struct{}
 
 func (hs *Hosting) openSource() error {
-	l := &logSource{hosting: hs, source: raft.Source{ChunkBytes: hs.Replica.Limits.ChunkBytes}, nodes: make(map[storage.ReplicaID]metadata.NodeID)}
+	l := &logSource{hosting: hs, source: raft.ChunkSource{ChunkBytes: hs.Replica.Limits.ChunkBytes}, nodes: make(map[storage.ReplicaID]metadata.NodeID)}
 	if l.source.ChunkBytes == 0 {
 		l.source.ChunkBytes = raft.DefaultChunkBytes
 	}
@@ -73,12 +73,12 @@ func (l *logSource) HandleBatch(messages []any) {
 		switch m := m.(type) {
 		case *pulled:
 			l.nodes[m.pull.From] = m.from
-			l.source.Pull(m.pull)
+			l.source.HandleRequest(m.pull)
 		case *goOn:
 			l.waiting = false
 		}
 	}
-	for !l.waiting && l.source.Due() {
+	for !l.waiting && l.source.HasPending() {
 		if wait := l.rate.Delay(l.hosting.here.Now()); wait > 0 {
 			l.waiting = true
 			l.hosting.here.After(wait, func() { l.address.Send(&goOn{}) })

@@ -8,11 +8,11 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// live lets time pass: everything is delivered and made durable, but for what those who are cut off
-// say and hear.
-func (d *director) live(ticks int, cut ...storage.ReplicaID) {
+// runTicks advances time, completing all writes and delivering all messages except to or from
+// isolated members.
+func (d *director) runTicks(ticks int, isolated ...storage.ReplicaID) {
 	lost := func(p packet) bool {
-		for _, c := range cut {
+		for _, c := range isolated {
 			m, ok := p.what.(*raftpb.Message)
 			if p.to == c || ok && storage.ReplicaID(m.GetFrom()) == c {
 				return true
@@ -54,23 +54,23 @@ func (d *director) deliverAll(lost func(packet) bool) {
 	}
 }
 
-// led makes a shard of three that the first member leads.
-func led(t *testing.T) (*director, *member) {
+// newGroupWithLeader creates a three-member group led by its first member.
+func newGroupWithLeader(t *testing.T) (*director, *member) {
 	t.Helper()
 	d := newDirector(newWorld(t, 1, false))
 	leader := d.members[0]
-	d.live(3)
+	d.runTicks(3)
 	leader.replica.Campaign()
 	d.settle(leader)
-	d.live(5)
+	d.runTicks(5)
 	if s := leader.replica.Status(); !s.Established {
 		t.Fatalf("%+v", s)
 	}
 	return d, leader
 }
 
-// exchange has the leader work on what is wanted until it has proposed the joint change for it.
-func (d *director) exchange(leader *member) {
+// proposeJointChange calls Reconfigure until the leader proposes the joint change.
+func (d *director) proposeJointChange(leader *member) {
 	d.t.Helper()
 	for range 100 {
 		r := leader.replica.Reconfigure(d.want)
@@ -78,58 +78,56 @@ func (d *director) exchange(leader *member) {
 			return
 		}
 		d.settle(leader)
-		d.live(2)
+		d.runTicks(2)
 	}
-	d.t.Fatalf("no exchange: %v", leader.replica.Members())
+	d.t.Fatalf("no joint change proposed: %v", leader.replica.Members())
 }
 
-// TestAJointConfigurationEnds has raft drop its own proposal to leave the joint configuration, as
-// it does while leadership is handed over. Nobody writes to the shard.
-func TestAJointConfigurationEnds(t *testing.T) {
-	d, leader := led(t)
+// etcd/raft drops its proposal to leave a joint configuration during a leadership transfer. The
+// group must leave it even without further writes.
+func TestReconfigureRetriesDroppedAutoLeave(t *testing.T) {
+	d, leader := newGroupWithLeader(t)
 	d.want = TargetMembers{Voters: ids{1, 2, d.blank()}}
-	d.exchange(leader)
-	leader.replica.node.TransferLeader(2) // as an older build does, whatever is under way
+	d.proposeJointChange(leader)
+	leader.replica.node.TransferLeader(2) // unconditionally, as older versions do
 	d.settle(leader)
-	d.live(30, 2)
+	d.runTicks(30, 2)
 	if s, c := leader.replica.Status(), leader.replica.Members(); s.Role != Leader || s.Transferee != 0 || len(c.GetVotersOutgoing()) == 0 {
-		t.Fatalf("raft has left the joint configuration: %+v %v", s, c)
+		t.Fatalf("setup failed: want a leader in a joint configuration, got %+v %v", s, c)
 	}
 	for range 20 {
 		leader.replica.Reconfigure(d.want)
 		d.settle(leader)
-		d.live(2)
+		d.runTicks(2)
 	}
-	if c := leader.replica.Members(); !d.want.Is(c) {
-		t.Fatalf("the members are %v, not %v", c, d.want)
+	if c := leader.replica.Members(); !d.want.Matches(c) {
+		t.Fatalf("got members %v, want %v", c, d.want)
 	}
 }
 
-// TestAHandoverWaitsForTheMembers hands leadership over while members change: it comes about when
-// the change is over, and proposals are taken until then.
-func TestAHandoverWaitsForTheMembers(t *testing.T) {
-	d, leader := led(t)
+// A transfer requested during a membership change starts only after the change completes.
+func TestTransferWaitsForMembershipChange(t *testing.T) {
+	d, leader := newGroupWithLeader(t)
 	d.want = TargetMembers{Voters: ids{1, 2, d.blank()}}
-	d.exchange(leader)
+	d.proposeJointChange(leader)
 	leader.replica.TransferLeadership(2)
 	d.settle(leader)
 	if s := leader.replica.Status(); s.Transferee != 0 {
-		t.Fatalf("it is handed over in the middle of a change: %+v", s)
+		t.Fatalf("transfer started during a membership change: %+v", s)
 	}
-	d.live(2)
-	if s := d.members[1].replica.Status(); s.Role != Leader || !d.want.Is(d.members[1].replica.Members()) {
+	d.runTicks(2)
+	if s := d.members[1].replica.Status(); s.Role != Leader || !d.want.Matches(d.members[1].replica.Members()) {
 		t.Fatalf("%+v, %v", s, d.members[1].replica.Members())
 	}
 }
 
-// TestWhoIsCalledTooEarlyTakesOverLater has a replica hear in one turn that the change which makes
-// it a voter is committed, and that it is to lead. Raft ignores the call of who has not applied
-// such a change, and the shard would take no proposals until an election timeout is over.
-func TestWhoIsCalledTooEarlyTakesOverLater(t *testing.T) {
-	d, leader := led(t)
+// A replica receives MsgTimeoutNow in the same batch as the commit of its promotion. etcd/raft
+// alone would ignore the message, blocking proposals for an election timeout.
+func TestTimeoutNowDeferredUntilPromotionApplied(t *testing.T) {
+	d, leader := newGroupWithLeader(t)
 	four := d.blank()
 	d.want = TargetMembers{Voters: ids{1, 2, four}}
-	d.exchange(leader)
+	d.proposeJointChange(leader)
 	d.settle(leader)
 	var held []*raftpb.Message
 	hold := func(p packet) bool {
@@ -142,8 +140,8 @@ func TestWhoIsCalledTooEarlyTakesOverLater(t *testing.T) {
 	}
 	d.deliverAll(hold)
 	last := d.members[four-1].replica
-	if !d.want.Is(leader.replica.Members()) || d.want.Is(last.Members()) {
-		t.Fatalf("the leader has %v, the new voter %v", leader.replica.Members(), last.Members())
+	if !d.want.Matches(leader.replica.Members()) || d.want.Matches(last.Members()) {
+		t.Fatalf("setup failed: leader has members %v, new voter has %v", leader.replica.Members(), last.Members())
 	}
 	leader.replica.TransferLeadership(four)
 	d.settle(leader)
@@ -159,29 +157,29 @@ func TestWhoIsCalledTooEarlyTakesOverLater(t *testing.T) {
 	d.settle(d.members[four-1])
 	d.deliverAll(func(packet) bool { return false })
 	if s := last.Status(); s.Role != Leader {
-		t.Fatalf("who was called is %+v, the leader %+v", s, leader.replica.Status())
+		t.Fatalf("transferee was not elected: %+v; old leader: %+v", s, leader.replica.Status())
 	}
 }
 
-// TestACallIsRepeated loses a leader's call to take over.
-func TestACallIsRepeated(t *testing.T) {
-	d, leader := led(t)
+// The transfer succeeds although the first MsgTimeoutNow is lost.
+func TestTimeoutNowIsRetried(t *testing.T) {
+	d, leader := newGroupWithLeader(t)
 	leader.replica.TransferLeadership(2)
 	d.settle(leader)
 	d.network = nil
-	d.live(2)
+	d.runTicks(2)
 	if s := d.members[1].replica.Status(); s.Role != Leader {
 		t.Fatalf("%+v, %+v", s, leader.replica.Status())
 	}
 }
 
-// TestALeaderThatIsNotAnsweredGoesOn hands leadership over to a replica that has just died.
-// Proposals are taken again after a few ticks, not only after an election timeout.
-func TestALeaderThatIsNotAnsweredGoesOn(t *testing.T) {
-	d, leader := led(t)
+// If the transferee has just crashed, the leader resumes accepting proposals well before an
+// election timeout.
+func TestTransferAbortsIfTransfereeUnresponsive(t *testing.T) {
+	d, leader := newGroupWithLeader(t)
 	leader.replica.TransferLeadership(2)
 	d.settle(leader)
-	d.live(timeoutNowTicks, 2)
+	d.runTicks(timeoutNowTicks, 2)
 	if s := leader.replica.Status(); s.Role != Leader || s.Transferee != 0 {
 		t.Fatalf("%+v", s)
 	}
@@ -191,64 +189,63 @@ func TestALeaderThatIsNotAnsweredGoesOn(t *testing.T) {
 	stale := &raftpb.Message{
 		Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(leader.replica.Status().Term), Index: new(last - 1),
 	}
-	d.live(5)
-	if err := d.members[1].replica.Step(stale); err != nil { // the call was late
+	d.runTicks(5)
+	if err := d.members[1].replica.Step(stale); err != nil { // delayed MsgTimeoutNow
 		t.Fatal(err)
 	}
 	d.settle(d.members[1])
-	d.live(5)
+	d.runTicks(5)
 	if s := leader.replica.Status(); s.Role != Leader || s.Applied != last {
-		t.Fatalf("a call from before the leader went on unseated it: %+v", s)
+		t.Fatalf("stale MsgTimeoutNow deposed the leader: %+v", s)
 	}
 }
 
-// TestTicksThatComeTogetherEndNoCall has a leader that was busy, or slept, hand over and hear of
-// many ticks in one turn. The other one has not heard of the call by then: who took proposals again
-// would be stood against by a replica that lacks them.
-func TestTicksThatComeTogetherEndNoCall(t *testing.T) {
-	d, leader := led(t)
+// A stalled leader receives a transfer request and many ticks in one batch. It must not abort the
+// transfer and accept proposals that the campaigning transferee lacks.
+func TestTransferIgnoresBatchedTicks(t *testing.T) {
+	d, leader := newGroupWithLeader(t)
 	leader.replica.TransferLeadership(2)
-	for range leader.replica.limits.ElectionTicks * 3 / 2 { // raft, too, would give up
+	for range leader.replica.limits.ElectionTicks * 3 / 2 { // exceeds etcd/raft's own transfer timeout
 		leader.replica.Tick()
 	}
 	d.world.propose(leader)
 	d.settle(leader)
 	if s := leader.replica.Status(); s.Transferee != 2 {
-		t.Errorf("the leader has gone on: %+v", s)
+		t.Errorf("leader aborted the transfer: %+v", s)
 	}
 	d.deliverAll(func(packet) bool { return false })
 	if s := d.members[1].replica.Status(); s.Role != Leader {
-		t.Errorf("who was called is %+v, the leader %+v", s, leader.replica.Status())
+		t.Errorf("transferee was not elected: %+v; old leader: %+v", s, leader.replica.Status())
 	}
 }
 
-// TestTicksThatComeWithACallDoNotEndIt has a calm replica, which counts several ticks at once, hear
-// of them together with the call to take over.
-func TestTicksThatComeWithACallDoNotEndIt(t *testing.T) {
-	d, leader := led(t)
+// A stable replica receives its accumulated ticks in the same batch as MsgTimeoutNow. They must not
+// expire the message.
+func TestTimeoutNowIgnoresBatchedTicks(t *testing.T) {
+	d, leader := newGroupWithLeader(t)
 	leader.replica.TransferLeadership(2)
 	d.settle(leader)
-	called := d.members[1]
+	transferee := d.members[1]
 	for _, p := range d.network {
 		if m, ok := p.what.(*raftpb.Message); ok && p.to == 2 {
-			if err := called.replica.Step(m); err != nil {
+			if err := transferee.replica.Step(m); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	for range timeoutNowTicks {
-		called.replica.Tick()
+		transferee.replica.Tick()
 	}
-	d.settle(called)
-	if s := called.replica.Status(); s.Role != Candidate {
-		t.Errorf("who was called is %+v", s)
+	d.settle(transferee)
+	if s := transferee.replica.Status(); s.Role != Candidate {
+		t.Errorf("got transferee status %+v, want a candidate", s)
 	}
 }
 
-// TestWhoHasHandedOverAsksForNothingBack has a leader hear, in one turn with a tick, that the other
-// one leads: it is not to ask that one for the leadership.
-func TestWhoHasHandedOverAsksForNothingBack(t *testing.T) {
-	d, leader := led(t)
+// The old leader learns of the new leader in the same batch as a tick. It must not request a
+// transfer back to itself.
+func TestTransferNotReversedByOldLeader(t *testing.T) {
+	d, leader := newGroupWithLeader(t)
 	leader.replica.TransferLeadership(2)
 	d.settle(leader)
 	var held []*raftpb.Message
@@ -260,7 +257,7 @@ func TestWhoHasHandedOverAsksForNothingBack(t *testing.T) {
 		return ok && p.to == 1
 	})
 	if s := d.members[1].replica.Status(); s.Role != Leader {
-		t.Fatalf("who was called is %+v", s)
+		t.Fatalf("transferee was not elected: %+v", s)
 	}
 	for _, m := range held {
 		if err := leader.replica.Step(m); err != nil {
@@ -271,6 +268,6 @@ func TestWhoHasHandedOverAsksForNothingBack(t *testing.T) {
 	d.settle(leader)
 	d.deliverAll(func(packet) bool { return false })
 	if s := d.members[1].replica.Status(); s.Role != Leader || s.Transferee != 0 {
-		t.Errorf("who took over is %+v, who handed over %+v", s, leader.replica.Status())
+		t.Errorf("transfer was reversed: new leader %+v, old leader %+v", s, leader.replica.Status())
 	}
 }

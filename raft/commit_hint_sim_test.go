@@ -1,0 +1,173 @@
+package raft
+
+import (
+	"bytes"
+	"math/rand"
+	"slices"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// scriptedGroup is a five-member group with test-controlled message delivery and disk stalls.
+type scriptedGroup struct{ *world }
+
+// messageFilter reports whether to deliver a message.
+type messageFilter func(*raftpb.Message) bool
+
+func newScriptedGroup(t *testing.T) *scriptedGroup {
+	s := &scriptedGroup{&world{t: t, rng: rand.New(rand.NewSource(1)), pending: map[storage.ReplicaID]map[uint64]uint64{}, stalled: map[storage.ReplicaID]bool{}}}
+	members := ids{1, 2, 3, 4, 5}
+	for _, id := range members {
+		s.open(s.add(Bootstrap(7, id, members, nil)))
+	}
+	return s
+}
+
+// open starts a member with the default limits, so each large entry needs its own message.
+func (s *scriptedGroup) open(m *member) {
+	s.t.Helper()
+	m.ledger = &ledger{}
+	r, err := Open(Config{State: s.held(m), Checkpoint: mustCheckpoint(s.t, m), Entries: m.disk, Machine: m.ledger})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	m.replica, s.pending[m.id] = r, map[uint64]uint64{}
+}
+
+func (s *scriptedGroup) memberByID(id storage.ReplicaID) *member { return s.members[id-1] }
+
+// run delivers the messages accepted by pass, drops the rest and syncs unstalled disks until
+// quiescent.
+func (s *scriptedGroup) run(pass messageFilter) {
+	s.t.Helper()
+	for moved := true; moved; {
+		packets := s.network
+		s.network, moved = nil, false
+		for _, p := range packets {
+			m, to := p.what.(*raftpb.Message), s.memberByID(p.to)
+			if to.replica == nil || !pass(m) {
+				continue
+			}
+			moved = true
+			if err := to.replica.Step(m); err != nil {
+				s.t.Fatalf("replica %d: %v", to.id, err)
+			}
+			s.settle(to)
+		}
+		for _, m := range s.members {
+			for m.replica != nil && !s.stalled[m.id] && len(m.queue) > 0 {
+				s.sync(m)
+				s.settle(m)
+				moved = true
+			}
+		}
+	}
+}
+
+// tickMembers ticks the given members and calls run after each tick.
+func (s *scriptedGroup) tickMembers(ticks int, pass messageFilter, of ...storage.ReplicaID) {
+	for range ticks {
+		for _, id := range of {
+			s.memberByID(id).replica.Tick()
+			s.settle(s.memberByID(id))
+			s.run(pass)
+		}
+	}
+}
+
+func onlyBetween(set ...uint64) messageFilter {
+	return func(m *raftpb.Message) bool {
+		return slices.Contains(set, m.GetFrom()) && slices.Contains(set, m.GetTo())
+	}
+}
+
+// elect elects member id with the votes of the given members, or fails the test.
+func (s *scriptedGroup) elect(id storage.ReplicaID, by ...uint64) {
+	s.t.Helper()
+	if !s.tryElect(id, by...) {
+		s.t.Fatalf("replica %d was not elected: %+v", id, s.states())
+	}
+}
+
+// tryElect is like elect but reports whether the member won.
+func (s *scriptedGroup) tryElect(id storage.ReplicaID, by ...uint64) bool {
+	s.t.Helper()
+	for range 4 {
+		for _, k := range by {
+			s.memberByID(storage.ReplicaID(k)).replica.ForgetLeader()
+		}
+		s.memberByID(id).replica.Campaign()
+		s.settle(s.memberByID(id))
+		s.run(func(m *raftpb.Message) bool {
+			return onlyBetween(by...)(m) && (isVoteResponse(m.GetType()) || m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote)
+		})
+		if s.memberByID(id).replica.Status().Role == Leader {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *scriptedGroup) propose(id storage.ReplicaID, v byte, size int) {
+	if _, ok := s.memberByID(id).replica.Propose(bytes.Repeat([]byte{v}, size)); !ok {
+		s.t.Fatal("a proposal was dropped")
+	}
+	s.settle(s.memberByID(id))
+}
+
+// Replica 3's disk stalls with a truncation in flight. Its durable log has a, b and c, which are
+// later committed, while its etcd/raft log has X. A hint that b is committed must not commit X.
+func TestCommitHintComparedWithUnstableLog(t *testing.T) {
+	s := newScriptedGroup(t)
+	s.memberByID(1).replica.Campaign()
+	s.settle(s.memberByID(1))
+	s.run(onlyBetween(1, 2, 3, 4, 5))
+	base := s.memberByID(1).replica.Status().Last
+	for _, v := range []byte("abc") {
+		s.propose(1, v, 1<<20)
+	}
+	// Replicate only to replica 3 and drop its responses.
+	s.run(func(m *raftpb.Message) bool { return m.GetFrom() == 1 && m.GetTo() == 3 })
+	for range 60 {
+		s.memberByID(1).replica.Tick() // the isolated leader steps down
+		s.settle(s.memberByID(1))
+	}
+	s.network = nil
+
+	s.elect(2, 2, 4, 5)
+	s.stalled[3] = true
+	s.propose(2, 'X', 8)
+	s.tickMembers(10, onlyBetween(2, 3), 2)
+	if have := s.memberByID(3).replica.Status().Last; have != base+2 || s.held(s.memberByID(3)).Last.Index != base+3 {
+		t.Fatalf("setup failed: replica 3 has last index %d and durable position %v", have, s.held(s.memberByID(3)).Last)
+	}
+	s.crash(s.memberByID(2)) // X is now durable on no running replica
+	s.network = nil
+
+	s.elect(1, 1, 4, 5)
+	s.open(s.memberByID(2))
+	s.tickMembers(30, onlyBetween(1, 2, 4), 1)
+	// 5 gets a and b only, and learns that they are committed
+	s.tickMembers(30, func(m *raftpb.Message) bool {
+		late := m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 && m.Entries[0].GetIndex() > base+2 && m.GetIndex() <= s.memberByID(5).replica.Status().Last
+		return onlyBetween(1, 5)(m) && !late
+	}, 1)
+	if five := s.memberByID(5).replica.Status(); five.Applied != base+2 {
+		t.Fatalf("got replica 5 status %+v, want applied index %d", five, base+2)
+	}
+	s.crash(s.memberByID(1))
+	s.network = nil
+
+	s.tickMembers(200, onlyBetween(3, 5), 3, 5) // 3 repeatedly requests a vote from 5
+	s.stalled[3] = false
+	s.run(onlyBetween(3, 5))
+	committed := s.memberByID(4).ledger.applied
+	for i, v := range s.memberByID(3).ledger.applied {
+		if v != committed[i] {
+			t.Fatalf("replica 3 applied %x, want %x", v, committed[i])
+		}
+	}
+}

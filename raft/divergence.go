@@ -1,0 +1,57 @@
+package raft
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// checkAppendDivergence returns storage.ErrCorrupt if an append conflicts with a locally committed
+// entry. This happens only if a quorum's disks were rolled back, for example by restoring backups
+// taken at different times. etcd/raft would acknowledge its commit index without comparing, and the
+// leader would count this replica for entries that it lacks.
+//
+// The check uses only the committed prefix of the submitted log, which is immutable. It skips the
+// term in which a commit hint was applied, because the hint may come from a later leader that
+// replaced the sender's entries.
+func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
+	if m.GetIndex() >= r.state.Commit || m.GetTerm() < r.term() || m.GetTerm() == r.hintedTerm {
+		return nil
+	}
+	if err := r.checkCommittedTerm(m, storage.Position{Index: m.GetIndex(), Term: m.GetLogTerm()}); err != nil {
+		return err
+	}
+	for _, e := range m.Entries {
+		if e.GetIndex() > r.state.Commit {
+			break
+		}
+		if err := r.checkCommittedTerm(m, storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSnapshotDivergence is like checkAppendDivergence for a snapshot at or below the commit
+// index, which etcd/raft also acknowledges without comparing.
+func (r *Replica) checkSnapshotDivergence(m *raftpb.Message) error {
+	at := snapshotPosition(m)
+	if at.Index > r.state.Commit || m.GetTerm() < r.term() || m.GetTerm() == r.hintedTerm {
+		return nil
+	}
+	return r.checkCommittedTerm(m, at)
+}
+
+// checkCommittedTerm returns storage.ErrCorrupt if the submitted log has a different term at the
+// committed position p.
+func (r *Replica) checkCommittedTerm(m *raftpb.Message, p storage.Position) error {
+	term, ok := r.termOf(p.Index)
+	if !ok || term == p.Term {
+		return nil
+	}
+	return fmt.Errorf("raft: %w: leader %d has term %d at index %d, but the locally committed entry has "+
+		"term %d: disks were rolled back",
+		storage.ErrCorrupt, m.GetFrom(), p.Term, p.Index, term)
+}

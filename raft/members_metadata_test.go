@@ -1,0 +1,140 @@
+package raft
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// reassignmentModel models a Raft group on up to four nodes, with arbitrary delays between its
+// leader and the metadata.
+type reassignmentModel struct {
+	t          *rapid.T
+	meta       *metadata.Machine
+	index      uint64 // last applied metadata index
+	raftGroup  storage.RaftGroupID
+	conf       *raftpb.ConfState
+	applied    uint64
+	leaderView *metadata.Partition // the leader's possibly stale copy
+	reports    []metadata.Settled  // in flight
+}
+
+func (s *reassignmentModel) applyCommand(c metadata.Command) metadata.Result {
+	data, err := c.Encode()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.index++
+	r, err := s.meta.Apply(s.index, 1, data)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return r.(metadata.Result)
+}
+
+func (s *reassignmentModel) partition() *metadata.Partition {
+	return s.meta.Image().RaftGroup(s.raftGroup)
+}
+
+// targetMembers derives the target from the leader's view of the metadata.
+func (s *reassignmentModel) targetMembers() (w TargetMembers) {
+	for _, r := range s.leaderView.Replicas {
+		w.Voters = append(w.Voters, r.ID)
+		if !r.Pending || r.Back {
+			w.Joined = append(w.Joined, r.ID)
+		}
+	}
+	return w
+}
+
+// stepLeader performs one reconfiguration step. All members are reachable and changes commit
+// immediately.
+func (s *reassignmentModel) stepLeader() {
+	health := map[storage.ReplicaID]MemberHealth{}
+	for _, r := range append(toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)...) {
+		health[r] = MemberHealth{Reachable: true, Promotable: true}
+	}
+	s.applied++
+	leader := storage.ReplicaID(s.conf.Voters[0])
+	switch next := nextReconfigStep(s.conf, s.targetMembers(), leader, health); {
+	case next.change != nil:
+		s.conf = applyChange(s.t, s.conf, next.change, health)
+	case next.transfer != 0:
+		at := slices.Index(s.conf.Voters, uint64(next.transfer))
+		s.conf.Voters[0], s.conf.Voters[at] = s.conf.Voters[at], s.conf.Voters[0]
+	}
+}
+
+func (s *reassignmentModel) queueReport() {
+	voters, learners := toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)
+	if s.leaderView.Settles(voters, learners) {
+		s.reports = append(s.reports, metadata.Settled{RaftGroup: s.raftGroup, Version: s.leaderView.Version, Index: s.applied, Voters: voters, Learners: learners})
+	}
+}
+
+// The metadata must never drop a current member, because its node would delete the replica. The
+// leader and the metadata must eventually agree, regardless of delays.
+func TestMetadataNeverDropsActiveMember(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := &reassignmentModel{t: t, meta: metadata.NewMachine(), conf: &raftpb.ConfState{}}
+		initialNodes := map[metadata.NodeID]uint64{1: 100, 2: 200, 3: 300, 4: 400}
+		s.applyCommand(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: initialNodes}})
+		for n, incarnation := range initialNodes {
+			s.applyCommand(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n, Incarnation: incarnation, Control: fmt.Sprint(n)}}})
+		}
+		s.applyCommand(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}}}})
+		s.leaderView = s.meta.Image().Partition("t", 0)
+		s.raftGroup = s.leaderView.RaftGroup
+		for _, r := range s.leaderView.Replicas {
+			s.conf.Voters = append(s.conf.Voters, uint64(r.ID))
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"move": func(t *rapid.T) {
+				var targets []metadata.Target
+				for _, n := range rapid.Permutation([]metadata.NodeID{1, 2, 3, 4}).Draw(t, "nodes")[:rapid.IntRange(1, 4).Draw(t, "replicas")] {
+					targets = append(targets, metadata.Target{Node: n})
+				}
+				s.applyCommand(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: s.raftGroup, Targets: targets}})
+			},
+			"hear":   func(*rapid.T) { s.leaderView = s.partition() },
+			"lead":   func(*rapid.T) { s.stepLeader() },
+			"report": func(*rapid.T) { s.queueReport() },
+			"settle": func(t *rapid.T) {
+				if len(s.reports) == 0 {
+					return // no report is in flight
+				}
+				at := rapid.IntRange(0, len(s.reports)-1).Draw(t, "report")
+				s.applyCommand(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: s.reports[at : at+1]}})
+				s.reports = slices.Delete(s.reports, at, at+1)
+			},
+			"": func(t *rapid.T) { s.checkMembersInMetadata(t) },
+		})
+		for range 30 {
+			s.leaderView = s.partition()
+			s.stepLeader()
+			if s.queueReport(); len(s.reports) > 0 {
+				s.applyCommand(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: s.reports}})
+				s.reports = nil
+			}
+			s.checkMembersInMetadata(t)
+		}
+		if p := s.partition(); p.Moving() || !s.targetMembers().Matches(s.conf) {
+			t.Fatalf("final members %v do not match metadata %+v", s.conf, p)
+		}
+	})
+}
+
+func (s *reassignmentModel) checkMembersInMetadata(t *rapid.T) {
+	members := s.partition().Members()
+	for _, r := range append(toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)...) {
+		if !slices.ContainsFunc(members, func(m metadata.Replica) bool { return m.ID == r }) {
+			t.Fatalf("replica %d is a member of %v but missing from metadata %+v", r, s.conf, members)
+		}
+	}
+}
