@@ -17,7 +17,7 @@ func (c *coordinator[C]) append() {
 
 func (c *coordinator[C]) appendBatch(writes []*coordination.Write) {
 	life, n, now := c.life, len(writes), c.options.Runtime.Now()
-	c.ref.Append(&replica.Records{Batches: batchOf(writes, c.now()), Epoch: c.epoch, Done: func(a replica.Appended) {
+	c.ref.Append(&replica.AppendRequest{Batches: batchOf(writes, c.now()), Epoch: c.epoch, Done: func(a replica.AppendResult) {
 		c.send(&appended{life, now, n, a.Err})
 	}})
 }

@@ -101,7 +101,7 @@ type requestHandler interface {
 	// fillView copies state machine state into v. first is the first readable entry index.
 	fillView(v *View, first uint64)
 	// fillStatus sets the handler-specific status fields.
-	fillStatus(*Standing)
+	fillStatus(*Status)
 }
 
 // Actor drives one raft.Replica: it delivers messages, executes effects and publishes views. Only
@@ -120,8 +120,8 @@ type Actor struct {
 	replica  *raft.Replica
 	handler  requestHandler
 	timings  *latencyTracker
-	stats    gauge
-	traces   *traces
+	stats    replicaStats
+	traces   *entryTracer
 	fatalErr error
 
 	cachedNotLeader *protocol.Error // see notLeaderError
@@ -155,33 +155,33 @@ func (a *Actor) HandleBatch(messages []any) {
 	a.timings.beginBatch()
 	a.exitIdle()
 	if a.fatalErr == nil {
-		messages = a.take(messages)
+		messages = a.dispatchBatch(messages)
 	}
 	if a.fatalErr != nil {
 		a.rejectMessages(messages)
-		a.answerObservers()
+		a.serveStatusRequests()
 		return
 	}
 	a.finishBatch()
-	a.ref.hurries.Store(a.replica.IsTransferring())
+	a.ref.transferring.Store(a.replica.IsTransferring())
 	a.maybeEnterIdle()
 	a.node.Flush()
-	a.answerObservers()
+	a.serveStatusRequests()
 }
 
 func (a *Actor) handleMessage(message any) error {
 	switch m := message.(type) {
 	case *Step:
-		a.stats.stepped(m.Message, a.status.Applied, a.timings.batchStart)
-		a.traces.follow(m)
-		a.meet(m)
+		a.stats.onMessageReceived(m.Message, a.status.Applied, a.timings.batchStart)
+		a.traces.onMessageReceived(m)
+		a.recordUnknownSender(m)
 		a.observeElectionMessage(m.Message)
 		a.sawHeartbeat = a.sawHeartbeat || m.Message.GetType() == raftpb.MsgHeartbeat
 		return a.replica.Step(m.Message)
 	case *writeDurable:
 		kind, submittedAt := a.timings.onWriteDurable()
-		a.stats.durable(kind, submittedAt, a.timings.batchStart)
-		a.traces.written()
+		a.stats.onWriteDurable(kind, submittedAt, a.timings.batchStart)
+		a.traces.onWriteDurable()
 		return a.replica.Written()
 	case *Unreachable:
 		a.reportUnreachable(m.To)
@@ -196,16 +196,16 @@ func (a *Actor) handleMessage(message any) error {
 	case *NodeDown:
 		a.onNodeDown(m.Node)
 	case *TransferLeadership:
-		a.transfer(m.To)
+		a.transferLeadership(m.To)
 	case *Checkpoint:
-		return a.checkpoint(m)
+		return a.startCheckpoint(m)
 	case *ReadIndex:
 		a.reads.add(m)
 		a.replica.ReadIndex(m.ID)
-	case *Rest:
+	case *SetDraining:
 		a.draining = m.On
-	case *Observe:
-		a.stats.asked = append(a.stats.asked, m)
+	case *GetStatus:
+		a.stats.statusRequests = append(a.stats.statusRequests, m)
 	case *startMessage:
 		a.startFastElection(noNode)
 	case *MembersChanged:
@@ -232,7 +232,7 @@ func (a *Actor) finishBatch() {
 		a.publishAndRespond()
 	}
 	if a.fatalErr == nil {
-		a.checkpointed()
+		a.maybeCompleteCheckpoints()
 	}
 }
 
@@ -264,8 +264,8 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 		}
 	}
 	for _, w := range fx.Writes {
-		a.timings.onWriteSubmitted(w.State.Last.Index, a.stats.gave(&w))
-		a.node.Write(groupcommit.Write{Append: w, Times: a.traces.times(&w), Done: func() { a.ref.send(writeDurableMessage) }, Refused: func(err error) { a.ref.send(&CorruptionDetected{Cause: err}) }})
+		a.timings.onWriteSubmitted(w.State.Last.Index, a.stats.onWriteSubmitted(&w))
+		a.node.Write(groupcommit.Write{Append: w, Times: a.traces.timingForWrite(&w), Done: func() { a.ref.send(writeDurableMessage) }, Refused: func(err error) { a.ref.send(&CorruptionDetected{Cause: err}) }})
 	}
 	before := a.status
 	a.status = a.replica.Status()
@@ -283,18 +283,18 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 	if fx.Confirmed != 0 {
 		a.handler.leadershipChecks().completeThrough(fx.Confirmed)
 	}
-	a.stats.applied(len(fx.Applied), a.replica.Members())
+	a.stats.onApplied(len(fx.Applied), a.replica.Members())
 	if n := len(fx.Applied); n > 0 {
 		a.timings.onApplied(fx.Applied[n-1].Index)
-		a.traces.applied(fx.Applied[n-1].Index, a.timings.batchStart)
+		a.traces.onApplied(fx.Applied[n-1].Index, a.timings.batchStart)
 	}
 }
 
 // onRoleOrTermChange handles a role or term change. It runs before any request is staged in the new
 // term.
 func (a *Actor) onRoleOrTermChange(before raft.Status) {
-	a.stats.turned(before, a.status, a.timings.batchStart)
-	a.traces.turned(before, a.status)
+	a.stats.onRoleChange(before, a.status, a.timings.batchStart)
+	a.traces.onRoleOrTermChange(before, a.status)
 	if before.Role == raft.Leader {
 		a.timings.onLeadershipLost()
 		a.handler.failPending(a.notLeaderError())
@@ -309,10 +309,10 @@ func (a *Actor) onRoleOrTermChange(before raft.Status) {
 }
 
 func (a *Actor) sendRaftMessage(m *raftpb.Message) {
-	a.stats.sent(m)
+	a.stats.onMessageSent(m)
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
-	if node == noNode || !a.node.Send(node, transport.Raft{RaftGroup: a.ref.RaftGroup, Message: m, Marks: a.traces.of(m)}) {
+	if node == noNode || !a.node.Send(node, transport.Raft{RaftGroup: a.ref.RaftGroup, Message: m, Marks: a.traces.tracesForMessage(m)}) {
 		a.reportUnreachable(to)
 	}
 }
@@ -342,10 +342,10 @@ func (a *Actor) proposePending() bool {
 		return true
 	}
 	a.handler.onProposed(first, a.status.Term)
-	a.traces.proposed(first, a.status.Term, data)
+	a.traces.onProposed(first, a.status.Term, data)
 	a.processReady()
-	a.traces.handedOver()
-	a.stats.ages.note(first, a.timings.batchStart)
+	a.traces.onSubmitted()
+	a.stats.entryTimes.recordAppend(first, a.timings.batchStart)
 	a.timings.onProposed(first+uint64(len(data))-1, data)
 	a.handler.recycleBuffers(data)
 	return true
@@ -370,7 +370,7 @@ func (a *Actor) quarantine(err error) {
 	a.ref.publish(&view)
 	a.node.OnViewChanged(&view)
 	a.handler.failPending(errQuarantined(err))
-	a.forgetCheckpoints()
+	a.releaseCheckpointWaiters()
 	a.node.Quarantine(a.ref.RaftGroup, a.ref.Replica, err)
 }
 
@@ -380,8 +380,8 @@ func (a *Actor) rejectMessages(messages []any) {
 		case *Checkpoint:
 			m.Done()
 			continue
-		case *Observe:
-			a.stats.asked = append(a.stats.asked, m)
+		case *GetStatus:
+			a.stats.statusRequests = append(a.stats.statusRequests, m)
 			continue
 		case *DescribeProducers:
 			m.refuse(errQuarantined(a.fatalErr)) // the producer state may be corrupt
@@ -396,7 +396,7 @@ func (a *Actor) rejectMessages(messages []any) {
 
 func isControlMessage(m any) bool {
 	switch m.(type) {
-	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *SnapshotFailed, *CorruptionDetected, *NodeDown, *TransferLeadership, *Rest, *MembersChanged, *startMessage,
+	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *SnapshotFailed, *CorruptionDetected, *NodeDown, *TransferLeadership, *SetDraining, *MembersChanged, *startMessage,
 		*ReadIndex:
 		return true
 	}
@@ -407,8 +407,8 @@ func isControlMessage(m any) bool {
 func (a *Actor) Stopped() {
 	a.exitIdle()
 	a.handler.failPending(notLeader(0))
-	a.forgetCheckpoints()
+	a.releaseCheckpointWaiters()
 	a.handler.onStopped()
-	a.ref.Total.End(a.stands().Counts)
-	a.ref.views.wake()
+	a.ref.Total.Store(a.buildStatus().Counts)
+	a.ref.viewPublisher.notifyWatchers()
 }

@@ -12,9 +12,9 @@ type Barrier struct {
 	Done func(*protocol.Error)
 }
 
-func (m *Barrier) stage(c *records) {
+func (m *Barrier) stage(c *partitionHandler) {
 	if m.Epoch != c.epoch {
-		m.refuse(notLeader(0))
+		m.reject(notLeader(0))
 		return
 	}
 	until := c.machine.StagedEnd()
@@ -22,7 +22,7 @@ func (m *Barrier) stage(c *records) {
 		m.Done(nil)
 		return
 	}
-	c.wait(waiting{until: until, done: func(a Appended) { m.Done(a.Err) }})
+	c.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { m.Done(a.Err) }})
 }
 
-func (m *Barrier) refuse(cause *protocol.Error) { m.Done(cause) }
+func (m *Barrier) reject(cause *protocol.Error) { m.Done(cause) }

@@ -8,17 +8,17 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// BenchmarkProduce is what a partition does with a batch, from the request to the answer, on a
-// replica that is its shard alone and stores nothing: staging, raft, applying, the view.
+// BenchmarkProduce measures staging, Raft, apply and view publication on a single replica that
+// discards writes.
 func BenchmarkProduce(b *testing.B) {
 	for _, records := range []int{1, 16, 128} {
 		b.Run(fmt.Sprintf("%dKiB", records), func(b *testing.B) {
-			n := newAlone(b)
-			n.blank = true
+			n := newSingleNode(b)
+			n.discardWrites = true
 			request := benchBatch(records)
 			b.SetBytes(int64(len(request)))
 			for b.Loop() {
-				n.ref.Append(&Records{Batches: request, Epoch: -1, Done: func(a Appended) {
+				n.ref.Append(&AppendRequest{Batches: request, Epoch: -1, Done: func(a AppendResult) {
 					if a.Err != nil {
 						b.Fatal(a.Err)
 					}
@@ -28,12 +28,11 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-// BenchmarkFetch reads 1 MiB: of the end of the log, which is in memory, and of its beginning,
-// which is not.
+// BenchmarkFetch measures 1 MiB reads from the tail cache and from storage.
 func BenchmarkFetch(b *testing.B) {
-	n := newAlone(b)
+	n := newSingleNode(b)
 	for range 4 * logreader.TailBytes / (128 << 10) {
-		n.ref.Append(&Records{Batches: benchBatch(128), Epoch: -1, Done: func(a Appended) {
+		n.ref.Append(&AppendRequest{Batches: benchBatch(128), Epoch: -1, Done: func(a AppendResult) {
 			if a.Err != nil {
 				b.Fatal(a.Err)
 			}
@@ -53,7 +52,7 @@ func BenchmarkFetch(b *testing.B) {
 	}
 }
 
-// benchBatch is a batch of so many records of 1 KiB.
+// benchBatch returns a batch with the given number of 1 KiB records.
 func benchBatch(records int) batch.Batch {
 	all := make([]batch.Record, records)
 	for i := range all {

@@ -14,25 +14,25 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// counted is a store that counts how often entries are read.
-type counted struct {
+// countingStore counts calls to Entries.
+type countingStore struct {
 	storage.Store
 	reads int
 }
 
-func (c *counted) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+func (c *countingStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	c.reads++
 	return c.Store.Entries(r, lo, hi, maxBytes)
 }
 
-// Who reads on finds the place at once, and reads what somebody without a bookmark reads, also
-// after the log was trimmed and cleaned.
-func TestWhoReadsOnFindsThePlace(t *testing.T) {
-	n := newAlone(t)
+// Bookmarks avoid searches on sequential reads and do not change the result, even after a trim or
+// compaction.
+func TestBookmarksSpeedUpSequentialReads(t *testing.T) {
+	n := newSingleNode(t)
 	for i := range 120 {
 		n.produce(batch.Record{Key: fmt.Appendf(nil, "k%d", i%7), Value: []byte(strings.Repeat("x", i%50))}, batch.Record{Key: fmt.Appendf(nil, "k%d", i%5), Value: fmt.Appendf(nil, "%d", i)})
 	}
-	stored := func() *View { // as if nothing were in memory any more
+	stored := func() *View { // bypass the tail cache
 		v := *n.ref.View()
 		v.DropTail()
 		return &v
@@ -40,30 +40,30 @@ func TestWhoReadsOnFindsThePlace(t *testing.T) {
 	check := func(from int64) {
 		t.Helper()
 		first := n.readView(stored(), from)  // sets bookmarks, and uses them
-		second := n.readView(stored(), from) // begins with one
+		second := n.readView(stored(), from) // starts from a bookmark
 		v := stored()
-		v.Remember(nil, nil) // it looks for every place
-		alone := n.readView(v, from)
-		if !slices.EqualFunc(first, second, sameRecord) || !slices.EqualFunc(first, alone, sameRecord) || len(first) == 0 {
-			t.Fatalf("from %d: %d records without bookmarks, %d with, %d again", from, len(first), len(second), len(alone))
+		v.Remember(nil, nil) // disable bookmarks
+		uncached := n.readView(v, from)
+		if !slices.EqualFunc(first, second, sameRecord) || !slices.EqualFunc(first, uncached, sameRecord) || len(first) == 0 {
+			t.Fatalf("reads from offset %d differ: %d records initially, %d with bookmarks, %d without", from, len(first), len(second), len(uncached))
 		}
 	}
 	check(0)
 	check(31)
-	v, store := stored(), &counted{Store: n.store}
+	v, store := stored(), &countingStore{Store: n.store}
 	counting := v.Source()
 	counting.Store = store
 	v.ReadFrom(counting)
 	offset := int64(0)
-	for turn := range 20 {
+	for round := range 20 {
 		store.reads = 0
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 300, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
 			t.Fatalf("offset %d: %d chunks, %v", offset, len(chunks), err)
 		}
-		// one for each entry, as what is left gets less; the first time one more to find the start
-		if store.reads < 1 || store.reads > 5 || turn > 0 && store.reads > 4 {
-			t.Errorf("to read on at %d took %d reads of the store", offset, store.reads)
+		// Expect one read per entry, plus one to locate the first entry.
+		if store.reads < 1 || store.reads > 5 || round > 0 && store.reads > 4 {
+			t.Errorf("sequential read at offset %d used %d store reads, want 1 to 4 (5 initially)", offset, store.reads)
 		}
 		for rest := []byte(chunks[len(chunks)-1]); len(rest) > 0; {
 			var b batch.Batch
@@ -73,7 +73,7 @@ func TestWhoReadsOnFindsThePlace(t *testing.T) {
 	}
 	n.ref.Send(&Trim{Offset: 40, Done: func(int64, *protocol.Error) {}})
 	check(40)
-	n.clean(1000)
+	n.compactLog(1000)
 	check(40)
 }
 

@@ -46,12 +46,12 @@ func (e *InsufficientSpaceError) Error() string {
 
 // Compact compacts the log of r, which must be the leader in t.Epoch. It returns the number of
 // bytes read and retained. All errors wrap ErrCompactionAborted.
-func (c *Compactor) Compact(r *Ref, t Tended) (read, retained int64, err error) {
+func (c *Compactor) Compact(r *Ref, t MaintenanceResult) (read, retained int64, err error) {
 	v := r.View()
-	if v.Epoch != t.Epoch || v.Role != Leader || v.HighWatermark < t.Cleaning.Upto {
+	if v.Epoch != t.Epoch || v.Role != Leader || v.HighWatermark < t.Compaction.Upto {
 		return 0, 0, fmt.Errorf("%w: replica view does not match the planned leader epoch or end offset", ErrCompactionAborted)
 	}
-	p := &compactionRun{Compactor: c, ref: r, view: v, epoch: t.Epoch, compaction: partition.NewSweep(t.Cleaning, compactionEntryBytes)}
+	p := &compactionRun{Compactor: c, ref: r, view: v, epoch: t.Epoch, compaction: partition.NewSweep(t.Compaction, compactionEntryBytes)}
 	if err := p.run(); err != nil {
 		return p.read, p.retained, fmt.Errorf("%w: %w", ErrCompactionAborted, err)
 	}
@@ -151,7 +151,7 @@ func (p *compactionRun) appendEntry(entry []byte) error {
 	}
 	var appendErr *protocol.Error
 	done := make(chan struct{})
-	p.ref.send(&Keep{Entry: entry, Epoch: p.epoch, Done: func(err *protocol.Error) { appendErr = err; close(done) }})
+	p.ref.send(&AppendCompacted{Entry: entry, Epoch: p.epoch, Done: func(err *protocol.Error) { appendErr = err; close(done) }})
 	if p.Runtime.Wait(actors.Forever, done, p.Stop) != 0 {
 		return errStopping
 	}

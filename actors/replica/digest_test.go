@@ -7,10 +7,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// Replicas that hold the same are told to, however much of what is no longer needed each of them
-// can still read.
-func TestADigestIsOfWhatIsNeeded(t *testing.T) {
-	n := newAlone(t)
+// The digest must not depend on the number of trimmed entries that a replica has reclaimed.
+func TestDigestIgnoresTrimmedEntries(t *testing.T) {
+	n := newSingleNode(t)
 	for range 10 {
 		n.produce(batch.Record{Value: []byte("v")})
 	}
@@ -29,7 +28,7 @@ func TestADigestIsOfWhatIsNeeded(t *testing.T) {
 			want = hash
 		}
 		if hash != want {
-			t.Errorf("another digest when %d more entries are reclaimed", reclaimed)
+			t.Errorf("digest changed after reclaiming %d entries", reclaimed)
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Nodes that start have the metadata that they kept, and so each may have another order of
-// preference. A bare majority elects a leader whatever these are, though its clocks tick together.
-func TestReplicasOfTheSameRankElectALeader(t *testing.T) {
+// Restarted nodes may have different persisted preference orders. A bare quorum must elect a leader
+// for any combination, even with synchronized ticks.
+func TestElectionSucceedsWithEqualRanks(t *testing.T) {
 	orders := [][]int{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}, {2, 3, 1}, {3, 1, 2}, {3, 2, 1}}
 	cases := [][][]int{
 		{{1, 2, 3, 4, 5}, {2, 1, 3, 4, 5}, {3, 1, 2, 4, 5}},
@@ -23,23 +23,23 @@ func TestReplicasOfTheSameRankElectALeader(t *testing.T) {
 		}
 	}
 	for _, known := range cases {
-		t.Run(fmt.Sprint(known), func(t *testing.T) { startedWith(t, known...).electInStep(300) })
+		t.Run(fmt.Sprint(known), func(t *testing.T) { newGroupWithPreferences(t, known...).electInLockstep(300) })
 	}
 }
 
-// One vote that is split says nothing against the order of preference.
-func TestThePreferredReplicaWinsAfterASplitVote(t *testing.T) {
-	w := startedWith(t, []int{2, 1, 3}, []int{2, 1, 3})
+// A single split vote does not override the preference order.
+func TestPreferredReplicaWinsAfterSplitVote(t *testing.T) {
+	w := newGroupWithPreferences(t, []int{2, 1, 3}, []int{2, 1, 3})
 	w.nodes[0].actor.replica.Campaign()
-	leader := w.electInStep(300)
+	leader := w.electInLockstep(300)
 	if votes := leader.actor.status.Term - raft.BootstrapPosition.Term; leader.id != 2 || votes != 2 {
 		t.Errorf("replica %d leads after %d votes, want replica 2 after 2", leader.id, votes)
 	}
 }
 
-// startedWith is a shard whose first replicas are about to start, each with an order of preference
-// of its own. The others are gone.
-func startedWith(t *testing.T, orders ...[]int) *trio {
+// newGroupWithPreferences returns a Raft group with one starting replica per preference order. The
+// remaining replicas are down.
+func newGroupWithPreferences(t *testing.T, orders ...[]int) *trio {
 	w := newRaftGroup(t, len(orders[0]))
 	w.nodes = w.nodes[:len(orders)]
 	for i, n := range w.nodes {
@@ -51,10 +51,10 @@ func startedWith(t *testing.T, orders ...[]int) *trio {
 	return w
 }
 
-// electInStep has ticks pass on all nodes at the same moments until there is a leader.
-func (w *trio) electInStep(most int) *trioNode {
-	for range most {
-		for w.cross() {
+// electInLockstep ticks all nodes simultaneously until a leader is elected.
+func (w *trio) electInLockstep(maxTicks int) *trioNode {
+	for range maxTicks {
+		for w.exchangeMessages() {
 		}
 		if leader := w.leader(); leader != nil {
 			return leader
@@ -63,16 +63,16 @@ func (w *trio) electInStep(most int) *trioNode {
 			n.ref.Send(&Tick{1})
 		}
 	}
-	w.t.Fatalf("there is no leader after %d ticks and %d votes", most, w.nodes[0].actor.status.Term-raft.BootstrapPosition.Term)
+	w.t.Fatalf("no leader after %d ticks and %d elections", maxTicks, w.nodes[0].actor.status.Term-raft.BootstrapPosition.Term)
 	return nil
 }
 
-// cross has all take a turn before any message is carried, so that these cross on their way. It
-// reports whether anybody had something to do.
-func (w *trio) cross() (some bool) {
+// exchangeMessages runs every actor before delivering any message, so that messages cross in
+// flight. It reports whether any actor had work.
+func (w *trio) exchangeMessages() (progressed bool) {
 	for _, n := range w.nodes {
 		if all := n.mailbox; len(all) > 0 {
-			n.mailbox, some = nil, true
+			n.mailbox, progressed = nil, true
 			n.actor.HandleBatch(all)
 		}
 	}
@@ -83,5 +83,5 @@ func (w *trio) cross() (some bool) {
 			w.carry(n.id, s)
 		}
 	}
-	return some
+	return progressed
 }

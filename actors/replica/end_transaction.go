@@ -22,26 +22,26 @@ type EndTransaction struct {
 	Done func(*protocol.Error)
 }
 
-func (m *EndTransaction) stage(c *records) {
+func (m *EndTransaction) stage(c *partitionHandler) {
 	if m.Epoch != c.epoch {
-		m.refuse(notLeader(0))
+		m.reject(notLeader(0))
 		return
 	}
-	c.joins.onMarker(m.Marker, m.Version)
+	c.verifier.onMarker(m.Marker, m.Version)
 	until, err := c.machine.StageMarker(m.Marker, m.Version, c.producers.unreservedLimit(), c.now())
 	switch {
 	case err == nil && until <= c.machine.HighWatermark():
-		c.checks.add(func() { m.Done(nil) }, m.refuse)
+		c.checks.add(func() { m.Done(nil) }, m.reject)
 	case err == nil:
-		c.wait(waiting{until: until, done: func(a Appended) { m.Done(a.Err) }})
+		c.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { m.Done(a.Err) }})
 	case err.Kafka == kerr.NotLeaderForPartition:
 		m.Done(err)
 	default: // a stale leader may be unaware of the open transaction
-		c.checks.add(func() { m.Done(err) }, m.refuse)
+		c.checks.add(func() { m.Done(err) }, m.reject)
 	}
 }
 
-func (m *EndTransaction) refuse(cause *protocol.Error) { m.Done(cause) }
+func (m *EndTransaction) reject(cause *protocol.Error) { m.Done(cause) }
 
 // OnUndelivered implements actors.Asking.
-func (m *EndTransaction) OnUndelivered() { m.refuse(notLeader(0)) }
+func (m *EndTransaction) OnUndelivered() { m.reject(notLeader(0)) }

@@ -93,8 +93,8 @@ func (r *Ref) IsIdleAndFullyReplicated() bool {
 // the previous call. It is not safe for concurrent use.
 func (r *Ref) StayedIdle() bool {
 	i := r.idle.Load()
-	stayedIdle := i != nil && i == r.rested
-	r.rested = i
+	stayedIdle := i != nil && i == r.lastIdle
+	r.lastIdle = i
 	return stayedIdle
 }
 
@@ -223,13 +223,13 @@ func (a *Actor) canEnterIdle() bool {
 // idle state, and reports whether it did so. Every metrics scrape queries all replicas, and
 // becoming idle again costs each member several mailbox batches.
 func (a *Actor) serveStatusWhileIdle(messages []any) bool {
-	if a.idle == nil || slices.ContainsFunc(messages, func(m any) bool { _, isStatusRequest := m.(*Observe); return !isStatusRequest }) {
+	if a.idle == nil || slices.ContainsFunc(messages, func(m any) bool { _, isStatusRequest := m.(*GetStatus); return !isStatusRequest }) {
 		return false
 	}
 	for _, m := range messages {
-		a.stats.asked = append(a.stats.asked, m.(*Observe))
+		a.stats.statusRequests = append(a.stats.statusRequests, m.(*GetStatus))
 	}
-	a.answerObservers()
+	a.serveStatusRequests()
 	return true
 }
 

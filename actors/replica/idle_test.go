@@ -211,7 +211,7 @@ func TestIdleReplicasTakeNoTurns(t *testing.T) {
 	// whatever was heard without a turn counts once there is one: nobody steps down or stands for
 	// election
 	for k := range 3 {
-		w.leader().ref.Send(&Rest{})
+		w.leader().ref.Send(&SetDraining{})
 		w.run()
 		for range k + 1 {
 			w.pass()
@@ -228,8 +228,8 @@ func TestWhoIsLookedAtStaysIdle(t *testing.T) {
 	w.settle()
 	turns, leaders := w.turns(), 0
 	for _, n := range w.nodes {
-		n.ref.Send(&Observe{Done: func(s Standing) {
-			if s.Established && s.InSync == 3 && s.Followers[0].InReach && s.Followers[1].InReach {
+		n.ref.Send(&GetStatus{Done: func(s Status) {
+			if s.Established && s.InSync == 3 && s.Followers[0].Reachable && s.Followers[1].Reachable {
 				leaders++
 			}
 		}})
@@ -253,8 +253,8 @@ func TestAFollowedLeaderKnowsOfNobodyBehind(t *testing.T) {
 	}
 	look := func() {
 		followed := l.ref.IsIdleAndFullyReplicated()
-		l.ref.Send(&Observe{Done: func(s Standing) {
-			if followed && slices.ContainsFunc(s.Followers, func(f FollowerStanding) bool { return f.Lag > 0 || !f.InReach }) {
+		l.ref.Send(&GetStatus{Done: func(s Status) {
+			if followed && slices.ContainsFunc(s.Followers, func(f FollowerStatus) bool { return f.Lag > 0 || !f.Reachable }) {
 				t.Errorf("it is followed, and says %+v", s.Followers)
 			}
 		}})
@@ -276,7 +276,7 @@ func TestAnIdleShardWakes(t *testing.T) {
 	for want := range int64(5) {
 		w.settle()
 		got := int64(-1)
-		w.leader().ref.Append(&Records{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(a Appended) {
+		w.leader().ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(a AppendResult) {
 			if a.Err != nil {
 				t.Error(a.Err)
 			}
@@ -370,7 +370,7 @@ func TestALateTurnDeposesNobody(t *testing.T) {
 func TestTicksOfATurnCountOnce(t *testing.T) {
 	one, four := &Tick{1}, &Tick{4}
 	for want, all := range map[int][]any{0: {}, 1: {one}, 2: {one, one}, 4: {one, one, one, one, one, one}, 8: {four, &Tick{8}, one}} {
-		if got := ticksIn(all); got != want {
+		if got := coalesceTicks(all); got != want {
 			t.Errorf("%d messages bring %d ticks, want %d", len(all), got, want)
 		}
 	}
@@ -382,7 +382,7 @@ func TestWhatIsOnItsWayKeepsNobodyOutOfSync(t *testing.T) {
 	w.settle()
 	l := w.leader()
 	w.deaf = l.id%3 + 1
-	l.ref.Append(&Records{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(Appended) {}})
+	l.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) {}})
 	w.run()
 	l.ref.Send(&Tick{raft.HeartbeatTicks})
 	w.run()
@@ -445,8 +445,8 @@ func TestABrokenReplicaAnswersOnce(t *testing.T) {
 	l := w.leader()
 	l.breaks = true
 	var answers [4]int
-	record := func(i int) *Records {
-		return &Records{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(Appended) { answers[i]++ }}
+	record := func(i int) *AppendRequest {
+		return &AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) { answers[i]++ }}
 	}
 	l.actor.HandleBatch([]any{record(0), &Checkpoint{Done: func() { answers[1]++ }}, &CorruptionDetected{Cause: storage.ErrCorrupt}, record(2), &Checkpoint{Done: func() { answers[3]++ }}})
 	l.actor.Stopped()
@@ -506,7 +506,7 @@ func TestAnIdleLeaderMissesAFollower(t *testing.T) {
 			t.Fatalf("%d heartbeats after a follower was cut off it counts as in sync: %+v", n, l.ref.View())
 		}
 	}
-	l.ref.Append(&Records{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(Appended) {}})
+	l.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) {}})
 	w.passes(4)
 	away, turns := w.nodes[w.deaf-1], w.turnsOfTheOthers()
 	if w.passes(100); w.turnsOfTheOthers() != turns {

@@ -26,19 +26,19 @@ func (s *blockingStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([
 	return s.Store.Entries(r, lo, hi, maxBytes)
 }
 
-const laggingLearner = aloneReplica + 1
+const laggingLearner = singleReplicaID + 1
 
 // newColdLeader returns a leader with an empty learner. The oldest log entries are only in the store.
-func newColdLeader(t *testing.T) (*alone, *blockingStore) {
+func newColdLeader(t *testing.T) (*singleNode, *blockingStore) {
 	disk := memory.New()
 	store := &blockingStore{Store: disk}
-	bootstrap := raft.Bootstrap(256, aloneReplica, []storage.ReplicaID{aloneReplica}, []storage.ReplicaID{laggingLearner})
+	bootstrap := raft.Bootstrap(256, singleReplicaID, []storage.ReplicaID{singleReplicaID}, []storage.ReplicaID{laggingLearner})
 	if err := store.Write([]storage.Append{bootstrap}); err != nil {
 		t.Fatal(err)
 	}
-	n := &alone{t: t, store: store, reopen: func() storage.Store { disk.Reopen(); return store }}
+	n := &singleNode{t: t, store: store, reopen: func() storage.Store { disk.Reopen(); return store }}
 	n.open()
-	n.ref.Append(&Records{Batches: benchBatch(1), Epoch: -1, Done: func(Appended) {}})
+	n.ref.Append(&AppendRequest{Batches: benchBatch(1), Epoch: -1, Done: func(AppendResult) {}})
 	n.send(&Checkpoint{Done: func() {}})
 	n.restart()
 	return n, store
@@ -50,7 +50,7 @@ func TestBlockedReplicasDoNotDelayOtherReplicas(t *testing.T) {
 	const blockedReplicas = 64
 	system := actors.NewSystem(actors.Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
 	t.Cleanup(system.Shutdown)
-	spawn := func(name string, n *alone) {
+	spawn := func(name string, n *singleNode) {
 		address, err := system.Spawn(name, n.actor)
 		if err != nil {
 			t.Fatal(err)
@@ -70,7 +70,7 @@ func TestBlockedReplicasDoNotDelayOtherReplicas(t *testing.T) {
 		}
 		// The learner acknowledges only the start of the log, so the leader reads the next entries from the store.
 		response := &raftpb.Message{
-			Type: raftpb.MsgAppResp.Enum(), From: new(uint64(laggingLearner)), To: new(uint64(aloneReplica)),
+			Type: raftpb.MsgAppResp.Enum(), From: new(uint64(laggingLearner)), To: new(uint64(singleReplicaID)),
 			Term: new(n.actor.status.Term), Index: new(raft.BootstrapPosition.Index),
 		}
 		spawn(fmt.Sprint("blocked-", i), n)
@@ -85,9 +85,9 @@ func TestBlockedReplicasDoNotDelayOtherReplicas(t *testing.T) {
 		}
 	}
 
-	healthy, appended := newAlone(t), make(chan Appended, 1)
+	healthy, appended := newSingleNode(t), make(chan AppendResult, 1)
 	spawn("healthy", healthy)
-	healthy.ref.Append(&Records{Batches: benchBatch(1), Epoch: -1, Done: func(a Appended) { appended <- a }})
+	healthy.ref.Append(&AppendRequest{Batches: benchBatch(1), Epoch: -1, Done: func(a AppendResult) { appended <- a }})
 	select {
 	case a := <-appended:
 		if a.Err != nil {

@@ -17,15 +17,15 @@ import (
 
 // transacted is a partition whose transactions a script coordinates.
 type transacted struct {
-	*alone
+	*singleNode
 	asked []func(*protocol.Error) // that the coordinator has not answered
 	told  []string                // what producers were answered, in order
 	as    string                  // transactional id of who sends
 }
 
 func newTransacted(t *testing.T) *transacted {
-	n := &transacted{alone: newAlone(t)}
-	n.join = func(_ txn.Join, done func(*protocol.Error)) { n.asked = append(n.asked, done) }
+	n := &transacted{singleNode: newSingleNode(t)}
+	n.verifyTxn = func(_ txn.Join, done func(*protocol.Error)) { n.asked = append(n.asked, done) }
 	n.restart()
 	return n
 }
@@ -39,7 +39,7 @@ func (n *transacted) batchOf(producer int64, epoch int16, sequence int32, verify
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(producer, epoch, sequence)
 	b.SetTransaction(true, false)
-	n.ref.Append(&Records{Batches: b, Epoch: -1, Transaction: &txn.Join{TransactionalID: n.as, ProducerEpoch: epoch, VerifyOnly: verify}, Done: func(a Appended) {
+	n.ref.Append(&AppendRequest{Batches: b, Epoch: -1, Transaction: &txn.Join{TransactionalID: n.as, ProducerEpoch: epoch, VerifyOnly: verify}, Done: func(a AppendResult) {
 		what := fmt.Sprint("at ", a.BaseOffset)
 		if a.Err != nil {
 			what = a.Err.Kafka.Message

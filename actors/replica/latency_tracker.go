@@ -30,7 +30,7 @@ type proposal struct {
 func (c *latencyTracker) beginBatch() { c.batchStart = latency.Now() }
 
 // onRequestDequeued records the time r spent in the mailbox.
-func (c *latencyTracker) onRequestDequeued(r *Records) {
+func (c *latencyTracker) onRequestDequeued(r *AppendRequest) {
 	if c.stages != nil && r.sent != 0 {
 		c.stages.Queue.Record(r.sent.To(c.batchStart))
 	}

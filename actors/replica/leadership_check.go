@@ -27,15 +27,15 @@ type ConfirmLeadership struct {
 	Done  func(*protocol.Error)
 }
 
-func (m *ConfirmLeadership) stage(c *records) {
+func (m *ConfirmLeadership) stage(c *partitionHandler) {
 	if m.Epoch != c.epoch {
-		m.refuse(notLeader(0))
+		m.reject(notLeader(0))
 		return
 	}
-	c.checks.add(func() { m.Done(nil) }, m.refuse)
+	c.checks.add(func() { m.Done(nil) }, m.reject)
 }
 
-func (m *ConfirmLeadership) refuse(cause *protocol.Error) { m.Done(cause) }
+func (m *ConfirmLeadership) reject(cause *protocol.Error) { m.Done(cause) }
 
 // resetsProducer reports whether err causes a producer to reset its sequence state.
 func resetsProducer(err *protocol.Error) bool {

@@ -45,7 +45,7 @@ func TestFinalRefusals(t *testing.T) {
 
 // The only replica of a shard is sure of itself; what it is asked of another epoch it refuses.
 func TestConfirm(t *testing.T) {
-	n := newAlone(t)
+	n := newSingleNode(t)
 	var told []*protocol.Error
 	ask := func(epoch int32) {
 		n.ref.Send(&ConfirmLeadership{Epoch: epoch, Done: func(err *protocol.Error) { told = append(told, err) }})

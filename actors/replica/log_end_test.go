@@ -9,11 +9,11 @@ import (
 // A leader whose disk is slow does not know yet that records are committed which a follower has
 // shown. Whoever read them there is not told that they were truncated.
 func TestTheLogEndIsAheadOfTheHighWatermark(t *testing.T) {
-	n := newAlone(t)
+	n := newSingleNode(t)
 	n.produce(batch.Record{Value: []byte("a")})
 	before := n.ref.View()
-	n.slow = true
-	n.ref.Append(&Records{Batches: batch.Build([]batch.Record{{Value: []byte("b")}, {Value: []byte("c")}}), Epoch: -1, Done: func(Appended) {}})
+	n.stallWrites = true
+	n.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("b")}, {Value: []byte("c")}}), Epoch: -1, Done: func(AppendResult) {}})
 	v := n.ref.View()
 	if v.HighWatermark != before.HighWatermark {
 		t.Fatalf("the high watermark is %d before anything is written", v.HighWatermark)

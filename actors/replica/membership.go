@@ -161,7 +161,7 @@ func (a *Actor) isMembershipPublished(now raft.Membership) bool {
 
 // isMembershipStale implements requestHandler. A partition log does not contain its target
 // membership.
-func (c *records) isMembershipStale(uint64) bool { return false }
+func (c *partitionHandler) isMembershipStale(uint64) bool { return false }
 
 // isMembershipStale implements requestHandler. The metadata log contains its own target membership.
 // A busy node may deliver updates late at startup, and a leader that used a stale target would
@@ -172,7 +172,7 @@ func (c *metadataHandler) isMembershipStale(version uint64) bool {
 }
 
 // logBytes implements requestHandler.
-func (c *records) logBytes() int64 { return c.machine.Bytes() }
+func (c *partitionHandler) logBytes() int64 { return c.machine.Bytes() }
 
 // logBytes implements requestHandler. The metadata log size is negligible.
 func (c *metadataHandler) logBytes() int64 { return 0 }

@@ -107,7 +107,7 @@ func (c *metadataHandler) failPending(cause *protocol.Error) {
 
 func (c *metadataHandler) onStopped() {}
 
-func (c *metadataHandler) fillStatus(s *Standing) {
+func (c *metadataHandler) fillStatus(s *Status) {
 	s.Waiting, s.LogBytes = len(c.queued)+len(c.inLog), -1
 }
 

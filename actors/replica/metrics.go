@@ -59,10 +59,10 @@ func (c Counters) Plus(d Counters) Counters {
 type FinalCounters struct{ counts atomic.Pointer[Counters] }
 
 // Store records the final counters.
-func (t *FinalCounters) End(c Counters) { t.counts.Store(&c) }
+func (t *FinalCounters) Store(c Counters) { t.counts.Store(&c) }
 
 // Load returns the final counters, or nil while the replica is running.
-func (t *FinalCounters) Read() *Counters { return t.counts.Load() }
+func (t *FinalCounters) Load() *Counters { return t.counts.Load() }
 
 // CountRead implements logreader.ReadCounter.
 func (m *Metrics) CountRead(inMemory bool) {

@@ -51,14 +51,14 @@ type Spawner func(*Actor) (Mailbox, error)
 func OpenMetadata(o Options, l metadata.Local, spawn Spawner, publishImage func(*metadata.Image)) (*Ref, error) {
 	machine := metadata.NewMachineOn(l)
 	handler := &metadataHandler{machine: machine, publishImage: publishImage}
-	ref, err := openActor(o, machine, handler, &latencyTracker{metrics: o.Metrics}, newTraces(o), true, spawn)
+	ref, err := openActor(o, machine, handler, &latencyTracker{metrics: o.Metrics}, newEntryTracer(o), true, spawn)
 	if err != nil {
 		return nil, err
 	}
 	return ref, nil
 }
 
-func openActor(o Options, machine raft.Machine, c requestHandler, k *latencyTracker, t *traces, compact bool, spawn Spawner) (*Ref, error) {
+func openActor(o Options, machine raft.Machine, c requestHandler, k *latencyTracker, t *entryTracer, compact bool, spawn Spawner) (*Ref, error) {
 	checkpoint, err := o.Store.Checkpoint(o.Replica)
 	if err != nil {
 		return nil, fmt.Errorf("replica %d of Raft group %d: read checkpoint: %w", o.Replica, o.RaftGroup, err)
@@ -67,7 +67,7 @@ func openActor(o Options, machine raft.Machine, c requestHandler, k *latencyTrac
 	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, handler: c, timings: k, traces: t}
 	config := raft.Config{State: o.State, Checkpoint: checkpoint, Entries: o.Store, Machine: machine, Limits: o.Limits, Compact: compact}
 	if !compact { // excludes metadata, which every node reads locally
-		config.HasReaders = func() bool { return ref.consulted.lately(a.ticks) }
+		config.HasReaders = func() bool { return ref.followerReads.wasReadRecently(a.ticks) }
 	}
 	r, err := raft.Open(config)
 	if err != nil {
@@ -76,7 +76,7 @@ func openActor(o Options, machine raft.Machine, c requestHandler, k *latencyTrac
 	c.onRestored(checkpoint.Index)
 	ref.members.Store(&o.Members)
 	a.replica = r
-	a.stats = gauge{meters: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
+	a.stats = replicaStats{metrics: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
 	a.change.setTarget(o.Members, o.Version)
 	a.status = r.Status()
 	a.publishMembership(raft.ReconfigStatus{})

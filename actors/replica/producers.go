@@ -75,7 +75,7 @@ func (p *ProducerLimiter) unreservedLimit() int {
 
 // stageRecords stages a client's records subject to the producer limit. The client's identity
 // matters only when the unreserved capacity is exhausted.
-func (p *ProducerLimiter) stageRecords(to *partition.Partition, m *Records, o partition.StageOptions, s *producerUsage, now func() int64) (partition.Staged, *protocol.Error) {
+func (p *ProducerLimiter) stageRecords(to *partition.Partition, m *AppendRequest, o partition.StageOptions, s *producerUsage, now func() int64) (partition.Staged, *protocol.Error) {
 	o.Producers = p.unreservedLimit()
 	at, err := to.Stage(m.Batches, o)
 	if err == partition.ErrCrowded && !p.isHeavyCreator(m.From, now()) {

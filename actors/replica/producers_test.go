@@ -12,16 +12,16 @@ import (
 )
 
 // idempotent has a new producer write one record, and returns what it was told.
-func (n *alone) idempotent(id int64, sequence int32) (got Appended) {
+func (n *singleNode) idempotent(id int64, sequence int32) (got AppendResult) {
 	n.t.Helper()
 	return n.idempotentFrom(authz.Client{}, id, sequence)
 }
 
-func (n *alone) idempotentFrom(from authz.Client, id int64, sequence int32) (got Appended) {
+func (n *singleNode) idempotentFrom(from authz.Client, id int64, sequence int32) (got AppendResult) {
 	n.t.Helper()
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(id, 0, sequence)
-	n.ref.Append(&Records{Batches: b, Epoch: -1, From: from, Done: func(a Appended) { got = a }})
+	n.ref.Append(&AppendRequest{Batches: b, Epoch: -1, From: from, Done: func(a AppendResult) { got = a }})
 	return got
 }
 
@@ -30,12 +30,12 @@ func (n *alone) idempotentFrom(from authz.Client, id int64, sequence int32) (got
 // enough and when the replica stops.
 func TestProducersAreBoundedForTheNode(t *testing.T) {
 	shared := NewProducerLimiter(1000)
-	first, second := newAlone(t), newAlone(t)
-	for _, n := range []*alone{first, second} {
+	first, second := newSingleNode(t), newSingleNode(t)
+	for _, n := range []*singleNode{first, second} {
 		n.producers = shared
 		n.restart()
 	}
-	fill := func(n *alone) (taken int64) {
+	fill := func(n *singleNode) (taken int64) {
 		for id := range int64(2000) {
 			switch a := n.idempotent(id, 0); {
 			case a.Err == nil:
@@ -60,7 +60,7 @@ func TestProducersAreBoundedForTheNode(t *testing.T) {
 	}
 	const expiration = 1000
 	for _, now := range []int64{1 << 40, 1<<40 + 2*expiration} {
-		second.ref.Send(&Tend{Policy: compacted, Now: now, Retain: true, Expiration: expiration, Done: func(Tended) {}})
+		second.ref.Send(&Maintain{Policy: compactPolicy, Now: now, EnforceRetention: true, Expiration: expiration, Done: func(MaintenanceResult) {}})
 	}
 	if shared.Count() != 500 {
 		t.Errorf("%d are held after the second's were silent for long", shared.Count())
@@ -71,7 +71,7 @@ func TestProducersAreBoundedForTheNode(t *testing.T) {
 	}
 	many := NewProducerLimiter(0)
 	for range 3 {
-		n := newAlone(t)
+		n := newSingleNode(t)
 		n.producers = many
 		n.restart()
 		if taken := fill(n); taken != minProducersPerPartition {
@@ -83,8 +83,8 @@ func TestProducersAreBoundedForTheNode(t *testing.T) {
 // A disk that is full for a moment refuses a new producer's first batch. The second, which was sent
 // before its client knew, does not come in front of it.
 func TestAFullDiskChangesNoOrder(t *testing.T) {
-	n, full := newAlone(t), true
-	n.actor.handler.(*records).room = func() bool { return !full }
+	n, full := newSingleNode(t), true
+	n.actor.handler.(*partitionHandler).hasDiskSpace = func() bool { return !full }
 	first := n.idempotent(1, 0)
 	full = false
 	second := n.idempotent(1, 1)
@@ -101,11 +101,11 @@ func TestAFullDiskChangesNoOrder(t *testing.T) {
 // A first batch that is refused in front of the replica, as when that is about to lead, is not
 // overtaken either.
 func TestWhatIsRefusedInFrontOfAReplicaIsNotOvertaken(t *testing.T) {
-	n := newAlone(t)
+	n := newSingleNode(t)
 	first := batch.Build([]batch.Record{{Value: []byte("v")}})
-	n.ref.TurnAway(first) // nobody numbered it
+	n.ref.NotifyRejected(first) // nobody numbered it
 	first.SetProducer(1, 0, 0)
-	n.ref.TurnAway(first)
+	n.ref.NotifyRejected(first)
 	if a := n.idempotent(1, 1); a.Err == nil || a.Err.Kafka != kerr.OutOfOrderSequenceNumber {
 		t.Errorf("the second is answered with %v", a.Err)
 	}
@@ -118,15 +118,15 @@ func TestWhatIsRefusedInFrontOfAReplicaIsNotOvertaken(t *testing.T) {
 
 // A batch that does not come again for longer than clients repeat one holds nothing back.
 func TestWhatIsRefusedIsNotWaitedForForEver(t *testing.T) {
-	n := newAlone(t)
+	n := newSingleNode(t)
 	first := batch.Build([]batch.Record{{Value: []byte("v")}})
 	first.SetProducer(1, 0, 0)
-	n.ref.TurnAway(first)
+	n.ref.NotifyRejected(first)
 	for _, now := range []int64{1 << 40, 1<<40 + 3_600_000} {
 		if a := n.idempotent(1, 1); a.Err == nil {
 			t.Error("the second batch is taken while the first may still come")
 		}
-		n.ref.Send(&Tend{Now: now, Retain: true, Expiration: 86_400_000, Done: func(Tended) {}})
+		n.ref.Send(&Maintain{Now: now, EnforceRetention: true, Expiration: 86_400_000, Done: func(MaintenanceResult) {}})
 	}
 	if a := n.idempotent(1, 1); a.Err != nil {
 		t.Errorf("an hour later the second is answered with %v", a.Err)
@@ -141,7 +141,7 @@ func TestNobodyBringsAllProducers(t *testing.T) {
 		return authz.Client{Principal: authz.Principal{Type: "User", Name: name}}
 	}
 	next := int64(0)
-	bring := func(n *alone, from string) (taken int) {
+	bring := func(n *singleNode, from string) (taken int) {
 		for range 600 {
 			if next++; n.idempotentFrom(user(from), next, 0).Err == nil {
 				taken++
@@ -149,9 +149,9 @@ func TestNobodyBringsAllProducers(t *testing.T) {
 		}
 		return taken
 	}
-	var all []*alone
+	var all []*singleNode
 	for range 4 {
-		n := newAlone(t)
+		n := newSingleNode(t)
 		n.producers = shared
 		n.restart()
 		bring(n, "greedy")

@@ -24,7 +24,7 @@ func (a *Actor) publishView() {
 		InSync:    a.visibleISR(),
 		Readers:   a.visibleReaders(),
 		Conf:      a.replica.Members(),
-		views:     &a.ref.views,
+		publisher: &a.ref.viewPublisher,
 	}
 	a.handler.fillView(&a.nextView, a.replica.Start().Index+1)
 	a.ref.end.Store(a.nextView.logEnd)

@@ -12,40 +12,38 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Appended tells how a proposal ended.
-type Appended struct {
+// AppendResult is the outcome of an AppendRequest.
+type AppendResult struct {
 	// Err is nil if the records are committed. After NOT_LEADER_OR_FOLLOWER the outcome may be
 	// unknown: the records may still be committed by the next leader.
 	Err *protocol.Error
-	// BaseOffset is the offset of the first record; for a repetition of an idempotent batch, that of
-	// the original.
+	// BaseOffset is the offset of the first record. For a duplicate idempotent batch, it is the
+	// original offset.
 	BaseOffset int64
-	// LogAppendTime is in ms since the epoch, -1 unless the topic stamps it.
+	// LogAppendTime is in Unix milliseconds, or -1 if the topic uses CreateTime.
 	LogAppendTime int64
-	// LogStart is the first offset kept.
+	// LogStart is the log start offset.
 	LogStart int64
 }
 
-// Records asks the leader to append record batches.
-type Records struct {
-	// Batches holds whole record batches of magic 2 back to back, checked by the caller (lengths, CRC,
-	// counts). They are copied before Done is called; the actor may write into them (base offset,
-	// epoch, append time).
+// AppendRequest requests that the leader append record batches.
+type AppendRequest struct {
+	// Batches contains concatenated magic 2 record batches. The caller must validate lengths, CRCs
+	// and counts. The actor may modify the base offset, epoch and append time, and copies the data
+	// before calling Done.
 	Batches []byte
-	// Epoch is the leader epoch that the caller expects, or -1. Another epoch answers
-	// NOT_LEADER_OR_FOLLOWER.
+	// Epoch is the expected leader epoch, or -1 for any. A mismatch returns NOT_LEADER_OR_FOLLOWER.
 	Epoch int32
-	// StampTime makes the leader's clock the records' timestamp
+	// UseLogAppendTime replaces record timestamps with the leader's time
 	// (message.timestamp.type=LogAppendTime).
-	StampTime bool
-	// Transaction is, for a batch of a producer's transaction, what its coordinator is asked before
-	// the first one is appended. Coordinators leave it out of what they append themselves.
+	UseLogAppendTime bool
+	// Transaction is the request sent to the coordinator before the first batch of a transaction is
+	// appended. Coordinators omit it for their own writes.
 	Transaction *txn.Join
-	// From is who brings the records; the zero value is the node itself.
+	// From identifies the client. The zero value represents the node itself.
 	From authz.Client
-	// Done is called exactly once, on the actor's turn when all is committed or known to fail. It must
-	// not block.
-	Done func(Appended)
+	// Done is called exactly once by the actor, on commit or failure. It must not block.
+	Done func(AppendResult)
 
 	// Trace is set for a batch that is traced.
 	Trace *tracing.RequestTrace
@@ -53,8 +51,8 @@ type Records struct {
 	sent latency.Timestamp
 }
 
-// Trim asks the leader to move the log's start to Offset (DeleteRecords, retention). -1 is the high
-// watermark.
+// Trim requests that the leader advance the log start offset to Offset, for DeleteRecords or
+// retention. An Offset of -1 means the high watermark.
 type Trim struct {
 	Offset int64
 	// Done is called exactly once with the new log start when the trim is committed. It must not
@@ -62,56 +60,56 @@ type Trim struct {
 	Done func(logStart int64, err *protocol.Error)
 }
 
-// Mailbox receives what is sent to a replica actor: *Records, *Trim and the node's own messages.
+// Mailbox enqueues a request or control message for a replica actor.
 type Mailbox func(message any)
 
-// Ref is the handle of a running replica on this node. Safe for any number of goroutines.
+// Ref is a handle to a running local replica. It is safe for concurrent use.
 type Ref struct {
 	RaftGroup storage.RaftGroupID
 	Replica   storage.ReplicaID
 	Total     *FinalCounters
 
-	send       Mailbox
-	members    atomic.Pointer[Members]
-	fetched    atomic.Uint64 // bytes handed out to consumers
-	membership atomic.Pointer[Membership]
-	bytes      atomic.Int64
-	idle       atomic.Pointer[idleState]
-	rested     *idleState // when Rested was called last; its caller's
-	hurries    atomic.Bool
-	consulted  consulted
-	views
+	send          Mailbox
+	members       atomic.Pointer[Members]
+	fetched       atomic.Uint64 // bytes returned to consumers
+	membership    atomic.Pointer[Membership]
+	bytes         atomic.Int64
+	idle          atomic.Pointer[idleState]
+	lastIdle      *idleState // accessed only by StayedIdle
+	transferring  atomic.Bool
+	followerReads followerReadTracker
+	viewPublisher
 }
 
-// Members are the shard's replicas, the preferred leader first. Not to be changed.
+// Members returns the replicas of the Raft group, preferred leader first. The result is read-only.
 func (r *Ref) Members() Members { return *r.members.Load() }
 
-// Hurries reports whether the replica should be told of every tick: it has no leader, or hands
-// leadership over.
-func (r *Ref) Hurries() bool { return r.View().Leader == 0 || r.HandsOver() }
+// NeedsEveryTick reports whether ticks must be delivered individually, because the replica has no
+// leader or is transferring leadership.
+func (r *Ref) NeedsEveryTick() bool { return r.View().Leader == 0 || r.IsTransferringLeadership() }
 
-// HandsOver reports whether the replica hands leadership over.
-func (r *Ref) HandsOver() bool { return r.hurries.Load() }
+// IsTransferringLeadership reports whether a leadership transfer is in progress.
+func (r *Ref) IsTransferringLeadership() bool { return r.transferring.Load() }
 
-// Fetched counts bytes that were handed out to consumers.
-func (r *Ref) Fetched(bytes int) { r.fetched.Add(uint64(bytes)) }
+// AddFetchedBytes counts bytes returned to consumers.
+func (r *Ref) AddFetchedBytes(bytes int) { r.fetched.Add(uint64(bytes)) }
 
-// Group is how the shard's members are as this replica knows it. Not to be changed.
+// Membership returns the replica's published Raft membership. The result is read-only.
 func (r *Ref) Membership() *Membership { return r.membership.Load() }
 
-// Bytes is about how large the partition's log is.
+// Bytes returns the approximate log size.
 func (r *Ref) Bytes() int64 { return r.bytes.Load() }
 
 // Append sends records to the actor. It never blocks.
-func (r *Ref) Append(p *Records) {
+func (r *Ref) Append(p *AppendRequest) {
 	p.sent = latency.Now()
 	r.send(p)
 }
 
-// TurnAway tells the actor of records that were refused in front of it, for now: what their
-// producer sent behind them is not to overtake them. To be called before the client has its answer.
+// NotifyRejected reports batches that failed with a retriable error before reaching the actor, so
+// that the producer's later batches cannot overtake them. Call it before responding to the client.
 // It never blocks.
-func (r *Ref) TurnAway(batches []byte) {
+func (r *Ref) NotifyRejected(batches []byte) {
 	if t, ok := partition.FirstOf(batches); ok {
 		r.send(&t)
 	}
@@ -120,35 +118,36 @@ func (r *Ref) TurnAway(batches []byte) {
 // Trim sends a trim to the actor. It never blocks.
 func (r *Ref) Trim(p *Trim) { r.send(p) }
 
-// Command sends a command to the actor of __meta. It never blocks.
+// Command sends a command to the metadata replica. It never blocks.
 func (r *Ref) Command(c *Command) { r.send(c) }
 
-// Send sends one of the node's own messages (Step, Tick, Down, …) to the actor. It never blocks.
+// Send sends a message, such as Step, Tick or NodeDown, to the actor. It never blocks.
 func (r *Ref) Send(message any) { r.send(message) }
 
-// consulted is when consumers read of a replica that follows. It is to hear at once then of what is
-// committed, and has its leader know.
-type consulted struct {
-	now  atomic.Bool // since the last tick
-	last uint64      // the tick before which they did last, 0 if never; the actor's
+// followerReadTracker tracks consumer reads from a follower. A follower with active consumers
+// requests immediate commit notifications from its leader.
+type followerReadTracker struct {
+	readSinceTick atomic.Bool
+	lastReadTick  uint64 // 0 if never read; owned by the actor
 }
 
-// consultedTicks is for how many ticks a consumer that does not come back is still counted with.
-const consultedTicks = 100
+// followerReadExpiryTicks is the period after its last read during which a consumer is considered
+// active.
+const followerReadExpiryTicks = 100
 
-// Consulted tells that a consumer reads of the replica while another one leads.
-func (r *Ref) Consulted() {
-	if !r.consulted.now.Load() {
-		r.consulted.now.Store(true)
+// RecordFollowerRead records a consumer read from a non-leader replica.
+func (r *Ref) RecordFollowerRead() {
+	if !r.followerReads.readSinceTick.Load() {
+		r.followerReads.readSinceTick.Store(true)
 	}
 }
 
-func (c *consulted) tick(ticks uint64) {
-	if c.now.Swap(false) {
-		c.last = ticks
+func (c *followerReadTracker) tick(ticks uint64) {
+	if c.readSinceTick.Swap(false) {
+		c.lastReadTick = ticks
 	}
 }
 
-func (c *consulted) lately(ticks uint64) bool {
-	return c.now.Load() || c.last != 0 && ticks-c.last < consultedTicks
+func (c *followerReadTracker) wasReadRecently(ticks uint64) bool {
+	return c.readSinceTick.Load() || c.lastReadTick != 0 && ticks-c.lastReadTick < followerReadExpiryTicks
 }

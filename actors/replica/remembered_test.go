@@ -14,7 +14,7 @@ func TestFollowersTellWhatTheyRemember(t *testing.T) {
 	w.settle()
 	b := batch.Build([]batch.Record{{Value: []byte("x")}})
 	b.SetProducer(7, 3, 0)
-	w.leader().ref.Send(&Records{Batches: b, Epoch: -1, Done: func(a Appended) {
+	w.leader().ref.Send(&AppendRequest{Batches: b, Epoch: -1, Done: func(a AppendResult) {
 		if a.Err != nil {
 			t.Error(a.Err)
 		}

@@ -12,17 +12,17 @@ import (
 
 // longLog returns a replica with 20 MiB of records on disk, with times from 1000 on, each later
 // than the one before; change is made to each batch.
-func longLog(t *testing.T, change func(n int, b batch.Batch)) *alone {
+func longLog(t *testing.T, change func(n int, b batch.Batch)) *singleNode {
 	store, err := badger.Open(badger.Options{Dir: t.TempDir(), Fatal: func(err error) { t.Fatal(err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { store.Close() })
-	n := newAloneOn(t, store, func() storage.Store { return store })
+	n := newSingleNodeWithStore(t, store, func() storage.Store { return store })
 	for i := range 40 {
 		b := batch.Build([]batch.Record{{Timestamp: int64(1000 + i), Value: make([]byte, 512<<10)}})
 		change(i, b)
-		n.append(b)
+		n.appendUnvalidated(b)
 	}
 	return n
 }
@@ -46,7 +46,7 @@ func TestTheLatestRecordBeforeAMarkerIsFoundAtOnce(t *testing.T) {
 		t.Fatalf("the transaction is open at %d", v.LastStable)
 	}
 	var at logreader.TimestampOffset
-	if got := taken(func() { at, _, _ = v.MaxTimestamp(nil) }); got > 4<<20 || at.Offset != 39 {
+	if got := allocatedBytes(func() { at, _, _ = v.MaxTimestamp(nil) }); got > 4<<20 || at.Offset != 39 {
 		t.Errorf("found %+v with %d KiB", at, got>>10)
 	}
 }
@@ -71,7 +71,7 @@ func TestASearchEndsWithItsClient(t *testing.T) {
 		"latest": func() (logreader.TimestampOffset, bool, error) { return v.MaxTimestamp(gone) },
 		"since":  func() (logreader.TimestampOffset, bool, error) { return v.OffsetForTime(9000, gone) },
 	} {
-		if got := taken(func() { search() }); got > 8<<20 {
+		if got := allocatedBytes(func() { search() }); got > 8<<20 {
 			t.Errorf("%s: a search that nobody waits for took %d KiB", name, got>>10)
 		}
 	}

@@ -56,7 +56,7 @@ func TestAHandoverWaitsForSlowDisks(t *testing.T) {
 				}
 				pass := func() {
 					if busy {
-						old.ref.Append(&Records{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(Appended) {}})
+						old.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) {}})
 					}
 					all.pass(round)
 					round++

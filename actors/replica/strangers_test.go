@@ -14,7 +14,7 @@ import (
 func TestStrangersAreAnswered(t *testing.T) {
 	a := &Actor{ref: &Ref{}, members: Members{{Replica: 1, Node: 10}, {Replica: 2, Node: 20}}}
 	heard := func(from uint64, node metadata.NodeID) {
-		a.meet(&Step{From: node, Message: &raftpb.Message{From: &from}})
+		a.recordUnknownSender(&Step{From: node, Message: &raftpb.Message{From: &from}})
 	}
 	want := func(r storage.ReplicaID, node metadata.NodeID) {
 		t.Helper()

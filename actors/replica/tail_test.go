@@ -10,7 +10,7 @@ import (
 
 // TestATailKeepsItsLimit: what is kept in memory stays bounded when a snapshot replaces the log.
 func TestATailKeepsItsLimit(t *testing.T) {
-	c := &records{machine: partition.New(partition.Limits{}), tail: logreader.Tail{Limit: func() int { return 10 }}}
+	c := &partitionHandler{machine: partition.New(partition.Limits{}), tail: logreader.Tail{Limit: func() int { return 10 }}}
 	if c.onRestored(40); c.tail.Limit == nil || c.tail.Limit() != 10 {
 		t.Error("the limit is forgotten")
 	}
@@ -19,7 +19,7 @@ func TestATailKeepsItsLimit(t *testing.T) {
 // TestReadsAreCounted: consumers' reads are counted by where they found the records, those of
 // observers are not; what is in memory is told.
 func TestReadsAreCounted(t *testing.T) {
-	n := newAlone(t)
+	n := newSingleNode(t)
 	const size = logreader.TailBytes / 4
 	for range 12 {
 		n.produce(batch.Record{Value: make([]byte, size)})
@@ -27,7 +27,7 @@ func TestReadsAreCounted(t *testing.T) {
 	v := n.ref.View()
 	counted := func(what string, memory, store uint64) {
 		t.Helper()
-		if m, s := n.meters.TailReads.Load(), n.meters.StoreReads.Load(); m != memory || s != store {
+		if m, s := n.metrics.TailReads.Load(), n.metrics.StoreReads.Load(); m != memory || s != store {
 			t.Errorf("%s: %d reads of memory and %d of the store, want %d and %d", what, m, s, memory, store)
 		}
 	}
@@ -45,8 +45,8 @@ func TestReadsAreCounted(t *testing.T) {
 		t.Fatal(found, err)
 	}
 	counted("an observer", 1, 1)
-	var s Standing
-	n.ref.Send(&Observe{Done: func(at Standing) { s = at }})
+	var s Status
+	n.ref.Send(&GetStatus{Done: func(at Status) { s = at }})
 	if s.TailBytes < size || s.TailBytes > logreader.TailBytes {
 		t.Errorf("%d bytes are kept in memory of %d, want a record at least and %d at most", s.TailBytes, s.LogBytes, logreader.TailBytes)
 	}

@@ -15,54 +15,54 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// traces follows the traced batches of one replica through its log. The actor owns it. While
-// nothing is traced it holds nothing, and each of its methods looks at the length of a list.
+// entryTracer records spans for traced batches as they pass through a replica. It is owned by the
+// actor. Without traced batches, each method costs only a length check.
 //
 //	produce ┬ queue, propose
-//	        ├ commit ┬ append, sync                      in links and journal → a majority has it
-//	        │        └ replicate ─ receive, append, sync on each follower: arrived → durable there
-//	        └ apply                                      on followers below commit
-type traces struct {
+//	        ├ commit ┬ append, sync                      submitted → quorum reached
+//	        │        └ replicate ─ receive, append, sync per follower: received → durable
+//	        └ apply                                      child of commit on followers
+type entryTracer struct {
 	tracer    *tracing.Tracer // nil while tracing is off
 	raftGroup storage.RaftGroupID
 	replica   storage.ReplicaID
-	staged    []staging // in this turn
-	marks     []mark    // of entries in the log and not applied, in order of index
-	// the newest traced records that are committed, for the fetches that hand them out
-	done []tracing.TracedRange
+	staged    []tracedBatch // in the current mailbox batch
+	entries   []tracedEntry // appended but not applied, by index
+	// committed holds the most recently committed traced ranges, for linking fetch spans.
+	committed []tracing.TracedRange
 }
 
-// staging is a traced batch that is staged.
-type staging struct {
+// tracedBatch is a staged, traced batch with offsets [base, next).
+type tracedBatch struct {
 	traced     *tracing.RequestTrace
 	base, next int64
 }
 
-// mark is an entry that a traced batch is in.
-type mark struct {
-	staging                    // traced is nil on a follower
-	index    uint64            // of the entry
-	term     uint64            // in which it was learned of
-	own      tracing.Context   // of commit on the leader, of replicate on a follower
-	parent   tracing.SpanID    // of that span
-	arrived  latency.Timestamp // on a follower: the message that brought the entry
-	handed   latency.Timestamp // to the journal, on the leader to the links too
-	times    *groupcommit.Timing
-	recorded bool // that it is durable
+// tracedEntry is a log entry that contains a traced batch.
+type tracedEntry struct {
+	tracedBatch                   // traced is nil on a follower
+	index       uint64            // log index
+	term        uint64            // term in which it was proposed or received
+	span        tracing.Context   // commit span on the leader, replicate span on a follower
+	parent      tracing.SpanID    // parent of span
+	arrived     latency.Timestamp // message arrival time; followers only
+	submitted   latency.Timestamp // to storage and, on the leader, to the transport
+	times       *groupcommit.Timing
+	recorded    bool // the durability spans were recorded
 }
 
-// Bounds of what is followed at once: marks beyond are not traced further, and of what was handed
-// out the newest are known.
+// Tracing limits. Excess entries are not traced, and only the most recent committed ranges are
+// retained.
 const (
-	marksKept  = 1024
-	handedKept = 64
+	maxTracedEntries = 1024
+	maxTracedRanges  = 64
 )
 
-func newTraces(o Options) *traces {
-	return &traces{tracer: o.Tracer, raftGroup: o.RaftGroup, replica: o.Replica}
+func newEntryTracer(o Options) *entryTracer {
+	return &entryTracer{tracer: o.Tracer, raftGroup: o.RaftGroup, replica: o.Replica}
 }
 
-func (t *traces) place(m *mark) tracing.Location {
+func (t *entryTracer) spanLocation(m *tracedEntry) tracing.Location {
 	p := tracing.Location{Partition: -1, Offset: m.base}
 	if m.traced != nil {
 		p = m.traced.Location()
@@ -71,32 +71,32 @@ func (t *traces) place(m *mark) tracing.Location {
 	return p
 }
 
-func (t *traces) record(m *mark, c tracing.Context, parent tracing.SpanID, name string, begin, end latency.Timestamp) {
-	t.tracer.Record(tracing.Span{Context: c, Parent: parent, Name: name, Begin: begin, End: end, Location: t.place(m)})
+func (t *entryTracer) recordSpan(m *tracedEntry, c tracing.Context, parent tracing.SpanID, name string, begin, end latency.Timestamp) {
+	t.tracer.Record(tracing.Span{Context: c, Parent: parent, Name: name, Begin: begin, End: end, Location: t.spanLocation(m)})
 }
 
-// child records a span below a mark's own.
-func (t *traces) child(m *mark, name string, begin, end latency.Timestamp) {
-	t.record(m, tracing.Context{Trace: m.own.Trace, Span: tracing.NewSpanID()}, m.own.Span, name, begin, end)
+// recordChildSpan records a child of m.span.
+func (t *entryTracer) recordChildSpan(m *tracedEntry, name string, begin, end latency.Timestamp) {
+	t.recordSpan(m, tracing.Context{Trace: m.span.Trace, Span: tracing.NewSpanID()}, m.span.Span, name, begin, end)
 }
 
-// stage takes a request that was staged.
-func (t *traces) stage(r *Records, base, next int64, turn latency.Timestamp) {
+// onStaged ends the queue span of a traced request and starts tracking it.
+func (t *entryTracer) onStaged(r *AppendRequest, base, next int64, batchStart latency.Timestamp) {
 	if r.Trace == nil || t.tracer == nil {
 		return
 	}
 	at := r.Trace.Location()
 	at.Offset = base
 	r.Trace.SetLocation(at)
-	r.Trace.Next("queue", turn)
-	t.staged = append(t.staged, staging{r.Trace, base, next})
+	r.Trace.Next("queue", batchStart)
+	t.staged = append(t.staged, tracedBatch{r.Trace, base, next})
 }
 
-// proposed marks the entries that the staged batches went into, before they are handed to links and
-// journal.
-func (t *traces) proposed(first, term uint64, data [][]byte) {
+// onProposed associates the staged batches with their log entries, before these are sent or
+// written.
+func (t *entryTracer) onProposed(first, term uint64, data [][]byte) {
 	for _, s := range t.staged {
-		if len(t.marks) >= marksKept {
+		if len(t.entries) >= maxTracedEntries {
 			break
 		}
 		at := 0
@@ -105,81 +105,82 @@ func (t *traces) proposed(first, term uint64, data [][]byte) {
 				at = i
 			}
 		}
-		own := tracing.Context{Trace: s.traced.Trace, Span: tracing.NewSpanID()}
-		t.marks = append(t.marks, mark{staging: s, index: first + uint64(at), term: term, own: own, parent: s.traced.Span})
+		span := tracing.Context{Trace: s.traced.Trace, Span: tracing.NewSpanID()}
+		t.entries = append(t.entries, tracedEntry{tracedBatch: s, index: first + uint64(at), term: term, span: span, parent: s.traced.Span})
 	}
 }
 
-// handedOver tells that what was proposed in this turn is with links and journal.
-func (t *traces) handedOver() {
+// onSubmitted ends the propose spans after the entries are submitted to the transport and to
+// storage.
+func (t *entryTracer) onSubmitted() {
 	if len(t.staged) == 0 {
 		return
 	}
 	now := latency.Now()
-	for i := len(t.marks) - len(t.staged); i < len(t.marks); i++ {
-		if i < 0 || t.marks[i].traced == nil {
+	for i := len(t.entries) - len(t.staged); i < len(t.entries); i++ {
+		if i < 0 || t.entries[i].traced == nil {
 			continue
 		}
-		m := &t.marks[i]
-		m.traced.SetLocation(t.place(m))
+		m := &t.entries[i]
+		m.traced.SetLocation(t.spanLocation(m))
 		m.traced.Next("propose", now)
-		m.handed = now
+		m.submitted = now
 	}
 	t.staged = t.staged[:0]
 }
 
-// forget drops what is not applied: another leader decides about it.
-func (t *traces) forget() { t.marks, t.staged = nil, nil }
+// dropPending discards the traces of unapplied entries, whose outcome depends on the next leader.
+func (t *entryTracer) dropPending() { t.entries, t.staged = nil, nil }
 
-// of returns what travels beside a message: the marks of its entries.
-func (t *traces) of(m *raftpb.Message) []tracing.EntryTrace {
-	if len(t.marks) == 0 || len(m.Entries) == 0 || m.GetType() != raftpb.MsgApp {
+// tracesForMessage returns the trace contexts to send with the entries of m.
+func (t *entryTracer) tracesForMessage(m *raftpb.Message) []tracing.EntryTrace {
+	if len(t.entries) == 0 || len(m.Entries) == 0 || m.GetType() != raftpb.MsgApp {
 		return nil
 	}
 	var all []tracing.EntryTrace
 	first, last := m.Entries[0].GetIndex(), m.Entries[len(m.Entries)-1].GetIndex()
-	for _, k := range t.marks {
+	for _, k := range t.entries {
 		if k.traced != nil && k.index >= first && k.index <= last {
-			all = append(all, tracing.EntryTrace{Index: k.index, Context: k.own})
+			all = append(all, tracing.EntryTrace{Index: k.index, Context: k.span})
 		}
 	}
 	return all
 }
 
-// follow takes the marks that came beside a leader's message. One that comes again with the same
-// entry is known.
-func (t *traces) follow(s *Step) {
+// onMessageReceived tracks the trace contexts attached to a leader's message, ignoring duplicates.
+func (t *entryTracer) onMessageReceived(s *Step) {
 	if len(s.Marks) == 0 || t.tracer == nil {
 		return
 	}
 	for _, k := range s.Marks {
-		known := slices.ContainsFunc(t.marks, func(m mark) bool { return m.index == k.Index && m.parent == k.Span })
-		if known || len(t.marks) >= marksKept {
+		known := slices.ContainsFunc(t.entries, func(m tracedEntry) bool { return m.index == k.Index && m.parent == k.Span })
+		if known || len(t.entries) >= maxTracedEntries {
 			continue
 		}
-		own := tracing.Context{Trace: k.Trace, Span: tracing.NewSpanID()}
-		m := mark{index: k.Index, term: s.Message.GetTerm(), own: own, parent: k.Span, arrived: s.Arrived}
-		at, _ := slices.BinarySearchFunc(t.marks, k.Index, func(m mark, index uint64) int { return int(int64(m.index - index)) })
-		t.marks = slices.Insert(t.marks, at, m)
+		span := tracing.Context{Trace: k.Trace, Span: tracing.NewSpanID()}
+		m := tracedEntry{index: k.Index, term: s.Message.GetTerm(), span: span, parent: k.Span, arrived: s.Arrived}
+		at, _ := slices.BinarySearchFunc(t.entries, k.Index, func(m tracedEntry, index uint64) int { return int(int64(m.index - index)) })
+		t.entries = slices.Insert(t.entries, at, m)
 	}
 }
 
-// times returns where the journal is to say how a write went, nil if nothing in it is traced.
-func (t *traces) times(w *storage.Append) *groupcommit.Timing {
-	if len(t.marks) == 0 || len(w.Entries) == 0 {
+// timingForWrite returns a Timing for the group commit writer to fill in, or nil if w has no traced
+// entries.
+func (t *entryTracer) timingForWrite(w *storage.Append) *groupcommit.Timing {
+	if len(t.entries) == 0 || len(w.Entries) == 0 {
 		return nil
 	}
 	var times *groupcommit.Timing
 	first, last := w.Entries[0].GetIndex(), w.Entries[len(w.Entries)-1].GetIndex()
-	for i := range t.marks {
-		m := &t.marks[i]
+	for i := range t.entries {
+		m := &t.entries[i]
 		if m.index < first || m.index > last || m.times != nil {
 			continue
 		}
 		if times == nil {
 			times = &groupcommit.Timing{}
 		}
-		m.times, m.handed = times, latency.Now()
+		m.times, m.submitted = times, latency.Now()
 		if m.traced == nil {
 			if h, ok, err := partition.ParseHeader(w.Entries[m.index-first].Data); ok && err == nil {
 				m.base = h.BaseOffset
@@ -189,10 +190,10 @@ func (t *traces) times(w *storage.Append) *groupcommit.Timing {
 	return times
 }
 
-// written records what has become durable.
-func (t *traces) written() {
-	for i := range t.marks {
-		m := &t.marks[i]
+// onWriteDurable records spans for entries that became durable.
+func (t *entryTracer) onWriteDurable() {
+	for i := range t.entries {
+		m := &t.entries[i]
 		if m.recorded || m.times == nil {
 			continue
 		}
@@ -202,44 +203,44 @@ func (t *traces) written() {
 		}
 		m.recorded = true
 		if m.traced == nil {
-			t.child(m, "receive", m.arrived, m.handed)
-			t.record(m, m.own, m.parent, "replicate", m.arrived, at.Durable)
+			t.recordChildSpan(m, "receive", m.arrived, m.submitted)
+			t.recordSpan(m, m.span, m.parent, "replicate", m.arrived, at.Durable)
 		}
-		t.child(m, "append", m.handed, at.Begin)
-		t.child(m, "sync", at.Begin, at.Durable)
+		t.recordChildSpan(m, "append", m.submitted, at.Begin)
+		t.recordChildSpan(m, "sync", at.Begin, at.Durable)
 	}
 }
 
-// applied records what is committed and applied, up to an entry, by a turn.
-func (t *traces) applied(index uint64, turn latency.Timestamp) {
+// onApplied records the commit and apply spans of entries through index.
+func (t *entryTracer) onApplied(index uint64, batchStart latency.Timestamp) {
 	n := 0
-	for ; n < len(t.marks) && t.marks[n].index <= index; n++ {
-		m := &t.marks[n]
+	for ; n < len(t.entries) && t.entries[n].index <= index; n++ {
+		m := &t.entries[n]
 		now := latency.Now()
 		if m.traced == nil {
-			t.record(m, tracing.Context{Trace: m.own.Trace, Span: tracing.NewSpanID()}, m.parent, "apply", turn, now)
+			t.recordSpan(m, tracing.Context{Trace: m.span.Trace, Span: tracing.NewSpanID()}, m.parent, "apply", batchStart, now)
 			continue
 		}
-		m.traced.RecordStageAs(m.own, "commit", turn)
+		m.traced.RecordStageAs(m.span, "commit", batchStart)
 		m.traced.Next("apply", now)
-		t.hand(tracing.TracedRange{Base: m.base, Next: m.next, Context: m.traced.Context})
+		t.addCommittedRange(tracing.TracedRange{Base: m.base, Next: m.next, Context: m.traced.Context})
 	}
 	if n > 0 {
-		t.marks = slices.Delete(t.marks, 0, n)
+		t.entries = slices.Delete(t.entries, 0, n)
 	}
 }
 
-// hand remembers traced records. What views show is never changed in place.
-func (t *traces) hand(h tracing.TracedRange) {
-	from := max(len(t.done)+1-handedKept, 0)
-	t.done = append(slices.Clone(t.done[from:]), h)
+// addCommittedRange adds a traced range. It copies the slice, which published views share.
+func (t *entryTracer) addCommittedRange(h tracing.TracedRange) {
+	from := max(len(t.committed)+1-maxTracedRanges, 0)
+	t.committed = append(slices.Clone(t.committed[from:]), h)
 }
 
-// Traces reports whether Traced knows of any.
-func (v *View) Traces() bool { return len(v.traced) > 0 }
+// HasTraces reports whether the view contains any traced ranges.
+func (v *View) HasTraces() bool { return len(v.traced) > 0 }
 
-// Traced returns which records in [from, to) are traced, of those that were committed here last.
-func (v *View) Traced(from, to int64) []tracing.TracedRange {
+// TracedRanges returns the recently committed traced ranges that overlap the offsets [from, to).
+func (v *View) TracedRanges(from, to int64) []tracing.TracedRange {
 	var all []tracing.TracedRange
 	for _, h := range v.traced {
 		if h.Base < to && h.Next > from {
@@ -249,14 +250,14 @@ func (v *View) Traced(from, to int64) []tracing.TracedRange {
 	return all
 }
 
-// StepOf is the message that brings what came over a link from a node.
-func StepOf(from metadata.NodeID, m transport.Raft) *Step {
+// NewStep wraps a Raft message received from a peer for delivery to the actor.
+func NewStep(from metadata.NodeID, m transport.Raft) *Step {
 	return &Step{From: from, Message: m.Message, Marks: m.Marks, Arrived: m.Arrived}
 }
 
-// turned forgets what is traced when somebody else begins to lead.
-func (t *traces) turned(before, after raft.Status) {
-	if len(t.marks) > 0 && (before.Role == raft.Leader || after.Role == raft.Leader || before.Term != after.Term) {
-		t.forget()
+// onRoleOrTermChange discards pending traces when leadership changes.
+func (t *entryTracer) onRoleOrTermChange(before, after raft.Status) {
+	if len(t.entries) > 0 && (before.Role == raft.Leader || after.Role == raft.Leader || before.Term != after.Term) {
+		t.dropPending()
 	}
 }

@@ -49,30 +49,30 @@ func appendOf(index uint64, data []byte) *storage.Append {
 
 func TestATracedBatchOnItsWay(t *testing.T) {
 	tracer, seen := recorded()
-	leader, follower := &traces{tracer: tracer, raftGroup: 7, replica: 1}, &traces{tracer: tracer, raftGroup: 7, replica: 2}
+	leader, follower := &entryTracer{tracer: tracer, raftGroup: 7, replica: 1}, &entryTracer{tracer: tracer, raftGroup: 7, replica: 2}
 	root := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}
-	request := &Records{Trace: &tracing.RequestTrace{Context: root, Name: "produce", Tracer: tracer}, sent: 1}
+	request := &AppendRequest{Trace: &tracing.RequestTrace{Context: root, Name: "produce", Tracer: tracer}, sent: 1}
 	data := stagedEntry(t)
 
-	leader.stage(request, 0, 1, 2)
-	leader.proposed(11, 5, data)
+	leader.onStaged(request, 0, 1, 2)
+	leader.onProposed(11, 5, data)
 	message := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Term: new(uint64(5)), Entries: appendOf(11, data[0]).Entries}
-	marks := leader.of(message)
+	marks := leader.tracesForMessage(message)
 	if len(marks) != 1 || marks[0].Index != 11 || marks[0].Trace != root.Trace {
 		t.Fatalf("beside the message travels %v", marks)
 	}
-	here := leader.times(appendOf(11, data[0]))
-	leader.handedOver()
-	step := StepOf(2, transport.Raft{Message: message, Marks: marks, Arrived: 20})
-	follower.follow(step)
-	follower.follow(step) // raft repeats
-	there := follower.times(appendOf(11, data[0]))
+	here := leader.timingForWrite(appendOf(11, data[0]))
+	leader.onSubmitted()
+	step := NewStep(2, transport.Raft{Message: message, Marks: marks, Arrived: 20})
+	follower.onMessageReceived(step)
+	follower.onMessageReceived(step) // raft repeats
+	there := follower.timingForWrite(appendOf(11, data[0]))
 	here.Set(groupcommit.Times{Begin: 30, Durable: 40})
 	there.Set(groupcommit.Times{Begin: 31, Durable: 41})
-	leader.written()
-	follower.written()
-	leader.applied(11, 50)
-	follower.applied(11, 60)
+	leader.onWriteDurable()
+	follower.onWriteDurable()
+	leader.onApplied(11, 50)
+	follower.onApplied(11, 60)
 
 	want := []string{"queue", "propose", "append", "sync", "receive", "replicate", "append", "sync", "commit", "apply", "apply"}
 	if got := names(seen()); !slices.Equal(got, want) {
@@ -92,49 +92,49 @@ func TestATracedBatchOnItsWay(t *testing.T) {
 			t.Errorf("%s lies below %q, want %q", s.Name, by[s.Parent].Name, parent)
 		}
 	}
-	if len(leader.marks)+len(follower.marks)+len(leader.staged) != 0 {
+	if len(leader.entries)+len(follower.entries)+len(leader.staged) != 0 {
 		t.Error("something is followed after it was applied")
 	}
-	v := &View{traced: leader.done}
-	if got := v.Traced(0, 1); len(got) != 1 || got[0].Context != root {
+	v := &View{traced: leader.committed}
+	if got := v.TracedRanges(0, 1); len(got) != 1 || got[0].Context != root {
 		t.Errorf("a fetch of the record finds %v", got)
 	}
-	if got := v.Traced(1, 9); got != nil {
+	if got := v.TracedRanges(1, 9); got != nil {
 		t.Errorf("a fetch behind the record finds %v", got)
 	}
 }
 
 func TestTracesEndWithTheLeadership(t *testing.T) {
 	tracer, seen := recorded()
-	tr := &traces{tracer: tracer}
-	tr.stage(&Records{Trace: &tracing.RequestTrace{Context: tracing.Context{Trace: tracing.TraceID{1}}, Tracer: tracer}}, 0, 1, 2)
-	tr.proposed(11, 5, stagedEntry(t))
-	tr.turned(raft.Status{Role: raft.Leader, Term: 5}, raft.Status{Role: raft.Follower, Term: 6})
-	tr.applied(11, 50)
+	tr := &entryTracer{tracer: tracer}
+	tr.onStaged(&AppendRequest{Trace: &tracing.RequestTrace{Context: tracing.Context{Trace: tracing.TraceID{1}}, Tracer: tracer}}, 0, 1, 2)
+	tr.onProposed(11, 5, stagedEntry(t))
+	tr.onRoleOrTermChange(raft.Status{Role: raft.Leader, Term: 5}, raft.Status{Role: raft.Follower, Term: 6})
+	tr.onApplied(11, 50)
 	if got := names(seen()); !slices.Equal(got, []string{"queue"}) {
 		t.Errorf("recorded %v of an entry that another leader decides about", got)
 	}
 }
 
 func TestHandedOutIsBounded(t *testing.T) {
-	tr := &traces{}
-	for i := range int64(3 * handedKept) {
-		before := tr.done
-		tr.hand(tracing.TracedRange{Base: i, Next: i + 1})
+	tr := &entryTracer{}
+	for i := range int64(3 * maxTracedRanges) {
+		before := tr.committed
+		tr.addCommittedRange(tracing.TracedRange{Base: i, Next: i + 1})
 		if len(before) > 0 && before[len(before)-1].Base != i-1 {
 			t.Fatal("a list that a view may show was changed")
 		}
 	}
-	if len(tr.done) != handedKept || tr.done[handedKept-1].Base != 3*handedKept-1 {
-		t.Errorf("%d are kept up to %d", len(tr.done), tr.done[len(tr.done)-1].Base)
+	if len(tr.committed) != maxTracedRanges || tr.committed[maxTracedRanges-1].Base != 3*maxTracedRanges-1 {
+		t.Errorf("%d are kept up to %d", len(tr.committed), tr.committed[len(tr.committed)-1].Base)
 	}
 }
 
 func TestWithoutATracerNothingIsFollowed(t *testing.T) {
-	tr := newTraces(Options{})
-	tr.stage(&Records{}, 0, 1, latency.Now())
-	tr.follow(&Step{Message: &raftpb.Message{}, Marks: []tracing.EntryTrace{{Index: 1}}})
-	if tr.times(appendOf(1, nil)) != nil || len(tr.marks) != 0 {
+	tr := newEntryTracer(Options{})
+	tr.onStaged(&AppendRequest{}, 0, 1, latency.Now())
+	tr.onMessageReceived(&Step{Message: &raftpb.Message{}, Marks: []tracing.EntryTrace{{Index: 1}}})
+	if tr.timingForWrite(appendOf(1, nil)) != nil || len(tr.entries) != 0 {
 		t.Error("something is followed")
 	}
 }
@@ -144,19 +144,19 @@ func TestWithoutATracerNothingIsFollowed(t *testing.T) {
 // wrong.
 func TestTheJournalWritesWhileAReplicaLooks(t *testing.T) {
 	tracer, seen := recorded()
-	follower := &traces{tracer: tracer, raftGroup: 7, replica: 2}
+	follower := &entryTracer{tracer: tracer, raftGroup: 7, replica: 2}
 	data := stagedEntry(t)
 	message := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Term: new(uint64(5)), Entries: appendOf(11, data[0]).Entries}
-	follower.follow(StepOf(2, transport.Raft{Message: message, Marks: []tracing.EntryTrace{{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}}}, Arrived: 20}))
+	follower.onMessageReceived(NewStep(2, transport.Raft{Message: message, Marks: []tracing.EntryTrace{{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}}}, Arrived: 20}))
 	j := groupcommit.New(memory.New(), groupcommit.Options{Fatal: func(err error) { t.Error(err) }})
 	defer j.Close()
 	at := storage.Position{Index: 10, Term: 5}
 	a := appendOf(11, data[0])
 	a.State = storage.State{RaftGroup: 7, Replica: 2, Start: at, Last: storage.Position{Index: 11, Term: 5}}
 	a.Entries[0].Term = new(uint64(5))
-	j.Writes([]groupcommit.Write{{Append: *a, Times: follower.times(a)}})
+	j.Writes([]groupcommit.Write{{Append: *a, Times: follower.timingForWrite(a)}})
 	for deadline := time.Now().Add(time.Minute); len(seen()) == 0 && time.Now().Before(deadline); {
-		follower.written()
+		follower.onWriteDurable()
 	}
 	if got := names(seen()); !slices.Equal(got, []string{"receive", "replicate", "append", "sync"}) {
 		t.Errorf("recorded %v", got)
@@ -170,15 +170,15 @@ func TestARequestIsAnsweredBeforeItsBatchIsCommitted(t *testing.T) {
 	var all []tracing.Span
 	tracer := tracing.NewTracer(1, func(s tracing.Span) { mu.Lock(); defer mu.Unlock(); all = append(all, s) })
 	traced := &tracing.RequestTrace{Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}, Name: "produce", Tracer: tracer}
-	leader, data := &traces{tracer: tracer, raftGroup: 7, replica: 1}, stagedEntry(t)
+	leader, data := &entryTracer{tracer: tracer, raftGroup: 7, replica: 1}, stagedEntry(t)
 	var answered sync.WaitGroup
 	answered.Go(func() { traced.End(1000, "REQUEST_TIMED_OUT") })
-	leader.stage(&Records{Trace: traced}, 0, 1, 2)
-	leader.proposed(11, 5, data)
-	leader.handedOver()
+	leader.onStaged(&AppendRequest{Trace: traced}, 0, 1, 2)
+	leader.onProposed(11, 5, data)
+	leader.onSubmitted()
 	proposed := latency.Now()
 	answered.Wait()
-	leader.applied(11, proposed+1)
+	leader.onApplied(11, proposed+1)
 	for _, want := range []string{"answer", "produce", "commit"} {
 		at := slices.IndexFunc(all, func(s tracing.Span) bool { return s.Name == want })
 		if at < 0 || want == "commit" && (all[at].Begin < 2 || all[at].Begin > proposed) {

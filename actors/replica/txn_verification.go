@@ -37,7 +37,7 @@ type rejectedBatch struct {
 
 // pendingVerification holds one producer's requests until the coordinator responds.
 type pendingVerification struct {
-	waiting []*Records // in arrival order; the first is being verified
+	waiting []*AppendRequest // in arrival order; the first is being verified
 	// markerSeen is set if a marker arrived after the request was sent, so the response may refer
 	// to a completed transaction.
 	markerSeen bool
@@ -75,34 +75,34 @@ func (j *txnVerifier) recordOwner(producer int64, transactionalID string) {
 // starts verification if the batch opens a transaction or continues a transaction with an
 // unverified owner. It returns false if the caller should stage the batch immediately, and true if
 // the batch was queued or rejected.
-func (c *records) deferUntilVerified(m *Records) bool {
+func (c *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 	b, _, ok := batch.Next(m.Batches)
 	if !ok {
 		return false
 	}
 	id, continues := b.ProducerID(), c.machine.Continues(b)
-	if continues && c.joins.isVerifiedOwner(id, m.Transaction.TransactionalID) {
+	if continues && c.verifier.isVerifiedOwner(id, m.Transaction.TransactionalID) {
 		return false
 	}
-	if j := c.joins.pending[id]; j != nil {
+	if j := c.verifier.pending[id]; j != nil {
 		j.waiting = append(j.waiting, m)
 		return true
 	}
 	if !continues && !c.machine.Begins(b) {
 		return false
 	}
-	rejected, wasRejected := c.joins.rejected[id]
+	rejected, wasRejected := c.verifier.rejected[id]
 	switch {
-	case c.joins.sendRequest == nil:
-		c.refuseRecords(m, errNoTransactions)
+	case c.verifier.sendRequest == nil:
+		c.rejectRecords(m, errNoTransactions)
 	case wasRejected && m.Transaction.VerifyOnly && m.Transaction.TransactionalID == rejected.transactionalID && b.BaseSequence() > rejected.sequence:
-		c.refuseRecords(m, protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d sent sequence %d, but must first retry sequence %d", id, b.BaseSequence(), rejected.sequence))
+		c.rejectRecords(m, protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d sent sequence %d, but must first retry sequence %d", id, b.BaseSequence(), rejected.sequence))
 	default:
-		j := &pendingVerification{waiting: []*Records{m}}
-		if c.joins.pending == nil {
-			c.joins.pending = make(map[int64]*pendingVerification)
+		j := &pendingVerification{waiting: []*AppendRequest{m}}
+		if c.verifier.pending == nil {
+			c.verifier.pending = make(map[int64]*pendingVerification)
 		}
-		c.joins.pending[id] = j
+		c.verifier.pending[id] = j
 		c.requestVerification(id, j)
 	}
 	return true
@@ -116,18 +116,18 @@ var errNoTransactions = protocol.Errorf(kerr.InvalidTxnState, "transaction coord
 // batch.
 var errTxnEnded = protocol.Errorf(kerr.TransactionAbortable, "transaction ended before the coordinator verified the partition")
 
-func (c *records) requestVerification(id int64, j *pendingVerification) {
+func (c *partitionHandler) requestVerification(id int64, j *pendingVerification) {
 	j.markerSeen = false
-	sendToSelf := c.joins.sendToSelf
-	c.joins.sendRequest(*j.waiting[0].Transaction, func(err *protocol.Error) { sendToSelf(&verificationResult{id, j, err}) })
+	sendToSelf := c.verifier.sendToSelf
+	c.verifier.sendRequest(*j.waiting[0].Transaction, func(err *protocol.Error) { sendToSelf(&verificationResult{id, j, err}) })
 }
 
 // stage resumes the requests that awaited this result. Requests from an earlier term have already
 // failed.
-func (m *verificationResult) stage(c *records) {
+func (m *verificationResult) stage(c *partitionHandler) {
 	j := m.verification
 	switch {
-	case c.joins.pending[m.producer] != j:
+	case c.verifier.pending[m.producer] != j:
 		return
 	case m.err == nil && j.markerSeen && j.waiting[0].Transaction.VerifyOnly:
 		m.err = errTxnEnded
@@ -135,25 +135,25 @@ func (m *verificationResult) stage(c *records) {
 		c.requestVerification(m.producer, j)
 		return
 	}
-	delete(c.joins.pending, m.producer)
+	delete(c.verifier.pending, m.producer)
 	err := m.err
 	if err != nil {
-		c.refuseRecords(j.waiting[0], err)
+		c.rejectRecords(j.waiting[0], err)
 	} else {
-		err = c.stage(j.waiting[0])
+		err = c.stageRecords(j.waiting[0])
 	}
 	if err != nil {
-		c.joins.recordRejected(m.producer, j.waiting[0])
+		c.verifier.recordRejected(m.producer, j.waiting[0])
 	} else {
-		delete(c.joins.rejected, m.producer)
-		c.joins.recordOwner(m.producer, j.waiting[0].Transaction.TransactionalID)
+		delete(c.verifier.rejected, m.producer)
+		c.verifier.recordOwner(m.producer, j.waiting[0].Transaction.TransactionalID)
 	}
 	for _, r := range j.waiting[1:] {
 		// A failure also fails the producer's later batches. It does not apply to a different
 		// epoch, which may have fenced the first batch, or to a different transactional ID, because
 		// the first batch may have spoofed the producer ID.
 		if err != nil && sameProducer(r.Transaction, j.waiting[0].Transaction) {
-			c.refuseRecords(r, err)
+			c.rejectRecords(r, err)
 		} else {
 			r.stage(c)
 		}
@@ -166,13 +166,13 @@ func sameProducer(a, b *txn.Join) bool {
 	return a.TransactionalID == b.TransactionalID && a.ProducerEpoch == b.ProducerEpoch
 }
 
-func (m *verificationResult) refuse(*protocol.Error) {}
+func (m *verificationResult) reject(*protocol.Error) {}
 
 // OnUndelivered implements actors.Asking: waiters already failed when the replica stopped.
 func (m *verificationResult) OnUndelivered() {}
 
 // recordRejected records that the producer must retry the first batch of its transaction.
-func (j *txnVerifier) recordRejected(id int64, m *Records) {
+func (j *txnVerifier) recordRejected(id int64, m *AppendRequest) {
 	if len(j.rejected) >= maxRejectedBatches || j.rejected == nil {
 		j.rejected = make(map[int64]rejectedBatch)
 	}
@@ -195,7 +195,7 @@ func (j *txnVerifier) onMarker(m batch.Marker, version int8) {
 func (j *txnVerifier) failAll(cause *protocol.Error) {
 	for _, pending := range j.pending {
 		for _, m := range pending.waiting {
-			m.refuse(cause)
+			m.reject(cause)
 		}
 	}
 	j.pending, j.rejected, j.owners = nil, nil, nil

@@ -14,13 +14,13 @@ import (
 )
 
 // keep puts an entry into the log as a cleaning does that comes to no end.
-func (n *alone) keep(bytes int) {
+func (n *singleNode) keep(bytes int) {
 	n.t.Helper()
 	sweep := partition.NewSweep(partition.Cleaning{Upto: 1}, 1<<20)
 	if _, err := sweep.Keep(batch.Build([]batch.Record{{Key: []byte("k"), Value: make([]byte, bytes)}})); err != nil {
 		n.t.Fatal(err)
 	}
-	n.ref.send(&Keep{Entry: sweep.End()[0], Epoch: n.ref.View().Epoch, Done: func(err *protocol.Error) {
+	n.ref.send(&AppendCompacted{Entry: sweep.End()[0], Epoch: n.ref.View().Epoch, Done: func(err *protocol.Error) {
 		if err != nil {
 			n.t.Fatal(err)
 		}
@@ -35,7 +35,7 @@ func TestWhatIsNotReturnedTakesNoMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	n := newAloneOn(t, store, func() storage.Store { return store })
+	n := newSingleNodeWithStore(t, store, func() storage.Store { return store })
 	const records, size, kept = 40, 40_000, 900_000
 	for range records {
 		n.produce(batch.Record{Value: make([]byte, size)})

@@ -12,11 +12,11 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Role is what a replica is at the moment.
+// Role is a replica's current Raft role.
 type Role uint8
 
-// A Leader's View is published with this role only after it applied an entry of its own term: its
-// high watermark is then at least that of every leader before it.
+// Replica roles. Leader is published only after the replica applies an entry of its own term, so
+// its high watermark is at least that of every previous leader.
 const (
 	Follower Role = iota
 	Candidate
@@ -24,8 +24,8 @@ const (
 	Learner
 )
 
-// View is what a replica shows to readers: immutable, published as a whole after the turn that
-// changed it.
+// View is an immutable snapshot of a replica for readers. It is published atomically after each
+// mailbox batch that changes it.
 type View struct {
 	RaftGroup storage.RaftGroupID
 	Replica   storage.ReplicaID
@@ -33,32 +33,32 @@ type View struct {
 	Role   Role
 	Leader storage.ReplicaID   // 0 if unknown
 	Epoch  int32               // Raft's term, Kafka's leader epoch
-	InSync []storage.ReplicaID // on the leader: voters within reach of its log; else nil
-	Conf   *raftpb.ConfState   // the shard's members as of the last applied entry; not to be changed
-	// Readers are, on the leader, the other replicas that are near enough to be read from, whether
-	// they vote or not.
+	InSync []storage.ReplicaID // the ISR; nil on non-leaders
+	Conf   *raftpb.ConfState   // membership as of the last applied entry; read-only
+	// Readers lists the other voters and learners that are sufficiently caught up to serve reads.
+	// It is set only on the leader.
 	Readers []storage.ReplicaID
 
-	logreader.Log // what is committed
+	logreader.Log // committed records
 
-	logEnd int64                 // see LogEnd; does not make a view another one
-	traced []tracing.TracedRange // the newest traced records that this leader committed
-	views  *views                // where later views of the replica are
+	logEnd    int64                 // see LogEnd; a change does not publish a new view
+	traced    []tracing.TracedRange // the newest traced records that this leader committed
+	publisher *viewPublisher        // source of later views
 }
 
-// LogEnd is, on the leader, the first offset after its log, what is not committed included: at
-// least the high watermark, and not older than the view. A follower can know sooner than the leader
-// that records are committed, if the leader's disk is the slow one; who read them there is ahead of
-// the leader's high watermark, and not out of its range.
+// LogEnd returns the leader's log end offset, including uncommitted records, or the high watermark
+// on other replicas. The value is at least as recent as the view. If the leader's disk is slow, a
+// follower can expose records first, so a fetch offset above the leader's high watermark can still
+// be in range.
 func (v *View) LogEnd() int64 {
-	if v.Role != Leader || v.views == nil {
+	if v.Role != Leader || v.publisher == nil {
 		return v.HighWatermark
 	}
-	return max(v.HighWatermark, v.views.end.Load())
+	return max(v.HighWatermark, v.publisher.end.Load())
 }
 
-// EpochEnd answers OffsetForLeaderEpoch: see partition.EpochEnd. The leader's own epoch ends where
-// its log does, as in Kafka.
+// EpochEnd returns the epoch and end offset for OffsetForLeaderEpoch; see partition.EpochEnd. As in
+// Kafka, the current epoch ends at the log end offset.
 func (v *View) EpochEnd(epoch int32) (int32, int64) {
 	end := v.HighWatermark
 	if epoch == v.Epoch {
@@ -67,10 +67,10 @@ func (v *View) EpochEnd(epoch int32) (int32, int64) {
 	return partition.EpochEnd(v.Epochs(), epoch, v.Epoch, end)
 }
 
-// views publishes Views and wakes those who wait for the next one.
-type views struct {
+// viewPublisher stores the current View and notifies watchers of changes.
+type viewPublisher struct {
 	current atomic.Pointer[View]
-	end     atomic.Int64 // of the log, what is not committed included
+	end     atomic.Int64 // log end offset, including uncommitted records
 	logs    logreader.Shared
 
 	mu       sync.Mutex
@@ -80,11 +80,11 @@ type views struct {
 type watcher struct{ wake func() }
 
 // View returns the newest view, never nil.
-func (v *views) View() *View { return v.current.Load() }
+func (v *viewPublisher) View() *View { return v.current.Load() }
 
 // Watch calls wake after every View published from now on, until cancel is called. wake must be
 // cheap and must not block; it may be called once more while cancel runs.
-func (v *views) Watch(wake func()) (cancel func()) {
+func (v *viewPublisher) Watch(wake func()) (cancel func()) {
 	w := &watcher{wake}
 	v.mu.Lock()
 	if v.watchers == nil {
@@ -99,16 +99,16 @@ func (v *views) Watch(wake func()) (cancel func()) {
 	}
 }
 
-// publish makes view the current one and wakes the watchers.
-func (v *views) publish(view *View) {
+// publish stores view and notifies the watchers.
+func (v *viewPublisher) publish(view *View) {
 	v.current.Store(view)
 	v.logs.Publish(&view.Log)
-	v.wake()
+	v.notifyWatchers()
 }
 
-// wake wakes the watchers. It is called without another view when the replica has ended: who waits
-// for records here looks for them elsewhere then, or learns that there are none.
-func (v *views) wake() {
+// notifyWatchers wakes all watchers. It is also called when the replica stops, so that waiting
+// fetches can fail or be redirected.
+func (v *viewPublisher) notifyWatchers() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for w := range v.watchers {

@@ -156,19 +156,19 @@ func (d *desk) watchStates(tell func()) (cancel func()) {
 
 func (d *desk) produce(n int) {
 	d.Helper()
-	done := make(chan replica.Appended, 1)
-	d.write(n, func(a replica.Appended) { done <- a })
+	done := make(chan replica.AppendResult, 1)
+	d.write(n, func(a replica.AppendResult) { done <- a })
 	if a := <-done; a.Err != nil {
 		d.Fatal(a.Err)
 	}
 }
 
-func (d *desk) write(n int, done func(replica.Appended)) {
+func (d *desk) write(n int, done func(replica.AppendResult)) {
 	d.append(make([]batch.Record, n), done)
 }
 
-func (d *desk) append(records []batch.Record, done func(replica.Appended)) {
-	d.at.Replica.Append(&replica.Records{Batches: batch.Build(records), Epoch: -1, Done: done})
+func (d *desk) append(records []batch.Record, done func(replica.AppendResult)) {
+	d.at.Replica.Append(&replica.AppendRequest{Batches: batch.Build(records), Epoch: -1, Done: done})
 }
 
 func (d *desk) settings() Settings {
@@ -441,7 +441,7 @@ func TestWhoWaitsIsWoken(t *testing.T) {
 	taken := func() bool { got = d.take("b", 100); return len(got) > 0 }
 	d.until("b gets what a had", watch, taken)
 	d.is("b takes", got, acquired(0, 0, 2))
-	d.write(1, func(replica.Appended) {})
+	d.write(1, func(replica.AppendResult) {})
 	d.until("b gets what is new", watch, taken)
 	d.is("b takes", got, acquired(1, 1, 1))
 }
@@ -457,8 +457,8 @@ func TestRecordsComeAtTheirTime(t *testing.T) {
 	}
 	due := clock.Now().Add(200 * time.Millisecond).UnixMilli()
 	never := batch.Record{Headers: []batch.Header{{Key: TimeHeader, Value: []byte("soon")}}}
-	done := make(chan replica.Appended, 1)
-	d.append([]batch.Record{at(1), at(due), at(math.MaxInt64), never}, func(a replica.Appended) { done <- a })
+	done := make(chan replica.AppendResult, 1)
+	d.append([]batch.Record{at(1), at(due), at(math.MaxInt64), never}, func(a replica.AppendResult) { done <- a })
 	<-done
 	d.admit("a")
 	d.is("a takes", d.take("a", 100), acquired(0, 0, 1), acquired(3, 3, 1))
@@ -551,9 +551,9 @@ func TestLateRecordsHoldUpNobody(t *testing.T) {
 	for i := range late {
 		late[i].Headers = []batch.Header{{Key: TimeHeader, Value: strconv.AppendInt(nil, next, 10)}}
 	}
-	done := make(chan replica.Appended, 1)
+	done := make(chan replica.AppendResult, 1)
 	for range 5 {
-		d.append(late, func(a replica.Appended) { done <- a })
+		d.append(late, func(a replica.AppendResult) { done <- a })
 		<-done
 	}
 	d.produce(2)
@@ -570,8 +570,8 @@ func TestLateRecordsHoldUpNobody(t *testing.T) {
 func TestShareGroupsAreRead(t *testing.T) {
 	d := open(t)
 	sent := time.Now().Add(-time.Hour).UnixMilli()
-	done := make(chan replica.Appended, 1)
-	d.append([]batch.Record{{Timestamp: sent}, {Timestamp: sent}, {Timestamp: sent}}, func(a replica.Appended) { done <- a })
+	done := make(chan replica.AppendResult, 1)
+	d.append([]batch.Record{{Timestamp: sent}, {Timestamp: sent}, {Timestamp: sent}}, func(a replica.AppendResult) { done <- a })
 	<-done
 	d.admit("a")
 	d.is("a takes", d.take("a", 3), acquired(0, 2, 1))

@@ -17,8 +17,8 @@ func TestAGroupBeginsSoLongAgo(t *testing.T) {
 		for _, age := range []time.Duration{2 * time.Hour, 2 * time.Hour, time.Hour, time.Hour} {
 			records = append(records, batch.Record{Timestamp: time.Now().Add(-age).UnixMilli()})
 		}
-		done := make(chan replica.Appended, 1)
-		d.append(records, func(a replica.Appended) { done <- a })
+		done := make(chan replica.AppendResult, 1)
+		d.append(records, func(a replica.AppendResult) { done <- a })
 		if a := <-done; a.Err != nil {
 			t.Fatal(a.Err)
 		}

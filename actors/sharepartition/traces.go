@@ -133,12 +133,12 @@ func (t *traces) span(h *hold, name string) tracing.Span {
 
 // acquired follows the traced ones among the records that a member takes.
 func (t *traces) acquired(now int64, by *Take, v *replica.View, out *Taken) {
-	if !v.Traces() {
+	if !v.HasTraces() {
 		return
 	}
 	at := latency.Now()
 	for _, a := range out.Acquired {
-		for _, r := range v.Traced(a.First, a.Last+1) {
+		for _, r := range v.TracedRanges(a.First, a.Last+1) {
 			if len(out.Traced) == mostTaken {
 				return
 			}

@@ -46,9 +46,9 @@ func (r *trail) shared(below map[tracing.SpanID]string) (said []string) {
 // traced writes records that are traced below a span.
 func (d *desk) traced(n int, root tracing.Context) {
 	d.Helper()
-	done := make(chan replica.Appended, 1)
-	d.at.Replica.Append(&replica.Records{
-		Batches: batch.Build(make([]batch.Record, n)), Epoch: -1, Done: func(a replica.Appended) { done <- a },
+	done := make(chan replica.AppendResult, 1)
+	d.at.Replica.Append(&replica.AppendRequest{
+		Batches: batch.Build(make([]batch.Record, n)), Epoch: -1, Done: func(a replica.AppendResult) { done <- a },
 		Trace: &tracing.RequestTrace{Context: root, Name: "produce", Tracer: d.trail.tracer},
 	})
 	if a := <-done; a.Err != nil {

@@ -86,7 +86,7 @@ func TestABusyClusterKeepsItsLeaders(t *testing.T) {
 		for end := w.Now.Plus(busy); w.Now < end; w.Run(w.Now.Plus(crowdedPartitions * cost / 2)) {
 			for _, m := range w.Up() {
 				for s := range before {
-					m.Process.Node.Replica(s).Send(&replica.Rest{}) // it wakes, and changes nothing
+					m.Process.Node.Replica(s).Send(&replica.SetDraining{}) // it wakes, and changes nothing
 				}
 			}
 		}

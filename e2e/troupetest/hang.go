@@ -16,8 +16,8 @@ func (c *Cluster) Hang(topic string, partition int32, producer int64) {
 	b.SetProducer(producer, 0, 0)
 	b.SetTransaction(true, false)
 	leader := c.Broker(c.LeaderOf(topic, partition)).Node()
-	done := make(chan replica.Appended, 1)
-	leader.Replica(leader.Image().Partition(topic, partition).RaftGroup).Append(&replica.Records{Batches: b, Epoch: -1, Done: func(a replica.Appended) { done <- a }})
+	done := make(chan replica.AppendResult, 1)
+	leader.Replica(leader.Image().Partition(topic, partition).RaftGroup).Append(&replica.AppendRequest{Batches: b, Epoch: -1, Done: func(a replica.AppendResult) { done <- a }})
 	if a := <-done; a.Err != nil {
 		c.t.Fatalf("troupetest: no transaction hangs in %s: %v", name(topic, partition), a.Err)
 	}

@@ -17,20 +17,20 @@ func and(label string) []string { return []string{"topic", "partition", label} }
 // raftFamilies are the metrics of consensus, by the names that Chronik Stream gave them.
 var raftFamilies = []family{
 	{"troupe_raft_leader_count", gauge, "{replica}", nil, "Replicas on this node that lead, that of __meta included.",
-		roles(func(s *replica.Standing) bool { return s.Role == raft.Leader })},
+		roles(func(s *replica.Status) bool { return s.Role == raft.Leader })},
 	{"troupe_raft_follower_count", gauge, "{replica}", nil, "Replicas on this node that follow a leader or look for one, learners included.",
-		roles(func(s *replica.Standing) bool { return s.Role != raft.Leader })},
+		roles(func(s *replica.Status) bool { return s.Role != raft.Leader })},
 	{"troupe_raft_isr_size", gauge, "{replica}", ofPartition, "Replicas in sync, told by the leader. Folded: the smallest.",
 		byReplica(smallest, func(r *node.ReplicaReading) (float64, bool) {
 			return float64(r.Standing.InSync), r.Standing.Established
 		})},
 	{"troupe_raft_current_term", gauge, "1", ofPartition, "Raft's term, Kafka's leader epoch. Folded: the largest.",
-		standing(largest, func(s *replica.Standing) float64 { return float64(s.Term) })},
+		standing(largest, func(s *replica.Status) float64 { return float64(s.Term) })},
 	{"troupe_raft_node_state", gauge, "1", and("node_id"), "What the replica is: 1 leader, 2 candidate, 3 follower, 4 learner, 0 quarantined. By partition only.", nodeState},
 	{"troupe_raft_commit_index", gauge, "{entry}", ofPartition, "Last entry known to be committed. Folded: the sum.",
-		standing(sum, func(s *replica.Standing) float64 { return float64(s.Commit) })},
+		standing(sum, func(s *replica.Status) float64 { return float64(s.Commit) })},
 	{"troupe_raft_last_applied", gauge, "{entry}", ofPartition, "Last entry applied. Folded: the sum.",
-		standing(sum, func(s *replica.Standing) float64 { return float64(s.Applied) })},
+		standing(sum, func(s *replica.Status) float64 { return float64(s.Applied) })},
 	{"troupe_raft_commits_total", counter, "{entry}", ofPartition, "Entries that this replica learned to be committed since it was opened.",
 		total(func(c replica.Counters) uint64 { return c.Commits })},
 	{"troupe_raft_commit_latency_ms", histogram, "ms", nil, "From proposing until a majority has it on disk and the requests are answered; one per proposal, told by leaders.",
@@ -38,9 +38,9 @@ var raftFamilies = []family{
 	{"troupe_raft_commit_batch_size", histogram, "{entry}", nil, "Entries found committed at once.",
 		whole(counts, func(o *node.Observation) *latency.Histogram { return &o.Meters.CommitEntries })},
 	{"troupe_raft_follower_lag_entries", gauge, "{entry}", and("follower_id"), "Entries of the leader's log that the follower on that node is not known to have. Folded: the largest.",
-		followers(func(f *replica.FollowerStanding) float64 { return float64(f.Lag) })},
+		followers(func(f *replica.FollowerStatus) float64 { return float64(f.Lag) })},
 	{"troupe_raft_follower_lag_ms", gauge, "ms", and("follower_id"), "For how long the oldest of those entries has been in the leader's log. Folded: the largest.",
-		followers(func(f *replica.FollowerStanding) float64 { return float64(f.Behind.Microseconds()) / 1000 })},
+		followers(func(f *replica.FollowerStatus) float64 { return float64(f.Behind.Microseconds()) / 1000 })},
 	{"troupe_raft_election_count", counter, "{election}", and("result"), "Elections that this replica stood for, by result: won, lost. The elections of a partition are those won on any node.",
 		totals(func(c replica.Counters, emit func(uint64, string)) {
 			emit(c.ElectionsLost, "lost")
@@ -78,7 +78,7 @@ var raftFamilies = []family{
 	{"troupe_raft_append_entries_size_bytes", histogram, "By", nil, "Bytes of entry data in one message that brings entries.",
 		whole(sizes, func(o *node.Observation) *latency.Histogram { return &o.Meters.AppendBytes })},
 	{"troupe_raft_log_size_entries", gauge, "{entry}", ofPartition, "Entries in the replica's log. Folded: the sum.",
-		standing(sum, func(s *replica.Standing) float64 { return float64(s.Last - s.Start) })},
+		standing(sum, func(s *replica.Status) float64 { return float64(s.Last - s.Start) })},
 	{"troupe_raft_log_size_bytes", gauge, "By", ofPartition, "Bytes of record batches in the log, known to what two marks are apart (at most 2 MiB or about a hundredth); not told of __meta. Folded: the sum.",
 		byReplica(sum, func(r *node.ReplicaReading) (float64, bool) {
 			return float64(r.Standing.LogBytes), r.Standing.LogBytes >= 0
@@ -86,9 +86,9 @@ var raftFamilies = []family{
 	{"troupe_raft_log_compactions_total", counter, "{compaction}", ofPartition, "How often the log's start moved forward.",
 		total(func(c replica.Counters) uint64 { return c.Compactions })},
 	{"troupe_raft_cluster_size", gauge, "{replica}", ofPartition, "Members of the shard, learners included. Folded: the largest.",
-		standing(largest, func(s *replica.Standing) float64 { return float64(s.Members) })},
+		standing(largest, func(s *replica.Status) float64 { return float64(s.Members) })},
 	{"troupe_raft_quorum_size", gauge, "{replica}", ofPartition, "Votes that a majority of the shard takes. Folded: the largest.",
-		standing(largest, func(s *replica.Standing) float64 { return float64(s.Voters/2 + 1) })},
+		standing(largest, func(s *replica.Status) float64 { return float64(s.Voters/2 + 1) })},
 	{"troupe_raft_config_changes_total", counter, "{change}", ofPartition, "Changes of the shard's members applied.",
 		total(func(c replica.Counters) uint64 { return c.ConfigChanges })},
 	{"troupe_raft_rpc_latency_ms", histogram, "ms", []string{"rpc_type", "target_node"}, "Questions to other nodes, until the answer or until there was none.", rpcLatency},
@@ -97,12 +97,12 @@ var raftFamilies = []family{
 }
 
 // standing reads a value that every replica has.
-func standing(f fold, of func(*replica.Standing) float64) func(*reading, *points) {
+func standing(f fold, of func(*replica.Status) float64) func(*reading, *points) {
 	return byReplica(f, func(r *node.ReplicaReading) (float64, bool) { return of(&r.Standing), true })
 }
 
 // roles counts replicas.
-func roles(is func(*replica.Standing) bool) func(*reading, *points) {
+func roles(is func(*replica.Status) bool) func(*reading, *points) {
 	return func(r *reading, p *points) {
 		n := 0
 		for i := range r.Replicas {
@@ -123,7 +123,7 @@ func nodeState(r *reading, p *points) {
 	id := strconv.Itoa(int(r.Node))
 	for _, one := range r.Replicas {
 		v := states[one.Standing.Role]
-		if one.Standing.Broken {
+		if one.Standing.Quarantined {
 			v = 0
 		}
 		p.put(v, one.Topic, strconv.Itoa(int(one.Partition)), id)
@@ -132,7 +132,7 @@ func nodeState(r *reading, p *points) {
 
 // followers reads a value of every follower of the led replicas; the third label is the follower's
 // node.
-func followers(of func(*replica.FollowerStanding) float64) func(*reading, *points) {
+func followers(of func(*replica.FollowerStatus) float64) func(*reading, *points) {
 	return byReplicaAnd(largest, func(r *node.ReplicaReading, emit func(float64, string)) {
 		for i := range r.Standing.Followers {
 			f := &r.Standing.Followers[i]

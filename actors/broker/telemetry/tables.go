@@ -31,7 +31,7 @@ var partitionFamilies = []family{
 			return float64(r.View.LogStart), r.Topic != node.MetaTopic
 		})},
 	{"troupe_partition_requests_waiting", gauge, "{request}", ofPartition, "Requests that the replica has taken and not answered. Folded: the sum.",
-		standing(sum, func(s *replica.Standing) float64 { return float64(s.Waiting) })},
+		standing(sum, func(s *replica.Status) float64 { return float64(s.Waiting) })},
 	{"troupe_partitions_under_replicated", gauge, "{partition}", nil, "Partitions led here that have fewer replicas in sync than they should have.", underReplicated},
 	{"troupe_partitions_leaderless", gauge, "{partition}", nil, "Partitions with a replica here that knows no leader.", number(func(o *node.Observation) int { return o.Leaderless })},
 	{"troupe_replicas_quarantined", gauge, "{replica}", nil, "Replicas on this node that are out of service because their state cannot be proved whole.",

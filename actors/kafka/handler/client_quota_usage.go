@@ -131,7 +131,7 @@ func (c *Call) mutate(partitions int, strictSince int16) error {
 // portion is what a request brings for one partition.
 type portion struct {
 	to      *replica.Ref
-	records *replica.Records
+	records *replica.AppendRequest
 }
 
 // give has a replica append records: at once, or in its turn if the client has used more than it

@@ -209,7 +209,7 @@ func (f *fetching) gather(image *metadata.Image, last bool) *protocol.Fetched {
 	for _, p := range parts {
 		f.add(g, p)
 		if n := p.records.Len(); n > 0 {
-			p.ref.Fetched(n)
+			p.ref.AddFetchedBytes(n)
 		}
 	}
 	for _, h := range g.handed {

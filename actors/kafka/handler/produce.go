@@ -181,7 +181,7 @@ func (p *producing) partition(t *metadata.Topic, request *kmsg.ProduceRequestTop
 	l, err := leading(p.call.Cluster, t, request.Partition, -1)
 	if err != nil {
 		if l.ref != nil {
-			l.ref.TurnAway(request.Records) // it may soon lead
+			l.ref.NotifyRejected(request.Records) // it may soon lead
 		}
 		p.mu.Lock() // another partition's outcome may hint at the same time
 		defer p.mu.Unlock()
@@ -204,7 +204,7 @@ func (p *producing) partition(t *metadata.Topic, request *kmsg.ProduceRequestTop
 		return err
 	}
 	if least := t.Settings().MinInSync; p.acks == -1 && len(l.view.InSync) < least {
-		l.ref.TurnAway(b)
+		l.ref.NotifyRejected(b)
 		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d", len(l.view.InSync), least)
 	}
 	part.ErrorCode = unsettled
@@ -213,7 +213,7 @@ func (p *producing) partition(t *metadata.Topic, request *kmsg.ProduceRequestTop
 	p.mu.Unlock()
 	p.books.Acquire(inflight.Records, 1)
 	of := p.transactionOf(b, t, request.Partition)
-	p.give(portion{l.ref, &replica.Records{Batches: b, Epoch: -1, StampTime: door.settings.AppendTime, Transaction: of, From: p.call.From, Trace: p.call.trace(l.partition, b), Done: func(a replica.Appended) {
+	p.give(portion{l.ref, &replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: door.settings.AppendTime, Transaction: of, From: p.call.From, Trace: p.call.trace(l.partition, b), Done: func(a replica.AppendResult) {
 		p.books.Release(inflight.Records, 1)
 		p.outcome(func() { p.settle(l.partition, part, a) })
 	}}})
@@ -233,7 +233,7 @@ func check(records []byte, version int16) (batch.Batch, *protocol.Error) {
 	return b, err
 }
 
-func (p *producing) settle(at *metadata.Partition, part *kmsg.ProduceResponseTopicPartition, a replica.Appended) {
+func (p *producing) settle(at *metadata.Partition, part *kmsg.ProduceResponseTopicPartition, a replica.AppendResult) {
 	part.ErrorCode = 0
 	part.BaseOffset, part.LogAppendTime, part.LogStartOffset = a.BaseOffset, a.LogAppendTime, a.LogStart
 	if a.Err != nil {

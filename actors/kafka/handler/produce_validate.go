@@ -167,5 +167,5 @@ func Append(c Cluster, t *metadata.Topic, partition int32, b batch.Batch, done f
 		done(protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d", len(l.view.InSync), least))
 		return
 	}
-	l.ref.Append(&replica.Records{Batches: b, Epoch: -1, StampTime: door.settings.AppendTime, Done: func(a replica.Appended) { done(a.Err) }})
+	l.ref.Append(&replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: door.settings.AppendTime, Done: func(a replica.AppendResult) { done(a.Err) }})
 }

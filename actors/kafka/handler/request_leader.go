@@ -62,7 +62,7 @@ func reading(c LocalStorage, t *metadata.Topic, n, epoch int32, version int16) (
 	case epoch >= 0 && epoch < v.Epoch:
 		return l, protocol.Errorf(kerr.FencedLeaderEpoch, "the leader epoch is %d", v.Epoch)
 	}
-	l.ref.Consulted()
+	l.ref.RecordFollowerRead()
 	return l, nil
 }
 

@@ -217,7 +217,7 @@ func (f *shareFetching) takeFrom(p sharedPartition, t *sharepartition.Take) {
 	t.Member, t.Settings, t.Aligned = f.who.member, f.settings, f.request.ShareAcquireMode != limitedRecords
 	done := t.Done
 	t.Done = func(got sharepartition.Taken) {
-		l.ref.Fetched(len(got.Records))
+		l.ref.AddFetchedBytes(len(got.Records))
 		done(got)
 	}
 	f.sessions.take(f.advanced, at, t)

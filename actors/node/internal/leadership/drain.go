@@ -25,7 +25,7 @@ const (
 // How long it took goes to the log.
 func (l *Leaderships) Drain(ctx context.Context) error {
 	l.draining.Store(true)
-	rest := &replica.Rest{On: true}
+	rest := &replica.SetDraining{On: true}
 	l.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
 	l.tellStopping()
 	began, h := l.here.Now(), handover{asked: make(map[storage.RaftGroupID]time.Time)}

@@ -25,7 +25,7 @@ func (l *Leaderships) maintained(id metadata.NodeID) bool {
 func (l *Leaderships) moveAway(before bool) (away bool) {
 	away = l.NoLeader(l.here.ID)
 	if away || before {
-		rest := &replica.Rest{On: away}
+		rest := &replica.SetDraining{On: away}
 		l.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
 	}
 	if !away {

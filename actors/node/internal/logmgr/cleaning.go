@@ -85,14 +85,14 @@ func (u *Upkeep) awaitClean() bool {
 }
 
 func (c *cleaner) cleanOne(p *metadata.Partition, ref *replica.Ref, policy partition.Policy, now int64) {
-	var t replica.Tended
+	var t replica.MaintenanceResult
 	done := make(chan struct{})
-	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) { t = got; close(done) }})
-	if c.here.Wait(actors.Forever, done, c.here.Stopping) != 0 || t.Err != nil || !t.Due || c.hopeless(ref, t.Cleaning) {
+	ref.Send(&replica.Maintain{Policy: policy, Now: now, Done: func(got replica.MaintenanceResult) { t = got; close(done) }})
+	if c.here.Wait(actors.Forever, done, c.here.Stopping) != 0 || t.Err != nil || !t.CompactionDue || c.hopeless(ref, t.Compaction) {
 		return
 	}
 	if c.Keys > 0 {
-		t.Cleaning.Keys = min(t.Cleaning.Keys, c.Keys)
+		t.Compaction.Keys = min(t.Compaction.Keys, c.Keys)
 	}
 	begin := c.here.Now()
 	read, kept, err := (&replica.Compactor{
@@ -107,12 +107,12 @@ func (c *cleaner) cleanOne(p *metadata.Partition, ref *replica.Ref, policy parti
 	switch {
 	case c.here.Stopped():
 	case errors.As(err, &none):
-		c.tight[ref.RaftGroup] = tight{t.Cleaning, none.Bytes}
+		c.tight[ref.RaftGroup] = tight{t.Compaction, none.Bytes}
 		c.here.Log.Warn("a log is not cleaned for want of space", "topic", p.Topic, "partition", p.Index, "bytes", none.Bytes)
 	case err != nil:
 		c.here.Log.Info("a log was not cleaned to the end and will be cleaned again", "topic", p.Topic, "partition", p.Index, "error", err)
 	default:
-		c.here.Log.Info("a log was cleaned", "topic", p.Topic, "partition", p.Index, "upto", t.Cleaning.Upto, "bytes_read", read, "bytes_kept", kept, "took", took)
+		c.here.Log.Info("a log was cleaned", "topic", p.Topic, "partition", p.Index, "upto", t.Compaction.Upto, "bytes_read", read, "bytes_kept", kept, "took", took)
 	}
 }
 

@@ -93,7 +93,7 @@ func (l *lone) produce(records, keys, bytes int) {
 	l.t.Helper()
 	for i := range records {
 		b := batch.Build([]batch.Record{{Key: fmt.Append(nil, i%keys), Value: make([]byte, bytes)}})
-		l.ref.Append(&replica.Records{Batches: b, Epoch: -1, Done: func(a replica.Appended) {
+		l.ref.Append(&replica.AppendRequest{Batches: b, Epoch: -1, Done: func(a replica.AppendResult) {
 			if a.Err != nil {
 				l.t.Fatal(a.Err)
 			}
@@ -149,13 +149,13 @@ func TestCleanedByThePolicyOfTheMoment(t *testing.T) {
 	c := s.cleaner(1 << 30)
 	c.here.SetImage(s.image("compact", "compact"))
 	s[0].hear = func(m any) {
-		if _, ok := m.(*replica.Tend); ok {
+		if _, ok := m.(*replica.Maintain); ok {
 			c.here.SetImage(s.image("compact", "delete"))
 			s[1].produce(10, 1, 1)
 		}
 	}
 	s[1].hear = func(m any) {
-		if m, ok := m.(*replica.Tend); ok && m.Policy.Compact {
+		if m, ok := m.(*replica.Maintain); ok && m.Policy.Compact {
 			t.Error("a log is to be cleaned whose topic is not compacted any more")
 		}
 	}
@@ -196,7 +196,7 @@ func TestACleaningEndsWithItsPolicy(t *testing.T) {
 	c.here.SetImage(s.image("compact"))
 	kept := 0
 	s[0].hear = func(m any) {
-		if _, ok := m.(*replica.Keep); ok {
+		if _, ok := m.(*replica.AppendCompacted); ok {
 			kept++
 			c.here.SetImage(s.image("delete"))
 		}
@@ -226,7 +226,7 @@ func TestACleaningFitsOnTheDisk(t *testing.T) {
 		cleaner.here.SetImage(s.image("compact"))
 		kept := 0
 		s[0].hear = func(m any) {
-			if _, ok := m.(*replica.Keep); ok {
+			if _, ok := m.(*replica.AppendCompacted); ok {
 				kept++
 			}
 		}

@@ -25,9 +25,9 @@ func (u *Upkeep) Retain() {
 			expiration = 0 // no reading is put into a log
 		}
 		u.led(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
-			ref.Send(&replica.Tend{Policy: t.Settings().Policy, Now: now.ms, Retain: true, Expiration: expiration, Done: func(t replica.Tended) {
-				if t.Trimmed >= 0 {
-					u.here.Log.Info("old records are deleted", "topic", p.Topic, "partition", p.Index, "log_start", t.Trimmed)
+			ref.Send(&replica.Maintain{Policy: t.Settings().Policy, Now: now.ms, EnforceRetention: true, Expiration: expiration, Done: func(t replica.MaintenanceResult) {
+				if t.NewLogStart >= 0 {
+					u.here.Log.Info("old records are deleted", "topic", p.Topic, "partition", p.Index, "log_start", t.NewLogStart)
 				}
 			}})
 		})

@@ -31,7 +31,7 @@ func TestCompactionRequiresCurrentPolicy(t *testing.T) {
 		}
 		compacted := false
 		s[0].hear = func(m any) {
-			_, ok := m.(*replica.Keep)
+			_, ok := m.(*replica.AppendCompacted)
 			compacted = compacted || ok
 		}
 		if c.cleanAll(1); compacted != tc.want {

@@ -36,7 +36,7 @@ func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
 		}
 		switch {
 		case !ok:
-			h.ref.Send(replica.StepOf(from, *m))
+			h.ref.Send(replica.NewStep(from, *m))
 		case answer.Message != nil:
 			answers.add(m.RaftGroup, answer)
 		}

@@ -33,7 +33,7 @@ func (hs *Hosting) Tick() {
 		for i := range all {
 			at := hurried.at(i, len(all))
 			switch r := all[at]; {
-			case !r.IsIdle() && (r.HandsOver() || hurried.free() && r.Hurries()):
+			case !r.IsIdle() && (r.IsTransferringLeadership() || hurried.free() && r.NeedsEveryTick()):
 				r.Send(one)
 				hurried.take(at)
 			case (uint64(r.RaftGroup)%parts*(calmTicks/parts)+now)%calmTicks == 0:

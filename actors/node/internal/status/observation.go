@@ -64,7 +64,7 @@ type ReplicaReading struct {
 	Topic     string // __meta for the metadata
 	Partition int32
 	Wanted    int // replicas that should be in sync: those that vote, or shall
-	Standing  replica.Standing
+	Standing  replica.Status
 	View      *replica.View
 
 	total *replica.FinalCounters
@@ -138,11 +138,11 @@ func (o *Observer) aside(ctx context.Context, within time.Duration, gather func(
 
 // readReplicas asks replicas where they stand.
 func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, running []*replica.Ref) []ReplicaReading {
-	answers := nodectx.NewCollectorExpecting[replica.Standing](len(running))
+	answers := nodectx.NewCollectorExpecting[replica.Status](len(running))
 	refs := make(map[storage.RaftGroupID]*replica.Ref, len(running))
 	for _, ref := range running {
 		refs[ref.RaftGroup] = ref
-		ref.Send(&replica.Observe{Done: func(s replica.Standing) { answers.Add(s) }, Gone: func() { answers.Add() }})
+		ref.Send(&replica.GetStatus{Done: func(s replica.Status) { answers.Add(s) }, Gone: func() { answers.Add() }})
 	}
 	all := make([]ReplicaReading, 0, len(running))
 	for _, s := range answers.Wait(ctx, o.here) {
@@ -160,7 +160,7 @@ func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, runn
 
 // readingOf tells of which partition a replica is, and how many of it should be in sync. Learners
 // and readers never count as that. False if the partition was deleted meanwhile.
-func readingOf(image *metadata.Image, s replica.Standing) (ReplicaReading, bool) {
+func readingOf(image *metadata.Image, s replica.Status) (ReplicaReading, bool) {
 	if s.RaftGroup == metadata.MetaRaftGroup {
 		return ReplicaReading{Topic: nodectx.MetaTopic, Wanted: s.Voters, Standing: s}, true
 	}

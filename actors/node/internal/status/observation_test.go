@@ -140,7 +140,7 @@ func TestOnlyVotersAreWanted(t *testing.T) {
 	p := &metadata.Partition{Topic: "t", Index: 2, RaftGroup: 300, Replicas: []metadata.Replica{{Node: 1}, {Node: 2}, {Node: 3}, {Node: 4, Role: metadata.Reader}}}
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{nil, nil, p}}}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{300: {Topic: "t", Partition: 2}}}
 	for _, raftGroup := range []storage.RaftGroupID{metadata.MetaRaftGroup, 300} {
-		if r, ok := readingOf(image, replica.Standing{RaftGroup: raftGroup, Members: 4, Voters: 3}); !ok || r.Wanted != 3 {
+		if r, ok := readingOf(image, replica.Status{RaftGroup: raftGroup, Members: 4, Voters: 3}); !ok || r.Wanted != 3 {
 			t.Errorf("%s wants %d replicas in sync, 3 vote", r.Topic, r.Wanted)
 		}
 	}

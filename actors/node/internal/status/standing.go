@@ -42,8 +42,8 @@ func (o *Observer) standingHere(ctx context.Context, s storage.RaftGroupID) (clu
 	if ref == nil {
 		return clusterinfo.QuorumStatus{}, errNotLeading
 	}
-	asked := nodectx.NewCollectorExpecting[replica.Standing](1)
-	ref.Send(&replica.Observe{Done: func(s replica.Standing) { asked.Add(s) }, Gone: func() { asked.Add() }})
+	asked := nodectx.NewCollectorExpecting[replica.Status](1)
+	ref.Send(&replica.GetStatus{Done: func(s replica.Status) { asked.Add(s) }, Gone: func() { asked.Add() }})
 	for _, at := range asked.Wait(ctx, o.here) {
 		if at.Established {
 			return o.standingOf(at), nil
@@ -53,13 +53,13 @@ func (o *Observer) standingHere(ctx context.Context, s storage.RaftGroupID) (clu
 }
 
 // standingOf makes of what a leader says what is told of it.
-func (o *Observer) standingOf(at replica.Standing) clusterinfo.QuorumStatus {
+func (o *Observer) standingOf(at replica.Status) clusterinfo.QuorumStatus {
 	out := clusterinfo.QuorumStatus{Leader: o.here.ID, Epoch: int32(at.Term), Commit: at.Commit, Members: []clusterinfo.ReplicaProgress{
 		{Replica: at.Replica, Node: o.here.ID, RecentActive: true, Match: at.Last},
 	}}
 	for _, f := range at.Followers {
 		out.Members = append(out.Members, clusterinfo.ReplicaProgress{
-			Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.InReach,
+			Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable,
 			Match: at.Last - f.Lag, Lag: f.Lag, LagTime: f.Behind,
 		})
 	}

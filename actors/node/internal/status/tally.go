@@ -34,7 +34,7 @@ func (t *tally) rest(read []ReplicaReading, image *metadata.Image) map[string]re
 		if heard[of] {
 			continue
 		}
-		if all := of.Read(); all != nil {
+		if all := of.Load(); all != nil {
 			t.gone[c.topic] = t.gone[c.topic].Plus(*all)
 			delete(t.last, of)
 			continue

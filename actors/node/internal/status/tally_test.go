@@ -30,11 +30,11 @@ func TestSumsDoNotGoBack(t *testing.T) {
 	look("both answer", "orders", 30, of(stays, 10), of(leaves, 20))
 	look("one is silent", "orders", 31, of(stays, 11))
 	look("it answers again", "orders", 36, of(stays, 11), of(leaves, 25))
-	leaves.End(replica.Counters{Records: 27})
+	leaves.Store(replica.Counters{Records: 27})
 	look("it stopped while it was asked", "orders", 38, of(stays, 11), of(leaves, 27))
 	look("it has gone", "orders", 38, of(stays, 11))
 	look("nobody answers", "orders", 38)
-	stays.End(replica.Counters{Records: 12})
+	stays.Store(replica.Counters{Records: 12})
 	image.Topics = nil
 	look("the topic is deleted", "", 39)
 	look("that lasts", "", 39)

@@ -180,8 +180,8 @@ func behindOf(read []ReplicaReading) (all []health.LaggingReplica) {
 	for i := range read {
 		s := &read[i].Standing
 		for _, f := range s.Followers {
-			if ms := f.Behind.Milliseconds(); s.Established && (ms >= health.StallThresholdMS || !f.InReach) {
-				all = append(all, health.LaggingReplica{RaftGroup: s.RaftGroup, Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.InReach, Entries: f.Lag, MS: ms})
+			if ms := f.Behind.Milliseconds(); s.Established && (ms >= health.StallThresholdMS || !f.Reachable) {
+				all = append(all, health.LaggingReplica{RaftGroup: s.RaftGroup, Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable, Entries: f.Lag, MS: ms})
 			}
 		}
 	}

@@ -6,30 +6,29 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 )
 
-// turns is a clock with readings that a test can predict: each turn begins at the moment it is
-// told.
-func turns() (*latencyTracker, *latency.Recorder, func(latency.Timestamp)) {
+// newTestTracker returns a tracker, its recorder and a function that sets the batch start time.
+func newTestTracker() (*latencyTracker, *latency.Recorder, func(latency.Timestamp)) {
 	s := &latency.Recorder{}
 	c := &latencyTracker{stages: s}
 	return c, s, func(at latency.Timestamp) { c.batchStart = at }
 }
 
-func TestClockFollowsProposals(t *testing.T) {
-	c, s, turn := turns()
-	turn(1000)
-	c.onRequestDequeued(&Records{sent: 400})
-	c.onRequestDequeued(&Records{}) // not sent by a Ref
+func TestLatencyTrackerRecordsStages(t *testing.T) {
+	c, s, setBatchStart := newTestTracker()
+	setBatchStart(1000)
+	c.onRequestDequeued(&AppendRequest{sent: 400})
+	c.onRequestDequeued(&AppendRequest{}) // not sent by a Ref
 	c.onWriteSubmitted(7, plainWrite)
 	c.onProposed(7, [][]byte{make([]byte, 30), make([]byte, 12)})
-	turn(2000)
+	setBatchStart(2000)
 	c.onWriteSubmitted(9, plainWrite)
 	c.onProposed(9, [][]byte{make([]byte, 1)})
-	turn(5000)
+	setBatchStart(5000)
 	c.onWriteDurable()
 	c.onApplied(7)
-	turn(8000)
+	setBatchStart(8000)
 	c.onWriteDurable()
-	turn(8100)
+	setBatchStart(8100)
 	c.onApplied(9)
 	if got := s.Queue.Read(); got.Count != 1 || got.Sum != 600 {
 		t.Errorf("queue: %+v, want one of 600", got)
@@ -44,32 +43,32 @@ func TestClockFollowsProposals(t *testing.T) {
 		t.Errorf("apply: %+v, want two", got)
 	}
 	if len(c.writes)+len(c.proposals) != 0 {
-		t.Errorf("it still holds %d writes and %d proposals", len(c.writes), len(c.proposals))
+		t.Errorf("got %d pending writes and %d proposals, want 0", len(c.writes), len(c.proposals))
 	}
 }
 
-func TestClockForgetsWhatADeposedLeaderProposed(t *testing.T) {
-	c, s, turn := turns()
-	turn(1)
+func TestLatencyTrackerDropsProposalsOnLeadershipLoss(t *testing.T) {
+	c, s, setBatchStart := newTestTracker()
+	setBatchStart(1)
 	c.onWriteSubmitted(3, plainWrite)
 	c.onProposed(3, nil)
 	c.onLeadershipLost()
 	c.onWriteDurable()
 	c.onApplied(3)
 	if got := s.Replicate.Read(); got.Count != 0 {
-		t.Errorf("replicate: %+v, want nothing: the entry may be another leader's", got)
+		t.Errorf("replicate: got %+v, want no samples after leadership loss", got)
 	}
 }
 
-func TestClockWithoutStages(t *testing.T) {
+func TestLatencyTrackerWithoutStages(t *testing.T) {
 	var c latencyTracker
 	c.beginBatch()
-	c.onRequestDequeued(&Records{sent: 1})
+	c.onRequestDequeued(&AppendRequest{sent: 1})
 	c.onWriteSubmitted(1, plainWrite)
 	c.onProposed(1, nil)
 	c.onWriteDurable()
 	c.onApplied(1)
 	if len(c.writes)+len(c.proposals) != 0 {
-		t.Error("a clock without stages holds on to something")
+		t.Error("tracker leaked pending writes or proposals")
 	}
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-// history is a partition beside a model of it: all that was ever written, by offset, and where the
-// last record of each key is. What happens is drawn by seed.
-type history struct {
-	*alone
+// logModel runs seeded random operations on a partition. It tracks every written record and the
+// latest offset of each key.
+type logModel struct {
+	*singleNode
 	*rand.Rand
 	t       testing.TB
 	written []batch.Record
@@ -27,12 +27,12 @@ type history struct {
 	now     int64
 }
 
-func newHistory(t testing.TB, n *alone, seed uint64) *history {
-	return &history{alone: n, Rand: rand.New(rand.NewPCG(seed, 0)), t: t, latest: map[string]int64{}, now: 10_000}
+func newLogModel(t testing.TB, n *singleNode, seed uint64) *logModel {
+	return &logModel{singleNode: n, Rand: rand.New(rand.NewPCG(seed, 0)), t: t, latest: map[string]int64{}, now: 10_000}
 }
 
 // write produces a batch over few keys; some records are tombstones, some have no key or no time.
-func (h *history) write() {
+func (h *logModel) write() {
 	h.t.Helper()
 	all := make([]batch.Record, 1+h.IntN(6))
 	for i := range all {
@@ -53,7 +53,7 @@ func (h *history) write() {
 		h.t.Fatal(err)
 	}
 	base := int64(len(h.written))
-	h.ref.Append(&Records{Batches: b, Epoch: -1, Done: func(a Appended) {
+	h.ref.Append(&AppendRequest{Batches: b, Epoch: -1, Done: func(a AppendResult) {
 		if a.Err != nil || a.BaseOffset != base {
 			h.t.Fatalf("appended at %d, want %d: %v", a.BaseOffset, base, a.Err)
 		}
@@ -67,8 +67,8 @@ func (h *history) write() {
 	}
 }
 
-// tidy has the log cleaned, trimmed by age or by a client.
-func (h *history) tidy() {
+// trimOrCompact randomly runs DeleteRecords, time retention or compaction.
+func (h *logModel) trimOrCompact() {
 	h.t.Helper()
 	v := h.ref.View()
 	switch h.IntN(4) {
@@ -79,14 +79,14 @@ func (h *history) tidy() {
 			}
 		}})
 	case 1:
-		policy := compacted
+		policy := compactPolicy
 		policy.Delete, policy.Compact, policy.RetentionMS = true, false, 10_000
-		h.tend(policy, h.now)
+		h.runMaintenance(policy, h.now)
 	default:
-		policy := compacted
+		policy := compactPolicy
 		policy.TombstoneMS = 2000
-		t := h.tend(policy, h.now)
-		if !t.Due {
+		t := h.runMaintenance(policy, h.now)
+		if !t.CompactionDue {
 			return
 		}
 		if _, _, err := (&Compactor{Runtime: actors.Goroutines{}}).Compact(h.ref, t); err != nil {
@@ -95,67 +95,67 @@ func (h *history) tidy() {
 	}
 }
 
-func (h *history) step() {
+func (h *logModel) step() {
 	h.t.Helper()
 	h.now += int64(h.IntN(600))
-	switch what := h.IntN(20); {
-	case what < 13:
+	switch op := h.IntN(20); {
+	case op < 13:
 		h.write()
-	case what < 19:
-		h.tidy()
+	case op < 19:
+		h.trimOrCompact()
 	default:
 		h.restart()
 	}
 }
 
-// kept is what a consumer of all that is kept sees, by the model's own account.
-func (h *history) kept(v *View) []batch.Record {
+// checkRetainedRecords reads the entire log, verifies it against the model and returns the records.
+func (h *logModel) checkRetainedRecords(v *View) []batch.Record {
 	h.t.Helper()
 	seen := h.readView(v, v.LogStart)
 	last := int64(-1)
-	there := map[int64]bool{}
+	present := map[int64]bool{}
 	for _, r := range seen {
 		want := h.written[r.Offset]
 		if r.Offset <= last || !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) || r.Timestamp != want.Timestamp {
-			h.t.Fatalf("offset %d after %d is not as it was written", r.Offset, last)
+			h.t.Fatalf("record at offset %d (after %d) is out of order or modified", r.Offset, last)
 		}
-		last, there[r.Offset] = r.Offset, true
+		last, present[r.Offset] = r.Offset, true
 	}
 	for key, offset := range h.latest {
-		if offset >= v.LogStart && h.written[offset].Value != nil && !there[offset] {
-			h.t.Fatalf("the last record of key %s, %d, is gone", key, offset)
+		if offset >= v.LogStart && h.written[offset].Value != nil && !present[offset] {
+			h.t.Fatalf("latest record of key %s at offset %d is missing", key, offset)
 		}
 	}
 	for offset := max(v.LogStart, v.Source().Cleaned.Upto); offset < v.HighWatermark; offset++ {
-		if !there[offset] {
-			h.t.Fatalf("offset %d was never cleaned and is gone", offset)
+		if !present[offset] {
+			h.t.Fatalf("uncompacted offset %d is missing", offset)
 		}
 	}
 	return seen
 }
 
-// check holds all that a view answers against the model.
-func (h *history) check() {
+// check compares all view queries with the model.
+func (h *logModel) check() {
 	h.t.Helper()
 	v := h.ref.View()
 	if v.HighWatermark != int64(len(h.written)) {
-		h.t.Fatalf("the log ends at %d, %d records were written", v.HighWatermark, len(h.written))
+		h.t.Fatalf("high watermark = %d, want %d", v.HighWatermark, len(h.written))
 	}
-	seen := h.kept(v)
+	seen := h.checkRetainedRecords(v)
 	if v.LogStart < v.HighWatermark {
 		from := v.LogStart + h.Int64N(v.HighWatermark-v.LogStart)
 		h.readView(v, from)
 		stored := *v
-		stored.Remember(nil, nil) // as if nothing were in memory
+		stored.Remember(nil, nil) // bypass the caches
 		h.readView(&stored, from)
-		h.checkBelow(&stored, from)
+		h.checkBoundedRead(&stored, from)
 	}
 	h.checkTimes(v, seen)
 	h.checkEpochs(v)
 }
 
-// checkBelow reads up to an offset that is not the end, as who reads committed transactions alone.
-func (h *history) checkBelow(v *View, from int64) {
+// checkBoundedRead reads up to a random offset, like a read_committed consumer.
+func (h *logModel) checkBoundedRead(v *View, from int64) {
 	h.t.Helper()
 	upto := from + 1 + h.Int64N(v.HighWatermark-from)
 	chunks, err := v.Read(from, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: upto})
@@ -167,8 +167,8 @@ func (h *history) checkBelow(v *View, from int64) {
 	}
 }
 
-// checkTimes holds ListOffsets by time against the records.
-func (h *history) checkTimes(v *View, seen []batch.Record) {
+// checkTimes verifies ListOffsets timestamp lookups.
+func (h *logModel) checkTimes(v *View, seen []batch.Record) {
 	h.t.Helper()
 	first := func(ms int64) int64 {
 		for _, r := range seen {
@@ -198,13 +198,12 @@ func (h *history) checkTimes(v *View, seen []batch.Record) {
 	}
 }
 
-// checkEpochs asks as a consumer that read up to some offset does whether what it read is still
-// there.
-func (h *history) checkEpochs(v *View) {
+// checkEpochs verifies that OffsetForLeaderEpoch never reports a truncation.
+func (h *logModel) checkEpochs(v *View) {
 	h.t.Helper()
 	for offset, epoch := range h.epochs {
 		if got, end := v.EpochEnd(epoch); got != epoch || end <= int64(offset) {
-			h.t.Fatalf("who read offset %d in epoch %d is told of (%d, %d)", offset, epoch, got, end)
+			h.t.Fatalf("offset %d, epoch %d: EpochEnd = (%d, %d), which implies truncation", offset, epoch, got, end)
 		}
 		if got := v.EpochOf(int64(offset)); int64(offset) >= v.LogStart && got != epoch {
 			h.t.Fatalf("offset %d has epoch %d, not %d", offset, got, epoch)
@@ -212,13 +211,12 @@ func (h *history) checkEpochs(v *View) {
 	}
 }
 
-// Whatever a log goes through, writes, cleanings, trims, retention and restarts with other leaders,
-// it holds the last value of every key at its offset, every reader comes to its end, and what is
-// answered by time and by epoch agrees with the records.
-func TestLogsAgreeWithTheirHistory(t *testing.T) {
+// After any sequence of writes, compactions, trims and restarts, the log retains the latest value
+// of each key at its offset, reads make progress, and timestamp and epoch lookups are correct.
+func TestLogMatchesModel(t *testing.T) {
 	for seed := range uint64(15) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			h := newHistory(t, newAlone(t), seed)
+			h := newLogModel(t, newSingleNode(t), seed)
 			for range 50 {
 				h.step()
 				h.check()
@@ -227,8 +225,8 @@ func TestLogsAgreeWithTheirHistory(t *testing.T) {
 	}
 }
 
-// The same on the store of a node, which forgets nothing and gives back what is not needed.
-func TestStoredLogsAgreeWithTheirHistory(t *testing.T) {
+// This variant uses the Badger store, which persists entries and reclaims space.
+func TestLogMatchesModelOnBadger(t *testing.T) {
 	dir := t.TempDir()
 	var store *badger.Store
 	open := func() storage.Store {
@@ -243,7 +241,7 @@ func TestStoredLogsAgreeWithTheirHistory(t *testing.T) {
 		}
 		return store
 	}
-	h := newHistory(t, newAloneOn(t, open(), open), 1)
+	h := newLogModel(t, newSingleNodeWithStore(t, open(), open), 1)
 	t.Cleanup(func() { store.Close() })
 	for range 60 {
 		h.step()

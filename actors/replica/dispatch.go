@@ -1,0 +1,145 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/troupe-mq/troupe/raft"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// SetDraining reports whether the node is draining. Replicas on a draining node do not start fast
+// elections.
+type SetDraining struct{ On bool }
+
+// isrTicks is the ISR update interval. It permits one update per mailbox batch, because each update
+// compares followers with the commit index of the previous update.
+const isrTicks = raft.HeartbeatTicks
+
+// dispatchBatch processes the coalesced ticks and then the other messages. On an overloaded node
+// the leader's heartbeat may be in the next frame, so counting every queued tick would trigger
+// needless elections and add load. On error, it quarantines the replica and returns the unprocessed
+// messages.
+func (a *Actor) dispatchBatch(messages []any) (unprocessed []any) {
+	ticks := coalesceTicks(messages)
+	if ticks > 0 {
+		if err := a.tick(ticks); err != nil {
+			a.quarantine(err)
+			return messages
+		}
+	}
+	for i, m := range messages {
+		if _, isTick := m.(*Tick); isTick {
+			continue
+		}
+		if err := a.handleMessage(m); err != nil {
+			a.quarantine(err)
+			return messages[i+1:]
+		}
+	}
+	if ticks > 0 {
+		a.maybeCampaign()
+	}
+	return nil
+}
+
+// coalesceTicks returns the sum of the ticks in messages, capped at the heartbeat interval or the
+// largest single Tick, whichever is greater.
+func coalesceTicks(messages []any) int {
+	largest, total := 0, 0
+	for _, m := range messages {
+		if t, ok := m.(*Tick); ok {
+			largest, total = max(largest, t.Ticks), total+t.Ticks
+		}
+	}
+	return max(largest, min(total, raft.HeartbeatTicks))
+}
+
+func (a *Actor) tick(n int) error {
+	if err := a.replayIdleHeartbeats(); err != nil {
+		return err
+	}
+	a.sawHeartbeat = a.status.Role == raft.Leader
+	a.ref.followerReads.tick(a.ticks + 1)
+	for range n {
+		a.ticks++
+		a.replica.Tick()
+		if a.status.Role == raft.Leader && a.ticks%isrTicks == 0 {
+			a.inSync = a.replica.InSync()
+		}
+		a.reconcileMembership()
+	}
+	return nil
+}
+
+// nodeOf returns the node that hosts replica r, or noNode if unknown.
+func (a *Actor) nodeOf(r storage.ReplicaID) metadata.NodeID {
+	if node := a.members.NodeOf(r); node != noNode {
+		return node
+	}
+	if node, ok := a.unknownReplicas[r]; ok {
+		return node
+	}
+	return noNode
+}
+
+// recordUnknownSender records the node of a sender that is missing from the local metadata. The
+// sender may be the metadata leader, which cannot deliver newer metadata unless it receives
+// responses.
+func (a *Actor) recordUnknownSender(m *Step) {
+	from := storage.ReplicaID(m.Message.GetFrom())
+	if a.members.NodeOf(from) != noNode {
+		return
+	}
+	if a.unknownReplicas == nil {
+		a.unknownReplicas = make(map[storage.ReplicaID]metadata.NodeID)
+	}
+	a.unknownReplicas[from] = m.From
+}
+
+// transferLeadership starts a leadership transfer. If to is 0, it selects the in-sync voter with
+// the longest log.
+func (a *Actor) transferLeadership(to storage.ReplicaID) {
+	if a.status.Role != raft.Leader {
+		return
+	}
+	if to == 0 {
+		to = a.bestTransferTarget()
+	}
+	if to != 0 && to != a.ref.Replica {
+		a.replica.TransferLeadership(to)
+	}
+}
+
+func (a *Actor) bestTransferTarget() storage.ReplicaID {
+	var best raft.Progress
+	for _, p := range a.replica.Progress() {
+		if p.Replica != a.ref.Replica && !p.Learner && p.Match >= best.Match && slices.Contains(a.inSync, p.Replica) {
+			best = p
+		}
+	}
+	return best.Replica
+}
+
+// startCheckpoint writes a checkpoint. c completes when all writes are durable.
+func (a *Actor) startCheckpoint(c *Checkpoint) error {
+	a.pendingCheckpoints = append(a.pendingCheckpoints, c)
+	fx, err := a.replica.Checkpoint()
+	a.executeEffects(fx)
+	return err
+}
+
+func (a *Actor) maybeCompleteCheckpoints() {
+	if len(a.pendingCheckpoints) == 0 || !a.replica.Durable() {
+		return
+	}
+	a.releaseCheckpointWaiters()
+}
+
+// releaseCheckpointWaiters completes all pending Checkpoint requests.
+func (a *Actor) releaseCheckpointWaiters() {
+	for _, c := range a.pendingCheckpoints {
+		c.Done()
+	}
+	a.pendingCheckpoints = nil
+}

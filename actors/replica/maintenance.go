@@ -1,0 +1,120 @@
+package replica
+
+import (
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// Maintain requests that the leader evaluate the topic's retention and compaction policy.
+type Maintain struct {
+	Policy           partition.Policy
+	Now              int64 // Unix milliseconds
+	EnforceRetention bool  // propose a trim if time or size retention is exceeded
+	// Expiration is the idle producer expiration time, in milliseconds. If EnforceRetention is set,
+	// the leader appends a clock entry when due, which expires producers. The time is shortened
+	// while the partition has too many producers.
+	Expiration int64
+	// Done is called exactly once. It must not block.
+	Done func(MaintenanceResult)
+}
+
+// MaintenanceResult is the outcome of a Maintain request.
+type MaintenanceResult struct {
+	Err           *protocol.Error // set if the replica is not the leader
+	Compaction    partition.Cleaning
+	CompactionDue bool  // the caller should run Compaction
+	NewLogStart   int64 // offset of the staged trim, or -1
+	Epoch         int32
+}
+
+// AppendCompacted requests that the leader append an entry produced by log compaction.
+type AppendCompacted struct {
+	Entry []byte // must not be modified after sending
+	Epoch int32  // leader epoch at the start of the compaction; must still be current
+	// Done is called exactly once, when the entry is applied or this leader can no longer apply it.
+	// It must not block.
+	Done func(*protocol.Error)
+}
+
+// leaderRequest is a request that is queued until the leader builds its next proposal.
+type leaderRequest interface {
+	actors.Request
+	stage(*partitionHandler)
+	reject(*protocol.Error)
+}
+
+func (m *AppendRequest) stage(c *partitionHandler) {
+	if m.Transaction == nil || !c.deferUntilVerified(m) {
+		c.stageRecords(m)
+	}
+}
+
+func (m *AppendRequest) reject(cause *protocol.Error) {
+	m.Done(AppendResult{Err: cause, BaseOffset: -1, LogAppendTime: -1, LogStart: -1})
+}
+
+func (m *Trim) stage(c *partitionHandler) { c.stageTrim(m) }
+
+func (m *Trim) reject(cause *protocol.Error) { m.Done(-1, cause) }
+
+func (m *Maintain) reject(cause *protocol.Error) {
+	m.Done(MaintenanceResult{Err: cause, NewLogStart: -1})
+}
+
+func (m *Maintain) stage(c *partitionHandler) {
+	t := MaintenanceResult{NewLogStart: -1, Epoch: c.epoch}
+	if to := c.machine.Expired(m.Policy, m.Now); m.EnforceRetention && to > c.machine.Start() {
+		if _, _, err := c.machine.StageTrim(to); err == nil {
+			t.NewLogStart = to
+		}
+	}
+	if m.EnforceRetention && m.Expiration > 0 {
+		c.machine.ForgetTurnedAway(m.Now)
+		if expiration := c.machine.Remembers(m.Now, m.Expiration, c.producers.partitionLimit()); c.machine.ClockDue(m.Now, expiration) {
+			c.machine.StageClock(m.Now, expiration)
+		}
+	}
+	t.Compaction, t.CompactionDue = c.machine.Cleanable(m.Policy, m.Now)
+	m.Done(t)
+}
+
+// pendingCompactionEntry is a compaction entry that is staged but not applied.
+type pendingCompactionEntry struct {
+	position int    // within its proposal
+	index    uint64 // log index, or 0 until proposed
+	done     func(*protocol.Error)
+}
+
+func (m *AppendCompacted) reject(cause *protocol.Error) { m.Done(cause) }
+
+func (m *AppendCompacted) stage(c *partitionHandler) {
+	if m.Epoch != c.epoch {
+		m.reject(notLeader(0))
+		return
+	}
+	at, err := c.machine.StageEntry(m.Entry)
+	if err != nil {
+		m.reject(notLeader(0))
+		return
+	}
+	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: at, done: m.Done})
+}
+
+// assignCompactionIndexes sets the log indexes of the compaction entries in the proposal that
+// starts at first.
+func (c *partitionHandler) assignCompactionIndexes(first uint64) {
+	for i := range c.compactionEntries {
+		if k := &c.compactionEntries[i]; k.index == 0 {
+			k.index = first + uint64(k.position)
+		}
+	}
+}
+
+// completeCompactionEntries completes the AppendCompacted requests through index applied.
+func (c *partitionHandler) completeCompactionEntries(applied uint64) {
+	for len(c.compactionEntries) > 0 && c.compactionEntries[0].index > 0 && c.compactionEntries[0].index <= applied {
+		c.compactionEntries[0].done(nil)
+		c.compactionEntries = c.compactionEntries[1:]
+	}
+}

@@ -1,0 +1,35 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+// Acknowledged records must be readable on any connection, so the view is published before the
+// response is sent.
+func TestViewPublishedBeforeResponse(t *testing.T) {
+	n := newSingleNode(t)
+	responses := 0
+	for range 3 {
+		n.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}, {Value: []byte("b")}}), Epoch: -1, Done: func(a AppendResult) {
+			if a.Err != nil {
+				t.Fatal(a.Err)
+			}
+			if visible := n.ref.View().HighWatermark; visible < a.BaseOffset+2 {
+				t.Errorf("offsets %d and %d were acknowledged at high watermark %d", a.BaseOffset, a.BaseOffset+1, visible)
+			}
+			responses++
+		}})
+	}
+	n.ref.Send(&Trim{Offset: 2, Done: func(start int64, err *protocol.Error) {
+		if visible := n.ref.View().LogStart; err != nil || start != 2 || visible != 2 {
+			t.Errorf("trim returned %d (%v) with log start %d, want 2", start, err, visible)
+		}
+		responses++
+	}})
+	if responses != 4 {
+		t.Fatalf("got %d responses, want 4", responses)
+	}
+}

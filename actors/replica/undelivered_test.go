@@ -1,0 +1,139 @@
+package replica
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// requestBuilders maps each request type name to a constructor that takes a completion callback.
+var requestBuilders = map[string]func(onDone func()) any{
+	"AppendRequest": func(onDone func()) any {
+		return &AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("x")}}), Epoch: -1, Done: func(AppendResult) { onDone() }}
+	},
+	"transactional AppendRequest": func(onDone func()) any {
+		b := batch.Build([]batch.Record{{Value: []byte("x")}})
+		b.SetProducer(7, 0, 0)
+		b.SetTransaction(true, false)
+		return &AppendRequest{Batches: b, Epoch: -1, Transaction: &txn.Join{}, Done: func(AppendResult) { onDone() }}
+	},
+	"EndTransaction": func(onDone func()) any {
+		return &EndTransaction{Marker: batch.Marker{ProducerID: 8}, Done: func(*protocol.Error) { onDone() }}
+	},
+	"Trim":            func(onDone func()) any { return &Trim{Offset: -1, Done: func(int64, *protocol.Error) { onDone() }} },
+	"Maintain":        func(onDone func()) any { return &Maintain{Done: func(MaintenanceResult) { onDone() }} },
+	"AppendCompacted": func(onDone func()) any { return &AppendCompacted{Epoch: -2, Done: func(*protocol.Error) { onDone() }} },
+	"ConfirmLeadership": func(onDone func()) any {
+		return &ConfirmLeadership{Epoch: 1, Done: func(*protocol.Error) { onDone() }}
+	},
+	"Barrier": func(onDone func()) any { return &Barrier{Epoch: 1, Done: func(*protocol.Error) { onDone() }} },
+	"DescribeProducers": func(onDone func()) any {
+		return &DescribeProducers{Done: func([]partition.ProducerState, *protocol.Error) { onDone() }}
+	},
+	"Checkpoint": func(onDone func()) any { return &Checkpoint{Done: onDone} },
+	"GetStatus":  func(onDone func()) any { return &GetStatus{Done: func(Status) { onDone() }, Gone: onDone} },
+	"ReadIndex":  nil, // may be dropped without a response
+	"Command":    nil, // see TestCommandFailsOnStoppedReplica
+}
+
+// Every struct in the package with a Done callback is a request and must appear in requestBuilders.
+func TestRequestBuildersCoverAllTypes(t *testing.T) {
+	files, _ := filepath.Glob("*.go")
+	for _, path := range files {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		f, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ast.Inspect(f, func(n ast.Node) bool {
+			spec, ok := n.(*ast.TypeSpec)
+			if !ok {
+				return true
+			}
+			if s, ok := spec.Type.(*ast.StructType); ok {
+				for _, field := range s.Fields.List {
+					_, function := field.Type.(*ast.FuncType)
+					if _, known := requestBuilders[spec.Name.Name]; function && len(field.Names) > 0 && field.Names[0].Name == "Done" && !known {
+						t.Errorf("request type %s is untested: add it to requestBuilders", spec.Name.Name)
+					}
+				}
+			}
+			return true
+		})
+	}
+}
+
+// Every request type is sent before, during and after shutdown.
+func TestRequestsCompleteOnceDuringStop(t *testing.T) {
+	system := actors.NewSystem(actors.Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
+	defer system.Shutdown()
+	var mu sync.Mutex // guards names and counts
+	var names []string
+	var counts []*atomic.Int64
+	for round := range 30 {
+		n := newSingleNode(t)
+		address, err := system.Spawn("replica", n.actor)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sendAll := func() {
+			mu.Lock()
+			defer mu.Unlock()
+			for name, build := range requestBuilders {
+				if build != nil {
+					count := new(atomic.Int64)
+					names, counts = append(names, name), append(counts, count)
+					address.Send(build(func() { count.Add(1) }))
+				}
+			}
+		}
+		n.ref.send = address.Send
+		sendAll()
+		done := make(chan struct{})
+		var wg sync.WaitGroup
+		if round%2 == 0 {
+			wg.Go(sendAll)
+		}
+		address.Stop(func() { close(done) })
+		sendAll()
+		<-done
+		wg.Wait()
+		sendAll()
+	}
+	firstIncomplete := func() string {
+		for i, c := range counts {
+			if n := c.Load(); n != 1 {
+				return names[i]
+			}
+		}
+		return ""
+	}
+	for deadline := time.Now().Add(time.Minute); firstIncomplete() != ""; <-time.After(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s did not complete exactly once", firstIncomplete())
+		}
+	}
+}
+
+// An undelivered metadata command fails without being proposed.
+func TestCommandFailsOnStoppedReplica(t *testing.T) {
+	var got []CommandResult
+	actors.NotifyUndelivered(&Command{Done: func(r CommandResult) { got = append(got, r) }})
+	if len(got) != 1 || got[0].Failed == nil || got[0].Proposed {
+		t.Fatalf("%+v", got)
+	}
+}
