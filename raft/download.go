@@ -77,7 +77,7 @@ func (r *Replica) containsPosition(p storage.Position) bool {
 
 // startOrResume starts or resumes the download for snapshot m. stored is the range already written
 // to the next generation.
-func (p *logDownload) startOrResume(m *raftpb.Message, at, start storage.Position, stored storage.Stretch) {
+func (p *logDownload) startOrResume(m *raftpb.Message, at, start storage.Position, stored storage.LogRange) {
 	same := p.snapshot != nil && p.snapshot.GetFrom() == m.GetFrom()
 	switch {
 	case same && at.Index < p.target.Index:
@@ -86,7 +86,7 @@ func (p *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 		return // duplicate
 	}
 	p.snapshot, p.start, p.target = m, start, at
-	if stored.Start.Index > start.Index || stored.Last.Index < start.Index || stored.Last.Index > at.Index || stored == (storage.Stretch{}) {
+	if stored.Start.Index > start.Index || stored.Last.Index < start.Index || stored.Last.Index > at.Index || stored == (storage.LogRange{}) {
 		stored.Last, same = start, false // the stored range is unusable
 	}
 	p.requestDue, p.idleTicks, p.retries = true, 0, 0
@@ -103,7 +103,7 @@ func (p *logDownload) restartStream(after storage.Position) {
 }
 
 // retry requests the missing entries again, or abandons the snapshot after maxChunkRetries.
-func (p *logDownload) retry(stored storage.Stretch) {
+func (p *logDownload) retry(stored storage.LogRange) {
 	if p.retries++; p.retries > maxChunkRetries {
 		p.snapshot, p.received = nil, nil
 		return
@@ -172,7 +172,7 @@ func (r *Replica) advanceDownload(fx *Effects) {
 		if c.First == p.start.Index+1 {
 			start = p.start
 		}
-		r.state.Next = storage.Stretch{Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()}}
+		r.state.Next = storage.LogRange{Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()}}
 		p.pendingWrites++
 		r.submitWrite(pendingWrite{isChunk: true, start: r.state.Start, chunkEntries: c.Entries}, fx)
 	}

@@ -75,7 +75,7 @@ func (w *world) caughtUp(leader, m *member) {
 func TestALogIsPulledWithItsSnapshot(t *testing.T) {
 	w, leader, late := behind(t, 200)
 	w.caughtUp(leader, late)
-	if s := w.held(late); s.Generation != 1 || s.Next != (storage.Stretch{}) || s.Last.Index-s.Start.Index < 20 {
+	if s := w.held(late); s.Generation != 1 || s.Next != (storage.LogRange{}) || s.Last.Index-s.Start.Index < 20 {
 		t.Fatalf("the late replica holds %+v", s)
 	}
 	if w.pulled != 1 || w.pulls < 3 {
@@ -184,7 +184,7 @@ func TestTheSourceStartsAnew(t *testing.T) {
 // another snapshot.
 func TestTheSourceTrimmedMeanwhile(t *testing.T) {
 	w, leader, late := behind(t, 200)
-	for w.held(late).Next == (storage.Stretch{}) {
+	for w.held(late).Next == (storage.LogRange{}) {
 		if !w.writesOne(late) {
 			w.tickAll()
 		}

@@ -238,7 +238,7 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 	}
 	if p.start != snap.Position {
 		r.state.Generation++
-		r.state.Next = storage.Stretch{}
+		r.state.Next = storage.LogRange{}
 	}
 	r.state.Start, r.state.Last = p.start, snap.Position
 	r.state.Commit = snap.Index

@@ -24,7 +24,7 @@ func MarkRestored(s Store) (Node, error) {
 	}
 	// The restored metadata may predate the newest replicas on this disk and not record that they
 	// started.
-	if err := s.SetBegun(0); err != nil {
+	if err := s.SetMaxCreatedReplica(0); err != nil {
 		return n, err
 	}
 	return n, s.WriteNode(n.Restored())

@@ -1,9 +1,8 @@
-// Package storage keeps what a node must not forget: the entries, the raft state and the
-// checkpoints of every replica it hosts.
+// Package storage defines a node's durable state: the log entries, Raft state and checkpoints of
+// every replica that it hosts.
 //
-// The contract is [Store]. storage/badger implements it on one Badger for the whole node;
-// storage/memory implements it in memory and can crash, so that tests and the simulator see what a
-// power cut leaves behind.
+// The contract is [Store]. storage/badger implements it with one Badger database per node.
+// storage/memory implements it in memory and simulates power loss for tests and the simulator.
 package storage
 
 import (
@@ -12,210 +11,210 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// NodeID is a broker's id as Kafka's clients see it. Chosen by the operator, >= 0.
+// NodeID is the Kafka broker ID. It is non-negative and assigned by the operator.
 type NodeID int32
 
-// ShardID names a shard, one Raft group. Allocated once by __meta, never reused. 0 is no shard.
+// RaftGroupID identifies a Raft group. The metadata Raft group allocates IDs and never reuses them.
+// Zero means none.
 type RaftGroupID uint64
 
-// ReplicaID names one member of a shard. Unique in the whole cluster, allocated once by __meta,
-// never reused: a replica that lost its disk comes back under another id. 0 is no replica.
+// ReplicaID identifies a Raft group member and is unique across the cluster. The metadata Raft
+// group allocates IDs and never reuses them, so a replica that loses its disk rejoins with a new
+// ID. Zero means none.
 type ReplicaID uint64
 
-// Position is a place in a shard's log.
+// Position identifies a Raft log entry by index and term.
 type Position struct {
 	Index uint64
 	Term  uint64
 }
 
-// Stretch is a part of a log: the entries behind Start up to Last. The zero value is none.
-type Stretch struct{ Start, Last Position }
+// LogRange is the range of entries (Start, Last]. The zero value means no range.
+type LogRange struct{ Start, Last Position }
 
-// State is the one small durable record of a replica. It is written in the same transaction as the
-// entries it speaks of, so that it never claims an entry that is not there.
+// State is a replica's durable metadata. It is written in the same transaction as the entries that
+// it describes, so it never refers to a missing entry.
 type State struct {
 	RaftGroup RaftGroupID
 	Replica   ReplicaID
-	// Generation is the keyspace of the entries that is current.
+	// Generation selects the key space that holds the current log.
 	Generation uint32
-	// Next is what is there of the log in generation Generation+1, which nothing reads yet: a log that
-	// is pulled from another replica piece by piece. The append whose State names that generation
-	// makes it current, in one transaction, and leaves Next empty.
-	Next Stretch
+	// Next is the stored range of generation Generation+1, which stages a log during snapshot
+	// transfer and is not yet readable. An append that increments Generation atomically activates
+	// that log and must leave Next empty.
+	Next LogRange
 
 	// Term, Vote and Commit are Raft's HardState.
 	Term, Vote, Commit uint64
 
-	// Start is the position just before the first entry kept: Raft's compacted position. Entries at or
-	// below it are not readable, even if their keys are still on disk.
+	// Start is Raft's compacted position, immediately before the first retained entry. Entries at
+	// or below it are unreadable, even if their keys are still on disk.
 	Start Position
-	// Last is the position of the last entry; Last == Start in an empty log. Entries above it are not
-	// readable, even if a truncated tail still lies on disk.
+	// Last is the position of the last entry, or Start if the log is empty. Entries above it are
+	// unreadable, even if a truncated tail is still on disk.
 	Last Position
 }
 
-// Checkpoint is a machine's state as of an applied entry: where a restarted replica resumes
-// applying. Invariant: State.Start.Index <= Checkpoint.Index <= State.Last.Index.
+// Checkpoint is the serialized state machine at an applied entry. A restarted replica resumes
+// applying from it. Invariant: State.Start.Index <= Checkpoint.Index <= State.Last.Index.
 type Checkpoint struct {
 	Position                   // the last entry contained in Machine
-	Conf     *raftpb.ConfState // the shard's members as of Position; never nil
-	Machine  []byte            // what the machine's Snapshot returned
+	Conf     *raftpb.ConfState // Raft membership at Position; never nil
+	Machine  []byte            // result of the state machine's Snapshot method
 }
 
-// Append is what one replica asks to be made durable in one go.
+// Append is an atomic update to one replica's durable state.
 type Append struct {
-	// State is the whole state record as it shall be after this append. It names the replica and, with
-	// Last, truncates: whatever lies above State.Last is gone.
+	// State is the complete replica state after the append. It identifies the replica. Entries
+	// above State.Last are truncated.
 	State State
-	// Entries are contiguous and end at State.Last; empty if only the state changes. What the log held
-	// at or above Entries[0].Index is discarded. Not retained after Write returns; never mutated.
+	// Entries are contiguous and end at State.Last, or are empty if only the state changes. They
+	// replace stored entries from Entries[0].Index onward. The store never modifies them and does
+	// not retain them after Write returns.
 	Entries []*raftpb.Entry
-	// NextEntries are contiguous and end at State.Next.Last. They begin behind State.Next.Start, and
-	// then nothing else is left in the next generation, or they continue what is there. Not together
-	// with a change of generation.
+	// NextEntries are contiguous and end at State.Next.Last. They either extend the next generation
+	// or, if they start directly after State.Next.Start, replace it. They must be empty if the
+	// generation changes.
 	NextEntries []*raftpb.Entry
-	// Checkpoint replaces the replica's checkpoint; nil leaves it.
+	// Checkpoint, if non-nil, replaces the replica's checkpoint.
 	Checkpoint *Checkpoint
-	// Remove deletes the replica and all it owns; the other fields but State.Shard and State.Replica
-	// are then ignored. The id leaves a tombstone: writing to it again is an error.
+	// Remove deletes the replica and its data, leaving a tombstone that rejects further writes. All
+	// other fields except State.RaftGroup and State.Replica are ignored.
 	Remove bool
-	// Distrust makes the replica suspect for good, as if it had failed the check at open: what it
-	// holds was found to be less than it promised. The other fields but State.Shard and State.Replica
-	// are then ignored.
-	Distrust bool
-	// Cold tells that nobody is expected to read Entries on this node: a store need not keep them in
-	// any cache. It is advice, is not stored, and changes nothing of what is durable or can be read.
+	// Quarantine permanently marks a replica that lost acknowledged data as suspect, as if it had
+	// failed verification on open. All other fields except State.RaftGroup and State.Replica are
+	// ignored.
+	Quarantine bool
+	// Cold hints that Entries are unlikely to be read on this node and need not be cached. It is
+	// not persisted and does not affect durability or read results.
 	Cold bool
 }
 
-// Node is what a node knows about itself before it can talk to anyone.
+// Node is the persistent identity record that a node loads before it contacts its peers.
 type Node struct {
-	ClusterID   string `json:"ClusterID"` // empty until the cluster was formed or joined
-	NodeID      NodeID `json:"NodeID"`
-	Incarnation uint64 `json:"Incarnation"` // drawn when the data directory was created; another one means another disk
-	// Founders are the nodes that formed the cluster and their incarnations then; nil until this node
-	// took part or joined.
-	Founders map[NodeID]uint64 `json:"Founders"`
-	// Gave is the incarnation that this disk gave up when it was found to hold what it held some time
-	// ago; 0 if it never did.
-	Gave uint64 `json:"Gave,omitempty"`
-	// GaveFounders are Founders as of the incarnation that was given up, as long as what the disk
-	// holds of it is still there: see Restored.
-	GaveFounders map[NodeID]uint64 `json:"GaveFounders,omitempty"`
-	// Run is the node's present run, or the last one if it does not run; Peers are those of other
-	// nodes as far as they were told. By them the others recognise a disk that holds what it held some
-	// time ago.
+	ClusterID string `json:"ClusterID"` // empty until bootstrap or join
+	NodeID    NodeID `json:"NodeID"`
+	// random ID of the data directory; changes when the disk is replaced
+	Incarnation uint64 `json:"Incarnation"`
+	// BootstrapMembers maps the cluster's initial members to their incarnations at bootstrap. It is
+	// nil until this node has bootstrapped or joined.
+	BootstrapMembers map[NodeID]uint64 `json:"Founders"`
+	// RetiredIncarnation is the incarnation that was abandoned when this disk was found to be
+	// rolled back, or 0.
+	RetiredIncarnation uint64 `json:"Gave,omitempty"`
+	// RetiredBootstrapMembers preserves BootstrapMembers of the retired incarnation while its data
+	// remains on disk. See Restored.
+	RetiredBootstrapMembers map[NodeID]uint64 `json:"GaveFounders,omitempty"`
+	// Run is this node's current or most recent run. Peers holds the latest runs reported by other
+	// nodes. Nodes compare them to detect a disk that was rolled back.
 	Run   Run            `json:"Run"`
 	Peers map[NodeID]Run `json:"Peers,omitempty"`
-	// Rewound tells that the disk was restored together with those of all other nodes, and that the
-	// metadata has not skipped ids since. It may be of before ids that disks of the cluster know, and
-	// would give them out again.
+	// Rewound is true if the disk was restored from a cluster-wide backup and the metadata has not
+	// yet advanced its ID counters. Until then, the metadata could reallocate IDs that exist on
+	// some disks.
 	Rewound bool `json:"Rewound,omitempty"`
-	// Extended tells that the cluster has worked at the level from which on there is what builds
-	// before that level cannot read (metadata.Extended): they must not open the store.
+	// Extended is true once the cluster has reached a feature level that stores data unreadable by
+	// older builds (metadata.Extended). Those builds must not open the store.
 	Extended bool `json:"Extended,omitempty"`
 }
 
-// Restored returns the record of a disk that is to be used as it is though it holds what it held
-// some time ago: what was known of other disks is forgotten, and an incarnation that was given up
-// is taken up again if what it held is still there. It is for a whole cluster that is restored from
-// backups: every disk of it needs it, or the others go on to tell that this one went back.
+// Restored returns the node record to use after a cluster-wide restore from backups. It clears the
+// peer runs, and reinstates the retired incarnation if its data still exists. It must be applied to
+// every disk, or peers will continue to report a rollback.
 func (n Node) Restored() Node {
 	n.Peers, n.Rewound = nil, true
-	if n.Founders == nil && n.GaveFounders != nil {
-		n.Incarnation, n.Founders = n.Gave, n.GaveFounders
-		n.Gave, n.Run = 0, Run{}
+	if n.BootstrapMembers == nil && n.RetiredBootstrapMembers != nil {
+		n.Incarnation, n.BootstrapMembers = n.RetiredIncarnation, n.RetiredBootstrapMembers
+		n.RetiredIncarnation, n.Run = 0, Run{}
 	}
-	n.GaveFounders = nil
+	n.RetiredBootstrapMembers = nil
 	return n
 }
 
-// Run is one run of a node's process on one disk.
+// Run identifies one execution of a node process on a data directory.
 type Run struct {
-	Incarnation uint64 `json:"Incarnation"` // of the disk
-	Number      uint64 `json:"Number"`      // counts the runs on it
-	ID          uint64 `json:"ID"`          // drawn anew for every run
-	Reached     uint64 `json:"Reached"`     // how far the store was, as Store.Reached tells
+	Incarnation    uint64 `json:"Incarnation"` // identifies the data directory
+	Number         uint64 `json:"Number"`      // incremented on each start
+	ID             uint64 `json:"ID"`          // random, generated on each start
+	DurableVersion uint64 `json:"Reached"`     // see Store.DurableVersion
 }
 
 // ErrClosed is returned by operations on a closed store.
 var ErrClosed = errors.New("storage: closed")
 
-// ErrNotFound is returned for a replica, a checkpoint or a node record that is not there.
+// ErrNotFound is returned if a replica, checkpoint or node record does not exist.
 var ErrNotFound = errors.New("storage: not found")
 
-// ErrCorrupt marks what cannot be proved to be what was written. The replica it concerns must be
+// ErrCorrupt indicates that stored data failed verification. The affected replica must be
 // quarantined.
 var ErrCorrupt = errors.New("storage: corrupt")
 
 // ErrOutOfRange is returned for entries outside (State.Start, State.Last].
 var ErrOutOfRange = errors.New("storage: index out of range")
 
-// Store is the durable state of one node. Write is called by one goroutine at a time (the
-// journal's, and before it starts the node's); everything else is safe for any number of goroutines
-// at any time.
+// Store is the durable state of one node. Calls to Write must be serialized: the node calls it
+// during startup, and the group commit writer afterwards. All other methods are safe for concurrent
+// use.
 type Store interface {
 	// Node returns the node record, or ErrNotFound on a new disk.
 	Node() (Node, error)
 	// WriteNode replaces the node record, durably.
 	WriteNode(Node) error
 
-	// Replicas returns the state of every replica in the store, in order of replica id. A replica
-	// whose log could not be proved contiguous up to its Last is returned by Suspect instead.
+	// Replicas returns the state of all replicas, sorted by ID. It omits those returned by
+	// SuspectReplicas, such as replicas with gaps in their logs.
 	Replicas() ([]State, error)
-	// Suspect returns the replicas that failed the check at open or are distrusted, each with the
-	// reason (wraps ErrCorrupt).
-	Suspect() map[ReplicaID]error
+	// SuspectReplicas returns the replicas that failed verification on open or were quarantined.
+	// Each reason wraps ErrCorrupt.
+	SuspectReplicas() map[ReplicaID]error
 
-	// Removed reports whether a replica was removed: nothing can be written to it any more.
-	Removed(ReplicaID) bool
+	// IsRemoved reports whether the replica has a tombstone and therefore rejects writes.
+	IsRemoved(ReplicaID) bool
 
-	// Begun returns what SetBegun was given last, 0 before.
-	Begun() ReplicaID
-	// SetBegun notes, durably, that all replicas up to an id were begun that this node is to have: one
-	// of them that the store does not know is one that it forgot. It lies apart from all else, and is
-	// still there when the store has lost the newest part of what was written. After an error the
-	// process must end.
-	SetBegun(ReplicaID) error
+	// MaxCreatedReplica returns the last value passed to SetMaxCreatedReplica, or 0.
+	MaxCreatedReplica() ReplicaID
+	// SetMaxCreatedReplica durably records that all replicas assigned to this node, up to the given
+	// ID, have been created. If one is later missing, the store has lost it. The value is stored
+	// separately and survives the loss of recent writes. Errors are fatal to the process.
+	SetMaxCreatedReplica(ReplicaID) error
 
-	// Write makes all the appends durable: one transaction, one sync. When it returns nil, everything
-	// in it survives a power cut. When it returns an error nothing may be acknowledged any more and
-	// the process must end, unless the error wraps ErrRefused or ErrRemoved: then nothing of it took
-	// place, and the appends of other replicas may be written again.
+	// Write persists the appends with one transaction and one sync. On success they survive power
+	// loss. If the error wraps ErrInvalidAppend or ErrRemoved, nothing was written and the appends
+	// of other replicas may be retried. After any other error the process must stop acknowledging
+	// writes and exit.
 	Write([]Append) error
 
-	// Entries reads entries [lo, hi) of a replica's current generation, at least one and then as many
-	// as fit into maxBytes of data. The result is the caller's; its bytes are never written again.
-	// ErrOutOfRange if lo lies outside the log or hi above State.Last.Index+1; ErrCorrupt if what was
-	// read is not what was written.
+	// Entries reads entries [lo, hi) of the replica's current generation, limited to maxBytes of
+	// data but always at least one entry. The caller owns the result; the store never modifies it.
+	// It returns ErrOutOfRange if lo is outside the log or hi exceeds State.Last.Index+1, and
+	// ErrCorrupt if verification fails.
 	Entries(r ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error)
 	// Checkpoint returns the replica's checkpoint, or ErrNotFound.
 	Checkpoint(r ReplicaID) (*Checkpoint, error)
 
-	// Reached counts what was made durable. It only grows, so a disk that reaches less than it did
-	// holds what it held some time ago.
-	Reached() uint64
-	// Usage returns how much the store occupies and holds. It takes a while, but does not wait for a
-	// disk that is stalled: what was written last may be missing.
+	// DurableVersion returns the sequence number of the last durable transaction. It is monotonic,
+	// so a decrease indicates that the disk was rolled back.
+	DurableVersion() uint64
+	// Usage returns disk usage statistics. It may be slow but does not wait for a stalled write, so
+	// it may omit recent writes.
 	Usage() Usage
-	// Room returns how much space there is, at the cost of a system call.
-	Room() Room
+	// DiskSpace returns the free and total file system space. It costs one system call.
+	DiskSpace() DiskSpace
 
-	// Close releases the store. What was written stays.
+	// Close releases the store's resources. Written data is preserved.
 	Close() error
 }
 
-// Room is the space of the file system that a store is on, in bytes; Total is 0 if it is not known
-// or not bounded.
-type Room struct{ Free, Total int64 }
+// DiskSpace describes the store's file system, in bytes. Total is 0 if the size is unknown or
+// unlimited.
+type DiskSpace struct{ Free, Total int64 }
 
-// Usage is what a store occupies, in bytes.
+// Usage holds a store's disk usage, in bytes.
 type Usage struct {
 	Disk int64 // on disk
 	Free int64 // left on the file system, 0 if unknown
-	// Live is the data of the entries and checkpoints that count, known to about a thirtieth of a log.
+	// Live is the size of live entry and checkpoint data, accurate to about 1/30 of each log.
 	Live int64
-	// Reclaimed is how much of the disk was given back since the store was opened because it held what
-	// does not count any more.
+	// Reclaimed is the space freed by garbage collection since the store was opened.
 	Reclaimed uint64
 }

@@ -5,42 +5,42 @@ import (
 	"time"
 )
 
-// Unreadable is the error of opening a store that is damaged so that nothing can be said of what it
-// held. It wraps ErrCorrupt.
-type Unreadable struct {
-	Dir   string // of the store
-	Known bool   // that Held is what the store's node record was: it is kept apart from the rest
-	Held  Node
-	Cause error
+// UnreadableError is returned when a store is too corrupt to determine its contents. It wraps
+// ErrCorrupt.
+type UnreadableError struct {
+	Dir     string // store directory
+	HasNode bool   // Node was recovered from the separate copy of the node record
+	Node    Node
+	Cause   error
 }
 
 // Error implements error.
-func (u *Unreadable) Error() string { return fmt.Sprintf("the store in %s: %v", u.Dir, u.Cause) }
+func (u *UnreadableError) Error() string { return fmt.Sprintf("store in %s: %v", u.Dir, u.Cause) }
 
 // Unwrap returns the cause.
-func (u *Unreadable) Unwrap() error { return u.Cause }
+func (u *UnreadableError) Unwrap() error { return u.Cause }
 
-// Evidence is a damaged store that was set aside: nothing of it is used.
-type Evidence struct {
+// QuarantinedStore describes a corrupt store that was replaced and is retained only for diagnosis.
+type QuarantinedStore struct {
 	Dir   string
-	At    time.Time // when it was set aside
+	At    time.Time // time of quarantine
 	Cause string
 	Bytes int64 // on disk
 }
 
-// Keeper is a Store that was put in the place of damaged ones, which are still there.
-type Keeper interface {
-	// Evidence returns the stores that were set aside, the oldest first. It looks at the disk.
-	Evidence() []Evidence
-	// Drop deletes one of them.
-	Drop(Evidence) error
+// QuarantineManager is a Store that can list and delete the corrupt stores that it replaced.
+type QuarantineManager interface {
+	// QuarantinedStores scans the disk for quarantined stores and returns them oldest first.
+	QuarantinedStores() []QuarantinedStore
+	// DeleteQuarantined deletes a quarantined store.
+	DeleteQuarantined(QuarantinedStore) error
 }
 
-// EvidenceIn returns the damaged stores that a store was put in the place of and that are still
-// there.
-func EvidenceIn(s Store) []Evidence {
-	if k, ok := s.(Keeper); ok {
-		return k.Evidence()
+// QuarantinedStores returns the corrupt stores that s replaced, or nil if s is not a
+// QuarantineManager.
+func QuarantinedStores(s Store) []QuarantinedStore {
+	if k, ok := s.(QuarantineManager); ok {
+		return k.QuarantinedStores()
 	}
 	return nil
 }

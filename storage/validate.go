@@ -43,9 +43,9 @@ func (h ReplicaStatus) AfterAppend(a *Append) (ReplicaStatus, error) {
 		return h, ErrRemoved
 	case a.Remove:
 		return ReplicaStatus{State: State{RaftGroup: a.State.RaftGroup, Replica: a.State.Replica}, Removed: true}, nil
-	case a.Distrust && !h.Known && !h.Suspect:
+	case a.Quarantine && !h.Known && !h.Suspect:
 		return h, invalidAppendf("cannot quarantine an unknown replica")
-	case a.Distrust:
+	case a.Quarantine:
 		h.Suspect = true
 		return h, nil
 	case h.Suspect:
@@ -72,12 +72,12 @@ func validateAppend(a *Append) error {
 	if s.Last.Index < s.Start.Index || s.Last.Index == s.Start.Index && s.Last != s.Start {
 		return invalidAppendf("log that starts after %v cannot end at %v", s.Start, s.Last)
 	}
-	return errors.Join(validateEntries(a.Entries, Stretch{s.Start, s.Last}), validateEntries(a.NextEntries, s.Next))
+	return errors.Join(validateEntries(a.Entries, LogRange{s.Start, s.Last}), validateEntries(a.NextEntries, s.Next))
 }
 
 // validateEntries checks that entries are consecutive, within the size limit, and form a suffix of
 // bounds.
-func validateEntries(entries []*raftpb.Entry, bounds Stretch) error {
+func validateEntries(entries []*raftpb.Entry, bounds LogRange) error {
 	if len(entries) == 0 {
 		return nil
 	}
@@ -135,14 +135,14 @@ func (h ReplicaStatus) checkContiguous(a *Append) error {
 }
 
 // logRange returns the stored range of a log generation and whether the generation exists.
-func (h ReplicaStatus) logRange(generation uint32) (Stretch, bool) {
+func (h ReplicaStatus) logRange(generation uint32) (LogRange, bool) {
 	switch {
 	case h.Known && generation == h.State.Generation:
-		return Stretch{h.State.Start, h.State.Last}, true
-	case h.Known && generation == h.State.Generation+1 && h.State.Next != Stretch{}:
+		return LogRange{h.State.Start, h.State.Last}, true
+	case h.Known && generation == h.State.Generation+1 && h.State.Next != LogRange{}:
 		return h.State.Next, true
 	}
-	return Stretch{}, false
+	return LogRange{}, false
 }
 
 // checkNextGeneration checks that a is consistent with the stored part of the next generation.
@@ -150,9 +150,9 @@ func (h ReplicaStatus) checkNextGeneration(a *Append) error {
 	next, before := a.State.Next, h.State.Next
 	fresh := !h.Known || a.State.Generation != h.State.Generation
 	switch {
-	case fresh && (next != Stretch{} || len(a.NextEntries) > 0):
+	case fresh && (next != LogRange{} || len(a.NextEntries) > 0):
 		return invalidAppendf("cannot start a generation and write the next generation in the same append")
-	case len(a.NextEntries) == 0 && next != before && next != Stretch{}:
+	case len(a.NextEntries) == 0 && next != before && next != LogRange{}:
 		return invalidAppendf("stored range of the next generation is %v, but the append specifies %v", before, next)
 	case len(a.NextEntries) == 0 || a.NextEntries[0].GetIndex() == next.Start.Index+1:
 		return nil

@@ -8,125 +8,127 @@ import (
 	"slices"
 )
 
-// Proof is what Verify found of one replica.
-type Proof struct {
-	RaftGroup  RaftGroupID `json:"Shard,omitempty"` // 0 if the disk does not tell
-	Replica    ReplicaID   `json:"Replica"`
-	First      uint64      `json:"First"`            // first entry
-	Last       uint64      `json:"Last"`             // last entry; First-1 if there is none
-	Bytes      int64       `json:"Bytes"`            // of entries, read and found to be what was written
-	Checkpoint uint64      `json:"Checkpoint"`       // index of the checkpoint, 0 if there is none
-	Damage     []string    `json:"Damage,omitempty"` // what is not what was written, each with its place
+// ReplicaReport is the result of verifying one replica.
+type ReplicaReport struct {
+	RaftGroup   RaftGroupID `json:"Shard,omitempty"` // 0 if unknown
+	Replica     ReplicaID   `json:"Replica"`
+	First       uint64      `json:"First"`            // first entry
+	Last        uint64      `json:"Last"`             // last entry, or First-1 if the log is empty
+	Bytes       int64       `json:"Bytes"`            // entry bytes successfully verified
+	Checkpoint  uint64      `json:"Checkpoint"`       // checkpoint index, or 0
+	Corruptions []string    `json:"Damage,omitempty"` // description and location of each corruption
 }
 
-// Whole tells that nothing is wrong.
-func (p *Proof) Whole() bool { return len(p.Damage) == 0 }
+// IsIntact reports whether verification found no corruption.
+func (p *ReplicaReport) IsIntact() bool { return len(p.Corruptions) == 0 }
 
-// Verified is how far a Verify is.
-type Verified struct {
-	Replicas int    `json:"Replicas"`
-	Of       int    `json:"Of"`    // replicas done, and there
-	Bytes    int64  `json:"Bytes"` // of entries read
-	Proof    *Proof `json:"Proof"`
+// VerifyProgress reports the progress of Verify.
+type VerifyProgress struct {
+	Replicas int            `json:"Replicas"`
+	Total    int            `json:"Of"`    // replicas to verify; Replicas counts those completed
+	Bytes    int64          `json:"Bytes"` // entry bytes read
+	Report   *ReplicaReport `json:"Proof"`
 }
 
 const (
-	verifyBytes = 1 << 20 // read at once
-	maxDamage   = 50      // places told of one replica
+	verifyBatchBytes       = 1 << 20 // maximum bytes per read
+	maxReportedCorruptions = 50      // per replica
 )
 
-// Verify reads all that a store holds: every entry and every checkpoint, with length and checksum.
-// It calls f often, and with a Proof when it has finished a replica. The store may be written to
-// meanwhile. An error is ctx's.
-func Verify(ctx context.Context, s Store, f func(Verified)) error {
-	suspect := s.Suspect()
+// Verify checks the length and checksum of every entry and checkpoint in s. It calls onProgress
+// after each read, and with a Report after each replica. Concurrent writes are allowed. Corruption
+// is reported through onProgress; cancellation and other store errors are returned.
+func Verify(ctx context.Context, s Store, onProgress func(VerifyProgress)) error {
+	suspect := s.SuspectReplicas()
 	states, err := s.Replicas()
 	if err != nil {
 		return err
 	}
-	v := &verifying{store: s, f: f, at: Verified{Of: len(states) + len(suspect)}}
+	v := &verifier{store: s, onProgress: onProgress, progress: VerifyProgress{Total: len(states) + len(suspect)}}
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
-		v.done(&Proof{Replica: r, Damage: []string{suspect[r].Error()}})
+		v.reportReplica(&ReplicaReport{Replica: r, Corruptions: []string{suspect[r].Error()}})
 	}
 	for _, state := range states {
-		p, err := v.replica(ctx, state)
+		p, err := v.verifyReplica(ctx, state)
 		if err != nil {
 			return err
 		}
-		v.done(p)
+		v.reportReplica(p)
 	}
 	return nil
 }
 
-type verifying struct {
-	store Store
-	f     func(Verified)
-	at    Verified
-	met   error // damage in the replica being read that has no place in its proof yet
+type verifier struct {
+	store      Store
+	onProgress func(VerifyProgress)
+	progress   VerifyProgress
+	pendingErr error // corruption in the current replica that is not yet in its report
 }
 
-// done tells of a replica; nil is a sound one that was removed meanwhile.
-func (v *verifying) done(p *Proof) {
-	v.at.Replicas++
-	v.at.Proof = p
-	v.f(v.at)
-	v.at.Proof = nil
+// reportReplica reports a completed replica. p is nil if an intact replica was removed during
+// verification.
+func (v *verifier) reportReplica(p *ReplicaReport) {
+	v.progress.Replicas++
+	v.progress.Report = p
+	v.onProgress(v.progress)
+	v.progress.Report = nil
 }
 
-func (v *verifying) replica(ctx context.Context, s State) (*Proof, error) {
-	p := &Proof{RaftGroup: s.RaftGroup, Replica: s.Replica, First: s.Start.Index + 1, Last: s.Last.Index}
-	v.met = nil
+func (v *verifier) verifyReplica(ctx context.Context, s State) (*ReplicaReport, error) {
+	p := &ReplicaReport{RaftGroup: s.RaftGroup, Replica: s.Replica, First: s.Start.Index + 1, Last: s.Last.Index}
+	v.pendingErr = nil
 	for next := p.First; next <= p.Last; {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		read, err := v.run(p, next)
+		read, err := v.verifyBatch(p, next)
 		switch {
 		case errors.Is(err, ErrNotFound):
-			return v.removed(p), nil
+			return v.finishRemoved(p), nil
 		case err != nil:
 			return nil, err
-		case read == 0 && !v.moved(p, &next):
-			return v.removed(p), nil
+		case read == 0 && !v.refreshBounds(p, &next):
+			return v.finishRemoved(p), nil
 		}
 		next += read
-		v.f(v.at)
+		v.onProgress(v.progress)
 	}
 	c, err := v.store.Checkpoint(s.Replica)
 	switch {
 	case err == nil:
 		p.Checkpoint = c.Index
 	case errors.Is(err, ErrCorrupt):
-		p.damaged("the checkpoint: %v", err)
+		p.addCorruptionf("checkpoint: %v", err)
 	}
 	return p, nil
 }
 
-// removed returns the proof of a replica that was removed while it was read: nil, unless it was
-// damaged. A running node replaces a replica within milliseconds of the read that met its damage.
-func (v *verifying) removed(p *Proof) *Proof {
-	if v.met != nil {
-		p.damaged("%v", v.met)
+// finishRemoved returns the report of a replica that was removed during verification, or nil if no
+// corruption was found. A running node replaces a replica within milliseconds of detecting
+// corruption.
+func (v *verifier) finishRemoved(p *ReplicaReport) *ReplicaReport {
+	if v.pendingErr != nil {
+		p.addCorruptionf("%v", v.pendingErr)
 	}
-	if p.Whole() {
+	if p.IsIntact() {
 		return nil
 	}
 	return p
 }
 
-// run reads entries from an index on and returns how many it is done with; 0 if they are not there
-// any more.
-func (v *verifying) run(p *Proof, next uint64) (uint64, error) {
-	entries, err := v.store.Entries(p.Replica, next, p.Last+1, verifyBytes)
+// verifyBatch verifies entries starting at next. It returns the number processed, or 0 if the range
+// is no longer in the log.
+func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
+	entries, err := v.store.Entries(p.Replica, next, p.Last+1, verifyBatchBytes)
 	if err == nil {
-		v.met = nil // read again, and whole
+		v.pendingErr = nil // the retry succeeded
 	}
-	if errors.Is(err, ErrCorrupt) { // find out which one
-		v.met = err
+	if errors.Is(err, ErrCorrupt) { // read one entry to locate the corruption
+		v.pendingErr = err
 		entries, err = v.store.Entries(p.Replica, next, next+1, 0)
 		if errors.Is(err, ErrCorrupt) {
-			p.damaged("%v", err)
-			v.met = nil
+			p.addCorruptionf("%v", err)
+			v.pendingErr = nil
 			return 1, nil
 		}
 	}
@@ -135,14 +137,14 @@ func (v *verifying) run(p *Proof, next uint64) (uint64, error) {
 	}
 	for _, e := range entries {
 		p.Bytes += int64(len(e.Data))
-		v.at.Bytes += int64(len(e.Data))
+		v.progress.Bytes += int64(len(e.Data))
 	}
 	return uint64(len(entries)), err
 }
 
-// moved looks where the log is now, which was trimmed or truncated meanwhile; false if the replica
-// is gone.
-func (v *verifying) moved(p *Proof, next *uint64) bool {
+// refreshBounds updates p and next after a concurrent trim or truncation. It returns false if the
+// replica is no longer listed.
+func (v *verifier) refreshBounds(p *ReplicaReport, next *uint64) bool {
 	states, err := v.store.Replicas()
 	if err != nil {
 		return false
@@ -157,11 +159,11 @@ func (v *verifying) moved(p *Proof, next *uint64) bool {
 	return false
 }
 
-func (p *Proof) damaged(format string, args ...any) {
-	switch n := len(p.Damage); {
-	case n < maxDamage:
-		p.Damage = append(p.Damage, fmt.Sprintf(format, args...))
-	case n == maxDamage:
-		p.Damage = append(p.Damage, "and more")
+func (p *ReplicaReport) addCorruptionf(format string, args ...any) {
+	switch n := len(p.Corruptions); {
+	case n < maxReportedCorruptions:
+		p.Corruptions = append(p.Corruptions, fmt.Sprintf(format, args...))
+	case n == maxReportedCorruptions:
+		p.Corruptions = append(p.Corruptions, "further corruptions omitted")
 	}
 }

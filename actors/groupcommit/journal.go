@@ -165,7 +165,7 @@ func (j *Journal) Queued() (writes int, bytes int64) {
 // Busy is how long the transaction under way takes already, 0 if none is.
 func (j *Journal) Busy() time.Duration {
 	if began := latency.Timestamp(j.began.Load()); began != 0 {
-		return time.Duration(began.To(latency.Now()))
+		return time.Duration(began.NanosUntil(latency.Now()))
 	}
 	return 0
 }

@@ -52,31 +52,31 @@ func (a *author) draw(t *rapid.T, term uint64) storage.Append {
 		p := storage.Position{Index: last + from(0, 3), Term: term}
 		if from(0, 1) == 1 {
 			a.state.Generation++
-			a.state.Next = storage.Stretch{}
+			a.state.Next = storage.LogRange{}
 		}
 		a.state.Start, a.state.Last, a.checkpoint = p, p, p.Index
 		return storage.Append{State: a.state, Checkpoint: checkpointAt(p)}
 	case "rebuild": // a new generation that begins anywhere
 		p := storage.Position{Index: from(1, last), Term: term}
 		a.state.Generation++
-		a.state.Start, a.state.Next, a.checkpoint = p, storage.Stretch{}, p.Index
+		a.state.Start, a.state.Next, a.checkpoint = p, storage.LogRange{}, p.Index
 		b := a.append(p.Index+1, from(1, 6), term)
 		b.Checkpoint = checkpointAt(p)
 		return b
 	case "fill":
 		return a.fill(from(0, 3) == 0, from(1, last), from(1, 6), term)
 	case "flip":
-		if a.state.Next != (storage.Stretch{}) {
+		if a.state.Next != (storage.LogRange{}) {
 			next := a.state.Next
 			a.terms = a.next
-			a.state.Start, a.state.Last, a.state.Next, a.checkpoint = next.Start, next.Last, storage.Stretch{}, next.Last.Index
+			a.state.Start, a.state.Last, a.state.Next, a.checkpoint = next.Start, next.Last, storage.LogRange{}, next.Last.Index
 			a.state.Generation++
 			return storage.Append{State: a.state, Checkpoint: checkpointAt(next.Last)}
 		}
 	case "distrust":
 		if from(0, 4) == 0 {
 			a.removed = true
-			return storage.Append{State: a.state, Distrust: true}
+			return storage.Append{State: a.state, Quarantine: true}
 		}
 	case "remove":
 		if from(0, 4) == 0 {
@@ -90,9 +90,9 @@ func (a *author) draw(t *rapid.T, term uint64) storage.Append {
 // fill adds n entries to the next generation, which it may begin anew behind an index.
 func (a *author) fill(anew bool, behind, n, term uint64) storage.Append {
 	next := &a.state.Next
-	if anew || *next == (storage.Stretch{}) {
+	if anew || *next == (storage.LogRange{}) {
 		p := storage.Position{Index: behind, Term: 5}
-		*next, a.next = storage.Stretch{Start: p, Last: p}, map[uint64]uint64{}
+		*next, a.next = storage.LogRange{Start: p, Last: p}, map[uint64]uint64{}
 	}
 	var entries []*raftpb.Entry
 	for range n {
@@ -157,7 +157,7 @@ func must(t *rapid.T, err error) {
 func describe(t *rapid.T, s storage.Store) (text string) {
 	states, err := s.Replicas()
 	must(t, err)
-	text += fmt.Sprintln(s.Suspect())
+	text += fmt.Sprintln(s.SuspectReplicas())
 	for _, state := range states {
 		c, err := s.Checkpoint(state.Replica)
 		must(t, err)

@@ -14,7 +14,7 @@ func refusal(err error) bool {
 }
 
 // ordinary reports whether a write is of a replica's log, not about the replica as a whole.
-func (w Write) ordinary() bool { return !w.Append.Remove && !w.Append.Distrust }
+func (w Write) ordinary() bool { return !w.Append.Remove && !w.Append.Quarantine }
 
 // taken returns those of a group's writes that are not of a replica of which the store refused one.
 func (j *Journal) taken(g []Write) []Write {

@@ -63,10 +63,10 @@ func TestARefusedAppendHurtsNoOtherShard(t *testing.T) {
 		hole := grown(huge.State, 1, []byte("behind what is not there"))
 		j.Writes([]Write{
 			l.write("good", good), l.write("huge", huge), l.write("barrier", storage.Append{}), l.write("hole", hole),
-			l.write("distrust", storage.Append{State: storage.State{RaftGroup: 1, Replica: 1}, Distrust: true}),
+			l.write("distrust", storage.Append{State: storage.State{RaftGroup: 1, Replica: 1}, Quarantine: true}),
 			l.write("better", grown(good.State, 2, []byte("better"))),
 		})
-		j.Writes([]Write{l.write("later", grown(one, 1, []byte("later"))), l.write("stranger", storage.Append{State: storage.State{RaftGroup: 9, Replica: 9}, Distrust: true})})
+		j.Writes([]Write{l.write("later", grown(one, 1, []byte("later"))), l.write("stranger", storage.Append{State: storage.State{RaftGroup: 9, Replica: 9}, Quarantine: true})})
 		j.Close()
 		if want := []string{"good", "barrier", "distrust", "better"}; !slices.Equal(l.durable, want) {
 			t.Errorf("%s: %v are durable, want %v", kind, l.durable, want)

@@ -116,13 +116,13 @@ func (j *Journal) measure(g []Write, begin latency.Timestamp) {
 	if j.options.Observe == nil && j.options.Stages == nil {
 		return
 	}
-	took, bytes := begin.To(latency.Now()), dataBytes(g)
+	took, bytes := begin.NanosUntil(latency.Now()), dataBytes(g)
 	if j.options.Observe != nil {
 		j.options.Observe(Group{len(g), bytes, time.Duration(took)})
 	}
 	if c := j.options.Stages; c != nil {
 		for i := range g {
-			c.Wait.Record(g[i].given.To(begin))
+			c.Wait.Record(g[i].given.NanosUntil(begin))
 		}
 		c.Sync.Record(took)
 		c.GroupWrites.Record(int64(len(g)))

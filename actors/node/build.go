@@ -62,7 +62,7 @@ func (n *Node) openStore() error {
 	store, err := n.env.Store(n.config)
 	// A write failure during open is fatal and stops the node. The resulting error is no evidence
 	// of corruption, so the store must not be quarantined in that case.
-	if u := (*storage.Unreadable)(nil); errors.As(err, &u) && !n.nodeCtx.Stopped() {
+	if u := (*storage.UnreadableError)(nil); errors.As(err, &u) && !n.nodeCtx.Stopped() {
 		replace := func(initial storage.Node) (string, error) { return n.env.QuarantineStore(n.config, u.Cause, initial) }
 		if err = membership.SetAside(n.nodeCtx, n.config.Dir, n.config.Join, u, replace); err == nil {
 			store, err = n.env.Store(n.config)
@@ -72,7 +72,7 @@ func (n *Node) openStore() error {
 		return err
 	}
 	n.store = store
-	for r, cause := range store.Suspect() {
+	for r, cause := range store.SuspectReplicas() {
 		n.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service", "replica", r, "error", cause)
 	}
 	n.writer = n.env.Writer(store, groupcommit.Options{Fatal: n.config.Fatal, Stages: &n.stages, Slow: n.config.Disk.SlowSync, Stalled: func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) }})

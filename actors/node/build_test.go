@@ -37,7 +37,7 @@ func TestStoreNotQuarantinedAfterFatalError(t *testing.T) {
 	w := DefaultEnv()
 	w.Store = func(c Config) (storage.Store, error) {
 		c.Fatal(errors.New("input/output error"))
-		return nil, &storage.Unreadable{Dir: c.Dir, Known: true, Held: storage.Node{NodeID: 1}, Cause: storage.ErrCorrupt}
+		return nil, &storage.UnreadableError{Dir: c.Dir, HasNode: true, Node: storage.Node{NodeID: 1}, Cause: storage.ErrCorrupt}
 	}
 	w.QuarantineStore = func(Config, error, storage.Node) (string, error) {
 		t.Error("healthy store was quarantined")

@@ -69,7 +69,7 @@ func DefaultEnv() Env {
 		Runtime: actors.Goroutines{},
 		Store:   openBadger,
 		QuarantineStore: func(c Config, cause error, initial storage.Node) (string, error) {
-			return badger.SetAside(storeDir(c), cause, initial)
+			return badger.Quarantine(storeDir(c), cause, initial)
 		},
 		Writer:    func(s storage.Store, o groupcommit.Options) GroupCommitWriter { return groupcommit.New(s, o) },
 		Host:      func(o actors.Options) Host { return actors.NewSystem(o) },

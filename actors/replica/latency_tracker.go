@@ -32,7 +32,7 @@ func (c *latencyTracker) beginBatch() { c.batchStart = latency.Now() }
 // onRequestDequeued records the time r spent in the mailbox.
 func (c *latencyTracker) onRequestDequeued(r *AppendRequest) {
 	if c.stages != nil && r.sent != 0 {
-		c.stages.Queue.Record(r.sent.To(c.batchStart))
+		c.stages.Queue.Record(r.sent.NanosUntil(c.batchStart))
 	}
 }
 
@@ -47,7 +47,7 @@ func (c *latencyTracker) onProposed(last uint64, data [][]byte) {
 		n += len(d)
 	}
 	c.stages.ProposalBytes.Record(int64(n))
-	c.stages.Stage.Record(c.batchStart.To(latency.Now()))
+	c.stages.Stage.Record(c.batchStart.NanosUntil(latency.Now()))
 }
 
 // onWriteSubmitted records a write after which the log ends at index last.
@@ -74,11 +74,11 @@ func (c *latencyTracker) onWriteDurable() (writeKind, latency.Timestamp) {
 func (c *latencyTracker) onApplied(index uint64) {
 	for len(c.proposals) > 0 && c.proposals[0].last <= index {
 		if p := c.proposals[0]; c.stages != nil && p.durableAt != 0 {
-			c.stages.Replicate.Record(p.durableAt.To(c.batchStart))
-			c.stages.Apply.Record(c.batchStart.To(latency.Now()))
+			c.stages.Replicate.Record(p.durableAt.NanosUntil(c.batchStart))
+			c.stages.Apply.Record(c.batchStart.NanosUntil(latency.Now()))
 		}
 		if c.metrics != nil {
-			c.metrics.CommitLatency.Record(c.proposals[0].proposedAt.To(latency.Now()))
+			c.metrics.CommitLatency.Record(c.proposals[0].proposedAt.NanosUntil(latency.Now()))
 		}
 		c.proposals = c.proposals[1:]
 	}

@@ -157,9 +157,9 @@ func (g *replicaStats) onWriteDurable(k writeKind, submittedAt, now latency.Time
 	}
 	switch k {
 	case snapshotTaken:
-		g.metrics.SnapshotCreate.Record(submittedAt.To(now))
+		g.metrics.SnapshotCreate.Record(submittedAt.NanosUntil(now))
 	case snapshotReceived:
-		g.metrics.SnapshotApply.Record(g.snapshotArrival.To(now))
+		g.metrics.SnapshotApply.Record(g.snapshotArrival.NanosUntil(now))
 	}
 }
 
@@ -188,7 +188,7 @@ func (g *replicaStats) onRoleChange(before, after raft.Status, batchStart latenc
 			g.campaignStart = batchStart // single voter
 		}
 		if g.metrics != nil {
-			g.metrics.Election.Record(g.campaignStart.To(latency.Now()))
+			g.metrics.Election.Record(g.campaignStart.NanosUntil(latency.Now()))
 		}
 		g.campaignStart = 0
 		g.entryTimes.reset(batchStart)
@@ -226,7 +226,7 @@ func (a *Actor) buildStatus() Status {
 		f := FollowerStatus{Replica: p.Replica, Node: a.nodeOf(p.Replica), Learner: p.Learner, Reachable: p.Reachable}
 		if p.Match < a.status.Last {
 			f.Lag = a.status.Last - p.Match
-			f.Behind = time.Duration(g.entryTimes.appendTime(p.Match + 1).To(latency.Now()))
+			f.Behind = time.Duration(g.entryTimes.appendTime(p.Match + 1).NanosUntil(latency.Now()))
 		}
 		s.Followers = append(s.Followers, f)
 	}
@@ -270,7 +270,7 @@ func (g *entryTimes) reset(now latency.Timestamp) {
 // recordAppend records that the entries from index first were appended at now.
 func (g *entryTimes) recordAppend(first uint64, now latency.Timestamp) {
 	n := len(g.samples)
-	if n == 0 || g.samples[n-1].at.To(now) < g.minInterval {
+	if n == 0 || g.samples[n-1].at.NanosUntil(now) < g.minInterval {
 		return
 	}
 	if n == maxEntryTimes {

@@ -88,7 +88,7 @@ func (t *entryTracer) onStaged(r *AppendRequest, base, next int64, batchStart la
 	at := r.Trace.Location()
 	at.Offset = base
 	r.Trace.SetLocation(at)
-	r.Trace.Next("queue", batchStart)
+	r.Trace.RecordStage("queue", batchStart)
 	t.staged = append(t.staged, tracedBatch{r.Trace, base, next})
 }
 
@@ -123,7 +123,7 @@ func (t *entryTracer) onSubmitted() {
 		}
 		m := &t.entries[i]
 		m.traced.SetLocation(t.spanLocation(m))
-		m.traced.Next("propose", now)
+		m.traced.RecordStage("propose", now)
 		m.submitted = now
 	}
 	t.staged = t.staged[:0]
@@ -222,7 +222,7 @@ func (t *entryTracer) onApplied(index uint64, batchStart latency.Timestamp) {
 			continue
 		}
 		m.traced.RecordStageAs(m.span, "commit", batchStart)
-		m.traced.Next("apply", now)
+		m.traced.RecordStage("apply", now)
 		t.addCommittedRange(tracing.TracedRange{Base: m.base, Next: m.next, Context: m.traced.Context})
 	}
 	if n > 0 {

@@ -104,7 +104,7 @@ func (m *peerMeter) asked(kind string, begin latency.Timestamp, err error) {
 		a, _ = m.asks.LoadOrStore(kind, &askMeter{})
 	}
 	meter := a.(*askMeter)
-	meter.took.Record(begin.To(latency.Now()))
+	meter.took.Record(begin.NanosUntil(latency.Now()))
 	if err != nil {
 		meter.failed.Add(1)
 	}

@@ -139,7 +139,7 @@ func nodeCommand(with func() (*faultinject.Faults, error)) *cobra.Command {
 
 // catalog holds Kafka's settings against the table that the broker itself uses.
 var catalog = config.Catalog{
-	HasClusterState: badger.Holds,
+	HasClusterState: badger.Exists,
 	Known:           func(name string) bool { return configdef.Broker(name) != nil },
 	Unused: func(name string) bool {
 		c := configdef.Broker(name)

@@ -152,8 +152,8 @@ func holds(t *testing.T, dir string, size int) (*wal.Store, storage.State) {
 		t.Fatal(err)
 	}
 	states, err := s.Replicas()
-	if err != nil || len(states) != 1 || len(s.Suspect()) > 0 {
-		t.Fatalf("%d replicas, %v, suspect %v", len(states), err, s.Suspect())
+	if err != nil || len(states) != 1 || len(s.SuspectReplicas()) > 0 {
+		t.Fatalf("%d replicas, %v, suspect %v", len(states), err, s.SuspectReplicas())
 	}
 	for at := states[0].Start.Index + 1; at <= states[0].Last.Index; {
 		entries, err := s.Entries(1, at, states[0].Last.Index+1, 1<<20)

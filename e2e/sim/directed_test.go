@@ -78,7 +78,7 @@ func TestAFoundingReplicaBeginsOnceThoughNobodyNotedIt(t *testing.T) {
 		w.Run(world.Instant(20 * time.Second))
 		w.Crash(m, world.KeepsSome, "its disk loses the note of which replicas began")
 		m.Disk.Store.Reopen()
-		if err := m.Disk.Store.SetBegun(0); err != nil {
+		if err := m.Disk.Store.SetMaxCreatedReplica(0); err != nil {
 			t.Fatal(err)
 		}
 		w.Start(m)

@@ -56,7 +56,7 @@ func restoreAll(t *testing.T, seed uint64) {
 		}
 		condemned := func() (n int) {
 			for _, m := range w.Members() {
-				n += len(m.Disk.Store.Suspect())
+				n += len(m.Disk.Store.SuspectReplicas())
 			}
 			return n
 		}

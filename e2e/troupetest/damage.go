@@ -65,7 +65,7 @@ func (m *member) distrust(r storage.ReplicaID) error {
 	if at := slices.IndexFunc(all, func(s storage.State) bool { return s.Replica == r }); at < 0 || all[at].Last == all[at].Start {
 		err = errors.Join(err, errNothing)
 	} else {
-		err = store.Write([]storage.Append{{State: storage.State{RaftGroup: all[at].RaftGroup, Replica: r}, Distrust: true}})
+		err = store.Write([]storage.Append{{State: storage.State{RaftGroup: all[at].RaftGroup, Replica: r}, Quarantine: true}})
 	}
 	err = errors.Join(err, store.Close())
 	return errors.Join(err, broken)

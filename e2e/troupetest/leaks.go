@@ -54,7 +54,7 @@ func (c *Cluster) checkGivenBack() {
 }
 
 // inFlight is what a broker holds for clients.
-func (m *member) inFlight() string { return m.broker.Node().Ledger().Read().Open() }
+func (m *member) inFlight() string { return m.broker.Node().Ledger().Read().Outstanding() }
 
 // goneWithin is how long what is about to end may need for that, on a busy machine.
 const goneWithin = 60 * time.Second

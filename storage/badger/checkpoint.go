@@ -11,18 +11,18 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// chunkBytes is how much of a checkpoint lies under one key.
+// chunkBytes is the maximum checkpoint data stored under one key.
 const chunkBytes = 4 << 20
 
-const checkpointHead = 20
+const checkpointHeaderBytes = 20
 
-// encodeCheckpoint returns the chunks of a checkpoint, one at least.
+// encodeCheckpoint encodes c as one or more sealed chunks.
 func encodeCheckpoint(c *storage.Checkpoint) ([][]byte, error) {
 	conf, err := json.Marshal(c.Conf)
 	if err != nil {
-		return nil, fmt.Errorf("the members in a checkpoint: %w", err)
+		return nil, fmt.Errorf("encode checkpoint membership: %w", err)
 	}
-	b := make([]byte, 0, checkpointHead+len(conf)+len(c.Machine))
+	b := make([]byte, 0, checkpointHeaderBytes+len(conf)+len(c.Machine))
 	b = binary.BigEndian.AppendUint64(b, c.Index)
 	b = binary.BigEndian.AppendUint64(b, c.Term)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(conf)))
@@ -30,21 +30,21 @@ func encodeCheckpoint(c *storage.Checkpoint) ([][]byte, error) {
 	var chunks [][]byte
 	for len(b) > 0 {
 		n := min(len(b), chunkBytes)
-		chunks = append(chunks, seal(append(sealed(n), b[:n]...)))
+		chunks = append(chunks, sealValue(append(newValueBuffer(n), b[:n]...)))
 		b = b[n:]
 	}
 	return chunks, nil
 }
 
 func decodeCheckpoint(body []byte) (*storage.Checkpoint, error) {
-	if len(body) < checkpointHead || uint64(len(body)) < checkpointHead+uint64(binary.BigEndian.Uint32(body[16:])) {
-		return nil, fmt.Errorf("%w: a checkpoint of %d bytes", storage.ErrCorrupt, len(body))
+	if len(body) < checkpointHeaderBytes || uint64(len(body)) < checkpointHeaderBytes+uint64(binary.BigEndian.Uint32(body[16:])) {
+		return nil, fmt.Errorf("%w: checkpoint is truncated at %d bytes", storage.ErrCorrupt, len(body))
 	}
-	n := checkpointHead + int(binary.BigEndian.Uint32(body[16:]))
+	n := checkpointHeaderBytes + int(binary.BigEndian.Uint32(body[16:]))
 	c := &storage.Checkpoint{Conf: &raftpb.ConfState{}}
 	c.Index, c.Term = binary.BigEndian.Uint64(body), binary.BigEndian.Uint64(body[8:])
-	if err := json.Unmarshal(body[checkpointHead:n], c.Conf); err != nil {
-		return nil, fmt.Errorf("%w: the members in a checkpoint: %v", storage.ErrCorrupt, err)
+	if err := json.Unmarshal(body[checkpointHeaderBytes:n], c.Conf); err != nil {
+		return nil, fmt.Errorf("%w: decode checkpoint membership: %v", storage.ErrCorrupt, err)
 	}
 	if n < len(body) {
 		c.Machine = body[n:]
@@ -52,7 +52,7 @@ func decodeCheckpoint(body []byte) (*storage.Checkpoint, error) {
 	return c, nil
 }
 
-// sizeOfChunks returns how much a checkpoint has in its chunks.
+// sizeOfChunks returns the total size of the chunks in bytes, excluding their headers.
 func sizeOfChunks(chunks [][]byte) (n int64) {
 	for _, c := range chunks {
 		n += int64(len(c) - sealBytes)
@@ -60,14 +60,14 @@ func sizeOfChunks(chunks [][]byte) (n int64) {
 	return n
 }
 
-// putChunks replaces the checkpoint of a replica, which had so many chunks before.
-func putChunks(txn *badger.Txn, r storage.ReplicaID, chunks [][]byte, before uint32) error {
+// putChunks replaces a replica's checkpoint, which previously had oldCount chunks.
+func putChunks(txn *badger.Txn, r storage.ReplicaID, chunks [][]byte, oldCount uint32) error {
 	for i, chunk := range chunks {
 		if err := txn.Set(chunkKey(r, uint32(i)), chunk); err != nil {
 			return err
 		}
 	}
-	return deleteChunks(txn, r, uint32(len(chunks)), before)
+	return deleteChunks(txn, r, uint32(len(chunks)), oldCount)
 }
 
 func deleteChunks(txn *badger.Txn, r storage.ReplicaID, from, to uint32) error {
@@ -79,8 +79,8 @@ func deleteChunks(txn *badger.Txn, r storage.ReplicaID, from, to uint32) error {
 	return nil
 }
 
-// readCheckpoint puts the chunks of a replica's checkpoint together.
-func readCheckpoint(txn *badger.Txn, h record) (*storage.Checkpoint, error) {
+// readCheckpoint reads, verifies and reassembles a replica's checkpoint.
+func readCheckpoint(txn *badger.Txn, h replicaRecord) (*storage.Checkpoint, error) {
 	if h.chunks == 0 {
 		return nil, storage.ErrNotFound
 	}
@@ -90,7 +90,7 @@ func readCheckpoint(txn *badger.Txn, h record) (*storage.Checkpoint, error) {
 		if err != nil {
 			return nil, corrupt(err)
 		}
-		chunk, err := open(value)
+		chunk, err := unsealValue(value)
 		if err != nil {
 			return nil, err
 		}
@@ -102,7 +102,7 @@ func readCheckpoint(txn *badger.Txn, h record) (*storage.Checkpoint, error) {
 	}
 	c, err := decodeCheckpoint(body)
 	if err == nil && c.Position != h.Checkpoint {
-		err = fmt.Errorf("%w: the checkpoint of %v lies where that of %v should", storage.ErrCorrupt, c.Position, h.Checkpoint)
+		err = fmt.Errorf("%w: checkpoint position is %v, expected %v", storage.ErrCorrupt, c.Position, h.Checkpoint)
 	}
 	return c, err
 }

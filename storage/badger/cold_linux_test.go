@@ -82,7 +82,7 @@ func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
 	if n := cached(t, path); n > 100 {
 		t.Fatalf("%d pages of a file are in memory that was forgotten", n)
 	}
-	err := s.read(1, func(txn *badger.Txn, h record) error {
+	err := s.read(1, func(txn *badger.Txn, h replicaRecord) error {
 		r := &entryReads{txn: txn, state: h.State, log: files.NewLog(s.options.Dir), maps: files.NewMaps(s.db, new(files.Doubt))}
 		defer r.log.Close()
 		found, err := r.locate(11, 1011, 1<<30)
@@ -117,15 +117,15 @@ func TestOpeningReadsNoMoreThanTheNewestEntries(t *testing.T) {
 	}
 	s = opened(t, dir)
 	defer closed(t, s)
-	if n := cached(t, first); len(s.Suspect()) > 0 || n > 3000 {
-		t.Errorf("%d of 4096 pages were read, where some 300 hold newest entries; suspect are %v", n, s.Suspect())
+	if n := cached(t, first); len(s.SuspectReplicas()) > 0 || n > 3000 {
+		t.Errorf("%d of 4096 pages were read, where some 300 hold newest entries; suspect are %v", n, s.SuspectReplicas())
 	}
 }
 
 // cachedShare is which part of the pages of large entries [lo, hi) is in the kernel's cache.
 func cachedShare(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) float64 {
 	there, all := 0, 0
-	err := s.read(r, func(txn *badger.Txn, _ record) error {
+	err := s.read(r, func(txn *badger.Txn, _ replicaRecord) error {
 		for i := lo; i < hi; i++ {
 			item, err := txn.Get(entryKey(r, 0, i))
 			if err != nil {

@@ -140,7 +140,7 @@ func killed(t *testing.T, dir string, after time.Duration) (acked uint64) {
 
 func checkAcked(t *testing.T, s *Store, acked uint64) {
 	t.Helper()
-	if bad := s.Suspect(); len(bad) > 0 {
+	if bad := s.SuspectReplicas(); len(bad) > 0 {
 		t.Fatalf("suspect after a kill: %v", bad)
 	}
 	states, err := s.Replicas()

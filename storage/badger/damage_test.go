@@ -64,7 +64,7 @@ func behind(t *testing.T, dir string, f func(*badger.Txn) error) {
 	t.Helper()
 	o := testOptions(t, dir)
 	o.setDefaults()
-	db, err := badger.OpenManaged(o.badger(&failStop{log: o.Logger, fatal: o.Fatal}))
+	db, err := badger.OpenManaged(o.badger(&failStopLogger{log: o.Logger, fatal: o.Fatal}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestDamage(t *testing.T) {
 		{"the record is missing", func(txn *badger.Txn) error { return txn.Delete(replicaKey('H', 2)) }, "record is not"},
 		{"the record is torn", func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), []byte("torn")) }, "its record"},
 		{"another's record", func(txn *badger.Txn) error {
-			return txn.Set(replicaKey('H', 2), encodeRecord(record{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: 3}}}))
+			return txn.Set(replicaKey('H', 2), encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: 3}}}))
 		}, "replica 3 lies there"},
 		{"an older record", func(txn *badger.Txn) error {
 			return txn.Set(entryKey(2, 0, 51), encodeEntry(make([]byte, 4<<10), crashEntry(2, 51)))
@@ -110,7 +110,7 @@ func TestDamage(t *testing.T) {
 func onlySuspect(t *testing.T, dir, reason string) {
 	t.Helper()
 	s := opened(t, dir)
-	bad := s.Suspect()
+	bad := s.SuspectReplicas()
 	if err := bad[2]; len(bad) != 1 || !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), reason) {
 		t.Fatalf("suspect: %v, want replica 2 and %q", bad, reason)
 	}
@@ -123,7 +123,7 @@ func onlySuspect(t *testing.T, dir, reason string) {
 	for range 2 { // opening again does not make it better
 		closed(t, s)
 		s = opened(t, dir)
-		if s.Suspect()[2] == nil {
+		if s.SuspectReplicas()[2] == nil {
 			t.Fatal("not suspect any more")
 		}
 	}
@@ -136,8 +136,8 @@ func onlySuspect(t *testing.T, dir, reason string) {
 	}
 	closed(t, s)
 	s = opened(t, dir)
-	if len(s.Suspect()) != 0 {
-		t.Fatalf("suspect after it was removed: %v", s.Suspect())
+	if len(s.SuspectReplicas()) != 0 {
+		t.Fatalf("suspect after it was removed: %v", s.SuspectReplicas())
 	}
 	closed(t, s)
 }
@@ -184,11 +184,11 @@ func TestReappeared(t *testing.T) {
 		return errors.Join(txn.Set(entryKey(2, 0, 15), encodeEntry(make([]byte, 4<<10), crashEntry(2, 15))), txn.Set(entryKey(2, 0, 45), encodeEntry(make([]byte, 4<<10), crashEntry(2, 45))))
 	})
 	behind(t, dir, func(txn *badger.Txn) error {
-		return txn.Set(replicaKey('H', 2), encodeRecord(record{ReplicaStatus: storage.ReplicaStatus{State: state, Checkpoint: at}, chunks: 1}))
+		return txn.Set(replicaKey('H', 2), encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: state, Checkpoint: at}, chunks: 1}))
 	})
 	s = opened(t, dir)
 	defer closed(t, s)
-	if bad := s.Suspect(); len(bad) != 0 {
+	if bad := s.SuspectReplicas(); len(bad) != 0 {
 		t.Fatalf("suspect: %v", bad)
 	}
 	tidied(t, s)
@@ -229,7 +229,7 @@ func TestMissingValueLog(t *testing.T) {
 	s = opened(t, dir)
 	defer closed(t, s)
 	for r := storage.ReplicaID(1); r <= 3; r++ {
-		if err := s.Suspect()[r]; !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "is missing") {
+		if err := s.SuspectReplicas()[r]; !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "is missing") {
 			t.Errorf("replica %d: %v, want suspect", r, err)
 		}
 	}
@@ -270,7 +270,7 @@ func TestFlippedByte(t *testing.T) {
 	flip(t, valueLogFile(t, dir), crashEntry(2, 50), crashEntry(1, 20))
 	s := opened(t, dir)
 	defer closed(t, s)
-	if bad := s.Suspect(); len(bad) != 1 || !errors.Is(bad[2], storage.ErrCorrupt) {
+	if bad := s.SuspectReplicas(); len(bad) != 1 || !errors.Is(bad[2], storage.ErrCorrupt) {
 		t.Fatalf("suspect: %v, want replica 2", bad)
 	}
 	if _, err := s.Entries(1, 19, 20, 1); err != nil {
@@ -289,7 +289,7 @@ func TestFlippedByteInNewestFile(t *testing.T) {
 	flip(t, valueLogFile(t, dir), crashEntry(2, 11))
 	s := opened(t, dir)
 	defer closed(t, s)
-	bad := s.Suspect()
+	bad := s.SuspectReplicas()
 	if !errors.Is(bad[2], storage.ErrCorrupt) || !errors.Is(bad[3], storage.ErrCorrupt) {
 		t.Fatalf("suspect: %v, want replica 2 and replica 3, which was written later", bad)
 	}
@@ -346,7 +346,7 @@ func TestLostHistory(t *testing.T) {
 	copyFile(t, filepath.Join(dir, floorName), filepath.Join(older, floorName))
 	for round := range 3 {
 		s = opened(t, older)
-		if bad := s.Suspect(); len(bad) != 3 || !errors.Is(bad[1], storage.ErrCorrupt) {
+		if bad := s.SuspectReplicas(); len(bad) != 3 || !errors.Is(bad[1], storage.ErrCorrupt) {
 			t.Fatalf("round %d: suspect %v, want all three", round, bad)
 		}
 		p := storage.Position{Index: 10, Term: 5}
@@ -368,7 +368,7 @@ func TestFloorMissing(t *testing.T) {
 	}
 	s := opened(t, dir)
 	defer closed(t, s)
-	if bad := s.Suspect(); len(bad) != 3 {
+	if bad := s.SuspectReplicas(); len(bad) != 3 {
 		t.Fatalf("suspect: %v, want all three", bad)
 	}
 }
@@ -394,7 +394,7 @@ func TestFlippedByteInTree(t *testing.T) {
 	}
 	s := opened(t, dir)
 	defer closed(t, s)
-	if bad := s.Suspect(); len(bad) != crashReplicas {
+	if bad := s.SuspectReplicas(); len(bad) != crashReplicas {
 		t.Fatalf("suspect: %v, want all", bad)
 	}
 }

@@ -26,7 +26,7 @@ func TestNoRoomWithoutDescriptors(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closed(t, s)
-	if r := s.Room(); r.Free == 0 || r.Total == 0 {
+	if r := s.DiskSpace(); r.Free == 0 || r.Total == 0 {
 		t.Fatalf("there is no room: %+v", r)
 	}
 	d, err := unix.Dup(0)
@@ -40,7 +40,7 @@ func TestNoRoomWithoutDescriptors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if r := s.Room(); r.Free != 0 || r.Total == 0 {
+		if r := s.DiskSpace(); r.Free != 0 || r.Total == 0 {
 			t.Errorf("with five descriptors left there is room: %+v", r)
 		}
 	}
@@ -50,7 +50,7 @@ func TestNoRoomWithoutDescriptors(t *testing.T) {
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before); err != nil {
 		t.Fatal(err)
 	}
-	if r := s.Room(); r.Free == 0 {
+	if r := s.DiskSpace(); r.Free == 0 {
 		t.Errorf("there is no room after there are descriptors again: %+v", r)
 	}
 }

@@ -1,9 +1,9 @@
-// Package badger is storage.Store on one Badger for the whole node.
+// Package badger implements storage.Store with one Badger database per node.
 //
-// One Write is one transaction and one sync. Values of a KiB and more lie in Badger's value log, so
-// record bytes are written once; the rest lies in its tree. Badger drops what it cannot read
-// without a word, so every value carries a length and a checksum of ours, and every log is checked
-// for holes when the store is opened. docs/adr/0003 has the reasons and the figures.
+// Each Write is one transaction and one sync. Values of 1 KiB or more go to Badger's value log, so
+// record bytes are written once; smaller values go to the LSM tree. Badger silently discards
+// unreadable data, so every value carries its own length and checksum, and every log is checked
+// for gaps on open. See ADR 3 for the rationale and measurements.
 //
 // Keys (integers big-endian):
 //
@@ -14,10 +14,10 @@
 //	'L' replica:8 generation:4 index:8       → entry
 //	'X' replica:8                            → tombstone of a removed replica, no body
 //	'Q'                                      → suspect replicas: history was lost; 8 bytes each
-//	'V'                                      → 1 byte, set by every transaction: shows its number
+//	'V'                                      → 1 byte, set by every transaction to record its version
 //	'P' n:2                                  → padding, overwritten to make Badger flush its memtable
 //
-// Every value but that byte and the padding:
+// All values except 'V' and 'P' are sealed with this header:
 //
 //	0          4          8
 //	+----------+----------+---------------------+
@@ -33,19 +33,19 @@
 //
 // The body of a record: eighteen integers of 8 bytes.
 //
-//	shard, replica, generation, term, vote, commit, start index, start term, last index, last term,
+//	Raft group, replica, generation, term, vote, commit, start index, start term, last index, last term,
 //	checkpoint index, checkpoint term, checkpoint chunks,
-//	start and last of the next generation (index and term of each), 1 if it is distrusted
+//	start and last of the next generation (index and term of each), 1 if quarantined
 //
-// The body of a checkpoint, all chunks put together:
+// The body of a checkpoint, after concatenating its chunks:
 //
 //	0          8          16             20
 //	+----------+----------+--------------+--------------------+-----------+
 //	| index:8  | term:8   | conf bytes:4 | ConfState, JSON    | machine   |
 //	+----------+----------+--------------+--------------------+-----------+
 //
-// Beside Badger's files lies FLOOR, which tells how far the store must reach: see floor.go.
+// The FLOOR file records the minimum version that the store must contain. See floor.go.
 //
-// Key versions are the numbers of the transactions. An entry is never newer than the record that
-// counts it; one that is shows that the record was lost.
+// Key versions are transaction sequence numbers. An entry is never newer than its replica record,
+// unless an update of that record was lost.
 package badger

@@ -15,23 +15,23 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
 )
 
-// failStop is Badger's logger. Badger 4.9.6 logs a failed sync of the value log and goes on to
-// acknowledge the write; the line is logged before the acknowledgement, so it is here that the
-// process ends.
-type failStop struct {
-	log    *slog.Logger
-	fatal  func(error)
-	failed atomic.Pointer[error]     // the first of the failures
-	db     atomic.Pointer[badger.DB] // nil until it is open
-	loaded atomic.Bool               // nothing is read any more that opening the store takes
-	tree   *manifest.Watch           // is told of the tables that compactions write
-	// rewrites is asked before a file of the value log is rewritten, and panics if it must not be; nil
-	// allows all
-	rewrites func(file uint32)
+// failStopLogger is a Badger logger that makes write failures fatal. Badger 4.9.6 logs a failed
+// value log sync and then acknowledges the write, so the logger is the only place to stop the
+// process in time.
+type failStopLogger struct {
+	log          *slog.Logger
+	fatal        func(error)
+	firstErr     atomic.Pointer[error]     // first write failure
+	db           atomic.Pointer[badger.DB] // nil until the database is open
+	loaded       atomic.Bool               // the store has finished loading
+	tableWatcher *manifest.Watch           // notified of tables created by compactions
+	// beforeRewrite, if non-nil, is called before a value log file is rewritten. It panics to abort
+	// the rewrite.
+	beforeRewrite func(file uint32)
 }
 
 // Errorf implements badger.Logger. Write failures are fatal.
-func (l *failStop) Errorf(format string, v ...any) {
+func (l *failStopLogger) Errorf(format string, v ...any) {
 	line := strings.TrimSpace(fmt.Sprintf(format, v...))
 	l.log.Error("badger", "line", line)
 	switch compat.ParseMessage(slog.LevelError, format, v).Kind {
@@ -44,15 +44,15 @@ func (l *failStop) Errorf(format string, v ...any) {
 	}
 }
 
-// flushLeft has what a crash left in the logs of memtables written to tables, if these are more
-// than wait for that at a time: amid opening, Badger would wait until there is room for all, and if
-// one cannot be written, for ever.
-func (o *Options) flushLeft(log *failStop) error {
-	left, err := files.List(o.Dir, "*.mem")
-	if err != nil || o.looks || len(left) <= fullMemtables+1 { // one of them is being written at once
+// flushRecoveredMemtables flushes the memtable logs left by a crash if they exceed the flush
+// queue's capacity. Otherwise Badger would block on the queue while opening, and hang if a flush
+// failed.
+func (o *Options) flushRecoveredMemtables(log *failStopLogger) error {
+	logs, err := files.List(o.Dir, "*.mem")
+	if err != nil || o.looks || len(logs) <= fullMemtables+1 { // one memtable is dequeued immediately
 		return err
 	}
-	db, err := badger.OpenManaged(o.badger(log).WithNumMemtables(len(left)))
+	db, err := badger.OpenManaged(o.badger(log).WithNumMemtables(len(logs)))
 	if err != nil {
 		return err
 	}
@@ -60,26 +60,26 @@ func (o *Options) flushLeft(log *failStop) error {
 	return cmp.Or(log.err(), err)
 }
 
-// fail ends the process over what was not written.
-func (l *failStop) fail(line string) {
+// fail records a write failure and calls the fatal handler.
+func (l *failStopLogger) fail(line string) {
 	err := fmt.Errorf("storage/badger: Badger could not write: %s", line)
-	if l.failed.CompareAndSwap(nil, &err) && l.loaded.Load() {
-		go compat.UnblockWriters(l.db.Load()) // who waits would keep the store from being closed
+	if l.firstErr.CompareAndSwap(nil, &err) && l.loaded.Load() {
+		go compat.UnblockWriters(l.db.Load()) // blocked writers would prevent Close
 	}
 	l.fatal(err)
 }
 
 // err returns the first failure to write.
-func (l *failStop) err() error {
-	if err := l.failed.Load(); err != nil {
+func (l *failStopLogger) err() error {
+	if err := l.firstErr.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
-// Warningf implements badger.Logger. A compaction that fails is tried again, but not if it was the
-// list of the tables that could not be written: what was appended to it may be half there.
-func (l *failStop) Warningf(format string, v ...any) {
+// Warningf implements badger.Logger. A failed compaction is retried, but a failed manifest update
+// is fatal because it may leave a partial record.
+func (l *failStopLogger) Warningf(format string, v ...any) {
 	line := strings.TrimSpace(fmt.Sprintf(format, v...))
 	l.log.Warn("badger", "line", line)
 	if compat.ParseMessage(slog.LevelWarn, format, v).Kind == compat.ManifestUpdateFailed {
@@ -87,10 +87,9 @@ func (l *failStop) Warningf(format string, v ...any) {
 	}
 }
 
-// Infof implements badger.Logger. What Badger finds worth telling is for those who look for
-// something. Once something was not written, no file of the value log is given back: what was live
-// in it may be nowhere else on the disk.
-func (l *failStop) Infof(format string, v ...any) {
+// Infof implements badger.Logger and logs at debug level. After a write failure it panics to abort
+// value log GC, because the file may hold the only durable copy of live values.
+func (l *failStopLogger) Infof(format string, v ...any) {
 	l.log.Debug("badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
 	e := compat.ParseMessage(slog.LevelInfo, format, v)
 	if e.Kind != compat.GCRewriteStarted && e.Kind != compat.GCDeleteStarted {
@@ -99,20 +98,20 @@ func (l *failStop) Infof(format string, v ...any) {
 	if err := l.err(); err != nil {
 		panic(err)
 	}
-	if e.Kind == compat.GCRewriteStarted && l.rewrites != nil {
-		l.rewrites(e.File)
+	if e.Kind == compat.GCRewriteStarted && l.beforeRewrite != nil {
+		l.beforeRewrite(e.File)
 	}
 }
 
-// everyStep is the level of what Badger tells of each step of each write.
-const everyStep = slog.LevelDebug - 4
+// traceLevel is the log level for Badger's per-write debug messages.
+const traceLevel = slog.LevelDebug - 4
 
 // Debugf implements badger.Logger.
-func (l *failStop) Debugf(format string, v ...any) {
-	if l.log.Enabled(context.Background(), everyStep) {
-		l.log.Log(context.Background(), everyStep, "badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
+func (l *failStopLogger) Debugf(format string, v ...any) {
+	if l.log.Enabled(context.Background(), traceLevel) {
+		l.log.Log(context.Background(), traceLevel, "badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
 	}
-	if e := compat.ParseMessage(slog.LevelDebug, format, v); e.Kind == compat.TableStarted && l.tree != nil {
-		l.tree.Begun(e.Keys)
+	if e := compat.ParseMessage(slog.LevelDebug, format, v); e.Kind == compat.TableStarted && l.tableWatcher != nil {
+		l.tableWatcher.Begun(e.Keys)
 	}
 }

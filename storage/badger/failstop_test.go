@@ -78,10 +78,10 @@ func TestAFailedWriteWhileAStoreIsOpened(t *testing.T) {
 	written(t, s, newRetained(1, 100, 2000).next(3))
 	s.log.loaded.Store(false) // as it is until Open is done
 	s.log.Errorf("Error while curlf sync: %v\n", errors.New("input/output error"))
-	if err := s.load(); err != nil || len(s.Suspect()) > 0 {
-		t.Errorf("%v, suspect: %v", err, s.Suspect())
+	if err := s.load(); err != nil || len(s.SuspectReplicas()) > 0 {
+		t.Errorf("%v, suspect: %v", err, s.SuspectReplicas())
 	}
-	if err := s.loadAll(reading{}); !errors.Is(err, s.log.err()) || errors.Is(err, storage.ErrCorrupt) {
+	if err := s.loadAll(floorState{}); !errors.Is(err, s.log.err()) || errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("it is opened with %v", err)
 	}
 }
@@ -110,7 +110,7 @@ func TestSized(t *testing.T) {
 // compaction.
 func TestAListOfTablesThatCouldNotBeWritten(t *testing.T) {
 	fatal := 0
-	l := &failStop{log: slog.New(slog.DiscardHandler), fatal: func(error) { fatal++ }}
+	l := &failStopLogger{log: slog.New(slog.DiscardHandler), fatal: func(error) { fatal++ }}
 	l.Warningf("[Compactor: %d] LOG Compact FAILED with error: %+v: %+v", 1, errors.New("a checksum is wrong"), "{}")
 	if fatal > 0 || l.err() != nil {
 		t.Fatal("fatal for a compaction that is tried again")
@@ -124,7 +124,7 @@ func TestAListOfTablesThatCouldNotBeWritten(t *testing.T) {
 // TestALogThatIsNotDeleted reports it the way Badger does.
 func TestALogThatIsNotDeleted(t *testing.T) {
 	fatal := 0
-	l := &failStop{log: slog.New(slog.DiscardHandler), fatal: func(error) { fatal++ }}
+	l := &failStopLogger{log: slog.New(slog.DiscardHandler), fatal: func(error) { fatal++ }}
 	l.Errorf("while deleting file: %s, err: %v", "/data/store/00002.mem", errors.New("input/output error"))
 	if fatal != 1 || l.err() == nil {
 		t.Fatal("not fatal")
@@ -161,8 +161,8 @@ func TestAStoreThatCannotWriteCloses(t *testing.T) {
 	}
 	s = opened(t, dir)
 	defer closed(t, s)
-	if held := s.records[1].State; len(s.Suspect()) > 0 || held.Last != l.state.Last {
-		t.Errorf("the log ends at %v, want %v; suspect: %v", held.Last, l.state.Last, s.Suspect())
+	if held := s.records[1].State; len(s.SuspectReplicas()) > 0 || held.Last != l.state.Last {
+		t.Errorf("the log ends at %v, want %v; suspect: %v", held.Last, l.state.Last, s.SuspectReplicas())
 	}
 }
 
@@ -296,7 +296,7 @@ func TestManyReplicas(t *testing.T) {
 	closed(t, s)
 	s = opened(t, o.Dir)
 	defer closed(t, s)
-	if all, err := s.Replicas(); err != nil || len(all) != replicas || len(s.Suspect()) != 0 {
-		t.Fatalf("%d replicas, %v, suspect %v", len(all), err, s.Suspect())
+	if all, err := s.Replicas(); err != nil || len(all) != replicas || len(s.SuspectReplicas()) != 0 {
+		t.Fatalf("%d replicas, %v, suspect %v", len(all), err, s.SuspectReplicas())
 	}
 }

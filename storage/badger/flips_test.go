@@ -96,11 +96,11 @@ func killedStore(t *testing.T) string {
 	r := bytes.NewReader(data[logHeaderBytes:])
 	at, seen := 0, 0
 	for at == 0 {
-		meta, _, _, ok := logEntry(r, data)
+		meta, _, _, ok := readLogEntry(r, data)
 		if !ok {
 			t.Fatalf("the log of the memtable ends after %d transactions", seen)
 		}
-		if meta&endsIt != 0 {
+		if meta&bitFinTxn != 0 {
 			if seen++; seen == 5 {
 				at = len(data) - r.Len()
 			}
@@ -111,7 +111,7 @@ func killedStore(t *testing.T) string {
 		t.Fatal(err)
 	}
 	f, _, err := openFloor(dir)
-	if err := errors.Join(err, f.raise(transactions(second).to), f.close()); err != nil {
+	if err := errors.Join(err, f.advance(scanMemtableLog(second).to), f.close()); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -185,8 +185,8 @@ func (i image) flip(t *testing.T, dir, kind string, random *rand.Rand) string {
 func howFound(t *testing.T, dir, want string) (how string) {
 	t.Helper()
 	s, err := Open(testOptions(t, dir))
-	if unreadable := (*storage.Unreadable)(nil); errors.As(err, &unreadable) && errors.Is(err, storage.ErrCorrupt) {
-		if strings.Contains(want, "node 3") && (!unreadable.Known || unreadable.Held.Incarnation != 77) {
+	if unreadable := (*storage.UnreadableError)(nil); errors.As(err, &unreadable) && errors.Is(err, storage.ErrCorrupt) {
+		if strings.Contains(want, "node 3") && (!unreadable.HasNode || unreadable.Node.Incarnation != 77) {
 			t.Errorf("whose store it was is not known: %+v", unreadable)
 		}
 		return "at open"
@@ -195,7 +195,7 @@ func howFound(t *testing.T, dir, want string) (how string) {
 		t.Fatal(err)
 	}
 	defer closed(t, s)
-	if len(s.Suspect()) > 0 {
+	if len(s.SuspectReplicas()) > 0 {
 		return "a replica is suspect"
 	}
 	got := contents(t, s)
@@ -286,7 +286,7 @@ func TestAYoungListWithAnyBitFlipped(t *testing.T) {
 	}
 	o := testOptions(t, dir)
 	o.setDefaults()
-	b := o.badger(&failStop{log: o.Logger, fatal: o.Fatal})
+	b := o.badger(&failStopLogger{log: o.Logger, fatal: o.Fatal})
 	want, err := checkManifest(dir, b)
 	if err != nil || len(want) != 1 {
 		t.Fatalf("tables %v, %v", want, err)
@@ -350,12 +350,12 @@ func TestSetAside(t *testing.T) {
 	if err := os.WriteFile(table, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var unreadable *storage.Unreadable
-	if _, err := Open(testOptions(t, dir)); !errors.As(err, &unreadable) || !unreadable.Known || unreadable.Held.NodeID != 3 {
+	var unreadable *storage.UnreadableError
+	if _, err := Open(testOptions(t, dir)); !errors.As(err, &unreadable) || !unreadable.HasNode || unreadable.Node.NodeID != 3 {
 		t.Fatalf("a store with a damaged table: %v", err)
 	}
-	begin := storage.Node{NodeID: 3, Incarnation: 78, Gave: 77}
-	where, err := SetAside(dir, unreadable.Cause, begin)
+	begin := storage.Node{NodeID: 3, Incarnation: 78, RetiredIncarnation: 77}
+	where, err := Quarantine(dir, unreadable.Cause, begin)
 	if err != nil || where != dir+".damaged-1" {
 		t.Fatalf("set aside: %s, %v", where, err)
 	}
@@ -367,10 +367,10 @@ func TestSetAside(t *testing.T) {
 	}
 	s := opened(t, dir)
 	n, err := s.Node()
-	if err != nil || n.Incarnation != 78 || n.Gave != 77 {
+	if err != nil || n.Incarnation != 78 || n.RetiredIncarnation != 77 {
 		t.Fatalf("the record of the empty store: %+v, %v", n, err)
 	}
-	if e := s.Evidence(); len(e) != 1 || e[0].Dir != where || !strings.Contains(e[0].Cause, filepath.Base(table)) || e[0].Bytes == 0 || e[0].At.IsZero() {
+	if e := s.QuarantinedStores(); len(e) != 1 || e[0].Dir != where || !strings.Contains(e[0].Cause, filepath.Base(table)) || e[0].Bytes == 0 || e[0].At.IsZero() {
 		t.Fatalf("evidence: %+v", e)
 	}
 	n.Run.Number = 1
@@ -378,17 +378,17 @@ func TestSetAside(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed(t, s)
-	if where, err = SetAside(dir, storage.ErrCorrupt, begin); err != nil || where != dir+".damaged-2" {
+	if where, err = Quarantine(dir, storage.ErrCorrupt, begin); err != nil || where != dir+".damaged-2" {
 		t.Fatalf("set aside once more: %s, %v", where, err)
 	}
 	s = opened(t, dir)
 	defer closed(t, s)
-	for _, e := range s.Evidence() {
-		if err := s.Drop(e); err != nil {
+	for _, e := range s.QuarantinedStores() {
+		if err := s.DeleteQuarantined(e); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if left := s.Evidence(); len(left) != 0 {
+	if left := s.QuarantinedStores(); len(left) != 0 {
 		t.Fatalf("left of the evidence: %+v", left)
 	}
 }
@@ -418,8 +418,8 @@ func TestTheFileFollowsTheRecord(t *testing.T) {
 		change  func()
 		written bool
 	}{
-		{func() {}, true}, {func() { n.Run.Reached = 9; n.Peers[1] = storage.Run{Number: 1, Reached: 99} }, false},
-		{func() { n.Founders = map[storage.NodeID]uint64{3: 77} }, true}, {func() { n.Peers[1] = storage.Run{Number: 2} }, true}, {func() { n.Run.Number = 2 }, true},
+		{func() {}, true}, {func() { n.Run.DurableVersion = 9; n.Peers[1] = storage.Run{Number: 1, DurableVersion: 99} }, false},
+		{func() { n.BootstrapMembers = map[storage.NodeID]uint64{3: 77} }, true}, {func() { n.Peers[1] = storage.Run{Number: 2} }, true}, {func() { n.Run.Number = 2 }, true},
 	} {
 		c.change()
 		before, _ := readIdentity(dir)
@@ -436,14 +436,14 @@ func TestTheFileFollowsTheRecord(t *testing.T) {
 // TestANewerFormatIsNotDamage has a store say that a newer build wrote it.
 func TestANewerFormatIsNotDamage(t *testing.T) {
 	dir := closedStore(t)
-	body := fmt.Appendf(nil, `{"NodeID":3,"Format":%d}`, aheadFormat+1)
+	body := fmt.Appendf(nil, `{"NodeID":3,"Format":%d}`, walFormat+1)
 	if err := errors.Join(
-		os.WriteFile(filepath.Join(dir, identityName), seal(append(sealed(len(body)), body...)), 0o600),
+		os.WriteFile(filepath.Join(dir, identityName), sealValue(append(newValueBuffer(len(body)), body...)), 0o600),
 		os.WriteFile(filepath.Join(dir, "MANIFEST"), []byte("written in another way"), 0o600),
 	); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(testOptions(t, dir)); !errors.Is(err, errNewer) || errors.Is(err, storage.ErrCorrupt) {
+	if _, err := Open(testOptions(t, dir)); !errors.Is(err, errNewerFormat) || errors.Is(err, storage.ErrCorrupt) {
 		t.Fatalf("open: %v", err)
 	}
 }

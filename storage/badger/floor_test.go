@@ -29,7 +29,7 @@ func TestAnyFlippedBitOfTheFloor(t *testing.T) {
 			b[at+bit/8] ^= 1 << (bit % 8)
 			r, err := readFloor(strings.NewReader(string(b)))
 			closed := at != closedSlot
-			if want := (reading{known: true, number: 3, damaged: closed, closed: closed}); err != nil || r != want {
+			if want := (floorState{known: true, number: 3, slotCorrupt: closed, closed: closed}); err != nil || r != want {
 				t.Fatalf("bit %d of the slot at %d: %+v, want %+v (%v)", bit, at, r, want, err)
 			}
 		}
@@ -44,8 +44,8 @@ func TestAnyFlippedBitOfTheFloor(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := opened(t, dir)
-		if len(s.Suspect()) > 0 || len(s.Mended()) != 1 || s.Floor() < 3 {
-			t.Errorf("a damaged slot at %d: suspect %v, mended %v, floor %d", at, s.Suspect(), s.Mended(), s.Floor())
+		if len(s.SuspectReplicas()) > 0 || len(s.Mended()) != 1 || s.Floor() < 3 {
+			t.Errorf("a damaged slot at %d: suspect %v, mended %v, floor %d", at, s.SuspectReplicas(), s.Mended(), s.Floor())
 		}
 		written(t, s, newRetained(storage.ReplicaID(10+at), 8, 100).next(1))
 		closed(t, s)
@@ -63,8 +63,8 @@ func TestTheFloorOfAnOlderBuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := opened(t, dir)
-	if len(s.Suspect())+len(s.Mended()) > 0 || s.Floor() != 3 {
-		t.Fatalf("suspect %v, mended %v, floor %d", s.Suspect(), s.Mended(), s.Floor())
+	if len(s.SuspectReplicas())+len(s.Mended()) > 0 || s.Floor() != 3 {
+		t.Fatalf("suspect %v, mended %v, floor %d", s.SuspectReplicas(), s.Mended(), s.Floor())
 	}
 	written(t, s, newRetained(9, 8, 100).next(1))
 	closed(t, s)
@@ -73,7 +73,7 @@ func TestTheFloorOfAnOlderBuild(t *testing.T) {
 		t.Fatalf("an older build would read %x (%v)", now[:slotSize], err)
 	}
 	putSlot(now, s.version+5) // it wrote its slot alone
-	if r, err := readFloor(strings.NewReader(string(now))); err != nil || r.number != s.version+5 || r.damaged || r.closed {
+	if r, err := readFloor(strings.NewReader(string(now))); err != nil || r.number != s.version+5 || r.slotCorrupt || r.closed {
 		t.Errorf("after it: %+v, %v", r, err)
 	}
 	putSlot(older, 99)
@@ -82,8 +82,8 @@ func TestTheFloorOfAnOlderBuild(t *testing.T) {
 	}
 	s = opened(t, dir)
 	defer closed(t, s)
-	if len(s.Suspect()) != 4 {
-		t.Errorf("a store that does not reach the floor of an older build: suspect %v", s.Suspect())
+	if len(s.SuspectReplicas()) != 4 {
+		t.Errorf("a store that does not reach the floor of an older build: suspect %v", s.SuspectReplicas())
 	}
 }
 
@@ -140,9 +140,9 @@ func TestTheFloorFollowsTheLogAhead(t *testing.T) {
 	defer s.Close()
 	for _, late := range []bool{false, true} {
 		if late {
-			s.floor.synced = s.floor.synced.Add(-floorSync)
+			s.floor.synced = s.floor.synced.Add(-floorSyncInterval)
 		}
-		if err := s.Raise(s.Reached() + 1); err != nil {
+		if err := s.RaiseFloor(s.DurableVersion() + 1); err != nil {
 			t.Fatal(err)
 		}
 		s.floor.syncs.Wait()

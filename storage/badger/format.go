@@ -10,14 +10,14 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// format numbers the way in which a store is written. It goes up with anything that builds before
-// would misread: they would take a whole log for a damaged one, and give it up. The key and the
-// form of its value stay as they are in every format; stores without it are of format 1. This build
-// reads all up to format, and writes the oldest that does, see formatOf.
-const format = 2
+// maxFormat is the newest storage format that this build reads. Increment it for any change that
+// older builds would misread as corruption, causing them to discard intact logs. The format key and
+// its encoding never change; a store without the key has format 1. A store is written in the oldest
+// sufficient format; see formatOf.
+const maxFormat = 2
 
-// formatOf returns the format of a node's store. Format 2 is written as format 1; but what there is
-// in it of a cluster that is Extended the builds before take for damage.
+// formatOf returns the format required by a node's store. Formats 1 and 2 share a layout, but older
+// builds would treat the data of an Extended cluster as corrupt.
 func formatOf(n storage.Node) int {
 	if n.Extended {
 		return 2
@@ -27,7 +27,7 @@ func formatOf(n storage.Node) int {
 
 var formatKey = []byte{'F'}
 
-// checkFormat tells why this build must not touch a store.
+// checkFormat returns an error if the stored format is unreadable or unsupported.
 func checkFormat(txn *badger.Txn) error {
 	value, err := get(txn, formatKey)
 	if errors.Is(err, storage.ErrNotFound) {
@@ -35,18 +35,19 @@ func checkFormat(txn *badger.Txn) error {
 	}
 	var body []byte
 	if err == nil {
-		body, err = open(value)
+		body, err = unsealValue(value)
 	}
 	if err != nil || len(body) != 4 {
-		return fmt.Errorf("the format of the data directory cannot be read: %w", errors.Join(err, storage.ErrCorrupt))
+		return fmt.Errorf("cannot read the data directory format: %w", errors.Join(err, storage.ErrCorrupt))
 	}
-	if f := binary.BigEndian.Uint32(body); f > format {
-		return fmt.Errorf("the data directory is of format %d, written by a newer build; this build reads formats up to %d: start this node with that build or a newer one", f, format)
+	if f := binary.BigEndian.Uint32(body); f > maxFormat {
+		return fmt.Errorf("the data directory has format %d, written by a newer build; this build reads formats "+
+			"up to %d: start this node with that build or a newer one", f, maxFormat)
 	}
 	return nil
 }
 
-// writeFormat notes which builds can read the store of a node.
+// writeFormat stores the format required by n.
 func writeFormat(txn *badger.Txn, n storage.Node) error {
-	return txn.Set(formatKey, seal(binary.BigEndian.AppendUint32(sealed(4), uint32(formatOf(n)))))
+	return txn.Set(formatKey, sealValue(binary.BigEndian.AppendUint32(newValueBuffer(4), uint32(formatOf(n)))))
 }

@@ -24,20 +24,20 @@ func TestANewerFormatIsRefused(t *testing.T) {
 	closed(t, s)
 	set := func(f uint32) {
 		behind(t, dir, func(txn *badger.Txn) error {
-			return txn.Set(formatKey, seal(binary.BigEndian.AppendUint32(sealed(4), f)))
+			return txn.Set(formatKey, sealValue(binary.BigEndian.AppendUint32(newValueBuffer(4), f)))
 		})
 	}
-	set(format + 1)
+	set(maxFormat + 1)
 	for range 2 {
 		if _, err := Open(testOptions(t, dir)); err == nil || !strings.Contains(err.Error(), "is of format 3, written by a newer build") {
-			t.Fatalf("a store of format %d: %v", format+1, err)
+			t.Fatalf("a store of format %d: %v", maxFormat+1, err)
 		}
 	}
-	set(format)
+	set(maxFormat)
 	s = opened(t, dir)
 	defer closed(t, s)
-	if all, err := s.Replicas(); err != nil || len(all) != 3 || len(s.Suspect()) > 0 {
-		t.Fatalf("afterwards: %v, %v, suspect %v", all, err, s.Suspect())
+	if all, err := s.Replicas(); err != nil || len(all) != 3 || len(s.SuspectReplicas()) > 0 {
+		t.Fatalf("afterwards: %v, %v, suspect %v", all, err, s.SuspectReplicas())
 	}
 }
 
@@ -48,7 +48,7 @@ func TestAStoreWithoutAFormatIsTheFirst(t *testing.T) {
 	s := opened(t, dir)
 	stated := func() (found bool) {
 		t.Helper()
-		err := s.view(s.Reached(), func(txn *badger.Txn) error {
+		err := s.view(s.DurableVersion(), func(txn *badger.Txn) error {
 			_, err := txn.Get(formatKey)
 			found = err == nil
 			return nil
@@ -81,12 +81,12 @@ func TestTheFormatGoesUpWithTheCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		var inStore uint32
-		err := s.view(s.Reached(), func(txn *badger.Txn) error {
+		err := s.view(s.DurableVersion(), func(txn *badger.Txn) error {
 			value, err := get(txn, formatKey)
 			if err != nil {
 				return err
 			}
-			body, err := open(value)
+			body, err := unsealValue(value)
 			inStore = binary.BigEndian.Uint32(body)
 			return err
 		})

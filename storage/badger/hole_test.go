@@ -27,7 +27,7 @@ func healed(t *testing.T) (dir string) {
 	copyFile(t, filepath.Join(dir, floorName), filepath.Join(older, floorName))
 	s = opened(t, older)
 	defer closed(t, s)
-	if bad := s.Suspect(); len(bad) != 3 {
+	if bad := s.SuspectReplicas(); len(bad) != 3 {
 		t.Fatalf("suspect %v, want all three", bad)
 	}
 	written(t, s, newRetained(10, 8, 100).next(1))
@@ -63,7 +63,7 @@ func quietTree(t *testing.T, s *Store) {
 func TestAHealedStoreOpensAgain(t *testing.T) {
 	s := opened(t, healed(t))
 	defer closed(t, s)
-	if bad := s.Suspect(); len(bad) != 3 || bad[10] != nil {
+	if bad := s.SuspectReplicas(); len(bad) != 3 || bad[10] != nil {
 		t.Fatalf("suspect %v, want the three that were there before", bad)
 	}
 	if got, err := s.Entries(10, 11, 12, 1<<20); err != nil || len(got) != 1 {
@@ -82,7 +82,7 @@ func TestAnotherHoleIsDamage(t *testing.T) {
 	if err == nil {
 		closed(t, s)
 	}
-	if unreadable := (*storage.Unreadable)(nil); !errors.As(err, &unreadable) || !strings.Contains(err.Error(), "are missing before it") {
+	if unreadable := (*storage.UnreadableError)(nil); !errors.As(err, &unreadable) || !strings.Contains(err.Error(), "are missing before it") {
 		t.Fatalf("opened: %v", err)
 	}
 }
@@ -94,7 +94,7 @@ func TestALostReplicaIsMissed(t *testing.T) {
 	copyFiles(t, dir, older)
 	s := opened(t, dir)
 	written(t, s, newRetained(9, 8, 100).next(1))
-	if err := s.SetBegun(9); err != nil {
+	if err := s.SetMaxCreatedReplica(9); err != nil {
 		t.Fatal(err)
 	}
 	closed(t, s)
@@ -102,7 +102,7 @@ func TestALostReplicaIsMissed(t *testing.T) {
 	s = opened(t, older)
 	defer closed(t, s)
 	states, err := s.Replicas()
-	if bad := s.Suspect(); err != nil || len(states) > 0 || len(bad) != 3 || bad[9] != nil || s.Begun() != 9 {
-		t.Fatalf("there are %v, suspect are %v, and %d was begun (%v)", states, bad, s.Begun(), err)
+	if bad := s.SuspectReplicas(); err != nil || len(states) > 0 || len(bad) != 3 || bad[9] != nil || s.MaxCreatedReplica() != 9 {
+		t.Fatalf("there are %v, suspect are %v, and %d was begun (%v)", states, bad, s.MaxCreatedReplica(), err)
 	}
 }

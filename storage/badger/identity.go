@@ -12,27 +12,27 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// The node record lies under its key, and once more in a file beside Badger's: whose store it was
-// must be known when nothing else of it can be read. The file is a value like all others (length,
-// checksum, body), and is replaced as a whole when the record says something else than how far
-// disks are, which it does every second.
+// identityName is the file that holds a copy of the node record, so that an unreadable store can
+// still be identified. It contains one sealed value. It is replaced atomically when the record
+// changes, except for the durable versions, which change every second.
 const identityName = "NODE"
 
-// identity is the body of the file.
+// identity is the JSON body of the NODE file.
 type identity struct {
 	storage.Node
 	Format int `json:"Format"`
 }
 
-// errNewer tells that a store was written by a build that is newer than this one.
-var errNewer = errors.New("it was written by a newer build, which stores something in another way: start this node with that build or a newer one")
+// errNewerFormat indicates that the store uses a format from a newer build.
+var errNewerFormat = errors.New("store was written by a newer build in an unsupported format: start this node with " +
+	"that build or a newer one")
 
 func writeIdentity(dir string, n storage.Node, format int) error {
 	body, err := json.Marshal(identity{n, format})
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(dir, identityName), seal(append(sealed(len(body)), body...))); err != nil {
+	if err := replaceFile(filepath.Join(dir, identityName), sealValue(append(newValueBuffer(len(body)), body...))); err != nil {
 		return fmt.Errorf("storage/badger: write %s: %w", identityName, err)
 	}
 	return nil
@@ -48,35 +48,35 @@ func readIdentityFile(dir string) (i identity, err error) {
 	if err != nil {
 		return i, err
 	}
-	body, err := open(value)
+	body, err := unsealValue(value)
 	if err != nil {
 		return i, err
 	}
 	if err := json.Unmarshal(body, &i); err != nil {
 		return identity{}, err
 	}
-	if i.Format > aheadFormat {
-		return identity{}, errNewer
+	if i.Format > walFormat {
+		return identity{}, errNewerFormat
 	}
 	return i, nil
 }
 
-// lasting is what of a record the file must say.
-func lasting(n storage.Node) storage.Node {
-	n.Run.Reached = 0
+// withoutVersions returns n normalized for comparison, with all durable versions cleared.
+func withoutVersions(n storage.Node) storage.Node {
+	n.Run.DurableVersion = 0
 	peers := make(map[storage.NodeID]storage.Run, len(n.Peers))
 	for id, run := range n.Peers {
-		run.Reached = 0
+		run.DurableVersion = 0
 		peers[id] = run
 	}
 	n.Peers = peers
-	if len(n.Founders) == 0 {
-		n.Founders = nil
+	if len(n.BootstrapMembers) == 0 {
+		n.BootstrapMembers = nil
 	}
 	return n
 }
 
-// replaceFile makes a file's content durable, or leaves it as it was.
+// replaceFile atomically and durably replaces the contents of path.
 func replaceFile(path string, content []byte) error {
 	next := path + ".new"
 	f, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
@@ -93,27 +93,28 @@ func replaceFile(path string, content []byte) error {
 	return files.Sync(filepath.Dir(path))
 }
 
-// Node implements storage.Store. A store that holds no record, or cannot read it, has the one of
-// the file, if that is the one it was begun with (no run was counted in it) or the last one it had.
+// Node implements storage.Store. It falls back to the NODE file if the stored record is corrupt, or
+// if the record is missing and the file holds an initial record with no runs.
 func (s *Store) Node() (storage.Node, error) {
 	n, err := s.nodeRecord()
 	missing := errors.Is(err, storage.ErrNotFound)
 	if err == nil || !missing && !errors.Is(err, storage.ErrCorrupt) {
 		return n, err
 	}
-	kept, bad := readIdentity(s.options.Dir)
-	if errors.Is(bad, errMoment) {
-		return n, bad // and not a new disk
+	stored, fileErr := readIdentity(s.options.Dir)
+	if errors.Is(fileErr, errMoment) {
+		return n, fileErr // do not mistake a transient error for a new disk
 	}
-	if bad != nil || missing && kept.Run.Number > 0 {
+	if fileErr != nil || missing && stored.Run.Number > 0 {
 		return n, err
 	}
-	return kept, nil
+	return stored, nil
 }
 
-// keep writes the file if it does not say of a record what lasts. The caller owns the writing.
-func (s *Store) keep(n storage.Node) error {
-	now, format := lasting(n), s.formatNow(n)
+// updateIdentityFile rewrites the NODE file if the format or n has changed, ignoring durable
+// versions. The caller must have exclusive write access.
+func (s *Store) updateIdentityFile(n storage.Node) error {
+	now, format := withoutVersions(n), s.currentFormat(n)
 	if reflect.DeepEqual(now, s.kept) && format == s.keptFormat {
 		return nil
 	}
@@ -124,28 +125,27 @@ func (s *Store) keep(n storage.Node) error {
 	return nil
 }
 
-// keepIdentity writes the file anew, when the store is opened, if it does not say what the record
-// says.
-func (s *Store) keepIdentity() error {
+// repairIdentityFile reconciles the NODE file with the stored node record on open.
+func (s *Store) repairIdentityFile() error {
 	n, err := s.nodeRecord()
-	kept, bad := readIdentityFile(s.options.Dir)
-	s.ahead = bad != nil || kept.Format == aheadFormat // until SetAhead
+	stored, fileErr := readIdentityFile(s.options.Dir)
+	s.ahead = fileErr != nil || stored.Format == walFormat // until SetWALActive
 	switch {
-	case errors.Is(err, storage.ErrCorrupt) && bad == nil:
-		s.mended = append(s.mended, fmt.Sprintf("the record of the node was damaged, and is taken from %s: %v", identityName, err))
-		return nil // the node writes it anew
+	case errors.Is(err, storage.ErrCorrupt) && fileErr == nil:
+		s.mended = append(s.mended, fmt.Sprintf("node record was corrupt and was recovered from %s: %v", identityName, err))
+		return nil // the node will rewrite the record
 	case err != nil:
-		return nil // there is none yet
-	case errors.Is(bad, storage.ErrCorrupt):
-		s.mended = append(s.mended, fmt.Sprintf("%s was damaged, and is written anew from what the store holds: %v", identityName, bad))
-	case bad == nil:
-		s.kept, s.keptFormat = lasting(kept.Node), kept.Format
+		return nil // no record yet
+	case errors.Is(fileErr, storage.ErrCorrupt):
+		s.mended = append(s.mended, fmt.Sprintf("%s was corrupt and was rewritten from the stored node record: %v", identityName, fileErr))
+	case fileErr == nil:
+		s.kept, s.keptFormat = withoutVersions(stored.Node), stored.Format
 	}
-	return s.keep(n)
+	return s.updateIdentityFile(n)
 }
 
-// Holds reports whether there is a node's store in a directory, whole or not.
-func Holds(dir string) bool {
+// Exists reports whether dir contains a node's store, which may be corrupt.
+func Exists(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, identityName))
 	return err == nil
 }

@@ -15,14 +15,13 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
-// Inspect opens the store in a directory to be looked at, as it would be found by Open: what is
-// damaged is suspect, and nothing can be written. It writes nothing to the directory, whatever is
-// wrong there. Badger repairs, cuts off and deletes when it opens a directory, so it is given
-// another one: the logs of the memtables are copied up to where they are whole, which is a few MiB,
-// and all large files are links to the ones that are looked at, opened for reading only. Close it
-// when done. Errors are those of Open; a directory in use is refused. ahead is the log in front of
-// the store, nil if there is none.
-func Inspect(dir string, ahead Ahead) (*Store, error) {
+// Inspect opens the store in dir read-only, with the same verification and errors as Open. It fails
+// if the directory is in use. wal may be nil. The caller must close the store.
+//
+// Inspect never modifies dir. Because Badger repairs, truncates and deletes files on open, it is
+// given a temporary shadow directory, with symlinks to the large files and copies of the valid part
+// of each memtable log (a few MiB).
+func Inspect(dir string, wal WAL) (*Store, error) {
 	if err := compat.Check(); err != nil {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
 	}
@@ -35,7 +34,7 @@ func Inspect(dir string, ahead Ahead) (*Store, error) {
 		return nil, errors.Join(err, release())
 	}
 	done := func() error { return errors.Join(os.RemoveAll(shadow), release()) }
-	s, err := inspect(dir, shadow, ahead)
+	s, err := inspect(dir, shadow, wal)
 	if err != nil {
 		return nil, errors.Join(err, done())
 	}
@@ -43,16 +42,16 @@ func Inspect(dir string, ahead Ahead) (*Store, error) {
 	return s, nil
 }
 
-func inspect(dir, shadow string, ahead Ahead) (*Store, error) {
-	o := Options{Dir: shadow, Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {}, looks: true, Advise: AdviseOff, Ahead: ahead}
+func inspect(dir, shadow string, wal WAL) (*Store, error) {
+	o := Options{Dir: shadow, Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {}, looks: true, Advise: AdviseOff, Ahead: wal}
 	o.setDefaults()
-	if _, err := readIdentity(dir); errors.Is(err, errNewer) {
+	if _, err := readIdentity(dir); errors.Is(err, errNewerFormat) {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
 	}
-	s, err := o.look(dir)
+	s, err := o.openShadow(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
-		held, bad := readIdentity(dir)
-		err = &storage.Unreadable{Dir: dir, Known: bad == nil, Held: held, Cause: err}
+		node, identityErr := readIdentity(dir)
+		err = &storage.UnreadableError{Dir: dir, HasNode: identityErr == nil, Node: node, Cause: err}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("storage/badger: inspect: %w", err)
@@ -60,29 +59,29 @@ func inspect(dir, shadow string, ahead Ahead) (*Store, error) {
 	return s, nil
 }
 
-// look opens what the shadow of a directory shows.
-func (o *Options) look(dir string) (*Store, error) {
-	if err := shadow(dir, o.Dir); err != nil {
+// openShadow builds a shadow of dir in o.Dir and opens it.
+func (o *Options) openShadow(dir string) (*Store, error) {
+	if err := buildShadowDir(dir, o.Dir); err != nil {
 		return nil, err
 	}
-	said := reading{}
+	recorded := floorState{}
 	f, err := os.Open(filepath.Join(dir, floorName))
 	if err == nil {
-		said, err = readFloor(f)
+		recorded, err = readFloor(f)
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(o.Dir, "MANIFEST")); errors.Is(err, fs.ErrNotExist) && files.Newest(o.Dir, "*") == "" {
-		// nothing was ever written, and Badger opens nothing for reading only: an empty store is as good
+		// Badger cannot open an empty directory read-only, so create an empty store
 		o.looks = false
 	}
-	return o.load(nil, said)
+	return o.load(nil, recorded)
 }
 
-// shadow makes a directory that shows what another one holds.
-func shadow(dir, shadow string) error {
+// buildShadowDir fills shadow with copies of, or symlinks to, the files in dir.
+func buildShadowDir(dir, shadow string) error {
 	from, err := filepath.Abs(dir)
 	if err != nil {
 		return err
@@ -92,21 +91,21 @@ func shadow(dir, shadow string) error {
 		return err
 	}
 	for _, f := range all {
-		if err := show(filepath.Join(from, f.Name()), filepath.Join(shadow, f.Name())); err != nil {
+		if err := shadowFile(filepath.Join(from, f.Name()), filepath.Join(shadow, f.Name())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func show(path, at string) error {
+func shadowFile(path, dst string) error {
 	switch filepath.Ext(path) {
 	case ".sst":
-		return os.Symlink(path, at)
+		return os.Symlink(path, dst)
 	case ".vlog":
-		return showValues(path, at)
+		return shadowValueLog(path, dst)
 	case ".mem":
-		return showLog(path, at)
+		return shadowMemtableLog(path, dst)
 	}
 	switch filepath.Base(path) {
 	case "MANIFEST", discardName, keysName, identityName:
@@ -114,14 +113,13 @@ func show(path, at string) error {
 		if err != nil {
 			return err
 		}
-		return os.WriteFile(at, content, 0o600)
+		return os.WriteFile(dst, content, 0o600)
 	}
 	return nil
 }
 
-// showValues links to a file of the value log, unless its header is to be mended, which is done to
-// a copy.
-func showValues(path, at string) error {
+// shadowValueLog symlinks a value log file, or copies it if its header needs repair.
+func shadowValueLog(path, dst string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -132,26 +130,26 @@ func showValues(path, at string) error {
 	case err != nil && !errors.Is(err, io.EOF):
 		return err
 	case n == 0:
-		return nil // it was never begun
+		return nil // the file was never initialized
 	case bytes.Equal(key[:n], make([]byte, n)):
-		return os.Symlink(path, at)
+		return os.Symlink(path, dst)
 	}
-	to, err := os.OpenFile(at, os.O_CREATE|os.O_WRONLY, 0o600)
+	to, err := os.OpenFile(dst, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	return errors.Join(files.CopySparse(to, f), to.Close())
 }
 
-// showLog copies the log of a memtable up to the end of the last transaction in it: one that ends
-// otherwise Badger does not open for reading only. A log without a transaction holds nothing.
-func showLog(path, at string) error {
+// shadowMemtableLog copies a memtable log up to its last complete transaction, as Badger requires
+// in read-only mode. Logs without transactions are skipped.
+func shadowMemtableLog(path, dst string) error {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	if l := transactions(data); l.from > 0 {
-		return os.WriteFile(at, data[:l.end], 0o600)
+	if l := scanMemtableLog(data); l.from > 0 {
+		return os.WriteFile(dst, data[:l.end], 0o600)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func inspected(t *testing.T, dir string) (held string, suspect int) {
 		}
 	}()
 	s, err := Inspect(dir, nil)
-	if unreadable := (*storage.Unreadable)(nil); errors.As(err, &unreadable) && unreadable.Dir == dir {
+	if unreadable := (*storage.UnreadableError)(nil); errors.As(err, &unreadable) && unreadable.Dir == dir {
 		return "", 0
 	}
 	if err != nil {
@@ -66,7 +66,7 @@ func inspected(t *testing.T, dir string) (held string, suspect int) {
 	if err := s.Write([]storage.Append{newRetained(99, 8, 100).next(1)}); err == nil {
 		t.Error("a store that is only looked at took a write")
 	}
-	return contents(t, s), len(s.Suspect())
+	return contents(t, s), len(s.SuspectReplicas())
 }
 
 // TestLookingAtAWholeStore expects Inspect to find what Open finds.
@@ -110,7 +110,7 @@ func TestLookingWritesNothing(t *testing.T) {
 				t.Errorf("%s: %s was flipped: Open says %v, Inspect finds %q", c.name, where, err, held)
 			}
 			if err == nil {
-				if now := contents(t, s); suspect == 0 && len(s.Suspect()) == 0 && now != held && held != want {
+				if now := contents(t, s); suspect == 0 && len(s.SuspectReplicas()) == 0 && now != held && held != want {
 					t.Errorf("%s: %s was flipped: Open finds %s, Inspect %s", c.name, where, now, held)
 				}
 				closed(t, s)

@@ -13,7 +13,7 @@ func TestAScaleIsAboutRight(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		largest := rapid.SampledFrom([]int64{0, 100, 5000, 200_000}).Draw(t, "largest entry")
 		same := rapid.Bool().Draw(t, "all of one size")
-		var s scale
+		var s sizeIndex
 		var sizes []int64
 		start, whole := uint64(0), int64(0)
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
@@ -25,10 +25,10 @@ func TestAScaleIsAboutRight(t *testing.T) {
 			case 1:
 				trim := rapid.IntRange(0, len(sizes)).Draw(t, "trimmed")
 				start, sizes = start+uint64(trim), sizes[trim:]
-				s.forget(start)
+				s.trim(start)
 			case 2: // a snapshot
 				start, sizes = last+uint64(rapid.IntRange(0, 5).Draw(t, "ahead")), nil
-				s.forget(start)
+				s.trim(start)
 			}
 			for range rapid.IntRange(1, 300).Draw(t, "more") {
 				n := largest
@@ -43,13 +43,13 @@ func TestAScaleIsAboutRight(t *testing.T) {
 				want += n
 			}
 			whole = max(whole, want)
-			off := s.between(start, start+uint64(len(sizes))) - want
+			off := s.bytesBetween(start, start+uint64(len(sizes))) - want
 			most := int64(0)
 			if !same {
-				most = max(scaleStep, whole/(scaleMarks/2)) + largest
+				most = max(minSampleSpacing, whole/(maxSizeSamples/2)) + largest
 			}
-			if off < -most-1 || off > most+1 || len(s.marks) > scaleMarks {
-				t.Fatalf("off by %d of %d bytes, at most %d is right; %d marks", off, want, most, len(s.marks))
+			if off < -most-1 || off > most+1 || len(s.samples) > maxSizeSamples {
+				t.Fatalf("off by %d of %d bytes, at most %d is right; %d marks", off, want, most, len(s.samples))
 			}
 		}
 	})

@@ -13,26 +13,25 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
-// loader reads all records and proves each log as far as keys, the places they point to and the
-// newest entries prove it. Four passes over keys in order, with one iterator each, whatever the
-// number of replicas.
+// loader reads all replica records and verifies each log's keys, value pointers and last entries.
+// It makes four ordered key scans, regardless of the number of replicas.
 type loader struct {
 	*Store
-	txn      *badger.Txn
-	files    map[uint32]int64             // lengths of the value-log files
-	versions map[storage.ReplicaID]uint64 // of the records
-	next     map[storage.ReplicaID]uint64 // the next index expected of a log
-	pulled   map[storage.ReplicaID]uint64 // and of the one in the next generation
-	live     int64                        // bytes of the value log that keys point to
+	txn        *badger.Txn
+	files      map[uint32]int64             // lengths of the value-log files
+	versions   map[storage.ReplicaID]uint64 // version of each replica record
+	next       map[storage.ReplicaID]uint64 // next expected index in the current log
+	nextStaged map[storage.ReplicaID]uint64 // next expected index in the next generation
+	liveBytes  int64                        // referenced bytes in the value log
 }
 
-// load fills a store that was just opened. An error means that nothing can be said; what is wrong
-// with a replica makes it suspect.
+// load builds the in-memory state of a newly opened store. Errors affect the whole store;
+// corruption in one replica only marks that replica suspect.
 func (s *Store) load() error {
-	s.records, s.removed = make(map[storage.ReplicaID]record), make(map[storage.ReplicaID]struct{})
+	s.records, s.removed = make(map[storage.ReplicaID]replicaRecord), make(map[storage.ReplicaID]struct{})
 	s.suspect = make(map[storage.ReplicaID]error)
-	s.garbage.kept = make(map[storage.ReplicaID][]stretch)
-	s.ledger.weights = make(map[storage.ReplicaID]*weight)
+	s.garbage.quarantined = make(map[storage.ReplicaID][]keyRange)
+	s.ledger.replicas = make(map[storage.ReplicaID]*replicaSize)
 	logs, err := files.ListValueLogs(s.options.Dir)
 	if err != nil {
 		return err
@@ -43,45 +42,45 @@ func (s *Store) load() error {
 		}
 		l := &loader{
 			Store: s, txn: txn, files: logs,
-			versions: make(map[storage.ReplicaID]uint64), next: make(map[storage.ReplicaID]uint64), pulled: make(map[storage.ReplicaID]uint64),
+			versions: make(map[storage.ReplicaID]uint64), next: make(map[storage.ReplicaID]uint64), nextStaged: make(map[storage.ReplicaID]uint64),
 		}
-		l.scan('X', l.tombstone)
-		l.scan('H', l.record)
-		l.expectTails()
-		l.scan('L', l.entry)
-		l.scan('C', l.chunk)
+		l.scanPrefix('X', l.loadTombstone)
+		l.scanPrefix('H', l.loadRecord)
+		l.prefetchTails()
+		l.scanPrefix('L', l.loadEntry)
+		l.scanPrefix('C', l.countCheckpointChunk)
 		l.finish()
 		return l.readLost()
 	})
 }
 
-// scan calls f with every item of a kind, in order of keys.
-func (l *loader) scan(kind byte, f func(*badger.Item)) {
+// scanPrefix calls f, in key order, for each item whose key starts with kind.
+func (l *loader) scanPrefix(kind byte, f func(*badger.Item)) {
 	o := badger.DefaultIteratorOptions
 	o.PrefetchValues = false
 	o.Prefix = []byte{kind}
 	it := l.txn.NewIterator(o)
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
-		l.point(it.Item())
+		l.checkValuePointer(it.Item())
 		f(it.Item())
 	}
 }
 
-// tailsAhead bounds what expectTails asks for: in a small container more would be dropped again
-// before it is read.
-const tailsAhead = 256 << 20
+// maxTailPrefetchBytes limits prefetchTails. In a small container, more pages would be evicted
+// before use.
+const maxTailPrefetchBytes = 256 << 20
 
-// expectTails has the kernel read the newest entries of all logs at once. Else the loader would
-// wait for one after the other, and for as much around each as the kernel reads ahead.
-func (l *loader) expectTails() {
+// prefetchTails advises the kernel to read the tails of all logs concurrently. This avoids serial
+// page faults, each with its own readahead.
+func (l *loader) prefetchTails() {
 	var all []compat.ValuePointer
 	for _, h := range l.records {
 		s := h.State
 		for i := s.Last.Index; h.Known && i > s.Start.Index && i+storage.TailEntries > s.Last.Index; i-- {
 			item, err := l.txn.Get(entryKey(s.Replica, s.Generation, i))
 			if err != nil {
-				break // which the scan will find
+				break // the scan reports the error
 			}
 			if p, ok := compat.ValuePointerOf(item); ok && checkPointer(p, l.files) == nil {
 				all = append(all, p)
@@ -91,31 +90,31 @@ func (l *loader) expectTails() {
 	slices.SortFunc(all, func(a, b compat.ValuePointer) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Offset, b.Offset))
 	})
-	log, left := files.NewLog(l.options.Dir), int64(tailsAhead)
+	log, budget := files.NewLog(l.options.Dir), int64(maxTailPrefetchBytes)
 	defer log.Close()
 	for _, p := range all {
-		if left -= int64(p.Length); left < 0 {
+		if budget -= int64(p.Length); budget < 0 {
 			return
 		}
 		log.Expect(files.Value{File: p.File, Offset: int64(p.Offset), Bytes: int(p.Length)})
 	}
 }
 
-// point checks where the value of an item lies.
-func (l *loader) point(item *badger.Item) {
+// checkValuePointer counts the item's value log bytes and marks its replica suspect if the pointer
+// is invalid.
+func (l *loader) checkValuePointer(item *badger.Item) {
 	p, ok := compat.ValuePointerOf(item)
 	if !ok {
 		return
 	}
-	l.live += int64(p.Length)
+	l.liveBytes += int64(p.Length)
 	if err := checkPointer(p, l.files); err != nil {
-		l.doubt(parseReplica(item.Key()), fmt.Errorf("a value of %q: %w", item.Key()[:1], err))
+		l.markSuspect(parseReplica(item.Key()), fmt.Errorf("value with key prefix %q: %w", item.Key()[:1], err))
 	}
 }
 
-// doubt makes a replica suspect and keeps the first reason. One that was removed has nothing to
-// doubt.
-func (s *Store) doubt(r storage.ReplicaID, err error) {
+// markSuspect marks a replica suspect. It retains the first reason and ignores removed replicas.
+func (s *Store) markSuspect(r storage.ReplicaID, err error) {
 	h := s.held(r)
 	if h.Removed || h.Suspect {
 		return
@@ -125,121 +124,121 @@ func (s *Store) doubt(r storage.ReplicaID, err error) {
 	s.suspect[r] = err
 }
 
-func (l *loader) tombstone(item *badger.Item) {
+func (l *loader) loadTombstone(item *badger.Item) {
 	l.removed[parseReplica(item.Key())] = struct{}{}
 }
 
-func (l *loader) record(item *badger.Item) {
+func (l *loader) loadRecord(item *badger.Item) {
 	r := parseReplica(item.Key())
 	if l.held(r).Removed {
-		return // deleted with the tombstone, in one transaction: Badger has brought it back
+		return // Badger resurrected a record that was deleted when the tombstone was written
 	}
 	value, err := valueOf(item)
 	if err != nil {
-		l.doubt(r, fmt.Errorf("%w: its record: %v", storage.ErrCorrupt, err))
+		l.markSuspect(r, fmt.Errorf("%w: replica record: %v", storage.ErrCorrupt, err))
 		return
 	}
 	h, err := decodeRecord(value)
 	if err == nil && h.State.Replica != r {
-		err = fmt.Errorf("%w: that of replica %d lies there", storage.ErrCorrupt, h.State.Replica)
+		err = fmt.Errorf("%w: record belongs to replica %d", storage.ErrCorrupt, h.State.Replica)
 	}
 	if err != nil {
-		l.doubt(r, fmt.Errorf("its record: %w", err))
+		l.markSuspect(r, fmt.Errorf("replica record: %w", err))
 		return
 	}
-	distrusted := h.Suspect
+	quarantined := h.Suspect
 	h.Suspect = l.records[r].Suspect
 	l.records[r] = h
-	if distrusted {
-		l.doubt(r, storage.ErrQuarantined)
+	if quarantined {
+		l.markSuspect(r, storage.ErrQuarantined)
 	}
 	l.versions[r] = item.Version()
 	h = l.records[r]
-	l.next[r], l.pulled[r] = h.State.Start.Index+1, h.State.Next.Start.Index+1
+	l.next[r], l.nextStaged[r] = h.State.Start.Index+1, h.State.Next.Start.Index+1
 }
 
-// entry decides about the key of an entry: it is the next one of its log, or was given up, or shows
-// that something is wrong.
-func (l *loader) entry(item *badger.Item) {
+// loadEntry classifies an entry key as live, obsolete or a sign of corruption.
+func (l *loader) loadEntry(item *badger.Item) {
 	r, generation, index := parseEntryKey(item.Key())
 	h, ok := l.records[r]
 	if !ok && !l.held(r).Removed {
-		l.doubt(r, fmt.Errorf("%w: its entries are there and its record is not", storage.ErrCorrupt))
+		l.markSuspect(r, fmt.Errorf("%w: entries exist but the replica record is missing", storage.ErrCorrupt))
 		h = l.records[r]
 	}
 	if h.Known && item.Version() > l.versions[r] {
-		l.doubt(r, fmt.Errorf("%w: entry %d is newer than its record: the end of its history is lost", storage.ErrCorrupt, index))
+		l.markSuspect(r, fmt.Errorf("%w: entry %d is newer than the replica record: recent writes were lost", storage.ErrCorrupt, index))
 	}
-	switch live := l.Store.live(r, generation, index, nil); {
+	switch live := l.Store.isLiveEntry(r, generation, index, nil); {
 	case live && generation == h.State.Generation:
-		l.inLog(item, h.State, index)
+		l.checkLiveEntry(item, h.State, index)
 	case live:
-		l.ledger.of(r, h.State.Generation).next.add(index, dataBytes(item))
-		l.follows(l.pulled, r, index)
+		l.ledger.forReplica(r, h.State.Generation).next.add(index, dataBytes(item))
+		l.checkSequence(l.nextStaged, r, index)
 	case l.records[r].Suspect:
-		l.garbage.kept[r] = join(l.garbage.kept[r], stretch{r, generation, index, index + 1, dataBytes(item)})
+		l.garbage.quarantined[r] = appendRange(l.garbage.quarantined[r], keyRange{r, generation, index, index + 1, dataBytes(item)})
 	default: // trimmed or truncated, and not deleted yet
-		l.garbage.add(stretch{r, generation, index, index + 1, dataBytes(item)})
+		l.garbage.add(keyRange{r, generation, index, index + 1, dataBytes(item)})
 	}
 }
 
-// follows checks that no entry is missing before this one.
-func (l *loader) follows(next map[storage.ReplicaID]uint64, r storage.ReplicaID, index uint64) {
+// checkSequence marks the replica suspect if index is not the next expected index.
+func (l *loader) checkSequence(next map[storage.ReplicaID]uint64, r storage.ReplicaID, index uint64) {
 	if want := next[r]; index != want {
-		l.doubt(r, fmt.Errorf("%w: entry %d is missing", storage.ErrCorrupt, want))
+		l.markSuspect(r, fmt.Errorf("%w: entry %d is missing", storage.ErrCorrupt, want))
 	}
 	next[r] = index + 1
 }
 
-// inLog checks an entry that counts.
-func (l *loader) inLog(item *badger.Item, s storage.State, index uint64) {
-	l.follows(l.next, s.Replica, index)
-	l.ledger.of(s.Replica, s.Generation).log.add(index, dataBytes(item))
+// checkLiveEntry accounts for an entry of the current log, and verifies its value if it is in the
+// tail.
+func (l *loader) checkLiveEntry(item *badger.Item, s storage.State, index uint64) {
+	l.checkSequence(l.next, s.Replica, index)
+	l.ledger.forReplica(s.Replica, s.Generation).log.add(index, dataBytes(item))
 	l.reclaim.weigh(int(item.EstimatedSize()))
 	if index+storage.TailEntries <= s.Last.Index {
 		return
 	}
 	value, err := valueOf(item)
 	if err != nil {
-		l.doubt(s.Replica, fmt.Errorf("%w: entry %d: %v", storage.ErrCorrupt, index, err))
+		l.markSuspect(s.Replica, fmt.Errorf("%w: entry %d: %v", storage.ErrCorrupt, index, err))
 		return
 	}
 	e, err := decodeEntry(value, index)
 	switch {
 	case err != nil:
-		l.doubt(s.Replica, fmt.Errorf("entry %d: %w", index, err))
+		l.markSuspect(s.Replica, fmt.Errorf("entry %d: %w", index, err))
 	case index == s.Last.Index && e.GetTerm() != s.Last.Term:
-		l.doubt(s.Replica, fmt.Errorf("%w: entry %d is of term %d, not %d", storage.ErrCorrupt, index, e.GetTerm(), s.Last.Term))
+		l.markSuspect(s.Replica, fmt.Errorf("%w: entry %d has term %d, expected %d", storage.ErrCorrupt, index, e.GetTerm(), s.Last.Term))
 	}
 }
 
-// dataBytes returns the size of an entry's data, to a few bytes.
-func dataBytes(item *badger.Item) int64 { return max(0, item.ValueSize()-sealBytes-entryBytes) }
+// dataBytes returns the size of an entry's data, accurate to a few bytes.
+func dataBytes(item *badger.Item) int64 { return max(0, item.ValueSize()-sealBytes-entryHeaderBytes) }
 
-// chunk weighs a piece of a checkpoint.
-func (l *loader) chunk(item *badger.Item) {
+// countCheckpointChunk adds a chunk to its replica's checkpoint size.
+func (l *loader) countCheckpointChunk(item *badger.Item) {
 	r := parseReplica(item.Key())
 	if h := l.records[r]; h.Known {
-		l.ledger.of(r, h.State.Generation).checkpoint += item.ValueSize() - sealBytes
+		l.ledger.forReplica(r, h.State.Generation).checkpoint += item.ValueSize() - sealBytes
 	}
 }
 
 // finish checks the ends of the logs and the checkpoints.
 func (l *loader) finish() {
 	for r, h := range l.records {
-		l.ledger.settle(r, h)
+		l.ledger.updateTotal(r, h)
 		if !h.Known {
 			continue
 		}
 		if next := l.next[r]; next <= h.State.Last.Index {
-			l.doubt(r, fmt.Errorf("%w: its log ends at %d and reached %d", storage.ErrCorrupt, next-1, h.State.Last.Index))
+			l.markSuspect(r, fmt.Errorf("%w: log ends at %d, expected %d", storage.ErrCorrupt, next-1, h.State.Last.Index))
 		}
-		if next := l.pulled[r]; next <= h.State.Next.Last.Index {
-			l.doubt(r, fmt.Errorf("%w: the log it pulls ends at %d and reached %d", storage.ErrCorrupt, next-1, h.State.Next.Last.Index))
+		if next := l.nextStaged[r]; next <= h.State.Next.Last.Index {
+			l.markSuspect(r, fmt.Errorf("%w: next-generation log ends at %d, expected %d", storage.ErrCorrupt, next-1, h.State.Next.Last.Index))
 		}
 		if _, err := readCheckpoint(l.txn, h); err != nil && !errors.Is(err, storage.ErrNotFound) {
-			l.doubt(r, fmt.Errorf("its checkpoint: %w", err))
+			l.markSuspect(r, fmt.Errorf("checkpoint: %w", err))
 		}
 	}
-	l.reclaim.dead = uint64(max(0, files.SizeOf(l.options.Dir, "*.vlog")-l.live))
+	l.reclaim.dead = uint64(max(0, files.SizeOf(l.options.Dir, "*.vlog")-l.liveBytes))
 }

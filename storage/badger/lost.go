@@ -24,13 +24,13 @@ func lost() error {
 
 // checkFloor makes all replicas suspect if the store, with what lies ahead of it, does not reach
 // its floor.
-func (s *Store) checkFloor(reached uint64, said reading) error {
+func (s *Store) checkFloor(reached uint64, said floorState) error {
 	s.atOpen = said.number
 	if fresh := s.version == 0; fresh && !said.known && s.floor != nil {
-		return errors.Join(s.floor.raise(0), s.floor.sync(), files.Sync(s.options.Dir))
+		return errors.Join(s.floor.advance(0), s.floor.sync(), files.Sync(s.options.Dir))
 	}
 	if said.known && reached >= said.number {
-		if said.damaged {
+		if said.slotCorrupt {
 			s.mended = append(s.mended, floorName+" was damaged in one of its slots, and is taken from the other one")
 		}
 		return nil
@@ -54,7 +54,7 @@ func (s *Store) checkFloor(reached uint64, said reading) error {
 func (s *Store) doubtAll() {
 	for r, h := range s.records {
 		if h.Known {
-			s.doubt(r, lost())
+			s.markSuspect(r, lost())
 		}
 	}
 }
@@ -65,7 +65,9 @@ func (s *Store) writeLost() error {
 	for _, r := range slices.Sorted(maps.Keys(s.suspect)) {
 		body = binary.BigEndian.AppendUint64(body, uint64(r))
 	}
-	return s.commit(func(txn *badger.Txn) error { return txn.Set(lostKey, seal(append(sealed(len(body)), body...))) }, func() {})
+	return s.commit(func(txn *badger.Txn) error {
+		return txn.Set(lostKey, sealValue(append(newValueBuffer(len(body)), body...)))
+	}, func() {})
 }
 
 // readLost makes those suspect that were found so by an earlier Open.
@@ -76,7 +78,7 @@ func (l *loader) readLost() error {
 	}
 	var body []byte
 	if err == nil {
-		body, err = open(value)
+		body, err = unsealValue(value)
 	}
 	if err != nil {
 		return fmt.Errorf("which replicas lost history: %w", err)
@@ -84,7 +86,7 @@ func (l *loader) readLost() error {
 	for ; len(body) >= 8; body = body[8:] {
 		r := storage.ReplicaID(binary.BigEndian.Uint64(body))
 		if _, ok := l.records[r]; ok {
-			l.doubt(r, lost())
+			l.markSuspect(r, lost())
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 // key's number at the beginning of every log, and how much of each file of the value log is dead,
 // which is a hint. Damage there keeps Badger from opening, or has it look for a file for ever. It
 // is mended, and told.
-func mend(dir string) (mended []string, err error) {
+func mend(dir string) (repairs []string, err error) {
 	if err := dropEmpty(dir); err != nil {
 		return nil, err
 	}
@@ -28,9 +28,9 @@ func mend(dir string) (mended []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		mended = append(mended, m...)
+		repairs = append(repairs, m...)
 	}
-	return mended, nil
+	return repairs, nil
 }
 
 // dropEmpty deletes logs without a byte, which a process leaves that is killed while it begins one:
@@ -76,7 +76,7 @@ func mendKeys(dir string) ([]string, error) {
 }
 
 // mendHeaders sets the number of the key in each log to that of none.
-func mendHeaders(dir string) (mended []string, err error) {
+func mendHeaders(dir string) (repairs []string, err error) {
 	for _, kind := range []string{"*.vlog", "*.mem"} {
 		paths, err := files.List(dir, kind)
 		if err != nil {
@@ -88,14 +88,14 @@ func mendHeaders(dir string) (mended []string, err error) {
 				return nil, err
 			}
 			if m {
-				mended = append(mended, filepath.Base(path)+" was damaged in its header, where nothing is stored, and is mended")
+				repairs = append(repairs, filepath.Base(path)+" was damaged in its header, where nothing is stored, and is mended")
 			}
 		}
 	}
-	return mended, nil
+	return repairs, nil
 }
 
-func mendHeader(path string) (mended bool, err error) {
+func mendHeader(path string) (repairs bool, err error) {
 	key, none := make([]byte, 8), make([]byte, 8)
 	if n, err := readStart(path, key); err != nil || n < len(key) || bytes.Equal(key, none) {
 		return false, err // Badger begins a shorter one anew
@@ -128,7 +128,7 @@ const (
 )
 
 // openDiscards opens that file as Badger does, who ends the process if it cannot.
-func (o *Options) openDiscards(log *failStop) error {
+func (o *Options) openDiscards(log *failStopLogger) error {
 	d, err := badger.InitDiscardStats(o.badger(log))
 	if err != nil {
 		return err
@@ -139,7 +139,7 @@ func (o *Options) openDiscards(log *failStop) error {
 // mendDiscards corrects what cannot be: a file with a number that none can have, for which Badger
 // would look for ever, or more dead bytes than a file has. The latter is so of files that were cut
 // off when they were opened, too, so only what no file could have is told.
-func mendDiscards(dir string) (mended []string, err error) {
+func mendDiscards(dir string) (repairs []string, err error) {
 	f, err := os.OpenFile(filepath.Join(dir, discardName), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -173,11 +173,11 @@ func mendDiscards(dir string) (mended []string, err error) {
 		}
 		corrected = true
 		if dead > 2*maxValueLogBytes || file > math.MaxUint32 {
-			mended = append(mended, fmt.Sprintf("%s said that %d bytes of file %d are dead: it is a hint, and is corrected", discardName, dead, file))
+			repairs = append(repairs, fmt.Sprintf("%s said that %d bytes of file %d are dead: it is a hint, and is corrected", discardName, dead, file))
 		}
 	}
 	if !corrected {
 		return nil, nil // a sync could fail over what the last process wrote, and this is a hint
 	}
-	return mended, f.Sync()
+	return repairs, f.Sync()
 }

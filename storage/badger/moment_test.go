@@ -20,11 +20,11 @@ func TestADirectoryThatCannotBeReadIsNoDamage(t *testing.T) {
 	dir := s.options.Dir
 	s.options.Dir = filepath.Join(dir, "missing")
 	if err := s.load(); err == nil {
-		t.Errorf("it could be read, and is suspect: %v", s.Suspect())
+		t.Errorf("it could be read, and is suspect: %v", s.SuspectReplicas())
 	}
 	s.options.Dir = dir
-	if err := s.load(); err != nil || len(s.Suspect()) > 0 {
-		t.Errorf("%v, suspect: %v", err, s.Suspect())
+	if err := s.load(); err != nil || len(s.SuspectReplicas()) > 0 {
+		t.Errorf("%v, suspect: %v", err, s.SuspectReplicas())
 	}
 }
 
@@ -78,7 +78,7 @@ func withoutDescriptors(t *testing.T, do func()) {
 // TestWhatMayNotBeReadIsNoDamage: who changed a file's owner is told, and loses nothing.
 func TestWhatMayNotBeReadIsNoDamage(t *testing.T) {
 	for _, why := range []error{syscall.EACCES, syscall.EPERM} {
-		err := unreadable("000001.vlog", &os.PathError{Op: "open", Path: "000001.vlog", Err: why})
+		err := fileReadError("000001.vlog", &os.PathError{Op: "open", Path: "000001.vlog", Err: why})
 		if !errors.Is(err, errMoment) || errors.Is(err, storage.ErrCorrupt) {
 			t.Error(err)
 		}

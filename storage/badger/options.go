@@ -35,7 +35,7 @@ type Options struct {
 	Advise Advise
 
 	// Ahead is a log in front of the store; nil if there is none.
-	Ahead Ahead
+	Ahead WAL
 
 	looks bool // Dir shows what another directory holds, and is only looked at: see Inspect
 }
@@ -107,15 +107,15 @@ const (
 	badgerKeys  = badgerBytes / 96
 	deleteBytes = 48 // of one deletion
 
-	_ = uint(badgerKeys - storage.MaxKeys - collectKeys - truncateKeys - padWriteKeys - 100)
-	_ = uint(badgerBytes - storage.MaxBytes - (collectKeys+truncateKeys)*deleteBytes - padWriteKeys*padBytes - 10_000)
-	_ = uint(badgerBytes - collectKeys*deleteBytes - padTidyKeys*padBytes - 10_000)
+	_ = uint(badgerKeys - storage.MaxKeys - maxDeletesPerTxn - truncateKeys - padWriteKeys - 100)
+	_ = uint(badgerBytes - storage.MaxBytes - (maxDeletesPerTxn+truncateKeys)*deleteBytes - padWriteKeys*padBytes - 10_000)
+	_ = uint(badgerBytes - maxDeletesPerTxn*deleteBytes - padTidyKeys*padBytes - 10_000)
 )
 
 // fullMemtables is how many full ones may wait to be written to tables.
 const fullMemtables = 3
 
-func (o *Options) badger(log *failStop) badger.Options {
+func (o *Options) badger(log *failStopLogger) badger.Options {
 	return badger.DefaultOptions(o.Dir).
 		WithSyncWrites(true).
 		WithReadOnly(o.looks).

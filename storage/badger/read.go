@@ -22,7 +22,7 @@ const unreadableTries = 2
 // read runs f with a replica's record and a transaction of the same moment. A writer may meanwhile
 // replace or trim what f reads, and Badger may drop it then: a read that failed is repeated as of
 // now, and is only corrupt if nothing changed or it fails again and again.
-func (s *Store) read(r storage.ReplicaID, f func(*badger.Txn, record) error) error {
+func (s *Store) read(r storage.ReplicaID, f func(*badger.Txn, replicaRecord) error) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (s *Store) read(r storage.ReplicaID, f func(*badger.Txn, record) error) err
 }
 
 // record returns what is held of a replica in service, and as of which transaction.
-func (s *Store) record(r storage.ReplicaID) (record, uint64, error) {
+func (s *Store) record(r storage.ReplicaID) (replicaRecord, uint64, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	h := s.records[r]
@@ -60,15 +60,15 @@ func (s *Store) record(r storage.ReplicaID) (record, uint64, error) {
 // held returns what is held of a replica. Of one that was removed nothing is kept but its id, for
 // as long as the store is there: an old image, read again after a restart, may name it, and it must
 // not begin anew. A node removes many replicas in its life.
-func (s *Store) held(r storage.ReplicaID) record {
+func (s *Store) held(r storage.ReplicaID) replicaRecord {
 	if _, gone := s.removed[r]; gone {
-		return record{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: r}, Removed: true}}
+		return replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: r}, Removed: true}}
 	}
 	return s.records[r]
 }
 
-// Removed implements storage.Store.
-func (s *Store) Removed(r storage.ReplicaID) bool {
+// IsRemoved implements storage.Store.
+func (s *Store) IsRemoved(r storage.ReplicaID) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.held(r).Removed
@@ -81,7 +81,7 @@ func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb
 
 // EntriesWithAlloc implements storage.Placer.
 func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, room func(bytes int) []byte) (entries []*raftpb.Entry, err error) {
-	err = s.read(r, func(txn *badger.Txn, h record) error {
+	err = s.read(r, func(txn *badger.Txn, h replicaRecord) error {
 		start, last := h.State.Start.Index, h.State.Last.Index
 		if lo <= start || hi > last+1 || lo >= hi {
 			return fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w", lo, hi, r, start, last, storage.ErrOutOfRange)
@@ -123,7 +123,7 @@ type entryRead struct {
 
 // bytes is how much data the entry has.
 func (e *entryRead) bytes() uint64 {
-	return uint64(max(len(e.value)+e.size+e.large.Bytes-sealBytes-entryBytes, 0))
+	return uint64(max(len(e.value)+e.size+e.large.Bytes-sealBytes-entryHeaderBytes, 0))
 }
 
 // all reads [lo, hi), at least one entry and then as many as fit. Once large ones fill what was
@@ -236,7 +236,7 @@ func (r *entryReads) read(f entryRead) (*raftpb.Entry, error) {
 
 // Checkpoint implements storage.Store.
 func (s *Store) Checkpoint(r storage.ReplicaID) (c *storage.Checkpoint, err error) {
-	err = s.read(r, func(txn *badger.Txn, h record) error {
+	err = s.read(r, func(txn *badger.Txn, h replicaRecord) error {
 		var err error
 		if c, err = readCheckpoint(txn, h); err != nil {
 			return fmt.Errorf("the checkpoint of replica %d: %w", r, err)

@@ -23,7 +23,7 @@ func TestLargeEntriesAreReadPastBadger(t *testing.T) {
 	sizes := []int{1, 100, largeValue - 100, largeValue, 200_000, 1 << 20, 3 << 20}
 	for _, edge := range []int{1 << 14, 1 << 21} { // where a length takes a byte more
 		for n := edge - 3; n < edge+3; n++ {
-			sizes = append(sizes, n-sealBytes-entryBytes)
+			sizes = append(sizes, n-sealBytes-entryHeaderBytes)
 		}
 	}
 	l := newRetained(1, uint64(len(sizes)), 0)
@@ -44,7 +44,7 @@ func TestLargeEntriesAreReadPastBadger(t *testing.T) {
 			t.Errorf("the entry of %d bytes is another one", n)
 		}
 		if n >= largeValue {
-			large += n + sealBytes + entryBytes
+			large += n + sealBytes + entryHeaderBytes
 		}
 	}
 	if given != large {
@@ -76,7 +76,7 @@ func TestAFileThatCannotBeReadIsReadThroughBadger(t *testing.T) {
 	l := newRetained(1, 10, 100_000)
 	written(t, s, l.next(3))
 	for what, dir := range map[string]string{"no file": t.TempDir(), "another file": elsewhere(t)} {
-		err := s.read(1, func(txn *badger.Txn, h record) error {
+		err := s.read(1, func(txn *badger.Txn, h replicaRecord) error {
 			r := &entryReads{txn: txn, state: h.State, log: files.NewLog(dir), maps: files.NewMaps(s.db, new(files.Doubt)), room: func(n int) []byte { return make([]byte, n) }}
 			defer r.log.Close()
 			entries, err := r.all(11, 14, 1<<20)

@@ -66,16 +66,16 @@ func enough(live, file int64) uint64 { return uint64(min(max(live/4, file), 2*fi
 // store is busy; what the writes leave of a transaction's bounds is theirs.
 func deletions(writes, replicas int, cost storage.Cost) int {
 	spare := min(storage.MaxKeys-cost.Keys, (storage.MaxBytes-cost.Bytes)/deleteBytes)
-	return min(200*writes+4*replicas+cost.Keys, collectKeys+spare)
+	return min(200*writes+4*replicas+cost.Keys, maxDeletesPerTxn+spare)
 }
 
 // housekeep adds deletions and padding to the transaction of a Write.
-func (s *Store) housekeep(txn *badger.Txn, after map[storage.ReplicaID]record, deletions int) error {
+func (s *Store) housekeep(txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, deletions int) error {
 	return s.sweep(txn, after, deletions, padWriteKeys)
 }
 
-func (s *Store) sweep(txn *badger.Txn, after map[storage.ReplicaID]record, deletions, pads int) error {
-	bytes, err := s.collect(txn, after, deletions)
+func (s *Store) sweep(txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, deletions, pads int) error {
+	bytes, err := s.deleteGarbage(txn, after, deletions)
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (s *Store) Reclaim() (more bool, err error) {
 	if !s.untidy() {
 		return false, s.floor.sync()
 	}
-	err = s.commit(func(txn *badger.Txn) error { return s.sweep(txn, nil, collectKeys, padTidyKeys) }, func() {})
+	err = s.commit(func(txn *badger.Txn) error { return s.sweep(txn, nil, maxDeletesPerTxn, padTidyKeys) }, func() {})
 	if err != nil {
 		return false, err
 	}

@@ -24,11 +24,11 @@ func TestWhatWasRemovedIsAnID(t *testing.T) {
 	}
 	look := func(when string) {
 		t.Helper()
-		if len(s.records) != 1 || len(s.ledger.weights) != 1 {
-			t.Errorf("%s: %d records and %d weights are kept of one replica", when, len(s.records), len(s.ledger.weights))
+		if len(s.records) != 1 || len(s.ledger.replicas) != 1 {
+			t.Errorf("%s: %d records and %d weights are kept of one replica", when, len(s.records), len(s.ledger.replicas))
 		}
 		err := s.Write([]storage.Append{newRetained(many, 8, 100).next(1)})
-		if !errors.Is(err, storage.ErrRemoved) || !s.Removed(many) || s.Removed(1) || s.Removed(many+1) {
+		if !errors.Is(err, storage.ErrRemoved) || !s.IsRemoved(many) || s.IsRemoved(1) || s.IsRemoved(many+1) {
 			t.Errorf("%s: a replica that was removed begins anew: %v", when, err)
 		}
 	}
@@ -50,9 +50,9 @@ func TestWhatWasRemovedCostsNoStart(t *testing.T) {
 	s.removed[1] = struct{}{}
 	err := s.view(s.version, func(txn *badger.Txn) error {
 		l, entries := &loader{Store: s, txn: txn}, 0
-		l.scan('L', func(item *badger.Item) {
+		l.scanPrefix('L', func(item *badger.Item) {
 			if entries++; entries == many/2 {
-				if n := testing.AllocsPerRun(10, func() { l.entry(item) }); n > 0 {
+				if n := testing.AllocsPerRun(10, func() { l.loadEntry(item) }); n > 0 {
 					t.Errorf("an entry of it takes %v allocations", n)
 				}
 			}

@@ -74,7 +74,7 @@ func writeBallast(path string, n int64) error {
 // Usage implements storage.Store.
 func (s *Store) Usage() (u storage.Usage) {
 	u.Disk = files.SizeOf(s.options.Dir, "*") - files.SizeOf(s.options.Dir, ballastName)
-	u.Free = s.Room().Free
+	u.Free = s.DiskSpace().Free
 	u.Reclaimed = s.reclaim.given.Load()
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -82,9 +82,9 @@ func (s *Store) Usage() (u storage.Usage) {
 	return u
 }
 
-// Room implements storage.Store. There is none while the process is about to run out of
+// DiskSpace implements storage.Store. There is none while the process is about to run out of
 // descriptors.
-func (s *Store) Room() storage.Room {
+func (s *Store) DiskSpace() storage.DiskSpace {
 	r := files.Room(s.options.Dir)
 	low := files.DescriptorsLow()
 	if low {

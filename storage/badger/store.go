@@ -22,7 +22,7 @@ import (
 // Store is storage.Store on Badger.
 type Store struct {
 	options Options
-	log     *failStop
+	log     *failStopLogger
 	db      *badger.DB
 
 	gate   sync.RWMutex // held for reading by whoever uses db, for writing by Close
@@ -33,19 +33,19 @@ type Store struct {
 	version uint64
 	begun   storage.ReplicaID // see storage.Store
 	lost    bool              // found at open: all replicas are suspect
-	records map[storage.ReplicaID]record
+	records map[storage.ReplicaID]replicaRecord
 	removed map[storage.ReplicaID]struct{} // see held
-	ledger  ledger                         // its weights are the writer's
+	ledger  sizeTracker                    // its weights are the writer's
 	suspect map[storage.ReplicaID]error
 
 	// The rest is owned by the writer: whoever holds the lock.
 	writer  sync.Mutex
-	garbage garbage
+	garbage deletionQueue
 	reclaim reclaim
 	advisor *files.Advisor
 	prefill *files.Prefiller
 	evictor *files.Evictor
-	floor   *floor
+	floor   *floorFile
 	atOpen  uint64 // what the floor said then
 	// what lasts of the node's record, as the file beside Badger's says it, and the format there
 	kept       storage.Node
@@ -62,13 +62,13 @@ type Store struct {
 }
 
 var (
-	_ storage.Store           = (*Store)(nil)
-	_ storage.AllocReader     = (*Store)(nil)
-	_ storage.Reclaimer       = (*Store)(nil)
-	_ storage.FloorReporter   = (*Store)(nil)
-	_ storage.TableChecker    = (*Store)(nil)
-	_ storage.BallastRestorer = (*Store)(nil)
-	_ storage.Keeper          = (*Store)(nil)
+	_ storage.Store             = (*Store)(nil)
+	_ storage.AllocReader       = (*Store)(nil)
+	_ storage.Reclaimer         = (*Store)(nil)
+	_ storage.FloorReporter     = (*Store)(nil)
+	_ storage.TableChecker      = (*Store)(nil)
+	_ storage.BallastRestorer   = (*Store)(nil)
+	_ storage.QuarantineManager = (*Store)(nil)
 )
 
 // Open opens the store in a directory, creating it if it is missing, and checks every replica's
@@ -85,7 +85,7 @@ func Open(o Options) (*Store, error) {
 	s, err := o.open()
 	if errors.Is(err, storage.ErrCorrupt) {
 		held, bad := readIdentity(o.Dir)
-		return nil, fmt.Errorf("storage/badger: open: %w", &storage.Unreadable{Dir: o.Dir, Known: bad == nil, Held: held, Cause: err})
+		return nil, fmt.Errorf("storage/badger: open: %w", &storage.UnreadableError{Dir: o.Dir, HasNode: bad == nil, Node: held, Cause: err})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("storage/badger: open %s: %w", o.Dir, err)
@@ -94,10 +94,10 @@ func Open(o Options) (*Store, error) {
 }
 
 func (o *Options) open() (*Store, error) {
-	if err := finishAside(o.Dir); err != nil {
+	if err := finishQuarantine(o.Dir); err != nil {
 		return nil, err
 	}
-	if _, err := readIdentity(o.Dir); errors.Is(err, errNewer) || errors.Is(err, errMoment) {
+	if _, err := readIdentity(o.Dir); errors.Is(err, errNewerFormat) || errors.Is(err, errMoment) {
 		return nil, err
 	}
 	if err := errors.Join(os.MkdirAll(o.Dir, 0o750), o.dropBallast()); err != nil {
@@ -117,10 +117,10 @@ func (o *Options) open() (*Store, error) {
 
 // begin makes sure that the directory shows what the disk has, and notes that it is open. A
 // directory in use is left alone.
-func (o *Options) begin() (*floor, reading, error) {
+func (o *Options) begin() (*floorFile, floorState, error) {
 	unlock, err := files.Lock(o.Dir, false)
 	if err != nil {
-		return nil, reading{}, err
+		return nil, floorState{}, err
 	}
 	defer unlock()
 	f, said, err := openFloor(o.Dir)
@@ -128,39 +128,39 @@ func (o *Options) begin() (*floor, reading, error) {
 		return nil, said, err
 	}
 	if !said.closed {
-		if err := errors.Join(f.file.Close(), files.ForgetUnsynced(o.Dir, append(o.aheadFiles(), floorName)...)); err != nil {
+		if err := errors.Join(f.file.Close(), files.ForgetUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {
 			return nil, said, err
 		}
 		if f, said, err = openFloor(o.Dir); err != nil {
 			return nil, said, err
 		}
 	}
-	if err := f.begin(); err != nil {
+	if err := f.markOpen(); err != nil {
 		return nil, said, errors.Join(err, f.file.Close())
 	}
 	return f, said, nil
 }
 
 // load opens Badger and checks all that is in it. Without a floor the store can only be looked at.
-func (o *Options) load(f *floor, said reading) (*Store, error) {
-	log := &failStop{log: o.Logger, fatal: o.Fatal}
-	mended, err := o.examine(log)
+func (o *Options) load(f *floorFile, said floorState) (*Store, error) {
+	log := &failStopLogger{log: o.Logger, fatal: o.Fatal}
+	repairs, err := o.checkFiles(log)
 	if err != nil {
 		return nil, err
 	}
-	if log.tree, err = manifest.New(o.Dir, func(err error) { log.fail(err.Error()) }); err != nil {
+	if log.tableWatcher, err = manifest.New(o.Dir, func(err error) { log.fail(err.Error()) }); err != nil {
 		return nil, err
 	}
 	var db *badger.DB
-	if err = o.flushLeft(log); err == nil {
+	if err = o.flushRecoveredMemtables(log); err == nil {
 		db, err = badger.OpenManaged(o.badger(log))
 	}
 	if err != nil {
-		log.tree.Stop()
+		log.tableWatcher.Stop()
 		return nil, err
 	}
-	s := &Store{options: *o, log: log, db: db, version: db.MaxVersion(), mended: mended, floor: f, begun: said.begun}
-	log.rewrites = s.mayRewrite
+	s := &Store{options: *o, log: log, db: db, version: db.MaxVersion(), mended: repairs, floor: f, begun: said.maxCreatedReplica}
+	log.beforeRewrite = s.mayRewrite
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
 	s.prefill, s.evictor = files.NewPrefiller(s.advisor), files.NewEvictor(o.Dir, db)
@@ -178,10 +178,10 @@ func (o *Options) load(f *floor, said reading) (*Store, error) {
 // loadAll reads what Badger holds. If Badger could not write meanwhile, that is all the error
 // tells: nothing else that went wrong says anything about what the store held. Until all is read
 // nobody has Badger refuse to read: its iterators would panic.
-func (s *Store) loadAll(said reading) error {
+func (s *Store) loadAll(said floorState) error {
 	err := s.log.err()
 	if err == nil {
-		err = errors.Join(s.load(), s.checkReach(said), s.keepIdentity())
+		err = errors.Join(s.load(), s.checkRecoveredVersion(said), s.repairIdentityFile())
 	}
 	s.log.loaded.Store(true)
 	return cmp.Or(s.log.err(), err)
@@ -235,7 +235,7 @@ func (s *Store) commitAs(next uint64, f func(*badger.Txn) error, publish func())
 	}
 	txn := s.db.NewTransactionAt(s.version, true)
 	defer txn.Discard()
-	if err := errors.Join(f(txn), txn.Set(newestKey, before(s.version, next))); err != nil {
+	if err := errors.Join(f(txn), txn.Set(newestKey, encodePrevVersion(s.version, next))); err != nil {
 		return err
 	}
 	if err := txn.CommitAt(next, nil); err != nil {
@@ -244,7 +244,7 @@ func (s *Store) commitAs(next uint64, f func(*badger.Txn) error, publish func())
 	if err := s.log.err(); err != nil {
 		return err // Badger says it is written, but it is not
 	}
-	if err := s.floor.raise(next); err != nil {
+	if err := s.floor.advance(next); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -303,7 +303,7 @@ func (s *Store) nodeRecord() (n storage.Node, err error) {
 		if err != nil {
 			return err
 		}
-		body, err := open(value)
+		body, err := unsealValue(value)
 		if err != nil {
 			return err
 		}
@@ -323,7 +323,7 @@ func (s *Store) WriteNode(n storage.Node) error {
 	if err := s.commit(func(txn *badger.Txn) error { return putNode(txn, n) }, func() {}); err != nil {
 		return err
 	}
-	return s.keep(n)
+	return s.updateIdentityFile(n)
 }
 
 func putNode(txn *badger.Txn, n storage.Node) error {
@@ -331,7 +331,7 @@ func putNode(txn *badger.Txn, n storage.Node) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(writeFormat(txn, n), txn.Set(nodeKey, seal(append(sealed(len(body)), body...))))
+	return errors.Join(writeFormat(txn, n), txn.Set(nodeKey, sealValue(append(newValueBuffer(len(body)), body...))))
 }
 
 // Replicas implements storage.Store.
@@ -348,20 +348,20 @@ func (s *Store) Replicas() ([]storage.State, error) {
 	return all, nil
 }
 
-// Begun implements storage.Store.
-func (s *Store) Begun() storage.ReplicaID {
+// MaxCreatedReplica implements storage.Store.
+func (s *Store) MaxCreatedReplica() storage.ReplicaID {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.begun
 }
 
-// SetBegun implements storage.Store.
-func (s *Store) SetBegun(r storage.ReplicaID) error {
+// SetMaxCreatedReplica implements storage.Store.
+func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
 	defer s.leave()
-	if err := s.floor.begins(r); err != nil {
+	if err := s.floor.setMaxCreatedReplica(r); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -370,15 +370,15 @@ func (s *Store) SetBegun(r storage.ReplicaID) error {
 	return nil
 }
 
-// Suspect implements storage.Store.
-func (s *Store) Suspect() map[storage.ReplicaID]error {
+// SuspectReplicas implements storage.Store.
+func (s *Store) SuspectReplicas() map[storage.ReplicaID]error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return maps.Clone(s.suspect)
 }
 
-// Reached implements storage.Store.
-func (s *Store) Reached() uint64 {
+// DurableVersion implements storage.Store.
+func (s *Store) DurableVersion() uint64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.version
@@ -404,7 +404,7 @@ func (s *Store) Close() error {
 }
 
 func (s *Store) closeTree() error {
-	defer s.log.tree.Stop()
+	defer s.log.tableWatcher.Stop()
 	return s.db.Close()
 }
 
@@ -415,7 +415,7 @@ func (s *Store) closeFiles() error {
 		return errors.Join(err, s.done())
 	}
 	if err == nil {
-		err = errors.Join(s.floor.seal(s.version), s.allBehind())
+		err = errors.Join(s.floor.markClosed(s.version), s.clearWALFormat())
 	}
 	return errors.Join(err, s.floor.close())
 }

@@ -25,7 +25,7 @@ func checkTables(dir string, listed []uint64) (newest uint64, err error) {
 			return 0, err
 		}
 		if err != nil {
-			return 0, gone("the table "+filepath.Base(f), "%v", err)
+			return 0, corruptFileErrorf("the table "+filepath.Base(f), "%v", err)
 		}
 		newest = max(newest, version)
 	}
@@ -87,7 +87,7 @@ func (s *Store) CheckTables() (bytes int64, err error) {
 			continue
 		}
 		if bad != nil && slices.ContainsFunc(s.db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
-			err = errors.Join(err, gone("the table "+filepath.Base(path), "%v", bad))
+			err = errors.Join(err, corruptFileErrorf("the table "+filepath.Base(path), "%v", bad))
 		}
 		bytes += int64(t.OnDiskSize)
 	}

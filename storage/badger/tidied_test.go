@@ -28,7 +28,7 @@ func TestTidyKeepsItsNumber(t *testing.T) {
 
 	o := testOptions(t, dir)
 	o.setDefaults()
-	db, err := badger.OpenManaged(o.badger(&failStop{log: o.Logger, fatal: o.Fatal}))
+	db, err := badger.OpenManaged(o.badger(&failStopLogger{log: o.Logger, fatal: o.Fatal}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,8 +39,8 @@ func TestTidyKeepsItsNumber(t *testing.T) {
 
 	s = opened(t, dir)
 	defer closed(t, s)
-	if s.version < version || len(s.Suspect()) != 0 {
-		t.Fatalf("opened at %d after %d, suspect: %v", s.version, version, s.Suspect())
+	if s.version < version || len(s.SuspectReplicas()) != 0 {
+		t.Fatalf("opened at %d after %d, suspect: %v", s.version, version, s.SuspectReplicas())
 	}
 }
 
@@ -58,7 +58,7 @@ func TestWriteOfNothingKeepsItsNumber(t *testing.T) {
 	closed(t, s)
 	s = opened(t, dir)
 	defer closed(t, s)
-	if s.version != version || len(s.Suspect()) != 0 {
-		t.Fatalf("opened at %d after %d, suspect: %v", s.version, version, s.Suspect())
+	if s.version != version || len(s.SuspectReplicas()) != 0 {
+		t.Fatalf("opened at %d after %d, suspect: %v", s.version, version, s.SuspectReplicas())
 	}
 }

@@ -115,7 +115,7 @@ func TestATornWriteIsAllOrNothing(t *testing.T) {
 	for block := range 4 {
 		for _, stale := range []func(int) bool{func(b int) bool { return b >= block }, func(b int) bool { return b == block }} {
 			s := opened(t, w.tear(t, ".mem", stale))
-			if bad := s.Suspect(); len(bad) > 0 {
+			if bad := s.SuspectReplicas(); len(bad) > 0 {
 				t.Fatalf("block %d: suspect: %v", block, bad)
 			}
 			states, _ := s.Replicas()
@@ -146,7 +146,7 @@ func TestATornValueIsFound(t *testing.T) {
 	for range 12 {
 		keep := random.IntN(3)
 		s := opened(t, w.tear(t, ".vlog", func(int) bool { return random.IntN(3) >= keep }))
-		bad := s.Suspect()
+		bad := s.SuspectReplicas()
 		states, _ := s.Replicas()
 		for _, state := range states {
 			at := int(state.Replica) - 1

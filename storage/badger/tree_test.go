@@ -22,8 +22,8 @@ func TestACompactionThatFailsLosesNothing(t *testing.T) {
 	}
 	s := opened(t, dir)
 	defer closed(t, s)
-	if held := s.records[1].State; len(s.Suspect()) > 0 || held.Last != l.state.Last {
-		t.Fatalf("the log ends at %v, want %v; suspect: %v", held.Last, l.state.Last, s.Suspect())
+	if held := s.records[1].State; len(s.SuspectReplicas()) > 0 || held.Last != l.state.Last {
+		t.Fatalf("the log ends at %v, want %v; suspect: %v", held.Last, l.state.Last, s.SuspectReplicas())
 	}
 }
 

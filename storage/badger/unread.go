@@ -28,7 +28,7 @@ func checkNewest(dir string) error {
 	}
 	newest := logs[len(logs)-1]
 	if _, _, err := files.ReadableUpTo(newest); err != nil {
-		return unreadable(newest, err)
+		return fileReadError(newest, err)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 // step is one append of a Write with what is held before and after it.
 type step struct {
 	*storage.Append
-	before, after record
+	before, after replicaRecord
 	chunks        [][]byte // of the checkpoint, if there is a new one
 }
 
@@ -69,9 +69,9 @@ func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) 
 
 // plan decides about all appends before any is performed. It also returns the records as they will
 // be, and what the appends cost.
-func (s *Store) plan(appends []storage.Append) (_ []step, _ map[storage.ReplicaID]record, cost storage.Cost, _ error) {
+func (s *Store) plan(appends []storage.Append) (_ []step, _ map[storage.ReplicaID]replicaRecord, cost storage.Cost, _ error) {
 	steps := make([]step, len(appends))
-	after := make(map[storage.ReplicaID]record, len(appends))
+	after := make(map[storage.ReplicaID]replicaRecord, len(appends))
 	for i := range appends {
 		a := &appends[i]
 		r := a.State.Replica
@@ -93,15 +93,15 @@ func (s *Store) plan(appends []storage.Append) (_ []step, _ map[storage.ReplicaI
 	return steps, after, cost, nil
 }
 
-func newStep(a *storage.Append, before record) (p step, err error) {
-	p = step{Append: a, before: before, after: record{chunks: before.chunks}}
+func newStep(a *storage.Append, before replicaRecord) (p step, err error) {
+	p = step{Append: a, before: before, after: replicaRecord{chunks: before.chunks}}
 	if p.after.ReplicaStatus, err = before.AfterAppend(a); err != nil {
 		return p, err
 	}
 	switch {
 	case p.after.Removed:
 		p.after.chunks = 0
-	case a.Distrust:
+	case a.Quarantine:
 	case a.Checkpoint != nil:
 		p.chunks, err = encodeCheckpoint(a.Checkpoint)
 		p.after.chunks = uint32(len(p.chunks))
@@ -116,27 +116,27 @@ func (s *Store) put(txn *badger.Txn, p *step, left *int) error {
 	switch {
 	case p.after.Removed:
 		return s.putRemoval(txn, p)
-	case p.Distrust && !p.before.Known: // it has no record to say so in, and is suspect for that
+	case p.Quarantine && !p.before.Known: // it has no record to say so in, and is suspect for that
 		return nil
-	case p.Distrust:
+	case p.Quarantine:
 		return txn.Set(replicaKey('H', r), encodeRecord(p.after))
 	}
 	g := p.State.Generation
-	w := s.ledger.of(r, g)
-	w.log.extend(p.Entries)
-	w.next.extend(p.NextEntries)
+	w := s.ledger.forReplica(r, g)
+	w.log.addEntries(p.Entries)
+	w.next.addEntries(p.NextEntries)
 	if err := errors.Join(s.putEntries(txn, r, g, p.Entries), s.putEntries(txn, r, g+1, p.NextEntries)); err != nil {
 		return err
 	}
 	if err := s.truncate(txn, p, left); err != nil {
 		return err
 	}
-	gone := trimmed(p.before, p.after)
+	gone := trimmedRange(p.before, p.after)
 	if gone.generation == w.generation {
-		gone.bytes = w.log.between(gone.from-1, gone.to-1)
+		gone.bytes = w.log.bytesBetween(gone.from-1, gone.to-1)
 	}
-	s.giveUp(gone)
-	s.giveUp(abandoned(p.before, p.after)...)
+	s.queueDeletion(gone)
+	s.queueDeletion(abandonedRanges(p.before, p.after)...)
 	if p.chunks != nil {
 		w.checkpoint = sizeOfChunks(p.chunks)
 		if err := putChunks(txn, r, p.chunks, p.before.chunks); err != nil {
@@ -148,7 +148,7 @@ func (s *Store) put(txn *badger.Txn, p *step, left *int) error {
 
 func (s *Store) putEntries(txn *badger.Txn, r storage.ReplicaID, generation uint32, entries []*raftpb.Entry) error {
 	for _, e := range entries {
-		value := encodeEntry(s.scratch.take(sealBytes+entryBytes+len(e.Data)), e)
+		value := encodeEntry(s.scratch.take(sealBytes+entryHeaderBytes+len(e.Data)), e)
 		s.reclaim.weigh(len(value))
 		if err := txn.Set(entryKey(r, generation, e.GetIndex()), value); err != nil {
 			return err
@@ -174,7 +174,7 @@ func (s *Store) truncate(txn *badger.Txn, p *step, left *int) error {
 		}
 		*left--
 	}
-	s.giveUp(stretch{replica: after.Replica, generation: after.Generation, from: from, to: to})
+	s.queueDeletion(keyRange{replica: after.Replica, generation: after.Generation, from: from, to: to})
 	return nil
 }
 
@@ -191,17 +191,17 @@ func (s *Store) putRemoval(txn *badger.Txn, p *step) error {
 	if err := deleteChunks(txn, r, 0, p.before.chunks); err != nil {
 		return err
 	}
-	s.giveUp(trimmed(p.before, p.after))
-	s.giveUp(abandoned(p.before, p.after)...)
-	s.release(r)
-	return txn.Set(replicaKey('X', r), seal(sealed(0)))
+	s.queueDeletion(trimmedRange(p.before, p.after))
+	s.queueDeletion(abandonedRanges(p.before, p.after)...)
+	s.releaseQuarantined(r)
+	return txn.Set(replicaKey('X', r), sealValue(newValueBuffer(0)))
 }
 
 // publish takes durable records into memory. The caller holds mu.
-func (s *Store) publish(after map[storage.ReplicaID]record) {
+func (s *Store) publish(after map[storage.ReplicaID]replicaRecord) {
 	for r, h := range after {
 		s.records[r] = h
-		s.ledger.settle(r, h)
+		s.ledger.updateTotal(r, h)
 		switch _, known := s.suspect[r]; {
 		case h.Removed:
 			delete(s.suspect, r)
@@ -218,7 +218,7 @@ func inValueLog(steps []step) (bytes int64) {
 	for i := range steps {
 		for _, entries := range [...][]*raftpb.Entry{steps[i].Entries, steps[i].NextEntries} {
 			for _, e := range entries {
-				if n := sealBytes + entryBytes + len(e.Data); n >= valueThreshold {
+				if n := sealBytes + entryHeaderBytes + len(e.Data); n >= valueThreshold {
 					bytes += int64(n)
 				}
 			}
@@ -238,7 +238,7 @@ func coldOf(steps []step) (keys [][]byte, bytes int64) {
 		for _, e := range a.Entries {
 			if a.Cold && len(e.Data) >= coldEntry {
 				keys = append(keys, entryKey(a.State.Replica, a.State.Generation, e.GetIndex()))
-				bytes += int64(sealBytes + entryBytes + len(e.Data))
+				bytes += int64(sealBytes + entryHeaderBytes + len(e.Data))
 			}
 		}
 	}

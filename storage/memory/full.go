@@ -17,18 +17,18 @@ func (s *Store) Limit(bytes int64) {
 	s.limit = bytes
 }
 
-// Room implements storage.Store.
-func (s *Store) Room() storage.Room {
+// DiskSpace implements storage.Store.
+func (s *Store) DiskSpace() storage.DiskSpace {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.room()
 }
 
-func (s *Store) room() storage.Room {
+func (s *Store) room() storage.DiskSpace {
 	if s.limit == 0 {
-		return storage.Room{}
+		return storage.DiskSpace{}
 	}
-	return storage.Room{Free: max(0, s.limit-s.live.bytes()), Total: s.limit}
+	return storage.DiskSpace{Free: max(0, s.limit-s.live.bytes()), Total: s.limit}
 }
 
 // overflows reports whether appends bring more than there is room for, whatever they free. The

@@ -29,14 +29,14 @@ func TestLimit(t *testing.T) {
 	entry := func(i uint64) *raftpb.Entry {
 		return &raftpb.Entry{Index: new(i), Term: new(uint64(5)), Data: make([]byte, 100)}
 	}
-	if room := s.Room(); room.Total != 0 {
+	if room := s.DiskSpace(); room.Total != 0 {
 		t.Fatalf("a disk without a size has %+v", room)
 	}
 	s.Limit(250)
 	if err := write(entry(11), entry(12)); err != nil {
 		t.Fatal(err)
 	}
-	if room := s.Room(); room != (storage.Room{Free: 50, Total: 250}) {
+	if room := s.DiskSpace(); room != (storage.DiskSpace{Free: 50, Total: 250}) {
 		t.Fatalf("%+v", room)
 	}
 	if err := write(entry(13)); !errors.Is(err, ErrFull) {

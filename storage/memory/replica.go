@@ -84,7 +84,7 @@ func (m *image) clone() *image {
 }
 
 func cloneNode(n storage.Node) storage.Node {
-	n.Founders, n.Peers = maps.Clone(n.Founders), maps.Clone(n.Peers)
+	n.BootstrapMembers, n.Peers = maps.Clone(n.BootstrapMembers), maps.Clone(n.Peers)
 	return n
 }
 
@@ -182,7 +182,7 @@ func spliced(log []*item, start uint64, s storage.State, more []*item) []*item {
 func (r *replica) filled(c change) []*item {
 	next := c.after.State.Next
 	switch {
-	case next == storage.Stretch{}:
+	case next == storage.LogRange{}:
 		return nil
 	case len(c.next) == 0:
 		return r.next

@@ -84,29 +84,29 @@ func (s *Store) Replicas() ([]storage.State, error) {
 	return all, nil
 }
 
-// Suspect implements storage.Store.
-func (s *Store) Suspect() map[storage.ReplicaID]error {
+// SuspectReplicas implements storage.Store.
+func (s *Store) SuspectReplicas() map[storage.ReplicaID]error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.suspect)
 }
 
-// Removed implements storage.Store.
-func (s *Store) Removed(id storage.ReplicaID) bool {
+// IsRemoved implements storage.Store.
+func (s *Store) IsRemoved(id storage.ReplicaID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.live.held(id).Removed
 }
 
-// Begun implements storage.Store.
-func (s *Store) Begun() storage.ReplicaID {
+// MaxCreatedReplica implements storage.Store.
+func (s *Store) MaxCreatedReplica() storage.ReplicaID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.live.begun
 }
 
-// SetBegun implements storage.Store. It is never delayed.
-func (s *Store) SetBegun(r storage.ReplicaID) error {
+// SetMaxCreatedReplica implements storage.Store. It is never delayed.
+func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.usable(); err != nil {
@@ -147,8 +147,8 @@ func (s *Store) Write(appends []storage.Append) error {
 	return nil
 }
 
-// Reached implements storage.Store.
-func (s *Store) Reached() uint64 {
+// DurableVersion implements storage.Store.
+func (s *Store) DurableVersion() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.durable.reached
@@ -181,7 +181,7 @@ func (s *Store) check(appends []storage.Append) ([]change, error) {
 }
 
 func newChange(a *storage.Append, after storage.ReplicaStatus) change {
-	c := change{after: after, distrust: a.Distrust && !after.Removed}
+	c := change{after: after, distrust: a.Quarantine && !after.Removed}
 	if after.Removed || c.distrust {
 		return c
 	}

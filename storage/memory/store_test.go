@@ -86,8 +86,8 @@ func TestCrashForgetsWhatWasNotSynced(t *testing.T) {
 	}
 	s.Sync(1)
 	s.Crash()
-	if last(t, s) != 12 || s.Pending() != 0 || len(s.Suspect()) != 0 {
-		t.Fatalf("after the crash: last %d, pending %d, suspect %v", last(t, s), s.Pending(), s.Suspect())
+	if last(t, s) != 12 || s.Pending() != 0 || len(s.SuspectReplicas()) != 0 {
+		t.Fatalf("after the crash: last %d, pending %d, suspect %v", last(t, s), s.Pending(), s.SuspectReplicas())
 	}
 	if _, err := s.Entries(1, 13, 14, 1); !errors.Is(err, storage.ErrOutOfRange) {
 		t.Fatalf("a forgotten entry: %v", err)
@@ -120,7 +120,7 @@ func TestDamage(t *testing.T) {
 				t.Fatalf("read: %v, want ErrCorrupt", err)
 			}
 			s.Crash()
-			if err := s.Suspect()[1]; errors.Is(err, storage.ErrCorrupt) != c.suspect {
+			if err := s.SuspectReplicas()[1]; errors.Is(err, storage.ErrCorrupt) != c.suspect {
 				t.Fatalf("suspect: %v, want %v", err, c.suspect)
 			}
 			if c.suspect {
@@ -139,8 +139,8 @@ func suspectIsOutOfService(t *testing.T, s *Store, state storage.State) {
 		t.Fatalf("a write to a suspect replica: %v, want ErrCorrupt", err)
 	}
 	write(t, s, storage.Append{State: state, Remove: true})
-	if len(s.Suspect()) != 0 {
-		t.Fatalf("suspect after it was removed: %v", s.Suspect())
+	if len(s.SuspectReplicas()) != 0 {
+		t.Fatalf("suspect after it was removed: %v", s.SuspectReplicas())
 	}
 }
 
@@ -163,11 +163,11 @@ func TestVerifyTellsEveryPlace(t *testing.T) {
 	for _, i := range []uint64{11, 12, 100, 210} {
 		s.Corrupt(1, i)
 	}
-	var got *storage.Proof
-	if err := storage.Verify(t.Context(), s, func(v storage.Verified) { got = cmp.Or(v.Proof, got) }); err != nil {
+	var got *storage.ReplicaReport
+	if err := storage.Verify(t.Context(), s, func(v storage.VerifyProgress) { got = cmp.Or(v.Report, got) }); err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Damage) != 4 || got.Bytes != 196 || !strings.Contains(got.Damage[2], "entry 100 ") {
+	if len(got.Corruptions) != 4 || got.Bytes != 196 || !strings.Contains(got.Corruptions[2], "entry 100 ") {
 		t.Fatalf("%+v", got)
 	}
 }
@@ -185,7 +185,7 @@ func TestTear(t *testing.T) {
 	if torn := s.Tear(1); len(torn) != 2 || torn[0] != 1 || torn[1] != 2 {
 		t.Fatalf("torn: %v, want 1, of whose entries one is missing, and 2, of which both are", torn)
 	}
-	if bad := s.Suspect(); len(bad) != 2 || !errors.Is(bad[1], storage.ErrCorrupt) {
+	if bad := s.SuspectReplicas(); len(bad) != 2 || !errors.Is(bad[1], storage.ErrCorrupt) {
 		t.Fatalf("suspect: %v", bad)
 	}
 

@@ -77,9 +77,9 @@ func sixEntries(t *testing.T) *Store {
 
 func damageOf(t *testing.T, s storage.Store) (told []string) {
 	t.Helper()
-	err := storage.Verify(t.Context(), s, func(v storage.Verified) {
-		if v.Proof != nil {
-			told = append(told, v.Proof.Damage...)
+	err := storage.Verify(t.Context(), s, func(v storage.VerifyProgress) {
+		if v.Report != nil {
+			told = append(told, v.Report.Corruptions...)
 		}
 	})
 	if err != nil {

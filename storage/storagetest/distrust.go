@@ -14,12 +14,12 @@ func testDistrust(t *testing.T, open Opener) {
 	a, other := found(1), found(2)
 	b := appended(a.State, run(11, 21, 5, 2000)...)
 	f.write(a, b, other)
-	bad := storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Distrust: true}
+	bad := storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Quarantine: true}
 	f.write(bad)
 	f.write(bad) // once more does no harm
 	for range 2 {
-		if err := f.Suspect()[1]; len(f.Suspect()) != 1 || !errors.Is(err, storage.ErrQuarantined) || !errors.Is(err, storage.ErrCorrupt) {
-			t.Fatalf("suspect: %v, want replica 1", f.Suspect())
+		if err := f.SuspectReplicas()[1]; len(f.SuspectReplicas()) != 1 || !errors.Is(err, storage.ErrQuarantined) || !errors.Is(err, storage.ErrCorrupt) {
+			t.Fatalf("suspect: %v, want replica 1", f.SuspectReplicas())
 		}
 		if all, err := f.Replicas(); err != nil || len(all) != 1 || all[0].Replica != 2 {
 			t.Fatalf("in service: %v, %v", all, err)
@@ -39,7 +39,7 @@ func testDistrust(t *testing.T, open Opener) {
 	f.isGone(1)
 	f.reopen()
 	f.isGone(1)
-	if err := f.Write([]storage.Append{{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Distrust: true}}); !errors.Is(err, storage.ErrInvalidAppend) {
+	if err := f.Write([]storage.Append{{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Quarantine: true}}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("distrust of a replica that is not there: %v, want ErrRefused", err)
 	}
 }
@@ -48,7 +48,7 @@ func testDistrust(t *testing.T, open Opener) {
 // the store further, and none to be forgotten.
 func testReached(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	before := f.Reached()
+	before := f.DurableVersion()
 	const writes = 20
 	var all sync.WaitGroup
 	all.Go(func() {
@@ -66,7 +66,7 @@ func testReached(t *testing.T, open Opener) {
 	}
 	all.Wait()
 	f.reopen()
-	if got := f.Reached(); got < before+2*writes+1 {
+	if got := f.DurableVersion(); got < before+2*writes+1 {
 		t.Fatalf("it reached %d and then, with %d writes, %d", before, 2*writes+1, got)
 	}
 	if n, err := f.Node(); err != nil || n.Run.Number != writes-1 {

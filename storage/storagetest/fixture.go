@@ -47,7 +47,7 @@ func (f *fixture) reopen() {
 		f.Fatalf("close: %v", err)
 	}
 	f.start()
-	if bad := f.Suspect(); len(bad) > 0 {
+	if bad := f.SuspectReplicas(); len(bad) > 0 {
 		f.Fatalf("suspect after it was opened again: %v", bad)
 	}
 }

@@ -17,7 +17,7 @@ func testNode(t *testing.T, open Opener) {
 	}
 	for _, n := range []storage.Node{
 		{NodeID: 3, Incarnation: 1 << 63},
-		{NodeID: 3, Incarnation: 1 << 63, ClusterID: "c", Founders: map[storage.NodeID]uint64{1: 11, 3: 1 << 63}},
+		{NodeID: 3, Incarnation: 1 << 63, ClusterID: "c", BootstrapMembers: map[storage.NodeID]uint64{1: 11, 3: 1 << 63}},
 	} {
 		if err := f.WriteNode(n); err != nil {
 			t.Fatal(err)
@@ -25,7 +25,7 @@ func testNode(t *testing.T, open Opener) {
 		f.reopen()
 		got, err := f.Node()
 		if err != nil || got.NodeID != n.NodeID || got.Incarnation != n.Incarnation || got.ClusterID != n.ClusterID ||
-			len(got.Founders) != len(n.Founders) || got.Founders[1] != n.Founders[1] {
+			len(got.BootstrapMembers) != len(n.BootstrapMembers) || got.BootstrapMembers[1] != n.BootstrapMembers[1] {
 			t.Fatalf("node %+v, %v, want %+v", got, err, n)
 		}
 	}

@@ -156,7 +156,7 @@ func (m *model) Snapshot(t *rapid.T) {
 	r.checkpoint = checkpointAt(p.Index, p.Term, nil)
 	if rapid.Bool().Draw(t, "generation") {
 		r.state.Generation++
-		r.state.Next, r.next = storage.Stretch{}, nil
+		r.state.Next, r.next = storage.LogRange{}, nil
 	}
 	r.state.Start, r.state.Last, r.state.Term = p, p, p.Term
 	r.prune()
@@ -170,7 +170,7 @@ func (m *model) Fill(t *rapid.T) {
 	next := &r.state.Next
 	if len(r.next) == 0 || rapid.IntRange(0, 3).Draw(t, "anew") == 0 {
 		p := storage.Position{Index: rapid.Uint64Range(1, 60).Draw(t, "behind"), Term: m.term}
-		*next, r.next = storage.Stretch{Start: p, Last: p}, nil
+		*next, r.next = storage.LogRange{Start: p, Last: p}, nil
 	}
 	lo := next.Last.Index + 1
 	entries := run(lo, lo+rapid.Uint64Range(1, 12).Draw(t, "entries"), m.term, sizes.Draw(t, "size"))
@@ -182,7 +182,7 @@ func (m *model) Fill(t *rapid.T) {
 // GiveUp gives the next generation up.
 func (m *model) GiveUp(t *rapid.T) {
 	r := m.pick(t)
-	r.state.Next, r.next = storage.Stretch{}, nil
+	r.state.Next, r.next = storage.LogRange{}, nil
 	m.ask(r, nil, nil)
 }
 
@@ -202,7 +202,7 @@ func (m *model) Flip(t *rapid.T) {
 	r.state.Start, r.state.Last = next.Start, next.Last
 	r.state.Start, r.state.Last = r.at(start), r.at(last)
 	r.state.Generation++
-	r.state.Next, r.next = storage.Stretch{}, nil
+	r.state.Next, r.next = storage.LogRange{}, nil
 	r.checkpoint = checkpointAt(last, r.state.Last.Term, nil)
 	r.prune()
 	m.ask(r, nil, r.checkpoint)
@@ -232,7 +232,7 @@ func (m *model) Reopen(t *rapid.T) {
 		t.Fatal(err)
 	}
 	m.start(t)
-	if bad := m.store.Suspect(); len(bad) > 0 {
+	if bad := m.store.SuspectReplicas(); len(bad) > 0 {
 		t.Fatalf("suspect: %v", bad)
 	}
 }

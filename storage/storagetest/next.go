@@ -14,13 +14,13 @@ import (
 // position.
 func filling(s storage.State, start storage.Position, entries ...*raftpb.Entry) storage.Append {
 	last := entries[len(entries)-1]
-	s.Next = storage.Stretch{Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()}}
+	s.Next = storage.LogRange{Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()}}
 	return storage.Append{State: s, NextEntries: entries}
 }
 
 // current is an append that makes the next generation current, with a log (start, last].
 func current(s storage.State, start, last storage.Position) storage.Append {
-	s.Generation, s.Start, s.Last, s.Next = s.Generation+1, start, last, storage.Stretch{}
+	s.Generation, s.Start, s.Last, s.Next = s.Generation+1, start, last, storage.LogRange{}
 	s.Commit = last.Index
 	return storage.Append{State: s, Checkpoint: checkpointAt(last.Index, last.Term, []byte("pulled"))}
 }

@@ -107,8 +107,8 @@ func testRemove(t *testing.T, open Opener) {
 	if err := f.Write([]storage.Append{a}); !errors.Is(err, storage.ErrRemoved) {
 		t.Fatalf("a write to a removed replica: %v, want ErrRemoved", err)
 	}
-	if !f.Removed(1) || f.Removed(2) || f.Removed(77) {
-		t.Fatalf("removed: 1 %t, 2 %t, 77 %t", f.Removed(1), f.Removed(2), f.Removed(77))
+	if !f.IsRemoved(1) || f.IsRemoved(2) || f.IsRemoved(77) {
+		t.Fatalf("removed: 1 %t, 2 %t, 77 %t", f.IsRemoved(1), f.IsRemoved(2), f.IsRemoved(77))
 	}
 	f.write(gone) // once more does no harm
 	f.write(storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Remove: true})
@@ -158,17 +158,17 @@ func testOrder(t *testing.T, open Opener) {
 
 func testBegun(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	if got := f.Begun(); got != 0 {
+	if got := f.MaxCreatedReplica(); got != 0 {
 		t.Fatalf("a new store says that replica %d was begun", got)
 	}
 	for _, r := range []storage.ReplicaID{1 << 40, 7} {
-		if err := f.SetBegun(r); err != nil {
+		if err := f.SetMaxCreatedReplica(r); err != nil {
 			t.Fatal(err)
 		}
 		f.write(found(r))
 		for _, after := range []func(){func() {}, f.reopen} {
 			after()
-			if got := f.Begun(); got != r {
+			if got := f.MaxCreatedReplica(); got != r {
 				t.Fatalf("replica %d was begun, the store says %d", r, got)
 			}
 		}

@@ -40,7 +40,7 @@ func testUsage(t *testing.T, open Opener) {
 	live("another checkpoint", 10*5000+5*800+40_000)
 
 	e := storage.Append{State: d.State, NextEntries: run(21, 61, 7, 4000)}
-	e.State.Next = storage.Stretch{Start: storage.Position{Index: 20, Term: 5}, Last: storage.Position{Index: 60, Term: 7}}
+	e.State.Next = storage.LogRange{Start: storage.Position{Index: 20, Term: 5}, Last: storage.Position{Index: 60, Term: 7}}
 	f.write(e)
 	live("a log pulled beside", 10*5000+5*800+40_000+40*4000)
 	g := storage.Append{State: d.State, Checkpoint: checkpointAt(60, 7, nil)}

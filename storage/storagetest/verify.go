@@ -18,17 +18,17 @@ func testVerify(t *testing.T, open Opener) {
 	c := storage.Append{State: b.State, Checkpoint: checkpointAt(400, 5, []byte("m"))}
 	c.State.Start = storage.Position{Index: 20, Term: 5}
 	f.write(c)
-	f.write(storage.Append{State: bad.State, Distrust: true})
-	got := map[storage.ReplicaID]storage.Proof{}
-	last, calls := storage.Verified{}, 0
-	err := storage.Verify(context.Background(), f, func(v storage.Verified) {
-		if v.Replicas < last.Replicas || v.Bytes < last.Bytes || v.Of != 3 {
+	f.write(storage.Append{State: bad.State, Quarantine: true})
+	got := map[storage.ReplicaID]storage.ReplicaReport{}
+	last, calls := storage.VerifyProgress{}, 0
+	err := storage.Verify(context.Background(), f, func(v storage.VerifyProgress) {
+		if v.Replicas < last.Replicas || v.Bytes < last.Bytes || v.Total != 3 {
 			t.Fatalf("%+v comes after %+v", v, last)
 		}
 		last = v
 		calls++
-		if v.Proof != nil {
-			got[v.Proof.Replica] = *v.Proof
+		if v.Report != nil {
+			got[v.Report.Replica] = *v.Report
 		}
 	})
 	if err != nil || last.Replicas != 3 || last.Bytes != 790*5000 || calls < 6 {
@@ -37,21 +37,21 @@ func testVerify(t *testing.T, open Opener) {
 	provesWhatIsHeld(t, got)
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := storage.Verify(ended, f, func(storage.Verified) {}); !errors.Is(err, context.Canceled) {
+	if err := storage.Verify(ended, f, func(storage.VerifyProgress) {}); !errors.Is(err, context.Canceled) {
 		t.Errorf("an ended context: %v", err)
 	}
 }
 
 // provesWhatIsHeld compares the proofs of a whole replica, an empty and a distrusted one.
-func provesWhatIsHeld(t *testing.T, got map[storage.ReplicaID]storage.Proof) {
+func provesWhatIsHeld(t *testing.T, got map[storage.ReplicaID]storage.ReplicaReport) {
 	t.Helper()
-	if p := got[1]; !p.Whole() || p.RaftGroup != raftGroup || p.First != 21 || p.Last != 810 || p.Bytes != 790*5000 || p.Checkpoint != 400 {
+	if p := got[1]; !p.IsIntact() || p.RaftGroup != raftGroup || p.First != 21 || p.Last != 810 || p.Bytes != 790*5000 || p.Checkpoint != 400 {
 		t.Errorf("replica 1: %+v", p)
 	}
-	if p := got[2]; !p.Whole() || p.First != 11 || p.Last != 10 || p.Checkpoint != 10 {
+	if p := got[2]; !p.IsIntact() || p.First != 11 || p.Last != 10 || p.Checkpoint != 10 {
 		t.Errorf("replica 2, an empty log: %+v", p)
 	}
-	if p := got[3]; p.Whole() || len(p.Damage) != 1 {
+	if p := got[3]; p.IsIntact() || len(p.Corruptions) != 1 {
 		t.Errorf("replica 3, distrusted: %+v", p)
 	}
 }

@@ -4,20 +4,22 @@ import "github.com/troupe-mq/troupe/storage"
 
 // What Badger's store tells of itself is so with a log ahead of it, too.
 
-// Suspect implements storage.Store.
-func (s *Store) Suspect() map[storage.ReplicaID]error { return s.below.Suspect() }
+// SuspectReplicas implements storage.Store.
+func (s *Store) SuspectReplicas() map[storage.ReplicaID]error { return s.below.SuspectReplicas() }
 
-// Removed implements storage.Store.
-func (s *Store) Removed(r storage.ReplicaID) bool { return s.below.Removed(r) }
+// IsRemoved implements storage.Store.
+func (s *Store) IsRemoved(r storage.ReplicaID) bool { return s.below.IsRemoved(r) }
 
-// Begun implements storage.Store.
-func (s *Store) Begun() storage.ReplicaID { return s.below.Begun() }
+// MaxCreatedReplica implements storage.Store.
+func (s *Store) MaxCreatedReplica() storage.ReplicaID { return s.below.MaxCreatedReplica() }
 
-// SetBegun implements storage.Store.
-func (s *Store) SetBegun(r storage.ReplicaID) error { return s.below.SetBegun(r) }
+// SetMaxCreatedReplica implements storage.Store.
+func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
+	return s.below.SetMaxCreatedReplica(r)
+}
 
-// Room implements storage.Store.
-func (s *Store) Room() storage.Room { return s.below.Room() }
+// DiskSpace implements storage.Store.
+func (s *Store) DiskSpace() storage.DiskSpace { return s.below.DiskSpace() }
 
 // Floor implements storage.Floored.
 func (s *Store) Floor() uint64 { return s.below.Floor() }
@@ -28,11 +30,13 @@ func (s *Store) CheckTables() (bytes int64, err error) { return s.below.CheckTab
 // RestoreBallast implements storage.Ballaster.
 func (s *Store) RestoreBallast() error { return s.below.RestoreBallast() }
 
-// Evidence implements storage.Keeper.
-func (s *Store) Evidence() []storage.Evidence { return s.below.Evidence() }
+// QuarantinedStores implements storage.Keeper.
+func (s *Store) QuarantinedStores() []storage.QuarantinedStore { return s.below.QuarantinedStores() }
 
-// Drop implements storage.Keeper.
-func (s *Store) Drop(e storage.Evidence) error { return s.below.Drop(e) }
+// DeleteQuarantined implements storage.Keeper.
+func (s *Store) DeleteQuarantined(e storage.QuarantinedStore) error {
+	return s.below.DeleteQuarantined(e)
+}
 
 // Mended tells what of the store was damaged when it was opened, held nothing, and was mended.
 func (s *Store) Mended() []string { return s.below.Mended() }

@@ -14,7 +14,7 @@ import (
 func sample() write {
 	s := storage.State{
 		RaftGroup: 1, Replica: 2, Generation: 3, Term: 4, Vote: 5, Commit: 6, Start: storage.Position{Index: 7, Term: 1}, Last: storage.Position{Index: 301, Term: 4},
-		Next: storage.Stretch{Start: storage.Position{Index: 8, Term: 2}, Last: storage.Position{Index: 9, Term: 2}},
+		Next: storage.LogRange{Start: storage.Position{Index: 8, Term: 2}, Last: storage.Position{Index: 9, Term: 2}},
 	}
 	return write{
 		node: &storage.Node{ClusterID: "c", NodeID: 3, Incarnation: 9},

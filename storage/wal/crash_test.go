@@ -132,7 +132,7 @@ func holds(t *testing.T, dir string, size int) (ends []uint64, doubted int) {
 			t.Fatalf("replica %d ends with %.60q, want %.60q", state.Replica, got[len(got)-1].Data, want.Data)
 		}
 	}
-	return ends, len(s.Suspect())
+	return ends, len(s.SuspectReplicas())
 }
 
 // TestWhatIsAcknowledgedOutlivesItsProcess kills a store that holds nothing ahead of Badger, a
@@ -143,7 +143,7 @@ func TestWhatIsAcknowledgedOutlivesItsProcess(t *testing.T) {
 		for range writes {
 			grow(t, s, states, 3000)
 		}
-		below := s.below.Held(1).State.Last.Index
+		below := s.below.ReplicaStatus(1).State.Last.Index
 		if ahead := 10+uint64(writes) > below; ahead != (writes > 0) {
 			t.Errorf("%d writes: Badger's store reaches %d: what is small is to lie ahead of it", writes, below)
 		}
@@ -321,7 +321,7 @@ func TestARecordBelongsToItsLog(t *testing.T) {
 	s, states := begun(t)
 	forged := make([]byte, headBytes)
 	binary.LittleEndian.PutUint64(forged, s.segments.salt+1)
-	binary.LittleEndian.PutUint64(forged[8:], s.Reached()+2)
+	binary.LittleEndian.PutUint64(forged[8:], s.DurableVersion()+2)
 	binary.LittleEndian.PutUint32(forged[20:], checksum(forged))
 	if all := scan(append(make([]byte, blockBytes), forged...), s.segments.salt); len(all) != 0 {
 		t.Errorf("%d records with another salt were read", len(all))
@@ -385,7 +385,7 @@ func TestAnIdleStoreHearsOfWhatWasTrimmed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := s.below.Held(1).State.Start.Index; got != 13 {
+	if got := s.below.ReplicaStatus(1).State.Start.Index; got != 13 {
 		t.Errorf("in Badger's store the log begins behind %d, want 13", got)
 	}
 }

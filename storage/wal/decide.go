@@ -53,7 +53,7 @@ func cutsOff(before storage.State, a *storage.Append) bool {
 // decide returns what each append changes, if the write is one for the log. An error says that one
 // may not follow; of what is not for the log Badger's store says so.
 func (s *Store) decide(w write) (steps []step, small bool, err error) {
-	if s.segments == nil || w.large() || w.node != nil && (s.node == nil || !badger.OnlyReach(*w.node, *s.node)) {
+	if s.segments == nil || w.large() || w.node != nil && (s.node == nil || !badger.EqualExceptVersions(*w.node, *s.node)) {
 		return nil, false, nil
 	}
 	return s.steps(w.appends)
@@ -84,7 +84,7 @@ func (s *Store) steps(appends []storage.Append) (steps []step, all bool, err err
 // plain reports whether an append concerns but the log that a known replica has: such appends make
 // one, however many there are.
 func plain(before storage.ReplicaStatus, a *storage.Append) bool {
-	return before.Known && !before.Suspect && !a.Remove && !a.Distrust && len(a.NextEntries) == 0 &&
+	return before.Known && !before.Suspect && !a.Remove && !a.Quarantine && len(a.NextEntries) == 0 &&
 		a.State.Generation == before.State.Generation && a.State.Next == before.State.Next
 }
 
@@ -100,7 +100,7 @@ func (s *Store) heldNow(r storage.ReplicaID) storage.ReplicaStatus {
 	if c := s.newest(r); c != nil {
 		return c.held
 	}
-	return s.below.Held(r)
+	return s.below.ReplicaStatus(r)
 }
 
 // newest returns what lies ahead of a replica, nil if nothing does. The caller holds mu.

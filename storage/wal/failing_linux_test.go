@@ -92,7 +92,7 @@ func openedIn(dir string, end func(error)) *Store {
 		fmt.Printf("%s%q\n", damaged, err)
 	}
 	end(err)
-	for _, err := range s.Suspect() {
+	for _, err := range s.SuspectReplicas() {
 		fmt.Printf("%s%q\n", damaged, err)
 	}
 	return s

@@ -21,7 +21,7 @@ func TestARecordOfAnySizeIsWritten(t *testing.T) {
 	for id := range storage.NodeID(140) {
 		n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63}
 		for reached := range uint64(2) { // the first one is news of a peer, and goes to Badger
-			n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63, Reached: reached << 40}
+			n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63, DurableVersion: reached << 40}
 			if err := s.WriteNode(n); err != nil {
 				t.Fatalf("%d peers: %v", id+1, err)
 			}
@@ -37,13 +37,13 @@ func TestDeletionsKeepUpWithABusyStore(t *testing.T) {
 	for range 600 {
 		trimmed(t, s, &states[0], 50, 8000)
 	}
-	if s.below.Held(1).State.Last.Index < 10_000 {
+	if s.below.ReplicaStatus(1).State.Last.Index < 10_000 {
 		t.Fatal("hardly anything came to Badger's store: the test shows nothing")
 	}
 	if err := s.settled(); err != nil {
 		t.Fatal(err)
 	}
-	if s.below.Untidy() {
+	if s.below.NeedsReclaim() {
 		t.Error("what was trimmed is not deleted")
 	}
 }
@@ -67,7 +67,7 @@ func TestATrickleGivesSpaceBack(t *testing.T) {
 	if _, err := s.Reclaim(); err != nil { // Badger's store hears of it
 		t.Fatal(err)
 	}
-	if !s.below.Untidy() {
+	if !s.below.NeedsReclaim() {
 		t.Fatal("there is nothing to delete: the test shows nothing")
 	}
 	for range 200 {
@@ -76,7 +76,7 @@ func TestATrickleGivesSpaceBack(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if s.below.Untidy() {
+	if s.below.NeedsReclaim() {
 		t.Error("what was trimmed is not deleted")
 	}
 }
@@ -106,7 +106,7 @@ func TestNothingIsAcknowledgedAfterAFailure(t *testing.T) {
 	for i := range s.segments.files {
 		s.segments.files[i], _ = os.Open(filepath.Join(dirOf(s), segmentNames[i])) // not to be written
 	}
-	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 7, Run: storage.Run{Reached: 1}}); err == nil {
+	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 7, Run: storage.Run{DurableVersion: 1}}); err == nil {
 		t.Fatal("it was written: the test shows nothing")
 	}
 	s.segments.files = disk

@@ -167,7 +167,7 @@ func next(model *memory.Store, step uint64) func(storage.Store) error {
 	if step == 1 || random.IntN(12) == 0 {
 		n := storage.Node{NodeID: 3, Incarnation: 7 + step/1000, Peers: map[storage.NodeID]storage.Run{}}
 		for id := range storage.NodeID(4 + step/500%4*40) {
-			n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63, Number: 3, Reached: step << 40}
+			n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63, Number: 3, DurableVersion: step << 40}
 		}
 		return func(s storage.Store) error { return s.WriteNode(n) }
 	}
@@ -185,7 +185,7 @@ func next(model *memory.Store, step uint64) func(storage.Store) error {
 func changed(model *memory.Store, held []storage.State, place storage.ReplicaID, step uint64, random *rand.Rand) storage.Append {
 	at := slices.IndexFunc(held, func(s storage.State) bool { return s.Replica%4 == place%4 })
 	if at < 0 {
-		for model.Removed(place) {
+		for model.IsRemoved(place) {
 			place += 4
 		}
 		p := storage.Position{Index: 10, Term: step}
@@ -251,7 +251,7 @@ func compare(s, model storage.Store) error {
 	if !errors.Is(err, err2) || err == nil && !reflect.DeepEqual(n, m) {
 		return fmt.Errorf("the node is %.200v, %v, want %.200v, %v", n, err, m, err2)
 	}
-	if bad := s.Suspect(); len(bad) > 0 {
+	if bad := s.SuspectReplicas(); len(bad) > 0 {
 		return fmt.Errorf("suspect: %v", slices.Collect(maps.Values(bad)))
 	}
 	is, err := s.Replicas()

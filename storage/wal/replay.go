@@ -18,8 +18,8 @@ type found struct {
 // Files implements badger.Ahead.
 func (f *found) Files() []string { return segmentNames }
 
-// Reach implements badger.Ahead.
-func (f *found) Reach(from uint64) (reached, shown uint64, err error) {
+// Scan implements badger.Ahead.
+func (f *found) Scan(from uint64) (reached, shown uint64, err error) {
 	salt, all, err := readSegments(f.dir)
 	if err != nil {
 		return 0, 0, fmt.Errorf("storage/wal: %w", err)
@@ -45,7 +45,7 @@ func (s *Store) replay(f *found, full func() error) error {
 		if err != nil {
 			return fmt.Errorf("write %d: %w", r.number, err)
 		}
-		suspect := s.Suspect()
+		suspect := s.SuspectReplicas()
 		w.appends = slices.DeleteFunc(w.appends, func(a storage.Append) bool { return suspect[a.State.Replica] != nil })
 		steps, all, err := s.steps(w.appends)
 		if err == nil && !all {

@@ -42,13 +42,13 @@ type settling struct {
 }
 
 var (
-	_ storage.Store           = (*Store)(nil)
-	_ storage.Reclaimer       = (*Store)(nil)
-	_ storage.FloorReporter   = (*Store)(nil)
-	_ storage.TableChecker    = (*Store)(nil)
-	_ storage.BallastRestorer = (*Store)(nil)
-	_ storage.Keeper          = (*Store)(nil)
-	_ storage.AllocReader     = (*Store)(nil)
+	_ storage.Store             = (*Store)(nil)
+	_ storage.Reclaimer         = (*Store)(nil)
+	_ storage.FloorReporter     = (*Store)(nil)
+	_ storage.TableChecker      = (*Store)(nil)
+	_ storage.BallastRestorer   = (*Store)(nil)
+	_ storage.QuarantineManager = (*Store)(nil)
+	_ storage.AllocReader       = (*Store)(nil)
 )
 
 // Open opens the store in a directory as badger.Open does, with a log in front of it. What the log
@@ -61,7 +61,7 @@ func Open(o badger.Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{below: below, fresh: newLayer(), fatal: o.Fatal}
-	s.number.Store(below.Reached())
+	s.number.Store(below.DurableVersion())
 	if err := s.takeUp(found); err != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: take up what was written last: %w", err), below.Close())
 	}
@@ -73,7 +73,7 @@ func Open(o badger.Options) (*Store, error) {
 		logger.Warn("there is no commit log: small writes take longer until the node is started with more space", "dir", o.Dir, "error", err)
 	}
 	// that there is none may stay unsaid, where there is no space for that either
-	if err := below.SetAhead(s.segments != nil); err != nil && s.segments != nil {
+	if err := below.SetWALActive(s.segments != nil); err != nil && s.segments != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: note that there is a log: %w", err), s.segments.close(), below.Close())
 	}
 	return s, nil
@@ -81,7 +81,7 @@ func Open(o badger.Options) (*Store, error) {
 
 // takeUp writes to Badger what was found in the log.
 func (s *Store) takeUp(f *found) error {
-	if s.below.Lost() || len(f.records) == 0 {
+	if s.below.LostWrites() || len(f.records) == 0 {
 		return nil
 	}
 	settle := func() error { return s.through(nil, nil) }
@@ -100,8 +100,8 @@ func Inspect(dir string) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{below: below, fresh: newLayer()}
-	s.number.Store(below.Reached())
-	if !s.below.Lost() {
+	s.number.Store(below.DurableVersion())
+	if !s.below.LostWrites() {
 		err = s.replay(found, func() error { return nil }) // it stays in memory
 	}
 	if err != nil {
@@ -172,7 +172,7 @@ func (s *Store) log(w write, steps []step) error {
 	for i := range own.appends {
 		own.appends[i].Cold = w.appends[i].Cold // which is not stored
 	}
-	if err := s.below.Raise(number); err != nil {
+	if err := s.below.RaiseFloor(number); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -201,7 +201,7 @@ func (s *Store) turn() error {
 	s.settling = now
 	go func() {
 		defer close(now.done)
-		if now.err = s.below.Settle(l.number, l.appends(), l.node); now.err != nil {
+		if now.err = s.below.WriteAtVersion(l.number, l.appends(), l.node); now.err != nil {
 			s.fatal(now.err)
 			return
 		}
@@ -249,7 +249,7 @@ func (s *Store) through(appends []storage.Append, n *storage.Node) error {
 	}
 	l := s.fresh
 	if !l.empty() && !l.cost.Plus(costOf(appends)).Fits() {
-		if err := s.below.Settle(l.number, l.appends(), l.node); err != nil {
+		if err := s.below.WriteAtVersion(l.number, l.appends(), l.node); err != nil {
 			return err
 		}
 		s.renew()
@@ -263,7 +263,7 @@ func (s *Store) through(appends []storage.Append, n *storage.Node) error {
 		n = l.node
 	}
 	cut := s.cutting(appends)
-	err := s.below.Settle(number, append(l.appends(), appends...), n)
+	err := s.below.WriteAtVersion(number, append(l.appends(), appends...), n)
 	if err == nil {
 		s.number.Store(number)
 		s.renew()
@@ -317,18 +317,18 @@ func (s *Store) Reclaim() (more bool, err error) {
 		return false, err
 	}
 	if !s.fresh.empty() {
-		if !s.fresh.trims && !s.below.Untidy() {
+		if !s.fresh.trims && !s.below.NeedsReclaim() {
 			return false, s.below.SyncFloor()
 		}
 		return true, s.noted(s.through(nil, nil))
 	}
 	more, err = s.below.Reclaim()
-	s.number.Store(s.below.Reached())
+	s.number.Store(s.below.DurableVersion())
 	return more, s.noted(err)
 }
 
-// Reached implements storage.Store.
-func (s *Store) Reached() uint64 { return s.number.Load() }
+// DurableVersion implements storage.Store.
+func (s *Store) DurableVersion() uint64 { return s.number.Load() }
 
 // usageWait is how long Usage waits for Badger. It does so once for a disk that is stalled: who
 // comes later finds a layer on its way, and does not wait.

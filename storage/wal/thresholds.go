@@ -56,5 +56,5 @@ func (l *layer) full() bool {
 
 // shouldFlush reports whether to flush the active buffer. The caller must hold s.writer.
 func (s *Store) shouldFlush() bool {
-	return s.fresh.full() || s.fresh.writes >= reclaimFlushWrites && s.below.Burdened() && s.idle()
+	return s.fresh.full() || s.fresh.writes >= reclaimFlushWrites && s.below.HasPendingCleanup() && s.idle()
 }

@@ -58,16 +58,16 @@ type (
 	}
 )
 
-// Room implements storage.Store.
-func (s onDisk) Room() storage.Room { return s.faults.room(s.Store.Room()) }
+// DiskSpace implements storage.Store.
+func (s onDisk) DiskSpace() storage.DiskSpace { return s.faults.room(s.Store.DiskSpace()) }
 
-// Room implements storage.Store.
-func (s inMemory) Room() storage.Room { return s.faults.room(s.Store.Room()) }
+// DiskSpace implements storage.Store.
+func (s inMemory) DiskSpace() storage.DiskSpace { return s.faults.room(s.Store.DiskSpace()) }
 
-func (f *Faults) room(r storage.Room) storage.Room {
+func (f *Faults) room(r storage.DiskSpace) storage.DiskSpace {
 	f.looks.Add(1)
 	if f.full.Load() {
-		return storage.Room{Free: 0, Total: max(r.Total, 1)}
+		return storage.DiskSpace{Free: 0, Total: max(r.Total, 1)}
 	}
 	return r
 }

@@ -19,7 +19,7 @@ func TestHandler(t *testing.T) {
 	defer node()
 	go func() { // looks at its disk
 		for ctx.Err() == nil {
-			f.room(storage.Room{})
+			f.room(storage.DiskSpace{})
 			runtime.Gosched()
 		}
 	}()

@@ -33,9 +33,9 @@ func (s onDisk) WriteNode(n storage.Node) error {
 	return s.write(func() error { return s.Store.WriteNode(n) })
 }
 
-// SetBegun implements storage.Store.
-func (s onDisk) SetBegun(r storage.ReplicaID) error {
-	return s.write(func() error { return s.Store.SetBegun(r) })
+// SetMaxCreatedReplica implements storage.Store.
+func (s onDisk) SetMaxCreatedReplica(r storage.ReplicaID) error {
+	return s.write(func() error { return s.Store.SetMaxCreatedReplica(r) })
 }
 
 // Reclaim implements storage.Tidier.

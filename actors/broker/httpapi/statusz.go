@@ -18,7 +18,7 @@ import (
 var statuszText string
 
 // statuszFunctions are the functions available to the /statusz template.
-var statuszFunctions = template.FuncMap{"bytes": sizeOf, "open": inflight.Snapshot.Open}
+var statuszFunctions = template.FuncMap{"bytes": sizeOf, "open": inflight.Snapshot.Outstanding}
 
 var statuszPage = parseStatusz()
 

@@ -12,7 +12,7 @@ import (
 // Line is one line of what /debug/storage answers: how far it is, or with End where the store
 // stands, or with Error why it ended.
 type Line struct {
-	storage.Verified
+	storage.VerifyProgress
 	End   *End   `json:"End,omitempty"`
 	Error string `json:"Error,omitempty"`
 }
@@ -25,7 +25,7 @@ type End struct {
 
 // EndOf tells where a store stands.
 func EndOf(s storage.Store) End {
-	return End{Reached: s.Reached(), Floor: storage.FloorOf(s)}
+	return End{Reached: s.DurableVersion(), Floor: storage.FloorOf(s)}
 }
 
 // tellEvery is how often Verify tells at least how far it is.
@@ -42,9 +42,9 @@ func Verify(ctx context.Context, w http.ResponseWriter, s storage.Store) {
 		_ = flush.Flush()
 		told = time.Now()
 	}
-	err := storage.Verify(ctx, s, func(v storage.Verified) {
-		if v.Proof != nil || time.Since(told) > tellEvery {
-			say(Line{Verified: v})
+	err := storage.Verify(ctx, s, func(v storage.VerifyProgress) {
+		if v.Report != nil || time.Since(told) > tellEvery {
+			say(Line{VerifyProgress: v})
 		}
 	})
 	if err != nil {

@@ -66,7 +66,7 @@ type Snapshot map[string]int64
 
 // Outstanding formats the nonzero counts as sorted name=count pairs, or returns "" if all are zero.
 // A negative count indicates a double release.
-func (r Snapshot) Open() string {
+func (r Snapshot) Outstanding() string {
 	var open []string
 	for name, n := range r {
 		if n != 0 {

@@ -19,12 +19,12 @@ func TestAcquireAndReleaseBalance(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if open := l.Read().Open(); open != "" {
+	if open := l.Read().Outstanding(); open != "" {
 		t.Errorf("leaked resources: %s", open)
 	}
 	l.Acquire(Sessions, 2)
 	l.Release(Waits, 1)
-	if open := l.Read().Open(); open != "sessions=2 waits=-1" {
+	if open := l.Read().Outstanding(); open != "sessions=2 waits=-1" {
 		t.Errorf("got %s, want sessions=2 waits=-1", open)
 	}
 }

@@ -81,7 +81,7 @@ type Timestamp int64
 func Now() Timestamp { return Timestamp(time.Since(processStart)) + 1 }
 
 // NanosUntil returns the nanoseconds from m to later.
-func (m Timestamp) To(later Timestamp) int64 { return int64(later - m) }
+func (m Timestamp) NanosUntil(later Timestamp) int64 { return int64(later - m) }
 
 // Time converts m to wall-clock time, ignoring clock adjustments since the process started.
 func (m Timestamp) Time() time.Time { return processStart.Add(time.Duration(m - 1)) }

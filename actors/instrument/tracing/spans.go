@@ -170,10 +170,10 @@ func newTraceID() (id TraceID) {
 // concurrent use, because a request can time out while its batch is still in flight.
 type RequestTrace struct {
 	Context
-	Parent SpanID
-	Name   string
-	Tracer *Tracer
-	Began  latency.Timestamp // arrival of the request's first byte
+	Parent    SpanID
+	Name      string
+	Tracer    *Tracer
+	StartTime latency.Timestamp // arrival of the request's first byte
 	// Delivery is set if the records are delivered to a share group member.
 	Delivery *Delivery
 
@@ -198,7 +198,7 @@ func (t *RequestTrace) SetLocation(at Location) {
 
 // RecordStage records a child span that starts where the previous stage ended, so stages have no
 // gaps.
-func (t *RequestTrace) Next(name string, end latency.Timestamp) {
+func (t *RequestTrace) RecordStage(name string, end latency.Timestamp) {
 	t.RecordStageAs(Context{t.Trace, NewSpanID()}, name, end)
 }
 
@@ -211,7 +211,7 @@ func (t *RequestTrace) RecordStageAs(c Context, name string, end latency.Timesta
 }
 
 func (t *RequestTrace) recordStageLocked(c Context, name string, end latency.Timestamp) {
-	t.Tracer.Record(Span{Context: c, Parent: t.Span, Name: name, Begin: max(t.lastStageEnd, t.Began), End: end, Location: t.location})
+	t.Tracer.Record(Span{Context: c, Parent: t.Span, Name: name, Begin: max(t.lastStageEnd, t.StartTime), End: end, Location: t.location})
 }
 
 // End records the response stage and the request span. A batch that is still in flight continues
@@ -220,7 +220,7 @@ func (t *RequestTrace) End(end latency.Timestamp, errorMessage string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.recordStageLocked(Context{t.Trace, NewSpanID()}, "answer", end)
-	t.Tracer.Record(Span{Context: t.Context, Parent: t.Parent, Kind: Server, Name: t.Name, Begin: t.Began, End: end, Location: t.location, Error: errorMessage, Delivery: t.Delivery})
+	t.Tracer.Record(Span{Context: t.Context, Parent: t.Parent, Kind: Server, Name: t.Name, Begin: t.StartTime, End: end, Location: t.location, Error: errorMessage, Delivery: t.Delivery})
 }
 
 // EntryTrace is the parent span for replica work on a traced entry. It is sent with the Raft

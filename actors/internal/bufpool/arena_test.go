@@ -38,11 +38,11 @@ func TestResponseOwnsBlocks(t *testing.T) {
 	b := Arena{InFlight: l}
 	r, records := b.buildResponse(300_000, 300_000, 300_000, 300_000, 2<<20, 1, blockBytes)
 	b.AttachToResponse(r, records)
-	if open := l.Read().Open(); !recordsIntact(r) || r.GiveBack == nil || open != "buffers=3" {
+	if open := l.Read().Outstanding(); !recordsIntact(r) || r.GiveBack == nil || open != "buffers=3" {
 		t.Fatalf("in flight: %s; want an intact response that owns 3 buffers", open)
 	}
-	if r.GiveBack(); l.Read().Open() != "" {
-		t.Errorf("leaked after release: %s", l.Read().Open())
+	if r.GiveBack(); l.Read().Outstanding() != "" {
+		t.Errorf("leaked after release: %s", l.Read().Outstanding())
 	}
 }
 
@@ -52,7 +52,7 @@ func TestSmallResponseReleasesBlocks(t *testing.T) {
 	b := Arena{InFlight: l}
 	r, records := b.buildResponse(300_000, 100)
 	b.AttachToResponse(r, records)
-	if open := l.Read().Open(); r.GiveBack != nil || open != "" {
+	if open := l.Read().Outstanding(); r.GiveBack != nil || open != "" {
 		t.Fatalf("in flight: %s; want no buffers", open)
 	}
 	other := Arena{InFlight: l}
@@ -77,10 +77,10 @@ func TestRewindFreesLaterAllocations(t *testing.T) {
 	b.Rewind(mark)
 	copy(b.Alloc(300_000), bytes.Repeat([]byte{9}, 300_000)) // fits in the block that was current at the mark
 	b.AttachToResponse(r, records)
-	if open := l.Read().Open(); !recordsIntact(r) || open != "buffers=2" {
+	if open := l.Read().Outstanding(); !recordsIntact(r) || open != "buffers=2" {
 		t.Errorf("in flight: %s; want an intact response that owns 2 buffers", open)
 	}
-	if r.GiveBack(); l.Read().Open() != "" {
-		t.Errorf("leaked after release: %s", l.Read().Open())
+	if r.GiveBack(); l.Read().Outstanding() != "" {
+		t.Errorf("leaked after release: %s", l.Read().Outstanding())
 	}
 }

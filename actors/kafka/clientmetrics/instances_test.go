@@ -122,10 +122,10 @@ func TestInventedInstancesHarmNobody(t *testing.T) {
 		}
 	}
 	if n := k.Read().Instances; n != mostInstances || books.Read()["instance_bytes"] != int64(n*instanceBytes) {
-		t.Errorf("%d instances, in flight %s", n, books.Read().Open())
+		t.Errorf("%d instances, in flight %s", n, books.Read().Outstanding())
 	}
-	if k.Leave(closed); books.Read().Open() != "" {
-		t.Errorf("left: %s", books.Read().Open())
+	if k.Leave(closed); books.Read().Outstanding() != "" {
+		t.Errorf("left: %s", books.Read().Outstanding())
 	}
 }
 

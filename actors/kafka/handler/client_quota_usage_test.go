@@ -48,7 +48,7 @@ func TestPartsGoInTurn(t *testing.T) {
 	if want := []time.Duration{0, time.Second + lateness, time.Second + lateness, 2*time.Second + lateness}; !slices.Equal(went, want) {
 		t.Errorf("parts go after %v, want %v", went, want)
 	}
-	if open := c.ledger.Read().Open(); open != "" {
+	if open := c.ledger.Read().Outstanding(); open != "" {
 		t.Errorf("the ledger has %s", open)
 	}
 }

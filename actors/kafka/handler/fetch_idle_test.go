@@ -56,7 +56,7 @@ func TestWhoFillsTheRoomForFetchesMakesIt(t *testing.T) {
 	for _, took := range filling[1:] {
 		<-took
 	}
-	if open := s.books.Read().Open(); open != "" || s.crowd.bytes != 0 || len(s.crowd.by) != 0 {
+	if open := s.books.Read().Outstanding(); open != "" || s.crowd.bytes != 0 || len(s.crowd.by) != 0 {
 		t.Errorf("all are answered, and %d connections have %d bytes; the ledger has %s", len(s.crowd.by), s.crowd.bytes, open)
 	}
 }

@@ -154,7 +154,7 @@ func TestWhatSessionsForgetIsGivenBack(t *testing.T) {
 		t.Errorf("%d sessions are left after a connection, with %d bytes", len(s.byID), s.bytes)
 	}
 	s.close(last.id)
-	if open := s.books.Read().Open(); open != "" {
+	if open := s.books.Read().Outstanding(); open != "" {
 		t.Errorf("the ledger has %s", open)
 	}
 	if s.bytes != 0 || s.used.Len() != 0 {
@@ -176,7 +176,7 @@ func TestAConnectionThatEndedLeavesNoSession(t *testing.T) {
 	if _, err := s.find(taken.id, ends); err != nil {
 		t.Fatal(err)
 	}
-	if open := s.books.Read().Open(); open != "" {
+	if open := s.books.Read().Outstanding(); open != "" {
 		t.Errorf("the ledger has %s", open)
 	}
 }

@@ -84,7 +84,7 @@ func TestAFetchThatWaitsTakesNothingFromRequests(t *testing.T) {
 		}
 	}
 	if open["fetches"] != 1 || open["request_bytes"] >= 1<<10 {
-		t.Errorf("a fetch waits, and %s are in flight", open.Open())
+		t.Errorf("a fetch waits, and %s are in flight", open.Outstanding())
 	}
 	cancel()
 	<-over

@@ -55,9 +55,9 @@ func start(t testing.TB) (*node.Node, string) {
 
 // balanced sees that nothing is in flight on a node whose clients are gone.
 func balanced(t testing.TB, n *node.Node) {
-	for end := time.Now().Add(20 * time.Second); n.Status().InFlight.Open() != "" && !t.Failed(); <-time.After(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); n.Status().InFlight.Outstanding() != "" && !t.Failed(); <-time.After(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Errorf("no client is left, and the ledger has %s", n.Status().InFlight.Open())
+			t.Errorf("no client is left, and the ledger has %s", n.Status().InFlight.Outstanding())
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (d *due) begin() time.Duration {
 	if d.since.CompareAndSwap(0, int64(now)) && d.told != nil {
 		close(d.told)
 	}
-	return time.Duration(latency.Timestamp(d.since.Load()).To(now))
+	return time.Duration(latency.Timestamp(d.since.Load()).NanosUntil(now))
 }
 
 // hurry makes the answer due that all others of the connection wait for, and those after it as long
@@ -86,13 +86,13 @@ func (c *conn) grow(held *claim, n int) error {
 // clearStoreroom has those answered who have most in it, for one who finds it full.
 func (s *Server) clearStoreroom() {
 	now, looked := latency.Now(), s.storeroom.looked.Load()
-	if time.Duration(latency.Timestamp(looked).To(now)) < dueEach || !s.storeroom.looked.CompareAndSwap(looked, int64(now)) {
+	if time.Duration(latency.Timestamp(looked).NanosUntil(now)) < dueEach || !s.storeroom.looked.CompareAndSwap(looked, int64(now)) {
 		return // somebody else has just looked
 	}
-	if time.Duration(latency.Timestamp(looked).To(now)) > fullPause {
+	if time.Duration(latency.Timestamp(looked).NanosUntil(now)) > fullPause {
 		s.storeroom.since.Store(int64(now))
 	}
-	full := time.Duration(latency.Timestamp(s.storeroom.since.Load()).To(now))
+	full := time.Duration(latency.Timestamp(s.storeroom.since.Load()).NanosUntil(now))
 	most, slow := s.hoarders(now)
 	for _, c := range slow {
 		c.closeSlow()

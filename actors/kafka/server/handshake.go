@@ -57,7 +57,7 @@ func (s *shaking) rests() {
 		s.of.rests()
 		return
 	}
-	s.of.used.Add(int64(s.at.To(latency.Now())))
+	s.of.used.Add(int64(s.at.NanosUntil(latency.Now())))
 	s.of.reading.Store(false)
 }
 

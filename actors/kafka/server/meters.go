@@ -67,7 +67,7 @@ func (m *meters) answered(p *Pending, now latency.Timestamp) {
 	if !ok {
 		h, _ = m.answers.LoadOrStore(o, &latency.Histogram{})
 	}
-	h.(*latency.Histogram).Record(p.read.To(now))
+	h.(*latency.Histogram).Record(p.read.NanosUntil(now))
 }
 
 // handle has a request handled, and measures what a produce request takes of its connection's time.
@@ -77,7 +77,7 @@ func (s *Server) handle(r *Request, p *Pending) {
 	p.key, p.read = r.Body.Key(), read
 	s.options.Handler.Handle(r, p)
 	if c := s.options.Stages; c != nil && r.Body.Key() == kmsg.Produce.Int16() {
-		c.Check.Record(read.To(latency.Now()))
+		c.Check.Record(read.NanosUntil(latency.Now()))
 	}
 }
 
@@ -96,8 +96,8 @@ func (s *Server) measure(sent []*Pending) {
 			p.trace(now, s.options.Logger)
 		}
 		if c := s.options.Stages; c != nil && p.key == kmsg.Produce.Int16() {
-			c.Response.Record(p.resolved.To(now))
-			c.Request.Record(p.read.To(now))
+			c.Response.Record(p.resolved.NanosUntil(now))
+			c.Request.Record(p.read.NanosUntil(now))
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (p *pace) again() {
 }
 
 func (p *pace) took() time.Duration {
-	return time.Duration(latency.Timestamp(p.since.Load()).To(latency.Now()))
+	return time.Duration(latency.Timestamp(p.since.Load()).NanosUntil(latency.Now()))
 }
 
 // most is how large its next answer is to be, where there are so many bytes for those of all.

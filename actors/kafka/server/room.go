@@ -64,7 +64,7 @@ func (c *conn) rests() {
 // caller holds mu.
 func (s *Server) longestIdle() idler {
 	now := latency.Now()
-	if s.idle.none != 0 && time.Duration(s.idle.none.To(now)) < leastIdle/10 {
+	if s.idle.none != 0 && time.Duration(s.idle.none.NanosUntil(now)) < leastIdle/10 {
 		return idler{}
 	}
 	for {
@@ -103,7 +103,7 @@ func (s *Server) findIdle(now latency.Timestamp) (all []idler) {
 	besieged := s.besieged()
 	for c := range s.conns {
 		since := c.idleSince()
-		if since == 0 || time.Duration(since.To(now)) < s.options.LeastIdle || !s.hasShare(c) || besieged && !c.silent() {
+		if since == 0 || time.Duration(since.NanosUntil(now)) < s.options.LeastIdle || !s.hasShare(c) || besieged && !c.silent() {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(all, since, func(i idler, m latency.Timestamp) int { return cmp.Compare(i.since, m) })
@@ -128,7 +128,7 @@ func (s *Server) makeRoom(c *conn) (made bool, why string) {
 		s.meters.gaveWay.Add(1)
 		out.c.close()
 		s.log.warn("the client that was idle longest was closed to have room for others", "client", out.c.nc.RemoteAddr(), "listener", out.c.listener,
-			"idle", time.Duration(out.since.To(latency.Now())).Round(time.Millisecond))
+			"idle", time.Duration(out.since.NanosUntil(latency.Now())).Round(time.Millisecond))
 	}
 	return out.c != nil, why
 }

@@ -127,7 +127,7 @@ func TestWhoHasLittleKeepsIt(t *testing.T) {
 		t.Fatalf("%d are found, the first idle since %v, want %v", len(all), all[0].since, oldest)
 	}
 	for i, one := range all {
-		if one.c.address != "10.0.0.9" || i > 0 && one.since < all[i-1].since || time.Duration(one.since.To(now)) < time.Second {
+		if one.c.address != "10.0.0.9" || i > 0 && one.since < all[i-1].since || time.Duration(one.since.NanosUntil(now)) < time.Second {
 			t.Errorf("%d: %s, idle since %v", i, one.c.address, one.since)
 		}
 	}
@@ -162,7 +162,7 @@ func TestAHandshakeIsNoIdleness(t *testing.T) {
 	s.at = latency.Now() - latency.Timestamp(worked)
 	c.used.Store(int64(s.at) - int64(waited))
 	read()
-	if idle := time.Duration(latency.Timestamp(c.used.Load()).To(latency.Now())); idle < waited || idle >= waited+worked {
+	if idle := time.Duration(latency.Timestamp(c.used.Load()).NanosUntil(latency.Now())); idle < waited || idle >= waited+worked {
 		t.Errorf("it counts as idle for %s after the server waited for it for %s", idle, waited)
 	}
 	before := latency.Now()

@@ -87,12 +87,12 @@ func (s *Server) balanced(t testing.TB, l *inflight.Counters) {
 		if open = l.Read(); open["requests"] > 0 {
 			open["requests"], open["request_bytes"] = 0, 0 // a test may leave them unanswered
 		}
-		if open.Open() == "" {
+		if open.Outstanding() == "" {
 			return
 		}
 	}
 	if !t.Failed() {
-		t.Errorf("the server is closed, and its ledger has %s", open.Open())
+		t.Errorf("the server is closed, and its ledger has %s", open.Outstanding())
 	}
 }
 
@@ -406,6 +406,6 @@ func TestConnectedClientsHoldNothing(t *testing.T) {
 	for i := range int32(3) {
 		c.send(encode(kmsg.NewPtrMetadataRequest(), 12, i))
 		c.receive()
-		eventually(t, "nothing is in flight", func() bool { return o.Ledger.Read().Open() == "" })
+		eventually(t, "nothing is in flight", func() bool { return o.Ledger.Read().Outstanding() == "" })
 	}
 }

@@ -56,7 +56,7 @@ func behindEach(t *testing.T, o Options, connections, n int, least int64, frame 
 		c.Close()
 	}
 	eventually(t, "all is given back", func() bool {
-		return s.budget.inUse() == 0 && s.storeroom.bytes.Load() == 0 && s.options.Ledger.Read().Open() == ""
+		return s.budget.inUse() == 0 && s.storeroom.bytes.Load() == 0 && s.options.Ledger.Read().Outstanding() == ""
 	})
 	return handled
 }

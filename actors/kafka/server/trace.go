@@ -18,10 +18,10 @@ func (p *Pending) Tracer() *tracing.Tracer { return p.tracer }
 // context that was sampled. It ends when the answer is written. It must be called before anything
 // that resolves the Pending can.
 func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, place tracing.Location) *tracing.RequestTrace {
-	t := &tracing.RequestTrace{Context: c, Parent: parent, Name: name, Tracer: p.tracer, Began: p.began}
+	t := &tracing.RequestTrace{Context: c, Parent: parent, Name: name, Tracer: p.tracer, StartTime: p.began}
 	t.SetLocation(place)
-	t.Next("read", p.read)
-	t.Next("check", latency.Now())
+	t.RecordStage("read", p.read)
+	t.RecordStage("check", latency.Now())
 	p.traced = append(p.traced, t)
 	return t
 }
@@ -29,9 +29,9 @@ func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, p
 // Hand begins the span of a request that hands traced records out; it has just found them. The
 // span ends when the answer is written.
 func (p *Pending) Hand(s tracing.Span) {
-	t := &tracing.RequestTrace{Context: s.Context, Parent: s.Parent, Name: s.Name, Tracer: p.tracer, Began: s.Begin, Delivery: s.Delivery}
+	t := &tracing.RequestTrace{Context: s.Context, Parent: s.Parent, Name: s.Name, Tracer: p.tracer, StartTime: s.Begin, Delivery: s.Delivery}
 	t.SetLocation(s.Location)
-	t.Next("find", latency.Now())
+	t.RecordStage("find", latency.Now())
 	p.traced = append(p.traced, t)
 }
 
@@ -46,7 +46,7 @@ func (p *Pending) trace(now latency.Timestamp, log *slog.Logger) {
 	}
 	for _, t := range p.traced {
 		t.End(now, failed)
-		if took := time.Duration(t.Began.To(now)); failed != "" || took > longRequest {
+		if took := time.Duration(t.StartTime.NanosUntil(now)); failed != "" || took > longRequest {
 			at := t.Location()
 			log.WarnContext(tracing.ContextWith(context.Background(), t.Context), "a traced request failed or took long",
 				"request", t.Name, "topic", at.Topic, "partition", at.Partition, "took", took, "error", failed)

@@ -72,7 +72,7 @@ func (w *World) holders(s storage.RaftGroupID, index uint64, seal memory.Seal) (
 		store := w.Machines[k.members[r]].Disk.Store
 		// it was deleted or moved, and this node has heard of it, or it had the entry until its disk was
 		// tampered with
-		if store.Removed(r) || w.Checks.forgotten[r] != "" {
+		if store.IsRemoved(r) || w.Checks.forgotten[r] != "" {
 			have = append(have, r)
 			continue
 		}

@@ -34,7 +34,7 @@ func Lock(dir string, shared bool) (release func() error, err error) {
 }
 
 // Room returns how much space the file system of a directory has; nothing if it cannot be asked.
-func Room(dir string) (r storage.Room) {
+func Room(dir string) (r storage.DiskSpace) {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) == nil {
 		r.Free, r.Total = int64(fs.Bavail)*int64(fs.Bsize), int64(fs.Blocks)*int64(fs.Bsize)

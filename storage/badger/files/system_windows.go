@@ -18,7 +18,7 @@ func Supported() error { return errWindows }
 func Lock(string, bool) (release func() error, err error) { return nil, errWindows }
 
 // Room is not known here.
-func Room(string) storage.Room { return storage.Room{} }
+func Room(string) storage.DiskSpace { return storage.DiskSpace{} }
 
 // DescriptorLimit is 0: there is none here.
 func DescriptorLimit() int { return 0 }

@@ -52,13 +52,13 @@ func (u *Upkeep) scrubLogs() {
 	r := nodectx.RateLimiter{BytesPerSecond: u.ScrubBy.Bytes}
 	before := int64(0)
 	// fails only when the node stops
-	_ = storage.Verify(u.here.Context, u.Store, func(v storage.Verified) {
+	_ = storage.Verify(u.here.Context, u.Store, func(v storage.VerifyProgress) {
 		u.scrubbed.bytes.Add(v.Bytes - before)
 		r.Consume(int(v.Bytes - before))
 		before = v.Bytes
-		if p := v.Proof; p != nil && !p.Whole() && p.RaftGroup != 0 { // else it was known to be damaged
+		if p := v.Report; p != nil && !p.IsIntact() && p.RaftGroup != 0 { // else it was known to be damaged
 			u.scrubbed.damaged.Add(1)
-			u.here.Log.Error("damage was found where nobody had read", "shard", p.RaftGroup, "replica", p.Replica, "damage", p.Damage)
+			u.here.Log.Error("damage was found where nobody had read", "shard", p.RaftGroup, "replica", p.Replica, "damage", p.Corruptions)
 		}
 		for u.ScrubBy.Bytes > 0 {
 			wait := r.Delay(u.here.Now())

@@ -118,7 +118,7 @@ func LogStall(log *slog.Logger, st groupcommit.Stall) {
 
 // look sets the level by what is free, less what is on its way to the disk.
 func (s *Space) look() diskspace.Level {
-	room := s.options.Store.Room()
+	room := s.options.Store.DiskSpace()
 	free := room.Free - s.options.Unwritten()
 	level := s.options.Disk.Watermarks.Next(s.Own(), free, room.Total)
 	s.level.Store(uint32(level))
@@ -135,7 +135,7 @@ func (s *Space) tell() {
 
 // log writes to the log that a level has begun.
 func (s *Space) log(level diskspace.Level) {
-	room, marks := s.options.Store.Room(), s.options.Disk.Watermarks
+	room, marks := s.options.Store.DiskSpace(), s.options.Disk.Watermarks
 	attributes := []any{"free", room.Free, "mark", marks.Mark(room.Total), "size", room.Total, "dir", s.options.Dir}
 	if level != diskspace.Ample {
 		attributes = append(attributes, "needed", marks.Needed(room.Total), "settings", "disk.free.min.bytes, disk.free.min.percent")
@@ -188,7 +188,7 @@ func (s *Space) Roomy() bool { return s.Own() == diskspace.Ample }
 // this one or a peer's, it is an eighth of the mark, for then nothing else may free any; this one
 // does not become full by it.
 func (s *Space) spare(low bool) int64 {
-	room := s.options.Store.Room()
+	room := s.options.Store.DiskSpace()
 	mark := s.options.Disk.Watermarks.Mark(room.Total)
 	if room.Total == 0 || mark == 0 {
 		return math.MaxInt64

@@ -62,10 +62,10 @@ func (m *Membership) answerEnter(from metadata.NodeID, e joinRequest, reply func
 func (m *Membership) admit(_ metadata.NodeID, e joinRequest) (joinResponse, error) {
 	me := m.here.Identity()
 	switch {
-	case e.Founders != nil && me.Founders != nil && !maps.Equal(e.Founders, me.Founders):
+	case e.Founders != nil && me.BootstrapMembers != nil && !maps.Equal(e.Founders, me.BootstrapMembers):
 		return joinResponse{}, fmt.Errorf("the data directory of node %d is of another cluster than this one, %s: have it join that cluster, or give it an empty directory",
 			e.Node.ID, m.here.Image().ClusterID)
-	case m.here.Image().ClusterID == "" || me.Founders == nil:
+	case m.here.Image().ClusterID == "" || me.BootstrapMembers == nil:
 		return joinResponse{Again: "the cluster has not formed yet"}, nil
 	}
 	commands, again := m.admitting(e)
@@ -84,7 +84,7 @@ func (m *Membership) admit(_ metadata.NodeID, e joinRequest) (joinResponse, erro
 		}
 	}
 	i := m.here.Image()
-	a := joinResponse{Founders: me.Founders, Meta: i.Meta}
+	a := joinResponse{Founders: me.BootstrapMembers, Meta: i.Meta}
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		a.Nodes = append(a.Nodes, i.Nodes[id])
 	}
@@ -141,7 +141,7 @@ func (m *Membership) metaIn(a joinResponse) (metadata.Placed, bool) {
 func (m *Membership) joinRequest(lost storage.ReplicaID) joinRequest {
 	id := m.here.Identity()
 	return joinRequest{
-		Node: m.Describe(), Founders: id.Founders, Gave: id.Gave, LostMeta: lost != 0, Lost: lost,
+		Node: m.Describe(), Founders: id.BootstrapMembers, Gave: id.RetiredIncarnation, LostMeta: lost != 0, Lost: lost,
 	}
 }
 
@@ -235,8 +235,8 @@ func (m *Membership) takeUp(a joinResponse) (metadata.Placed, error) {
 	if _, err := m.Hosting.State(placed.Replica.ID); errors.Is(err, storage.ErrNotFound) {
 		m.Hosting.Write([]storage.Append{replicamgr.Begin(placed)})
 	}
-	if id.Founders == nil {
-		if err := m.updateRecord(func(id *storage.Node) { id.Founders, id.GaveFounders = a.Founders, nil }); err != nil {
+	if id.BootstrapMembers == nil {
+		if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers, id.RetiredBootstrapMembers = a.Founders, nil }); err != nil {
 			return placed, err
 		}
 		m.here.Log.Info("joined the cluster", "nodes", len(a.Nodes))
@@ -300,7 +300,7 @@ func (m *Membership) MetaState() (state storage.State, members replica.Members, 
 		}
 	}
 	if state.Last.Index > 0 {
-		return state, nodectx.MetaMembers(m.here.Identity().Founders), 0, nil
+		return state, nodectx.MetaMembers(m.here.Identity().BootstrapMembers), 0, nil
 	}
 	placed, err := m.enter(state.Replica == 0)
 	if err != nil {

@@ -216,13 +216,13 @@ func TestACrashWhileANodeIsLetIn(t *testing.T) {
 	d := directly{t, store}
 	d.Writes([]groupcommit.Write{{Append: old}, {Append: replicamgr.Begin(metadata.Placed{Partition: in, Replica: in.Replicas[0]})}})
 	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: &doorsTo{}, Log: slog.New(slog.DiscardHandler)})
-	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, Gave: 6})
+	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, RetiredIncarnation: 6})
 	hosted, err := replicamgr.New(here, nil, replicamgr.Options{Disk: store, Journal: d, Host: d})
 	if err != nil {
 		t.Fatal(err)
 	}
 	placed, err := New(here, Options{Disk: store, Hosting: hosted}).takeUp(joinResponse{Founders: map[metadata.NodeID]uint64{1: 1}, Meta: in})
-	if bad := store.Suspect(); err != nil || placed.Replica.ID != 12 || len(bad) != 1 || bad[5] == nil {
+	if bad := store.SuspectReplicas(); err != nil || placed.Replica.ID != 12 || len(bad) != 1 || bad[5] == nil {
 		t.Errorf("it is let in with %+v, %v; suspect are %v, want the replica of before", placed.Replica, err, bad)
 	}
 }

@@ -15,22 +15,22 @@ import (
 )
 
 func TestWhichStoresAreSetAside(t *testing.T) {
-	held := storage.Node{NodeID: 3, Incarnation: 7, Founders: map[storage.NodeID]uint64{1: 1, 2: 2, 3: 7}}
+	held := storage.Node{NodeID: 3, Incarnation: 7, BootstrapMembers: map[storage.NodeID]uint64{1: 1, 2: 2, 3: 7}}
 	three := map[metadata.NodeID]transport.Address{1: {}, 2: {}, 3: {}}
 	for _, c := range []struct {
 		name  string
 		id    metadata.NodeID
 		peers map[metadata.NodeID]transport.Address
 		join  []string
-		u     storage.Unreadable
+		u     storage.UnreadableError
 		keeps string
 	}{
-		{"a founder", 3, three, nil, storage.Unreadable{Known: true, Held: held}, ""},
-		{"a node that joined", 3, nil, []string{"a:1"}, storage.Unreadable{Known: true, Held: held}, ""},
-		{"whose it was is not known", 3, three, nil, storage.Unreadable{}, "cannot be told"},
-		{"another node's", 2, three, nil, storage.Unreadable{Known: true, Held: held}, "belongs to node 3"},
-		{"a cluster of one", 3, nil, nil, storage.Unreadable{Known: true, Held: held}, "no other node"},
-		{"a cluster of one that names itself", 3, map[metadata.NodeID]transport.Address{3: {}}, nil, storage.Unreadable{Known: true, Held: held}, "no other node"},
+		{"a founder", 3, three, nil, storage.UnreadableError{HasNode: true, Node: held}, ""},
+		{"a node that joined", 3, nil, []string{"a:1"}, storage.UnreadableError{HasNode: true, Node: held}, ""},
+		{"whose it was is not known", 3, three, nil, storage.UnreadableError{}, "cannot be told"},
+		{"another node's", 2, three, nil, storage.UnreadableError{HasNode: true, Node: held}, "belongs to node 3"},
+		{"a cluster of one", 3, nil, nil, storage.UnreadableError{HasNode: true, Node: held}, "no other node"},
+		{"a cluster of one that names itself", 3, map[metadata.NodeID]transport.Address{3: {}}, nil, storage.UnreadableError{HasNode: true, Node: held}, "no other node"},
 	} {
 		here := nodectx.New(nodectx.Options{ID: c.id, Runtime: actors.Goroutines{}, Peers: c.peers})
 		if why := keeps(here, c.join, &c.u); (why == "") != (c.keeps == "") || !strings.Contains(why, c.keeps) {
@@ -41,16 +41,16 @@ func TestWhichStoresAreSetAside(t *testing.T) {
 
 func TestWhatADiskGaveUp(t *testing.T) {
 	peers := map[storage.NodeID]storage.Run{1: {Number: 4}}
-	member := storage.Node{NodeID: 3, Incarnation: 7, Founders: map[storage.NodeID]uint64{3: 7}, Run: storage.Run{Number: 9}, Peers: peers, ClusterID: "c"}
+	member := storage.Node{NodeID: 3, Incarnation: 7, BootstrapMembers: map[storage.NodeID]uint64{3: 7}, Run: storage.Run{Number: 9}, Peers: peers, ClusterID: "c"}
 	once := givenUp(member, 8)
-	if once.Incarnation != 8 || once.Gave != 7 || once.Founders != nil || once.Run.Number != 0 || once.Peers[1].Number != 4 || once.ClusterID != "" {
+	if once.Incarnation != 8 || once.RetiredIncarnation != 7 || once.BootstrapMembers != nil || once.Run.Number != 0 || once.Peers[1].Number != 4 || once.ClusterID != "" {
 		t.Errorf("a member's: %+v", once)
 	}
-	if twice := givenUp(once, 9); twice.Incarnation != 9 || twice.Gave != 7 {
+	if twice := givenUp(once, 9); twice.Incarnation != 9 || twice.RetiredIncarnation != 7 {
 		t.Errorf("given up again before it was let in: %+v", twice)
 	}
-	once.Founders = member.Founders
-	if later := givenUp(once, 9); later.Gave != 8 {
+	once.BootstrapMembers = member.BootstrapMembers
+	if later := givenUp(once, 9); later.RetiredIncarnation != 8 {
 		t.Errorf("given up again afterwards: %+v", later)
 	}
 }
@@ -115,9 +115,9 @@ func imageOf(t *testing.T, placement [][]metadata.NodeID) *metadata.Image {
 }
 
 func TestEvidenceGoesWhenItIsNotWorthItsRoom(t *testing.T) {
-	all := []storage.Evidence{{Dir: "1"}, {Dir: "2"}, {Dir: "3", Bytes: 100}}
+	all := []storage.QuarantinedStore{{Dir: "1"}, {Dir: "2"}, {Dir: "3", Bytes: 100}}
 	for _, c := range []struct {
-		all             []storage.Evidence
+		all             []storage.QuarantinedStore
 		admitted, ample bool
 		free            int64
 		want            int

@@ -21,13 +21,13 @@ const (
 // Begin opens this node's replica of __meta: founding it where that is safe, else as a new member
 // of the cluster.
 func (m *Membership) Begin() error {
-	if m.here.Identity().Founders != nil {
+	if m.here.Identity().BootstrapMembers != nil {
 		if err := m.checkRollback(); err != nil {
 			return err
 		}
 	}
 	m.proved.Store(true)
-	switch founded := m.here.Identity().Founders != nil; {
+	switch founded := m.here.Identity().BootstrapMembers != nil; {
 	case founded && len(m.Join) > 0:
 		m.here.StartTask(m.checkIn)
 	case founded:
@@ -47,7 +47,7 @@ func (m *Membership) Begin() error {
 // this disk, a new member. A disk that was given up had been part of a cluster: it never founds
 // another.
 func (m *Membership) begin() error {
-	if m.here.Identity().Gave != 0 {
+	if m.here.Identity().RetiredIncarnation != 0 {
 		_, err := m.enter(false)
 		return err
 	}
@@ -68,7 +68,7 @@ func (m *Membership) hello() hello {
 	id := m.here.Identity()
 	return hello{
 		Node: m.here.ID, Incarnation: id.Incarnation,
-		Peers: canonical(m.here.InitialMembers), Founders: id.Founders, Clock: m.here.Now().UnixMilli(),
+		Peers: canonical(m.here.InitialMembers), Founders: id.BootstrapMembers, Clock: m.here.Now().UnixMilli(),
 		Features: metadata.Features,
 	}
 }
@@ -150,7 +150,7 @@ func (m *Membership) found(founders map[metadata.NodeID]uint64) error {
 	if _, err := m.Hosting.State(metadata.MetaReplica(m.here.ID)); err != nil {
 		m.Hosting.Write([]storage.Append{foundMeta(m.here.ID, founders)})
 	}
-	if err := m.updateRecord(func(id *storage.Node) { id.Founders = founders }); err != nil {
+	if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers = founders }); err != nil {
 		return err
 	}
 	m.here.Log.Info("founded the metadata", "founders", len(founders))

@@ -135,7 +135,7 @@ func TestANodeThatIsGoneIsTold(t *testing.T) {
 	founders := map[metadata.NodeID]uint64{1: 10, 3: 30}
 	made := func(id metadata.NodeID, incarnation uint64, log *[]error) *Membership {
 		here := nodectx.New(nodectx.Options{ID: id, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { *log = append(*log, err) }})
-		here.SetIdentity(&storage.Node{NodeID: id, Incarnation: incarnation, Founders: founders})
+		here.SetIdentity(&storage.Node{NodeID: id, Incarnation: incarnation, BootstrapMembers: founders})
 		i := metadata.NewMachine().Image()
 		i.Nodes[3] = &metadata.Node{ID: 3, Incarnation: 30}
 		here.SetImage(i)

@@ -44,8 +44,8 @@ func rolledBack(known storage.Run, told runReport) error {
 		return nil // another disk, or the same run
 	case told.Number <= known.Number:
 		return fmt.Errorf("the data directory says that it is used for the %d. time, and was seen in use for the %d. time", told.Number, known.Number)
-	case told.Opened < known.Reached:
-		return fmt.Errorf("the data directory held %d writes when the node started, and was seen with %d", told.Opened, known.Reached)
+	case told.Opened < known.DurableVersion:
+		return fmt.Errorf("the data directory held %d writes when the node started, and was seen with %d", told.Opened, known.DurableVersion)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func rolledBack(known storage.Run, told runReport) error {
 // later returns what to remember after a report that nothing speaks against.
 func later(known storage.Run, told runReport) storage.Run {
 	if known.Incarnation == told.Incarnation {
-		told.Reached = max(told.Reached, known.Reached)
+		told.DurableVersion = max(told.DurableVersion, known.DurableVersion)
 	}
 	return told.Run
 }
@@ -97,14 +97,14 @@ func (m *Membership) beginRun(id *storage.Node) {
 		id.Run = storage.Run{Incarnation: id.Incarnation}
 	}
 	id.Run.Number++
-	id.Run.ID, id.Run.Reached = newIncarnation(), m.Disk.Reached()
+	id.Run.ID, id.Run.DurableVersion = newIncarnation(), m.Disk.DurableVersion()
 }
 
 // runReport is what this node tells of its run.
 func (m *Membership) runReport() runReport {
 	run := m.here.Identity().Run
-	opened := run.Reached
-	run.Reached = m.Disk.Reached()
+	opened := run.DurableVersion
+	run.DurableVersion = m.Disk.DurableVersion()
 	return runReport{run, opened}
 }
 
@@ -129,7 +129,7 @@ func (m *Membership) updateRecord(change func(*storage.Node)) error {
 	change(&id)
 	id.Peers = m.peerRuns.all()
 	id.Extended = id.Extended || m.here.Image().Extended()
-	reached := m.Disk.Reached()
+	reached := m.Disk.DurableVersion()
 	if err := m.Disk.WriteNode(id); err != nil {
 		return fmt.Errorf("write the node's record: %w", err)
 	}
@@ -289,9 +289,9 @@ func (m *Membership) giveUpDisk(peer metadata.NodeID, back string) error {
 	m.here.Log.Error("this data directory holds what it held some time ago: nothing of it is used any more, and the node joins the cluster as one with an empty one, if the others can do without what is here",
 		"dir", m.Dir, "peer", peer, "error", back)
 	return m.updateRecord(func(id *storage.Node) {
-		founders := id.Founders
+		founders := id.BootstrapMembers
 		*id = givenUp(*id, newIncarnation())
-		id.GaveFounders = founders
+		id.RetiredBootstrapMembers = founders
 		m.beginRun(id)
 	})
 }
@@ -300,7 +300,7 @@ func (m *Membership) giveUpDisk(peer metadata.NodeID, back string) error {
 // of what is there.
 func (m *Membership) gaveUpDisk() bool {
 	id := m.here.Identity()
-	return id.Gave != 0 && id.Founders == nil
+	return id.RetiredIncarnation != 0 && id.BootstrapMembers == nil
 }
 
 // distrust makes all that a disk holds that was given up unusable for good: the cluster can do
@@ -314,7 +314,7 @@ func (m *Membership) distrust(but storage.ReplicaID) error {
 	var all []storage.Append
 	for _, s := range states {
 		if s.Replica != but {
-			all = append(all, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Distrust: true})
+			all = append(all, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Quarantine: true})
 		}
 	}
 	m.Hosting.Write(all)
@@ -352,5 +352,5 @@ func (m *Membership) TellRuns() {
 func (m *Membership) heardMore() bool {
 	m.recording.Lock()
 	defer m.recording.Unlock()
-	return m.Disk.Reached() > m.recorded && !maps.Equal(m.peerRuns.all(), m.here.Identity().Peers)
+	return m.Disk.DurableVersion() > m.recorded && !maps.Equal(m.peerRuns.all(), m.here.Identity().Peers)
 }

@@ -33,7 +33,7 @@ func (m *Membership) Unlinked(peer metadata.NodeID) {
 
 // verify finds out whether a peer belongs to this cluster, unless that is under way already.
 func (m *Membership) verify(peer metadata.NodeID) {
-	if m.here.Identity().Founders == nil || !m.proved.Load() || !m.verifying.AddIfAbsent(peer) {
+	if m.here.Identity().BootstrapMembers == nil || !m.proved.Load() || !m.verifying.AddIfAbsent(peer) {
 		return
 	}
 	m.here.StartTask(func() {

@@ -157,7 +157,7 @@ func (n *Node) Members(s storage.RaftGroupID) replica.Members {
 		return replica.MembersOf(p)
 	}
 	if s == metadata.MetaRaftGroup {
-		return MetaMembers(n.Identity().Founders)
+		return MetaMembers(n.Identity().BootstrapMembers)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func TestWhatTheDiskReadsInTheEndCondemnsNoReplica(t *testing.T) {
 		a := founded(raftGroup)
 		a.State.Last.Index++
 		a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
-		if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetBegun(r), openIt(hs)); err != nil {
+		if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(r), openIt(hs)); err != nil {
 			t.Fatal(err)
 		}
 		disk.fails = c.fails
@@ -91,7 +91,7 @@ func TestWhatTheDiskReadsInTheEndCondemnsNoReplica(t *testing.T) {
 			t.Errorf("%+v: it is distrusted at once", c)
 		}
 		clock.run()
-		distrusted := len(journal.all) > 0 && journal.all[0].Append.Distrust
+		distrusted := len(journal.all) > 0 && journal.all[0].Append.Quarantine
 		hs.errands.run()
 		if distrusted != c.distrusted || len(hs.Lost()) > 0 != c.distrusted {
 			t.Errorf("%+v: distrusted: %v, lost: %v", c, distrusted, hs.Lost())
@@ -135,7 +135,7 @@ func TestDamageIsNotForgottenWhileAReplicaWaits(t *testing.T) {
 	hs := seeing(placedHere(raftGroup)[raftGroup], 0, ward{})
 	clock, journal, disk := &later{}, &written{}, &worn{Store: memory.New(), fails: 1}
 	hs.here.Runtime, hs.Journal, hs.Disk = clock, journal, disk
-	if err := errors.Join(disk.Write([]storage.Append{founded(raftGroup)}), disk.SetBegun(r), openIt(hs)); err != nil {
+	if err := errors.Join(disk.Write([]storage.Append{founded(raftGroup)}), disk.SetMaxCreatedReplica(r), openIt(hs)); err != nil {
 		t.Fatal(err)
 	}
 	_, err := hs.Store().Entries(r, 1, 2, 0)
@@ -143,7 +143,7 @@ func TestDamageIsNotForgottenWhileAReplicaWaits(t *testing.T) {
 	_ = hs.judged(r, fmt.Errorf("a checksum is wrong: %w", storage.ErrCorrupt))
 	disk.Store = whole{disk.Store}
 	clock.run()
-	if len(journal.all) == 0 || !journal.all[0].Append.Distrust {
+	if len(journal.all) == 0 || !journal.all[0].Append.Quarantine {
 		t.Error("it is opened again")
 	}
 }

@@ -252,7 +252,7 @@ func (hs *Hosting) sweepBy(register func(context.Context) (metadata.Result, erro
 // buried returns what deletes the suspect replicas that an image does not know any more, in which
 // others have taken their places. The caller knows that the image is not old.
 func (hs *Hosting) buried(i *metadata.Image) []storage.Append {
-	suspect := hs.Disk.Suspect()
+	suspect := hs.Disk.SuspectReplicas()
 	if len(suspect) == 0 {
 		return nil
 	}
@@ -310,7 +310,7 @@ func (hs *Hosting) swept(placed map[storage.RaftGroupID]metadata.Placed) []stora
 			removes = append(removes, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Remove: true})
 		}
 	}
-	suspect := hs.Disk.Suspect()
+	suspect := hs.Disk.SuspectReplicas()
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
 		if !here[r] {
 			removes = append(removes, storage.Append{State: storage.State{RaftGroup: metadata.MetaRaftGroup, Replica: r}, Remove: true})

@@ -117,16 +117,16 @@ func (hs *Hosting) add(missing map[storage.RaftGroupID]metadata.Placed) error {
 	if err != nil {
 		return err
 	}
-	suspect := hs.Disk.Suspect()
+	suspect := hs.Disk.SuspectReplicas()
 	var begins []storage.Append
-	newest := hs.Disk.Begun()
+	newest := hs.Disk.MaxCreatedReplica()
 	for _, s := range slices.Sorted(maps.Keys(missing)) {
 		p := missing[s]
 		newest = max(newest, p.Replica.ID)
 		cause, bad := suspect[p.Replica.ID]
 		_, known := states[p.Replica.ID]
 		switch {
-		case hs.Disk.Removed(p.Replica.ID):
+		case hs.Disk.IsRemoved(p.Replica.ID):
 			delete(missing, s) // the image is one of before: __meta is being replayed after a restart
 		case bad:
 			delete(missing, s)
@@ -186,7 +186,7 @@ func (hs *Hosting) openAll(missing map[storage.RaftGroupID]metadata.Placed, stat
 func (hs *Hosting) forgotten(p metadata.Placed) bool {
 	member := !p.Replica.Founding && !p.Replica.Pending
 	switch {
-	case !member && p.Replica.ID > hs.Disk.Begun():
+	case !member && p.Replica.ID > hs.Disk.MaxCreatedReplica():
 		return false
 	// an old image may name one that was deleted before it was ever here
 	case member || hs.upToDate.Load():
@@ -202,10 +202,10 @@ func (hs *Hosting) forgotten(p metadata.Placed) bool {
 // durable: who crashes in between does not take one for forgotten that never was.
 func (hs *Hosting) beginAll(begins []storage.Append, newest storage.ReplicaID) error {
 	hs.Write(begins)
-	if newest == hs.Disk.Begun() {
+	if newest == hs.Disk.MaxCreatedReplica() {
 		return nil
 	}
-	return hs.Disk.SetBegun(newest)
+	return hs.Disk.SetMaxCreatedReplica(newest)
 }
 
 var errForgotten = errors.New("it was a member of its shard, and the disk knows nothing of it")

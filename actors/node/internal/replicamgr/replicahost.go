@@ -69,7 +69,7 @@ func (g replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 	g.hosting.here.Log.Error("a replica is quarantined: it neither votes nor serves any more", "shard", s, "replica", r, "error", cause)
 	g.hosting.Journal.Write(groupcommit.Write{
 		// a restart must not make it forget that
-		Append: storage.Append{State: storage.State{RaftGroup: s, Replica: r}, Distrust: true},
+		Append: storage.Append{State: storage.State{RaftGroup: s, Replica: r}, Quarantine: true},
 		// it was never there
 		Refused: func(error) {},
 		Done: func() {

@@ -29,7 +29,7 @@ func TestATooOldBuildGivesUpNoReplica(t *testing.T) {
 		w := &written{}
 		here := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed = err }})
 		replicaHost{&Hosting{here: here, Options: Options{Journal: w}}}.Quarantine(metadata.MetaRaftGroup, 1, cause)
-		distrusted := len(w.all) == 1 && w.all[0].Append.Distrust
+		distrusted := len(w.all) == 1 && w.all[0].Append.Quarantine
 		if !errors.Is(failed, cause) || distrusted == good {
 			t.Errorf("%v: the node fails over %v, and the replica is distrusted: %v", cause, failed, distrusted)
 		}

@@ -19,7 +19,7 @@ import (
 // while some are still to be opened: a recovery takes what is not told of for lost, and goes on
 // without it.
 func (hs *Hosting) Survivors() ([]recovery.Survivor, error) {
-	hosted, begun := hs.replicas.now(), hs.Disk.Begun()
+	hosted, begun := hs.replicas.now(), hs.Disk.MaxCreatedReplica()
 	states, err := hs.states() // after both: the disk knows whatever runs, and whatever was begun
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (hs *Hosting) allOpen(i *metadata.Image, hosted *running, begun storage.Rep
 		r, h := p.Replica.ID, hosted.byRaftGroup[s]
 		_, known := states[r]
 		// an old image may name one that was deleted
-		nothing := !known && (r <= begun || hs.Disk.Removed(r))
+		nothing := !known && (r <= begun || hs.Disk.IsRemoved(r))
 		if runs := h != nil && h.ref.Replica == r; !runs && !nothing && !hs.lost.has(r) {
 			left++
 		}
@@ -153,5 +153,5 @@ func (hs *Hosting) metaLostAsked(metadata.NodeID, rpc.Empty) (bool, error) {
 		return false, err
 	}
 	has := func(s storage.State) bool { return s.RaftGroup == metadata.MetaRaftGroup && s.Last.Index > 0 }
-	return hs.here.Identity().Founders != nil && !slices.ContainsFunc(states, has), nil
+	return hs.here.Identity().BootstrapMembers != nil && !slices.ContainsFunc(states, has), nil
 }

@@ -50,7 +50,7 @@ func TestOnlyWhoHasOpenedAllTellsWhatIsLeft(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := hs.Disk.SetBegun(c.begun); err != nil {
+		if err := hs.Disk.SetMaxCreatedReplica(c.begun); err != nil {
 			t.Fatal(err)
 		}
 		if c.meta {
@@ -72,7 +72,7 @@ func TestOnlyWhoHasOpenedAllTellsWhatIsLeft(t *testing.T) {
 // knows of none of its partitions then: who took that for all that is left would give them up.
 func TestABlankReplicaOfTheMetadataTellsOfNothing(t *testing.T) {
 	hs := seeing(placedHere(256)[256], 0, &crowd{})
-	hs.here.SetIdentity(&storage.Node{NodeID: 1, Founders: map[storage.NodeID]uint64{1: 5}})
+	hs.here.SetIdentity(&storage.Node{NodeID: 1, BootstrapMembers: map[storage.NodeID]uint64{1: 5}})
 	hs.here.SetImage(metadata.NewMachine().Image())
 	if err := hs.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaRaftGroup, 9)}); err != nil {
 		t.Fatal(err)
@@ -231,7 +231,7 @@ func TestADamagedReplicaDoesNotHideTheOthers(t *testing.T) {
 	a := founded(raftGroup)
 	a.State.Last.Index++
 	a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
-	if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetBegun(7), openIt(hs)); err != nil {
+	if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(7), openIt(hs)); err != nil {
 		t.Fatal(err)
 	}
 	hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}}}, nil)

@@ -62,7 +62,7 @@ func leading(t *testing.T, settled uint64) (*Hosting, *noted) {
 	p.Replicas = append(p.Replicas, metadata.Replica{ID: 8, Node: 2})
 	hs, told := seeing(placed[256], 70, stage{}), &noted{}
 	hs.here.Transport, hs.Journal, hs.Submit = mute{}, direct{disk: hs.Disk}, told
-	if err := errors.Join(hs.Disk.Write([]storage.Append{founded(256)}), hs.Disk.SetBegun(7), hs.add(placed)); err != nil {
+	if err := errors.Join(hs.Disk.Write([]storage.Append{founded(256)}), hs.Disk.SetMaxCreatedReplica(7), hs.add(placed)); err != nil {
 		t.Fatal(err)
 	}
 	ref := hs.replicas.Get(256)

@@ -155,7 +155,7 @@ func (o *Observer) report(ctx context.Context) health.Report {
 	r := health.Report{
 		Node: o.here.ID, Version: o.Version, Draining: o.Leaders.Draining(), DiskUsed: usage.Disk, DiskFree: usage.Free, Waits: o.waits.list(),
 	}
-	for _, e := range storage.EvidenceIn(o.Disk) {
+	for _, e := range storage.QuarantinedStores(o.Disk) {
 		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.here.Now().Sub(e.At).Milliseconds()})
 	}
 	r.Quarantined = o.quarantined()

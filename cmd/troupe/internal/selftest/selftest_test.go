@@ -69,7 +69,7 @@ func TestDiskUsesUnlinkedFile(t *testing.T) {
 // The throughput test must not push a node on the same disk below its free space threshold.
 func TestDiskPreservesFreeSpace(t *testing.T) {
 	for free, want := range map[int64]bool{0: false, 2 << 30: false, 3 << 30: true} {
-		if got := hasSpaceForTest(storage.Room{Free: free, Total: 40 << 30}); got != want {
+		if got := hasSpaceForTest(storage.DiskSpace{Free: free, Total: 40 << 30}); got != want {
 			t.Errorf("%d MiB free: %t", free>>20, got)
 		}
 	}

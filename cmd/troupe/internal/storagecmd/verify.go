@@ -33,11 +33,11 @@ func VerifyOffline(ctx context.Context, dir string, r *Report) error {
 	if _, err := os.Stat(storeDir); err != nil {
 		return fmt.Errorf("%s is not a node data directory: %w", dir, err)
 	}
-	for _, e := range badger.EvidenceOf(storeDir) {
+	for _, e := range badger.ListQuarantined(storeDir) {
 		fmt.Fprintf(r.Out, "unused store quarantined on %s: %s, %s: %s\n", e.At.UTC().Format(time.DateTime), e.Dir, formatBytes(e.Bytes), e.Cause)
 	}
 	s, err := wal.Inspect(storeDir)
-	if u := (*store.Unreadable)(nil); errors.As(err, &u) {
+	if u := (*store.UnreadableError)(nil); errors.As(err, &u) {
 		fmt.Fprintf(r.Out, "store: CORRUPT\n  %v\n", u.Cause)
 		return fmt.Errorf("%w: at its next start, the node quarantines this store and rebuilds it from its "+
 			"peers, provided that they can operate without it", ErrCorrupt)
@@ -70,7 +70,7 @@ func ReadOnlineResults(body io.Reader, r *Report) error {
 		case l.End != nil:
 			return r.printSummary(*l.End)
 		}
-		r.addResult(l.Verified)
+		r.addResult(l.VerifyProgress)
 	}
 	return errors.Join(errors.New("the response ended before verification completed"), lines.Err())
 }
@@ -88,20 +88,20 @@ type Report struct {
 	lastProgress      time.Time
 }
 
-func (r *Report) addResult(v store.Verified) {
+func (r *Report) addResult(v store.VerifyProgress) {
 	if r.lastProgress.IsZero() {
 		r.lastProgress = time.Now()
 	}
-	if p := v.Proof; p != nil {
+	if p := v.Report; p != nil {
 		r.printReplica(p)
 	}
 	if time.Since(r.lastProgress) > progressInterval {
-		fmt.Fprintf(r.Progress, "%d of %d replicas, %s read\n", v.Replicas, v.Of, formatBytes(v.Bytes))
+		fmt.Fprintf(r.Progress, "%d of %d replicas, %s read\n", v.Replicas, v.Total, formatBytes(v.Bytes))
 		r.lastProgress = time.Now()
 	}
 }
 
-func (r *Report) printReplica(p *store.Proof) {
+func (r *Report) printReplica(p *store.ReplicaReport) {
 	r.replicas++
 	name := fmt.Sprintf("replica %d", p.Replica)
 	if p.RaftGroup != 0 {
@@ -112,14 +112,14 @@ func (r *Report) printReplica(p *store.Proof) {
 	}
 	r.bytes += p.Bytes
 	switch {
-	case p.Whole() && p.Last < p.First:
+	case p.IsIntact() && p.Last < p.First:
 		fmt.Fprintf(r.Out, "%s: empty log after entry %d, checkpoint at %d: OK\n", name, p.Last, p.Checkpoint)
-	case p.Whole():
+	case p.IsIntact():
 		fmt.Fprintf(r.Out, "%s: entries %d to %d, %s, checkpoint at %d: OK\n", name, p.First, p.Last, formatBytes(p.Bytes), p.Checkpoint)
 	default:
 		r.corrupt++
 		fmt.Fprintf(r.Out, "%s: CORRUPT\n", name)
-		for _, d := range p.Damage {
+		for _, d := range p.Corruptions {
 			fmt.Fprintf(r.Out, "  %s\n", d)
 		}
 	}

@@ -135,8 +135,8 @@ func TestMarkRestoredRecoversIncarnation(t *testing.T) {
 	s := open()
 	initialMembers := map[store.NodeID]uint64{1: 10, 2: 20}
 	abandoned := store.Node{
-		NodeID: 2, Incarnation: 21, Gave: 20, GaveFounders: initialMembers, Run: store.Run{Incarnation: 21, Number: 3},
-		Peers: map[store.NodeID]store.Run{1: {Incarnation: 10, Number: 7, Reached: 99}},
+		NodeID: 2, Incarnation: 21, RetiredIncarnation: 20, RetiredBootstrapMembers: initialMembers, Run: store.Run{Incarnation: 21, Number: 3},
+		Peers: map[store.NodeID]store.Run{1: {Incarnation: 10, Number: 7, DurableVersion: 99}},
 	}
 	if err := errors.Join(s.WriteNode(abandoned), s.Close()); err != nil {
 		t.Fatal(err)
@@ -160,7 +160,7 @@ func TestMarkRestoredRecoversIncarnation(t *testing.T) {
 	if !n.Rewound || len(states) != 2 {
 		t.Errorf("got %d replicas and rewound=%v, want 2 and true", len(states), n.Rewound)
 	}
-	if n.Incarnation != 20 || n.Gave != 0 || !maps.Equal(n.Founders, initialMembers) || len(n.Peers)+len(n.GaveFounders) > 0 {
+	if n.Incarnation != 20 || n.RetiredIncarnation != 0 || !maps.Equal(n.BootstrapMembers, initialMembers) || len(n.Peers)+len(n.RetiredBootstrapMembers) > 0 {
 		t.Errorf("unexpected node record: %+v", n)
 	}
 	if err := MarkRestored(t.TempDir(), &out); err == nil {

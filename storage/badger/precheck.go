@@ -1,0 +1,236 @@
+package badger
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
+)
+
+// checkFiles validates the store's files before Badger opens them, because Badger panics on some
+// corruption and silently discards data on other corruption. It repairs parts that contain no
+// Troupe data. An error that wraps storage.ErrCorrupt means that the store is unreadable. A locked
+// directory is skipped, and Badger reports the conflict.
+func (o *Options) checkFiles(log *failStopLogger) (repairs []string, err error) {
+	unlock, err := files.Lock(o.Dir, false)
+	if err != nil {
+		return nil, nil
+	}
+	defer unlock()
+	if repairs, err = mend(o.Dir); err != nil {
+		return nil, err
+	}
+	if !o.looks {
+		if err := errors.Join(o.openDiscards(log), checkNewest(o.Dir)); err != nil {
+			return nil, err
+		}
+	}
+	tables, err := o.recoverManifest(log)
+	if err != nil {
+		return nil, err
+	}
+	flushed, err := checkTables(o.Dir, tables)
+	if err != nil {
+		return nil, err
+	}
+	return repairs, checkMemTables(o.Dir, flushed)
+}
+
+// recoverManifest validates the manifest, resolves an interrupted last change and returns the table
+// IDs.
+func (o *Options) recoverManifest(log *failStopLogger) (tables []uint64, err error) {
+	if tables, err = checkManifest(o.Dir, o.badger(log)); err != nil {
+		return nil, err
+	}
+	undone, err := manifest.Finish(o.Dir)
+	if err != nil || !undone {
+		return tables, err
+	}
+	o.Logger.Warn("rolled back incomplete Badger compaction after unclean shutdown", "dir", o.Dir)
+	return checkManifest(o.Dir, o.badger(log))
+}
+
+// corruptFileErrorf returns the ErrCorrupt error for a file whose corruption makes the store
+// unreadable.
+func corruptFileErrorf(file, format string, args ...any) error {
+	return fmt.Errorf("%w: %s is corrupt (%s); the store is unreadable", storage.ErrCorrupt, file, fmt.Sprintf(format, args...))
+}
+
+// fileReadError classifies a file read failure as transient or as corruption.
+func fileReadError(path string, err error) error {
+	if err = unlessMoment(err); errors.Is(err, errMoment) {
+		return err
+	}
+	return corruptFileErrorf(filepath.Base(path), "%v", err)
+}
+
+// checkManifest validates the manifest and returns its table IDs. Badger would treat a record with
+// a corrupt length as a torn write and delete all tables listed from there on.
+func checkManifest(dir string, o badger.Options) (tables []uint64, err error) {
+	path := filepath.Join(dir, badger.ManifestFilename)
+	f, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		tables, err := files.List(dir, "*.sst")
+		logs, err2 := files.List(dir, "*.vlog")
+		if err := errors.Join(err, err2); err != nil {
+			return nil, err
+		}
+		if len(tables)+len(logs) > 0 {
+			return nil, corruptFileErrorf(badger.ManifestFilename, "file is missing")
+		}
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	m, end, err := badger.ReplayManifestFile(f, 0, o)
+	if err != nil {
+		return nil, corruptFileErrorf(badger.ManifestFilename, "%v", err)
+	}
+	tail := make([]byte, 0, 1<<10)
+	if _, err = f.Seek(end, io.SeekStart); err == nil {
+		tail, err = io.ReadAll(f)
+	}
+	if err != nil {
+		return nil, fileReadError(path, err)
+	}
+	if containsCompleteRecord(tail) {
+		return nil, corruptFileErrorf(badger.ManifestFilename, "record at byte %d has an invalid length", end)
+	}
+	return slices.Sorted(maps.Keys(m.Tables)), nil
+}
+
+// containsCompleteRecord reports whether the manifest tail that Badger would truncate starts with a
+// complete record whose length is corrupt. Unlike that of a torn record, its checksum matches a
+// prefix of the remaining bytes.
+func containsCompleteRecord(tail []byte) bool {
+	if len(tail) < 8 {
+		return false
+	}
+	sum, want := uint32(0), binary.BigEndian.Uint32(tail[4:])
+	if sum == want {
+		return true // an empty record, such as the first in a new manifest
+	}
+	for i := range tail[8:] {
+		if sum = crc32.Update(sum, castagnoli, tail[8+i:9+i]); sum == want {
+			return true
+		}
+	}
+	return false
+}
+
+// checkMemTables checks for missing transactions between the tables and successive memtable logs,
+// because Badger stops reading a log at the first error. flushed is the highest version in the
+// tables. Truncation of the last log is detected by the floor instead.
+//
+// One gap is allowed: after detecting lost writes, the store records the loss in the first
+// transaction of a new memtable (see writeLost) and skips the lost versions. This is accepted only
+// in the first log.
+func checkMemTables(dir string, flushed uint64) error {
+	logs, err := files.List(dir, "*.mem")
+	if err != nil {
+		return err
+	}
+	last := flushed
+	for i, f := range logs {
+		data, err := os.ReadFile(f)
+		if err != nil {
+			return fileReadError(f, err)
+		}
+		l := scanMemtableLog(data)
+		if l.from == 0 {
+			continue
+		}
+		if known := l.lost && i == 0; l.prevVersion > last && !known {
+			return corruptFileErrorf(filepath.Base(f), "preceding transactions %d to %d are missing", last+1, l.prevVersion)
+		}
+		last = max(last, l.to)
+	}
+	return nil
+}
+
+// Badger's log entry format.
+const (
+	logHeaderBytes = 20      // before the first entry
+	bitTxn         = 1 << 6  // meta flag: the entry is part of a transaction
+	bitFinTxn      = 1 << 7  // meta flag: the entry is a transaction's commit marker
+	maxKeyBytes    = 1 << 16 // Badger's limit
+)
+
+// memtableLogInfo summarizes the part of a memtable log that Badger can replay.
+type memtableLogInfo struct {
+	from, to    uint64 // first and last version; 0 if the log is empty
+	prevVersion uint64 // version that precedes from
+	end         int    // byte offset after the last transaction
+	lost        bool   // the first transaction records lost writes
+}
+
+func scanMemtableLog(data []byte) (l memtableLogInfo) {
+	if len(data) < logHeaderBytes {
+		return l
+	}
+	r := bytes.NewReader(data[logHeaderBytes:])
+	openTxn := uint64(0)
+	for {
+		meta, key, value, ok := readLogEntry(r, data)
+		switch {
+		case !ok:
+			return l
+		case meta&bitTxn != 0:
+			ts := y.ParseTs(key)
+			if openTxn != 0 && openTxn != ts {
+				return l
+			}
+			if openTxn == 0 && l.from == 0 {
+				l.prevVersion = ts - 1
+			}
+			openTxn = ts
+			if l.from == 0 && bytes.Equal(y.ParseKey(key), newestKey) {
+				l.prevVersion = decodePrevVersion(value, ts)
+			}
+			l.lost = l.lost || l.from == 0 && bytes.Equal(y.ParseKey(key), lostKey)
+		case meta&bitFinTxn != 0 && openTxn != 0:
+			if l.from == 0 {
+				l.from = openTxn
+			}
+			l.to, openTxn, l.end = max(l.to, openTxn), 0, len(data)-r.Len()
+		case openTxn != 0:
+			return l
+		}
+	}
+}
+
+// readLogEntry reads the next entry. ok is false if it is missing, truncated or corrupt.
+func readLogEntry(r *bytes.Reader, data []byte) (meta byte, key, value []byte, ok bool) {
+	at := len(data) - r.Len()
+	meta, err := r.ReadByte()
+	_, err2 := r.ReadByte()
+	klen, err3 := binary.ReadUvarint(r)
+	vlen, err4 := binary.ReadUvarint(r)
+	_, err5 := binary.ReadUvarint(r)
+	if errors.Join(err, err2, err3, err4, err5) != nil || klen == 0 || klen > maxKeyBytes || klen+vlen+crc32.Size > uint64(r.Len()) {
+		return 0, nil, nil, false
+	}
+	body := len(data) - r.Len()
+	end := body + int(klen+vlen)
+	if crc32.Checksum(data[at:end], castagnoli) != binary.BigEndian.Uint32(data[end:]) {
+		return 0, nil, nil, false
+	}
+	_, err = r.Seek(int64(klen+vlen+crc32.Size), io.SeekCurrent)
+	return meta, data[body : body+int(klen)], data[body+int(klen) : end], err == nil
+}

@@ -1,0 +1,116 @@
+package badger
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
+)
+
+// An unreadable store is renamed, for example from "store" to "store.damaged-1", and its DAMAGE
+// file records the cause. The empty store that replaces it starts with a node record that
+// identifies the retired incarnation.
+const (
+	quarantineInfix = ".damaged-"
+	causeFileName   = "DAMAGE"
+	nextSuffix      = ".new"
+)
+
+// Quarantine replaces an unreadable store with an empty store that has the given node record, and
+// returns the old store's new path. After a crash, Open finds either the old or the new store.
+func Quarantine(dir string, cause error, initial storage.Node) (quarantineDir string, err error) {
+	unlock, err := files.Lock(dir, false)
+	if err != nil {
+		return "", fmt.Errorf("storage/badger: quarantine %s: %w", dir, err)
+	}
+	defer unlock()
+	next := dir + nextSuffix
+	quarantineDir = fmt.Sprintf("%s%s%d", dir, quarantineInfix, lastQuarantineNumber(dir)+1)
+	removeErr := os.Remove(filepath.Join(dir, ballastName)) // the ballast has no diagnostic value
+	if errors.Is(removeErr, fs.ErrNotExist) {
+		removeErr = nil
+	}
+	for _, step := range []func() error{
+		func() error { return removeErr },
+		func() error { return os.RemoveAll(next) },
+		func() error { return os.Mkdir(next, 0o750) },
+		func() error { return writeIdentity(next, initial, formatOf(initial)) },
+		func() error { return replaceFile(filepath.Join(dir, causeFileName), []byte(cause.Error()+"\n")) },
+		func() error { return os.Rename(dir, quarantineDir) },
+		func() error { return os.Rename(next, dir) },
+		func() error { return files.Sync(filepath.Dir(dir)) },
+	} {
+		if err := step(); err != nil {
+			return "", fmt.Errorf("storage/badger: quarantine %s: %w", dir, err)
+		}
+	}
+	return quarantineDir, nil
+}
+
+// finishQuarantine completes a Quarantine that was interrupted between its two renames.
+func finishQuarantine(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.Rename(dir+nextSuffix, dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("storage/badger: complete interrupted quarantine: %w", err)
+	}
+	return nil
+}
+
+// quarantinedDirs returns the directories of quarantined stores, oldest first.
+func quarantinedDirs(dir string) []string {
+	found, _ := filepath.Glob(dir + quarantineInfix + "*") // fails only for a bad pattern
+	found = slices.DeleteFunc(found, func(d string) bool { return quarantineNumber(d) == 0 })
+	slices.SortFunc(found, func(a, b string) int { return quarantineNumber(a) - quarantineNumber(b) })
+	return found
+}
+
+func quarantineNumber(dir string) int {
+	n, err := strconv.Atoi(dir[strings.LastIndex(dir, quarantineInfix)+len(quarantineInfix):])
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+func lastQuarantineNumber(dir string) int {
+	if all := quarantinedDirs(dir); len(all) > 0 {
+		return quarantineNumber(all[len(all)-1])
+	}
+	return 0
+}
+
+// ListQuarantined returns the quarantined predecessors of the store in dir, oldest first.
+func ListQuarantined(dir string) []storage.QuarantinedStore {
+	var all []storage.QuarantinedStore
+	for _, d := range quarantinedDirs(dir) {
+		e := storage.QuarantinedStore{Dir: d, Bytes: files.SizeOf(d, "*"), Cause: "unknown cause"}
+		if cause, err := os.ReadFile(filepath.Join(d, causeFileName)); err == nil {
+			e.Cause = strings.TrimSpace(string(cause))
+		}
+		if info, err := os.Stat(filepath.Join(d, causeFileName)); err == nil {
+			e.At = info.ModTime()
+		}
+		all = append(all, e)
+	}
+	return all
+}
+
+// QuarantinedStores implements storage.QuarantineManager.
+func (s *Store) QuarantinedStores() []storage.QuarantinedStore { return ListQuarantined(s.options.Dir) }
+
+// DeleteQuarantined implements storage.QuarantineManager.
+func (s *Store) DeleteQuarantined(e storage.QuarantinedStore) error {
+	if !slices.Contains(quarantinedDirs(s.options.Dir), e.Dir) {
+		return fmt.Errorf("storage/badger: %s is not a quarantined store of %s", e.Dir, s.options.Dir)
+	}
+	return os.RemoveAll(e.Dir)
+}

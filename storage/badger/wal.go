@@ -1,0 +1,173 @@
+package badger
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// WAL is the write-ahead log in front of the store (storage/wal). Writes become durable in the WAL
+// and are later flushed to the store, many in one transaction. The WAL and the store share one
+// version sequence.
+type WAL interface {
+	// Files returns the names of the WAL files in the store directory.
+	Files() []string
+	// Scan is called once on open, with the store's version. It returns the last version that the
+	// WAL can replay from there without a gap, and the highest version that the WAL proves was
+	// written.
+	Scan(from uint64) (recovered, maxSeen uint64, err error)
+}
+
+// walFormat is the store format while the WAL may hold unflushed writes. It locks out builds
+// without WAL support, which would report lost writes. A clean close restores the previous format.
+// It is recorded only in the NODE file, which every build reads first.
+const walFormat = 3
+
+func (o *Options) walFiles() []string {
+	if o.Ahead == nil {
+		return nil
+	}
+	return o.Ahead.Files()
+}
+
+// checkRecoveredVersion compares the version recoverable from the store and WAL with the last
+// acknowledged version.
+func (s *Store) checkRecoveredVersion(recorded floorState) error {
+	recovered, maxSeen := s.version, uint64(0)
+	if s.options.Ahead != nil {
+		var err error
+		recovered, maxSeen, err = s.options.Ahead.Scan(s.version)
+		switch {
+		case err != nil && (recorded.closed || s.walWasEmpty()): // the WAL had no unflushed writes
+			recovered, maxSeen = s.version, 0
+		case err != nil:
+			return fileReadError("WAL", err)
+		}
+	}
+	if maxSeen > recorded.number {
+		recorded.number, recorded.known = maxSeen, true
+	}
+	return s.checkFloor(recovered, recorded)
+}
+
+// walWasEmpty reports whether the NODE file shows that the previous run left no unflushed writes.
+// The FLOOR file loses this information if a startup is interrupted.
+func (s *Store) walWasEmpty() bool {
+	stored, err := readIdentityFile(s.options.Dir)
+	return err == nil && stored.Format != walFormat
+}
+
+// SetWALActive durably records whether the WAL may hold unflushed writes. It is called once, after
+// replay and before the first WAL write.
+func (s *Store) SetWALActive(active bool) error {
+	s.writer.Lock()
+	defer s.writer.Unlock()
+	s.ahead = active
+	n, err := s.Node()
+	if errors.Is(err, storage.ErrNotFound) || errors.Is(err, storage.ErrCorrupt) {
+		return nil // the node will rewrite its record and the NODE file
+	}
+	if err != nil {
+		return err
+	}
+	return s.updateIdentityFile(n)
+}
+
+// currentFormat returns the format to record in the NODE file.
+func (s *Store) currentFormat(n storage.Node) int {
+	if s.ahead && s.options.Ahead != nil && !s.closed {
+		return walFormat
+	}
+	return formatOf(n)
+}
+
+// clearWALFormat restores the regular format on close, if the WAL is fully flushed.
+func (s *Store) clearWALFormat() error {
+	if s.keptFormat != walFormat || s.floor.number > s.version {
+		return nil
+	}
+	n, err := readIdentity(s.options.Dir)
+	if err != nil {
+		return fmt.Errorf("storage/badger: mark WAL as flushed: %w", err)
+	}
+	return s.updateIdentityFile(n)
+}
+
+// encodePrevVersion returns the value of versionKey for transaction number. A WAL flush spans
+// several versions, so it records the preceding version explicitly.
+func encodePrevVersion(version, number uint64) []byte {
+	if number == version+1 {
+		return []byte{1}
+	}
+	return binary.BigEndian.AppendUint64(nil, version)
+}
+
+// decodePrevVersion returns the version that precedes transaction number, given its versionKey
+// value.
+func decodePrevVersion(value []byte, number uint64) uint64 {
+	if len(value) == 8 {
+		return binary.BigEndian.Uint64(value)
+	}
+	return number - 1
+}
+
+// LostWrites reports whether Open detected the loss of recent writes, which makes all replicas
+// suspect.
+func (s *Store) LostWrites() bool { return s.lost }
+
+// ReplicaStatus returns the stored status of replica r.
+func (s *Store) ReplicaStatus(r storage.ReplicaID) storage.ReplicaStatus {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.held(r).ReplicaStatus
+}
+
+// WriteAtVersion persists appends in one transaction that covers all versions up to number. It is
+// used for WAL flushes and writes that bypass the WAL. If n is non-nil, it replaces the node
+// record. Errors are as for Write.
+func (s *Store) WriteAtVersion(number uint64, appends []storage.Append, n *storage.Node) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
+	s.writer.Lock()
+	defer s.writer.Unlock()
+	if number <= s.version {
+		return fmt.Errorf("storage/badger: version %d is not greater than current version %d", number, s.version)
+	}
+	if err := s.write(number, appends, n); err != nil || n == nil {
+		return err
+	}
+	return s.updateIdentityFile(*n)
+}
+
+// RaiseFloor records that all versions up to number are durable in the WAL.
+func (s *Store) RaiseFloor(number uint64) error {
+	if err := s.floor.writeVersion(number); err != nil {
+		return err
+	}
+	return s.floor.maybeSyncAsync()
+}
+
+// SyncFloor syncs the version recorded by RaiseFloor.
+func (s *Store) SyncFloor() error { return s.floor.sync() }
+
+// HasPendingCleanup reports whether deletions or other cleanup are waiting to be added to later
+// transactions.
+func (s *Store) HasPendingCleanup() bool { return s.burdened.Load() }
+
+// EqualExceptVersions reports whether two node records are equal, ignoring Run.DurableVersion of
+// the node and its peers.
+func EqualExceptVersions(a, b storage.Node) bool {
+	return reflect.DeepEqual(withoutVersions(a), withoutVersions(b))
+}
+
+// NeedsReclaim reports whether Reclaim would write a transaction.
+func (s *Store) NeedsReclaim() bool {
+	s.writer.Lock()
+	defer s.writer.Unlock()
+	return s.untidy() || s.due() && !s.reclaim.collects()
+}
