@@ -147,7 +147,7 @@ func (b *Broker) Ready() <-chan struct{} { return b.node.Ready() }
 
 // Removed returns a channel that is closed when the node has been removed from its cluster. The
 // caller should then stop the broker.
-func (b *Broker) Left() <-chan struct{} { return b.node.Removed() }
+func (b *Broker) Removed() <-chan struct{} { return b.node.Removed() }
 
 // Done returns a channel that is closed when the broker has shut down, after Stop, Kill or a fatal
 // error.
@@ -169,7 +169,7 @@ func (b *Broker) Node() *node.Node { return b.node }
 
 // CheckReady returns nil if the broker should currently receive client traffic, or an error that
 // explains why not.
-func (b *Broker) Unready() error { return b.node.CheckReady() }
+func (b *Broker) CheckReady() error { return b.node.CheckReady() }
 
 // ListenerAddress holds a listener's name and its bound and advertised addresses, both as
 // host:port.

@@ -72,7 +72,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	case <-b.Done():
 	case s := <-signals:
 		log.Info("stopping", "signal", s.String())
-	case <-b.Left():
+	case <-b.Removed():
 		log.Info("stopping: this node is no member of the cluster any more")
 	}
 	tell(log, daemon.SdNotifyStopping)

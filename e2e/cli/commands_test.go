@@ -75,7 +75,7 @@ func (s shell) reads(in io.Reader, args ...string) ended {
 	}
 	at := s.cluster.Addresses()
 	if s.login != nil {
-		at = s.cluster.AddressesAt("SASL_PLAINTEXT")
+		at = s.cluster.ListenerAddresses("SASL_PLAINTEXT")
 	}
 	return s.readsAt(at, in, args...)
 }

@@ -48,7 +48,7 @@ func transactions(s shell) {
 	if s.kafka != nil {
 		return // the rest takes a fault of troupetest
 	}
-	s.cluster.Hang("paid", 0, 4711)
+	s.cluster.InjectHangingTransaction("paid", 0, 4711)
 	s.expects(
 		expect{line: "explain stuck paid/0", out: "troupe txn hanging paid --abort"},
 		expect{line: "txn hanging paid", out: "paid 0 4711"},

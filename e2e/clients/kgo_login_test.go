@@ -23,7 +23,7 @@ func TestKgoLogsIn(t *testing.T) {
 			t.Fatal(all, err)
 		}
 		test := exec.Command("go", "test", "-count=1", "-v", "-timeout", "5m", "-run", "^TestSCRAMAuth", "github.com/twmb/franz-go/pkg/kgo")
-		test.Env = append(os.Environ(), "KGO_SEEDS="+c.Address(1), "KGO_TEST_SCRAM_SEEDS="+c.AddressesAt("SASL_PLAINTEXT")[0], "KGO_TEST_SCRAM=alice:secret:"+number)
+		test.Env = append(os.Environ(), "KGO_SEEDS="+c.Address(1), "KGO_TEST_SCRAM_SEEDS="+c.ListenerAddresses("SASL_PLAINTEXT")[0], "KGO_TEST_SCRAM=alice:secret:"+number)
 		out, err := test.CombinedOutput()
 		if err != nil || strings.Count(string(out), "\n--- PASS: TestSCRAMAuth") != 2 {
 			t.Errorf("SCRAM-SHA-%s: %v\n%s", number, err, out)

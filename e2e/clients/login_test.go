@@ -78,7 +78,7 @@ func newHouse(t *testing.T, more ...troupetest.Option) *house {
 		options = append(options, troupetest.Setting(name, value))
 	}
 	c := troupetest.Start(t, append(options, more...)...)
-	h := &house{Cluster: c, t: t, ca: write("ca.pem", public), at: c.AddressesAt("SASL_SSL")}
+	h := &house{Cluster: c, t: t, ca: write("ca.pem", public), at: c.ListenerAddresses("SASL_SSL")}
 	h.admit(kadm.NewClient(c.Client()), tokens)
 	return h
 }

@@ -96,14 +96,14 @@ var scenarios = []scenario{
 		deposed(c, id)
 		c.Heal()
 	}, nothing},
-	{"its leader's disk is full", (*troupetest.Cluster).FillDisk, (*troupetest.Cluster).EmptyDisk},
+	{"its leader's disk is full", (*troupetest.Cluster).FillDisk, (*troupetest.Cluster).RestoreDiskSpace},
 	{"another broker comes to lead", func(c *troupetest.Cluster, id int) {
 		for p := range int32(partitions) {
 			c.MoveLeader(scene, p, id%3+1)
 		}
 	}, nothing},
-	{"requests are lost", func(c *troupetest.Cluster, _ int) { c.DropNext(int16(kmsg.Produce), 2) }, nothing},
-	{"answers are lost", func(c *troupetest.Cluster, _ int) { c.DropNextAnswers(int16(kmsg.Produce), 2) }, nothing},
+	{"requests are lost", func(c *troupetest.Cluster, _ int) { c.DropRequests(int16(kmsg.Produce), 2) }, nothing},
+	{"answers are lost", func(c *troupetest.Cluster, _ int) { c.DropResponses(int16(kmsg.Produce), 2) }, nothing},
 }
 
 // deposed returns when a broker leads nothing any more.

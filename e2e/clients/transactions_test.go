@@ -38,7 +38,7 @@ func TestKafkaTransactions(t *testing.T) {
 		t.Fatal(err)
 	}
 	const hanging = 987654
-	c.Hang("paid", 2, hanging)
+	c.InjectHangingTransaction("paid", 2, hanging)
 	says := func(words []string, args ...string) string {
 		t.Helper()
 		return j.says(t, j.tool(kafkaTransactions, args...), words...)

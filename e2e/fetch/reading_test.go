@@ -107,7 +107,7 @@ func (s *stage) begin(ctx context.Context) {
 	}
 	for range readers {
 		r := &reader{
-			truth: s.truth, topic: topic, id: described[topic].ID, plain: s.cluster.Addresses(), secret: s.cluster.AddressesAt("SSL"),
+			truth: s.truth, topic: topic, id: described[topic].ID, plain: s.cluster.Addresses(), secret: s.cluster.ListenerAddresses("SSL"),
 			random: rand.New(rand.NewPCG(s.random.Uint64(), 0)),
 		}
 		s.ended.Go(func() { r.run(ctx) })

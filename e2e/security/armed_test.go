@@ -53,7 +53,7 @@ func startArmed(t *testing.T) armed {
 	}
 	c := troupetest.Start(t, options...)
 	alice := plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()
-	return armed{t, ca, tokens, c.AddressesAt("SSL")[0], c.AddressesAt("SASL_SSL")[0], alice, kgo.DialTLSConfig(ca.trusting())}
+	return armed{t, ca, tokens, c.ListenerAddresses("SSL")[0], c.ListenerAddresses("SASL_SSL")[0], alice, kgo.DialTLSConfig(ca.trusting())}
 }
 
 // encrypted is a connection that is encrypted and says nothing yet.

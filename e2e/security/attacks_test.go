@@ -76,7 +76,7 @@ func open(t *testing.T, more ...troupetest.Option) (*troupetest.Cluster, *author
 // Before login nothing is answered but how to log in, and nothing is taken that is large.
 func TestBeforeLogin(t *testing.T) {
 	c, _ := open(t)
-	at := c.AddressesAt("SASL_PLAINTEXT")[0]
+	at := c.ListenerAddresses("SASL_PLAINTEXT")[0]
 	for name, q := range map[string]kmsg.Request{
 		"Metadata": kmsg.NewPtrMetadataRequest(), "Produce": kmsg.NewPtrProduceRequest(), "CreateTopics": kmsg.NewPtrCreateTopicsRequest(), "Fetch": kmsg.NewPtrFetchRequest(),
 	} {
@@ -110,7 +110,7 @@ func TestBeforeLogin(t *testing.T) {
 func TestBareTokens(t *testing.T) {
 	c, _ := open(t)
 	for password, in := range map[string]bool{"planted-secret": true, "wrong": false} {
-		r := dial(t, c.AddressesAt("SASL_PLAINTEXT")[0])
+		r := dial(t, c.ListenerAddresses("SASL_PLAINTEXT")[0])
 		r.handshake(0)
 		token := "\x00alice\x00" + password
 		if _, err := r.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(token))), token...)); err != nil {
@@ -145,7 +145,7 @@ func logIn(t *testing.T, address string, by sasl.Mechanism, more ...kgo.Opt) err
 // A wrong password and a user that there is not are answered the same, by every mechanism.
 func TestWrongPasswords(t *testing.T) {
 	c, _ := open(t)
-	at := c.AddressesAt("SASL_PLAINTEXT")[0]
+	at := c.ListenerAddresses("SASL_PLAINTEXT")[0]
 	for mechanism, by := range map[string]func(user string) sasl.Mechanism{
 		"PLAIN":         func(u string) sasl.Mechanism { return plain.Auth{User: u, Pass: "guess"}.AsMechanism() },
 		"SCRAM-SHA-256": func(u string) sasl.Mechanism { return scram.Auth{User: u, Pass: "guess"}.AsSha256Mechanism() },
@@ -161,7 +161,7 @@ func TestWrongPasswords(t *testing.T) {
 // Nobody talks the broker down to a version of TLS that is not safe, or into plain text.
 func TestDowngrade(t *testing.T) {
 	c, ca := open(t)
-	at := c.AddressesAt("SSL")[0]
+	at := c.ListenerAddresses("SSL")[0]
 	old := ca.trusting()
 	old.MinVersion, old.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
 	if conn, err := tls.Dial("tcp", at, old); err == nil {
@@ -180,7 +180,7 @@ func TestFloodBeforeLogin(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel() // it waits for the broker to find requests too slow
 	c, _ := open(t)
-	at := c.AddressesAt("SASL_PLAINTEXT")[0]
+	at := c.ListenerAddresses("SASL_PLAINTEXT")[0]
 	alice := plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()
 	begun := append(binary.BigEndian.AppendUint32(nil, 500<<10), make([]byte, 40<<10)...)
 	for range 500 { // nearly 20 MiB, and there are 16
@@ -196,7 +196,7 @@ func TestFloodBeforeLogin(t *testing.T) {
 // Passwords are in no line of a broker's log, whatever happened to them.
 func TestSecretsAreNotLogged(t *testing.T) {
 	c, _ := open(t, troupetest.Setting("ssl.keystore.password", "planted-secret"))
-	at := c.AddressesAt("SASL_PLAINTEXT")[0]
+	at := c.ListenerAddresses("SASL_PLAINTEXT")[0]
 	for _, a := range []plain.Auth{{User: "alice", Pass: "planted-secret"}, {User: "bob", Pass: "planted-secret"}, {Zid: "eve", User: "alice", Pass: "planted-secret"}} {
 		_ = logIn(t, at, a.AsMechanism()) // some get in, some do not
 	}

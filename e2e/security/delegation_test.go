@@ -38,7 +38,7 @@ func withTokens(t *testing.T) tokens {
 		troupetest.Setting(configdef.TokenSecret, "planted-secret"), troupetest.Setting("delegation.token.expiry.check.interval.ms", "100"),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)
-	at, super := c.AddressesAt("SASL_PLAINTEXT"), c.Client()
+	at, super := c.ListenerAddresses("SASL_PLAINTEXT"), c.Client()
 	all := map[string]*kadm.Client{"nobody": kadm.NewClient(super)}
 	for user, password := range map[string]string{"alice": "a", "bob": "b", "carol": "c"} {
 		all[user] = kadm.NewClient(c.Client(kgo.SeedBrokers(at...), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism())))

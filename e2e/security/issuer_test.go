@@ -23,7 +23,7 @@ func TestIssuerRotatesAndFails(t *testing.T) {
 	for name, value := range i.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
-	at := troupetest.Start(t, options...).AddressesAt("SASL_PLAINTEXT")
+	at := troupetest.Start(t, options...).ListenerAddresses("SASL_PLAINTEXT")
 	token := func() sasl.Mechanism { return oauth.Auth{Token: i.Token("alice")}.AsMechanism() }
 	getsIn := func(by sasl.Mechanism) bool {
 		err := logIn(t, at[0], by)

@@ -41,11 +41,11 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 		}
 	}
 	by := func(m sasl.Mechanism) *writers {
-		return &writers{t: t, opts: []kgo.Opt{kgo.SeedBrokers(c.AddressesAt("SASL_PLAINTEXT")...), kgo.SASL(m)}}
+		return &writers{t: t, opts: []kgo.Opt{kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...), kgo.SASL(m)}}
 	}
 	known := func(m sasl.Mechanism) {
 		t.Helper()
-		for _, at := range c.AddressesAt("SASL_PLAINTEXT") {
+		for _, at := range c.ListenerAddresses("SASL_PLAINTEXT") {
 			until(t, "a password does not count", func() bool { return logIn(t, at, m) == nil })
 		}
 	}

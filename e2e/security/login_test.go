@@ -65,7 +65,7 @@ func TestEveryProtocol(t *testing.T) {
 		"SASL_PLAINTEXT": {alice},
 		"SASL_SSL":       {alice, kgo.DialTLSConfig(ca.trusting())},
 	} {
-		t.Run(listener, func(t *testing.T) { works(t, c.AddressesAt(listener), opts...) })
+		t.Run(listener, func(t *testing.T) { works(t, c.ListenerAddresses(listener), opts...) })
 	}
 	works(t, c.Addresses())
 }

@@ -45,7 +45,7 @@ func TestRightsAreInForceEverywhere(t *testing.T) {
 		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), troupetest.Setting("super.users", "User:ANONYMOUS"))
 	admin, ctx := kadm.NewClient(c.Client()), within(t, patience)
 	var nodes []*kgo.Broker
-	for _, at := range c.AddressesAt("SASL_PLAINTEXT") {
+	for _, at := range c.ListenerAddresses("SASL_PLAINTEXT") {
 		client := c.Client(kgo.SeedBrokers(at), kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
 		nodes = append(nodes, client.SeedBrokers()[0])
 	}

@@ -20,7 +20,7 @@ import (
 func TestCertificatesChangeUnderLoad(t *testing.T) {
 	ca := newAuthority(t)
 	c := troupetest.Start(t, append(ca.brokers(), troupetest.Topic("orders", 1), troupetest.Listener("SSL"))...)
-	at := c.AddressesAt("SSL")[0]
+	at := c.ListenerAddresses("SSL")[0]
 	shown := func() string {
 		conn, err := tls.Dial("tcp", at, ca.trusting())
 		if err != nil {
@@ -52,7 +52,7 @@ func TestNothingIsRenegotiated(t *testing.T) {
 		t.Fatal("openssl is required because crypto/tls cannot initiate renegotiation: run ./task setup")
 	}
 	c, ca := open(t)
-	client := exec.CommandContext(within(t, patience), openssl, "s_client", "-connect", c.AddressesAt("SSL")[0], "-tls1_2", "-CAfile", ca.file)
+	client := exec.CommandContext(within(t, patience), openssl, "s_client", "-connect", c.ListenerAddresses("SSL")[0], "-tls1_2", "-CAfile", ca.file)
 	client.Stdin = strings.NewReader("R\nR\n")
 	out, err := client.CombinedOutput()
 	if err == nil || !bytes.Contains(out, []byte("RENEGOTIATING")) || !bytes.Contains(out, []byte("Verify return code: 0")) {

@@ -106,7 +106,7 @@ func TestRotationUnderLoad(t *testing.T) {
 		troupetest.Setting("connections.max.reauth.ms", "2000"), troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)...)
 	rights(t, c, "orders", kmsg.ACLResourcePatternTypeLiteral, true)
-	at := c.AddressesAt("SASL_SSL")
+	at := c.ListenerAddresses("SASL_SSL")
 	var password atomic.Value
 	password.Store("old")
 	login := plain.Plain(func(context.Context) (plain.Auth, error) {

@@ -25,7 +25,7 @@ func TestUsers(t *testing.T) {
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"), troupetest.Setting("sasl.scram.first.users.file", first),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)...)
-	at, tls := c.AddressesAt("SASL_SSL"), kgo.DialTLSConfig(ca.trusting())
+	at, tls := c.ListenerAddresses("SASL_SSL"), kgo.DialTLSConfig(ca.trusting())
 	awaitUser(t, c, "root")
 	root := c.Client(kgo.SeedBrokers(at...), tls, kgo.SASL(scram.Auth{User: "root", Pass: "first secret"}.AsSha512Mechanism()))
 	admin, ctx := kadm.NewClient(root), within(t, patience)
@@ -79,7 +79,7 @@ func awaitUser(t *testing.T, c *troupetest.Cluster, user string) {
 // Logins are renewed on the same connections while clients work (KIP-368).
 func TestLoginsAreRenewed(t *testing.T) {
 	c, _ := open(t, troupetest.Setting("connections.max.reauth.ms", "3000"))
-	client := c.Client(kgo.SeedBrokers(c.AddressesAt("SASL_PLAINTEXT")...), kgo.SASL(plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()))
+	client := c.Client(kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...), kgo.SASL(plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()))
 	ctx := within(t, patience)
 	for end := time.Now().Add(4 * time.Second); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {

@@ -16,7 +16,7 @@ func TestTransactionsOverLongLines(t *testing.T) {
 	longtest.Require(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	for _, pair := range [][2]int{{1, 2}, {1, 3}, {2, 3}} {
-		c.SlowLink(pair[0], pair[1], 40*time.Millisecond)
+		c.DelayPeerTraffic(pair[0], pair[1], 40*time.Millisecond)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

@@ -25,7 +25,7 @@ func TestAHangingTransactionIsNamed(t *testing.T) {
 	if err := transact(ctx, producer(c, "known"), "t", 1, "v", true); err != nil {
 		t.Fatal(err)
 	}
-	c.Hang("t", 0, 4711)
+	c.InjectHangingTransaction("t", 0, 4711)
 	for { // who leads is told from node to node
 		var told []string
 		for _, x := range c.Broker(1).Node().Health(ctx).Problems {

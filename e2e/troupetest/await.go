@@ -10,96 +10,98 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// look is how often it is looked for what a test waits for.
-const look = 5 * time.Millisecond
+// pollInterval is the delay between checks of an awaited condition.
+const pollInterval = 5 * time.Millisecond
 
-// await looks until there is nothing to complain of. If there always is, the test fails with the
-// last complaint.
-func (c *Cluster) await(what string, complaint func(context.Context, *kadm.Client) error) {
+// pollUntil calls check until it returns nil. After operationTimeout it fails the test with the
+// last error.
+func (c *Cluster) pollUntil(description string, check func(context.Context, *kadm.Client) error) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), operationTimeout)
 	defer cancel()
-	client := c.admin(c.Addresses()...)
+	client := c.newInternalClient(c.Addresses()...)
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	var last error
+	var lastErr error
 	for {
-		err := complaint(ctx, admin)
+		err := check(ctx, admin)
 		if err == nil {
 			return
 		}
-		if last == nil || !errors.Is(err, context.DeadlineExceeded) {
-			last = err // what was seen says more than that time is up
+		if lastErr == nil || !errors.Is(err, context.DeadlineExceeded) {
+			lastErr = err // prefer the observed state to a deadline error
 		}
 		select {
 		case <-ctx.Done():
-			c.t.Fatalf("troupetest: waited %s for %s; seen last: %v", patience, what, last)
-		case <-time.After(look):
+			c.t.Fatalf("troupetest: timed out after %s waiting for %s; last state: %v", operationTimeout, description, lastErr)
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// AwaitInSync waits until every partition of a topic has so many replicas in sync.
+// AwaitInSync waits until every partition of the topic has exactly the given number of in-sync
+// replicas.
 func (c *Cluster) AwaitInSync(topic string, replicas int) {
 	c.t.Helper()
-	c.await(fmt.Sprintf("%d replicas of %s in sync", replicas, topic), func(ctx context.Context, admin *kadm.Client) error {
-		all, err := admin.ListTopicsWithInternal(ctx, topic)
+	c.pollUntil(fmt.Sprintf("%d in-sync replicas of %s", replicas, topic), func(ctx context.Context, admin *kadm.Client) error {
+		results, err := admin.ListTopicsWithInternal(ctx, topic)
 		if err != nil {
 			return err
 		}
-		for _, p := range all[topic].Partitions.Sorted() {
+		for _, p := range results[topic].Partitions.Sorted() {
 			if len(p.ISR) != replicas {
-				return fmt.Errorf("of partition %d %v are in sync, of %v", p.Partition, p.ISR, p.Replicas)
+				return fmt.Errorf("partition %d has ISR %v and replicas %v", p.Partition, p.ISR, p.Replicas)
 			}
 		}
-		return all[topic].Err
+		return results[topic].Err
 	})
 }
 
-// AwaitGroup waits until a consumer group is in a state, such as Stable or Empty, with so many
-// members.
+// AwaitGroup waits until a consumer group has the given state, such as "Stable" or "Empty", and
+// member count.
 func (c *Cluster) AwaitGroup(group, state string, members int) {
 	c.t.Helper()
-	c.await(fmt.Sprintf("group %s to be %s with %d members", group, state, members), func(ctx context.Context, admin *kadm.Client) error {
-		all, err := admin.DescribeGroups(ctx, group)
+	c.pollUntil(fmt.Sprintf("group %s to be %s with %d members", group, state, members), func(ctx context.Context, admin *kadm.Client) error {
+		results, err := admin.DescribeGroups(ctx, group)
 		if err != nil {
 			return err
 		}
-		if g := all[group]; g.Err != nil || g.State != state || len(g.Members) != members {
-			return fmt.Errorf("it is %s with %d members, %v", g.State, len(g.Members), g.Err)
+		if g := results[group]; g.Err != nil || g.State != state || len(g.Members) != members {
+			return fmt.Errorf("group is %s with %d members (error: %v)", g.State, len(g.Members), g.Err)
 		}
 		return nil
 	})
 }
 
-// AwaitLag waits until a consumer group has committed all but so many of the records that its
-// topics have, in all partitions together.
-func (c *Cluster) AwaitLag(group string, most int64) {
+// AwaitLag waits until a consumer group's lag, measured from its committed offsets and summed over
+// all partitions, is at most maxLag.
+func (c *Cluster) AwaitLag(group string, maxLag int64) {
 	c.t.Helper()
-	c.await(fmt.Sprintf("group %s to be at most %d behind", group, most), func(ctx context.Context, admin *kadm.Client) error {
-		all, err := admin.Lag(ctx, group)
+	c.pollUntil(fmt.Sprintf("group %s to have a lag of at most %d", group, maxLag), func(ctx context.Context, admin *kadm.Client) error {
+		results, err := admin.Lag(ctx, group)
 		if err != nil {
 			return err
 		}
-		l := all[group]
+		l := results[group]
 		if err := l.Error(); err != nil {
 			return err
 		}
-		if lag := l.Lag.Total(); lag > most || len(l.Lag) == 0 {
-			return fmt.Errorf("it is %d behind in %d topics", lag, len(l.Lag))
+		if lag := l.Lag.Total(); lag > maxLag || len(l.Lag) == 0 {
+			return fmt.Errorf("lag is %d across %d topics", lag, len(l.Lag))
 		}
 		return nil
 	})
 }
 
-// ownClient is the client id of the cluster's own clients. What they ask for has no faults but
-// those of whole brokers, and is seen by no function: a test is about its own.
-const ownClient = "troupetest"
+// internalClientID is the client ID that the Cluster's own methods use. Such requests bypass
+// control functions and request-level faults, which target only the test's clients.
+const internalClientID = "troupetest"
 
-// admin makes a client of the cluster's own, by way of certain brokers.
-func (c *Cluster) admin(addresses ...string) *kgo.Client {
+// newInternalClient returns a client with internalClientID and the given seed brokers. The caller
+// must close it.
+func (c *Cluster) newInternalClient(addresses ...string) *kgo.Client {
 	c.t.Helper()
-	client, err := kgo.NewClient(kgo.ClientID(ownClient), kgo.SeedBrokers(addresses...), kgo.MetadataMinAge(metadataAge))
+	client, err := kgo.NewClient(kgo.ClientID(internalClientID), kgo.SeedBrokers(addresses...), kgo.MetadataMinAge(metadataMinAge))
 	if err != nil {
 		c.t.Fatalf("troupetest: %v", err)
 	}

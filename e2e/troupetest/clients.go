@@ -9,14 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// metadataAge is how soon a client may ask again who leads: by kgo's own five seconds a test would
-// mostly wait.
-const metadataAge = 50 * time.Millisecond
+// metadataMinAge is the minimum interval between a client's metadata refreshes. kgo's default of
+// five seconds would dominate test time.
+const metadataMinAge = 50 * time.Millisecond
 
-// Client makes a client of the cluster, which is closed with the test, or by Close.
+// Client returns a new franz-go client for the cluster. It is closed automatically by
+// [Cluster.Close] or when the test ends.
 func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(c.Addresses()...), kgo.MetadataMinAge(metadataAge)}, c.options.client, opts)...)
+	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(c.Addresses()...), kgo.MetadataMinAge(metadataMinAge)}, c.options.clientOpts, opts)...)
 	if err != nil {
 		c.t.Fatalf("troupetest: %v", err)
 	}
@@ -24,37 +25,37 @@ func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// Admin makes a client that administers the cluster: its topics, groups, settings and rights. It is
-// one of the test's, as those of Client are: its requests meet faults, and Control sees them.
+// Admin returns a new admin client for managing topics, groups, configuration and ACLs. As with
+// [Cluster.Client], its requests are subject to injected faults and control functions.
 func (c *Cluster) Admin(opts ...kgo.Opt) *kadm.Client {
 	c.t.Helper()
 	return kadm.NewClient(c.Client(opts...))
 }
 
-// clients are those that were made for the test. The zero value has none.
-type clients struct {
-	mu   sync.Mutex
-	ends []func()
+// clientSet tracks the clients created for a test. The zero value is empty.
+type clientSet struct {
+	mu      sync.Mutex
+	closers []func()
 }
 
-// add notes a client, and returns what closes it unless close has.
-func (cs *clients) add(client *kgo.Client) (end func()) {
+// add registers a client and returns an idempotent function that closes it.
+func (cs *clientSet) add(client *kgo.Client) (closeClient func()) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	end = sync.OnceFunc(client.Close)
-	cs.ends = append(cs.ends, end)
-	return end
+	closeClient = sync.OnceFunc(client.Close)
+	cs.closers = append(cs.closers, closeClient)
+	return closeClient
 }
 
-// close closes all of them at once: each may have a group to leave.
-func (cs *clients) close() {
+// closeAll closes the clients concurrently, because each may have to leave a group.
+func (cs *clientSet) closeAll() {
 	cs.mu.Lock()
-	ends := cs.ends
-	cs.ends = nil
+	closers := cs.closers
+	cs.closers = nil
 	cs.mu.Unlock()
-	var all sync.WaitGroup
-	for _, end := range ends {
-		all.Go(end)
+	var wg sync.WaitGroup
+	for _, closeClient := range closers {
+		wg.Go(closeClient)
 	}
-	all.Wait()
+	wg.Wait()
 }

@@ -8,157 +8,159 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 )
 
-// Advance moves the clocks of all brokers on. What they have put off until a time that has come by
-// then happens now: records become too old to be kept, members are missed, transactions, locks of
-// shared records and tokens run out. Clients keep the time of the process: a member that is to
-// outlive its session's timeout needs steps in which it can be heard of.
-func (c *Cluster) Advance(d time.Duration) {
+// AdvanceTime moves the clocks of all brokers forward by d, which must not be negative. Timers that
+// become due fire asynchronously. Use it to test retention and the expiry of sessions,
+// transactions, share-group locks and tokens.
+//
+// Clients still use real time. To keep a group member alive, advance in steps shorter than its
+// session timeout and let it send heartbeats in between.
+func (c *Cluster) AdvanceTime(d time.Duration) {
 	c.t.Helper()
 	if d < 0 {
-		c.t.Fatalf("troupetest: time does not go back by %s: ClockJump sets one clock wrong", -d)
+		c.t.Fatalf("troupetest: AdvanceTime cannot move time back by %s; use SkewClock to change a broker's wall clock", -d)
 	}
-	c.note("Advance", d)
-	c.advance(d)
+	c.recordEvent("AdvanceTime", d)
+	c.advanceClocks(d)
 }
 
-func (c *Cluster) advance(d time.Duration) {
-	for _, m := range c.nodes { // all of them first: brokers ask each other what time it is
-		m.clock.pass(d)
+func (c *Cluster) advanceClocks(d time.Duration) {
+	for _, m := range c.nodes { // update all clocks before firing timers: brokers compare clocks
+		m.clock.advanceBy(d)
 	}
 	for _, m := range c.nodes {
-		m.clock.ring()
+		m.clock.rescheduleTimers()
 	}
 }
 
-// The clocks of brokers begin headStart behind, which passes by quickStep every quickly until they
-// are ready: brokers that meet for the first time wait for each other, by steps of 100 ms, and a
-// test would wait with them. What passes too fast for a machine that is busy is short, and then
-// they have the time that they always have.
+// Broker clocks start startupClockLag in the past and gain startupClockStep every
+// startupStepInterval until the brokers are ready. This skips the 100 ms polling delays of cluster
+// bootstrap. The lag is small, so brokers on a busy machine still get their normal timeouts after
+// it is used up.
 const (
-	headStart = 2 * time.Second
-	quickStep = 100 * time.Millisecond
-	quickly   = 4 * time.Millisecond
+	startupClockLag     = 2 * time.Second
+	startupClockStep    = 100 * time.Millisecond
+	startupStepInterval = 4 * time.Millisecond
 )
 
-// hurry has the time pass that the clocks are behind.
-func (c *Cluster) hurry() {
-	left := headStart
+// fastForwardStartup advances the clocks during startup until they match real time.
+func (c *Cluster) fastForwardStartup() {
+	remaining := startupClockLag
 	for _, m := range c.nodes {
-		for ready := false; !ready && left > quickStep; {
+		for ready := false; !ready && remaining > startupClockStep; {
 			select {
 			case <-m.broker.Ready():
 				ready = true
-			case <-time.After(quickly):
-				c.advance(quickStep)
-				left -= quickStep
+			case <-time.After(startupStepInterval):
+				c.advanceClocks(startupClockStep)
+				remaining -= startupClockStep
 			}
 		}
 	}
-	c.advance(left)
+	c.advanceClocks(remaining)
 }
 
-// Now is the time by the clock of the first broker. Records whose age matters after Advance are
-// written with a Timestamp of it.
+// Now returns the current time on broker 1. After [Cluster.AdvanceTime], use it as the timestamp of
+// records whose age matters.
 func (c *Cluster) Now() time.Time { return c.nodes[0].clock.Now() }
 
-// ClockJump sets the date and time of one broker wrong, by whole seconds, forwards or, if they are
-// negative, backwards. How long something lasts is measured as before.
-func (c *Cluster) ClockJump(id int, d time.Duration) {
+// SkewClock shifts one broker's wall clock by d, truncated to whole seconds. A negative d moves it
+// backward, and repeated calls accumulate. The monotonic clock is unaffected.
+func (c *Cluster) SkewClock(id int, d time.Duration) {
 	c.t.Helper()
-	c.note("ClockJump", id, d)
-	c.node(id).clock.set(d)
+	c.recordEvent("SkewClock", id, d)
+	c.nodeByID(id).clock.addSkew(d)
 }
 
-// clock is the Runtime of a broker, whose time can be moved.
-type clock struct {
+// adjustableClock is an actors.Runtime whose time can be advanced and skewed.
+type adjustableClock struct {
 	actors.Goroutines
-	call func(func()) // calls what is due: the goroutine of a timer is nobody's by itself
+	runCallback func(func()) // runs a timer callback with the cluster's pprof label
 
-	mu     sync.Mutex
-	passed time.Duration // beside what has by the process's clock
-	wrong  time.Duration // by how much its date and time are
-	alarms map[*alarm]struct{}
+	mu       sync.Mutex
+	advanced time.Duration // offset from real time, both monotonic and wall
+	skew     time.Duration // additional offset of the wall clock
+	timers   map[*clockTimer]struct{}
 }
 
-var _ actors.Runtime = (*clock)(nil)
+var _ actors.Runtime = (*adjustableClock)(nil)
 
-// alarm is something that the clock still has to call.
-type alarm struct {
-	clock *clock
-	at    time.Time // by the process's clock
-	timer *time.Timer
+// clockTimer is a pending timer of an adjustableClock.
+type clockTimer struct {
+	clock    *adjustableClock
+	deadline time.Time // in real time
+	timer    *time.Timer
 }
 
 // Now implements actors.Runtime.
-func (c *clock) Now() time.Time {
+func (c *adjustableClock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return misread(time.Now().Add(c.passed), c.wrong)
+	return shiftWallClock(time.Now().Add(c.advanced), c.skew)
 }
 
 // After implements actors.Runtime.
-func (c *clock) After(d time.Duration, f func()) actors.Timer {
+func (c *adjustableClock) After(d time.Duration, f func()) actors.Timer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a := &alarm{clock: c, at: time.Now().Add(d)}
-	c.alarms[a] = struct{}{}
+	a := &clockTimer{clock: c, deadline: time.Now().Add(d)}
+	c.timers[a] = struct{}{}
 	a.timer = time.AfterFunc(d, func() {
-		if a.Stop() { // else it was stopped, or has been called
-			c.call(f)
+		if a.Stop() { // false if already stopped or fired
+			c.runCallback(f)
 		}
 	})
 	return a
 }
 
 // Stop implements actors.Timer.
-func (a *alarm) Stop() bool {
+func (a *clockTimer) Stop() bool {
 	a.clock.mu.Lock()
 	defer a.clock.mu.Unlock()
-	_, waits := a.clock.alarms[a]
-	delete(a.clock.alarms, a)
+	_, pending := a.clock.timers[a]
+	delete(a.clock.timers, a)
 	a.timer.Stop()
-	return waits
+	return pending
 }
 
 // Wait implements actors.Runtime.
-func (c *clock) Wait(d time.Duration, news ...<-chan struct{}) int {
+func (c *adjustableClock) Wait(d time.Duration, signals ...<-chan struct{}) int {
 	if d < 0 {
-		return actors.WaitUntil(nil, news...)
+		return actors.WaitUntil(nil, signals...)
 	}
-	end := make(chan time.Time, 1)
-	defer c.After(d, func() { end <- time.Time{} }).Stop()
-	return actors.WaitUntil(end, news...)
+	expired := make(chan time.Time, 1)
+	defer c.After(d, func() { expired <- time.Time{} }).Stop()
+	return actors.WaitUntil(expired, signals...)
 }
 
-// pass has time pass; ring then calls what is due.
-func (c *clock) pass(d time.Duration) {
+// advanceBy moves the clock forward. Call rescheduleTimers afterwards to fire due timers.
+func (c *adjustableClock) advanceBy(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.passed += d
-	for a := range c.alarms {
-		a.at = a.at.Add(-d)
-	}
-}
-
-func (c *clock) ring() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for a := range c.alarms {
-		a.timer.Reset(time.Until(a.at))
+	c.advanced += d
+	for a := range c.timers {
+		a.deadline = a.deadline.Add(-d)
 	}
 }
 
-// set sets the clock wrong, by so much more.
-func (c *clock) set(d time.Duration) {
+func (c *adjustableClock) rescheduleTimers() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.wrong += d
+	for a := range c.timers {
+		a.timer.Reset(time.Until(a.deadline))
+	}
 }
 
-// misread is a time as a clock shows it that was set: the reading of the wall is another, and what
-// durations are measured by is not. Package time has no way to say so, so it is written to where a
-// time.Time keeps whole seconds, from its bit 30 on; TestMisread holds it to that.
-func misread(t time.Time, d time.Duration) time.Time {
+// addSkew adds d to the wall clock skew.
+func (c *adjustableClock) addSkew(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.skew += d
+}
+
+// shiftWallClock shifts t's wall clock reading by d and preserves its monotonic reading. Package
+// time has no API for this, so it modifies the seconds field, which starts at bit 30 of the first
+// word. TestShiftWallClock verifies this layout.
+func shiftWallClock(t time.Time, d time.Duration) time.Time {
 	*(*uint64)(unsafe.Pointer(&t)) += uint64(d/time.Second) << 30
 	return t
 }

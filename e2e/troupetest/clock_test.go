@@ -13,59 +13,59 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// A transaction that nobody ends is aborted when its time is up, which need not be waited for.
-func TestAdvanceEndsATransaction(t *testing.T) {
+// AdvanceTime triggers a transaction timeout without waiting for it.
+func TestAdvanceTimeAbortsTransaction(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	client := c.Client(kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
 	if err := client.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
 	produce(t, client, "t", 0, 1)
-	c.Advance(11 * time.Minute)
+	c.AdvanceTime(11 * time.Minute)
 	ctx, admin := within(t), kadm.NewClient(c.Client())
 	for state := ""; state != "CompleteAbort"; {
 		all, err := admin.DescribeTransactions(ctx, "x")
 		if ctx.Err() != nil {
-			t.Fatalf("the transaction is %s: %v", state, err)
+			t.Fatalf("got transaction state %s, want CompleteAbort: %v", state, err)
 		}
 		state = all["x"].State
 	}
 	if err := client.EndTransaction(within(t), kgo.TryCommit); err == nil {
-		t.Error("it was committed all the same")
+		t.Error("commit succeeded after the transaction timed out")
 	}
 }
 
-// Records become old and are deleted; what is written by the brokers' time is not.
-func TestAdvanceMakesRecordsOld(t *testing.T) {
+// Retention deletes expired records but not records timestamped with Cluster.Now.
+func TestAdvanceTimeTriggersRetention(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3))
 	client := c.Client()
 	admin := kadm.NewClient(client)
 	hour := "3600000"
-	if made, err := admin.CreateTopic(within(t), 1, 3, map[string]*string{"retention.ms": &hour}, "t"); errors.Join(err, made.Err) != nil {
-		t.Fatal(err, made.Err)
+	if created, err := admin.CreateTopic(within(t), 1, 3, map[string]*string{"retention.ms": &hour}, "t"); errors.Join(err, created.Err) != nil {
+		t.Fatal(err, created.Err)
 	}
 	produce(t, client, "t", 0, 10)
-	c.Advance(2 * time.Hour)
+	c.AdvanceTime(2 * time.Hour)
 	ctx := within(t)
 	for start := int64(0); start < 10; {
 		all, err := admin.ListStartOffsets(ctx, "t")
 		if ctx.Err() != nil {
-			t.Fatalf("the log begins at %d: %v", start, err)
+			t.Fatalf("got log start offset %d, want 10: %v", start, err)
 		}
 		if o, ok := all.Lookup("t", 0); ok && o.Err == nil {
 			start = o.Offset
 		}
 	}
-	young := &kgo.Record{Topic: "t", Value: []byte("young"), Timestamp: c.Now()}
-	if err := client.ProduceSync(ctx, young).FirstErr(); err != nil {
+	recent := &kgo.Record{Topic: "t", Value: []byte("young"), Timestamp: c.Now()}
+	if err := client.ProduceSync(ctx, recent).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	c.CheckAcknowledged(young)
+	c.CheckAcknowledged(recent)
 }
 
-// Records with dates of long ago, as fixtures have them, stay for as long as they would in Kafka:
-// until it looks for what is old, after five minutes.
-func TestRecordsOfLongAgoStayForATest(t *testing.T) {
+// As in Kafka, fixtures with old timestamps survive until the first retention check, after five
+// minutes.
+func TestOldRecordsRetainedUntilRetentionCheck(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
 	client := c.Client()
 	var records []*kgo.Record
@@ -74,25 +74,25 @@ func TestRecordsOfLongAgoStayForATest(t *testing.T) {
 		if err := client.ProduceSync(within(t), records[i]).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		c.Advance(time.Second)
+		c.AdvanceTime(time.Second)
 	}
 	c.CheckAcknowledged(records...)
 }
 
-// A member that is silent for as long as its session is missed.
-func TestAdvanceMissesMembers(t *testing.T) {
+// A member that sends no heartbeat within its session timeout is removed.
+func TestAdvanceTimeExpiresGroupMembers(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	member := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), kgo.HeartbeatInterval(time.Minute), kgo.SessionTimeout(2*time.Minute))
 	go member.PollFetches(ctx)
 	c.AwaitGroup("g", "Stable", 1)
-	c.Advance(3 * time.Minute)
+	c.AdvanceTime(3 * time.Minute)
 	c.AwaitGroup("g", "Empty", 0)
 }
 
-// One clock that is wrong by years deletes nothing, and ends nobody's session.
-func TestClockJump(t *testing.T) {
+// A single clock that is skewed by a year neither deletes records nor expires sessions.
+func TestSkewClock(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 3), troupetest.Setting("log.retention.check.interval.ms", "100"))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -102,7 +102,7 @@ func TestClockJump(t *testing.T) {
 	client := c.Client()
 	var records []*kgo.Record
 	for i, jump := range []time.Duration{year, -time.Minute, time.Minute} {
-		c.ClockJump(i+1, jump)
+		c.SkewClock(i+1, jump)
 		r := &kgo.Record{Topic: "t", Value: fmt.Append(nil, i)}
 		if err := client.ProduceSync(within(t), r).FirstErr(); err != nil {
 			t.Fatal(err)

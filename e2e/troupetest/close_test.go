@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// Close ends clients and brokers, one that is paused too, however often it is called.
+// Close is idempotent and stops all clients and brokers, including paused brokers.
 func TestClose(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 2))
 	topics, err := c.Admin().ListTopics(within(t))
@@ -18,7 +18,7 @@ func TestClose(t *testing.T) {
 	}
 	client := c.Client(kgo.ConsumeTopics("t"), fromStart)
 	produce(t, client, "t", 0, 10)
-	consume(t, client, 10) // and it waits for more
+	consume(t, client, 10) // leaves a fetch pending
 	ended := []<-chan struct{}{c.Broker(1).Done(), c.Broker(2).Done(), c.Broker(3).Done()}
 	c.Pause(3)
 	c.Close()
@@ -26,11 +26,11 @@ func TestClose(t *testing.T) {
 		select {
 		case <-done:
 		default:
-			t.Errorf("node %d runs", i+1)
+			t.Errorf("node %d is still running after Close", i+1)
 		}
 	}
 	if err := client.PollFetches(within(t)).Err0(); !errors.Is(err, kgo.ErrClientClosed) {
-		t.Errorf("the client is not closed: %v", err)
+		t.Errorf("got %v, want ErrClientClosed", err)
 	}
 	c.Close()
 }

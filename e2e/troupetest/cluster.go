@@ -15,51 +15,50 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// patience is how long anything of the cluster may take before the test is failed; far longer than
-// it takes on a machine that is busy.
-const patience = 2 * time.Minute
+// operationTimeout limits each cluster operation. It is generous enough for a busy machine.
+const operationTimeout = 2 * time.Minute
 
-// Cluster is a running cluster. Its methods are for the test's goroutine; they fail the test when
-// they cannot do what they say.
+// Cluster is a running in-process cluster. Call its methods from the test's goroutine. Instead of
+// returning errors, they fail the test. Waits time out after two minutes.
 type Cluster struct {
 	t       testing.TB
 	options options
 	network *broker.Network
 	peers   map[metadata.NodeID]transport.Address
-	nodes   []*member // by id, from 1 on
+	nodes   []*testNode // indexed by node ID minus 1
 
-	clients  clients
+	clients  clientSet
 	drops    faultinject.Drops
-	controls controls
+	controls controlRegistry
 
-	began  time.Time
-	events tail // what was done to it
+	startTime time.Time
+	events    logTail // history of injected faults, for the failure report
 }
 
-// Start starts a cluster and waits until it serves clients and its topics have leaders. It ends
-// with the test.
-func Start(t testing.TB, all ...Option) *Cluster {
+// Start starts a cluster, by default of one broker. It returns when all brokers serve clients and
+// all initial topics have leaders. The cluster is closed when the test ends.
+func Start(t testing.TB, opts ...Option) *Cluster {
 	t.Helper()
-	options, err := optionsOf(all)
+	options, err := resolveOptions(opts)
 	if err != nil {
 		t.Fatalf("troupetest: %v", err)
 	}
-	c := &Cluster{t: t, options: options, began: time.Now(), network: broker.NewNetwork(), peers: make(map[metadata.NodeID]transport.Address)}
+	c := &Cluster{t: t, options: options, startTime: time.Now(), network: broker.NewNetwork(), peers: make(map[metadata.NodeID]transport.Address)}
 	if c.options.nodes < 1 {
-		t.Fatalf("troupetest: a cluster of %d nodes", c.options.nodes)
+		t.Fatalf("troupetest: invalid node count %d: must be at least 1", c.options.nodes)
 	}
-	if err := files.Supported(); err != nil && c.options.disk {
+	if err := files.Supported(); err != nil && c.options.onDisk {
 		t.Skipf("troupetest: OnDisk: %v", err)
 	}
 	for id := 1; id <= c.options.nodes; id++ {
 		c.peers[metadata.NodeID(id)] = transport.Address{Control: fmt.Sprintf("node-%d:1", id), Bulk: fmt.Sprintf("node-%d:2", id)}
-		c.nodes = append(c.nodes, c.newMember(id))
+		c.nodes = append(c.nodes, c.newTestNode(id))
 	}
-	t.Cleanup(c.end)
+	t.Cleanup(c.cleanup)
 	for _, m := range c.nodes {
-		c.start(m)
+		c.startNode(m)
 	}
-	c.hurry()
+	c.fastForwardStartup()
 	for _, m := range c.nodes {
 		c.awaitReady(m)
 	}
@@ -69,48 +68,49 @@ func Start(t testing.TB, all ...Option) *Cluster {
 	return c
 }
 
-// Close ends the cluster before its test does: first the clients that it has made, then the
-// brokers, all at once, since nobody is left to hand anything over to. Their ports are free when it
-// returns. It may be called more than once, and need not be called at all.
+// Close closes the clients that the cluster created, then stops all brokers concurrently without
+// transferring leadership. Their ports are free when it returns. Close is idempotent and is called
+// automatically when the test ends.
 func (c *Cluster) Close() {
 	c.t.Helper()
-	c.clients.close()
-	c.audit()
-	var all sync.WaitGroup
+	c.clients.closeAll()
+	c.maybeCheckInFlight()
+	var wg sync.WaitGroup
 	for _, m := range c.nodes {
-		m.noteStatus() // the test may yet fail
-		all.Go(func() { c.stop(m, (*broker.Broker).Kill) })
+		m.captureStatus() // the test may still fail later
+		wg.Go(func() { c.stopNode(m, (*broker.Broker).Kill) })
 	}
-	all.Wait()
+	wg.Wait()
 }
 
-// end is what the end of the test does.
-func (c *Cluster) end() {
+// cleanup closes the cluster and reports diagnostics if the test failed.
+func (c *Cluster) cleanup() {
 	c.Close()
 	if c.t.Failed() {
-		c.report()
+		c.reportFailure()
 	}
 }
 
-// node returns a broker by its id, from 1 on.
-func (c *Cluster) node(id int) *member {
+// nodeByID returns the node with the given ID, or fails the test.
+func (c *Cluster) nodeByID(id int) *testNode {
 	c.t.Helper()
 	if id < 1 || id > len(c.nodes) {
-		c.t.Fatalf("troupetest: there is no node %d among %d", id, len(c.nodes))
+		c.t.Fatalf("troupetest: invalid node ID %d: must be between 1 and %d", id, len(c.nodes))
 	}
 	return c.nodes[id-1]
 }
 
-// Broker is one of the brokers as it runs now, for tests that want something of its inside.
-func (c *Cluster) Broker(id int) *broker.Broker { return c.node(id).broker }
+// Broker returns the broker with the given ID, or nil if it is stopped. Each restart creates a new
+// Broker.
+func (c *Cluster) Broker(id int) *broker.Broker { return c.nodeByID(id).broker }
 
-// Address is the host:port of a broker for clients. It stays the same when the broker starts again.
+// Address returns a broker's client address as host:port. It does not change across restarts.
 func (c *Cluster) Address(id int) string {
 	c.t.Helper()
-	return c.node(id).address
+	return c.nodeByID(id).address
 }
 
-// Addresses are those of all brokers, for clients to begin with, in the order of their ids.
+// Addresses returns the client addresses of all brokers in ID order, for use as bootstrap servers.
 func (c *Cluster) Addresses() []string {
 	all := make([]string, len(c.nodes))
 	for i, m := range c.nodes {
@@ -119,48 +119,49 @@ func (c *Cluster) Addresses() []string {
 	return all
 }
 
-// AddressesAt are those of all brokers at a listener that was added by the option Listener.
-func (c *Cluster) AddressesAt(listener string) []string {
+// ListenerAddresses is like [Cluster.Addresses] for a listener added with the [Listener] option.
+func (c *Cluster) ListenerAddresses(listener string) []string {
 	c.t.Helper()
-	at := slices.Index(c.options.listeners, listener)
-	if at < 0 {
-		c.t.Fatalf("troupetest: there is no listener %s", listener)
+	index := slices.Index(c.options.listeners, listener)
+	if index < 0 {
+		c.t.Fatalf("troupetest: unknown listener %s; add it with the Listener option", listener)
 	}
 	all := make([]string, len(c.nodes))
 	for i, m := range c.nodes {
-		all[i] = m.others[at]
+		all[i] = m.extraAddresses[index]
 	}
 	return all
 }
 
-// Log is the end of a broker's log.
+// Log returns the last 100 lines that a broker logged.
 func (c *Cluster) Log(id int) string {
 	c.t.Helper()
-	return c.node(id).log.last(shownLines)
+	return c.nodeByID(id).log.lastLines(maxPrintedLines)
 }
 
-// Stop stops a broker in good order: it hands its leaderships over first.
+// Stop shuts a broker down gracefully after transferring its leaderships.
 func (c *Cluster) Stop(id int) {
 	c.t.Helper()
-	c.note("Stop", id)
-	c.stop(c.node(id), (*broker.Broker).Stop)
+	c.recordEvent("Stop", id)
+	c.stopNode(c.nodeByID(id), (*broker.Broker).Stop)
 }
 
-// Kill stops a broker that hands nothing over: the others have to notice, and elect.
+// Kill stops a broker without transferring leadership. The remaining brokers must detect the
+// failure and elect new leaders.
 func (c *Cluster) Kill(id int) {
 	c.t.Helper()
-	c.note("Kill", id)
-	c.stop(c.node(id), (*broker.Broker).Kill)
+	c.recordEvent("Kill", id)
+	c.stopNode(c.nodeByID(id), (*broker.Broker).Kill)
 }
 
-// stop ends a broker, if it runs, in one of its ways. One that is paused is not any more.
-func (c *Cluster) stop(m *member, how func(*broker.Broker, context.Context) error) {
-	paused := m.gate.isShut()
-	m.gate.open() // what waits there would hold the end up
+// stopNode stops the node's broker, if running, with stopFunc. It also cancels a Pause.
+func (c *Cluster) stopNode(m *testNode, stopFunc func(*broker.Broker, context.Context) error) {
+	paused := m.gate.isPaused()
+	m.gate.resume() // blocked requests would delay shutdown
 	if m.broker != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 		defer cancel()
-		if err := how(m.broker, ctx); err != nil {
+		if err := stopFunc(m.broker, ctx); err != nil {
 			c.t.Errorf("troupetest: node %d: %v", m.id, err)
 		}
 		m.image, m.broker = m.broker.Node().Image(), nil
@@ -170,13 +171,13 @@ func (c *Cluster) stop(m *member, how func(*broker.Broker, context.Context) erro
 	}
 }
 
-// Restart starts a broker again with the data it had, at the address it had, and waits until it
-// serves clients. One that runs is stopped before.
+// Restart starts a broker with its previous data and address, and waits until it serves clients. A
+// running broker is first stopped gracefully.
 func (c *Cluster) Restart(id int) {
 	c.t.Helper()
-	c.note("Restart", id)
-	m := c.node(id)
-	c.stop(m, (*broker.Broker).Stop)
-	c.start(m)
+	c.recordEvent("Restart", id)
+	m := c.nodeByID(id)
+	c.stopNode(m, (*broker.Broker).Stop)
+	c.startNode(m)
 	c.awaitReady(m)
 }

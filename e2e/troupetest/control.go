@@ -11,84 +11,85 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
-// Control has a function see every request of a client, of whatever API, before its broker does. It
-// works as that of kfake, franz-go's fake of a cluster, by the same name:
+// Control registers f to intercept client requests of every API before a broker handles them. It
+// behaves like Control in franz-go's kfake package.
 //
-// If the function returns true the request is answered by the response, or its connection is closed
-// if there is an error; if both are nil the client gets no answer. If it returns false the request
-// goes on, to the next function and then to the broker.
+// If f returns true, the client receives the response, or its connection is closed if the error is
+// not nil. If both are nil, the client receives no response. If f returns false, the request passes
+// to the next control function and finally to the broker.
 //
-// A function that has returned true is not called again, unless it has called KeepControl. One that
-// returns false stays, unless it has called DropControl. Functions run one at a time, but for those
-// that are in SleepControl. They may add others, and use the cluster.
+// A function that returns true is removed unless it called [Cluster.KeepControl]. A function that
+// returns false remains unless it called [Cluster.DropControl]. Control functions run one at a
+// time, except during [Cluster.SleepControl]. They may register more functions and call other
+// Cluster methods.
 func (c *Cluster) Control(f func(kmsg.Request) (kmsg.Response, error, bool)) { c.ControlKey(-1, f) }
 
-// ControlKey is Control for the requests of one API, such as int16(kmsg.Produce). Functions for an
-// API are called before those for all.
+// ControlKey is like [Cluster.Control] for one API key, such as int16(kmsg.Produce). These
+// functions run before those registered with Control.
 func (c *Cluster) ControlKey(key int16, f func(kmsg.Request) (kmsg.Response, error, bool)) {
-	c.controls.add(&control{key: key, see: f})
+	c.controls.add(&controlFunc{key: key, fn: f})
 }
 
-// KeepControl has the function that calls it stay, though it will return true.
-func (c *Cluster) KeepControl() { c.controls.mark(func(s *sight) { s.keep = true }) }
+// KeepControl retains the calling control function even if it returns true.
+func (c *Cluster) KeepControl() { c.controls.withCurrentCall(func(s *controlCall) { s.keep = true }) }
 
-// DropControl has the function that calls it not be called again, whatever it returns.
-func (c *Cluster) DropControl() { c.controls.mark(func(s *sight) { s.drop = true }) }
+// DropControl removes the calling control function regardless of its result.
+func (c *Cluster) DropControl() { c.controls.withCurrentCall(func(s *controlCall) { s.drop = true }) }
 
-// CurrentNode is the id of the broker that got the request which the calling function sees; -1
-// outside of such functions.
+// CurrentNode returns the ID of the broker that received the intercepted request, or -1 outside a
+// control function.
 func (c *Cluster) CurrentNode() int32 {
 	id := int32(-1)
-	c.controls.mark(func(s *sight) { id = s.node })
+	c.controls.withCurrentCall(func(s *controlCall) { id = s.node })
 	return id
 }
 
-// SleepControl lets other functions run until wakeup returns, or the client that waits is gone. The
-// same function may be called for other requests meanwhile. What the client sends on the same
-// connection waits.
+// SleepControl suspends the calling control function until wakeup returns or the client
+// disconnects. Meanwhile any control function, including the caller, can run for other connections.
+// Later requests on the same connection wait.
 func (c *Cluster) SleepControl(wakeup func()) { c.controls.sleep(wakeup) }
 
-// control is a function that sees requests.
-type control struct {
-	key int16 // -1: of every API
-	see func(kmsg.Request) (kmsg.Response, error, bool)
+// controlFunc is a registered request interceptor.
+type controlFunc struct {
+	key int16 // API key, or -1 for all APIs
+	fn  func(kmsg.Request) (kmsg.Response, error, bool)
 }
 
-// sight is one call of such a function.
-type sight struct {
-	node       int32
-	gone       <-chan struct{} // closed when the client is
-	keep, drop bool
+// controlCall is the state of one invocation of a control function.
+type controlCall struct {
+	node         int32
+	disconnected <-chan struct{} // closed when the client disconnects
+	keep, drop   bool
 }
 
-// controls are those of a cluster. The zero value has none.
-type controls struct {
-	turn   sync.Mutex // held by the function that runs
-	asleep atomic.Int32
+// controlRegistry holds a cluster's control functions. The zero value is empty.
+type controlRegistry struct {
+	runMu    sync.Mutex // held while a control function runs
+	sleeping atomic.Int32
 
-	mu  sync.Mutex
-	all []*control
-	now *sight // of the function that runs; nil if none does
+	mu      sync.Mutex
+	funcs   []*controlFunc
+	current *controlCall // running invocation, or nil
 }
 
-func (cs *controls) add(c *control) {
+func (cs *controlRegistry) add(c *controlFunc) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.all = append(cs.all, c)
+	cs.funcs = append(cs.funcs, c)
 }
 
-func (cs *controls) remove(c *control) {
+func (cs *controlRegistry) remove(c *controlFunc) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.all = slices.DeleteFunc(slices.Clone(cs.all), func(other *control) bool { return other == c })
+	cs.funcs = slices.DeleteFunc(slices.Clone(cs.funcs), func(other *controlFunc) bool { return other == c })
 }
 
-// of returns those for an API.
-func (cs *controls) of(key int16) (all []*control) {
+// funcsForKey returns the control functions for an API key, in call order.
+func (cs *controlRegistry) funcsForKey(key int16) (all []*controlFunc) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, k := range []int16{key, -1} {
-		for _, c := range cs.all {
+		for _, c := range cs.funcs {
 			if c.key == k {
 				all = append(all, c)
 			}
@@ -97,77 +98,77 @@ func (cs *controls) of(key int16) (all []*control) {
 	return all
 }
 
-// mark does something to the call that runs, if one does.
-func (cs *controls) mark(f func(*sight)) {
+// withCurrentCall applies f to the running invocation, if any, while holding cs.mu.
+func (cs *controlRegistry) withCurrentCall(f func(*controlCall)) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if cs.now != nil {
-		f(cs.now)
+	if cs.current != nil {
+		f(cs.current)
 	}
 }
 
-// enter begins or goes on with a call, leave ends or interrupts it.
-func (cs *controls) enter(s *sight) {
-	cs.turn.Lock()
+// enterCall acquires runMu to start or resume an invocation. leaveCall releases it.
+func (cs *controlRegistry) enterCall(s *controlCall) {
+	cs.runMu.Lock()
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.now = s
+	cs.current = s
 }
 
-func (cs *controls) leave() {
+func (cs *controlRegistry) leaveCall() {
 	cs.mu.Lock()
-	cs.now = nil
+	cs.current = nil
 	cs.mu.Unlock()
-	cs.turn.Unlock()
+	cs.runMu.Unlock()
 }
 
-func (cs *controls) sleep(wakeup func()) {
-	var s *sight
-	if cs.mark(func(now *sight) { s = now }); s == nil {
+func (cs *controlRegistry) sleep(wakeup func()) {
+	var s *controlCall
+	if cs.withCurrentCall(func(current *controlCall) { s = current }); s == nil {
 		return
 	}
-	cs.leave()
-	defer cs.enter(s)
-	cs.asleep.Add(1)
-	defer cs.asleep.Add(-1)
+	cs.leaveCall()
+	defer cs.enterCall(s)
+	cs.sleeping.Add(1)
+	defer cs.sleeping.Add(-1)
 	awake := make(chan struct{})
 	go func() { defer close(awake); wakeup() }()
 	select {
 	case <-awake:
-	case <-s.gone:
+	case <-s.disconnected:
 	}
 }
 
-// handle has the functions see a request, and reports whether one has taken it.
-func (cs *controls) handle(id int, r *server.Request, p *server.Pending) bool {
-	for _, c := range cs.of(r.Body.Key()) {
-		if response, err, taken := cs.call(c, &sight{node: int32(id), gone: r.Connection.Closed}, r.Body); taken {
-			respond(r.Body, p, response, err)
+// interceptRequest passes a request to the control functions and reports whether any handled it.
+func (cs *controlRegistry) interceptRequest(id int, r *server.Request, p *server.Pending) bool {
+	for _, c := range cs.funcsForKey(r.Body.Key()) {
+		if response, err, handled := cs.invokeFunc(c, &controlCall{node: int32(id), disconnected: r.Connection.Closed}, r.Body); handled {
+			sendControlResponse(r.Body, p, response, err)
 			return true
 		}
 	}
 	return false
 }
 
-func (cs *controls) call(c *control, s *sight, r kmsg.Request) (response kmsg.Response, err error, taken bool) {
-	cs.enter(s)
-	defer cs.leave()
-	if !slices.Contains(cs.of(c.key), c) {
-		return nil, nil, false // it was taken away while this request waited for its turn
+func (cs *controlRegistry) invokeFunc(c *controlFunc, s *controlCall, r kmsg.Request) (response kmsg.Response, err error, handled bool) {
+	cs.enterCall(s)
+	defer cs.leaveCall()
+	if !slices.Contains(cs.funcsForKey(c.key), c) {
+		return nil, nil, false // removed while this request waited for runMu
 	}
-	if response, err, taken = c.see(r); s.drop || taken && !s.keep {
+	if response, err, handled = c.fn(r); s.drop || handled && !s.keep {
 		cs.remove(c)
 	}
-	return response, err, taken
+	return response, err, handled
 }
 
-// respond answers a request as a function wants it.
-func respond(r kmsg.Request, p *server.Pending, response kmsg.Response, err error) {
+// sendControlResponse completes a request with the result of a control function.
+func sendControlResponse(r kmsg.Request, p *server.Pending, response kmsg.Response, err error) {
 	produce, _ := r.(*kmsg.ProduceRequest)
 	switch {
 	case err != nil:
 		p.Refuse(err)
-	case response == nil || produce != nil && produce.Acks == 0: // who wants no answer gets none
+	case response == nil || produce != nil && produce.Acks == 0: // acks=0 has no response
 		p.Resolve(nil)
 	default:
 		response.SetVersion(r.GetVersion())
@@ -175,26 +176,26 @@ func respond(r kmsg.Request, p *server.Pending, response kmsg.Response, err erro
 	}
 }
 
-// controlled is a broker's handler behind the functions that see its requests.
-type controlled struct {
+// controlHandler runs control functions before the broker's request handler.
+type controlHandler struct {
 	server.Handler
 	id       int
-	controls *controls
+	controls *controlRegistry
 }
 
 // Handle implements server.Handler.
-func (h controlled) Handle(r *server.Request, p *server.Pending) {
-	if r.ClientID == ownClient || !h.controls.handle(h.id, r, p) {
+func (h controlHandler) Handle(r *server.Request, p *server.Pending) {
+	if r.ClientID == internalClientID || !h.controls.interceptRequest(h.id, r, p) {
 		h.Handler.Handle(r, p)
 	}
 }
 
-// world is a world whose clients' requests are seen by functions.
-func (cs *controls) world(w node.Env, id int) node.Env {
-	inside := w
-	inside.Server = func(o server.Options) (node.Server, error) {
-		o.Handler = controlled{o.Handler, id, cs}
+// wrapEnv returns a copy of w whose Kafka server runs the control functions.
+func (cs *controlRegistry) wrapEnv(w node.Env, id int) node.Env {
+	wrapped := w
+	wrapped.Server = func(o server.Options) (node.Server, error) {
+		o.Handler = controlHandler{o.Handler, id, cs}
 		return w.Server(o)
 	}
-	return inside
+	return wrapped
 }

@@ -12,24 +12,24 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// refuse answers a produce request with an error for every partition.
-func refuse(r kmsg.Request, why *kerr.Error) kmsg.Response {
-	answer := r.ResponseKind().(*kmsg.ProduceResponse)
+// produceErrorResponse returns a Produce response with the given error for every partition.
+func produceErrorResponse(r kmsg.Request, kafkaErr *kerr.Error) kmsg.Response {
+	resp := r.ResponseKind().(*kmsg.ProduceResponse)
 	for _, t := range r.(*kmsg.ProduceRequest).Topics {
 		topic := kmsg.NewProduceResponseTopic()
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
 			partition := kmsg.NewProduceResponseTopicPartition()
-			partition.Partition, partition.ErrorCode = p.Partition, why.Code
+			partition.Partition, partition.ErrorCode = p.Partition, kafkaErr.Code
 			topic.Partitions = append(topic.Partitions, partition)
 		}
-		answer.Topics = append(answer.Topics, topic)
+		resp.Topics = append(resp.Topics, topic)
 	}
-	return answer
+	return resp
 }
 
-// A function is called for one request that it takes, for more if it says so, and for none after it
-// has said that; the broker gets what none takes.
+// A control function handles one request unless it calls KeepControl, and none after DropControl.
+// Unhandled requests reach the broker.
 func TestControl(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
 	client := c.Client(kgo.ProducerLinger(0))
@@ -37,17 +37,17 @@ func TestControl(t *testing.T) {
 	var once, thrice, all atomic.Int32
 	c.ControlKey(key, func(r kmsg.Request) (kmsg.Response, error, bool) {
 		if id := c.CurrentNode(); id != 1 {
-			t.Errorf("node %d is said to have got the request", id)
+			t.Errorf("CurrentNode() = %d, want 1", id)
 		}
 		once.Add(1)
-		return refuse(r, kerr.NotEnoughReplicas), nil, true
+		return produceErrorResponse(r, kerr.NotEnoughReplicas), nil, true
 	})
 	c.ControlKey(key, func(kmsg.Request) (kmsg.Response, error, bool) {
 		if thrice.Add(1) == 3 {
 			c.DropControl()
 		}
 		c.KeepControl()
-		return nil, errors.New("the test ends the connection"), true
+		return nil, errors.New("connection closed by test"), true
 	})
 	c.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
 		if r.Key() == key {
@@ -61,18 +61,18 @@ func TestControl(t *testing.T) {
 		t.Errorf("called %d, %d and %d times, want 1, 3 and 2", o, n, a)
 	}
 	if id := c.CurrentNode(); id != -1 {
-		t.Errorf("node %d has a request, and no function sees it", id)
+		t.Errorf("CurrentNode() = %d outside a control function, want -1", id)
 	}
 }
 
-// While a function sleeps others run, and the cluster can be asked.
+// Other control functions and requests proceed while one function sleeps.
 func TestSleepControl(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
 	committed := make(chan struct{})
 	c.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.SleepControl(func() { <-committed })
 		if c.CurrentNode() != 1 {
-			t.Error("the function that woke up is not the one that runs")
+			t.Error("CurrentNode was not restored after SleepControl")
 		}
 		c.DropControl()
 		return nil, nil, false
@@ -94,8 +94,8 @@ func TestSleepControl(t *testing.T) {
 	consume(t, c.Client(kgo.ConsumeTopics("t"), fromStart), 2)
 }
 
-// Who sleeps for ever does not keep the cluster from its end.
-func TestAFunctionSleepsAtTheEnd(t *testing.T) {
+// A control function that sleeps indefinitely does not block shutdown.
+func TestSleepControlDoesNotBlockClose(t *testing.T) {
 	asleep := make(chan struct{})
 	t.Run("cluster", func(t *testing.T) {
 		c := troupetest.Start(t, troupetest.Topic("t", 1))

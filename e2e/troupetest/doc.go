@@ -1,34 +1,35 @@
-// Package troupetest gives a Go test a cluster of its own, inside the test's process: real brokers,
-// real replication, real elections; no container, no fixed port, no global.
+// Package troupetest runs a Kafka-compatible cluster inside a Go test. The brokers run the
+// production replication and election code. They need no containers or fixed ports, so tests can
+// run in parallel.
 //
 //	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 6))
 //	client := c.Client(kgo.ConsumeTopics("orders"))
 //	c.Kill(2)
-//	… what was acknowledged is still there …
+//	// Acknowledged records are still available.
 //	c.Restart(2)
 //
-// Clients of any kind connect to Addresses; Client makes one of franz-go, Admin one that
-// administers. What a test does to a cluster:
+// Any Kafka client can connect to [Cluster.Addresses]. [Cluster.Client] and [Cluster.Admin] return
+// preconfigured franz-go clients. Broker IDs start at 1. A [Cluster] provides:
+//   - Broker faults: Stop, Kill, PowerLoss, Restart, Pause and Resume.
+//   - Storage faults: FillDisk, CorruptTail and InjectHangingTransaction.
+//   - Network faults: Partition, Isolate, Heal, DelayResponses, DelayPeerTraffic, DropRequests and
+//     DropResponses.
+//   - Reproducible random faults: InjectRandomFaults.
+//   - Request interception, compatible with kfake: Control and ControlKey.
+//   - Clock control: AdvanceTime and SkewClock.
+//   - Leadership: LeaderOf, MoveLeader and CoordinatorOf.
+//   - Waits, which fail the test with the last observed state on timeout: AwaitInSync, AwaitGroup
+//     and AwaitLag.
+//   - Assertions: CheckAcknowledged, CheckReplicasEqual and CheckNoLeaks.
 //
-//   - faults of brokers: Stop, Kill, PowerLoss and Restart; Pause and Resume; FillDisk; Hang;
-//   - faults of networks: Partition, Isolate, Heal; Slow and SlowLink; DropNext, DropNextAnswers;
-//   - all of them, drawn by a Seed: Trouble; and what only a disk does: CorruptTail;
-//   - functions that see clients' requests before the brokers do, and may answer them: Control and
-//     ControlKey, which work as kfake's;
-//   - time: Advance has everything happen that is due by then, ClockJump sets one clock wrong;
-//   - steering: LeaderOf, MoveLeader, CoordinatorOf;
-//   - waits: AwaitInSync, AwaitGroup, AwaitLag; what never comes fails the test with what was seen
-//     last;
-//   - checks: CheckAcknowledged, CheckReplicasEqual, CheckNoLeaks.
+// [Matrix] runs a test against several cluster and client configurations.
 //
-// Matrix runs a test with clusters and clients of several kinds.
+// Brokers communicate in-process and store data in memory unless [OnDisk] is set. They use
+// production defaults, except for shorter rebalance and compaction delays, fewer partitions for
+// internal topics, and replication factors that are capped at the cluster size. All goroutines,
+// files and ports are released when the test ends.
 //
-// The brokers reach each other inside the process and keep their data in memory, unless OnDisk says
-// otherwise; they begin with the settings of production but for those that only make tests slow
-// (see settings). Everything ends with the test, or at Close, and leaves no goroutine, file or port
-// behind.
-//
-// A test that fails is told what was done to the cluster, the last lines of each broker's log, and
-// the command that repeats it with the same Seed. Longer logs and the status of each broker are in
-// the test's ArtifactDir, which go test -artifacts keeps.
+// If the test fails, the cluster logs the injected faults, the tail of each broker's log and a
+// command that reruns the test with the same [Seed]. It writes longer logs and each broker's status
+// to the test's ArtifactDir, which go test -artifacts preserves.
 package troupetest

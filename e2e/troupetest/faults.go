@@ -12,171 +12,172 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// Partition cuts the network between two brokers, both ways. Clients still reach both.
+// Partition blocks traffic between brokers a and b in both directions until [Cluster.Heal]. Clients
+// can still reach both.
 func (c *Cluster) Partition(a, b int) {
 	c.t.Helper()
-	c.note("Partition", a, b)
-	c.cut(a, b)
+	c.recordEvent("Partition", a, b)
+	c.disconnectPair(a, b)
 }
 
-func (c *Cluster) cut(a, b int) {
+func (c *Cluster) disconnectPair(a, b int) {
 	c.t.Helper()
-	from, to := metadata.NodeID(c.node(a).id), metadata.NodeID(c.node(b).id)
+	from, to := metadata.NodeID(c.nodeByID(a).id), metadata.NodeID(c.nodeByID(b).id)
 	c.network.Cut(from, to)
 	c.network.Cut(to, from)
 }
 
-// Isolate cuts a broker off from all others. Clients still reach it.
+// Isolate blocks traffic between a broker and all of its peers until [Cluster.Heal]. Clients can
+// still reach it.
 func (c *Cluster) Isolate(id int) {
 	c.t.Helper()
-	c.note("Isolate", id)
-	c.cutOff(id)
+	c.recordEvent("Isolate", id)
+	c.disconnectFromPeers(id)
 }
 
-func (c *Cluster) cutOff(id int) {
+func (c *Cluster) disconnectFromPeers(id int) {
 	c.t.Helper()
 	for other := range c.nodes {
 		if other+1 != id {
-			c.cut(id, other+1)
+			c.disconnectPair(id, other+1)
 		}
 	}
 }
 
-// Heal ends all that Partition and Isolate have cut.
+// Heal removes all network partitions created by Partition and Isolate.
 func (c *Cluster) Heal() {
-	c.note("Heal")
+	c.recordEvent("Heal")
 	for _, m := range c.nodes {
 		c.network.Rejoin(metadata.NodeID(m.id))
 	}
 	for _, m := range c.nodes {
-		if m.gate.isShut() {
-			c.cutOff(m.id) // it is paused, which Resume ends
+		if m.gate.isPaused() {
+			c.disconnectFromPeers(m.id) // paused brokers stay isolated until Resume
 		}
 	}
 }
 
-// Pause has a broker stand still, as a process that is stopped or a machine that hangs: it answers
-// neither clients nor other brokers, and closes no connection. Resume has it go on.
+// Pause simulates a frozen process until [Cluster.Resume]. The broker responds to neither clients
+// nor peers, but leaves client connections open.
 func (c *Cluster) Pause(id int) {
 	c.t.Helper()
-	c.note("Pause", id)
-	c.node(id).gate.shut()
-	c.cutOff(id)
+	c.recordEvent("Pause", id)
+	c.nodeByID(id).gate.pause()
+	c.disconnectFromPeers(id)
 }
 
-// Resume ends Pause, and what Partition has cut around the broker.
+// Resume undoes [Cluster.Pause] and also removes the network partitions that involve the broker.
 func (c *Cluster) Resume(id int) {
 	c.t.Helper()
-	c.note("Resume", id)
-	m := c.node(id)
-	m.gate.open()
+	c.recordEvent("Resume", id)
+	m := c.nodeByID(id)
+	m.gate.resume()
 	c.network.Rejoin(metadata.NodeID(m.id))
 	for _, other := range c.nodes {
-		if other != m && other.gate.isShut() {
-			c.cut(id, other.id)
+		if other != m && other.gate.isPaused() {
+			c.disconnectPair(id, other.id)
 		}
 	}
 }
 
-// errPower is what a disk without power says to whoever writes.
-var errPower = errors.New("troupetest: the power is gone")
+// errPowerLoss is returned by writes during a simulated power loss.
+var errPowerLoss = errors.New("troupetest: simulated power loss")
 
-// PowerLoss takes a broker's power: at once nothing of it reaches the disk any more, and it ends.
-// What it has acknowledged is there when it is started again by Restart, and nothing that was still
-// on its way to the disk.
+// PowerLoss immediately blocks a broker's disk writes and stops it. After [Cluster.Restart],
+// acknowledged records are present and writes that had not reached the disk are lost.
 func (c *Cluster) PowerLoss(id int) {
 	c.t.Helper()
-	c.note("PowerLoss", id)
-	m := c.node(id)
-	m.dying.Store(true)
-	m.unpower(errPower)
+	c.recordEvent("PowerLoss", id)
+	m := c.nodeByID(id)
+	m.expectFatal.Store(true)
+	m.setWriteError(errPowerLoss)
 	if b := m.broker; b != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 		defer cancel()
-		_ = b.Kill(ctx) // it ends over its disk, which is what it says
+		_ = b.Kill(ctx) // a disk error is expected
 		if ctx.Err() != nil {
-			c.t.Fatalf("troupetest: node %d does not end without power", id)
+			c.t.Fatalf("troupetest: node %d did not stop after power loss", id)
 		}
 		m.image, m.broker = b.Node().Image(), nil
 	}
 	if m.store != nil {
 		m.store.Crash()
 	}
-	m.unpower(nil)
-	m.dying.Store(false)
+	m.setWriteError(nil)
+	m.expectFatal.Store(false)
 }
 
-// unpower has the broker's disk refuse whatever is written from now on, nil ends that.
-func (m *member) unpower(err error) {
+// setWriteError causes all subsequent store writes to fail. A nil error restores them.
+func (m *testNode) setWriteError(err error) {
 	m.faults.Unpower(err != nil)
 	if m.store != nil {
 		m.store.Fail(err)
 	}
 }
 
-// gate is what requests of clients pass on their way to a broker. The zero value is open.
-type gate struct {
-	mu     sync.Mutex
-	closed chan struct{} // nil while it is open; closed when it opens again
+// pauseGate blocks client requests while a broker is paused. The zero value is not paused.
+type pauseGate struct {
+	mu      sync.Mutex
+	resumed chan struct{} // nil unless paused; closed on resume
 }
 
-func (g *gate) shut() {
+func (g *pauseGate) pause() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.closed == nil {
-		g.closed = make(chan struct{})
+	if g.resumed == nil {
+		g.resumed = make(chan struct{})
 	}
 }
 
-func (g *gate) open() {
+func (g *pauseGate) resume() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.closed != nil {
-		close(g.closed)
-		g.closed = nil
+	if g.resumed != nil {
+		close(g.resumed)
+		g.resumed = nil
 	}
 }
 
-func (g *gate) isShut() bool {
+func (g *pauseGate) isPaused() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.closed != nil
+	return g.resumed != nil
 }
 
-// pass returns once the gate is open.
-func (g *gate) pass() {
+// waitWhilePaused blocks until the broker is not paused.
+func (g *pauseGate) waitWhilePaused() {
 	g.mu.Lock()
-	closed := g.closed
+	resumed := g.resumed
 	g.mu.Unlock()
-	if closed != nil {
-		<-closed
+	if resumed != nil {
+		<-resumed
 	}
 }
 
-// gated is a broker's handler behind its gate.
-type gated struct {
+// pausableHandler blocks requests at a pauseGate before handling them.
+type pausableHandler struct {
 	server.Handler
-	gate *gate
+	gate *pauseGate
 }
 
 // Handle implements server.Handler.
-func (h gated) Handle(r *server.Request, p *server.Pending) {
-	h.gate.pass()
+func (h pausableHandler) Handle(r *server.Request, p *server.Pending) {
+	h.gate.waitWhilePaused()
 	h.Handler.Handle(r, p)
 }
 
-// behind is a world whose clients come through a gate.
-func behind(w node.Env, g *gate) node.Env {
-	inside := w
-	inside.Server = func(o server.Options) (node.Server, error) {
-		o.Handler = gated{o.Handler, g}
+// withPauseGate returns a copy of w whose client requests pass through g.
+func withPauseGate(w node.Env, g *pauseGate) node.Env {
+	wrapped := w
+	wrapped.Server = func(o server.Options) (node.Server, error) {
+		o.Handler = pausableHandler{o.Handler, g}
 		return w.Server(o)
 	}
-	return inside
+	return wrapped
 }
 
-// world is where a broker keeps its data, and the store if that is in memory.
-func world(onDisk bool) (node.Env, *memory.Store) {
+// newStorageEnv returns a disk-backed environment, or an in-memory environment and its store.
+func newStorageEnv(onDisk bool) (node.Env, *memory.Store) {
 	if onDisk {
 		return node.DefaultEnv(), nil
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// load writes to a topic until stop is called, which returns what was acknowledged.
-func load(client *kgo.Client, topic string) (stop func() []*kgo.Record) {
+// startProducing produces to a topic until stop is called. stop returns the acknowledged records.
+func startProducing(client *kgo.Client, topic string) (stop func() []*kgo.Record) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan []*kgo.Record)
 	go func() {
@@ -30,11 +30,10 @@ func load(client *kgo.Client, topic string) (stop func() []*kgo.Record) {
 	return func() []*kgo.Record { cancel(); return <-done }
 }
 
-// Whatever is done to one broker of three at a time, what was acknowledged is there, and the
-// replicas come to be equal.
+// Faults on one of three brokers at a time lose no acknowledged records, and the replicas converge.
 func TestFaults(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 3))
-	stop := load(c.Client(kgo.ProducerLinger(0)), "t")
+	stop := startProducing(c.Client(kgo.ProducerLinger(0)), "t")
 	c.PowerLoss(c.LeaderOf("t", 0))
 	c.LeaderOf("t", 0)
 	for id := 1; id <= 3; id++ {
@@ -42,8 +41,8 @@ func TestFaults(t *testing.T) {
 	}
 	c.AwaitInSync("t", 3)
 
-	alone := c.LeaderOf("t", 1)
-	c.Isolate(alone)
+	isolated := c.LeaderOf("t", 1)
+	c.Isolate(isolated)
 	produce(t, c.Client(), "t", 0, 10)
 	c.Heal()
 	c.AwaitInSync("t", 3)
@@ -55,57 +54,57 @@ func TestFaults(t *testing.T) {
 
 	acknowledged := stop()
 	if len(acknowledged) == 0 {
-		t.Fatal("nothing was acknowledged")
+		t.Fatal("no records were acknowledged")
 	}
 	c.CheckAcknowledged(acknowledged...)
 	c.CheckReplicasEqual()
 }
 
-// Whatever a seed has befall the brokers, a producer writes nothing twice and nothing is missing.
-func TestTrouble(t *testing.T) {
+// Random faults neither lose nor duplicate the records of an idempotent producer.
+func TestInjectRandomFaults(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1), troupetest.Seed(1))
-	stop := load(c.Client(kgo.ProducerLinger(0)), "t")
-	c.Trouble(5)
+	stop := startProducing(c.Client(kgo.ProducerLinger(0)), "t")
+	c.InjectRandomFaults(5)
 	acknowledged := stop()
 	c.CheckAcknowledged(acknowledged...)
-	if n := ends(t, c, "t"); n > int64(len(acknowledged))+1 { // of the last one nobody heard
-		t.Errorf("%d records are there, %d were acknowledged", n, len(acknowledged))
+	if n := sumEndOffsets(t, c, "t"); n > int64(len(acknowledged))+1 { // the last record may be unacknowledged
+		t.Errorf("got %d records, want the %d acknowledged and at most one more", n, len(acknowledged))
 	}
 	c.CheckReplicasEqual()
 }
 
-// A broker that is paused answers nobody, and goes on with what it was asked.
+// A paused broker does not respond, and completes pending requests after Resume.
 func TestPause(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
 	client := c.Client()
 	produce(t, client, "t", 0, 1)
 	c.Pause(1)
-	answered := make(chan error, 1)
+	produced := make(chan error, 1)
 	go func() {
-		answered <- client.ProduceSync(context.Background(), &kgo.Record{Topic: "t", Value: []byte("late")}).FirstErr()
+		produced <- client.ProduceSync(context.Background(), &kgo.Record{Topic: "t", Value: []byte("late")}).FirstErr()
 	}()
 	select {
-	case err := <-answered:
-		t.Fatalf("a paused broker answers: %v", err)
+	case err := <-produced:
+		t.Fatalf("paused broker responded: %v", err)
 	case <-time.After(100 * time.Millisecond):
 	}
 	c.Resume(1)
-	if err := <-answered; err != nil {
+	if err := <-produced; err != nil {
 		t.Fatal(err)
 	}
 	c.Pause(1)
-	c.Restart(1) // which ends the pause
+	c.Restart(1) // also cancels the pause
 	consume(t, c.Client(kgo.ConsumeTopics("t"), fromStart), 2)
 }
 
-func TestSteering(t *testing.T) {
+func TestMoveLeaderAndAwaitGroup(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	c.AwaitInSync("t", 3)
 	for range 2 {
 		next := c.LeaderOf("t", 0)%3 + 1
 		c.MoveLeader("t", 0, next)
 		if got := c.LeaderOf("t", 0); got != next {
-			t.Errorf("node %d leads, not %d", got, next)
+			t.Errorf("got leader %d, want %d", got, next)
 		}
 	}
 	produce(t, c.Client(), "t", 0, 10)
@@ -113,23 +112,23 @@ func TestSteering(t *testing.T) {
 	consume(t, member, 10)
 	c.AwaitGroup("g", "Stable", 1)
 	consumed := make(chan struct{})
-	// what was polled is committed by the next poll
+	// The next poll makes the previous records eligible for auto-commit.
 	go func() { defer close(consumed); member.PollFetches(within(t)) }()
 	c.AwaitLag("g", 0)
 	if id := c.CoordinatorOf("g"); id < 1 || id > 3 {
-		t.Errorf("node %d coordinates", id)
+		t.Errorf("got coordinator %d, want 1 to 3", id)
 	}
 	member.Close()
 	<-consumed
 	c.AwaitGroup("g", "Empty", 0)
 }
 
-// A program that wants three replicas is tested with one broker, which says so.
-func TestReplicasAreAsManyAsThereAreBrokers(t *testing.T) {
+// A single broker accepts a replication factor of 3 and reports that it reduced it.
+func TestReplicationFactorClampedToClusterSize(t *testing.T) {
 	c := troupetest.Start(t)
-	made, err := kadm.NewClient(c.Client()).CreateTopic(within(t), 1, 3, nil, "t")
-	if err := errors.Join(err, made.Err); err != nil || made.ReplicationFactor != 1 || made.ErrMessage == "" {
-		t.Errorf("%+v, %v", made, err)
+	created, err := kadm.NewClient(c.Client()).CreateTopic(within(t), 1, 3, nil, "t")
+	if err := errors.Join(err, created.Err); err != nil || created.ReplicationFactor != 1 || created.ErrMessage == "" {
+		t.Errorf("%+v, %v", created, err)
 	}
 	produce(t, c.Client(), "t", 0, 1)
 }

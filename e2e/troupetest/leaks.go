@@ -10,80 +10,81 @@ import (
 	"time"
 )
 
-// CheckNoLeaks ends the cluster as Close does, and fails the test if anything is left of it: if a
-// broker still holds requests, fetches or memory for clients when all clients are gone, or if a
-// goroutine of the brokers outlives them. Clients that the cluster has not made are to be closed
-// before. Other tests may run meanwhile: only the goroutines of this cluster count.
+// CheckNoLeaks closes the cluster and fails the test if a broker retains requests, fetches or
+// memory after all clients have disconnected, or if a broker goroutine outlives the cluster. First
+// close any clients that the cluster did not create. Only this cluster's goroutines are checked, so
+// other tests can run in parallel.
 func (c *Cluster) CheckNoLeaks() {
 	c.t.Helper()
-	c.clients.close()
-	c.checkGivenBack()
+	c.clients.closeAll()
+	c.checkNothingInFlight()
 	c.Close()
-	if left := c.remains(c.goroutines); left != "" {
-		c.t.Errorf("troupetest: goroutines have outlived the cluster:\n%s", left)
+	if leaked := c.pollUntilEmpty(c.goroutineStacks); leaked != "" {
+		c.t.Errorf("troupetest: goroutines leaked after cluster shutdown:\n%s", leaked)
 	}
 }
 
-// audited has every cluster look, when it is closed, whether its brokers have given back all that
-// they took for clients. It is how Troupe's own tests ask that of all their clusters.
-var audited = os.Getenv("TROUPETEST_LEDGER") == "1"
+// checkInFlightOnClose enables the in-flight resource check in every Close. Troupe's own test suite
+// sets it.
+var checkInFlightOnClose = os.Getenv("TROUPETEST_LEDGER") == "1"
 
-// audit looks, if all clusters are to.
-func (c *Cluster) audit() {
+// maybeCheckInFlight runs the in-flight check if it is enabled and the test has not failed.
+func (c *Cluster) maybeCheckInFlight() {
 	c.t.Helper()
-	if audited && !c.t.Failed() {
-		c.checkGivenBack()
+	if checkInFlightOnClose && !c.t.Failed() {
+		c.checkNothingInFlight()
 	}
 }
 
-// checkGivenBack fails the test if a broker that runs has something in flight and no client. Where
-// one of the test's functions sleeps over a request, that request is.
-func (c *Cluster) checkGivenBack() {
+// checkNothingInFlight fails the test if a running broker still holds client resources. It is
+// skipped while a control function sleeps, because that request is legitimately in flight.
+func (c *Cluster) checkNothingInFlight() {
 	c.t.Helper()
-	if c.controls.asleep.Load() > 0 {
+	if c.controls.sleeping.Load() > 0 {
 		return
 	}
 	for _, m := range c.nodes {
-		if m.broker == nil || m.gate.isShut() {
+		if m.broker == nil || m.gate.isPaused() {
 			continue
 		}
-		if left := c.remains(m.inFlight); left != "" {
-			c.t.Errorf("troupetest: node %d has something in flight, and no client: %s", m.id, left)
+		if leaked := c.pollUntilEmpty(m.describeInFlight); leaked != "" {
+			c.t.Errorf("troupetest: node %d has in-flight resources after all clients closed: %s", m.id, leaked)
 		}
 	}
 }
 
-// inFlight is what a broker holds for clients.
-func (m *member) inFlight() string { return m.broker.Node().Ledger().Read().Outstanding() }
+// describeInFlight formats the broker's nonzero in-flight counters.
+func (m *testNode) describeInFlight() string { return m.broker.Node().Ledger().Read().Outstanding() }
 
-// goneWithin is how long what is about to end may need for that, on a busy machine.
-const goneWithin = 60 * time.Second
+// defaultLeakTimeout is the time allowed for releasing resources on a busy machine.
+const defaultLeakTimeout = 60 * time.Second
 
-// remains is what is still left when it has had its time, empty as soon as nothing is.
-func (c *Cluster) remains(left func() string) string {
-	for until := time.Now().Add(c.options.goneWithin); ; <-time.After(look) {
-		if still := left(); still == "" || time.Now().After(until) {
-			return still
+// pollUntilEmpty calls describe until it returns "" or the leak timeout expires, and returns the
+// last result.
+func (c *Cluster) pollUntilEmpty(describe func() string) string {
+	for deadline := time.Now().Add(c.options.leakTimeout); ; <-time.After(pollInterval) {
+		if remaining := describe(); remaining == "" || time.Now().After(deadline) {
+			return remaining
 		}
 	}
 }
 
-// labelKey is that of the profiler's label by which the goroutines of a cluster are known: a
-// goroutine has the labels of the one that started it.
+// labelKey is the pprof label that identifies a cluster's goroutines. Goroutines inherit their
+// parent's labels.
 const labelKey = "troupetest"
 
-func (c *Cluster) label() string { return fmt.Sprintf("%p", c) }
+func (c *Cluster) pprofLabel() string { return fmt.Sprintf("%p", c) }
 
-// labelled calls a function whose goroutines are the cluster's.
-func (c *Cluster) labelled(f func()) {
-	pprof.Do(context.Background(), pprof.Labels(labelKey, c.label()), func(context.Context) { f() })
+// runWithLabel calls f with the cluster's pprof label.
+func (c *Cluster) runWithLabel(f func()) {
+	pprof.Do(context.Background(), pprof.Labels(labelKey, c.pprofLabel()), func(context.Context) { f() })
 }
 
-// goroutines are the stacks of those that are the cluster's.
-func (c *Cluster) goroutines() string {
-	var all strings.Builder
-	_ = pprof.Lookup("goroutine").WriteTo(&all, 1) // a Builder takes everything
-	own := fmt.Sprintf("%q:%q", labelKey, c.label())
-	stacks := slices.DeleteFunc(strings.Split(all.String(), "\n\n"), func(s string) bool { return !strings.Contains(s, own) })
+// goroutineStacks returns the stacks of the goroutines with the cluster's label.
+func (c *Cluster) goroutineStacks() string {
+	var profile strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // writes to a Builder cannot fail
+	label := fmt.Sprintf("%q:%q", labelKey, c.pprofLabel())
+	stacks := slices.DeleteFunc(strings.Split(profile.String(), "\n\n"), func(s string) bool { return !strings.Contains(s, label) })
 	return strings.Join(stacks, "\n\n")
 }

@@ -11,51 +11,51 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 )
 
-// failing is a test that may fail, within one that looks at what it says.
-type failing struct {
+// recordingTB records failures and output instead of failing the enclosing test.
+type recordingTB struct {
 	testing.TB
-	said   strings.Builder
-	failed bool
-	ends   []func()
+	output   strings.Builder
+	failed   bool
+	cleanups []func()
 }
 
-// mayFail makes one, which ends with the test at the latest.
-func mayFail(t *testing.T) *failing {
-	f := &failing{TB: t}
-	t.Cleanup(f.end)
+// newRecordingTB returns a recordingTB whose cleanups run at the latest when t ends.
+func newRecordingTB(t *testing.T) *recordingTB {
+	f := &recordingTB{TB: t}
+	t.Cleanup(f.runCleanups)
 	return f
 }
 
-func (f *failing) Logf(format string, args ...any) { fmt.Fprintf(&f.said, format+"\n", args...) }
+func (f *recordingTB) Logf(format string, args ...any) { fmt.Fprintf(&f.output, format+"\n", args...) }
 
-func (f *failing) Errorf(format string, args ...any) {
+func (f *recordingTB) Errorf(format string, args ...any) {
 	f.failed = true
 	f.Logf(format, args...)
 }
 
-func (f *failing) Failed() bool { return f.failed }
+func (f *recordingTB) Failed() bool { return f.failed }
 
-func (f *failing) Cleanup(end func()) { f.ends = append(f.ends, end) }
+func (f *recordingTB) Cleanup(cleanup func()) { f.cleanups = append(f.cleanups, cleanup) }
 
-func (f *failing) end() {
-	for _, end := range slices.Backward(f.ends) {
-		end()
+func (f *recordingTB) runCleanups() {
+	for _, cleanup := range slices.Backward(f.cleanups) {
+		cleanup()
 	}
-	f.ends = nil
+	f.cleanups = nil
 }
 
-func outlives(release <-chan struct{}) { <-release }
+func leakGoroutine(release <-chan struct{}) { <-release }
 
-// What a broker does not give back is found, and so is a goroutine that it has started and that
-// goes on; in that cluster, and not in one beside it.
-func TestLeaksAreFound(t *testing.T) {
-	f, release := mayFail(t), make(chan struct{})
+// CheckNoLeaks detects unreleased resources and leaked goroutines, and only those of its own
+// cluster.
+func TestCheckNoLeaksDetectsLeaks(t *testing.T) {
+	f, release := newRecordingTB(t), make(chan struct{})
 	defer close(release)
-	c := Start(f, func(o *options) { o.goneWithin = 0 })
+	c := Start(f, func(o *options) { o.leakTimeout = 0 })
 	c.Broker(1).Node().Ledger().Acquire(inflight.InstanceBytes, 7)
 	c.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.DropControl()
-		go outlives(release)
+		go leakGoroutine(release)
 		return nil, nil, false
 	})
 	if _, err := c.Admin().ListTopics(t.Context()); err != nil {
@@ -63,9 +63,9 @@ func TestLeaksAreFound(t *testing.T) {
 	}
 	Start(t).CheckNoLeaks()
 	c.CheckNoLeaks()
-	for _, want := range []string{"node 1 has something in flight", "instance_bytes=", "troupetest.outlives"} {
-		if !strings.Contains(f.said.String(), want) {
-			t.Errorf("nothing is said of %q:\n%s", want, &f.said)
+	for _, want := range []string{"node 1 has in-flight resources", "instance_bytes=", "troupetest.leakGoroutine"} {
+		if !strings.Contains(f.output.String(), want) {
+			t.Errorf("output does not contain %q:\n%s", want, &f.output)
 		}
 	}
 }

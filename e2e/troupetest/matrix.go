@@ -8,61 +8,61 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Variant is a way in which a cluster, or its clients, can be.
+// Variant is a named cluster or client configuration for [Matrix].
 type Variant struct {
-	Name    string // of the subtest; empty: it is not named
+	Name    string // component of the subtest name; may be empty
 	Options []Option
 }
 
-// Axis are variants of one thing. A test of a Matrix runs with each.
+// Axis is one dimension of a [Matrix]: a list of alternative variants.
 type Axis []Variant
 
-// Matrix runs a test with a cluster of its own for every combination of variants, one of each axis:
+// Matrix runs test as a subtest, with a new cluster, for every combination of one variant per axis:
 //
 //	troupetest.Matrix(t, test, troupetest.Always(troupetest.Topic("t", 3)),
 //		troupetest.OverNodes(1, 3), troupetest.OverCodecs("none", "zstd"))
 //
-// The subtests are called after their variants, such as nodes=3,codec=zstd.
+// Subtests are named after their variants, for example nodes=3,codec=zstd.
 func Matrix(t *testing.T, test func(*testing.T, *Cluster), axes ...Axis) {
 	t.Helper()
-	for _, v := range combined(axes) {
+	for _, v := range cartesianProduct(axes) {
 		t.Run(v.Name, func(t *testing.T) { test(t, Start(t, v.Options...)) })
 	}
 }
 
-// combined are all combinations, the last axis changing first.
-func combined(axes []Axis) []Variant {
-	all := []Variant{{}}
+// cartesianProduct returns all combinations of variants. The last axis varies fastest.
+func cartesianProduct(axes []Axis) []Variant {
+	variants := []Variant{{}}
 	for _, axis := range axes {
-		var more []Variant
-		for _, before := range all {
+		var extended []Variant
+		for _, prefix := range variants {
 			for _, v := range axis {
-				more = append(more, Variant{
-					Name:    strings.Trim(before.Name+","+v.Name, ","),
-					Options: append(before.Options[:len(before.Options):len(before.Options)], v.Options...),
+				extended = append(extended, Variant{
+					Name:    strings.Trim(prefix.Name+","+v.Name, ","),
+					Options: append(prefix.Options[:len(prefix.Options):len(prefix.Options)], v.Options...),
 				})
 			}
 		}
-		all = more
+		variants = extended
 	}
-	return all
+	return variants
 }
 
-// Always are options of all clusters of a Matrix.
+// Always returns an axis that applies the options to every cluster of a [Matrix].
 func Always(options ...Option) Axis { return Axis{{Options: options}} }
 
-// OverNodes has clusters of so many brokers each.
+// OverNodes returns an axis that varies the number of brokers.
 func OverNodes(counts ...int) Axis {
-	return over("nodes", counts, func(n int) Option { return Nodes(n) })
+	return newAxis("nodes", counts, func(n int) Option { return Nodes(n) })
 }
 
-// OverVersions has brokers that pass for those of releases of Kafka: see AsVersion.
-func OverVersions(releases ...string) Axis { return over("version", releases, AsVersion) }
+// OverVersions returns an axis that varies the emulated Kafka release. See [KafkaVersion].
+func OverVersions(releases ...string) Axis { return newAxis("version", releases, KafkaVersion) }
 
-// OverAcks has clients that wait for no acknowledgement (0), that of the leader (1), or that of all
-// replicas in sync (-1). Only the last are idempotent.
+// OverAcks returns an axis that varies the producer's acks setting: 0 (none), 1 (leader) or -1
+// (all). Only -1 enables idempotence. It panics on other values.
 func OverAcks(acks ...int) Axis {
-	return over("acks", acks, func(acks int) Option {
+	return newAxis("acks", acks, func(acks int) Option {
 		switch acks {
 		case 0:
 			return ClientOptions(kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
@@ -71,29 +71,30 @@ func OverAcks(acks ...int) Axis {
 		case -1:
 			return ClientOptions(kgo.RequiredAcks(kgo.AllISRAcks()))
 		}
-		panic(fmt.Sprintf("troupetest: acks are 0, 1 or -1, not %d", acks))
+		panic(fmt.Sprintf("troupetest: invalid acks value %d: must be 0, 1 or -1", acks))
 	})
 }
 
-// codecs are Kafka's, by its names.
+// codecs maps Kafka's compression type names to codecs.
 var codecs = map[string]kgo.CompressionCodec{
 	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
-// OverCodecs has clients that compress by one of none, gzip, snappy, lz4 and zstd.
+// OverCodecs returns an axis that varies the producer's compression codec: none, gzip, snappy, lz4
+// or zstd. It panics on other names.
 func OverCodecs(names ...string) Axis {
-	return over("codec", names, func(name string) Option {
+	return newAxis("codec", names, func(name string) Option {
 		codec, ok := codecs[name]
 		if !ok {
-			panic(fmt.Sprintf("troupetest: there is no codec %q", name))
+			panic(fmt.Sprintf("troupetest: unknown codec %q: must be none, gzip, snappy, lz4 or zstd", name))
 		}
 		return ClientOptions(kgo.ProducerBatchCompression(codec))
 	})
 }
 
-func over[V any](what string, values []V, option func(V) Option) (a Axis) {
+func newAxis[V any](label string, values []V, option func(V) Option) (a Axis) {
 	for _, v := range values {
-		a = append(a, Variant{fmt.Sprintf("%s=%v", what, v), []Option{option(v)}})
+		a = append(a, Variant{fmt.Sprintf("%s=%v", label, v), []Option{option(v)}})
 	}
 	return a
 }

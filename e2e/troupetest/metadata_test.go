@@ -23,17 +23,17 @@ func TestTheMetadataGoesOnWithoutADamagedReplica(t *testing.T) {
 	}
 	c.AwaitInSync("t", 2)
 	c.Kill(2)
-	m := c.node(2)
+	m := c.nodeByID(2)
 	for _, r := range m.image.Meta.Replicas {
 		if r.Node == 2 {
-			err = m.corrupt(r.ID)
+			err = m.corruptLastEntry(r.ID)
 		}
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.start(m)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c.startNode(m)
+	ctx, cancel := context.WithTimeout(t.Context(), operationTimeout)
 	defer cancel()
 	left := c.Broker(1).Node()
 	for failed := errors.New("not tried"); failed != nil; <-time.After(50 * time.Millisecond) {

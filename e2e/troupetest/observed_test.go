@@ -55,7 +55,7 @@ func TestSurvivorsAreReady(t *testing.T) {
 		clear(reasons)
 		for id := 3; id <= 5; id++ {
 			leaderless += c.Broker(id).Node().Status().Leaderless
-			if err := c.Broker(id).Unready(); err != nil {
+			if err := c.Broker(id).CheckReady(); err != nil {
 				reasons[id] = err
 			}
 		}
@@ -79,7 +79,7 @@ func TestANodeIsReadyThatLacksTheReplicasOfOthers(t *testing.T) {
 	var reason error
 	if !soon(t, func() bool {
 		damaged, whole = c.Broker(1).Node().Status(), c.Broker(3).Node().Status()
-		reason = c.Broker(3).Unready()
+		reason = c.Broker(3).CheckReady()
 		return damaged.Quarantined == 1 && whole.Leaderless == 1 && reason == nil
 	}) {
 		t.Errorf("the node is not ready: %v\n%+v\nbeside\n%+v", reason, whole, damaged)

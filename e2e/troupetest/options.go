@@ -10,32 +10,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Option is how a cluster is to be.
+// Option configures a cluster. Pass options to [Start].
 type Option func(*options)
 
 type options struct {
-	nodes    int
-	topics   []topic
-	settings map[string]string
-	disk     bool
-	release  string // of Kafka; empty: the newest
+	nodes        int
+	topics       []topicSpec
+	settings     map[string]string
+	onDisk       bool
+	kafkaVersion string // empty for the latest release
 
-	listeners []string // besides PLAINTEXT
-	client    []kgo.Opt
-	seed      uint64 // of Trouble
+	listeners  []string // in addition to PLAINTEXT
+	clientOpts []kgo.Opt
+	seed       uint64 // for InjectRandomFaults
 
-	goneWithin time.Duration // what is there for longer has leaked
+	leakTimeout time.Duration // resources held for longer count as leaked
 }
 
-type topic struct {
+type topicSpec struct {
 	name       string
 	partitions int32
 }
 
-// settings are those of every broker that are not the defaults: waits that serve a group or a
-// topic of production, and only make a test slow; and a program that asks for three replicas is
-// tested with one broker, too.
-var settings = map[string]string{
+// defaultSettings overrides production defaults that would slow tests down. It also lets an
+// application that requests three replicas run against one broker.
+var defaultSettings = map[string]string{
 	"group.initial.rebalance.delay.ms":         "0",
 	"group.streams.initial.rebalance.delay.ms": "0",
 	"log.cleaner.backoff.ms":                   "100",
@@ -44,55 +43,57 @@ var settings = map[string]string{
 	"transaction.state.log.num.partitions":     "4",
 }
 
-// seedVariable names the seed of clusters that have no option Seed.
-const seedVariable = "TROUPETEST_SEED"
+// seedEnvVar names the environment variable that provides the default seed.
+const seedEnvVar = "TROUPETEST_SEED"
 
-func optionsOf(all []Option) (options, error) {
-	o := options{nodes: 1, settings: maps.Clone(settings), seed: uint64(time.Now().UnixNano()), goneWithin: goneWithin}
-	if seed := os.Getenv(seedVariable); seed != "" {
+func resolveOptions(opts []Option) (options, error) {
+	o := options{nodes: 1, settings: maps.Clone(defaultSettings), seed: uint64(time.Now().UnixNano()), leakTimeout: defaultLeakTimeout}
+	if seed := os.Getenv(seedEnvVar); seed != "" {
 		var err error
 		if o.seed, err = strconv.ParseUint(seed, 10, 64); err != nil {
-			return o, fmt.Errorf("%s is a whole number, and not %q", seedVariable, seed)
+			return o, fmt.Errorf("%s must be an unsigned integer, got %q", seedEnvVar, seed)
 		}
 	}
-	for _, option := range all {
+	for _, option := range opts {
 		option(&o)
 	}
 	return o, nil
 }
 
-// Nodes is how many brokers there are, one by default.
+// Nodes sets the number of brokers. The default is 1.
 func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
 
-// Topic makes a topic before the test begins, with replicas on three brokers, or on all if there
-// are fewer.
+// Topic creates a topic at startup. Its replication factor is 3, or the number of brokers if that
+// is smaller.
 func Topic(name string, partitions int32) Option {
-	return func(o *options) { o.topics = append(o.topics, topic{name, partitions}) }
+	return func(o *options) { o.topics = append(o.topics, topicSpec{name, partitions}) }
 }
 
-// Setting sets one of Kafka's broker settings by Kafka's name, on every broker.
+// Setting sets a Kafka broker configuration property, such as "log.retention.ms", on every broker.
 func Setting(name, value string) Option { return func(o *options) { o.settings[name] = value } }
 
-// Listener adds a listener to every broker, beside the plain one that the cluster's own clients
-// use: SSL, SASL_SSL, or a name of your own with listener.security.protocol.map. What it needs is
-// set by Setting.
+// Listener adds a listener to every broker, in addition to the PLAINTEXT listener that
+// [Cluster.Client] uses. The name is a security protocol, such as SSL or SASL_SSL, or a name from
+// listener.security.protocol.map. Configure the listener with [Setting] and connect to
+// [Cluster.ListenerAddresses].
 func Listener(name string) Option {
 	return func(o *options) { o.listeners = append(o.listeners, name) }
 }
 
-// AsVersion has the brokers tell clients that they speak what those of a release of Kafka do, such
-// as 2.8 or 3.9, and refuse what is newer: a client works with them as it would with that release.
-func AsVersion(release string) Option { return func(o *options) { o.release = release } }
+// KafkaVersion restricts the brokers to the API versions of a Kafka release, such as "2.8" or
+// "3.9". They advertise only those versions and reject newer requests.
+func KafkaVersion(release string) Option { return func(o *options) { o.kafkaVersion = release } }
 
-// ClientOptions are options of every client that the cluster makes, before its own.
-func ClientOptions(all ...kgo.Opt) Option {
-	return func(o *options) { o.client = append(o.client, all...) }
+// ClientOptions sets default options for [Cluster.Client] and [Cluster.Admin]. Options passed to
+// those methods take precedence.
+func ClientOptions(opts ...kgo.Opt) Option {
+	return func(o *options) { o.clientOpts = append(o.clientOpts, opts...) }
 }
 
-// Seed is what Trouble draws its faults by: the same ones each time. Without it the seed is
-// what the variable TROUPETEST_SEED says, or else another one for each cluster.
+// Seed sets the random seed for [Cluster.InjectRandomFaults]. The default is the environment
+// variable TROUPETEST_SEED or, if that is unset, a new seed for each cluster.
 func Seed(n uint64) Option { return func(o *options) { o.seed = n } }
 
-// OnDisk has the brokers keep their data in directories of the test instead of in memory, synced as
-// in production. On Windows, where brokers cannot, Start skips the test.
-func OnDisk() Option { return func(o *options) { o.disk = true } }
+// OnDisk stores broker data in temporary directories, with fsync as in production, instead of in
+// memory. On Windows, which has no disk store, [Start] skips the test.
+func OnDisk() Option { return func(o *options) { o.onDisk = true } }

@@ -12,61 +12,62 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
-// note notes a call by which something is done to the cluster, for the report.
-func (c *Cluster) note(method string, args ...any) {
-	words := make([]string, len(args))
+// recordEvent adds a method call to the event history for the failure report.
+func (c *Cluster) recordEvent(method string, args ...any) {
+	formatted := make([]string, len(args))
 	for i, a := range args {
-		words[i] = fmt.Sprint(a)
+		formatted[i] = fmt.Sprint(a)
 	}
-	fmt.Fprintf(&c.events, "%8.3fs %s(%s)\n", time.Since(c.began).Seconds(), method, strings.Join(words, ", "))
+	fmt.Fprintf(&c.events, "%8.3fs %s(%s)\n", time.Since(c.startTime).Seconds(), method, strings.Join(formatted, ", "))
 }
 
-// status is how a broker is.
-type status struct {
+// nodeStatus is the broker state written to the test artifacts.
+type nodeStatus struct {
 	Running bool         `json:"Running"`
 	Paused  bool         `json:"Paused,omitempty"`
-	Unready string       `json:"Unready,omitempty"` // why clients should not come
+	Unready string       `json:"Unready,omitempty"` // readiness error, if any
 	Status  *node.Status `json:"Status,omitempty"`
 }
 
-// noteStatus notes how a broker is, if it runs.
-func (m *member) noteStatus() {
+// captureStatus saves the broker's status if it is running.
+func (m *testNode) captureStatus() {
 	if m.broker == nil {
 		return
 	}
-	m.status = status{Running: true, Paused: m.gate.isShut(), Status: new(m.broker.Node().Status())}
-	if err := m.broker.Unready(); err != nil {
+	m.status = nodeStatus{Running: true, Paused: m.gate.isPaused(), Status: new(m.broker.Node().Status())}
+	if err := m.broker.CheckReady(); err != nil {
 		m.status.Unready = err.Error()
 	}
 }
 
-// report tells a test that has failed what there is to know of its cluster.
-func (c *Cluster) report() {
+// reportFailure logs diagnostics for a failed test and writes its artifacts.
+func (c *Cluster) reportFailure() {
 	for _, m := range c.nodes {
-		c.t.Logf("node %d ended with:\n%s", m.id, m.log.last(shownLines))
+		c.t.Logf("node %d log tail:\n%s", m.id, m.log.lastLines(maxPrintedLines))
 	}
-	if events := c.events.last(shownLines); events != "" {
-		c.t.Logf("this was done to the cluster that began at %s:\n%s", c.began.Format("15:04:05.000"), events)
+	if events := c.events.lastLines(maxPrintedLines); events != "" {
+		c.t.Logf("cluster events since startup at %s:\n%s", c.startTime.Format("15:04:05.000"), events)
 	}
-	command := thisRun(c.t.Name(), c.options.seed).command()
+	command := currentTestRun(c.t.Name(), c.options.seed).rerunCommand()
 	if dir, err := c.writeArtifacts(command); err != nil {
-		c.t.Logf("troupetest: the artifacts were not written: %v", err)
+		c.t.Logf("troupetest: failed to write artifacts: %v", err)
 	} else {
-		c.t.Logf("logs, faults and the status of each node are in %s, which go test -artifacts keeps", dir)
+		c.t.Logf("node logs, status and fault history are in %s (preserved by go test -artifacts)", dir)
 	}
-	c.t.Logf("this runs the test again with the same seed:\n%s", command)
+	c.t.Logf("to rerun the test with the same seed:\n%s", command)
 }
 
-// writeArtifacts writes them to a directory of the cluster's own: a test may have several.
+// writeArtifacts writes diagnostics to a new subdirectory, because a test may have several
+// clusters.
 func (c *Cluster) writeArtifacts(command string) (dir string, err error) {
 	if dir, err = os.MkdirTemp(c.t.ArtifactDir(), "cluster-"); err != nil {
 		return "", err
 	}
-	files := map[string]string{"repeat.txt": command + "\n", "faults.txt": c.events.last(keptLines)}
+	files := map[string]string{"repeat.txt": command + "\n", "faults.txt": c.events.lastLines(maxRetainedLines)}
 	for _, m := range c.nodes {
-		status, _ := json.MarshalIndent(m.status, "", "  ") // it is numbers and words
+		status, _ := json.MarshalIndent(m.status, "", "  ") // plain data cannot fail to marshal
 		files[fmt.Sprintf("node-%d.json", m.id)] = string(status) + "\n"
-		files[fmt.Sprintf("node-%d.log", m.id)] = m.log.last(keptLines)
+		files[fmt.Sprintf("node-%d.log", m.id)] = m.log.lastLines(maxRetainedLines)
 	}
 	for name, text := range files {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))

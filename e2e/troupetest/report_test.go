@@ -21,18 +21,18 @@ func artifacts(t *testing.T) []string {
 // A test that fails, even after it has closed its cluster, is told all about that, and how it is
 // repeated.
 func TestAFailureLeavesArtifacts(t *testing.T) {
-	t.Setenv(seedVariable, "42")
-	f := mayFail(t)
+	t.Setenv(seedEnvVar, "42")
+	f := newRecordingTB(t)
 	c := Start(f, Nodes(3))
-	c.Slow(1, time.Millisecond)
+	c.DelayResponses(1, time.Millisecond)
 	c.Kill(2)
 	c.Pause(3)
 	c.Close()
 	f.Errorf("it fails")
-	f.end()
+	f.runCleanups()
 	dirs := artifacts(t)
 	if len(dirs) != 1 {
-		t.Fatalf("%v:\n%s", dirs, &f.said)
+		t.Fatalf("%v:\n%s", dirs, &f.output)
 	}
 	const only = " -run '^TestAFailureLeavesArtifacts$' github.com/troupe-mq/troupe/e2e/troupetest\n"
 	for name, wanted := range map[string][]string{
@@ -51,41 +51,41 @@ func TestAFailureLeavesArtifacts(t *testing.T) {
 		}
 	}
 	for _, want := range []string{"node 3 ended with", "Kill(2)", dirs[0], only} {
-		if !strings.Contains(f.said.String(), want) {
-			t.Errorf("nothing is said of %q:\n%s", want, &f.said)
+		if !strings.Contains(f.output.String(), want) {
+			t.Errorf("nothing is said of %q:\n%s", want, &f.output)
 		}
 	}
 }
 
 func TestSuccessLeavesNoArtifacts(t *testing.T) {
-	f := mayFail(t)
+	f := newRecordingTB(t)
 	Start(f)
-	f.end()
-	if dirs := artifacts(t); len(dirs) > 0 || f.said.Len() > 0 {
-		t.Errorf("%v:\n%s", dirs, &f.said)
+	f.runCleanups()
+	if dirs := artifacts(t); len(dirs) > 0 || f.output.Len() > 0 {
+		t.Errorf("%v:\n%s", dirs, &f.output)
 	}
 }
 
 // The option says what the seed is, before the environment, where it has to be a number.
 func TestWhereTheSeedIsFrom(t *testing.T) {
-	t.Setenv(seedVariable, "42")
-	if o, err := optionsOf([]Option{Seed(7)}); err != nil || o.seed != 7 {
+	t.Setenv(seedEnvVar, "42")
+	if o, err := resolveOptions([]Option{Seed(7)}); err != nil || o.seed != 7 {
 		t.Errorf("%d: %v", o.seed, err)
 	}
-	t.Setenv(seedVariable, "many")
-	if _, err := optionsOf(nil); err == nil {
+	t.Setenv(seedEnvVar, "many")
+	if _, err := resolveOptions(nil); err == nil {
 		t.Error("a word is taken for a seed")
 	}
 }
 
 func TestTheCommandThatRepeats(t *testing.T) {
-	for want, r := range map[string]run{
+	for want, r := range map[string]testRun{
 		`TROUPETEST_SEED=1 go test -count=1 -artifacts -race -run '^TestA$/^it\x27s_2\.8$' a/b`: {test: "TestA/it's_2.8", flags: []string{"-race"}},
 		`TROUPETEST_SEED=1 go test -count=1 -artifacts -run '^$' -bench '^BenchmarkA$' a/b`:     {test: "BenchmarkA"},
 		`$env:TROUPETEST_SEED=1; go test -count=1 -artifacts -run '^TestA$' a/b`:                {test: "TestA", windows: true},
 	} {
 		r.seed, r.pkg = 1, "a/b"
-		if got := r.command(); got != want {
+		if got := r.rerunCommand(); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}

@@ -19,7 +19,7 @@ func TestInsist(t *testing.T) {
 		{[]error{kerr.TopicAlreadyExists}, kerr.TopicAlreadyExists},
 	} {
 		asked := 0
-		err := insist(t.Context(), func() error { asked++; return one.answers[asked-1] })
+		err := createTopicWithRetry(t.Context(), func() error { asked++; return one.answers[asked-1] })
 		if !errors.Is(err, one.want) || asked != len(one.answers) {
 			t.Errorf("%v: %v after %d, want %v", one.answers, err, asked, one.want)
 		}

@@ -14,7 +14,7 @@ func TestAsVersion(t *testing.T) {
 	for _, version := range []string{"2.1", "2.8", "3.9", "4.0"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			c := troupetest.Start(t, troupetest.AsVersion(version), troupetest.Topic("t", 1))
+			c := troupetest.Start(t, troupetest.KafkaVersion(version), troupetest.Topic("t", 1))
 			client := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), fromStart)
 			produce(t, client, "t", 0, 10)
 			consume(t, client, 10)

@@ -38,7 +38,7 @@ func TestScriptsSayTheSame(t *testing.T) {
 	start := func() string {
 		return troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users),
 			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
-			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN")).AddressesAt("SASL_PLAINTEXT")[0]
+			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN")).ListenerAddresses("SASL_PLAINTEXT")[0]
 	}
 	kafka, here := operator{Operator: javatools.Operator{Java: javatools.Start(t), Login: login, Server: start()}}, start()
 	for _, server := range []string{kafka.Server, here} {

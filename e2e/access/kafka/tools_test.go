@@ -168,7 +168,7 @@ func TestToolsSayTheSame(t *testing.T) {
 	}
 	process := javatools.Start(t)
 	kafka := operator{Operator: javatools.Operator{Java: process, Login: login, Server: real.LoginAt(cluster.Start(t, 1, there...).Nodes[0])}}
-	troupe := operator{Operator: javatools.Operator{Java: process, Login: login, Server: troupetest.Start(t, here...).AddressesAt("SASL_PLAINTEXT")[0]}}
+	troupe := operator{Operator: javatools.Operator{Java: process, Login: login, Server: troupetest.Start(t, here...).ListenerAddresses("SASL_PLAINTEXT")[0]}}
 	typed, different := 0, 0
 	for line := range strings.Lines(commands) {
 		if line = strings.TrimSpace(line); line == "" {

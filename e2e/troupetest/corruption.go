@@ -1,0 +1,71 @@
+package troupetest
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+
+	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// CorruptTail corrupts the last log entry of a partition on a stopped broker. On restart the broker
+// detects the corruption and neither reads from nor votes with that replica. The replica is rebuilt
+// from its peers; an unreplicated partition is lost.
+//
+// With [OnDisk], the log is only marked as corrupt, because flipping a bit in a shared file could
+// affect other partitions.
+func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
+	c.t.Helper()
+	c.recordEvent("CorruptTail", id, topic, partition)
+	m := c.nodeByID(id)
+	if m.broker != nil || m.image == nil {
+		c.t.Fatalf("troupetest: CorruptTail requires a stopped broker, but node %d is running or was never started", id)
+	}
+	p := m.image.Partition(topic, partition)
+	if p == nil {
+		c.t.Fatalf("troupetest: node %d has no metadata for partition %s", id, partitionName(topic, partition))
+	}
+	i := slices.IndexFunc(p.Replicas, func(r metadata.Replica) bool { return r.Node == metadata.NodeID(id) })
+	if i < 0 {
+		c.t.Fatalf("troupetest: node %d has no replica of %s", id, partitionName(topic, partition))
+	}
+	corrupt := m.markCorruptOnDisk
+	if m.store != nil {
+		corrupt = m.corruptLastEntry
+	}
+	if err := corrupt(p.Replicas[i].ID); err != nil {
+		c.t.Fatalf("troupetest: node %d, %s: %v", id, partitionName(topic, partition), err)
+	}
+}
+
+var errEmptyLog = errors.New("log has no entries to corrupt")
+
+// corruptLastEntry corrupts a replica's last entry in the in-memory store.
+func (m *testNode) corruptLastEntry(r storage.ReplicaID) error {
+	state, ok := m.store.State(memory.Durable, r)
+	if !ok || state.Last == state.Start {
+		return errEmptyLog
+	}
+	m.store.Corrupt(r, state.Last.Index)
+	return nil
+}
+
+// markCorruptOnDisk marks a replica in the disk store as corrupt.
+func (m *testNode) markCorruptOnDisk(r storage.ReplicaID) error {
+	var fatalErr error
+	store, err := m.env.Store(node.Config{Dir: m.dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { fatalErr = err }})
+	if err != nil {
+		return err
+	}
+	states, err := store.Replicas()
+	if i := slices.IndexFunc(states, func(s storage.State) bool { return s.Replica == r }); i < 0 || states[i].Last == states[i].Start {
+		err = errors.Join(err, errEmptyLog)
+	} else {
+		err = store.Write([]storage.Append{{State: storage.State{RaftGroup: states[i].RaftGroup, Replica: r}, Quarantine: true}})
+	}
+	err = errors.Join(err, store.Close())
+	return errors.Join(err, fatalErr)
+}

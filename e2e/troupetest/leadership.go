@@ -1,0 +1,83 @@
+package troupetest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// LeaderOf waits until the partition has a leader and returns its broker ID.
+func (c *Cluster) LeaderOf(topic string, partition int32) (leader int) {
+	c.t.Helper()
+	c.pollUntil("a leader of "+partitionName(topic, partition), func(ctx context.Context, admin *kadm.Client) error {
+		p, err := describePartition(ctx, admin, topic, partition)
+		if err == nil && p.Leader < 0 {
+			err = fmt.Errorf("no leader: replicas %v, ISR %v", p.Replicas, p.ISR)
+		}
+		leader = int(p.Leader)
+		return err
+	})
+	return leader
+}
+
+// MoveLeader transfers a partition's leadership to broker to, which must host a replica, and waits
+// for the transfer. Unless that broker already leads, it also becomes the preferred leader.
+func (c *Cluster) MoveLeader(topic string, partition int32, to int) {
+	c.t.Helper()
+	c.recordEvent("MoveLeader", topic, partition, to)
+	c.pollUntil(fmt.Sprintf("node %d to lead %s", to, partitionName(topic, partition)), func(ctx context.Context, admin *kadm.Client) error {
+		p, err := describePartition(ctx, admin, topic, partition)
+		switch {
+		case err != nil:
+			return err
+		case !slices.Contains(p.Replicas, int32(to)):
+			c.t.Fatalf("troupetest: node %d has no replica of %s; replicas are on %v", to, partitionName(topic, partition), p.Replicas)
+		case p.Leader == int32(to):
+			return nil
+		}
+		if p.Replicas[0] != int32(to) {
+			reordered := append([]int32{int32(to)}, slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == int32(to) })...)
+			moved, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{topic: {partition: reordered}})
+			if err == nil {
+				err = moved.Error()
+			}
+			if err != nil {
+				return err
+			}
+		}
+		elected, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{topic: {partition: {}}})
+		if err == nil {
+			err = elected[topic][partition].Err
+		}
+		return fmt.Errorf("leader %d, replicas %v, ISR %v (error: %v)", p.Leader, p.Replicas, p.ISR, err)
+	})
+}
+
+// CoordinatorOf waits until the consumer group has a coordinator and returns its broker ID.
+func (c *Cluster) CoordinatorOf(group string) (id int) {
+	c.t.Helper()
+	c.pollUntil("a coordinator of "+group, func(ctx context.Context, admin *kadm.Client) error {
+		found := admin.FindGroupCoordinators(ctx, group)[group]
+		id = int(found.NodeID)
+		return found.Err
+	})
+	return id
+}
+
+func describePartition(ctx context.Context, admin *kadm.Client, topic string, partition int32) (kadm.PartitionDetail, error) {
+	topics, err := admin.ListTopicsWithInternal(ctx, topic)
+	if err != nil {
+		return kadm.PartitionDetail{}, err
+	}
+	p, ok := topics[topic].Partitions[partition]
+	if !ok {
+		return p, fmt.Errorf("partition %s not found: %v", partitionName(topic, partition), topics[topic].Err)
+	}
+	return p, p.Err
+}
+
+func partitionName(topic string, partition int32) string {
+	return fmt.Sprintf("%s-%d", topic, partition)
+}

@@ -1,0 +1,114 @@
+package troupetest
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// testNode holds the state of one broker across restarts.
+type testNode struct {
+	id             int
+	env            node.Env // storage and server, with fault injection
+	dir            string
+	store          *memory.Store // nil if the data is on disk
+	gate           pauseGate
+	faults         faultinject.Faults
+	clock          adjustableClock
+	expectFatal    atomic.Bool // set during PowerLoss
+	log            *logTail
+	address        string          // client address; empty before the first start
+	extraAddresses []string        // addresses of options.listeners, in order
+	broker         *broker.Broker  // nil while stopped
+	image          *metadata.Image // metadata at the last shutdown
+	status         nodeStatus      // captured by Close
+}
+
+func (c *Cluster) newTestNode(id int) *testNode {
+	c.t.Helper()
+	m := &testNode{id: id, dir: c.t.TempDir(), log: &logTail{}, faults: faultinject.Faults{Dropped: &c.drops, Spared: internalClientID}, clock: adjustableClock{runCallback: c.runWithLabel, advanced: -startupClockLag, timers: map[*clockTimer]struct{}{}}}
+	if name := c.options.kafkaVersion; name != "" {
+		var err error
+		if m.faults.Release, err = faultinject.ParseRelease(name); err != nil {
+			c.t.Fatalf("troupetest: %v", err)
+		}
+	}
+	m.env, m.store = newStorageEnv(c.options.onDisk)
+	m.env.Runtime = &m.clock
+	m.env = c.controls.wrapEnv(m.faults.World(withPauseGate(m.env, &m.gate)), id)
+	return m
+}
+
+// brokerMemoryBytes is each broker's memory budget for requests and caches. Tests normally use far
+// less.
+const brokerMemoryBytes = 256 << 20
+
+// brokerConfig returns the node's configuration, reusing its previous addresses.
+func (c *Cluster) brokerConfig(m *testNode) broker.Config {
+	listen := m.address
+	if listen == "" {
+		listen = "127.0.0.1:0"
+	}
+	listeners := []node.Listener{{Name: "PLAINTEXT", Listen: listen}}
+	for i, name := range c.options.listeners {
+		l := node.Listener{Name: name, Listen: "127.0.0.1:0"}
+		if m.extraAddresses != nil {
+			l.Listen = m.extraAddresses[i]
+		}
+		listeners = append(listeners, l)
+	}
+	id := metadata.NodeID(m.id)
+	return broker.Config{
+		Environment: broker.WithNetwork(&m.env, c.network, id),
+		Node: node.Config{
+			ID: id, Dir: m.dir, Peers: c.peers, Settings: c.options.settings, Version: "troupetest", Memory: brokerMemoryBytes,
+			Listeners: listeners, Disk: node.Disk{Watermarks: faultinject.Watermarks},
+			Logger: slog.New(slog.NewTextHandler(m.log, nil)),
+		},
+		OnFatal: func(err error) {
+			if !m.expectFatal.Load() {
+				c.t.Errorf("troupetest: fatal error on node %d: %v", m.id, err)
+			}
+		},
+	}
+}
+
+// startNode starts the node's broker. It retries on a restart, because another socket may briefly
+// occupy the previous port.
+func (c *Cluster) startNode(m *testNode) {
+	c.t.Helper()
+	for deadline := time.Now().Add(operationTimeout); ; <-time.After(10 * time.Millisecond) {
+		var b *broker.Broker
+		var err error
+		c.runWithLabel(func() { b, err = broker.Start(c.t.Context(), c.brokerConfig(m)) })
+		if err == nil {
+			m.broker, m.address, m.extraAddresses = b, b.Addresses().Kafka[0].Advertised, nil
+			m.status = nodeStatus{}
+			for _, l := range b.Addresses().Kafka[1:] {
+				m.extraAddresses = append(m.extraAddresses, l.Advertised)
+			}
+			return
+		}
+		if m.address == "" || time.Now().After(deadline) {
+			c.t.Fatalf("troupetest: failed to start node %d: %v", m.id, err)
+		}
+	}
+}
+
+// awaitReady waits until a broker serves clients.
+func (c *Cluster) awaitReady(m *testNode) {
+	c.t.Helper()
+	select {
+	case <-m.broker.Ready():
+	case <-m.broker.Done():
+		c.t.Fatalf("troupetest: node %d stopped before becoming ready: %v", m.id, m.broker.Err())
+	case <-time.After(operationTimeout):
+		c.t.Fatalf("troupetest: timed out waiting for node %d to become ready: %v", m.id, m.broker.CheckReady())
+	}
+}

@@ -1,0 +1,90 @@
+package troupetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// InjectRandomFaults injects count random faults in sequence and returns after the last one. Run
+// the application under test in other goroutines. Each fault targets one broker, and the next
+// starts only when all replicas are in sync again, so a three-broker cluster retains its quorum.
+//
+// The cluster's [Seed] determines the faults. A failed test logs a command that repeats the same
+// sequence.
+func (c *Cluster) InjectRandomFaults(count int) {
+	c.t.Helper()
+	for i, t := range generateFaultSchedule(c.options.seed, len(c.nodes), count) {
+		c.recordEvent("InjectRandomFaults", t)
+		t.kind.inject(c, t.node)
+		select {
+		case <-time.After(t.duration):
+		case <-c.t.Context().Done():
+			c.t.Fatalf("troupetest: test ended after %d of %d faults", i, count)
+		}
+		t.kind.revert(c, t.node)
+		c.awaitAllInSync()
+	}
+}
+
+// scheduledFault is a fault with its target node and duration.
+type scheduledFault struct {
+	kind     *faultKind
+	node     int
+	duration time.Duration
+}
+
+func (t scheduledFault) String() string {
+	return fmt.Sprintf("node %d %s for %s", t.node, t.kind.name, t.duration)
+}
+
+// faultKind defines how to inject and revert one type of fault.
+type faultKind struct {
+	name           string
+	inject, revert func(*Cluster, int)
+}
+
+// faultKinds lists the faults that InjectRandomFaults chooses from.
+var faultKinds = []faultKind{
+	{"is killed", (*Cluster).Kill, (*Cluster).Restart},
+	{"is stopped", (*Cluster).Stop, (*Cluster).Restart},
+	{"is paused", (*Cluster).Pause, (*Cluster).Resume},
+	{"is isolated", (*Cluster).Isolate, func(c *Cluster, _ int) { c.Heal() }},
+	{"has a full disk", (*Cluster).FillDisk, (*Cluster).RestoreDiskSpace},
+	{"delays responses", func(c *Cluster, id int) { c.DelayResponses(id, 50*time.Millisecond) }, func(c *Cluster, id int) { c.DelayResponses(id, 0) }},
+	{"and its peers drop Produce responses", func(c *Cluster, _ int) { c.DropResponses(int16(kmsg.Produce), 3) }, func(*Cluster, int) {}},
+	{"loses power", (*Cluster).PowerLoss, (*Cluster).Restart},
+}
+
+// generateFaultSchedule returns a deterministic pseudorandom sequence of faults.
+func generateFaultSchedule(seed uint64, nodes, count int) []scheduledFault {
+	random := rand.New(rand.NewPCG(seed, 0))
+	all := make([]scheduledFault, count)
+	for i := range all {
+		all[i] = scheduledFault{&faultKinds[random.IntN(len(faultKinds))], 1 + random.IntN(nodes), time.Duration(random.IntN(200)) * time.Millisecond}
+	}
+	return all
+}
+
+// awaitAllInSync waits until all replicas of every partition are in sync.
+func (c *Cluster) awaitAllInSync() {
+	c.t.Helper()
+	c.pollUntil("all replicas to be in sync", func(ctx context.Context, admin *kadm.Client) error {
+		topics, err := admin.ListTopicsWithInternal(ctx)
+		if err != nil {
+			return err
+		}
+		var errs []error
+		topics.EachPartition(func(p kadm.PartitionDetail) {
+			if p.Err != nil || len(p.ISR) < len(p.Replicas) {
+				errs = append(errs, fmt.Errorf("%s has ISR %v and replicas %v (error: %v)", partitionName(p.Topic, p.Partition), p.ISR, p.Replicas, p.Err))
+			}
+		})
+		return errors.Join(errs...)
+	})
+}
