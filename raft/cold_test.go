@@ -5,14 +5,14 @@ import "testing"
 // Only followers without readers mark their writes as cold.
 func TestWritesAreColdOnFollowersWithoutReaders(t *testing.T) {
 	for _, read := range []bool{false, true} {
-		w := newWorld(t, 1, false)
-		if w.read = 0; read {
-			w.read = 1 << 40
+		w := newSimGroup(t, 1, false)
+		if w.readerPeriod = 0; read {
+			w.readerPeriod = 1 << 40
 		}
 		w.runUntilIdle()
 		for _, m := range w.members {
 			w.propose(m)
-			w.settle(m)
+			w.processReady(m)
 		}
 		seen := map[*member]bool{}
 		for steps := 0; len(seen) < len(w.members); steps++ {

@@ -12,16 +12,16 @@ import (
 )
 
 // scriptedGroup is a five-member group with test-controlled message delivery and disk stalls.
-type scriptedGroup struct{ *world }
+type scriptedGroup struct{ *simGroup }
 
 // messageFilter reports whether to deliver a message.
 type messageFilter func(*raftpb.Message) bool
 
 func newScriptedGroup(t *testing.T) *scriptedGroup {
-	s := &scriptedGroup{&world{t: t, rng: rand.New(rand.NewSource(1)), pending: map[storage.ReplicaID]map[uint64]uint64{}, stalled: map[storage.ReplicaID]bool{}}}
+	s := &scriptedGroup{&simGroup{t: t, rng: rand.New(rand.NewSource(1)), pending: map[storage.ReplicaID]map[uint64]uint64{}, stalled: map[storage.ReplicaID]bool{}}}
 	members := ids{1, 2, 3, 4, 5}
 	for _, id := range members {
-		s.open(s.add(Bootstrap(7, id, members, nil)))
+		s.open(s.addMember(Bootstrap(7, id, members, nil)))
 	}
 	return s
 }
@@ -29,8 +29,8 @@ func newScriptedGroup(t *testing.T) *scriptedGroup {
 // open starts a member with the default limits, so each large entry needs its own message.
 func (s *scriptedGroup) open(m *member) {
 	s.t.Helper()
-	m.ledger = &ledger{}
-	r, err := Open(Config{State: s.held(m), Checkpoint: mustCheckpoint(s.t, m), Entries: m.disk, Machine: m.ledger})
+	m.machine = &recordingMachine{}
+	r, err := Open(Config{State: s.storedState(m), Checkpoint: mustCheckpoint(s.t, m), Entries: m.disk, Machine: m.machine})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func (s *scriptedGroup) run(pass messageFilter) {
 		packets := s.network
 		s.network, moved = nil, false
 		for _, p := range packets {
-			m, to := p.what.(*raftpb.Message), s.memberByID(p.to)
+			m, to := p.payload.(*raftpb.Message), s.memberByID(p.to)
 			if to.replica == nil || !pass(m) {
 				continue
 			}
@@ -55,12 +55,12 @@ func (s *scriptedGroup) run(pass messageFilter) {
 			if err := to.replica.Step(m); err != nil {
 				s.t.Fatalf("replica %d: %v", to.id, err)
 			}
-			s.settle(to)
+			s.processReady(to)
 		}
 		for _, m := range s.members {
 			for m.replica != nil && !s.stalled[m.id] && len(m.queue) > 0 {
 				s.sync(m)
-				s.settle(m)
+				s.processReady(m)
 				moved = true
 			}
 		}
@@ -72,7 +72,7 @@ func (s *scriptedGroup) tickMembers(ticks int, pass messageFilter, of ...storage
 	for range ticks {
 		for _, id := range of {
 			s.memberByID(id).replica.Tick()
-			s.settle(s.memberByID(id))
+			s.processReady(s.memberByID(id))
 			s.run(pass)
 		}
 	}
@@ -100,7 +100,7 @@ func (s *scriptedGroup) tryElect(id storage.ReplicaID, by ...uint64) bool {
 			s.memberByID(storage.ReplicaID(k)).replica.ForgetLeader()
 		}
 		s.memberByID(id).replica.Campaign()
-		s.settle(s.memberByID(id))
+		s.processReady(s.memberByID(id))
 		s.run(func(m *raftpb.Message) bool {
 			return onlyBetween(by...)(m) && (isVoteResponse(m.GetType()) || m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote)
 		})
@@ -115,7 +115,7 @@ func (s *scriptedGroup) propose(id storage.ReplicaID, v byte, size int) {
 	if _, ok := s.memberByID(id).replica.Propose(bytes.Repeat([]byte{v}, size)); !ok {
 		s.t.Fatal("a proposal was dropped")
 	}
-	s.settle(s.memberByID(id))
+	s.processReady(s.memberByID(id))
 }
 
 // Replica 3's disk stalls with a truncation in flight. Its durable log has a, b and c, which are
@@ -123,7 +123,7 @@ func (s *scriptedGroup) propose(id storage.ReplicaID, v byte, size int) {
 func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s := newScriptedGroup(t)
 	s.memberByID(1).replica.Campaign()
-	s.settle(s.memberByID(1))
+	s.processReady(s.memberByID(1))
 	s.run(onlyBetween(1, 2, 3, 4, 5))
 	base := s.memberByID(1).replica.Status().Last
 	for _, v := range []byte("abc") {
@@ -133,7 +133,7 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s.run(func(m *raftpb.Message) bool { return m.GetFrom() == 1 && m.GetTo() == 3 })
 	for range 60 {
 		s.memberByID(1).replica.Tick() // the isolated leader steps down
-		s.settle(s.memberByID(1))
+		s.processReady(s.memberByID(1))
 	}
 	s.network = nil
 
@@ -141,8 +141,8 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s.stalled[3] = true
 	s.propose(2, 'X', 8)
 	s.tickMembers(10, onlyBetween(2, 3), 2)
-	if have := s.memberByID(3).replica.Status().Last; have != base+2 || s.held(s.memberByID(3)).Last.Index != base+3 {
-		t.Fatalf("setup failed: replica 3 has last index %d and durable position %v", have, s.held(s.memberByID(3)).Last)
+	if have := s.memberByID(3).replica.Status().Last; have != base+2 || s.storedState(s.memberByID(3)).Last.Index != base+3 {
+		t.Fatalf("setup failed: replica 3 has last index %d and durable position %v", have, s.storedState(s.memberByID(3)).Last)
 	}
 	s.crash(s.memberByID(2)) // X is now durable on no running replica
 	s.network = nil
@@ -152,8 +152,8 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s.tickMembers(30, onlyBetween(1, 2, 4), 1)
 	// 5 gets a and b only, and learns that they are committed
 	s.tickMembers(30, func(m *raftpb.Message) bool {
-		late := m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 && m.Entries[0].GetIndex() > base+2 && m.GetIndex() <= s.memberByID(5).replica.Status().Last
-		return onlyBetween(1, 5)(m) && !late
+		lagging := m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 && m.Entries[0].GetIndex() > base+2 && m.GetIndex() <= s.memberByID(5).replica.Status().Last
+		return onlyBetween(1, 5)(m) && !lagging
 	}, 1)
 	if five := s.memberByID(5).replica.Status(); five.Applied != base+2 {
 		t.Fatalf("got replica 5 status %+v, want applied index %d", five, base+2)
@@ -164,8 +164,8 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s.tickMembers(200, onlyBetween(3, 5), 3, 5) // 3 repeatedly requests a vote from 5
 	s.stalled[3] = false
 	s.run(onlyBetween(3, 5))
-	committed := s.memberByID(4).ledger.applied
-	for i, v := range s.memberByID(3).ledger.applied {
+	committed := s.memberByID(4).machine.applied
+	for i, v := range s.memberByID(3).machine.applied {
 		if v != committed[i] {
 			t.Fatalf("replica 3 applied %x, want %x", v, committed[i])
 		}

@@ -10,14 +10,14 @@ import (
 // The transferee misses the latest commit index and receives it as a hint from its voters. The hint
 // must not end its candidacy, which would leave the group leaderless for an election timeout.
 func TestCommitHintDoesNotAbortTransfereeElection(t *testing.T) {
-	w := newWorld(t, 1, false)
+	w := newSimGroup(t, 1, false)
 	leader := w.elect()
 	w.drain()
 	leader.replica.Propose([]byte("12345678"))
-	w.settle(leader)
+	w.processReady(leader)
 	w.drainDropping(func(m *raftpb.Message) bool { return m.GetTo() == 2 && m.GetCommit() >= leader.replica.Status().Last })
 	leader.replica.TransferLeadership(2)
-	w.settle(leader)
+	w.processReady(leader)
 	w.drain()
 	if s := w.members[1].replica.Status(); s.Role != Leader {
 		t.Fatalf("replica 2 is not the leader after the transfer: %+v", w.states())
@@ -25,10 +25,10 @@ func TestCommitHintDoesNotAbortTransfereeElection(t *testing.T) {
 }
 
 // drainDropping is like drain but drops the messages for which lost returns true.
-func (w *world) drainDropping(lost func(*raftpb.Message) bool) {
+func (w *simGroup) drainDropping(lost func(*raftpb.Message) bool) {
 	for moved := true; moved; {
 		w.network = slices.DeleteFunc(w.network, func(p packet) bool {
-			m, ok := p.what.(*raftpb.Message)
+			m, ok := p.payload.(*raftpb.Message)
 			return ok && lost(m)
 		})
 		moved = len(w.network) > 0
@@ -36,7 +36,7 @@ func (w *world) drainDropping(lost func(*raftpb.Message) bool) {
 		for _, m := range w.members {
 			for len(m.queue) > 0 {
 				w.sync(m)
-				w.settle(m)
+				w.processReady(m)
 				moved = true
 			}
 		}

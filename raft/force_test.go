@@ -23,13 +23,13 @@ func TestForcePreservesSurvivorEntries(t *testing.T) {
 }
 
 func runForcedRecovery(t *testing.T, seed int64, n int) {
-	w := &world{t: t, rng: rand.New(rand.NewSource(seed)), compact: seed%2 == 1, naps: 20, limits: small, pending: map[storage.ReplicaID]map[uint64]uint64{}}
+	w := &simGroup{t: t, rng: rand.New(rand.NewSource(seed)), compact: seed%2 == 1, meanDowntimeSteps: 20, limits: smallLimits, pending: map[storage.ReplicaID]map[uint64]uint64{}}
 	var ids []storage.ReplicaID
 	for i := range n {
 		ids = append(ids, storage.ReplicaID(i+1))
 	}
 	for _, id := range ids {
-		w.start(w.add(Bootstrap(7, id, ids, nil)))
+		w.start(w.addMember(Bootstrap(7, id, ids, nil)))
 	}
 	for range 1500 + w.rng.Intn(1500) {
 		w.step(true)
@@ -39,11 +39,11 @@ func runForcedRecovery(t *testing.T, seed int64, n int) {
 	var survivors []*member
 	var applied []uint64 // longest applied sequence of any survivor
 	for _, m := range w.members {
-		m.gone = slices.Contains(lost, m.id)
-		if !m.gone {
+		m.removed = slices.Contains(lost, m.id)
+		if !m.removed {
 			survivors = append(survivors, m)
-			if len(m.ledger.applied) > len(applied) {
-				applied = slices.Clone(m.ledger.applied)
+			if len(m.machine.applied) > len(applied) {
+				applied = slices.Clone(m.machine.applied)
 			}
 		}
 		w.crash(m)
@@ -56,13 +56,13 @@ func runForcedRecovery(t *testing.T, seed int64, n int) {
 		if i == 20_000 {
 			for _, m := range survivors {
 				w.propose(m)
-				w.settle(m)
+				w.processReady(m)
 			}
 		}
 	}
-	first := survivors[0].ledger
+	first := survivors[0].machine
 	for _, m := range survivors {
-		if fmt.Sprint(m.ledger.applied) != fmt.Sprint(first.applied) {
+		if fmt.Sprint(m.machine.applied) != fmt.Sprint(first.applied) {
 			t.Fatalf("replicas %d and %d differ", survivors[0].id, m.id)
 		}
 		var voters []uint64
@@ -86,11 +86,11 @@ func runForcedRecovery(t *testing.T, seed int64, n int) {
 const extraEntryValue = 1 << 60
 
 // forceRecovery applies Force to the most up-to-date survivor, as the recovery command does.
-func (w *world) forceRecovery(survivors []*member, lost []storage.ReplicaID) {
+func (w *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) {
 	w.t.Helper()
 	best, term := survivors[0], uint64(0)
 	for _, m := range survivors {
-		s, b := w.held(m), w.held(best)
+		s, b := w.storedState(m), w.storedState(best)
 		if s.Last.Term > b.Last.Term || s.Last.Term == b.Last.Term && s.Last.Index > b.Last.Index {
 			best = m
 		}
@@ -100,7 +100,7 @@ func (w *world) forceRecovery(survivors []*member, lost []storage.ReplicaID) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	a, err := Force(ForceOptions{State: w.held(best), Checkpoint: checkpoint, Entries: best.disk, Lost: lost, Term: term, ExtraEntries: [][]byte{binary.BigEndian.AppendUint64(nil, extraEntryValue)}})
+	a, err := Force(ForceOptions{State: w.storedState(best), Checkpoint: checkpoint, Entries: best.disk, Lost: lost, Term: term, ExtraEntries: [][]byte{binary.BigEndian.AppendUint64(nil, extraEntryValue)}})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -109,16 +109,16 @@ func (w *world) forceRecovery(survivors []*member, lost []storage.ReplicaID) {
 
 // A learner that is the only survivor becomes the voter.
 func TestForcePromotesSurvivingLearner(t *testing.T) {
-	w := &world{t: t, rng: rand.New(rand.NewSource(1)), naps: 20, limits: small, pending: map[storage.ReplicaID]map[uint64]uint64{}}
-	m := w.add(Bootstrap(7, 3, []storage.ReplicaID{1, 2}, []storage.ReplicaID{3, 4}))
+	w := &simGroup{t: t, rng: rand.New(rand.NewSource(1)), meanDowntimeSteps: 20, limits: smallLimits, pending: map[storage.ReplicaID]map[uint64]uint64{}}
+	m := w.addMember(Bootstrap(7, 3, []storage.ReplicaID{1, 2}, []storage.ReplicaID{3, 4}))
 	w.forceRecovery([]*member{m}, []storage.ReplicaID{1, 2, 4})
 	w.start(m)
 	for range 100 {
 		m.replica.Tick()
-		w.settle(m)
+		w.processReady(m)
 		for len(m.queue) > 0 {
 			w.sync(m)
-			w.settle(m)
+			w.processReady(m)
 		}
 	}
 	if s := m.replica.Status(); s.Role != Leader || !s.Established || len(m.replica.Members().GetVoters()) != 1 || len(m.replica.Members().GetLearners()) != 0 {
@@ -129,34 +129,34 @@ func TestForcePromotesSurvivingLearner(t *testing.T) {
 // The log already removes the lost member, but committing that entry needs the member's
 // acknowledgement. Force must commit it without adding a removal.
 func TestForceCommitsPendingRemoval(t *testing.T) {
-	w := newWorldOf(t, 2, 1, false)
+	w := newSimGroupOfSize(t, 2, 1, false)
 	leader := w.elect()
 	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(2))}}}
 	if !leader.replica.ProposeMembers(change) {
 		t.Fatal("proposal dropped")
 	}
-	w.settle(leader)
+	w.processReady(leader)
 	w.sync(leader)
 	w.crash(w.members[1])
 	w.crash(leader)
 	w.forceRecovery([]*member{leader}, []storage.ReplicaID{2})
 	w.start(leader)
 	w.members, w.network = w.members[:1], nil
-	w.pass(100)
+	w.advanceTicks(100)
 	if s := leader.replica.Status(); !s.Established || len(leader.replica.Members().GetVoters()) != 1 {
 		t.Fatalf("%+v, members %+v", s, leader.replica.Members())
 	}
 }
 
 func TestForceRejectsInvalidOptions(t *testing.T) {
-	w := newWorld(t, 1, false)
+	w := newSimGroup(t, 1, false)
 	m := w.members[0]
 	w.crash(m)
 	checkpoint, err := m.disk.Checkpoint(m.id)
 	if err != nil {
 		t.Fatal(err)
 	}
-	good := ForceOptions{State: w.held(m), Checkpoint: checkpoint, Entries: m.disk, Lost: []storage.ReplicaID{2, 3}, Term: 99}
+	good := ForceOptions{State: w.storedState(m), Checkpoint: checkpoint, Entries: m.disk, Lost: []storage.ReplicaID{2, 3}, Term: 99}
 	for name, mutate := range map[string]func(*ForceOptions){
 		"term not increased":            func(f *ForceOptions) { f.Term = f.State.Term },
 		"lost replicas are not members": func(f *ForceOptions) { f.Lost = []storage.ReplicaID{8, 9} },

@@ -10,8 +10,8 @@ import (
 
 // handleIdleHeartbeat consumes m and returns true if it is an expected idle heartbeat. It randomly
 // either steps m to verify that it is a no-op, or defers it and responds directly, as a node does.
-func (w *world) handleIdleHeartbeat(to *member, m *raftpb.Message) bool {
-	for _, b := range to.beats {
+func (w *simGroup) handleIdleHeartbeat(to *member, m *raftpb.Message) bool {
+	for _, b := range to.idleHeartbeats {
 		if !b.Expects(m) {
 			continue
 		}
@@ -19,8 +19,8 @@ func (w *world) handleIdleHeartbeat(to *member, m *raftpb.Message) bool {
 			w.checkHeartbeatIsNoop(to, b, m)
 			return true
 		}
-		w.beats++
-		to.heard = append(to.heard, b.In)
+		w.deferredHeartbeats++
+		to.deferredHeartbeats = append(to.deferredHeartbeats, b.In)
 		if to.replica.Status().Role != Leader {
 			w.network = append(w.network, packet{b.Peer, b.Out})
 		}
@@ -29,7 +29,7 @@ func (w *world) handleIdleHeartbeat(to *member, m *raftpb.Message) bool {
 	return false
 }
 
-func (w *world) checkHeartbeatIsNoop(to *member, b IdleHeartbeat, m *raftpb.Message) {
+func (w *simGroup) checkHeartbeatIsNoop(to *member, b IdleHeartbeat, m *raftpb.Message) {
 	before := to.replica.Status()
 	if err := to.replica.Step(m); err != nil {
 		w.t.Fatalf("replica %d: %v", to.id, err)
@@ -48,23 +48,23 @@ func (w *world) checkHeartbeatIsNoop(to *member, b IdleHeartbeat, m *raftpb.Mess
 }
 
 // tick steps the member's deferred heartbeats and then ticks it.
-func (w *world) tick(m *member) {
-	for _, h := range m.heard {
+func (w *simGroup) tick(m *member) {
+	for _, h := range m.deferredHeartbeats {
 		if err := m.replica.Step(h); err != nil {
 			w.t.Fatalf("replica %d: %v", m.id, err)
 		}
 	}
-	m.heard = nil
+	m.deferredHeartbeats = nil
 	m.replica.Tick()
 }
 
 // runUntilIdle runs without faults or proposals until all members are idle.
-func (w *world) runUntilIdle() {
+func (w *simGroup) runUntilIdle() {
 	for range 200_000 {
 		w.step(false)
 		idle := 0
 		for _, m := range w.members {
-			if m.replica != nil && m.beats != nil {
+			if m.replica != nil && m.idleHeartbeats != nil {
 				idle++
 			}
 		}
@@ -78,7 +78,7 @@ func (w *world) runUntilIdle() {
 func TestMembersBecomeIdle(t *testing.T) {
 	heartbeats := 0
 	for seed := range int64(20) {
-		w := newWorld(t, seed, seed%2 == 0)
+		w := newSimGroup(t, seed, seed%2 == 0)
 		for range 3000 {
 			w.step(true)
 		}
@@ -88,7 +88,7 @@ func TestMembersBecomeIdle(t *testing.T) {
 			w.step(false)
 		}
 		w.runUntilIdle()
-		heartbeats += w.beats
+		heartbeats += w.deferredHeartbeats
 	}
 	if heartbeats < 100 {
 		t.Fatalf("got %d deferred heartbeats, want at least 100", heartbeats)
@@ -97,7 +97,7 @@ func TestMembersBecomeIdle(t *testing.T) {
 
 // A leader stops being idle on a new entry or a missed heartbeat response.
 func TestLeaderNotIdleWithPendingEntryOrMissedHeartbeat(t *testing.T) {
-	w := newWorld(t, 1, false)
+	w := newSimGroup(t, 1, false)
 	w.runUntilIdle()
 	var leader *member
 	for _, m := range w.members {
@@ -110,16 +110,16 @@ func TestLeaderNotIdleWithPendingEntryOrMissedHeartbeat(t *testing.T) {
 	}
 	for range leader.replica.limits.HeartbeatTicks + 1 {
 		w.tick(leader)
-		w.settle(leader)
+		w.processReady(leader)
 	}
-	if leader.beats != nil {
+	if leader.idleHeartbeats != nil {
 		t.Error("leader is idle despite missed heartbeat responses")
 	}
 	w.network = nil
 	w.runUntilIdle()
 	w.propose(leader)
-	w.settle(leader)
-	if leader.beats != nil {
+	w.processReady(leader)
+	if leader.idleHeartbeats != nil {
 		t.Error("leader is idle despite an uncommitted entry")
 	}
 }
@@ -128,29 +128,29 @@ func TestLeaderNotIdleWithPendingEntryOrMissedHeartbeat(t *testing.T) {
 // without a quorum is not idle.
 func TestIdleLeaderSendsHeartbeatsToAbsentMembers(t *testing.T) {
 	for _, size := range []int{3, 5, 7} {
-		w := newWorldOf(t, size, int64(size), false)
+		w := newSimGroupOfSize(t, size, int64(size), false)
 		w.runUntilIdle()
 		i := slices.IndexFunc(w.members, func(m *member) bool { return m.replica.Status().Role == Leader })
 		leader, others := w.members[i], slices.Delete(slices.Clone(w.members), i, i+1)
 		for absent := 1; absent <= size/2; absent++ {
-			others[absent-1].replica, others[absent-1].gone = nil, true
+			others[absent-1].replica, others[absent-1].removed = nil, true
 			w.propose(leader)
-			w.settle(leader)
-			for steps := 0; countAbsent(leader.beats) != absent; steps++ {
+			w.processReady(leader)
+			for steps := 0; countAbsent(leader.idleHeartbeats) != absent; steps++ {
 				if w.step(false); steps > 200_000 {
 					t.Fatalf("%d members, %d absent: leader did not become idle: %v", size, absent, w.states())
 				}
 			}
 			w.checkIdleHeartbeats(leader)
 		}
-		others[size/2].replica, others[size/2].gone = nil, true
-		w.network, leader.heard = nil, nil
+		others[size/2].replica, others[size/2].removed = nil, true
+		w.network, leader.deferredHeartbeats = nil, nil
 		for range leader.replica.limits.ElectionTicks + 1 {
 			w.tick(leader)
-			w.settle(leader)
+			w.processReady(leader)
 		}
-		if leader.beats != nil {
-			t.Errorf("%d members: leader is idle without a quorum: %v", size, leader.beats)
+		if leader.idleHeartbeats != nil {
+			t.Errorf("%d members: leader is idle without a quorum: %v", size, leader.idleHeartbeats)
 		}
 	}
 }
@@ -165,15 +165,15 @@ func countAbsent(heartbeats []IdleHeartbeat) (n int) {
 }
 
 // checkIdleHeartbeats verifies that the leader's next heartbeats match IdleHeartbeats.
-func (w *world) checkIdleHeartbeats(leader *member) {
-	heartbeats := leader.beats
+func (w *simGroup) checkIdleHeartbeats(leader *member) {
+	heartbeats := leader.idleHeartbeats
 	w.network = nil
 	for range leader.replica.limits.HeartbeatTicks {
 		w.tick(leader)
-		w.settle(leader)
+		w.processReady(leader)
 	}
 	for _, b := range heartbeats {
-		if !slices.ContainsFunc(w.network, func(p packet) bool { m, _ := p.what.(*raftpb.Message); return proto.Equal(m, b.Out) }) {
+		if !slices.ContainsFunc(w.network, func(p packet) bool { m, _ := p.payload.(*raftpb.Message); return proto.Equal(m, b.Out) }) {
 			w.t.Fatalf("idle heartbeat %v not found in sent messages %v", b.Out, w.network)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 // An entry above the storage limit must not enter the log, where it would fail every replica.
 func TestProposeRejectsOversizedEntry(t *testing.T) {
-	w := newWorld(t, 1, false)
+	w := newSimGroup(t, 1, false)
 	leader := w.elect()
 	w.drain()
 	last := leader.replica.Status().Last

@@ -10,10 +10,10 @@ import (
 
 // runTicks advances time, completing all writes and delivering all messages except to or from
 // isolated members.
-func (d *director) runTicks(ticks int, isolated ...storage.ReplicaID) {
+func (d *reconfigSim) runTicks(ticks int, isolated ...storage.ReplicaID) {
 	lost := func(p packet) bool {
 		for _, c := range isolated {
-			m, ok := p.what.(*raftpb.Message)
+			m, ok := p.payload.(*raftpb.Message)
 			if p.to == c || ok && storage.ReplicaID(m.GetFrom()) == c {
 				return true
 			}
@@ -23,13 +23,13 @@ func (d *director) runTicks(ticks int, isolated ...storage.ReplicaID) {
 	for range ticks {
 		for _, m := range d.members {
 			m.replica.Tick()
-			d.settle(m)
+			d.processReady(m)
 		}
 		d.deliverAll(lost)
 	}
 }
 
-func (d *director) deliverAll(lost func(packet) bool) {
+func (d *reconfigSim) deliverAll(lost func(packet) bool) {
 	for busy := true; busy; {
 		busy = len(d.network) > 0
 		all := d.network
@@ -39,29 +39,29 @@ func (d *director) deliverAll(lost func(packet) bool) {
 				continue
 			}
 			to := d.members[p.to-1]
-			if err := d.take(to, p.what); err != nil {
+			if err := d.receivePacket(to, p.payload); err != nil {
 				d.t.Fatal(err)
 			}
-			d.settle(to)
+			d.processReady(to)
 		}
 		for _, m := range d.members {
 			for len(m.queue) > 0 {
 				busy = true
 				d.sync(m)
-				d.settle(m)
+				d.processReady(m)
 			}
 		}
 	}
 }
 
 // newGroupWithLeader creates a three-member group led by its first member.
-func newGroupWithLeader(t *testing.T) (*director, *member) {
+func newGroupWithLeader(t *testing.T) (*reconfigSim, *member) {
 	t.Helper()
-	d := newDirector(newWorld(t, 1, false))
+	d := newReconfigSim(newSimGroup(t, 1, false))
 	leader := d.members[0]
 	d.runTicks(3)
 	leader.replica.Campaign()
-	d.settle(leader)
+	d.processReady(leader)
 	d.runTicks(5)
 	if s := leader.replica.Status(); !s.Established {
 		t.Fatalf("%+v", s)
@@ -70,14 +70,14 @@ func newGroupWithLeader(t *testing.T) (*director, *member) {
 }
 
 // proposeJointChange calls Reconfigure until the leader proposes the joint change.
-func (d *director) proposeJointChange(leader *member) {
+func (d *reconfigSim) proposeJointChange(leader *member) {
 	d.t.Helper()
 	for range 100 {
 		r := leader.replica.Reconfigure(d.want)
 		if r.Proposed && len(leader.replica.Members().GetLearners()) > 0 {
 			return
 		}
-		d.settle(leader)
+		d.processReady(leader)
 		d.runTicks(2)
 	}
 	d.t.Fatalf("no joint change proposed: %v", leader.replica.Members())
@@ -87,17 +87,17 @@ func (d *director) proposeJointChange(leader *member) {
 // group must leave it even without further writes.
 func TestReconfigureRetriesDroppedAutoLeave(t *testing.T) {
 	d, leader := newGroupWithLeader(t)
-	d.want = TargetMembers{Voters: ids{1, 2, d.blank()}}
+	d.want = TargetMembers{Voters: ids{1, 2, d.addEmptyReplica()}}
 	d.proposeJointChange(leader)
 	leader.replica.node.TransferLeader(2) // unconditionally, as older versions do
-	d.settle(leader)
+	d.processReady(leader)
 	d.runTicks(30, 2)
 	if s, c := leader.replica.Status(), leader.replica.Members(); s.Role != Leader || s.Transferee != 0 || len(c.GetVotersOutgoing()) == 0 {
 		t.Fatalf("setup failed: want a leader in a joint configuration, got %+v %v", s, c)
 	}
 	for range 20 {
 		leader.replica.Reconfigure(d.want)
-		d.settle(leader)
+		d.processReady(leader)
 		d.runTicks(2)
 	}
 	if c := leader.replica.Members(); !d.want.Matches(c) {
@@ -108,10 +108,10 @@ func TestReconfigureRetriesDroppedAutoLeave(t *testing.T) {
 // A transfer requested during a membership change starts only after the change completes.
 func TestTransferWaitsForMembershipChange(t *testing.T) {
 	d, leader := newGroupWithLeader(t)
-	d.want = TargetMembers{Voters: ids{1, 2, d.blank()}}
+	d.want = TargetMembers{Voters: ids{1, 2, d.addEmptyReplica()}}
 	d.proposeJointChange(leader)
 	leader.replica.TransferLeadership(2)
-	d.settle(leader)
+	d.processReady(leader)
 	if s := leader.replica.Status(); s.Transferee != 0 {
 		t.Fatalf("transfer started during a membership change: %+v", s)
 	}
@@ -125,13 +125,13 @@ func TestTransferWaitsForMembershipChange(t *testing.T) {
 // alone would ignore the message, blocking proposals for an election timeout.
 func TestTimeoutNowDeferredUntilPromotionApplied(t *testing.T) {
 	d, leader := newGroupWithLeader(t)
-	four := d.blank()
+	four := d.addEmptyReplica()
 	d.want = TargetMembers{Voters: ids{1, 2, four}}
 	d.proposeJointChange(leader)
-	d.settle(leader)
+	d.processReady(leader)
 	var held []*raftpb.Message
 	hold := func(p packet) bool {
-		m, ok := p.what.(*raftpb.Message)
+		m, ok := p.payload.(*raftpb.Message)
 		later := ok && p.to == four && len(m.Entries) == 0
 		if later {
 			held = append(held, m)
@@ -144,7 +144,7 @@ func TestTimeoutNowDeferredUntilPromotionApplied(t *testing.T) {
 		t.Fatalf("setup failed: leader has members %v, new voter has %v", leader.replica.Members(), last.Members())
 	}
 	leader.replica.TransferLeadership(four)
-	d.settle(leader)
+	d.processReady(leader)
 	d.deliverAll(hold)
 	if leader.replica.Status().Transferee != four {
 		t.Fatalf("%+v", leader.replica.Status())
@@ -154,7 +154,7 @@ func TestTimeoutNowDeferredUntilPromotionApplied(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.settle(d.members[four-1])
+	d.processReady(d.members[four-1])
 	d.deliverAll(func(packet) bool { return false })
 	if s := last.Status(); s.Role != Leader {
 		t.Fatalf("transferee was not elected: %+v; old leader: %+v", s, leader.replica.Status())
@@ -165,7 +165,7 @@ func TestTimeoutNowDeferredUntilPromotionApplied(t *testing.T) {
 func TestTimeoutNowIsRetried(t *testing.T) {
 	d, leader := newGroupWithLeader(t)
 	leader.replica.TransferLeadership(2)
-	d.settle(leader)
+	d.processReady(leader)
 	d.network = nil
 	d.runTicks(2)
 	if s := d.members[1].replica.Status(); s.Role != Leader {
@@ -178,13 +178,13 @@ func TestTimeoutNowIsRetried(t *testing.T) {
 func TestTransferAbortsIfTransfereeUnresponsive(t *testing.T) {
 	d, leader := newGroupWithLeader(t)
 	leader.replica.TransferLeadership(2)
-	d.settle(leader)
+	d.processReady(leader)
 	d.runTicks(timeoutNowTicks, 2)
 	if s := leader.replica.Status(); s.Role != Leader || s.Transferee != 0 {
 		t.Fatalf("%+v", s)
 	}
-	d.world.propose(leader)
-	d.settle(leader)
+	d.simGroup.propose(leader)
+	d.processReady(leader)
 	last := leader.replica.Status().Last
 	stale := &raftpb.Message{
 		Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(leader.replica.Status().Term), Index: new(last - 1),
@@ -193,7 +193,7 @@ func TestTransferAbortsIfTransfereeUnresponsive(t *testing.T) {
 	if err := d.members[1].replica.Step(stale); err != nil { // delayed MsgTimeoutNow
 		t.Fatal(err)
 	}
-	d.settle(d.members[1])
+	d.processReady(d.members[1])
 	d.runTicks(5)
 	if s := leader.replica.Status(); s.Role != Leader || s.Applied != last {
 		t.Fatalf("stale MsgTimeoutNow deposed the leader: %+v", s)
@@ -208,8 +208,8 @@ func TestTransferIgnoresBatchedTicks(t *testing.T) {
 	for range leader.replica.limits.ElectionTicks * 3 / 2 { // exceeds etcd/raft's own transfer timeout
 		leader.replica.Tick()
 	}
-	d.world.propose(leader)
-	d.settle(leader)
+	d.simGroup.propose(leader)
+	d.processReady(leader)
 	if s := leader.replica.Status(); s.Transferee != 2 {
 		t.Errorf("leader aborted the transfer: %+v", s)
 	}
@@ -224,10 +224,10 @@ func TestTransferIgnoresBatchedTicks(t *testing.T) {
 func TestTimeoutNowIgnoresBatchedTicks(t *testing.T) {
 	d, leader := newGroupWithLeader(t)
 	leader.replica.TransferLeadership(2)
-	d.settle(leader)
+	d.processReady(leader)
 	transferee := d.members[1]
 	for _, p := range d.network {
-		if m, ok := p.what.(*raftpb.Message); ok && p.to == 2 {
+		if m, ok := p.payload.(*raftpb.Message); ok && p.to == 2 {
 			if err := transferee.replica.Step(m); err != nil {
 				t.Fatal(err)
 			}
@@ -236,7 +236,7 @@ func TestTimeoutNowIgnoresBatchedTicks(t *testing.T) {
 	for range timeoutNowTicks {
 		transferee.replica.Tick()
 	}
-	d.settle(transferee)
+	d.processReady(transferee)
 	if s := transferee.replica.Status(); s.Role != Candidate {
 		t.Errorf("got transferee status %+v, want a candidate", s)
 	}
@@ -247,10 +247,10 @@ func TestTimeoutNowIgnoresBatchedTicks(t *testing.T) {
 func TestTransferNotReversedByOldLeader(t *testing.T) {
 	d, leader := newGroupWithLeader(t)
 	leader.replica.TransferLeadership(2)
-	d.settle(leader)
+	d.processReady(leader)
 	var held []*raftpb.Message
 	d.deliverAll(func(p packet) bool {
-		m, ok := p.what.(*raftpb.Message)
+		m, ok := p.payload.(*raftpb.Message)
 		if ok && p.to == 1 {
 			held = append(held, m)
 		}
@@ -265,7 +265,7 @@ func TestTransferNotReversedByOldLeader(t *testing.T) {
 		}
 	}
 	leader.replica.Tick()
-	d.settle(leader)
+	d.processReady(leader)
 	d.deliverAll(func(packet) bool { return false })
 	if s := d.members[1].replica.Status(); s.Role != Leader || s.Transferee != 0 {
 		t.Errorf("transfer was reversed: new leader %+v, old leader %+v", s, leader.replica.Status())

@@ -6,11 +6,11 @@ import (
 )
 
 func TestReadIndexReturnsCommitIndexOnEveryMember(t *testing.T) {
-	w := newWorld(t, 1, false)
+	w := newSimGroup(t, 1, false)
 	want := []ReadState{{ID: 7, Index: w.elect().replica.Status().Commit}}
 	for _, m := range w.members {
 		m.replica.ReadIndex(7)
-		if w.settle(m); len(m.reads) != 0 {
+		if w.processReady(m); len(m.reads) != 0 {
 			t.Fatalf("replica %d: got %v without a quorum", m.id, m.reads)
 		}
 		if w.drain(); !slices.Equal(m.reads, want) || m.confirmed != 0 {
@@ -21,7 +21,7 @@ func TestReadIndexReturnsCommitIndexOnEveryMember(t *testing.T) {
 
 // After a crash, a single voter's commit index is too low until it commits an entry of its term.
 func TestReadIndexDoesNotRegressAfterSingleVoterRestart(t *testing.T) {
-	w := newWorldOf(t, 1, 1, false)
+	w := newSimGroupOfSize(t, 1, 1, false)
 	m := w.elect()
 	committed := m.replica.Status().Commit
 	w.crash(m)
@@ -29,7 +29,7 @@ func TestReadIndexDoesNotRegressAfterSingleVoterRestart(t *testing.T) {
 	m.replica.Campaign()
 	for id := range uint64(100) {
 		m.replica.ReadIndex(id)
-		w.settle(m)
+		w.processReady(m)
 		w.sync(m)
 	}
 	if len(m.reads) == 0 || m.reads[0].Index < committed {

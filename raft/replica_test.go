@@ -10,40 +10,39 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// TestNothingAcknowledgedIsLost runs a shard through loss, reordering, crashes and transfers of
-// leadership, heals it, and compares what leaders reported with what everybody applied.
-func TestNothingAcknowledgedIsLost(t *testing.T) {
-	acked, pulled := 0, 0
+// After message loss, reordering, crashes and leadership transfers, every member must apply all
+// acknowledged values.
+func TestSimLosesNoAcknowledgedWrites(t *testing.T) {
+	acked, downloads := 0, 0
 	for seed := range seeds(150) {
 		for _, compact := range []bool{false, true} {
 			t.Run(fmt.Sprintf("seed=%d,compact=%v", seed, compact), func(t *testing.T) {
-				w := newWorld(t, seed, compact)
+				w := newSimGroup(t, seed, compact)
 				for range 6_000 {
 					w.step(true)
 				}
 				w.heal()
 				acked += len(w.acked)
-				pulled += w.pulled
+				downloads += w.downloads
 			})
 		}
 	}
 	if acked < 10_000 {
-		t.Fatalf("only %d values were acknowledged in all: the test proves little", acked)
+		t.Fatalf("insufficient coverage: only %d values acknowledged", acked)
 	}
-	if pulled < 50 {
-		t.Fatalf("only %d logs were pulled: the test proves little", pulled)
+	if downloads < 50 {
+		t.Fatalf("insufficient coverage: only %d logs downloaded", downloads)
 	}
-	t.Logf("%d values acknowledged, %d logs pulled", acked, pulled)
+	t.Logf("%d values acknowledged, %d logs downloaded", acked, downloads)
 }
 
-// TestCommitAloneCostsNoSync counts writes: one entry is one write on each replica, whatever commit
-// indexes follow.
-func TestCommitAloneCostsNoSync(t *testing.T) {
-	w := newWorld(t, 1, false)
+// One entry costs one write per replica. The following commit index update costs none.
+func TestCommitIndexUpdateIsNotSynced(t *testing.T) {
+	w := newSimGroup(t, 1, false)
 	leader := w.elect()
 	w.drain()
 	leader.replica.Propose([]byte("12345678"))
-	w.settle(leader)
+	w.processReady(leader)
 	writes := w.drain()
 	if writes != 3 {
 		t.Fatalf("one proposal cost %d writes on three replicas, want 3", writes)
@@ -53,11 +52,11 @@ func TestCommitAloneCostsNoSync(t *testing.T) {
 	}
 }
 
-// elect ticks the first member until it leads.
-func (w *world) elect() *member {
+// elect elects and returns the first member.
+func (w *simGroup) elect() *member {
 	m := w.members[0]
 	m.replica.Campaign()
-	w.settle(m)
+	w.processReady(m)
 	w.drain()
 	if m.replica.Status().Role != Leader {
 		w.t.Fatalf("no leader: %+v", m.replica.Status())
@@ -65,15 +64,15 @@ func (w *world) elect() *member {
 	return m
 }
 
-// drain delivers and syncs until nothing moves, and returns how many writes that took.
-func (w *world) drain() (writes int) {
+// drain delivers messages and syncs writes until quiescent. It returns the number of writes.
+func (w *simGroup) drain() (writes int) {
 	for moved := true; moved; {
 		moved = len(w.network) > 0
 		w.deliver(false)
 		for _, m := range w.members {
 			for len(m.queue) > 0 {
 				w.sync(m)
-				w.settle(m)
+				w.processReady(m)
 				writes++
 				moved = true
 			}
@@ -82,32 +81,32 @@ func (w *world) drain() (writes int) {
 	return writes
 }
 
-func TestNothingLeavesBeforeItIsDurable(t *testing.T) {
-	w := newWorld(t, 1, false)
+func TestCommitRequiresDurableQuorum(t *testing.T) {
+	w := newSimGroup(t, 1, false)
 	leader := w.elect()
 	leader.replica.Propose([]byte("12345678"))
-	w.settle(leader)
-	for len(w.network) > 0 { // the followers have it, none has synced
+	w.processReady(leader)
+	for len(w.network) > 0 { // Replicate without syncing.
 		w.deliver(false)
 	}
 	if s := leader.replica.Status(); s.Commit >= s.Last {
 		t.Fatalf("committed without a sync anywhere: %+v", s)
 	}
 	w.sync(w.members[1])
-	w.settle(w.members[1])
+	w.processReady(w.members[1])
 	w.deliver(false)
 	if s := leader.replica.Status(); s.Commit >= s.Last {
 		t.Fatalf("committed with one sync of three: %+v", s)
 	}
 	w.sync(leader)
-	w.settle(leader)
+	w.processReady(leader)
 	if s := leader.replica.Status(); s.Commit != s.Last || s.Applied != s.Last {
-		t.Fatalf("two of three synced, and yet: %+v", s)
+		t.Fatalf("not committed after two of three replicas synced: %+v", s)
 	}
 }
 
-func TestMessagesThatAreNotForThisReplicaAreIgnored(t *testing.T) {
-	w := newWorld(t, 1, false)
+func TestStepIgnoresLocalAndMisaddressedMessages(t *testing.T) {
+	w := newSimGroup(t, 1, false)
 	r := w.members[0].replica
 	before := r.Status()
 	for _, m := range []*raftpb.Message{
@@ -120,65 +119,65 @@ func TestMessagesThatAreNotForThisReplicaAreIgnored(t *testing.T) {
 		}
 	}
 	if r.Status() != before {
-		t.Fatalf("changed to %+v", r.Status())
+		t.Fatalf("status changed to %+v", r.Status())
 	}
 }
 
-func TestOpenRefusesWhatCannotBe(t *testing.T) {
+func TestOpenRejectsInvalidState(t *testing.T) {
 	good := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
-	for name, spoil := range map[string]func(*Config){
-		"no checkpoint":          func(c *Config) { c.Checkpoint = nil },
-		"commit above the log":   func(c *Config) { c.State.Commit = c.State.Last.Index + 1 },
-		"checkpoint above it":    func(c *Config) { c.Checkpoint.Index = c.State.Last.Index + 1 },
-		"no replica id":          func(c *Config) { c.State.Replica = 0 },
-		"entries that are gone":  func(c *Config) { c.State.Last.Index += 5 },
-		"checkpoint is nonsense": func(c *Config) { c.Checkpoint.Machine = []byte{1} },
+	for name, mutate := range map[string]func(*Config){
+		"no checkpoint":            func(c *Config) { c.Checkpoint = nil },
+		"commit above the log":     func(c *Config) { c.State.Commit = c.State.Last.Index + 1 },
+		"checkpoint above the log": func(c *Config) { c.Checkpoint.Index = c.State.Last.Index + 1 },
+		"no replica id":            func(c *Config) { c.State.Replica = 0 },
+		"missing entries":          func(c *Config) { c.State.Last.Index += 5 },
+		"malformed checkpoint":     func(c *Config) { c.Checkpoint.Machine = []byte{1} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			checkpoint := *good.Checkpoint
-			c := Config{State: good.State, Checkpoint: &checkpoint, Entries: memory.New(), Machine: &ledger{}}
-			spoil(&c)
+			c := Config{State: good.State, Checkpoint: &checkpoint, Entries: memory.New(), Machine: &recordingMachine{}}
+			mutate(&c)
 			if _, err := Open(c); err == nil {
-				t.Fatal("opened")
+				t.Fatal("Open succeeded, want an error")
 			}
 		})
 	}
 }
 
 func TestInSync(t *testing.T) {
-	w := newWorld(t, 1, false)
+	w := newSimGroup(t, 1, false)
 	leader := w.elect()
 	if got := leader.replica.InSync(); len(got) != 3 {
-		t.Fatalf("in sync right after the election: %v", got)
+		t.Fatalf("got ISR %v after the election, want 3 replicas", got)
 	}
 	w.crash(w.members[2])
 	for range 30 {
 		leader.replica.Tick()
-		w.settle(leader)
+		w.processReady(leader)
 		w.drain()
 	}
 	if got := fmt.Sprint(leader.replica.InSync()); got != "[1 2]" {
-		t.Fatalf("in sync without replica 3: %v", got)
+		t.Fatalf("got ISR %v, want [1 2]", got)
 	}
 	if got := fmt.Sprint(leader.replica.ReadableFollowers()); got != "[2]" {
-		t.Fatalf("near without replica 3: %v", got)
+		t.Fatalf("got readable followers %v, want [2]", got)
 	}
 	w.start(w.members[2])
 	for range 10 {
 		leader.replica.Tick()
-		w.settle(leader)
+		w.processReady(leader)
 		w.drain()
 	}
 	if got := leader.replica.InSync(); len(got) != 3 {
-		t.Fatalf("in sync after the return: %v", got)
+		t.Fatalf("got ISR %v after the restart, want 3 replicas", got)
 	}
 }
 
-// TestOpenReplaysALongTail opens a replica with more behind its checkpoint than is read at once:
-// what was not replayed would be truncated by the next write.
-func TestOpenReplaysALongTail(t *testing.T) {
+// The log after the checkpoint needs several reads. The next write would truncate any entries that
+// were not replayed.
+func TestOpenReplaysLongTail(t *testing.T) {
 	d := newDisk(t, Bootstrap(7, 1, []storage.ReplicaID{1}, nil))
-	a := grown(Bootstrap(7, 1, []storage.ReplicaID{1}, nil).State, 10)
+	a := newAppend(Bootstrap(7, 1, []storage.ReplicaID{1}, nil).State, 10)
 	if err := d.Write([]storage.Append{a}); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +185,7 @@ func TestOpenReplaysALongTail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &ledger{}
+	l := &recordingMachine{}
 	r, err := Open(Config{State: a.State, Checkpoint: checkpoint, Entries: d, Machine: l, Limits: Limits{MessageBytes: 20}})
 	if err != nil {
 		t.Fatal(err)
@@ -196,8 +195,8 @@ func TestOpenReplaysALongTail(t *testing.T) {
 	}
 }
 
-// grown is an append of n entries behind a state.
-func grown(s storage.State, n int) storage.Append {
+// newAppend returns a write that appends n entries to state s.
+func newAppend(s storage.State, n int) storage.Append {
 	a := storage.Append{State: s}
 	for range n {
 		a.State.Last.Index++
@@ -206,26 +205,26 @@ func grown(s storage.State, n int) storage.Append {
 	return a
 }
 
-func TestConfirmWaitsForAMajority(t *testing.T) {
-	w := newWorld(t, 1, false)
+func TestConfirmLeadershipRequiresQuorum(t *testing.T) {
+	w := newSimGroup(t, 1, false)
 	leader := w.elect()
 	first := leader.replica.ConfirmLeadership()
-	w.settle(leader)
+	w.processReady(leader)
 	if leader.confirmed != 0 {
-		t.Fatal("confirmed by nobody")
+		t.Fatal("leadership confirmed without a quorum")
 	}
 	w.drain()
 	if leader.confirmed != first {
 		t.Fatalf("confirmed %d, want %d", leader.confirmed, first)
 	}
 	leader.replica.ConfirmLeadership()
-	w.settle(leader)
-	w.network = nil // it is cut off, and the others elect another
+	w.processReady(leader)
+	w.network = nil // drop the request and elect a new leader
 	for _, m := range w.members[1:] {
 		m.replica.ForgetLeader()
 	}
 	w.members[1].replica.Campaign()
-	w.settle(w.members[1])
+	w.processReady(w.members[1])
 	w.drain()
 	if w.members[1].replica.Status().Role != Leader || leader.replica.Status().Role == Leader {
 		t.Fatalf("no new leader: %v", w.states())
@@ -235,15 +234,14 @@ func TestConfirmWaitsForAMajority(t *testing.T) {
 	}
 }
 
-// TestWhatCannotBeReadIsAnError: a leader that finds an entry damaged when a follower wants it says
-// so, and does not panic.
-func TestWhatCannotBeReadIsAnError(t *testing.T) {
-	w := newWorld(t, 1, false)
+// A leader that reads a corrupt entry for a follower returns an error instead of panicking.
+func TestCorruptEntryReturnsError(t *testing.T) {
+	w := newSimGroup(t, 1, false)
 	leader := w.elect()
 	w.crash(w.members[2])
 	for range 20 {
 		leader.replica.Propose(make([]byte, 64))
-		w.settle(leader)
+		w.processReady(leader)
 		w.drain()
 	}
 	leader.disk.Corrupt(leader.id, BootstrapPosition.Index+3)
@@ -259,10 +257,10 @@ func TestWhatCannotBeReadIsAnError(t *testing.T) {
 			if err := to.replica.Step(m); err != nil {
 				t.Fatal(err)
 			}
-			w.settle(to)
+			w.processReady(to)
 		}
 		for _, p := range w.network {
-			if m, ok := p.what.(*raftpb.Message); ok && p.to == leader.id {
+			if m, ok := p.payload.(*raftpb.Message); ok && p.to == leader.id {
 				if leader.replica.Step(m) != nil {
 					return
 				}
@@ -270,43 +268,42 @@ func TestWhatCannotBeReadIsAnError(t *testing.T) {
 		}
 		w.network = nil
 	}
-	t.Fatal("nobody noticed")
+	t.Fatal("corruption was not detected")
 }
 
-// TestALearnerForgetsASilentLeader: whoever does not vote believes in a leader as long as it hears
-// of it, and no longer.
-func TestALearnerForgetsASilentLeader(t *testing.T) {
-	w := newWorld(t, 1, false)
-	m := w.add(Join(7, 9))
+// A learner reports a leader only while it receives heartbeats.
+func TestLearnerClearsUnresponsiveLeader(t *testing.T) {
+	w := newSimGroup(t, 1, false)
+	m := w.addMember(Join(7, 9))
 	w.start(m)
-	beat := func() {
+	heartbeat := func() {
 		err := m.replica.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(9)), Term: new(uint64(8))})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.settle(m)
+		w.processReady(m)
 	}
-	leads := func() storage.ReplicaID {
+	tickAndGetLeader := func() storage.ReplicaID {
 		m.replica.Tick()
-		w.settle(m)
+		w.processReady(m)
 		return m.replica.Status().Leader
 	}
 	for i := range 10 * m.replica.limits.ElectionTicks {
 		if i%m.replica.limits.ElectionTicks == 0 {
-			beat()
+			heartbeat()
 		}
-		if got := leads(); got != 1 {
-			t.Fatalf("after %d ticks with heartbeats replica %d leads", i, got)
+		if got := tickAndGetLeader(); got != 1 {
+			t.Fatalf("after %d ticks with heartbeats: got leader %d, want 1", i, got)
 		}
 	}
 	for range 2*m.replica.limits.ElectionTicks + 2 {
-		leads()
+		tickAndGetLeader()
 	}
-	if got := leads(); got != 0 {
-		t.Fatalf("replica %d leads, of which nothing was heard for two election timeouts", got)
+	if got := tickAndGetLeader(); got != 0 {
+		t.Fatalf("got leader %d after two election timeouts, want 0", got)
 	}
-	beat()
-	if got := leads(); got != 1 {
-		t.Fatalf("it is heard of again, and replica %d leads", got)
+	heartbeat()
+	if got := tickAndGetLeader(); got != 1 {
+		t.Fatalf("got leader %d after heartbeats resumed, want 1", got)
 	}
 }

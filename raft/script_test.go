@@ -11,25 +11,24 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// TestScripts runs the stories of testdata: a shard of three, and what stands below a command is
-// how each replica is after it. `go test ./raft -rewrite` writes what is printed now, to be read as
-// a diff.
+// TestScripts runs the data-driven tests on a three-member group. Each command prints the status of
+// every replica. `go test ./raft -rewrite` updates the expected output.
 //
-//	campaign N              replica N stands for election
-//	propose N               replica N is to append something
-//	transfer N to=M         replica N hands leadership to M
-//	live TICKS [cut=N]      time passes, and all is delivered and synced, but for N
+//	campaign N              start an election on replica N
+//	propose N               propose an entry on replica N
+//	transfer N to=M         transfer leadership from N to M
+//	live TICKS [cut=N]      tick, deliver and sync, optionally isolating N
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/stories", func(t *testing.T, path string) {
-		d := newDirector(newWorld(t, 1, false))
+		d := newReconfigSim(newSimGroup(t, 1, false))
 		datadriven.RunTest(t, path, func(t *testing.T, c *datadriven.TestData) string {
-			d.command(t, c)
-			return d.told()
+			d.runCommand(t, c)
+			return d.formatStatus()
 		})
 	})
 }
 
-func (d *director) command(t *testing.T, c *datadriven.TestData) {
+func (d *reconfigSim) runCommand(t *testing.T, c *datadriven.TestData) {
 	n, err := strconv.Atoi(c.CmdArgs[0].Key)
 	if err != nil {
 		c.Fatalf(t, "%v", err)
@@ -51,12 +50,12 @@ func (d *director) command(t *testing.T, c *datadriven.TestData) {
 		c.ScanArgs(t, "to", &to)
 		m.replica.TransferLeadership(storage.ReplicaID(to))
 	default:
-		c.Fatalf(t, "there is no %s", c.Cmd)
+		c.Fatalf(t, "unknown command %s", c.Cmd)
 	}
-	d.settle(m)
+	d.processReady(m)
 }
 
-func (d *director) told() string {
+func (d *reconfigSim) formatStatus() string {
 	roles := map[Role]string{Follower: "follows", Candidate: "stands", Leader: "leads", Learner: "learns"}
 	var out []string
 	for _, m := range d.members {

@@ -8,12 +8,12 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// sources is a store with the logs of replicas 1 and 2: entries 11 to 110 of 8 bytes each.
-func sources(t *testing.T) *memory.Store {
+// newSourceStore returns a store in which replicas 1 and 2 have 8-byte entries 11 to 110.
+func newSourceStore(t *testing.T) *memory.Store {
 	t.Helper()
 	s := memory.New()
 	for r := storage.ReplicaID(1); r <= 2; r++ {
-		a := grown(Bootstrap(7, r, []storage.ReplicaID{1, 2}, nil).State, 100)
+		a := newAppend(Bootstrap(7, r, []storage.ReplicaID{1, 2}, nil).State, 100)
 		a.Checkpoint = Bootstrap(7, r, nil, nil).Checkpoint
 		if err := s.Write([]storage.Append{a}); err != nil {
 			t.Fatal(err)
@@ -22,86 +22,86 @@ func sources(t *testing.T) *memory.Store {
 	return s
 }
 
-// wants takes the next chunk and compares it with what it should be.
-func (s *ChunkSource) wants(t *testing.T, logs Reader, to storage.ReplicaID, seq, first uint64) {
+// expectChunk reads and verifies the next chunk.
+func (s *ChunkSource) expectChunk(t *testing.T, logs Reader, to storage.ReplicaID, seq, first uint64) {
 	t.Helper()
 	if !s.HasPending() {
-		t.Fatalf("nothing is due, want chunk %d for replica %d", seq, to)
+		t.Fatalf("no chunk is pending, want chunk %d for replica %d", seq, to)
 	}
 	c, bytes, err := s.Next(logs)
 	if err != nil || c.Unavailable || c.To != to || c.Seq != seq || c.First != first || len(c.Entries) != 5 || bytes != 40 {
-		t.Fatalf("chunk %+v with %d bytes, %v; want chunk %d for replica %d, from entry %d on", c, bytes, err, seq, to, first)
+		t.Fatalf("got chunk %+v with %d bytes, %v; want chunk %d for replica %d starting at %d", c, bytes, err, seq, to, first)
 	}
 }
 
-func (s *ChunkSource) rests(t *testing.T) {
+func (s *ChunkSource) expectNoChunk(t *testing.T) {
 	t.Helper()
 	if s.HasPending() {
-		t.Fatal("more is due than there is credit for")
+		t.Fatal("chunk is pending without credit")
 	}
 }
 
-func TestASourceGivesInTurnAndWithinCredit(t *testing.T) {
-	logs, s := sources(t), &ChunkSource{ChunkBytes: 40}
+func TestChunkSourceRoundRobinWithinCredit(t *testing.T) {
+	logs, s := newSourceStore(t), &ChunkSource{ChunkBytes: 40}
 	a := ChunkRequest{RaftGroup: 7, From: 8, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 2}
 	b := ChunkRequest{RaftGroup: 7, From: 9, To: 2, Stream: 1, Next: 51, Upto: 110, Credit: 2}
 	s.HandleRequest(&a)
 	s.HandleRequest(&b)
-	s.HandleRequest(&a) // once more
-	s.wants(t, logs, 8, 0, 11)
-	s.wants(t, logs, 9, 0, 51)
-	s.wants(t, logs, 8, 1, 16)
-	s.wants(t, logs, 9, 1, 56)
-	s.rests(t)
-	s.HandleRequest(&a) // late: it changes nothing
-	s.rests(t)
+	s.HandleRequest(&a) // duplicate
+	s.expectChunk(t, logs, 8, 0, 11)
+	s.expectChunk(t, logs, 9, 0, 51)
+	s.expectChunk(t, logs, 8, 1, 16)
+	s.expectChunk(t, logs, 9, 1, 56)
+	s.expectNoChunk(t)
+	s.HandleRequest(&a) // a delayed duplicate has no effect
+	s.expectNoChunk(t)
 	a.Seq, a.Next, a.Credit = 1, 16, 3
 	s.HandleRequest(&a)
-	s.wants(t, logs, 8, 2, 21)
-	s.rests(t)
-	a.Stream, a.Seq, a.Next, a.Credit = 2, 0, 16, 2 // something was lost: it begins anew
+	s.expectChunk(t, logs, 8, 2, 21)
+	s.expectNoChunk(t)
+	a.Stream, a.Seq, a.Next, a.Credit = 2, 0, 16, 2 // restart the stream after a loss
 	s.HandleRequest(&a)
-	s.wants(t, logs, 8, 0, 16)
-	s.wants(t, logs, 8, 1, 21)
-	s.rests(t)
+	s.expectChunk(t, logs, 8, 0, 16)
+	s.expectChunk(t, logs, 8, 1, 21)
+	s.expectNoChunk(t)
 
-	forgetful := &ChunkSource{ChunkBytes: 40} // another life of the source
+	restarted := &ChunkSource{ChunkBytes: 40} // has no stream state
 	a.Seq, a.Next, a.Credit = 2, 26, 4
-	forgetful.HandleRequest(&a)
-	forgetful.wants(t, logs, 8, 2, 26)
-	forgetful.wants(t, logs, 8, 3, 31)
-	forgetful.rests(t)
+	restarted.HandleRequest(&a)
+	restarted.expectChunk(t, logs, 8, 2, 26)
+	restarted.expectChunk(t, logs, 8, 3, 31)
+	restarted.expectNoChunk(t)
 }
 
-func TestASourceSaysWhatItCannotGive(t *testing.T) {
-	logs, s := sources(t), &ChunkSource{ChunkBytes: 40}
+func TestChunkSourceReportsUnavailableLog(t *testing.T) {
+	logs, s := newSourceStore(t), &ChunkSource{ChunkBytes: 40}
 	for _, c := range []struct {
-		name string
-		pull ChunkRequest
-		err  error
+		name    string
+		request ChunkRequest
+		err     error
 	}{
 		{"trimmed", ChunkRequest{From: 8, To: 1, Stream: 1, Next: 5, Upto: 110, Credit: 2}, nil},
 		{"no such replica", ChunkRequest{From: 8, To: 5, Stream: 2, Next: 11, Upto: 110, Credit: 2}, storage.ErrNotFound},
 	} {
-		s.HandleRequest(&c.pull)
+		s.HandleRequest(&c.request)
 		if !s.HasPending() {
-			t.Fatalf("%s: no answer", c.name)
+			t.Fatalf("%s: no response", c.name)
 		}
 		if got, _, err := s.Next(logs); !got.Unavailable || !errors.Is(err, c.err) {
 			t.Errorf("%s: %+v, %v", c.name, got, err)
 		}
-		s.rests(t)
+		s.expectNoChunk(t)
 	}
 	logs.Corrupt(2, 60)
 	s.HandleRequest(&ChunkRequest{From: 9, To: 2, Stream: 1, Next: 60, Upto: 110, Credit: 2})
 	s.HasPending()
 	if got, _, err := s.Next(logs); !got.Unavailable || !errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("a damaged log: %+v, %v", got, err)
+		t.Errorf("corrupt log: got %+v, %v; want an unavailable chunk and ErrCorrupt", got, err)
 	}
 }
 
-func TestASourceForgetsWithoutHarm(t *testing.T) {
-	logs, s := sources(t), &ChunkSource{ChunkBytes: 40}
+func TestChunkSourceLimitsStreams(t *testing.T) {
+	logs, s := newSourceStore(t), &ChunkSource{ChunkBytes: 40}
 	for by := storage.ReplicaID(10); by < 10+2*maxStreams; by++ {
 		s.HandleRequest(&ChunkRequest{From: by, To: 1, Stream: 1, Next: 11, Upto: 110, Credit: 1})
 	}

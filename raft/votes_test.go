@@ -6,16 +6,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// TestVotesAreForOneLifeOfACandidate has a replica ask for votes with a log that its disk does not
-// hold yet, and lose it in a crash. The votes, which are late, must not elect it in its next life:
-// what it lost was committed.
-func TestVotesAreForOneLifeOfACandidate(t *testing.T) {
+// A replica campaigns with a committed entry that is not durable locally and loses it in a crash.
+// Delayed votes must not elect it after the restart.
+func TestVotesDoNotCountAfterCandidateRestart(t *testing.T) {
 	s := newScriptedGroup(t)
 	s.memberByID(1).replica.Campaign()
-	s.settle(s.memberByID(1))
+	s.processReady(s.memberByID(1))
 	s.run(onlyBetween(1, 2, 3, 4, 5))
 	base := s.memberByID(1).replica.Status()
-	call := &raftpb.Message{ // of a transfer that came to nothing, and late
+	timeoutNow := &raftpb.Message{ // Delayed message from an aborted transfer.
 		Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(base.Term), Index: new(base.Last),
 	}
 	s.stalled[2] = true
@@ -29,7 +28,7 @@ func TestVotesAreForOneLifeOfACandidate(t *testing.T) {
 		m.replica.ForgetLeader()
 	}
 	s.memberByID(2).replica.Campaign()
-	s.settle(s.memberByID(2))
+	s.processReady(s.memberByID(2))
 	var votes []*raftpb.Message
 	s.run(func(m *raftpb.Message) bool {
 		if m.GetType() == raftpb.MsgVoteResp {
@@ -41,11 +40,11 @@ func TestVotesAreForOneLifeOfACandidate(t *testing.T) {
 	s.crash(s.memberByID(2))
 	s.network, s.stalled[2] = nil, false
 	s.open(s.memberByID(2))
-	for _, m := range append([]*raftpb.Message{call}, votes...) {
+	for _, m := range append([]*raftpb.Message{timeoutNow}, votes...) {
 		if err := s.memberByID(2).replica.Step(m); err != nil {
 			t.Fatal(err)
 		}
-		s.settle(s.memberByID(2))
+		s.processReady(s.memberByID(2))
 		s.run(func(*raftpb.Message) bool { return false })
 	}
 	if got := s.memberByID(2).replica.Status(); got.Role == Leader {
@@ -53,48 +52,48 @@ func TestVotesAreForOneLifeOfACandidate(t *testing.T) {
 	}
 }
 
-// A request for votes that waits for the disk is not sent any more when the election is lost:
-// another leader of the term may have replaced the log that it speaks of. Nor when that one is gone
-// again, and the replica asks whether it could win the next term (found by seed 282000037).
-func TestALostElectionAsksForNoVotes(t *testing.T) {
-	t.Run("it follows", func(t *testing.T) { loseAnElection(t, func(*Replica) {}) })
-	t.Run("it looks for the next", func(t *testing.T) {
-		loseAnElection(t, func(r *Replica) {
+// A vote request waiting for a sync is dropped if the election is lost, because the winner may have
+// replaced the log it describes. This also applies once the replica starts a pre-vote for the next
+// term (found by seed 282000037).
+func TestVoteRequestsDroppedAfterLostElection(t *testing.T) {
+	t.Run("follower", func(t *testing.T) { runLostElection(t, func(*Replica) {}) })
+	t.Run("pre-candidate", func(t *testing.T) {
+		runLostElection(t, func(r *Replica) {
 			r.ForgetLeader()
 			r.Campaign()
 		})
 	})
 }
 
-// loseAnElection has a replica lose an election, and do something, before its disk has its vote.
-func loseAnElection(t *testing.T, then func(*Replica)) {
+// runLostElection makes a replica lose an election and calls then before its vote is durable.
+func runLostElection(t *testing.T, then func(*Replica)) {
 	s := newScriptedGroup(t)
 	s.memberByID(1).replica.Campaign()
-	s.settle(s.memberByID(1))
+	s.processReady(s.memberByID(1))
 	s.run(onlyBetween(1, 2, 3, 4, 5))
 	for _, m := range s.members[1:] {
 		m.replica.ForgetLeader()
 	}
 	s.stalled[2] = true
 	s.memberByID(2).replica.Campaign()
-	s.settle(s.memberByID(2))
+	s.processReady(s.memberByID(2))
 	s.run(func(m *raftpb.Message) bool { return m.GetFrom() != 1 && m.GetTo() != 1 })
-	stands := s.memberByID(2).replica.Status()
-	if stands.Role != Candidate {
-		t.Fatalf("it does not stand: %+v", stands)
+	status := s.memberByID(2).replica.Status()
+	if status.Role != Candidate {
+		t.Fatalf("got status %+v, want a candidate", status)
 	}
-	lead := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(3)), To: new(uint64(2)), Term: new(stands.Term), Commit: new(uint64(0))}
-	if err := s.memberByID(2).replica.Step(lead); err != nil {
+	heartbeat := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(3)), To: new(uint64(2)), Term: new(status.Term), Commit: new(uint64(0))}
+	if err := s.memberByID(2).replica.Step(heartbeat); err != nil {
 		t.Fatal(err)
 	}
-	s.settle(s.memberByID(2))
+	s.processReady(s.memberByID(2))
 	then(s.memberByID(2).replica)
-	s.settle(s.memberByID(2))
+	s.processReady(s.memberByID(2))
 	s.stalled[2] = false
-	s.settle(s.memberByID(2))
+	s.processReady(s.memberByID(2))
 	s.run(func(m *raftpb.Message) bool {
 		if m.GetType() == raftpb.MsgVote && m.GetFrom() == 2 {
-			t.Error("it asks for votes in a term that has another leader")
+			t.Error("vote request sent in a term that already has a leader")
 		}
 		return false
 	})

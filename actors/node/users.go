@@ -102,7 +102,7 @@ func (n *Node) waitForUserSupport() bool {
 	if !await(func() bool { return n.Image().ClusterID != "" }) {
 		return false
 	}
-	if err := n.Image().NotExtended("users"); err != nil {
+	if err := n.Image().RequireExtended("users"); err != nil {
 		n.nodeCtx.Log.Warn("deferring creation of initial users until the cluster feature level supports them", "error", err)
 	}
 	return await(func() bool { return n.Image().Extended() })

@@ -10,14 +10,14 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// ACL says that a principal may, or may not, do an operation to the resources that a pattern names.
-// Kinds, patterns, operations and permissions have the numbers of Kafka's protocol; what they mean
-// is the business of who decides (actors/security/authz). Comparable: two ACLs that say the same are one.
+// ACL allows or denies a principal an operation on the resources matching a pattern. Enum fields
+// use Kafka's protocol values and are interpreted by actors/security/authz. ACLs are comparable,
+// and equal ACLs are deduplicated.
 type ACL struct {
-	Kind       int8   `json:"Kind"`      // of the resource, e.g. 2 for topics
-	Pattern    int8   `json:"Pattern"`   // how Name is meant: 3 literal, 4 prefixed
-	Name       string `json:"Name"`      // of the resource, or how it begins; a literal * is every one
-	Principal  string `json:"Principal"` // Type:name; User:* is everybody
+	Kind       int8   `json:"Kind"`      // resource type, e.g. 2 for topics
+	Pattern    int8   `json:"Pattern"`   // 3 literal, 4 prefixed
+	Name       string `json:"Name"`      // resource name or prefix; a literal * matches all
+	Principal  string `json:"Principal"` // Type:name; User:* matches all users
 	Host       string `json:"Host"`      // an IP address, a network such as 10.0.0.0/8, or * for any
 	Operation  int8   `json:"Operation"`
 	Permission int8   `json:"Permission"` // 2 deny, 3 allow
@@ -25,36 +25,36 @@ type ACL struct {
 	Unknown Unknown `json:"-"`
 }
 
-// Bounds of what every node holds of ACLs in memory and in snapshots of the metadata.
+// ACL limits, which bound memory use and metadata snapshot size.
 const (
-	MaxACLs      = 50_000   // in the cluster
-	MaxACLBytes  = 4 << 10  // of the names in one ACL
-	maxACLsBytes = 16 << 20 // of the names in all of them
+	MaxACLs          = 50_000   // per cluster
+	MaxACLBytes      = 4 << 10  // name, principal and host of one ACL
+	maxTotalACLBytes = 16 << 20 // sum over all ACLs
 )
 
-// ACLs are those of an image. Immutable: a change makes others, which share the lists that did not
-// change, so that who derives something of a list knows by its identity whether it has to again.
+// ACLs is the immutable ACL set of an image. Updates share unchanged slices, so callers can cache
+// derived data by slice identity.
 type ACLs struct {
-	Of    map[string][]ACL `json:"Of"` // by principal, in order, none of them empty
+	Of    map[string][]ACL `json:"Of"` // each slice is sorted and non-empty
 	Count int              `json:"Count"`
-	bytes int              // of all names
+	bytes int              // sum of nameBytes
 }
 
-func (a ACL) bytes() int { return len(a.Name) + len(a.Principal) + len(a.Host) }
+func (a ACL) nameBytes() int { return len(a.Name) + len(a.Principal) + len(a.Host) }
 
-// TooLong tells why an ACL with its names is not to be made; nil if it may be.
-func (a ACL) TooLong() *protocol.Error {
+// CheckSize returns an error if the ACL's names exceed MaxACLBytes.
+func (a ACL) CheckSize() *protocol.Error {
 	return tooLong("an ACL", MaxACLBytes, a.Name, a.Principal, a.Host)
 }
 
-// compare orders ACLs by resource, so that what is told of one stands together.
+// compare orders ACLs by resource first, so that each resource's ACLs are adjacent.
 func (a ACL) compare(b ACL) int {
 	return cmp.Or(
 		cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Host, b.Host),
 		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Unknown, b.Unknown))
 }
 
-// All returns every ACL in order; those of a nil ACLs are none.
+// All returns all ACLs in sorted order. a may be nil.
 func (a *ACLs) All() []ACL {
 	if a == nil {
 		return nil
@@ -67,8 +67,8 @@ func (a *ACLs) All() []ACL {
 	return all
 }
 
-// with returns the ACLs with others, and without some; nil if none are left.
-func (a *ACLs) with(added, removed []ACL) *ACLs {
+// withChanges returns a copy with the given ACLs added and removed, or nil if the result is empty.
+func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 	if len(added)+len(removed) == 0 {
 		return a
 	}
@@ -76,19 +76,19 @@ func (a *ACLs) with(added, removed []ACL) *ACLs {
 	if a != nil {
 		next.Of, next.Count, next.bytes = maps.Clone(a.Of), a.Count, a.bytes
 	}
-	changed := make(map[string][]ACL) // what is added, by principal
+	changed := make(map[string][]ACL) // additions by principal
 	for _, acl := range added {
 		changed[acl.Principal] = append(changed[acl.Principal], acl)
 	}
-	gone := make(map[ACL]bool, len(removed))
+	removedSet := make(map[ACL]bool, len(removed))
 	for _, acl := range removed {
-		gone[acl] = true
-		if _, also := changed[acl.Principal]; !also {
+		removedSet[acl] = true
+		if _, ok := changed[acl.Principal]; !ok {
 			changed[acl.Principal] = nil
 		}
 	}
 	for principal, list := range changed {
-		next.set(principal, slices.DeleteFunc(slices.Concat(next.Of[principal], list), func(acl ACL) bool { return gone[acl] }))
+		next.setPrincipalACLs(principal, slices.DeleteFunc(slices.Concat(next.Of[principal], list), func(acl ACL) bool { return removedSet[acl] }))
 	}
 	if next.Count == 0 {
 		return nil
@@ -96,67 +96,66 @@ func (a *ACLs) with(added, removed []ACL) *ACLs {
 	return next
 }
 
-// set replaces the list of a principal, which may name an ACL several times.
-func (a *ACLs) set(principal string, list []ACL) {
+// setPrincipalACLs sorts and deduplicates list and stores it for the principal.
+func (a *ACLs) setPrincipalACLs(principal string, list []ACL) {
 	slices.SortFunc(list, ACL.compare)
 	list = slices.Clip(slices.Compact(list))
 	before := a.Of[principal]
 	if slices.Equal(before, list) {
 		return
 	}
-	a.count(before, -1)
-	a.count(list, 1)
+	a.adjustTotals(before, -1)
+	a.adjustTotals(list, 1)
 	a.Of[principal] = list
 	if len(list) == 0 {
 		delete(a.Of, principal)
 	}
 }
 
-func (a *ACLs) count(list []ACL, sign int) {
+func (a *ACLs) adjustTotals(list []ACL, sign int) {
 	for _, acl := range list {
 		a.Count += sign
-		a.bytes += sign * acl.bytes()
+		a.bytes += sign * acl.nameBytes()
 	}
 }
 
-// CreateACLs adds ACLs, all or none; those that are there already stay. Needs a cluster that is
-// Extended.
+// CreateACLs atomically adds ACLs, ignoring duplicates. It requires the extended feature level.
 type CreateACLs struct {
 	ACLs []ACL `json:"ACLs"`
 }
 
-// DeleteACLs removes ACLs; those that are not there any more do not matter. Needs a cluster that is
-// Extended.
+// DeleteACLs removes ACLs, ignoring missing ACLs. It requires the extended feature level.
 type DeleteACLs struct {
 	ACLs []ACL `json:"ACLs"`
 }
 
-// NotExtended tells who wants something that needs an Extended cluster what to do; nil if it is
-// one.
-func (i *Image) NotExtended(what string) *protocol.Error { return i.notAt(Extended, what) }
+// RequireExtended returns an error with upgrade instructions if the cluster is below the extended
+// feature level. feature names the requested functionality.
+func (i *Image) RequireExtended(feature string) *protocol.Error { return i.notAt(Extended, feature) }
 
 func (c *CreateACLs) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.NotExtended("ACLs"); err != nil {
+	if err := i.RequireExtended("ACLs"); err != nil {
 		return err
 	}
 	for _, acl := range c.ACLs {
-		if n := acl.bytes(); n > MaxACLBytes {
-			return protocol.Errorf(kerr.PolicyViolation, "The names in an ACL have %d bytes, more than %d", n, MaxACLBytes)
+		if n := acl.nameBytes(); n > MaxACLBytes {
+			return protocol.Errorf(kerr.PolicyViolation, "ACL names total %d bytes, exceeding the maximum of %d", n, MaxACLBytes)
 		}
 	}
-	next := i.ACLs.with(c.ACLs, nil)
-	if next != nil && (next.Count > MaxACLs || next.bytes > maxACLsBytes) {
-		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d ACLs with %d bytes of names; %d with %d are the most: prefixed patterns and User:* take fewer",
-			next.Count, next.bytes, MaxACLs, maxACLsBytes)
+	next := i.ACLs.withChanges(c.ACLs, nil)
+	if next != nil && (next.Count > MaxACLs || next.bytes > maxTotalACLBytes) {
+		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d ACLs totaling %d bytes; the maximum is %d ACLs and %d "+
+			"bytes. Use prefixed patterns or User:* to reduce the count",
+			next.Count, next.bytes, MaxACLs, maxTotalACLBytes)
 	}
 	i.ACLs = next
 	return nil
 }
 
 func (c *DeleteACLs) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.NotExtended("ACLs"); err != nil {
+	if err := i.RequireExtended("ACLs"); err != nil {
 		return err
 	}
-	i.ACLs = i.ACLs.with(nil, c.ACLs)
+	i.ACLs = i.ACLs.withChanges(nil, c.ACLs)
 	return nil
 }

@@ -44,7 +44,7 @@ func TestACLs(t *testing.T) {
 		t.Error("a list that did not change was made anew")
 	}
 	again := NewMachine()
-	if err := again.Restore(golden(t, "snapshot-acls", h.m.Snapshot())); err != nil || !again.Image().Same(h.m.Image()) {
+	if err := again.Restore(golden(t, "snapshot-acls", h.m.Snapshot())); err != nil || !again.Image().Equal(h.m.Image()) {
 		t.Errorf("restored as %+v (%v)", again.Image().ACLs, err)
 	}
 	h.must(Command{DeleteACLs: &DeleteACLs{[]ACL{a, c, aclOf("none", "User:z")}}})
@@ -86,7 +86,7 @@ func TestACLsAreBounded(t *testing.T) {
 		t.Error(err)
 	}
 	h.must(Command{DeleteACLs: &DeleteACLs{all}})
-	large := many(maxACLsBytes/MaxACLBytes+10, MaxACLBytes-10)
+	large := many(maxTotalACLBytes/MaxACLBytes+10, MaxACLBytes-10)
 	h.must(Command{CreateACLs: &CreateACLs{large[:2000]}})
 	if err := h.refused(Command{CreateACLs: &CreateACLs{large[2000:]}}); !errors.Is(err, kerr.PolicyViolation) {
 		t.Error(err)

@@ -21,7 +21,7 @@ func TestSubscriptionsOfClientMetrics(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 	again := NewMachine()
-	if err := again.Restore(golden(t, "snapshot-client-metrics", h.m.Snapshot())); err != nil || !again.Image().Same(h.m.Image()) {
+	if err := again.Restore(golden(t, "snapshot-client-metrics", h.m.Snapshot())); err != nil || !again.Image().Equal(h.m.Image()) {
 		t.Errorf("restored as %v (%v)", again.Image().ClientMetrics, err)
 	}
 	for n := 1; n < maxClientMetrics; n++ {

@@ -26,7 +26,7 @@ func TestGroupsHaveSettingsOfTheirOwn(t *testing.T) {
 		}
 	}
 	again := NewMachine()
-	if err := again.Restore(golden(t, "snapshot-groups", h.m.Snapshot())); err != nil || !again.Image().Same(h.m.Image()) {
+	if err := again.Restore(golden(t, "snapshot-groups", h.m.Snapshot())); err != nil || !again.Image().Equal(h.m.Image()) {
 		t.Errorf("restored as %v (%v)", again.Image().GroupConfigs, err)
 	}
 	if h.must(Command{AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{beat: nil}}}).GroupConfigs != nil {

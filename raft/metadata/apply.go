@@ -10,17 +10,17 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// change is one kind of command. apply changes an image that shares its maps with the one before,
-// so what it writes to it clones first; if it refuses, what it changed is dropped.
-type change interface {
+// operation is implemented by each command type. apply modifies a shallow copy of the previous
+// image and must clone any map before writing to it. The copy is discarded on error.
+type operation interface {
 	apply(i *Image, r *Result) *protocol.Error
 }
 
-// kind returns the one field that is set, nil if there is none that is known.
-func (c *Command) kind() change {
+// operation returns the command's non-nil operation, or nil if this version does not recognize it.
+func (c *Command) operation() operation {
 	all := [...]struct {
 		set bool
-		is  change
+		op  operation
 	}{
 		{c.FormCluster != nil, c.FormCluster},
 		{c.RegisterNode != nil, c.RegisterNode},
@@ -48,17 +48,17 @@ func (c *Command) kind() change {
 	}
 	for _, k := range all {
 		if k.set {
-			return k.is
+			return k.op
 		}
 	}
 	return nil
 }
 
 func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
-	if have := i.Topics[c.Name]; have != nil {
-		if have.ID == c.ID {
+	if existing := i.Topics[c.Name]; existing != nil {
+		if existing.ID == c.ID {
 			r.TopicID = c.ID
-			return nil // the same command once more, from a sender that lost the answer
+			return nil // retry after a lost response
 		}
 		return protocol.Errorf(kerr.TopicAlreadyExists, "topic %q already exists", c.Name)
 	}
@@ -71,13 +71,13 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 		return err
 	}
 	if c.ID == (TopicID{}) || i.ByID[c.ID] != nil {
-		return protocol.Errorf(kerr.InvalidRequest, "a topic needs an id of its own")
+		return protocol.Errorf(kerr.InvalidRequest, "topic ID must be nonzero and unique")
 	}
 	if len(c.Placement) == 0 {
 		return protocol.Errorf(kerr.InvalidPartitions, "a topic needs at least one partition")
 	}
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal, Configs: maps.Clone(c.Configs)}
-	if err := i.place(t, c.Placement, c.Wanted); err != nil {
+	if err := i.addPartitions(t, c.Placement, c.Wanted); err != nil {
 		return err
 	}
 	r.TopicID = c.ID
@@ -90,20 +90,21 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 	case t == nil:
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "the topic was deleted")
 	case len(t.Partitions) != c.From || len(c.Placement) == 0:
-		return protocol.Errorf(kerr.InvalidPartitions, "topic %q has %d partitions, the request was made for %d", t.Name, len(t.Partitions), c.From)
+		return protocol.Errorf(kerr.InvalidPartitions, "topic %q has %d partitions, but the request expected %d", t.Name, len(t.Partitions), c.From)
 	}
 	if i.checks() {
 		if err := i.Placeable(c.Placement, len(c.Placement[0])); err != nil {
 			return err
 		}
 	}
-	grown := *t
-	grown.Partitions = slices.Clone(t.Partitions)
-	return i.place(&grown, c.Placement, c.Wanted)
+	updated := *t
+	updated.Partitions = slices.Clone(t.Partitions)
+	return i.addPartitions(&updated, c.Placement, c.Wanted)
 }
 
-// place adds partitions to a topic and the topic to the image.
-func (i *Image) place(t *Topic, placement [][]NodeID, wanted int) *protocol.Error {
+// addPartitions appends partitions to t, allocating their Raft group and replica IDs, and stores t
+// in the image.
+func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor int) *protocol.Error {
 	i.RaftGroups = maps.Clone(i.RaftGroups)
 	for _, nodes := range placement {
 		p := &Partition{Topic: t.Name, TopicID: t.ID, Index: int32(len(t.Partitions)), RaftGroup: i.NextRaftGroup, Version: i.Index}
@@ -111,17 +112,17 @@ func (i *Image) place(t *Topic, placement [][]NodeID, wanted int) *protocol.Erro
 		for at, n := range nodes {
 			node := i.Nodes[n]
 			if node == nil || slices.Contains(nodes[:at], n) {
-				return protocol.Errorf(kerr.InvalidReplicaAssignment, "partition %d is placed on node %d, which is not registered or named twice", p.Index, n)
+				return protocol.Errorf(kerr.InvalidReplicaAssignment, "partition %d is assigned to node %d, which is unregistered or listed twice", p.Index, n)
 			}
 			p.Replicas = append(p.Replicas, Replica{ID: i.NextReplica, Node: n, Incarnation: node.Incarnation, Founding: true})
 			p.Founders = append(p.Founders, i.NextReplica)
 			i.NextReplica++
 		}
 		if len(p.Replicas) == 0 {
-			return protocol.Errorf(kerr.InvalidReplicationFactor, "partition %d is placed nowhere", p.Index)
+			return protocol.Errorf(kerr.InvalidReplicationFactor, "partition %d has no replicas", p.Index)
 		}
-		if wanted > len(p.Replicas) {
-			p.Wanted = wanted
+		if replicationFactor > len(p.Replicas) {
+			p.Wanted = replicationFactor
 		}
 		t.Partitions = append(t.Partitions, p)
 		i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
@@ -139,7 +140,7 @@ func (i *Image) setTopic(t *Topic) {
 func (c *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
 	t := i.ByID[c.ID]
 	if t == nil {
-		return protocol.Errorf(kerr.UnknownTopicID, "there is no topic with this id")
+		return protocol.Errorf(kerr.UnknownTopicID, "topic ID not found")
 	}
 	i.Topics, i.ByID, i.RaftGroups = maps.Clone(i.Topics), maps.Clone(i.ByID), maps.Clone(i.RaftGroups)
 	delete(i.Topics, t.Name)
@@ -161,12 +162,12 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 			return err
 		}
 		altered := *t
-		altered.Configs, altered.settings = c.altered(t.Configs), nil
+		altered.Configs, altered.settings = c.mergeConfigs(t.Configs), nil
 		i.setTopic(&altered)
 	case c.Node != nil:
 		return c.alterNode(i)
 	default:
-		return protocol.Errorf(kerr.InvalidRequest, "configs of nothing")
+		return protocol.Errorf(kerr.InvalidRequest, "config change specifies neither a topic nor a broker")
 	}
 	return nil
 }
@@ -176,16 +177,16 @@ func (c *AlterConfigs) alterNode(i *Image) *protocol.Error {
 	if err := c.Basis.lost(i, before); err != nil {
 		return err
 	}
-	after := c.altered(before)
+	after := c.mergeConfigs(before)
 	if i.atLevel5() && len(after) > max(maxNodeSettings, len(before)) {
-		return protocol.Errorf(kerr.InvalidConfig, "a broker keeps %d settings", maxNodeSettings)
+		return protocol.Errorf(kerr.InvalidConfig, "a broker can have at most %d dynamic settings", maxNodeSettings)
 	}
 	i.setNodeConfigs(*c.Node, after)
 	return nil
 }
 
-// altered returns the settings after the change; the ones before stay as they are.
-func (c *AlterConfigs) altered(before map[string]string) map[string]string {
+// mergeConfigs returns a copy of before with the change applied.
+func (c *AlterConfigs) mergeConfigs(before map[string]string) map[string]string {
 	after := make(map[string]string, len(before)+len(c.Set))
 	if !c.Replace {
 		maps.Copy(after, before)
@@ -202,7 +203,7 @@ func (c *AlterConfigs) altered(before map[string]string) map[string]string {
 
 func (c *AllocateProducerIDs) apply(i *Image, r *Result) *protocol.Error {
 	if c.Count <= 0 {
-		return protocol.Errorf(kerr.InvalidRequest, "%d producer ids", c.Count)
+		return protocol.Errorf(kerr.InvalidRequest, "invalid producer ID count %d: must be positive", c.Count)
 	}
 	r.FirstProducerID = i.NextProducerID
 	i.NextProducerID += c.Count
@@ -213,5 +214,5 @@ func (c *AllocateProducerIDs) apply(i *Image, r *Result) *protocol.Error {
 	return nil
 }
 
-// Same reports whether two images say the same; for tests.
-func (i *Image) Same(other *Image) bool { return reflect.DeepEqual(i, other) }
+// Equal reports whether two images are deeply equal. It is intended for tests.
+func (i *Image) Equal(other *Image) bool { return reflect.DeepEqual(i, other) }

@@ -41,7 +41,7 @@ func Decode(b []byte) (Command, error) {
 	if err := Unmarshal(b[1:], &c); err != nil {
 		return c, fmt.Errorf("metadata: decode a command: %w", err)
 	}
-	if c.kind() == nil {
+	if c.operation() == nil {
 		return c, beyond("metadata: a command of a kind that this build does not know: upgrade this node")
 	}
 	c.raw = b

@@ -53,7 +53,7 @@ type AlterCredentials struct {
 const minSecretBytes = 16
 
 func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.NotExtended("users"); err != nil {
+	if err := i.RequireExtended("users"); err != nil {
 		return err
 	}
 	if c.First && i.HadUsers() {

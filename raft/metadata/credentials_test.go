@@ -52,7 +52,7 @@ func TestCredentials(t *testing.T) {
 		t.Errorf("those that are not the first: %v, %v", err, m.Image().Credentials)
 	}
 	again := NewMachine()
-	if err := again.Restore(m.Snapshot()); err != nil || !again.Image().Same(m.Image()) || !bytes.Equal(again.Snapshot(), m.Snapshot()) {
+	if err := again.Restore(m.Snapshot()); err != nil || !again.Image().Equal(m.Image()) || !bytes.Equal(again.Snapshot(), m.Snapshot()) {
 		t.Errorf("a snapshot does not hold them: %v", err)
 	}
 	for _, wrong := range []Credential{credential("", 4096), credential("x", 4095), credential("x", 16385), {User: "x", Mechanism: 2, Salt: []byte("s"), Iterations: 4096}} {

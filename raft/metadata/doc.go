@@ -1,10 +1,10 @@
-// Package metadata is the state machine of __meta: nodes, topics, placement and configs. A
-// [Command] goes in as an entry, an [Image] comes out. Shard ids, replica ids and producer ids are
-// given out here, when a command is applied.
+// Package metadata implements the state machine of the metadata Raft group (__meta), which stores
+// nodes, topics, replica placement and configs. Applying a [Command] produces a new [Image] and
+// allocates any Raft group, replica and producer IDs.
 //
-// Invariants: an image is never changed once it was made; what a command does follows from it and
-// the image before alone; commands and images of earlier builds can be read (testdata).
+// Invariants: images are immutable; a command's result depends only on the command and the previous
+// image; commands and snapshots from older versions remain readable (see testdata).
 //
-// Begin to read in image.go (what there is), command.go (what may change it) and apply.go (how);
-// reassignment.go and settled.go have how the replicas of a partition become others.
+// Start with image.go, command.go and apply.go. reassignment.go and membership_report.go describe
+// partition reassignment.
 package metadata

@@ -15,10 +15,10 @@ func (c *Command) Done(i *Image) bool {
 		return c.AlterConfigs.done(i)
 	case c.AlterGroup != nil:
 		before := i.GroupConfigs[c.AlterGroup.Group]
-		return maps.Equal(before, (&AlterConfigs{Set: c.AlterGroup.Set, Replace: c.AlterGroup.Replace}).altered(before))
+		return maps.Equal(before, (&AlterConfigs{Set: c.AlterGroup.Set, Replace: c.AlterGroup.Replace}).mergeConfigs(before))
 	case c.AlterClientMetrics != nil:
 		before := i.ClientMetrics[c.AlterClientMetrics.Name]
-		return maps.Equal(before, (&AlterConfigs{Set: c.AlterClientMetrics.Set, Replace: c.AlterClientMetrics.Replace}).altered(before))
+		return maps.Equal(before, (&AlterConfigs{Set: c.AlterClientMetrics.Set, Replace: c.AlterClientMetrics.Replace}).mergeConfigs(before))
 	}
 	return false
 }
@@ -33,7 +33,7 @@ func (c *AlterConfigs) done(i *Image) bool {
 	default:
 		return false
 	}
-	return maps.Equal(before, c.altered(before))
+	return maps.Equal(before, c.mergeConfigs(before))
 }
 
 // done takes no notice of Seen: if the replicas are where they should be, it does not matter who

@@ -56,7 +56,7 @@ func (i *Image) atLevel5() bool { return i.Feature(ClusterVersion) >= Level5 }
 // a kind that they do not know, even if it would be refused. nil if it may.
 func (i *Image) Unreadable(c *Command) *protocol.Error {
 	if c.CreateACLs != nil || c.DeleteACLs != nil || c.AlterClientQuotas != nil || c.AlterCredentials != nil || c.AlterGroup != nil || c.AlterTokens != nil {
-		if err := i.NotExtended("ACLs, quotas, users, delegation tokens and settings of groups"); err != nil {
+		if err := i.RequireExtended("ACLs, quotas, users, delegation tokens and settings of groups"); err != nil {
 			return err
 		}
 	}

@@ -71,7 +71,7 @@ func (h *house) refused(c Command) *protocol.Error {
 	if r.Err == nil {
 		h.t.Fatalf("not refused: %+v", c)
 	}
-	if !before.at(h.index).Same(h.m.Image()) {
+	if !before.at(h.index).Equal(h.m.Image()) {
 		h.t.Fatalf("refused (%v), and yet the image changed", r.Err)
 	}
 	return r.Err

@@ -77,14 +77,14 @@ func golden(t *testing.T, name string, b []byte) []byte {
 
 // Commands are written as they were, and read as they were written.
 func TestGoldenCommands(t *testing.T) {
-	kinds := map[change]bool{}
+	kinds := map[operation]bool{}
 	for _, name := range slices.Sorted(maps.Keys(samples())) {
 		c := samples()[name]
 		data, err := c.Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		kinds[c.kind()] = true
+		kinds[c.operation()] = true
 		decoded, err := Decode(golden(t, name, data))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)

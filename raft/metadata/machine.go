@@ -60,7 +60,7 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 	}
 	next := m.image.at(index)
 	result := Result{Index: index}
-	if refused := c.kind().apply(next, &result); refused != nil {
+	if refused := c.operation().apply(next, &result); refused != nil {
 		next = m.image.at(index)
 		result = Result{Index: index, Err: refused}
 	}
@@ -126,7 +126,7 @@ func (s *snapshot) image(l Local) *Image {
 	i.Index, i.ClusterID = s.Index, s.ClusterID
 	i.NextRaftGroup, i.NextReplica, i.NextProducerID = storage.RaftGroupID(s.NextRaftGroup), storage.ReplicaID(s.NextReplica), s.NextProducerID
 	i.Meta, i.Levels, i.LevelsAt, i.Recoveries, i.Unknown = s.Meta, s.Levels, s.LevelsAt, s.Recoveries, s.Unknown
-	i.ACLs, i.Quotas = i.ACLs.with(s.ACLs, nil), quotasOf(s.Quotas)
+	i.ACLs, i.Quotas = i.ACLs.withChanges(s.ACLs, nil), quotasOf(s.Quotas)
 	for _, c := range s.Credentials {
 		if i.Credentials == nil {
 			i.Credentials = make(map[CredentialOf]Credential, len(s.Credentials))

@@ -61,7 +61,7 @@ type AlterGroup struct {
 }
 
 func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.NotExtended("settings of groups"); err != nil {
+	if err := i.RequireExtended("settings of groups"); err != nil {
 		return err
 	}
 	if c.Group == "" || len(c.Group) > maxGroupBytes {
@@ -79,7 +79,7 @@ func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
 // alteredOne returns settings by name after one of them was changed: without those that have none
 // left, nil if nothing is.
 func alteredOne(before map[string]map[string]string, name string, c *AlterConfigs) map[string]map[string]string {
-	after := c.altered(before[name])
+	after := c.mergeConfigs(before[name])
 	all := maps.Clone(before)
 	if delete(all, name); len(after) > 0 {
 		if all == nil {

@@ -84,7 +84,7 @@ type QuotaChange struct {
 }
 
 func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.NotExtended("Client quotas"); err != nil {
+	if err := i.RequireExtended("Client quotas"); err != nil {
 		return err
 	}
 	next := &Quotas{Of: make(map[QuotaEntity]Quota)}

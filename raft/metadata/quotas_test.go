@@ -26,7 +26,7 @@ func TestClientQuotas(t *testing.T) {
 		t.Error("quotas that readers hold have changed")
 	}
 	again := NewMachine()
-	if err := again.Restore(golden(t, "snapshot-quotas", h.m.Snapshot())); err != nil || !again.Image().Same(h.m.Image()) {
+	if err := again.Restore(golden(t, "snapshot-quotas", h.m.Snapshot())); err != nil || !again.Image().Equal(h.m.Image()) {
 		t.Errorf("restored as %+v (%v)", again.Image().Quotas, err)
 	}
 	h.must(quotaOf("a", map[string]*float64{"consumer_byte_rate": nil, "none": nil}))

@@ -138,10 +138,10 @@ func (w *world) apply(c Command) {
 	if old := (&Machine{image: before}).Snapshot(); !bytes.Equal(old, said) {
 		w.t.Fatalf("%s changed an image that readers hold", data)
 	}
-	if c.Done(before) && !before.at(w.index).Same(after) {
+	if c.Done(before) && !before.at(w.index).Equal(after) {
 		w.t.Fatalf("%s was done, and yet the image changed", data)
 	}
-	if r := result.(Result); r.Err != nil && !before.at(w.index).Same(after) {
+	if r := result.(Result); r.Err != nil && !before.at(w.index).Equal(after) {
 		w.t.Fatalf("%s was refused (%v) and yet changed something", data, r.Err)
 	}
 	if c.CreateTopic != nil && result.(Result).Err == nil && after.checks() {
@@ -152,7 +152,7 @@ func (w *world) apply(c Command) {
 		}
 	}
 	again := NewMachine()
-	if err := again.Restore(w.m.Snapshot()); err != nil || !again.Image().Same(after) {
+	if err := again.Restore(w.m.Snapshot()); err != nil || !again.Image().Equal(after) {
 		w.t.Fatalf("after %s a snapshot restores another image (%v)", data, err)
 	}
 	w.holds(after, data)

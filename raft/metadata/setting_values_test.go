@@ -15,7 +15,7 @@ func TestStoredSettingsWithPadding(t *testing.T) {
 	do(configure(0, &TopicID{2}, "errors.deadletterqueue.group.enable", "true\n"))
 	do(Command{AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{backoff: new(" 50")}}})
 	restored := NewMachineOn(m.image.local)
-	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Same(m.Image()) {
+	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Equal(m.Image()) {
 		t.Fatalf("restored image differs (error %v)", err)
 	}
 	images := []*Image{m.Image(), restored.Image()}

@@ -73,7 +73,7 @@ type AlterTokens struct {
 }
 
 func (c *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.NotExtended("Delegation tokens"); err != nil {
+	if err := i.RequireExtended("Delegation tokens"); err != nil {
 		return err
 	}
 	next := maps.Clone(i.Tokens)

@@ -26,7 +26,7 @@ func TestTokens(t *testing.T) {
 		t.Errorf("renewed: %+v", got)
 	}
 	again := NewMachine()
-	if err := again.Restore(h.m.Snapshot()); err != nil || !again.Image().Same(h.m.Image()) || !bytes.Equal(again.Snapshot(), h.m.Snapshot()) {
+	if err := again.Restore(h.m.Snapshot()); err != nil || !again.Image().Equal(h.m.Image()) || !bytes.Equal(again.Snapshot(), h.m.Snapshot()) {
 		t.Errorf("a snapshot does not hold them: %v", err)
 	}
 	if got := alter(AlterTokens{Before: 5}); len(got) != 3 {

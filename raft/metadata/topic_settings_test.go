@@ -75,7 +75,7 @@ func TestSettingsFollowWhatIsSet(t *testing.T) {
 		t.Error("the node's settings do not follow what is set for it")
 	}
 	again := NewMachineOn(m.image.local)
-	if err := again.Restore(m.Snapshot()); err != nil || !again.Image().Same(m.Image()) {
+	if err := again.Restore(m.Snapshot()); err != nil || !again.Image().Equal(m.Image()) {
 		t.Errorf("a snapshot restores other settings (%v)", err)
 	}
 }

@@ -102,7 +102,7 @@ func alterClientQuotas(c *Call) {
 	r := request.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	why := c.ClusterWide(authz.AlterConfigs)
 	if why == nil {
-		why = c.Cluster.Image().NotExtended("Client quotas")
+		why = c.Cluster.Image().RequireExtended("Client quotas")
 	}
 	var changes []metadata.QuotaChange
 	seen := make(map[metadata.QuotaEntity]bool)

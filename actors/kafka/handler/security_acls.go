@@ -123,7 +123,7 @@ func (c *Call) mayChangeACLs(n int) *protocol.Error {
 	if n > mostACLsAtOnce {
 		return errTooManyACLs
 	}
-	return c.Cluster.Image().NotExtended("ACLs")
+	return c.Cluster.Image().RequireExtended("ACLs")
 }
 
 // deleteACLs deletes what filters match, and tells what that was.

@@ -157,7 +157,7 @@ func (c *Call) withToken(secret []byte, anybodys bool, f func(context.Context, m
 // prolonged by way of another node. Unlike in Kafka, who may delete users may also end any token,
 // if they say so: else nobody could lock out who has one.
 func (c *Call) renewable(ctx context.Context, secret []byte, anybodys bool) (t metadata.Token, err error) {
-	if err := c.Cluster.Image().NotExtended("Delegation tokens"); err != nil {
+	if err := c.Cluster.Image().RequireExtended("Delegation tokens"); err != nil {
 		return t, err
 	}
 	if err := catchUp(ctx, c.Cluster); err != nil {

@@ -74,7 +74,7 @@ func alterUserSCRAMCredentials(c *Call) {
 	request := c.Body.(*kmsg.AlterUserSCRAMCredentialsRequest)
 	refused := c.ClusterWide(authz.Alter)
 	if refused == nil {
-		refused = c.Cluster.Image().NotExtended("users")
+		refused = c.Cluster.Image().RequireExtended("users")
 	}
 	c.Go(func() {
 		ctx, cancel := c.timeout(alterTimeoutMS)

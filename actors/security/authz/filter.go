@@ -101,5 +101,5 @@ func CheckACL(a metadata.ACL) *protocol.Error {
 			return protocol.Errorf(kerr.InvalidRequest, "Invalid CIDR notation '%s': write the network as one of IPv4", a.Host)
 		}
 	}
-	return a.TooLong()
+	return a.CheckSize()
 }

@@ -1,0 +1,90 @@
+package raft
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Groups of one to seven voters run with disk stalls, network partitions, elections, leadership
+// transfers and membership changes. Replicas must never apply different entries at the same index.
+// After healing, the group must reach its non-joint target membership without further writes.
+func TestSimCombinedFaultsLoseNoWrites(t *testing.T) {
+	acked, changes := 0, 0
+	all := slices.Collect(seeds(140))
+	if *firstSeed == 0 {
+		all = append(all, regressionSeeds...)
+	}
+	for _, seed := range all {
+		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			w := newCombinedFaultSim(t, seed)
+			for range 4_000 {
+				w.step()
+			}
+			w.stalled, w.partitionSide = nil, nil
+			w.heal()
+			acked, changes = acked+len(w.acked), changes+w.changes
+		})
+	}
+	t.Logf("%d values acknowledged, %d membership changes proposed", acked, changes)
+	if acked < 2_000 || changes < 100 {
+		t.Fatal("insufficient coverage: too few writes or membership changes")
+	}
+}
+
+// regressionSeeds previously got stuck in a joint configuration (998) or failed to converge (446).
+var regressionSeeds = []int64{446, 998}
+
+// combinedFaultSim injects all fault types concurrently.
+type combinedFaultSim struct{ *reconfigSim }
+
+func newCombinedFaultSim(t testing.TB, seed int64) *combinedFaultSim {
+	w := newSimGroupOfSize(t, 1+int(seed%7), seed, seed%2 == 1)
+	w.stalled, w.partitionSide = map[storage.ReplicaID]bool{}, map[storage.ReplicaID]bool{}
+	w.limits.MessageBytes = 1 // one entry per message, so appends can be partially lost
+	for _, m := range w.members {
+		w.start(m)
+	}
+	return &combinedFaultSim{newReconfigSim(w)}
+}
+
+// step performs one random action.
+func (w *combinedFaultSim) step() {
+	m := w.members[w.rng.Intn(len(w.members))]
+	switch p := w.rng.Intn(1000); {
+	case p < 6:
+		w.stalled[m.id] = !w.stalled[m.id]
+	case p < 10:
+		w.randomizePartition()
+	case p < 22 && m.replica != nil:
+		w.campaign(m)
+	case p < 26 && m.replica != nil:
+		m.replica.TransferLeadership(storage.ReplicaID(1 + w.rng.Intn(len(w.members))))
+		w.processReady(m)
+	default:
+		w.reconfigSim.step(true)
+	}
+}
+
+// randomizePartition splits or heals the network.
+func (w *combinedFaultSim) randomizePartition() {
+	healed := w.rng.Intn(2) == 0
+	for _, m := range w.members {
+		w.partitionSide[m.id] = !healed && w.rng.Intn(2) == 0
+	}
+}
+
+// campaign starts an election on m after clearing the leader of random members.
+func (w *combinedFaultSim) campaign(m *member) {
+	for _, other := range w.members {
+		if other.replica != nil && w.rng.Intn(2) == 0 {
+			other.replica.ForgetLeader()
+			w.processReady(other)
+		}
+	}
+	m.replica.ForgetLeader()
+	m.replica.Campaign()
+	w.processReady(m)
+}

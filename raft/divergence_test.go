@@ -1,0 +1,150 @@
+package raft
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// newGroupFromStaggeredBackups returns three members restored from backups with the given log
+// lengths. Only the third has the given commit index.
+func newGroupFromStaggeredBackups(t *testing.T, lengths [3]int, commit uint64) *simGroup {
+	w := newSimGroup(t, 1, false)
+	for i, m := range w.members {
+		a := newAppend(w.storedState(m), lengths[i])
+		if i == 2 {
+			a.State.Commit = commit
+		}
+		w.crash(m)
+		w.write(m, a)
+		w.start(m)
+	}
+	return w
+}
+
+// electStaleLeader elects replica 2 with the vote of replica 1, then crashes replica 1.
+func (w *simGroup) electStaleLeader() (leader, last *member) {
+	w.t.Helper()
+	leader, last = w.members[1], w.members[2]
+	leader.replica.Campaign()
+	w.processReady(leader)
+	w.drainDropping(func(m *raftpb.Message) bool {
+		return m.GetFrom() == 3 || m.GetTo() == 3 || m.GetType() == raftpb.MsgApp
+	})
+	if s := leader.replica.Status(); s.Role != Leader {
+		w.t.Fatalf("not elected: %+v", w.states())
+	}
+	w.crash(w.members[0])
+	return leader, last
+}
+
+// The leader's log is shorter than a follower's committed log. The follower must not acknowledge
+// the leader's conflicting entries.
+func TestDivergenceDetectedOnAppend(t *testing.T) {
+	w := newGroupFromStaggeredBackups(t, [3]int{70, 80, 90}, BootstrapPosition.Index+89)
+	leader, last := w.electStaleLeader()
+	before := leader.replica.Status().Commit
+	var rejected error
+	for range 100 {
+		leader.replica.Tick()
+		w.processReady(leader)
+		for len(leader.queue) > 0 {
+			w.sync(leader)
+			w.processReady(leader)
+		}
+		network := w.network
+		w.network = nil
+		for _, p := range network {
+			m, ok := p.payload.(*raftpb.Message)
+			to := w.members[p.to-1]
+			if !ok || to.replica == nil || to == last && rejected != nil {
+				continue
+			}
+			if err := to.replica.Step(m); err != nil {
+				rejected = err
+				continue
+			}
+			w.processReady(to)
+			for len(to.queue) > 0 {
+				w.sync(to)
+				w.processReady(to)
+			}
+		}
+	}
+	if s := leader.replica.Status(); s.Commit != before {
+		t.Errorf("index %d was committed without a quorum", s.Commit)
+	}
+	if !errors.Is(rejected, storage.ErrCorrupt) {
+		t.Errorf("got error %v from the diverged replica, want ErrCorrupt", rejected)
+	}
+}
+
+// A snapshot below the commit index must match the committed log.
+func TestDivergenceDetectedOnSnapshot(t *testing.T) {
+	for _, termDelta := range []uint64{0, 1} {
+		w := newGroupFromStaggeredBackups(t, [3]int{70, 80, 90}, BootstrapPosition.Index+89)
+		m, at := w.members[2], BootstrapPosition.Index+85
+		p := snapshotPayload{start: m.replica.Start(), machine: (&recordingMachine{index: at}).Snapshot()}
+		err := m.replica.Step(&raftpb.Message{
+			Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(3)), Term: new(BootstrapPosition.Term + 2),
+			Snapshot: &raftpb.Snapshot{Data: p.encode(), Metadata: &raftpb.SnapshotMetadata{
+				ConfState: m.replica.Members(), Index: new(at), Term: new(BootstrapPosition.Term + termDelta),
+			}},
+		})
+		if err == nil {
+			_, err = m.replica.Ready()
+		}
+		if errors.Is(err, storage.ErrCorrupt) != (termDelta == 1) {
+			t.Errorf("snapshot term %d, log term %d: unexpected result %v", BootstrapPosition.Term+termDelta, BootstrapPosition.Term, err)
+		}
+	}
+}
+
+// Duplicate appends batched with a truncating append are not a divergence.
+func TestDivergenceIgnoresDuplicateAppends(t *testing.T) {
+	w := newSimGroup(t, 1, false)
+	leader, m := w.elect(), w.members[1]
+	w.commitValues(leader, 8)
+	s := leader.replica.Status()
+	again := w.newAppendAfter(leader, m, s.Last-4)
+	next := func(term uint64, commit uint64) *raftpb.Message {
+		return &raftpb.Message{
+			Type: raftpb.MsgApp.Enum(), From: new(uint64(3)), To: new(uint64(m.id)), Term: new(term), Index: new(s.Last), LogTerm: new(s.Term), Commit: new(commit),
+			Entries: []*raftpb.Entry{{Type: raftpb.EntryNormal.Enum(), Index: new(s.Last + 1), Term: new(term), Data: []byte("12345678")}},
+		}
+	}
+	newer := next(s.Term+2, s.Last+1)
+	for _, batch := range [][]*raftpb.Message{{again}, {next(s.Term+1, s.Last)}, {newer, next(s.Term+2, s.Last+1), newer}} {
+		for _, msg := range slices.Clone(batch) {
+			if err := m.replica.Step(msg); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.processReady(m)
+	}
+}
+
+// After a commit hint from a later term, a delayed conflicting append from the old leader is not a
+// divergence.
+func TestDivergenceCheckSkippedAfterCommitHint(t *testing.T) {
+	w := newSimGroup(t, 1, false)
+	leader, m := w.elect(), w.members[1]
+	w.commitValues(leader, 8)
+	lagging := w.newAppendAfter(leader, m, m.replica.Status().Last-4)
+	for _, e := range lagging.Entries {
+		e.Term = new(e.GetTerm() - 1)
+	}
+	s := m.replica.Status()
+	m.replica.applyCommitHint(commitHint{Position: storage.Position{Index: s.Last, Term: s.Term}, from: 3})
+	w.processReady(m)
+	if s = m.replica.Status(); s.Commit != s.Last {
+		t.Fatalf("%+v", s)
+	}
+	if err := m.replica.Step(lagging); err != nil {
+		t.Error(err)
+	}
+}

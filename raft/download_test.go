@@ -1,0 +1,439 @@
+package raft
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// commitValues proposes and replicates n values in batches of four.
+func (w *simGroup) commitValues(leader *member, n int) {
+	w.t.Helper()
+	for range n / 4 {
+		var data [][]byte
+		for range 4 {
+			w.next++
+			data = append(data, binary.BigEndian.AppendUint64(nil, w.next))
+		}
+		if _, ok := leader.replica.Propose(data...); !ok {
+			w.t.Fatal("a proposal was dropped")
+		}
+		w.processReady(leader)
+		w.drain()
+	}
+}
+
+// newGroupWithLaggingMember returns a group whose third member restarts after the leader has
+// trimmed past its last index.
+func newGroupWithLaggingMember(t *testing.T, values int) (w *simGroup, leader, lagging *member) {
+	t.Helper()
+	w = newSimGroup(t, 1, false)
+	leader, lagging = w.elect(), w.members[2]
+	w.commitValues(leader, 8)
+	w.crash(lagging)
+	w.commitValues(leader, values)
+	if w.storedState(leader).Start.Index <= w.storedState(lagging).Last.Index {
+		t.Fatalf("log was not trimmed past the lagging replica: %+v, %+v", w.storedState(leader), w.storedState(lagging))
+	}
+	w.start(lagging)
+	return w, leader, lagging
+}
+
+// advanceTicks ticks all running members and drains the effects after each tick.
+func (w *simGroup) advanceTicks(ticks int) {
+	for range ticks {
+		for _, m := range w.members {
+			if m.replica != nil {
+				m.replica.Tick()
+				w.processReady(m)
+			}
+		}
+		w.drain()
+	}
+}
+
+// waitForCatchUp ticks until m has applied the leader's entire log, then compares the logs.
+func (w *simGroup) waitForCatchUp(leader, m *member) {
+	w.t.Helper()
+	for range 1000 {
+		if m.replica.Status().Applied == leader.replica.Status().Last {
+			w.checkLogs()
+			return
+		}
+		w.advanceTicks(1)
+	}
+	w.t.Fatalf("replica did not catch up: %+v; leader: %+v", m.replica.Status(), leader.replica.Status())
+}
+
+func TestSnapshotLogIsDownloaded(t *testing.T) {
+	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	w.waitForCatchUp(leader, lagging)
+	if s := w.storedState(lagging); s.Generation != 1 || s.Next != (storage.LogRange{}) || s.Last.Index-s.Start.Index < 20 {
+		t.Fatalf("unexpected state after download: %+v", s)
+	}
+	if w.downloads != 1 || w.chunkRequests < 3 {
+		t.Fatalf("got %d downloads and %d chunk requests, want 1 and at least 3", w.downloads, w.chunkRequests)
+	}
+	w.crash(lagging)
+	w.start(lagging) // reopen from the downloaded log
+	w.waitForCatchUp(leader, lagging)
+}
+
+// A log that fits in one chunk needs no chunk requests.
+func TestSnapshotInlinesSmallLog(t *testing.T) {
+	w, leader, lagging := newGroupWithLaggingMember(t, 100)
+	leader.replica.log.chunkBytes = DefaultChunkBytes
+	w.waitForCatchUp(leader, lagging)
+	if s := w.storedState(lagging); w.chunkRequests != 0 || s.Generation != 1 || s.Last.Index-s.Start.Index < 20 {
+		t.Fatalf("got %d chunk requests and state %+v, want an inlined log", w.chunkRequests, s)
+	}
+}
+
+// The receiver crashes after every write and must never lose download progress.
+func TestDownloadResumesAfterReceiverCrash(t *testing.T) {
+	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	var downloaded uint64
+	for round := 0; w.storedState(lagging).Generation == 0; round++ {
+		if round > 100 {
+			t.Fatal("download did not finish")
+		}
+		for !w.syncNextDownloadWrite(lagging) {
+			w.tickAll()
+		}
+		next := w.storedState(lagging).Next
+		if w.storedState(lagging).Generation == 0 && next.Last.Index <= downloaded {
+			t.Fatalf("round %d: no progress beyond index %d: %+v", round, downloaded, next)
+		}
+		downloaded = next.Last.Index
+		w.crash(lagging)
+		w.network = nil
+		w.start(lagging)
+	}
+	if downloaded == 0 && w.chunkRequests < 5 {
+		t.Fatalf("only %d chunk requests: no crash interrupted the download", w.chunkRequests)
+	}
+	w.waitForCatchUp(leader, lagging)
+}
+
+func (w *simGroup) tickAll() {
+	for _, m := range w.members {
+		m.replica.Tick()
+		w.processReady(m)
+	}
+}
+
+// syncNextDownloadWrite delivers messages until m has a download write and syncs that write. It
+// returns false if none occurs.
+func (w *simGroup) syncNextDownloadWrite(m *member) bool {
+	for n := 0; n < 1000 && len(w.network) > 0; n++ {
+		w.deliver(false)
+		for _, other := range w.members {
+			for len(other.queue) > 0 && (other != m || !isDownloadWrite(w.storedState(m), other.queue[0])) {
+				w.sync(other)
+				w.processReady(other)
+			}
+		}
+		if len(m.queue) > 0 {
+			w.sync(m)
+			return true
+		}
+	}
+	return false
+}
+
+// isDownloadWrite reports whether a fills or activates the next generation.
+func isDownloadWrite(s storage.State, a storage.Append) bool {
+	return len(a.NextEntries) > 0 || a.State.Generation != s.Generation
+}
+
+// The source crashes during a download, which completes from the new leader.
+func TestDownloadSurvivesSourceCrash(t *testing.T) {
+	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	for w.storedState(lagging).Next.Last.Index < w.storedState(leader).Start.Index+20 {
+		if !w.syncNextDownloadWrite(lagging) {
+			w.tickAll()
+		}
+		w.processReady(lagging)
+	}
+	downloaded := w.storedState(lagging).Next.Last.Index
+	w.crash(leader)
+	w.network = nil
+	w.start(leader)
+	next := w.members[1]
+	next.replica.ForgetLeader()
+	lagging.replica.ForgetLeader()
+	next.replica.Campaign()
+	w.processReady(next)
+	w.waitForCatchUp(next, lagging)
+	if w.downloads != 1 || lagging.replica.download.retries > 0 {
+		t.Fatalf("got %d downloads, want 1 without retries; interrupted at index %d", w.downloads, downloaded)
+	}
+}
+
+// The source trims the log during a download, so the receiver needs a new snapshot.
+func TestDownloadRestartsAfterSourceTrim(t *testing.T) {
+	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	for w.storedState(lagging).Next == (storage.LogRange{}) {
+		if !w.syncNextDownloadWrite(lagging) {
+			w.tickAll()
+		}
+		w.processReady(lagging)
+	}
+	leader.replica.pins = nil // simulate pin expiry
+	w.network = nil
+	w.commitValues(leader, 200)
+	if from := lagging.replica.download.lastReceived.Index; from == 0 || from >= w.storedState(leader).Start.Index {
+		t.Fatalf("log was not trimmed past index %d: %+v", from, w.storedState(leader))
+	}
+	w.waitForCatchUp(leader, lagging)
+}
+
+// A stalled download retains the log prefix until its pin expires.
+func TestLogPinRetainsPrefix(t *testing.T) {
+	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	w.dropChunkRequests = true
+	for lagging.replica.download.snapshot == nil {
+		w.advanceTicks(1)
+	}
+	start := w.storedState(leader).Start.Index
+	w.commitValues(leader, 40)
+	if got := w.storedState(leader).Start.Index; got != start {
+		t.Fatalf("log start moved from %d to %d despite a pin", start, got)
+	}
+	w.crash(lagging)
+	w.advanceTicks(pinTimeoutTicks + 1)
+	w.commitValues(leader, 40)
+	if got := w.storedState(leader).Start.Index; got <= start {
+		t.Fatalf("log start is still %d after the pin expired", got)
+	}
+}
+
+// Entries trimmed during a download are reclaimed when the pin is released, even without further
+// writes.
+func TestLogPinReleaseReclaimsSpace(t *testing.T) {
+	for name, end := range map[string]func(*simGroup, *member, *member){
+		"completed": func(w *simGroup, leader, lagging *member) {
+			w.dropChunkRequests = false
+			w.waitForCatchUp(leader, lagging)
+		},
+		"expired": func(w *simGroup, _, lagging *member) { w.crash(lagging); w.advanceTicks(pinTimeoutTicks) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, leader, lagging := newGroupWithLaggingMember(t, 200)
+			w.dropChunkRequests = true
+			for lagging.replica.download.snapshot == nil {
+				w.advanceTicks(1)
+			}
+			w.commitValues(leader, 40)
+			end(w, leader, lagging)
+			w.advanceTicks(2 * reclaimIntervalTicks)
+			if got, free := w.storedState(leader).Start.Index, leader.machine.reclaimable; got != free {
+				t.Fatalf("got log start %d, want %d", got, free)
+			}
+		})
+	}
+}
+
+// An empty replica receives the membership and the log, including entries after the checkpoint.
+func TestUninitializedReplicaJoins(t *testing.T) {
+	for _, values := range []int{0, 4, 200} {
+		t.Run(fmt.Sprint(values), func(t *testing.T) {
+			w := newSimGroup(t, 1, false)
+			leader := w.elect()
+			w.commitValues(leader, values)
+			m := w.addMember(Join(7, 4))
+			w.start(m)
+			change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: new(uint64(4))}}}
+			if !leader.replica.ProposeMembers(change) {
+				t.Fatal("proposal dropped")
+			}
+			w.processReady(leader)
+			w.waitForCatchUp(leader, m)
+			if s := m.replica.Status(); s.Role != Learner {
+				t.Fatalf("got status %+v, want a learner", s)
+			}
+			w.commitValues(leader, 8)
+			w.waitForCatchUp(leader, m)
+			w.crash(m)
+			w.start(m)
+			w.waitForCatchUp(leader, m)
+		})
+	}
+}
+
+func TestUninitializedReplicaIgnoresVoteRequests(t *testing.T) {
+	w := newSimGroup(t, 1, false)
+	m := w.addMember(Join(7, 4))
+	w.start(m)
+	for _, kind := range []raftpb.MessageType{raftpb.MsgVote, raftpb.MsgPreVote} {
+		vote := &raftpb.Message{Type: kind.Enum(), From: new(uint64(1)), To: new(uint64(4)), Term: new(uint64(9)), Index: new(uint64(99)), LogTerm: new(uint64(8))}
+		if err := m.replica.Step(vote); err != nil {
+			t.Fatal(err)
+		}
+		w.processReady(m)
+		for len(m.queue) > 0 {
+			w.sync(m)
+			w.processReady(m)
+		}
+	}
+	if len(w.network) > 0 {
+		t.Fatalf("unexpected response: %v", w.network[0].payload)
+	}
+}
+
+// A replica detects that its disk was rolled back when the leader refers to an entry that it had
+// acknowledged.
+func TestHeartbeatDetectsLostLogTail(t *testing.T) {
+	w := newSimGroup(t, 1, false)
+	leader, m := w.elect(), w.members[2]
+	w.commitValues(leader, 8)
+	old, checkpoint := w.storedState(m), mustCheckpoint(t, m)
+	entries, err := m.disk.Entries(m.id, old.Start.Index+1, old.Last.Index+1, 1<<40)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.commitValues(leader, 12)
+	w.crash(m)
+	m.disk = newDisk(t, storage.Append{State: old, Entries: entries, Checkpoint: checkpoint})
+	w.start(m)
+	before := w.storedState(m)
+	for range 10 {
+		leader.replica.Tick()
+		w.processReady(leader)
+		for len(w.network) > 0 {
+			p := w.network[0]
+			w.network = w.network[1:]
+			to := w.members[p.to-1]
+			err := w.receivePacket(to, p.payload)
+			if err == nil && to == m {
+				var fx Effects
+				fx, err = m.replica.Ready()
+				if len(fx.Writes) > 0 && fx.Writes[0].State.Term < before.Term {
+					t.Fatalf("write lowers the term: %+v", fx.Writes[0].State)
+				}
+			}
+			if err != nil {
+				if to != m || !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "acknowledged entries were lost") {
+					t.Fatalf("replica %d: %v", to.id, err)
+				}
+				return
+			}
+			w.processReady(to)
+		}
+	}
+	t.Fatal("data loss was not detected")
+}
+
+func mustCheckpoint(t testing.TB, m *member) *storage.Checkpoint {
+	t.Helper()
+	c, err := m.disk.Checkpoint(m.id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// A heartbeat that commits entries received in the same batch does not indicate data loss.
+func TestHeartbeatBatchedWithEntriesIsAccepted(t *testing.T) {
+	w := newSimGroup(t, 1, false)
+	leader, m := w.elect(), w.members[1]
+	leader.replica.Propose([]byte("12345678"))
+	w.processReady(leader)
+	var entries *raftpb.Message
+	for _, p := range w.network {
+		if msg, ok := p.payload.(*raftpb.Message); ok && p.to == m.id && msg.GetType() == raftpb.MsgApp {
+			entries = msg
+		}
+	}
+	heartbeat := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: entries.From, To: entries.To, Term: entries.Term, Commit: new(entries.GetIndex() + 1)}
+	for _, msg := range []*raftpb.Message{entries, heartbeat} {
+		if err := m.replica.Step(msg); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.processReady(m)
+	if s := m.replica.Status(); s.Commit != heartbeat.GetCommit() {
+		t.Fatalf("commit %d, want %d", s.Commit, heartbeat.GetCommit())
+	}
+}
+
+func TestParseChunkDetectsCorruption(t *testing.T) {
+	c := &Chunk{RaftGroup: 7, To: 3, Stream: 2, Seq: 1, First: 30, Entries: []*raftpb.Entry{
+		{Type: raftpb.EntryNormal.Enum(), Term: new(uint64(5)), Index: new(uint64(30)), Data: []byte("some data")},
+		{Type: raftpb.EntryConfChangeV2.Enum(), Term: new(uint64(6)), Index: new(uint64(31))},
+	}}
+	b := c.Encode()
+	got, err := ParseChunk(b)
+	if err != nil || fmt.Sprint(got) != fmt.Sprint(c) {
+		t.Fatalf("%v, %v", got, err)
+	}
+	for i := range b {
+		corrupted := append([]byte(nil), b...)
+		corrupted[i] ^= 1
+		if got, err := ParseChunk(corrupted); err == nil {
+			t.Fatalf("chunk with byte %d flipped was accepted: %v", i, got)
+		}
+		if got, err := ParseChunk(b[:i]); err == nil {
+			t.Fatalf("chunk truncated to %d bytes was accepted: %v", i, got)
+		}
+	}
+}
+
+// The leader trims past an in-flight snapshot, as can happen within one Ready. The follower must
+// catch up before the pin timeout.
+func TestSnapshotObsoleteOnArrivalIsResent(t *testing.T) {
+	w := newSimGroup(t, 1, true)
+	leader, lagging := w.elect(), w.members[2]
+	w.commitValues(leader, 8)
+	w.crash(lagging)
+	w.commitValues(leader, 200)
+	w.start(lagging)
+	var held packet
+	for n := 0; held.payload == nil; n++ {
+		if n > 10_000 {
+			t.Fatal("no snapshot was sent")
+		}
+		if len(w.network) == 0 {
+			w.tickAll()
+		}
+		w.deliver(false)
+		for i, p := range w.network {
+			if m, ok := p.payload.(*raftpb.Message); ok && m.GetType() == raftpb.MsgSnap {
+				held = p
+				w.network = append(w.network[:i:i], w.network[i+1:]...)
+				break
+			}
+		}
+	}
+	l := leader.replica.pins[lagging.id]
+	l.from = 1 << 40
+	leader.replica.pins[lagging.id] = l
+	w.commitValues(leader, 100)
+	if at := snapshotPosition(held.payload.(*raftpb.Message)); w.storedState(leader).Start.Index <= at.Index {
+		t.Fatalf("log was not trimmed past the snapshot at %v: %+v", at, w.storedState(leader))
+	}
+	w.network = append(w.network, held)
+	for range pinTimeoutTicks / 2 {
+		if lagging.replica.Status().Applied == leader.replica.Status().Last {
+			return
+		}
+		w.advanceTicks(1)
+	}
+	t.Fatalf("replica did not catch up: %+v; leader: %+v", lagging.replica.Status(), leader.replica.Status())
+}
+
+// An empty chunk would panic in advanceDownload.
+func TestParseChunkRejectsEmptyChunk(t *testing.T) {
+	if _, err := ParseChunk((&Chunk{First: 1}).Encode()); err == nil {
+		t.Error("chunk without entries was accepted")
+	}
+	if _, err := ParseChunk((&Chunk{Unavailable: true}).Encode()); err != nil {
+		t.Errorf("chunk that reports an unavailable log was rejected: %v", err)
+	}
+}

@@ -1,0 +1,489 @@
+package raft
+
+import (
+	crypto "crypto/rand"
+	"encoding/binary"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// recordingMachine records applied values and verifies the Machine call order.
+type recordingMachine struct {
+	last        uint64 // last appended index
+	applied     []uint64
+	index       uint64
+	reclaimable uint64 // highest reclaimable index
+}
+
+func (l *recordingMachine) Append(index, _ uint64, _ []byte) error {
+	if index > l.last+1 || index <= l.index {
+		return fmt.Errorf("invalid append at %d: last index %d, applied %d", index, l.last, l.index)
+	}
+	l.last = index
+	return nil
+}
+
+func (l *recordingMachine) Apply(index, _ uint64, data []byte) (any, error) {
+	if index != l.index+1 || index > l.last {
+		return nil, fmt.Errorf("apply %d after %d, appended %d", index, l.index, l.last)
+	}
+	l.index = index
+	if index%7 == 0 && index > 20 {
+		l.reclaimable = index - 20
+	}
+	if data != nil {
+		l.applied = append(l.applied, binary.BigEndian.Uint64(data))
+	}
+	return len(l.applied), nil
+}
+
+// Reclaimable implements Reclaimer.
+func (l *recordingMachine) Reclaimable() uint64 { return l.reclaimable }
+
+func (l *recordingMachine) Snapshot() []byte {
+	b := binary.BigEndian.AppendUint64(nil, l.index)
+	b = binary.BigEndian.AppendUint64(b, l.reclaimable)
+	for _, v := range l.applied {
+		b = binary.BigEndian.AppendUint64(b, v)
+	}
+	return b
+}
+
+func (l *recordingMachine) Restore(b []byte) error {
+	*l = recordingMachine{index: BootstrapPosition.Index, last: BootstrapPosition.Index}
+	if b == nil {
+		return nil
+	}
+	if len(b)%8 != 0 || len(b) < 16 {
+		return errors.New("truncated snapshot")
+	}
+	l.index, l.reclaimable = binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
+	l.last = l.index
+	for b = b[16:]; len(b) > 0; b = b[8:] {
+		l.applied = append(l.applied, binary.BigEndian.Uint64(b))
+	}
+	return nil
+}
+
+// member is a simulated replica and its disk. replica is nil while it is down.
+type member struct {
+	id      storage.ReplicaID
+	disk    *memory.Store
+	replica *Replica
+	source  ChunkSource
+	machine *recordingMachine
+	queue   []storage.Append // submitted writes not yet reported
+	durable int              // length of the durable prefix of queue
+	removed bool             // never restarted
+
+	idleHeartbeats     []IdleHeartbeat   // nil unless idle
+	deferredHeartbeats []*raftpb.Message // received but not yet stepped
+
+	confirmed uint64
+	reads     []ReadState
+}
+
+// smallLimits are low enough to be reached frequently.
+var smallLimits = Limits{CheckpointCount: 8, KeepEntries: 4, CacheBytes: 64, ChunkBytes: testChunkBytes}
+
+// testChunkBytes is small enough that most snapshots require a download.
+const testChunkBytes = 40
+
+// simGroup simulates a Raft group on a network that drops, delays and reorders messages. Unsynced
+// writes are lost in a crash.
+type simGroup struct {
+	t                  testing.TB
+	rng                *rand.Rand
+	compact            bool
+	members            []*member
+	network            []packet
+	dropChunkRequests  bool     // stalls all downloads
+	meanDowntimeSteps  int      // mean steps until a crashed member restarts
+	chunkRequests      int      // total sent
+	downloads          int      // total completed
+	acked              []uint64 // values acknowledged by a leader
+	next               uint64
+	deferredHeartbeats int                                     // total deferred
+	pending            map[storage.ReplicaID]map[uint64]uint64 // by leader and index: proposed values
+	applied            map[uint64]string                       // first entry applied at each index
+
+	readerPeriod  uint64 // values between toggles of follower reads; 0 disables them
+	limits        Limits
+	stalled       map[storage.ReplicaID]bool // members with stalled disks
+	partitionSide map[storage.ReplicaID]bool // only members on the same side communicate
+}
+
+// packet is an in-flight Raft message, ChunkRequest or Chunk.
+type packet struct {
+	to      storage.ReplicaID
+	payload any
+}
+
+func newSimGroup(t testing.TB, seed int64, compact bool) *simGroup {
+	return newSimGroupOfSize(t, 3, seed, compact)
+}
+
+// newSimGroupOfSize starts a group of n voters.
+func newSimGroupOfSize(t testing.TB, n int, seed int64, compact bool) *simGroup {
+	w := &simGroup{t: t, rng: rand.New(rand.NewSource(seed)), compact: compact, meanDowntimeSteps: 20 + 180*int(seed%2), pending: map[storage.ReplicaID]map[uint64]uint64{}}
+	w.limits, w.readerPeriod = smallLimits, uint64(seed%3)*8
+	w.seedElectionTimeouts()
+	ids := make([]storage.ReplicaID, n)
+	for i := range ids {
+		ids[i] = storage.ReplicaID(i + 1)
+	}
+	for _, id := range ids {
+		w.start(w.addMember(Bootstrap(7, id, ids, nil)))
+	}
+	return w
+}
+
+// seedElectionTimeouts makes etcd/raft's timeouts deterministic by replacing crypto/rand.Reader.
+// Simulations therefore must not run in parallel.
+func (w *simGroup) seedElectionTimeouts() {
+	before := crypto.Reader
+	crypto.Reader = rand.New(rand.NewSource(w.rng.Int63()))
+	w.t.Cleanup(func() { crypto.Reader = before })
+}
+
+// checkApplied verifies that all members apply the same entry at each index.
+func (w *simGroup) checkApplied(m *member, a Applied) {
+	if w.applied == nil {
+		w.applied = map[uint64]string{}
+	}
+	entry := fmt.Sprintf("term %d, %x", a.Term, a.Data)
+	if first, ok := w.applied[a.Index]; ok && first != entry {
+		w.t.Fatalf("replica %d at index %d: applied %s, but another replica applied %s", m.id, a.Index, entry, first)
+	}
+	w.applied[a.Index] = entry
+}
+
+// addMember adds a stopped member whose disk contains a.
+func (w *simGroup) addMember(a storage.Append) *member {
+	m := &member{id: a.State.Replica, disk: memory.New()}
+	w.write(m, a)
+	w.members = append(w.members, m)
+	return m
+}
+
+func (w *simGroup) write(m *member, a storage.Append) {
+	if err := m.disk.Write([]storage.Append{a}); err != nil {
+		w.t.Fatalf("replica %d: %v", m.id, err)
+	}
+}
+
+// storedState returns the member's persisted state.
+func (w *simGroup) storedState(m *member) storage.State {
+	all, err := m.disk.Replicas()
+	if err != nil || len(all) != 1 {
+		w.t.Fatalf("replica %d: %v, %v", m.id, all, err)
+	}
+	return all[0]
+}
+
+func (w *simGroup) start(m *member) {
+	m.machine, m.source = &recordingMachine{}, ChunkSource{ChunkBytes: testChunkBytes}
+	checkpoint, err := m.disk.Checkpoint(m.id)
+	if err != nil {
+		w.t.Fatalf("replica %d: %v", m.id, err)
+	}
+	r, err := Open(Config{
+		State: w.storedState(m), Checkpoint: checkpoint, Entries: m.disk, Machine: m.machine, Compact: w.compact,
+		Limits: w.limits, HasReaders: func() bool { return w.readerPeriod > 0 && w.next/w.readerPeriod%2 == 0 },
+	})
+	if err != nil {
+		w.t.Fatalf("open replica %d: %v", m.id, err)
+	}
+	m.replica = r
+	w.pending[m.id] = map[uint64]uint64{}
+}
+
+func (w *simGroup) crash(m *member) {
+	m.replica, m.queue, m.durable, m.idleHeartbeats, m.deferredHeartbeats = nil, nil, 0, nil, nil
+}
+
+// processReady calls Ready on m, queues its messages and writes, and checks its applied entries.
+func (w *simGroup) processReady(m *member) {
+	fx, err := m.replica.Ready()
+	if err != nil {
+		w.t.Fatalf("replica %d: %v", m.id, err)
+	}
+	m.confirmed = max(m.confirmed, fx.Confirmed)
+	m.reads = append(m.reads, fx.Reads...)
+	for _, msg := range fx.Messages {
+		w.network = append(w.network, packet{storage.ReplicaID(msg.GetTo()), msg})
+	}
+	w.chunkRequests += len(fx.ChunkRequests)
+	for _, p := range fx.ChunkRequests {
+		w.network = append(w.network, packet{p.To, p})
+	}
+	m.queue = append(m.queue, fx.Writes...)
+	if m.replica.Status().Role != Leader {
+		clear(w.pending[m.id])
+	}
+	for _, a := range fx.Applied {
+		w.checkApplied(m, a)
+		if v, ok := w.pending[m.id][a.Index]; ok && a.Data != nil && binary.BigEndian.Uint64(a.Data) == v {
+			w.acked = append(w.acked, v)
+		}
+	}
+	m.idleHeartbeats = m.replica.IdleHeartbeats()
+}
+
+// step performs one random action.
+func (w *simGroup) step(faults bool) {
+	m := w.members[w.rng.Intn(len(w.members))]
+	if m.replica == nil {
+		if !m.removed && (!faults || w.rng.Intn(w.meanDowntimeSteps) == 0) {
+			w.start(m)
+		}
+		return
+	}
+	switch p := w.rng.Intn(1000); {
+	case p < 50:
+		w.tick(m)
+	case p < 600:
+		w.deliver(faults)
+		return
+	case p < 850 && w.stalled[m.id]:
+	case p < 700 && m.durable < len(m.queue):
+		w.persistNextWrite(m)
+	case p < 850:
+		w.sync(m)
+	case p < 990 && faults:
+		w.propose(m)
+	case p <= 991 && faults:
+		w.crash(m)
+		return
+	case p == 993 && faults && m.replica.Status().Role == Leader:
+		m.replica.TransferLeadership(storage.ReplicaID(1 + w.rng.Intn(len(w.members))))
+	}
+	w.processReady(m)
+}
+
+func (w *simGroup) deliver(faults bool) {
+	if len(w.network) == 0 {
+		return
+	}
+	i := 0
+	if faults && w.rng.Intn(4) == 0 {
+		i = w.rng.Intn(len(w.network))
+	}
+	p := w.network[i]
+	w.network = append(w.network[:i:i], w.network[i+1:]...)
+	if faults && w.rng.Intn(40) == 0 {
+		w.network = append(w.network, p) // duplicate
+	}
+	if w.crossesPartition(p) {
+		return
+	}
+	to := w.members[p.to-1]
+	if _, isChunkRequest := p.payload.(*ChunkRequest); to.replica == nil || isChunkRequest && w.dropChunkRequests || faults && w.rng.Intn(30) == 0 {
+		return
+	}
+	if err := w.receivePacket(to, p.payload); err != nil {
+		w.t.Fatalf("replica %d: %v", to.id, err)
+	}
+	w.processReady(to)
+}
+
+// crossesPartition reports whether a network partition drops p. Chunks have no sender field and
+// always pass.
+func (w *simGroup) crossesPartition(p packet) bool {
+	switch m := p.payload.(type) {
+	case *raftpb.Message:
+		return w.partitionSide[storage.ReplicaID(m.GetFrom())] != w.partitionSide[p.to]
+	case *ChunkRequest:
+		return w.partitionSide[m.From] != w.partitionSide[p.to]
+	}
+	return false
+}
+
+// receivePacket dispatches a packet's payload to a member.
+func (w *simGroup) receivePacket(to *member, payload any) error {
+	switch m := payload.(type) {
+	case *raftpb.Message:
+		if w.handleIdleHeartbeat(to, m) {
+			return nil
+		}
+		return to.replica.Step(m)
+	case *Chunk:
+		parsed, err := ParseChunk(m.Encode())
+		if err != nil {
+			return err
+		}
+		return to.replica.ReceiveChunk(parsed)
+	case *ChunkRequest:
+		parsed, err := ParseChunkRequest(m.Encode())
+		if err != nil {
+			return err
+		}
+		to.replica.RenewLogPin(parsed.From, parsed.Next)
+		to.source.HandleRequest(parsed)
+		for to.source.HasPending() {
+			c, _, err := to.source.Next(to.disk)
+			if err != nil {
+				return err
+			}
+			if c.Unavailable {
+				to.replica.ReportSnapshot(c.To, false)
+			}
+			w.network = append(w.network, packet{c.To, c})
+		}
+	}
+	return nil
+}
+
+// persistNextWrite writes the next queued write to disk without notifying the replica.
+func (w *simGroup) persistNextWrite(m *member) {
+	a := m.queue[m.durable]
+	if a.State.Generation > w.storedState(m).Generation && len(a.Entries) == 0 {
+		w.downloads++
+	}
+	w.write(m, a)
+	m.durable++
+}
+
+// sync persists the oldest queued write if necessary and calls Written.
+func (w *simGroup) sync(m *member) {
+	if len(m.queue) == 0 {
+		return
+	}
+	if m.durable == 0 {
+		w.persistNextWrite(m)
+	}
+	m.queue, m.durable = m.queue[1:], m.durable-1
+	if err := m.replica.Written(); err != nil {
+		w.t.Fatalf("replica %d: %v", m.id, err)
+	}
+}
+
+func (w *simGroup) propose(m *member) {
+	if m.replica.Status().Role != Leader {
+		return
+	}
+	var data [][]byte
+	for range 1 + w.rng.Intn(3) {
+		w.next++
+		data = append(data, binary.BigEndian.AppendUint64(nil, w.next))
+	}
+	first, ok := m.replica.Propose(data...)
+	if !ok {
+		return
+	}
+	for i, d := range data {
+		w.pending[m.id][first+uint64(i)] = binary.BigEndian.Uint64(d)
+	}
+}
+
+// heal runs without faults until all members converge, then verifies their state.
+func (w *simGroup) heal() {
+	for range 200_000 {
+		w.step(false)
+		if w.converged() {
+			w.checkAcked()
+			return
+		}
+	}
+	w.t.Fatalf("group did not converge: %v", w.states())
+}
+
+func (w *simGroup) converged() bool {
+	for _, m := range w.members {
+		if m.replica == nil || m.machine.index != w.members[0].machine.index || m.replica.Status().Last != m.machine.index || len(m.queue) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func (w *simGroup) states() (s []Status) {
+	for _, m := range w.members {
+		if m.replica != nil {
+			s = append(s, m.replica.Status())
+		}
+	}
+	return s
+}
+
+// checkLogs verifies that the stored logs match and that only reclaimable entries were deleted.
+func (w *simGroup) checkLogs() {
+	var from, last uint64
+	for _, m := range w.members {
+		s := w.storedState(m)
+		from, last = max(from, s.Start.Index), s.Last.Index
+		if !w.compact && s.Start.Index > max(m.machine.reclaimable, BootstrapPosition.Index) {
+			w.t.Fatalf("replica %d: log start %d exceeds reclaimable index %d", m.id, s.Start.Index, m.machine.reclaimable)
+		}
+	}
+	if from == last {
+		return
+	}
+	var first string
+	for _, m := range w.members {
+		entries, err := m.disk.Entries(m.id, from+1, last+1, 1<<40)
+		if err != nil {
+			w.t.Fatalf("replica %d: %v", m.id, err)
+		}
+		var log string
+		for _, e := range entries {
+			log += fmt.Sprintf("%d/%d %v %x\n", e.GetIndex(), e.GetTerm(), e.GetType(), e.Data)
+		}
+		if first == "" {
+			first = log
+		}
+		if log != first {
+			w.t.Fatalf("the logs of replicas 1 and %d differ:\n%s\n%s", m.id, first, log)
+		}
+	}
+}
+
+// checkAcked verifies that every member applied each acknowledged value exactly once.
+func (w *simGroup) checkAcked() {
+	for _, m := range w.members {
+		if fmt.Sprint(m.machine.applied) != fmt.Sprint(w.members[0].machine.applied) {
+			w.t.Fatalf("replicas 1 and %d applied different values", m.id)
+		}
+	}
+	w.checkLogs()
+	have := map[uint64]int{}
+	for _, v := range w.members[0].machine.applied {
+		have[v]++
+	}
+	for _, v := range w.acked {
+		if have[v] != 1 {
+			w.t.Fatalf("acknowledged value %d was applied %d times", v, have[v])
+		}
+	}
+}
+
+// newDisk returns a store containing a.
+func newDisk(t testing.TB, a storage.Append) *memory.Store {
+	t.Helper()
+	s := memory.New()
+	if err := s.Write([]storage.Append{a}); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+var firstSeed = flag.Int64("seed", 0, "first seed for the randomized simulations")
+
+// seeds yields n consecutive seeds starting at the -seed flag.
+func seeds(n int64) func(yield func(int64) bool) {
+	return func(yield func(int64) bool) {
+		for seed := *firstSeed; seed < *firstSeed+n; seed++ {
+			if !yield(seed) {
+				return
+			}
+		}
+	}
+}

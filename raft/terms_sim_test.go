@@ -1,0 +1,127 @@
+package raft
+
+import (
+	"fmt"
+	"maps"
+	"math/rand"
+	"slices"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// This simulation randomizes whole terms: the leader, its voters, the recipients of its entries and
+// the stalled disks. Entries replaced on some replicas are often committed later (figure 8 of the
+// Raft paper), so the durable and etcd/raft logs differ. Replicas receive a valid commit hint after
+// each term and must never apply different entries at the same index.
+func TestSimCommitHintsPreserveSafety(t *testing.T) {
+	misleading := 0
+	for seed := range seeds(600) {
+		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			w := newTermSim(t, seed)
+			for range 12 {
+				w.runTerm()
+				w.sendHintToAll()
+			}
+			w.stalled = nil
+			w.heal()
+			misleading += w.misleading
+		})
+	}
+	t.Logf("%d hints matched the durable log during a pending truncation", misleading)
+	if misleading < 10 {
+		t.Fatal("insufficient coverage: too few hints during pending truncations")
+	}
+}
+
+// termSim is a five-member group with frequent leader changes.
+type termSim struct {
+	*scriptedGroup
+	misleading int // hints that matched an entry awaiting truncation
+}
+
+func newTermSim(t *testing.T, seed int64) *termSim {
+	w := &termSim{scriptedGroup: newScriptedGroup(t)}
+	w.rng, w.meanDowntimeSteps, w.limits = rand.New(rand.NewSource(seed)), 1, Limits{MessageBytes: 1}
+	w.seedElectionTimeouts()
+	for _, m := range w.members {
+		w.start(m)
+	}
+	return w
+}
+
+// randomPeer returns a random member other than m.
+func (w *termSim) randomPeer(m *member) *member {
+	return w.members[(int(m.id)+w.rng.Intn(len(w.members)-1))%len(w.members)]
+}
+
+// unstalledMembers returns the members with working disks.
+func (w *termSim) unstalledMembers() (all []uint64) {
+	for _, m := range w.members {
+		if !w.stalled[m.id] {
+			all = append(all, uint64(m.id))
+		}
+	}
+	return all
+}
+
+// runTerm starts an election on a random member. The winner replicates either to all unstalled
+// members or to a single member, whose disk may stall.
+func (w *termSim) runTerm() {
+	m := w.members[w.rng.Intn(len(w.members))]
+	delete(w.stalled, m.id) // campaigning requires a write
+	w.run(onlyBetween())
+	recipients := w.unstalledMembers()
+	if !w.tryElect(m.id, recipients...) {
+		return
+	}
+	if w.rng.Intn(3) > 0 {
+		one := w.randomPeer(m)
+		w.stalled[one.id] = w.stalled[one.id] || len(recipients) > 3 && w.rng.Intn(2) == 0
+		recipients = []uint64{uint64(m.id), uint64(one.id)}
+	}
+	w.simGroup.propose(m)
+	w.processReady(m)
+	w.tickMembers(4, onlyBetween(recipients...), m.id)
+	if w.rng.Intn(2) == 0 {
+		w.crash(m)
+		w.start(m)
+	}
+}
+
+// sendHintToAll sends each member a hint for an applied entry and isolates the member until the
+// hint takes effect.
+func (w *termSim) sendHintToAll() {
+	for _, m := range w.members {
+		candidates := slices.DeleteFunc(slices.Sorted(maps.Keys(w.applied)), func(i uint64) bool {
+			return i <= m.replica.commit() || i > m.replica.Status().Last
+		})
+		m.replica.ForgetLeader()
+		if len(candidates) > 0 {
+			w.sendHint(m, candidates[w.rng.Intn(len(candidates))])
+		}
+		w.tickMembers(2*m.replica.limits.ElectionTicks, onlyBetween(), m.id)
+	}
+}
+
+func (w *termSim) sendHint(m *member, index uint64) {
+	var term uint64
+	if _, err := fmt.Sscanf(w.applied[index], "term %d", &term); err != nil {
+		w.t.Fatal(err)
+	}
+	if onDisk, err := m.replica.log.Term(index); err == nil && onDisk == term && slices.ContainsFunc(m.queue, func(a storage.Append) bool {
+		return len(a.Entries) > 0 && a.Entries[0].GetIndex() <= index
+	}) {
+		w.misleading++
+	}
+	err := m.replica.Step(&raftpb.Message{
+		Type: raftpb.MsgPreVoteResp.Enum(), From: new(uint64(w.randomPeer(m).id)), To: new(uint64(m.id)), Term: new(m.replica.term()),
+		Reject: new(true), Commit: new(index), LogTerm: new(term),
+	})
+	if err != nil {
+		w.t.Fatalf("replica %d: %v", m.id, err)
+	}
+	w.processReady(m)
+}
