@@ -37,11 +37,13 @@ func (n *Node) Image() *metadata.Image { return n.nodeCtx.Image() }
 func (n *Node) Alive(id metadata.NodeID) bool { return n.nodeCtx.Alive(id) }
 
 // Leadership implements handler.Topology.
-func (n *Node) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return n.leaders.Of(s) }
+func (n *Node) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
+	return n.leaders.LeaderOf(s)
+}
 
 // AwaitLeaderships implements handler.Topology.
 func (n *Node) AwaitLeaderships(ctx context.Context, ok func() bool) error {
-	return n.leaders.Await(ctx, ok)
+	return n.leaders.WaitUntil(ctx, ok)
 }
 
 // Transfer implements handler.LeaderClient.

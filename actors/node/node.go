@@ -53,7 +53,7 @@ type Node struct {
 	quotas        *quota.Keeper
 	clientMetrics *clientmetrics.Keeper // KIP-714 client telemetry
 
-	leaders    *leadership.Leaderships
+	leaders    *leadership.Manager
 	rpcs       *rpc.Registry
 	members    *membership.Membership
 	replicaMgr *replicamgr.Hosting
@@ -87,7 +87,7 @@ func StartWithEnv(w Env, c Config) (*Node, error) {
 	}
 	n.nodeCtx.StartTask(n.run)
 	n.nodeCtx.StartTask(n.replicaMgr.Tick)
-	n.nodeCtx.StartTask(n.leaders.Gossip)
+	n.nodeCtx.StartTask(n.leaders.RunGossip)
 	n.nodeCtx.StartTask(n.space.Watch)
 	n.nodeCtx.StartTask(n.space.KeepBallast)
 	n.nodeCtx.StartTask(n.members.DropDamagedStores)
@@ -103,7 +103,7 @@ func (n *Node) run() {
 		n.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
-	for _, f := range []func(){n.members.Register, n.members.KeepOldBuildsOut, n.bootstrapUsers, n.expireTokens, n.leaders.Balance, n.replicaMgr.ReplaceLost, n.replicaMgr.TellMembers, n.replicaMgr.Assure, n.members.NoticeRemoval, n.controller.Supervise, n.logMgr.Retain, n.logMgr.Clean, n.observer.WatchWaits, n.observer.WatchOutOfService, n.logMgr.Scrub, n.transactions.Watch} {
+	for _, f := range []func(){n.members.Register, n.members.KeepOldBuildsOut, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer, n.replicaMgr.ReplaceLost, n.replicaMgr.TellMembers, n.replicaMgr.Assure, n.members.NoticeRemoval, n.controller.Supervise, n.logMgr.Retain, n.logMgr.Clean, n.observer.WatchWaits, n.observer.WatchOutOfService, n.logMgr.Scrub, n.transactions.Watch} {
 		n.nodeCtx.StartTask(f)
 	}
 	n.nodeCtx.StartTask(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })

@@ -70,7 +70,7 @@ func (r receiver) Linked(peer metadata.NodeID, up bool) {
 	r.n.nodeCtx.Log.Info("peer connection state changed", "peer", peer, "up", up)
 	if up {
 		r.n.nodeCtx.StartTask(func() {
-			r.n.leaders.TellAll(peer)
+			r.n.leaders.SendFullState(peer)
 			r.n.space.Tell(peer)
 		})
 	} else {
@@ -78,14 +78,14 @@ func (r receiver) Linked(peer metadata.NodeID, up bool) {
 		r.n.replicaMgr.Down(peer)
 	}
 	r.n.nodeCtx.PeerConnChanged.Fire()
-	r.n.leaders.News().Fire()
+	r.n.leaders.Updates().Fire()
 }
 
 // registerRPCHandlers registers the inter-node RPC handlers of all components.
 func (n *Node) registerRPCHandlers() {
 	t := rpc.NewRegistry(n.nodeCtx)
 	n.rpcs = t
-	n.leaders.Answer(t)
+	n.leaders.RegisterRPCs(t)
 	n.space.Answer(t)
 	n.replicaMgr.Answer(t)
 	n.controller.RegisterRPCs(t)

@@ -91,7 +91,7 @@ func (n *Node) openCoordinators() error {
 		Runtime: n.nodeCtx,
 		Image:   n.Image,
 		Replica: n.Replica,
-		Agreed:  func(now int64) (int64, bool) { return n.logMgr.AgreedOf(now) },
+		Agreed:  func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
 		Room:    n.space.Roomy,
 		Logger:  n.nodeCtx.Log,
 
@@ -101,7 +101,7 @@ func (n *Node) openCoordinators() error {
 	n.transactions = txnmgr.New(n.nodeCtx, txnmgr.Options{
 		Coordinator: options, Leaders: n.leaders, Settings: n.Setting, Memory: n.config.Memory / txnMemoryDivisor, End: n.endTransactions, Submit: n.Submit,
 	})
-	n.shares = sharemgr.New(n.nodeCtx, sharemgr.Options{Coordinator: options, Groups: n.groups, Leader: n.leaders.Of, Memory: n.config.Memory / shareStateMemoryDivisor, Client: n.internalClient(), Tracer: n.config.Tracer})
+	n.shares = sharemgr.New(n.nodeCtx, sharemgr.Options{Coordinator: options, Groups: n.groups, Leader: n.leaders.LeaderOf, Memory: n.config.Memory / shareStateMemoryDivisor, Client: n.internalClient(), Tracer: n.config.Tracer})
 	return nil
 }
 

@@ -49,7 +49,7 @@ func TestUnverifiedPeerRPCsNotServed(t *testing.T) {
 			}
 			responses = append(responses, err)
 		})
-		if len(responses) > 0 || n.leaders.NoLeader(7) {
+		if len(responses) > 0 || n.leaders.IsIneligible(7) {
 			t.Errorf("%s: RPC from an unverified peer was served: %v", kind, responses)
 		}
 		if n.members.Unlinked(7); len(responses) != 1 || responses[0] == nil {

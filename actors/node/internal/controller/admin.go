@@ -25,15 +25,15 @@ type ClusterStatus struct {
 // Cluster returns the cluster status from the supervisor on the metadata leader.
 func (o *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 	s := ClusterStatus{ClusterID: o.nodeCtx.Image().ClusterID, MetaLeader: o.nodeCtx.MetaLeader(), Lost: o.ReplicaMgr.Lost()}
-	err := o.nodeCtx.WaitUntil(ctx, o.Leaders.News(), func() bool { return o.nodeCtx.MetaLeader() >= 0 })
+	err := o.nodeCtx.WaitUntil(ctx, o.Leaders.Updates(), func() bool { return o.nodeCtx.MetaLeader() >= 0 })
 	if err != nil {
 		return s, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
 	}
 	leader := o.nodeCtx.MetaLeader()
 	if leader == o.nodeCtx.ID {
-		s.Status, err = o.planned(leader, rpc.Empty{})
+		s.Status, err = o.handlePlan(leader, rpc.Empty{})
 	} else {
-		s.Status, err = planQuestion.Call(ctx, o.nodeCtx.Transport, leader, rpc.Empty{})
+		s.Status, err = planRPC.Call(ctx, o.nodeCtx.Transport, leader, rpc.Empty{})
 	}
 	if err == nil {
 		s.MetaLeader = leader
@@ -76,7 +76,7 @@ func (o *Controller) SubmitAdminCommand(ctx context.Context, c metadata.Command)
 	if err != nil {
 		return err
 	}
-	return refusal(r)
+	return resultError(r)
 }
 
 // SetMaintenance enables or disables maintenance mode. A node in maintenance transfers its

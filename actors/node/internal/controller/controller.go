@@ -20,12 +20,12 @@ import (
 
 // LeaderTracker provides the known leader of each Raft group.
 type LeaderTracker interface {
-	Of(storage.RaftGroupID) clusterinfo.LeaderAndISR
-	News() *nodectx.Signal
+	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
+	Updates() *nodectx.Signal
 	// IsIneligible reports whether a node must not hold leaderships.
-	NoLeader(metadata.NodeID) bool
+	IsIneligible(metadata.NodeID) bool
 	// Uptime returns the time since a peer connected.
-	UpFor(id metadata.NodeID, now time.Time) time.Duration
+	Uptime(id metadata.NodeID, now time.Time) time.Duration
 }
 
 // ReplicaManager provides the replica operations needed for recovery.
@@ -65,7 +65,7 @@ type Controller struct {
 	Options
 	nodeCtx     *nodectx.Node
 	proposals   proposalBudget
-	sizeLimiter scale
+	sizeLimiter sizeLimiter
 	supervisor  atomic.Pointer[supervisor.Actor] // nil until Supervise starts it
 	recovering  atomic.Bool                      // a recovery is in progress
 	idsSkipped  atomic.Bool                      // see skip.go
@@ -78,8 +78,8 @@ func New(nodeCtx *nodectx.Node, o Options) *Controller {
 
 // RegisterRPCs registers the controller's RPC handlers.
 func (o *Controller) RegisterRPCs(t *rpc.Registry) {
-	submitQuestion.HandleAsync(t, o.submitted)
+	submitRPC.HandleAsync(t, o.handleSubmit)
 	placeRPC.HandleAsync(t, o.handlePlace)
-	movesQuestion.Handle(t, o.moves)
-	planQuestion.Handle(t, o.planned)
+	movesRPC.Handle(t, o.handleMoves)
+	planRPC.Handle(t, o.handlePlan)
 }

@@ -96,7 +96,7 @@ func (o *Controller) placeAndForward(ctx context.Context, r supervisor.Request) 
 	got, err := o.submitOnce(ctx, command)
 	if err == nil {
 		// Hold the reservation until the local image includes the command. The caller reports a timeout.
-		_ = o.awaitSeen(ctx, got)
+		_ = o.waitForApplied(ctx, got)
 	}
 	return got, err
 }

@@ -13,63 +13,61 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Clients that do not wait for their changes leave them behind while nothing becomes durable: no
-// more of them are taken than there is room for, neither from here nor from other nodes, and each
-// is given back with its outcome.
-func TestChangesThatNobodyWaitsForAreBounded(t *testing.T) {
+// Commands of timed-out clients stay pending while the disk is stalled. The budget must bound them
+// and be released on completion.
+func TestProposalBudgetLimitsPendingCommands(t *testing.T) {
 	p := proposalBudget{maxBytes: 10 * proposalOverheadBytes}
-	taken := 0
+	acquired := 0
 	for p.tryAcquire(proposalOverheadBytes) {
-		taken++
+		acquired++
 	}
-	if taken != 5 {
-		t.Errorf("%d are taken, there is room for 5", taken)
+	if acquired != 5 {
+		t.Errorf("acquired %d proposals, want 5", acquired)
 	}
 	p.release(proposalOverheadBytes)
 	if !p.tryAcquire(0) {
-		t.Error("what was given back is not taken again")
+		t.Error("released memory could not be reacquired")
 	}
 	p.release(0)
-	for range taken - 1 {
+	for range acquired - 1 {
 		p.release(proposalOverheadBytes)
 	}
 	if !p.tryAcquire(1<<30) || p.tryAcquire(0) {
-		t.Error("a large one is taken alone")
+		t.Error("an oversized command must be admitted, and must exclude other commands")
 	}
 	if p.release(1 << 30); p.bytes != 0 {
-		t.Errorf("%d bytes are left", p.bytes)
+		t.Errorf("%d bytes still reserved, want 0", p.bytes)
 	}
 }
 
-// A node without room says that nothing was done, so that who asked tries again, and tells its own
-// client why.
-func TestNoRoomForAChange(t *testing.T) {
+// With an exhausted budget, peers get a retriable response and local clients get the reason.
+func TestSubmitRejectedWhenBudgetExhausted(t *testing.T) {
 	op := &Controller{nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)}), proposals: proposalBudget{maxBytes: 1, bytes: 1}}
 	c := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "x"}}
 	body, err := c.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := 0
+	responses := 0
 	table := rpc.NewRegistry(op.nodeCtx)
-	submitQuestion.HandleAsync(table, op.submitted)
-	table.Dispatch(2, "submit", body, func(answer []byte, err error) {
-		asked++
+	submitRPC.HandleAsync(table, op.handleSubmit)
+	table.Dispatch(2, "submit", body, func(resp []byte, err error) {
+		responses++
 		var o outcome
-		if err := json.Unmarshal(answer, &o); err != nil || !o.NotLeader {
-			t.Errorf("%s, %v", answer, err)
+		if err := json.Unmarshal(resp, &o); err != nil || !o.NotLeader {
+			t.Errorf("%s, %v", resp, err)
 		}
 	})
-	if asked != 1 {
-		t.Errorf("%d answers", asked)
+	if responses != 1 {
+		t.Errorf("got %d responses, want 1", responses)
 	}
-	if o, err := op.submitHere(context.Background(), c, len(body)); err != nil || !o.NotLeader || !o.Full {
+	if o, err := op.submitLocal(context.Background(), c, len(body)); err != nil || !o.NotLeader || !o.Full {
 		t.Errorf("%+v, %v", o, err)
 	}
-	if err := notTaken(true); !strings.Contains(err.Error(), "room") {
+	if err := notAcceptedError(true); !strings.Contains(err.Error(), "capacity") {
 		t.Error(err)
 	}
 	if op.proposals.bytes != 1 {
-		t.Errorf("%d bytes", op.proposals.bytes)
+		t.Errorf("%d bytes reserved, want 1", op.proposals.bytes)
 	}
 }

@@ -90,7 +90,7 @@ func (o *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus, 
 	}
 	all := []ReplicaStatus{}
 	for _, p := range t.Partitions {
-		l := o.Leaders.Of(p.RaftGroup)
+		l := o.Leaders.LeaderOf(p.RaftGroup)
 		s, _ := o.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
 		for _, r := range p.Replicas {
 			status := ReplicaStatus{Partition: p.Index, Node: r.Node, Replica: r.ID, Role: "voter", Up: o.nodeCtx.Alive(r.Node), Pending: r.Pending, Lag: -1}

@@ -204,7 +204,7 @@ func (o *Controller) recoverMeta(ctx context.Context, s recovery.Step, r metadat
 	if err := o.ReplicaMgr.ForceAt(ctx, s); err != nil {
 		return err
 	}
-	if err := o.nodeCtx.WaitUntil(ctx, o.Leaders.News(), func() bool { return o.nodeCtx.MetaLeader() >= 0 }); err != nil {
+	if err := o.nodeCtx.WaitUntil(ctx, o.Leaders.Updates(), func() bool { return o.nodeCtx.MetaLeader() >= 0 }); err != nil {
 		return err
 	}
 	timeoutCtx, cancel := o.nodeCtx.Timeout(ctx, recoveryRecordTimeout)
@@ -239,7 +239,7 @@ func (o *Controller) commitRecoveryRecord(ctx context.Context, r metadata.Recove
 		case err == nil || ctx.Err() != nil:
 			return err
 		}
-		o.nodeCtx.Sleep(submitRetry)
+		o.nodeCtx.Sleep(submitRetryInterval)
 	}
 	return nil
 }

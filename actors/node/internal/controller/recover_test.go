@@ -17,25 +17,25 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// slowly has shards go on as a Hosting does, and takes longer for the second than the operator
-// waits.
-type slowly struct {
+// slowReplicaManager blocks the second recovery step until the operator's request has returned.
+type slowReplicaManager struct {
 	ReplicaManager
-	forced int
-	leave  func()          // the operator
-	left   <-chan struct{} // closed once he has
+	forced         int
+	cancel         func()          // cancels the operator's request
+	callerReturned <-chan struct{} // closed after the request returns
 }
 
-func (s *slowly) ForceAt(ctx context.Context, _ recovery.Step) error {
+func (s *slowReplicaManager) ForceAt(ctx context.Context, _ recovery.Step) error {
 	if s.forced++; s.forced == 2 {
-		s.leave()
-		<-s.left
+		s.cancel()
+		<-s.callerReturned
 	}
 	return ctx.Err()
 }
 
-// register makes metadata of a cluster of three, and returns what commits commands to it.
-func register(t *testing.T, nodeCtx *nodectx.Node) submitFunc {
+// registerNodes creates metadata with three nodes and returns a function that commits commands to
+// it.
+func registerNodes(t *testing.T, nodeCtx *nodectx.Node) submitFunc {
 	m, index := metadata.NewMachine(), uint64(0)
 	commit := func(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 		data, err := c.Encode()
@@ -59,49 +59,49 @@ func register(t *testing.T, nodeCtx *nodectx.Node) submitFunc {
 	return commit
 }
 
-// A recovery of many shards takes longer than the operator's request. The lost nodes are buried all
-// the same, and all shards go on: a later try would find nothing to do.
-func TestTheLostAreBuriedThoughTheOperatorIsGone(t *testing.T) {
+// A recovery that outlasts the operator's request must still record the lost disks and recover
+// every Raft group, because a retry would find no work.
+func TestRecoveryContinuesAfterRequestCanceled(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	submit := register(t, nodeCtx)
-	ctx, leave := context.WithCancel(t.Context())
-	left := make(chan struct{})
-	h := &slowly{leave: leave, left: left}
+	submit := registerNodes(t, nodeCtx)
+	ctx, cancel := context.WithCancel(t.Context())
+	callerReturned := make(chan struct{})
+	h := &slowReplicaManager{cancel: cancel, callerReturned: callerReturned}
 	o := New(nodeCtx, Options{ReplicaMgr: h})
 	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{RaftGroup: 256, Name: "t-0"}, {RaftGroup: 257, Name: "t-1"}, {RaftGroup: 258, Name: "t-2"}}}
 	if err := o.runRecovery(ctx, p, submit); err == nil {
-		t.Error("it says that all is done, and one shard was not")
+		t.Error("runRecovery succeeded with a step still pending")
 	}
-	close(left)
+	close(callerReturned)
 	nodeCtx.WaitForTasks()
 	if i := nodeCtx.Image(); !slices.Equal(i.Gone[2], []uint64{2}) || !slices.Equal(i.Gone[3], []uint64{3}) || len(i.Recoveries) != 1 {
-		t.Errorf("of the lost nodes %v are buried, by %d records", i.Gone, len(i.Recoveries))
+		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record", i.Gone, len(i.Recoveries))
 	}
 	if h.forced != len(p.Steps) {
-		t.Errorf("%d of %d shards go on", h.forced, len(p.Steps))
+		t.Errorf("recovered %d Raft groups, want %d", h.forced, len(p.Steps))
 	}
 }
 
-// brief dies as soon as __meta goes on without the lost nodes.
-type brief struct {
+// crashingReplicaManager simulates a crash immediately after the metadata Raft group is recovered.
+type crashingReplicaManager struct {
 	ReplicaManager
-	log [][]byte // that __meta goes on with
+	log [][]byte // entries appended by the recovery step
 }
 
-func (b *brief) ForceAt(_ context.Context, s recovery.Step) error {
+func (b *crashingReplicaManager) ForceAt(_ context.Context, s recovery.Step) error {
 	b.log = s.Then
 	return errors.New("the node is gone")
 }
 
-// Who has __meta go on and dies has buried the lost nodes: they are not let in again, with the
-// majority of all other shards.
-func TestTheLostAreBuriedWithTheirMajority(t *testing.T) {
+// After a crash that follows metadata recovery, the lost nodes must already be banned. Otherwise
+// they could rejoin with a quorum of the partitions.
+func TestRecoveryRecordIsAtomicWithMetadataRecovery(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	submit := register(t, nodeCtx)
-	h := &brief{}
+	submit := registerNodes(t, nodeCtx)
+	h := &crashingReplicaManager{}
 	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{RaftGroup: metadata.MetaRaftGroup, Name: "__meta"}, {RaftGroup: 256, Name: "t-0"}}}
 	if err := New(nodeCtx, Options{ReplicaMgr: h}).runRecovery(t.Context(), p, submit); err == nil {
-		t.Error("it says that all is done")
+		t.Error("runRecovery succeeded, want an error")
 	}
 	nodeCtx.WaitForTasks()
 	for _, data := range h.log {
@@ -114,70 +114,71 @@ func TestTheLostAreBuriedWithTheirMajority(t *testing.T) {
 		}
 	}
 	if i := nodeCtx.Image(); !slices.Equal(i.Gone[2], []uint64{2}) || !slices.Equal(i.Gone[3], []uint64{3}) || len(i.Recoveries) != 1 {
-		t.Errorf("of the lost nodes %v are buried, by %d records", i.Gone, len(i.Recoveries))
+		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record", i.Gone, len(i.Recoveries))
 	}
 }
 
-// A recovery that broke off can be finished when the lost nodes are back with empty disks: they are
-// asked like all others.
-func TestWhoIsBackIsNotLost(t *testing.T) {
+// An interrupted recovery can resume after lost nodes rejoin with empty disks. They count as
+// survivors.
+func TestValidateLostNodesSkipsRejoinedNode(t *testing.T) {
 	image := &metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{1: {}, 2: {}, 3: {}}}
 	up := func(id metadata.NodeID) bool { return id != 3 }
 	if _, err := validateLostNodes(image, []metadata.NodeID{2, 3}, up); err == nil {
-		t.Error("a node that is up is recovered without")
+		t.Error("live node was accepted as lost")
 	}
 	image.Recoveries = []metadata.Recovery{{Lost: []metadata.NodeID{2, 3}}}
 	if lost, err := validateLostNodes(image, []metadata.NodeID{2, 3}, up); err != nil || !slices.Equal(lost, []metadata.NodeID{3}) {
-		t.Errorf("lost are %v, %v", lost, err)
+		t.Errorf("got lost nodes %v, %v; want [3]", lost, err)
 	}
 }
 
-// left are the replicas of node 1, and links to nodes that have others.
-type left struct {
+// fakeSurvivors is a replica manager and transport that return fixed survivor lists for node 1 and
+// its peers.
+type fakeSurvivors struct {
 	ReplicaManager
 	transport.Links
-	here, there []recovery.Survivor
-	down        metadata.NodeID
+	local, remote []recovery.Survivor
+	down          metadata.NodeID
 }
 
-func (l *left) Survivors() ([]recovery.Survivor, error) { return l.here, nil }
-func (l *left) Up(n metadata.NodeID) bool               { return n != l.down }
+func (l *fakeSurvivors) Survivors() ([]recovery.Survivor, error) { return l.local, nil }
+func (l *fakeSurvivors) Up(n metadata.NodeID) bool               { return n != l.down }
 
-func (l *left) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
-	return json.Marshal(l.there)
+func (l *fakeSurvivors) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
+	return json.Marshal(l.remote)
 }
 
-// onlyMeta is what a node tells that has nothing but the metadata.
+// onlyMeta returns the survivor list of a node that has only a metadata replica.
 func onlyMeta(r storage.ReplicaID, n metadata.NodeID) []recovery.Survivor {
 	return []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: r, Node: n, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: []storage.ReplicaID{r}}}
 }
 
-// A node of an older build whose replica of __meta is blank has opened nothing else, and tells of
-// nothing else. It may have what the others lack.
-func TestWhoHasNoMetadataIsNotTakenAtItsWord(t *testing.T) {
+// An older node with a blank metadata replica has not opened or reported its other replicas, which
+// may hold the latest data.
+func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 	all := []storage.ReplicaID{2, 3, 4}
-	l := &left{
-		here:  []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: all, Asked: all}},
-		there: []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 9, Node: 2}},
-		down:  3,
+	l := &fakeSurvivors{
+		local:  []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: all, Asked: all}},
+		remote: []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 9, Node: 2}},
+		down:   3,
 	}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
-	register(t, nodeCtx)
+	registerNodes(t, nodeCtx)
 	o := New(nodeCtx, Options{ReplicaMgr: l})
 	if p, err := o.PlanRecovery(t.Context(), []metadata.NodeID{3}); err == nil {
 		t.Errorf("%+v", p)
 	}
-	l.there = onlyMeta(9, 2)
+	l.remote = onlyMeta(9, 2)
 	if _, err := o.PlanRecovery(t.Context(), []metadata.NodeID{3}); err != nil {
-		t.Errorf("once it has the metadata: %v", err)
+		t.Errorf("PlanRecovery after the peer received the metadata: %v", err)
 	}
 }
 
-// Of two replicas the disk of node 2 lost one, which was replaced by another id. The one that is
-// left has everything, and is never elected: nobody has to be dead for it to go on alone.
-func TestAReplicaGoesOnWithoutOneThatADiskLost(t *testing.T) {
+// Node 2 lost one of two replicas, and its replacement has a new ID. The survivor has all data but
+// cannot win an election, so recovery must work without any lost node.
+func TestPlanRecoveryForLostReplicaOnLiveNode(t *testing.T) {
 	pair := []storage.ReplicaID{10, 20}
-	l := &left{there: onlyMeta(3, 2), here: []recovery.Survivor{{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair}}}
+	l := &fakeSurvivors{remote: onlyMeta(3, 2), local: []recovery.Survivor{{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair}}}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
@@ -194,21 +195,21 @@ func TestAReplicaGoesOnWithoutOneThatADiskLost(t *testing.T) {
 	}
 }
 
-// blind are the replicas of node 1, and links to a node whose disk holds everything but __meta.
-type blind struct{ left }
+// metaLostPeer simulates a peer that has lost only its metadata replica.
+type metaLostPeer struct{ fakeSurvivors }
 
-func (b *blind) Call(_ context.Context, _ metadata.NodeID, question string, _ []byte) ([]byte, error) {
-	if question == replicamgr.MetaLostQuestion.Name {
+func (b *metaLostPeer) Call(_ context.Context, _ metadata.NodeID, method string, _ []byte) ([]byte, error) {
+	if method == replicamgr.MetaLostQuestion.Name {
 		return []byte("true"), nil
 	}
 	return nil, &transport.RemoteError{Text: "it has just started"}
 }
 
-// Of two replicas of __meta a damaged byte took one. Its node is up, and its disk is good: __meta
-// goes on without that replica, and nothing else is given up.
-func TestTheMetadataGoesOnWithoutAReplicaThatADiskLost(t *testing.T) {
+// One of two metadata replicas is corrupt on an otherwise healthy node. The plan removes only that
+// replica.
+func TestPlanRecoveryForLostMetadataReplica(t *testing.T) {
 	metas, pair := []storage.ReplicaID{2, 3}, []storage.ReplicaID{10, 20}
-	b := &blind{left{here: []recovery.Survivor{
+	b := &metaLostPeer{fakeSurvivors{local: []recovery.Survivor{
 		{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: metas, Asked: metas},
 		{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair},
 	}}}
@@ -227,6 +228,6 @@ func TestTheMetadataGoesOnWithoutAReplicaThatADiskLost(t *testing.T) {
 		t.Errorf("%+v, %v", p, err)
 	}
 	if i.Meta.Replicas[1].Lost {
-		t.Error("the plan changes the image")
+		t.Error("PlanRecovery modified the image")
 	}
 }

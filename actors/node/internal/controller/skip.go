@@ -5,11 +5,11 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// afterSkip calls next once the metadata gives out no id that a disk of this cluster may know.
-// After all disks were restored it may do so, if it was saved before another node's disk: a replica
-// under an id that was used and deleted there would never start. So the first command that this
-// node proposes as a leader then waits for one that skips ids; next is told if that failed.
-func (o *Controller) afterSkip(propose func(*replica.Command), next func(replica.CommandResult)) {
+// ensureIDsSkipped calls next once the metadata cannot allocate an ID that a disk in the cluster
+// has already seen. After a full restore, the metadata may be older than another node's disk, and a
+// replica that reuses an ID deleted on that disk would never start. The first proposal after a
+// restore therefore waits for a command that skips IDs. next receives that command's result.
+func (o *Controller) ensureIDsSkipped(propose func(*replica.Command), next func(replica.CommandResult)) {
 	if !o.nodeCtx.Identity().Rewound || o.idsSkipped.Load() {
 		next(replica.CommandResult{})
 		return

@@ -14,17 +14,18 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// outcome is the answer to a forwarded command. JSON on the wire.
+// outcome is the JSON response to a forwarded command.
 type outcome struct {
 	Index           uint64           `json:"Index"`
 	FirstProducerID int64            `json:"FirstProducerID"`
 	TopicID         metadata.TopicID `json:"TopicID"`
-	Code            int16            `json:"Code"`      // of a refused command, 0 if it was carried out
-	Detail          string           `json:"Detail"`    // of a refused command
-	NotLeader       bool             `json:"NotLeader"` // the asked node does not lead __meta; nothing was done
-	// with NotLeader, which is all that other nodes are told: this one has no room
+	Code            int16            `json:"Code"`      // Kafka error code; 0 if the command was applied
+	Detail          string           `json:"Detail"`    // error message of a rejected command
+	NotLeader       bool             `json:"NotLeader"` // the command was not proposed and can be retried
+	// Full means that the proposal budget is exhausted. It is set together with NotLeader, which is
+	// all that peers see.
 	Full    bool `json:"-"`
-	Unknown bool `json:"Unknown"` // the command may or may not be carried out
+	Unknown bool `json:"Unknown"` // the command may or may not be applied
 }
 
 func (o outcome) result() metadata.Result {
@@ -49,18 +50,19 @@ func outcomeOf(r replica.CommandResult) outcome {
 	return o
 }
 
-// errUnknownOutcome tells a client that it must look whether its change was made.
-var errUnknownOutcome = protocol.Errorf(kerr.RequestTimedOut, "the leader of the metadata changed while the change was under way; look whether it was made")
+// errUnknownOutcome means that the client must check whether its change was applied.
+var errUnknownOutcome = protocol.Errorf(kerr.RequestTimedOut, "the metadata leader changed while the change was in flight; check whether it was applied")
 
-// errTimeIsUp tells that a change was not made, as its time ended before its turn came.
-var errTimeIsUp = protocol.Errorf(kerr.RequestTimedOut, "the time was up before the change could be made")
+// errExpiredBeforeSubmit means that the deadline passed before submission, so the change was not
+// applied.
+var errExpiredBeforeSubmit = protocol.Errorf(kerr.RequestTimedOut, "timed out before the change was submitted")
 
-// submitRetry is the pause before another try to find the leader of __meta, if nothing is heard of
-// one sooner.
-const submitRetry = 50 * time.Millisecond
+// submitRetryInterval is the delay between attempts to reach the metadata leader. A leader change
+// ends the delay early.
+const submitRetryInterval = 50 * time.Millisecond
 
-// Submit has a command committed by the metadata, from whichever node it is called on, and returns
-// its result once this node's image contains it.
+// Submit commits a command to the metadata Raft group, forwarding it to the leader if necessary. It
+// returns once the local image includes the result.
 func (o *Controller) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	return o.retryOnLeader(ctx, func() (outcome, error) { return o.submitOnce(ctx, c) })
 }
@@ -69,42 +71,42 @@ func (o *Controller) Submit(ctx context.Context, c metadata.Command) (metadata.R
 // the result. It never retries an attempt whose outcome is unknown.
 func (o *Controller) retryOnLeader(ctx context.Context, attempt func() (outcome, error)) (metadata.Result, error) {
 	for {
-		if ctx.Err() != nil { // else it might still be made after its client was told that it was not
-			return metadata.Result{}, errTimeIsUp
+		if ctx.Err() != nil { // otherwise the change could be applied after the client saw it fail
+			return metadata.Result{}, errExpiredBeforeSubmit
 		}
 		got, err := attempt()
 		switch {
 		case err == nil && got.Unknown:
 			return metadata.Result{}, errUnknownOutcome
 		case err == nil && !got.NotLeader:
-			return got.result(), o.awaitSeen(ctx, got)
+			return got.result(), o.waitForApplied(ctx, got)
 		case err != nil && !errors.Is(err, errNoMetaLeader):
-			return metadata.Result{}, timedOut(err)
+			return metadata.Result{}, leaderTimeoutError(err)
 		}
-		switch o.nodeCtx.Wait(submitRetry, o.Leaders.News().Changed(), ctx.Done(), o.nodeCtx.Stopping) {
+		switch o.nodeCtx.Wait(submitRetryInterval, o.Leaders.Updates().Changed(), ctx.Done(), o.nodeCtx.Stopping) {
 		case 1:
-			return metadata.Result{}, notTaken(got.Full)
+			return metadata.Result{}, notAcceptedError(got.Full)
 		case 2:
 			return metadata.Result{}, protocol.Errorf(kerr.CoordinatorNotAvailable, "this node is stopping")
 		}
 	}
 }
 
-// notTaken is why a change was not made by the end of its time.
-func notTaken(full bool) error {
+// notAcceptedError returns the error for a command that no leader accepted before the deadline.
+func notAcceptedError(full bool) error {
 	if full {
-		return protocol.Errorf(kerr.RequestTimedOut, "there was no room for the change in time: too many others wait to become durable")
+		return protocol.Errorf(kerr.RequestTimedOut, "timed out waiting for capacity: too many metadata changes are pending")
 	}
-	return protocol.Errorf(kerr.RequestTimedOut, "no leader of the metadata was found in time: a majority of the nodes that hold it must be up")
+	return protocol.Errorf(kerr.RequestTimedOut, "timed out waiting for a metadata leader: a majority of the metadata voters must be up")
 }
 
-func timedOut(err error) error {
-	return protocol.Errorf(kerr.RequestTimedOut, "the leader of the metadata did not answer: %v", err)
+func leaderTimeoutError(err error) error {
+	return protocol.Errorf(kerr.RequestTimedOut, "the metadata leader did not respond: %v", err)
 }
 
-var errNoMetaLeader = errors.New("node: the leader of __meta is not known")
+var errNoMetaLeader = errors.New("node: metadata leader is unknown")
 
-// submitOnce tries the leader that is known now.
+// submitOnce sends c to the current metadata leader without retrying.
 func (o *Controller) submitOnce(ctx context.Context, c metadata.Command) (outcome, error) {
 	leader := o.nodeCtx.MetaLeader()
 	if leader == -1 {
@@ -115,12 +117,12 @@ func (o *Controller) submitOnce(ctx context.Context, c metadata.Command) (outcom
 		return outcome{Code: protocol.Code(err), Detail: err.Error()}, nil
 	}
 	if leader == o.nodeCtx.ID {
-		return o.submitHere(ctx, c, len(body))
+		return o.submitLocal(ctx, c, len(body))
 	}
-	return submitQuestion.Call(ctx, o.nodeCtx.Transport, leader, proposal{c, body})
+	return submitRPC.Call(ctx, o.nodeCtx.Transport, leader, proposal{c, body})
 }
 
-func (o *Controller) submitHere(ctx context.Context, c metadata.Command, size int) (outcome, error) {
+func (o *Controller) submitLocal(ctx context.Context, c metadata.Command, size int) (outcome, error) {
 	return o.awaitOutcome(ctx, func(done func(outcome)) { o.propose(c, size, done) })
 }
 
@@ -135,26 +137,26 @@ func (o *Controller) awaitOutcome(ctx context.Context, start func(done func(outc
 	return out, nil
 }
 
-// propose gives a command of so many bytes to this node's replica of __meta, if there is room and
-// every node can read it.
+// propose proposes a command of size bytes to the local metadata replica, provided that every node
+// can decode it and it fits the size limits.
 func (o *Controller) propose(c metadata.Command, size int, done func(outcome)) {
 	if err := o.nodeCtx.Image().Unreadable(&c); err != nil {
 		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
-	give, err := o.sizeLimiter.admit(&c, o.nodeCtx.Image)
+	release, err := o.sizeLimiter.admit(&c, o.nodeCtx.Image)
 	if err != nil {
 		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
-	o.proposeWeighed(c, size, func(got outcome) {
-		give()
+	o.proposeAdmitted(c, size, func(got outcome) {
+		release()
 		done(got)
 	})
 }
 
-// proposeWeighed is propose for a command that the metadata has room for.
-func (o *Controller) proposeWeighed(c metadata.Command, size int, done func(outcome)) {
+// proposeAdmitted proposes a command that has passed the metadata size check.
+func (o *Controller) proposeAdmitted(c metadata.Command, size int, done func(outcome)) {
 	if !o.proposals.tryAcquire(size) {
 		done(outcome{NotLeader: true, Full: true})
 		return
@@ -165,28 +167,27 @@ func (o *Controller) proposeWeighed(c metadata.Command, size int, done func(outc
 		done(outcome{NotLeader: true})
 		return
 	}
-	answer := func(r replica.CommandResult) {
+	finish := func(r replica.CommandResult) {
 		o.proposals.release(size)
 		done(outcomeOf(r))
 	}
-	o.afterSkip(meta.Command, func(r replica.CommandResult) {
+	o.ensureIDsSkipped(meta.Command, func(r replica.CommandResult) {
 		if r.Failed != nil {
-			answer(replica.CommandResult{Failed: r.Failed}) // nothing became of c
+			finish(replica.CommandResult{Failed: r.Failed}) // c was never proposed
 			return
 		}
-		meta.Command(&replica.Command{Command: c, Done: answer})
+		meta.Command(&replica.Command{Command: c, Done: finish})
 	})
 }
 
-// proposal is a command as it is forwarded: with how it is written, for as long as its handler is
-// called.
+// proposal is a forwarded command and its encoding. body is valid only during the handler call.
 type proposal struct {
 	command metadata.Command
 	body    []byte
 }
 
-// submitQuestion forwards a command to the node that leads the metadata.
-var submitQuestion = rpc.Method[proposal, outcome]{
+// submitRPC forwards a command to the metadata leader.
+var submitRPC = rpc.Method[proposal, outcome]{
 	Name: "submit",
 	Request: rpc.Codec[proposal]{
 		Encode: func(p proposal) ([]byte, error) { return p.body, nil },
@@ -197,17 +198,17 @@ var submitQuestion = rpc.Method[proposal, outcome]{
 	},
 }
 
-func (o *Controller) submitted(_ metadata.NodeID, p proposal, reply func(outcome, error)) {
+func (o *Controller) handleSubmit(_ metadata.NodeID, p proposal, reply func(outcome, error)) {
 	o.propose(p.command, len(p.body), func(got outcome) { reply(got, nil) })
 }
 
-// awaitSeen waits until this node's image contains the entry of __meta that had an outcome.
-func (o *Controller) awaitSeen(ctx context.Context, got outcome) error {
+// waitForApplied blocks until the local image includes the outcome's log index.
+func (o *Controller) waitForApplied(ctx context.Context, got outcome) error {
 	switch err := o.nodeCtx.WaitUntil(ctx, &o.nodeCtx.ImageChanged, func() bool { return o.nodeCtx.Image().Index >= got.Index }); {
 	case err == nil:
 		return nil
 	case got.Code != 0:
-		return protocol.Errorf(kerr.RequestTimedOut, "nothing was changed (%s), and this node has not seen that yet", got.Detail)
+		return protocol.Errorf(kerr.RequestTimedOut, "nothing was changed (%s), and this node has not applied the result yet", got.Detail)
 	}
-	return protocol.Errorf(kerr.RequestTimedOut, "the change was made, but this node has not seen it yet")
+	return protocol.Errorf(kerr.RequestTimedOut, "the change was committed, but this node has not applied it yet")
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Earlier builds end over a command that they do not know, even one that would be refused: none
-// reaches the log while there may be such nodes, whoever proposes it.
-func TestNothingIsProposedThatEarlierBuildsCannotRead(t *testing.T) {
+// Older versions crash on an unknown command, even if it would be rejected. Such a command must not
+// enter the log while older nodes may exist.
+func TestProposeRejectsCommandsAboveFeatureLevel(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
 	o := New(nodeCtx, Options{ProposalBytes: 1 << 20})
 	for _, w := range []struct {
-		level   int16
-		command metadata.Command
-		refused bool
+		level    int16
+		command  metadata.Command
+		rejected bool
 	}{
 		{2, metadata.Command{AlterCredentials: &metadata.AlterCredentials{First: true}}, true},
 		{2, metadata.Command{DeleteACLs: &metadata.DeleteACLs{}}, true},
@@ -31,31 +31,31 @@ func TestNothingIsProposedThatEarlierBuildsCannotRead(t *testing.T) {
 		nodeCtx.SetImage(&metadata.Image{Levels: map[string]int16{metadata.ClusterVersion: w.level}})
 		var got outcome
 		o.propose(w.command, 1, func(out outcome) { got = out })
-		if refused := got.Code == kerr.UnsupportedVersion.Code; refused != w.refused || refused == got.NotLeader {
+		if rejected := got.Code == kerr.UnsupportedVersion.Code; rejected != w.rejected || rejected == got.NotLeader {
 			t.Errorf("%+v at level %d: %+v", w.command, w.level, got)
 		}
 	}
 }
 
-// Who was told that the time was up does not find the change made later.
-func TestNothingIsProposedWhenTheTimeIsUp(t *testing.T) {
+// A change must not be applied after its client was notified that it expired before submission.
+func TestSubmitRejectsExpiredContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	o := New(nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}}), Options{ProposalBytes: 1 << 20})
-	if _, err := o.Submit(ctx, metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}); err != errTimeIsUp || protocol.Code(err) != kerr.RequestTimedOut.Code {
+	if _, err := o.Submit(ctx, metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}); err != errExpiredBeforeSubmit || protocol.Code(err) != kerr.RequestTimedOut.Code {
 		t.Errorf("%v", err)
 	}
 }
 
-// A node that is behind when the time is up says rightly whether the change was made.
-func TestWhatWasRefusedIsNotSaidToBeMade(t *testing.T) {
+// A lagging node that times out still reports whether the change was committed.
+func TestWaitForAppliedTimeoutReportsOutcome(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
 	nodeCtx.SetImage(&metadata.Image{Index: 1})
 	o := New(nodeCtx, Options{ProposalBytes: 1 << 20})
-	for code, want := range map[int16]string{0: "the change was made", kerr.InvalidRequest.Code: "nothing was changed"} {
-		if err := o.awaitSeen(ctx, outcome{Index: 2, Code: code}); err == nil || !strings.Contains(err.Error(), want) {
+	for code, want := range map[int16]string{0: "the change was committed", kerr.InvalidRequest.Code: "nothing was changed"} {
+		if err := o.waitForApplied(ctx, outcome{Index: 2, Code: code}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("code %d: %v", code, err)
 		}
 	}

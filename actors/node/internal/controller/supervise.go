@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	movesTimeout = time.Second     // for one node to tell of its moves
-	settledIn    = 5 * time.Second // a node must be up this long before anything is moved to it
+	movesTimeout      = time.Second     // timeout of movesRPC
+	minUptimeForMoves = 5 * time.Second // uptime required before replicas move to a node
 )
 
 // Supervise runs the supervisor actor until the node stops.
@@ -33,69 +33,69 @@ func (o *Controller) Supervise() {
 // supervisorNode implements supervisor.Node.
 type supervisorNode struct {
 	*nodectx.Node
-	operator *Controller
+	controller *Controller
 }
 
 func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
-	return n.Alive(id) && !n.operator.Leaders.NoLeader(id)
+	return n.Alive(id) && !n.controller.Leaders.IsIneligible(id)
 }
 
 func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
-	stable := id == n.ID || n.Transport.Up(id) && n.operator.Leaders.UpFor(id, n.Now()) >= settledIn
-	return stable && !n.operator.Space.Low(id)
+	stable := id == n.ID || n.Transport.Up(id) && n.controller.Leaders.Uptime(id, n.Now()) >= minUptimeForMoves
+	return stable && !n.controller.Space.Low(id)
 }
 
 func (n supervisorNode) InternalReplicationFactor() int {
-	return int(n.operator.Setting("offsets.topic.replication.factor").Int())
+	return int(n.controller.Setting("offsets.topic.replication.factor").Int())
 }
 
-func (n supervisorNode) Reports() []supervisor.Report { return n.operator.gather() }
+func (n supervisorNode) Reports() []supervisor.Report { return n.controller.collectMoveReports() }
 
 func (n supervisorNode) Commit(c metadata.Command) (metadata.Result, error) {
 	ctx, cancel := n.Timeout(n.Context, nodectx.CommandTimeout)
 	defer cancel()
-	return n.operator.Submit(ctx, c)
+	return n.controller.Submit(ctx, c)
 }
 
-func refusal(r metadata.Result) error {
+func resultError(r metadata.Result) error {
 	if r.Err == nil {
 		return nil
 	}
 	return r.Err
 }
 
-// gather asks all nodes that are up what they tell of the shards they lead.
-func (o *Controller) gather() []supervisor.Report {
+// collectMoveReports collects reassignment progress from this node and all connected peers.
+func (o *Controller) collectMoveReports() []supervisor.Report {
 	var mu sync.Mutex
-	reports, _ := o.moves(o.nodeCtx.ID, rpc.Empty{})
-	var asks []func()
+	reports, _ := o.handleMoves(o.nodeCtx.ID, rpc.Empty{})
+	var calls []func()
 	for _, peer := range o.nodeCtx.Peers() {
 		if !o.nodeCtx.Transport.Up(peer) {
 			continue
 		}
-		asks = append(asks, func() {
+		calls = append(calls, func() {
 			ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, movesTimeout)
 			defer cancel()
-			told, err := movesQuestion.Call(ctx, o.nodeCtx.Transport, peer, rpc.Empty{})
+			resp, err := movesRPC.Call(ctx, o.nodeCtx.Transport, peer, rpc.Empty{})
 			if err != nil {
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			reports = append(reports, told...)
+			reports = append(reports, resp...)
 		})
 	}
-	actors.RunConcurrently(o.nodeCtx, asks...)
+	actors.RunConcurrently(o.nodeCtx, calls...)
 	return reports
 }
 
-// movesQuestion asks how the changes of members are that the asked node leads.
-var movesQuestion = rpc.Method[rpc.Empty, []supervisor.Report]{Name: "moves"}
+// movesRPC requests the progress of membership changes in the Raft groups that a node leads.
+var movesRPC = rpc.Method[rpc.Empty, []supervisor.Report]{Name: "moves"}
 
-// moves tells of the shards that this node leads: how large they are and how their changes of
-// members stand; and of the replicas here that receive a log as a whole, how much of it they have,
-// which their leaders do not know before it is all there.
-func (o *Controller) moves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
+// handleMoves reports the size and membership change progress of each locally led Raft group. It
+// also reports the progress of local replicas that are receiving a full log, which their leaders
+// cannot see until it completes.
+func (o *Controller) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
 	reports := []supervisor.Report{}
 	for _, ref := range o.Replicas.All() {
 		raftGroup := ref.RaftGroup
@@ -117,16 +117,16 @@ func (o *Controller) moves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, err
 	return reports, nil
 }
 
-// planQuestion asks what the supervisor does, of the node that leads the metadata.
-var planQuestion = rpc.Method[rpc.Empty, supervisor.Status]{Name: "plan"}
+// planRPC requests the supervisor's status from the metadata leader.
+var planRPC = rpc.Method[rpc.Empty, supervisor.Status]{Name: "plan"}
 
-func (o *Controller) planned(metadata.NodeID, rpc.Empty) (supervisor.Status, error) {
+func (o *Controller) handlePlan(metadata.NodeID, rpc.Empty) (supervisor.Status, error) {
 	var s *supervisor.Status
 	if actor := o.supervisor.Load(); actor != nil {
 		s = actor.Status()
 	}
 	if s == nil {
-		return supervisor.Status{}, errors.New("this node does not lead the metadata, or has only just begun to: ask again")
+		return supervisor.Status{}, errors.New("this node is not the metadata leader or was only just elected: retry the request")
 	}
 	return *s, nil
 }

@@ -9,54 +9,55 @@ import (
 )
 
 const (
-	balanceEvery = time.Second
-	upBefore     = 2 * time.Second // a preferred leader's node must be up this long
-	balanceLimit = 64              // leaderships handed back at once
+	balanceInterval          = time.Second
+	minPreferredLeaderUptime = 2 * time.Second // uptime required before a node regains leaderships
+	maxTransfersPerRound     = 64              // limits transfers to preferred leaders
 )
 
-// Balance hands leaderships back to the preferred leaders, whose places are even by construction,
-// once their nodes have been up and in sync for a while. A node in maintenance gives all of its own
-// away instead. Until the node stops.
-func (l *Leaderships) Balance() {
-	away := false
-	l.here.Every(balanceEvery, func(now time.Time) { away = l.settle(now, away) })
+// RunBalancer periodically transfers leaderships to preferred leaders that are in sync and have
+// been up long enough. Placement spreads preferred leaders evenly. An ineligible node transfers all
+// its leaderships away instead. RunBalancer returns when the node stops.
+func (l *Manager) RunBalancer() {
+	ineligible := false
+	l.nodeCtx.Every(balanceInterval, func(now time.Time) { ineligible = l.balanceOnce(now, ineligible) })
 }
 
-// settle is what Balance does each time: leaderships go where they belong, or away.
-func (l *Leaderships) settle(now time.Time, before bool) (away bool) {
-	l.up.look(now, l.here.Peers(), l.here.Transport.Up)
+// balanceOnce runs one balancing round and reports whether this node is ineligible to lead.
+func (l *Manager) balanceOnce(now time.Time, wasIneligible bool) (ineligible bool) {
+	l.uptimes.update(now, l.nodeCtx.Peers(), l.nodeCtx.Transport.Up)
 	if l.draining.Load() {
-		return before
+		return wasIneligible
 	}
 	l.announceFencing()
-	if away = l.moveAway(before); !away {
-		l.handBack(now)
+	if ineligible = l.transferIfIneligible(wasIneligible); !ineligible {
+		l.transferToPreferredLeaders(now)
 	}
-	return away
+	return ineligible
 }
 
-// handBack starts the transfers that are due.
-func (l *Leaderships) handBack(now time.Time) {
-	left := balanceLimit
+// transferToPreferredLeaders starts up to maxTransfersPerRound leadership transfers.
+func (l *Manager) transferToPreferredLeaders(now time.Time) {
+	remaining := maxTransfersPerRound
 	l.replicas.Each(func(ref *replica.Ref) {
-		if left == 0 {
+		if remaining == 0 {
 			return
 		}
-		if to := l.preferred(ref, now); to != 0 {
+		if to := l.preferredTarget(ref, now); to != 0 {
 			ref.Send(&replica.TransferLeadership{To: to})
-			left--
+			remaining--
 		}
 	})
 }
 
-// preferred returns the replica that a led shard should be handed to; 0 to keep it.
-func (l *Leaderships) preferred(ref *replica.Ref, now time.Time) storage.ReplicaID {
+// preferredTarget returns the preferred replica if ref should transfer leadership to it now, and 0
+// otherwise.
+func (l *Manager) preferredTarget(ref *replica.Ref, now time.Time) storage.ReplicaID {
 	v := ref.View()
 	if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || len(ref.Members()) == 0 {
 		return 0
 	}
 	first := ref.Members()[0]
-	if first.Replica == ref.Replica || l.NoLeader(first.Node) || l.up.of(first.Node, now) < upBefore {
+	if first.Replica == ref.Replica || l.IsIneligible(first.Node) || l.uptimes.uptime(first.Node, now) < minPreferredLeaderUptime {
 		return 0
 	}
 	for _, r := range v.InSync {

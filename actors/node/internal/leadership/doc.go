@@ -1,20 +1,19 @@
-// Package leadership is the room of a node that knows who leads what, tells the others what this
-// node leads, and hands leaderships over: back to preferred leaders, away from a node in
-// maintenance or with a full disk, and all of them before the node stops.
+// Package leadership tracks the leader of every Raft group, announces local leaderships to peers,
+// and transfers leaderships: to preferred leaders, away from a node that is in maintenance or low
+// on disk space, and before shutdown.
 //
-// Its nouns: a word is what a leader says of itself (shard, epoch, who is in sync); known are the
-// newest words of all leaders; a node is to be no leader (NoLeader) while it stops, is in
-// maintenance or lacks space; an heir is a replica that can take a leadership over, the successor
-// the one that should.
+// An announcement is a leader's report of its Raft group, epoch and ISR. The leader cache holds the
+// latest announcement per group. A node is ineligible to lead while it is stopping, fenced, in
+// maintenance or low on space.
 //
-// It owns the words, which peers stop, since when peers are up, and whether this node drains. Its
-// neighbours are the replicas that run here (Replicas) and the space on disks (Space). Others read
-// what it knows with Of, Await and News.
+// Manager owns the cache, the set of stopping peers, peer uptimes and the draining flag. Other
+// components use LeaderOf, WaitUntil and Updates.
 //
-// Invariants: a word of a higher epoch replaces one of a lower, of one epoch the leader's last word
-// counts; a node that drains takes no leadership back; what this node says of its own leadership
-// holds only while its replica leads in that epoch.
+// Invariants:
+//   - A higher epoch supersedes a lower epoch. Within an epoch, the leader's latest announcement
+//     wins.
+//   - A draining node does not reacquire leadership.
+//   - A local announcement is valid only while the replica leads in that epoch.
 //
-// Begin to read in leaderships.go, then known.go (the words), gossip.go (how they travel),
-// balance.go and drain.go (where leaderships go).
+// Start reading in manager.go, then cache.go, gossip.go, balance.go and drain.go.
 package leadership

@@ -12,111 +12,110 @@ import (
 )
 
 const (
-	drainLook  = 10 * time.Millisecond  // between two looks at what is still led
-	drainAgain = 500 * time.Millisecond // between two tries to hand the same leadership over
-	// for the last successors to be heard of: only what goes to the log needs that
-	drainSeen = 100 * time.Millisecond
-	// for the other nodes to hear that this one stops, and to say that they do too
-	drainTold = 100 * time.Millisecond
+	drainPollInterval  = 10 * time.Millisecond  // interval between checks for remaining leaderships
+	drainRetryInterval = 500 * time.Millisecond // interval between transfer attempts
+	// Time to wait for the last new leaders to become known. It affects only the logged statistics.
+	drainConfirmTimeout = 100 * time.Millisecond
+	// Time to wait for peers to acknowledge the shutdown and announce their own.
+	drainNotifyTimeout = 100 * time.Millisecond
 )
 
-// Drain hands every leadership over, all at once, and keeps them away, so that the node can stop
-// without a gap. It returns when none is left that another node could take, or with ctx's error.
-// How long it took goes to the log.
-func (l *Leaderships) Drain(ctx context.Context) error {
+// Drain transfers all leaderships concurrently and declines new ones, so that the node can stop
+// without downtime. It returns when no transferable leadership remains or ctx is done, and logs the
+// duration.
+func (l *Manager) Drain(ctx context.Context) error {
 	l.draining.Store(true)
 	rest := &replica.SetDraining{On: true}
 	l.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
-	l.tellStopping()
-	began, h := l.here.Now(), handover{asked: make(map[storage.RaftGroupID]time.Time)}
-	err := l.handAll(ctx, &h)
-	now := l.here.Now()
-	h.look(now, func(s storage.RaftGroupID) bool { return !l.stillLeads(s) })
-	l.here.Log.Info("leaderships were handed over", "handed", h.handed, "longest", h.longest, "took", now.Sub(began), "left", len(h.asked))
+	l.announceStopping()
+	start, h := l.nodeCtx.Now(), transferTracker{pending: make(map[storage.RaftGroupID]time.Time)}
+	err := l.transferAll(ctx, &h)
+	now := l.nodeCtx.Now()
+	h.recordCompleted(now, func(s storage.RaftGroupID) bool { return !l.isLocalLeader(s) })
+	l.nodeCtx.Log.Info("leadership drain finished", "transferred", h.completed, "max_duration", h.maxDuration, "elapsed", now.Sub(start), "remaining", len(h.pending))
 	return err
 }
 
-// tellStopping tells the other nodes that this one stops, and waits a moment for them to have heard
-// it. Nodes that are stopped together hear of each other by it, and do not hand the same
-// leaderships back and forth.
-func (l *Leaderships) tellStopping() {
-	var each []func()
-	for _, peer := range l.here.Peers() {
-		if l.here.Transport.Up(peer) {
-			each = append(each, func() { rpc.Notify(l.here, peer, stoppingQuestion, true) })
+// announceStopping notifies the peers of the shutdown and waits up to drainNotifyTimeout. This
+// prevents nodes that stop together from transferring leaderships back and forth.
+func (l *Manager) announceStopping() {
+	var calls []func()
+	for _, peer := range l.nodeCtx.Peers() {
+		if l.nodeCtx.Transport.Up(peer) {
+			calls = append(calls, func() { rpc.Notify(l.nodeCtx, peer, stoppingRPC, true) })
 		}
 	}
-	told := make(chan struct{})
-	l.here.StartTask(func() {
-		actors.RunConcurrently(l.here, each...)
-		close(told)
+	done := make(chan struct{})
+	l.nodeCtx.StartTask(func() {
+		actors.RunConcurrently(l.nodeCtx, calls...)
+		close(done)
 	})
-	l.here.Wait(drainTold, told)
+	l.nodeCtx.Wait(drainNotifyTimeout, done)
 }
 
-// inheritable are the led replicas that a node which does not stop itself can take over.
-func (l *Leaderships) inheritable() []*replica.Ref {
-	return slices.DeleteFunc(l.movable(), func(r *replica.Ref) bool { return len(l.heirs(r)) == 0 })
+// drainableLeaders returns the local leaders that have a transfer candidate.
+func (l *Manager) drainableLeaders() []*replica.Ref {
+	return slices.DeleteFunc(l.transferableLeaders(), func(r *replica.Ref) bool { return len(l.transferCandidates(r)) == 0 })
 }
 
-// heirs are the replicas that can take a leadership over: in sync, on another node that does not
-// stop itself. Those that may keep it come first.
-func (l *Leaderships) heirs(r *replica.Ref) []storage.ReplicaID {
-	var first, last []storage.ReplicaID
+// transferCandidates returns the in-sync replicas on other nodes that are not stopping. Replicas on
+// nodes eligible to lead come first.
+func (l *Manager) transferCandidates(r *replica.Ref) []storage.ReplicaID {
+	var eligible, ineligible []storage.ReplicaID
 	v := r.View()
-	for _, m := range l.here.Members(r.RaftGroup) {
+	for _, m := range l.nodeCtx.Members(r.RaftGroup) {
 		switch {
-		case m.Node == l.here.ID || !slices.Contains(v.InSync, m.Replica) || l.stopping.Has(m.Node):
-		case l.NoLeader(m.Node):
-			last = append(last, m.Replica)
+		case m.Node == l.nodeCtx.ID || !slices.Contains(v.InSync, m.Replica) || l.stopping.Has(m.Node):
+		case l.IsIneligible(m.Node):
+			ineligible = append(ineligible, m.Replica)
 		default:
-			first = append(first, m.Replica)
+			eligible = append(eligible, m.Replica)
 		}
 	}
-	return append(first, last...)
+	return append(eligible, ineligible...)
 }
 
-// heir is the replica that should take a leadership over. 0 leaves the choice to raft, which knows
-// who has the most of the log, but not who stops.
-func (l *Leaderships) heir(r *replica.Ref) storage.ReplicaID {
-	heirs := l.heirs(r)
-	if len(heirs) == 0 || !slices.ContainsFunc(l.here.Peers(), l.stopping.Has) {
+// drainTarget returns the replica that should take over from r. Zero lets Raft choose the most
+// up-to-date follower, which is done unless a peer is also stopping.
+func (l *Manager) drainTarget(r *replica.Ref) storage.ReplicaID {
+	candidates := l.transferCandidates(r)
+	if len(candidates) == 0 || !slices.ContainsFunc(l.nodeCtx.Peers(), l.stopping.Has) {
 		return 0
 	}
-	return heirs[0]
+	return candidates[0]
 }
 
-// handAll has leaderships handed over until none is left to hand over, and notes what became of
-// them.
-func (l *Leaderships) handAll(ctx context.Context, h *handover) error {
-	var asked, empty time.Time // empty is when nothing was led any more
+// transferAll retries leadership transfers until no drainable leader remains, and records progress
+// in h.
+func (l *Manager) transferAll(ctx context.Context, h *transferTracker) error {
+	var lastAttempt, drainedAt time.Time // drainedAt is when the last drainable leadership ended
 	for {
-		now, led := l.here.Now(), l.inheritable()
-		h.look(now, l.successorOf)
+		now, led := l.nodeCtx.Now(), l.drainableLeaders()
+		h.recordCompleted(now, l.hasNewLeader)
 		switch {
 		case len(led) > 0:
-			empty = time.Time{}
-		case empty.IsZero():
-			empty = now
+			drainedAt = time.Time{}
+		case drainedAt.IsZero():
+			drainedAt = now
 		}
-		if len(led) == 0 && (len(h.asked) == 0 || now.Sub(empty) >= drainSeen) {
+		if len(led) == 0 && (len(h.pending) == 0 || now.Sub(drainedAt) >= drainConfirmTimeout) {
 			return nil
 		}
-		if len(led) > 0 && now.Sub(asked) > drainAgain {
-			asked = now
+		if len(led) > 0 && now.Sub(lastAttempt) > drainRetryInterval {
+			lastAttempt = now
 			for _, r := range led {
-				h.ask(r.RaftGroup, now)
-				r.Send(&replica.TransferLeadership{To: l.heir(r)})
+				h.recordStart(r.RaftGroup, now)
+				r.Send(&replica.TransferLeadership{To: l.drainTarget(r)})
 			}
 		}
-		if l.here.Wait(drainLook, ctx.Done()) == 0 {
+		if l.nodeCtx.Wait(drainPollInterval, ctx.Done()) == 0 {
 			return ctx.Err()
 		}
 	}
 }
 
-// successorOf reports whether the replica here knows another one that leads, or is no more.
-func (l *Leaderships) successorOf(s storage.RaftGroupID) bool {
+// hasNewLeader reports whether the local replica knows of another leader or no longer exists.
+func (l *Manager) hasNewLeader(s storage.RaftGroupID) bool {
 	r := l.replicas.Get(s)
 	if r == nil {
 		return true
@@ -125,43 +124,44 @@ func (l *Leaderships) successorOf(s storage.RaftGroupID) bool {
 	return v.Role != replica.Leader && v.Leader != 0 && v.Leader != r.Replica
 }
 
-func (l *Leaderships) stillLeads(s storage.RaftGroupID) bool {
+func (l *Manager) isLocalLeader(s storage.RaftGroupID) bool {
 	r := l.replicas.Get(s)
 	return r != nil && r.View().Role == replica.Leader
 }
 
-// handover follows leaderships on their way to other nodes.
-type handover struct {
-	asked  map[storage.RaftGroupID]time.Time // those under way, and since when
-	handed int
-	// that one took, from when it was asked for until the next leader was heard of, or to the end
-	longest time.Duration
+// transferTracker records the progress of leadership transfers during a drain.
+type transferTracker struct {
+	pending   map[storage.RaftGroupID]time.Time // start times of in-flight transfers
+	completed int
+	// maxDuration is the longest time from a first request until the new leader was known or the
+	// drain ended.
+	maxDuration time.Duration
 }
 
-// ask notes that a leadership is to go.
-func (h *handover) ask(s storage.RaftGroupID, now time.Time) {
-	if _, before := h.asked[s]; !before {
-		h.asked[s] = now
+// recordStart records the first transfer attempt for a Raft group.
+func (h *transferTracker) recordStart(s storage.RaftGroupID, now time.Time) {
+	if _, exists := h.pending[s]; !exists {
+		h.pending[s] = now
 	}
 }
 
-// look notes which of them have arrived.
-func (h *handover) look(now time.Time, arrived func(storage.RaftGroupID) bool) {
-	for s, since := range h.asked {
-		if arrived(s) {
-			delete(h.asked, s)
-			h.handed++
-			h.longest = max(h.longest, now.Sub(since))
+// recordCompleted completes the pending transfers for which isDone returns true.
+func (h *transferTracker) recordCompleted(now time.Time, isDone func(storage.RaftGroupID) bool) {
+	for s, since := range h.pending {
+		if isDone(s) {
+			delete(h.pending, s)
+			h.completed++
+			h.maxDuration = max(h.maxDuration, now.Sub(since))
 		}
 	}
 }
 
-// movable are the led replicas that have another replica in sync.
-func (l *Leaderships) movable() []*replica.Ref {
+// transferableLeaders returns the local leaders that have an in-sync follower.
+func (l *Manager) transferableLeaders() []*replica.Ref {
 	var led []*replica.Ref
 	l.replicas.Each(func(r *replica.Ref) {
 		v := r.View()
-		if v.Role == replica.Leader && len(l.NodesOf(r.RaftGroup, v.InSync)) > 1 {
+		if v.Role == replica.Leader && len(l.LiveNodesOf(r.RaftGroup, v.InSync)) > 1 {
 			led = append(led, r)
 		}
 	})

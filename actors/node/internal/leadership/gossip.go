@@ -8,92 +8,92 @@ import (
 )
 
 const (
-	gossipEvery = 5 * time.Second // everything again, should a word have been lost
-	gossipBatch = 2 * time.Millisecond
+	fullGossipInterval = 5 * time.Second // full resend, in case an announcement was lost
+	gossipBatchDelay   = 2 * time.Millisecond
 )
 
-// Gossip tells the peers which shards this node leads, as it changes, until the node stops.
-func (l *Leaderships) Gossip() {
-	again := l.here.Now().Add(gossipEvery)
+// RunGossip announces changes of local leaderships to the peers until the node stops.
+func (l *Manager) RunGossip() {
+	nextFull := l.nodeCtx.Now().Add(fullGossipInterval)
 	for {
-		switch l.here.Wait(max(again.Sub(l.here.Now()), 0), l.known.due, l.here.Stopping) {
+		switch l.nodeCtx.Wait(max(nextFull.Sub(l.nodeCtx.Now()), 0), l.cache.sendReady, l.nodeCtx.Stopping) {
 		case 0:
-			l.here.Sleep(gossipBatch) // many shards elect at once
-			l.tellPeers(l.known.tell(false))
+			l.nodeCtx.Sleep(gossipBatchDelay) // batch simultaneous elections
+			l.broadcast(l.cache.announcementsToSend(false))
 		case 1:
 			return
 		default:
-			l.known.sweep(l.here.Image())
-			l.tellPeers(l.known.tell(true))
-			again = l.here.Now().Add(gossipEvery)
+			l.cache.pruneDeleted(l.nodeCtx.Image())
+			l.broadcast(l.cache.announcementsToSend(true))
+			nextFull = l.nodeCtx.Now().Add(fullGossipInterval)
 		}
 	}
 }
 
-// tellPeers tells every peer that is up, and waits for none; one that cannot be told hears it when
-// it is linked again.
-func (l *Leaderships) tellPeers(words []lead) {
-	if len(words) == 0 {
+// broadcast sends announcements to all connected peers without waiting. A disconnected peer
+// receives the full state when it reconnects.
+func (l *Manager) broadcast(announcements []announcement) {
+	if len(announcements) == 0 {
 		return
 	}
-	for _, peer := range l.here.Peers() {
-		if l.here.Transport.Up(peer) {
-			l.here.StartTask(func() { rpc.Notify(l.here, peer, leadQuestion, words) })
+	for _, peer := range l.nodeCtx.Peers() {
+		if l.nodeCtx.Transport.Up(peer) {
+			l.nodeCtx.StartTask(func() { rpc.Notify(l.nodeCtx, peer, announceRPC, announcements) })
 		}
 	}
 }
 
-// TellAll tells a peer that was linked anew everything.
-func (l *Leaderships) TellAll(peer metadata.NodeID) {
-	if words := l.known.tell(true); len(words) > 0 {
-		rpc.Notify(l.here, peer, leadQuestion, words)
+// SendFullState sends all local leaderships and this node's eligibility to a newly connected peer.
+func (l *Manager) SendFullState(peer metadata.NodeID) {
+	if announcements := l.cache.announcementsToSend(true); len(announcements) > 0 {
+		rpc.Notify(l.nodeCtx, peer, announceRPC, announcements)
 	}
 	l.sendEligibility(peer)
 }
 
 // sendEligibility notifies a peer whether it may transfer leadership to this node. A fenced node
 // reports itself as stopping, which older builds also honor.
-func (l *Leaderships) sendEligibility(peer metadata.NodeID) {
-	rpc.Notify(l.here, peer, stoppingQuestion, l.draining.Load() || l.here.Fenced())
+func (l *Manager) sendEligibility(peer metadata.NodeID) {
+	rpc.Notify(l.nodeCtx, peer, stoppingRPC, l.draining.Load() || l.nodeCtx.Fenced())
 }
 
 // fencingAnnouncements is the number of rounds in which a node announces the end of its fencing,
-// because a notification can be lost. TellAll covers peers that are disconnected for longer.
+// because a notification can be lost. SendFullState covers peers that are disconnected for longer.
 const fencingAnnouncements = 30
 
 // announceFencing notifies the connected peers while this node is fenced, and shortly afterward.
-func (l *Leaderships) announceFencing() {
+func (l *Manager) announceFencing() {
 	switch {
-	case l.here.Fenced():
+	case l.nodeCtx.Fenced():
 		l.announcementsLeft = fencingAnnouncements
 	case l.announcementsLeft == 0:
 		return
 	default:
 		l.announcementsLeft--
 	}
-	for _, peer := range l.here.Peers() {
-		if l.here.Transport.Up(peer) {
-			l.here.StartTask(func() { l.sendEligibility(peer) })
+	for _, peer := range l.nodeCtx.Peers() {
+		if l.nodeCtx.Transport.Up(peer) {
+			l.nodeCtx.StartTask(func() { l.sendEligibility(peer) })
 		}
 	}
 }
 
-// leadQuestion tells of leaderships of the asking node's.
-var leadQuestion = rpc.Method[[]lead, rpc.Empty]{
-	Name: "lead", Request: rpc.Codec[[]lead]{Encode: encodeLeads, Decode: decodeLeads},
+// announceRPC carries the sender's leadership announcements.
+var announceRPC = rpc.Method[[]announcement, rpc.Empty]{
+	Name: "lead", Request: rpc.Codec[[]announcement]{Encode: encodeAnnouncements, Decode: decodeAnnouncements},
 }
 
-func (l *Leaderships) leadTold(from metadata.NodeID, words []lead) (none rpc.Empty, err error) {
-	l.known.told(from, words)
-	return none, nil
+func (l *Manager) handleAnnounce(from metadata.NodeID, announcements []announcement) (empty rpc.Empty, err error) {
+	l.cache.updateRemote(from, announcements)
+	return empty, nil
 }
 
-// stoppingQuestion says that the asking node stops, or does not: one byte, 1 or 0.
-var stoppingQuestion = rpc.Method[bool, rpc.Empty]{
+// stoppingRPC reports whether the sender is stopping, encoded as one byte (1 or 0).
+var stoppingRPC = rpc.Method[bool, rpc.Empty]{
 	Name: "rest",
 	Request: rpc.Codec[bool]{
-		Encode: func(on bool) ([]byte, error) {
-			if on {
+		Encode: func(stopping bool) ([]byte, error) {
+			if stopping {
 				return []byte{1}, nil
 			}
 			return []byte{0}, nil
@@ -102,7 +102,7 @@ var stoppingQuestion = rpc.Method[bool, rpc.Empty]{
 	},
 }
 
-func (l *Leaderships) stoppingTold(from metadata.NodeID, on bool) (none rpc.Empty, err error) {
-	l.stopping.Set(from, on)
-	return none, nil
+func (l *Manager) handleStopping(from metadata.NodeID, stopping bool) (empty rpc.Empty, err error) {
+	l.stopping.Set(from, stopping)
+	return empty, nil
 }

@@ -8,30 +8,31 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// NoLeader reports whether a node should lead nothing: it stops, is fenced or in maintenance, or
-// its disk has no room for what it would have to write.
-func (l *Leaderships) NoLeader(id metadata.NodeID) bool {
-	return l.maintained(id) || l.space.Low(id) || id == l.here.ID && l.here.Fenced()
+// IsIneligible reports whether a node must not hold leaderships because it is stopping, fenced, in
+// maintenance or low on disk space.
+func (l *Manager) IsIneligible(id metadata.NodeID) bool {
+	return l.isStoppingOrInactive(id) || l.space.Low(id) || id == l.nodeCtx.ID && l.nodeCtx.Fenced()
 }
 
-// maintained reports whether a node stops, or the operator does not want it to lead.
-func (l *Leaderships) maintained(id metadata.NodeID) bool {
-	node := l.here.Image().Nodes[id]
+// isStoppingOrInactive reports whether a node is stopping or its administrative state is not
+// active.
+func (l *Manager) isStoppingOrInactive(id metadata.NodeID) bool {
+	node := l.nodeCtx.Image().Nodes[id]
 	return l.stopping.Has(id) || node != nil && node.State != metadata.Active
 }
 
-// moveAway hands over what this node leads while it should lead nothing, and tells its replicas
-// whether to look for leaderships.
-func (l *Leaderships) moveAway(before bool) (away bool) {
-	away = l.NoLeader(l.here.ID)
-	if away || before {
-		rest := &replica.SetDraining{On: away}
+// transferIfIneligible transfers all leaderships away if this node is ineligible, and notifies the
+// local replicas whether they should campaign.
+func (l *Manager) transferIfIneligible(wasIneligible bool) (ineligible bool) {
+	ineligible = l.IsIneligible(l.nodeCtx.ID)
+	if ineligible || wasIneligible {
+		rest := &replica.SetDraining{On: ineligible}
 		l.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
 	}
-	if !away {
+	if !ineligible {
 		return false
 	}
-	for _, r := range l.movable() {
+	for _, r := range l.transferableLeaders() {
 		if to := l.successor(r.RaftGroup, r.View()); to != 0 {
 			r.Send(&replica.TransferLeadership{To: to})
 		}
@@ -39,11 +40,11 @@ func (l *Leaderships) moveAway(before bool) (away bool) {
 	return true
 }
 
-// successor is the replica that should lead instead of this node's: in sync, on a node that does
-// not rest either, the most preferred first; 0 if there is none.
-func (l *Leaderships) successor(s storage.RaftGroupID, v *replica.View) storage.ReplicaID {
-	for _, m := range l.here.Members(s) {
-		if m.Node != l.here.ID && slices.Contains(v.InSync, m.Replica) && l.here.Alive(m.Node) && !l.NoLeader(m.Node) {
+// successor returns the most preferred in-sync replica on another live, eligible node, or 0 if no
+// replica qualifies.
+func (l *Manager) successor(s storage.RaftGroupID, v *replica.View) storage.ReplicaID {
+	for _, m := range l.nodeCtx.Members(s) {
+		if m.Node != l.nodeCtx.ID && slices.Contains(v.InSync, m.Replica) && l.nodeCtx.Alive(m.Node) && !l.IsIneligible(m.Node) {
 			return m.Replica
 		}
 	}

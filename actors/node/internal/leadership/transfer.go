@@ -14,55 +14,56 @@ import (
 )
 
 const (
-	transferWithin = 5 * time.Second        // for a leadership to arrive where it is wanted
-	transferAgain  = 500 * time.Millisecond // between two tries: raft gives one up without a word
+	transferTimeout       = 5 * time.Second        // total time allowed for a transfer
+	transferRetryInterval = 500 * time.Millisecond // Raft abandons a transfer silently, so it is retried
 )
 
-// transfer asks a leader to hand a leadership over. JSON on the wire.
-type transfer struct {
+// transferRequest is the JSON request of transferRPC.
+type transferRequest struct {
 	RaftGroup storage.RaftGroupID `json:"Shard"`
 	To        metadata.NodeID     `json:"To"`
 }
 
-// Transfer has the replica on a node lead a shard, and waits until it does, but not for long.
-func (l *Leaderships) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
-	ctx, cancel := l.here.Timeout(ctx, transferWithin)
+// Transfer moves the leadership of a Raft group to the given node and waits up to transferTimeout
+// for completion.
+func (l *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
+	ctx, cancel := l.nodeCtx.Timeout(ctx, transferTimeout)
 	defer cancel()
-	there := func() bool { at := l.Of(s); return at.Known && at.Node == to }
+	transferred := func() bool { leader := l.LeaderOf(s); return leader.Known && leader.Node == to }
 	for ctx.Err() == nil {
-		l.askTransfer(ctx, transfer{s, to})
-		wait, enough := l.here.Timeout(ctx, transferAgain)
-		err := l.Await(wait, there)
-		enough()
+		l.requestTransfer(ctx, transferRequest{s, to})
+		waitCtx, cancelWait := l.nodeCtx.Timeout(ctx, transferRetryInterval)
+		err := l.WaitUntil(waitCtx, transferred)
+		cancelWait()
 		if err == nil {
 			return nil
 		}
 	}
-	return protocol.Errorf(kerr.RequestTimedOut, "the leadership was not handed to node %d in time: is it up and in sync?", to)
+	return protocol.Errorf(kerr.RequestTimedOut, "timed out transferring leadership to node %d: check that it is up and in sync", to)
 }
 
-// askTransfer asks the leader, wherever it is.
-func (l *Leaderships) askTransfer(ctx context.Context, t transfer) {
-	leader := l.Of(t.RaftGroup)
+// requestTransfer sends the request to the current leader, which may be local.
+func (l *Manager) requestTransfer(ctx context.Context, t transferRequest) {
+	leader := l.LeaderOf(t.RaftGroup)
 	switch {
 	case !leader.Known:
-	case leader.Node == l.here.ID:
-		_, _ = l.handOver(l.here.ID, t)
+	case leader.Node == l.nodeCtx.ID:
+		_, _ = l.handleTransfer(l.nodeCtx.ID, t)
 	default:
-		if _, err := transferQuestion.Call(ctx, l.here.Transport, leader.Node, t); err != nil {
-			l.here.Log.Debug("a leader could not be asked to hand over", "leader", leader.Node, "shard", t.RaftGroup, "error", err)
+		if _, err := transferRPC.Call(ctx, l.nodeCtx.Transport, leader.Node, t); err != nil {
+			l.nodeCtx.Log.Debug("leadership transfer request failed", "leader", leader.Node, "raft_group", t.RaftGroup, "error", err)
 		}
 	}
 }
 
-// transferQuestion has a leader hand its leadership over; the answer is that it was asked.
-var transferQuestion = rpc.Method[transfer, rpc.Empty]{Name: "transfer"}
+// transferRPC requests a leadership transfer. The response acknowledges only the request.
+var transferRPC = rpc.Method[transferRequest, rpc.Empty]{Name: "transfer"}
 
-// handOver has this node's replica of a shard hand its leadership over.
-func (l *Leaderships) handOver(_ metadata.NodeID, t transfer) (none rpc.Empty, err error) {
+// handleTransfer instructs the local replica to transfer its leadership.
+func (l *Manager) handleTransfer(_ metadata.NodeID, t transferRequest) (empty rpc.Empty, err error) {
 	ref := l.replicas.Get(t.RaftGroup)
 	if ref == nil {
-		return none, nil
+		return empty, nil
 	}
 	for _, m := range ref.Members() {
 		if m.Node == t.To {
@@ -70,5 +71,5 @@ func (l *Leaderships) handOver(_ metadata.NodeID, t transfer) (none rpc.Empty, e
 			break
 		}
 	}
-	return none, nil
+	return empty, nil
 }

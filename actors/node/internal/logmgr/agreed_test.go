@@ -27,7 +27,7 @@ func TestAgreedTime(t *testing.T) {
 		{"two of five do not answer, one is ahead", []int64{wrong, 7, 8}, 5, 8, true},
 		{"half of four", []int64{7, 8}, 4, 0, false},
 	} {
-		if got, ok := agreedTime(c.clocks, c.nodes); got != c.want || ok != c.ok {
+		if got, ok := majorityTime(c.clocks, c.nodes); got != c.want || ok != c.ok {
 			t.Errorf("%s: %d %v, want %d %v", c.name, got, ok, c.want, c.ok)
 		}
 	}
@@ -39,29 +39,29 @@ func TestAgreedTime(t *testing.T) {
 // from deleting what is old.
 func TestTheAgreedTime(t *testing.T) {
 	const now, never = int64(1_700_000_000_000), 0
-	long, short := readable.Milliseconds()+1, readable.Milliseconds()-1
+	long, short := maxMajoritySkew.Milliseconds()+1, maxMajoritySkew.Milliseconds()-1
 	for _, c := range []struct {
 		name   string
 		others []int64 // clocks of those that answer; 0 tells none
 		nodes  int     // others
-		want   agreed
+		want   clusterTime
 	}{
-		{"alone", nil, 0, agreed{now, true, true}},
-		{"three that agree", []int64{now + 1, now - 1}, 2, agreed{now, true, true}},
-		{"one far behind", []int64{now - long, now + 1}, 2, agreed{now, true, true}},
-		{"one far behind, one that does not answer", []int64{now - long}, 2, agreed{now - long, true, false}},
-		{"one far ahead, one that does not answer", []int64{now + long}, 2, agreed{now, true, false}},
-		{"one a little behind, one that does not answer", []int64{now - short}, 2, agreed{now - short, true, true}},
-		{"nobody answers", nil, 2, agreed{}},
-		{"two older builds", []int64{never, never}, 2, agreed{now, true, true}},
-		{"one older build", []int64{never, now + 1}, 2, agreed{now, true, true}},
-		{"one older build, one that does not answer", []int64{never}, 2, agreed{}},
+		{"alone", nil, 0, clusterTime{now, true, true}},
+		{"three that agree", []int64{now + 1, now - 1}, 2, clusterTime{now, true, true}},
+		{"one far behind", []int64{now - long, now + 1}, 2, clusterTime{now, true, true}},
+		{"one far behind, one that does not answer", []int64{now - long}, 2, clusterTime{now - long, true, false}},
+		{"one far ahead, one that does not answer", []int64{now + long}, 2, clusterTime{now, true, false}},
+		{"one a little behind, one that does not answer", []int64{now - short}, 2, clusterTime{now - short, true, true}},
+		{"nobody answers", nil, 2, clusterTime{}},
+		{"two older builds", []int64{never, never}, 2, clusterTime{now, true, true}},
+		{"one older build", []int64{never, now + 1}, 2, clusterTime{now, true, true}},
+		{"one older build, one that does not answer", []int64{never}, 2, clusterTime{}},
 	} {
 		answers := make(map[metadata.NodeID]int64)
 		for i, clock := range c.others {
 			answers[metadata.NodeID(i+2)] = clock
 		}
-		if got := agreement(now, answers, c.nodes); got != c.want {
+		if got := computeClusterTime(now, answers, c.nodes); got != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
 		}
 	}

@@ -46,7 +46,7 @@ func (u *Upkeep) cleaner(internal bool, pace *replica.RateLimiter) *cleaner {
 
 func (c *cleaner) run() {
 	for c.awaitClean() {
-		if now := c.agreedNow(); now.ok && c.metadataCurrent("compaction") {
+		if now := c.refreshClusterTime(); now.ok && c.metadataCurrent("compaction") {
 			c.cleanAll(now.ms)
 		}
 	}

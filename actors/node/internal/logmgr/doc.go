@@ -1,17 +1,16 @@
-// Package logmgr is the room of a node that keeps its disk in order: what is old is deleted and
-// what is superseded cleaned away, by the time that a majority of the nodes' clocks has reached;
-// what is stored is looked through for damage; and how much space is left decides what the node
-// takes.
+// Package logmgr manages a node's disk. It applies retention and log compaction based on cluster
+// time (the time that a majority of node clocks has reached), scrubs stored data for corruption,
+// and monitors free space.
 //
-// Its nouns: a level is how full a disk is (ample; low: writes are refused and leaderships go;
-// full: nothing that needs space is taken); the ballast is a file that only takes space.
+// The disk space level is ample, low (produce requests are rejected and leaderships move away) or
+// full (all writes that need space are dropped). The ballast is a file that reserves space for
+// emergencies. SpaceMonitor owns the local level and the levels reported by peers.
 //
-// It owns the level of this node's disk and what the peers said of theirs. Others ask Low, Roomy,
-// Own and PeerFull.
+// Invariants:
+//   - Messages that do not fit on the disk are dropped as if lost in transit. Metadata messages are
+//     exempt, because deleting a topic requires them.
+//   - No data expires unless a majority of the nodes reports its clock.
+//   - A timestamp is written to a log only if a majority of the clocks agrees with it.
 //
-// Invariants: what has no room here is dropped as if it were lost on its way, but never the
-// metadata, without which no topic could be deleted; nothing is old while fewer than a majority of
-// the nodes could be asked for the time, and no time goes into a log that a majority does not show.
-//
-// Begin to read in space.go for the one, in retention.go and cleaning.go for the other.
+// Start reading in space.go, retention.go and compaction.go.
 package logmgr

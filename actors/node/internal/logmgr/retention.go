@@ -11,17 +11,17 @@ import (
 // in a while, until the node stops. It waits for none of them.
 func (u *Upkeep) Retain() {
 	every := u.Settings.Millis("log.retention.check.interval.ms")
-	u.agreedNow() // others ask what it was
+	u.refreshClusterTime() // others ask what it was
 	u.here.Every(every, func(time.Time) {
 		expiration := u.Settings.Number("producer.id.expiration.ms")
-		now := u.agreedNow()
+		now := u.refreshClusterTime()
 		if !u.metadataCurrent("retention") {
 			return
 		}
 		if !now.ok {
 			now.ms = 0 // nothing is old: what is too much is deleted all the same
 		}
-		if !now.sure {
+		if !now.confirmed {
 			expiration = 0 // no reading is put into a log
 		}
 		u.led(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {

@@ -39,7 +39,7 @@ func (m *Membership) expendableHere(id metadata.NodeID) []storage.RaftGroupID {
 	m.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
 		p := i.RaftGroup(ref.RaftGroup)
-		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(m.Hosting.Electorates(ref), m.Leaders.NodesOf(ref.RaftGroup, v.InSync), id) {
+		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(m.Hosting.Electorates(ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
 			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}
 	})
@@ -69,7 +69,7 @@ const sparingHolds = time.Second
 // leads it; not known if nobody else is known to lead, or it does not tell. To be called by one
 // goroutine.
 func (m *Membership) Spared(s storage.RaftGroupID) (spared, known bool) {
-	leader := m.Leaders.Of(s)
+	leader := m.Leaders.LeaderOf(s)
 	if !leader.Known || leader.Node == m.here.ID {
 		return false, false
 	}

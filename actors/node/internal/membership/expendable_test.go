@@ -23,7 +23,7 @@ func TestWhoLeadsTellsWhatIsNotNeeded(t *testing.T) {
 	here := nodectx.New(nodectx.Options{ID: 3, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	leaders := leadership.New(here, nil, nil)
 	told, leader := rpc.NewRegistry(here), rpc.NewRegistry(here)
-	leaders.Answer(told)
+	leaders.RegisterRPCs(told)
 	// node 1 leads the shards 3 and 4 in epoch 1
 	told.Dispatch(1, "lead", []byte{3, 1, 1, 0, 4, 1, 2, 0}, func([]byte, error) {})
 	asked := 0

@@ -27,7 +27,7 @@ type Options struct {
 	Dir      string // data directory
 	Disk     storage.Store
 	Space    *logmgr.Space
-	Leaders  *leadership.Leaderships
+	Leaders  *leadership.Manager
 	Replicas *replicamgr.Replicas
 	Submit   func(context.Context, metadata.Command) (metadata.Result, error)
 	Describe func() metadata.Node // what the node says of itself to the metadata

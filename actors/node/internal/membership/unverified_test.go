@@ -59,7 +59,7 @@ func TestWhatWaitedIsAnsweredInOrder(t *testing.T) {
 	here.SetIdentity(&storage.Node{NodeID: 1}) // no founder: it verifies nobody
 	space := logmgr.NewSpace(here, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
 	leaders, table := leadership.New(here, &replicamgr.Replicas{}, space), rpc.NewRegistry(here)
-	leaders.Answer(table)
+	leaders.RegisterRPCs(table)
 	space.Answer(table)
 	m, order := New(here, Options{}), []int(nil)
 	m.Answer(table)
@@ -68,11 +68,11 @@ func TestWhatWaitedIsAnsweredInOrder(t *testing.T) {
 	body[0] = 0 // the buffer is used again
 	m.Ask(7, "space", []byte{0}, func([]byte, error) { order = append(order, 2) })
 	m.verified.Set(7, true)
-	if m.answerWaiting(7); len(order) != 2 || order[0] != 1 || !leaders.NoLeader(7) {
-		t.Errorf("answered in the order %v, resting: %v", order, leaders.NoLeader(7))
+	if m.answerWaiting(7); len(order) != 2 || order[0] != 1 || !leaders.IsIneligible(7) {
+		t.Errorf("answered in the order %v, resting: %v", order, leaders.IsIneligible(7))
 	}
 	m.Ask(7, "rest", []byte{0}, func([]byte, error) { order = append(order, 3) })
-	if len(order) != 3 || leaders.NoLeader(7) {
+	if len(order) != 3 || leaders.IsIneligible(7) {
 		t.Errorf("a verified node waits")
 	}
 }

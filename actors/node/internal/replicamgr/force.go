@@ -69,7 +69,7 @@ func (hs *Hosting) halt(s storage.RaftGroupID, h *hosted) {
 	hs.replicas.change(nil, []storage.RaftGroupID{s})
 	actors.AwaitAll(hs.here, h.address.Stop)
 	hs.Groups.Forget(s)
-	hs.Leaders.Forget(s)
+	hs.Leaders.OnReplicaRemoved(s)
 	hs.awaitJournal()
 }
 

@@ -26,10 +26,10 @@ type Journal interface {
 
 // Leaderships hear of views.
 type Leaderships interface {
-	Changed(v *replica.View)
-	// Arrived tells that a replica which leads already can be found here from now on.
-	Arrived()
-	Forget(s storage.RaftGroupID)
+	OnViewChanged(v *replica.View)
+	// OnLeaderRegistered tells that a replica which leads already can be found here from now on.
+	OnLeaderRegistered()
+	OnReplicaRemoved(s storage.RaftGroupID)
 }
 
 // Groups are the coordinators beside the replicas.

@@ -46,9 +46,9 @@ func (m *mailbox) Send(any) { m.messages++ }
 // deaf hears of views and does nothing.
 type deaf struct{}
 
-func (deaf) Changed(*replica.View)      {}
-func (deaf) Forget(storage.RaftGroupID) {}
-func (deaf) Arrived()                   {}
+func (deaf) OnViewChanged(*replica.View)          {}
+func (deaf) OnReplicaRemoved(storage.RaftGroupID) {}
+func (deaf) OnLeaderRegistered()                  {}
 
 // resting is a Hosting with one replica that does nothing.
 func resting(t *testing.T, begin storage.Append, d *disks, links transport.Links) (*Hosting, *mailbox) {

@@ -99,7 +99,7 @@ func (hs *Hosting) remove(raftGroups []storage.RaftGroupID) {
 	for _, s := range raftGroups {
 		h := running[s]
 		stops = append(stops, h.address.Stop)
-		hs.Leaders.Forget(s)
+		hs.Leaders.OnReplicaRemoved(s)
 		hs.Groups.Forget(s)
 		removes = append(removes, storage.Append{State: storage.State{RaftGroup: s, Replica: h.ref.Replica}, Remove: true})
 	}
@@ -151,7 +151,7 @@ func (hs *Hosting) publish(added map[storage.RaftGroupID]*hosted) {
 	hs.replicas.change(added, nil)
 	for _, h := range added {
 		if h.ref.View().Role == replica.Leader {
-			hs.Leaders.Arrived()
+			hs.Leaders.OnLeaderRegistered()
 			return
 		}
 	}

@@ -135,9 +135,9 @@ func TestADamagedReplicaThatNeverRanLeavesTheDisk(t *testing.T) {
 // unasked is told of views.
 type unasked struct{ Leaderships }
 
-func (unasked) Changed(*replica.View)      {}
-func (unasked) Forget(storage.RaftGroupID) {}
-func (unasked) Arrived()                   {}
+func (unasked) OnViewChanged(*replica.View)          {}
+func (unasked) OnReplicaRemoved(storage.RaftGroupID) {}
+func (unasked) OnLeaderRegistered()                  {}
 
 // ungrouped has no coordinators.
 type ungrouped struct{ Groups }
@@ -183,8 +183,8 @@ type woken struct {
 	look func()
 }
 
-func (w woken) Changed(*replica.View) { w.look() }
-func (w woken) Arrived()              { w.look() }
+func (w woken) OnViewChanged(*replica.View) { w.look() }
+func (w woken) OnLeaderRegistered()         { w.look() }
 
 // A replica that is alone may lead before it can be found. Who waits for its leader, as the maker
 // of a topic does, is woken once it can.

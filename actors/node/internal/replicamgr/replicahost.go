@@ -47,7 +47,7 @@ func (g replicaHost) Flush() { g.hosting.here.Transport.Flush() }
 func (g replicaHost) RefreshMembers(r *replica.Ref, term uint64) { g.hosting.unsure.ask(r, term) }
 
 // OnViewChanged implements replica.Node.
-func (g replicaHost) OnViewChanged(v *replica.View) { g.hosting.Leaders.Changed(v) }
+func (g replicaHost) OnViewChanged(v *replica.View) { g.hosting.Leaders.OnViewChanged(v) }
 
 // OnSnapshotRestored implements replica.Node.
 func (g replicaHost) OnSnapshotRestored(s storage.RaftGroupID, r storage.ReplicaID, index uint64) {

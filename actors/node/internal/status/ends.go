@@ -46,7 +46,7 @@ func (o *Observer) gatherEnds(ctx context.Context, groups []offsets.Surveyed) ma
 func (o *Observer) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
 	asks, seen := make(map[metadata.NodeID][]place), make(map[storage.RaftGroupID]bool)
 	for _, s := range raftGroups {
-		if l := o.Leaders.Of(s); l.Known && !seen[s] {
+		if l := o.Leaders.LeaderOf(s); l.Known && !seen[s] {
 			seen[s] = true
 			asks[l.Node] = append(asks[l.Node], place{s, atEnd})
 		}
@@ -85,7 +85,7 @@ func (o *Observer) placesOf(groups []offsets.Surveyed) map[metadata.NodeID][]pla
 				continue
 			}
 			at := place{p.RaftGroup, g.Offsets[i].Offset}
-			if l := o.Leaders.Of(p.RaftGroup); l.Known && !seen[at] {
+			if l := o.Leaders.LeaderOf(p.RaftGroup); l.Known && !seen[at] {
 				seen[at] = true
 				asks[l.Node] = append(asks[l.Node], at)
 			}

@@ -51,7 +51,7 @@ func (o *Observer) picture(ctx context.Context) health.Snapshot {
 	p := health.Snapshot{
 		Image: image, MetaLeader: o.here.MetaLeader(), Alive: o.here.Alive,
 		Leader: func(s storage.RaftGroupID) health.Leader {
-			l := o.Leaders.Of(s)
+			l := o.Leaders.LeaderOf(s)
 			return health.Leader{Known: l.Known, Node: l.Node, InSync: l.InSync}
 		},
 		Reports: o.reports(ctx, image),

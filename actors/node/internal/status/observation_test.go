@@ -32,21 +32,21 @@ import (
 // bare is all that an Observer looks at, with nothing in it.
 type bare struct{ leader clusterinfo.LeaderAndISR }
 
-func (b bare) Of(storage.RaftGroupID) clusterinfo.LeaderAndISR  { return b.leader }
-func (bare) InSync(storage.RaftGroupID, storage.ReplicaID) bool { return true }
-func (bare) Draining() bool                                     { return false }
-func (bare) Lost() []replicamgr.Loss                            { return nil }
-func (bare) Restored() int64                                    { return 0 }
-func (bare) Electorates(*replica.Ref) [][]metadata.NodeID       { return nil }
-func (bare) Get(storage.RaftGroupID) *replica.Ref               { return nil }
-func (bare) All() []*replica.Ref                                { return nil }
-func (bare) Each(func(*replica.Ref))                            {}
-func (bare) Own() diskspace.Level                               { return 0 }
-func (bare) Free() int64                                        { return 0 }
-func (bare) Scrubbed() logmgr.ScrubReading                      { return logmgr.ScrubReading{} }
-func (bare) Queued() (int, int64)                               { return 0, 0 }
-func (bare) Busy() time.Duration                                { return 0 }
-func (bare) Read() server.Reading                               { return server.Reading{} }
+func (b bare) LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR { return b.leader }
+func (bare) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { return true }
+func (bare) Draining() bool                                          { return false }
+func (bare) Lost() []replicamgr.Loss                                 { return nil }
+func (bare) Restored() int64                                         { return 0 }
+func (bare) Electorates(*replica.Ref) [][]metadata.NodeID            { return nil }
+func (bare) Get(storage.RaftGroupID) *replica.Ref                    { return nil }
+func (bare) All() []*replica.Ref                                     { return nil }
+func (bare) Each(func(*replica.Ref))                                 {}
+func (bare) Own() diskspace.Level                                    { return 0 }
+func (bare) Free() int64                                             { return 0 }
+func (bare) Scrubbed() logmgr.ScrubReading                           { return logmgr.ScrubReading{} }
+func (bare) Queued() (int, int64)                                    { return 0, 0 }
+func (bare) Busy() time.Duration                                     { return 0 }
+func (bare) Read() server.Reading                                    { return server.Reading{} }
 
 // slowly tells of transactions when time is up: one of their coordinators does not answer.
 type slowly struct{}

@@ -29,7 +29,7 @@ import (
 
 // Leaderships are who leads what.
 type Leaderships interface {
-	Of(storage.RaftGroupID) clusterinfo.LeaderAndISR
+	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
 	// InSync reports whether a replica is in sync by the last word of its leader.
 	InSync(storage.RaftGroupID, storage.ReplicaID) bool
 	// Draining reports whether this node hands its leaderships over, to stop.

@@ -20,7 +20,7 @@ var errNotLeading = errors.New("node: the shard is not led here")
 
 // QuorumStatus implements handler.LeaderClient.
 func (o *Observer) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
-	l := o.Leaders.Of(s)
+	l := o.Leaders.LeaderOf(s)
 	var out clusterinfo.QuorumStatus
 	var err error
 	switch {

@@ -104,7 +104,7 @@ func (t *Transactions) tryJoin(all []joining, until time.Time, pause time.Durati
 		outcome(kerr.CoordinatorNotAvailable)
 		return
 	}
-	switch l := t.Leaders.Of(p.RaftGroup); {
+	switch l := t.Leaders.LeaderOf(p.RaftGroup); {
 	case !l.Known:
 		outcome(kerr.CoordinatorNotAvailable)
 	case l.Node == t.here.ID:

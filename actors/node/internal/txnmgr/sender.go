@@ -166,7 +166,7 @@ func (s *sender) send(all []marker) {
 			later = append(later, m) // the name may be that of a deleted topic, which would take the marker
 		} else if p == nil {
 			missing = append(missing, m)
-		} else if l := s.leaders.Of(p.RaftGroup); l.Known {
+		} else if l := s.leaders.LeaderOf(p.RaftGroup); l.Known {
 			w := way{l.Node, m.pause}
 			to[w] = append(to[w], m)
 		} else {

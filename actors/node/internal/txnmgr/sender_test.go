@@ -25,8 +25,8 @@ import (
 // leading says who leads a shard, by a function.
 type leading func(storage.RaftGroupID) clusterinfo.LeaderAndISR
 
-func (f leading) Of(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return f(s) }
-func (f leading) News() *nodectx.Signal                             { return nil }
+func (f leading) LeaderOf(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return f(s) }
+func (f leading) Updates() *nodectx.Signal                                { return nil }
 
 // written is a sender among nodes that write markers by a function, and what came of it.
 type written struct {

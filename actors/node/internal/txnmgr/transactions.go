@@ -19,8 +19,8 @@ import (
 
 // Leaderships are who leads what.
 type Leaderships interface {
-	Of(storage.RaftGroupID) clusterinfo.LeaderAndISR
-	News() *nodectx.Signal
+	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
+	Updates() *nodectx.Signal
 }
 
 // Options are what the room works with. All functions are safe for any goroutine.

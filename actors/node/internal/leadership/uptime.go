@@ -7,13 +7,13 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// upSince remembers since when each peer is up.
-type upSince struct {
+// uptimeTracker records when each peer was first seen connected.
+type uptimeTracker struct {
 	mu    sync.Mutex
 	since map[metadata.NodeID]time.Time
 }
 
-func (u *upSince) look(now time.Time, peers []metadata.NodeID, up func(metadata.NodeID) bool) {
+func (u *uptimeTracker) update(now time.Time, peers []metadata.NodeID, up func(metadata.NodeID) bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.since == nil {
@@ -30,8 +30,8 @@ func (u *upSince) look(now time.Time, peers []metadata.NodeID, up func(metadata.
 	}
 }
 
-// of returns how long a peer has been up, 0 if it is not.
-func (u *upSince) of(n metadata.NodeID, now time.Time) time.Duration {
+// uptime returns the time since a peer was first seen connected, or 0 if it is down.
+func (u *uptimeTracker) uptime(n metadata.NodeID, now time.Time) time.Duration {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	since, ok := u.since[n]

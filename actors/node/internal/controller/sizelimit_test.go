@@ -15,13 +15,14 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// sample is a change of the metadata, and one that takes it back.
+// sample is a metadata change and its inverse.
 type sample struct {
-	what         string
-	adds, undoes metadata.Command
+	name      string
+	add, undo metadata.Command
 }
 
-// samples add one of each kind of thing, in this order, by a name where any may be chosen.
+// samples returns commands, to be applied in order, that create one object of each type. They use
+// name for all free-form strings.
 func samples(name string) []sample {
 	type command = metadata.Command
 	id, node, rate, raftGroup := metadata.TopicID{255, 255, 255}, metadata.DefaultNode, 1e15, metadata.FirstRaftGroup
@@ -61,8 +62,9 @@ func samples(name string) []sample {
 	}
 }
 
-// formed returns the machine of a cluster of three nodes, and what applies a command to it.
-func formed(t *testing.T) (*metadata.Machine, func(metadata.Command)) {
+// newBootstrappedMachine returns the state machine of a three-node cluster and a function that
+// applies a command.
+func newBootstrappedMachine(t *testing.T) (*metadata.Machine, func(metadata.Command)) {
 	m := metadata.NewMachine()
 	apply := func(c metadata.Command) {
 		t.Helper()
@@ -81,9 +83,9 @@ func formed(t *testing.T) (*metadata.Machine, func(metadata.Command)) {
 	return m, apply
 }
 
-// refusedWhenFull reports whether a command is refused for the size of an image to which so many
-// settings are added that its snapshot takes more than 128 MiB, though they have a sixth of it.
-func refusedWhenFull(image *metadata.Image, c metadata.Command) (refused bool) {
+// isRejectedWhenFull reports whether c is rejected after padding the image beyond 128 MiB. JSON
+// escaping expands the padding sixfold.
+func isRejectedWhenFull(image *metadata.Image, c metadata.Command) (rejected bool) {
 	full, value := *image, strings.Repeat("<", 32_000)
 	full.NodeConfigs = map[metadata.NodeID]map[string]string{metadata.DefaultNode: image.NodeConfigs[metadata.DefaultNode], 1: {}}
 	for n := range 700 {
@@ -91,117 +93,118 @@ func refusedWhenFull(image *metadata.Image, c metadata.Command) (refused bool) {
 	}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	nodeCtx.SetImage(&full)
-	New(nodeCtx, Options{}).propose(c, 0, func(got outcome) { refused = got.Code == kerr.PolicyViolation.Code })
-	return refused
+	New(nodeCtx, Options{}).propose(c, 0, func(got outcome) { rejected = got.Code == kerr.PolicyViolation.Code })
+	return rejected
 }
 
-// A snapshot that is too large is never sent: a node that needs one would stay behind for ever.
-func TestMetadataThatIsFullOnlyShrinks(t *testing.T) {
-	m, apply := formed(t)
+// An oversized snapshot cannot be sent, so a node that needs it would never catch up.
+func TestFullMetadataRejectsGrowth(t *testing.T) {
+	m, apply := newBootstrappedMachine(t)
 	for _, s := range samples("name") {
-		if !refusedWhenFull(m.Image(), s.adds) {
-			t.Errorf("%s is added", s.what)
+		if !isRejectedWhenFull(m.Image(), s.add) {
+			t.Errorf("adding %s was accepted, want rejected", s.name)
 		}
-		if apply(s.adds); refusedWhenFull(m.Image(), s.undoes) {
-			t.Errorf("%s is not taken away", s.what)
+		if apply(s.add); isRejectedWhenFull(m.Image(), s.undo) {
+			t.Errorf("removing %s was rejected, want accepted", s.name)
 		}
 	}
 }
 
-func TestAClusterWhoseMetadataIsFullGoesOn(t *testing.T) {
-	m, apply := formed(t)
+func TestFullMetadataAllowsEssentialCommands(t *testing.T) {
+	m, apply := newBootstrappedMachine(t)
 	var password metadata.Command
 	for _, s := range samples("name") {
-		if apply(s.adds); s.what == "a user" {
-			password = s.adds
+		if apply(s.add); s.name == "a user" {
+			password = s.add
 		}
 	}
-	for what, c := range map[string]metadata.Command{
+	for name, c := range map[string]metadata.Command{
 		"another password": password,
 		"a shorter value":  {AlterGroup: &metadata.AlterGroup{Group: "name", Set: map[string]*string{"a": new("n")}}},
 		"a move":           {AlterReplicas: &metadata.AlterReplicas{RaftGroup: metadata.FirstRaftGroup + 1, Targets: []metadata.Target{{Node: 1}, {Node: 2}}}},
 		"a node":           {RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 4}}},
-		"its own topic":    {CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, Internal: true, Placement: [][]metadata.NodeID{{1}}}},
+		"internal topic":   {CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, Internal: true, Placement: [][]metadata.NodeID{{1}}}},
 		"producer ids":     metadata.Refresh(),
 	} {
-		if refusedWhenFull(m.Image(), c) {
-			t.Errorf("%s is refused", what)
+		if isRejectedWhenFull(m.Image(), c) {
+			t.Errorf("%s was rejected, want accepted", name)
 		}
 	}
 }
 
-// The supervisor's moves are how the cluster keeps its records.
-func TestPartitionsAreFilledUpWhenTheMetadataIsFull(t *testing.T) {
-	m, apply := formed(t)
+// The supervisor's replica changes protect data and must not be rejected.
+func TestFullMetadataAllowsRestoringReplicas(t *testing.T) {
+	m, apply := newBootstrappedMachine(t)
 	one := [][]metadata.NodeID{{1}}
 	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "read", ID: metadata.TopicID{1}, Placement: one, Wanted: 2}})
 	apply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: metadata.FirstRaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2, Role: metadata.Reader}}}})
 	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{2}, Placement: one, Internal: true}})
 	for topic, last := range map[string]metadata.Role{"read": metadata.Reader, metadata.ConsumerOffsets: metadata.Voter} {
 		fill := metadata.AlterReplicas{RaftGroup: m.Image().Partition(topic, 0).RaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 3}, {Node: 2, Role: last}}}
-		if refusedWhenFull(m.Image(), metadata.Command{AlterReplicas: &fill}) {
-			t.Errorf("%s is not filled up", topic)
+		if isRejectedWhenFull(m.Image(), metadata.Command{AlterReplicas: &fill}) {
+			t.Errorf("restoring replicas of %s was rejected", topic)
 		}
 	}
 }
 
-// What a snapshot grows by was foreseen, and is found afterwards, whatever JSON makes of names.
-func TestNothingIsHeavierThanItIsReckoned(t *testing.T) {
-	for _, letter := range []string{"a", "é", "<", ">", "&", `"`, `\`, "\x01", "\u2028", "\u2029"} {
-		m, apply := formed(t)
-		for _, s := range samples(strings.Repeat(letter, 80)) {
+// The predicted and measured estimates must agree and cover the actual snapshot growth, including
+// JSON escaping.
+func TestSizeEstimateBoundsSnapshotGrowth(t *testing.T) {
+	for _, char := range []string{"a", "é", "<", ">", "&", `"`, `\`, "\x01", "\u2028", "\u2029"} {
+		m, apply := newBootstrappedMachine(t)
+		for _, s := range samples(strings.Repeat(char, 80)) {
 			before, size := m.Image(), len(m.Snapshot())
-			apply(s.adds)
-			foreseen, found, grown := adds(before, &s.adds), gained(before, m.Image()), len(m.Snapshot())-size
-			if foreseen != found || found < grown || found > 2*grown+thingBytes {
-				t.Errorf("%s of %q: %d bytes foreseen, %d found, and the snapshot has grown by %d", s.what, letter, foreseen, found, grown)
+			apply(s.add)
+			predicted, measured, grown := commandGrowth(before, &s.add), imageSizeDelta(before, m.Image()), len(m.Snapshot())-size
+			if predicted != measured || measured < grown || measured > 2*grown+entityBytes {
+				t.Errorf("%s with %q: predicted %d bytes, measured %d, snapshot grew by %d", s.name, char, predicted, measured, grown)
 			}
 		}
 	}
 }
 
-func TestWhatIsDeletedWeighsNothing(t *testing.T) {
-	m, apply := formed(t)
-	all, weight := samples("name"), 0
+func TestSizeEstimateReturnsToZeroAfterDeletion(t *testing.T) {
+	m, apply := newBootstrappedMachine(t)
+	all, size := samples("name"), 0
 	step := func(c metadata.Command) {
 		before := m.Image()
 		apply(c)
-		weight += gained(before, m.Image())
+		size += imageSizeDelta(before, m.Image())
 	}
 	for _, s := range all {
-		step(s.adds)
+		step(s.add)
 	}
-	for _, s := range slices.Backward(all[1:]) { // the topic goes with its partitions
-		step(s.undoes)
+	for _, s := range slices.Backward(all[1:]) { // undoing the partitions also deletes the topic
+		step(s.undo)
 	}
-	if weight != 0 {
-		t.Errorf("%d bytes are left", weight)
+	if size != 0 {
+		t.Errorf("estimated size = %d bytes, want 0", size)
 	}
 }
 
-// Many commands at a time would each find room in the same image.
-func TestWhatIsProposedIsWeighedUntilItsOutcome(t *testing.T) {
-	m, _ := formed(t)
+// Without reservations, concurrent commands would each pass the check against the same image.
+func TestSizeLimiterCountsPendingProposals(t *testing.T) {
+	m, _ := newBootstrappedMachine(t)
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	nodeCtx.SetImage(m.Image())
 	o := New(nodeCtx, Options{})
-	o.propose(samples("name")[0].adds, 0, func(outcome) {})
-	if err := o.sizeLimiter.take(mostWeight, m.Image); err != nil {
+	o.propose(samples("name")[0].add, 0, func(outcome) {})
+	if err := o.sizeLimiter.reserve(maxMetadataBytes, m.Image); err != nil {
 		t.Fatal(err)
 	}
-	if o.sizeLimiter.take(1, m.Image) == nil {
-		t.Error("there is room beside a proposal that takes all")
+	if o.sizeLimiter.reserve(1, m.Image) == nil {
+		t.Error("reserve succeeded although a pending proposal holds all capacity")
 	}
-	o.sizeLimiter.give(mostWeight)
-	if err := o.sizeLimiter.take(1, m.Image); err != nil {
+	o.sizeLimiter.release(maxMetadataBytes)
+	if err := o.sizeLimiter.reserve(1, m.Image); err != nil {
 		t.Error(err)
 	}
 }
 
-// Each of two changes may add nothing to the image, and both together something: one gives the room
-// of a setting to another, and the other sets that again. So they could go on for ever.
-func TestChangesOfTheSameSettingsTakeNoRoomTwice(t *testing.T) {
-	m, apply := formed(t)
+// Two changes can be size-neutral alone but grow the image together: the first replaces a setting
+// and the second restores it. Repeating this would bypass the limit.
+func TestSizeLimiterConcurrentConfigChanges(t *testing.T) {
+	m, apply := newBootstrappedMachine(t)
 	value := "value"
 	alter := func(group string, set map[string]*string) *metadata.Command {
 		return &metadata.Command{AlterGroup: &metadata.AlterGroup{Group: group, Set: set}}
@@ -209,26 +212,26 @@ func TestChangesOfTheSameSettingsTakeNoRoomTwice(t *testing.T) {
 	again, other := alter("g", map[string]*string{"a": &value}), alter("h", map[string]*string{"a": &value})
 	apply(*again)
 	apply(*other)
-	var s scale
-	s.coming = mostWeight // it is full
+	var s sizeLimiter
+	s.pendingBytes = maxMetadataBytes // no capacity left
 	fits := func(c *metadata.Command) bool {
-		give, err := s.admit(c, m.Image)
+		release, err := s.admit(c, m.Image)
 		if err == nil {
-			give()
+			release()
 		}
 		return err == nil
 	}
-	give, err := s.admit(alter("g", map[string]*string{"a": nil, "b": &value}), m.Image)
+	release, err := s.admit(alter("g", map[string]*string{"a": nil, "b": &value}), m.Image)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if fits(again) {
-		t.Error("a setting is set again whose room is about to be another's")
+		t.Error("restoring a setting was admitted while its replacement is pending")
 	}
 	if !fits(other) || !fits(alter("g", map[string]*string{"a": nil})) {
-		t.Error("what cannot add anything is refused")
+		t.Error("size-neutral change was rejected")
 	}
-	if give(); !fits(again) {
-		t.Error("a change counts after its outcome")
+	if release(); !fits(again) {
+		t.Error("completed change is still counted as pending")
 	}
 }

@@ -1,0 +1,147 @@
+package controller
+
+import (
+	"encoding/base64"
+	"reflect"
+	"unicode/utf8"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Upper estimates of each object's size in a metadata snapshot, excluding names. Sizes are
+// estimated because encoding a snapshot can take seconds.
+const (
+	entityBytes        = 160 // a topic, ACL, credential, token or configured resource
+	quotaBytes         = 320 // assumes that every limit is set
+	partitionBytes     = 256
+	replicaBytes       = 112
+	initialMemberBytes = 16
+)
+
+// imageSizeDelta returns the estimated size of after minus that of before, in bytes. It skips
+// structures that the images share.
+func imageSizeDelta(before, after *metadata.Image) int {
+	return mapSizeDelta(before.Topics, after.Topics, func(a, b *metadata.Topic) bool { return a == b }, topicSize) +
+		mapSizeDelta(before.NodeConfigs, after.NodeConfigs, isSameMap, func(_ metadata.NodeID, s map[string]string) int { return settingsSize("", s) }) +
+		mapSizeDelta(before.GroupConfigs, after.GroupConfigs, isSameMap, settingsSize) +
+		mapSizeDelta(before.ClientMetrics, after.ClientMetrics, isSameMap, settingsSize) +
+		mapSizeDelta(aclsOf(before), aclsOf(after), isSameSlice, func(_ string, list []metadata.ACL) int { return sum(list, aclSize) }) +
+		mapSizeDelta(quotasOf(before), quotasOf(after), hasConstantSize, func(e metadata.QuotaEntity, _ metadata.Quota) int { return quotaSize(e) }) +
+		mapSizeDelta(before.Credentials, after.Credentials, hasSameSaltLength, func(_ metadata.CredentialOf, c metadata.Credential) int { return credentialSize(c) }) +
+		mapSizeDelta(before.Tokens, after.Tokens, hasConstantSize, func(_ string, t metadata.Token) int { return tokenSize(t) })
+}
+
+// mapSizeDelta returns the estimated size of after minus that of before. same reports whether two
+// values of a key are known to have equal size.
+func mapSizeDelta[K comparable, V any](before, after map[K]V, same func(a, b V) bool, sizeOf func(K, V) int) (n int) {
+	if isSameMap(before, after) {
+		return 0
+	}
+	common := 0
+	for key, value := range after {
+		if old, had := before[key]; !had {
+			n += sizeOf(key, value)
+		} else if common++; !same(old, value) {
+			n += sizeOf(key, value) - sizeOf(key, old)
+		}
+	}
+	if common == len(before) {
+		return n
+	}
+	for key, old := range before {
+		if _, stays := after[key]; !stays {
+			n -= sizeOf(key, old)
+		}
+	}
+	return n
+}
+
+// isSameMap reports whether a and b are the same map. Images are immutable, so this implies equal
+// contents.
+func isSameMap[K comparable, V any](a, b map[K]V) bool {
+	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
+}
+
+func isSameSlice(a, b []metadata.ACL) bool { return len(a) == len(b) && &a[0] == &b[0] }
+
+func hasSameSaltLength(a, b metadata.Credential) bool { return len(a.Salt) == len(b.Salt) }
+
+// hasConstantSize is the comparison for values whose estimated size never changes.
+func hasConstantSize[V any](_, _ V) bool { return true }
+
+func aclsOf(i *metadata.Image) map[string][]metadata.ACL {
+	if i.ACLs == nil {
+		return nil
+	}
+	return i.ACLs.Of
+}
+
+func quotasOf(i *metadata.Image) map[metadata.QuotaEntity]metadata.Quota {
+	if i.Quotas == nil {
+		return nil
+	}
+	return i.Quotas.Of
+}
+
+func topicSize(name string, t *metadata.Topic) int {
+	return entityBytes + settingsSize(name, t.Configs) + len(name) + sum(t.Partitions, func(p *metadata.Partition) int {
+		return partitionSize(name, len(p.Founders), len(p.Replicas)+len(p.Leaving))
+	})
+}
+
+// partitionSize estimates a partition's size in bytes. Topic names never need JSON escaping.
+func partitionSize(topic string, initialMembers, replicas int) int {
+	return partitionBytes + len(topic) + initialMembers*initialMemberBytes + replicas*replicaBytes
+}
+
+// settingsSize estimates the size of a resource's settings in bytes. A resource without settings is
+// not stored.
+func settingsSize(resource string, settings map[string]string) int {
+	if len(settings) == 0 {
+		return 0
+	}
+	n := entityBytes + jsonStringSize(resource)
+	for name, value := range settings {
+		n += jsonStringSize(name) + jsonStringSize(value)
+	}
+	return n
+}
+
+func aclSize(a metadata.ACL) int {
+	return entityBytes + jsonStringSize(a.Name) + jsonStringSize(a.Principal) + jsonStringSize(a.Host)
+}
+
+func quotaSize(e metadata.QuotaEntity) int {
+	return quotaBytes + jsonStringSize(e.User) + jsonStringSize(e.ClientID) + jsonStringSize(e.IP)
+}
+
+func credentialSize(c metadata.Credential) int {
+	return entityBytes + jsonStringSize(c.User) + base64.StdEncoding.EncodedLen(len(c.Salt)+len(c.StoredKey)+len(c.ServerKey))
+}
+
+func tokenSize(t metadata.Token) int {
+	return entityBytes + jsonStringSize(t.ID) + jsonStringSize(t.Owner) + jsonStringSize(t.Requester) + sum(t.Renewers, jsonStringSize)
+}
+
+// jsonStringSize returns the encoded size of s, including quotes and a separator.
+func jsonStringSize(s string) int {
+	n := len(`"",`)
+	for _, r := range s {
+		switch {
+		case r < ' ', r == '<', r == '>', r == '&', r == '\u2028', r == '\u2029', r == utf8.RuneError:
+			n += len(`\u0000`)
+		case r == '"', r == '\\':
+			n += len(`\"`)
+		default:
+			n += utf8.RuneLen(r)
+		}
+	}
+	return n
+}
+
+func sum[T any](all []T, sizeOf func(T) int) (n int) {
+	for _, item := range all {
+		n += sizeOf(item)
+	}
+	return n
+}

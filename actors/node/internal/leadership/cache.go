@@ -1,0 +1,187 @@
+package leadership
+
+import (
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// announcement is a leader's report of its epoch and ISR.
+type announcement struct {
+	raftGroup storage.RaftGroupID
+	epoch     int32
+	node      metadata.NodeID
+	inSync    []storage.ReplicaID
+	seq       uint64 // orders one leader's announcements within an epoch
+}
+
+// leaderCache holds the latest local or remote announcement for each Raft group, ordered by epoch
+// and then by sequence number.
+type leaderCache struct {
+	self metadata.NodeID
+
+	mu      sync.RWMutex
+	leaders map[storage.RaftGroupID]announcement
+	unsent  map[storage.RaftGroupID]struct{} // local changes not yet sent to the peers
+	seq     uint64                           // sequence number of the last local announcement
+
+	updated   nodectx.Signal // fires on every update
+	sendReady chan struct{}  // holds one token while unsent is not empty
+}
+
+func newLeaderCache(self metadata.NodeID) *leaderCache {
+	return &leaderCache{
+		self:      self,
+		leaders:   make(map[storage.RaftGroupID]announcement),
+		unsent:    make(map[storage.RaftGroupID]struct{}),
+		sendReady: make(chan struct{}, 1),
+	}
+}
+
+// get returns the latest announcement for a Raft group, if any.
+func (l *leaderCache) get(s storage.RaftGroupID) (announcement, bool) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	known, ok := l.leaders[s]
+	return known, ok
+}
+
+// updateLocal records the view of a local leader. It ignores a stale leader if a later epoch is
+// already known.
+func (l *leaderCache) updateLocal(v *replica.View) {
+	if v.Role != replica.Leader {
+		return
+	}
+	l.mu.Lock()
+	prev, ok := l.leaders[v.RaftGroup]
+	same := ok && prev.epoch == v.Epoch && prev.node == l.self && slices.Equal(prev.inSync, v.InSync)
+	same = same || ok && prev.epoch > v.Epoch
+	if !same {
+		l.seq++
+		l.leaders[v.RaftGroup] = announcement{v.RaftGroup, v.Epoch, l.self, v.InSync, l.seq}
+		l.unsent[v.RaftGroup] = struct{}{}
+	}
+	l.mu.Unlock()
+	if same {
+		return
+	}
+	l.updated.Fire()
+	select {
+	case l.sendReady <- struct{}{}:
+	default:
+	}
+}
+
+// updateRemote records announcements received from a peer.
+func (l *leaderCache) updateRemote(from metadata.NodeID, announcements []announcement) {
+	l.mu.Lock()
+	for _, a := range announcements {
+		a.node = from
+		if prev, ok := l.leaders[a.raftGroup]; !ok || a.supersedes(prev) {
+			l.leaders[a.raftGroup] = a
+		}
+	}
+	l.mu.Unlock()
+	l.updated.Fire()
+}
+
+func (a announcement) supersedes(other announcement) bool {
+	return a.epoch > other.epoch || a.epoch == other.epoch && a.node == other.node && a.seq > other.seq
+}
+
+// removeLocal drops the local announcement after a replica leaves this node. A remote announcement
+// is retained, because clients still request the partition's leader from this node.
+func (l *leaderCache) removeLocal(s storage.RaftGroupID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.leaders[s].node == l.self {
+		delete(l.leaders, s)
+	}
+	delete(l.unsent, s)
+}
+
+// pruneDeleted drops announcements for deleted Raft groups. It retains groups newer than the image,
+// because an announcement can arrive before the metadata.
+func (l *leaderCache) pruneDeleted(i *metadata.Image) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for s := range l.leaders {
+		if s != metadata.MetaRaftGroup && s < i.NextRaftGroup && i.RaftGroup(s) == nil {
+			delete(l.leaders, s)
+			delete(l.unsent, s)
+		}
+	}
+}
+
+// announcementsToSend returns all local announcements if all is set. Otherwise it returns the
+// unsent announcements and marks them sent.
+func (l *leaderCache) announcementsToSend(all bool) []announcement {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var announcements []announcement
+	if all {
+		for _, s := range slices.Sorted(maps.Keys(l.leaders)) {
+			if a := l.leaders[s]; a.node == l.self {
+				announcements = append(announcements, a)
+			}
+		}
+		return announcements
+	}
+	for _, s := range slices.Sorted(maps.Keys(l.unsent)) {
+		if a := l.leaders[s]; a.node == l.self {
+			announcements = append(announcements, a)
+		}
+	}
+	clear(l.unsent)
+	return announcements
+}
+
+// encodeAnnouncements encodes each announcement as uvarints: Raft group, epoch, sequence number,
+// ISR size and ISR replica IDs.
+func encodeAnnouncements(announcements []announcement) ([]byte, error) {
+	var b []byte
+	for _, a := range announcements {
+		b = binary.AppendUvarint(b, uint64(a.raftGroup))
+		b = binary.AppendUvarint(b, uint64(a.epoch))
+		b = binary.AppendUvarint(b, a.seq)
+		b = binary.AppendUvarint(b, uint64(len(a.inSync)))
+		for _, r := range a.inSync {
+			b = binary.AppendUvarint(b, uint64(r))
+		}
+	}
+	return b, nil
+}
+
+var errTruncatedAnnouncements = errors.New("node: truncated leadership announcement list")
+
+func decodeAnnouncements(b []byte) ([]announcement, error) {
+	var announcements []announcement
+	bad := false
+	next := func() uint64 {
+		v, n := binary.Uvarint(b)
+		if n <= 0 {
+			bad = true
+			return 0
+		}
+		b = b[n:]
+		return v
+	}
+	for len(b) > 0 && !bad {
+		a := announcement{raftGroup: storage.RaftGroupID(next()), epoch: int32(next()), seq: next()}
+		for n := next(); n > 0 && !bad; n-- {
+			a.inSync = append(a.inSync, storage.ReplicaID(next()))
+		}
+		announcements = append(announcements, a)
+	}
+	if bad {
+		return nil, errTruncatedAnnouncements
+	}
+	return announcements, nil
+}

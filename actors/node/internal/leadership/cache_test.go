@@ -1,0 +1,46 @@
+package leadership
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// leaderView returns the view of a leader replica.
+func leaderView(s storage.RaftGroupID, epoch int32) *replica.View {
+	return &replica.View{RaftGroup: s, Role: replica.Leader, Epoch: epoch}
+}
+
+// Clients still request a partition's leader from a node that no longer hosts it.
+func TestLeaderCacheRetainsRemoteLeaderAfterMove(t *testing.T) {
+	l := newLeaderCache(1)
+	l.updateLocal(leaderView(256, 6))
+	l.updateLocal(leaderView(257, 6))
+	l.updateRemote(2, []announcement{{raftGroup: 256, epoch: 7, seq: 1}})
+	l.updateLocal(leaderView(256, 6)) // stale update
+	l.removeLocal(256)
+	l.removeLocal(257)
+	if w, ok := l.get(256); !ok || w.node != 2 {
+		t.Errorf("got announcement %+v, want leader 2", w)
+	}
+	if w, ok := l.get(257); ok {
+		t.Errorf("announcement of a removed local replica was retained: %+v", w)
+	}
+}
+
+// Announcements for deleted Raft groups are pruned. Announcements for groups newer than the image
+// are retained.
+func TestLeaderCachePrunesDeletedGroups(t *testing.T) {
+	l := newLeaderCache(1)
+	image := &metadata.Image{NextRaftGroup: 300}
+	l.updateLocal(leaderView(257, 6))
+	l.updateRemote(2, []announcement{{raftGroup: metadata.MetaRaftGroup, epoch: 6}, {raftGroup: 256, epoch: 6}, {raftGroup: 300, epoch: 6}})
+	l.pruneDeleted(image)
+	for s, kept := range map[storage.RaftGroupID]bool{metadata.MetaRaftGroup: true, 256: false, 257: false, 300: true} {
+		if _, ok := l.get(s); ok != kept {
+			t.Errorf("Raft group %d: unexpected cached = %v", s, ok)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package leadership
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Replicas provides access to the running local replicas.
+type Replicas interface {
+	// Get returns the local replica of a Raft group, or nil.
+	Get(storage.RaftGroupID) *replica.Ref
+	// Each calls f for every replica in order of Raft group ID.
+	Each(f func(*replica.Ref))
+}
+
+// SpaceMonitor reports the disk space state of each node.
+type SpaceMonitor interface {
+	// IsLow reports whether a node has too little free space to lead.
+	Low(metadata.NodeID) bool
+}
+
+// Manager tracks Raft group leaders and transfers local leaderships. It is safe for concurrent use.
+type Manager struct {
+	nodeCtx  *nodectx.Node
+	replicas Replicas
+	space    SpaceMonitor
+	cache    *leaderCache
+	stopping nodectx.NodeSet // peers that are stopping or fenced
+	uptimes  uptimeTracker
+	draining atomic.Bool // set by Drain and never cleared
+	// announcementsLeft counts the remaining rounds of announceFencing. Only RunBalancer accesses it.
+	announcementsLeft int
+}
+
+// New returns a Manager for the node.
+func New(nodeCtx *nodectx.Node, r Replicas, s SpaceMonitor) *Manager {
+	return &Manager{nodeCtx: nodeCtx, replicas: r, space: s, cache: newLeaderCache(nodeCtx.ID)}
+}
+
+// RegisterRPCs registers the leadership RPC handlers.
+func (l *Manager) RegisterRPCs(t *rpc.Registry) {
+	announceRPC.Handle(t, l.handleAnnounce)
+	stoppingRPC.Handle(t, l.handleStopping)
+	transferRPC.Handle(t, l.handleTransfer)
+}
+
+// Updates returns a signal that fires when a leadership or a peer connection changes.
+func (l *Manager) Updates() *nodectx.Signal { return &l.cache.updated }
+
+// OnViewChanged records a new view of a local replica.
+func (l *Manager) OnViewChanged(v *replica.View) { l.cache.updateLocal(v) }
+
+// OnLeaderRegistered wakes waiters after a replica that already leads is added to the local replica
+// set. Waiters woken by its earlier announcement could not find it yet.
+func (l *Manager) OnLeaderRegistered() { l.Updates().Fire() }
+
+// OnReplicaRemoved drops the local leadership of a replica that has left this node.
+func (l *Manager) OnReplicaRemoved(s storage.RaftGroupID) { l.cache.removeLocal(s) }
+
+// LeaderOf returns the leader and ISR of a Raft group, or the zero value if the leader is unknown
+// or down.
+func (l *Manager) LeaderOf(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
+	w, ok := l.cache.get(s)
+	if !ok || !l.nodeCtx.Alive(w.node) || w.node == l.nodeCtx.ID && !l.isLeaderInEpoch(s, w.epoch) {
+		return clusterinfo.LeaderAndISR{}
+	}
+	return clusterinfo.LeaderAndISR{Known: true, Node: w.node, Epoch: w.epoch, InSync: l.LiveNodesOf(s, w.inSync)}
+}
+
+// WaitUntil blocks until ok returns true or ctx is done. It reevaluates ok after every leadership
+// update.
+func (l *Manager) WaitUntil(ctx context.Context, ok func() bool) error {
+	return l.nodeCtx.WaitUntil(ctx, l.Updates(), ok)
+}
+
+// isLeaderInEpoch reports whether the local replica leads the Raft group in the given epoch.
+func (l *Manager) isLeaderInEpoch(s storage.RaftGroupID, epoch int32) bool {
+	ref := l.replicas.Get(s)
+	if ref == nil {
+		return false
+	}
+	v := ref.View()
+	return v.Role == replica.Leader && v.Epoch == epoch
+}
+
+// LiveNodesOf returns the live nodes that host the given replicas, in assignment order.
+func (l *Manager) LiveNodesOf(s storage.RaftGroupID, replicas []storage.ReplicaID) []metadata.NodeID {
+	var nodes []metadata.NodeID
+	for _, m := range l.nodeCtx.Members(s) {
+		if slices.Contains(replicas, m.Replica) && l.nodeCtx.Alive(m.Node) {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}
+
+// InSync reports whether the leader's latest announcement lists the replica as in sync.
+func (l *Manager) InSync(s storage.RaftGroupID, r storage.ReplicaID) bool {
+	w, ok := l.cache.get(s)
+	return ok && slices.Contains(w.inSync, r)
+}
+
+// Draining reports whether Drain has been called.
+func (l *Manager) Draining() bool { return l.draining.Load() }
+
+// Uptime returns the time since a peer was first seen connected, or 0 if it is down.
+func (l *Manager) Uptime(id metadata.NodeID, now time.Time) time.Duration {
+	return l.uptimes.uptime(id, now)
+}
