@@ -24,90 +24,96 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 )
 
-// admin is an operator's connection to a node, by the address of its health and metrics.
-type admin struct {
-	address, token, authorities string
-	patience                    time.Duration // until a node begins to answer; 0 stands for answerTime
+// adminClient is a client for a node's HTTP admin API.
+type adminClient struct {
+	address, token, caFile string
+	// time to wait for response headers; 0 means defaultResponseTimeout
+	responseTimeout time.Duration
 }
 
-// flag gives a command and those below it the flags for the address, and for who asks.
-func (a *admin) flag(c *cobra.Command) {
-	// what may be secret is not a flag's default, which help shows
-	c.PersistentFlags().StringVar(&a.address, "address", "", "metrics.listen of a node (also TROUPE_ADMIN_ADDRESS; default 127.0.0.1:9094); https://USER:PASSWORD@host:port for one that asks who you are")
-	c.PersistentFlags().StringVar(&a.token, "token", "", "the node's admin.token, if it has one (also TROUPE_ADMIN_TOKEN); on the node's own machine one that the node has written is found")
-	a.trusts(c.PersistentFlags())
+// addFlags adds the address and credential flags to c and its subcommands.
+func (a *adminClient) addFlags(c *cobra.Command) {
+	// Environment values may be secret, so they must not become flag defaults, which --help prints.
+	c.PersistentFlags().StringVar(&a.address, "address", "", "HTTP address (metrics.listen) of a node; use https://USER:PASSWORD@host:port to "+
+		"authenticate (env TROUPE_ADMIN_ADDRESS; default 127.0.0.1:9094)")
+	c.PersistentFlags().StringVar(&a.token, "token", "", "admin API bearer token (env TROUPE_ADMIN_TOKEN); on the node's machine, defaults to "+
+		"the token in its data directory")
+	a.addCAFlag(c.PersistentFlags())
 }
 
-// trusts gives a command the flag for whose certificates are trusted.
-func (a *admin) trusts(f *pflag.FlagSet) {
-	f.StringVar(&a.authorities, "ca", os.Getenv("TROUPE_ADMIN_CA"), "file (PEM) with the authority of the node's certificate, for https (also TROUPE_ADMIN_CA)")
+// addCAFlag adds the --ca flag.
+func (a *adminClient) addCAFlag(f *pflag.FlagSet) {
+	f.StringVar(&a.caFile, "ca", os.Getenv("TROUPE_ADMIN_CA"), "PEM file with the CA certificates used to verify the node over HTTPS (env TROUPE_ADMIN_CA)")
 }
 
-// ask asks the node and reads its answer.
-func (a *admin) ask(ctx context.Context, method, path string, q url.Values, answer any) error {
-	body, err := a.text(ctx, method, path, q)
+// requestJSON sends a request and decodes the JSON response into resp.
+func (a *adminClient) requestJSON(ctx context.Context, method, path string, q url.Values, resp any) error {
+	body, err := a.requestBytes(ctx, method, path, q)
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(body, answer)
+	return json.Unmarshal(body, resp)
 }
 
-// text asks the node and returns its answer as it is.
-func (a *admin) text(ctx context.Context, method, path string, q url.Values) ([]byte, error) {
-	answer, err := a.begin(ctx, method, path, q)
+// requestBytes sends a request and returns the response body.
+func (a *adminClient) requestBytes(ctx context.Context, method, path string, q url.Values) ([]byte, error) {
+	resp, err := a.requestStream(ctx, method, path, q)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Close()
-	body, err := io.ReadAll(answer)
+	defer resp.Close()
+	body, err := io.ReadAll(resp)
 	if err != nil {
-		return nil, failure{err}
+		return nil, runtimeError{err}
 	}
 	return body, nil
 }
 
-// begin asks the node and returns what it answers from then on; whoever reads it closes it.
-func (a *admin) begin(ctx context.Context, method, path string, q url.Values) (io.ReadCloser, error) {
-	client, err := a.client()
+// requestStream sends a request and returns the body of a 200 response, which the caller must
+// close. If the node requires credentials and none were sent, it retries with the node's local
+// token file when that is readable.
+func (a *adminClient) requestStream(ctx context.Context, method, path string, q url.Values) (io.ReadCloser, error) {
+	client, err := a.newHTTPClient()
 	if err != nil {
-		return nil, failure{err}
+		return nil, runtimeError{err}
 	}
 	token := cmp.Or(a.token, os.Getenv("TROUPE_ADMIN_TOKEN"))
 	if len(q) > 0 {
 		path += "?" + q.Encode()
 	}
-	var peer netip.AddrPort // who answers; that may be a proxy
+	var peer netip.AddrPort // remote address, possibly of a proxy
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
-		peer, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String()) // else it is nobody's
+		// An unparsable address leaves peer invalid.
+		peer, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
 	}})
-	answer, err := a.send(traced, client, method, path, token)
-	if err == nil && asksWho(answer) {
-		if token = httpauth.ReadOwnToken(answer, peer); token != "" {
-			_ = answer.Body.Close() // nothing of it is read
-			answer, err = a.send(ctx, onlyTo(peer, client), method, path, token)
+	resp, err := a.sendRequest(traced, client, method, path, token)
+	if err == nil && needsCredentials(resp) {
+		if token = httpauth.ReadOwnToken(resp, peer); token != "" {
+			_ = resp.Body.Close() // The body is not needed.
+			resp, err = a.sendRequest(ctx, pinnedClient(peer, client), method, path, token)
 		}
 	}
 	if err != nil {
-		return nil, failure{fmt.Errorf("%w at %s (give --address, a node's metrics.listen): %w", errSilent, a.shown(), errors.Unwrap(err))}
+		return nil, runtimeError{fmt.Errorf("%w at %s (set --address to a node's metrics.listen address): %w", errNoResponse, a.redactedURL(), errors.Unwrap(err))}
 	}
-	if answer.StatusCode != http.StatusOK {
-		defer answer.Body.Close()
-		why, err := io.ReadAll(io.LimitReader(answer.Body, longestRefusal))
-		return nil, failure{cmp.Or(err, errors.New(cmp.Or(strings.TrimSpace(string(why)), answer.Status)))}
+	if resp.StatusCode != http.StatusOK {
+		defer resp.Body.Close()
+		message, err := io.ReadAll(io.LimitReader(resp.Body, maxErrorBodyBytes))
+		return nil, runtimeError{cmp.Or(err, errors.New(cmp.Or(strings.TrimSpace(string(message)), resp.Status)))}
 	}
-	return answer.Body, nil
+	return resp.Body, nil
 }
 
-// asksWho reports whether who was asked wants to know who asks, and was not told. One that the
-// request was redirected to is not who was asked.
-func asksWho(answer *http.Response) bool {
-	return answer.StatusCode == http.StatusUnauthorized && answer.Request.Header.Get("Authorization") == "" && answer.Request.Response == nil
+// needsCredentials reports whether resp is a 401 response to a request that had no credentials and
+// was not redirected.
+func needsCredentials(resp *http.Response) bool {
+	return resp.StatusCode == http.StatusUnauthorized && resp.Request.Header.Get("Authorization") == "" && resp.Request.Response == nil
 }
 
-// onlyTo is a client that talks to one address, whatever a name stands for by now: by no proxy, and
-// without following a redirect.
-func onlyTo(peer netip.AddrPort, like *http.Client) *http.Client {
-	transport := like.Transport.(*http.Transport).Clone()
+// pinnedClient returns a copy of base that connects only to peer. It bypasses DNS and proxies and
+// does not follow redirects.
+func pinnedClient(peer netip.AddrPort, base *http.Client) *http.Client {
+	transport := base.Transport.(*http.Transport).Clone()
 	dial := transport.DialContext
 	transport.Proxy = nil
 	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -116,21 +122,21 @@ func onlyTo(peer netip.AddrPort, like *http.Client) *http.Client {
 	return &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// errSilent is the error of a node that does not answer at all.
-var errSilent = errors.New("no node answers")
+// errNoResponse indicates that the node returned no HTTP response.
+var errNoResponse = errors.New("no response from node")
 
-// A node that hangs is found out: it takes connections, and answers nothing. What operators ask for
-// may take the node half a minute.
+// These timeouts detect unreachable or hung nodes. Admin operations can legitimately take 30
+// seconds.
 const (
-	dialTime   = 5 * time.Second
-	answerTime = 35 * time.Second
+	dialTimeout            = 5 * time.Second
+	defaultResponseTimeout = 35 * time.Second
 )
 
-// longestRefusal is how much is read of why a node refuses something.
-const longestRefusal = 1 << 20
+// maxErrorBodyBytes limits the size of an error response that the client reads.
+const maxErrorBodyBytes = 1 << 20
 
-// url is where the node is.
-func (a *admin) url() string {
+// baseURL returns the node's URL from the flag, the environment or the default.
+func (a *adminClient) baseURL() string {
 	address := strings.TrimSuffix(cmp.Or(a.address, os.Getenv("TROUPE_ADMIN_ADDRESS"), "127.0.0.1:9094"), "/")
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
@@ -138,37 +144,37 @@ func (a *admin) url() string {
 	return address
 }
 
-// shown is the address without a password.
-func (a *admin) shown() string {
-	u, err := url.Parse(a.url())
+// redactedURL returns the node's URL without its password.
+func (a *adminClient) redactedURL() string {
+	u, err := url.Parse(a.baseURL())
 	if err != nil {
-		return "an address that cannot be read"
+		return "(invalid address)"
 	}
 	return u.Redacted()
 }
 
-// client trusts who the operator does.
-func (a *admin) client() (*http.Client, error) {
+// newHTTPClient returns an HTTP client with the configured timeouts and CA certificates.
+func (a *adminClient) newHTTPClient() (*http.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
-	transport.ResponseHeaderTimeout = cmp.Or(a.patience, answerTime)
-	if a.authorities == "" {
+	transport.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
+	transport.ResponseHeaderTimeout = cmp.Or(a.responseTimeout, defaultResponseTimeout)
+	if a.caFile == "" {
 		return &http.Client{Transport: transport}, nil
 	}
-	text, err := os.ReadFile(a.authorities)
+	text, err := os.ReadFile(a.caFile)
 	if err != nil {
 		return nil, fmt.Errorf("--ca: %w", err)
 	}
 	trusted := x509.NewCertPool()
 	if !trusted.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("--ca: %s has no certificate (PEM)", a.authorities)
+		return nil, fmt.Errorf("--ca: %s contains no PEM certificate", a.caFile)
 	}
 	transport.TLSClientConfig = &tls.Config{RootCAs: trusted}
 	return &http.Client{Transport: transport}, nil
 }
 
-func (a *admin) send(ctx context.Context, client *http.Client, method, path, token string) (*http.Response, error) {
-	r, err := http.NewRequestWithContext(ctx, method, a.url()+path, nil)
+func (a *adminClient) sendRequest(ctx context.Context, client *http.Client, method, path, token string) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, a.baseURL()+path, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -125,7 +125,7 @@ func TestReplaceWarns(t *testing.T) {
 	if _, err := operatorTypes(t, s, "", "cluster", "replace", "7"); err == nil || !strings.Contains(err.Error(), "--accept-data-loss") || len(s.asked) > 0 {
 		t.Fatalf("%v, asked for %v", err, s.asked)
 	}
-	if _, err := operatorTypes(t, s, acceptance+"\n", "cluster", "replace", "7"); err != nil || len(s.asked) != 1 {
+	if _, err := operatorTypes(t, s, confirmationPhrase+"\n", "cluster", "replace", "7"); err != nil || len(s.asked) != 1 {
 		t.Fatalf("%v, asked for %v", err, s.asked)
 	}
 	if _, err := operator(t, s, "cluster", "replace", "7", "--accept-data-loss"); err != nil || len(s.asked) != 2 {
@@ -143,7 +143,7 @@ func TestNobodyIsAsked(t *testing.T) {
 	c := &cobra.Command{}
 	c.SetIn(in)
 	c.SetOut(io.Discard)
-	if err := confirm(c, "Type %q"); !errors.Is(err, errNobody) {
+	if err := confirmDataLoss(c, "Type %q"); !errors.Is(err, errNoConfirmation) {
 		t.Error(err)
 	}
 }
@@ -209,7 +209,7 @@ func operatorTypes(t *testing.T, s httpapi.Node, typed string, args ...string) (
 	t.Helper()
 	server := httptest.NewServer(httpapi.Handler(httpapi.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: httpauth.New(httpauth.Options{Token: os.Getenv("TROUPE_ADMIN_TOKEN")})}))
 	defer server.Close()
-	c := root()
+	c := rootCommand()
 	var out strings.Builder
 	c.SetOut(&out)
 	c.SetErr(&out)
@@ -308,7 +308,7 @@ func TestChangesBearTheToken(t *testing.T) {
 }
 
 func TestNobodyAnswers(t *testing.T) {
-	c := root()
+	c := rootCommand()
 	c.SetArgs([]string{"cluster", "status", "--address", "127.0.0.1:1"})
 	if err := c.Execute(); err == nil || !strings.Contains(err.Error(), "give --address") {
 		t.Errorf("got %v, want an error that says what to do", err)

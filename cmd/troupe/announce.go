@@ -10,39 +10,41 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
-// announce says that a node serves clients, and where: to a person what to do next, too.
-func announce(c *config.Config, at broker.Addresses, log *slog.Logger) {
-	kafka := make([]string, len(at.Kafka))
-	for i, l := range at.Kafka {
+// announceReady reports the addresses of a ready node. On a terminal it also prints example
+// commands.
+func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
+	kafka := make([]string, len(addrs.Kafka))
+	for i, l := range addrs.Kafka {
 		kafka[i] = l.Advertised
 	}
-	if !onTerminal(os.Stderr) || c.LogFormat == "json" {
-		log.Info("ready for clients", "kafka", strings.Join(kafka, ","), "http", at.HTTP)
+	if !isTerminal(os.Stderr) || c.LogFormat == "json" {
+		log.Info("ready for clients", "kafka", strings.Join(kafka, ","), "http", addrs.HTTP)
 		return
 	}
 	status := ""
-	if at.HTTP != "" {
+	if addrs.HTTP != "" {
 		scheme := "http"
 		if c.HTTPS {
 			scheme = "https"
 		}
-		status = fmt.Sprintf("; how it is: %s://%s/statusz", scheme, at.HTTP)
+		status = fmt.Sprintf("; status: %s://%s/statusz", scheme, addrs.HTTP)
 	}
-	fmt.Fprintf(os.Stderr, "\nready. Clients connect to %s%s\n\n%s\nCtrl-C stops the node; its data stays in %s.\n\n", strings.Join(kafka, ", "), status, firstMessage(kafka[0]), c.DataDir)
+	fmt.Fprintf(os.Stderr, "\nready. Clients connect to %s%s\n\n%s\nCtrl-C stops the node; its data stays in %s.\n\n", strings.Join(kafka, ", "), status, quickStartHelp(kafka[0]), c.DataDir)
 }
 
-// firstMessage is what to type for one.
-func firstMessage(address string) string {
-	at := ""
+// quickStartHelp returns example commands that produce and consume a message at address.
+func quickStartHelp(address string) string {
+	brokersFlag := ""
 	if address != "127.0.0.1:9092" && address != "localhost:9092" {
-		at = " --brokers " + address
+		brokersFlag = " --brokers " + address
 	}
 	self := os.Args[0]
-	return fmt.Sprintf("  %s produce greetings hello%s     # a first message\n  %s consume greetings --exit%s    # read it\n", self, at, self, at)
+	return fmt.Sprintf("  %s produce greetings hello%s     # produce a message\n"+
+		"  %s consume greetings --exit%s    # consume it\n", self, brokersFlag, self, brokersFlag)
 }
 
-// onTerminal reports whether a person reads what is written there.
-func onTerminal(f *os.File) bool {
+// isTerminal reports whether f is a character device, such as a terminal.
+func isTerminal(f *os.File) bool {
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }

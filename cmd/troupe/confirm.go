@@ -13,37 +13,38 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// acceptance is what an operator has to type.
-const acceptance = "I accept data loss"
+// confirmationPhrase is the text that the operator must type to accept data loss.
+const confirmationPhrase = "I accept data loss"
 
-// pipeTime is how long an answer is waited for that comes from no terminal: whoever pipes it has
-// written it by then, and a pipe that stays open and empty is nobody.
-const pipeTime = time.Second
+// pipedInputTimeout limits the wait for non-terminal input, so that an open but empty pipe does not
+// block the command.
+const pipedInputTimeout = time.Second
 
-var errNobody = errors.New("nothing was done: nobody answers here (--accept-data-loss does it without asking)")
+var errNoConfirmation = errors.New("aborted: no confirmation received (use --accept-data-loss to skip the prompt)")
 
-// confirm has the operator agree to what is lost.
-func confirm(c *cobra.Command, question string) error {
-	fmt.Fprintf(c.OutOrStdout(), "\n%s: ", fmt.Sprintf(question, acceptance))
+// confirmDataLoss returns an error unless the operator enters confirmationPhrase. prompt must
+// contain one format verb for the phrase.
+func confirmDataLoss(c *cobra.Command, prompt string) error {
+	fmt.Fprintf(c.OutOrStdout(), "\n%s: ", fmt.Sprintf(prompt, confirmationPhrase))
 	in, typed := c.InOrStdin(), make(chan string, 1)
-	var late <-chan time.Time
+	var timeout <-chan time.Time
 	if f, ok := in.(io.Writer); !ok || !cli.Terminal(f) {
-		late = time.After(pipeTime)
+		timeout = time.After(pipedInputTimeout)
 	}
 	go func() {
-		line, _ := bufio.NewReader(in).ReadString('\n') // what there is of it counts
+		line, _ := bufio.NewReader(in).ReadString('\n') // Accept a line without a trailing newline.
 		typed <- line
 	}()
 	select {
-	case <-late:
-		return failure{errNobody}
+	case <-timeout:
+		return runtimeError{errNoConfirmation}
 	case line := <-typed:
 		switch strings.TrimSpace(line) {
-		case acceptance:
+		case confirmationPhrase:
 			return nil
 		case "":
-			return failure{errNobody}
+			return runtimeError{errNoConfirmation}
 		}
-		return failure{errors.New("nothing was done")}
+		return runtimeError{errors.New("aborted: the confirmation did not match")}
 	}
 }

@@ -11,29 +11,30 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func connectionsCommand(a *admin) *cobra.Command {
+func connectionsCommand(a *adminClient) *cobra.Command {
 	var asJSON bool
-	var find string
+	var filter string
 	var count int
 	c := &cobra.Command{
-		Use: "connections", Short: "Who is connected to a node: from where, as whom, and with which program", Args: cobra.NoArgs,
-		Long: "Lists the connections of clients to the node at --address, the oldest first. WAITING are requests without an answer: long polls, mostly.",
+		Use: "connections", Short: "List a node's client connections with their address, user and software", Args: cobra.NoArgs,
+		Long: "List client connections to the node at --address, oldest first. WAITING counts " +
+			"in-flight requests, which are usually long polls.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var all []server.Client
-			// one more than wanted, to see that there are more
-			if err := a.ask(c.Context(), http.MethodGet, "/admin/connections", url.Values{"find": {find}, "count": {strconv.Itoa(count + 1)}}, &all); err != nil {
+			// Request one extra connection to detect truncation.
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/connections", url.Values{"find": {filter}, "count": {strconv.Itoa(count + 1)}}, &all); err != nil {
 				return err
 			}
-			p := cli.NewPrinter(c, choose(asJSON, "json", "text"))
+			p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
 			if len(all) > count {
 				all = all[:count]
-				p.Note("these are the first %d: --find names others, --count up to 9999", count)
+				p.Note("showing the first %d connections; use --filter or increase --count (maximum 9999)", count)
 			}
 			return p.Rows(all)
 		},
 	}
-	c.Flags().StringVar(&find, "find", "", "only those with this text in the address, the user, the id or the software of the client")
-	c.Flags().IntVar(&count, "count", 999, "how many at most, up to 9999")
-	forPrograms(c, &asJSON)
+	c.Flags().StringVar(&filter, "filter", "", "show only connections whose address, user, client ID or software contains this text")
+	c.Flags().IntVar(&count, "count", 999, "maximum number of connections to list, up to 9999")
+	addFormatFlags(c, &asJSON)
 	return c
 }

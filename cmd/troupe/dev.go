@@ -17,35 +17,33 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// local is what the flags of `troupe dev` say, besides the cluster's own options.
-type local struct {
+// devFlags holds the flags of `troupe dev`.
+type devFlags struct {
 	dev.Options
 	fresh, untilStdin    bool
 	secure               bool
-	asks                 dev.SecurityOptions
+	security             dev.SecurityOptions
 	memory, ports, print string
 	topics               []string
 }
 
 func devCommand() *cobra.Command {
-	l := &local{Options: dev.Options{Args: func(n dev.Node) []string { return n.ServerArgs() }, FirstMessage: firstMessage}}
+	l := &devFlags{Options: dev.Options{Args: func(n dev.Node) []string { return n.ServerArgs() }, FirstMessage: quickStartHelp}}
 	c := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a cluster on this machine",
-		Long: `Runs a cluster of several nodes as processes on this machine: node n has Kafka on port 9092+10(n-1), the other
-nodes' connections on the next and the third port, health and metrics on the second. Data stays in the directory
-and is found again by the next run. A node that ends is started again, with a pause that grows while it keeps ending.
-The nodes share the memory that one node would take. Ctrl-C stops them in good order; a second one stops at once.
+		Short: "Run a local development cluster",
+		Long: `Run a development cluster with one process per node. Node n serves Kafka clients on port 9092+10(n-1), peers on that
+port +1 and +3, and HTTP on that port +2. Data persists across runs. Crashed nodes restart with exponential backoff.
+The nodes share the default memory budget of one node. Press Ctrl-C to stop gracefully, or twice to stop immediately.
 
-It is made for development: groups do not wait for more members before they begin, and a topic that asks for more
-replicas than there are nodes gets as many as there are, and a warning. Of the disk 2 GiB stay free, however large it is.
---set says otherwise.
+Development defaults apply: groups have no initial rebalance delay, replication factors are capped at the node count
+with a warning, and the minimum free disk space is 2 GiB regardless of disk size. Override them with --set.
 
-What a program does when a node hangs, dies, is cut off, is slow or has no room, or an answer is lost, is seen by asking
-for that over HTTP, on this machine only: curl http://127.0.0.1:9097 (the first node's port +5) says how.
+A local HTTP API injects hangs, crashes, network partitions, latency, full disks and lost responses.
+For usage, run curl http://127.0.0.1:9097 (the first node's port +5).
 
-A test in any language starts it with --ports auto --print json --until-stdin-closes, reads one line, which names the
-addresses, and closes the pipe at its end; if the test dies, so does the cluster.`,
+In tests, pass --ports auto --print json --until-stdin-closes and read the addresses from the first output line.
+The cluster stops when the test closes standard input or exits.`,
 		Example: `  troupe dev
   troupe dev --nodes 5 --fresh
   troupe dev --nodes 1 --sasl --as-version 3.9
@@ -54,33 +52,35 @@ addresses, and closes the pipe at its end; if the test dies, so does the cluster
 		RunE: func(c *cobra.Command, _ []string) error { return l.run(c) },
 	}
 	f := c.Flags()
-	f.IntVar(&l.Nodes, "nodes", 3, "how many nodes")
-	f.IntVar(&l.BasePort, "base-port", 9092, "Kafka's port on the first node; each next node's is 10 higher")
-	f.StringVar(&l.ports, "ports", "", "auto: ports that are free, and unless --data is given data that is forgotten at the end")
-	f.StringVar(&l.print, "print", "text", "json: one line on standard output once the cluster is ready, with its addresses; all else on standard error")
-	f.BoolVar(&l.untilStdin, "until-stdin-closes", false, "stop when standard input ends, as it does when whoever started this dies")
-	f.StringArrayVar(&l.topics, "topic", nil, "NAME or NAME:PARTITIONS, a topic that is there when the cluster is ready")
-	f.StringVar(&l.Dir, "data", filepath.Join("data", "cluster"), "directory of the nodes' data")
-	f.BoolVar(&l.fresh, "fresh", false, "forget the data of earlier runs")
-	f.BoolVar(&l.asks.TLS, "tls", false, "a listener with TLS as well, on port +4 of each node, and what clients need to connect; kept in the data directory")
-	f.BoolVar(&l.asks.SASL, "sasl", false, "a listener with passwords as well, on port +4; with --tls one with both")
-	f.BoolVar(&l.secure, "secure", false, "--tls, --sasl and ACLs")
-	f.StringVar(&l.Release, "as-version", "", "a release of Kafka from 2.1 on, such as 3.9: clients are told what its brokers speak, and no more is answered")
-	f.StringVar(&l.memory, "memory", "", "memory of each node, such as 512MiB (default: an equal part of a third of the machine's)")
-	f.StringArrayVar(&l.Set, "set", nil, "name=value, for any of Kafka's broker settings, on every node")
+	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
+	f.IntVar(&l.BasePort, "base-port", 9092, "Kafka port of the first node; increases by 10 for each additional node")
+	f.StringVar(&l.ports, "ports", "", "set to auto to select free ports and, unless --data is set, use a temporary data directory")
+	f.StringVar(&l.print, "print", "text", "output format: text, or json to print one line of addresses when ready and send logs "+
+		"to standard error")
+	f.BoolVar(&l.untilStdin, "until-stdin-closes", false, "stop when standard input closes, for example because the parent process exited")
+	f.StringArrayVar(&l.topics, "topic", nil, "topic to create at startup, as NAME or NAME:PARTITIONS")
+	f.StringVar(&l.Dir, "data", filepath.Join("data", "cluster"), "parent directory of the node data directories")
+	f.BoolVar(&l.fresh, "fresh", false, "delete node data from previous runs")
+	f.BoolVar(&l.security.TLS, "tls", false, "add a TLS listener on each node's port +4 and write client configuration files to the data directory")
+	f.BoolVar(&l.security.SASL, "sasl", false, "add a SASL listener on each node's port +4; combine with --tls for SASL_SSL")
+	f.BoolVar(&l.secure, "secure", false, "enable TLS, SASL and ACLs")
+	f.StringVar(&l.Release, "as-version", "", "advertise and accept only the API versions of this Kafka release, such as 3.9 (2.1 or later)")
+	f.StringVar(&l.memory, "memory", "", "memory budget per node, such as 512MiB (default: one third of the machine's memory, divided equally)")
+	f.StringArrayVar(&l.Set, "set", nil, "broker setting for every node, as name=value")
 	c.AddCommand(devNodeCommand())
 	return c
 }
 
-// devNodeCommand is what a cluster on this machine runs its nodes by: `troupe server`, with faults.
+// devNodeCommand returns the hidden command that `troupe dev` runs for each node. It is `troupe
+// server` with fault injection.
 func devNodeCommand() *cobra.Command {
 	var release string
-	var cut []string
+	var blocked []string
 	c := nodeCommand(func() (f *faultinject.Faults, err error) {
 		f = &faultinject.Faults{Dropped: &faultinject.Drops{}}
-		peers, err := faultinject.ParseNodes(cut)
+		peers, err := faultinject.ParseNodes(blocked)
 		if err != nil {
-			return nil, fmt.Errorf("--cut-from: %w", err)
+			return nil, fmt.Errorf("--blocked-peer: %w", err)
 		}
 		f.CutFrom(peers...)
 		if release != "" {
@@ -89,13 +89,13 @@ func devNodeCommand() *cobra.Command {
 		return f, err
 	})
 	c.Use, c.Short, c.Hidden = "node", "Run a node of troupe dev", true
-	c.Flags().StringVar(&release, "as-version", "", "the release of Kafka that it says it is")
-	c.Flags().StringArrayVar(&cut, "cut-from", nil, "a node that it does not reach")
+	c.Flags().StringVar(&release, "as-version", "", "Kafka release whose API versions to advertise")
+	c.Flags().StringArrayVar(&blocked, "blocked-peer", nil, "ID of a node to which traffic is blocked")
 	return c
 }
 
-// complete makes the cluster's options of the flags.
-func (l *local) complete() (err error) {
+// resolveOptions validates the flags and derives the cluster options from them.
+func (l *devFlags) resolveOptions() (err error) {
 	if l.Binary, err = os.Executable(); err != nil {
 		return err
 	}
@@ -116,79 +116,79 @@ func (l *local) complete() (err error) {
 	case "json":
 		l.Ready, out = os.Stdout, os.Stderr
 	default:
-		return fmt.Errorf("--print is text or json, not %q", l.print)
+		return fmt.Errorf("--print must be text or json, got %q", l.print)
 	}
-	l.Out, l.Color = out, colorful(out)
+	l.Out, l.Color = out, useColor(out)
 	if l.ports != "" && l.ports != "auto" {
-		return fmt.Errorf("--ports is auto, not %q: --base-port chooses them", l.ports)
+		return fmt.Errorf("--ports must be auto, got %q; use --base-port to select specific ports", l.ports)
 	}
 	return nil
 }
 
-func (l *local) run(c *cobra.Command) error {
+func (l *devFlags) run(c *cobra.Command) error {
 	if err := files.Supported(); err != nil {
-		return failure{err}
+		return runtimeError{err}
 	}
-	if err := l.complete(); err != nil {
+	if err := l.resolveOptions(); err != nil {
 		return err
 	}
 	if l.ports == "auto" {
 		base, err := dev.FindFreeBasePort(l.Nodes)
 		if err != nil {
-			return failure{err}
+			return runtimeError{err}
 		}
 		l.BasePort = base
 		if !c.Flags().Changed("data") {
 			if l.Dir, err = os.MkdirTemp("", "troupe-dev-"); err != nil {
-				return failure{err}
+				return runtimeError{err}
 			}
 			defer os.RemoveAll(l.Dir)
 		}
 	}
 	if l.fresh {
-		if err := forget(l.Dir, l.Out); err != nil {
-			return failure{err}
+		if err := deleteNodeData(l.Dir, l.Out); err != nil {
+			return runtimeError{err}
 		}
 	}
 	if l.secure {
-		l.asks = dev.SecurityOptions{TLS: true, SASL: true, ACLs: true}
+		l.security = dev.SecurityOptions{TLS: true, SASL: true, ACLs: true}
 	}
-	if l.asks != (dev.SecurityOptions{}) {
-		if err := l.secured(); err != nil {
-			return failure{err}
+	if l.security != (dev.SecurityOptions{}) {
+		if err := l.setUpSecurity(); err != nil {
+			return runtimeError{err}
 		}
 	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	if l.untilStdin {
 		go func() {
-			_, _ = io.Copy(io.Discard, c.InOrStdin()) // however it ends
+			_, _ = io.Copy(io.Discard, c.InOrStdin()) // Stop on EOF or any read error.
 			signals <- os.Interrupt
 		}()
 	}
 	if err := dev.Run(context.Background(), l.Options, signals); err != nil {
-		return failure{err}
+		return runtimeError{err}
 	}
 	return nil
 }
 
-// secured has the cluster made secure, and its users told how to connect.
-func (l *local) secured() (err error) {
-	if l.Secure, err = dev.LoadOrCreateCredentials(filepath.Join(l.Dir, "secure"), l.asks); err != nil {
+// setUpSecurity prepares credentials and adds connection instructions to the welcome message.
+func (l *devFlags) setUpSecurity() (err error) {
+	if l.Secure, err = dev.LoadOrCreateCredentials(filepath.Join(l.Dir, "secure"), l.security); err != nil {
 		return err
 	}
-	says, err := l.Secure.WriteClientConfigs(l.BasePort)
-	l.FirstMessage = func(address string) string { return firstMessage(address) + says }
+	help, err := l.Secure.WriteClientConfigs(l.BasePort)
+	l.FirstMessage = func(address string) string { return quickStartHelp(address) + help }
 	return err
 }
 
-// colorful reports whether colors are wanted: on a terminal, unless NO_COLOR is set (no-color.org).
-func colorful(f *os.File) bool {
-	return onTerminal(f) && os.Getenv("NO_COLOR") == ""
+// useColor reports whether f is a terminal and NO_COLOR is unset (no-color.org).
+func useColor(f *os.File) bool {
+	return isTerminal(f) && os.Getenv("NO_COLOR") == ""
 }
 
-// forget deletes the data of earlier runs and says so.
-func forget(dir string, out io.Writer) error {
+// deleteNodeData deletes the node directories under dir and prints their paths.
+func deleteNodeData(dir string, out io.Writer) error {
 	nodes, err := filepath.Glob(filepath.Join(dir, "node-*"))
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ func TestCommandsAreDocumented(t *testing.T) {
 
 // Who reads the help of a command is told what it does and what to type.
 func TestHelpTeaches(t *testing.T) {
-	each(root(), func(c *cobra.Command) {
+	each(rootCommand(), func(c *cobra.Command) {
 		if c.Short == "" {
 			t.Errorf("%s says nothing of itself", c.CommandPath())
 		}
@@ -67,7 +67,7 @@ func each(c *cobra.Command, do func(*cobra.Command)) {
 func commandsPage() string {
 	var b strings.Builder
 	b.WriteString("# The command line\n\nGenerated from the commands by `go test ./cmd/troupe -run TestCommandsAreDocumented -update`. `troupe COMMAND --help` says the same.\n\n" + rules)
-	r := root()
+	r := rootCommand()
 	r.InitDefaultHelpCmd()
 	for _, g := range r.Groups() {
 		fmt.Fprintf(&b, "\n## %s\n", strings.TrimSuffix(g.Title, ":"))

@@ -10,57 +10,56 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// forPrograms gives a command --format, as those of the client have it. --json says the same, and
-// is what programs were told to use before.
-func forPrograms(c *cobra.Command, asJSON *bool) {
-	c.Flags().VarP((*format)(asJSON), "format", "o", "text or json")
-	c.Flags().BoolVar(asJSON, "json", false, "the same as --format json")
+// addFormatFlags adds --format, which matches the client commands, and the older --json shorthand.
+func addFormatFlags(c *cobra.Command, asJSON *bool) {
+	c.Flags().VarP((*formatFlag)(asJSON), "format", "o", "output format: text or json")
+	c.Flags().BoolVar(asJSON, "json", false, "shorthand for --format json")
 }
 
-// printJSON prints an answer for programs.
-func printJSON(c *cobra.Command, answer any) error {
-	if err := cli.NewPrinter(c, "json").Value(answer); err != nil {
-		return failure{err}
+// printJSON writes resp as JSON to the command's output.
+func printJSON(c *cobra.Command, resp any) error {
+	if err := cli.NewPrinter(c, "json").Value(resp); err != nil {
+		return runtimeError{err}
 	}
 	return nil
 }
 
-// format is whether an answer is JSON, as the value of a flag.
-type format bool
+// formatFlag is the value of --format: true for JSON and false for text.
+type formatFlag bool
 
 // String implements pflag.Value.
-func (f *format) String() string { return choose(bool(*f), "json", "text") }
+func (f *formatFlag) String() string { return ifElse(bool(*f), "json", "text") }
 
 // Type implements pflag.Value.
-func (f *format) Type() string { return "string" }
+func (f *formatFlag) Type() string { return "string" }
 
 // Set implements pflag.Value.
-func (f *format) Set(s string) error {
+func (f *formatFlag) Set(s string) error {
 	if s != "json" && s != "text" {
-		return fmt.Errorf("--format is text or json")
+		return fmt.Errorf("--format must be text or json")
 	}
 	*f = s == "json"
 	return nil
 }
 
-// yesOrNo is the value of a flag that is there or not. The help would have --wait[=true|false] if
-// it could be seen that the value is a bool.
-type yesOrNo struct{ pflag.Value }
+// opaqueBoolFlag hides the type of a boolean value from pflag so that help shows --wait instead of
+// --wait[=true|false].
+type opaqueBoolFlag struct{ pflag.Value }
 
-// readable makes the flags of a command, and of those below it, ready for the help.
-func readable(c *cobra.Command) {
+// normalizeFlagHelp adjusts the flags of c and its subcommands for display in help output.
+func normalizeFlagHelp(c *cobra.Command) {
 	c.InitDefaultHelpFlag()
 	c.InitDefaultVersionFlag()
 	for _, flags := range []*pflag.FlagSet{c.Flags(), c.PersistentFlags()} {
 		flags.VisitAll(func(f *pflag.Flag) {
-			// pflag takes a command between backquotes for the kind of the value
+			// pflag would interpret backquoted text as the name of the flag's value.
 			f.Usage = strings.ReplaceAll(f.Usage, "`", "")
-			if _, done := f.Value.(yesOrNo); !done && f.Value.Type() == "bool" {
-				f.Value = yesOrNo{f.Value}
+			if _, done := f.Value.(opaqueBoolFlag); !done && f.Value.Type() == "bool" {
+				f.Value = opaqueBoolFlag{f.Value}
 			}
 		})
 	}
 	for _, sub := range c.Commands() {
-		readable(sub)
+		normalizeFlagHelp(sub)
 	}
 }

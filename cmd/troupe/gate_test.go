@@ -34,7 +34,7 @@ func TestTheCommandLineFindsTheNodesToken(t *testing.T) {
 	t.Setenv("TROUPE_ADMIN_ADDRESS", server.URL)
 	t.Setenv("TROUPE_ADMIN_TOKEN", "")
 	change := func(args ...string) error {
-		c := root()
+		c := rootCommand()
 		c.SetOut(&strings.Builder{})
 		c.SetErr(&strings.Builder{})
 		c.SetArgs(append([]string{"cluster", "maintenance", "on", "3"}, args...))
@@ -109,7 +109,7 @@ func TestTheNodesTokenGoesToNobodyElse(t *testing.T) {
 		{node.URL, "/", true}, {strings.Replace(node.URL, "127.0.0.1", "localhost", 1), "/", true}, {node.URL, "/away", false},
 		{other.URL, "/file", false}, {other.URL, "/link", false}, {other.URL, "/to-the-node", false},
 	} {
-		if _, err := (&admin{address: c.at}).text(t.Context(), http.MethodGet, c.path, nil); (err == nil) != c.answered {
+		if _, err := (&adminClient{address: c.at}).requestBytes(t.Context(), http.MethodGet, c.path, nil); (err == nil) != c.answered {
 			t.Errorf("%s%s: %v", c.at, c.path, err)
 		}
 	}

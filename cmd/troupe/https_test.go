@@ -74,7 +74,7 @@ func TestAGuardedNodeIsOperated(t *testing.T) {
 		{url, "cluster maintenance off 1", ""}, // by the token that the node has written
 		{url, "storage verify", ""},
 	} {
-		troupe := root()
+		troupe := rootCommand()
 		troupe.SetOut(io.Discard)
 		troupe.SetErr(io.Discard)
 		troupe.SetArgs(append(strings.Fields(c.args), "--address", c.address, "--ca", ca))
@@ -82,8 +82,8 @@ func TestAGuardedNodeIsOperated(t *testing.T) {
 			t.Errorf("%s at %s: %v, want %q", c.args, c.address, err, c.want)
 		}
 	}
-	a := admin{authorities: ca}
-	if asker, err := a.client(); err != nil || !a.clock(t.Context(), asker, url).Passed() {
+	a := adminClient{caFile: ca}
+	if asker, err := a.newHTTPClient(); err != nil || !a.checkClock(t.Context(), asker, url).Passed() {
 		t.Errorf("a self-test does not hear the node: %v", err)
 	}
 	for end := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {

@@ -8,12 +8,14 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
-// importCommand is the one command for settings that asks no cluster.
+// importCommand returns `config import`, the only config subcommand that works offline.
 func importCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "import FILE", Short: "Make a troupe.yaml of Kafka's server.properties", Args: cobra.ExactArgs(1),
-		Long: "Prints the troupe.yaml that says the same as a server.properties of Kafka, passwords included, and on standard error what of it has\n" +
-			"no effect here. A node also reads the old file as it is: `troupe server --config server.properties`.",
+		Use: "import FILE", Short: "Convert a Kafka server.properties file to troupe.yaml", Args: cobra.ExactArgs(1),
+		Long: "Print the troupe.yaml equivalent of a Kafka server.properties file, including " +
+			"passwords. Ignored settings are listed on\n" +
+			"standard error. Conversion is optional: `troupe server --config server.properties` " +
+			"reads the file directly.",
 		Example: "  troupe config import server.properties > troupe.yaml",
 		RunE: func(c *cobra.Command, args []string) error {
 			text, warnings, err := config.Import(args[0], catalog)
@@ -21,7 +23,7 @@ func importCommand() *cobra.Command {
 				fmt.Fprintln(c.ErrOrStderr(), "warning:", w)
 			}
 			if err != nil {
-				return fmt.Errorf("this configuration would not start a node:\n%w", err)
+				return fmt.Errorf("invalid configuration:\n%w", err)
 			}
 			fmt.Fprint(c.OutOrStdout(), text)
 			return nil

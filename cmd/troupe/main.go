@@ -1,7 +1,7 @@
-// Command troupe is a Kafka-compatible broker.
+// Command troupe is a Kafka-compatible broker and its CLI.
 //
-// Exit codes: 0 stopped as asked; 1 failed, or a second signal; 2 the configuration or the command
-// line is wrong.
+// It exits with code 0 on success or graceful shutdown, 1 on a runtime error or forced shutdown,
+// and 2 on invalid configuration or usage.
 package main
 
 import (
@@ -24,57 +24,57 @@ func main() {
 	if args == nil {
 		args = os.Args[1:]
 	}
-	ran, err := run(root(), args)
+	ran, err := run(rootCommand(), args)
 	if err == nil {
 		return
 	}
 	fmt.Fprintln(os.Stderr, "troupe:", err)
-	if errors.As(err, new(failure)) || errors.As(err, new(cli.Failure)) {
+	if errors.As(err, new(runtimeError)) || errors.As(err, new(cli.Failure)) {
 		os.Exit(1)
 	}
-	fmt.Fprintf(os.Stderr, "%s --help says how it is used\n", ran.CommandPath())
+	fmt.Fprintf(os.Stderr, "Run '%s --help' for usage.\n", ran.CommandPath())
 	os.Exit(2)
 }
 
-// run runs a command line, and returns the command that it names.
+// run executes a command line and returns the selected command.
 func run(c *cobra.Command, args []string) (*cobra.Command, error) {
-	noun, rest, _ := c.Find(args) // an error is cobra's to tell
-	if err := wrongVerb(noun, rest); err != nil {
-		return noun, err
+	parent, rest, _ := c.Find(args) // ExecuteC reports lookup errors.
+	if err := checkSubcommand(parent, rest); err != nil {
+		return parent, err
 	}
 	c.SetArgs(args)
 	return c.ExecuteC()
 }
 
-// wrongVerb is the error of a noun with a verb that it does not have: cobra would print the help
-// and end as if all were well, or complain of a flag that the verb has elsewhere.
-func wrongVerb(noun *cobra.Command, args []string) error {
-	flags := noun.Flags()
-	flags.SetInterspersed(false) // those behind the verb are its own
+// checkSubcommand returns an error if args name an unknown subcommand of parent. Cobra would
+// otherwise print help and succeed, or report a misleading unknown flag.
+func checkSubcommand(parent *cobra.Command, args []string) error {
+	flags := parent.Flags()
+	flags.SetInterspersed(false) // Flags after the subcommand belong to it.
 	defer flags.SetInterspersed(true)
-	if noun.Runnable() || noun.ParseFlags(args) != nil || flags.NArg() == 0 {
+	if parent.Runnable() || parent.ParseFlags(args) != nil || flags.NArg() == 0 {
 		return nil
 	}
-	verb := flags.Arg(0)
-	text := fmt.Sprintf("%q is no command of %s", verb, noun.CommandPath())
-	if own := suggest.Own(append(strings.Fields(noun.CommandPath())[1:], flags.Args()...)); own != "" {
-		return fmt.Errorf("%s: `troupe %s` does it", text, own)
+	name := flags.Arg(0)
+	text := fmt.Sprintf("unknown command %q for %s", name, parent.CommandPath())
+	if equivalent := suggest.FindEquivalent(append(strings.Fields(parent.CommandPath())[1:], flags.Args()...)); equivalent != "" {
+		return fmt.Errorf("%s: use `troupe %s`", text, equivalent)
 	}
-	if strings.HasPrefix(verb, "kafka-") && !noun.HasParent() {
-		return fmt.Errorf("%s: %s", text, cmp.Or(suggest.Otherwise[strings.TrimSuffix(verb, ".sh")], "Kafka's own script works with this cluster, too"))
+	if strings.HasPrefix(name, "kafka-") && !parent.HasParent() {
+		return fmt.Errorf("%s: %s", text, cmp.Or(suggest.Inapplicable[strings.TrimSuffix(name, ".sh")], "use the script from the Kafka distribution, which also works with Troupe"))
 	}
-	if !noun.HasParent() || slices.Contains(flags.Args(), "--help") || slices.Contains(flags.Args(), "-h") {
-		return nil // cobra knows more commands of the root, and what to suggest
+	if !parent.HasParent() || slices.Contains(flags.Args(), "--help") || slices.Contains(flags.Args(), "-h") {
+		return nil // Cobra handles help, its built-in root commands and their suggestions.
 	}
-	noun.SuggestionsMinimumDistance = 2 // letters
-	if near := noun.SuggestionsFor(verb); len(near) > 0 {
-		text += ": did you mean " + strings.Join(near, " or ") + "?"
+	parent.SuggestionsMinimumDistance = 2 // edit distance
+	if suggestions := parent.SuggestionsFor(name); len(suggestions) > 0 {
+		text += ": did you mean " + strings.Join(suggestions, " or ") + "?"
 	}
 	return errors.New(text)
 }
 
-// failure is an error of a running node; every other error is one of usage.
-type failure struct{ error }
+// runtimeError marks an error that causes exit code 1. Unmarked errors are usage errors.
+type runtimeError struct{ error }
 
-// Unwrap returns what failed.
-func (f failure) Unwrap() error { return f.error }
+// Unwrap returns the underlying error.
+func (f runtimeError) Unwrap() error { return f.error }

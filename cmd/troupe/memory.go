@@ -6,13 +6,12 @@ import (
 	"runtime/debug"
 )
 
-// limitMemory has Go collect garbage in time for the process to stay within its memory, unless the
-// environment says how. A tenth is left for what Go does not count: stacks of the kernel, buffers
-// of sockets.
+// limitMemory sets Go's soft memory limit to 90% of bytes unless GOMEMLIMIT is set. The remainder
+// covers memory that Go does not track, such as kernel stacks and socket buffers.
 func limitMemory(bytes int64, log *slog.Logger) {
 	if bytes == 0 || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
 	debug.SetMemoryLimit(bytes - bytes/10)
-	log.Info("memory", "limit_mib", bytes>>20)
+	log.Info("applied memory budget", "limit_mib", bytes>>20)
 }

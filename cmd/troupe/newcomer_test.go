@@ -20,8 +20,8 @@ func TestANodeThatHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	a := &admin{address: l.Addr().String(), patience: time.Millisecond}
-	if _, err := a.text(t.Context(), http.MethodGet, "/admin/status", nil); !errors.Is(err, errSilent) {
+	a := &adminClient{address: l.Addr().String(), responseTimeout: time.Millisecond}
+	if _, err := a.requestBytes(t.Context(), http.MethodGet, "/admin/status", nil); !errors.Is(err, errNoResponse) {
 		t.Errorf("got %v, want that no node answers", err)
 	}
 }
@@ -34,10 +34,10 @@ func TestASelfTestWithoutBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Close()
-	if all, err := networkOf(t.Context(), l.Addr().String(), nil); err != nil || len(all) != 1 || all[0].Passed() {
+	if all, err := checkNetwork(t.Context(), l.Addr().String(), nil); err != nil || len(all) != 1 || all[0].Passed() {
 		t.Errorf("%+v, %v", all, err)
 	}
-	if _, err := networkOf(t.Context(), l.Addr().String(), []string{"nonsense"}); err == nil {
+	if _, err := checkNetwork(t.Context(), l.Addr().String(), []string{"nonsense"}); err == nil {
 		t.Error("a setting that is none is taken")
 	}
 }
@@ -77,7 +77,7 @@ func TestVerbsThatThereAreNot(t *testing.T) {
 		"kafka-run-class":              "Kafka's own script",
 		"help topic":                   "",
 	} {
-		c := root()
+		c := rootCommand()
 		c.SetOut(&strings.Builder{})
 		_, err := run(c, strings.Fields(line))
 		if (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
@@ -88,8 +88,8 @@ func TestVerbsThatThereAreNot(t *testing.T) {
 
 // What other tools have is told by names that there are, and only where ours does not have it.
 func TestCommandsOfOtherTools(t *testing.T) {
-	c := root()
-	for theirs, own := range suggest.Names {
+	c := rootCommand()
+	for theirs, own := range suggest.Equivalents {
 		if found, rest, err := c.Find(strings.Fields(own)); err != nil || !found.HasParent() || !found.Runnable() && len(rest) > 0 {
 			t.Errorf("%s: there is no troupe %s", theirs, own)
 		}

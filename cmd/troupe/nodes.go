@@ -18,14 +18,14 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// joinCommand is `troupe server` with the address to join at as its argument.
+// joinCommand returns a variant of `troupe server` that takes the join addresses as its argument.
 func joinCommand() *cobra.Command {
 	c := serverCommand()
 	run := c.RunE
-	c.Use, c.Short, c.Args = "join HOST:PORT[,HOST:PORT...]", "Run this machine as a new node of a running cluster", cobra.ExactArgs(1)
-	c.Long = `Runs a node that becomes a member of the cluster that HOST:PORT, the control address of any of its nodes, belongs to; several are asked in turn. It is the
-same as "troupe server --join HOST:PORT" and takes the same settings; node.id must be one that no other node has. It gets its share of the replicas by itself: see
-"troupe cluster moves".`
+	c.Use, c.Short, c.Args = "join HOST:PORT[,HOST:PORT...]", "Start a node and add it to an existing cluster", cobra.ExactArgs(1)
+	c.Long = `Start a node that joins an existing cluster. HOST:PORT is the control address of any member; multiple addresses are
+tried in order. This is equivalent to "troupe server --join HOST:PORT" and accepts the same settings. node.id must be unique.
+Replicas are rebalanced onto the new node automatically. Check progress with "troupe cluster moves".`
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := c.Flags().Set("join", args[0]); err != nil {
 			return err
@@ -35,43 +35,43 @@ same as "troupe server --join HOST:PORT" and takes the same settings; node.id mu
 	return c
 }
 
-func decommissionCommand(a *admin) *cobra.Command {
+func decommissionCommand(a *adminClient) *cobra.Command {
 	var cancel, wait bool
 	c := &cobra.Command{
-		Use: "decommission NODE", Short: "Empty a node and take it out of the cluster", Args: cobra.ExactArgs(1),
-		Long: `Empties a node, running or dead: its leaderships move at once, its replicas go to other nodes one after the other. When it holds nothing any more it is
-removed and its process ends; it cannot come back with its old data directory. --cancel keeps it. --wait shows the progress until it is removed.`,
+		Use: "decommission NODE", Short: "Drain a node and permanently remove it from the cluster", Args: cobra.ExactArgs(1),
+		Long: `Drain a running or failed node. Leadership is transferred immediately, and replicas move gradually to other nodes.
+The empty node is then removed and its process exits. It cannot rejoin with its old data directory.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"node": {args[0]}, "cancel": {strconv.FormatBool(cancel)}}
-			if err := a.ask(c.Context(), http.MethodPost, "/admin/decommission", q, &struct{}{}); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/decommission", q, &struct{}{}); err != nil {
 				return err
 			}
 			switch {
 			case cancel:
-				fmt.Fprintf(c.OutOrStdout(), "node %s stays\n", args[0])
+				fmt.Fprintf(c.OutOrStdout(), "canceled decommissioning of node %s\n", args[0])
 				return nil
 			case wait:
-				id, err := strconv.ParseInt(args[0], 10, 32) // which the node could read, too
+				id, err := strconv.ParseInt(args[0], 10, 32) // The server has already validated the ID.
 				if err != nil {
 					return err
 				}
-				return a.follow(c.Context(), c.OutOrStdout(), metadata.NodeID(id))
+				return a.waitForDecommission(c.Context(), c.OutOrStdout(), metadata.NodeID(id))
 			}
-			fmt.Fprintf(c.OutOrStdout(), "node %s is being emptied: see troupe cluster moves\n", args[0])
+			fmt.Fprintf(c.OutOrStdout(), "node %s is being decommissioned: see troupe cluster moves\n", args[0])
 			return nil
 		},
 	}
-	c.Flags().BoolVar(&cancel, "cancel", false, "keep the node")
-	c.Flags().BoolVar(&wait, "wait", false, "show the progress until the node is removed")
+	c.Flags().BoolVar(&cancel, "cancel", false, "cancel decommissioning and keep the node")
+	c.Flags().BoolVar(&wait, "wait", false, "show progress until the node is removed")
 	return c
 }
 
-func movesCommand(a *admin) *cobra.Command {
+func movesCommand(a *adminClient) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "moves", Short: "Which replicas move, how far they are, and what is planned", Args: cobra.NoArgs,
+		Use: "moves", Short: "Show active and planned replica moves and their progress", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			s, err := a.moves(c.Context())
+			s, err := a.fetchMoves(c.Context())
 			if err != nil {
 				return err
 			}
@@ -82,47 +82,46 @@ func movesCommand(a *admin) *cobra.Command {
 			return printJSON(c, s)
 		},
 	}
-	forPrograms(c, &asJSON)
+	addFormatFlags(c, &asJSON)
 	return c
 }
 
-func (a *admin) moves(ctx context.Context) (s node.ClusterStatus, err error) {
-	err = a.ask(ctx, http.MethodGet, "/admin/moves", nil, &s)
+func (a *adminClient) fetchMoves(ctx context.Context) (s node.ClusterStatus, err error) {
+	err = a.requestJSON(ctx, http.MethodGet, "/admin/moves", nil, &s)
 	return s, err
 }
 
-// followEvery is the time between two lines of progress; followPatience how many answers in a row
-// may fail, and followBegins how many may not know yet that the node is to be emptied: they are of
-// the supervisor's last plan, which may be older.
+// waitForDecommission tolerates maxPollFailures consecutive errors. It also tolerates maxStalePolls
+// initial responses without a drain, because the supervisor's latest plan may predate the request.
 const (
-	followEvery    = time.Second
-	followPatience = 30
-	followBegins   = 10
+	decommissionPollInterval = time.Second
+	maxPollFailures          = 30
+	maxStalePolls            = 10
 )
 
-// follow prints the progress of a node's emptying until it is removed.
-func (a *admin) follow(ctx context.Context, out io.Writer, id metadata.NodeID) error {
-	tick := time.NewTicker(followEvery)
+// waitForDecommission prints drain progress until the node is removed.
+func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id metadata.NodeID) error {
+	tick := time.NewTicker(decommissionPollInterval)
 	defer tick.Stop()
-	last, failed, begins := "", 0, followBegins
+	last, failed, stalePollsLeft := "", 0, maxStalePolls
 	for {
-		s, err := a.moves(ctx)
-		at := slices.IndexFunc(s.Nodes, func(n supervisor.NodeStatus) bool { return n.ID == id })
+		s, err := a.fetchMoves(ctx)
+		i := slices.IndexFunc(s.Nodes, func(n supervisor.NodeStatus) bool { return n.ID == id })
 		switch {
 		case err != nil:
-			if failed++; failed > followPatience {
+			if failed++; failed > maxPollFailures {
 				return err
 			}
-		case at < 0:
+		case i < 0:
 			fmt.Fprintf(out, "node %d was removed\n", id)
 			return nil
-		case s.Nodes[at].Drain == nil:
-			if begins--; begins < 0 {
-				return failure{fmt.Errorf("node %d is not being decommissioned any more", id)}
+		case s.Nodes[i].Drain == nil:
+			if stalePollsLeft--; stalePollsLeft < 0 {
+				return runtimeError{fmt.Errorf("node %d is no longer being decommissioned", id)}
 			}
 		default:
-			failed, begins = 0, 0
-			if line := progress(s.Nodes[at], s.BytesPerSec); line != last {
+			failed, stalePollsLeft = 0, 0
+			if line := formatDrainProgress(s.Nodes[i], s.BytesPerSec); line != last {
 				fmt.Fprintln(out, line)
 				last = line
 			}
@@ -135,8 +134,8 @@ func (a *admin) follow(ctx context.Context, out io.Writer, id metadata.NodeID) e
 	}
 }
 
-func progress(n supervisor.NodeStatus, rate float64) string {
-	line := fmt.Sprintf("node %d: %d partitions and %s to go, %s/s", n.ID, n.Drain.Partitions, mebibytes(n.Drain.Bytes), mebibytes(int64(rate)))
+func formatDrainProgress(n supervisor.NodeStatus, rate float64) string {
+	line := fmt.Sprintf("node %d: %d partitions and %s remaining, %s/s", n.ID, n.Drain.Partitions, formatMiB(n.Drain.Bytes), formatMiB(int64(rate)))
 	if n.Drain.Seconds > 0 {
 		line += fmt.Sprintf(", about %s", (time.Duration(n.Drain.Seconds) * time.Second).Round(time.Second))
 	}
@@ -148,36 +147,36 @@ func printMoves(out io.Writer, s supervisor.Status) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tUP\tSTATE\tREPLICAS\tPREFERRED\tSIZE\tMETADATA")
 	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, choose(n.Up, "yes", "NO"), n.State, n.Replicas, n.Leaders, mebibytes(n.Bytes), n.Meta)
+		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Replicas, n.Leaders, formatMiB(n.Bytes), n.Meta)
 	}
 	w.Flush()
 	for _, n := range s.Nodes {
 		if n.Drain != nil {
-			fmt.Fprintln(out, progress(n, s.BytesPerSec))
+			fmt.Fprintln(out, formatDrainProgress(n, s.BytesPerSec))
 		}
 	}
 	if len(s.Moving) > 0 {
 		fmt.Fprintln(out)
-		fmt.Fprintln(w, "MOVING\tTO\tFROM\tDONE\tLEFT\tWAITS FOR")
+		fmt.Fprintln(w, "PARTITION\tTO\tFROM\tPROGRESS\tREMAINING\tWAITING-FOR")
 	}
 	for _, m := range s.Moving {
 		done := "-"
 		if m.Done >= 0 {
 			done = fmt.Sprintf("%d %%", int(100*m.Done))
 		}
-		fmt.Fprintf(w, "%s-%d\t%v\t%v\t%s\t%s\t%s\n", m.Topic, m.Partition, m.To, m.From, done, mebibytes(m.BytesLeft), waitsFor(m))
+		fmt.Fprintf(w, "%s-%d\t%v\t%v\t%s\t%s\t%s\n", m.Topic, m.Partition, m.To, m.From, done, formatMiB(m.BytesLeft), moveWaitReason(m))
 	}
 	w.Flush()
 	for _, r := range s.Refused {
-		fmt.Fprintf(out, "refused, tried again in %.0f s: %s: %s\n", r.Seconds, r.What, r.Why)
+		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.Seconds, r.What, r.Why)
 	}
-	fmt.Fprintf(out, "\nmoving %d, planned %d, %s to go at %s/s\n", len(s.Moving), len(s.Planned), mebibytes(s.BytesLeft), mebibytes(int64(s.BytesPerSec)))
+	fmt.Fprintf(out, "\nmoving %d, planned %d, %s remaining at %s/s\n", len(s.Moving), len(s.Planned), formatMiB(s.BytesLeft), formatMiB(int64(s.BytesPerSec)))
 }
 
-// waitsFor is what a move waits for. One that is stalled keeps no other one back.
-func waitsFor(m supervisor.Moving) string {
+// moveWaitReason describes why a move is waiting. Stalled moves do not block other moves.
+func moveWaitReason(m supervisor.Moving) string {
 	if m.Stalled != "" {
 		return "stalled: " + m.Stalled
 	}
-	return choose(m.Waits == "", "-", m.Waits)
+	return ifElse(m.Waits == "", "-", m.Waits)
 }

@@ -6,12 +6,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// readyCommand is for containers without a shell, whose only program is troupe.
-func readyCommand(a *admin) *cobra.Command {
+// readyCommand returns a readiness probe for containers that contain only the troupe binary.
+func readyCommand(a *adminClient) *cobra.Command {
 	return &cobra.Command{
-		Use: "ready", Short: "Whether clients should come to this node, and why not (exit code 1)", Args: cobra.NoArgs,
+		Use: "ready", Short: "Check whether a node is ready for clients (exit code 1 if not)", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			_, err := a.text(c.Context(), http.MethodGet, "/readyz", nil)
+			_, err := a.requestBytes(c.Context(), http.MethodGet, "/readyz", nil)
 			return err
 		},
 	}

@@ -23,10 +23,10 @@ func TestWindowsKeepsNoData(t *testing.T) {
 		{"storage", "verify", "--dir", dir},
 		{"storage", "restored", "--dir", dir},
 	} {
-		c := root()
+		c := rootCommand()
 		c.SetOut(io.Discard)
 		_, err := run(c, args)
-		if !errors.As(err, new(failure)) || !strings.Contains(err.Error(), "WSL 2") {
+		if !errors.As(err, new(runtimeError)) || !strings.Contains(err.Error(), "WSL 2") {
 			t.Errorf("%v: %v", args, err)
 		}
 		there, _ := filepath.Glob(filepath.Join(dir, "*"))

@@ -11,54 +11,55 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
-func replaceCommand(a *admin) *cobra.Command {
+func replaceCommand(a *adminClient) *cobra.Command {
 	accepted := false
 	c := &cobra.Command{
-		Use: "replace NODE", Short: "Declare the disk of a node lost, so that it can come back with an empty one", Args: cobra.ExactArgs(1),
-		Long: `Declares the data directory of a node lost for good: nothing that was on it counts any more, and a process that still uses it ends. Then start the node
-anew under the same id with an empty directory, with the same peers or with join: it is let in and receives its replicas again. If the node will not
-come back at all, decommission it instead; a node that is being decommissioned stays so.
+		Use: "replace NODE", Short: "Mark a node's disk as lost so that the node can rejoin with an empty disk", Args: cobra.ExactArgs(1),
+		Long: `Mark a node's data directory as permanently lost. Any process that still uses it exits. Then restart the node with the
+same ID, an empty directory, and the same peers or a join address. The cluster rebuilds its replicas. If the node will not
+return, decommission it instead. This command does not cancel decommissioning.
 
-Partitions of which the node has the only replica lose what they hold, and those with two replicas stop until they are recovered. They are named, and
-it asks, before it acts.`,
+Partitions whose only replica is on this node lose all data. Partitions with two replicas are unavailable until you run
+"troupe cluster recover". The command lists affected partitions and prompts for confirmation.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"node": {args[0]}}
 			var r node.Replacement
-			if err := a.ask(c.Context(), http.MethodGet, "/admin/replace", q, &r); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/replace", q, &r); err != nil {
 				return err
 			}
 			if err := confirmReplace(c, args[0], r, accepted); err != nil {
 				return err
 			}
-			// the disk that was looked at, and no newer one
+			// Replace only the incarnation that the operator reviewed, not a newer disk.
 			q.Set("incarnation", strconv.FormatUint(r.Incarnation, 10))
-			if err := a.ask(c.Context(), http.MethodPost, "/admin/replace", q, &struct{}{}); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/replace", q, &struct{}{}); err != nil {
 				return err
 			}
 			if r.Draining {
-				fmt.Fprintf(c.OutOrStdout(), "the data directory of node %s counts as lost; the node is still being decommissioned, do not start it again\n", args[0])
+				fmt.Fprintf(c.OutOrStdout(), "marked the data directory of node %s as lost; the node is still being "+
+					"decommissioned, do not start it again\n", args[0])
 				return nil
 			}
-			fmt.Fprintf(c.OutOrStdout(), "the data directory of node %s counts as lost: start the node with an empty one\n", args[0])
+			fmt.Fprintf(c.OutOrStdout(), "marked the data directory of node %s as lost: start the node with an empty directory\n", args[0])
 			return nil
 		},
 	}
-	c.Flags().BoolVar(&accepted, "accept-data-loss", false, "do not ask")
+	c.Flags().BoolVar(&accepted, "accept-data-loss", false, "accept possible data loss without a confirmation prompt")
 	return c
 }
 
-// confirmReplace tells what is lost with a node's disk, and has the operator agree to it; nothing
-// is asked if nothing is lost.
+// confirmReplace prints the consequences of replacing a disk, if any, and prompts for confirmation
+// unless accepted is set.
 func confirmReplace(c *cobra.Command, id string, r node.Replacement, accepted bool) error {
 	if len(r.Consequences) == 0 {
 		return nil
 	}
-	fmt.Fprintf(c.OutOrStdout(), "without what is on the disk of node %s:\n", id)
+	fmt.Fprintf(c.OutOrStdout(), "consequences of replacing the disk of node %s:\n", id)
 	for _, line := range r.Consequences {
 		fmt.Fprintf(c.OutOrStdout(), "  %s\n", line)
 	}
 	if accepted {
 		return nil
 	}
-	return confirm(c, "If there is any way to bring the disk back, do that. Type %q to go on")
+	return confirmDataLoss(c, "Recover the disk instead if possible. Type %q to continue")
 }

@@ -18,46 +18,47 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-func root() *cobra.Command {
+func rootCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use:   "troupe",
-		Short: "A Kafka-compatible broker: every partition its own Raft group, acknowledged means fsynced on a majority",
-		Example: `  troupe dev                           # a cluster of three on this machine
-  troupe produce greetings hello       # a first message
-  troupe consume greetings --exit      # read it
-  troupe server --listeners PLAINTEXT://localhost:9092   # a cluster of one for this machine, data in ./data
-  troupe server --config troupe.yaml   # a member of a cluster`,
+		Use: "troupe",
+		Short: "A Kafka-compatible broker that replicates each partition with Raft and acknowledges " +
+			"writes after a quorum has synced them",
+		Example: `  troupe dev                           # run a local three-node cluster
+  troupe produce greetings hello       # produce a message
+  troupe consume greetings --exit      # consume it
+  troupe server --listeners PLAINTEXT://localhost:9092   # run a single local node with data in ./data
+  troupe server --config troupe.yaml   # run a cluster member`,
 		Version:       versionLine(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	c.AddGroup(&cobra.Group{ID: "run", Title: "Run a cluster:"}, &cobra.Group{ID: "operate", Title: "Operate it:"}, &cobra.Group{ID: "use", Title: "Use any cluster that speaks Kafka's protocol:"},
-		&cobra.Group{ID: "scripts", Title: "Kafka's scripts, for run-books (also by links such as kafka-topics.sh to this binary):"})
-	group(c, "run", devCommand(), serverCommand())
-	group(c, "operate", clusterCommand(), storageCommand(), tlsCommand(), selfTestCommand(), bundleCommand())
-	for _, noun := range commands.All(version()) {
-		switch noun.Name() {
+	c.AddGroup(&cobra.Group{ID: "run", Title: "Run a cluster:"}, &cobra.Group{ID: "operate", Title: "Manage a Troupe cluster:"}, &cobra.Group{ID: "use", Title: "Use any Kafka-compatible cluster:"},
+		&cobra.Group{ID: "scripts", Title: "Kafka script equivalents (also available through symlinks such as kafka-topics.sh):"})
+	addToGroup(c, "run", devCommand(), serverCommand())
+	addToGroup(c, "operate", clusterCommand(), storageCommand(), tlsCommand(), selfTestCommand(), bundleCommand())
+	for _, sub := range commands.All(version()) {
+		switch sub.Name() {
 		case "topic":
-			noun = withReplicas(noun)
+			sub = withReplicas(sub)
 		case "explain":
-			noun = withSlow(noun)
+			sub = addSlowCommand(sub)
 		case "config":
-			noun.AddCommand(importCommand())
+			sub.AddCommand(importCommand())
 		}
-		group(c, "use", noun)
+		addToGroup(c, "use", sub)
 	}
-	group(c, "scripts", kafkatools.Commands(version())...)
+	addToGroup(c, "scripts", kafkatools.Commands(version())...)
 	c.AddCommand(&cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
 		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), version()) },
 	})
 	c.AddCommand(docgen.TreeCommand(), docgen.ManCommand(version()))
-	readable(c)
+	normalizeFlagHelp(c)
 	return c
 }
 
-// group adds commands under a heading of the help.
-func group(root *cobra.Command, id string, all ...*cobra.Command) {
+// addToGroup adds commands to root under the given help heading.
+func addToGroup(root *cobra.Command, id string, all ...*cobra.Command) {
 	for _, c := range all {
 		c.GroupID = id
 		root.AddCommand(c)
@@ -71,39 +72,40 @@ func version() string {
 	return "(devel)"
 }
 
-// versionLine is the version with what it was built from and by.
+// versionLine returns the version with toolchain, platform and VCS details.
 func versionLine() string {
-	about := []string{runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH}
+	details := []string{runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH}
 	if b, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range b.Settings {
 			switch s.Key {
 			case "vcs.revision":
-				about = append(about, "commit "+s.Value[:min(len(s.Value), 12)])
+				details = append(details, "commit "+s.Value[:min(len(s.Value), 12)])
 			case "vcs.time":
-				about = append(about, "of "+s.Value)
+				details = append(details, "dated "+s.Value)
 			case "vcs.modified":
 				if s.Value == "true" {
-					about = append(about, "with changes")
+					details = append(details, "modified")
 				}
 			}
 		}
 	}
-	return version() + " (" + strings.Join(about, ", ") + ")"
+	return version() + " (" + strings.Join(details, ", ") + ")"
 }
 
 func serverCommand() *cobra.Command {
 	return nodeCommand(func() (*faultinject.Faults, error) { return nil, nil })
 }
 
-// nodeCommand runs a node, with faults if there are to be some.
-func nodeCommand(with func() (*faultinject.Faults, error)) *cobra.Command {
+// nodeCommand returns a command that runs a node. newFaults returns the fault injector, or nil to
+// disable fault injection.
+func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	var file string
 	var check bool
 	var set []string
 	c := &cobra.Command{Use: "server", Short: "Run a node", Args: cobra.NoArgs, Long: serverHelp()}
-	c.Flags().StringVar(&file, "config", os.Getenv("TROUPE_CONFIG"), "troupe.yaml, or a server.properties of Kafka, to read")
-	c.Flags().BoolVar(&check, "check-config", false, "say everything that is wrong (exit code 2) or print the effective configuration, and stop")
-	c.Flags().StringArrayVar(&set, "set", nil, "name=value, for any of Kafka's broker settings")
+	c.Flags().StringVar(&file, "config", os.Getenv("TROUPE_CONFIG"), "path to troupe.yaml or a Kafka server.properties file")
+	c.Flags().BoolVar(&check, "check-config", false, "validate and print the effective configuration, then exit (code 2 if invalid)")
+	c.Flags().StringArrayVar(&set, "set", nil, "broker setting, as name=value")
 	for _, s := range config.Settings {
 		c.Flags().String(s.Flag(), s.Default, s.Doc)
 	}
@@ -119,7 +121,7 @@ func nodeCommand(with func() (*faultinject.Faults, error)) *cobra.Command {
 			err = checkSecurity(cfg)
 		}
 		if err != nil {
-			return fmt.Errorf("the configuration is wrong:\n%w", err)
+			return fmt.Errorf("invalid configuration:\n%w", err)
 		}
 		if check {
 			for _, w := range cfg.Warnings {
@@ -128,7 +130,7 @@ func nodeCommand(with func() (*faultinject.Faults, error)) *cobra.Command {
 			fmt.Fprint(c.OutOrStdout(), cfg)
 			return nil
 		}
-		f, err := with()
+		f, err := newFaults()
 		if err != nil {
 			return err
 		}
@@ -137,14 +139,14 @@ func nodeCommand(with func() (*faultinject.Faults, error)) *cobra.Command {
 	return c
 }
 
-// catalog holds Kafka's settings against the table that the broker itself uses.
+// catalog validates Kafka settings against the broker's own definitions.
 var catalog = config.Catalog{
 	HasClusterState: badger.Exists,
 	Known:           func(name string) bool { return configdef.Broker(name) != nil },
 	Unused: func(name string) bool {
 		c := configdef.Broker(name)
-		_, ours := config.Find(name)
-		return c != nil && c.Unused && !ours
+		_, native := config.Find(name)
+		return c != nil && c.Unused && !native
 	},
 	Secret: func(name string) bool {
 		c := configdef.Broker(name)
@@ -159,10 +161,13 @@ var catalog = config.Catalog{
 }
 
 func serverHelp() string {
-	return `Runs a node. Without settings: a cluster of one, Kafka on 9092, peers on 9093 and 9095 (loopback only),
-/healthz and /readyz on 9094, data in ./data. A new node wants to know who comes in by a listener that others
-reach, or to be told that it is meant to be open (security.insecure). Every setting is a key of troupe.yaml, a flag, and a variable
-(node.id: TROUPE_NODE_ID); a flag wins over a variable, a variable over the file.
-SIGTERM, SIGINT or SIGHUP hands leaderships over and stops; a second one stops at once, exit code 1.
-Started under nohup it goes on after SIGHUP.`
+	return `Run a node. The defaults are a single-node cluster with Kafka on port 9092, peer listeners on 9093 and 9095 (loopback
+only), HTTP on 9094 and data in ./data. A new node fails to start if an externally reachable listener has no
+authentication, unless security.insecure is true.
+
+Each setting is available as a flag, an environment variable (TROUPE_NODE_ID for node.id) and a troupe.yaml key,
+in that order of precedence.
+
+On SIGTERM, SIGINT or SIGHUP, the node transfers leadership and shuts down. A second signal forces an immediate exit
+with code 1. SIGHUP is ignored under nohup.`
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// checkSecurity tells what is wrong with how clients and peers are to prove who they are,
-// certificates and other files included.
+// checkSecurity validates the client authentication, peer TLS and audit settings, including the
+// files they refer to.
 func checkSecurity(c *config.Config) error {
 	var names []string
 	for _, l := range c.Listeners {
@@ -25,14 +25,14 @@ func checkSecurity(c *config.Config) error {
 	}
 	s, err := authn.New(authn.Options{Listeners: names, Settings: c.Kafka, HTTPS: c.HTTPS})
 	if err == nil {
-		err = checkOpenDoors(c, s)
+		err = checkInsecureListeners(c, s)
 	}
-	_, between := peerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
-	_, audited := auditOptions(c)
-	return errors.Join(err, between, audited)
+	_, peerErr := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
+	_, auditErr := auditOptions(c)
+	return errors.Join(err, peerErr, auditErr)
 }
 
-// auditOptions are what is written of who may do what.
+// auditOptions parses the audit log settings.
 func auditOptions(c *config.Config) (audit.Options, error) {
 	allowed, err := audit.ParseOperations(c.AuditAllowed)
 	if err != nil {
@@ -41,17 +41,17 @@ func auditOptions(c *config.Config) (audit.Options, error) {
 	return audit.Options{File: c.AuditLog, Allowed: allowed}, err
 }
 
-// stages are the values of peer.tls.stage.
-var stages = map[string]transport.Stage{"required": transport.Required, "offered": transport.Offered, "accepted": transport.Accepted}
+// peerTLSStages maps the values of peer.tls.stage to transport stages.
+var peerTLSStages = map[string]transport.Stage{"required": transport.Required, "offered": transport.Offered, "accepted": transport.Accepted}
 
-// peerIdentity reads what the node proves to its peers with who it is; nil if they do without. It
-// follows its files for as long as the peers would take what is in them.
-func peerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, error) {
+// loadPeerIdentity loads the node's peer certificate, or returns nil if peer TLS is disabled. The
+// source reloads changed files only if peers would accept the new identity.
+func loadPeerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, error) {
 	if c.Certificate == "" && c.CAFile == "" {
 		return nil, nil
 	}
 	if c.Certificate == "" || c.CAFile == "" {
-		return nil, errors.New("peer.tls.certificate and peer.tls.authorities belong together: one of them is not set")
+		return nil, errors.New("peer.tls.certificate and peer.tls.authorities must be set together")
 	}
 	source, err := certs.Open("peer.tls", certs.Stores{
 		Keys: certs.Store{Location: c.Certificate, KeyPassword: c.KeyPassword}, Trust: certs.Store{Location: c.CAFile},
@@ -60,50 +60,51 @@ func peerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, error)
 	return source, err
 }
 
-// checkOpenDoors looks for listeners that others reach and that ask nobody who they are, those for
-// peers among them.
-func checkOpenDoors(c *config.Config, s *authn.Security) error {
-	var open []string
+// checkInsecureListeners checks for externally reachable client and peer listeners without
+// authentication.
+func checkInsecureListeners(c *config.Config, s *authn.Security) error {
+	var insecure []string
 	for _, l := range c.Listeners {
 		if !l.IsLoopback() && !s.Listener(l.Name).Asks() {
-			open = append(open, l.Name+"://"+l.Listen)
+			insecure = append(insecure, l.Name+"://"+l.Listen)
 		}
 	}
-	return errors.Join(refuseOpen(c, open, openToClients), refuseOpen(c, c.InsecurePeerListeners(), openToPeers))
+	return errors.Join(rejectInsecure(c, insecure, insecureClientListenerHelp), rejectInsecure(c, c.InsecurePeerListeners(), insecurePeerListenerHelp))
 }
 
-// refuseOpen keeps a new node from starting with open doors; one that has been in a cluster is
-// warned, as it has clients and peers that would be locked out by an upgrade (ADR 38). refusal
-// takes what is wrong and the node's id.
-func refuseOpen(c *config.Config, open []string, refusal string) error {
-	if len(open) == 0 || c.Insecure {
+// rejectInsecure returns an error if a new node has insecure listeners. An existing node only gets
+// a warning, so that an upgrade does not lock out its clients and peers (ADR 38). errFormat takes
+// the problem description and the node ID.
+func rejectInsecure(c *config.Config, insecure []string, errFormat string) error {
+	if len(insecure) == 0 || c.Insecure {
 		return nil
 	}
-	what := fmt.Sprintf("others reach %s, and nobody is asked there who they are", strings.Join(open, " and "))
-	if !fresh(c.DataDir) {
-		c.Warnings = append(c.Warnings, what+": 'troupe tls init' and 'troupe tls node' make what is needed to ask; or set security.insecure to true if it is meant so")
+	problem := fmt.Sprintf("no authentication on externally reachable %s", strings.Join(insecure, " and "))
+	if !isNewDataDir(c.DataDir) {
+		c.Warnings = append(c.Warnings, problem+": create certificates with 'troupe tls init' and 'troupe tls node', or set "+
+			"security.insecure to true if this is intended")
 		return nil
 	}
-	return fmt.Errorf(refusal, what, c.NodeID)
+	return fmt.Errorf(errFormat, problem, c.NodeID)
 }
 
-const openToClients = `listeners: %s. A new node does not start like that. Either
-  let in who has a certificate: run "troupe tls init", then "troupe tls node %d --host NAME", and set what that prints
-  (for passwords see https://github.com/troupe-mq/troupe/blob/main/docs/operate/security.md);
-  or listen for this machine alone: --listeners PLAINTEXT://localhost:9092;
-` + meantSo
+const insecureClientListenerHelp = `listeners: %s. To start a new node, do one of the following:
+  - Require client certificates: run "troupe tls init", then "troupe tls node %d --host NAME", and apply the printed settings.
+    For passwords, see https://github.com/troupe-mq/troupe/blob/main/docs/operate/security.md
+  - Accept only local clients: --listeners PLAINTEXT://localhost:9092
+` + allowInsecureHelp
 
-const openToPeers = `links between nodes: %s. Who connects there can read and change everything, and a new node does not start like that. Either
-  have nodes prove who they are: run "troupe tls init" once for the cluster, then "troupe tls node %d", and set peer.tls.certificate
-  and peer.tls.authorities as that prints them, with peer.tls.stage left at required;
-  or, if all nodes are on this machine, give control.listen and bulk.listen addresses on localhost;
-` + meantSo
+const insecurePeerListenerHelp = `peer connections: %s. Any host that connects can read and modify all data. To start a new node, do one of the following:
+  - Enable mutual TLS: run "troupe tls init" once per cluster, then "troupe tls node %d". Set peer.tls.certificate
+    and peer.tls.authorities as printed, and leave peer.tls.stage at required.
+  - If all nodes run on this machine, bind control.listen and bulk.listen to localhost.
+` + allowInsecureHelp
 
-const meantSo = `  or say that it is meant so: security.insecure: true (--security.insecure=true, TROUPE_SECURITY_INSECURE=true)`
+const allowInsecureHelp = `  - Allow unauthenticated access: security.insecure: true (--security.insecure=true, TROUPE_SECURITY_INSECURE=true)`
 
-// fresh reports whether no node has ever had its store in a directory, a damaged one that was set
-// aside included. What cannot be read is for the store to complain about.
-func fresh(dir string) bool {
+// isNewDataDir reports whether dir contains neither a store nor a quarantined store. It returns
+// false for an unreadable directory, which is reported when the store is opened.
+func isNewDataDir(dir string) bool {
 	found, err := os.ReadDir(dir)
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist)

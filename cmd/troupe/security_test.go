@@ -10,7 +10,7 @@ import (
 // checked runs 'troupe server --check-config' and returns all that it says.
 func checked(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	c, out := root(), &strings.Builder{}
+	c, out := rootCommand(), &strings.Builder{}
 	c.SetOut(out)
 	c.SetErr(out)
 	c.SetArgs(append([]string{"server", "--check-config"}, args...))

@@ -15,59 +15,59 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/selftest"
 )
 
-// selfTestTime is how long a self-test may take in all, and clockTime how long a node to tell the
-// time.
+// Timeouts for the whole self-test and for each clock check.
 const (
-	selfTestTime = time.Minute
-	clockTime    = 5 * time.Second
+	selfTestTimeout   = time.Minute
+	clockCheckTimeout = 5 * time.Second
 )
 
 func selfTestCommand() *cobra.Command {
-	var a admin
+	var a adminClient
 	var dir, brokers string
 	var nodes, set []string
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "self-test", Short: "Measure the disk, the network and the clocks that a node depends on", Args: cobra.NoArgs,
-		Long: `Measures how fast the disk below a directory syncs and writes (in a file of its own, for some seconds), how long the brokers of a
-running cluster take to answer, and whether clocks agree with this machine's. Exit code 1 if something failed; what is slow is said.`,
+		Use: "self-test", Short: "Measure disk performance, network latency and clock skew", Args: cobra.NoArgs,
+		Long: `Measure disk sync latency and write throughput with a temporary file, the round-trip time to each broker, and the clock
+skew between this machine and each node. Exit with code 1 if a test fails. Slow results are reported but do not fail.`,
 		Example: "  troupe self-test --dir /var/lib/troupe\n  troupe self-test --brokers a.example:9092 --address a.example:9094,b.example:9094",
 		RunE: func(c *cobra.Command, _ []string) error {
-			ctx, cancel := context.WithTimeout(cli.Interruptible(c), selfTestTime)
+			ctx, cancel := context.WithTimeout(cli.Interruptible(c), selfTestTimeout)
 			defer cancel()
-			asker, err := a.client()
+			client, err := a.newHTTPClient()
 			if err != nil {
 				return err
 			}
 			all := selftest.CheckDisk(ctx, dir)
 			if brokers != "" {
-				network, err := networkOf(ctx, brokers, set)
+				network, err := checkNetwork(ctx, brokers, set)
 				if err != nil {
 					return err
 				}
 				all = append(all, network...)
 			}
 			for _, node := range nodes {
-				all = append(all, a.clock(ctx, asker, node))
+				all = append(all, a.checkClock(ctx, client, node))
 			}
 			return printSelfTest(c, all, asJSON)
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&dir, "dir", ".", "a directory on the disk that is, or is to be, a node's")
-	f.StringVarP(&brokers, "brokers", "b", "", "host:port of any brokers, to measure the network")
-	f.StringArrayVarP(&set, "config-opt", "X", nil, "name=value, a setting of the connection (see troupe profile --help)")
-	f.StringSliceVar(&nodes, "address", nil, "metrics.listen of nodes, to compare clocks")
-	a.trusts(f)
-	forPrograms(c, &asJSON)
+	f.StringVar(&dir, "dir", ".", "directory on the disk to test")
+	f.StringVarP(&brokers, "brokers", "b", "", "bootstrap servers (host:port) for the network test")
+	f.StringArrayVarP(&set, "config-opt", "X", nil, "connection setting, as name=value (see troupe profile --help)")
+	f.StringSliceVar(&nodes, "address", nil, "HTTP addresses (metrics.listen) of the nodes for the clock skew test")
+	a.addCAFlag(f)
+	addFormatFlags(c, &asJSON)
 	return c
 }
 
-// networkOf measures the brokers of a cluster. That none answers is a result like others.
-func networkOf(ctx context.Context, brokers string, set []string) ([]selftest.Result, error) {
+// checkNetwork measures the latency to each broker. A connection failure is returned as a failed
+// result, not as an error.
+func checkNetwork(ctx context.Context, brokers string, set []string) ([]selftest.Result, error) {
 	k, err := cli.Connect(ctx, version(), brokers, set)
 	if errors.As(err, new(cli.Failure)) {
-		return []selftest.Result{{Test: "network", Subject: brokers, Result: "failed", Measured: "no broker answers"}}, nil
+		return []selftest.Result{{Test: "network", Subject: brokers, Result: "failed", Measured: "cannot connect to any broker"}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -76,17 +76,17 @@ func networkOf(ctx context.Context, brokers string, set []string) ([]selftest.Re
 	return selftest.CheckNetwork(ctx, k), nil
 }
 
-func (a admin) clock(ctx context.Context, asker *http.Client, node string) selftest.Result {
+func (a adminClient) checkClock(ctx context.Context, client *http.Client, node string) selftest.Result {
 	a.address = node
-	ctx, cancel := context.WithTimeout(ctx, clockTime)
+	ctx, cancel := context.WithTimeout(ctx, clockCheckTimeout)
 	defer cancel()
 	sent := time.Now()
-	answer, err := a.send(ctx, asker, http.MethodGet, "/healthz", "")
+	resp, err := a.sendRequest(ctx, client, http.MethodGet, "/healthz", "")
 	if err != nil {
-		return selftest.Result{Test: "clock", Subject: a.shown(), Result: "failed", Measured: errors.Unwrap(err).Error()}
+		return selftest.Result{Test: "clock", Subject: a.redactedURL(), Result: "failed", Measured: errors.Unwrap(err).Error()}
 	}
-	_ = answer.Body.Close() // the head says it
-	return selftest.CheckClock(a.shown(), sent, time.Now(), answer.Header)
+	_ = resp.Body.Close() // Only the Date header is needed.
+	return selftest.CheckClock(a.redactedURL(), sent, time.Now(), resp.Header)
 }
 
 func printSelfTest(c *cobra.Command, all []selftest.Result, asJSON bool) error {
@@ -103,7 +103,7 @@ func printSelfTest(c *cobra.Command, all []selftest.Result, asJSON bool) error {
 		w.Flush()
 	}
 	if slices.ContainsFunc(all, func(r selftest.Result) bool { return !r.Passed() }) {
-		return failure{errors.New("a node would have trouble here")}
+		return runtimeError{errors.New("one or more self-tests failed")}
 	}
 	return nil
 }

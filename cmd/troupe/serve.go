@@ -25,47 +25,48 @@ import (
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
-// serve runs a node until a signal or until it fails. With faults it is one of `troupe dev`.
+// serve runs a node until it receives a signal, fails or is removed from the cluster. f is nil
+// except under `troupe dev`.
 func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	if err := files.Supported(); err != nil {
-		return failure{err}
+		return runtimeError{err}
 	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
-	log, level := logger(c)
+	log, level := newLogger(c)
 	for _, w := range c.Warnings {
-		log.Warn("configuration", "warning", w)
+		log.Warn("configuration warning", "warning", w)
 	}
 	limitMemory(c.Memory, log)
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("telemetry could not be delivered", "error", err) }))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("failed to export telemetry", "error", err) }))
 	settings := brokerConfig(c, log, level)
 	if f != nil {
 		w := f.World(node.DefaultEnv())
 		settings.Environment, settings.FaultHandler = &w, f.Handler()
 	}
-	links, err := peerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
+	identity, err := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	if err != nil {
 		return err
 	}
-	if links != nil {
-		settings.Node.Security = transport.Security{Identity: links, Stage: stages[c.PeerTLS.Stage]}
-		watching, stop := context.WithCancel(ctx)
+	if identity != nil {
+		settings.Node.Security = transport.Security{Identity: identity, Stage: peerTLSStages[c.PeerTLS.Stage]}
+		watchCtx, stop := context.WithCancel(ctx)
 		defer stop()
-		go filewatch.Watch(watching, actors.Goroutines{}, log, []filewatch.Looker{links}, nil)
+		go filewatch.Watch(watchCtx, actors.Goroutines{}, log, []filewatch.Looker{identity}, nil)
 	}
 	b, err := broker.Start(ctx, settings)
 	if err != nil {
-		return failure{err}
+		return runtimeError{err}
 	}
-	tell(log, daemon.SdNotifyReady)
-	announced, cancelled := context.WithCancel(ctx)
-	defer cancelled()
+	notifySystemd(log, daemon.SdNotifyReady)
+	announceCtx, cancelAnnounce := context.WithCancel(ctx)
+	defer cancelAnnounce()
 	go func() {
 		select {
 		case <-b.Ready():
-			announce(c, b.Addresses(), log)
-			debug.FreeOSMemory() // a start leaves garbage, and an idle node would not collect it soon
-		case <-announced.Done():
+			announceReady(c, b.Addresses(), log)
+			debug.FreeOSMemory() // An idle node would not collect its startup garbage promptly.
+		case <-announceCtx.Done():
 		}
 	}()
 	select {
@@ -73,27 +74,27 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	case s := <-signals:
 		log.Info("stopping", "signal", s.String())
 	case <-b.Removed():
-		log.Info("stopping: this node is no member of the cluster any more")
+		log.Info("stopping: node was removed from the cluster")
 	}
-	tell(log, daemon.SdNotifyStopping)
-	go func() { <-signals; log.Warn("second signal: stopping at once"); os.Exit(1) }()
-	within, cancel := context.WithTimeout(context.Background(), c.ShutdownTimeout)
+	notifySystemd(log, daemon.SdNotifyStopping)
+	go func() { <-signals; log.Warn("received second signal; exiting immediately"); os.Exit(1) }()
+	stopCtx, cancel := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancel()
-	if err := b.Stop(within); err != nil {
-		return failure{err}
+	if err := b.Stop(stopCtx); err != nil {
+		return runtimeError{err}
 	}
 	return nil
 }
 
-// tell tells systemd, if it started the process (Type=notify).
-func tell(log *slog.Logger, state string) {
+// notifySystemd reports a state change if the process is a Type=notify systemd service.
+func notifySystemd(log *slog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		log.Warn("systemd could not be told", "state", state, "error", err)
+		log.Warn("failed to notify systemd", "state", state, "error", err)
 	}
 }
 
-// stopSignals are what a node stops for in good order. A terminal that closes sends SIGHUP, as it
-// does to Kafka's JVM; whoever started the node with nohup wants it to go on.
+// stopSignals returns the signals that trigger a graceful shutdown. As in Kafka, they include
+// SIGHUP from a closing terminal, unless it is ignored, as under nohup.
 func stopSignals() []os.Signal {
 	all := []os.Signal{syscall.SIGTERM, os.Interrupt}
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -102,14 +103,14 @@ func stopSignals() []os.Signal {
 	return all
 }
 
-// brokerConfig is the configuration of the broker. A node that cannot keep what it promised must
-// not live longer than it takes to say so: the process ends where that is found.
+// brokerConfig builds the broker configuration. A fatal error exits the process immediately,
+// because the node can no longer guarantee durability.
 func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) broker.Config {
 	n := nodeConfig(c, log)
 	n.Level = level
-	audited, _ := auditOptions(c) // checkSecurity has looked
+	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	return broker.Config{
-		Audit: audited,
+		Audit: auditOpts,
 		Node:  n, HTTP: c.MetricsListen, HTTPS: c.HTTPS, AdminToken: c.AdminToken, Console: c.Console, SchemaRegistry: schema.Options{URL: c.Registry.URL, Login: c.Registry.UserInfo},
 		Telemetry: telemetryOptions(c), PublicMetrics: c.Telemetry.AllowAnonymous, StopTimeout: c.ShutdownTimeout,
 		OnFatal: func(error) { os.Exit(1) },
@@ -147,12 +148,12 @@ func telemetryOptions(c *config.Config) telemetry.Options {
 	}
 }
 
-// logger makes the process's log, and returns what changes its level.
-func logger(c *config.Config) (*slog.Logger, *slog.LevelVar) {
+// newLogger returns the process logger and the variable that controls its level.
+func newLogger(c *config.Config) (*slog.Logger, *slog.LevelVar) {
 	level := &slog.LevelVar{}
-	_ = level.UnmarshalText([]byte(c.LogLevel)) // checked with the configuration
+	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated by config.Load
 	o := &slog.HandlerOptions{Level: level}
-	text := c.LogFormat == "text" || c.LogFormat == "auto" && onTerminal(os.Stderr)
+	text := c.LogFormat == "text" || c.LogFormat == "auto" && isTerminal(os.Stderr)
 	var h slog.Handler = slog.NewJSONHandler(os.Stderr, o)
 	if text {
 		h = slog.NewTextHandler(os.Stderr, o)

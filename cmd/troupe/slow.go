@@ -13,13 +13,14 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 )
 
-// withSlow gives the client's explanations one that only a node can tell.
-func withSlow(noun *cobra.Command) *cobra.Command {
-	a := &admin{}
+// addSlowCommand adds `explain slow`, which uses the admin API instead of the Kafka protocol.
+func addSlowCommand(parent *cobra.Command) *cobra.Command {
+	a := &adminClient{}
 	var watch time.Duration
 	c := &cobra.Command{
-		Use: "slow", Short: "Where the time of writes goes on a node, and what would make them faster", Args: cobra.NoArgs,
-		Long: "Watches what the node at --address takes for which step of a write. It tells only its own machine.",
+		Use: "slow", Short: "Diagnose produce latency on a node and suggest remedies", Args: cobra.NoArgs,
+		Long: "Measure the latency of each produce stage on the node at --address. Run this command " +
+			"on the node's machine.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			format, err := cli.FormatOf(c)
 			if err != nil {
@@ -27,25 +28,25 @@ func withSlow(noun *cobra.Command) *cobra.Command {
 			}
 			ctx := cli.Interruptible(c)
 			var before, after timing.Snapshot
-			if err := a.ask(ctx, http.MethodGet, "/debug/stages", nil, &before); err != nil {
+			if err := a.requestJSON(ctx, http.MethodGet, "/debug/stages", nil, &before); err != nil {
 				return err
 			}
-			if err := pause(ctx, watch); err != nil {
-				return failure{err}
+			if err := sleepContext(ctx, watch); err != nil {
+				return runtimeError{err}
 			}
-			if err := a.ask(ctx, http.MethodGet, "/debug/stages", nil, &after); err != nil {
+			if err := a.requestJSON(ctx, http.MethodGet, "/debug/stages", nil, &after); err != nil {
 				return err
 			}
-			return slowness(a.shown(), after.Since(before), watch).Print(cli.NewPrinter(c, format))
+			return explainLatency(a.redactedURL(), after.Since(before), watch).Print(cli.NewPrinter(c, format))
 		},
 	}
-	a.flag(c)
-	c.Flags().DurationVar(&watch, "watch", 5*time.Second, "how long to watch")
-	noun.AddCommand(c)
-	return noun
+	a.addFlags(c)
+	c.Flags().DurationVar(&watch, "watch", 5*time.Second, "sampling duration")
+	parent.AddCommand(c)
+	return parent
 }
 
-func pause(ctx context.Context, d time.Duration) error {
+func sleepContext(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
 		return nil
@@ -54,52 +55,54 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// steps are where the time of a write may go, and what to do about each.
-var steps = []struct {
-	stage, why string
-	mend       []string
+// produceStages lists the stages of a produce request with the likely cause of high latency and its
+// remedies.
+var produceStages = []struct {
+	stage, cause string
+	remedies     []string
 }{
-	{"sync", "the disk takes long to make writes durable", []string{"troupe self-test --dir DATA.DIR   # on this machine", "give the node a faster disk, or one that it does not share"}},
-	{"wait", "writes wait for the disk, which is busy with those before them", []string{"troupe self-test --dir DATA.DIR   # on this machine", "move partitions to other nodes: troupe cluster status"}},
-	{"replicate", "the other nodes take longer than this one", []string{"troupe explain slow --address OTHER   # on each of them", "troupe self-test --brokers OTHERS   # what the network takes"}},
-	{"queue", "writes wait for a processor", []string{"give the node more processors, or move partitions to other nodes"}},
-	{"answer", "clients take their answers slowly, or the network does", []string{"troupe cluster connections   # who is there"}},
+	{"sync", "disk sync latency is high", []string{"troupe self-test --dir DATA.DIR   # on this machine", "use a faster or dedicated disk"}},
+	{"wait", "writes are queued because the disk is busy", []string{"troupe self-test --dir DATA.DIR   # on this machine", "move partitions to other nodes: troupe cluster status"}},
+	{"replicate", "replication to other nodes is slower than the local write", []string{"troupe explain slow --address OTHER   # on each other node", "troupe self-test --brokers OTHERS   # measure network latency"}},
+	{"queue", "writes are waiting for CPU", []string{"add CPUs, or move partitions to other nodes"}},
+	{"answer", "responses are delayed by slow clients or a slow network", []string{"troupe cluster connections   # list connected clients"}},
 }
 
-// quick is below what a write takes of which nobody says that it is slow.
-const quick = 10 * time.Millisecond
+// slowProduceThreshold is the p99 latency below which no bottleneck is reported.
+const slowProduceThreshold = 10 * time.Millisecond
 
-// slowness says where the time of writes went.
-func slowness(node string, r timing.Snapshot, watch time.Duration) *explain.Explanation {
+// explainLatency summarizes produce latency and identifies the stage with the highest p99.
+func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explain.Explanation {
 	e := &explain.Explanation{About: "the node at " + node, Findings: []explain.Cause{}}
 	all := r["request"]
 	if all.Count == 0 {
-		e.Is = fmt.Sprintf("was asked to write nothing in %s", watch)
+		e.Is = fmt.Sprintf("handled no produce requests in %s", watch)
 		return e
 	}
-	usual, worst := time.Duration(all.Quantile(0.5)), time.Duration(all.Quantile(0.99))
-	e.Is = fmt.Sprintf("answered %d writes in %s: half of them within %s, 99 of 100 within %s", all.Count, watch, short(usual), short(worst))
-	if worst < quick {
-		e.Is += ". That is not slow: look at the clients (linger.ms, max.in.flight.requests.per.connection)"
+	p50, p99 := time.Duration(all.Quantile(0.5)), time.Duration(all.Quantile(0.99))
+	e.Is = fmt.Sprintf("handled %d produce requests in %s: p50 %s, p99 %s", all.Count, watch, formatLatency(p50), formatLatency(p99))
+	if p99 < slowProduceThreshold {
+		e.Is += ". Broker latency is low; check the client settings (linger.ms, " +
+			"max.in.flight.requests.per.connection)"
 		return e
 	}
-	largest := 0
-	for i := range steps {
-		if r[steps[i].stage].Quantile(0.99) > r[steps[largest].stage].Quantile(0.99) {
-			largest = i
+	slowest := 0
+	for i := range produceStages {
+		if r[produceStages[i].stage].Quantile(0.99) > r[produceStages[slowest].stage].Quantile(0.99) {
+			slowest = i
 		}
 	}
 	var evidence []string
-	for _, s := range steps {
+	for _, s := range produceStages {
 		c := r[s.stage]
-		evidence = append(evidence, fmt.Sprintf("%-9s %8s at the median, %8s at the 99th of 100", s.stage, short(time.Duration(c.Quantile(0.5))), short(time.Duration(c.Quantile(0.99)))))
+		evidence = append(evidence, fmt.Sprintf("%-9s p50 %8s, p99 %8s", s.stage, formatLatency(time.Duration(c.Quantile(0.5))), formatLatency(time.Duration(c.Quantile(0.99)))))
 	}
-	e.Add(steps[largest].why, evidence, steps[largest].mend)
+	e.Add(produceStages[slowest].cause, evidence, produceStages[slowest].remedies)
 	return e
 }
 
-// short is a time in three digits.
-func short(d time.Duration) string {
+// formatLatency formats d with up to three significant digits.
+func formatLatency(d time.Duration) string {
 	digit := time.Microsecond
 	for d >= 1000*digit {
 		digit *= 10

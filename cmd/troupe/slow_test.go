@@ -24,7 +24,7 @@ func TestWhereTheTimeOfWritesGoes(t *testing.T) {
 		for stage, d := range c.took {
 			r[stage] = timing.Counts{Count: 1, Sum: uint64(d), Buckets: []timing.Bucket{{UpperBound: int64(d), Count: 1}}}
 		}
-		e := slowness("a", r, time.Second)
+		e := explainLatency("a", r, time.Second)
 		if !strings.Contains(e.Is, c.is) || (len(e.Findings) == 1) != (c.why != "") || c.why != "" && !strings.Contains(e.Findings[0].Cause, c.why) {
 			t.Errorf("%s: %+v", name, e)
 		}

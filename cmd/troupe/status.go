@@ -12,17 +12,17 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/health"
 )
 
-// printStatus prints a cluster's health on one screen.
+// printStatus prints a summary of cluster health.
 func printStatus(out io.Writer, c health.Cluster) {
-	judgement := "healthy"
+	state := "healthy"
 	if !c.Healthy {
-		judgement = "NOT healthy"
+		state = "NOT healthy"
 	}
-	leader := "none known"
+	leader := "unknown"
 	if c.MetaLeader >= 0 {
 		leader = fmt.Sprintf("node %d", c.MetaLeader)
 	}
-	fmt.Fprintf(out, "cluster %s: %s; metadata led by %s", c.ClusterID, judgement, leader)
+	fmt.Fprintf(out, "cluster %s: %s; metadata leader: %s", c.ClusterID, state, leader)
 	for _, name := range slices.Sorted(maps.Keys(c.Features)) {
 		fmt.Fprintf(out, "; %s %d", name, c.Features[name])
 	}
@@ -30,32 +30,33 @@ func printStatus(out io.Writer, c health.Cluster) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tUP\tSTATE\tVERSION\tRACK\tKAFKA\tMETADATA\tLEADERS\tPREFERRED\tREPLICAS\tDISK\tFREE")
 	for _, n := range c.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.ID, choose(n.Up, "yes", "NO"), n.State, n.Version, choose(n.Rack == "", "-", n.Rack),
-			n.Kafka, choose(n.MetadataVoter, "votes", "follows"), n.Leaders, n.Prefers, n.Replicas, mebibytes(n.DiskUsed), mebibytes(n.DiskFree))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Version, ifElse(n.Rack == "", "-", n.Rack),
+			n.Kafka, ifElse(n.MetadataVoter, "voter", "learner"), n.Leaders, n.Prefers, n.Replicas, formatMiB(n.DiskUsed), formatMiB(n.DiskFree))
 	}
 	w.Flush()
 	p := c.Partitions
 	fmt.Fprintf(out, "\npartitions: %d; leaderless %d, under-replicated %d, moving %d; replicas quarantined %d, lagging %d, read-only %d\n",
 		p.Total, p.Leaderless, p.UnderReplicated, p.Moving, p.Quarantined, p.Lagging, p.Readers)
 	for _, r := range c.Recoveries {
-		fmt.Fprintf(out, "recovered by an operator on %s without nodes %v: %d shards went on without their majority, of %d partitions nothing was left\n",
+		fmt.Fprintf(out, "forced recovery on %s without nodes %v: %d Raft groups recovered without quorum, %d "+
+			"partitions unrecoverable\n",
 			time.UnixMilli(r.At).UTC().Format(time.DateTime), r.Lost, len(r.RaftGroups), len(r.Gone))
 	}
 	if len(c.Problems) == 0 {
 		return
 	}
 	fmt.Fprintln(out)
-	fmt.Fprintln(w, "WHAT\tNODE\tPARTITION\tREPLICA\tFOR\tREASON")
+	fmt.Fprintln(w, "PROBLEM\tNODE\tPARTITION\tREPLICA\tDURATION\tREASON")
 	for _, x := range c.Causes() {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s%s\n", x.Kind, choose(x.Node < 0, "-", fmt.Sprint(x.Node)), choose(x.Partition == "", "-", x.Partition),
-			choose(x.Replica == 0, "-", fmt.Sprint(x.Replica)), choose(x.MS == 0, "-", (time.Duration(x.MS)*time.Millisecond).Round(time.Second).String()), x.Reason, effects(x))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s%s\n", x.Kind, ifElse(x.Node < 0, "-", fmt.Sprint(x.Node)), ifElse(x.Partition == "", "-", x.Partition),
+			ifElse(x.Replica == 0, "-", fmt.Sprint(x.Replica)), ifElse(x.MS == 0, "-", (time.Duration(x.MS)*time.Millisecond).Round(time.Second).String()), x.Reason, summarizeEffects(x))
 	}
 	w.Flush()
 }
 
-// effects counts what is there because of something else: a node that is down has all its
-// partitions miss a replica.
-func effects(cause health.Cause) string {
+// summarizeEffects counts the problems that result from cause, such as the partitions that are
+// under-replicated because a node is down.
+func summarizeEffects(cause health.Cause) string {
 	count := map[string]int{}
 	for _, x := range cause.Effects {
 		count[string(x.Kind)]++
@@ -67,17 +68,17 @@ func effects(cause health.Cause) string {
 	for _, kind := range slices.Sorted(maps.Keys(count)) {
 		parts = append(parts, fmt.Sprintf("%s %d", kind, count[kind]))
 	}
-	return "; because of it: " + strings.Join(parts, ", ") + " (--format json names them)"
+	return "; resulting problems: " + strings.Join(parts, ", ") + " (use --format json for details)"
 }
 
-func choose(condition bool, yes, no string) string {
+func ifElse(condition bool, yes, no string) string {
 	if condition {
 		return yes
 	}
 	return no
 }
 
-func mebibytes(n int64) string {
+func formatMiB(n int64) string {
 	if n <= 0 {
 		return "-"
 	}

@@ -14,7 +14,7 @@ import (
 // makesTLS runs 'troupe tls' in a directory.
 func makesTLS(t *testing.T, dir string, args ...string) (string, error) {
 	t.Helper()
-	c := root()
+	c := rootCommand()
 	var out bytes.Buffer
 	c.SetOut(&out)
 	c.SetArgs(append([]string{"tls", "--dir", dir}, args...))
@@ -35,7 +35,7 @@ func mustTLS(t *testing.T, dir string, args ...string) string {
 func identity(t *testing.T, dir, node string) (*certs.Identity, certs.Member) {
 	t.Helper()
 	at := func(name string) string { return filepath.Join(dir, name) }
-	s, err := peerIdentity(config.PeerTLS{Certificate: at(node+".crt") + "," + at(node+".key"), CAFile: at(authorityFile)}, 3)
+	s, err := loadPeerIdentity(config.PeerTLS{Certificate: at(node+".crt") + "," + at(node+".key"), CAFile: at(caCertFile)}, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,8 +114,8 @@ func TestANodeKeepsACertificateThatItsPeersTake(t *testing.T) {
 			}
 		}
 	}
-	give(dir, "node-1", authorityFile)
-	source, err := peerIdentity(config.PeerTLS{Certificate: pair, CAFile: authority}, 1)
+	give(dir, "node-1", caCertFile)
+	source, err := loadPeerIdentity(config.PeerTLS{Certificate: pair, CAFile: authority}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,16 +126,16 @@ func TestANodeKeepsACertificateThatItsPeersTake(t *testing.T) {
 			t.Errorf("%v, want %q", err, why)
 		}
 	}
-	give(dir, "node-2", authorityFile)
+	give(dir, "node-2", caCertFile)
 	refuses("of node 2, and this is node 1")
-	give(there, "node-1", authorityFile)
+	give(there, "node-1", caCertFile)
 	refuses(`of the cluster "bills"`)
 	mustTLS(t, dir, "renew-authority")
 	mustTLS(t, dir, "forget-old-authority")
-	give(dir, "node-1", authorityFile)
+	give(dir, "node-1", caCertFile)
 	refuses("unknown authority")
 	mustTLS(t, dir, "node", "1")
-	give(dir, "node-1", authorityFile)
+	give(dir, "node-1", caCertFile)
 	if changed, err := source.Look(); !changed || err != nil {
 		t.Errorf("its own is not taken: %t, %v", changed, err)
 	}

@@ -20,8 +20,8 @@ import (
 // withReplicas gives the client's topic commands what Kafka's protocol has no words for, and only a
 // node's admin endpoint tells: read-only replicas, and how far each replica is behind.
 func withReplicas(topic *cobra.Command) *cobra.Command {
-	a := &admin{}
-	a.flag(topic)
+	a := &adminClient{}
+	a.addFlags(topic)
 	topic.Long = `Lists, makes, changes and deletes topics.
 
 Read-only replicas hold the log and serve consumers in their rack. They never vote and never delay a write. They are asked for at a
@@ -80,13 +80,13 @@ func given(c *cobra.Command, flags []string) string {
 	return strings.Join(all, " and ")
 }
 
-func describeTopicCommand(a *admin) *cobra.Command {
+func describeTopicCommand(a *adminClient) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "describe TOPIC", Short: "Every replica of a topic, readers among them, and how far it is behind", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			var raw json.RawMessage
-			if err := a.ask(c.Context(), http.MethodGet, "/admin/topic", url.Values{"topic": {args[0]}}, &raw); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/topic", url.Values{"topic": {args[0]}}, &raw); err != nil {
 				return err
 			}
 			if f := c.Flag("format"); asJSON || f != nil && f.Value.String() == "json" {
@@ -95,13 +95,13 @@ func describeTopicCommand(a *admin) *cobra.Command {
 			}
 			var all []node.ReplicaStatus
 			if err := json.Unmarshal(raw, &all); err != nil {
-				return failure{err}
+				return runtimeError{err}
 			}
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintln(w, "PARTITION\tNODE\tROLE\tUP\tIN SYNC\tLAG\tBEHIND")
 			for _, r := range all {
-				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n", r.Partition, r.Node, r.Role, choose(r.Pending, " (coming)", ""), choose(r.Up, "yes", "NO"),
-					choose(r.InSync, "yes", "NO"), choose(r.Lag < 0, "unknown", strconv.FormatInt(r.Lag, 10)), r.BehindMS)
+				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n", r.Partition, r.Node, r.Role, ifElse(r.Pending, " (coming)", ""), ifElse(r.Up, "yes", "NO"),
+					ifElse(r.InSync, "yes", "NO"), ifElse(r.Lag < 0, "unknown", strconv.FormatInt(r.Lag, 10)), r.BehindMS)
 			}
 			return w.Flush()
 		},
@@ -110,7 +110,7 @@ func describeTopicCommand(a *admin) *cobra.Command {
 	return c
 }
 
-func alterTopicCommand(a *admin) *cobra.Command {
+func alterTopicCommand(a *adminClient) *cobra.Command {
 	readers := -1
 	c := &cobra.Command{
 		Use: "alter TOPIC --read-replicas N", Short: "Give every partition of a topic N read-only replicas", Args: cobra.ExactArgs(1),
@@ -120,7 +120,7 @@ func alterTopicCommand(a *admin) *cobra.Command {
 				return errors.New("say how many: --read-replicas 0 takes them away")
 			}
 			q := url.Values{"topic": {args[0]}, "count": {strconv.Itoa(readers)}}
-			if err := a.ask(c.Context(), http.MethodPost, "/admin/read-replicas", q, &struct{}{}); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/read-replicas", q, &struct{}{}); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "every partition of %s gets %d read-only replicas; troupe topic describe %s shows how far they are\n", args[0], readers, args[0])
@@ -131,12 +131,12 @@ func alterTopicCommand(a *admin) *cobra.Command {
 	return c
 }
 
-func promoteCommand(a *admin) *cobra.Command {
+func promoteCommand(a *adminClient) *cobra.Command {
 	return &cobra.Command{
 		Use: "promote TOPIC PARTITION NODE", Short: "Have a read-only replica vote, besides those that do", Args: cobra.ExactArgs(3),
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"topic": {args[0]}, "partition": {args[1]}, "node": {args[2]}}
-			if err := a.ask(c.Context(), http.MethodPost, "/admin/promote", q, &struct{}{}); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/promote", q, &struct{}{}); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "the replica of %s-%s on node %s votes once it has the whole log\n", args[0], args[1], args[2])

@@ -77,7 +77,7 @@ func (n Node) ServerArgs() []string {
 		args = append(args, "--as-version="+n.Release)
 	}
 	for _, id := range n.BlockedPeers {
-		args = append(args, fmt.Sprintf("--cut-from=%d", id))
+		args = append(args, fmt.Sprintf("--blocked-peer=%d", id))
 	}
 	if n.Memory > 0 {
 		args = append(args, fmt.Sprintf("--memory=%d", n.Memory))

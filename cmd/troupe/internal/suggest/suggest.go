@@ -1,11 +1,11 @@
-// Package suggest knows what commands of other tools are called here, for who types one.
+// Package suggest maps the commands of other Kafka tools to Troupe commands for use in error hints.
 package suggest
 
 import "strings"
 
-// Names are commands of Kafka and rpk with ours, by what is typed after troupe. The page
-// docs/operate/from-kafka.md has them with their flags.
-var Names = map[string]string{
+// Equivalents maps Kafka scripts and rpk commands to Troupe commands. The migration guide also
+// lists their flags.
+var Equivalents = map[string]string{
 	"kafka-avro-console-consumer":        "consume --registry",
 	"kafka-avro-console-producer":        "produce --registry",
 	"kafka-broker-api-versions":          "broker apis",
@@ -63,22 +63,24 @@ var Names = map[string]string{
 	"topic produce":                          "produce",
 }
 
-// Otherwise are Kafka's scripts that have no command here and are of no use with a node, and why.
-var Otherwise = map[string]string{
-	"kafka-jmx":                  "a node has no JVM: its metrics are at /metrics of metrics.listen",
-	"kafka-metadata-shell":       "a node has none of Kafka's files: `troupe topic describe`, `config describe`, `acl list` and `broker list` ask a running cluster",
-	"kafka-replica-verification": "Raft keeps replicas equal: /debug/replica of each node's metrics.listen has a digest to compare",
-	"kafka-server-stop":          "SIGTERM stops a node, which hands over what it leads",
-	"kafka-storage":              "nothing has to be formatted: `troupe server` makes its data directory",
+// Inapplicable maps Kafka scripts that do not apply to Troupe to an explanation.
+var Inapplicable = map[string]string{
+	"kafka-jmx": "Troupe has no JVM; scrape /metrics at the metrics.listen address",
+	"kafka-metadata-shell": "Troupe does not use Kafka's metadata files; query a running cluster with `troupe " +
+		"topic describe`, `config describe`, `acl list` or `broker list`",
+	"kafka-replica-verification": "Raft keeps replicas consistent; to verify, compare the /debug/replica digests at " +
+		"each node's metrics.listen address",
+	"kafka-server-stop": "send SIGTERM to transfer leadership and stop a node",
+	"kafka-storage":     "storage does not need formatting; `troupe server` creates its data directory",
 }
 
-// Own is how a command of another tool is named here, by the words of a command line; "" if
-// none is known.
-func Own(words []string) string {
+// FindEquivalent returns the Troupe command for the longest known prefix of words, or "" if no
+// prefix matches. words must not be empty.
+func FindEquivalent(words []string) string {
 	words = append([]string{strings.TrimSuffix(words[0], ".sh")}, words[1:]...)
 	for n := min(len(words), 3); n > 0; n-- {
-		if own := Names[strings.Join(words[:n], " ")]; own != "" {
-			return own
+		if equivalent := Equivalents[strings.Join(words[:n], " ")]; equivalent != "" {
+			return equivalent
 		}
 	}
 	return ""
