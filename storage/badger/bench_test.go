@@ -17,9 +17,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// BenchmarkWrite writes groups to a store and, to compare, appends the same bytes to a file with
-// fdatasync: the limit of the disk. It reports what the device wrote for each byte (all processes'
-// writes count, so run it alone) and the slowest groups.
+// BenchmarkWrite compares group commits with the disk's limit: a file append with fdatasync. It
+// reports latency and write amplification. Run it alone, because device writes include all
+// processes.
 func BenchmarkWrite(b *testing.B) {
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20} {
 		name := fmt.Sprintf("%dKiB", size>>10)
@@ -38,11 +38,11 @@ const (
 
 func benchStore(b *testing.B, size int, advise Advise, prefill bool) {
 	dir := b.TempDir()
-	measure(b, dir, size, storeGroups(b, dir, size, advise, prefill))
+	measureWrites(b, dir, size, newStoreWriter(b, dir, size, advise, prefill))
 }
 
-// storeGroups returns what writes a group of that size to a store.
-func storeGroups(b *testing.B, dir string, size int, advise Advise, prefill bool) func() {
+// newStoreWriter returns a function that commits size bytes to a store.
+func newStoreWriter(b *testing.B, dir string, size int, advise Advise, prefill bool) func() {
 	s, err := Open(Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { b.Fatal(err) }, Advise: advise})
 	if err != nil {
 		b.Fatal(err)
@@ -54,7 +54,7 @@ func storeGroups(b *testing.B, dir string, size int, advise Advise, prefill bool
 	logs := make([]*retained, benchReplicas)
 	for i := range logs {
 		logs[i] = newRetained(storage.ReplicaID(i+1), 1<<40, min(size, benchEntry))
-		fill(logs[i].data, uint64(i))
+		fillRandom(logs[i].data, uint64(i))
 	}
 	n := 0
 	return func() {
@@ -70,11 +70,11 @@ func storeGroups(b *testing.B, dir string, size int, advise Advise, prefill bool
 
 func benchFile(b *testing.B, size int, preallocated bool) {
 	dir := b.TempDir()
-	measure(b, dir, size, fileGroups(b, dir, size, preallocated))
+	measureWrites(b, dir, size, newFileWriter(b, dir, size, preallocated))
 }
 
-// fileGroups returns what appends so many bytes to a file and syncs it.
-func fileGroups(b *testing.B, dir string, size int, preallocated bool) func() {
+// newFileWriter returns a function that appends size bytes to a file and syncs it.
+func newFileWriter(b *testing.B, dir string, size int, preallocated bool) func() {
 	f, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		b.Fatal(err)
@@ -86,7 +86,7 @@ func fileGroups(b *testing.B, dir string, size int, preallocated bool) func() {
 		}
 	}
 	data := make([]byte, size)
-	fill(data, 1)
+	fillRandom(data, 1)
 	return func() {
 		if _, err := f.Write(data); err != nil {
 			b.Fatal(err)
@@ -97,31 +97,30 @@ func fileGroups(b *testing.B, dir string, size int, preallocated bool) func() {
 	}
 }
 
-// BenchmarkShare writes groups of 1 MiB to a store as it comes and appends as much to a file with
-// fdatasync, some of the one and some of the other in turn, so that both have the same minute, and
-// reports the store's share of the file's speed. The goal is 60 %.
+// BenchmarkShare reports the throughput of 1 MiB group commits as a percentage of file appends with
+// fdatasync. The two alternate so that disk conditions are equal. The target is 60%.
 func BenchmarkShare(b *testing.B) {
-	const size, inTurn = 1 << 20, 16
-	store, file := storeGroups(b, b.TempDir(), size, AdviseDefault, true), fileGroups(b, b.TempDir(), size, false)
+	const size, perRound = 1 << 20, 16
+	store, file := newStoreWriter(b, b.TempDir(), size, AdviseDefault, true), newFileWriter(b, b.TempDir(), size, false)
 	var took [2]time.Duration
-	b.SetBytes(2 * inTurn * size)
+	b.SetBytes(2 * perRound * size)
 	for b.Loop() {
 		for i, group := range []func(){file, store} {
 			begin := time.Now()
-			for range inTurn {
+			for range perRound {
 				group()
 			}
 			took[i] += time.Since(begin)
 		}
 	}
-	mib := float64(b.N * inTurn)
+	mib := float64(b.N * perRound)
 	b.ReportMetric(mib/took[0].Seconds(), "file-MiB/s")
 	b.ReportMetric(mib/took[1].Seconds(), "store-MiB/s")
 	b.ReportMetric(100*took[0].Seconds()/took[1].Seconds(), "share-%")
 }
 
-// fill makes data that does not compress.
-func fill(b []byte, seed uint64) {
+// fillRandom fills b with deterministic incompressible data.
+func fillRandom(b []byte, seed uint64) {
 	x := seed*0x9E3779B97F4A7C15 | 1
 	for i := range b {
 		x ^= x << 13
@@ -131,18 +130,18 @@ func fill(b []byte, seed uint64) {
 	}
 }
 
-// measure runs b.N groups and reports throughput, latencies and device writes.
-func measure(b *testing.B, dir string, size int, group func()) {
+// measureWrites runs b.N groups and reports throughput, latencies and device writes.
+func measureWrites(b *testing.B, dir string, size int, group func()) {
 	var took []time.Duration
 	b.SetBytes(int64(size))
 	before, known := deviceWrites(dir)
-	used := processorTime(b)
+	used := cpuTime(b)
 	for b.Loop() {
 		begin := time.Now()
 		group()
 		took = append(took, time.Since(begin))
 	}
-	b.ReportMetric((processorTime(b)-used).Seconds()/float64(len(took)*size)*(1<<30), "cpu-s/GiB")
+	b.ReportMetric((cpuTime(b)-used).Seconds()/float64(len(took)*size)*(1<<30), "cpu-s/GiB")
 	slices.Sort(took)
 	b.ReportMetric(took[len(took)/2].Seconds()*1000, "p50-ms")
 	b.ReportMetric(took[len(took)*99/100].Seconds()*1000, "p99-ms")
@@ -151,8 +150,8 @@ func measure(b *testing.B, dir string, size int, group func()) {
 	}
 }
 
-// processorTime is what this process has used.
-func processorTime(b *testing.B) time.Duration {
+// cpuTime returns the user and system CPU time of this process.
+func cpuTime(b *testing.B) time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
 		b.Fatal(err)

@@ -86,9 +86,9 @@ func readCheckpoint(txn *badger.Txn, h replicaRecord) (*storage.Checkpoint, erro
 	}
 	var body []byte
 	for i := range h.chunks {
-		value, err := get(txn, chunkKey(h.State.Replica, i))
+		value, err := getValue(txn, chunkKey(h.State.Replica, i))
 		if err != nil {
-			return nil, corrupt(err)
+			return nil, notFoundAsCorrupt(err)
 		}
 		chunk, err := unsealValue(value)
 		if err != nil {

@@ -15,11 +15,11 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
-// smallLog writes a thousand entries of 4 KiB, with as many of another replica between them, and
-// fills their file. It returns the log and the file.
-func smallLog(t testing.TB, s *Store) (*retained, string) {
+// writeSmallEntries interleaves 1,000 entries of 4 KiB for each of two replicas, then fills the
+// value log file. It returns the first log and the file path.
+func writeSmallEntries(t testing.TB, s *Store) (*retained, string) {
 	l, other := newRetained(1, 1<<40, 4<<10), newRetained(2, 1<<40, 4<<10)
-	fill(l.data, 1)
+	fillRandom(l.data, 1)
 	for range 100 {
 		written(t, s, l.next(10), other.next(10))
 	}
@@ -30,11 +30,11 @@ func smallLog(t testing.TB, s *Store) (*retained, string) {
 	return l, first
 }
 
-// forget drops a file from the kernel's cache.
-func forget(path string) error {
+// evictFile drops a file from the page cache.
+func evictFile(path string) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(path, &fs); err != nil || fs.Type == unix.TMPFS_MAGIC {
-		return fmt.Errorf("its file system is nothing but a cache (%v)", err)
+		return fmt.Errorf("cannot evict pages: file system is tmpfs or statfs failed (%v)", err)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -44,11 +44,11 @@ func forget(path string) error {
 	return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 }
 
-// cached is how many pages of the first 16 MiB of a file are in the kernel's cache.
-func cached(t *testing.T, path string) int { return cachedOf(t, path, 0, 16<<20) }
+// cachedPages returns the number of resident pages in the first 16 MiB of a file.
+func cachedPages(t *testing.T, path string) int { return cachedPagesInRange(t, path, 0, 16<<20) }
 
-// cachedOf is how many of the pages are in which a part of a file lies.
-func cachedOf(t *testing.T, path string, offset int64, bytes int) (n int) {
+// cachedPagesInRange returns the number of resident pages in a byte range of a file.
+func cachedPagesInRange(t *testing.T, path string, offset int64, bytes int) (n int) {
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -63,45 +63,45 @@ func cachedOf(t *testing.T, path string, offset int64, bytes int) (n int) {
 	if _, _, err := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&pages[0]))); err != 0 {
 		t.Fatal(err)
 	}
-	for _, there := range pages {
-		n += int(there & 1)
+	for _, resident := range pages {
+		n += int(resident & 1)
 	}
 	return n
 }
 
-// A page that is on disk only stops a processor with all that it has to do if it is read through a
-// map. So entries that are read so are in memory before.
+// A major page fault blocks a Go scheduler P and its goroutines, so entries must be resident before
+// they are read through a memory map.
 func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
 	s := opened(t, t.TempDir())
 	defer closed(t, s)
-	l, path := smallLog(t, s)
+	l, path := writeSmallEntries(t, s)
 	files.EmptyMaps(s.db)
-	if err := forget(path); err != nil {
+	if err := evictFile(path); err != nil {
 		t.Fatal(err)
 	}
-	if n := cached(t, path); n > 100 {
-		t.Fatalf("%d pages of a file are in memory that was forgotten", n)
+	if n := cachedPages(t, path); n > 100 {
+		t.Fatalf("%d pages resident after eviction, want at most 100", n)
 	}
-	err := s.read(1, func(txn *badger.Txn, h replicaRecord) error {
-		r := &entryReads{txn: txn, state: h.State, log: files.NewLog(s.options.Dir), maps: files.NewMaps(s.db, new(files.Doubt))}
+	err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
+		r := &entryReader{txn: txn, state: h.State, log: files.NewLog(s.options.Dir), maps: files.NewMaps(s.db, new(files.Doubt))}
 		defer r.log.Close()
-		found, err := r.locate(11, 1011, 1<<30)
+		found, err := r.locateRange(11, 1011, 1<<30)
 		if len(found) != 1000 {
-			t.Errorf("%d entries are found", len(found))
+			t.Errorf("located %d entries, want 1000", len(found))
 		}
 		return err
 	})
-	if n := cached(t, path); err != nil || n < 1000 {
-		t.Errorf("%d pages are in memory when 1000 are about to be read: %v", n, err)
+	if n := cachedPages(t, path); err != nil || n < 1000 {
+		t.Errorf("%d pages resident before the read, want at least 1000: %v", n, err)
 	}
 	if entries, err := s.Entries(1, 11, 1011, 1<<30); err != nil || len(entries) != 1000 || !same(entries, l.data) {
 		t.Errorf("%d entries, %v", len(entries), err)
 	}
 }
 
-// The newest entries of a thousand logs lie all over the value log. Read through a map, each would
-// bring what lies around it: a store would read most of what it holds when it is opened.
-func TestOpeningReadsNoMoreThanTheNewestEntries(t *testing.T) {
+// Log tails are scattered across the value log. With page fault readahead around each, Open would
+// read most of the store.
+func TestOpenReadsOnlyLogTails(t *testing.T) {
 	dir := t.TempDir()
 	s := opened(t, dir)
 	first, between := files.Newest(dir, "*.vlog"), newRetained(1, 1<<40, 120<<10)
@@ -112,27 +112,27 @@ func TestOpeningReadsNoMoreThanTheNewestEntries(t *testing.T) {
 		written(t, s, rest.next(4))
 	}
 	closed(t, s)
-	if err := forget(first); err != nil {
+	if err := evictFile(first); err != nil {
 		t.Fatal(err)
 	}
 	s = opened(t, dir)
 	defer closed(t, s)
-	if n := cached(t, first); len(s.SuspectReplicas()) > 0 || n > 3000 {
-		t.Errorf("%d of 4096 pages were read, where some 300 hold newest entries; suspect are %v", n, s.SuspectReplicas())
+	if n := cachedPages(t, first); len(s.SuspectReplicas()) > 0 || n > 3000 {
+		t.Errorf("read %d of 4096 pages, but the tails occupy about 300; suspect replicas: %v", n, s.SuspectReplicas())
 	}
 }
 
-// cachedShare is which part of the pages of large entries [lo, hi) is in the kernel's cache.
-func cachedShare(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) float64 {
-	there, all := 0, 0
-	err := s.read(r, func(txn *badger.Txn, _ replicaRecord) error {
+// cachedFraction returns the resident fraction of the pages of large entries [lo, hi).
+func cachedFraction(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) float64 {
+	resident, all := 0, 0
+	err := s.readReplica(r, func(txn *badger.Txn, _ replicaRecord) error {
 		for i := lo; i < hi; i++ {
 			item, err := txn.Get(entryKey(r, 0, i))
 			if err != nil {
 				return err
 			}
 			p, _ := compat.ValuePointerOf(item)
-			there += cachedOf(t, filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", p.File)), int64(p.Offset), int(p.Length))
+			resident += cachedPagesInRange(t, filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", p.File)), int64(p.Offset), int(p.Length))
 			all += int(p.Offset&4095+p.Length+4095) >> 12
 		}
 		return nil
@@ -140,32 +140,32 @@ func cachedShare(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) flo
 	if err != nil {
 		t.Fatal(err)
 	}
-	return float64(there) / float64(all)
+	return float64(resident) / float64(all)
 }
 
-// What followers write leaves the kernel's cache, but for the newest; what a leader writes in the
-// same transactions stays, and all can be read.
-func TestColdEntriesLeaveTheCache(t *testing.T) {
+// All but the newest follower entries are evicted. Leader entries in the same transactions remain
+// cached, and all entries remain readable.
+func TestColdEntriesEvictedFromPageCache(t *testing.T) {
 	s := opened(t, t.TempDir())
 	defer closed(t, s)
 	const size, each = 100_001, 3
-	led, followed, other := newRetained(1, 1<<40, size), newRetained(2, 1<<40, size), newRetained(4, 1<<40, size)
-	fill(led.data, 1)
-	fill(followed.data, 2)
+	leader, follower, other := newRetained(1, 1<<40, size), newRetained(2, 1<<40, size), newRetained(4, 1<<40, size)
+	fillRandom(leader.data, 1)
+	fillRandom(follower.data, 2)
 	const early, writes = 20, 20 + files.ColdBytes/(2*each*size) + 5
 	for range writes {
-		written(t, s, followed.next(each), led.next(each), other.next(each))
+		written(t, s, follower.next(each), leader.next(each), other.next(each))
 	}
-	if share := cachedShare(t, s, 2, 11, 11+early*each); share > 0.1 {
-		t.Errorf("%.2f of a follower's old entries are cached", share)
+	if fraction := cachedFraction(t, s, 2, 11, 11+early*each); fraction > 0.1 {
+		t.Errorf("%.2f of a follower's old entries are cached", fraction)
 	}
-	if share := cachedShare(t, s, 1, 11, 11+early*each); share < 0.9 {
-		t.Errorf("only %.2f of a leader's entries are cached", share)
+	if fraction := cachedFraction(t, s, 1, 11, 11+early*each); fraction < 0.9 {
+		t.Errorf("only %.2f of a leader's entries are cached", fraction)
 	}
-	if share := cachedShare(t, s, 2, 11+(writes-early)*each, 11+writes*each); share < 0.9 {
-		t.Errorf("only %.2f of a follower's newest entries are cached", share)
+	if fraction := cachedFraction(t, s, 2, 11+(writes-early)*each, 11+writes*each); fraction < 0.9 {
+		t.Errorf("only %.2f of a follower's newest entries are cached", fraction)
 	}
-	for _, l := range []*retained{led, followed} {
+	for _, l := range []*retained{leader, follower} {
 		if got, err := s.Entries(l.state.Replica, 11, 11+writes*each, 1<<30); err != nil || len(got) != writes*each || !same(got, l.data) {
 			t.Errorf("replica %d has %d entries, %v", l.state.Replica, len(got), err)
 		}
@@ -179,9 +179,9 @@ func BenchmarkHotEntries(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer s.Close()
-	smallLog(b, s)
+	writeSmallEntries(b, s)
 	b.SetBytes(1000 * 4 << 10)
-	used := processorTime(b)
+	used := cpuTime(b)
 	for b.Loop() {
 		for i := uint64(11); i < 1011; i += 250 {
 			if _, err := s.Entries(1, i, i+250, 1<<20); err != nil {
@@ -189,5 +189,5 @@ func BenchmarkHotEntries(b *testing.B) {
 			}
 		}
 	}
-	b.ReportMetric((processorTime(b)-used).Seconds()/float64(b.N*1000*4<<10)*(1<<30), "cpu-s/GiB")
+	b.ReportMetric((cpuTime(b)-used).Seconds()/float64(b.N*1000*4<<10)*(1<<30), "cpu-s/GiB")
 }

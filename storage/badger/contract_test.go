@@ -11,17 +11,17 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(crashDir); dir != "" {
+	if dir := os.Getenv(crashDirEnv); dir != "" {
 		writeUntilKilled(dir)
 	}
 	flag.Parse()
 	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {
-		f.Value.Set("20") // each opens a Badger, several times
+		f.Value.Set("20") // each check opens Badger several times
 	}
 	os.Exit(m.Run())
 }
 
-// testOptions are those of small files, with a Fatal that fails the test.
+// testOptions returns options with small files and a Fatal handler that fails the test.
 func testOptions(t testing.TB, dir string) Options {
 	return Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal: %v", err) }, ValueLogBytes: minValueLogBytes}
 }

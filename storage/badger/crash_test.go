@@ -18,12 +18,12 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// crashDir tells the test binary that it is the child of TestKill, and where to write.
-const crashDir = "TROUPE_STORAGE_CRASH_DIR"
+// crashDirEnv runs the test binary as TestKill's child process and specifies its store directory.
+const crashDirEnv = "TROUPE_STORAGE_CRASH_DIR"
 
 const crashReplicas = 4
 
-// crashEntry is what every log of the child holds at an index.
+// crashEntry returns the deterministic entry that the child writes at index.
 func crashEntry(r storage.ReplicaID, index uint64) *raftpb.Entry {
 	size := 8 + int(index*uint64(r)*7919%9000)
 	data := make([]byte, size)
@@ -33,8 +33,8 @@ func crashEntry(r storage.ReplicaID, index uint64) *raftpb.Entry {
 	return &raftpb.Entry{Index: new(index), Term: new(uint64(5)), Type: raftpb.EntryNormal.Enum(), Data: data}
 }
 
-// writeUntilKilled appends to all replicas, one group after the other, and prints after each what
-// is acknowledged: the index that all logs have reached.
+// writeUntilKilled appends to all replicas in a loop and prints the last acknowledged index after
+// each write.
 func writeUntilKilled(dir string) {
 	s, err := Open(Options{Dir: dir, Logger: slog.Default(), Fatal: func(err error) { panic(err) }, ValueLogBytes: minValueLogBytes})
 	if err != nil {
@@ -42,12 +42,12 @@ func writeUntilKilled(dir string) {
 		os.Exit(1)
 	}
 	states := make([]storage.State, crashReplicas)
-	held, _ := s.Replicas()
+	stored, _ := s.Replicas()
 	for i := range states {
 		p := storage.Position{Index: 10, Term: 5}
 		states[i] = storage.State{RaftGroup: 1, Replica: storage.ReplicaID(i + 1), Start: p, Last: p}
-		if len(held) == crashReplicas {
-			states[i] = held[i]
+		if len(stored) == crashReplicas {
+			states[i] = stored[i]
 		}
 	}
 	for {
@@ -60,34 +60,34 @@ func writeUntilKilled(dir string) {
 			fmt.Println("write:", err)
 			os.Exit(1)
 		}
-		fmt.Println(index + crashRun)
+		fmt.Println(index + crashEntriesPerWrite)
 	}
 }
 
-const crashRun = 3 // entries of each replica in a group
+const crashEntriesPerWrite = 3 // per replica
 
 func crashAppend(state *storage.State) storage.Append {
 	a := storage.Append{}
-	for range crashRun {
+	for range crashEntriesPerWrite {
 		state.Last.Index++
 		a.Entries = append(a.Entries, crashEntry(state.Replica, state.Last.Index))
 	}
-	if state.Last.Index > 400 { // and trim, so that keys are deleted, too
+	if state.Last.Index > 400 { // also trim, to exercise key deletion
 		state.Start = storage.Position{Index: state.Last.Index - 300, Term: 5}
 	}
 	a.State = *state
-	at := storage.Position{Index: state.Last.Index - crashRun, Term: 5}
+	at := storage.Position{Index: state.Last.Index - crashEntriesPerWrite, Term: 5}
 	a.Checkpoint = &storage.Checkpoint{Position: at, Conf: &raftpb.ConfState{Voters: []uint64{1}}}
 	return a
 }
 
-// TestKill kills a process that writes, again and again on the same directory, and expects all that
-// it acknowledged.
+// TestKill repeatedly kills a writer process on one directory and verifies that all acknowledged
+// writes survive.
 func TestKill(t *testing.T) {
 	dir := t.TempDir()
 	acked := uint64(10)
 	for round := range 4 {
-		acked = max(acked, killed(t, dir, time.Duration(100+rand.IntN(300))*time.Millisecond))
+		acked = max(acked, runAndKillWriter(t, dir, time.Duration(100+rand.IntN(300))*time.Millisecond))
 		s, err := Open(testOptions(t, dir))
 		if err != nil {
 			t.Fatalf("round %d: open: %v", round, err)
@@ -102,15 +102,15 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// leastGroups is how many groups are acknowledged at least before a child that writes is killed.
-const leastGroups = 12
+// minAckedWrites is the minimum number of acknowledged writes before the child is killed.
+const minAckedWrites = 12
 
-// killed runs the child for a while from its first acknowledgement, kills it, and returns the last
-// index it acknowledged.
-func killed(t *testing.T, dir string, after time.Duration) (acked uint64) {
+// runAndKillWriter starts the child, kills it the given delay after minAckedWrites, and returns the
+// last acknowledged index.
+func runAndKillWriter(t *testing.T, dir string, after time.Duration) (acked uint64) {
 	t.Helper()
 	child := exec.Command(os.Args[0])
-	child.Env = append(os.Environ(), crashDir+"="+dir)
+	child.Env = append(os.Environ(), crashDirEnv+"="+dir)
 	child.Stderr = os.Stderr
 	out, err := child.StdoutPipe()
 	if err != nil {
@@ -121,19 +121,19 @@ func killed(t *testing.T, dir string, after time.Duration) (acked uint64) {
 	}
 	groups := 0
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if groups++; groups == leastGroups {
+		if groups++; groups == minAckedWrites {
 			time.AfterFunc(after, func() { child.Process.Kill() })
 		}
 		n, err := strconv.ParseUint(strings.TrimSpace(lines.Text()), 10, 64)
 		if err != nil {
 			child.Process.Kill()
-			t.Fatalf("the child says %q", lines.Text())
+			t.Fatalf("unexpected child output %q", lines.Text())
 		}
 		acked = n
 	}
 	child.Wait() // it was killed
-	if groups < leastGroups {
-		t.Fatalf("the child wrote %d groups and ended", groups)
+	if groups < minAckedWrites {
+		t.Fatalf("child exited early after %d writes", groups)
 	}
 	return acked
 }
@@ -149,7 +149,7 @@ func checkAcked(t *testing.T, s *Store, acked uint64) {
 	}
 	for _, state := range states {
 		if state.Last.Index < acked || state.Last.Index != states[0].Last.Index {
-			t.Fatalf("replica %d ends at %d, acknowledged was %d, another ends at %d", state.Replica, state.Last.Index, acked, states[0].Last.Index)
+			t.Fatalf("replica %d ends at %d, want at least %d and equal to the first replica's %d", state.Replica, state.Last.Index, acked, states[0].Last.Index)
 		}
 		got, err := s.Entries(state.Replica, state.Start.Index+1, state.Last.Index+1, 1<<62)
 		if err != nil {
@@ -157,7 +157,7 @@ func checkAcked(t *testing.T, s *Store, acked uint64) {
 		}
 		for _, e := range got {
 			if string(e.Data) != string(crashEntry(state.Replica, e.GetIndex()).Data) {
-				t.Fatalf("entry %d of replica %d is another one", e.GetIndex(), state.Replica)
+				t.Fatalf("entry %d of replica %d has unexpected data", e.GetIndex(), state.Replica)
 			}
 		}
 	}

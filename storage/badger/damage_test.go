@@ -64,13 +64,13 @@ func behind(t *testing.T, dir string, f func(*badger.Txn) error) {
 	t.Helper()
 	o := testOptions(t, dir)
 	o.setDefaults()
-	db, err := badger.OpenManaged(o.badger(&failStopLogger{log: o.Logger, fatal: o.Fatal}))
+	db, err := badger.OpenManaged(o.badgerOptions(&failStopLogger{log: o.Logger, fatal: o.Fatal}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	version := db.MaxVersion()
 	txn := db.NewTransactionAt(version, true)
-	if err := errors.Join(f(txn), txn.Set(newestKey, []byte{1}), txn.CommitAt(version+1, nil), db.Close()); err != nil {
+	if err := errors.Join(f(txn), txn.Set(versionKey, []byte{1}), txn.CommitAt(version+1, nil), db.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -210,7 +210,7 @@ func valueLogFile(t *testing.T, dir string) string {
 func TestMissingValueLog(t *testing.T) {
 	dir := filled(t)
 	s := opened(t, dir) // began a new file
-	state, _, err := s.record(3)
+	state, _, err := s.activeRecord(3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -333,7 +333,7 @@ func TestLostHistory(t *testing.T) {
 	older := t.TempDir()
 	copyFiles(t, dir, older)
 	s := opened(t, dir)
-	state, _, err := s.record(3)
+	state, _, err := s.activeRecord(3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -377,13 +377,13 @@ func TestFloorMissing(t *testing.T) {
 // Badger drops the rest and says nothing.
 func TestFlippedByteInTree(t *testing.T) {
 	dir := t.TempDir()
-	acked := killed(t, dir, 100*time.Millisecond)
+	acked := runAndKillWriter(t, dir, 100*time.Millisecond)
 	file := files.Newest(dir, "*.mem")
 	content, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := string(entryKey(1, 0, acked-4*crashRun)) // not in the last group
+	key := string(entryKey(1, 0, acked-4*crashEntriesPerWrite)) // not in the last group
 	at := strings.Index(string(content), key)
 	if at < 0 {
 		t.Fatal("the key is not where it should be")

@@ -49,10 +49,10 @@ func (l *failStopLogger) Errorf(format string, v ...any) {
 // failed.
 func (o *Options) flushRecoveredMemtables(log *failStopLogger) error {
 	logs, err := files.List(o.Dir, "*.mem")
-	if err != nil || o.looks || len(logs) <= fullMemtables+1 { // one memtable is dequeued immediately
+	if err != nil || o.readOnly || len(logs) <= maxImmutableMemtables+1 { // one memtable is dequeued immediately
 		return err
 	}
-	db, err := badger.OpenManaged(o.badger(log).WithNumMemtables(len(logs)))
+	db, err := badger.OpenManaged(o.badgerOptions(log).WithNumMemtables(len(logs)))
 	if err != nil {
 		return err
 	}

@@ -96,7 +96,7 @@ func TestOptionsSayAllThatIsWrong(t *testing.T) {
 }
 
 func TestSized(t *testing.T) {
-	small, large := Options{}.Sized(256<<20), Options{ValueLogBytes: 64 << 20}.Sized(8<<30)
+	small, large := Options{}.SizedForMemory(256<<20), Options{ValueLogBytes: 64 << 20}.SizedForMemory(8<<30)
 	small.setDefaults()
 	if small.MemTableBytes != 8<<20 || small.ValueLogBytes != 128<<20 {
 		t.Errorf("for 256 MiB: %+v", small)
@@ -197,7 +197,7 @@ func TestAWriteThatWaitsForAFlushEnds(t *testing.T) {
 	go func() { // with Badger itself: the store would not begin another write
 		for n := uint64(1); ; n++ {
 			txn := s.db.NewTransactionAt(n, true)
-			if err := errors.Join(pad(txn, padTidyKeys), txn.CommitAt(s.version+n, nil), failure()); err != nil {
+			if err := errors.Join(addPadding(txn, padReclaimKeys), txn.CommitAt(s.version+n, nil), failure()); err != nil {
 				ended <- err
 				return
 			}

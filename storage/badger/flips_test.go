@@ -87,7 +87,7 @@ func closedStore(t *testing.T) string {
 func killedStore(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	killed(t, dir, 100*time.Millisecond)
+	runAndKillWriter(t, dir, 100*time.Millisecond)
 	first := files.Newest(dir, "*.mem")
 	data, err := os.ReadFile(first)
 	if err != nil {
@@ -204,7 +204,7 @@ func howFound(t *testing.T, dir, want string) (how string) {
 		return "by reading"
 	case got != want:
 		return ""
-	case len(s.Mended()) > 0:
+	case len(s.Repairs()) > 0:
 		return "mended"
 	}
 	return "all is there"
@@ -286,7 +286,7 @@ func TestAYoungListWithAnyBitFlipped(t *testing.T) {
 	}
 	o := testOptions(t, dir)
 	o.setDefaults()
-	b := o.badger(&failStopLogger{log: o.Logger, fatal: o.Fatal})
+	b := o.badgerOptions(&failStopLogger{log: o.Logger, fatal: o.Fatal})
 	want, err := checkManifest(dir, b)
 	if err != nil || len(want) != 1 {
 		t.Fatalf("tables %v, %v", want, err)

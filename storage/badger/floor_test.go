@@ -44,8 +44,8 @@ func TestAnyFlippedBitOfTheFloor(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := opened(t, dir)
-		if len(s.SuspectReplicas()) > 0 || len(s.Mended()) != 1 || s.Floor() < 3 {
-			t.Errorf("a damaged slot at %d: suspect %v, mended %v, floor %d", at, s.SuspectReplicas(), s.Mended(), s.Floor())
+		if len(s.SuspectReplicas()) > 0 || len(s.Repairs()) != 1 || s.Floor() < 3 {
+			t.Errorf("a damaged slot at %d: suspect %v, mended %v, floor %d", at, s.SuspectReplicas(), s.Repairs(), s.Floor())
 		}
 		written(t, s, newRetained(storage.ReplicaID(10+at), 8, 100).next(1))
 		closed(t, s)
@@ -63,8 +63,8 @@ func TestTheFloorOfAnOlderBuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := opened(t, dir)
-	if len(s.SuspectReplicas())+len(s.Mended()) > 0 || s.Floor() != 3 {
-		t.Fatalf("suspect %v, mended %v, floor %d", s.SuspectReplicas(), s.Mended(), s.Floor())
+	if len(s.SuspectReplicas())+len(s.Repairs()) > 0 || s.Floor() != 3 {
+		t.Fatalf("suspect %v, mended %v, floor %d", s.SuspectReplicas(), s.Repairs(), s.Floor())
 	}
 	written(t, s, newRetained(9, 8, 100).next(1))
 	closed(t, s)
@@ -91,10 +91,10 @@ func TestTheFloorOfAnOlderBuild(t *testing.T) {
 // is opened, also where another process keeps a file in memory, and one that was closed not to be.
 func TestOpenIsNotedAndForgotten(t *testing.T) {
 	dir := t.TempDir()
-	killed(t, dir, 0)
-	f, said, err := openFloor(dir)
-	if err := errors.Join(err, f.file.Close()); err != nil || said.closed {
-		t.Fatalf("after a kill: %+v, %v", said, err)
+	runAndKillWriter(t, dir, 0)
+	f, recorded, err := openFloor(dir)
+	if err := errors.Join(err, f.file.Close()); err != nil || recorded.closed {
+		t.Fatalf("after a kill: %+v, %v", recorded, err)
 	}
 	log, err := os.Open(files.Newest(dir, "*.mem"))
 	if err != nil {
@@ -124,9 +124,9 @@ func TestOpenIsNotedAndForgotten(t *testing.T) {
 	s := opened(t, dir)
 	checkAcked(t, s, 11)
 	closed(t, s)
-	_, said, _ = openFloor(dir)
-	if !said.closed {
-		t.Errorf("after it was closed: %+v", said)
+	_, recorded, _ = openFloor(dir)
+	if !recorded.closed {
+		t.Errorf("after it was closed: %+v", recorded)
 	}
 }
 

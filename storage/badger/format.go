@@ -29,7 +29,7 @@ var formatKey = []byte{'F'}
 
 // checkFormat returns an error if the stored format is unreadable or unsupported.
 func checkFormat(txn *badger.Txn) error {
-	value, err := get(txn, formatKey)
+	value, err := getValue(txn, formatKey)
 	if errors.Is(err, storage.ErrNotFound) {
 		return nil
 	}

@@ -82,7 +82,7 @@ func TestTheFormatGoesUpWithTheCluster(t *testing.T) {
 		}
 		var inStore uint32
 		err := s.view(s.DurableVersion(), func(txn *badger.Txn) error {
-			value, err := get(txn, formatKey)
+			value, err := getValue(txn, formatKey)
 			if err != nil {
 				return err
 			}

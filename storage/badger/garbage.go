@@ -84,7 +84,7 @@ func appendRange(list []keyRange, s keyRange) []keyRange {
 func (s *Store) queueDeletion(all ...keyRange) {
 	for _, g := range all {
 		if g.bytes == 0 && g.from < g.to {
-			g.bytes = int64(g.to-g.from) * s.reclaim.average()
+			g.bytes = int64(g.to-g.from) * s.reclaim.averageEntrySize()
 		}
 		s.garbage.add(g)
 	}

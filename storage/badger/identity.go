@@ -102,7 +102,7 @@ func (s *Store) Node() (storage.Node, error) {
 		return n, err
 	}
 	stored, fileErr := readIdentity(s.options.Dir)
-	if errors.Is(fileErr, errMoment) {
+	if errors.Is(fileErr, errTransient) {
 		return n, fileErr // do not mistake a transient error for a new disk
 	}
 	if fileErr != nil || missing && stored.Run.Number > 0 {
@@ -115,13 +115,13 @@ func (s *Store) Node() (storage.Node, error) {
 // versions. The caller must have exclusive write access.
 func (s *Store) updateIdentityFile(n storage.Node) error {
 	now, format := withoutVersions(n), s.currentFormat(n)
-	if reflect.DeepEqual(now, s.kept) && format == s.keptFormat {
+	if reflect.DeepEqual(now, s.identityNode) && format == s.identityFormat {
 		return nil
 	}
 	if err := writeIdentity(s.options.Dir, n, format); err != nil {
 		return err
 	}
-	s.kept, s.keptFormat = now, format
+	s.identityNode, s.identityFormat = now, format
 	return nil
 }
 
@@ -129,17 +129,17 @@ func (s *Store) updateIdentityFile(n storage.Node) error {
 func (s *Store) repairIdentityFile() error {
 	n, err := s.nodeRecord()
 	stored, fileErr := readIdentityFile(s.options.Dir)
-	s.ahead = fileErr != nil || stored.Format == walFormat // until SetWALActive
+	s.walActive = fileErr != nil || stored.Format == walFormat // until SetWALActive
 	switch {
 	case errors.Is(err, storage.ErrCorrupt) && fileErr == nil:
-		s.mended = append(s.mended, fmt.Sprintf("node record was corrupt and was recovered from %s: %v", identityName, err))
+		s.repairs = append(s.repairs, fmt.Sprintf("node record was corrupt and was recovered from %s: %v", identityName, err))
 		return nil // the node will rewrite the record
 	case err != nil:
 		return nil // no record yet
 	case errors.Is(fileErr, storage.ErrCorrupt):
-		s.mended = append(s.mended, fmt.Sprintf("%s was corrupt and was rewritten from the stored node record: %v", identityName, fileErr))
+		s.repairs = append(s.repairs, fmt.Sprintf("%s was corrupt and was rewritten from the stored node record: %v", identityName, fileErr))
 	case fileErr == nil:
-		s.kept, s.keptFormat = withoutVersions(stored.Node), stored.Format
+		s.identityNode, s.identityFormat = withoutVersions(stored.Node), stored.Format
 	}
 	return s.updateIdentityFile(n)
 }

@@ -38,12 +38,12 @@ func Inspect(dir string, wal WAL) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, done())
 	}
-	s.done = done
+	s.onClose = done
 	return s, nil
 }
 
 func inspect(dir, shadow string, wal WAL) (*Store, error) {
-	o := Options{Dir: shadow, Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {}, looks: true, Advise: AdviseOff, Ahead: wal}
+	o := Options{Dir: shadow, Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {}, readOnly: true, Advise: AdviseOff, WAL: wal}
 	o.setDefaults()
 	if _, err := readIdentity(dir); errors.Is(err, errNewerFormat) {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
@@ -75,7 +75,7 @@ func (o *Options) openShadow(dir string) (*Store, error) {
 	}
 	if _, err := os.Stat(filepath.Join(o.Dir, "MANIFEST")); errors.Is(err, fs.ErrNotExist) && files.Newest(o.Dir, "*") == "" {
 		// Badger cannot open an empty directory read-only, so create an empty store
-		o.looks = false
+		o.readOnly = false
 	}
 	return o.load(nil, recorded)
 }
@@ -108,7 +108,7 @@ func shadowFile(path, dst string) error {
 		return shadowMemtableLog(path, dst)
 	}
 	switch filepath.Base(path) {
-	case "MANIFEST", discardName, keysName, identityName:
+	case "MANIFEST", discardName, keyRegistryName, identityName:
 		content, err := os.ReadFile(path)
 		if err != nil {
 			return err

@@ -31,7 +31,7 @@ func (s *Store) load() error {
 	s.records, s.removed = make(map[storage.ReplicaID]replicaRecord), make(map[storage.ReplicaID]struct{})
 	s.suspect = make(map[storage.ReplicaID]error)
 	s.garbage.quarantined = make(map[storage.ReplicaID][]keyRange)
-	s.ledger.replicas = make(map[storage.ReplicaID]*replicaSize)
+	s.sizes.replicas = make(map[storage.ReplicaID]*replicaSize)
 	logs, err := files.ListValueLogs(s.options.Dir)
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (l *loader) checkValuePointer(item *badger.Item) {
 
 // markSuspect marks a replica suspect. It retains the first reason and ignores removed replicas.
 func (s *Store) markSuspect(r storage.ReplicaID, err error) {
-	h := s.held(r)
+	h := s.lookupRecord(r)
 	if h.Removed || h.Suspect {
 		return
 	}
@@ -130,7 +130,7 @@ func (l *loader) loadTombstone(item *badger.Item) {
 
 func (l *loader) loadRecord(item *badger.Item) {
 	r := parseReplica(item.Key())
-	if l.held(r).Removed {
+	if l.lookupRecord(r).Removed {
 		return // Badger resurrected a record that was deleted when the tombstone was written
 	}
 	value, err := valueOf(item)
@@ -161,7 +161,7 @@ func (l *loader) loadRecord(item *badger.Item) {
 func (l *loader) loadEntry(item *badger.Item) {
 	r, generation, index := parseEntryKey(item.Key())
 	h, ok := l.records[r]
-	if !ok && !l.held(r).Removed {
+	if !ok && !l.lookupRecord(r).Removed {
 		l.markSuspect(r, fmt.Errorf("%w: entries exist but the replica record is missing", storage.ErrCorrupt))
 		h = l.records[r]
 	}
@@ -172,7 +172,7 @@ func (l *loader) loadEntry(item *badger.Item) {
 	case live && generation == h.State.Generation:
 		l.checkLiveEntry(item, h.State, index)
 	case live:
-		l.ledger.forReplica(r, h.State.Generation).next.add(index, dataBytes(item))
+		l.sizes.forReplica(r, h.State.Generation).next.add(index, dataBytes(item))
 		l.checkSequence(l.nextStaged, r, index)
 	case l.records[r].Suspect:
 		l.garbage.quarantined[r] = appendRange(l.garbage.quarantined[r], keyRange{r, generation, index, index + 1, dataBytes(item)})
@@ -193,8 +193,8 @@ func (l *loader) checkSequence(next map[storage.ReplicaID]uint64, r storage.Repl
 // tail.
 func (l *loader) checkLiveEntry(item *badger.Item, s storage.State, index uint64) {
 	l.checkSequence(l.next, s.Replica, index)
-	l.ledger.forReplica(s.Replica, s.Generation).log.add(index, dataBytes(item))
-	l.reclaim.weigh(int(item.EstimatedSize()))
+	l.sizes.forReplica(s.Replica, s.Generation).log.add(index, dataBytes(item))
+	l.reclaim.observeEntrySize(int(item.EstimatedSize()))
 	if index+storage.TailEntries <= s.Last.Index {
 		return
 	}
@@ -219,14 +219,14 @@ func dataBytes(item *badger.Item) int64 { return max(0, item.ValueSize()-sealByt
 func (l *loader) countCheckpointChunk(item *badger.Item) {
 	r := parseReplica(item.Key())
 	if h := l.records[r]; h.Known {
-		l.ledger.forReplica(r, h.State.Generation).checkpoint += item.ValueSize() - sealBytes
+		l.sizes.forReplica(r, h.State.Generation).checkpoint += item.ValueSize() - sealBytes
 	}
 }
 
 // finish checks the ends of the logs and the checkpoints.
 func (l *loader) finish() {
 	for r, h := range l.records {
-		l.ledger.updateTotal(r, h)
+		l.sizes.updateTotal(r, h)
 		if !h.Known {
 			continue
 		}

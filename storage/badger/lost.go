@@ -13,53 +13,52 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// lostKey holds the replicas that were in the store when it was found to have lost history: nobody
-// can say which of them are concerned. They stay suspect until they are removed, whatever is
-// written since.
+// lostKey lists the replicas that existed when the store detected lost writes. Any of them may be
+// affected, so all remain suspect until they are removed.
 var lostKey = []byte{'Q'}
 
-func lost() error {
-	return fmt.Errorf("%w: the newest part of the store's history was lost, as %s shows", storage.ErrCorrupt, floorName)
+func lostWritesError() error {
+	return fmt.Errorf("%w: the store lost recent writes, according to %s", storage.ErrCorrupt, floorName)
 }
 
-// checkFloor makes all replicas suspect if the store, with what lies ahead of it, does not reach
-// its floor.
-func (s *Store) checkFloor(reached uint64, said floorState) error {
-	s.atOpen = said.number
-	if fresh := s.version == 0; fresh && !said.known && s.floor != nil {
+// checkFloor marks all replicas suspect if the version recovered from the store and WAL is below
+// the floor, or if an existing store has no valid floor.
+func (s *Store) checkFloor(reached uint64, recorded floorState) error {
+	s.floorAtOpen = recorded.number
+	if fresh := s.version == 0; fresh && !recorded.known && s.floor != nil {
 		return errors.Join(s.floor.advance(0), s.floor.sync(), files.Sync(s.options.Dir))
 	}
-	if said.known && reached >= said.number {
-		if said.slotCorrupt {
-			s.mended = append(s.mended, floorName+" was damaged in one of its slots, and is taken from the other one")
+	if recorded.known && reached >= recorded.number {
+		if recorded.slotCorrupt {
+			s.repairs = append(s.repairs, floorName+" had one corrupt slot and was recovered from the other")
 		}
 		return nil
 	}
 	err := errNoFloor
-	if said.known {
+	if recorded.known {
 		err = nil
 	}
-	s.options.Logger.Error("the store lost the newest part of its history: all replicas of this node must be replaced",
-		"dir", s.options.Dir, "reached", reached, "acknowledged", said.number, "error", err)
+	s.options.Logger.Error("store lost recent writes; all replicas on this node must be replaced",
+		"dir", s.options.Dir, "recovered_version", reached, "acknowledged_version", recorded.number, "error", err)
 	s.lost = true
-	s.doubtAll()
-	if s.floor == nil { // it is only looked at
+	s.markAllSuspect()
+	if s.floor == nil { // read-only inspection
 		return nil
 	}
-	s.version = max(s.version, said.number) // the next one lies above the floor
+	s.version = max(s.version, recorded.number) // the next version must exceed the floor
 	return s.writeLost()
 }
 
-// doubtAll makes all replicas suspect.
-func (s *Store) doubtAll() {
+// markAllSuspect marks every known replica suspect because of lost writes.
+func (s *Store) markAllSuspect() {
 	for r, h := range s.records {
 		if h.Known {
-			s.markSuspect(r, lost())
+			s.markSuspect(r, lostWritesError())
 		}
 	}
 }
 
-// writeLost makes durable which replicas are suspect, in one transaction.
+// writeLost persists the IDs of all suspect replicas in one transaction.
 func (s *Store) writeLost() error {
 	var body []byte
 	for _, r := range slices.Sorted(maps.Keys(s.suspect)) {
@@ -70,9 +69,9 @@ func (s *Store) writeLost() error {
 	}, func() {})
 }
 
-// readLost makes those suspect that were found so by an earlier Open.
+// readLost marks the replicas listed under lostKey suspect.
 func (l *loader) readLost() error {
-	value, err := get(l.txn, lostKey)
+	value, err := getValue(l.txn, lostKey)
 	if errors.Is(err, storage.ErrNotFound) {
 		return nil
 	}
@@ -81,12 +80,12 @@ func (l *loader) readLost() error {
 		body, err = unsealValue(value)
 	}
 	if err != nil {
-		return fmt.Errorf("which replicas lost history: %w", err)
+		return fmt.Errorf("read list of replicas with lost writes: %w", err)
 	}
 	for ; len(body) >= 8; body = body[8:] {
 		r := storage.ReplicaID(binary.BigEndian.Uint64(body))
 		if _, ok := l.records[r]; ok {
-			l.markSuspect(r, lost())
+			l.markSuspect(r, lostWritesError())
 		}
 	}
 	return nil

@@ -40,7 +40,7 @@ func TestFullFilesTakeNoMemory(t *testing.T) {
 	s := opened(t, t.TempDir())
 	defer closed(t, s)
 	l := newRetained(1, 1<<40, 1<<20)
-	fill(l.data, 1)
+	fillRandom(l.data, 1)
 	written(t, s, l.next(4))
 	first := files.Newest(s.options.Dir, "*.vlog")
 	if kib := resident(t, first); kib < 4<<10 {

@@ -47,7 +47,7 @@ func TestNoDescriptorsAreNoDamage(t *testing.T) {
 		if _, err := checkTables(dir, []uint64{uint64(files.Number(table))}); err == nil || errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("a table: %v", err)
 		}
-		if _, err := readIdentity(dir); !errors.Is(err, errMoment) {
+		if _, err := readIdentity(dir); !errors.Is(err, errTransient) {
 			t.Errorf("the node's record: %v", err)
 		}
 	})
@@ -79,7 +79,7 @@ func withoutDescriptors(t *testing.T, do func()) {
 func TestWhatMayNotBeReadIsNoDamage(t *testing.T) {
 	for _, why := range []error{syscall.EACCES, syscall.EPERM} {
 		err := fileReadError("000001.vlog", &os.PathError{Op: "open", Path: "000001.vlog", Err: why})
-		if !errors.Is(err, errMoment) || errors.Is(err, storage.ErrCorrupt) {
+		if !errors.Is(err, errTransient) || errors.Is(err, storage.ErrCorrupt) {
 			t.Error(err)
 		}
 	}

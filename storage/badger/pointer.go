@@ -16,15 +16,15 @@ func checkPointer(p compat.ValuePointer, lengths map[uint32]int64) error {
 	length, ok := lengths[p.File]
 	switch {
 	case !ok:
-		return fmt.Errorf("%w: it lies in the value-log file %06d, which is missing", storage.ErrCorrupt, p.File)
+		return fmt.Errorf("%w: value log file %06d is missing", storage.ErrCorrupt, p.File)
 	case int64(p.Offset)+int64(p.Length) > length:
-		return fmt.Errorf("%w: it lies behind the end of the value-log file %06d", storage.ErrCorrupt, p.File)
+		return fmt.Errorf("%w: value extends past the end of value log file %06d", storage.ErrCorrupt, p.File)
 	}
 	return nil
 }
 
-// valueOf returns a copy of an item's value. Badger must not come upon a sector that the disk
-// cannot read: see files.Touch.
+// valueOf returns a copy of an item's value. It probes the mapped pages first, because an
+// unreadable sector would crash Badger. See files.ProbeValue.
 func valueOf(item *badger.Item) ([]byte, error) {
 	if p, ok := compat.ValuePointerOf(item); ok {
 		if err := files.Touch(compat.DatabaseOf(item), p.File, p.Offset, p.Length); err != nil {

@@ -31,11 +31,11 @@ func (o *Options) checkFiles(log *failStopLogger) (repairs []string, err error) 
 		return nil, nil
 	}
 	defer unlock()
-	if repairs, err = mend(o.Dir); err != nil {
+	if repairs, err = repairFiles(o.Dir); err != nil {
 		return nil, err
 	}
-	if !o.looks {
-		if err := errors.Join(o.openDiscards(log), checkNewest(o.Dir)); err != nil {
+	if !o.readOnly {
+		if err := errors.Join(o.checkDiscardFile(log), checkNewestValueLog(o.Dir)); err != nil {
 			return nil, err
 		}
 	}
@@ -53,7 +53,7 @@ func (o *Options) checkFiles(log *failStopLogger) (repairs []string, err error) 
 // recoverManifest validates the manifest, resolves an interrupted last change and returns the table
 // IDs.
 func (o *Options) recoverManifest(log *failStopLogger) (tables []uint64, err error) {
-	if tables, err = checkManifest(o.Dir, o.badger(log)); err != nil {
+	if tables, err = checkManifest(o.Dir, o.badgerOptions(log)); err != nil {
 		return nil, err
 	}
 	undone, err := manifest.Finish(o.Dir)
@@ -61,7 +61,7 @@ func (o *Options) recoverManifest(log *failStopLogger) (tables []uint64, err err
 		return tables, err
 	}
 	o.Logger.Warn("rolled back incomplete Badger compaction after unclean shutdown", "dir", o.Dir)
-	return checkManifest(o.Dir, o.badger(log))
+	return checkManifest(o.Dir, o.badgerOptions(log))
 }
 
 // corruptFileErrorf returns the ErrCorrupt error for a file whose corruption makes the store
@@ -72,7 +72,7 @@ func corruptFileErrorf(file, format string, args ...any) error {
 
 // fileReadError classifies a file read failure as transient or as corruption.
 func fileReadError(path string, err error) error {
-	if err = unlessMoment(err); errors.Is(err, errMoment) {
+	if err = classifyReadError(err); errors.Is(err, errTransient) {
 		return err
 	}
 	return corruptFileErrorf(filepath.Base(path), "%v", err)
@@ -200,7 +200,7 @@ func scanMemtableLog(data []byte) (l memtableLogInfo) {
 				l.prevVersion = ts - 1
 			}
 			openTxn = ts
-			if l.from == 0 && bytes.Equal(y.ParseKey(key), newestKey) {
+			if l.from == 0 && bytes.Equal(y.ParseKey(key), versionKey) {
 				l.prevVersion = decodePrevVersion(value, ts)
 			}
 			l.lost = l.lost || l.from == 0 && bytes.Equal(y.ParseKey(key), lostKey)

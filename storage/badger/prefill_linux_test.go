@@ -34,7 +34,7 @@ func TestNothingIsPrefilledDuringACollection(t *testing.T) {
 	s := opened(t, t.TempDir())
 	defer s.Close()
 	l := newRetained(1, 1<<40, 16<<10)
-	fill(l.data, 1)
+	fillRandom(l.data, 1)
 	s.reclaim.running = true
 	written(t, s, l.next(20))
 	if path, _ := s.prefill.Prepared(); path != "" {
@@ -58,7 +58,7 @@ func TestPrefilledLogsReadBack(t *testing.T) {
 	for i := range 40 {
 		n := 1 + i*7%30
 		l.data = make([]byte, size)
-		fill(l.data, uint64(i+1))
+		fillRandom(l.data, uint64(i+1))
 		written(t, s, l.next(n))
 		total += n
 	}
@@ -68,7 +68,7 @@ func TestPrefilledLogsReadBack(t *testing.T) {
 	index := uint64(10)
 	for i := range 40 {
 		want := make([]byte, size)
-		fill(want, uint64(i+1))
+		fillRandom(want, uint64(i+1))
 		for range 1 + i*7%30 {
 			index++
 			got, err := s.Entries(1, index, index+1, 1<<20)
@@ -87,7 +87,7 @@ func TestAFullValueLogIsNotHeldOpen(t *testing.T) {
 	s := opened(t, t.TempDir())
 	defer closed(t, s)
 	l := newRetained(1, 1<<40, 1<<20)
-	fill(l.data, 1)
+	fillRandom(l.data, 1)
 	written(t, s, l.next(1))
 	first := files.Newest(s.options.Dir, "*.vlog")
 	if open, _ := s.prefill.Prepared(); open != first {

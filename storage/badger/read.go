@@ -13,38 +13,39 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
-// readTries bounds how often a read begins anew because writes changed the log under it.
-const readTries = 8
+// maxReadAttempts limits the attempts of a read that races with writes.
+const maxReadAttempts = 8
 
-// unreadableTries does if the disk could not read something, which it tries for seconds each time.
-const unreadableTries = 2
+// maxIOErrorAttempts limits the attempts after EIO, because each can take seconds.
+const maxIOErrorAttempts = 2
 
-// read runs f with a replica's record and a transaction of the same moment. A writer may meanwhile
-// replace or trim what f reads, and Badger may drop it then: a read that failed is repeated as of
-// now, and is only corrupt if nothing changed or it fails again and again.
-func (s *Store) read(r storage.ReplicaID, f func(*badger.Txn, replicaRecord) error) error {
-	if err := s.enter(); err != nil {
+// readReplica calls f with the replica's record and a transaction at the same version. Badger may
+// drop data that a concurrent write replaces or trims, so ErrCorrupt is retried at the latest
+// version. It is returned only if the version is unchanged or the attempts are exhausted.
+func (s *Store) readReplica(r storage.ReplicaID, f func(*badger.Txn, replicaRecord) error) error {
+	if err := s.acquireDB(); err != nil {
 		return err
 	}
-	defer s.leave()
-	h, version, err := s.record(r)
+	defer s.releaseDB()
+	h, version, err := s.activeRecord(r)
 	for try := 1; ; try++ {
 		if err != nil {
 			return err
 		}
-		failed := s.view(version, func(txn *badger.Txn) error { return f(txn, h) })
-		if !errors.Is(failed, storage.ErrCorrupt) || try == readTries || try == unreadableTries && errors.Is(failed, syscall.EIO) {
-			return failed
+		readErr := s.view(version, func(txn *badger.Txn) error { return f(txn, h) })
+		if !errors.Is(readErr, storage.ErrCorrupt) || try == maxReadAttempts || try == maxIOErrorAttempts && errors.Is(readErr, syscall.EIO) {
+			return readErr
 		}
 		before := version
-		if h, version, err = s.record(r); version == before {
-			return failed
+		if h, version, err = s.activeRecord(r); version == before {
+			return readErr
 		}
 	}
 }
 
-// record returns what is held of a replica in service, and as of which transaction.
-func (s *Store) record(r storage.ReplicaID) (replicaRecord, uint64, error) {
+// activeRecord returns the replica's record and the store version. It fails if the replica is
+// suspect or unknown.
+func (s *Store) activeRecord(r storage.ReplicaID) (replicaRecord, uint64, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	h := s.records[r]
@@ -57,10 +58,10 @@ func (s *Store) record(r storage.ReplicaID) (replicaRecord, uint64, error) {
 	return h, s.version, nil
 }
 
-// held returns what is held of a replica. Of one that was removed nothing is kept but its id, for
-// as long as the store is there: an old image, read again after a restart, may name it, and it must
-// not begin anew. A node removes many replicas in its life.
-func (s *Store) held(r storage.ReplicaID) replicaRecord {
+// lookupRecord returns the replica's record. The caller must hold s.mu or s.writer. For a removed
+// replica only the ID is retained, to save memory. It is retained permanently, so that replaying an
+// old metadata image cannot recreate the replica.
+func (s *Store) lookupRecord(r storage.ReplicaID) replicaRecord {
 	if _, gone := s.removed[r]; gone {
 		return replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: r}, Removed: true}}
 	}
@@ -71,7 +72,7 @@ func (s *Store) held(r storage.ReplicaID) replicaRecord {
 func (s *Store) IsRemoved(r storage.ReplicaID) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.held(r).Removed
+	return s.lookupRecord(r).Removed
 }
 
 // Entries implements storage.Store.
@@ -79,18 +80,18 @@ func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb
 	return s.EntriesWithAlloc(r, lo, hi, maxBytes, func(bytes int) []byte { return make([]byte, bytes) })
 }
 
-// EntriesWithAlloc implements storage.Placer.
-func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, room func(bytes int) []byte) (entries []*raftpb.Entry, err error) {
-	err = s.read(r, func(txn *badger.Txn, h replicaRecord) error {
+// EntriesWithAlloc implements storage.AllocReader.
+func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte) (entries []*raftpb.Entry, err error) {
+	err = s.readReplica(r, func(txn *badger.Txn, h replicaRecord) error {
 		start, last := h.State.Start.Index, h.State.Last.Index
 		if lo <= start || hi > last+1 || lo >= hi {
 			return fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w", lo, hi, r, start, last, storage.ErrOutOfRange)
 		}
 		l := files.NewLog(s.options.Dir)
 		defer l.Close()
-		reads := &entryReads{txn: txn, state: h.State, log: l, maps: files.NewMaps(s.db, &s.cold), room: room}
+		reads := &entryReader{txn: txn, state: h.State, log: l, maps: files.NewMaps(s.db, &s.residency), alloc: alloc}
 		var err error
-		entries, err = reads.all(lo, hi, maxBytes)
+		entries, err = reads.readRange(lo, hi, maxBytes)
 		return err
 	})
 	if err != nil {
@@ -99,62 +100,62 @@ func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, r
 	return entries, nil
 }
 
-// largeValue is from which size on a value is read from its file and not through Badger's map.
-const largeValue = 32 << 10
+// minLargeValueBytes is the size from which values are read from the file instead of Badger's
+// memory map.
+const minLargeValueBytes = 32 << 10
 
-// entryReads reads entries by points, not with an iterator: an open iterator anywhere keeps Badger
-// from deleting dead value-log files.
-type entryReads struct {
+// entryReader reads entries with point lookups, because any open iterator prevents Badger from
+// deleting obsolete value log files.
+type entryReader struct {
 	txn   *badger.Txn
 	state storage.State
-	log   *files.Log  // for large ones
-	maps  *files.Maps // for the others
-	room  func(bytes int) []byte
+	log   *files.Log  // reads large values
+	maps  *files.Maps // reads small values
+	alloc func(bytes int) []byte
 }
 
-// entryRead is an entry that was looked up, and not read yet.
-type entryRead struct {
+// entryLocation is the result of looking up an entry's key.
+type entryLocation struct {
 	index uint64
-	large files.Value // of no bytes if it is small
-	small int         // its number, if it has a size
+	large files.Value // location of a large value; otherwise zero
+	small int         // index in entryReader.maps, if size > 0
 	size  int
-	value []byte // if it has neither
+	value []byte // set if the lookup already read the value
 }
 
-// bytes is how much data the entry has.
-func (e *entryRead) bytes() uint64 {
+// dataBytes returns the size of the entry's data.
+func (e *entryLocation) dataBytes() uint64 {
 	return uint64(max(len(e.value)+e.size+e.large.Bytes-sealBytes-entryHeaderBytes, 0))
 }
 
-// all reads [lo, hi), at least one entry and then as many as fit. Once large ones fill what was
-// asked for there will be another call for what comes behind them: the kernel is told to have as
-// much of it ready.
-func (r *entryReads) all(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	found, err := r.locate(lo, hi, maxBytes)
+// readRange reads [lo, hi), limited to maxBytes but at least one entry. If large entries reach the
+// limit, it prefetches the same amount for the next call.
+func (r *entryReader) readRange(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	found, err := r.locateRange(lo, hi, maxBytes)
 	if err != nil {
 		return nil, err
 	}
 	entries := make([]*raftpb.Entry, 0, len(found))
 	for _, f := range found {
-		e, err := r.read(f)
+		e, err := r.readEntry(f)
 		if err != nil {
-			return nil, fmt.Errorf("entry %d of replica %d: %w", f.index, r.state.Replica, corrupt(err))
+			return nil, fmt.Errorf("entry %d of replica %d: %w", f.index, r.state.Replica, notFoundAsCorrupt(err))
 		}
 		entries = append(entries, e)
 	}
 	return entries, nil
 }
 
-// locate looks up what all reads, and has it ready to be read.
-func (r *entryReads) locate(lo, hi, maxBytes uint64) (found []entryRead, err error) {
+// locateRange looks up and prefetches the entries for readRange.
+func (r *entryReader) locateRange(lo, hi, maxBytes uint64) (found []entryLocation, err error) {
 	var bytes uint64
 	for i := lo; i < hi; i++ {
-		e, err := r.find(i)
+		e, err := r.locateEntry(i)
 		if err != nil {
-			return nil, fmt.Errorf("entry %d of replica %d: %w", i, r.state.Replica, corrupt(err))
+			return nil, fmt.Errorf("entry %d of replica %d: %w", i, r.state.Replica, notFoundAsCorrupt(err))
 		}
-		if bytes += e.bytes(); len(found) > 0 && bytes > maxBytes {
-			r.expect(e, hi, maxBytes)
+		if bytes += e.dataBytes(); len(found) > 0 && bytes > maxBytes {
+			r.prefetchFrom(e, hi, maxBytes)
 			break
 		}
 		found = append(found, e)
@@ -163,44 +164,44 @@ func (r *entryReads) locate(lo, hi, maxBytes uint64) (found []entryRead, err err
 	return found, nil
 }
 
-// expect has the kernel read large entries, from one that was looked up on.
-func (r *entryReads) expect(e entryRead, hi, maxBytes uint64) {
+// prefetchFrom prefetches about maxBytes of consecutive large entries, starting at e.
+func (r *entryReader) prefetchFrom(e entryLocation, hi, maxBytes uint64) {
 	for bytes := uint64(0); e.large.Bytes > 0 && bytes < maxBytes; {
 		r.log.Expect(e.large)
-		bytes += e.bytes()
+		bytes += e.dataBytes()
 		if e.index++; e.index == hi {
 			return
 		}
 		var err error
-		if e, err = r.find(e.index); err != nil {
-			return // whoever reads it will be told
+		if e, err = r.locateEntry(e.index); err != nil {
+			return // the actual read will report the error
 		}
 	}
 }
 
-// find looks an entry up. It reads those that lie in the tree, and of others where they are.
-func (r *entryReads) find(index uint64) (entryRead, error) {
+// locateEntry returns an entry's value log location, or its value if it is stored in the LSM tree.
+func (r *entryReader) locateEntry(index uint64) (entryLocation, error) {
 	key := entryKey(r.state.Replica, r.state.Generation, index)
-	e := entryRead{index: index}
+	e := entryLocation{index: index}
 	item, err := r.txn.Get(key)
 	if err == nil {
 		if p, ok := compat.ValuePointerOf(item); ok {
 			if v, ok := files.ValueAt(p.File, p.Offset, p.Length, len(key)+versionBytes); ok {
-				r.expected(&e, v, p)
+				r.scheduleRead(&e, v, p)
 				return e, nil
 			}
 		}
 		e.value, err = valueOf(item)
 	}
 	if err != nil || len(e.value) == 0 {
-		e.value, err = get(r.txn, key) // which knows what that means
+		e.value, err = getValue(r.txn, key) // get retries and classifies the failure
 	}
 	return e, err
 }
 
-// expected notes where an entry lies, so that it is ready when it is read.
-func (r *entryReads) expected(e *entryRead, v files.Value, p compat.ValuePointer) {
-	if p.Length >= largeValue {
+// scheduleRead records the value's location in e, and prefetches or queues the read.
+func (r *entryReader) scheduleRead(e *entryLocation, v files.Value, p compat.ValuePointer) {
+	if p.Length >= minLargeValueBytes {
 		e.large = v
 		r.log.Expect(v)
 		return
@@ -208,16 +209,16 @@ func (r *entryReads) expected(e *entryRead, v files.Value, p compat.ValuePointer
 	e.small, e.size = r.maps.Add(v), v.Bytes
 }
 
-// versionBytes is what Badger adds to a key.
+// versionBytes is the size of the version suffix that Badger appends to keys.
 const versionBytes = 8
 
-// read reads what was found. An entry that is not whole was given up meanwhile, if Badger does not
-// know better.
-func (r *entryReads) read(f entryRead) (*raftpb.Entry, error) {
+// readEntry reads a located entry. If verification fails, for example because GC moved the value,
+// it retries through Badger.
+func (r *entryReader) readEntry(f entryLocation) (*raftpb.Entry, error) {
 	value := f.value
 	switch {
 	case f.large.Bytes > 0:
-		value = r.room(f.large.Bytes)
+		value = r.alloc(f.large.Bytes)
 		if err := r.log.Read(f.large, value); err != nil {
 			value = nil
 		}
@@ -227,7 +228,7 @@ func (r *entryReads) read(f entryRead) (*raftpb.Entry, error) {
 	if e, err := decodeEntry(value, f.index); err == nil {
 		return e, nil
 	}
-	value, err := get(r.txn, entryKey(r.state.Replica, r.state.Generation, f.index))
+	value, err := getValue(r.txn, entryKey(r.state.Replica, r.state.Generation, f.index))
 	if err != nil {
 		return nil, err
 	}
@@ -236,10 +237,10 @@ func (r *entryReads) read(f entryRead) (*raftpb.Entry, error) {
 
 // Checkpoint implements storage.Store.
 func (s *Store) Checkpoint(r storage.ReplicaID) (c *storage.Checkpoint, err error) {
-	err = s.read(r, func(txn *badger.Txn, h replicaRecord) error {
+	err = s.readReplica(r, func(txn *badger.Txn, h replicaRecord) error {
 		var err error
 		if c, err = readCheckpoint(txn, h); err != nil {
-			return fmt.Errorf("the checkpoint of replica %d: %w", r, err)
+			return fmt.Errorf("read checkpoint of replica %d: %w", r, err)
 		}
 		return nil
 	})

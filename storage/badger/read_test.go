@@ -20,7 +20,7 @@ func TestLargeEntriesAreReadPastBadger(t *testing.T) {
 	dir := t.TempDir()
 	s := opened(t, dir)
 	defer closed(t, s)
-	sizes := []int{1, 100, largeValue - 100, largeValue, 200_000, 1 << 20, 3 << 20}
+	sizes := []int{1, 100, minLargeValueBytes - 100, minLargeValueBytes, 200_000, 1 << 20, 3 << 20}
 	for _, edge := range []int{1 << 14, 1 << 21} { // where a length takes a byte more
 		for n := edge - 3; n < edge+3; n++ {
 			sizes = append(sizes, n-sealBytes-entryHeaderBytes)
@@ -43,7 +43,7 @@ func TestLargeEntriesAreReadPastBadger(t *testing.T) {
 		if !bytes.Equal(entries[i].Data, bytes.Repeat([]byte{byte(i + 1)}, n)) {
 			t.Errorf("the entry of %d bytes is another one", n)
 		}
-		if n >= largeValue {
+		if n >= minLargeValueBytes {
 			large += n + sealBytes + entryHeaderBytes
 		}
 	}
@@ -76,10 +76,10 @@ func TestAFileThatCannotBeReadIsReadThroughBadger(t *testing.T) {
 	l := newRetained(1, 10, 100_000)
 	written(t, s, l.next(3))
 	for what, dir := range map[string]string{"no file": t.TempDir(), "another file": elsewhere(t)} {
-		err := s.read(1, func(txn *badger.Txn, h replicaRecord) error {
-			r := &entryReads{txn: txn, state: h.State, log: files.NewLog(dir), maps: files.NewMaps(s.db, new(files.Doubt)), room: func(n int) []byte { return make([]byte, n) }}
+		err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
+			r := &entryReader{txn: txn, state: h.State, log: files.NewLog(dir), maps: files.NewMaps(s.db, new(files.Doubt)), alloc: func(n int) []byte { return make([]byte, n) }}
 			defer r.log.Close()
-			entries, err := r.all(11, 14, 1<<20)
+			entries, err := r.readRange(11, 14, 1<<20)
 			if len(entries) != 3 || !same(entries, l.data) {
 				t.Errorf("%s: %d entries were read", what, len(entries))
 			}
@@ -97,7 +97,7 @@ func TestAFileThatCannotBeReadIsReadThroughBadger(t *testing.T) {
 func TestASectorThatCannotBeReadIsDamage(t *testing.T) {
 	s := opened(t, t.TempDir())
 	defer closed(t, s)
-	whole, small, large := newRetained(1, 1<<40, 2<<10), newRetained(2, 1<<40, 2<<10), newRetained(3, 1<<40, largeValue)
+	whole, small, large := newRetained(1, 1<<40, 2<<10), newRetained(2, 1<<40, 2<<10), newRetained(3, 1<<40, minLargeValueBytes)
 	a := small.next(10)
 	a.Checkpoint = &storage.Checkpoint{Position: a.State.Start, Conf: &raftpb.ConfState{}, Machine: make([]byte, 2<<10)}
 	// The values of one write lie in any order, so the cut goes through one that is of no use.

@@ -15,78 +15,77 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// How space comes back: keys are deleted with the Writes. Badger learns what that made dead in the
-// value log only when the deletions reach its tables and are compacted, so once enough was deleted
-// the memtable is filled with padding until Badger flushes it. A goroutine then waits for the
-// compaction and has the dead value-log files rewritten. Only the padding costs the writer
-// anything: one memtable for every one or two value-log files deleted, as a quarter of what is live
-// is.
+// Space is reclaimed in three steps. First, writes delete obsolete keys. Badger counts their values
+// as dead only after flush and compaction, so once enough is deleted, the writer pads the memtable
+// to force a flush. Finally, a goroutine waits for the compaction and runs value log GC. The
+// writer's only extra cost is one memtable of padding per one or two value log files deleted; see
+// reclaimThreshold.
 const (
-	padBytes     = 900
-	padWriteKeys = 288 // on one Write
-	padTidyKeys  = 512 // on one Tidy
-	gcRatio      = 0.5 // of a file must be dead
-	settleWait   = 2 * time.Minute
-	settleLook   = 50 * time.Millisecond
+	padBytes               = 900
+	padWriteKeys           = 288 // per Write
+	padReclaimKeys         = 512 // per Reclaim
+	gcRatio                = 0.5 // minimum dead fraction of a file for GC
+	compactionTimeout      = 2 * time.Minute
+	compactionPollInterval = 50 * time.Millisecond
 )
 
-// reclaim knows how much is dead and where giving it back stands. All but what the goroutine shares
-// is the writer's.
-type reclaim struct {
-	entries, bytes uint64 // written, to know what an entry weighs
+// reclaimState tracks dead bytes and reclamation progress. Fields that are not shared with the GC
+// goroutine are owned by the writer.
+type reclaimState struct {
+	entries, bytes uint64 // totals for the average entry size
 	dead           uint64 // bytes deleted since the last reclaim
 	padding        bool   // the memtable is being filled
 	flushing       string // the memtable's file when padding began
 
-	given atomic.Uint64 // bytes of the value log that were given back
-	// the last collection came before Badger knew what is dead: it is to be tried again
-	early atomic.Bool
+	reclaimedBytes atomic.Uint64 // value log bytes freed
+	// retryNeeded is set if the last GC ran before the deletions were compacted.
+	retryNeeded atomic.Bool
 
 	mu      sync.Mutex
 	running bool
 	closing bool
 	quit    chan struct{}
-	ended   sync.WaitGroup
+	wg      sync.WaitGroup
 }
 
-func (c *reclaim) weigh(n int) {
+func (c *reclaimState) observeEntrySize(n int) {
 	c.entries++
 	c.bytes += uint64(n)
 }
 
-// average is what an entry weighs on the average.
-func (c *reclaim) average() int64 { return int64(c.bytes / max(c.entries, 1)) }
+// averageEntrySize returns the mean entry size in bytes.
+func (c *reclaimState) averageEntrySize() int64 { return int64(c.bytes / max(c.entries, 1)) }
 
-// enough is how much must be dead for a reclaim in passing: the less is live, the more the dead
-// weighs.
-func enough(live, file int64) uint64 { return uint64(min(max(live/4, file), 2*file)) }
+// reclaimThreshold returns the dead bytes that trigger reclamation on a busy store: a quarter of
+// the live bytes, clamped to between one and two value log files.
+func reclaimThreshold(live, file int64) uint64 { return uint64(min(max(live/4, file), 2*file)) }
 
-// deletions is how many keys go with a transaction that stands for so many writes and changes so
-// many replicas. They are more than it adds, or what was trimmed would grow for as long as the
-// store is busy; what the writes leave of a transaction's bounds is theirs.
-func deletions(writes, replicas int, cost storage.Cost) int {
+// deletionBudget returns the number of keys to delete in a transaction that covers the given
+// numbers of writes and replicas. It aims to exceed the keys added, so that garbage does not
+// accumulate under load, and may use any spare transaction capacity.
+func deletionBudget(writes, replicas int, cost storage.Cost) int {
 	spare := min(storage.MaxKeys-cost.Keys, (storage.MaxBytes-cost.Bytes)/deleteBytes)
 	return min(200*writes+4*replicas+cost.Keys, maxDeletesPerTxn+spare)
 }
 
-// housekeep adds deletions and padding to the transaction of a Write.
-func (s *Store) housekeep(txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, deletions int) error {
-	return s.sweep(txn, after, deletions, padWriteKeys)
+// addWriteCleanup adds deletions and padding to a Write's transaction.
+func (s *Store) addWriteCleanup(txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, deletions int) error {
+	return s.addCleanup(txn, after, deletions, padWriteKeys)
 }
 
-func (s *Store) sweep(txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, deletions, pads int) error {
+func (s *Store) addCleanup(txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, deletions, pads int) error {
 	bytes, err := s.deleteGarbage(txn, after, deletions)
 	if err != nil {
 		return err
 	}
 	s.reclaim.dead += uint64(bytes)
 	if s.reclaim.padding {
-		return pad(txn, pads)
+		return addPadding(txn, pads)
 	}
 	return nil
 }
 
-func pad(txn *badger.Txn, n int) error {
+func addPadding(txn *badger.Txn, n int) error {
 	for i := range n {
 		key := binary.BigEndian.AppendUint16([]byte{'P'}, uint16(i))
 		if err := txn.Set(key, make([]byte, padBytes)); err != nil {
@@ -96,66 +95,66 @@ func pad(txn *badger.Txn, n int) error {
 	return nil
 }
 
-// Reclaim implements storage.Tidier.
+// Reclaim implements storage.Reclaimer.
 func (s *Store) Reclaim() (more bool, err error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquireDB(); err != nil {
 		return false, err
 	}
-	defer s.leave()
+	defer s.releaseDB()
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	if s.due() {
+	if s.idleReclaimDue() {
 		s.startPadding()
 	}
-	if !s.untidy() {
+	if !s.hasPendingCleanup() {
 		return false, s.floor.sync()
 	}
-	err = s.commit(func(txn *badger.Txn) error { return s.sweep(txn, nil, maxDeletesPerTxn, padTidyKeys) }, func() {})
+	err = s.commit(func(txn *badger.Txn) error { return s.addCleanup(txn, nil, maxDeletesPerTxn, padReclaimKeys) }, func() {})
 	if err != nil {
 		return false, err
 	}
-	s.reclaim.consider(s)
+	s.reclaim.afterCommit(s)
 	return true, nil
 }
 
-// due reports whether enough is dead for an idle store to give it back.
-func (s *Store) due() bool {
+// idleReclaimDue reports whether an idle store should start reclaiming space.
+func (s *Store) idleReclaimDue() bool {
 	c := &s.reclaim
-	return len(s.garbage.list) == 0 && (c.dead >= uint64(s.options.ValueLogBytes)/2 || c.early.Load())
+	return len(s.garbage.list) == 0 && (c.dead >= uint64(s.options.ValueLogBytes)/2 || c.retryNeeded.Load())
 }
 
-// untidy reports whether there is something to delete, or the memtable is being filled.
-func (s *Store) untidy() bool { return len(s.garbage.list) > 0 || s.reclaim.padding }
+// hasPendingCleanup reports whether deletions are queued or padding is in progress.
+func (s *Store) hasPendingCleanup() bool { return len(s.garbage.list) > 0 || s.reclaim.padding }
 
-// consider moves reclaiming on after a transaction.
-func (c *reclaim) consider(s *Store) {
+// afterCommit starts padding or GC, if due, after a transaction.
+func (c *reclaimState) afterCommit(s *Store) {
 	switch {
 	case c.padding && files.Full(c.flushing):
 		c.padding, c.dead = false, 0
-		c.start(s, c.flushing)
-	case !c.padding && (c.dead >= enough(s.ledger.total, s.options.ValueLogBytes) || c.early.Load()):
+		c.startGC(s, c.flushing)
+	case !c.padding && (c.dead >= reclaimThreshold(s.sizes.total, s.options.ValueLogBytes) || c.retryNeeded.Load()):
 		s.startPadding()
 	}
-	s.burdened.Store(s.untidy())
+	s.cleanupPending.Store(s.hasPendingCleanup())
 }
 
 func (s *Store) startPadding() {
 	c := &s.reclaim
-	if !c.padding && !c.collects() {
+	if !c.padding && !c.isGCRunning() {
 		c.flushing = files.Newest(s.options.Dir, "*.mem")
 		c.padding = c.flushing != ""
 	}
 }
 
-// collects reports whether a collection runs. None begins but by the writer.
-func (c *reclaim) collects() bool {
+// isGCRunning reports whether value log GC is running. Only the writer starts it.
+func (c *reclaimState) isGCRunning() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.running
 }
 
-// start runs a collection beside the writer, unless one runs.
-func (c *reclaim) start(s *Store, flushing string) {
+// startGC starts value log GC in the background, unless it is running or the store is closing.
+func (c *reclaimState) startGC(s *Store, flushing string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running || c.closing {
@@ -165,88 +164,88 @@ func (c *reclaim) start(s *Store, flushing string) {
 		c.quit = make(chan struct{})
 	}
 	c.running = true
-	c.ended.Go(func() {
-		s.giveBack(flushing)
+	c.wg.Go(func() {
+		s.runValueLogGC(flushing)
 		c.mu.Lock()
 		c.running = false
 		c.mu.Unlock()
 	})
 }
 
-// giveBack waits until Badger flushed a memtable and compacted its table, and then gives back what
-// is dead.
-func (s *Store) giveBack(flushing string) {
-	s.reclaim.early.Store(!s.settles(flushing))
-	given := 0
-	for !s.reclaim.quits(0) {
+// runValueLogGC waits for the given memtable to be flushed and compacted, then rewrites all
+// eligible value log files.
+func (s *Store) runValueLogGC(flushing string) {
+	s.reclaim.retryNeeded.Store(!s.waitForCompaction(flushing))
+	rewritten := 0
+	for !s.reclaim.waitForQuit(0) {
 		dead := files.Discards(s.options.Dir)
-		err := s.rewrite()
-		if u, ok := errors.AsType[unread](err); ok && s.putOff(u) == nil {
+		err := s.rewriteValueLog()
+		if u, ok := errors.AsType[unsafeRewriteError](err); ok && s.deferRewrite(u) == nil {
 			continue
 		}
 		if err != nil {
 			if !errors.Is(err, badger.ErrNoRewrite) {
-				s.log.Warningf("give space back: %v", err)
+				s.log.Warningf("value log GC failed: %v", err)
 			}
 			break
 		}
-		s.reclaim.gave(dead, files.ValueLogs(s.options.Dir))
-		given++
+		s.reclaim.countReclaimed(dead, files.ValueLogs(s.options.Dir))
+		rewritten++
 	}
-	s.log.Infof("%d files of the value log given back", given)
+	s.log.Infof("value log GC reclaimed %d files", rewritten)
 }
 
-// settles waits until a memtable was flushed and its table compacted, so that Badger knows of all
-// deletions in it what they made dead; false if that takes too long.
-func (s *Store) settles(flushing string) bool {
-	var w settling
-	for begin := time.Now(); time.Since(begin) < settleWait; {
+// waitForCompaction waits until the memtable is flushed and compacted, so that the discard
+// statistics include its deletions. It returns false on timeout or close.
+func (s *Store) waitForCompaction(flushing string) bool {
+	var w compactionTracker
+	for begin := time.Now(); time.Since(begin) < compactionTimeout; {
 		_, err := os.Stat(flushing)
-		if w.look(errors.Is(err, os.ErrNotExist), s.db.Tables()) {
+		if w.update(errors.Is(err, os.ErrNotExist), s.db.Tables()) {
 			return true
 		}
-		if s.reclaim.quits(settleLook) {
+		if s.reclaim.waitForQuit(compactionPollInterval) {
 			return false
 		}
 	}
-	s.log.Warningf("what was deleted is not compacted after %s: space comes back late", settleWait)
+	s.log.Warningf("deletions not compacted after %s; space reclamation is delayed", compactionTimeout)
 	return false
 }
 
-// settling follows the deletions of a memtable from its flush into the tables where they meet what
-// they delete. Under load newer tables lie beside them all the time: those do not matter.
-type settling struct {
-	flushed bool
-	fresh   []uint64 // the tables of level 0 when it was flushed
+// compactionTracker detects when a memtable's deletions have been compacted out of level 0. It
+// ignores newer tables, because level 0 is never empty under load.
+type compactionTracker struct {
+	flushed       bool
+	pendingTables []uint64 // level 0 tables that remain from the time of the flush
 }
 
-// look takes in that the memtable's file is gone, and the tables there are, and reports whether all
-// deletions of the memtable have arrived.
-func (w *settling) look(gone bool, tables []badger.TableInfo) bool {
-	if !gone {
+// update takes the memtable's flush status and the current tables, and reports whether the memtable
+// has been fully compacted.
+func (w *compactionTracker) update(flushed bool, tables []badger.TableInfo) bool {
+	if !flushed {
 		return false
 	}
 	fresh := []uint64{}
 	for _, t := range tables {
-		if t.Level == 0 && (!w.flushed || slices.Contains(w.fresh, t.ID)) {
+		if t.Level == 0 && (!w.flushed || slices.Contains(w.pendingTables, t.ID)) {
 			fresh = append(fresh, t.ID)
 		}
 	}
-	w.flushed, w.fresh = true, fresh
+	w.flushed, w.pendingTables = true, fresh
 	return len(fresh) == 0
 }
 
-// gave counts what was dead in files that are gone; what was live in them is elsewhere now.
-func (c *reclaim) gave(dead map[uint32]uint64, left map[uint32]int64) {
+// countReclaimed counts the dead bytes of deleted files. Their live bytes were moved, not freed.
+func (c *reclaimState) countReclaimed(dead map[uint32]uint64, remaining map[uint32]int64) {
 	for file, n := range dead {
-		if _, ok := left[file]; !ok {
-			c.given.Add(n)
+		if _, ok := remaining[file]; !ok {
+			c.reclaimedBytes.Add(n)
 		}
 	}
 }
 
-// quits waits, and reports whether the store is being closed.
-func (c *reclaim) quits(wait time.Duration) bool {
+// waitForQuit blocks for at most wait and reports whether the store is closing.
+func (c *reclaimState) waitForQuit(wait time.Duration) bool {
 	select {
 	case <-c.quit:
 		return true
@@ -265,8 +264,8 @@ func (c *reclaim) quits(wait time.Duration) bool {
 	}
 }
 
-// stop ends the goroutine for good.
-func (c *reclaim) stop() {
+// stop disables GC and waits for a running GC to finish.
+func (c *reclaimState) stop() {
 	c.mu.Lock()
 	if !c.closing {
 		c.closing = true
@@ -275,5 +274,5 @@ func (c *reclaim) stop() {
 		}
 	}
 	c.mu.Unlock()
-	c.ended.Wait()
+	c.wg.Wait()
 }

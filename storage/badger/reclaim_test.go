@@ -52,7 +52,7 @@ func fewFiles(t *testing.T, s *Store, want int) {
 	deadline := time.After(20 * time.Second)
 	for poll := time.NewTicker(10 * time.Millisecond); ; {
 		tidied(t, s)
-		if len(files.ValueLogs(s.options.Dir)) <= want && !s.reclaim.collects() {
+		if len(files.ValueLogs(s.options.Dir)) <= want && !s.reclaim.isGCRunning() {
 			return
 		}
 		select {
@@ -111,7 +111,7 @@ func TestACollectionThatCameTooEarlyIsTriedAgain(t *testing.T) {
 		t.Fatalf("only %d files of the value log: something was given back before the collection that is to be tried again", full)
 	}
 	s.reclaim.dead = 0
-	s.reclaim.early.Store(true)
+	s.reclaim.retryNeeded.Store(true)
 	deadline := time.After(60 * time.Second)
 	for poll := time.NewTicker(time.Millisecond); len(files.ValueLogs(dir)) > 2; {
 		written(t, s, small.next(1))
@@ -121,7 +121,7 @@ func TestACollectionThatCameTooEarlyIsTriedAgain(t *testing.T) {
 		case <-poll.C:
 		}
 	}
-	if s.reclaim.early.Load() {
+	if s.reclaim.retryNeeded.Load() {
 		t.Error("it is to be tried once more though it found what is dead")
 	}
 }
@@ -133,9 +133,9 @@ func TestAnIdleStoreTriesAgain(t *testing.T) {
 	defer closed(t, s)
 	written(t, s, newRetained(1, 1<<40, 100).next(10))
 	tidied(t, s)
-	s.reclaim.early.Store(true)
+	s.reclaim.retryNeeded.Store(true)
 	deadline := time.After(30 * time.Second)
-	for poll := time.NewTicker(time.Millisecond); s.reclaim.early.Load(); {
+	for poll := time.NewTicker(time.Millisecond); s.reclaim.retryNeeded.Load(); {
 		tidied(t, s)
 		select {
 		case <-deadline:

@@ -24,8 +24,8 @@ func TestWhatWasRemovedIsAnID(t *testing.T) {
 	}
 	look := func(when string) {
 		t.Helper()
-		if len(s.records) != 1 || len(s.ledger.replicas) != 1 {
-			t.Errorf("%s: %d records and %d weights are kept of one replica", when, len(s.records), len(s.ledger.replicas))
+		if len(s.records) != 1 || len(s.sizes.replicas) != 1 {
+			t.Errorf("%s: %d records and %d weights are kept of one replica", when, len(s.records), len(s.sizes.replicas))
 		}
 		err := s.Write([]storage.Append{newRetained(many, 8, 100).next(1)})
 		if !errors.Is(err, storage.ErrRemoved) || !s.IsRemoved(many) || s.IsRemoved(1) || s.IsRemoved(many+1) {

@@ -29,7 +29,7 @@ func newRewritten(t *testing.T, fatal func(error), hear heard) *rewritten {
 	dir := t.TempDir()
 	hint := make([]byte, 1<<20) // Badger finds the files in it that it will ask for
 	for file := range uint64(8) {
-		binary.BigEndian.PutUint64(hint[file*slotBytes:], file+1)
+		binary.BigEndian.PutUint64(hint[file*discardSlotBytes:], file+1)
 	}
 	if err := os.WriteFile(filepath.Join(dir, discardName), hint, 0o600); err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func (r *rewritten) collect() error {
 	if err := files.Undead(r.options.Dir, n, uint64(files.ValueLogs(r.options.Dir)[n])); err != nil {
 		return err
 	}
-	return r.rewrite()
+	return r.rewriteValueLog()
 }
 
 // TestAFileIsCollectedWhileAWriteWaits: a Write has filled a file of the value log, and waits for

@@ -15,7 +15,7 @@ func TestDeletionsHaveArrived(t *testing.T) {
 		}
 		return append(all, badger.TableInfo{ID: 100, Level: 6})
 	}
-	var w settling
+	var w compactionTracker
 	for _, step := range []struct {
 		what   string
 		gone   bool
@@ -28,12 +28,12 @@ func TestDeletionsHaveArrived(t *testing.T) {
 		{"the first is compacted, the next one is flushed", true, tables(2, 3), false},
 		{"its table is compacted, newer ones are not", true, tables(3, 4), true},
 	} {
-		if got := w.look(step.gone, step.tables); got != step.want {
+		if got := w.update(step.gone, step.tables); got != step.want {
 			t.Errorf("%s: %v, want %v", step.what, got, step.want)
 		}
 	}
-	var quick settling
-	if !quick.look(true, tables()) {
+	var quick compactionTracker
+	if !quick.update(true, tables()) {
 		t.Error("flushed and compacted before anybody looked: not arrived")
 	}
 }

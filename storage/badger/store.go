@@ -19,46 +19,46 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/manifest"
 )
 
-// Store is storage.Store on Badger.
+// Store implements storage.Store on Badger.
 type Store struct {
 	options Options
 	log     *failStopLogger
 	db      *badger.DB
 
-	gate   sync.RWMutex // held for reading by whoever uses db, for writing by Close
-	closed bool         // guarded by gate
+	closeMu sync.RWMutex // read-locked while db is in use; write-locked by Close
+	closed  bool         // guarded by closeMu
 
 	mu sync.RWMutex
-	// of the last durable transaction; readers see this one, never a transaction that is not synced
-	version uint64
-	begun   storage.ReplicaID // see storage.Store
-	lost    bool              // found at open: all replicas are suspect
-	records map[storage.ReplicaID]replicaRecord
-	removed map[storage.ReplicaID]struct{} // see held
-	ledger  sizeTracker                    // its weights are the writer's
-	suspect map[storage.ReplicaID]error
+	// version is the last durable transaction. Reads use it, so they never see unsynced data.
+	version           uint64
+	maxCreatedReplica storage.ReplicaID // see storage.Store
+	lost              bool              // Open detected lost writes
+	records           map[storage.ReplicaID]replicaRecord
+	removed           map[storage.ReplicaID]struct{} // tombstones; see lookupRecord
+	sizes             sizeTracker                    // per-replica sizes are owned by the writer
+	suspect           map[storage.ReplicaID]error
 
-	// The rest is owned by the writer: whoever holds the lock.
-	writer  sync.Mutex
-	garbage deletionQueue
-	reclaim reclaim
-	advisor *files.Advisor
-	prefill *files.Prefiller
-	evictor *files.Evictor
-	floor   *floorFile
-	atOpen  uint64 // what the floor said then
-	// what lasts of the node's record, as the file beside Badger's says it, and the format there
-	kept       storage.Node
-	keptFormat int
-	ahead      bool    // the log may hold what Badger does not
-	scratch    scratch // of the values of the Write under way
+	// writer serializes writes and guards the following fields, unless noted otherwise.
+	writer      sync.Mutex
+	garbage     deletionQueue
+	reclaim     reclaimState
+	advisor     *files.Advisor
+	prefill     *files.Prefiller
+	evictor     *files.Evictor
+	floor       *floorFile
+	floorAtOpen uint64 // see Floor
+	// identityNode and identityFormat cache the NODE file, without durable versions.
+	identityNode   storage.Node
+	identityFormat int
+	walActive      bool          // the WAL may hold unflushed writes
+	scratch        scratchBuffer // holds the values of the current Write
 
-	burdened  atomic.Bool  // as untidy told after the last transaction
-	cold      files.Doubt  // whether entries that are read are in memory
-	low       atomic.Bool  // in descriptors, when Room was asked last
-	mended    []string     // at open
-	done      func() error // at Close; nil but for a store that is only looked at
-	ballasted bool         // the ballast is there; owned by whoever calls RestoreBallast
+	cleanupPending atomic.Bool  // hasPendingCleanup after the last transaction
+	residency      files.Doubt  // predicts whether reads hit the page cache
+	descriptorsLow atomic.Bool  // as of the last DiskSpace call
+	repairs        []string     // performed by Open
+	onClose        func() error // set only by Inspect
+	hasBallast     bool         // owned by the caller of RestoreBallast
 }
 
 var (
@@ -71,9 +71,9 @@ var (
 	_ storage.QuarantineManager = (*Store)(nil)
 )
 
-// Open opens the store in a directory, creating it if it is missing, and checks every replica's
-// log. Close it when done. The error is a *storage.Unreadable if it is damaged so that nothing can
-// be said of it. With an unsupported Badger version, Open fails before it accesses the directory.
+// Open opens or creates the store in o.Dir and verifies every replica log. The caller must close
+// the store. If it is too corrupt to read, the error wraps a *storage.UnreadableError. With an
+// unsupported Badger version, Open fails before it accesses the directory.
 func Open(o Options) (*Store, error) {
 	o.setDefaults()
 	if err := errors.Join(files.Supported(), o.validate()); err != nil {
@@ -84,8 +84,8 @@ func Open(o Options) (*Store, error) {
 	}
 	s, err := o.open()
 	if errors.Is(err, storage.ErrCorrupt) {
-		held, bad := readIdentity(o.Dir)
-		return nil, fmt.Errorf("storage/badger: open: %w", &storage.UnreadableError{Dir: o.Dir, HasNode: bad == nil, Node: held, Cause: err})
+		node, identityErr := readIdentity(o.Dir)
+		return nil, fmt.Errorf("storage/badger: open: %w", &storage.UnreadableError{Dir: o.Dir, HasNode: identityErr == nil, Node: node, Cause: err})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("storage/badger: open %s: %w", o.Dir, err)
@@ -97,52 +97,52 @@ func (o *Options) open() (*Store, error) {
 	if err := finishQuarantine(o.Dir); err != nil {
 		return nil, err
 	}
-	if _, err := readIdentity(o.Dir); errors.Is(err, errNewerFormat) || errors.Is(err, errMoment) {
+	if _, err := readIdentity(o.Dir); errors.Is(err, errNewerFormat) || errors.Is(err, errTransient) {
 		return nil, err
 	}
 	if err := errors.Join(os.MkdirAll(o.Dir, 0o750), o.dropBallast()); err != nil {
 		return nil, err
 	}
 	files.WarnDescriptors(o.Dir, o.Logger)
-	f, said, err := o.begin()
+	f, recorded, err := o.prepareDir()
 	if err != nil {
 		return nil, err
 	}
-	s, err := o.load(f, said)
+	s, err := o.load(f, recorded)
 	if err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	return s, nil
 }
 
-// begin makes sure that the directory shows what the disk has, and notes that it is open. A
-// directory in use is left alone.
-func (o *Options) begin() (*floorFile, floorState, error) {
+// prepareDir drops cached pages that may not be on disk after an unclean shutdown, then marks the
+// store open. It fails if the directory is in use.
+func (o *Options) prepareDir() (*floorFile, floorState, error) {
 	unlock, err := files.Lock(o.Dir, false)
 	if err != nil {
 		return nil, floorState{}, err
 	}
 	defer unlock()
-	f, said, err := openFloor(o.Dir)
+	f, recorded, err := openFloor(o.Dir)
 	if err != nil {
-		return nil, said, err
+		return nil, recorded, err
 	}
-	if !said.closed {
+	if !recorded.closed {
 		if err := errors.Join(f.file.Close(), files.ForgetUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {
-			return nil, said, err
+			return nil, recorded, err
 		}
-		if f, said, err = openFloor(o.Dir); err != nil {
-			return nil, said, err
+		if f, recorded, err = openFloor(o.Dir); err != nil {
+			return nil, recorded, err
 		}
 	}
 	if err := f.markOpen(); err != nil {
-		return nil, said, errors.Join(err, f.file.Close())
+		return nil, recorded, errors.Join(err, f.file.Close())
 	}
-	return f, said, nil
+	return f, recorded, nil
 }
 
-// load opens Badger and checks all that is in it. Without a floor the store can only be looked at.
-func (o *Options) load(f *floorFile, said floorState) (*Store, error) {
+// load opens Badger and verifies its contents. If f is nil, the store is read-only.
+func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	log := &failStopLogger{log: o.Logger, fatal: o.Fatal}
 	repairs, err := o.checkFiles(log)
 	if err != nil {
@@ -153,57 +153,58 @@ func (o *Options) load(f *floorFile, said floorState) (*Store, error) {
 	}
 	var db *badger.DB
 	if err = o.flushRecoveredMemtables(log); err == nil {
-		db, err = badger.OpenManaged(o.badger(log))
+		db, err = badger.OpenManaged(o.badgerOptions(log))
 	}
 	if err != nil {
 		log.tableWatcher.Stop()
 		return nil, err
 	}
-	s := &Store{options: *o, log: log, db: db, version: db.MaxVersion(), mended: repairs, floor: f, begun: said.maxCreatedReplica}
-	log.beforeRewrite = s.mayRewrite
+	s := &Store{options: *o, log: log, db: db, version: db.MaxVersion(), repairs: repairs, floor: f, maxCreatedReplica: recorded.maxCreatedReplica}
+	log.beforeRewrite = s.abortUnsafeRewrite
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
 	s.prefill, s.evictor = files.NewPrefiller(s.advisor), files.NewEvictor(o.Dir, db)
-	if err := s.loadAll(said); err != nil {
-		return nil, errors.Join(err, s.closeTree())
+	if err := s.loadAll(recorded); err != nil {
+		return nil, errors.Join(err, s.closeDB())
 	}
-	for _, m := range s.mended {
-		o.Logger.Warn("damage in the store was mended", "dir", o.Dir, "what", m)
+	for _, m := range s.repairs {
+		o.Logger.Warn("repaired corrupt store metadata", "dir", o.Dir, "repair", m)
 	}
 	db.SetDiscardTs(s.version)
-	s.burdened.Store(s.untidy())
+	s.cleanupPending.Store(s.hasPendingCleanup())
 	return s, nil
 }
 
-// loadAll reads what Badger holds. If Badger could not write meanwhile, that is all the error
-// tells: nothing else that went wrong says anything about what the store held. Until all is read
-// nobody has Badger refuse to read: its iterators would panic.
-func (s *Store) loadAll(said floorState) error {
+// loadAll loads and verifies the store. A concurrent Badger write failure takes precedence over
+// other errors, which then do not imply corruption. Badger must not be made to reject reads until
+// loading ends, or its iterators would panic.
+func (s *Store) loadAll(recorded floorState) error {
 	err := s.log.err()
 	if err == nil {
-		err = errors.Join(s.load(), s.checkRecoveredVersion(said), s.repairIdentityFile())
+		err = errors.Join(s.load(), s.checkRecoveredVersion(recorded), s.repairIdentityFile())
 	}
 	s.log.loaded.Store(true)
 	return cmp.Or(s.log.err(), err)
 }
 
-// Mended tells what of the store was damaged when it was opened, held nothing, and was mended.
-func (s *Store) Mended() []string { return s.mended }
+// Repairs describes the corruption that Open repaired without data loss.
+func (s *Store) Repairs() []string { return s.repairs }
 
-// enter keeps the store open until leave.
-func (s *Store) enter() error {
-	s.gate.RLock()
+// acquireDB blocks Close until releaseDB is called. It returns storage.ErrClosed if the store is
+// closed.
+func (s *Store) acquireDB() error {
+	s.closeMu.RLock()
 	if s.closed {
-		s.gate.RUnlock()
+		s.closeMu.RUnlock()
 		return storage.ErrClosed
 	}
 	return nil
 }
 
-func (s *Store) leave() { s.gate.RUnlock() }
+func (s *Store) releaseDB() { s.closeMu.RUnlock() }
 
-// view runs f in a read transaction that sees what the given transaction left. The caller has
-// entered. Once something could not be written Badger refuses to read, too: that is no damage.
+// view runs f in a read transaction at version. The caller must have called acquireDB. After a
+// write failure Badger also rejects reads; view then returns that failure instead of ErrCorrupt.
 func (s *Store) view(version uint64, f func(*badger.Txn) error) error {
 	txn := s.db.NewTransactionAt(version, false)
 	defer txn.Discard()
@@ -214,35 +215,34 @@ func (s *Store) view(version uint64, f func(*badger.Txn) error) error {
 	return err
 }
 
-// newestKey is set by every transaction. Of one that only deletes, or does nothing, Badger keeps
-// nothing once it has compacted: the store would open with an older number than its floor, as if it
-// had lost history.
-var newestKey = []byte{'V'}
+// versionKey is set by every transaction. Otherwise compaction could erase all traces of an empty
+// or delete-only transaction, and the store would reopen below its floor.
+var versionKey = []byte{'V'}
 
-// commit runs f in the next transaction and makes it durable; publish then makes it known together
-// with its number. The caller has entered.
+// commit runs f in the next transaction and syncs it, then calls publish under s.mu as it updates
+// the version. The caller must have called acquireDB.
 func (s *Store) commit(f func(*badger.Txn) error, publish func()) error {
-	return s.commitAs(s.version+1, f, publish) // only the writer changes it
+	return s.commitAtVersion(s.version+1, f, publish) // only the writer changes it
 }
 
-// commitAs is commit for a transaction that stands for all from the next one up to a number.
-func (s *Store) commitAs(next uint64, f func(*badger.Txn) error, publish func()) error {
+// commitAtVersion is like commit, but the transaction covers all versions up to next.
+func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish func()) error {
 	if err := s.log.err(); err != nil {
 		return err
 	}
 	if s.floor == nil {
-		return errors.New("storage/badger: the store is only looked at: see Inspect")
+		return errors.New("storage/badger: store was opened read-only by Inspect")
 	}
 	txn := s.db.NewTransactionAt(s.version, true)
 	defer txn.Discard()
-	if err := errors.Join(f(txn), txn.Set(newestKey, encodePrevVersion(s.version, next))); err != nil {
+	if err := errors.Join(f(txn), txn.Set(versionKey, encodePrevVersion(s.version, next))); err != nil {
 		return err
 	}
 	if err := txn.CommitAt(next, nil); err != nil {
 		return fmt.Errorf("storage/badger: commit: %w", err)
 	}
 	if err := s.log.err(); err != nil {
-		return err // Badger says it is written, but it is not
+		return err // Badger acknowledged a failed write
 	}
 	if err := s.floor.advance(next); err != nil {
 		return err
@@ -259,10 +259,10 @@ func (s *Store) commitAs(next uint64, f func(*badger.Txn) error, publish func())
 	return nil
 }
 
-// get returns a copy of a value, or storage.ErrNotFound. Badger answers nothing for a value it
-// could not read, so an empty one is read once more (the value log may have been rewritten in
-// between) and is then corrupt.
-func get(txn *badger.Txn, key []byte) ([]byte, error) {
+// getValue returns a copy of the key's value, or storage.ErrNotFound. Badger returns an empty value
+// if a read fails. GC may have moved the value, so getValue retries once before it reports
+// corruption.
+func getValue(txn *badger.Txn, key []byte) ([]byte, error) {
 	for try := 0; ; try++ {
 		item, err := txn.Get(key)
 		if errors.Is(err, badger.ErrKeyNotFound) {
@@ -276,30 +276,30 @@ func get(txn *badger.Txn, key []byte) ([]byte, error) {
 			return value, err
 		}
 		if try > 0 {
-			return nil, fmt.Errorf("%w: the value of a key is gone (%v)", storage.ErrCorrupt, err)
+			return nil, fmt.Errorf("%w: key exists but its value is missing (%v)", storage.ErrCorrupt, err)
 		}
 	}
 }
 
-// corrupt says of something that ought to be there why it could not be read.
-func corrupt(err error) error {
+// notFoundAsCorrupt converts ErrNotFound to ErrCorrupt, for keys that must exist.
+func notFoundAsCorrupt(err error) error {
 	if errors.Is(err, storage.ErrNotFound) {
-		return fmt.Errorf("%w: its key is gone", storage.ErrCorrupt)
+		return fmt.Errorf("%w: key is missing", storage.ErrCorrupt)
 	}
 	return err
 }
 
-// nodeRecord reads the record of the node.
+// nodeRecord reads the node record from Badger.
 func (s *Store) nodeRecord() (n storage.Node, err error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquireDB(); err != nil {
 		return n, err
 	}
-	defer s.leave()
+	defer s.releaseDB()
 	s.mu.RLock()
 	version := s.version
 	s.mu.RUnlock()
 	err = s.view(version, func(txn *badger.Txn) error {
-		value, err := get(txn, nodeKey)
+		value, err := getValue(txn, nodeKey)
 		if err != nil {
 			return err
 		}
@@ -314,10 +314,10 @@ func (s *Store) nodeRecord() (n storage.Node, err error) {
 
 // WriteNode implements storage.Store.
 func (s *Store) WriteNode(n storage.Node) error {
-	if err := s.enter(); err != nil {
+	if err := s.acquireDB(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.releaseDB()
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	if err := s.commit(func(txn *badger.Txn) error { return putNode(txn, n) }, func() {}); err != nil {
@@ -352,20 +352,20 @@ func (s *Store) Replicas() ([]storage.State, error) {
 func (s *Store) MaxCreatedReplica() storage.ReplicaID {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.begun
+	return s.maxCreatedReplica
 }
 
 // SetMaxCreatedReplica implements storage.Store.
 func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
-	if err := s.enter(); err != nil {
+	if err := s.acquireDB(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.releaseDB()
 	if err := s.floor.setMaxCreatedReplica(r); err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.begun = r
+	s.maxCreatedReplica = r
 	s.mu.Unlock()
 	return nil
 }
@@ -384,14 +384,14 @@ func (s *Store) DurableVersion() uint64 {
 	return s.version
 }
 
-// Floor implements storage.Floored.
-func (s *Store) Floor() uint64 { return s.atOpen }
+// Floor implements storage.FloorReporter.
+func (s *Store) Floor() uint64 { return s.floorAtOpen }
 
-// Close implements storage.Store. It waits for readers and for space being given back.
+// Close implements storage.Store. It waits for active reads and value log GC.
 func (s *Store) Close() error {
 	s.reclaim.stop()
-	s.gate.Lock()
-	defer s.gate.Unlock()
+	s.closeMu.Lock()
+	defer s.closeMu.Unlock()
 	if s.closed {
 		return nil
 	}
@@ -403,16 +403,16 @@ func (s *Store) Close() error {
 	return nil
 }
 
-func (s *Store) closeTree() error {
+func (s *Store) closeDB() error {
 	defer s.log.tableWatcher.Stop()
 	return s.db.Close()
 }
 
-// closeFiles closes Badger, and notes that all is synced if it is.
+// closeFiles closes Badger and, if no write has failed, records a clean close.
 func (s *Store) closeFiles() error {
-	err := errors.Join(s.closeTree(), s.log.err()) // Badger closes whatever it could not write
-	if s.done != nil {
-		return errors.Join(err, s.done())
+	err := errors.Join(s.closeDB(), s.log.err()) // Badger's Close does not report earlier write failures
+	if s.onClose != nil {
+		return errors.Join(err, s.onClose())
 	}
 	if err == nil {
 		err = errors.Join(s.floor.markClosed(s.version), s.clearWALFormat())

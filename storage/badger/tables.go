@@ -13,40 +13,39 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 )
 
-// checkTables reads the tables of Badger's tree before Badger does, which panics over a damaged
-// one, at open or later in a goroutine of its own, or leaves it out. They hold keys and small
-// values, so that is little to read. It returns the newest transaction in them. One that is not in
-// the list was not finished when the process ended, and is not looked at.
+// checkTables verifies the tables listed in the manifest and returns their highest version. Badger
+// would skip a corrupt table, or panic on open or in a background goroutine. Tables hold only keys
+// and small values, so the check is cheap. Unlisted tables are incomplete and ignored.
 func checkTables(dir string, listed []uint64) (newest uint64, err error) {
 	for _, id := range listed {
 		f := tableFile(dir, id)
 		version, err := checkTable(f)
-		if errors.Is(err, errMoment) {
+		if errors.Is(err, errTransient) {
 			return 0, err
 		}
 		if err != nil {
-			return 0, corruptFileErrorf("the table "+filepath.Base(f), "%v", err)
+			return 0, corruptFileErrorf("table "+filepath.Base(f), "%v", err)
 		}
 		newest = max(newest, version)
 	}
 	return newest, nil
 }
 
-// errMoment tells that a file could not be read now, and that nothing is said about it.
-var errMoment = errors.New("it may be readable in a moment")
+// errTransient marks a read failure that does not indicate corruption.
+var errTransient = errors.New("file is temporarily unreadable")
 
-// readFile is os.ReadFile for who takes what cannot be read for damaged.
+// readFile is like os.ReadFile but marks transient errors with errTransient.
 func readFile(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)
-	return data, unlessMoment(err)
+	return data, classifyReadError(err)
 }
 
-// unlessMoment returns why a file cannot be read: that the process or the machine has no
-// descriptors or no memory is no damage, nor that it may not read the file.
-func unlessMoment(err error) error {
-	for _, lacks := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EINTR, syscall.EACCES, syscall.EPERM} {
-		if errors.Is(err, lacks) {
-			return fmt.Errorf("%w: %w", errMoment, err)
+// classifyReadError wraps err with errTransient if it was caused by resource exhaustion, an
+// interrupt or missing permissions.
+func classifyReadError(err error) error {
+	for _, errno := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EINTR, syscall.EACCES, syscall.EPERM} {
+		if errors.Is(err, errno) {
+			return fmt.Errorf("%w: %w", errTransient, err)
 		}
 	}
 	return err
@@ -54,7 +53,7 @@ func unlessMoment(err error) error {
 
 func tableFile(dir string, id uint64) string { return filepath.Join(dir, fmt.Sprintf("%06d.sst", id)) }
 
-// checkTable reads a table and returns the newest transaction in it.
+// checkTable verifies a table's checksums and returns its highest version.
 func checkTable(file string) (version uint64, err error) {
 	data, err := readFile(file)
 	if err != nil {
@@ -62,7 +61,7 @@ func checkTable(file string) (version uint64, err error) {
 	}
 	id, _ := table.ParseFileID(filepath.Base(file))
 	defer func() {
-		if cause := recover(); cause != nil { // Badger's reader does not expect damage everywhere
+		if cause := recover(); cause != nil { // Badger's table reader panics on some corruption
 			err = fmt.Errorf("%v", cause)
 		}
 	}()
@@ -73,21 +72,21 @@ func checkTable(file string) (version uint64, err error) {
 	return t.MaxVersion(), t.VerifyChecksum()
 }
 
-// CheckTables implements storage.TableChecker. The tables change, so one counts as damaged only if
-// it still is one of them.
+// CheckTables implements storage.TableChecker. It ignores errors for tables that a concurrent
+// compaction has removed.
 func (s *Store) CheckTables() (bytes int64, err error) {
-	if err := s.enter(); err != nil {
+	if err := s.acquireDB(); err != nil {
 		return 0, err
 	}
-	defer s.leave()
+	defer s.releaseDB()
 	for _, t := range s.db.Tables() {
 		path := tableFile(s.options.Dir, t.ID)
-		_, bad := checkTable(path)
-		if errors.Is(bad, errMoment) {
+		_, checkErr := checkTable(path)
+		if errors.Is(checkErr, errTransient) {
 			continue
 		}
-		if bad != nil && slices.ContainsFunc(s.db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
-			err = errors.Join(err, corruptFileErrorf("the table "+filepath.Base(path), "%v", bad))
+		if checkErr != nil && slices.ContainsFunc(s.db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
+			err = errors.Join(err, corruptFileErrorf("table "+filepath.Base(path), "%v", checkErr))
 		}
 		bytes += int64(t.OnDiskSize)
 	}

@@ -28,7 +28,7 @@ func TestTidyKeepsItsNumber(t *testing.T) {
 
 	o := testOptions(t, dir)
 	o.setDefaults()
-	db, err := badger.OpenManaged(o.badger(&failStopLogger{log: o.Logger, fatal: o.Fatal}))
+	db, err := badger.OpenManaged(o.badgerOptions(&failStopLogger{log: o.Logger, fatal: o.Fatal}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,7 +59,7 @@ func TestSpaceFromADamagedFile(t *testing.T) {
 		if _, err := os.Stat(first); errors.Is(err, os.ErrNotExist) {
 			return
 		}
-		s.reclaim.early.Store(true) // too little is dead for a collection by itself
+		s.reclaim.retryNeeded.Store(true) // too little is dead for a collection by itself
 		tidied(t, s)
 		select {
 		case <-deadline:

@@ -27,19 +27,19 @@ type WAL interface {
 const walFormat = 3
 
 func (o *Options) walFiles() []string {
-	if o.Ahead == nil {
+	if o.WAL == nil {
 		return nil
 	}
-	return o.Ahead.Files()
+	return o.WAL.Files()
 }
 
 // checkRecoveredVersion compares the version recoverable from the store and WAL with the last
 // acknowledged version.
 func (s *Store) checkRecoveredVersion(recorded floorState) error {
 	recovered, maxSeen := s.version, uint64(0)
-	if s.options.Ahead != nil {
+	if s.options.WAL != nil {
 		var err error
-		recovered, maxSeen, err = s.options.Ahead.Scan(s.version)
+		recovered, maxSeen, err = s.options.WAL.Scan(s.version)
 		switch {
 		case err != nil && (recorded.closed || s.walWasEmpty()): // the WAL had no unflushed writes
 			recovered, maxSeen = s.version, 0
@@ -65,7 +65,7 @@ func (s *Store) walWasEmpty() bool {
 func (s *Store) SetWALActive(active bool) error {
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	s.ahead = active
+	s.walActive = active
 	n, err := s.Node()
 	if errors.Is(err, storage.ErrNotFound) || errors.Is(err, storage.ErrCorrupt) {
 		return nil // the node will rewrite its record and the NODE file
@@ -78,7 +78,7 @@ func (s *Store) SetWALActive(active bool) error {
 
 // currentFormat returns the format to record in the NODE file.
 func (s *Store) currentFormat(n storage.Node) int {
-	if s.ahead && s.options.Ahead != nil && !s.closed {
+	if s.walActive && s.options.WAL != nil && !s.closed {
 		return walFormat
 	}
 	return formatOf(n)
@@ -86,7 +86,7 @@ func (s *Store) currentFormat(n storage.Node) int {
 
 // clearWALFormat restores the regular format on close, if the WAL is fully flushed.
 func (s *Store) clearWALFormat() error {
-	if s.keptFormat != walFormat || s.floor.number > s.version {
+	if s.identityFormat != walFormat || s.floor.number > s.version {
 		return nil
 	}
 	n, err := readIdentity(s.options.Dir)
@@ -122,17 +122,17 @@ func (s *Store) LostWrites() bool { return s.lost }
 func (s *Store) ReplicaStatus(r storage.ReplicaID) storage.ReplicaStatus {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.held(r).ReplicaStatus
+	return s.lookupRecord(r).ReplicaStatus
 }
 
 // WriteAtVersion persists appends in one transaction that covers all versions up to number. It is
 // used for WAL flushes and writes that bypass the WAL. If n is non-nil, it replaces the node
 // record. Errors are as for Write.
 func (s *Store) WriteAtVersion(number uint64, appends []storage.Append, n *storage.Node) error {
-	if err := s.enter(); err != nil {
+	if err := s.acquireDB(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.releaseDB()
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	if number <= s.version {
@@ -157,7 +157,7 @@ func (s *Store) SyncFloor() error { return s.floor.sync() }
 
 // HasPendingCleanup reports whether deletions or other cleanup are waiting to be added to later
 // transactions.
-func (s *Store) HasPendingCleanup() bool { return s.burdened.Load() }
+func (s *Store) HasPendingCleanup() bool { return s.cleanupPending.Load() }
 
 // EqualExceptVersions reports whether two node records are equal, ignoring Run.DurableVersion of
 // the node and its peers.
@@ -169,5 +169,5 @@ func EqualExceptVersions(a, b storage.Node) bool {
 func (s *Store) NeedsReclaim() bool {
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	return s.untidy() || s.due() && !s.reclaim.collects()
+	return s.hasPendingCleanup() || s.idleReclaimDue() && !s.reclaim.isGCRunning()
 }

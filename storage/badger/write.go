@@ -12,89 +12,90 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
-// step is one append of a Write with what is held before and after it.
-type step struct {
+// plannedAppend is a validated append with the replica record before and after it.
+type plannedAppend struct {
 	*storage.Append
 	before, after replicaRecord
-	chunks        [][]byte // of the checkpoint, if there is a new one
+	chunks        [][]byte // encoded new checkpoint, if any
 }
 
 // Write implements storage.Store.
 func (s *Store) Write(appends []storage.Append) error {
-	if err := s.enter(); err != nil {
+	if err := s.acquireDB(); err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.releaseDB()
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	return s.write(s.version+1, appends, nil)
 }
 
-// write performs appends, and replaces the node's record if one is given, in one transaction of a
-// number. The caller has entered, and is the writer.
+// write commits appends and the optional node record n as version number. The caller must have
+// called acquireDB and hold s.writer.
 func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) error {
-	steps, after, cost, err := s.plan(appends)
+	steps, after, cost, err := s.planAppends(appends)
 	if err != nil {
 		return err
 	}
 	s.scratch.reset()
-	coldKeys, coldBytes := coldOf(steps)
+	coldKeys, coldBytes := coldEntries(steps)
 	var cold files.Stretch
-	if !s.reclaim.collects() { // a collection writes to the value log, and begins only behind this
-		cold = s.prefill.Prepare(inValueLog(steps), coldBytes)
+	if !s.reclaim.isGCRunning() { // GC also writes to the value log, and cannot start until this write ends
+		cold = s.prefill.Prepare(valueLogBytes(steps), coldBytes)
 	}
-	left := truncateKeys
-	err = s.commitAs(number, func(txn *badger.Txn) error {
+	deleteBudget := maxTruncateKeys
+	err = s.commitAtVersion(number, func(txn *badger.Txn) error {
 		if n != nil {
 			if err := putNode(txn, *n); err != nil {
 				return err
 			}
 		}
 		for i := range steps {
-			if err := s.put(txn, &steps[i], &left); err != nil {
+			if err := s.putAppend(txn, &steps[i], &deleteBudget); err != nil {
 				a := steps[i].State
-				return fmt.Errorf("storage/badger: replica %d of shard %d: %w", a.Replica, a.RaftGroup, err)
+				return fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", a.Replica, a.RaftGroup, err)
 			}
 		}
 		defer compat.WriteLast(txn, coldKeys)
-		return s.housekeep(txn, after, deletions(int(number-s.version), len(steps), cost))
+		return s.addWriteCleanup(txn, after, deletionBudget(int(number-s.version), len(steps), cost))
 	}, func() { s.publish(after) })
 	if err != nil {
 		return err
 	}
 	s.evictor.Add(cold)
-	s.reclaim.consider(s)
+	s.reclaim.afterCommit(s)
 	return nil
 }
 
-// plan decides about all appends before any is performed. It also returns the records as they will
-// be, and what the appends cost.
-func (s *Store) plan(appends []storage.Append) (_ []step, _ map[storage.ReplicaID]replicaRecord, cost storage.Cost, _ error) {
-	steps := make([]step, len(appends))
+// planAppends validates all appends before any is applied. It also returns the resulting records
+// and the total cost.
+func (s *Store) planAppends(appends []storage.Append) (_ []plannedAppend, _ map[storage.ReplicaID]replicaRecord, cost storage.Cost, _ error) {
+	steps := make([]plannedAppend, len(appends))
 	after := make(map[storage.ReplicaID]replicaRecord, len(appends))
 	for i := range appends {
 		a := &appends[i]
 		r := a.State.Replica
 		before, ok := after[r]
 		if !ok {
-			before = s.held(r) // only the writer, which this is, changes it
+			before = s.lookupRecord(r) // no lock needed: only the writer modifies records
 		}
-		p, err := newStep(a, before)
+		p, err := planAppend(a, before)
 		if err != nil {
-			return nil, nil, cost, fmt.Errorf("storage/badger: replica %d of shard %d: %w", r, a.State.RaftGroup, err)
+			return nil, nil, cost, fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", r, a.State.RaftGroup, err)
 		}
 		steps[i], after[r] = p, p.after
 		cost = cost.Plus(a.Cost())
 	}
 	if !cost.Fits() {
-		return nil, nil, cost, fmt.Errorf("storage/badger: %w: a write of %d keys and %d small bytes exceeds %d and %d, and split it would not be one: merge less",
+		return nil, nil, cost, fmt.Errorf("storage/badger: %w: write of %d keys and %d inline bytes exceeds the transaction "+
+			"limits of %d keys and %d bytes",
 			storage.ErrInvalidAppend, cost.Keys, cost.Bytes, storage.MaxKeys, storage.MaxBytes)
 	}
 	return steps, after, cost, nil
 }
 
-func newStep(a *storage.Append, before replicaRecord) (p step, err error) {
-	p = step{Append: a, before: before, after: replicaRecord{chunks: before.chunks}}
+func planAppend(a *storage.Append, before replicaRecord) (p plannedAppend, err error) {
+	p = plannedAppend{Append: a, before: before, after: replicaRecord{chunks: before.chunks}}
 	if p.after.ReplicaStatus, err = before.AfterAppend(a); err != nil {
 		return p, err
 	}
@@ -109,33 +110,33 @@ func newStep(a *storage.Append, before replicaRecord) (p step, err error) {
 	return p, err
 }
 
-// put adds a step to a transaction. left is how many deletions of truncated keys the transaction
-// still takes.
-func (s *Store) put(txn *badger.Txn, p *step, left *int) error {
+// putAppend adds p to txn. deleteBudget is the remaining number of truncated keys that txn may
+// delete.
+func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend, deleteBudget *int) error {
 	r := p.State.Replica
 	switch {
 	case p.after.Removed:
 		return s.putRemoval(txn, p)
-	case p.Quarantine && !p.before.Known: // it has no record to say so in, and is suspect for that
+	case p.Quarantine && !p.before.Known: // the missing record already makes the replica suspect
 		return nil
 	case p.Quarantine:
 		return txn.Set(replicaKey('H', r), encodeRecord(p.after))
 	}
 	g := p.State.Generation
-	w := s.ledger.forReplica(r, g)
+	w := s.sizes.forReplica(r, g)
 	w.log.addEntries(p.Entries)
 	w.next.addEntries(p.NextEntries)
 	if err := errors.Join(s.putEntries(txn, r, g, p.Entries), s.putEntries(txn, r, g+1, p.NextEntries)); err != nil {
 		return err
 	}
-	if err := s.truncate(txn, p, left); err != nil {
+	if err := s.truncate(txn, p, deleteBudget); err != nil {
 		return err
 	}
-	gone := trimmedRange(p.before, p.after)
-	if gone.generation == w.generation {
-		gone.bytes = w.log.bytesBetween(gone.from-1, gone.to-1)
+	trimmed := trimmedRange(p.before, p.after)
+	if trimmed.generation == w.generation {
+		trimmed.bytes = w.log.bytesBetween(trimmed.from-1, trimmed.to-1)
 	}
-	s.queueDeletion(gone)
+	s.queueDeletion(trimmed)
 	s.queueDeletion(abandonedRanges(p.before, p.after)...)
 	if p.chunks != nil {
 		w.checkpoint = sizeOfChunks(p.chunks)
@@ -148,8 +149,8 @@ func (s *Store) put(txn *badger.Txn, p *step, left *int) error {
 
 func (s *Store) putEntries(txn *badger.Txn, r storage.ReplicaID, generation uint32, entries []*raftpb.Entry) error {
 	for _, e := range entries {
-		value := encodeEntry(s.scratch.take(sealBytes+entryHeaderBytes+len(e.Data)), e)
-		s.reclaim.weigh(len(value))
+		value := encodeEntry(s.scratch.alloc(sealBytes+entryHeaderBytes+len(e.Data)), e)
+		s.reclaim.observeEntrySize(len(value))
 		if err := txn.Set(entryKey(r, generation, e.GetIndex()), value); err != nil {
 			return err
 		}
@@ -157,30 +158,30 @@ func (s *Store) putEntries(txn *badger.Txn, r storage.ReplicaID, generation uint
 	return nil
 }
 
-// truncateKeys is how many keys above a new end are deleted with the Write that sets it. What is
-// beyond lies unread above the end, and is deleted later unless the log grew over it.
-const truncateKeys = 2000
+// maxTruncateKeys is the maximum number of truncated keys that one Write deletes immediately. The
+// rest are unreadable and are deleted later, unless the log reuses them.
+const maxTruncateKeys = 2000
 
-// truncate deletes what the replica's log held above its new end.
-func (s *Store) truncate(txn *badger.Txn, p *step, left *int) error {
+// truncate deletes the entries above the replica's new last index.
+func (s *Store) truncate(txn *badger.Txn, p *plannedAppend, deleteBudget *int) error {
 	before, after := p.before.State, p.State
 	if !p.before.Known || before.Generation != after.Generation {
 		return nil
 	}
 	from, to := max(after.Last.Index, before.Start.Index)+1, before.Last.Index+1
-	for ; from < to && *left > 0; from++ {
+	for ; from < to && *deleteBudget > 0; from++ {
 		if err := txn.Delete(entryKey(after.Replica, after.Generation, from)); err != nil {
 			return err
 		}
-		*left--
+		*deleteBudget--
 	}
 	s.queueDeletion(keyRange{replica: after.Replica, generation: after.Generation, from: from, to: to})
 	return nil
 }
 
-// putRemoval deletes a replica's records and leaves a tombstone; its entries follow little by
-// little.
-func (s *Store) putRemoval(txn *badger.Txn, p *step) error {
+// putRemoval replaces a replica's record and checkpoint with a tombstone, and queues its entries
+// for deletion.
+func (s *Store) putRemoval(txn *badger.Txn, p *plannedAppend) error {
 	r := p.State.Replica
 	if p.before.Removed {
 		return nil
@@ -197,11 +198,11 @@ func (s *Store) putRemoval(txn *badger.Txn, p *step) error {
 	return txn.Set(replicaKey('X', r), sealValue(newValueBuffer(0)))
 }
 
-// publish takes durable records into memory. The caller holds mu.
+// publish installs durable records in memory. The caller must hold s.mu.
 func (s *Store) publish(after map[storage.ReplicaID]replicaRecord) {
 	for r, h := range after {
 		s.records[r] = h
-		s.ledger.updateTotal(r, h)
+		s.sizes.updateTotal(r, h)
 		switch _, known := s.suspect[r]; {
 		case h.Removed:
 			delete(s.suspect, r)
@@ -213,8 +214,8 @@ func (s *Store) publish(after map[storage.ReplicaID]replicaRecord) {
 	}
 }
 
-// inValueLog is how many bytes at least a Write adds to the value log.
-func inValueLog(steps []step) (bytes int64) {
+// valueLogBytes returns a lower bound on the bytes that a Write adds to the value log.
+func valueLogBytes(steps []plannedAppend) (bytes int64) {
 	for i := range steps {
 		for _, entries := range [...][]*raftpb.Entry{steps[i].Entries, steps[i].NextEntries} {
 			for _, e := range entries {
@@ -227,16 +228,17 @@ func inValueLog(steps []step) (bytes int64) {
 	return bytes
 }
 
-// coldEntry is the least data of an entry that leaves the kernel's cache. Smaller ones would come
-// back from the disk slowly, and are what a coordinator loads when it takes over.
-const coldEntry = 8 << 10
+// minColdEntryBytes is the minimum size of an entry that is evicted from the page cache. Smaller
+// entries are slow to read from disk, and coordinators load them on failover.
+const minColdEntryBytes = 8 << 10
 
-// coldOf returns the keys of those entries of a Write that need not stay cached, and their bytes.
-func coldOf(steps []step) (keys [][]byte, bytes int64) {
+// coldEntries returns the keys and total size of the entries that may be evicted from the page
+// cache.
+func coldEntries(steps []plannedAppend) (keys [][]byte, bytes int64) {
 	for i := range steps {
 		a := steps[i].Append
 		for _, e := range a.Entries {
-			if a.Cold && len(e.Data) >= coldEntry {
+			if a.Cold && len(e.Data) >= minColdEntryBytes {
 				keys = append(keys, entryKey(a.State.Replica, a.State.Generation, e.GetIndex()))
 				bytes += int64(sealBytes + entryHeaderBytes + len(e.Data))
 			}
@@ -245,24 +247,25 @@ func coldOf(steps []step) (keys [][]byte, bytes int64) {
 	return keys, bytes
 }
 
-// keepScratch is the largest scratch that is kept for the next Write.
-const keepScratch = 8 << 20
+// maxScratchBytes is the maximum scratch buffer size retained between writes.
+const maxScratchBytes = 8 << 20
 
-// scratch is memory for the values of one Write. Badger copies them before the Write returns.
-type scratch struct {
+// scratchBuffer is reusable memory for the values of one Write. Badger copies them before Write
+// returns.
+type scratchBuffer struct {
 	b    []byte
 	used int
 }
 
-func (s *scratch) reset() {
+func (s *scratchBuffer) reset() {
 	if s.used > len(s.b) {
-		s.b = make([]byte, min(s.used+s.used/4, keepScratch))
+		s.b = make([]byte, min(s.used+s.used/4, maxScratchBytes))
 	}
 	s.used = 0
 }
 
-// take returns n bytes of room, empty.
-func (s *scratch) take(n int) []byte {
+// alloc returns an empty slice with capacity n.
+func (s *scratchBuffer) alloc(n int) []byte {
 	from := s.used
 	s.used += n
 	if s.used > len(s.b) {

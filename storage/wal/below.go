@@ -39,4 +39,4 @@ func (s *Store) DeleteQuarantined(e storage.QuarantinedStore) error {
 }
 
 // Mended tells what of the store was damaged when it was opened, held nothing, and was mended.
-func (s *Store) Mended() []string { return s.below.Mended() }
+func (s *Store) Mended() []string { return s.below.Repairs() }

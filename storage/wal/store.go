@@ -55,7 +55,7 @@ var (
 // holds is in Badger when it returns. Where there is no space for the log it does without.
 func Open(o badger.Options) (*Store, error) {
 	found := &found{dir: o.Dir}
-	o.Ahead = found
+	o.WAL = found
 	below, err := badger.Open(o)
 	if err != nil {
 		return nil, err

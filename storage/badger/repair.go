@@ -1,0 +1,182 @@
+package badger
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/troupe-mq/troupe/storage/badger/files"
+)
+
+// repairFiles repairs Badger metadata that contains no Troupe data: the unused encryption key
+// registry, the key ID in each log header, and the advisory discard statistics. Corruption there
+// prevents Badger from opening or makes it select a nonexistent file indefinitely. It returns a
+// description of each repair.
+func repairFiles(dir string) (repairs []string, err error) {
+	if err := removeEmptyLogs(dir); err != nil {
+		return nil, err
+	}
+	for _, f := range []func(string) ([]string, error){repairKeyRegistry, repairLogHeaders, repairDiscardStats} {
+		m, err := f(dir)
+		if err != nil {
+			return nil, err
+		}
+		repairs = append(repairs, m...)
+	}
+	return repairs, nil
+}
+
+// removeEmptyLogs deletes zero-length logs left by a crash during file creation. They prevent
+// Badger from opening.
+func removeEmptyLogs(dir string) error {
+	for _, kind := range []string{"*.vlog", "*.mem"} {
+		paths, err := files.List(dir, kind)
+		if err != nil {
+			return err
+		}
+		for _, path := range paths {
+			info, err := os.Stat(path)
+			if err == nil && info.Size() == 0 {
+				err = os.Remove(path)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// An empty key registry consists of an unused initialization vector and a fixed text.
+const (
+	keyRegistryName    = "KEYREGISTRY"
+	keyRegistryText    = "Hello Badger"
+	keyRegistryIVBytes = 16
+)
+
+// repairKeyRegistry deletes the key registry unless it is valid and empty. Badger recreates it.
+func repairKeyRegistry(dir string) ([]string, error) {
+	path := filepath.Join(dir, keyRegistryName)
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil || len(content) >= keyRegistryIVBytes && string(content[keyRegistryIVBytes:]) == keyRegistryText {
+		return nil, err
+	}
+	return []string{keyRegistryName + " was corrupt and will be recreated; it contains no data"}, os.Remove(path)
+}
+
+// repairLogHeaders resets the encryption key ID in each log header to zero.
+func repairLogHeaders(dir string) (repairs []string, err error) {
+	for _, kind := range []string{"*.vlog", "*.mem"} {
+		paths, err := files.List(dir, kind)
+		if err != nil {
+			return nil, err
+		}
+		for _, path := range paths {
+			m, err := repairLogHeader(path)
+			if err != nil {
+				return nil, err
+			}
+			if m {
+				repairs = append(repairs, filepath.Base(path)+" had a corrupt header and was repaired without data loss")
+			}
+		}
+	}
+	return repairs, nil
+}
+
+func repairLogHeader(path string) (repaired bool, err error) {
+	key, none := make([]byte, 8), make([]byte, 8)
+	if n, err := readFilePrefix(path, key); err != nil || n < len(key) || bytes.Equal(key, none) {
+		return false, err // Badger reinitializes a shorter file
+	}
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	_, err = f.WriteAt(none, 0)
+	return true, errors.Join(err, f.Sync())
+}
+
+// readFilePrefix reads the start of a file into b and returns the number of bytes read.
+func readFilePrefix(path string, b []byte) (int, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	n, _ := f.ReadAt(b, 0)
+	return n, nil
+}
+
+// The DISCARD file is a sequence of (file number, dead bytes) slots that ends at file number zero.
+const (
+	discardName      = "DISCARD"
+	discardSlotBytes = 16
+)
+
+// checkDiscardFile verifies that the DISCARD file can be opened, because Badger exits the process
+// if it cannot.
+func (o *Options) checkDiscardFile(log *failStopLogger) error {
+	d, err := badger.InitDiscardStats(o.badgerOptions(log))
+	if err != nil {
+		return err
+	}
+	return d.Close(-1)
+}
+
+// repairDiscardStats corrects slots with an invalid file number, which Badger would select
+// indefinitely, or with more dead bytes than the file contains. The latter also results from normal
+// truncation on open, so only values that are impossible for any file are reported.
+func repairDiscardStats(dir string) (repairs []string, err error) {
+	f, err := os.OpenFile(filepath.Join(dir, discardName), os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	lengths, err := files.ListValueLogs(dir)
+	if err != nil {
+		return nil, err
+	}
+	slot, corrected := make([]byte, discardSlotBytes), false
+	for at := int64(0); ; at += discardSlotBytes {
+		if n, _ := f.ReadAt(slot, at); n < discardSlotBytes {
+			break
+		}
+		file, dead := binary.BigEndian.Uint64(slot), binary.BigEndian.Uint64(slot[8:])
+		if file == 0 {
+			break
+		}
+		maxDead := uint64(0)
+		if file <= math.MaxUint32 {
+			maxDead = uint64(lengths[uint32(file)]) // 0 if the file was deleted
+		}
+		if dead <= maxDead {
+			continue
+		}
+		if _, err := f.WriteAt(binary.BigEndian.AppendUint64(nil, maxDead), at+8); err != nil {
+			return nil, err
+		}
+		corrected = true
+		if dead > 2*maxValueLogBytes || file > math.MaxUint32 {
+			repairs = append(repairs, fmt.Sprintf("%s had an invalid hint of %d dead bytes for file %d and was corrected", discardName, dead, file))
+		}
+	}
+	if !corrected {
+		return nil, nil // skip the sync, which could report a write error of the previous process
+	}
+	return repairs, f.Sync()
+}

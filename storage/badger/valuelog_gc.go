@@ -1,0 +1,108 @@
+package badger
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
+)
+
+// Badger treats the first corrupt entry in a value log file as the end of the file. GC moves only
+// the live values before it and then deletes the file, so one flipped bit, even in a dead value,
+// would destroy all later values of any replica. Those values are still readable by offset, so the
+// file is retained until they are dead. On open, Badger truncates the newest file at the corrupt
+// entry, and replicas that lose data become suspect.
+
+// checkNewestValueLog verifies that the newest value log file is readable. Badger scans it through
+// a memory map, where an unreadable sector crashes the process (see files.ProbeValue). The file is
+// not truncated, because the I/O error may be temporary.
+func checkNewestValueLog(dir string) error {
+	logs, err := files.List(dir, "*.vlog")
+	if err != nil || len(logs) == 0 {
+		return err
+	}
+	newest := logs[len(logs)-1]
+	if _, _, err := files.ReadableUpTo(newest); err != nil {
+		return fileReadError(newest, err)
+	}
+	return nil
+}
+
+// unsafeRewriteError reports that GC of a corrupt file would lose live values. The logger hook
+// panics with it to abort the rewrite.
+type unsafeRewriteError struct {
+	file uint32
+	from int64 // offset of the corrupt entry
+	live int64 // referenced bytes at or after from
+}
+
+func (u unsafeRewriteError) Error() string {
+	return fmt.Sprintf("value log file %06d is corrupt at byte %d and cannot be reclaimed: %d later bytes are in use", u.file, u.from, u.live)
+}
+
+// rewriteValueLog runs Badger's GC on the file with the most dead bytes. It converts a deliberate
+// abort into an error.
+func (s *Store) rewriteValueLog() (err error) {
+	defer func() {
+		r := recover()
+		if r == nil {
+			return
+		}
+		if err = s.log.err(); err != nil {
+			return // after a write failure, reads fail and no file may be deleted
+		}
+		var ok bool
+		if err, ok = r.(error); !ok || !errors.As(err, new(unsafeRewriteError)) {
+			panic(r)
+		}
+	}()
+	return s.db.RunValueLogGC(gcRatio)
+}
+
+// abortUnsafeRewrite panics if rewriting file would lose live values. It first waits for the
+// current Write, whose values may be in the file while its keys still wait for memtable space; GC
+// would drop those values. Later writes use newer files, and never wait for a rewrite.
+func (s *Store) abortUnsafeRewrite(file uint32) {
+	s.writer.Lock()
+	version := s.version
+	s.writer.Unlock()
+	end, written, err := files.ReadableUpTo(filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", file)))
+	if err != nil {
+		panic(fmt.Errorf("%w: %w", unsafeRewriteError{file: file}, err))
+	}
+	if written == end {
+		return
+	}
+	if live := s.liveBytesFrom(version, file, end); live > 0 {
+		panic(unsafeRewriteError{file, end, live})
+	}
+}
+
+// deferRewrite lowers the file's discard count so that GC skips it until the live values after the
+// corruption are dead.
+func (s *Store) deferRewrite(u unsafeRewriteError) error {
+	s.options.Logger.Error("value log file is corrupt; space reclamation is delayed", "dir", s.options.Dir, "error", u)
+	half := uint64(files.ValueLogs(s.options.Dir)[u.file]+1) / 2 // the GC threshold
+	return files.Undead(s.options.Dir, u.file, half-min(half, max(uint64(u.live), 1)))
+}
+
+// liveBytesFrom returns the bytes in file, at or after offset from, that are referenced at version.
+func (s *Store) liveBytesFrom(version uint64, file uint32, from int64) (live int64) {
+	_ = s.view(version, func(txn *badger.Txn) error {
+		o := badger.DefaultIteratorOptions
+		o.PrefetchValues = false
+		it := txn.NewIterator(o)
+		defer it.Close()
+		for it.Rewind(); it.Valid(); it.Next() {
+			if p, ok := compat.ValuePointerOf(it.Item()); ok && p.File == file && int64(p.Offset) >= from {
+				live += int64(p.Length)
+			}
+		}
+		return nil
+	})
+	return live
+}
