@@ -409,6 +409,6 @@ func (a *Actor) Stopped() {
 	a.handler.failPending(notLeader(0))
 	a.releaseCheckpointWaiters()
 	a.handler.onStopped()
-	a.ref.Total.Store(a.buildStatus().Counts)
+	a.ref.FinalCounters.Store(a.buildStatus().Counts)
 	a.ref.viewPublisher.notifyWatchers()
 }

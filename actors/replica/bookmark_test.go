@@ -42,7 +42,7 @@ func TestBookmarksSpeedUpSequentialReads(t *testing.T) {
 		first := n.readView(stored(), from)  // sets bookmarks, and uses them
 		second := n.readView(stored(), from) // starts from a bookmark
 		v := stored()
-		v.Remember(nil, nil) // disable bookmarks
+		v.SetCaches(nil, nil) // disable bookmarks
 		uncached := n.readView(v, from)
 		if !slices.EqualFunc(first, second, sameRecord) || !slices.EqualFunc(first, uncached, sameRecord) || len(first) == 0 {
 			t.Fatalf("reads from offset %d differ: %d records initially, %d with bookmarks, %d without", from, len(first), len(second), len(uncached))
@@ -53,7 +53,7 @@ func TestBookmarksSpeedUpSequentialReads(t *testing.T) {
 	v, store := stored(), &countingStore{Store: n.store}
 	counting := v.Source()
 	counting.Store = store
-	v.ReadFrom(counting)
+	v.SetSource(counting)
 	offset := int64(0)
 	for round := range 20 {
 		store.reads = 0

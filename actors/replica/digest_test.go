@@ -19,7 +19,7 @@ func TestDigestIgnoresTrimmedEntries(t *testing.T) {
 		v := *n.ref.View()
 		src := v.Source()
 		src.First += reclaimed
-		v.ReadFrom(src)
+		v.SetSource(src)
 		applied, hash, err := v.Digest()
 		if err != nil || applied != v.Applied() {
 			t.Fatal(applied, err)

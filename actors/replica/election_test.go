@@ -39,7 +39,7 @@ func TestPreferredReplicaWinsAfterSplitVote(t *testing.T) {
 
 // newGroupWithPreferences returns a Raft group with one starting replica per preference order. The
 // remaining replicas are down.
-func newGroupWithPreferences(t *testing.T, orders ...[]int) *trio {
+func newGroupWithPreferences(t *testing.T, orders ...[]int) *testGroup {
 	w := newRaftGroup(t, len(orders[0]))
 	w.nodes = w.nodes[:len(orders)]
 	for i, n := range w.nodes {
@@ -52,7 +52,7 @@ func newGroupWithPreferences(t *testing.T, orders ...[]int) *trio {
 }
 
 // electInLockstep ticks all nodes simultaneously until a leader is elected.
-func (w *trio) electInLockstep(maxTicks int) *trioNode {
+func (w *testGroup) electInLockstep(maxTicks int) *testNode {
 	for range maxTicks {
 		for w.exchangeMessages() {
 		}
@@ -69,7 +69,7 @@ func (w *trio) electInLockstep(maxTicks int) *trioNode {
 
 // exchangeMessages runs every actor before delivering any message, so that messages cross in
 // flight. It reports whether any actor had work.
-func (w *trio) exchangeMessages() (progressed bool) {
+func (w *testGroup) exchangeMessages() (progressed bool) {
 	for _, n := range w.nodes {
 		if all := n.mailbox; len(all) > 0 {
 			n.mailbox, progressed = nil, true
@@ -80,7 +80,7 @@ func (w *trio) exchangeMessages() (progressed bool) {
 		all := n.sent
 		n.sent = nil
 		for _, s := range all {
-			w.carry(n.id, s)
+			w.deliverMessage(n.id, s)
 		}
 	}
 	return progressed

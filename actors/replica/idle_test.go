@@ -17,80 +17,80 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// trio are the three actors of a shard whose links a test holds.
-type trio struct {
-	t     testing.TB
-	nodes []*trioNode
-	deaf  metadata.NodeID // nothing reaches it
-	now   int
-	// what the metadata want now; nil if nobody can tell
+// testGroup is a Raft group whose message delivery is controlled by the test.
+type testGroup struct {
+	t        testing.TB
+	nodes    []*testNode
+	isolated metadata.NodeID // all messages to and from this node are dropped
+	now      int
+	// members is the RefreshMembers response. If nil, no response is sent.
 	members Members
 	version uint64
 }
 
-// trioNode is the node of one of them.
-type trioNode struct {
-	trio    *trio
-	id      metadata.NodeID
-	store   *memory.Store
-	ref     *Ref
-	actor   *Actor
-	mailbox []any
-	turns   int
-	sent    []sent
-	asked   int      // for current members
-	breaks  bool     // it is meant to
-	slow    bool     // its disk: what is written is not durable until
-	done    []func() // these are called
+// testNode hosts one replica of a testGroup.
+type testNode struct {
+	group            *testGroup
+	id               metadata.NodeID
+	store            *memory.Store
+	ref              *Ref
+	actor            *Actor
+	mailbox          []any
+	batches          int
+	sent             []sentMessage
+	refreshRequests  int
+	expectQuarantine bool
+	delayWrites      bool // queue write completions in pendingWrites
+	pendingWrites    []func()
 }
 
-type sent struct {
+type sentMessage struct {
 	to metadata.NodeID
 	m  *raftpb.Message
 }
 
-func (n *trioNode) Write(w groupcommit.Write) {
+func (n *testNode) Write(w groupcommit.Write) {
 	if err := n.store.Write([]storage.Append{w.Append}); err != nil {
-		n.trio.t.Fatal(err)
+		n.group.t.Fatal(err)
 	}
-	if n.slow {
-		n.done = append(n.done, w.Done)
+	if n.delayWrites {
+		n.pendingWrites = append(n.pendingWrites, w.Done)
 		return
 	}
 	w.Done()
 }
-func (n *trioNode) Send(to metadata.NodeID, m transport.Raft) bool {
-	n.sent = append(n.sent, sent{to, m.Message})
+func (n *testNode) Send(to metadata.NodeID, m transport.Raft) bool {
+	n.sent = append(n.sent, sentMessage{to, m.Message})
 	return true
 }
-func (n *trioNode) RequestChunks(metadata.NodeID, *raft.ChunkRequest) {}
-func (n *trioNode) RefreshMembers(r *Ref, term uint64) {
-	n.asked++
-	if n.trio.members != nil {
-		r.Send(&MembersChanged{Members: n.trio.members, Version: n.trio.version, Index: n.trio.version, Term: term})
+func (n *testNode) RequestChunks(metadata.NodeID, *raft.ChunkRequest) {}
+func (n *testNode) RefreshMembers(r *Ref, term uint64) {
+	n.refreshRequests++
+	if n.group.members != nil {
+		r.Send(&MembersChanged{Members: n.group.members, Version: n.group.version, Index: n.group.version, Term: term})
 	}
 }
-func (n *trioNode) Flush()                                                            {}
-func (n *trioNode) OnViewChanged(*View)                                               {}
-func (n *trioNode) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
-func (n *trioNode) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, c error) {
-	if !n.breaks {
-		n.trio.t.Fatal(c)
+func (n *testNode) Flush()                                                            {}
+func (n *testNode) OnViewChanged(*View)                                               {}
+func (n *testNode) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
+func (n *testNode) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, c error) {
+	if !n.expectQuarantine {
+		n.group.t.Fatal(c)
 	}
 }
 
-func newTrio(t testing.TB) *trio { return newRaftGroup(t, 3) }
+func newThreeReplicaGroup(t testing.TB) *testGroup { return newRaftGroup(t, 3) }
 
-// newShard is a trio of as many.
-func newRaftGroup(t testing.TB, replicas int) *trio {
-	w := &trio{t: t}
+// newRaftGroup returns a test group with the given number of replicas.
+func newRaftGroup(t testing.TB, replicas int) *testGroup {
+	w := &testGroup{t: t}
 	var ids []storage.ReplicaID
 	var members Members
 	for id := storage.ReplicaID(1); int(id) <= replicas; id++ {
 		ids, members = append(ids, id), append(members, Member{Replica: id, Node: metadata.NodeID(id)})
 	}
 	for _, id := range ids {
-		n := &trioNode{trio: w, id: metadata.NodeID(id), store: memory.New()}
+		n := &testNode{group: w, id: metadata.NodeID(id), store: memory.New()}
 		if err := n.store.Write([]storage.Append{raft.Bootstrap(256, id, ids, nil)}); err != nil {
 			t.Fatal(err)
 		}
@@ -112,41 +112,42 @@ func newRaftGroup(t testing.TB, replicas int) *trio {
 	return w
 }
 
-// run takes turns and carries messages until nothing is left.
-func (w *trio) run() {
+// run processes mailboxes and delivers messages until all queues are empty.
+func (w *testGroup) run() {
 	for again := true; again; {
 		again = false
 		for _, n := range w.nodes {
 			if all := n.mailbox; len(all) > 0 {
 				n.mailbox, again = nil, true
-				n.turns++
+				n.batches++
 				n.actor.HandleBatch(all)
 			}
 			all := n.sent
 			n.sent = nil
 			for _, s := range all {
 				again = true
-				w.carry(n.id, s)
+				w.deliverMessage(n.id, s)
 			}
 		}
 	}
 }
 
-func (w *trio) carry(from metadata.NodeID, s sent) {
-	if s.to == w.deaf || from == w.deaf || int(s.to) > len(w.nodes) {
+func (w *testGroup) deliverMessage(from metadata.NodeID, s sentMessage) {
+	if s.to == w.isolated || from == w.isolated || int(s.to) > len(w.nodes) {
 		return
 	}
 	n := w.nodes[s.to-1]
-	switch answer, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Message: s.m}); {
+	switch response, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Message: s.m}); {
 	case !ok:
 		n.ref.Send(&Step{From: from, Message: s.m})
-	case answer.Message != nil:
-		n.sent = append(n.sent, sent{answer.To, answer.Message})
+	case response.Message != nil:
+		n.sent = append(n.sent, sentMessage{response.To, response.Message})
 	}
 }
 
-// pass has four ticks pass on every node, and all that comes of them happen.
-func (w *trio) pass() {
+// advanceHeartbeat advances every node by one heartbeat interval and processes the resulting
+// messages.
+func (w *testGroup) advanceHeartbeat() {
 	w.now++
 	for _, n := range w.nodes {
 		if n.ref.View().Leader == 0 {
@@ -156,77 +157,76 @@ func (w *trio) pass() {
 			}
 			continue
 		}
-		due, say := n.ref.AdvanceTicks(raft.HeartbeatTicks)
+		due, heartbeats := n.ref.AdvanceTicks(raft.HeartbeatTicks)
 		if due > 0 {
 			n.ref.Send(&Tick{due})
 		}
-		for _, s := range say {
-			n.sent = append(n.sent, sent{s.To, s.Message})
+		for _, s := range heartbeats {
+			n.sent = append(n.sent, sentMessage{s.To, s.Message})
 		}
 	}
 	w.run()
 }
 
-// settle lets time pass until a leader leads and nobody takes a turn any more.
-func (w *trio) settle() {
+// runUntilIdle advances time until a leader exists and all replicas are idle.
+func (w *testGroup) runUntilIdle() {
 	for range 100 {
-		before := w.turns()
-		if w.pass(); w.turns() == before && w.leader() != nil {
+		before := w.totalBatches()
+		if w.advanceHeartbeat(); w.totalBatches() == before && w.leader() != nil {
 			return
 		}
 	}
 	w.t.Fatal("the replicas do not become idle")
 }
 
-func (w *trio) turns() (all int) {
+func (w *testGroup) totalBatches() (all int) {
 	for _, n := range w.nodes {
-		all += n.turns
+		all += n.batches
 	}
 	return all
 }
 
-func (w *trio) leader() *trioNode {
+func (w *testGroup) leader() *testNode {
 	for _, n := range w.nodes {
-		if n.id != w.deaf && n.ref.View().Role == Leader {
+		if n.id != w.isolated && n.ref.View().Role == Leader {
 			return n
 		}
 	}
 	return nil
 }
 
-// Replicas of a shard in which nothing happens take no turns, however long, and stay what they are.
-func TestIdleReplicasTakeNoTurns(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
-	turns, epoch := w.turns(), w.leader().ref.View().Epoch
+// Idle replicas process no mailbox batches and retain their roles indefinitely.
+func TestIdleReplicasAreNotScheduled(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
+	batches, epoch := w.totalBatches(), w.leader().ref.View().Epoch
 	for range 1000 {
-		w.pass()
+		w.advanceHeartbeat()
 	}
-	if now := w.turns(); now != turns {
-		t.Errorf("%d turns were taken in 1000 heartbeats", now-turns)
+	if now := w.totalBatches(); now != batches {
+		t.Errorf("got %d mailbox batches in 1000 heartbeats, want 0", now-batches)
 	}
 	if v := w.leader().ref.View(); v.Epoch != epoch || len(v.InSync) != 3 {
-		t.Errorf("afterwards the leader shows %+v", v)
+		t.Errorf("epoch or ISR changed while idle: %+v", v)
 	}
-	// whatever was heard without a turn counts once there is one: nobody steps down or stands for
-	// election
+	// Heartbeats received while idle are replayed on wakeup, so no election starts.
 	for k := range 3 {
 		w.leader().ref.Send(&SetDraining{})
 		w.run()
 		for range k + 1 {
-			w.pass()
+			w.advanceHeartbeat()
 		}
 		if v := w.leader().ref.View(); v.Epoch != epoch || len(v.InSync) != 3 {
-			t.Fatalf("after a turn the leader shows %+v", v)
+			t.Fatalf("epoch or ISR changed after wakeup: %+v", v)
 		}
 	}
 }
 
-// To look at idle replicas costs each one turn, and no more.
-func TestWhoIsLookedAtStaysIdle(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
-	turns, leaders := w.turns(), 0
+// A status request costs an idle replica exactly one mailbox batch.
+func TestGetStatusKeepsReplicaIdle(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
+	batches, leaders := w.totalBatches(), 0
 	for _, n := range w.nodes {
 		n.ref.Send(&GetStatus{Done: func(s Status) {
 			if s.Established && s.InSync == 3 && s.Followers[0].Reachable && s.Followers[1].Reachable {
@@ -235,46 +235,46 @@ func TestWhoIsLookedAtStaysIdle(t *testing.T) {
 		}})
 	}
 	w.run()
-	if w.passes(10); w.turns() != turns+3 || leaders != 1 {
-		t.Errorf("three replicas that were looked at took %d turns, and %d said that they lead the others", w.turns()-turns, leaders)
+	if w.advanceHeartbeats(10); w.totalBatches() != batches+3 || leaders != 1 {
+		t.Errorf("got %d mailbox batches and %d healthy leaders, want 3 and 1", w.totalBatches()-batches, leaders)
 	}
 }
 
-// Who is told that a leader is followed does not ask it: it would have nothing to tell, whatever
-// becomes of a follower and whenever one looks.
-func TestAFollowedLeaderKnowsOfNobodyBehind(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// Callers skip GetStatus if IsIdleAndFullyReplicated is true, so the two must agree even during a
+// follower failure.
+func TestFullyReplicatedLeaderReportsNoLag(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	l := w.leader()
 	for _, n := range w.nodes {
 		if n.ref.IsIdleAndFullyReplicated() != (n == l) {
-			t.Fatalf("node %d is followed: %t; node %d leads", n.id, n.ref.IsIdleAndFullyReplicated(), l.id)
+			t.Fatalf("node %d: IsIdleAndFullyReplicated() = %t, want true only on leader %d", n.id, n.ref.IsIdleAndFullyReplicated(), l.id)
 		}
 	}
-	look := func() {
-		followed := l.ref.IsIdleAndFullyReplicated()
+	checkStatus := func() {
+		replicated := l.ref.IsIdleAndFullyReplicated()
 		l.ref.Send(&GetStatus{Done: func(s Status) {
-			if followed && slices.ContainsFunc(s.Followers, func(f FollowerStatus) bool { return f.Lag > 0 || !f.Reachable }) {
-				t.Errorf("it is followed, and says %+v", s.Followers)
+			if replicated && slices.ContainsFunc(s.Followers, func(f FollowerStatus) bool { return f.Lag > 0 || !f.Reachable }) {
+				t.Errorf("fully replicated leader reports lagging followers: %+v", s.Followers)
 			}
 		}})
 		w.run()
 	}
-	w.deaf = l.id%3 + 1
+	w.isolated = l.id%3 + 1
 	for range 20 {
-		w.pass()
-		look()
+		w.advanceHeartbeat()
+		checkStatus()
 	}
 	if !l.ref.IsIdle() || l.ref.IsIdleAndFullyReplicated() {
-		t.Errorf("without a follower it is idle: %t, and followed: %t", l.ref.IsIdle(), l.ref.IsIdleAndFullyReplicated())
+		t.Errorf("with a follower down: idle = %t, fully replicated = %t; want true, false", l.ref.IsIdle(), l.ref.IsIdleAndFullyReplicated())
 	}
 }
 
-// What is written to an idle shard is acknowledged as ever.
-func TestAnIdleShardWakes(t *testing.T) {
-	w := newTrio(t)
+// A write wakes an idle Raft group and is acknowledged.
+func TestIdleGroupAcceptsWrites(t *testing.T) {
+	w := newThreeReplicaGroup(t)
 	for want := range int64(5) {
-		w.settle()
+		w.runUntilIdle()
 		got := int64(-1)
 		w.leader().ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(a AppendResult) {
 			if a.Err != nil {
@@ -289,54 +289,53 @@ func TestAnIdleShardWakes(t *testing.T) {
 	}
 }
 
-// An idle shard notices that its leader is gone as soon as one in which something happens: within
-// two election timeouts and a heartbeat or two.
-func TestAnIdleShardMissesItsLeader(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// Idleness does not delay failover, which completes within two election timeouts plus two
+// heartbeats.
+func TestIdleGroupDetectsLeaderFailure(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	dead := w.leader()
-	w.deaf = dead.id
+	w.isolated = dead.id
 	for n := 1; ; n++ {
-		w.pass()
+		w.advanceHeartbeat()
 		if l := w.leader(); l != nil {
 			if n < 3 {
-				t.Errorf("a leader that was heard of %d heartbeats ago has a successor", n)
+				t.Errorf("failover after %d heartbeats, want at least 3", n)
 			}
 			break
 		}
 		if n > 8 {
-			t.Fatalf("%d heartbeats after the leader was cut off there is no other", n)
+			t.Fatalf("no new leader after %d heartbeats", n)
 		}
 	}
-	for range 8 { // a leader that nobody answers any more gives up
-		w.pass()
+	for range 8 { // The isolated leader steps down.
+		w.advanceHeartbeat()
 	}
 	if v := dead.ref.View(); v.Role == Leader {
-		t.Errorf("who was cut off still shows itself as %+v", v)
+		t.Errorf("isolated leader did not step down: %+v", v)
 	}
-	w.deaf = 0
-	w.settle()
+	w.isolated = 0
+	w.runUntilIdle()
 }
 
-// An idle shard whose leader's node is known to be gone has another leader after a tick or two, not
-// after the time of a silent one.
-func TestAnIdleShardHearsThatItsLeaderIsGone(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// NodeDown triggers failover within a few ticks, without an election timeout.
+func TestIdleGroupElectsOnNodeDown(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	for range 3 {
-		w.pass() // beats were heard that raft has not been told of
+		w.advanceHeartbeat() // accumulate heartbeats that Raft has not processed
 	}
 	dead := w.leader()
-	w.deaf = dead.id
+	w.isolated = dead.id
 	for _, n := range w.nodes {
 		if n != dead {
 			n.ref.Send(&NodeDown{Node: dead.id})
-			w.run() // the first asks for votes before the second has heard
+			w.run() // the first node campaigns before the second is notified
 		}
 	}
 	for n := 1; w.leader() == nil; n++ {
 		if n > 3 {
-			t.Fatalf("there is no leader %d ticks after the nodes heard that the old one is gone", n)
+			t.Fatalf("no leader %d ticks after NodeDown", n)
 		}
 		for _, n := range w.nodes {
 			if n != dead {
@@ -347,11 +346,11 @@ func TestAnIdleShardHearsThatItsLeaderIsGone(t *testing.T) {
 	}
 }
 
-// Time that a node had no turn for does not count: it is slow itself, and its leader's word may be
-// in the next frame.
-func TestALateTurnDeposesNobody(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// Ticks queued on an overloaded node are coalesced, because the leader's heartbeat may also be
+// queued.
+func TestTickBacklogDoesNotCauseElection(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	term := w.leader().actor.status.Term
 	for range 100 {
 		for _, n := range w.nodes {
@@ -362,12 +361,12 @@ func TestALateTurnDeposesNobody(t *testing.T) {
 		w.run()
 	}
 	if l := w.leader(); l == nil || l.actor.status.Term != term {
-		t.Errorf("the shard has another leader, or none")
+		t.Errorf("leadership changed")
 	}
 }
 
-// Ticks count as far as they lie between two heartbeats, however they come.
-func TestTicksOfATurnCountOnce(t *testing.T) {
+// The tick sum is capped at the heartbeat interval or the largest single Tick.
+func TestCoalesceTicks(t *testing.T) {
 	one, four := &Tick{1}, &Tick{4}
 	for want, all := range map[int][]any{0: {}, 1: {one}, 2: {one, one}, 4: {one, one, one, one, one, one}, 8: {four, &Tick{8}, one}} {
 		if got := coalesceTicks(all); got != want {
@@ -376,32 +375,32 @@ func TestTicksOfATurnCountOnce(t *testing.T) {
 	}
 }
 
-// A follower that has all but what was written a moment ago is in sync.
-func TestWhatIsOnItsWayKeepsNobodyOutOfSync(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// A follower that lacks only the most recent write remains in sync.
+func TestInFlightEntriesDoNotShrinkISR(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	l := w.leader()
-	w.deaf = l.id%3 + 1
+	w.isolated = l.id%3 + 1
 	l.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) {}})
 	w.run()
 	l.ref.Send(&Tick{raft.HeartbeatTicks})
 	w.run()
 	if in := l.ref.View().InSync; len(in) != 3 {
-		t.Errorf("%v are in sync", in)
+		t.Errorf("ISR = %v, want 3 replicas", in)
 	}
 }
 
-// A new leader counts as in sync who is, also if it looks before the others have answered it: else
-// it would refuse records that a majority would have.
-func TestANewLeaderIsNotAlone(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// A new leader must not shrink the ISR before its followers respond, or it would reject writes that
+// could reach a quorum.
+func TestNewLeaderStartsWithFullISR(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	old := w.leader()
 	for _, n := range w.nodes {
-		n.slow = true
+		n.delayWrites = true
 	}
 	old.ref.Send(&TransferLeadership{})
-	var next *trioNode
+	var next *testNode
 	for next == nil {
 		w.run()
 		for _, n := range w.nodes {
@@ -409,79 +408,79 @@ func TestANewLeaderIsNotAlone(t *testing.T) {
 				next = n
 			}
 		}
-		if next == nil && !w.write() {
-			t.Fatal("the leadership is not handed over")
+		if next == nil && !w.completeOldestWrites() {
+			t.Fatal("leadership was not transferred")
 		}
 	}
 	next.ref.Send(&Tick{isrTicks})
 	w.run()
 	if next.ref.View().Role == Leader {
-		t.Fatal("it leads before its first entry is committed")
+		t.Fatal("leader role published before the first entry was committed")
 	}
-	for w.write() {
+	for w.completeOldestWrites() {
 		w.run()
 	}
 	if v := next.ref.View(); v.Role != Leader || len(v.InSync) != 3 {
-		t.Errorf("it shows itself as %+v", v)
+		t.Errorf("view = %+v, want a leader with a full ISR", v)
 	}
 }
 
-// write ends the oldest write of each slow node; false if there is none.
-func (w *trio) write() (some bool) {
+// completeOldestWrites completes one delayed write per node and reports whether any was pending.
+func (w *testGroup) completeOldestWrites() (completed bool) {
 	for _, n := range w.nodes {
-		if len(n.done) > 0 {
-			done := n.done[0]
-			n.done, some = n.done[1:], true
+		if len(n.pendingWrites) > 0 {
+			done := n.pendingWrites[0]
+			n.pendingWrites, completed = n.pendingWrites[1:], true
 			done()
 		}
 	}
-	return some
+	return completed
 }
 
-// A replica that breaks amid a turn answers each request of it once.
-func TestABrokenReplicaAnswersOnce(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// A replica quarantined during a mailbox batch completes each request exactly once.
+func TestQuarantinedReplicaRespondsOnce(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	l := w.leader()
-	l.breaks = true
-	var answers [4]int
+	l.expectQuarantine = true
+	var responses [4]int
 	record := func(i int) *AppendRequest {
-		return &AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) { answers[i]++ }}
+		return &AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) { responses[i]++ }}
 	}
-	l.actor.HandleBatch([]any{record(0), &Checkpoint{Done: func() { answers[1]++ }}, &CorruptionDetected{Cause: storage.ErrCorrupt}, record(2), &Checkpoint{Done: func() { answers[3]++ }}})
+	l.actor.HandleBatch([]any{record(0), &Checkpoint{Done: func() { responses[1]++ }}, &CorruptionDetected{Cause: storage.ErrCorrupt}, record(2), &Checkpoint{Done: func() { responses[3]++ }}})
 	l.actor.Stopped()
-	if answers != [4]int{1, 1, 1, 1} {
-		t.Errorf("the requests were answered %v times", answers)
+	if responses != [4]int{1, 1, 1, 1} {
+		t.Errorf("response counts = %v, want 1 each", responses)
 	}
 }
 
-// An election whose writes take long is not ended by another try: where thousands of shards lost
-// their leaders together, each would cost all of them more.
-func TestAnElectionIsGivenTime(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// Slow writes must not restart an election. When thousands of Raft groups fail over together, each
+// retry slows all of them.
+func TestSlowElectionIsNotRestarted(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	dead := w.leader()
-	w.deaf = dead.id
+	w.isolated = dead.id
 	before := dead.actor.status.Term
-	var left []*trioNode
+	var survivors []*testNode
 	for _, n := range w.nodes {
 		if n != dead {
-			n.slow = true
+			n.delayWrites = true
 			n.ref.Send(&NodeDown{Node: dead.id})
-			left = append(left, n)
+			survivors = append(survivors, n)
 		}
 	}
 	for n := 0; w.leader() == nil; n++ {
 		if n > 60 {
-			t.Fatal("there is no leader")
+			t.Fatal("no leader elected")
 		}
 		w.run()
-		for _, node := range left {
-			for range 2 { // they come late and together
+		for _, node := range survivors {
+			for range 2 { // Deliver delayed ticks in one batch.
 				node.ref.Send(&Tick{1})
 			}
-			if done := node.done; n%2 == 1 {
-				node.done = nil
+			if done := node.pendingWrites; n%2 == 1 {
+				node.pendingWrites = nil
 				for _, d := range done {
 					d()
 				}
@@ -490,91 +489,92 @@ func TestAnElectionIsGivenTime(t *testing.T) {
 		w.run()
 	}
 	if now := w.leader().actor.status.Term; now != before+1 {
-		t.Errorf("it took %d elections to have a leader", now-before)
+		t.Errorf("got %d elections, want 1", now-before)
 	}
 }
 
-// A follower that is gone is out of sync after the same time as ever. The others then take no turns
-// for as long as it is away, and when it is back it is found and gets what it has missed.
-func TestAnIdleLeaderMissesAFollower(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// A failed follower leaves the ISR after the usual delay. The remaining replicas become idle, and
+// the follower catches up when it returns.
+func TestIdleLeaderDetectsFollowerFailure(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	l := w.leader()
-	w.deaf = l.id%3 + 1
-	for n := 1; slices.Contains(l.ref.View().InSync, storage.ReplicaID(w.deaf)); n++ {
-		if w.pass(); n > 5 {
-			t.Fatalf("%d heartbeats after a follower was cut off it counts as in sync: %+v", n, l.ref.View())
+	w.isolated = l.id%3 + 1
+	for n := 1; slices.Contains(l.ref.View().InSync, storage.ReplicaID(w.isolated)); n++ {
+		if w.advanceHeartbeat(); n > 5 {
+			t.Fatalf("isolated follower still in the ISR after %d heartbeats: %+v", n, l.ref.View())
 		}
 	}
 	l.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) {}})
-	w.passes(4)
-	away, turns := w.nodes[w.deaf-1], w.turnsOfTheOthers()
-	if w.passes(100); w.turnsOfTheOthers() != turns {
-		t.Errorf("%d turns were taken in 100 heartbeats without a follower", w.turnsOfTheOthers()-turns)
+	w.advanceHeartbeats(4)
+	absent, batches := w.nodes[w.isolated-1], w.connectedNodeBatches()
+	if w.advanceHeartbeats(100); w.connectedNodeBatches() != batches {
+		t.Errorf("got %d mailbox batches with a follower down, want 0", w.connectedNodeBatches()-batches)
 	}
 	if v := l.ref.View(); v.Role != Leader || len(v.InSync) != 2 || len(v.Readers) != 1 {
-		t.Errorf("meanwhile the leader shows %+v", v)
+		t.Errorf("view = %+v, want a leader with 2 in-sync replicas and 1 reader", v)
 	}
-	w.deaf = 0
-	w.passes(4)
-	if v := l.ref.View(); len(v.InSync) != 3 || away.ref.View().HighWatermark != 1 {
-		t.Errorf("after it came back the leader shows %+v, and the follower %+v", v, away.ref.View())
+	w.isolated = 0
+	w.advanceHeartbeats(4)
+	if v := l.ref.View(); len(v.InSync) != 3 || absent.ref.View().HighWatermark != 1 {
+		t.Errorf("follower did not catch up: leader %+v, follower %+v", v, absent.ref.View())
 	}
-	w.settle()
+	w.runUntilIdle()
 }
 
-func (w *trio) passes(n int) {
+func (w *testGroup) advanceHeartbeats(n int) {
 	for range n {
-		w.pass()
+		w.advanceHeartbeat()
 	}
 }
 
-// turnsOfTheOthers are those of all but who is deaf.
-func (w *trio) turnsOfTheOthers() int { return w.turns() - w.nodes[w.deaf-1].turns }
+// connectedNodeBatches counts the mailbox batches of all nodes except the isolated node.
+func (w *testGroup) connectedNodeBatches() int {
+	return w.totalBatches() - w.nodes[w.isolated-1].batches
+}
 
-// Who is in sync is looked at before a turn's messages are heard. A leader that hears in that turn
-// of a follower that was away is not idle until it has shown that.
-func TestALeaderIsNotIdleWithAnOldListOfWhoIsInSync(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// The ISR is computed before a batch's messages are processed. If a follower returns in that batch,
+// the leader must update the ISR before becoming idle.
+func TestLeaderNotIdleWithStaleISR(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	l := w.leader()
-	w.deaf = l.id%3 + 1
-	w.passes(20)
-	away := storage.ReplicaID(w.deaf)
-	answer := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(away)), To: new(uint64(l.id)), Term: new(uint64(l.ref.View().Epoch))}
+	w.isolated = l.id%3 + 1
+	w.advanceHeartbeats(20)
+	absent := storage.ReplicaID(w.isolated)
+	response := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(absent)), To: new(uint64(l.id)), Term: new(uint64(l.ref.View().Epoch))}
 	l.ref.Send(&Tick{raft.HeartbeatTicks})
-	l.ref.Send(&Step{From: w.deaf, Message: answer})
-	w.deaf = 0
+	l.ref.Send(&Step{From: w.isolated, Message: response})
+	w.isolated = 0
 	w.run()
-	if w.passes(4); !slices.Contains(l.ref.View().InSync, away) {
-		t.Errorf("the follower is back, and the leader shows %v as in sync", l.ref.View().InSync)
+	if w.advanceHeartbeats(4); !slices.Contains(l.ref.View().InSync, absent) {
+		t.Errorf("ISR %v lacks the reconnected follower", l.ref.View().InSync)
 	}
 }
 
-// A leader that is idle without one follower gives up when it loses the other.
-func TestAnIdleLeaderMissesItsMajority(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// An idle leader with one follower down steps down when it loses the second.
+func TestIdleLeaderStepsDownWithoutQuorum(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	l := w.leader()
-	w.deaf = l.id%3 + 1
-	if w.passes(20); !l.ref.IsIdle() {
+	w.isolated = l.id%3 + 1
+	if w.advanceHeartbeats(20); !l.ref.IsIdle() {
 		t.Fatal("the leader is not idle without its follower")
 	}
-	w.deaf = l.id
-	if w.passes(8); l.ref.View().Role == Leader {
-		t.Errorf("who was cut off still shows itself as %+v", l.ref.View())
+	w.isolated = l.id
+	if w.advanceHeartbeats(8); l.ref.View().Role == Leader {
+		t.Errorf("isolated leader did not step down: %+v", l.ref.View())
 	}
 }
 
-// A beat that comes encoded is known by its bytes; one that is encoded otherwise, or is another, is
-// left to be decoded.
-func TestABeatIsKnownByItsBytes(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// Only an exact encoding match is handled without decoding.
+func TestIdleHeartbeatMatchedWithoutDecoding(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	for _, n := range w.nodes {
 		i := n.ref.idle.Load()
 		if i == nil || len(i.outbound) != len(i.peers) {
-			t.Fatalf("node %d is not idle, or has not one thing to say at each beat", n.id)
+			t.Fatalf("node %d is not idle with one outbound heartbeat per peer", n.id)
 		}
 		for k := range i.peers {
 			b := &i.peers[k]
@@ -582,9 +582,9 @@ func TestABeatIsKnownByItsBytes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			answer, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Wire: in})
-			if !ok || (answer.Message == nil) != i.isLeader {
-				t.Errorf("node %d does not know %v, or answers it with %v", n.id, b.In, answer.Message)
+			response, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Wire: in})
+			if !ok || (response.Message == nil) != i.isLeader {
+				t.Errorf("node %d did not match %v or returned the wrong response %v", n.id, b.In, response.Message)
 			}
 			if out, err := proto.Marshal(i.outbound[k].Message); err != nil || !bytes.Equal(out, i.outbound[k].Wire) {
 				t.Errorf("%v is encoded as %x", i.outbound[k].Message, i.outbound[k].Wire)
@@ -595,27 +595,27 @@ func TestABeatIsKnownByItsBytes(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Wire: in}); ok {
-				t.Errorf("node %d takes %v for a beat", n.id, another)
+				t.Errorf("node %d matched unexpected message %v", n.id, another)
 			}
 		}
 	}
 }
 
-// A replica has rested as long as it has had no turn.
-func TestAReplicaRestsUntilItsNextTurn(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// StayedIdle returns false once after the replica has been active.
+func TestStayedIdleResetByActivity(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	for _, n := range w.nodes {
 		n.ref.StayedIdle()
-		w.pass()
+		w.advanceHeartbeat()
 		if !n.ref.StayedIdle() {
-			t.Errorf("node %d has done nothing and has not rested", n.id)
+			t.Errorf("node %d: StayedIdle() = false, want true", n.id)
 		}
 		n.ref.Send(&Tick{1})
 		w.run()
-		w.settle()
+		w.runUntilIdle()
 		if n.ref.StayedIdle() || !n.ref.IsIdle() || !n.ref.StayedIdle() {
-			t.Errorf("node %d has had a turn and is idle again: it has rested since then only", n.id)
+			t.Errorf("node %d: want StayedIdle() to return false, then true", n.id)
 		}
 	}
 }

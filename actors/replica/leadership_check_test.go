@@ -11,49 +11,49 @@ import (
 
 func TestLeadershipChecksWaitForTheirConfirmation(t *testing.T) {
 	var d leadershipChecks
-	var told []string
+	var responses []string
 	add := func(name string) {
-		d.add(func() { told = append(told, name+" sure") }, func(err *protocol.Error) { told = append(told, name+" "+err.Kafka.Message) })
+		d.add(func() { responses = append(responses, name+" confirmed") }, func(err *protocol.Error) { responses = append(responses, name+" "+err.Kafka.Message) })
 	}
 	add("a")
 	if !d.needsRound() {
-		t.Error("nothing is asked for")
+		t.Error("needsRound() = false, want true")
 	}
 	d.assignRound(1)
 	add("b")
 	d.assignRound(2)
 	add("c")
 	d.completeThrough(1)
-	if want := []string{"a sure"}; !slices.Equal(told, want) {
-		t.Errorf("told %q, want %q", told, want)
+	if want := []string{"a confirmed"}; !slices.Equal(responses, want) {
+		t.Errorf("got %q, want %q", responses, want)
 	}
 	d.completeThrough(9)
-	if len(told) != 2 || !d.needsRound() {
-		t.Errorf("told %q; c was not asked about and has to wait", told)
+	if len(responses) != 2 || !d.needsRound() {
+		t.Errorf("got %q, want c to remain pending", responses)
 	}
 	d.failAll(notLeader(0))
-	if len(told) != 3 || told[2] != "c "+kerr.NotLeaderForPartition.Message || d.needsRound() {
-		t.Errorf("told %q, want c to be sent to another leader", told)
+	if len(responses) != 3 || responses[2] != "c "+kerr.NotLeaderForPartition.Message || d.needsRound() {
+		t.Errorf("got %q, want NOT_LEADER_OR_FOLLOWER for c", responses)
 	}
 }
 
-func TestFinalRefusals(t *testing.T) {
+func TestResetsProducer(t *testing.T) {
 	if !resetsProducer(protocol.Errorf(kerr.OutOfOrderSequenceNumber, "")) || resetsProducer(protocol.Errorf(kerr.NotLeaderForPartition, "")) || resetsProducer(protocol.Errorf(kerr.CorruptMessage, "")) {
-		t.Error("only what makes a producer begin anew is final")
+		t.Error("resetsProducer misclassified an error")
 	}
 }
 
-// The only replica of a shard is sure of itself; what it is asked of another epoch it refuses.
-func TestConfirm(t *testing.T) {
+// A single replica confirms its current epoch and rejects any other.
+func TestConfirmLeadership(t *testing.T) {
 	n := newSingleNode(t)
-	var told []*protocol.Error
-	ask := func(epoch int32) {
-		n.ref.Send(&ConfirmLeadership{Epoch: epoch, Done: func(err *protocol.Error) { told = append(told, err) }})
+	var responses []*protocol.Error
+	confirm := func(epoch int32) {
+		n.ref.Send(&ConfirmLeadership{Epoch: epoch, Done: func(err *protocol.Error) { responses = append(responses, err) }})
 	}
-	ask(n.ref.View().Epoch)
-	ask(n.ref.View().Epoch + 1)
-	if len(told) != 2 || !slices.ContainsFunc(told, func(e *protocol.Error) bool { return e == nil }) ||
-		!slices.ContainsFunc(told, func(e *protocol.Error) bool { return e != nil && e.Kafka == kerr.NotLeaderForPartition }) {
-		t.Errorf("told %v, want one confirmation and one refusal", told)
+	confirm(n.ref.View().Epoch)
+	confirm(n.ref.View().Epoch + 1)
+	if len(responses) != 2 || !slices.ContainsFunc(responses, func(e *protocol.Error) bool { return e == nil }) ||
+		!slices.ContainsFunc(responses, func(e *protocol.Error) bool { return e != nil && e.Kafka == kerr.NotLeaderForPartition }) {
+		t.Errorf("got %v, want one success and one error", responses)
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// A leader whose disk is slow does not know yet that records are committed which a follower has
-// shown. Whoever read them there is not told that they were truncated.
-func TestTheLogEndIsAheadOfTheHighWatermark(t *testing.T) {
+// A follower can expose records before a leader with a slow disk does. The leader must not report
+// them as truncated.
+func TestLogEndIncludesUncommittedRecords(t *testing.T) {
 	n := newSingleNode(t)
 	n.produce(batch.Record{Value: []byte("a")})
 	before := n.ref.View()

@@ -21,11 +21,11 @@ type MembersChanged struct {
 type Membership struct {
 	raft.Membership
 	Version         uint64          // partition version of the target membership
-	Leads           bool            // this and the next five fields are set only by a reconfiguring leader
+	IsLeader        bool            // this and the next five fields are set only by a reconfiguring leader
 	Last            uint64          // last log index
 	Start           uint64          // index preceding the first log entry
 	Progress        []raft.Progress // per member
-	Waits           string          // reason the change is blocked, if any
+	WaitReason      string          // reason the change is blocked, if any
 	RejectedChanges int             // changes proposed by this leader that Raft ignored
 	// ReceivedIndex is the last log index received during a snapshot transfer.
 	ReceivedIndex uint64
@@ -143,8 +143,8 @@ func (a *Actor) publishMembership(r raft.ReconfigStatus) {
 	}
 	g := &Membership{Membership: now, Version: a.change.version}
 	if a.status.Role == raft.Leader && a.change.inProgress {
-		g.Leads, g.Last, g.Start, g.Progress = true, a.status.Last, a.replica.LogStart(), a.replica.Progress()
-		g.Waits, g.RejectedChanges = r.WaitReason, a.change.rejected
+		g.IsLeader, g.Last, g.Start, g.Progress = true, a.status.Last, a.replica.LogStart(), a.replica.Progress()
+		g.WaitReason, g.RejectedChanges = r.WaitReason, a.change.rejected
 	}
 	if got, _, ok := a.replica.DownloadProgress(); ok {
 		g.ReceivedIndex = got
@@ -156,7 +156,7 @@ func (a *Actor) publishMembership(r raft.ReconfigStatus) {
 // is in progress.
 func (a *Actor) isMembershipPublished(now raft.Membership) bool {
 	last := a.ref.membership.Load()
-	return last != nil && !last.Leads && !a.change.inProgress && last.Conf == now.Conf && last.Durable == now.Durable && last.Version == a.change.version
+	return last != nil && !last.IsLeader && !a.change.inProgress && last.Conf == now.Conf && last.Durable == now.Durable && last.Version == a.change.version
 }
 
 // isMembershipStale implements requestHandler. A partition log does not contain its target

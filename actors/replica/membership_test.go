@@ -7,25 +7,24 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// TestAMoveThatIsTakenBackIsNews wants another replica of an idle shard and takes that back before
-// anything came of it, and wants one again that was to leave and is no member. The members stay as
-// they were, and yet the metadata has to hear of them as of a later entry, or the move would never
-// end.
-func TestAMoveThatIsTakenBackIsNews(t *testing.T) {
+// A reassignment canceled before it starts or after the old replica is removed leaves the Raft
+// configuration unchanged. It must still be reported at a higher index, or the reassignment never
+// completes.
+func TestCanceledReassignmentAdvancesIndex(t *testing.T) {
 	for name, wanted := range map[string]Members{
-		"at once":  {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3, Pending: true}, {Replica: 4, Node: 4, Leaving: true}},
-		"too late": {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 4, Node: 4, Pending: true, Reinstated: true}},
+		"before start":  {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3, Pending: true}, {Replica: 4, Node: 4, Leaving: true}},
+		"after removal": {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 4, Node: 4, Pending: true, Reinstated: true}},
 	} {
-		t.Run(name, func(t *testing.T) { isNews(t, wanted) })
+		t.Run(name, func(t *testing.T) { checkIndexAdvances(t, wanted) })
 	}
 }
 
-func isNews(t *testing.T, wanted Members) {
-	w := newTrio(t)
+func checkIndexAdvances(t *testing.T, wanted Members) {
+	w := newThreeReplicaGroup(t)
 	for range 20 {
-		w.pass()
+		w.advanceHeartbeat()
 	}
-	var leader *trioNode
+	var leader *testNode
 	for _, n := range w.nodes {
 		if n.ref.View().Leader == n.ref.Replica {
 			leader = n
@@ -37,7 +36,7 @@ func isNews(t *testing.T, wanted Members) {
 		n.ref.Send(&MembersChanged{Members: wanted, Version: 2})
 	}
 	for range 20 {
-		w.pass()
+		w.advanceHeartbeat()
 	}
 	g := leader.ref.Membership()
 	if g.Version != 2 || g.Applied != before+1 || len(g.Conf.GetVoters()) != 3 || len(g.Conf.GetLearners()) != 0 {
@@ -45,28 +44,29 @@ func isNews(t *testing.T, wanted Members) {
 	}
 }
 
-// A new leader may know less of the metadata than the one before. It takes nobody in before it has
-// asked: the metadata may have given that replica up, and its node deletes it as soon as it hears.
-func TestANewLeaderAsksBeforeItChangesMembers(t *testing.T) {
+// A new leader may have stale metadata. It must refresh before adding a replica that may already be
+// scheduled for deletion.
+func TestNewLeaderRefreshesMembersBeforeChange(t *testing.T) {
 	for _, newerFirst := range []bool{false, true} {
-		asksFirst(t, newerFirst)
+		checkRefreshBeforeChange(t, newerFirst)
 	}
 }
 
-// asksFirst has the answer come before or after newer news from the same node.
-func asksFirst(t *testing.T, newerFirst bool) {
-	w := newTrio(t)
-	w.settle()
+// checkRefreshBeforeChange delivers the refresh response and a metadata update in the order
+// selected by newerFirst.
+func checkRefreshBeforeChange(t *testing.T, newerFirst bool) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	old := Members{{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 4, Node: 4, Pending: true}, {Replica: 3, Node: 3, Leaving: true}}
 	for _, n := range w.nodes {
 		n.ref.Send(&MembersChanged{Members: old, Version: 2, Index: 2})
 	}
 	for range 20 {
-		w.pass()
+		w.advanceHeartbeat()
 	}
 	l := w.leader()
-	if conf := l.ref.Membership().Conf; l.asked != 1 || len(conf.GetLearners()) != 0 {
-		t.Fatalf("the leader asked %d times, and its members are %v", l.asked, conf)
+	if conf := l.ref.Membership().Conf; l.refreshRequests != 1 || len(conf.GetLearners()) != 0 {
+		t.Fatalf("got %d refresh requests and members %v, want 1 and no learners", l.refreshRequests, conf)
 	}
 	next := Members{{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 5, Node: 5, Pending: true}}
 	if newerFirst {
@@ -77,16 +77,16 @@ func asksFirst(t *testing.T, newerFirst bool) {
 		l.ref.Send(&MembersChanged{Members: old, Version: 2, Index: 2}) // from an image that is older
 	}
 	for range 20 {
-		w.pass()
+		w.advanceHeartbeat()
 	}
 	if g := l.ref.Membership(); g.Version != 3 || !slices.Equal(g.Conf.GetLearners(), []uint64{5}) {
 		t.Errorf("the members are %v, by version %d", g.Conf, g.Version)
 	}
 }
 
-// A leader of __meta that has not heard yet who its members shall be by now changes none: it would
-// take out who came meanwhile, whose node goes on with that replica for ever.
-func TestALateLeaderOfTheMetadataChangesNoMembers(t *testing.T) {
+// A metadata leader with a stale target must not reconfigure. It would remove a new member, whose
+// node would continue to use the removed replica.
+func TestMetadataLeaderDetectsStaleMembership(t *testing.T) {
 	c := &metadataHandler{machine: metadata.NewMachine()}
 	for at, command := range []metadata.Command{
 		{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1}}},
@@ -102,6 +102,6 @@ func TestALateLeaderOfTheMetadataChangesNoMembers(t *testing.T) {
 		}
 	}
 	if !c.isMembershipStale(1) || c.isMembershipStale(3) {
-		t.Errorf("__meta has the members of version %d", c.machine.Image().Meta.Version)
+		t.Errorf("wrong staleness result at membership version %d", c.machine.Image().Meta.Version)
 	}
 }

@@ -146,7 +146,7 @@ func (h *logModel) check() {
 		from := v.LogStart + h.Int64N(v.HighWatermark-v.LogStart)
 		h.readView(v, from)
 		stored := *v
-		stored.Remember(nil, nil) // bypass the caches
+		stored.SetCaches(nil, nil) // bypass the caches
 		h.readView(&stored, from)
 		h.checkBoundedRead(&stored, from)
 	}

@@ -63,7 +63,7 @@ func openActor(o Options, machine raft.Machine, c requestHandler, k *latencyTrac
 	if err != nil {
 		return nil, fmt.Errorf("replica %d of Raft group %d: read checkpoint: %w", o.Replica, o.RaftGroup, err)
 	}
-	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, Total: &FinalCounters{}}
+	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, FinalCounters: &FinalCounters{}}
 	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, handler: c, timings: k, traces: t}
 	config := raft.Config{State: o.State, Checkpoint: checkpoint, Entries: o.Store, Machine: machine, Limits: o.Limits, Compact: compact}
 	if !compact { // excludes metadata, which every node reads locally

@@ -267,12 +267,12 @@ func (c *partitionHandler) fillView(v *View, first uint64) {
 	v.HighWatermark = c.machine.HighWatermark()
 	v.logEnd = c.machine.End()
 	v.LastStable = c.machine.LastStable()
-	v.ReadFrom(logreader.Source{
-		Store: c.store, Replica: c.replica, First: max(first, c.machine.Reclaimable()+1), Applied: c.last, Records: c.machine.LastRecords(),
+	v.SetSource(logreader.Source{
+		Store: c.store, Replica: c.replica, First: max(first, c.machine.Reclaimable()+1), Applied: c.last, LastRecordsIndex: c.machine.LastRecords(),
 		Cleaned: c.machine.Cleaned(), Runs: c.machine.Runs(), Aborted: c.machine.Aborted(), AbortedFrom: c.machine.AbortedFrom(),
-		Epochs: c.machine.Epochs(), Largest: c.maxTimestamp, Written: c.machine.Written(), Counter: c.timings.metrics,
+		Epochs: c.machine.Epochs(), MaxTimestamp: c.maxTimestamp, Written: c.machine.Written(), Counter: c.timings.metrics,
 	})
-	v.Remember(&c.tail, &v.publisher.logs)
+	v.SetCaches(&c.tail, &v.publisher.logs)
 }
 
 // OpenPartition opens a partition's replica on this node.

@@ -11,13 +11,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// idempotent has a new producer write one record, and returns what it was told.
-func (n *singleNode) idempotent(id int64, sequence int32) (got AppendResult) {
+// produceIdempotent appends one record with the given producer ID and sequence number.
+func (n *singleNode) produceIdempotent(id int64, sequence int32) (got AppendResult) {
 	n.t.Helper()
-	return n.idempotentFrom(authz.Client{}, id, sequence)
+	return n.produceIdempotentAs(authz.Client{}, id, sequence)
 }
 
-func (n *singleNode) idempotentFrom(from authz.Client, id int64, sequence int32) (got AppendResult) {
+func (n *singleNode) produceIdempotentAs(from authz.Client, id int64, sequence int32) (got AppendResult) {
 	n.t.Helper()
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(id, 0, sequence)
@@ -25,9 +25,8 @@ func (n *singleNode) idempotentFrom(from authz.Client, id int64, sequence int32)
 	return got
 }
 
-// What the replicas of a node remember of producers is bounded for the node: no partition takes the
-// whole of it, each has room for some, and it is given back when a producer has been silent long
-// enough and when the replica stops.
+// No partition can exhaust the node's producer limit, and each has a guaranteed minimum. Capacity
+// is released when producers expire or the replica stops.
 func TestProducersAreBoundedForTheNode(t *testing.T) {
 	shared := NewProducerLimiter(1000)
 	first, second := newSingleNode(t), newSingleNode(t)
@@ -35,138 +34,135 @@ func TestProducersAreBoundedForTheNode(t *testing.T) {
 		n.producers = shared
 		n.restart()
 	}
-	fill := func(n *singleNode) (taken int64) {
+	fill := func(n *singleNode) (accepted int64) {
 		for id := range int64(2000) {
-			switch a := n.idempotent(id, 0); {
+			switch a := n.produceIdempotent(id, 0); {
 			case a.Err == nil:
-				taken++
+				accepted++
 			case a.Err.Kafka != kerr.KafkaStorageError:
 				t.Fatal(a.Err)
 			}
 		}
-		return taken
+		return accepted
 	}
-	if taken := fill(first); taken != 500 {
-		t.Errorf("the first partition takes %d producers", taken)
+	if accepted := fill(first); accepted != 500 {
+		t.Errorf("first partition accepted %d producers, want 500", accepted)
 	}
-	if taken := fill(second); taken != 250 {
-		t.Errorf("the second partition takes %d producers", taken)
+	if accepted := fill(second); accepted != 250 {
+		t.Errorf("second partition accepted %d producers, want 250", accepted)
 	}
-	if again := first.idempotent(0, 0); again.Err != nil || again.BaseOffset != 0 {
-		t.Errorf("the first producer's repetition: %+v", again)
+	if again := first.produceIdempotent(0, 0); again.Err != nil || again.BaseOffset != 0 {
+		t.Errorf("duplicate batch: got %+v, want offset 0", again)
 	}
 	if shared.Count() != 750 {
-		t.Errorf("%d are held", shared.Count())
+		t.Errorf("count = %d, want 750", shared.Count())
 	}
 	const expiration = 1000
 	for _, now := range []int64{1 << 40, 1<<40 + 2*expiration} {
 		second.ref.Send(&Maintain{Policy: compactPolicy, Now: now, EnforceRetention: true, Expiration: expiration, Done: func(MaintenanceResult) {}})
 	}
 	if shared.Count() != 500 {
-		t.Errorf("%d are held after the second's were silent for long", shared.Count())
+		t.Errorf("count after expiration = %d, want 500", shared.Count())
 	}
 	first.actor.Stopped()
 	if shared.Count() != 0 {
-		t.Errorf("%d are held after the first stopped", shared.Count())
+		t.Errorf("count after stop = %d, want 0", shared.Count())
 	}
 	many := NewProducerLimiter(0)
 	for range 3 {
 		n := newSingleNode(t)
 		n.producers = many
 		n.restart()
-		if taken := fill(n); taken != minProducersPerPartition {
-			t.Errorf("a partition takes %d producers on a node without room", taken)
+		if accepted := fill(n); accepted != minProducersPerPartition {
+			t.Errorf("accepted %d producers on a full node, want the per-partition minimum", accepted)
 		}
 	}
 }
 
-// A disk that is full for a moment refuses a new producer's first batch. The second, which was sent
-// before its client knew, does not come in front of it.
-func TestAFullDiskChangesNoOrder(t *testing.T) {
+// If a full disk rejects a producer's first batch, the pipelined second batch must not overtake it.
+func TestDiskFullPreservesProducerOrder(t *testing.T) {
 	n, full := newSingleNode(t), true
 	n.actor.handler.(*partitionHandler).hasDiskSpace = func() bool { return !full }
-	first := n.idempotent(1, 0)
+	first := n.produceIdempotent(1, 0)
 	full = false
-	second := n.idempotent(1, 1)
+	second := n.produceIdempotent(1, 1)
 	if first.Err == nil || second.Err == nil || second.Err.Kafka != kerr.OutOfOrderSequenceNumber {
-		t.Errorf("the first is answered with %v, the second with %v", first.Err, second.Err)
+		t.Errorf("got %v and %v, want an error and OUT_OF_ORDER_SEQUENCE_NUMBER", first.Err, second.Err)
 	}
 	for sequence := range int32(2) {
-		if a := n.idempotent(1, sequence); a.Err != nil {
+		if a := n.produceIdempotent(1, sequence); a.Err != nil {
 			t.Errorf("sequence %d, sent again: %v", sequence, a.Err)
 		}
 	}
 }
 
-// A first batch that is refused in front of the replica, as when that is about to lead, is not
-// overtaken either.
-func TestWhatIsRefusedInFrontOfAReplicaIsNotOvertaken(t *testing.T) {
+// A first batch rejected before it reaches the actor, for example during an election, must not be
+// overtaken.
+func TestNotifyRejectedPreservesProducerOrder(t *testing.T) {
 	n := newSingleNode(t)
 	first := batch.Build([]batch.Record{{Value: []byte("v")}})
-	n.ref.NotifyRejected(first) // nobody numbered it
+	n.ref.NotifyRejected(first) // not idempotent
 	first.SetProducer(1, 0, 0)
 	n.ref.NotifyRejected(first)
-	if a := n.idempotent(1, 1); a.Err == nil || a.Err.Kafka != kerr.OutOfOrderSequenceNumber {
-		t.Errorf("the second is answered with %v", a.Err)
+	if a := n.produceIdempotent(1, 1); a.Err == nil || a.Err.Kafka != kerr.OutOfOrderSequenceNumber {
+		t.Errorf("second batch: got %v, want OUT_OF_ORDER_SEQUENCE_NUMBER", a.Err)
 	}
 	for sequence := range int32(2) {
-		if a := n.idempotent(1, sequence); a.Err != nil {
+		if a := n.produceIdempotent(1, sequence); a.Err != nil {
 			t.Errorf("sequence %d, sent again: %v", sequence, a.Err)
 		}
 	}
 }
 
-// A batch that does not come again for longer than clients repeat one holds nothing back.
-func TestWhatIsRefusedIsNotWaitedForForEver(t *testing.T) {
+// A rejected batch stops blocking its successors once client retries would have ended.
+func TestRejectedBatchExpires(t *testing.T) {
 	n := newSingleNode(t)
 	first := batch.Build([]batch.Record{{Value: []byte("v")}})
 	first.SetProducer(1, 0, 0)
 	n.ref.NotifyRejected(first)
 	for _, now := range []int64{1 << 40, 1<<40 + 3_600_000} {
-		if a := n.idempotent(1, 1); a.Err == nil {
-			t.Error("the second batch is taken while the first may still come")
+		if a := n.produceIdempotent(1, 1); a.Err == nil {
+			t.Error("second batch accepted while the first could still be retried")
 		}
 		n.ref.Send(&Maintain{Now: now, EnforceRetention: true, Expiration: 86_400_000, Done: func(MaintenanceResult) {}})
 	}
-	if a := n.idempotent(1, 1); a.Err != nil {
-		t.Errorf("an hour later the second is answered with %v", a.Err)
+	if a := n.produceIdempotent(1, 1); a.Err != nil {
+		t.Errorf("second batch failed after an hour: %v", a.Err)
 	}
 }
 
-// A client that takes another producer id for every batch keeps nobody else's new producers out,
-// in the partition or in others of the node.
-func TestNobodyBringsAllProducers(t *testing.T) {
+// A client that uses a new producer ID per batch cannot lock other clients out of any partition.
+func TestProducerLimiterReservesCapacity(t *testing.T) {
 	shared := NewProducerLimiter(1000)
 	user := func(name string) authz.Client {
 		return authz.Client{Principal: authz.Principal{Type: "User", Name: name}}
 	}
 	next := int64(0)
-	bring := func(n *singleNode, from string) (taken int) {
+	createProducers := func(n *singleNode, from string) (accepted int) {
 		for range 600 {
-			if next++; n.idempotentFrom(user(from), next, 0).Err == nil {
-				taken++
+			if next++; n.produceIdempotentAs(user(from), next, 0).Err == nil {
+				accepted++
 			}
 		}
-		return taken
+		return accepted
 	}
 	var all []*singleNode
 	for range 4 {
 		n := newSingleNode(t)
 		n.producers = shared
 		n.restart()
-		bring(n, "greedy")
+		createProducers(n, "greedy")
 		all = append(all, n)
 	}
 	for at, n := range all {
-		if taken := bring(n, fmt.Sprint("other ", at)); taken < 10 {
-			t.Errorf("partition %d takes %d producers of others", at, taken)
+		if accepted := createProducers(n, fmt.Sprint("other ", at)); accepted < 10 {
+			t.Errorf("partition %d accepted %d producers from other clients, want at least 10", at, accepted)
 		}
 	}
 }
 
-// Who has brought many is taken like anybody else once that is long ago, and how many are told
-// apart is bounded.
-func TestWhoBringsProducersIsForgotten(t *testing.T) {
+// Creation counts decay, and the number of tracked owners is bounded.
+func TestProducerLimiterDecayAndOwnerLimit(t *testing.T) {
 	p := NewProducerLimiter(80)
 	from := func(i int) authz.Client {
 		return authz.Client{Principal: authz.Anonymous, Host: netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})}
@@ -175,21 +171,21 @@ func TestWhoBringsProducersIsForgotten(t *testing.T) {
 		p.recordCreation(from(0), 0)
 	}
 	if !p.isHeavyCreator(from(0), decayIntervalMillis-1) || p.isHeavyCreator(from(1), decayIntervalMillis-1) {
-		t.Error("who has brought many is not told from who has not")
+		t.Error("isHeavyCreator misclassified a client")
 	}
 	if p.isHeavyCreator(from(0), decayIntervalMillis) {
-		t.Error("who has brought many is remembered for ever")
+		t.Error("creation count did not decay")
 	}
 	if p.isHeavyCreator(from(0), decayIntervalMillis-1); p.createdBy[ownerOf(from(0))] != 5 {
-		t.Error("two that ask at once have more forgotten")
+		t.Error("out-of-order timestamps caused a second decay")
 	}
 	for i := range 2 * maxOwners {
 		p.recordCreation(from(i), decayIntervalMillis)
 	}
 	if n := len(p.createdBy); n > maxOwners+1 {
-		t.Errorf("%d are told apart", n)
+		t.Errorf("tracking %d owners, want at most maxOwners+1", n)
 	}
 	if !p.isHeavyCreator(from(3*maxOwners), decayIntervalMillis) {
-		t.Error("who comes by another address for every producer is always new")
+		t.Error("rotating addresses bypassed the limit")
 	}
 }

@@ -65,9 +65,9 @@ type Mailbox func(message any)
 
 // Ref is a handle to a running local replica. It is safe for concurrent use.
 type Ref struct {
-	RaftGroup storage.RaftGroupID
-	Replica   storage.ReplicaID
-	Total     *FinalCounters
+	RaftGroup     storage.RaftGroupID
+	Replica       storage.ReplicaID
+	FinalCounters *FinalCounters
 
 	send          Mailbox
 	members       atomic.Pointer[Members]

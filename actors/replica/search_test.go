@@ -10,9 +10,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-// longLog returns a replica with 20 MiB of records on disk, with times from 1000 on, each later
-// than the one before; change is made to each batch.
-func longLog(t *testing.T, change func(n int, b batch.Batch)) *singleNode {
+// newLargeLog returns a replica with 20 MiB on disk and timestamps increasing from 1000. It applies
+// change to each batch.
+func newLargeLog(t *testing.T, change func(n int, b batch.Batch)) *singleNode {
 	store, err := badger.Open(badger.Options{Dir: t.TempDir(), Fatal: func(err error) { t.Fatal(err) }})
 	if err != nil {
 		t.Fatal(err)
@@ -27,10 +27,10 @@ func longLog(t *testing.T, change func(n int, b batch.Batch)) *singleNode {
 	return n
 }
 
-// The marker that ends a transaction has the time of the leader, which no record has: who asks for
-// the latest record does not have the whole log read for it.
-func TestTheLatestRecordBeforeAMarkerIsFoundAtOnce(t *testing.T) {
-	n := longLog(t, func(i int, b batch.Batch) {
+// A transaction marker carries the leader's time, which matches no record. This must not trigger a
+// full scan.
+func TestMaxTimestampAvoidsScanAfterMarker(t *testing.T) {
+	n := newLargeLog(t, func(i int, b batch.Batch) {
 		b.SetProducer(7, 0, int32(i))
 		b.SetTransaction(true, false)
 		b.SetCRC()
@@ -47,13 +47,14 @@ func TestTheLatestRecordBeforeAMarkerIsFoundAtOnce(t *testing.T) {
 	}
 	var at logreader.TimestampOffset
 	if got := allocatedBytes(func() { at, _, _ = v.MaxTimestamp(nil) }); got > 4<<20 || at.Offset != 39 {
-		t.Errorf("found %+v with %d KiB", at, got>>10)
+		t.Errorf("got %+v using %d KiB, want offset 39 using at most 4 MiB", at, got>>10)
 	}
 }
 
-// Where the latest record is gone the whole log is read, though not once nobody waits for it.
-func TestASearchEndsWithItsClient(t *testing.T) {
-	n := longLog(t, func(i int, b batch.Batch) {
+// Trimming the record with the maximum timestamp forces a full scan, which must stop on
+// cancellation.
+func TestTimestampSearchCancellation(t *testing.T) {
+	n := newLargeLog(t, func(i int, b batch.Batch) {
 		if i == 0 {
 			b.SetMaxTimestamp(9000)
 			b.SetCRC()
@@ -62,17 +63,17 @@ func TestASearchEndsWithItsClient(t *testing.T) {
 	n.ref.Send(&Trim{Offset: 1, Done: func(int64, *protocol.Error) {}})
 	v := *n.ref.View()
 	v.DropTail()
-	gone := make(chan struct{})
-	if at, found, err := v.MaxTimestamp(gone); err != nil || !found || at.Offset != 39 {
-		t.Errorf("the latest that is left: %+v, %v, %v", at, found, err)
+	canceled := make(chan struct{})
+	if at, found, err := v.MaxTimestamp(canceled); err != nil || !found || at.Offset != 39 {
+		t.Errorf("MaxTimestamp() = %+v, %v, %v; want offset 39", at, found, err)
 	}
-	close(gone)
+	close(canceled)
 	for name, search := range map[string]func() (logreader.TimestampOffset, bool, error){
-		"latest": func() (logreader.TimestampOffset, bool, error) { return v.MaxTimestamp(gone) },
-		"since":  func() (logreader.TimestampOffset, bool, error) { return v.OffsetForTime(9000, gone) },
+		"latest": func() (logreader.TimestampOffset, bool, error) { return v.MaxTimestamp(canceled) },
+		"since":  func() (logreader.TimestampOffset, bool, error) { return v.OffsetForTime(9000, canceled) },
 	} {
 		if got := allocatedBytes(func() { search() }); got > 8<<20 {
-			t.Errorf("%s: a search that nobody waits for took %d KiB", name, got>>10)
+			t.Errorf("%s: canceled search allocated %d KiB, want at most 8 MiB", name, got>>10)
 		}
 	}
 }

@@ -8,70 +8,69 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 )
 
-// Slow disks delay an election, and do not keep it from ending, whichever they are: each vote gets
-// more time than the one before.
-func TestAnElectionWaitsForSlowDisks(t *testing.T) {
+// Election backoff guarantees a leader for any combination of slow disks.
+func TestElectionWithSlowDisks(t *testing.T) {
 	for _, c := range []struct {
-		most  int
-		takes []int // ticks that a write takes, on each node that is left
+		maxTicks   int
+		writeTicks []int // write latency of each surviving node
 	}{
 		{100, []int{0, 10}}, {300, []int{0, 26}}, {300, []int{26, 0}}, {300, []int{13, 13}}, {600, []int{26, 26}}, {1200, []int{0, 100}},
 		{600, []int{0, 0, 26, 26}}, {600, []int{26, 0, 26, 0}}, {600, []int{13, 26, 26, 26}},
 	} {
-		t.Run(fmt.Sprint(c.takes), func(t *testing.T) {
-			w := newRaftGroup(t, len(c.takes)+1)
-			w.settle()
-			w.deaf = w.leader().id
-			var left slowNodes
+		t.Run(fmt.Sprint(c.writeTicks), func(t *testing.T) {
+			w := newRaftGroup(t, len(c.writeTicks)+1)
+			w.runUntilIdle()
+			w.isolated = w.leader().id
+			var survivors slowNodes
 			for _, n := range w.nodes {
-				if n.id != w.deaf {
-					left = append(left, slow(n, c.takes[len(left)]))
-					n.ref.Send(&NodeDown{Node: w.deaf})
+				if n.id != w.isolated {
+					survivors = append(survivors, newSlowNode(n, c.writeTicks[len(survivors)]))
+					n.ref.Send(&NodeDown{Node: w.isolated})
 				}
 			}
 			round := 0
 			for ; w.leader() == nil; round++ {
-				if round > c.most {
-					t.Fatalf("there is no leader after %d ticks", c.most)
+				if round > c.maxTicks {
+					t.Fatalf("no leader after %d ticks", c.maxTicks)
 				}
-				left.pass(round)
+				survivors.tickAll(round)
 			}
-			t.Logf("there is a leader after %d ticks", round)
+			t.Logf("leader elected after %d ticks", round)
 		})
 	}
 }
 
-// A leadership is handed over at once, however long writes take, and whether there are any besides.
-// Who gave up too soon, or stood itself, would leave the shard without a leader for long.
-func TestAHandoverWaitsForSlowDisks(t *testing.T) {
-	for _, take := range []int{0, 1, 3, 5, 10, 20} {
+// A transfer needs exactly one election regardless of disk latency and load. Aborting early or
+// campaigning concurrently would prolong the outage.
+func TestLeadershipTransferWithSlowDisks(t *testing.T) {
+	for _, writeTicks := range []int{0, 1, 3, 5, 10, 20} {
 		for _, busy := range []bool{false, true} {
-			t.Run(fmt.Sprint(take, busy), func(t *testing.T) {
-				w := newTrio(t)
-				w.settle()
+			t.Run(fmt.Sprint(writeTicks, busy), func(t *testing.T) {
+				w := newThreeReplicaGroup(t)
+				w.runUntilIdle()
 				old, all, round := w.leader(), slowNodes{}, 0
 				term := old.actor.status.Term
 				for _, n := range w.nodes {
-					all = append(all, slow(n, take))
+					all = append(all, newSlowNode(n, writeTicks))
 				}
 				pass := func() {
 					if busy {
 						old.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) {}})
 					}
-					all.pass(round)
+					all.tickAll(round)
 					round++
 				}
-				for round < 3*take {
+				for round < 3*writeTicks {
 					pass()
 				}
 				old.ref.Send(&TransferLeadership{})
 				for old.actor.status.Role == raft.Leader || w.leader() == nil {
-					if pass(); round > 8*take+5 {
-						t.Fatalf("it is not handed over in %d ticks", 5*take+5)
+					if pass(); round > 8*writeTicks+5 {
+						t.Fatalf("transfer did not finish in %d ticks", 5*writeTicks+5)
 					}
 				}
 				if now := w.leader().actor.status.Term; now != term+1 {
-					t.Errorf("it takes %d elections", now-term)
+					t.Errorf("got %d elections, want 1", now-term)
 				}
 			})
 		}
@@ -81,42 +80,42 @@ func TestAHandoverWaitsForSlowDisks(t *testing.T) {
 // slowNodes are nodes with slow disks.
 type slowNodes []*slowNode
 
-// pass has a tick pass on all of them.
-func (s slowNodes) pass(round int) {
-	s[0].trio.run()
+// tickAll advances all nodes by one tick.
+func (s slowNodes) tickAll(round int) {
+	s[0].group.run()
 	for _, n := range s {
-		n.pass(round)
+		n.completeDueWrites(round)
 	}
 	for _, n := range s {
 		n.ref.Send(&Tick{1})
 	}
-	s[0].trio.run()
+	s[0].group.run()
 }
 
-// slowNode is one whose writes take as many rounds.
+// slowNode delays each write by writeTicks.
 type slowNode struct {
-	*trioNode
-	take  int
-	given []int // in which round each was given that is not done
+	*testNode
+	writeTicks  int
+	submittedAt []int // submission round of each pending write
 }
 
-func slow(n *trioNode, take int) *slowNode {
-	n.slow = true
-	return &slowNode{trioNode: n, take: take}
+func newSlowNode(n *testNode, writeTicks int) *slowNode {
+	n.delayWrites = true
+	return &slowNode{testNode: n, writeTicks: writeTicks}
 }
 
-// pass ends the writes whose time has come.
-func (s *slowNode) pass(round int) {
+// completeDueWrites completes the writes whose delay has elapsed.
+func (s *slowNode) completeDueWrites(round int) {
 	for {
-		for len(s.given) < len(s.done) {
-			s.given = append(s.given, round)
+		for len(s.submittedAt) < len(s.pendingWrites) {
+			s.submittedAt = append(s.submittedAt, round)
 		}
-		if len(s.given) == 0 || s.given[0]+s.take > round {
+		if len(s.submittedAt) == 0 || s.submittedAt[0]+s.writeTicks > round {
 			return
 		}
-		done := s.done[0]
-		s.done, s.given = s.done[1:], s.given[1:]
+		done := s.pendingWrites[0]
+		s.pendingWrites, s.submittedAt = s.pendingWrites[1:], s.submittedAt[1:]
 		done()
-		s.trio.run()
+		s.group.run()
 	}
 }

@@ -17,7 +17,7 @@ type GetStatus struct {
 	// Done is called once by the actor, unless the replica stops first. It must not block.
 	Done func(Status)
 	// OnStopped, if set, is called instead of Done if the replica has stopped.
-	Gone func()
+	OnStopped func()
 }
 
 // Status is a read-only snapshot of a replica at the end of a mailbox batch.
@@ -51,7 +51,7 @@ type FollowerStatus struct {
 	Learner   bool              `json:"Learner"`
 	Reachable bool              `json:"InReach"` // responded recently
 	Lag       uint64            `json:"Lag"`     // unacknowledged entries
-	Behind    time.Duration     `json:"Behind"`  // age of the oldest unacknowledged entry
+	LagTime   time.Duration     `json:"Behind"`  // age of the oldest unacknowledged entry
 }
 
 // replicaStats collects statistics for GetStatus. It is owned by the actor.
@@ -226,7 +226,7 @@ func (a *Actor) buildStatus() Status {
 		f := FollowerStatus{Replica: p.Replica, Node: a.nodeOf(p.Replica), Learner: p.Learner, Reachable: p.Reachable}
 		if p.Match < a.status.Last {
 			f.Lag = a.status.Last - p.Match
-			f.Behind = time.Duration(g.entryTimes.appendTime(p.Match + 1).NanosUntil(latency.Now()))
+			f.LagTime = time.Duration(g.entryTimes.appendTime(p.Match + 1).NanosUntil(latency.Now()))
 		}
 		s.Followers = append(s.Followers, f)
 	}

@@ -8,16 +8,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
-// TestATailKeepsItsLimit: what is kept in memory stays bounded when a snapshot replaces the log.
-func TestATailKeepsItsLimit(t *testing.T) {
+// The tail cache stays bounded after a snapshot replaces the log.
+func TestTailLimitSurvivesSnapshot(t *testing.T) {
 	c := &partitionHandler{machine: partition.New(partition.Limits{}), tail: logreader.Tail{Limit: func() int { return 10 }}}
 	if c.onRestored(40); c.tail.Limit == nil || c.tail.Limit() != 10 {
-		t.Error("the limit is forgotten")
+		t.Error("tail cache limit was reset")
 	}
 }
 
-// TestReadsAreCounted: consumers' reads are counted by where they found the records, those of
-// observers are not; what is in memory is told.
+// Consumer reads are counted by source, monitoring reads are excluded, and the status reports the
+// cache size.
 func TestReadsAreCounted(t *testing.T) {
 	n := newSingleNode(t)
 	const size = logreader.TailBytes / 4
@@ -25,10 +25,10 @@ func TestReadsAreCounted(t *testing.T) {
 		n.produce(batch.Record{Value: make([]byte, size)})
 	}
 	v := n.ref.View()
-	counted := func(what string, memory, store uint64) {
+	counted := func(label string, memory, store uint64) {
 		t.Helper()
 		if m, s := n.metrics.TailReads.Load(), n.metrics.StoreReads.Load(); m != memory || s != store {
-			t.Errorf("%s: %d reads of memory and %d of the store, want %d and %d", what, m, s, memory, store)
+			t.Errorf("%s: %d reads of memory and %d of the store, want %d and %d", label, m, s, memory, store)
 		}
 	}
 	read := func(offset int64) {
@@ -48,6 +48,6 @@ func TestReadsAreCounted(t *testing.T) {
 	var s Status
 	n.ref.Send(&GetStatus{Done: func(at Status) { s = at }})
 	if s.TailBytes < size || s.TailBytes > logreader.TailBytes {
-		t.Errorf("%d bytes are kept in memory of %d, want a record at least and %d at most", s.TailBytes, s.LogBytes, logreader.TailBytes)
+		t.Errorf("cached %d of %d bytes, want between one record and %d", s.TailBytes, s.LogBytes, logreader.TailBytes)
 	}
 }

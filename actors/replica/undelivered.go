@@ -47,7 +47,7 @@ func (m *Checkpoint) OnUndelivered() { m.Done() }
 
 // OnUndelivered implements actors.Asking.
 func (m *GetStatus) OnUndelivered() {
-	if m.Gone != nil {
-		m.Gone()
+	if m.OnStopped != nil {
+		m.OnStopped()
 	}
 }

@@ -43,7 +43,7 @@ var requestBuilders = map[string]func(onDone func()) any{
 		return &DescribeProducers{Done: func([]partition.ProducerState, *protocol.Error) { onDone() }}
 	},
 	"Checkpoint": func(onDone func()) any { return &Checkpoint{Done: onDone} },
-	"GetStatus":  func(onDone func()) any { return &GetStatus{Done: func(Status) { onDone() }, Gone: onDone} },
+	"GetStatus":  func(onDone func()) any { return &GetStatus{Done: func(Status) { onDone() }, OnStopped: onDone} },
 	"ReadIndex":  nil, // may be dropped without a response
 	"Command":    nil, // see TestCommandFailsOnStoppedReplica
 }

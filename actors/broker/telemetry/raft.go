@@ -40,7 +40,7 @@ var raftFamilies = []family{
 	{"troupe_raft_follower_lag_entries", gauge, "{entry}", and("follower_id"), "Entries of the leader's log that the follower on that node is not known to have. Folded: the largest.",
 		followers(func(f *replica.FollowerStatus) float64 { return float64(f.Lag) })},
 	{"troupe_raft_follower_lag_ms", gauge, "ms", and("follower_id"), "For how long the oldest of those entries has been in the leader's log. Folded: the largest.",
-		followers(func(f *replica.FollowerStatus) float64 { return float64(f.Behind.Microseconds()) / 1000 })},
+		followers(func(f *replica.FollowerStatus) float64 { return float64(f.LagTime.Microseconds()) / 1000 })},
 	{"troupe_raft_election_count", counter, "{election}", and("result"), "Elections that this replica stood for, by result: won, lost. The elections of a partition are those won on any node.",
 		totals(func(c replica.Counters, emit func(uint64, string)) {
 			emit(c.ElectionsLost, "lost")

@@ -52,7 +52,7 @@ func observation(partitions int) *node.Observation {
 		r.Standing.Start, r.Standing.Voters, r.Standing.Members = 10, 3, 3
 		if i%3 == 0 {
 			r.Standing.Role, r.Standing.Established, r.Standing.InSync = raft.Leader, true, 2
-			r.Standing.Followers = []replica.FollowerStatus{{Node: 2, Lag: uint64(i), Behind: time.Second}, {Node: 3}}
+			r.Standing.Followers = []replica.FollowerStatus{{Node: 2, Lag: uint64(i), LagTime: time.Second}, {Node: 3}}
 		}
 		o.Replicas = append(o.Replicas, r)
 	}

@@ -349,7 +349,7 @@ func behind(from int64, chunks []logreader.Chunk) int64 {
 	if len(chunks) == 0 {
 		return from
 	}
-	return logreader.Batches(chunks[len(chunks)-1:], func(batch.Batch) {})
+	return logreader.ForEachBatch(chunks[len(chunks)-1:], func(batch.Batch) {})
 }
 
 // committedOnly is the isolation level of consumers who see nothing of a transaction before it is

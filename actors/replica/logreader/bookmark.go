@@ -2,16 +2,15 @@ package logreader
 
 import "sync/atomic"
 
-// bookmark is where a reading of the store ended: the entry in which an offset lies, or behind
-// which it does if none between holds records. What is committed stays where it is, so this is true
-// of every later view in which that entry can be read.
+// bookmark maps the offset at which a store read ended to the entry index at which to resume.
+// Committed entries never move, so it is valid in every later view that can read that entry.
 type bookmark struct {
 	offset int64
 	index  uint64
 }
 
-// bookmarks are a replica's newest, so that who reads on need not look for the place. Looking reads
-// some ten entries. Safe for any number of goroutines.
+// bookmarks caches recent read positions, saving sequential readers a search of about ten entries.
+// It is safe for concurrent use.
 type bookmarks [8]atomic.Pointer[bookmark]
 
 func (b *bookmarks) slot(offset int64) *atomic.Pointer[bookmark] {
@@ -20,8 +19,8 @@ func (b *bookmarks) slot(offset int64) *atomic.Pointer[bookmark] {
 
 func (b *bookmarks) put(m *bookmark) { b.slot(m.offset).Store(m) }
 
-// of returns the entry to read an offset from, 0 if it is not known.
-func (b *bookmarks) of(offset int64) uint64 {
+// lookupIndex returns the cached entry index for offset, or 0.
+func (b *bookmarks) lookupIndex(offset int64) uint64 {
 	if m := b.slot(offset).Load(); m != nil && m.offset == offset {
 		return m.index
 	}

@@ -8,11 +8,11 @@ import (
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
-// Digest returns the last applied entry and a SHA-256 over index, term and data of every committed
-// entry from the first on that is needed. It reads the whole log.
+// Digest returns the applied index and a SHA-256 hash of the index, term and data of all live
+// committed entries. It reads the entire log.
 func (l *Log) Digest() (applied uint64, hash string, err error) {
 	sum := sha256.New()
-	index, err := l.needed()
+	index, err := l.firstLiveIndex()
 	if err != nil {
 		return 0, "", err
 	}
@@ -34,12 +34,12 @@ func (l *Log) Digest() (applied uint64, hash string, err error) {
 	return l.src.Applied, hex.EncodeToString(sum.Sum(nil)), nil
 }
 
-// needed returns the first entry without which records would be missing. It follows from the log
-// alone, and so is the same on all replicas: how much below it can be read still depends on where
-// the marks lie, and those of other builds lie elsewhere.
-func (l *Log) needed() (uint64, error) {
+// firstLiveIndex returns the first entry that holds retained records. It depends only on the log
+// contents and is equal on all replicas. The first readable index is not, because reclamation
+// boundaries differ between versions.
+func (l *Log) firstLiveIndex() (uint64, error) {
 	if l.LogStart < l.src.Cleaned.Upto || l.LogStart == l.HighWatermark {
 		return l.src.First, nil // known exactly
 	}
-	return l.bisect(l.src.First, l.src.Records, func(h partition.Header) bool { return h.BaseOffset > l.LogStart })
+	return l.bisect(l.src.First, l.src.LastRecordsIndex, func(h partition.Header) bool { return h.BaseOffset > l.LogStart })
 }

@@ -1,16 +1,14 @@
-// Package logreader is how the committed records of a partition are read: at an offset, by time,
-// and with what was aborted. A [Log] is what a replica shows of them at a moment; a fetch reads it
-// on its own goroutine and enters no mailbox.
+// Package logreader reads a partition's committed records by offset or timestamp, and identifies
+// aborted transactions. Reads run on the caller's goroutine and bypass the replica's mailbox.
 //
-// # Nouns
+// # Main types
 //
-//	Log      the committed records at a moment: log start, high watermark, and where they are; never
-//	         changed
-//	Tail     the newest records, in memory, read before the store; the replica's actor adds to it
-//	Shared   what the logs of one replica have in common: the newest one, and bookmarks
-//	bookmark where a reader stopped, so that its next read need not look for the place
-//	anchor   a place that is known: this offset is in that entry
-//	search   one look for a time; it takes turns with others, and ends with its client
+//   - [Log] is an immutable snapshot of the committed offsets and their storage locations.
+//   - [Tail] caches the most recent records. The replica actor appends to it.
+//   - [Shared] holds a replica's latest Log and its bookmarks.
+//   - bookmark caches the end position of a read for the next sequential read.
+//   - anchor is a sparse index entry that maps an offset to a log index.
+//   - timestampSearch is a cancelable timestamp lookup with limited concurrency.
 //
-// Start with Log.Read in log.go; walk.go finds places in the store.
+// Start with Log.Read in log.go. walk.go locates offsets in the store.
 package logreader

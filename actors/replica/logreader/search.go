@@ -66,7 +66,7 @@ func (l *Log) search(gone <-chan struct{}, f func(*Log, *search) (TimestampOffse
 	s := &search{gone: gone}
 	at, found, err := f(l, s)
 	s.rest()
-	if newest := l.newer(err); newest != nil {
+	if newest := l.newerLogForRetry(err); newest != nil {
 		return newest.search(gone, f)
 	}
 	if err != nil {
@@ -98,19 +98,19 @@ func (l *Log) since(ms int64, s *search) (at TimestampOffset, found bool, err er
 // trimmed or cleaned away it goes through what is left. To open each batch that is later than those
 // before it is to open most of them: that is done only if a header did not tell the truth.
 func (l *Log) latest(s *search) (at TimestampOffset, found bool, err error) {
-	if l.src.Largest >= 0 {
-		if at, found, err = l.since(l.src.Largest, s); found || err != nil {
+	if l.src.MaxTimestamp >= 0 {
+		if at, found, err = l.since(l.src.MaxTimestamp, s); found || err != nil {
 			return at, found, err
 		}
 	}
-	best := latest{from: l.LogStart, enough: l.src.Largest, time: math.MinInt64}
+	best := latest{from: l.LogStart, enough: l.src.MaxTimestamp, time: math.MinInt64}
 	if err = l.batches(place{index: l.src.First}, s.turn, best.look); err != nil || best.said == nil {
 		return best.at, best.found, err
 	}
 	if at, found, err = latestOf(best.said, l.LogStart); err != nil || found && at.Timestamp == best.time {
 		return at, found, err
 	}
-	best = latest{from: l.LogStart, enough: l.src.Largest, time: math.MinInt64, open: true}
+	best = latest{from: l.LogStart, enough: l.src.MaxTimestamp, time: math.MinInt64, open: true}
 	err = l.batches(place{index: l.src.First}, s.turn, best.look)
 	return best.at, best.found, err
 }

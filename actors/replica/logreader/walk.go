@@ -15,7 +15,7 @@ import (
 )
 
 // readStore reads entries of the store until the reading has enough.
-func (l *Log) readStore(offset int64, r *gathering) error {
+func (l *Log) readStore(offset int64, r *batchCollector) error {
 	from := place{kept: len(l.src.Cleaned.Kept)}
 	if at := l.src.Cleaned.Holding(offset); at >= 0 {
 		from.kept = at
@@ -29,20 +29,20 @@ func (l *Log) readStore(offset int64, r *gathering) error {
 		room, r.mark = b.Alloc, b.Mark()
 	}
 	var mark *bookmark
-	err = l.walk(from, reading{room: room, worth: r.more}, func(index uint64, data []byte) (bool, error) {
-		more := r.take(data)
+	err = l.walk(from, reading{room: room, worth: r.prepareNextRead}, func(index uint64, data []byte) (bool, error) {
+		more := r.addEntry(data)
 		if mark = nil; index > 0 && len(r.out) > 0 {
 			mark = &bookmark{r.next, index}
 			if more {
 				mark.index++
 			}
 		}
-		r.full = r.full || r.left() <= 0
+		r.full = r.full || r.remainingBytes() <= 0
 		return more && !r.full, nil
 	})
-	r.spare()
+	r.releaseSparseBuffers()
 	if l.shared != nil && mark != nil {
-		l.shared.marks.put(mark)
+		l.shared.bookmarks.put(mark)
 	}
 	return err
 }
@@ -51,7 +51,7 @@ func (l *Log) readStore(offset int64, r *gathering) error {
 // what was cleaned the first behind it.
 func (l *Log) begin(offset int64) (uint64, error) {
 	if l.shared != nil && offset >= l.src.Cleaned.Upto {
-		if index := l.shared.marks.of(offset); index >= l.src.First && index <= l.src.Records {
+		if index := l.shared.bookmarks.lookupIndex(offset); index >= l.src.First && index <= l.src.LastRecordsIndex {
 			return index, nil
 		}
 	}
@@ -95,7 +95,7 @@ func (l *Log) walk(from place, r reading, f func(index uint64, data []byte) (mor
 			return err
 		}
 	}
-	for index := partition.Jump(l.src.Runs, from.index); index <= l.src.Records; index = partition.Jump(l.src.Runs, index) {
+	for index := partition.Jump(l.src.Runs, from.index); index <= l.src.LastRecordsIndex; index = partition.Jump(l.src.Runs, index) {
 		n := r.worth()
 		if n == 0 {
 			return nil
@@ -103,7 +103,7 @@ func (l *Log) walk(from place, r reading, f func(index uint64, data []byte) (mor
 		if err := r.begin(); err != nil {
 			return err
 		}
-		entries, err := storage.EntriesWithAlloc(l.src.Store, l.src.Replica, index, l.src.Records+1, n, r.room)
+		entries, err := storage.EntriesWithAlloc(l.src.Store, l.src.Replica, index, l.src.LastRecordsIndex+1, n, r.room)
 		if err != nil {
 			return err
 		}
@@ -197,7 +197,7 @@ func (l *Log) stored() uint64 {
 	if len(l.tail.chunks) > 0 && l.tail.chunks[0].index >= l.src.First {
 		return l.tail.chunks[0].index
 	}
-	return l.src.Records
+	return l.src.LastRecordsIndex
 }
 
 // bisect returns the last entry in [lo, hi] that is not beyond, lo if all are. Entries without

@@ -106,8 +106,8 @@ func (o *Controller) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Repor
 			continue
 		}
 		r := supervisor.Report{RaftGroup: raftGroup, Bytes: ref.Bytes()}
-		if g := ref.Membership(); g != nil && g.Leads {
-			r.Last, r.Start, r.Waits, r.Refused = g.Last, g.Start, g.Waits, g.RejectedChanges
+		if g := ref.Membership(); g != nil && g.IsLeader {
+			r.Last, r.Start, r.Waits, r.Refused = g.Last, g.Start, g.WaitReason, g.RejectedChanges
 			for _, p := range g.Progress {
 				r.Matches = append(r.Matches, supervisor.Match{Replica: p.Replica, Upto: p.Match})
 			}

@@ -52,7 +52,7 @@ func TestTimesAreReadForAsLongAsSomebodyWaits(t *testing.T) {
 	disk := &slow{}
 	here := nodectx.New(nodectx.Options{Runtime: disk, Log: slog.New(slog.DiscardHandler)})
 	v := &replica.View{Role: replica.Leader, Log: logreader.Log{HighWatermark: 10}}
-	v.ReadFrom(logreader.Source{Store: disk, Replica: 1, First: 1, Applied: 1, Records: 1})
+	v.SetSource(logreader.Source{Store: disk, Replica: 1, First: 1, Applied: 1, LastRecordsIndex: 1})
 	places := make([]place, 2000)
 	for i := range places {
 		places[i] = place{storage.RaftGroupID(i), 3}

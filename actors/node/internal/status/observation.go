@@ -142,13 +142,13 @@ func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, runn
 	refs := make(map[storage.RaftGroupID]*replica.Ref, len(running))
 	for _, ref := range running {
 		refs[ref.RaftGroup] = ref
-		ref.Send(&replica.GetStatus{Done: func(s replica.Status) { answers.Add(s) }, Gone: func() { answers.Add() }})
+		ref.Send(&replica.GetStatus{Done: func(s replica.Status) { answers.Add(s) }, OnStopped: func() { answers.Add() }})
 	}
 	all := make([]ReplicaReading, 0, len(running))
 	for _, s := range answers.Wait(ctx, o.here) {
 		if r, ok := readingOf(image, s); ok {
 			ref := refs[s.RaftGroup]
-			r.View, r.total = ref.View(), ref.Total
+			r.View, r.total = ref.View(), ref.FinalCounters
 			all = append(all, r)
 		}
 	}

@@ -43,7 +43,7 @@ func (o *Observer) standingHere(ctx context.Context, s storage.RaftGroupID) (clu
 		return clusterinfo.QuorumStatus{}, errNotLeading
 	}
 	asked := nodectx.NewCollectorExpecting[replica.Status](1)
-	ref.Send(&replica.GetStatus{Done: func(s replica.Status) { asked.Add(s) }, Gone: func() { asked.Add() }})
+	ref.Send(&replica.GetStatus{Done: func(s replica.Status) { asked.Add(s) }, OnStopped: func() { asked.Add() }})
 	for _, at := range asked.Wait(ctx, o.here) {
 		if at.Established {
 			return o.standingOf(at), nil
@@ -60,7 +60,7 @@ func (o *Observer) standingOf(at replica.Status) clusterinfo.QuorumStatus {
 	for _, f := range at.Followers {
 		out.Members = append(out.Members, clusterinfo.ReplicaProgress{
 			Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable,
-			Match: at.Last - f.Lag, Lag: f.Lag, LagTime: f.Behind,
+			Match: at.Last - f.Lag, Lag: f.Lag, LagTime: f.LagTime,
 		})
 	}
 	return out

@@ -180,7 +180,7 @@ func behindOf(read []ReplicaReading) (all []health.LaggingReplica) {
 	for i := range read {
 		s := &read[i].Standing
 		for _, f := range s.Followers {
-			if ms := f.Behind.Milliseconds(); s.Established && (ms >= health.StallThresholdMS || !f.Reachable) {
+			if ms := f.LagTime.Milliseconds(); s.Established && (ms >= health.StallThresholdMS || !f.Reachable) {
 				all = append(all, health.LaggingReplica{RaftGroup: s.RaftGroup, Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable, Entries: f.Lag, MS: ms})
 			}
 		}

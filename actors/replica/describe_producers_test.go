@@ -8,10 +8,10 @@ import (
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
-// kafka-transactions.sh describe-producers --broker-id asks a node that it names, whoever leads.
-func TestFollowersTellWhatTheyRemember(t *testing.T) {
-	w := newTrio(t)
-	w.settle()
+// kafka-transactions.sh describe-producers --broker-id may target a follower.
+func TestDescribeProducersOnFollowers(t *testing.T) {
+	w := newThreeReplicaGroup(t)
+	w.runUntilIdle()
 	b := batch.Build([]batch.Record{{Value: []byte("x")}})
 	b.SetProducer(7, 3, 0)
 	w.leader().ref.Send(&AppendRequest{Batches: b, Epoch: -1, Done: func(a AppendResult) {
@@ -19,7 +19,7 @@ func TestFollowersTellWhatTheyRemember(t *testing.T) {
 			t.Error(a.Err)
 		}
 	}})
-	w.settle()
+	w.runUntilIdle()
 	for _, n := range w.nodes {
 		var got []partition.ProducerState
 		n.ref.Send(&DescribeProducers{Done: func(all []partition.ProducerState, err *protocol.Error) {
@@ -30,7 +30,7 @@ func TestFollowersTellWhatTheyRemember(t *testing.T) {
 		}})
 		w.run()
 		if len(got) != 1 || got[0].ID != 7 || got[0].Epoch != 3 {
-			t.Errorf("node %d remembers %+v", n.id, got)
+			t.Errorf("node %d: got %+v, want producer 7 with epoch 3", n.id, got)
 		}
 	}
 }

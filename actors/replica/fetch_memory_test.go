@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-// keep puts an entry into the log as a cleaning does that comes to no end.
-func (n *singleNode) keep(bytes int) {
+// appendPartialCompaction appends an entry from a compaction that never completes.
+func (n *singleNode) appendPartialCompaction(bytes int) {
 	n.t.Helper()
 	sweep := partition.NewSweep(partition.Cleaning{Upto: 1}, 1<<20)
 	if _, err := sweep.Keep(batch.Build([]batch.Record{{Key: []byte("k"), Value: make([]byte, bytes)}})); err != nil {
@@ -27,9 +27,9 @@ func (n *singleNode) keep(bytes int) {
 	}})
 }
 
-// A fetch takes memory for what it returns: not for what cleanings wrote between the records, nor
-// for records that have no room in the answer.
-func TestWhatIsNotReturnedTakesNoMemory(t *testing.T) {
+// A fetch must not retain memory for interleaved compaction entries or for records that exceed the
+// response limit.
+func TestFetchReleasesUnreturnedData(t *testing.T) {
 	store, err := badger.Open(badger.Options{Dir: t.TempDir(), Fatal: func(err error) { t.Fatal(err) }})
 	if err != nil {
 		t.Fatal(err)
@@ -39,22 +39,22 @@ func TestWhatIsNotReturnedTakesNoMemory(t *testing.T) {
 	const records, size, kept = 40, 40_000, 900_000
 	for range records {
 		n.produce(batch.Record{Value: make([]byte, size)})
-		n.keep(kept)
+		n.appendPartialCompaction(kept)
 	}
 	v := *n.ref.View()
 	v.DropTail()
-	for _, c := range []struct{ room, least, blocks int }{
+	for _, c := range []struct{ maxBytes, minBytes, blocks int }{
 		{1 << 20, 1 << 19, 2}, {16 << 20, records * size, 4}, {size / 2, 0, 0},
 	} {
 		l := &inflight.Counters{}
 		memory := bufpool.Arena{InFlight: l}
-		chunks, err := v.Read(0, logreader.Limits{MaxBytes: c.room, Upto: v.HighWatermark, Blocks: &memory})
+		chunks, err := v.Read(0, logreader.Limits{MaxBytes: c.maxBytes, Upto: v.HighWatermark, Blocks: &memory})
 		got := 0
 		for _, chunk := range chunks {
 			got += len(chunk)
 		}
-		if err != nil || got < c.least || logreader.Batches(chunks, func(batch.Batch) {}) != int64(len(chunks)) {
-			t.Fatalf("%d bytes in %d chunks, %v; there is room for %d", got, len(chunks), err, c.room)
+		if err != nil || got < c.minBytes || logreader.ForEachBatch(chunks, func(batch.Batch) {}) != int64(len(chunks)) {
+			t.Fatalf("got %d bytes in %d chunks, error %v, with MaxBytes %d", got, len(chunks), err, c.maxBytes)
 		}
 		if used := l.Read()["buffers"]; used > int64(c.blocks) {
 			t.Errorf("%d bytes of records take %d blocks, want %d at most", got, used, c.blocks)

@@ -9,11 +9,11 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A node that was away while all others of a shard were replaced is answered to by replicas that it
-// has never heard of: it can only catch up if it answers them.
-func TestStrangersAreAnswered(t *testing.T) {
+// If all peers were replaced while a node was down, it must respond to unknown replicas to catch
+// up.
+func TestUnknownReplicasAreRoutable(t *testing.T) {
 	a := &Actor{ref: &Ref{}, members: Members{{Replica: 1, Node: 10}, {Replica: 2, Node: 20}}}
-	heard := func(from uint64, node metadata.NodeID) {
+	receive := func(from uint64, node metadata.NodeID) {
 		a.recordUnknownSender(&Step{From: node, Message: &raftpb.Message{From: &from}})
 	}
 	want := func(r storage.ReplicaID, node metadata.NodeID) {
@@ -23,11 +23,11 @@ func TestStrangersAreAnswered(t *testing.T) {
 		}
 	}
 	want(7, noNode)
-	heard(7, 30)
-	heard(1, 99) // where a member is the metadata know
+	receive(7, 30)
+	receive(1, 99) // metadata takes precedence for members
 	want(7, 30)
 	want(1, 10)
-	heard(7, 40) // it is elsewhere by now
+	receive(7, 40) // the sender moved
 	want(7, 40)
 	a.onMembersChanged(&MembersChanged{Members: Members{{Replica: 7, Node: 50}}})
 	want(7, 50)
