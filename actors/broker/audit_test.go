@@ -20,7 +20,7 @@ func TestAuditLogRecordsDeniedHTTPRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	b, options := locked(t, func(c *broker.Config) { c.Node.Audit, c.HTTPS = log, true })
+	b, options := startSecuredBroker(t, func(c *broker.Config) { c.Node.Audit, c.HTTPS = log, true })
 	newSuperUserClient(t, options, "secret")
 	denials := []struct {
 		user, path, as, needs string
@@ -56,7 +56,7 @@ func TestAuditLogRecordsDeniedHTTPRequests(t *testing.T) {
 		t.Fatalf("want %d audit events for denied requests, got %d: %s", len(denials), len(lines), lines)
 	}
 	for i, r := range denials {
-		says(t, lines[i], `"GET `+r.path+`"`, `"User:`+r.as+`"`, `"ip":"127.0.0.9"`,
+		checkContains(t, lines[i], `"GET `+r.path+`"`, `"User:`+r.as+`"`, `"ip":"127.0.0.9"`,
 			`"denied","policy":{"name":"`+r.needs+`"}`)
 	}
 }

@@ -36,7 +36,7 @@ func startSingleBroker(t testing.TB, s *memory.Store, configure func(*broker.Con
 
 // After a store failure the broker calls OnFatal once, shuts down and leaks no resources.
 func TestBrokerStopsAfterStoreFailure(t *testing.T) {
-	checkLeaks := nothingLeft(t)
+	checkLeaks := newLeakCheck(t)
 	for range 3 {
 		s, fatalCalls := memory.New(), atomic.Int64{}
 		b := startSingleBroker(t, s, func(c *broker.Config) {
@@ -78,7 +78,7 @@ func TestBrokerStopsAfterStoreFailure(t *testing.T) {
 
 // A failed Start releases the components that it had already started.
 func TestStartFailureReleasesResources(t *testing.T) {
-	checkLeaks := nothingLeft(t)
+	checkLeaks := newLeakCheck(t)
 	occupied, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

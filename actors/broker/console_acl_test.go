@@ -66,9 +66,9 @@ func getFromHost(t *testing.T, b *broker.Broker, host, user, path string, header
 // The console connects from the node's address, but must not grant more access than users have from
 // their own addresses.
 func TestConsoleEnforcesACLHosts(t *testing.T) {
-	b, options := locked(t, func(c *broker.Config) { c.HTTPS = true })
+	b, options := startSecuredBroker(t, func(c *broker.Config) { c.HTTPS = true })
 	client := newSuperUserClient(t, options, "hers")
-	write(t, client, &kgo.Record{Topic: "hers", Value: []byte("for alice")})
+	produceRecords(t, client, &kgo.Record{Topic: "hers", Value: []byte("for alice")})
 	createACL := func(rule *kadm.ACLBuilder) {
 		t.Helper()
 		created, err := kadm.NewClient(client).CreateACLs(t.Context(), rule.Topics("hers").Operations(kadm.OpRead))

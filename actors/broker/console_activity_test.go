@@ -12,44 +12,44 @@ import (
 
 // Lag history includes samples from metric scrapes before the first page view.
 func TestConsoleShowsLagHistory(t *testing.T) {
-	b, client := shown(t)
-	topic(t, client, "t", 2, nil)
-	write(t, client, &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t"})
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "t", 2, nil)
+	produceRecords(t, client, &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t"})
 	var committed kadm.Offsets
 	committed.AddOffset("t", 0, 0, -1)
 	admin := kadm.NewClient(client)
 	if err := admin.CommitAllOffsets(t.Context(), "billing", committed); err != nil {
 		t.Fatal(err)
 	}
-	if page := look(t, b, "/console/group?name=billing"); strings.Contains(page, "<svg") {
+	if page := getPage(t, b, "/console/group?name=billing"); strings.Contains(page, "<svg") {
 		t.Errorf("page shows a chart for a single sample:\n%s", page)
 	}
 	if err := admin.CommitAllOffsets(t.Context(), "shipping", committed); err != nil {
 		t.Fatal(err)
 	}
 	measured := regexp.MustCompile(`troupe_group_lag_records\{[^}]*group="shipping"[^}]*\} 2`)
-	for begin := time.Now(); !measured.MatchString(look(t, b, "/metrics")); {
+	for begin := time.Now(); !measured.MatchString(getPage(t, b, "/metrics")); {
 		if time.Since(begin) > testTimeout {
 			t.Fatal("timed out waiting for the group's lag metric")
 		}
 	}
-	says(t, look(t, b, "/console/groups"), `<a href="/console/group?name=shipping">shipping</a>`, `aria-label="offsets behind in the last `, `at most 2"><polyline points="0.0,1.0 120.0,1.0"/>`)
+	checkContains(t, getPage(t, b, "/console/groups"), `<a href="/console/group?name=shipping">shipping</a>`, `aria-label="offsets behind in the last `, `at most 2"><polyline points="0.0,1.0 120.0,1.0"/>`)
 }
 
 // Throttled clients are listed with their client IDs escaped.
 func TestConsoleShowsThrottledClients(t *testing.T) {
 	injection := `<img src=x onerror=alert(1)>`
-	b, client := shown(t, kgo.ClientID(injection), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	topic(t, client, "t", 1, nil)
-	says(t, look(t, b, "/console/quotas"), "Nobody is throttled now")
+	b, client := startConsoleBroker(t, kgo.ClientID(injection), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	createTopic(t, client, "t", 1, nil)
+	checkContains(t, getPage(t, b, "/console/quotas"), "Nobody is throttled now")
 	quotas := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &injection}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 100}}}}
 	if _, err := kadm.NewClient(client).AlterClientQuotas(t.Context(), quotas); err != nil {
 		t.Fatal(err)
 	}
 	// exceeds the burst allowance of 1000 bytes
-	write(t, client, &kgo.Record{Topic: "t", Value: make([]byte, 1100)})
-	page := look(t, b, "/console/quotas")
-	says(t, page, "Throttled now", "&lt;img src=x onerror=alert(1)&gt;", "<td>node 1<td><b>100 B</b> written a second")
+	produceRecords(t, client, &kgo.Record{Topic: "t", Value: make([]byte, 1100)})
+	page := getPage(t, b, "/console/quotas")
+	checkContains(t, page, "Throttled now", "&lt;img src=x onerror=alert(1)&gt;", "<td>node 1<td><b>100 B</b> written a second")
 	if strings.Contains(page, injection) {
 		t.Error("page contains the unescaped client ID")
 	}
@@ -57,21 +57,21 @@ func TestConsoleShowsThrottledClients(t *testing.T) {
 
 // A record's page shows its trace ID and links to a search for the same trace.
 func TestConsoleShowsTraceIDs(t *testing.T) {
-	b, client := shown(t)
-	topic(t, client, "t", 1, nil)
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "t", 1, nil)
 	const id = "0af7651916cd43dd8448eb211c80319c"
 	tracedRecord := func(value string) *kgo.Record {
 		return &kgo.Record{Topic: "t", Headers: []kgo.RecordHeader{{Key: "traceparent", Value: []byte(value)}}}
 	}
-	write(t, client, tracedRecord("00-"+id+"-b7ad6b7169203331-01"), tracedRecord("00-"+id+"-b7ad6b7169203331-00"), tracedRecord(`00-"><script>-b7ad6b7169203331-01`), &kgo.Record{Topic: "t"})
+	produceRecords(t, client, tracedRecord("00-"+id+"-b7ad6b7169203331-01"), tracedRecord("00-"+id+"-b7ad6b7169203331-00"), tracedRecord(`00-"><script>-b7ad6b7169203331-01`), &kgo.Record{Topic: "t"})
 	copied := `<code class="copy">` + id + `</code>`
-	says(t, look(t, b, "/console/topics/t/0/0"), copied, `href="/console/topics/t/messages?find=`+id+`"`)
-	says(t, look(t, b, "/console/topics/t/0/1"), copied, "its producer does not record it")
-	if got := offsets(look(t, b, "/console/topics/t/messages?find="+id)); len(got) != 2 {
+	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), copied, `href="/console/topics/t/messages?find=`+id+`"`)
+	checkContains(t, getPage(t, b, "/console/topics/t/0/1"), copied, "its producer does not record it")
+	if got := recordPositions(getPage(t, b, "/console/topics/t/messages?find="+id)); len(got) != 2 {
 		t.Errorf("trace search returned offsets %v, want 2 records", got)
 	}
 	for _, path := range []string{"/console/topics/t/0/2", "/console/topics/t/0/3"} {
-		if page := look(t, b, path); strings.Contains(page, `class="copy"`) {
+		if page := getPage(t, b, path); strings.Contains(page, `class="copy"`) {
 			t.Errorf("%s shows a trace ID, want none:\n%s", path, page)
 		}
 	}

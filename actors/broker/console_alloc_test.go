@@ -39,7 +39,7 @@ func (c *manyTopicsBroker) measurePageAllocations(t *testing.T, path string) int
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	look(t, c.Broker, "/console/"+path)
+	getPage(t, c.Broker, "/console/"+path)
 	runtime.ReadMemStats(&after)
 	return int64(after.TotalAlloc - before.TotalAlloc)
 }

@@ -95,7 +95,7 @@ func BenchmarkConsole(b *testing.B) {
 		b.Run("/"+page.path, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				look(b, c.Broker, "/console/"+page.path)
+				getPage(b, c.Broker, "/console/"+page.path)
 			}
 		})
 	}

@@ -101,7 +101,7 @@ func createTopicOnNodes(t *testing.T, client *kgo.Client, name string, nodes ...
 // A dead-letter record stays pending while its source is unavailable, and the page reports
 // unreadable partitions.
 func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
-	all := startCluster(t, 3, inMemory)
+	all := startCluster(t, 3, memoryEnv)
 	slices.SortFunc(all, func(a, b *broker.Broker) int { return int(a.Node().Self() - b.Node().Self()) })
 	defer func() { stopBrokers(t, all...) }()
 	client, err := kgo.NewClient(kgo.SeedBrokers(all[0].Addresses().Kafka[0].Advertised),
@@ -114,9 +114,9 @@ func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
 	createTopicOnNodes(t, client, "dlq.jobs", 1, 3)
 	configureDeadLetterTopic(t, client)
 	initShareOffsets(t, client, "jobs")
-	write(t, client, &kgo.Record{Topic: "jobs", Partition: 1, Value: []byte("v")})
-	write(t, client, newDeadLetter("jobs", 1, 0, nil))
-	says(t, look(t, all[0], deadLettersPath), "jobs-1 at 0")
+	produceRecords(t, client, &kgo.Record{Topic: "jobs", Partition: 1, Value: []byte("v")})
+	produceRecords(t, client, newDeadLetter("jobs", 1, 0, nil))
+	checkContains(t, getPage(t, all[0], deadLettersPath), "jobs-1 at 0")
 
 	stopBrokers(t, all[2])
 	all = all[:2]
@@ -127,12 +127,12 @@ func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
 		}
 		hasLeader = topics["jobs"].Partitions[1].Leader >= 0
 	}
-	page := look(t, all[0], deadLettersPath)
-	says(t, page, "jobs-1 at 0", "partition 1 cannot be read")
+	page := getPage(t, all[0], deadLettersPath)
+	checkContains(t, page, "jobs-1 at 0", "partition 1 cannot be read")
 	if code, to := submitForm(t, all[0], "", deadLettersPath, parseFormFields(page), nil); code < 400 {
 		t.Errorf("%d %s", code, to)
 	}
-	says(t, look(t, all[0], deadLettersPath), "jobs-1 at 0")
+	checkContains(t, getPage(t, all[0], deadLettersPath), "jobs-1 at 0")
 }
 
 // stubNode implements only Self, which is sufficient for pages that use the Kafka API.
@@ -142,14 +142,14 @@ func (stubNode) Self() metadata.NodeID { return 1 }
 
 // When one record times out, the preceding records are still redriven only once.
 func TestConsoleRedriveCommitsProgressBeforeTimeout(t *testing.T) {
-	b, client := shown(t)
-	topic(t, client, "jobs", 1, nil)
-	topic(t, client, "dlq.jobs", 1, nil)
-	topic(t, client, "full", 1, map[string]*string{"min.insync.replicas": new("2")}) // unsatisfiable
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "jobs", 1, nil)
+	createTopic(t, client, "dlq.jobs", 1, nil)
+	createTopic(t, client, "full", 1, map[string]*string{"min.insync.replicas": new("2")}) // unsatisfiable
 	configureDeadLetterTopic(t, client)
 	initShareOffsets(t, client, "jobs", "full")
 	for _, to := range []string{"jobs", "jobs", "full", "jobs"} {
-		write(t, client, newDeadLetter(to, 0, 7, []byte("v")))
+		produceRecords(t, client, newDeadLetter(to, 0, 7, []byte("v")))
 	}
 	request := func(timeout time.Duration, method, path string, fields url.Values) (int, string) {
 		c := console.New(console.Options{
@@ -191,7 +191,7 @@ func TestConsoleRedriveCommitsProgressBeforeTimeout(t *testing.T) {
 	// records.
 	_, page = request(0, http.MethodGet, deadLettersPath+"&old=1", nil)
 	code, page := request(0, http.MethodPost, deadLettersPath, parseFormFields(page))
-	says(t, page, "letter dlq.jobs-0 at 2 was refused")
+	checkContains(t, page, "letter dlq.jobs-0 at 2 was refused")
 	if rows := parseFormFields(page)["row"]; code < 400 || strings.Join(rows, " ") != "0-2 0-3" {
 		t.Errorf("got status %d and remaining rows %q, want an error and 0-2 0-3", code, rows)
 	}

@@ -20,7 +20,7 @@ import (
 // redirect location, which is empty if the form was rejected.
 func submitForm(t *testing.T, b *broker.Broker, user, path string, fields url.Values, change func(*http.Request)) (code int, location string) {
 	t.Helper()
-	_, page := as(t, b, user, "secret", path)
+	_, page := getAsUser(t, b, user, "secret", path)
 	token := regexp.MustCompile(`name="token" value="([0-9a-f]+)"`).FindStringSubmatch(page)
 	if token == nil {
 		t.Fatalf("%s has no form: %s", path, page)
@@ -48,12 +48,12 @@ func submitForm(t *testing.T, b *broker.Broker, user, path string, fields url.Va
 
 // Forms create topics, produce records and reset offsets. Cross-site submissions are rejected.
 func TestConsoleForms(t *testing.T) {
-	b, client := shown(t)
+	b, client := startConsoleBroker(t)
 	code, location := submitForm(t, b, "", "/console/new-topic", url.Values{"name": {"orders"}, "partitions": {"3"}, "settings": {"retention.ms = 1000\r\n\r\n"}}, nil)
 	if code != http.StatusSeeOther || location != "/console/topics/orders" {
 		t.Fatal(code, location)
 	}
-	says(t, look(t, b, location), "retention.ms", "1000")
+	checkContains(t, getPage(t, b, location), "retention.ms", "1000")
 	if code, _ := submitForm(t, b, "", "/console/new-topic", url.Values{"name": {"orders"}}, nil); code < 400 {
 		t.Errorf("creating a duplicate topic: got status %d, want an error", code)
 	}
@@ -62,7 +62,7 @@ func TestConsoleForms(t *testing.T) {
 	if code, location = submitForm(t, b, "", "/console/topics/orders/new", record, nil); code != http.StatusSeeOther || location != "/console/topics/orders/2/0" {
 		t.Fatal(code, location)
 	}
-	says(t, look(t, b, location), "one\ntwo", "trace", "a:b")
+	checkContains(t, getPage(t, b, location), "one\ntwo", "trace", "a:b")
 	for name, change := range map[string]func(*http.Request){
 		"cross-site Origin": func(r *http.Request) { r.Header.Set("Origin", "http://evil.example") },
 		"cross-site Sec-Fetch-Site": func(r *http.Request) {
@@ -86,7 +86,7 @@ func TestConsoleForms(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan := "/console/group/reset?name=billing&to=start"
-	says(t, look(t, b, plan), `name="row" value="orders/2/0"`, "Move 1\u00a0partition")
+	checkContains(t, getPage(t, b, plan), `name="row" value="orders/2/0"`, "Move 1\u00a0partition")
 	committed := func() int64 {
 		all, err := admin.FetchOffsets(t.Context(), "billing")
 		if err != nil {
@@ -108,13 +108,13 @@ func TestConsoleForms(t *testing.T) {
 			t.Errorf("%v: got status %d and offset %d, want 4xx and 0", invalid, code, committed())
 		}
 	}
-	says(t, look(t, b, "/console/group/reset?name=billing&to=elsewhere"), "to is start, newest, time or offset")
+	checkContains(t, getPage(t, b, "/console/group/reset?name=billing&to=elsewhere"), "to is start, newest, time or offset")
 }
 
 // A redrive produces to the source topic, using the copy in the dead-letter record or else the
 // original record.
 func TestConsoleRedrivesSingleRecord(t *testing.T) {
-	b, client := shown(t)
+	b, client := startConsoleBroker(t)
 	for _, topic := range []string{"jobs", "dlq.jobs"} {
 		if code, _ := submitForm(t, b, "", "/console/new-topic", url.Values{"name": {topic}, "partitions": {"1"}}, nil); code != http.StatusSeeOther {
 			t.Fatal(code)
@@ -131,20 +131,20 @@ func TestConsoleRedrivesSingleRecord(t *testing.T) {
 	if err := client.ProduceSync(t.Context(), job, deadLetter("0", nil), deadLetter("0", []byte("a copy")), deadLetter("9", nil)).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	says(t, look(t, b, "/console/topics/dlq.jobs/0/0"), "0/redrive")
+	checkContains(t, getPage(t, b, "/console/topics/dlq.jobs/0/0"), "0/redrive")
 	for deadLetter, want := range []string{"as it was", "a copy"} {
 		at := fmt.Sprintf("/console/topics/dlq.jobs/0/%d/redrive", deadLetter)
-		says(t, look(t, b, at), "jobs-0 at 0", "crew")
+		checkContains(t, getPage(t, b, at), "jobs-0 at 0", "crew")
 		code, location := submitForm(t, b, "", at, url.Values{}, nil)
 		if code != http.StatusSeeOther || location != fmt.Sprintf("/console/topics/jobs/0/%d", deadLetter+1) {
 			t.Fatal(code, location)
 		}
-		says(t, look(t, b, location), want, "troupe.redriven.letter", fmt.Sprintf("dlq.jobs-0-%d", deadLetter))
+		checkContains(t, getPage(t, b, location), want, "troupe.redriven.letter", fmt.Sprintf("dlq.jobs-0-%d", deadLetter))
 	}
 	if code, _ := submitForm(t, b, "", "/console/topics/dlq.jobs/0/2/redrive", url.Values{}, nil); code != http.StatusNotFound {
 		t.Errorf("missing source record: got status %d, want 404", code)
 	}
-	if code, page := as(t, b, "", "secret", "/console/topics/jobs/0/0/redrive"); code != http.StatusNotFound {
+	if code, page := getAsUser(t, b, "", "secret", "/console/topics/jobs/0/0/redrive"); code != http.StatusNotFound {
 		t.Errorf("not a dead-letter record: got status %d, want 404: %s", code, page)
 	}
 }
@@ -152,11 +152,11 @@ func TestConsoleRedrivesSingleRecord(t *testing.T) {
 // The console previews a group's dead-letter records and redrives each selected record once. A
 // rejected record is reported and is listed first afterwards.
 func TestConsoleRedrivesSelectedRecords(t *testing.T) {
-	b, client := shown(t)
+	b, client := startConsoleBroker(t)
 	for _, name := range []string{"jobs", "dlq.jobs"} {
-		topic(t, client, name, 1, nil)
+		createTopic(t, client, name, 1, nil)
 	}
-	says(t, look(t, b, "/console/group/letters?name=crew"), "This group keeps none")
+	checkContains(t, getPage(t, b, "/console/group/letters?name=crew"), "This group keeps none")
 	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	set.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")}}}}
@@ -171,12 +171,12 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 		}
 		return r
 	}
-	write(t, client, deadLetter("crew", "jobs", "one"), deadLetter("others", "jobs", "not ours"), deadLetter("crew", "jobs", "two"), deadLetter("crew", "gone", "three"), deadLetter("crew", "jobs", "four"))
+	produceRecords(t, client, deadLetter("crew", "jobs", "one"), deadLetter("others", "jobs", "not ours"), deadLetter("crew", "jobs", "two"), deadLetter("crew", "gone", "three"), deadLetter("crew", "jobs", "four"))
 
 	page := "/console/group/letters?name=crew"
 	form := func(path string, change url.Values) (url.Values, []string) {
 		t.Helper()
-		fields, text := url.Values{}, look(t, b, path)
+		fields, text := url.Values{}, getPage(t, b, path)
 		for _, f := range regexp.MustCompile(`(?:type="hidden"|type="checkbox") name="([a-z]+)" value="([^"]*)"( checked aria-label)?`).FindAllStringSubmatch(text[strings.Index(text, `method="post"`)+1:], -1) {
 			fields.Add(f[1], f[2])
 		}
@@ -187,12 +187,12 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 	}
 	written := func() (all []string) {
 		t.Helper()
-		for _, row := range regexp.MustCompile(`<span class="line">([a-z ]+)</span> <small`).FindAllStringSubmatch(look(t, b, "/console/topics/jobs/messages?from=start"), -1) {
+		for _, row := range regexp.MustCompile(`<span class="line">([a-z ]+)</span> <small`).FindAllStringSubmatch(getPage(t, b, "/console/topics/jobs/messages?from=start"), -1) {
 			all = append(all, row[1])
 		}
 		return all
 	}
-	says(t, look(t, b, page), "Nothing has been written yet", "jobs-0 at 7", "&lt;b&gt;too often")
+	checkContains(t, getPage(t, b, page), "Nothing has been written yet", "jobs-0 at 7", "&lt;b&gt;too often")
 	if _, rows := form(page, nil); strings.Join(rows, " ") != "0-0 0-2 0-3 0-4" || len(written()) != 0 {
 		t.Errorf("got preview %q and produced records %q, want four rows and no records", rows, written())
 	}
@@ -213,14 +213,14 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 	if _, rows := form(page, nil); strings.Join(rows, " ") != "0-3 0-4" {
 		t.Errorf("got remaining rows %q, want 0-3 0-4", rows)
 	}
-	topic(t, client, "gone", 1, nil)
+	createTopic(t, client, "gone", 1, nil)
 	initShareOffsets(t, client, "gone")
 	fields, _ = form(page, nil)
 	code, location := submitForm(t, b, "", page, fields, nil)
 	if code != http.StatusSeeOther {
 		t.Fatal(code)
 	}
-	says(t, look(t, b, location), "2\u00a0records written again", "There are none that were not written again")
+	checkContains(t, getPage(t, b, location), "2\u00a0records written again", "There are none that were not written again")
 	if got := strings.Join(written(), ","); got != "two,one,two,four" {
 		t.Errorf("got records %s, want two,one,two,four", got)
 	}

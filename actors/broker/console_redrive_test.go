@@ -26,9 +26,9 @@ const redrivePath = "/console/group/redrive?name=crew"
 // hundredth value contains "poison".
 func startWithDeadLetters(t *testing.T, n int) (*broker.Broker, *kgo.Client) {
 	t.Helper()
-	b, client := shown(t)
-	topic(t, client, "jobs", 1, nil)
-	topic(t, client, "dlq.jobs", 2, nil)
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "jobs", 1, nil)
+	createTopic(t, client, "dlq.jobs", 2, nil)
 	configureDeadLetterTopic(t, client)
 	initShareOffsets(t, client, "jobs")
 	var all []*kgo.Record
@@ -43,7 +43,7 @@ func startWithDeadLetters(t *testing.T, n int) (*broker.Broker, *kgo.Client) {
 		}
 		all = append(all, &kgo.Record{Topic: "jobs", Value: value}, deadLetter)
 	}
-	write(t, client, all...)
+	produceRecords(t, client, all...)
 	return b, client
 }
 
@@ -67,7 +67,7 @@ func submitRedriveAndWait(t *testing.T, b *broker.Broker, form, wantText string)
 		t.Fatalf("%s: %d", form, code)
 	}
 	for deadline := time.Now().Add(testTimeout); ; {
-		if page := look(t, b, to); strings.Contains(page, wantText) {
+		if page := getPage(t, b, to); strings.Contains(page, wantText) {
 			return page
 		} else if time.Now().After(deadline) {
 			t.Fatalf("%s: timed out waiting for page to contain %q: %s", form, wantText, page)
@@ -80,13 +80,13 @@ func submitRedriveAndWait(t *testing.T, b *broker.Broker, form, wantText string)
 func TestConsoleRedriveJob(t *testing.T) {
 	const n = 900
 	b, client := startWithDeadLetters(t, n)
-	says(t, look(t, b, deadLettersPath), "/console/group/redrive?name=crew")
-	says(t, submitRedriveAndWait(t, b, "do=count", "Done:"), "900\u00a0letters counted")
+	checkContains(t, getPage(t, b, deadLettersPath), "/console/group/redrive?name=crew")
+	checkContains(t, submitRedriveAndWait(t, b, "do=count", "Done:"), "900\u00a0letters counted")
 	if got := jobsEndOffset(t, client); got != n {
 		t.Fatalf("dry run produced %d records, want 0", got-n)
 	}
 	began := time.Now()
-	says(t, submitRedriveAndWait(t, b, "do=write&find=poison&rate=20", "Done:"), "9\u00a0records written again")
+	checkContains(t, submitRedriveAndWait(t, b, "do=write&find=poison&rate=20", "Done:"), "9\u00a0records written again")
 	if took := time.Since(began); took < 8*time.Second/20 {
 		t.Errorf("9 records at 20 per second took %v, want at least 400ms", took)
 	}
@@ -103,15 +103,15 @@ func TestConsoleRedriveJob(t *testing.T) {
 	if got := jobsEndOffset(t, client); got != 2*n+9 {
 		t.Errorf("redrove %d records, want %d", got-n, n+9)
 	}
-	says(t, look(t, b, deadLettersPath), "There are none that were not written again")
-	says(t, submitRedriveAndWait(t, b, "do=count&old=1", "Done:"), "900\u00a0letters counted")
+	checkContains(t, getPage(t, b, deadLettersPath), "There are none that were not written again")
+	checkContains(t, submitRedriveAndWait(t, b, "do=count&old=1", "Done:"), "900\u00a0letters counted")
 }
 
 // A rejected record blocks only its own partition, trimmed records are skipped, and order is
 // preserved.
 func TestRedriveContinuesWithUnblockedPartitions(t *testing.T) {
 	_, client := startWithDeadLetters(t, 8)
-	write(t, client, newDeadLetter("nowhere", 0, 0, []byte("v")), newDeadLetter("jobs", 0, 0, []byte("behind it")))
+	produceRecords(t, client, newDeadLetter("nowhere", 0, 0, []byte("v")), newDeadLetter("jobs", 0, 0, []byte("behind it")))
 	var trim kadm.Offsets
 	trim.AddOffset("dlq.jobs", 1, 1, -1)
 	if _, err := kadm.NewClient(client).DeleteRecords(t.Context(), trim); err != nil {
@@ -140,13 +140,13 @@ func TestRedriveContinuesWithUnblockedPartitions(t *testing.T) {
 
 // Retrying a rejected record does not duplicate the records after it.
 func TestRedriveRetriesRejectedRecordAlone(t *testing.T) {
-	_, client := shown(t)
-	topic(t, client, "jobs", 2, map[string]*string{"max.message.bytes": new("1000")})
-	topic(t, client, "dlq.jobs", 1, nil)
+	_, client := startConsoleBroker(t)
+	createTopic(t, client, "jobs", 2, map[string]*string{"max.message.bytes": new("1000")})
+	createTopic(t, client, "dlq.jobs", 1, nil)
 	initShareOffsets(t, client, "jobs")
 	large := make([]byte, 2000)
 	_, _ = rand.Read(large) // it never fails
-	write(t, client, newDeadLetter("jobs", 1, 0, large), newDeadLetter("jobs", 0, 0, []byte("behind it")))
+	produceRecords(t, client, newDeadLetter("jobs", 1, 0, large), newDeadLetter("jobs", 0, 0, []byte("behind it")))
 	request := redrive.Order{Group: "crew", Letters: "dlq.jobs", Remember: true, Spans: []redrive.Span{{Upto: 2}}}
 	for range 3 {
 		if out, err := (redrive.Client{Kafka: client, Patience: testTimeout}).Run(t.Context(), request, nil); err != nil || len(out.Stuck) != 1 {
@@ -179,7 +179,7 @@ func TestRedriveStopsIfCommitFails(t *testing.T) {
 func TestConsoleRedriveJobBlocksManualRedrive(t *testing.T) {
 	b, client := startWithDeadLetters(t, 50)
 	page := submitRedriveAndWait(t, b, "do=write&rate=1", "So far")
-	if code, _ := submitForm(t, b, "", deadLettersPath, parseFormFields(look(t, b, deadLettersPath)), nil); code != http.StatusConflict {
+	if code, _ := submitForm(t, b, "", deadLettersPath, parseFormFields(getPage(t, b, deadLettersPath)), nil); code != http.StatusConflict {
 		t.Errorf("manual redrive during a job: got status %d, want 409", code)
 	}
 	unset := kmsg.NewPtrAlterConfigsRequest()
@@ -193,7 +193,7 @@ func TestConsoleRedriveJobBlocksManualRedrive(t *testing.T) {
 // A job belongs to the principal, not to the Authorization header: mTLS users send no header, and
 // passwords can change.
 func TestConsoleRedriveJobOwnedByPrincipal(t *testing.T) {
-	b, options := locked(t)
+	b, options := startSecuredBroker(t)
 	client, err := kgo.NewClient(options...)
 	if err != nil {
 		t.Fatal(err)
@@ -213,7 +213,7 @@ func TestConsoleRedriveJobOwnedByPrincipal(t *testing.T) {
 		t.Fatal(code)
 	}
 	for user, wantVisible := range map[string]bool{"admin": true, "alice": false} {
-		code, page := get(t, b, redrivePath, func(r *http.Request) {
+		code, page := getWithRequest(t, b, redrivePath, func(r *http.Request) {
 			r.SetBasicAuth(user, "secret")
 			r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), "Basic", "basic", 1))
 		})

@@ -27,17 +27,17 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 		_, _ = w.Write([]byte(`{"schema": "{\"type\": \"record\", \"name\": \"r\", \"fields\": [{\"name\": \"said\", \"type\": \"string\"}]}"}`))
 	}))
 	defer registry.Close()
-	b, client := shownWith(t, func(c *broker.Config) { c.SchemaRegistry = schema.Options{URL: registry.URL} })
-	topic(t, client, "t", 1, nil)
+	b, client := startConsoleBrokerWith(t, func(c *broker.Config) { c.SchemaRegistry = schema.Options{URL: registry.URL} })
+	createTopic(t, client, "t", 1, nil)
 	value := func(id byte, text string) *kgo.Record {
 		return &kgo.Record{Topic: "t", Value: append([]byte{0, 0, 0, 0, id, byte(2 * len(text))}, text...)}
 	}
-	write(t, client, value(1, "<b>hi"), &kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x01\x09")}, &kgo.Record{Topic: "t", Key: []byte("plain")})
+	produceRecords(t, client, value(1, "<b>hi"), &kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x01\x09")}, &kgo.Record{Topic: "t", Key: []byte("plain")})
 
-	page := look(t, b, "/console/topics/t/messages")
-	says(t, page, "{ &#34;said&#34;: &#34;&lt;b&gt;hi&#34; }", "as it was written", "00 00 00 00 01 0a 3c 62  3e", "not all is decoded: it does not fit schema 1", "plain")
-	says(t, look(t, b, "/console/topics/t/0/0"), "&#34;said&#34;: &#34;&lt;b&gt;hi&#34;", "as it was written")
-	if page := look(t, b, "/console/topics/t/0/0?as=hex"); strings.Contains(page, "said") {
+	page := getPage(t, b, "/console/topics/t/messages")
+	checkContains(t, page, "{ &#34;said&#34;: &#34;&lt;b&gt;hi&#34; }", "as it was written", "00 00 00 00 01 0a 3c 62  3e", "not all is decoded: it does not fit schema 1", "plain")
+	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), "&#34;said&#34;: &#34;&lt;b&gt;hi&#34;", "as it was written")
+	if page := getPage(t, b, "/console/topics/t/0/0?as=hex"); strings.Contains(page, "said") {
 		t.Errorf("got a decoded value, want hex:\n%s", page)
 	}
 	if n := requests.Load(); n != 1 {
@@ -46,11 +46,11 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 
 	unresponsive.Store(true)
 	for id := range byte(20) {
-		write(t, client, value(100+id, "later"))
+		produceRecords(t, client, value(100+id, "later"))
 	}
 	start := time.Now()
 	for range 3 {
-		says(t, look(t, b, "/console/topics/t/messages"), "&lt;b&gt;hi", "the registry does not answer", "later")
+		checkContains(t, getPage(t, b, "/console/topics/t/messages"), "&lt;b&gt;hi", "the registry does not answer", "later")
 	}
 	if took := time.Since(start); took > 30*time.Second {
 		t.Errorf("three pages took %v, want at most 30s", took)

@@ -31,8 +31,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// look returns a page of a broker's console.
-func look(t testing.TB, b *broker.Broker, path string) string {
+// getPage returns the body at path and fails the test unless the status is 200.
+func getPage(t testing.TB, b *broker.Broker, path string) string {
 	t.Helper()
 	resp, err := http.Get("http://" + b.Addresses().HTTP + path)
 	if err != nil {
@@ -46,26 +46,26 @@ func look(t testing.TB, b *broker.Broker, path string) string {
 	return string(page)
 }
 
-// says holds a page to what it must say.
-func says(t *testing.T, page string, all ...string) {
+// checkContains fails the test unless page contains all of the strings.
+func checkContains(t *testing.T, page string, all ...string) {
 	t.Helper()
 	for _, want := range all {
 		if !strings.Contains(page, want) {
-			t.Errorf("the page does not say %q:\n%s", want, page)
+			t.Errorf("page does not contain %q:\n%s", want, page)
 		}
 	}
 }
 
-// shown is a broker with a console, and a client of it.
-func shown(t *testing.T, options ...kgo.Opt) (*broker.Broker, *kgo.Client) {
+// startConsoleBroker starts a broker with a console and returns it with a client.
+func startConsoleBroker(t *testing.T, options ...kgo.Opt) (*broker.Broker, *kgo.Client) {
 	t.Helper()
-	return shownWith(t, nil, options...)
+	return startConsoleBrokerWith(t, nil, options...)
 }
 
-// shownWith is the same with another configuration.
-func shownWith(t *testing.T, change func(*broker.Config), options ...kgo.Opt) (*broker.Broker, *kgo.Client) {
+// startConsoleBrokerWith is like startConsoleBroker but modifies the configuration first.
+func startConsoleBrokerWith(t *testing.T, change func(*broker.Config), options ...kgo.Opt) (*broker.Broker, *kgo.Client) {
 	t.Helper()
-	left := nothingLeft(t)
+	checkLeaks := newLeakCheck(t)
 	b := startSingleBroker(t, memory.New(), change)
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
@@ -74,78 +74,77 @@ func shownWith(t *testing.T, change func(*broker.Config), options ...kgo.Opt) (*
 	t.Cleanup(func() {
 		client.Close()
 		stopBrokers(t, b)
-		left()
+		checkLeaks()
 	})
 	return b, client
 }
 
-// topic makes one.
-func topic(t *testing.T, client *kgo.Client, name string, partitions int32, settings map[string]*string) {
+// createTopic creates a topic with replication factor 1.
+func createTopic(t *testing.T, client *kgo.Client, name string, partitions int32, settings map[string]*string) {
 	t.Helper()
 	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), partitions, 1, settings, name); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// write writes records and waits for them.
-func write(t *testing.T, client *kgo.Client, all ...*kgo.Record) {
+// produceRecords produces records and waits for acknowledgement.
+func produceRecords(t *testing.T, client *kgo.Client, all ...*kgo.Record) {
 	t.Helper()
 	if err := client.ProduceSync(t.Context(), all...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// The console shows of a broker what its clients put there.
-func TestTheConsoleShowsABroker(t *testing.T) {
-	b, client := shown(t)
+// The cluster, topic, partition and node pages reflect the data that clients created.
+func TestConsoleOverviewPages(t *testing.T) {
+	b, client := startConsoleBroker(t)
 	long, usual := "86400000", "604800000"
-	topic(t, client, "orders", 3, map[string]*string{"retention.ms": &long, "segment.ms": &usual})
+	createTopic(t, client, "orders", 3, map[string]*string{"retention.ms": &long, "segment.ms": &usual})
 	for range 12 {
-		write(t, client, &kgo.Record{Topic: "orders", Partition: 2, Value: []byte("v")})
+		produceRecords(t, client, &kgo.Record{Topic: "orders", Partition: 2, Value: []byte("v")})
 	}
-	says(t, look(t, b, "/"), "Healthy", "this one") // which leads to the console
-	says(t, look(t, b, "/console/topics"), `href="/console/topics/orders"`, `<div class="chips"><span>retention.ms = 86400000</span></div>`, `<td class="n">12`, " B<td>")
-	says(t, look(t, b, "/console/topics/orders"), `href="/console/topics/orders/2"`, "min.insync.replicas", `<td class="n">12`)
-	says(t, look(t, b, "/console/topics/orders/2"), "Partition 2", "in sync", "producer id")
-	topic(t, client, "bills", 1, nil)
-	page := look(t, b, "/console/nodes/1") // it is there at once
+	checkContains(t, getPage(t, b, "/"), "Healthy", "this one") // redirects to the console
+	checkContains(t, getPage(t, b, "/console/topics"), `href="/console/topics/orders"`, `<div class="chips"><span>retention.ms = 86400000</span></div>`, `<td class="n">12`, " B<td>")
+	checkContains(t, getPage(t, b, "/console/topics/orders"), `href="/console/topics/orders/2"`, "min.insync.replicas", `<td class="n">12`)
+	checkContains(t, getPage(t, b, "/console/topics/orders/2"), "Partition 2", "in sync", "producer id")
+	createTopic(t, client, "bills", 1, nil)
+	page := getPage(t, b, "/console/nodes/1") // the new topic appears immediately
 	if got, want := regexp.MustCompile(`(bills|orders)-\d`).FindAllString(page, -1), []string{"bills-0", "orders-0", "orders-1", "orders-2"}; !slices.Equal(got, want) {
 		t.Errorf("the node has %v, want %v", got, want)
 	}
-	says(t, page, " B</tr>")
+	checkContains(t, page, " B</tr>")
 }
 
-// offsets are the records that a page of messages has, in its order.
-func offsets(page string) (all []string) {
+// recordPositions returns the partition-offset of each record on a messages page, in page order.
+func recordPositions(page string) (all []string) {
 	for _, row := range regexp.MustCompile(`<tr id="r([0-9]+-[0-9]+)"`).FindAllStringSubmatch(page, -1) {
 		all = append(all, row[1])
 	}
 	return all
 }
 
-// onwards follows a page's link to the next one, until there is none.
-func onwards(t *testing.T, b *broker.Broker, path string) (all []string) {
+// collectAllPages follows the next-page links and returns all record positions.
+func collectAllPages(t *testing.T, b *broker.Broker, path string) (all []string) {
 	t.Helper()
 	for pages := 1; ; pages++ {
-		page := look(t, b, path)
-		all = append(all, offsets(page)...)
+		page := getPage(t, b, path)
+		all = append(all, recordPositions(page)...)
 		next := regexp.MustCompile(`href="(\?[^"]*)" rel="next"`).FindStringSubmatch(page)
 		if next == nil {
 			return all
 		}
 		if pages > 100 {
-			t.Fatalf("%s has no end", path)
+			t.Fatalf("%s has more than 100 pages", path)
 		}
 		path, _, _ = strings.Cut(path, "?")
 		path += html.UnescapeString(next[1])
 	}
 }
 
-// Pages of messages have every record once, in the order of time over all partitions, whichever way
-// one turns them.
-func TestMessagesPageByPage(t *testing.T) {
-	b, client := shown(t)
-	topic(t, client, "t", 3, nil)
+// Paging in either direction returns each record once, in timestamp order across partitions.
+func TestConsoleMessagePagination(t *testing.T) {
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "t", 3, nil)
 	var all []*kgo.Record
 	var want []string
 	begin := time.Now().Add(-time.Hour).Truncate(time.Millisecond)
@@ -156,41 +155,41 @@ func TestMessagesPageByPage(t *testing.T) {
 		want = append(want, fmt.Sprintf("%d-%d", p, at[p]))
 		at[p]++
 	}
-	write(t, client, all[:100]...)
-	write(t, client, all[100:]...)
+	produceRecords(t, client, all[:100]...)
+	produceRecords(t, client, all[100:]...)
 
 	path := "/console/topics/t/messages?count=50"
-	if got := onwards(t, b, path+"&from=start"); !slices.Equal(got, want) {
-		t.Errorf("from the oldest on %d messages, want %d: %v", len(got), len(want), got)
+	if got := collectAllPages(t, b, path+"&from=start"); !slices.Equal(got, want) {
+		t.Errorf("paging from oldest: got %d messages, want %d: %v", len(got), len(want), got)
 	}
-	if got := onwards(t, b, path+"&from=time&at="+begin.Add(300*time.Second).UTC().Format("2006-01-02T15:04:05.000Z")); !slices.Equal(got, want[300:]) {
-		t.Errorf("from a time on %v, want %v", got, want[300:])
+	if got := collectAllPages(t, b, path+"&from=time&at="+begin.Add(300*time.Second).UTC().Format("2006-01-02T15:04:05.000Z")); !slices.Equal(got, want[300:]) {
+		t.Errorf("paging from timestamp: got %v, want %v", got, want[300:])
 	}
-	if got := onwards(t, b, path+"&find=value+33"); len(got) != 4 { // 33 and 330 to 332
-		t.Errorf("what was looked for was found in %v", got)
+	if got := collectAllPages(t, b, path+"&find=value+33"); len(got) != 4 { // 33 and 330 to 332
+		t.Errorf("text search: got %v, want 4 messages", got)
 	}
-	if got := onwards(t, b, path+"&key=k7"); len(got) != 33 {
-		t.Errorf("%d messages have the key", len(got))
+	if got := collectAllPages(t, b, path+"&key=k7"); len(got) != 33 {
+		t.Errorf("key search: got %d messages, want 33", len(got))
 	}
-	got := onwards(t, b, path)
+	got := collectAllPages(t, b, path)
 	if slices.Reverse(got); !slices.Equal(got, want) {
-		t.Errorf("from the newest on %d messages, want %d: %v", len(got), len(want), got)
+		t.Errorf("paging from newest: got %d messages, want %d: %v", len(got), len(want), got)
 	}
 }
 
-// fates are what a page of messages says of their transactions, from the newest on.
-func fates(page string) (all []string) {
+// transactionLabels returns the transaction status of each record on a page, newest first.
+func transactionLabels(page string) (all []string) {
 	for _, row := range regexp.MustCompile(`(?s)<tr id="r.*?</tr>`).FindAllString(page, -1) {
-		fate := regexp.MustCompile(`<span class="tag [a-z]+" title="[^"]*">(aborted|open|held back)</span>`).FindStringSubmatch(row)
-		all = append(all, strings.Join(fate[min(1, len(fate)):], ""))
+		label := regexp.MustCompile(`<span class="tag [a-z]+" title="[^"]*">(aborted|open|held back)</span>`).FindStringSubmatch(row)
+		all = append(all, strings.Join(label[min(1, len(label)):], ""))
 	}
 	return all
 }
 
-// Records that not everybody may read yet, or ever, are marked.
-func TestMessagesOfTransactions(t *testing.T) {
-	b, plain := shown(t)
-	topic(t, plain, "t", 1, nil)
+// Records that read_committed consumers cannot read are labeled.
+func TestConsoleLabelsTransactionalRecords(t *testing.T) {
+	b, plain := startConsoleBroker(t)
+	createTopic(t, plain, "t", 1, nil)
 	producer := func(id string) *kgo.Client {
 		c, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.TransactionalID(id))
 		if err != nil {
@@ -199,29 +198,29 @@ func TestMessagesOfTransactions(t *testing.T) {
 		t.Cleanup(c.Close)
 		return c
 	}
-	in := func(c *kgo.Client, end kgo.TransactionEndTry) {
+	runTxn := func(c *kgo.Client, end kgo.TransactionEndTry) {
 		t.Helper()
 		if err := c.BeginTransaction(); err != nil {
 			t.Fatal(err)
 		}
-		write(t, c, &kgo.Record{Topic: "t"})
+		produceRecords(t, c, &kgo.Record{Topic: "t"})
 		if err := c.EndTransaction(t.Context(), end); err != nil {
 			t.Fatal(err)
 		}
 	}
 	one, two := producer("one"), producer("two")
-	in(one, kgo.TryCommit)
-	in(one, kgo.TryAbort)
-	write(t, plain, &kgo.Record{Topic: "t"})
-	end := func(want ...string) { // markers are written after a transaction's end is answered
+	runTxn(one, kgo.TryCommit)
+	runTxn(one, kgo.TryAbort)
+	produceRecords(t, plain, &kgo.Record{Topic: "t"})
+	end := func(want ...string) { // markers are written after the EndTxn response
 		t.Helper()
 		for begin := time.Now(); ; {
-			got := fates(look(t, b, "/console/topics/t/messages"))
+			got := transactionLabels(getPage(t, b, "/console/topics/t/messages"))
 			if slices.Equal(got, want) {
 				return
 			}
 			if time.Since(begin) > testTimeout/4 {
-				t.Fatalf("%q, want %q", got, want)
+				t.Fatalf("got labels %q, want %q", got, want)
 			}
 		}
 	}
@@ -229,55 +228,55 @@ func TestMessagesOfTransactions(t *testing.T) {
 	if err := two.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
-	write(t, two, &kgo.Record{Topic: "t"})
-	write(t, plain, &kgo.Record{Topic: "t"})
-	in(one, kgo.TryCommit)
-	in(one, kgo.TryAbort)
+	produceRecords(t, two, &kgo.Record{Topic: "t"})
+	produceRecords(t, plain, &kgo.Record{Topic: "t"})
+	runTxn(one, kgo.TryCommit)
+	runTxn(one, kgo.TryAbort)
 	end("aborted", "held back", "held back", "open", "", "aborted", "")
-	says(t, look(t, b, "/console/topics/t/0"), "<span class=\"tag warn\">open</span> since offset")
-	says(t, look(t, b, "/console/transactions"), `<th scope="row" class="code">two<td>Ongoing`, "offsets held back", `<dt>open</dt><dd>1`)
+	checkContains(t, getPage(t, b, "/console/topics/t/0"), "<span class=\"tag warn\">open</span> since offset")
+	checkContains(t, getPage(t, b, "/console/transactions"), `<th scope="row" class="code">two<td>Ongoing`, "offsets held back", `<dt>open</dt><dd>1`)
 	if err := two.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// Whatever is in a record, the page stays the console's.
-func TestMessagesOfStrangers(t *testing.T) {
-	b, client := shown(t, kgo.ProducerBatchMaxBytes(11<<20))
-	most := "12000000"
-	topic(t, client, "t", 1, map[string]*string{"max.message.bytes": &most})
-	evil := `</pre></details><script src="//evil.example/x.js"></script><img src=x onerror=alert(1)>`
-	large := bytes.Repeat([]byte(evil), 10<<20/len(evil))
-	write(t, client,
-		&kgo.Record{Topic: "t", Key: []byte(evil), Value: []byte(evil), Headers: []kgo.RecordHeader{{Key: evil, Value: []byte(evil)}}},
+// Untrusted record content is escaped and truncated.
+func TestConsoleEscapesRecordContent(t *testing.T) {
+	b, client := startConsoleBroker(t, kgo.ProducerBatchMaxBytes(11<<20))
+	limit := "12000000"
+	createTopic(t, client, "t", 1, map[string]*string{"max.message.bytes": &limit})
+	injection := `</pre></details><script src="//evil.example/x.js"></script><img src=x onerror=alert(1)>`
+	large := bytes.Repeat([]byte(injection), 10<<20/len(injection))
+	produceRecords(t, client,
+		&kgo.Record{Topic: "t", Key: []byte(injection), Value: []byte(injection), Headers: []kgo.RecordHeader{{Key: injection, Value: []byte(injection)}}},
 		&kgo.Record{Topic: "t", Value: []byte("a\x1b[2Jb\x00c\u202ed\u2028e")},
 		&kgo.Record{Topic: "t", Value: []byte(`{"id": 9007199254740993, "html": "` + `<b>` + `"}`)},
 		&kgo.Record{Topic: "t", Value: []byte{0xff, 0, 1, 2}},
 	)
-	write(t, client, &kgo.Record{Topic: "t", Value: large})
-	page := look(t, b, "/console/topics/t/messages")
-	says(t, page, "a␛[2Jb␀c⟨202E⟩d⟨2028⟩e", "9007199254740993", "ff 00 01 02", "&lt;script")
-	one := look(t, b, "/console/topics/t/0/4")
-	says(t, one, "10.0 MiB", "This is the beginning")
-	for _, p := range []string{page, one, look(t, b, "/console/topics/t/0/0")} {
+	produceRecords(t, client, &kgo.Record{Topic: "t", Value: large})
+	page := getPage(t, b, "/console/topics/t/messages")
+	checkContains(t, page, "a␛[2Jb␀c⟨202E⟩d⟨2028⟩e", "9007199254740993", "ff 00 01 02", "&lt;script")
+	one := getPage(t, b, "/console/topics/t/0/4")
+	checkContains(t, one, "10.0 MiB", "This is the beginning")
+	for _, p := range []string{page, one, getPage(t, b, "/console/topics/t/0/0")} {
 		if n := strings.Count(p, "<script"); n != 1 || strings.Contains(p, "<img src=x") {
-			t.Errorf("a page with %d scripts", n)
+			t.Errorf("page contains injected markup (%d script tags, want 1)", n)
 		}
 		if len(p) > 1<<20 {
-			t.Errorf("a page of %d bytes", len(p))
+			t.Errorf("page has %d bytes, want at most 1 MiB", len(p))
 		}
 	}
-	if got := look(t, b, "/console/topics/t/0/4/value"); got != string(large) {
+	if got := getPage(t, b, "/console/topics/t/0/4/value"); got != string(large) {
 		t.Errorf("%d bytes were downloaded, want %d", len(got), len(large))
 	}
 }
 
-// A group is behind by offsets and by time, and each partition has its owner.
-func TestTheConsoleShowsGroups(t *testing.T) {
-	b, client := shown(t)
-	topic(t, client, "t", 2, nil)
+// The group page shows offset lag, time lag and partition assignments.
+func TestConsoleShowsGroupLag(t *testing.T) {
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "t", 2, nil)
 	old := time.Now().Add(-3*time.Hour - time.Minute)
-	write(t, client, &kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old})
+	produceRecords(t, client, &kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old})
 	name := `a/b?c=<b>&"d"`
 	member, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumerGroup(name), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.ClientID("billing"))
 	if err != nil {
@@ -294,13 +293,13 @@ func TestTheConsoleShowsGroups(t *testing.T) {
 	if err := member.CommitRecords(t.Context(), &kgo.Record{Topic: "t"}); err != nil {
 		t.Fatal(err)
 	}
-	says(t, look(t, b, "/console/groups"), `href="/console/group?name=a%2fb%3fc%3d%3cb%3e%26%22d%22"`, `<td class="n">1<td class="n">2`)
-	says(t, look(t, b, "/console/group?name="+url.QueryEscape(name)), "t-0", "<td class=\"n\">3 h 1 min", "up to date", "billing", "stable")
-	says(t, look(t, b, "/console/nodes/1"), "__consumer_offsets-0", "t-1", "this one")
+	checkContains(t, getPage(t, b, "/console/groups"), `href="/console/group?name=a%2fb%3fc%3d%3cb%3e%26%22d%22"`, `<td class="n">1<td class="n">2`)
+	checkContains(t, getPage(t, b, "/console/group?name="+url.QueryEscape(name)), "t-0", "<td class=\"n\">3 h 1 min", "up to date", "billing", "stable")
+	checkContains(t, getPage(t, b, "/console/nodes/1"), "__consumer_offsets-0", "t-1", "this one")
 }
 
-// beat has a member join a group by a heartbeat.
-func beat(t *testing.T, client *kgo.Client, r kmsg.Request) {
+// sendHeartbeat retries a group heartbeat until it succeeds.
+func sendHeartbeat(t *testing.T, client *kgo.Client, r kmsg.Request) {
 	t.Helper()
 	for begin := time.Now(); ; <-time.After(10 * time.Millisecond) {
 		resp, err := client.Broker(1).Request(t.Context(), r)
@@ -312,47 +311,47 @@ func beat(t *testing.T, client *kgo.Client, r kmsg.Request) {
 			return
 		}
 		if time.Since(begin) > testTimeout {
-			t.Fatalf("the group is not joined: %v", kerr.ErrorForCode(int16(code)))
+			t.Fatalf("group heartbeat failed: %v", kerr.ErrorForCode(int16(code)))
 		}
 	}
 }
 
-// Groups that share records and those of Kafka Streams are shown as what they are. How far behind a
-// group is that has read nothing is not said, wherever the others of the page are.
-func TestTheConsoleShowsGroupsOfEveryKind(t *testing.T) {
-	b, client := shown(t)
-	topic(t, client, "t", 1, nil)
-	write(t, client, &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t"})
-	kadm.NewClient(client).FindGroupCoordinators(t.Context(), "crew") // who asks first has it made
+// Share and streams groups are shown with their types. A group without offsets shows no lag,
+// regardless of the other groups on the page.
+func TestConsoleShowsAllGroupTypes(t *testing.T) {
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "t", 1, nil)
+	produceRecords(t, client, &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t"})
+	kadm.NewClient(client).FindGroupCoordinators(t.Context(), "crew") // creates __consumer_offsets
 	share := kmsg.NewPtrShareGroupHeartbeatRequest()
 	share.GroupID, share.MemberID, share.SubscribedTopicNames = "crew", "AAAAAAAAAAAAAAAAAAAAAQ", []string{"t"}
-	beat(t, client, share)
+	sendHeartbeat(t, client, share)
 	process := "one"
 	streams := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	streams.Group, streams.MemberID, streams.ProcessID, streams.RebalanceTimeoutMillis = "counting", "one", &process, 10_000
 	streams.ActiveTasks, streams.StandbyTasks, streams.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	streams.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}}}
-	beat(t, client, streams)
+	sendHeartbeat(t, client, streams)
 	idle := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	idle.Group, idle.MemberID, idle.RebalanceTimeoutMillis, idle.SubscribedTopicNames, idle.Topics = "idle", "AAAAAAAAAAAAAAAAAAAAAg", 10_000, []string{"nothing"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	beat(t, client, idle)
+	sendHeartbeat(t, client, idle)
 
-	page := look(t, b, "/console/groups")
-	says(t, page, `<td>share<td class="n">1<td class="n">2`, `<td>streams<td class="n">1`, `<td>consumer<td class="n">1<td class="n">–`)
-	says(t, look(t, b, "/console/group?name=crew"), "t-0", "AAAAAAAAAAAAAAAAAAAAAQ", "share")
-	says(t, look(t, b, "/console/group?name=counting"), "streams", `<th scope="row" class="code">one`)
+	page := getPage(t, b, "/console/groups")
+	checkContains(t, page, `<td>share<td class="n">1<td class="n">2`, `<td>streams<td class="n">1`, `<td>consumer<td class="n">1<td class="n">–`)
+	checkContains(t, getPage(t, b, "/console/group?name=crew"), "t-0", "AAAAAAAAAAAAAAAAAAAAAQ", "share")
+	checkContains(t, getPage(t, b, "/console/group?name=counting"), "streams", `<th scope="row" class="code">one`)
 
-	share.MemberEpoch = -1 // it leaves, so that the group can be moved
-	beat(t, client, share)
+	share.MemberEpoch = -1 // leave the group so that its offsets can be reset
+	sendHeartbeat(t, client, share)
 	if code, _ := submitForm(t, b, "", "/console/group/reset?name=crew&to=start", url.Values{"name": {"crew"}, "row": {"t/0/1"}}, nil); code != http.StatusSeeOther {
-		t.Errorf("the group is not moved: %d", code)
+		t.Errorf("offset reset: got status %d, want 303", code)
 	}
-	says(t, look(t, b, "/console/group?name=crew"), `<td class="n">1<td class="n">2<td class="n">1`)
+	checkContains(t, getPage(t, b, "/console/group?name=crew"), `<td class="n">1<td class="n">2<td class="n">1`)
 }
 
-// locked is a broker where clients log in over TLS, with the users admin, who may do everything,
-// and alice. It returns how admin's clients connect, too.
-func locked(t *testing.T, more ...func(*broker.Config)) (*broker.Broker, []kgo.Opt) {
+// startSecuredBroker starts a SASL_SSL broker with the super user admin and the regular user alice.
+// It also returns admin's client options.
+func startSecuredBroker(t *testing.T, overrides ...func(*broker.Config)) (*broker.Broker, []kgo.Opt) {
 	t.Helper()
 	authority, err := certs.NewAuthority("test")
 	if err != nil {
@@ -368,40 +367,40 @@ func locked(t *testing.T, more ...func(*broker.Config)) (*broker.Broker, []kgo.O
 			t.Fatal(err)
 		}
 	}
-	left := nothingLeft(t)
+	checkLeaks := newLeakCheck(t)
 	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
-		// this process cannot look the host up
+		// the advertised host is deliberately unresolvable
 		c.Node.Listeners[0].Name, c.Node.Listeners[0].AdvertisedHost = "SASL_SSL", "broker.example"
 		c.Node.Settings = map[string]string{
 			"ssl.keystore.location": filepath.Join(dir, "node.pem"), "sasl.enabled.mechanisms": "SCRAM-SHA-512", "sasl.scram.first.users.file": filepath.Join(dir, "users"),
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin",
 		}
-		for _, change := range more {
+		for _, change := range overrides {
 			change(c)
 		}
 	})
-	t.Cleanup(func() { stopBrokers(t, b); left() })
-	own := b.Addresses().Kafka[0]
+	t.Cleanup(func() { stopBrokers(t, b); checkLeaks() })
+	listener := b.Addresses().Kafka[0]
 	return b, []kgo.Opt{
-		kgo.SeedBrokers(own.Advertised), kgo.SASL(scram.Auth{User: "admin", Pass: "secret"}.AsSha512Mechanism()),
+		kgo.SeedBrokers(listener.Advertised), kgo.SASL(scram.Auth{User: "admin", Pass: "secret"}.AsSha512Mechanism()),
 		kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(ctx, network, own.Listen)
+			return (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(ctx, network, listener.Listen)
 		}),
 	}
 }
 
-// as asks for a page as a user; "" is nobody.
-func as(t *testing.T, b *broker.Broker, user, password, path string) (int, string) {
+// getAsUser requests a page with Basic authentication, or anonymously if user is empty.
+func getAsUser(t *testing.T, b *broker.Broker, user, password, path string) (int, string) {
 	t.Helper()
-	return get(t, b, path, func(r *http.Request) {
+	return getWithRequest(t, b, path, func(r *http.Request) {
 		if user != "" {
 			r.SetBasicAuth(user, password)
 		}
 	})
 }
 
-// get asks for a page by a request that may be changed.
-func get(t *testing.T, b *broker.Broker, path string, change func(*http.Request)) (int, string) {
+// getWithRequest sends a GET request after applying change to it.
+func getWithRequest(t *testing.T, b *broker.Broker, path string, change func(*http.Request)) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+b.Addresses().HTTP+path, nil)
 	if err != nil {
@@ -420,16 +419,16 @@ func get(t *testing.T, b *broker.Broker, path string, change func(*http.Request)
 	return resp.StatusCode, string(page)
 }
 
-// Who logs in sees in the console what ACLs allow, and nobody else sees anything.
-func TestTheConsoleShowsWhatAUserMaySee(t *testing.T) {
-	b, options := locked(t)
+// Authenticated users see only the resources that ACLs allow. Unauthenticated requests are denied.
+func TestConsoleEnforcesACLs(t *testing.T) {
+	b, options := startSecuredBroker(t)
 	client, err := kgo.NewClient(options...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	for { // the first users are made once the cluster is there
+	for { // retry until the bootstrap users exist
 		if _, err = admin.CreateTopics(t.Context(), 1, 1, nil, "hers", "secret"); err == nil {
 			break
 		}
@@ -437,33 +436,33 @@ func TestTheConsoleShowsWhatAUserMaySee(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write(t, client, &kgo.Record{Topic: "hers", Value: []byte("for alice")}, &kgo.Record{Topic: "secret", Value: []byte("for nobody")})
+	produceRecords(t, client, &kgo.Record{Topic: "hers", Value: []byte("for alice")}, &kgo.Record{Topic: "secret", Value: []byte("for nobody")})
 	rule := kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("hers").Operations(kadm.OpRead, kadm.OpDescribe, kadm.OpDescribeConfigs)
 	if _, err := admin.CreateACLs(t.Context(), rule); err != nil {
 		t.Fatal(err)
 	}
-	most := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 2 << 20}}}}
-	if _, err := admin.AlterClientQuotas(t.Context(), most); err != nil {
+	limit := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 2 << 20}}}}
+	if _, err := admin.AlterClientQuotas(t.Context(), limit); err != nil {
 		t.Fatal(err)
 	}
 	for path, all := range map[string][]string{"access": {"User:alice", "describe_configs", "SCRAM-SHA-512"}, "quotas": {"alice", "<b>2.0 MiB</b> written a second"}} {
-		_, page := as(t, b, "admin", "secret", "/console/"+path)
-		says(t, page, all...)
-		if _, page = as(t, b, "alice", "secret", "/console/"+path); strings.Contains(page, all[1]) {
-			t.Errorf("alice is shown %s: %s", path, page)
+		_, page := getAsUser(t, b, "admin", "secret", "/console/"+path)
+		checkContains(t, page, all...)
+		if _, page = getAsUser(t, b, "alice", "secret", "/console/"+path); strings.Contains(page, all[1]) {
+			t.Errorf("alice can view %s without permission: %s", path, page)
 		}
 	}
 	record := url.Values{"value": {"v"}}
 	if code, _ := submitForm(t, b, "alice", "/console/topics/hers/new", record, nil); code != http.StatusForbidden {
-		t.Errorf("alice may not write, and is answered %d", code)
+		t.Errorf("produce as alice: got status %d, want 403", code)
 	}
 	if code, _ := submitForm(t, b, "admin", "/console/topics/hers/new", record, nil); code != http.StatusSeeOther {
-		t.Errorf("admin writes, and is answered %d", code)
+		t.Errorf("produce as admin: got status %d, want 303", code)
 	}
-	if code, page := as(t, b, "alice", "secret", "/console/topics"); code != http.StatusOK || !strings.Contains(page, "hers") || strings.Contains(page, "secret") {
+	if code, page := getAsUser(t, b, "alice", "secret", "/console/topics"); code != http.StatusOK || !strings.Contains(page, "hers") || strings.Contains(page, "secret") {
 		t.Errorf("%d: %s", code, page)
 	}
-	if code, page := as(t, b, "alice", "secret", "/console/topics/hers/messages"); code != http.StatusOK || !strings.Contains(page, "for alice") {
+	if code, page := getAsUser(t, b, "alice", "secret", "/console/topics/hers/messages"); code != http.StatusOK || !strings.Contains(page, "for alice") {
 		t.Errorf("%d: %s", code, page)
 	}
 	for _, c := range []struct {
@@ -475,16 +474,16 @@ func TestTheConsoleShowsWhatAUserMaySee(t *testing.T) {
 		{"alice", "secret", "/console/topics/secret/messages", 403}, {"alice", "secret", "/console/topics/secret/0/0/value", 403}, {"alice", "secret", "/console/nodes/1", 403},
 		{"admin", "secret", "/console/", 200}, {"admin", "secret", "/console/topics/secret/messages", 200}, {"admin", "secret", "/console/login", 200},
 	} {
-		if code, page := as(t, b, c.user, c.password, c.path); code != c.want || code != 200 && (strings.Contains(page, "for alice") || strings.Contains(page, "for nobody")) {
+		if code, page := getAsUser(t, b, c.user, c.password, c.path); code != c.want || code != 200 && (strings.Contains(page, "for alice") || strings.Contains(page, "for nobody")) {
 			t.Errorf("%s as %q with %q: %d, want %d: %s", c.path, c.user, c.password, code, c.want, page)
 		}
 	}
 }
 
-// Passwords go only to a node whose certificate has the host that was dialled, an IP address too:
-// TLS does not tell that one as the name of the server.
-func TestTheConsoleReachesNodesByAddress(t *testing.T) {
-	b, _ := locked(t)
+// Passwords are sent only if the certificate matches the dialed host. This includes IP addresses,
+// which TLS omits from the server name.
+func TestConsoleVerifiesBrokerHostname(t *testing.T) {
+	b, _ := startSecuredBroker(t)
 	_, port, _ := net.SplitHostPort(b.Addresses().Kafka[0].Listen)
 	c, err := b.DialAsPeer(t.Context(), "127.0.0.1:"+port)
 	if err != nil {
@@ -492,6 +491,6 @@ func TestTheConsoleReachesNodesByAddress(t *testing.T) {
 	}
 	c.Close()
 	if _, err := b.DialAsPeer(t.Context(), "localhost:"+port); err == nil || !strings.Contains(err.Error(), "not localhost") {
-		t.Errorf("a node whose certificate is for other hosts: %v", err)
+		t.Errorf("got %v, want a hostname mismatch", err)
 	}
 }

@@ -1,6 +1,6 @@
 //go:build !race
 
-// protoactor starts two remotes in one process with a race over the log of gRPC.
+// Starting two protoactor remotes in one process races on gRPC's global logger.
 
 package broker_test
 
@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
-// A program that has a broker inside it, on whatever ports are free.
+// This example embeds a single broker on ephemeral ports and produces a record.
 func Example() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "broker")

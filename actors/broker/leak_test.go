@@ -14,36 +14,36 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// nothingLeft returns what fails the test over goroutines and descriptors that are there when it is
-// called and were not before.
-func nothingLeft(t *testing.T) func() {
+// newLeakCheck records the current goroutines and file descriptors. The returned function fails the
+// test if additional ones remain.
+func newLeakCheck(t *testing.T) func() {
 	t.Helper()
-	running, open := goleak.IgnoreCurrent(), descriptors(t)
+	running, open := goleak.IgnoreCurrent(), openDescriptors(t)
 	return func() {
 		t.Helper()
-		err := goleak.Find(running) // tries for a while by itself
+		err := goleak.Find(running) // retries internally
 		for deadline := time.Now().Add(20 * time.Second); err != nil && time.Now().Before(deadline); err = goleak.Find(running) {
 			runtime.Gosched()
 		}
 		if err != nil {
-			t.Errorf("left running: %v", err)
+			t.Errorf("leaked goroutines: %v", err)
 		}
-		left := descriptors(t)
-		for deadline := time.Now().Add(20 * time.Second); len(left) > len(open) && time.Now().Before(deadline); left = descriptors(t) {
+		current := openDescriptors(t)
+		for deadline := time.Now().Add(20 * time.Second); len(current) > len(open) && time.Now().Before(deadline); current = openDescriptors(t) {
 			runtime.Gosched()
 		}
-		if len(left) > len(open) {
-			for fd, of := range left {
-				if open[fd] != of {
-					t.Errorf("left open: %s", of)
+		if len(current) > len(open) {
+			for fd, target := range current {
+				if open[fd] != target {
+					t.Errorf("leaked file descriptor: %s", target)
 				}
 			}
 		}
 	}
 }
 
-// descriptors are the process's open files and sockets, where the system tells.
-func descriptors(t *testing.T) map[string]string {
+// openDescriptors maps the open file descriptors to their targets. It returns nil without /proc.
+func openDescriptors(t *testing.T) map[string]string {
 	t.Helper()
 	dir, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
@@ -51,31 +51,32 @@ func descriptors(t *testing.T) map[string]string {
 	}
 	all := map[string]string{}
 	for _, e := range dir {
-		if of, err := os.Readlink("/proc/self/fd/" + e.Name()); err == nil { // not the one it is read by
-			all[e.Name()] = of
+		// skips the descriptor that ReadDir used
+		if target, err := os.Readlink("/proc/self/fd/" + e.Name()); err == nil {
+			all[e.Name()] = target
 		}
 	}
 	return all
 }
 
-func inMemory(metadata.NodeID) *node.Env { return broker.InMemory(memory.New()) }
+func memoryEnv(metadata.NodeID) *node.Env { return broker.InMemory(memory.New()) }
 
-func onDisk(metadata.NodeID) *node.Env {
+func diskEnv(metadata.NodeID) *node.Env {
 	w := node.DefaultEnv()
 	return &w
 }
 
-// Three brokers of one process form a cluster, again and again, and nothing of them is left.
-func TestNothingIsLeftOfThreeWithin(t *testing.T) {
-	left := nothingLeft(t)
+// Repeatedly starting and stopping an in-process cluster leaks no resources.
+func TestInProcessClusterHasNoLeaks(t *testing.T) {
+	checkLeaks := newLeakCheck(t)
 	for round := range 6 {
-		world := inMemory
+		newEnv := memoryEnv
 		if round%2 == 1 {
-			world = onDisk
+			newEnv = diskEnv
 		}
-		all := startCluster(t, 3, world)
+		all := startCluster(t, 3, newEnv)
 		produceAndConsume(t, all...)
 		stopBrokers(t, all...)
 	}
-	left()
+	checkLeaks()
 }

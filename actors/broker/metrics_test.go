@@ -10,21 +10,21 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 )
 
-// Metrics name topics, groups and users: with an authorizer they are for whom it lets, unless they
-// are left open. What load balancers ask for is for everybody.
-func TestMetricsAreForWhoMayLook(t *testing.T) {
+// Metrics expose topic, group and user names, so they require authorization unless PublicMetrics is
+// set. Health checks are always public.
+func TestMetricsRequireAuthorization(t *testing.T) {
 	for _, open := range []bool{false, true} {
-		// One ends before the other begins: a goroutine that it starts would count as left by that.
+		// Run sequentially, or the leak check would see the other subtest's goroutines.
 		t.Run(fmt.Sprint("open=", open), func(t *testing.T) {
-			b, _ := locked(t, func(c *broker.Config) { c.AdminToken, c.PublicMetrics = "for operators", open })
-			for token, lets := range map[string]bool{"": open, "Bearer guess": open, "Bearer for operators": true} {
-				code, text := get(t, b, "/metrics", func(r *http.Request) { r.Header.Set("Authorization", token) })
-				if (code == http.StatusOK) != lets || strings.Contains(text, "troupe_") != lets || !lets && code != http.StatusUnauthorized {
-					t.Errorf("left open %t, who says %q: %d %.200s", open, token, code, text)
+			b, _ := startSecuredBroker(t, func(c *broker.Config) { c.AdminToken, c.PublicMetrics = "for operators", open })
+			for token, allowed := range map[string]bool{"": open, "Bearer guess": open, "Bearer for operators": true} {
+				code, text := getWithRequest(t, b, "/metrics", func(r *http.Request) { r.Header.Set("Authorization", token) })
+				if (code == http.StatusOK) != allowed || strings.Contains(text, "troupe_") != allowed || !allowed && code != http.StatusUnauthorized {
+					t.Errorf("public=%t, Authorization %q: unexpected response %d %.200s", open, token, code, text)
 				}
 			}
 			for _, path := range []string{"/healthz", "/readyz"} {
-				if code, text := as(t, b, "", "", path); code != http.StatusOK {
+				if code, text := getAsUser(t, b, "", "", path); code != http.StatusOK {
 					t.Errorf("%s: %d %s", path, code, text)
 				}
 			}
@@ -32,14 +32,14 @@ func TestMetricsAreForWhoMayLook(t *testing.T) {
 	}
 }
 
-// Logins are counted by where they were tried and what came of them.
-func TestLoginsAreCounted(t *testing.T) {
-	b, _ := locked(t, func(c *broker.Config) { c.PublicMetrics = true })
+// Login attempts are counted by listener, mechanism and result.
+func TestMetricsCountLogins(t *testing.T) {
+	b, _ := startSecuredBroker(t, func(c *broker.Config) { c.PublicMetrics = true })
 	for range 3 {
-		as(t, b, "mallory", "guess", "/statusz")
+		getAsUser(t, b, "mallory", "guess", "/statusz")
 	}
-	refused := regexp.MustCompile(`troupe_logins_total\{.*listener="HTTPS",mechanism="BASIC",.*result="refused".*\} 3\n`)
-	if text := look(t, b, "/metrics"); !refused.MatchString(text) {
-		t.Errorf("the metrics do not have three that were refused:\n%s", text)
+	rejected := regexp.MustCompile(`troupe_logins_total\{.*listener="HTTPS",mechanism="BASIC",.*result="refused".*\} 3\n`)
+	if text := getPage(t, b, "/metrics"); !rejected.MatchString(text) {
+		t.Errorf("metrics do not report 3 rejected logins:\n%s", text)
 	}
 }

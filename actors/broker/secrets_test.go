@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// Who may describe a broker is not told the password in a URL, nor by the setting's synonyms.
-func TestDescribeConfigsShowsNoPasswordOfAURL(t *testing.T) {
+// DescribeConfigs redacts URL credentials in both the value and its synonyms.
+func TestDescribeConfigsRedactsURLPassword(t *testing.T) {
 	const name, want = "sasl.oauthbearer.jwks.endpoint.url", "https://xxxxx@issuer.example/keys"
 	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
 		c.Node.Settings = map[string]string{name: "https://troupe:hunter2@issuer.example/keys"}
@@ -31,9 +31,9 @@ func TestDescribeConfigsShowsNoPasswordOfAURL(t *testing.T) {
 			continue
 		}
 		if c.MaybeValue() != want || len(c.Synonyms) == 0 || *c.Synonyms[0].Value != want {
-			t.Errorf("it is %s, or so by its %d synonyms; want %s", c.MaybeValue(), len(c.Synonyms), want)
+			t.Errorf("got %s with %d synonyms, want %s in the value and first synonym", c.MaybeValue(), len(c.Synonyms), want)
 		}
 		return
 	}
-	t.Error("the setting is not told of")
+	t.Error("setting is missing from the response")
 }

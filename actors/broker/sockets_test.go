@@ -1,6 +1,6 @@
 //go:build !race
 
-// protoactor starts two remotes in one process with a race over the log of gRPC.
+// Starting two protoactor remotes in one process races on gRPC's global logger.
 
 package broker_test
 
@@ -17,17 +17,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// together starts three brokers that find each other by sockets, on ports that nobody knew before:
-// one founds the cluster, the others join it. By an authority, unless it is nil, they prove to each
-// other who they are.
-func together(t *testing.T, world func(metadata.NodeID) *node.Env, by *certs.Authority) []*broker.Broker {
+// startTCPCluster starts three brokers on ephemeral ports. The first bootstraps the cluster and the
+// rest join it. If issuer is not nil, peers use mutual TLS.
+func startTCPCluster(t *testing.T, newEnv func(metadata.NodeID) *node.Env, issuer *certs.Authority) []*broker.Broker {
 	t.Helper()
 	var all []*broker.Broker
 	for id := range metadata.NodeID(3) {
 		c := newConfig(id+1, t.TempDir())
-		c.Environment = world(id + 1)
-		if by != nil {
-			c.Node.Security.Identity = identity(t, by, id+1)
+		c.Environment = newEnv(id + 1)
+		if issuer != nil {
+			c.Node.Security.Identity = issueNodeIdentity(t, issuer, id+1)
 		}
 		if len(all) > 0 {
 			c.Node.Join = []string{all[0].Addresses().Control.Advertised}
@@ -38,14 +37,14 @@ func together(t *testing.T, world func(metadata.NodeID) *node.Env, by *certs.Aut
 	return all
 }
 
-// identity is issued to a node for this test.
-func identity(t *testing.T, by *certs.Authority, n metadata.NodeID) *certs.Source {
+// issueNodeIdentity issues a peer certificate for node n.
+func issueNodeIdentity(t *testing.T, issuer *certs.Authority, n metadata.NodeID) *certs.Source {
 	t.Helper()
-	certificate, key, err := by.Issue(certs.Request{URI: certs.Member{Cluster: "here", Node: n}.URI().String()})
+	certificate, key, err := issuer.Issue(certs.Request{URI: certs.Member{Cluster: "here", Node: n}.URI().String()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	authority, _ := by.PEM()
+	authority, _ := issuer.PEM()
 	s, err := certs.Open("test", certs.Stores{Keys: certs.Store{Text: string(append(certificate, key...))}, Trust: certs.Store{Text: string(authority)}})
 	if err != nil {
 		t.Fatal(err)
@@ -53,55 +52,55 @@ func identity(t *testing.T, by *certs.Authority, n metadata.NodeID) *certs.Sourc
 	return s
 }
 
-// What nodes prove to each other with who they are ends, too, and is told with the rest.
-func TestTheEndOfAPeersCertificateIsTold(t *testing.T) {
+// The peer certificate's expiry is reported along with those of the listener certificates.
+func TestPeerCertificateExpiryReported(t *testing.T) {
 	ca, err := certs.NewAuthority("here")
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := newConfig(1, t.TempDir())
-	c.Environment = inMemory(1)
-	own := identity(t, ca, 1)
-	c.Node.Security.Identity = own
+	c.Environment = memoryEnv(1)
+	cert := issueNodeIdentity(t, ca, 1)
+	c.Node.Security.Identity = cert
 	b := startBroker(t, c)
 	defer stopBrokers(t, b)
 	got := b.Node().Observe(t.Context()).Server.Security.Certificates
-	if want := (authn.Expiry{What: "peer.tls", NotAfter: own.Get().NotAfter}); !slices.Contains(got, want) {
-		t.Errorf("%+v are told, without %+v", got, want)
+	if want := (authn.Expiry{What: "peer.tls", NotAfter: cert.Get().NotAfter}); !slices.Contains(got, want) {
+		t.Errorf("got certificates %+v, want them to include %+v", got, want)
 	}
-	ends := strconv.FormatFloat(float64(own.Get().NotAfter.Unix()), 'g', -1, 64)
-	if text := look(t, b, "/metrics"); !regexp.MustCompile(`troupe_certificate_not_after_seconds\{.*"peer.tls".*\} ` + regexp.QuoteMeta(ends) + "\n").MatchString(text) {
-		t.Errorf("the metrics do not say that it ends at %s:\n%s", ends, text)
+	expiry := strconv.FormatFloat(float64(cert.Get().NotAfter.Unix()), 'g', -1, 64)
+	if text := getPage(t, b, "/metrics"); !regexp.MustCompile(`troupe_certificate_not_after_seconds\{.*"peer.tls".*\} ` + regexp.QuoteMeta(expiry) + "\n").MatchString(text) {
+		t.Errorf("metrics do not report expiry time %s:\n%s", expiry, text)
 	}
 }
 
-// A broker alone and a cluster of three are started in one process and stopped, on disks and in
-// memory, with certificates and without, twenty times, and nothing of them is left.
-func TestNothingIsLeft(t *testing.T) {
+// Repeatedly starting and stopping one- and three-node clusters leaks no resources, on disk or in
+// memory, with or without mutual TLS.
+func TestTCPClusterHasNoLeaks(t *testing.T) {
 	ca, err := certs.NewAuthority("here")
 	if err != nil {
 		t.Fatal(err)
 	}
-	left := nothingLeft(t)
+	checkLeaks := newLeakCheck(t)
 	for round := range 20 {
-		world := inMemory
+		newEnv := memoryEnv
 		if round%2 == 1 {
-			world = onDisk
+			newEnv = diskEnv
 		}
 		c := newConfig(1, t.TempDir())
-		c.Environment = world(1)
-		alone := startBroker(t, c)
-		waitReady(t, alone)
-		produceAndConsume(t, alone)
-		stopBrokers(t, alone)
-		by := ca
+		c.Environment = newEnv(1)
+		single := startBroker(t, c)
+		waitReady(t, single)
+		produceAndConsume(t, single)
+		stopBrokers(t, single)
+		issuer := ca
 		if round%4 > 1 {
-			by = nil
+			issuer = nil
 		}
-		all := together(t, world, by)
+		all := startTCPCluster(t, newEnv, issuer)
 		produceAndConsume(t, all...)
 		stopBrokers(t, all...)
 		t.Logf("round %d", round)
 	}
-	left()
+	checkLeaks()
 }

@@ -77,12 +77,12 @@ func devNodeCommand() *cobra.Command {
 	var release string
 	var blocked []string
 	c := nodeCommand(func() (f *faultinject.Faults, err error) {
-		f = &faultinject.Faults{Dropped: &faultinject.Drops{}}
-		peers, err := faultinject.ParseNodes(blocked)
+		f = &faultinject.Faults{Drops: &faultinject.Drops{}}
+		peers, err := faultinject.ParseNodeIDs(blocked)
 		if err != nil {
 			return nil, fmt.Errorf("--blocked-peer: %w", err)
 		}
-		f.CutFrom(peers...)
+		f.SetBlockedPeers(peers...)
 		if release != "" {
 			f.Release, err = faultinject.ParseRelease(release)
 		}

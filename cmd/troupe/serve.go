@@ -41,7 +41,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("failed to export telemetry", "error", err) }))
 	settings := brokerConfig(c, log, level)
 	if f != nil {
-		w := f.World(node.DefaultEnv())
+		w := f.WrapEnv(node.DefaultEnv())
 		settings.Environment, settings.FaultHandler = &w, f.Handler()
 	}
 	identity, err := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))

@@ -22,7 +22,7 @@ func TestAdvanceTimeAbortsTransaction(t *testing.T) {
 	}
 	produce(t, client, "t", 0, 1)
 	c.AdvanceTime(11 * time.Minute)
-	ctx, admin := within(t), kadm.NewClient(c.Client())
+	ctx, admin := timeoutContext(t), kadm.NewClient(c.Client())
 	for state := ""; state != "CompleteAbort"; {
 		all, err := admin.DescribeTransactions(ctx, "x")
 		if ctx.Err() != nil {
@@ -30,7 +30,7 @@ func TestAdvanceTimeAbortsTransaction(t *testing.T) {
 		}
 		state = all["x"].State
 	}
-	if err := client.EndTransaction(within(t), kgo.TryCommit); err == nil {
+	if err := client.EndTransaction(timeoutContext(t), kgo.TryCommit); err == nil {
 		t.Error("commit succeeded after the transaction timed out")
 	}
 }
@@ -41,12 +41,12 @@ func TestAdvanceTimeTriggersRetention(t *testing.T) {
 	client := c.Client()
 	admin := kadm.NewClient(client)
 	hour := "3600000"
-	if created, err := admin.CreateTopic(within(t), 1, 3, map[string]*string{"retention.ms": &hour}, "t"); errors.Join(err, created.Err) != nil {
+	if created, err := admin.CreateTopic(timeoutContext(t), 1, 3, map[string]*string{"retention.ms": &hour}, "t"); errors.Join(err, created.Err) != nil {
 		t.Fatal(err, created.Err)
 	}
 	produce(t, client, "t", 0, 10)
 	c.AdvanceTime(2 * time.Hour)
-	ctx := within(t)
+	ctx := timeoutContext(t)
 	for start := int64(0); start < 10; {
 		all, err := admin.ListStartOffsets(ctx, "t")
 		if ctx.Err() != nil {
@@ -71,7 +71,7 @@ func TestOldRecordsRetainedUntilRetentionCheck(t *testing.T) {
 	var records []*kgo.Record
 	for i := range 20 {
 		records = append(records, &kgo.Record{Topic: "t", Value: fmt.Append(nil, i), Timestamp: time.Unix(10_000, 0)})
-		if err := client.ProduceSync(within(t), records[i]).FirstErr(); err != nil {
+		if err := client.ProduceSync(timeoutContext(t), records[i]).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		c.AdvanceTime(time.Second)
@@ -104,7 +104,7 @@ func TestSkewClock(t *testing.T) {
 	for i, jump := range []time.Duration{year, -time.Minute, time.Minute} {
 		c.SkewClock(i+1, jump)
 		r := &kgo.Record{Topic: "t", Value: fmt.Append(nil, i)}
-		if err := client.ProduceSync(within(t), r).FirstErr(); err != nil {
+		if err := client.ProduceSync(timeoutContext(t), r).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		records = append(records, r)

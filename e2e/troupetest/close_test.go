@@ -12,7 +12,7 @@ import (
 // Close is idempotent and stops all clients and brokers, including paused brokers.
 func TestClose(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 2))
-	topics, err := c.Admin().ListTopics(within(t))
+	topics, err := c.Admin().ListTopics(timeoutContext(t))
 	if err != nil || len(topics["t"].Partitions) != 2 {
 		t.Fatalf("%v: %v", topics, err)
 	}
@@ -29,7 +29,7 @@ func TestClose(t *testing.T) {
 			t.Errorf("node %d is still running after Close", i+1)
 		}
 	}
-	if err := client.PollFetches(within(t)).Err0(); !errors.Is(err, kgo.ErrClientClosed) {
+	if err := client.PollFetches(timeoutContext(t)).Err0(); !errors.Is(err, kgo.ErrClientClosed) {
 		t.Errorf("got %v, want ErrClientClosed", err)
 	}
 	c.Close()

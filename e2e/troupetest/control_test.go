@@ -85,7 +85,7 @@ func TestSleepControl(t *testing.T) {
 	sleeper, waker := c.Client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())), c.Client()
 	produced := make(chan error)
 	go func() {
-		produced <- sleeper.ProduceSync(within(t), &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr()
+		produced <- sleeper.ProduceSync(timeoutContext(t), &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr()
 	}()
 	produce(t, waker, "t", 0, 1)
 	if err := <-produced; err != nil {

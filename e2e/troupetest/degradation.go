@@ -17,7 +17,7 @@ import (
 func (c *Cluster) DelayResponses(id int, d time.Duration) {
 	c.t.Helper()
 	c.recordEvent("DelayResponses", id, d)
-	c.nodeByID(id).faults.Slow(d)
+	c.nodeByID(id).faults.SetResponseDelay(d)
 }
 
 // DelayPeerTraffic adds latency d in each direction between brokers a and b. Zero removes the
@@ -34,14 +34,14 @@ func (c *Cluster) DelayPeerTraffic(a, b int, d time.Duration) {
 // across all brokers. The broker closes the connection without executing the request.
 func (c *Cluster) DropRequests(key int16, n int) {
 	c.recordEvent("DropRequests", kmsg.NameForKey(key), n)
-	c.drops.Requests(key, n)
+	c.drops.DropRequests(key, n)
 }
 
 // DropResponses executes the next n requests with the given API key, but closes the connection
 // instead of responding. The client cannot determine whether they succeeded.
 func (c *Cluster) DropResponses(key int16, n int) {
 	c.recordEvent("DropResponses", kmsg.NameForKey(key), n)
-	c.drops.Answers(key, n)
+	c.drops.DropResponses(key, n)
 }
 
 // FillDisk simulates a full disk until [Cluster.RestoreDiskSpace]. The broker rejects writes and
@@ -67,7 +67,7 @@ func (c *Cluster) setDiskFull(id int, full bool) {
 	if full {
 		want = diskspace.Full
 	}
-	m.faults.Fill(full)
+	m.faults.SetDiskFull(full)
 	c.pollUntil(fmt.Sprintf("the disk of node %d to be %s", id, want), func(context.Context, *kadm.Client) error {
 		if m.broker == nil {
 			return nil

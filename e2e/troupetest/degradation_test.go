@@ -17,7 +17,7 @@ import (
 // follow every fault.
 func sumEndOffsets(t *testing.T, c *troupetest.Cluster, topic string) (n int64) {
 	t.Helper()
-	ctx, admin := within(t), kadm.NewClient(c.Client())
+	ctx, admin := timeoutContext(t), kadm.NewClient(c.Client())
 	for poll := time.NewTicker(5 * time.Millisecond); ; {
 		all, err := admin.ListEndOffsets(ctx, topic)
 		if err == nil && all.Error() == nil {
@@ -90,7 +90,7 @@ func TestFillDisk(t *testing.T) {
 			client := c.Client(kgo.RecordRetries(0), kgo.ProducerLinger(0))
 			produce(t, client, "t", 0, 1)
 			c.FillDisk(1)
-			err := client.ProduceSync(within(t), &kgo.Record{Topic: "t", Value: []byte("too much")}).FirstErr()
+			err := client.ProduceSync(timeoutContext(t), &kgo.Record{Topic: "t", Value: []byte("too much")}).FirstErr()
 			if !errors.Is(err, kerr.KafkaStorageError) {
 				t.Errorf("got %v, want KAFKA_STORAGE_ERROR", err)
 			}

@@ -109,7 +109,7 @@ func (c *Cluster) PowerLoss(id int) {
 
 // setWriteError causes all subsequent store writes to fail. A nil error restores them.
 func (m *testNode) setWriteError(err error) {
-	m.faults.Unpower(err != nil)
+	m.faults.SetPowerOff(err != nil)
 	if m.store != nil {
 		m.store.Fail(err)
 	}

@@ -113,7 +113,7 @@ func TestMoveLeaderAndAwaitGroup(t *testing.T) {
 	c.AwaitGroup("g", "Stable", 1)
 	consumed := make(chan struct{})
 	// The next poll makes the previous records eligible for auto-commit.
-	go func() { defer close(consumed); member.PollFetches(within(t)) }()
+	go func() { defer close(consumed); member.PollFetches(timeoutContext(t)) }()
 	c.AwaitLag("g", 0)
 	if id := c.CoordinatorOf("g"); id < 1 || id > 3 {
 		t.Errorf("got coordinator %d, want 1 to 3", id)
@@ -126,7 +126,7 @@ func TestMoveLeaderAndAwaitGroup(t *testing.T) {
 // A single broker accepts a replication factor of 3 and reports that it reduced it.
 func TestReplicationFactorClampedToClusterSize(t *testing.T) {
 	c := troupetest.Start(t)
-	created, err := kadm.NewClient(c.Client()).CreateTopic(within(t), 1, 3, nil, "t")
+	created, err := kadm.NewClient(c.Client()).CreateTopic(timeoutContext(t), 1, 3, nil, "t")
 	if err := errors.Join(err, created.Err); err != nil || created.ReplicationFactor != 1 || created.ErrMessage == "" {
 		t.Errorf("%+v, %v", created, err)
 	}

@@ -12,10 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// One of two disks loses its replica of __meta, which has no majority then, and holds everything
-// else. The operator has __meta go on without it, nobody loses a record, and the node is whole
-// again.
-func TestTheMetadataGoesOnWithoutADamagedReplica(t *testing.T) {
+// One of two nodes loses only its metadata replica, so the metadata Raft group loses quorum. Forced
+// recovery restores the node without losing records or replacing partition replicas.
+func TestMetadataRecoveryWithCorruptReplica(t *testing.T) {
 	c := Start(t, Nodes(2), Topic("t", 3))
 	acknowledged, err := c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).First()
 	if err != nil {
@@ -35,14 +34,14 @@ func TestTheMetadataGoesOnWithoutADamagedReplica(t *testing.T) {
 	c.startNode(m)
 	ctx, cancel := context.WithTimeout(t.Context(), operationTimeout)
 	defer cancel()
-	left := c.Broker(1).Node()
+	survivor := c.Broker(1).Node()
 	for failed := errors.New("not tried"); failed != nil; <-time.After(50 * time.Millisecond) {
-		p, err := left.PlanRecovery(ctx, nil)
+		p, err := survivor.PlanRecovery(ctx, nil)
 		if err == nil && (len(p.Steps) != 1 || p.Steps[0].Name != "__meta" || len(p.Gone) > 0) {
-			t.Fatalf("the plan is %+v", p)
+			t.Fatalf("got plan %+v, want a single step for __meta", p)
 		}
 		if err == nil {
-			_, err = left.Recover(ctx, nil, p.ID)
+			_, err = survivor.Recover(ctx, nil, p.ID)
 		}
 		if failed = err; ctx.Err() != nil {
 			t.Fatal(err)
@@ -52,9 +51,9 @@ func TestTheMetadataGoesOnWithoutADamagedReplica(t *testing.T) {
 	c.AwaitInSync("t", 2)
 	c.CheckAcknowledged(acknowledged)
 	c.CheckReplicasEqual()
-	for i, was := range m.image.Topics["t"].Partitions {
-		if is := left.Image().Topics["t"].Partitions[i]; !slices.EqualFunc(was.Replicas, is.Replicas, func(a, b metadata.Replica) bool { return a.ID == b.ID }) {
-			t.Errorf("t-%d had the replicas %v, and has %v", i, was.Replicas, is.Replicas)
+	for i, before := range m.image.Topics["t"].Partitions {
+		if after := survivor.Image().Topics["t"].Partitions[i]; !slices.EqualFunc(before.Replicas, after.Replicas, func(a, b metadata.Replica) bool { return a.ID == b.ID }) {
+			t.Errorf("replicas of t-%d changed from %v to %v", i, before.Replicas, after.Replicas)
 		}
 	}
 }

@@ -32,7 +32,7 @@ type testNode struct {
 
 func (c *Cluster) newTestNode(id int) *testNode {
 	c.t.Helper()
-	m := &testNode{id: id, dir: c.t.TempDir(), log: &logTail{}, faults: faultinject.Faults{Dropped: &c.drops, Spared: internalClientID}, clock: adjustableClock{runCallback: c.runWithLabel, advanced: -startupClockLag, timers: map[*clockTimer]struct{}{}}}
+	m := &testNode{id: id, dir: c.t.TempDir(), log: &logTail{}, faults: faultinject.Faults{Drops: &c.drops, ExemptClientID: internalClientID}, clock: adjustableClock{runCallback: c.runWithLabel, advanced: -startupClockLag, timers: map[*clockTimer]struct{}{}}}
 	if name := c.options.kafkaVersion; name != "" {
 		var err error
 		if m.faults.Release, err = faultinject.ParseRelease(name); err != nil {
@@ -41,7 +41,7 @@ func (c *Cluster) newTestNode(id int) *testNode {
 	}
 	m.env, m.store = newStorageEnv(c.options.onDisk)
 	m.env.Runtime = &m.clock
-	m.env = c.controls.wrapEnv(m.faults.World(withPauseGate(m.env, &m.gate)), id)
+	m.env = c.controls.wrapEnv(m.faults.WrapEnv(withPauseGate(m.env, &m.gate)), id)
 	return m
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// artifacts are the directories that the clusters of a test have left.
-func artifacts(t *testing.T) []string {
+// artifactDirs returns the artifact directories that the test's clusters created.
+func artifactDirs(t *testing.T) []string {
 	t.Helper()
 	dirs, err := filepath.Glob(filepath.Join(t.ArtifactDir(), "cluster-*"))
 	if err != nil {
@@ -18,9 +18,8 @@ func artifacts(t *testing.T) []string {
 	return dirs
 }
 
-// A test that fails, even after it has closed its cluster, is told all about that, and how it is
-// repeated.
-func TestAFailureLeavesArtifacts(t *testing.T) {
+// A failed test gets diagnostics and a rerun command, even if it failed after Close.
+func TestArtifactsWrittenOnFailure(t *testing.T) {
 	t.Setenv(seedEnvVar, "42")
 	f := newRecordingTB(t)
 	c := Start(f, Nodes(3))
@@ -28,16 +27,16 @@ func TestAFailureLeavesArtifacts(t *testing.T) {
 	c.Kill(2)
 	c.Pause(3)
 	c.Close()
-	f.Errorf("it fails")
+	f.Errorf("injected failure")
 	f.runCleanups()
-	dirs := artifacts(t)
+	dirs := artifactDirs(t)
 	if len(dirs) != 1 {
 		t.Fatalf("%v:\n%s", dirs, &f.output)
 	}
-	const only = " -run '^TestAFailureLeavesArtifacts$' github.com/troupe-mq/troupe/e2e/troupetest\n"
+	const runFlag = " -run '^TestArtifactsWrittenOnFailure$' github.com/troupe-mq/troupe/e2e/troupetest\n"
 	for name, wanted := range map[string][]string{
-		"repeat.txt":  {"TROUPETEST_SEED=42", only},
-		"faults.txt":  {"s Slow(1, 1ms)\n", "s Kill(2)\n", "s Pause(3)\n"},
+		"repeat.txt":  {"TROUPETEST_SEED=42", runFlag},
+		"faults.txt":  {"s DelayResponses(1, 1ms)\n", "s Kill(2)\n", "s Pause(3)\n"},
 		"node-1.json": {`"Running": true`, `"Node": 1`},
 		"node-2.json": {`"Running": false`},
 		"node-3.json": {`"Paused": true`},
@@ -50,9 +49,9 @@ func TestAFailureLeavesArtifacts(t *testing.T) {
 			}
 		}
 	}
-	for _, want := range []string{"node 3 ended with", "Kill(2)", dirs[0], only} {
+	for _, want := range []string{"node 3 log tail", "Kill(2)", dirs[0], runFlag} {
 		if !strings.Contains(f.output.String(), want) {
-			t.Errorf("nothing is said of %q:\n%s", want, &f.output)
+			t.Errorf("output does not contain %q:\n%s", want, &f.output)
 		}
 	}
 }
@@ -61,24 +60,24 @@ func TestSuccessLeavesNoArtifacts(t *testing.T) {
 	f := newRecordingTB(t)
 	Start(f)
 	f.runCleanups()
-	if dirs := artifacts(t); len(dirs) > 0 || f.output.Len() > 0 {
+	if dirs := artifactDirs(t); len(dirs) > 0 || f.output.Len() > 0 {
 		t.Errorf("%v:\n%s", dirs, &f.output)
 	}
 }
 
-// The option says what the seed is, before the environment, where it has to be a number.
-func TestWhereTheSeedIsFrom(t *testing.T) {
+// The Seed option overrides the environment variable, which must be numeric.
+func TestSeedPrecedence(t *testing.T) {
 	t.Setenv(seedEnvVar, "42")
 	if o, err := resolveOptions([]Option{Seed(7)}); err != nil || o.seed != 7 {
 		t.Errorf("%d: %v", o.seed, err)
 	}
 	t.Setenv(seedEnvVar, "many")
 	if _, err := resolveOptions(nil); err == nil {
-		t.Error("a word is taken for a seed")
+		t.Error("non-numeric seed was accepted")
 	}
 }
 
-func TestTheCommandThatRepeats(t *testing.T) {
+func TestRerunCommand(t *testing.T) {
 	for want, r := range map[string]testRun{
 		`TROUPETEST_SEED=1 go test -count=1 -artifacts -race -run '^TestA$/^it\x27s_2\.8$' a/b`: {test: "TestA/it's_2.8", flags: []string{"-race"}},
 		`TROUPETEST_SEED=1 go test -count=1 -artifacts -run '^$' -bench '^BenchmarkA$' a/b`:     {test: "BenchmarkA"},

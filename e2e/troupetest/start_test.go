@@ -10,46 +10,47 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// round is a part of a benchmark, at whose end is done what else is at the benchmark's.
-type round struct {
+// iterationTB collects cleanups so that they can run after each benchmark iteration.
+type iterationTB struct {
 	testing.TB
-	ends []func()
+	cleanups []func()
 }
 
-func (r *round) Cleanup(f func()) { r.ends = append(r.ends, f) }
+func (r *iterationTB) Cleanup(f func()) { r.cleanups = append(r.cleanups, f) }
 
-func (r *round) end() {
-	for _, f := range slices.Backward(r.ends) {
+func (r *iterationTB) runCleanups() {
+	for _, f := range slices.Backward(r.cleanups) {
 		f()
 	}
 }
 
-// How long a test waits for the first record that three brokers have acknowledged, from nothing on,
-// and for Close. The goals are 300 ms and 50 ms at the 95th percentile: task bench:troupetest.
+// BenchmarkFirstWrite measures the time from starting three brokers to the first acknowledged
+// record, and the duration of Close. The p95 targets are 300 ms and 50 ms. Run it with task
+// bench:troupetest.
 func BenchmarkFirstWrite(b *testing.B) {
 	var writes, closes []time.Duration
 	for b.Loop() {
-		r, from := &round{TB: b}, time.Now()
+		r, start := &iterationTB{TB: b}, time.Now()
 		c := troupetest.Start(r, troupetest.Nodes(3), troupetest.Topic("t", 1))
 		if err := c.Client().ProduceSync(b.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
 			b.Fatal(err)
 		}
-		writes, from = append(writes, time.Since(from)), time.Now()
+		writes, start = append(writes, time.Since(start)), time.Now()
 		c.Close()
-		closes = append(closes, time.Since(from))
-		r.end()
+		closes = append(closes, time.Since(start))
+		r.runCleanups()
 	}
-	for what, all := range map[string][]time.Duration{"write": writes, "close": closes} {
-		slices.Sort(all)
-		b.ReportMetric(all[len(all)/2].Seconds()*1000, what+"-p50-ms")
-		b.ReportMetric(all[len(all)*95/100].Seconds()*1000, what+"-p95-ms")
+	for phase, samples := range map[string][]time.Duration{"write": writes, "close": closes} {
+		slices.Sort(samples)
+		b.ReportMetric(samples[len(samples)/2].Seconds()*1000, phase+"-p50-ms")
+		b.ReportMetric(samples[len(samples)*95/100].Seconds()*1000, phase+"-p95-ms")
 	}
 }
 
-// The clocks of brokers that have started show the time.
-func TestClocksAreRight(t *testing.T) {
+// No startup clock lag remains when Start returns.
+func TestClocksMatchRealTimeAfterStart(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3))
 	if before, now, after := time.Now(), c.Now(), time.Now(); now.Before(before) || now.After(after) {
-		t.Errorf("it is %s, and the brokers believe %s", before, now)
+		t.Errorf("real time is %s, but broker time is %s", before, now)
 	}
 }

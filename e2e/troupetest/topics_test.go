@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A topic is asked for again if the time was up. That it is there is an error only at first.
-func TestInsist(t *testing.T) {
-	for _, one := range []struct {
-		answers []error
+// Creation is retried after a timeout. TOPIC_ALREADY_EXISTS is an error only on the first attempt.
+func TestCreateTopicWithRetry(t *testing.T) {
+	for _, tc := range []struct {
+		results []error
 		want    error
 	}{
 		{[]error{kerr.RequestTimedOut, kerr.RequestTimedOut, nil}, nil},
@@ -18,10 +18,10 @@ func TestInsist(t *testing.T) {
 		{[]error{kerr.RequestTimedOut, kerr.InvalidPartitions}, kerr.InvalidPartitions},
 		{[]error{kerr.TopicAlreadyExists}, kerr.TopicAlreadyExists},
 	} {
-		asked := 0
-		err := createTopicWithRetry(t.Context(), func() error { asked++; return one.answers[asked-1] })
-		if !errors.Is(err, one.want) || asked != len(one.answers) {
-			t.Errorf("%v: %v after %d, want %v", one.answers, err, asked, one.want)
+		attempts := 0
+		err := createTopicWithRetry(t.Context(), func() error { attempts++; return tc.results[attempts-1] })
+		if !errors.Is(err, tc.want) || attempts != len(tc.results) {
+			t.Errorf("%v: got %v after %d attempts, want %v", tc.results, err, attempts, tc.want)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// A client takes the brokers for those of the release, and writes and reads as it does there.
-func TestAsVersion(t *testing.T) {
+// A client detects the emulated Kafka release and can produce and consume.
+func TestKafkaVersion(t *testing.T) {
 	for _, version := range []string{"2.1", "2.8", "3.9", "4.0"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
@@ -18,13 +18,13 @@ func TestAsVersion(t *testing.T) {
 			client := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), fromStart)
 			produce(t, client, "t", 0, 10)
 			consume(t, client, 10)
-			all, err := kadm.NewClient(client).ApiVersions(within(t))
+			all, err := kadm.NewClient(client).ApiVersions(timeoutContext(t))
 			if err != nil {
 				t.Fatal(err)
 			}
 			broker := all[1]
 			if got := broker.VersionGuess(); got != "v"+version {
-				t.Errorf("it seems to be %s", got)
+				t.Errorf("client detected the wrong release: %s", got)
 			}
 		})
 	}

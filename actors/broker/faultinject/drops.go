@@ -5,75 +5,75 @@ import (
 	"sync"
 )
 
-// errDropped is why a connection ends whose request, or the answer to it, was dropped.
-var errDropped = errors.New("a test has dropped it")
+// errDropped is the reason for closing a connection whose request or response was dropped.
+var errDropped = errors.New("dropped by fault injection")
 
-// Drops are requests to come that clients hear nothing of: the connection ends in place of the
-// answer, as when the network fails. The zero value has none.
+// Drops schedules requests and responses to drop. The server closes the connection instead of
+// responding, which simulates a network failure. The zero value drops nothing.
 type Drops struct {
-	mu   sync.Mutex
-	next map[int16]*counts // by API key
+	mu      sync.Mutex
+	pending map[int16]*dropCounts // by API key
 }
 
-// counts are how many of a key are still to be dropped.
-type counts struct{ requests, answers int }
+// dropCounts holds the remaining drops for one API key.
+type dropCounts struct{ requests, responses int }
 
-// Requests has the next n requests of an API key dropped, before anything is done about them.
-func (d *Drops) Requests(key int16, n int) { d.add(key, counts{requests: n}) }
+// DropRequests drops the next n requests with the API key before they execute.
+func (d *Drops) DropRequests(key int16, n int) { d.add(key, dropCounts{requests: n}) }
 
-// Answers has the next n requests of an API key carried out, and their answers dropped: the client
-// cannot know which of the two it was.
-func (d *Drops) Answers(key int16, n int) { d.add(key, counts{answers: n}) }
+// DropResponses executes the next n requests with the API key and drops their responses. The client
+// cannot distinguish this from a dropped request.
+func (d *Drops) DropResponses(key int16, n int) { d.add(key, dropCounts{responses: n}) }
 
-func (d *Drops) add(key int16, more counts) {
+func (d *Drops) add(key int16, delta dropCounts) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.next == nil {
-		d.next = make(map[int16]*counts)
+	if d.pending == nil {
+		d.pending = make(map[int16]*dropCounts)
 	}
-	if d.next[key] == nil {
-		d.next[key] = &counts{}
+	if d.pending[key] == nil {
+		d.pending[key] = &dropCounts{}
 	}
-	d.next[key].requests += more.requests
-	d.next[key].answers += more.answers
+	d.pending[key].requests += delta.requests
+	d.pending[key].responses += delta.responses
 }
 
-// lost is what of a request is dropped.
-type lost uint8
+// dropAction specifies whether to drop a request, its response or neither.
+type dropAction uint8
 
 const (
-	nothing lost = iota
-	request
-	answer
+	dropNone dropAction = iota
+	dropRequest
+	dropResponse
 )
 
-// take takes the next one of a key: what of it is dropped. d may be nil.
-func (d *Drops) take(key int16) lost {
+// nextAction consumes and returns the next scheduled drop for the API key. d may be nil.
+func (d *Drops) nextAction(key int16) dropAction {
 	if d == nil {
-		return nothing
+		return dropNone
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c := d.next[key]
+	c := d.pending[key]
 	switch {
 	case c == nil:
-		return nothing
+		return dropNone
 	case c.requests > 0:
 		c.requests--
-		return request
-	case c.answers > 0:
-		c.answers--
-		return answer
+		return dropRequest
+	case c.responses > 0:
+		c.responses--
+		return dropResponse
 	}
-	return nothing
+	return dropNone
 }
 
-// Left is how many requests and answers of an API key are still to be dropped.
-func (d *Drops) Left(key int16) int {
+// Remaining returns the number of drops still scheduled for the API key.
+func (d *Drops) Remaining(key int16) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if c := d.next[key]; c != nil {
-		return c.requests + c.answers
+	if c := d.pending[key]; c != nil {
+		return c.requests + c.responses
 	}
 	return 0
 }

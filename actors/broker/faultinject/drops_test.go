@@ -4,17 +4,17 @@ import "testing"
 
 func TestDrops(t *testing.T) {
 	var d Drops
-	d.Answers(1, 1)
-	d.Requests(1, 2)
-	if n := d.Left(1); n != 3 {
-		t.Errorf("%d are left", n)
+	d.DropResponses(1, 1)
+	d.DropRequests(1, 2)
+	if n := d.Remaining(1); n != 3 {
+		t.Errorf("Remaining() = %d, want 3", n)
 	}
-	for i, want := range []lost{request, request, answer, nothing} {
-		if got := d.take(1); got != want {
-			t.Errorf("number %d: %v, want %v", i, got, want)
+	for i, want := range []dropAction{dropRequest, dropRequest, dropResponse, dropNone} {
+		if got := d.nextAction(1); got != want {
+			t.Errorf("action %d: got %v, want %v", i, got, want)
 		}
 	}
-	if (*Drops)(nil).take(1) != nothing || d.take(2) != nothing {
-		t.Error("something is dropped that nobody wanted to be")
+	if (*Drops)(nil).nextAction(1) != dropNone || d.nextAction(2) != dropNone {
+		t.Error("got an unscheduled drop")
 	}
 }

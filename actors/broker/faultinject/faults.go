@@ -1,6 +1,6 @@
-// Package faultinject does to a running node what a test wants done: its clients' requests are dropped
-// or answered late, its disk is full, its links are cut, and it passes for an older broker. A node
-// that is started without it knows nothing of it.
+// Package faultinject injects faults into a running node: dropped requests, delayed responses, a
+// full disk, power loss and network partitions. It can also emulate an older Kafka release. It
+// wraps the node's environment, so other nodes are unaffected.
 package faultinject
 
 import (
@@ -13,41 +13,40 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
-// Faults are those of one node, through all its lives. The zero value has none. All methods are
-// safe for any goroutine.
+// Faults holds one node's injected faults, which persist across restarts. The zero value injects
+// none. Its methods are safe for concurrent use.
 type Faults struct {
-	// Dropped are requests that are to be dropped; several nodes may have them in common. Set before
-	// World is called; nil: none ever are.
-	Dropped *Drops
-	// Spared is the client id of those whose requests have no faults; empty: nobody's.
-	Spared string
-	// Release is the release of Kafka that the node says it is; nil: none.
+	// Drops schedules dropped requests and responses. It may be nil or shared between nodes, and
+	// must be set before calling WrapEnv.
+	Drops *Drops
+	// ExemptClientID, if not empty, identifies clients whose requests are never dropped or delayed.
+	ExemptClientID string
+	// Release, if not nil, is the Kafka release whose API versions the node advertises.
 	Release *Release
 
-	slow  atomic.Int64
-	full  atomic.Bool
-	off   atomic.Bool  // the disk has no power
-	looks atomic.Int64 // at the disk, ever
-	cuts  cuts
+	responseDelay atomic.Int64
+	diskFull      atomic.Bool
+	powerOff      atomic.Bool  // disk writes fail
+	diskChecks    atomic.Int64 // total DiskSpace calls
+	blocklist     peerBlocklist
 }
 
-// World is a world whose nodes have the faults.
-func (f *Faults) World(w node.Env) node.Env {
-	inside := w
-	inside.Server = func(o server.Options) (node.Server, error) {
+// WrapEnv returns a copy of w whose server, store and transport apply the faults.
+func (f *Faults) WrapEnv(w node.Env) node.Env {
+	wrapped := w
+	wrapped.Server = func(o server.Options) (node.Server, error) {
 		o.Handler = faultHandler{o.Handler, f}
 		return w.Server(o)
 	}
-	inside.Store = f.store(w.Store)
-	inside.Transport = f.cuts.around(w.Transport)
-	return inside
+	wrapped.Store = f.wrapStore(w.Store)
+	wrapped.Transport = f.blocklist.wrapTransport(w.Transport)
+	return wrapped
 }
 
-// Slow has clients get every answer so much later than it is there, as over a long or a bad line. 0
-// ends that.
-func (f *Faults) Slow(d time.Duration) { f.slow.Store(int64(d)) }
+// SetResponseDelay adds latency d to every client response. Zero removes the delay.
+func (f *Faults) SetResponseDelay(d time.Duration) { f.responseDelay.Store(int64(d)) }
 
-// handler handles requests, with faults.
+// faultHandler wraps a Kafka request handler with fault injection.
 type faultHandler struct {
 	server.Handler
 	faults *Faults
@@ -55,14 +54,14 @@ type faultHandler struct {
 
 // Handle implements server.Handler.
 func (h faultHandler) Handle(r *server.Request, p *server.Pending) {
-	if f := h.faults; f.Spared == "" || r.ClientID != f.Spared {
-		lost := f.Dropped.take(r.Body.Key())
-		if lost == request {
+	if f := h.faults; f.ExemptClientID == "" || r.ClientID != f.ExemptClientID {
+		action := f.Drops.nextAction(r.Body.Key())
+		if action == dropRequest {
 			p.Refuse(errDropped)
 			return
 		}
-		i := server.Impairment{Delay: time.Duration(f.slow.Load())}
-		if lost == answer {
+		i := server.Impairment{Delay: time.Duration(f.responseDelay.Load())}
+		if action == dropResponse {
 			i.Lost = errDropped
 		}
 		if i != (server.Impairment{}) {
@@ -70,7 +69,7 @@ func (h faultHandler) Handle(r *server.Request, p *server.Pending) {
 		}
 	}
 	if h.faults.Release != nil && r.Body.Key() == int16(kmsg.ApiVersions) {
-		h.tell(r, p)
+		h.handleAPIVersions(r, p)
 		return
 	}
 	h.Handler.Handle(r, p)

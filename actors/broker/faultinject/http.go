@@ -12,14 +12,14 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Handler has the faults set over HTTP, by POST: /slow?by=300ms, /disk?full=true,
-// /drop?api=Produce&next=1&what=answer and /cut?from=2&from=3. Who may ask is for whoever serves it
-// to say.
+// Handler returns POST endpoints that set faults: /slow?by=300ms, /disk?full=true,
+// /drop?api=Produce&next=1&what=answer and /cut?from=2&from=3. The caller is responsible for
+// authorization.
 func (f *Faults) Handler() http.Handler {
 	m := http.NewServeMux()
-	for path, do := range map[string]func(*http.Request) error{"/slow": f.slowed, "/disk": f.filled, "/drop": f.dropped, "/cut": f.cut} {
+	for path, handle := range map[string]func(*http.Request) error{"/slow": f.handleDelay, "/disk": f.handleDiskFull, "/drop": f.handleDrop, "/cut": f.handleBlockPeers} {
 		m.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
-			if err := do(r); err != nil {
+			if err := handle(r); err != nil {
 				http.Error(w, err.Error(), http.StatusBadRequest)
 				return
 			}
@@ -29,70 +29,70 @@ func (f *Faults) Handler() http.Handler {
 	return m
 }
 
-func (f *Faults) slowed(r *http.Request) error {
-	by, err := time.ParseDuration(r.FormValue("by"))
-	if err != nil || by < 0 {
-		return fmt.Errorf("by is how much later answers are sent, such as 300ms, and not %q", r.FormValue("by"))
+func (f *Faults) handleDelay(r *http.Request) error {
+	delay, err := time.ParseDuration(r.FormValue("by"))
+	if err != nil || delay < 0 {
+		return fmt.Errorf("invalid delay %q: must be a non-negative duration such as 300ms", r.FormValue("by"))
 	}
-	f.Slow(by)
+	f.SetResponseDelay(delay)
 	return nil
 }
 
-func (f *Faults) filled(r *http.Request) error {
+func (f *Faults) handleDiskFull(r *http.Request) error {
 	full, err := strconv.ParseBool(r.FormValue("full"))
 	if err != nil {
-		return fmt.Errorf("full is true or false, and not %q", r.FormValue("full"))
+		return fmt.Errorf("invalid parameter full=%q: must be true or false", r.FormValue("full"))
 	}
-	f.Fill(full)
-	f.noticed(r.Context())
+	f.SetDiskFull(full)
+	f.waitForDiskCheck(r.Context())
 	return nil
 }
 
-func (f *Faults) dropped(r *http.Request) error {
-	key, ok := keyOf(r.FormValue("api"))
+func (f *Faults) handleDrop(r *http.Request) error {
+	key, ok := apiKeyByName(r.FormValue("api"))
 	if !ok {
-		return fmt.Errorf("api is one of Kafka's by its name, such as Produce, and not %q", r.FormValue("api"))
+		return fmt.Errorf("unknown Kafka API %q: use a name such as Produce", r.FormValue("api"))
 	}
 	next, err := strconv.Atoi(r.FormValue("next"))
 	if err != nil || next < 1 {
-		return fmt.Errorf("next is how many are dropped, one at least, and not %q", r.FormValue("next"))
+		return fmt.Errorf("invalid drop count %q: must be at least 1", r.FormValue("next"))
 	}
-	switch what := r.FormValue("what"); what {
+	switch target := r.FormValue("what"); target {
 	case "", "request":
-		f.Dropped.Requests(key, next)
+		f.Drops.DropRequests(key, next)
 	case "answer":
-		f.Dropped.Answers(key, next)
+		f.Drops.DropResponses(key, next)
 	default:
-		return fmt.Errorf("what is dropped is the request or the answer, and not %q", what)
+		return fmt.Errorf("invalid drop target %q: must be \"request\" or \"answer\"", target)
 	}
 	return nil
 }
 
-func (f *Faults) cut(r *http.Request) error {
+func (f *Faults) handleBlockPeers(r *http.Request) error {
 	if err := r.ParseForm(); err != nil {
 		return err
 	}
-	peers, err := ParseNodes(r.Form["from"])
+	peers, err := ParseNodeIDs(r.Form["from"])
 	if err == nil {
-		f.CutFrom(peers...)
+		f.SetBlockedPeers(peers...)
 	}
 	return err
 }
 
-// ParseNodes reads the ids of nodes.
-func ParseNodes(all []string) (ids []metadata.NodeID, err error) {
+// ParseNodeIDs parses decimal node IDs.
+func ParseNodeIDs(all []string) (ids []metadata.NodeID, err error) {
 	for _, text := range all {
 		id, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
-			return nil, fmt.Errorf("a node is named by its id, and not %q", text)
+			return nil, fmt.Errorf("invalid node ID %q: must be a non-negative integer", text)
 		}
 		ids = append(ids, metadata.NodeID(id))
 	}
 	return ids, nil
 }
 
-// keyOf finds an API by its name.
-func keyOf(name string) (int16, bool) {
+// apiKeyByName returns the key of the named Kafka API, ignoring case.
+func apiKeyByName(name string) (int16, bool) {
 	for key := range int16(kmsg.MaxKey + 1) {
 		if strings.EqualFold(kmsg.NameForKey(key), name) {
 			return key, true

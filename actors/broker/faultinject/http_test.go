@@ -14,12 +14,12 @@ import (
 )
 
 func TestHandler(t *testing.T) {
-	f := &Faults{Dropped: &Drops{}}
-	ctx, node := context.WithCancel(t.Context())
-	defer node()
-	go func() { // looks at its disk
+	f := &Faults{Drops: &Drops{}}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go func() { // simulates the node's disk monitor
 		for ctx.Err() == nil {
-			f.room(storage.DiskSpace{})
+			f.reportedDiskSpace(storage.DiskSpace{})
 			runtime.Gosched()
 		}
 	}()
@@ -35,10 +35,10 @@ func TestHandler(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d", path, w.Code, w.Body, want)
 		}
 	}
-	if time.Duration(f.slow.Load()) != 300*time.Millisecond || !f.full.Load() || f.Dropped.Left(int16(kmsg.Produce)) != 3 {
-		t.Errorf("%v, %v and %d to be dropped", f.slow.Load(), f.full.Load(), f.Dropped.Left(int16(kmsg.Produce)))
+	if time.Duration(f.responseDelay.Load()) != 300*time.Millisecond || !f.diskFull.Load() || f.Drops.Remaining(int16(kmsg.Produce)) != 3 {
+		t.Errorf("got delay %v, disk full %v and %d drops, want 300ms, true and 3", f.responseDelay.Load(), f.diskFull.Load(), f.Drops.Remaining(int16(kmsg.Produce)))
 	}
-	if cut := f.cuts.all(); len(cut) != 2 || !f.cuts.has(3) {
-		t.Errorf("it is cut from %v", cut)
+	if blocked := f.blocklist.blockedPeers(); len(blocked) != 2 || !f.blocklist.isBlocked(3) {
+		t.Errorf("got blocked peers %v, want [2 3]", blocked)
 	}
 }

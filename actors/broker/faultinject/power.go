@@ -6,40 +6,39 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// errPower is what a disk without power says to whoever writes.
-var errPower = errors.New("faults: the disk has no power")
+// errPowerLoss is returned by writes during a simulated power loss.
+var errPowerLoss = errors.New("faultinject: simulated disk power loss")
 
-// Unpower takes the power of a node's disk: from now on nothing that the node writes gets there,
-// and the node breaks over it. What was written before is durable, which is what the store promised
-// when it said so. false gives the power back, for the node's next life. A store in memory has the
-// same by itself: see memory.Store.
-func (f *Faults) Unpower(off bool) { f.off.Store(off) }
+// SetPowerOff sets whether all disk writes fail, which is fatal to the node. Completed writes
+// remain durable. Pass false before restarting the node. It does not affect memory.Store, which has
+// its own fault injection.
+func (f *Faults) SetPowerOff(off bool) { f.powerOff.Store(off) }
 
-// write writes if there is power.
-func (s onDisk) write(f func() error) error {
-	if s.faults.off.Load() {
-		return errPower
+// writeIfPowered calls f, or returns errPowerLoss if the power is off.
+func (s faultyDiskStore) writeIfPowered(f func() error) error {
+	if s.faults.powerOff.Load() {
+		return errPowerLoss
 	}
 	return f()
 }
 
 // Write implements storage.Store.
-func (s onDisk) Write(all []storage.Append) error {
-	return s.write(func() error { return s.Store.Write(all) })
+func (s faultyDiskStore) Write(all []storage.Append) error {
+	return s.writeIfPowered(func() error { return s.Store.Write(all) })
 }
 
 // WriteNode implements storage.Store.
-func (s onDisk) WriteNode(n storage.Node) error {
-	return s.write(func() error { return s.Store.WriteNode(n) })
+func (s faultyDiskStore) WriteNode(n storage.Node) error {
+	return s.writeIfPowered(func() error { return s.Store.WriteNode(n) })
 }
 
 // SetMaxCreatedReplica implements storage.Store.
-func (s onDisk) SetMaxCreatedReplica(r storage.ReplicaID) error {
-	return s.write(func() error { return s.Store.SetMaxCreatedReplica(r) })
+func (s faultyDiskStore) SetMaxCreatedReplica(r storage.ReplicaID) error {
+	return s.writeIfPowered(func() error { return s.Store.SetMaxCreatedReplica(r) })
 }
 
 // Reclaim implements storage.Tidier.
-func (s onDisk) Reclaim() (more bool, err error) {
-	err = s.write(func() (err error) { more, err = s.Store.Reclaim(); return err })
+func (s faultyDiskStore) Reclaim() (more bool, err error) {
+	err = s.writeIfPowered(func() (err error) { more, err = s.Store.Reclaim(); return err })
 	return more, err
 }

@@ -21,12 +21,12 @@ type frame struct {
 	Titled titled
 }
 
-// titled has a method by the name of a field of what it embeds.
+// titled has a method that shadows an embedded field.
 type titled struct{ row }
 
 func (*titled) Name() string { return "another" }
 
-func TestFaultsAreFoundOnEveryBranch(t *testing.T) {
+func TestCheckFindsErrorsInEveryBranch(t *testing.T) {
 	functions := template.FuncMap{"upper": strings.ToUpper, "first": func(all []*row) *row { return all[0] }}
 	for text, want := range map[string]string{
 		`{{range $i, $r := .Rows}}{{$i}}{{upper $r.Name}}{{.Name | upper}}{{$.Body.At}}{{else}}{{len .Rows}}{{end}}`: "",
@@ -44,21 +44,21 @@ func TestFaultsAreFoundOnEveryBranch(t *testing.T) {
 		`{{define "x"}}{{$.Name}}{{end}}{{template "x" .}}`:    "frame has no field Name",
 		`{{if and .Rows (eq (first .Rows).Names "")}}{{end}}`:  "has no field Names",
 		`{{upper}}`:              "takes 1 arguments",
-		`{{.Body.Name 1}}`:       "is no function",
-		`{{range .Body}}{{end}}`: "is no slice",
+		`{{.Body.Name 1}}`:       "is not a function",
+		`{{range .Body}}{{end}}`: "is not a slice",
 		`{{if false}}{{template "missing" .}}{{end}}`: "no template",
 
 		`{{if and (ge .Share 0.0) (eq (len .Rows) 1 2) (not .Err)}}{{or .Body.Name 0}}{{end}}`: "",
 
 		`{{.Titled.Name}}`: "has a method Name",
 		`{{.Err.Name}}`:    "error has no field Name",
-		`{{define "x"}}{{.Name}}{{end}}{{template "x"}}`: "nothing has no field Name",
-		`{{with or .Body .Body.At}}{{.Name}}{{end}}`:     "either has no field Name",
+		`{{define "x"}}{{.Name}}{{end}}{{template "x"}}`: "noValue has no field Name",
+		`{{with or .Body .Body.At}}{{.Name}}{{end}}`:     "ambiguousType has no field Name",
 		`{{$r := .Body}}{{if .Err}}{{$r = .}}{{end}}`:    "$r is *templatetest.row, not",
 		`{{upper 1}}`:                   "upper takes string, not int",
-		`{{if ge .Share 0}}{{end}}`:     "ge is not known to take [float64 int]",
-		`{{if eq .Body.Name 0}}{{end}}`: "eq is not known to take [string int]",
-		`{{len .Share}}`:                "len is not known to take",
+		`{{if ge .Share 0}}{{end}}`:     "ge does not accept [float64 int]",
+		`{{if eq .Body.Name 0}}{{end}}`: "eq does not accept [string int]",
+		`{{len .Share}}`:                "len does not accept",
 	} {
 		page := Page{template.Must(template.New("page").Funcs(functions).Parse(text)), functions, reflect.TypeFor[frame](), reflect.TypeFor[*row]()}
 		if err := page.Check(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {

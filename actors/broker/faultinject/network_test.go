@@ -1,0 +1,110 @@
+package faultinject
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// recordingTransport is an always-connected transport that records sends and receiver
+// notifications.
+type recordingTransport struct {
+	transport.Links
+	receiver transport.Receiver
+	got      []string
+}
+
+func (w *recordingTransport) recordEvent(args ...any) { w.got = append(w.got, fmt.Sprint(args...)) }
+
+func (w *recordingTransport) Start(r transport.Receiver) error           { w.receiver = r; return nil }
+func (w *recordingTransport) SetPeer(metadata.NodeID, transport.Address) {}
+func (w *recordingTransport) Up(metadata.NodeID) bool                    { return true }
+func (w *recordingTransport) Send(metadata.NodeID, transport.Raft)       { w.recordEvent("send") }
+func (w *recordingTransport) SendAll(metadata.NodeID, []transport.Raft)  { w.recordEvent("heartbeats") }
+func (w *recordingTransport) Tell(metadata.NodeID, string, []byte)       { w.recordEvent("notify") }
+func (w *recordingTransport) RequestChunks(metadata.NodeID, *raft.ChunkRequest) {
+	w.recordEvent("request")
+}
+func (w *recordingTransport) SendChunk(metadata.NodeID, *raft.Chunk) bool {
+	w.recordEvent("chunk")
+	return true
+}
+
+func (w *recordingTransport) Read() []transport.PeerReading {
+	return []transport.PeerReading{{Peer: 2, Up: true}, {Peer: 3, Up: true}}
+}
+
+func (w *recordingTransport) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
+	w.recordEvent("call")
+	return nil, nil
+}
+
+func (w *recordingTransport) AskAt(context.Context, string, string, []byte) ([]byte, error) {
+	w.recordEvent("call address")
+	return nil, nil
+}
+
+type recordingReceiver struct {
+	transport.Receiver
+	recorder *recordingTransport
+}
+
+func (h recordingReceiver) Linked(peer metadata.NodeID, up bool) { h.recorder.recordEvent(peer, up) }
+func (h recordingReceiver) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
+	h.recorder.recordEvent("dropped")
+}
+
+// Blocking a peer drops all traffic to it and notifies the node. Other peers are unaffected.
+func TestSetBlockedPeers(t *testing.T) {
+	f, w := &Faults{}, &recordingTransport{}
+	wrapped, err := f.WrapEnv(node.Env{Transport: func(transport.Options) (transport.Links, error) { return w, nil }}).Transport(transport.Options{})
+	if err == nil {
+		err = wrapped.Start(recordingReceiver{recorder: w})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect := func(want ...string) {
+		t.Helper()
+		if !slices.Equal(w.got, want) {
+			t.Errorf("got %q, want %q", w.got, want)
+		}
+		w.got = nil
+	}
+	sendAllKinds := func(to metadata.NodeID, up bool) {
+		t.Helper()
+		wrapped.SetPeer(to, transport.Address{Control: fmt.Sprint(to)})
+		wrapped.Send(to, transport.Raft{})
+		wrapped.SendAll(to, []transport.Raft{{}})
+		wrapped.Tell(to, "", nil)
+		wrapped.RequestChunks(to, nil)
+		_, callErr := wrapped.Call(t.Context(), to, "", nil)
+		_, addrCallErr := wrapped.AskAt(t.Context(), fmt.Sprint(to), "", nil)
+		if results := []bool{wrapped.Up(to), wrapped.Read()[to-2].Up, wrapped.SendChunk(to, nil), callErr == nil, addrCallErr == nil}; slices.Contains(results, !up) {
+			t.Errorf("node %d: %v, want all %v", to, results, up)
+		}
+	}
+	all := []string{"send", "heartbeats", "notify", "request", "call", "call address", "chunk"}
+
+	f.SetBlockedPeers(2)
+	w.receiver.Linked(2, true) // the underlying transport reconnected
+	w.receiver.Linked(3, true)
+	expect("2 false", "3 true")
+	sendAllKinds(2, false)
+	expect("dropped", "dropped")
+	sendAllKinds(3, true)
+	expect(all...)
+	f.SetBlockedPeers(2, 3)
+	expect("3 false")
+	f.SetBlockedPeers()
+	expect("2 true", "3 true")
+	sendAllKinds(2, true)
+	expect(all...)
+}
