@@ -122,7 +122,7 @@ func (r *rejoin) said() (f findings) {
 		aside:    strings.Count(string(log), "it was set aside"),
 		replaced: strings.Count(string(log), "cannot be proved whole"),
 		met:      strings.Count(string(log), "a replica is quarantined"),
-		mended:   strings.Count(string(log), "damage in the store was mended"),
+		mended:   strings.Count(string(log), "repaired corrupt store metadata"),
 	}
 }
 

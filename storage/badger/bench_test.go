@@ -51,9 +51,9 @@ func newStoreWriter(b *testing.B, dir string, size int, advise Advise, prefill b
 	if !prefill {
 		s.prefill = files.NewPrefiller(&files.Advisor{})
 	}
-	logs := make([]*retained, benchReplicas)
+	logs := make([]*logGenerator, benchReplicas)
 	for i := range logs {
-		logs[i] = newRetained(storage.ReplicaID(i+1), 1<<40, min(size, benchEntry))
+		logs[i] = newLogGenerator(storage.ReplicaID(i+1), 1<<40, min(size, benchEntry))
 		fillRandom(logs[i].data, uint64(i))
 	}
 	n := 0
@@ -61,10 +61,10 @@ func newStoreWriter(b *testing.B, dir string, size int, advise Advise, prefill b
 		var group []storage.Append
 		for left := max(1, size/benchEntry); left > 0; n++ {
 			k := max(1, size/benchEntry/benchReplicas)
-			group = append(group, logs[n%benchReplicas].next(k))
+			group = append(group, logs[n%benchReplicas].nextAppend(k))
 			left -= k
 		}
-		written(b, s, group...)
+		mustWrite(b, s, group...)
 	}
 }
 

@@ -17,15 +17,15 @@ import (
 
 // writeSmallEntries interleaves 1,000 entries of 4 KiB for each of two replicas, then fills the
 // value log file. It returns the first log and the file path.
-func writeSmallEntries(t testing.TB, s *Store) (*retained, string) {
-	l, other := newRetained(1, 1<<40, 4<<10), newRetained(2, 1<<40, 4<<10)
+func writeSmallEntries(t testing.TB, s *Store) (*logGenerator, string) {
+	l, other := newLogGenerator(1, 1<<40, 4<<10), newLogGenerator(2, 1<<40, 4<<10)
 	fillRandom(l.data, 1)
 	for range 100 {
-		written(t, s, l.next(10), other.next(10))
+		mustWrite(t, s, l.nextAppend(10), other.nextAppend(10))
 	}
-	first, rest := files.Newest(s.options.Dir, "*.vlog"), newRetained(3, 1<<40, 1<<20)
+	first, rest := files.Newest(s.options.Dir, "*.vlog"), newLogGenerator(3, 1<<40, 1<<20)
 	for files.Newest(s.options.Dir, "*.vlog") == first {
-		written(t, s, rest.next(4))
+		mustWrite(t, s, rest.nextAppend(4))
 	}
 	return l, first
 }
@@ -72,8 +72,8 @@ func cachedPagesInRange(t *testing.T, path string, offset int64, bytes int) (n i
 // A major page fault blocks a Go scheduler P and its goroutines, so entries must be resident before
 // they are read through a memory map.
 func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
-	s := opened(t, t.TempDir())
-	defer closed(t, s)
+	s := mustOpen(t, t.TempDir())
+	defer mustClose(t, s)
 	l, path := writeSmallEntries(t, s)
 	files.EmptyMaps(s.db)
 	if err := evictFile(path); err != nil {
@@ -94,7 +94,7 @@ func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
 	if n := cachedPages(t, path); err != nil || n < 1000 {
 		t.Errorf("%d pages resident before the read, want at least 1000: %v", n, err)
 	}
-	if entries, err := s.Entries(1, 11, 1011, 1<<30); err != nil || len(entries) != 1000 || !same(entries, l.data) {
+	if entries, err := s.Entries(1, 11, 1011, 1<<30); err != nil || len(entries) != 1000 || !allHaveData(entries, l.data) {
 		t.Errorf("%d entries, %v", len(entries), err)
 	}
 }
@@ -103,20 +103,20 @@ func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
 // read most of the store.
 func TestOpenReadsOnlyLogTails(t *testing.T) {
 	dir := t.TempDir()
-	s := opened(t, dir)
-	first, between := files.Newest(dir, "*.vlog"), newRetained(1, 1<<40, 120<<10)
+	s := mustOpen(t, dir)
+	first, between := files.Newest(dir, "*.vlog"), newLogGenerator(1, 1<<40, 120<<10)
 	for r := range storage.ReplicaID(140) {
-		written(t, s, newRetained(r+2, 1<<40, 2<<10).next(1), between.next(1))
+		mustWrite(t, s, newLogGenerator(r+2, 1<<40, 2<<10).nextAppend(1), between.nextAppend(1))
 	}
-	for rest := newRetained(1000, 1<<40, 1<<20); files.Newest(dir, "*.vlog") == first; {
-		written(t, s, rest.next(4))
+	for rest := newLogGenerator(1000, 1<<40, 1<<20); files.Newest(dir, "*.vlog") == first; {
+		mustWrite(t, s, rest.nextAppend(4))
 	}
-	closed(t, s)
+	mustClose(t, s)
 	if err := evictFile(first); err != nil {
 		t.Fatal(err)
 	}
-	s = opened(t, dir)
-	defer closed(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
 	if n := cachedPages(t, first); len(s.SuspectReplicas()) > 0 || n > 3000 {
 		t.Errorf("read %d of 4096 pages, but the tails occupy about 300; suspect replicas: %v", n, s.SuspectReplicas())
 	}
@@ -146,15 +146,15 @@ func cachedFraction(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) 
 // All but the newest follower entries are evicted. Leader entries in the same transactions remain
 // cached, and all entries remain readable.
 func TestColdEntriesEvictedFromPageCache(t *testing.T) {
-	s := opened(t, t.TempDir())
-	defer closed(t, s)
+	s := mustOpen(t, t.TempDir())
+	defer mustClose(t, s)
 	const size, each = 100_001, 3
-	leader, follower, other := newRetained(1, 1<<40, size), newRetained(2, 1<<40, size), newRetained(4, 1<<40, size)
+	leader, follower, other := newLogGenerator(1, 1<<40, size), newLogGenerator(2, 1<<40, size), newLogGenerator(4, 1<<40, size)
 	fillRandom(leader.data, 1)
 	fillRandom(follower.data, 2)
 	const early, writes = 20, 20 + files.ColdBytes/(2*each*size) + 5
 	for range writes {
-		written(t, s, follower.next(each), leader.next(each), other.next(each))
+		mustWrite(t, s, follower.nextAppend(each), leader.nextAppend(each), other.nextAppend(each))
 	}
 	if fraction := cachedFraction(t, s, 2, 11, 11+early*each); fraction > 0.1 {
 		t.Errorf("%.2f of a follower's old entries are cached", fraction)
@@ -165,8 +165,8 @@ func TestColdEntriesEvictedFromPageCache(t *testing.T) {
 	if fraction := cachedFraction(t, s, 2, 11+(writes-early)*each, 11+writes*each); fraction < 0.9 {
 		t.Errorf("only %.2f of a follower's newest entries are cached", fraction)
 	}
-	for _, l := range []*retained{leader, follower} {
-		if got, err := s.Entries(l.state.Replica, 11, 11+writes*each, 1<<30); err != nil || len(got) != writes*each || !same(got, l.data) {
+	for _, l := range []*logGenerator{leader, follower} {
+		if got, err := s.Entries(l.state.Replica, 11, 11+writes*each, 1<<30); err != nil || len(got) != writes*each || !allHaveData(got, l.data) {
 			t.Errorf("replica %d has %d entries, %v", l.state.Replica, len(got), err)
 		}
 	}

@@ -10,9 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestNoRoomWithoutDescriptors takes the descriptors away from a store that is open, and gives them
-// back.
-func TestNoRoomWithoutDescriptors(t *testing.T) {
+// The test lowers and then restores the file descriptor limit while the store is open.
+func TestDiskSpaceZeroWhileDescriptorsLow(t *testing.T) {
 	var log bytes.Buffer
 	o := testOptions(t, t.TempDir())
 	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
@@ -25,9 +24,9 @@ func TestNoRoomWithoutDescriptors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closed(t, s)
+	defer mustClose(t, s)
 	if r := s.DiskSpace(); r.Free == 0 || r.Total == 0 {
-		t.Fatalf("there is no room: %+v", r)
+		t.Fatalf("DiskSpace = %+v, want free space", r)
 	}
 	d, err := unix.Dup(0)
 	if err != nil {
@@ -41,16 +40,16 @@ func TestNoRoomWithoutDescriptors(t *testing.T) {
 	}
 	for range 2 {
 		if r := s.DiskSpace(); r.Free != 0 || r.Total == 0 {
-			t.Errorf("with five descriptors left there is room: %+v", r)
+			t.Errorf("DiskSpace with five descriptors left = %+v, want Free 0", r)
 		}
 	}
-	if n := strings.Count(log.String(), "run out of descriptors"); n != 1 {
-		t.Errorf("it was told %d times: %s", n, &log)
+	if n := strings.Count(log.String(), "file descriptors nearly exhausted"); n != 1 {
+		t.Errorf("error logged %d times, want 1: %s", n, &log)
 	}
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before); err != nil {
 		t.Fatal(err)
 	}
 	if r := s.DiskSpace(); r.Free == 0 {
-		t.Errorf("there is no room after there are descriptors again: %+v", r)
+		t.Errorf("DiskSpace after restoring the limit = %+v, want free space", r)
 	}
 }

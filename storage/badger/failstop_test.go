@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// TestSwallowedSyncError reports a failed sync the way Badger does, amid a write, and expects Fatal
-// and no success after it.
+// TestSwallowedSyncError logs a sync failure as Badger would. Fatal must be called and later
+// operations must fail.
 func TestSwallowedSyncError(t *testing.T) {
 	var fatal []error
 	o := testOptions(t, t.TempDir())
@@ -26,48 +26,47 @@ func TestSwallowedSyncError(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	l := newRetained(1, 100, 2000)
-	written(t, s, l.next(1))
+	l := newLogGenerator(1, 100, 2000)
+	mustWrite(t, s, l.nextAppend(1))
 	s.log.Infof("Error while curlf sync: %v\n", "only an information")
 	s.log.Errorf("Unable to read: Key: %v", "k")
 	if len(fatal) != 0 {
-		t.Fatalf("fatal for nothing: %v", fatal)
+		t.Fatalf("unexpected Fatal calls: %v", fatal)
 	}
 	s.log.Errorf("Error while curlf sync: %v\n", errors.New("input/output error"))
 	if len(fatal) != 1 || !strings.Contains(fatal[0].Error(), "input/output error") {
 		t.Fatalf("fatal: %v", fatal)
 	}
-	await(t, "what waits in Badger is not ended", s.db.IsClosed)
+	waitFor(t, "timed out waiting for Badger writers to be unblocked", s.db.IsClosed)
 	if _, err := s.Entries(1, 11, 12, 1); !errors.Is(err, fatal[0]) || errors.Is(err, storage.ErrCorrupt) {
-		t.Fatalf("a read after it: %v: a healthy replica would be replaced", err)
+		t.Fatalf("read after write failure = %v, want the write error, not ErrCorrupt", err)
 	}
-	if err := s.Write([]storage.Append{l.next(1)}); !errors.Is(err, fatal[0]) {
-		t.Fatalf("a write after it: %v, want %v", err, fatal[0])
+	if err := s.Write([]storage.Append{l.nextAppend(1)}); !errors.Is(err, fatal[0]) {
+		t.Fatalf("write after failure = %v, want %v", err, fatal[0])
 	}
 	if _, err := s.Reclaim(); err != nil && !errors.Is(err, fatal[0]) {
-		t.Fatalf("tidy: %v", err)
+		t.Fatalf("Reclaim: %v", err)
 	}
 	if err := s.WriteNode(storage.Node{}); !errors.Is(err, fatal[0]) {
-		t.Fatalf("the node record: %v", err)
+		t.Fatalf("WriteNode = %v, want the write error", err)
 	}
 }
 
-// await waits until something is so.
-func await(t *testing.T, otherwise string, so func() bool) {
+// waitFor polls cond and fails the test if it is still false after 20 seconds.
+func waitFor(t *testing.T, timeoutMessage string, cond func() bool) {
 	t.Helper()
 	deadline := time.After(20 * time.Second)
-	for poll := time.NewTicker(time.Millisecond); !so(); {
+	for poll := time.NewTicker(time.Millisecond); !cond(); {
 		select {
 		case <-deadline:
-			t.Fatal(otherwise)
+			t.Fatal(timeoutMessage)
 		case <-poll.C:
 		}
 	}
 }
 
-// TestAFailedWriteWhileAStoreIsOpened must not make what it holds look damaged: it would be set
-// aside.
-func TestAFailedWriteWhileAStoreIsOpened(t *testing.T) {
+// Reporting the failure as corruption would quarantine a healthy store.
+func TestWriteFailureDuringOpenIsNotCorruption(t *testing.T) {
 	o := testOptions(t, t.TempDir())
 	o.Fatal = func(error) {}
 	s, err := Open(o)
@@ -75,27 +74,27 @@ func TestAFailedWriteWhileAStoreIsOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	written(t, s, newRetained(1, 100, 2000).next(3))
-	s.log.loaded.Store(false) // as it is until Open is done
+	mustWrite(t, s, newLogGenerator(1, 100, 2000).nextAppend(3))
+	s.log.loaded.Store(false) // as during Open
 	s.log.Errorf("Error while curlf sync: %v\n", errors.New("input/output error"))
 	if err := s.load(); err != nil || len(s.SuspectReplicas()) > 0 {
 		t.Errorf("%v, suspect: %v", err, s.SuspectReplicas())
 	}
 	if err := s.loadAll(floorState{}); !errors.Is(err, s.log.err()) || errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("it is opened with %v", err)
+		t.Errorf("loadAll = %v, want the write error", err)
 	}
 }
 
-func TestOptionsSayAllThatIsWrong(t *testing.T) {
+func TestOptionsValidationReportsAllErrors(t *testing.T) {
 	_, err := Open(Options{MemTableBytes: 1 << 20, ValueLogBytes: 1 << 20})
 	for _, want := range []string{"Dir", "Fatal", "MemTableBytes", "ValueLogBytes"} {
 		if err == nil || !strings.Contains(err.Error(), "Options."+want) {
-			t.Errorf("%v does not speak of %s", err, want)
+			t.Errorf("error %v does not mention %s", err, want)
 		}
 	}
 }
 
-func TestSized(t *testing.T) {
+func TestSizedForMemory(t *testing.T) {
 	small, large := Options{}.SizedForMemory(256<<20), Options{ValueLogBytes: 64 << 20}.SizedForMemory(8<<30)
 	small.setDefaults()
 	if small.MemTableBytes != 8<<20 || small.ValueLogBytes != 128<<20 {
@@ -106,34 +105,32 @@ func TestSized(t *testing.T) {
 	}
 }
 
-// TestAListOfTablesThatCouldNotBeWritten reports it the way Badger does, as the warning of a
-// compaction.
-func TestAListOfTablesThatCouldNotBeWritten(t *testing.T) {
+// Badger logs a manifest write failure as a compaction warning.
+func TestManifestWriteFailureIsFatal(t *testing.T) {
 	fatal := 0
 	l := &failStopLogger{log: slog.New(slog.DiscardHandler), fatal: func(error) { fatal++ }}
 	l.Warningf("[Compactor: %d] LOG Compact FAILED with error: %+v: %+v", 1, errors.New("a checksum is wrong"), "{}")
 	if fatal > 0 || l.err() != nil {
-		t.Fatal("fatal for a compaction that is tried again")
+		t.Fatal("Fatal was called for a retryable compaction failure")
 	}
 	l.Warningf("[Compactor: %d] LOG Compact FAILED with error: %+v: %+v", 1, errors.New("sync /data/store/MANIFEST: input/output error"), "{}")
 	if fatal != 1 || l.err() == nil {
-		t.Fatal("not fatal")
+		t.Fatal("Fatal was not called")
 	}
 }
 
-// TestALogThatIsNotDeleted reports it the way Badger does.
-func TestALogThatIsNotDeleted(t *testing.T) {
+// The test logs the failure as Badger would.
+func TestMemtableDeleteFailureIsFatal(t *testing.T) {
 	fatal := 0
 	l := &failStopLogger{log: slog.New(slog.DiscardHandler), fatal: func(error) { fatal++ }}
 	l.Errorf("while deleting file: %s, err: %v", "/data/store/00002.mem", errors.New("input/output error"))
 	if fatal != 1 || l.err() == nil {
-		t.Fatal("not fatal")
+		t.Fatal("Fatal was not called")
 	}
 }
 
-// TestAStoreThatCannotWriteCloses closes one, in a process that lives on, that can write nothing of
-// what it holds in memory to a table.
-func TestAStoreThatCannotWriteCloses(t *testing.T) {
+// If Fatal returns, Close must complete even though the memtable cannot be flushed.
+func TestCloseReturnsAfterFlushFailure(t *testing.T) {
 	dir := t.TempDir()
 	o := testOptions(t, dir)
 	failed := make(chan error, 10)
@@ -142,40 +139,39 @@ func TestAStoreThatCannotWriteCloses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := newRetained(1, 1<<40, 100)
-	written(t, s, l.next(100))
+	l := newLogGenerator(1, 1<<40, 100)
+	mustWrite(t, s, l.nextAppend(100))
 	closing := make(chan error, 1)
 	withoutDescriptors(t, func() {
 		go func() { closing <- s.Close() }()
 		select {
 		case err := <-closing:
 			if err == nil {
-				t.Error("it was closed as if nothing had happened")
+				t.Error("Close succeeded, want an error")
 			}
 		case <-time.After(20 * time.Second):
-			t.Error("it is not closed")
+			t.Error("timed out waiting for Close")
 		}
 	})
 	if len(failed) == 0 {
-		t.Error("nothing failed")
+		t.Error("Fatal was not called")
 	}
-	s = opened(t, dir)
-	defer closed(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
 	if held := s.records[1].State; len(s.SuspectReplicas()) > 0 || held.Last != l.state.Last {
 		t.Errorf("the log ends at %v, want %v; suspect: %v", held.Last, l.state.Last, s.SuspectReplicas())
 	}
 }
 
-// TestAWriteThatWaitsForAFlushEnds has memtables queue up behind one that cannot be written to a
-// table, in a process that lives on: the write that waits for room must end, or the store could not
-// be closed. So must the next start, if it cannot write one either.
-func TestAWriteThatWaitsForAFlushEnds(t *testing.T) {
+// Memtables queue up after a failed flush. If Fatal returns, the stalled write must fail so that
+// the store can close. The next Open must also fail, not hang, if flushing still fails.
+func TestFlushFailureUnblocksWriter(t *testing.T) {
 	dir := t.TempDir()
 	o := testOptions(t, dir)
-	failed, told := make(chan error, 100), make(chan struct{})
+	failed, resume := make(chan error, 100), make(chan struct{})
 	o.Fatal = func(err error) {
 		failed <- err
-		<-told
+		<-resume
 	}
 	s, err := Open(o)
 	if err != nil {
@@ -188,13 +184,13 @@ func TestAWriteThatWaitsForAFlushEnds(t *testing.T) {
 	ended := make(chan error, 1)
 	failure := func() error {
 		select {
-		case <-told:
+		case <-resume:
 			return s.log.err()
 		default:
 			return nil
 		}
 	}
-	go func() { // with Badger itself: the store would not begin another write
+	go func() { // write to Badger directly, because the store rejects new writes
 		for n := uint64(1); ; n++ {
 			txn := s.db.NewTransactionAt(n, true)
 			if err := errors.Join(addPadding(txn, padReclaimKeys), txn.CommitAt(s.version+n, nil), failure()); err != nil {
@@ -212,25 +208,25 @@ func TestAWriteThatWaitsForAFlushEnds(t *testing.T) {
 		case <-poll.C:
 		}
 	}
-	close(told)
+	close(resume)
 	for range 2 {
 		select {
 		case err := <-ended:
 			t.Log(err)
 			go func() { ended <- s.Close() }()
 		case <-time.After(20 * time.Second):
-			t.Fatal("the write, or the store, waits for ever")
+			t.Fatal("timed out waiting for the write or Close")
 		}
 	}
-	opensNot(t, o)
+	checkOpenFails(t, o)
 	if err := os.Remove(firstTable); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, opened(t, dir))
+	mustClose(t, mustOpen(t, dir))
 }
 
-// opensNot opens a store that cannot write a table.
-func opensNot(t *testing.T, o Options) {
+// checkOpenFails checks that Open fails promptly, without reporting corruption.
+func checkOpenFails(t *testing.T, o Options) {
 	t.Helper()
 	ended := make(chan error, 1)
 	go func() {
@@ -240,10 +236,10 @@ func opensNot(t *testing.T, o Options) {
 	select {
 	case err := <-ended:
 		if err == nil || errors.Is(err, storage.ErrCorrupt) {
-			t.Fatalf("it was opened, or is taken for damaged: %v", err)
+			t.Fatalf("Open = %v, want an error other than ErrCorrupt", err)
 		}
 	case <-time.After(20 * time.Second):
-		t.Fatal("the start waits for ever")
+		t.Fatal("timed out waiting for Open")
 	}
 }
 
@@ -256,9 +252,8 @@ func memtables(t *testing.T, dir string) []string {
 	return all
 }
 
-// TestAHintThatCannotBeOpened leads the file that says what is dead to where none can be. Badger
-// would end the process.
-func TestAHintThatCannotBeOpened(t *testing.T) {
+// DISCARD is a dangling symlink, which would make Badger exit the process.
+func TestOpenFailsOnInaccessibleDiscardFile(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Symlink(filepath.Join(dir, "missing", discardName), filepath.Join(dir, discardName)); err != nil {
 		t.Fatal(err)
@@ -268,11 +263,11 @@ func TestAHintThatCannotBeOpened(t *testing.T) {
 	}
 }
 
-// TestSecondOpen opens a directory that is open.
+// TestSecondOpen checks that a directory cannot be opened twice.
 func TestSecondOpen(t *testing.T) {
 	dir := t.TempDir()
-	s := opened(t, dir)
-	defer closed(t, s)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
 	if _, err := Open(testOptions(t, dir)); err == nil || !strings.Contains(err.Error(), dir) {
 		t.Fatalf("%v", err)
 	}
@@ -283,19 +278,19 @@ func TestManyReplicas(t *testing.T) {
 	const replicas = 3000
 	o := testOptions(t, t.TempDir())
 	o.Logger = slog.New(slog.DiscardHandler)
-	s := opened(t, o.Dir)
+	s := mustOpen(t, o.Dir)
 	for r := storage.ReplicaID(1); r <= replicas; {
 		var group []storage.Append
 		for ; r <= replicas && len(group) < 300; r++ {
-			a := newRetained(r, 100, 100).next(5)
+			a := newLogGenerator(r, 100, 100).nextAppend(5)
 			a.Checkpoint = &storage.Checkpoint{Position: a.State.Start, Conf: &raftpb.ConfState{Voters: []uint64{uint64(r)}}}
 			group = append(group, a)
 		}
-		written(t, s, group...)
+		mustWrite(t, s, group...)
 	}
-	closed(t, s)
-	s = opened(t, o.Dir)
-	defer closed(t, s)
+	mustClose(t, s)
+	s = mustOpen(t, o.Dir)
+	defer mustClose(t, s)
 	if all, err := s.Replicas(); err != nil || len(all) != replicas || len(s.SuspectReplicas()) != 0 {
 		t.Fatalf("%d replicas, %v, suspect %v", len(all), err, s.SuspectReplicas())
 	}

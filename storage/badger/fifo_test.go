@@ -1,6 +1,6 @@
 //go:build !race
 
-// As the other tests of reclaiming (reclaim_test.go) not with the race detector.
+// Excluded from race builds; see reclaim_test.go.
 
 package badger
 
@@ -14,39 +14,39 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// TestFIFOStaysSmall keeps a log at a fixed size while four times as much flows through it: the
-// store never takes 1.8 times of what is live once it is in its stride, and writes little more to
-// the device than it was given. e2e/cmd/soak does the same for hours with a whole cluster.
+// TestFIFOStaysSmall writes four times the retention size through a log. In steady state, space
+// amplification must not exceed 1.8. Write amplification is only logged. e2e/cmd/soak runs the same
+// workload on a cluster for hours.
 func TestFIFOStaysSmall(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it writes 1.5 GiB")
+		t.Skip("slow: writes 1.5 GiB")
 	}
 	dir := t.TempDir()
 	s, err := Open(Options{Dir: dir, Fatal: func(err error) { t.Error(err) }, ValueLogBytes: 64 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closed(t, s)
+	defer mustClose(t, s)
 	const entry, live, total = 256 << 10, 384 << 20, 1536 << 20
-	l := newRetained(1, live/entry, entry)
+	l := newLogGenerator(1, live/entry, entry)
 	for i := range l.data {
 		l.data[i] = byte(i*i>>3 ^ i)
 	}
 	written0, worst := deviceBytes(t), 0.0
 	for i := range total / entry / 4 {
-		written(t, s, l.next(4))
+		mustWrite(t, s, l.nextAppend(4))
 		if i%16 == 0 && i*4*entry > 2*live {
 			worst = max(worst, float64(files.SizeOf(dir, "*"))/live)
 		}
 	}
 	amplification := float64(deviceBytes(t)-written0) / total
-	t.Logf("at most %.2f times of what is live on disk, %.2f bytes written to the device for one", worst, amplification)
+	t.Logf("peak space amplification %.2f, write amplification %.2f", worst, amplification)
 	if worst > 1.8 {
-		t.Errorf("the store took %.2f times of what is live, want 1.8 at most", worst)
+		t.Errorf("space amplification = %.2f, want at most 1.8", worst)
 	}
 }
 
-// deviceBytes is how much this process has had written to devices so far; 0 where that is not told.
+// deviceBytes returns the bytes that this process has written to block devices, or 0 if unknown.
 func deviceBytes(t *testing.T) (n int64) {
 	t.Helper()
 	f, err := os.Open("/proc/self/io")

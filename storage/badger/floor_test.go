@@ -14,18 +14,17 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// TestAnyFlippedBitOfTheFloor flips each bit of the slots in turn: the other slot tells how far the
-// store must reach.
-func TestAnyFlippedBitOfTheFloor(t *testing.T) {
-	dir := filled(t)
+// After any bit flip in one slot, the other slot provides the floor.
+func TestFloorSurvivesBitFlip(t *testing.T) {
+	dir := populatedDir(t)
 	path := filepath.Join(dir, floorName)
-	whole, err := os.ReadFile(path)
+	original, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, at := range []int{0, secondSlot, closedSlot} {
 		for bit := range 8 * slotSize {
-			b := []byte(string(whole))
+			b := []byte(string(original))
 			b[at+bit/8] ^= 1 << (bit % 8)
 			r, err := readFloor(strings.NewReader(string(b)))
 			closed := at != closedSlot
@@ -43,53 +42,52 @@ func TestAnyFlippedBitOfTheFloor(t *testing.T) {
 		if err := errors.Join(err, f.Close()); err != nil {
 			t.Fatal(err)
 		}
-		s := opened(t, dir)
+		s := mustOpen(t, dir)
 		if len(s.SuspectReplicas()) > 0 || len(s.Repairs()) != 1 || s.Floor() < 3 {
-			t.Errorf("a damaged slot at %d: suspect %v, mended %v, floor %d", at, s.SuspectReplicas(), s.Repairs(), s.Floor())
+			t.Errorf("corrupt slot at %d: suspect %v, repairs %v, floor %d", at, s.SuspectReplicas(), s.Repairs(), s.Floor())
 		}
-		written(t, s, newRetained(storage.ReplicaID(10+at), 8, 100).next(1))
-		closed(t, s)
+		mustWrite(t, s, newLogGenerator(storage.ReplicaID(10+at), 8, 100).nextAppend(1))
+		mustClose(t, s)
 	}
 }
 
-// TestTheFloorOfAnOlderBuild opens a store with the one slot that builds before wrote, and has such
-// a build go on with the file of this one.
-func TestTheFloorOfAnOlderBuild(t *testing.T) {
-	dir := filled(t)
+// The test covers both upgrade from and downgrade to builds that use a single slot.
+func TestFloorCompatibleWithSingleSlotFormat(t *testing.T) {
+	dir := populatedDir(t)
 	path := filepath.Join(dir, floorName)
 	older := make([]byte, slotSize)
 	putSlot(older, 3)
 	if err := os.WriteFile(path, older, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := opened(t, dir)
+	s := mustOpen(t, dir)
 	if len(s.SuspectReplicas())+len(s.Repairs()) > 0 || s.Floor() != 3 {
-		t.Fatalf("suspect %v, mended %v, floor %d", s.SuspectReplicas(), s.Repairs(), s.Floor())
+		t.Fatalf("suspect %v, repairs %v, floor %d", s.SuspectReplicas(), s.Repairs(), s.Floor())
 	}
-	written(t, s, newRetained(9, 8, 100).next(1))
-	closed(t, s)
+	mustWrite(t, s, newLogGenerator(9, 8, 100).nextAppend(1))
+	mustClose(t, s)
 	now, err := os.ReadFile(path)
 	if err != nil || binary.BigEndian.Uint64(now) != s.version {
 		t.Fatalf("an older build would read %x (%v)", now[:slotSize], err)
 	}
-	putSlot(now, s.version+5) // it wrote its slot alone
+	putSlot(now, s.version+5) // an older build updates only the first slot
 	if r, err := readFloor(strings.NewReader(string(now))); err != nil || r.number != s.version+5 || r.slotCorrupt || r.closed {
-		t.Errorf("after it: %+v, %v", r, err)
+		t.Errorf("unexpected floor after a single-slot update: %+v, %v", r, err)
 	}
 	putSlot(older, 99)
 	if err := os.WriteFile(path, older, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s = opened(t, dir)
-	defer closed(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
 	if len(s.SuspectReplicas()) != 4 {
-		t.Errorf("a store that does not reach the floor of an older build: suspect %v", s.SuspectReplicas())
+		t.Errorf("store is below a single-slot floor: suspect %v, want 4 replicas", s.SuspectReplicas())
 	}
 }
 
-// TestOpenIsNotedAndForgotten expects a store that was not closed to be read from the disk when it
-// is opened, also where another process keeps a file in memory, and one that was closed not to be.
-func TestOpenIsNotedAndForgotten(t *testing.T) {
+// After a crash, files must be reread from disk even if another process has them mapped. A clean
+// close is recorded so that this can be skipped.
+func TestUncleanShutdownDropsCachedPages(t *testing.T) {
 	dir := t.TempDir()
 	runAndKillWriter(t, dir, 0)
 	f, recorded, err := openFloor(dir)
@@ -101,13 +99,13 @@ func TestOpenIsNotedAndForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	held, err := unix.Mmap(int(log.Fd()), 0, os.Getpagesize(), unix.PROT_READ, unix.MAP_SHARED)
+	mapped, err := unix.Mmap(int(log.Fd()), 0, os.Getpagesize(), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = unix.Munmap(held) }()
+	defer func() { _ = unix.Munmap(mapped) }()
 	before, err := os.ReadFile(log.Name())
-	if err != nil || held[0] != before[0] { // which has the page in memory
+	if err != nil || mapped[0] != before[0] { // the access faults the page in
 		t.Fatal(err)
 	}
 	if err := files.ForgetUnsynced(dir, floorName); err != nil {
@@ -116,23 +114,22 @@ func TestOpenIsNotedAndForgotten(t *testing.T) {
 	was, _ := log.Stat()
 	is, err := os.Stat(log.Name())
 	if err != nil || os.SameFile(was, is) {
-		t.Errorf("a file that another process keeps in memory was believed (%v)", err)
+		t.Errorf("file with pinned pages was not replaced (%v)", err)
 	}
 	if after, err := os.ReadFile(log.Name()); err != nil || string(after) != string(before) {
-		t.Errorf("and is another one now: %v", err)
+		t.Errorf("replacement file has different contents: %v", err)
 	}
-	s := opened(t, dir)
+	s := mustOpen(t, dir)
 	checkAcked(t, s, 11)
-	closed(t, s)
+	mustClose(t, s)
 	_, recorded, _ = openFloor(dir)
 	if !recorded.closed {
 		t.Errorf("after it was closed: %+v", recorded)
 	}
 }
 
-// TestTheFloorFollowsTheLogAhead notes what is durable in a log ahead of the store: the disk is to
-// hear of it now and then, though nothing comes to Badger.
-func TestTheFloorFollowsTheLogAhead(t *testing.T) {
+// The floor must be synced periodically even if all writes go to the WAL.
+func TestRaiseFloorSyncsPeriodically(t *testing.T) {
 	s, err := Open(testOptions(t, t.TempDir()))
 	if err != nil {
 		t.Fatal(err)
@@ -147,7 +144,7 @@ func TestTheFloorFollowsTheLogAhead(t *testing.T) {
 		}
 		s.floor.syncs.Wait()
 		if s.floor.dirty == late {
-			t.Errorf("the last sync was long ago: %v; the disk does not know of the newest write: %v", late, s.floor.dirty)
+			t.Errorf("sync due = %v, but floor dirty = %v", late, s.floor.dirty)
 		}
 	}
 }

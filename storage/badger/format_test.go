@@ -13,40 +13,38 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A directory of a newer format is not opened, and nothing in it is changed: with the build that
-// wrote it, it is whole.
-func TestANewerFormatIsRefused(t *testing.T) {
-	dir := filled(t)
-	s := opened(t, dir)
+// A store with a newer format is rejected and remains intact.
+func TestOpenRejectsNewerFormat(t *testing.T) {
+	dir := populatedDir(t)
+	s := mustOpen(t, dir)
 	if err := s.WriteNode(storage.Node{NodeID: 1, Incarnation: 7}); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, s)
+	mustClose(t, s)
 	set := func(f uint32) {
-		behind(t, dir, func(txn *badger.Txn) error {
+		updateRawDB(t, dir, func(txn *badger.Txn) error {
 			return txn.Set(formatKey, sealValue(binary.BigEndian.AppendUint32(newValueBuffer(4), f)))
 		})
 	}
 	set(maxFormat + 1)
 	for range 2 {
-		if _, err := Open(testOptions(t, dir)); err == nil || !strings.Contains(err.Error(), "is of format 3, written by a newer build") {
+		if _, err := Open(testOptions(t, dir)); err == nil || !strings.Contains(err.Error(), "has format 3, written by a newer build") {
 			t.Fatalf("a store of format %d: %v", maxFormat+1, err)
 		}
 	}
 	set(maxFormat)
-	s = opened(t, dir)
-	defer closed(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
 	if all, err := s.Replicas(); err != nil || len(all) != 3 || len(s.SuspectReplicas()) > 0 {
 		t.Fatalf("afterwards: %v, %v, suspect %v", all, err, s.SuspectReplicas())
 	}
 }
 
-// The first builds wrote no format: what they wrote is of format 1, and says so once this build has
-// used it.
-func TestAStoreWithoutAFormatIsTheFirst(t *testing.T) {
-	dir := filled(t)
-	s := opened(t, dir)
-	stated := func() (found bool) {
+// Early builds wrote no format key. The key is added by the first WriteNode.
+func TestMissingFormatKeyMeansFormat1(t *testing.T) {
+	dir := populatedDir(t)
+	s := mustOpen(t, dir)
+	hasFormatKey := func() (found bool) {
 		t.Helper()
 		err := s.view(s.DurableVersion(), func(txn *badger.Txn) error {
 			_, err := txn.Get(formatKey)
@@ -58,23 +56,23 @@ func TestAStoreWithoutAFormatIsTheFirst(t *testing.T) {
 		}
 		return found
 	}
-	if stated() {
-		t.Fatal("the store says of which format it is before anything was marked as this build's")
+	if hasFormatKey() {
+		t.Fatal("format key exists before WriteNode")
 	}
 	if err := s.WriteNode(storage.Node{NodeID: 1, Incarnation: 7}); err != nil {
 		t.Fatal(err)
 	}
-	if !stated() {
-		t.Fatal("the store does not say of which format it is")
+	if !hasFormatKey() {
+		t.Fatal("format key is missing after WriteNode")
 	}
-	closed(t, s)
-	closed(t, opened(t, dir))
+	mustClose(t, s)
+	mustClose(t, mustOpen(t, dir))
 }
 
-// Builds that know format 1 open a store until its cluster is extended, and not after.
-func TestTheFormatGoesUpWithTheCluster(t *testing.T) {
-	s := opened(t, filled(t))
-	defer closed(t, s)
+// The store keeps format 1, for older builds, until Node.Extended is set.
+func TestFormatRaisedForExtendedCluster(t *testing.T) {
+	s := mustOpen(t, populatedDir(t))
+	defer mustClose(t, s)
 	for _, extended := range []bool{false, true} {
 		n := storage.Node{NodeID: 1, Incarnation: 7, Extended: extended}
 		if err := s.WriteNode(n); err != nil {

@@ -2,31 +2,30 @@ package badger
 
 import "testing"
 
-// TestWhatIsDeletedIsWeighed trims large entries of a store whose entries are small on the average:
-// what is dead must be what they weigh, or space came back only after many times as much was
-// deleted.
-func TestWhatIsDeletedIsWeighed(t *testing.T) {
-	for _, again := range []bool{false, true} {
+// The test trims large entries from a store with a small average entry size. Counting them at the
+// average would greatly delay reclamation.
+func TestDeadBytesUseActualEntrySizes(t *testing.T) {
+	for _, reopen := range []bool{false, true} {
 		dir := t.TempDir()
-		s := opened(t, dir)
-		small, large := newRetained(1, 1<<40, 100), newRetained(2, 1<<40, 64<<10)
+		s := mustOpen(t, dir)
+		small, large := newLogGenerator(1, 1<<40, 100), newLogGenerator(2, 1<<40, 64<<10)
 		for range 5 {
-			written(t, s, small.next(2000))
+			mustWrite(t, s, small.nextAppend(2000))
 		}
 		for range 4 {
-			written(t, s, large.next(64))
+			mustWrite(t, s, large.nextAppend(64))
 		}
-		large.keep = 16
-		written(t, s, large.next(1))
-		if again { // what is left to be deleted is found when the store is opened
-			closed(t, s)
-			s = opened(t, dir)
+		large.retainEntries = 16
+		mustWrite(t, s, large.nextAppend(1))
+		if reopen { // Open rebuilds the deletion queue
+			mustClose(t, s)
+			s = mustOpen(t, dir)
 		}
-		tidied(t, s)
+		reclaimAll(t, s)
 		want := uint64(4*64-15) * 64 << 10
 		if got := s.reclaim.dead; got < want*95/100 || got > want*105/100 {
-			t.Errorf("opened again %v: %d bytes count as dead, want %d", again, got, want)
+			t.Errorf("reopen=%v: got %d dead bytes, want %d", reopen, got, want)
 		}
-		closed(t, s)
+		mustClose(t, s)
 	}
 }

@@ -1,6 +1,6 @@
 //go:build !race
 
-// Badger opens and closes many stores here, as in flips_test.go.
+// Excluded from race builds; see bitflip_test.go.
 
 package badger
 
@@ -17,8 +17,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// treeOf tells all that a directory holds: names, modes, sizes, times and contents.
-func treeOf(t *testing.T, dir string) string {
+// describeDir returns the name, mode, size, modification time and checksum of every file in dir.
+func describeDir(t *testing.T, dir string) string {
 	t.Helper()
 	out := ""
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -46,13 +46,14 @@ func treeOf(t *testing.T, dir string) string {
 	return out
 }
 
-// inspected looks at a store, and returns what it holds; empty if nothing can be said of it.
-func inspected(t *testing.T, dir string) (held string, suspect int) {
+// inspectContents describes a store through Inspect and checks that it is unmodified. The
+// description is empty if the store is unreadable.
+func inspectContents(t *testing.T, dir string) (contents string, suspect int) {
 	t.Helper()
-	before := treeOf(t, dir)
+	before := describeDir(t, dir)
 	defer func() {
-		if after := treeOf(t, dir); after != before {
-			t.Errorf("looking at it changed the directory from\n%s\nto\n%s", before, after)
+		if after := describeDir(t, dir); after != before {
+			t.Errorf("Inspect changed the directory from\n%s\nto\n%s", before, after)
 		}
 	}()
 	s, err := Inspect(dir, nil)
@@ -62,34 +63,33 @@ func inspected(t *testing.T, dir string) (held string, suspect int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closed(t, s)
-	if err := s.Write([]storage.Append{newRetained(99, 8, 100).next(1)}); err == nil {
-		t.Error("a store that is only looked at took a write")
+	defer mustClose(t, s)
+	if err := s.Write([]storage.Append{newLogGenerator(99, 8, 100).nextAppend(1)}); err == nil {
+		t.Error("Write succeeded on a read-only store")
 	}
-	return contents(t, s), len(s.SuspectReplicas())
+	return describeContents(t, s), len(s.SuspectReplicas())
 }
 
-// TestLookingAtAWholeStore expects Inspect to find what Open finds.
-func TestLookingAtAWholeStore(t *testing.T) {
+// Inspect and Open return the same contents for an intact store.
+func TestInspectMatchesOpen(t *testing.T) {
 	for name, dir := range map[string]string{"closed": closedStore(t), "killed": killedStore(t), "empty": t.TempDir()} {
-		held, suspect := inspected(t, dir)
-		s := opened(t, dir)
-		if want := contents(t, s); held != want || suspect != 0 {
-			t.Errorf("%s: %s, and %d suspect replicas, want %s", name, held, suspect, want)
+		contents, suspect := inspectContents(t, dir)
+		s := mustOpen(t, dir)
+		if want := describeContents(t, s); contents != want || suspect != 0 {
+			t.Errorf("%s: %s, and %d suspect replicas, want %s", name, contents, suspect, want)
 		}
 		if _, err := Inspect(dir, nil); err == nil {
-			t.Errorf("%s: a store in use was looked at", name)
+			t.Errorf("%s: Inspect succeeded on a store in use", name)
 		}
-		closed(t, s)
+		mustClose(t, s)
 	}
 	if left, _ := filepath.Glob(filepath.Join(os.TempDir(), "troupe-inspect-*")); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
+		t.Errorf("leaked shadow directories: %v", left)
 	}
 }
 
-// TestLookingWritesNothing damages stores in every way that these tests know, and expects Inspect
-// to change nothing and to find it.
-func TestLookingWritesNothing(t *testing.T) {
+// Inspect detects the same corruption as Open, without modifying any file.
+func TestInspectDoesNotModifyCorruptStore(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	for _, c := range []struct {
 		name  string
@@ -99,35 +99,35 @@ func TestLookingWritesNothing(t *testing.T) {
 		{"closed", closedStore(t), []string{"*.vlog", "*.sst", "MANIFEST", "DISCARD", "KEYREGISTRY", floorName, identityName}},
 		{"killed", killedStore(t), []string{"00001.mem", "00002.mem", "MANIFEST", "000001.vlog"}},
 	} {
-		whole := imageOf(t, c.dir)
-		want, _ := inspected(t, c.dir)
+		original := snapshotDir(t, c.dir)
+		want, _ := inspectContents(t, c.dir)
 		for _, kind := range c.kinds {
-			dir := whole.copied(t)
-			where := whole.flip(t, dir, kind, random)
-			held, suspect := inspected(t, dir)
+			dir := original.copyToTempDir(t)
+			where := original.flipRandomBit(t, dir, kind, random)
+			contents, suspect := inspectContents(t, dir)
 			s, err := Open(testOptions(t, dir))
-			if (err != nil) != (held == "" && suspect == 0) {
-				t.Errorf("%s: %s was flipped: Open says %v, Inspect finds %q", c.name, where, err, held)
+			if (err != nil) != (contents == "" && suspect == 0) {
+				t.Errorf("%s: flipped %s: Open returned %v, Inspect found %q", c.name, where, err, contents)
 			}
 			if err == nil {
-				if now := contents(t, s); suspect == 0 && len(s.SuspectReplicas()) == 0 && now != held && held != want {
-					t.Errorf("%s: %s was flipped: Open finds %s, Inspect %s", c.name, where, now, held)
+				if now := describeContents(t, s); suspect == 0 && len(s.SuspectReplicas()) == 0 && now != contents && contents != want {
+					t.Errorf("%s: %s was flipped: Open finds %s, Inspect %s", c.name, where, now, contents)
 				}
-				closed(t, s)
+				mustClose(t, s)
 			}
-			for i, damage := range []func(path string) error{
+			for i, corrupt := range []func(path string) error{
 				os.Remove,
 				func(path string) error { return os.Truncate(path, 0) },
 				func(path string) error { return os.Truncate(path, 100) },
 				func(path string) error { return os.WriteFile(path, []byte("something else"), 0o600) },
 				func(path string) error { return os.WriteFile(path+"9.sst", []byte("left over"), 0o600) },
 			} {
-				dir := whole.copied(t)
+				dir := original.copyToTempDir(t)
 				files, _ := filepath.Glob(filepath.Join(dir, kind))
-				if err := damage(files[0]); err != nil {
+				if err := corrupt(files[0]); err != nil {
 					t.Fatal(i, err)
 				}
-				inspected(t, dir)
+				inspectContents(t, dir)
 			}
 		}
 	}

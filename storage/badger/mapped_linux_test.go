@@ -10,20 +10,20 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// resident returns how many KiB of this process's memory are a file's.
-func resident(t *testing.T, path string) (kib int) {
+// residentKiB returns the resident size of this process's mappings of path.
+func residentKiB(t *testing.T, path string) (kib int) {
 	t.Helper()
 	text, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
 		t.Skip(err)
 	}
-	of := false
+	inMapping := false
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		if strings.Contains(name, "-") { // where a map is, and of what
-			of = strings.HasSuffix(strings.TrimSpace(line), path)
+		if strings.Contains(name, "-") { // mapping header line
+			inMapping = strings.HasSuffix(strings.TrimSpace(line), path)
 		}
-		if of && name == "Rss" {
+		if inMapping && name == "Rss" {
 			n, err := strconv.Atoi(strings.Fields(value)[0])
 			if err != nil {
 				t.Fatal(err)
@@ -34,26 +34,25 @@ func resident(t *testing.T, path string) (kib int) {
 	return kib
 }
 
-// A file of the value log is memory of the process while it is written, and not any more when it
-// is full; what it holds is there to be read.
-func TestFullFilesTakeNoMemory(t *testing.T) {
-	s := opened(t, t.TempDir())
-	defer closed(t, s)
-	l := newRetained(1, 1<<40, 1<<20)
+// A value log file counts toward RSS only while it is active, and remains readable afterwards.
+func TestFullValueLogLeavesResidentSet(t *testing.T) {
+	s := mustOpen(t, t.TempDir())
+	defer mustClose(t, s)
+	l := newLogGenerator(1, 1<<40, 1<<20)
 	fillRandom(l.data, 1)
-	written(t, s, l.next(4))
+	mustWrite(t, s, l.nextAppend(4))
 	first := files.Newest(s.options.Dir, "*.vlog")
-	if kib := resident(t, first); kib < 4<<10 {
-		t.Fatalf("%d KiB of the file that is written are resident: the test looks at the wrong place", kib)
+	if kib := residentKiB(t, first); kib < 4<<10 {
+		t.Fatalf("%d KiB of the active file are resident, want at least 4096", kib)
 	}
 	for files.Newest(s.options.Dir, "*.vlog") == first {
-		written(t, s, l.next(4))
+		mustWrite(t, s, l.nextAppend(4))
 	}
-	if kib := resident(t, first); kib > 1<<10 {
+	if kib := residentKiB(t, first); kib > 1<<10 {
 		t.Errorf("%d KiB of a full file are resident", kib)
 	}
 	got, err := s.Entries(1, 11, 12, 1<<20)
 	if err != nil || len(got) != 1 || !bytes.Equal(got[0].Data, l.data) {
-		t.Errorf("its first entry: %d entries, %v", len(got), err)
+		t.Errorf("read first entry: got %d entries, %v", len(got), err)
 	}
 }

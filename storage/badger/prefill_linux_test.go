@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// needHoles leaves a test out where the file system knows no holes: there are none to fill.
-func needHoles(t *testing.T) {
+// requireSparseFiles skips the test if the file system does not support holes.
+func requireSparseFiles(t *testing.T) {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "holes"))
 	if err != nil {
@@ -24,47 +24,46 @@ func needHoles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if hole, err := unix.Seek(int(f.Fd()), 0, unix.SEEK_HOLE); err != nil || hole != 0 {
-		t.Skip("the file system knows no holes")
+		t.Skip("file system does not support sparse files")
 	}
 }
 
-// While Badger rewrites value-log files it may write to the newest one at any time.
-func TestNothingIsPrefilledDuringACollection(t *testing.T) {
-	needHoles(t)
-	s := opened(t, t.TempDir())
+// GC may write to the active value log file at any time.
+func TestPrefillDisabledDuringGC(t *testing.T) {
+	requireSparseFiles(t)
+	s := mustOpen(t, t.TempDir())
 	defer s.Close()
-	l := newRetained(1, 1<<40, 16<<10)
+	l := newLogGenerator(1, 1<<40, 16<<10)
 	fillRandom(l.data, 1)
 	s.reclaim.running = true
-	written(t, s, l.next(20))
+	mustWrite(t, s, l.nextAppend(20))
 	if path, _ := s.prefill.Prepared(); path != "" {
-		t.Error("prefilled beside a collection")
+		t.Error("value log was prefilled during GC")
 	}
 	s.reclaim.running = false
-	written(t, s, l.next(20))
+	mustWrite(t, s, l.nextAppend(20))
 	if path, upto := s.prefill.Prepared(); path == "" || upto < 300<<10 {
-		t.Errorf("nothing was prefilled behind it: %q, %d bytes", path, upto)
+		t.Errorf("value log was not prefilled after GC: %q, %d bytes", path, upto)
 	}
 }
 
-// What was written in groups large and small, with holes filled before some of them, is there
-// again.
+// Writes of mixed sizes, some of them prefilled, are readable after reopening.
 func TestPrefilledLogsReadBack(t *testing.T) {
 	dir := t.TempDir()
-	s := opened(t, dir)
+	s := mustOpen(t, dir)
 	const size = 10_001
-	l := newRetained(1, 1<<40, size)
+	l := newLogGenerator(1, 1<<40, size)
 	total := 0
 	for i := range 40 {
 		n := 1 + i*7%30
 		l.data = make([]byte, size)
 		fillRandom(l.data, uint64(i+1))
-		written(t, s, l.next(n))
+		mustWrite(t, s, l.nextAppend(n))
 		total += n
 	}
-	closed(t, s)
-	s = opened(t, dir)
-	defer closed(t, s)
+	mustClose(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
 	index := uint64(10)
 	for i := range 40 {
 		want := make([]byte, size)
@@ -82,19 +81,19 @@ func TestPrefilledLogsReadBack(t *testing.T) {
 	}
 }
 
-// A value-log file that Badger deletes frees its space only if nobody has it open.
-func TestAFullValueLogIsNotHeldOpen(t *testing.T) {
-	s := opened(t, t.TempDir())
-	defer closed(t, s)
-	l := newRetained(1, 1<<40, 1<<20)
+// A deleted value log file frees its space only after all descriptors are closed.
+func TestPrefillerClosesFullValueLog(t *testing.T) {
+	s := mustOpen(t, t.TempDir())
+	defer mustClose(t, s)
+	l := newLogGenerator(1, 1<<40, 1<<20)
 	fillRandom(l.data, 1)
-	written(t, s, l.next(1))
+	mustWrite(t, s, l.nextAppend(1))
 	first := files.Newest(s.options.Dir, "*.vlog")
 	if open, _ := s.prefill.Prepared(); open != first {
 		t.Fatalf("%q is open, %s is the newest", open, first)
 	}
 	for files.Newest(s.options.Dir, "*.vlog") == first {
-		written(t, s, l.next(1))
+		mustWrite(t, s, l.nextAppend(1))
 	}
 	if open, _ := s.prefill.Prepared(); open != "" {
 		t.Errorf("%s is still open", open)

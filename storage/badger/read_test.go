@@ -14,47 +14,46 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// TestLargeEntriesAreReadPastBadger: they lie in the memory of whoever reads them, and are what was
-// written, at every size at which Badger writes its own numbers in another length.
-func TestLargeEntriesAreReadPastBadger(t *testing.T) {
+// The entry sizes include each boundary of Badger's varint length encoding.
+func TestLargeEntriesReadIntoCallerBuffers(t *testing.T) {
 	dir := t.TempDir()
-	s := opened(t, dir)
-	defer closed(t, s)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
 	sizes := []int{1, 100, minLargeValueBytes - 100, minLargeValueBytes, 200_000, 1 << 20, 3 << 20}
-	for _, edge := range []int{1 << 14, 1 << 21} { // where a length takes a byte more
+	for _, edge := range []int{1 << 14, 1 << 21} { // varint length boundaries
 		for n := edge - 3; n < edge+3; n++ {
 			sizes = append(sizes, n-sealBytes-entryHeaderBytes)
 		}
 	}
-	l := newRetained(1, uint64(len(sizes)), 0)
+	l := newLogGenerator(1, uint64(len(sizes)), 0)
 	for i, n := range sizes {
 		l.data = bytes.Repeat([]byte{byte(i + 1)}, n)
-		written(t, s, l.next(1))
+		mustWrite(t, s, l.nextAppend(1))
 	}
-	given := 0
-	room := func(n int) []byte { given += n; return bytes.Repeat([]byte{0xee}, n) }
+	allocated := 0
+	alloc := func(n int) []byte { allocated += n; return bytes.Repeat([]byte{0xee}, n) }
 	end := l.state.Last.Index + 1
-	entries, err := s.EntriesWithAlloc(1, 11, end, 1<<62, room)
+	entries, err := s.EntriesWithAlloc(1, 11, end, 1<<62, alloc)
 	if err != nil || len(entries) != len(sizes) {
 		t.Fatalf("%d entries of %d: %v", len(entries), len(sizes), err)
 	}
 	large := 0
 	for i, n := range sizes {
 		if !bytes.Equal(entries[i].Data, bytes.Repeat([]byte{byte(i + 1)}, n)) {
-			t.Errorf("the entry of %d bytes is another one", n)
+			t.Errorf("%d-byte entry has unexpected data", n)
 		}
 		if n >= minLargeValueBytes {
 			large += n + sealBytes + entryHeaderBytes
 		}
 	}
-	if given != large {
-		t.Errorf("room was asked for %d bytes, and the large entries have %d", given, large)
+	if allocated != large {
+		t.Errorf("allocated %d bytes, want %d", allocated, large)
 	}
-	fits(t, s, sizes)
+	checkMaxBytes(t, s, sizes)
 }
 
-// fits asks for as much as the first entries have, and for a byte less.
-func fits(t *testing.T, s *Store, sizes []int) {
+// checkMaxBytes reads with maxBytes at, and one byte below, each cumulative entry size.
+func checkMaxBytes(t *testing.T, s *Store, sizes []int) {
 	t.Helper()
 	sum := uint64(0)
 	for i, n := range sizes {
@@ -68,65 +67,64 @@ func fits(t *testing.T, s *Store, sizes []int) {
 	}
 }
 
-// TestAFileThatCannotBeReadIsReadThroughBadger: it may be gone by the time that it is opened, and
-// what is not whole there is judged by what Badger has.
-func TestAFileThatCannotBeReadIsReadThroughBadger(t *testing.T) {
-	s := opened(t, t.TempDir())
-	defer closed(t, s)
-	l := newRetained(1, 10, 100_000)
-	written(t, s, l.next(3))
-	for what, dir := range map[string]string{"no file": t.TempDir(), "another file": elsewhere(t)} {
+// If a value log file is missing or its data fails verification, the read is retried through
+// Badger.
+func TestDirectReadFallsBackToBadger(t *testing.T) {
+	s := mustOpen(t, t.TempDir())
+	defer mustClose(t, s)
+	l := newLogGenerator(1, 10, 100_000)
+	mustWrite(t, s, l.nextAppend(3))
+	for name, dir := range map[string]string{"no file": t.TempDir(), "another file": zeroedValueLogDir(t)} {
 		err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
 			r := &entryReader{txn: txn, state: h.State, log: files.NewLog(dir), maps: files.NewMaps(s.db, new(files.Doubt)), alloc: func(n int) []byte { return make([]byte, n) }}
 			defer r.log.Close()
 			entries, err := r.readRange(11, 14, 1<<20)
-			if len(entries) != 3 || !same(entries, l.data) {
-				t.Errorf("%s: %d entries were read", what, len(entries))
+			if len(entries) != 3 || !allHaveData(entries, l.data) {
+				t.Errorf("%s: %d entries were read", name, len(entries))
 			}
 			return err
 		})
 		if err != nil {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-// TestASectorThatCannotBeReadIsDamage cuts a file off that Badger has mapped: who reads there is
-// sent the signal of a sector that the disk cannot read, which ends a process that does not expect
-// it.
-func TestASectorThatCannotBeReadIsDamage(t *testing.T) {
-	s := opened(t, t.TempDir())
-	defer closed(t, s)
-	whole, small, large := newRetained(1, 1<<40, 2<<10), newRetained(2, 1<<40, 2<<10), newRetained(3, 1<<40, minLargeValueBytes)
-	a := small.next(10)
+// Reading a mapped file after truncation raises SIGBUS, as an unreadable sector does. The store
+// must report corruption instead of crashing.
+func TestUnreadableSectorIsCorruption(t *testing.T) {
+	s := mustOpen(t, t.TempDir())
+	defer mustClose(t, s)
+	intact, small, large := newLogGenerator(1, 1<<40, 2<<10), newLogGenerator(2, 1<<40, 2<<10), newLogGenerator(3, 1<<40, minLargeValueBytes)
+	a := small.nextAppend(10)
 	a.Checkpoint = &storage.Checkpoint{Position: a.State.Start, Conf: &raftpb.ConfState{}, Machine: make([]byte, 2<<10)}
-	// The values of one write lie in any order, so the cut goes through one that is of no use.
-	between := newRetained(4, 1<<40, 8<<10)
-	written(t, s, whole.next(10))
-	written(t, s, between.next(1))
-	written(t, s, a, large.next(1))
-	written(t, s, storage.Append{State: between.state, Remove: true})
+	// Values within a write are unordered, so truncate inside a separate, unused value.
+	between := newLogGenerator(4, 1<<40, 8<<10)
+	mustWrite(t, s, intact.nextAppend(10))
+	mustWrite(t, s, between.nextAppend(1))
+	mustWrite(t, s, a, large.nextAppend(1))
+	mustWrite(t, s, storage.Append{State: between.state, Remove: true})
 	if err := os.Truncate(files.Newest(s.options.Dir, "*.vlog"), 24<<10); err != nil {
 		t.Fatal(err)
 	}
-	if entries, err := s.Entries(1, 11, 21, 1<<20); err != nil || !same(entries, whole.data) {
-		t.Errorf("what lies elsewhere: %d entries, %v", len(entries), err)
+	if entries, err := s.Entries(1, 11, 21, 1<<20); err != nil || !allHaveData(entries, intact.data) {
+		t.Errorf("read intact replica: %d entries, %v", len(entries), err)
 	}
 	for r, last := range map[storage.ReplicaID]uint64{2: 20, 3: 11} {
 		if _, err := s.Entries(r, last, last+1, 1<<20); !errors.Is(err, storage.ErrCorrupt) {
-			t.Errorf("an entry of replica %d that cannot be read: %v", r, err)
+			t.Errorf("unreadable entry of replica %d: got %v, want ErrCorrupt", r, err)
 		}
 	}
 	if _, err := s.Checkpoint(2); !errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("a checkpoint that cannot be read: %v", err)
+		t.Errorf("unreadable checkpoint: got %v, want ErrCorrupt", err)
 	}
 	if err := s.load(); err != nil || len(s.suspect) != 2 {
-		t.Errorf("a store with such sectors opens with %v suspect: %v", s.suspect, err)
+		t.Errorf("suspect replicas = %v, want 2: %v", s.suspect, err)
 	}
 }
 
-// elsewhere returns a directory with a value log of zeros.
-func elsewhere(t *testing.T) string {
+// zeroedValueLogDir returns a directory with a value log of zeros.
+func zeroedValueLogDir(t *testing.T) string {
 	dir := t.TempDir()
 	for _, name := range []string{"000001.vlog", "000002.vlog"} {
 		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, 1<<20), 0o600); err != nil {
@@ -136,7 +134,7 @@ func elsewhere(t *testing.T) string {
 	return dir
 }
 
-func same(entries []*raftpb.Entry, data []byte) bool {
+func allHaveData(entries []*raftpb.Entry, data []byte) bool {
 	for _, e := range entries {
 		if !bytes.Equal(e.Data, data) {
 			return false

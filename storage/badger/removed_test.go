@@ -9,56 +9,55 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// TestWhatWasRemovedIsAnID removes replicas. They take next to no memory, neither then nor after a
-// restart, and are not taken for new ones.
-func TestWhatWasRemovedIsAnID(t *testing.T) {
-	const many = 50
+// Removed replicas use minimal memory and cannot be recreated, before or after a restart.
+func TestRemovedReplicaRetainsOnlyTombstone(t *testing.T) {
+	const count = 50
 	dir := t.TempDir()
-	s := opened(t, dir)
-	for r := range storage.ReplicaID(many) {
-		first := newRetained(r+1, 8, 100).next(1)
-		written(t, s, first)
+	s := mustOpen(t, dir)
+	for r := range storage.ReplicaID(count) {
+		first := newLogGenerator(r+1, 8, 100).nextAppend(1)
+		mustWrite(t, s, first)
 		if r > 0 {
-			written(t, s, storage.Append{State: first.State, Remove: true})
+			mustWrite(t, s, storage.Append{State: first.State, Remove: true})
 		}
 	}
-	look := func(when string) {
+	check := func(when string) {
 		t.Helper()
 		if len(s.records) != 1 || len(s.sizes.replicas) != 1 {
-			t.Errorf("%s: %d records and %d weights are kept of one replica", when, len(s.records), len(s.sizes.replicas))
+			t.Errorf("%s: got %d records and %d size entries, want 1 each", when, len(s.records), len(s.sizes.replicas))
 		}
-		err := s.Write([]storage.Append{newRetained(many, 8, 100).next(1)})
-		if !errors.Is(err, storage.ErrRemoved) || !s.IsRemoved(many) || s.IsRemoved(1) || s.IsRemoved(many+1) {
-			t.Errorf("%s: a replica that was removed begins anew: %v", when, err)
+		err := s.Write([]storage.Append{newLogGenerator(count, 8, 100).nextAppend(1)})
+		if !errors.Is(err, storage.ErrRemoved) || !s.IsRemoved(count) || s.IsRemoved(1) || s.IsRemoved(count+1) {
+			t.Errorf("%s: write to removed replica = %v, want ErrRemoved", when, err)
 		}
 	}
-	look("at once")
-	closed(t, s)
-	s = opened(t, dir)
-	defer closed(t, s)
-	look("after a restart")
+	check("before restart")
+	mustClose(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
+	check("after a restart")
 }
 
-// TestWhatWasRemovedCostsNoStart reads the entries of a replica that was removed and that are not
-// deleted yet, as a start does: there may be millions, and nothing is to be said of them.
-func TestWhatWasRemovedCostsNoStart(t *testing.T) {
-	const many = 1000
-	s := opened(t, t.TempDir())
-	defer closed(t, s)
-	written(t, s, newRetained(1, many, 8).next(many))
+// Open may scan millions of undeleted entries of removed replicas, so it must not build an error
+// for each.
+func TestLoadingRemovedEntriesDoesNotAllocate(t *testing.T) {
+	const count = 1000
+	s := mustOpen(t, t.TempDir())
+	defer mustClose(t, s)
+	mustWrite(t, s, newLogGenerator(1, count, 8).nextAppend(count))
 	delete(s.records, 1)
 	s.removed[1] = struct{}{}
 	err := s.view(s.version, func(txn *badger.Txn) error {
 		l, entries := &loader{Store: s, txn: txn}, 0
 		l.scanPrefix('L', func(item *badger.Item) {
-			if entries++; entries == many/2 {
+			if entries++; entries == count/2 {
 				if n := testing.AllocsPerRun(10, func() { l.loadEntry(item) }); n > 0 {
-					t.Errorf("an entry of it takes %v allocations", n)
+					t.Errorf("loadEntry allocates %v times, want 0", n)
 				}
 			}
 		})
-		if entries != many {
-			t.Errorf("%d entries are there", entries)
+		if entries != count {
+			t.Errorf("scanned %d entries, want 1000", entries)
 		}
 		return nil
 	})

@@ -16,18 +16,17 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// rewritten is a store that can be told how much of a file of its value log is dead, and whose
-// Badger can be kept at any line that it logs.
-type rewritten struct {
+// gcFixture is a store in which tests can force value log GC and pause Badger at any log message.
+type gcFixture struct {
 	*Store
-	own   *retained
-	first string // the first file of the value log
+	generator *logGenerator
+	first     string // first value log file
 }
 
-func newRewritten(t *testing.T, fatal func(error), hear heard) *rewritten {
+func newGCFixture(t *testing.T, fatal func(error), hook logHook) *gcFixture {
 	t.Helper()
 	dir := t.TempDir()
-	hint := make([]byte, 1<<20) // Badger finds the files in it that it will ask for
+	hint := make([]byte, 1<<20) // preallocate a discard slot for each file
 	for file := range uint64(8) {
 		binary.BigEndian.PutUint64(hint[file*discardSlotBytes:], file+1)
 	}
@@ -35,24 +34,24 @@ func newRewritten(t *testing.T, fatal func(error), hear heard) *rewritten {
 		t.Fatal(err)
 	}
 	o := testOptions(t, dir)
-	o.Fatal, o.Logger = fatal, slog.New(hear)
+	o.Fatal, o.Logger = fatal, slog.New(hook)
 	s, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &rewritten{Store: s, own: newRetained(1, 1<<40, 1<<20), first: valueLogFile(t, dir)}
+	return &gcFixture{Store: s, generator: newLogGenerator(1, 1<<40, 1<<20), first: valueLogFile(t, dir)}
 }
 
-// full reports whether Badger has begun the next file.
-func (r *rewritten) full() bool { return files.Newest(r.options.Dir, "*.vlog") != r.first }
+// hasRotated reports whether Badger has started a second value log file.
+func (r *gcFixture) hasRotated() bool { return files.Newest(r.options.Dir, "*.vlog") != r.first }
 
-// fill fills the first file with one Write.
-func (r *rewritten) fill() error {
-	return r.Write([]storage.Append{r.own.next(int(r.options.ValueLogBytes>>20) + 1)})
+// fillFirstFile fills the first file with one Write.
+func (r *gcFixture) fillFirstFile() error {
+	return r.Write([]storage.Append{r.generator.nextAppend(int(r.options.ValueLogBytes>>20) + 1)})
 }
 
-// collect has Badger take all of the first file for dead, and give it back.
-func (r *rewritten) collect() error {
+// collectFirstFile marks the whole first file as dead and runs GC.
+func (r *gcFixture) collectFirstFile() error {
 	n := files.Number(r.first)
 	if err := files.Undead(r.options.Dir, n, uint64(files.ValueLogs(r.options.Dir)[n])); err != nil {
 		return err
@@ -60,67 +59,66 @@ func (r *rewritten) collect() error {
 	return r.rewriteValueLog()
 }
 
-// TestAFileIsCollectedWhileAWriteWaits: a Write has filled a file of the value log, and waits for
-// room for its keys. Nothing points to its values yet, and they are not dead.
-func TestAFileIsCollectedWhileAWriteWaits(t *testing.T) {
-	var r *rewritten
+// A Write has filled a value log file but not yet inserted its keys. GC must not discard the
+// unreferenced values.
+func TestGCPreservesValuesOfStalledWrite(t *testing.T) {
+	var r *gcFixture
 	var once sync.Once
-	waits, goOn := make(chan struct{}), make(chan struct{})
-	r = newRewritten(t, func(err error) { t.Error(err) }, func(line string) {
-		if line == "Writing to memtable" && r.full() {
+	blocked, resume := make(chan struct{}), make(chan struct{})
+	r = newGCFixture(t, func(err error) { t.Error(err) }, func(line string) {
+		if line == "Writing to memtable" && r.hasRotated() {
 			once.Do(func() {
-				close(waits)
-				<-goOn
+				close(blocked)
+				<-resume
 			})
 		}
 	})
-	defer closed(t, r.Store)
+	defer mustClose(t, r.Store)
 	wrote, collected := make(chan error, 1), make(chan error, 1)
-	go func() { wrote <- r.fill() }()
-	<-waits
-	go func() { collected <- r.collect() }()
+	go func() { wrote <- r.fillFirstFile() }()
+	<-blocked
+	go func() { collected <- r.collectFirstFile() }()
 	select {
 	case err := <-collected:
 		collected <- err
-	case <-time.After(time.Second): // it waits for the Write
+	case <-time.After(time.Second): // GC is waiting for the Write
 	}
-	close(goOn)
+	close(resume)
 	if err := errors.Join(<-wrote, <-collected); err != nil {
 		t.Fatal(err)
 	}
-	end := r.own.state.Last.Index + 1
+	end := r.generator.state.Last.Index + 1
 	if all, err := r.Entries(1, 11, end, 1<<62); err != nil || len(all) != int(end-11) {
-		t.Errorf("%d of %d entries are there: %v", len(all), end-11, err)
+		t.Errorf("got %d entries, want %d: %v", len(all), end-11, err)
 	}
 }
 
-// TestWhatCouldNotBeMovedStays: what is live in a file was written elsewhere, and the disk did not
-// take it.
-func TestWhatCouldNotBeMovedStays(t *testing.T) {
-	var r *rewritten
-	r = newRewritten(t, func(error) {}, func(line string) {
+// GC must not delete a file if syncing the relocated values failed.
+func TestGCRetainsFileAfterSyncFailure(t *testing.T) {
+	var r *gcFixture
+	r = newGCFixture(t, func(error) {}, func(line string) {
 		if strings.HasPrefix(line, "Total entries") {
 			r.log.Errorf("Error while curlf sync: %v\n", errors.New("input/output error"))
 		}
 	})
 	defer r.Close()
-	if err := r.fill(); err != nil {
+	if err := r.fillFirstFile(); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.collect(); err == nil || !errors.Is(err, r.log.err()) {
-		t.Errorf("it ends with %v", err)
+	if err := r.collectFirstFile(); err == nil || !errors.Is(err, r.log.err()) {
+		t.Errorf("GC returned %v, want the sync error", err)
 	}
 	if _, err := os.Stat(r.first); err != nil {
-		t.Errorf("the only copy that is safe is deleted: %v", err)
+		t.Errorf("the only durable copy was deleted: %v", err)
 	}
 }
 
-// heard is a log that calls a function with each line of Badger's, before Badger goes on.
-type heard func(line string)
+// logHook is a slog.Handler that is called synchronously with each Badger log line.
+type logHook func(line string)
 
-func (heard) Enabled(context.Context, slog.Level) bool { return true }
+func (logHook) Enabled(context.Context, slog.Level) bool { return true }
 
-func (h heard) Handle(_ context.Context, r slog.Record) error {
+func (h logHook) Handle(_ context.Context, r slog.Record) error {
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "line" {
 			h(a.Value.String())
@@ -130,5 +128,5 @@ func (h heard) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-func (h heard) WithAttrs([]slog.Attr) slog.Handler { return h }
-func (h heard) WithGroup(string) slog.Handler      { return h }
+func (h logHook) WithAttrs([]slog.Attr) slog.Handler { return h }
+func (h logHook) WithGroup(string) slog.Handler      { return h }

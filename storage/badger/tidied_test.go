@@ -13,18 +13,18 @@ import (
 // store must still open with the number that its floor demands: it lost nothing.
 func TestTidyKeepsItsNumber(t *testing.T) {
 	dir := t.TempDir()
-	l := newRetained(1, 1<<40, 100)
+	l := newLogGenerator(1, 1<<40, 100)
 	for range 4 { // each a table of its own, so that there is something to compact
-		s := opened(t, dir)
-		written(t, s, l.next(2000))
-		closed(t, s)
+		s := mustOpen(t, dir)
+		mustWrite(t, s, l.nextAppend(2000))
+		mustClose(t, s)
 	}
-	s := opened(t, dir)
-	l.keep = 8
-	written(t, s, l.next(1))
-	tidied(t, s)
+	s := mustOpen(t, dir)
+	l.retainEntries = 8
+	mustWrite(t, s, l.nextAppend(1))
+	reclaimAll(t, s)
 	version := s.version
-	closed(t, s)
+	mustClose(t, s)
 
 	o := testOptions(t, dir)
 	o.setDefaults()
@@ -37,8 +37,8 @@ func TestTidyKeepsItsNumber(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s = opened(t, dir)
-	defer closed(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
 	if s.version < version || len(s.SuspectReplicas()) != 0 {
 		t.Fatalf("opened at %d after %d, suspect: %v", s.version, version, s.SuspectReplicas())
 	}
@@ -48,16 +48,16 @@ func TestTidyKeepsItsNumber(t *testing.T) {
 // write.
 func TestWriteOfNothingKeepsItsNumber(t *testing.T) {
 	dir := t.TempDir()
-	s := opened(t, dir)
-	written(t, s, newRetained(1, 8, 100).next(1))
+	s := mustOpen(t, dir)
+	mustWrite(t, s, newLogGenerator(1, 8, 100).nextAppend(1))
 	remove := storage.Append{State: storage.State{RaftGroup: 1, Replica: 1}, Remove: true}
-	written(t, s, remove)
-	written(t, s, newRetained(2, 8, 100).next(1))
-	written(t, s, remove)
+	mustWrite(t, s, remove)
+	mustWrite(t, s, newLogGenerator(2, 8, 100).nextAppend(1))
+	mustWrite(t, s, remove)
 	version := s.version
-	closed(t, s)
-	s = opened(t, dir)
-	defer closed(t, s)
+	mustClose(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
 	if s.version != version || len(s.SuspectReplicas()) != 0 {
 		t.Fatalf("opened at %d after %d, suspect: %v", s.version, version, s.SuspectReplicas())
 	}

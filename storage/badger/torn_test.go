@@ -24,8 +24,8 @@ type torn struct {
 // tornWrite has a store write once more, beside replicas that the write does not concern.
 func tornWrite(t *testing.T) torn {
 	t.Helper()
-	dir := filled(t)
-	s := opened(t, dir)
+	dir := populatedDir(t)
+	s := mustOpen(t, dir)
 	write := func() {
 		var group []storage.Append
 		states, err := s.Replicas()
@@ -47,7 +47,7 @@ func tornWrite(t *testing.T) torn {
 	write()
 	w.after = content(t, s)
 	w.is, _ = s.Replicas()
-	closed(t, s)
+	mustClose(t, s)
 	return w
 }
 
@@ -55,7 +55,7 @@ func tornWrite(t *testing.T) torn {
 // being compacted, as files that change meanwhile are not those of one moment.
 func content(t *testing.T, s *Store) map[string][]byte {
 	t.Helper()
-	quietTree(t, s)
+	waitForIdleLSM(t, s)
 	dir := s.options.Dir
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -114,7 +114,7 @@ func TestATornWriteIsAllOrNothing(t *testing.T) {
 	whole, none := 0, 0
 	for block := range 4 {
 		for _, stale := range []func(int) bool{func(b int) bool { return b >= block }, func(b int) bool { return b == block }} {
-			s := opened(t, w.tear(t, ".mem", stale))
+			s := mustOpen(t, w.tear(t, ".mem", stale))
 			if bad := s.SuspectReplicas(); len(bad) > 0 {
 				t.Fatalf("block %d: suspect: %v", block, bad)
 			}
@@ -128,7 +128,7 @@ func TestATornWriteIsAllOrNothing(t *testing.T) {
 				t.Fatalf("block %d: %+v, which is neither %+v nor %+v", block, states, w.was, w.is)
 			}
 			readable(t, s, states)
-			closed(t, s)
+			mustClose(t, s)
 		}
 	}
 	if whole == 0 || none == 0 {
@@ -145,7 +145,7 @@ func TestATornValueIsFound(t *testing.T) {
 	found := 0
 	for range 12 {
 		keep := random.IntN(3)
-		s := opened(t, w.tear(t, ".vlog", func(int) bool { return random.IntN(3) >= keep }))
+		s := mustOpen(t, w.tear(t, ".vlog", func(int) bool { return random.IntN(3) >= keep }))
 		bad := s.SuspectReplicas()
 		states, _ := s.Replicas()
 		for _, state := range states {
@@ -164,7 +164,7 @@ func TestATornValueIsFound(t *testing.T) {
 			found++
 		}
 		readable(t, s, states)
-		closed(t, s)
+		mustClose(t, s)
 	}
 	if found == 0 {
 		t.Error("no replica was ever suspect: nothing was torn")

@@ -13,15 +13,15 @@ import (
 // Badger 4.9.6 deletes those that it was made of all the same.
 func TestACompactionThatFailsLosesNothing(t *testing.T) {
 	dir := t.TempDir()
-	l := newRetained(1, 1<<40, 100)
+	l := newLogGenerator(1, 1<<40, 100)
 	for failed := false; !failed; {
-		s := opened(t, dir)
-		written(t, s, l.next(1000))
-		closed(t, s) // and what it wrote is a table that waits to be compacted
+		s := mustOpen(t, dir)
+		mustWrite(t, s, l.nextAppend(1000))
+		mustClose(t, s) // and what it wrote is a table that waits to be compacted
 		failed = compactionFails(t, dir)
 	}
-	s := opened(t, dir)
-	defer closed(t, s)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
 	if held := s.records[1].State; len(s.SuspectReplicas()) > 0 || held.Last != l.state.Last {
 		t.Fatalf("the log ends at %v, want %v; suspect: %v", held.Last, l.state.Last, s.SuspectReplicas())
 	}

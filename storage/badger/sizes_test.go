@@ -6,20 +6,19 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestAScaleIsAboutRight compares a scale with the sizes of all entries of a log that grows, is
-// truncated, and is trimmed: it stays small, is exact where all entries are of one size, and else
-// never further off than a part of the longest log and an entry.
-func TestAScaleIsAboutRight(t *testing.T) {
+// Under appends, truncations and trims, the index stays small. It is exact for uniform entries;
+// otherwise its error is at most the sample spacing plus one entry.
+func TestSizeIndexAccuracy(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		largest := rapid.SampledFrom([]int64{0, 100, 5000, 200_000}).Draw(t, "largest entry")
 		same := rapid.Bool().Draw(t, "all of one size")
 		var s sizeIndex
 		var sizes []int64
-		start, whole := uint64(0), int64(0)
+		start, peak := uint64(0), int64(0)
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
 			last := start + uint64(len(sizes))
 			switch rapid.IntRange(0, 3).Draw(t, "step") {
-			case 0: // the end is replaced
+			case 0: // truncation
 				keep := rapid.IntRange(0, len(sizes)).Draw(t, "kept")
 				sizes = sizes[:keep]
 			case 1:
@@ -42,14 +41,14 @@ func TestAScaleIsAboutRight(t *testing.T) {
 			for _, n := range sizes {
 				want += n
 			}
-			whole = max(whole, want)
+			peak = max(peak, want)
 			off := s.bytesBetween(start, start+uint64(len(sizes))) - want
-			most := int64(0)
+			tolerance := int64(0)
 			if !same {
-				most = max(minSampleSpacing, whole/(maxSizeSamples/2)) + largest
+				tolerance = max(minSampleSpacing, peak/(maxSizeSamples/2)) + largest
 			}
-			if off < -most-1 || off > most+1 || len(s.samples) > maxSizeSamples {
-				t.Fatalf("off by %d of %d bytes, at most %d is right; %d marks", off, want, most, len(s.samples))
+			if off < -tolerance-1 || off > tolerance+1 || len(s.samples) > maxSizeSamples {
+				t.Fatalf("estimate is off by %d of %d bytes, want at most %d; %d samples", off, want, tolerance, len(s.samples))
 			}
 		}
 	})

@@ -1,7 +1,7 @@
 //go:build !race
 
-// Badger opens and closes hundreds of stores here: with the race detector that takes minutes, and
-// shows nothing that the other tests do not.
+// Excluded from race builds: these tests open hundreds of stores, which would take minutes and add
+// no race coverage.
 
 package badger
 
@@ -24,13 +24,11 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// TestAnyFlippedBitIsFound flips a random bit of a random file of each kind, of a store that was
-// closed and of one whose process was killed, again and again. Either the store does not open and
-// says which file is damaged and whose store it was, or replicas are suspect, or it was mended, or
-// reading finds the place, or all that the store held is still there, byte by byte. Badger itself
-// would panic over most of them in its tables, delete tables over some in its list of them, and
-// drop what lies behind some in its logs.
-func TestAnyFlippedBitIsFound(t *testing.T) {
+// The test flips random bits in each file type, after both a clean close and a crash. Each flip
+// must make Open fail with the node's identity, make replicas suspect, be repaired, be detected on
+// read, or leave all data intact. On its own, Badger would panic on table corruption, delete tables
+// on manifest corruption and drop data after log corruption.
+func TestBitFlipIsDetectedOrHarmless(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: reopens the store for each flipped bit")
 	}
@@ -43,37 +41,37 @@ func TestAnyFlippedBitIsFound(t *testing.T) {
 		{"closed", closedStore(t), []string{"*.vlog", "*.sst", "MANIFEST", "DISCARD", "KEYREGISTRY", floorName, identityName}},
 		{"killed", killedStore(t), []string{"00001.mem", "00002.mem", "MANIFEST", "000001.vlog"}},
 	} {
-		whole := imageOf(t, c.dir)
-		s := opened(t, whole.copied(t))
-		want := contents(t, s)
-		closed(t, s)
+		original := snapshotDir(t, c.dir)
+		s := mustOpen(t, original.copyToTempDir(t))
+		want := describeContents(t, s)
+		mustClose(t, s)
 		for _, kind := range c.kinds {
 			found := map[string]int{}
 			for range 6 {
-				dir := whole.copied(t)
-				where := whole.flip(t, dir, kind, random)
-				how := howFound(t, dir, want)
-				if how == "" {
-					t.Errorf("%s: %s was flipped, and nothing found it", c.name, where)
+				dir := original.copyToTempDir(t)
+				where := original.flipRandomBit(t, dir, kind, random)
+				outcome := detectionOutcome(t, dir, want)
+				if outcome == "" {
+					t.Errorf("%s: flipping %s changed data without detection", c.name, where)
 				}
-				found[how]++
+				found[outcome]++
 			}
 			t.Log(c.name, kind, found)
 		}
 	}
 }
 
-// closedStore returns a store that several runs wrote to: tables, two files of the value log, and a
-// hint of what is dead in the first.
+// closedStore returns a cleanly closed store with tables, two value log files and discard
+// statistics.
 func closedStore(t *testing.T) string {
 	t.Helper()
-	dir := filled(t)
+	dir := populatedDir(t)
 	rotateValueLog(t, dir)
-	s := opened(t, dir)
+	s := mustOpen(t, dir)
 	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 77, Run: storage.Run{Number: 2}}); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, s)
+	mustClose(t, s)
 	hint := make([]byte, 1<<20)
 	hint[7], hint[14] = 1, 1 // 256 bytes of file 1
 	if err := os.WriteFile(filepath.Join(dir, discardName), hint, 0o600); err != nil {
@@ -82,8 +80,8 @@ func closedStore(t *testing.T) string {
 	return dir
 }
 
-// killedStore returns a store with the logs of two memtables, as a process leaves it that was
-// killed amid a flush. All that is in it was acknowledged.
+// killedStore returns a store with two memtable logs, as left by a crash during a flush. All of its
+// writes were acknowledged.
 func killedStore(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -98,7 +96,7 @@ func killedStore(t *testing.T) string {
 	for at == 0 {
 		meta, _, _, ok := readLogEntry(r, data)
 		if !ok {
-			t.Fatalf("the log of the memtable ends after %d transactions", seen)
+			t.Fatalf("memtable log ends after %d transactions, want at least 5", seen)
 		}
 		if meta&bitFinTxn != 0 {
 			if seen++; seen == 5 {
@@ -117,20 +115,19 @@ func killedStore(t *testing.T) string {
 	return dir
 }
 
-// image is what the files of a store hold, by name: they are sparse, and what is zero at their ends
-// is left out.
-type image map[string]struct {
+// dirSnapshot holds a store's files by name. Trailing zeros of sparse files are omitted.
+type dirSnapshot map[string]struct {
 	content []byte
 	length  int64
 }
 
-func imageOf(t *testing.T, dir string) image {
+func snapshotDir(t *testing.T, dir string) dirSnapshot {
 	t.Helper()
 	all, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := image{}
+	i := dirSnapshot{}
 	for _, f := range all {
 		content, err := os.ReadFile(filepath.Join(dir, f.Name()))
 		if err != nil {
@@ -143,8 +140,8 @@ func imageOf(t *testing.T, dir string) image {
 	return i
 }
 
-// copied returns a directory with the same files.
-func (i image) copied(t *testing.T) string {
+// copyToTempDir writes the snapshot to a new directory and returns its path.
+func (i dirSnapshot) copyToTempDir(t *testing.T) string {
 	t.Helper()
 	to := t.TempDir()
 	for name, f := range i {
@@ -156,8 +153,9 @@ func (i image) copied(t *testing.T) string {
 	return to
 }
 
-// flip flips a random bit of what is written in a file of a kind, in a copy, and says which.
-func (i image) flip(t *testing.T, dir, kind string, random *rand.Rand) string {
+// flipRandomBit flips one bit in a file in dir that matches the pattern kind, and describes its
+// location.
+func (i dirSnapshot) flipRandomBit(t *testing.T, dir, kind string, random *rand.Rand) string {
 	t.Helper()
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(i)) {
@@ -166,7 +164,7 @@ func (i image) flip(t *testing.T, dir, kind string, random *rand.Rand) string {
 		}
 	}
 	if len(names) == 0 {
-		t.Fatalf("there is no %s", kind)
+		t.Fatalf("no file matches %s", kind)
 	}
 	name := names[random.IntN(len(names))]
 	content := i[name].content
@@ -182,36 +180,36 @@ func (i image) flip(t *testing.T, dir, kind string, random *rand.Rand) string {
 	return fmt.Sprintf("bit %d of byte %d of %s", bit, at, name)
 }
 
-func howFound(t *testing.T, dir, want string) (how string) {
+func detectionOutcome(t *testing.T, dir, want string) (outcome string) {
 	t.Helper()
 	s, err := Open(testOptions(t, dir))
 	if unreadable := (*storage.UnreadableError)(nil); errors.As(err, &unreadable) && errors.Is(err, storage.ErrCorrupt) {
 		if strings.Contains(want, "node 3") && (!unreadable.HasNode || unreadable.Node.Incarnation != 77) {
-			t.Errorf("whose store it was is not known: %+v", unreadable)
+			t.Errorf("error lacks the node identity: %+v", unreadable)
 		}
 		return "at open"
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closed(t, s)
+	defer mustClose(t, s)
 	if len(s.SuspectReplicas()) > 0 {
 		return "a replica is suspect"
 	}
-	got := contents(t, s)
+	got := describeContents(t, s)
 	switch {
-	case strings.Contains(got, "damaged"):
+	case strings.Contains(got, "corrupted"):
 		return "by reading"
 	case got != want:
 		return ""
 	case len(s.Repairs()) > 0:
-		return "mended"
+		return "repaired"
 	}
-	return "all is there"
+	return "intact"
 }
 
-// contents tells all that a store holds.
-func contents(t *testing.T, s *Store) string {
+// describeContents returns the node identity and each replica's state and data hash.
+func describeContents(t *testing.T, s *Store) string {
 	t.Helper()
 	out := ""
 	n, err := s.Node()
@@ -227,7 +225,7 @@ func contents(t *testing.T, s *Store) string {
 		for i := state.Start.Index + 1; i <= state.Last.Index; i++ {
 			entries, err := s.Entries(state.Replica, i, i+1, 0)
 			if errors.Is(err, storage.ErrCorrupt) {
-				out += "damaged\n"
+				out += "corrupted\n"
 				continue
 			}
 			if err != nil {
@@ -237,7 +235,7 @@ func contents(t *testing.T, s *Store) string {
 		}
 		c, err := s.Checkpoint(state.Replica)
 		if errors.Is(err, storage.ErrCorrupt) {
-			out += "damaged\n"
+			out += "corrupted\n"
 		} else if err == nil {
 			sum.Write(c.Machine)
 		}
@@ -246,41 +244,41 @@ func contents(t *testing.T, s *Store) string {
 	return out
 }
 
-// TestAListThatEndsEarly cuts the list of the tables off, as a crash does, and damages a length in
-// it, which Badger takes for the same and would delete tables over.
-func TestAListThatEndsEarly(t *testing.T) {
+// A torn manifest tail is accepted, but a corrupt record length is rejected. Badger would treat
+// both as torn and delete tables.
+func TestManifestTornTailVersusCorruptLength(t *testing.T) {
 	dir := closedStore(t)
 	path := filepath.Join(dir, "MANIFEST")
-	whole, err := os.ReadFile(path)
+	original, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path, append(bytes.Clone(whole), 0, 0, 0, 40, 1, 2, 3, 4, 5, 6), 0o600); err != nil {
+	if err := os.WriteFile(path, append(bytes.Clone(original), 0, 0, 0, 40, 1, 2, 3, 4, 5, 6), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, opened(t, imageOf(t, dir).copied(t)))
-	flipped := bytes.Clone(whole)
+	mustClose(t, mustOpen(t, snapshotDir(t, dir).copyToTempDir(t)))
+	flipped := bytes.Clone(original)
 	flipped[8+3] ^= 1 << 4 // the length of the first record
 	if err := os.WriteFile(path, flipped, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(testOptions(t, dir)); !errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("a damaged length: %v", err)
+		t.Errorf("Open with corrupt record length = %v, want ErrCorrupt", err)
 	}
 }
 
-// TestAYoungListWithAnyBitFlipped flips every bit of a list that is as short as can be: some
-// damaged lengths point behind its end, as of a record that a crash cut off.
-func TestAYoungListWithAnyBitFlipped(t *testing.T) {
+// In a minimal manifest, some corrupt lengths point past the end of the file and resemble a torn
+// record.
+func TestMinimalManifestBitFlips(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: reopens the store for each flipped bit")
 	}
 	dir := t.TempDir()
-	s := opened(t, dir)
-	written(t, s, newRetained(1, 8, 100).next(1))
-	closed(t, s)
+	s := mustOpen(t, dir)
+	mustWrite(t, s, newLogGenerator(1, 8, 100).nextAppend(1))
+	mustClose(t, s)
 	path := filepath.Join(dir, "MANIFEST")
-	whole, err := os.ReadFile(path)
+	original, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,51 +289,48 @@ func TestAYoungListWithAnyBitFlipped(t *testing.T) {
 	if err != nil || len(want) != 1 {
 		t.Fatalf("tables %v, %v", want, err)
 	}
-	for bit := range 8 * len(whole) {
-		flipped := bytes.Clone(whole)
+	for bit := range 8 * len(original) {
+		flipped := bytes.Clone(original)
 		flipped[bit/8] ^= 1 << (bit % 8)
 		if err := os.WriteFile(path, flipped, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := checkManifest(dir, b); !errors.Is(err, storage.ErrCorrupt) && !slices.Equal(got, want) {
-			t.Errorf("bit %d of byte %d of %d: tables %v, %v", bit%8, bit/8, len(whole), got, err)
+			t.Errorf("bit %d of byte %d of %d: tables %v, %v", bit%8, bit/8, len(original), got, err)
 		}
 	}
 }
 
-// TestATableThatWasNotFinished leaves one that is not in the list, as a process does that is killed
-// while it writes one: it is no damage.
-func TestATableThatWasNotFinished(t *testing.T) {
+// A crash during table creation leaves a table that is not in the manifest. This is not corruption.
+func TestOpenIgnoresIncompleteTable(t *testing.T) {
 	dir := closedStore(t)
 	if err := os.WriteFile(filepath.Join(dir, "000099.sst"), make([]byte, 5000), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := opened(t, dir)
-	defer closed(t, s)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
 	if states, err := s.Replicas(); err != nil || len(states) != 3 {
 		t.Fatalf("%+v, %v", states, err)
 	}
 }
 
-// TestLogsThatWereNotBegun leaves empty files, as a process does that is killed while it begins
-// one. Badger would not open.
-func TestLogsThatWereNotBegun(t *testing.T) {
+// A crash during log creation leaves empty files, which would prevent Badger from opening.
+func TestOpenRemovesEmptyLogs(t *testing.T) {
 	dir := closedStore(t)
 	for _, name := range []string{"00099.mem", "000099.vlog"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s := opened(t, dir)
-	defer closed(t, s)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
 	if states, err := s.Replicas(); err != nil || len(states) != 3 {
 		t.Fatalf("%+v, %v", states, err)
 	}
 }
 
-// TestSetAside sets a store aside that cannot be read, crashing at every step, and expects the one
-// or the other.
-func TestSetAside(t *testing.T) {
+// TestQuarantine quarantines an unreadable store and simulates a crash between the two renames.
+func TestQuarantine(t *testing.T) {
 	parent := t.TempDir()
 	dir := filepath.Join(parent, "store")
 	if err := os.Rename(closedStore(t), dir); err != nil {
@@ -352,67 +347,66 @@ func TestSetAside(t *testing.T) {
 	}
 	var unreadable *storage.UnreadableError
 	if _, err := Open(testOptions(t, dir)); !errors.As(err, &unreadable) || !unreadable.HasNode || unreadable.Node.NodeID != 3 {
-		t.Fatalf("a store with a damaged table: %v", err)
+		t.Fatalf("Open with corrupt table = %v, want UnreadableError for node 3", err)
 	}
 	begin := storage.Node{NodeID: 3, Incarnation: 78, RetiredIncarnation: 77}
 	where, err := Quarantine(dir, unreadable.Cause, begin)
 	if err != nil || where != dir+".damaged-1" {
-		t.Fatalf("set aside: %s, %v", where, err)
+		t.Fatalf("Quarantine = %s, %v", where, err)
 	}
 	if got, err := os.ReadFile(filepath.Join(where, filepath.Base(table))); err != nil || !bytes.Equal(got, content) {
-		t.Fatalf("what was set aside is not what was there: %v", err)
+		t.Fatalf("quarantined table differs from the original: %v", err)
 	}
 	if err := os.Rename(dir, dir+nextSuffix); err != nil { // a crash between the two renames
 		t.Fatal(err)
 	}
-	s := opened(t, dir)
+	s := mustOpen(t, dir)
 	n, err := s.Node()
 	if err != nil || n.Incarnation != 78 || n.RetiredIncarnation != 77 {
-		t.Fatalf("the record of the empty store: %+v, %v", n, err)
+		t.Fatalf("unexpected node record in replacement store: %+v, %v", n, err)
 	}
 	if e := s.QuarantinedStores(); len(e) != 1 || e[0].Dir != where || !strings.Contains(e[0].Cause, filepath.Base(table)) || e[0].Bytes == 0 || e[0].At.IsZero() {
-		t.Fatalf("evidence: %+v", e)
+		t.Fatalf("unexpected quarantined stores: %+v", e)
 	}
 	n.Run.Number = 1
 	if err := s.WriteNode(n); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, s)
+	mustClose(t, s)
 	if where, err = Quarantine(dir, storage.ErrCorrupt, begin); err != nil || where != dir+".damaged-2" {
-		t.Fatalf("set aside once more: %s, %v", where, err)
+		t.Fatalf("second Quarantine = %s, %v", where, err)
 	}
-	s = opened(t, dir)
-	defer closed(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
 	for _, e := range s.QuarantinedStores() {
 		if err := s.DeleteQuarantined(e); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if left := s.QuarantinedStores(); len(left) != 0 {
-		t.Fatalf("left of the evidence: %+v", left)
+		t.Fatalf("quarantined stores remain after deletion: %+v", left)
 	}
 }
 
-// TestARecordIsNoIdentity takes Badger's files away and leaves the record of the node beside them:
-// whose disk that was, nobody gave up.
-func TestARecordIsNoIdentity(t *testing.T) {
+// If Badger's files are deleted but NODE remains, the empty store must not adopt the old
+// incarnation.
+func TestEmptyStoreIgnoresStaleIdentityFile(t *testing.T) {
 	dir := t.TempDir()
 	if err := writeIdentity(dir, storage.Node{NodeID: 3, Incarnation: 77, Run: storage.Run{Number: 4}}, 1); err != nil {
 		t.Fatal(err)
 	}
-	s := opened(t, dir)
-	defer closed(t, s)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
 	if n, err := s.Node(); !errors.Is(err, storage.ErrNotFound) {
-		t.Fatalf("an empty store says that it is %+v (%v)", n, err)
+		t.Fatalf("Node = %+v, %v; want ErrNotFound", n, err)
 	}
 }
 
-// TestTheFileFollowsTheRecord expects the file to be written when the record says something else
-// that lasts, and not with every word of how far disks are.
-func TestTheFileFollowsTheRecord(t *testing.T) {
+// The NODE file is rewritten for every change except to durable versions.
+func TestIdentityFileTracksNodeRecord(t *testing.T) {
 	dir := t.TempDir()
-	s := opened(t, dir)
-	defer closed(t, s)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
 	n := storage.Node{NodeID: 3, Incarnation: 77, Run: storage.Run{Number: 1, ID: 5}, Peers: map[storage.NodeID]storage.Run{1: {Number: 1}}}
 	for i, c := range []struct {
 		change  func()
@@ -433,8 +427,8 @@ func TestTheFileFollowsTheRecord(t *testing.T) {
 	}
 }
 
-// TestANewerFormatIsNotDamage has a store say that a newer build wrote it.
-func TestANewerFormatIsNotDamage(t *testing.T) {
+// A NODE file from a newer build must not cause the store to be quarantined.
+func TestNewerFormatIsNotCorruption(t *testing.T) {
 	dir := closedStore(t)
 	body := fmt.Appendf(nil, `{"NodeID":3,"Format":%d}`, walFormat+1)
 	if err := errors.Join(

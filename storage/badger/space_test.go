@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// The ballast is made when there is space, stays over restarts, and goes when there is less space
-// than it takes.
+// The ballast is created if space permits, survives restarts, and is deleted when free space is
+// below its size.
 func TestBallast(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, ballastName)
@@ -28,7 +28,7 @@ func TestBallast(t *testing.T) {
 	}
 	s := start(3<<20 + 1)
 	if size() != -1 {
-		t.Fatal("it is made before somebody asks for it")
+		t.Fatal("ballast exists before RestoreBallast")
 	}
 	used := s.Usage().Disk
 	if err := s.RestoreBallast(); err != nil || size() != 3<<20+1 {
@@ -37,17 +37,17 @@ func TestBallast(t *testing.T) {
 	if got := s.Usage().Disk; got != used {
 		t.Fatalf("the ballast counts as used: %d after %d", got, used)
 	}
-	closed(t, s)
-	closed(t, start(3<<20+1))
+	mustClose(t, s)
+	mustClose(t, start(3<<20+1))
 	if size() != 3<<20+1 {
 		t.Fatalf("%d bytes after a restart with space", size())
 	}
-	s = start(1 << 60) // as if the disk had less space than that
+	s = start(1 << 60) // simulates free space below the ballast size
 	if size() != -1 {
 		t.Fatalf("%d bytes after a restart without space", size())
 	}
 	if err := s.RestoreBallast(); err != nil || size() != -1 {
-		t.Fatalf("it is made again without space: %d bytes, %v", size(), err)
+		t.Fatalf("ballast was recreated despite insufficient space: %d bytes, %v", size(), err)
 	}
-	closed(t, s)
+	mustClose(t, s)
 }

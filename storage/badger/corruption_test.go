@@ -16,12 +16,12 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
-// filled returns a directory with replicas 1 to 3, each with 40 entries of 1 to 9 KiB and entry 50
-// the last.
-func filled(t *testing.T) string {
+// populatedDir returns a closed store with replicas 1 to 3. Each has entries 11 to 50, of 1 to 9
+// KiB.
+func populatedDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	s := opened(t, dir)
+	s := mustOpen(t, dir)
 	for r := storage.ReplicaID(1); r <= 3; r++ {
 		p := storage.Position{Index: 10, Term: 5}
 		a := storage.Append{
@@ -37,11 +37,11 @@ func filled(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	closed(t, s)
+	mustClose(t, s)
 	return dir
 }
 
-func opened(t *testing.T, dir string) *Store {
+func mustOpen(t *testing.T, dir string) *Store {
 	t.Helper()
 	s, err := Open(testOptions(t, dir))
 	if err != nil {
@@ -50,17 +50,17 @@ func opened(t *testing.T, dir string) *Store {
 	return s
 }
 
-func closed(t *testing.T, s *Store) {
+func mustClose(t *testing.T, s *Store) {
 	t.Helper()
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// behind changes the directory with Badger itself, as the next transaction. It sets what every
-// transaction sets: of one that only deletes Badger may keep nothing, and the store that was closed
-// after it would seem to have lost history.
-func behind(t *testing.T, dir string, f func(*badger.Txn) error) {
+// updateRawDB runs f as the next Badger transaction, bypassing Store. It also sets versionKey,
+// because compaction could otherwise erase a delete-only transaction and cause a false report of
+// lost writes.
+func updateRawDB(t *testing.T, dir string, f func(*badger.Txn) error) {
 	t.Helper()
 	o := testOptions(t, dir)
 	o.setDefaults()
@@ -75,74 +75,73 @@ func behind(t *testing.T, dir string, f func(*badger.Txn) error) {
 	}
 }
 
-// TestDamage damages a store in one way at a time, and expects exactly replica 2 to be suspect, for
-// a reason that says so.
-func TestDamage(t *testing.T) {
+// Each kind of corruption makes only replica 2 suspect, with a matching reason.
+func TestCorruptionMakesOnlyAffectedReplicaSuspect(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		damage func(*badger.Txn) error
-		reason string
+		name    string
+		corrupt func(*badger.Txn) error
+		reason  string
 	}{
 		{"an entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 30)) }, "entry 30 is missing"},
 		{"the first entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 11)) }, "entry 11 is missing"},
 		{"the last entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 50)) }, "ends at 49"},
-		{"the record is missing", func(txn *badger.Txn) error { return txn.Delete(replicaKey('H', 2)) }, "record is not"},
-		{"the record is torn", func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), []byte("torn")) }, "its record"},
-		{"another's record", func(txn *badger.Txn) error {
+		{"the record is missing", func(txn *badger.Txn) error { return txn.Delete(replicaKey('H', 2)) }, "replica record is missing"},
+		{"the record is torn", func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), []byte("torn")) }, "replica record:"},
+		{"record of another replica", func(txn *badger.Txn) error {
 			return txn.Set(replicaKey('H', 2), encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: 3}}}))
-		}, "replica 3 lies there"},
+		}, "belongs to replica 3"},
 		{"an older record", func(txn *badger.Txn) error {
 			return txn.Set(entryKey(2, 0, 51), encodeEntry(make([]byte, 4<<10), crashEntry(2, 51)))
-		}, "newer than its record"},
-		{"the checkpoint is missing", func(txn *badger.Txn) error { return txn.Delete(chunkKey(2, 0)) }, "its checkpoint"},
-		{"the checkpoint is torn", func(txn *badger.Txn) error { return txn.Set(chunkKey(2, 0), []byte("torn")) }, "its checkpoint"},
+		}, "newer than the replica record"},
+		{"the checkpoint is missing", func(txn *badger.Txn) error { return txn.Delete(chunkKey(2, 0)) }, "checkpoint:"},
+		{"the checkpoint is torn", func(txn *badger.Txn) error { return txn.Set(chunkKey(2, 0), []byte("torn")) }, "checkpoint:"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			dir := filled(t)
-			behind(t, dir, c.damage)
-			onlySuspect(t, dir, c.reason)
+			dir := populatedDir(t)
+			updateRawDB(t, dir, c.corrupt)
+			checkOnlyReplica2Suspect(t, dir, c.reason)
 		})
 	}
 }
 
-// onlySuspect opens a damaged store, and checks what may be done with its replica 2 and that
-// removing it mends the store.
-func onlySuspect(t *testing.T, dir, reason string) {
+// checkOnlyReplica2Suspect checks that replica 2 is suspect and unreadable across restarts, and
+// that removing it leaves a healthy store.
+func checkOnlyReplica2Suspect(t *testing.T, dir, reason string) {
 	t.Helper()
-	s := opened(t, dir)
-	bad := s.SuspectReplicas()
-	if err := bad[2]; len(bad) != 1 || !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), reason) {
-		t.Fatalf("suspect: %v, want replica 2 and %q", bad, reason)
+	s := mustOpen(t, dir)
+	suspect := s.SuspectReplicas()
+	if err := suspect[2]; len(suspect) != 1 || !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), reason) {
+		t.Fatalf("suspect: %v, want replica 2 and %q", suspect, reason)
 	}
 	if states, _ := s.Replicas(); len(states) != 2 || states[0].Replica != 1 || states[1].Replica != 3 {
-		t.Fatalf("in service: %+v", states)
+		t.Fatalf("Replicas = %+v, want 1 and 3", states)
 	}
 	if _, err := s.Entries(2, 11, 12, 1); !errors.Is(err, storage.ErrCorrupt) {
 		t.Fatalf("entries of a suspect replica: %v", err)
 	}
-	for range 2 { // opening again does not make it better
-		closed(t, s)
-		s = opened(t, dir)
+	for range 2 { // the status survives reopening
+		mustClose(t, s)
+		s = mustOpen(t, dir)
 		if s.SuspectReplicas()[2] == nil {
-			t.Fatal("not suspect any more")
+			t.Fatal("replica 2 is no longer suspect")
 		}
 	}
 	if err := s.Write([]storage.Append{{State: storage.State{RaftGroup: 7, Replica: 2}, Remove: true}}); err != nil {
 		t.Fatal(err)
 	}
-	tidied(t, s)
-	if n := keysOf(t, s, 2); n != 0 {
+	reclaimAll(t, s)
+	if n := countEntryKeys(t, s, 2); n != 0 {
 		t.Fatalf("%d entries are left of the removed replica", n)
 	}
-	closed(t, s)
-	s = opened(t, dir)
+	mustClose(t, s)
+	s = mustOpen(t, dir)
 	if len(s.SuspectReplicas()) != 0 {
 		t.Fatalf("suspect after it was removed: %v", s.SuspectReplicas())
 	}
-	closed(t, s)
+	mustClose(t, s)
 }
 
-func tidied(t *testing.T, s *Store) {
+func reclaimAll(t *testing.T, s *Store) {
 	t.Helper()
 	for more := true; more; {
 		var err error
@@ -152,8 +151,8 @@ func tidied(t *testing.T, s *Store) {
 	}
 }
 
-// keysOf counts the entry keys on disk of a replica.
-func keysOf(t *testing.T, s *Store, r storage.ReplicaID) (n int) {
+// countEntryKeys returns the number of stored entry keys of replica r.
+func countEntryKeys(t *testing.T, s *Store, r storage.ReplicaID) (n int) {
 	t.Helper()
 	s.view(s.version, func(txn *badger.Txn) error {
 		o := badger.DefaultIteratorOptions
@@ -168,31 +167,31 @@ func keysOf(t *testing.T, s *Store, r storage.ReplicaID) (n int) {
 	return n
 }
 
-// TestReappeared brings back deleted keys with their old versions, as Badger has done, and expects
-// them to be deleted again.
-func TestReappeared(t *testing.T) {
-	dir := filled(t)
-	s := opened(t, dir)
+// Badger has been observed to resurrect deleted keys with their old versions. The store must delete
+// them again.
+func TestResurrectedKeysAreDeletedAgain(t *testing.T) {
+	dir := populatedDir(t)
+	s := mustOpen(t, dir)
 	state := storage.State{RaftGroup: 7, Replica: 2, Term: 5, Start: storage.Position{Index: 20, Term: 5}, Last: storage.Position{Index: 40, Term: 5}}
 	at := storage.Position{Index: 30, Term: 5}
 	if err := s.Write([]storage.Append{{State: state, Checkpoint: &storage.Checkpoint{Position: at, Conf: &raftpb.ConfState{}}}}); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, s)
-	// the record is written later, so that the keys are older
-	behind(t, dir, func(txn *badger.Txn) error {
+	mustClose(t, s)
+	// Write the record last, so that the keys have older versions.
+	updateRawDB(t, dir, func(txn *badger.Txn) error {
 		return errors.Join(txn.Set(entryKey(2, 0, 15), encodeEntry(make([]byte, 4<<10), crashEntry(2, 15))), txn.Set(entryKey(2, 0, 45), encodeEntry(make([]byte, 4<<10), crashEntry(2, 45))))
 	})
-	behind(t, dir, func(txn *badger.Txn) error {
+	updateRawDB(t, dir, func(txn *badger.Txn) error {
 		return txn.Set(replicaKey('H', 2), encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: state, Checkpoint: at}, chunks: 1}))
 	})
-	s = opened(t, dir)
-	defer closed(t, s)
-	if bad := s.SuspectReplicas(); len(bad) != 0 {
-		t.Fatalf("suspect: %v", bad)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
+	if suspect := s.SuspectReplicas(); len(suspect) != 0 {
+		t.Fatalf("suspect: %v", suspect)
 	}
-	tidied(t, s)
-	if n := keysOf(t, s, 2); n != 20 {
+	reclaimAll(t, s)
+	if n := countEntryKeys(t, s, 2); n != 20 {
 		t.Fatalf("%d keys are left, want those of entries 21 to 40", n)
 	}
 }
@@ -206,10 +205,10 @@ func valueLogFile(t *testing.T, dir string) string {
 	return logs[0]
 }
 
-// TestMissingValueLog takes away the file that holds all values but those of the newest entries.
+// TestMissingValueLog deletes the file that contains all but the newest entries.
 func TestMissingValueLog(t *testing.T) {
-	dir := filled(t)
-	s := opened(t, dir) // began a new file
+	dir := populatedDir(t)
+	s := mustOpen(t, dir) // starts a new value log file
 	state, _, err := s.activeRecord(3)
 	if err != nil {
 		t.Fatal(err)
@@ -221,13 +220,13 @@ func TestMissingValueLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	closed(t, s)
+	mustClose(t, s)
 	rotateValueLog(t, dir)
 	if err := os.Remove(valueLogFile(t, dir)); err != nil {
 		t.Fatal(err)
 	}
-	s = opened(t, dir)
-	defer closed(t, s)
+	s = mustOpen(t, dir)
+	defer mustClose(t, s)
 	for r := storage.ReplicaID(1); r <= 3; r++ {
 		if err := s.SuspectReplicas()[r]; !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "is missing") {
 			t.Errorf("replica %d: %v, want suspect", r, err)
@@ -235,16 +234,16 @@ func TestMissingValueLog(t *testing.T) {
 	}
 }
 
-// rotateValueLog writes until Badger has begun another file of the value log.
+// rotateValueLog writes until Badger starts a new value log file.
 func rotateValueLog(t *testing.T, dir string) {
 	t.Helper()
 	for i := uint16(0); files.Newest(dir, "*.vlog") == valueLogFile(t, dir); i++ {
-		behind(t, dir, func(txn *badger.Txn) error { return txn.Set([]byte{'P', byte(i >> 8), byte(i)}, make([]byte, 32<<20)) })
+		updateRawDB(t, dir, func(txn *badger.Txn) error { return txn.Set([]byte{'P', byte(i >> 8), byte(i)}, make([]byte, 32<<20)) })
 	}
 }
 
-// flip flips a bit amid the values of these entries.
-func flip(t *testing.T, file string, entries ...*raftpb.Entry) {
+// corruptEntries flips one bit in the middle of each entry's value.
+func corruptEntries(t *testing.T, file string, entries ...*raftpb.Entry) {
 	t.Helper()
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -253,7 +252,7 @@ func flip(t *testing.T, file string, entries ...*raftpb.Entry) {
 	for _, e := range entries {
 		at := strings.Index(string(content), string(e.Data))
 		if at < 0 {
-			t.Fatal("the value is not where it should be")
+			t.Fatal("entry value not found in file")
 		}
 		content[at+len(e.Data)/2] ^= 0x10
 	}
@@ -262,36 +261,34 @@ func flip(t *testing.T, file string, entries ...*raftpb.Entry) {
 	}
 }
 
-// TestFlippedByte flips a bit in the value of the newest entry of replica 2, and one in that of an
-// old entry of replica 1.
+// TestFlippedByte corrupts the newest entry of replica 2 and an old entry of replica 1.
 func TestFlippedByte(t *testing.T) {
-	dir := filled(t)
+	dir := populatedDir(t)
 	rotateValueLog(t, dir)
-	flip(t, valueLogFile(t, dir), crashEntry(2, 50), crashEntry(1, 20))
-	s := opened(t, dir)
-	defer closed(t, s)
-	if bad := s.SuspectReplicas(); len(bad) != 1 || !errors.Is(bad[2], storage.ErrCorrupt) {
-		t.Fatalf("suspect: %v, want replica 2", bad)
+	corruptEntries(t, valueLogFile(t, dir), crashEntry(2, 50), crashEntry(1, 20))
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
+	if suspect := s.SuspectReplicas(); len(suspect) != 1 || !errors.Is(suspect[2], storage.ErrCorrupt) {
+		t.Fatalf("suspect: %v, want replica 2", suspect)
 	}
 	if _, err := s.Entries(1, 19, 20, 1); err != nil {
-		t.Errorf("a whole entry beside the corrupt one: %v", err)
+		t.Errorf("read intact entry next to the corrupt entry: %v", err)
 	}
 	if _, err := s.Entries(1, 19, 22, 1<<62); !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("a corrupt entry: %v, want ErrCorrupt", err)
 	}
 }
 
-// TestFlippedByteInNewestFile flips a bit in the file that Badger was writing. Badger cuts the file
-// off there when it opens, and with it what other replicas wrote later: the one whose entry it was
-// is suspect in any case, and so is each that misses something.
+// TestFlippedByteInNewestFile corrupts the active value log file. Badger truncates it on open, so
+// every replica that wrote at or after that offset must become suspect.
 func TestFlippedByteInNewestFile(t *testing.T) {
-	dir := filled(t)
-	flip(t, valueLogFile(t, dir), crashEntry(2, 11))
-	s := opened(t, dir)
-	defer closed(t, s)
-	bad := s.SuspectReplicas()
-	if !errors.Is(bad[2], storage.ErrCorrupt) || !errors.Is(bad[3], storage.ErrCorrupt) {
-		t.Fatalf("suspect: %v, want replica 2 and replica 3, which was written later", bad)
+	dir := populatedDir(t)
+	corruptEntries(t, valueLogFile(t, dir), crashEntry(2, 11))
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
+	suspect := s.SuspectReplicas()
+	if !errors.Is(suspect[2], storage.ErrCorrupt) || !errors.Is(suspect[3], storage.ErrCorrupt) {
+		t.Fatalf("suspect: %v, want replica 2 and replica 3, which was written later", suspect)
 	}
 	if _, err := s.Entries(1, 11, 51, 1<<62); err != nil {
 		t.Fatalf("replica 1, which was written before: %v", err)
@@ -299,9 +296,9 @@ func TestFlippedByteInNewestFile(t *testing.T) {
 }
 
 func TestPointerFields(t *testing.T) {
-	dir := filled(t)
-	s := opened(t, dir)
-	defer closed(t, s)
+	dir := populatedDir(t)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
 	logs := files.ValueLogs(dir)
 	err := s.view(s.version, func(txn *badger.Txn) error {
 		small, err := txn.Get(replicaKey('H', 1))
@@ -309,7 +306,7 @@ func TestPointerFields(t *testing.T) {
 			return err
 		}
 		if p, ok := compat.ValuePointerOf(small); ok {
-			t.Errorf("a small value lies at %+v", p)
+			t.Errorf("small value has value log pointer %+v, want inline", p)
 		}
 		large, err := txn.Get(entryKey(1, 0, 11))
 		if err != nil {
@@ -317,7 +314,7 @@ func TestPointerFields(t *testing.T) {
 		}
 		p, ok := compat.ValuePointerOf(large)
 		if !ok || checkPointer(p, logs) != nil || int64(p.Length) != large.EstimatedSize() {
-			t.Errorf("a large value of %d bytes lies at %+v (%v) of %v", large.EstimatedSize(), p, ok, logs)
+			t.Errorf("%d-byte value has invalid pointer %+v (found: %v); files: %v", large.EstimatedSize(), p, ok, logs)
 		}
 		return nil
 	})
@@ -326,13 +323,13 @@ func TestPointerFields(t *testing.T) {
 	}
 }
 
-// TestLostHistory cuts off the end of Badger's log as Badger itself does when it cannot read it,
-// and expects all replicas to be suspect, also when new ones were written since.
+// TestLostHistory simulates Badger dropping its log tail. All existing replicas must remain
+// suspect, even after new replicas are written.
 func TestLostHistory(t *testing.T) {
-	dir := filled(t)
+	dir := populatedDir(t)
 	older := t.TempDir()
 	copyFiles(t, dir, older)
-	s := opened(t, dir)
+	s := mustOpen(t, dir)
 	state, _, err := s.activeRecord(3)
 	if err != nil {
 		t.Fatal(err)
@@ -342,12 +339,12 @@ func TestLostHistory(t *testing.T) {
 	if err := s.Write([]storage.Append{a}); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, s)
+	mustClose(t, s)
 	copyFile(t, filepath.Join(dir, floorName), filepath.Join(older, floorName))
 	for round := range 3 {
-		s = opened(t, older)
-		if bad := s.SuspectReplicas(); len(bad) != 3 || !errors.Is(bad[1], storage.ErrCorrupt) {
-			t.Fatalf("round %d: suspect %v, want all three", round, bad)
+		s = mustOpen(t, older)
+		if suspect := s.SuspectReplicas(); len(suspect) != 3 || !errors.Is(suspect[1], storage.ErrCorrupt) {
+			t.Fatalf("round %d: suspect %v, want all three", round, suspect)
 		}
 		p := storage.Position{Index: 10, Term: 5}
 		fresh := storage.Append{State: storage.State{RaftGroup: 8, Replica: 10 + storage.ReplicaID(round), Start: p, Last: p}}
@@ -355,26 +352,26 @@ func TestLostHistory(t *testing.T) {
 			t.Fatal(err)
 		}
 		if states, _ := s.Replicas(); len(states) != round+1 {
-			t.Fatalf("round %d: in service %+v", round, states)
+			t.Fatalf("round %d: Replicas = %+v, want only new replicas", round, states)
 		}
-		closed(t, s)
+		mustClose(t, s)
 	}
 }
 
 func TestFloorMissing(t *testing.T) {
-	dir := filled(t)
+	dir := populatedDir(t)
 	if err := os.Remove(filepath.Join(dir, floorName)); err != nil {
 		t.Fatal(err)
 	}
-	s := opened(t, dir)
-	defer closed(t, s)
-	if bad := s.SuspectReplicas(); len(bad) != 3 {
-		t.Fatalf("suspect: %v, want all three", bad)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
+	if suspect := s.SuspectReplicas(); len(suspect) != 3 {
+		t.Fatalf("suspect: %v, want all three", suspect)
 	}
 }
 
-// TestFlippedByteInTree flips a byte in the log of Badger's memtable of a process that was killed:
-// Badger drops the rest and says nothing.
+// TestFlippedByteInTree corrupts the memtable log of a killed process. Badger silently drops the
+// rest of the log.
 func TestFlippedByteInTree(t *testing.T) {
 	dir := t.TempDir()
 	acked := runAndKillWriter(t, dir, 100*time.Millisecond)
@@ -386,16 +383,16 @@ func TestFlippedByteInTree(t *testing.T) {
 	key := string(entryKey(1, 0, acked-4*crashEntriesPerWrite)) // not in the last group
 	at := strings.Index(string(content), key)
 	if at < 0 {
-		t.Fatal("the key is not where it should be")
+		t.Fatal("key not found in memtable log")
 	}
 	content[at+3] ^= 1
 	if err := os.WriteFile(file, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := opened(t, dir)
-	defer closed(t, s)
-	if bad := s.SuspectReplicas(); len(bad) != crashReplicas {
-		t.Fatalf("suspect: %v, want all", bad)
+	s := mustOpen(t, dir)
+	defer mustClose(t, s)
+	if suspect := s.SuspectReplicas(); len(suspect) != crashReplicas {
+		t.Fatalf("suspect: %v, want all", suspect)
 	}
 }
 
