@@ -25,34 +25,34 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// stagedCluster is a cluster of one node that is down, as an operator reaches it.
-type stagedCluster struct {
+// fakeCluster is an admin API backend with one failed node. It records mutating requests.
+type fakeCluster struct {
 	httpapi.Node
-	asked []string
-	looks []supervisor.NodeStatus // what is seen of node 7 one look after the other, if it is staged
+	requests []string
+	statuses []supervisor.NodeStatus // successive results of Cluster, if set
 }
 
-func (s *stagedCluster) Health(context.Context) health.Cluster {
+func (s *fakeCluster) Health(context.Context) health.Cluster {
 	return health.Cluster{ClusterID: "theid", MetaLeader: -1, Nodes: []health.Node{{ID: 7, State: "active"}},
-		Problems: []health.Problem{{Kind: health.NodeDown, Node: 7, Partition: "t-0", MS: 61_000, Reason: "it burns"}}}
+		Problems: []health.Problem{{Kind: health.NodeDown, Node: 7, Partition: "t-0", MS: 61_000, Reason: "test failure"}}}
 }
 
-func (s *stagedCluster) StopBlockers(_ context.Context, n metadata.NodeID) []string {
+func (s *fakeCluster) StopBlockers(_ context.Context, n metadata.NodeID) []string {
 	if n == 7 {
-		return []string{"t-0: its only replica is there"}
+		return []string{"t-0: no other replica"}
 	}
 	return nil
 }
 
-func (s *stagedCluster) SetMaintenance(_ context.Context, n metadata.NodeID, on bool) error {
-	s.asked = append(s.asked, fmt.Sprint(n, on))
+func (s *fakeCluster) SetMaintenance(_ context.Context, n metadata.NodeID, on bool) error {
+	s.requests = append(s.requests, fmt.Sprint(n, on))
 	if n == 9 {
-		return protocol.Errorf(kerr.BrokerIDNotRegistered, "there is no node 9 in the cluster")
+		return protocol.Errorf(kerr.BrokerIDNotRegistered, "node 9 is not registered")
 	}
 	return nil
 }
 
-func (s *stagedCluster) PlanRecovery(_ context.Context, lost []metadata.NodeID) (recovery.Plan, error) {
+func (s *fakeCluster) PlanRecovery(_ context.Context, lost []metadata.NodeID) (recovery.Plan, error) {
 	p := recovery.Plan{ID: "theplan", Lost: lost, Gone: []string{"t-9"}, Intact: 4}
 	if len(lost) != 1 {
 		p.Steps = []recovery.Step{{Name: "t-0", Node: 1, Replica: 77, Lost: []storage.ReplicaID{78, 79}, Left: 1, Voters: 3, HighWatermark: 123, Uncommitted: 2}}
@@ -60,29 +60,29 @@ func (s *stagedCluster) PlanRecovery(_ context.Context, lost []metadata.NodeID) 
 	return p, nil
 }
 
-func (s *stagedCluster) Recover(_ context.Context, lost []metadata.NodeID, plan string) (recovery.Plan, error) {
-	s.asked = append(s.asked, fmt.Sprint(lost, plan))
+func (s *fakeCluster) Recover(_ context.Context, lost []metadata.NodeID, plan string) (recovery.Plan, error) {
+	s.requests = append(s.requests, fmt.Sprint(lost, plan))
 	return recovery.Plan{}, nil
 }
 
-func (s *stagedCluster) Topic(_ context.Context, topic string) ([]node.ReplicaStatus, error) {
+func (s *fakeCluster) Topic(_ context.Context, topic string) ([]node.ReplicaStatus, error) {
 	return []node.ReplicaStatus{{Partition: 1, Node: 7, Role: "reader", Pending: true, Lag: -1}}, nil
 }
 
-func (s *stagedCluster) SetReadOnlyReplicas(_ context.Context, topic string, n int) error {
-	s.asked = append(s.asked, fmt.Sprint(topic, n))
+func (s *fakeCluster) SetReadOnlyReplicas(_ context.Context, topic string, n int) error {
+	s.requests = append(s.requests, fmt.Sprint(topic, n))
 	return nil
 }
 
-func (s *stagedCluster) Promote(_ context.Context, topic string, partition int32, n metadata.NodeID) error {
-	s.asked = append(s.asked, fmt.Sprint(topic, partition, n))
+func (s *fakeCluster) Promote(_ context.Context, topic string, partition int32, n metadata.NodeID) error {
+	s.requests = append(s.requests, fmt.Sprint(topic, partition, n))
 	return nil
 }
 
-func (s *stagedCluster) Cluster(context.Context) (node.ClusterStatus, error) {
-	if len(s.looks) > 0 {
-		now := s.looks[0]
-		s.looks = s.looks[1:]
+func (s *fakeCluster) Cluster(context.Context) (node.ClusterStatus, error) {
+	if len(s.statuses) > 0 {
+		now := s.statuses[0]
+		s.statuses = s.statuses[1:]
 		return node.ClusterStatus{Status: supervisor.Status{Nodes: []supervisor.NodeStatus{now}}}, nil
 	}
 	return node.ClusterStatus{Status: supervisor.Status{
@@ -91,22 +91,22 @@ func (s *stagedCluster) Cluster(context.Context) (node.ClusterStatus, error) {
 	}}, nil
 }
 
-func (s *stagedCluster) SubmitAdminCommand(_ context.Context, c metadata.Command) error {
+func (s *fakeCluster) SubmitAdminCommand(_ context.Context, c metadata.Command) error {
 	body, err := c.Encode()
 	if err != nil {
 		return err
 	}
-	s.asked = append(s.asked, string(body[1:]))
+	s.requests = append(s.requests, string(body[1:]))
 	if c.DrainNode != nil && c.DrainNode.Node == 9 {
 		return protocol.Errorf(kerr.InvalidReplicationFactor, "node 9 is the last one")
 	}
 	return nil
 }
 
-func (s *stagedCluster) PlanReplacement(n metadata.NodeID) (node.Replacement, error) {
+func (s *fakeCluster) PlanReplacement(n metadata.NodeID) (node.Replacement, error) {
 	switch n {
 	case 7:
-		return node.Replacement{Consequences: []string{"t-0: its only replica is there"}}, nil
+		return node.Replacement{Consequences: []string{"t-0: no other replica"}}, nil
 	case 6:
 		return node.Replacement{Draining: true}, nil
 	case 5:
@@ -115,29 +115,29 @@ func (s *stagedCluster) PlanReplacement(n metadata.NodeID) (node.Replacement, er
 	return node.Replacement{}, nil
 }
 
-// What is lost with a disk is said before it is declared lost, and the operator has to agree.
-func TestReplaceWarns(t *testing.T) {
-	s := &stagedCluster{}
-	out, err := operatorTypes(t, s, "yes\n", "cluster", "replace", "7")
-	if err == nil || !strings.Contains(out, "t-0: its only replica is there") || len(s.asked) > 0 {
-		t.Fatalf("%q, %v, asked for %v", out, err, s.asked)
+// Replace prints the consequences and requires confirmation before it marks a disk as lost.
+func TestReplaceRequiresConfirmation(t *testing.T) {
+	s := &fakeCluster{}
+	out, err := runAdminWithInput(t, s, "yes\n", "cluster", "replace", "7")
+	if err == nil || !strings.Contains(out, "t-0: no other replica") || len(s.requests) > 0 {
+		t.Fatalf("%q, %v, got requests %v", out, err, s.requests)
 	}
-	if _, err := operatorTypes(t, s, "", "cluster", "replace", "7"); err == nil || !strings.Contains(err.Error(), "--accept-data-loss") || len(s.asked) > 0 {
-		t.Fatalf("%v, asked for %v", err, s.asked)
+	if _, err := runAdminWithInput(t, s, "", "cluster", "replace", "7"); err == nil || !strings.Contains(err.Error(), "--accept-data-loss") || len(s.requests) > 0 {
+		t.Fatalf("%v, got requests %v", err, s.requests)
 	}
-	if _, err := operatorTypes(t, s, confirmationPhrase+"\n", "cluster", "replace", "7"); err != nil || len(s.asked) != 1 {
-		t.Fatalf("%v, asked for %v", err, s.asked)
+	if _, err := runAdminWithInput(t, s, confirmationPhrase+"\n", "cluster", "replace", "7"); err != nil || len(s.requests) != 1 {
+		t.Fatalf("%v, got requests %v", err, s.requests)
 	}
-	if _, err := operator(t, s, "cluster", "replace", "7", "--accept-data-loss"); err != nil || len(s.asked) != 2 {
-		t.Fatalf("%v, asked for %v", err, s.asked)
+	if _, err := runAdmin(t, s, "cluster", "replace", "7", "--accept-data-loss"); err != nil || len(s.requests) != 2 {
+		t.Fatalf("%v, got requests %v", err, s.requests)
 	}
-	if out, err := operator(t, s, "cluster", "replace", "6"); err != nil || !strings.Contains(out, "still being decommissioned") {
+	if out, err := runAdmin(t, s, "cluster", "replace", "6"); err != nil || !strings.Contains(out, "still being decommissioned") {
 		t.Fatalf("%q, %v", out, err)
 	}
 }
 
-// A question that nobody can answer ends the command: its input may be a pipe that stays open.
-func TestNobodyIsAsked(t *testing.T) {
+// The prompt must not block on a pipe that stays open without input.
+func TestConfirmTimesOutOnIdlePipe(t *testing.T) {
 	in, open := io.Pipe()
 	defer open.Close()
 	c := &cobra.Command{}
@@ -149,63 +149,62 @@ func TestNobodyIsAsked(t *testing.T) {
 }
 
 func TestNodesAreDecommissionedAndReplaced(t *testing.T) {
-	s := &stagedCluster{}
+	s := &fakeCluster{}
 	for _, args := range [][]string{{"decommission", "7"}, {"decommission", "7", "--cancel"}, {"replace", "8"}, {"replace", "5"}} {
-		if out, err := operator(t, s, append([]string{"cluster"}, args...)...); err != nil || out == "" {
+		if out, err := runAdmin(t, s, append([]string{"cluster"}, args...)...); err != nil || out == "" {
 			t.Fatalf("%v: %q, %v", args, out, err)
 		}
 	}
 	want := `[{"DrainNode":{"Node":7,"Cancel":false}} {"DrainNode":{"Node":7,"Cancel":true}} {"ReplaceNode":{"Node":8,"Incarnation":0}} {"ReplaceNode":{"Node":5,"Incarnation":9223372036854775809}}]`
-	if got := fmt.Sprint(s.asked); got != want {
-		t.Fatalf("asked for %s, want %s", got, want)
+	if got := fmt.Sprint(s.requests); got != want {
+		t.Fatalf("got requests %s, want %s", got, want)
 	}
-	if _, err := operator(t, s, "cluster", "decommission", "9"); err == nil || !strings.Contains(err.Error(), "the last one") {
-		t.Fatalf("a refusal ends as %v", err)
+	if _, err := runAdmin(t, s, "cluster", "decommission", "9"); err == nil || !strings.Contains(err.Error(), "the last one") {
+		t.Fatalf("got %v, want the server's rejection", err)
 	}
-	if _, err := operator(t, s, "cluster", "decommission", "nine"); err == nil || !strings.Contains(err.Error(), "not a node id") {
-		t.Fatalf("nonsense ends as %v", err)
+	if _, err := runAdmin(t, s, "cluster", "decommission", "nine"); err == nil || !strings.Contains(err.Error(), "not a node id") {
+		t.Fatalf("got %v, want an invalid node ID error", err)
 	}
 }
 
-// What a node tells of the plan may be older than the command. A node is the same however its id is
-// written.
-func TestDecommissionIsFollowed(t *testing.T) {
+// The --wait flag tolerates a plan that predates the request, and compares node IDs numerically.
+func TestDecommissionWait(t *testing.T) {
 	before, during, gone := supervisor.NodeStatus{ID: 7}, supervisor.NodeStatus{ID: 7, Drain: &supervisor.Draining{Partitions: 3}}, supervisor.NodeStatus{ID: 8}
 	for _, test := range []struct {
-		looks  []supervisor.NodeStatus
-		prints string
-		err    string
+		looks      []supervisor.NodeStatus
+		wantOutput string
+		err        string
 	}{
-		{[]supervisor.NodeStatus{before, during, gone}, "node 7: 3 partitions and - to go, -/s node 7 was removed", ""},
-		{[]supervisor.NodeStatus{during, before, gone}, "node 7: 3 partitions", "node 7 is not being decommissioned any more"},
+		{[]supervisor.NodeStatus{before, during, gone}, "node 7: 3 partitions and - remaining, -/s node 7 was removed", ""},
+		{[]supervisor.NodeStatus{during, before, gone}, "node 7: 3 partitions", "node 7 is no longer being decommissioned"},
 	} {
-		out, err := operator(t, &stagedCluster{looks: test.looks}, "cluster", "decommission", "07", "--wait")
-		if !strings.HasPrefix(out, test.prints) || (err != nil) != (test.err != "") || err != nil && !strings.Contains(err.Error(), test.err) {
+		out, err := runAdmin(t, &fakeCluster{statuses: test.looks}, "cluster", "decommission", "07", "--wait")
+		if !strings.HasPrefix(out, test.wantOutput) || (err != nil) != (test.err != "") || err != nil && !strings.Contains(err.Error(), test.err) {
 			t.Errorf("%q, %v", out, err)
 		}
 	}
 }
 
 func TestMovesAreShown(t *testing.T) {
-	out, err := operator(t, &stagedCluster{}, "cluster", "moves")
+	out, err := runAdmin(t, &fakeCluster{}, "cluster", "moves")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"node 7: 3 partitions and 30 MiB to go, 3 MiB/s, about 10s", "t-4", "50 %", "moving 1, planned 0"} {
+	for _, want := range []string{"node 7: 3 partitions and 30 MiB remaining, 3 MiB/s, about 10s", "t-4", "50 %", "moving 1, planned 0"} {
 		if !strings.Contains(out, want) {
-			t.Errorf("%q is not shown:\n%s", want, out)
+			t.Errorf("output does not contain %q:\n%s", want, out)
 		}
 	}
 }
 
-// operator runs the command line against a cluster and returns what it printed and its error.
-func operator(t *testing.T, s httpapi.Node, args ...string) (string, error) {
+// runAdmin runs a command against s and returns its output with normalized whitespace.
+func runAdmin(t *testing.T, s httpapi.Node, args ...string) (string, error) {
 	t.Helper()
-	return operatorTypes(t, s, "", args...)
+	return runAdminWithInput(t, s, "", args...)
 }
 
-// operatorTypes is operator with something on standard input.
-func operatorTypes(t *testing.T, s httpapi.Node, typed string, args ...string) (string, error) {
+// runAdminWithInput is like runAdmin but provides standard input.
+func runAdminWithInput(t *testing.T, s httpapi.Node, typed string, args ...string) (string, error) {
 	t.Helper()
 	server := httptest.NewServer(httpapi.Handler(httpapi.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: httpauth.New(httpauth.Options{Token: os.Getenv("TROUPE_ADMIN_TOKEN")})}))
 	defer server.Close()
@@ -219,98 +218,98 @@ func operatorTypes(t *testing.T, s httpapi.Node, typed string, args ...string) (
 	return strings.Join(strings.Fields(out.String()), " "), err
 }
 
-func TestOperatorsCommands(t *testing.T) {
+func TestAdminCommands(t *testing.T) {
 	for _, test := range []struct {
-		args   string
-		prints string
-		err    string // what the error says, if there is one
+		args       string
+		wantOutput string
+		err        string // expected error substring; empty for success
 	}{
-		{"cluster status", "cluster theid: NOT healthy; metadata led by none known NODE UP", "the cluster is not healthy"},
-		{"cluster status", "node-down 7 t-0 - 1m1s it burns", "not healthy"},
-		{"cluster status --json", `"reason": "it burns"`, "not healthy"},
-		{"cluster status -o json", `"reason": "it burns"`, "not healthy"},
-		{"cluster moves --format yaml", "", "--format is text or json"},
-		{"cluster can-restart 7", "t-0: its only replica is there", "node 7 should not be stopped now"},
+		{"cluster status", "cluster theid: NOT healthy; metadata leader: unknown NODE UP", "the cluster is not healthy"},
+		{"cluster status", "node-down 7 t-0 - 1m1s test failure", "not healthy"},
+		{"cluster status --json", `"reason": "test failure"`, "not healthy"},
+		{"cluster status -o json", `"reason": "test failure"`, "not healthy"},
+		{"cluster moves --format yaml", "", "--format must be text or json"},
+		{"cluster can-restart 7", "t-0: no other replica", "node 7 should not be stopped now"},
 		{"cluster can-restart 3", "node 3 can be stopped", ""},
 		{"cluster can-restart nine", "", `node is not a node id: "nine"`},
 		{"cluster maintenance on 3", "node 3 is in maintenance", ""},
 		{"cluster maintenance off 3", "node 3 is active", ""},
-		{"cluster maintenance on 9", "", "there is no node 9 in the cluster"},
-		{"cluster maintenance perhaps 3", "", "say on or off"},
-		{"topic describe t", "1 7 reader (coming) NO NO unknown", ""},
+		{"cluster maintenance on 9", "", "node 9 is not registered"},
+		{"cluster maintenance perhaps 3", "", "expected on or off"},
+		{"topic describe t", "1 7 reader (pending) NO NO unknown", ""},
 		{"topic describe t --json", `"role": "reader"`, ""},
 		{"topic describe t --replicas -o json", `"role": "reader"`, ""},
-		{"topic alter t", "", "say how many"},
-		{"topic alter t --read-replicas 2", "every partition of t gets 2", ""},
-		{"topic alter t --read-replicas 0 --dry-run", "", "--dry-run cannot be given with --read-replicas"},
-		{"topic alter t --read-replicas 1 --set retention.ms=1", "", "--set cannot be given with --read-replicas"},
-		{"topic alter t --read-replicas 1 --unset retention.ms", "", "--unset cannot be given with --read-replicas"},
-		{"topic describe t --replicas --section summary", "", "--section cannot be given with --replicas"},
-		{"topic promote t 0 7", "t-0 on node 7 votes", ""},
+		{"topic alter t", "", "--read-replicas is required"},
+		{"topic alter t --read-replicas 2", "every partition of t will have 2", ""},
+		{"topic alter t --read-replicas 0 --dry-run", "", "--dry-run cannot be combined with --read-replicas"},
+		{"topic alter t --read-replicas 1 --set retention.ms=1", "", "--set cannot be combined with --read-replicas"},
+		{"topic alter t --read-replicas 1 --unset retention.ms", "", "--unset cannot be combined with --read-replicas"},
+		{"topic describe t --replicas --section summary", "", "--section cannot be combined with --replicas"},
+		{"topic promote t 0 7", "t-0 on node 7 will become a voter", ""},
 		{"topic promote t zero 7", "", `partition is not a number: "zero"`},
 	} {
-		s := &stagedCluster{}
-		out, err := operator(t, s, strings.Fields(test.args)...)
-		if !strings.Contains(out, test.prints) {
-			t.Errorf("troupe %s prints\n%s\nwithout %q", test.args, out, test.prints)
+		s := &fakeCluster{}
+		out, err := runAdmin(t, s, strings.Fields(test.args)...)
+		if !strings.Contains(out, test.wantOutput) {
+			t.Errorf("troupe %s: got output\n%s\nwant substring %q", test.args, out, test.wantOutput)
 		}
 		if (err != nil) != (test.err != "") || err != nil && !strings.Contains(err.Error(), test.err) {
-			t.Errorf("troupe %s: %v, want an error that says %q", test.args, err, test.err)
+			t.Errorf("troupe %s: got error %v, want %q", test.args, err, test.err)
 		}
 	}
-	s := &stagedCluster{}
-	operator(t, s, "cluster", "maintenance", "on", "3")
-	operator(t, s, "cluster", "maintenance", "off", "3")
-	if got := strings.Join(s.asked, ", "); got != "3 true, 3 false" {
-		t.Errorf("asked for %s", got)
+	s := &fakeCluster{}
+	runAdmin(t, s, "cluster", "maintenance", "on", "3")
+	runAdmin(t, s, "cluster", "maintenance", "off", "3")
+	if got := strings.Join(s.requests, ", "); got != "3 true, 3 false" {
+		t.Errorf("got requests %s", got)
 	}
 }
 
-func TestRecoverAsksFirst(t *testing.T) {
+func TestRecoverRequiresConfirmation(t *testing.T) {
 	for _, test := range []struct {
 		args, typed string
 		done        bool
-		prints      string
+		wantOutput  string
 	}{
 		{"cluster recover --lost 2,3", "", false, "t-0 1 77 1 of 3 123 2"},
-		{"cluster recover --lost 2,3", "yes\n", false, "nothing was done"},
+		{"cluster recover --lost 2,3", "yes\n", false, "aborted"},
 		{"cluster recover --lost 2,3", "I accept data loss\n", true, "t-9"},
-		{"cluster recover --lost 2,3 --accept-data-loss", "", true, "the record"},
-		{"cluster recover --lost=", "yes\n", false, "with all nodes up: 1 shards"},
+		{"cluster recover --lost 2,3 --accept-data-loss", "", true, "recovery complete"},
+		{"cluster recover --lost=", "yes\n", false, "with all nodes up: 1 Raft groups"},
 		{"cluster recover --lost 2", "I accept data loss\n", false, "nothing to recover"},
 		{"cluster recover --lost two", "", false, "not node ids"},
 		{"cluster recover", "", false, "required flag"},
 	} {
-		s := &stagedCluster{}
-		out, err := operatorTypes(t, s, test.typed, strings.Fields(test.args)...)
+		s := &fakeCluster{}
+		out, err := runAdminWithInput(t, s, test.typed, strings.Fields(test.args)...)
 		if err != nil {
 			out += " " + err.Error()
 		}
-		if got := strings.Join(s.asked, ", "); (got == "[2 3]theplan") != test.done || !test.done && got != "" {
-			t.Errorf("troupe %s, typed %q: asked for %q", test.args, test.typed, got)
+		if got := strings.Join(s.requests, ", "); (got == "[2 3]theplan") != test.done || !test.done && got != "" {
+			t.Errorf("troupe %s, typed %q: got requests %q", test.args, test.typed, got)
 		}
-		if !strings.Contains(out, test.prints) {
-			t.Errorf("troupe %s, typed %q, prints\n%s\nwithout %q", test.args, test.typed, out, test.prints)
+		if !strings.Contains(out, test.wantOutput) {
+			t.Errorf("troupe %s with input %q: got output\n%s\nwant substring %q", test.args, test.typed, out, test.wantOutput)
 		}
 	}
 }
 
-// The command line bears the token that the node asks for.
-func TestChangesBearTheToken(t *testing.T) {
+// The CLI sends the configured admin token.
+func TestAdminCommandsSendToken(t *testing.T) {
 	t.Setenv("TROUPE_ADMIN_TOKEN", "open sesame")
-	s := &stagedCluster{}
-	if _, err := operator(t, s, "cluster", "maintenance", "on", "3"); err != nil || len(s.asked) != 1 {
-		t.Errorf("with the token: %v, asked for %v", err, s.asked)
+	s := &fakeCluster{}
+	if _, err := runAdmin(t, s, "cluster", "maintenance", "on", "3"); err != nil || len(s.requests) != 1 {
+		t.Errorf("with the token: %v, got requests %v", err, s.requests)
 	}
-	if _, err := operator(t, s, "cluster", "maintenance", "on", "3", "--token", "guessed"); err == nil || !strings.Contains(err.Error(), "admin.token") || len(s.asked) != 1 {
-		t.Errorf("with another one: %v, asked for %v", err, s.asked)
+	if _, err := runAdmin(t, s, "cluster", "maintenance", "on", "3", "--token", "guessed"); err == nil || !strings.Contains(err.Error(), "admin.token") || len(s.requests) != 1 {
+		t.Errorf("with an invalid token: %v, got requests %v", err, s.requests)
 	}
 }
 
-func TestNobodyAnswers(t *testing.T) {
+func TestAdminUnreachableNode(t *testing.T) {
 	c := rootCommand()
 	c.SetArgs([]string{"cluster", "status", "--address", "127.0.0.1:1"})
-	if err := c.Execute(); err == nil || !strings.Contains(err.Error(), "give --address") {
-		t.Errorf("got %v, want an error that says what to do", err)
+	if err := c.Execute(); err == nil || !strings.Contains(err.Error(), "set --address") {
+		t.Errorf("got %v, want an error that mentions --address", err)
 	}
 }

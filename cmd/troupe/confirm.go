@@ -28,7 +28,7 @@ func confirmDataLoss(c *cobra.Command, prompt string) error {
 	fmt.Fprintf(c.OutOrStdout(), "\n%s: ", fmt.Sprintf(prompt, confirmationPhrase))
 	in, typed := c.InOrStdin(), make(chan string, 1)
 	var timeout <-chan time.Time
-	if f, ok := in.(io.Writer); !ok || !cli.Terminal(f) {
+	if f, ok := in.(io.Writer); !ok || !cli.IsTerminal(f) {
 		timeout = time.After(pipedInputTimeout)
 	}
 	go func() {

@@ -28,9 +28,9 @@ func connectionsCommand(a *adminClient) *cobra.Command {
 			p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
 			if len(all) > count {
 				all = all[:count]
-				p.Note("showing the first %d connections; use --filter or increase --count (maximum 9999)", count)
+				p.Notef("showing the first %d connections; use --filter or increase --count (maximum 9999)", count)
 			}
-			return p.Rows(all)
+			return p.PrintRows(all)
 		},
 	}
 	c.Flags().StringVar(&filter, "filter", "", "show only connections whose address, user, client ID or software contains this text")

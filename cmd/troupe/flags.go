@@ -18,7 +18,7 @@ func addFormatFlags(c *cobra.Command, asJSON *bool) {
 
 // printJSON writes resp as JSON to the command's output.
 func printJSON(c *cobra.Command, resp any) error {
-	if err := cli.NewPrinter(c, "json").Value(resp); err != nil {
+	if err := cli.NewPrinter(c, "json").PrintJSON(resp); err != nil {
 		return runtimeError{err}
 	}
 	return nil

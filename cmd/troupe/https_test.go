@@ -16,9 +16,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// guarded starts a broker whose HTTP is encrypted and asks who somebody is, and returns where that
-// is and its authority's certificate. root may do everything, guest nothing.
-func guarded(t *testing.T, audited string) (url, ca string) {
+// startSecureBroker starts a broker with HTTPS and authorization, and returns its URL and CA file.
+// The user root is a super user and guest has no permissions.
+func startSecureBroker(t *testing.T, auditFile string) (url, ca string) {
 	t.Helper()
 	dir := t.TempDir()
 	write := func(name string, text []byte) string {
@@ -46,7 +46,7 @@ func guarded(t *testing.T, audited string) (url, ca string) {
 				"ssl.keystore.location": write("broker.pem", slices.Concat(chain, key)), "sasl.plain.users.file": write("users", []byte("root:secret\nguest:secret")),
 			},
 		},
-		Environment: broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1), HTTP: "127.0.0.1:0", HTTPS: true, Audit: audit.Options{File: audited},
+		Environment: broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1), HTTP: "127.0.0.1:0", HTTPS: true, Audit: audit.Options{File: auditFile},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -55,23 +55,23 @@ func guarded(t *testing.T, audited string) (url, ca string) {
 	select {
 	case <-b.Ready():
 	case <-time.After(2 * time.Minute):
-		t.Fatal("it does not become ready")
+		t.Fatal("timed out waiting for broker readiness")
 	}
 	return "https://" + b.Addresses().HTTP, write("ca.pem", authority)
 }
 
-// A node that is encrypted and asks who somebody is, is operated by users who may, and from its own
-// machine; who may not is told so, and is in the audit log.
-func TestAGuardedNodeIsOperated(t *testing.T) {
-	audited := filepath.Join(t.TempDir(), "audit")
-	url, ca := guarded(t, audited)
+// The admin API accepts authorized users and the local token. Denied requests return an error and
+// appear in the audit log.
+func TestAdminAPIAuthorizationOverHTTPS(t *testing.T) {
+	auditFile := filepath.Join(t.TempDir(), "audit")
+	url, ca := startSecureBroker(t, auditFile)
 	as := func(user string) string { return strings.Replace(url, "//", "//"+user+"@", 1) }
 	for _, c := range []struct{ address, args, want string }{
 		{as("root:secret"), "cluster maintenance on 1", ""},
 		{as("guest:secret"), "cluster maintenance on 1", "User:guest may not change the cluster"},
 		{as("guest:secret"), "cluster status", "User:guest may not see how the cluster is"},
 		{as("root:guess"), "cluster status", "wrong user or password"},
-		{url, "cluster maintenance off 1", ""}, // by the token that the node has written
+		{url, "cluster maintenance off 1", ""}, // uses the local token
 		{url, "storage verify", ""},
 	} {
 		troupe := rootCommand()
@@ -83,11 +83,11 @@ func TestAGuardedNodeIsOperated(t *testing.T) {
 		}
 	}
 	a := adminClient{caFile: ca}
-	if asker, err := a.newHTTPClient(); err != nil || !a.checkClock(t.Context(), asker, url).Passed() {
-		t.Errorf("a self-test does not hear the node: %v", err)
+	if client, err := a.newHTTPClient(); err != nil || !a.checkClock(t.Context(), client, url).Passed() {
+		t.Errorf("clock self-test over HTTPS failed: %v", err)
 	}
 	for end := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {
-		text, err := os.ReadFile(audited)
+		text, err := os.ReadFile(auditFile)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -95,7 +95,7 @@ func TestAGuardedNodeIsOperated(t *testing.T) {
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatalf("who was refused is not in the audit log: %s", text)
+			t.Fatalf("denied request missing from the audit log: %s", text)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func rootCommand() *cobra.Command {
 	for _, sub := range commands.All(version()) {
 		switch sub.Name() {
 		case "topic":
-			sub = withReplicas(sub)
+			sub = addReplicaCommands(sub)
 		case "explain":
 			sub = addSlowCommand(sub)
 		case "config":

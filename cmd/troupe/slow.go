@@ -22,7 +22,7 @@ func addSlowCommand(parent *cobra.Command) *cobra.Command {
 		Long: "Measure the latency of each produce stage on the node at --address. Run this command " +
 			"on the node's machine.",
 		RunE: func(c *cobra.Command, _ []string) error {
-			format, err := cli.FormatOf(c)
+			format, err := cli.OutputFormat(c)
 			if err != nil {
 				return err
 			}

@@ -8,24 +8,24 @@ import (
 	timing "github.com/troupe-mq/troupe/actors/instrument/latency"
 )
 
-// The step that takes longest is the cause, and a node that is quick has none.
-func TestWhereTheTimeOfWritesGoes(t *testing.T) {
+// The slowest stage is reported as the cause, unless overall latency is low.
+func TestExplainLatency(t *testing.T) {
 	for name, c := range map[string]struct {
-		took map[string]time.Duration
-		is   string
-		why  string
+		latencies map[string]time.Duration
+		summary   string
+		cause     string
 	}{
-		"idle":    {nil, "asked to write nothing", ""},
-		"quick":   {map[string]time.Duration{"request": time.Millisecond, "sync": time.Millisecond}, "not slow", ""},
-		"disk":    {map[string]time.Duration{"request": time.Second, "sync": time.Second, "replicate": time.Millisecond}, "answered 1 writes", "disk"},
-		"network": {map[string]time.Duration{"request": time.Second, "sync": time.Millisecond, "replicate": time.Second}, "answered 1 writes", "other nodes"},
+		"idle":    {nil, "handled no produce requests", ""},
+		"quick":   {map[string]time.Duration{"request": time.Millisecond, "sync": time.Millisecond}, "latency is low", ""},
+		"disk":    {map[string]time.Duration{"request": time.Second, "sync": time.Second, "replicate": time.Millisecond}, "handled 1 produce requests", "disk"},
+		"network": {map[string]time.Duration{"request": time.Second, "sync": time.Millisecond, "replicate": time.Second}, "handled 1 produce requests", "other nodes"},
 	} {
 		r := timing.Snapshot{}
-		for stage, d := range c.took {
+		for stage, d := range c.latencies {
 			r[stage] = timing.Counts{Count: 1, Sum: uint64(d), Buckets: []timing.Bucket{{UpperBound: int64(d), Count: 1}}}
 		}
 		e := explainLatency("a", r, time.Second)
-		if !strings.Contains(e.Is, c.is) || (len(e.Findings) == 1) != (c.why != "") || c.why != "" && !strings.Contains(e.Findings[0].Cause, c.why) {
+		if !strings.Contains(e.Is, c.summary) || (len(e.Findings) == 1) != (c.cause != "") || c.cause != "" && !strings.Contains(e.Findings[0].Cause, c.cause) {
 			t.Errorf("%s: %+v", name, e)
 		}
 	}

@@ -6,33 +6,35 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Approval is whether a command may do what cannot be undone: it is a plan until --yes. A script
-// that forgot the flag ends with exit code 1 and does not go on as if it were done.
-type Approval struct{ yes, dry bool }
+// Approval guards irreversible operations, which only print a plan unless --yes is set. Omitting
+// the flag causes exit code 1, so scripts do not mistake the plan for success.
+type Approval struct{ yes, dryRun bool }
 
-func (a *Approval) Flags(c *cobra.Command) {
-	c.Flags().BoolVarP(&a.yes, "yes", "y", false, "do it; without, the plan is printed, nothing changes, and the exit code is 1")
-	c.Flags().BoolVar(&a.dry, "dry-run", false, "only print the plan: exit code 0")
+// AddFlags adds --yes and --dry-run to c.
+func (a *Approval) AddFlags(c *cobra.Command) {
+	c.Flags().BoolVarP(&a.yes, "yes", "y", false, "apply the changes; otherwise only print the plan and exit with code 1")
+	c.Flags().BoolVar(&a.dryRun, "dry-run", false, "print the plan without applying it and exit with code 0")
 }
 
-// FlagsFor is Flags for a command that destroys something in some cases only, and calls Waive in
-// the others.
-func (a *Approval) FlagsFor(c *cobra.Command, cases string) {
-	a.Flags(c)
+// AddConditionalFlags is like AddFlags for a command that is destructive only under condition. The
+// command must call AutoApprove in all other cases.
+func (a *Approval) AddConditionalFlags(c *cobra.Command, condition string) {
+	a.AddFlags(c)
 	yes := c.Flags().Lookup("yes")
-	yes.Usage = cases + ": " + yes.Usage
+	yes.Usage = condition + ": " + yes.Usage
 }
 
-// Waive has a command go on without --yes: it destroys nothing this time.
-func (a *Approval) Waive() { a.yes = true }
+// AutoApprove lets a non-destructive invocation proceed without --yes.
+func (a *Approval) AutoApprove() { a.yes = true }
 
-// Planned reports whether a plan is all that is wanted.
-func (a *Approval) Planned() bool { return a.dry || !a.yes }
+// PlanOnly reports whether the command must print its plan without applying it.
+func (a *Approval) PlanOnly() bool { return a.dryRun || !a.yes }
 
-// End ends a command that has printed its plan.
-func (a *Approval) End() error {
-	if a.dry {
+// FinishPlan returns the result of a command that only printed its plan: nil for --dry-run and a
+// Failure otherwise.
+func (a *Approval) FinishPlan() error {
+	if a.dryRun {
 		return nil
 	}
-	return Failure{errors.New("this is the plan, nothing was changed: --yes carries it out")}
+	return Failure{errors.New("nothing was changed: rerun with --yes to apply this plan")}
 }

@@ -12,19 +12,19 @@ import (
 // Nothing that others have written commands a terminal.
 func TestTerminalsAreSafe(t *testing.T) {
 	hostile := "\x1b]0;owned\x07\r\x00\u009b2J\u202e\xff"
-	for name, shown := range map[string]string{"cell": Harmless(hostile), "record": string(ForTerminal([]byte(hostile)))} {
+	for name, shown := range map[string]string{"cell": Sanitize(hostile), "record": string(SanitizeForTerminal([]byte(hostile)))} {
 		if strings.ContainsAny(shown, "\x1b\x07\r\x00\u009b\u202e") || !strings.Contains(shown, "owned") {
 			t.Errorf("a %s is shown as %q", name, shown)
 		}
 	}
-	if got := string(ForTerminal([]byte("grüße\t世界\n"))); got != "grüße\t世界\n" {
+	if got := string(SanitizeForTerminal([]byte("grüße\t世界\n"))); got != "grüße\t世界\n" {
 		t.Errorf("a text is shown as %q", got)
 	}
 	long := strings.Repeat("ä", 10<<20)
-	if got := Harmless(long); len(got) > 2*cellBytes || !strings.Contains(got, "20971520 bytes") {
+	if got := Sanitize(long); len(got) > 2*maxCellBytes || !strings.Contains(got, "20971520 bytes") {
 		t.Errorf("a long name takes %d bytes", len(got))
 	}
-	if got := string(ForTerminal([]byte(long))); len(got) > 2*shownBytes || !strings.HasSuffix(got, "(20971520 bytes; --raw shows all)\n") {
+	if got := string(SanitizeForTerminal([]byte(long))); len(got) > 2*maxTerminalRecordBytes || !strings.HasSuffix(got, "(20971520 bytes; --raw shows all)\n") {
 		t.Errorf("a long record takes %d bytes", len(got))
 	}
 }
@@ -33,7 +33,7 @@ func TestTerminalsAreSafe(t *testing.T) {
 func TestSettings(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "p", "profiles.yaml"))
 	set := func(args ...string) error {
-		c := (&Tool{}).Profiles()
+		c := (&Tool{}).ProfileCommand()
 		c.SetArgs(args)
 		c.SilenceUsage, c.SilenceErrors = true, true
 		return c.Execute()
@@ -53,7 +53,7 @@ func TestSettings(t *testing.T) {
 	}
 	t.Setenv("TROUPE_BROKERS", "b:2")
 	t.Setenv("TROUPE_X_SASL_USERNAME", "bob")
-	got, err := (&Tool{set: []string{"sasl.mechanism=PLAIN"}}).settings()
+	got, err := (&Tool{set: []string{"sasl.mechanism=PLAIN"}}).resolveSettings()
 	want := settings{"bootstrap.servers": "b:2", "sasl.username": "bob", "sasl.password": "x=y", "sasl.mechanism": "PLAIN"}
 	if err != nil || len(got) != len(want) {
 		t.Fatalf("%v, %v", got, err)
@@ -63,13 +63,13 @@ func TestSettings(t *testing.T) {
 			t.Errorf("%s is %q, want %q", name, got[name], value)
 		}
 	}
-	if got, err := (&Tool{brokers: "c:3"}).settings(); err != nil || got["bootstrap.servers"] != "c:3" {
+	if got, err := (&Tool{brokers: "c:3"}).resolveSettings(); err != nil || got["bootstrap.servers"] != "c:3" {
 		t.Errorf("%v, %v", got, err)
 	}
 	for wrong, say := range map[string]string{"security.protocol=TLS": "SASL_SSL", "ssl.ca.location=/none": "/none", "sasl.mechanism=GSSAPI": "SCRAM"} {
-		s, err := (&Tool{set: []string{wrong}}).settings()
+		s, err := (&Tool{set: []string{wrong}}).resolveSettings()
 		if err == nil {
-			_, err = s.options("test")
+			_, err = s.clientOptions("test")
 		}
 		if err == nil || !strings.Contains(err.Error(), say) {
 			t.Errorf("%s: %v", wrong, err)
@@ -85,7 +85,7 @@ func TestProfileRename(t *testing.T) {
 		{"rename old other", "no name that is free"}, {"rename nobody new", "there is no profile"},
 		{"rename old new", ""}, {"use old", "there is no profile"}, {"rename other third", ""},
 	} {
-		c := (&Tool{}).Profiles()
+		c := (&Tool{}).ProfileCommand()
 		c.SetArgs(strings.Fields(step.line))
 		c.SilenceUsage, c.SilenceErrors = true, true
 		if err := c.Execute(); (err == nil) != (step.refused == "") || err != nil && !strings.Contains(err.Error(), step.refused) {
@@ -93,7 +93,7 @@ func TestProfileRename(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{"": "a:1", "new": "a:1", "third": "b:2"} {
-		if s := (settings{}); s.profile(name) != nil || s["bootstrap.servers"] != want {
+		if s := (settings{}); s.applyProfile(name) != nil || s["bootstrap.servers"] != want {
 			t.Errorf("profile %q has %v, want %s", name, s, want)
 		}
 	}
@@ -123,7 +123,7 @@ func TestLoginsInAddressesAreNotShown(t *testing.T) {
 		"pass=hunter2":                                "(secret)",
 	} {
 		name, value, _ := strings.Cut(setting, "=")
-		if got := shown(name, value); got != want {
+		if got := redactValue(name, value); got != want {
 			t.Errorf("%s is shown as %s, want %s", setting, got, want)
 		}
 	}

@@ -10,36 +10,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Connect connects to a cluster as the commands do, once a broker has answered. Brokers are
-// host:port with commas; "" are those of the variables and the profile. What set says, as
-// name=value, wins over both.
-func Connect(ctx context.Context, version, brokers string, set []string, more ...kgo.Opt) (*kgo.Client, error) {
-	return (&Tool{Version: version, brokers: brokers, set: set}).dial(ctx, more...)
+// Connect returns a client after at least one broker has responded. brokers is a comma-separated
+// list of host:port; if empty, the environment and profile apply. The name=value pairs in set
+// override both.
+func Connect(ctx context.Context, version, brokers string, set []string, extraOpts ...kgo.Opt) (*kgo.Client, error) {
+	return (&Tool{Version: version, brokers: brokers, set: set}).dial(ctx, extraOpts...)
 }
 
-// Record is a record as it is written to out: a terminal obeys nothing in it.
-func Record(out io.Writer, text []byte) []byte {
-	if Terminal(out) {
-		return ForTerminal(text)
+// SanitizeRecord applies SanitizeForTerminal if out is a terminal, and returns text unchanged
+// otherwise.
+func SanitizeRecord(out io.Writer, text []byte) []byte {
+	if IsTerminal(out) {
+		return SanitizeForTerminal(text)
 	}
 	return text
 }
 
-// shownBytes is how much of a record a terminal gets, unless --raw.
-const shownBytes = 16 << 10
+// maxTerminalRecordBytes limits the size of a record printed to a terminal without --raw.
+const maxTerminalRecordBytes = 16 << 10
 
-// ForTerminal is a record's text as Inert has it, and of a very long one the beginning.
-func ForTerminal(b []byte) []byte {
-	cut := ""
-	if len(b) > shownBytes {
-		b, cut = b[:shownBytes], fmt.Sprintf("… (%d bytes; --raw shows all)\n", len(b))
+// SanitizeForTerminal truncates b to maxTerminalRecordBytes and escapes control characters.
+func SanitizeForTerminal(b []byte) []byte {
+	suffix := ""
+	if len(b) > maxTerminalRecordBytes {
+		b, suffix = b[:maxTerminalRecordBytes], fmt.Sprintf("… (%d bytes; --raw shows all)\n", len(b))
 	}
-	return append(Inert(b), cut...)
+	return append(EscapeControlChars(b), suffix...)
 }
 
-// Inert is a text without what a terminal would obey: control characters are shown by their codes,
-// but for tabs and ends of lines.
-func Inert(b []byte) []byte {
+// EscapeControlChars hex-escapes invalid UTF-8 and non-printable characters other than tabs and
+// newlines.
+func EscapeControlChars(b []byte) []byte {
 	out := make([]byte, 0, len(b))
 	for len(b) > 0 {
 		r, n := utf8.DecodeRune(b)

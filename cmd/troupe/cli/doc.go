@@ -1,13 +1,13 @@
-// Package cli is what the command line does as a client of a cluster: topics, records, groups,
-// settings, transactions, rights. It speaks Kafka's protocol only, and so works on any cluster that
-// does; and to a registry of schemas what that speaks.
+// Package cli provides the shared infrastructure of the client commands for topics, records,
+// groups, configuration, transactions and ACLs. The commands use only the Kafka protocol and the
+// schema registry API, so they work with any compatible cluster.
 //
-// The commands of a noun, or of a few, are a room below this package; commands puts them together.
-// They share a Tool, which holds what their flags say, and run in a Session: a connection, and a
-// way to print. Rules that hold for all of them:
-//
-//   - standard output has the answer alone, a table or valid JSON; all else goes to standard error;
-//   - an item that failed is named and makes the exit code 1, whatever became of the others;
-//   - what destroys something is a plan until --yes (see Approval);
-//   - names and values are others': on a terminal no control character of theirs is printed.
+// Subpackages implement the commands, and package commands assembles them. Commands share a Tool,
+// which holds the common flags, and run in a Session, which provides a client and a printer. All
+// commands follow these rules:
+//   - Standard output contains only the result, as a table or valid JSON. Diagnostics go to
+//     standard error.
+//   - Each failed item is reported and causes exit code 1, even if other items succeed.
+//   - Destructive operations only print a plan unless --yes is set (see Approval).
+//   - Names and values are untrusted, so control characters are escaped on a terminal.
 package cli

@@ -13,111 +13,112 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Failure is an error of the cluster, or of what it was asked for; every other error of a command
-// is one of usage.
+// Failure marks a runtime error, which causes exit code 1. Other command errors are usage errors.
 type Failure struct{ Err error }
 
 // Error implements error.
 func (f Failure) Error() string { return f.Err.Error() }
 
-// Unwrap returns what failed.
+// Unwrap returns the underlying error.
 func (f Failure) Unwrap() error { return f.Err }
 
-// Failf makes a Failure of a formatted text.
+// Failf returns a Failure with a formatted message.
 func Failf(format string, args ...any) error { return Failure{fmt.Errorf(format, args...)} }
 
-// advice says what to do about errors of the protocol whose own text does not.
-var advice = map[*kerr.Error]string{
-	kerr.UnknownTopicOrPartition:     "`troupe topic list` shows those that there are",
-	kerr.TopicAlreadyExists:          "--if-not-exists takes it as it is",
-	kerr.InvalidReplicationFactor:    "a topic has at most one replica on each node",
-	kerr.NonEmptyGroup:               "it has members: stop its consumers first; `troupe group describe` names them",
-	kerr.UnknownMemberID:             "the group has members: stop its consumers first; `troupe group describe` names them",
-	kerr.GroupIDNotFound:             "`troupe group list` shows those that there are",
-	kerr.SecurityDisabled:            "the cluster has no authorizer switched on",
-	kerr.TopicAuthorizationFailed:    "ask who administers the cluster for an ACL: `troupe acl create --help`",
-	kerr.GroupAuthorizationFailed:    "ask who administers the cluster for an ACL: `troupe acl create --help`",
-	kerr.ClusterAuthorizationFailed:  "ask who administers the cluster for an ACL: `troupe acl create --help`",
-	kerr.TransactionalIDNotFound:     "`troupe txn list` shows those that there are",
-	kerr.UnsupportedVersion:          "this cluster does not have it, or not yet switched on",
+// errorHints contains remedies for Kafka errors whose description suggests none.
+var errorHints = map[*kerr.Error]string{
+	kerr.UnknownTopicOrPartition:     "run `troupe topic list` to list topics",
+	kerr.TopicAlreadyExists:          "use --if-not-exists to ignore existing topics",
+	kerr.InvalidReplicationFactor:    "the replication factor cannot exceed the number of nodes",
+	kerr.NonEmptyGroup:               "the group has members: stop its consumers first; `troupe group describe` lists them",
+	kerr.UnknownMemberID:             "the group has members: stop its consumers first; `troupe group describe` lists them",
+	kerr.GroupIDNotFound:             "run `troupe group list` to list groups",
+	kerr.SecurityDisabled:            "the cluster has no authorizer configured",
+	kerr.TopicAuthorizationFailed:    "an administrator must grant an ACL: `troupe acl create --help`",
+	kerr.GroupAuthorizationFailed:    "an administrator must grant an ACL: `troupe acl create --help`",
+	kerr.ClusterAuthorizationFailed:  "an administrator must grant an ACL: `troupe acl create --help`",
+	kerr.TransactionalIDNotFound:     "run `troupe txn list` to list transactional IDs",
+	kerr.UnsupportedVersion:          "the cluster does not support this feature or has not enabled it",
 	kerr.MessageTooLarge:             "raise the topic's max.message.bytes: `troupe topic alter TOPIC --set max.message.bytes=N`",
-	kerr.OffsetOutOfRange:            "`troupe topic describe` shows where the log begins and ends",
-	kerr.ReassignmentInProgress:      "wait until its replicas have moved",
+	kerr.OffsetOutOfRange:            "`troupe topic describe` shows the log start and end offsets",
+	kerr.ReassignmentInProgress:      "wait for the current reassignment to complete",
 	kerr.SaslAuthenticationFailed:    "check sasl.mechanism, sasl.username and sasl.password",
-	kerr.UnsupportedSaslMechanism:    "choose another one: -X sasl.mechanism=…",
-	kerr.NotEnoughReplicas:           "too few replicas are in sync: `troupe topic describe` shows which",
-	kerr.ResourceNotFound:            "the list of the same noun shows those that there are",
+	kerr.UnsupportedSaslMechanism:    "select a different mechanism: -X sasl.mechanism=…",
+	kerr.NotEnoughReplicas:           "too few replicas are in sync: see `troupe topic describe`",
+	kerr.ResourceNotFound:            "use the corresponding list command to see existing resources",
 	kerr.DelegationTokenAuthDisabled: "start every node with the same delegation.token.secret.key",
 
-	kerr.DelegationTokenRequestNotAllowed:   "log in by SASL or with a certificate, and not by a token",
-	kerr.DelegationTokenAuthorizationFailed: "a token of somebody else needs create_tokens on that user",
+	kerr.DelegationTokenRequestNotAllowed:   "authenticate with SASL or a certificate instead of a delegation token",
+	kerr.DelegationTokenAuthorizationFailed: "creating a token for another user requires create_tokens on that user",
 }
 
-// Advice is what to do about an error of the protocol; "" where its own text says it.
-func Advice(err *kerr.Error) string { return advice[err] }
+// ErrorHint returns a remedy for a Kafka error, or "" if none is defined.
+func ErrorHint(err *kerr.Error) string { return errorHints[err] }
 
-// InWords is an error of the cluster, and the message that came with it, with what to do next.
-func InWords(err error, message string) string {
+// DescribeError formats err for users, including the broker's message and a remedy if available.
+func DescribeError(err error, message string) string {
 	var coded *kerr.Error
 	if parts := new(kadm.ShardErrors); errors.As(err, &parts) && len(parts.Errs) > 0 {
-		err = parts.Errs[0].Err // of one broker of several that were asked
+		err = parts.Errs[0].Err // Report the first failing broker.
 	}
 	text := err.Error()
 	switch {
 	case errors.As(err, &coded):
-		text = coded.Message + ": " + Harmless(cmp.Or(strings.TrimSpace(message), coded.Description))
-		if next := advice[coded]; next != "" {
-			text += " (" + next + ")"
+		text = coded.Message + ": " + Sanitize(cmp.Or(strings.TrimSpace(message), coded.Description))
+		if hint := errorHints[coded]; hint != "" {
+			text += " (" + hint + ")"
 		}
 	case strings.Contains(text, "request key is unknown"), strings.Contains(text, "broker is too old"):
-		text = "the cluster does not know this request: it is older than the feature, or does not have it"
+		text = "the cluster does not support this request; it may be running an older version"
 	case text == "unknown broker":
-		text = "there is no such broker (`troupe broker list` shows those that there are)"
+		text = "broker not found (run `troupe broker list` to list brokers)"
 	case errors.Is(err, context.DeadlineExceeded):
-		text = "the cluster did not answer in time (--timeout gives it more; `troupe explain node ID` looks at a node)"
+		text = "timed out waiting for the cluster (increase --timeout, or check a node with `troupe " +
+			"explain node ID`)"
 	}
 	return text
 }
 
-// Refusal is what an answer says that something was refused with; nil if it was not.
-func Refusal(code int16, message *string) error {
+// ResponseError converts a response's error code and message to a Failure. It returns nil for code
+// 0.
+func ResponseError(code int16, message *string) error {
 	if err := kerr.ErrorForCode(code); err != nil {
-		return Failure{errors.New(InWords(err, *cmp.Or(message, new(""))))}
+		return Failure{errors.New(DescribeError(err, *cmp.Or(message, new(""))))}
 	}
 	return nil
 }
 
-// End is how a command ends: what the cluster said becomes words, and a reader of the output that
-// has gone is no failure, and hides none.
-func End(err error) error {
-	switch err = besidesTheReader(err); {
+// CommandError converts err to the final error of a command. It drops broken pipe errors, preserves
+// any errors joined with them, and wraps unclassified errors in a Failure.
+func CommandError(err error) error {
+	switch err = withoutBrokenPipe(err); {
 	case err == nil:
 		return nil
-	case errors.As(err, new(Failure)), errors.As(err, new(usage)):
+	case errors.As(err, new(Failure)), errors.As(err, new(usageError)):
 		return err
 	}
-	return Failure{errors.New(InWords(err, ""))}
+	return Failure{errors.New(DescribeError(err, ""))}
 }
 
-// joined is what errors.Join makes.
-type joined interface{ Unwrap() []error }
+// multiError is implemented by the result of errors.Join.
+type multiError interface{ Unwrap() []error }
 
-// besidesTheReader is what else has gone wrong than that the reader of the output has gone.
-func besidesTheReader(err error) error {
-	if !readerGone(err) {
+// withoutBrokenPipe removes broken pipe errors from err, which may be joined.
+func withoutBrokenPipe(err error) error {
+	if !isBrokenPipe(err) {
 		return err
 	}
-	var others []error
-	if all, ok := err.(joined); ok {
+	var remaining []error
+	if all, ok := err.(multiError); ok {
 		for _, one := range all.Unwrap() {
-			others = append(others, besidesTheReader(one))
+			remaining = append(remaining, withoutBrokenPipe(one))
 		}
 	}
-	return errors.Join(others...)
+	return errors.Join(remaining...)
 }
 
-// readerGone reports whether an error is that of writing to a pipe that nobody reads any more.
-func readerGone(err error) bool {
+// isBrokenPipe reports whether err results from writing to a pipe with no reader.
+func isBrokenPipe(err error) bool {
 	if runtime.GOOS == "windows" {
 		const brokenPipe, noData syscall.Errno = 109, 232 // ERROR_BROKEN_PIPE, ERROR_NO_DATA
 		return errors.Is(err, brokenPipe) || errors.Is(err, noData)
@@ -125,11 +126,11 @@ func readerGone(err error) bool {
 	return errors.Is(err, syscall.EPIPE)
 }
 
-// usage is an error of the command line that was found after its flags were read.
-type usage struct{ error }
+// usageError is a command-line error detected after flag parsing.
+type usageError struct{ error }
 
-// Usage makes an error one of the command line.
-func Usage(err error) error { return usage{err} }
+// UsageError marks err as invalid usage, which causes exit code 2.
+func UsageError(err error) error { return usageError{err} }
 
-// Usagef is Usage of a formatted text.
-func Usagef(format string, args ...any) error { return usage{fmt.Errorf(format, args...)} }
+// Usagef returns a usage error with a formatted message.
+func Usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }

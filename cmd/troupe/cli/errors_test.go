@@ -17,10 +17,10 @@ func TestAReaderThatHasGoneIsNoFailure(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.WriteString("a line\n"); err == nil || End(err) != nil {
-		t.Errorf("the write: %v; the command ends with %v", err, End(err))
+	if _, err := w.WriteString("a line\n"); err == nil || CommandError(err) != nil {
+		t.Errorf("the write: %v; the command ends with %v", err, CommandError(err))
 	}
-	if End(errors.New("another")) == nil {
+	if CommandError(errors.New("another")) == nil {
 		t.Error("another error is no failure either")
 	}
 }
@@ -34,11 +34,11 @@ func TestAReaderThatHasGoneHidesNoFailure(t *testing.T) {
 	defer w.Close()
 	r.Close()
 	_, gone := w.WriteString("a row")
-	if err := End(errors.Join(gone, errors.Join(gone))); gone == nil || err != nil {
+	if err := CommandError(errors.Join(gone, errors.Join(gone))); gone == nil || err != nil {
 		t.Errorf("%v ends with %v", gone, err)
 	}
 	for _, failed := range []error{Failf("refused"), errors.New("refused")} {
-		if err := End(errors.Join(errors.Join(gone, failed), gone)); !errors.As(err, new(Failure)) || err.Error() != "refused" {
+		if err := CommandError(errors.Join(errors.Join(gone, failed), gone)); !errors.As(err, new(Failure)) || err.Error() != "refused" {
 			t.Errorf("a %T ends with %v", failed, err)
 		}
 	}
@@ -54,10 +54,10 @@ func TestResultsThatNobodyReads(t *testing.T) {
 	r.Close()
 	for _, p := range []Printer{{Out: w}, {Out: w, JSON: true}, {Out: w, awk: true}} {
 		all := []Result{{Name: "a", Result: "deleted"}, {"b", "failed", "refused"}}
-		if err := End(p.Results(all)); !errors.As(err, new(Failure)) || !strings.HasSuffix(err.Error(), "b: refused") {
+		if err := CommandError(p.PrintResults(all)); !errors.As(err, new(Failure)) || !strings.HasSuffix(err.Error(), "b: refused") {
 			t.Errorf("%+v ends with %v", p, err)
 		}
-		if err := End(p.Results(all[:1])); err != nil {
+		if err := CommandError(p.PrintResults(all[:1])); err != nil {
 			t.Errorf("%+v ends with %v, though nothing has failed", p, err)
 		}
 	}

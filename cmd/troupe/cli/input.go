@@ -6,12 +6,12 @@ import (
 	"os"
 )
 
-// ListBytes is how long a file of offsets or quotas may be: about a million lines.
-const ListBytes = 64 << 20
+// MaxListFileBytes limits an offset or quota input file to roughly one million lines.
+const MaxListFileBytes = 64 << 20
 
-// ReadInput reads a file whole, or with the name - what the command reads. One of more than so many
-// bytes, whole MiB, is an error: it may be a wrong one, or a pipe without an end.
-func ReadInput(name string, in io.Reader, most int) ([]byte, error) {
+// ReadInput reads the named file, or in if name is "-". To guard against a wrong file or an endless
+// pipe, it fails if the input exceeds maxBytes, which should be a multiple of 1 MiB.
+func ReadInput(name string, in io.Reader, maxBytes int) ([]byte, error) {
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -20,9 +20,9 @@ func ReadInput(name string, in io.Reader, most int) ([]byte, error) {
 		defer f.Close()
 		in = f
 	}
-	text, err := io.ReadAll(io.LimitReader(in, int64(most)+1))
-	if len(text) > most {
-		return nil, fmt.Errorf("it has more than %d MiB", most>>20)
+	text, err := io.ReadAll(io.LimitReader(in, int64(maxBytes)+1))
+	if len(text) > maxBytes {
+		return nil, fmt.Errorf("input exceeds %d MiB", maxBytes>>20)
 	}
 	return text, err
 }

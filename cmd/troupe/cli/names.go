@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// OffsetOf is a listed offset, nil if it could not be had.
-func OffsetOf(all kadm.ListedOffsets, topic string, partition int32) *int64 {
+// LookupOffset returns a partition's offset, or nil if it is missing or has an error.
+func LookupOffset(all kadm.ListedOffsets, topic string, partition int32) *int64 {
 	o, ok := all.Lookup(topic, partition)
 	if !ok || o.Err != nil {
 		return nil
@@ -19,12 +19,13 @@ func OffsetOf(all kadm.ListedOffsets, topic string, partition int32) *int64 {
 	return &o.Offset
 }
 
+// CompleteTopics provides shell completion for topic names.
 func (t *Tool) CompleteTopics(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return Complete(t, c, func(ctx context.Context, s *Session) (kadm.TopicDetails, error) { return s.Admin.ListTopics(ctx) })
+	return CompleteNames(t, c, func(ctx context.Context, s *Session) (kadm.TopicDetails, error) { return s.Admin.ListTopics(ctx) })
 }
 
-// Complete completes names by the cluster that the flags name.
-func Complete[M ~map[string]V, V any](t *Tool, c *cobra.Command, list func(context.Context, *Session) (M, error)) ([]string, cobra.ShellCompDirective) {
+// CompleteNames returns the sorted keys that list fetches from the cluster, for shell completion.
+func CompleteNames[M ~map[string]V, V any](t *Tool, c *cobra.Command, list func(context.Context, *Session) (M, error)) ([]string, cobra.ShellCompDirective) {
 	var names []string
 	err := t.Ask(func(ctx context.Context, s *Session, _ []string) error {
 		all, err := list(ctx, s)
@@ -37,13 +38,13 @@ func Complete[M ~map[string]V, V any](t *Tool, c *cobra.Command, list func(conte
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// PartitionName is a partition in words, as logs and metrics name it.
+// PartitionName returns "topic-partition", the form used in logs and metrics.
 func PartitionName(topic string, partition int32) string {
 	return topic + "-" + strconv.Itoa(int(partition))
 }
 
-// Choose returns a if yes, else b.
-func Choose(yes bool, a, b string) string {
+// IfElse returns a if yes is true and b otherwise.
+func IfElse(yes bool, a, b string) string {
 	if yes {
 		return a
 	}

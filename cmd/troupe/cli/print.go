@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Printer prints answers: rows of a table, the same with a tab between cells and no head for awk,
+// Printer writes command results as an aligned table, as tab-separated rows without a header (awk),
 // or as JSON.
 type Printer struct {
 	Out, err io.Writer
@@ -28,28 +28,28 @@ type Printer struct {
 	awk      bool
 }
 
-// Formats are the forms that answers have.
+// Formats lists the valid values of --format.
 var Formats = []string{"text", "json", "awk"}
 
-// FormatOf is the form that a command's answer is to have, by its flag.
-func FormatOf(c *cobra.Command) (string, error) {
+// OutputFormat returns the validated value of c's --format flag.
+func OutputFormat(c *cobra.Command) (string, error) {
 	format, err := c.Flags().GetString("format")
 	if err == nil && !slices.Contains(Formats, format) {
-		err = fmt.Errorf("--format is text, json or awk, not %q", format)
+		err = fmt.Errorf("--format must be text, json or awk, got %q", format)
 	}
 	return format, err
 }
 
-// NewPrinter makes a printer of a command's answer, in one of Formats.
+// NewPrinter returns a Printer for c's output streams. format must be one of Formats.
 func NewPrinter(c *cobra.Command, format string) *Printer {
 	return &Printer{Out: c.OutOrStdout(), err: c.ErrOrStderr(), JSON: format == "json", awk: format == "awk"}
 }
 
-// Note says something that is not the answer.
-func (p *Printer) Note(format string, args ...any) { fmt.Fprintf(p.err, format+"\n", args...) }
+// Notef writes an informational line to standard error.
+func (p *Printer) Notef(format string, args ...any) { fmt.Fprintf(p.err, format+"\n", args...) }
 
-// Value prints a value as JSON.
-func (p *Printer) Value(v any) error {
+// PrintJSON prints v as indented, sanitized JSON.
+func (p *Printer) PrintJSON(v any) error {
 	var text bytes.Buffer
 	e := json.NewEncoder(&text)
 	e.SetIndent("", "  ")
@@ -57,16 +57,16 @@ func (p *Printer) Value(v any) error {
 	if err := e.Encode(v); err != nil {
 		return err
 	}
-	_, err := p.Out.Write(InertJSON(text.Bytes()))
+	_, err := p.Out.Write(SanitizeJSON(text.Bytes()))
 	return err
 }
 
-// InertJSON is the same JSON without the control characters that its encoder leaves as they are,
-// DEL, C1 and those that turn the direction of writing: terminals obey them, too.
-func InertJSON(text []byte) []byte {
+// SanitizeJSON escapes DEL, C1 and bidirectional control characters. The JSON encoder leaves them
+// unescaped, but terminals interpret them.
+func SanitizeJSON(text []byte) []byte {
 	const del = 0x7f
-	firsts := []byte{del, 0xc2, 0xd8, 0xe2} // with which they begin in UTF-8
-	if !slices.ContainsFunc(firsts, func(b byte) bool { return bytes.IndexByte(text, b) >= 0 }) {
+	leadBytes := []byte{del, 0xc2, 0xd8, 0xe2} // first UTF-8 bytes of these characters
+	if !slices.ContainsFunc(leadBytes, func(b byte) bool { return bytes.IndexByte(text, b) >= 0 }) {
 		return text
 	}
 	out := make([]byte, 0, len(text))
@@ -82,28 +82,28 @@ func InertJSON(text []byte) []byte {
 	return out
 }
 
-// Rows prints a slice of structs. Its columns are the fields, by their names in JSON.
-func (p *Printer) Rows(rows any) error {
+// PrintRows prints a slice of structs. Column names are derived from the JSON tags.
+func (p *Printer) PrintRows(rows any) error {
 	if p.JSON {
 		if v := reflect.ValueOf(rows); v.IsNil() {
 			rows = reflect.MakeSlice(v.Type(), 0, 0).Interface()
 		}
-		return p.Value(rows)
+		return p.PrintJSON(rows)
 	}
-	return p.table("", rows)
+	return p.printTable("", rows)
 }
 
-// Section is a part of an answer with a table of its own.
+// Section is a named table in a multi-part result.
 type Section struct {
 	Name string
 	Rows any
 }
 
-// Sections prints a value of several parts: all of it as JSON, and as text the parts that are
-// wanted, or all, each below its name; awk finds the name in the first cell.
-func (p *Printer) Sections(v any, wanted string, parts ...Section) error {
+// PrintSections prints v in JSON mode. Otherwise it prints the wanted section, or all non-empty
+// sections with their names if wanted is empty. In awk format, the section name is the first cell.
+func (p *Printer) PrintSections(v any, wanted string, parts ...Section) error {
 	if p.JSON {
-		return p.Value(v)
+		return p.PrintJSON(v)
 	}
 	first := true
 	for _, s := range parts {
@@ -121,7 +121,7 @@ func (p *Printer) Sections(v any, wanted string, parts ...Section) error {
 			}
 			fmt.Fprintln(p.Out, strings.ToUpper(s.Name))
 		}
-		if err := p.table(name, s.Rows); err != nil {
+		if err := p.printTable(name, s.Rows); err != nil {
 			return err
 		}
 		first = false
@@ -129,22 +129,23 @@ func (p *Printer) Sections(v any, wanted string, parts ...Section) error {
 	return nil
 }
 
-// table writes rows below the names of their columns, which have no blanks, as no cell is empty:
-// awk finds the n-th. For awk itself there are no names, and each row begins with the section's.
-func (p *Printer) table(section string, rows any) error {
+// printTable prints rows with a header. Headers contain no spaces and cells are never empty, so
+// scripts can select columns by position. The awk format omits the header. A non-empty section is
+// prepended to each row.
+func (p *Printer) printTable(section string, rows any) error {
 	v := reflect.ValueOf(rows)
 	var columns []int
-	var heads []string
+	var headers []string
 	for i := range v.Type().Elem().NumField() {
 		f := v.Type().Elem().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if name != "" && f.Tag.Get("table") != "-" {
-			columns, heads = append(columns, i), append(heads, strings.ToUpper(strings.ReplaceAll(name, "_", "-")))
+			columns, headers = append(columns, i), append(headers, strings.ToUpper(strings.ReplaceAll(name, "_", "-")))
 		}
 	}
 	var lines [][]string
 	if !p.awk {
-		lines = append(lines, heads)
+		lines = append(lines, headers)
 	}
 	for i := range v.Len() {
 		var cells []string
@@ -152,19 +153,20 @@ func (p *Printer) table(section string, rows any) error {
 			cells = append(cells, section)
 		}
 		for _, column := range columns {
-			cells = append(cells, Cell(v.Index(i).Field(column).Interface()))
+			cells = append(cells, FormatCell(v.Index(i).Field(column).Interface()))
 		}
 		lines = append(lines, cells)
 	}
-	return p.write(lines)
+	return p.writeLines(lines)
 }
 
-// write writes the lines of a table: for people in columns, if that does not take too many blanks.
-func (p *Printer) write(lines [][]string) error {
-	out := bufio.NewWriter(p.Out) // it keeps its first error for Flush
-	if p.awk || blanks(lines) > mostBlanks {
+// writeLines writes table rows. It aligns text output unless the padding would exceed
+// maxPaddingBytes.
+func (p *Printer) writeLines(lines [][]string) error {
+	out := bufio.NewWriter(p.Out) // Flush returns the first write error.
+	if p.awk || paddingBytes(lines) > maxPaddingBytes {
 		for _, cells := range lines {
-			fmt.Fprintln(out, strings.Join(cells, Choose(p.awk, "\t", "  ")))
+			fmt.Fprintln(out, strings.Join(cells, IfElse(p.awk, "\t", "  ")))
 		}
 		return out.Flush()
 	}
@@ -178,11 +180,12 @@ func (p *Printer) write(lines [][]string) error {
 	return out.Flush()
 }
 
-// mostBlanks is how many blanks may fill up the cells of a table: one wide cell widens all rows.
-const mostBlanks = 32 << 20
+// maxPaddingBytes limits total table padding, because one wide cell widens every row.
+const maxPaddingBytes = 32 << 20
 
-// blanks is how many it takes to fill up all columns but the last, of one line or more.
-func blanks(lines [][]string) (n int64) {
+// paddingBytes returns the number of spaces needed to align all columns but the last. lines must
+// not be empty.
+func paddingBytes(lines [][]string) (n int64) {
 	for column := range len(lines[0]) - 1 {
 		var widest int64
 		for _, cells := range lines {
@@ -194,8 +197,8 @@ func blanks(lines [][]string) (n int64) {
 	return n
 }
 
-// Cell is a value in a table.
-func Cell(v any) string {
+// FormatCell formats a value for a table cell. Empty values become "-".
+func FormatCell(v any) string {
 	text := ""
 	switch v := v.(type) {
 	case time.Time:
@@ -207,16 +210,16 @@ func Cell(v any) string {
 	case float64:
 		text = strconv.FormatFloat(v, 'f', -1, 64)
 	case []string:
-		text = Harmless(strings.Join(v, ","))
+		text = Sanitize(strings.Join(v, ","))
 	case []int32:
 		text = strings.ReplaceAll(strings.Trim(fmt.Sprint(v), "[]"), " ", ",")
 	default:
 		if r := reflect.ValueOf(v); r.Kind() == reflect.Pointer {
 			if !r.IsNil() {
-				text = Cell(r.Elem().Interface())
+				text = FormatCell(r.Elem().Interface())
 			}
 		} else {
-			text = Harmless(fmt.Sprint(v))
+			text = Sanitize(fmt.Sprint(v))
 		}
 	}
 	if text == "" {
@@ -225,58 +228,58 @@ func Cell(v any) string {
 	return text
 }
 
-// cellBytes is how much of a text a table shows.
-const cellBytes = 1024
+// maxCellBytes is the maximum length of a string in a table cell before escaping.
+const maxCellBytes = 1024
 
-// Harmless is a text of somebody else for a terminal: what is no Printable character is shown by
-// its code, and of a very long text its beginning.
-func Harmless(s string) string {
-	cut := ""
-	if len(s) > cellBytes {
-		s, cut = strings.ToValidUTF8(s[:cellBytes], ""), fmt.Sprintf("… (%d bytes)", len(s))
+// Sanitize prepares untrusted text for display. It truncates s to maxCellBytes and escapes
+// non-printable characters.
+func Sanitize(s string) string {
+	suffix := ""
+	if len(s) > maxCellBytes {
+		s, suffix = strings.ToValidUTF8(s[:maxCellBytes], ""), fmt.Sprintf("… (%d bytes)", len(s))
 	}
-	return Printable(s) + cut
+	return EscapeNonPrintable(s) + suffix
 }
 
-// Printable is a text of somebody else for programs, which need all of it.
-func Printable(s string) string {
+// EscapeNonPrintable escapes non-printable characters in s without truncating it.
+func EscapeNonPrintable(s string) string {
 	if utf8.ValidString(s) && strings.IndexFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
 		return s
 	}
 	return strings.Trim(strconv.Quote(s), `"`)
 }
 
-// Result is what became of one item that a command was to change.
+// Result is the outcome of an operation on one item.
 type Result struct {
 	Name   string `json:"name"`
 	Result string `json:"result"`
 	Error  string `json:"error,omitempty" table:"-"`
 }
 
-// ResultOf is what was done, or why not.
-func ResultOf(name, did string, err error, message string) Result {
+// NewResult returns a Result that reports action on success, or describes err on failure.
+func NewResult(name, action string, err error, message string) Result {
 	if err != nil {
-		return Result{name, "failed", InWords(err, message)}
+		return Result{name, "failed", DescribeError(err, message)}
 	}
-	return Result{Name: name, Result: did}
+	return Result{Name: name, Result: action}
 }
 
-// Results prints what became of all items, and fails if one of them has.
-func (p *Printer) Results(all []Result) error {
+// PrintResults sorts and prints the results, and returns an error if any item failed.
+func (p *Printer) PrintResults(all []Result) error {
 	slices.SortStableFunc(all, func(a, b Result) int { return strings.Compare(a.Name, b.Name) })
-	failed := Failures(all)
+	failed := JoinFailures(all)
 	if p.JSON || slices.ContainsFunc(all, func(r Result) bool { return r.Error == "" }) {
-		return errors.Join(p.Rows(all), failed)
+		return errors.Join(p.PrintRows(all), failed)
 	}
 	return failed
 }
 
-// Failures is an error that names every item that failed; nil if none has.
-func Failures(all []Result) error {
+// JoinFailures returns a Failure that lists every failed item, or nil if all succeeded.
+func JoinFailures(all []Result) error {
 	var failed []error
 	for _, r := range all {
 		if r.Error != "" {
-			failed = append(failed, fmt.Errorf("%s: %s", Harmless(r.Name), r.Error))
+			failed = append(failed, fmt.Errorf("%s: %s", Sanitize(r.Name), r.Error))
 		}
 	}
 	if len(failed) == 0 {
@@ -285,8 +288,8 @@ func Failures(all []Result) error {
 	return Failure{errors.Join(failed...)}
 }
 
-// Terminal reports whether a person reads what is written there.
-func Terminal(w io.Writer) bool {
+// IsTerminal reports whether w is a character device, such as a terminal.
+func IsTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {
 		return false

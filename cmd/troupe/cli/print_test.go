@@ -8,7 +8,7 @@ import (
 func TestJSONHasNoControlCharacters(t *testing.T) {
 	for text, want := range map[string]string{"\u202e€": `"\u202e€"`, "\u061c": `"\u061c"`, "\x7f": `"\u007f"`, "\u0080\u009b2J\u009f§ä": `"\u0080\u009b2J\u009f§ä"`} {
 		var out strings.Builder
-		if err := (&Printer{Out: &out}).Value(text); err != nil || out.String() != want+"\n" {
+		if err := (&Printer{Out: &out}).PrintJSON(text); err != nil || out.String() != want+"\n" {
 			t.Errorf("%q is printed as %q, %v", text, out.String(), err)
 		}
 	}
@@ -24,12 +24,12 @@ func (c *counter) Write(b []byte) (int, error) {
 
 // One wide cell widens all rows only while they are few, and no blank is a write of its own.
 func TestTablesWithAWideCell(t *testing.T) {
-	const wide = 4 * cellBytes
+	const wide = 4 * maxCellBytes
 	for rows, widened := range map[int]bool{100: true, 20_000: false} {
 		all := make([]Result, rows)
-		all[0].Name = strings.Repeat("\x01", cellBytes)
+		all[0].Name = strings.Repeat("\x01", maxCellBytes)
 		var out counter
-		err := (&Printer{Out: &out}).Rows(all)
+		err := (&Printer{Out: &out}).PrintRows(all)
 		if err != nil || out.bytes > rows*wide != widened || out.writes > out.bytes/1000 {
 			t.Errorf("%d rows: %+v, %v", rows, out, err)
 		}

@@ -14,13 +14,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// profiles is the file of all profiles: for each name the settings of a cluster.
+// profiles is the content of the profiles file: connection settings by profile name.
 type profiles struct {
 	Current  string              `yaml:"current,omitempty"`
 	Profiles map[string]settings `yaml:"profiles"`
 }
 
-// profilesFile is where they are kept, for their owner alone: there are passwords in it.
+// profilesFile returns the path of the profiles file. The file can contain passwords, so only its
+// owner may read it.
 func profilesFile() (string, error) {
 	if file := os.Getenv("TROUPE_PROFILES"); file != "" {
 		return file, nil
@@ -29,11 +30,11 @@ func profilesFile() (string, error) {
 	return filepath.Join(dir, "troupe", "profiles.yaml"), err
 }
 
-// load reads the file; without one there are no profiles.
+// load reads the profiles file. A missing file is treated as empty.
 func (p *profiles) load() error {
 	file, err := profilesFile()
 	if err != nil {
-		return nil // no home, no profiles
+		return nil // No configuration directory is available.
 	}
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -71,8 +72,8 @@ func (p *profiles) save() error {
 	return os.Rename(file+".new", file)
 }
 
-// profile takes the settings of a profile; of the current one without a name.
-func (s settings) profile(name string) error {
+// applyProfile copies the named profile into s. An empty name selects the current profile.
+func (s settings) applyProfile(name string) error {
 	var all profiles
 	if err := all.load(); err != nil {
 		return err
@@ -83,32 +84,34 @@ func (s settings) profile(name string) error {
 	}
 	p, ok := all.Profiles[name]
 	if !ok && named {
-		return fmt.Errorf("there is no profile %q: `troupe profile set %s bootstrap.servers=host:port` makes it", name, name)
+		return fmt.Errorf("profile %q not found: create it with `troupe profile set %s bootstrap.servers=host:port`", name, name)
 	}
 	maps.Copy(s, p)
 	return nil
 }
 
-// Profiles is the command: all but the connection's flags.
-func (t *Tool) Profiles() *cobra.Command {
+// ProfileCommand returns `troupe profile`, which takes no connection flags.
+func (t *Tool) ProfileCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "profile", Short: "Name clusters: addresses and credentials that other commands use",
-		Long: "A profile is the settings of a connection under a name. --profile, TROUPE_PROFILE or `troupe profile use` chooses one; a single\n" +
-			"setting is given by -X name=value or its variable, which win over the profile.\n\nSettings:\n" + settingsHelp(),
+		Use: "profile", Short: "Manage connection profiles (broker addresses and credentials)",
+		Long: "Manage named sets of connection settings. Select a profile with --profile, " +
+			"TROUPE_PROFILE or `troupe profile use`.\n" +
+			"Override individual settings with -X name=value or environment variables.\n\n" +
+			"Settings:\n" + settingsHelp(),
 		Example: `  troupe profile set prod bootstrap.servers=a.example:9092 security.protocol=SASL_SSL sasl.username=alice
   troupe profile use prod
   TROUPE_X_SASL_PASSWORD=… troupe topic list`,
 	}
-	c.AddCommand(profileList(), profileSet(), profileUse(), profileRename(), profileDelete())
+	c.AddCommand(profileListCommand(), profileSetCommand(), profileUseCommand(), profileRenameCommand(), profileDeleteCommand())
 	return c
 }
 
 func settingsHelp() string {
 	var b strings.Builder
-	for _, k := range known {
+	for _, k := range knownSettings {
 		fmt.Fprintf(&b, "  %-36s %s\n", k.name, k.doc)
 	}
-	return b.String() + "As a variable: TROUPE_X_ and the name in capitals, such as " + known[len(known)-1].variable() + "."
+	return b.String() + "Environment variables use the prefix TROUPE_X_ and the uppercase name, such as " + knownSettings[len(knownSettings)-1].envVar() + "."
 }
 
 type profileRow struct {
@@ -117,9 +120,9 @@ type profileRow struct {
 	Settings []string `json:"settings"`
 }
 
-func profileList() *cobra.Command {
+func profileListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "All profiles, without their secrets", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List profiles with secrets redacted", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var all profiles
 			if err := all.load(); err != nil {
@@ -129,27 +132,27 @@ func profileList() *cobra.Command {
 			for _, name := range slices.Sorted(maps.Keys(all.Profiles)) {
 				row := profileRow{Name: name, Current: name == all.Current}
 				for _, k := range slices.Sorted(maps.Keys(all.Profiles[name])) {
-					row.Settings = append(row.Settings, k+"="+shown(k, all.Profiles[name][k]))
+					row.Settings = append(row.Settings, k+"="+redactValue(k, all.Profiles[name][k]))
 				}
 				rows = append(rows, row)
 			}
-			return NewPrinter(c, "text").Rows(rows)
+			return NewPrinter(c, "text").PrintRows(rows)
 		},
 	}
 }
 
-func profileSet() *cobra.Command {
+func profileSetCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "set NAME SETTING=VALUE…", Short: "Make a profile, or change settings of one; an empty value takes one away", Args: cobra.MinimumNArgs(2),
+		Use: "set NAME SETTING=VALUE…", Short: "Create or update a profile; an empty value removes a setting", Args: cobra.MinimumNArgs(2),
 		Example: "  troupe profile set local bootstrap.servers=127.0.0.1:9092",
 		RunE: func(c *cobra.Command, args []string) error {
-			return changeProfiles(func(all *profiles) error {
+			return updateProfiles(func(all *profiles) error {
 				s := all.Profiles[args[0]]
 				if s == nil {
 					s = settings{}
 					all.Profiles[args[0]] = s
 				}
-				if err := s.pairs(args[1:]); err != nil {
+				if err := s.addPairs(args[1:]); err != nil {
 					return err
 				}
 				maps.DeleteFunc(s, func(_, v string) bool { return v == "" })
@@ -159,13 +162,13 @@ func profileSet() *cobra.Command {
 	}
 }
 
-func profileUse() *cobra.Command {
+func profileUseCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "use NAME", Short: "Make a profile the one that counts when none is named", Args: cobra.ExactArgs(1),
+		Use: "use NAME", Short: "Set the default profile", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return changeProfiles(func(all *profiles) error {
+			return updateProfiles(func(all *profiles) error {
 				if _, ok := all.Profiles[args[0]]; !ok {
-					return fmt.Errorf("there is no profile %q: `troupe profile list` shows all", args[0])
+					return fmt.Errorf("profile %q not found: see `troupe profile list`", args[0])
 				}
 				all.Current = args[0]
 				return nil
@@ -174,23 +177,23 @@ func profileUse() *cobra.Command {
 	}
 }
 
-func profileRename() *cobra.Command {
+func profileRenameCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "rename NAME NEW", Aliases: []string{"mv"}, Short: "Give a profile another name", Args: cobra.ExactArgs(2),
+		Use: "rename NAME NEW", Aliases: []string{"mv"}, Short: "Rename a profile", Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			return changeProfiles(func(all *profiles) error { return all.rename(args[0], args[1]) })
+			return updateProfiles(func(all *profiles) error { return all.rename(args[0], args[1]) })
 		},
 	}
 }
 
-// rename takes no name that another profile has: its passwords would be lost.
+// rename renames a profile. It never overwrites another profile, which would lose its credentials.
 func (p *profiles) rename(name, to string) error {
 	s, ok := p.Profiles[name]
 	if !ok {
-		return fmt.Errorf("there is no profile %q: `troupe profile list` shows all", name)
+		return fmt.Errorf("profile %q not found: see `troupe profile list`", name)
 	}
 	if _, taken := p.Profiles[to]; taken || to == "" {
-		return fmt.Errorf("%q is no name that is free: choose another, `troupe profile list` shows those that are taken", to)
+		return fmt.Errorf("profile name %q is empty or already in use: see `troupe profile list`", to)
 	}
 	delete(p.Profiles, name)
 	p.Profiles[to] = s
@@ -200,13 +203,13 @@ func (p *profiles) rename(name, to string) error {
 	return nil
 }
 
-func profileDelete() *cobra.Command {
+func profileDeleteCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Forget a profile", Args: cobra.ExactArgs(1),
+		Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a profile", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return changeProfiles(func(all *profiles) error {
+			return updateProfiles(func(all *profiles) error {
 				if _, ok := all.Profiles[args[0]]; !ok {
-					return fmt.Errorf("there is no profile %q: `troupe profile list` shows all", args[0])
+					return fmt.Errorf("profile %q not found: see `troupe profile list`", args[0])
 				}
 				delete(all.Profiles, args[0])
 				if all.Current == args[0] {
@@ -218,8 +221,8 @@ func profileDelete() *cobra.Command {
 	}
 }
 
-// changeProfiles changes the file, unless the change is refused.
-func changeProfiles(change func(*profiles) error) error {
+// updateProfiles loads the profiles, applies change and saves the result if change succeeds.
+func updateProfiles(change func(*profiles) error) error {
 	var all profiles
 	if err := all.load(); err != nil {
 		return err

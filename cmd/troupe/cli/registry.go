@@ -11,13 +11,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-// registryTimeout is how long a registry may take to answer: records wait for it.
+// registryTimeout limits schema lookups, which block record processing.
 const registryTimeout = 5 * time.Second
 
-// Registry is where schemas are kept: at an address, or where the settings say; nil if neither
-// does.
-func (t *Tool) Registry(at string) (*schema.Registry, error) {
-	o, err := t.registry(at)
+// Registry returns the schema registry at address or, if that is empty, at schema.registry.url. It
+// returns nil if neither is set.
+func (t *Tool) Registry(address string) (*schema.Registry, error) {
+	o, err := t.registryOptions(address)
 	if o == nil {
 		return nil, err
 	}
@@ -25,44 +25,44 @@ func (t *Tool) Registry(at string) (*schema.Registry, error) {
 	return schema.New(*o)
 }
 
-// ErrNoRegistry is the error of a command that needs a registry, and is told of none.
-var ErrNoRegistry = Usagef("schemas are in a registry: --registry URL, or the setting schema.registry.url")
+// ErrNoRegistry is returned when a command requires a schema registry and none is configured.
+var ErrNoRegistry = Usagef("no schema registry configured: use --registry URL or set schema.registry.url")
 
-// RegistryClient is for asking that registry anything, for as long as the context of a question
-// allows, and with answers of so many bytes at most.
-func (t *Tool) RegistryClient(at string, answerBytes int64) (*schema.Client, error) {
-	o, err := t.registry(at)
+// RegistryClient returns a client for arbitrary schema registry requests. Requests are limited by
+// their context and by maxResponseBytes.
+func (t *Tool) RegistryClient(address string, maxResponseBytes int64) (*schema.Client, error) {
+	o, err := t.registryOptions(address)
 	if o == nil {
 		return nil, cmp.Or(err, ErrNoRegistry)
 	}
-	return schema.NewClient(*o, answerBytes)
+	return schema.NewClient(*o, maxResponseBytes)
 }
 
-// registry is how it is reached; nil if nothing says where it is.
-func (t *Tool) registry(at string) (*schema.Options, error) {
-	s, err := t.settings()
+// registryOptions returns the registry connection options, or nil if no URL is configured.
+func (t *Tool) registryOptions(address string) (*schema.Options, error) {
+	s, err := t.resolveSettings()
 	if err != nil {
 		return nil, err
 	}
-	if at = cmp.Or(at, s["schema.registry.url"]); at == "" {
+	if address = cmp.Or(address, s["schema.registry.url"]); address == "" {
 		return nil, nil
 	}
-	if !strings.Contains(at, "://") {
-		at = "http://" + at // as rpk has it
+	if !strings.Contains(address, "://") {
+		address = "http://" + address // as in rpk
 	}
-	if u, err := url.Parse(at); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, Usagef("a registry of schemas is at a URL such as http://localhost:8081")
+	if u, err := url.Parse(address); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, Usagef("invalid schema registry URL: expected a URL such as http://localhost:8081")
 	}
-	c, err := s.tls()
+	c, err := s.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
 	if all, err := x509.SystemCertPool(); err == nil && c.RootCAs != nil {
-		pem, _ := os.ReadFile(s["ssl.ca.location"]) // it has just been read
+		pem, _ := os.ReadFile(s["ssl.ca.location"]) // tlsConfig has just read this file successfully.
 		all.AppendCertsFromPEM(pem)
-		c.RootCAs = all // whom the brokers have, and whom else this machine trusts
+		c.RootCAs = all // Trust both the broker CAs and the system CAs.
 	}
 	return &schema.Options{
-		URL: at, Login: s["schema.registry.basic.auth.user.info"], Token: s["schema.registry.bearer.auth.token"], TLS: c, Agent: "troupe/" + t.Version,
+		URL: address, Login: s["schema.registry.basic.auth.user.info"], Token: s["schema.registry.bearer.auth.token"], TLS: c, Agent: "troupe/" + t.Version,
 	}, nil
 }

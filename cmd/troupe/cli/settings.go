@@ -21,40 +21,40 @@ import (
 
 const defaultBrokers = "127.0.0.1:9092"
 
-// settings are how a cluster is reached, by the names of librdkafka.
+// settings holds connection settings, keyed by their librdkafka names.
 type settings map[string]string
 
-// setting is one of them. Aliases are the names that rpk has.
+// setting describes a connection setting. alias is an alternative name, usually from rpk.
 type setting struct{ name, alias, doc string }
 
-var known = []setting{
-	{"bootstrap.servers", "brokers", "host:port of any brokers, with commas"},
-	{"security.protocol", "", "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; what else is set says it as well"},
-	{"ssl.ca.location", "tls.ca", "PEM file with the authorities that sign brokers' certificates; default: the system's"},
+var knownSettings = []setting{
+	{"bootstrap.servers", "brokers", "comma-separated bootstrap servers (host:port)"},
+	{"security.protocol", "", "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; default: inferred from the other settings"},
+	{"ssl.ca.location", "tls.ca", "PEM file with the CA certificates used to verify brokers; default: the system CAs"},
 	{"ssl.certificate.location", "tls.cert", "PEM file with the client's certificate"},
-	{"ssl.key.location", "tls.key", "PEM file with its key"},
-	{"enable.ssl.certificate.verification", "", "false trusts any broker: for tests only"},
+	{"ssl.key.location", "tls.key", "PEM file with the client's private key"},
+	{"enable.ssl.certificate.verification", "", "false disables broker certificate verification (for testing only)"},
 	{"sasl.mechanism", "sasl.mechanisms", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (default) or OAUTHBEARER"},
-	{"sasl.username", "user", ""},
-	{"sasl.password", "pass", "better in TROUPE_X_SASL_PASSWORD or a profile than in a command line, which others see"},
-	{"sasl.tokenauth", "", "true: the user is the id of a delegation token, and the password its secret"},
-	{"sasl.oauthbearer.token", "", "a token for OAUTHBEARER"},
-	{"schema.registry.url", "registry.hosts", "URL of the registry where schemas are kept, for consume, produce and registry, such as http://localhost:8081"},
-	{"schema.registry.basic.auth.user.info", "basic.auth.user.info", "name:password for it"},
-	{"schema.registry.bearer.auth.token", "bearer.auth.token", "a token for it, instead"},
-	{"client.id", "", "what brokers call this client; default: troupe/VERSION"},
+	{"sasl.username", "user", "SASL user name"},
+	{"sasl.password", "pass", "SASL password; prefer TROUPE_X_SASL_PASSWORD or a profile, because other users can see command lines"},
+	{"sasl.tokenauth", "", "true to use a delegation token ID and secret as the user name and password"},
+	{"sasl.oauthbearer.token", "", "bearer token for OAUTHBEARER"},
+	{"schema.registry.url", "registry.hosts", "schema registry URL for consume, produce and registry, such as http://localhost:8081"},
+	{"schema.registry.basic.auth.user.info", "basic.auth.user.info", "schema registry credentials, as name:password"},
+	{"schema.registry.bearer.auth.token", "bearer.auth.token", "schema registry bearer token, as an alternative to basic authentication"},
+	{"client.id", "", "client ID sent to brokers; default: troupe/VERSION"},
 }
 
-// secrets are never shown.
-var secrets = []string{"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info", "schema.registry.bearer.auth.token"}
+// secretSettings lists the settings whose values are always redacted.
+var secretSettings = []string{"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info", "schema.registry.bearer.auth.token"}
 
-// shown is a setting's value for whoever looks. Of an address all before its last @ is a secret: a
-// password may be what keeps it from being a URL.
-func shown(name, value string) string {
-	if i := slices.IndexFunc(known, func(k setting) bool { return name == k.alias }); i >= 0 {
-		name = known[i].name
+// redactValue returns a setting's value with secrets removed. In an address it redacts everything
+// before the last @ without parsing, because a password may make the URL invalid.
+func redactValue(name, value string) string {
+	if i := slices.IndexFunc(knownSettings, func(k setting) bool { return name == k.alias }); i >= 0 {
+		name = knownSettings[i].name
 	}
-	if slices.Contains(secrets, name) {
+	if slices.Contains(secretSettings, name) {
 		return "(secret)"
 	}
 	at := strings.LastIndex(value, "@")
@@ -66,27 +66,27 @@ func shown(name, value string) string {
 
 var webScheme = regexp.MustCompile(`^(?i)https?://`)
 
-// variable is the environment's name of a setting.
-func (s setting) variable() string {
+// envVar returns the setting's environment variable name.
+func (s setting) envVar() string {
 	return "TROUPE_X_" + strings.ToUpper(strings.ReplaceAll(s.name, ".", "_"))
 }
 
-// add takes a setting by any of its names.
+// add sets a value by setting name or alias.
 func (s settings) add(name, value string) error {
-	i := slices.IndexFunc(known, func(k setting) bool { return name == k.name || name == k.alias && name != "" })
+	i := slices.IndexFunc(knownSettings, func(k setting) bool { return name == k.name || name == k.alias && name != "" })
 	if i < 0 {
-		names := make([]string, len(known))
-		for i, k := range known {
+		names := make([]string, len(knownSettings))
+		for i, k := range knownSettings {
 			names[i] = k.name
 		}
-		return fmt.Errorf("%q is no setting of a connection: they are %s", name, strings.Join(names, ", "))
+		return fmt.Errorf("unknown connection setting %q; valid settings: %s", name, strings.Join(names, ", "))
 	}
-	s[known[i].name] = value
+	s[knownSettings[i].name] = value
 	return nil
 }
 
-// pairs takes settings written as name=value.
-func (s settings) pairs(all []string) error {
+// addPairs adds settings in the form name=value.
+func (s settings) addPairs(all []string) error {
 	for _, pair := range all {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok {
@@ -99,21 +99,21 @@ func (s settings) pairs(all []string) error {
 	return nil
 }
 
-// settings are what counts: a flag before a variable, a variable before the profile.
-func (t *Tool) settings() (settings, error) {
+// resolveSettings merges flags, environment variables and the profile, in that order of precedence.
+func (t *Tool) resolveSettings() (settings, error) {
 	s := settings{"bootstrap.servers": defaultBrokers}
-	if err := s.profile(cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))); err != nil {
+	if err := s.applyProfile(cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))); err != nil {
 		return nil, err
 	}
-	for _, k := range known {
-		if v, ok := os.LookupEnv(k.variable()); ok {
+	for _, k := range knownSettings {
+		if v, ok := os.LookupEnv(k.envVar()); ok {
 			s[k.name] = v
 		}
 	}
 	if v := os.Getenv("TROUPE_BROKERS"); v != "" {
 		s["bootstrap.servers"] = v
 	}
-	if err := s.pairs(t.set); err != nil {
+	if err := s.addPairs(t.set); err != nil {
 		return nil, fmt.Errorf("-X: %w", err)
 	}
 	if t.brokers != "" {
@@ -122,8 +122,8 @@ func (t *Tool) settings() (settings, error) {
 	return s, nil
 }
 
-// options are what a client is made with.
-func (s settings) options(version string) ([]kgo.Opt, error) {
+// clientOptions converts the settings to franz-go client options.
+func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
 	var seeds []string
 	for _, b := range strings.Split(s["bootstrap.servers"], ",") {
 		if b = strings.TrimSpace(b); b != "" {
@@ -132,21 +132,21 @@ func (s settings) options(version string) ([]kgo.Opt, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(seeds...), kgo.ClientID(cmp.Or(s["client.id"], "troupe/"+version)),
-		kgo.MetadataMinAge(100 * time.Millisecond), // who leads is asked anew
+		kgo.MetadataMinAge(100 * time.Millisecond), // detect leader changes quickly
 	}
 	protocol := strings.ToUpper(s["security.protocol"])
 	if protocol != "" && !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
-		return nil, fmt.Errorf("security.protocol is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, not %q", protocol)
+		return nil, fmt.Errorf("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, got %q", protocol)
 	}
 	if strings.HasSuffix(protocol, "SSL") || protocol == "" && (s["ssl.ca.location"] != "" || s["ssl.certificate.location"] != "") {
-		c, err := s.tls()
+		c, err := s.tlsConfig()
 		if err != nil {
 			return nil, err
 		}
 		opts = append(opts, kgo.DialTLSConfig(c))
 	}
 	if strings.HasPrefix(protocol, "SASL") || protocol == "" && s["sasl.username"]+s["sasl.oauthbearer.token"] != "" {
-		m, err := s.sasl()
+		m, err := s.saslMechanism()
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +155,7 @@ func (s settings) options(version string) ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-func (s settings) tls() (*tls.Config, error) {
+func (s settings) tlsConfig() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s["enable.ssl.certificate.verification"] == "false"}
 	if file := s["ssl.ca.location"]; file != "" {
 		pem, err := os.ReadFile(file)
@@ -163,31 +163,31 @@ func (s settings) tls() (*tls.Config, error) {
 			return nil, fmt.Errorf("ssl.ca.location: %w", err)
 		}
 		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("ssl.ca.location: %s holds no certificate in PEM", file)
+			return nil, fmt.Errorf("ssl.ca.location: %s contains no PEM certificate", file)
 		}
 	}
 	if s["ssl.certificate.location"] != "" {
-		own, err := tls.LoadX509KeyPair(s["ssl.certificate.location"], cmp.Or(s["ssl.key.location"], s["ssl.certificate.location"]))
+		cert, err := tls.LoadX509KeyPair(s["ssl.certificate.location"], cmp.Or(s["ssl.key.location"], s["ssl.certificate.location"]))
 		if err != nil {
 			return nil, fmt.Errorf("ssl.certificate.location, ssl.key.location: %w", err)
 		}
-		c.Certificates = []tls.Certificate{own}
+		c.Certificates = []tls.Certificate{cert}
 	}
 	return c, nil
 }
 
-func (s settings) sasl() (sasl.Mechanism, error) {
+func (s settings) saslMechanism() (sasl.Mechanism, error) {
 	user, pass := s["sasl.username"], s["sasl.password"]
 	mechanism := strings.ToUpper(cmp.Or(s["sasl.mechanism"], "SCRAM-SHA-512"))
 	if token := s["sasl.oauthbearer.token"]; token != "" {
 		return oauth.Auth{Token: token}.AsMechanism(), nil
 	}
 	if user == "" {
-		return nil, errors.New("sasl.username is needed: -X sasl.username=NAME, and the password in TROUPE_X_SASL_PASSWORD")
+		return nil, errors.New("sasl.username is required: pass -X sasl.username=NAME and set TROUPE_X_SASL_PASSWORD")
 	}
 	token := strings.EqualFold(s["sasl.tokenauth"], "true")
 	if token && mechanism == "PLAIN" {
-		return nil, errors.New("sasl.tokenauth: delegation tokens log in by SCRAM-SHA-256 or SCRAM-SHA-512")
+		return nil, errors.New("sasl.tokenauth: delegation tokens require SCRAM-SHA-256 or SCRAM-SHA-512")
 	}
 	switch mechanism {
 	case "PLAIN":
@@ -197,5 +197,5 @@ func (s settings) sasl() (sasl.Mechanism, error) {
 	case "SCRAM-SHA-512":
 		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha512Mechanism(), nil
 	}
-	return nil, fmt.Errorf("sasl.mechanism is PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, not %q", mechanism)
+	return nil, fmt.Errorf("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, got %q", mechanism)
 }

@@ -50,7 +50,7 @@ type Session struct {
 // Ask makes what a command runs of what it asks a cluster: within the time that the flags give it.
 func (t *Tool) Ask(do func(ctx context.Context, s *Session, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		if _, err := FormatOf(c); err != nil {
+		if _, err := OutputFormat(c); err != nil {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(Interruptible(c), t.Timeout)
@@ -60,7 +60,7 @@ func (t *Tool) Ask(do func(ctx context.Context, s *Session, args []string) error
 			return err
 		}
 		defer s.Client.Close()
-		return End(do(ctx, s, args))
+		return CommandError(do(ctx, s, args))
 	}
 }
 
@@ -74,11 +74,11 @@ func (t *Tool) Connect(ctx context.Context, c *cobra.Command, more ...kgo.Opt) (
 }
 
 func (t *Tool) dial(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
-	set, err := t.settings()
+	set, err := t.resolveSettings()
 	if err != nil {
 		return nil, err
 	}
-	opts, err := set.options(cmp.Or(t.Version, "unknown"))
+	opts, err := set.clientOptions(cmp.Or(t.Version, "unknown"))
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (t *Tool) dial(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
 	if err := reach(ctx, client); err != nil {
 		client.Close()
 		return nil, Failure{fmt.Errorf("no broker answers at %s: %w\nname one with --brokers host:port (--bootstrap-server in Kafka's scripts), TROUPE_BROKERS or --profile; `troupe dev` starts a cluster on this machine",
-			Harmless(set["bootstrap.servers"]), errors.New(InWords(err, "")))}
+			Sanitize(set["bootstrap.servers"]), errors.New(DescribeError(err, "")))}
 	}
 	return client, nil
 }

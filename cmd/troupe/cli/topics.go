@@ -46,7 +46,7 @@ func (s *Session) Partitions(ctx context.Context, only []int32, names ...string)
 	set := kadm.TopicsSet{}
 	for _, d := range details {
 		if d.Err != nil {
-			return nil, Failures([]Result{ResultOf(d.Topic, "", d.Err, "")})
+			return nil, JoinFailures([]Result{NewResult(d.Topic, "", d.Err, "")})
 		}
 		numbers := only
 		if only == nil {
@@ -64,7 +64,7 @@ func (s *Session) Matching(ctx context.Context, patterns []string) ([]string, er
 	for _, p := range patterns {
 		r, err := regexp.Compile(WholeName(p))
 		if err != nil {
-			return nil, Usage(err)
+			return nil, UsageError(err)
 		}
 		wanted = append(wanted, r)
 	}
@@ -76,7 +76,7 @@ func (s *Session) Matching(ctx context.Context, patterns []string) ([]string, er
 		return !slices.ContainsFunc(wanted, func(r *regexp.Regexp) bool { return r.MatchString(name) })
 	})
 	if len(names) == 0 {
-		return nil, Failf("no topic has a name that matches %s", Harmless(strings.Join(patterns, " or ")))
+		return nil, Failf("no topic has a name that matches %s", Sanitize(strings.Join(patterns, " or ")))
 	}
 	return names, nil
 }

@@ -228,7 +228,7 @@ func orAnywhere(hosts []string) []string {
 func (o *aclsRun) run(ctx context.Context, r *run) error {
 	sets, err := o.sets()
 	if err != nil {
-		return cli.Usage(err)
+		return cli.UsageError(err)
 	}
 	var all []acls.ACL
 	for _, s := range sets {
@@ -306,11 +306,11 @@ type listing struct {
 }
 
 func resourceOf(a acls.ACL) string {
-	return cli.Printable(fmt.Sprintf("ResourcePattern(resourceType=%s, name=%s, patternType=%s)", a.Kind, a.Name, a.Pattern))
+	return cli.EscapeNonPrintable(fmt.Sprintf("ResourcePattern(resourceType=%s, name=%s, patternType=%s)", a.Kind, a.Name, a.Pattern))
 }
 
 func entryOf(a acls.ACL) string {
-	return cli.Printable(fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", a.Principal, a.Host, a.Operation, a.Permission))
+	return cli.EscapeNonPrintable(fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", a.Principal, a.Host, a.Operation, a.Permission))
 }
 
 func (l *listing) add(a acls.ACL) {

@@ -97,7 +97,7 @@ func configs(s *script) *cobra.Command {
 	f.StringSliceVar(&o.remove, "delete-config", nil, "names, whose defaults count again")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := errors.Join(o.take(c.Flags()), o.check()); err != nil {
-			return cli.Usage(err)
+			return cli.UsageError(err)
 		}
 		return s.ask(o.run)(c, args)
 	}
@@ -188,7 +188,7 @@ func (o *configsRun) run(ctx context.Context, r *run) error {
 	}
 	changes, err := o.changes()
 	if err != nil {
-		return cli.Usage(err)
+		return cli.UsageError(err)
 	}
 	if of.quota != "" {
 		err = o.changeClients(ctx, r, changes)
@@ -257,5 +257,5 @@ func absent(changes []kadm.AlterConfig, has func(name string) bool) error {
 	if missing == nil {
 		return nil
 	}
-	return cli.Failf("Invalid config(s): %s (nobody has set that here)", cli.Harmless(strings.Join(missing, ",")))
+	return cli.Failf("Invalid config(s): %s (nobody has set that here)", cli.Sanitize(strings.Join(missing, ",")))
 }

@@ -54,7 +54,7 @@ func (o *configsRun) tellClients(ctx context.Context, r *run) error {
 		if u.Err == nil {
 			r.print("SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(has, ", "))
 		} else if !errors.Is(u.Err, kerr.ResourceNotFound) { // of whom nothing is said
-			r.print("Error retrieving SCRAM credential configs for user-principal '%s': %s\n", u.User, cli.InWords(u.Err, u.ErrMessage))
+			r.print("Error retrieving SCRAM credential configs for user-principal '%s': %s\n", u.User, cli.DescribeError(u.Err, u.ErrMessage))
 		}
 	}
 	return nil
@@ -107,9 +107,9 @@ func (o *configsRun) changeClients(ctx context.Context, r *run, changes []kadm.A
 	case passwords == 0:
 		return o.limit(ctx, r, changes)
 	case passwords < len(changes):
-		return cli.Usage(errors.New("quotas and passwords cannot be changed at once"))
+		return cli.UsageError(errors.New("quotas and passwords cannot be changed at once"))
 	case o.names[0] == "":
-		return cli.Usage(errors.New("--entity-default: each user has a password of its own"))
+		return cli.UsageError(errors.New("--entity-default: each user has a password of its own"))
 	}
 	return enrol(ctx, r, o.names[0], changes)
 }

@@ -33,7 +33,7 @@ func (o *configsRun) tell(ctx context.Context, r *run, of *entity) (err error) {
 		if name == "" {
 			r.print("Default configs for %s in the cluster are:\n", of.kind)
 		} else {
-			r.print("%s configs for %s %s are:\n", cli.Choose(o.all, "All", "Dynamic"), strings.TrimSuffix(of.kind, "s"), name)
+			r.print("%s configs for %s %s are:\n", cli.IfElse(o.all, "All", "Dynamic"), strings.TrimSuffix(of.kind, "s"), name)
 		}
 		for _, c := range all {
 			r.print("  %s=%s sensitive=%t synonyms={%s}\n", c.Name, value(c.Value), c.IsSensitive, synonyms(c.ConfigSynonyms))
@@ -91,7 +91,7 @@ func set(ctx context.Context, r *run, of *entity, name string, all bool) ([]kmsg
 	}
 	var found []kmsg.DescribeConfigsResponseResourceConfig
 	for _, a := range answer.Resources {
-		if err := cli.Refusal(a.ErrorCode, a.ErrorMessage); err != nil {
+		if err := cli.ResponseError(a.ErrorCode, a.ErrorMessage); err != nil {
 			return nil, err
 		}
 		for _, c := range a.Configs {
@@ -133,7 +133,7 @@ func (o *configsRun) change(ctx context.Context, r *run, of *entity, changes []k
 		return err
 	}
 	for _, a := range answer.Resources {
-		err = errors.Join(err, cli.Refusal(a.ErrorCode, a.ErrorMessage))
+		err = errors.Join(err, cli.ResponseError(a.ErrorCode, a.ErrorMessage))
 	}
 	return err
 }

@@ -58,14 +58,14 @@ func consoleConsumer(s *script) *cobra.Command {
 func (o *consumerRun) run(c *cobra.Command) error {
 	form, err := o.form()
 	if err != nil {
-		return cli.Usage(err)
+		return cli.UsageError(err)
 	}
 	if err := o.take(c.Flags()); err != nil {
 		return err
 	}
 	options, err := o.options()
 	if err != nil {
-		return cli.Usage(err)
+		return cli.UsageError(err)
 	}
 	ctx := cli.Interruptible(c)
 	r, err := o.connect(ctx, c, options...)
@@ -79,7 +79,7 @@ func (o *consumerRun) run(c *cobra.Command) error {
 			err = topics[o.topic].Err
 		}
 		if err != nil {
-			return cli.End(err)
+			return cli.CommandError(err)
 		}
 	}
 	read, err := o.read(ctx, r, form)
@@ -89,7 +89,7 @@ func (o *consumerRun) run(c *cobra.Command) error {
 		defer cancel()
 		err = errors.Join(err, r.client.CommitMarkedOffsets(ending))
 	}
-	return cli.End(err)
+	return cli.CommandError(err)
 }
 
 // form is how records are printed.
@@ -173,7 +173,7 @@ func (o *consumerRun) read(ctx context.Context, r *run, form *printed) (read int
 			return read, err
 		}
 		for _, record := range fetched.Records() {
-			if _, err := r.out.Write(cli.Record(r.out, form.line(record))); err != nil {
+			if _, err := r.out.Write(cli.SanitizeRecord(r.out, form.line(record))); err != nil {
 				return read, err
 			}
 			r.client.MarkCommitRecords(record)

@@ -54,7 +54,7 @@ func (g *groupsRun) command() *cobra.Command {
 
 func (g *groupsRun) run(c *cobra.Command) error {
 	if err := g.check(); err != nil {
-		return cli.Usage(err)
+		return cli.UsageError(err)
 	}
 	if g.list || g.every {
 		all, err := g.listed(c)
@@ -67,14 +67,14 @@ func (g *groupsRun) run(c *cobra.Command) error {
 	case len(g.groups) == 0 && g.every:
 		return nil
 	case len(g.groups) == 0:
-		return cli.Usage(errors.New("--group or --all-groups is needed"))
+		return cli.UsageError(errors.New("--group or --all-groups is needed"))
 	case g.describe:
 		return g.tell(c)
 	case g.remove:
 		if err := g.own(c, new([]any), append([]string{"group", "delete", "--yes", "--"}, g.groups...)...); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.OutOrStdout(), "Deletion of requested consumer groups ('%s') was successful.\n", cli.Printable(strings.Join(g.groups, "', '")))
+		fmt.Fprintf(c.OutOrStdout(), "Deletion of requested consumer groups ('%s') was successful.\n", cli.EscapeNonPrintable(strings.Join(g.groups, "', '")))
 		return nil
 	}
 	if g.forget {
@@ -86,7 +86,7 @@ func (g *groupsRun) run(c *cobra.Command) error {
 // forgets takes away what groups have committed for topics.
 func (g *groupsRun) forgets(c *cobra.Command) (err error) {
 	if len(g.topics) == 0 {
-		return cli.Usage(errors.New("--topic is needed"))
+		return cli.UsageError(errors.New("--topic is needed"))
 	}
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	row(w, "TOPIC", "PARTITION", "STATUS")

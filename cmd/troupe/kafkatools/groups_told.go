@@ -48,7 +48,7 @@ func (g *groupsRun) tell(c *cobra.Command) error {
 	err := g.own(c, &all, append([]string{"group", "describe", "--no-times", "--"}, g.groups...)...)
 	for _, one := range all {
 		if len(one.Members) == 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "\nConsumer group '%s' has no active members.\n", cli.Harmless(one.Group))
+			fmt.Fprintf(c.ErrOrStderr(), "\nConsumer group '%s' has no active members.\n", cli.Sanitize(one.Group))
 		}
 		w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w)
@@ -105,7 +105,7 @@ func partitions(names []string) string {
 		if topic := name[:at]; topic == last {
 			b.WriteByte(',')
 		} else {
-			b.WriteString(cli.Choose(last == "", "", ";") + topic + ":")
+			b.WriteString(cli.IfElse(last == "", "", ";") + topic + ":")
 			last = topic
 		}
 		b.WriteString(name[at+1:])

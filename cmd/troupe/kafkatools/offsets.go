@@ -52,7 +52,7 @@ func getOffsets(s *script) *cobra.Command {
 				continue
 			}
 			if o.Err != nil {
-				err = errors.Join(err, fmt.Errorf("%s-%d: %s", o.Topic, o.Partition, cli.InWords(o.Err, "")))
+				err = errors.Join(err, fmt.Errorf("%s-%d: %s", o.Topic, o.Partition, cli.DescribeError(o.Err, "")))
 			} else if o.Offset >= 0 {
 				r.print("%s:%d:%d\n", o.Topic, o.Partition, o.Offset)
 			}
@@ -139,7 +139,7 @@ func offsetsAt(ctx context.Context, admin *kadm.Client, at string, topics []stri
 	}
 	ms, err := strconv.ParseInt(at, 10, 64)
 	if err != nil || ms < 0 {
-		return nil, cli.Usage(fmt.Errorf("--time is latest, earliest, max-timestamp or milliseconds since 1970, not %q", at))
+		return nil, cli.UsageError(fmt.Errorf("--time is latest, earliest, max-timestamp or milliseconds since 1970, not %q", at))
 	}
 	return admin.ListOffsetsAfterMilli(ctx, ms, topics...)
 }

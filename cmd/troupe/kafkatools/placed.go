@@ -37,7 +37,7 @@ func assignment(text string) (all [][]int32, err error) {
 func (t *topicsRun) growAt(ctx context.Context, r *run, found []kadm.TopicDetail) error {
 	all, err := assignment(t.placed)
 	if err != nil {
-		return cli.Usage(err)
+		return cli.UsageError(err)
 	}
 	q := kmsg.NewPtrCreatePartitionsRequest()
 	q.TimeoutMillis = int32(within.Milliseconds())
@@ -54,6 +54,6 @@ func (t *topicsRun) growAt(ctx context.Context, r *run, found []kadm.TopicDetail
 		return err
 	}
 	return each(answer.Topics, func(d kmsg.CreatePartitionsResponseTopic) (string, string, error) {
-		return d.Topic, "", cli.Refusal(d.ErrorCode, d.ErrorMessage)
+		return d.Topic, "", cli.ResponseError(d.ErrorCode, d.ErrorMessage)
 	})
 }

@@ -22,11 +22,11 @@ func consoleProducer(s *script) *cobra.Command {
 				return err
 			}
 			if topic == "" {
-				return cli.Usage(errors.New("--topic is needed"))
+				return cli.UsageError(errors.New("--topic is needed"))
 			}
 			form, err := formOf(set)
 			if err != nil {
-				return cli.Usage(err)
+				return cli.UsageError(err)
 			}
 			reads := "text"
 			if !form.plain() {

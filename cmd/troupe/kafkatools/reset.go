@@ -63,11 +63,11 @@ func (g *groupsRun) move(c *cobra.Command) error {
 	g.shifted = c.Flags().Changed("shift-by")
 	where, err := g.where()
 	if err != nil {
-		return cli.Usage(err)
+		return cli.UsageError(err)
 	}
 	written, err := g.written(c.InOrStdin())
 	if err != nil {
-		return cli.Usage(fmt.Errorf("--from-file: %w", err))
+		return cli.UsageError(fmt.Errorf("--from-file: %w", err))
 	}
 	show, end := g.table(c.OutOrStdout())
 	for _, name := range g.groups {
@@ -102,7 +102,7 @@ func (g *groupsRun) targets(c *cobra.Command, name string, where []string, writt
 	if written == nil {
 		all, err = g.planned(c, name, where)
 	} else if all = written[name]; len(all) == 0 {
-		err = cli.Failf("No reset plan for group %s found", cli.Harmless(name))
+		err = cli.Failf("No reset plan for group %s found", cli.Sanitize(name))
 	}
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (g *groupsRun) planned(c *cobra.Command, name string, where []string) (all 
 	c.SetErr(said)
 	all = slices.DeleteFunc(all, func(p target) bool { return !g.names(p) })
 	if err == nil && len(all) == 0 {
-		err = cli.Failf("no partition is meant: %s has committed none of these, or they are not there", cli.Harmless(name))
+		err = cli.Failf("no partition is meant: %s has committed none of these, or they are not there", cli.Sanitize(name))
 	}
 	for i := range all {
 		err = errors.Join(err, g.fromCommitted(&all[i]))
@@ -142,14 +142,14 @@ func (g *groupsRun) fromCommitted(p *target) error {
 	case g.current:
 		p.New = *cmp.Or(p.Committed, &p.New)
 	case g.shifted && p.Committed == nil: // a guess might skip records that nobody has read
-		return cli.Failf("cannot shift %s: the group has committed nothing there", cli.Harmless(cli.PartitionName(p.Topic, p.Partition)))
+		return cli.Failf("cannot shift %s: the group has committed nothing there", cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)))
 	case g.shifted:
 		p.New = records.Shifted(*p.Committed, g.shift)
 	}
 	return nil
 }
 
-func (g *groupsRun) doing() string { return cli.Choose(g.execute, "--yes", "--dry-run") }
+func (g *groupsRun) doing() string { return cli.IfElse(g.execute, "--yes", "--dry-run") }
 
 // names reports whether the flags name a partition.
 func (g *groupsRun) names(p target) bool {
@@ -164,7 +164,7 @@ func (g *groupsRun) written(in io.Reader) (map[string][]target, error) {
 	if g.file == "" {
 		return nil, nil
 	}
-	text, err := cli.ReadInput(g.file, in, cli.ListBytes)
+	text, err := cli.ReadInput(g.file, in, cli.MaxListFileBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -73,7 +73,7 @@ type run struct {
 func (r *run) print(format string, args ...any) {
 	for i, a := range args {
 		if s, ok := a.(string); ok {
-			args[i] = cli.Printable(s)
+			args[i] = cli.EscapeNonPrintable(s)
 		}
 	}
 	fmt.Fprintf(r.out, format, args...)
@@ -83,7 +83,7 @@ func (r *run) print(format string, args ...any) {
 func row(table io.Writer, cells ...any) {
 	var texts []string
 	for _, c := range cells {
-		texts = append(texts, cli.Printable(fmt.Sprint(c)))
+		texts = append(texts, cli.EscapeNonPrintable(fmt.Sprint(c)))
 	}
 	fmt.Fprintln(table, strings.Join(texts, "\t"))
 }
@@ -101,7 +101,7 @@ func (s *script) ask(do func(context.Context, *run) error) func(*cobra.Command, 
 			return err
 		}
 		defer r.client.Close()
-		return cli.End(do(ctx, r))
+		return cli.CommandError(do(ctx, r))
 	}
 }
 
@@ -127,7 +127,7 @@ func matching(pattern string) (func(string) bool, error) {
 	}
 	r, err := regexp.Compile(whole(pattern))
 	if err != nil {
-		return nil, cli.Usage(err)
+		return nil, cli.UsageError(err)
 	}
 	return r.MatchString, nil
 }

@@ -62,7 +62,7 @@ func topics(s *script) *cobra.Command {
 
 func (t *topicsRun) run(ctx context.Context, r *run) error {
 	if t.topic == "" && !t.list && !t.describe {
-		return cli.Usage(errors.New("--topic is needed"))
+		return cli.UsageError(errors.New("--topic is needed"))
 	}
 	if t.create {
 		return t.make(ctx, r)
@@ -103,7 +103,7 @@ func (t *topicsRun) with(ctx context.Context, r *run, found []kadm.TopicDetail) 
 		return errors.Join(err, each(done.Sorted(), func(d kadm.DeleteTopicResponse) (string, string, error) { return d.Topic, d.ErrMessage, d.Err }))
 	}
 	if t.partitions < 1 {
-		return cli.Usage(errors.New("--alter is for --partitions; settings are changed by kafka-configs"))
+		return cli.UsageError(errors.New("--alter is for --partitions; settings are changed by kafka-configs"))
 	}
 	if t.placed != "" {
 		return t.growAt(ctx, r, found)
@@ -124,7 +124,7 @@ func each[T any](all []T, of func(T) (name, message string, err error)) error {
 	var failed []error
 	for _, one := range all {
 		if name, message, err := of(one); err != nil {
-			failed = append(failed, fmt.Errorf("%s: %s", cli.Harmless(name), cli.InWords(err, message)))
+			failed = append(failed, fmt.Errorf("%s: %s", cli.Sanitize(name), cli.DescribeError(err, message)))
 		}
 	}
 	if failed == nil {
@@ -139,7 +139,7 @@ func (t *topicsRun) make(ctx context.Context, r *run) error {
 	for _, pair := range t.config {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return cli.Usage(fmt.Errorf("--config: %q is not name=value", pair))
+			return cli.UsageError(fmt.Errorf("--config: %q is not name=value", pair))
 		}
 		one.Configs = append(one.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: strings.TrimSpace(name), Value: new(strings.TrimSpace(value))})
 	}
@@ -149,7 +149,7 @@ func (t *topicsRun) make(ctx context.Context, r *run) error {
 			err = errors.New("--replica-assignment says how many partitions there are: leave --partitions out")
 		}
 		if err != nil {
-			return cli.Usage(err)
+			return cli.UsageError(err)
 		}
 		for p, on := range all {
 			one.ReplicaAssignment = append(one.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: on})
@@ -164,7 +164,7 @@ func (t *topicsRun) make(ctx context.Context, r *run) error {
 		if t.lenient && made.ErrorCode == kerr.TopicAlreadyExists.Code {
 			return nil
 		}
-		if err := cli.Refusal(made.ErrorCode, made.ErrorMessage); err != nil {
+		if err := cli.ResponseError(made.ErrorCode, made.ErrorMessage); err != nil {
 			return err
 		}
 		r.print("Created topic %s.\n", t.topic)

@@ -119,7 +119,7 @@ func Create(ctx context.Context, r kmsg.Requestor, all []ACL) (done []Result, er
 		return nil, cli.Failf("of %d ACLs the cluster answers about %d", len(all), len(answer.Results))
 	}
 	for i, one := range answer.Results {
-		done = append(done, Result{all[i], cli.Refusal(one.ErrorCode, one.ErrorMessage)})
+		done = append(done, Result{all[i], cli.ResponseError(one.ErrorCode, one.ErrorMessage)})
 	}
 	return done, nil
 }
@@ -142,7 +142,7 @@ func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, er
 		q.Operation, q.PermissionType = cmp.Or(f.Operation, kmsg.ACLOperationAny), cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny)
 		answer, err := q.RequestWith(ctx, r)
 		if err == nil {
-			err = cli.Refusal(answer.ErrorCode, answer.ErrorMessage)
+			err = cli.ResponseError(answer.ErrorCode, answer.ErrorMessage)
 		}
 		if err != nil {
 			return nil, err
@@ -174,13 +174,13 @@ func Delete(ctx context.Context, r kmsg.Requestor, filters []ACL) (done []Result
 		return nil, err
 	}
 	for _, of := range answer.Results {
-		if err := cli.Refusal(of.ErrorCode, of.ErrorMessage); err != nil {
+		if err := cli.ResponseError(of.ErrorCode, of.ErrorMessage); err != nil {
 			return nil, err
 		}
 		for _, a := range of.MatchingACLs {
 			one := ACL{Resource{a.ResourceType, a.ResourceName}, a.ResourcePatternType, Who{a.PermissionType, a.Principal, a.Host}, a.Operation}
 			if !slices.ContainsFunc(done, func(d Result) bool { return d.ACL == one }) {
-				done = append(done, Result{one, cli.Refusal(a.ErrorCode, a.ErrorMessage)})
+				done = append(done, Result{one, cli.ResponseError(a.ErrorCode, a.ErrorMessage)})
 			}
 		}
 	}

@@ -61,8 +61,8 @@ func brokerList(t *cli.Tool) *cobra.Command {
 					}
 				}
 			})
-			s.Note("cluster %s", cli.Harmless(all.Cluster))
-			return s.Rows(rows)
+			s.Notef("cluster %s", cli.Sanitize(all.Cluster))
+			return s.PrintRows(rows)
 		}),
 	}
 }
@@ -103,7 +103,7 @@ func brokerStorage(t *cli.Tool) *cobra.Command {
 			slices.SortStableFunc(rows, func(a, b storageRow) int {
 				return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 			})
-			return errors.Join(s.Rows(rows), cli.End(err))
+			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
 	return c

@@ -105,7 +105,7 @@ func refusalsIn(v reflect.Value, path string) (all []cli.Result) {
 			all = append(all, refusalsIn(v.Index(i), fmt.Sprintf("%s[%d]", path, i))...)
 		}
 	case v.Kind() == reflect.Int16 && strings.HasSuffix(path, "ErrorCode") && v.Int() != 0:
-		all = append(all, cli.ResultOf(path, "", kerr.ErrorForCode(int16(v.Int())), ""))
+		all = append(all, cli.NewResult(path, "", kerr.ErrorForCode(int16(v.Int())), ""))
 	}
 	return all
 }

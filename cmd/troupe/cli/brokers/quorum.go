@@ -29,7 +29,7 @@ func brokerQuorum(t *cli.Tool) *cobra.Command {
 			request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: quorumTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
 			answer, err := request.RequestWith(ctx, s.Client)
 			if err == nil {
-				err = cli.Refusal(answer.ErrorCode, answer.ErrorMessage)
+				err = cli.ResponseError(answer.ErrorCode, answer.ErrorMessage)
 			}
 			if err != nil {
 				return err
@@ -38,11 +38,11 @@ func brokerQuorum(t *cli.Tool) *cobra.Command {
 				return cli.Failf("the cluster tells of no quorum: `troupe broker list` shows its controller")
 			}
 			q := answer.Topics[0].Partitions[0]
-			if err := cli.Refusal(q.ErrorCode, q.ErrorMessage); err != nil {
+			if err := cli.ResponseError(q.ErrorCode, q.ErrorMessage); err != nil {
 				return err
 			}
-			s.Note("epoch %d, committed up to %d", q.LeaderEpoch, q.HighWatermark)
-			return s.Rows(quorumRows(q))
+			s.Notef("epoch %d, committed up to %d", q.LeaderEpoch, q.HighWatermark)
+			return s.PrintRows(quorumRows(q))
 		}),
 	}
 }
@@ -51,7 +51,7 @@ func quorumRows(q kmsg.DescribeQuorumResponseTopicPartition) (rows []quorumRow) 
 	for i, r := range slices.Concat(q.CurrentVoters, q.Observers) {
 		row := quorumRow{Node: r.ReplicaID, Role: "observer"}
 		if i < len(q.CurrentVoters) {
-			row.Role = cli.Choose(r.ReplicaID == q.LeaderID, "leader", "voter")
+			row.Role = cli.IfElse(r.ReplicaID == q.LeaderID, "leader", "voter")
 		}
 		if r.LogEndOffset >= 0 {
 			row.End, row.Behind = &r.LogEndOffset, new(max(q.HighWatermark-r.LogEndOffset, 0))

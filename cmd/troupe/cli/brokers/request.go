@@ -49,7 +49,7 @@ all replicas whatever Acks says.`,
 	}
 	c.Flags().Int16VarP(&o.version, "version", "v", unsaid, "of the request; -1 is the newest that both sides know")
 	c.Flags().Int32Var(&o.to, "to", unsaid, "the id of the broker that is asked; -1 is whom it concerns")
-	o.Flags(c)
+	o.AddFlags(c)
 	return c
 }
 
@@ -61,8 +61,8 @@ func (o *sending) run(t *cli.Tool, c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if dry, _ := c.Flags().GetBool("dry-run"); dry || o.Planned() && !o.onlyLooks(request) {
-		return errors.Join(cli.End(cli.NewPrinter(c, "json").Value(request)), o.End())
+	if dry, _ := c.Flags().GetBool("dry-run"); dry || o.PlanOnly() && !o.onlyLooks(request) {
+		return errors.Join(cli.CommandError(cli.NewPrinter(c, "json").PrintJSON(request)), o.FinishPlan())
 	}
 	ctx, cancel := context.WithTimeout(cli.Interruptible(c), t.Timeout)
 	defer cancel()
@@ -75,7 +75,7 @@ func (o *sending) run(t *cli.Tool, c *cobra.Command, args []string) error {
 		return err
 	}
 	defer s.Client.Close()
-	return cli.End(o.send(ctx, s, request))
+	return cli.CommandError(o.send(ctx, s, request))
 }
 
 // requestOf is the request that a command line names, with the fields that it or the input gives.
@@ -86,7 +86,7 @@ func requestOf(args []string, in io.Reader) (kmsg.Request, error) {
 	}
 	if len(args) > 1 {
 		in = strings.NewReader(args[1])
-	} else if f, ok := in.(*os.File); ok && cli.Terminal(f) {
+	} else if f, ok := in.(*os.File); ok && cli.IsTerminal(f) {
 		return request, nil
 	}
 	text, err := io.ReadAll(io.LimitReader(in, mostJSON+1))
@@ -147,7 +147,7 @@ func (o *sending) send(ctx context.Context, s *cli.Session, request kmsg.Request
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.Value(answer), cli.Failures(refusals(answer)))
+	return errors.Join(s.PrintJSON(answer), cli.JoinFailures(refusals(answer)))
 }
 
 // spoken fails if a broker does not know the version that was chosen: the client would send an

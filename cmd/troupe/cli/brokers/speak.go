@@ -37,9 +37,9 @@ func brokerAPIs(t *cli.Tool) *cobra.Command {
 			}
 			told, failed := answered(all)
 			if release {
-				return errors.Join(s.Rows(releaseRows(told)), failed)
+				return errors.Join(s.PrintRows(releaseRows(told)), failed)
 			}
-			return errors.Join(s.Rows(apiRows(told)), failed)
+			return errors.Join(s.PrintRows(apiRows(told)), failed)
 		}),
 	}
 	c.Flags().BoolVar(&release, "release", false, "only a guess at each broker's release of Kafka")
@@ -51,12 +51,12 @@ func answered(all kadm.BrokersApiVersions) (told []kadm.BrokerApiVersions, err e
 	var failed []cli.Result
 	for _, b := range all.Sorted() {
 		if b.Err != nil {
-			failed = append(failed, cli.ResultOf("broker "+strconv.Itoa(int(b.NodeID)), "", b.Err, ""))
+			failed = append(failed, cli.NewResult("broker "+strconv.Itoa(int(b.NodeID)), "", b.Err, ""))
 		} else {
 			told = append(told, b)
 		}
 	}
-	return told, cli.Failures(failed)
+	return told, cli.JoinFailures(failed)
 }
 
 type releaseRow struct {
@@ -109,7 +109,7 @@ func brokerFeatures(t *cli.Tool) *cobra.Command {
 			}
 			for _, b := range all.Sorted() {
 				if b.Err == nil {
-					return s.Rows(featureRows(b.Raw()))
+					return s.PrintRows(featureRows(b.Raw()))
 				}
 				err = b.Err
 			}
@@ -154,9 +154,9 @@ func setFeatures(ctx context.Context, s *cli.Session, set []string, down, dry bo
 	}
 	var all []cli.Result
 	for _, f := range updated.Sorted() {
-		all = append(all, cli.ResultOf(f.Feature, cli.Choose(dry, "would be set", "set"), f.Err, ""))
+		all = append(all, cli.NewResult(f.Feature, cli.IfElse(dry, "would be set", "set"), f.Err, ""))
 	}
-	return s.Results(all)
+	return s.PrintResults(all)
 }
 
 // Kafka's kinds of changes of a feature's level.

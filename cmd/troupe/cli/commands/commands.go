@@ -24,5 +24,5 @@ func All(version string) []*cobra.Command {
 	for _, c := range all {
 		t.Flags(c)
 	}
-	return append(all, registry.Command(t), t.Profiles())
+	return append(all, registry.Command(t), t.ProfileCommand())
 }

@@ -18,22 +18,22 @@ func code() *cobra.Command {
 		Long:    "Tells what an error means, by its code or its name. Without either it lists all errors. It needs no cluster.",
 		Example: "  troupe explain error 16\n  troupe explain error NOT_COORDINATOR\n  troupe explain error | grep -i leader",
 		RunE: func(c *cobra.Command, args []string) error {
-			format, err := cli.FormatOf(c)
+			format, err := cli.OutputFormat(c)
 			if err != nil {
 				return err
 			}
 			if len(args) == 0 {
-				return cli.NewPrinter(c, format).Rows(errorRows())
+				return cli.NewPrinter(c, format).PrintRows(errorRows())
 			}
 			found := errorNamed(args[0])
 			if found == nil {
-				return cli.Failf("Kafka has no error %s", cli.Harmless(args[0]))
+				return cli.Failf("Kafka has no error %s", cli.Sanitize(args[0]))
 			}
 			e := &Explanation{About: fmt.Sprintf("error %d", found.Code), Is: "is " + found.Message + ": " + found.Description, Findings: []Cause{}}
 			if found.Retriable {
 				e.Is += " Clients try again by themselves."
 			}
-			if next := cli.Advice(found); next != "" {
+			if next := cli.ErrorHint(found); next != "" {
 				e.Is += " What helps: " + next + "."
 			}
 			return e.Print(cli.NewPrinter(c, format))

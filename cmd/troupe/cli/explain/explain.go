@@ -59,16 +59,16 @@ func explained(t *cli.Tool, what func(context.Context, *cli.Session, string) (*E
 // Print prints what was found.
 func (e *Explanation) Print(p *cli.Printer) error {
 	if p.JSON {
-		return p.Value(e)
+		return p.PrintJSON(e)
 	}
-	fmt.Fprintln(p.Out, cli.Harmless(e.About)+" "+e.Is)
+	fmt.Fprintln(p.Out, cli.Sanitize(e.About)+" "+e.Is)
 	for _, f := range e.Findings {
 		fmt.Fprintln(p.Out, "\ncause     "+f.Cause)
 		for i, line := range f.Evidence {
-			fmt.Fprintf(p.Out, "%-9s %s\n", cli.Choose(i == 0, "evidence", ""), line)
+			fmt.Fprintf(p.Out, "%-9s %s\n", cli.IfElse(i == 0, "evidence", ""), line)
 		}
 		for i, line := range f.Mend {
-			fmt.Fprintf(p.Out, "%-9s %s\n", cli.Choose(i == 0, "do", ""), line)
+			fmt.Fprintf(p.Out, "%-9s %s\n", cli.IfElse(i == 0, "do", ""), line)
 		}
 	}
 	return nil

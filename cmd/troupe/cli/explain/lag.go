@@ -36,7 +36,7 @@ type lagging struct {
 func explainLag(ctx context.Context, s *cli.Session, name string, watch time.Duration) (*Explanation, error) {
 	g, err := groups.DescribeGroup(ctx, s, name)
 	if err != nil {
-		return nil, cli.Failures([]cli.Result{cli.ResultOf(name, "", err, "")})
+		return nil, cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, "")})
 	}
 	if err := groups.AddLag(ctx, s, g, true); err != nil {
 		return nil, err
@@ -76,8 +76,8 @@ func explainLag(ctx context.Context, s *cli.Session, name string, watch time.Dur
 func (l *lagging) leaderless() {
 	for _, r := range l.behind {
 		if r.End == nil {
-			l.Add(fmt.Sprintf("%s has no leader: nobody can read it", cli.Harmless(cli.PartitionName(r.Topic, r.Partition))), nil,
-				[]string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Harmless(r.Topic), r.Partition)})
+			l.Add(fmt.Sprintf("%s has no leader: nobody can read it", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition))), nil,
+				[]string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Sanitize(r.Topic), r.Partition)})
 		}
 	}
 }
@@ -86,9 +86,9 @@ func (l *lagging) leaderless() {
 func (l *lagging) deleted() {
 	for _, r := range l.behind {
 		if r.Committed != nil && r.Start != nil && *r.Committed < *r.Start {
-			l.Add(fmt.Sprintf("records of %s were deleted before the group had read them", cli.Harmless(cli.PartitionName(r.Topic, r.Partition))),
+			l.Add(fmt.Sprintf("records of %s were deleted before the group had read them", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition))),
 				[]string{fmt.Sprintf("it has committed %d, the log begins at %d", *r.Committed, *r.Start)},
-				[]string{fmt.Sprintf("troupe topic alter %s --set retention.ms=MORE", cli.Harmless(r.Topic)), "a consumer goes on where its auto.offset.reset says"})
+				[]string{fmt.Sprintf("troupe topic alter %s --set retention.ms=MORE", cli.Sanitize(r.Topic)), "a consumer goes on where its auto.offset.reset says"})
 		}
 	}
 }
@@ -103,7 +103,7 @@ func heldBack(ctx context.Context, s *cli.Session, l *lagging) error {
 		return nil // a leader is missing, which is told already
 	}
 	for _, r := range l.behind {
-		at := cli.OffsetOf(stable, r.Topic, r.Partition)
+		at := cli.LookupOffset(stable, r.Topic, r.Partition)
 		if at == nil || r.End == nil || *at >= *r.End || r.Committed == nil || *r.Committed < *at {
 			continue
 		}
@@ -129,15 +129,15 @@ func openTransactions(ctx context.Context, s *cli.Session, e *Explanation, topic
 		named, err := s.Admin.ListTransactions(ctx, []int64{p.Producer}, nil)
 		if err == nil && len(named) == 0 {
 			who += ", of whom no coordinator knows"
-			mend = []string{fmt.Sprintf("troupe txn hanging %s --abort   # nobody else ends it", cli.Harmless(topic))}
+			mend = []string{fmt.Sprintf("troupe txn hanging %s --abort   # nobody else ends it", cli.Sanitize(topic))}
 		}
 		if err == nil {
 			for _, x := range named.Sorted() {
-				who += ", transactional id " + cli.Harmless(x.TxnID)
-				mend = append(mend, fmt.Sprintf("troupe txn abort %s", cli.Harmless(x.TxnID)))
+				who += ", transactional id " + cli.Sanitize(x.TxnID)
+				mend = append(mend, fmt.Sprintf("troupe txn abort %s", cli.Sanitize(x.TxnID)))
 			}
 		}
-		e.Add(fmt.Sprintf("a transaction is open in %s: who reads what is committed gets no further", cli.Harmless(cli.PartitionName(topic, partition))),
+		e.Add(fmt.Sprintf("a transaction is open in %s: who reads what is committed gets no further", cli.Sanitize(cli.PartitionName(topic, partition))),
 			[]string{fmt.Sprintf("%s, from offset %d on, last write %s ago", who, *p.Since, time.Since(p.Last).Round(time.Second))}, mend)
 	}
 	return nil
@@ -148,7 +148,7 @@ func (l *lagging) unread() bool {
 	g := l.group
 	if g.MemberCount == 0 {
 		l.Add("no consumer of this group is running", []string{"the group is " + g.State + " and has no members"},
-			[]string{"start its consumers", "troupe group delete " + cli.Harmless(g.Group) + "   # if nobody needs it any more"})
+			[]string{"start its consumers", "troupe group delete " + cli.Sanitize(g.Group) + "   # if nobody needs it any more"})
 		return true
 	}
 	if g.State != "Stable" {
@@ -157,14 +157,14 @@ func (l *lagging) unread() bool {
 			evidence = append(evidence, "others wait for those that have yet to give up partitions, or to ask for their new ones: "+few(g.Late))
 		}
 		l.Add("the group is rebalancing: meanwhile its members read little or nothing", evidence,
-			[]string{"look again in a minute: `troupe group describe " + cli.Harmless(g.Group) + "`",
+			[]string{"look again in a minute: `troupe group describe " + cli.Sanitize(g.Group) + "`",
 				"if it goes on: a member needs longer than max.poll.interval.ms for what it polls, or restarts again and again"})
 		return true
 	}
 	var nobodys []string
 	for _, r := range l.behind {
 		if r.Member == "" {
-			nobodys = append(nobodys, cli.Harmless(cli.PartitionName(r.Topic, r.Partition)))
+			nobodys = append(nobodys, cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)))
 		}
 	}
 	if len(nobodys) == 0 {
@@ -198,7 +198,7 @@ func watchLag(ctx context.Context, s *cli.Session, l *lagging, watch time.Durati
 	case read == 0:
 		l.Add("its members commit nothing: they hang, fail at a record and try again, or commit rarely", append(evidence, "members: "+few(groups.WhoIsIn(l.group))),
 			[]string{"look at the logs of those members", fmt.Sprintf("troupe consume %s --partition %d --offset %d --num 1 --format json   # the record that comes next",
-				cli.Harmless(l.behind[0].Topic), l.behind[0].Partition, next(l.behind[0]))})
+				cli.Sanitize(l.behind[0].Topic), l.behind[0].Partition, next(l.behind[0]))})
 	case read > written:
 		l.Add("it is catching up", append(evidence, fmt.Sprintf("at this rate it is there in %s", (time.Duration(float64(l.group.Lag)/float64(read-written)*seconds)*time.Second).Round(time.Second))), nil)
 	case members < len(l.group.Partitions):
@@ -206,7 +206,7 @@ func watchLag(ctx context.Context, s *cli.Session, l *lagging, watch time.Durati
 			[]string{"start more consumers: up to one for each partition"})
 	default:
 		l.Add("its members are slower than what is written, and each partition has one already", evidence,
-			[]string{fmt.Sprintf("troupe topic add-partitions %s --to N   # and start more consumers; keys change their partitions", cli.Harmless(l.topics[0])), "or make the consumers faster"})
+			[]string{fmt.Sprintf("troupe topic add-partitions %s --to N   # and start more consumers; keys change their partitions", cli.Sanitize(l.topics[0])), "or make the consumers faster"})
 	}
 	return nil
 }
@@ -227,7 +227,7 @@ func (l *lagging) moved(committed kadm.OffsetResponses, ends kadm.ListedOffsets)
 		if c, ok := committed.Lookup(r.Topic, r.Partition); ok && c.Err == nil {
 			read += max(c.At-next(r), 0)
 		}
-		if end := cli.OffsetOf(ends, r.Topic, r.Partition); end != nil && r.End != nil {
+		if end := cli.LookupOffset(ends, r.Topic, r.Partition); end != nil && r.End != nil {
 			written += *end - *r.End
 		}
 	}

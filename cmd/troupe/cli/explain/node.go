@@ -35,7 +35,7 @@ func heldBy(node int32, topics kadm.TopicDetails) (h held) {
 			if !slices.Contains(p.Replicas, node) {
 				continue
 			}
-			name := cli.Harmless(cli.PartitionName(p.Topic, p.Partition))
+			name := cli.Sanitize(cli.PartitionName(p.Topic, p.Partition))
 			h.replicas++
 			switch {
 			case p.Leader == node:
@@ -68,7 +68,7 @@ func explainNode(ctx context.Context, s *cli.Session, what string) (*Explanation
 	h := heldBy(id, cluster.Topics)
 	if !slices.Contains(cluster.Brokers.NodeIDs(), id) {
 		if h.replicas == 0 {
-			return nil, cli.Failf("there is no node %d, and nothing has replicas there: nodes that are up are %s", id, cli.Cell(cluster.Brokers.NodeIDs()))
+			return nil, cli.Failf("there is no node %d, and nothing has replicas there: nodes that are up are %s", id, cli.FormatCell(cluster.Brokers.NodeIDs()))
 		}
 		e.Is = fmt.Sprintf("is down. It has replicas of %d partitions", h.replicas)
 		h.missed(e, id)
@@ -77,7 +77,7 @@ func explainNode(ctx context.Context, s *cli.Session, what string) (*Explanation
 	took, err := greet(ctx, s, id)
 	if err != nil {
 		e.Is = fmt.Sprintf("is a member of the cluster, but does not answer here. It leads %d partitions", h.leads)
-		e.Add("clients cannot reach it at the address that it advertises", []string{cli.InWords(err, "")},
+		e.Add("clients cannot reach it at the address that it advertises", []string{cli.DescribeError(err, "")},
 			[]string{"check advertised.listeners of the node, and what lies between it and here"})
 		return e, nil
 	}
@@ -116,15 +116,15 @@ const fullPercent = 85
 func disk(ctx context.Context, s *cli.Session, e *Explanation, id int32) {
 	dirs, err := s.Admin.DescribeBrokerLogDirs(ctx, id, nil)
 	if err != nil {
-		s.Note("its disk is not looked at: %s", cli.InWords(err, ""))
+		s.Notef("its disk is not looked at: %s", cli.DescribeError(err, ""))
 		return
 	}
 	for _, d := range dirs.Sorted() {
 		switch {
 		case d.Err != nil:
-			e.Add("its disk has failed", []string{cli.Harmless(d.Dir) + ": " + cli.InWords(d.Err, "")}, []string{fmt.Sprintf("troupe cluster replace %d   # once it has another one", id)})
+			e.Add("its disk has failed", []string{cli.Sanitize(d.Dir) + ": " + cli.DescribeError(d.Err, "")}, []string{fmt.Sprintf("troupe cluster replace %d   # once it has another one", id)})
 		case d.TotalBytes > 0 && 100*(d.TotalBytes-d.UsableBytes) >= fullPercent*d.TotalBytes:
-			e.Add("its disk is nearly full: at the end it takes no writes", []string{fmt.Sprintf("%s: %d MiB of %d are free", cli.Harmless(d.Dir), d.UsableBytes>>20, d.TotalBytes>>20)},
+			e.Add("its disk is nearly full: at the end it takes no writes", []string{fmt.Sprintf("%s: %d MiB of %d are free", cli.Sanitize(d.Dir), d.UsableBytes>>20, d.TotalBytes>>20)},
 				[]string{"troupe topic alter TOPIC --set retention.bytes=LESS", "or give it a larger disk"})
 		}
 	}

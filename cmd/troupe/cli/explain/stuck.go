@@ -37,11 +37,11 @@ func explainStuck(ctx context.Context, s *cli.Session, what string) (*Explanatio
 	}
 	topic := cluster.Topics[what[:i]]
 	if topic.Err != nil {
-		return nil, cli.Failures([]cli.Result{cli.ResultOf(topic.Topic, "", topic.Err, "")})
+		return nil, cli.JoinFailures([]cli.Result{cli.NewResult(topic.Topic, "", topic.Err, "")})
 	}
 	p, ok := topic.Partitions[int32(partition)]
 	if !ok {
-		return nil, cli.Failf("%s has no partition %d: it has %d", cli.Harmless(topic.Topic), partition, len(topic.Partitions))
+		return nil, cli.Failf("%s has no partition %d: it has %d", cli.Sanitize(topic.Topic), partition, len(topic.Partitions))
 	}
 	e := &Explanation{About: cli.PartitionName(p.Topic, p.Partition), Findings: []Cause{}}
 	up := cluster.Brokers.NodeIDs()
@@ -54,14 +54,14 @@ func explainStuck(ctx context.Context, s *cli.Session, what string) (*Explanatio
 		return nil, err
 	}
 	if err := openTransactions(ctx, s, e, p.Topic, p.Partition); err != nil {
-		s.Note("transactions are not looked at: %s", cli.InWords(err, ""))
+		s.Notef("transactions are not looked at: %s", cli.DescribeError(err, ""))
 	}
 	b, err := records.ListBounds(ctx, s, false, p.Topic)
 	if err != nil {
 		return nil, err
 	}
-	e.Is = fmt.Sprintf("is led by node %d, in sync are %s of %s", p.Leader, cli.Cell(p.ISR), cli.Cell(p.Replicas))
-	if start, end := cli.OffsetOf(b.Starts, p.Topic, p.Partition), cli.OffsetOf(b.Ends, p.Topic, p.Partition); start != nil && end != nil {
+	e.Is = fmt.Sprintf("is led by node %d, in sync are %s of %s", p.Leader, cli.FormatCell(p.ISR), cli.FormatCell(p.Replicas))
+	if start, end := cli.LookupOffset(b.Starts, p.Topic, p.Partition), cli.LookupOffset(b.Ends, p.Topic, p.Partition); start != nil && end != nil {
 		e.Is += fmt.Sprintf("; its log has offsets %d to %d", *start, *end)
 	}
 	if len(e.Findings) == 0 {
@@ -83,12 +83,12 @@ func down(p kadm.PartitionDetail, up []int32) (ids []int32) {
 func leaderless(e *Explanation, p kadm.PartitionDetail, up []int32) {
 	gone := down(p, up)
 	if 2*len(gone) < len(p.Replicas) {
-		e.Add("a leader is being elected", []string{fmt.Sprintf("replicas are on nodes %s, and most are up", cli.Cell(p.Replicas))}, []string{"look again in some seconds", "troupe cluster status"})
+		e.Add("a leader is being elected", []string{fmt.Sprintf("replicas are on nodes %s, and most are up", cli.FormatCell(p.Replicas))}, []string{"look again in some seconds", "troupe cluster status"})
 		return
 	}
-	e.Add(fmt.Sprintf("too many of its replicas are down: %s of %s", cli.Cell(gone), cli.Cell(p.Replicas)),
-		[]string{"nodes that are up: " + cli.Cell(up)},
-		[]string{"start nodes " + cli.Cell(gone), "troupe cluster recover --lost " + cli.Cell(gone) + "   # if their disks are gone for good: loses what only they had"})
+	e.Add(fmt.Sprintf("too many of its replicas are down: %s of %s", cli.FormatCell(gone), cli.FormatCell(p.Replicas)),
+		[]string{"nodes that are up: " + cli.FormatCell(up)},
+		[]string{"start nodes " + cli.FormatCell(gone), "troupe cluster recover --lost " + cli.FormatCell(gone) + "   # if their disks are gone for good: loses what only they had"})
 }
 
 // refused: writes with acks=all need enough replicas in sync.
@@ -106,10 +106,10 @@ func refused(ctx context.Context, s *cli.Session, e *Explanation, p kadm.Partiti
 			least, _ = strconv.Atoi(*c.Value)
 		}
 	}
-	evidence := []string{fmt.Sprintf("in sync: %s of %s, min.insync.replicas is %d", cli.Cell(p.ISR), cli.Cell(p.Replicas), least)}
+	evidence := []string{fmt.Sprintf("in sync: %s of %s, min.insync.replicas is %d", cli.FormatCell(p.ISR), cli.FormatCell(p.Replicas), least)}
 	mend := []string{"troupe cluster status   # which nodes lag, and why"}
 	if gone := down(p, up); len(gone) > 0 {
-		evidence, mend = append(evidence, "nodes that are down: "+cli.Cell(gone)), []string{"start nodes " + cli.Cell(gone), fmt.Sprintf("troupe explain node %d", gone[0])}
+		evidence, mend = append(evidence, "nodes that are down: "+cli.FormatCell(gone)), []string{"start nodes " + cli.FormatCell(gone), fmt.Sprintf("troupe explain node %d", gone[0])}
 	}
 	if len(p.ISR) < least {
 		e.Add("writes with acks=all are refused: too few replicas are in sync", evidence, mend)

@@ -69,7 +69,7 @@ func watch(t *cli.Tool, c *cobra.Command, w *watching) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	return cli.End(err)
+	return cli.CommandError(err)
 }
 
 // sample is how far logs and groups are at a time.
@@ -187,13 +187,13 @@ func paceOf(name string, group kadm.FetchOffsetsResponse, before, now sample, pa
 
 // picture prints what happened; on a terminal in the place of what was printed before.
 func picture(s *cli.Session, m moved) error {
-	if cli.Terminal(s.Out) && !s.JSON && obeys(s.Out) {
+	if cli.IsTerminal(s.Out) && !s.JSON && obeys(s.Out) {
 		fmt.Fprint(s.Out, "\x1b[H\x1b[2J")
 	}
 	if !s.JSON {
 		fmt.Fprintf(s.Out, "%s\n\n", m.At.Format(time.RFC3339))
 	}
-	err := s.Sections(m, "", cli.Section{Name: "topics", Rows: m.Topics}, cli.Section{Name: "groups", Rows: m.Groups})
+	err := s.PrintSections(m, "", cli.Section{Name: "topics", Rows: m.Topics}, cli.Section{Name: "groups", Rows: m.Groups})
 	if !s.JSON {
 		_, wrong := fmt.Fprintln(s.Out)
 		err = errors.Join(err, wrong)

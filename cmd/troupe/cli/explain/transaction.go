@@ -20,7 +20,7 @@ func transaction(t *cli.Tool) *cobra.Command {
 				err = all[id].Err
 			}
 			if err != nil {
-				return nil, cli.Failures([]cli.Result{cli.ResultOf(id, "", err, "")})
+				return nil, cli.JoinFailures([]cli.Result{cli.NewResult(id, "", err, "")})
 			}
 			return explainTransaction(ctx, s, all[id], time.Now())
 		}),
@@ -51,7 +51,7 @@ func partitionsOf(d kadm.DescribedTransaction) (n int) {
 // unended: only its producer or its timeout ends an open transaction.
 func (e *Explanation) unended(d kadm.DescribedTransaction, left time.Duration) {
 	evidence := []string{fmt.Sprintf("producer id %d, epoch %d, transaction.timeout.ms=%d", d.ProducerID, d.ProducerEpoch, d.TimeoutMillis)}
-	mend := []string{"have its producer commit or abort", "troupe txn abort " + cli.Harmless(d.TxnID) + "   # shuts the producer out"}
+	mend := []string{"have its producer commit or abort", "troupe txn abort " + cli.Sanitize(d.TxnID) + "   # shuts the producer out"}
 	if left > 0 {
 		e.Add("its producer has neither committed nor aborted it", append(evidence, fmt.Sprintf("it is aborted by itself in %s", left.Round(time.Second))), mend)
 		return
@@ -70,7 +70,7 @@ func (e *Explanation) untold(ctx context.Context, s *cli.Session, d kadm.Describ
 	for _, t := range d.Topics.Sorted() {
 		for _, p := range t.Partitions {
 			if found, ok := topics[t.Topic].Partitions[p]; ok && found.Leader < 0 {
-				e.Add(cli.Harmless(cli.PartitionName(t.Topic, p))+" has no leader: it cannot be told", nil, []string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Harmless(t.Topic), p)})
+				e.Add(cli.Sanitize(cli.PartitionName(t.Topic, p))+" has no leader: it cannot be told", nil, []string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Sanitize(t.Topic), p)})
 			}
 		}
 	}
@@ -97,9 +97,9 @@ func heldByTransaction(ctx context.Context, s *cli.Session, e *Explanation, d ka
 	var records int64
 	for _, t := range d.Topics.Sorted() {
 		for _, p := range t.Partitions {
-			from, to := cli.OffsetOf(stable, t.Topic, p), cli.OffsetOf(ends, t.Topic, p)
+			from, to := cli.LookupOffset(stable, t.Topic, p), cli.LookupOffset(ends, t.Topic, p)
 			if from != nil && to != nil && *from < *to {
-				held, records = append(held, cli.Harmless(cli.PartitionName(t.Topic, p))), records+*to-*from
+				held, records = append(held, cli.Sanitize(cli.PartitionName(t.Topic, p))), records+*to-*from
 			}
 		}
 	}

@@ -23,7 +23,7 @@ func groupForget(t *cli.Tool) *cobra.Command {
 			}
 			group, err := DescribeGroup(ctx, s, args[0])
 			if err != nil {
-				return cli.Failures([]cli.Result{cli.ResultOf(args[0], "", err, "")})
+				return cli.JoinFailures([]cli.Result{cli.NewResult(args[0], "", err, "")})
 			}
 			committed, err := committed(ctx, s, group)
 			if err != nil {
@@ -38,24 +38,24 @@ func groupForget(t *cli.Tool) *cobra.Command {
 					all = append(all, cli.Result{Name: topic, Result: "failed", Error: "the group has committed nothing there"})
 				}
 			}
-			if a.Planned() {
+			if a.PlanOnly() {
 				set.Each(func(topic string, partition int32) {
 					all = append(all, cli.Result{Name: cli.PartitionName(topic, partition), Result: "would be forgotten"})
 				})
-				return errors.Join(s.Results(all), a.End())
+				return errors.Join(s.PrintResults(all), a.FinishPlan())
 			}
 			if len(set) == 0 {
-				return s.Results(all)
+				return s.PrintResults(all)
 			}
 			gone, err := forget(ctx, s, group, set)
 			if err != nil {
 				return err
 			}
-			return s.Results(append(all, gone...))
+			return s.PrintResults(append(all, gone...))
 		}),
 	}
 	c.Flags().StringSliceVarP(&topics, "topic", "t", nil, "topics")
-	a.Flags(c)
+	a.AddFlags(c)
 	return c
 }
 
@@ -64,14 +64,14 @@ func forget(ctx context.Context, s *cli.Session, g *GroupDescription, set kadm.T
 	if g.Type == shareType {
 		gone, err := s.Admin.DeleteShareGroupOffsets(ctx, g.Group, set.Topics()...)
 		for topic, err := range gone {
-			all = append(all, cli.ResultOf(topic, "forgotten", err, ""))
+			all = append(all, cli.NewResult(topic, "forgotten", err, ""))
 		}
 		return all, err
 	}
 	gone, err := s.Admin.DeleteOffsets(ctx, g.Group, set)
 	for topic, partitions := range gone {
 		for partition, err := range partitions {
-			all = append(all, cli.ResultOf(cli.PartitionName(topic, partition), "forgotten", err, ""))
+			all = append(all, cli.NewResult(cli.PartitionName(topic, partition), "forgotten", err, ""))
 		}
 	}
 	return all, err

@@ -47,7 +47,7 @@ func groupList(t *cli.Tool) *cobra.Command {
 			if err != nil && len(rows) == 0 {
 				return err
 			}
-			return errors.Join(s.Rows(rows), cli.End(err))
+			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
 	c.Flags().StringSliceVar(&states, "state", nil, "only those that are Stable, Empty, PreparingRebalance, …")
@@ -78,7 +78,7 @@ func listGroups(ctx context.Context, s *cli.Session, states, types []string) (ro
 // Complete completes names of groups.
 func Complete(t *cli.Tool) cobra.CompletionFunc {
 	return func(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		return cli.Complete(t, c, func(ctx context.Context, s *cli.Session) (kadm.ListedGroups, error) {
+		return cli.CompleteNames(t, c, func(ctx context.Context, s *cli.Session) (kadm.ListedGroups, error) {
 			return s.Admin.ListGroups(ctx)
 		})
 	}
@@ -239,23 +239,23 @@ the age of the oldest record that it has not committed. Offsets count markers of
 					err = AddLag(ctx, s, g, !quick)
 				}
 				if err != nil {
-					failed = append(failed, cli.ResultOf(name, "", err, ""))
+					failed = append(failed, cli.NewResult(name, "", err, ""))
 					continue
 				}
 				all = append(all, g)
 			}
 			if s.JSON {
-				return errors.Join(s.Rows(all), cli.Failures(failed))
+				return errors.Join(s.PrintRows(all), cli.JoinFailures(failed))
 			}
 			for i, g := range all {
 				if i > 0 {
 					fmt.Fprintln(s.Out)
 				}
-				if err := s.Sections(g, part, cli.Section{Name: "summary", Rows: []GroupDescription{*g}}, cli.Section{Name: "members", Rows: g.Members}, cli.Section{Name: "lag", Rows: g.Partitions}); err != nil {
-					return errors.Join(err, cli.Failures(failed))
+				if err := s.PrintSections(g, part, cli.Section{Name: "summary", Rows: []GroupDescription{*g}}, cli.Section{Name: "members", Rows: g.Members}, cli.Section{Name: "lag", Rows: g.Partitions}); err != nil {
+					return errors.Join(err, cli.JoinFailures(failed))
 				}
 			}
-			return cli.Failures(failed)
+			return cli.JoinFailures(failed)
 		}),
 	}
 	c.Flags().StringVar(&part, "section", "", "only summary, members or lag")
@@ -270,28 +270,28 @@ func groupDelete(t *cli.Tool) *cobra.Command {
 		Example: "  troupe group delete billing --yes",
 		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
 			var all []cli.Result
-			if a.Planned() {
+			if a.PlanOnly() {
 				for _, name := range args {
 					g, err := DescribeGroup(ctx, s, name)
 					did := ""
 					if err == nil {
-						did = cli.Choose(g.MemberCount == 0, "would be deleted", "would be refused, has members: "+strings.Join(WhoIsIn(g), ", "))
+						did = cli.IfElse(g.MemberCount == 0, "would be deleted", "would be refused, has members: "+strings.Join(WhoIsIn(g), ", "))
 					}
-					all = append(all, cli.ResultOf(name, did, err, ""))
+					all = append(all, cli.NewResult(name, did, err, ""))
 				}
-				return errors.Join(s.Results(all), a.End())
+				return errors.Join(s.PrintResults(all), a.FinishPlan())
 			}
 			deleted, err := s.Admin.DeleteGroups(ctx, args...)
 			if len(deleted) == 0 && err != nil {
 				return err
 			}
 			for _, r := range deleted.Sorted() {
-				all = append(all, cli.ResultOf(r.Group, "deleted", r.Err, ""))
+				all = append(all, cli.NewResult(r.Group, "deleted", r.Err, ""))
 			}
-			return s.Results(all)
+			return s.PrintResults(all)
 		}),
 	}
-	a.Flags(c)
+	a.AddFlags(c)
 	return c
 }
 
@@ -304,5 +304,5 @@ func WhoIsIn(g *GroupDescription) (all []string) {
 }
 
 func (m *memberRow) who() string {
-	return cli.Harmless(fmt.Sprintf("%s at %s (%s)", m.Client, strings.TrimPrefix(m.Host, "/"), m.Member))
+	return cli.Sanitize(fmt.Sprintf("%s at %s (%s)", m.Client, strings.TrimPrefix(m.Host, "/"), m.Member))
 }

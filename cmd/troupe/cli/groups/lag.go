@@ -47,7 +47,7 @@ func AddLag(ctx context.Context, s *cli.Session, g *GroupDescription, times bool
 		return err
 	}
 	add := func(topic string, partition int32) {
-		row := LagRow{Topic: topic, Partition: partition, Start: cli.OffsetOf(b.Starts, topic, partition), End: cli.OffsetOf(b.Ends, topic, partition), Member: g.assigned[topic][partition]}
+		row := LagRow{Topic: topic, Partition: partition, Start: cli.LookupOffset(b.Starts, topic, partition), End: cli.LookupOffset(b.Ends, topic, partition), Member: g.assigned[topic][partition]}
 		if c, ok := committed.Lookup(topic, partition); ok && c.Err == nil && c.At >= 0 {
 			row.Committed = &c.At
 			if c.LeaderEpoch >= 0 {

@@ -67,7 +67,7 @@ members cannot be moved: they would commit over it. The plan names them. rpk's -
 	c.Flags().StringVar(&r.like, "like", "", "a group: to where that one is, in all topics that it reads or in those of --topic")
 	c.Flags().StringVar(&r.offsets, "offsets", "", "a file with lines of topic,partition,offset, or with blanks between them, or kcl's JSON; - is standard input")
 	c.Flags().StringSliceVarP(&r.topics, "topic", "t", nil, "only these topics; one that the group has not read yet, too (default: all that it has)")
-	r.Flags(c)
+	r.AddFlags(c)
 	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(seekFlags[name], name))
 	})
@@ -86,7 +86,7 @@ func (r *resetting) run(ctx context.Context, s *cli.Session, name string) error 
 		group, err = &GroupDescription{Group: name}, nil // it begins with this
 	}
 	if err != nil {
-		return cli.Failures([]cli.Result{cli.ResultOf(name, "", err, "")})
+		return cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, "")})
 	}
 	rows, to, err := r.plan(ctx, s, group)
 	if err != nil {
@@ -96,13 +96,13 @@ func (r *resetting) run(ctx context.Context, s *cli.Session, name string) error 
 		return r.nothing(name)
 	}
 	if group.MemberCount > 0 {
-		s.Note("%s has members, which would commit over this. Stop them first:\n  %s", cli.Harmless(name), strings.Join(WhoIsIn(group), "\n  "))
+		s.Notef("%s has members, which would commit over this. Stop them first:\n  %s", cli.Sanitize(name), strings.Join(WhoIsIn(group), "\n  "))
 	}
-	if r.Planned() {
-		return errors.Join(s.Rows(rows), r.End())
+	if r.PlanOnly() {
+		return errors.Join(s.PrintRows(rows), r.FinishPlan())
 	}
 	if group.MemberCount > 0 {
-		return cli.Failf("%s was not moved: it has %d members", cli.Harmless(name), group.MemberCount)
+		return cli.Failf("%s was not moved: it has %d members", cli.Sanitize(name), group.MemberCount)
 	}
 	return reset(ctx, s, group, rows, to)
 }
@@ -111,11 +111,11 @@ func (r *resetting) run(ctx context.Context, s *cli.Session, name string) error 
 func (r *resetting) nothing(name string) error {
 	switch {
 	case r.like != "":
-		return cli.Failf("%s has committed nothing there", cli.Harmless(r.like))
+		return cli.Failf("%s has committed nothing there", cli.Sanitize(r.like))
 	case r.offsets != "":
 		return cli.Failf("there are no offsets in --offsets %s", r.offsets)
 	}
-	return cli.Failf("%s has committed nothing: --topic says which topics are meant", cli.Harmless(name))
+	return cli.Failf("%s has committed nothing: --topic says which topics are meant", cli.Sanitize(name))
 }
 
 // plan is what is to change.
@@ -141,7 +141,7 @@ func (r *resetting) plan(ctx context.Context, s *cli.Session, group *GroupDescri
 	p := records.Position{From: 's'}
 	if r.to != "" {
 		if p, err = records.ParsePosition(r.to, time.Now()); err != nil {
-			return nil, nil, cli.Usage(err)
+			return nil, nil, cli.UsageError(err)
 		}
 	}
 	places, err := records.Places(ctx, s, nil, p, b, topics)
@@ -153,11 +153,11 @@ func (r *resetting) plan(ctx context.Context, s *cli.Session, group *GroupDescri
 		row := resetRowOf(committed, o)
 		if r.shifted && row.Committed == nil {
 			// any offset would be a guess, and might skip what the group has yet to read
-			s.Note("%s stays as it is: the group has committed nothing there that could be shifted (--to says where to)", cli.Harmless(cli.PartitionName(o.Topic, o.Partition)))
+			s.Notef("%s stays as it is: the group has committed nothing there that could be shifted (--to says where to)", cli.Sanitize(cli.PartitionName(o.Topic, o.Partition)))
 			continue
 		}
 		if r.shifted {
-			start, end := cli.OffsetOf(b.Starts, o.Topic, o.Partition), cli.OffsetOf(b.Ends, o.Topic, o.Partition)
+			start, end := cli.LookupOffset(b.Starts, o.Topic, o.Partition), cli.LookupOffset(b.Ends, o.Topic, o.Partition)
 			o.At = min(max(records.Shifted(*row.Committed, r.shift), *start), *end)
 		}
 		row.New = o.At
@@ -171,7 +171,7 @@ func (r *resetting) plan(ctx context.Context, s *cli.Session, group *GroupDescri
 func (r *resetting) planLike(ctx context.Context, s *cli.Session, committedHere kadm.OffsetResponses) (rows []resetRow, to kadm.Offsets, err error) {
 	other, err := DescribeGroup(ctx, s, r.like)
 	if err != nil {
-		return nil, nil, cli.Failures([]cli.Result{cli.ResultOf(r.like, "", err, "")})
+		return nil, nil, cli.JoinFailures([]cli.Result{cli.NewResult(r.like, "", err, "")})
 	}
 	there, err := committed(ctx, s, other)
 	if err != nil {
@@ -206,9 +206,9 @@ func reset(ctx context.Context, s *cli.Session, group *GroupDescription, rows []
 	for i := range rows {
 		r := &rows[i]
 		if err := outcome(r.Topic, r.Partition); err != nil {
-			r.Error = cli.InWords(err, "")
+			r.Error = cli.DescribeError(err, "")
 			failed = append(failed, cli.Result{Name: cli.PartitionName(r.Topic, r.Partition), Error: r.Error})
 		}
 	}
-	return errors.Join(s.Rows(rows), cli.Failures(failed))
+	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 }

@@ -20,7 +20,7 @@ import (
 
 // ReadOffsets reads offsets from a file; - is what the command reads.
 func ReadOffsets(name string, in io.Reader) (kadm.Offsets, error) {
-	text, err := cli.ReadInput(name, in, cli.ListBytes)
+	text, err := cli.ReadInput(name, in, cli.MaxListFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (r *resetting) planOffsets(ctx context.Context, s *cli.Session, committed k
 	}
 	to = kadm.Offsets{}
 	for _, o := range written.Sorted() {
-		start, end := cli.OffsetOf(b.Starts, o.Topic, o.Partition), cli.OffsetOf(b.Ends, o.Topic, o.Partition)
+		start, end := cli.LookupOffset(b.Starts, o.Topic, o.Partition), cli.LookupOffset(b.Ends, o.Topic, o.Partition)
 		if start == nil || end == nil {
 			return nil, nil, cli.Failf("there is no partition %s", cli.PartitionName(o.Topic, o.Partition))
 		}

@@ -74,7 +74,7 @@ func (o *analysis) run(ctx context.Context, s *cli.Session, topics []string) err
 	if err != nil {
 		return err
 	}
-	return s.Sections(all, o.section, cli.Section{Name: "summary", Rows: []trafficRow{all.Summary}},
+	return s.PrintSections(all, o.section, cli.Section{Name: "summary", Rows: []trafficRow{all.Summary}},
 		cli.Section{Name: "topics", Rows: all.Topics}, cli.Section{Name: "partitions", Rows: all.Partitions})
 }
 
@@ -105,7 +105,7 @@ func (r *reading) report(ctx context.Context, most int64, seconds float64) (all 
 		for _, p := range slices.Sorted(maps.Keys(r.next[topic])) {
 			one, err := r.sample(ctx, r.topics[topic], p, most)
 			if err != nil {
-				return all, cli.Failures([]cli.Result{cli.ResultOf(cli.PartitionName(topic, p), "", err, "")})
+				return all, cli.JoinFailures([]cli.Result{cli.NewResult(cli.PartitionName(topic, p), "", err, "")})
 			}
 			all.Partitions = append(all.Partitions, one.row(topic, &p, seconds))
 			ofTopic.add(one)

@@ -81,11 +81,11 @@ func batchRowOf(partition int32, b batch.Batch) batchRow {
 	}
 	switch marker, is := b.Marker(); {
 	case is:
-		row.Kind, row.CoordinatorEpoch = cli.Choose(marker.Commit, "commit", "abort"), new(marker.CoordinatorEpoch)
+		row.Kind, row.CoordinatorEpoch = cli.IfElse(marker.Commit, "commit", "abort"), new(marker.CoordinatorEpoch)
 	case b.Control():
 		row.Kind = "control"
 	default:
-		row.Kind = cli.Choose(b.Transactional(), "transactional", "records")
+		row.Kind = cli.IfElse(b.Transactional(), "transactional", "records")
 	}
 	return row
 }
@@ -110,15 +110,15 @@ func listBatches(ctx context.Context, s *cli.Session, o *consumption, topic stri
 	for _, p := range slices.Sorted(maps.Keys(r.next[topic])) {
 		more, err := r.heads(ctx, topic, p, int(o.most)+1-len(rows)) // one more tells that there are more
 		if rows = append(rows, more...); err != nil {
-			failed = append(failed, cli.ResultOf(cli.PartitionName(topic, p), "", err, ""))
+			failed = append(failed, cli.NewResult(cli.PartitionName(topic, p), "", err, ""))
 		}
 	}
 	if len(rows) > int(o.most) {
 		next := rows[o.most]
-		s.Note("there are more, from offset %d of partition %d on: --num lists more", next.Offset, next.Partition)
+		s.Notef("there are more, from offset %d of partition %d on: --num lists more", next.Offset, next.Partition)
 		rows = rows[:o.most]
 	}
-	return errors.Join(s.Rows(rows), cli.Failures(append(failed, damaged(topic, rows)...)))
+	return errors.Join(s.PrintRows(rows), cli.JoinFailures(append(failed, damaged(topic, rows)...)))
 }
 
 // heads are those of a partition's batches that hold what is to be read, up to so many.

@@ -85,7 +85,7 @@ type sink struct {
 }
 
 func (o *consumption) sink(p *cli.Printer) (s *sink, err error) {
-	s = &sink{Printer: p, tame: cli.Terminal(p.Out) && !o.raw, left: -1}
+	s = &sink{Printer: p, tame: cli.IsTerminal(p.Out) && !o.raw, left: -1}
 	if o.most > 0 {
 		s.left = o.most
 	}
@@ -115,7 +115,7 @@ func (s *sink) record(r *kgo.Record) (err error) {
 	}
 	out := s.buf
 	if s.tame {
-		out = cli.ForTerminal(out)
+		out = cli.SanitizeForTerminal(out)
 	}
 	if _, err = s.Out.Write(out); err != nil {
 		return err
@@ -159,7 +159,7 @@ func read(t *cli.Tool, c *cobra.Command, o *consumption, topics []string) error 
 	ctx := cli.Interruptible(c)
 	out, err := o.sink(cli.NewPrinter(c, "text"))
 	if err == nil {
-		out.json, err = o.schemas.decoder(ctx, t, out.Note)
+		out.json, err = o.schemas.decoder(ctx, t, out.Notef)
 	}
 	if err != nil {
 		return err
@@ -183,12 +183,12 @@ func read(t *cli.Tool, c *cobra.Command, o *consumption, topics []string) error 
 	}
 	p, err := plan(ctx, s, o, from, to, topics)
 	if err != nil {
-		return cli.End(err)
+		return cli.CommandError(err)
 	}
 	if err = p.run(ctx, out.record); errors.Is(err, errEnough) || ctx.Err() != nil {
 		return nil
 	}
-	return cli.End(err)
+	return cli.CommandError(err)
 }
 
 // readInGroup reads as a member of a group. What was printed is committed, and nothing else.
@@ -234,5 +234,5 @@ func readInGroup(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumpt
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return cli.End(errors.Join(err, committed))
+	return cli.CommandError(errors.Join(err, committed))
 }

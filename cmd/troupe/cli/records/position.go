@@ -88,7 +88,7 @@ func parseRange(s string, now time.Time) (from Position, to *Position, err error
 		if wrong != nil {
 			continue
 		}
-		for _, right := range []string{cli.Choose(first.From == 't', "@", "") + right, right} {
+		for _, right := range []string{cli.IfElse(first.From == 't', "@", "") + right, right} {
 			if second, wrong := ParsePosition(right, now); wrong == nil {
 				return first, &second, nil
 			}

@@ -145,7 +145,7 @@ func write(t *cli.Tool, c *cobra.Command, p *production, topic string, values []
 	if err != nil {
 		return err
 	}
-	return cli.End(produceAll(ctx, s, report, func() (*kgo.Record, error) {
+	return cli.CommandError(produceAll(ctx, s, report, func() (*kgo.Record, error) {
 		r, err := next()
 		if err != nil {
 			return nil, err
@@ -242,7 +242,7 @@ func produceAll(ctx context.Context, s *cli.Session, r *reports, next func() (*k
 		failed = *late
 	}
 	if failed = cmp.Or(failed, wrong); failed != nil {
-		return cli.Failf("%s: after %d records: %s", cli.Harmless(r.topic), r.n, cli.InWords(failed, ""))
+		return cli.Failf("%s: after %d records: %s", cli.Sanitize(r.topic), r.n, cli.DescribeError(failed, ""))
 	}
 	return nil
 }
@@ -269,9 +269,9 @@ func drain(ctx context.Context, next func() (*kgo.Record, error), send func(*kgo
 func (r *reports) summary() {
 	switch {
 	case r.n == 1:
-		r.Note("1 record written to %s, partition %d, offset %d", cli.Harmless(r.topic), r.last.Partition, r.last.Offset)
+		r.Notef("1 record written to %s, partition %d, offset %d", cli.Sanitize(r.topic), r.last.Partition, r.last.Offset)
 	case r.n > 1:
-		r.Note("%d records written to %s", r.n, cli.Harmless(r.topic))
+		r.Notef("%d records written to %s", r.n, cli.Sanitize(r.topic))
 	}
 }
 

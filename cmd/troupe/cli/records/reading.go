@@ -37,7 +37,7 @@ func plan(ctx context.Context, s *cli.Session, o *consumption, from Position, to
 	}
 	for _, d := range details {
 		if d.Err != nil {
-			return nil, cli.Failures([]cli.Result{cli.ResultOf(d.Topic, "", d.Err, "")})
+			return nil, cli.JoinFailures([]cli.Result{cli.NewResult(d.Topic, "", d.Err, "")})
 		}
 	}
 	r := &reading{Session: s, topics: details}
@@ -69,7 +69,7 @@ func Places(ctx context.Context, s *cli.Session, only []int32, p Position, b Bou
 		for topic := range listed {
 			for _, p := range only {
 				if _, ok := found.Lookup(topic, p); !ok {
-					return nil, cli.Usagef("%s has no partition %d: it has %d", cli.Harmless(topic), p, len(listed[topic]))
+					return nil, cli.Usagef("%s has no partition %d: it has %d", cli.Sanitize(topic), p, len(listed[topic]))
 				}
 			}
 		}

@@ -77,7 +77,7 @@ func AppendJSON(b []byte, r *kgo.Record) ([]byte, error) {
 	e := json.NewEncoder(out)
 	e.SetEscapeHTML(false)
 	err := e.Encode(j)
-	return append(out.Bytes()[:len(b)], cli.InertJSON(out.Bytes()[len(b):])...), err
+	return append(out.Bytes()[:len(b)], cli.SanitizeJSON(out.Bytes()[len(b):])...), err
 }
 
 // recordForm writes records one after the other: by a format of franz-go's, or as JSON.

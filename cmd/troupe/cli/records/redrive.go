@@ -59,7 +59,7 @@ unless --topic names that too.`,
 	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "only letters in these partitions")
 	f.StringVar(&r.grep, "grep", "", "only letters whose key, value or headers match this regular expression")
 	f.Int64VarP(&r.most, "num", "n", 0, "stop after so many")
-	r.Flags(c)
+	r.AddFlags(c)
 	return c
 }
 
@@ -75,7 +75,7 @@ func (r *redriving) run(t *cli.Tool, c *cobra.Command, group string) error {
 	}
 	from, to, err := parseRange(cmp.Or(r.offset, "start"), time.Now())
 	if err != nil {
-		return cli.Usage(err)
+		return cli.UsageError(err)
 	}
 	ctx := cli.Interruptible(c)
 	s, err := t.Connect(ctx, c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(producedBytes), kgo.BrokerMaxWriteBytes(2*producedBytes))
@@ -86,7 +86,7 @@ func (r *redriving) run(t *cli.Tool, c *cobra.Command, group string) error {
 	r.Session, r.group = s, group
 	if r.letters == "" {
 		if r.letters, err = r.lettersTopic(ctx); err != nil {
-			return cli.End(err)
+			return cli.CommandError(err)
 		}
 	}
 	if to == nil {
@@ -94,9 +94,9 @@ func (r *redriving) run(t *cli.Tool, c *cobra.Command, group string) error {
 	}
 	p, err := plan(ctx, s, &r.consumption, from, to, []string{r.letters})
 	if err != nil {
-		return cli.End(err)
+		return cli.CommandError(err)
 	}
-	return cli.End(r.carryOut(ctx, p))
+	return cli.CommandError(r.carryOut(ctx, p))
 }
 
 // lettersTopic is where the group's settings send letters.
@@ -112,19 +112,19 @@ func (r *redriving) lettersTopic(ctx context.Context) (string, error) {
 			}
 		}
 		if of.Err != nil {
-			return "", cli.Failures([]cli.Result{cli.ResultOf(r.group, "", of.Err, of.ErrMessage)})
+			return "", cli.JoinFailures([]cli.Result{cli.NewResult(r.group, "", of.Err, of.ErrMessage)})
 		}
 	}
-	return "", cli.Failf("%s has no topic for dead letters (%s): --letters names one", cli.Harmless(r.group), configdef.DeadLetterTopic)
+	return "", cli.Failf("%s has no topic for dead letters (%s): --letters names one", cli.Sanitize(r.group), configdef.DeadLetterTopic)
 }
 
 func (r *redriving) carryOut(ctx context.Context, p *reading) error {
 	wanted, err := r.sink(r.Printer)
 	if err != nil {
-		return cli.Usage(err)
+		return cli.UsageError(err)
 	}
 	order := redrive.Order{
-		Group: r.group, Letters: r.letters, Matches: wanted.matches, Most: r.most, Remember: !r.chosen(), To: r.to, Rate: r.rate, Plan: r.Planned(),
+		Group: r.group, Letters: r.letters, Matches: wanted.matches, Most: r.most, Remember: !r.chosen(), To: r.to, Rate: r.rate, Plan: r.PlanOnly(),
 		Believed: r.believed,
 	}
 	for _, from := range p.next.Sorted() {
@@ -135,22 +135,22 @@ func (r *redriving) carryOut(ctx context.Context, p *reading) error {
 	for _, s := range out.Stuck {
 		err = errors.Join(err, stuckAt(s))
 	}
-	if err == nil && r.Planned() {
-		err = r.End()
+	if err == nil && r.PlanOnly() {
+		err = r.FinishPlan()
 	}
-	return errors.Join(r.Rows(out.Topics), err)
+	return errors.Join(r.PrintRows(out.Topics), err)
 }
 
 // stuckAt says which letter holds up those behind it, and why.
 func stuckAt(s redrive.Stuck) error {
-	letter, why := cli.PartitionName(cli.Harmless(s.Topic), s.Partition), cli.Harmless(cli.InWords(s.Err, ""))
+	letter, why := cli.PartitionName(cli.Sanitize(s.Topic), s.Partition), cli.Sanitize(cli.DescribeError(s.Err, ""))
 	switch {
 	case errors.Is(s.Err, redrive.ErrNoTopic):
-		return cli.Failf("there is no topic %s for the letter %s at %d: --to names another", cli.Harmless(s.To), letter, s.Offset)
+		return cli.Failf("there is no topic %s for the letter %s at %d: --to names another", cli.Sanitize(s.To), letter, s.Offset)
 	case errors.Is(s.Err, redrive.ErrNotRead):
 		return cli.Failf("the letter %s at %d holds up those behind it: %s; if it is not, --topic names the topic", letter, s.Offset, why)
 	case s.To == "":
 		return cli.Failf("the letter %s at %d holds up those behind it: %s", letter, s.Offset, why)
 	}
-	return cli.Failf("the letter %s at %d could not be written to %s: %s", letter, s.Offset, cli.Harmless(s.To), why)
+	return cli.Failf("the letter %s at %d could not be written to %s: %s", letter, s.Offset, cli.Sanitize(s.To), why)
 }

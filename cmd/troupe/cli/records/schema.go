@@ -51,7 +51,7 @@ func (d described) decoder(ctx context.Context, t *cli.Tool, note func(string, .
 		}
 		if why := err.Error(); ctx.Err() == nil && len(told) < mostReasons && !slices.Contains(told, why) {
 			told = append(told, why)
-			note("Not decoded: %s", cli.Harmless(why))
+			note("Not decoded: %s", cli.Sanitize(why))
 		}
 		return data
 	}

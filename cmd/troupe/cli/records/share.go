@@ -48,7 +48,7 @@ func readShared(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumpti
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return errors.Join(cli.End(errors.Join(err, told)), refused.first())
+	return errors.Join(cli.CommandError(errors.Join(err, told)), refused.first())
 }
 
 // refusal holds why the first acknowledgement that failed did. Safe for any goroutine.
@@ -60,7 +60,7 @@ func (r refusal) note(_ *kgo.Client, results kgo.ShareAckResults) {
 			continue
 		}
 		select {
-		case r <- cli.Failf("%s-%d was not acknowledged, so what was printed of it may be read again: %s", cli.Harmless(one.Topic), one.Partition, cli.InWords(one.Err, "")):
+		case r <- cli.Failf("%s-%d was not acknowledged, so what was printed of it may be read again: %s", cli.Sanitize(one.Topic), one.Partition, cli.DescribeError(one.Err, "")):
 		default:
 		}
 	}

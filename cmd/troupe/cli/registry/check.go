@@ -35,7 +35,7 @@ func (r *registry) schemaCheck() *cobra.Command {
 			if err != nil {
 				return failure(err)
 			}
-			return errors.Join(s.Rows([]verdict{v}), v.failure())
+			return errors.Join(s.PrintRows([]verdict{v}), v.failure())
 		}),
 	}
 	d.flags(c)
@@ -53,9 +53,9 @@ func (v verdict) failure() error {
 	if v.Compatible {
 		return nil
 	}
-	text := fmt.Sprintf("the schema is not compatible with %s (`troupe registry compatibility-level get` shows what it has to keep to)", cli.Harmless(v.Subject))
+	text := fmt.Sprintf("the schema is not compatible with %s (`troupe registry compatibility-level get` shows what it has to keep to)", cli.Sanitize(v.Subject))
 	for _, why := range v.Reasons[:min(len(v.Reasons), mostReasons)] {
-		text += "\n  " + cli.Harmless(why)
+		text += "\n  " + cli.Sanitize(why)
 	}
 	if more := len(v.Reasons) - mostReasons; more > 0 {
 		text += fmt.Sprintf("\n  and %d more, which check-compatibility --format json has", more)

@@ -90,7 +90,7 @@ func (r *registry) contextList() *cobra.Command {
 			if err != nil {
 				return failure(err)
 			}
-			return s.Rows(rows)
+			return s.PrintRows(rows)
 		}),
 	}
 }
@@ -132,6 +132,6 @@ func (r *registry) contextDelete() *cobra.Command {
 			return s.end(d.Approval, all...)
 		}),
 	}
-	d.Flags(c)
+	d.AddFlags(c)
 	return c
 }

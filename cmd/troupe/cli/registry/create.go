@@ -60,7 +60,7 @@ func (o *creating) create(ctx context.Context, s *session, subject string) error
 	if err != nil {
 		return cli.Failf("it is registered, with the id %d, but its version is not known: %s", id, inWords(err))
 	}
-	return errors.Join(s.Rows([]schemaRow{{subject, made.Version, id, o.schema.Type.String()}}), o.overlooked(id, made))
+	return errors.Join(s.PrintRows([]schemaRow{{subject, made.Version, id, o.schema.Type.String()}}), o.overlooked(id, made))
 }
 
 // overlooked fails if a registry has taken a schema, and passed over what else it was told.
@@ -79,9 +79,9 @@ func (o *creating) plan(ctx context.Context, s *session, subject string) error {
 	there, err := s.lookUp(ctx, subject, o.schema)
 	switch {
 	case says(err, sr.ErrSubjectNotFound):
-		return s.Results([]cli.Result{{Name: subject, Result: "would be made, with this as its first version"}})
+		return s.PrintResults([]cli.Result{{Name: subject, Result: "would be made, with this as its first version"}})
 	case !says(err, sr.ErrSchemaNotFound):
-		return s.Results([]cli.Result{resultOf(subject, fmt.Sprintf("has it already, as version %d", there.Version), err)})
+		return s.PrintResults([]cli.Result{resultOf(subject, fmt.Sprintf("has it already, as version %d", there.Version), err)})
 	}
 	v, err := s.judge(ctx, subject, every, o.schema)
 	if absent(err) { // Karapace is asked about one version only
@@ -90,5 +90,5 @@ func (o *creating) plan(ctx context.Context, s *session, subject string) error {
 	if err == nil && !v.Compatible {
 		return v.failure()
 	}
-	return s.Results([]cli.Result{resultOf(subject, "would have it as a new version", err)})
+	return s.PrintResults([]cli.Result{resultOf(subject, "would have it as a new version", err)})
 }

@@ -22,19 +22,19 @@ type deletion struct {
 }
 
 func (d *deletion) flags(c *cobra.Command) {
-	d.Flags(c)
+	d.AddFlags(c)
 	c.Flags().BoolVar(&d.permanent, "permanent", false, "for good: the registry forgets the schemas")
 }
 
 // did says what becomes of what is deleted.
 func (d *deletion) did() string {
-	return cli.Choose(d.Planned(), "would be deleted", "deleted") + cli.Choose(d.permanent, " for good", "")
+	return cli.IfElse(d.PlanOnly(), "would be deleted", "deleted") + cli.IfElse(d.permanent, " for good", "")
 }
 
 // carryOut deletes something, unless a plan is all that is wanted. A registry forgets only what
 // has been deleted before.
 func (d *deletion) carryOut(remove func(sr.DeleteHow) error) error {
-	if d.Planned() {
+	if d.PlanOnly() {
 		return nil
 	}
 	err := remove(sr.SoftDelete)
@@ -50,10 +50,10 @@ func (d *deletion) carryOut(remove func(sr.DeleteHow) error) error {
 
 // end prints what became of all items, or would.
 func (s *session) end(a cli.Approval, all ...cli.Result) error {
-	if a.Planned() {
-		return errors.Join(s.Results(all), a.End())
+	if a.PlanOnly() {
+		return errors.Join(s.PrintResults(all), a.FinishPlan())
 	}
-	return s.Results(all)
+	return s.PrintResults(all)
 }
 
 func (r *registry) subjectDelete() *cobra.Command {
@@ -72,7 +72,7 @@ func (r *registry) subjectDelete() *cobra.Command {
 						return err
 					})
 				}
-				did := fmt.Sprintf("%s, with %d %s", d.did(), len(versions), cli.Choose(len(versions) == 1, "version", "versions"))
+				did := fmt.Sprintf("%s, with %d %s", d.did(), len(versions), cli.IfElse(len(versions) == 1, "version", "versions"))
 				all = append(all, resultOf(subject, did, err))
 			}
 			return s.end(d.Approval, all...)

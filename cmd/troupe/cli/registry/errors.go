@@ -57,11 +57,11 @@ func inWords(err error) string {
 	case errors.As(err, new(*json.SyntaxError)), errors.As(err, new(*json.UnmarshalTypeError)):
 		return errNoRegistry.Error()
 	case unanswered:
-		return "the registry does not answer: " + cli.Harmless(sent.Err.Error()) + " (--registry, or the setting schema.registry.url, says where it is)"
+		return "the registry does not answer: " + cli.Sanitize(sent.Err.Error()) + " (--registry, or the setting schema.registry.url, says where it is)"
 	case errors.Unwrap(err) != nil:
-		return "the registry's answer cannot be read: " + cli.Harmless(errors.Unwrap(err).Error())
+		return "the registry's answer cannot be read: " + cli.Sanitize(errors.Unwrap(err).Error())
 	}
-	return cli.Harmless(err.Error())
+	return cli.Sanitize(err.Error())
 }
 
 // refusal is an answer that says no. A page that is no registry's is not shown: those of proxies
@@ -74,7 +74,7 @@ func refusal(said *sr.ResponseError) string {
 	if said.ErrorCode != 0 {
 		message = cmp.Or(said.Message, message)
 	}
-	text := fmt.Sprintf("the registry says %d: %s", said.StatusCode, cli.Harmless(message))
+	text := fmt.Sprintf("the registry says %d: %s", said.StatusCode, cli.Sanitize(message))
 	next := adviceByCode[said.ErrorCode]
 	if next == "" && said.ErrorCode/100 != http.StatusNotFound { // 404xx: it knows the question
 		next = adviceByStatus[said.StatusCode]

@@ -129,10 +129,10 @@ type propertyRow struct {
 func (g *getting) print(s *session, t told) error {
 	switch {
 	case s.JSON:
-		return s.Value(t)
+		return s.PrintJSON(t)
 	case g.text:
 		text := []byte(strings.TrimSuffix(t.Schema, "\n"))
-		if cli.Terminal(s.Out) {
+		if cli.IsTerminal(s.Out) {
 			text = forPeople(text)
 		}
 		_, err := s.Out.Write(append(text, '\n'))
@@ -144,16 +144,16 @@ func (g *getting) print(s *session, t told) error {
 				rows = append(rows, propertyRow{name, t.Metadata.Properties[name]})
 			}
 		}
-		return s.Rows(rows)
+		return s.PrintRows(rows)
 	}
 	var rows []schemaRow
 	for _, v := range t.Versions {
 		rows = append(rows, schemaRow{v.Subject, v.Version, t.ID, t.Type})
 	}
 	if len(rows) == 0 {
-		s.Note("Schema %d is there, but no subject has it: --deleted shows whose it was, --print-schema its text.", t.ID)
+		s.Notef("Schema %d is there, but no subject has it: --deleted shows whose it was, --print-schema its text.", t.ID)
 	}
-	return s.Rows(rows)
+	return s.PrintRows(rows)
 }
 
 // What JSON may have that is indented: each line of it grows by its depth.
@@ -168,7 +168,7 @@ func forPeople(text []byte) []byte {
 	if len(text) <= indentedBytes && shallow(text) && json.Indent(&indented, text, "", "  ") == nil {
 		text = indented.Bytes()
 	}
-	return cli.Inert(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")))
+	return cli.EscapeControlChars(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")))
 }
 
 // shallow reports whether no JSON in a text lies deeper than indentedDepth.

@@ -76,7 +76,7 @@ type session struct {
 // taken for a reader of the output that has gone.
 func (r *registry) ask(do func(ctx context.Context, s *session, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		format, err := cli.FormatOf(c)
+		format, err := cli.OutputFormat(c)
 		if err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (r *registry) ask(do func(ctx context.Context, s *session, args []string) e
 		ctx, cancel := context.WithTimeout(cli.Interruptible(c), r.tool.Timeout)
 		defer cancel()
 		s := &session{Printer: cli.NewPrinter(c, format), Client: link, context: dotted(r.context)}
-		return cli.End(do(sr.InContext(ctx, r.context), s, args))
+		return cli.CommandError(do(sr.InContext(ctx, r.context), s, args))
 	}
 }
 

@@ -27,11 +27,11 @@ func (r *registry) settingReset(k setting) *cobra.Command {
 				found = append(found, k.look(ctx, s, subject))
 			}
 			if !slices.ContainsFunc(found, func(one resetting) bool { return one.others != "" }) {
-				a.Waive()
+				a.AutoApprove()
 			}
 			var all []cli.Result
 			for _, one := range found {
-				all = append(all, k.reset(ctx, s, one, a.Planned()))
+				all = append(all, k.reset(ctx, s, one, a.PlanOnly()))
 			}
 			return s.end(a, all...)
 		}),
@@ -55,7 +55,7 @@ func (k setting) look(ctx context.Context, s *session, subject string) resetting
 	own, err := k.ask(ctx, s, http.MethodGet, subject, nil)
 	one := resetting{subject: subject, value: cmp.Or(own.value, "not set"), err: err}
 	if own.others != nil {
-		one.others = cli.Harmless(strings.Join(own.others, ", "))
+		one.others = cli.Sanitize(strings.Join(own.others, ", "))
 	}
 	return one
 }
@@ -68,9 +68,9 @@ func (k setting) reset(ctx context.Context, s *session, one resetting, planned b
 		_, err := s.SubjectVersions(ctx, one.subject)
 		return resultOf(name, "has none of its own", err)
 	case planned:
-		return resultOf(name, "is "+one.value+", would be reset"+cli.Choose(one.others != "", ", and lose "+one.others, ""), err)
+		return resultOf(name, "is "+one.value+", would be reset"+cli.IfElse(one.others != "", ", and lose "+one.others, ""), err)
 	case err == nil:
 		err = s.Do(ctx, http.MethodDelete, k.at(one.subject), nil, nil)
 	}
-	return resultOf(name, "reset, was "+one.value+cli.Choose(one.others != "", ", has lost "+one.others, ""), err)
+	return resultOf(name, "reset, was "+one.value+cli.IfElse(one.others != "", ", has lost "+one.others, ""), err)
 }

@@ -37,7 +37,7 @@ func (r *registry) schemaList() *cobra.Command {
 			if err != nil {
 				return failure(err)
 			}
-			return errors.Join(s.list(ctx, all), cli.Failures(missing))
+			return errors.Join(s.list(ctx, all), cli.JoinFailures(missing))
 		}),
 	}
 	deletedFlag(c, &deleted)
@@ -92,7 +92,7 @@ func (s *session) list(ctx context.Context, all []sr.SubjectVersion) error {
 	slices.SortFunc(rows, func(a, b schemaRow) int {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 	})
-	return s.Rows(slices.Compact(rows))
+	return s.PrintRows(slices.Compact(rows))
 }
 
 func (r *registry) schemaReferences() *cobra.Command {

@@ -145,9 +145,9 @@ func (r *registry) settingGet(k setting) *cobra.Command {
 				}
 			}
 			if len(rows) == 0 && !s.JSON {
-				return cli.Failures(failed)
+				return cli.JoinFailures(failed)
 			}
-			return errors.Join(s.Rows(rows), cli.Failures(failed))
+			return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 		}),
 	}
 	c.Flags().BoolVar(&globalToo, "global", false, "the global one, too")
@@ -168,7 +168,7 @@ func (k setting) get(ctx context.Context, s *session, subject string) (string, e
 	}
 	value, err := k.counts(ctx, s, subject)
 	if err == nil {
-		s.Note("%s has no %s of its own.", cli.Harmless(subject), k.flag)
+		s.Notef("%s has no %s of its own.", cli.Sanitize(subject), k.flag)
 	}
 	return value, err
 }
@@ -193,11 +193,11 @@ func (r *registry) settingSet(k setting) *cobra.Command {
 			if value == k.purging {
 				would += ", and the registry may forget its deleted schemas for good"
 			} else {
-				a.Waive()
+				a.AutoApprove()
 			}
 			var all []cli.Result
 			for _, subject := range meant(args, globalToo) {
-				if a.Planned() {
+				if a.PlanOnly() {
 					all = append(all, k.plan(ctx, s, subject, would))
 				} else {
 					all = append(all, k.set(ctx, s, subject, value))
@@ -218,7 +218,7 @@ func (r *registry) settingSet(k setting) *cobra.Command {
 
 // approvalFlags shows --yes only where some cases need it.
 func approvalFlags(c *cobra.Command, a *cli.Approval, needed bool, cases string) {
-	a.FlagsFor(c, cases)
+	a.AddConditionalFlags(c, cases)
 	c.Flags().Lookup("yes").Hidden = !needed
 }
 

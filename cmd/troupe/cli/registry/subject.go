@@ -32,7 +32,7 @@ func (r *registry) subjectList() *cobra.Command {
 			for _, name := range all {
 				rows = append(rows, subjectRow{name})
 			}
-			return s.Rows(rows)
+			return s.PrintRows(rows)
 		}),
 	}
 	deletedFlag(c, &deleted)
@@ -61,5 +61,5 @@ func (r *registry) complete(c *cobra.Command, _ []string, _ string) ([]string, c
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return cli.Harmless(name) != name }), cobra.ShellCompDirectiveNoFileComp
+	return slices.DeleteFunc(names, func(name string) bool { return cli.Sanitize(name) != name }), cobra.ShellCompDirectiveNoFileComp
 }

@@ -170,7 +170,7 @@ func aclList(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.Rows(rows)
+			return s.PrintRows(rows)
 		}),
 	}
 	r.flags(c)
@@ -208,9 +208,9 @@ func told(s *cli.Session, done []acls.Result) error {
 		}
 	}
 	if len(failed) == len(rows) && len(rows) > 0 && !s.JSON {
-		return cli.Failures(failed[:1]) // they fail for one reason
+		return cli.JoinFailures(failed[:1]) // they fail for one reason
 	}
-	return errors.Join(s.Rows(rows), cli.Failures(failed))
+	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 }
 
 func aclDelete(t *cli.Tool) *cobra.Command {
@@ -223,8 +223,8 @@ func aclDelete(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if a.Planned() {
-				return errors.Join(s.Rows(rows), a.End())
+			if a.PlanOnly() {
+				return errors.Join(s.PrintRows(rows), a.FinishPlan())
 			}
 			filters, err := r.meant()
 			if err != nil {
@@ -238,6 +238,6 @@ func aclDelete(t *cli.Tool) *cobra.Command {
 		}),
 	}
 	r.flags(c)
-	a.Flags(c)
+	a.AddFlags(c)
 	return c
 }

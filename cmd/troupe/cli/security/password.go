@@ -34,12 +34,12 @@ func (r renewal) run(ctx context.Context, s *cli.Session) error {
 		old = slices.DeleteFunc(old, func(c kadm.CredInfo) bool { return c.Mechanism == one.Mechanism })
 	}
 	for _, c := range old {
-		s.Note("the old password still counts for %s: `troupe user set-password` without --mechanism sets all", c.Mechanism)
+		s.Notef("the old password still counts for %s: `troupe user set-password` without --mechanism sets all", c.Mechanism)
 	}
 	if err != nil {
 		return err
 	}
-	return s.Results(alteredUsers(done, "has this password"))
+	return s.PrintResults(alteredUsers(done, "has this password"))
 }
 
 // plan is what is set for a user who has some credentials.

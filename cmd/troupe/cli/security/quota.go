@@ -91,7 +91,7 @@ func quotaList(t *cli.Tool) *cobra.Command {
 				}
 				rows = append(rows, row)
 			}
-			return s.Rows(rows)
+			return s.PrintRows(rows)
 		}),
 	}
 	e.flags(c)
@@ -133,9 +133,9 @@ func quotaAlter(t *cli.Tool) *cobra.Command {
 			}
 			var done []cli.Result
 			for _, a := range all {
-				done = append(done, cli.ResultOf(cmp.Or(entityName(a.Entity), "quota"), cli.Choose(f.Dry, "would be altered", "altered"), a.Err, a.ErrMessage))
+				done = append(done, cli.NewResult(cmp.Or(entityName(a.Entity), "quota"), cli.IfElse(f.Dry, "would be altered", "altered"), a.Err, a.ErrMessage))
 			}
-			return s.Results(done)
+			return s.PrintResults(done)
 		}),
 	}
 	e.flags(c)

@@ -36,18 +36,18 @@ A name with ",user=", ",client-id=" or ",ip=" in it needs rpk's form, which has 
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			// before the cluster's time begins to run: who writes to a pipe may be slow
 			if im.wanted, err = readQuotas(args[0], c.InOrStdin()); err != nil {
-				return cli.Usagef("%s: %s", cli.Choose(args[0] == "-", "standard input", args[0]), cli.Harmless(err.Error()))
+				return cli.Usagef("%s: %s", cli.IfElse(args[0] == "-", "standard input", args[0]), cli.Sanitize(err.Error()))
 			}
 			return t.Ask(im.run)(c, args)
 		},
 	}
 	c.Flags().BoolVar(&im.replace, "replace", false, "take away all quotas that the file does not have")
-	im.Flags(c)
+	im.AddFlags(c)
 	return c
 }
 
 func readQuotas(name string, in io.Reader) (quotaSet, error) {
-	text, err := cli.ReadInput(name, in, cli.ListBytes)
+	text, err := cli.ReadInput(name, in, cli.MaxListFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -72,18 +72,18 @@ func (im *importing) run(ctx context.Context, s *cli.Session, _ []string) error 
 	}
 	changes := difference(now, im.wanted, im.replace)
 	if len(changes) == 0 {
-		s.Note("nothing to change: the cluster has these quotas")
-		return s.Rows(changes)
+		s.Notef("nothing to change: the cluster has these quotas")
+		return s.PrintRows(changes)
 	}
 	// Kafka sets those that it likes and refuses the others, so it is asked first.
 	if err := send(ctx, s.Admin.ValidateAlterClientQuotas, changes); err != nil {
-		return errors.Join(s.Rows(changes), err, cli.Failf("nothing was changed"))
+		return errors.Join(s.PrintRows(changes), err, cli.Failf("nothing was changed"))
 	}
-	if im.Planned() {
-		return errors.Join(s.Rows(changes), im.End())
+	if im.PlanOnly() {
+		return errors.Join(s.PrintRows(changes), im.FinishPlan())
 	}
 	err = send(ctx, s.Admin.AlterClientQuotas, changes)
-	return errors.Join(s.Rows(changes), err)
+	return errors.Join(s.PrintRows(changes), err)
 }
 
 func currentQuotas(ctx context.Context, s *cli.Session) (quotaSet, error) {
@@ -138,16 +138,16 @@ type quotaAlterer func(context.Context, []kadm.AlterClientQuotaEntry) (kadm.Alte
 func send(ctx context.Context, alter quotaAlterer, changes []quotaChange) error {
 	answers, err := alter(ctx, entries(changes))
 	if err != nil {
-		return cli.End(err)
+		return cli.CommandError(err)
 	}
 	var results []cli.Result
 	refused := map[string]string{}
 	for _, a := range answers {
-		r := cli.ResultOf(entityName(ordered(a.Entity)), "", a.Err, a.ErrMessage)
+		r := cli.NewResult(entityName(ordered(a.Entity)), "", a.Err, a.ErrMessage)
 		results, refused[entityKey(a.Entity)] = append(results, r), r.Error
 	}
 	for i := range changes {
 		changes[i].Error = refused[entityKey(changes[i].of)]
 	}
-	return cli.Failures(results)
+	return cli.JoinFailures(results)
 }

@@ -83,7 +83,7 @@ func tokenCreate(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.Rows([]secretRow{{made.TokenID, base64.StdEncoding.EncodeToString(made.HMAC), named(made.Owner), made.ExpiryTimestamp, made.MaxTimestamp}})
+			return s.PrintRows([]secretRow{{made.TokenID, base64.StdEncoding.EncodeToString(made.HMAC), named(made.Owner), made.ExpiryTimestamp, made.MaxTimestamp}})
 		}),
 	}
 	c.Flags().StringVar(&owner, "owner", "", "whom it is a token of (default: you); others need create_tokens on that user")
@@ -109,9 +109,9 @@ func tokenList(t *cli.Tool) *cobra.Command {
 				shown = append(shown, secretRow{d.TokenID, base64.StdEncoding.EncodeToString(d.HMAC), named(d.Owner), d.ExpiryTimestamp, d.MaxTimestamp})
 			}
 			if secrets {
-				return s.Rows(shown)
+				return s.PrintRows(shown)
 			}
-			return s.Rows(rows)
+			return s.PrintRows(rows)
 		}),
 	}
 	c.Flags().StringSliceVar(&owners, "owner", nil, "only those of these users")
@@ -137,7 +137,7 @@ func altered(ctx context.Context, s *cli.Session, ids []string, do func(kadm.Del
 			continue
 		}
 		did, err := do(d)
-		done = append(done, cli.ResultOf(id, did, err, ""))
+		done = append(done, cli.NewResult(id, did, err, ""))
 	}
 	return done, nil
 }
@@ -149,12 +149,12 @@ func tokenRenew(t *cli.Tool) *cobra.Command {
 		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
 			done, err := altered(ctx, s, args, func(d kadm.DelegationToken) (string, error) {
 				until, err := s.Admin.RenewDelegationToken(ctx, d.HMAC, life)
-				return "expires " + cli.Cell(until), err
+				return "expires " + cli.FormatCell(until), err
 			})
 			if err != nil {
 				return err
 			}
-			return s.Results(done)
+			return s.PrintResults(done)
 		}),
 	}
 	c.Flags().DurationVar(&life, "for", 0, "how long from now on (default: as the cluster says)")
@@ -183,20 +183,20 @@ func tokenExpire(t *cli.Tool) *cobra.Command {
 			switch {
 			case err != nil:
 				return err
-			case a.Planned():
-				return errors.Join(s.Results(done), a.End())
+			case a.PlanOnly():
+				return errors.Join(s.PrintResults(done), a.FinishPlan())
 			}
-			return s.Results(done)
+			return s.PrintResults(done)
 		}),
 	}
 	c.Flags().StringSliceVar(&owners, "owner", nil, "all that these users own, or have made for others")
-	a.Flags(c)
+	a.AddFlags(c)
 	return c
 }
 
 // end ends a token, unless that is only planned.
 func end(ctx context.Context, s *cli.Session, a *cli.Approval, d kadm.DelegationToken) (string, error) {
-	if a.Planned() {
+	if a.PlanOnly() {
 		return "would end", nil
 	}
 	_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, protocol.EndAnyTokenMS*time.Millisecond)
@@ -210,12 +210,12 @@ func endAllOf(ctx context.Context, s *cli.Session, a *cli.Approval, users []kadm
 	var done []cli.Result
 	for _, d := range all {
 		if !slices.Contains(users, d.Owner) && !slices.Contains(users, d.TokenRequesterPrincipal) {
-			s.Note("the token %s of %s stays: as its renewer, the user may have read its secret",
-				cli.Harmless(d.TokenID), cli.Harmless(named(d.Owner)))
+			s.Notef("the token %s of %s stays: as its renewer, the user may have read its secret",
+				cli.Sanitize(d.TokenID), cli.Sanitize(named(d.Owner)))
 			continue
 		}
 		did, err := end(ctx, s, a, d)
-		done = append(done, cli.ResultOf(d.TokenID, did, err, ""))
+		done = append(done, cli.NewResult(d.TokenID, did, err, ""))
 	}
 	return done, err
 }

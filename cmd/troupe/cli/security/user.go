@@ -53,7 +53,7 @@ func userList(t *cli.Tool) *cobra.Command {
 				}
 				rows = append(rows, row)
 			}
-			return s.Rows(rows)
+			return s.PrintRows(rows)
 		}),
 	}
 }
@@ -94,7 +94,7 @@ func userCreate(t *cli.Tool) *cobra.Command {
 
 func alteredUsers(all kadm.AlteredUserSCRAMs, did string) (done []cli.Result) {
 	for _, u := range all.Sorted() {
-		done = append(done, cli.ResultOf(u.User, did, u.Err, u.ErrMessage))
+		done = append(done, cli.NewResult(u.User, did, u.Err, u.ErrMessage))
 	}
 	return done
 }
@@ -131,20 +131,20 @@ func userDelete(t *cli.Tool) *cobra.Command {
 			}
 			var all []cli.Result
 			for _, u := range users.Sorted() {
-				if u.Err == nil && !a.Planned() {
+				if u.Err == nil && !a.PlanOnly() {
 					all = append(all, deleteUser(ctx, s, u))
 				} else {
-					all = append(all, cli.ResultOf(u.User, "would be deleted", u.Err, u.ErrMessage))
+					all = append(all, cli.NewResult(u.User, "would be deleted", u.Err, u.ErrMessage))
 				}
 			}
 			tokens, err := endTokens(ctx, s, &a, all) // last: until then the users could make more
-			if all = append(all, tokens...); a.Planned() {
-				return errors.Join(s.Results(all), err, a.End())
+			if all = append(all, tokens...); a.PlanOnly() {
+				return errors.Join(s.PrintResults(all), err, a.FinishPlan())
 			}
-			return errors.Join(s.Results(all), err)
+			return errors.Join(s.PrintResults(all), err)
 		}),
 	}
-	a.Flags(c)
+	a.AddFlags(c)
 	return c
 }
 
@@ -168,10 +168,10 @@ func endTokens(ctx context.Context, s *cli.Session, a *cli.Approval, users []cli
 	case err == nil || errors.Is(err, kerr.DelegationTokenAuthDisabled):
 		return done, nil
 	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed): // also where there are none
-		s.Note("delegation tokens, if the cluster has any, stay: only who has logged in sees them, and then %s", later)
+		s.Notef("delegation tokens, if the cluster has any, stay: only who has logged in sees them, and then %s", later)
 		return nil, nil
 	}
-	return nil, cli.Failf("delegation tokens could not be looked for (%s): %s", cli.InWords(err, ""), later)
+	return nil, cli.Failf("delegation tokens could not be looked for (%s): %s", cli.DescribeError(err, ""), later)
 }
 
 // deleteUser deletes passwords one by one: Kafka refuses a request that names a user twice.
@@ -179,7 +179,7 @@ func deleteUser(ctx context.Context, s *cli.Session, u kadm.DescribedUserSCRAM) 
 	for _, c := range u.CredInfos {
 		deleted, err := s.Admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: u.User, Mechanism: c.Mechanism}}, nil)
 		if err = cmp.Or(err, deleted[u.User].Err); err != nil {
-			return cli.ResultOf(u.User, "", err, deleted[u.User].ErrMessage)
+			return cli.NewResult(u.User, "", err, deleted[u.User].ErrMessage)
 		}
 	}
 	return cli.Result{Name: u.User, Result: "deleted"}

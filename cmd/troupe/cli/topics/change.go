@@ -59,11 +59,11 @@ func topicCreate(t *cli.Tool) *cobra.Command {
 					names = append(names, m.Topic)
 				}
 				if m.Err == nil && m.ErrMessage != "" {
-					s.Note("%s: %s", cli.Harmless(m.Topic), cli.Harmless(m.ErrMessage))
+					s.Notef("%s: %s", cli.Sanitize(m.Topic), cli.Sanitize(m.ErrMessage))
 				}
 			}
 			s.AwaitKnown(ctx, names)
-			return s.Results(all)
+			return s.PrintResults(all)
 		}),
 	}
 	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "how many partitions; the cluster's num.partitions by default")
@@ -88,7 +88,7 @@ func modelOf(ctx context.Context, s *cli.Session, name string) (m model, err err
 		err = details.Error()
 	}
 	if err != nil {
-		return m, cli.Failures([]cli.Result{cli.ResultOf(name, "", err, "")})
+		return m, cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, "")})
 	}
 	all, err := s.Admin.DescribeTopicConfigs(ctx, name)
 	if err != nil {
@@ -96,7 +96,7 @@ func modelOf(ctx context.Context, s *cli.Session, name string) (m model, err err
 	}
 	set, err := all.On(name, nil)
 	if err = errors.Join(err, set.Err); err != nil {
-		return m, cli.Failures([]cli.Result{cli.ResultOf(name, "", err, set.ErrMessage)})
+		return m, cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, set.ErrMessage)})
 	}
 	d := details[name].Partitions
 	m = model{partitions: int32(len(d)), replicas: int16(d.NumReplicas()), configs: map[string]*string{}}
@@ -113,11 +113,11 @@ func created(m kadm.CreateTopicResponse, lenient, dry bool) cli.Result {
 	case lenient && errors.Is(m.Err, kerr.TopicAlreadyExists):
 		return cli.Result{Name: m.Topic, Result: "exists"}
 	case dry:
-		return cli.ResultOf(m.Topic, "would be created", m.Err, m.ErrMessage)
+		return cli.NewResult(m.Topic, "would be created", m.Err, m.ErrMessage)
 	case m.Err == nil && m.NumPartitions > 0:
 		return cli.Result{Name: m.Topic, Result: fmt.Sprintf("created, partitions: %d, replicas: %d", m.NumPartitions, m.ReplicationFactor)}
 	}
-	return cli.ResultOf(m.Topic, "created", m.Err, m.ErrMessage)
+	return cli.NewResult(m.Topic, "created", m.Err, m.ErrMessage)
 }
 
 func topicAlter(t *cli.Tool) *cobra.Command {
@@ -160,9 +160,9 @@ func topicGrow(t *cli.Tool) *cobra.Command {
 			}
 			var all []cli.Result
 			for _, r := range changed.Sorted() {
-				all = append(all, cli.ResultOf(r.Topic, cli.Choose(dry, "would get them", "has them"), r.Err, r.ErrMessage))
+				all = append(all, cli.NewResult(r.Topic, cli.IfElse(dry, "would get them", "has them"), r.Err, r.ErrMessage))
 			}
-			return s.Results(all)
+			return s.PrintResults(all)
 		}),
 	}
 	c.Flags().IntVarP(&add, "add", "n", 0, "how many more")
@@ -182,7 +182,7 @@ func topicDelete(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if a.Planned() {
+			if a.PlanOnly() {
 				return planDeletion(ctx, s, args, &a)
 			}
 			deleted, err := s.Admin.DeleteTopics(ctx, args...)
@@ -191,12 +191,12 @@ func topicDelete(t *cli.Tool) *cobra.Command {
 			}
 			var all []cli.Result
 			for _, r := range deleted.Sorted() {
-				all = append(all, cli.ResultOf(r.Topic, "deleted", r.Err, r.ErrMessage))
+				all = append(all, cli.NewResult(r.Topic, "deleted", r.Err, r.ErrMessage))
 			}
-			return s.Results(all)
+			return s.PrintResults(all)
 		}),
 	}
-	a.Flags(c)
+	a.AddFlags(c)
 	regexFlag(c, &regex)
 	return c
 }
@@ -212,11 +212,11 @@ func planDeletion(ctx context.Context, s *cli.Session, names []string, a *cli.Ap
 	for _, d := range details.Sorted() {
 		offsets := int64(0)
 		for p := range d.Partitions {
-			if start, end := cli.OffsetOf(starts, d.Topic, p), cli.OffsetOf(ends, d.Topic, p); start != nil && end != nil {
+			if start, end := cli.LookupOffset(starts, d.Topic, p), cli.LookupOffset(ends, d.Topic, p); start != nil && end != nil {
 				offsets += *end - *start
 			}
 		}
-		all = append(all, cli.ResultOf(d.Topic, fmt.Sprintf("would be deleted, partitions: %d, offsets: %d", len(d.Partitions), offsets), d.Err, ""))
+		all = append(all, cli.NewResult(d.Topic, fmt.Sprintf("would be deleted, partitions: %d, offsets: %d", len(d.Partitions), offsets), d.Err, ""))
 	}
-	return errors.Join(s.Results(all), a.End())
+	return errors.Join(s.PrintResults(all), a.FinishPlan())
 }

@@ -103,12 +103,12 @@ func configDescribe(t *cli.Tool) *cobra.Command {
 			for _, r := range found {
 				name := cmp.Or(r.Name, "all")
 				if r.Err != nil {
-					failed = append(failed, cli.ResultOf(name, "", r.Err, r.ErrMessage))
+					failed = append(failed, cli.NewResult(name, "", r.Err, r.ErrMessage))
 				} else {
 					all = append(all, configured{name, configRows(r.Configs, defaults)})
 				}
 			}
-			return errors.Join(printConfigs(s, all, len(all) > 1 || allSubscriptions(args)), cli.Failures(failed))
+			return errors.Join(printConfigs(s, all, len(all) > 1 || allSubscriptions(args)), cli.JoinFailures(failed))
 		}),
 	}
 	c.Flags().BoolVar(&defaults, "defaults", false, "also those that nobody has set")
@@ -121,13 +121,13 @@ func allSubscriptions(args []string) bool { return slices.Equal(args, []string{"
 
 func printConfigs(s *cli.Session, all []configured, withNames bool) error {
 	if s.JSON {
-		return s.Rows(all)
+		return s.PrintRows(all)
 	}
 	for i, one := range all {
 		if withNames {
-			fmt.Fprintf(s.Out, "%s%s\n", cli.Choose(i > 0, "\n", ""), cli.Harmless(one.Name))
+			fmt.Fprintf(s.Out, "%s%s\n", cli.IfElse(i > 0, "\n", ""), cli.Sanitize(one.Name))
 		}
-		if err := s.Rows(one.Configs); err != nil {
+		if err := s.PrintRows(one.Configs); err != nil {
 			return err
 		}
 	}
@@ -141,7 +141,7 @@ func configsOf(ctx context.Context, s *cli.Session, kind string, names []string)
 	case "broker":
 		ids, err := brokerIDs(names)
 		if err != nil {
-			return nil, cli.Usage(err)
+			return nil, cli.UsageError(err)
 		}
 		return s.Admin.DescribeBrokerConfigs(ctx, ids...)
 	case "client-metrics":
@@ -168,7 +168,7 @@ func configAlter(t *cli.Tool) *cobra.Command {
 			case "broker":
 				ids, err := brokerIDs(args[1:])
 				if err != nil {
-					return cli.Usage(err)
+					return cli.UsageError(err)
 				}
 				return alterConfigs(ctx, s, f, ids, s.Admin.AlterBrokerConfigs, s.Admin.ValidateAlterBrokerConfigs)
 			}
@@ -236,7 +236,7 @@ func alterConfigs[N any](ctx context.Context, s *cli.Session, changes ConfigFlag
 	}
 	var done []cli.Result
 	for _, r := range altered {
-		done = append(done, cli.ResultOf(cmp.Or(r.Name, "all"), cli.Choose(changes.Dry, "would be altered", "altered"), r.Err, r.ErrMessage))
+		done = append(done, cli.NewResult(cmp.Or(r.Name, "all"), cli.IfElse(changes.Dry, "would be altered", "altered"), r.Err, r.ErrMessage))
 	}
-	return s.Results(done)
+	return s.PrintResults(done)
 }

@@ -30,7 +30,7 @@ func subscriptions(ctx context.Context, s *cli.Session) (kadm.ResourceConfigs, e
 		return nil, err
 	}
 	if len(listed.Resources) == 0 {
-		s.Note("there are no subscriptions: `troupe config alter client-metrics NAME --set metrics=…` makes one")
+		s.Notef("there are no subscriptions: `troupe config alter client-metrics NAME --set metrics=…` makes one")
 		return nil, nil
 	}
 	var names []string

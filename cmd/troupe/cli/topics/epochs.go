@@ -58,7 +58,7 @@ EPOCH is the newest one that the log has, up to the one that was asked for; a da
 func currentEpochs(topics kadm.TopicDetails, only []int32) (epochs kadm.OffsetForLeaderEpochRequest, failed []cli.Result) {
 	for _, d := range topics.Sorted() {
 		if d.Err != nil {
-			failed = append(failed, cli.ResultOf(d.Topic, "", d.Err, ""))
+			failed = append(failed, cli.NewResult(d.Topic, "", d.Err, ""))
 			continue
 		}
 		numbers := only
@@ -79,7 +79,7 @@ func currentEpochs(topics kadm.TopicDetails, only []int32) (epochs kadm.OffsetFo
 // epochEnds prints where epochs end, and fails if a partition did not tell or something has before.
 func epochEnds(ctx context.Context, s *cli.Session, asked kadm.OffsetForLeaderEpochRequest, failed []cli.Result) error {
 	if len(asked) == 0 {
-		return cli.Failures(failed)
+		return cli.JoinFailures(failed)
 	}
 	ends, err := s.Admin.OffsetForLeaderEpoch(ctx, asked)
 	var rows []epochRow
@@ -88,7 +88,7 @@ func epochEnds(ctx context.Context, s *cli.Session, asked kadm.OffsetForLeaderEp
 			end := ends[topic][p]
 			switch {
 			case end.Err != nil:
-				failed = append(failed, cli.ResultOf(cli.PartitionName(topic, p), "", end.Err, ""))
+				failed = append(failed, cli.NewResult(cli.PartitionName(topic, p), "", end.Err, ""))
 			case end.EndOffset < 0:
 				rows = append(rows, epochRow{topic, p, end.NodeID, nil, nil})
 			default:
@@ -96,5 +96,5 @@ func epochEnds(ctx context.Context, s *cli.Session, asked kadm.OffsetForLeaderEp
 			}
 		}
 	}
-	return errors.Join(s.Rows(rows), cli.End(err), cli.Failures(failed))
+	return errors.Join(s.PrintRows(rows), cli.CommandError(err), cli.JoinFailures(failed))
 }

@@ -60,7 +60,7 @@ func (o *placing) run(ctx context.Context, s *cli.Session, names []string) error
 		if err := there(ctx, s, rows); err != nil {
 			return err
 		}
-		return s.Rows(rows)
+		return s.PrintRows(rows)
 	}
 	var request kadm.AlterPartitionAssignmentsReq
 	for _, r := range rows {
@@ -75,13 +75,13 @@ func (o *placing) run(ctx context.Context, s *cli.Session, names []string) error
 		r := &rows[i]
 		a := answers[r.Topic][r.Partition]
 		if a.Err != nil && !(o.cancel && errors.Is(a.Err, kerr.NoReassignmentInProgress)) {
-			r.Error = cli.InWords(a.Err, a.ErrMessage)
+			r.Error = cli.DescribeError(a.Err, a.ErrMessage)
 			failed = append(failed, cli.Result{Name: cli.PartitionName(r.Topic, r.Partition), Error: r.Error})
 		} else if a.ErrMessage != "" {
-			s.Note("%s: %s", cli.Harmless(cli.PartitionName(r.Topic, r.Partition)), cli.Harmless(a.ErrMessage))
+			s.Notef("%s: %s", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), cli.Sanitize(a.ErrMessage))
 		}
 	}
-	return errors.Join(s.Rows(rows), cli.Failures(failed))
+	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 }
 
 // plan says where the partitions that are meant are to go; nil is what cancels a move.
@@ -97,11 +97,11 @@ func (o *placing) plan(ctx context.Context, s *cli.Session, names []string) (row
 	b := newBrokers(all.Brokers, details)
 	for _, d := range details.Sorted() {
 		if d.Err != nil {
-			return nil, cli.Failures([]cli.Result{cli.ResultOf(d.Topic, "", d.Err, "")})
+			return nil, cli.JoinFailures([]cli.Result{cli.NewResult(d.Topic, "", d.Err, "")})
 		}
 		for _, n := range o.partitions {
 			if _, ok := d.Partitions[n]; !ok {
-				return nil, cli.Usagef("%s has no partition %d: it has %d", cli.Harmless(d.Topic), n, len(d.Partitions))
+				return nil, cli.Usagef("%s has no partition %d: it has %d", cli.Sanitize(d.Topic), n, len(d.Partitions))
 			}
 		}
 		for _, p := range d.Partitions.Sorted() {
@@ -130,7 +130,7 @@ func there(ctx context.Context, s *cli.Session, rows []moveRow) error {
 	for _, r := range rows {
 		for _, id := range r.To {
 			if id < 0 {
-				return cli.Failf("%s cannot have %d replicas: there are %d brokers", cli.Harmless(cli.PartitionName(r.Topic, r.Partition)), len(r.To), len(answer.Brokers))
+				return cli.Failf("%s cannot have %d replicas: there are %d brokers", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), len(r.To), len(answer.Brokers))
 			}
 			if !slices.ContainsFunc(answer.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
 				return cli.Failf("there is no broker %d (`troupe broker list` shows those that there are)", id)
@@ -232,7 +232,7 @@ func topicMoves(t *cli.Tool) *cobra.Command {
 			for _, r := range all.Sorted() {
 				rows = append(rows, movingRow{r.Topic, r.Partition, notNil(r.Replicas), notNil(r.AddingReplicas), notNil(r.RemovingReplicas)})
 			}
-			return s.Rows(rows)
+			return s.PrintRows(rows)
 		}),
 	}
 }
@@ -259,10 +259,10 @@ func topicElect(t *cli.Tool) *cobra.Command {
 					if errors.Is(err, kerr.ElectionNotNeeded) {
 						err, did = nil, "led already"
 					}
-					all = append(all, cli.ResultOf(name, did, err, r.ErrMessage))
+					all = append(all, cli.NewResult(name, did, err, r.ErrMessage))
 				}
 			}
-			return s.Results(all)
+			return s.PrintResults(all)
 		}),
 	}
 	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "only these partitions")

@@ -70,12 +70,12 @@ func topicList(t *cli.Tool) *cobra.Command {
 			for _, d := range all.Sorted() {
 				row := topicRowOf(d)
 				if d.Err != nil {
-					failed = append(failed, cli.ResultOf(d.Topic, "", d.Err, ""))
+					failed = append(failed, cli.NewResult(d.Topic, "", d.Err, ""))
 				} else if !unhealthy || row.Leaderless+row.Behind > 0 {
 					rows = append(rows, row)
 				}
 			}
-			return errors.Join(s.Rows(rows), cli.Failures(failed))
+			return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 		}),
 	}
 	c.Flags().BoolVarP(&internal, "internal", "i", false, "those of the cluster itself, too")
@@ -133,17 +133,17 @@ func topicDescribe(t *cli.Tool) *cobra.Command {
 				return err
 			}
 			if s.JSON {
-				return errors.Join(s.Rows(all), cli.Failures(failed))
+				return errors.Join(s.PrintRows(all), cli.JoinFailures(failed))
 			}
 			for i, d := range all {
 				if i > 0 {
 					fmt.Fprintln(s.Out)
 				}
-				if err := s.Sections(d, part, cli.Section{Name: "summary", Rows: []topicDescription{d}}, cli.Section{Name: "partitions", Rows: d.Partitions}, cli.Section{Name: "configs", Rows: d.Configs}); err != nil {
-					return errors.Join(err, cli.Failures(failed))
+				if err := s.PrintSections(d, part, cli.Section{Name: "summary", Rows: []topicDescription{d}}, cli.Section{Name: "partitions", Rows: d.Partitions}, cli.Section{Name: "configs", Rows: d.Configs}); err != nil {
+					return errors.Join(err, cli.JoinFailures(failed))
 				}
 			}
-			return cli.Failures(failed)
+			return cli.JoinFailures(failed)
 		}),
 	}
 	c.Flags().StringVar(&part, "section", "", "only summary, partitions or configs")
@@ -160,7 +160,7 @@ func describeTopics(ctx context.Context, s *cli.Session, names []string, default
 	var there []string
 	for _, d := range details.Sorted() {
 		if d.Err != nil {
-			failed = append(failed, cli.ResultOf(d.Topic, "", d.Err, ""))
+			failed = append(failed, cli.NewResult(d.Topic, "", d.Err, ""))
 		} else {
 			there = append(there, d.Topic)
 		}
@@ -180,7 +180,7 @@ func describeTopics(ctx context.Context, s *cli.Session, names []string, default
 		one := topicDescription{Topic: name, ID: base64.RawURLEncoding.EncodeToString(d.ID[:]), Internal: d.IsInternal, Partitions: []partitionRow{}, Configs: []configRow{}}
 		for _, p := range d.Partitions.Sorted() {
 			one.Partitions = append(one.Partitions, partitionRow{p.Partition, p.Leader, p.LeaderEpoch, notNil(p.Replicas), notNil(p.ISR), notNil(p.OfflineReplicas),
-				cli.OffsetOf(starts, name, p.Partition), cli.OffsetOf(ends, name, p.Partition)})
+				cli.LookupOffset(starts, name, p.Partition), cli.LookupOffset(ends, name, p.Partition)})
 		}
 		if r, err := configs.On(name, nil); err == nil && r.Err == nil {
 			one.Configs = configRows(r.Configs, defaults)

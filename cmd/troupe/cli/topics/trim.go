@@ -38,7 +38,7 @@ func topicTrim(t *cli.Tool) *cobra.Command {
 			}
 			p, err := records.ParsePosition(to, time.Now())
 			if err != nil {
-				return cli.Usage(err)
+				return cli.UsageError(err)
 			}
 			b, err := records.ListBounds(ctx, s, false, args...)
 			if err != nil {
@@ -52,15 +52,15 @@ func topicTrim(t *cli.Tool) *cobra.Command {
 				return err
 			}
 			rows := trimRows(places, b)
-			if a.Planned() {
-				return errors.Join(s.Rows(rows), a.End())
+			if a.PlanOnly() {
+				return errors.Join(s.PrintRows(rows), a.FinishPlan())
 			}
 			return trim(ctx, s, places, rows)
 		}),
 	}
 	c.Flags().StringVar(&to, "to", "", "up to where")
 	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "only these partitions")
-	a.Flags(c)
+	a.AddFlags(c)
 	return c
 }
 
@@ -73,7 +73,7 @@ func noneBeyond(p records.Position, places kadm.Offsets, b records.Bounds) error
 				Error: fmt.Sprintf("it ends at %d: --partition says which partitions are meant, and --to end deletes all there is", end.Offset)})
 		}
 	})
-	return cli.Failures(failed)
+	return cli.JoinFailures(failed)
 }
 
 func trimRows(places kadm.Offsets, b records.Bounds) (rows []trimRow) {
@@ -94,11 +94,11 @@ func trim(ctx context.Context, s *cli.Session, places kadm.Offsets, rows []trimR
 		r := &rows[i]
 		done, _ := trimmed.Lookup(r.Topic, r.Partition)
 		if done.Err != nil {
-			r.NewStart, r.Records, r.Error = r.Start, 0, cli.InWords(done.Err, "")
+			r.NewStart, r.Records, r.Error = r.Start, 0, cli.DescribeError(done.Err, "")
 			failed = append(failed, cli.Result{Name: cli.PartitionName(r.Topic, r.Partition), Error: r.Error})
 		} else {
 			r.NewStart = done.LowWatermark
 		}
 	}
-	return errors.Join(s.Rows(rows), cli.Failures(failed))
+	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 }

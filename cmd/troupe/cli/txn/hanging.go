@@ -26,16 +26,16 @@ func txnHanging(t *cli.Tool) *cobra.Command {
 				return err
 			}
 			if !abort {
-				return s.Rows(all)
+				return s.PrintRows(all)
 			}
-			if a.Planned() {
-				return errors.Join(s.Rows(all), a.End())
+			if a.PlanOnly() {
+				return errors.Join(s.PrintRows(all), a.FinishPlan())
 			}
 			return endHanging(ctx, s, all)
 		}),
 	}
 	c.Flags().BoolVar(&abort, "abort", false, "abort them where they are open")
-	a.Flags(c)
+	a.AddFlags(c)
 	return c
 }
 
@@ -102,7 +102,7 @@ func endHanging(ctx context.Context, s *cli.Session, all []producerRow) error {
 		in.Add(p.Topic, p.Partition)
 		answers, err := s.Admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.Producer, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.Coordinator, 0), Topics: in})
 		answers.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, r.Err) })
-		done = append(done, cli.ResultOf(cli.PartitionName(p.Topic, p.Partition), "aborted", err, ""))
+		done = append(done, cli.NewResult(cli.PartitionName(p.Topic, p.Partition), "aborted", err, ""))
 	}
-	return s.Results(done)
+	return s.PrintResults(done)
 }

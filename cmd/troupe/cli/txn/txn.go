@@ -60,7 +60,7 @@ func txnList(t *cli.Tool) *cobra.Command {
 			for _, x := range all.Sorted() {
 				rows = append(rows, txnListRow{x.TxnID, x.State, x.ProducerID, x.Coordinator})
 			}
-			return errors.Join(s.Rows(rows), cli.End(err))
+			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
 	c.Flags().StringSliceVar(&states, "state", nil, "only those that are Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort or Empty")
@@ -93,12 +93,12 @@ func txnDescribe(t *cli.Tool) *cobra.Command {
 			var failed []cli.Result
 			for _, d := range all.Sorted() {
 				if d.Err != nil {
-					failed = append(failed, cli.ResultOf(d.TxnID, "", d.Err, ""))
+					failed = append(failed, cli.NewResult(d.TxnID, "", d.Err, ""))
 				} else {
 					rows = append(rows, txnRowOf(d))
 				}
 			}
-			return errors.Join(s.Rows(rows), cli.Failures(failed))
+			return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 		}),
 	}
 }
@@ -124,7 +124,7 @@ func txnProducers(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.Rows(rows)
+			return s.PrintRows(rows)
 		}),
 	}
 	c.Flags().BoolVar(&all, "all", false, "also producers without an open transaction")
@@ -163,15 +163,15 @@ func txnAbort(t *cli.Tool) *cobra.Command {
 		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
 			open, err := openNow(ctx, s, args[0])
 			if err != nil {
-				return cli.Failures([]cli.Result{cli.ResultOf(args[0], "", err, "")})
+				return cli.JoinFailures([]cli.Result{cli.NewResult(args[0], "", err, "")})
 			}
-			if a.Planned() {
-				return errors.Join(s.Rows([]txnRow{txnRowOf(open)}), a.End())
+			if a.PlanOnly() {
+				return errors.Join(s.PrintRows([]txnRow{txnRowOf(open)}), a.FinishPlan())
 			}
-			return s.Results([]cli.Result{cli.ResultOf(args[0], "aborted", takeOver(ctx, s, open), "")})
+			return s.PrintResults([]cli.Result{cli.NewResult(args[0], "aborted", takeOver(ctx, s, open), "")})
 		}),
 	}
-	a.Flags(c)
+	a.AddFlags(c)
 	return c
 }
 

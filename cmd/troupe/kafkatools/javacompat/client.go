@@ -51,7 +51,7 @@ func Pairs(flag string, all []string) (map[string]string, error) {
 	for _, one := range all {
 		name, value, ok := strings.Cut(one, "=")
 		if !ok {
-			return nil, cli.Usage(fmt.Errorf("%s: %q is not name=value", flag, one))
+			return nil, cli.UsageError(fmt.Errorf("%s: %q is not name=value", flag, one))
 		}
 		set[name] = value
 	}
@@ -80,7 +80,7 @@ func (s *Client) Settings() (Settings, error) {
 	if s.File != "" {
 		p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadFile(s.File)
 		if err != nil {
-			return nil, cli.Usage(fmt.Errorf("--command-config: %w", err))
+			return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
 		}
 		set = p.Map()
 	}
@@ -90,7 +90,7 @@ func (s *Client) Settings() (Settings, error) {
 	}
 	maps.Copy(set, more)
 	if err := configprovider.ResolveAll(set, os.Environ()); err != nil {
-		return nil, cli.Usage(fmt.Errorf("client configuration: %w", err))
+		return nil, cli.UsageError(fmt.Errorf("client configuration: %w", err))
 	}
 	return set, nil
 }
@@ -107,7 +107,7 @@ func (s *Client) Connection() ([]string, error) {
 	}
 	set, err := connectionOf(java)
 	if err != nil {
-		return nil, cli.Usage(fmt.Errorf("--command-config: %w", err))
+		return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
 	}
 	if servers := strings.Join(strings.Fields(java[serversName]), ""); servers != "" && s.Servers == "" {
 		set = append(set, serversName+"="+servers)
@@ -142,7 +142,7 @@ func (s *Client) AsBefore(f *pflag.FlagSet, kind string) {
 func (s Settings) Unless(f *pflag.FlagSet, flag, name string) error {
 	if value := s[name]; value != "" && !f.Changed(flag) {
 		if err := f.Set(flag, value); err != nil {
-			return cli.Usage(fmt.Errorf("%s: %w", name, err))
+			return cli.UsageError(fmt.Errorf("%s: %w", name, err))
 		}
 	}
 	return nil

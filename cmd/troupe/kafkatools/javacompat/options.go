@@ -89,13 +89,13 @@ func choice[T any](o *Options, name, usual string, all map[string]T) T {
 // Check tells what is wrong with the settings that were read, and names those without effect.
 func (o *Options) Check(notes io.Writer) error {
 	if o.wrong != nil {
-		return cli.Usage(o.wrong)
+		return cli.UsageError(o.wrong)
 	}
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Settings)), func(name string) bool {
 		return o.read[name] || slices.Contains(taken, name) || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 	})
 	if unread = append(unread, o.overruled...); len(unread) > 0 {
-		fmt.Fprintf(notes, "without effect here: %s\n", cli.Harmless(strings.Join(unread, ", ")))
+		fmt.Fprintf(notes, "without effect here: %s\n", cli.Sanitize(strings.Join(unread, ", ")))
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (o *consumer) member(c *cobra.Command) ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
-	set.Overrule("auto.offset.reset", cli.Choose(o.latest, "latest", "earliest"), cli.Choose(o.latest, "--from-latest", "the lack of --from-latest"))
+	set.Overrule("auto.offset.reset", cli.IfElse(o.latest, "latest", "earliest"), cli.IfElse(o.latest, "--from-latest", "the lack of --from-latest"))
 	set.Overrule("max.partition.fetch.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
 	all := append(set.Member(cmp.Or(o.group, fmt.Sprint("perf-consumer-", rand.Int32()))), kgo.DisableFetchCRCValidation(),
 		kgo.ClientID(cmp.Or(set.Text("client.id"), "perf-consumer-client")), kgo.OnPartitionsAssigned(o.joins.assigned), kgo.OnPartitionsRevoked(o.joins.revoked))
@@ -74,10 +74,10 @@ func (o *consumer) run(c *cobra.Command) error {
 		return err
 	}
 	defer k.Close()
-	o.head(cli.Choose(o.detailed, "time, threadId", "start.time, end.time") + ", data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
+	o.head(cli.IfElse(o.detailed, "time, threadId", "start.time, end.time") + ", data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
 	all, err := o.consume(ctx, k, start, func(all, window tally, now time.Time) { o.line(o.date(now)+", 0", all, window, now) })
 	if err != nil {
-		return cli.End(err)
+		return cli.CommandError(err)
 	}
 	short := o.short(ctx)
 	if now := time.Now(); !o.detailed {
@@ -85,7 +85,7 @@ func (o *consumer) run(c *cobra.Command) error {
 	}
 	ctx, cancel := ending(ctx)
 	defer cancel()
-	return errors.Join(short, cli.End(k.CommitUncommittedOffsets(ctx)))
+	return errors.Join(short, cli.CommandError(k.CommitUncommittedOffsets(ctx)))
 }
 
 // line prints all that was read, and how fast since the line before.

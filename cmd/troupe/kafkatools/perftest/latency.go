@@ -61,7 +61,7 @@ func inOrder(c *cobra.Command, words []string) error {
 	}
 	for i, word := range words {
 		if err := c.Flags().Set(flags[i], word); err != nil {
-			return cli.Usage(err)
+			return cli.UsageError(err)
 		}
 	}
 	return nil
@@ -100,13 +100,13 @@ func (l *latency) run(c *cobra.Command) error {
 	}
 	defer reader.Close()
 	if err := l.follow(ctx, c.OutOrStdout(), &cli.Session{Client: reader, Admin: adminclient.New(reader)}); err != nil {
-		return cli.End(err)
+		return cli.CommandError(err)
 	}
 	all := newLatencies(time.Now())
 	for n := range l.records {
 		took, err := trip(ctx, writer, reader, l.record(byte('A'+n%26)))
 		if err != nil {
-			return cli.Failf("%s: after %d records: %s", cli.Harmless(l.topic), n, err)
+			return cli.Failf("%s: after %d records: %s", cli.Sanitize(l.topic), n, err)
 		}
 		if all.add(0, took); n%1000 == 0 {
 			fmt.Fprintf(c.OutOrStdout(), "%d\t%s\n", n, javacompat.Double(float64(took)/float64(time.Millisecond)))
@@ -161,7 +161,7 @@ func trip(ctx context.Context, writer, reader *kgo.Client, sent *kgo.Record) (ti
 		if err := fetched.Err(); errors.Is(err, context.DeadlineExceeded) {
 			return 0, fmt.Errorf("the record was acknowledged, and did not come for %v (`troupe explain stuck` looks at a partition)", arrival)
 		} else if err != nil {
-			return 0, errors.New(cli.InWords(err, ""))
+			return 0, errors.New(cli.DescribeError(err, ""))
 		}
 		read = fetched.Records()
 	}

@@ -104,7 +104,7 @@ func (p *producer) run(c *cobra.Command) error {
 		err = p.transact(ctx, k)
 	}
 	if written := p.progress.end(); err != nil || written < p.records {
-		return cli.Failf("%s: after %d records: %s", cli.Harmless(p.topic), written, inWords(cmp.Or(context.Cause(ctx), err)))
+		return cli.Failf("%s: after %d records: %s", cli.Sanitize(p.topic), written, inWords(cmp.Or(context.Cause(ctx), err)))
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func inWords(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kgo.ErrRecordTimeout) {
 		return "the cluster did not acknowledge in time (delivery.timeout.ms gives it more)"
 	}
-	return cli.InWords(err, "")
+	return cli.DescribeError(err, "")
 }
 
 func (p *producer) write(ctx context.Context, k *kgo.Client) error {

@@ -64,7 +64,7 @@ func (o *sharing) run(c *cobra.Command) error {
 	members := make([]sharer, o.threads)
 	for i := range members {
 		m := &members[i]
-		m.id = cmp.Or(set.Text("client.id"), "perf-share-consumer-client") + cli.Choose(o.threads > 1, fmt.Sprint("-", i+1), "")
+		m.id = cmp.Or(set.Text("client.id"), "perf-share-consumer-client") + cli.IfElse(o.threads > 1, fmt.Sprint("-", i+1), "")
 		if m.Client, err = o.Connect(ctx, append(options, kgo.ClientID(m.id))...); err != nil {
 			return err
 		}
@@ -110,11 +110,11 @@ func (o *sharing) end(ctx context.Context, members []sharer, start time.Time) (e
 		err = cmp.Or(err, m.err, m.FlushAcks(last))
 	}
 	if err != nil {
-		return cli.End(err)
+		return cli.CommandError(err)
 	}
 	short := o.short(ctx)
 	_, err = fmt.Fprintln(o.out, o.line(all, all, now))
-	return errors.Join(short, cli.End(err))
+	return errors.Join(short, cli.CommandError(err))
 }
 
 // line is all that was read, and how fast in an interval.

@@ -63,7 +63,7 @@ func (l *latencies) percentile(perMille int64) int64 {
 // bounded tells why the number of a flag is not taken.
 func bounded(flag string, n, least, most int64) error {
 	if n < least || n > most {
-		return cli.Usage(fmt.Errorf("--%s is %d to %d, not %d", flag, least, most, n))
+		return cli.UsageError(fmt.Errorf("--%s is %d to %d, not %d", flag, least, most, n))
 	}
 	return nil
 }

@@ -19,11 +19,11 @@ func (r *reset) group(ctx context.Context, listed bool) (*groups.GroupDescriptio
 	g, err := groups.DescribeGroup(ctx, r.Session, r.id)
 	switch {
 	case errors.Is(err, groups.ErrNoGroup) && listed:
-		return nil, cli.Failf("the group %s is there, and its coordinator does not tell who is in it: try again", cli.Harmless(r.id))
+		return nil, cli.Failf("the group %s is there, and its coordinator does not tell who is in it: try again", cli.Sanitize(r.id))
 	case errors.Is(err, groups.ErrNoGroup):
 		return &groups.GroupDescription{Group: r.id}, nil
 	case err == nil && g.Type == "share":
-		return nil, cli.Failf("%s is a share group, and no application of Kafka Streams: `troupe group reset` moves it", cli.Harmless(r.id))
+		return nil, cli.Failf("%s is a share group, and no application of Kafka Streams: `troupe group reset` moves it", cli.Sanitize(r.id))
 	}
 	return g, err
 }
@@ -31,7 +31,7 @@ func (r *reset) group(ctx context.Context, listed bool) (*groups.GroupDescriptio
 // active is the error of an application that has members.
 func (r *reset) active(g *groups.GroupDescription) error {
 	return cli.Failf("Consumer group '%s' is still active and has following members: %s. Stop all instances of the application; --force removes members that have stopped without leaving",
-		cli.Harmless(r.id), strings.Join(groups.WhoIsIn(g), ", "))
+		cli.Sanitize(r.id), strings.Join(groups.WhoIsIn(g), ", "))
 }
 
 // expel takes all members out of the group. A dry run only says so, unlike that of Kafka.
@@ -39,7 +39,7 @@ func (r *reset) expel(ctx context.Context, g *groups.GroupDescription) error {
 	if g.MemberCount == 0 {
 		return nil
 	}
-	fmt.Fprintf(r.Out, "Force deleting all active members in the group: %s\n", cli.Printable(r.id))
+	fmt.Fprintf(r.Out, "Force deleting all active members in the group: %s\n", cli.EscapeNonPrintable(r.id))
 	if r.dry {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (r *reset) expel(ctx context.Context, g *groups.GroupDescription) error {
 	}
 	for _, m := range g.Members {
 		if err := leave(ctx, r.Client.Broker(int(g.Coordinator)), m.Member); err != nil && !errors.Is(err, kerr.UnknownMemberID) {
-			return cli.Failf("%s was not removed: %s", cli.Harmless(m.Member), cli.InWords(err, ""))
+			return cli.Failf("%s was not removed: %s", cli.Sanitize(m.Member), cli.DescribeError(err, ""))
 		}
 	}
 	return nil

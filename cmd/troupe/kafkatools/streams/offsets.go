@@ -44,7 +44,7 @@ func (s *scenario) flags(c *cobra.Command) {
 func (s *scenario) read(c *cobra.Command) (err error) {
 	given := c.Flags().Changed
 	s.numbered, s.shifted = given("to-offset"), given("shift-by")
-	where := cli.Choose(s.latest, "end", "start")
+	where := cli.IfElse(s.latest, "end", "start")
 	switch {
 	case given("from-file"):
 		if s.written, err = groups.ReadOffsets(s.file, c.InOrStdin()); err != nil {
@@ -74,7 +74,7 @@ func (r *reset) targets(ctx context.Context, said io.Writer, inputs, through []s
 	}
 	to := kadm.Offsets{}
 	if len(inputs) > 0 {
-		fmt.Fprintf(said, "Following input topics offsets will be reset to (for consumer group %s)\n", cli.Printable(r.id))
+		fmt.Fprintf(said, "Following input topics offsets will be reset to (for consumer group %s)\n", cli.EscapeNonPrintable(r.id))
 	}
 	for _, o := range places.Sorted() {
 		if slices.Contains(inputs, o.Topic) {
@@ -86,14 +86,14 @@ func (r *reset) targets(ctx context.Context, said io.Writer, inputs, through []s
 		}
 	}
 	for _, o := range to.Sorted() {
-		fmt.Fprintf(said, "Topic: %s Partition: %d Offset: %d\n", cli.Printable(o.Topic), o.Partition, o.At)
+		fmt.Fprintf(said, "Topic: %s Partition: %d Offset: %d\n", cli.EscapeNonPrintable(o.Topic), o.Partition, o.At)
 	}
 	if len(through) > 0 {
-		fmt.Fprintf(said, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n", cli.Printable(r.id))
+		fmt.Fprintf(said, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n", cli.EscapeNonPrintable(r.id))
 	}
 	for _, o := range b.Ends.Offsets().Sorted() {
 		if slices.Contains(through, o.Topic) {
-			fmt.Fprintf(said, "Topic: %s\n", cli.Printable(o.Topic))
+			fmt.Fprintf(said, "Topic: %s\n", cli.EscapeNonPrintable(o.Topic))
 			to.AddOffset(o.Topic, o.Partition, o.At, -1)
 		}
 	}
@@ -109,7 +109,7 @@ func (s *scenario) target(said io.Writer, o kadm.Offset, b records.Bounds, commi
 		return 0, err
 	case at == nil:
 		if s.position.From == 't' && o.At >= end {
-			fmt.Fprintf(said, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", o.Partition, cli.Printable(o.Topic))
+			fmt.Fprintf(said, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", o.Partition, cli.EscapeNonPrintable(o.Topic))
 		}
 		return o.At, nil
 	case *at >= end:

@@ -50,7 +50,7 @@ is named after another group. Where it cannot tell whose a topic is, it changes 
 			return cli.Usagef("--application-id is needed")
 		}
 		if err := cmp.Or(r.named(c), r.read(c)); err != nil {
-			return cli.Usage(err)
+			return cli.UsageError(err)
 		}
 		ctx, cancel := context.WithTimeout(cli.Interruptible(c), within)
 		defer cancel()
@@ -60,7 +60,7 @@ is named after another group. Where it cannot tell whose a topic is, it changes 
 		}
 		defer k.Close()
 		r.Session = &cli.Session{Printer: cli.NewPrinter(c, "text"), Tool: &cli.Tool{Timeout: within}, Client: k, Admin: adminclient.New(k)}
-		return cli.End(r.run(ctx))
+		return cli.CommandError(r.run(ctx))
 	}
 	f := c.Flags()
 	f.StringVar(&r.id, "application-id", "", "its application.id")
@@ -116,7 +116,7 @@ func (r *reset) run(ctx context.Context) error {
 	}
 	fmt.Fprintln(r.Out, "Done.")
 	if len(p.missing) > 0 {
-		return cli.Failf("there is no topic %s (`troupe topic list` shows those that there are)", cli.Harmless(strings.Join(p.missing, ", ")))
+		return cli.Failf("there is no topic %s (`troupe topic list` shows those that there are)", cli.Sanitize(strings.Join(p.missing, ", ")))
 	}
 	return nil
 }
@@ -179,7 +179,7 @@ func (p *plan) found(named []string, all kadm.TopicDetails, kind, label string) 
 		if len(p.missing) == before {
 			fmt.Fprintf(&p.said, "Following %s topics are not found, skipping them\n", kind)
 		}
-		fmt.Fprintln(&p.said, label+cli.Printable(topic))
+		fmt.Fprintln(&p.said, label+cli.EscapeNonPrintable(topic))
 		p.missing = append(p.missing, topic)
 	}
 	return there
@@ -190,7 +190,7 @@ func (r *reset) commit(ctx context.Context, to kadm.Offsets) error {
 		return nil
 	}
 	if err := r.Admin.CommitAllOffsets(ctx, r.id, to); err != nil {
-		return cli.Failf("not all offsets were set, and no topic was deleted: %s", cli.InWords(err, ""))
+		return cli.Failf("not all offsets were set, and no topic was deleted: %s", cli.DescribeError(err, ""))
 	}
 	return nil
 }

@@ -22,14 +22,14 @@ func (r *reset) doomed(e *evidence, all []string) ([]string, error) {
 		case doubtful:
 			unsure = append(unsure, topic)
 		case foreign:
-			r.Note("%s is not deleted: %s", cli.Harmless(topic), cli.Harmless(why))
+			r.Notef("%s is not deleted: %s", cli.Sanitize(topic), cli.Sanitize(why))
 		}
 	}
 	if len(unsure) > 0 {
 		// To leave them would be as bad: an application that finds its old state counts twice.
 		return nil, cli.Failf("nothing was changed: it cannot be told whether these are topics of %s, or of an application with a longer or shorter id: %s\n"+
-			"name those that are to be deleted; all would be --internal-topics %s", cli.Harmless(r.id),
-			cli.Printable(strings.Join(unsure, ", ")), cli.Printable(strings.Join(append(sure, unsure...), ",")))
+			"name those that are to be deleted; all would be --internal-topics %s", cli.Sanitize(r.id),
+			cli.EscapeNonPrintable(strings.Join(unsure, ", ")), cli.EscapeNonPrintable(strings.Join(append(sure, unsure...), ",")))
 	}
 	return sure, nil
 }
@@ -39,9 +39,9 @@ func (r *reset) mayGo(e *evidence, all []string) error {
 	for _, topic := range r.internal {
 		switch v, why := e.judge(topic); {
 		case v == unrelated || !slices.Contains(all, topic):
-			return cli.Failf("nothing was changed: %s is no internal topic of %s (--dry-run without --internal-topics lists those)", cli.Harmless(topic), cli.Harmless(r.id))
+			return cli.Failf("nothing was changed: %s is no internal topic of %s (--dry-run without --internal-topics lists those)", cli.Sanitize(topic), cli.Sanitize(r.id))
 		case v == foreign:
-			return cli.Failf("nothing was changed: %s is not deleted: %s (`troupe topic delete` deletes any topic)", cli.Harmless(topic), cli.Harmless(why))
+			return cli.Failf("nothing was changed: %s is not deleted: %s (`troupe topic delete` deletes any topic)", cli.Sanitize(topic), cli.Sanitize(why))
 		}
 	}
 	return nil
@@ -49,7 +49,7 @@ func (r *reset) mayGo(e *evidence, all []string) error {
 
 // delete deletes topics, unless the application has been started in the meantime.
 func (r *reset) delete(ctx context.Context, topics []string) error {
-	fmt.Fprintf(r.Out, "Deleting %s internal topics %s\n", cli.Choose(len(r.internal) > 0, "specified", "inferred"), list(topics))
+	fmt.Fprintf(r.Out, "Deleting %s internal topics %s\n", cli.IfElse(len(r.internal) > 0, "specified", "inferred"), list(topics))
 	if r.dry || len(topics) == 0 {
 		return nil
 	}
@@ -66,10 +66,12 @@ func (r *reset) delete(ctx context.Context, topics []string) error {
 	}
 	var all []cli.Result
 	for _, d := range deleted.Sorted() {
-		all = append(all, cli.ResultOf(d.Topic, "deleted", d.Err, d.ErrMessage))
+		all = append(all, cli.NewResult(d.Topic, "deleted", d.Err, d.ErrMessage))
 	}
-	return cli.Failures(all)
+	return cli.JoinFailures(all)
 }
 
 // list is some names as Java prints them.
-func list(names []string) string { return "[" + cli.Printable(strings.Join(names, ", ")) + "]" }
+func list(names []string) string {
+	return "[" + cli.EscapeNonPrintable(strings.Join(names, ", ")) + "]"
+}

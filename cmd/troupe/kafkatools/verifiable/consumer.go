@@ -109,7 +109,7 @@ func (o *consumer) run(c *cobra.Command) error {
 	left := k.LeaveGroupContext(leaving)
 	o.say("shutdown_complete", nil)
 	requested()
-	return errors.Join(cli.End(cmp.Or(err, left)), unheard(ctx))
+	return errors.Join(cli.CommandError(cmp.Or(err, left)), unheard(ctx))
 }
 
 // polled is how many records are in one event at most, as Java's max.poll.records.

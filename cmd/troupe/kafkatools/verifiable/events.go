@@ -30,7 +30,7 @@ func (e *events) say(name string, more fields) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if _, err := fmt.Fprintf(e.out, `{"timestamp":%d,"name":%q%s`+"\n", time.Now().UnixMilli(), name, cli.InertJSON(rest)); err != nil {
+	if _, err := fmt.Fprintf(e.out, `{"timestamp":%d,"name":%q%s`+"\n", time.Now().UnixMilli(), name, cli.SanitizeJSON(rest)); err != nil {
 		e.fail(unwritten{err})
 	}
 }
@@ -46,7 +46,7 @@ func text(b []byte) any {
 // unheard is why events could not be printed, if that has ended a run. Ctrl-C is no failure.
 func unheard(ctx context.Context) error {
 	if lost, is := errors.AsType[unwritten](context.Cause(ctx)); is {
-		return cli.End(lost.error)
+		return cli.CommandError(lost.error)
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func (p *producer) run(c *cobra.Command) error {
 
 // record is the one that has so many before it.
 func (p *producer) record(before int64, start time.Time) *kgo.Record {
-	r := &kgo.Record{Topic: p.topic, Value: fmt.Append(nil, cli.Choose(p.prefix == "", "", p.prefix+"."), before)}
+	r := &kgo.Record{Topic: p.topic, Value: fmt.Append(nil, cli.IfElse(p.prefix == "", "", p.prefix+"."), before)}
 	if p.keys > 0 {
 		r.Key = strconv.AppendInt(nil, before%int64(p.keys), 10)
 	}

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// What would keep data says where it can, and makes and deletes nothing.
-func TestWindowsKeepsNoData(t *testing.T) {
+// On Windows, commands that need storage fail with a reference to WSL 2 and modify no files.
+func TestStorageCommandsUnsupportedOnWindows(t *testing.T) {
 	dir := t.TempDir()
 	for _, inside := range []string{"store", "node-1"} {
 		if err := os.Mkdir(filepath.Join(dir, inside), 0o750); err != nil {
@@ -21,7 +21,7 @@ func TestWindowsKeepsNoData(t *testing.T) {
 		{"server", "--listeners", "PLAINTEXT://localhost:9092", "--data.dir", dir},
 		{"dev", "--fresh", "--secure", "--data", dir},
 		{"storage", "verify", "--dir", dir},
-		{"storage", "restored", "--dir", dir},
+		{"storage", "mark-restored", "--dir", dir},
 	} {
 		c := rootCommand()
 		c.SetOut(io.Discard)
@@ -32,7 +32,7 @@ func TestWindowsKeepsNoData(t *testing.T) {
 		there, _ := filepath.Glob(filepath.Join(dir, "*"))
 		deeper, _ := filepath.Glob(filepath.Join(dir, "*", "*"))
 		if len(there) != 2 || len(deeper) != 0 {
-			t.Errorf("%v left %v %v", args, there, deeper)
+			t.Errorf("%v modified the directory: %v %v", args, there, deeper)
 		}
 	}
 }

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"errors"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// A request times out if the node accepts the connection but never responds.
+func TestAdminClientTimesOut(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	a := &adminClient{address: l.Addr().String(), responseTimeout: time.Millisecond}
+	if _, err := a.requestBytes(t.Context(), http.MethodGet, "/admin/status", nil); !errors.Is(err, errNoResponse) {
+		t.Errorf("got %v, want errNoResponse", err)
+	}
+}
+
+// Unreachable brokers yield a failed result instead of aborting the self-test.
+func TestSelfTestUnreachableBrokers(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+	if all, err := checkNetwork(t.Context(), l.Addr().String(), nil); err != nil || len(all) != 1 || all[0].Passed() {
+		t.Errorf("%+v, %v", all, err)
+	}
+	if _, err := checkNetwork(t.Context(), l.Addr().String(), []string{"nonsense"}); err == nil {
+		t.Error("an invalid setting was accepted")
+	}
+}
+
+// Problems caused by a failed node are counted instead of listed individually.
+func TestStatusGroupsProblemsByCause(t *testing.T) {
+	c := health.Cluster{Problems: []health.Problem{{Kind: health.NodeDown, Node: 3, Reason: "no heartbeat"}}}
+	for _, partition := range []string{"a-0", "a-1"} {
+		c.Problems = append(c.Problems, health.Problem{Kind: health.UnderReplicated, Node: -1, Partition: partition, CausedBy: []metadata.NodeID{3}})
+	}
+	var out strings.Builder
+	printStatus(&out, c)
+	if text := out.String(); strings.Contains(text, "a-1") || !strings.Contains(text, "no heartbeat; resulting problems: under-replicated 2 (") {
+		t.Error(text)
+	}
+}
+
+// An unknown subcommand returns an error instead of printing help and succeeding.
+func TestUnknownSubcommands(t *testing.T) {
+	for line, want := range map[string]string{
+		"topic lisst":                  `unknown command "lisst" for troupe topic: did you mean list?`,
+		"cluster --token x conections": "did you mean connections?",
+		"explain everything":           "unknown command \"everything\" for troupe explain",
+		"explain everything --help":    "",
+		"explain":                      "",
+		"lst":                          "unknown command",
+		"topic consume greetings -n 1": "unknown command \"consume\" for troupe topic: use `troupe consume`",
+		"topics produce":               "use `troupe produce`",
+		"topic lisst -z":               "did you mean list?",
+		"cluster info":                 "use `troupe broker list`",
+		"cluster partitions list x -a": "use `troupe topic describe`",
+		"security user list":           "use `troupe user`",
+		"kafka-log-dirs --describe":    "use `troupe broker storage`",
+		"kafka-reassign-partitions.sh": "use `troupe topic move`",
+		"sr compat test orders-value":  "use `troupe registry schema check-compatibility`",
+		"kafka-jmx.sh":                 "/metrics",
+		"kafka-run-class":              "script from the Kafka distribution",
+		"help topic":                   "",
+	} {
+		c := rootCommand()
+		c.SetOut(&strings.Builder{})
+		_, err := run(c, strings.Fields(line))
+		if (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("troupe %s: %v, want %q", line, err, want)
+		}
+	}
+}
+
+// Every suggestion refers to an existing command and replaces a command that Troupe lacks.
+func TestSuggestedEquivalentsExist(t *testing.T) {
+	c := rootCommand()
+	for foreign, equivalent := range suggest.Equivalents {
+		if found, rest, err := c.Find(strings.Fields(equivalent)); err != nil || !found.HasParent() || !found.Runnable() && len(rest) > 0 {
+			t.Errorf("%s: suggested command troupe %s does not exist", foreign, equivalent)
+		}
+		if found, rest, err := c.Find(strings.Fields(foreign)); err == nil && len(rest) == 0 {
+			t.Errorf("%s needs no suggestion: it resolves to %s", foreign, found.CommandPath())
+		}
+	}
+}
