@@ -21,8 +21,8 @@ type reassignmentModel struct {
 	raftGroup  storage.RaftGroupID
 	conf       *raftpb.ConfState
 	applied    uint64
-	leaderView *metadata.Partition // the leader's possibly stale copy
-	reports    []metadata.Settled  // in flight
+	leaderView *metadata.Partition         // the leader's possibly stale copy
+	reports    []metadata.MembershipReport // in flight
 }
 
 func (s *reassignmentModel) applyCommand(c metadata.Command) metadata.Result {
@@ -46,7 +46,7 @@ func (s *reassignmentModel) partition() *metadata.Partition {
 func (s *reassignmentModel) targetMembers() (w TargetMembers) {
 	for _, r := range s.leaderView.Replicas {
 		w.Voters = append(w.Voters, r.ID)
-		if !r.Pending || r.Back {
+		if !r.Pending || r.Reinstated {
 			w.Joined = append(w.Joined, r.ID)
 		}
 	}
@@ -74,7 +74,7 @@ func (s *reassignmentModel) stepLeader() {
 func (s *reassignmentModel) queueReport() {
 	voters, learners := toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)
 	if s.leaderView.Settles(voters, learners) {
-		s.reports = append(s.reports, metadata.Settled{RaftGroup: s.raftGroup, Version: s.leaderView.Version, Index: s.applied, Voters: voters, Learners: learners})
+		s.reports = append(s.reports, metadata.MembershipReport{RaftGroup: s.raftGroup, Version: s.leaderView.Version, Index: s.applied, Voters: voters, Learners: learners})
 	}
 }
 
@@ -84,7 +84,7 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := &reassignmentModel{t: t, meta: metadata.NewMachine(), conf: &raftpb.ConfState{}}
 		initialNodes := map[metadata.NodeID]uint64{1: 100, 2: 200, 3: 300, 4: 400}
-		s.applyCommand(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: initialNodes}})
+		s.applyCommand(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialNodes}})
 		for n, incarnation := range initialNodes {
 			s.applyCommand(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n, Incarnation: incarnation, Control: fmt.Sprint(n)}}})
 		}

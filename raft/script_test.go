@@ -56,11 +56,11 @@ func (d *reconfigSim) runCommand(t *testing.T, c *datadriven.TestData) {
 }
 
 func (d *reconfigSim) formatStatus() string {
-	roles := map[Role]string{Follower: "follows", Candidate: "stands", Leader: "leads", Learner: "learns"}
+	roles := map[Role]string{Follower: "follower", Candidate: "candidate", Leader: "leader", Learner: "learner"}
 	var out []string
 	for _, m := range d.members {
 		s := m.replica.Status()
-		out = append(out, fmt.Sprintf("%d %s in term %d, has up to %d, committed %d", m.id, roles[s.Role], s.Term, s.Last, s.Commit))
+		out = append(out, fmt.Sprintf("%d %s in term %d, last index %d, committed %d", m.id, roles[s.Role], s.Term, s.Last, s.Commit))
 	}
 	return strings.Join(out, "\n")
 }

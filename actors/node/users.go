@@ -22,7 +22,7 @@ type userStore struct {
 
 // cachedDecoys holds the decoy SCRAM credentials derived from one version of the credential map.
 type cachedDecoys struct {
-	credentials map[metadata.CredentialOf]metadata.Credential
+	credentials map[metadata.CredentialKey]metadata.Credential
 	*sasl.Decoys
 }
 
@@ -105,7 +105,7 @@ func (n *Node) waitForUserSupport() bool {
 	if err := n.Image().RequireExtended("users"); err != nil {
 		n.nodeCtx.Log.Warn("deferring creation of initial users until the cluster feature level supports them", "error", err)
 	}
-	return await(func() bool { return n.Image().Extended() })
+	return await(func() bool { return n.Image().AtLevelExtended() })
 }
 
 // createUsersFromFile submits SCRAM credentials for the users in file to the metadata Raft group.

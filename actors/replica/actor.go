@@ -56,7 +56,7 @@ type Member struct {
 func MembersOf(p *metadata.Partition) Members {
 	members := make(Members, 0, len(p.Replicas)+len(p.Leaving))
 	for _, r := range p.Replicas {
-		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, false, r.Back})
+		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, false, r.Reinstated})
 	}
 	for _, r := range p.Leaving {
 		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, true, false})

@@ -89,7 +89,7 @@ func checkRefreshBeforeChange(t *testing.T, newerFirst bool) {
 func TestMetadataLeaderDetectsStaleMembership(t *testing.T) {
 	c := &metadataHandler{machine: metadata.NewMachine()}
 	for at, command := range []metadata.Command{
-		{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1}}},
+		{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}}},
 		{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 1, Incarnation: 1}}},
 		{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 2, Incarnation: 2}}},
 	} {

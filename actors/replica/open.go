@@ -49,7 +49,7 @@ type Spawner func(*Actor) (Mailbox, error)
 // OpenMetadata opens the metadata replica of the local node l. It calls publishImage with each new
 // metadata image.
 func OpenMetadata(o Options, l metadata.Local, spawn Spawner, publishImage func(*metadata.Image)) (*Ref, error) {
-	machine := metadata.NewMachineOn(l)
+	machine := metadata.NewMachineForNode(l)
 	handler := &metadataHandler{machine: machine, publishImage: publishImage}
 	ref, err := openActor(o, machine, handler, &latencyTracker{metrics: o.Metrics}, newEntryTracer(o), true, spawn)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 func (s *state) redirect(p *part, gone map[metadata.NodeID]bool) {
 	for i, r := range p.is.Replicas {
 		rebuilt := slices.ContainsFunc(p.is.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
-		if !gone[r.Node] || !r.Pending || r.Back || r.Role != metadata.Voter || rebuilt || p.targets[i].Node != r.Node {
+		if !gone[r.Node] || !r.Pending || r.Reinstated || r.Role != metadata.Voter || rebuilt || p.targets[i].Node != r.Node {
 			continue
 		}
 		to := s.former(p)
@@ -28,7 +28,7 @@ func (s *state) redirect(p *part, gone map[metadata.NodeID]bool) {
 // former returns a usable node that a voter of the partition is leaving, nil if there is none.
 func (s *state) former(p *part) *home {
 	for _, r := range p.is.Leaving {
-		if h := s.byID[r.Node]; h != nil && h.usable && r.Role == metadata.Voter && !s.image.Lost(r) && !p.on(r.Node) {
+		if h := s.byID[r.Node]; h != nil && h.usable && r.Role == metadata.Voter && !s.image.IsReplicaLost(r) && !p.on(r.Node) {
 			return h
 		}
 	}
@@ -59,10 +59,10 @@ func (s *state) fill(p *part) {
 // wanted is how many voters a partition should have: what was wanted when it was made, or what
 // topics of the cluster's own should have.
 func wanted(image *metadata.Image, p *metadata.Partition, internal int) int {
-	if t := image.Topics[p.Topic]; p.Wanted == 0 && t != nil && t.Internal {
+	if t := image.Topics[p.Topic]; p.TargetVoters == 0 && t != nil && t.Internal {
 		return internal
 	}
-	return p.Wanted
+	return p.TargetVoters
 }
 
 // voters counts the targets that vote.

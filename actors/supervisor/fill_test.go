@@ -12,7 +12,7 @@ import (
 // made get what the settings say.
 func TestPartitionsAreFilledUp(t *testing.T) {
 	h := newHouse(t, nodes(2, 0)...)
-	h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Wanted: 3, Placement: [][]metadata.NodeID{{1, 2}, {2, 1}}}})
+	h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, TargetVoters: 3, Placement: [][]metadata.NodeID{{1, 2}, {2, 1}}}})
 	h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "two", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2}}}})
 	h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{3}, Internal: true, Placement: [][]metadata.NodeID{{1, 2}}}})
 	s := New(DefaultLimits)
@@ -37,7 +37,7 @@ func TestPartitionsAreFilledUp(t *testing.T) {
 		}
 		h.settle()
 	}
-	got := fmt.Sprint(h.image().Partition("t", 0).Voters(), h.image().Partition("t", 1).Voters(), h.image().Partition("two", 0).Voters(), h.image().Partition(metadata.ConsumerOffsets, 0).Voters())
+	got := fmt.Sprint(h.image().Partition("t", 0).ReplicationFactor(), h.image().Partition("t", 1).ReplicationFactor(), h.image().Partition("two", 0).ReplicationFactor(), h.image().Partition(metadata.ConsumerOffsets, 0).ReplicationFactor())
 	if got != "3 3 2 3" || filled != 3 {
 		t.Errorf("voters %s, %d moves say that they fill up", got, filled)
 	}

@@ -18,7 +18,7 @@ func PlanMeta(image *metadata.Image, usable func(metadata.NodeID) bool) (Move, b
 func planMeta(image *metadata.Image, usable func(metadata.NodeID) bool, gone map[metadata.NodeID]bool) (Move, bool) {
 	meta := image.Meta
 	hopeless := func(r metadata.Replica) bool {
-		return r.Pending && r.Role == metadata.Voter && (gone[r.Node] || image.MayPlace(r.Node) != nil || image.Lost(r))
+		return r.Pending && r.Role == metadata.Voter && (gone[r.Node] || image.CheckNodeEligible(r.Node) != nil || image.IsReplicaLost(r))
 	}
 	if meta == nil || meta.Moving() && !slices.ContainsFunc(meta.Replicas, hopeless) && elects(image, gone, votersOf(meta)) {
 		return Move{}, false
@@ -45,13 +45,13 @@ func without(voters []metadata.NodeID, meta *metadata.Partition, hopeless func(m
 // not registered.
 func metaMove(image *metadata.Image, voters []metadata.NodeID, hopeless func(metadata.Replica) bool) (Move, bool) {
 	c := withVoters(image, voters)
-	m := Move{Topic: "__meta", RaftGroup: c.RaftGroup, Seen: c.Seen, Targets: c.Targets}
+	m := Move{Topic: "__meta", RaftGroup: c.RaftGroup, Seen: c.ExpectedReplicas, Targets: c.Targets}
 	changed := false
 	for _, r := range image.Meta.Replicas {
 		switch {
 		case image.Nodes[r.Node] == nil:
 			return Move{}, false
-		case r.Role == metadata.Voter && !image.Nodes[r.Node].Home():
+		case r.Role == metadata.Voter && !image.Nodes[r.Node].AcceptsReplicas():
 			m.Why = Drain
 		case hopeless(r):
 			m.Why = Redirect
@@ -75,7 +75,7 @@ func votersOf(p *metadata.Partition) (nodes []metadata.NodeID) {
 func elects(image *metadata.Image, gone map[metadata.NodeID]bool, voters []metadata.NodeID) bool {
 	up := 0
 	for _, r := range image.Meta.Replicas {
-		if slices.Contains(voters, r.Node) && !gone[r.Node] && !image.Lost(r) {
+		if slices.Contains(voters, r.Node) && !gone[r.Node] && !image.IsReplicaLost(r) {
 			up++
 		}
 	}
@@ -86,11 +86,11 @@ func elects(image *metadata.Image, gone map[metadata.NodeID]bool, voters []metad
 // racks without a voter. Those that are hopeless, because they wait to vote and cannot come, are
 // taken only if there is nobody else.
 func chooseVoters(image *metadata.Image, n int, usable func(metadata.NodeID) bool, hopeless func(metadata.Replica) bool) (voters []metadata.NodeID) {
-	works := func(r metadata.Replica) bool { return usable(r.Node) && !image.Lost(r) }
+	works := func(r metadata.Replica) bool { return usable(r.Node) && !image.IsReplicaLost(r) }
 	var others []metadata.NodeID
 	for _, r := range image.Meta.Replicas {
 		switch {
-		case image.MayPlace(r.Node) != nil:
+		case image.CheckNodeEligible(r.Node) != nil:
 		case r.Role == metadata.Voter && !hopeless(r) && len(voters) < n:
 			voters = append(voters, r.Node)
 		case r.Role == metadata.Reader && works(r):
@@ -142,7 +142,7 @@ func spread(image *metadata.Image, voters, others []metadata.NodeID, n int) []me
 // Emptied returns the nodes that are being drained and hold nothing any more.
 func Emptied(image *metadata.Image) (nodes []metadata.NodeID) {
 	for id := range image.Nodes {
-		if image.Emptied(id) {
+		if image.IsDrained(id) {
 			nodes = append(nodes, id)
 		}
 	}

@@ -80,7 +80,7 @@ func (m *model) give(c metadata.Command) error {
 	image := m.image()
 	for p := range partitions(image) {
 		for _, r := range p.Replicas {
-			if refused := image.MayPlace(r.Node); r.ID >= before && refused != nil {
+			if refused := image.CheckNodeEligible(r.Node); r.ID >= before && refused != nil {
 				m.rt.Fatalf("%+v placed %+v: %v", c, r, refused)
 			}
 		}
@@ -133,7 +133,7 @@ func (m *model) operate() {
 	image := m.image()
 	var homes []metadata.NodeID
 	for id := range image.Nodes {
-		if image.MayPlace(id) == nil {
+		if image.CheckNodeEligible(id) == nil {
 			homes = append(homes, id)
 		}
 	}
@@ -152,14 +152,14 @@ func (m *model) operate() {
 		}
 		m.topics++
 		c := &metadata.CreateTopic{Name: fmt.Sprint("m", m.topics), ID: metadata.TopicID{byte(m.topics), 7}, Placement: placement}
-		c.Wanted = rapid.SampledFrom([]int{0, 0, 3, 5}).Draw(m.rt, "wanted")
+		c.TargetVoters = rapid.SampledFrom([]int{0, 0, 3, 5}).Draw(m.rt, "wanted")
 		_ = m.give(metadata.Command{CreateTopic: c})
 		return
 	}
 	nodes := some()
 	for p := range partitions(image) {
 		if rapid.Bool().Draw(m.rt, "this") {
-			_ = m.give(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: p.Voting(nodes), Wanted: len(nodes)}})
+			_ = m.give(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: p.TargetsForVoters(nodes), TargetVoters: len(nodes)}})
 		}
 	}
 }
@@ -184,7 +184,7 @@ func (m *model) spare(id metadata.NodeID) bool {
 
 // works reports whether a replica runs: its node is up, and has the disk that it was placed on.
 func (m *model) works(r metadata.Replica) bool {
-	return !m.down[r.Node] && m.disks[r.Node] == r.Incarnation && !m.image().Lost(r)
+	return !m.down[r.Node] && m.disks[r.Node] == r.Incarnation && !m.image().IsReplicaLost(r)
 }
 
 // settleAll has every shard come as near to what it shall be as it can now, and tells __meta.
@@ -196,7 +196,7 @@ func (m *model) settleAll() {
 		if c == nil {
 			c = &members{}
 			for _, r := range p.Members() {
-				if slices.Contains(p.Founders, r.ID) && r.Role == metadata.Voter {
+				if slices.Contains(p.InitialReplicas, r.ID) && r.Role == metadata.Voter {
 					c.voters = append(c.voters, r)
 				}
 			}
@@ -257,8 +257,8 @@ func (m *model) step(p *metadata.Partition, c *members) {
 			c.learners = append(c.learners, r)
 		}
 	}
-	if s := (metadata.Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.Settled + 1, Voters: replicaIDs(c.voters), Learners: replicaIDs(c.learners)}); p.Settles(s.Voters, s.Learners) {
-		m.must(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.Settled{s}}})
+	if s := (metadata.MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1, Voters: replicaIDs(c.voters), Learners: replicaIDs(c.learners)}); p.Settles(s.Voters, s.Learners) {
+		m.must(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.MembershipReport{s}}})
 	}
 }
 
@@ -310,7 +310,7 @@ func (m *model) elsewhere(out Output) {
 	image := m.image()
 	free := func(p *metadata.Partition) (n int) { // nodes that could take one more
 		for id := range image.Nodes {
-			if image.MayPlace(id) == nil && m.usable(id) && !slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return r.Node == id && r.Role == metadata.Voter }) {
+			if image.CheckNodeEligible(id) == nil && m.usable(id) && !slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return r.Node == id && r.Role == metadata.Voter }) {
 				n++
 			}
 		}
@@ -319,7 +319,7 @@ func (m *model) elsewhere(out Output) {
 	for p := range partitions(image) {
 		for _, r := range p.Replicas {
 			rebuilt := slices.ContainsFunc(p.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
-			if r.Pending && !r.Back && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt && m.majority(m.confs[p.RaftGroup].voters) && !m.poisoned[p.RaftGroup] && free(p) > 0 {
+			if r.Pending && !r.Reinstated && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt && m.majority(m.confs[p.RaftGroup].voters) && !m.poisoned[p.RaftGroup] && free(p) > 0 {
 				m.rt.Fatalf("%+v waits for node %d, which is down; under way are %+v", p, r.Node, out.Status.Moving)
 			}
 		}
@@ -354,13 +354,13 @@ func (m *model) atRest() {
 	}
 	homes := 0
 	for id := range image.Nodes {
-		if image.MayPlace(id) == nil {
+		if image.CheckNodeEligible(id) == nil {
 			homes++
 		}
 	}
 	for p := range partitions(image) {
-		if p.Voters() < min(p.Wanted, homes) {
-			m.rt.Fatalf("%s-%d has %d voters, %d are wanted of %d nodes", p.Topic, p.Index, p.Voters(), p.Wanted, homes)
+		if p.ReplicationFactor() < min(p.TargetVoters, homes) {
+			m.rt.Fatalf("%s-%d has %d voters, %d are wanted of %d nodes", p.Topic, p.Index, p.ReplicationFactor(), p.TargetVoters, homes)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func measure(image *metadata.Image, usable func(metadata.NodeID) bool) *load {
 	byNode := make(map[metadata.NodeID]*burden, len(image.Nodes))
 	l := &load{byNode: byNode, heirs: make(map[pair]int), follows: make(map[pair]int)}
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		if image.MayPlace(id) != nil {
+		if image.CheckNodeEligible(id) != nil {
 			continue
 		}
 		b := &burden{node: id, rack: image.Nodes[id].Rack, usable: usable(id)}

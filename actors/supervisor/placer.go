@@ -134,7 +134,7 @@ func pendingTarget(image *metadata.Image, c *metadata.Command) (_ target, pendin
 		return target{topic: c.CreatePartitions.ID}, t != nil && len(t.Partitions) == c.CreatePartitions.From
 	default:
 		p := image.RaftGroup(c.AlterReplicas.RaftGroup)
-		pending = p != nil && slices.Equal(partitionReplicaIDs(p), c.AlterReplicas.Seen)
+		pending = p != nil && slices.Equal(partitionReplicaIDs(p), c.AlterReplicas.ExpectedReplicas)
 		return target{raftGroup: c.AlterReplicas.RaftGroup}, pending
 	}
 }
@@ -163,7 +163,7 @@ func (l *load) buildCommand(image *metadata.Image, r Request) (_ *metadata.Comma
 		if p == nil {
 			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "cannot place read replicas: topic was deleted")
 		}
-		c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, Seen: partitionReplicaIDs(p)}
+		c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: partitionReplicaIDs(p)}
 		c.Targets, _, err = l.readers(image, p, r.ReadReplicas.Count)
 		return &metadata.Command{AlterReplicas: &c}, err
 	}

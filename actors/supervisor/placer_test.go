@@ -66,7 +66,7 @@ func TestPlacerCountsReservationOnce(t *testing.T) {
 				h.expectPlacement(p, 2, 3) // an unrelated reservation
 				switch stage {
 				case "new image":
-					h.do(metadata.Refresh())
+					h.do(metadata.BarrierCommand())
 				case "duplicate":
 					h.reserve(p, r)
 				case "committed":

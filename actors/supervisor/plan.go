@@ -168,7 +168,7 @@ func survey(in planning) *state {
 	racks := make(map[string]bool)
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		n := image.Nodes[id]
-		if image.MayPlace(id) != nil {
+		if image.CheckNodeEligible(id) != nil {
 			continue
 		}
 		h := &home{id: id, rack: n.Rack, usable: usable(id), spared: in.spared[id]}
@@ -223,7 +223,7 @@ func (s *state) restore(p *part) {
 		h := s.byID[r.Node]
 		n := s.image.Nodes[r.Node]
 		switch {
-		case h != nil && h.usable && s.image.Lost(r):
+		case h != nil && h.usable && s.image.IsReplicaLost(r):
 			p.change(Restore)
 		case h == nil && (n == nil || n.State != metadata.Replacing):
 			if to := s.best(p, i); to != nil {

@@ -35,7 +35,7 @@ func (h *house) build(nodes []metadata.Node) {
 	for _, n := range nodes[:min(3, len(nodes))] {
 		founders[n.ID] = n.Incarnation
 	}
-	h.must(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: founders, Levels: metadata.Newest()}})
+	h.must(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: founders, Levels: metadata.LatestLevels()}})
 	for _, n := range nodes {
 		h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
 	}
@@ -113,7 +113,7 @@ func (h *house) settle() {
 		}) {
 			continue
 		}
-		s := metadata.Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.Settled + 1}
+		s := metadata.MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1}
 		for _, r := range p.Replicas {
 			if r.Role == metadata.Voter {
 				s.Voters = append(s.Voters, r.ID)
@@ -121,7 +121,7 @@ func (h *house) settle() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.must(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.Settled{s}}})
+		h.must(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.MembershipReport{s}}})
 	}
 }
 
@@ -161,7 +161,7 @@ func under(i *metadata.Image) (u underway) {
 	}
 	to := map[kind]int{}
 	for p := range partitions(i) {
-		restores := slices.ContainsFunc(p.Leaving, i.Lost)
+		restores := slices.ContainsFunc(p.Leaving, i.IsReplicaLost)
 		if p.Moving() && !restores {
 			u.moves++
 		}
@@ -180,7 +180,7 @@ func under(i *metadata.Image) (u underway) {
 func (h *house) load() (replicas, leaders map[metadata.NodeID]int) {
 	replicas, leaders = map[metadata.NodeID]int{}, map[metadata.NodeID]int{}
 	for id, n := range h.image().Nodes {
-		if n.Home() && h.usable(id) {
+		if n.AcceptsReplicas() && h.usable(id) {
 			replicas[id], leaders[id] = 0, 0
 		}
 	}
@@ -310,7 +310,7 @@ func TestALostDiskIsFilledAgain(t *testing.T) {
 		t.Fatalf("%d replicas were placed anew, want 6", placed)
 	}
 	for p := range partitions(h.image()) {
-		if slices.ContainsFunc(p.Members(), h.image().Lost) {
+		if slices.ContainsFunc(p.Members(), h.image().IsReplicaLost) {
 			t.Fatalf("%+v", p.Members())
 		}
 	}
@@ -402,7 +402,7 @@ func (h *house) misplaced() (n int) {
 			if n := h.image().Nodes[r.Node]; n.State == metadata.Replacing {
 				continue // waited for
 			}
-			if h.image().Lost(r) || !h.image().Nodes[r.Node].Home() {
+			if h.image().IsReplicaLost(r) || !h.image().Nodes[r.Node].AcceptsReplicas() {
 				n++
 			}
 		}
@@ -418,14 +418,14 @@ func (h *house) holds(t *rapid.T, racks int) {
 			continue // waited for
 		}
 		for _, r := range p.Replicas {
-			if image.Lost(r) || !image.Nodes[r.Node].Home() {
+			if image.IsReplicaLost(r) || !image.Nodes[r.Node].AcceptsReplicas() {
 				t.Fatalf("replica %+v stayed", r)
 			}
 			in[image.Nodes[r.Node].Rack] = true
 		}
 		all := map[string]bool{}
 		for _, n := range image.Nodes {
-			if n.Home() {
+			if n.AcceptsReplicas() {
 				all[n.Rack] = true
 			}
 		}

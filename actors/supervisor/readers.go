@@ -29,7 +29,7 @@ func planReadReplicas(
 		if same {
 			continue
 		}
-		changes = append(changes, metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets, Seen: partitionReplicaIDs(p)})
+		changes = append(changes, metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets, ExpectedReplicas: partitionReplicaIDs(p)})
 	}
 	return changes, nil
 }
@@ -61,7 +61,7 @@ func (l *load) readers(image *metadata.Image, p *metadata.Partition, n int) (tar
 		}, taken)
 		if best == nil {
 			return nil, false, protocol.Errorf(kerr.InvalidReplicationFactor, "%s-%d has %d replicas that vote and there are %d nodes: there is room for %d read replicas, not %d",
-				p.Topic, p.Index, p.Voters(), len(l.nodes), len(l.nodes)-p.Voters(), n)
+				p.Topic, p.Index, p.ReplicationFactor(), len(l.nodes), len(l.nodes)-p.ReplicationFactor(), n)
 		}
 		taken[best.node], same = true, false
 		racks[best.rack]++

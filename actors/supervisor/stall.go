@@ -55,7 +55,7 @@ func (w *watch) read(in Input, m *meter) {
 // mark tells how far a move is.
 func (m *meter) mark(p *metadata.Partition) mark {
 	pending := pendingOf(p)
-	at := mark{version: p.Version, settled: p.Settled, pending: len(pending), leaving: len(p.Leaving)}
+	at := mark{version: p.Version, settled: p.ReportedIndex, pending: len(pending), leaving: len(p.Leaving)}
 	for _, id := range pending {
 		upto := m.pulled[id]
 		for _, match := range m.reports[p.RaftGroup].Matches {
@@ -87,7 +87,7 @@ func (s *Supervisor) stalled(in Input, p *metadata.Partition) string {
 			return fmt.Sprintf("node %d, which a replica is on its way to, is down", r.Node)
 		}
 	}
-	if voters := p.Electorate(); !majority(in, voters) {
+	if voters := p.CurrentVoters(); !majority(in, voters) {
 		return fmt.Sprintf("too few of the %d replicas that vote now are up", len(voters))
 	}
 	to := slices.DeleteFunc(slices.Clone(p.Replicas), func(r metadata.Replica) bool { return r.Role != metadata.Voter })
@@ -104,7 +104,7 @@ func (s *Supervisor) stalled(in Input, p *metadata.Partition) string {
 func majority(in Input, voters []metadata.Replica) bool {
 	up := 0
 	for _, r := range voters {
-		if in.Usable(r.Node) && !in.Image.Lost(r) {
+		if in.Usable(r.Node) && !in.Image.IsReplicaLost(r) {
 			up++
 		}
 	}

@@ -155,7 +155,7 @@ func basisOf(in Input, gone map[metadata.NodeID]bool) (all []basis) {
 }
 
 func (m *Move) command() metadata.Command {
-	return metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: m.RaftGroup, Seen: m.Seen, Targets: m.Targets}}
+	return metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: m.RaftGroup, ExpectedReplicas: m.Seen, Targets: m.Targets}}
 }
 
 // begin chooses which of the planned moves the limits let begin now.
@@ -184,7 +184,7 @@ func (s *Supervisor) begin(in Input, moves []Move) (begun []int) {
 func (m *Move) newcomers(image *metadata.Image) (nodes []metadata.NodeID) {
 	p := image.RaftGroup(m.RaftGroup)
 	for _, t := range m.Targets {
-		if !slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return r.Node == t.Node && !image.Lost(r) }) {
+		if !slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return r.Node == t.Node && !image.IsReplicaLost(r) }) {
 			nodes = append(nodes, t.Node)
 		}
 	}

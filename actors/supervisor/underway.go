@@ -26,7 +26,7 @@ func (s *Supervisor) underWay(in Input) *underWay {
 				to = append(to, r.Node)
 			}
 		}
-		now.count(to, slices.ContainsFunc(p.Leaving, in.Image.Lost), s.meter.leftOf(p.RaftGroup))
+		now.count(to, slices.ContainsFunc(p.Leaving, in.Image.IsReplicaLost), s.meter.leftOf(p.RaftGroup))
 	}
 	return now
 }

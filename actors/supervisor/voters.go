@@ -22,16 +22,16 @@ func AddVoter(image *metadata.Image, usable func(metadata.NodeID) bool, id metad
 	}
 	enough, voters := metadata.MetaVoters(homes(image)), []metadata.NodeID{id}
 	for _, v := range image.Meta.Replicas {
-		if v.Role == metadata.Voter && image.Nodes[v.Node] != nil && image.Nodes[v.Node].Home() {
+		if v.Role == metadata.Voter && image.Nodes[v.Node] != nil && image.Nodes[v.Node].AcceptsReplicas() {
 			voters = append(voters, v.Node)
 		}
 	}
 	switch node := image.Nodes[id]; {
 	case r.Role == metadata.Voter:
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.DuplicateVoter, "node %d is a voter already", id)
-	case !node.Home():
+	case !node.AcceptsReplicas():
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest, "node %d is %s: it is to vote for nothing", id, node.State)
-	case !usable(id) || image.Lost(r):
+	case !usable(id) || image.IsReplicaLost(r):
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest, "node %d is down: it can vote once it is up and has the metadata", id)
 	case len(voters) > enough:
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest, "of %d nodes %d vote in the metadata, which is enough: to have node %d vote, remove another voter "+
@@ -61,7 +61,7 @@ func RemoveVoter(image *metadata.Image, usable func(metadata.NodeID) bool, id me
 	enough := metadata.MetaVoters(homes(image))
 	comes := func(n metadata.NodeID) bool { return n != id && usable(n) }
 	voters := chooseVoters(&without, enough, comes, func(metadata.Replica) bool { return false })
-	staying := func(n metadata.NodeID) bool { return image.Nodes[n].Home() }
+	staying := func(n metadata.NodeID) bool { return image.Nodes[n].AcceptsReplicas() }
 	if count(voters, staying) < enough { // those that are being emptied vote only until another can
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest, "node %d must vote: of %d nodes %d vote in the metadata, and there is no other one that is up and could "+
 			"in its place; add one first", id, homes(image), enough)
@@ -84,7 +84,7 @@ func metaReplica(image *metadata.Image, id metadata.NodeID) (metadata.Replica, e
 
 // homes counts the nodes that may vote.
 func homes(image *metadata.Image) int {
-	return count(slices.Collect(maps.Keys(image.Nodes)), func(n metadata.NodeID) bool { return image.Nodes[n].Home() })
+	return count(slices.Collect(maps.Keys(image.Nodes)), func(n metadata.NodeID) bool { return image.Nodes[n].AcceptsReplicas() })
 }
 
 func count(nodes []metadata.NodeID, which func(metadata.NodeID) bool) (n int) {
@@ -107,7 +107,7 @@ func withVoters(image *metadata.Image, voters []metadata.NodeID) metadata.AlterR
 		}
 	}
 	for _, r := range image.Meta.Replicas {
-		c.Seen = append(c.Seen, r.ID)
+		c.ExpectedReplicas = append(c.ExpectedReplicas, r.ID)
 	}
 	return c
 }

@@ -42,7 +42,7 @@ func (w *scene) anyNodes() (nodes []int) {
 	var home []metadata.NodeID
 	image := w.AnImage()
 	for _, id := range w.Order {
-		if n := image.Nodes[id]; n != nil && n.Home() {
+		if n := image.Nodes[id]; n != nil && n.AcceptsReplicas() {
 			home = append(home, id)
 		}
 	}

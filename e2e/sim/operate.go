@@ -146,7 +146,7 @@ func within(all []int) bool { return slices.Max(all)-slices.Min(all) <= 1 }
 func lopsided(i *metadata.Image) string {
 	replicas := make(map[metadata.NodeID]int)
 	for id, n := range i.Nodes {
-		if !n.Home() {
+		if !n.AcceptsReplicas() {
 			return fmt.Sprintf("n%d is %s", id, n.State)
 		}
 		replicas[id] = 0

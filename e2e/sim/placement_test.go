@@ -107,7 +107,7 @@ func (w *scene) checkInitialPlacement(t *testing.T, nodes []metadata.NodeID, par
 	}
 	for _, topic := range w.Image().Topics {
 		for _, p := range topic.Partitions {
-			if r := p.Replicas[0]; slices.Contains(p.Founders, r.ID) {
+			if r := p.Replicas[0]; slices.Contains(p.InitialReplicas, r.ID) {
 				got[r.Node]++
 			}
 		}

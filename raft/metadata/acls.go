@@ -35,16 +35,16 @@ const (
 // ACLs is the immutable ACL set of an image. Updates share unchanged slices, so callers can cache
 // derived data by slice identity.
 type ACLs struct {
-	Of    map[string][]ACL `json:"Of"` // each slice is sorted and non-empty
-	Count int              `json:"Count"`
-	bytes int              // sum of nameBytes
+	ByPrincipal map[string][]ACL `json:"Of"` // each slice is sorted and non-empty
+	Count       int              `json:"Count"`
+	bytes       int              // sum of nameBytes
 }
 
 func (a ACL) nameBytes() int { return len(a.Name) + len(a.Principal) + len(a.Host) }
 
 // CheckSize returns an error if the ACL's names exceed MaxACLBytes.
 func (a ACL) CheckSize() *protocol.Error {
-	return tooLong("an ACL", MaxACLBytes, a.Name, a.Principal, a.Host)
+	return checkEncodedSize("an ACL", MaxACLBytes, a.Name, a.Principal, a.Host)
 }
 
 // compare orders ACLs by resource first, so that each resource's ACLs are adjacent.
@@ -60,7 +60,7 @@ func (a *ACLs) All() []ACL {
 		return nil
 	}
 	all := make([]ACL, 0, a.Count)
-	for _, list := range a.Of {
+	for _, list := range a.ByPrincipal {
 		all = append(all, list...)
 	}
 	slices.SortFunc(all, ACL.compare)
@@ -72,9 +72,9 @@ func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 	if len(added)+len(removed) == 0 {
 		return a
 	}
-	next := &ACLs{Of: map[string][]ACL{}}
+	next := &ACLs{ByPrincipal: map[string][]ACL{}}
 	if a != nil {
-		next.Of, next.Count, next.bytes = maps.Clone(a.Of), a.Count, a.bytes
+		next.ByPrincipal, next.Count, next.bytes = maps.Clone(a.ByPrincipal), a.Count, a.bytes
 	}
 	changed := make(map[string][]ACL) // additions by principal
 	for _, acl := range added {
@@ -88,7 +88,7 @@ func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 		}
 	}
 	for principal, list := range changed {
-		next.setPrincipalACLs(principal, slices.DeleteFunc(slices.Concat(next.Of[principal], list), func(acl ACL) bool { return removedSet[acl] }))
+		next.setPrincipalACLs(principal, slices.DeleteFunc(slices.Concat(next.ByPrincipal[principal], list), func(acl ACL) bool { return removedSet[acl] }))
 	}
 	if next.Count == 0 {
 		return nil
@@ -100,15 +100,15 @@ func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 func (a *ACLs) setPrincipalACLs(principal string, list []ACL) {
 	slices.SortFunc(list, ACL.compare)
 	list = slices.Clip(slices.Compact(list))
-	before := a.Of[principal]
+	before := a.ByPrincipal[principal]
 	if slices.Equal(before, list) {
 		return
 	}
 	a.adjustTotals(before, -1)
 	a.adjustTotals(list, 1)
-	a.Of[principal] = list
+	a.ByPrincipal[principal] = list
 	if len(list) == 0 {
-		delete(a.Of, principal)
+		delete(a.ByPrincipal, principal)
 	}
 }
 
@@ -131,7 +131,9 @@ type DeleteACLs struct {
 
 // RequireExtended returns an error with upgrade instructions if the cluster is below the extended
 // feature level. feature names the requested functionality.
-func (i *Image) RequireExtended(feature string) *protocol.Error { return i.notAt(Extended, feature) }
+func (i *Image) RequireExtended(feature string) *protocol.Error {
+	return i.requireLevel(LevelExtended, feature)
+}
 
 func (c *CreateACLs) apply(i *Image, _ *Result) *protocol.Error {
 	if err := i.RequireExtended("ACLs"); err != nil {

@@ -21,9 +21,9 @@ func aclOf(name, principal string) ACL {
 func newExtendedHouse(t *testing.T) *house {
 	now := Features
 	t.Cleanup(func() { Features = now })
-	Features = map[string]Levels{ClusterVersion: {Min: 1, Max: Extended}}
+	Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: LevelExtended}}
 	h := newHouseOfThisBuild(t, 1)
-	h.must(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: Extended}}}})
+	h.must(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended}}}})
 	return h
 }
 
@@ -40,7 +40,7 @@ func TestACLs(t *testing.T) {
 	if !slices.Equal(after.All(), []ACL{a, b, c}) || !slices.Equal(before.All(), []ACL{a, b}) {
 		t.Errorf("%+v, before %+v", after, before)
 	}
-	if &before.Of["User:y"][0] != &after.Of["User:y"][0] {
+	if &before.ByPrincipal["User:y"][0] != &after.ByPrincipal["User:y"][0] {
 		t.Error("a list that did not change was made anew")
 	}
 	again := NewMachine()
@@ -49,7 +49,7 @@ func TestACLs(t *testing.T) {
 	}
 	h.must(Command{DeleteACLs: &DeleteACLs{[]ACL{a, c, aclOf("none", "User:z")}}})
 	h.must(Command{DeleteACLs: &DeleteACLs{}})
-	if got := h.m.Image().ACLs; !slices.Equal(got.All(), []ACL{b}) || len(got.Of) != 1 {
+	if got := h.m.Image().ACLs; !slices.Equal(got.All(), []ACL{b}) || len(got.ByPrincipal) != 1 {
 		t.Errorf("%+v", got)
 	}
 	if h.must(Command{DeleteACLs: &DeleteACLs{[]ACL{b}}}).ACLs != nil {
@@ -101,7 +101,7 @@ func TestRandomACLs(t *testing.T) {
 	}), 0, 5)
 	rapid.Check(t, func(t *rapid.T) {
 		model := map[ACL]bool{}
-		h.m.image = h.m.image.at(h.index)
+		h.m.image = h.m.image.cloneAt(h.index)
 		h.m.image.ACLs = nil
 		for range rapid.IntRange(1, 8).Draw(t, "commands") {
 			before, said := h.m.Image(), h.m.Snapshot()

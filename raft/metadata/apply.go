@@ -62,8 +62,8 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 		}
 		return protocol.Errorf(kerr.TopicAlreadyExists, "topic %q already exists", c.Name)
 	}
-	if i.checks() {
-		if err := i.Creatable(c); err != nil {
+	if i.validatesOnApply() {
+		if err := i.ValidateCreateTopic(c); err != nil {
 			return err
 		}
 	}
@@ -77,7 +77,7 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidPartitions, "a topic needs at least one partition")
 	}
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal, Configs: maps.Clone(c.Configs)}
-	if err := i.addPartitions(t, c.Placement, c.Wanted); err != nil {
+	if err := i.addPartitions(t, c.Placement, c.TargetVoters); err != nil {
 		return err
 	}
 	r.TopicID = c.ID
@@ -92,14 +92,14 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 	case len(t.Partitions) != c.From || len(c.Placement) == 0:
 		return protocol.Errorf(kerr.InvalidPartitions, "topic %q has %d partitions, but the request expected %d", t.Name, len(t.Partitions), c.From)
 	}
-	if i.checks() {
-		if err := i.Placeable(c.Placement, len(c.Placement[0])); err != nil {
+	if i.validatesOnApply() {
+		if err := i.ValidatePlacement(c.Placement, len(c.Placement[0])); err != nil {
 			return err
 		}
 	}
 	updated := *t
 	updated.Partitions = slices.Clone(t.Partitions)
-	return i.addPartitions(&updated, c.Placement, c.Wanted)
+	return i.addPartitions(&updated, c.Placement, c.TargetVoters)
 }
 
 // addPartitions appends partitions to t, allocating their Raft group and replica IDs, and stores t
@@ -114,15 +114,15 @@ func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor 
 			if node == nil || slices.Contains(nodes[:at], n) {
 				return protocol.Errorf(kerr.InvalidReplicaAssignment, "partition %d is assigned to node %d, which is unregistered or listed twice", p.Index, n)
 			}
-			p.Replicas = append(p.Replicas, Replica{ID: i.NextReplica, Node: n, Incarnation: node.Incarnation, Founding: true})
-			p.Founders = append(p.Founders, i.NextReplica)
+			p.Replicas = append(p.Replicas, Replica{ID: i.NextReplica, Node: n, Incarnation: node.Incarnation, Bootstrap: true})
+			p.InitialReplicas = append(p.InitialReplicas, i.NextReplica)
 			i.NextReplica++
 		}
 		if len(p.Replicas) == 0 {
 			return protocol.Errorf(kerr.InvalidReplicationFactor, "partition %d has no replicas", p.Index)
 		}
 		if replicationFactor > len(p.Replicas) {
-			p.Wanted = replicationFactor
+			p.TargetVoters = replicationFactor
 		}
 		t.Partitions = append(t.Partitions, p)
 		i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
@@ -158,7 +158,7 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 		if t == nil {
 			return protocol.Errorf(kerr.UnknownTopicOrPartition, "the topic was deleted")
 		}
-		if err := c.Basis.lost(i, t.Configs); err != nil {
+		if err := c.Basis.check(i, t.Configs); err != nil {
 			return err
 		}
 		altered := *t
@@ -174,7 +174,7 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 
 func (c *AlterConfigs) alterNode(i *Image) *protocol.Error {
 	before := i.NodeConfigs[*c.Node]
-	if err := c.Basis.lost(i, before); err != nil {
+	if err := c.Basis.check(i, before); err != nil {
 		return err
 	}
 	after := c.mergeConfigs(before)
@@ -207,7 +207,7 @@ func (c *AllocateProducerIDs) apply(i *Image, r *Result) *protocol.Error {
 	}
 	r.FirstProducerID = i.NextProducerID
 	i.NextProducerID += c.Count
-	if i.checks() {
+	if i.validatesOnApply() {
 		i.NextRaftGroup += c.SkipRaftGroups
 		i.NextReplica += c.SkipReplicas
 	}

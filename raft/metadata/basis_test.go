@@ -15,14 +15,14 @@ func raise(level int16) Command {
 // Below Level5 a change is made whatever its basis says, as earlier builds make it.
 func TestAChangeIsHeldToItsBasis(t *testing.T) {
 	node, values := DefaultNode, []*string{nil, new(""), new("a")}
-	for resource, alter := range map[string]func(set map[string]*string, b Basis) Command{
-		"topic": func(set map[string]*string, b Basis) Command {
+	for resource, alter := range map[string]func(set map[string]*string, b ConfigPrecondition) Command{
+		"topic": func(set map[string]*string, b ConfigPrecondition) Command {
 			return Command{AlterConfigs: &AlterConfigs{Topic: &TopicID{9}, Set: set, Basis: b}}
 		},
-		"node": func(set map[string]*string, b Basis) Command {
+		"node": func(set map[string]*string, b ConfigPrecondition) Command {
 			return Command{AlterConfigs: &AlterConfigs{Node: &node, Set: set, Basis: b}}
 		},
-		"subscription": func(set map[string]*string, b Basis) Command {
+		"subscription": func(set map[string]*string, b ConfigPrecondition) Command {
 			return Command{AlterClientMetrics: &AlterClientMetrics{Name: "s", Set: set, Basis: b}}
 		},
 	} {
@@ -33,8 +33,8 @@ func TestAChangeIsHeldToItsBasis(t *testing.T) {
 			for is := range values {
 				for was := range values {
 					h.must(alter(map[string]*string{"x": values[is]}, nil))
-					err := h.do(alter(map[string]*string{"y": new("b")}, Basis{"x": values[was]})).Err
-					if want := level == Level5 && is != was; (err != nil) != want || want && !errors.Is(err, ErrOvertaken) {
+					err := h.do(alter(map[string]*string{"y": new("b")}, ConfigPrecondition{"x": values[was]})).Err
+					if want := level == Level5 && is != was; (err != nil) != want || want && !errors.Is(err, ErrConfigConflict) {
 						t.Errorf("%s at level %d, value %d where it was value %d: %v", resource, level, is, was, err)
 					}
 				}

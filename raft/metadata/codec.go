@@ -12,37 +12,37 @@ import (
 // commandVersion is the first byte of an encoded command; the rest is JSON.
 const commandVersion = 1
 
-// MaxCommandBytes bounds an encoded command: half of what an entry takes.
+// MaxCommandBytes is the maximum size of an encoded command: half the maximum entry size.
 const MaxCommandBytes = storage.MaxEntryBytes / 2
 
-// Encode writes a command as it stands in the log. It wraps a *protocol.Error if that would be
-// larger than MaxCommandBytes.
+// Encode returns the command's log encoding. It returns a *protocol.Error if the result would
+// exceed MaxCommandBytes.
 func (c *Command) Encode() ([]byte, error) {
 	if c.raw != nil {
-		return c.raw, nil // byte for byte what was decoded: fields of a newer build stay
+		return c.raw, nil // preserves fields added by newer versions
 	}
 	body, err := Marshal(c)
 	if err != nil {
 		return nil, fmt.Errorf("metadata: encode a command: %w", err)
 	}
 	if len(body) >= MaxCommandBytes {
-		return nil, protocol.Errorf(kerr.PolicyViolation, "the change takes %d bytes, more than %d: make it in parts", len(body), MaxCommandBytes)
+		return nil, protocol.Errorf(kerr.PolicyViolation, "metadata change is %d bytes, exceeding the maximum of %d: split it into smaller requests", len(body), MaxCommandBytes)
 	}
 	return append([]byte{commandVersion}, body...), nil
 }
 
-// Decode reads what Encode wrote. A command of a version or kind that this build does not know is
-// an error: going on without it would make this node's metadata another one than its peers'.
+// Decode decodes the output of Encode. An unknown version or command type yields
+// ErrUpgradeRequired, because skipping the command would make this node's metadata diverge.
 func Decode(b []byte) (Command, error) {
 	var c Command
 	if len(b) == 0 || b[0] != commandVersion {
-		return c, beyond("metadata: a command of a version that this build does not know: upgrade this node")
+		return c, upgradeRequiredError("metadata: unsupported command version: upgrade this node")
 	}
 	if err := Unmarshal(b[1:], &c); err != nil {
 		return c, fmt.Errorf("metadata: decode a command: %w", err)
 	}
 	if c.operation() == nil {
-		return c, beyond("metadata: a command of a kind that this build does not know: upgrade this node")
+		return c, upgradeRequiredError("metadata: unsupported command type: upgrade this node")
 	}
 	c.raw = b
 	return c, nil
@@ -51,7 +51,7 @@ func Decode(b []byte) (Command, error) {
 // snapshotVersion is the first byte of a snapshot; the rest is JSON.
 const snapshotVersion = 1
 
-// snapshot is an image without what follows from the rest.
+// snapshot is the serialized form of an Image, without derived state.
 type snapshot struct {
 	Index          uint64                       `json:"Index"`
 	ClusterID      string                       `json:"ClusterID"`

@@ -5,9 +5,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Command is one change of the metadata: exactly one field is set. It travels and is stored as JSON
-// behind one byte of kind (see Encode), so that a field a newer version adds does not stop an older
-// one from reading the log.
+// Command is one metadata change. Exactly one field is set. It is encoded as a version byte
+// followed by JSON (see Encode), so older versions can read commands with additional fields.
 type Command struct {
 	FormCluster         *FormCluster         `json:"FormCluster,omitempty"`
 	RegisterNode        *RegisterNode        `json:"RegisterNode,omitempty"`
@@ -33,39 +32,39 @@ type Command struct {
 	AlterTokens         *AlterTokens         `json:"AlterTokens,omitempty"`
 	AlterClientMetrics  *AlterClientMetrics  `json:"AlterClientMetrics,omitempty"`
 
-	// what it was decoded from, nil if it was made here; a command is not changed after it was decoded
+	// raw is the original encoding of a decoded command, or nil. A decoded command must not be
+	// modified.
 	raw []byte
 }
 
-// FormCluster gives the cluster its id and enters the founders of __meta; only the first one has an
-// effect.
+// FormCluster sets the cluster ID and the initial members of the metadata Raft group. Only the
+// first such command has an effect.
 type FormCluster struct {
-	ClusterID string            `json:"ClusterID"`
-	Founders  map[NodeID]uint64 `json:"Founders"` // incarnation by node
-	// Levels are what the cluster's features begin at; a feature that is not named begins at its
-	// smallest level.
+	ClusterID    string            `json:"ClusterID"`
+	InitialNodes map[NodeID]uint64 `json:"Founders"` // incarnation by node
+	// Levels are the initial feature levels. Omitted features start at their minimum.
 	Levels map[string]int16 `json:"Levels,omitempty"`
 }
 
-// RegisterNode adds a node, or replaces what one says of itself. A new node is given a replica of
-// __meta. A node id is its first incarnation's until the node is removed or its disk is declared
-// lost: another one is refused with DUPLICATE_BROKER_REGISTRATION. An incarnation that is gone is
-// always refused.
+// RegisterNode adds a node or updates its self-reported properties. A new node is assigned a
+// metadata replica. A node ID belongs to its first incarnation until the node is removed or its
+// disk is declared lost; other incarnations are rejected with DUPLICATE_BROKER_REGISTRATION.
+// Retired incarnations are always rejected.
 type RegisterNode struct {
 	Node Node `json:"Node"`
 }
 
-// CreateTopic creates a topic with partitions placed by the caller; shard and replica ids are
-// allocated on apply.
+// CreateTopic creates a topic with the given placement. Raft group and replica IDs are allocated on
+// apply.
 type CreateTopic struct {
 	Name      string     `json:"Name"`
 	ID        TopicID    `json:"ID"`
 	Internal  bool       `json:"Internal"`
-	Placement [][]NodeID `json:"Placement"` // partition by partition, preferred leader first
-	// voters that each partition should have, if there are too few nodes for them yet; 0 is what is
-	// placed
-	Wanted  int               `json:"Wanted,omitempty"`
-	Configs map[string]string `json:"Configs"`
+	Placement [][]NodeID `json:"Placement"` // nodes per partition, preferred leader first
+	// TargetVoters is the desired replication factor if there are not yet enough nodes for it. 0
+	// means the number of placed replicas.
+	TargetVoters int               `json:"Wanted,omitempty"`
+	Configs      map[string]string `json:"Configs"`
 }
 
 // DeleteTopic deletes a topic by id.
@@ -73,131 +72,123 @@ type DeleteTopic struct {
 	ID TopicID `json:"ID"`
 }
 
-// CreatePartitions adds partitions; refused if the topic does not have exactly From partitions at
-// the time.
+// CreatePartitions adds partitions. It is rejected unless the topic has exactly From partitions.
 type CreatePartitions struct {
-	ID        TopicID    `json:"ID"`
-	From      int        `json:"From"`
-	Placement [][]NodeID `json:"Placement"`
-	Wanted    int        `json:"Wanted,omitempty"` // as in CreateTopic
+	ID           TopicID    `json:"ID"`
+	From         int        `json:"From"`
+	Placement    [][]NodeID `json:"Placement"`
+	TargetVoters int        `json:"Wanted,omitempty"` // as in CreateTopic
 }
 
-// AlterConfigs changes the configs of one topic or one node. The values are already checked; a nil
+// AlterConfigs changes the configs of one topic or node. The caller must validate the values. A nil
 // value removes the setting.
 type AlterConfigs struct {
-	Topic *TopicID           `json:"Topic,omitempty"` // or
+	Topic *TopicID           `json:"Topic,omitempty"` // mutually exclusive with Node
 	Node  *NodeID            `json:"Node,omitempty"`  // DefaultNode for all
 	Set   map[string]*string `json:"Set"`
-	// Replace drops every setting that Set does not name (AlterConfigs); otherwise the others stay
-	// (IncrementalAlterConfigs).
-	Replace bool  `json:"Replace"`
-	Basis   Basis `json:"Basis,omitempty"`
+	// Replace removes all settings absent from Set, as in Kafka's AlterConfigs. Otherwise they are
+	// retained, as in IncrementalAlterConfigs.
+	Replace bool               `json:"Replace"`
+	Basis   ConfigPrecondition `json:"Basis,omitempty"`
 }
 
-// AllocateProducerIDs hands out Count producer ids that were never handed out before. It can also
-// leave out ids of shards and replicas, as a recovery does: what the lost nodes were given is not
-// known any more, and must not be given out again (see Skip).
+// AllocateProducerIDs reserves Count unused producer IDs. Forced recovery also uses it to skip Raft
+// group and replica IDs that lost nodes may have allocated (see SkipIDsCommand).
 type AllocateProducerIDs struct {
 	Count          int64               `json:"Count"`
-	SkipRaftGroups storage.RaftGroupID `json:"SkipShards,omitempty"` // from level 2 of ClusterVersion on
+	SkipRaftGroups storage.RaftGroupID `json:"SkipShards,omitempty"` // requires feature level 2
 	SkipReplicas   storage.ReplicaID   `json:"SkipReplicas,omitempty"`
 }
 
-// Refresh changes next to nothing, at every level of ClusterVersion. Who has it committed and
-// applied has an image with all that was committed before.
-func Refresh() Command { return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1}} }
+// BarrierCommand returns a command that only consumes a producer ID and is valid at every feature
+// level. Once it is applied, the image includes all earlier commits.
+func BarrierCommand() Command { return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1}} }
 
-// Skip is what a recovery without a majority of __meta begins with: more ids than can have been
-// given out by entries that only the lost nodes had. It stands in the log before anything else can
-// be allocated.
-func Skip() Command {
+// SkipIDsCommand returns the first command after a forced recovery of the metadata Raft group. It
+// skips more IDs than the lost entries could have allocated, and must precede any new allocation.
+func SkipIDsCommand() Command {
 	return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1 << 32, SkipRaftGroups: 1 << 20, SkipReplicas: 1 << 24}}
 }
 
-// AlterReplicas says where the replicas of a shard shall be. Replicas that stay keep their ids,
-// every other target is given one; what is not named any more leaves. Naming nodes whose replicas
-// are leaving takes those back, which is how a move is cancelled.
+// AlterReplicas sets the target placement of a Raft group. Retained replicas keep their IDs, new
+// targets receive new IDs, and unlisted replicas are marked as leaving. Listing the node of a
+// leaving replica reinstates it, which cancels a reassignment.
 type AlterReplicas struct {
 	RaftGroup storage.RaftGroupID `json:"Shard"`
-	// Seen are the ids of the replicas as the caller saw them: if they are others by now, the command
-	// is refused. nil does not look.
-	Seen    []storage.ReplicaID `json:"Seen,omitempty"`
-	Targets []Target            `json:"Targets"` // the preferred leader first
-	// Wanted is how many voters the partition shall have from now on, by the operator's word; 0 leaves
-	// that as it is.
-	Wanted int `json:"Wanted,omitempty"`
+	// ExpectedReplicas, if non-nil, must equal the current replica IDs or the command is rejected.
+	ExpectedReplicas []storage.ReplicaID `json:"Seen,omitempty"`
+	Targets          []Target            `json:"Targets"` // the preferred leader first
+	// TargetVoters is the new replication factor requested by the operator. 0 leaves it unchanged.
+	TargetVoters int `json:"Wanted,omitempty"`
 }
 
-// Target is a place for a replica.
+// Target is the desired node and role of a replica.
 type Target struct {
 	Node NodeID `json:"Node"`
 	Role Role   `json:"Role,omitempty"`
 }
 
-// SettleMembers tells what members shards were seen to have. It is what ends a move: replicas that
-// have come are pending no longer, those that have gone are forgotten.
+// SettleMembers records the observed membership of Raft groups. It completes a reassignment by
+// clearing Pending on joined replicas and deleting removed replicas.
 type SettleMembers struct {
-	RaftGroups []Settled `json:"Shards"`
+	RaftGroups []MembershipReport `json:"Shards"`
 }
 
-// Settled are the members of a shard, outside of a joint configuration, as of an applied entry of
-// its log.
-type Settled struct {
+// MembershipReport is a Raft group's non-joint membership as of the applied entry Index.
+type MembershipReport struct {
 	RaftGroup storage.RaftGroupID `json:"Shard"`
-	// of the partition as the observer knew it: what was seen of another version says nothing about
-	// this one
+	// Version is the Partition.Version known to the reporter. Reports for other versions are
+	// ignored.
 	Version  uint64              `json:"Version"`
 	Index    uint64              `json:"Index"`
 	Voters   []storage.ReplicaID `json:"Voters"`
 	Learners []storage.ReplicaID `json:"Learners"`
 }
 
-// ReplaceReplica tells that a replica's data is lost or cannot be proved whole: another one, under
-// a new id, takes its place on the same node. Refused if no other voter is left that could give the
-// new one the log.
+// ReplaceReplica replaces a lost or corrupt replica with a new replica ID on the same node. It is
+// rejected if no other voter can supply the log.
 type ReplaceReplica struct {
 	RaftGroup storage.RaftGroupID `json:"Shard"`
 	Replica   storage.ReplicaID   `json:"Replica"`
 }
 
-// RestNode puts a node into maintenance or takes it out.
+// RestNode enables or disables maintenance mode for a node.
 type RestNode struct {
 	Node NodeID `json:"Node"`
 	On   bool   `json:"On"`
 }
 
-// DrainNode has a node emptied, to be removed once it is; Cancel keeps it. Refused if the other
-// nodes are too few for some topic's replicas.
+// DrainNode starts or cancels decommissioning a node. It is rejected if too few nodes would remain
+// for a topic's replicas.
 type DrainNode struct {
 	Node   NodeID `json:"Node"`
 	Cancel bool   `json:"Cancel"`
 }
 
-// ReplaceNode declares the disk of a node lost: its incarnation is gone for good, and a node with
-// the same id and an empty disk may register. Refused for another Incarnation than the one that is
-// registered; 0 is any.
+// ReplaceNode declares a node's disk lost. It permanently retires the incarnation and allows the
+// node ID to register with an empty disk. A nonzero Incarnation must match the registered value.
 type ReplaceNode struct {
 	Node        NodeID `json:"Node"`
 	Incarnation uint64 `json:"Incarnation"`
 }
 
-// RemoveNode takes a drained node out of the cluster; its incarnation never comes back. Refused
-// while replicas of partitions are on it.
+// RemoveNode removes a drained node and retires its incarnation. It is rejected while the node has
+// partition replicas.
 type RemoveNode struct {
 	Node NodeID `json:"Node"`
 }
 
-// Result is what applying a command answers to its proposer.
+// Result is the outcome of applying a command, returned to its proposer.
 type Result struct {
-	// why the command was refused; the image is then unchanged but for Index
+	// Err is set if the command was rejected, in which case only Image.Index changes.
 	Err             *protocol.Error `json:"Err"`
 	Index           uint64          `json:"Index"`           // of the command's entry
-	FirstProducerID int64           `json:"FirstProducerID"` // of AllocateProducerIDs
-	TopicID         TopicID         `json:"TopicID"`         // of CreateTopic
+	FirstProducerID int64           `json:"FirstProducerID"` // set by AllocateProducerIDs
+	TopicID         TopicID         `json:"TopicID"`         // set by CreateTopic
 }
 
-// Placed is a replica that an image places on a node.
-type Placed struct {
+// PlacedReplica is a replica assigned to a node, together with its partition.
+type PlacedReplica struct {
 	Partition *Partition
 	Replica   Replica
 }

@@ -14,7 +14,7 @@ func newHouseOfThisBuild(t *testing.T, n int) *house {
 	for id := range h.m.Image().Nodes {
 		h.must(registerThisBuild(id, life(id)))
 	}
-	h.must(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: checkedCommands}}}})
+	h.must(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: levelValidateOnApply}}}})
 	return h
 }
 
@@ -33,7 +33,7 @@ func newHouseUpTo(t *testing.T, n int, most int16) *house {
 	h := newHouse(t, n)
 	for id := range h.m.Image().Nodes {
 		c := register(id, life(id))
-		c.RegisterNode.Node.Features = map[string]Levels{ClusterVersion: {Min: 1, Max: most}}
+		c.RegisterNode.Node.Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: most}}
 		h.must(c)
 	}
 	h.must(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: Level4}}}})
@@ -94,7 +94,7 @@ func TestLevelOneChecksAsTheFirstBuildsDid(t *testing.T) {
 	h.must(Command{ReplaceNode: &ReplaceNode{Node: 3}})
 	h.must(create("c", 4, []NodeID{3}))
 	before := h.m.Image()
-	h.must(Skip())
+	h.must(SkipIDsCommand())
 	if after := h.m.Image(); after.NextRaftGroup != before.NextRaftGroup || after.NextReplica != before.NextReplica || after.NextProducerID == before.NextProducerID {
 		t.Errorf("%+v", after)
 	}
@@ -104,8 +104,8 @@ func TestLevelOneChecksAsTheFirstBuildsDid(t *testing.T) {
 // refused there.
 func TestANewClusterBeginsAtTheNewestLevel(t *testing.T) {
 	h := &house{t: t, m: NewMachine()}
-	h.must(Command{FormCluster: &FormCluster{ClusterID: "c", Founders: map[NodeID]uint64{1: 100, 2: 200}, Levels: Newest()}})
-	if !h.m.Image().checks() {
+	h.must(Command{FormCluster: &FormCluster{ClusterID: "c", InitialNodes: map[NodeID]uint64{1: 100, 2: 200}, Levels: LatestLevels()}})
+	if !h.m.Image().validatesOnApply() {
 		t.Errorf("levels %v", h.m.Image().Levels)
 	}
 	if err := h.refused(register(1, 100)); err.Kafka != kerr.UnsupportedVersion {
@@ -129,7 +129,7 @@ func TestNothingIsGivenOutTwiceAfterARecovery(t *testing.T) {
 	if err := left.m.Restore(kept); err != nil {
 		t.Fatal(err)
 	}
-	left.must(Skip())
+	left.must(SkipIDsCommand())
 	ids := left.do(Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1000}})
 	left.must(create("new", 9, []NodeID{1, 2}))
 	p := left.m.Image().Partition("new", 0)
@@ -151,7 +151,7 @@ func TestADecommissionOutlivesALostDisk(t *testing.T) {
 	} {
 		h.must(Command{DrainNode: &DrainNode{Node: 4}})
 		h.must(lost)
-		if n := h.m.Image().Nodes[4]; n.State != Draining || !h.m.Image().IsGone(4, n.Incarnation) || len(h.m.Image().Gone[4]) != 1 {
+		if n := h.m.Image().Nodes[4]; n.State != Draining || !h.m.Image().IsRetired(4, n.Incarnation) || len(h.m.Image().Gone[4]) != 1 {
 			t.Errorf("%s: node 4 is %s, gone are %v", what, n.State, h.m.Image().Gone)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// Credential is what the cluster keeps of a user's password for one mechanism of SCRAM: enough to
-// recognise it, not to log in with. Never shown.
+// Credential is a user's stored SCRAM verifier for one mechanism. It can verify a password but
+// cannot be used to log in. It must never be displayed.
 type Credential struct {
 	User       string     `json:"User"`
 	Mechanism  sasl.Scram `json:"Mechanism"`
@@ -24,32 +24,33 @@ type Credential struct {
 	Unknown Unknown `json:"-"`
 }
 
-// CredentialOf names a credential.
-type CredentialOf struct {
+// CredentialKey identifies a credential.
+type CredentialKey struct {
 	User      string     `json:"User"`
 	Mechanism sasl.Scram `json:"Mechanism"`
 }
 
-// Bounds of what every node holds of users.
+// Credential limits, which bound memory use on every node.
 const (
 	MaxCredentials = 50_000
-	MaxUserBytes   = 1 << 10 // of a name
+	MaxUserBytes   = 1 << 10 // username length
 	maxSaltBytes   = 1 << 10
 )
 
-// AlterCredentials sets credentials, in place of those that there are, and deletes others; who is
-// not there need not be deleted. Needs a cluster that is Extended.
+// AlterCredentials upserts and deletes credentials. Deleting a missing credential is a no-op. It
+// requires LevelExtended.
 type AlterCredentials struct {
-	Set    []Credential   `json:"Set,omitempty"`
-	Delete []CredentialOf `json:"Delete,omitempty"`
-	// First has the command do nothing in a cluster that has users, or had: several nodes may bring
-	// the first ones, and who deletes all does not want those back.
+	Set    []Credential    `json:"Set,omitempty"`
+	Delete []CredentialKey `json:"Delete,omitempty"`
+	// Bootstrap makes the command a no-op if the cluster has ever had users. Several nodes may
+	// propose the initial users, and deleted users must not reappear.
 	First bool `json:"First,omitempty"`
-	// Secret becomes Image.UserSecret if there is none: random, at least minSecretBytes long.
+	// Secret initializes Image.UserSecret if it is unset. It must be random and at least
+	// minSecretBytes long.
 	Secret []byte `json:"Secret,omitempty"`
 }
 
-// minSecretBytes is how long a secret is at least that nobody can guess.
+// minSecretBytes is the minimum length of Image.UserSecret.
 const minSecretBytes = 16
 
 func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
@@ -61,25 +62,25 @@ func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	if len(c.Set) > 0 && !i.HadUsers() {
 		if len(c.Secret) < minSecretBytes {
-			return protocol.Errorf(kerr.InvalidRequest, "the cluster's first users come without a secret")
+			return protocol.Errorf(kerr.InvalidRequest, "creating the first users requires a cluster secret")
 		}
 		i.UserSecret = c.Secret
 	}
 	next := maps.Clone(i.Credentials)
 	if next == nil {
-		next = make(map[CredentialOf]Credential)
+		next = make(map[CredentialKey]Credential)
 	}
-	for _, of := range c.Delete {
-		delete(next, of)
+	for _, key := range c.Delete {
+		delete(next, key)
 	}
 	for _, set := range c.Set {
 		if err := set.Check(); err != nil {
 			return err
 		}
-		next[CredentialOf{set.User, set.Mechanism}] = set
+		next[CredentialKey{set.User, set.Mechanism}] = set
 	}
 	if len(next) > MaxCredentials {
-		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d credentials of users; %d are the most", len(next), MaxCredentials)
+		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d user credentials; the maximum is %d", len(next), MaxCredentials)
 	}
 	if len(next) == 0 {
 		next = nil
@@ -88,26 +89,26 @@ func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
 	return nil
 }
 
-// HadUsers reports whether the cluster has users, or had some.
+// HadUsers reports whether a user was ever created in the cluster.
 func (i *Image) HadUsers() bool { return i.UserSecret != nil }
 
-// Decoys makes credentials for users that there are not, which look as those of users do; nil if
-// there never were any.
+// Decoys returns a generator of realistic fake credentials for unknown users, which prevents user
+// enumeration. It returns nil if the cluster never had users.
 func (i *Image) Decoys() *sasl.Decoys {
 	if !i.HadUsers() {
 		return nil
 	}
 	return sasl.NewDecoys(i.UserSecret, func(yield func(string, sasl.Look) bool) {
-		for of := range i.Credentials {
-			c, _ := i.Credential(of.Mechanism, of.User)
-			if !yield(of.User, sasl.LookOf(of.Mechanism, c)) {
+		for key := range i.Credentials {
+			c, _ := i.Credential(key.Mechanism, key.User)
+			if !yield(key.User, sasl.LookOf(key.Mechanism, c)) {
 				return
 			}
 		}
 	})
 }
 
-// Check tells why nobody could log in by a credential; nil if somebody can.
+// Check validates the mechanism, username, iteration count and key lengths.
 func (c *Credential) Check() *protocol.Error {
 	switch size := c.Mechanism.Size(); {
 	case c.Mechanism != sasl.ScramSHA256 && c.Mechanism != sasl.ScramSHA512:
@@ -119,19 +120,19 @@ func (c *Credential) Check() *protocol.Error {
 	case c.Iterations > sasl.MaxIterations:
 		return protocol.Errorf(kerr.UnacceptableCredential, "Too many iterations")
 	case len(c.Salt) == 0 || len(c.Salt) > maxSaltBytes || len(c.StoredKey) != size || len(c.ServerKey) != size:
-		return protocol.Errorf(kerr.UnacceptableCredential, "Salt or salted password have not the length that they should")
+		return protocol.Errorf(kerr.UnacceptableCredential, "Invalid salt or salted password length")
 	}
 	return nil
 }
 
-// Credential returns a user's credential for a mechanism; false if there is none.
+// Credential returns a user's credential for a mechanism and whether it exists.
 func (i *Image) Credential(s sasl.Scram, user string) (sasl.Credential, bool) {
-	c, ok := i.Credentials[CredentialOf{user, s}]
+	c, ok := i.Credentials[CredentialKey{user, s}]
 	return sasl.Credential{Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}, ok
 }
 
-// credentials returns all of them in order.
-func (i *Image) credentials() []Credential {
+// sortedCredentials returns all credentials sorted by user and mechanism.
+func (i *Image) sortedCredentials() []Credential {
 	return slices.SortedFunc(maps.Values(i.Credentials), func(a, b Credential) int {
 		return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
 	})

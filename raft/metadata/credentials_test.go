@@ -29,8 +29,8 @@ func TestCredentials(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if refused := r.(Result).Err; refused != nil {
-			return refused.Kafka
+		if rejection := r.(Result).Err; rejection != nil {
+			return rejection.Kafka
 		}
 		return nil
 	}
@@ -38,7 +38,7 @@ func TestCredentials(t *testing.T) {
 	if err := alter(AlterCredentials{Set: []Credential{credential("a", 4096)}}); err != kerr.UnsupportedVersion {
 		t.Errorf("below the level: %v", err)
 	}
-	if err := apply(Command{FormCluster: &FormCluster{ClusterID: "id", Levels: map[string]int16{ClusterVersion: Extended}}}); err != nil {
+	if err := apply(Command{FormCluster: &FormCluster{ClusterID: "id", Levels: map[string]int16{ClusterVersion: LevelExtended}}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := alter(AlterCredentials{Set: []Credential{credential("a", 4096)}, First: true}); err != kerr.InvalidRequest || m.Image().HadUsers() {
@@ -60,7 +60,7 @@ func TestCredentials(t *testing.T) {
 			t.Errorf("%+v: %v", wrong, err)
 		}
 	}
-	if err := alter(AlterCredentials{Delete: []CredentialOf{{"a", sasl.ScramSHA256}, {"b", sasl.ScramSHA256}, {"b", sasl.ScramSHA512}}}); err != nil || m.Image().Credentials != nil {
+	if err := alter(AlterCredentials{Delete: []CredentialKey{{"a", sasl.ScramSHA256}, {"b", sasl.ScramSHA256}, {"b", sasl.ScramSHA512}}}); err != nil || m.Image().Credentials != nil {
 		t.Errorf("%v, %v", err, m.Image().Credentials)
 	}
 	if err := again.Restore(m.Snapshot()); err != nil || !again.Image().HadUsers() || !bytes.Equal(again.Image().UserSecret, secret) {

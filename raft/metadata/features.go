@@ -12,94 +12,94 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// Levels are the levels of a feature that a build supports.
-type Levels struct {
+// LevelRange is the inclusive range of feature levels that a build supports.
+type LevelRange struct {
 	Min int16 `json:"Min"`
 	Max int16 `json:"Max"`
 
 	Unknown Unknown `json:"-"`
 }
 
-// ClusterVersion is the feature that gates what all nodes must understand before any of them writes
-// it: formats of __meta's commands, of entries, of messages between nodes. It is raised by the
-// operator once every node runs a build that supports the new level.
+// ClusterVersion is the feature that gates new formats of metadata commands, log entries and
+// inter-node messages. The operator raises it once every node supports the new level.
 const ClusterVersion = "troupe.version"
 
-// Features are the levels that this build supports. A new cluster begins at each one's largest that
-// all founders support, one that is upgraded stays where it is until the operator raises it.
-var Features = map[string]Levels{ClusterVersion: {Min: 1, Max: Level5}}
+// Features lists the levels that this build supports. A new cluster starts at the highest levels
+// supported by all bootstrap nodes. An upgraded cluster retains its levels until the operator
+// raises them.
+var Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: Level5}}
 
-// Extended is the level of ClusterVersion from which on a cluster has transactions, access control,
-// credentials, client quotas and the group protocols after the classic one: commands, entries,
-// snapshots and records that earlier builds do not know. Below it nothing of that is written, and
-// clients are told to have the level raised.
-const Extended int16 = 3
+// LevelExtended is the ClusterVersion level that enables transactions, ACLs, credentials, client
+// quotas and the non-classic group protocols. Older versions cannot read their data, so at lower
+// levels such requests fail with upgrade instructions.
+const LevelExtended int16 = 3
 
-// Level4 is the level of ClusterVersion from which on a cluster has subscriptions of clients'
-// metrics, a replica that leaves is given up only if another one has the log, and members that are
-// seen after a recovery count.
+// Level4 is the ClusterVersion level that enables client metrics subscriptions, protects a leaving
+// replica that has the only copy of the log, and resets the membership report index after a forced
+// recovery.
 const Level4 int16 = 4
 
-// Level5 is the level of ClusterVersion from which on a change of settings is held to its Basis,
-// and the settings of a node to their bound.
+// Level5 is the ClusterVersion level that enforces ConfigPrecondition and the per-node setting
+// limit on apply.
 const Level5 int16 = 5
 
-// Extended reports whether the whole cluster knows what came with that level.
-func (i *Image) Extended() bool { return i.Feature(ClusterVersion) >= Extended }
+// AtLevelExtended reports whether the cluster's feature level is at least LevelExtended.
+func (i *Image) AtLevelExtended() bool { return i.Feature(ClusterVersion) >= LevelExtended }
 
-// AtLevel4 reports whether the whole cluster knows what came with that level.
+// AtLevel4 reports whether the cluster's feature level is at least Level4.
 func (i *Image) AtLevel4() bool { return i.Feature(ClusterVersion) >= Level4 }
 
 func (i *Image) atLevel5() bool { return i.Feature(ClusterVersion) >= Level5 }
 
-// Unreadable tells why a command may not be written to the log yet: earlier builds end over one of
-// a kind that they do not know, even if it would be refused. nil if it may.
+// CheckCommandSupported returns an error if c requires a higher feature level. Call it before
+// proposing: older versions stop on an unknown command type, even if the command would be rejected.
 func (i *Image) Unreadable(c *Command) *protocol.Error {
 	if c.CreateACLs != nil || c.DeleteACLs != nil || c.AlterClientQuotas != nil || c.AlterCredentials != nil || c.AlterGroup != nil || c.AlterTokens != nil {
-		if err := i.RequireExtended("ACLs, quotas, users, delegation tokens and settings of groups"); err != nil {
+		if err := i.RequireExtended("ACLs, quotas, users, delegation tokens and group configs"); err != nil {
 			return err
 		}
 	}
 	if c.AlterGroup != nil && configdef.StartsByTime(c.AlterGroup.Set) {
-		// the others would begin with what comes
-		return i.notAt(Level4, "Share groups that begin some time ago")
+		// Older versions would start from the latest offset.
+		return i.requireLevel(Level4, "Share groups with a by_duration offset reset")
 	}
 	if c.AlterClientMetrics != nil {
-		return i.notAt(Level4, "Subscriptions of clients' metrics")
+		return i.requireLevel(Level4, "Client metrics subscriptions")
 	}
 	return nil
 }
 
-// notAt tells who wants something that needs a level of ClusterVersion what to do; nil if the
-// cluster is at that level.
-func (i *Image) notAt(level int16, what string) *protocol.Error {
-	now := i.Feature(ClusterVersion)
-	if now >= level {
+// requireLevel returns an error with upgrade instructions if ClusterVersion is below level. feature
+// names the requested functionality in the plural.
+func (i *Image) requireLevel(level int16, feature string) *protocol.Error {
+	current := i.Feature(ClusterVersion)
+	if current >= level {
 		return nil
 	}
-	return protocol.Errorf(kerr.UnsupportedVersion, "%s need %s %d, and the cluster works at %d: upgrade every node, then raise it (kafka-features.sh upgrade --feature %s=%d)",
-		what, ClusterVersion, level, now, ClusterVersion, level)
+	return protocol.Errorf(kerr.UnsupportedVersion, "%s need %s %d, but the cluster is at level %d: upgrade every node, then raise the "+
+		"level (kafka-features.sh upgrade --feature %s=%d)",
+		feature, ClusterVersion, level, current, ClusterVersion, level)
 }
 
-// Newest returns the levels that a cluster begins at whose founders are all of this build.
-func Newest() map[string]int16 { return Common() }
+// LatestLevels returns the initial feature levels of a cluster whose bootstrap nodes all run this
+// build.
+func LatestLevels() map[string]int16 { return CommonLevels() }
 
-// Common returns the levels that a cluster begins at which this build forms with founders of other
-// builds, of each of which it is given what it supports; nil is one of the first builds. Every
-// founder must understand the command that forms the cluster, and what follows it, as all others
-// do. What is not named begins at its smallest level, and nothing is named for the sake of saying
-// so: the first builds do not know that a cluster can begin at a level.
-func Common(founders ...map[string]Levels) map[string]int16 {
+// CommonLevels returns the highest feature levels supported by this build and all other bootstrap
+// nodes, so that all apply FormCluster and later commands identically. A nil map denotes a level 1
+// version. Features at their base level are omitted, because level 1 versions ignore
+// FormCluster.Levels.
+func CommonLevels(peers ...map[string]LevelRange) map[string]int16 {
 	var levels map[string]int16
 	for name, own := range Features {
 		level := own.Max
-		for _, supported := range founders {
+		for _, supported := range peers {
 			if supported == nil {
-				supported = base
+				supported = baseFeatures
 			}
 			level = min(level, supported[name].Max)
 		}
-		if level > max(base[name].Min, own.Min-1) {
+		if level > max(baseFeatures[name].Min, own.Min-1) {
 			if levels == nil {
 				levels = make(map[string]int16, len(Features))
 			}
@@ -109,100 +109,101 @@ func Common(founders ...map[string]Levels) map[string]int16 {
 	return levels
 }
 
-// base is what is supported by nodes that do not say, and the level of a cluster whose level nobody
-// has set.
-var base = map[string]Levels{ClusterVersion: {Min: 1, Max: 1}}
+// baseFeatures is the default for nodes that report no features and for clusters with no level set.
+var baseFeatures = map[string]LevelRange{ClusterVersion: {Min: 1, Max: 1}}
 
-// Feature returns the level that the whole cluster works at; 0 for a feature that is not in use.
+// Feature returns the cluster's level for a feature, or 0 if it is disabled.
 func (i *Image) Feature(name string) int16 {
 	if level, ok := i.Levels[name]; ok {
 		return level
 	}
-	return base[name].Min
+	return baseFeatures[name].Min
 }
 
-// FeaturesInUse returns all features with a level, in order.
+// FeaturesInUse returns the sorted names of all features that have a level.
 func (i *Image) FeaturesInUse() []string {
-	all := maps.Clone(base)
+	all := maps.Clone(baseFeatures)
 	for name := range i.Levels {
-		all[name] = Levels{}
+		all[name] = LevelRange{}
 	}
 	return slices.Sorted(maps.Keys(all))
 }
 
-// supports returns the levels of a feature that a node can work at.
-func (n *Node) supports(feature string) Levels {
+// supportedLevels returns the node's supported range for a feature.
+func (n *Node) supportedLevels(feature string) LevelRange {
 	if n.Features == nil {
-		return base[feature]
+		return baseFeatures[feature]
 	}
 	return n.Features[feature]
 }
 
-// understood tells why a node cannot work in this cluster, nil if it can.
-func (i *Image) understood(n *Node) *protocol.Error {
+// checkNodeCompatible returns an error if n does not support the cluster's feature levels.
+func (i *Image) checkNodeCompatible(n *Node) *protocol.Error {
 	for _, name := range i.FeaturesInUse() {
-		level, can := i.Feature(name), n.supports(name)
-		if level < can.Min || level > can.Max {
-			return protocol.Errorf(kerr.UnsupportedVersion, "the cluster works at %s %d and node %d (version %s) supports %d to %d: start it with a build that "+
-				"supports %d", name, level, n.ID, n.Version, can.Min, can.Max, level)
+		level, levels := i.Feature(name), n.supportedLevels(name)
+		if level < levels.Min || level > levels.Max {
+			return protocol.Errorf(kerr.UnsupportedVersion, "the cluster is at %s %d, but node %d (version %s) supports %d to %d: start it with a "+
+				"build that supports %d", name, level, n.ID, n.Version, levels.Min, levels.Max, level)
 		}
 	}
 	return nil
 }
 
-// beyond returns an error if the cluster works at a level that this build does not support: it
-// would make other metadata of the same log than its peers.
-func (i *Image) beyond() error {
+// checkBuildCompatible returns ErrUpgradeRequired if this build does not support the cluster's
+// feature levels. Continuing would make its image diverge.
+func (i *Image) checkBuildCompatible() error {
 	for _, name := range i.FeaturesInUse() {
-		if level, can := i.Feature(name), Features[name]; level < can.Min || level > can.Max {
-			return errBeyond(name, level)
+		if level, levels := i.Feature(name), Features[name]; level < levels.Min || level > levels.Max {
+			return errUnsupportedLevel(name, level)
 		}
 	}
 	return nil
 }
 
-// strange returns an error if an update is of a feature that this build does not know, and that all
-// nodes support as they are registered: their builds carry it out.
-func (i *Image) strange(c *UpdateFeatures) error {
+// checkUnknownFeatures returns ErrUpgradeRequired if c enables a feature that this build lacks but
+// all node registrations support. The other nodes will apply such an update.
+func (i *Image) checkUnknownFeatures(c *UpdateFeatures) error {
 	for _, u := range c.Updates {
-		if _, ours := Features[u.Name]; !ours && u.Level != 0 && i.supported(u.Name, u.Level) {
-			return errBeyond(u.Name, u.Level)
+		if _, known := Features[u.Name]; !known && u.Level != 0 && i.allNodesSupport(u.Name, u.Level) {
+			return errUnsupportedLevel(u.Name, u.Level)
 		}
 	}
 	return nil
 }
 
-// supported reports whether there are nodes, and all of them can work at a level of a feature.
-func (i *Image) supported(feature string, level int16) bool {
+// allNodesSupport reports whether at least one node is registered and all support the feature
+// level.
+func (i *Image) allNodesSupport(feature string, level int16) bool {
 	for _, n := range i.Nodes {
-		if can := n.supports(feature); level < can.Min || level > can.Max {
+		if levels := n.supportedLevels(feature); level < levels.Min || level > levels.Max {
 			return false
 		}
 	}
 	return len(i.Nodes) > 0
 }
 
-// ErrBeyond is wrapped by what a machine answers to an entry or a snapshot that is whole, and that
-// this build does not know enough for: a newer one goes on from there.
-var ErrBeyond = errors.New("this build is too old")
+// ErrUpgradeRequired is matched by errors for an intact entry or snapshot that this build cannot
+// interpret. A newer build can resume from the same data.
+var ErrUpgradeRequired = errors.New("this build is too old")
 
-// beyond is an error that is ErrBeyond and says more.
-type beyond string
+// upgradeRequiredError is a detailed message that matches ErrUpgradeRequired.
+type upgradeRequiredError string
 
-func (b beyond) Error() string      { return string(b) }
-func (beyond) Is(target error) bool { return target == ErrBeyond }
+func (b upgradeRequiredError) Error() string      { return string(b) }
+func (upgradeRequiredError) Is(target error) bool { return target == ErrUpgradeRequired }
 
-func errBeyond(feature string, level int16) error {
-	can := Features[feature]
-	return beyond(fmt.Sprintf("metadata: the cluster works at %s %d and this build supports %d to %d: start this node with a build that supports %d", feature, level, can.Min, can.Max, level))
+func errUnsupportedLevel(feature string, level int16) error {
+	levels := Features[feature]
+	return upgradeRequiredError(fmt.Sprintf("metadata: the cluster is at %s %d, but this build supports %d to %d: start this node "+
+		"with a build that supports %d", feature, level, levels.Min, levels.Max, level))
 }
 
-// UpdateFeatures sets the levels that the whole cluster works at, all or none.
+// UpdateFeatures atomically sets cluster feature levels.
 type UpdateFeatures struct {
 	Updates []FeatureUpdate `json:"Updates"`
 }
 
-// FeatureUpdate sets one feature's level. A lower one than before must be asked for by Downgrade.
+// FeatureUpdate sets one feature's level. Lowering it requires Downgrade.
 type FeatureUpdate struct {
 	Name      string `json:"Name"`
 	Level     int16  `json:"Level"`
@@ -216,9 +217,9 @@ func (c *UpdateFeatures) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	for at, u := range c.Updates {
 		if slices.ContainsFunc(c.Updates[:at], func(o FeatureUpdate) bool { return o.Name == u.Name }) {
-			return protocol.Errorf(kerr.InvalidRequest, "feature %s is named twice", u.Name)
+			return protocol.Errorf(kerr.InvalidRequest, "feature %s is listed twice", u.Name)
 		}
-		if err := i.mayUpdate(u); err != nil {
+		if err := i.validateFeatureUpdate(u); err != nil {
 			return err
 		}
 		levels[u.Name] = u.Level
@@ -229,31 +230,32 @@ func (c *UpdateFeatures) apply(i *Image, _ *Result) *protocol.Error {
 	return nil
 }
 
-// Updatable tells why features cannot be set so; nil if they can.
-func (i *Image) Updatable(c *UpdateFeatures) *protocol.Error {
+// ValidateFeatureUpdates returns the error that applying c would produce, without changing the
+// image.
+func (i *Image) ValidateFeatureUpdates(c *UpdateFeatures) *protocol.Error {
 	next := *i
 	return c.apply(&next, &Result{})
 }
 
-func (i *Image) mayUpdate(u FeatureUpdate) *protocol.Error {
-	now := i.Feature(u.Name)
-	if _, ours := Features[u.Name]; !ours && now == 0 {
-		return protocol.Errorf(kerr.InvalidUpdateVersion, "Invalid update version %d for feature %s: there is no such feature; there are %v",
+func (i *Image) validateFeatureUpdate(u FeatureUpdate) *protocol.Error {
+	current := i.Feature(u.Name)
+	if _, known := Features[u.Name]; !known && current == 0 {
+		return protocol.Errorf(kerr.InvalidUpdateVersion, "Invalid update version %d for feature %s: no such feature; supported features are %v",
 			u.Level, u.Name, slices.Sorted(maps.Keys(Features)))
 	}
-	if u.Level < now && !u.Downgrade {
-		return protocol.Errorf(kerr.FeatureUpdateFailed, "%s is at %d: going back to %d must be asked for as a downgrade", u.Name, now, u.Level)
+	if u.Level < current && !u.Downgrade {
+		return protocol.Errorf(kerr.FeatureUpdateFailed, "%s is at level %d: lowering it to %d requires an explicit downgrade", u.Name, current, u.Level)
 	}
-	if u.Name == ClusterVersion && u.Level < now && now >= Extended {
-		// though nothing of it may be left, what was there stands in logs until they are trimmed
-		return protocol.Errorf(kerr.FeatureUpdateFailed, "%s cannot go back from %d to %d: a build that works at %d ends over what the logs hold of what came "+
-			"after it (from 3 on ACLs, users, tokens, quotas, groups and transactions)", u.Name, now, u.Level, u.Level)
+	if u.Name == ClusterVersion && u.Level < current && current >= LevelExtended {
+		// Even deleted objects remain in the logs until they are trimmed.
+		return protocol.Errorf(kerr.FeatureUpdateFailed, "%s cannot be downgraded from %d to %d: a level %d build cannot read newer log "+
+			"entries (since level 3: ACLs, users, tokens, quotas, groups and transactions)", u.Name, current, u.Level, u.Level)
 	}
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		n := i.Nodes[id]
-		if can := n.supports(u.Name); u.Level < can.Min || u.Level > can.Max {
+		if levels := n.supportedLevels(u.Name); u.Level < levels.Min || u.Level > levels.Max {
 			return protocol.Errorf(kerr.FeatureUpdateFailed, "node %d (version %s) supports %s from %d to %d, not %d: upgrade every node first",
-				id, n.Version, u.Name, can.Min, can.Max, u.Level)
+				id, n.Version, u.Name, levels.Min, levels.Max, u.Level)
 		}
 	}
 	return nil

@@ -10,11 +10,11 @@ import (
 // upgradeable is a cluster of two: node 1 supports levels 1 to 3, node 2 1 to 2.
 func upgradeable() *Machine {
 	m := NewMachine()
-	m.image = m.image.at(7)
+	m.image = m.image.cloneAt(7)
 	m.image.ClusterID = "c"
 	m.image.Nodes = map[NodeID]*Node{
-		1: {ID: 1, Version: "v3", Features: map[string]Levels{ClusterVersion: {Min: 1, Max: 3}}},
-		2: {ID: 2, Version: "v2", Features: map[string]Levels{ClusterVersion: {Min: 1, Max: 2}}},
+		1: {ID: 1, Version: "v3", Features: map[string]LevelRange{ClusterVersion: {Min: 1, Max: 3}}},
+		2: {ID: 2, Version: "v2", Features: map[string]LevelRange{ClusterVersion: {Min: 1, Max: 2}}},
 	}
 	return m
 }
@@ -74,7 +74,7 @@ func TestAnExtendedClusterDoesNotGoBack(t *testing.T) {
 	acls := []ACL{aclOf("a", "User:p")}
 	h.must(Command{CreateACLs: &CreateACLs{acls}})
 	h.must(Command{DeleteACLs: &DeleteACLs{acls}})
-	back := Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: Extended - 1, Downgrade: true}}}}
+	back := Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended - 1, Downgrade: true}}}}
 	if err := h.refused(back); err.Kafka != kerr.FeatureUpdateFailed {
 		t.Error(err)
 	}
@@ -87,11 +87,11 @@ func TestNodesThatDoNotUnderstandTheClusterAreRefused(t *testing.T) {
 	if r := apply(t, m, Command{RegisterNode: &RegisterNode{Node: old}}); r.Err == nil || !strings.Contains(r.Err.Error(), "works at troupe.version 2 and node 3 (version v1) supports 1 to 1") {
 		t.Errorf("a node of an old build: %v", r.Err)
 	}
-	young := Node{ID: 3, Incarnation: 3, Version: "v9", Features: map[string]Levels{ClusterVersion: {Min: 3, Max: 9}}}
+	young := Node{ID: 3, Incarnation: 3, Version: "v9", Features: map[string]LevelRange{ClusterVersion: {Min: 3, Max: 9}}}
 	if r := apply(t, m, Command{RegisterNode: &RegisterNode{Node: young}}); r.Err == nil {
 		t.Error("a node that does not work at the cluster's level any more was registered")
 	}
-	young.Features[ClusterVersion] = Levels{Min: 2, Max: 9}
+	young.Features[ClusterVersion] = LevelRange{Min: 2, Max: 9}
 	if r := apply(t, m, Command{RegisterNode: &RegisterNode{Node: young}}); r.Err != nil {
 		t.Error(r.Err)
 	}
@@ -103,16 +103,16 @@ func TestABuildDoesNotGoBeyondItsLevels(t *testing.T) {
 	most := Features[ClusterVersion].Max
 	newer := func() *Machine {
 		m := NewMachine()
-		m.image = m.image.at(7)
+		m.image = m.image.cloneAt(7)
 		m.image.ClusterID = "c"
-		m.image.Nodes = map[NodeID]*Node{1: {ID: 1, Features: map[string]Levels{ClusterVersion: {Min: 1, Max: 99}, "more": {Min: 1, Max: 1}}}}
+		m.image.Nodes = map[NodeID]*Node{1: {ID: 1, Features: map[string]LevelRange{ClusterVersion: {Min: 1, Max: 99}, "more": {Min: 1, Max: 1}}}}
 		return m
 	}
 	for name, c := range map[string]Command{
 		"a level":   {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: most + 1}}}},
 		"a feature": {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}}},
 		"the level that the cluster begins at": {FormCluster: &FormCluster{
-			ClusterID: "d", Founders: map[NodeID]uint64{1: 101}, Levels: map[string]int16{ClusterVersion: most + 1},
+			ClusterID: "d", InitialNodes: map[NodeID]uint64{1: 101}, Levels: map[string]int16{ClusterVersion: most + 1},
 		}},
 	} {
 		m := newer()

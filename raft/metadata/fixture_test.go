@@ -23,7 +23,7 @@ func newHouse(t testing.TB, n int) *house {
 	for id := range n {
 		founders[NodeID(id+1)] = life(NodeID(id + 1))
 	}
-	h.must(Command{FormCluster: &FormCluster{ClusterID: "cluster", Founders: founders}})
+	h.must(Command{FormCluster: &FormCluster{ClusterID: "cluster", InitialNodes: founders}})
 	var nodes []NodeID
 	for id := range n {
 		h.must(register(NodeID(id+1), life(NodeID(id+1))))
@@ -71,7 +71,7 @@ func (h *house) refused(c Command) *protocol.Error {
 	if r.Err == nil {
 		h.t.Fatalf("not refused: %+v", c)
 	}
-	if !before.at(h.index).Equal(h.m.Image()) {
+	if !before.cloneAt(h.index).Equal(h.m.Image()) {
 		h.t.Fatalf("refused (%v), and yet the image changed", r.Err)
 	}
 	return r.Err
@@ -84,7 +84,7 @@ func (h *house) partition() *Partition { return h.m.Image().Partition("t", 0) }
 func (h *house) settle(index uint64, voters, learners []storage.ReplicaID) *Partition {
 	h.t.Helper()
 	p := h.partition()
-	h.must(Command{SettleMembers: &SettleMembers{[]Settled{{p.RaftGroup, p.Version, index, voters, learners}}}})
+	h.must(Command{SettleMembers: &SettleMembers{[]MembershipReport{{p.RaftGroup, p.Version, index, voters, learners}}}})
 	return h.partition()
 }
 

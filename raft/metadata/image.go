@@ -2,74 +2,75 @@ package metadata
 
 import "github.com/troupe-mq/troupe/storage"
 
-// NodeID is a broker's id: its disk is marked with it, so the type is storage's.
+// NodeID is a broker ID. Package storage defines it because it is recorded in the data directory.
 type NodeID = storage.NodeID
 
-// TopicID is a topic's UUID. The zero value is no topic.
+// TopicID is a topic UUID. The zero value is invalid.
 type TopicID [16]byte
 
-// MetaShard is the shard of the metadata itself; its founding replica on node n has the id
-// MetaReplica(n).
+// MetaRaftGroup is the ID of the metadata Raft group.
 const MetaRaftGroup storage.RaftGroupID = 1
 
-// MetaReplica returns the id of node n's founding replica of MetaShard.
+// MetaReplica returns the ID of bootstrap node n's initial metadata replica.
 func MetaReplica(n NodeID) storage.ReplicaID { return storage.ReplicaID(n) + 1 }
 
-// FirstShard and FirstReplica are where allocation starts: ids below are the founders' of
-// MetaShard.
+// FirstRaftGroup and FirstReplica are the first dynamically allocated IDs. Lower IDs are reserved
+// for the metadata Raft group and its initial replicas.
 const (
 	FirstRaftGroup storage.RaftGroupID = 1 << 8
 	FirstReplica   storage.ReplicaID   = 1 << 32
 )
 
-// Names of the topics that Troupe keeps for itself, as Kafka names them.
+// Internal topic names, which match Kafka's.
 const (
 	ConsumerOffsets  = "__consumer_offsets"
 	TransactionState = "__transaction_state"
 	ShareGroupState  = "__share_group_state"
 )
 
-// Image is the cluster's metadata as of one applied entry. It is immutable: applying a command
-// makes another one that shares what did not change. Readers get it by pointer and need no lock.
+// Image is an immutable view of the cluster metadata at one applied index. Applying a command
+// creates a new image that shares unchanged data. Readers need no lock.
 type Image struct {
-	Index     uint64 `json:"Index"`     // the last entry of __meta contained
-	ClusterID string `json:"ClusterID"` // Kafka's cluster id: 22 characters of base64; empty before the first command
+	Index     uint64 `json:"Index"`     // last applied metadata index
+	ClusterID string `json:"ClusterID"` // 22 base64 characters; empty before FormCluster
 
 	Nodes      map[NodeID]*Node                     `json:"Nodes"`
 	Topics     map[string]*Topic                    `json:"Topics"`
 	ByID       map[TopicID]*Topic                   `json:"ByID"`
-	RaftGroups map[storage.RaftGroupID]RaftGroupRef `json:"Shards"` // where each shard belongs
+	RaftGroups map[storage.RaftGroupID]RaftGroupRef `json:"Shards"` // partition of each Raft group
 
-	// Meta is MetaShard itself, with a replica on every node; nil before the cluster has formed.
+	// Meta describes the metadata Raft group, which has a replica on every node. It is nil before
+	// FormCluster.
 	Meta *Partition `json:"Meta"`
-	// Gone are the incarnations of nodes that were removed or lost their disk, by node: none of them
-	// comes back.
+	// RetiredIncarnations lists the incarnations that were removed or declared lost. They can never
+	// rejoin.
 	Gone map[NodeID][]uint64 `json:"Gone"`
 
 	// NodeConfigs holds dynamic broker configs by node; the entry for DefaultNode is the cluster-wide
 	// default.
 	NodeConfigs map[NodeID]map[string]string `json:"NodeConfigs"`
 
-	// Levels are the features' levels that were set (see Feature), as of entry LevelsAt of __meta.
+	// Levels contains the explicitly set feature levels (see Feature), last changed at index
+	// LevelsAt.
 	Levels   map[string]int16 `json:"Levels"`
 	LevelsAt uint64           `json:"LevelsAt"`
 
-	// Recoveries are the times when the operator gave up majorities, the first one first.
+	// Recoveries lists all forced recoveries, oldest first.
 	Recoveries []Recovery `json:"Recoveries"`
 
-	ACLs   *ACLs   `json:"ACLs"`   // nil if there are none
-	Quotas *Quotas `json:"Quotas"` // of clients; nil if there are none
+	ACLs   *ACLs   `json:"ACLs"`   // nil if empty
+	Quotas *Quotas `json:"Quotas"` // client quotas; nil if empty
 
-	Credentials map[CredentialOf]Credential `json:"Credentials"` // by which users log in; nil if there are none
-	// UserSecret came with the first users and stays when all are gone: that there were some, and what
-	// decoys are made of. Never shown; nil if there never were any.
+	Credentials map[CredentialKey]Credential `json:"Credentials"` // SCRAM credentials; nil if empty
+	// UserSecret seeds decoy credentials. It is set when the first user is created and never
+	// cleared, so nil means that the cluster never had users. It must never be displayed.
 	UserSecret []byte `json:"UserSecret"`
-	// Tokens are delegation tokens, by which others log in as users; nil if there are none.
+	// Tokens contains the delegation tokens by ID, or is nil if empty.
 	Tokens map[string]Token `json:"Tokens"`
-	// GroupConfigs holds the settings of groups that have some of their own; nil if none has.
+	// GroupConfigs contains the config overrides by group ID, or is nil if empty.
 	GroupConfigs map[string]map[string]string `json:"GroupConfigs"`
-	// ClientMetrics are the subscriptions of clients' metrics by name, as settings; nil if there are
-	// none.
+	// ClientMetrics contains the configs of client metrics subscriptions by name, or is nil if
+	// empty.
 	ClientMetrics map[string]map[string]string `json:"ClientMetrics"`
 
 	NextRaftGroup  storage.RaftGroupID `json:"NextShard"`
@@ -78,8 +79,8 @@ type Image struct {
 
 	Unknown Unknown `json:"-"`
 
-	// What follows on one node: its settings, those of topics without any of their own, and what
-	// decides which count. Not part of what nodes agree on.
+	// Node-local state, which is not replicated: the local configuration, effective broker settings
+	// and default topic settings.
 	local    Local
 	broker   *BrokerSettings
 	defaults *TopicSettings
@@ -88,86 +89,87 @@ type Image struct {
 	groupValues parsedConfigs[string] // parsed GroupConfigs
 }
 
-// DefaultNode stands for all nodes in NodeConfigs.
+// DefaultNode is the NodeConfigs key for cluster-wide defaults.
 const DefaultNode NodeID = -1
 
 // Node is a registered member of the cluster.
 type Node struct {
-	ID          NodeID     `json:"ID"`
-	Incarnation uint64     `json:"Incarnation"` // of its disk (storage.Node); replicas placed on another incarnation are lost
+	ID NodeID `json:"ID"`
+	// identifies the disk; replicas of other incarnations are lost
+	Incarnation uint64     `json:"Incarnation"`
 	Rack        string     `json:"Rack"`
 	Listeners   []Listener `json:"Listeners"` // advertised, the first is the default
 	Control     string     `json:"Control"`   // host:port of the control remote
 	Bulk        string     `json:"Bulk"`      // host:port of the bulk remote
 	Version     string     `json:"Version"`   // build version
 
-	// that its build supports; nil is those of the first builds
-	Features map[string]Levels `json:"Features,omitempty"`
+	// Features lists the supported levels. nil means baseFeatures.
+	Features map[string]LevelRange `json:"Features,omitempty"`
 
-	// the operator's; what the node says of itself does not change it
+	// State is set by the operator and preserved across registrations.
 	State NodeState `json:"State,omitempty"`
 
-	//lint:ignore U1000 a test of mixed clusters builds one that has fields (next_on.go)
+	//lint:ignore U1000 populated in mixed-version tests (next_on.go)
 	nextFields
 	Unknown Unknown `json:"-"`
 }
 
 // Listener is an advertised Kafka endpoint.
 type Listener struct {
-	Name string `json:"Name"` // e.g. PLAINTEXT; a client is told the endpoint of the listener it came in by
+	Name string `json:"Name"` // e.g. PLAINTEXT; clients receive endpoints of the listener they use
 	Host string `json:"Host"`
 	Port int32  `json:"Port"`
 
 	Unknown Unknown `json:"-"`
 }
 
-// Topic is a topic; its partitions are numbered by position.
+// Topic describes a topic. Partitions is indexed by partition number.
 type Topic struct {
 	Name       string            `json:"Name"`
 	ID         TopicID           `json:"ID"`
 	Internal   bool              `json:"Internal"`
 	Partitions []*Partition      `json:"Partitions"`
-	Configs    map[string]string `json:"Configs"` // only what was set; defaults are in settings.OfTopics
+	Configs    map[string]string `json:"Configs"` // overrides only; see configdef for defaults
 
 	Unknown Unknown `json:"-"`
 
-	settings *TopicSettings // what follows from Configs on one node; see Settings
+	settings *TopicSettings // effective on this node; see Settings
 }
 
-// Partition is one partition: a shard and its members.
+// Partition describes a partition's Raft group and replica assignment.
 type Partition struct {
 	Topic     string              `json:"Topic"`
 	TopicID   TopicID             `json:"TopicID"`
 	Index     int32               `json:"Index"`
 	RaftGroup storage.RaftGroupID `json:"Shard"`
-	// Founders are the replicas the shard began with, all voters: what each of them founds its log
-	// with, however late.
-	Founders []storage.ReplicaID `json:"Founders"`
-	// Replicas as they shall be, in the order of preference: the first is the preferred leader. At
-	// most one a node.
+	// InitialReplicas are the group's original members. Each bootstraps its log with this
+	// membership, even if it starts after later changes.
+	InitialReplicas []storage.ReplicaID `json:"Founders"`
+	// Replicas is the target assignment, preferred leader first, with at most one replica per node.
 	Replicas []Replica `json:"Replicas"`
-	// Leaving are members that go. They stay, and vote, until the shard is seen to be without them.
+	// Leaving lists the replicas being removed. They continue to run and vote until a
+	// MembershipReport omits them.
 	Leaving []Replica `json:"Leaving,omitempty"`
-	// Wanted is how many voters the partition should have, more than Replicas if there were too few
-	// nodes when it was made; 0 is what it has.
-	Wanted int `json:"Wanted,omitempty"`
-	// Version is the entry of __meta that changed Replicas or Leaving last, other than by what was
-	// seen of the shard.
+	// TargetVoters is the desired replication factor. It exceeds the voter count if too few nodes
+	// existed at creation. 0 means the current count.
+	TargetVoters int `json:"Wanted,omitempty"`
+	// Version is the metadata index of the last assignment change. Membership reports that only
+	// confirm the assignment do not update it.
 	Version uint64 `json:"Version"`
-	// Settled is the index of the shard's log as of which its members were seen last; what was seen
-	// earlier does not count any more.
-	Settled uint64 `json:"Settled,omitempty"`
+	// ReportedIndex is the partition log index of the latest MembershipReport. Older reports are
+	// ignored.
+	ReportedIndex uint64 `json:"Settled,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }
 
-// ShardRef says which partition a shard is.
+// RaftGroupRef identifies the partition of a Raft group.
 type RaftGroupRef struct {
 	Topic     string `json:"Topic"`
 	Partition int32  `json:"Partition"`
 }
 
-// Partition returns a partition by topic name and number, nil if there is none.
+// Partition returns the given partition, or nil if it does not exist.
 func (i *Image) Partition(topic string, partition int32) *Partition {
 	t := i.Topics[topic]
 	if t == nil || partition < 0 || int(partition) >= len(t.Partitions) {
@@ -176,7 +178,7 @@ func (i *Image) Partition(topic string, partition int32) *Partition {
 	return t.Partitions[partition]
 }
 
-// Shard returns the partition that is the given shard, nil if there is none.
+// RaftGroup returns the partition of a Raft group, or nil if it does not exist.
 func (i *Image) RaftGroup(s storage.RaftGroupID) *Partition {
 	if s == MetaRaftGroup {
 		return i.Meta

@@ -10,17 +10,18 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Machine is the state machine of __meta; it implements raft.Machine. It has one owner; the images
-// it makes are anybody's.
+// Machine is the metadata state machine and implements raft.Machine. It is not safe for concurrent
+// use, but its images may be shared freely.
 type Machine struct{ image *Image }
 
-// NewMachine makes a machine of no node, with the image of a cluster that has not formed.
-func NewMachine() *Machine { return NewMachineOn(Local{Node: DefaultNode}) }
+// NewMachine returns an empty state machine with no node-local configuration.
+func NewMachine() *Machine { return NewMachineForNode(Local{Node: DefaultNode}) }
 
-// NewMachineOn makes the machine of a node: its images know which settings count there.
-func NewMachineOn(l Local) *Machine { return &Machine{image: empty(l)} }
+// NewMachineForNode returns an empty state machine whose images resolve settings for the given
+// node.
+func NewMachineForNode(l Local) *Machine { return &Machine{image: emptyImage(l)} }
 
-func empty(l Local) *Image {
+func emptyImage(l Local) *Image {
 	i := &Image{
 		Nodes:          map[NodeID]*Node{},
 		Topics:         map[string]*Topic{},
@@ -40,13 +41,13 @@ func empty(l Local) *Image {
 // Image returns the image as of the last applied entry.
 func (m *Machine) Image() *Image { return m.image }
 
-// Append implements raft.Machine: nothing depends on what is not committed.
+// Append implements raft.Machine. It is a no-op because only committed entries affect the image.
 func (m *Machine) Append(uint64, uint64, []byte) error { return nil }
 
 // Apply implements raft.Machine. The result is a Result.
 func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 	if data == nil {
-		m.image = m.image.at(index)
+		m.image = m.image.cloneAt(index)
 		return Result{Index: index}, nil
 	}
 	c, err := Decode(data)
@@ -54,18 +55,18 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 		return nil, err
 	}
 	if c.UpdateFeatures != nil {
-		if err := m.image.strange(c.UpdateFeatures); err != nil {
+		if err := m.image.checkUnknownFeatures(c.UpdateFeatures); err != nil {
 			return nil, err
 		}
 	}
-	next := m.image.at(index)
+	next := m.image.cloneAt(index)
 	result := Result{Index: index}
-	if refused := c.operation().apply(next, &result); refused != nil {
-		next = m.image.at(index)
-		result = Result{Index: index, Err: refused}
+	if rejection := c.operation().apply(next, &result); rejection != nil {
+		next = m.image.cloneAt(index)
+		result = Result{Index: index, Err: rejection}
 	}
 	if next.LevelsAt != m.image.LevelsAt {
-		if err := next.beyond(); err != nil {
+		if err := next.checkBuildCompatible(); err != nil {
 			return nil, err
 		}
 	}
@@ -73,8 +74,8 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 	return result, nil
 }
 
-// at returns a copy that shares everything, as of another entry.
-func (i *Image) at(index uint64) *Image {
+// cloneAt returns a shallow copy of the image with the given index.
+func (i *Image) cloneAt(index uint64) *Image {
 	next := *i
 	next.Index = index
 	return &next
@@ -86,7 +87,7 @@ func (m *Machine) Snapshot() []byte {
 	s := snapshot{
 		Index: i.Index, ClusterID: i.ClusterID, Meta: i.Meta, Gone: i.Gone, NodeConfigs: i.NodeConfigs,
 		NextRaftGroup: uint64(i.NextRaftGroup), NextReplica: uint64(i.NextReplica), NextProducerID: i.NextProducerID,
-		Levels: i.Levels, LevelsAt: i.LevelsAt, Recoveries: i.Recoveries, ACLs: i.ACLs.All(), Quotas: i.Quotas.All(), Credentials: i.credentials(), UserSecret: i.UserSecret, GroupConfigs: i.GroupConfigs,
+		Levels: i.Levels, LevelsAt: i.LevelsAt, Recoveries: i.Recoveries, ACLs: i.ACLs.All(), Quotas: i.Quotas.All(), Credentials: i.sortedCredentials(), UserSecret: i.UserSecret, GroupConfigs: i.GroupConfigs,
 		Tokens: i.tokens(), ClientMetrics: i.ClientMetrics, Unknown: i.Unknown,
 	}
 	for _, n := range slices.Sorted(maps.Keys(i.Nodes)) {
@@ -95,7 +96,7 @@ func (m *Machine) Snapshot() []byte {
 	s.Topics = slices.SortedFunc(maps.Values(i.Topics), func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
 	body, err := Marshal(s)
 	if err != nil {
-		panic(fmt.Sprintf("metadata: an image cannot be encoded: %v", err)) // made of plain values only
+		panic(fmt.Sprintf("metadata: encode image: %v", err)) // unreachable for plain values
 	}
 	return append([]byte{snapshotVersion}, body...)
 }
@@ -103,35 +104,35 @@ func (m *Machine) Snapshot() []byte {
 // Restore implements raft.Machine.
 func (m *Machine) Restore(b []byte) error {
 	if b == nil {
-		m.image = empty(m.image.local)
+		m.image = emptyImage(m.image.local)
 		return nil
 	}
 	if len(b) == 0 || b[0] != snapshotVersion {
-		return beyond("metadata: a snapshot of a version that this build does not know: upgrade this node")
+		return upgradeRequiredError("metadata: unsupported snapshot version: upgrade this node")
 	}
 	var s snapshot
 	if err := Unmarshal(b[1:], &s); err != nil {
 		return fmt.Errorf("metadata: decode a snapshot: %w", err)
 	}
-	i := s.image(m.image.local)
-	if err := i.beyond(); err != nil {
+	i := s.toImage(m.image.local)
+	if err := i.checkBuildCompatible(); err != nil {
 		return err
 	}
 	m.image = i
 	return nil
 }
 
-func (s *snapshot) image(l Local) *Image {
-	i := empty(l)
+func (s *snapshot) toImage(l Local) *Image {
+	i := emptyImage(l)
 	i.Index, i.ClusterID = s.Index, s.ClusterID
 	i.NextRaftGroup, i.NextReplica, i.NextProducerID = storage.RaftGroupID(s.NextRaftGroup), storage.ReplicaID(s.NextReplica), s.NextProducerID
 	i.Meta, i.Levels, i.LevelsAt, i.Recoveries, i.Unknown = s.Meta, s.Levels, s.LevelsAt, s.Recoveries, s.Unknown
-	i.ACLs, i.Quotas = i.ACLs.withChanges(s.ACLs, nil), quotasOf(s.Quotas)
+	i.ACLs, i.Quotas = i.ACLs.withChanges(s.ACLs, nil), newQuotas(s.Quotas)
 	for _, c := range s.Credentials {
 		if i.Credentials == nil {
-			i.Credentials = make(map[CredentialOf]Credential, len(s.Credentials))
+			i.Credentials = make(map[CredentialKey]Credential, len(s.Credentials))
 		}
-		i.Credentials[CredentialOf{c.User, c.Mechanism}] = c
+		i.Credentials[CredentialKey{c.User, c.Mechanism}] = c
 	}
 	i.GroupConfigs, i.ClientMetrics, i.UserSecret = s.GroupConfigs, s.ClientMetrics, s.UserSecret
 	i.Tokens = tokensOf(s.Tokens)

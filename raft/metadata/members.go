@@ -9,14 +9,15 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// leave moves a replica to those that go. The caller owns p, but not its lists.
-func (p *Partition) leave(r Replica, lost bool) {
+// addLeaving appends r to a copy of p.Leaving. p must be a private copy, but its slices may be
+// shared.
+func (p *Partition) addLeaving(r Replica, lost bool) {
 	r.Lost = r.Lost || lost
 	p.Leaving = append(slices.Clone(p.Leaving), r)
 }
 
-// set replaces a partition by another version of itself.
-func (i *Image) set(p *Partition) {
+// setPartition stores an updated partition in the image, copying its topic.
+func (i *Image) setPartition(p *Partition) {
 	if p.RaftGroup == MetaRaftGroup {
 		i.Meta = p
 		return
@@ -30,59 +31,59 @@ func (i *Image) set(p *Partition) {
 func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	before := i.RaftGroup(c.RaftGroup)
 	if before == nil {
-		return protocol.Errorf(kerr.UnknownTopicOrPartition, "there is no such partition any more")
+		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition no longer exists")
 	}
-	if c.Seen != nil && !slices.Equal(c.Seen, ids(before.Replicas)) {
-		return protocol.Errorf(kerr.InvalidRequest, "the replicas of %s-%d were changed meanwhile: look again", before.Topic, before.Index)
+	if c.ExpectedReplicas != nil && !slices.Equal(c.ExpectedReplicas, replicaIDs(before.Replicas)) {
+		return protocol.Errorf(kerr.InvalidRequest, "the replicas of %s-%d were changed concurrently: refresh the assignment and retry", before.Topic, before.Index)
 	}
-	if err := c.check(i, before); err != nil {
+	if err := c.validateTargets(i, before); err != nil {
 		return err
 	}
 	p := *before
 	p.Version, p.Replicas, p.Leaving = i.Index, nil, nil
-	stay := make(map[storage.ReplicaID]bool)
+	retained := make(map[storage.ReplicaID]bool)
 	for _, t := range c.Targets {
-		r, ok := before.keep(i, t)
+		r, ok := before.findReusableReplica(i, t)
 		if !ok {
-			r = i.allocate(i.Nodes[t.Node], t.Role)
+			r = i.allocateReplica(i.Nodes[t.Node], t.Role)
 		}
-		stay[r.ID] = true
+		retained[r.ID] = true
 		p.Replicas = append(p.Replicas, r)
 	}
 	for _, r := range before.Members() {
-		if !stay[r.ID] {
-			p.leave(r, i.Lost(r))
+		if !retained[r.ID] {
+			p.addLeaving(r, i.IsReplicaLost(r))
 		}
 	}
-	if c.Wanted > 0 {
-		p.Wanted = c.Wanted
+	if c.TargetVoters > 0 {
+		p.TargetVoters = c.TargetVoters
 	}
 	moved := !slices.Equal(p.Replicas, before.Replicas) || !slices.Equal(p.Leaving, before.Leaving)
 	if !moved {
 		p.Version = before.Version
 	}
-	if moved || p.Wanted != before.Wanted {
-		i.set(&p)
+	if moved || p.TargetVoters != before.TargetVoters {
+		i.setPartition(&p)
 	}
 	return nil
 }
 
-// check tells why the targets cannot be a shard's replicas; nil if they can.
-func (c *AlterReplicas) check(i *Image, p *Partition) *protocol.Error {
+// validateTargets returns an error if the targets are not a valid assignment for p.
+func (c *AlterReplicas) validateTargets(i *Image, p *Partition) *protocol.Error {
 	voters := 0
 	for at, t := range c.Targets {
 		node := i.Nodes[t.Node]
-		_, here := p.keep(i, t)
-		refused := i.MayPlace(t.Node)
+		_, reused := p.findReusableReplica(i, t)
+		rejection := i.CheckNodeEligible(t.Node)
 		switch {
 		case node == nil:
-			return refused
+			return rejection
 		case slices.ContainsFunc(c.Targets[:at], func(o Target) bool { return o.Node == t.Node }):
-			return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d is named twice", t.Node)
-		case !here && refused != nil:
-			return refused
+			return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d is listed twice", t.Node)
+		case !reused && rejection != nil:
+			return rejection
 		case t.Role > Reader:
-			return protocol.Errorf(kerr.InvalidReplicaAssignment, "a replica cannot have the role %d", t.Role)
+			return protocol.Errorf(kerr.InvalidReplicaAssignment, "invalid replica role %d", t.Role)
 		case t.Role == Voter:
 			voters++
 		}
@@ -93,7 +94,7 @@ func (c *AlterReplicas) check(i *Image, p *Partition) *protocol.Error {
 	case c.Targets[0].Role != Voter:
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "the first replica is the preferred leader: it must be a voter")
 	case p.RaftGroup == MetaRaftGroup && !slices.Equal(sortedNodes(c.Targets), sortedNodes(targetsOf(p))):
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "every node has a replica of the metadata")
+		return protocol.Errorf(kerr.InvalidReplicaAssignment, "the metadata Raft group must have a replica on every node")
 	}
 	return nil
 }
@@ -113,26 +114,26 @@ func targetsOf(p *Partition) (targets []Target) {
 	return targets
 }
 
-// keep returns the replica that fills a target already, or is taken back for it; false if there is
-// none. One that is lost fills its place until its node is back with another disk.
-func (p *Partition) keep(i *Image, t Target) (Replica, bool) {
+// findReusableReplica returns the current or leaving replica that can serve as target t. A lost
+// replica is retained until its node rejoins with a new disk.
+func (p *Partition) findReusableReplica(i *Image, t Target) (Replica, bool) {
 	for _, r := range p.Replicas {
-		if n := i.Nodes[t.Node]; r.Node == t.Node && (!i.Lost(r) || n != nil && !n.Home()) {
+		if n := i.Nodes[t.Node]; r.Node == t.Node && (!i.IsReplicaLost(r) || n != nil && !n.AcceptsReplicas()) {
 			r.Pending = r.Pending || r.Role != t.Role
 			r.Role = t.Role
 			return r, true
 		}
 	}
 	for _, r := range p.Leaving {
-		if r.Node == t.Node && !i.Lost(r) {
-			r.Role, r.Pending, r.Back = t.Role, true, true
+		if r.Node == t.Node && !i.IsReplicaLost(r) {
+			r.Role, r.Pending, r.Reinstated = t.Role, true, true
 			return r, true
 		}
 	}
 	return Replica{}, false
 }
 
-func ids(replicas []Replica) []storage.ReplicaID {
+func replicaIDs(replicas []Replica) []storage.ReplicaID {
 	out := make([]storage.ReplicaID, len(replicas))
 	for at, r := range replicas {
 		out[at] = r.ID
@@ -142,26 +143,26 @@ func ids(replicas []Replica) []storage.ReplicaID {
 
 func (c *SettleMembers) apply(i *Image, _ *Result) *protocol.Error {
 	for _, s := range c.RaftGroups {
-		if p := i.RaftGroup(s.RaftGroup); p != nil && s.Version == p.Version && s.Index > p.Settled {
-			i.set(i.settled(p, s))
+		if p := i.RaftGroup(s.RaftGroup); p != nil && s.Version == p.Version && s.Index > p.ReportedIndex {
+			i.setPartition(i.applyMembershipReport(p, s))
 		}
 	}
 	return nil
 }
 
-// settled returns a partition after its members were seen.
-func (i *Image) settled(before *Partition, s Settled) *Partition {
+// applyMembershipReport returns a copy of the partition updated with its observed membership.
+func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Partition {
 	p := *before
-	p.Settled = s.Index
+	p.ReportedIndex = s.Index
 	p.Replicas, p.Leaving = slices.Clone(before.Replicas), nil
 	for at := range p.Replicas {
 		r := &p.Replicas[at]
 		voter, learner := slices.Contains(s.Voters, r.ID), slices.Contains(s.Learners, r.ID)
 		switch {
 		case r.Role == Voter && voter || r.Role == Reader && learner:
-			r.Pending, r.Back = false, false
-		case !voter && !learner && (!r.Pending || r.Back) && i.Nodes[r.Node] != nil:
-			*r = i.allocate(i.Nodes[r.Node], r.Role) // it has left the shard: its id is used up
+			r.Pending, r.Reinstated = false, false
+		case !voter && !learner && (!r.Pending || r.Reinstated) && i.Nodes[r.Node] != nil:
+			*r = i.allocateReplica(i.Nodes[r.Node], r.Role) // the ID of a removed replica is never reused
 			p.Version = i.Index
 		default:
 			r.Pending = true
@@ -175,15 +176,14 @@ func (i *Image) settled(before *Partition, s Settled) *Partition {
 	return &p
 }
 
-// Replaceable tells why a member of a partition may not be given up; nil if another one has the
-// log. The command ReplaceReplica is refused for it if the member is to stay. For one that leaves
-// whoever sends the command has to ask below Level4: earlier builds give it up unasked, and images
-// must not differ.
-func (i *Image) Replaceable(p *Partition, r storage.ReplicaID) *protocol.Error {
-	if slices.ContainsFunc(p.Members(), func(o Replica) bool { return o.ID != r && o.Role == Voter && !o.Pending && !i.Lost(o) }) {
+// CheckReplaceable returns an error unless a voter other than r has the log. ReplaceReplica
+// enforces this on apply, except for leaving replicas below Level4, where the proposer must check:
+// older versions skip the check, and images must not diverge.
+func (i *Image) CheckReplaceable(p *Partition, r storage.ReplicaID) *protocol.Error {
+	if slices.ContainsFunc(p.Members(), func(o Replica) bool { return o.ID != r && o.Role == Voter && !o.Pending && !i.IsReplicaLost(o) }) {
 		return nil
 	}
-	return protocol.Errorf(kerr.KafkaStorageError, "replica %d is the last one that has the log: nothing could replace it", r)
+	return protocol.Errorf(kerr.KafkaStorageError, "cannot replace replica %d: it has the only copy of the log", r)
 }
 
 func (c *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
@@ -194,12 +194,12 @@ func (c *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
 	p := *before
 	p.Version = i.Index
 	if at := slices.IndexFunc(p.Leaving, func(r Replica) bool { return r.ID == c.Replica }); at >= 0 {
-		if err := i.Replaceable(before, c.Replica); err != nil && i.AtLevel4() {
+		if err := i.CheckReplaceable(before, c.Replica); err != nil && i.AtLevel4() {
 			return err
 		}
 		p.Leaving = slices.Clone(p.Leaving)
 		p.Leaving[at].Lost = true
-		i.set(&p)
+		i.setPartition(&p)
 		return nil
 	}
 	at := slices.IndexFunc(p.Replicas, func(r Replica) bool { return r.ID == c.Replica })
@@ -209,14 +209,14 @@ func (c *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
 	old := p.Replicas[at]
 	node := i.Nodes[old.Node]
 	if node == nil {
-		return errNoNode(old.Node)
+		return errNodeNotFound(old.Node)
 	}
-	if err := i.Replaceable(before, old.ID); err != nil {
+	if err := i.CheckReplaceable(before, old.ID); err != nil {
 		return err
 	}
 	p.Replicas = slices.Clone(p.Replicas)
-	p.leave(old, true)
-	p.Replicas[at] = i.allocate(node, old.Role)
-	i.set(&p)
+	p.addLeaving(old, true)
+	p.Replicas[at] = i.allocateReplica(node, old.Role)
+	i.setPartition(&p)
 	return nil
 }

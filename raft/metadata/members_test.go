@@ -10,7 +10,7 @@ import (
 func TestAMoveIsALearnerThenAVoterThenTheOtherLeaves(t *testing.T) {
 	h := newHouse(t, 4)
 	h.alter(1, 2, 3)
-	old := h.settle(20, ids(h.partition().Replicas), nil)
+	old := h.settle(20, replicaIDs(h.partition().Replicas), nil)
 	p := h.alter(1, 2, 4)
 	h.want("1 2 4? | 3")
 	joining, leaving := p.Replicas[2].ID, p.Leaving[0].ID
@@ -30,14 +30,14 @@ func TestAMoveIsALearnerThenAVoterThenTheOtherLeaves(t *testing.T) {
 func TestWhatWasSeenEarlierDoesNotCount(t *testing.T) {
 	h := newHouse(t, 3)
 	p := h.partition()
-	all := ids(p.Replicas)
+	all := replicaIDs(p.Replicas)
 	h.settle(30, all, nil)
 	h.settle(20, all[:2], nil) // an older report comes late: it would say that replica 3 has left
-	if got := ids(h.partition().Replicas); got[2] != all[2] {
+	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
 		t.Fatalf("replica %d became %d by an old report", all[2], got[2])
 	}
-	h.must(Command{SettleMembers: &SettleMembers{[]Settled{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}}})
-	if got := ids(h.partition().Replicas); got[2] != all[2] {
+	h.must(Command{SettleMembers: &SettleMembers{[]MembershipReport{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}}})
+	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
 		t.Fatalf("replica %d became %d by a report about another version", all[2], got[2])
 	}
 }
@@ -45,7 +45,7 @@ func TestWhatWasSeenEarlierDoesNotCount(t *testing.T) {
 func TestAMoveIsTakenBack(t *testing.T) {
 	h := newHouse(t, 4)
 	h.alter(1, 2, 3)
-	h.settle(20, ids(h.partition().Replicas), nil)
+	h.settle(20, replicaIDs(h.partition().Replicas), nil)
 	p := h.alter(1, 2, 4)
 	third, fourth := p.Leaving[0].ID, p.Replicas[2].ID
 	p = h.alter(1, 2, 3)
@@ -97,19 +97,19 @@ func TestTheLastWholeReplicaIsNotReplaced(t *testing.T) {
 func TestWhatLeavesIsReplaceableOnceAnotherHasTheLog(t *testing.T) {
 	h := newHouse(t, 3)
 	before := h.alter(1)
-	h.settle(20, ids(before.Replicas), nil)
+	h.settle(20, replicaIDs(before.Replicas), nil)
 	p := h.alter(2)
 	h.want("2? | 1")
 	old, next := p.Leaving[0].ID, p.Replicas[0].ID
-	if err := h.m.Image().Replaceable(p, old); err == nil || !strings.Contains(err.Error(), "last one") {
+	if err := h.m.Image().CheckReplaceable(p, old); err == nil || !strings.Contains(err.Error(), "last one") {
 		t.Errorf("the only replica that has the log may be given up: %v", err)
 	}
-	if err := h.m.Image().Replaceable(p, next); err != nil {
+	if err := h.m.Image().CheckReplaceable(p, next); err != nil {
 		t.Errorf("the one that has nothing yet may not: %v", err)
 	}
 	h.settle(24, []storage.ReplicaID{old, next}, nil)
 	h.want("2 | 1")
-	if err := h.m.Image().Replaceable(h.partition(), old); err != nil {
+	if err := h.m.Image().CheckReplaceable(h.partition(), old); err != nil {
 		t.Errorf("both have the log, and yet %v", err)
 	}
 }
@@ -118,7 +118,7 @@ func TestWhatLeavesIsReplaceableOnceAnotherHasTheLog(t *testing.T) {
 // image.
 func TestTheLastOneThatHasTheLogStaysWhileItLeaves(t *testing.T) {
 	h := newHouseAtLevel4(t, 3)
-	h.settle(20, ids(h.alter(1).Replicas), nil)
+	h.settle(20, replicaIDs(h.alter(1).Replicas), nil)
 	p := h.alter(2)
 	replace := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Leaving[0].ID}}
 	if err := h.refused(replace); !strings.Contains(err.Error(), "last one") {
@@ -133,15 +133,15 @@ func TestTheLastOneThatHasTheLogStaysWhileItLeaves(t *testing.T) {
 // members were seen last; what was seen before, and comes late, does not count.
 func TestMembersAreSeenAnewAfterARecovery(t *testing.T) {
 	h := newHouseAtLevel4(t, 3)
-	p := h.settle(1000, ids(h.alter(1, 2, 3).Replicas[:2]), nil)
-	late := Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: 2000, Voters: ids(p.Replicas)[:1]}
+	p := h.settle(1000, replicaIDs(h.alter(1, 2, 3).Replicas[:2]), nil)
+	late := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: 2000, Voters: replicaIDs(p.Replicas)[:1]}
 	h.must(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{2}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: p.RaftGroup, Node: 1}}}}})
 	before := shape(h.partition())
-	h.must(Command{SettleMembers: &SettleMembers{[]Settled{late}}})
+	h.must(Command{SettleMembers: &SettleMembers{[]MembershipReport{late}}})
 	if got := shape(h.partition()); got != before {
 		t.Errorf("%q became %q by what was seen before", before, got)
 	}
-	if h.settle(20, ids(h.partition().Replicas), nil).Moving() {
+	if h.settle(20, replicaIDs(h.partition().Replicas), nil).Moving() {
 		t.Errorf("what was seen after it does not count: %q", shape(h.partition()))
 	}
 }
@@ -152,9 +152,9 @@ func TestReadersNeverCountAsVoters(t *testing.T) {
 	h.must(Command{AlterReplicas: &AlterReplicas{RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2}, {Node: 3, Role: Reader}}}})
 	h.want("1 2 3r?")
 	p := h.partition()
-	h.settle(20, ids(p.Replicas), nil) // still a voter
+	h.settle(20, replicaIDs(p.Replicas), nil) // still a voter
 	h.want("1 2 3r?")
-	h.settle(22, ids(p.Replicas)[:2], ids(p.Replicas)[2:])
+	h.settle(22, replicaIDs(p.Replicas)[:2], replicaIDs(p.Replicas)[2:])
 	h.want("1 2 3r")
 }
 
@@ -172,7 +172,7 @@ func TestReplicasThatCannotBe(t *testing.T) {
 		"a role that is none":       {RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2, Role: 7}}},
 		"a node that is emptied":    {RaftGroup: raftGroup, Targets: voters(1, 4)},
 		"a shard that is not there": {RaftGroup: 99, Targets: voters(1)},
-		"replicas seen long ago":    {RaftGroup: raftGroup, Seen: []storage.ReplicaID{1, 2, 3}, Targets: voters(1, 2)},
+		"replicas seen long ago":    {RaftGroup: raftGroup, ExpectedReplicas: []storage.ReplicaID{1, 2, 3}, Targets: voters(1, 2)},
 		"metadata not on all nodes": {RaftGroup: MetaRaftGroup, Targets: voters(1, 2)},
 	} {
 		t.Run(name, func(t *testing.T) { h.t = t; h.refused(Command{AlterReplicas: &c}) })

@@ -9,51 +9,51 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// Bounds of what has settings by name, which every node holds in memory. Each client is held
-// against all subscriptions of clients' metrics.
+// Limits on group configs and client metrics subscriptions. Every node holds both in memory and
+// matches each client against all subscriptions.
 const (
 	maxGroupsWithConfigs = 10_000
-	maxGroupBytes        = 1024 // of a group's id
+	maxGroupBytes        = 1024 // group ID length
 	maxClientMetrics     = 100
 	maxClientMetricsName = 249 // bytes
 )
 
-// maxNodeSettings bounds the settings of one node, or of all. A request is held to fewer when it
-// comes in, but many at once would each pass that.
+// maxNodeSettings limits the dynamic settings of one node or the cluster default. Requests are
+// checked against a lower limit, but concurrent requests could exceed it together.
 const maxNodeSettings = 1000
 
-// Basis are those of a resource's own settings that a change was worked out from, by name; nil
-// stands for one that was not set. From Level5 on the change is refused with ErrOvertaken if one
-// of them is different when it is applied. Below that level it counts for nothing.
-type Basis map[string]*string
+// ConfigPrecondition contains the config values from which a change was computed; nil means unset.
+// From Level5, the change fails with ErrConfigConflict if any value differs on apply. Lower levels
+// ignore it.
+type ConfigPrecondition map[string]*string
 
-// ErrOvertaken is the code of a change that has lost its Basis to another one. It changed nothing,
-// and is to be worked out again.
-var ErrOvertaken = kerr.InvalidUpdateVersion
+// ErrConfigConflict is the error code for a failed ConfigPrecondition. The change had no effect,
+// and the caller should recompute and retry it.
+var ErrConfigConflict = kerr.InvalidUpdateVersion
 
-// Note adds a setting as a resource has it, unless it is there already.
-func (b Basis) Note(own map[string]string, name string) {
-	if _, noted := b[name]; noted {
+// Record adds the current value of a setting unless it is already recorded.
+func (b ConfigPrecondition) Record(configs map[string]string, name string) {
+	if _, ok := b[name]; ok {
 		return
 	}
 	b[name] = nil
-	if value, set := own[name]; set {
+	if value, set := configs[name]; set {
 		b[name] = &value
 	}
 }
 
-// lost tells why a change may not be made to a resource's own settings; nil if it may.
-func (b Basis) lost(i *Image, own map[string]string) *protocol.Error {
-	for name, was := range b {
-		if is, set := own[name]; i.atLevel5() && (set != (was != nil) || set && is != *was) {
-			return protocol.Errorf(ErrOvertaken, "the settings were changed meanwhile")
+// check returns ErrConfigConflict if configs no longer match the recorded values.
+func (b ConfigPrecondition) check(i *Image, configs map[string]string) *protocol.Error {
+	for name, expected := range b {
+		if actual, set := configs[name]; i.atLevel5() && (set != (expected != nil) || set && actual != *expected) {
+			return protocol.Errorf(ErrConfigConflict, "the settings were changed concurrently")
 		}
 	}
 	return nil
 }
 
-// AlterGroup changes the settings of a group, whether or not there is one of this id. The values
-// are already checked; nil removes a setting. Needs a cluster that is Extended.
+// AlterGroup changes a group's configs. The group need not exist. The caller must validate the
+// values; nil removes a setting. It requires LevelExtended.
 type AlterGroup struct {
 	Group   string             `json:"Group"`
 	Set     map[string]*string `json:"Set"`
@@ -61,24 +61,25 @@ type AlterGroup struct {
 }
 
 func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.RequireExtended("settings of groups"); err != nil {
+	if err := i.RequireExtended("Group configs"); err != nil {
 		return err
 	}
 	if c.Group == "" || len(c.Group) > maxGroupBytes {
-		return protocol.Errorf(kerr.InvalidRequest, "a group's id has 1 to %d bytes", maxGroupBytes)
+		return protocol.Errorf(kerr.InvalidRequest, "group ID must be 1 to %d bytes", maxGroupBytes)
 	}
-	all := alteredOne(i.GroupConfigs, c.Group, &AlterConfigs{Set: c.Set, Replace: c.Replace})
+	all := withAlteredConfigs(i.GroupConfigs, c.Group, &AlterConfigs{Set: c.Set, Replace: c.Replace})
 	if len(all) > maxGroupsWithConfigs {
-		return protocol.Errorf(kerr.PolicyViolation, "%d groups have settings of their own, which is the most: set the brokers' group.consumer.* instead", len(i.GroupConfigs))
+		return protocol.Errorf(kerr.PolicyViolation, "the maximum of %d groups with config overrides is reached: use the broker "+
+			"group.consumer.* settings instead", len(i.GroupConfigs))
 	}
 	i.GroupConfigs = all
 	i.groupValues = i.groupValues.with(c.Group, configdef.Group, all[c.Group])
 	return nil
 }
 
-// alteredOne returns settings by name after one of them was changed: without those that have none
-// left, nil if nothing is.
-func alteredOne(before map[string]map[string]string, name string, c *AlterConfigs) map[string]map[string]string {
+// withAlteredConfigs returns a copy of before with c applied to the named resource. It omits a
+// resource with no configs and returns nil if none remain.
+func withAlteredConfigs(before map[string]map[string]string, name string, c *AlterConfigs) map[string]map[string]string {
 	after := c.mergeConfigs(before[name])
 	all := maps.Clone(before)
 	if delete(all, name); len(after) > 0 {
@@ -93,29 +94,29 @@ func alteredOne(before map[string]map[string]string, name string, c *AlterConfig
 	return all
 }
 
-// AlterClientMetrics changes the settings of a subscription of clients' metrics (KIP-714); one
-// without settings is gone. The values are already checked; nil removes a setting. Needs a cluster
-// at Level4.
+// AlterClientMetrics changes a client metrics subscription (KIP-714). The caller must validate the
+// values; nil removes a setting, and removing all settings deletes the subscription. It requires
+// Level4.
 type AlterClientMetrics struct {
 	Name    string             `json:"Name"`
 	Set     map[string]*string `json:"Set"`
 	Replace bool               `json:"Replace,omitempty"` // as in AlterConfigs
-	Basis   Basis              `json:"Basis,omitempty"`
+	Basis   ConfigPrecondition `json:"Basis,omitempty"`
 }
 
 func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {
-	if err := i.notAt(Level4, "Subscriptions of clients' metrics"); err != nil {
+	if err := i.requireLevel(Level4, "Client metrics subscriptions"); err != nil {
 		return err
 	}
 	if c.Name == "" || len(c.Name) > maxClientMetricsName {
-		return protocol.Errorf(kerr.InvalidRequest, "a subscription's name has 1 to %d bytes", maxClientMetricsName)
+		return protocol.Errorf(kerr.InvalidRequest, "subscription name must be 1 to %d bytes", maxClientMetricsName)
 	}
-	if err := c.Basis.lost(i, i.ClientMetrics[c.Name]); err != nil {
+	if err := c.Basis.check(i, i.ClientMetrics[c.Name]); err != nil {
 		return err
 	}
-	all := alteredOne(i.ClientMetrics, c.Name, &AlterConfigs{Set: c.Set, Replace: c.Replace})
+	all := withAlteredConfigs(i.ClientMetrics, c.Name, &AlterConfigs{Set: c.Set, Replace: c.Replace})
 	if len(all) > maxClientMetrics {
-		return protocol.Errorf(kerr.PolicyViolation, "there are %d subscriptions of clients' metrics, which is the most: delete one first", len(i.ClientMetrics))
+		return protocol.Errorf(kerr.PolicyViolation, "the maximum of %d client metrics subscriptions is reached: delete a subscription first", len(i.ClientMetrics))
 	}
 	i.ClientMetrics = all
 	return nil

@@ -11,7 +11,7 @@ import (
 // maxTopicName is the longest topic name that Kafka allows.
 const maxTopicName = 249
 
-// ValidateTopicName tells why a name may not be a topic's, by Kafka's rules; nil if it may.
+// ValidateTopicName returns an error if name violates Kafka's topic naming rules.
 func ValidateTopicName(name string) *protocol.Error {
 	switch {
 	case name == "":
@@ -22,38 +22,38 @@ func ValidateTopicName(name string) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidTopicException, "Topic name is invalid: the length of '%s' is longer than the max allowed length %d", name, maxTopicName)
 	}
 	for _, c := range []byte(name) {
-		if !legal(c) {
+		if !isLegalTopicChar(c) {
 			return protocol.Errorf(kerr.InvalidTopicException, "Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
 		}
 	}
 	return nil
 }
 
-func legal(c byte) bool {
+func isLegalTopicChar(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-'
 }
 
-// tooLong tells why names take more than so many bytes as they are written; nil if they do not. In
-// JSON a byte can take six, and a snapshot must fit one message. It is for who makes a command:
-// what is applied counts bytes as they are, in every build alike.
-func tooLong(of string, most int, names ...string) *protocol.Error {
+// checkEncodedSize returns an error if the JSON encoding of names exceeds maxBytes. Escaping can
+// expand a byte to six, and a snapshot must fit in one message. Only proposers use this check;
+// apply counts raw bytes so that all versions agree.
+func checkEncodedSize(subject string, maxBytes int, names ...string) *protocol.Error {
 	n := 0
 	for _, name := range names {
-		if n += len(name); n <= most {
-			written, _ := json.Marshal(name) // every string can be
-			n += len(written) - len(name) - len(`""`)
+		if n += len(name); n <= maxBytes {
+			encoded, _ := json.Marshal(name) // cannot fail for a string
+			n += len(encoded) - len(name) - len(`""`)
 		}
 	}
-	if n > most {
-		return protocol.Errorf(kerr.PolicyViolation, "The names in %s take more than %d bytes, as JSON writes them", of, most)
+	if n > maxBytes {
+		return protocol.Errorf(kerr.PolicyViolation, "The names in %s exceed %d bytes when encoded as JSON", subject, maxBytes)
 	}
 	return nil
 }
 
-// WithoutDash makes of a random UUID one whose text, in base64 for URLs, does not begin with "-".
-// So are Kafka's ids of clusters, topics and tokens: a command would take that for an option.
-func WithoutDash(id [16]byte) [16]byte {
-	const dash = 62 // as six bits
+// WithoutLeadingDash adjusts a random UUID so that its base64url form does not start with "-",
+// which CLIs would parse as a flag. Kafka's cluster, topic and token IDs have the same property.
+func WithoutLeadingDash(id [16]byte) [16]byte {
+	const dash = 62 // base64url value of '-'
 	if id[0]>>2 == dash {
 		id[0] &^= 0x80
 	}

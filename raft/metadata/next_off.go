@@ -2,6 +2,6 @@
 
 package metadata
 
-// nextFields are the fields that the next build adds to Node: none yet. Tests of mixed clusters
-// build one that adds some.
+// nextFields is empty in normal builds. Mixed-version tests use the troupe_next build tag to add
+// fields to Node.
 type nextFields struct{}

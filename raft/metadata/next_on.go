@@ -2,8 +2,8 @@
 
 package metadata
 
-// nextFields are fields that a build of tomorrow might add to Node. Only tests of mixed clusters
-// build it.
+// nextFields simulates fields that a future version adds to Node. It is built only for
+// mixed-version tests.
 type nextFields struct {
 	Zone string `json:",omitempty"`
 }

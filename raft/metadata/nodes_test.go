@@ -25,7 +25,7 @@ func TestTheFoundersVoteInTheMetadataUpToFive(t *testing.T) {
 func TestANewNodeHasAReplicaOfTheMetadata(t *testing.T) {
 	h := newHouse(t, 3)
 	i := h.must(register(4, 400))
-	p, ok := i.MetaOn(4, 400)
+	p, ok := i.MetaReplicaOnNode(4, 400)
 	if !ok || p.Replica.Role != Reader || !p.Replica.Pending || p.Replica.ID < FirstReplica {
 		t.Fatalf("node 4 has %+v of the metadata", p.Replica)
 	}
@@ -38,24 +38,24 @@ func TestANewNodeHasAReplicaOfTheMetadata(t *testing.T) {
 // in the metadata.
 func TestANodeInThePlaceOfAFounderThatNeverRegistered(t *testing.T) {
 	m := NewMachine()
-	apply(t, m, Command{FormCluster: &FormCluster{ClusterID: "c", Founders: map[NodeID]uint64{1: 101, 2: 102, 3: 103}}})
+	apply(t, m, Command{FormCluster: &FormCluster{ClusterID: "c", InitialNodes: map[NodeID]uint64{1: 101, 2: 102, 3: 103}}})
 	for id := range NodeID(2) {
 		apply(t, m, Command{RegisterNode: &RegisterNode{Node{ID: id + 1, Incarnation: uint64(101 + id)}}})
 	}
-	if left := m.Image().Unregistered(); len(left) != 1 || left[0] != 3 {
+	if left := m.Image().UnregisteredInitialNodes(); len(left) != 1 || left[0] != 3 {
 		t.Fatalf("%v are not registered", left)
 	}
 	if r := apply(t, m, Command{RegisterNode: &RegisterNode{Node{ID: 3, Incarnation: 999}}}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	i := m.Image()
-	if r := i.Meta.Replicas[2]; r.Node != 3 || r.Incarnation != 999 || !r.Pending || r.Founding || r.Role != Voter {
+	if r := i.Meta.Replicas[2]; r.Node != 3 || r.Incarnation != 999 || !r.Pending || r.Bootstrap || r.Role != Voter {
 		t.Errorf("node 3 has %+v of the metadata", r)
 	}
 	if l := i.Meta.Leaving; len(l) != 1 || l[0].Node != 3 || !l[0].Lost {
 		t.Errorf("%+v leave", l)
 	}
-	if left := i.Unregistered(); len(left) != 0 {
+	if left := i.UnregisteredInitialNodes(); len(left) != 0 {
 		t.Errorf("%v are waited for", left)
 	}
 }
@@ -78,19 +78,19 @@ func TestWhatANodeSaysOfItselfLeavesItsState(t *testing.T) {
 func TestDecommission(t *testing.T) {
 	h := newHouse(t, 4)
 	h.alter(1, 2, 3)
-	h.settle(20, ids(h.partition().Replicas), nil)
+	h.settle(20, replicaIDs(h.partition().Replicas), nil)
 	h.must(Command{DrainNode: &DrainNode{Node: 3}})
 	if err := h.refused(Command{RemoveNode: &RemoveNode{Node: 3}}); !strings.Contains(err.Error(), "still has replicas") {
 		t.Fatal(err)
 	}
 	p := h.alter(1, 2, 4)
-	h.settle(25, ids(p.Replicas), nil)
+	h.settle(25, replicaIDs(p.Replicas), nil)
 	if err := h.refused(Command{RemoveNode: &RemoveNode{Node: 3}}); !strings.Contains(err.Error(), "votes in the metadata") {
 		t.Fatal(err)
 	}
 	targets := []Target{{Node: 1}, {Node: 2}, {Node: 4}, {Node: 3, Role: Reader}}
 	i := h.must(Command{AlterReplicas: &AlterReplicas{RaftGroup: MetaRaftGroup, Targets: targets}})
-	h.settleMeta(30, ids(i.Meta.Replicas)[:3], ids(i.Meta.Replicas)[3:])
+	h.settleMeta(30, replicaIDs(i.Meta.Replicas)[:3], replicaIDs(i.Meta.Replicas)[3:])
 	i = h.must(Command{RemoveNode: &RemoveNode{Node: 3}})
 	if i.Nodes[3] != nil || shape(i.Meta) != "1 2 4 | 3" {
 		t.Fatalf("after the removal node 3 is %v, the metadata %q", i.Nodes[3], shape(i.Meta))
@@ -103,7 +103,7 @@ func TestDecommission(t *testing.T) {
 
 func (h *house) settleMeta(index uint64, voters, learners []storage.ReplicaID) {
 	h.t.Helper()
-	h.must(Command{SettleMembers: &SettleMembers{[]Settled{{MetaRaftGroup, h.m.Image().Meta.Version, index, voters, learners}}}})
+	h.must(Command{SettleMembers: &SettleMembers{[]MembershipReport{{MetaRaftGroup, h.m.Image().Meta.Version, index, voters, learners}}}})
 }
 
 func TestTheLastHomeIsNotDecommissioned(t *testing.T) {
@@ -139,7 +139,7 @@ func TestALostDiskIsReplaced(t *testing.T) {
 	if shape(i.Meta) != "1 2? 3 | 2!" || i.Meta.Replicas[1].ID == old.ID || i.Meta.Replicas[1].Role != Voter {
 		t.Fatalf("the metadata has %q, and in place of %+v %+v", shape(i.Meta), old, i.Meta.Replicas[1])
 	}
-	if !i.Lost(h.partition().Replicas[1]) || len(i.On(2, 222)) != 0 {
+	if !i.IsReplicaLost(h.partition().Replicas[1]) || len(i.On(2, 222)) != 0 {
 		t.Fatal("what was on the old disk does not count as lost")
 	}
 	h.alter(1, 2, 3)
@@ -151,7 +151,7 @@ func TestALostNodeIsDrainedInstead(t *testing.T) {
 	h.alter(1, 2, 3)
 	h.must(Command{ReplaceNode: &ReplaceNode{Node: 3}})
 	h.must(Command{DrainNode: &DrainNode{Node: 3}})
-	if !h.m.Image().Lost(h.partition().Replicas[2]) {
+	if !h.m.Image().IsReplicaLost(h.partition().Replicas[2]) {
 		t.Fatal("draining made what was lost whole again")
 	}
 	if i := h.must(Command{DrainNode: &DrainNode{Node: 3, Cancel: true}}); i.Nodes[3].State != Replacing {

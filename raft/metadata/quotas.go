@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// QuotaEntity is whom quotas are for: a user, a client id, one with the other, or an IP address
-// (KIP-546). What is empty is no part of it.
+// QuotaEntity identifies the subject of a quota: a user, a client ID, both, or an IP address
+// (KIP-546). Empty fields are not part of the entity.
 type QuotaEntity struct {
 	User     string `json:"User,omitempty"`
 	ClientID string `json:"ClientID,omitempty"`
@@ -20,11 +20,11 @@ type QuotaEntity struct {
 	Unknown Unknown `json:"-"`
 }
 
-// EveryOther stands in an entity for all names that have no quota of their own: Kafka's default
-// entity. No client can have that name.
-const EveryOther = "\x00"
+// DefaultEntity is the name of Kafka's default entity, which matches every name without a specific
+// quota. No client can have this name.
+const DefaultEntity = "\x00"
 
-// Quota is what an entity may use, by Kafka's names.
+// Quota contains an entity's limits, keyed by Kafka quota name.
 type Quota struct {
 	Entity QuotaEntity        `json:"Entity"`
 	Limits map[string]float64 `json:"Limits"`
@@ -32,52 +32,52 @@ type Quota struct {
 	Unknown Unknown `json:"-"`
 }
 
-// Bounds of what every node holds of quotas.
+// Quota limits, which bound memory use on every node.
 const (
 	MaxQuotas          = 20_000  // entities in the cluster
 	maxQuotaNamesBytes = 4 << 10 // of the names in one entity
 )
 
-// Quotas are those of an image. Immutable.
+// Quotas is the immutable quota set of an image.
 type Quotas struct {
-	Of map[QuotaEntity]Quota `json:"Of"`
+	ByEntity map[QuotaEntity]Quota `json:"Of"`
 }
 
 func (e QuotaEntity) compare(o QuotaEntity) int {
 	return cmp.Or(cmp.Compare(e.User, o.User), cmp.Compare(e.ClientID, o.ClientID), cmp.Compare(e.IP, o.IP), cmp.Compare(e.Unknown, o.Unknown))
 }
 
-// TooLong tells why an entity with its names is not to be given a quota; nil if it may be.
-func (e QuotaEntity) TooLong() *protocol.Error {
-	return tooLong("a quota's entity", maxQuotaNamesBytes, e.User, e.ClientID, e.IP)
+// CheckSize returns an error if the entity's encoded names exceed maxQuotaNamesBytes.
+func (e QuotaEntity) CheckSize() *protocol.Error {
+	return checkEncodedSize("a quota entity", maxQuotaNamesBytes, e.User, e.ClientID, e.IP)
 }
 
-// All returns every quota in order of entity; those of a nil Quotas are none.
+// All returns all quotas sorted by entity. q may be nil.
 func (q *Quotas) All() []Quota {
 	if q == nil {
 		return nil
 	}
-	return slices.SortedFunc(maps.Values(q.Of), func(a, b Quota) int { return a.Entity.compare(b.Entity) })
+	return slices.SortedFunc(maps.Values(q.ByEntity), func(a, b Quota) int { return a.Entity.compare(b.Entity) })
 }
 
-// quotasOf returns the quotas of a snapshot.
-func quotasOf(all []Quota) *Quotas {
+// newQuotas indexes the quotas of a snapshot. It returns nil for an empty list.
+func newQuotas(all []Quota) *Quotas {
 	if len(all) == 0 {
 		return nil
 	}
-	q := &Quotas{Of: make(map[QuotaEntity]Quota, len(all))}
-	for _, one := range all {
-		q.Of[one.Entity] = one
+	q := &Quotas{ByEntity: make(map[QuotaEntity]Quota, len(all))}
+	for _, quota := range all {
+		q.ByEntity[quota.Entity] = quota
 	}
 	return q
 }
 
-// AlterClientQuotas changes quotas, all or none. Needs a cluster that is Extended.
+// AlterClientQuotas atomically changes quotas. It requires LevelExtended.
 type AlterClientQuotas struct {
 	Entries []QuotaChange `json:"Entries"`
 }
 
-// QuotaChange is what changes of an entity's quotas; nil removes one.
+// QuotaChange updates one entity's limits. A nil value removes the limit.
 type QuotaChange struct {
 	Entity QuotaEntity         `json:"Entity"`
 	Set    map[string]*float64 `json:"Set"`
@@ -87,27 +87,28 @@ func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {
 	if err := i.RequireExtended("Client quotas"); err != nil {
 		return err
 	}
-	next := &Quotas{Of: make(map[QuotaEntity]Quota)}
+	next := &Quotas{ByEntity: make(map[QuotaEntity]Quota)}
 	if i.Quotas != nil {
-		next.Of = maps.Clone(i.Quotas.Of)
+		next.ByEntity = maps.Clone(i.Quotas.ByEntity)
 	}
 	for _, e := range c.Entries {
 		if n := len(e.Entity.User) + len(e.Entity.ClientID) + len(e.Entity.IP); n > maxQuotaNamesBytes {
-			return protocol.Errorf(kerr.PolicyViolation, "The names of a quota's entity have %d bytes, more than %d", n, maxQuotaNamesBytes)
+			return protocol.Errorf(kerr.PolicyViolation, "Quota entity names total %d bytes, exceeding the maximum of %d", n, maxQuotaNamesBytes)
 		}
-		next.set(e)
+		next.applyChange(e)
 	}
-	if len(next.Of) > MaxQuotas {
-		return protocol.Errorf(kerr.PolicyViolation, "There would be quotas for %d entities, more than %d: use those for every other user or client id", len(next.Of), MaxQuotas)
+	if len(next.ByEntity) > MaxQuotas {
+		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d quota entities; the maximum is %d. Use default user or "+
+			"client ID quotas instead", len(next.ByEntity), MaxQuotas)
 	}
-	if i.Quotas = next; len(next.Of) == 0 {
+	if i.Quotas = next; len(next.ByEntity) == 0 {
 		i.Quotas = nil
 	}
 	return nil
 }
 
-func (q *Quotas) set(c QuotaChange) {
-	changed := q.Of[c.Entity]
+func (q *Quotas) applyChange(c QuotaChange) {
+	changed := q.ByEntity[c.Entity]
 	changed.Entity, changed.Limits = c.Entity, maps.Clone(changed.Limits)
 	if changed.Limits == nil {
 		changed.Limits = make(map[string]float64, len(c.Set))
@@ -119,7 +120,7 @@ func (q *Quotas) set(c QuotaChange) {
 			changed.Limits[key] = *value
 		}
 	}
-	if q.Of[c.Entity] = changed; len(changed.Limits) == 0 {
-		delete(q.Of, c.Entity)
+	if q.ByEntity[c.Entity] = changed; len(changed.Limits) == 0 {
+		delete(q.ByEntity, c.Entity)
 	}
 }

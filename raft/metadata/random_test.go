@@ -27,7 +27,7 @@ type world struct {
 	t     *rapid.T
 	m     *Machine
 	index uint64
-	logs  map[storage.RaftGroupID]*Settled // members as of now
+	logs  map[storage.RaftGroupID]*MembershipReport // members as of now
 	// of every replica id ever given out: shard, node and incarnation
 	owners map[storage.ReplicaID]string
 	lives  map[NodeID]uint64 // the newest incarnation that was tried
@@ -35,14 +35,14 @@ type world struct {
 }
 
 func newWorld(t *rapid.T) *world {
-	w := &world{t: t, m: NewMachine(), logs: map[storage.RaftGroupID]*Settled{}, owners: map[storage.ReplicaID]string{}, lives: map[NodeID]uint64{}}
+	w := &world{t: t, m: NewMachine(), logs: map[storage.RaftGroupID]*MembershipReport{}, owners: map[storage.ReplicaID]string{}, lives: map[NodeID]uint64{}}
 	founders := map[NodeID]uint64{}
 	for n := range NodeID(3) {
 		w.lives[n], founders[n] = uint64(n)+1, uint64(n)+1
 	}
-	form := &FormCluster{ClusterID: "c", Founders: founders}
+	form := &FormCluster{ClusterID: "c", InitialNodes: founders}
 	if rapid.Bool().Draw(t, "newest level") {
-		form.Levels = Newest()
+		form.Levels = LatestLevels()
 	}
 	w.apply(Command{FormCluster: form})
 	for n := range NodeID(3) {
@@ -103,7 +103,7 @@ func (w *world) move() {
 	}
 	now := w.logs[p.RaftGroup]
 	before := *now
-	next := Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: now.Index + 1}
+	next := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: now.Index + 1}
 	for _, r := range p.Replicas {
 		if r.Role == Voter && (slices.Contains(now.Voters, r.ID) || slices.Contains(now.Learners, r.ID)) {
 			next.Voters = append(next.Voters, r.ID)
@@ -119,7 +119,7 @@ func (w *world) move() {
 	if rapid.Bool().Draw(w.t, "late") {
 		report = before
 	}
-	w.apply(Command{SettleMembers: &SettleMembers{[]Settled{report}}})
+	w.apply(Command{SettleMembers: &SettleMembers{[]MembershipReport{report}}})
 }
 
 // apply gives the machine a command and holds what must hold of every command.
@@ -138,15 +138,15 @@ func (w *world) apply(c Command) {
 	if old := (&Machine{image: before}).Snapshot(); !bytes.Equal(old, said) {
 		w.t.Fatalf("%s changed an image that readers hold", data)
 	}
-	if c.Done(before) && !before.at(w.index).Equal(after) {
+	if c.Done(before) && !before.cloneAt(w.index).Equal(after) {
 		w.t.Fatalf("%s was done, and yet the image changed", data)
 	}
-	if r := result.(Result); r.Err != nil && !before.at(w.index).Equal(after) {
+	if r := result.(Result); r.Err != nil && !before.cloneAt(w.index).Equal(after) {
 		w.t.Fatalf("%s was refused (%v) and yet changed something", data, r.Err)
 	}
-	if c.CreateTopic != nil && result.(Result).Err == nil && after.checks() {
+	if c.CreateTopic != nil && result.(Result).Err == nil && after.validatesOnApply() {
 		for _, r := range after.Topics[c.CreateTopic.Name].Partitions[0].Replicas {
-			if after.MayPlace(r.Node) != nil {
+			if after.CheckNodeEligible(r.Node) != nil {
 				w.t.Fatalf("%s placed a replica where none may be", data)
 			}
 		}
@@ -170,10 +170,10 @@ func (w *world) holds(i *Image, last []byte) {
 	}
 	w.partition(i, i.Meta, last)
 	for id, n := range i.Nodes {
-		if _, ok := i.MetaOn(id, n.Incarnation); !ok && n.State != Replacing {
+		if _, ok := i.MetaReplicaOnNode(id, n.Incarnation); !ok && n.State != Replacing {
 			w.t.Fatalf("after %s node %d has no replica of the metadata", last, id)
 		}
-		if i.IsGone(id, n.Incarnation) && n.State != Replacing && n.State != Draining {
+		if i.IsRetired(id, n.Incarnation) && n.State != Replacing && n.State != Draining {
 			w.t.Fatalf("after %s node %d is %s with a disk that is gone", last, id, n.State)
 		}
 	}
@@ -181,7 +181,7 @@ func (w *world) holds(i *Image, last []byte) {
 
 func (w *world) partition(i *Image, p *Partition, last []byte) {
 	if w.logs[p.RaftGroup] == nil {
-		w.logs[p.RaftGroup] = &Settled{RaftGroup: p.RaftGroup, Index: 10, Voters: p.Founders}
+		w.logs[p.RaftGroup] = &MembershipReport{RaftGroup: p.RaftGroup, Index: 10, Voters: p.InitialReplicas}
 	}
 	taken := map[NodeID]bool{}
 	votes := 0
@@ -216,4 +216,6 @@ func (w *world) partition(i *Image, p *Partition, last []byte) {
 }
 
 // is reports whether the members are those of the partition's version.
-func (s *Settled) is(p *Partition) bool { return s.Version == p.Version && s.Index == p.Settled }
+func (s *MembershipReport) is(p *Partition) bool {
+	return s.Version == p.Version && s.Index == p.ReportedIndex
+}

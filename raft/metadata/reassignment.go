@@ -2,16 +2,16 @@ package metadata
 
 import "slices"
 
-// Reassignment is where a partition's voters are on the way to, as Kafka's tools see it. Readers do
-// not appear in it.
+// Reassignment describes a partition's voters in the form of Kafka's ListPartitionReassignments. It
+// excludes readers.
 type Reassignment struct {
-	// all that vote or shall: the targets, the preferred leader first, then those that go
+	// Replicas lists the target voters, preferred leader first, followed by the leaving voters.
 	Replicas []NodeID
-	Adding   []NodeID // of them: have to come yet
-	Removing []NodeID // of them: go when the others have come
+	Adding   []NodeID // not yet voters
+	Removing []NodeID // removed once the added replicas have joined
 }
 
-// Reassignment tells where the voters of a partition are and shall be.
+// Reassignment returns the partition's target, added and removed voters.
 func (p *Partition) Reassignment() Reassignment {
 	r := Reassignment{Replicas: make([]NodeID, 0, len(p.Replicas))}
 	for _, m := range p.Replicas {
@@ -19,13 +19,13 @@ func (p *Partition) Reassignment() Reassignment {
 			continue
 		}
 		r.Replicas = append(r.Replicas, m.Node)
-		if m.Pending && !m.Back && !p.replaced(m.Node) {
+		if m.Pending && !m.Reinstated && !p.isReplacingVoterOn(m.Node) {
 			r.Adding = append(r.Adding, m.Node)
 		}
 	}
 	for _, m := range p.Leaving {
-		// one that has not come is of a move that was called off
-		if m.Role == Voter && !m.Lost && m.came() && !slices.Contains(r.Replicas, m.Node) {
+		// A leaving replica that never joined belongs to a canceled reassignment.
+		if m.Role == Voter && !m.Lost && m.hasJoined() && !slices.Contains(r.Replicas, m.Node) {
 			r.Replicas = append(r.Replicas, m.Node)
 			r.Removing = append(r.Removing, m.Node)
 		}
@@ -33,17 +33,17 @@ func (p *Partition) Reassignment() Reassignment {
 	return r
 }
 
-// replaced reports whether a voter on a node gives way to another one there: its data was lost.
-// That moves nothing, unless the other one was on its way there.
-func (p *Partition) replaced(n NodeID) bool {
-	return slices.ContainsFunc(p.Leaving, func(r Replica) bool { return r.Node == n && r.Role == Voter && r.came() })
+// isReplacingVoterOn reports whether a voter that had joined on n is leaving. A new replica on n
+// then repairs lost data and is not a reassignment.
+func (p *Partition) isReplacingVoterOn(n NodeID) bool {
+	return slices.ContainsFunc(p.Leaving, func(r Replica) bool { return r.Node == n && r.Role == Voter && r.hasJoined() })
 }
 
-// came reports whether the shard was seen with the replica in its role.
-func (r *Replica) came() bool { return !r.Pending || r.Back }
+// hasJoined reports whether the replica was observed as a member in its role.
+func (r *Replica) hasJoined() bool { return !r.Pending || r.Reinstated }
 
-// Voters is how many replicas vote, or shall: what Kafka calls the replication factor.
-func (p *Partition) Voters() (n int) {
+// ReplicationFactor returns the number of target voters, including pending voters.
+func (p *Partition) ReplicationFactor() (n int) {
 	for _, r := range p.Replicas {
 		if r.Role == Voter {
 			n++
@@ -52,9 +52,9 @@ func (p *Partition) Voters() (n int) {
 	return n
 }
 
-// Voting returns the targets that put a partition's voters on the given nodes, the preferred leader
-// first, and leave its readers where they are; a reader on one of the nodes becomes a voter.
-func (p *Partition) Voting(nodes []NodeID) []Target {
+// TargetsForVoters returns targets with voters on the given nodes, preferred leader first. Existing
+// readers are retained, or promoted if their node is listed.
+func (p *Partition) TargetsForVoters(nodes []NodeID) []Target {
 	var targets []Target
 	for _, n := range nodes {
 		targets = append(targets, Target{Node: n})
@@ -67,10 +67,9 @@ func (p *Partition) Voting(nodes []NodeID) []Target {
 	return targets
 }
 
-// Before returns the nodes that had the voters before the reassignment under way, which cancelling
-// it goes back to; false if none is. A reader that was on its way to vote, and whoever was on its
-// way, are not among them. The node of one whose data was lost meanwhile is: it is given another
-// one, or the partition would have fewer replicas from then on.
+// OriginalVoters returns the voter nodes that canceling the current reassignment restores, or false
+// if none is in progress. It excludes replicas being added or promoted. It includes nodes whose
+// replica was lost meanwhile, so that canceling preserves the replication factor.
 func (p *Partition) Before() ([]NodeID, bool) {
 	r := p.Reassignment()
 	if len(r.Adding)+len(r.Removing) == 0 {
@@ -78,7 +77,7 @@ func (p *Partition) Before() ([]NodeID, bool) {
 	}
 	before := slices.DeleteFunc(r.Replicas, func(n NodeID) bool { return slices.Contains(r.Adding, n) })
 	for _, m := range p.Leaving {
-		if m.Role == Voter && m.Lost && m.came() && !slices.Contains(before, m.Node) {
+		if m.Role == Voter && m.Lost && m.hasJoined() && !slices.Contains(before, m.Node) {
 			before = append(before, m.Node)
 		}
 	}

@@ -15,7 +15,7 @@ func moving(t *testing.T) *Machine {
 			t.Fatal(r.Err)
 		}
 	}
-	must(Command{FormCluster: &FormCluster{ClusterID: "c", Founders: map[NodeID]uint64{1: 1, 2: 2, 3: 3}}})
+	must(Command{FormCluster: &FormCluster{ClusterID: "c", InitialNodes: map[NodeID]uint64{1: 1, 2: 2, 3: 3}}})
 	for n := range NodeID(4) {
 		must(Command{RegisterNode: &RegisterNode{Node: Node{ID: n + 1, Incarnation: uint64(n) + 1}}})
 	}
@@ -43,14 +43,14 @@ func TestReassignmentsAsKafkaSeesThem(t *testing.T) {
 	}
 	p := m.Image().Partition("t", 0)
 	want(p, "{[1 2 3] [] []} [] false")
-	p = alter(t, m, p.Voting([]NodeID{4, 2, 1}))
+	p = alter(t, m, p.TargetsForVoters([]NodeID{4, 2, 1}))
 	want(p, "{[4 2 1 3] [4] [3]} [2 1 3] true")
-	if p.Voters() != 3 {
-		t.Errorf("%d voters, want 3", p.Voters())
+	if p.ReplicationFactor() != 3 {
+		t.Errorf("%d voters, want 3", p.ReplicationFactor())
 	}
 
 	before, _ := p.Before()
-	p = alter(t, m, p.Voting(before))
+	p = alter(t, m, p.TargetsForVoters(before))
 	if p.Reassignment().Adding != nil || fmt.Sprint(p.Replicas[2].Node) != "3" {
 		t.Errorf("called off, and yet %+v", p)
 	}
@@ -58,15 +58,15 @@ func TestReassignmentsAsKafkaSeesThem(t *testing.T) {
 	// A reader is no part of a reassignment, and stays where it is while voters are moved around it.
 	m = moving(t)
 	p = m.Image().Partition("t", 0)
-	p = alter(t, m, append(p.Voting([]NodeID{1, 2, 3}), Target{4, Reader}))
+	p = alter(t, m, append(p.TargetsForVoters([]NodeID{1, 2, 3}), Target{4, Reader}))
 	want(p, "{[1 2 3] [] []} [] false")
-	p = alter(t, m, p.Voting([]NodeID{2, 1}))
+	p = alter(t, m, p.TargetsForVoters([]NodeID{2, 1}))
 	want(p, "{[2 1 3] [] [3]} [2 1 3] true")
 	if last := p.Replicas[len(p.Replicas)-1]; last.Node != 4 || last.Role != Reader {
 		t.Errorf("the reader is %+v", last)
 	}
 	// A reader that a voter shall be moved to becomes the voter.
-	p = alter(t, m, p.Voting([]NodeID{2, 4}))
+	p = alter(t, m, p.TargetsForVoters([]NodeID{2, 4}))
 	if r := p.Replicas[1]; r.Node != 4 || r.Role != Voter || !r.Pending || len(p.Replicas) != 2 {
 		t.Errorf("replicas %+v", p.Replicas)
 	}
@@ -81,7 +81,7 @@ func TestCallingOffKeepsTheNumberOfReplicas(t *testing.T) {
 		"one that stays":  func(p *Partition) Replica { return p.Replicas[1] },
 	} {
 		m := moving(t)
-		p := alter(t, m, m.Image().Partition("t", 0).Voting([]NodeID{1, 2, 4}))
+		p := alter(t, m, m.Image().Partition("t", 0).TargetsForVoters([]NodeID{1, 2, 4}))
 		if r := apply(t, m, Command{ReplaceReplica: &ReplaceReplica{RaftGroup: p.RaftGroup, Replica: lose(p).ID}}); r.Err != nil {
 			t.Fatal(r.Err)
 		}
@@ -90,7 +90,7 @@ func TestCallingOffKeepsTheNumberOfReplicas(t *testing.T) {
 		if fmt.Sprint(before, moving) != "[1 2 3] true" {
 			t.Errorf("%s is lost: it goes back to %v, %v", name, before, moving)
 		}
-		if p = alter(t, m, p.Voting(before)); fmt.Sprint(p.Reassignment()) != "{[1 2 3] [] []}" {
+		if p = alter(t, m, p.TargetsForVoters(before)); fmt.Sprint(p.Reassignment()) != "{[1 2 3] [] []}" {
 			t.Errorf("%s is lost, and the move called off: %+v", name, p.Reassignment())
 		}
 	}
@@ -100,15 +100,15 @@ func TestCallingOffKeepsTheNumberOfReplicas(t *testing.T) {
 // told of: it would seem to have been there before.
 func TestAVoterMoreForAMomentIsNotTold(t *testing.T) {
 	m := moving(t)
-	p := alter(t, m, m.Image().Partition("t", 0).Voting([]NodeID{1, 2, 4}))
-	came, leaves := ids(p.Replicas), p.Leaving[0].ID
+	p := alter(t, m, m.Image().Partition("t", 0).TargetsForVoters([]NodeID{1, 2, 4}))
+	came, leaves := replicaIDs(p.Replicas), p.Leaving[0].ID
 	if p.Settles(append(came, leaves), nil) {
 		t.Error("four voters are told of")
 	}
 	if !p.Settles(came, nil) {
 		t.Error("the end of the move is not told")
 	}
-	p = alter(t, m, p.Voting([]NodeID{1, 2, 3, 4}))
+	p = alter(t, m, p.TargetsForVoters([]NodeID{1, 2, 3, 4}))
 	if !p.Settles(append(came, leaves), nil) {
 		t.Error("four voters that are wanted are not told of")
 	}

@@ -7,30 +7,30 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Recovery is the record of a time when the operator had shards go on without their majority.
+// Recovery records an operator's forced recovery of Raft groups that lost their quorum.
 type Recovery struct {
 	At         int64                `json:"At"` // ms since the epoch
 	Lost       []NodeID             `json:"Lost"`
 	RaftGroups []RecoveredRaftGroup `json:"Shards"`
-	Gone       []string             `json:"Gone,omitempty"` // partitions of which nothing was left
+	Gone       []string             `json:"Gone,omitempty"` // partitions with no surviving replica
 
 	Unknown Unknown `json:"-"`
 }
 
-// RecoveredShard is one of the shards.
+// RecoveredRaftGroup describes one group in a Recovery.
 type RecoveredRaftGroup struct {
 	RaftGroup storage.RaftGroupID `json:"Shard"`
 	Name      string              `json:"Name"`
-	Node      NodeID              `json:"Node"` // whose replica went on
-	// what it knew to be committed; what lay behind may be lost, or may have come to count without
-	// having been acknowledged
+	Node      NodeID              `json:"Node"` // host of the replica used for recovery
+	// HighWatermark is the replica's high watermark before recovery. Later records may have been
+	// lost, or committed without acknowledgement.
 	HighWatermark int64 `json:"HighWatermark"`
 
 	Unknown Unknown `json:"-"`
 }
 
-// RecordRecovery keeps the record for good, and buries the incarnations of the lost nodes: none of
-// their disks comes back, and their replicas are replaced.
+// RecordRecovery permanently stores a Recovery and retires the incarnations of the lost nodes, so
+// that their replicas are replaced.
 type RecordRecovery struct {
 	Recovery Recovery `json:"Recovery"`
 }
@@ -47,18 +47,18 @@ func (c *RecordRecovery) apply(i *Image, r *Result) *protocol.Error {
 	i.Recoveries = append(slices.Clone(i.Recoveries), c.Recovery)
 	if i.AtLevel4() {
 		for _, s := range c.Recovery.RaftGroups {
-			i.begunAnew(s.RaftGroup)
+			i.resetReportedIndex(s.RaftGroup)
 		}
 	}
 	return nil
 }
 
-// begunAnew has a shard's members count as they are seen from now on: the log that it goes on with
-// may end before the entry as of which they were seen last.
-func (i *Image) begunAnew(s storage.RaftGroupID) {
+// resetReportedIndex accepts new membership reports at any index, because a recovered log may end
+// before the last reported index.
+func (i *Image) resetReportedIndex(s storage.RaftGroupID) {
 	if before := i.RaftGroup(s); before != nil {
 		p := *before
-		p.Settled, p.Version = 0, i.Index
-		i.set(&p)
+		p.ReportedIndex, p.Version = 0, i.Index
+		i.setPartition(&p)
 	}
 }

@@ -9,52 +9,50 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Replica is a member of a shard, or is to be one. Its id is given out once: a replica that is
-// placed anew gets another.
+// Replica is a current or future member of a Raft group. Replica IDs are never reused.
 type Replica struct {
 	ID          storage.ReplicaID `json:"ID"`
 	Node        NodeID            `json:"Node"`
 	Incarnation uint64            `json:"Incarnation"` // of the node when the replica was placed
-	// Founding replicas start with all founders of the partition as voters. One that is not starts
-	// empty and joins by a change of members.
-	Founding bool `json:"Founding,omitempty"`
-	Role     Role `json:"Role,omitempty"`
-	// Pending means that the shard has not been seen with the replica in its role: a voter is still a
-	// learner, or no member yet.
+	// Bootstrap replicas start with the partition's initial membership. Other replicas start empty
+	// and join through a membership change.
+	Bootstrap bool `json:"Founding,omitempty"`
+	Role      Role `json:"Role,omitempty"`
+	// Pending is set until a MembershipReport shows the replica in its assigned role.
 	Pending bool `json:"Pending,omitempty"`
-	// Back means that it was to leave before: should the shard be seen without it, it has left, and
-	// its id is used up. Only while Pending.
-	Back bool `json:"Back,omitempty"`
-	// Lost means that nothing it holds may be used: it never votes again, and its node drops what is
-	// left of it. Only in Leaving.
+	// Reinstated is set on a pending replica whose removal was canceled. If a report omits it, the
+	// removal has already happened and its ID is retired.
+	Reinstated bool `json:"Back,omitempty"`
+	// Lost marks a leaving replica whose data must not be used. It never votes again, and its node
+	// deletes any remaining data.
 	Lost bool `json:"Lost,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }
 
-// Role is what a replica is for.
+// Role specifies whether a replica votes.
 type Role uint8
 
 const (
-	// Voter is a replica that counts for the shard's majority and may lead.
+	// Voter is a replica that counts towards the quorum and may become leader.
 	Voter Role = iota
-	// Reader is a learner for good: it holds the log and serves reads, and never delays or decides
-	// anything.
+	// Reader is a permanent learner. It replicates the log and serves reads without affecting
+	// commits or elections.
 	Reader
 )
 
-// NodeState is what the operator wants of a node.
+// NodeState is a node's administrative state.
 type NodeState uint8
 
 const (
 	// Active nodes hold replicas and leaderships.
 	Active NodeState = iota
-	// Maintenance keeps leaderships away from a node; its replicas stay.
+	// Maintenance moves leaderships off a node but retains its replicas.
 	Maintenance
-	// Draining takes replicas and leaderships away from a node until it holds none and is removed.
+	// Draining moves all replicas and leaderships off a node before it is removed.
 	Draining
-	// Replacing is a node whose disk is lost: its replicas are, and it is waited for with an empty
-	// one.
+	// Replacing means that the node's disk was declared lost and the node is expected to rejoin
+	// with an empty disk.
 	Replacing
 )
 
@@ -62,36 +60,35 @@ var nodeStates = [...]string{"active", "maintenance", "draining", "replacing"}
 
 func (s NodeState) String() string { return nodeStates[s] }
 
-// Home reports whether replicas may be placed on the node.
-func (n *Node) Home() bool { return n.State == Active || n.State == Maintenance }
+// AcceptsReplicas reports whether the node's state allows new replicas.
+func (n *Node) AcceptsReplicas() bool { return n.State == Active || n.State == Maintenance }
 
-// MayPlace tells why no new replica may be placed on a node; nil if one may. Every placement asks
+// CheckNodeEligible returns an error if new replicas cannot be placed on n. All placement paths use
 // it.
-func (i *Image) MayPlace(n NodeID) *protocol.Error {
+func (i *Image) CheckNodeEligible(n NodeID) *protocol.Error {
 	switch node := i.Nodes[n]; {
 	case node == nil:
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d is not in the cluster", n)
-	case !node.Home():
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d is %s: nothing new is placed there", n, node.State)
-	case i.IsGone(n, node.Incarnation):
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d has lost its disk: nothing new is placed there", n)
+	case !node.AcceptsReplicas():
+		return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d is %s and cannot accept new replicas", n, node.State)
+	case i.IsRetired(n, node.Incarnation):
+		return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d has lost its disk and cannot accept new replicas", n)
 	}
 	return nil
 }
 
-// Electorate are the replicas that vote now, as far as the metadata knows: those that have come,
-// and those that leave and have not left.
-func (p *Partition) Electorate() (voters []Replica) {
+// CurrentVoters returns the voters that are known to have joined, including leaving voters.
+func (p *Partition) CurrentVoters() (voters []Replica) {
 	for _, r := range p.Members() {
-		if r.Role == Voter && (!r.Pending || r.Back) {
+		if r.Role == Voter && (!r.Pending || r.Reinstated) {
 			voters = append(voters, r)
 		}
 	}
 	return voters
 }
 
-// Members are all replicas that the shard may count among its members: those that shall be, and
-// those that have not left yet.
+// Members returns the target replicas followed by the leaving replicas. The caller must not modify
+// the result.
 func (p *Partition) Members() []Replica {
 	if len(p.Leaving) == 0 {
 		return p.Replicas
@@ -99,8 +96,8 @@ func (p *Partition) Members() []Replica {
 	return append(slices.Clone(p.Replicas), p.Leaving...)
 }
 
-// Nodes are the nodes that have a replica of the partition, in the order of preference, those that
-// it leaves at the end.
+// Nodes returns the nodes with a replica that is not lost, in preference order, with leaving
+// replicas last.
 func (p *Partition) Nodes() []NodeID {
 	nodes := make([]NodeID, 0, len(p.Replicas)+len(p.Leaving))
 	for _, r := range p.Members() {
@@ -111,36 +108,36 @@ func (p *Partition) Nodes() []NodeID {
 	return nodes
 }
 
-// Moving reports whether the shard's members are not yet what they shall be.
+// IsReconfiguring reports whether any replica is pending or leaving.
 func (p *Partition) Moving() bool {
 	return len(p.Leaving) > 0 || slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.Pending })
 }
 
-// On returns the replicas that a node shall run with the data directory of the given incarnation,
-// by shard; __meta's is not among them.
-func (i *Image) On(n NodeID, incarnation uint64) map[storage.RaftGroupID]Placed {
-	placed := make(map[storage.RaftGroupID]Placed)
+// ReplicasOnNode returns the partition replicas assigned to a node incarnation, excluding its
+// metadata replica.
+func (i *Image) On(n NodeID, incarnation uint64) map[storage.RaftGroupID]PlacedReplica {
+	placed := make(map[storage.RaftGroupID]PlacedReplica)
 	for _, t := range i.Topics {
 		for _, p := range t.Partitions {
-			if r, ok := p.on(n, incarnation); ok {
-				placed[p.RaftGroup] = Placed{p, r}
+			if r, ok := p.replicaOnNode(n, incarnation); ok {
+				placed[p.RaftGroup] = PlacedReplica{p, r}
 			}
 		}
 	}
 	return placed
 }
 
-// MetaOn returns the replica of __meta that a node shall run.
-func (i *Image) MetaOn(n NodeID, incarnation uint64) (Placed, bool) {
+// MetaReplicaOnNode returns the metadata replica assigned to a node incarnation.
+func (i *Image) MetaReplicaOnNode(n NodeID, incarnation uint64) (PlacedReplica, bool) {
 	if i.Meta == nil {
-		return Placed{}, false
+		return PlacedReplica{}, false
 	}
-	r, ok := i.Meta.on(n, incarnation)
-	return Placed{i.Meta, r}, ok
+	r, ok := i.Meta.replicaOnNode(n, incarnation)
+	return PlacedReplica{i.Meta, r}, ok
 }
 
-// on returns the replica on a node. One that is lost is none.
-func (p *Partition) on(n NodeID, incarnation uint64) (Replica, bool) {
+// replicaOnNode returns the replica assigned to a node incarnation, ignoring lost replicas.
+func (p *Partition) replicaOnNode(n NodeID, incarnation uint64) (Replica, bool) {
 	for _, list := range [][]Replica{p.Replicas, p.Leaving} {
 		for _, r := range list {
 			if r.Node == n && r.Incarnation == incarnation && !r.Lost {
@@ -151,13 +148,15 @@ func (p *Partition) on(n NodeID, incarnation uint64) (Replica, bool) {
 	return Replica{}, false
 }
 
-// Lost reports whether a replica was placed on a disk that its node does not have any more.
-func (i *Image) Lost(r Replica) bool {
+// IsReplicaLost reports whether r is marked as lost or belongs to a disk that is no longer in the
+// cluster.
+func (i *Image) IsReplicaLost(r Replica) bool {
 	n := i.Nodes[r.Node]
-	return r.Lost || n == nil || n.Incarnation != r.Incarnation || i.IsGone(r.Node, r.Incarnation)
+	return r.Lost || n == nil || n.Incarnation != r.Incarnation || i.IsRetired(r.Node, r.Incarnation)
 }
 
-// MetaVoters is how many of n nodes vote in __meta: five or three, and all of fewer.
+// MetaVoters returns the number of metadata voters for n nodes: five or three if possible,
+// otherwise n.
 func MetaVoters(n int) int {
 	switch {
 	case n >= 5:

@@ -68,7 +68,7 @@ func (h *house) topic(t *testing.T, d *datadriven.TestData) Command {
 // seen has the leader of every shard tell that its members are as they shall be.
 func (h *house) seen() {
 	for _, p := range h.partitions() {
-		s := Settled{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.Settled + 1}
+		s := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1}
 		for _, r := range p.Replicas {
 			if r.Role == Voter {
 				s.Voters = append(s.Voters, r.ID)
@@ -76,7 +76,7 @@ func (h *house) seen() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.must(Command{SettleMembers: &SettleMembers{[]Settled{s}}})
+		h.must(Command{SettleMembers: &SettleMembers{[]MembershipReport{s}}})
 	}
 }
 

@@ -9,12 +9,12 @@ import (
 func TestStoredSettingsWithPadding(t *testing.T) {
 	const backoff = "troupe.share.retry.backoff.ms"
 	m, do := resolving(t, nil)
-	m.image.Levels = Newest()
+	m.image.Levels = LatestLevels()
 	do(configure(DefaultNode, nil, "log.cleaner.backoff.ms", "20000 "))
 	do(configure(1, nil, "replica.selector.class", " "))
 	do(configure(0, &TopicID{2}, "errors.deadletterqueue.group.enable", "true\n"))
 	do(Command{AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{backoff: new(" 50")}}})
-	restored := NewMachineOn(m.image.local)
+	restored := NewMachineForNode(m.image.local)
 	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Equal(m.Image()) {
 		t.Fatalf("restored image differs (error %v)", err)
 	}

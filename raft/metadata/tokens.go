@@ -59,7 +59,7 @@ func (t *Token) bytes() (n int) {
 
 // TooLong tells why a token with its names is not to be made; nil if it may be.
 func (t *Token) TooLong() *protocol.Error {
-	return tooLong("a token", maxTokenBytes, append([]string{t.Owner, t.Requester}, t.Renewers...)...)
+	return checkEncodedSize("a token", maxTokenBytes, append([]string{t.Owner, t.Requester}, t.Renewers...)...)
 }
 
 // AlterTokens makes, prolongs and removes delegation tokens, all or none. Needs a cluster that is

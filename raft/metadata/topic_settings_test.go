@@ -9,7 +9,7 @@ import (
 // resolving returns the machine of node 1 with topics "own", which has a setting, and "plain".
 func resolving(t *testing.T, static map[string]string) (m *Machine, do func(Command)) {
 	t.Helper()
-	m = NewMachineOn(Local{Node: 1, Static: configdef.StoredValues(configdef.Broker, static)})
+	m = NewMachineForNode(Local{Node: 1, Static: configdef.StoredValues(configdef.Broker, static)})
 	do = func(c Command) {
 		t.Helper()
 		data, err := c.Encode()
@@ -20,7 +20,7 @@ func resolving(t *testing.T, static map[string]string) (m *Machine, do func(Comm
 			t.Fatal(err, r)
 		}
 	}
-	do(Command{FormCluster: &FormCluster{ClusterID: "c", Founders: map[NodeID]uint64{1: 1, 2: 2}}})
+	do(Command{FormCluster: &FormCluster{ClusterID: "c", InitialNodes: map[NodeID]uint64{1: 1, 2: 2}}})
 	for id := range NodeID(2) {
 		do(Command{RegisterNode: &RegisterNode{Node: Node{ID: id + 1, Incarnation: uint64(id) + 1}}})
 	}
@@ -74,7 +74,7 @@ func TestSettingsFollowWhatIsSet(t *testing.T) {
 	if m.Image().Broker().RackAware {
 		t.Error("the node's settings do not follow what is set for it")
 	}
-	again := NewMachineOn(m.image.local)
+	again := NewMachineForNode(m.image.local)
 	if err := again.Restore(m.Snapshot()); err != nil || !again.Image().Equal(m.Image()) {
 		t.Errorf("a snapshot restores other settings (%v)", err)
 	}

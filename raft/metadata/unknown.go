@@ -104,8 +104,8 @@ func (s *layout) field(name string) ([]int, bool) {
 	if index, exact := s.fields[name]; exact {
 		return index, true
 	}
-	for have, index := range s.fields {
-		if strings.EqualFold(have, name) {
+	for existing, index := range s.fields {
+		if strings.EqualFold(existing, name) {
 			return index, true
 		}
 	}

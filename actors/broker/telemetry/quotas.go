@@ -18,7 +18,7 @@ func ofQuotas(of func(quota.Use) float64) func(*reading, *points) {
 	return func(r *reading, p *points) {
 		for _, u := range r.Quotas {
 			for _, name := range []*string{&u.Entity.User, &u.Entity.ClientID} {
-				if *name == metadata.EveryOther {
+				if *name == metadata.DefaultEntity {
 					*name = "(others)" // that there was no meter for
 				}
 			}

@@ -12,7 +12,7 @@ func TestQuotasAreShown(t *testing.T) {
 	o := observation(1)
 	o.Quotas = []quota.Use{
 		{Kind: quota.Produced, Entity: metadata.QuotaEntity{User: "u", ClientID: "c"}, Used: 7, Limit: 3, Throttled: 2 * time.Second},
-		{Kind: quota.Produced, Entity: metadata.QuotaEntity{User: metadata.EveryOther}, Used: 1, Limit: 3},
+		{Kind: quota.Produced, Entity: metadata.QuotaEntity{User: metadata.DefaultEntity}, Used: 1, Limit: 3},
 	}
 	families, _, _ := scrape(t, Auto, o)
 	for name, want := range map[string]float64{"troupe_quota_used_total": 7, "troupe_quota_limit": 3, "troupe_quota_throttled_seconds_total": 2} {

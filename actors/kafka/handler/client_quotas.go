@@ -152,7 +152,7 @@ func quotaChange(e kmsg.AlterClientQuotasRequestEntry) (metadata.QuotaChange, *p
 	change := metadata.QuotaChange{Entity: entity, Set: make(map[string]*float64)}
 	sets := func(o kmsg.AlterClientQuotasRequestEntryOp) bool { return !o.Remove }
 	if err == nil && slices.ContainsFunc(e.Ops, sets) { // what older builds took can be removed
-		err = entity.TooLong()
+		err = entity.CheckSize()
 	}
 	for _, o := range e.Ops {
 		if _, twice := change.Set[o.Key]; twice && err == nil {

@@ -24,7 +24,7 @@ func entry(kind string, name *string, key string, value float64) kmsg.AlterClien
 }
 
 func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
-	c, id := newGuarding(t, metadata.Newest()), "c"
+	c, id := newGuarding(t, metadata.LatestLevels()), "c"
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{
 		entry("client-id", &id, "producer_byte_rate", 100), entry("client-id", &id, "consumer_byte_rate", 100), entry("user", nil, "request_percentage", 0.5),
@@ -75,7 +75,7 @@ func (q quoted) Quotas() *quota.Keeper { return q.keeper }
 
 // KIP-599: who creates too many partitions is refused if the client knows of that, else it waits.
 func TestChangesOfTheMetadataAreThrottled(t *testing.T) {
-	c := quoted{newGuarding(t, metadata.Newest()), quota.NewKeeper()}
+	c := quoted{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "controller_mutation_rate", 1)}
 	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
@@ -104,7 +104,7 @@ func TestChangesOfTheMetadataAreThrottled(t *testing.T) {
 // Before login everybody has the same name: what one of them uses must not keep the others from
 // logging in.
 func TestWhoHasNotLoggedInHasNoQuota(t *testing.T) {
-	c := quoted{newGuarding(t, metadata.Newest()), quota.NewKeeper()}
+	c := quoted{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "request_percentage", 1)}
 	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
@@ -128,7 +128,7 @@ func TestWhoHasNotLoggedInHasNoQuota(t *testing.T) {
 // A fetch waits for as long as its client likes. If it went by the quotas of its arrival, each of
 // its looks would have the meter forgive what is owed by a lower one.
 func TestAWaitingFetchGoesByTheQuotaOfNow(t *testing.T) {
-	c := quoted{newGuarding(t, metadata.Newest()), quota.NewKeeper()}
+	c := quoted{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
 	alter := func(rate float64, remove bool) {
 		r := kmsg.NewPtrAlterClientQuotasRequest()
 		r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "consumer_byte_rate", rate)}
@@ -156,7 +156,7 @@ func TestAWaitingFetchGoesByTheQuotaOfNow(t *testing.T) {
 // kafka-configs describes an entity before it removes a quota, and Java writes addresses in full.
 func TestAnAddressIsFoundAsItWasGiven(t *testing.T) {
 	for _, ip := range []string{"2001:db8:0:0:0:0:0:1", "2001:DB8::1", "::ffff:10.0.0.1", "10.0.0.1"} {
-		c := newGuarding(t, metadata.Newest())
+		c := newGuarding(t, metadata.LatestLevels())
 		set := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry("ip", &ip, "connection_creation_rate", 1)}}
 		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, set)
 		for asked, want := range map[string]int{ip: 1, "10.0.0.2": 0, "host": 0} {

@@ -93,7 +93,7 @@ func (o *operated) placeAndSubmit(ctx context.Context, c Cluster, r supervisor.R
 }
 
 func (o *operated) AwaitFormed(ctx context.Context) error {
-	if len(o.Image().Unregistered()) == 0 {
+	if len(o.Image().UnregisteredInitialNodes()) == 0 {
 		return nil
 	}
 	<-ctx.Done()
@@ -141,7 +141,7 @@ func operate(t *testing.T, n int) *operated {
 			t.Fatal(err, r.Err)
 		}
 	}
-	must(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: metadata.Newest()}})
+	must(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: metadata.LatestLevels()}})
 	for id := range metadata.NodeID(n) {
 		must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 1, Incarnation: uint64(id) + 1, Features: metadata.Features}}})
 	}
@@ -196,8 +196,8 @@ func TestReassign(t *testing.T) {
 func (o *operated) read(t *testing.T) *metadata.Partition {
 	t.Helper()
 	p := o.Image().Partition("t", 0)
-	targets := append(p.Voting([]metadata.NodeID{1, 2, 3}), metadata.Target{Node: 4, Role: metadata.Reader})
-	if r, err := o.Submit(context.Background(), metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Seen: replicaIDs(p), Targets: targets}}); err != nil || r.Err != nil {
+	targets := append(p.TargetsForVoters([]metadata.NodeID{1, 2, 3}), metadata.Target{Node: 4, Role: metadata.Reader})
+	if r, err := o.Submit(context.Background(), metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: replicaIDs(p), Targets: targets}}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	return o.Image().Partition("t", 0)
@@ -223,7 +223,7 @@ func TestNewPartitionsGetReaders(t *testing.T) {
 	}
 	for at, nodes := range [][]metadata.NodeID{{4, 2, 3}, {1, 2, 4}} {
 		p := o.Image().Partition("t", int32(at)+1)
-		if len(p.Replicas) != 4 || p.Voters() != 3 || p.Replicas[3].Role != metadata.Reader || slices.Contains(nodes, p.Replicas[3].Node) || !p.Replicas[3].Pending {
+		if len(p.Replicas) != 4 || p.ReplicationFactor() != 3 || p.Replicas[3].Role != metadata.Reader || slices.Contains(nodes, p.Replicas[3].Node) || !p.Replicas[3].Pending {
 			t.Errorf("partition %d has %+v", at+1, p.Replicas)
 		}
 	}
@@ -291,8 +291,8 @@ func TestReassignCountsReplacedVoters(t *testing.T) {
 	want := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	want.Replicas = []int32{2, 1, 4}
 	says(t, "two voters and the reader", reassign(context.Background(), o, "t", want, true), nil, "")
-	if p := o.Image().Partition("t", 0); p.Voters() != 3 {
-		t.Errorf("%d voters, want 3: %v readers %v", p.Voters(), p.Reassignment(), readersOf(p, p.Reassignment().Replicas))
+	if p := o.Image().Partition("t", 0); p.ReplicationFactor() != 3 {
+		t.Errorf("%d voters, want 3: %v readers %v", p.ReplicationFactor(), p.Reassignment(), readersOf(p, p.Reassignment().Replicas))
 	}
 }
 

@@ -35,7 +35,7 @@ type kafkaFeature struct {
 }
 
 func (f kafkaFeature) level(image *metadata.Image) int16 {
-	if f.extended && !image.Extended() {
+	if f.extended && !image.AtLevelExtended() {
 		return 0
 	}
 	return f.max
@@ -56,7 +56,7 @@ func addKafkasFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
 	for _, name := range slices.Sorted(maps.Keys(kafkaFeatures)) {
 		f := kafkaFeatures[name]
 		if f.min > 0 || r.Version >= 4 {
-			r.SupportedFeatures = append(r.SupportedFeatures, supported(name, metadata.Levels{Min: f.min, Max: f.max}))
+			r.SupportedFeatures = append(r.SupportedFeatures, supported(name, metadata.LevelRange{Min: f.min, Max: f.max}))
 		}
 		if level := f.level(image); level > 0 {
 			r.FinalizedFeatures = append(r.FinalizedFeatures, finalized(name, level))
@@ -64,7 +64,7 @@ func addKafkasFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
 	}
 }
 
-func supported(name string, l metadata.Levels) kmsg.ApiVersionsResponseSupportedFeature {
+func supported(name string, l metadata.LevelRange) kmsg.ApiVersionsResponseSupportedFeature {
 	f := kmsg.NewApiVersionsResponseSupportedFeature()
 	f.Name, f.MinVersion, f.MaxVersion = name, l.Min, l.Max
 	return f
@@ -81,7 +81,7 @@ func (c *Call) update(ctx context.Context, command *metadata.UpdateFeatures, req
 	if len(command.Updates) == 0 {
 		return nil
 	}
-	if refused := c.Cluster.Image().Updatable(command); refused != nil {
+	if refused := c.Cluster.Image().ValidateFeatureUpdates(command); refused != nil {
 		return refused
 	}
 	if request.ValidateOnly {

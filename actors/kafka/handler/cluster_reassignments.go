@@ -92,7 +92,7 @@ func reassign(ctx context.Context, c MetadataStore, topic string, want kmsg.Alte
 			return err
 		}
 	}
-	return submit(ctx, c, metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Seen: replicaIDs(p), Targets: p.Voting(nodes), Wanted: len(nodes)}})
+	return submit(ctx, c, metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: replicaIDs(p), Targets: p.TargetsForVoters(nodes), TargetVoters: len(nodes)}})
 }
 
 // voting returns the nodes of a list that are meant to vote. Tools write back lists that they read,
@@ -101,7 +101,7 @@ func reassign(ctx context.Context, c MetadataStore, topic string, want kmsg.Alte
 func voting(p *metadata.Partition, nodes []metadata.NodeID) []metadata.NodeID {
 	readers := readersOf(p, p.Reassignment().Replicas)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n metadata.NodeID) bool { return slices.Contains(readers, n) })
-	if len(others) >= max(len(votersBefore(p)), p.Voters()) {
+	if len(others) >= max(len(votersBefore(p)), p.ReplicationFactor()) {
 		return others
 	}
 	return nodes

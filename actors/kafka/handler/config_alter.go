@@ -128,7 +128,7 @@ func (c *Call) incrementalAlter(ctx context.Context, want kmsg.IncrementalAlterC
 		return alterLogger(c.Cluster, want, validateOnly)
 	}
 	for range alterTries {
-		if err := c.tryIncrements(ctx, want, validateOnly); !errors.Is(err, metadata.ErrOvertaken) {
+		if err := c.tryIncrements(ctx, want, validateOnly); !errors.Is(err, metadata.ErrConfigConflict) {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func (c *Call) incrementalAlter(ctx context.Context, want kmsg.IncrementalAlterC
 
 // tryIncrements works a change out from the image as it is now, and submits it.
 func (c *Call) tryIncrements(ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
-	basis := metadata.Basis{}
+	basis := metadata.ConfigPrecondition{}
 	before, err := c.before(want, basis)
 	if err != nil {
 		return err
@@ -151,8 +151,8 @@ func (c *Call) tryIncrements(ctx context.Context, want kmsg.IncrementalAlterConf
 
 // configChange is what is to become of the settings of a resource.
 type configChange struct {
-	set                   map[string]*string // a nil value removes the setting
-	basis                 metadata.Basis     // nil if, and only if, all are replaced
+	set                   map[string]*string          // a nil value removes the setting
+	basis                 metadata.ConfigPrecondition // nil if, and only if, all are replaced
 	replace, validateOnly bool
 }
 
@@ -290,7 +290,7 @@ type present func(name string) (*configdef.Setting, string)
 
 // before tells of the settings that a resource has before a request changes them, and notes in
 // basis those that it is asked for.
-func (c *Call) before(want kmsg.IncrementalAlterConfigsRequestResource, basis metadata.Basis) (present, error) {
+func (c *Call) before(want kmsg.IncrementalAlterConfigsRequestResource, basis metadata.ConfigPrecondition) (present, error) {
 	image := c.Cluster.Image()
 	switch want.ResourceType {
 	case kmsg.ConfigResourceTypeGroupConfig:
@@ -299,7 +299,7 @@ func (c *Call) before(want kmsg.IncrementalAlterConfigsRequestResource, basis me
 	case kmsg.ConfigResourceTypeClientMetrics:
 		own := image.ClientMetrics[want.ResourceName]
 		return func(name string) (*configdef.Setting, string) {
-			basis.Note(own, name)
+			basis.Record(own, name)
 			return configdef.ClientMetrics(name), own[name]
 		}, nil
 	}
@@ -310,11 +310,11 @@ func (c *Call) before(want kmsg.IncrementalAlterConfigsRequestResource, basis me
 	return func(name string) (d *configdef.Setting, value string) {
 		if at.topic != nil {
 			if d = configdef.Topic(name); d != nil {
-				basis.Note(at.topic.Configs, name)
+				basis.Record(at.topic.Configs, name)
 				value, _ = topicValue(c.Cluster, at.topic, d)
 			}
 		} else if d = configdef.Broker(name); d != nil {
-			basis.Note(image.NodeConfigs[at.node], name)
+			basis.Record(image.NodeConfigs[at.node], name)
 			value, _ = brokerValue(asOf{c.Cluster, image}, at.node, d)
 		}
 		return d, value

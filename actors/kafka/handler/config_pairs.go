@@ -32,9 +32,9 @@ func notePairs(a configChange, own map[string]string) {
 	switch {
 	case a.replace || least == most:
 	case least:
-		a.basis.Note(own, mostLag)
+		a.basis.Record(own, mostLag)
 	default:
-		a.basis.Note(own, leastLag)
+		a.basis.Record(own, leastLag)
 	}
 }
 

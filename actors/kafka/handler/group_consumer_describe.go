@@ -35,7 +35,7 @@ func consumerGroupDescribe(c *Call) {
 			return out
 		},
 	}
-	if !image.Extended() {
+	if !image.AtLevelExtended() {
 		r.Groups = describeNone(request.Groups, how, errClassicOnly)
 		c.Answer(r)
 		return

@@ -23,7 +23,7 @@ import (
 
 // errClassicOnly is for clusters whose earlier builds could not read what consumer groups write.
 var errClassicOnly = protocol.Errorf(kerr.UnsupportedVersion, "The consumer group protocol is not enabled: the cluster works at a level of %s below %d. "+
-	"Raise it once every node runs this build, or set group.protocol=classic.", metadata.ClusterVersion, metadata.Extended)
+	"Raise it once every node runs this build, or set group.protocol=classic.", metadata.ClusterVersion, metadata.LevelExtended)
 
 // consumerGroupHeartbeat keeps a member in its group and tells it what it is to read (KIP-848).
 func consumerGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
@@ -35,7 +35,7 @@ func consumerGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
 	}
 	image := c.Cluster.Image()
 	switch {
-	case !image.Extended():
+	case !image.AtLevelExtended():
 		refuse(errClassicOnly)
 		return
 	case c.may(authz.Read, authz.Group, request.Group) && slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool {

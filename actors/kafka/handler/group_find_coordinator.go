@@ -43,7 +43,7 @@ const internalTimeoutMS = 10_000
 func findCoordinator(c *Call) {
 	request := c.Body.(*kmsg.FindCoordinatorRequest)
 	kind := kindsOfCoordinators[request.CoordinatorType]
-	if kind == nil || !c.seesSome(kind, request) || kind == &transactionCoordinators && !c.Cluster.Image().Extended() {
+	if kind == nil || !c.seesSome(kind, request) || kind == &transactionCoordinators && !c.Cluster.Image().AtLevelExtended() {
 		c.Answer(found(c, request))
 		return
 	}
@@ -108,7 +108,7 @@ func locate(c *Call, number int8, key string) (metadata.Listener, metadata.NodeI
 		return metadata.Listener{}, -1, errGroupDenied
 	case number == 1 && c.TransactionalID(key, authz.Describe) != nil:
 		return metadata.Listener{}, -1, errTransactionalDenied
-	case number == 1 && !image.Extended():
+	case number == 1 && !image.AtLevelExtended():
 		return metadata.Listener{}, -1, errNoTransactions
 	case kind == nil:
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.InvalidRequest, "coordinators of type %d are not kept", number)

@@ -47,7 +47,7 @@ func streamsGroupDescribe(c *Call) {
 			return out
 		},
 	}
-	if !c.Cluster.Image().Extended() {
+	if !c.Cluster.Image().AtLevelExtended() {
 		r.Groups = describeNone(request.Groups, how, errClassicOnly)
 		c.Answer(r)
 		return
@@ -92,7 +92,7 @@ func streamsGroupTopologyDescriptionUpdate(c *Call) {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Answer(r)
 	}
-	if !c.Cluster.Image().Extended() {
+	if !c.Cluster.Image().AtLevelExtended() {
 		refuse(errClassicOnly)
 		return
 	}

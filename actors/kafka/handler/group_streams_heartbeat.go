@@ -33,7 +33,7 @@ func streamsGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Answer(r)
 	}
-	if !c.Cluster.Image().Extended() {
+	if !c.Cluster.Image().AtLevelExtended() {
 		refuse(errClassicOnly)
 		return
 	}

@@ -31,14 +31,14 @@ var keepers = map[string]func(*testing.T, Cluster, string) int16{
 func TestNamesAreBoundedAsTheyAreWritten(t *testing.T) {
 	for what, keep := range keepers {
 		for _, name := range []string{strings.Repeat("<", 4000), strings.Repeat("\x01", 4000), strings.Repeat("a", 1<<20)} {
-			c := newGuarding(t, metadata.Newest())
+			c := newGuarding(t, metadata.LatestLevels())
 			before := c.Image()
 			if code := keep(t, c, name); code != kerr.PolicyViolation.Code || c.Image() != before {
 				t.Errorf("%s with %d of %q: code %d, %d entries, a snapshot of %d bytes",
 					what, len(name), name[0], code, c.Image().Index-before.Index, len(c.machine.Snapshot()))
 			}
 		}
-		if code := keep(t, newGuarding(t, metadata.Newest()), strings.Repeat("é", 2000)); code != 0 {
+		if code := keep(t, newGuarding(t, metadata.LatestLevels()), strings.Repeat("é", 2000)); code != 0 {
 			t.Errorf("%s with a long name: %v", what, kerr.ErrorForCode(code))
 		}
 	}

@@ -31,7 +31,7 @@ func upgrading(t *testing.T) *bounded {
 	t.Helper()
 	b := &bounded{&operated{machine: metadata.NewMachine()}, 1000}
 	b.give(t, metadata.Command{FormCluster: &metadata.FormCluster{
-		ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: map[string]int16{metadata.ClusterVersion: metadata.Level4},
+		ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: map[string]int16{metadata.ClusterVersion: metadata.Level4},
 	}})
 	for id := range metadata.NodeID(3) {
 		b.give(t, registration(id+1, metadata.Level5))
@@ -43,7 +43,7 @@ func upgrading(t *testing.T) *bounded {
 
 // registration is that of a node that supports a level.
 func registration(id metadata.NodeID, level int16) metadata.Command {
-	features := map[string]metadata.Levels{metadata.ClusterVersion: {Min: 1, Max: level}}
+	features := map[string]metadata.LevelRange{metadata.ClusterVersion: {Min: 1, Max: level}}
 	return metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id, Incarnation: uint64(id), Features: features}}}
 }
 

@@ -36,7 +36,7 @@ func catchUp(ctx context.Context, c MetadataStore) *protocol.Error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	if err := submit(ctx, c, metadata.Refresh()); err != nil {
+	if err := submit(ctx, c, metadata.BarrierCommand()); err != nil {
 		// not with the words of err, which may say that "the change" was made
 		return protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)),
 			"nothing was changed, as this node could not catch up with the metadata: a majority of the nodes that hold it must be up")

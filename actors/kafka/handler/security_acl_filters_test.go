@@ -14,7 +14,7 @@ import (
 // may be, and returns the code of the last filter and how many ACLs went.
 func deletedOfMost(t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL)) (code int16, gone int) {
 	t.Helper()
-	c, acls := newGuarding(t, metadata.Newest()), make([]metadata.ACL, metadata.MaxACLs)
+	c, acls := newGuarding(t, metadata.LatestLevels()), make([]metadata.ACL, metadata.MaxACLs)
 	for n := range acls {
 		acls[n] = metadata.ACL{Kind: 2, Pattern: 3, Name: fmt.Sprint("t", n), Principal: fmt.Sprint("User:", n), Host: fmt.Sprintf("10.0.%d.%d", n/256, n%256), Operation: 3, Permission: 3}
 	}

@@ -24,7 +24,7 @@ func (g guarding) Access() authz.Authorizer { return g.guard.By(g.Image().ACLs) 
 func newGuarding(t *testing.T, levels map[string]int16) guarding {
 	t.Helper()
 	g := guarding{&operated{machine: metadata.NewMachine()}, authz.NewGuard(authz.Settings{AllowEveryone: true})}
-	form := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1}, Levels: levels}}
+	form := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: levels}}
 	if r, err := g.Submit(context.Background(), form); err != nil || r.Err != nil {
 		t.Fatal(r, err)
 	}
@@ -65,7 +65,7 @@ func described(t *testing.T, c Cluster, pattern kmsg.ACLResourcePatternType, nam
 }
 
 func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
-	c := newGuarding(t, metadata.Newest())
+	c := newGuarding(t, metadata.LatestLevels())
 	other := creations("orders")
 	other.Creations[0].Principal = "User:q"
 	for _, r := range []*kmsg.CreateACLsRequest{creations("orders", "*", "or*", "x"), other} {
@@ -111,7 +111,7 @@ func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
 
 // What is wrong with one ACL does not keep the others from being created.
 func TestACLsAreChecked(t *testing.T) {
-	c := newGuarding(t, metadata.Newest())
+	c := newGuarding(t, metadata.LatestLevels())
 	r := creations("good", "", "kind", "cluster", "pattern", "operation", "permission", "host", "principal", "network")
 	r.Creations[2].ResourceType = 8
 	r.Creations[3].ResourceType = kmsg.ACLResourceTypeCluster

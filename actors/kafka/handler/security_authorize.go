@@ -138,14 +138,14 @@ func (c *Call) TransactionalID(id string, o authz.Operation) *protocol.Error {
 
 // errNoTransactions is for clusters whose older builds would not understand what is written.
 var errNoTransactions = protocol.Errorf(kerr.UnsupportedVersion,
-	"the cluster does not work at level %d of %s yet, from which on it has transactions: upgrade every node, then raise it", metadata.Extended, metadata.ClusterVersion)
+	"the cluster does not work at level %d of %s yet, from which on it has transactions: upgrade every node, then raise it", metadata.LevelExtended, metadata.ClusterVersion)
 
 // Transaction finds the coordinator of a transactional id to do something to the id.
 func (c *Call) Transaction(id string, o authz.Operation) Transactional {
 	if err := c.TransactionalID(id, o); err != nil {
 		return Transactional{err: err}
 	}
-	if !c.Cluster.Image().Extended() {
+	if !c.Cluster.Image().AtLevelExtended() {
 		return Transactional{err: errNoTransactions}
 	}
 	return Transactional{id: id, transactions: c.transactions}

@@ -82,7 +82,7 @@ func alterUserSCRAMCredentials(c *Call) {
 		if refused == nil && len(request.Deletions) > 0 { // of what may just have been set elsewhere
 			refused = catchUp(ctx, c.Cluster)
 		}
-		a := alteration{image: c.Cluster.Image(), refused: make(map[string]*protocol.Error), met: make(map[string]bool), seen: make(map[metadata.CredentialOf]bool)}
+		a := alteration{image: c.Cluster.Image(), refused: make(map[string]*protocol.Error), met: make(map[string]bool), seen: make(map[metadata.CredentialKey]bool)}
 		a.read(request)
 		if refused != nil {
 			clear(a.refused) // they would tell which users there are
@@ -100,17 +100,17 @@ func alterUserSCRAMCredentials(c *Call) {
 type alteration struct {
 	image   *metadata.Image
 	set     []metadata.Credential
-	remove  []metadata.CredentialOf
+	remove  []metadata.CredentialKey
 	users   []string        // in the order of the request
 	met     map[string]bool // whether a user is among them
-	seen    map[metadata.CredentialOf]bool
+	seen    map[metadata.CredentialKey]bool
 	refused map[string]*protocol.Error // by user
 }
 
 // read looks at each change alone.
 func (a *alteration) read(request *kmsg.AlterUserSCRAMCredentialsRequest) {
 	for _, d := range request.Deletions {
-		of := metadata.CredentialOf{User: d.Name, Mechanism: sasl.Scram(d.Mechanism)}
+		of := metadata.CredentialKey{User: d.Name, Mechanism: sasl.Scram(d.Mechanism)}
 		a.meet(of)
 		if _, ok := a.image.Credential(of.Mechanism, of.User); !ok {
 			a.refuse(of.User, protocol.Errorf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist"))
@@ -119,7 +119,7 @@ func (a *alteration) read(request *kmsg.AlterUserSCRAMCredentialsRequest) {
 	}
 	for _, u := range request.Upsertions {
 		by := sasl.Scram(u.Mechanism)
-		a.meet(metadata.CredentialOf{User: u.Name, Mechanism: by})
+		a.meet(metadata.CredentialKey{User: u.Name, Mechanism: by})
 		made := by.NewCredential(u.SaltedPassword, u.Salt, int(u.Iterations))
 		one := metadata.Credential{User: u.Name, Mechanism: by, Salt: made.Salt, StoredKey: made.StoredKey, ServerKey: made.ServerKey, Iterations: made.Iterations}
 		if err := one.Check(); err != nil {
@@ -132,7 +132,7 @@ func (a *alteration) read(request *kmsg.AlterUserSCRAMCredentialsRequest) {
 }
 
 // meet notes a user, and refuses one of whom the same credential is altered twice.
-func (a *alteration) meet(of metadata.CredentialOf) {
+func (a *alteration) meet(of metadata.CredentialKey) {
 	if !a.met[of.User] {
 		a.met[of.User], a.users = true, append(a.users, of.User)
 	}
@@ -159,7 +159,7 @@ func (a *alteration) command() *metadata.AlterCredentials {
 	return &metadata.AlterCredentials{
 		Secret: authn.NewSecret(),
 		Set:    slices.DeleteFunc(a.set, func(c metadata.Credential) bool { return a.refused[c.User] != nil }),
-		Delete: slices.DeleteFunc(a.remove, func(c metadata.CredentialOf) bool { return a.refused[c.User] != nil }),
+		Delete: slices.DeleteFunc(a.remove, func(c metadata.CredentialKey) bool { return a.refused[c.User] != nil }),
 	}
 }
 

@@ -54,7 +54,7 @@ func (r *reporting) add(at sharedPartition, batches []acknowledged) {
 // check tells why a request is refused as a whole, nil if it is not.
 func (r *reporting) check(group, id *string, renews bool) *protocol.Error {
 	switch {
-	case !r.call.Cluster.Image().Extended():
+	case !r.call.Cluster.Image().AtLevelExtended():
 		return errNoShares
 	case group != nil && !r.call.decide(authz.Read, authz.Group, *group):
 		return errGroupDenied // whatever else is wrong

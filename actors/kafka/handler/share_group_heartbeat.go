@@ -23,7 +23,7 @@ func shareGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
 	}
 	image := c.Cluster.Image()
 	switch {
-	case !image.Extended():
+	case !image.AtLevelExtended():
 		refuse(errNoShares)
 		return
 	case !c.decide(authz.Read, authz.Group, request.GroupID):

@@ -165,7 +165,7 @@ func alterShareGroupOffsets(c *Call) {
 		c.Answer(r)
 	}
 	switch {
-	case !c.Cluster.Image().Extended():
+	case !c.Cluster.Image().AtLevelExtended():
 		refuse(errNoShares)
 		return
 	case !c.decide(authz.Read, authz.Group, request.GroupID):

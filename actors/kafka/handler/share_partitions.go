@@ -33,7 +33,7 @@ var shareStates = coordinators{
 
 // errNoShares is for clusters whose earlier builds could not read what share groups write.
 var errNoShares = protocol.Errorf(kerr.UnsupportedVersion, "Share groups are not enabled: the cluster works at a level of %s below %d. "+
-	"Raise it once every node runs this build.", metadata.ClusterVersion, metadata.Extended)
+	"Raise it once every node runs this build.", metadata.ClusterVersion, metadata.LevelExtended)
 
 // sharingOf are the settings by which the members of a group share partitions.
 func sharingOf(c Cluster, group string) sharepartition.Settings {

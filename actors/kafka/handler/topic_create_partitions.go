@@ -76,13 +76,13 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 	if err != nil {
 		return err
 	}
-	homes := c.Image().Homes()
-	replicas := max(first.Voters(), min(first.Wanted, homes))
+	homes := c.Image().NumEligibleNodes()
+	replicas := max(first.ReplicationFactor(), min(first.TargetVoters, homes))
 	if placement == nil {
 		if err := supervisor.CheckReplicationFactor(replicas, homes); err != nil {
 			return err
 		}
-	} else if refused := c.Image().Placeable(placement, first.Voters()); refused != nil {
+	} else if refused := c.Image().ValidatePlacement(placement, first.ReplicationFactor()); refused != nil {
 		return refused
 	}
 	if full := beside.roomFor(c, more*len(first.Replicas)); full != nil {
@@ -91,7 +91,7 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 	if validateOnly {
 		return nil
 	}
-	command := &metadata.CreatePartitions{ID: t.ID, From: have, Placement: placement, Wanted: first.Wanted}
+	command := &metadata.CreatePartitions{ID: t.ID, From: have, Placement: placement, TargetVoters: first.TargetVoters}
 	if placement != nil {
 		err = submit(ctx, c, metadata.Command{CreatePartitions: command})
 	} else {
@@ -113,7 +113,7 @@ func addReaders(ctx context.Context, c Cluster, topic string, from int) error {
 	if gone != nil {
 		return nil // deleted meanwhile
 	}
-	readers := len(t.Partitions[0].Replicas) - t.Partitions[0].Voters()
+	readers := len(t.Partitions[0].Replicas) - t.Partitions[0].ReplicationFactor()
 	if readers == 0 {
 		return nil
 	}

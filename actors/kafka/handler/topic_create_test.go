@@ -125,7 +125,7 @@ func TestTwoReplicasAreWarnedOf(t *testing.T) {
 func forming(t *testing.T) *bounded {
 	t.Helper()
 	o := &operated{machine: metadata.NewMachine()}
-	o.give(t, metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: metadata.Newest()}})
+	o.give(t, metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: metadata.LatestLevels()}})
 	for id := range metadata.NodeID(2) {
 		o.register(t, id+1)
 	}
@@ -157,7 +157,7 @@ func TestNoTopicIsMadeWhileTheClusterForms(t *testing.T) {
 
 	c.register(t, 3)
 	says(t, "the topic of offsets", offsets(ctx), nil, "")
-	if p := c.Image().Topics[metadata.ConsumerOffsets].Partitions[0]; p.Voters() != 3 || p.Wanted != 0 {
+	if p := c.Image().Topics[metadata.ConsumerOffsets].Partitions[0]; p.ReplicationFactor() != 3 || p.TargetVoters != 0 {
 		t.Errorf("%+v", p)
 	}
 }
@@ -166,7 +166,7 @@ func TestNoTopicIsMadeWhileTheClusterForms(t *testing.T) {
 // many it should have, and so do partitions that are added to it.
 func TestWhatATopicShouldHaveIsRecorded(t *testing.T) {
 	o := &operated{machine: metadata.NewMachine()}
-	o.give(t, metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.Newest()}})
+	o.give(t, metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels()}})
 	o.register(t, 1)
 	c := &bounded{o, 1000}
 	request := creation([]string{"n"}, 1, -1)
@@ -179,7 +179,7 @@ func TestWhatATopicShouldHaveIsRecorded(t *testing.T) {
 		t.Fatal(err)
 	}
 	for at, voters := range []int{1, 2} {
-		if p := c.Image().Partition("n", int32(at)); p.Voters() != voters || p.Wanted != 3 {
+		if p := c.Image().Partition("n", int32(at)); p.ReplicationFactor() != voters || p.TargetVoters != 3 {
 			t.Errorf("partition %d: %+v", at, p)
 		}
 	}
@@ -188,7 +188,7 @@ func TestWhatATopicShouldHaveIsRecorded(t *testing.T) {
 	if err := reassign(context.Background(), c, "n", p, true); err != nil {
 		t.Fatal(err)
 	}
-	if p := c.Image().Partition("n", 0); p.Wanted != 2 {
+	if p := c.Image().Partition("n", 0); p.TargetVoters != 2 {
 		t.Errorf("%+v", p)
 	}
 }

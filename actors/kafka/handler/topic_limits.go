@@ -66,7 +66,7 @@ func (s *siblings) roomFor(c Cluster, more int) *protocol.Error {
 
 func homes(image *metadata.Image) (n int) {
 	for _, node := range image.Nodes {
-		if node.Home() {
+		if node.AcceptsReplicas() {
 			n++
 		}
 	}

@@ -237,7 +237,7 @@ func TestAPatternForTransactionalIDsIsBounded(t *testing.T) {
 	for _, pattern := range []string{strings.Repeat("a", 2000), "(?:a{1000}|b{1000})", "a)|(b"} {
 		r := kmsg.NewPtrListTransactionsRequest()
 		r.Version, r.TransactionalIDPattern = 2, &pattern
-		if got := answer[*kmsg.ListTransactionsResponse](t, newGuarding(t, metadata.Newest()), listTransactions, r); got.ErrorCode != kerr.InvalidRegularExpression.Code {
+		if got := answer[*kmsg.ListTransactionsResponse](t, newGuarding(t, metadata.LatestLevels()), listTransactions, r); got.ErrorCode != kerr.InvalidRegularExpression.Code {
 			t.Errorf("%.20s: %+v", pattern, got)
 		}
 	}

@@ -58,7 +58,7 @@ func (n *newTopic) plan(c Cluster) error {
 	if err := c.Image().CheckNewTopicName(n.name, n.internal); err != nil {
 		return err
 	}
-	if err := c.Image().Placeable(n.placement, n.replicas); err != nil {
+	if err := c.Image().ValidatePlacement(n.placement, n.replicas); err != nil {
 		return err
 	}
 	if n.internal {
@@ -82,7 +82,7 @@ func (n *newTopic) resolveCounts(c Cluster) error {
 	if n.replicas == -1 {
 		n.wants(c, "default.replication.factor")
 	}
-	if homes := c.Image().Homes(); n.replicas > homes && homes > 0 && c.Setting("replication.factor.clamp.enable").Bool() {
+	if homes := c.Image().NumEligibleNodes(); n.replicas > homes && homes > 0 && c.Setting("replication.factor.clamp.enable").Bool() {
 		n.wanted, n.replicas, n.clamped = n.replicas, homes, true
 	}
 	if n.partitions < 1 {
@@ -91,23 +91,23 @@ func (n *newTopic) resolveCounts(c Cluster) error {
 	if n.partitions > mostPartitionsAtOnce {
 		return errTooManyAtOnce
 	}
-	return supervisor.CheckReplicationFactor(n.replicas, c.Image().Homes())
+	return supervisor.CheckReplicationFactor(n.replicas, c.Image().NumEligibleNodes())
 }
 
 // wants takes the number of replicas from a setting: as many of them as there are nodes, and the
 // others when more nodes come.
 func (n *newTopic) wants(c Cluster, name string) {
 	n.wanted = int(setting(c, name))
-	n.replicas = min(n.wanted, max(1, c.Image().Homes()))
+	n.replicas = min(n.wanted, max(1, c.Image().NumEligibleNodes()))
 }
 
 // newID draws the id of a topic or a token.
-func newID() [16]byte { return metadata.WithoutDash(uuid.New()) }
+func newID() [16]byte { return metadata.WithoutLeadingDash(uuid.New()) }
 
 // command creates the planned topic.
 func (n *newTopic) command() *metadata.CreateTopic {
 	return &metadata.CreateTopic{
-		Name: n.name, ID: newID(), Internal: n.internal, Placement: n.placement, Configs: n.configs, Wanted: n.wanted,
+		Name: n.name, ID: newID(), Internal: n.internal, Placement: n.placement, Configs: n.configs, TargetVoters: n.wanted,
 	}
 }
 

@@ -147,7 +147,7 @@ func (c *Call) add(a txn.Addition, verify bool, done func(outcomes)) {
 func (c *Call) addAllowed(a txn.Addition, verify bool, done func(outcomes)) {
 	to := Transactional{id: a.TransactionalID, transactions: c.transactions}
 	image := c.Cluster.Image()
-	if !image.Extended() {
+	if !image.AtLevelExtended() {
 		to = Transactional{err: errNoTransactions}
 	}
 	for _, t := range a.Topics { // or the first batch for each would have to wait for another write

@@ -55,7 +55,7 @@ type txnCommit struct {
 
 // admit goes on if the group's partition is part of the transaction, or else has it asked for.
 func (t *txnCommit) admit(now int64, core *group.Coordinator) {
-	if !t.Cluster.Image().Extended() {
+	if !t.Cluster.Image().AtLevelExtended() {
 		t.refuse(errNoTransactions)
 		return
 	}

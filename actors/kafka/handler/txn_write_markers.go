@@ -51,7 +51,7 @@ func (c *Call) mayEndTransactions() *protocol.Error {
 			return err
 		}
 	}
-	if !c.Cluster.Image().Extended() {
+	if !c.Cluster.Image().AtLevelExtended() {
 		return errNoTransactions
 	}
 	return nil

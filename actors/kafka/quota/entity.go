@@ -29,7 +29,7 @@ func Parts(e metadata.QuotaEntity) (all []Part) {
 	for _, p := range []struct{ kind, name string }{{ClientIDType, e.ClientID}, {IPType, e.IP}, {UserType, e.User}} {
 		switch p.name {
 		case "":
-		case metadata.EveryOther:
+		case metadata.DefaultEntity:
 			all = append(all, Part{Type: p.kind})
 		default:
 			all = append(all, Part{p.kind, &p.name})
@@ -41,7 +41,7 @@ func Parts(e metadata.QuotaEntity) (all []Part) {
 // Entity reads what clients name, in Kafka's words where it is wrong.
 func Entity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 	for _, p := range parts {
-		name := metadata.EveryOther
+		name := metadata.DefaultEntity
 		if p.Name != nil {
 			name = *p.Name
 		}
@@ -51,7 +51,7 @@ func Entity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 			return e, protocol.Errorf(kerr.InvalidRequest, "Unhandled client quota entity type: %s", p.Type)
 		case *at != "":
 			return e, protocol.Errorf(kerr.InvalidRequest, "Invalid client quota entity, duplicate entity entry %s", p.Type)
-		case name == "" || p.Name != nil && name == metadata.EveryOther:
+		case name == "" || p.Name != nil && name == metadata.DefaultEntity:
 			return e, protocol.Errorf(kerr.InvalidRequest, "Empty %s not supported", p.Type)
 		}
 		*at = name
@@ -61,7 +61,7 @@ func Entity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 		return e, protocol.Errorf(kerr.InvalidRequest, "Invalid empty client quota entity")
 	case e.IP != "" && (e.User != "" || e.ClientID != ""):
 		return e, protocol.Errorf(kerr.InvalidRequest, "Invalid quota entity combination, IP entity should not be combined with User or ClientId")
-	case e.IP != "" && e.IP != metadata.EveryOther:
+	case e.IP != "" && e.IP != metadata.DefaultEntity:
 		var valid bool
 		if e.IP, valid = Address(e.IP); !valid {
 			return e, protocol.Errorf(kerr.InvalidRequest, "%s is not a valid IP.", e.IP)

@@ -151,7 +151,7 @@ func (all *meters) add(c Client, of metadata.QuotaEntity, now time.Time) *meter 
 		of = c.crowd()
 	}
 	if all.of[of] == nil && len(all.of) >= 2*mostMeters {
-		of = metadata.QuotaEntity{User: metadata.EveryOther}
+		of = metadata.QuotaEntity{User: metadata.DefaultEntity}
 	}
 	if all.of[of] == nil {
 		all.of[of] = &meter{at: now}

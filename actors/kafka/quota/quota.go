@@ -44,7 +44,7 @@ type Client struct {
 // crowd is whose use a client's counts as where there are too many entities: anybody can take
 // other client ids, or addresses of its own network, so only its own others are to pay for that.
 func (c Client) crowd() metadata.QuotaEntity {
-	e := metadata.QuotaEntity{User: protocol.Label(c.User), ClientID: metadata.EveryOther}
+	e := metadata.QuotaEntity{User: protocol.Label(c.User), ClientID: metadata.DefaultEntity}
 	if c.From.IsValid() {
 		e.IP = preauth.Network(c.From).String()
 	}
@@ -55,12 +55,12 @@ func (c Client) crowd() metadata.QuotaEntity {
 // limit. The most specific quota counts: a user's before a client id's, a name's before that of
 // every other.
 func (c Client) limit(q *metadata.Quotas, k Kind) (rate float64, shared metadata.QuotaEntity, ok bool) {
-	for _, user := range [...]string{c.User, metadata.EveryOther, ""} {
-		for _, id := range [...]string{c.ClientID, metadata.EveryOther, ""} {
+	for _, user := range [...]string{c.User, metadata.DefaultEntity, ""} {
+		for _, id := range [...]string{c.ClientID, metadata.DefaultEntity, ""} {
 			if user == "" && id == "" || id != "" && c.ClientID == "" {
 				continue
 			}
-			if rate, ok = q.Of[metadata.QuotaEntity{User: user, ClientID: id}].Limits[names[k]]; !ok {
+			if rate, ok = q.ByEntity[metadata.QuotaEntity{User: user, ClientID: id}].Limits[names[k]]; !ok {
 				continue
 			}
 			if user != "" {
@@ -78,8 +78,8 @@ func (c Client) limit(q *metadata.Quotas, k Kind) (rate float64, shared metadata
 // limitOf is limit for connections from an address.
 func limitOf(q *metadata.Quotas, from netip.Addr) (rate float64, shared metadata.QuotaEntity, ok bool) {
 	shared.IP = from.Unmap().WithZone("").String()
-	for _, ip := range [...]string{shared.IP, metadata.EveryOther} {
-		if rate, ok = q.Of[metadata.QuotaEntity{IP: ip}].Limits[names[Connected]]; ok {
+	for _, ip := range [...]string{shared.IP, metadata.DefaultEntity} {
+		if rate, ok = q.ByEntity[metadata.QuotaEntity{IP: ip}].Limits[names[Connected]]; ok {
 			return rate, shared, true
 		}
 	}

@@ -15,10 +15,10 @@ var began = time.Unix(1000, 0)
 
 // given returns quotas of a kind; entities are "user/client id", * is every other.
 func given(k Kind, rates map[string]float64) *metadata.Quotas {
-	q := &metadata.Quotas{Of: make(map[metadata.QuotaEntity]metadata.Quota)}
+	q := &metadata.Quotas{ByEntity: make(map[metadata.QuotaEntity]metadata.Quota)}
 	for who, rate := range rates {
 		e := entity(who)
-		q.Of[e] = metadata.Quota{Entity: e, Limits: map[string]float64{k.String(): rate}}
+		q.ByEntity[e] = metadata.Quota{Entity: e, Limits: map[string]float64{k.String(): rate}}
 	}
 	return q
 }
@@ -31,7 +31,7 @@ func entity(who string) (e metadata.QuotaEntity) {
 	}
 	for _, name := range []*string{&e.User, &e.ClientID} {
 		if *name == "*" {
-			*name = metadata.EveryOther
+			*name = metadata.DefaultEntity
 		}
 	}
 	return e
@@ -120,9 +120,9 @@ func TestChangesAreRefusedBeforeTheyAreCounted(t *testing.T) {
 
 func TestConnections(t *testing.T) {
 	k, q := NewKeeper(), given(Connected, nil)
-	other, own := metadata.QuotaEntity{IP: metadata.EveryOther}, metadata.QuotaEntity{IP: "10.0.0.1"}
-	q.Of[other] = metadata.Quota{Limits: map[string]float64{"connection_creation_rate": 1}}
-	q.Of[own] = metadata.Quota{Limits: map[string]float64{"connection_creation_rate": 2}}
+	other, own := metadata.QuotaEntity{IP: metadata.DefaultEntity}, metadata.QuotaEntity{IP: "10.0.0.1"}
+	q.ByEntity[other] = metadata.Quota{Limits: map[string]float64{"connection_creation_rate": 1}}
+	q.ByEntity[own] = metadata.Quota{Limits: map[string]float64{"connection_creation_rate": 2}}
 	for from, want := range map[string]int{"10.0.0.1": 21, "10.0.0.2": 11, "::ffff:10.0.0.3": 11} {
 		n := 0
 		for range 100 {
@@ -174,7 +174,7 @@ func TestWhoTakesManyNamesPaysForThem(t *testing.T) {
 		}
 	}
 	k, q := NewKeeper(), given(Connected, nil)
-	q.Of[metadata.QuotaEntity{IP: metadata.EveryOther}] = metadata.Quota{Limits: map[string]float64{"connection_creation_rate": 1}}
+	q.ByEntity[metadata.QuotaEntity{IP: metadata.DefaultEntity}] = metadata.Quota{Limits: map[string]float64{"connection_creation_rate": 1}}
 	admitted := true
 	for i := range mostMeters + 20 {
 		admitted = k.Admit(q, began, netip.AddrFrom16([16]byte{0: 0x20, 14: byte(i >> 8), 15: byte(i)}))
@@ -215,15 +215,15 @@ func TestEntities(t *testing.T) {
 		want  metadata.QuotaEntity
 		wrong bool
 	}{
-		{parts: []Part{{UserType, name("u")}, {ClientIDType, nil}}, want: metadata.QuotaEntity{User: "u", ClientID: metadata.EveryOther}},
+		{parts: []Part{{UserType, name("u")}, {ClientIDType, nil}}, want: metadata.QuotaEntity{User: "u", ClientID: metadata.DefaultEntity}},
 		{parts: []Part{{IPType, name("::ffff:10.0.0.1")}}, want: metadata.QuotaEntity{IP: "10.0.0.1"}},
-		{parts: []Part{{IPType, nil}}, want: metadata.QuotaEntity{IP: metadata.EveryOther}},
+		{parts: []Part{{IPType, nil}}, want: metadata.QuotaEntity{IP: metadata.DefaultEntity}},
 		{parts: nil, wrong: true},
 		{parts: []Part{{IPType, name("host")}}, wrong: true},
 		{parts: []Part{{IPType, nil}, {UserType, nil}}, wrong: true},
 		{parts: []Part{{UserType, nil}, {UserType, name("u")}}, wrong: true},
 		{parts: []Part{{UserType, name("")}}, wrong: true},
-		{parts: []Part{{UserType, name(metadata.EveryOther)}}, wrong: true},
+		{parts: []Part{{UserType, name(metadata.DefaultEntity)}}, wrong: true},
 		{parts: []Part{{"group", nil}}, wrong: true},
 	} {
 		got, err := Entity(c.parts)

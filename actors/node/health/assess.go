@@ -258,8 +258,8 @@ func (p Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	if l.Known && !meta {
 		c.nodeOf(l.Node).Leaders++
 	}
-	if voters := part.Voters(); voters < part.Wanted && voters < p.Image.Homes() {
-		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically", part.Voters(), part.Wanted)
+	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < p.Image.NumEligibleNodes() {
+		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically", part.ReplicationFactor(), part.TargetVoters)
 	}
 	if part.Moving() {
 		c.Partitions.Moving++

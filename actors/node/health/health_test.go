@@ -32,7 +32,7 @@ func newTestCluster(t *testing.T) *testCluster {
 			t.Fatal(err, r)
 		}
 	}
-	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}}})
+	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}}})
 	for n := range metadata.NodeID(3) {
 		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n + 1, Incarnation: uint64(n) + 1}}})
 	}
@@ -62,7 +62,7 @@ func (s *testCluster) kill(n metadata.NodeID) {
 	s.forEachPartition(func(p *metadata.Partition) {
 		l := s.leaders[p.RaftGroup]
 		l.InSync = without(l.InSync, []metadata.NodeID{n})
-		if len(l.InSync) <= p.Voters()/2 {
+		if len(l.InSync) <= p.ReplicationFactor()/2 {
 			l = Leader{}
 		} else if l.Node == n {
 			l.Node = l.InSync[0]

@@ -71,7 +71,7 @@ func (p Snapshot) voterSets(part *metadata.Partition) [][]metadata.NodeID {
 
 // VoterNodes returns the partition's current voter nodes according to the metadata.
 func VoterNodes(part *metadata.Partition) (nodes []metadata.NodeID) {
-	for _, r := range part.Electorate() {
+	for _, r := range part.CurrentVoters() {
 		if r.Lost {
 			r.Node = lostVoter
 		}

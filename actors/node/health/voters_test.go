@@ -81,7 +81,7 @@ func TestAssessTooFewReplicas(t *testing.T) {
 	s := newTestCluster(t)
 	part := s.Image.Topics["t"].Partitions[2]
 	thin := *part
-	thin.Wanted = 3
+	thin.TargetVoters = 3
 	s.Image.Topics["t"].Partitions[2] = &thin
 	checkLines(t, s.problems(), "too-few-replicas -1 t-2: has 1 of 3 desired replicas; the rest will be added automatically")
 	if !s.Assess().Healthy {

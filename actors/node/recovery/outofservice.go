@@ -15,7 +15,7 @@ func outOfService(image *metadata.Image, survivors []Survivor) map[storage.Repli
 	for _, s := range survivors {
 		if part := image.RaftGroup(s.RaftGroup); part != nil && !s.Blank() {
 			votes := func(r metadata.Replica) bool { return r.ID == s.Replica }
-			whole[s.RaftGroup] = whole[s.RaftGroup] || slices.ContainsFunc(part.Electorate(), votes)
+			whole[s.RaftGroup] = whole[s.RaftGroup] || slices.ContainsFunc(part.CurrentVoters(), votes)
 		}
 	}
 	damaged := make(map[storage.ReplicaID]bool)

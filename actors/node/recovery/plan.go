@@ -134,7 +134,7 @@ func countedOn(image *metadata.Image) func(storage.ReplicaID) bool {
 	whole := make(map[storage.ReplicaID]bool)
 	health.ForEachPartition(image, func(part *metadata.Partition) {
 		for _, r := range part.Members() {
-			whole[r.ID] = !image.Lost(r)
+			whole[r.ID] = !image.IsReplicaLost(r)
 		}
 	})
 	return func(r storage.ReplicaID) bool { return whole[r] }
@@ -145,7 +145,7 @@ func countedOn(image *metadata.Image) func(storage.ReplicaID) bool {
 func awaited(image *metadata.Image, left []Survivor, late func(storage.ReplicaID) bool) bool {
 	var voters []storage.ReplicaID
 	if part := image.RaftGroup(left[0].RaftGroup); part != nil {
-		for _, r := range part.Electorate() {
+		for _, r := range part.CurrentVoters() {
 			voters = append(voters, r.ID)
 		}
 	}

@@ -43,7 +43,7 @@ func (r *Rules) With(acls *metadata.ACLs) *Rules {
 		}
 	}
 	if acls != nil {
-		for principal, list := range acls.Of {
+		for principal, list := range acls.ByPrincipal {
 			p, _ := ParsePrincipal(principal) // was checked when the ACL was created
 			switch b := r.books[p]; {
 			case b == nil || !b.super && !b.of(list):

@@ -48,7 +48,7 @@ func given(t testing.TB, acls ...metadata.ACL) *metadata.ACLs {
 	m := metadata.NewMachine()
 	index := uint64(0)
 	for _, c := range []metadata.Command{
-		{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.Newest()}},
+		{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels()}},
 		{CreateACLs: &metadata.CreateACLs{ACLs: acls}},
 	} {
 		data, err := c.Encode()
@@ -253,11 +253,11 @@ func BenchmarkAllows(b *testing.B) {
 func BenchmarkChange(b *testing.B) {
 	acls := [2]*metadata.ACLs{many(b, 10_000), nil}
 	other := *acls[0]
-	other.Of = make(map[string][]metadata.ACL)
-	for p, list := range acls[0].Of {
-		other.Of[p] = list
+	other.ByPrincipal = make(map[string][]metadata.ACL)
+	for p, list := range acls[0].ByPrincipal {
+		other.ByPrincipal[p] = list
 	}
-	other.Of["User:u0"] = slices.Clone(other.Of["User:u0"])
+	other.ByPrincipal["User:u0"] = slices.Clone(other.ByPrincipal["User:u0"])
 	acls[1] = &other
 	g, n := NewGuard(Settings{}), 0
 	for b.Loop() {
@@ -297,7 +297,7 @@ func TestEditions(t *testing.T) {
 	mine, others, all := []metadata.ACL{acl(t, "allow User:alice Read literal foo")}, []metadata.ACL{acl(t, "allow User:bob Read literal foo")},
 		[]metadata.ACL{acl(t, "deny User:* Read literal foo")}
 	for _, open := range []bool{false, true} {
-		r := NewRules(Settings{AllowEveryone: open}).With(&metadata.ACLs{Of: map[string][]metadata.ACL{"User:alice": mine}})
+		r := NewRules(Settings{AllowEveryone: open}).With(&metadata.ACLs{ByPrincipal: map[string][]metadata.ACL{"User:alice": mine}})
 		for _, step := range []struct {
 			what string
 			of   map[string][]metadata.ACL
@@ -309,7 +309,7 @@ func TestEditions(t *testing.T) {
 			{"everybody's go", nil, false},
 		} {
 			before := r.Edition(alice.Principal)
-			r = r.With(&metadata.ACLs{Of: step.of})
+			r = r.With(&metadata.ACLs{ByPrincipal: step.of})
 			after := r.Edition(alice.Principal)
 			if same := before.All == after.All || before.Own == after.Own; same != (step.same && !open) {
 				t.Errorf("%s, open: %v: %v after %v", step.what, open, after, before)

@@ -160,7 +160,7 @@ func kept(t *testing.T, acls []metadata.ACL) *metadata.ACLs {
 	t.Helper()
 	m := metadata.NewMachine()
 	for i, c := range []metadata.Command{
-		{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.Newest()}},
+		{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels()}},
 		{CreateACLs: &metadata.CreateACLs{ACLs: acls}},
 	} {
 		data, err := c.Encode()

@@ -145,7 +145,7 @@ func (c *Client) raise() {
 	r := kmsg.NewPtrUpdateFeaturesRequest()
 	r.Version, r.TimeoutMillis = 1, 5000
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = metadata.ClusterVersion, metadata.Extended, 1
+	u.Feature, u.MaxVersionLevel, u.UpgradeType = metadata.ClusterVersion, metadata.LevelExtended, 1
 	r.FeatureUpdates = append(r.FeatureUpdates, u)
 	c.Ask(c.Anyone(), r)
 }

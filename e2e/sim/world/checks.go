@@ -330,7 +330,7 @@ func (w *World) imaged(p *Process) {
 // deleted one.
 func (w *World) counted(i *metadata.Image, part *metadata.Partition) {
 	for _, r := range part.Members() {
-		if m := w.Machines[r.Node]; !i.Lost(r) && w.Checks.forgotten[r.ID] == "" && m.Disk.Store.IsRemoved(r.ID) {
+		if m := w.Machines[r.Node]; !i.IsReplicaLost(r) && w.Checks.forgotten[r.ID] == "" && m.Disk.Store.IsRemoved(r.ID) {
 			w.Violate(DurableFirst, "%s has deleted replica %d of %s-%d, whose shard may still count on it", m.Name(), r.ID, part.Topic, part.Index)
 		}
 	}

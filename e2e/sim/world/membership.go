@@ -60,7 +60,7 @@ func (w *World) expelled(m *Machine) bool {
 		return false
 	}
 	for _, other := range w.Up() {
-		if n := other.Process.Node; n != nil && n.Image().IsGone(m.ID, id.Incarnation) {
+		if n := other.Process.Node; n != nil && n.Image().IsRetired(m.ID, id.Incarnation) {
 			return true
 		}
 	}

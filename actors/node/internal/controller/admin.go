@@ -59,7 +59,7 @@ func (o *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) {
 		return Replacement{}, protocol.Errorf(kerr.BrokerIDNotRegistered, "node %d does not exist in the cluster", id)
 	}
 	r := Replacement{Consequences: []string{}, Incarnation: node.Incarnation, Draining: node.State == metadata.Draining}
-	if !image.IsGone(id, node.Incarnation) {
+	if !image.IsRetired(id, node.Incarnation) {
 		if len(image.Gone[id]) > 0 && o.nodeCtx.Alive(id) { // probably a repeated request
 			r.Consequences = append(r.Consequences, fmt.Sprintf("node %d has rejoined with a new disk since it was declared lost: the new disk would "+
 				"be declared lost too", id))

@@ -42,14 +42,14 @@ func (o *Controller) Promote(ctx context.Context, topic string, partition int32,
 	if p == nil {
 		return errNoTopic(topic)
 	}
-	c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, Wanted: p.Voters() + 1}
+	c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, TargetVoters: p.ReplicationFactor() + 1}
 	found := false
 	for _, r := range p.Replicas {
 		role := r.Role
 		if r.Node == node && role == metadata.Reader {
 			role, found = metadata.Voter, true
 		}
-		c.Targets, c.Seen = append(c.Targets, metadata.Target{Node: r.Node, Role: role}), append(c.Seen, r.ID)
+		c.Targets, c.ExpectedReplicas = append(c.Targets, metadata.Target{Node: r.Node, Role: role}), append(c.ExpectedReplicas, r.ID)
 	}
 	if !found {
 		return protocol.Errorf(kerr.InvalidRequest, "%s-%d has no read-only replica on node %d", topic, partition, node)

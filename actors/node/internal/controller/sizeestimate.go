@@ -27,7 +27,7 @@ func imageSizeDelta(before, after *metadata.Image) int {
 		mapSizeDelta(before.ClientMetrics, after.ClientMetrics, isSameMap, settingsSize) +
 		mapSizeDelta(aclsOf(before), aclsOf(after), isSameSlice, func(_ string, list []metadata.ACL) int { return sum(list, aclSize) }) +
 		mapSizeDelta(quotasOf(before), quotasOf(after), hasConstantSize, func(e metadata.QuotaEntity, _ metadata.Quota) int { return quotaSize(e) }) +
-		mapSizeDelta(before.Credentials, after.Credentials, hasSameSaltLength, func(_ metadata.CredentialOf, c metadata.Credential) int { return credentialSize(c) }) +
+		mapSizeDelta(before.Credentials, after.Credentials, hasSameSaltLength, func(_ metadata.CredentialKey, c metadata.Credential) int { return credentialSize(c) }) +
 		mapSizeDelta(before.Tokens, after.Tokens, hasConstantSize, func(_ string, t metadata.Token) int { return tokenSize(t) })
 }
 
@@ -73,19 +73,19 @@ func aclsOf(i *metadata.Image) map[string][]metadata.ACL {
 	if i.ACLs == nil {
 		return nil
 	}
-	return i.ACLs.Of
+	return i.ACLs.ByPrincipal
 }
 
 func quotasOf(i *metadata.Image) map[metadata.QuotaEntity]metadata.Quota {
 	if i.Quotas == nil {
 		return nil
 	}
-	return i.Quotas.Of
+	return i.Quotas.ByEntity
 }
 
 func topicSize(name string, t *metadata.Topic) int {
 	return entityBytes + settingsSize(name, t.Configs) + len(name) + sum(t.Partitions, func(p *metadata.Partition) int {
-		return partitionSize(name, len(p.Founders), len(p.Replicas)+len(p.Leaving))
+		return partitionSize(name, len(p.InitialReplicas), len(p.Replicas)+len(p.Leaving))
 	})
 }
 

@@ -156,8 +156,8 @@ func replicaGrowth(i *metadata.Image, p *metadata.Partition, targets int) int {
 	if p == nil || p.RaftGroup == metadata.MetaRaftGroup || topicOf(i, p.TopicID).Internal {
 		return 0
 	}
-	readers := len(p.Replicas) - p.Voters()
-	return max(0, targets-max(len(p.Replicas)+len(p.Leaving), p.Wanted+readers)) * replicaBytes
+	readers := len(p.Replicas) - p.ReplicationFactor()
+	return max(0, targets-max(len(p.Replicas)+len(p.Leaving), p.TargetVoters+readers)) * replicaBytes
 }
 
 func settingsGrowth(resource string, before map[string]string, set map[string]*string, replace bool) int {
@@ -186,7 +186,7 @@ func quotaGrowth(i *metadata.Image, e metadata.QuotaChange) int {
 }
 
 func credentialGrowth(i *metadata.Image, c metadata.Credential) int {
-	if old, has := i.Credentials[metadata.CredentialOf{User: c.User, Mechanism: c.Mechanism}]; has {
+	if old, has := i.Credentials[metadata.CredentialKey{User: c.User, Mechanism: c.Mechanism}]; has {
 		return max(0, credentialSize(c)-credentialSize(old))
 	}
 	return credentialSize(c)

@@ -56,7 +56,7 @@ func samples(name string) []sample {
 		{"a quota", quota(&rate), quota(nil)},
 		{
 			"a user", command{AlterCredentials: &metadata.AlterCredentials{Set: []metadata.Credential{user}, Secret: key[:16]}},
-			command{AlterCredentials: &metadata.AlterCredentials{Delete: []metadata.CredentialOf{{User: name, Mechanism: user.Mechanism}}}},
+			command{AlterCredentials: &metadata.AlterCredentials{Delete: []metadata.CredentialKey{{User: name, Mechanism: user.Mechanism}}}},
 		},
 		{"a token", command{AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{token}}}, command{AlterTokens: &metadata.AlterTokens{Delete: []string{"id"}}}},
 	}
@@ -76,7 +76,7 @@ func newBootstrappedMachine(t *testing.T) (*metadata.Machine, func(metadata.Comm
 			t.Fatal(r, err)
 		}
 	}
-	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Levels: metadata.Newest()}})
+	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Levels: metadata.LatestLevels()}})
 	for id := range metadata.NodeID(3) {
 		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 1, Incarnation: 1 << 63, Features: metadata.Features}}})
 	}
@@ -124,7 +124,7 @@ func TestFullMetadataAllowsEssentialCommands(t *testing.T) {
 		"a move":           {AlterReplicas: &metadata.AlterReplicas{RaftGroup: metadata.FirstRaftGroup + 1, Targets: []metadata.Target{{Node: 1}, {Node: 2}}}},
 		"a node":           {RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 4}}},
 		"internal topic":   {CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, Internal: true, Placement: [][]metadata.NodeID{{1}}}},
-		"producer ids":     metadata.Refresh(),
+		"producer ids":     metadata.BarrierCommand(),
 	} {
 		if isRejectedWhenFull(m.Image(), c) {
 			t.Errorf("%s was rejected, want accepted", name)
@@ -136,7 +136,7 @@ func TestFullMetadataAllowsEssentialCommands(t *testing.T) {
 func TestFullMetadataAllowsRestoringReplicas(t *testing.T) {
 	m, apply := newBootstrappedMachine(t)
 	one := [][]metadata.NodeID{{1}}
-	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "read", ID: metadata.TopicID{1}, Placement: one, Wanted: 2}})
+	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "read", ID: metadata.TopicID{1}, Placement: one, TargetVoters: 2}})
 	apply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: metadata.FirstRaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2, Role: metadata.Reader}}}})
 	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{2}, Placement: one, Internal: true}})
 	for topic, last := range map[string]metadata.Role{"read": metadata.Reader, metadata.ConsumerOffsets: metadata.Voter} {

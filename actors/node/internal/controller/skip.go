@@ -14,7 +14,7 @@ func (o *Controller) ensureIDsSkipped(propose func(*replica.Command), next func(
 		next(replica.CommandResult{})
 		return
 	}
-	propose(&replica.Command{Command: metadata.Skip(), Done: func(r replica.CommandResult) {
+	propose(&replica.Command{Command: metadata.SkipIDsCommand(), Done: func(r replica.CommandResult) {
 		if r.Failed == nil && !o.idsSkipped.Swap(true) {
 			o.nodeCtx.StartTask(o.OnIDsSkipped)
 		}

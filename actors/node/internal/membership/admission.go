@@ -101,7 +101,7 @@ func (m *Membership) admitting(e joinRequest) (commands []metadata.Command, agai
 		commands = append(commands, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: e.Node.ID, Incarnation: e.Gave}})
 	}
 	commands = append(commands, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: e.Node}})
-	p, ok := m.here.Image().MetaOn(e.Node.ID, e.Node.Incarnation)
+	p, ok := m.here.Image().MetaReplicaOnNode(e.Node.ID, e.Node.Incarnation)
 	if ok && e.LostMeta && (e.Lost == 0 || e.Lost == p.Replica.ID) {
 		commands = append(commands, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: metadata.MetaRaftGroup, Replica: p.Replica.ID}})
 	}
@@ -110,13 +110,13 @@ func (m *Membership) admitting(e joinRequest) (commands []metadata.Command, agai
 
 // enter has this node let in and takes up what it is told. It returns this node's replica of
 // __meta.
-func (m *Membership) enter(lostMeta bool) (metadata.Placed, error) {
+func (m *Membership) enter(lostMeta bool) (metadata.PlacedReplica, error) {
 	a, err := m.askToJoin(0)
 	if err == nil && lostMeta {
 		a, err = m.replaceMeta(a)
 	}
 	if err != nil {
-		return metadata.Placed{}, err
+		return metadata.PlacedReplica{}, err
 	}
 	return m.takeUp(a)
 }
@@ -132,8 +132,8 @@ func (m *Membership) replaceMeta(a joinResponse) (joinResponse, error) {
 }
 
 // metaIn returns this node's replica of __meta by a join response.
-func (m *Membership) metaIn(a joinResponse) (metadata.Placed, bool) {
-	return (&metadata.Image{Meta: a.Meta}).MetaOn(m.here.ID, m.here.Identity().Incarnation)
+func (m *Membership) metaIn(a joinResponse) (metadata.PlacedReplica, bool) {
+	return (&metadata.Image{Meta: a.Meta}).MetaReplicaOnNode(m.here.ID, m.here.Identity().Incarnation)
 }
 
 // joinRequest is what this node asks to be let in by. It names the replica of __meta that the
@@ -215,7 +215,7 @@ func (m *Membership) askAt(at seed, e joinRequest) (joinResponse, error) {
 
 // takeUp takes up a join response: the links to the others, the beginning of a replica of __meta,
 // and which cluster this is.
-func (m *Membership) takeUp(a joinResponse) (metadata.Placed, error) {
+func (m *Membership) takeUp(a joinResponse) (metadata.PlacedReplica, error) {
 	id := *m.here.Identity()
 	for _, node := range a.Nodes {
 		if node.ID != m.here.ID {

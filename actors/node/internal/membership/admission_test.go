@@ -214,7 +214,7 @@ func TestACrashWhileANodeIsLetIn(t *testing.T) {
 	old, in := storage.Append{State: storage.State{RaftGroup: 300, Replica: 5}}, metaOn4(12)
 	store := memory.New()
 	d := directly{t, store}
-	d.Writes([]groupcommit.Write{{Append: old}, {Append: replicamgr.Begin(metadata.Placed{Partition: in, Replica: in.Replicas[0]})}})
+	d.Writes([]groupcommit.Write{{Append: old}, {Append: replicamgr.Begin(metadata.PlacedReplica{Partition: in, Replica: in.Replicas[0]})}})
 	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: &doorsTo{}, Log: slog.New(slog.DiscardHandler)})
 	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, RetiredIncarnation: 6})
 	hosted, err := replicamgr.New(here, nil, replicamgr.Options{Disk: store, Journal: d, Host: d})

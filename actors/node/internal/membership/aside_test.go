@@ -106,7 +106,7 @@ func imageOf(t *testing.T, placement [][]metadata.NodeID) *metadata.Image {
 	for n := range metadata.NodeID(5) {
 		founders[n+1] = uint64(n) + 1
 	}
-	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Founders: founders}})
+	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: founders}})
 	for n, life := range founders {
 		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n, Incarnation: life}}})
 	}

@@ -29,7 +29,7 @@ type hello struct {
 	// Clock is what the node's clock shows, in ms since the epoch; 0 from a build that does not tell.
 	Clock int64 `json:"Clock,omitempty"`
 	// Features are the levels that the node's build supports; nil from one of the first builds.
-	Features map[string]metadata.Levels `json:"Features,omitempty"`
+	Features map[string]metadata.LevelRange `json:"Features,omitempty"`
 }
 
 // decision is what a node that has not founded yet does next.

@@ -33,7 +33,7 @@ func (m *Membership) formingLevels() map[string]int16 {
 		maps.Copy(told, m.greet(silent))
 	}
 	levels := beginAt(m.here.ConfiguredPeers(), told)
-	if newest := metadata.Newest(); !maps.Equal(levels, newest) {
+	if newest := metadata.LatestLevels(); !maps.Equal(levels, newest) {
 		m.here.Log.Warn("the cluster begins below the newest feature levels, because a founder runs an older build or did not tell: raise them when all nodes run the new one",
 			"levels", levels, "newest", newest, "silent", silent)
 	}
@@ -43,11 +43,11 @@ func (m *Membership) formingLevels() map[string]int16 {
 // beginAt returns the levels that a cluster begins at whose other founders told what their builds
 // support. One that said nothing may be of any build.
 func beginAt(founders []metadata.NodeID, told map[metadata.NodeID]hello) map[string]int16 {
-	var builds []map[string]metadata.Levels
+	var builds []map[string]metadata.LevelRange
 	for _, id := range founders {
 		builds = append(builds, told[id].Features)
 	}
-	return metadata.Common(builds...)
+	return metadata.CommonLevels(builds...)
 }
 
 // formedWithin is how long a node that lets clients in waits for the founders of its cluster before
@@ -58,7 +58,7 @@ const formedWithin = time.Minute
 // AwaitFormed waits until the founders of the cluster have registered, for as long as topics wait
 // for them.
 func (m *Membership) AwaitFormed(ctx context.Context) error {
-	missing := m.here.Image().Unregistered()
+	missing := m.here.Image().UnregisteredInitialNodes()
 	if len(missing) == 0 {
 		return nil
 	}
@@ -69,9 +69,11 @@ func (m *Membership) AwaitFormed(ctx context.Context) error {
 	}
 	wait, cancel := m.here.Timeout(ctx, left)
 	defer cancel()
-	err := m.here.WaitUntil(wait, &m.here.ImageChanged, func() bool { return m.here.Image().ClusterID != "" && len(m.here.Image().Unregistered()) == 0 })
+	err := m.here.WaitUntil(wait, &m.here.ImageChanged, func() bool {
+		return m.here.Image().ClusterID != "" && len(m.here.Image().UnregisteredInitialNodes()) == 0
+	})
 	if err != nil && ctx.Err() != nil {
-		return protocol.Errorf(kerr.RequestTimedOut, "the cluster is still forming: nodes %v have founded it and are not registered yet", m.here.Image().Unregistered())
+		return protocol.Errorf(kerr.RequestTimedOut, "the cluster is still forming: nodes %v have founded it and are not registered yet", m.here.Image().UnregisteredInitialNodes())
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func TestAClusterBeginsAtWhatAllFoundersSupport(t *testing.T) {
 	if err != nil || json.Unmarshal(body, &same) != nil {
 		t.Fatal(err)
 	}
-	newest := metadata.Newest()
+	newest := metadata.LatestLevels()
 	if len(newest) == 0 {
 		t.Fatal("this build has no level to begin at")
 	}
@@ -71,7 +71,7 @@ func TestAFounderThatNeverRegisters(t *testing.T) {
 	image.ClusterID, image.Nodes = "c", map[metadata.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2}}
 	image.Meta = &metadata.Partition{}
 	for id := range metadata.NodeID(3) {
-		image.Meta.Replicas = append(image.Meta.Replicas, metadata.Replica{Node: id + 1, Founding: true})
+		image.Meta.Replicas = append(image.Meta.Replicas, metadata.Replica{Node: id + 1, Bootstrap: true})
 	}
 	here.SetImage(&image)
 	m.serving = here.Now().Add(-formedWithin / 2)

@@ -39,7 +39,7 @@ func (m *Membership) Reach(i *metadata.Image) {
 // Expelled reports whether this node, with the disk it has, is no member of the cluster any more,
 // and ends it.
 func (m *Membership) Expelled(i *metadata.Image) bool {
-	if !i.IsGone(m.here.ID, m.here.Identity().Incarnation) {
+	if !i.IsRetired(m.here.ID, m.here.Identity().Incarnation) {
 		return false
 	}
 	m.expel(i)
@@ -99,6 +99,6 @@ func (m *Membership) greeted(_ metadata.NodeID, other hello) (hello, error) {
 	if other.Gone != 0 && other.Gone == me.Incarnation && maps.Equal(other.Founders, me.Founders) {
 		m.expel(m.here.Image())
 	}
-	me.Expelled = m.here.Image().IsGone(other.Node, other.Incarnation)
+	me.Expelled = m.here.Image().IsRetired(other.Node, other.Incarnation)
 	return me, nil
 }

@@ -19,7 +19,7 @@ func (m *Membership) Register() {
 		switch {
 		case !formed && m.here.IsMetaLeader():
 			m.command(metadata.Command{FormCluster: &metadata.FormCluster{
-				ClusterID: newClusterID(), Founders: m.here.Identity().BootstrapMembers, Levels: m.formingLevels(),
+				ClusterID: newClusterID(), InitialNodes: m.here.Identity().BootstrapMembers, Levels: m.formingLevels(),
 			}})
 		case formed && m.command(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}}):
 			m.entered()
@@ -109,6 +109,6 @@ func (m *Membership) command(c metadata.Command) bool {
 
 // newClusterID draws a cluster id in Kafka's form: a random UUID in 22 characters of base64.
 func newClusterID() string {
-	id := metadata.WithoutDash(uuid.New())
+	id := metadata.WithoutLeadingDash(uuid.New())
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }

@@ -128,7 +128,7 @@ func (m *Membership) updateRecord(change func(*storage.Node)) error {
 	id := *m.here.Identity()
 	change(&id)
 	id.Peers = m.peerRuns.all()
-	id.Extended = id.Extended || m.here.Image().Extended()
+	id.Extended = id.Extended || m.here.Image().AtLevelExtended()
 	reached := m.Disk.DurableVersion()
 	if err := m.Disk.WriteNode(id); err != nil {
 		return fmt.Errorf("write the node's record: %w", err)
@@ -148,7 +148,7 @@ func (m *Membership) Skipped() {
 // KeepOldBuildsOut notes on the disk that the cluster has what the builds before do not know, once
 // it has: they would take the metadata for damaged, and give it up.
 func (m *Membership) KeepOldBuildsOut() {
-	extended := func() bool { return m.here.Image().Extended() }
+	extended := func() bool { return m.here.Image().AtLevelExtended() }
 	if m.here.WaitUntil(m.here.Context, &m.here.ImageChanged, extended) != nil || m.here.Identity().Extended {
 		return
 	}

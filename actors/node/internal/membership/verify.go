@@ -43,7 +43,7 @@ func (m *Membership) verify(peer metadata.NodeID) {
 		if !ok || other.Founders == nil {
 			return
 		}
-		if m.here.Image().IsGone(other.Node, other.Incarnation) {
+		if m.here.Image().IsRetired(other.Node, other.Incarnation) {
 			m.tellGone(peer, other.Incarnation)
 			return
 		}

@@ -59,7 +59,7 @@ func (hs *Hosting) Assure() {
 func (hs *Hosting) assure(asked map[*replica.Ref]uint64) bool {
 	ctx, cancel := hs.here.Timeout(hs.here.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if _, err := hs.Submit.Submit(ctx, metadata.Refresh()); err != nil {
+	if _, err := hs.Submit.Submit(ctx, metadata.BarrierCommand()); err != nil {
 		return false
 	}
 	i := hs.here.Image()

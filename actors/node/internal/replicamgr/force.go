@@ -86,7 +86,7 @@ func (hs *Hosting) forced(s recovery.Step) (storage.Append, error) {
 	f := raft.ForceOptions{State: state, Checkpoint: checkpoint, Entries: hs.Disk, Lost: s.Lost, Term: s.Term}
 	// what the lost nodes gave out last is not known, and must not be given out again
 	if s.RaftGroup == metadata.MetaRaftGroup {
-		skip := metadata.Skip()
+		skip := metadata.SkipIDsCommand()
 		data, err := skip.Encode()
 		if err != nil {
 			return storage.Append{}, err

@@ -44,7 +44,7 @@ func (hs *Hosting) tellNews(last *metadata.Image) *metadata.Image {
 // was at the same image and all that it saw is told, those are left out whose replicas have rested
 // since. What is as of no later entry than was told last would change nothing, unless the log went
 // back: those shards are apart.
-func (hs *Hosting) seen(i *metadata.Image, sameImage bool) (seen []metadata.Settled, behind []sighting) {
+func (hs *Hosting) seen(i *metadata.Image, sameImage bool) (seen []metadata.MembershipReport, behind []sighting) {
 	for _, ref := range hs.replicas.now().refs {
 		v := ref.View()
 		if rested := ref.StayedIdle(); rested && sameImage || v.Role != replica.Leader {
@@ -54,13 +54,13 @@ func (hs *Hosting) seen(i *metadata.Image, sameImage bool) (seen []metadata.Sett
 		if p == nil || g == nil || g.Version != p.Version || !g.Durable || len(g.Conf.GetVotersOutgoing()) > 0 {
 			continue
 		}
-		s := metadata.Settled{RaftGroup: ref.RaftGroup, Version: g.Version, Index: asOf(v, g), Voters: ReplicaIDs(g.Conf.GetVoters()), Learners: ReplicaIDs(g.Conf.GetLearners())}
+		s := metadata.MembershipReport{RaftGroup: ref.RaftGroup, Version: g.Version, Index: asOf(v, g), Voters: ReplicaIDs(g.Conf.GetVoters()), Learners: ReplicaIDs(g.Conf.GetLearners())}
 		switch {
 		case !p.Settles(s.Voters, s.Learners):
-		case s.Index > p.Settled:
+		case s.Index > p.ReportedIndex:
 			seen = append(seen, s)
 		case v.Conf == g.Conf && s.RaftGroup != metadata.MetaRaftGroup:
-			s.Index = p.Settled + 1
+			s.Index = p.ReportedIndex + 1
 			behind = append(behind, sighting{ref, v.Epoch, s})
 		}
 	}
@@ -78,11 +78,11 @@ func ReplicaIDs(ids []uint64) []storage.ReplicaID {
 
 // confirmed keeps what a majority of the voters cannot forget any more. What leaves is deleted
 // then, and must not be needed by a replica that forgot in a crash that it has left.
-func (hs *Hosting) confirmed(seen []metadata.Settled) []metadata.Settled {
+func (hs *Hosting) confirmed(seen []metadata.MembershipReport) []metadata.MembershipReport {
 	if len(seen) == 0 {
 		return nil
 	}
-	at := make(map[metadata.NodeID][]metadata.Settled) // whom to ask about what
+	at := make(map[metadata.NodeID][]metadata.MembershipReport) // whom to ask about what
 	votes := make(map[storage.RaftGroupID]int)
 	for _, s := range seen {
 		members := hs.here.Members(s.RaftGroup)
@@ -107,11 +107,11 @@ func (hs *Hosting) confirmed(seen []metadata.Settled) []metadata.Settled {
 		})
 	}
 	actors.RunConcurrently(hs.here, asks...)
-	return slices.DeleteFunc(seen, func(s metadata.Settled) bool { return votes[s.RaftGroup] <= len(s.Voters)/2 })
+	return slices.DeleteFunc(seen, func(s metadata.MembershipReport) bool { return votes[s.RaftGroup] <= len(s.Voters)/2 })
 }
 
 // askGroup asks a node which of the shards' members its replicas cannot forget.
-func (hs *Hosting) askGroup(node metadata.NodeID, about []metadata.Settled) (yes []storage.RaftGroupID) {
+func (hs *Hosting) askGroup(node metadata.NodeID, about []metadata.MembershipReport) (yes []storage.RaftGroupID) {
 	if !hs.here.Transport.Up(node) {
 		return nil
 	}
@@ -125,9 +125,9 @@ func (hs *Hosting) askGroup(node metadata.NodeID, about []metadata.Settled) (yes
 }
 
 // groupQuestion asks which members of shards the asked node cannot forget.
-var groupQuestion = rpc.Method[[]metadata.Settled, []storage.RaftGroupID]{Name: "group"}
+var groupQuestion = rpc.Method[[]metadata.MembershipReport, []storage.RaftGroupID]{Name: "group"}
 
-func (hs *Hosting) confirm(_ metadata.NodeID, about []metadata.Settled) ([]storage.RaftGroupID, error) {
+func (hs *Hosting) confirm(_ metadata.NodeID, about []metadata.MembershipReport) ([]storage.RaftGroupID, error) {
 	yes := []storage.RaftGroupID{}
 	for _, s := range about {
 		ref := hs.replicas.Get(s.RaftGroup)
@@ -150,7 +150,7 @@ func same(a []uint64, b []storage.ReplicaID) bool {
 	return slices.Equal(sorted, slices.Sorted(slices.Values(b)))
 }
 
-func (hs *Hosting) tellSettled(seen []metadata.Settled) {
+func (hs *Hosting) tellSettled(seen []metadata.MembershipReport) {
 	ctx, cancel := hs.here.Timeout(hs.here.Context, nodectx.CommandTimeout)
 	defer cancel()
 	if _, err := hs.Submit.Submit(ctx, metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: seen}}); err != nil {

@@ -126,7 +126,7 @@ func (l *outOfService) settle(i *metadata.Image) (over []storage.ReplicaID) {
 }
 
 // lose takes a replica out of service whose data cannot be used. Another one is to take its place.
-func (hs *Hosting) lose(p metadata.Placed, cause error) {
+func (hs *Hosting) lose(p metadata.PlacedReplica, cause error) {
 	loss := Loss{p.Partition.RaftGroup, p.Replica.ID, p.Partition.Topic, p.Partition.Index, cause.Error(), ""}
 	if hs.lost.add(loss) {
 		hs.here.Log.Error("a replica is out of service and is replaced by a new one", "topic", loss.Topic, "partition", loss.Partition,
@@ -195,10 +195,10 @@ func (hs *Hosting) needed(l Loss) error {
 	if p == nil {
 		return nil
 	}
-	if err := i.Replaceable(p, l.Replica); err != nil {
+	if err := i.CheckReplaceable(p, l.Replica); err != nil {
 		return err
 	}
-	if len(p.Electorate()) < 3 {
+	if len(p.CurrentVoters()) < 3 {
 		return nil
 	}
 	switch spared, known := hs.Membership.Spared(l.RaftGroup); {
@@ -292,7 +292,7 @@ func (hs *Hosting) neverOpened(over []storage.ReplicaID) (removes []storage.Appe
 // swept returns what deletes the replicas on disk that an image does not know here. The caller
 // knows that the image is not old. Of which shard a suspect replica is, the disk does not tell: it
 // is deleted by its id.
-func (hs *Hosting) swept(placed map[storage.RaftGroupID]metadata.Placed) []storage.Append {
+func (hs *Hosting) swept(placed map[storage.RaftGroupID]metadata.PlacedReplica) []storage.Append {
 	here := make(map[storage.ReplicaID]bool, len(placed))
 	for _, p := range placed {
 		here[p.Replica.ID] = true

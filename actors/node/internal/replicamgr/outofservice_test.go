@@ -39,7 +39,7 @@ func losing(answers *counting, p *metadata.Partition) *Hosting {
 	i.RaftGroups[300] = metadata.RaftGroupRef{Topic: "t"}
 	here.SetImage(i)
 	hs := &Hosting{here: here, lost: newOutOfService(), Options: Options{Submit: answers}}
-	hs.lose(metadata.Placed{Partition: p, Replica: metadata.Replica{ID: 7, Node: 1}}, errors.New("a byte is wrong"))
+	hs.lose(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: 7, Node: 1}}, errors.New("a byte is wrong"))
 	return hs
 }
 

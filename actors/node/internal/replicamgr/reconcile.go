@@ -45,11 +45,11 @@ func (hs *Hosting) match(i *metadata.Image) error {
 	}
 	placed := i.On(hs.here.ID, hs.here.Identity().Incarnation)
 	hs.placed.Store(int64(len(placed)))
-	if p, ok := i.MetaOn(hs.here.ID, hs.here.Identity().Incarnation); ok {
+	if p, ok := i.MetaReplicaOnNode(hs.here.ID, hs.here.Identity().Incarnation); ok {
 		placed[metadata.MetaRaftGroup] = p
 	}
 	var gone []storage.RaftGroupID
-	missing := make(map[storage.RaftGroupID]metadata.Placed)
+	missing := make(map[storage.RaftGroupID]metadata.PlacedReplica)
 	running := hs.replicas.now()
 	for _, s := range running.raftGroups {
 		h := running.byRaftGroup[s]
@@ -108,7 +108,7 @@ func (hs *Hosting) remove(raftGroups []storage.RaftGroupID) {
 }
 
 // add opens replicas, writing first what those begin with that the store does not know.
-func (hs *Hosting) add(missing map[storage.RaftGroupID]metadata.Placed) error {
+func (hs *Hosting) add(missing map[storage.RaftGroupID]metadata.PlacedReplica) error {
 	hs.unopened = false
 	if len(missing) == 0 {
 		return nil
@@ -159,7 +159,7 @@ func (hs *Hosting) publish(added map[storage.RaftGroupID]*hosted) {
 
 // openAll returns the replicas that could be opened. One that is damaged is lost; one that only
 // could not be read now is tried again: its data is good, and may be the last there is.
-func (hs *Hosting) openAll(missing map[storage.RaftGroupID]metadata.Placed, states map[storage.ReplicaID]storage.State) map[storage.RaftGroupID]*hosted {
+func (hs *Hosting) openAll(missing map[storage.RaftGroupID]metadata.PlacedReplica, states map[storage.ReplicaID]storage.State) map[storage.RaftGroupID]*hosted {
 	added := make(map[storage.RaftGroupID]*hosted, len(missing))
 	var passing error
 	for _, s := range slices.Sorted(maps.Keys(missing)) {
@@ -183,8 +183,8 @@ func (hs *Hosting) openAll(missing map[storage.RaftGroupID]metadata.Placed, stat
 
 // forgotten reports whether a replica was here once that the disk does not know, and has another
 // one take its place.
-func (hs *Hosting) forgotten(p metadata.Placed) bool {
-	member := !p.Replica.Founding && !p.Replica.Pending
+func (hs *Hosting) forgotten(p metadata.PlacedReplica) bool {
+	member := !p.Replica.Bootstrap && !p.Replica.Pending
 	switch {
 	case !member && p.Replica.ID > hs.Disk.MaxCreatedReplica():
 		return false
@@ -212,14 +212,14 @@ var errForgotten = errors.New("it was a member of its shard, and the disk knows 
 
 // Begin returns what a replica begins with that was never on this disk: the founding of its shard,
 // or nothing.
-func Begin(p metadata.Placed) storage.Append {
-	if p.Replica.Founding {
-		return raft.Bootstrap(p.Partition.RaftGroup, p.Replica.ID, p.Partition.Founders, nil)
+func Begin(p metadata.PlacedReplica) storage.Append {
+	if p.Replica.Bootstrap {
+		return raft.Bootstrap(p.Partition.RaftGroup, p.Replica.ID, p.Partition.InitialReplicas, nil)
 	}
 	return raft.Join(p.Partition.RaftGroup, p.Replica.ID)
 }
 
-func (hs *Hosting) open(p metadata.Placed, state storage.State) (*hosted, error) {
+func (hs *Hosting) open(p metadata.PlacedReplica, state storage.State) (*hosted, error) {
 	h := &hosted{members: replica.MembersOf(p.Partition), version: p.Partition.Version}
 	var err error
 	h.ref, err = replica.OpenPartition(hs.options(state, h), hs.spawner(h))

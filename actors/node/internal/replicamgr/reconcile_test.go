@@ -39,13 +39,13 @@ func (nobody) Stop(done func()) { done() }
 
 // founded is a shard's founding on the disk of its one replica, 7.
 func founded(s storage.RaftGroupID) storage.Append {
-	return Begin(metadata.Placed{Partition: &metadata.Partition{RaftGroup: s, Founders: []storage.ReplicaID{7}}, Replica: metadata.Replica{ID: 7, Founding: true}})
+	return Begin(metadata.PlacedReplica{Partition: &metadata.Partition{RaftGroup: s, InitialReplicas: []storage.ReplicaID{7}}, Replica: metadata.Replica{ID: 7, Bootstrap: true}})
 }
 
 // placedHere has that replica on node 1, where it was for long.
-func placedHere(s storage.RaftGroupID) map[storage.RaftGroupID]metadata.Placed {
+func placedHere(s storage.RaftGroupID) map[storage.RaftGroupID]metadata.PlacedReplica {
 	p := &metadata.Partition{RaftGroup: s, Topic: "t", Replicas: []metadata.Replica{{ID: 7, Node: 1}}}
-	return map[storage.RaftGroupID]metadata.Placed{s: {Partition: p, Replica: p.Replicas[0]}}
+	return map[storage.RaftGroupID]metadata.PlacedReplica{s: {Partition: p, Replica: p.Replicas[0]}}
 }
 
 // hostingOf makes a room on some disk.

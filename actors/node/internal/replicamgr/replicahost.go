@@ -61,7 +61,7 @@ func (g replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		g.hosting.stalled(s, r, cause)
 		return
 	}
-	if errors.Is(cause, metadata.ErrBeyond) || errors.Is(cause, errPassing) {
+	if errors.Is(cause, metadata.ErrUpgradeRequired) || errors.Is(cause, errPassing) {
 		// a newer build goes on with it, or this one once the disk can be read again
 		g.hosting.here.FatalUnlessStopping(cause)
 		return
@@ -79,6 +79,6 @@ func (g replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		},
 	})
 	if p := g.hosting.here.Image().RaftGroup(s); p != nil && s != metadata.MetaRaftGroup {
-		g.hosting.lose(metadata.Placed{Partition: p, Replica: metadata.Replica{ID: r}}, cause)
+		g.hosting.lose(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: r}}, cause)
 	}
 }

@@ -24,7 +24,7 @@ func (w *written) Write(one groupcommit.Write) { w.all = append(w.all, one); one
 // that is not; so does a node whose disk cannot be read. What is damaged is not trusted again.
 func TestATooOldBuildGivesUpNoReplica(t *testing.T) {
 	unread := (&Hosting{}).judged(1, errors.New("a write was refused"))
-	for cause, good := range map[error]bool{fmt.Errorf("raft: apply: %w", metadata.ErrBeyond): true, fmt.Errorf("raft: %w", unread): true, errors.New("an entry is missing"): false} {
+	for cause, good := range map[error]bool{fmt.Errorf("raft: apply: %w", metadata.ErrUpgradeRequired): true, fmt.Errorf("raft: %w", unread): true, errors.New("an entry is missing"): false} {
 		var failed error
 		w := &written{}
 		here := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed = err }})

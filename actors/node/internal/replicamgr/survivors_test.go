@@ -176,7 +176,7 @@ func TestWhatTheImageIsTooOldToPlaceIsLeftToo(t *testing.T) {
 func openIt(hs *Hosting) error { return hs.add(placedHere(256)) }
 
 // seeing is a Hosting on node 1 with an empty disk, whose image places one replica there.
-func seeing(placed metadata.Placed, image uint64, host actors.Host) *Hosting {
+func seeing(placed metadata.PlacedReplica, image uint64, host actors.Host) *Hosting {
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	here.SetIdentity(&storage.Node{NodeID: 1})
 	i := metadata.NewMachine().Image()

@@ -25,7 +25,7 @@ import (
 type sighting struct {
 	ref   *replica.Ref
 	epoch int32
-	seen  metadata.Settled
+	seen  metadata.MembershipReport
 }
 
 // asOf returns the last entry as of which a leader has the members that are shown of it. They are
@@ -39,7 +39,7 @@ func asOf(v *replica.View, g *replica.Membership) uint64 {
 
 // stillLed returns what was seen by those who lead still. It waits for their answers for a while;
 // who does not answer is asked again at the next look.
-func (hs *Hosting) stillLed(all []sighting) (led []metadata.Settled) {
+func (hs *Hosting) stillLed(all []sighting) (led []metadata.MembershipReport) {
 	if len(all) == 0 {
 		return nil
 	}

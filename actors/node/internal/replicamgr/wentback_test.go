@@ -45,7 +45,7 @@ func (mute) Up(metadata.NodeID) bool              { return false }
 func (mute) Send(metadata.NodeID, transport.Raft) {}
 
 // noted are the members that __meta was told of.
-type noted []metadata.Settled
+type noted []metadata.MembershipReport
 
 func (n *noted) Submit(_ context.Context, c metadata.Command) (metadata.Result, error) {
 	*n = append(*n, c.SettleMembers.RaftGroups...)
@@ -58,7 +58,7 @@ func leading(t *testing.T, settled uint64) (*Hosting, *noted) {
 	t.Helper()
 	placed := placedHere(256)
 	p := placed[256].Partition
-	p.Version, p.Settled = 3, settled
+	p.Version, p.ReportedIndex = 3, settled
 	p.Replicas = append(p.Replicas, metadata.Replica{ID: 8, Node: 2})
 	hs, told := seeing(placed[256], 70, stage{}), &noted{}
 	hs.here.Transport, hs.Journal, hs.Submit = mute{}, direct{disk: hs.Disk}, told

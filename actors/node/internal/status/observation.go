@@ -168,5 +168,5 @@ func readingOf(image *metadata.Image, s replica.Status) (ReplicaReading, bool) {
 	if p == nil {
 		return ReplicaReading{}, false
 	}
-	return ReplicaReading{Topic: p.Topic, Partition: p.Index, Wanted: p.Voters(), Standing: s}, true
+	return ReplicaReading{Topic: p.Topic, Partition: p.Index, Wanted: p.ReplicationFactor(), Standing: s}, true
 }

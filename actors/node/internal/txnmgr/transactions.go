@@ -133,6 +133,6 @@ func (t *Transactions) coordinates(e *ending) bool {
 // refresh has this node's image catch up with the metadata, by a command that changes next to
 // nothing.
 func (t *Transactions) refresh(ctx context.Context) error {
-	_, err := t.Submit(ctx, metadata.Refresh())
+	_, err := t.Submit(ctx, metadata.BarrierCommand())
 	return err
 }

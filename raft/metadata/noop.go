@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// Done reports whether an image says already what a command would have it say, for those that
-// administrators send many of at a time: after a time-out they send all of them again.
+// IsNoop reports whether the image already reflects the command. It covers only the command types
+// that admin clients send in bulk and retry in full after a timeout.
 func (c *Command) Done(i *Image) bool {
 	switch {
 	case c.AlterReplicas != nil:
-		return c.AlterReplicas.done(i)
+		return c.AlterReplicas.isNoop(i)
 	case c.AlterConfigs != nil:
-		return c.AlterConfigs.done(i)
+		return c.AlterConfigs.isNoop(i)
 	case c.AlterGroup != nil:
 		before := i.GroupConfigs[c.AlterGroup.Group]
 		return maps.Equal(before, (&AlterConfigs{Set: c.AlterGroup.Set, Replace: c.AlterGroup.Replace}).mergeConfigs(before))
@@ -23,7 +23,7 @@ func (c *Command) Done(i *Image) bool {
 	return false
 }
 
-func (c *AlterConfigs) done(i *Image) bool {
+func (c *AlterConfigs) isNoop(i *Image) bool {
 	var before map[string]string
 	switch {
 	case c.Topic != nil && i.ByID[*c.Topic] != nil:
@@ -36,17 +36,17 @@ func (c *AlterConfigs) done(i *Image) bool {
 	return maps.Equal(before, c.mergeConfigs(before))
 }
 
-// done takes no notice of Seen: if the replicas are where they should be, it does not matter who
-// has put them there. One that is lost is to be replaced, and to be known as lost if it leaves.
-func (c *AlterReplicas) done(i *Image) bool {
+// isNoop ignores ExpectedReplicas, because only the resulting placement matters. It returns false
+// if a lost replica must still be replaced or marked as lost.
+func (c *AlterReplicas) isNoop(i *Image) bool {
 	p := i.RaftGroup(c.RaftGroup)
-	if p == nil || len(c.Targets) != len(p.Replicas) || c.Wanted > 0 && c.Wanted != p.Wanted {
+	if p == nil || len(c.Targets) != len(p.Replicas) || c.TargetVoters > 0 && c.TargetVoters != p.TargetVoters {
 		return false
 	}
 	for at, t := range c.Targets {
-		if r := p.Replicas[at]; r.Node != t.Node || r.Role != t.Role || i.Lost(r) {
+		if r := p.Replicas[at]; r.Node != t.Node || r.Role != t.Role || i.IsReplicaLost(r) {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(p.Leaving, func(r Replica) bool { return i.Lost(r) && !r.Lost })
+	return !slices.ContainsFunc(p.Leaving, func(r Replica) bool { return i.IsReplicaLost(r) && !r.Lost })
 }

@@ -8,25 +8,23 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Level 2 of ClusterVersion: what is placed and named is checked when a command is applied, ids can
-// be skipped, and a node that is being decommissioned stays so when its disk is declared lost. The
-// first builds do none of it, so that a cluster that has one of them must not either: its nodes
-// would come to different images.
-const checkedCommands int16 = 2
+// levelValidateOnApply is the feature level that adds name and placement validation on apply, ID
+// skipping, and continued draining of a node whose disk is declared lost. Level 1 versions lack
+// these, so enabling them earlier would make images diverge.
+const levelValidateOnApply int16 = 2
 
-func (i *Image) checks() bool { return i.Feature(ClusterVersion) >= checkedCommands }
+func (i *Image) validatesOnApply() bool { return i.Feature(ClusterVersion) >= levelValidateOnApply }
 
-// Creatable tells why a topic cannot be created; nil if it can. A request is checked by it before
-// anything is done, and the command when it is applied, so that what is only validated and what is
-// carried out are answered alike.
-func (i *Image) Creatable(c *CreateTopic) *protocol.Error {
+// ValidateCreateTopic returns an error if the topic cannot be created. It runs both on the request
+// and on apply, so validate-only and real requests return the same errors.
+func (i *Image) ValidateCreateTopic(c *CreateTopic) *protocol.Error {
 	if err := i.CheckNewTopicName(c.Name, c.Internal); err != nil {
 		return err
 	}
 	if len(c.Placement) == 0 {
 		return protocol.Errorf(kerr.InvalidPartitions, "Number of partitions must be larger than 0, or -1 to use the default value.")
 	}
-	return i.Placeable(c.Placement, len(c.Placement[0]))
+	return i.ValidatePlacement(c.Placement, len(c.Placement[0]))
 }
 
 // CheckNewTopicName returns an error if name is invalid, is in use or collides with an existing topic name.
@@ -37,15 +35,15 @@ func (i *Image) CheckNewTopicName(name string, internal bool) *protocol.Error {
 	if err := ValidateTopicName(name); err != nil {
 		return err
 	}
-	if other := i.collides(name); other != "" && !internal {
+	if other := i.findCollidingTopic(name); other != "" && !internal {
 		return protocol.Errorf(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, other)
 	}
 	return nil
 }
 
-// Placeable tells why new partitions cannot be placed so, each with so many replicas; nil if they
-// can. The texts are Kafka's.
-func (i *Image) Placeable(placement [][]NodeID, replicas int) *protocol.Error {
+// ValidatePlacement checks that each new partition has the given number of replicas on distinct
+// eligible nodes. The messages match Kafka's.
+func (i *Image) ValidatePlacement(placement [][]NodeID, replicas int) *protocol.Error {
 	for _, nodes := range placement {
 		if len(nodes) == 0 {
 			return protocol.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
@@ -57,7 +55,7 @@ func (i *Image) Placeable(placement [][]NodeID, replicas int) *protocol.Error {
 			case slices.Contains(nodes[:at], n):
 				return protocol.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", n)
 			}
-			if err := i.MayPlace(n); err != nil {
+			if err := i.CheckNodeEligible(n); err != nil {
 				return err
 			}
 		}
@@ -69,24 +67,24 @@ func (i *Image) Placeable(placement [][]NodeID, replicas int) *protocol.Error {
 	return nil
 }
 
-// Homes is how many nodes replicas may be placed on.
-func (i *Image) Homes() (n int) {
+// NumEligibleNodes returns the number of nodes that accept new replicas.
+func (i *Image) NumEligibleNodes() (n int) {
 	for id := range i.Nodes {
-		if i.MayPlace(id) == nil {
+		if i.CheckNodeEligible(id) == nil {
 			n++
 		}
 	}
 	return n
 }
 
-// Unregistered returns the founders of the cluster that have not registered yet, in order: it is
-// still forming.
-func (i *Image) Unregistered() (nodes []NodeID) {
+// UnregisteredInitialNodes returns the sorted bootstrap nodes that have not yet registered. It is
+// non-empty while the cluster is forming.
+func (i *Image) UnregisteredInitialNodes() (nodes []NodeID) {
 	if i.Meta == nil {
 		return nil
 	}
 	for _, r := range i.Meta.Replicas {
-		if r.Founding && i.Nodes[r.Node] == nil {
+		if r.Bootstrap && i.Nodes[r.Node] == nil {
 			nodes = append(nodes, r.Node)
 		}
 	}
@@ -94,29 +92,28 @@ func (i *Image) Unregistered() (nodes []NodeID) {
 	return nodes
 }
 
-// collides returns the topic whose name differs from another one only in '.' against '_', empty if
-// there is none: in the names of metrics both are '_', as in Kafka. The first one in order of name,
-// so that all nodes answer the same.
-func (i *Image) collides(name string) (with string) {
-	if !slices.ContainsFunc([]byte(name), mixes) {
+// findCollidingTopic returns an existing topic whose name differs from name only in '.' versus '_',
+// or "". As in Kafka, such names collide in metrics. It returns the smallest match for determinism.
+func (i *Image) findCollidingTopic(name string) (colliding string) {
+	if !slices.ContainsFunc([]byte(name), isCollisionChar) {
 		return ""
 	}
 	for other := range i.Topics {
-		if alike(name, other) && (with == "" || other < with) {
-			with = other
+		if namesCollide(name, other) && (colliding == "" || other < colliding) {
+			colliding = other
 		}
 	}
-	return with
+	return colliding
 }
 
-func mixes(c byte) bool { return c == '.' || c == '_' }
+func isCollisionChar(c byte) bool { return c == '.' || c == '_' }
 
-func alike(a, b string) bool {
+func namesCollide(a, b string) bool {
 	if len(a) != len(b) {
 		return false
 	}
 	for at := range len(a) {
-		if a[at] != b[at] && !(mixes(a[at]) && mixes(b[at])) {
+		if a[at] != b[at] && !(isCollisionChar(a[at]) && isCollisionChar(b[at])) {
 			return false
 		}
 	}
