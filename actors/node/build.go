@@ -64,7 +64,7 @@ func (n *Node) openStore() error {
 	// of corruption, so the store must not be quarantined in that case.
 	if u := (*storage.UnreadableError)(nil); errors.As(err, &u) && !n.nodeCtx.Stopped() {
 		replace := func(initial storage.Node) (string, error) { return n.env.QuarantineStore(n.config, u.Cause, initial) }
-		if err = membership.SetAside(n.nodeCtx, n.config.Dir, n.config.Join, u, replace); err == nil {
+		if err = membership.QuarantineStore(n.nodeCtx, n.config.Dir, n.config.Join, u, replace); err == nil {
 			store, err = n.env.Store(n.config)
 		}
 	}
@@ -76,7 +76,7 @@ func (n *Node) openStore() error {
 		n.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service", "replica", r, "error", cause)
 	}
 	n.writer = n.env.Writer(store, groupcommit.Options{Fatal: n.config.Fatal, Stages: &n.stages, Slow: n.config.Disk.SlowSync, Stalled: func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) }})
-	n.space = logmgr.NewSpace(n.nodeCtx, logmgr.SpaceOptions{Disk: n.config.Disk, Dir: n.config.Dir, Store: store, Unwritten: n.writer.Unwritten})
+	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{Disk: n.config.Disk, Dir: n.config.Dir, Store: store, Unwritten: n.writer.Unwritten})
 	n.leaders = leadership.New(n.nodeCtx, n.replicas, n.space)
 	n.host = n.env.Host(actors.Options{Logger: n.nodeCtx.Log, Fatal: n.onActorPanic})
 	return nil
@@ -138,13 +138,13 @@ func (n *Node) initManagers() (err error) {
 	n.controller.ReplicaMgr, n.members.Hosting = n.replicaMgr, n.replicaMgr
 	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
 		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.replicaMgr.UnhurriedStore(), Dir: n.config.Dir, Settings: n.Setting,
-		ScrubBy: n.config.Scrub, Keys: n.config.maxCompactionKeys(), Clocks: n.members.Clocks, Needs: n.members.Needs,
+		Scrub: n.config.Scrub, MaxCompactionKeys: n.config.maxCompactionKeys(), PeerClocks: n.members.PeerClocks, DiskLossBlocker: n.members.DiskLossBlocker,
 		SyncMetadata: n.metaSync.Sync,
 	})
 	n.observer = status.New(n.nodeCtx, status.Options{
 		Version: n.config.Version, Leaders: n.leaders, Hosting: n.replicaMgr, Replicas: n.replicas, Space: n.space, Upkeep: n.logMgr,
 		Journal: n.writer, Groups: n.groups, Transactions: n.transactions, Letters: n.shares.Letters, Shares: n.shares.Read, Quotas: n.quotas, ClientMetrics: n.clientMetrics, Disk: n.store, Ledger: &n.counters, Meters: &n.meters, Stages: &n.stages,
-		Ready: n.ready, Outside: n.members.Refusal,
+		Ready: n.ready, Outside: n.members.LastJoinError,
 	})
 	return nil
 }

@@ -139,4 +139,4 @@ func (n *Node) TopicSetting(t *metadata.Topic, name string) configdef.Value {
 }
 
 // Disk implements handler.LocalStorage.
-func (n *Node) Disk(context.Context) clusterinfo.DiskUsage { return n.logMgr.OnDisk() }
+func (n *Node) Disk(context.Context) clusterinfo.DiskUsage { return n.logMgr.DiskUsage() }

@@ -27,10 +27,10 @@ type Endpoint struct {
 }
 
 // Disk configures the free space reserve and the slow sync threshold.
-type Disk = logmgr.Disk
+type Disk = logmgr.DiskConfig
 
 // Scrub configures background verification of stored data.
-type Scrub = logmgr.Scrub
+type Scrub = logmgr.ScrubConfig
 
 // Config is the startup configuration of a node.
 type Config struct {

@@ -59,9 +59,9 @@ type Node struct {
 	replicaMgr *replicamgr.Hosting
 	replicas   *replicamgr.Replicas
 	observer   *status.Observer
-	space      *logmgr.Space
+	space      *logmgr.SpaceMonitor
 	controller *controller.Controller
-	logMgr     *logmgr.Upkeep
+	logMgr     *logmgr.Manager
 	producers  *replica.ProducerLimiter
 	metaSync   *metasync.Syncer
 
@@ -88,9 +88,9 @@ func StartWithEnv(w Env, c Config) (*Node, error) {
 	n.nodeCtx.StartTask(n.run)
 	n.nodeCtx.StartTask(n.replicaMgr.Tick)
 	n.nodeCtx.StartTask(n.leaders.RunGossip)
-	n.nodeCtx.StartTask(n.space.Watch)
-	n.nodeCtx.StartTask(n.space.KeepBallast)
-	n.nodeCtx.StartTask(n.members.DropDamagedStores)
+	n.nodeCtx.StartTask(n.space.Run)
+	n.nodeCtx.StartTask(n.space.MaintainBallast)
+	n.nodeCtx.StartTask(n.members.PruneQuarantinedStores)
 	n.nodeCtx.StartTask(func() { n.security.Watch(n.nodeCtx.Context, n.nodeCtx) })
 	n.nodeCtx.StartTask(n.members.TellRuns)
 	return n, nil
@@ -99,11 +99,11 @@ func StartWithEnv(w Env, c Config) (*Node, error) {
 // run joins the cluster, starts the background tasks, and reconciles the local replicas with the
 // metadata until shutdown.
 func (n *Node) run() {
-	if err := n.members.Begin(); err != nil {
+	if err := n.members.Start(); err != nil {
 		n.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
-	for _, f := range []func(){n.members.Register, n.members.KeepOldBuildsOut, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer, n.replicaMgr.ReplaceLost, n.replicaMgr.TellMembers, n.replicaMgr.Assure, n.members.NoticeRemoval, n.controller.Supervise, n.logMgr.Retain, n.logMgr.Clean, n.observer.WatchWaits, n.observer.WatchOutOfService, n.logMgr.Scrub, n.transactions.Watch} {
+	for _, f := range []func(){n.members.Register, n.members.KeepOldBuildsOut, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer, n.replicaMgr.ReplaceLost, n.replicaMgr.TellMembers, n.replicaMgr.Assure, n.members.NoticeRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction, n.observer.WatchWaits, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.Watch} {
 		n.nodeCtx.StartTask(f)
 	}
 	n.nodeCtx.StartTask(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })

@@ -71,7 +71,7 @@ func (r receiver) Linked(peer metadata.NodeID, up bool) {
 	if up {
 		r.n.nodeCtx.StartTask(func() {
 			r.n.leaders.SendFullState(peer)
-			r.n.space.Tell(peer)
+			r.n.space.NotifyPeer(peer)
 		})
 	} else {
 		r.n.members.Unlinked(peer)
@@ -86,7 +86,7 @@ func (n *Node) registerRPCHandlers() {
 	t := rpc.NewRegistry(n.nodeCtx)
 	n.rpcs = t
 	n.leaders.RegisterRPCs(t)
-	n.space.Answer(t)
+	n.space.RegisterRPCs(t)
 	n.replicaMgr.Answer(t)
 	n.controller.RegisterRPCs(t)
 	n.observer.Answer(t)

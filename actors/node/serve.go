@@ -92,7 +92,7 @@ func (n *Node) openCoordinators() error {
 		Image:   n.Image,
 		Replica: n.Replica,
 		Agreed:  func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
-		Room:    n.space.Roomy,
+		Room:    n.space.HasSpace,
 		Logger:  n.nodeCtx.Log,
 
 		SyncMetadata: n.metaSync.Sync,

@@ -134,7 +134,7 @@ func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 			Watermarks:   diskspace.Watermarks{FreeBytes: c.DiskFreeBytes, FreePercent: c.DiskFreePercent},
 			BallastBytes: c.DiskBallastBytes, SlowSync: c.DiskSlowSync,
 		},
-		Scrub: node.Scrub{Every: c.ScrubInterval, Bytes: c.ScrubBytes}, RebuildBytesPerSecond: c.RebuildBytes,
+		Scrub: node.Scrub{Interval: c.ScrubInterval, BytesPerSecond: c.ScrubBytes}, RebuildBytesPerSecond: c.RebuildBytes,
 		Memory: c.Memory,
 		Peers:  peers, Join: c.Join, Settings: c.Kafka, Version: version(), Logger: log,
 	}

@@ -31,7 +31,7 @@ func printStatus(out io.Writer, c health.Cluster) {
 	fmt.Fprintln(w, "NODE\tUP\tSTATE\tVERSION\tRACK\tKAFKA\tMETADATA\tLEADERS\tPREFERRED\tREPLICAS\tDISK\tFREE")
 	for _, n := range c.Nodes {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Version, ifElse(n.Rack == "", "-", n.Rack),
-			n.Kafka, ifElse(n.MetadataVoter, "voter", "learner"), n.Leaders, n.Prefers, n.Replicas, formatMiB(n.DiskUsed), formatMiB(n.DiskFree))
+			n.Kafka, ifElse(n.MetadataVoter, "voter", "learner"), n.Leaders, n.PreferredLeaders, n.Replicas, formatMiB(n.DiskUsed), formatMiB(n.DiskFree))
 	}
 	w.Flush()
 	p := c.Partitions

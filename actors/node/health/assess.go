@@ -46,18 +46,18 @@ type Cluster struct {
 
 // Node is the health summary of one node.
 type Node struct {
-	ID            metadata.NodeID `json:"id"`
-	Up            bool            `json:"up"`
-	State         string          `json:"state"` // administrative state
-	Version       string          `json:"version"`
-	Rack          string          `json:"rack,omitempty"`
-	Kafka         string          `json:"kafka"` // its first advertised listener
-	MetadataVoter bool            `json:"metadata_voter"`
-	Replicas      int             `json:"replicas"` // partition replicas assigned in the metadata
-	Prefers       int             `json:"preferred_leaders"`
-	Leaders       int             `json:"leaders"`
-	DiskUsed      int64           `json:"disk_used_bytes"`
-	DiskFree      int64           `json:"disk_free_bytes"`
+	ID               metadata.NodeID `json:"id"`
+	Up               bool            `json:"up"`
+	State            string          `json:"state"` // administrative state
+	Version          string          `json:"version"`
+	Rack             string          `json:"rack,omitempty"`
+	Kafka            string          `json:"kafka"` // its first advertised listener
+	MetadataVoter    bool            `json:"metadata_voter"`
+	Replicas         int             `json:"replicas"` // partition replicas assigned in the metadata
+	PreferredLeaders int             `json:"preferred_leaders"`
+	Leaders          int             `json:"leaders"`
+	DiskUsed         int64           `json:"disk_used_bytes"`
+	DiskFree         int64           `json:"disk_free_bytes"`
 }
 
 // Partitions holds partition counts, including the metadata Raft group.
@@ -235,7 +235,7 @@ func (p Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		case r.Role == metadata.Reader:
 			c.Partitions.Readers++
 		case i == 0:
-			n.Prefers++
+			n.PreferredLeaders++
 		}
 		n.Replicas++
 	}
@@ -344,7 +344,7 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 		c.Problems = append(c.Problems, Problem{Kind: StoreQuarantined, Node: r.Node, MS: a.MS,
 			Reason: fmt.Sprintf("a corrupt store was quarantined and its replicas were replaced; it is retained at %s (%d MiB): %s", a.Dir, a.Bytes>>20, a.Cause)})
 	}
-	for _, b := range r.Behind {
+	for _, b := range r.Lagging {
 		c.Partitions.Lagging++
 		reason := fmt.Sprintf("%d entries behind", b.Entries)
 		if !b.RecentActive {
@@ -368,7 +368,7 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 			c.Problems = append(c.Problems, Problem{Kind: ConsumersBlocked, Node: r.Node, Partition: name(l.RaftGroup), MS: l.MS, Reason: l.hangingReason() + p.formatBlockedGroups(l.RaftGroup)})
 		}
 	}
-	for _, w := range r.Waits {
+	for _, w := range r.Stalls {
 		x := Problem{Kind: Waiting, Node: r.Node, Replica: w.Replica, MS: w.MS, Reason: string(w.Phase)}
 		if w.RaftGroup != 0 {
 			x.Partition = name(w.RaftGroup)

@@ -13,7 +13,7 @@ import (
 func TestCausesGroupsProblemsUnderDownNode(t *testing.T) {
 	s := newTestCluster(t)
 	s.kill(3)
-	s.Reports[1] = Report{Node: 1, Behind: []LaggingReplica{{RaftGroup: s.Image.Topics["t"].Partitions[0].RaftGroup, Node: 3, Entries: 7}}}
+	s.Reports[1] = Report{Node: 1, Lagging: []LaggingReplica{{RaftGroup: s.Image.Topics["t"].Partitions[0].RaftGroup, Node: 3, Entries: 7}}}
 	c := s.Assess()
 	if len(c.Problems) < 5 {
 		t.Fatalf("only %d problems: %+v", len(c.Problems), c.Problems)

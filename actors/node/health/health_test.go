@@ -94,7 +94,7 @@ func TestAssessHealthyCluster(t *testing.T) {
 	}
 	for i, n := range c.Nodes {
 		replicas := []int{2, 2, 3}[i]
-		if !n.Up || !n.MetadataVoter || n.Leaders != 1 || n.Prefers != 1 || n.Replicas != replicas || n.State != "active" {
+		if !n.Up || !n.MetadataVoter || n.Leaders != 1 || n.PreferredLeaders != 1 || n.Replicas != replicas || n.State != "active" {
 			t.Errorf("node %+v, want 1 leader of %d replicas", n, replicas)
 		}
 	}
@@ -114,8 +114,8 @@ func TestAssessReportsProblems(t *testing.T) {
 	raftGroup := s.Image.Partition("t", 0).RaftGroup
 	s.Reports[1] = Report{
 		Node: 1, Draining: true, Quarantined: []Quarantined{{raftGroup, 7, "a byte flipped"}},
-		Behind: []LaggingReplica{{RaftGroup: metadata.MetaRaftGroup, Replica: 3, Node: 2, Entries: 12, MS: 9000, Learner: true}},
-		Waits:  []Stall{{RaftGroup: raftGroup, Replica: 7, Phase: NoQuorum, MS: 6000, Detail: "nodes [2 3], which are down"}, {Phase: Syncing, MS: 7000}},
+		Lagging: []LaggingReplica{{RaftGroup: metadata.MetaRaftGroup, Replica: 3, Node: 2, Entries: 12, MS: 9000, Learner: true}},
+		Stalls:  []Stall{{RaftGroup: raftGroup, Replica: 7, Phase: NoQuorum, MS: 6000, Detail: "nodes [2 3], which are down"}, {Phase: Syncing, MS: 7000}},
 	}
 	checkLines(t, s.problems(), "quarantined 1 t-0: a byte flipped", "node-silent 2 : connected, but its health report timed out", "waiting 1 t-0: waiting for quorum: nodes [2 3], which are down",
 		"waiting 1 : syncing", "lagging 2 __meta: 12 entries behind, unresponsive, non-voting", "not-active 1 : transferring leaderships before shutdown")
@@ -157,7 +157,7 @@ func TestHasOnlyTransientProblems(t *testing.T) {
 		"a node is down":                   {func(s *testCluster) { s.kill(3) }, false},
 		"lagging voter with a stall": {func(s *testCluster) {
 			lagVoter(s)
-			s.Reports[1] = Report{Node: 1, Waits: []Stall{{MS: StallThresholdMS}}}
+			s.Reports[1] = Report{Node: 1, Stalls: []Stall{{MS: StallThresholdMS}}}
 		}, false},
 	} {
 		if got := passing(c.change); got != c.want {

@@ -19,8 +19,8 @@ type Report struct {
 	QuarantinedStores []QuarantinedStore `json:"SetAside"`    // corrupt stores retained on disk
 	// Followers of this node's leaders that are unresponsive or have lagged for longer than
 	// StallThresholdMS.
-	Behind []LaggingReplica `json:"Behind"`
-	Waits  []Stall          `json:"Waits"` // operations stalled for longer than StallThresholdMS
+	Lagging []LaggingReplica `json:"Behind"`
+	Stalls  []Stall          `json:"Waits"` // operations stalled for longer than StallThresholdMS
 	// Transactions and group members, coordinated by this node, that have blocked consumers for a
 	// long time.
 	Blockers []Blocker `json:"Held,omitempty"`

@@ -40,7 +40,7 @@ type ReplicaManager interface {
 type Replicas interface{ All() []*replica.Ref }
 
 // SpaceMonitor reports whether a node is low on disk space.
-type SpaceMonitor interface{ Low(metadata.NodeID) bool }
+type SpaceMonitor interface{ IsLow(metadata.NodeID) bool }
 
 // Options holds the dependencies of a Controller.
 type Options struct {

@@ -42,7 +42,7 @@ func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
 
 func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
 	stable := id == n.ID || n.Transport.Up(id) && n.controller.Leaders.Uptime(id, n.Now()) >= minUptimeForMoves
-	return stable && !n.controller.Space.Low(id)
+	return stable && !n.controller.Space.IsLow(id)
 }
 
 func (n supervisorNode) InternalReplicationFactor() int {

@@ -11,7 +11,7 @@ import (
 // IsIneligible reports whether a node must not hold leaderships because it is stopping, fenced, in
 // maintenance or low on disk space.
 func (l *Manager) IsIneligible(id metadata.NodeID) bool {
-	return l.isStoppingOrInactive(id) || l.space.Low(id) || id == l.nodeCtx.ID && l.nodeCtx.Fenced()
+	return l.isStoppingOrInactive(id) || l.space.IsLow(id) || id == l.nodeCtx.ID && l.nodeCtx.Fenced()
 }
 
 // isStoppingOrInactive reports whether a node is stopping or its administrative state is not

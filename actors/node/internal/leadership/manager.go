@@ -25,7 +25,7 @@ type Replicas interface {
 // SpaceMonitor reports the disk space state of each node.
 type SpaceMonitor interface {
 	// IsLow reports whether a node has too little free space to lead.
-	Low(metadata.NodeID) bool
+	IsLow(metadata.NodeID) bool
 }
 
 // Manager tracks Raft group leaders and transfers local leaderships. It is safe for concurrent use.

@@ -63,18 +63,18 @@ func computeClusterTime(local int64, peerClocks map[metadata.NodeID]int64, peerC
 
 // refreshClusterTime queries the peers' clocks, stores the local offset and returns the cluster
 // time. It blocks on the responses.
-func (u *Upkeep) refreshClusterTime() clusterTime {
-	peers := u.here.Peers()
-	local := u.here.Now().UnixMilli()
-	a := computeClusterTime(local, u.Clocks(peers), len(peers))
-	u.ahead.Store(nil)
+func (u *Manager) refreshClusterTime() clusterTime {
+	peers := u.nodeCtx.Peers()
+	local := u.nodeCtx.Now().UnixMilli()
+	a := computeClusterTime(local, u.PeerClocks(peers), len(peers))
+	u.clockOffsetMS.Store(nil)
 	if a.ok {
 		ahead := local - a.ms
-		u.ahead.Store(&ahead)
+		u.clockOffsetMS.Store(&ahead)
 	}
 	skewed := a.ok && (local-a.ms > clockSkewWarnThreshold.Milliseconds() || a.ms-local > clockSkewWarnThreshold.Milliseconds())
-	if u.clockWrong.Swap(skewed) != skewed && skewed {
-		u.here.Log.Warn("local clock differs from cluster time; synchronize it. Retention and log compaction "+
+	if u.clockSkewed.Swap(skewed) != skewed && skewed {
+		u.nodeCtx.Log.Warn("local clock differs from cluster time; synchronize it. Retention and log compaction "+
 			"use the time of the majority of nodes",
 			"ahead", time.Duration(local-a.ms)*time.Millisecond)
 	}
@@ -83,8 +83,8 @@ func (u *Upkeep) refreshClusterTime() clusterTime {
 
 // ToClusterTime converts a local Unix millisecond time using the last measured offset. ok is false
 // if the offset is unknown. It does not block.
-func (u *Upkeep) ToClusterTime(now int64) (ms int64, ok bool) {
-	ahead := u.ahead.Load()
+func (u *Manager) ToClusterTime(now int64) (ms int64, ok bool) {
+	ahead := u.clockOffsetMS.Load()
 	if ahead == nil {
 		return 0, false
 	}

@@ -6,8 +6,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 )
 
-// OnDisk returns where this node's data directory is, and how much room it has.
-func (u *Upkeep) OnDisk() clusterinfo.DiskUsage {
+// DiskUsage returns the path of the data directory and its total and free bytes, which are -1 if
+// unknown.
+func (u *Manager) DiskUsage() clusterinfo.DiskUsage {
 	usage := u.Store.Usage()
 	d := clusterinfo.DiskUsage{Dir: u.Dir, Total: -1, Free: -1}
 	if dir, err := filepath.Abs(u.Dir); err == nil {

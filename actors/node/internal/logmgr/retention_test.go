@@ -12,48 +12,46 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// patient is a runtime in which waits take no time but its own, and after each of which something
-// may happen.
-type patient struct {
+// fakeClockRuntime advances a virtual clock on each Wait and then calls a hook.
+type fakeClockRuntime struct {
 	actors.Goroutines
 	now   time.Time
 	after func()
 }
 
-func (p *patient) Now() time.Time { return p.now }
+func (p *fakeClockRuntime) Now() time.Time { return p.now }
 
-func (p *patient) Wait(d time.Duration, _ ...<-chan struct{}) int {
+func (p *fakeClockRuntime) Wait(d time.Duration, _ ...<-chan struct{}) int {
 	p.now = p.now.Add(d)
 	p.after()
 	return -1
 }
 
-// However often or rarely clients have the cleaner look, it does not spin, and it hears of it when
-// they have it look otherwise.
-func TestTheCleanersPauseIsBounded(t *testing.T) {
+// The backoff has a lower bound, and a changed setting takes effect during a long wait.
+func TestCompactionBackoff(t *testing.T) {
 	for _, c := range []struct {
 		name            string
-		backoff, change int64 // ms; change is what it is set to meanwhile
+		backoff, change int64 // initial and updated setting, in milliseconds
 		want            time.Duration
 	}{
-		{"none", 0, 0, leastBackoff},
-		{"next to none", 1, 1, leastBackoff},
+		{"none", 0, 0, minCompactionBackoff},
+		{"below the minimum", 1, 1, minCompactionBackoff},
 		{"the default", 15_000, 15_000, 15 * time.Second},
-		{"never, then soon", math.MaxInt64, 12_000, 12 * time.Second},
-		{"longer than a duration, then soon", math.MaxInt64 / 1000, 12_000, 12 * time.Second},
+		{"infinite, then reduced", math.MaxInt64, 12_000, 12 * time.Second},
+		{"overflows Duration, then reduced", math.MaxInt64 / 1000, 12_000, 12 * time.Second},
 	} {
-		p := &patient{now: time.Unix(1_700_000_000, 0)}
+		p := &fakeClockRuntime{now: time.Unix(1_700_000_000, 0)}
 		u := New(nodectx.New(nodectx.Options{Runtime: p}), Options{})
-		u.Settings = func(name string) configdef.Value { return metadata.Local{}.Setting(u.here.Image(), name) }
+		u.Settings = func(name string) configdef.Value { return metadata.Local{}.Setting(u.nodeCtx.Image(), name) }
 		set := func(ms int64) {
 			i := metadata.NewMachine().Image()
 			i.NodeConfigs = map[metadata.NodeID]map[string]string{metadata.DefaultNode: {"log.cleaner.backoff.ms": strconv.FormatInt(ms, 10)}}
-			u.here.SetImage(i)
+			u.nodeCtx.SetImage(i)
 		}
 		set(c.backoff)
 		p.after = func() { set(c.change) }
-		if looks := u.awaitClean(); !looks || p.now.Sub(u.here.StartTime) != c.want {
-			t.Errorf("%s: looks after %v, want %v", c.name, p.now.Sub(u.here.StartTime), c.want)
+		if due := u.waitForNextPass(); !due || p.now.Sub(u.nodeCtx.StartTime) != c.want {
+			t.Errorf("%s: pass started after %v, want %v", c.name, p.now.Sub(u.nodeCtx.StartTime), c.want)
 		}
 	}
 }

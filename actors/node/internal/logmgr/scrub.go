@@ -9,84 +9,85 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Scrub is how a node looks through what it has stored, so that what rots where nobody reads is
-// found while other replicas are whole.
-type Scrub struct {
-	Every time.Duration // between two passes, and before the first; 0 is never
-	Bytes int64         // that are read in a second; 0 is as fast as can be
+// ScrubConfig configures background verification of stored data, which detects corruption in unread
+// data while other replicas are still intact.
+type ScrubConfig struct {
+	Interval       time.Duration // delay before each pass; 0 disables scrubbing
+	BytesPerSecond int64         // read rate limit; 0 means unlimited
 }
 
-// scrubbed counts what was looked through since the node started.
-type scrubbed struct {
-	bytes, passes, damaged atomic.Int64
+// scrubCounters holds the counters reported by ScrubStats.
+type scrubCounters struct {
+	bytes, passes, corruptions atomic.Int64
 }
 
-// ScrubReading is what was looked through since the node started.
-type ScrubReading struct {
-	Bytes   int64 // read
-	Passes  int64 // through all that is stored
-	Damaged int64 // replicas, and tables, found that are not what was written
+// ScrubStats holds scrub totals since the node started.
+type ScrubStats struct {
+	Bytes       int64 // bytes read
+	Passes      int64 // completed passes
+	Corruptions int64 // corrupt replicas and tables found
 }
 
-// Scrubbed returns what was looked through since the node started.
-func (u *Upkeep) Scrubbed() ScrubReading {
-	return ScrubReading{u.scrubbed.bytes.Load(), u.scrubbed.passes.Load(), u.scrubbed.damaged.Load()}
+// ScrubStats returns the scrub totals since the node started.
+func (u *Manager) ScrubStats() ScrubStats {
+	return ScrubStats{u.scrubbed.bytes.Load(), u.scrubbed.passes.Load(), u.scrubbed.corruptions.Load()}
 }
 
-// Scrub looks through what is stored, again and again, until the node stops.
-func (u *Upkeep) Scrub() {
-	every := u.ScrubBy.Every
-	if every <= 0 {
+// RunScrubber periodically verifies all stored data until the node stops.
+func (u *Manager) RunScrubber() {
+	interval := u.Scrub.Interval
+	if interval <= 0 {
 		return
 	}
-	for u.here.Wait(every, u.here.Stopping) != 0 {
+	for u.nodeCtx.Wait(interval, u.nodeCtx.Stopping) != 0 {
 		u.scrubLogs()
 		u.scrubTables()
 		u.scrubbed.passes.Add(1)
 	}
 }
 
-// scrubLogs reads all entries and checkpoints, no faster than the rate. Whatever is damaged is
-// quarantined by being read.
-func (u *Upkeep) scrubLogs() {
-	r := nodectx.RateLimiter{BytesPerSecond: u.ScrubBy.Bytes}
+// scrubLogs reads all entries and checkpoints at the configured rate. Reading corrupt data
+// quarantines its replica.
+func (u *Manager) scrubLogs() {
+	r := nodectx.RateLimiter{BytesPerSecond: u.Scrub.BytesPerSecond}
 	before := int64(0)
 	// fails only when the node stops
-	_ = storage.Verify(u.here.Context, u.Store, func(v storage.VerifyProgress) {
+	_ = storage.Verify(u.nodeCtx.Context, u.Store, func(v storage.VerifyProgress) {
 		u.scrubbed.bytes.Add(v.Bytes - before)
 		r.Consume(int(v.Bytes - before))
 		before = v.Bytes
-		if p := v.Report; p != nil && !p.IsIntact() && p.RaftGroup != 0 { // else it was known to be damaged
-			u.scrubbed.damaged.Add(1)
-			u.here.Log.Error("damage was found where nobody had read", "shard", p.RaftGroup, "replica", p.Replica, "damage", p.Corruptions)
+		// Raft group 0 marks previously known corruption
+		if p := v.Report; p != nil && !p.IsIntact() && p.RaftGroup != 0 {
+			u.scrubbed.corruptions.Add(1)
+			u.nodeCtx.Log.Error("scrub detected corruption", "raft_group", p.RaftGroup, "replica", p.Replica, "corruptions", p.Corruptions)
 		}
-		for u.ScrubBy.Bytes > 0 {
-			wait := r.Delay(u.here.Now())
-			if wait == 0 || u.here.Wait(wait, u.here.Stopping) == 0 {
+		for u.Scrub.BytesPerSecond > 0 {
+			wait := r.Delay(u.nodeCtx.Now())
+			if wait == 0 || u.nodeCtx.Wait(wait, u.nodeCtx.Stopping) == 0 {
 				return
 			}
 		}
 	})
 }
 
-// scrubTables checks the tables of the store. One that is damaged cannot be mended in a store that
-// is open: the node ends, sets its store aside when it is started again, and is filled anew, if the
-// cluster can do without what it holds. Else it goes on, for what can be read of it is better than
-// nothing.
-func (u *Upkeep) scrubTables() {
+// scrubTables verifies the store's tables. A corrupt table cannot be repaired while the store is
+// open. If the cluster does not need this node's data, the node fails so that a restart quarantines
+// the store and rebuilds it. Otherwise the node continues to serve the readable data.
+func (u *Manager) scrubTables() {
 	t, ok := u.Disk.(storage.TableChecker)
-	if !ok || u.here.Stopped() {
+	if !ok || u.nodeCtx.Stopped() {
 		return
 	}
 	bytes, err := t.CheckTables()
 	u.scrubbed.bytes.Add(bytes)
-	if err == nil || u.here.Stopped() {
+	if err == nil || u.nodeCtx.Stopped() {
 		return
 	}
-	u.scrubbed.damaged.Add(1)
-	if why := u.Needs(u.here.ID); why != "" {
-		u.here.Log.Error("the store is damaged, and the node goes on with what can be read of it", "error", err, "why", why)
+	u.scrubbed.corruptions.Add(1)
+	if reason := u.DiskLossBlocker(u.nodeCtx.ID); reason != "" {
+		u.nodeCtx.Log.Error("store is corrupt; continuing with the readable data because the cluster needs it", "error", err, "reason", reason)
 		return
 	}
-	u.here.FatalUnlessStopping(fmt.Errorf("the store is damaged: %w; the others can do without what it holds, so start the node again: it sets the store aside and is filled anew", err))
+	u.nodeCtx.FatalUnlessStopping(fmt.Errorf("store is corrupt: %w; other nodes have its data, so restart this node to quarantine "+
+		"the store and rebuild it", err))
 }

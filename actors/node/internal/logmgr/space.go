@@ -16,194 +16,197 @@ import (
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
-// Disk is how much of its disk a node leaves free, and when it is slow. The zero value leaves
-// nothing and is never slow.
-type Disk struct {
+// DiskConfig configures the free space reserve and the slow sync threshold. The zero value disables
+// both.
+type DiskConfig struct {
 	Watermarks diskspace.Watermarks
-	// BallastBytes is the size of a file that only takes space: a node whose disk filled up all the
-	// same gives it up to start.
+	// BallastBytes is the size of a placeholder file that is deleted when a full disk would prevent
+	// startup.
 	BallastBytes int64
 	SlowSync     time.Duration // a sync that takes longer is reported
 }
 
 const (
-	spaceEvery = 100 * time.Millisecond // between two looks at the disk
-	spaceAgain = 5 * time.Second        // the peers are told again, should a word have been lost
+	spaceCheckInterval  = 100 * time.Millisecond // interval between free space checks
+	spaceResendInterval = 5 * time.Second        // periodic resend, in case a report was lost
 )
 
-// SpaceOptions are what a Space looks at.
+// SpaceOptions configures a SpaceMonitor.
 type SpaceOptions struct {
-	Disk      Disk
-	Dir       string // of the data, for the log
+	Disk      DiskConfig
+	Dir       string // data directory; used in log messages
 	Store     storage.Store
-	Unwritten func() int64 // bytes that wait for the disk
+	Unwritten func() int64 // bytes queued for writing
 }
 
-// Space is how full this node's disk is, and what the peers said of theirs. Safe for any goroutine.
-type Space struct {
-	here    *nodectx.Node
-	options SpaceOptions
-	level   atomic.Uint32
-	free    atomic.Int64
-	low     nodectx.NodeSet // peers whose disk is low or full
-	full    nodectx.NodeSet // of them
-	told    time.Time       // when the peers were told last; Watch's
-	logged  diskspace.Level // the level that the log told of last; Watch's
-	claims  claims
+// SpaceMonitor tracks the disk space level of this node and its peers. It is safe for concurrent
+// use.
+type SpaceMonitor struct {
+	nodeCtx       *nodectx.Node
+	options       SpaceOptions
+	level         atomic.Uint32
+	free          atomic.Int64
+	low           nodectx.NodeSet // peers whose disk is low or full
+	full          nodectx.NodeSet // peers whose disk is full
+	lastBroadcast time.Time       // accessed only by Run
+	logged        diskspace.Level // last level logged; accessed only by Run
+	reservations  reservations
 }
 
-// NewSpace makes the Space of a node, and looks at its disk.
-func NewSpace(here *nodectx.Node, o SpaceOptions) *Space {
-	s := &Space{here: here, options: o}
-	s.look()
+// NewSpaceMonitor returns a SpaceMonitor after an initial space check.
+func NewSpaceMonitor(nodeCtx *nodectx.Node, o SpaceOptions) *SpaceMonitor {
+	s := &SpaceMonitor{nodeCtx: nodeCtx, options: o}
+	s.refreshLevel()
 	return s
 }
 
-// Answer has the room answer what other nodes tell of their disks.
-func (s *Space) Answer(t *rpc.Registry) { spaceQuestion.Handle(t, s.hear) }
+// RegisterRPCs registers the handler for the peers' disk space reports.
+func (s *SpaceMonitor) RegisterRPCs(t *rpc.Registry) { spaceRPC.Handle(t, s.handleSpaceReport) }
 
-// Own is how full this node's disk is.
-func (s *Space) Own() diskspace.Level { return diskspace.Level(s.level.Load()) }
+// LocalLevel returns the space level of the local disk.
+func (s *SpaceMonitor) LocalLevel() diskspace.Level { return diskspace.Level(s.level.Load()) }
 
-// Free is how many bytes are left on this node's disk.
-func (s *Space) Free() int64 { return s.free.Load() }
+// Free returns the free bytes on the local disk as of the last check.
+func (s *SpaceMonitor) Free() int64 { return s.free.Load() }
 
-// PeerFull reports whether a peer's disk is full, so that it takes nothing that needs space.
-func (s *Space) PeerFull(id metadata.NodeID) bool { return s.full.Has(id) }
+// IsPeerFull reports whether a peer's disk is full, in which case the peer drops entries and
+// snapshots.
+func (s *SpaceMonitor) IsPeerFull(id metadata.NodeID) bool { return s.full.Has(id) }
 
-// Watch looks at the disk until the node stops.
-func (s *Space) Watch() { s.here.Every(spaceEvery, s.watch) }
+// Run monitors the local disk until the node stops.
+func (s *SpaceMonitor) Run() { s.nodeCtx.Every(spaceCheckInterval, s.checkAndBroadcast) }
 
-// watch looks at the disk, and tells the peers what has changed, or again what is so. That there is
-// space is told again, too: a peer that missed it would send this node nothing more.
-func (s *Space) watch(now time.Time) {
-	before := s.Own()
-	level := s.look()
-	if level != before || now.Sub(s.told) >= spaceAgain {
-		s.told = now
-		s.tell()
+// checkAndBroadcast refreshes the level and reports it to the peers on change and periodically. The
+// ample level is also resent, because a peer that missed it would never resume replication to this
+// node.
+func (s *SpaceMonitor) checkAndBroadcast(now time.Time) {
+	before := s.LocalLevel()
+	level := s.refreshLevel()
+	if level != before || now.Sub(s.lastBroadcast) >= spaceResendInterval {
+		s.lastBroadcast = now
+		s.broadcast()
 	}
 	if level != s.logged {
 		s.logged = level
-		s.log(level)
+		s.logLevelChange(level)
 	}
 }
 
-// KeepBallast has the file made that is given up when a full disk keeps the node from starting,
-// once there is space for it.
-func (s *Space) KeepBallast() {
+// MaintainBallast recreates the ballast file whenever space is ample, until the node stops.
+func (s *SpaceMonitor) MaintainBallast() {
 	b, ok := s.options.Store.(storage.BallastRestorer)
 	if !ok || s.options.Disk.BallastBytes == 0 {
 		return
 	}
-	s.here.Every(spaceAgain, func(time.Time) {
-		if s.Own() != diskspace.Ample {
+	s.nodeCtx.Every(spaceResendInterval, func(time.Time) {
+		if s.LocalLevel() != diskspace.Ample {
 			return
 		}
 		if err := b.RestoreBallast(); err != nil {
-			s.here.Log.Warn("the ballast file could not be made", "error", err)
+			s.nodeCtx.Log.Warn("failed to create ballast file", "error", err)
 		}
 	})
 }
 
-// LogStall writes to the log that the disk is slow, or was.
+// LogStall logs the start or end of a slow disk sync.
 func LogStall(log *slog.Logger, st groupcommit.Stall) {
-	attributes := []any{"took", st.Took, "writes", st.Writes, "bytes", st.Bytes, "bytes_behind", st.Behind}
+	attributes := []any{"elapsed", st.Took, "writes", st.Writes, "bytes", st.Bytes, "queued_bytes", st.Behind}
 	if st.Ended {
-		log.Warn("the disk was slow: what waited for this sync is written", attributes...)
+		log.Warn("slow disk sync completed", attributes...)
 		return
 	}
-	log.Warn("the disk is slow: a sync has not ended, and everything this node acknowledges waits for it", attributes...)
+	log.Warn("slow disk sync in progress; all acknowledgements from this node are delayed", attributes...)
 }
 
-// look sets the level by what is free, less what is on its way to the disk.
-func (s *Space) look() diskspace.Level {
-	room := s.options.Store.DiskSpace()
-	free := room.Free - s.options.Unwritten()
-	level := s.options.Disk.Watermarks.Next(s.Own(), free, room.Total)
+// refreshLevel recomputes the level from the free space minus the queued writes.
+func (s *SpaceMonitor) refreshLevel() diskspace.Level {
+	space := s.options.Store.DiskSpace()
+	free := space.Free - s.options.Unwritten()
+	level := s.options.Disk.Watermarks.Next(s.LocalLevel(), free, space.Total)
 	s.level.Store(uint32(level))
-	s.free.Store(room.Free)
+	s.free.Store(space.Free)
 	return level
 }
 
-// tell tells the peers how full this node's disk is.
-func (s *Space) tell() {
-	for _, tell := range s.tellings() {
-		s.here.StartTask(tell)
+// broadcast sends the local space report to all connected peers without waiting.
+func (s *SpaceMonitor) broadcast() {
+	for _, notify := range s.peerNotifications() {
+		s.nodeCtx.StartTask(notify)
 	}
 }
 
-// log writes to the log that a level has begun.
-func (s *Space) log(level diskspace.Level) {
-	room, marks := s.options.Store.DiskSpace(), s.options.Disk.Watermarks
-	attributes := []any{"free", room.Free, "mark", marks.Mark(room.Total), "size", room.Total, "dir", s.options.Dir}
+// logLevelChange logs a transition to the given space level.
+func (s *SpaceMonitor) logLevelChange(level diskspace.Level) {
+	space, marks := s.options.Store.DiskSpace(), s.options.Disk.Watermarks
+	attributes := []any{"free", space.Free, "watermark", marks.Mark(space.Total), "size", space.Total, "dir", s.options.Dir}
 	if level != diskspace.Ample {
-		attributes = append(attributes, "needed", marks.Needed(room.Total), "settings", "disk.free.min.bytes, disk.free.min.percent")
+		attributes = append(attributes, "needed", marks.Needed(space.Total), "settings", "disk.free.min.bytes, disk.free.min.percent")
 	}
 	switch level {
 	case diskspace.Ample:
-		s.here.Log.Info("the disk has space again: writes are taken", attributes...)
+		s.nodeCtx.Log.Info("disk space recovered; accepting writes", attributes...)
 	case diskspace.Low:
-		s.here.Log.Warn("the disk is nearly full: writes are refused and leaderships are handed over until there is space", attributes...)
+		s.nodeCtx.Log.Warn("disk is nearly full; rejecting writes and transferring leaderships until space is freed", attributes...)
 	case diskspace.Full:
-		s.here.Log.Error("the disk is full: this node follows no leader any more until there is space", attributes...)
+		s.nodeCtx.Log.Error("disk is full; replication to this node is paused until space is freed", attributes...)
 	}
 }
 
-// tellings tell one peer each how full this node's disk is now.
-func (s *Space) tellings() (all []func()) {
-	for _, peer := range s.here.Peers() {
-		if s.here.Transport.Up(peer) {
-			all = append(all, func() { s.Tell(peer) })
+// peerNotifications returns one function per connected peer that sends it the current space report.
+func (s *SpaceMonitor) peerNotifications() (all []func()) {
+	for _, peer := range s.nodeCtx.Peers() {
+		if s.nodeCtx.Transport.Up(peer) {
+			all = append(all, func() { s.NotifyPeer(peer) })
 		}
 	}
 	return all
 }
 
-// Tell tells a peer how full this node's disk is, as when it was linked anew.
-func (s *Space) Tell(peer metadata.NodeID) {
-	rpc.Notify(s.here, peer, spaceQuestion, word{s.Own(), s.spare(false), s.claims.own()})
+// NotifyPeer sends the local space report to a peer, for example after it reconnects.
+func (s *SpaceMonitor) NotifyPeer(peer metadata.NodeID) {
+	rpc.Notify(s.nodeCtx, peer, spaceRPC, spaceReport{s.LocalLevel(), s.compactionHeadroom(false), s.reservations.localBytes()})
 }
 
-// hear takes a peer's word about its disk.
-func (s *Space) hear(from metadata.NodeID, w word) (none rpc.Empty, err error) {
+// handleSpaceReport records a peer's disk space report.
+func (s *SpaceMonitor) handleSpaceReport(from metadata.NodeID, w spaceReport) (empty rpc.Empty, err error) {
 	s.low.Set(from, w.level >= diskspace.Low)
 	s.full.Set(from, w.level >= diskspace.Full)
-	s.claims.hear(from, w)
-	return none, nil
+	s.reservations.updatePeer(from, w)
+	return empty, nil
 }
 
-// Low reports whether the disk of a node has too little room for it to lead.
-func (s *Space) Low(id metadata.NodeID) bool {
-	if id == s.here.ID {
-		return !s.Roomy()
+// IsLow reports whether a node has too little free space to lead.
+func (s *SpaceMonitor) IsLow(id metadata.NodeID) bool {
+	if id == s.nodeCtx.ID {
+		return !s.HasSpace()
 	}
 	return s.low.Has(id)
 }
 
-// Roomy reports whether records of producers and groups are taken.
-func (s *Space) Roomy() bool { return s.Own() == diskspace.Ample }
+// HasSpace reports whether the node has enough free space to accept producer and coordinator
+// writes.
+func (s *SpaceMonitor) HasSpace() bool { return s.LocalLevel() == diskspace.Ample }
 
-// spare is how many bytes may be written to free others: those above the mark. When a disk is low,
-// this one or a peer's, it is an eighth of the mark, for then nothing else may free any; this one
-// does not become full by it.
-func (s *Space) spare(low bool) int64 {
-	room := s.options.Store.DiskSpace()
-	mark := s.options.Disk.Watermarks.Mark(room.Total)
-	if room.Total == 0 || mark == 0 {
+// compactionHeadroom returns the bytes that log compaction may write: normally the free space above
+// the watermark. If the local or a peer's disk is low, compaction may be the only way to free
+// space, so it gets up to 1/8 of the watermark, but never enough to reach the full level.
+func (s *SpaceMonitor) compactionHeadroom(low bool) int64 {
+	space := s.options.Store.DiskSpace()
+	mark := s.options.Disk.Watermarks.Mark(space.Total)
+	if space.Total == 0 || mark == 0 {
 		return math.MaxInt64
 	}
-	free := room.Free - s.options.Unwritten()
+	free := space.Free - s.options.Unwritten()
 	if low {
 		return min(mark/8, free-mark*5/8)
 	}
 	return free - mark
 }
 
-// Bulky reports whether a message brings what takes space.
-func Bulky(raftGroup storage.RaftGroupID, m *raftpb.Message) bool {
+// ConsumesDiskSpace reports whether m carries partition entries or a partition snapshot.
+func ConsumesDiskSpace(raftGroup storage.RaftGroupID, m *raftpb.Message) bool {
 	if raftGroup == metadata.MetaRaftGroup {
-		return false // without metadata no topic could be deleted
+		return false // exempt, because deleting a topic requires a metadata write
 	}
 	return m.GetType() == raftpb.MsgSnap || m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0
 }

@@ -19,22 +19,22 @@ func TestCompactionRequiresCurrentPolicy(t *testing.T) {
 		{"min.compaction.lag.ms", "1000", nil, false},
 		{"delete.retention.ms", "999999999", nil, false},
 	} {
-		s := several{lead(t, 256)}
+		s := testReplicas{newTestLeader(t, 256)}
 		s[0].produce(5, 1, 1<<20-1000)
-		c := s.cleaner(1 << 30)
-		c.here.SetImage(s.image("compact"))
+		c := s.newWorker(1 << 30)
+		c.nodeCtx.SetImage(s.image("compact"))
 		c.SyncMetadata = func() error {
 			image := s.image("compact")
 			image.Topics["topic 0"].Configs[tc.key] = tc.value
-			c.here.SetImage(image)
+			c.nodeCtx.SetImage(image)
 			return tc.err
 		}
 		compacted := false
-		s[0].hear = func(m any) {
+		s[0].onSend = func(m any) {
 			_, ok := m.(*replica.AppendCompacted)
 			compacted = compacted || ok
 		}
-		if c.cleanAll(1); compacted != tc.want {
+		if c.compactAll(1); compacted != tc.want {
 			t.Errorf("%s=%s, barrier error %v: compacted = %v, want %v", tc.key, tc.value, tc.err, compacted, tc.want)
 		}
 	}

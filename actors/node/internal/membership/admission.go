@@ -17,215 +17,214 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// joinRequest is what a node tells that asks to become a member of a cluster that is there already,
-// or to be a whole one again. JSON on the wire.
+// joinRequest is the JSON request to join an existing cluster or to replace a lost metadata
+// replica.
 type joinRequest struct {
 	Node metadata.Node `json:"Node"`
-	// of the cluster that its disk is of; nil on an empty one
-	Founders map[metadata.NodeID]uint64 `json:"Founders,omitempty"`
-	// Gave is the incarnation that the node's disk gave up, so that it is gone, by the word of the one
-	// who had it.
-	Gave uint64 `json:"Gave,omitempty"`
-	// LostMeta says that the disk holds no usable replica of the metadata any more: another one is to
-	// take its place. Lost is the one, or a question that comes late would replace the one after it;
-	// 0 from a node of before.
+	// BootstrapMembers identifies the cluster that the node's disk belongs to. It is nil for an
+	// empty disk.
+	BootstrapMembers map[metadata.NodeID]uint64 `json:"Founders,omitempty"`
+	// RetiredIncarnation is a previous disk incarnation that the node itself declares lost.
+	RetiredIncarnation uint64 `json:"Gave,omitempty"`
+	// LostMeta requests a replacement for an unusable metadata replica. Lost identifies that
+	// replica, so that a delayed request cannot replace its successor. Older versions send 0.
 	LostMeta bool              `json:"LostMeta,omitempty"`
 	Lost     storage.ReplicaID `json:"Lost,omitempty"`
 }
 
-// joinResponse is the answer: all that the node needs to receive the metadata.
+// joinResponse contains the information that a node needs to start replicating the metadata.
 type joinResponse struct {
-	// why the node should ask again; the rest is then empty
-	Again    string                     `json:"Again,omitempty"`
-	Founders map[metadata.NodeID]uint64 `json:"Founders,omitempty"`
-	Nodes    []*metadata.Node           `json:"Nodes,omitempty"`
-	Meta     *metadata.Partition        `json:"Meta,omitempty"`
+	// If RetryReason is set, the other fields are empty and the node should retry.
+	RetryReason      string                     `json:"Again,omitempty"`
+	BootstrapMembers map[metadata.NodeID]uint64 `json:"Founders,omitempty"`
+	Nodes            []*metadata.Node           `json:"Nodes,omitempty"`
+	Meta             *metadata.Partition        `json:"Meta,omitempty"`
 }
 
 const (
-	enterTimeout = 3 * time.Second // for one node to answer
-	enterAgain   = 200 * time.Millisecond
+	joinTimeout       = 3 * time.Second // timeout of one joinRPC call
+	joinRetryInterval = 200 * time.Millisecond
 )
 
-// enterQuestion asks to be let in: by a node that nobody can have verified.
-var enterQuestion = rpc.Method[joinRequest, joinResponse]{Name: "enter", AllowUnverified: true}
+// joinRPC requests admission to the cluster. The caller cannot be verified yet.
+var joinRPC = rpc.Method[joinRequest, joinResponse]{Name: "enter", AllowUnverified: true}
 
-// answerEnter answers a node that asks to be let in. That this one stops is no refusal: it asks
-// again.
-func (m *Membership) answerEnter(from metadata.NodeID, e joinRequest, reply func(joinResponse, error)) {
-	if !m.here.StartTask(func() { reply(m.admit(from, e)) }) {
-		reply(joinResponse{Again: nodectx.ErrStopping.Error()}, nil)
+// handleJoin serves joinRPC. During shutdown it requests a retry, because an error would be a
+// permanent rejection.
+func (m *Membership) handleJoin(from metadata.NodeID, req joinRequest, reply func(joinResponse, error)) {
+	if !m.here.StartTask(func() { reply(m.admitNode(from, req)) }) {
+		reply(joinResponse{RetryReason: nodectx.ErrStopping.Error()}, nil)
 	}
 }
 
-// admit enters a node into the metadata. An error is a refusal.
-func (m *Membership) admit(_ metadata.NodeID, e joinRequest) (joinResponse, error) {
-	me := m.here.Identity()
+// admitNode registers a joining node in the metadata. An error is a permanent rejection.
+func (m *Membership) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, error) {
+	self := m.here.Identity()
 	switch {
-	case e.Founders != nil && me.BootstrapMembers != nil && !maps.Equal(e.Founders, me.BootstrapMembers):
-		return joinResponse{}, fmt.Errorf("the data directory of node %d is of another cluster than this one, %s: have it join that cluster, or give it an empty directory",
-			e.Node.ID, m.here.Image().ClusterID)
-	case m.here.Image().ClusterID == "" || me.BootstrapMembers == nil:
-		return joinResponse{Again: "the cluster has not formed yet"}, nil
+	case req.BootstrapMembers != nil && self.BootstrapMembers != nil && !maps.Equal(req.BootstrapMembers, self.BootstrapMembers):
+		return joinResponse{}, fmt.Errorf("the data directory of node %d belongs to another cluster, not %s: join that cluster, "+
+			"or use an empty directory",
+			req.Node.ID, m.here.Image().ClusterID)
+	case m.here.Image().ClusterID == "" || self.BootstrapMembers == nil:
+		return joinResponse{RetryReason: "the cluster has not formed yet"}, nil
 	}
-	commands, again := m.admitting(e)
-	if again != "" {
-		return joinResponse{Again: again}, nil
+	commands, retryReason := m.admissionCommands(req)
+	if retryReason != "" {
+		return joinResponse{RetryReason: retryReason}, nil
 	}
 	for _, c := range commands {
-		ctx, cancel := m.here.Timeout(m.here.Context, enterTimeout/2)
+		ctx, cancel := m.here.Timeout(m.here.Context, joinTimeout/2)
 		r, err := m.Submit(ctx, c)
 		cancel()
 		switch {
 		case err != nil:
-			return joinResponse{Again: err.Error()}, nil
+			return joinResponse{RetryReason: err.Error()}, nil
 		case r.Err != nil:
 			return joinResponse{}, r.Err
 		}
 	}
 	i := m.here.Image()
-	a := joinResponse{Founders: me.BootstrapMembers, Meta: i.Meta}
+	resp := joinResponse{BootstrapMembers: self.BootstrapMembers, Meta: i.Meta}
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
-		a.Nodes = append(a.Nodes, i.Nodes[id])
+		resp.Nodes = append(resp.Nodes, i.Nodes[id])
 	}
-	return a, nil
+	return resp, nil
 }
 
-// admitting returns what changes in the metadata when a node enters; again says why it has to wait.
-func (m *Membership) admitting(e joinRequest) (commands []metadata.Command, again string) {
+// admissionCommands returns the metadata commands that admit a node, or the reason why it must
+// retry.
+func (m *Membership) admissionCommands(req joinRequest) (commands []metadata.Command, retryReason string) {
 	i := m.here.Image()
-	if have := i.Nodes[e.Node.ID]; have != nil && have.Incarnation == e.Gave && e.Gave != 0 && have.State != metadata.Replacing {
-		if why := m.Needs(e.Node.ID); why != "" {
-			return nil, why
+	if existing := i.Nodes[req.Node.ID]; existing != nil && existing.Incarnation == req.RetiredIncarnation && req.RetiredIncarnation != 0 && existing.State != metadata.Replacing {
+		if reason := m.DiskLossBlocker(req.Node.ID); reason != "" {
+			return nil, reason
 		}
-		commands = append(commands, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: e.Node.ID, Incarnation: e.Gave}})
+		commands = append(commands, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: req.Node.ID, Incarnation: req.RetiredIncarnation}})
 	}
-	commands = append(commands, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: e.Node}})
-	p, ok := m.here.Image().MetaReplicaOnNode(e.Node.ID, e.Node.Incarnation)
-	if ok && e.LostMeta && (e.Lost == 0 || e.Lost == p.Replica.ID) {
+	commands = append(commands, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: req.Node}})
+	p, ok := m.here.Image().MetaReplicaOnNode(req.Node.ID, req.Node.Incarnation)
+	if ok && req.LostMeta && (req.Lost == 0 || req.Lost == p.Replica.ID) {
 		commands = append(commands, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: metadata.MetaRaftGroup, Replica: p.Replica.ID}})
 	}
 	return commands, ""
 }
 
-// enter has this node let in and takes up what it is told. It returns this node's replica of
-// __meta.
-func (m *Membership) enter(lostMeta bool) (metadata.PlacedReplica, error) {
-	a, err := m.askToJoin(0)
+// joinCluster requests admission, applies the response and returns this node's metadata replica.
+func (m *Membership) joinCluster(lostMeta bool) (metadata.PlacedReplica, error) {
+	resp, err := m.requestJoinWithRetry(0)
 	if err == nil && lostMeta {
-		a, err = m.replaceMeta(a)
+		resp, err = m.replaceMeta(resp)
 	}
 	if err != nil {
 		return metadata.PlacedReplica{}, err
 	}
-	return m.takeUp(a)
+	return m.applyJoinResponse(resp)
 }
 
-// replaceMeta has another replica take the place of the one that this node is told it has, which
-// its disk has lost.
-func (m *Membership) replaceMeta(a joinResponse) (joinResponse, error) {
-	p, ok := m.metaIn(a)
+// replaceMeta requests a replacement for the assigned metadata replica, which this disk has lost.
+func (m *Membership) replaceMeta(resp joinResponse) (joinResponse, error) {
+	p, ok := m.assignedMetaReplica(resp)
 	if !ok {
-		return a, nil
+		return resp, nil
 	}
-	return m.askToJoin(p.Replica.ID)
+	return m.requestJoinWithRetry(p.Replica.ID)
 }
 
-// metaIn returns this node's replica of __meta by a join response.
-func (m *Membership) metaIn(a joinResponse) (metadata.PlacedReplica, bool) {
-	return (&metadata.Image{Meta: a.Meta}).MetaReplicaOnNode(m.here.ID, m.here.Identity().Incarnation)
+// assignedMetaReplica returns this node's metadata replica according to a join response.
+func (m *Membership) assignedMetaReplica(resp joinResponse) (metadata.PlacedReplica, bool) {
+	return (&metadata.Image{Meta: resp.Meta}).MetaReplicaOnNode(m.here.ID, m.here.Identity().Incarnation)
 }
 
-// joinRequest is what this node asks to be let in by. It names the replica of __meta that the
-// disk has lost, if any.
-func (m *Membership) joinRequest(lost storage.ReplicaID) joinRequest {
+// newJoinRequest builds this node's join request. lost is the lost metadata replica, or 0.
+func (m *Membership) newJoinRequest(lost storage.ReplicaID) joinRequest {
 	id := m.here.Identity()
 	return joinRequest{
-		Node: m.Describe(), Founders: id.BootstrapMembers, Gave: id.RetiredIncarnation, LostMeta: lost != 0, Lost: lost,
+		Node: m.Describe(), BootstrapMembers: id.BootstrapMembers, RetiredIncarnation: id.RetiredIncarnation, LostMeta: lost != 0, Lost: lost,
 	}
 }
 
-// askToJoin asks to be let in until some node answers.
-func (m *Membership) askToJoin(lost storage.ReplicaID) (joinResponse, error) {
+// requestJoinWithRetry retries the join request until it is accepted or rejected, or the node
+// stops.
+func (m *Membership) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, error) {
 	if len(m.Join) == 0 && len(m.here.ConfiguredPeers()) == 0 {
-		return joinResponse{}, errors.New("there is no usable replica of the metadata in the data directory, and no other node to ask for it (join, peers): restore the directory")
+		return joinResponse{}, errors.New("the data directory has no usable metadata replica and no other node is configured " +
+			"(join, peers): restore the directory")
 	}
-	e := m.joinRequest(lost)
+	req := m.newJoinRequest(lost)
 	reported := m.here.Now()
-	if e.Gave != 0 && e.Founders == nil && m.here.Wait(noticeTime, m.here.Stopping) == 0 {
+	if req.RetiredIncarnation != 0 && req.BootstrapMembers == nil && m.here.Wait(rejoinDelay, m.here.Stopping) == 0 {
 		return joinResponse{}, context.Canceled
 	}
 	for {
-		a, err := m.ask(e)
-		var refused *transport.RemoteError
+		resp, err := m.requestJoin(req)
+		var rejected *transport.RemoteError
 		switch {
-		case errors.As(err, &refused):
-			return joinResponse{}, fmt.Errorf("the cluster does not let this node in: %s", refused.Text)
-		case err == nil && a.Again == "":
-			return a, nil
+		case errors.As(err, &rejected):
+			return joinResponse{}, fmt.Errorf("the cluster rejected the join request: %s", rejected.Text)
+		case err == nil && resp.RetryReason == "":
+			return resp, nil
 		case err == nil:
-			err = errors.New(a.Again)
+			err = errors.New(resp.RetryReason)
 		}
-		if m.here.Now().Sub(reported) > waitReport {
-			m.here.Log.Warn("waiting to be let into the cluster", "join", m.Join, "error", err)
+		if m.here.Now().Sub(reported) > waitLogInterval {
+			m.here.Log.Warn("waiting to join the cluster", "join", m.Join, "error", err)
 			reported = m.here.Now()
 		}
 		m.outside.Store(new(err.Error()))
-		if m.here.Wait(enterAgain, m.here.Stopping) == 0 {
+		if m.here.Wait(joinRetryInterval, m.here.Stopping) == 0 {
 			return joinResponse{}, context.Canceled
 		}
 	}
 }
 
-// ask puts the request to the nodes this one was told of, until one lets it in or refuses it for
-// good.
-func (m *Membership) ask(e joinRequest) (a joinResponse, err error) {
+// requestJoin tries each seed once, until one accepts or permanently rejects the request.
+func (m *Membership) requestJoin(req joinRequest) (resp joinResponse, err error) {
 	for _, seed := range m.seeds() {
-		a, err = m.askAt(seed, e)
-		if err == nil && a.Again == "" || errors.As(err, new(*transport.RemoteError)) {
+		resp, err = m.requestJoinFrom(seed, req)
+		if err == nil && resp.RetryReason == "" || errors.As(err, new(*transport.RemoteError)) {
 			break
 		}
 	}
-	return a, err
+	return resp, err
 }
 
-// seed is a way to a node that this one was told of.
+// seed sends an encoded join request to one configured node.
 type seed func(ctx context.Context, body []byte) ([]byte, error)
 
-// seeds are the nodes that this one was told of.
+// seeds returns the join addresses followed by the configured peers.
 func (m *Membership) seeds() (all []seed) {
-	for _, at := range m.Join {
+	for _, addr := range m.Join {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
-			return m.here.Transport.AskAt(ctx, at, enterQuestion.Name, body)
+			return m.here.Transport.AskAt(ctx, addr, joinRPC.Name, body)
 		})
 	}
 	for _, peer := range m.here.ConfiguredPeers() {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
-			return m.here.Transport.Call(ctx, peer, enterQuestion.Name, body)
+			return m.here.Transport.Call(ctx, peer, joinRPC.Name, body)
 		})
 	}
 	return all
 }
 
-func (m *Membership) askAt(at seed, e joinRequest) (joinResponse, error) {
-	ctx, cancel := m.here.Timeout(m.here.Context, enterTimeout)
+func (m *Membership) requestJoinFrom(send seed, req joinRequest) (joinResponse, error) {
+	ctx, cancel := m.here.Timeout(m.here.Context, joinTimeout)
 	defer cancel()
-	return enterQuestion.CallWith(e, func(body []byte) ([]byte, error) { return at(ctx, body) })
+	return joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
 }
 
-// takeUp takes up a join response: the links to the others, the beginning of a replica of __meta,
-// and which cluster this is.
-func (m *Membership) takeUp(a joinResponse) (metadata.PlacedReplica, error) {
+// applyJoinResponse connects to the listed nodes, creates the metadata replica if needed, and
+// persists the cluster's identity.
+func (m *Membership) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, error) {
 	id := *m.here.Identity()
-	for _, node := range a.Nodes {
+	for _, node := range resp.Nodes {
 		if node.ID != m.here.ID {
 			m.here.Transport.SetPeer(node.ID, transport.Address{Control: node.Control, Bulk: node.Bulk})
 			m.reached[node.ID] = transport.Address{Control: node.Control, Bulk: node.Bulk}
 		}
 	}
-	placed, ok := m.metaIn(a)
+	placed, ok := m.assignedMetaReplica(resp)
 	if !ok {
-		return placed, errors.New("the cluster let this node in without a replica of the metadata")
+		return placed, errors.New("the cluster admitted this node without assigning it a metadata replica")
 	}
 	if m.gaveUpDisk() {
 		if err := m.distrust(placed.Replica.ID); err != nil {
@@ -236,37 +235,37 @@ func (m *Membership) takeUp(a joinResponse) (metadata.PlacedReplica, error) {
 		m.Hosting.Write([]storage.Append{replicamgr.Begin(placed)})
 	}
 	if id.BootstrapMembers == nil {
-		if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers, id.RetiredBootstrapMembers = a.Founders, nil }); err != nil {
+		if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers, id.RetiredBootstrapMembers = resp.BootstrapMembers, nil }); err != nil {
 			return placed, err
 		}
-		m.here.Log.Info("joined the cluster", "nodes", len(a.Nodes))
+		m.here.Log.Info("joined the cluster", "nodes", len(resp.Nodes))
 	}
 	return placed, nil
 }
 
-// checkIn tells the cluster that this node was told to join of its return, so that one that has no
-// business there hears it. Until somebody answers.
-func (m *Membership) checkIn() {
-	a, err := m.askToJoin(0)
+// confirmMembership repeats the join request after a restart, so that a node that does not belong
+// to the cluster fails. It retries until it gets a response.
+func (m *Membership) confirmMembership() {
+	resp, err := m.requestJoinWithRetry(0)
 	if err == nil {
-		m.meet(a.Nodes)
+		m.connectToNewPeers(resp.Nodes)
 	} else if !m.here.Stopped() {
 		m.here.FatalUnlessStopping(err)
 	}
 }
 
-// inquire asks once where the other nodes are, as a node does that knows of no leader. One that was
-// removed hears it by that.
-func (m *Membership) inquire() {
+// discoverPeers sends one join request to learn the peers' addresses when no leader is known. A
+// removed node is rejected and fails.
+func (m *Membership) discoverPeers() {
 	applied := m.here.Image().Index
-	a, err := m.ask(m.joinRequest(0))
-	var refused *transport.RemoteError
+	resp, err := m.requestJoin(m.newJoinRequest(0))
+	var rejected *transport.RemoteError
 	switch {
-	case errors.As(err, &refused):
-		m.here.FatalUnlessStopping(fmt.Errorf("the cluster does not know this node any more: %s", refused.Text))
+	case errors.As(err, &rejected):
+		m.here.FatalUnlessStopping(fmt.Errorf("this node is no longer a cluster member: %s", rejected.Text))
 	case err == nil:
-		m.meet(a.Nodes)
-		if a.Again == "" { // the peer committed a RegisterNode command
+		m.connectToNewPeers(resp.Nodes)
+		if resp.RetryReason == "" { // the peer committed a RegisterNode command
 			m.commitBound.Store(applied + 1)
 		}
 	}
@@ -276,9 +275,9 @@ func (m *Membership) inquire() {
 // through a peer since the last call, and 0 otherwise.
 func (m *Membership) TakeCommitBound() uint64 { return m.commitBound.Swap(0) }
 
-// meet links nodes that came while this one was away: one of them may lead by now, and is only
-// heard if it is answered.
-func (m *Membership) meet(nodes []*metadata.Node) {
+// connectToNewPeers connects to nodes that joined while this node was down. One of them may be the
+// leader, and replication needs a connection in both directions.
+func (m *Membership) connectToNewPeers(nodes []*metadata.Node) {
 	i := m.here.Image()
 	for _, other := range nodes {
 		if _, configured := m.here.InitialMembers[other.ID]; other.ID != m.here.ID && !configured && i.Nodes[other.ID] == nil {
@@ -287,8 +286,8 @@ func (m *Membership) meet(nodes []*metadata.Node) {
 	}
 }
 
-// MetaState returns what the disk holds of __meta and who its members are. If the disk holds
-// nothing that can be used, or nothing yet, the cluster is asked.
+// MetaState returns the stored state and the members of the metadata replica. If the disk has no
+// usable state, it sends a join request first.
 func (m *Membership) MetaState() (state storage.State, members replica.Members, version uint64, err error) {
 	all, err := m.Disk.Replicas()
 	if err != nil {
@@ -302,7 +301,7 @@ func (m *Membership) MetaState() (state storage.State, members replica.Members, 
 	if state.Last.Index > 0 {
 		return state, nodectx.MetaMembers(m.here.Identity().BootstrapMembers), 0, nil
 	}
-	placed, err := m.enter(state.Replica == 0)
+	placed, err := m.joinCluster(state.Replica == 0)
 	if err != nil {
 		return state, nil, 0, err
 	}
@@ -310,10 +309,10 @@ func (m *Membership) MetaState() (state storage.State, members replica.Members, 
 	return state, replica.MembersOf(placed.Partition), placed.Partition.Version, err
 }
 
-// Refusal is why the cluster did not let this node in when it last asked, empty if it did.
-func (m *Membership) Refusal() string {
-	if why := m.outside.Load(); why != nil {
-		return *why
+// LastJoinError returns the error of the last failed join attempt, or "" if no attempt failed.
+func (m *Membership) LastJoinError() string {
+	if reason := m.outside.Load(); reason != nil {
+		return *reason
 	}
 	return ""
 }

@@ -48,7 +48,7 @@ func (d *doorsTo) AskAt(_ context.Context, address, _ string, body []byte) ([]by
 // Of the nodes that one was told of, some may be down, or not be members themselves: one that is
 // lets it in. What a member refuses is refused.
 func TestWhoIsAskedToBeLetIn(t *testing.T) {
-	down, again, in, refused := errors.New("nobody listens"), joinResponse{Again: "not formed"}, joinResponse{Founders: map[metadata.NodeID]uint64{1: 1}}, &transport.RemoteError{Text: "no"}
+	down, again, in, rejected := errors.New("nobody listens"), joinResponse{RetryReason: "not formed"}, joinResponse{BootstrapMembers: map[metadata.NodeID]uint64{1: 1}}, &transport.RemoteError{Text: "no"}
 	for name, c := range map[string]struct {
 		answers []any
 		asked   int
@@ -59,24 +59,24 @@ func TestWhoIsAskedToBeLetIn(t *testing.T) {
 		"the first is no member itself":  {[]any{again, in}, 2, "in"},
 		"nobody is a member":             {[]any{again, again}, 2, "not formed"},
 		"all are down":                   {[]any{down, down}, 2, "nobody listens"},
-		"the first refuses it":           {[]any{refused, in}, 1, "no"},
-		"the second refuses it":          {[]any{down, refused, in}, 2, "no"},
+		"the first refuses it":           {[]any{rejected, in}, 1, "no"},
+		"the second refuses it":          {[]any{down, rejected, in}, 2, "no"},
 		"one is no member, the next off": {[]any{again, down}, 2, "nobody listens"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			links := &doorsTo{answers: make(map[string]any)}
 			m := New(nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Transport: links}), Options{})
-			for i, answer := range c.answers {
+			for i, resp := range c.answers {
 				address := string(rune('a' + i))
-				links.answers[address] = answer
+				links.answers[address] = resp
 				m.Join = append(m.Join, address)
 			}
-			a, err := m.ask(joinRequest{})
-			got := a.Again
+			a, err := m.requestJoin(joinRequest{})
+			got := a.RetryReason
 			switch {
 			case err != nil:
 				got = err.Error()
-			case a.Founders != nil:
+			case a.BootstrapMembers != nil:
 				got = "in"
 			}
 			if got != c.want || !slices.Equal(links.asked, m.Join[:c.asked]) {
@@ -101,13 +101,13 @@ func (hurried) Wait(_ time.Duration, news ...<-chan struct{}) int {
 func TestWhoNeverHadTheMetadataHearsOfItsRemoval(t *testing.T) {
 	links := &doorsTo{answers: map[string]any{"a": &transport.RemoteError{Text: "removed"}}}
 	var failed error
-	var here *nodectx.Node
-	here = nodectx.New(nodectx.Options{ID: 4, Runtime: hurried{}, Transport: links, Fatal: func(err error) {
-		here.Stop()
+	var nodeCtx *nodectx.Node
+	nodeCtx = nodectx.New(nodectx.Options{ID: 4, Runtime: hurried{}, Transport: links, Fatal: func(err error) {
+		nodeCtx.Stop()
 		failed = err
 	}})
-	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
-	New(here, Options{Join: []string{"a"}, Describe: nobody}).NoticeRemoval()
+	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
+	New(nodeCtx, Options{Join: []string{"a"}, Describe: nobody}).NoticeRemoval()
 	if failed == nil || !strings.Contains(failed.Error(), "removed") {
 		t.Errorf("it ends over %v", failed)
 	}
@@ -118,12 +118,12 @@ func TestWhoNeverHadTheMetadataHearsOfItsRemoval(t *testing.T) {
 func TestWhoWasAwayLearnsWhereTheNewNodesAre(t *testing.T) {
 	known := func(id metadata.NodeID) *metadata.Node { return &metadata.Node{ID: id, Control: "c"} }
 	links := &doorsTo{answers: map[string]any{"a": joinResponse{Nodes: []*metadata.Node{known(1), known(2), known(4), known(5)}}}}
-	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: links})
-	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: links})
+	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
 	image := metadata.NewMachine().Image()
 	image.Nodes[1], image.Nodes[4] = known(1), known(4)
-	here.SetImage(image)
-	New(here, Options{Join: []string{"a"}, Describe: nobody}).inquire()
+	nodeCtx.SetImage(image)
+	New(nodeCtx, Options{Join: []string{"a"}, Describe: nobody}).discoverPeers()
 	if want := []metadata.NodeID{2, 5}; !slices.Equal(links.met, want) {
 		t.Errorf("it links nodes %v, want %v", links.met, want)
 	}
@@ -132,11 +132,11 @@ func TestWhoWasAwayLearnsWhereTheNewNodesAre(t *testing.T) {
 // A node that asks one that stops asks again, or it would end as one that the cluster has refused:
 // nodes that are restarted one after the other ask each other.
 func TestWhoStopsRefusesNobody(t *testing.T) {
-	here := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})
-	here.Stop()
-	here.WaitForTasks()
-	New(here, Options{}).answerEnter(2, joinRequest{}, func(r joinResponse, err error) {
-		if r.Again == "" || err != nil {
+	nodeCtx := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})
+	nodeCtx.Stop()
+	nodeCtx.WaitForTasks()
+	New(nodeCtx, Options{}).handleJoin(2, joinRequest{}, func(r joinResponse, err error) {
+		if r.RetryReason == "" || err != nil {
 			t.Errorf("it is answered %+v, %v", r, err)
 		}
 	})
@@ -152,10 +152,10 @@ func metaOn4(id storage.ReplicaID) *metadata.Partition {
 
 // A question can come late: after its asker was let in by another node and runs another replica.
 func TestOnlyTheLostReplicaOfTheMetadataIsReplaced(t *testing.T) {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
 	image := metadata.NewMachine().Image()
 	image.Meta = metaOn4(12)
-	here.SetImage(image)
+	nodeCtx.SetImage(image)
 	for name, c := range map[string]struct {
 		e        joinRequest
 		replaced bool
@@ -166,7 +166,7 @@ func TestOnlyTheLostReplicaOfTheMetadataIsReplaced(t *testing.T) {
 		"nothing is lost":          {joinRequest{}, false},
 	} {
 		c.e.Node = metadata.Node{ID: 4, Incarnation: 7}
-		commands, again := New(here, Options{}).admitting(c.e)
+		commands, again := New(nodeCtx, Options{}).admissionCommands(c.e)
 		replaced := slices.ContainsFunc(commands, func(c metadata.Command) bool {
 			return c.ReplaceReplica != nil && c.ReplaceReplica.Replica == 12
 		})
@@ -177,11 +177,11 @@ func TestOnlyTheLostReplicaOfTheMetadataIsReplaced(t *testing.T) {
 }
 
 func TestWhoLostItsMetadataTellsWhichReplicaThatWas(t *testing.T) {
-	in := joinResponse{Founders: map[metadata.NodeID]uint64{1: 1}, Meta: metaOn4(12)}
+	in := joinResponse{BootstrapMembers: map[metadata.NodeID]uint64{1: 1}, Meta: metaOn4(12)}
 	links := &doorsTo{answers: map[string]any{"a": in}}
-	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: links})
-	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
-	_, err := New(here, Options{Join: []string{"a"}, Describe: nobody}).replaceMeta(in)
+	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: links})
+	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
+	_, err := New(nodeCtx, Options{Join: []string{"a"}, Describe: nobody}).replaceMeta(in)
 	if want := []storage.ReplicaID{12}; err != nil || !slices.Equal(links.lost, want) {
 		t.Errorf("it tells that it lost %v, want %v (%v)", links.lost, want, err)
 	}
@@ -215,13 +215,13 @@ func TestACrashWhileANodeIsLetIn(t *testing.T) {
 	store := memory.New()
 	d := directly{t, store}
 	d.Writes([]groupcommit.Write{{Append: old}, {Append: replicamgr.Begin(metadata.PlacedReplica{Partition: in, Replica: in.Replicas[0]})}})
-	here := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: &doorsTo{}, Log: slog.New(slog.DiscardHandler)})
-	here.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, RetiredIncarnation: 6})
-	hosted, err := replicamgr.New(here, nil, replicamgr.Options{Disk: store, Journal: d, Host: d})
+	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: &doorsTo{}, Log: slog.New(slog.DiscardHandler)})
+	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, RetiredIncarnation: 6})
+	hosted, err := replicamgr.New(nodeCtx, nil, replicamgr.Options{Disk: store, Journal: d, Host: d})
 	if err != nil {
 		t.Fatal(err)
 	}
-	placed, err := New(here, Options{Disk: store, Hosting: hosted}).takeUp(joinResponse{Founders: map[metadata.NodeID]uint64{1: 1}, Meta: in})
+	placed, err := New(nodeCtx, Options{Disk: store, Hosting: hosted}).applyJoinResponse(joinResponse{BootstrapMembers: map[metadata.NodeID]uint64{1: 1}, Meta: in})
 	if bad := store.SuspectReplicas(); err != nil || placed.Replica.ID != 12 || len(bad) != 1 || bad[5] == nil {
 		t.Errorf("it is let in with %+v, %v; suspect are %v, want the replica of before", placed.Replica, err, bad)
 	}

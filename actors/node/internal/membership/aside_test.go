@@ -32,9 +32,9 @@ func TestWhichStoresAreSetAside(t *testing.T) {
 		{"a cluster of one", 3, nil, nil, storage.UnreadableError{HasNode: true, Node: held}, "no other node"},
 		{"a cluster of one that names itself", 3, map[metadata.NodeID]transport.Address{3: {}}, nil, storage.UnreadableError{HasNode: true, Node: held}, "no other node"},
 	} {
-		here := nodectx.New(nodectx.Options{ID: c.id, Runtime: actors.Goroutines{}, Peers: c.peers})
-		if why := keeps(here, c.join, &c.u); (why == "") != (c.keeps == "") || !strings.Contains(why, c.keeps) {
-			t.Errorf("%s: %q, want %q", c.name, why, c.keeps)
+		nodeCtx := nodectx.New(nodectx.Options{ID: c.id, Runtime: actors.Goroutines{}, Peers: c.peers})
+		if reason := quarantineBlocker(nodeCtx, c.join, &c.u); (reason == "") != (c.keeps == "") || !strings.Contains(reason, c.keeps) {
+			t.Errorf("%s: %q, want %q", c.name, reason, c.keeps)
 		}
 	}
 }
@@ -42,15 +42,15 @@ func TestWhichStoresAreSetAside(t *testing.T) {
 func TestWhatADiskGaveUp(t *testing.T) {
 	peers := map[storage.NodeID]storage.Run{1: {Number: 4}}
 	member := storage.Node{NodeID: 3, Incarnation: 7, BootstrapMembers: map[storage.NodeID]uint64{3: 7}, Run: storage.Run{Number: 9}, Peers: peers, ClusterID: "c"}
-	once := givenUp(member, 8)
+	once := retiredNodeRecord(member, 8)
 	if once.Incarnation != 8 || once.RetiredIncarnation != 7 || once.BootstrapMembers != nil || once.Run.Number != 0 || once.Peers[1].Number != 4 || once.ClusterID != "" {
 		t.Errorf("a member's: %+v", once)
 	}
-	if twice := givenUp(once, 9); twice.Incarnation != 9 || twice.RetiredIncarnation != 7 {
+	if twice := retiredNodeRecord(once, 9); twice.Incarnation != 9 || twice.RetiredIncarnation != 7 {
 		t.Errorf("given up again before it was let in: %+v", twice)
 	}
 	once.BootstrapMembers = member.BootstrapMembers
-	if later := givenUp(once, 9); later.RetiredIncarnation != 8 {
+	if later := retiredNodeRecord(once, 9); later.RetiredIncarnation != 8 {
 		t.Errorf("given up again afterwards: %+v", later)
 	}
 }
@@ -81,7 +81,7 @@ func TestADiskIsNeeded(t *testing.T) {
 		{"what is nowhere else", 5, in{i.Meta: {1, 2, 3, 4}, t0: {1, 2, 3}, t1: {3, 4}}, []string{"t-2"}},
 		{"the metadata have no majority", 1, in{t0: {2, 3}, t1: {3, 4, 5}, t2: {5}}, []string{"__meta"}},
 	} {
-		if got := missed(i, c.node, expendableRaftGroups(c.node, c.inSync)); !slices.Equal(got, c.needed) {
+		if got := partitionsNeedingNode(i, c.node, expendableRaftGroups(c.node, c.inSync)); !slices.Equal(got, c.needed) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.needed)
 		}
 	}
@@ -102,12 +102,12 @@ func imageOf(t *testing.T, placement [][]metadata.NodeID) *metadata.Image {
 			t.Fatal(err, r)
 		}
 	}
-	founders := map[metadata.NodeID]uint64{}
+	initialMembers := map[metadata.NodeID]uint64{}
 	for n := range metadata.NodeID(5) {
-		founders[n+1] = uint64(n) + 1
+		initialMembers[n+1] = uint64(n) + 1
 	}
-	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: founders}})
-	for n, life := range founders {
+	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialMembers}})
+	for n, life := range initialMembers {
 		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n, Incarnation: life}}})
 	}
 	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: placement}})
@@ -124,7 +124,7 @@ func TestEvidenceGoesWhenItIsNotWorthItsRoom(t *testing.T) {
 	}{
 		{all, false, true, 1000, 0}, {all, false, false, 10, 0}, {all, true, true, 200, 2}, {all, true, true, 199, 3}, {all, true, false, 1000, 3}, {nil, true, false, 10, 0}, {all[2:], true, true, 200, 0},
 	} {
-		if got := expendable(c.all, c.admitted, c.ample, c.free); len(got) != c.want || fmt.Sprint(got) != fmt.Sprint(c.all[:c.want]) {
+		if got := deletableStores(c.all, c.admitted, c.ample, c.free); len(got) != c.want || fmt.Sprint(got) != fmt.Sprint(c.all[:c.want]) {
 			t.Errorf("%+v: %v may go, want the first %d", c, got, c.want)
 		}
 	}

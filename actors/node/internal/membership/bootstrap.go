@@ -13,104 +13,105 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// hello is what a node tells of itself to a node it greets, and is told in answer. JSON on the
-// wire.
-type hello struct {
+// handshake is the JSON request and response with which two nodes identify themselves.
+type handshake struct {
 	Node        metadata.NodeID `json:"Node"`
 	Incarnation uint64          `json:"Incarnation"`
-	Peers       string          `json:"Peers"` // the peer list it was started with, in canonical form
-	// incarnation by node; nil until it founded __meta, or joined
-	Founders map[metadata.NodeID]uint64 `json:"Founders"`
-	// Expelled tells the node that is answered that it is no member any more.
-	Expelled bool `json:"Expelled,omitempty"`
-	// Gone tells the node that is asked that the disk of this incarnation, if it has it, is no
-	// member's any more; 0 tells nothing.
-	Gone uint64 `json:"Gone,omitempty"`
-	// Clock is what the node's clock shows, in ms since the epoch; 0 from a build that does not tell.
+	Peers       string          `json:"Peers"` // configured peer list; see formatPeerList
+	// BootstrapMembers maps the initial members to their incarnations. It is nil until the node has
+	// bootstrapped or joined.
+	BootstrapMembers map[metadata.NodeID]uint64 `json:"Founders"`
+	// Removed, in a response, notifies the caller that it is no longer a member.
+	Removed bool `json:"Expelled,omitempty"`
+	// RemovedIncarnation, in a request, notifies the receiver that this disk incarnation is no
+	// longer a member. Zero means unset.
+	RemovedIncarnation uint64 `json:"Gone,omitempty"`
+	// Clock is the sender's time in Unix milliseconds. Older versions send 0.
 	Clock int64 `json:"Clock,omitempty"`
-	// Features are the levels that the node's build supports; nil from one of the first builds.
+	// Features lists the feature levels that the sender supports. The earliest versions send nil.
 	Features map[string]metadata.LevelRange `json:"Features,omitempty"`
 }
 
-// decision is what a node that has not founded yet does next.
-type decision struct {
-	found    bool
-	founders map[metadata.NodeID]uint64
-	wait     []metadata.NodeID // who has not answered yet, if not found
+// bootstrapDecision is the result of decideBootstrap.
+type bootstrapDecision struct {
+	bootstrap      bool
+	initialMembers map[metadata.NodeID]uint64
+	missing        []metadata.NodeID // nodes that have not responded yet
 }
 
-// decide reports whether a new node may found its replica of __meta. It may if every expected node
-// has answered and none has founded (then those that answered are the founders), or if a node that
-// founded counts it, with the disk it has now, among the founders. A node whose disk was lost is
-// thereby kept from voting a second time under its old name.
-func decide(me hello, expected []metadata.NodeID, answers map[metadata.NodeID]hello) (decision, error) {
-	for _, n := range slices.Sorted(maps.Keys(answers)) {
-		if err := compatible(me, answers[n]); err != nil {
-			return decision{}, err
+// decideBootstrap determines whether a new node may bootstrap its metadata replica. It may if all
+// expected nodes responded and none has bootstrapped, in which case they become the initial
+// members, or if a bootstrapped node lists its current incarnation as an initial member. This
+// prevents a node that lost its disk from voting again under its old replica ID.
+func decideBootstrap(self handshake, expected []metadata.NodeID, responses map[metadata.NodeID]handshake) (bootstrapDecision, error) {
+	for _, n := range slices.Sorted(maps.Keys(responses)) {
+		if err := checkCompatible(self, responses[n]); err != nil {
+			return bootstrapDecision{}, err
 		}
 	}
-	if me.Founders != nil {
-		return decision{found: true, founders: me.Founders}, nil
+	if self.BootstrapMembers != nil {
+		return bootstrapDecision{bootstrap: true, initialMembers: self.BootstrapMembers}, nil
 	}
-	var founders map[metadata.NodeID]uint64
-	for _, n := range slices.Sorted(maps.Keys(answers)) {
-		if f := answers[n].Founders; f != nil {
-			if f[me.Node] != me.Incarnation {
-				return decision{}, errForeignDisk{me.Node, n}
+	var initialMembers map[metadata.NodeID]uint64
+	for _, n := range slices.Sorted(maps.Keys(responses)) {
+		if f := responses[n].BootstrapMembers; f != nil {
+			if f[self.Node] != self.Incarnation {
+				return bootstrapDecision{}, errForeignDisk{self.Node, n}
 			}
-			founders = f
+			initialMembers = f
 		}
 	}
-	if founders != nil {
-		return decision{found: true, founders: founders}, nil
+	if initialMembers != nil {
+		return bootstrapDecision{bootstrap: true, initialMembers: initialMembers}, nil
 	}
-	founders = map[metadata.NodeID]uint64{me.Node: me.Incarnation}
-	var wait []metadata.NodeID
+	initialMembers = map[metadata.NodeID]uint64{self.Node: self.Incarnation}
+	var missing []metadata.NodeID
 	for _, n := range expected {
-		if answer, ok := answers[n]; ok {
-			founders[n] = answer.Incarnation
-		} else if n != me.Node {
-			wait = append(wait, n)
+		if resp, ok := responses[n]; ok {
+			initialMembers[n] = resp.Incarnation
+		} else if n != self.Node {
+			missing = append(missing, n)
 		}
 	}
-	return decision{found: len(wait) == 0, founders: founders, wait: wait}, nil
+	return bootstrapDecision{bootstrap: len(missing) == 0, initialMembers: initialMembers, missing: missing}, nil
 }
 
-// compatible tells why two nodes cannot be of one cluster.
-func compatible(me, other hello) error {
+// checkCompatible returns an error if the two nodes cannot belong to the same cluster.
+func checkCompatible(self, other handshake) error {
 	switch {
-	case me.Founders != nil && other.Founders != nil && !maps.Equal(me.Founders, other.Founders):
-		return fmt.Errorf("node %d belongs to another cluster than the data directory of this node %d: check the peers of both", other.Node, me.Node)
-	case me.Founders == nil && me.Peers != other.Peers && !other.without(me.Node):
-		return errPeerLists(me, other)
+	case self.BootstrapMembers != nil && other.BootstrapMembers != nil && !maps.Equal(self.BootstrapMembers, other.BootstrapMembers):
+		return fmt.Errorf("node %d belongs to another cluster than the data directory of this node %d: check the peers of both", other.Node, self.Node)
+	case self.BootstrapMembers == nil && self.Peers != other.Peers && !other.isJoinedPeerOf(self.Node):
+		return errPeerListMismatch(self, other)
 	}
 	return nil
 }
 
-// without reports whether a node is of a cluster that this one was a founder of, and has no list of
-// its founders any more: it is started with `join`, because it joined later, or because another
-// founder is no more. Then no lists differ.
-func (h *hello) without(founder metadata.NodeID) bool {
-	_, was := h.Founders[founder]
-	return h.Peers == "" && was
+// isJoinedPeerOf reports whether the sender has no peer list and belongs to a cluster with the
+// given initial member. Such a node runs with `join`, because it joined later or an initial member
+// was removed, so peer lists are not compared.
+func (h *handshake) isJoinedPeerOf(initialMember metadata.NodeID) bool {
+	_, ok := h.BootstrapMembers[initialMember]
+	return h.Peers == "" && ok
 }
 
-func errPeerLists(me, other hello) error {
+func errPeerListMismatch(self, other handshake) error {
 	return fmt.Errorf("the peer lists of node %d and node %d differ, so they will not form a cluster: node %d was started with [%s], node %d with [%s]; "+
-		"start both with the same list", me.Node, other.Node, me.Node, me.Peers, other.Node, other.Peers)
+		"start both with the same list", self.Node, other.Node, self.Node, self.Peers, other.Node, other.Peers)
 }
 
-// errForeignDisk says that the cluster was founded, and not with this node's data directory: it can
-// only join as a new member.
-type errForeignDisk struct{ node, founder metadata.NodeID }
+// errForeignDisk means that the cluster was bootstrapped without this data directory, so the node
+// can only join as a new member.
+type errForeignDisk struct{ node, peer metadata.NodeID }
 
 func (e errForeignDisk) Error() string {
-	return fmt.Sprintf("node %d knows node %d with another data directory than this one, which is empty: a node that lost its data must not vote under its old id",
-		e.founder, e.node)
+	return fmt.Sprintf("node %d knows node %d with a different data directory, and this directory is empty: "+
+		"a node that lost its data must not vote under its old ID",
+		e.peer, e.node)
 }
 
-// canonical writes a peer list in one way, so that two can be compared and shown.
-func canonical(peers map[metadata.NodeID]transport.Address) string {
+// formatPeerList returns the canonical form of a peer list for comparison and display.
+func formatPeerList(peers map[metadata.NodeID]transport.Address) string {
 	var all []string
 	for _, n := range slices.Sorted(maps.Keys(peers)) {
 		all = append(all, fmt.Sprintf("%d@%s", n, peers[n].Control))
@@ -118,11 +119,11 @@ func canonical(peers map[metadata.NodeID]transport.Address) string {
 	return strings.Join(all, ",")
 }
 
-// foundMeta returns what founds the replica of __meta on node n.
-func foundMeta(n metadata.NodeID, founders map[metadata.NodeID]uint64) storage.Append {
+// bootstrapMetaAppend returns the write that bootstraps the metadata replica of node n.
+func bootstrapMetaAppend(n metadata.NodeID, initialMembers map[metadata.NodeID]uint64) storage.Append {
 	var voters, learners []storage.ReplicaID
-	for _, m := range nodectx.MetaMembers(founders) {
-		if len(voters) < metadata.MetaVoters(len(founders)) {
+	for _, m := range nodectx.MetaMembers(initialMembers) {
+		if len(voters) < metadata.MetaVoters(len(initialMembers)) {
 			voters = append(voters, m.Replica)
 		} else {
 			learners = append(learners, m.Replica)

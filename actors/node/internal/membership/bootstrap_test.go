@@ -14,11 +14,11 @@ import (
 type founders = map[metadata.NodeID]uint64
 
 // of3 is what node n of three says before it founded; its disk is 100+n.
-func of3(n metadata.NodeID) hello {
-	return hello{Node: n, Incarnation: 100 + uint64(n), Peers: "1,2,3"}
+func of3(n metadata.NodeID) handshake {
+	return handshake{Node: n, Incarnation: 100 + uint64(n), Peers: "1,2,3"}
 }
 
-func founded(h hello, f founders) hello { h.Founders = f; return h }
+func founded(h handshake, f founders) handshake { h.BootstrapMembers = f; return h }
 
 func TestDecide(t *testing.T) {
 	all := founders{1: 101, 2: 102, 3: 103}
@@ -28,36 +28,36 @@ func TestDecide(t *testing.T) {
 	otherList.Peers, noList.Peers = "1,2", ""
 	for _, test := range []struct {
 		name     string
-		me       hello
-		answers  []hello
+		me       handshake
+		answers  []handshake
 		founders founders // nil: it waits, or
 		wait     []metadata.NodeID
 		says     string // an error that says so
 	}{
 		{name: "nobody has answered", me: of3(1), wait: []metadata.NodeID{2, 3}},
-		{name: "two of three are no reason to found: the third may be of another mind", me: of3(1), answers: []hello{of3(2)}, wait: []metadata.NodeID{3}},
-		{name: "all have answered", me: of3(1), answers: []hello{of3(2), of3(3)}, founders: all},
-		{name: "one has founded and counts this disk in: the third need not answer", me: of3(1), answers: []hello{founded(of3(2), all)}, founders: all},
+		{name: "two of three are no reason to found: the third may be of another mind", me: of3(1), answers: []handshake{of3(2)}, wait: []metadata.NodeID{3}},
+		{name: "all have answered", me: of3(1), answers: []handshake{of3(2), of3(3)}, founders: all},
+		{name: "one has founded and counts this disk in: the third need not answer", me: of3(1), answers: []handshake{founded(of3(2), all)}, founders: all},
 		{name: "this one has founded: it waits for nobody", me: founded(of3(1), all), founders: all},
-		{name: "it founded with these", me: founded(of3(1), all), answers: []hello{founded(of3(2), all), of3(3)}, founders: all},
-		{name: "this disk is not the one that founded: it must not vote", me: newDisk, answers: []hello{founded(of3(2), all), founded(of3(3), all)},
+		{name: "it founded with these", me: founded(of3(1), all), answers: []handshake{founded(of3(2), all), of3(3)}, founders: all},
+		{name: "this disk is not the one that founded: it must not vote", me: newDisk, answers: []handshake{founded(of3(2), all), founded(of3(3), all)},
 			says: "another data directory than this one, which is empty"},
-		{name: "not one of the founders", me: hello{Node: 4, Incarnation: 104, Peers: "1,2,3"}, answers: []hello{founded(of3(2), all)}, says: "another data directory"},
-		{name: "another list of peers", me: of3(1), answers: []hello{otherList, of3(3)}, says: "node 1 was started with [1,2,3], node 2 with [1,2]"},
-		{name: "another list of peers, of one that founded", me: of3(1), answers: []hello{founded(otherList, founders{1: 101, 2: 102})}, says: "[1,2]"},
-		{name: "the others are started with join by now, and this disk was replaced", me: newDisk, answers: []hello{founded(noList, all)}, says: "another data directory"},
-		{name: "the others are started with join by now, and this disk is the one that founded", me: of3(1), answers: []hello{founded(noList, all)}, founders: all},
-		{name: "a stranger with another list than one that is started with join", me: hello{Node: 4, Incarnation: 104, Peers: "2,4"}, answers: []hello{founded(noList, all)}, says: "differ"},
-		{name: "one that founded alone", me: of3(1), answers: []hello{founded(noList, founders{2: 102})}, says: "the peer lists of node 1 and node 2 differ"},
-		{name: "another cluster on this disk", me: founded(of3(1), all), answers: []hello{founded(of3(2), founders{1: 101, 2: 999, 3: 103})}, says: "belongs to another cluster"},
-		{name: "the list was changed after the founding: the disk counts", me: founded(otherList, all), answers: []hello{founded(of3(1), all)}, founders: all},
+		{name: "not one of the founders", me: handshake{Node: 4, Incarnation: 104, Peers: "1,2,3"}, answers: []handshake{founded(of3(2), all)}, says: "another data directory"},
+		{name: "another list of peers", me: of3(1), answers: []handshake{otherList, of3(3)}, says: "node 1 was started with [1,2,3], node 2 with [1,2]"},
+		{name: "another list of peers, of one that founded", me: of3(1), answers: []handshake{founded(otherList, founders{1: 101, 2: 102})}, says: "[1,2]"},
+		{name: "the others are started with join by now, and this disk was replaced", me: newDisk, answers: []handshake{founded(noList, all)}, says: "another data directory"},
+		{name: "the others are started with join by now, and this disk is the one that founded", me: of3(1), answers: []handshake{founded(noList, all)}, founders: all},
+		{name: "a stranger with another list than one that is started with join", me: handshake{Node: 4, Incarnation: 104, Peers: "2,4"}, answers: []handshake{founded(noList, all)}, says: "differ"},
+		{name: "one that founded alone", me: of3(1), answers: []handshake{founded(noList, founders{2: 102})}, says: "the peer lists of node 1 and node 2 differ"},
+		{name: "another cluster on this disk", me: founded(of3(1), all), answers: []handshake{founded(of3(2), founders{1: 101, 2: 999, 3: 103})}, says: "belongs to another cluster"},
+		{name: "the list was changed after the founding: the disk counts", me: founded(otherList, all), answers: []handshake{founded(of3(1), all)}, founders: all},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			answers := map[metadata.NodeID]hello{}
+			responses := map[metadata.NodeID]handshake{}
 			for _, a := range test.answers {
-				answers[a.Node] = a
+				responses[a.Node] = a
 			}
-			d, err := decide(test.me, []metadata.NodeID{1, 2, 3}, answers)
+			d, err := decideBootstrap(test.me, []metadata.NodeID{1, 2, 3}, responses)
 			if test.says != "" {
 				if err == nil || !strings.Contains(err.Error(), test.says) {
 					t.Fatalf("error %v, want one that says %q", err, test.says)
@@ -67,7 +67,7 @@ func TestDecide(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if d.found != (test.founders != nil) || d.found && !maps.Equal(d.founders, test.founders) || !slices.Equal(d.wait, test.wait) {
+			if d.bootstrap != (test.founders != nil) || d.bootstrap && !maps.Equal(d.initialMembers, test.founders) || !slices.Equal(d.missing, test.wait) {
 				t.Fatalf("decided %+v, want founders %v, wait for %v", d, test.founders, test.wait)
 			}
 		})
@@ -78,13 +78,13 @@ func TestDecide(t *testing.T) {
 // different members.
 func TestNobodyFoundsAnotherCluster(t *testing.T) {
 	expected := []metadata.NodeID{1, 2, 3}
-	var visit func(state map[metadata.NodeID]hello)
+	var visit func(state map[metadata.NodeID]handshake)
 	seen := map[string]bool{}
-	visit = func(state map[metadata.NodeID]hello) {
+	visit = func(state map[metadata.NodeID]handshake) {
 		key := ""
 		var one founders
 		for _, n := range expected {
-			f := state[n].Founders
+			f := state[n].BootstrapMembers
 			if f == nil {
 				key += "."
 				continue
@@ -101,27 +101,27 @@ func TestNobodyFoundsAnotherCluster(t *testing.T) {
 			return
 		}
 		seen[key] = true
-		for _, me := range expected {
+		for _, self := range expected {
 			for heard := range 8 { // any set of answers may have come in
-				answers := map[metadata.NodeID]hello{}
+				responses := map[metadata.NodeID]handshake{}
 				for _, n := range expected {
-					if n != me && heard&(1<<(n-1)) != 0 {
-						answers[n] = state[n]
+					if n != self && heard&(1<<(n-1)) != 0 {
+						responses[n] = state[n]
 					}
 				}
-				d, err := decide(state[me], expected, answers)
+				d, err := decideBootstrap(state[self], expected, responses)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if d.found && state[me].Founders == nil {
+				if d.bootstrap && state[self].BootstrapMembers == nil {
 					next := maps.Clone(state)
-					next[me] = founded(state[me], d.founders)
+					next[self] = founded(state[self], d.initialMembers)
 					visit(next)
 				}
 			}
 		}
 	}
-	visit(map[metadata.NodeID]hello{1: of3(1), 2: of3(2), 3: of3(3)})
+	visit(map[metadata.NodeID]handshake{1: of3(1), 2: of3(2), 3: of3(3)})
 	if !seen["fff"] {
 		t.Fatalf("nobody ever founded everything: %v", seen)
 	}
@@ -134,7 +134,7 @@ func TestFoundersAreVotersUpToFive(t *testing.T) {
 	}
 	var first storage.Append
 	for n := range all {
-		a := foundMeta(n, all)
+		a := bootstrapMetaAppend(n, all)
 		if a.State.Replica != metadata.MetaReplica(n) || a.State.RaftGroup != metadata.MetaRaftGroup {
 			t.Errorf("node %d founds %+v", n, a.State)
 		}
@@ -151,7 +151,7 @@ func TestFoundersAreVotersUpToFive(t *testing.T) {
 
 func TestPeerListsAreComparedWhateverTheirOrder(t *testing.T) {
 	a := map[metadata.NodeID]transport.Address{2: {Control: "b:2"}, 1: {Control: "a:1"}, 10: {Control: "c:3"}}
-	if got := canonical(a); got != "1@a:1,2@b:2,10@c:3" {
+	if got := formatPeerList(a); got != "1@a:1,2@b:2,10@c:3" {
 		t.Errorf("canonical form %q", got)
 	}
 }

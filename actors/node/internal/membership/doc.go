@@ -1,19 +1,22 @@
-// Package membership is this node's place in its cluster: founding it (bootstrap.go, forming.go),
-// or joining it (join.go, admission.go, register.go); recognising peers and their disks (verify.go,
-// rollback.go, unverified.go); and disks that are given up (aside.go, expendable.go).
+// Package membership manages this node's cluster membership: bootstrap (bootstrap.go,
+// formation.go), joining (join.go, admission.go, register.go), verification of peers and their
+// disks (verify.go, rollback.go, unverified.go), and disk retirement (quarantine.go,
+// expendable.go).
 //
-// # Nouns
+// # Terms
 //
-//   - To found is to write the first state of __meta; who may is decided by hellos.
-//   - A run is one life of a process on a disk. Nodes remember each other's, and so recognise a
-//     disk that went back in time.
-//   - A peer is verified once it was seen to be of this cluster, with a disk that did not go back.
+//   - Bootstrap writes the initial state of the metadata Raft group. Handshakes determine which
+//     nodes may do so.
+//   - A run is one process lifetime on a disk. Nodes record each other's runs to detect a disk that
+//     was rolled back.
+//   - A peer is verified once it is known to belong to this cluster and its disk was not rolled
+//     back.
 //
 // # Invariants
 //
-//   - Nothing of raft is exchanged with a peer that was not verified.
-//   - A disk of which others remember more than it holds is given up before anything of it is used.
-//   - A disk that was part of a cluster never founds another.
+//   - Raft messages are exchanged only with verified peers.
+//   - A disk that is older than the peers' record of it is retired before any of its data is used.
+//   - A disk that belonged to a cluster never bootstraps another.
 //
-// Begin in join.go is the way in; Register in register.go follows it.
+// Start reading at Manager.Start in join.go, then Register in register.go.
 package membership

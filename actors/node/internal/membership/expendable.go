@@ -15,14 +15,13 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A disk that gave itself up is declared lost without the operator only if nothing on it is needed:
-// every shard that it had a voter of is led elsewhere, by one that has a majority in sync without
-// it. A majority has all that was acknowledged. Who leads is asked, for what is known of it may be
-// of before.
+// A retired disk is declared lost automatically only if every Raft group with a voter on it has a
+// leader elsewhere and an in-sync majority without it. Such a majority has all acknowledged writes.
+// The leaders are queried directly, because cached ISRs may be stale.
 
-// missed returns the shards whose voters on a node are needed: that none of the others said it
-// leads and can do without. In order of the metadata.
-func missed(i *metadata.Image, id metadata.NodeID, expendableRaftGroups []storage.RaftGroupID) (needed []string) {
+// partitionsNeedingNode returns the names of the partitions that have a voter on the node and are
+// not in expendableRaftGroups, in metadata order.
+func partitionsNeedingNode(i *metadata.Image, id metadata.NodeID, expendableRaftGroups []storage.RaftGroupID) (needed []string) {
 	health.ForEachPartition(i, func(p *metadata.Partition) {
 		votes := slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return r.Node == id && r.Role == metadata.Voter && !r.Lost })
 		if votes && !slices.Contains(expendableRaftGroups, p.RaftGroup) {
@@ -32,8 +31,9 @@ func missed(i *metadata.Image, id metadata.NodeID, expendableRaftGroups []storag
 	return needed
 }
 
-// expendableHere returns the shards that this node leads and that can do without what a node holds.
-func (m *Membership) expendableHere(id metadata.NodeID) []storage.RaftGroupID {
+// ledGroupsWithQuorumWithout returns the locally led Raft groups that have an in-sync majority
+// without the given node.
+func (m *Membership) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftGroupID {
 	i := m.here.Image()
 	expendableRaftGroups := []storage.RaftGroupID{}
 	m.Replicas.Each(func(ref *replica.Ref) {
@@ -46,67 +46,68 @@ func (m *Membership) expendableHere(id metadata.NodeID) []storage.RaftGroupID {
 	return expendableRaftGroups
 }
 
-// expendableQuestion asks for the shards that the asked node leads and that can do without what a
-// node holds.
-var expendableQuestion = rpc.Method[metadata.NodeID, []storage.RaftGroupID]{Name: "spared"}
+// expendableRPC returns the Raft groups led by the receiver that have an in-sync majority without
+// the given node.
+var expendableRPC = rpc.Method[metadata.NodeID, []storage.RaftGroupID]{Name: "spared"}
 
-func (m *Membership) answerExpendable(_ metadata.NodeID, id metadata.NodeID) ([]storage.RaftGroupID, error) {
-	return m.expendableHere(id), nil
+func (m *Membership) handleExpendable(_ metadata.NodeID, id metadata.NodeID) ([]storage.RaftGroupID, error) {
+	return m.ledGroupsWithQuorumWithout(id), nil
 }
 
-// sparing is what a leader said of what it can do without. It names all of its shards at once, and
-// thousands may be asked about: so it holds for a moment, as does that no answer came.
-type sparing struct {
-	at         time.Time
+// expendableResponse caches a leader's response to expendableRPC, or its failure. One response
+// covers all of the leader's Raft groups, and thousands may be checked in a row.
+type expendableResponse struct {
+	receivedAt time.Time
 	raftGroups []storage.RaftGroupID
 	known      bool
 }
 
-// sparingHolds is how old such a word may be.
-const sparingHolds = time.Second
+// expendableCacheTTL is the maximum age of a cached expendableResponse.
+const expendableCacheTTL = time.Second
 
-// Spared reports whether a shard can do without what this node holds of it, by the word of who
-// leads it; not known if nobody else is known to lead, or it does not tell. To be called by one
-// goroutine.
-func (m *Membership) Spared(s storage.RaftGroupID) (spared, known bool) {
+// IsReplicaExpendable reports whether the Raft group's leader has an in-sync majority without the
+// local replica. known is false if no remote leader is known or it does not respond. It is not safe
+// for concurrent use.
+func (m *Membership) IsReplicaExpendable(s storage.RaftGroupID) (expendable, known bool) {
 	leader := m.Leaders.LeaderOf(s)
 	if !leader.Known || leader.Node == m.here.ID {
 		return false, false
 	}
-	said, ok := m.sparing[leader.Node]
-	if !ok || m.here.Now().Sub(said.at) > sparingHolds {
-		ctx, cancel := m.here.Timeout(m.here.Context, enterTimeout/3)
+	cached, ok := m.sparing[leader.Node]
+	if !ok || m.here.Now().Sub(cached.receivedAt) > expendableCacheTTL {
+		ctx, cancel := m.here.Timeout(m.here.Context, joinTimeout/3)
 		defer cancel()
-		raftGroups, err := expendableQuestion.Call(ctx, m.here.Transport, leader.Node, m.here.ID)
-		said = sparing{m.here.Now(), raftGroups, err == nil}
-		m.sparing[leader.Node] = said
+		raftGroups, err := expendableRPC.Call(ctx, m.here.Transport, leader.Node, m.here.ID)
+		cached = expendableResponse{m.here.Now(), raftGroups, err == nil}
+		m.sparing[leader.Node] = cached
 	}
-	return slices.Contains(said.raftGroups, s), said.known
+	return slices.Contains(cached.raftGroups, s), cached.known
 }
 
-// Needs tells why the cluster cannot do without what a node's disk held; empty if it can.
-func (m *Membership) Needs(id metadata.NodeID) string {
-	ctx, cancel := m.here.Timeout(m.here.Context, enterTimeout/3)
+// DiskLossBlocker returns the reason why the cluster still needs the data on a node's disk, or ""
+// if it does not.
+func (m *Membership) DiskLossBlocker(id metadata.NodeID) string {
+	ctx, cancel := m.here.Timeout(m.here.Context, joinTimeout/3)
 	defer cancel()
-	expendableRaftGroups := m.expendableHere(id)
+	expendableRaftGroups := m.ledGroupsWithQuorumWithout(id)
 	var mu sync.Mutex
-	var each []func()
+	var calls []func()
 	for _, peer := range m.here.Peers() {
 		if peer == id || !m.here.Transport.Up(peer) {
 			continue
 		}
-		each = append(each, func() {
-			more, err := expendableQuestion.Call(ctx, m.here.Transport, peer, id)
+		calls = append(calls, func() {
+			more, err := expendableRPC.Call(ctx, m.here.Transport, peer, id)
 			if err != nil {
-				m.here.Log.Warn("a node did not tell what it leads", "peer", peer, "error", err)
+				m.here.Log.Warn("failed to query peer for expendable replicas", "peer", peer, "error", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			expendableRaftGroups = append(expendableRaftGroups, more...)
 		})
 	}
-	actors.RunConcurrently(m.here, each...)
-	needed := missed(m.here.Image(), id, expendableRaftGroups)
+	actors.RunConcurrently(m.here, calls...)
+	needed := partitionsNeedingNode(m.here.Image(), id, expendableRaftGroups)
 	if len(needed) == 0 {
 		return ""
 	}
@@ -115,6 +116,7 @@ func (m *Membership) Needs(id metadata.NodeID) string {
 	if n := len(needed) - len(shown); n > 0 {
 		more = fmt.Sprintf(" and %d more", n)
 	}
-	return fmt.Sprintf("the disk that node %d gave up may hold what is nowhere else: without it no majority is in sync of %s%s. Bring the other nodes back, or restore the disk; "+
-		"if it is lost for good, troupe cluster replace %d", id, strings.Join(shown, ", "), more, id)
+	return fmt.Sprintf("the retired disk of node %d may hold the only copy of some data: no in-sync majority "+
+		"without it for %s%s. Restart the other nodes or restore the disk; if it is "+
+		"permanently lost, run troupe cluster replace %d", id, strings.Join(shown, ", "), more, id)
 }

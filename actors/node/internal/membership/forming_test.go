@@ -18,8 +18,8 @@ import (
 // metadata's commands in another way than the others, and could not register.
 func TestAClusterBeginsAtWhatAllFoundersSupport(t *testing.T) {
 	// as they are told by one of the first builds, this one, and the next one
-	var first, same, next hello
-	for said, h := range map[string]*hello{
+	var first, same, next handshake
+	for said, h := range map[string]*handshake{
 		`{"Node":2,"Incarnation":102,"Peers":"1,2,3"}`:                                                   &first,
 		`{"Node":2,"Incarnation":102,"Features":{"troupe.version":{"Min":1,"Max":99},"more":{"Min":1}}}`: &next,
 	} {
@@ -27,7 +27,7 @@ func TestAClusterBeginsAtWhatAllFoundersSupport(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	body, err := json.Marshal(hello{Node: 2, Features: metadata.Features})
+	body, err := json.Marshal(handshake{Node: 2, Features: metadata.Features})
 	if err != nil || json.Unmarshal(body, &same) != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestAClusterBeginsAtWhatAllFoundersSupport(t *testing.T) {
 		t.Fatal("this build has no level to begin at")
 	}
 	for name, c := range map[string]struct {
-		two, three *hello
+		two, three *handshake
 		want       map[string]int16
 	}{
 		"all of this build":                 {&same, &same, newest},
@@ -46,17 +46,17 @@ func TestAClusterBeginsAtWhatAllFoundersSupport(t *testing.T) {
 		"one of the first, one of the next": {&first, &next, nil},
 		"one that did not tell":             {&same, nil, nil},
 	} {
-		told := map[metadata.NodeID]hello{}
-		for id, h := range map[metadata.NodeID]*hello{2: c.two, 3: c.three} {
+		told := map[metadata.NodeID]handshake{}
+		for id, h := range map[metadata.NodeID]*handshake{2: c.two, 3: c.three} {
 			if h != nil {
 				told[id] = *h
 			}
 		}
-		if got := beginAt([]metadata.NodeID{2, 3}, told); !maps.Equal(got, c.want) {
+		if got := commonFeatureLevels([]metadata.NodeID{2, 3}, told); !maps.Equal(got, c.want) {
 			t.Errorf("%s: begins at %v, want %v", name, got, c.want)
 		}
 	}
-	if got := beginAt(nil, nil); !maps.Equal(got, newest) {
+	if got := commonFeatureLevels(nil, nil); !maps.Equal(got, newest) {
 		t.Errorf("a cluster of one begins at %v, want %v", got, newest)
 	}
 }
@@ -65,16 +65,16 @@ func TestAClusterBeginsAtWhatAllFoundersSupport(t *testing.T) {
 // which it is.
 func TestAFounderThatNeverRegisters(t *testing.T) {
 	var log strings.Builder
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.NewTextHandler(&log, nil))})
-	m := New(here, Options{})
-	image := *here.Image()
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	m := New(nodeCtx, Options{})
+	image := *nodeCtx.Image()
 	image.ClusterID, image.Nodes = "c", map[metadata.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2}}
 	image.Meta = &metadata.Partition{}
 	for id := range metadata.NodeID(3) {
 		image.Meta.Replicas = append(image.Meta.Replicas, metadata.Replica{Node: id + 1, Bootstrap: true})
 	}
-	here.SetImage(&image)
-	m.serving = here.Now().Add(-formedWithin / 2)
+	nodeCtx.SetImage(&image)
+	m.serving = nodeCtx.Now().Add(-formationTimeout / 2)
 	short, cancel := context.WithCancel(context.Background())
 	cancel()
 	for range 3 {
@@ -86,7 +86,7 @@ func TestAFounderThatNeverRegisters(t *testing.T) {
 		t.Errorf("the log says %q", said)
 	}
 	log.Reset()
-	m.serving = here.Now().Add(-formedWithin)
+	m.serving = nodeCtx.Now().Add(-formationTimeout)
 	for range 3 {
 		if err := m.AwaitFormed(short); err != nil {
 			t.Errorf("the time is over: %v", err)
@@ -99,13 +99,13 @@ func TestAFounderThatNeverRegisters(t *testing.T) {
 
 // What is waited for is told every few seconds.
 func TestReminders(t *testing.T) {
-	r, now := reminder{}, time.Unix(1000, 0)
+	r, now := logThrottle{}, time.Unix(1000, 0)
 	for _, c := range []struct {
 		after   time.Duration
 		givenUp bool
 		due     bool
-	}{{0, false, true}, {waitReport - 1, false, false}, {waitReport, false, true}, {waitReport, true, true}, {2 * waitReport, true, false}, {9 * waitReport, false, false}} {
-		if due := r.due(now.Add(c.after), c.givenUp); due != c.due {
+	}{{0, false, true}, {waitLogInterval - 1, false, false}, {waitLogInterval, false, true}, {waitLogInterval, true, true}, {2 * waitLogInterval, true, false}, {9 * waitLogInterval, false, false}} {
+		if due := r.shouldLog(now.Add(c.after), c.givenUp); due != c.due {
 			t.Errorf("after %v, given up %v: %v", c.after, c.givenUp, due)
 		}
 	}

@@ -13,146 +13,146 @@ import (
 )
 
 const (
-	greetTimeout = 500 * time.Millisecond // for one peer to answer a hello
-	greetAgain   = 50 * time.Millisecond  // between two rounds
-	waitReport   = 5 * time.Second        // between two lines that say who is waited for
+	handshakeTimeout       = 500 * time.Millisecond // timeout of one handshakeRPC call
+	handshakeRetryInterval = 50 * time.Millisecond  // delay between handshake rounds
+	waitLogInterval        = 5 * time.Second        // interval between log messages about a continuing wait
 )
 
-// Begin opens this node's replica of __meta: founding it where that is safe, else as a new member
-// of the cluster.
-func (m *Membership) Begin() error {
+// Start opens the local metadata replica. A new node first bootstraps the cluster if that is safe,
+// and joins it otherwise.
+func (m *Membership) Start() error {
 	if m.here.Identity().BootstrapMembers != nil {
 		if err := m.checkRollback(); err != nil {
 			return err
 		}
 	}
 	m.proved.Store(true)
-	switch founded := m.here.Identity().BootstrapMembers != nil; {
-	case founded && len(m.Join) > 0:
-		m.here.StartTask(m.checkIn)
-	case founded:
+	switch bootstrapped := m.here.Identity().BootstrapMembers != nil; {
+	case bootstrapped && len(m.Join) > 0:
+		m.here.StartTask(m.confirmMembership)
+	case bootstrapped:
 	case len(m.Join) > 0:
-		if _, err := m.enter(false); err != nil {
+		if _, err := m.joinCluster(false); err != nil {
 			return err
 		}
 	default:
-		if err := m.begin(); err != nil {
+		if err := m.bootstrapOrJoin(); err != nil {
 			return err
 		}
 	}
 	return m.Hosting.OpenMeta()
 }
 
-// begin makes a node with an empty disk one of the founders; if the cluster was founded without
-// this disk, a new member. A disk that was given up had been part of a cluster: it never founds
-// another.
-func (m *Membership) begin() error {
+// bootstrapOrJoin bootstraps an empty disk as an initial member, or joins if the cluster was
+// bootstrapped without this disk. A retired disk has belonged to a cluster, so it always joins.
+func (m *Membership) bootstrapOrJoin() error {
 	if m.here.Identity().RetiredIncarnation != 0 {
-		_, err := m.enter(false)
+		_, err := m.joinCluster(false)
 		return err
 	}
-	founders, err := m.agree()
+	initialMembers, err := m.agreeOnInitialMembers()
 	if foreign := (errForeignDisk{}); errors.As(err, &foreign) {
-		m.here.Log.Info("the cluster was founded without this data directory: asking to be let in", "founder", foreign.founder)
-		_, err = m.enter(false)
+		m.here.Log.Info("cluster was bootstrapped without this data directory; requesting to join", "peer", foreign.peer)
+		_, err = m.joinCluster(false)
 		return err
 	}
 	if err != nil {
 		return err
 	}
-	return m.found(founders)
+	return m.bootstrapMeta(initialMembers)
 }
 
-// hello is what this node tells of itself.
-func (m *Membership) hello() hello {
+// newHandshake returns this node's handshake message.
+func (m *Membership) newHandshake() handshake {
 	id := m.here.Identity()
-	return hello{
+	return handshake{
 		Node: m.here.ID, Incarnation: id.Incarnation,
-		Peers: canonical(m.here.InitialMembers), Founders: id.BootstrapMembers, Clock: m.here.Now().UnixMilli(),
+		Peers: formatPeerList(m.here.InitialMembers), BootstrapMembers: id.BootstrapMembers, Clock: m.here.Now().UnixMilli(),
 		Features: metadata.Features,
 	}
 }
 
-// agree greets the peers until this node may found.
-func (m *Membership) agree() (map[metadata.NodeID]uint64, error) {
-	expected := m.expected()
+// agreeOnInitialMembers repeats handshakes until this node may bootstrap, and returns the initial
+// members' incarnations.
+func (m *Membership) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
+	expected := m.expectedMembers()
 	reported := m.here.Now()
 	for {
 		next := m.here.PeerConnChanged.Changed()
-		answers := m.greet(expected)
-		d, err := decide(m.hello(), expected, answers)
+		responses := m.handshakeAll(expected)
+		d, err := decideBootstrap(m.newHandshake(), expected, responses)
 		if err != nil {
 			return nil, err
 		}
-		if d.found {
-			m.greeting.Store(&answers)
-			return d.founders, nil
+		if d.bootstrap {
+			m.greeting.Store(&responses)
+			return d.initialMembers, nil
 		}
-		if m.here.Now().Sub(reported) > waitReport {
-			m.here.Log.Info("waiting for nodes to form the cluster with", "nodes", d.wait, "peers", canonical(m.here.InitialMembers))
+		if m.here.Now().Sub(reported) > waitLogInterval {
+			m.here.Log.Info("waiting for nodes to form the cluster with", "nodes", d.missing, "peers", formatPeerList(m.here.InitialMembers))
 			reported = m.here.Now()
 		}
-		if m.here.Wait(greetAgain, next, m.here.Stopping) == 1 {
+		if m.here.Wait(handshakeRetryInterval, next, m.here.Stopping) == 1 {
 			return nil, context.Canceled
 		}
 	}
 }
 
-func (m *Membership) expected() []metadata.NodeID {
+func (m *Membership) expectedMembers() []metadata.NodeID {
 	expected := []metadata.NodeID{m.here.ID}
 	return append(expected, m.here.ConfiguredPeers()...)
 }
 
-// greet says hello to all and returns the answers that came in time.
-func (m *Membership) greet(nodes []metadata.NodeID) map[metadata.NodeID]hello {
-	me := m.hello()
-	answers := make(map[metadata.NodeID]hello)
+// handshakeAll sends handshakes concurrently and returns the responses received before the timeout.
+func (m *Membership) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]handshake {
+	self := m.newHandshake()
+	responses := make(map[metadata.NodeID]handshake)
 	var mu sync.Mutex
-	var each []func()
+	var calls []func()
 	for _, peer := range nodes {
 		if peer == m.here.ID {
 			continue
 		}
-		each = append(each, func() {
-			if answer, ok := m.greetOne(peer, me); ok {
+		calls = append(calls, func() {
+			if resp, ok := m.handshakePeer(peer, self); ok {
 				mu.Lock()
 				defer mu.Unlock()
-				answers[peer] = answer
+				responses[peer] = resp
 			}
 		})
 	}
-	actors.RunConcurrently(m.here, each...)
-	return answers
+	actors.RunConcurrently(m.here, calls...)
+	return responses
 }
 
-// Clocks greets nodes and returns what the clocks of those that answered show.
-func (m *Membership) Clocks(nodes []metadata.NodeID) map[metadata.NodeID]int64 {
+// PeerClocks returns the clocks of the nodes that respond to a handshake, in Unix milliseconds.
+func (m *Membership) PeerClocks(nodes []metadata.NodeID) map[metadata.NodeID]int64 {
 	all := make(map[metadata.NodeID]int64)
-	for id, h := range m.greet(nodes) {
+	for id, h := range m.handshakeAll(nodes) {
 		all[id] = h.Clock
 	}
 	return all
 }
 
-// helloQuestion is how a node greets another: they recognise each other by it.
-var helloQuestion = rpc.Method[hello, hello]{Name: "hello", AllowUnverified: true}
+// handshakeRPC exchanges node and cluster identities.
+var handshakeRPC = rpc.Method[handshake, handshake]{Name: "hello", AllowUnverified: true}
 
-func (m *Membership) greetOne(peer metadata.NodeID, me hello) (hello, bool) {
-	ctx, cancel := m.here.Timeout(m.here.Context, greetTimeout)
+func (m *Membership) handshakePeer(peer metadata.NodeID, self handshake) (handshake, bool) {
+	ctx, cancel := m.here.Timeout(m.here.Context, handshakeTimeout)
 	defer cancel()
-	h, err := helloQuestion.Call(ctx, m.here.Transport, peer, me)
+	h, err := handshakeRPC.Call(ctx, m.here.Transport, peer, self)
 	return h, err == nil
 }
 
-// found writes this node's replica of __meta and then who the founders are: a crash in between
-// founds the same once more.
-func (m *Membership) found(founders map[metadata.NodeID]uint64) error {
+// bootstrapMeta writes the metadata replica and then persists the initial members. After a crash in
+// between, the same bootstrap is repeated.
+func (m *Membership) bootstrapMeta(initialMembers map[metadata.NodeID]uint64) error {
 	if _, err := m.Hosting.State(metadata.MetaReplica(m.here.ID)); err != nil {
-		m.Hosting.Write([]storage.Append{foundMeta(m.here.ID, founders)})
+		m.Hosting.Write([]storage.Append{bootstrapMetaAppend(m.here.ID, initialMembers)})
 	}
-	if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers = founders }); err != nil {
+	if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers = initialMembers }); err != nil {
 		return err
 	}
-	m.here.Log.Info("founded the metadata", "founders", len(founders))
+	m.here.Log.Info("bootstrapped the metadata Raft group", "initial_members", len(initialMembers))
 	return nil
 }

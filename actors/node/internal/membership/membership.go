@@ -26,7 +26,7 @@ type Options struct {
 	Join     []string
 	Dir      string // data directory
 	Disk     storage.Store
-	Space    *logmgr.Space
+	Space    *logmgr.SpaceMonitor
 	Leaders  *leadership.Manager
 	Replicas *replicamgr.Replicas
 	Submit   func(context.Context, metadata.Command) (metadata.Result, error)
@@ -52,14 +52,14 @@ type Membership struct {
 	recorded  uint64     // how far the store was with the newest record; by recording
 
 	// greeting is what it founded by in this run; not to be changed
-	greeting atomic.Pointer[map[metadata.NodeID]hello]
+	greeting atomic.Pointer[map[metadata.NodeID]handshake]
 	// reached is the reconciling goroutine's
 	reached reached
 	// sparing is of those who lead what is lost here; the goroutine's that replaces it
-	sparing map[metadata.NodeID]sparing
+	sparing map[metadata.NodeID]expendableResponse
 	// serving is since when clients are let in; set before the first of them is
 	serving      time.Time
-	unregistered reminder // of founders that have not registered
+	unregistered logThrottle // of founders that have not registered
 	// outside is why the cluster did not let the node in when it last asked
 	outside     atomic.Pointer[string]
 	accompanied atomic.Bool   // a leader of the metadata was known in this run
@@ -70,10 +70,10 @@ type Membership struct {
 }
 
 // New makes the room of a node that does not talk to anyone yet.
-func New(here *nodectx.Node, o Options) *Membership {
-	m := &Membership{Options: o, here: here, reached: reached{}, sparing: make(map[metadata.NodeID]sparing), left: make(chan struct{})}
+func New(nodeCtx *nodectx.Node, o Options) *Membership {
+	m := &Membership{Options: o, here: nodeCtx, reached: reached{}, sparing: make(map[metadata.NodeID]expendableResponse), left: make(chan struct{})}
 	m.leave = sync.OnceFunc(func() {
-		here.Log.Info("this node was removed from the cluster: it can be stopped for good, and its data directory deleted")
+		nodeCtx.Log.Info("this node was removed from the cluster: it can be stopped for good, and its data directory deleted")
 		close(m.left)
 	})
 	return m
@@ -83,10 +83,10 @@ func New(here *nodectx.Node, o Options) *Membership {
 // they are verified.
 func (m *Membership) Answer(t *rpc.Registry) {
 	m.questions = t
-	helloQuestion.Handle(t, m.greeted)
+	handshakeRPC.Handle(t, m.greeted)
 	runQuestion.HandleAsync(t, m.answerRun)
-	enterQuestion.HandleAsync(t, m.answerEnter)
-	expendableQuestion.Handle(t, m.answerExpendable)
+	joinRPC.HandleAsync(t, m.handleJoin)
+	expendableRPC.Handle(t, m.handleExpendable)
 }
 
 // Identify reads who the disk belongs to, or makes it this node's, and begins a run on it.

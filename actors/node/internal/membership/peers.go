@@ -52,8 +52,8 @@ var errExpelled = errors.New("this node, with this data directory, was removed f
 // expel ends a node that is no member any more: as asked if it was drained while it ran, else over
 // an error.
 func (m *Membership) expel(i *metadata.Image) {
-	me := i.Nodes[m.here.ID]
-	if m.accompanied.Load() && (me == nil || me.State == metadata.Draining) {
+	self := i.Nodes[m.here.ID]
+	if m.accompanied.Load() && (self == nil || self.State == metadata.Draining) {
 		m.leave()
 		return
 	}
@@ -78,27 +78,27 @@ func (m *Membership) NoticeRemoval() {
 		if alone < 2 {
 			return
 		}
-		for _, other := range m.greet(m.here.Peers()) {
-			if other.Expelled {
+		for _, other := range m.handshakeAll(m.here.Peers()) {
+			if other.Removed {
 				m.expel(m.here.Image())
 				return
 			}
 		}
-		m.inquire()
+		m.discoverPeers()
 	})
 }
 
 const removalEvery = 2 * time.Second
 
 // greeted answers a hello.
-func (m *Membership) greeted(_ metadata.NodeID, other hello) (hello, error) {
-	me := m.hello()
-	if me.Founders == nil && me.Peers != other.Peers {
-		m.here.Log.Error("a node with another peer list was refused", "error", errPeerLists(me, other))
+func (m *Membership) greeted(_ metadata.NodeID, other handshake) (handshake, error) {
+	self := m.newHandshake()
+	if self.BootstrapMembers == nil && self.Peers != other.Peers {
+		m.here.Log.Error("a node with another peer list was refused", "error", errPeerListMismatch(self, other))
 	}
-	if other.Gone != 0 && other.Gone == me.Incarnation && maps.Equal(other.Founders, me.Founders) {
+	if other.RemovedIncarnation != 0 && other.RemovedIncarnation == self.Incarnation && maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
 		m.expel(m.here.Image())
 	}
-	me.Expelled = m.here.Image().IsRetired(other.Node, other.Incarnation)
-	return me, nil
+	self.Removed = m.here.Image().IsRetired(other.Node, other.Incarnation)
+	return self, nil
 }

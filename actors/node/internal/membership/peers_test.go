@@ -37,11 +37,11 @@ func (l *linkedTo) RemovePeer(n metadata.NodeID) {
 }
 
 func TestReachKeepsWhoIsNotGone(t *testing.T) {
-	founders := map[metadata.NodeID]transport.Address{0: {Control: "a"}, 1: {Control: "b"}, 2: {Control: "c"}}
+	initialMembers := map[metadata.NodeID]transport.Address{0: {Control: "a"}, 1: {Control: "b"}, 2: {Control: "c"}}
 	links := &linkedTo{peers: []metadata.NodeID{1, 2}} // as Start links them
-	m := New(nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Transport: links, Peers: founders}), Options{})
+	m := New(nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Transport: links, Peers: initialMembers}), Options{})
 	full := metadata.NewMachine().Image()
-	for id, a := range founders {
+	for id, a := range initialMembers {
 		full.Nodes[id] = &metadata.Node{ID: id, Control: a.Control}
 	}
 	full.Nodes[7] = &metadata.Node{ID: 7, Control: "h"}
@@ -102,14 +102,14 @@ func TestAFounderIsSoughtWhereItRegistered(t *testing.T) {
 		{"another node is there", 4, []string{"c2", "c2", "c2", "c2"}},
 	} {
 		links := &seeking{up: c.up, tries: 5}
-		founders := map[metadata.NodeID]transport.Address{0: {Control: "a"}, 2: {Control: "c"}}
-		here := nodectx.New(nodectx.Options{Runtime: hurried{}, Transport: links, Peers: founders})
-		here.SetIdentity(&storage.Node{Incarnation: 7})
-		links.stop = here.Stop
+		initialMembers := map[metadata.NodeID]transport.Address{0: {Control: "a"}, 2: {Control: "c"}}
+		nodeCtx := nodectx.New(nodectx.Options{Runtime: hurried{}, Transport: links, Peers: initialMembers})
+		nodeCtx.SetIdentity(&storage.Node{Incarnation: 7})
+		links.stop = nodeCtx.Stop
 		first := metadata.NewMachine().Image()
 		first.Nodes[2], first.Nodes[4] = &metadata.Node{ID: 2, Control: "c2"}, &metadata.Node{ID: 4, Control: "c"}
-		here.SetImage(first)
-		m := New(here, Options{Describe: nobody})
+		nodeCtx.SetImage(first)
+		m := New(nodeCtx, Options{Describe: nobody})
 		m.Reach(first) // links the other node
 		m.NoticeRemoval()
 		if !slices.Equal(links.tried[1:], c.want) {
@@ -124,36 +124,36 @@ type heard struct {
 	by *rpc.Registry
 }
 
-func (h *heard) Call(_ context.Context, _ metadata.NodeID, kind string, body []byte) (answer []byte, err error) {
-	h.by.Dispatch(1, kind, body, func(b []byte, e error) { answer, err = b, e })
-	return answer, err
+func (h *heard) Call(_ context.Context, _ metadata.NodeID, kind string, body []byte) (resp []byte, err error) {
+	h.by.Dispatch(1, kind, body, func(b []byte, e error) { resp, err = b, e })
+	return resp, err
 }
 
 // A node whose disk was given up hears so from whoever it sends something to. One with another disk
 // by now does not take it for itself.
 func TestANodeThatIsGoneIsTold(t *testing.T) {
-	founders := map[metadata.NodeID]uint64{1: 10, 3: 30}
+	initialMembers := map[metadata.NodeID]uint64{1: 10, 3: 30}
 	made := func(id metadata.NodeID, incarnation uint64, log *[]error) *Membership {
-		here := nodectx.New(nodectx.Options{ID: id, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { *log = append(*log, err) }})
-		here.SetIdentity(&storage.Node{NodeID: id, Incarnation: incarnation, BootstrapMembers: founders})
+		nodeCtx := nodectx.New(nodectx.Options{ID: id, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { *log = append(*log, err) }})
+		nodeCtx.SetIdentity(&storage.Node{NodeID: id, Incarnation: incarnation, BootstrapMembers: initialMembers})
 		i := metadata.NewMachine().Image()
 		i.Nodes[3] = &metadata.Node{ID: 3, Incarnation: 30}
-		here.SetImage(i)
-		return New(here, Options{})
+		nodeCtx.SetImage(i)
+		return New(nodeCtx, Options{})
 	}
 	for _, c := range []struct {
 		name string
 		disk uint64 // of node 3 when it hears it
 		ends bool
 	}{{"with the disk that is gone", 30, true}, {"with another one", 31, false}} {
-		var ended, none []error
-		survivor, gone := made(1, 10, &none), made(3, c.disk, &ended)
+		var ended, empty []error
+		survivor, gone := made(1, 10, &empty), made(3, c.disk, &ended)
 		table := rpc.NewRegistry(gone.here)
 		gone.Answer(table)
 		survivor.here.Transport = &heard{by: table}
 		survivor.here.Stop() // do not wait afterwards
 		survivor.tellGone(3, 30)
-		if (len(ended) > 0) != c.ends || c.ends && !errors.Is(ended[0], errExpelled) || len(none) > 0 {
+		if (len(ended) > 0) != c.ends || c.ends && !errors.Is(ended[0], errExpelled) || len(empty) > 0 {
 			t.Errorf("%s: %v", c.name, ended)
 		}
 	}

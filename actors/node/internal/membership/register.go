@@ -19,7 +19,7 @@ func (m *Membership) Register() {
 		switch {
 		case !formed && m.here.IsMetaLeader():
 			m.command(metadata.Command{FormCluster: &metadata.FormCluster{
-				ClusterID: newClusterID(), InitialNodes: m.here.Identity().BootstrapMembers, Levels: m.formingLevels(),
+				ClusterID: newClusterID(), InitialNodes: m.here.Identity().BootstrapMembers, Levels: m.initialFeatureLevels(),
 			}})
 		case formed && m.command(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}}):
 			m.entered()

@@ -187,7 +187,7 @@ var runQuestion = rpc.Method[runReport, runVerdict]{Name: "run", AllowUnverified
 // checkRun has a peer look at this node's disk, and looks at the peer's. back is what it says of
 // this one; an error means that the two may not exchange anything yet.
 func (m *Membership) checkRun(peer metadata.NodeID) (back string, err error) {
-	ctx, cancel := m.here.Timeout(m.here.Context, greetTimeout)
+	ctx, cancel := m.here.Timeout(m.here.Context, handshakeTimeout)
 	defer cancel()
 	j, err := runQuestion.Call(ctx, m.here.Transport, peer, m.runReport())
 	if err != nil {
@@ -219,14 +219,14 @@ func (m *Membership) checkRollback() error {
 		next := m.here.PeerConnChanged.Changed()
 		backs := make([]string, len(left))
 		seen := make([]bool, len(left))
-		var each []func()
+		var calls []func()
 		for i, peer := range left {
-			each = append(each, func() {
+			calls = append(calls, func() {
 				back, err := m.checkRun(peer)
 				backs[i], seen[i] = back, err == nil
 			})
 		}
-		actors.RunConcurrently(m.here, each...)
+		actors.RunConcurrently(m.here, calls...)
 		var again []metadata.NodeID
 		for i, peer := range left {
 			if backs[i] != "" {
@@ -236,7 +236,7 @@ func (m *Membership) checkRollback() error {
 				again = append(again, peer)
 			}
 		}
-		if left = again; len(left) > 0 && m.here.Wait(greetAgain, next, m.here.Stopping) == 1 {
+		if left = again; len(left) > 0 && m.here.Wait(handshakeRetryInterval, next, m.here.Stopping) == 1 {
 			return nil
 		}
 	}
@@ -289,9 +289,9 @@ func (m *Membership) giveUpDisk(peer metadata.NodeID, back string) error {
 	m.here.Log.Error("this data directory holds what it held some time ago: nothing of it is used any more, and the node joins the cluster as one with an empty one, if the others can do without what is here",
 		"dir", m.Dir, "peer", peer, "error", back)
 	return m.updateRecord(func(id *storage.Node) {
-		founders := id.BootstrapMembers
-		*id = givenUp(*id, newIncarnation())
-		id.RetiredBootstrapMembers = founders
+		initialMembers := id.BootstrapMembers
+		*id = retiredNodeRecord(*id, newIncarnation())
+		id.RetiredBootstrapMembers = initialMembers
 		m.beginRun(id)
 	})
 }

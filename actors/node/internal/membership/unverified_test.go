@@ -55,13 +55,13 @@ func TestWhatWaitsTooLongFails(t *testing.T) {
 
 // What a node asked while it was being verified is answered afterwards, in its order.
 func TestWhatWaitedIsAnsweredInOrder(t *testing.T) {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	here.SetIdentity(&storage.Node{NodeID: 1}) // no founder: it verifies nobody
-	space := logmgr.NewSpace(here, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
-	leaders, table := leadership.New(here, &replicamgr.Replicas{}, space), rpc.NewRegistry(here)
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	nodeCtx.SetIdentity(&storage.Node{NodeID: 1}) // no founder: it verifies nobody
+	space := logmgr.NewSpaceMonitor(nodeCtx, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
+	leaders, table := leadership.New(nodeCtx, &replicamgr.Replicas{}, space), rpc.NewRegistry(nodeCtx)
 	leaders.RegisterRPCs(table)
-	space.Answer(table)
-	m, order := New(here, Options{}), []int(nil)
+	space.RegisterRPCs(table)
+	m, order := New(nodeCtx, Options{}), []int(nil)
 	m.Answer(table)
 	body := []byte{1}
 	m.Ask(7, "rest", body, func([]byte, error) { order = append(order, 1) })

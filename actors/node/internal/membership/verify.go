@@ -38,18 +38,18 @@ func (m *Membership) verify(peer metadata.NodeID) {
 	}
 	m.here.StartTask(func() {
 		defer m.verifying.Set(peer, false)
-		me := m.hello()
-		other, ok := m.greetOne(peer, me)
-		if !ok || other.Founders == nil {
+		self := m.newHandshake()
+		other, ok := m.handshakePeer(peer, self)
+		if !ok || other.BootstrapMembers == nil {
 			return
 		}
 		if m.here.Image().IsRetired(other.Node, other.Incarnation) {
 			m.tellGone(peer, other.Incarnation)
 			return
 		}
-		if err := compatible(me, other); err != nil {
+		if err := checkCompatible(self, other); err != nil {
 			m.here.Log.Error("messages of a foreign node are dropped", "peer", peer, "error", err)
-			m.here.Sleep(waitReport)
+			m.here.Sleep(waitLogInterval)
 			return
 		}
 		switch back, err := m.checkRun(peer); {
@@ -57,7 +57,7 @@ func (m *Membership) verify(peer metadata.NodeID) {
 			m.here.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, back), m.giveUpDisk(peer, back)))
 		case err != nil:
 			m.here.Log.Warn("nothing is exchanged yet with a node", "peer", peer, "error", err)
-			m.here.Sleep(greetTimeout)
+			m.here.Sleep(handshakeTimeout)
 		default:
 			m.verified.Set(peer, true)
 			m.answerWaiting(peer)
@@ -68,8 +68,8 @@ func (m *Membership) verify(peer metadata.NodeID) {
 // tellGone tells a peer that it is no member any more. It may not find out by itself: where its
 // replica is still a learner it hears of a leader, whom its answers do not reach.
 func (m *Membership) tellGone(peer metadata.NodeID, incarnation uint64) {
-	me := m.hello()
-	me.Gone = incarnation
-	m.greetOne(peer, me)
-	m.here.Sleep(greetTimeout) // it sends on until it has ended
+	self := m.newHandshake()
+	self.RemovedIncarnation = incarnation
+	m.handshakePeer(peer, self)
+	m.here.Sleep(handshakeTimeout) // it sends on until it has ended
 }

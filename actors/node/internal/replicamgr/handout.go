@@ -11,7 +11,7 @@ import (
 
 // noRoom reports whether the disk is full, or so much waits for it, that nothing is taken from
 // other nodes that needs space. It is dropped as if it were lost: they send it again.
-func (hs *Hosting) noRoom() bool { return hs.Space.Own() == diskspace.Full || hs.Crowded() }
+func (hs *Hosting) noRoom() bool { return hs.Space.LocalLevel() == diskspace.Full || hs.Crowded() }
 
 // HandOut gives the messages of a node to the replicas here.
 func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
@@ -19,7 +19,7 @@ func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
 	running, answers := hs.replicas.now(), beats{room: len(messages)}
 	for i := range messages {
 		m := &messages[i]
-		if full && logmgr.Bulky(m.RaftGroup, m.Message) {
+		if full && logmgr.ConsumesDiskSpace(m.RaftGroup, m.Message) {
 			continue
 		}
 		h := running.byRaftGroup[m.RaftGroup]

@@ -41,9 +41,9 @@ type Groups interface {
 
 // Space is how full the nodes' disks are.
 type Space interface {
-	Own() diskspace.Level
-	PeerFull(metadata.NodeID) bool
-	Roomy() bool
+	LocalLevel() diskspace.Level
+	IsPeerFull(metadata.NodeID) bool
+	HasSpace() bool
 }
 
 // Membership is this node's place in the cluster.
@@ -54,9 +54,9 @@ type Membership interface {
 	Expelled(i *metadata.Image) bool
 	// MetaState is what this node's replica of the metadata begins with. It may wait for the cluster.
 	MetaState() (state storage.State, members replica.Members, version uint64, err error)
-	// Spared reports whether who leads a shard has a majority in sync without what this node holds of
+	// IsReplicaExpendable reports whether who leads a shard has a majority in sync without what this node holds of
 	// it; not known if nobody else is known to lead, or it does not tell.
-	Spared(s storage.RaftGroupID) (spared, known bool)
+	IsReplicaExpendable(s storage.RaftGroupID) (spared, known bool)
 }
 
 // Submitter has commands committed by the metadata.

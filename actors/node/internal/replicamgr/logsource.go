@@ -48,7 +48,7 @@ func (hs *Hosting) openSource() error {
 
 // Pulled takes a Pull of another node. One whose disk is full would drop what it asks for.
 func (hs *Hosting) Pulled(from metadata.NodeID, p *raft.ChunkRequest) {
-	if hs.Space.PeerFull(from) {
+	if hs.Space.IsPeerFull(from) {
 		return
 	}
 	if ref := hs.replicas.Get(p.RaftGroup); ref != nil && ref.Replica == p.To {

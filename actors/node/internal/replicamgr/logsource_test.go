@@ -23,9 +23,9 @@ type disks struct {
 	full []metadata.NodeID
 }
 
-func (d *disks) Own() diskspace.Level             { return d.own }
-func (d *disks) PeerFull(id metadata.NodeID) bool { return slices.Contains(d.full, id) }
-func (d *disks) Roomy() bool                      { return d.own == diskspace.Ample }
+func (d *disks) LocalLevel() diskspace.Level        { return d.own }
+func (d *disks) IsPeerFull(id metadata.NodeID) bool { return slices.Contains(d.full, id) }
+func (d *disks) HasSpace() bool                     { return d.own == diskspace.Ample }
 
 // asking are links that count chunk requests.
 type asking struct {

@@ -20,7 +20,7 @@ func (hs *Hosting) options(state storage.State, h *hosted) replica.Options {
 	if o.Limits.CheckpointBytes == 0 {
 		o.Limits.CheckpointBytes = checkpointBytes(hs.Placed())
 	}
-	o.State, o.Store, o.Node, o.HasDiskSpace = state, hs.Store(), replicaHost{hs}, hs.Space.Roomy
+	o.State, o.Store, o.Node, o.HasDiskSpace = state, hs.Store(), replicaHost{hs}, hs.Space.HasSpace
 	o.Now = func() int64 { return hs.here.Now().UnixMilli() }
 	return o
 }

@@ -201,7 +201,7 @@ func (hs *Hosting) needed(l Loss) error {
 	if len(p.CurrentVoters()) < 3 {
 		return nil
 	}
-	switch spared, known := hs.Membership.Spared(l.RaftGroup); {
+	switch spared, known := hs.Membership.IsReplicaExpendable(l.RaftGroup); {
 	case !known:
 		return errNobodyLeads
 	case !spared:

@@ -72,7 +72,9 @@ type asked struct {
 	spared, known bool
 }
 
-func (a asked) Spared(storage.RaftGroupID) (spared, known bool) { return a.spared, a.known }
+func (a asked) IsReplicaExpendable(storage.RaftGroupID) (spared, known bool) {
+	return a.spared, a.known
+}
 
 // Of three voters one is lost already, and another one is down or far behind: neither has what they
 // acknowledged together with the damaged one, in which all but a byte is good.

@@ -147,7 +147,7 @@ func (ungrouped) Forget(storage.RaftGroupID) {}
 // roomy is a disk with room.
 type roomy struct{ Space }
 
-func (roomy) Roomy() bool { return true }
+func (roomy) HasSpace() bool { return true }
 
 // eager is a host of one actor, which has done all that follows from a message when Send returns.
 type eager struct {

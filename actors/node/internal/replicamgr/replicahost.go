@@ -25,7 +25,7 @@ func (g replicaHost) Send(to metadata.NodeID, m transport.Raft) bool {
 	switch {
 	case !g.hosting.here.Transport.Up(to):
 		return false // the links would say so, too, by a message that costs the replica a turn
-	case g.hosting.Space.PeerFull(to) && logmgr.Bulky(m.RaftGroup, m.Message):
+	case g.hosting.Space.IsPeerFull(to) && logmgr.ConsumesDiskSpace(m.RaftGroup, m.Message):
 		return true // it would be dropped there
 	}
 	g.hosting.here.Transport.Send(to, m)

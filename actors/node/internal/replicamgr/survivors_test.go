@@ -98,7 +98,7 @@ func (e entrant) MetaState() (storage.State, replica.Members, uint64, error) {
 
 func (entrant) Reach(*metadata.Image)         {}
 func (entrant) Expelled(*metadata.Image) bool { return false }
-func (entrant) Spared(storage.RaftGroupID) (spared, known bool) {
+func (entrant) IsReplicaExpendable(storage.RaftGroupID) (spared, known bool) {
 	return false, false
 }
 

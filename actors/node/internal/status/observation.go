@@ -56,7 +56,7 @@ type Observation struct {
 	JournalBytes  int64 // of entry data in them
 	Store         storage.Usage
 	SetAside      []storage.QuarantinedStore // damaged stores that were put aside
-	Scrub         logmgr.ScrubReading
+	Scrub         logmgr.ScrubStats
 }
 
 // ReplicaReading is one replica of this node.
@@ -96,7 +96,7 @@ func (o *Observer) observe() *Observation {
 	defer cancel()
 	seen := &Observation{
 		Status: o.Status(), Version: o.Version, Image: o.here.Image(),
-		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), SetAside: storage.QuarantinedStores(o.Disk), Scrub: o.Upkeep.Scrubbed(),
+		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), SetAside: storage.QuarantinedStores(o.Disk), Scrub: o.Upkeep.ScrubStats(),
 		Server: o.Server.Read(), Peers: o.here.Transport.Read(), PeersRefused: o.here.Transport.Refused(),
 	}
 	seen.GroupBytes, seen.GroupsUnreadable = o.Groups.Bytes(), o.Groups.Damaged()

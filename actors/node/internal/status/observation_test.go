@@ -41,9 +41,9 @@ func (bare) Electorates(*replica.Ref) [][]metadata.NodeID            { return ni
 func (bare) Get(storage.RaftGroupID) *replica.Ref                    { return nil }
 func (bare) All() []*replica.Ref                                     { return nil }
 func (bare) Each(func(*replica.Ref))                                 {}
-func (bare) Own() diskspace.Level                                    { return 0 }
+func (bare) LocalLevel() diskspace.Level                             { return 0 }
 func (bare) Free() int64                                             { return 0 }
-func (bare) Scrubbed() logmgr.ScrubReading                           { return logmgr.ScrubReading{} }
+func (bare) ScrubStats() logmgr.ScrubStats                           { return logmgr.ScrubStats{} }
 func (bare) Queued() (int, int64)                                    { return 0, 0 }
 func (bare) Busy() time.Duration                                     { return 0 }
 func (bare) Read() server.Reading                                    { return server.Reading{} }

@@ -54,12 +54,12 @@ type Replicas interface {
 
 // Space is how full this node's disk is.
 type Space interface {
-	Own() diskspace.Level
+	LocalLevel() diskspace.Level
 	Free() int64
 }
 
 // Upkeep keeps what is stored in order.
-type Upkeep interface{ Scrubbed() logmgr.ScrubReading }
+type Upkeep interface{ ScrubStats() logmgr.ScrubStats }
 
 // Journal is what makes appends durable.
 type Journal interface {

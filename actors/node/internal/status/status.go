@@ -40,7 +40,7 @@ func (o *Observer) Status() Status {
 		Restored:    o.Hosting.Restored(),
 		Quarantined: int64(len(o.Hosting.Lost())),
 		Draining:    o.Leaders.Draining(),
-		Disk:        o.Space.Own().String(),
+		Disk:        o.Space.LocalLevel().String(),
 		DiskFree:    o.Space.Free(),
 		InFlight:    o.Ledger.Read(),
 	}

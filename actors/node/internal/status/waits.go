@@ -153,7 +153,7 @@ func (o *Observer) missing(p *metadata.Partition) string {
 func (o *Observer) report(ctx context.Context) health.Report {
 	image, usage := o.here.Image(), o.Disk.Usage()
 	r := health.Report{
-		Node: o.here.ID, Version: o.Version, Draining: o.Leaders.Draining(), DiskUsed: usage.Disk, DiskFree: usage.Free, Waits: o.waits.list(),
+		Node: o.here.ID, Version: o.Version, Draining: o.Leaders.Draining(), DiskUsed: usage.Disk, DiskFree: usage.Free, Stalls: o.waits.list(),
 	}
 	for _, e := range storage.QuarantinedStores(o.Disk) {
 		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.here.Now().Sub(e.At).Milliseconds()})
@@ -169,7 +169,7 @@ func (o *Observer) report(ctx context.Context) health.Report {
 			unsure = append(unsure, ref)
 		}
 	})
-	r.Behind = behindOf(o.readReplicas(ctx, image, unsure))
+	r.Lagging = behindOf(o.readReplicas(ctx, image, unsure))
 	r.Members, r.Blockers, r.OverdueTxns = o.changing(image), o.held(ctx), o.late(ctx)
 	r.Blockers = append(r.Blockers, o.awaited(ctx)...)
 	return r

@@ -1,0 +1,67 @@
+package logmgr
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+func TestMajorityTime(t *testing.T) {
+	const wrong = 1 << 50
+	for _, c := range []struct {
+		name   string
+		clocks []int64
+		nodes  int
+		want   int64
+		ok     bool
+	}{
+		{"one node", []int64{7}, 1, 7, true},
+		{"two nodes: the earlier", []int64{wrong, 7}, 2, 7, true},
+		{"two nodes, one unresponsive", []int64{7}, 2, 0, false},
+		{"three nodes", []int64{9, 7, 8}, 3, 8, true},
+		{"one ahead", []int64{wrong, 7, 8}, 3, 8, true},
+		{"one in the past", []int64{-wrong, 7, 8}, 3, 7, true},
+		{"one ahead, one unresponsive", []int64{wrong, 7}, 3, 7, true},
+		{"one alone", []int64{wrong}, 3, 0, false},
+		{"two of five ahead", []int64{wrong, 7, wrong, 8, 9}, 5, 9, true},
+		{"two of five unresponsive, one is ahead", []int64{wrong, 7, 8}, 5, 8, true},
+		{"half of four", []int64{7, 8}, 4, 0, false},
+	} {
+		if got, ok := majorityTime(c.clocks, c.nodes); got != c.want || ok != c.ok {
+			t.Errorf("%s: %d %v, want %d %v", c.name, got, ok, c.want, c.ok)
+		}
+	}
+}
+
+// A timestamp in the log is permanent, and a timestamp far in the past would later expire active
+// producers. Writing one therefore needs a majority of agreeing clocks, while deletion does not.
+// Older versions report no clock and must not block retention.
+func TestComputeClusterTime(t *testing.T) {
+	const now, noClock = int64(1_700_000_000_000), 0
+	long, short := maxMajoritySkew.Milliseconds()+1, maxMajoritySkew.Milliseconds()-1
+	for _, c := range []struct {
+		name       string
+		peerClocks []int64 // 0 means that the peer reports no clock
+		nodes      int     // number of peers
+		want       clusterTime
+	}{
+		{"alone", nil, 0, clusterTime{now, true, true}},
+		{"three that agree", []int64{now + 1, now - 1}, 2, clusterTime{now, true, true}},
+		{"one far in the past", []int64{now - long, now + 1}, 2, clusterTime{now, true, true}},
+		{"one far in the past, one unresponsive", []int64{now - long}, 2, clusterTime{now - long, true, false}},
+		{"one far ahead, one unresponsive", []int64{now + long}, 2, clusterTime{now, true, false}},
+		{"one a little in the past, one unresponsive", []int64{now - short}, 2, clusterTime{now - short, true, true}},
+		{"no responses", nil, 2, clusterTime{}},
+		{"two older builds", []int64{noClock, noClock}, 2, clusterTime{now, true, true}},
+		{"one older build", []int64{noClock, now + 1}, 2, clusterTime{now, true, true}},
+		{"one older build, one unresponsive", []int64{noClock}, 2, clusterTime{}},
+	} {
+		clocks := make(map[metadata.NodeID]int64)
+		for i, clock := range c.peerClocks {
+			clocks[metadata.NodeID(i+2)] = clock
+		}
+		if got := computeClusterTime(now, clocks, c.nodes); got != c.want {
+			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}

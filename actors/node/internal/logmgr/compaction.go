@@ -1,0 +1,136 @@
+package logmgr
+
+import (
+	"errors"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// RunCompaction compacts locally led partitions until the node stops. Internal and user topics have
+// separate workers, because one user log can take half an hour and coordinators load their state
+// from the internal logs.
+func (u *Manager) RunCompaction() {
+	rate := u.Settings("log.cleaner.io.max.bytes.per.second").Float()
+	var limiter *replica.RateLimiter
+	if rate > 0 && rate < unlimitedRate {
+		limiter = &replica.RateLimiter{BytesPerSecond: rate}
+	}
+	actors.RunConcurrently(u.nodeCtx, u.newCompactionWorker(true, limiter).run, u.newCompactionWorker(false, limiter).run)
+}
+
+// unlimitedRate is the rate in bytes per second at or above which throttling is disabled.
+const unlimitedRate = 1e15
+
+// compactionWorker compacts logs sequentially.
+type compactionWorker struct {
+	*Manager
+	internal bool // selects internal topics instead of user topics
+	limiter  *replica.RateLimiter
+	deferred map[storage.RaftGroupID]deferredCompaction
+}
+
+// deferredCompaction is a compaction that was skipped for lack of disk space.
+type deferredCompaction struct {
+	partition.Cleaning
+	outputBytes int64 // space that the compaction needs
+}
+
+func (u *Manager) newCompactionWorker(internal bool, limiter *replica.RateLimiter) *compactionWorker {
+	return &compactionWorker{u, internal, limiter, map[storage.RaftGroupID]deferredCompaction{}}
+}
+
+func (c *compactionWorker) run() {
+	for c.waitForNextPass() {
+		if now := c.refreshClusterTime(); now.ok && c.metadataCurrent("compaction") {
+			c.compactAll(now.ms)
+		}
+	}
+}
+
+// compactAll runs one pass over the worker's partitions. now is the cluster time in milliseconds.
+func (c *compactionWorker) compactAll(now int64) {
+	start := c.nodeCtx.Now()
+	c.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
+		policy := t.Settings().Policy
+		if policy.Compact && t.Internal == c.internal && !c.nodeCtx.Stopped() {
+			c.compactPartition(p, ref, policy, now+c.nodeCtx.Now().Sub(start).Milliseconds())
+		}
+	})
+}
+
+const (
+	// Lower bound for log.cleaner.backoff.ms. Each pass queries all nodes and scans all led
+	// partitions.
+	minCompactionBackoff   = 100 * time.Millisecond
+	backoffRecheckInterval = 10 * time.Second // interval for rereading the setting
+)
+
+// waitForNextPass blocks until the next compaction pass is due, following changes of
+// log.cleaner.backoff.ms. It returns false if the node stops.
+func (u *Manager) waitForNextPass() bool {
+	for {
+		remaining := actors.UntilDue(u.nodeCtx.Now(), u.nodeCtx.StartTime, max(u.Settings.Millis("log.cleaner.backoff.ms"), minCompactionBackoff))
+		if u.nodeCtx.Wait(min(remaining, backoffRecheckInterval), u.nodeCtx.Stopping) >= 0 {
+			return false
+		}
+		if remaining <= backoffRecheckInterval {
+			return true
+		}
+	}
+}
+
+func (c *compactionWorker) compactPartition(p *metadata.Partition, ref *replica.Ref, policy partition.Policy, now int64) {
+	var t replica.MaintenanceResult
+	done := make(chan struct{})
+	ref.Send(&replica.Maintain{Policy: policy, Now: now, Done: func(got replica.MaintenanceResult) { t = got; close(done) }})
+	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 || t.Err != nil || !t.CompactionDue || c.stillLacksSpace(ref, t.Compaction) {
+		return
+	}
+	if c.MaxCompactionKeys > 0 {
+		t.Compaction.Keys = min(t.Compaction.Keys, c.MaxCompactionKeys)
+	}
+	begin := c.nodeCtx.Now()
+	read, kept, err := (&replica.Compactor{
+		Runtime: c.nodeCtx, Stop: c.nodeCtx.Stopping, Limiter: c.limiter, SyncMetadata: c.SyncMetadata,
+		ShouldContinue: func() bool { return c.mayCompact(ref.RaftGroup, policy) },
+		HasSpace:       func(remaining int64, started bool) bool { return c.reserveSpace(ref, remaining, started) },
+	}).Compact(ref, t)
+	c.releaseSpace(ref.RaftGroup)
+	elapsed := c.nodeCtx.Now().Sub(begin)
+	delete(c.deferred, ref.RaftGroup)
+	var spaceErr *replica.InsufficientSpaceError
+	switch {
+	case c.nodeCtx.Stopped():
+	case errors.As(err, &spaceErr):
+		c.deferred[ref.RaftGroup] = deferredCompaction{t.Compaction, spaceErr.Bytes}
+		c.nodeCtx.Log.Warn("skipping log compaction: insufficient disk space", "topic", p.Topic, "partition", p.Index, "bytes", spaceErr.Bytes)
+	case err != nil:
+		c.nodeCtx.Log.Info("log compaction interrupted; it will be retried", "topic", p.Topic, "partition", p.Index, "error", err)
+	default:
+		c.nodeCtx.Log.Info("log compaction finished", "topic", p.Topic, "partition", p.Index, "upto", t.Compaction.Upto, "bytes_read", read, "bytes_kept", kept, "elapsed", elapsed)
+	}
+}
+
+// stillLacksSpace reports whether a similar compaction was deferred and still does not fit. This
+// avoids rereading the whole log to compute the output size.
+func (c *compactionWorker) stillLacksSpace(ref *replica.Ref, next partition.Cleaning) bool {
+	t, ok := c.deferred[ref.RaftGroup]
+	return ok && next.Bytes < t.Bytes+t.Bytes/4 && next.Tombstones == t.Tombstones && !c.hasSpaceFor(ref, t.outputBytes, false)
+}
+
+// mayCompact reports whether a compaction that started under the given policy deletes only records
+// that the topic's current policy also allows it to delete.
+func (u *Manager) mayCompact(s storage.RaftGroupID, started partition.Policy) bool {
+	image := u.nodeCtx.Image()
+	p := image.RaftGroup(s)
+	if p == nil || image.Topics[p.Topic] == nil {
+		return false
+	}
+	current := image.Topics[p.Topic].Settings().Policy
+	return current.Compact && current.MinLagMS <= started.MinLagMS && current.TombstoneMS <= started.TombstoneMS
+}

@@ -1,0 +1,148 @@
+package logmgr
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Concurrent log compactions could each see the same free space and fill the disks together. All
+// would abort, and their output would remain until a compaction completes, which the full disk
+// prevents. A node therefore reserves the space first, notifies its peers and checks again before
+// writing. On a conflict, the node with the higher ID yields.
+
+// reservations tracks the bytes that running compactions have yet to write. It is safe for
+// concurrent use.
+type reservations struct {
+	mu         sync.Mutex
+	raftGroups map[storage.RaftGroupID]int64 // compactions led by this node
+	peers      map[metadata.NodeID]spaceReport
+}
+
+// set records the remaining bytes of a locally led compaction.
+func (c *reservations) set(s storage.RaftGroupID, bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.raftGroups == nil {
+		c.raftGroups = make(map[storage.RaftGroupID]int64)
+	}
+	c.raftGroups[s] = bytes
+}
+
+// drop removes a reservation and reports whether it existed.
+func (c *reservations) drop(s storage.RaftGroupID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, ok := c.raftGroups[s]
+	delete(c.raftGroups, s)
+	return ok
+}
+
+// localBytes returns the total bytes reserved by locally led compactions.
+func (c *reservations) localBytes() (bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, n := range c.raftGroups {
+		bytes += n
+	}
+	return bytes
+}
+
+func (c *reservations) updatePeer(from metadata.NodeID, w spaceReport) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.peers == nil {
+		c.peers = make(map[metadata.NodeID]spaceReport)
+	}
+	c.peers[from] = w
+}
+
+// peerHeadroom returns a peer's reported free bytes above its watermark, or math.MaxInt64 if it has
+// not reported.
+func (c *reservations) peerHeadroom(peer metadata.NodeID) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if w, ok := c.peers[peer]; ok {
+		return w.headroom
+	}
+	return math.MaxInt64
+}
+
+// competingReservations returns the bytes reserved by all compactions except that of s, and whether
+// s must yield if they do not all fit.
+func (u *Manager) competingReservations(s storage.RaftGroupID) (bytes int64, mustYield bool) {
+	c := &u.Space.reservations
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for other, n := range c.raftGroups {
+		if other != s {
+			bytes, mustYield = bytes+n, mustYield || other < s
+		}
+	}
+	for peer, w := range c.peers {
+		if w.reserved > 0 && u.nodeCtx.Alive(peer) {
+			bytes, mustYield = bytes+w.reserved, mustYield || peer < u.nodeCtx.ID
+		}
+	}
+	return bytes, mustYield
+}
+
+// reservationTimeout is the time to wait for lower-priority compactions to yield.
+const reservationTimeout = 3 * time.Second
+
+// reserveSpace reserves the remaining bytes of a compaction and reports whether it succeeded. The
+// caller must call releaseSpace.
+func (u *Manager) reserveSpace(ref *replica.Ref, remaining int64, started bool) bool {
+	if !u.hasSpaceFor(ref, remaining, started) {
+		return false
+	}
+	u.Space.reservations.set(ref.RaftGroup, remaining)
+	if started {
+		return true
+	}
+	actors.RunConcurrently(u.nodeCtx, u.Space.peerNotifications()...)
+	for deadline := u.nodeCtx.Now().Add(reservationTimeout); !u.hasSpaceFor(ref, remaining, false); u.nodeCtx.Sleep(spaceCheckInterval) {
+		if _, mustYield := u.competingReservations(ref.RaftGroup); mustYield || u.nodeCtx.Stopped() || !u.nodeCtx.Now().Before(deadline) {
+			u.releaseSpace(ref.RaftGroup)
+			return false
+		}
+	}
+	return true
+}
+
+// releaseSpace drops a compaction's reservation and notifies the peers.
+func (u *Manager) releaseSpace(s storage.RaftGroupID) {
+	if !u.Space.reservations.drop(s) {
+		return
+	}
+	for _, notify := range u.Space.peerNotifications() {
+		u.nodeCtx.StartTask(notify)
+	}
+}
+
+// hasSpaceFor reports whether the remaining bytes of a compaction fit on every replica's disk,
+// given the other reservations. A started compaction continues while no disk is low, because
+// aborting would waste its output. Nodes that are down or full receive no data and are ignored;
+// waiting for them would let the other disks fill up.
+func (u *Manager) hasSpaceFor(ref *replica.Ref, remaining int64, started bool) bool {
+	low, headroom := false, int64(math.MaxInt64)
+	for _, m := range ref.Members() {
+		if !u.Space.IsPeerFull(m.Node) && u.nodeCtx.Alive(m.Node) {
+			low = low || u.Space.IsLow(m.Node)
+			headroom = min(headroom, u.Space.reservations.peerHeadroom(m.Node))
+		}
+	}
+	if started {
+		return !low || remaining <= u.Space.compactionHeadroom(true)
+	}
+	if low {
+		headroom = math.MaxInt64 // no headroom is left; the low-disk allowance applies
+	}
+	reserved, _ := u.competingReservations(ref.RaftGroup)
+	return remaining <= min(headroom, u.Space.compactionHeadroom(low))-reserved
+}

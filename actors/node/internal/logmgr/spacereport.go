@@ -1,0 +1,43 @@
+package logmgr
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/storage/diskspace"
+)
+
+// spaceReport is the disk state that a node sends to its peers.
+type spaceReport struct {
+	level    diskspace.Level
+	headroom int64 // free bytes above the watermark
+	// reserved is the number of bytes that the node's compactions have yet to write to each
+	// replica.
+	reserved int64
+}
+
+// spaceReportSize is the encoded size: a level byte and two int64 values. Older versions send and
+// read only the level.
+const spaceReportSize = 1 + 2*8
+
+// spaceRPC carries the sender's disk space report.
+var spaceRPC = rpc.Method[spaceReport, rpc.Empty]{
+	Name: "space",
+	Request: rpc.Codec[spaceReport]{
+		Encode: func(w spaceReport) ([]byte, error) {
+			b := binary.BigEndian.AppendUint64([]byte{byte(w.level)}, uint64(w.headroom))
+			return binary.BigEndian.AppendUint64(b, uint64(w.reserved)), nil
+		},
+		Decode: func(b []byte) (spaceReport, error) {
+			w := spaceReport{headroom: math.MaxInt64}
+			if len(b) > 0 {
+				w.level = diskspace.Level(b[0])
+			}
+			if len(b) >= spaceReportSize {
+				w.headroom, w.reserved = int64(binary.BigEndian.Uint64(b[1:])), int64(binary.BigEndian.Uint64(b[9:]))
+			}
+			return w, nil
+		},
+	},
+}

@@ -1,0 +1,112 @@
+package membership
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// maxFeatureQueryRounds is the maximum number of handshake rounds used to learn the initial
+// members' feature levels.
+const maxFeatureQueryRounds = 10
+
+// initialFeatureLevels returns the highest feature levels that all initial members support. At a
+// higher level, an older member would apply FormCluster and later commands differently, and could
+// not register.
+func (m *Membership) initialFeatureLevels() map[string]int16 {
+	handshakes := make(map[metadata.NodeID]handshake)
+	if cached := m.greeting.Load(); cached != nil {
+		maps.Copy(handshakes, *cached)
+	}
+	var unresponsive []metadata.NodeID
+	for round := range maxFeatureQueryRounds {
+		unresponsive = slices.DeleteFunc(m.here.ConfiguredPeers(), func(id metadata.NodeID) bool { _, known := handshakes[id]; return known })
+		if len(unresponsive) == 0 || round > 0 && m.here.Wait(handshakeRetryInterval, m.here.Stopping) == 0 {
+			break
+		}
+		maps.Copy(handshakes, m.handshakeAll(unresponsive))
+	}
+	levels := commonFeatureLevels(m.here.ConfiguredPeers(), handshakes)
+	if newest := metadata.LatestLevels(); !maps.Equal(levels, newest) {
+		m.here.Log.Warn("bootstrapping below the latest feature levels because an initial member runs an "+
+			"older version or did not respond; raise the levels after upgrading all nodes",
+			"levels", levels, "newest", newest, "unresponsive", unresponsive)
+	}
+	return levels
+}
+
+// commonFeatureLevels returns the feature levels supported by all initial members. A member without
+// a handshake is assumed to run the oldest version.
+func commonFeatureLevels(initialMembers []metadata.NodeID, handshakes map[metadata.NodeID]handshake) map[string]int16 {
+	var builds []map[string]metadata.LevelRange
+	for _, id := range initialMembers {
+		builds = append(builds, handshakes[id].Features)
+	}
+	return metadata.CommonLevels(builds...)
+}
+
+// formationTimeout is the time, from when the node starts serving clients, during which topic
+// creation waits for all initial members. Topics created later without them get their missing
+// replicas from the supervisor.
+const formationTimeout = time.Minute
+
+// This method blocks until all initial members have registered or formationTimeout expires. It
+// returns an error only if ctx is done first.
+func (m *Membership) AwaitFormed(ctx context.Context) error {
+	missing := m.here.Image().UnregisteredInitialNodes()
+	if len(missing) == 0 {
+		return nil
+	}
+	remaining := formationTimeout - m.here.Now().Sub(m.serving)
+	m.logMissingMembers(missing, remaining)
+	if remaining <= 0 {
+		return nil
+	}
+	wait, cancel := m.here.Timeout(ctx, remaining)
+	defer cancel()
+	err := m.here.WaitUntil(wait, &m.here.ImageChanged, func() bool {
+		return m.here.Image().ClusterID != "" && len(m.here.Image().UnregisteredInitialNodes()) == 0
+	})
+	if err != nil && ctx.Err() != nil {
+		return protocol.Errorf(kerr.RequestTimedOut, "the cluster is still forming: initial members %v have not registered yet", m.here.Image().UnregisteredInitialNodes())
+	}
+	return nil
+}
+
+// logMissingMembers logs, with throttling, the initial members that have not registered.
+func (m *Membership) logMissingMembers(missing []metadata.NodeID, remaining time.Duration) {
+	switch {
+	case !m.unregistered.shouldLog(m.here.Now(), remaining <= 0):
+	case remaining > 0:
+		m.here.Log.Warn("topic creation is waiting for initial members to register: start them, or replace a "+
+			"lost member with a node that has the same ID and an empty data directory",
+			"nodes", missing, "remaining", remaining)
+	default:
+		m.here.Log.Warn("creating topics without unregistered initial members; missing replicas will be added "+
+			"when they register", "nodes", missing)
+	}
+}
+
+// logThrottle limits a warning to one per waitLogInterval while waiting, and one after the timeout.
+type logThrottle struct {
+	mu         sync.Mutex
+	lastLogged time.Time
+	timedOut   bool
+}
+
+func (r *logThrottle) shouldLog(now time.Time, timedOut bool) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.timedOut || !timedOut && !r.lastLogged.IsZero() && now.Sub(r.lastLogged) < waitLogInterval {
+		return false
+	}
+	r.lastLogged, r.timedOut = now, timedOut
+	return true
+}

@@ -1,0 +1,92 @@
+package membership
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/diskspace"
+)
+
+// An unreadable store is quarantined and the node continues with an empty disk. Its replicas are
+// replaced if the cluster does not need their data; otherwise the node waits. See the ADR on
+// unreadable stores in docs/adr.
+
+// quarantineBlocker returns the reason why an unreadable store must not be quarantined
+// automatically, or "" if it may be. join is Options.Join.
+func quarantineBlocker(nodeCtx *nodectx.Node, join []string, u *storage.UnreadableError) string {
+	switch {
+	case !u.HasNode:
+		return "its owner is unknown because its NODE file is missing, corrupt or from a newer version"
+	case u.Node.NodeID != nodeCtx.ID:
+		return fmt.Sprintf("it belongs to node %d, but this node is %d: check node.id and the directory", u.Node.NodeID, nodeCtx.ID)
+	case len(join) == 0 && len(nodeCtx.InitialMembers) < 2:
+		return "no other node is configured to rebuild from; if a cluster exists, specify one of its nodes (join)"
+	}
+	return ""
+}
+
+// retiredNodeRecord returns the node record to use after retiring a disk. If the old incarnation
+// was never admitted, the cluster does not know it, so the previously retired incarnation is
+// carried over.
+func retiredNodeRecord(old storage.Node, incarnation uint64) storage.Node {
+	retired := old.Incarnation
+	if old.BootstrapMembers == nil && old.RetiredIncarnation != 0 {
+		retired = old.RetiredIncarnation
+	}
+	return storage.Node{NodeID: old.NodeID, Incarnation: incarnation, RetiredIncarnation: retired, Peers: old.Peers}
+}
+
+// QuarantineStore replaces the unreadable store in dir with an empty store by calling replace,
+// which returns the old store's new path. join is Options.Join.
+func QuarantineStore(nodeCtx *nodectx.Node, dir string, join []string, u *storage.UnreadableError, replace func(initial storage.Node) (string, error)) error {
+	if reason := quarantineBlocker(nodeCtx, join, u); reason != "" {
+		return fmt.Errorf("%w; the store was not quarantined: %s. Restore it, or declare it lost (troupe "+
+			"cluster replace %d) and start with an empty directory", u, reason, nodeCtx.ID)
+	}
+	path, err := replace(retiredNodeRecord(u.Node, newIncarnation()))
+	if err != nil {
+		return fmt.Errorf("%w; failed to quarantine the store: %w", u, err)
+	}
+	nodeCtx.Log.Error("quarantined corrupt store; rejoining the cluster with an empty disk",
+		"dir", dir, "moved_to", path, "error", u.Cause)
+	return nil
+}
+
+// rejoinDelay is the wait before a node with a retired disk requests to join. It lets leaders
+// detect that they have lost their quorum.
+const rejoinDelay = 2 * time.Second
+
+const quarantineCheckInterval = 5 * time.Second // interval of PruneQuarantinedStores
+
+// PruneQuarantinedStores periodically deletes the stores selected by deletableStores, until the
+// node stops.
+func (m *Membership) PruneQuarantinedStores() {
+	k, ok := m.Disk.(storage.QuarantineManager)
+	if !ok {
+		return
+	}
+	m.here.Every(quarantineCheckInterval, func(time.Time) {
+		admitted := m.here.Identity().BootstrapMembers != nil
+		for _, e := range deletableStores(k.QuarantinedStores(), admitted, m.Space.LocalLevel() == diskspace.Ample, m.Disk.DiskSpace().Free) {
+			m.here.Log.Warn("deleting quarantined store", "dir", e.Dir, "bytes", e.Bytes, "cause", e.Cause)
+			if err := k.DeleteQuarantined(e); err != nil {
+				m.here.Log.Warn("failed to delete quarantined store", "dir", e.Dir, "error", err)
+			}
+		}
+	})
+}
+
+// deletableStores returns the quarantined stores that may be deleted. All are retained until the
+// node is admitted, which shows that the cluster does not need their data. Then only the newest is
+// retained, and only while space is ample and at least twice its size is free.
+func deletableStores(all []storage.QuarantinedStore, admitted, ample bool, free int64) []storage.QuarantinedStore {
+	switch {
+	case !admitted || len(all) == 0:
+		return nil
+	case !ample || free < 2*all[len(all)-1].Bytes:
+		return all
+	}
+	return all[:len(all)-1]
+}
