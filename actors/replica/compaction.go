@@ -101,7 +101,7 @@ func (p *compactionRun) remainingBytes() int64 {
 // forEachBatch calls f, subject to the rate limit, for each batch that overlaps the offsets [from,
 // to).
 func (p *compactionRun) forEachBatch(from, to int64, f func(batch.Batch) error) error {
-	return p.view.Between(from, to, func(b batch.Batch) error {
+	return p.view.ScanRange(from, to, func(b batch.Batch) error {
 		if err := p.checkAborted(); err != nil {
 			return err
 		}

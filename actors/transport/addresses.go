@@ -8,9 +8,9 @@ import (
 // Addresses implements Links.
 func (r *Remotes) Addresses() (listen, advertised Address) { return r.listen, r.advertised }
 
-// bound notes where the lanes listen that have just been bound, and what peers are told.
-func (r *Remotes) bound() {
-	at := func(l lane, listen, advertised string) (string, string) {
+// resolveBoundAddresses records the actual listen and advertised addresses after binding.
+func (r *Remotes) resolveBoundAddresses() {
+	at := func(l trafficClass, listen, advertised string) (string, string) {
 		if _, port, err := net.SplitHostPort(listen); err == nil && port == "0" {
 			listen = r.systems[l].Protoactor().Address() // see config
 		}
@@ -21,9 +21,9 @@ func (r *Remotes) bound() {
 	r.listen.Bulk, r.advertised.Bulk = at(bulk, o.Listen.Bulk, o.Advertised.Bulk)
 }
 
-// Advertise completes an advertised host:port by where a listener is bound: an empty host is the
-// listener's, or localhost where that is every address of the machine; an empty port, or port 0, is
-// the listener's.
+// Advertise fills in the missing parts of an advertised host:port from the bound address. An empty
+// host becomes the bound host, or localhost for a wildcard address. An empty or zero port becomes
+// the bound port.
 func Advertise(advertised, bound string) string {
 	host, port, _ := net.SplitHostPort(advertised)
 	at, number, _ := net.SplitHostPort(bound)

@@ -29,8 +29,8 @@ func TestBeatsAreDecodedWhenAskedFor(t *testing.T) {
 		t.Fatalf("%+v, %v", out, err)
 	}
 	for i, want := range []Raft{beat, encoded, other} {
-		if weight(out[i].Message) != weight(want.Message) {
-			t.Errorf("message %d weighs %d where it is received and %d where it was sent", i, weight(out[i].Message), weight(want.Message))
+		if estimateMessageBytes(out[i].Message) != estimateMessageBytes(want.Message) {
+			t.Errorf("message %d weighs %d where it is received and %d where it was sent", i, estimateMessageBytes(out[i].Message), estimateMessageBytes(want.Message))
 		}
 		if err := out[i].Decode(); err != nil || out[i].RaftGroup != want.RaftGroup || !proto.Equal(out[i].Message, want.Message) {
 			t.Errorf("sent %v, got %v, %v", want, out[i], err)
@@ -52,7 +52,7 @@ func TestWhatOnlyBeginsAsABeatIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := Raft{Wire: append(begins[:2:2], rest...)}
-		if err := got.Decode(); !isBeat(got.Wire) || !errors.Is(err, errNotBeat) || got.Message != nil {
+		if err := got.Decode(); !isEncodedHeartbeat(got.Wire) || !errors.Is(err, errInvalidHeartbeat) || got.Message != nil {
 			t.Errorf("%s: %v, %v", name, got.Message, err)
 		}
 	}

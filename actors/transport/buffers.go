@@ -7,27 +7,26 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// buffers are used again and again: those in which raft frames are put together, which have one
-// receiver and are given back once they are sent, and those in which gRPC keeps what arrives until
-// the codec has copied it. gRPC's own pool clears each before its use; here whoever takes one
-// writes all that is read of it. It implements mem.BufferPool.
-type buffers struct {
+// bufferPool implements mem.BufferPool. It recycles outgoing Raft frames, which have a single
+// recipient, and gRPC receive buffers. Unlike gRPC's pool it does not zero buffers, so callers must
+// write every byte that is later read.
+type bufferPool struct {
 	sizes [maxBufferBits + 1]sync.Pool // of *[]byte, by the logarithm of their capacity
-	given func([]byte)                 // called with what was given back, for tests; may be nil
+	onPut func([]byte)                 // optional test hook
 }
 
 const (
-	minBufferBits = 11 // smaller ones are not kept: gRPC gives none back of 1 KiB or less
-	maxBufferBits = 21 // nor are larger ones, which are rare
+	minBufferBits = 11 // gRPC never returns buffers of 1 KiB or less
+	maxBufferBits = 21 // larger buffers are rare and not pooled
 )
 
 var (
-	theBuffers                = &buffers{}
-	_          mem.BufferPool = theBuffers
+	frameBuffers                = &bufferPool{}
+	_            mem.BufferPool = frameBuffers
 )
 
-// Get implements mem.BufferPool. What is in the buffer is of no meaning.
-func (p *buffers) Get(size int) *[]byte {
+// Get implements mem.BufferPool. The buffer contents are unspecified.
+func (p *bufferPool) Get(size int) *[]byte {
 	n := max(bits.Len(uint(max(size, 1)-1)), minBufferBits)
 	if n > maxBufferBits {
 		b := make([]byte, size)
@@ -41,21 +40,21 @@ func (p *buffers) Get(size int) *[]byte {
 	return &b
 }
 
-// Put implements mem.BufferPool. Nobody may use the buffer from now on.
-func (p *buffers) Put(b *[]byte) {
+// Put implements mem.BufferPool. The buffer must not be used afterwards.
+func (p *bufferPool) Put(b *[]byte) {
 	n := bits.Len(uint(cap(*b))) - 1
 	if n < minBufferBits || n > maxBufferBits || cap(*b) != 1<<n {
 		return
 	}
-	if p.given != nil {
-		p.given((*b)[:cap(*b)])
+	if p.onPut != nil {
+		p.onPut((*b)[:cap(*b)])
 	}
 	p.sizes[n].Put(b)
 }
 
-// sent is a frame as gRPC is to send it: one of raft's, which nobody holds but the message, is
-// given back then.
-func (p *buffers) sent(data []byte) mem.Buffer {
+// wrapForSend wraps a frame for gRPC. Raft frames have no other references and return to the pool
+// after sending.
+func (p *bufferPool) wrapForSend(data []byte) mem.Buffer {
 	if len(data) < frameHeader || data[0] != frameVersion || frameKind(data[1]) != frameRaft {
 		return mem.SliceBuffer(data)
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestBuffersHaveRoomAndComeBack(t *testing.T) {
 	var given int
-	p := &buffers{given: func(b []byte) { given = len(b) }}
+	p := &bufferPool{onPut: func(b []byte) { given = len(b) }}
 	for size, want := range map[int]int{0: 2 << 10, 1: 2 << 10, 2 << 10: 2 << 10, 2<<10 + 1: 4 << 10, 100_000: 128 << 10, 2 << 20: 2 << 20} {
 		b := p.Get(size)
 		if len(*b) != size || cap(*b) != want {
@@ -33,11 +33,11 @@ func TestBuffersHaveRoomAndComeBack(t *testing.T) {
 // may be sent to several peers.
 func TestOnlyRaftFramesAreGivenBack(t *testing.T) {
 	var given []byte
-	p := &buffers{given: func(b []byte) { given = b }}
-	for kind := framePing; kind <= frameMarks; kind++ {
+	p := &bufferPool{onPut: func(b []byte) { given = b }}
+	for kind := framePing; kind <= frameTraces; kind++ {
 		given = nil
 		f := &frame{kind: kind}
-		sent := mem.BufferSlice{p.sent(f.over(*p.Get(5000)))}
+		sent := mem.BufferSlice{p.wrapForSend(f.writeHeader(*p.Get(5000)))}
 		sent.Ref()
 		if sent.Free(); given != nil {
 			t.Fatalf("kind %d: given back while it is held", kind)

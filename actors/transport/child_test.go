@@ -32,7 +32,7 @@ const childEnv = "TROUPE_REMOTE_TEST_NODE"
 
 // TestMain has every buffer spoilt that is given back: who still reads it then gets other bytes.
 func TestMain(m *testing.M) {
-	theBuffers.given = func(b []byte) {
+	frameBuffers.onPut = func(b []byte) {
 		for i := range b {
 			b[i] = 0xdb
 		}
@@ -138,7 +138,7 @@ func (c *child) do(line []string) string {
 		fmt.Sscan(line[2], &a)
 		for range a {
 			f := c.links.frame(framePing, control, 1)
-			c.links.reply(line[1], append(f.begin(len(line[3])), line[3]...))
+			c.links.sendReply(line[1], append(f.newBuffer(len(line[3])), line[3]...))
 		}
 		return "ok"
 	}

@@ -12,16 +12,15 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// codec is gRPC's own for protobuf, on the wire too, but for batches of frames: those it does not
-// copy to send them, and copies once to receive them, each frame to memory of its own (see buffers
-// for the memory they are sent from). What is not such a batch is left to gRPC's.
+// codec is wire-compatible with gRPC's protobuf codec but optimizes batches of frames. It sends
+// large frames without copying (see bufferPool) and copies each received frame once, into its own
+// allocation. Other messages use the default codec.
 type codec struct{ encoding.CodecV2 }
 
-var theCodec = codec{encoding.GetCodecV2(proto.Name)}
+var frameCodec = codec{encoding.GetCodecV2(proto.Name)}
 
-// smallData is the largest data that is copied together with what is around it, because a piece of
-// its own costs more.
-const smallData = 1 << 10
+// maxCopyBytes is the maximum payload size for which copying is cheaper than a separate buffer.
+const maxCopyBytes = 1 << 10
 
 // Field tags of protoactor's messages.
 const (
@@ -37,15 +36,15 @@ const (
 // Marshal implements encoding.CodecV2.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	if m, ok := v.(*remote.RemoteMessage); ok {
-		if batch := m.GetMessageBatch(); batch != nil && plain(batch) {
-			return pieces(batch), nil
+		if batch := m.GetMessageBatch(); batch != nil && isPlainBatch(batch) {
+			return encodeBatch(batch), nil
 		}
 	}
 	return c.CodecV2.Marshal(v)
 }
 
-// plain reports whether a batch has no more in it than one of frames does.
-func plain(b *remote.MessageBatch) bool {
+// isPlainBatch reports whether b uses only the fields that encodeBatch supports.
+func isPlainBatch(b *remote.MessageBatch) bool {
 	for _, e := range b.Envelopes {
 		if e.Sender != 0 || e.SerializerId != 0 || e.MessageHeader != nil || e.TargetRequestId != 0 || e.SenderRequestId != 0 || e.TypeId < 0 || e.Target < 0 {
 			return false
@@ -54,8 +53,9 @@ func plain(b *remote.MessageBatch) bool {
 	return len(b.Senders) == 0
 }
 
-// pieces encodes a plain batch. The data of envelopes is in it, not copied.
-func pieces(batch *remote.MessageBatch) mem.BufferSlice {
+// encodeBatch encodes a plain batch. Payloads larger than maxCopyBytes are referenced instead of
+// copied.
+func encodeBatch(batch *remote.MessageBatch) mem.BufferSlice {
 	total := 0
 	for _, names := range [][]string{batch.TypeNames, batch.Targets} {
 		for _, name := range names {
@@ -63,16 +63,16 @@ func pieces(batch *remote.MessageBatch) mem.BufferSlice {
 		}
 	}
 	for _, e := range batch.Envelopes {
-		total += 1 + protowire.SizeBytes(sizeOf(e))
+		total += 1 + protowire.SizeBytes(envelopeSize(e))
 	}
 	var all mem.BufferSlice
-	room := 1 + protowire.SizeBytes(total) // for all of it, but for the data that is not copied
+	capacity := 1 + protowire.SizeBytes(total) // referenced payloads are subtracted below
 	for _, e := range batch.Envelopes {
-		if len(e.MessageData) > smallData {
-			room -= len(e.MessageData)
+		if len(e.MessageData) > maxCopyBytes {
+			capacity -= len(e.MessageData)
 		}
 	}
-	b := protowire.AppendVarint(append(make([]byte, 0, room), tagBatch), uint64(total))
+	b := protowire.AppendVarint(append(make([]byte, 0, capacity), tagBatch), uint64(total))
 	for _, name := range batch.TypeNames {
 		b = protowire.AppendString(append(b, tagTypeName), name)
 	}
@@ -80,15 +80,15 @@ func pieces(batch *remote.MessageBatch) mem.BufferSlice {
 		b = protowire.AppendString(append(b, tagTarget), name)
 	}
 	for _, e := range batch.Envelopes {
-		b = protowire.AppendVarint(append(b, tagEnvelope), uint64(sizeOf(e)))
+		b = protowire.AppendVarint(append(b, tagEnvelope), uint64(envelopeSize(e)))
 		b = protowire.AppendVarint(append(b, tagTypeID), uint64(e.TypeId))
 		b = protowire.AppendVarint(append(b, tagTargetID), uint64(e.Target))
 		b = protowire.AppendVarint(append(b, tagData), uint64(len(e.MessageData)))
-		if len(e.MessageData) <= smallData {
+		if len(e.MessageData) <= maxCopyBytes {
 			b = append(b, e.MessageData...)
 			continue
 		}
-		all = append(all, mem.SliceBuffer(b), theBuffers.sent(e.MessageData))
+		all = append(all, mem.SliceBuffer(b), frameBuffers.wrapForSend(e.MessageData))
 		b = nil
 	}
 	if len(b) > 0 {
@@ -97,16 +97,16 @@ func pieces(batch *remote.MessageBatch) mem.BufferSlice {
 	return all
 }
 
-// sizeOf is the size of an envelope in a plain batch.
-func sizeOf(e *remote.MessageEnvelope) int {
+// envelopeSize returns the encoded size of an envelope in a plain batch.
+func envelopeSize(e *remote.MessageEnvelope) int {
 	return 3 + protowire.SizeVarint(uint64(e.TypeId)) + protowire.SizeVarint(uint64(e.Target)) + protowire.SizeBytes(len(e.MessageData))
 }
 
 // Unmarshal implements encoding.CodecV2.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	if m, ok := v.(*remote.RemoteMessage); ok {
-		r := reader{data.Reader()}
-		batch, err := r.batch()
+		r := batchReader{data.Reader()}
+		batch, err := r.readBatch()
 		r.Close()
 		if err == nil {
 			m.MessageType = &remote.RemoteMessage_MessageBatch{MessageBatch: batch}
@@ -116,18 +116,18 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return c.CodecV2.Unmarshal(data, v)
 }
 
-// errNotPlain is met in what is no plain batch, or malformed: gRPC's codec is to read it.
+// errNotPlain indicates unsupported or malformed input, which is passed to the default codec.
 var errNotPlain = errors.New("not a batch of frames")
 
-// reader reads a plain batch from where it arrived.
-type reader struct{ *mem.Reader }
+// batchReader decodes a plain batch directly from gRPC's receive buffers.
+type batchReader struct{ *mem.Reader }
 
-// batch reads all there is.
-func (r reader) batch() (*remote.MessageBatch, error) {
-	if err := r.expect(tagBatch); err != nil {
+// readBatch decodes the entire input.
+func (r batchReader) readBatch() (*remote.MessageBatch, error) {
+	if err := r.expectTag(tagBatch); err != nil {
 		return nil, err
 	}
-	if n, err := r.size(); err != nil || n != r.Remaining() {
+	if n, err := r.readLength(); err != nil || n != r.Remaining() {
 		return nil, errNotPlain
 	}
 	b := &remote.MessageBatch{}
@@ -142,11 +142,11 @@ func (r reader) batch() (*remote.MessageBatch, error) {
 			if tag == tagTarget {
 				names = &b.Targets
 			}
-			if *names, err = r.names(*names); err != nil {
+			if *names, err = r.readName(*names); err != nil {
 				return nil, err
 			}
 		case tagEnvelope:
-			e, err := r.envelope()
+			e, err := r.readEnvelope()
 			if err != nil {
 				return nil, err
 			}
@@ -158,8 +158,8 @@ func (r reader) batch() (*remote.MessageBatch, error) {
 	return b, nil
 }
 
-func (r reader) envelope() (*remote.MessageEnvelope, error) {
-	n, err := r.size()
+func (r batchReader) readEnvelope() (*remote.MessageEnvelope, error) {
+	n, err := r.readLength()
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (r reader) envelope() (*remote.MessageEnvelope, error) {
 		}
 		switch tag {
 		case tagTypeID, tagTargetID:
-			id, err := r.number()
+			id, err := r.readInt32()
 			if err != nil {
 				return nil, err
 			}
@@ -181,7 +181,7 @@ func (r reader) envelope() (*remote.MessageEnvelope, error) {
 				e.Target = id
 			}
 		case tagData:
-			if e.MessageData, err = r.bytes(); err != nil {
+			if e.MessageData, err = r.readBytes(); err != nil {
 				return nil, err
 			}
 		default:
@@ -191,15 +191,15 @@ func (r reader) envelope() (*remote.MessageEnvelope, error) {
 	return e, nil
 }
 
-func (r reader) expect(tag byte) error {
+func (r batchReader) expectTag(tag byte) error {
 	if got, err := r.ReadByte(); err != nil || got != tag {
 		return errNotPlain
 	}
 	return nil
 }
 
-// size reads the size of what follows, which is there.
-func (r reader) size() (int, error) {
+// readLength reads a length prefix and checks it against the remaining input.
+func (r batchReader) readLength() (int, error) {
 	n, err := binary.ReadUvarint(r)
 	if err != nil || n > uint64(r.Remaining()) {
 		return 0, errNotPlain
@@ -207,10 +207,10 @@ func (r reader) size() (int, error) {
 	return int(n), nil
 }
 
-// names reads a name behind those before it. Batches of frames have one of each kind, always the
-// same.
-func (r reader) names(before []string) ([]string, error) {
-	b, err := r.bytes()
+// readName appends a type or target name to before. It returns a shared slice for the single name
+// used by frame batches.
+func (r batchReader) readName(before []string) ([]string, error) {
+	b, err := r.readBytes()
 	switch {
 	case err != nil:
 		return nil, err
@@ -223,7 +223,7 @@ func (r reader) names(before []string) ([]string, error) {
 	return append(before, string(b)), nil
 }
 
-func (r reader) number() (int32, error) {
+func (r batchReader) readInt32() (int32, error) {
 	n, err := binary.ReadUvarint(r)
 	if err != nil || n > 1<<31-1 {
 		return 0, errNotPlain
@@ -231,18 +231,18 @@ func (r reader) number() (int32, error) {
 	return int32(n), nil
 }
 
-// bytes reads bytes with their size before them, into memory of their own.
-func (r reader) bytes() ([]byte, error) {
-	n, err := r.size()
+// readBytes returns a copy of a length-prefixed field.
+func (r batchReader) readBytes() ([]byte, error) {
+	n, err := r.readLength()
 	if err != nil {
 		return nil, err
 	}
-	var few [16][]byte
-	pieces, err := r.Peek(n, few[:0])
+	var scratch [16][]byte
+	pieces, err := r.Peek(n, scratch[:0])
 	if err != nil {
 		return nil, errNotPlain
 	}
-	b := bytes.Join(pieces, nil) // unlike make, it does not clear what it fills
+	b := bytes.Join(pieces, nil) // unlike make, avoids zeroing
 	if _, err := r.Discard(n); err != nil {
 		return nil, errNotPlain
 	}

@@ -21,7 +21,7 @@ func drawMessage(t *rapid.T) *remote.RemoteMessage {
 	b := &remote.MessageBatch{TypeNames: names.Draw(t, "types"), Targets: names.Draw(t, "targets")}
 	for range rapid.IntRange(0, 5).Draw(t, "envelopes") {
 		e := &remote.MessageEnvelope{TypeId: rapid.Int32().Draw(t, "type"), Target: rapid.Int32Range(0, 1000).Draw(t, "target")}
-		e.MessageData = bytes.Repeat([]byte{7}, rapid.SampledFrom([]int{0, 1, smallData, smallData + 1, 70_000}).Draw(t, "data"))
+		e.MessageData = bytes.Repeat([]byte{7}, rapid.SampledFrom([]int{0, 1, maxCopyBytes, maxCopyBytes + 1, 70_000}).Draw(t, "data"))
 		if rapid.IntRange(0, 9).Draw(t, "header") == 0 {
 			e.MessageHeader = &remote.MessageHeader{HeaderData: map[string]string{"a": "b"}}
 		}
@@ -55,7 +55,7 @@ func TestTheCodecIsProtobuf(t *testing.T) {
 		if err != nil {
 			t.Skip(err) // not UTF-8
 		}
-		written, err := theCodec.Marshal(m)
+		written, err := frameCodec.Marshal(m)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ func TestTheCodecIsProtobuf(t *testing.T) {
 			t.Fatalf("protobuf reads %v of %v, %v", read, m, err)
 		}
 		again := &remote.RemoteMessage{}
-		if err := theCodec.Unmarshal(cut(t, want), again); err != nil || !proto.Equal(again, m) {
+		if err := frameCodec.Unmarshal(cut(t, want), again); err != nil || !proto.Equal(again, m) {
 			t.Fatalf("the codec reads %v of %v, %v", again, m, err)
 		}
 	})
@@ -74,7 +74,7 @@ func TestTheCodecIsProtobuf(t *testing.T) {
 // if it only is laxer about text; never the other way round.
 func agree(t interface{ Fatalf(string, ...any) }, b []byte) {
 	want, got := &remote.RemoteMessage{}, &remote.RemoteMessage{}
-	failed, err := proto.Unmarshal(b, want), theCodec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(b)}, got)
+	failed, err := proto.Unmarshal(b, want), frameCodec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(b)}, got)
 	if err != nil && failed == nil {
 		t.Fatalf("protobuf reads %v, the codec fails: %v", want, err)
 	}
@@ -108,21 +108,21 @@ func FuzzTheCodec(f *testing.F) {
 func TestFramesAreSentFromWhereTheyAre(t *testing.T) {
 	frame := make([]byte, 1<<20)
 	m := batched(batchOf(messageName, linkName, frame))
-	sent, err := theCodec.Marshal(m)
+	sent, err := frameCodec.Marshal(m)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if last := sent[len(sent)-1].ReadOnlyData(); &last[0] != &frame[0] {
 		t.Error("the frame was copied")
 	}
-	if n := testing.AllocsPerRun(10, func() { theCodec.Marshal(m) }); n > 10 {
+	if n := testing.AllocsPerRun(10, func() { frameCodec.Marshal(m) }); n > 10 {
 		t.Errorf("%v allocations to send a frame", n)
 	}
 	var received int64
 	result := testing.Benchmark(func(b *testing.B) {
 		b.ReportAllocs()
 		for range b.N {
-			theCodec.Unmarshal(sent, &remote.RemoteMessage{})
+			frameCodec.Unmarshal(sent, &remote.RemoteMessage{})
 		}
 	})
 	if received = result.AllocedBytesPerOp(); received > 1<<20+64<<10 {

@@ -37,9 +37,9 @@ func (s *stuck) Close() error {
 }
 
 // stuckDials returns connections to peers that do not read any more.
-func stuckDials(t *testing.T, count int) (d *dials, addresses []string) {
+func stuckDials(t *testing.T, count int) (d *connTracker, addresses []string) {
 	t.Helper()
-	full, d := new(atomic.Bool), newDials()
+	full, d := new(atomic.Bool), newConnTracker()
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 		closed := make(chan struct{})
@@ -60,7 +60,7 @@ func stuckDials(t *testing.T, count int) (d *dials, addresses []string) {
 		}
 		cc.Connect()
 		within(t, 10*time.Second, "it is connected", func() bool { return cc.GetState() == connectivity.Ready })
-		d.add(cc)
+		d.trackConn(cc)
 		addresses = append(addresses, cc.Target())
 	}
 	full.Store(true)
@@ -72,7 +72,7 @@ func stuckDials(t *testing.T, count int) (d *dials, addresses []string) {
 func TestNobodyWaitsForAPeerThatDoesNotRead(t *testing.T) {
 	d, addresses := stuckDials(t, 3)
 	begin := time.Now()
-	d.hangUp(addresses[0], func(bool) {})
+	d.disconnect(addresses[0], func(bool) {})
 	if took := time.Since(begin); took > 2*time.Second {
 		t.Errorf("to hang up on one took %v", took)
 	}
@@ -98,7 +98,7 @@ func TestWhatIsDialledMeanwhileStays(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.dials[control].add(cc)
+			r.dials[control].trackConn(cc)
 			return cc
 		}
 		first := dial()

@@ -18,29 +18,29 @@ const (
 	entryData      = 4
 )
 
-// parseMessage decodes a raft message that came in a frame of so many bytes. The data of an entry
-// that is most of the frame stays where it is. All else is copied: raft holds entries for a while,
-// and a small one must not hold a large frame.
-func parseMessage(b []byte, frame int) (*raftpb.Message, error) {
+// parseMessage decodes a Raft message from a frame of size frameBytes. Entry data that fills at
+// least half of the frame aliases b. Smaller entries are copied so that they do not pin a large
+// frame.
+func parseMessage(b []byte, frameBytes int) (*raftpb.Message, error) {
 	m := &raftpb.Message{}
 	var rest []byte // the message without its entries
-	for left := b; len(left) > 0; {
-		number, kind, n := protowire.ConsumeTag(left)
+	for remaining := b; len(remaining) > 0; {
+		number, kind, n := protowire.ConsumeTag(remaining)
 		if n < 0 {
 			return nil, fmt.Errorf("%w: %v", errFrame, protowire.ParseError(n))
 		}
-		value := protowire.ConsumeFieldValue(number, kind, left[n:])
+		value := protowire.ConsumeFieldValue(number, kind, remaining[n:])
 		if value < 0 {
 			return nil, fmt.Errorf("%w: %v", errFrame, protowire.ParseError(value))
 		}
-		field := left[:n+value]
-		left = left[n+value:]
+		field := remaining[:n+value]
+		remaining = remaining[n+value:]
 		if number != messageEntries || kind != protowire.BytesType {
 			rest = append(rest, field...)
 			continue
 		}
 		body, _ := protowire.ConsumeBytes(field[n:])
-		e, ok := parseEntry(body, frame)
+		e, ok := parseEntry(body, frameBytes)
 		if !ok {
 			return m, unmarshal(b, m)
 		}
@@ -57,7 +57,7 @@ func unmarshal(b []byte, m *raftpb.Message) error {
 	return merge(b, m)
 }
 
-// merge adds what is encoded in b to a message.
+// merge decodes b into m without resetting m.
 func merge(b []byte, m *raftpb.Message) error {
 	if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(b, m); err != nil {
 		return fmt.Errorf("%w: %v", errFrame, err)
@@ -65,8 +65,8 @@ func merge(b []byte, m *raftpb.Message) error {
 	return nil
 }
 
-// parseEntry decodes an entry; false if there is anything unusual about it.
-func parseEntry(b []byte, frame int) (*raftpb.Entry, bool) {
+// parseEntry decodes an entry. It returns false for malformed or unknown fields.
+func parseEntry(b []byte, frameBytes int) (*raftpb.Entry, bool) {
 	e := &raftpb.Entry{}
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)
@@ -79,10 +79,10 @@ func parseEntry(b []byte, frame int) (*raftpb.Entry, bool) {
 			if e.Data, n = protowire.ConsumeBytes(b); n < 0 {
 				return nil, false
 			}
-			if 2*len(e.Data) < frame {
+			if 2*len(e.Data) < frameBytes {
 				e.Data = bytes.Clone(e.Data)
 			} else {
-				e.Data = e.Data[:len(e.Data):len(e.Data)] // nobody appends to the frame
+				e.Data = e.Data[:len(e.Data):len(e.Data)] // prevent appends from overwriting the frame
 			}
 		case kind == protowire.VarintType:
 			var v uint64

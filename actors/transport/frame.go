@@ -13,24 +13,28 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A frame is what one link sends to the link at the other end, in one message of protoactor's.
-// Integers are big-endian.
+// frame is the unit of peer communication, carried in one protoactor message. Integers are
+// big-endian.
 //
-//	0         1      2      3        7      11              19          27
-//	+---------+------+------+--------+------+---------------+-----------+--------------+
-//	| version | kind | lane | from:4 | to:4 | incarnation:8 | session:8 | body         |
-//	| :1      | :1   | :1   |        |      | of from       |           |              |
-//	+---------+------+------+--------+------+---------------+-----------+--------------+
+//	0         1      2       3        7      11              19          27
+//	+---------+------+-------+--------+------+---------------+-----------+------+
+//	| version | kind | class | from:4 | to:4 | incarnation:8 | session:8 | body |
+//	+---------+------+-------+--------+------+---------------+-----------+------+
 //
-// Bodies: ping: return address (the rest). pong: feature flags (see featureSnapshotActors).
-// credit: session:8, bytes:8. ask: id:8, length
-// of kind:1, kind, length of return address:1, return address, question. answer: id:8, failed:1,
-// answer or error text. tell: length of kind:1, kind, what is told. raft: again and again shard:8,
-// length:4, raftpb.Message. marks: again and again shard:8, index:8, trace:16, span:8, of entries
-// in the raft frame that follows on the lane.
+// The incarnation is the sender's. The body depends on the kind:
+//
+//   - ping: reply address
+//   - pong: feature flags (see featureSnapshotActors)
+//   - credit: session:8, bytes:8
+//   - request: id:8, kind length:1, kind, address length:1, reply address, payload
+//   - response: id:8, failed:1, payload or error text
+//   - notification: kind length:1, kind, payload
+//   - raft: repeated Raft group:8, length:4, raftpb.Message
+//   - traces: repeated Raft group:8, index:8, trace:16, span:8, for entries in the next Raft frame
+//     of the same traffic class
 type frame struct {
 	kind        frameKind
-	lane        lane
+	class       trafficClass
 	from, to    metadata.NodeID
 	incarnation uint64
 	session     uint64
@@ -43,19 +47,21 @@ const (
 	framePing frameKind = 1 + iota
 	framePong
 	frameCredit
-	frameAsk
-	frameAnswer
+	frameRequest
+	frameResponse
 	frameRaft
-	frameTell
-	frameMarks
+	frameNotification
+	frameTraces
 )
 
-type lane uint8
+// trafficClass selects one of a peer's connections, so that bulk data cannot delay control
+// messages.
+type trafficClass uint8
 
 const (
-	control lane = iota
+	control trafficClass = iota
 	bulk
-	lanes
+	numClasses
 )
 
 const (
@@ -64,23 +70,25 @@ const (
 	raftHeader   = 12
 )
 
-var errFrame = errors.New("remote: a frame that this build does not understand")
+var errFrame = errors.New("transport: malformed or unsupported frame")
 
-// begin returns a buffer that starts with a frame's header, for the body to be appended.
-func (f *frame) begin(room int) []byte { return f.over(make([]byte, 0, frameHeader+room)) }
-
-// inRoom is begin in a buffer that the codec gives back. It gives back none that is so small that
-// it is copied.
-func (f *frame) inRoom(room int) []byte {
-	if room <= smallData {
-		return f.begin(room)
-	}
-	return f.over(*theBuffers.Get(frameHeader + room))
+// newBuffer returns the encoded header with capacity bytes reserved for the body.
+func (f *frame) newBuffer(capacity int) []byte {
+	return f.writeHeader(make([]byte, 0, frameHeader+capacity))
 }
 
-// over writes a frame's header over what is in a buffer.
-func (f *frame) over(b []byte) []byte {
-	b = append(b[:0], frameVersion, byte(f.kind), byte(f.lane))
+// newPooledBuffer is like newBuffer, but uses a pooled buffer that the codec releases. Small frames
+// are not pooled, because the codec copies them.
+func (f *frame) newPooledBuffer(capacity int) []byte {
+	if capacity <= maxCopyBytes {
+		return f.newBuffer(capacity)
+	}
+	return f.writeHeader(*frameBuffers.Get(frameHeader + capacity))
+}
+
+// writeHeader resets b and appends the frame header.
+func (f *frame) writeHeader(b []byte) []byte {
+	b = append(b[:0], frameVersion, byte(f.kind), byte(f.class))
 	b = binary.BigEndian.AppendUint32(b, uint32(f.from))
 	b = binary.BigEndian.AppendUint32(b, uint32(f.to))
 	b = binary.BigEndian.AppendUint64(b, f.incarnation)
@@ -88,12 +96,12 @@ func (f *frame) over(b []byte) []byte {
 }
 
 func parseFrame(b []byte) (frame, error) {
-	if len(b) < frameHeader || b[0] != frameVersion || b[2] >= byte(lanes) {
+	if len(b) < frameHeader || b[0] != frameVersion || b[2] >= byte(numClasses) {
 		return frame{}, errFrame
 	}
 	return frame{
 		kind:        frameKind(b[1]),
-		lane:        lane(b[2]),
+		class:       trafficClass(b[2]),
 		from:        metadata.NodeID(binary.BigEndian.Uint32(b[3:])),
 		to:          metadata.NodeID(binary.BigEndian.Uint32(b[7:])),
 		incarnation: binary.BigEndian.Uint64(b[11:]),
@@ -113,14 +121,14 @@ func appendRaft(b []byte, m Raft) ([]byte, error) {
 	}
 	b, err := proto.MarshalOptions{}.MarshalAppend(b, m.Message)
 	if err != nil {
-		return nil, fmt.Errorf("remote: encode a raft message: %w", err)
+		return nil, fmt.Errorf("transport: encode Raft message: %w", err)
 	}
 	binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4))
 	return b, nil
 }
 
-// parseRaft adds the messages of a raft frame to all, less those that only a node itself may send
-// to itself; beats are not decoded. They may keep b, which is theirs from now on.
+// parseRaft appends the messages of a Raft frame body to all. It drops local-only messages and
+// leaves heartbeats encoded. The messages take ownership of b.
 func parseRaft(all []Raft, b []byte) ([]Raft, error) {
 	frame := len(b)
 	for len(b) > 0 {
@@ -128,7 +136,7 @@ func parseRaft(all []Raft, b []byte) ([]Raft, error) {
 			return nil, errFrame
 		}
 		end := raftHeader + int(binary.BigEndian.Uint32(b[8:]))
-		if body := b[raftHeader:end:end]; isBeat(body) {
+		if body := b[raftHeader:end:end]; isEncodedHeartbeat(body) {
 			all = append(all, Raft{RaftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b)), Wire: body})
 			b = b[end:]
 			continue
@@ -145,9 +153,9 @@ func parseRaft(all []Raft, b []byte) ([]Raft, error) {
 	return all, nil
 }
 
-// laneOf returns the lane of a raft message. All of a shard's entries go the same way, or they
-// would overtake one another.
-func laneOf(m *raftpb.Message) lane {
+// trafficClassOf returns the traffic class for m. All entries use the same class to preserve their
+// order.
+func trafficClassOf(m *raftpb.Message) trafficClass {
 	switch m.GetType() {
 	case raftpb.MsgApp, raftpb.MsgSnap:
 		return bulk
@@ -155,9 +163,9 @@ func laneOf(m *raftpb.Message) lane {
 	return control
 }
 
-// weight is about how many bytes a raft message takes on the wire, the same at both ends; nil
-// stands for a beat.
-func weight(m *raftpb.Message) int {
+// estimateMessageBytes returns the flow control size of m, which both peers compute identically. A
+// nil m represents a heartbeat.
+func estimateMessageBytes(m *raftpb.Message) int {
 	n := 96
 	for _, e := range m.GetEntries() {
 		n += 32 + len(e.Data)
@@ -168,22 +176,22 @@ func weight(m *raftpb.Message) int {
 	return n
 }
 
-// question is the body of an ask frame.
-type question struct {
-	id   uint64
-	kind string
-	back string // where to answer to
-	body []byte
+// rpcRequest is the body of a request frame.
+type rpcRequest struct {
+	id           uint64
+	kind         string
+	replyAddress string
+	body         []byte
 }
 
-func (q question) appendTo(b []byte) []byte {
+func (q rpcRequest) appendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, q.id)
 	b = append(append(b, byte(len(q.kind))), q.kind...)
-	b = append(append(b, byte(len(q.back))), q.back...)
+	b = append(append(b, byte(len(q.replyAddress))), q.replyAddress...)
 	return append(b, q.body...)
 }
 
-func parseQuestion(b []byte) (q question, err error) {
+func parseRequest(b []byte) (q rpcRequest, err error) {
 	if len(b) < 8 {
 		return q, errFrame
 	}
@@ -191,7 +199,7 @@ func parseQuestion(b []byte) (q question, err error) {
 	if q.kind, b, err = shortString(b); err != nil {
 		return q, err
 	}
-	if q.back, b, err = shortString(b); err != nil {
+	if q.replyAddress, b, err = shortString(b); err != nil {
 		return q, err
 	}
 	q.body = b

@@ -122,13 +122,13 @@ func TestLocalMessagesAreDropped(t *testing.T) {
 }
 
 func TestAMessageIsItsFrame(t *testing.T) {
-	f := frame{kind: frameRaft, lane: bulk, from: 1, to: 2, incarnation: 3, session: 4}
-	sent := &message{frame: append(f.begin(10), "body"...)}
+	f := frame{kind: frameRaft, class: bulk, from: 1, to: 2, incarnation: 3, session: 4}
+	sent := &message{frame: append(f.newBuffer(10), "body"...)}
 	wire, err := proto.Marshal(sent)
 	if err != nil || &wire[0] != &sent.frame[0] {
 		t.Fatalf("the frame was copied, or %v", err)
 	}
-	got := theMessageType.New().Interface().(*message)
+	got := frameMessageType.New().Interface().(*message)
 	if err := proto.Unmarshal(wire, got); err != nil || &got.frame[0] != &wire[0] {
 		t.Fatalf("the frame was copied, or %v", err)
 	}
@@ -137,7 +137,7 @@ func TestAMessageIsItsFrame(t *testing.T) {
 		t.Fatalf("%+v, %v", parsed, err)
 	}
 	f.body = parsed.body
-	if parsed.kind != f.kind || parsed.lane != f.lane || parsed.from != 1 || parsed.to != 2 || parsed.incarnation != 3 || parsed.session != 4 {
+	if parsed.kind != f.kind || parsed.class != f.class || parsed.from != 1 || parsed.to != 2 || parsed.incarnation != 3 || parsed.session != 4 {
 		t.Fatalf("sent %+v, got %+v", f, parsed)
 	}
 }
@@ -145,8 +145,8 @@ func TestAMessageIsItsFrame(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	b, _ := appendRaft(nil, entries(1, 10, 20))
 	head := frame{kind: frameRaft}
-	f.Add(append(head.begin(0), b...))
-	f.Add(append(head.begin(0), question{1, "kind", "host:1", []byte("x")}.appendTo(nil)...))
+	f.Add(append(head.newBuffer(0), b...))
+	f.Add(append(head.newBuffer(0), rpcRequest{1, "kind", "host:1", []byte("x")}.appendTo(nil)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		got, err := parseFrame(b)
 		if err != nil {
@@ -155,13 +155,13 @@ func FuzzParse(f *testing.F) {
 		if _, err := parseRaft(nil, got.body); err != nil && !errors.Is(err, errFrame) {
 			t.Error(err)
 		}
-		if q, err := parseQuestion(got.body); err == nil && !bytes.Equal(q.appendTo(nil), got.body) {
+		if q, err := parseRequest(got.body); err == nil && !bytes.Equal(q.appendTo(nil), got.body) {
 			t.Error("a question changed")
 		}
-		var a asks
+		var a callTable
 		a.init()
-		_ = a.answer(1, got.body)
-		_ = credited(&peer{}, got)
+		_ = a.handleResponse(1, got.body)
+		_ = handleCredit(&peer{}, got)
 	})
 }
 

@@ -26,11 +26,11 @@ type guard struct {
 	in  *inbound
 }
 
-func (g guard) stream(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
+func (g guard) interceptStream(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			g.log.Error("what a peer sent could not be handled; its stream is closed",
-				"address", from(s.Context()), "cause", cause, "stack", string(debug.Stack()))
+			g.log.Error("closing peer stream after panic in message handling",
+				"address", remoteAddress(s.Context()), "cause", cause, "stack", string(debug.Stack()))
 			err = status.Errorf(codes.InvalidArgument, "malformed message: %v", cause)
 		}
 	}()
@@ -39,13 +39,13 @@ func (g guard) stream(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, ne
 	return next(srv, stream)
 }
 
-// unary refuses: the links stream.
-func (g guard) unary(ctx context.Context, _ any, info *grpc.UnaryServerInfo, _ grpc.UnaryHandler) (any, error) {
-	g.log.Warn("a call that no node makes was refused", "address", from(ctx), "method", info.FullMethod)
-	return nil, status.Error(codes.Unimplemented, "not offered")
+// rejectUnary rejects all unary gRPC calls, because peers only use streams.
+func (g guard) rejectUnary(ctx context.Context, _ any, info *grpc.UnaryServerInfo, _ grpc.UnaryHandler) (any, error) {
+	g.log.Warn("rejected unary gRPC call on peer listener", "address", remoteAddress(ctx), "method", info.FullMethod)
+	return nil, status.Error(codes.Unimplemented, "unary calls are not supported")
 }
 
-// guarded is a peer's stream.
+// guardedStream is an incoming peer stream filtered by guard.
 type guarded struct {
 	grpc.ServerStream
 	guard guard
@@ -80,22 +80,22 @@ func (s *guarded) RecvMsg(m any) error {
 	if batch == nil {
 		return nil
 	}
-	who, proved := memberOf(s.Context())
-	foreign := 0
+	identity, authenticated := memberOf(s.Context())
+	dropped := 0
 	var allowed []*remote.MessageEnvelope
 	for _, e := range batch.Envelopes {
-		if isFrame(batch, e) && (!proved || who.Is(who.Cluster, senderOf(e.MessageData))) {
-			s.guard.in.arrived(e.MessageData)
+		if isFrame(batch, e) && (!authenticated || identity.Is(identity.Cluster, senderOf(e.MessageData))) {
+			s.guard.in.receiveFrame(e.MessageData)
 			continue
 		}
-		if sender, ok := snapshotSender(s.guard.in.lane, batch, e); ok && (!proved || who.Is(who.Cluster, sender)) {
+		if sender, ok := snapshotSender(s.guard.in.class, batch, e); ok && (!authenticated || identity.Is(identity.Cluster, sender)) {
 			allowed = append(allowed, e)
 			continue
 		}
-		foreign++
+		dropped++
 	}
-	if foreign > 0 {
-		s.guard.log.Warn("messages that no node sends were dropped", "address", from(s.Context()), "messages", foreign)
+	if dropped > 0 {
+		s.guard.log.Warn("dropped disallowed peer messages", "address", remoteAddress(s.Context()), "messages", dropped)
 	}
 	batch.Envelopes, s.delivering = allowed, len(allowed) > 0
 	return nil
@@ -113,8 +113,8 @@ func isFrame(b *remote.MessageBatch, e *remote.MessageEnvelope) bool {
 }
 
 // snapshotSender returns the node ID that a snapshot message claims as its sender. It returns false
-// if the lane's allowlist excludes the envelope or the header is invalid.
-func snapshotSender(l lane, b *remote.MessageBatch, e *remote.MessageEnvelope) (metadata.NodeID, bool) {
+// if the traffic class's allowlist excludes the envelope or the header is invalid.
+func snapshotSender(l trafficClass, b *remote.MessageBatch, e *remote.MessageEnvelope) (metadata.NodeID, bool) {
 	allowed := snapshotActors[l]
 	if !isValidEnvelope(b, e) || b.Targets[e.Target] != allowed.name ||
 		!slices.Contains(allowed.types, b.TypeNames[e.TypeId]) {
@@ -126,16 +126,16 @@ func snapshotSender(l lane, b *remote.MessageBatch, e *remote.MessageEnvelope) (
 	return metadata.NodeID(m.Header.GetFromNode()), err == nil && m.Header != nil
 }
 
-// senderOf returns who sent a frame, as it says itself.
+// senderOf returns the sender ID claimed in a frame header.
 func senderOf(frame []byte) metadata.NodeID {
 	f, err := parseFrame(frame)
 	if err != nil {
-		return certs.AnyNode // which is told to be no frame where it is taken
+		return certs.AnyNode // the frame handler reports the parse error
 	}
 	return f.from
 }
 
-func from(ctx context.Context) string {
+func remoteAddress(ctx context.Context) string {
 	if p, ok := grpcpeer.FromContext(ctx); ok {
 		return p.Addr.String()
 	}

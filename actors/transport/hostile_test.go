@@ -86,6 +86,6 @@ func batchOf(typeName, target string, data []byte) *remote.MessageBatch {
 
 // lying returns a raft frame with a body of our choice.
 func lying(from, to metadata.NodeID, body []byte) []byte {
-	f := frame{kind: frameRaft, lane: bulk, from: from, to: to, incarnation: 1, session: 12345}
-	return append(f.begin(0), body...)
+	f := frame{kind: frameRaft, class: bulk, from: from, to: to, incarnation: 1, session: 12345}
+	return append(f.newBuffer(0), body...)
 }

@@ -13,34 +13,34 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// inbound takes all frames of one lane, each on the goroutine that reads the peer's stream: to hand
-// them to another one would cost more than most frames do. It is an actor as well, for what the
-// node asks itself.
+// inbound handles the incoming frames of one traffic class directly on each stream's goroutine,
+// because a handoff would cost more than processing most frames. It is also an actor, which
+// receives the node's RPCs to itself.
 type inbound struct {
-	remotes       *Remotes
-	lane          lane
-	snapshotActor actors.Address // set before the lane starts listening
+	transport     *Remotes
+	class         trafficClass
+	snapshotActor actors.Address // set before the listener starts
 
 	mu   sync.Mutex
-	from map[metadata.NodeID]*arrivals // of nodes that are or were peers
+	from map[metadata.NodeID]*receiveState // current and former peers
 }
 
-// arrivals is what came from one peer over one lane, in order. Two streams of a peer can overlap
-// when it connects anew.
-type arrivals struct {
+// receiveState serializes delivery for one peer and traffic class. A peer's streams can overlap
+// during a reconnect.
+type receiveState struct {
 	mu       sync.Mutex
-	inbox    *inbox          // of a peer; nil before the first
-	messages []Raft          // of the frame before, empty: for the next one
-	marks    []raftGroupMark // that wait for their raft frame
+	inbox    *inbox           // nil until the first frame from a known peer
+	messages []Raft           // empty slice reused between frames
+	traces   []raftGroupTrace // for the next Raft frame
 }
 
-// of returns the arrivals from a node; those from one that is no peer are not kept.
-func (i *inbound) of(n metadata.NodeID, p *peer) *arrivals {
+// receiveStateFor returns the receive state for node n. New state is retained only for known peers.
+func (i *inbound) receiveStateFor(n metadata.NodeID, p *peer) *receiveState {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	a := i.from[n]
 	if a == nil {
-		a = &arrivals{}
+		a = &receiveState{}
 		if p != nil {
 			i.from[n] = a
 		}
@@ -52,7 +52,7 @@ func (i *inbound) of(n metadata.NodeID, p *peer) *arrivals {
 func (i *inbound) HandleBatch(messages []any) {
 	for _, m := range messages {
 		if v, ok := m.(*message); ok {
-			i.arrived(v.frame)
+			i.receiveFrame(v.frame)
 		}
 	}
 }
@@ -64,111 +64,111 @@ func (i *inbound) Stopped() {}
 // inconsistent.
 func (i *inbound) reportPanic() {
 	if cause := recover(); cause != nil {
-		i.remotes.options.Fatal(fmt.Errorf("panic while handling a peer message: %v\n%s", cause, debug.Stack()))
+		i.transport.options.Fatal(fmt.Errorf("panic while handling a peer message: %v\n%s", cause, debug.Stack()))
 	}
 }
 
-// arrived handles a received frame.
-func (i *inbound) arrived(frame []byte) {
+// receiveFrame handles a received frame.
+func (i *inbound) receiveFrame(frame []byte) {
 	defer i.reportPanic()
-	if err := i.take(frame); err != nil {
-		i.remotes.log.Warn("a frame of a peer was dropped", "error", err, "bytes", len(frame))
+	if err := i.dispatchFrame(frame); err != nil {
+		i.transport.log.Warn("dropped invalid peer frame", "error", err, "bytes", len(frame))
 	}
 }
 
-// take handles one frame.
-func (i *inbound) take(b []byte) error {
+// dispatchFrame parses a frame and handles it according to its kind.
+func (i *inbound) dispatchFrame(b []byte) error {
 	f, err := parseFrame(b)
 	if err != nil {
 		return err
 	}
-	r := i.remotes
-	if f.to != r.options.Self && !(f.to == anyone && f.kind == frameAsk) {
-		return nil // meant for a node that had this address before
+	r := i.transport
+	if f.to != r.options.Self && !(f.to == anyNode && f.kind == frameRequest) {
+		return nil // addressed to a previous owner of this address
 	}
 	p := r.peer(f.from)
-	if p != nil && f.lane == control && p.hear(f, r.now()) {
+	if p != nil && f.class == control && p.hear(f, r.now()) {
 		r.poke()
 	}
 	if p != nil {
-		p.meter.received(f.lane, len(b))
+		p.meter.received(f.class, len(b))
 	}
 	switch f.kind {
 	case framePing:
-		r.pong(f.from, string(f.body))
+		r.sendPong(f.from, string(f.body))
 	case framePong:
-	case frameAsk:
-		return r.asked(f)
-	case frameAnswer:
-		return r.asks.answer(f.from, f.body)
+	case frameRequest:
+		return r.handleRequest(f)
+	case frameResponse:
+		return r.asks.handleResponse(f.from, f.body)
 	case frameCredit:
-		return credited(p, f)
-	case frameMarks, frameRaft, frameTell:
-		return i.ordered(p, f)
+		return handleCredit(p, f)
+	case frameTraces, frameRaft, frameNotification:
+		return i.handleOrderedFrame(p, f)
 	default:
 		return errFrame
 	}
 	return nil
 }
 
-// ordered takes a frame of those that are delivered one after the other.
-func (i *inbound) ordered(p *peer, f frame) error {
-	a := i.of(f.from, p)
+// handleOrderedFrame handles the frame kinds that require serial delivery.
+func (i *inbound) handleOrderedFrame(p *peer, f frame) error {
+	a := i.receiveStateFor(f.from, p)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch f.kind {
-	case frameMarks:
-		return a.noted(f)
+	case frameTraces:
+		return a.handleTraceFrame(f)
 	case frameRaft:
-		return i.raft(p, a, f)
+		return i.handleRaftFrame(p, a, f)
 	}
-	return i.told(p, a, f)
+	return i.handleNotification(p, a, f)
 }
 
-// raft delivers raft messages.
-func (i *inbound) raft(p *peer, a *arrivals, f frame) error {
+// handleRaftFrame decodes Raft messages and delivers them to the Receiver.
+func (i *inbound) handleRaftFrame(p *peer, a *receiveState, f frame) error {
 	messages, err := parseRaft(a.messages[:0], f.body)
 	if err != nil {
 		return err
 	}
-	defer a.keep(messages)
-	a.mark(messages)
+	defer a.recycleMessages(messages)
+	a.attachTraces(messages)
 	n := 0
 	for _, m := range messages {
-		n += weight(m.Message)
+		n += estimateMessageBytes(m.Message)
 		if m.Message.GetType() == raftpb.MsgSnap {
 			p.countSnapshotMessage(typeOffer, viaFrame)
 		}
 	}
-	i.counted(p, a, f, n, func() { i.remotes.receiver.Raft(f.from, messages) })
+	i.deliverAndCredit(p, a, f, n, func() { i.transport.receiver.Raft(f.from, messages) })
 	return nil
 }
 
-// keptMessages is the largest slice that is kept for the next frame.
-const keptMessages = 4096
+// maxReusedMessages is the maximum capacity of a slice reused between frames.
+const maxReusedMessages = 4096
 
-// keep keeps the slice of messages that were delivered.
-func (a *arrivals) keep(messages []Raft) {
+// recycleMessages clears the delivered messages and saves the slice for reuse.
+func (a *receiveState) recycleMessages(messages []Raft) {
 	clear(messages)
-	if cap(messages) > keptMessages {
+	if cap(messages) > maxReusedMessages {
 		messages = nil
 	}
 	a.messages = messages
 }
 
-// told delivers what was told.
-func (i *inbound) told(p *peer, a *arrivals, f frame) error {
+// handleNotification delivers a one-way message.
+func (i *inbound) handleNotification(p *peer, a *receiveState, f frame) error {
 	kind, body, err := shortString(f.body)
 	if err != nil {
 		return err
 	}
-	i.counted(p, a, f, told{kind, body}.weight(), func() { err = i.deliverTell(p, f.from, kind, body) })
+	i.deliverAndCredit(p, a, f, told{kind, body}.weight(), func() { err = i.deliverTell(p, f.from, kind, body) })
 	return err
 }
 
-// counted delivers n bytes and gives credit for them, unless the frame is of a connection that
-// ended: what it brought was sent again, or given up.
-func (i *inbound) counted(p *peer, a *arrivals, f frame, n int, deliver func()) {
+// deliverAndCredit calls deliver and grants n bytes of flow control credit. It drops frames from an
+// old session, whose contents were already resent or abandoned.
+func (i *inbound) deliverAndCredit(p *peer, a *receiveState, f frame, n int, deliver func()) {
 	if p == nil {
 		deliver()
 		return
@@ -183,47 +183,48 @@ func (i *inbound) counted(p *peer, a *arrivals, f frame, n int, deliver func()) 
 	if !a.inbox.add(n) {
 		return
 	}
-	c := i.remotes.frame(frameCredit, f.lane, f.from)
+	c := i.transport.frame(frameCredit, f.class, f.from)
 	c.session = f.session
-	b := binary.BigEndian.AppendUint64(c.begin(16), f.session)
+	b := binary.BigEndian.AppendUint64(c.newBuffer(16), f.session)
 	p.out[control].Send(binary.BigEndian.AppendUint64(b, uint64(a.inbox.received)))
 }
 
-func credited(p *peer, f frame) error {
+func handleCredit(p *peer, f frame) error {
 	if len(f.body) != 16 {
 		return errFrame
 	}
 	if p != nil {
-		p.windows[f.lane].credit(binary.BigEndian.Uint64(f.body), int64(binary.BigEndian.Uint64(f.body[8:])))
+		p.windows[f.class].credit(binary.BigEndian.Uint64(f.body), int64(binary.BigEndian.Uint64(f.body[8:])))
 	}
 	return nil
 }
 
-// pong answers a ping. Who cannot be reached goes on to ask: one answer waits for a connection.
-func (r *Remotes) pong(to metadata.NodeID, address string) {
-	if !r.dials[control].answers(address) {
+// sendPong responds to a ping. Only one pong is queued for an unreachable sender, which continues
+// to ping.
+func (r *Remotes) sendPong(to metadata.NodeID, address string) {
+	if !r.dials[control].reservePong(address) {
 		return
 	}
 	f := r.frame(framePong, control, to)
-	f.session = r.lifeFor(to)
-	r.reply(address, append(f.begin(len(r.features)), r.features...))
+	f.session = r.bootIDFor(to)
+	r.sendReply(address, append(f.newBuffer(len(r.features)), r.features...))
 }
 
-// nonPeerLifeBit is the only bit in which the two values that lifeFor can return differ.
-const nonPeerLifeBit = 2
+// nonPeerBootIDBit is the only bit in which the two results of bootIDFor differ.
+const nonPeerBootIDBit = 2
 
-// lifeFor is the life that a node is told of. One that is no peer here is told another one: what it
-// sends brings no credit, and its windows fill. Once it is a peer it hears of the real one, takes
-// this process for a new one, and begins anew.
-func (r *Remotes) lifeFor(n metadata.NodeID) uint64 {
+// bootIDFor returns the boot ID to report to node n. A node that is not a known peer receives no
+// credit, so its send windows fill. It is given a different ID, so that it detects a restart and
+// resets its windows once it becomes a peer.
+func (r *Remotes) bootIDFor(n metadata.NodeID) uint64 {
 	if r.peer(n) == nil {
-		return r.life ^ nonPeerLifeBit // never 0: lives are odd
+		return r.life ^ nonPeerBootIDBit // never 0, because boot IDs are odd
 	}
 	return r.life
 }
 
-// reply sends a frame to whoever listens at an address, known as a peer or not.
-func (r *Remotes) reply(address string, frame []byte) {
+// sendReply sends a control frame to address, which need not belong to a known peer.
+func (r *Remotes) sendReply(address string, frame []byte) {
 	r.sendTo(address, &message{frame: frame})
 }
 

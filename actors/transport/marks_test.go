@@ -10,21 +10,21 @@ import (
 )
 
 func TestMarksFindTheirEntries(t *testing.T) {
-	a := &arrivals{}
+	a := &receiveState{}
 	var body []byte
 	in := []Raft{entries(10, 1, 1, 1), entries(20, 1)}
 	trace := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{2}}
 	// 99 is in no message
 	in[0].Marks = []tracing.EntryTrace{{Index: 11, Context: trace}, {Index: 99, Context: trace}}
 	for _, m := range in {
-		body = appendMarks(body, m)
+		body = appendTraces(body, m)
 	}
-	if err := a.noted(frame{from: 4, body: body}); err != nil {
+	if err := a.handleTraceFrame(frame{from: 4, body: body}); err != nil {
 		t.Fatal(err)
 	}
 	out := []Raft{entries(10, 1, 1, 1), entries(20, 1), entries(11, 1)}
 	out[2].RaftGroup = 12
-	a.mark(out)
+	a.attachTraces(out)
 	if len(out[0].Marks) != 1 || out[0].Marks[0] != in[0].Marks[0] || out[0].Arrived == 0 {
 		t.Errorf("marks %v, arrived %d, want entry 11", out[0].Marks, out[0].Arrived)
 	}
@@ -32,16 +32,16 @@ func TestMarksFindTheirEntries(t *testing.T) {
 		t.Errorf("entries that nobody traces are marked: %v %v", out[1].Marks, out[2].Marks)
 	}
 	again := []Raft{entries(10, 1, 1, 1)}
-	if a.mark(again); again[0].Marks != nil || a.marks != nil {
+	if a.attachTraces(again); again[0].Marks != nil || a.traces != nil {
 		t.Errorf("marks outlive their frame: %v", again[0].Marks)
 	}
 }
 
 func TestMarksTakeAnyBytes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		a := &arrivals{}
-		body := rapid.SliceOfN(rapid.Byte(), 0, 3*markBytes).Draw(t, "body")
-		if err := a.noted(frame{from: metadata.NodeID(1), body: body}); (err == nil) != (len(body)%markBytes == 0) {
+		a := &receiveState{}
+		body := rapid.SliceOfN(rapid.Byte(), 0, 3*encodedTraceBytes).Draw(t, "body")
+		if err := a.handleTraceFrame(frame{from: metadata.NodeID(1), body: body}); (err == nil) != (len(body)%encodedTraceBytes == 0) {
 			t.Fatalf("%d bytes: %v", len(body), err)
 		}
 	})

@@ -10,30 +10,29 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// message is a frame as protoactor carries it: a protobuf message whose encoding is the frame
-// itself. Protoactor only sends protobuf messages; one with a field of bytes would be copied once
-// more at either end.
+// message wraps a frame as a protobuf message, which protoactor requires. Its encoding is the frame
+// itself, because a bytes field would add a copy at each end.
 //
-// The bytes must not change after the message was sent; those of one that was received are its own.
+// The frame must not be modified after sending. A received message owns its frame.
 type message struct {
 	frame   []byte
-	encoded atomic.Bool // protoactor sends it now, and has sent all before it
-	// asker tells why nobody wants it any more, if so; nil of one that always is wanted. Protoactor
-	// leaves out what cannot be encoded.
-	asker interface{ Err() error }
+	encoded atomic.Bool // set when protoactor encodes it, after all earlier messages
+	// callerCtx, if set, cancels the message: its error fails encoding, and protoactor skips the
+	// message.
+	callerCtx interface{ Err() error }
 }
 
-// messageType is what protoactor finds the type of a received message by.
+// messageType lets protoactor find the message type in the protobuf registry.
 type messageType struct {
 	descriptor protoreflect.MessageDescriptor
 }
 
-var theMessageType = register()
+var frameMessageType = registerMessageType()
 
 // messageName is the name of the type on the wire.
 const messageName = "troupe.remote.Frame"
 
-func register() messageType {
+func registerMessageType() messageType {
 	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
 		Name:        new("troupe/remote/frame.proto"),
 		Package:     new("troupe.remote"),
@@ -51,59 +50,65 @@ func register() messageType {
 }
 
 // New implements protoreflect.MessageType.
-func (t messageType) New() protoreflect.Message { return reflected{&message{}} }
+func (t messageType) New() protoreflect.Message { return messageReflection{&message{}} }
 
 // Zero implements protoreflect.MessageType.
-func (t messageType) Zero() protoreflect.Message { return reflected{} }
+func (t messageType) Zero() protoreflect.Message { return messageReflection{} }
 
 // Descriptor implements protoreflect.MessageType.
 func (t messageType) Descriptor() protoreflect.MessageDescriptor { return t.descriptor }
 
 // ProtoReflect implements proto.Message.
-func (m *message) ProtoReflect() protoreflect.Message { return reflected{m} }
+func (m *message) ProtoReflect() protoreflect.Message { return messageReflection{m} }
 
 // Reset implements the optional part of proto.Message.
 func (m *message) Reset() { m.frame = nil }
 
-// reflected is a message as protobuf's runtime sees it: without fields, with methods that encode
-// and decode.
-type reflected struct{ m *message }
+// messageReflection presents a message to the protobuf runtime as having no fields and custom
+// encoding methods.
+type messageReflection struct{ m *message }
 
-var _ protoreflect.Message = reflected{}
+var _ protoreflect.Message = messageReflection{}
 
-// Descriptor and what follows implement protoreflect.Message.
-func (r reflected) Descriptor() protoreflect.MessageDescriptor { return theMessageType.descriptor }
-func (r reflected) Type() protoreflect.MessageType             { return theMessageType }
-func (r reflected) New() protoreflect.Message                  { return theMessageType.New() }
-func (r reflected) Interface() protoreflect.ProtoMessage       { return r.m }
-func (r reflected) IsValid() bool                              { return r.m != nil }
+// Descriptor and the following methods implement protoreflect.Message.
+func (r messageReflection) Descriptor() protoreflect.MessageDescriptor {
+	return frameMessageType.descriptor
+}
+func (r messageReflection) Type() protoreflect.MessageType       { return frameMessageType }
+func (r messageReflection) New() protoreflect.Message            { return frameMessageType.New() }
+func (r messageReflection) Interface() protoreflect.ProtoMessage { return r.m }
+func (r messageReflection) IsValid() bool                        { return r.m != nil }
 
-func (r reflected) Range(func(protoreflect.FieldDescriptor, protoreflect.Value) bool) {}
-func (r reflected) Has(protoreflect.FieldDescriptor) bool                             { return false }
-func (r reflected) Clear(protoreflect.FieldDescriptor)                                { noFields() }
-func (r reflected) Get(protoreflect.FieldDescriptor) protoreflect.Value               { return noFields() }
-func (r reflected) Set(protoreflect.FieldDescriptor, protoreflect.Value)              { noFields() }
-func (r reflected) Mutable(protoreflect.FieldDescriptor) protoreflect.Value           { return noFields() }
-func (r reflected) NewField(protoreflect.FieldDescriptor) protoreflect.Value          { return noFields() }
-func (r reflected) GetUnknown() protoreflect.RawFields                                { return nil }
-func (r reflected) SetUnknown(protoreflect.RawFields)                                 {}
+func (r messageReflection) Range(func(protoreflect.FieldDescriptor, protoreflect.Value) bool) {}
+func (r messageReflection) Has(protoreflect.FieldDescriptor) bool                             { return false }
+func (r messageReflection) Clear(protoreflect.FieldDescriptor)                                { noFields() }
+func (r messageReflection) Get(protoreflect.FieldDescriptor) protoreflect.Value               { return noFields() }
+func (r messageReflection) Set(protoreflect.FieldDescriptor, protoreflect.Value)              { noFields() }
+func (r messageReflection) Mutable(protoreflect.FieldDescriptor) protoreflect.Value {
+	return noFields()
+}
+func (r messageReflection) NewField(protoreflect.FieldDescriptor) protoreflect.Value {
+	return noFields()
+}
+func (r messageReflection) GetUnknown() protoreflect.RawFields { return nil }
+func (r messageReflection) SetUnknown(protoreflect.RawFields)  {}
 
-func (r reflected) WhichOneof(protoreflect.OneofDescriptor) protoreflect.FieldDescriptor {
+func (r messageReflection) WhichOneof(protoreflect.OneofDescriptor) protoreflect.FieldDescriptor {
 	noFields()
 	return nil
 }
 
-func noFields() protoreflect.Value { panic("remote: a frame has no fields") }
+func noFields() protoreflect.Value { panic("transport: frame message has no protobuf fields") }
 
 // ProtoMethods implements protoreflect.Message.
-func (r reflected) ProtoMethods() *protoiface.Methods { return &methods }
+func (r messageReflection) ProtoMethods() *protoiface.Methods { return &methods }
 
 var methods = protoiface.Methods{
 	Marshal: func(in protoiface.MarshalInput) (protoiface.MarshalOutput, error) {
-		m := in.Message.(reflected).m
+		m := in.Message.(messageReflection).m
 		m.encoded.Store(true)
-		if m.asker != nil {
-			if err := m.asker.Err(); err != nil {
+		if m.callerCtx != nil {
+			if err := m.callerCtx.Err(); err != nil {
 				return protoiface.MarshalOutput{}, err
 			}
 		}
@@ -114,7 +119,7 @@ var methods = protoiface.Methods{
 		return protoiface.MarshalOutput{Buf: append(in.Buf, frame...)}, nil
 	},
 	Unmarshal: func(in protoiface.UnmarshalInput) (protoiface.UnmarshalOutput, error) {
-		in.Message.(reflected).m.frame = in.Buf
+		in.Message.(messageReflection).m.frame = in.Buf
 		return protoiface.UnmarshalOutput{Flags: protoiface.UnmarshalInitialized}, nil
 	},
 	CheckInitialized: func(protoiface.CheckInitializedInput) (protoiface.CheckInitializedOutput, error) {

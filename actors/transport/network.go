@@ -22,7 +22,7 @@ type Network struct {
 	nodes map[metadata.NodeID]*local
 	at    map[string]metadata.NodeID // by the control addresses that anybody knows
 	cuts  map[way]bool
-	slow  map[way]*delay
+	slow  map[way]*delayQueue
 }
 
 // way is one direction between two nodes.
@@ -30,7 +30,7 @@ type way struct{ from, to metadata.NodeID }
 
 // NewNetwork makes a network without nodes.
 func NewNetwork() *Network {
-	return &Network{nodes: make(map[metadata.NodeID]*local), at: make(map[string]metadata.NodeID), cuts: make(map[way]bool), slow: make(map[way]*delay)}
+	return &Network{nodes: make(map[metadata.NodeID]*local), at: make(map[string]metadata.NodeID), cuts: make(map[way]bool), slow: make(map[way]*delayQueue)}
 }
 
 // Links makes the links of a node. A node that starts anew takes the place of the one before, which
@@ -86,7 +86,7 @@ func (n *Network) refresh() {
 			}
 			l.peers[peer] = up
 			if !up {
-				l.asks.fail(peer)
+				l.asks.failCallsTo(peer)
 			}
 			l.post(func() { l.receiver.Linked(peer, up) })
 		}
@@ -101,7 +101,7 @@ func (n *Network) carry(from, to metadata.NodeID, deliver func(*local)) bool {
 	if l == nil || n.cuts[way{from, to}] {
 		return false
 	}
-	n.after(way{from, to}, l, func() { deliver(l) })
+	n.deliverLocked(way{from, to}, l, func() { deliver(l) })
 	return true
 }
 
@@ -109,7 +109,7 @@ func (n *Network) carry(from, to metadata.NodeID, deliver func(*local)) bool {
 type local struct {
 	network *Network
 	self    metadata.NodeID
-	asks    asks
+	asks    callTable
 
 	receiver Receiver
 	peers    map[metadata.NodeID]bool // to whether the link is up; guarded by the network's mu
@@ -181,7 +181,7 @@ func (l *local) RemovePeer(n metadata.NodeID) {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
 	if l.peers[n] {
-		l.asks.fail(n)
+		l.asks.failCallsTo(n)
 		l.post(func() { l.receiver.Linked(n, false) })
 	}
 	delete(l.peers, n)
@@ -223,24 +223,24 @@ func (l *local) Flush() {}
 
 // Call implements Links.
 func (l *local) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
-	id, ch, err := l.asks.begin(to)
+	id, ch, err := l.asks.registerCall(to)
 	if err != nil {
 		return nil, err
 	}
-	defer l.asks.end(id)
+	defer l.asks.removeCall(id)
 	if !l.Up(to) { // after begin: either this sees the link down, or fail sees the question
 		return nil, errUnreachable(to)
 	}
 	l.ask(to, id, kind, body)
-	return await(ctx, to, kind, ch)
+	return awaitResponse(ctx, to, kind, ch)
 }
 
 func (l *local) ask(to metadata.NodeID, id uint64, kind string, body []byte) {
 	question := append([]byte(nil), body...)
 	l.network.carry(l.self, to, func(other *local) {
 		other.receiver.Ask(l.self, kind, question, func(body []byte, err error) {
-			b := appendAnswer(nil, id, body, err)
-			l.network.carry(to, l.self, func(asker *local) { _ = asker.asks.answer(to, b) })
+			b := appendResponse(nil, id, body, err)
+			l.network.carry(to, l.self, func(asker *local) { _ = asker.asks.handleResponse(to, b) })
 		})
 	})
 }
@@ -250,15 +250,15 @@ func (l *local) AskAt(ctx context.Context, address, kind string, body []byte) ([
 	l.network.mu.Lock()
 	to, known := l.network.at[address]
 	l.network.mu.Unlock()
-	id, ch, err := l.asks.begin(anyone)
+	id, ch, err := l.asks.registerCall(anyNode)
 	if err != nil {
 		return nil, err
 	}
-	defer l.asks.end(id)
+	defer l.asks.removeCall(id)
 	if known {
 		l.ask(to, id, kind, body)
 	}
-	return await(ctx, anyone, kind, ch)
+	return awaitResponse(ctx, anyNode, kind, ch)
 }
 
 // Tell implements Links.

@@ -56,7 +56,7 @@ const (
 
 // config is protoactor's configuration for one lane: its defaults lose data without a word (limits
 // by count, none by bytes, slow and leaking reconnects), so every one that matters is set.
-func config(listen, advertised string, window int, in guard, dials *dials, creds credentials.TransportCredentials) (*remote.Config, error) {
+func config(listen, advertised string, window int, in guard, dials *connTracker, creds credentials.TransportCredentials) (*remote.Config, error) {
 	host, port, err := net.SplitHostPort(listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen address %q: %w", listen, err)
@@ -72,8 +72,8 @@ func config(listen, advertised string, window int, in guard, dials *dials, creds
 		host = "[" + host + "]" // protoactor joins host and port with a colon
 	}
 	dial := []grpc.DialOption{
-		grpc.WithTransportCredentials(creds), grpc.WithResolvers(byName{}),
-		grpc.WithStreamInterceptor(dials.note),
+		grpc.WithTransportCredentials(creds), grpc.WithResolvers(passthroughResolver{}),
+		grpc.WithStreamInterceptor(dials.interceptStream),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: dialAttempt, Backoff: backoff.Config{
 			BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: dialMaxDelay,
 		}}),
@@ -81,7 +81,7 @@ func config(listen, advertised string, window int, in guard, dials *dials, creds
 	}
 	dial = append(dial, clientSizes()...)
 	serve := []grpc.ServerOption{
-		grpc.Creds(creds), grpc.ForceServerCodecV2(theCodec), grpc.ChainStreamInterceptor(in.stream), grpc.ChainUnaryInterceptor(in.unary),
+		grpc.Creds(creds), grpc.ForceServerCodecV2(frameCodec), grpc.ChainStreamInterceptor(in.interceptStream), grpc.ChainUnaryInterceptor(in.rejectUnary),
 		grpc.WaitForHandlers(true), // Stop does
 		grpc.ConnectionTimeout(proofTimeout),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
@@ -91,7 +91,7 @@ func config(listen, advertised string, window int, in guard, dials *dials, creds
 		remote.WithAdvertisedHost(advertised),
 		remote.WithDialOptions(dial...),
 		remote.WithServerOptions(serve...),
-		remote.WithCallOptions(grpc.WaitForReady(true), grpc.ForceCodecV2(theCodec)),
+		remote.WithCallOptions(grpc.WaitForReady(true), grpc.ForceCodecV2(frameCodec)),
 		remote.WithEndpointWriterBatchSize(writerBatch),
 		remote.WithEndpointWriterQueueSize(1024),
 		remote.WithEndpointManagerBatchSize(64),
@@ -104,7 +104,7 @@ func config(listen, advertised string, window int, in guard, dials *dials, creds
 func clientSizes() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithInitialWindowSize(8 << 20), grpc.WithInitialConnWindowSize(16 << 20),
-		grpc.WithWriteBufferSize(256 << 10), grpc.WithReadBufferSize(256 << 10), experimental.WithBufferPool(theBuffers),
+		grpc.WithWriteBufferSize(256 << 10), grpc.WithReadBufferSize(256 << 10), experimental.WithBufferPool(frameBuffers),
 		grpc.WithDefaultCallOptions(grpc.MaxCallSendMsgSize(maxMessage), grpc.MaxCallRecvMsgSize(maxMessage)),
 	}
 }
@@ -120,6 +120,6 @@ func serverSizes(window int) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
 		grpc.InitialWindowSize(received), grpc.InitialConnWindowSize(received),
-		grpc.ReadBufferSize(256 << 10), grpc.WriteBufferSize(64 << 10), experimental.BufferPool(theBuffers),
+		grpc.ReadBufferSize(256 << 10), grpc.WriteBufferSize(64 << 10), experimental.BufferPool(frameBuffers),
 	}
 }

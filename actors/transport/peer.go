@@ -23,8 +23,8 @@ const linkName = "link"
 type peer struct {
 	id      metadata.NodeID
 	address Address
-	out     [lanes]actors.Address
-	windows [lanes]window
+	out     [numClasses]actors.Address
+	windows [numClasses]window
 	meter   *peerMeter
 
 	up atomic.Bool
@@ -68,7 +68,7 @@ func (p *peer) hear(f frame, now int64) bool {
 	return !up && f.kind == framePong
 }
 
-func (p *peer) host(l lane) string {
+func (p *peer) host(l trafficClass) string {
 	if l == bulk {
 		return p.address.Bulk
 	}
@@ -80,7 +80,7 @@ func (p *peer) host(l lane) string {
 type outbound struct {
 	remotes *Remotes
 	peer    *peer
-	lane    lane
+	lane    trafficClass
 	pid     *actor.PID
 	last    *message // that protoactor was given to send; nil if frames go to the stream
 	single  *single
@@ -121,18 +121,18 @@ type packing struct {
 // add adds a message, the first of those that follow. A large one has a frame for itself, where its
 // entries can stay at the other end.
 func (p *packing) add(m Raft, follow []any) {
-	n := m.weight()
+	n := m.windowBytes()
 	if n >= largeMessage {
 		p.send()
 		follow = follow[:1]
 	}
 	if len(m.Marks) > 0 {
-		p.marks = p.o.mark(p.marks, m)
+		p.marks = p.o.addTraces(p.marks, m)
 	}
 	if p.b == nil {
 		f := p.o.remotes.frame(frameRaft, p.o.lane, p.o.peer.id)
 		f.session = p.o.peer.windows[p.o.lane].now()
-		p.b = f.inRoom(roomFor(follow))
+		p.b = f.newPooledBuffer(roomFor(follow))
 	}
 	next, err := appendRaft(p.b, m)
 	if err != nil {
@@ -147,31 +147,31 @@ func (p *packing) add(m Raft, follow []any) {
 // send sends the frame, if there is one.
 func (p *packing) send() {
 	if p.b != nil {
-		p.o.sendMarked(p.marks, p.b)
+		p.o.sendWithTraces(p.marks, p.b)
 		p.b, p.marks = nil, nil
 	}
 }
 
 // roomFor is how many bytes the messages take that go into one frame.
-func roomFor(messages []any) (room int) {
+func roomFor(messages []any) (capacity int) {
 	for _, m := range messages {
 		n := 0
 		switch m := m.(type) {
 		case Raft:
-			n = m.size()
+			n = m.encodedSize()
 		case []Raft:
 			for i := range m {
-				n += m[i].size()
+				n += m[i].encodedSize()
 			}
 		}
-		if n >= largeMessage && room > 0 {
+		if n >= largeMessage && capacity > 0 {
 			break
 		}
-		if room += n; room >= frameTarget {
+		if capacity += n; capacity >= frameTarget {
 			break
 		}
 	}
-	return room
+	return capacity
 }
 
 // Stopped implements actors.Actor.
@@ -186,9 +186,9 @@ type told struct {
 func (t told) weight() int { return 96 + len(t.body) }
 
 func (o *outbound) tell(t told) []byte {
-	f := o.remotes.frame(frameTell, o.lane, o.peer.id)
+	f := o.remotes.frame(frameNotification, o.lane, o.peer.id)
 	f.session = o.peer.windows[o.lane].now()
-	b := f.begin(1 + len(t.kind) + len(t.body))
+	b := f.newBuffer(1 + len(t.kind) + len(t.body))
 	b = append(append(b, byte(len(t.kind))), t.kind...)
 	return append(b, t.body...)
 }
@@ -198,7 +198,7 @@ func (r *Remotes) Tell(to metadata.NodeID, kind string, body []byte) {
 	r.tell(control, to, told{kind, body})
 }
 
-func (r *Remotes) tell(l lane, to metadata.NodeID, t told) bool {
+func (r *Remotes) tell(l trafficClass, to metadata.NodeID, t told) bool {
 	p := r.peer(to)
 	if p == nil || !p.up.Load() || !p.windows[l].take(t.weight()) {
 		return false
@@ -217,7 +217,7 @@ func (o *outbound) send(frame []byte) {
 
 // ask sends a question whose asker still waits.
 func (o *outbound) ask(m *message) {
-	if m.asker.Err() == nil && !o.stream(m.frame) {
+	if m.callerCtx.Err() == nil && !o.stream(m.frame) {
 		o.give(m)
 	}
 }
@@ -227,7 +227,7 @@ func (o *outbound) stream(frame []byte) bool {
 	if o.last != nil && !o.last.encoded.Load() {
 		return false
 	}
-	s := o.remotes.dials[o.lane].stream(o.pid.Address)
+	s := o.remotes.dials[o.lane].establishedStream(o.pid.Address)
 	if s == nil {
 		return false
 	}
@@ -272,19 +272,19 @@ func (s *single) of(frame []byte) *remote.RemoteMessage {
 }
 
 // frame starts a frame to a node.
-func (r *Remotes) frame(k frameKind, l lane, to metadata.NodeID) *frame {
-	return &frame{kind: k, lane: l, from: r.options.Self, to: to, incarnation: r.options.Incarnation}
+func (r *Remotes) frame(k frameKind, l trafficClass, to metadata.NodeID) *frame {
+	return &frame{kind: k, class: l, from: r.options.Self, to: to, incarnation: r.options.Incarnation}
 }
 
 // Send implements Links.
 func (r *Remotes) Send(to metadata.NodeID, m Raft) {
 	p := r.peer(to)
-	l := laneOf(m.Message)
-	if p == nil || !p.up.Load() || !p.windows[l].take(weight(m.Message)) {
+	l := trafficClassOf(m.Message)
+	if p == nil || !p.up.Load() || !p.windows[l].take(estimateMessageBytes(m.Message)) {
 		if p != nil {
 			p.meter.lanes[l].dropped.Add(1)
 		}
-		if n := weight(m.Message); n > largestFrame {
+		if n := estimateMessageBytes(m.Message); n > largestFrame {
 			r.log.Error("a raft message is too large to be sent: the replica stays behind", "shard", m.RaftGroup, "to", to, "type", m.Message.GetType(), "bytes", n, "limit", largestFrame)
 		}
 		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
@@ -334,7 +334,7 @@ func (r *Remotes) ping(p *peer) {
 	}
 	f := r.frame(framePing, control, p.id)
 	f.session = r.life
-	p.out[control].Send(append(f.begin(len(r.advertised.Control)), r.advertised.Control...))
+	p.out[control].Send(append(f.newBuffer(len(r.advertised.Control)), r.advertised.Control...))
 }
 
 // look notes whether a peer has been silent too long.
@@ -351,12 +351,12 @@ func (r *Remotes) look(p *peer, now int64) {
 	p.windows[control].reset()
 	r.resetBulk(p)
 	if !up {
-		r.asks.fail(p.id)
+		r.asks.failCallsTo(p.id)
 	}
 	r.receiver.Linked(p.id, up)
 	if !up && !lost {
 		// a connection over which nothing comes would come back late, if ever: repetitions get rare
-		for l := range lanes {
+		for l := range numClasses {
 			r.hangUp(l, p.host(l))
 		}
 	}

@@ -15,7 +15,7 @@ import (
 type PeerReading struct {
 	Peer  metadata.NodeID
 	Up    bool
-	Lanes [lanes]LaneReading
+	Lanes [numClasses]LaneReading
 	Asks  []AskReading
 	// Snapshots has one element per message type and delivery method.
 	Snapshots []SnapshotReading
@@ -75,7 +75,7 @@ type AskReading struct {
 
 // peerMeter counts what is exchanged with a peer.
 type peerMeter struct {
-	lanes [lanes]struct {
+	lanes [numClasses]struct {
 		framesOut, bytesOut, framesIn, bytesIn, dropped atomic.Uint64
 	}
 	asks      sync.Map // kind → *askMeter
@@ -87,12 +87,12 @@ type askMeter struct {
 	failed atomic.Uint64
 }
 
-func (m *peerMeter) sent(l lane, bytes int) {
+func (m *peerMeter) sent(l trafficClass, bytes int) {
 	m.lanes[l].framesOut.Add(1)
 	m.lanes[l].bytesOut.Add(uint64(bytes))
 }
 
-func (m *peerMeter) received(l lane, bytes int) {
+func (m *peerMeter) received(l trafficClass, bytes int) {
 	m.lanes[l].framesIn.Add(1)
 	m.lanes[l].bytesIn.Add(uint64(bytes))
 }
@@ -110,7 +110,7 @@ func (m *peerMeter) asked(kind string, begin latency.Timestamp, err error) {
 	}
 }
 
-var laneNames = [lanes]string{"control", "bulk"}
+var laneNames = [numClasses]string{"control", "bulk"}
 
 // Read tells what was exchanged with each peer, in order of node.
 func (r *Remotes) Read() []PeerReading {
@@ -136,7 +136,7 @@ func (r *Remotes) Refused() (n uint64) {
 
 func (p *peer) read() PeerReading {
 	out := PeerReading{Peer: p.id, Up: p.up.Load()}
-	for l := range lanes {
+	for l := range numClasses {
 		m := &p.meter.lanes[l]
 		out.Lanes[l] = LaneReading{
 			Name: laneNames[l], FramesSent: m.framesOut.Load(), BytesSent: m.bytesOut.Load(), FramesReceived: m.framesIn.Load(),

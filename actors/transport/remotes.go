@@ -22,15 +22,15 @@ import (
 type Remotes struct {
 	options Options
 	log     *slog.Logger
-	systems [lanes]*actors.System
-	remotes [lanes]*remote.Remote
+	systems [numClasses]*actors.System
+	remotes [numClasses]*remote.Remote
 	// those whose remote has started, which alone can be stopped
-	listening [lanes]bool
+	listening [numClasses]bool
 	// where they listen and what peers are told; set by Start
 	listen, advertised Address
-	in                 [lanes]*inbound
-	dials              [lanes]*dials
-	secure             [lanes]*secure // nil where links are plain
+	in                 [numClasses]*inbound
+	dials              [numClasses]*connTracker
+	secure             [numClasses]*secure // nil where links are plain
 	receiver           Receiver
 	started            time.Time
 	life               uint64 // odd; tells this process from those that were this node before
@@ -42,7 +42,7 @@ type Remotes struct {
 	// link actors ever: one that stops keeps its name for a while
 	spawned atomic.Uint64
 
-	asks asks
+	asks callTable
 
 	wake     chan struct{} // holds one token while a connection changed
 	stop     sync.Once
@@ -75,19 +75,19 @@ func New(o Options) (*Remotes, error) {
 		stopping: make(chan struct{}),
 	}
 	r.asks.init()
-	r.asks.last = r.life // an answer to this node as it was before is none to a question of now
+	r.asks.lastID = r.life // an answer to this node as it was before is none to a question of now
 	if i := o.Security.Identity; i != nil {
 		if err := Check(i.Get(), o.Self); err != nil {
 			return nil, err
 		}
 	}
-	for l := range lanes {
+	for l := range numClasses {
 		listen, advertised := o.Listen.Control, o.Advertised.Control
 		if l == bulk {
 			listen, advertised = o.Listen.Bulk, o.Advertised.Bulk
 		}
-		r.dials[l] = newDials()
-		r.in[l] = &inbound{remotes: r, lane: l, from: make(map[metadata.NodeID]*arrivals)}
+		r.dials[l] = newConnTracker()
+		r.in[l] = &inbound{transport: r, class: l, from: make(map[metadata.NodeID]*receiveState)}
 		c, err := config(listen, advertised, o.Window, guard{o.Logger, r.in[l]}, r.dials[l], r.credentials(l))
 		if err != nil {
 			return nil, err
@@ -101,7 +101,7 @@ func New(o Options) (*Remotes, error) {
 }
 
 // credentials are what the connections of a lane are made with.
-func (r *Remotes) credentials(l lane) credentials.TransportCredentials {
+func (r *Remotes) credentials(l trafficClass) credentials.TransportCredentials {
 	if r.options.Security.Identity == nil {
 		return insecure.NewCredentials()
 	}
@@ -119,7 +119,7 @@ func (r *Remotes) credentials(l lane) credentials.TransportCredentials {
 // quiet keeps protoactor's own lines out of the log unless they are asked for: connections that
 // come and go are told by Linked.
 func quiet(log *slog.Logger) *slog.Logger {
-	return slog.New(demoted{log.Handler()})
+	return slog.New(debugHandler{log.Handler()})
 }
 
 // Start implements Links.
@@ -130,7 +130,7 @@ func (r *Remotes) Start(receiver Receiver) (err error) {
 			err = fmt.Errorf("%v (control.listen is %s, bulk.listen %s)", cause, r.options.Listen.Control, r.options.Listen.Bulk)
 		}
 	}()
-	for l := range lanes {
+	for l := range numClasses {
 		if _, err := r.systems[l].Spawn(linkName, r.in[l]); err != nil {
 			return err
 		}
@@ -144,13 +144,13 @@ func (r *Remotes) Start(receiver Receiver) (err error) {
 		// message for a new one.
 		r.systems[l].Protoactor().EventStream.Subscribe(func(event any) { r.connection(l, event) })
 	}
-	r.bound()
+	r.resolveBoundAddresses()
 	r.done.Go(r.watch)
 	return nil
 }
 
 // connection takes word of a connection that was made or lost.
-func (r *Remotes) connection(l lane, event any) {
+func (r *Remotes) connection(l trafficClass, event any) {
 	select {
 	case <-r.stopping:
 		return
@@ -158,15 +158,15 @@ func (r *Remotes) connection(l lane, event any) {
 	}
 	switch e := event.(type) {
 	case *remote.EndpointConnectedEvent:
-		r.dials[l].settled(e.Address)
+		r.dials[l].clearPendingPong(e.Address)
 		r.changed(l, e.Address, true)
 	case *remote.EndpointTerminatedEvent:
-		r.dials[l].settled(e.Address)
+		r.dials[l].clearPendingPong(e.Address)
 		r.changed(l, e.Address, false)
 	}
 }
 
-func (r *Remotes) changed(l lane, address string, connected bool) {
+func (r *Remotes) changed(l trafficClass, address string, connected bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for _, p := range r.peers {
@@ -203,9 +203,9 @@ func (r *Remotes) watch() {
 			r.look(p, r.now())
 			r.ping(p)
 		}
-		for l := range lanes {
+		for l := range numClasses {
 			r.secure[l].review(r.done.Go)
-			for _, address := range r.dials[l].vain(time.Now()) {
+			for _, address := range r.dials[l].expiredDials(time.Now()) {
 				r.hangUp(l, address)
 			}
 		}
@@ -249,7 +249,7 @@ func (r *Remotes) SetPeer(n metadata.NodeID, a Address) {
 	p := &peer{id: n, address: a, meter: r.meterOf(n), snapshots: make(map[snapshot]struct{})}
 	p.windows[control].open(r.options.Window / 4)
 	p.windows[bulk].open(r.options.Window)
-	for l := range lanes {
+	for l := range numClasses {
 		o := &outbound{remotes: r, peer: p, lane: l, pid: actor.NewPID(p.host(l), linkName), single: newSingle()}
 		address, err := r.systems[l].Spawn(fmt.Sprintf("to-%d@%s-%d", n, p.host(l), r.spawned.Add(1)), o)
 		if err != nil {
@@ -260,7 +260,7 @@ func (r *Remotes) SetPeer(n metadata.NodeID, a Address) {
 	}
 	r.mu.Lock()
 	r.peers[n] = p
-	p.connected.Store(r.dials[control].stream(a.Control) != nil) // another peer may be there
+	p.connected.Store(r.dials[control].establishedStream(a.Control) != nil) // another peer may be there
 	r.mu.Unlock()
 	r.poke()
 }
@@ -287,16 +287,16 @@ func (r *Remotes) RemovePeer(n metadata.NodeID) {
 		return
 	}
 	for l, out := range p.out {
-		out.Stop(func() { r.leave(lane(l), p.host(lane(l))) })
+		out.Stop(func() { r.leave(trafficClass(l), p.host(trafficClass(l))) })
 	}
 }
 
 // leave ends the connection to an address that nothing is sent to any more. Once more a little
 // later: it may be about to be dialled. Another peer that is there keeps it.
-func (r *Remotes) leave(l lane, address string) {
+func (r *Remotes) leave(l trafficClass, address string) {
 	end := func() {
 		if r.peerAt(l, address) == nil {
-			r.dials[l].hangUp(address, func(bool) { r.forget(l, address) })
+			r.dials[l].disconnect(address, func(bool) { r.forget(l, address) })
 		}
 	}
 	end()
@@ -310,7 +310,7 @@ func (r *Remotes) leave(l lane, address string) {
 }
 
 // peerAt returns a peer that is at an address, nil if none is.
-func (r *Remotes) peerAt(l lane, address string) *peer {
+func (r *Remotes) peerAt(l trafficClass, address string) *peer {
 	for _, p := range r.all() {
 		if p.host(l) == address {
 			return p
@@ -321,13 +321,13 @@ func (r *Remotes) peerAt(l lane, address string) *peer {
 
 // hangUp ends the connection to an address, or the attempt to make one with all that waits for
 // it. Protoactor makes a new one with the next message.
-func (r *Remotes) hangUp(l lane, address string) {
+func (r *Remotes) hangUp(l trafficClass, address string) {
 	select {
 	case <-r.stopping:
 		return
 	default:
 	}
-	r.dials[l].hangUp(address, func(talked bool) {
+	r.dials[l].disconnect(address, func(talked bool) {
 		if !talked { // else it hears by the stream that it ended
 			r.forget(l, address)
 		}
@@ -335,7 +335,7 @@ func (r *Remotes) hangUp(l lane, address string) {
 }
 
 // forget has protoactor forget its connection to an address.
-func (r *Remotes) forget(l lane, address string) {
+func (r *Remotes) forget(l trafficClass, address string) {
 	r.systems[l].Protoactor().EventStream.Publish(&remote.EndpointTerminatedEvent{Address: address})
 }
 
@@ -352,7 +352,7 @@ func (r *Remotes) end() {
 	close(r.stopping)
 	r.done.Wait()
 	r.asks.close()
-	for l := range lanes {
+	for l := range numClasses {
 		r.dials[l].close()
 		if r.listening[l] {
 			r.remotes[l].Shutdown(false)

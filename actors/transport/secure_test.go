@@ -168,8 +168,8 @@ func TestNobodySpeaksForAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, from := range []metadata.NodeID{2, 3} { // the second shows that the first has come
-		f := frame{kind: frameTell, lane: control, from: from, to: 1, incarnation: 1, session: 1}
-		b := batchOf(messageName, linkName, append(f.begin(0), 1, 'x'))
+		f := frame{kind: frameNotification, class: control, from: from, to: 1, incarnation: 1, session: 1}
+		b := batchOf(messageName, linkName, append(f.newBuffer(0), 1, 'x'))
 		if err := s.Send(&remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: b}}); err != nil {
 			t.Fatal(err)
 		}

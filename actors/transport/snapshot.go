@@ -15,7 +15,7 @@ import (
 
 // snapshotActors lists the snapshot actor of each lane and the message types that peers may send to
 // it. The guard enforces this allowlist. All names are part of the wire format (ADR 68).
-var snapshotActors = [lanes]struct {
+var snapshotActors = [numClasses]struct {
 	name  string
 	types []string
 }{
@@ -44,7 +44,7 @@ func (p *peer) recordFeatures(pong frame) {
 // An advertisement expires when the peer restarts, because it may have been downgraded.
 func (p *peer) hasSnapshotActors() bool {
 	life := p.life.Load()
-	return life != 0 && life|nonPeerLifeBit == p.snapshotActorsLife.Load()|nonPeerLifeBit
+	return life != 0 && life|nonPeerBootIDBit == p.snapshotActorsLife.Load()|nonPeerBootIDBit
 }
 
 // RequestChunks implements Links.
@@ -66,7 +66,7 @@ func (r *Remotes) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 
 // enqueueSnapshotMessage passes m to the outbound actor. It returns false if the peer is down or
 // the window is full. The window also bounds protoactor's send queue, which has no limit.
-func (p *peer) enqueueSnapshotMessage(l lane, m snapshotpb.Message) bool {
+func (p *peer) enqueueSnapshotMessage(l trafficClass, m snapshotpb.Message) bool {
 	if !p.up.Load() || !p.windows[l].take(snapshotWeight(m)) {
 		return false
 	}
@@ -79,11 +79,11 @@ func (p *peer) enqueueSnapshotMessage(l lane, m snapshotpb.Message) bool {
 func snapshotWeight(m snapshotpb.Message) int {
 	switch m := m.(type) {
 	case *snapshotpb.Offer:
-		return weight(m.Message)
+		return estimateMessageBytes(m.Message)
 	case *snapshotpb.Chunk:
-		return weight(&raftpb.Message{Entries: m.Entries})
+		return estimateMessageBytes(&raftpb.Message{Entries: m.Entries})
 	}
-	return weight(nil)
+	return estimateMessageBytes(nil)
 }
 
 // sendToSnapshotActor fills in the header and sends m to the PID of the peer's snapshot actor.
@@ -123,20 +123,20 @@ func (snapshotActor) Stopped() {}
 // receive handles one message. The guard has already checked the sender ID in its header.
 func (s snapshotActor) receive(m snapshotpb.Message) {
 	defer s.in.reportPanic() // The actor must survive to release pending barriers.
-	r, h := s.in.remotes, m.GetHeader()
+	r, h := s.in.transport, m.GetHeader()
 	if metadata.NodeID(h.GetToNode()) != r.options.Self {
 		return // The recipient is a previous owner of this address.
 	}
 	from := metadata.NodeID(h.GetFromNode())
 	p := r.peer(from)
 	if p != nil {
-		p.meter.received(s.in.lane, proto.Size(m))
+		p.meter.received(s.in.class, proto.Size(m))
 	}
-	a := s.in.of(from, p)
+	a := s.in.receiveStateFor(from, p)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	// Invalid messages are credited too; otherwise each would shrink the sender's window.
-	s.in.counted(p, a, frame{lane: s.in.lane, from: from, session: h.GetSession()}, snapshotWeight(m), func() {
+	s.in.deliverAndCredit(p, a, frame{class: s.in.class, from: from, session: h.GetSession()}, snapshotWeight(m), func() {
 		if err := s.deliver(p, from, m); err != nil {
 			r.log.Warn("dropped invalid snapshot message", "peer", from, "error", err)
 		}
@@ -144,7 +144,7 @@ func (s snapshotActor) receive(m snapshotpb.Message) {
 }
 
 func (s snapshotActor) deliver(p *peer, from metadata.NodeID, m snapshotpb.Message) error {
-	receiver := s.in.remotes.receiver
+	receiver := s.in.transport.receiver
 	switch m := m.(type) {
 	case *snapshotpb.Offer:
 		offer, err := m.ToRaft()
@@ -169,7 +169,7 @@ func (s snapshotActor) deliver(p *peer, from metadata.NodeID, m snapshotpb.Messa
 
 // deliverTell passes the body of a tell frame to the Receiver, decoding legacy snapshot messages.
 func (i *inbound) deliverTell(p *peer, from metadata.NodeID, kind string, body []byte) error {
-	receiver := i.remotes.receiver
+	receiver := i.transport.receiver
 	switch kind {
 	case legacyChunkRequest:
 		request, err := raft.ParseChunkRequest(body)

@@ -157,7 +157,7 @@ func TestSnapshotFeatureExpiresOnPeerRestart(t *testing.T) {
 		{"old version", frame{kind: framePong, session: 21}, false},
 		{"upgrade", frame{kind: framePong, session: 3, body: []byte{1}}, true},
 		{"ping from the same process", frame{kind: framePing, session: 3}, true},
-		{"same process, new peer list", frame{kind: framePing, session: 3 ^ nonPeerLifeBit}, true},
+		{"same process, new peer list", frame{kind: framePing, session: 3 ^ nonPeerBootIDBit}, true},
 		{"ping after downgrade", frame{kind: framePing, session: 5, body: []byte("127.0.0.1:1")}, false},
 		{"pong after downgrade", frame{kind: framePong, session: 5}, false},
 		{"unknown features only", frame{kind: framePong, session: 7, body: []byte{2}}, false},
@@ -264,7 +264,7 @@ func reachesProtoactor(t *testing.T, s *guarded) bool {
 
 func TestGuardAllowlist(t *testing.T) {
 	var got []string
-	for l := range lanes {
+	for l := range numClasses {
 		for _, target := range []string{"snapshot-source", "snapshot-receiver", linkName, "activator", ""} {
 			for _, m := range []proto.Message{
 				&snapshotpb.Offer{}, &snapshotpb.ChunkRequest{}, &snapshotpb.Chunk{}, &snapshotpb.HeaderOnly{},
@@ -273,7 +273,7 @@ func TestGuardAllowlist(t *testing.T) {
 			} {
 				name := string(proto.MessageName(m))
 				batch := batchOf(name, target, []byte{0x0a, 2, 0x08, 2}) // a valid header
-				if reachesProtoactor(t, guardedStream(&inbound{lane: l}, batch)) {
+				if reachesProtoactor(t, guardedStream(&inbound{class: l}, batch)) {
 					got = append(got, laneNames[l]+" "+target+" "+name)
 				}
 			}
@@ -302,7 +302,7 @@ func TestGuardRejectsInvalidEnvelopes(t *testing.T) {
 	} {
 		batch := snapshotBatch(t, "snapshot-receiver", 2, 1, snapshotpb.NewChunk(testChunk(1, 1)))
 		modify(batch.Envelopes[0])
-		if reachesProtoactor(t, guardedStream(&inbound{lane: bulk}, batch)) {
+		if reachesProtoactor(t, guardedStream(&inbound{class: bulk}, batch)) {
 			t.Errorf("%s: envelope was accepted", name)
 		}
 	}
@@ -321,7 +321,7 @@ func TestGuardWaitsForSnapshotActor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mailbox := manualMailbox{queue: make(chan any, 1)}
 		batch := snapshotBatch(t, "snapshot-receiver", 2, 1, snapshotpb.NewChunk(testChunk(1, 1)))
-		stream := guardedStream(&inbound{lane: bulk, snapshotActor: mailbox}, batch)
+		stream := guardedStream(&inbound{class: bulk, snapshotActor: mailbox}, batch)
 		read := make(chan bool, 2)
 		go func() {
 			read <- reachesProtoactor(t, stream)

@@ -24,7 +24,7 @@ type Log struct {
 	LastStable    int64 // first offset of the earliest open transaction, else HighWatermark
 
 	src    Source
-	tail   recent
+	tail   tailSnapshot
 	shared *Shared
 }
 
@@ -64,9 +64,9 @@ func (l *Log) SetSource(src Source) { l.src = src }
 // SetCaches attaches the tail cache and shared state, either of which may be nil. It must be called
 // before the log is published.
 func (l *Log) SetCaches(tail *Tail, shared *Shared) {
-	l.shared, l.tail = shared, recent{}
+	l.shared, l.tail = shared, tailSnapshot{}
 	if tail != nil {
-		l.tail = tail.recent()
+		l.tail = tail.snapshot()
 	}
 }
 
@@ -131,7 +131,7 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 		if newest := l.newerLogForRetry(err); newest != nil {
 			return newest.read(offset, limits, m)
 		}
-		return nil, l, l.unreadable(err)
+		return nil, l, l.toKafkaError(err)
 	}
 	if len(r.out) == 0 && !r.full {
 		hole, err := l.emptyBatchForGap(offset, limits.Upto)

@@ -8,137 +8,139 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// searching bounds how many searches by time read at once, on all connections: each has a MiB or
-// more of a log in memory, and may go through the whole of it.
-var searching = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
+// searchSlots limits concurrent timestamp search reads across all connections. Each search holds at
+// least 1 MiB and may scan an entire log.
+var searchSlots = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
 
-// errGone ends a search that nobody waits for.
-var errGone = errors.New("whoever asked is gone")
+// errSearchCanceled is returned when the caller cancels a search.
+var errSearchCanceled = errors.New("timestamp search canceled")
 
-// search is one search by time. It gives way to others after each reading: most take a few.
-type search struct {
-	gone  <-chan struct{} // closed when nobody waits for it any more
-	reads bool            // it is one of searching
+// timestampSearch is the state of one timestamp lookup. It yields its slot after each read, so that
+// long scans do not block short lookups.
+type timestampSearch struct {
+	canceled  <-chan struct{} // closed on cancellation
+	holdsSlot bool            // holds one of searchSlots
 }
 
-// turn waits until it may read.
-func (s *search) turn() error {
-	s.rest()
+// acquireSlot releases any held slot and waits for a new slot or cancellation.
+func (s *timestampSearch) acquireSlot() error {
+	s.releaseSlot()
 	select {
-	case <-s.gone:
-		return errGone
+	case <-s.canceled:
+		return errSearchCanceled
 	default:
 	}
 	select {
-	case searching <- struct{}{}:
-		s.reads = true
+	case searchSlots <- struct{}{}:
+		s.holdsSlot = true
 		return nil
-	case <-s.gone:
-		return errGone
+	case <-s.canceled:
+		return errSearchCanceled
 	}
 }
 
-// rest lets others read.
-func (s *search) rest() {
-	if s.reads {
-		<-searching
-		s.reads = false
+// releaseSlot releases the search's slot, if held.
+func (s *timestampSearch) releaseSlot() {
+	if s.holdsSlot {
+		<-searchSlots
+		s.holdsSlot = false
 	}
 }
 
-// OffsetForTime returns the first record kept whose timestamp is at least ms; found is false if
-// there is none. It may read much of the log, and ends once gone is closed, which may be nil.
-func (l *Log) OffsetForTime(ms int64, gone <-chan struct{}) (TimestampOffset, bool, error) {
-	return l.search(gone, func(l *Log, s *search) (TimestampOffset, bool, error) { return l.since(ms, s) })
+// OffsetForTime returns the first retained record with a timestamp of at least ms, and whether it
+// exists. It may scan much of the log. Closing canceled, which may be nil, aborts the search.
+func (l *Log) OffsetForTime(ms int64, canceled <-chan struct{}) (TimestampOffset, bool, error) {
+	return l.runSearch(canceled, func(l *Log, s *timestampSearch) (TimestampOffset, bool, error) { return l.findFirstAtOrAfter(ms, s) })
 }
 
-// MaxTimestamp returns the first record with the largest timestamp kept; found is false in an empty
-// log. It ends early as OffsetForTime does.
-func (l *Log) MaxTimestamp(gone <-chan struct{}) (TimestampOffset, bool, error) {
-	return l.search(gone, (*Log).latest)
+// MaxTimestamp returns the first retained record with the maximum timestamp, or false if the log is
+// empty. Closing canceled aborts the search.
+func (l *Log) MaxTimestamp(canceled <-chan struct{}) (TimestampOffset, bool, error) {
+	return l.runSearch(canceled, (*Log).findMaxTimestamp)
 }
 
-// search has f look through this log, or through a later one if entries were gone.
-func (l *Log) search(gone <-chan struct{}, f func(*Log, *search) (TimestampOffset, bool, error)) (TimestampOffset, bool, error) {
+// runSearch runs f on l, retrying on a newer Log if entries were reclaimed.
+func (l *Log) runSearch(canceled <-chan struct{}, f func(*Log, *timestampSearch) (TimestampOffset, bool, error)) (TimestampOffset, bool, error) {
 	if l.src.Replica == 0 || l.HighWatermark == l.LogStart {
 		return TimestampOffset{}, false, nil
 	}
-	s := &search{gone: gone}
+	s := &timestampSearch{canceled: canceled}
 	at, found, err := f(l, s)
-	s.rest()
+	s.releaseSlot()
 	if newest := l.newerLogForRetry(err); newest != nil {
-		return newest.search(gone, f)
+		return newest.runSearch(canceled, f)
 	}
 	if err != nil {
-		return TimestampOffset{}, false, l.unreadable(err)
+		return TimestampOffset{}, false, l.toKafkaError(err)
 	}
 	return at, found, nil
 }
 
-// since looks for the first record of ms or later.
-func (l *Log) since(ms int64, s *search) (at TimestampOffset, found bool, err error) {
-	if err := s.turn(); err != nil {
+// findFirstAtOrAfter returns the first record with a timestamp of at least ms.
+func (l *Log) findFirstAtOrAfter(ms int64, s *timestampSearch) (at TimestampOffset, found bool, err error) {
+	if err := s.acquireSlot(); err != nil {
 		return at, false, err
 	}
-	from, err := l.findTime(ms)
+	from, err := l.seekTimestamp(ms)
 	if err != nil {
 		return at, false, err
 	}
-	err = l.batches(from, s.turn, func(b batch.Batch) (bool, error) {
+	err = l.scanBatches(from, s.acquireSlot, func(b batch.Batch) (bool, error) {
 		if b.NextOffset() <= l.LogStart || b.MaxTimestamp() < ms {
 			return true, nil
 		}
-		at, found, err = firstAt(b, l.LogStart, ms)
+		at, found, err = firstRecordAtOrAfter(b, l.LogStart, ms)
 		return !found, err
 	})
 	return at, found, err
 }
 
-// latest looks for the first record with the largest timestamp. If that of the whole log was
-// trimmed or cleaned away it goes through what is left. To open each batch that is later than those
-// before it is to open most of them: that is done only if a header did not tell the truth.
-func (l *Log) latest(s *search) (at TimestampOffset, found bool, err error) {
+// findMaxTimestamp returns the first record with the maximum timestamp. If the known maximum was
+// trimmed or compacted, it scans the batch headers. It decodes every candidate batch, which is
+// expensive, only if the best header proves inaccurate.
+func (l *Log) findMaxTimestamp(s *timestampSearch) (at TimestampOffset, found bool, err error) {
 	if l.src.MaxTimestamp >= 0 {
-		if at, found, err = l.since(l.src.MaxTimestamp, s); found || err != nil {
+		if at, found, err = l.findFirstAtOrAfter(l.src.MaxTimestamp, s); found || err != nil {
 			return at, found, err
 		}
 	}
-	best := latest{from: l.LogStart, enough: l.src.MaxTimestamp, time: math.MinInt64}
-	if err = l.batches(place{index: l.src.First}, s.turn, best.look); err != nil || best.said == nil {
+	best := maxTimestampScan{from: l.LogStart, upperBound: l.src.MaxTimestamp, time: math.MinInt64}
+	if err = l.scanBatches(readPosition{index: l.src.First}, s.acquireSlot, best.visitBatch); err != nil || best.candidate == nil {
 		return best.at, best.found, err
 	}
-	if at, found, err = latestOf(best.said, l.LogStart); err != nil || found && at.Timestamp == best.time {
+	if at, found, err = maxTimestampRecord(best.candidate, l.LogStart); err != nil || found && at.Timestamp == best.time {
 		return at, found, err
 	}
-	best = latest{from: l.LogStart, enough: l.src.MaxTimestamp, time: math.MinInt64, open: true}
-	err = l.batches(place{index: l.src.First}, s.turn, best.look)
+	best = maxTimestampScan{from: l.LogStart, upperBound: l.src.MaxTimestamp, time: math.MinInt64, decodeAll: true}
+	err = l.scanBatches(readPosition{index: l.src.First}, s.acquireSlot, best.visitBatch)
 	return best.at, best.found, err
 }
 
-// latest is the best so far of a search for the largest timestamp.
-type latest struct {
-	from   int64 // first offset that counts
-	enough int64 // no record is later
-	open   bool  // headers are not believed
+// maxTimestampScan tracks the best candidate in a maximum timestamp scan.
+type maxTimestampScan struct {
+	from       int64 // first eligible offset
+	upperBound int64 // the scan stops at this timestamp
+	decodeAll  bool  // do not trust batch headers
 
-	time  int64           // the largest timestamp
-	said  batch.Batch     // the first whose header says so; nil if the record is known
-	at    TimestampOffset // the record
-	found bool
+	time      int64           // maximum timestamp seen
+	candidate batch.Batch     // first batch whose header claims time; nil if decoded
+	at        TimestampOffset // best decoded record
+	found     bool
 }
 
-// look takes the next batch. Of one that begins before what counts the header says nothing.
-func (s *latest) look(b batch.Batch) (more bool, err error) {
+// visitBatch updates the scan with b. A batch that starts before s.from is decoded, because its
+// header also covers ineligible records.
+func (s *maxTimestampScan) visitBatch(b batch.Batch) (more bool, err error) {
 	if b.NextOffset() <= s.from || b.Control() || b.Count() == 0 || b.MaxTimestamp() <= s.time {
 		return true, nil
 	}
-	if !s.open && b.BaseOffset() >= s.from {
-		s.time, s.said = b.MaxTimestamp(), b
-		return s.time < s.enough, nil
+	if !s.decodeAll && b.BaseOffset() >= s.from {
+		s.time, s.candidate = b.MaxTimestamp(), b
+		return s.time < s.upperBound, nil
 	}
-	at, found, err := latestOf(b, s.from)
+	at, found, err := maxTimestampRecord(b, s.from)
 	if found && at.Timestamp > s.time {
 		s.time, s.at, s.found = at.Timestamp, at, true
 	}
-	return s.time < s.enough, err
+	return s.time < s.upperBound, err
 }

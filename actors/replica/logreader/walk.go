@@ -14,22 +14,22 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// readStore reads entries of the store until the reading has enough.
+// readStore fills r from the store, starting at offset, and bookmarks the end position.
 func (l *Log) readStore(offset int64, r *batchCollector) error {
-	from := place{kept: len(l.src.Cleaned.Kept)}
+	from := readPosition{compacted: len(l.src.Cleaned.Kept)}
 	if at := l.src.Cleaned.Holding(offset); at >= 0 {
-		from.kept = at
+		from.compacted = at
 	}
 	var err error
-	if from.index, err = l.begin(offset); err != nil {
+	if from.index, err = l.startIndexFor(offset); err != nil {
 		return err
 	}
-	var room func(int) []byte
+	var alloc func(int) []byte
 	if b := r.limits.Blocks; b != nil {
-		room, r.mark = b.Alloc, b.Mark()
+		alloc, r.mark = b.Alloc, b.Mark()
 	}
 	var mark *bookmark
-	err = l.walk(from, reading{room: room, worth: r.prepareNextRead}, func(index uint64, data []byte) (bool, error) {
+	err = l.walkEntries(from, readOptions{alloc: alloc, nextReadSize: r.prepareNextRead}, func(index uint64, data []byte) (bool, error) {
 		more := r.addEntry(data)
 		if mark = nil; index > 0 && len(r.out) > 0 {
 			mark = &bookmark{r.next, index}
@@ -47,47 +47,47 @@ func (l *Log) readStore(offset int64, r *batchCollector) error {
 	return err
 }
 
-// begin returns the entry of the log to read from: that which holds an offset, or if that is in
-// what was cleaned the first behind it.
-func (l *Log) begin(offset int64) (uint64, error) {
+// startIndexFor returns the index of the entry that contains offset, or of the first uncompacted
+// entry if offset was compacted.
+func (l *Log) startIndexFor(offset int64) (uint64, error) {
 	if l.shared != nil && offset >= l.src.Cleaned.Upto {
 		if index := l.shared.bookmarks.lookupIndex(offset); index >= l.src.First && index <= l.src.LastRecordsIndex {
 			return index, nil
 		}
 	}
-	return l.find(max(offset, l.src.Cleaned.Upto))
+	return l.findEntry(max(offset, l.src.Cleaned.Upto))
 }
 
-// place is where to read from: first what a cleaning kept, from one of its entries on, and then the
-// log from an index on.
-type place struct {
-	kept  int
-	index uint64
+// readPosition is the start of a scan: a position in the list of compacted entries, which are read
+// first, and an index in the uncompacted log.
+type readPosition struct {
+	compacted int
+	index     uint64
 }
 
-// reading is how entries are read of the store.
-type reading struct {
-	worth func() uint64          // how many bytes of entries are worth to be read at once, 0 for none
-	room  func(bytes int) []byte // gives what they lie in, if it is not nil
-	turn  func() error           // waits until more may be read, if it is not nil
+// readOptions controls the store reads of walkEntries.
+type readOptions struct {
+	nextReadSize func() uint64          // in bytes; 0 ends the scan
+	alloc        func(bytes int) []byte // optional buffer allocator
+	beforeRead   func() error           // optional; may block or abort the scan
 }
 
-// begin is called before each reading.
-func (r *reading) begin() error {
-	if r.turn == nil {
+// waitForRead calls beforeRead, if set.
+func (r *readOptions) waitForRead() error {
+	if r.beforeRead == nil {
 		return nil
 	}
-	return r.turn()
+	return r.beforeRead()
 }
 
-// walk calls f with the entries of records from a place on, in order of offset, until it has
-// enough. What was cleaned has index 0.
-func (l *Log) walk(from place, r reading, f func(index uint64, data []byte) (more bool, err error)) error {
-	for ; from.kept < len(l.src.Cleaned.Kept); from.kept++ {
-		if err := r.begin(); err != nil {
+// walkEntries calls f for each record entry in offset order, starting at from, until f returns
+// false. Compacted entries are reported with index 0.
+func (l *Log) walkEntries(from readPosition, r readOptions, f func(index uint64, data []byte) (more bool, err error)) error {
+	for ; from.compacted < len(l.src.Cleaned.Kept); from.compacted++ {
+		if err := r.waitForRead(); err != nil {
 			return err
 		}
-		data, err := l.entry(l.src.Cleaned.Kept[from.kept].Index)
+		data, err := l.readEntry(l.src.Cleaned.Kept[from.compacted].Index)
 		if err != nil {
 			return err
 		}
@@ -96,14 +96,14 @@ func (l *Log) walk(from place, r reading, f func(index uint64, data []byte) (mor
 		}
 	}
 	for index := partition.Jump(l.src.Runs, from.index); index <= l.src.LastRecordsIndex; index = partition.Jump(l.src.Runs, index) {
-		n := r.worth()
+		n := r.nextReadSize()
 		if n == 0 {
 			return nil
 		}
-		if err := r.begin(); err != nil {
+		if err := r.waitForRead(); err != nil {
 			return err
 		}
-		entries, err := storage.EntriesWithAlloc(l.src.Store, l.src.Replica, index, l.src.LastRecordsIndex+1, n, r.room)
+		entries, err := storage.EntriesWithAlloc(l.src.Store, l.src.Replica, index, l.src.LastRecordsIndex+1, n, r.alloc)
 		if err != nil {
 			return err
 		}
@@ -121,18 +121,18 @@ func (l *Log) walk(from place, r reading, f func(index uint64, data []byte) (mor
 	return nil
 }
 
-// Between calls f with the batches that begin below an offset and end behind another.
-func (l *Log) Between(from, to int64, f func(batch.Batch) error) error {
-	at := place{kept: len(l.src.Cleaned.Kept), index: l.src.First}
+// ScanRange calls f for each batch that overlaps the offsets [from, to).
+func (l *Log) ScanRange(from, to int64, f func(batch.Batch) error) error {
+	at := readPosition{compacted: len(l.src.Cleaned.Kept), index: l.src.First}
 	if i := l.src.Cleaned.Holding(from); i >= 0 {
-		at.kept = i
+		at.compacted = i
 	} else if from > l.src.Cleaned.Upto {
 		var err error
-		if at.index, err = l.find(from); err != nil {
+		if at.index, err = l.findEntry(from); err != nil {
 			return err
 		}
 	}
-	return l.batches(at, nil, func(b batch.Batch) (bool, error) {
+	return l.scanBatches(at, nil, func(b batch.Batch) (bool, error) {
 		switch {
 		case b.BaseOffset() >= to:
 			return false, nil
@@ -143,8 +143,8 @@ func (l *Log) Between(from, to int64, f func(batch.Batch) error) error {
 	})
 }
 
-// entry reads what an entry holds for the partition, nothing if it is one of Raft's own.
-func (l *Log) entry(index uint64) ([]byte, error) {
+// readEntry returns the payload at index, which is empty for internal Raft entries.
+func (l *Log) readEntry(index uint64) ([]byte, error) {
 	entries, err := l.src.Store.Entries(l.src.Replica, index, index+1, 0)
 	if err != nil {
 		return nil, err
@@ -157,31 +157,31 @@ func isRecords(data []byte) bool {
 	return ok && err == nil && h.Kind == partition.KindRecords
 }
 
-// unreadable translates a failure of the store. Entries that are gone before the view is there that
-// does not count on them, and replicas that are, make the client ask again.
-func (l *Log) unreadable(err error) error {
+// toKafkaError converts a store error. If the entries or the replica were deleted before a newer
+// view was published, it returns the retriable OFFSET_NOT_AVAILABLE.
+func (l *Log) toKafkaError(err error) error {
 	if errors.Is(err, storage.ErrOutOfRange) || errors.Is(err, storage.ErrNotFound) {
-		return protocol.Errorf(kerr.OffsetNotAvailable, "the records were moved or deleted a moment ago")
+		return protocol.Errorf(kerr.OffsetNotAvailable, "records were moved or deleted during the read; retry")
 	}
 	return protocol.Errorf(kerr.KafkaStorageError, "%v", err)
 }
 
-// find returns the entry whose records contain an offset that lies before the tail.
-func (l *Log) find(offset int64) (uint64, error) {
-	lo, hi := l.bounds(func(a anchor) bool { return a.offset > offset })
+// findEntry returns the index of the entry that contains offset, which must precede the tail cache.
+func (l *Log) findEntry(offset int64) (uint64, error) {
+	lo, hi := l.searchBounds(func(a anchor) bool { return a.offset > offset })
 	beyond := func(h partition.Header) bool { return h.BaseOffset > offset }
-	if offset == l.LogStart && lo < hi { // who reads from the start finds it at the start
+	if offset == l.LogStart && lo < hi { // Fast path for reads from the log start.
 		if h, ok, err := l.headerFrom(lo+1, hi); err == nil && ok && beyond(h) {
 			return lo, nil
 		}
 	}
-	return l.bisect(lo, hi, beyond)
+	return l.binarySearchEntries(lo, hi, beyond)
 }
 
-// bounds returns between which entries to look: behind the last known place that is not beyond, up
-// to the first that is.
-func (l *Log) bounds(beyond func(anchor) bool) (lo, hi uint64) {
-	lo, hi = l.src.First, l.stored()
+// searchBounds returns the index range between the last anchor for which beyond is false and the
+// first for which it is true.
+func (l *Log) searchBounds(beyond func(anchor) bool) (lo, hi uint64) {
+	lo, hi = l.src.First, l.lastSearchIndex()
 	i := sort.Search(len(l.tail.anchors), func(i int) bool { return beyond(l.tail.anchors[i]) })
 	if i > 0 {
 		lo = max(lo, l.tail.anchors[i-1].index)
@@ -192,17 +192,17 @@ func (l *Log) bounds(beyond func(anchor) bool) (lo, hi uint64) {
 	return lo, hi
 }
 
-// stored is the last entry that is worth looking for in the store: the rest is in memory.
-func (l *Log) stored() uint64 {
+// lastSearchIndex returns the upper bound for store searches. Later records are in the tail cache.
+func (l *Log) lastSearchIndex() uint64 {
 	if len(l.tail.chunks) > 0 && l.tail.chunks[0].index >= l.src.First {
 		return l.tail.chunks[0].index
 	}
 	return l.src.LastRecordsIndex
 }
 
-// bisect returns the last entry in [lo, hi] that is not beyond, lo if all are. Entries without
-// records count as the next one with.
-func (l *Log) bisect(lo, hi uint64, beyond func(partition.Header) bool) (uint64, error) {
+// binarySearchEntries returns the last index in [lo, hi] for which beyond is false, or lo. An entry
+// without records uses the header of the next record entry.
+func (l *Log) binarySearchEntries(lo, hi uint64, beyond func(partition.Header) bool) (uint64, error) {
 	if hi < lo {
 		return lo, nil
 	}
@@ -220,10 +220,10 @@ func (l *Log) bisect(lo, hi uint64, beyond func(partition.Header) bool) (uint64,
 	return lo + uint64(max(n-1, 0)), nil
 }
 
-// headerFrom returns the header of the first entry of records at index or behind it, up to hi.
+// headerFrom returns the header of the first record entry in [index, hi].
 func (l *Log) headerFrom(index, hi uint64) (partition.Header, bool, error) {
 	for index = partition.Jump(l.src.Runs, index); index <= hi; index = partition.Jump(l.src.Runs, index+1) {
-		data, err := l.entry(index)
+		data, err := l.readEntry(index)
 		if err != nil {
 			return partition.Header{}, false, err
 		}

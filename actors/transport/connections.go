@@ -1,0 +1,246 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/asynkron/protoactor-go/remote"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+)
+
+// connTracker tracks the outgoing connections of one traffic class by address. Protoactor does not
+// expose them, dials unavailable or removed peers indefinitely, and leaves connections open at
+// shutdown.
+type connTracker struct {
+	mu     sync.Mutex
+	latest map[string]*grpc.ClientConn // most recent connection per address
+	// established holds the most recent stream per address that completed the handshake.
+	established map[string]*clientStream
+	all         map[*grpc.ClientConn]time.Time // dial start time; zero once established
+	// pendingPongs holds the unconnected addresses for which a pong is queued.
+	pendingPongs map[string]struct{}
+	closed       bool // set at shutdown
+	closing      sync.WaitGroup
+}
+
+func newConnTracker() *connTracker {
+	return &connTracker{
+		latest: make(map[string]*grpc.ClientConn), established: make(map[string]*clientStream),
+		all: make(map[*grpc.ClientConn]time.Time), pendingPongs: make(map[string]struct{}),
+	}
+}
+
+// interceptStream is a grpc.StreamClientInterceptor that tracks cc before the stream is created.
+func (d *connTracker) interceptStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer,
+	opts ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	if !d.trackConn(cc) {
+		_ = cc.Close() // fails only if it is closed already
+		return &clientStream{conns: d}, nil
+	}
+	s, err := streamer(ctx, desc, cc, method, opts...)
+	if err != nil && d.isClosed() {
+		return &clientStream{conns: d}, nil
+	}
+	panicIfAbandoned(cc, err)
+	return &clientStream{ClientStream: s, conns: d, conn: cc, address: cc.Target()}, err
+}
+
+// errDialAbandoned is the panic value that stops protoactor's dialing actor.
+var errDialAbandoned = errors.New("transport: connection attempt abandoned")
+
+// panicIfAbandoned panics if a dial failed because this node closed cc. After an error, protoactor
+// would sleep for two seconds and then terminate any newer connection to the address. After a
+// panic, it only stops the actor.
+func panicIfAbandoned(cc *grpc.ClientConn, err error) {
+	if err != nil && cc.GetState() == connectivity.Shutdown {
+		panic(errDialAbandoned)
+	}
+}
+
+// establishedStream returns the stream to address, or nil if no handshake has completed.
+func (d *connTracker) establishedStream(address string) *clientStream {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.established[address]
+}
+
+// setEstablished records whether s is usable.
+func (d *connTracker) setEstablished(s *clientStream, established bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case established && !d.closed:
+		d.established[s.address], d.all[s.conn] = s, time.Time{}
+	case d.established[s.address] == s:
+		delete(d.established, s.address)
+	}
+}
+
+// trackConn registers cc and prunes closed connections. It returns false after shutdown.
+func (d *connTracker) trackConn(cc *grpc.ClientConn) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for c := range d.all {
+		if c.GetState() == connectivity.Shutdown {
+			delete(d.all, c)
+		}
+	}
+	if d.closed {
+		return false
+	}
+	d.latest[cc.Target()] = cc
+	d.all[cc] = time.Now()
+	return true
+}
+
+// expiredDials returns the addresses whose latest dial has timed out. It closes superseded expired
+// dials without reporting them.
+func (d *connTracker) expiredDials(now time.Time) (addresses []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for cc, since := range d.all {
+		switch {
+		case since.IsZero() || now.Sub(since) < dialFor || cc.GetState() == connectivity.Shutdown:
+		case d.latest[cc.Target()] == cc:
+			addresses = append(addresses, cc.Target())
+		default:
+			d.closeAsyncLocked(cc)
+		}
+	}
+	return addresses
+}
+
+// reservePong reports whether to respond to a ping from address. At most one pong may be queued
+// while connecting.
+func (d *connTracker) reservePong(address string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed || d.established[address] != nil {
+		return !d.closed
+	}
+	_, pending := d.pendingPongs[address]
+	d.pendingPongs[address] = struct{}{}
+	return !pending
+}
+
+// clearPendingPong records that no pong is queued for address.
+func (d *connTracker) clearPendingPong(address string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.pendingPongs, address)
+}
+
+func (d *connTracker) isClosed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.closed
+}
+
+// disconnect closes the connection or dial attempt to address. It calls notify after removing the
+// connection and before closing it, so that a connection that protoactor dials in response stays
+// open.
+func (d *connTracker) disconnect(address string, notify func(established bool)) {
+	cc, established := d.removeLatest(address)
+	notify(established)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if cc != nil && !d.closed {
+		d.closeAsyncLocked(cc)
+	}
+}
+
+// removeLatest unregisters and returns the most recent connection to address.
+func (d *connTracker) removeLatest(address string) (cc *grpc.ClientConn, established bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	cc = d.latest[address]
+	s := d.established[address]
+	delete(d.latest, address)
+	delete(d.established, address)
+	return cc, s != nil && s.conn == cc
+}
+
+// closeAsyncLocked closes cc in the background, because an unresponsive peer can block Close for
+// seconds. The caller must hold d.mu.
+func (d *connTracker) closeAsyncLocked(cc *grpc.ClientConn) {
+	d.closing.Go(func() { _ = cc.Close() }) // fails only if it is closed already
+}
+
+// close closes all connections and waits for them. Later dials are closed immediately.
+func (d *connTracker) close() {
+	d.mu.Lock()
+	for cc := range d.all {
+		d.closeAsyncLocked(cc)
+	}
+	d.closed = true
+	d.all, d.latest, d.established, d.pendingPongs = nil, nil, nil, nil
+	d.mu.Unlock()
+	d.closing.Wait()
+}
+
+// clientStream wraps an outgoing stream. After shutdown it simulates a successful handshake
+// followed by EOF, because an error would cause protoactor to sleep uninterruptibly for two seconds
+// and redial.
+type clientStream struct {
+	grpc.ClientStream // nil if created after shutdown
+	conns             *connTracker
+	conn              *grpc.ClientConn
+	address           string
+	sendMu            sync.Mutex // gRPC does not allow concurrent sends
+	// handshakeDone is set after a real or simulated handshake. Only the receiving goroutine
+	// accesses it.
+	handshakeDone bool
+}
+
+// SendMsg implements grpc.ClientStream.
+func (s *clientStream) SendMsg(m any) error {
+	if s.ClientStream == nil {
+		return nil
+	}
+	s.sendMu.Lock()
+	err := s.ClientStream.SendMsg(m)
+	s.sendMu.Unlock()
+	if err != nil && s.conns.isClosed() {
+		return nil
+	}
+	return err
+}
+
+// RecvMsg implements grpc.ClientStream.
+func (s *clientStream) RecvMsg(m any) error {
+	if s.ClientStream != nil {
+		err := s.ClientStream.RecvMsg(m)
+		if err != nil || !s.handshakeDone {
+			s.conns.setEstablished(s, err == nil)
+		}
+		if err == nil || !s.conns.isClosed() {
+			if !s.handshakeDone {
+				panicIfAbandoned(s.conn, err)
+			}
+			s.handshakeDone = true
+			return err
+		}
+	}
+	response, ok := m.(*remote.RemoteMessage)
+	if s.handshakeDone || !ok {
+		return io.EOF
+	}
+	s.handshakeDone = true
+	response.MessageType = &remote.RemoteMessage_ConnectResponse{ConnectResponse: &remote.ConnectResponse{}}
+	return nil
+}
+
+// CloseSend implements grpc.ClientStream.
+func (s *clientStream) CloseSend() error {
+	if s.ClientStream == nil {
+		return nil
+	}
+	s.sendMu.Lock()
+	defer s.sendMu.Unlock()
+	return s.ClientStream.CloseSend()
+}

@@ -1,0 +1,194 @@
+package transport
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// maxRPCBytes is the maximum size of an RPC request or response.
+const maxRPCBytes = 16 << 20
+
+// ErrStopped is returned for RPCs interrupted by transport shutdown.
+var ErrStopped = errors.New("transport: shutting down")
+
+// callTable tracks outgoing RPCs that await a response.
+type callTable struct {
+	mu      sync.Mutex
+	lastID  uint64
+	pending map[uint64]pendingCall
+	closed  bool
+}
+
+// pendingCall is an in-flight RPC.
+type pendingCall struct {
+	to     metadata.NodeID
+	result chan callResult // capacity 1
+}
+
+type callResult struct {
+	body []byte
+	err  error
+}
+
+func (a *callTable) init() { a.pending = make(map[uint64]pendingCall) }
+
+// registerCall allocates an RPC ID and its result channel. It returns ErrStopped after shutdown.
+func (a *callTable) registerCall(to metadata.NodeID) (uint64, chan callResult, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed {
+		return 0, nil, ErrStopped
+	}
+	a.lastID++
+	ch := make(chan callResult, 1)
+	a.pending[a.lastID] = pendingCall{to, ch}
+	return a.lastID, ch, nil
+}
+
+func (a *callTable) removeCall(id uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.pending, id)
+}
+
+// handleResponse completes the RPC identified by response body b. It ignores unknown IDs and
+// responses from the wrong node.
+func (a *callTable) handleResponse(from metadata.NodeID, b []byte) error {
+	if len(b) < 9 {
+		return errFrame
+	}
+	got := callResult{body: b[9:]}
+	if b[8] != 0 {
+		got = callResult{err: &RemoteError{string(b[9:])}}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	id := binary.BigEndian.Uint64(b)
+	if w, ok := a.pending[id]; ok && (w.to == from || w.to == anyNode) {
+		delete(a.pending, id)
+		w.result <- got
+	}
+	return nil
+}
+
+// failCallsTo fails all pending RPCs to a disconnected node.
+func (a *callTable) failCallsTo(to metadata.NodeID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for id, w := range a.pending {
+		if w.to == to {
+			delete(a.pending, id)
+			w.result <- callResult{err: fmt.Errorf("transport: connection to node %d lost before it responded; the request may have been executed", to)}
+		}
+	}
+}
+
+func (a *callTable) close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.closed = true
+	for id, w := range a.pending {
+		delete(a.pending, id)
+		w.result <- callResult{err: ErrStopped}
+	}
+}
+
+// Call implements Links.
+func (r *Remotes) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+	p := r.peer(to)
+	if p == nil {
+		return nil, fmt.Errorf("transport: unknown node %d", to)
+	}
+	begin := latency.Now()
+	response, err := r.callPeer(ctx, p, kind, body)
+	p.meter.asked(kind, begin, err)
+	return response, err
+}
+
+func (r *Remotes) callPeer(ctx context.Context, p *peer, kind string, body []byte) ([]byte, error) {
+	to := p.id
+	if len(body) > maxRPCBytes {
+		return nil, fmt.Errorf("transport: RPC request of %d bytes exceeds the maximum of %d", len(body), maxRPCBytes)
+	}
+	id, ch, err := r.asks.registerCall(to)
+	if err != nil {
+		return nil, err
+	}
+	defer r.asks.removeCall(id)
+	// Check after registering, so that either this check or failCallsTo detects a disconnect.
+	if !p.up.Load() {
+		return nil, errUnreachable(to)
+	}
+	b := r.frame(frameRequest, control, to).newBuffer(len(body) + 64)
+	b = rpcRequest{id, kind, r.advertised.Control, body}.appendTo(b)
+	p.out[control].Send(&message{frame: b, callerCtx: ctx})
+	return awaitResponse(ctx, to, kind, ch)
+}
+
+// anyNode is the destination of an RPC to an address with an unknown node ID.
+const anyNode metadata.NodeID = -1
+
+// AskAt implements Links.
+func (r *Remotes) AskAt(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
+	if len(body) > maxRPCBytes {
+		return nil, fmt.Errorf("transport: RPC request of %d bytes exceeds the maximum of %d", len(body), maxRPCBytes)
+	}
+	id, ch, err := r.asks.registerCall(anyNode)
+	if err != nil {
+		return nil, err
+	}
+	defer r.asks.removeCall(id)
+	b := r.frame(frameRequest, control, anyNode).newBuffer(len(body) + 64)
+	b = rpcRequest{id, kind, r.advertised.Control, body}.appendTo(b)
+	r.sendTo(address, &message{frame: b, callerCtx: ctx})
+	select {
+	case got := <-ch:
+		return got.body, got.err
+	case <-ctx.Done():
+		if r.dials[control].establishedStream(address) == nil {
+			r.hangUp(control, address) // otherwise protoactor dials indefinitely
+		}
+		return nil, fmt.Errorf("transport: no response to RPC %q from %s: %w", kind, address, ctx.Err())
+	}
+}
+
+func errUnreachable(to metadata.NodeID) error {
+	return fmt.Errorf("transport: node %d is unreachable; retry after it reconnects", to)
+}
+
+func awaitResponse(ctx context.Context, to metadata.NodeID, kind string, ch chan callResult) ([]byte, error) {
+	select {
+	case got := <-ch:
+		return got.body, got.err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("transport: node %d did not respond to RPC %q: %w", to, kind, ctx.Err())
+	}
+}
+
+// appendResponse appends an encoded RPC response to b.
+func appendResponse(b []byte, id uint64, body []byte, err error) []byte {
+	b = binary.BigEndian.AppendUint64(b, id)
+	if err != nil {
+		return append(append(b, 1), err.Error()...)
+	}
+	return append(append(b, 0), body...)
+}
+
+// handleRequest passes an incoming RPC to the Receiver and sends its response.
+func (r *Remotes) handleRequest(f frame) error {
+	q, err := parseRequest(f.body)
+	if err != nil {
+		return err
+	}
+	r.receiver.Ask(f.from, q.kind, q.body, func(body []byte, err error) {
+		b := r.frame(frameResponse, control, f.from).newBuffer(len(body) + 64)
+		r.sendReply(q.replyAddress, appendResponse(b, q.id, body, err))
+	})
+	return nil
+}

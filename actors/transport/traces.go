@@ -1,0 +1,97 @@
+package transport
+
+import (
+	"encoding/binary"
+
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Size of one encoded trace context, and the maximum number per trace frame.
+const (
+	encodedTraceBytes = 40
+	maxTracesPerFrame = 1024
+)
+
+// raftGroupTrace is an entry's trace context and Raft group.
+type raftGroupTrace struct {
+	raftGroup storage.RaftGroupID
+	tracing.EntryTrace
+}
+
+// appendTraces appends the trace contexts of m to a trace frame body.
+func appendTraces(b []byte, m Raft) []byte {
+	for _, k := range m.Marks {
+		b = binary.BigEndian.AppendUint64(b, uint64(m.RaftGroup))
+		b = binary.BigEndian.AppendUint64(b, k.Index)
+		b = append(append(b, k.Trace[:]...), k.Span[:]...)
+	}
+	return b
+}
+
+func parseTraces(b []byte) ([]raftGroupTrace, error) {
+	if len(b)%encodedTraceBytes != 0 || len(b) > maxTracesPerFrame*encodedTraceBytes {
+		return nil, errFrame
+	}
+	all := make([]raftGroupTrace, 0, len(b)/encodedTraceBytes)
+	for ; len(b) > 0; b = b[encodedTraceBytes:] {
+		k := raftGroupTrace{raftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b))}
+		k.Index = binary.BigEndian.Uint64(b[8:])
+		copy(k.Trace[:], b[16:])
+		copy(k.Span[:], b[32:])
+		all = append(all, k)
+	}
+	return all, nil
+}
+
+// addTraces adds the trace contexts of m to trace frame b, creating the frame if b is nil.
+func (o *outbound) addTraces(b []byte, m Raft) []byte {
+	if b == nil {
+		b = o.remotes.frame(frameTraces, o.lane, o.peer.id).newBuffer(len(m.Marks) * encodedTraceBytes)
+	}
+	if len(b)+len(m.Marks)*encodedTraceBytes > frameHeader+maxTracesPerFrame*encodedTraceBytes {
+		return b // drop excess traces
+	}
+	return appendTraces(b, m)
+}
+
+// sendWithTraces sends the trace frame, if any, followed by its Raft frame.
+func (o *outbound) sendWithTraces(traces, raft []byte) {
+	if traces != nil {
+		o.send(traces)
+	}
+	o.send(raft)
+}
+
+// handleTraceFrame stores the trace contexts for the peer's next Raft frame.
+func (a *receiveState) handleTraceFrame(f frame) error {
+	traces, err := parseTraces(f.body)
+	if err == nil {
+		a.traces = traces
+	}
+	return err
+}
+
+// attachTraces assigns the stored trace contexts to the messages that contain their entries.
+func (a *receiveState) attachTraces(messages []Raft) {
+	if a.traces == nil {
+		return
+	}
+	traces := a.traces
+	a.traces = nil
+	now := latency.Now()
+	for n := range messages {
+		m := &messages[n]
+		entries := m.Message.GetEntries()
+		if len(entries) == 0 {
+			continue
+		}
+		first, last := entries[0].GetIndex(), entries[len(entries)-1].GetIndex()
+		for _, k := range traces {
+			if k.raftGroup == m.RaftGroup && k.Index >= first && k.Index <= last {
+				m.Marks, m.Arrived = append(m.Marks, k.EntryTrace), now
+			}
+		}
+	}
+}
