@@ -39,8 +39,8 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	var publicAddrs []string
 	for i, l := range b.node.Addresses().Listeners {
 		p, err := authn.ProtocolOf(l.Name, c.Node.Settings["listener.security.protocol.map"])
-		if err == nil && p.SASL() && (o.Door == nil || p.TLS()) {
-			o.Door = b.newSASLListener(l, b.Addresses().Kafka[i].Advertised)
+		if err == nil && p.SASL() && (o.SASLListener == nil || p.TLS()) {
+			o.SASLListener = b.newSASLListener(l, b.Addresses().Kafka[i].Advertised)
 		}
 		if err != nil || p != authn.Plaintext {
 			continue

@@ -153,7 +153,7 @@ func TestConsoleRedriveCommitsProgressBeforeTimeout(t *testing.T) {
 	}
 	request := func(timeout time.Duration, method, path string, fields url.Values) (int, string) {
 		c := console.New(console.Options{
-			Node: stubNode{}, Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTime: timeout,
+			Node: stubNode{}, Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTimeout: timeout,
 		})
 		defer c.Close()
 		_, page := serveConsoleRequest(c, http.MethodGet, path, nil)

@@ -72,7 +72,7 @@ func (b *Broker) stopConsoleJobs(ctx context.Context) {
 	}
 	ctx, cancel := withDeadlineFraction(ctx, 1, 4)
 	defer cancel()
-	go func() { b.console.EndJobs(); cancel() }()
+	go func() { b.console.StopJobs(); cancel() }()
 	<-ctx.Done()
 }
 

@@ -9,15 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// accessView is who can log in, and a page of what they may.
+// accessView is the template data for the SCRAM users and one page of ACLs.
 type accessView struct {
-	Find  string
-	Users []userRow
-	More  int // users that are not shown
-	Rows  []aclRow
+	Find    string
+	Users   []userRow
+	Omitted int // users beyond maxUsersShown
+	Rows    []aclRow
 	pager
 
-	ToldUsers, ToldACLs bool // by the cluster: else there may be more than are shown
+	UsersLoaded, ACLsLoaded bool // false if the request failed, so the list may be incomplete
 }
 
 type userRow struct {
@@ -31,39 +31,39 @@ type aclRow struct {
 	Resource, Name, Pattern string
 }
 
-// shownUsers is how many users a page has.
-const shownUsers = 100
+// maxUsersShown is the maximum number of users on the page.
+const maxUsersShown = 100
 
-func (c *Console) accessPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
 	p := &accessView{Find: strings.TrimSpace(r.FormValue("find"))}
-	v := &view{Title: "Access", Body: p}
-	err = p.addUsers(ctx, ask)
-	v.note("users are not known", err)
-	p.ToldUsers = err == nil
-	acls, err := p.acls(ctx, ask)
-	v.note("ACLs are not known", err)
-	p.ToldACLs = err == nil
+	v := &pageData{Title: "Access", Body: p}
+	err = p.addUsers(ctx, client)
+	v.addWarning("cannot list users", err)
+	p.UsersLoaded = err == nil
+	acls, err := p.listACLs(ctx, client)
+	v.addWarning("cannot list ACLs", err)
+	p.ACLsLoaded = err == nil
 	p.pager, p.Rows = turn(r, acls)
 	return v, nil
 }
 
-// finds reports whether any of some texts has what was looked for.
-func (p *accessView) finds(texts ...string) bool {
+// matchesSearch reports whether any of the texts contains the search string, ignoring case.
+func (p *accessView) matchesSearch(texts ...string) bool {
 	return slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(strings.ToLower(s), strings.ToLower(p.Find)) })
 }
 
-func (p *accessView) addUsers(ctx context.Context, ask *asker) error {
-	all, err := ask.DescribeUserSCRAMs(ctx)
+func (p *accessView) addUsers(ctx context.Context, client *asker) error {
+	all, err := client.DescribeUserSCRAMs(ctx)
 	for _, u := range all.Sorted() {
-		if !p.finds(u.User) {
+		if !p.matchesSearch(u.User) {
 			continue
 		}
-		if len(p.Users) == shownUsers {
-			p.More++
+		if len(p.Users) == maxUsersShown {
+			p.Omitted++
 			continue
 		}
 		row := userRow{Name: u.User}
@@ -75,10 +75,10 @@ func (p *accessView) addUsers(ctx context.Context, ask *asker) error {
 	return err
 }
 
-func (p *accessView) acls(ctx context.Context, ask *asker) (rows []aclRow, err error) {
-	every := kadm.NewACLs().AnyResource().Operations(kadm.OpAny).Allow().AllowHosts().Deny().DenyHosts().ResourcePatternType(kadm.ACLPatternAny)
-	all, err := ask.DescribeACLs(ctx, every)
-	seen := map[aclRow]bool{} // each filter of the request has its own answer
+func (p *accessView) listACLs(ctx context.Context, client *asker) (rows []aclRow, err error) {
+	filter := kadm.NewACLs().AnyResource().Operations(kadm.OpAny).Allow().AllowHosts().Deny().DenyHosts().ResourcePatternType(kadm.ACLPatternAny)
+	all, err := client.DescribeACLs(ctx, filter)
+	seen := map[aclRow]bool{} // an ACL can match several of the request's filters
 	for _, found := range all {
 		if found.Err != nil {
 			return nil, found.Err
@@ -88,7 +88,7 @@ func (p *accessView) acls(ctx context.Context, ask *asker) (rows []aclRow, err e
 				Principal: a.Principal, Host: a.Host, Permission: strings.ToLower(a.Permission.String()), Operation: strings.ToLower(a.Operation.String()),
 				Resource: strings.ToLower(a.Type.String()), Name: a.Name, Pattern: strings.ToLower(a.Pattern.String()),
 			}
-			if !seen[row] && p.finds(a.Principal, a.Name) {
+			if !seen[row] && p.matchesSearch(a.Principal, a.Name) {
 				seen[row], rows = true, append(rows, row)
 			}
 		}

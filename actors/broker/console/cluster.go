@@ -11,135 +11,135 @@ import (
 	"github.com/troupe-mq/troupe/actors/supervisor"
 )
 
-// clusterView is the cluster at a glance.
+// clusterView is the template data for the cluster overview.
 type clusterView struct {
 	health.Cluster
-	Up      int
-	Wrong   concerns // what keeps it from being healthy
-	Minor   concerns // what is told, and wanted or harmless
-	Moving  []supervisor.Moving
-	More    int // moves that are not shown
-	Planned int
-	Left    int64 // bytes of the moves under way
-	Rate    int64 // bytes a second
-	Nodes   []nodeRow
+	Up        int
+	Issues    rootCauseList // problems that make the cluster unhealthy
+	Notices   rootCauseList // intentional or harmless conditions
+	Moving    []supervisor.Moving
+	Omitted   int // reassignments beyond maxMovesShown
+	Planned   int
+	BytesLeft int64 // remaining in running reassignments
+	Rate      int64 // bytes per second
+	Nodes     []nodeRow
 }
 
 type nodeRow struct {
 	health.Node
-	This bool
-	// Drain is how far it has been emptied; nil if it shall not be.
+	IsLocal bool
+	// Drain is the progress of moving replicas off the node, or nil if it is not draining.
 	Drain *supervisor.Draining
 }
 
-// concern is a cause, with its effects by kind.
-type concern struct {
+// rootCause is a health problem with its effects grouped by kind.
+type rootCause struct {
 	health.Cause
-	What, Where string
-	Groups      []effects
+	Label, Location string
+	Groups          []effectGroup
 }
 
-// concerns are as many as a page shows, and how many there are.
-type concerns struct {
-	Some  []concern
-	Count int
-	More  int // that are not among Some
+// rootCauseList holds the displayed root causes and their total count.
+type rootCauseList struct {
+	Shown   []rootCause
+	Count   int
+	Omitted int // Count minus len(Shown)
 }
 
-// shownConcerns is how many a page has: where most of a large cluster is down each partition may
-// be one.
-const shownConcerns = 100
+// maxCausesShown limits the root causes on a page. In a major outage every partition can be a
+// separate cause.
+const maxCausesShown = 100
 
-func (c *concerns) add(cause health.Cause) {
-	if c.Count++; c.Count <= shownConcerns {
-		c.Some = append(c.Some, concernOf(cause))
+func (c *rootCauseList) add(cause health.Cause) {
+	if c.Count++; c.Count <= maxCausesShown {
+		c.Shown = append(c.Shown, newRootCause(cause))
 	}
-	c.More = c.Count - len(c.Some)
+	c.Omitted = c.Count - len(c.Shown)
 }
 
-// effects are those of one kind.
-type effects struct {
-	What  string
-	Count int
-	Some  []health.Problem
-	More  int
+// effectGroup holds a root cause's effects of one kind.
+type effectGroup struct {
+	Label   string
+	Count   int
+	Shown   []health.Problem
+	Omitted int
 }
 
-// shownEffects is how many effects of a kind a page names.
-const shownEffects = 40
+// maxEffectsShown is the maximum number of listed effects per kind.
+const maxEffectsShown = 40
 
-// shownMoves is how many moves a page has.
-const shownMoves = 50
+// maxMovesShown is the maximum number of listed reassignments.
+const maxMovesShown = 50
 
-func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*view, error) {
+func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, error) {
 	if err := c.mayLook(r); err != nil {
 		return nil, err
 	}
 	h := c.options.Node.Health(ctx)
 	p := &clusterView{Cluster: h}
-	v := &view{Title: "Cluster", Body: p, Live: 5}
+	v := &pageData{Title: "Cluster", Body: p, RefreshSeconds: 5}
 	status, err := c.options.Node.Cluster(ctx)
-	v.note("moves are not known", err)
+	v.addWarning("cannot load reassignments", err)
 	for _, n := range h.Nodes {
-		row := nodeRow{Node: n, This: n.ID == c.options.Node.Self()}
+		row := nodeRow{Node: n, IsLocal: n.ID == c.options.Node.Self()}
 		if n.Up {
 			p.Up++
 		}
-		if at := slices.IndexFunc(status.Nodes, func(s supervisor.NodeStatus) bool { return s.ID == n.ID }); at >= 0 {
-			row.Drain = status.Nodes[at].Drain
+		if i := slices.IndexFunc(status.Nodes, func(s supervisor.NodeStatus) bool { return s.ID == n.ID }); i >= 0 {
+			row.Drain = status.Nodes[i].Drain
 		}
 		p.Nodes = append(p.Nodes, row)
 	}
 	for _, cause := range h.Causes() {
 		if cause.Kind == health.Moving {
-			continue // shown with how far it is
+			continue // listed separately, with progress
 		}
 		if cause.Harmless() {
-			p.Minor.add(cause)
+			p.Notices.add(cause)
 		} else {
-			p.Wrong.add(cause)
+			p.Issues.add(cause)
 		}
 	}
-	p.Moving, p.Planned, p.Left, p.Rate = status.Moving, len(status.Planned), status.BytesLeft, int64(status.BytesPerSec)
-	if len(p.Moving) > shownMoves {
-		p.Moving, p.More = p.Moving[:shownMoves], len(p.Moving)-shownMoves
+	p.Moving, p.Planned, p.BytesLeft, p.Rate = status.Moving, len(status.Planned), status.BytesLeft, int64(status.BytesPerSec)
+	if len(p.Moving) > maxMovesShown {
+		p.Moving, p.Omitted = p.Moving[:maxMovesShown], len(p.Moving)-maxMovesShown
 	}
 	return v, nil
 }
 
-// kinds are the kinds of problems in words.
-var kinds = map[health.Kind]string{
-	health.NoCluster: "no cluster", health.Leaderless: "without a leader", health.OutOfService: "with a replica out of service", health.NodeDown: "down",
-	health.NodeUnresponsive: "silent", health.Waiting: "waiting", health.UnderReplicated: "with replicas that are not in sync", health.Lagging: "with a replica that is behind",
-	health.StoreQuarantined: "store set aside", health.NotActive: "not active", health.ConsumersBlocked: "held back", health.TooFewReplicas: "with fewer replicas than wanted", health.Moving: "moving",
+// problemLabels maps problem kinds to display text.
+var problemLabels = map[health.Kind]string{
+	health.NoCluster: "no cluster", health.Leaderless: "leaderless", health.OutOfService: "with a replica out of service", health.NodeDown: "down",
+	health.NodeUnresponsive: "unresponsive", health.Waiting: "stalled", health.UnderReplicated: "under-replicated", health.Lagging: "with a lagging replica",
+	health.StoreQuarantined: "store quarantined", health.NotActive: "not active", health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor", health.Moving: "reassigning",
 }
 
-func inKind(k health.Kind) string { return cmp.Or(kinds[k], string(k)) }
+func problemLabel(k health.Kind) string { return cmp.Or(problemLabels[k], string(k)) }
 
-func concernOf(cause health.Cause) concern {
-	c := concern{Cause: cause, What: inKind(cause.Kind), Where: cause.Partition}
-	if cause.Node >= 0 && c.Where != "" {
-		c.Where += fmt.Sprintf(" on node %d", cause.Node)
+func newRootCause(cause health.Cause) rootCause {
+	c := rootCause{Cause: cause, Label: problemLabel(cause.Kind), Location: cause.Partition}
+	if cause.Node >= 0 && c.Location != "" {
+		c.Location += fmt.Sprintf(" on node %d", cause.Node)
 	} else if cause.Node >= 0 {
-		c.Where = fmt.Sprintf("node %d", cause.Node)
+		c.Location = fmt.Sprintf("node %d", cause.Node)
 	}
-	missed := map[string]bool{}
+	hasOtherProblem := map[string]bool{}
 	for _, e := range cause.Effects {
-		missed[e.Partition] = missed[e.Partition] || e.Kind != health.Lagging
+		hasOtherProblem[e.Partition] = hasOtherProblem[e.Partition] || e.Kind != health.Lagging
 	}
 	for _, e := range cause.Effects {
-		if e.Kind == health.Lagging && missed[e.Partition] {
-			continue // says the same again
+		if e.Kind == health.Lagging && hasOtherProblem[e.Partition] {
+			continue // implied by the partition's other problem
 		}
-		at := slices.IndexFunc(c.Groups, func(g effects) bool { return g.What == inKind(e.Kind) })
-		if at < 0 {
-			at, c.Groups = len(c.Groups), append(c.Groups, effects{What: inKind(e.Kind)})
+		i := slices.IndexFunc(c.Groups, func(g effectGroup) bool { return g.Label == problemLabel(e.Kind) })
+		if i < 0 {
+			i, c.Groups = len(c.Groups), append(c.Groups, effectGroup{Label: problemLabel(e.Kind)})
 		}
-		g := &c.Groups[at]
-		if g.Count++; len(g.Some) < shownEffects {
-			g.Some = append(g.Some, e)
+		g := &c.Groups[i]
+		if g.Count++; len(g.Shown) < maxEffectsShown {
+			g.Shown = append(g.Shown, e)
 		} else {
-			g.More++
+			g.Omitted++
 		}
 	}
 	return c

@@ -20,64 +20,65 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Node is what a node tells of itself and its cluster that clients cannot ask for.
+// Node provides the node and cluster state that the Kafka API does not expose.
 type Node interface {
 	Self() metadata.NodeID
 	Health(context.Context) health.Cluster
 	Cluster(context.Context) (node.ClusterStatus, error)
 	Topic(ctx context.Context, topic string) ([]node.ReplicaStatus, error)
 	Throttled(context.Context) ([]node.Throttled, error)
-	Trends(ctx context.Context, coordinator metadata.NodeID, of []lagtrend.Group) []lagtrend.Series
+	Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series
 }
 
-// Options are what a console is made with.
+// Options configures a Console.
 type Options struct {
 	Node Node
-	// Brokers are where clients that need not say who they are connect to (host:port); empty if there
-	// is no such listener: then only what the node itself tells is shown.
+	// Brokers lists the host:port addresses of unauthenticated Kafka listeners. If it is empty,
+	// anonymous users can see only the state that Node provides.
 	Brokers []string
-	// Door is where clients log in by a password; nil: nowhere.
-	Door    *Door
-	Gate    *httpauth.Gate   // says who asks, and who may know how the cluster is
-	Schemas *schema.Registry // decodes messages; nil: none is decoded
-	Logger  *slog.Logger     // nil: nothing is logged
-	Version string           // of the build
-	// Access returns who may do what as of now; nil: everybody everything.
+	// SASLListener is the Kafka listener for password logins, or nil.
+	SASLListener *Door
+	Gate         *httpauth.Gate   // authenticates requests and authorizes access to cluster state
+	Schemas      *schema.Registry // nil disables schema decoding
+	Logger       *slog.Logger     // nil disables logging
+	Version      string           // build version
+	// Access returns the current authorizer. If nil, all operations are allowed.
 	Access func() authz.Authorizer
-	// PageTime is what a page may take; 0: pageTime.
-	PageTime time.Duration
+	// PageTimeout limits the time to serve a page. Zero selects defaultPageTimeout.
+	PageTimeout time.Duration
 }
 
-// Console answers the requests below Path. All methods are safe for any goroutine.
+// Console is the HTTP handler for Path. Its methods are safe for concurrent use.
 type Console struct {
-	options Options
-	mux     *http.ServeMux
-	reading chan struct{} // a place for each page that may read records at a time
-	opening chan struct{} // a place for each batch that may be inflated at a time
+	options         Options
+	mux             *http.ServeMux
+	readSlots       chan struct{} // semaphore for requests that read records
+	decompressSlots chan struct{} // semaphore for batch decompression
 
-	trends   lagtrend.Keeper // of groups that somebody looks at
+	trends   lagtrend.Keeper // lag history of recently viewed groups
 	redrives redrive.Jobs
 
-	secret [32]byte // of this run: keys of visitors are made with it
+	secret [32]byte // random HMAC key for CSRF tokens and session keys
 
 	mu       sync.Mutex
-	visitors map[visitorKey]*visitor
+	sessions map[visitorKey]*visitor
 	closed   bool
 }
 
-// Path is below which the console answers.
+// Path is the console's URL prefix.
 const Path = "/console/"
 
-// pageTime bounds what a page may take: a node that is dead is asked in vain for a while.
-const pageTime = 15 * time.Second
+// defaultPageTimeout allows for the time spent on requests to a failed node.
+const defaultPageTimeout = 15 * time.Second
 
-// readers is how many pages read records at the same time: each holds some megabytes of them.
-const readers = 4
+// maxConcurrentReads limits the requests that read records at the same time. Each buffers several
+// megabytes.
+const maxConcurrentReads = 4
 
 //go:embed pages
 var files embed.FS
 
-// New makes a console. It connects to the cluster once somebody looks.
+// New returns a console. It connects to the cluster on first use.
 func New(o Options) *Console {
 	if o.Gate == nil {
 		o.Gate = httpauth.New(httpauth.Options{})
@@ -88,95 +89,94 @@ func New(o Options) *Console {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	o.PageTime = cmp.Or(o.PageTime, pageTime)
-	c := &Console{options: o, mux: http.NewServeMux(), reading: make(chan struct{}, readers), opening: make(chan struct{}, 1), visitors: map[visitorKey]*visitor{}}
+	o.PageTimeout = cmp.Or(o.PageTimeout, defaultPageTimeout)
+	c := &Console{options: o, mux: http.NewServeMux(), readSlots: make(chan struct{}, maxConcurrentReads), decompressSlots: make(chan struct{}, 1), sessions: map[visitorKey]*visitor{}}
 	rand.Read(c.secret[:]) // never fails
-	c.routes()
+	c.registerRoutes()
 	return c
 }
 
-func (c *Console) routes() {
-	c.mux.HandleFunc("GET "+Path+"{$}", c.page("cluster", c.clusterPage))
-	c.mux.HandleFunc("GET "+Path+"topics", c.page("topics", c.topicsPage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}", c.page("topic", c.topicPage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/messages", c.page("messages", c.messagesPage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}", c.page("partition", c.partitionPage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}", c.page("message", c.messagePage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}/{part}", c.download)
-	c.mux.HandleFunc("GET "+Path+"groups", c.page("groups", c.groupsPage))
-	// the name of a group may be anything, and is no part of the path
-	c.mux.HandleFunc("GET "+Path+"group", c.page("group", c.groupPage))
-	c.mux.HandleFunc("GET "+Path+"transactions", c.page("transactions", c.transactionsPage))
-	c.mux.HandleFunc("GET "+Path+"access", c.page("access", c.accessPage))
-	c.mux.HandleFunc("GET "+Path+"quotas", c.page("quotas", c.quotasPage))
-	c.mux.HandleFunc("GET "+Path+"nodes/{node}", c.page("node", c.nodePage))
+func (c *Console) registerRoutes() {
+	c.mux.HandleFunc("GET "+Path+"{$}", c.pageHandler("cluster", c.clusterPage))
+	c.mux.HandleFunc("GET "+Path+"topics", c.pageHandler("topics", c.topicsPage))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}", c.pageHandler("topic", c.topicPage))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/messages", c.pageHandler("messages", c.messagesPage))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}", c.pageHandler("partition", c.partitionPage))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}", c.pageHandler("message", c.messagePage))
+	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}/{part}", c.handleDownload)
+	c.mux.HandleFunc("GET "+Path+"groups", c.pageHandler("groups", c.groupsPage))
+	// Group IDs can contain any character, so they are passed as a query parameter.
+	c.mux.HandleFunc("GET "+Path+"group", c.pageHandler("group", c.groupPage))
+	c.mux.HandleFunc("GET "+Path+"transactions", c.pageHandler("transactions", c.transactionsPage))
+	c.mux.HandleFunc("GET "+Path+"access", c.pageHandler("access", c.accessPage))
+	c.mux.HandleFunc("GET "+Path+"quotas", c.pageHandler("quotas", c.quotasPage))
+	c.mux.HandleFunc("GET "+Path+"nodes/{node}", c.pageHandler("node", c.nodePage))
 	c.mux.HandleFunc("GET "+Path+"login", c.login)
 	for _, form := range []struct {
 		path, name string
-		page       func(context.Context, *http.Request) (*view, error)
-		do         func(context.Context, *http.Request) (string, error)
+		page       func(context.Context, *http.Request) (*pageData, error)
+		submit     func(context.Context, *http.Request) (string, error)
 	}{
 		{"new-topic", "new-topic", c.newTopicPage, c.createTopic},
-		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produce},
+		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord},
 		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redrive},
 		{"group/reset", "reset", c.resetPage, c.reset},
-		{"group/letters", "letters", c.lettersPage, c.redriveLetters},
+		{"group/letters", "letters", c.deadLettersPage, c.redriveSelected},
 		{"group/redrive", "redriving", c.redrivingPage, c.redriveAll},
 	} {
-		c.mux.HandleFunc("GET "+Path+form.path, c.page(form.name, form.page))
-		c.mux.HandleFunc("POST "+Path+form.path, c.change(form.name, form.page, form.do))
+		c.mux.HandleFunc("GET "+Path+form.path, c.pageHandler(form.name, form.page))
+		c.mux.HandleFunc("POST "+Path+form.path, c.formHandler(form.name, form.page, form.submit))
 	}
-	c.mux.HandleFunc("GET "+Path+"style.css", asset("style.css", "text/css; charset=utf-8"))
-	c.mux.HandleFunc("GET "+Path+"script.js", asset("script.js", "text/javascript; charset=utf-8"))
-	c.mux.HandleFunc("GET "+Path+"icon.svg", asset("icon.svg", "image/svg+xml"))
-	c.mux.HandleFunc("GET "+Path, c.page("cluster", func(context.Context, *http.Request) (*view, error) {
-		return nil, notFound("there is no such page")
+	c.mux.HandleFunc("GET "+Path+"style.css", assetHandler("style.css", "text/css; charset=utf-8"))
+	c.mux.HandleFunc("GET "+Path+"script.js", assetHandler("script.js", "text/javascript; charset=utf-8"))
+	c.mux.HandleFunc("GET "+Path+"icon.svg", assetHandler("icon.svg", "image/svg+xml"))
+	c.mux.HandleFunc("GET "+Path, c.pageHandler("cluster", func(context.Context, *http.Request) (*pageData, error) {
+		return nil, notFound("page not found")
 	}))
 }
 
-// policy lets a page use what the console itself serves, and nothing else; no page can be shown
-// inside another one.
-const policy = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+// contentSecurityPolicy allows only same-origin resources and forbids framing.
+const contentSecurityPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 // ServeHTTP implements http.Handler.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	h.Set("Content-Security-Policy", policy)
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
-	// by no-referrer a browser would hide from the console itself where its forms come from
+	// With no-referrer, browsers would hide the origin of the console's own forms.
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Cache-Control", "no-store") // records are nobody else's business
+	h.Set("Cache-Control", "no-store") // pages may contain confidential records
 	c.mux.ServeHTTP(w, r)
 }
 
-// EndJobs stops what visitors have begun, and lets none begin more. It is for while the cluster can
-// still be told how far they have come.
-func (c *Console) EndJobs() { c.redrives.Close() }
+// StopJobs stops running redrive jobs and rejects new ones. Call it while the cluster is still
+// available, so that jobs can commit their progress.
+func (c *Console) StopJobs() { c.redrives.Close() }
 
-// Close ends the console's connections to the cluster.
+// Close stops all jobs and closes the console's connections.
 func (c *Console) Close() {
-	c.EndJobs()
+	c.StopJobs()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
 	if c.options.Schemas != nil {
 		c.options.Schemas.Close()
 	}
-	for key, v := range c.visitors {
+	for key, v := range c.sessions {
 		v.end()
-		delete(c.visitors, key)
+		delete(c.sessions, key)
 	}
 }
 
-func asset(name, kind string) http.HandlerFunc {
+func assetHandler(name, contentType string) http.HandlerFunc {
 	content, err := files.ReadFile("pages/" + name)
 	if err != nil {
-		panic(err) // it is embedded
+		panic(err) // embedded files are always readable
 	}
 	return func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", kind)
+		w.Header().Set("Content-Type", contentType)
 		w.Header().Set("Cache-Control", "max-age=300")
-		_, _ = w.Write(content) // the client went away
+		_, _ = w.Write(content) // fails only if the client disconnected
 	}
 }

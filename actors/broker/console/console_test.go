@@ -43,7 +43,7 @@ func get(t *testing.T, h http.Handler, path string) (int, string) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
-	if got := w.Header().Get("Content-Security-Policy"); got != policy {
+	if got := w.Header().Get("Content-Security-Policy"); got != contentSecurityPolicy {
 		t.Errorf("%s: the policy is %q", path, got)
 	}
 	// by no-referrer browsers send the console's own forms with "Origin: null"
@@ -134,13 +134,13 @@ func TestLargeOffsets(t *testing.T) {
 	c := New(Options{Node: told{}})
 	defer c.Close()
 	const offset = math.MaxInt64 - 1
-	m := sizes{100, 100, asFits}.message(batch.Record{Offset: offset, Key: []byte("k")})
+	m := displayOptions{100, 100, formatAuto}.newMessage(batch.Record{Offset: offset, Key: []byte("k")})
 	for name, body := range map[string]any{
 		"message":  &messageView{"t", m, offset - 1, offset + 1},
 		"messages": &messagesView{Topic: "t", Rows: []*message{m}, Next: "?on=0-9223372036854775806"},
 	} {
 		w := httptest.NewRecorder()
-		c.render(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK, name, &view{Title: "t", Body: body})
+		c.renderPage(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK, name, &pageData{Title: "t", Body: body})
 		page := w.Body.String()
 		if keepsPolicy(t, name, page); w.Code != http.StatusOK || !strings.Contains(page, "9223372036854775806") {
 			t.Errorf("%s: %d %s", name, w.Code, page)
@@ -159,7 +159,7 @@ func TestTheTrendOfAGroup(t *testing.T) {
 			g.Trend = append(g.Trend, lagtrend.Point{At: 1_000_000 + 10_000*i, Records: behind(i)})
 		}
 		w := httptest.NewRecorder()
-		c.render(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK, "group", &view{Title: "g", Body: &groupView{group: g}})
+		c.renderPage(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK, "group", &pageData{Title: "g", Body: &groupView{group: g}})
 		keepsPolicy(t, "group", w.Body.String())
 		return w.Body.String()
 	}
@@ -195,7 +195,7 @@ func TestAWrongPasswordHasNoTokenOfTheRightOne(t *testing.T) {
 	token := func(password string) string {
 		r := httptest.NewRequest(http.MethodGet, Path, nil)
 		r.SetBasicAuth("alice", password)
-		return new(Console).token(r)
+		return new(Console).csrfToken(r)
 	}
 	right, again, wrong := token("right"), token("right"), token("wrong")
 	if right != again || right == wrong {
@@ -207,11 +207,11 @@ func TestAWrongPasswordHasNoTokenOfTheRightOne(t *testing.T) {
 func TestLettersAreLeftWhenTheTimeIsUp(t *testing.T) {
 	c := New(Options{Node: told{}})
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), pageTime/10)
+	ctx, cancel := context.WithTimeout(t.Context(), defaultPageTimeout/10)
 	defer cancel()
-	ticked, upto := spansOf([]string{"0-4", "0-3", "0-4"}), map[int32]int64{0: 9, 1: 5}
+	ticked, upto := parseSelectedRows([]string{"0-4", "0-3", "0-4"}), map[int32]int64{0: 9, 1: 5}
 	out, err := c.redriveNow(ctx, &asker{}, redrive.Order{Spans: ticked})
-	if left := leave(ticked, out.Next, upto); err != context.DeadlineExceeded || left != 2 || resumeAt(upto) != "0-3_1-5" {
-		t.Errorf("%v, %d are left, and it goes on at %s", err, left, resumeAt(upto))
+	if left := rewindToUnprocessed(ticked, out.Next, upto); err != context.DeadlineExceeded || left != 2 || encodeCursor(upto) != "0-3_1-5" {
+		t.Errorf("%v, %d are left, and it goes on at %s", err, left, encodeCursor(upto))
 	}
 }

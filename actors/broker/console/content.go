@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-// message is a record as a page shows it: the beginning of what it holds, however much that is.
+// message is a record prepared for display, with its key, value and headers truncated.
 type message struct {
 	Partition     int32
 	Offset        int64
@@ -24,28 +24,28 @@ type message struct {
 	Key, Value    content
 	Headers       []header
 	Transactional bool
-	Producer      int64 // -1: it has no id
+	Producer      int64 // producer ID, or -1
 	Epoch         int16
-	Fate          string // of its transaction, see Aborted
-	Unreadable    string // why its batch cannot be read
-	Trace         *trace // nil: its producer says of none
+	TxnStatus     string        // txnAborted, txnOpen, txnBlocked or empty
+	Unreadable    string        // batch decoding error, if any
+	Trace         *traceContext // nil without a valid traceparent header
 }
 
-// trace is where a record belongs for who follows requests through several programs.
-type trace struct {
-	ID       string
-	Recorded bool // by its producer, and so by nodes that trace
+// traceContext identifies the distributed trace that a record belongs to.
+type traceContext struct {
+	ID      string
+	Sampled bool // the producer's sampling decision, which nodes follow
 }
 
-func traceOf(h batch.Header) *trace {
+func parseTraceHeader(h batch.Header) *traceContext {
 	if h.Key != tracing.Header {
 		return nil
 	}
-	c, recorded, ok := tracing.ParseTraceparent(h.Value)
+	c, sampled, ok := tracing.ParseTraceparent(h.Value)
 	if !ok {
 		return nil
 	}
-	return &trace{hex.EncodeToString(c.Trace[:]), recorded}
+	return &traceContext{hex.EncodeToString(c.Trace[:]), sampled}
 }
 
 type header struct {
@@ -53,66 +53,68 @@ type header struct {
 	Value content
 }
 
-// sizes are how many bytes are shown of keys and header values, and of values, and how.
-type sizes struct {
-	key, value int
-	as         string
+// displayOptions specifies the format and truncation of records. maxKeyBytes also applies to
+// headers.
+type displayOptions struct {
+	maxKeyBytes, maxValueBytes int
+	format                     string
 }
 
-func (s sizes) message(r batch.Record) *message {
-	m := &message{Offset: r.Offset, Time: time.UnixMilli(r.Timestamp), Key: contentOf(r.Key, s.key, s.as), Value: contentOf(r.Value, s.value, s.as)}
+func (s displayOptions) newMessage(r batch.Record) *message {
+	m := &message{Offset: r.Offset, Time: time.UnixMilli(r.Timestamp), Key: formatContent(r.Key, s.maxKeyBytes, s.format), Value: formatContent(r.Value, s.maxValueBytes, s.format)}
 	for _, h := range r.Headers {
-		m.Trace = cmp.Or(m.Trace, traceOf(h))
-		m.Headers = append(m.Headers, header{visible(h.Key[:min(len(h.Key), s.key)], false), contentOf(h.Value, s.key, s.as)})
+		m.Trace = cmp.Or(m.Trace, parseTraceHeader(h))
+		m.Headers = append(m.Headers, header{escapeControlChars(h.Key[:min(len(h.Key), s.maxKeyBytes)], false), formatContent(h.Value, s.maxKeyBytes, s.format)})
 	}
 	return m
 }
 
-// content is a key or a value for people.
+// content is a key or value formatted for display.
 type content struct {
-	Is   string // null, empty, JSON, text or hex
-	Text string // of the part that is shown
-	Size int64  // bytes in all
-	Cut  bool   // there is more than is shown
+	Format    string // null, empty, JSON, text or hex
+	Text      string // formatted, possibly truncated data
+	Size      int64  // original size in bytes
+	Truncated bool   // Text covers only a prefix
 
-	Decoded string // what its schema makes of it; "": nothing
-	named   []byte // the whole of it, if it names a schema: for decode
+	Decoded string // JSON decoded with the schema, if any
+	encoded []byte // complete data with a schema ID, awaiting decodeWithSchema
 }
 
-// Ways to show bytes.
+// Display formats for keys and values.
 const (
-	asFits = "" // JSON or text if it is, else hex
-	asText = "text"
-	asHex  = "hex"
+	formatAuto = "" // JSON or text if valid, otherwise hex
+	formatText = "text"
+	formatHex  = "hex"
 )
 
-func contentOf(b []byte, most int, as string) content {
-	c := content{Size: int64(len(b)), Cut: len(b) > most}
-	switch head := b[:min(len(b), most)]; {
+func formatContent(b []byte, maxSize int, format string) content {
+	c := content{Size: int64(len(b)), Truncated: len(b) > maxSize}
+	switch head := b[:min(len(b), maxSize)]; {
 	case b == nil:
-		c.Is = "null"
+		c.Format = "null"
 	case len(b) == 0:
-		c.Is = "empty"
-	case as == asFits && !c.Cut && (head[0] == '{' || head[0] == '[') && json.Valid(head):
-		c.Is, c.Text = "JSON", laidOut(head, 8*most)
-	case as == asText || as == asFits && isText(head, c.Cut):
-		c.Is, c.Text = "text", visible(string(head), true)
+		c.Format = "empty"
+	case format == formatAuto && !c.Truncated && (head[0] == '{' || head[0] == '[') && json.Valid(head):
+		c.Format, c.Text = "JSON", indentJSON(head, 8*maxSize)
+	case format == formatText || format == formatAuto && isText(head, c.Truncated):
+		c.Format, c.Text = "text", escapeControlChars(string(head), true)
 	default:
-		c.Is, c.Text = "hex", strings.TrimSuffix(hex.Dump(head), "\n")
+		c.Format, c.Text = "hex", strings.TrimSuffix(hex.Dump(head), "\n")
 	}
-	if _, named := schema.Names(b); named && as == asFits && !c.Cut {
-		c.named = bytes.Clone(b)
+	if _, hasSchemaID := schema.Names(b); hasSchemaID && format == formatAuto && !c.Truncated {
+		c.encoded = bytes.Clone(b)
 	}
 	return c
 }
 
-// mostIndented is how deep JSON may be that is set out: brackets in brackets become blanks, most of
-// all.
-const mostIndented = 50
+// maxIndentDepth is the maximum nesting depth of indented JSON. Deeper nesting would produce mostly
+// whitespace.
+const maxIndentDepth = 50
 
-// laidOut sets out JSON, a value a line, if that has no more than so many bytes.
-func laidOut(text []byte, most int) string {
-	depth, deepest := 0, 0
+// indentJSON pretty-prints JSON, unless it is too deeply nested or the result would exceed maxSize
+// bytes.
+func indentJSON(text []byte, maxSize int) string {
+	depth, maxDepth := 0, 0
 	for _, c := range text {
 		switch c {
 		case '{', '[':
@@ -120,46 +122,47 @@ func laidOut(text []byte, most int) string {
 		case '}', ']':
 			depth--
 		}
-		deepest = max(deepest, depth)
+		maxDepth = max(maxDepth, depth)
 	}
 	var pretty bytes.Buffer
-	if deepest > mostIndented || json.Indent(&pretty, text, "", "  ") != nil || pretty.Len() > most {
-		return visible(string(text), true)
+	if maxDepth > maxIndentDepth || json.Indent(&pretty, text, "", "  ") != nil || pretty.Len() > maxSize {
+		return escapeControlChars(string(text), true)
 	}
-	return visible(pretty.String(), true)
+	return escapeControlChars(pretty.String(), true)
 }
 
-// isText reports whether people wrote these bytes. The last letter may be cut off.
-func isText(b []byte, cut bool) bool {
-	for i := 0; cut && i < utf8.UTFMax && len(b) > 0 && !utf8.Valid(b[max(len(b)-utf8.UTFMax, 0):]); i++ {
+// isText reports whether b is UTF-8 with few control characters. If truncated is true, the last
+// rune may be incomplete.
+func isText(b []byte, truncated bool) bool {
+	for i := 0; truncated && i < utf8.UTFMax && len(b) > 0 && !utf8.Valid(b[max(len(b)-utf8.UTFMax, 0):]); i++ {
 		b = b[:len(b)-1]
 	}
 	if !utf8.Valid(b) {
 		return false
 	}
-	strange := 0
+	controlChars := 0
 	for _, c := range b {
 		if c < ' ' && c != '\n' && c != '\r' && c != '\t' {
-			strange++
+			controlChars++
 		}
 	}
-	return strange*8 <= len(b)
+	return controlChars*8 <= len(b)
 }
 
-// visible writes a string so that everything in it is seen, and nothing moves what stands around
-// it: control characters have pictures, what changes the direction of writing or has no width is
-// named. Lines stay lines if they may.
-func visible(s string, lines bool) string {
+// escapeControlChars replaces ASCII control characters with Unicode control pictures, and
+// bidirectional or zero-width characters with their code points, so that s cannot hide or reorder
+// text. If keepNewlines is true, it preserves newlines and tabs.
+func escapeControlChars(s string, keepNewlines bool) string {
 	var b strings.Builder
 	for _, r := range s {
 		switch {
-		case lines && (r == '\n' || r == '\t'):
+		case keepNewlines && (r == '\n' || r == '\t'):
 			b.WriteRune(r)
 		case r < ' ':
 			b.WriteRune(0x2400 + r)
 		case r == 0x7f:
 			b.WriteRune(0x2421)
-		case r == 0x200d: // joins what is one picture
+		case r == 0x200d: // zero-width joiner, needed for emoji
 			b.WriteRune(r)
 		case unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp):
 			fmt.Fprintf(&b, "⟨%04X⟩", r)
@@ -170,27 +173,27 @@ func visible(s string, lines bool) string {
 	return b.String()
 }
 
-// line is how many letters of a content are shown beside others.
-const line = 160
+// maxPreviewRunes is the maximum length of a one-line preview.
+const maxPreviewRunes = 160
 
-// inOneLine is the content in one line.
-func (c content) inOneLine() string {
+// oneLinePreview returns the content shortened to a single line.
+func (c content) oneLinePreview() string {
 	text := cmp.Or(c.Decoded, c.Text)
-	if c.Is == "hex" && c.Decoded == "" { // the bytes, without where they are and what they look like
+	if c.Format == "hex" && c.Decoded == "" { // omit the dump's offset and ASCII columns
 		var b strings.Builder
 		for row := range strings.Lines(text) {
-			if b.Len() < line && len(row) > 58 {
+			if b.Len() < maxPreviewRunes && len(row) > 58 {
 				b.WriteString(strings.TrimSpace(row[10:58]) + " ")
 			}
 		}
 		text = b.String()
 	}
-	text = strings.ToValidUTF8(text[:min(len(text), 8*line)], "")
+	text = strings.ToValidUTF8(text[:min(len(text), 8*maxPreviewRunes)], "")
 	text = strings.Join(strings.Fields(text), " ")
-	if letters := []rune(text); len(letters) > line {
-		return string(letters[:line]) + "…"
+	if runes := []rune(text); len(runes) > maxPreviewRunes {
+		return string(runes[:maxPreviewRunes]) + "…"
 	}
-	if c.Cut {
+	if c.Truncated {
 		text += "…"
 	}
 	return text

@@ -7,48 +7,47 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-// How long a page waits for schemas: for each answer of the registry, and in all. It is shown
-// without what they would add.
+// Timeouts for each schema registry request and for all requests of a page. After a timeout the
+// page shows raw values.
 const (
-	RegistryTimeout  = time.Second
-	registryPatience = 2 * time.Second
+	RegistryTimeout    = time.Second
+	totalDecodeTimeout = 2 * time.Second
 )
 
-// decode adds what schemas make of messages, and notes why it could not. Nothing that others wait
-// for may be held meanwhile.
-func (c *Console) decode(ctx context.Context, v *view, all ...*message) {
+// decodeMessages decodes keys and values with the schema registry and adds a warning for the first
+// failure. It can block, so the caller must not hold a read slot or lock.
+func (c *Console) decodeMessages(ctx context.Context, v *pageData, messages ...*message) {
 	if c.options.Schemas == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, registryPatience)
+	ctx, cancel := context.WithTimeout(ctx, totalDecodeTimeout)
 	defer cancel()
-	var first error
-	for _, m := range all {
+	var firstErr error
+	for _, m := range messages {
 		for _, part := range []*content{&m.Key, &m.Value} {
-			if err := part.decode(ctx, c.options.Schemas); first == nil {
-				first = err
+			if err := part.decodeWithSchema(ctx, c.options.Schemas); firstErr == nil {
+				firstErr = err
 			}
 		}
 	}
-	v.note("not all is decoded", first)
+	v.addWarning("cannot decode some records", firstErr)
 }
 
-// decode adds what its schema makes of a content that names one. What is shown of it is bounded, as
-// of the content itself.
-func (c *content) decode(ctx context.Context, by *schema.Registry) error {
-	data := c.named
-	if c.named = nil; data == nil {
+// decodeWithSchema sets c.Decoded, truncating large output, if the data has a schema ID.
+func (c *content) decodeWithSchema(ctx context.Context, registry *schema.Registry) error {
+	data := c.encoded
+	if c.encoded = nil; data == nil {
 		return nil
 	}
-	text, err := by.JSON(ctx, data)
+	text, err := registry.JSON(ctx, data)
 	if err != nil {
 		return err
 	}
-	most := 4<<10 + 8*len(data)
-	if len(text) > most {
-		c.Decoded = visible(string(text[:most]), true) + "…"
+	maxSize := 4<<10 + 8*len(data)
+	if len(text) > maxSize {
+		c.Decoded = escapeControlChars(string(text[:maxSize]), true) + "…"
 		return nil
 	}
-	c.Decoded = laidOut(text, most)
+	c.Decoded = indentJSON(text, maxSize)
 	return nil
 }

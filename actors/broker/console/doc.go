@@ -1,12 +1,11 @@
-// Package console is what people see of a cluster in a browser: pages that a node renders from
-// templates, for reading without any script.
+// Package console implements the web console. Pages are rendered on the server and work without
+// JavaScript.
 //
-// What a page shows comes from two places. Topics, records, groups and rights are asked for as any
-// Kafka client does, so that what the cluster allows its user is what the page shows; how nodes and
-// replicas are, which Kafka's protocol has no words for, is the node's own view (Node).
+// The console reads topics, records, groups and ACLs through the Kafka API with the user's
+// credentials, so the cluster's ACLs apply. Node and replica health, which the Kafka API does not
+// expose, comes from the local Node.
 //
-// Begin to read in console.go; a page is a file here and a template of the same name in pages/.
-// Records, keys, names of groups and clients are written by strangers: templates escape them,
-// show.go makes control characters visible, and the Content-Security-Policy lets no script run but
-// the console's own.
+// console.go defines the routes, and each page has a template in pages/. Record contents, group IDs
+// and client IDs are untrusted: templates escape them, escapeControlChars exposes control
+// characters, and the Content-Security-Policy allows only the console's own script.
 package console

@@ -17,48 +17,48 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// groupsView is a page of the list of groups.
+// groupsView is the template data for one page of the group list.
 type groupsView struct {
 	Find string
 	Rows []*group
 	pager
 }
 
-// group is one of any kind.
+// group describes a group of any type.
 type group struct {
 	Name, State string
-	Kind        string // classic, consumer, streams or share; or what its members call it
+	Kind        string // classic, consumer, streams, share, or else the protocol type
 	Assignor    string
 	Coordinator int32
 	Members     []member
-	Lag         int64 // offsets; -1: not known
-	Parts       []groupPart
-	Trend       lagtrend.Series // of Lag
+	Lag         int64 // total offset lag, or -1 if unknown
+	Partitions  []groupPartition
+	Trend       lagtrend.Series // history of Lag
 	err         error
 
-	owners map[place]string
+	owners map[topicPartition]string
 }
 
 type member struct {
 	ID, Client, Host, Instance string
-	Owns                       int
+	AssignedPartitions         int
 }
 
-// groupPart is how far a group is in a partition; what is not known is -1.
-type groupPart struct {
-	place
+// groupPartition is a group's progress in one partition. Unknown values are -1.
+type groupPartition struct {
+	topicPartition
 	Committed, Start, End, Lag int64
 	Owner                      string
-	Behind                     time.Duration // age of the first record that is not committed
+	TimeLag                    time.Duration // age of the record at the committed offset
 }
 
-func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	listed, err := ask.ListGroups(ctx)
-	if err = partly(err, len(listed)); err != nil {
+	listed, err := client.ListGroups(ctx)
+	if err = ignorePartialFailure(err, len(listed)); err != nil {
 		return nil, err
 	}
 	p := &groupsView{Find: strings.TrimSpace(r.FormValue("find"))}
@@ -69,55 +69,61 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*view, error
 		}
 	}
 	p.pager, p.Rows = turn(r, all)
-	v := &view{Title: "Groups", Body: p, Live: 5}
-	describe(ctx, ask, p.Rows)
-	v.note("how far groups are is not all known", measureGroups(ctx, ask, p.Rows))
-	c.follow(ctx, p.Rows)
+	v := &pageData{Title: "Groups", Body: p, RefreshSeconds: 5}
+	describeGroups(ctx, client, p.Rows)
+	v.addWarning("cannot load consumer lag for some groups", loadOffsetLag(ctx, client, p.Rows))
+	c.loadLagHistory(ctx, p.Rows)
 	return v, nil
 }
 
-// measureGroups tells how far groups are.
-func measureGroups(ctx context.Context, ask *asker, all []*group) error {
+// loadOffsetLag fills in the committed offsets and offset lag of the groups.
+func loadOffsetLag(ctx context.Context, client *asker, all []*group) error {
 	if len(all) == 0 {
 		return nil
 	}
 	var errs []error
 	topics := map[string]bool{}
-	committed := committed(ctx, ask, all)
+	committed := fetchCommittedOffsets(ctx, client, all)
 	for _, g := range all {
 		c := committed[g.Name]
 		if c.Err != nil {
 			errs = append(errs, c.Err)
 		}
-		at := map[place]int64{}
+		offsets := map[topicPartition]int64{}
 		for p := range g.owners {
-			at[p] = -1
+			offsets[p] = -1
 		}
 		c.Fetched.Each(func(o kadm.OffsetResponse) {
 			if o.Err == nil {
-				at[place{o.Topic, o.Partition}] = o.At
+				offsets[topicPartition{o.Topic, o.Partition}] = o.At
 			}
 		})
-		for p, offset := range at {
+		for p, offset := range offsets {
 			topics[p.Topic] = true
-			g.Parts = append(g.Parts, groupPart{place: p, Committed: offset, Owner: g.owners[p], Lag: -1, Behind: -1})
+			g.Partitions = append(g.Partitions, groupPartition{topicPartition: p, Committed: offset, Owner: g.owners[p], Lag: -1, TimeLag: -1})
 		}
-		slices.SortFunc(g.Parts, func(a, b groupPart) int {
+		slices.SortFunc(g.Partitions, func(a, b groupPartition) int {
 			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 		})
 	}
 	if len(topics) == 0 {
 		return errors.Join(errs...)
 	}
-	names := keysOf(topics)
+	names := sortedKeys(topics)
 	var starts, ends kadm.ListedOffsets
-	errs = append(errs, together(
-		func() (err error) { starts, err = ask.ListStartOffsets(ctx, names...); return partly(err, len(starts)) },
-		func() (err error) { ends, err = ask.ListEndOffsets(ctx, names...); return partly(err, len(ends)) }))
+	errs = append(errs, runConcurrently(
+		func() (err error) {
+			starts, err = client.ListStartOffsets(ctx, names...)
+			return ignorePartialFailure(err, len(starts))
+		},
+		func() (err error) {
+			ends, err = client.ListEndOffsets(ctx, names...)
+			return ignorePartialFailure(err, len(ends))
+		}))
 	for _, g := range all {
-		for i := range g.Parts {
-			p := &g.Parts[i]
-			p.Start, p.End = offsetAt(starts, p.place), offsetAt(ends, p.place)
+		for i := range g.Partitions {
+			p := &g.Partitions[i]
+			p.Start, p.End = offsetAt(starts, p.topicPartition), offsetAt(ends, p.topicPartition)
 			if from := max(p.Committed, p.Start); from >= 0 && p.End >= 0 && committed[g.Name].Err == nil {
 				p.Lag = max(p.End-from, 0)
 				g.Lag = max(g.Lag, 0) + p.Lag
@@ -127,30 +133,31 @@ func measureGroups(ctx context.Context, ask *asker, all []*group) error {
 	return errors.Join(errs...)
 }
 
-// follow adds how far groups were behind before: since somebody looks at them here, and what
-// their coordinators remember.
-func (c *Console) follow(ctx context.Context, all []*group) {
-	unknown, of := map[int32][]*group{}, map[int32][]lagtrend.Group{}
+// loadLagHistory records the groups' current lag and fills in their history. For a newly viewed
+// group it fetches earlier samples from the coordinator.
+func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
+	uncached, keys := map[int32][]*group{}, map[int32][]lagtrend.Group{}
 	for _, g := range all {
-		measured := g.measured()
+		measured := g.lagPartitions()
 		if measured == nil {
 			continue
 		}
-		is, isNew := lagtrend.Of(g.Name, measured), false
-		if g.Trend, isNew = c.trends.Add(is, time.Now(), g.Lag); isNew {
-			unknown[g.Coordinator], of[g.Coordinator] = append(unknown[g.Coordinator], g), append(of[g.Coordinator], is)
+		key, isNew := lagtrend.Of(g.Name, measured), false
+		if g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag); isNew {
+			uncached[g.Coordinator], keys[g.Coordinator] = append(uncached[g.Coordinator], g), append(keys[g.Coordinator], key)
 		}
 	}
-	for node, groups := range unknown {
-		for i, earlier := range c.options.Node.Trends(ctx, metadata.NodeID(node), of[node]) {
-			groups[i].Trend = c.trends.Precede(of[node][i], earlier)
+	for node, groups := range uncached {
+		for i, earlier := range c.options.Node.Trends(ctx, metadata.NodeID(node), keys[node]) {
+			groups[i].Trend = c.trends.Precede(keys[node][i], earlier)
 		}
 	}
 }
 
-// measured are the partitions that make a group's lag; nil if it is not known of all of them.
-func (g *group) measured() (all []string) {
-	for _, p := range g.Parts {
+// lagPartitions returns the partitions that contribute to the group's lag, or nil if any
+// partition's lag is unknown.
+func (g *group) lagPartitions() (all []string) {
+	for _, p := range g.Partitions {
 		if p.Lag < 0 {
 			return nil
 		}
@@ -161,79 +168,79 @@ func (g *group) measured() (all []string) {
 	return all
 }
 
-// groupView is one group.
+// groupView is the template data for a single group.
 type groupView struct {
 	*group
-	Rows   []groupPart
-	Behind time.Duration // at most, in the partitions of this page; -1: not known
+	Rows    []groupPartition
+	TimeLag time.Duration // maximum over this page's partitions, or -1 if unknown
 	pager
 }
 
-func (c *Console) groupPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
 	g := &group{Name: r.FormValue("name"), Lag: -1}
-	p := &groupView{group: g, Behind: -1}
-	v := &view{Title: g.Name, Section: "groups", Body: p, Live: 5}
-	describe(ctx, ask, []*group{g})
-	err = measureGroups(ctx, ask, []*group{g})
-	if g.err != nil && len(g.Parts) == 0 {
+	p := &groupView{group: g, TimeLag: -1}
+	v := &pageData{Title: g.Name, Section: "groups", Body: p, RefreshSeconds: 5}
+	describeGroups(ctx, client, []*group{g})
+	err = loadOffsetLag(ctx, client, []*group{g})
+	if g.err != nil && len(g.Partitions) == 0 {
 		return nil, g.err
 	}
-	v.note("how far it is is not all known", err)
-	c.follow(ctx, []*group{g})
-	p.pager, p.Rows = turn(r, g.Parts)
-	v.note("since when it is behind is not all known", c.date(ctx, ask, p.Rows))
-	for _, one := range p.Rows {
-		p.Behind = max(p.Behind, one.Behind)
+	v.addWarning("cannot load offset lag for some partitions", err)
+	c.loadLagHistory(ctx, []*group{g})
+	p.pager, p.Rows = turn(r, g.Partitions)
+	v.addWarning("cannot load time lag for some partitions", c.loadTimeLag(ctx, client, p.Rows))
+	for _, part := range p.Rows {
+		p.TimeLag = max(p.TimeLag, part.TimeLag)
 	}
 	return v, nil
 }
 
-// date reads the first record in each partition that a group has not committed.
-func (c *Console) date(ctx context.Context, ask *asker, all []groupPart) error {
-	behind := map[string]bool{}
+// loadTimeLag sets each partition's TimeLag by reading its first unconsumed record.
+func (c *Console) loadTimeLag(ctx context.Context, client *asker, all []groupPartition) error {
+	laggingTopics := map[string]bool{}
 	for i := range all {
 		if all[i].Lag == 0 {
-			all[i].Behind = 0
+			all[i].TimeLag = 0
 		} else if all[i].Lag > 0 {
-			behind[all[i].Topic] = true
+			laggingTopics[all[i].Topic] = true
 		}
 	}
-	if len(behind) == 0 {
+	if len(laggingTopics) == 0 {
 		return nil
 	}
-	topics, err := ask.ListTopicsWithInternal(ctx, keysOf(behind)...)
+	topics, err := client.ListTopicsWithInternal(ctx, sortedKeys(laggingTopics)...)
 	if err != nil {
 		return err
 	}
-	done, err := c.reads(ctx)
+	release, err := c.acquireReadSlot(ctx)
 	if err != nil {
 		return err
 	}
-	defer done()
-	for topic := range behind {
-		r := c.reader(ask, topics[topic])
+	defer release()
+	for topic := range laggingTopics {
+		r := c.reader(client, topics[topic])
 		r.brief = true
 		var cursors []*cursor
-		var of []*groupPart
+		var targets []*groupPartition
 		for i := range all {
 			p := &all[i]
-			if one, ok := topics[topic].Partitions[p.Partition]; ok && p.Topic == topic && p.Lag > 0 && one.Leader >= 0 {
-				at := &cursor{PartitionDetail: one, extent: extent{Start: p.Start, Stable: -1, End: p.End}, next: max(p.Committed, p.Start)}
-				cursors, of = append(cursors, at), append(of, p)
+			if part, ok := topics[topic].Partitions[p.Partition]; ok && p.Topic == topic && p.Lag > 0 && part.Leader >= 0 {
+				cur := &cursor{PartitionDetail: part, logStats: logStats{Start: p.Start, Stable: -1, End: p.End}, next: max(p.Committed, p.Start)}
+				cursors, targets = append(cursors, cur), append(targets, p)
 			}
 		}
 		r.read(ctx, cursors)
-		for i, one := range cursors {
-			if err = errors.Join(err, one.err); len(one.held) > 0 {
-				of[i].Behind = max(time.Since(one.held[0].Time), 0)
+		for i, part := range cursors {
+			if err = errors.Join(err, part.err); len(part.held) > 0 {
+				targets[i].TimeLag = max(time.Since(part.held[0].Time), 0)
 			}
 		}
 	}
 	return err
 }
 
-func keysOf(set map[string]bool) []string { return slices.Sorted(maps.Keys(set)) }
+func sortedKeys(set map[string]bool) []string { return slices.Sorted(maps.Keys(set)) }

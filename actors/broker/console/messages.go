@@ -20,44 +20,44 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// messagesView is a page of a topic's records.
+// messagesView is the template data for one page of a topic's records.
 type messagesView struct {
 	Topic      string
 	Partitions []int32
-	asked
-	Rows     []*message
-	Counts   []int
-	Froms    []choice
-	Expected string // where Java's producers put the key; "" if it does not matter
-	There    string // the query that shows that partition alone
+	messageQuery
+	Rows            []*message
+	Counts          []int
+	StartChoices    []choice
+	KeyPartition    string // the Java default partitioner's choice for Key, if relevant
+	KeyPartitionURL string // query string that selects KeyPartition
 
-	Read  int64 // records
-	Bytes int64
-	Took  time.Duration
-	Left  int64  // offsets that were not looked at
-	Next  string // the query that goes on; "" at the end
+	Read      int64 // records scanned
+	Bytes     int64
+	Took      time.Duration
+	Remaining int64  // offsets not yet scanned
+	Next      string // query string of the next page; empty on the last page
 }
 
-// asked is what a page of records is to show.
-type asked struct {
-	Partition string // "": all
+// messageQuery holds the parameters of a messages page.
+type messageQuery struct {
+	Partition string // empty for all partitions
 	From      string // newest, start, time or offset
 	At        string // the time or the offset
 	Key, Find string
 	Count     int
-	As        string
+	Format    string
 	Live      bool
 	query     url.Values
 }
 
-// choice is one of a list.
+// choice is an option of an HTML select element.
 type choice struct{ Name, Title string }
 
-// messageFroms are where a page of records may begin.
-var messageFroms = []choice{{"newest", "the newest"}, {"start", "the oldest"}, {"time", "from a time"}, {"offset", "from an offset"}}
+// messageStartChoices lists the start positions of a messages page.
+var messageStartChoices = []choice{{"newest", "newest"}, {"start", "oldest"}, {"time", "timestamp"}, {"offset", "offset"}}
 
-// in is the link to the same page of one partition.
-func (a asked) in(partition string) string {
+// partitionURL returns the same query restricted to one partition.
+func (a messageQuery) partitionURL(partition string) string {
 	q := url.Values{}
 	for k, v := range a.query {
 		q[k] = v
@@ -69,10 +69,10 @@ func (a asked) in(partition string) string {
 
 var messageCounts = []int{20, 50, 200}
 
-func askedBy(r *http.Request) asked {
-	a := asked{
+func parseMessageQuery(r *http.Request) messageQuery {
+	a := messageQuery{
 		Partition: r.FormValue("partition"), From: cmp.Or(r.FormValue("from"), "newest"), At: strings.TrimSpace(r.FormValue("at")),
-		Key: r.FormValue("key"), Find: r.FormValue("find"), As: r.FormValue("as"), Live: r.FormValue("live") != "", query: r.URL.Query(),
+		Key: r.FormValue("key"), Find: r.FormValue("find"), Format: r.FormValue("as"), Live: r.FormValue("live") != "", query: r.URL.Query(),
 	}
 	if a.Count, _ = strconv.Atoi(r.FormValue("count")); !slices.Contains(messageCounts, a.Count) {
 		a.Count = messageCounts[1]
@@ -80,8 +80,8 @@ func askedBy(r *http.Request) asked {
 	return a
 }
 
-// matches is what a record must be; nil if any will do.
-func (a *asked) matches() func(batch.Record) bool {
+// recordFilter returns the query's record predicate, or nil if all records match.
+func (a *messageQuery) recordFilter() func(batch.Record) bool {
 	if a.Key == "" && a.Find == "" {
 		return nil
 	}
@@ -95,8 +95,8 @@ func (a *asked) matches() func(batch.Record) bool {
 	}
 }
 
-// timeIn reads a time as people write it: a moment in UTC, or how long ago.
-func timeIn(s string, now time.Time) (time.Time, bool) {
+// parseTimeInput parses a timestamp, in UTC by default, or a duration before now.
+func parseTimeInput(s string, now time.Time) (time.Time, bool) {
 	if d, err := time.ParseDuration(s); err == nil {
 		return now.Add(-d.Abs()), true
 	}
@@ -108,122 +108,124 @@ func timeIn(s string, now time.Time) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, ask, r)
+	d, err := topicNamed(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
-	p := &messagesView{Topic: d.Topic, Partitions: d.Partitions.Numbers(), asked: askedBy(r), Counts: messageCounts, Froms: messageFroms}
+	p := &messagesView{Topic: d.Topic, Partitions: d.Partitions.Numbers(), messageQuery: parseMessageQuery(r), Counts: messageCounts, StartChoices: messageStartChoices}
 	slices.Sort(p.Partitions)
-	v := &view{Title: "Messages of " + d.Topic, Section: "topics", Body: p}
+	v := &pageData{Title: "Messages in " + d.Topic, Section: "topics", Body: p}
 	if p.Live && p.From == "newest" {
-		v.Live = 2
+		v.RefreshSeconds = 2
 	}
-	cursors, err := p.begin(ctx, ask, d)
+	cursors, err := p.openCursors(ctx, client, d)
 	if err != nil {
 		return nil, err
 	}
-	done, err := c.reads(ctx)
+	release, err := c.acquireReadSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
+	defer release()
 	from := time.Now()
-	reader := c.reader(ask, d)
-	reader.back, reader.matches, reader.sizes = p.From == "newest", p.matches(), sizes{1 << 10, 4 << 10, p.As}
+	reader := c.reader(client, d)
+	reader.back, reader.matches, reader.sizes = p.From == "newest", p.recordFilter(), displayOptions{1 << 10, 4 << 10, p.Format}
 	p.Rows = reader.take(ctx, cursors, p.Count)
-	done()
+	release()
 	p.Read, p.Bytes, p.Took = reader.records.Load(), reader.bytes.Load(), time.Since(from)
-	v.unread(cursors)
-	p.goOn(cursors, reader.back)
-	c.decode(ctx, v, p.Rows...)
+	v.warnUnreadablePartitions(cursors)
+	p.setNextPageURL(cursors, reader.back)
+	c.decodeMessages(ctx, v, p.Rows...)
 	if n := len(d.Partitions); p.Key != "" && p.Partition == "" && n > 1 {
 		at := kgo.StickyKeyPartitioner(nil).ForTopic(d.Topic).Partition(&kgo.Record{Key: []byte(p.Key)}, n)
-		p.Expected = strconv.Itoa(at)
-		p.There = p.in(p.Expected)
+		p.KeyPartition = strconv.Itoa(at)
+		p.KeyPartitionURL = p.partitionURL(p.KeyPartition)
 	}
 	return v, nil
 }
 
-// reads waits for a place to read records in, and returns what gives it back.
-func (c *Console) reads(ctx context.Context) (done func(), err error) {
+// acquireReadSlot waits for one of the maxConcurrentReads slots and returns an idempotent release
+// function.
+func (c *Console) acquireReadSlot(ctx context.Context) (release func(), err error) {
 	select {
-	case c.reading <- struct{}{}:
-		return sync.OnceFunc(func() { <-c.reading }), nil
+	case c.readSlots <- struct{}{}:
+		return sync.OnceFunc(func() { <-c.readSlots }), nil
 	case <-ctx.Done():
-		return nil, errors.New("others read records here at the moment: try again")
+		return nil, errors.New("too many concurrent record reads in the console; try again")
 	}
 }
 
-// errUnled is that of a cursor which could not be placed.
-var errUnled = errors.New("it has no leader at the moment, or none that answers: try again")
+// errLeaderUnavailable marks a cursor that could not be positioned.
+var errLeaderUnavailable = errors.New("partition leader is unavailable; try again")
 
-// begin places a cursor in each partition that is to be read. Where that is not possible the
-// cursor has errUnled: what is there is not known, which is not to say that nothing is.
-func (p *messagesView) begin(ctx context.Context, ask *asker, d kadm.TopicDetail) (all []*cursor, err error) {
-	where, err := logsOf(ctx, ask, partitionsOf(d))
-	if err != nil && len(where.ends) == 0 {
+// openCursors returns a positioned cursor for each selected partition. The cursor of an unavailable
+// partition has errLeaderUnavailable and must not be treated as empty.
+func (p *messagesView) openCursors(ctx context.Context, client *asker, d kadm.TopicDetail) (cursors []*cursor, err error) {
+	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
+	if err != nil && len(offsets.ends) == 0 {
 		return nil, err
 	}
-	at, err := p.place(ctx, ask, d.Topic)
+	startOffset, err := p.startOffsetFunc(ctx, client, d.Topic)
 	if err != nil {
 		return nil, err
 	}
-	goOn := resumed(p.query.Get("on"))
-	for _, one := range d.Partitions.Sorted() {
-		if p.Partition != "" && p.Partition != strconv.Itoa(int(one.Partition)) {
+	resumeOffsets := decodeCursor(p.query.Get("on"))
+	for _, partition := range d.Partitions.Sorted() {
+		if p.Partition != "" && p.Partition != strconv.Itoa(int(partition.Partition)) {
 			continue
 		}
-		next, begun := goOn[one.Partition]
-		if goOn != nil && !begun {
+		next, resuming := resumeOffsets[partition.Partition]
+		if resumeOffsets != nil && !resuming {
 			continue
 		}
-		c := &cursor{PartitionDetail: one, extent: where.at(place{d.Topic, one.Partition}), step: 1}
-		if all = append(all, c); one.Leader < 0 || c.Start < 0 || c.End < 0 {
-			c.err = errUnled
+		c := &cursor{PartitionDetail: partition, logStats: offsets.statsFor(topicPartition{d.Topic, partition.Partition}), step: 1}
+		if cursors = append(cursors, c); partition.Leader < 0 || c.Start < 0 || c.End < 0 {
+			c.err = errLeaderUnavailable
 			continue
 		}
-		if !begun {
-			next = at(c.extent, one.Partition)
+		if !resuming {
+			next = startOffset(c.logStats, partition.Partition)
 		}
 		c.next = min(max(next, c.Start), c.End)
 	}
-	return all, nil
+	return cursors, nil
 }
 
-// place tells where to begin in a partition whose log is known.
-func (p *messagesView) place(ctx context.Context, ask *asker, topic string) (at func(log extent, partition int32) int64, err error) {
+// startOffsetFunc returns a function that computes the query's start offset in a partition.
+func (p *messagesView) startOffsetFunc(ctx context.Context, client *asker, topic string) (startOffset func(log logStats, partition int32) int64, err error) {
 	switch p.From {
 	case "newest":
-		return func(e extent, _ int32) int64 { return e.End }, nil
+		return func(e logStats, _ int32) int64 { return e.End }, nil
 	case "start":
-		return func(e extent, _ int32) int64 { return e.Start }, nil
+		return func(e logStats, _ int32) int64 { return e.Start }, nil
 	case "offset":
 		offset, err := strconv.ParseInt(p.At, 10, 64)
 		if err != nil {
-			return nil, badInput("from an offset: " + strconv.Quote(p.At) + " is no number")
+			return nil, badInput("invalid start offset " + strconv.Quote(p.At) + ": must be an integer")
 		}
-		return func(extent, int32) int64 { return offset }, nil
+		return func(logStats, int32) int64 { return offset }, nil
 	case "time":
-		then, ok := timeIn(p.At, time.Now())
+		timestamp, ok := parseTimeInput(p.At, time.Now())
 		if !ok {
-			return nil, badInput("from a time: " + strconv.Quote(p.At) + " is none; write 15m for a quarter of an hour ago, or 2026-01-31 13:00 in UTC")
+			return nil, badInput("invalid start time " + strconv.Quote(p.At) + ": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
 		}
-		found, err := ask.ListOffsetsAfterMilli(ctx, then.UnixMilli(), topic)
+		found, err := client.ListOffsetsAfterMilli(ctx, timestamp.UnixMilli(), topic)
 		if err != nil && len(found) == 0 {
 			return nil, err
 		}
-		return func(_ extent, partition int32) int64 { return offsetAt(found, place{topic, partition}) }, nil
+		return func(_ logStats, partition int32) int64 { return offsetAt(found, topicPartition{topic, partition}) }, nil
 	}
-	return nil, badInput("from is newest, start, time or offset")
+	return nil, badInput("start position must be newest, start, time or offset")
 }
 
-// resumed reads where partitions go on; nil if they begin.
-func resumed(s string) map[int32]int64 {
+// decodeCursor parses the per-partition resume offsets from encodeCursor. It returns nil for the
+// first page.
+func decodeCursor(s string) map[int32]int64 {
 	if s == "" {
 		return nil
 	}
@@ -238,19 +240,19 @@ func resumed(s string) map[int32]int64 {
 	return all
 }
 
-// goOn makes the link to what comes next.
-func (p *messagesView) goOn(all []*cursor, back bool) {
-	var on []string
-	for _, c := range all {
-		if len(c.held) == 0 && c.done(back) {
+// setNextPageURL sets p.Next and p.Remaining from the cursor positions.
+func (p *messagesView) setNextPageURL(cursors []*cursor, backward bool) {
+	var positions []string
+	for _, c := range cursors {
+		if len(c.held) == 0 && c.done(backward) {
 			continue
 		}
 		at := *c
-		at.next, at.held = c.resume(back), nil
-		p.Left += at.left(back)
-		on = append(on, strconv.Itoa(int(c.Partition))+"-"+strconv.FormatInt(at.next, 10))
+		at.next, at.held = c.resume(backward), nil
+		p.Remaining += at.left(backward)
+		positions = append(positions, strconv.Itoa(int(c.Partition))+"-"+strconv.FormatInt(at.next, 10))
 	}
-	if on == nil {
+	if positions == nil {
 		return
 	}
 	q := url.Values{}
@@ -258,23 +260,23 @@ func (p *messagesView) goOn(all []*cursor, back bool) {
 		q[k] = v
 	}
 	q.Del("live")
-	q.Set("on", strings.Join(on, "_"))
+	q.Set("on", strings.Join(positions, "_"))
 	p.Next = "?" + q.Encode()
 }
 
-// messageView is one record.
+// messageView is the template data for a single record.
 type messageView struct {
 	Topic string
 	*message
-	Before, After int64 // offsets
+	Before, After int64 // adjacent offsets
 }
 
-// cursorAt is placed in one partition of a topic, at an offset or as near to it as there are any.
+// cursorAt returns a cursor for one partition at offset, clamped to the log's range.
 func cursorAt(
-	ctx context.Context, ask *asker, d kadm.TopicDetail, partition string, offset int64,
+	ctx context.Context, client *asker, d kadm.TopicDetail, partition string, offset int64,
 ) (*cursor, error) {
-	from := asked{Partition: partition, From: "offset", At: strconv.FormatInt(offset, 10)}
-	all, err := (&messagesView{asked: from}).begin(ctx, ask, d)
+	from := messageQuery{Partition: partition, From: "offset", At: strconv.FormatInt(offset, 10)}
+	all, err := (&messagesView{messageQuery: from}).openCursors(ctx, client, d)
 	switch {
 	case err != nil:
 		return nil, err
@@ -286,74 +288,76 @@ func cursorAt(
 	return all[0], nil
 }
 
-// oneMessage reads the record that a path names. That it is not found is said only if it was
-// looked for: a letter whose record is gone is never offered again.
-func (c *Console) oneMessage(ctx context.Context, r *http.Request, s sizes, matches func(batch.Record) bool) (*messageView, error) {
-	ask, err := c.ask(r)
+// readMessage reads the record that the request path identifies. It returns a not-found error only
+// if the record is absent, never because its partition is unavailable: a missing source record is
+// treated as permanently lost.
+func (c *Console) readMessage(ctx context.Context, r *http.Request, s displayOptions, matches func(batch.Record) bool) (*messageView, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, ask, r)
+	d, err := topicNamed(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
 	offset, err := strconv.ParseInt(r.PathValue("offset"), 10, 64)
 	if err != nil {
-		return nil, notFound(strconv.Quote(r.PathValue("offset")) + " is no offset")
+		return nil, notFound(strconv.Quote(r.PathValue("offset")) + " is not a valid offset")
 	}
-	one, err := cursorAt(ctx, ask, d, r.PathValue("partition"), offset)
+	cur, err := cursorAt(ctx, client, d, r.PathValue("partition"), offset)
 	if err != nil {
 		return nil, err
 	}
-	done, err := c.reads(ctx)
+	release, err := c.acquireReadSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
-	reader := c.reader(ask, d)
+	defer release()
+	reader := c.reader(client, d)
 	reader.sizes, reader.matches = s, func(x batch.Record) bool { return x.Offset == offset && (matches == nil || matches(x)) }
-	if one.next == offset && offset < one.End {
-		if reader.read(ctx, []*cursor{one}); one.err != nil {
-			return nil, one.err
+	if cur.next == offset && offset < cur.End {
+		if reader.read(ctx, []*cursor{cur}); cur.err != nil {
+			return nil, cur.err
 		}
-		if one.settle(one.held); len(one.held) > 0 {
-			return &messageView{Topic: d.Topic, message: one.held[0], Before: max(offset-1, one.Start), After: min(offset+1, one.End-1)}, nil
+		if cur.labelUnstableRecords(cur.held); len(cur.held) > 0 {
+			return &messageView{Topic: d.Topic, message: cur.held[0], Before: max(offset-1, cur.Start), After: min(offset+1, cur.End-1)}, nil
 		}
 	}
-	return nil, notFound("there is no record at offset " + strconv.FormatInt(offset, 10) + ": it was deleted, or has not been written, or ends a transaction")
+	return nil, notFound("no record at offset " + strconv.FormatInt(offset, 10) + ": it was deleted, has not been written yet, or is a transaction marker")
 }
 
-func (c *Console) messagePage(ctx context.Context, r *http.Request) (*view, error) {
-	p, err := c.oneMessage(ctx, r, sizes{16 << 10, 256 << 10, r.FormValue("as")}, nil)
+func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, error) {
+	p, err := c.readMessage(ctx, r, displayOptions{16 << 10, 256 << 10, r.FormValue("as")}, nil)
 	if err != nil {
 		return nil, err
 	}
-	v := &view{Title: p.Topic + " " + strconv.Itoa(int(p.Partition)) + ":" + strconv.FormatInt(p.Offset, 10), Section: "topics", Body: p}
-	c.decode(ctx, v, p.message)
+	v := &pageData{Title: p.Topic + " " + strconv.Itoa(int(p.Partition)) + ":" + strconv.FormatInt(p.Offset, 10), Section: "topics", Body: p}
+	c.decodeMessages(ctx, v, p.message)
 	return v, nil
 }
 
-// download sends a key or a value as it is. No browser shows it: it may be a page.
-func (c *Console) download(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTime)
+// handleDownload sends a raw key or value as an attachment, so that browsers never render it as
+// HTML.
+func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 	defer cancel()
 	part := r.PathValue("part")
 	if part != "key" && part != "value" {
-		c.fail(w, r, notFound("a record has a key and a value"))
+		c.renderError(w, r, notFound("only a record's key or value can be downloaded"))
 		return
 	}
-	var all []byte
-	_, err := c.oneMessage(ctx, r, sizes{}, func(x batch.Record) bool {
-		if all = bytes.Clone(x.Value); part == "key" {
-			all = bytes.Clone(x.Key)
+	var data []byte
+	_, err := c.readMessage(ctx, r, displayOptions{}, func(x batch.Record) bool {
+		if data = bytes.Clone(x.Value); part == "key" {
+			data = bytes.Clone(x.Key)
 		}
 		return true
 	})
 	if err != nil {
-		c.fail(w, r, err)
+		c.renderError(w, r, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Disposition", `attachment; filename="`+part+"-"+r.PathValue("partition")+"-"+r.PathValue("offset")+`"`)
-	_, _ = w.Write(all) // the client went away
+	_, _ = w.Write(data) // fails only if the client disconnected
 }

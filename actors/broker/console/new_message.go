@@ -12,30 +12,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// newMessage is the form for a record.
-type newMessage struct {
+// produceForm is the template data for producing a record.
+type produceForm struct {
 	Topic                          string
 	Partitions                     []int32
 	Partition, Key, Value, Headers string
 	Null                           bool
 }
 
-func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, ask, r)
+	d, err := topicNamed(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
-	p := newMessage{d.Topic, d.Partitions.Numbers(), r.FormValue("partition"), r.FormValue("key"), r.FormValue("value"), r.FormValue("headers"), r.FormValue("null") != ""}
+	p := produceForm{d.Topic, d.Partitions.Numbers(), r.FormValue("partition"), r.FormValue("key"), r.FormValue("value"), r.FormValue("headers"), r.FormValue("null") != ""}
 	slices.Sort(p.Partitions)
-	return &view{Title: "Write to " + d.Topic, Section: "topics", Body: p}, nil
+	return &pageData{Title: "Produce to " + d.Topic, Section: "topics", Body: p}, nil
 }
 
-func (c *Console) produce(ctx context.Context, r *http.Request) (string, error) {
-	ask, err := c.ask(r)
+func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return "", err
 	}
@@ -43,7 +43,7 @@ func (c *Console) produce(ctx context.Context, r *http.Request) (string, error) 
 	if p := r.FormValue("partition"); p != "" {
 		n, err := strconv.ParseUint(p, 10, 31)
 		if err != nil {
-			return "", badInput(strconv.Quote(p) + " is no partition")
+			return "", badInput(strconv.Quote(p) + " is not a valid partition number")
 		}
 		record.Partition = int32(n)
 	}
@@ -51,35 +51,36 @@ func (c *Console) produce(ctx context.Context, r *http.Request) (string, error) 
 		record.Key = []byte(key)
 	}
 	if r.FormValue("null") == "" {
-		// forms end lines by two characters
+		// browsers submit line breaks as CRLF
 		record.Value = bytes.ReplaceAll([]byte(r.FormValue("value")), []byte("\r\n"), []byte("\n"))
 	}
-	headers, err := pairsOf("headers", r.FormValue("headers"), ":")
+	headers, err := parsePairs("headers", r.FormValue("headers"), ":")
 	if err != nil {
 		return "", err
 	}
 	for _, h := range headers {
 		record.Headers = append(record.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}
-	if err := ask.raw.ProduceSync(ctx, record).FirstErr(); err != nil {
+	if err := client.raw.ProduceSync(ctx, record).FirstErr(); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%stopics/%s/%d/%d", Path, url.PathEscape(record.Topic), record.Partition, record.Offset), nil
 }
 
-// anyPartition leaves a record's partition to its key.
+// anyPartition selects a record's partition by its key.
 const anyPartition = -1
 
-// partitioner puts records where they say, else where Java's producers put their keys.
-func partitioner() kgo.Partitioner {
+// newPartitioner uses a record's explicit partition, or otherwise hashes the key as the Java client
+// does.
+func newPartitioner() kgo.Partitioner {
 	byKey := kgo.StickyKeyPartitioner(nil)
 	return kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
-		of := byKey.ForTopic(topic)
+		topicPartitioner := byKey.ForTopic(topic)
 		return func(r *kgo.Record, n int) int {
 			if r.Partition != anyPartition {
 				return int(r.Partition)
 			}
-			return of.Partition(r, n)
+			return topicPartitioner.Partition(r, n)
 		}
 	})
 }

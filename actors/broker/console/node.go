@@ -13,94 +13,94 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// nodeView is one node.
+// nodeView is the template data for a single node.
 type nodeView struct {
 	health.Node
-	This     bool
-	Wrong    []health.Problem // of it, and because of it
-	More     int              // of them that are not shown
-	Rows     []partitionRow   // that it has a replica of
-	Settings []setting        // that somebody has set
-	Leads    bool             // only those that it leads are shown
+	IsLocal     bool
+	Issues      []health.Problem // problems on or caused by the node
+	Omitted     int              // problems beyond maxEffectsShown
+	Rows        []partitionRow   // partitions with a replica on the node
+	Settings    []setting        // non-default settings
+	LeadersOnly bool             // list only partitions that the node leads
 	pager
 }
 
-func (c *Console) nodePage(ctx context.Context, r *http.Request) (*view, error) {
+func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, error) {
 	if err := c.mayLook(r); err != nil {
 		return nil, err
 	}
 	id, err := strconv.ParseInt(r.PathValue("node"), 10, 32)
 	var h health.Cluster
-	var ask *asker
+	var client *asker
 	var topics []*kmsg.MetadataResponseTopic
-	unknown := together( // each looks at all partitions
+	loadErr := runConcurrently( // both calls scan all partitions
 		func() error { h = c.options.Node.Health(ctx); return nil },
 		func() (err error) {
-			if ask, err = c.ask(r); err == nil {
-				topics, err = ask.everyTopic(ctx)
+			if client, err = c.ask(r); err == nil {
+				topics, err = client.everyTopic(ctx)
 			}
 			return err
 		})
-	at := slices.IndexFunc(h.Nodes, func(n health.Node) bool { return err == nil && n.ID == metadata.NodeID(id) })
-	if at < 0 {
-		return nil, notFound("there is no node " + strconv.Quote(r.PathValue("node")))
+	index := slices.IndexFunc(h.Nodes, func(n health.Node) bool { return err == nil && n.ID == metadata.NodeID(id) })
+	if index < 0 {
+		return nil, notFound("unknown node " + strconv.Quote(r.PathValue("node")))
 	}
-	p := &nodeView{Node: h.Nodes[at], This: h.Nodes[at].ID == c.options.Node.Self(), Leads: r.FormValue("leads") != ""}
-	v := &view{Title: "Node " + strconv.FormatInt(id, 10), Section: "cluster", Body: p, Live: 5}
+	p := &nodeView{Node: h.Nodes[index], IsLocal: h.Nodes[index].ID == c.options.Node.Self(), LeadersOnly: r.FormValue("leads") != ""}
+	v := &pageData{Title: "Node " + strconv.FormatInt(id, 10), Section: "cluster", Body: p, RefreshSeconds: 5}
 	for _, x := range h.Problems {
 		if x.Node != p.ID && !slices.Contains(x.CausedBy, p.ID) {
 			continue
 		}
-		if len(p.Wrong) < shownEffects {
-			p.Wrong = append(p.Wrong, x)
+		if len(p.Issues) < maxEffectsShown {
+			p.Issues = append(p.Issues, x)
 		} else {
-			p.More++
+			p.Omitted++
 		}
 	}
-	if unknown == nil {
-		p.list(r, topics)
-		unknown = p.fill(ctx, ask, v)
+	if loadErr == nil {
+		p.listPartitions(r, topics)
+		loadErr = p.loadSizesAndSettings(ctx, client, v)
 	}
-	v.note("its partitions and settings are not known", unknown)
+	v.addWarning("cannot load the node's partitions and settings", loadErr)
 	return v, nil
 }
 
-// list adds the partitions of the page that is asked for, the cluster's own last.
-func (p *nodeView) list(r *http.Request, topics []*kmsg.MetadataResponseTopic) {
+// listPartitions fills in the requested page of partitions, with internal topics last.
+func (p *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataResponseTopic) {
 	type partition struct {
-		of *kmsg.MetadataResponseTopic
+		topic *kmsg.MetadataResponseTopic
 		*kmsg.MetadataResponseTopicPartition
 	}
 	var all [2][]partition
 	for _, t := range topics {
-		for i := range t.Partitions { // which a node tells in order
-			if one := &t.Partitions[i]; one.Leader == int32(p.ID) || !p.Leads && slices.Contains(one.Replicas, int32(p.ID)) {
-				all[sign(t.IsInternal)] = append(all[sign(t.IsInternal)], partition{t, one})
+		for i := range t.Partitions { // already sorted by the broker
+			if part := &t.Partitions[i]; part.Leader == int32(p.ID) || !p.LeadersOnly && slices.Contains(part.Replicas, int32(p.ID)) {
+				all[boolToInt(t.IsInternal)] = append(all[boolToInt(t.IsInternal)], partition{t, part})
 			}
 		}
 	}
 	var shown []partition
 	p.pager, shown = turn(r, append(all[0], all[1]...))
-	for _, one := range shown {
-		d := kadm.PartitionDetail{Topic: *one.of.Topic, Partition: one.Partition, Leader: one.Leader, LeaderEpoch: one.LeaderEpoch, Replicas: one.Replicas, ISR: one.ISR}
-		p.Rows = append(p.Rows, partitionRowOf(d, extent{Size: -1}))
+	for _, part := range shown {
+		d := kadm.PartitionDetail{Topic: *part.topic.Topic, Partition: part.Partition, Leader: part.Leader, LeaderEpoch: part.LeaderEpoch, Replicas: part.Replicas, ISR: part.ISR}
+		p.Rows = append(p.Rows, partitionRowOf(d, logStats{Size: -1}))
 	}
 }
 
-// fill adds what the node itself tells clients.
-func (p *nodeView) fill(ctx context.Context, ask *asker, v *view) error {
+// loadSizesAndSettings queries the node through the Kafka API, if it is up.
+func (p *nodeView) loadSizesAndSettings(ctx context.Context, client *asker, v *pageData) error {
 	if !p.Up {
 		return nil
 	}
-	if err := ask.refresh(ctx); err != nil {
+	if err := client.refresh(ctx); err != nil {
 		return err
 	}
-	v.note("sizes are not known", p.weigh(ctx, ask))
-	configs, err := ask.DescribeBrokerConfigs(ctx, int32(p.ID))
+	v.addWarning("cannot load replica sizes", p.loadReplicaSizes(ctx, client))
+	configs, err := client.DescribeBrokerConfigs(ctx, int32(p.ID))
 	if err == nil && len(configs) == 1 {
 		err = configs[0].Err
 	}
-	v.note("its settings are not known", err)
+	v.addWarning("cannot load node settings", err)
 	for _, r := range configs {
 		for _, s := range settingsIn(r.Configs, func(s kmsg.ConfigSource) bool { return s != kmsg.ConfigSourceDefaultConfig }) {
 			if s.Set {
@@ -111,8 +111,8 @@ func (p *nodeView) fill(ctx context.Context, ask *asker, v *view) error {
 	return nil
 }
 
-// weigh adds how large this node's replicas are.
-func (p *nodeView) weigh(ctx context.Context, ask *asker) error {
+// loadReplicaSizes sets each row's size to that of this node's replica.
+func (p *nodeView) loadReplicaSizes(ctx context.Context, client *asker) error {
 	set := kadm.TopicsSet{}
 	for i := range p.Rows {
 		set.Add(p.Rows[i].Topic, p.Rows[i].Partition)
@@ -120,7 +120,7 @@ func (p *nodeView) weigh(ctx context.Context, ask *asker) error {
 	if len(set) == 0 {
 		return nil
 	}
-	dirs, err := ask.DescribeBrokerLogDirs(ctx, int32(p.ID), set)
+	dirs, err := client.DescribeBrokerLogDirs(ctx, int32(p.ID), set)
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		for i := range p.Rows {
 			if found, ok := d.Topics.Lookup(p.Rows[i].Topic, p.Rows[i].Partition); ok {
@@ -131,9 +131,9 @@ func (p *nodeView) weigh(ctx context.Context, ask *asker) error {
 	return err
 }
 
-// sign is 1 for what is so.
-func sign(is bool) int {
-	if is {
+// boolToInt returns 1 for true and 0 for false.
+func boolToInt(b bool) int {
+	if b {
 		return 1
 	}
 	return 0

@@ -9,130 +9,131 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// window is over what time rates are told.
-const window = time.Minute
+// rateWindow is the interval over which produce rates are averaged.
+const rateWindow = time.Minute
 
-// logs are where the logs of some topics begin and end.
-type logs struct {
+// logOffsets holds the offsets and sizes of a set of partitions.
+type logOffsets struct {
 	starts, ends kadm.ListedOffsets
-	stable       kadm.ListedOffsets // what is committed ends here
-	earlier      kadm.ListedOffsets // the ends a window ago
-	sizes        map[place]int64    // bytes of the largest replica
+	stable       kadm.ListedOffsets       // last stable offsets
+	earlier      kadm.ListedOffsets       // end offsets at the start of rateWindow
+	sizes        map[topicPartition]int64 // bytes of the largest replica
 }
 
-// place is a partition.
-type place struct {
+// topicPartition identifies a partition.
+type topicPartition struct {
 	Topic     string
 	Partition int32
 }
 
-// together runs functions at the same time and returns what went wrong.
-func together(each ...func() error) error {
-	errs := make([]error, len(each))
-	var all sync.WaitGroup
-	for i, one := range each {
-		all.Go(func() { errs[i] = one() })
+// runConcurrently runs the functions in parallel and joins their errors.
+func runConcurrently(funcs ...func() error) error {
+	errs := make([]error, len(funcs))
+	var wg sync.WaitGroup
+	for i, fn := range funcs {
+		wg.Go(func() { errs[i] = fn() })
 	}
-	all.Wait()
+	wg.Wait()
 	return errors.Join(errs...)
 }
 
-// logsOf asks the leaders of some topics for all of it. What a node that is down would tell is
-// missing, and no error.
-func logsOf(ctx context.Context, ask *asker, of kadm.TopicsSet) (l logs, err error) {
-	if len(of) == 0 {
-		return l, nil // which would be all
+// fetchLogOffsets queries the partitions' offsets and sizes. Results from unavailable nodes are
+// omitted without an error.
+func fetchLogOffsets(ctx context.Context, client *asker, partitions kadm.TopicsSet) (l logOffsets, err error) {
+	if len(partitions) == 0 {
+		return l, nil // an empty request would list all topics
 	}
-	topics := of.Topics()
-	list := func(to *kadm.ListedOffsets, one func(context.Context, ...string) (kadm.ListedOffsets, error)) func() error {
+	topics := partitions.Topics()
+	list := func(to *kadm.ListedOffsets, fn func(context.Context, ...string) (kadm.ListedOffsets, error)) func() error {
 		return func() (err error) {
-			*to, err = one(ctx, topics...)
-			return partly(err, len(*to))
+			*to, err = fn(ctx, topics...)
+			return ignorePartialFailure(err, len(*to))
 		}
 	}
-	then := time.Now().Add(-window).UnixMilli()
-	err = together(
-		list(&l.starts, ask.ListStartOffsets), list(&l.ends, ask.ListEndOffsets), list(&l.stable, ask.ListCommittedOffsets),
+	windowStart := time.Now().Add(-rateWindow).UnixMilli()
+	err = runConcurrently(
+		list(&l.starts, client.ListStartOffsets), list(&l.ends, client.ListEndOffsets), list(&l.stable, client.ListCommittedOffsets),
 		list(&l.earlier, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-			return ask.ListOffsetsAfterMilli(ctx, then, topics...)
+			return client.ListOffsetsAfterMilli(ctx, windowStart, topics...)
 		}),
 		func() (err error) {
-			l.sizes, err = sizesOf(ctx, ask, of)
+			l.sizes, err = fetchPartitionSizes(ctx, client, partitions)
 			return err
 		})
 	return l, err
 }
 
-// partly forgives what some brokers did not answer if others did.
-func partly(err error, answered int) error {
-	if answered > 0 && errors.As(err, new(*kadm.ShardErrors)) {
+// ignorePartialFailure discards per-broker errors if the request returned any results.
+func ignorePartialFailure(err error, results int) error {
+	if results > 0 && errors.As(err, new(*kadm.ShardErrors)) {
 		return nil
 	}
 	return err
 }
 
-func sizesOf(ctx context.Context, ask *asker, of kadm.TopicsSet) (map[place]int64, error) {
-	dirs, err := ask.DescribeAllLogDirs(ctx, of)
-	sizes := map[place]int64{}
+func fetchPartitionSizes(ctx context.Context, client *asker, partitions kadm.TopicsSet) (map[topicPartition]int64, error) {
+	dirs, err := client.DescribeAllLogDirs(ctx, partitions)
+	sizes := map[topicPartition]int64{}
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
-			at := place{p.Topic, p.Partition}
-			sizes[at] = max(sizes[at], p.Size)
+			tp := topicPartition{p.Topic, p.Partition}
+			sizes[tp] = max(sizes[tp], p.Size)
 		})
 	})
-	return sizes, partly(err, len(dirs))
+	return sizes, ignorePartialFailure(err, len(dirs))
 }
 
-// offsetAt is a listed offset, -1 if it could not be had.
-func offsetAt(all kadm.ListedOffsets, at place) int64 {
-	if o, ok := all.Lookup(at.Topic, at.Partition); ok && o.Err == nil {
+// offsetAt returns a partition's listed offset, or -1 if it is unavailable.
+func offsetAt(all kadm.ListedOffsets, tp topicPartition) int64 {
+	if o, ok := all.Lookup(tp.Topic, tp.Partition); ok && o.Err == nil {
 		return o.Offset
 	}
 	return -1
 }
 
-// extent is what a partition holds; what is not known is -1.
-type extent struct {
-	Start, Stable, End int64   // offsets
-	Rate               float64 // offsets a second, over the last window
+// logStats summarizes a partition's log. Unknown values are -1.
+type logStats struct {
+	Start, Stable, End int64   // log start offset, last stable offset and high watermark
+	Rate               float64 // offsets per second over rateWindow
 	Size               int64   // bytes of one replica
 }
 
-func (l *logs) at(p place) extent {
-	e := extent{Start: offsetAt(l.starts, p), Stable: offsetAt(l.stable, p), End: offsetAt(l.ends, p), Rate: -1, Size: -1}
+func (l *logOffsets) statsFor(p topicPartition) logStats {
+	e := logStats{Start: offsetAt(l.starts, p), Stable: offsetAt(l.stable, p), End: offsetAt(l.ends, p), Rate: -1, Size: -1}
 	if size, ok := l.sizes[p]; ok {
 		e.Size = size
 	}
-	if then := offsetAt(l.earlier, p); then >= 0 && e.End >= 0 {
-		e.Rate = float64(max(e.End-then, 0)) / window.Seconds()
+	if windowStart := offsetAt(l.earlier, p); windowStart >= 0 && e.End >= 0 {
+		e.Rate = float64(max(e.End-windowStart, 0)) / rateWindow.Seconds()
 	}
 	return e
 }
 
-// extended is an extent, or whatever has one embedded.
-type extended interface {
-	offsets() int64
-	held() int64
+// hasLogStats is implemented by logStats and the types that embed it.
+type hasLogStats interface {
+	offsetCount() int64
+	unstableOffsets() int64
 }
 
-// offsets is how many offsets the log has; -1 if that is not known.
-func (e extent) offsets() int64 {
+// offsetCount returns the number of offsets in the log, or -1 if unknown.
+func (e logStats) offsetCount() int64 {
 	if e.Start < 0 || e.End < 0 {
 		return -1
 	}
 	return e.End - e.Start
 }
 
-// held is how many offsets open transactions hold back.
-func (e extent) held() int64 {
+// unstableOffsets returns the number of offsets that open transactions hide from read_committed
+// consumers.
+func (e logStats) unstableOffsets() int64 {
 	if e.Stable < 0 || e.End < 0 {
 		return 0
 	}
 	return max(e.End-e.Stable, 0)
 }
 
-// add counts another partition in; what is not known of one is not known of the sum.
-func (e *extent) add(o extent) {
+// add adds another partition's statistics. A sum is unknown if either operand is.
+func (e *logStats) add(o logStats) {
 	sum := func(to *int64, n int64) {
 		if *to >= 0 && n >= 0 {
 			*to += n
@@ -151,7 +152,7 @@ func (e *extent) add(o extent) {
 	}
 }
 
-// partitionsOf are those of a topic.
+// partitionsOf returns the set of a topic's partitions.
 func partitionsOf(d kadm.TopicDetail) kadm.TopicsSet {
 	set := kadm.TopicsSet{}
 	set.Add(d.Topic, d.Partitions.Numbers()...)

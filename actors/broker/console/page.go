@@ -16,73 +16,72 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// view is what a template gets.
-type view struct {
+// pageData is the root object of every page template.
+type pageData struct {
 	Title string
 	Body  any
-	// Notes are what could not be had, each a sentence.
-	Notes []string
+	// Warnings describe the parts of the page that could not be loaded.
+	Warnings []string
 
-	Page    string // the name of the template, by which a check in a browser knows what it has seen
-	Section string // of the navigation
-	User    string // who has logged in; "": nobody
-	Door    bool   // one can log in
-	Token   string // for forms
-	Node    int32
-	Version string
-	At      string
-	// Live is after how many seconds the page is loaded again, by browsers that run the script;
-	// 0: never.
-	Live int
+	Page       string // template name, which the browser tests use for coverage
+	Section    string // active navigation entry
+	User       string // empty if anonymous
+	CanLogIn   bool   // a SASL listener is available
+	Token      string // CSRF token
+	Node       int32
+	Version    string
+	RenderedAt string
+	// RefreshSeconds is the auto-refresh interval in browsers with JavaScript. Zero disables it.
+	RefreshSeconds int
 }
 
-// note adds what went wrong with a part of the page, if anything did.
-func (v *view) note(what string, err error) {
+// addWarning adds a warning to the page if err is not nil.
+func (v *pageData) addWarning(summary string, err error) {
 	if err != nil {
-		v.Notes = append(v.Notes, what+": "+inWords(err))
+		v.Warnings = append(v.Warnings, summary+": "+formatError(err))
 	}
 }
 
-// shownUnread is how many partitions that could not be read are named: a node that is down may
-// have had thousands.
-const shownUnread = 5
+// maxReadErrorsShown limits the per-partition warnings, because a failed node may host thousands of
+// partitions.
+const maxReadErrorsShown = 5
 
-// unread notes which partitions could not be read, and returns how many.
-func (v *view) unread(all []*cursor) (n int) {
-	for _, one := range all {
-		if one.err == nil {
+// warnUnreadablePartitions adds warnings for failed cursors and returns their count.
+func (v *pageData) warnUnreadablePartitions(cursors []*cursor) (n int) {
+	for _, cur := range cursors {
+		if cur.err == nil {
 			continue
 		}
-		if n++; n <= shownUnread {
-			v.note("partition "+strconv.Itoa(int(one.Partition))+" cannot be read", one.err)
+		if n++; n <= maxReadErrorsShown {
+			v.addWarning("partition "+strconv.Itoa(int(cur.Partition))+" cannot be read", cur.err)
 		}
 	}
-	if n > shownUnread {
-		v.Notes = append(v.Notes, plural(n-shownUnread, "more partition")+" cannot be read")
+	if n > maxReadErrorsShown {
+		v.Warnings = append(v.Warnings, plural(n-maxReadErrorsShown, "more partition")+" cannot be read")
 	}
 	return n
 }
 
-// refusal is an error of whoever asks, with its HTTP status.
-type refusal struct {
+// httpError is a request error with an HTTP status code.
+type httpError struct {
 	status int
 	text   string
 }
 
-func (r refusal) Error() string { return r.text }
+func (r httpError) Error() string { return r.text }
 
-func notFound(text string) error { return refusal{http.StatusNotFound, text} }
-func badInput(text string) error { return refusal{http.StatusBadRequest, text} }
+func notFound(text string) error { return httpError{http.StatusNotFound, text} }
+func badInput(text string) error { return httpError{http.StatusBadRequest, text} }
 
-// templates returns the pages, parsed when the first is asked for: most who start a broker never
-// look.
+// templates returns the page templates. They are parsed on first use, because most brokers never
+// serve a page.
 var templates = sync.OnceValue(parsePages)
 
-// parsePages returns the pages by name, each with the frame around it.
+// parsePages parses each page with the shared layout and returns the templates by name.
 func parsePages() map[string]*template.Template {
 	names, err := files.ReadDir("pages")
 	if err != nil {
-		panic(err) // they are embedded
+		panic(err) // embedded files are always readable
 	}
 	all := map[string]*template.Template{}
 	for _, f := range names {
@@ -94,78 +93,78 @@ func parsePages() map[string]*template.Template {
 	return all
 }
 
-// page answers with a template, whose name is also that of its section unless the view says
-// otherwise.
-func (c *Console) page(name string, look func(context.Context, *http.Request) (*view, error)) http.HandlerFunc {
+// pageHandler returns a handler that calls load and renders the named template. The name is also
+// the default navigation section.
+func (c *Console) pageHandler(name string, load func(context.Context, *http.Request) (*pageData, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTime)
+		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 		defer cancel()
-		v, err := look(ctx, r)
+		v, err := load(ctx, r)
 		if err != nil {
-			c.fail(w, r, err)
+			c.renderError(w, r, err)
 			return
 		}
-		c.render(w, r, http.StatusOK, name, v)
+		c.renderPage(w, r, http.StatusOK, name, v)
 	}
 }
 
-// forbidden are what the cluster says to whom ACLs do not allow something.
-var forbidden = []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
+// authorizationErrors lists the Kafka errors that map to 403 Forbidden.
+var authorizationErrors = []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
 
-// statusOf is how HTTP calls an error.
-func statusOf(err error) int {
-	var refused refusal
-	var said *kerr.Error
+// httpStatusOf returns the HTTP status code for err.
+func httpStatusOf(err error) int {
+	var httpErr httpError
+	var kafkaErr *kerr.Error
 	switch {
-	case errors.As(err, &refused):
-		return refused.status
-	case slices.ContainsFunc(forbidden, func(e error) bool { return errors.Is(err, e) }):
+	case errors.As(err, &httpErr):
+		return httpErr.status
+	case slices.ContainsFunc(authorizationErrors, func(e error) bool { return errors.Is(err, e) }):
 		return http.StatusForbidden
-	case errors.As(err, &said) && !said.Retriable:
-		return http.StatusBadRequest // another try would be refused as well
+	case errors.As(err, &kafkaErr) && !kafkaErr.Retriable:
+		return http.StatusBadRequest // a retry would fail too
 	}
 	return http.StatusBadGateway
 }
 
-// fail answers with a page that says what went wrong.
-func (c *Console) fail(w http.ResponseWriter, r *http.Request, err error) {
-	status := statusOf(err)
+// renderError responds with an error page.
+func (c *Console) renderError(w http.ResponseWriter, r *http.Request, err error) {
+	status := httpStatusOf(err)
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 	}
-	c.render(w, r, status, "error", &view{Title: http.StatusText(status), Body: inWords(err)})
+	c.renderPage(w, r, status, "error", &pageData{Title: http.StatusText(status), Body: formatError(err)})
 }
 
-func (c *Console) render(w http.ResponseWriter, r *http.Request, status int, name string, v *view) {
+func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int, name string, v *pageData) {
 	if v.Section == "" {
 		v.Section = name
 	}
 	v.Page = name
-	if status != http.StatusUnauthorized { // else they are not who they say
+	if status != http.StatusUnauthorized { // do not display a user name that failed authentication
 		v.User, _, _ = r.BasicAuth()
 	}
-	v.Token = c.token(r)
-	v.Door = c.options.Door != nil
-	v.Node, v.Version, v.At = int32(c.options.Node.Self()), c.options.Version, time.Now().UTC().Format("2006-01-02 15:04:05 UTC")
+	v.Token = c.csrfToken(r)
+	v.CanLogIn = c.options.SASLListener != nil
+	v.Node, v.Version, v.RenderedAt = int32(c.options.Node.Self()), c.options.Version, time.Now().UTC().Format("2006-01-02 15:04:05 UTC")
 	var b bytes.Buffer
 	if err := templates()[name].Execute(&b, v); err != nil {
-		c.options.Logger.Error("a page of the console could not be made", "page", name, "error", err)
-		http.Error(w, "this page could not be made; the node's log says why", http.StatusInternalServerError)
+		c.options.Logger.Error("failed to render console page", "page", name, "error", err)
+		http.Error(w, "failed to render the page; see the node's log for details", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = b.WriteTo(w) // the client went away
+	_, _ = b.WriteTo(w) // fails only if the client disconnected
 }
 
-// inWords is an error as people read it.
-func inWords(err error) string {
-	var coded *kerr.Error
+// formatError returns the text to display for err.
+func formatError(err error) string {
+	var kafkaErr *kerr.Error
 	switch {
-	case errors.As(err, &coded):
-		return coded.Message + ": " + coded.Description
+	case errors.As(err, &kafkaErr):
+		return kafkaErr.Message + ": " + kafkaErr.Description
 	case errors.Is(err, context.DeadlineExceeded):
-		return "the cluster did not answer in time"
+		return "timed out waiting for the cluster"
 	}
 	return err.Error()
 }

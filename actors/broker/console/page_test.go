@@ -10,7 +10,7 @@ import (
 // bodies are what the views of pages hold.
 var bodies = map[string]any{
 	"access": &accessView{}, "cluster": &clusterView{}, "error": "", "group": &groupView{}, "groups": &groupsView{},
-	"letters": &lettersView{}, "message": &messageView{}, "messages": &messagesView{}, "new-message": newMessage{},
+	"letters": &deadLettersView{}, "message": &messageView{}, "messages": &messagesView{}, "new-message": produceForm{},
 	"new-topic": newTopic{}, "node": &nodeView{}, "partition": &partitionView{}, "quotas": &quotasView{},
 	"redrive": &redriveView{}, "redriving": &redrivingView{}, "reset": &resetView{}, "topic": &topicView{},
 	"topics": &topicsView{}, "transactions": &transactionsView{},
@@ -23,7 +23,7 @@ func TestPagesFitWhatFillsThem(t *testing.T) {
 		if !known {
 			t.Errorf("%s: say in bodies what fills it", name)
 		}
-		if err := (templatetest.Page{Template: page, Functions: functions, Data: reflect.TypeFor[*view](), Any: reflect.TypeOf(body)}).Check(); err != nil {
+		if err := (templatetest.Page{Template: page, Functions: functions, Data: reflect.TypeFor[*pageData](), Any: reflect.TypeOf(body)}).Check(); err != nil {
 			t.Errorf("%s:\n%v", name, err)
 		}
 	}

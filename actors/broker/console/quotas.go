@@ -11,60 +11,60 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
-// quotasView is a page of the list of quotas.
+// quotasView is the template data for one page of client quotas.
 type quotasView struct {
 	Find string
 	Rows []quotaRow
 	pager
 
-	Throttled []throttledRow // now, the longest first
-	More      int            // who are not shown
-	Told      bool           // all nodes have said whom they throttle
+	Throttled        []throttledRow // currently throttled, longest throttle time first
+	Omitted          int            // clients beyond maxThrottledShown
+	ThrottlingLoaded bool           // all nodes reported their throttled clients
 }
 
-// throttledRow is whom a node keeps waiting.
+// throttledRow describes a client that a node is throttling.
 type throttledRow struct {
 	node.Throttled
-	Whose []quota.Part
-	Limit limit
+	EntityParts []quota.Part
+	Limit       quotaLimit
 }
 
-// shownThrottled is how many of them a page has.
-const shownThrottled = 50
+// maxThrottledShown is the maximum number of listed throttled clients.
+const maxThrottledShown = 50
 
-// quotaRow is what some clients may, at each node.
+// quotaRow holds the per-node limits of a quota entity.
 type quotaRow struct {
-	Whose  []kadm.ClientQuotaEntityComponent
-	Limits []limit
+	EntityParts []kadm.ClientQuotaEntityComponent
+	Limits      []quotaLimit
 }
 
-type limit struct{ What, Most string }
+type quotaLimit struct{ Label, Value string }
 
-// limits are the quotas in words, and how their numbers are written.
-var limits = map[string]struct {
-	what  string
-	write func(float64) string
+// quotaFormats maps quota keys to their labels and value formatters.
+var quotaFormats = map[string]struct {
+	label  string
+	format func(float64) string
 }{
-	"producer_byte_rate":       {"written a second", func(n float64) string { return sizeOf(int64(n)) }},
-	"consumer_byte_rate":       {"read a second", func(n float64) string { return sizeOf(int64(n)) }},
+	"producer_byte_rate":       {"produced per second", func(n float64) string { return sizeOf(int64(n)) }},
+	"consumer_byte_rate":       {"fetched per second", func(n float64) string { return sizeOf(int64(n)) }},
 	"request_percentage":       {"of a thread's time", func(n float64) string { return rate(n) + " %" }},
-	"controller_mutation_rate": {"partitions made or deleted a second", rate},
-	"connection_creation_rate": {"connections made a second", rate},
+	"controller_mutation_rate": {"partitions created or deleted per second", rate},
+	"connection_creation_rate": {"new connections per second", rate},
 }
 
-func limitOf(q kadm.ClientQuotaValue) limit {
-	if known, ok := limits[q.Key]; ok {
-		return limit{known.what, known.write(q.Value)}
+func formatQuota(q kadm.ClientQuotaValue) quotaLimit {
+	if known, ok := quotaFormats[q.Key]; ok {
+		return quotaLimit{known.label, known.format(q.Value)}
 	}
-	return limit{q.Key, rate(q.Value)}
+	return quotaLimit{q.Key, rate(q.Value)}
 }
 
-func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	all, err := ask.DescribeClientQuotas(ctx, false, nil)
+	all, err := client.DescribeClientQuotas(ctx, false, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -74,33 +74,33 @@ func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*view, error
 		if !strings.Contains(strings.ToLower(q.Entity.String()), strings.ToLower(p.Find)) {
 			continue
 		}
-		row := quotaRow{Whose: q.Entity}
+		row := quotaRow{EntityParts: q.Entity}
 		for _, v := range q.Values {
-			row.Limits = append(row.Limits, limitOf(v))
+			row.Limits = append(row.Limits, formatQuota(v))
 		}
 		rows = append(rows, row)
 	}
 	p.pager, p.Rows = turn(r, rows)
-	v := &view{Title: "Quotas", Body: p, Live: 5}
+	v := &pageData{Title: "Quotas", Body: p, RefreshSeconds: 5}
 	if err = c.maySeeToo(r); err == nil {
 		err = p.addThrottled(ctx, c.options.Node)
 	}
-	v.note("who is throttled now is not all known", err)
-	p.Told = err == nil
+	v.addWarning("cannot list all throttled clients", err)
+	p.ThrottlingLoaded = err == nil
 	return v, nil
 }
 
-func (p *quotasView) addThrottled(ctx context.Context, of Node) error {
-	all, err := of.Throttled(ctx)
+func (p *quotasView) addThrottled(ctx context.Context, source Node) error {
+	all, err := source.Throttled(ctx)
 	for _, t := range all {
 		if !strings.Contains(strings.ToLower(t.Entity.User+" "+t.Entity.ClientID+" "+t.Entity.IP), strings.ToLower(p.Find)) {
 			continue
 		}
-		if len(p.Throttled) == shownThrottled {
-			p.More++
+		if len(p.Throttled) == maxThrottledShown {
+			p.Omitted++
 			continue
 		}
-		p.Throttled = append(p.Throttled, throttledRow{t, quota.Parts(t.Entity), limitOf(kadm.ClientQuotaValue{Key: t.Quota, Value: t.Limit})})
+		p.Throttled = append(p.Throttled, throttledRow{t, quota.Parts(t.Entity), formatQuota(kadm.ClientQuotaValue{Key: t.Quota, Value: t.Limit})})
 	}
 	return err
 }

@@ -38,7 +38,7 @@ type reader struct {
 	id      kadm.TopicID
 	back    bool                    // from the newest on
 	matches func(batch.Record) bool // nil: all do
-	sizes   sizes                   // how much is kept of each
+	sizes   displayOptions          // how much is kept of each
 	brief   bool                    // the first batch of each partition will do
 	opening chan struct{}           // a place for each batch that may be inflated at a time
 
@@ -47,8 +47,8 @@ type reader struct {
 }
 
 // reader makes one that may read for budgetTime.
-func (c *Console) reader(ask *asker, d kadm.TopicDetail) *reader {
-	return &reader{raw: ask.raw, id: d.ID, opening: c.opening, until: time.Now().Add(budgetTime)}
+func (c *Console) reader(client *asker, d kadm.TopicDetail) *reader {
+	return &reader{raw: client.raw, id: d.ID, opening: c.decompressSlots, until: time.Now().Add(budgetTime)}
 }
 
 func (r *reader) spent() bool { return r.bytes.Load() >= budgetBytes || time.Now().After(r.until) }
@@ -56,13 +56,13 @@ func (r *reader) spent() bool { return r.bytes.Load() >= budgetBytes || time.Now
 // cursor is how far a reader has come in a partition.
 type cursor struct {
 	kadm.PartitionDetail
-	extent
-	next    int64      // what is still to be read begins here; towards the past, it ends here
-	held    []*message // matched, and is not on the page yet: the next one first
-	step    int64      // offsets
-	size    int64      // bytes an offset, about
-	markers []ending   // of transactions, in no order
-	edge    bool       // all from some offset up to the end of the log has been read
+	logStats
+	next    int64       // what is still to be read begins here; towards the past, it ends here
+	held    []*message  // matched, and is not on the page yet: the next one first
+	step    int64       // offsets
+	size    int64       // bytes an offset, about
+	markers []txnMarker // of transactions, in no order
+	edge    bool        // all from some offset up to the end of the log has been read
 	err     error
 }
 
@@ -91,8 +91,8 @@ func (c *cursor) resume(back bool) int64 {
 const atOnce = 8
 
 // take returns the next messages of all partitions, in the order of their time.
-func (r *reader) take(ctx context.Context, all []*cursor, most int) (taken []*message) {
-	for len(taken) < most {
+func (r *reader) take(ctx context.Context, all []*cursor, maxSize int) (taken []*message) {
+	for len(taken) < maxSize {
 		dry := slices.DeleteFunc(slices.Clone(all), func(c *cursor) bool { return len(c.held) > 0 || c.done(r.back) })
 		if len(dry) > 0 && !r.spent() && ctx.Err() == nil {
 			r.read(ctx, dry)
@@ -105,7 +105,7 @@ func (r *reader) take(ctx context.Context, all []*cursor, most int) (taken []*me
 		taken, first.held = append(taken, first.held[0]), first.held[1:]
 	}
 	for _, c := range all {
-		c.settle(taken)
+		c.labelUnstableRecords(taken)
 	}
 	return taken
 }
@@ -117,7 +117,7 @@ func (r *reader) read(ctx context.Context, all []*cursor) {
 		for i, c := range some {
 			each[i] = func() error { c.err = r.advance(ctx, c); return nil }
 		}
-		_ = together(each...) // a cursor keeps its error
+		_ = runConcurrently(each...) // a cursor keeps its error
 	}
 }
 
@@ -178,14 +178,14 @@ func (r *reader) fetch(ctx context.Context, c *cursor, offset, to int64) (all []
 	topic, partition := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	topic.Topic, topic.TopicID = c.Topic, r.id
 	partition.Partition, partition.FetchOffset = c.Partition, offset
-	from, most := offset, int64(stepBytes)
+	from, maxSize := offset, int64(stepBytes)
 	if r.back {
-		from, most = 0, min(2*c.size*(to-offset)+1, 2*stepBytes)
+		from, maxSize = 0, min(2*c.size*(to-offset)+1, 2*stepBytes)
 	}
 	if r.brief {
-		most = 1
+		maxSize = 1
 	}
-	partition.PartitionMaxBytes = int32(most)
+	partition.PartitionMaxBytes = int32(maxSize)
 	topic.Partitions = append(topic.Partitions, partition)
 	request.Topics = append(request.Topics, topic)
 	got, err := r.ask(ctx, int(c.Leader), request)
@@ -197,13 +197,13 @@ func (r *reader) fetch(ctx context.Context, c *cursor, offset, to int64) (all []
 	}
 	r.bytes.Add(int64(len(got.RecordBatches)))
 	first, next = offset, offset
-	aborted := abortedOf(got.AbortedTransactions)
+	aborted := newAbortedTxnTracker(got.AbortedTransactions)
 	for b, rest, ok := batch.Next(got.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
 		if m, is := b.Marker(); is {
-			c.markers = append(c.markers, ending{b.BaseOffset(), m.ProducerID, m.Commit})
-			aborted.end(m.ProducerID)
+			c.markers = append(c.markers, txnMarker{b.BaseOffset(), m.ProducerID, m.Commit})
+			aborted.onMarker(m.ProducerID)
 		} else if !b.Control() {
-			opened, err := r.open(ctx, c, b, aborted.has(b), from, to)
+			opened, err := r.open(ctx, c, b, aborted.isAborted(b), from, to)
 			if err != nil {
 				return nil, offset, offset, err
 			}
@@ -216,17 +216,17 @@ func (r *reader) fetch(ctx context.Context, c *cursor, offset, to int64) (all []
 
 // ask fetches from one partition. The error is that of the answer, if there is one.
 func (r *reader) ask(ctx context.Context, leader int, request *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
-	answer, err := request.RequestWith(ctx, r.raw.Broker(leader))
+	resp, err := request.RequestWith(ctx, r.raw.Broker(leader))
 	if err == nil {
-		err = kerr.ErrorForCode(answer.ErrorCode)
+		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if len(answer.Topics) == 0 || len(answer.Topics[0].Partitions) == 0 {
+	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return nil, errNothing
 	}
-	got := &answer.Topics[0].Partitions[0]
+	got := &resp.Topics[0].Partitions[0]
 	if err = kerr.ErrorForCode(got.ErrorCode); err == nil && len(got.RecordBatches) == 0 {
 		err = errNothing
 	}
@@ -255,10 +255,10 @@ func (r *reader) open(
 		}
 		r.records.Add(1)
 		if x.Offset >= from && (r.matches == nil || r.matches(x)) {
-			m := r.sizes.message(x)
+			m := r.sizes.newMessage(x)
 			m.Partition, m.Transactional, m.Producer, m.Epoch = c.Partition, b.Transactional(), b.ProducerID(), b.ProducerEpoch()
 			if aborted {
-				m.Fate = Aborted
+				m.TxnStatus = Aborted
 			}
 			all = append(all, m)
 		}

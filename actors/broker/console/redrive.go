@@ -32,12 +32,12 @@ func (p *messageView) isLetter() bool {
 	return slices.ContainsFunc(p.Headers, func(h header) bool { return h.Key == deadletter.HeaderOffset })
 }
 
-func (c *Console) redrivePage(ctx context.Context, r *http.Request) (*view, error) {
+func (c *Console) redrivePage(ctx context.Context, r *http.Request) (*pageData, error) {
 	p, err := c.letter(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	return &view{Title: "Write again", Section: "topics", Body: p}, nil
+	return &pageData{Title: "Write again", Section: "topics", Body: p}, nil
 }
 
 // letter reads the one that a path names.
@@ -57,7 +57,7 @@ func (c *Console) letter(ctx context.Context, r *http.Request) (*redriveView, er
 // whole is the record that a path names, with all that it has.
 func (c *Console) whole(ctx context.Context, r *http.Request) (*kgo.Record, error) {
 	all := &kgo.Record{}
-	p, err := c.oneMessage(ctx, r, sizes{}, func(x batch.Record) bool {
+	p, err := c.readMessage(ctx, r, displayOptions{}, func(x batch.Record) bool {
 		all.Key, all.Value = slices.Clone(x.Key), slices.Clone(x.Value)
 		for _, h := range x.Headers {
 			all.Headers = append(all.Headers, kgo.RecordHeader{Key: h.Key, Value: slices.Clone(h.Value)})
@@ -86,26 +86,26 @@ func at(r *http.Request, topic string, partition int32, offset int64) *http.Requ
 // redriver writes records again with a client. It waits a little longer than that tries, whose
 // error says more.
 func (c *Console) redriver(client *kgo.Client) redrive.Client {
-	return redrive.Client{Kafka: client, Patience: retryWithin * 3 / 2, Headers: 10 * shownHeaders, Opening: c.opening}
+	return redrive.Client{Kafka: client, Patience: retryWithin * 3 / 2, Headers: 10 * shownHeaders, Opening: c.decompressSlots}
 }
 
 // redriveNow carries out an order while its page waits, until a fifth of the page's time is left.
-func (c *Console) redriveNow(ctx context.Context, ask *asker, o redrive.Order) (redrive.Outcome, error) {
+func (c *Console) redriveNow(ctx context.Context, client *asker, o redrive.Order) (redrive.Outcome, error) {
 	if c.redrives.Writing(o.Group) { // it may come to the same letters, or have come
-		return redrive.Outcome{}, refusal{http.StatusConflict, redrive.ErrBegun.Error()}
+		return redrive.Outcome{}, httpError{http.StatusConflict, redrive.ErrBegun.Error()}
 	}
-	done, err := c.reads(ctx)
+	done, err := c.acquireReadSlot(ctx)
 	if err != nil {
 		return redrive.Outcome{}, err
 	}
 	defer done()
 	end, _ := ctx.Deadline()
-	ctx, cancel := context.WithDeadline(ctx, end.Add(-c.options.PageTime/5))
+	ctx, cancel := context.WithDeadline(ctx, end.Add(-c.options.PageTimeout/5))
 	defer cancel()
-	out, err := c.redriver(ask.raw).Run(ctx, o, nil)
+	out, err := c.redriver(client.raw).Run(ctx, o, nil)
 	if len(out.Stuck) > 0 {
 		text := fmt.Sprintf("%s; %s written", stuckAt(out.Stuck[0]), plural(out.Written, "record"))
-		return out, refusal{statusOf(out.Stuck[0].Err), text}
+		return out, httpError{httpStatusOf(out.Stuck[0].Err), text}
 	}
 	return out, err
 }
@@ -116,14 +116,14 @@ func stuckAt(s redrive.Stuck) string {
 		s.Err = fmt.Errorf("%w (if it is not: its own page writes it, or troupe group redrive --topic)", s.Err)
 	}
 	if s.To == "" {
-		return fmt.Sprintf("letter %s-%d at %d holds up those behind it: %s", s.Topic, s.Partition, s.Offset, inWords(s.Err))
+		return fmt.Sprintf("letter %s-%d at %d holds up those behind it: %s", s.Topic, s.Partition, s.Offset, formatError(s.Err))
 	}
-	return fmt.Sprintf("the record of letter %s-%d at %d was refused by %q: %s", s.Topic, s.Partition, s.Offset, s.To, inWords(s.Err))
+	return fmt.Sprintf("the record of letter %s-%d at %d was refused by %q: %s", s.Topic, s.Partition, s.Offset, s.To, formatError(s.Err))
 }
 
 // redrive writes the record of one letter again.
 func (c *Console) redrive(ctx context.Context, r *http.Request) (string, error) {
-	ask, err := c.ask(r)
+	client, err := c.ask(r)
 	if err != nil {
 		return "", err
 	}
@@ -133,7 +133,7 @@ func (c *Console) redrive(ctx context.Context, r *http.Request) (string, error) 
 	}
 	// the button that was pressed names the topic
 	order := redrive.Order{Group: p.Group, Letters: p.Letters, Spans: []redrive.Span{p.span}, Believed: []string{p.Topic}}
-	out, err := c.redriveNow(ctx, ask, order)
+	out, err := c.redriveNow(ctx, client, order)
 	if out.Written == 0 {
 		return "", cmp.Or(err, notFound("there is nothing left of the record of this letter"))
 	}
@@ -143,7 +143,7 @@ func (c *Console) redrive(ctx context.Context, r *http.Request) (string, error) 
 // redrivingView is the form by which all letters of a group are written again, or all that contain
 // something, and how far the last such job of the visitor is.
 type redrivingView struct {
-	lettersView
+	deadLettersView
 	Rate          string
 	Job           *redrive.Job
 	Found, Gone   int64    // letters
@@ -154,36 +154,36 @@ type redrivingView struct {
 // What a visitor may choose of a job.
 const usualRate, mostRate, longestFind = 100, 100_000, 1000
 
-func redrivingOf(ctx context.Context, ask *asker, r *http.Request) (p *redrivingView, err error) {
+func redrivingOf(ctx context.Context, client *asker, r *http.Request) (p *redrivingView, err error) {
 	p = &redrivingView{Rate: cmp.Or(r.FormValue("rate"), strconv.Itoa(usualRate))}
 	// copies, or a job would keep all of the form that they are parts of
-	p.Name, p.Find, p.Old = strings.Clone(r.FormValue("name")), strings.Clone(r.FormValue("find")), r.FormValue("old") != ""
-	if p.Letters, err = lettersOf(ctx, ask, p.Name); err == nil && p.Letters == "" {
+	p.Name, p.Find, p.IncludeRedriven = strings.Clone(r.FormValue("name")), strings.Clone(r.FormValue("find")), r.FormValue("old") != ""
+	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err == nil && p.DeadLetterTopic == "" {
 		err = notFound("this group keeps no dead letters")
 	}
 	return p, err
 }
 
-func (c *Console) redrivingPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) redrivingPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	p, err := redrivingOf(ctx, ask, r)
-	v := &view{Title: "Write all again", Section: "groups", Body: p}
-	if p.Job = c.redrives.Of(ask.by, p.Name); p.Job == nil {
+	p, err := redrivingOf(ctx, client, r)
+	v := &pageData{Title: "Write all again", Section: "groups", Body: p}
+	if p.Job = c.redrives.Of(client.by, p.Name); p.Job == nil {
 		return v, err
 	}
-	v.note("no other can be begun", err) // this one is still to be seen, and stopped
+	v.addWarning("no other can be begun", err) // this one is still to be seen, and stopped
 	if p.Running = p.Job.Ended.IsZero(); p.Running {
-		v.Live = 1
+		v.RefreshSeconds = 1
 	}
 	p.Found, p.Gone = p.Job.Total()
 	for _, s := range p.Job.Stuck {
 		p.Troubles = append(p.Troubles, stuckAt(s))
 	}
 	if p.Over = p.Job.Err == context.Canceled; p.Job.Err != nil && !p.Over {
-		p.Troubles = append(p.Troubles, inWords(p.Job.Err))
+		p.Troubles = append(p.Troubles, formatError(p.Job.Err))
 	}
 	return v, nil
 }
@@ -218,22 +218,22 @@ func (c *Console) redriveAll(ctx context.Context, r *http.Request) (string, erro
 	}
 	if err := c.redrives.Begin(ask.by, c.redriver(client), order); err != nil {
 		client.Close()
-		return "", refusal{http.StatusConflict, err.Error()}
+		return "", httpError{http.StatusConflict, err.Error()}
 	}
 	return back, nil
 }
 
 // order is for the letters that are there now: those that are given up again meanwhile are left.
-func (p *redrivingView) order(ctx context.Context, ask *asker, r *http.Request) (o redrive.Order, err error) {
-	o = redrive.Order{Group: p.Name, Letters: p.Letters, Matches: containing(p.Find), Remember: p.New(), Plan: r.PostFormValue("do") != "write"}
+func (p *redrivingView) order(ctx context.Context, client *asker, r *http.Request) (o redrive.Order, err error) {
+	o = redrive.Order{Group: p.Name, Letters: p.DeadLetterTopic, Matches: containing(p.Find), Remember: p.New(), Plan: r.PostFormValue("do") != "write"}
 	if o.Rate, _ = strconv.Atoi(p.Rate); o.Rate < 1 || o.Rate > mostRate || len(p.Find) > longestFind {
 		return o, badInput(fmt.Sprintf("the rate is 1 to %d, and what is looked for has at most %d bytes", mostRate, longestFind))
 	}
-	d, err := topicNamed(ctx, ask, at(r, p.Letters, 0, 0))
+	d, err := topicNamed(ctx, client, at(r, p.DeadLetterTopic, 0, 0))
 	if err != nil {
 		return o, err
 	}
-	cursors, unknown, err := p.begin(ctx, ask, d)
+	cursors, unknown, err := p.openCursors(ctx, client, d)
 	for _, c := range cursors {
 		o.Spans, err = append(o.Spans, redrive.Span{Partition: c.Partition, From: c.next, Upto: c.End}), cmp.Or(err, c.err)
 	}
@@ -242,7 +242,7 @@ func (p *redrivingView) order(ctx context.Context, ask *asker, r *http.Request) 
 
 // containing matches the letters that the list shows to who looks for a text; nil if all.
 func containing(text string) func(*kgo.Record) bool {
-	found := (&asked{Find: text}).matches()
+	found := (&messageQuery{Find: text}).recordFilter()
 	if found == nil {
 		return nil
 	}

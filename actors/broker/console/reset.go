@@ -24,7 +24,7 @@ type resetView struct {
 }
 
 type resetRow struct {
-	place
+	topicPartition
 	Committed, New int64
 }
 
@@ -32,35 +32,35 @@ type resetRow struct {
 const mostReset = 2000
 
 // resetPage shows a plan. Nothing is changed.
-func (c *Console) resetPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
 	g := &group{Name: r.FormValue("name")}
 	p := &resetView{group: g, To: r.FormValue("to"), At: strings.TrimSpace(r.FormValue("at")), Topic: strings.TrimSpace(r.FormValue("topic")),
 		Froms: []choice{{"start", "the oldest record"}, {"newest", "the end"}, {"time", "a time"}, {"offset", "an offset"}}}
-	v := &view{Title: "Move " + g.Name, Section: "groups", Body: p}
-	describe(ctx, ask, []*group{g})
-	if err := measureGroups(ctx, ask, []*group{g}); err != nil {
+	v := &pageData{Title: "Move " + g.Name, Section: "groups", Body: p}
+	describeGroups(ctx, client, []*group{g})
+	if err := loadOffsetLag(ctx, client, []*group{g}); err != nil {
 		return nil, err
 	}
-	if g.err != nil && len(g.Parts) == 0 {
+	if g.err != nil && len(g.Partitions) == 0 {
 		return nil, g.err
 	}
 	if p.To == "" {
 		return v, nil
 	}
-	v.note("there is no plan", p.plan(ctx, ask))
+	v.addWarning("there is no plan", p.plan(ctx, client))
 	return v, nil
 }
 
-func (p *resetView) plan(ctx context.Context, ask *asker) error {
-	of, err := p.target(ctx, ask)
+func (p *resetView) plan(ctx context.Context, client *asker) error {
+	of, err := p.target(ctx, client)
 	if err != nil {
 		return err
 	}
-	for _, one := range p.Parts {
+	for _, one := range p.Partitions {
 		if p.Topic != "" && p.Topic != one.Topic {
 			continue
 		}
@@ -69,7 +69,7 @@ func (p *resetView) plan(ctx context.Context, ask *asker) error {
 			p.Unknown++
 			continue
 		}
-		p.Rows = append(p.Rows, resetRow{one.place, one.Committed, min(max(to, one.Start), one.End)})
+		p.Rows = append(p.Rows, resetRow{one.topicPartition, one.Committed, min(max(to, one.Start), one.End)})
 	}
 	if n := len(p.Rows); n > mostReset {
 		p.Rows = nil
@@ -80,36 +80,36 @@ func (p *resetView) plan(ctx context.Context, ask *asker) error {
 
 // target returns where a partition is to go on, before what its log has is looked at; -1 if that is
 // not known.
-func (p *resetView) target(ctx context.Context, ask *asker) (func(groupPart) int64, error) {
+func (p *resetView) target(ctx context.Context, client *asker) (func(groupPartition) int64, error) {
 	switch p.To {
 	case "start":
-		return func(one groupPart) int64 { return one.Start }, nil
+		return func(one groupPartition) int64 { return one.Start }, nil
 	case "newest":
-		return func(one groupPart) int64 { return one.End }, nil
+		return func(one groupPartition) int64 { return one.End }, nil
 	case "offset":
 		offset, err := strconv.ParseInt(p.At, 10, 64)
 		if err != nil || offset < 0 {
 			return nil, badInput("to an offset: " + strconv.Quote(p.At) + " is none")
 		}
-		return func(groupPart) int64 { return offset }, nil
+		return func(groupPartition) int64 { return offset }, nil
 	case "time":
-		then, ok := timeIn(p.At, time.Now())
+		then, ok := parseTimeInput(p.At, time.Now())
 		if !ok {
 			return nil, badInput("to a time: " + strconv.Quote(p.At) + " is none; write 15m for a quarter of an hour ago, or 2026-01-31 13:00 in UTC")
 		}
 		topics := map[string]bool{}
-		for _, one := range p.Parts {
+		for _, one := range p.Partitions {
 			topics[one.Topic] = true
 		}
-		found, err := ask.ListOffsetsAfterMilli(ctx, then.UnixMilli(), keysOf(topics)...)
-		return func(one groupPart) int64 { return offsetAt(found, one.place) }, partly(err, len(found))
+		found, err := client.ListOffsetsAfterMilli(ctx, then.UnixMilli(), sortedKeys(topics)...)
+		return func(one groupPartition) int64 { return offsetAt(found, one.topicPartition) }, ignorePartialFailure(err, len(found))
 	}
 	return nil, badInput("to is start, newest, time or offset")
 }
 
 // reset moves a group as the plan said that was shown.
 func (c *Console) reset(ctx context.Context, r *http.Request) (string, error) {
-	ask, err := c.ask(r)
+	client, err := c.ask(r)
 	if err != nil {
 		return "", err
 	}
@@ -118,14 +118,14 @@ func (c *Console) reset(ctx context.Context, r *http.Request) (string, error) {
 		return "", err
 	}
 	g := &group{Name: r.FormValue("name")}
-	describe(ctx, ask, []*group{g})
+	describeGroups(ctx, client, []*group{g})
 	switch {
 	case g.err != nil:
 		return "", g.err
 	case len(g.Members) > 0:
-		return "", refusal{http.StatusConflict, "it has members, which would commit over this: stop them first"}
+		return "", httpError{http.StatusConflict, "it has members, which would commit over this: stop them first"}
 	}
-	return Path + "group?name=" + url.QueryEscape(g.Name), g.move(ctx, ask, to)
+	return Path + "group?name=" + url.QueryEscape(g.Name), g.resetOffsets(ctx, client, to)
 }
 
 // planned reads the rows of a plan as the form bears them.

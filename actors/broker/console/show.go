@@ -12,11 +12,11 @@ import (
 
 // functions are the functions available to the console templates.
 var functions = template.FuncMap{
-	"took": span, "behind": behind, "visible": func(s string) string { return visible(s, false) },
+	"took": span, "behind": behind, "visible": func(s string) string { return escapeControlChars(s, false) },
 	"spark": spark, "peak": peak, "lasts": lasts,
 	"course": lagtrend.Series.Course, "harmless": health.Problem.Harmless, "never": time.Time.IsZero,
-	"offsets": extended.offsets, "held": extended.held, "line": content.inOneLine, "isLetter": (*messageView).isLetter,
-	"known": known, "rate": rate, "role": role, "kind": inKind,
+	"offsets": hasLogStats.offsetCount, "held": hasLogStats.unstableOffsets, "line": content.oneLinePreview, "isLetter": (*messageView).isLetter,
+	"known": known, "rate": rate, "role": role, "kind": problemLabel,
 	"sections": func() []section { return sections },
 	"bytes":    sizeOf, "count": count, "since": since, "ms": func(ms int64) string { return span(time.Duration(ms) * time.Millisecond) },
 	"join": func(all []string) string { return strings.Join(all, ", ") }, "plural": plural, "percent": func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) },
@@ -122,22 +122,22 @@ func spark(s lagtrend.Series) string {
 	if len(s) < 2 {
 		return ""
 	}
-	first, last, most := s[0].At, s[len(s)-1].At, peak(s)
+	first, last, maxSize := s[0].At, s[len(s)-1].At, peak(s)
 	var b strings.Builder
 	for _, p := range s {
 		x := sparkWidth * float64(p.At-first) / float64(max(last-first, 1))
-		y := sparkHeight - 1 - (sparkHeight-2)*float64(p.Records)/float64(max(most, 1))
+		y := sparkHeight - 1 - (sparkHeight-2)*float64(p.Records)/float64(max(maxSize, 1))
 		fmt.Fprintf(&b, "%.1f,%.1f ", x, y)
 	}
 	return strings.TrimSpace(b.String())
 }
 
 // peak is the most records of a series.
-func peak(s lagtrend.Series) (most int64) {
+func peak(s lagtrend.Series) (maxSize int64) {
 	for _, p := range s {
-		most = max(most, p.Records)
+		maxSize = max(maxSize, p.Records)
 	}
-	return most
+	return maxSize
 }
 
 // lasts is for how long a series was measured.

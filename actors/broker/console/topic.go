@@ -33,7 +33,7 @@ type partitionRow struct {
 	Partition     int32
 	Leader, Epoch int32 // -1: none
 	Replicas      []replicaCell
-	extent
+	logStats
 }
 
 // replicaCell is a replica in the row of its partition.
@@ -42,8 +42,8 @@ type replicaCell struct {
 	Leads, InSync bool
 }
 
-func partitionRowOf(p kadm.PartitionDetail, e extent) partitionRow {
-	row := partitionRow{Topic: p.Topic, Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, extent: e}
+func partitionRowOf(p kadm.PartitionDetail, e logStats) partitionRow {
+	row := partitionRow{Topic: p.Topic, Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, logStats: e}
 	for _, n := range p.Replicas {
 		row.Replicas = append(row.Replicas, replicaCell{n, n == p.Leader, slices.Contains(p.ISR, n)})
 	}
@@ -51,9 +51,9 @@ func partitionRowOf(p kadm.PartitionDetail, e extent) partitionRow {
 }
 
 // topicNamed is a topic that a path names.
-func topicNamed(ctx context.Context, ask *asker, r *http.Request) (kadm.TopicDetail, error) {
+func topicNamed(ctx context.Context, client *asker, r *http.Request) (kadm.TopicDetail, error) {
 	name := r.PathValue("topic")
-	all, err := ask.ListTopicsWithInternal(ctx, name)
+	all, err := client.ListTopicsWithInternal(ctx, name)
 	if err != nil {
 		return kadm.TopicDetail{}, err
 	}
@@ -64,21 +64,21 @@ func topicNamed(ctx context.Context, ask *asker, r *http.Request) (kadm.TopicDet
 	return d, d.Err
 }
 
-func (c *Console) topicPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, ask, r)
+	d, err := topicNamed(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
 	p := &topicView{ID: base64.RawURLEncoding.EncodeToString(d.ID[:]), topicRow: topicRow{Name: d.Topic, Partitions: len(d.Partitions), Replicas: d.Partitions.NumReplicas(), Internal: d.IsInternal}}
-	v := &view{Title: d.Topic, Section: "topics", Body: p, Live: 5}
-	all, err := logsOf(ctx, ask, partitionsOf(d))
-	v.note("offsets and sizes are not all known", err)
-	set, err := settingsOf(ctx, ask, d.Topic)
-	v.note("settings are not known", err)
+	v := &pageData{Title: d.Topic, Section: "topics", Body: p, RefreshSeconds: 5}
+	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
+	v.addWarning("offsets and sizes are not all known", err)
+	set, err := settingsOf(ctx, client, d.Topic)
+	v.addWarning("settings are not known", err)
 	for _, s := range set[d.Topic] {
 		if s.Set {
 			p.Settings = append(p.Settings, s)
@@ -88,7 +88,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*view, error)
 	}
 	rows := make([]partitionRow, 0, len(d.Partitions))
 	for _, one := range d.Partitions.Sorted() {
-		e := all.at(place{d.Topic, one.Partition})
+		e := all.statsFor(topicPartition{d.Topic, one.Partition})
 		p.add(e)
 		rows = append(rows, partitionRowOf(one, e))
 	}
@@ -115,12 +115,12 @@ type producerRow struct {
 // shownProducers is how many producers a page has.
 const shownProducers = 100
 
-func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, ask, r)
+	d, err := topicNamed(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
@@ -130,27 +130,27 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*view, er
 		return nil, notFound("topic " + d.Topic + " has no partition " + strconv.Quote(r.PathValue("partition")))
 	}
 	name := d.Topic + "-" + strconv.FormatInt(number, 10)
-	v := &view{Title: name, Section: "topics", Live: 5}
-	all, err := logsOf(ctx, ask, partitionsOf(d))
-	v.note("offsets and sizes are not all known", err)
-	p := &partitionView{partitionRow: partitionRowOf(one, all.at(place{d.Topic, one.Partition}))}
+	v := &pageData{Title: name, Section: "topics", RefreshSeconds: 5}
+	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
+	v.addWarning("offsets and sizes are not all known", err)
+	p := &partitionView{partitionRow: partitionRowOf(one, all.statsFor(topicPartition{d.Topic, one.Partition}))}
 	v.Body = p
 	if err := c.maySeeToo(r); err != nil {
-		v.note("how its replicas are is not told", err)
+		v.addWarning("how its replicas are is not told", err)
 	} else {
 		members, err := c.options.Node.Topic(ctx, d.Topic)
-		v.note("how its replicas are is not known", err)
+		v.addWarning("how its replicas are is not known", err)
 		p.Members = slices.DeleteFunc(members, func(m node.ReplicaStatus) bool { return m.Partition != one.Partition })
 		p.Wrong = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x health.Problem) bool { return x.Partition != name })
 	}
-	v.note("who writes to it is not known", p.addProducers(ctx, ask))
+	v.addWarning("who writes to it is not known", p.addProducers(ctx, client))
 	return v, nil
 }
 
-func (p *partitionView) addProducers(ctx context.Context, ask *asker) error {
+func (p *partitionView) addProducers(ctx context.Context, client *asker) error {
 	set := kadm.TopicsSet{}
 	set.Add(p.Topic, p.Partition)
-	found, err := ask.DescribeProducers(ctx, set)
+	found, err := client.DescribeProducers(ctx, set)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (p *partitionView) addProducers(ctx context.Context, ask *asker) error {
 		p.Producers = append(p.Producers, producerRow{x.ProducerID, x.ProducerEpoch, time.UnixMilli(x.LastTimestamp), x.CurrentTxnStartOffset})
 	}
 	slices.SortStableFunc(p.Producers, func(a, b producerRow) int {
-		return cmp.Or(cmp.Compare(sign(b.Open >= 0), sign(a.Open >= 0)), b.Last.Compare(a.Last))
+		return cmp.Or(cmp.Compare(boolToInt(b.Open >= 0), boolToInt(a.Open >= 0)), b.Last.Compare(a.Last))
 	})
 	if len(p.Producers) > shownProducers {
 		p.Producers, p.More = p.Producers[:shownProducers], len(p.Producers)-shownProducers

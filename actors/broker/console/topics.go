@@ -30,7 +30,7 @@ type topicRow struct {
 	Leaderless, Behind   int // partitions
 	Internal             bool
 	Differs              []string // settings that somebody has set
-	extent
+	logStats
 }
 
 // perPage is how many rows a list has: what a page asks the cluster for does not grow with the
@@ -62,13 +62,13 @@ func toPage(r *http.Request, page int) string {
 	return "?" + q.Encode()
 }
 
-func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
 	p := &topicsView{Find: strings.TrimSpace(r.FormValue("find")), Internal: r.FormValue("internal") != "", Ailing: r.FormValue("ailing") != ""}
-	all, err := topicList(ctx, ask)
+	all, err := topicList(ctx, client)
 	if err != nil {
 		return nil, err
 	}
@@ -77,14 +77,14 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*view, error
 		return t.Internal && !p.Internal || p.Ailing && t.Leaderless+t.Behind == 0 || !strings.Contains(strings.ToLower(t.Name), find)
 	})
 	p.pager, p.Rows = turn(r, all)
-	v := &view{Title: "Topics", Body: p, Live: 5}
-	v.note("sizes and rates are not all known", measure(ctx, ask, p.Rows))
+	v := &pageData{Title: "Topics", Body: p, RefreshSeconds: 5}
+	v.addWarning("sizes and rates are not all known", measure(ctx, client, p.Rows))
 	return v, nil
 }
 
 // topicList are all topics that the user may know of, by name, as far as the metadata tells.
-func topicList(ctx context.Context, ask *asker) ([]topicRow, error) {
-	topics, err := ask.everyTopic(ctx)
+func topicList(ctx context.Context, client *asker) ([]topicRow, error) {
+	topics, err := client.everyTopic(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -105,23 +105,23 @@ func topicList(ctx context.Context, ask *asker) ([]topicRow, error) {
 }
 
 // measure adds what only the brokers that have the topics know.
-func measure(ctx context.Context, ask *asker, rows []topicRow) error {
+func measure(ctx context.Context, client *asker, rows []topicRow) error {
 	of := kadm.TopicsSet{}
 	for _, t := range rows {
 		for p := range t.Partitions {
 			of.Add(t.Name, int32(p))
 		}
 	}
-	stale := ask.refresh(ctx, of.Topics()...)
-	var all logs
+	stale := client.refresh(ctx, of.Topics()...)
+	var all logOffsets
 	set := map[string][]setting{}
-	err := together(
-		func() (err error) { all, err = logsOf(ctx, ask, of); return err },
-		func() (err error) { set, err = settingsOf(ctx, ask, of.Topics()...); return err })
+	err := runConcurrently(
+		func() (err error) { all, err = fetchLogOffsets(ctx, client, of); return err },
+		func() (err error) { set, err = settingsOf(ctx, client, of.Topics()...); return err })
 	for i := range rows {
 		t := &rows[i]
 		for p := range t.Partitions {
-			t.add(all.at(place{t.Name, int32(p)}))
+			t.add(all.statsFor(topicPartition{t.Name, int32(p)}))
 		}
 		for _, s := range set[t.Name] {
 			if s.Set && s.Value != s.Default {
@@ -139,12 +139,12 @@ type setting struct {
 }
 
 // settingsOf are the settings of topics, those that somebody has set first.
-func settingsOf(ctx context.Context, ask *asker, topics ...string) (map[string][]setting, error) {
+func settingsOf(ctx context.Context, client *asker, topics ...string) (map[string][]setting, error) {
 	of := map[string][]setting{}
 	if len(topics) == 0 {
 		return of, nil
 	}
-	all, err := ask.DescribeTopicConfigs(ctx, topics...)
+	all, err := client.DescribeTopicConfigs(ctx, topics...)
 	for _, r := range all {
 		if r.Err != nil {
 			err = r.Err
@@ -174,7 +174,7 @@ func settingsIn(configs []kadm.Config, set func(kmsg.ConfigSource) bool) (all []
 		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b setting) int {
-		return cmp.Or(cmp.Compare(sign(b.Set), sign(a.Set)), strings.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(boolToInt(b.Set), boolToInt(a.Set)), strings.Compare(a.Name, b.Name))
 	})
 	return all
 }
@@ -182,14 +182,14 @@ func settingsIn(configs []kadm.Config, set func(kmsg.ConfigSource) bool) (all []
 // newTopic is the form for a topic.
 type newTopic struct{ Name, Partitions, Replicas, Settings string }
 
-func (c *Console) newTopicPage(_ context.Context, r *http.Request) (*view, error) {
-	return &view{Title: "New topic", Section: "topics", Body: newTopic{
+func (c *Console) newTopicPage(_ context.Context, r *http.Request) (*pageData, error) {
+	return &pageData{Title: "New topic", Section: "topics", Body: newTopic{
 		r.FormValue("name"), r.FormValue("partitions"), r.FormValue("replicas"), r.FormValue("settings"),
 	}}, nil
 }
 
 func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, error) {
-	ask, err := c.ask(r)
+	client, err := c.ask(r)
 	if err != nil {
 		return "", err
 	}
@@ -198,7 +198,7 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 	if err != nil || err2 != nil {
 		return "", badInput("partitions and replicas are whole numbers, or empty for the cluster's defaults")
 	}
-	pairs, err := pairsOf("settings", r.FormValue("settings"), "=")
+	pairs, err := parsePairs("settings", r.FormValue("settings"), "=")
 	if err != nil {
 		return "", err
 	}
@@ -207,9 +207,9 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 		settings[s[0]] = &s[1]
 	}
 	name := strings.TrimSpace(r.FormValue("name"))
-	answer, err := ask.CreateTopic(ctx, int32(partitions), int16(replicas), settings, name)
-	if err != nil && answer.ErrMessage != "" {
-		err = refusal{statusOf(err), answer.ErrMessage}
+	resp, err := client.CreateTopic(ctx, int32(partitions), int16(replicas), settings, name)
+	if err != nil && resp.ErrMessage != "" {
+		err = httpError{httpStatusOf(err), resp.ErrMessage}
 	}
 	return Path + "topics/" + url.PathEscape(name), err
 }

@@ -33,7 +33,7 @@ type transactionRow struct {
 
 // heldPart is a partition that an open transaction has written to.
 type heldPart struct {
-	place
+	topicPartition
 	Offsets int64 // that nobody who reads committed records gets yet, for this or another transaction
 }
 
@@ -45,13 +45,13 @@ func open(state string) bool {
 // shownParts is how many partitions of a transaction a page names.
 const shownParts = 20
 
-func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*view, error) {
-	ask, err := c.ask(r)
+func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.ask(r)
 	if err != nil {
 		return nil, err
 	}
-	listed, err := ask.ListTransactions(ctx, nil, nil)
-	if err = partly(err, len(listed)); err != nil {
+	listed, err := client.ListTransactions(ctx, nil, nil)
+	if err = ignorePartialFailure(err, len(listed)); err != nil {
 		return nil, err
 	}
 	p := &transactionsView{Find: strings.TrimSpace(r.FormValue("find"))}
@@ -64,15 +64,15 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*view,
 			all = append(all, transactionRow{ID: x.TxnID, State: x.State, Producer: x.ProducerID, Coordinator: x.Coordinator})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b transactionRow) int { return cmp.Compare(sign(open(b.State)), sign(open(a.State))) })
+	slices.SortStableFunc(all, func(a, b transactionRow) int { return cmp.Compare(boolToInt(open(b.State)), boolToInt(open(a.State))) })
 	p.pager, p.Rows = turn(r, all)
-	v := &view{Title: "Transactions", Body: p, Live: 5}
-	v.note("what transactions hold back is not all known", p.describe(ctx, ask))
+	v := &pageData{Title: "Transactions", Body: p, RefreshSeconds: 5}
+	v.addWarning("what transactions hold back is not all known", p.describe(ctx, client))
 	return v, nil
 }
 
 // describe adds since when the transactions of a page are open, and what they hold back.
-func (p *transactionsView) describe(ctx context.Context, ask *asker) error {
+func (p *transactionsView) describe(ctx context.Context, client *asker) error {
 	var names []string
 	for _, row := range p.Rows {
 		names = append(names, row.ID)
@@ -80,18 +80,18 @@ func (p *transactionsView) describe(ctx context.Context, ask *asker) error {
 	if len(names) == 0 {
 		return nil // which would be all
 	}
-	told, err := ask.DescribeTransactions(ctx, names...)
-	if err = partly(err, len(told)); err != nil {
+	told, err := client.DescribeTransactions(ctx, names...)
+	if err = ignorePartialFailure(err, len(told)); err != nil {
 		return err
 	}
 	written := kadm.TopicsSet{}
 	for i := range p.Rows {
 		p.Rows[i].add(told[p.Rows[i].ID], written)
 	}
-	held, err := logsOf(ctx, ask, written)
+	held, err := fetchLogOffsets(ctx, client, written)
 	for _, row := range p.Rows {
 		for i := range row.Holds {
-			row.Holds[i].Offsets = held.at(row.Holds[i].place).held()
+			row.Holds[i].Offsets = held.statsFor(row.Holds[i].topicPartition).unstableOffsets()
 		}
 	}
 	return err
@@ -100,7 +100,7 @@ func (p *transactionsView) describe(ctx context.Context, ask *asker) error {
 // add takes what its coordinator tells, and notes where the transaction has written.
 func (row *transactionRow) add(d kadm.DescribedTransaction, written kadm.TopicsSet) {
 	if d.Err != nil {
-		row.Unknown = inWords(d.Err)
+		row.Unknown = formatError(d.Err)
 		return
 	}
 	row.Epoch, row.Timeout = d.ProducerEpoch, time.Duration(d.TimeoutMillis)*time.Millisecond
@@ -116,7 +116,7 @@ func (row *transactionRow) add(d kadm.DescribedTransaction, written kadm.TopicsS
 				row.More++
 				continue
 			}
-			row.Holds = append(row.Holds, heldPart{place: place{t.Topic, partition}})
+			row.Holds = append(row.Holds, heldPart{topicPartition: topicPartition{t.Topic, partition}})
 			written.Add(t.Topic, partition)
 		}
 	}

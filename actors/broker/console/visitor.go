@@ -42,11 +42,11 @@ type asker struct {
 // directly: of an answer that it sees the client keeps copies, which for thousands of topics takes
 // longer than the answer.
 func (a *asker) everyTopic(ctx context.Context) ([]*kmsg.MetadataResponseTopic, error) {
-	answer, err := a.raw.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+	resp, err := a.raw.SeedBrokers()[0].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return nil, err
 	}
-	topics := answer.(*kmsg.MetadataResponse).Topics
+	topics := resp.(*kmsg.MetadataResponse).Topics
 	all := make([]*kmsg.MetadataResponseTopic, 0, len(topics))
 	for i := range topics {
 		if topics[i].Topic != nil {
@@ -92,7 +92,7 @@ const (
 func (c *Console) who(r *http.Request) (httpauth.Visitor, error) {
 	v, refused := c.options.Gate.Who(r)
 	if refused != nil {
-		return v, refusal{refused.Code, refused.Why}
+		return v, httpError{refused.Code, refused.Why}
 	}
 	httpauth.Known(r, v)
 	return v, nil
@@ -127,24 +127,24 @@ func (c *Console) maySeeToo(r *http.Request) error {
 }
 
 // hiddenFrom tells why a visitor may not know how the cluster is.
-func (c *Console) hiddenFrom(v httpauth.Visitor) (why refusal, hidden bool) {
+func (c *Console) hiddenFrom(v httpauth.Visitor) (why httpError, hidden bool) {
 	switch {
 	case c.options.Gate.May(v, authz.Describe, authz.TheCluster):
-		return refusal{}, false
+		return httpError{}, false
 	case v.Principal == authz.Anonymous:
-		return refusal{http.StatusUnauthorized, "who are you? Only who may Describe the cluster sees how it is"}, true
+		return httpError{http.StatusUnauthorized, "who are you? Only who may Describe the cluster sees how it is"}, true
 	}
-	return refusal{http.StatusForbidden, v.Principal.String() + " may not see how the cluster is: that takes an ACL for Describe of the cluster"}, true
+	return httpError{http.StatusForbidden, v.Principal.String() + " may not see how the cluster is: that takes an ACL for Describe of the cluster"}, true
 }
 
 // login has the browser ask for a name and a password, and sends them from then on.
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	v, err := c.who(r)
 	if err == nil && v.Principal == authz.Anonymous && !v.Operator {
-		err = refusal{http.StatusUnauthorized, "this page is for who has logged in"}
+		err = httpError{http.StatusUnauthorized, "this page is for who has logged in"}
 	}
 	if err != nil {
-		c.fail(w, r, err)
+		c.renderError(w, r, err)
 		return
 	}
 	to := Path
@@ -163,11 +163,11 @@ func (c *Console) ask(r *http.Request) (*asker, error) {
 	if err := c.keepsToHosts(who, r); err != nil {
 		return nil, err
 	}
-	ask, err := c.askAs(who, r)
+	client, err := c.askAs(who, r)
 	if err == nil {
-		ask.by = fmt.Sprint(who.Operator, who.Principal)
+		client.by = fmt.Sprint(who.Operator, who.Principal)
 	}
-	return ask, err
+	return client, err
 }
 
 // keepsToHosts refuses a visitor who might be allowed more through the console than from where they
@@ -194,7 +194,7 @@ func (c *Console) keepsToHosts(who httpauth.Visitor, r *http.Request) error {
 	if slices.Contains(own, as.Host) || !rules.Gains(as, own) {
 		return nil
 	}
-	return refusal{http.StatusForbidden, fmt.Sprintf("the console asks from this node's address, and ACLs "+
+	return httpError{http.StatusForbidden, fmt.Sprintf("the console asks from this node's address, and ACLs "+
 		"that name hosts may allow %s more from there than from %s: use a client of your own "+
 		"(troupe consume), or have the ACLs of this user and of User:* say the same of both "+
 		"(troupe acl list)", as.Principal, where)}
@@ -218,25 +218,25 @@ func ownAddresses() ([]netip.Addr, error) {
 func (c *Console) askAs(who httpauth.Visitor, r *http.Request) (*asker, error) {
 	options := []kgo.Opt{
 		kgo.ClientID("troupe-console/" + c.options.Version), kgo.MetadataMinAge(time.Second), kgo.RetryTimeout(retryWithin), kgo.RequestRetries(3),
-		kgo.RecordPartitioner(partitioner()), kgo.RecordDeliveryTimeout(retryWithin),
+		kgo.RecordPartitioner(newPartitioner()), kgo.RecordDeliveryTimeout(retryWithin),
 	}
 	name, password, said := r.BasicAuth()
 	if !said || who.Operator {
 		if len(c.options.Brokers) == 0 {
-			return nil, refusal{http.StatusUnauthorized, "clients of this cluster log in, and so does who looks at what is theirs"}
+			return nil, httpError{http.StatusUnauthorized, "clients of this cluster log in, and so does who looks at what is theirs"}
 		}
 		return c.visit(r.Context(), visitorKey{}, [][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...))})
 	}
-	if c.options.Door == nil {
-		return nil, refusal{http.StatusForbidden, "this node has no listener where clients log in by a password (SASL_SSL)"}
+	if c.options.SASLListener == nil {
+		return nil, httpError{http.StatusForbidden, "this node has no listener where clients log in by a password (SASL_SSL)"}
 	}
 	var ways [][]kgo.Opt
-	for _, by := range c.options.Door.Mechanisms {
+	for _, by := range c.options.SASLListener.Mechanisms {
 		if way := mechanism(by, name, password); way != nil {
-			ways = append(ways, append(options[:len(options):len(options)], kgo.SeedBrokers(c.options.Door.Brokers...), kgo.Dialer(c.options.Door.Dial), kgo.SASL(way)))
+			ways = append(ways, append(options[:len(options):len(options)], kgo.SeedBrokers(c.options.SASLListener.Brokers...), kgo.Dialer(c.options.SASLListener.Dial), kgo.SASL(way)))
 		}
 	}
-	return c.visit(r.Context(), visitorKey(c.sign("visitor", name, password)), ways)
+	return c.visit(r.Context(), visitorKey(c.computeHMAC("visitor", name, password)), ways)
 }
 
 func mechanism(by, user, password string) sasl.Mechanism {
@@ -256,7 +256,7 @@ func (c *Console) visit(ctx context.Context, key visitorKey, ways [][]kgo.Opt) (
 	if v, err := c.known(key, nil); v != nil || err != nil {
 		return v, err
 	}
-	err := error(refusal{http.StatusForbidden, "there is no way to log in by a password"})
+	err := error(httpError{http.StatusForbidden, "there is no way to log in by a password"})
 	for _, way := range ways {
 		var client *kgo.Client
 		if client, err = kgo.NewClient(way...); err != nil {
@@ -279,19 +279,19 @@ func (c *Console) visit(ctx context.Context, key visitorKey, ways [][]kgo.Opt) (
 func (c *Console) known(key visitorKey, client *kgo.Client) (*asker, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v := c.visitors[key]
+	v := c.sessions[key]
 	var err error
 	switch {
 	case c.closed:
 		err = errors.New("this node is stopping")
 	case v == nil && client == nil:
 		return nil, nil
-	case v == nil && len(c.visitors) >= mostVisitors:
-		err = refusal{http.StatusServiceUnavailable, "too many people are logged in here: try another node"}
+	case v == nil && len(c.sessions) >= mostVisitors:
+		err = httpError{http.StatusServiceUnavailable, "too many people are logged in here: try another node"}
 	case v == nil:
 		v = &visitor{client: client}
 		v.idle = time.AfterFunc(visitorIdle, func() { c.forget(key, v) })
-		c.visitors[key] = v
+		c.sessions[key] = v
 		return &asker{Client: kadm.NewClient(client), raw: client}, nil
 	}
 	if client != nil {
@@ -307,8 +307,8 @@ func (c *Console) known(key visitorKey, client *kgo.Client) (*asker, error) {
 func (c *Console) forget(key visitorKey, v *visitor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.visitors[key] == v {
-		delete(c.visitors, key)
+	if c.sessions[key] == v {
+		delete(c.sessions, key)
 		v.end()
 	}
 }

@@ -1,0 +1,83 @@
+package console
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+)
+
+// maxFormBytes is the maximum size of a submitted form.
+const maxFormBytes = 4 << 20
+
+// csrfToken returns the anti-CSRF token for the request's credentials. It depends on the whole
+// Authorization header, so a page served for a wrong password cannot reveal the real user's token.
+func (c *Console) csrfToken(r *http.Request) string {
+	return hex.EncodeToString(c.computeHMAC("form", r.Header.Get("Authorization")))
+}
+
+// computeHMAC returns an HMAC of texts, keyed with this console instance's random secret.
+func (c *Console) computeHMAC(texts ...string) []byte {
+	hash := hmac.New(sha256.New, c.secret[:])
+	fmt.Fprintf(hash, "%q", texts) // quoting makes the encoding unambiguous
+	return hash.Sum(nil)
+}
+
+// formHandler returns a POST handler that checks the CSRF token, calls submit and redirects to the
+// returned location. If submit fails, it renders the form again with the entered values.
+func (c *Console) formHandler(name string, form func(context.Context, *http.Request) (*pageData, error), submit func(context.Context, *http.Request) (location string, err error)) http.HandlerFunc {
+	var crossOrigin http.CrossOriginProtection
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
+		defer cancel()
+		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+		if err := r.ParseForm(); err != nil {
+			c.renderError(w, r, badInput(err.Error()))
+			return
+		}
+		if err := crossOrigin.Check(r); err != nil || !hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r))) {
+			c.renderError(w, r, httpError{http.StatusForbidden, "form was submitted from another site or loaded before the node restarted; reload the page"})
+			return
+		}
+		location, submitErr := submit(ctx, r)
+		if submitErr == nil {
+			http.Redirect(w, r, location, http.StatusSeeOther)
+			return
+		}
+		// The failed operation may have exhausted the timeout.
+		ctx, cancel = context.WithTimeout(r.Context(), c.options.PageTimeout)
+		defer cancel()
+		v, err := form(ctx, r)
+		if err != nil {
+			c.renderError(w, r, err)
+			return
+		}
+		v.addWarning("operation failed", submitErr)
+		c.renderPage(w, r, httpStatusOf(submitErr), name, v)
+	}
+}
+
+// maxFormPairs is the maximum number of name-value lines in a form field.
+const maxFormPairs = 200
+
+// parsePairs parses one name-value pair per line. field names the input in errors.
+func parsePairs(field, text, separator string) (pairs [][2]string, err error) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		name, value, ok := strings.Cut(line, separator)
+		if name = strings.TrimSpace(name); !ok || name == "" {
+			return nil, badInput(field + " must be lines of the form name" + separator + "value: " + strconv.Quote(line) + " is invalid")
+		}
+		if len(pairs) == maxFormPairs {
+			return nil, badInput(fmt.Sprintf("form exceeds the maximum of %d %s", maxFormPairs, field))
+		}
+		pairs = append(pairs, [2]string{name, strings.TrimSpace(value)})
+	}
+	return pairs, nil
+}
