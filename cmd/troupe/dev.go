@@ -126,7 +126,7 @@ func (l *devFlags) resolveOptions() (err error) {
 }
 
 func (l *devFlags) run(c *cobra.Command) error {
-	if err := files.Supported(); err != nil {
+	if err := files.CheckPlatform(); err != nil {
 		return runtimeError{err}
 	}
 	if err := l.resolveOptions(); err != nil {

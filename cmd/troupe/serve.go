@@ -28,7 +28,7 @@ import (
 // serve runs a node until it receives a signal, fails or is removed from the cluster. f is nil
 // except under `troupe dev`.
 func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
-	if err := files.Supported(); err != nil {
+	if err := files.CheckPlatform(); err != nil {
 		return runtimeError{err}
 	}
 	signals := make(chan os.Signal, 2)

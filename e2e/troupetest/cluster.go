@@ -47,7 +47,7 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	if c.options.nodes < 1 {
 		t.Fatalf("troupetest: invalid node count %d: must be at least 1", c.options.nodes)
 	}
-	if err := files.Supported(); err != nil && c.options.onDisk {
+	if err := files.CheckPlatform(); err != nil && c.options.onDisk {
 		t.Skipf("troupetest: OnDisk: %v", err)
 	}
 	for id := 1; id <= c.options.nodes; id++ {

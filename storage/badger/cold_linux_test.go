@@ -75,7 +75,7 @@ func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)
 	l, path := writeSmallEntries(t, s)
-	files.EmptyMaps(s.db)
+	files.ReleaseSealedMappings(s.db)
 	if err := evictFile(path); err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
 		t.Fatalf("%d pages resident after eviction, want at most 100", n)
 	}
 	err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
-		r := &entryReader{txn: txn, state: h.State, log: files.NewLog(s.options.Dir), maps: files.NewMaps(s.db, new(files.Doubt))}
+		r := &entryReader{txn: txn, state: h.State, log: files.NewValueLogReader(s.options.Dir), maps: files.NewMmapReader(s.db, new(files.ResidencySampler))}
 		defer r.log.Close()
 		found, err := r.locateRange(11, 1011, 1<<30)
 		if len(found) != 1000 {
@@ -152,7 +152,7 @@ func TestColdEntriesEvictedFromPageCache(t *testing.T) {
 	leader, follower, other := newLogGenerator(1, 1<<40, size), newLogGenerator(2, 1<<40, size), newLogGenerator(4, 1<<40, size)
 	fillRandom(leader.data, 1)
 	fillRandom(follower.data, 2)
-	const early, writes = 20, 20 + files.ColdBytes/(2*each*size) + 5
+	const early, writes = 20, 20 + files.MaxCachedColdBytes/(2*each*size) + 5
 	for range writes {
 		mustWrite(t, s, follower.nextAppend(each), leader.nextAppend(each), other.nextAppend(each))
 	}

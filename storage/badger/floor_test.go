@@ -108,7 +108,7 @@ func TestUncleanShutdownDropsCachedPages(t *testing.T) {
 	if err != nil || mapped[0] != before[0] { // the access faults the page in
 		t.Fatal(err)
 	}
-	if err := files.ForgetUnsynced(dir, floorName); err != nil {
+	if err := files.DiscardUnsynced(dir, floorName); err != nil {
 		t.Fatal(err)
 	}
 	was, _ := log.Stat()

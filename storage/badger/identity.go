@@ -90,7 +90,7 @@ func replaceFile(path string, content []byte) error {
 	if err := os.Rename(next, path); err != nil {
 		return err
 	}
-	return files.Sync(filepath.Dir(path))
+	return files.SyncDir(filepath.Dir(path))
 }
 
 // Node implements storage.Store. It falls back to the NODE file if the stored record is corrupt, or

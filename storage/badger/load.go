@@ -90,13 +90,13 @@ func (l *loader) prefetchTails() {
 	slices.SortFunc(all, func(a, b compat.ValuePointer) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Offset, b.Offset))
 	})
-	log, budget := files.NewLog(l.options.Dir), int64(maxTailPrefetchBytes)
+	log, budget := files.NewValueLogReader(l.options.Dir), int64(maxTailPrefetchBytes)
 	defer log.Close()
 	for _, p := range all {
 		if budget -= int64(p.Length); budget < 0 {
 			return
 		}
-		log.Expect(files.Value{File: p.File, Offset: int64(p.Offset), Bytes: int(p.Length)})
+		log.Prefetch(files.ValueLocation{File: p.File, Offset: int64(p.Offset), Bytes: int(p.Length)})
 	}
 }
 

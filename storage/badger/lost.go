@@ -26,7 +26,7 @@ func lostWritesError() error {
 func (s *Store) checkFloor(reached uint64, recorded floorState) error {
 	s.floorAtOpen = recorded.number
 	if fresh := s.version == 0; fresh && !recorded.known && s.floor != nil {
-		return errors.Join(s.floor.advance(0), s.floor.sync(), files.Sync(s.options.Dir))
+		return errors.Join(s.floor.advance(0), s.floor.sync(), files.SyncDir(s.options.Dir))
 	}
 	if recorded.known && reached >= recorded.number {
 		if recorded.slotCorrupt {

@@ -27,7 +27,7 @@ func checkPointer(p compat.ValuePointer, lengths map[uint32]int64) error {
 // unreadable sector would crash Badger. See files.ProbeValue.
 func valueOf(item *badger.Item) ([]byte, error) {
 	if p, ok := compat.ValuePointerOf(item); ok {
-		if err := files.Touch(compat.DatabaseOf(item), p.File, p.Offset, p.Length); err != nil {
+		if err := files.ProbeValue(compat.DatabaseOf(item), p.File, p.Offset, p.Length); err != nil {
 			return nil, fmt.Errorf("%w: %w", storage.ErrCorrupt, err)
 		}
 	}

@@ -45,7 +45,7 @@ func Quarantine(dir string, cause error, initial storage.Node) (quarantineDir st
 		func() error { return replaceFile(filepath.Join(dir, causeFileName), []byte(cause.Error()+"\n")) },
 		func() error { return os.Rename(dir, quarantineDir) },
 		func() error { return os.Rename(next, dir) },
-		func() error { return files.Sync(filepath.Dir(dir)) },
+		func() error { return files.SyncDir(filepath.Dir(dir)) },
 	} {
 		if err := step(); err != nil {
 			return "", fmt.Errorf("storage/badger: quarantine %s: %w", dir, err)

@@ -87,9 +87,9 @@ func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, a
 		if lo <= start || hi > last+1 || lo >= hi {
 			return fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w", lo, hi, r, start, last, storage.ErrOutOfRange)
 		}
-		l := files.NewLog(s.options.Dir)
+		l := files.NewValueLogReader(s.options.Dir)
 		defer l.Close()
-		reads := &entryReader{txn: txn, state: h.State, log: l, maps: files.NewMaps(s.db, &s.residency), alloc: alloc}
+		reads := &entryReader{txn: txn, state: h.State, log: l, maps: files.NewMmapReader(s.db, &s.residency), alloc: alloc}
 		var err error
 		entries, err = reads.readRange(lo, hi, maxBytes)
 		return err
@@ -109,16 +109,16 @@ const minLargeValueBytes = 32 << 10
 type entryReader struct {
 	txn   *badger.Txn
 	state storage.State
-	log   *files.Log  // reads large values
-	maps  *files.Maps // reads small values
+	log   *files.ValueLogReader // reads large values
+	maps  *files.MmapReader     // reads small values
 	alloc func(bytes int) []byte
 }
 
 // entryLocation is the result of looking up an entry's key.
 type entryLocation struct {
 	index uint64
-	large files.Value // location of a large value; otherwise zero
-	small int         // index in entryReader.maps, if size > 0
+	large files.ValueLocation // location of a large value; otherwise zero
+	small int                 // index in entryReader.maps, if size > 0
 	size  int
 	value []byte // set if the lookup already read the value
 }
@@ -167,7 +167,7 @@ func (r *entryReader) locateRange(lo, hi, maxBytes uint64) (found []entryLocatio
 // prefetchFrom prefetches about maxBytes of consecutive large entries, starting at e.
 func (r *entryReader) prefetchFrom(e entryLocation, hi, maxBytes uint64) {
 	for bytes := uint64(0); e.large.Bytes > 0 && bytes < maxBytes; {
-		r.log.Expect(e.large)
+		r.log.Prefetch(e.large)
 		bytes += e.dataBytes()
 		if e.index++; e.index == hi {
 			return
@@ -200,10 +200,10 @@ func (r *entryReader) locateEntry(index uint64) (entryLocation, error) {
 }
 
 // scheduleRead records the value's location in e, and prefetches or queues the read.
-func (r *entryReader) scheduleRead(e *entryLocation, v files.Value, p compat.ValuePointer) {
+func (r *entryReader) scheduleRead(e *entryLocation, v files.ValueLocation, p compat.ValuePointer) {
 	if p.Length >= minLargeValueBytes {
 		e.large = v
-		r.log.Expect(v)
+		r.log.Prefetch(v)
 		return
 	}
 	e.small, e.size = r.maps.Add(v), v.Bytes

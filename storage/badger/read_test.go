@@ -76,7 +76,7 @@ func TestDirectReadFallsBackToBadger(t *testing.T) {
 	mustWrite(t, s, l.nextAppend(3))
 	for name, dir := range map[string]string{"no file": t.TempDir(), "another file": zeroedValueLogDir(t)} {
 		err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
-			r := &entryReader{txn: txn, state: h.State, log: files.NewLog(dir), maps: files.NewMaps(s.db, new(files.Doubt)), alloc: func(n int) []byte { return make([]byte, n) }}
+			r := &entryReader{txn: txn, state: h.State, log: files.NewValueLogReader(dir), maps: files.NewMmapReader(s.db, new(files.ResidencySampler)), alloc: func(n int) []byte { return make([]byte, n) }}
 			defer r.log.Close()
 			entries, err := r.readRange(11, 14, 1<<20)
 			if len(entries) != 3 || !allHaveData(entries, l.data) {

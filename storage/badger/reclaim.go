@@ -129,7 +129,7 @@ func (s *Store) hasPendingCleanup() bool { return len(s.garbage.list) > 0 || s.r
 // afterCommit starts padding or GC, if due, after a transaction.
 func (c *reclaimState) afterCommit(s *Store) {
 	switch {
-	case c.padding && files.Full(c.flushing):
+	case c.padding && files.IsMemtableSealed(c.flushing):
 		c.padding, c.dead = false, 0
 		c.startGC(s, c.flushing)
 	case !c.padding && (c.dead >= reclaimThreshold(s.sizes.total, s.options.ValueLogBytes) || c.retryNeeded.Load()):
@@ -178,7 +178,7 @@ func (s *Store) runValueLogGC(flushing string) {
 	s.reclaim.retryNeeded.Store(!s.waitForCompaction(flushing))
 	rewritten := 0
 	for !s.reclaim.waitForQuit(0) {
-		dead := files.Discards(s.options.Dir)
+		dead := files.DiscardStats(s.options.Dir)
 		err := s.rewriteValueLog()
 		if u, ok := errors.AsType[unsafeRewriteError](err); ok && s.deferRewrite(u) == nil {
 			continue

@@ -53,7 +53,7 @@ func (r *gcFixture) fillFirstFile() error {
 // collectFirstFile marks the whole first file as dead and runs GC.
 func (r *gcFixture) collectFirstFile() error {
 	n := files.Number(r.first)
-	if err := files.Undead(r.options.Dir, n, uint64(files.ValueLogs(r.options.Dir)[n])); err != nil {
+	if err := files.SetDiscardBytes(r.options.Dir, n, uint64(files.ValueLogs(r.options.Dir)[n])); err != nil {
 		return err
 	}
 	return r.rewriteValueLog()

@@ -19,7 +19,7 @@ func (o *Options) ballastPath() string { return filepath.Join(o.Dir, ballastName
 
 // dropBallast deletes the ballast file if it is disabled or free space is below its size.
 func (o *Options) dropBallast() error {
-	free := files.Room(o.Dir).Free
+	free := files.DiskSpace(o.Dir).Free
 	if o.BallastBytes > 0 && free >= o.BallastBytes {
 		return nil
 	}
@@ -30,14 +30,14 @@ func (o *Options) dropBallast() error {
 	case err != nil:
 		return fmt.Errorf("storage/badger: delete ballast file: %w", err)
 	}
-	o.Logger.Warn("deleted ballast file to free space for opening the store", "free_before", free, "free", files.Room(o.Dir).Free)
+	o.Logger.Warn("deleted ballast file to free space for opening the store", "free_before", free, "free", files.DiskSpace(o.Dir).Free)
 	return nil
 }
 
 // RestoreBallast implements storage.BallastRestorer.
 func (s *Store) RestoreBallast() error {
 	want := s.options.BallastBytes
-	if want == 0 || s.hasBallast || files.Room(s.options.Dir).Free < 2*want {
+	if want == 0 || s.hasBallast || files.DiskSpace(s.options.Dir).Free < 2*want {
 		return nil
 	}
 	if info, err := os.Stat(s.options.ballastPath()); err == nil && info.Size() == want {
@@ -83,7 +83,7 @@ func (s *Store) Usage() (u storage.Usage) {
 // DiskSpace implements storage.Store. It reports no free space while file descriptors are nearly
 // exhausted.
 func (s *Store) DiskSpace() storage.DiskSpace {
-	r := files.Room(s.options.Dir)
+	r := files.DiskSpace(s.options.Dir)
 	low := files.DescriptorsLow()
 	if low {
 		r.Free = 0

@@ -53,12 +53,12 @@ type Store struct {
 	walActive      bool          // the WAL may hold unflushed writes
 	scratch        scratchBuffer // holds the values of the current Write
 
-	cleanupPending atomic.Bool  // hasPendingCleanup after the last transaction
-	residency      files.Doubt  // predicts whether reads hit the page cache
-	descriptorsLow atomic.Bool  // as of the last DiskSpace call
-	repairs        []string     // performed by Open
-	onClose        func() error // set only by Inspect
-	hasBallast     bool         // owned by the caller of RestoreBallast
+	cleanupPending atomic.Bool            // hasPendingCleanup after the last transaction
+	residency      files.ResidencySampler // predicts whether reads hit the page cache
+	descriptorsLow atomic.Bool            // as of the last DiskSpace call
+	repairs        []string               // performed by Open
+	onClose        func() error           // set only by Inspect
+	hasBallast     bool                   // owned by the caller of RestoreBallast
 }
 
 var (
@@ -76,7 +76,7 @@ var (
 // unsupported Badger version, Open fails before it accesses the directory.
 func Open(o Options) (*Store, error) {
 	o.setDefaults()
-	if err := errors.Join(files.Supported(), o.validate()); err != nil {
+	if err := errors.Join(files.CheckPlatform(), o.validate()); err != nil {
 		return nil, err
 	}
 	if err := compat.Check(); err != nil {
@@ -103,7 +103,7 @@ func (o *Options) open() (*Store, error) {
 	if err := errors.Join(os.MkdirAll(o.Dir, 0o750), o.dropBallast()); err != nil {
 		return nil, err
 	}
-	files.WarnDescriptors(o.Dir, o.Logger)
+	files.WarnIfDescriptorLimitLow(o.Dir, o.Logger)
 	f, recorded, err := o.prepareDir()
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 		return nil, recorded, err
 	}
 	if !recorded.closed {
-		if err := errors.Join(f.file.Close(), files.ForgetUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {
+		if err := errors.Join(f.file.Close(), files.DiscardUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {
 			return nil, recorded, err
 		}
 		if f, recorded, err = openFloor(o.Dir); err != nil {
@@ -252,10 +252,10 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	publish()
 	s.mu.Unlock()
 	s.db.SetDiscardTs(next)
-	if s.advisor.Look() {
-		files.EmptyMaps(s.db)
+	if s.advisor.Refresh() {
+		files.ReleaseSealedMappings(s.db)
 	}
-	s.prefill.Leave()
+	s.prefill.CloseIfRotated()
 	return nil
 }
 

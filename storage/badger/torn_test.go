@@ -15,14 +15,14 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// torn is a store's directory before a write and after it.
-type torn struct {
-	before, after map[string][]byte // by file
-	was, is       []storage.State
+// writeCapture holds a store's files and replica states before and after one write.
+type writeCapture struct {
+	before, after             map[string][]byte // by file
+	statesBefore, statesAfter []storage.State
 }
 
-// tornWrite has a store write once more, beside replicas that the write does not concern.
-func tornWrite(t *testing.T) torn {
+// captureWrite captures a write to two of three replicas.
+func captureWrite(t *testing.T) writeCapture {
 	t.Helper()
 	dir := populatedDir(t)
 	s := mustOpen(t, dir)
@@ -41,19 +41,19 @@ func tornWrite(t *testing.T) torn {
 			t.Fatal(err)
 		}
 	}
-	write() // into the files that it then goes on with
-	w := torn{before: content(t, s)}
-	w.was, _ = s.Replicas()
+	write() // initialize the files that the captured write will use
+	w := writeCapture{before: readStoreFiles(t, s)}
+	w.statesBefore, _ = s.Replicas()
 	write()
-	w.after = content(t, s)
-	w.is, _ = s.Replicas()
+	w.after = readStoreFiles(t, s)
+	w.statesAfter, _ = s.Replicas()
 	mustClose(t, s)
 	return w
 }
 
-// content reads the files of a store that is open, as a crash would leave them: once no table is
-// being compacted, as files that change meanwhile are not those of one moment.
-func content(t *testing.T, s *Store) map[string][]byte {
+// readStoreFiles returns a crash image of an open store. It first waits for compactions, so that
+// the files are consistent.
+func readStoreFiles(t *testing.T, s *Store) map[string][]byte {
 	t.Helper()
 	waitForIdleLSM(t, s)
 	dir := s.options.Dir
@@ -70,9 +70,9 @@ func content(t *testing.T, s *Store) map[string][]byte {
 	return all
 }
 
-// tear makes a directory in which some blocks of the files of a kind are those of before the write;
-// all others are those of after it, but for the floor, which follows the write.
-func (w torn) tear(t *testing.T, kind string, stale func(block int) bool) string {
+// tornDir builds a post-write directory in which the selected changed sectors of files with
+// extension kind are reverted. FLOOR is also reverted, because it is updated after the write.
+func (w writeCapture) tornDir(t *testing.T, kind string, stale func(block int) bool) string {
 	t.Helper()
 	const sector = 512
 	dir := t.TempDir()
@@ -95,7 +95,7 @@ func (w torn) tear(t *testing.T, kind string, stale func(block int) bool) string
 				changed++
 			}
 		}
-		used := bytes.TrimRight(b, "\x00") // the rest of what Badger maps is a hole
+		used := bytes.TrimRight(b, "\x00") // keep the file sparse
 		if err := errors.Join(os.WriteFile(filepath.Join(dir, name), used, 0o600), os.Truncate(filepath.Join(dir, name), int64(len(b)))); err != nil {
 			t.Fatal(err)
 		}
@@ -106,56 +106,54 @@ func (w torn) tear(t *testing.T, kind string, stale func(block int) bool) string
 	return dir
 }
 
-// TestATornWriteIsAllOrNothing cuts a write off in Badger's log, behind each of its blocks, and
-// leaves out each of them: the values lie in the value log by then, for they are synced first. The
-// whole write is there or nothing of it, and no replica is doubted.
-func TestATornWriteIsAllOrNothing(t *testing.T) {
-	w := tornWrite(t)
-	whole, none := 0, 0
+// The test truncates the write at, or omits, each sector of the memtable log. The value log is
+// intact because it is synced first. The write must be atomic and no replica may become suspect.
+func TestTornWriteIsAtomic(t *testing.T) {
+	w := captureWrite(t)
+	applied, dropped := 0, 0
 	for block := range 4 {
 		for _, stale := range []func(int) bool{func(b int) bool { return b >= block }, func(b int) bool { return b == block }} {
-			s := mustOpen(t, w.tear(t, ".mem", stale))
+			s := mustOpen(t, w.tornDir(t, ".mem", stale))
 			if bad := s.SuspectReplicas(); len(bad) > 0 {
 				t.Fatalf("block %d: suspect: %v", block, bad)
 			}
 			states, _ := s.Replicas()
 			switch {
-			case slices.Equal(states, w.is):
-				whole++
-			case slices.Equal(states, w.was):
-				none++
+			case slices.Equal(states, w.statesAfter):
+				applied++
+			case slices.Equal(states, w.statesBefore):
+				dropped++
 			default:
-				t.Fatalf("block %d: %+v, which is neither %+v nor %+v", block, states, w.was, w.is)
+				t.Fatalf("block %d: %+v, which is neither %+v nor %+v", block, states, w.statesBefore, w.statesAfter)
 			}
-			readable(t, s, states)
+			checkAllEntries(t, s, states)
 			mustClose(t, s)
 		}
 	}
-	if whole == 0 || none == 0 {
-		t.Errorf("the write was there %d times and gone %d times: it was not torn", whole, none)
+	if applied == 0 || dropped == 0 {
+		t.Errorf("write was applied %d times and dropped %d times, want both outcomes", applied, dropped)
 	}
 }
 
-// TestATornValueIsFound leaves blocks of the values behind, as a disk does that says it has synced
-// what it has not: Badger's log is there and what it points to is not. Of each replica either
-// nothing of the write is there, or all of it, or the replica is suspect.
-func TestATornValueIsFound(t *testing.T) {
-	w := tornWrite(t)
+// The test simulates a disk that acknowledges a value log sync without persisting all sectors. Each
+// replica must have all or none of the write, or be suspect.
+func TestTornValueIsDetected(t *testing.T) {
+	w := captureWrite(t)
 	random := rand.New(rand.NewPCG(3, 4))
 	found := 0
 	for range 12 {
 		keep := random.IntN(3)
-		s := mustOpen(t, w.tear(t, ".vlog", func(int) bool { return random.IntN(3) >= keep }))
+		s := mustOpen(t, w.tornDir(t, ".vlog", func(int) bool { return random.IntN(3) >= keep }))
 		bad := s.SuspectReplicas()
 		states, _ := s.Replicas()
 		for _, state := range states {
 			at := int(state.Replica) - 1
-			if state != w.was[at] && state != w.is[at] {
-				t.Fatalf("replica %d: %+v, which is neither %+v nor %+v", state.Replica, state, w.was[at], w.is[at])
+			if state != w.statesBefore[at] && state != w.statesAfter[at] {
+				t.Fatalf("replica %d: %+v, which is neither %+v nor %+v", state.Replica, state, w.statesBefore[at], w.statesAfter[at])
 			}
 		}
-		if len(states)+len(bad) != len(w.was) {
-			t.Fatalf("%d replicas in service, suspect %v, of %d", len(states), bad, len(w.was))
+		if len(states)+len(bad) != len(w.statesBefore) {
+			t.Fatalf("got %d healthy replicas and suspect %v, want %d in total", len(states), bad, len(w.statesBefore))
 		}
 		for r, err := range bad {
 			if !errors.Is(err, storage.ErrCorrupt) || r == 3 {
@@ -163,7 +161,7 @@ func TestATornValueIsFound(t *testing.T) {
 			}
 			found++
 		}
-		readable(t, s, states)
+		checkAllEntries(t, s, states)
 		mustClose(t, s)
 	}
 	if found == 0 {
@@ -171,8 +169,8 @@ func TestATornValueIsFound(t *testing.T) {
 	}
 }
 
-// readable reads all entries of replicas that are in service.
-func readable(t *testing.T, s *Store, states []storage.State) {
+// checkAllEntries reads and verifies all entries of the given replicas.
+func checkAllEntries(t *testing.T, s *Store, states []storage.State) {
 	t.Helper()
 	for _, state := range states {
 		entries, err := s.Entries(state.Replica, state.Start.Index+1, state.Last.Index+1, 1<<62)
@@ -180,14 +178,14 @@ func readable(t *testing.T, s *Store, states []storage.State) {
 			t.Fatalf("replica %d: %v", state.Replica, err)
 		}
 		for _, e := range entries {
-			if !holds(e, state.Replica) {
-				t.Fatalf("entry %d of replica %d is another one", e.GetIndex(), state.Replica)
+			if !hasExpectedData(e, state.Replica) {
+				t.Fatalf("entry %d of replica %d has unexpected data", e.GetIndex(), state.Replica)
 			}
 		}
 	}
 }
 
-// holds reports whether an entry is what was written.
-func holds(e *raftpb.Entry, r storage.ReplicaID) bool {
+// hasExpectedData reports whether e matches crashEntry.
+func hasExpectedData(e *raftpb.Entry, r storage.ReplicaID) bool {
 	return bytes.HasPrefix(e.Data, crashEntry(r, e.GetIndex()).Data)
 }

@@ -87,7 +87,7 @@ func (s *Store) abortUnsafeRewrite(file uint32) {
 func (s *Store) deferRewrite(u unsafeRewriteError) error {
 	s.options.Logger.Error("value log file is corrupt; space reclamation is delayed", "dir", s.options.Dir, "error", u)
 	half := uint64(files.ValueLogs(s.options.Dir)[u.file]+1) / 2 // the GC threshold
-	return files.Undead(s.options.Dir, u.file, half-min(half, max(uint64(u.live), 1)))
+	return files.SetDiscardBytes(s.options.Dir, u.file, half-min(half, max(uint64(u.live), 1)))
 }
 
 // liveBytesFrom returns the bytes in file, at or after offset from, that are referenced at version.

@@ -31,7 +31,7 @@ func dirWithRecordedGap(t *testing.T) (dir string) {
 	}
 	mustWrite(t, s, newLogGenerator(10, 8, 100).nextAppend(1))
 	dir = t.TempDir()
-	for name, b := range content(t, s) {
+	for name, b := range readStoreFiles(t, s) {
 		if err := os.WriteFile(filepath.Join(dir, name), b, 0o600); err != nil {
 			t.Fatal(err)
 		}

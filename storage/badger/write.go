@@ -39,7 +39,7 @@ func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) 
 	}
 	s.scratch.reset()
 	coldKeys, coldBytes := coldEntries(steps)
-	var cold files.Stretch
+	var cold files.PageRange
 	if !s.reclaim.isGCRunning() { // GC also writes to the value log, and cannot start until this write ends
 		cold = s.prefill.Prepare(valueLogBytes(steps), coldBytes)
 	}

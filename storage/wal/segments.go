@@ -125,7 +125,7 @@ func openSegments(dir string, salt uint64) (s *segments, err error) {
 		made = made || fresh
 	}
 	if made {
-		if err := files.Sync(dir); err != nil {
+		if err := files.SyncDir(dir); err != nil {
 			return nil, errors.Join(err, s.close())
 		}
 	}

@@ -14,9 +14,9 @@ import (
 
 const canAdvise = true
 
-// advise sets the access pattern of this process's maps of a file: random, or the default. Advice
-// is only that: failures are ignored.
-func advise(path string, random bool) {
+// setRandomAccess applies random or default access advice to this process's mappings of a file.
+// Errors are ignored.
+func setRandomAccess(path string, random bool) {
 	advice := unix.MADV_NORMAL
 	if random {
 		advice = unix.MADV_RANDOM
@@ -26,26 +26,24 @@ func advise(path string, random bool) {
 	}
 }
 
-// empty has a part of the address space, to which a file is mapped and nothing else, hold none of
-// the file's pages. They stay in the kernel's cache, written or not, and come back when they are
-// used.
-func empty(mapped []byte) {
+// releasePages removes the pages of a file mapping from the resident set. They remain in the page
+// cache, even if dirty, and fault back in on access. mapped must be file-backed.
+func releasePages(mapped []byte) {
 	if len(mapped) > 0 {
-		_ = unix.Madvise(mapped, unix.MADV_DONTNEED) // what fails leaves everything as it was
+		_ = unix.Madvise(mapped, unix.MADV_DONTNEED) // failure is harmless
 	}
 }
 
-// cached tells which pages of the file that is mapped to a part of the address space are in memory:
-// the lowest bit of a byte for each; false if nobody knows.
-func cached(mapped, pages []byte) bool {
+// mincore sets the low bit of pages[i] if page i of mapped is resident. It returns false on
+// failure.
+func mincore(mapped, pages []byte) bool {
 	_, _, err := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&pages[0])))
 	return err == 0
 }
 
-// populate has a part of the address space hold the pages of the file that is mapped there, and
-// reports whether the disk was found not to read them. Linux knows how since 5.14; else each page
-// comes when it is read.
-func populate(mapped []byte) (unreadable bool) {
+// populatePages faults in a file mapping and reports whether a page was unreadable. Before Linux
+// 5.14 it has no effect.
+func populatePages(mapped []byte) (unreadable bool) {
 	err := unix.Madvise(mapped, unix.MADV_POPULATE_READ)
 	return errors.Is(err, unix.EFAULT) || errors.Is(err, unix.EHWPOISON)
 }
@@ -82,18 +80,17 @@ func mapsOf(path string) (found []mapping) {
 	return found
 }
 
-// expectBytes is how much the kernel is asked for at once: of a larger piece it reads the
-// beginning.
-const expectBytes = 512 << 10
+// prefetchChunkBytes is the size of one readahead request. The kernel truncates larger requests.
+const prefetchChunkBytes = 512 << 10
 
-// expect has a part of a file read into the page cache.
-func expect(f *os.File, offset, n int64) {
-	for ; n > 0; offset, n = offset+expectBytes, n-expectBytes {
-		_ = unix.Fadvise(int(f.Fd()), offset, min(n, expectBytes), unix.FADV_WILLNEED)
+// prefetchRange starts reading a file range into the page cache.
+func prefetchRange(f *os.File, offset, n int64) {
+	for ; n > 0; offset, n = offset+prefetchChunkBytes, n-prefetchChunkBytes {
+		_ = unix.Fadvise(int(f.Fd()), offset, min(n, prefetchChunkBytes), unix.FADV_WILLNEED)
 	}
 }
 
-// uncache has those pages of a part of a file leave the page cache that are written and not mapped.
-func uncache(f *os.File, offset, n int64) {
+// evictRange drops the clean, unmapped pages of a file range from the page cache.
+func evictRange(f *os.File, offset, n int64) {
 	_ = unix.Fadvise(int(f.Fd()), offset, n, unix.FADV_DONTNEED)
 }

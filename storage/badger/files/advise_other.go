@@ -6,16 +6,16 @@ import "os"
 
 const canAdvise = false
 
-func advise(string, bool) {}
+func setRandomAccess(string, bool) {}
 
-func expect(*os.File, int64, int64) {}
+func prefetchRange(*os.File, int64, int64) {}
 
-// empty does nothing here.
-func empty([]byte) {}
+// releasePages is a no-op on this platform.
+func releasePages([]byte) {}
 
-// cached knows nothing here.
-func cached(_, _ []byte) bool { return false }
+// mincore is unsupported on this platform.
+func mincore(_, _ []byte) bool { return false }
 
-func populate([]byte) bool { return false }
+func populatePages([]byte) bool { return false }
 
-func uncache(*os.File, int64, int64) {}
+func evictRange(*os.File, int64, int64) {}

@@ -5,18 +5,17 @@ import (
 	"syscall"
 )
 
-// Badger keeps every file of the store open, and must be able to open more at any time: it ends the
-// process if it cannot begin a log, and, worse, leaves a table out without a word if it cannot
-// create it amid a compaction (Badger 4.9.6, levels.go, subcompact: the error is taken before it is
-// set). So a store that runs out of descriptors says that it has no room, as it does on a full
-// disk: writes are refused until there are some again, and reads go on.
+// Badger holds all store files open and must always be able to open more. It exits the process if
+// it cannot create a log, and silently omits a table that it cannot create during compaction
+// (Badger 4.9.6, levels.go, subcompact: the error is captured before it is set). A store that is
+// low on descriptors therefore reports a full disk, which rejects writes but allows reads.
 const (
-	keptDescriptors = 48   // for the files of a flush and of two compactions, and the reads of a start
-	fewDescriptors  = 1024 // beyond the store's files: with less there is a warning
+	reservedDescriptors   = 48   // for one flush, two compactions and startup reads
+	minDescriptorHeadroom = 1024 // warning threshold, in addition to the store's files
 )
 
-// DescriptorsLow reports whether the process is about to run out of descriptors. The system gives
-// out the smallest that is free, so a new one tells how many are in use at least.
+// DescriptorsLow reports whether file descriptors are nearly exhausted. The kernel allocates the
+// lowest free descriptor, so its number is a lower bound on usage.
 func DescriptorsLow() bool {
 	limit := DescriptorLimit()
 	if limit == 0 {
@@ -26,15 +25,17 @@ func DescriptorsLow() bool {
 	if err != nil {
 		return err == syscall.EMFILE
 	}
-	return d >= limit-min(keptDescriptors, limit/4)
+	return d >= limit-min(reservedDescriptors, limit/4)
 }
 
-// WarnDescriptors tells of a limit that leaves little beside the files that the store keeps open.
-func WarnDescriptors(dir string, log *slog.Logger) {
+// WarnIfDescriptorLimitLow logs a warning if the open file limit leaves little headroom beyond the
+// store's files.
+func WarnIfDescriptorLimitLow(dir string, log *slog.Logger) {
 	limit := DescriptorLimit()
 	files, _ := List(dir, "*.*")
-	if limit > 0 && limit < len(files)+fewDescriptors {
-		log.Warn("the process may open few files: raise the limit (ulimit -n, LimitNOFILE), or clients are turned away and writes refused as the store grows",
-			"limit", limit, "store", len(files))
+	if limit > 0 && limit < len(files)+minDescriptorHeadroom {
+		log.Warn("open file limit is low; connections and writes may be rejected as the store grows: "+
+			"raise the limit (ulimit -n, LimitNOFILE)",
+			"limit", limit, "store_files", len(files))
 	}
 }

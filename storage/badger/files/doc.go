@@ -1,4 +1,4 @@
-// Package files is about the files that Badger keeps in a store's directory: which there are and
-// what they occupy, how the kernel is to treat them, and what it may be believed of them after a
-// crash. It knows nothing of what they say.
+// Package files manages Badger's files at the operating system level: listing, disk usage, page
+// cache control, direct value reads and crash recovery of unsynced pages. It does not interpret
+// Troupe's keys or values.
 package files

@@ -10,9 +10,9 @@ import (
 	"slices"
 )
 
-// List returns the files of a kind in a directory, by number, which is by age. Who decides by it
-// what a store holds must not take a directory that cannot be read for an empty one, as
-// filepath.Glob does.
+// List returns the files in dir that match pattern, sorted by file number (oldest first). Unlike
+// filepath.Glob, it returns an error for an unreadable directory, which must not be mistaken for an
+// empty store.
 func List(dir, pattern string) (paths []string, err error) {
 	all, err := os.ReadDir(dir)
 	if err != nil {
@@ -27,7 +27,7 @@ func List(dir, pattern string) (paths []string, err error) {
 	return paths, nil
 }
 
-// Newest returns the last of the files of a kind; "" if there is none, or that cannot be told.
+// Newest returns the highest-numbered matching file, or "" if none matches or dir is unreadable.
 func Newest(dir, pattern string) string {
 	files, _ := List(dir, pattern)
 	if len(files) == 0 {
@@ -36,10 +36,10 @@ func Newest(dir, pattern string) string {
 	return files[len(files)-1]
 }
 
-// Full reports whether Badger has done with the log of a memtable: the next one is there, or it is
-// gone. Unlike Newest it costs a system call or two, however many files there are.
-func Full(memtable string) bool {
-	next := filepath.Join(filepath.Dir(memtable), fmt.Sprintf(kinds[memTable], Number(memtable)+1))
+// IsMemtableSealed reports whether a memtable log has a successor or was deleted. Unlike Newest, it
+// costs at most two system calls.
+func IsMemtableSealed(memtable string) bool {
+	next := filepath.Join(filepath.Dir(memtable), fmt.Sprintf(nameFormats[memTable], Number(memtable)+1))
 	if _, err := os.Lstat(next); err == nil {
 		return true
 	}
@@ -47,12 +47,12 @@ func Full(memtable string) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// SizeOf returns what the files of a kind occupy. Badger's files are sparse: their length says
-// little.
+// SizeOf returns the allocated bytes of the matching files. Badger's files are sparse, so this
+// differs from their length.
 func SizeOf(dir, pattern string) (n int64) {
 	files, _ := List(dir, pattern)
 	for _, f := range files {
-		n += occupied(f)
+		n += allocatedBytes(f)
 	}
 	return n
 }
@@ -67,7 +67,7 @@ func ListValueLogs(dir string) (map[uint32]int64, error) {
 	for _, f := range files {
 		info, err := os.Stat(f)
 		if errors.Is(err, os.ErrNotExist) {
-			continue // it was given back meanwhile
+			continue // deleted by a concurrent GC
 		}
 		if err != nil {
 			return nil, err
@@ -77,16 +77,15 @@ func ListValueLogs(dir string) (map[uint32]int64, error) {
 	return lengths, nil
 }
 
-// ValueLogs is ListValueLogs for who can do without: there are none if that cannot be told.
+// ValueLogs is like ListValueLogs but returns nil on error.
 func ValueLogs(dir string) map[uint32]int64 {
 	lengths, _ := ListValueLogs(dir)
 	return lengths
 }
 
-// Discards returns how much of each value-log file Badger knows to be dead, from the file in which
-// it keeps that: pairs of a file's number and bytes, up to a pair of zeros. A file that is gone is
-// not in it.
-func Discards(dir string) map[uint32]uint64 {
+// DiscardStats returns Badger's dead-byte count for each existing value log file. It reads the
+// DISCARD file, a zero-terminated sequence of (file number, bytes) pairs.
+func DiscardStats(dir string) map[uint32]uint64 {
 	lengths, dead := ValueLogs(dir), make(map[uint32]uint64)
 	b, err := os.ReadFile(filepath.Join(dir, "DISCARD"))
 	for ; err == nil && len(b) >= 16; b = b[16:] {
@@ -101,10 +100,10 @@ func Discards(dir string) map[uint32]uint64 {
 	return dead
 }
 
-// Undead has Badger know of no more than so many dead bytes in a file of the value log. What Badger
-// knows lies in memory that is this file. Should it be moving it at the moment, that of another
-// file is wrong, which is a hint.
-func Undead(dir string, file uint32, dead uint64) error {
+// SetDiscardBytes overwrites Badger's dead-byte count for a value log file. It takes effect
+// immediately because DISCARD is memory-mapped. If Badger reorders the slots concurrently, another
+// file's count may be overwritten, which is acceptable for a hint.
+func SetDiscardBytes(dir string, file uint32, dead uint64) error {
 	f, err := os.OpenFile(filepath.Join(dir, "DISCARD"), os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -136,8 +135,8 @@ func Number(path string) (n uint32) {
 	return n
 }
 
-// Sync makes the names in a directory durable.
-func Sync(dir string) error {
+// SyncDir makes the directory entries of dir durable.
+func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

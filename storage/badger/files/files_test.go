@@ -7,25 +7,24 @@ import (
 	"testing"
 )
 
-// TestADirectoryThatCannotBeRead is not taken for an empty one: all that a store holds would be
-// taken for lost.
-func TestADirectoryThatCannotBeRead(t *testing.T) {
+// Treating an unreadable directory as empty would make all data appear lost.
+func TestUnreadableDirectoryReturnsError(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(dir, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if all, err := List(dir, "*.mem"); err == nil {
-		t.Errorf("it holds %v", all)
+		t.Errorf("List = %v, want an error", all)
 	}
 	if all, err := ListValueLogs(dir); err == nil {
-		t.Errorf("its value log is %v", all)
+		t.Errorf("ListValueLogs = %v, want an error", all)
 	}
-	if err := ForgetUnsynced(dir); err == nil {
-		t.Error("there is nothing to be forgotten")
+	if err := DiscardUnsynced(dir); err == nil {
+		t.Error("DiscardUnsynced succeeded, want an error")
 	}
 }
 
-// TestFilesAreListedByAge has numbers of one digit more than Badger writes at least.
+// Sorting must be numeric, because file numbers can exceed Badger's zero padding.
 func TestFilesAreListedByAge(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"100000.mem", "99999.mem", "100001.mem", "000001.vlog"} {
@@ -38,28 +37,28 @@ func TestFilesAreListedByAge(t *testing.T) {
 		t.Errorf("%v, %v, want %v", all, err, want)
 	}
 	if newest := Newest(dir, "*.mem"); newest != want[2] {
-		t.Errorf("the newest is %s", newest)
+		t.Errorf("Newest = %s, want 100001.mem", newest)
 	}
 }
 
-// TestAMemtableIsFull once Badger began the next one, and is so when both are gone.
-func TestAMemtableIsFull(t *testing.T) {
+// A memtable is sealed once its successor exists, and remains sealed after both are deleted.
+func TestIsMemtableSealed(t *testing.T) {
 	dir := t.TempDir()
 	log := func(name string) string { return filepath.Join(dir, name) }
-	begun := func(name string) {
+	create := func(name string) {
 		if err := os.WriteFile(log(name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	begun("99999.mem")
-	if Full(log("99999.mem")) {
-		t.Error("the newest is full")
+	create("99999.mem")
+	if IsMemtableSealed(log("99999.mem")) {
+		t.Error("active memtable is reported as sealed")
 	}
-	begun("100000.mem")
-	if !Full(log("99999.mem")) || Full(log("100000.mem")) {
-		t.Error("the one before is not full, or the newest is")
+	create("100000.mem")
+	if !IsMemtableSealed(log("99999.mem")) || IsMemtableSealed(log("100000.mem")) {
+		t.Error("want only the older memtable to be sealed")
 	}
-	if err := os.RemoveAll(dir); err != nil || !Full(log("99999.mem")) {
-		t.Errorf("one that was flushed is not full: %v", err)
+	if err := os.RemoveAll(dir); err != nil || !IsMemtableSealed(log("99999.mem")) {
+		t.Errorf("deleted memtable is not reported as sealed: %v", err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
-// EmptyMaps releases the resident pages of sealed value log files. Badger keeps every file mapped,
+// ReleaseSealedMappings releases the resident pages of sealed value log files. Badger keeps every file mapped,
 // so accessed pages would otherwise count toward the process's RSS. The data stays in the page
 // cache. Files that are currently locked are skipped until the next call.
-func EmptyMaps(db *badger.DB) { compat.ForEachSealedMapping(db, empty) }
+func ReleaseSealedMappings(db *badger.DB) { compat.ForEachSealedMapping(db, releasePages) }

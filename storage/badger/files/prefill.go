@@ -2,53 +2,52 @@ package files
 
 import "os"
 
-// Prefiller makes the pages of the value log into which a large Write is about to go. Badger stores
-// to a mapped file full of holes: the kernel then takes a fault for every page, clears the page,
-// and reserves its block. Zeros written there before, as one piece, make all pages at once, and
-// large folios, which are synced faster; every byte of them is overwritten by the Write, so nothing
-// is synced that need not be.
+// Prefiller allocates value log pages before a large Write. Badger writes to a sparse mapped file,
+// so each page would otherwise need its own fault, zeroing and block reservation. Writing zeros
+// first allocates all pages together, as large folios that sync faster. The Write overwrites them
+// all, so no extra data is synced.
 //
-// What a hole holds is zeros, so nothing changes by it, if nobody else writes there meanwhile: the
-// caller is the store's writer, and Badger rewrites no file meanwhile.
+// Zeroing a hole is safe only without concurrent writes. The caller must be the store's writer, and
+// value log GC must not be running.
 type Prefiller struct {
 	advisor *Advisor
-	file    *os.File // the newest of the value log, as far as the advisor knows
-	hole    int64    // no hole begins before
+	file    *os.File // active value log file, according to advisor
+	hole    int64    // lower bound on the offset of the first hole
 }
 
-// NewPrefiller makes the pages of the file that an Advisor has found to be the newest.
+// NewPrefiller returns a Prefiller for the active value log file that a tracks.
 func NewPrefiller(a *Advisor) *Prefiller { return &Prefiller{advisor: a} }
 
 const (
 	pageBytes = 4 << 10
-	// prefillBytes is the least a Write must add to the value log to be prepared for: below, faults
-	// cost less than system calls. See BenchmarkWrite.
-	prefillBytes = 128 << 10
+	// minPrefillBytes is the smallest value log write that is prefilled. Below it, page faults are
+	// cheaper than system calls. See BenchmarkWrite.
+	minPrefillBytes = 128 << 10
 )
 
 var zeros [1 << 20]byte
 
-// Prepare makes the pages for a Write that adds so many bytes to the value log, or a few more, and
-// returns about where the last of them will lie that are cold. All that was written before is
-// synced. Failures are ignored: Badger meets the same ones, and says so.
-func (p *Prefiller) Prepare(bytes, cold int64) Stretch {
-	if bytes < prefillBytes || !p.advisor.on || !p.turn() {
-		return Stretch{}
+// Prepare allocates pages for a Write that adds at least bytes to the value log. It returns the
+// approximate range of the last cold bytes. All earlier writes must be synced. Errors are ignored,
+// because Badger will encounter and report them.
+func (p *Prefiller) Prepare(bytes, cold int64) PageRange {
+	if bytes < minPrefillBytes || !p.advisor.enabled || !p.openActiveFile() {
+		return PageRange{}
 	}
 	hole, size := p.nextHole()
-	// What is written begins somewhere in the page before the hole. The last page may stay partly
-	// empty, and is left to the fault.
+	// The write starts in the page before the hole. Its last page may be partial and is left to a
+	// page fault.
 	end := min((hole-pageBytes+1+bytes)/pageBytes*pageBytes, size/pageBytes*pageBytes)
-	border := min((hole+bytes-cold+pageBytes-1)/pageBytes*pageBytes, end)
-	// in two pieces, so that no folio has a part of both: the kernel evicts whole ones only
-	if p.hole = hole; !p.fill(border) || !p.fill(end) {
-		return Stretch{}
+	coldStart := min((hole+bytes-cold+pageBytes-1)/pageBytes*pageBytes, end)
+	// Fill the hot and cold parts separately, because the kernel evicts only whole folios.
+	if p.hole = hole; !p.writeZeros(coldStart) || !p.writeZeros(end) {
+		return PageRange{}
 	}
-	return Stretch{File: uint32(p.advisor.newest[valueLog]), From: border, To: end}
+	return PageRange{File: uint32(p.advisor.newest[valueLog]), From: coldStart, To: end}
 }
 
-// fill writes zeros from the hole up to an offset; false if it could not.
-func (p *Prefiller) fill(end int64) bool {
+// writeZeros fills the hole up to end and reports whether it succeeded.
+func (p *Prefiller) writeZeros(end int64) bool {
 	for p.hole < end {
 		n, err := p.file.WriteAt(zeros[:min(end-p.hole, int64(len(zeros)))], p.hole)
 		if p.hole += int64(n); err != nil {
@@ -58,9 +57,9 @@ func (p *Prefiller) fill(end int64) bool {
 	return true
 }
 
-// turn follows Badger to the newest file.
-func (p *Prefiller) turn() bool {
-	p.Leave()
+// openActiveFile opens the active value log file if necessary and reports whether it succeeded.
+func (p *Prefiller) openActiveFile() bool {
+	p.CloseIfRotated()
 	path := p.advisor.current[valueLog]
 	switch {
 	case p.file != nil:
@@ -76,15 +75,14 @@ func (p *Prefiller) turn() bool {
 	return true
 }
 
-// Leave gives back a file that is not the newest any more: as long as it is open, its space is not
-// free when Badger deletes it.
-func (p *Prefiller) Leave() {
+// CloseIfRotated closes the file if it is no longer active, so that deleting it frees its space.
+func (p *Prefiller) CloseIfRotated() {
 	if p.file != nil && p.file.Name() != p.advisor.current[valueLog] {
 		p.Close()
 	}
 }
 
-// Close gives back the file.
+// Close closes the current file.
 func (p *Prefiller) Close() {
 	if p.file != nil {
 		p.file.Close()
@@ -92,7 +90,7 @@ func (p *Prefiller) Close() {
 	}
 }
 
-// Prepared tells which file is prepared, "" for none, and that there is no hole before an offset.
+// Prepared returns the open file's path, or "", and the offset up to which it has no holes.
 func (p *Prefiller) Prepared() (path string, upto int64) {
 	if p.file == nil {
 		return "", 0

@@ -2,9 +2,8 @@ package files
 
 import "golang.org/x/sys/unix"
 
-// nextHole returns where the file's first hole begins, at the end of a page, and the file's size.
-// Both are 0 if that cannot be told; where a file system knows no holes, there is none before the
-// file's end.
+// nextHole returns the page-aligned offset of the first hole and the file size, or zeros on
+// failure. Without sparse file support, the hole is at the end of the file.
 func (p *Prefiller) nextHole() (hole, size int64) {
 	fd := int(p.file.Fd())
 	var stat unix.Stat_t

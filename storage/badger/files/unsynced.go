@@ -11,25 +11,22 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// After a sync that failed, the kernel takes the pages for clean: they are not written any more,
-// and who reads the file is still shown what never reached the disk. The process ends then, but the
-// one that is started next would find the transaction whole, go on from it, and acknowledge it to
-// others; the next power cut takes it. Dirty pages of a killed process may fail in the same way,
-// and nobody hears of it. To write the pages once more in their place does not help: ext4 then
-// writes them into blocks that it goes on to take for unwritten. So what the last process wrote to
-// is forgotten by the kernel, and read from the disk, before any of it is believed. What is not
-// there then was acknowledged by nobody. See docs/adr/0031.
+// After a failed sync, the kernel marks the pages clean but still serves them to readers. A
+// restarted process would see a complete transaction and acknowledge it, only to lose it at the
+// next power failure. Writeback of a killed process's dirty pages can fail in the same way,
+// unreported. Rewriting the pages in place does not help, because ext4 still treats their blocks as
+// unwritten. Recovery therefore evicts the files from the page cache and rereads them from disk.
+// Any data that disappears was never acknowledged. See ADR 31.
 //
-// A store that was closed with all synced says so in its floor, and is spared that.
+// This is skipped if the FLOOR file records a clean close.
 
-// ForgetUnsynced has the files read from the disk that Badger writes to in their place: the logs of
-// the memtables, the newest file of the value log, and the list of the tables; and more, by name.
-// All others were synced before that list, or a newer file, said so.
+// DiscardUnsynced ensures that reads return only durable data for the files that are written in
+// place: the memtable logs, the newest value log file, the manifest and extraFiles. All other files
+// were synced before a manifest record or successor file was created.
 //
-// A file system in memory has nothing below its pages: there is nothing to be told from what they
-// show.
-func ForgetUnsynced(dir string, more ...string) error {
-	if inMemory(dir) {
+// It is a no-op on in-memory file systems.
+func DiscardUnsynced(dir string, extraFiles ...string) error {
+	if isMemoryFS(dir) {
 		return nil
 	}
 	files, err := List(dir, "*.mem")
@@ -40,42 +37,41 @@ func ForgetUnsynced(dir string, more ...string) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range append(more, badger.ManifestFilename) {
+	for _, name := range append(extraFiles, badger.ManifestFilename) {
 		files = append(files, filepath.Join(dir, name))
 	}
 	if n := len(values); n > 0 {
 		files = append(files, values[n-1])
 	}
 	for _, path := range files {
-		if err := forgetUnsyncedOf(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("the store was not closed, and what the disk has of it cannot be told: %w", err)
+		if err := discardUnsyncedFile(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("cannot determine durable store contents after unclean shutdown: %w", err)
 		}
 	}
-	return Sync(dir)
+	return SyncDir(dir)
 }
 
-func forgetUnsyncedOf(path string) error {
+func discardUnsyncedFile(path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	if err = f.Sync(); err != nil {
-		err = f.Sync() // the first one tells what became of the writes of the last process
+		err = f.Sync() // the first sync reports errors from the previous process
 	}
 	if err == nil {
-		err = dropUnplaced(f)
+		err = punchDelallocExtents(f)
 	}
-	forgotten := err == nil && forget(f)
-	if err := errors.Join(err, f.Close()); err != nil || forgotten {
+	evicted := err == nil && evictFile(f)
+	if err := errors.Join(err, f.Close()); err != nil || evicted {
 		return err
 	}
-	return rewrite(path)
+	return replaceWithCopy(path)
 }
 
-// rewrite puts a new file with the same content in the place of one, for a kernel that does not
-// forget it: another process may have it mapped. What it shows is then on the disk, or it is an
-// error.
-func rewrite(path string) (err error) {
+// replaceWithCopy replaces a file with a synced copy, which makes its visible contents durable. It
+// is used if the pages cannot be evicted, for example because another process maps them.
+func replaceWithCopy(path string) (err error) {
 	from, err := os.Open(path)
 	if err != nil {
 		return err
@@ -92,7 +88,7 @@ func rewrite(path string) (err error) {
 	return os.Rename(next, path)
 }
 
-// CopySparse copies a file and leaves out what is a hole or zeros.
+// CopySparse copies a file, leaving holes for chunks that are all zeros.
 func CopySparse(to, from *os.File) error {
 	info, err := from.Stat()
 	if err != nil {

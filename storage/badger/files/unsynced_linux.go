@@ -8,15 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inMemory reports whether a directory is on a file system that has no disk.
-func inMemory(dir string) bool {
+// isMemoryFS reports whether dir is on tmpfs or ramfs.
+func isMemoryFS(dir string) bool {
 	var s unix.Statfs_t
 	return unix.Statfs(dir, &s) == nil && (s.Type == unix.TMPFS_MAGIC || s.Type == unix.RAMFS_MAGIC)
 }
 
-// forget has the kernel forget what it holds in memory of a file that is synced, and reports
-// whether it did.
-func forget(f *os.File) bool {
+// evictFile drops a synced file from the page cache and reports whether all pages were evicted.
+func evictFile(f *os.File) bool {
 	info, err := f.Stat()
 	if err != nil {
 		return false
@@ -32,7 +31,7 @@ func forget(f *os.File) bool {
 		return false
 	}
 	defer func() { _ = unix.Munmap(m) }()
-	// pages are larger on some machines, and fewer then
+	// This also suffices on systems with larger pages.
 	resident := make([]byte, (len(m)+pageBytes-1)/pageBytes)
 	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)), uintptr(unsafe.Pointer(&resident[0])))
 	return errno == 0 && !slices.ContainsFunc(resident, func(page byte) bool { return page&1 != 0 })

@@ -4,12 +4,11 @@ package files
 
 import "os"
 
-// forget reports whether the kernel forgot what it holds in memory of a file: there is no way to
-// tell.
-func forget(*os.File) bool { return false }
+// evictFile returns false, because eviction cannot be verified on this platform.
+func evictFile(*os.File) bool { return false }
 
-// inMemory reports whether a directory is on a file system that has no disk: it is not known here.
-func inMemory(string) bool { return false }
+// isMemoryFS returns false, because the file system type is unknown on this platform.
+func isMemoryFS(string) bool { return false }
 
-// dropUnplaced has nothing to do: only ext4 of Linux is known to need it.
-func dropUnplaced(*os.File) error { return nil }
+// punchDelallocExtents is a no-op. Only ext4 on Linux is known to need it.
+func punchDelallocExtents(*os.File) error { return nil }

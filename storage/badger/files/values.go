@@ -8,50 +8,49 @@ import (
 	"path/filepath"
 )
 
-// Value is where in the value log a value lies, without what Badger writes around it.
-type Value struct {
+// ValueLocation is the position of a value in the value log, excluding Badger's framing.
+type ValueLocation struct {
 	File   uint32
 	Offset int64
 	Bytes  int
 }
 
-// What Badger 4 writes before the key of a value: two bytes of marks, the length of the key, that
-// of the value, and when it expires (never); and behind the value a checksum.
+// A Badger 4 value log entry consists of two meta bytes, the key length, the value length, the
+// expiry (always zero), the key, the value and a checksum.
 const (
-	marksBytes  = 2
-	expiryBytes = 1
-	sumBytes    = 4
+	metaBytes     = 2
+	expiryBytes   = 1
+	checksumBytes = 4
 )
 
-// ValueAt returns where the value of an entry of the value log lies, by the length of the entry and
-// of its key with the version. Entries of other lengths than Badger 4 makes are not ok.
-func ValueAt(file, offset, length uint32, key int) (v Value, ok bool) {
-	around := marksBytes + uvarintBytes(key) + expiryBytes + key + sumBytes
-	for own := 1; own <= binary.MaxVarintLen32; own++ {
-		if n := int(length) - around - own; n >= 0 && uvarintBytes(n) == own {
-			return Value{file, int64(offset) + int64(around-sumBytes+own), n}, true
+// ValueAt computes the location of an entry's value from the lengths of the entry and its versioned
+// key. ok is false if they do not match Badger 4's layout.
+func ValueAt(file, offset, length uint32, keyLen int) (v ValueLocation, ok bool) {
+	overhead := metaBytes + uvarintBytes(keyLen) + expiryBytes + keyLen + checksumBytes
+	for lengthBytes := 1; lengthBytes <= binary.MaxVarintLen32; lengthBytes++ {
+		if n := int(length) - overhead - lengthBytes; n >= 0 && uvarintBytes(n) == lengthBytes {
+			return ValueLocation{file, int64(offset) + int64(overhead-checksumBytes+lengthBytes), n}, true
 		}
 	}
-	return Value{}, false
+	return ValueLocation{}, false
 }
 
 func uvarintBytes(n int) int { return (bits.Len(uint(n)|1) + 6) / 7 }
 
-// Log reads large values by a descriptor of its own and not through Badger's maps: a page that is
-// not in memory then stops one thread and not all that a processor has to do, nothing of the value
-// log becomes memory of the process, and the kernel can be told what will be read. A file that
-// Badger deletes is cut off first, and what is read of it is not whole.
-type Log struct {
+// ValueLogReader reads large values with pread instead of Badger's memory maps. A cache miss then
+// blocks one thread instead of a scheduler P, the pages do not count toward RSS, and reads can be
+// prefetched. Badger truncates a file before deleting it, so a concurrent read may be incomplete.
+type ValueLogReader struct {
 	dir    string
 	number uint32
 	file   *os.File
 }
 
-// NewLog returns a reader of the value log in a directory. It is to be closed.
-func NewLog(dir string) *Log { return &Log{dir: dir} }
+// NewValueLogReader returns a reader for the value log in dir. The caller must close it.
+func NewValueLogReader(dir string) *ValueLogReader { return &ValueLogReader{dir: dir} }
 
 // Read fills b with a value.
-func (l *Log) Read(v Value, b []byte) error {
+func (l *ValueLogReader) Read(v ValueLocation, b []byte) error {
 	if err := l.open(v.File); err != nil {
 		return err
 	}
@@ -59,27 +58,27 @@ func (l *Log) Read(v Value, b []byte) error {
 	return err
 }
 
-// Expect tells the kernel that a value will be read.
-func (l *Log) Expect(v Value) {
+// Prefetch starts reading v into the page cache.
+func (l *ValueLogReader) Prefetch(v ValueLocation) {
 	if canAdvise && l.open(v.File) == nil {
-		expect(l.file, v.Offset, int64(v.Bytes))
+		prefetchRange(l.file, v.Offset, int64(v.Bytes))
 	}
 }
 
-func (l *Log) open(number uint32) (err error) {
+func (l *ValueLogReader) open(number uint32) (err error) {
 	if l.file != nil && l.number == number {
 		return nil
 	}
 	l.Close()
-	l.file, err = os.Open(filepath.Join(l.dir, fmt.Sprintf(kinds[valueLog], number)))
+	l.file, err = os.Open(filepath.Join(l.dir, fmt.Sprintf(nameFormats[valueLog], number)))
 	l.number = number
 	return err
 }
 
-// Close closes what is open.
-func (l *Log) Close() {
+// Close closes the current file, if any.
+func (l *ValueLogReader) Close() {
 	if l.file != nil {
-		_ = l.file.Close() // it was only read
+		_ = l.file.Close() // read-only
 		l.file = nil
 	}
 }

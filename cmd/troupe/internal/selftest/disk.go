@@ -31,7 +31,7 @@ const (
 
 // CheckDisk measures sync latency and write throughput using a temporary file in dir.
 func CheckDisk(ctx context.Context, dir string) []Result {
-	if err := files.Supported(); err != nil {
+	if err := files.CheckPlatform(); err != nil {
 		return []Result{{"disk", dir, "not tested", err.Error()}}
 	}
 	f, err := os.CreateTemp(dir, "troupe-self-test-*")
@@ -76,7 +76,7 @@ func hasSpaceForTest(r storage.DiskSpace) bool {
 }
 
 func measureWriteThroughput(ctx context.Context, f *os.File, dir string) Result {
-	if !hasSpaceForTest(files.Room(dir)) {
+	if !hasSpaceForTest(files.DiskSpace(dir)) {
 		return Result{"disk-write", dir, "not tested", "insufficient free space: the test could cause a node on this disk to reject writes"}
 	}
 	large, written, begin := make([]byte, bulkWrite), 0, time.Now()

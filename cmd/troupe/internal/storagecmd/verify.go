@@ -26,7 +26,7 @@ var ErrCorrupt = errors.New("data corruption detected")
 // VerifyOffline verifies the data directory of a stopped node. It is read-only, so corrupt data is
 // preserved for diagnosis.
 func VerifyOffline(ctx context.Context, dir string, r *Report) error {
-	if err := files.Supported(); err != nil {
+	if err := files.CheckPlatform(); err != nil {
 		return err
 	}
 	storeDir := filepath.Join(dir, "store")

@@ -41,7 +41,7 @@ func keep(dir string) error {
 	if os.Link(list, kept) != nil {
 		return nil
 	}
-	return files.Sync(dir)
+	return files.SyncDir(dir)
 }
 
 // Finish looks at the last change of the list of tables in a directory that no process has open. If

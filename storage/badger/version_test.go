@@ -9,12 +9,12 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// TestTidyKeepsItsNumber has Badger compact away all that a Tidy deleted, deletions included. The
-// store must still open with the number that its floor demands: it lost nothing.
-func TestTidyKeepsItsNumber(t *testing.T) {
+// Compaction erases a delete-only transaction, including its tombstones. The store must still
+// reopen at its floor.
+func TestReclaimVersionSurvivesCompaction(t *testing.T) {
 	dir := t.TempDir()
 	l := newLogGenerator(1, 1<<40, 100)
-	for range 4 { // each a table of its own, so that there is something to compact
+	for range 4 { // create several tables to compact
 		s := mustOpen(t, dir)
 		mustWrite(t, s, l.nextAppend(2000))
 		mustClose(t, s)
@@ -40,13 +40,12 @@ func TestTidyKeepsItsNumber(t *testing.T) {
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
 	if s.version < version || len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("opened at %d after %d, suspect: %v", s.version, version, s.SuspectReplicas())
+		t.Fatalf("reopened at version %d, want at least %d; suspect: %v", s.version, version, s.SuspectReplicas())
 	}
 }
 
-// TestWriteOfNothingKeepsItsNumber removes a replica twice: the second time there is nothing to
-// write.
-func TestWriteOfNothingKeepsItsNumber(t *testing.T) {
+// Removing a replica a second time produces an empty write.
+func TestEmptyWriteVersionSurvivesReopen(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	mustWrite(t, s, newLogGenerator(1, 8, 100).nextAppend(1))
@@ -59,6 +58,6 @@ func TestWriteOfNothingKeepsItsNumber(t *testing.T) {
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
 	if s.version != version || len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("opened at %d after %d, suspect: %v", s.version, version, s.SuspectReplicas())
+		t.Fatalf("reopened at version %d, want %d; suspect: %v", s.version, version, s.SuspectReplicas())
 	}
 }

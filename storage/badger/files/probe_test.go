@@ -9,9 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Who reads behind the end of a file that is mapped is sent the signal of a sector that the disk
-// cannot read.
-func TestWhatCannotBeReadIsSurvived(t *testing.T) {
+// Reading a mapping past the end of the file raises SIGBUS, as an unreadable sector does.
+func TestRecoverFault(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, make([]byte, 64<<10), 0o600); err != nil {
 		t.Fatal(err)
@@ -26,20 +25,20 @@ func TestWhatCannotBeReadIsSurvived(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Munmap(m)
-	read := func() { touch(m) }
-	if err := survive(read); err != nil {
-		t.Errorf("a whole file: %v", err)
+	read := func() { touchPages(m) }
+	if err := recoverFault(read); err != nil {
+		t.Errorf("read intact file: %v", err)
 	}
 	if err := os.Truncate(path, 16<<10); err != nil {
 		t.Fatal(err)
 	}
-	if err := survive(read); !errors.Is(err, unix.EIO) {
-		t.Errorf("a file of which something cannot be read: %v", err)
+	if err := recoverFault(read); !errors.Is(err, unix.EIO) {
+		t.Errorf("read truncated file = %v, want EIO", err)
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("it survived what is no fault of the disk")
+			t.Error("recoverFault swallowed an unrelated panic")
 		}
 	}()
-	_ = survive(func() { panic("another") })
+	_ = recoverFault(func() { panic("another") })
 }

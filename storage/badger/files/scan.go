@@ -11,18 +11,17 @@ import (
 	"syscall"
 )
 
-// logHeaderBytes lie before the first entry of a file of the value log.
+// logHeaderBytes is the size of a value log file header.
 const logHeaderBytes = 20
 
-// maxKeyBytes is how long a key may be, as Badger has it.
+// maxKeyBytes is Badger's key size limit.
 const maxKeyBytes = 1 << 16
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ReadableUpTo returns how far a file of the value log can be read one entry after the other, which
-// is all that Badger sees of it when it cuts a file off or rewrites it, and where what was written
-// ends, which is not before that. Behind a damaged entry there may be others, which are read by
-// where they lie.
+// ReadableUpTo scans a value log file. end is the offset after the last consecutive valid entry;
+// Badger ignores the rest when it truncates or rewrites the file. written, at least end, is the end
+// of nonzero data. Entries between them may still be readable by offset.
 func ReadableUpTo(path string) (end, written int64, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -50,18 +49,19 @@ func ReadableUpTo(path string) (end, written int64, err error) {
 		}
 		end += n
 	}
-	written, err = lastWritten(f, end)
+	written, err = endOfNonzeroData(f, end)
 	return end, written, err
 }
 
-// readEntry returns how long the next entry is, 0 if there is none that is whole in so many bytes.
-func readEntry(r *bufio.Reader, left int64) (int64, error) {
-	head, err := r.Peek(int(min(left, marksBytes+3*binary.MaxVarintLen64)))
-	if err != nil || len(head) <= marksBytes {
+// readEntry verifies the next entry and returns its length, or 0 if it is invalid or longer than
+// remaining.
+func readEntry(r *bufio.Reader, remaining int64) (int64, error) {
+	head, err := r.Peek(int(min(remaining, metaBytes+3*binary.MaxVarintLen64)))
+	if err != nil || len(head) <= metaBytes {
 		return 0, err
 	}
-	at := marksBytes
-	var lengths [3]uint64 // of the key and of the value, and when it expires
+	at := metaBytes
+	var lengths [3]uint64 // key length, value length, expiry
 	for i := range lengths {
 		v, n := binary.Uvarint(head[at:])
 		if n <= 0 {
@@ -70,22 +70,23 @@ func readEntry(r *bufio.Reader, left int64) (int64, error) {
 		lengths[i], at = v, at+n
 	}
 	key, value := lengths[0], lengths[1]
-	if key == 0 || key > maxKeyBytes || value > uint64(left) || int64(at)+int64(key+value)+sumBytes > left {
+	if key == 0 || key > maxKeyBytes || value > uint64(remaining) || int64(at)+int64(key+value)+checksumBytes > remaining {
 		return 0, nil
 	}
 	n := int64(at) + int64(key+value)
-	sum, want := crc32.New(castagnoli), make([]byte, sumBytes)
+	sum, want := crc32.New(castagnoli), make([]byte, checksumBytes)
 	if _, err := io.CopyN(sum, r, n); err != nil {
 		return 0, err
 	}
 	if _, err := io.ReadFull(r, want); err != nil || sum.Sum32() != binary.BigEndian.Uint32(want) {
 		return 0, err
 	}
-	return n + sumBytes, nil
+	return n + checksumBytes, nil
 }
 
-// lastWritten returns where the last byte from a place on ends that is not zero, or that place.
-func lastWritten(f *os.File, from int64) (end int64, err error) {
+// endOfNonzeroData returns the offset after the file's last nonzero byte, or from if that is
+// greater.
+func endOfNonzeroData(f *os.File, from int64) (end int64, err error) {
 	end = from
 	for b := make([]byte, 64<<10); ; {
 		if data, err := nextData(f, from); err == nil {

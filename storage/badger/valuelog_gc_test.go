@@ -14,9 +14,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// TestSpaceFromADamagedFile flips a bit in what is dead of a file whose last entries are live: to
-// give back its space must not cost them, and it comes back when they are dead, too.
-func TestSpaceFromADamagedFile(t *testing.T) {
+// The test corrupts a dead value that precedes live values. GC must retain the file until those are
+// dead too.
+func TestGCPreservesLiveValuesAfterCorruption(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	defer func() { mustClose(t, s) }()
@@ -45,10 +45,10 @@ func TestSpaceFromADamagedFile(t *testing.T) {
 	reclaimUntilFileCount(t, s, 3)
 	entries, err := s.Entries(2, 11, 27, 1<<62)
 	if err != nil || len(entries) != 16 || !bytes.Equal(entries[15].Data, live.data) {
-		t.Fatalf("%d entries are left behind the damage: %v", len(entries), err)
+		t.Fatalf("got %d entries after the corruption, want 16: %v", len(entries), err)
 	}
 	if _, err := os.Stat(first); err != nil {
-		t.Fatal("the damaged file is gone, with what is live in it")
+		t.Fatal("corrupt file was deleted while it had live values")
 	}
 	mustClose(t, s)
 	s = mustOpen(t, dir)
@@ -59,11 +59,11 @@ func TestSpaceFromADamagedFile(t *testing.T) {
 		if _, err := os.Stat(first); errors.Is(err, os.ErrNotExist) {
 			return
 		}
-		s.reclaim.retryNeeded.Store(true) // too little is dead for a collection by itself
+		s.reclaim.retryNeeded.Store(true) // too few dead bytes to trigger GC
 		reclaimAll(t, s)
 		select {
 		case <-deadline:
-			t.Fatalf("a damaged file of which nothing is live stays: %v", files.Discards(dir))
+			t.Fatalf("corrupt file without live values was not reclaimed: %v", files.DiscardStats(dir))
 		case <-poll.C:
 		}
 	}
