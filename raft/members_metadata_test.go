@@ -73,7 +73,7 @@ func (s *reassignmentModel) stepLeader() {
 
 func (s *reassignmentModel) queueReport() {
 	voters, learners := toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)
-	if s.leaderView.Settles(voters, learners) {
+	if s.leaderView.NeedsMembershipReport(voters, learners) {
 		s.reports = append(s.reports, metadata.MembershipReport{RaftGroup: s.raftGroup, Version: s.leaderView.Version, Index: s.applied, Voters: voters, Learners: learners})
 	}
 }
@@ -124,7 +124,7 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 			}
 			s.checkMembersInMetadata(t)
 		}
-		if p := s.partition(); p.Moving() || !s.targetMembers().Matches(s.conf) {
+		if p := s.partition(); p.IsReconfiguring() || !s.targetMembers().Matches(s.conf) {
 			t.Fatalf("final members %v do not match metadata %+v", s.conf, p)
 		}
 	})

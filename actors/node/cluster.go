@@ -103,8 +103,8 @@ func (n *Node) Setting(name string) configdef.Value {
 }
 
 // localConfig returns the inputs for resolving this node's effective settings.
-func (n *Node) localConfig() metadata.Local {
-	return metadata.Local{Node: n.nodeCtx.ID, Static: n.static}
+func (n *Node) localConfig() metadata.LocalConfig {
+	return metadata.LocalConfig{Node: n.nodeCtx.ID, Static: n.static}
 }
 
 // Access implements handler.ClientServices.

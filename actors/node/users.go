@@ -66,7 +66,7 @@ func (n *Node) expireTokens() {
 
 func (n *Node) hasExpiredTokens(now int64) bool {
 	for _, t := range n.Image().Tokens {
-		if !t.Live(now) {
+		if !t.IsValidAt(now) {
 			return true
 		}
 	}
@@ -118,7 +118,7 @@ func (n *Node) createUsersFromFile(file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	c := metadata.AlterCredentials{First: true, Secret: authn.NewSecret()}
+	c := metadata.AlterCredentials{Bootstrap: true, Secret: authn.NewSecret()}
 	for _, u := range all {
 		for _, mechanism := range sasl.Scrams {
 			credential, err := newCredential(mechanism, u)

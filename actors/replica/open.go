@@ -48,7 +48,7 @@ type Spawner func(*Actor) (Mailbox, error)
 
 // OpenMetadata opens the metadata replica of the local node l. It calls publishImage with each new
 // metadata image.
-func OpenMetadata(o Options, l metadata.Local, spawn Spawner, publishImage func(*metadata.Image)) (*Ref, error) {
+func OpenMetadata(o Options, l metadata.LocalConfig, spawn Spawner, publishImage func(*metadata.Image)) (*Ref, error) {
 	machine := metadata.NewMachineForNode(l)
 	handler := &metadataHandler{machine: machine, publishImage: publishImage}
 	ref, err := openActor(o, machine, handler, &latencyTracker{metrics: o.Metrics}, newEntryTracer(o), true, spawn)

@@ -20,7 +20,7 @@ func planMeta(image *metadata.Image, usable func(metadata.NodeID) bool, gone map
 	hopeless := func(r metadata.Replica) bool {
 		return r.Pending && r.Role == metadata.Voter && (gone[r.Node] || image.CheckNodeEligible(r.Node) != nil || image.IsReplicaLost(r))
 	}
-	if meta == nil || meta.Moving() && !slices.ContainsFunc(meta.Replicas, hopeless) && elects(image, gone, votersOf(meta)) {
+	if meta == nil || meta.IsReconfiguring() && !slices.ContainsFunc(meta.Replicas, hopeless) && elects(image, gone, votersOf(meta)) {
 		return Move{}, false
 	}
 	voters := chooseVoters(image, metadata.MetaVoters(homes(image)), usable, hopeless)

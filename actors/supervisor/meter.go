@@ -34,7 +34,7 @@ func (m *meter) read(in Input) {
 	received := int64(0)
 	for p := range partitions(in.Image) {
 		r, told := m.reports[p.RaftGroup]
-		if !told || !p.Moving() {
+		if !told || !p.IsReconfiguring() {
 			continue
 		}
 		for _, id := range pendingOf(p) {

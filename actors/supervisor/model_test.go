@@ -257,7 +257,7 @@ func (m *model) step(p *metadata.Partition, c *members) {
 			c.learners = append(c.learners, r)
 		}
 	}
-	if s := (metadata.MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1, Voters: replicaIDs(c.voters), Learners: replicaIDs(c.learners)}); p.Settles(s.Voters, s.Learners) {
+	if s := (metadata.MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1, Voters: replicaIDs(c.voters), Learners: replicaIDs(c.learners)}); p.NeedsMembershipReport(s.Voters, s.Learners) {
 		m.must(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.MembershipReport{s}}})
 	}
 }
@@ -292,7 +292,7 @@ func (m *model) othersWentOn() {
 	}
 	out := m.core.Look(Input{Image: image, Usable: m.usable, Seconds: 1})
 	for p := range partitions(image) {
-		if p.Moving() && !needs(p) {
+		if p.IsReconfiguring() && !needs(p) {
 			m.rt.Fatalf("%s-%d still moves though nothing keeps it from it: %+v", p.Topic, p.Index, p)
 		}
 	}
@@ -344,7 +344,7 @@ func (m *model) heal() {
 func (m *model) atRest() {
 	image := m.image()
 	out := m.core.Look(Input{Image: image, Usable: m.usable, Seconds: 1})
-	if len(out.Status.Moving)+len(out.Status.Planned)+len(out.Commands) > 0 || image.Meta.Moving() {
+	if len(out.Status.Moving)+len(out.Status.Planned)+len(out.Commands) > 0 || image.Meta.IsReconfiguring() {
 		m.rt.Fatalf("no rest: moving %+v, planned %+v, commands %+v, __meta %+v", out.Status.Moving, out.Status.Planned, out.Commands, image.Meta)
 	}
 	for id, n := range image.Nodes {

@@ -180,7 +180,7 @@ func survey(in planning) *state {
 	s.racks = len(racks)
 	for _, t := range image.Topics {
 		for _, is := range t.Partitions {
-			p := &part{is: is, settled: !is.Moving(), internal: t.Internal, wanted: wanted(image, is, in.internal)}
+			p := &part{is: is, settled: !is.IsReconfiguring(), internal: t.Internal, wanted: wanted(image, is, in.internal)}
 			for i, r := range is.Replicas {
 				p.targets = append(p.targets, metadata.Target{Node: r.Node, Role: r.Role})
 				if h := s.byID[r.Node]; h != nil {

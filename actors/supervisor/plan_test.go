@@ -108,7 +108,7 @@ func (h *house) settle() {
 		all = append(all, h.image().Meta)
 	}
 	for _, p := range all {
-		if !p.Moving() || slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool {
+		if !p.IsReconfiguring() || slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool {
 			return r.Pending && r.Role == metadata.Voter && h.down[r.Node]
 		}) {
 			continue
@@ -162,7 +162,7 @@ func under(i *metadata.Image) (u underway) {
 	to := map[kind]int{}
 	for p := range partitions(i) {
 		restores := slices.ContainsFunc(p.Leaving, i.IsReplicaLost)
-		if p.Moving() && !restores {
+		if p.IsReconfiguring() && !restores {
 			u.moves++
 		}
 		for _, r := range p.Replicas {

@@ -40,7 +40,7 @@ func (w *watch) read(in Input, m *meter) {
 	}
 	moves := make(map[storage.RaftGroupID]progress)
 	for p := range partitions(in.Image) {
-		if !p.Moving() {
+		if !p.IsReconfiguring() {
 			continue
 		}
 		now := progress{at: m.mark(p)}

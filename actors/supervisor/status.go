@@ -100,7 +100,7 @@ func (s *Supervisor) status(in Input) Status {
 				node.Drain.Bytes += s.toGo(p, bytes)
 			}
 		}
-		if p.Moving() {
+		if p.IsReconfiguring() {
 			out.Moving = append(out.Moving, s.moving(in, p))
 		}
 	}
@@ -119,7 +119,7 @@ func (s *Supervisor) status(in Input) Status {
 // toGo is what newcomers of a partition have to receive before a replica can leave: all of it if
 // none has been chosen yet.
 func (s *Supervisor) toGo(p *metadata.Partition, bytes int64) int64 {
-	if p.Moving() {
+	if p.IsReconfiguring() {
 		return s.meter.leftOf(p.RaftGroup)
 	}
 	return bytes

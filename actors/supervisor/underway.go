@@ -17,7 +17,7 @@ type underWay struct {
 func (s *Supervisor) underWay(in Input) *underWay {
 	now := &underWay{incoming: make(map[metadata.NodeID]int), restored: make(map[metadata.NodeID]int)}
 	for p := range partitions(in.Image) {
-		if !p.Moving() || s.stalled(in, p) != "" {
+		if !p.IsReconfiguring() || s.stalled(in, p) != "" {
 			continue
 		}
 		var to []metadata.NodeID

@@ -153,7 +153,7 @@ func lopsided(i *metadata.Image) string {
 	}
 	for _, t := range i.Topics {
 		for _, p := range t.Partitions {
-			if p.Moving() {
+			if p.IsReconfiguring() {
 				return fmt.Sprintf("%s-%d moves", t.Name, p.Index)
 			}
 			for _, r := range p.Replicas {

@@ -12,99 +12,99 @@ import (
 	"pgregory.net/rapid"
 )
 
-func aclOf(name, principal string) ACL {
+func newACL(name, principal string) ACL {
 	return ACL{Kind: 2, Pattern: 3, Name: name, Principal: principal, Host: "*", Operation: 3, Permission: 3}
 }
 
-// newExtendedHouse is a house that works at the level of access control, of nodes that support
-// nothing beyond: so golden snapshots were written.
-func newExtendedHouse(t *testing.T) *house {
+// newExtendedFixture returns a fixture at LevelExtended whose nodes support no higher level,
+// matching the golden snapshots.
+func newExtendedFixture(t *testing.T) *fixture {
 	now := Features
 	t.Cleanup(func() { Features = now })
 	Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: LevelExtended}}
-	h := newHouseOfThisBuild(t, 1)
-	h.must(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended}}}})
+	h := newLevel2Fixture(t, 1)
+	h.mustApply(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended}}}})
 	return h
 }
 
 func TestACLs(t *testing.T) {
-	h := newExtendedHouse(t)
-	a, b, c := aclOf("a", "User:x"), aclOf("b", "User:y"), aclOf("c", "User:x")
-	h.must(Command{CreateACLs: &CreateACLs{[]ACL{b, a, a}}})
+	h := newExtendedFixture(t)
+	a, b, c := newACL("a", "User:x"), newACL("b", "User:y"), newACL("c", "User:x")
+	h.mustApply(Command{CreateACLs: &CreateACLs{[]ACL{b, a, a}}})
 	before := h.m.Image().ACLs
 	if got := before.All(); !slices.Equal(got, []ACL{a, b}) || before.Count != 2 {
 		t.Errorf("%d: %+v", before.Count, got)
 	}
-	h.must(Command{CreateACLs: &CreateACLs{[]ACL{c, a}}})
+	h.mustApply(Command{CreateACLs: &CreateACLs{[]ACL{c, a}}})
 	after := h.m.Image().ACLs
 	if !slices.Equal(after.All(), []ACL{a, b, c}) || !slices.Equal(before.All(), []ACL{a, b}) {
 		t.Errorf("%+v, before %+v", after, before)
 	}
 	if &before.ByPrincipal["User:y"][0] != &after.ByPrincipal["User:y"][0] {
-		t.Error("a list that did not change was made anew")
+		t.Error("unchanged ACL slice was copied")
 	}
-	again := NewMachine()
-	if err := again.Restore(golden(t, "snapshot-acls", h.m.Snapshot())); err != nil || !again.Image().Equal(h.m.Image()) {
-		t.Errorf("restored as %+v (%v)", again.Image().ACLs, err)
+	restored := NewMachine()
+	if err := restored.Restore(checkGolden(t, "snapshot-acls", h.m.Snapshot())); err != nil || !restored.Image().Equal(h.m.Image()) {
+		t.Errorf("restored as %+v (%v)", restored.Image().ACLs, err)
 	}
-	h.must(Command{DeleteACLs: &DeleteACLs{[]ACL{a, c, aclOf("none", "User:z")}}})
-	h.must(Command{DeleteACLs: &DeleteACLs{}})
+	h.mustApply(Command{DeleteACLs: &DeleteACLs{[]ACL{a, c, newACL("none", "User:z")}}})
+	h.mustApply(Command{DeleteACLs: &DeleteACLs{}})
 	if got := h.m.Image().ACLs; !slices.Equal(got.All(), []ACL{b}) || len(got.ByPrincipal) != 1 {
 		t.Errorf("%+v", got)
 	}
-	if h.must(Command{DeleteACLs: &DeleteACLs{[]ACL{b}}}).ACLs != nil {
-		t.Error("none are left, and yet there are some")
+	if h.mustApply(Command{DeleteACLs: &DeleteACLs{[]ACL{b}}}).ACLs != nil {
+		t.Error("ACLs is non-nil after deleting all ACLs")
 	}
 }
 
-// Earlier builds do not know ACLs: they are no part of a cluster that such may be in.
-func TestACLsNeedALevel(t *testing.T) {
-	h := newHouseOfThisBuild(t, 1)
-	for _, c := range []Command{{CreateACLs: &CreateACLs{[]ACL{aclOf("a", "User:x")}}}, {DeleteACLs: &DeleteACLs{}}} {
-		if err := h.refused(c); !errors.Is(err, kerr.UnsupportedVersion) || !strings.Contains(err.Detail, "troupe.version=3") {
+// ACLs are rejected while the cluster may contain older versions.
+func TestACLsRequireFeatureLevel(t *testing.T) {
+	h := newLevel2Fixture(t, 1)
+	for _, c := range []Command{{CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x")}}}, {DeleteACLs: &DeleteACLs{}}} {
+		if err := h.mustReject(c); !errors.Is(err, kerr.UnsupportedVersion) || !strings.Contains(err.Detail, "troupe.version=3") {
 			t.Errorf("%v", err)
 		}
 	}
 }
 
 func TestACLsAreBounded(t *testing.T) {
-	h := newExtendedHouse(t)
-	if err := h.refused(Command{CreateACLs: &CreateACLs{[]ACL{aclOf("a", "User:x"), aclOf(strings.Repeat("n", MaxACLBytes), "User:x")}}}); !errors.Is(err, kerr.PolicyViolation) {
+	h := newExtendedFixture(t)
+	if err := h.mustReject(Command{CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x"), newACL(strings.Repeat("n", MaxACLBytes), "User:x")}}}); !errors.Is(err, kerr.PolicyViolation) {
 		t.Error(err)
 	}
 	many := func(n, bytes int) []ACL {
 		all := make([]ACL, n)
 		for at := range all {
-			all[at] = aclOf(fmt.Sprintf("%0*d", bytes, at), "User:x")
+			all[at] = newACL(fmt.Sprintf("%0*d", bytes, at), "User:x")
 		}
 		return all
 	}
 	all := many(MaxACLs, 8)
-	h.must(Command{CreateACLs: &CreateACLs{all}})
-	h.must(Command{CreateACLs: &CreateACLs{all[:2]}})
-	if err := h.refused(Command{CreateACLs: &CreateACLs{[]ACL{aclOf("a", "User:x")}}}); !errors.Is(err, kerr.PolicyViolation) {
+	h.mustApply(Command{CreateACLs: &CreateACLs{all}})
+	h.mustApply(Command{CreateACLs: &CreateACLs{all[:2]}})
+	if err := h.mustReject(Command{CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x")}}}); !errors.Is(err, kerr.PolicyViolation) {
 		t.Error(err)
 	}
-	h.must(Command{DeleteACLs: &DeleteACLs{all}})
+	h.mustApply(Command{DeleteACLs: &DeleteACLs{all}})
 	large := many(maxTotalACLBytes/MaxACLBytes+10, MaxACLBytes-10)
-	h.must(Command{CreateACLs: &CreateACLs{large[:2000]}})
-	if err := h.refused(Command{CreateACLs: &CreateACLs{large[2000:]}}); !errors.Is(err, kerr.PolicyViolation) {
+	h.mustApply(Command{CreateACLs: &CreateACLs{large[:2000]}})
+	if err := h.mustReject(Command{CreateACLs: &CreateACLs{large[2000:]}}); !errors.Is(err, kerr.PolicyViolation) {
 		t.Error(err)
 	}
 }
 
-// Whatever is created and deleted, the ACLs are the set that a plain one is, and a reader's stay.
+// Random creations and deletions match a set model and never mutate an earlier image.
 func TestRandomACLs(t *testing.T) {
-	h := newExtendedHouse(t)
+	h := newExtendedFixture(t)
 	some := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) ACL {
-		return aclOf(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"), rapid.SampledFrom([]string{"User:x", "User:y", "User:*"}).Draw(t, "principal"))
+		return newACL(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"), rapid.SampledFrom([]string{"User:x", "User:y", "User:*"}).Draw(t, "principal"))
 	}), 0, 5)
 	rapid.Check(t, func(t *rapid.T) {
 		model := map[ACL]bool{}
 		h.m.image = h.m.image.cloneAt(h.index)
 		h.m.image.ACLs = nil
 		for range rapid.IntRange(1, 8).Draw(t, "commands") {
-			before, said := h.m.Image(), h.m.Snapshot()
+			before, snapshotBefore := h.m.Image(), h.m.Snapshot()
 			acls, create := some.Draw(t, "acls"), rapid.Bool().Draw(t, "create")
 			for _, acl := range acls {
 				if delete(model, acl); create {
@@ -112,12 +112,12 @@ func TestRandomACLs(t *testing.T) {
 				}
 			}
 			if create {
-				h.must(Command{CreateACLs: &CreateACLs{acls}})
+				h.mustApply(Command{CreateACLs: &CreateACLs{acls}})
 			} else {
-				h.must(Command{DeleteACLs: &DeleteACLs{acls}})
+				h.mustApply(Command{DeleteACLs: &DeleteACLs{acls}})
 			}
-			if !bytes.Equal((&Machine{image: before}).Snapshot(), said) {
-				t.Fatal("an image that readers hold has changed")
+			if !bytes.Equal((&Machine{image: before}).Snapshot(), snapshotBefore) {
+				t.Fatal("previous image was mutated")
 			}
 			got := h.m.Image().ACLs
 			if all := got.All(); len(all) != len(model) || got != nil && got.Count != len(model) || slices.ContainsFunc(all, func(a ACL) bool { return !model[a] }) {

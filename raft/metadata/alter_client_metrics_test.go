@@ -9,32 +9,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func TestSubscriptionsOfClientMetrics(t *testing.T) {
-	h := newHouseAtLevel4(t, 1)
+func TestAlterClientMetrics(t *testing.T) {
+	h := newLevel4Fixture(t, 1)
 	value := func(s string) *string { return &s }
 	alter := func(name string, set map[string]*string) Command {
 		return Command{AlterClientMetrics: &AlterClientMetrics{Name: name, Set: set}}
 	}
-	h.must(alter("s", map[string]*string{"metrics": value("*"), "match": value("client_id=a")}))
-	i := h.must(alter("s", map[string]*string{"match": nil}))
+	h.mustApply(alter("s", map[string]*string{"metrics": value("*"), "match": value("client_id=a")}))
+	i := h.mustApply(alter("s", map[string]*string{"match": nil}))
 	if got := i.ClientMetrics["s"]; !maps.Equal(got, map[string]string{"metrics": "*"}) {
 		t.Errorf("%v", got)
 	}
-	again := NewMachine()
-	if err := again.Restore(golden(t, "snapshot-client-metrics", h.m.Snapshot())); err != nil || !again.Image().Equal(h.m.Image()) {
-		t.Errorf("restored as %v (%v)", again.Image().ClientMetrics, err)
+	restored := NewMachine()
+	if err := restored.Restore(checkGolden(t, "snapshot-client-metrics", h.m.Snapshot())); err != nil || !restored.Image().Equal(h.m.Image()) {
+		t.Errorf("restored as %v (%v)", restored.Image().ClientMetrics, err)
 	}
 	for n := 1; n < maxClientMetrics; n++ {
-		h.must(alter(fmt.Sprint("s", n), map[string]*string{"metrics": value("*")}))
+		h.mustApply(alter(fmt.Sprint("s", n), map[string]*string{"metrics": value("*")}))
 	}
-	if err := h.refused(alter("more", map[string]*string{"metrics": value("*")})); !errors.Is(err, kerr.PolicyViolation) {
+	if err := h.mustReject(alter("more", map[string]*string{"metrics": value("*")})); !errors.Is(err, kerr.PolicyViolation) {
 		t.Error(err)
 	}
-	h.refused(alter("", map[string]*string{"metrics": value("*")}))
-	if len(h.must(alter("s", map[string]*string{"metrics": nil})).ClientMetrics) != maxClientMetrics-1 {
-		t.Error("one without settings is still there")
+	h.mustReject(alter("", map[string]*string{"metrics": value("*")}))
+	if len(h.mustApply(alter("s", map[string]*string{"metrics": nil})).ClientMetrics) != maxClientMetrics-1 {
+		t.Error("empty subscription was not deleted")
 	}
-	if err := newHouseOfThisBuild(t, 1).refused(alter("s", nil)); !errors.Is(err, kerr.UnsupportedVersion) {
-		t.Errorf("below the level: %v", err)
+	if err := newLevel2Fixture(t, 1).mustReject(alter("s", nil)); !errors.Is(err, kerr.UnsupportedVersion) {
+		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
 	}
 }

@@ -8,31 +8,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func TestGroupsHaveSettingsOfTheirOwn(t *testing.T) {
-	h := newExtendedHouse(t)
+func TestAlterGroupConfigs(t *testing.T) {
+	h := newExtendedFixture(t)
 	value := func(s string) *string { return &s }
-	const session, beat = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
+	const session, heartbeat = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
 	for _, step := range []struct {
 		change AlterGroup
 		want   map[string]string
 	}{
 		{AlterGroup{Group: "g", Set: map[string]*string{session: value("50000")}}, map[string]string{session: "50000"}},
-		{AlterGroup{Group: "g", Set: map[string]*string{beat: value("6000")}}, map[string]string{session: "50000", beat: "6000"}},
-		{AlterGroup{Group: "g", Set: map[string]*string{beat: value("7000")}, Replace: true}, map[string]string{beat: "7000"}},
+		{AlterGroup{Group: "g", Set: map[string]*string{heartbeat: value("6000")}}, map[string]string{session: "50000", heartbeat: "6000"}},
+		{AlterGroup{Group: "g", Set: map[string]*string{heartbeat: value("7000")}, Replace: true}, map[string]string{heartbeat: "7000"}},
 	} {
-		h.must(Command{AlterGroup: &step.change})
+		h.mustApply(Command{AlterGroup: &step.change})
 		if got := h.m.Image().GroupConfigs["g"]; !maps.Equal(got, step.want) {
 			t.Errorf("%+v: %v", step.change, got)
 		}
 	}
-	again := NewMachine()
-	if err := again.Restore(golden(t, "snapshot-groups", h.m.Snapshot())); err != nil || !again.Image().Equal(h.m.Image()) {
-		t.Errorf("restored as %v (%v)", again.Image().GroupConfigs, err)
+	restored := NewMachine()
+	if err := restored.Restore(checkGolden(t, "snapshot-groups", h.m.Snapshot())); err != nil || !restored.Image().Equal(h.m.Image()) {
+		t.Errorf("restored as %v (%v)", restored.Image().GroupConfigs, err)
 	}
-	if h.must(Command{AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{beat: nil}}}).GroupConfigs != nil {
-		t.Error("no settings are left, and yet there are some")
+	if h.mustApply(Command{AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{heartbeat: nil}}}).GroupConfigs != nil {
+		t.Error("GroupConfigs is non-nil after deleting all configs")
 	}
-	if err := newHouseOfThisBuild(t, 1).refused(Command{AlterGroup: &AlterGroup{Group: "g"}}); !errors.Is(err, kerr.UnsupportedVersion) {
-		t.Errorf("below the level: %v", err)
+	if err := newLevel2Fixture(t, 1).mustReject(Command{AlterGroup: &AlterGroup{Group: "g"}}); !errors.Is(err, kerr.UnsupportedVersion) {
+		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
 	}
 }

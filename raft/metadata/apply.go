@@ -132,7 +132,7 @@ func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor 
 }
 
 func (i *Image) setTopic(t *Topic) {
-	i.resolve(t)
+	i.resolveTopicSettings(t)
 	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
 	i.Topics[t.Name], i.ByID[t.ID] = t, t
 }

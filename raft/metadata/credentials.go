@@ -44,7 +44,7 @@ type AlterCredentials struct {
 	Delete []CredentialKey `json:"Delete,omitempty"`
 	// Bootstrap makes the command a no-op if the cluster has ever had users. Several nodes may
 	// propose the initial users, and deleted users must not reappear.
-	First bool `json:"First,omitempty"`
+	Bootstrap bool `json:"First,omitempty"`
 	// Secret initializes Image.UserSecret if it is unset. It must be random and at least
 	// minSecretBytes long.
 	Secret []byte `json:"Secret,omitempty"`
@@ -57,7 +57,7 @@ func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
 	if err := i.RequireExtended("users"); err != nil {
 		return err
 	}
-	if c.First && i.HadUsers() {
+	if c.Bootstrap && i.HadUsers() {
 		return nil
 	}
 	if len(c.Set) > 0 && !i.HadUsers() {

@@ -53,7 +53,7 @@ func (i *Image) atLevel5() bool { return i.Feature(ClusterVersion) >= Level5 }
 
 // CheckCommandSupported returns an error if c requires a higher feature level. Call it before
 // proposing: older versions stop on an unknown command type, even if the command would be rejected.
-func (i *Image) Unreadable(c *Command) *protocol.Error {
+func (i *Image) CheckCommandSupported(c *Command) *protocol.Error {
 	if c.CreateACLs != nil || c.DeleteACLs != nil || c.AlterClientQuotas != nil || c.AlterCredentials != nil || c.AlterGroup != nil || c.AlterTokens != nil {
 		if err := i.RequireExtended("ACLs, quotas, users, delegation tokens and group configs"); err != nil {
 			return err

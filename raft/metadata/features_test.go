@@ -7,8 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// upgradeable is a cluster of two: node 1 supports levels 1 to 3, node 2 1 to 2.
-func upgradeable() *Machine {
+// newMixedVersionMachine returns a cluster in which node 1 supports levels 1-3 and node 2 levels
+// 1-2.
+func newMixedVersionMachine() *Machine {
 	m := NewMachine()
 	m.image = m.image.cloneAt(7)
 	m.image.ClusterID = "c"
@@ -19,7 +20,7 @@ func upgradeable() *Machine {
 	return m
 }
 
-func apply(t *testing.T, m *Machine, c Command) Result {
+func applyCommand(t *testing.T, m *Machine, c Command) Result {
 	t.Helper()
 	data, err := c.Encode()
 	if err != nil {
@@ -32,29 +33,29 @@ func apply(t *testing.T, m *Machine, c Command) Result {
 	return r.(Result)
 }
 
-func TestFeaturesAreWhatEveryNodeSupports(t *testing.T) {
-	m := upgradeable()
-	set := func(says string, updates ...FeatureUpdate) {
+func TestUpdateFeaturesRequiresSupportOnAllNodes(t *testing.T) {
+	m := newMixedVersionMachine()
+	set := func(wantErr string, updates ...FeatureUpdate) {
 		t.Helper()
 		before := m.Image()
-		r := apply(t, m, Command{UpdateFeatures: &UpdateFeatures{updates}})
+		r := applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{updates}})
 		switch {
-		case says == "" && r.Err != nil:
+		case wantErr == "" && r.Err != nil:
 			t.Errorf("%+v: %v", updates, r.Err)
-		case says != "" && (r.Err == nil || !strings.Contains(r.Err.Error(), says)):
-			t.Errorf("%+v: %v, want an error that says %q", updates, r.Err, says)
-		case says != "" && m.Image().Feature(ClusterVersion) != before.Feature(ClusterVersion):
-			t.Errorf("%+v was refused and yet changed something", updates)
+		case wantErr != "" && (r.Err == nil || !strings.Contains(r.Err.Error(), wantErr)):
+			t.Errorf("%+v: got %v, want an error containing %q", updates, r.Err, wantErr)
+		case wantErr != "" && m.Image().Feature(ClusterVersion) != before.Feature(ClusterVersion):
+			t.Errorf("rejected update %+v changed the level", updates)
 		}
 	}
 	set("node 2 (version v2) supports troupe.version from 1 to 2, not 3", FeatureUpdate{Name: ClusterVersion, Level: 3})
-	set("there is no such feature", FeatureUpdate{Name: "nonsense", Level: 1})
-	set("named twice", FeatureUpdate{Name: ClusterVersion, Level: 2}, FeatureUpdate{Name: ClusterVersion, Level: 1})
+	set("no such feature", FeatureUpdate{Name: "nonsense", Level: 1})
+	set("listed twice", FeatureUpdate{Name: ClusterVersion, Level: 2}, FeatureUpdate{Name: ClusterVersion, Level: 1})
 	set("", FeatureUpdate{Name: ClusterVersion, Level: 2})
 	if at := m.Image().LevelsAt; at != m.Image().Index {
-		t.Errorf("the levels are of entry %d, want %d", at, m.Image().Index)
+		t.Errorf("got LevelsAt %d, want %d", at, m.Image().Index)
 	}
-	set("must be asked for as a downgrade", FeatureUpdate{Name: ClusterVersion, Level: 1})
+	set("requires an explicit downgrade", FeatureUpdate{Name: ClusterVersion, Level: 1})
 	set("supports troupe.version from 1", FeatureUpdate{Name: ClusterVersion, Level: 0, Downgrade: true})
 
 	restored := NewMachine()
@@ -62,45 +63,45 @@ func TestFeaturesAreWhatEveryNodeSupports(t *testing.T) {
 		t.Fatal(err)
 	}
 	if restored.Image().Feature(ClusterVersion) != 2 || restored.Image().LevelsAt != m.Image().LevelsAt {
-		t.Errorf("after a snapshot at %d of entry %d", restored.Image().Feature(ClusterVersion), restored.Image().LevelsAt)
+		t.Errorf("snapshot restored incorrect level %d or LevelsAt %d", restored.Image().Feature(ClusterVersion), restored.Image().LevelsAt)
 	}
 	set("", FeatureUpdate{Name: ClusterVersion, Level: 1, Downgrade: true})
 }
 
-// An earlier build ends over the first command about ACLs in the log, though they are gone; and
-// would let everybody in where they are not.
-func TestAnExtendedClusterDoesNotGoBack(t *testing.T) {
-	h := newExtendedHouse(t)
-	acls := []ACL{aclOf("a", "User:p")}
-	h.must(Command{CreateACLs: &CreateACLs{acls}})
-	h.must(Command{DeleteACLs: &DeleteACLs{acls}})
-	back := Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended - 1, Downgrade: true}}}}
-	if err := h.refused(back); err.Kafka != kerr.FeatureUpdateFailed {
+// An older version would stop at any ACL command in the log, even for deleted ACLs, and would not
+// enforce existing ACLs.
+func TestDowngradeFromLevelExtendedRejected(t *testing.T) {
+	h := newExtendedFixture(t)
+	acls := []ACL{newACL("a", "User:p")}
+	h.mustApply(Command{CreateACLs: &CreateACLs{acls}})
+	h.mustApply(Command{DeleteACLs: &DeleteACLs{acls}})
+	downgrade := Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended - 1, Downgrade: true}}}}
+	if err := h.mustReject(downgrade); err.Kafka != kerr.FeatureUpdateFailed {
 		t.Error(err)
 	}
 }
 
-func TestNodesThatDoNotUnderstandTheClusterAreRefused(t *testing.T) {
-	m := upgradeable()
-	apply(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: 2}}}})
+func TestRegisterRejectsIncompatibleNode(t *testing.T) {
+	m := newMixedVersionMachine()
+	applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: 2}}}})
 	old := Node{ID: 3, Incarnation: 3, Version: "v1"}
-	if r := apply(t, m, Command{RegisterNode: &RegisterNode{Node: old}}); r.Err == nil || !strings.Contains(r.Err.Error(), "works at troupe.version 2 and node 3 (version v1) supports 1 to 1") {
-		t.Errorf("a node of an old build: %v", r.Err)
+	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: old}}); r.Err == nil || !strings.Contains(r.Err.Error(), "is at troupe.version 2, but node 3 (version v1) supports 1 to 1") {
+		t.Errorf("register old node: got %v, want an unsupported level error", r.Err)
 	}
-	young := Node{ID: 3, Incarnation: 3, Version: "v9", Features: map[string]LevelRange{ClusterVersion: {Min: 3, Max: 9}}}
-	if r := apply(t, m, Command{RegisterNode: &RegisterNode{Node: young}}); r.Err == nil {
-		t.Error("a node that does not work at the cluster's level any more was registered")
+	future := Node{ID: 3, Incarnation: 3, Version: "v9", Features: map[string]LevelRange{ClusterVersion: {Min: 3, Max: 9}}}
+	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: future}}); r.Err == nil {
+		t.Error("node whose minimum level exceeds the cluster level was registered")
 	}
-	young.Features[ClusterVersion] = LevelRange{Min: 2, Max: 9}
-	if r := apply(t, m, Command{RegisterNode: &RegisterNode{Node: young}}); r.Err != nil {
+	future.Features[ClusterVersion] = LevelRange{Min: 2, Max: 9}
+	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: future}}); r.Err != nil {
 		t.Error(r.Err)
 	}
 }
 
-// A node that was registered by a newer build, and runs an older one now, does not apply what that
-// cannot: it would come to other metadata than its peers. What it has stays as it was.
-func TestABuildDoesNotGoBeyondItsLevels(t *testing.T) {
-	most := Features[ClusterVersion].Max
+// A node that was downgraded after registering must fail on an unsupported level and leave its
+// image unchanged, instead of diverging.
+func TestMachineStopsAtUnsupportedLevel(t *testing.T) {
+	maxLevel := Features[ClusterVersion].Max
 	newer := func() *Machine {
 		m := NewMachine()
 		m.image = m.image.cloneAt(7)
@@ -109,10 +110,10 @@ func TestABuildDoesNotGoBeyondItsLevels(t *testing.T) {
 		return m
 	}
 	for name, c := range map[string]Command{
-		"a level":   {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: most + 1}}}},
+		"a level":   {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: maxLevel + 1}}}},
 		"a feature": {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}}},
-		"the level that the cluster begins at": {FormCluster: &FormCluster{
-			ClusterID: "d", InitialNodes: map[NodeID]uint64{1: 101}, Levels: map[string]int16{ClusterVersion: most + 1},
+		"initial level": {FormCluster: &FormCluster{
+			ClusterID: "d", InitialNodes: map[NodeID]uint64{1: 101}, Levels: map[string]int16{ClusterVersion: maxLevel + 1},
 		}},
 	} {
 		m := newer()
@@ -129,22 +130,22 @@ func TestABuildDoesNotGoBeyondItsLevels(t *testing.T) {
 		}
 	}
 	m := newer()
-	apply(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: most}}}})
+	applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: maxLevel}}}})
 	snapshot := m.Snapshot()
-	m.image.Levels = map[string]int16{ClusterVersion: most + 1}
-	beyond, fresh := m.Snapshot(), NewMachine()
+	m.image.Levels = map[string]int16{ClusterVersion: maxLevel + 1}
+	unsupported, fresh := m.Snapshot(), NewMachine()
 	if err := fresh.Restore(snapshot); err != nil {
 		t.Error(err)
 	}
-	if before := fresh.Image(); fresh.Restore(beyond) == nil || fresh.Image() != before {
-		t.Error("a snapshot of a newer level is taken")
+	if before := fresh.Image(); fresh.Restore(unsupported) == nil || fresh.Image() != before {
+		t.Error("snapshot at an unsupported level was restored")
 	}
 }
 
-// An update that no node supports is refused, and not the end of those that do not know it.
-func TestAnUnknownFeatureIsRefused(t *testing.T) {
-	m := upgradeable()
-	if r := apply(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}}}); r.Err == nil {
-		t.Error("it is carried out")
+// An update that no node supports is rejected without stopping the state machine.
+func TestUpdateFeaturesRejectsUnknownFeature(t *testing.T) {
+	m := newMixedVersionMachine()
+	if r := applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}}}); r.Err == nil {
+		t.Error("unknown feature was accepted")
 	}
 }

@@ -8,40 +8,40 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// house is a machine that commands are given to as they would come from the log.
-type house struct {
+// fixture applies encoded commands to a Machine at consecutive indexes.
+type fixture struct {
 	t     testing.TB
 	m     *Machine
 	index uint64
 }
 
-// newHouse is a cluster of founders 1 to n, registered, with one topic "t" of one partition on all
-// of them.
-func newHouse(t testing.TB, n int) *house {
-	h := &house{t: t, m: NewMachine()}
-	founders := map[NodeID]uint64{}
+// newFixture returns a cluster of registered nodes 1 to n with a single-partition topic "t" on all
+// nodes.
+func newFixture(t testing.TB, n int) *fixture {
+	h := &fixture{t: t, m: NewMachine()}
+	initialNodes := map[NodeID]uint64{}
 	for id := range n {
-		founders[NodeID(id+1)] = life(NodeID(id + 1))
+		initialNodes[NodeID(id+1)] = initialIncarnation(NodeID(id + 1))
 	}
-	h.must(Command{FormCluster: &FormCluster{ClusterID: "cluster", InitialNodes: founders}})
+	h.mustApply(Command{FormCluster: &FormCluster{ClusterID: "cluster", InitialNodes: initialNodes}})
 	var nodes []NodeID
 	for id := range n {
-		h.must(register(NodeID(id+1), life(NodeID(id+1))))
+		h.mustApply(registerCommand(NodeID(id+1), initialIncarnation(NodeID(id+1))))
 		nodes = append(nodes, NodeID(id+1))
 	}
-	h.must(Command{CreateTopic: &CreateTopic{Name: "t", ID: TopicID{1}, Placement: [][]NodeID{nodes}}})
+	h.mustApply(Command{CreateTopic: &CreateTopic{Name: "t", ID: TopicID{1}, Placement: [][]NodeID{nodes}}})
 	return h
 }
 
-// life is the first incarnation of a node.
-func life(n NodeID) uint64 { return uint64(n) * 100 }
+// initialIncarnation is the first incarnation of a node.
+func initialIncarnation(n NodeID) uint64 { return uint64(n) * 100 }
 
-func register(n NodeID, incarnation uint64) Command {
+func registerCommand(n NodeID, incarnation uint64) Command {
 	return Command{RegisterNode: &RegisterNode{Node{ID: n, Incarnation: incarnation, Control: fmt.Sprintf("host%d:9093", n)}}}
 }
 
-// do applies a command by way of its encoding.
-func (h *house) do(c Command) Result {
+// apply encodes and applies a command.
+func (h *fixture) apply(c Command) Result {
 	h.t.Helper()
 	data, err := c.Encode()
 	if err != nil {
@@ -55,55 +55,55 @@ func (h *house) do(c Command) Result {
 	return r.(Result)
 }
 
-func (h *house) must(c Command) *Image {
+func (h *fixture) mustApply(c Command) *Image {
 	h.t.Helper()
-	if r := h.do(c); r.Err != nil {
-		h.t.Fatalf("refused: %v", r.Err)
+	if r := h.apply(c); r.Err != nil {
+		h.t.Fatalf("command rejected: %v", r.Err)
 	}
 	return h.m.Image()
 }
 
-// refused applies a command that must change nothing, and returns why.
-func (h *house) refused(c Command) *protocol.Error {
+// mustReject verifies that c is rejected without changing the image, and returns the error.
+func (h *fixture) mustReject(c Command) *protocol.Error {
 	h.t.Helper()
 	before := h.m.Image()
-	r := h.do(c)
+	r := h.apply(c)
 	if r.Err == nil {
-		h.t.Fatalf("not refused: %+v", c)
+		h.t.Fatalf("command was accepted, want an error: %+v", c)
 	}
 	if !before.cloneAt(h.index).Equal(h.m.Image()) {
-		h.t.Fatalf("refused (%v), and yet the image changed", r.Err)
+		h.t.Fatalf("rejected command (%v) changed the image", r.Err)
 	}
 	return r.Err
 }
 
-// partition is the one of topic t.
-func (h *house) partition() *Partition { return h.m.Image().Partition("t", 0) }
+// partition returns partition 0 of topic "t".
+func (h *fixture) partition() *Partition { return h.m.Image().Partition("t", 0) }
 
-// settle reports the members of the partition at the given index of its log.
-func (h *house) settle(index uint64, voters, learners []storage.ReplicaID) *Partition {
+// reportMembers reports the members of the partition at the given index of its log.
+func (h *fixture) reportMembers(index uint64, voters, learners []storage.ReplicaID) *Partition {
 	h.t.Helper()
 	p := h.partition()
-	h.must(Command{SettleMembers: &SettleMembers{[]MembershipReport{{p.RaftGroup, p.Version, index, voters, learners}}}})
+	h.mustApply(Command{SettleMembers: &SettleMembers{[]MembershipReport{{p.RaftGroup, p.Version, index, voters, learners}}}})
 	return h.partition()
 }
 
-func (h *house) alter(nodes ...NodeID) *Partition {
+func (h *fixture) reassign(nodes ...NodeID) *Partition {
 	h.t.Helper()
-	h.must(Command{AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voters(nodes...)}})
+	h.mustApply(Command{AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voterTargets(nodes...)}})
 	return h.partition()
 }
 
-func voters(nodes ...NodeID) (targets []Target) {
+func voterTargets(nodes ...NodeID) (targets []Target) {
 	for _, n := range nodes {
 		targets = append(targets, Target{Node: n})
 	}
 	return targets
 }
 
-// shape writes a partition's replicas: node, ? if pending, r for a reader; behind | those that
-// leave, ! if lost.
-func shape(p *Partition) string {
+// formatReplicas lists replica nodes with the suffixes r (reader), ? (pending) and ! (lost).
+// Leaving replicas follow a |.
+func formatReplicas(p *Partition) string {
 	s := ""
 	for _, r := range p.Replicas {
 		s += fmt.Sprintf(" %d", r.Node)
@@ -126,9 +126,9 @@ func shape(p *Partition) string {
 	return s[1:]
 }
 
-func (h *house) want(shapeOf string) {
+func (h *fixture) expectReplicas(want string) {
 	h.t.Helper()
-	if got := shape(h.partition()); got != shapeOf {
-		h.t.Fatalf("the partition is %q, want %q", got, shapeOf)
+	if got := formatReplicas(h.partition()); got != want {
+		h.t.Fatalf("got replicas %q, want %q", got, want)
 	}
 }

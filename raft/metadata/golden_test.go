@@ -13,10 +13,10 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew: only for what was added")
+var update = flag.Bool("update", false, "rewrite the golden files; use only to add new formats")
 
-// samples are commands of every kind with every field set.
-func samples() map[string]Command {
+// sampleCommands returns a fully populated command of every type.
+func sampleCommands() map[string]Command {
 	value, topic, node := "1000", TopicID{1, 2}, NodeID(2)
 	return map[string]Command{
 		"FormCluster": {FormCluster: &FormCluster{ClusterID: "id", InitialNodes: map[NodeID]uint64{1: 100, 2: 200}, Levels: map[string]int16{ClusterVersion: 2}}},
@@ -44,20 +44,20 @@ func samples() map[string]Command {
 		"AlterClientQuotas":         {AlterClientQuotas: &AlterClientQuotas{[]QuotaChange{{Entity: QuotaEntity{User: "u", ClientID: DefaultEntity, IP: "10.0.0.1"}, Set: map[string]*float64{"producer_byte_rate": new(float64), "consumer_byte_rate": nil}}}}},
 		"AlterCredentials": {AlterCredentials: &AlterCredentials{
 			Set:    []Credential{{User: "u", Mechanism: sasl.ScramSHA512, Salt: []byte("salt"), StoredKey: []byte("stored"), ServerKey: []byte("server"), Iterations: 4096}},
-			Delete: []CredentialKey{{"v", sasl.ScramSHA256}}, First: true, Secret: []byte("sixteen bytes do"),
+			Delete: []CredentialKey{{"v", sasl.ScramSHA256}}, Bootstrap: true, Secret: []byte("sixteen bytes do"),
 		}},
 		"DeleteACLs": {DeleteACLs: &DeleteACLs{[]ACL{{Kind: 2, Pattern: 4, Name: "n", Principal: "User:p", Host: "10.0.0.0/8", Operation: 3, Permission: 2}}}},
 		"AlterTokens": {AlterTokens: &AlterTokens{
-			Create: []Token{{ID: "i", Owner: "User:o", Requester: "User:r", Renewers: []string{"User:n"}, Issued: 1, Expires: 2, Ends: 3}}, Expire: map[string]int64{"j": 4}, Delete: []string{"k"}, Before: 5,
+			Create: []Token{{ID: "i", Owner: "User:o", Requester: "User:r", Renewers: []string{"User:n"}, Issued: 1, Expires: 2, MaxExpiry: 3}}, Expire: map[string]int64{"j": 4}, Delete: []string{"k"}, Before: 5,
 		}},
 		"AlterClientMetrics": {AlterClientMetrics: &AlterClientMetrics{Name: "s", Set: map[string]*string{"metrics": new(string)}, Replace: true}},
 		"AlterGroup":         {AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{"consumer.session.timeout.ms": new(string)}, Replace: true}},
 	}
 }
 
-// golden compares bytes with those that a build wrote before. A difference means that a log or a
-// snapshot of that build is not read any more, or that it does not read what this one writes.
-func golden(t *testing.T, name string, b []byte) []byte {
+// checkGolden compares b with a golden file and returns the file's contents. A difference breaks
+// log or snapshot compatibility between versions.
+func checkGolden(t *testing.T, name string, b []byte) []byte {
 	t.Helper()
 	path := filepath.Join("testdata", "golden", name)
 	if *update {
@@ -70,35 +70,35 @@ func golden(t *testing.T, name string, b []byte) []byte {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(b, want) {
-		t.Errorf("%s: written as\n%s\nwas\n%s", name, b, want)
+		t.Errorf("%s: got\n%s\nwant\n%s", name, b, want)
 	}
 	return want
 }
 
-// Commands are written as they were, and read as they were written.
+// Command encodings match the golden files and round-trip.
 func TestGoldenCommands(t *testing.T) {
 	kinds := map[operation]bool{}
-	for _, name := range slices.Sorted(maps.Keys(samples())) {
-		c := samples()[name]
+	for _, name := range slices.Sorted(maps.Keys(sampleCommands())) {
+		c := sampleCommands()[name]
 		data, err := c.Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
 		kinds[c.operation()] = true
-		decoded, err := Decode(golden(t, name, data))
+		decoded, err := Decode(checkGolden(t, name, data))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
 		decoded.raw = nil
 		if again, err := decoded.Encode(); err != nil || !bytes.Equal(again, data) {
-			t.Errorf("%s: read and written again as %s (%v)", name, again, err)
+			t.Errorf("%s: round trip produced %s (%v)", name, again, err)
 		}
 	}
 }
 
-// What the first builds wrote is read; the files were written by one of them.
-func TestWhatTheFirstBuildsWroteIsRead(t *testing.T) {
+// The files in testdata/first were written by a level 1 version.
+func TestLevel1EncodingsRoundTrip(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "first", "*"))
 	if err != nil || len(files) < 15 {
 		t.Fatal(files, err)
@@ -111,7 +111,7 @@ func TestWhatTheFirstBuildsWroteIsRead(t *testing.T) {
 		if filepath.Base(path) == "snapshot" {
 			m := NewMachine()
 			if err := m.Restore(b); err != nil || !bytes.Equal(m.Snapshot(), b) {
-				t.Errorf("snapshot: %v, written again as\n%s\nwas\n%s", err, m.Snapshot(), b)
+				t.Errorf("snapshot round trip: error %v, got\n%s\nwant\n%s", err, m.Snapshot(), b)
 			}
 			continue
 		}
@@ -122,18 +122,18 @@ func TestWhatTheFirstBuildsWroteIsRead(t *testing.T) {
 		}
 		c.raw = nil
 		if again, err := c.Encode(); err != nil || !bytes.Equal(again, b) {
-			t.Errorf("%s: written again as\n%s\nwas\n%s (%v)", path, again, b, err)
+			t.Errorf("%s: round trip: got\n%s\nwant\n%s (%v)", path, again, b, err)
 		}
 	}
 }
 
-// An image is written as it was, when builds supported two levels.
+// The snapshot encoding matches that of a level 2 version.
 func TestGoldenSnapshot(t *testing.T) {
 	defer func(now map[string]LevelRange) { Features = now }(Features)
 	Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: 2}}
-	b := golden(t, "snapshot", furnished(t).m.Snapshot())
+	b := checkGolden(t, "snapshot", furnished(t).m.Snapshot())
 	m := NewMachine()
 	if err := m.Restore(b); err != nil || !bytes.Equal(m.Snapshot(), b) {
-		t.Errorf("%v, written again as %s", err, m.Snapshot())
+		t.Errorf("round trip: error %v, got %s", err, m.Snapshot())
 	}
 }

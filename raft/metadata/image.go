@@ -44,7 +44,7 @@ type Image struct {
 	Meta *Partition `json:"Meta"`
 	// RetiredIncarnations lists the incarnations that were removed or declared lost. They can never
 	// rejoin.
-	Gone map[NodeID][]uint64 `json:"Gone"`
+	RetiredIncarnations map[NodeID][]uint64 `json:"Gone"`
 
 	// NodeConfigs holds dynamic broker configs by node; the entry for DefaultNode is the cluster-wide
 	// default.
@@ -81,7 +81,7 @@ type Image struct {
 
 	// Node-local state, which is not replicated: the local configuration, effective broker settings
 	// and default topic settings.
-	local    Local
+	local    LocalConfig
 	broker   *BrokerSettings
 	defaults *TopicSettings
 

@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// No command is encoded that the store would refuse.
-func TestACommandHasABound(t *testing.T) {
+// Encode never returns a command above the storage entry limit.
+func TestEncodeRejectsOversizedCommand(t *testing.T) {
 	command := func(n int) *Command {
 		return &Command{CreateTopic: &CreateTopic{Name: "t", Configs: map[string]string{"retention.ms": strings.Repeat("1", n)}}}
 	}

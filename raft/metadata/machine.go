@@ -15,26 +15,26 @@ import (
 type Machine struct{ image *Image }
 
 // NewMachine returns an empty state machine with no node-local configuration.
-func NewMachine() *Machine { return NewMachineForNode(Local{Node: DefaultNode}) }
+func NewMachine() *Machine { return NewMachineForNode(LocalConfig{Node: DefaultNode}) }
 
 // NewMachineForNode returns an empty state machine whose images resolve settings for the given
 // node.
-func NewMachineForNode(l Local) *Machine { return &Machine{image: emptyImage(l)} }
+func NewMachineForNode(l LocalConfig) *Machine { return &Machine{image: emptyImage(l)} }
 
-func emptyImage(l Local) *Image {
+func emptyImage(l LocalConfig) *Image {
 	i := &Image{
-		Nodes:          map[NodeID]*Node{},
-		Topics:         map[string]*Topic{},
-		ByID:           map[TopicID]*Topic{},
-		RaftGroups:     map[storage.RaftGroupID]RaftGroupRef{},
-		Gone:           map[NodeID][]uint64{},
-		NodeConfigs:    map[NodeID]map[string]string{},
-		NextRaftGroup:  FirstRaftGroup,
-		NextReplica:    FirstReplica,
-		NextProducerID: 0,
-		local:          l,
+		Nodes:               map[NodeID]*Node{},
+		Topics:              map[string]*Topic{},
+		ByID:                map[TopicID]*Topic{},
+		RaftGroups:          map[storage.RaftGroupID]RaftGroupRef{},
+		RetiredIncarnations: map[NodeID][]uint64{},
+		NodeConfigs:         map[NodeID]map[string]string{},
+		NextRaftGroup:       FirstRaftGroup,
+		NextReplica:         FirstReplica,
+		NextProducerID:      0,
+		local:               l,
 	}
-	i.resolveAll()
+	i.resolveAllSettings()
 	return i
 }
 
@@ -85,10 +85,10 @@ func (i *Image) cloneAt(index uint64) *Image {
 func (m *Machine) Snapshot() []byte {
 	i := m.image
 	s := snapshot{
-		Index: i.Index, ClusterID: i.ClusterID, Meta: i.Meta, Gone: i.Gone, NodeConfigs: i.NodeConfigs,
+		Index: i.Index, ClusterID: i.ClusterID, Meta: i.Meta, Gone: i.RetiredIncarnations, NodeConfigs: i.NodeConfigs,
 		NextRaftGroup: uint64(i.NextRaftGroup), NextReplica: uint64(i.NextReplica), NextProducerID: i.NextProducerID,
 		Levels: i.Levels, LevelsAt: i.LevelsAt, Recoveries: i.Recoveries, ACLs: i.ACLs.All(), Quotas: i.Quotas.All(), Credentials: i.sortedCredentials(), UserSecret: i.UserSecret, GroupConfigs: i.GroupConfigs,
-		Tokens: i.tokens(), ClientMetrics: i.ClientMetrics, Unknown: i.Unknown,
+		Tokens: i.sortedTokens(), ClientMetrics: i.ClientMetrics, Unknown: i.Unknown,
 	}
 	for _, n := range slices.Sorted(maps.Keys(i.Nodes)) {
 		s.Nodes = append(s.Nodes, i.Nodes[n])
@@ -122,7 +122,7 @@ func (m *Machine) Restore(b []byte) error {
 	return nil
 }
 
-func (s *snapshot) toImage(l Local) *Image {
+func (s *snapshot) toImage(l LocalConfig) *Image {
 	i := emptyImage(l)
 	i.Index, i.ClusterID = s.Index, s.ClusterID
 	i.NextRaftGroup, i.NextReplica, i.NextProducerID = storage.RaftGroupID(s.NextRaftGroup), storage.ReplicaID(s.NextReplica), s.NextProducerID
@@ -135,9 +135,9 @@ func (s *snapshot) toImage(l Local) *Image {
 		i.Credentials[CredentialKey{c.User, c.Mechanism}] = c
 	}
 	i.GroupConfigs, i.ClientMetrics, i.UserSecret = s.GroupConfigs, s.ClientMetrics, s.UserSecret
-	i.Tokens = tokensOf(s.Tokens)
+	i.Tokens = indexTokens(s.Tokens)
 	if s.Gone != nil {
-		i.Gone = s.Gone
+		i.RetiredIncarnations = s.Gone
 	}
 	if s.NodeConfigs != nil {
 		i.NodeConfigs = s.NodeConfigs
@@ -153,6 +153,6 @@ func (s *snapshot) toImage(l Local) *Image {
 			i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
 		}
 	}
-	i.resolveAll()
+	i.resolveAllSettings()
 	return i
 }

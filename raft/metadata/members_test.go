@@ -7,189 +7,188 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-func TestAMoveIsALearnerThenAVoterThenTheOtherLeaves(t *testing.T) {
-	h := newHouse(t, 4)
-	h.alter(1, 2, 3)
-	old := h.settle(20, replicaIDs(h.partition().Replicas), nil)
-	p := h.alter(1, 2, 4)
-	h.want("1 2 4? | 3")
+func TestReassignmentLifecycle(t *testing.T) {
+	h := newFixture(t, 4)
+	h.reassign(1, 2, 3)
+	old := h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
+	p := h.reassign(1, 2, 4)
+	h.expectReplicas("1 2 4? | 3")
 	joining, leaving := p.Replicas[2].ID, p.Leaving[0].ID
 	if joining <= old.Replicas[2].ID {
-		t.Fatalf("the new replica has id %d, not one of its own", joining)
+		t.Fatalf("new replica reuses ID %d", joining)
 	}
 	one, two := p.Replicas[0].ID, p.Replicas[1].ID
-	h.settle(21, []storage.ReplicaID{one, two, leaving}, []storage.ReplicaID{joining})
-	h.want("1 2 4? | 3")
-	h.settle(23, []storage.ReplicaID{one, two, joining}, nil)
-	h.want("1 2 4")
-	if h.partition().Moving() {
-		t.Fatal("still moving")
+	h.reportMembers(21, []storage.ReplicaID{one, two, leaving}, []storage.ReplicaID{joining})
+	h.expectReplicas("1 2 4? | 3")
+	h.reportMembers(23, []storage.ReplicaID{one, two, joining}, nil)
+	h.expectReplicas("1 2 4")
+	if h.partition().IsReconfiguring() {
+		t.Fatal("reassignment did not complete")
 	}
 }
 
-func TestWhatWasSeenEarlierDoesNotCount(t *testing.T) {
-	h := newHouse(t, 3)
+func TestStaleMembershipReportIgnored(t *testing.T) {
+	h := newFixture(t, 3)
 	p := h.partition()
 	all := replicaIDs(p.Replicas)
-	h.settle(30, all, nil)
-	h.settle(20, all[:2], nil) // an older report comes late: it would say that replica 3 has left
+	h.reportMembers(30, all, nil)
+	h.reportMembers(20, all[:2], nil) // a stale report without replica 3
 	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
-		t.Fatalf("replica %d became %d by an old report", all[2], got[2])
+		t.Fatalf("stale report replaced replica %d with %d", all[2], got[2])
 	}
-	h.must(Command{SettleMembers: &SettleMembers{[]MembershipReport{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}}})
+	h.mustApply(Command{SettleMembers: &SettleMembers{[]MembershipReport{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}}})
 	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
-		t.Fatalf("replica %d became %d by a report about another version", all[2], got[2])
+		t.Fatalf("report for another version replaced replica %d with %d", all[2], got[2])
 	}
 }
 
-func TestAMoveIsTakenBack(t *testing.T) {
-	h := newHouse(t, 4)
-	h.alter(1, 2, 3)
-	h.settle(20, replicaIDs(h.partition().Replicas), nil)
-	p := h.alter(1, 2, 4)
+func TestReassignmentCancelReinstatesReplica(t *testing.T) {
+	h := newFixture(t, 4)
+	h.reassign(1, 2, 3)
+	h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
+	p := h.reassign(1, 2, 4)
 	third, fourth := p.Leaving[0].ID, p.Replicas[2].ID
-	p = h.alter(1, 2, 3)
-	h.want("1 2 3? | 4")
+	p = h.reassign(1, 2, 3)
+	h.expectReplicas("1 2 3? | 4")
 	if p.Replicas[2].ID != third {
-		t.Fatalf("the replica that stays was given the id %d instead of %d", p.Replicas[2].ID, third)
+		t.Fatalf("got reinstated replica ID %d, want %d", p.Replicas[2].ID, third)
 	}
 	one, two := p.Replicas[0].ID, p.Replicas[1].ID
 
-	// too late: it has left, and its id is used up
-	h.settle(24, []storage.ReplicaID{one, two, fourth}, nil)
-	h.want("1 2 3? | 4")
+	// The removal has already been applied, so the ID is retired.
+	h.reportMembers(24, []storage.ReplicaID{one, two, fourth}, nil)
+	h.expectReplicas("1 2 3? | 4")
 	if got := h.partition().Replicas[2].ID; got <= fourth {
-		t.Fatalf("the replica that had left was taken back as %d", got)
+		t.Fatalf("got ID %d for the removed replica, want a new ID", got)
 	}
 }
 
-func TestALostReplicaIsReplacedUnderAnotherID(t *testing.T) {
-	h := newHouse(t, 3)
+func TestReplaceReplicaAllocatesNewID(t *testing.T) {
+	h := newFixture(t, 3)
 	p := h.partition()
 	lost := p.Replicas[1]
 	replace := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, lost.ID}}
-	h.must(replace)
-	h.want("1 2? 3 | 2!")
+	h.mustApply(replace)
+	h.expectReplicas("1 2? 3 | 2!")
 	after := h.partition()
-	h.must(replace) // once more, from a node that lost the answer
-	if got := h.partition(); shape(got) != shape(after) || got.Replicas[1] != after.Replicas[1] {
-		t.Fatalf("the same command once more changed %q to %q", shape(after), shape(got))
+	h.mustApply(replace) // retry after a lost response
+	if got := h.partition(); formatReplicas(got) != formatReplicas(after) || got.Replicas[1] != after.Replicas[1] {
+		t.Fatalf("retry changed %q to %q", formatReplicas(after), formatReplicas(got))
 	}
-	if _, ok := h.m.Image().On(2, life(2))[p.RaftGroup]; !ok {
-		t.Fatal("node 2 is to run nothing")
+	if _, ok := h.m.Image().ReplicasOnNode(2, initialIncarnation(2))[p.RaftGroup]; !ok {
+		t.Fatal("node 2 has no replica")
 	}
-	if got := h.m.Image().On(2, life(2))[p.RaftGroup].Replica.ID; got != after.Replicas[1].ID {
-		t.Fatalf("node 2 is to run replica %d, want the new one, %d", got, after.Replicas[1].ID)
+	if got := h.m.Image().ReplicasOnNode(2, initialIncarnation(2))[p.RaftGroup].Replica.ID; got != after.Replicas[1].ID {
+		t.Fatalf("got replica %d on node 2, want %d", got, after.Replicas[1].ID)
 	}
 }
 
-func TestTheLastWholeReplicaIsNotReplaced(t *testing.T) {
-	h := newHouse(t, 2)
+func TestReplaceReplicaRejectsLastCopy(t *testing.T) {
+	h := newFixture(t, 2)
 	p := h.partition()
-	h.must(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[0].ID}})
-	err := h.refused(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[1].ID}})
-	if !strings.Contains(err.Error(), "last one") {
+	h.mustApply(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[0].ID}})
+	err := h.mustReject(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[1].ID}})
+	if !strings.Contains(err.Error(), "only copy of the log") {
 		t.Fatal(err)
 	}
 }
 
-// While a partition moves, the one that it leaves may be the only one that has the log.
-func TestWhatLeavesIsReplaceableOnceAnotherHasTheLog(t *testing.T) {
-	h := newHouse(t, 3)
-	before := h.alter(1)
-	h.settle(20, replicaIDs(before.Replicas), nil)
-	p := h.alter(2)
-	h.want("2? | 1")
+// During a reassignment, the leaving replica may have the only copy of the log.
+func TestCheckReplaceableDuringReassignment(t *testing.T) {
+	h := newFixture(t, 3)
+	before := h.reassign(1)
+	h.reportMembers(20, replicaIDs(before.Replicas), nil)
+	p := h.reassign(2)
+	h.expectReplicas("2? | 1")
 	old, next := p.Leaving[0].ID, p.Replicas[0].ID
-	if err := h.m.Image().CheckReplaceable(p, old); err == nil || !strings.Contains(err.Error(), "last one") {
-		t.Errorf("the only replica that has the log may be given up: %v", err)
+	if err := h.m.Image().CheckReplaceable(p, old); err == nil || !strings.Contains(err.Error(), "only copy of the log") {
+		t.Errorf("last copy: got %v, want a rejection", err)
 	}
 	if err := h.m.Image().CheckReplaceable(p, next); err != nil {
-		t.Errorf("the one that has nothing yet may not: %v", err)
+		t.Errorf("pending replica: got %v, want nil", err)
 	}
-	h.settle(24, []storage.ReplicaID{old, next}, nil)
-	h.want("2 | 1")
+	h.reportMembers(24, []storage.ReplicaID{old, next}, nil)
+	h.expectReplicas("2 | 1")
 	if err := h.m.Image().CheckReplaceable(h.partition(), old); err != nil {
-		t.Errorf("both have the log, and yet %v", err)
+		t.Errorf("redundant copy: got %v, want nil", err)
 	}
 }
 
-// From Level4 on it is not given up even if whoever asks for that has not looked, or with an old
+// From Level4, apply protects the last copy even if the proposer skipped the check or used a stale
 // image.
-func TestTheLastOneThatHasTheLogStaysWhileItLeaves(t *testing.T) {
-	h := newHouseAtLevel4(t, 3)
-	h.settle(20, replicaIDs(h.alter(1).Replicas), nil)
-	p := h.alter(2)
+func TestReplaceReplicaRejectsLeavingLastCopy(t *testing.T) {
+	h := newLevel4Fixture(t, 3)
+	h.reportMembers(20, replicaIDs(h.reassign(1).Replicas), nil)
+	p := h.reassign(2)
 	replace := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Leaving[0].ID}}
-	if err := h.refused(replace); !strings.Contains(err.Error(), "last one") {
+	if err := h.mustReject(replace); !strings.Contains(err.Error(), "only copy of the log") {
 		t.Error(err)
 	}
-	h.settle(24, []storage.ReplicaID{p.Leaving[0].ID, p.Replicas[0].ID}, nil)
-	h.must(replace)
-	h.want("2 | 1!")
+	h.reportMembers(24, []storage.ReplicaID{p.Leaving[0].ID, p.Replicas[0].ID}, nil)
+	h.mustApply(replace)
+	h.expectReplicas("2 | 1!")
 }
 
-// A shard that was recovered may go on with a log that ends before the entry as of which its
-// members were seen last; what was seen before, and comes late, does not count.
-func TestMembersAreSeenAnewAfterARecovery(t *testing.T) {
-	h := newHouseAtLevel4(t, 3)
-	p := h.settle(1000, replicaIDs(h.alter(1, 2, 3).Replicas[:2]), nil)
+// A recovered log may end before the last reported index. New reports must be accepted and delayed
+// older reports ignored.
+func TestRecoveryResetsReportedIndex(t *testing.T) {
+	h := newLevel4Fixture(t, 3)
+	p := h.reportMembers(1000, replicaIDs(h.reassign(1, 2, 3).Replicas[:2]), nil)
 	late := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: 2000, Voters: replicaIDs(p.Replicas)[:1]}
-	h.must(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{2}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: p.RaftGroup, Node: 1}}}}})
-	before := shape(h.partition())
-	h.must(Command{SettleMembers: &SettleMembers{[]MembershipReport{late}}})
-	if got := shape(h.partition()); got != before {
-		t.Errorf("%q became %q by what was seen before", before, got)
+	h.mustApply(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{2}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: p.RaftGroup, Node: 1}}}}})
+	before := formatReplicas(h.partition())
+	h.mustApply(Command{SettleMembers: &SettleMembers{[]MembershipReport{late}}})
+	if got := formatReplicas(h.partition()); got != before {
+		t.Errorf("report from before the recovery changed %q to %q", before, got)
 	}
-	if h.settle(20, replicaIDs(h.partition().Replicas), nil).Moving() {
-		t.Errorf("what was seen after it does not count: %q", shape(h.partition()))
+	if h.reportMembers(20, replicaIDs(h.partition().Replicas), nil).IsReconfiguring() {
+		t.Errorf("report after the recovery was ignored: %q", formatReplicas(h.partition()))
 	}
 }
 
 func TestReadersNeverCountAsVoters(t *testing.T) {
-	h := newHouse(t, 3)
+	h := newFixture(t, 3)
 	raftGroup := h.partition().RaftGroup
-	h.must(Command{AlterReplicas: &AlterReplicas{RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2}, {Node: 3, Role: Reader}}}})
-	h.want("1 2 3r?")
+	h.mustApply(Command{AlterReplicas: &AlterReplicas{RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2}, {Node: 3, Role: Reader}}}})
+	h.expectReplicas("1 2 3r?")
 	p := h.partition()
-	h.settle(20, replicaIDs(p.Replicas), nil) // still a voter
-	h.want("1 2 3r?")
-	h.settle(22, replicaIDs(p.Replicas)[:2], replicaIDs(p.Replicas)[2:])
-	h.want("1 2 3r")
+	h.reportMembers(20, replicaIDs(p.Replicas), nil) // still a voter
+	h.expectReplicas("1 2 3r?")
+	h.reportMembers(22, replicaIDs(p.Replicas)[:2], replicaIDs(p.Replicas)[2:])
+	h.expectReplicas("1 2 3r")
 }
 
-func TestReplicasThatCannotBe(t *testing.T) {
-	h := newHouse(t, 3)
+func TestAlterReplicasRejectsInvalidTargets(t *testing.T) {
+	h := newFixture(t, 3)
 	raftGroup := h.partition().RaftGroup
-	h.must(Command{RegisterNode: &RegisterNode{Node{ID: 4, Incarnation: 400}}})
-	h.must(Command{DrainNode: &DrainNode{Node: 4}})
+	h.mustApply(Command{RegisterNode: &RegisterNode{Node{ID: 4, Incarnation: 400}}})
+	h.mustApply(Command{DrainNode: &DrainNode{Node: 4}})
 	for name, c := range map[string]AlterReplicas{
-		"a node that is not there":  {RaftGroup: raftGroup, Targets: voters(1, 9)},
-		"one node twice":            {RaftGroup: raftGroup, Targets: voters(1, 1)},
-		"none":                      {RaftGroup: raftGroup},
-		"only readers":              {RaftGroup: raftGroup, Targets: []Target{{Node: 1, Role: Reader}}},
-		"a reader in front":         {RaftGroup: raftGroup, Targets: []Target{{Node: 1, Role: Reader}, {Node: 2}}},
-		"a role that is none":       {RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2, Role: 7}}},
-		"a node that is emptied":    {RaftGroup: raftGroup, Targets: voters(1, 4)},
-		"a shard that is not there": {RaftGroup: 99, Targets: voters(1)},
-		"replicas seen long ago":    {RaftGroup: raftGroup, ExpectedReplicas: []storage.ReplicaID{1, 2, 3}, Targets: voters(1, 2)},
-		"metadata not on all nodes": {RaftGroup: MetaRaftGroup, Targets: voters(1, 2)},
+		"unknown node":               {RaftGroup: raftGroup, Targets: voterTargets(1, 9)},
+		"duplicate node":             {RaftGroup: raftGroup, Targets: voterTargets(1, 1)},
+		"none":                       {RaftGroup: raftGroup},
+		"only readers":               {RaftGroup: raftGroup, Targets: []Target{{Node: 1, Role: Reader}}},
+		"reader as preferred leader": {RaftGroup: raftGroup, Targets: []Target{{Node: 1, Role: Reader}, {Node: 2}}},
+		"invalid role":               {RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2, Role: 7}}},
+		"draining node":              {RaftGroup: raftGroup, Targets: voterTargets(1, 4)},
+		"unknown Raft group":         {RaftGroup: 99, Targets: voterTargets(1)},
+		"stale expected replicas":    {RaftGroup: raftGroup, ExpectedReplicas: []storage.ReplicaID{1, 2, 3}, Targets: voterTargets(1, 2)},
+		"metadata not on all nodes":  {RaftGroup: MetaRaftGroup, Targets: voterTargets(1, 2)},
 	} {
-		t.Run(name, func(t *testing.T) { h.t = t; h.refused(Command{AlterReplicas: &c}) })
+		t.Run(name, func(t *testing.T) { h.t = t; h.mustReject(Command{AlterReplicas: &c}) })
 	}
 }
 
-// A move that is asked for again is no news, unless the node that gives its replica up has lost it
-// meanwhile: then that is to be known.
-func TestAMoveIsAskedForTwice(t *testing.T) {
-	h := newHouse(t, 3)
+// Repeating a reassignment is a no-op, unless a leaving replica must now be marked as lost.
+func TestAlterReplicasRetryIsNoop(t *testing.T) {
+	h := newFixture(t, 3)
 	raftGroup := h.m.Image().Partition("t", 0).RaftGroup
 	move := Command{AlterReplicas: &AlterReplicas{RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2}}}}
-	if image := h.must(move); !move.Done(image) {
-		t.Error("it is to be done again")
+	if image := h.mustApply(move); !move.IsNoop(image) {
+		t.Error("IsNoop = false for an applied command")
 	}
-	h.must(Command{ReplaceNode: &ReplaceNode{Node: 3, Incarnation: life(3)}})
-	if image := h.must(register(3, 301)); move.Done(image) {
-		t.Error("nobody is told that node 3 has lost its replica")
+	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 3, Incarnation: initialIncarnation(3)}})
+	if image := h.mustApply(registerCommand(3, 301)); move.IsNoop(image) {
+		t.Error("IsNoop = true although the replica on node 3 is not yet marked as lost")
 	}
 }

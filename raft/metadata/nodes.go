@@ -61,7 +61,7 @@ func (c *RegisterNode) apply(i *Image, _ *Result) *protocol.Error {
 
 // IsRetired reports whether a node incarnation is permanently barred from the cluster.
 func (i *Image) IsRetired(n NodeID, incarnation uint64) bool {
-	return slices.Contains(i.Gone[n], incarnation)
+	return slices.Contains(i.RetiredIncarnations[n], incarnation)
 }
 
 // assignMetaReplica ensures that the node's current incarnation has a metadata replica. A replica
@@ -187,8 +187,8 @@ func (c *ReplaceNode) apply(i *Image, _ *Result) *protocol.Error {
 
 // retireIncarnation permanently bars an incarnation from the cluster.
 func (i *Image) retireIncarnation(n NodeID, incarnation uint64) {
-	i.Gone = maps.Clone(i.Gone)
-	i.Gone[n] = append(slices.Clone(i.Gone[n]), incarnation)
+	i.RetiredIncarnations = maps.Clone(i.RetiredIncarnations)
+	i.RetiredIncarnations[n] = append(slices.Clone(i.RetiredIncarnations[n]), incarnation)
 }
 
 func (c *RemoveNode) apply(i *Image, _ *Result) *protocol.Error {

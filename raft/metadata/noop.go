@@ -7,7 +7,7 @@ import (
 
 // IsNoop reports whether the image already reflects the command. It covers only the command types
 // that admin clients send in bulk and retry in full after a timeout.
-func (c *Command) Done(i *Image) bool {
+func (c *Command) IsNoop(i *Image) bool {
 	switch {
 	case c.AlterReplicas != nil:
 		return c.AlterReplicas.isNoop(i)

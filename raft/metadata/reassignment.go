@@ -70,7 +70,7 @@ func (p *Partition) TargetsForVoters(nodes []NodeID) []Target {
 // OriginalVoters returns the voter nodes that canceling the current reassignment restores, or false
 // if none is in progress. It excludes replicas being added or promoted. It includes nodes whose
 // replica was lost meanwhile, so that canceling preserves the replication factor.
-func (p *Partition) Before() ([]NodeID, bool) {
+func (p *Partition) OriginalVoters() ([]NodeID, bool) {
 	r := p.Reassignment()
 	if len(r.Adding)+len(r.Removing) == 0 {
 		return nil, false

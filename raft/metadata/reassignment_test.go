@@ -11,7 +11,7 @@ func moving(t *testing.T) *Machine {
 	m := NewMachine()
 	must := func(c Command) {
 		t.Helper()
-		if r := apply(t, m, c); r.Err != nil {
+		if r := applyCommand(t, m, c); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
@@ -26,7 +26,7 @@ func moving(t *testing.T) *Machine {
 func alter(t *testing.T, m *Machine, targets []Target) *Partition {
 	t.Helper()
 	p := m.Image().Partition("t", 0)
-	if r := apply(t, m, Command{AlterReplicas: &AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets}}); r.Err != nil {
+	if r := applyCommand(t, m, Command{AlterReplicas: &AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets}}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	return m.Image().Partition("t", 0)
@@ -36,7 +36,7 @@ func TestReassignmentsAsKafkaSeesThem(t *testing.T) {
 	m := moving(t)
 	want := func(p *Partition, want string) {
 		t.Helper()
-		before, moving := p.Before()
+		before, moving := p.OriginalVoters()
 		if got := fmt.Sprint(p.Reassignment(), before, moving); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -49,7 +49,7 @@ func TestReassignmentsAsKafkaSeesThem(t *testing.T) {
 		t.Errorf("%d voters, want 3", p.ReplicationFactor())
 	}
 
-	before, _ := p.Before()
+	before, _ := p.OriginalVoters()
 	p = alter(t, m, p.TargetsForVoters(before))
 	if p.Reassignment().Adding != nil || fmt.Sprint(p.Replicas[2].Node) != "3" {
 		t.Errorf("called off, and yet %+v", p)
@@ -82,11 +82,11 @@ func TestCallingOffKeepsTheNumberOfReplicas(t *testing.T) {
 	} {
 		m := moving(t)
 		p := alter(t, m, m.Image().Partition("t", 0).TargetsForVoters([]NodeID{1, 2, 4}))
-		if r := apply(t, m, Command{ReplaceReplica: &ReplaceReplica{RaftGroup: p.RaftGroup, Replica: lose(p).ID}}); r.Err != nil {
+		if r := applyCommand(t, m, Command{ReplaceReplica: &ReplaceReplica{RaftGroup: p.RaftGroup, Replica: lose(p).ID}}); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 		p = m.Image().Partition("t", 0)
-		before, moving := p.Before()
+		before, moving := p.OriginalVoters()
 		if fmt.Sprint(before, moving) != "[1 2 3] true" {
 			t.Errorf("%s is lost: it goes back to %v, %v", name, before, moving)
 		}
@@ -102,14 +102,14 @@ func TestAVoterMoreForAMomentIsNotTold(t *testing.T) {
 	m := moving(t)
 	p := alter(t, m, m.Image().Partition("t", 0).TargetsForVoters([]NodeID{1, 2, 4}))
 	came, leaves := replicaIDs(p.Replicas), p.Leaving[0].ID
-	if p.Settles(append(came, leaves), nil) {
+	if p.NeedsMembershipReport(append(came, leaves), nil) {
 		t.Error("four voters are told of")
 	}
-	if !p.Settles(came, nil) {
+	if !p.NeedsMembershipReport(came, nil) {
 		t.Error("the end of the move is not told")
 	}
 	p = alter(t, m, p.TargetsForVoters([]NodeID{1, 2, 3, 4}))
-	if !p.Settles(append(came, leaves), nil) {
+	if !p.NeedsMembershipReport(append(came, leaves), nil) {
 		t.Error("four voters that are wanted are not told of")
 	}
 }

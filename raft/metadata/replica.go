@@ -109,13 +109,13 @@ func (p *Partition) Nodes() []NodeID {
 }
 
 // IsReconfiguring reports whether any replica is pending or leaving.
-func (p *Partition) Moving() bool {
+func (p *Partition) IsReconfiguring() bool {
 	return len(p.Leaving) > 0 || slices.ContainsFunc(p.Replicas, func(r Replica) bool { return r.Pending })
 }
 
 // ReplicasOnNode returns the partition replicas assigned to a node incarnation, excluding its
 // metadata replica.
-func (i *Image) On(n NodeID, incarnation uint64) map[storage.RaftGroupID]PlacedReplica {
+func (i *Image) ReplicasOnNode(n NodeID, incarnation uint64) map[storage.RaftGroupID]PlacedReplica {
 	placed := make(map[storage.RaftGroupID]PlacedReplica)
 	for _, t := range i.Topics {
 		for _, p := range t.Partitions {

@@ -22,7 +22,7 @@ import (
 //	seen          every shard has the members that it shall have, and its leader says so
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/stories", func(t *testing.T, path string) {
-		var h *house
+		var h *fixture
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
 			case "cluster":
@@ -30,17 +30,17 @@ func TestScripts(t *testing.T) {
 				if _, err := fmt.Sscan(d.CmdArgs[0].Key, &n); err != nil {
 					d.Fatalf(t, "%v", err)
 				}
-				h = newHouseOfThisBuild(t, n)
+				h = newLevel2Fixture(t, n)
 			case "do":
 				var c Command
 				if err := json.Unmarshal([]byte(d.Input), &c); err != nil {
 					d.Fatalf(t, "%v", err)
 				}
-				if r := h.do(c); r.Err != nil {
+				if r := h.apply(c); r.Err != nil {
 					return "refused: " + r.Err.Error()
 				}
 			case "topic":
-				if r := h.do(h.topic(t, d)); r.Err != nil {
+				if r := h.apply(h.topic(t, d)); r.Err != nil {
 					return "refused: " + r.Err.Error()
 				}
 			case "seen":
@@ -53,7 +53,7 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-func (h *house) topic(t *testing.T, d *datadriven.TestData) Command {
+func (h *fixture) topic(t *testing.T, d *datadriven.TestData) Command {
 	c := &CreateTopic{Name: d.CmdArgs[0].Key, ID: TopicID{byte(h.index)}}
 	for _, arg := range d.CmdArgs[1:] {
 		var nodes []NodeID
@@ -66,7 +66,7 @@ func (h *house) topic(t *testing.T, d *datadriven.TestData) Command {
 }
 
 // seen has the leader of every shard tell that its members are as they shall be.
-func (h *house) seen() {
+func (h *fixture) seen() {
 	for _, p := range h.partitions() {
 		s := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1}
 		for _, r := range p.Replicas {
@@ -76,11 +76,11 @@ func (h *house) seen() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.must(Command{SettleMembers: &SettleMembers{[]MembershipReport{s}}})
+		h.mustApply(Command{SettleMembers: &SettleMembers{[]MembershipReport{s}}})
 	}
 }
 
-func (h *house) partitions() (all []*Partition) {
+func (h *fixture) partitions() (all []*Partition) {
 	i := h.m.Image()
 	all = append(all, i.Meta)
 	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
@@ -89,14 +89,14 @@ func (h *house) partitions() (all []*Partition) {
 	return all
 }
 
-func (h *house) told() string {
+func (h *fixture) told() string {
 	var out []string
 	for _, p := range h.partitions() {
 		name := "__meta"
 		if p.RaftGroup != MetaRaftGroup {
 			name = fmt.Sprintf("%s-%d", p.Topic, p.Index)
 		}
-		out = append(out, name+": "+shape(p))
+		out = append(out, name+": "+formatReplicas(p))
 	}
 	i := h.m.Image()
 	for _, n := range slices.Sorted(maps.Keys(i.Nodes)) {

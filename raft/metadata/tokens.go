@@ -10,66 +10,66 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Token is a delegation token (KIP-48): who has its secret logs in as its owner. The secret is made
-// of the ID and a key that nodes are started with, and is kept nowhere. Times are in milliseconds
-// since 1970, principals as ACLs name them.
+// Token is a delegation token (KIP-48), whose holder authenticates as its owner. Its secret is
+// derived from the ID and a configured key and is never stored. Times are Unix milliseconds, and
+// principals use the ACL format.
 type Token struct {
 	ID        string   `json:"ID"`
 	Owner     string   `json:"Owner"`
-	Requester string   `json:"Requester"`          // who had it made
-	Renewers  []string `json:"Renewers,omitempty"` // who may prolong and end it, besides the owner
+	Requester string   `json:"Requester"`          // principal that created the token
+	Renewers  []string `json:"Renewers,omitempty"` // may renew or expire it, as may the owner
 	Issued    int64    `json:"Issued"`
-	Expires   int64    `json:"Expires"` // unless it is renewed
-	Ends      int64    `json:"Ends"`    // however often it is renewed
+	Expires   int64    `json:"Expires"` // extended by renewal
+	MaxExpiry int64    `json:"Ends"`    // upper bound for Expires
 
 	Unknown Unknown `json:"-"`
 }
 
-// Bounds of what every node holds of tokens.
+// Token limits, which bound memory use on every node.
 const (
-	MaxTokens       = 10_000
-	maxTokensOfOne  = 2_000   // that the same principal had made
-	maxTokenBytes   = 4 << 10 // of the names in one token
-	maxTokenIDBytes = 64
+	MaxTokens             = 10_000
+	maxTokensPerRequester = 2_000
+	maxTokenBytes         = 4 << 10 // of the names in one token
+	maxTokenIDBytes       = 64
 )
 
-// Live reports whether somebody may log in by the token.
-func (t *Token) Live(now int64) bool { return now <= t.Expires && now <= t.Ends }
+// IsValidAt reports whether the token is unexpired at now, in Unix milliseconds.
+func (t *Token) IsValidAt(now int64) bool { return now <= t.Expires && now <= t.MaxExpiry }
 
-// Of reports whether a principal has to do with the token: it is the owner's, made for the
-// principal, or one that it may renew.
-func (t *Token) Of(principal string) bool { return t.Requester == principal || t.RenewedBy(principal) }
+// Involves reports whether the principal is the token's requester, owner or a renewer.
+func (t *Token) Involves(principal string) bool {
+	return t.Requester == principal || t.CanBeRenewedBy(principal)
+}
 
-// OfAny is Of for any of some principals, however many those are.
-func (t *Token) OfAny(principals map[string]bool) bool {
+// InvolvesAny is like Involves for a set of principals. Its cost is independent of the set size.
+func (t *Token) InvolvesAny(principals map[string]bool) bool {
 	return principals[t.Requester] || principals[t.Owner] || slices.ContainsFunc(t.Renewers, func(name string) bool { return principals[name] })
 }
 
-// RenewedBy reports whether a principal may prolong and end the token.
-func (t *Token) RenewedBy(principal string) bool {
+// CanBeRenewedBy reports whether the principal may renew or expire the token.
+func (t *Token) CanBeRenewedBy(principal string) bool {
 	return t.Owner == principal || slices.Contains(t.Renewers, principal)
 }
 
-func (t *Token) bytes() (n int) {
+func (t *Token) nameBytes() (n int) {
 	for _, name := range t.Renewers {
 		n += len(name)
 	}
 	return n + len(t.Owner) + len(t.Requester)
 }
 
-// TooLong tells why a token with its names is not to be made; nil if it may be.
-func (t *Token) TooLong() *protocol.Error {
+// CheckSize returns an error if the token's encoded principal names exceed maxTokenBytes.
+func (t *Token) CheckSize() *protocol.Error {
 	return checkEncodedSize("a token", maxTokenBytes, append([]string{t.Owner, t.Requester}, t.Renewers...)...)
 }
 
-// AlterTokens makes, prolongs and removes delegation tokens, all or none. Needs a cluster that is
-// Extended.
+// AlterTokens atomically creates, renews and deletes delegation tokens. It requires LevelExtended.
 type AlterTokens struct {
 	Create []Token `json:"Create,omitempty"`
-	// Expire has tokens expire at other times, by id; refused if one is not there any more.
+	// Expire sets new expiry times by token ID. The command is rejected if a token does not exist.
 	Expire map[string]int64 `json:"Expire,omitempty"`
 	Delete []string         `json:"Delete,omitempty"`
-	Before int64            `json:"Before,omitempty"` // what expired earlier is removed
+	Before int64            `json:"Before,omitempty"` // deletes tokens that expired before this time
 }
 
 func (c *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
@@ -80,18 +80,18 @@ func (c *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
 	if next == nil {
 		next = make(map[string]Token)
 	}
-	maps.DeleteFunc(next, func(id string, t Token) bool { return !t.Live(c.Before) || slices.Contains(c.Delete, id) })
+	maps.DeleteFunc(next, func(id string, t Token) bool { return !t.IsValidAt(c.Before) || slices.Contains(c.Delete, id) })
 	for id, at := range c.Expire {
 		t, ok := next[id]
 		if !ok {
-			return protocol.Errorf(kerr.DelegationTokenNotFound, "The token is gone")
+			return protocol.Errorf(kerr.DelegationTokenNotFound, "Delegation token not found")
 		}
-		t.Expires = min(at, t.Ends)
+		t.Expires = min(at, t.MaxExpiry)
 		next[id] = t
 	}
 	for _, t := range c.Create {
 		next[t.ID] = t
-		if err := roomFor(next, t); err != nil {
+		if err := checkTokenLimits(next, t); err != nil {
 			return err
 		}
 	}
@@ -101,31 +101,33 @@ func (c *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
 	return nil
 }
 
-// roomFor tells why there may not be another token, which is among all; nil if there may.
-func roomFor(all map[string]Token, t Token) *protocol.Error {
-	ofOne := 0
+// checkTokenLimits returns an error if the new token t, which all already includes, exceeds a size
+// or count limit.
+func checkTokenLimits(all map[string]Token, t Token) *protocol.Error {
+	requesterCount := 0
 	for _, other := range all {
 		if other.Requester == t.Requester {
-			ofOne++
+			requesterCount++
 		}
 	}
 	switch {
-	case t.ID == "" || len(t.ID) > maxTokenIDBytes || t.bytes() > maxTokenBytes:
-		return protocol.Errorf(kerr.PolicyViolation, "The names in a token have %d bytes, more than %d", t.bytes(), maxTokenBytes)
-	case len(all) > MaxTokens || ofOne > maxTokensOfOne:
-		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d delegation tokens, %d of them made for %s; %d with %d for one are the most: let them end",
-			len(all), ofOne, t.Requester, MaxTokens, maxTokensOfOne)
+	case t.ID == "" || len(t.ID) > maxTokenIDBytes || t.nameBytes() > maxTokenBytes:
+		return protocol.Errorf(kerr.PolicyViolation, "Token principal names total %d bytes, exceeding the maximum of %d", t.nameBytes(), maxTokenBytes)
+	case len(all) > MaxTokens || requesterCount > maxTokensPerRequester:
+		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d delegation tokens, %d of them requested by %s; the maximum "+
+			"is %d in total and %d per requester. Expire unused tokens first",
+			len(all), requesterCount, t.Requester, MaxTokens, maxTokensPerRequester)
 	}
 	return nil
 }
 
-// tokens returns all of them in order.
-func (i *Image) tokens() []Token {
+// sortedTokens returns all tokens sorted by ID.
+func (i *Image) sortedTokens() []Token {
 	return slices.SortedFunc(maps.Values(i.Tokens), func(a, b Token) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// tokensOf returns the tokens of a snapshot.
-func tokensOf(all []Token) map[string]Token {
+// indexTokens indexes a snapshot's tokens by ID. It returns nil for an empty list.
+func indexTokens(all []Token) map[string]Token {
 	if len(all) == 0 {
 		return nil
 	}

@@ -10,17 +10,17 @@ import (
 )
 
 func token(id string, expires int64) Token {
-	return Token{ID: id, Owner: "User:a", Requester: "User:b", Renewers: []string{"User:c"}, Expires: expires, Ends: 1000}
+	return Token{ID: id, Owner: "User:a", Requester: "User:b", Renewers: []string{"User:c"}, Expires: expires, MaxExpiry: 1000}
 }
 
 // Tokens are made, renewed and removed, outlive a snapshot, and are refused below the level that
 // brought them. What is gone stays gone, however late somebody renews it.
 func TestTokens(t *testing.T) {
-	if err := newHouse(t, 1).refused(Command{AlterTokens: &AlterTokens{Create: []Token{token("x", 10)}}}); err.Kafka != kerr.UnsupportedVersion {
+	if err := newFixture(t, 1).mustReject(Command{AlterTokens: &AlterTokens{Create: []Token{token("x", 10)}}}); err.Kafka != kerr.UnsupportedVersion {
 		t.Errorf("below the level: %v", err)
 	}
-	h := newExtendedHouse(t)
-	alter := func(c AlterTokens) map[string]Token { return h.must(Command{AlterTokens: &c}).Tokens }
+	h := newExtendedFixture(t)
+	alter := func(c AlterTokens) map[string]Token { return h.mustApply(Command{AlterTokens: &c}).Tokens }
 	alter(AlterTokens{Create: []Token{token("x", 10), token("y", 20), token("z", 30)}})
 	if got := alter(AlterTokens{Expire: map[string]int64{"x": 2000, "y": 5}}); got["x"].Expires != 1000 || got["y"].Expires != 5 {
 		t.Errorf("renewed: %+v", got)
@@ -35,12 +35,12 @@ func TestTokens(t *testing.T) {
 	if got := alter(AlterTokens{Before: 6, Delete: []string{"z", "nothing"}}); len(got) != 1 || got["x"].ID != "x" {
 		t.Errorf("%+v", got)
 	}
-	if err := h.refused(Command{AlterTokens: &AlterTokens{Expire: map[string]int64{"x": 7, "y": 7}}}); err.Kafka != kerr.DelegationTokenNotFound {
+	if err := h.mustReject(Command{AlterTokens: &AlterTokens{Expire: map[string]int64{"x": 7, "y": 7}}}); err.Kafka != kerr.DelegationTokenNotFound {
 		t.Error(err)
 	}
 	long := token("l", 10)
 	long.Renewers = []string{strings.Repeat("x", maxTokenBytes)}
-	if err := h.refused(Command{AlterTokens: &AlterTokens{Create: []Token{long}}}); err.Kafka != kerr.PolicyViolation {
+	if err := h.mustReject(Command{AlterTokens: &AlterTokens{Create: []Token{long}}}); err.Kafka != kerr.PolicyViolation {
 		t.Error(err)
 	}
 	if got := alter(AlterTokens{Before: 2000}); got != nil {
@@ -51,20 +51,20 @@ func TestTokens(t *testing.T) {
 // Nobody alone takes all the room that there is for tokens.
 func TestTokensAreBounded(t *testing.T) {
 	all := map[string]Token{}
-	for n := range maxTokensOfOne {
+	for n := range maxTokensPerRequester {
 		one := token(fmt.Sprint(n), 10)
 		all[one.ID] = one
 	}
 	one := token("0", 10)
-	if err := roomFor(all, one); err != nil {
+	if err := checkTokenLimits(all, one); err != nil {
 		t.Error(err)
 	}
 	one.ID = "one more"
-	if all[one.ID] = one; roomFor(all, one) == nil {
+	if all[one.ID] = one; checkTokenLimits(all, one) == nil {
 		t.Error("one principal has more than its share")
 	}
 	one.Requester = "User:other"
-	if all[one.ID] = one; roomFor(all, one) != nil {
+	if all[one.ID] = one; checkTokenLimits(all, one) != nil {
 		t.Error("nobody else may have one")
 	}
 }
@@ -73,7 +73,7 @@ func TestTokensAreBounded(t *testing.T) {
 func TestTokensOfAny(t *testing.T) {
 	is := token("x", 10)
 	for _, name := range []string{"User:a", "User:b", "User:c", "User:d"} {
-		if got := is.OfAny(map[string]bool{name: true, "User:e": true}); got != is.Of(name) || got != (name != "User:d") {
+		if got := is.InvolvesAny(map[string]bool{name: true, "User:e": true}); got != is.Involves(name) || got != (name != "User:d") {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

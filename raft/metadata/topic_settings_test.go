@@ -9,7 +9,7 @@ import (
 // resolving returns the machine of node 1 with topics "own", which has a setting, and "plain".
 func resolving(t *testing.T, static map[string]string) (m *Machine, do func(Command)) {
 	t.Helper()
-	m = NewMachineForNode(Local{Node: 1, Static: configdef.StoredValues(configdef.Broker, static)})
+	m = NewMachineForNode(LocalConfig{Node: 1, Static: configdef.StoredValues(configdef.Broker, static)})
 	do = func(c Command) {
 		t.Helper()
 		data, err := c.Encode()

@@ -10,50 +10,48 @@ import (
 	"strings"
 )
 
-// Unknown is what a newer build wrote into a value that this build has no field for: a JSON object,
-// empty if there is nothing. Every type that an image is made of has a field of this type and name,
-// so that nothing is lost on the way through an older build: neither in the image, nor in a
-// snapshot of it. A string, so that values stay comparable.
+// Unknown is a JSON object of the fields written by a newer version that this build does not
+// recognize, or empty. Every type in an image has an Unknown field, so older versions preserve such
+// data in images and snapshots. It is a string so that the types remain comparable.
 type Unknown string
 
-// Unmarshal reads JSON into v, a pointer, and keeps in the Unknown fields what it has no other
-// fields for.
+// Unmarshal decodes JSON into the pointer v and stores unrecognized fields in the Unknown fields.
 func Unmarshal(b []byte, v any) error {
 	strict := json.NewDecoder(bytes.NewReader(b))
 	strict.DisallowUnknownFields()
 	if strict.Decode(v) == nil && !strict.More() {
-		return nil // nearly always: nothing is unknown
+		return nil // fast path: no unknown fields
 	}
 	to := reflect.ValueOf(v).Elem()
 	to.SetZero()
 	if err := json.Unmarshal(b, v); err != nil {
 		return err
 	}
-	keep(b, to)
+	captureUnknown(b, to)
 	return nil
 }
 
-// Marshal writes v as JSON with what Unmarshal kept.
+// Marshal encodes v as JSON, including the fields preserved by Unmarshal.
 func Marshal(v any) ([]byte, error) {
 	b, err := json.Marshal(v)
-	if at := reflect.ValueOf(v); err == nil && keeps(at) {
-		b = merge(b, at)
+	if at := reflect.ValueOf(v); err == nil && hasUnknown(at) {
+		b = mergeUnknown(b, at)
 	}
 	return b, err
 }
 
-// layout is what a struct looks like in JSON.
-type layout struct {
+// structLayout maps JSON names to struct fields.
+type structLayout struct {
 	fields  map[string][]int // index by name
-	unknown []int            // index of the Unknown field, nil if there is none
+	unknown []int            // index of the Unknown field, or nil
 }
 
-// layouts are those of all that images and commands are made of; layouts of other types are made
-// when they are asked for.
-var layouts = layoutsOf(reflect.TypeFor[snapshot](), reflect.TypeFor[Command]())
+// layouts caches the layouts of all snapshot and command types. Other layouts are computed on
+// demand.
+var layouts = buildLayouts(reflect.TypeFor[snapshot](), reflect.TypeFor[Command]())
 
-func layoutsOf(types ...reflect.Type) map[reflect.Type]*layout {
-	all := make(map[reflect.Type]*layout)
+func buildLayouts(types ...reflect.Type) map[reflect.Type]*structLayout {
+	all := make(map[reflect.Type]*structLayout)
 	for len(types) > 0 {
 		t := types[0]
 		types = types[1:]
@@ -74,8 +72,8 @@ func layoutsOf(types ...reflect.Type) map[reflect.Type]*layout {
 	return all
 }
 
-func newLayout(t reflect.Type) *layout {
-	s := &layout{fields: make(map[string][]int)}
+func newLayout(t reflect.Type) *structLayout {
+	s := &structLayout{fields: make(map[string][]int)}
 	for _, f := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		switch {
@@ -91,16 +89,16 @@ func newLayout(t reflect.Type) *layout {
 	return s
 }
 
-func layoutOf(t reflect.Type) *layout {
+func layoutOf(t reflect.Type) *structLayout {
 	if s := layouts[t]; s != nil {
 		return s
 	}
 	return newLayout(t)
 }
 
-// field returns the field that JSON of this name is read into, as encoding/json finds it; false if
-// there is none.
-func (s *layout) field(name string) ([]int, bool) {
+// findField returns the index of the field for a JSON name. Like encoding/json, it falls back to a
+// case-insensitive match.
+func (s *structLayout) findField(name string) ([]int, bool) {
 	if index, exact := s.fields[name]; exact {
 		return index, true
 	}
@@ -112,20 +110,21 @@ func (s *layout) field(name string) ([]int, bool) {
 	return nil, false
 }
 
-// keep puts what is unknown in raw into the Unknown fields of v, which was read from it.
-func keep(raw json.RawMessage, v reflect.Value) {
+// captureUnknown recursively stores the unrecognized fields of raw in v, which was decoded from
+// raw.
+func captureUnknown(raw json.RawMessage, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			keep(raw, v.Elem())
+			captureUnknown(raw, v.Elem())
 		}
 	case reflect.Struct:
-		keepFields(raw, v)
+		captureUnknownFields(raw, v)
 	case reflect.Slice, reflect.Array:
 		var items []json.RawMessage
 		if json.Unmarshal(raw, &items) == nil {
 			for at := range min(len(items), v.Len()) {
-				keep(items[at], v.Index(at))
+				captureUnknown(items[at], v.Index(at))
 			}
 		}
 	case reflect.Map:
@@ -136,75 +135,75 @@ func keep(raw json.RawMessage, v reflect.Value) {
 		for _, k := range v.MapKeys() {
 			item := reflect.New(v.Type().Elem()).Elem()
 			item.Set(v.MapIndex(k))
-			keep(items[fmt.Sprint(k.Interface())], item)
+			captureUnknown(items[fmt.Sprint(k.Interface())], item)
 			v.SetMapIndex(k, item)
 		}
 	}
 }
 
-func keepFields(raw json.RawMessage, v reflect.Value) {
+func captureUnknownFields(raw json.RawMessage, v reflect.Value) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(raw, &fields) != nil {
-		return // null, or a type that reads itself
+		return // null, or a custom unmarshaler
 	}
 	s := layoutOf(v.Type())
 	for name, value := range fields {
-		if index, known := s.field(name); known {
-			keep(value, v.FieldByIndex(index))
+		if index, known := s.findField(name); known {
+			captureUnknown(value, v.FieldByIndex(index))
 			delete(fields, name)
 		}
 	}
 	if len(fields) > 0 && s.unknown != nil {
-		b, _ := json.Marshal(fields) // was read as JSON just now
+		b, _ := json.Marshal(fields) // cannot fail for valid JSON
 		v.FieldByIndex(s.unknown).SetString(string(b))
 	}
 }
 
-// keeps reports whether anything within v is unknown.
-func keeps(v reflect.Value) bool {
+// hasUnknown reports whether v contains a non-empty Unknown field at any depth.
+func hasUnknown(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Pointer:
-		return !v.IsNil() && keeps(v.Elem())
+		return !v.IsNil() && hasUnknown(v.Elem())
 	case reflect.Struct:
-		return keepsInFields(v)
+		return structHasUnknown(v)
 	case reflect.Slice, reflect.Array, reflect.Map:
-		return holds(v.Type().Elem()) && keepsWithin(v)
+		return mayContainUnknown(v.Type().Elem()) && elementsHaveUnknown(v)
 	}
 	return false
 }
 
-// keepsInFields reports whether a struct keeps what is unknown, itself or in a field that is
-// written. It needs no layout, which would be made anew for every question between nodes.
-func keepsInFields(v reflect.Value) bool {
+// structHasUnknown implements hasUnknown for structs. It avoids layouts, which would be recomputed
+// for every RPC.
+func structHasUnknown(v reflect.Value) bool {
 	for at := range v.NumField() {
 		field := v.Field(at)
 		if field.Type() == reflect.TypeFor[Unknown]() && field.Len() > 0 {
 			return true
 		}
-		if holds(field.Type()) && isWritten(v.Type().Field(at)) && keeps(field) {
+		if mayContainUnknown(field.Type()) && isSerialized(v.Type().Field(at)) && hasUnknown(field) {
 			return true
 		}
 	}
 	return false
 }
 
-// isWritten reports whether a field is in the JSON of its struct, or its own fields are.
-func isWritten(f reflect.StructField) bool {
+// isSerialized reports whether f or its embedded fields appear in JSON.
+func isSerialized(f reflect.StructField) bool {
 	return (f.Anonymous || f.IsExported()) && f.Tag.Get("json") != "-"
 }
 
-// keepsWithin reports whether any element of a slice, an array or a map keeps what is unknown.
-func keepsWithin(v reflect.Value) bool {
+// elementsHaveUnknown implements hasUnknown for slices, arrays and maps.
+func elementsHaveUnknown(v reflect.Value) bool {
 	for _, element := range v.Seq2() {
-		if keeps(element) {
+		if hasUnknown(element) {
 			return true
 		}
 	}
 	return false
 }
 
-// holds reports whether a type can have anything unknown within.
-func holds(t reflect.Type) bool {
+// mayContainUnknown reports whether t is a composite type that can contain an Unknown field.
+func mayContainUnknown(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Struct, reflect.Slice, reflect.Array, reflect.Map:
 		return true
@@ -212,14 +211,14 @@ func holds(t reflect.Type) bool {
 	return false
 }
 
-// merge returns v's JSON with what is unknown.
-func merge(raw json.RawMessage, v reflect.Value) json.RawMessage {
-	if !keeps(v) {
+// mergeUnknown adds v's preserved fields to raw, the JSON encoding of v.
+func mergeUnknown(raw json.RawMessage, v reflect.Value) json.RawMessage {
+	if !hasUnknown(v) {
 		return raw
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
-		return merge(raw, v.Elem())
+		return mergeUnknown(raw, v.Elem())
 	case reflect.Struct:
 		var fields map[string]json.RawMessage
 		if json.Unmarshal(raw, &fields) != nil {
@@ -228,7 +227,7 @@ func merge(raw json.RawMessage, v reflect.Value) json.RawMessage {
 		s := layoutOf(v.Type())
 		for name, index := range s.fields {
 			if value, written := fields[name]; written {
-				fields[name] = merge(value, v.FieldByIndex(index))
+				fields[name] = mergeUnknown(value, v.FieldByIndex(index))
 			}
 		}
 		if s.unknown != nil {
@@ -237,16 +236,16 @@ func merge(raw json.RawMessage, v reflect.Value) json.RawMessage {
 				maps.Copy(fields, more)
 			}
 		}
-		return written(fields)
+		return mustMarshal(fields)
 	case reflect.Slice, reflect.Array:
 		var items []json.RawMessage
 		if json.Unmarshal(raw, &items) != nil {
 			return raw
 		}
 		for at := range items {
-			items[at] = merge(items[at], v.Index(at))
+			items[at] = mergeUnknown(items[at], v.Index(at))
 		}
-		return written(items)
+		return mustMarshal(items)
 	case reflect.Map:
 		var items map[string]json.RawMessage
 		if json.Unmarshal(raw, &items) != nil {
@@ -254,18 +253,18 @@ func merge(raw json.RawMessage, v reflect.Value) json.RawMessage {
 		}
 		for _, k := range v.MapKeys() {
 			name := fmt.Sprint(k.Interface())
-			items[name] = merge(items[name], v.MapIndex(k))
+			items[name] = mergeUnknown(items[name], v.MapIndex(k))
 		}
-		return written(items)
+		return mustMarshal(items)
 	}
 	return slices.Clone(raw)
 }
 
-// written writes what was read as JSON before.
-func written(v any) json.RawMessage {
+// mustMarshal re-encodes previously decoded JSON and panics on failure.
+func mustMarshal(v any) json.RawMessage {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(fmt.Sprintf("metadata: parts of JSON cannot be written: %v", err))
+		panic(fmt.Sprintf("metadata: re-encode JSON: %v", err))
 	}
 	return b
 }

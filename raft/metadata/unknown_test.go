@@ -32,7 +32,7 @@ func tomorrow(raw json.RawMessage, t reflect.Type) json.RawMessage {
 			fields["Tomorrow"] = json.RawMessage(fmt.Sprintf(`{"Of":%q,"List":[1,2.5,null,"<&>"]}`, t.Name()))
 			fields["Zulu"] = json.RawMessage(`18446744073709551615`)
 		}
-		return written(fields)
+		return mustMarshal(fields)
 	case reflect.Slice:
 		var items []json.RawMessage
 		if json.Unmarshal(raw, &items) != nil || items == nil {
@@ -41,7 +41,7 @@ func tomorrow(raw json.RawMessage, t reflect.Type) json.RawMessage {
 		for at := range items {
 			items[at] = tomorrow(items[at], t.Elem())
 		}
-		return written(items)
+		return mustMarshal(items)
 	case reflect.Map:
 		var items map[string]json.RawMessage
 		if json.Unmarshal(raw, &items) != nil || items == nil {
@@ -50,7 +50,7 @@ func tomorrow(raw json.RawMessage, t reflect.Type) json.RawMessage {
 		for k := range items {
 			items[k] = tomorrow(items[k], t.Elem())
 		}
-		return written(items)
+		return mustMarshal(items)
 	}
 	return raw
 }
@@ -71,23 +71,23 @@ func sameJSON(t *testing.T, a, b []byte) bool {
 }
 
 // furnished is a house in which every part of an image has something.
-func furnished(t *testing.T) *house {
-	h := newHouseOfThisBuild(t, 4)
+func furnished(t *testing.T) *fixture {
+	h := newLevel2Fixture(t, 4)
 	value, node := "1000", NodeID(2)
 	c := registerThisBuild(5, 500)
 	c.RegisterNode.Node.Listeners = []Listener{{Name: "PLAINTEXT", Host: "h", Port: 9092}}
-	h.must(c)
-	h.alter(1, 2, 5)
-	h.must(Command{AlterConfigs: &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"retention.ms": &value}}})
-	h.must(Command{AlterConfigs: &AlterConfigs{Node: &node, Set: map[string]*string{"replica.selector.class": &value}}})
-	h.must(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{4}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: 256, Name: "t-0", Node: 1}}, Gone: []string{"x-0"}}}})
+	h.mustApply(c)
+	h.reassign(1, 2, 5)
+	h.mustApply(Command{AlterConfigs: &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"retention.ms": &value}}})
+	h.mustApply(Command{AlterConfigs: &AlterConfigs{Node: &node, Set: map[string]*string{"replica.selector.class": &value}}})
+	h.mustApply(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{4}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: 256, Name: "t-0", Node: 1}}, Gone: []string{"x-0"}}}})
 	return h
 }
 
 // Every value that an image is made of has a place for what a newer build adds, also those that are
 // added to this build.
 func TestEveryPartOfAnImageKeepsWhatIsUnknown(t *testing.T) {
-	parts := layoutsOf(reflect.TypeFor[snapshot]())
+	parts := buildLayouts(reflect.TypeFor[snapshot]())
 	delete(parts, reflect.TypeFor[nextFields]())
 	for part, l := range parts {
 		if l.unknown == nil {
@@ -116,10 +116,10 @@ func TestASnapshotOfTomorrowSurvivesThisBuild(t *testing.T) {
 	}
 	for _, c := range []Command{
 		{RestNode: &RestNode{Node: 2, On: true}},
-		{AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voters(2, 1)}},
+		{AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voterTargets(2, 1)}},
 		{CreatePartitions: &CreatePartitions{ID: TopicID{1}, From: 1, Placement: [][]NodeID{{1}}}},
 	} {
-		h.must(c)
+		h.mustApply(c)
 	}
 	i := h.m.Image()
 	left := []Unknown{i.Unknown, i.Nodes[2].Unknown, i.Nodes[5].Listeners[0].Unknown, i.Nodes[5].Features[ClusterVersion].Unknown, i.Topics["t"].Unknown,
@@ -137,8 +137,8 @@ func TestASnapshotOfTomorrowSurvivesThisBuild(t *testing.T) {
 // A command of a newer build goes into the log byte for byte as it came, though an older build
 // takes it apart on the way, and what it says of a node or a recovery is in the image.
 func TestACommandOfTomorrowSurvivesThisBuild(t *testing.T) {
-	for _, name := range slices.Sorted(maps.Keys(samples())) {
-		c := samples()[name]
+	for _, name := range slices.Sorted(maps.Keys(sampleCommands())) {
+		c := sampleCommands()[name]
 		data, err := c.Encode()
 		if err != nil {
 			t.Fatal(err)
@@ -154,8 +154,8 @@ func TestACommandOfTomorrowSurvivesThisBuild(t *testing.T) {
 			t.Errorf("%s: came as %s, goes on as %s (%v)", name, newer, again, err)
 		}
 	}
-	h := newHouseOfThisBuild(t, 3)
-	data, err := new(registerThisBuild(2, life(2))).Encode()
+	h := newLevel2Fixture(t, 3)
+	data, err := new(registerThisBuild(2, initialIncarnation(2))).Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestACommandOfTomorrowSurvivesThisBuild(t *testing.T) {
 	}
 	// The node's own word counts: what it does not say any more, after it went back to an older build,
 	// is gone.
-	h.must(registerThisBuild(2, life(2)))
+	h.mustApply(registerThisBuild(2, initialIncarnation(2)))
 	if n := h.m.Image().Nodes[2]; n.Unknown != "" {
 		t.Errorf("%+v", n)
 	}

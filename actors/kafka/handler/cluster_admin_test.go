@@ -350,7 +350,7 @@ func TestMetadataVoters(t *testing.T) {
 		t.Errorf("%s vote, want [2 3 4]", got)
 	}
 	o.down = []metadata.NodeID{1}
-	says(t, "one that no other could replace", changeVoters(ctx, o, nil, 2, none, supervisor.RemoveVoter), kerr.InvalidRequest, "add one first")
+	says(t, "one that no other could replace", changeVoters(ctx, o, nil, 2, none, supervisor.RemoveVoter), kerr.InvalidRequest, "add a node first")
 	if got := voting(); got != "[2 3 4]" {
 		t.Errorf("%s vote, want [2 3 4]", got)
 	}

@@ -81,7 +81,7 @@ func reassign(ctx context.Context, c MetadataStore, topic string, want kmsg.Alte
 	}
 	nodes := nodeIDs(want.Replicas)
 	if nodes == nil {
-		before, moving := p.Before()
+		before, moving := p.OriginalVoters()
 		if !moving {
 			return protocol.Errorf(kerr.NoReassignmentInProgress, "%s-%d is not being reassigned", topic, want.Partition)
 		}
@@ -109,7 +109,7 @@ func voting(p *metadata.Partition, nodes []metadata.NodeID) []metadata.NodeID {
 
 // votersBefore returns the nodes that hold a partition's voters, those from before if it is moving.
 func votersBefore(p *metadata.Partition) []metadata.NodeID {
-	if before, moving := p.Before(); moving {
+	if before, moving := p.OriginalVoters(); moving {
 		return before
 	}
 	return p.Reassignment().Replicas

@@ -61,7 +61,7 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 		return err
 	}
 	change := metadata.Command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: a.set, Replace: a.replace, Basis: a.basis}}
-	if refused := c.Cluster.Image().Unreadable(&change); refused != nil {
+	if refused := c.Cluster.Image().CheckCommandSupported(&change); refused != nil {
 		return refused
 	}
 	if a.validateOnly {

@@ -72,7 +72,7 @@ func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]
 		}
 	}
 	change := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: id, Set: set, Replace: replace}}
-	if refused := c.Cluster.Image().Unreadable(&change); refused != nil {
+	if refused := c.Cluster.Image().CheckCommandSupported(&change); refused != nil {
 		return refused
 	}
 	if validateOnly {

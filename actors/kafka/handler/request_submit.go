@@ -77,7 +77,7 @@ type frugal struct {
 }
 
 func (f *frugal) Submit(ctx context.Context, command metadata.Command) (metadata.Result, error) {
-	if f.current.Load() && command.Done(f.Image()) {
+	if f.current.Load() && command.IsNoop(f.Image()) {
 		return metadata.Result{}, nil
 	}
 	r, err := f.Cluster.Submit(ctx, command)

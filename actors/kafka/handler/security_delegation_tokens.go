@@ -84,7 +84,7 @@ func createDelegationToken(c *Call) {
 		r.TokenRequesterPrincipalType, r.TokenRequesterPrincipalName = c.Principal().Type, c.Principal().Name
 		r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp, r.HMAC = -1, -1, -1, []byte{}
 		if r.ErrorCode = protocol.Code(err); err == nil {
-			r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp = t.Issued, t.Expires, t.Ends
+			r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp = t.Issued, t.Expires, t.MaxExpiry
 			r.TokenID, r.HMAC = t.ID, c.secretOf(t.ID)
 		}
 		c.Answer(r)
@@ -127,9 +127,9 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 		return t, err
 	}
 	t.ID, t.Issued = newTokenID(), c.nowMS()
-	t.Ends = c.after(t.Issued, "delegation.token.max.lifetime.ms", request.MaxLifetimeMillis)
-	t.Expires = min(t.Ends, c.after(t.Issued, "delegation.token.expiry.time.ms", 0))
-	return t, t.TooLong()
+	t.MaxExpiry = c.after(t.Issued, "delegation.token.max.lifetime.ms", request.MaxLifetimeMillis)
+	t.Expires = min(t.MaxExpiry, c.after(t.Issued, "delegation.token.expiry.time.ms", 0))
+	return t, t.CheckSize()
 }
 
 func newTokenID() string {
@@ -167,7 +167,7 @@ func (c *Call) renewable(ctx context.Context, secret []byte, anybodys bool) (t m
 	if !ok {
 		return t, protocol.Errorf(kerr.DelegationTokenNotFound, "There is no such token")
 	}
-	if !t.RenewedBy(c.Principal().String()) && (!anybodys || c.ClusterWide(authz.Alter) != nil) {
+	if !t.CanBeRenewedBy(c.Principal().String()) && (!anybodys || c.ClusterWide(authz.Alter) != nil) {
 		return t, protocol.Errorf(kerr.DelegationTokenOwnerMismatch, "Neither owner nor renewer of the token")
 	}
 	return t, nil
@@ -180,10 +180,10 @@ func renewDelegationToken(c *Call) {
 	r := request.ResponseKind().(*kmsg.RenewDelegationTokenResponse)
 	c.withToken(request.HMAC, false, func(ctx context.Context, t metadata.Token, err error) {
 		now := c.nowMS()
-		if t.ID != "" && !t.Live(now) {
+		if t.ID != "" && !t.IsValidAt(now) {
 			err = errTokenExpired
 		}
-		until := min(t.Ends, c.after(now, "delegation.token.expiry.time.ms", request.RenewTimeMillis))
+		until := min(t.MaxExpiry, c.after(now, "delegation.token.expiry.time.ms", request.RenewTimeMillis))
 		if err == nil {
 			err = submit(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}})
 		}
@@ -201,10 +201,10 @@ func expireDelegationToken(c *Call) {
 	c.withToken(request.HMAC, request.ExpiryPeriodMillis == protocol.EndAnyTokenMS, func(ctx context.Context, t metadata.Token, err error) {
 		until, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
 		if request.ExpiryPeriodMillis >= 0 {
-			if err == nil && !t.Live(until) {
+			if err == nil && !t.IsValidAt(until) {
 				err = errTokenExpired
 			}
-			until = min(t.Ends, sum(until, request.ExpiryPeriodMillis))
+			until = min(t.MaxExpiry, sum(until, request.ExpiryPeriodMillis))
 			command = metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}
 		}
 		if err == nil {
@@ -248,7 +248,7 @@ func (c *Call) describeTokens(request *kmsg.DescribeDelegationTokenRequest) (det
 	all := c.Cluster.Image().Tokens
 	for _, id := range slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(cmp.Compare(all[a].Issued, all[b].Issued), cmp.Compare(a, b)) }) {
 		t := all[id]
-		if (request.Owners == nil || t.OfAny(owners)) && (t.Of(c.Principal().String()) || c.may(authz.Describe, authz.DelegationToken, id) || c.may(authz.DescribeTokens, authz.User, t.Owner)) {
+		if (request.Owners == nil || t.InvolvesAny(owners)) && (t.Involves(c.Principal().String()) || c.may(authz.Describe, authz.DelegationToken, id) || c.may(authz.DescribeTokens, authz.User, t.Owner)) {
 			details = append(details, c.describeToken(t))
 		}
 	}
@@ -260,7 +260,7 @@ func (c *Call) describeToken(t metadata.Token) kmsg.DescribeDelegationTokenRespo
 	owner, _ := authz.ParsePrincipal(t.Owner) // as it was written
 	requester, _ := authz.ParsePrincipal(t.Requester)
 	out.PrincipalType, out.PrincipalName, out.TokenRequesterPrincipalType, out.TokenRequesterPrincipalName = owner.Type, owner.Name, requester.Type, requester.Name
-	out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp, out.TokenID, out.HMAC = t.Issued, t.Expires, t.Ends, t.ID, c.secretOf(t.ID)
+	out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp, out.TokenID, out.HMAC = t.Issued, t.Expires, t.MaxExpiry, t.ID, c.secretOf(t.ID)
 	for _, name := range t.Renewers {
 		p, _ := authz.ParsePrincipal(name)
 		out.Renewers = append(out.Renewers, kmsg.DescribeDelegationTokenResponseTokenDetailRenewer{PrincipalType: p.Type, PrincipalName: p.Name})

@@ -261,7 +261,7 @@ func (p Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < p.Image.NumEligibleNodes() {
 		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically", part.ReplicationFactor(), part.TargetVoters)
 	}
-	if part.Moving() {
+	if part.IsReconfiguring() {
 		c.Partitions.Moving++
 		m := part.Reassignment()
 		problem(Moving, "to nodes %v, adding %v, removing %v", without(m.Replicas, m.Removing), m.Adding, m.Removing)

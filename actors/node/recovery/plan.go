@@ -126,7 +126,7 @@ func MakeMeta(image *metadata.Image, lost, without []metadata.NodeID, survivors 
 			left = append(left, s)
 		}
 	}
-	return Make(&metadata.Image{Nodes: image.Nodes, Gone: image.Gone, Meta: &meta}, lost, left)
+	return Make(&metadata.Image{Nodes: image.Nodes, RetiredIncarnations: image.RetiredIncarnations, Meta: &meta}, lost, left)
 }
 
 // countedOn returns what reports whether the metadata takes a replica for whole.

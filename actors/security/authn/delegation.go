@@ -69,7 +69,7 @@ func (d *delegated) credential(by sasl.Scram, id string) sasl.Credential {
 // live returns a token, and whether it holds now.
 func (d *delegated) live(id string) (metadata.Token, bool) {
 	t, ok := d.users.Token(id)
-	return t, ok && t.Live(d.now().UnixMilli())
+	return t, ok && t.IsValidAt(d.now().UnixMilli())
 }
 
 // delegation is an exchange in which a client may show a delegation token: it is its owner then,
@@ -90,6 +90,6 @@ func (d delegation) Step(token []byte) ([]byte, *sasl.Outcome, error) {
 	if !ok || unreadable != nil {
 		return nil, nil, &sasl.Refused{User: outcome.User, Err: sasl.ErrCredentials}
 	}
-	ends := time.UnixMilli(min(t.Expires, t.Ends))
+	ends := time.UnixMilli(min(t.Expires, t.MaxExpiry))
 	return answer, &sasl.Outcome{User: owner.Name, ByToken: true, Token: outcome.User, Expires: ends}, nil
 }

@@ -55,7 +55,7 @@ func newDesk(t *testing.T) *desk {
 		Runtime: hurried{}, Logger: slog.New(slog.DiscardHandler), Context: context.Background(), Do: func(f func()) bool { go f(); return true },
 		Image: func() *metadata.Image { return d.image },
 		Setting: func(name string) configdef.Value {
-			return metadata.Local{Static: configdef.StoredValues(configdef.Broker, d.settings)}.Setting(d.image, name)
+			return metadata.LocalConfig{Static: configdef.StoredValues(configdef.Broker, d.settings)}.Setting(d.image, name)
 		},
 		Create: func(_ context.Context, name string, configs map[string]string) error {
 			d.image.Topics[name] = of(name, 3, configs)

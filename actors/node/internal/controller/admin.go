@@ -60,7 +60,7 @@ func (o *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) {
 	}
 	r := Replacement{Consequences: []string{}, Incarnation: node.Incarnation, Draining: node.State == metadata.Draining}
 	if !image.IsRetired(id, node.Incarnation) {
-		if len(image.Gone[id]) > 0 && o.nodeCtx.Alive(id) { // probably a repeated request
+		if len(image.RetiredIncarnations[id]) > 0 && o.nodeCtx.Alive(id) { // probably a repeated request
 			r.Consequences = append(r.Consequences, fmt.Sprintf("node %d has rejoined with a new disk since it was declared lost: the new disk would "+
 				"be declared lost too", id))
 		}

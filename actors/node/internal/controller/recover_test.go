@@ -74,8 +74,8 @@ func TestRecoveryContinuesAfterRequestCanceled(t *testing.T) {
 	}
 	close(callerReturned)
 	nodeCtx.WaitForTasks()
-	if i := nodeCtx.Image(); !slices.Equal(i.Gone[2], []uint64{2}) || !slices.Equal(i.Gone[3], []uint64{3}) || len(i.Recoveries) != 1 {
-		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record", i.Gone, len(i.Recoveries))
+	if i := nodeCtx.Image(); !slices.Equal(i.RetiredIncarnations[2], []uint64{2}) || !slices.Equal(i.RetiredIncarnations[3], []uint64{3}) || len(i.Recoveries) != 1 {
+		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record", i.RetiredIncarnations, len(i.Recoveries))
 	}
 	if h.forced != len(p.Steps) {
 		t.Errorf("recovered %d Raft groups, want %d", h.forced, len(p.Steps))
@@ -113,8 +113,8 @@ func TestRecoveryRecordIsAtomicWithMetadataRecovery(t *testing.T) {
 			t.Fatal(err, r.Err)
 		}
 	}
-	if i := nodeCtx.Image(); !slices.Equal(i.Gone[2], []uint64{2}) || !slices.Equal(i.Gone[3], []uint64{3}) || len(i.Recoveries) != 1 {
-		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record", i.Gone, len(i.Recoveries))
+	if i := nodeCtx.Image(); !slices.Equal(i.RetiredIncarnations[2], []uint64{2}) || !slices.Equal(i.RetiredIncarnations[3], []uint64{3}) || len(i.Recoveries) != 1 {
+		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record", i.RetiredIncarnations, len(i.Recoveries))
 	}
 }
 

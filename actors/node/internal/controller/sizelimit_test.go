@@ -36,7 +36,7 @@ func samples(name string) []sample {
 		}}}}
 	}
 	user := metadata.Credential{User: name, Mechanism: sasl.ScramSHA512, Salt: make([]byte, 1024), StoredKey: key, ServerKey: key, Iterations: 4096}
-	token := metadata.Token{ID: "id", Owner: name, Requester: name, Renewers: strings.Split(name, ""), Issued: 1 << 62, Expires: 1 << 62, Ends: 1 << 62}
+	token := metadata.Token{ID: "id", Owner: name, Requester: name, Renewers: strings.Split(name, ""), Issued: 1 << 62, Expires: 1 << 62, MaxExpiry: 1 << 62}
 	gone := command{DeleteTopic: &metadata.DeleteTopic{ID: id}}
 	return []sample{
 		{"a topic", command{CreateTopic: &metadata.CreateTopic{Name: strings.Repeat("t", 249), ID: id, Placement: places, Configs: map[string]string{"b": name}}}, gone},

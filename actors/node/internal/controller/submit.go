@@ -140,7 +140,7 @@ func (o *Controller) awaitOutcome(ctx context.Context, start func(done func(outc
 // propose proposes a command of size bytes to the local metadata replica, provided that every node
 // can decode it and it fits the size limits.
 func (o *Controller) propose(c metadata.Command, size int, done func(outcome)) {
-	if err := o.nodeCtx.Image().Unreadable(&c); err != nil {
+	if err := o.nodeCtx.Image().CheckCommandSupported(&c); err != nil {
 		done(outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}

@@ -23,10 +23,10 @@ func TestProposeRejectsCommandsAboveFeatureLevel(t *testing.T) {
 		command  metadata.Command
 		rejected bool
 	}{
-		{2, metadata.Command{AlterCredentials: &metadata.AlterCredentials{First: true}}, true},
+		{2, metadata.Command{AlterCredentials: &metadata.AlterCredentials{Bootstrap: true}}, true},
 		{2, metadata.Command{DeleteACLs: &metadata.DeleteACLs{}}, true},
 		{2, metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}, false},
-		{3, metadata.Command{AlterCredentials: &metadata.AlterCredentials{First: true}}, false},
+		{3, metadata.Command{AlterCredentials: &metadata.AlterCredentials{Bootstrap: true}}, false},
 	} {
 		nodeCtx.SetImage(&metadata.Image{Levels: map[string]int16{metadata.ClusterVersion: w.level}})
 		var got outcome

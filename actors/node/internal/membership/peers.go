@@ -29,7 +29,7 @@ func (m *Membership) Reach(i *metadata.Image) {
 		m.reached[id] = a
 	}
 	for id, a := range m.reached {
-		if i.Nodes[id] == nil && len(i.Gone[id]) > 0 && a != (transport.Address{}) && id != m.here.ID && !m.here.Transport.Up(id) {
+		if i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0 && a != (transport.Address{}) && id != m.here.ID && !m.here.Transport.Up(id) {
 			m.here.Transport.RemovePeer(id)
 			m.reached[id] = transport.Address{} // it is linked anew if it comes back, a founder too
 		}

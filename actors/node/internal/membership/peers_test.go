@@ -58,7 +58,7 @@ func TestReachKeepsWhoIsNotGone(t *testing.T) {
 	look("it was let in again", full, 1, 2, 7)
 	without := metadata.NewMachine().Image()
 	without.Nodes = map[metadata.NodeID]*metadata.Node{0: full.Nodes[0], 1: full.Nodes[1], 7: full.Nodes[7]}
-	without.Gone = map[metadata.NodeID][]uint64{2: {5}}
+	without.RetiredIncarnations = map[metadata.NodeID][]uint64{2: {5}}
 	look("a founder was removed", without, 1, 7)
 	look("it came back", full, 1, 2, 7)
 }

@@ -142,7 +142,7 @@ func (n *Node) ConfiguredPeers() []metadata.NodeID {
 // Peers returns all other configured or registered nodes, excluding removed nodes.
 func (n *Node) Peers() []metadata.NodeID {
 	i := n.Image()
-	peers := slices.DeleteFunc(n.ConfiguredPeers(), func(id metadata.NodeID) bool { return i.Nodes[id] == nil && len(i.Gone[id]) > 0 })
+	peers := slices.DeleteFunc(n.ConfiguredPeers(), func(id metadata.NodeID) bool { return i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0 })
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		if id != n.ID && !slices.Contains(peers, id) {
 			peers = append(peers, id)

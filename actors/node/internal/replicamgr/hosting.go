@@ -78,7 +78,7 @@ type Options struct {
 
 	// Replica is what all replicas have in common; what is each one's own is filled in.
 	Replica    replica.Options
-	Local      metadata.Local           // which settings count on this node
+	Local      metadata.LocalConfig     // which settings count on this node
 	CacheBytes func(replicas int64) int // that one of so many replicas may keep of its newest records
 	Crowded    func() bool              // so much waits for the disk that no more entries are taken
 	LogBytes   int64                    // of logs that are given in a second to replicas elsewhere

@@ -56,7 +56,7 @@ func (hs *Hosting) seen(i *metadata.Image, sameImage bool) (seen []metadata.Memb
 		}
 		s := metadata.MembershipReport{RaftGroup: ref.RaftGroup, Version: g.Version, Index: asOf(v, g), Voters: ReplicaIDs(g.Conf.GetVoters()), Learners: ReplicaIDs(g.Conf.GetLearners())}
 		switch {
-		case !p.Settles(s.Voters, s.Learners):
+		case !p.NeedsMembershipReport(s.Voters, s.Learners):
 		case s.Index > p.ReportedIndex:
 			seen = append(seen, s)
 		case v.Conf == g.Conf && s.RaftGroup != metadata.MetaRaftGroup:

@@ -43,7 +43,7 @@ func (hs *Hosting) match(i *metadata.Image) error {
 	if hs.Membership.Expelled(i) {
 		return nil
 	}
-	placed := i.On(hs.here.ID, hs.here.Identity().Incarnation)
+	placed := i.ReplicasOnNode(hs.here.ID, hs.here.Identity().Incarnation)
 	hs.placed.Store(int64(len(placed)))
 	if p, ok := i.MetaReplicaOnNode(hs.here.ID, hs.here.Identity().Incarnation); ok {
 		placed[metadata.MetaRaftGroup] = p

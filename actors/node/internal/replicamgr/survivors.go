@@ -79,7 +79,7 @@ func (hs *Hosting) allOpen(i *metadata.Image, hosted *running, begun storage.Rep
 		return errReadsMetadata
 	}
 	left := 0
-	for s, p := range i.On(hs.here.ID, hs.here.Identity().Incarnation) {
+	for s, p := range i.ReplicasOnNode(hs.here.ID, hs.here.Identity().Incarnation) {
 		r, h := p.Replica.ID, hosted.byRaftGroup[s]
 		_, known := states[r]
 		// an old image may name one that was deleted

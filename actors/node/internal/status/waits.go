@@ -206,7 +206,7 @@ func (o *Observer) changing(image *metadata.Image) (all []health.VoterSets) {
 		if ref.View().Role != replica.Leader {
 			return
 		}
-		if p := image.RaftGroup(ref.RaftGroup); p == nil || !p.Moving() {
+		if p := image.RaftGroup(ref.RaftGroup); p == nil || !p.IsReconfiguring() {
 			return
 		}
 		if sets := o.Hosting.Electorates(ref); sets != nil {
