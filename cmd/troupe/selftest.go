@@ -32,7 +32,7 @@ func selfTestCommand() *cobra.Command {
 skew between this machine and each node. Exit with code 1 if a test fails. Slow results are reported but do not fail.`,
 		Example: "  troupe self-test --dir /var/lib/troupe\n  troupe self-test --brokers a.example:9092 --address a.example:9094,b.example:9094",
 		RunE: func(c *cobra.Command, _ []string) error {
-			ctx, cancel := context.WithTimeout(cli.Interruptible(c), selfTestTimeout)
+			ctx, cancel := context.WithTimeout(cli.SignalContext(c), selfTestTimeout)
 			defer cancel()
 			client, err := a.newHTTPClient()
 			if err != nil {

@@ -26,7 +26,7 @@ func addSlowCommand(parent *cobra.Command) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			ctx := cli.Interruptible(c)
+			ctx := cli.SignalContext(c)
 			var before, after timing.Snapshot
 			if err := a.requestJSON(ctx, http.MethodGet, "/debug/stages", nil, &before); err != nil {
 				return err
@@ -73,16 +73,16 @@ const slowProduceThreshold = 10 * time.Millisecond
 
 // explainLatency summarizes produce latency and identifies the stage with the highest p99.
 func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explain.Explanation {
-	e := &explain.Explanation{About: "the node at " + node, Findings: []explain.Cause{}}
+	e := &explain.Explanation{Subject: "the node at " + node, Causes: []explain.Cause{}}
 	all := r["request"]
 	if all.Count == 0 {
-		e.Is = fmt.Sprintf("handled no produce requests in %s", watch)
+		e.Summary = fmt.Sprintf("handled no produce requests in %s", watch)
 		return e
 	}
 	p50, p99 := time.Duration(all.Quantile(0.5)), time.Duration(all.Quantile(0.99))
-	e.Is = fmt.Sprintf("handled %d produce requests in %s: p50 %s, p99 %s", all.Count, watch, formatLatency(p50), formatLatency(p99))
+	e.Summary = fmt.Sprintf("handled %d produce requests in %s: p50 %s, p99 %s", all.Count, watch, formatLatency(p50), formatLatency(p99))
 	if p99 < slowProduceThreshold {
-		e.Is += ". Broker latency is low; check the client settings (linger.ms, " +
+		e.Summary += ". Broker latency is low; check the client settings (linger.ms, " +
 			"max.in.flight.requests.per.connection)"
 		return e
 	}
@@ -97,7 +97,7 @@ func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explai
 		c := r[s.stage]
 		evidence = append(evidence, fmt.Sprintf("%-9s p50 %8s, p99 %8s", s.stage, formatLatency(time.Duration(c.Quantile(0.5))), formatLatency(time.Duration(c.Quantile(0.99)))))
 	}
-	e.Add(produceStages[slowest].cause, evidence, produceStages[slowest].remedies)
+	e.AddCause(produceStages[slowest].cause, evidence, produceStages[slowest].remedies)
 	return e
 }
 

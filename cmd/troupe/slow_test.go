@@ -25,7 +25,7 @@ func TestExplainLatency(t *testing.T) {
 			r[stage] = timing.Counts{Count: 1, Sum: uint64(d), Buckets: []timing.Bucket{{UpperBound: int64(d), Count: 1}}}
 		}
 		e := explainLatency("a", r, time.Second)
-		if !strings.Contains(e.Is, c.summary) || (len(e.Findings) == 1) != (c.cause != "") || c.cause != "" && !strings.Contains(e.Findings[0].Cause, c.cause) {
+		if !strings.Contains(e.Summary, c.summary) || (len(e.Causes) == 1) != (c.cause != "") || c.cause != "" && !strings.Contains(e.Causes[0].Cause, c.cause) {
 			t.Errorf("%s: %+v", name, e)
 		}
 	}

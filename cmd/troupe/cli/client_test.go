@@ -9,27 +9,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Nothing that others have written commands a terminal.
-func TestTerminalsAreSafe(t *testing.T) {
+// Untrusted text cannot inject terminal control sequences.
+func TestSanitizeEscapesAndTruncates(t *testing.T) {
 	hostile := "\x1b]0;owned\x07\r\x00\u009b2J\u202e\xff"
 	for name, shown := range map[string]string{"cell": Sanitize(hostile), "record": string(SanitizeForTerminal([]byte(hostile)))} {
 		if strings.ContainsAny(shown, "\x1b\x07\r\x00\u009b\u202e") || !strings.Contains(shown, "owned") {
-			t.Errorf("a %s is shown as %q", name, shown)
+			t.Errorf("%s was not escaped correctly: %q", name, shown)
 		}
 	}
 	if got := string(SanitizeForTerminal([]byte("grüße\t世界\n"))); got != "grüße\t世界\n" {
-		t.Errorf("a text is shown as %q", got)
+		t.Errorf("printable text was changed to %q", got)
 	}
 	long := strings.Repeat("ä", 10<<20)
 	if got := Sanitize(long); len(got) > 2*maxCellBytes || !strings.Contains(got, "20971520 bytes") {
-		t.Errorf("a long name takes %d bytes", len(got))
+		t.Errorf("long name not truncated correctly: got %d bytes", len(got))
 	}
 	if got := string(SanitizeForTerminal([]byte(long))); len(got) > 2*maxTerminalRecordBytes || !strings.HasSuffix(got, "(20971520 bytes; --raw shows all)\n") {
-		t.Errorf("a long record takes %d bytes", len(got))
+		t.Errorf("long record not truncated correctly: got %d bytes", len(got))
 	}
 }
 
-// A flag wins over a variable, a variable over the profile; names are librdkafka's and rpk's.
+// Flags override variables, which override the profile. Both librdkafka and rpk names are accepted.
 func TestSettings(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "p", "profiles.yaml"))
 	set := func(args ...string) error {
@@ -66,29 +66,29 @@ func TestSettings(t *testing.T) {
 	if got, err := (&Tool{brokers: "c:3"}).resolveSettings(); err != nil || got["bootstrap.servers"] != "c:3" {
 		t.Errorf("%v, %v", got, err)
 	}
-	for wrong, say := range map[string]string{"security.protocol=TLS": "SASL_SSL", "ssl.ca.location=/none": "/none", "sasl.mechanism=GSSAPI": "SCRAM"} {
-		s, err := (&Tool{set: []string{wrong}}).resolveSettings()
+	for invalid, wantErr := range map[string]string{"security.protocol=TLS": "SASL_SSL", "ssl.ca.location=/none": "/none", "sasl.mechanism=GSSAPI": "SCRAM"} {
+		s, err := (&Tool{set: []string{invalid}}).resolveSettings()
 		if err == nil {
 			_, err = s.clientOptions("test")
 		}
-		if err == nil || !strings.Contains(err.Error(), say) {
-			t.Errorf("%s: %v", wrong, err)
+		if err == nil || !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("%s: %v", invalid, err)
 		}
 	}
 }
 
-// A profile keeps its settings under a new name, and stays the one that counts.
+// A renamed profile retains its settings and remains the current profile.
 func TestProfileRename(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	for _, step := range []struct{ line, refused string }{
+	for _, step := range []struct{ line, wantErr string }{
 		{"set old brokers=a:1", ""}, {"set other brokers=b:2", ""}, {"use old", ""},
-		{"rename old other", "no name that is free"}, {"rename nobody new", "there is no profile"},
-		{"rename old new", ""}, {"use old", "there is no profile"}, {"rename other third", ""},
+		{"rename old other", "already in use"}, {"rename nobody new", "not found"},
+		{"rename old new", ""}, {"use old", "not found"}, {"rename other third", ""},
 	} {
 		c := (&Tool{}).ProfileCommand()
 		c.SetArgs(strings.Fields(step.line))
 		c.SilenceUsage, c.SilenceErrors = true, true
-		if err := c.Execute(); (err == nil) != (step.refused == "") || err != nil && !strings.Contains(err.Error(), step.refused) {
+		if err := c.Execute(); (err == nil) != (step.wantErr == "") || err != nil && !strings.Contains(err.Error(), step.wantErr) {
 			t.Fatalf("%s: %v", step.line, err)
 		}
 	}
@@ -99,20 +99,20 @@ func TestProfileRename(t *testing.T) {
 	}
 }
 
-// What was made a moment ago is waited for: the topic, and then its leaders.
-func TestNewTopicsAreWaitedFor(t *testing.T) {
+// A topic is pending while it is unknown or has a leaderless partition.
+func TestHasPendingTopics(t *testing.T) {
 	for _, c := range []struct {
 		topic, partition error
 		want             bool
 	}{{nil, nil, false}, {kerr.UnknownTopicOrPartition, nil, true}, {nil, kerr.LeaderNotAvailable, true}, {kerr.TopicAuthorizationFailed, nil, false}} {
 		d := kadm.TopicDetail{Topic: "t", Err: c.topic, Partitions: kadm.PartitionDetails{0: {Err: c.partition}}}
-		if got := anyToCome(kadm.TopicDetails{"t": d}); got != c.want {
+		if got := hasPendingTopics(kadm.TopicDetails{"t": d}); got != c.want {
 			t.Errorf("%+v: %t", c, got)
 		}
 	}
 }
 
-func TestLoginsInAddressesAreNotShown(t *testing.T) {
+func TestRedactValue(t *testing.T) {
 	for setting, want := range map[string]string{
 		"schema.registry.url=alice:hunter2@reg:8081":  "(secret)@reg:8081",
 		"schema.registry.url=http://alice:pa#s@s@reg": "http://(secret)@reg",
@@ -124,7 +124,7 @@ func TestLoginsInAddressesAreNotShown(t *testing.T) {
 	} {
 		name, value, _ := strings.Cut(setting, "=")
 		if got := redactValue(name, value); got != want {
-			t.Errorf("%s is shown as %s, want %s", setting, got, want)
+			t.Errorf("%s: got %s, want %s", setting, got, want)
 		}
 	}
 }

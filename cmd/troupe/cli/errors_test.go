@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// As with `troupe consume t | head -1`; each operating system has errors of its own for it.
-func TestAReaderThatHasGoneIsNoFailure(t *testing.T) {
+// This simulates `troupe consume t | head -1`. The write error differs between operating systems.
+func TestCommandErrorIgnoresBrokenPipe(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -18,34 +18,34 @@ func TestAReaderThatHasGoneIsNoFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := w.WriteString("a line\n"); err == nil || CommandError(err) != nil {
-		t.Errorf("the write: %v; the command ends with %v", err, CommandError(err))
+		t.Errorf("got write error %v and command error %v, want only a write error", err, CommandError(err))
 	}
 	if CommandError(errors.New("another")) == nil {
-		t.Error("another error is no failure either")
+		t.Error("an unrelated error was dropped")
 	}
 }
 
-// That nobody reads the output is no failure, and hides none.
-func TestAReaderThatHasGoneHidesNoFailure(t *testing.T) {
+// A broken pipe is ignored but does not hide other errors.
+func TestCommandErrorPreservesJoinedFailures(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer w.Close()
 	r.Close()
-	_, gone := w.WriteString("a row")
-	if err := CommandError(errors.Join(gone, errors.Join(gone))); gone == nil || err != nil {
-		t.Errorf("%v ends with %v", gone, err)
+	_, pipeErr := w.WriteString("a row")
+	if err := CommandError(errors.Join(pipeErr, errors.Join(pipeErr))); pipeErr == nil || err != nil {
+		t.Errorf("CommandError(%v) = %v, want nil", pipeErr, err)
 	}
-	for _, failed := range []error{Failf("refused"), errors.New("refused")} {
-		if err := CommandError(errors.Join(errors.Join(gone, failed), gone)); !errors.As(err, new(Failure)) || err.Error() != "refused" {
-			t.Errorf("a %T ends with %v", failed, err)
+	for _, failed := range []error{Failf("rejected"), errors.New("rejected")} {
+		if err := CommandError(errors.Join(errors.Join(pipeErr, failed), pipeErr)); !errors.As(err, new(Failure)) || err.Error() != "rejected" {
+			t.Errorf("%T: got %v, want only the joined failure", failed, err)
 		}
 	}
 }
 
-// As with `troupe topic delete nothing orders --yes | true`.
-func TestResultsThatNobodyReads(t *testing.T) {
+// This simulates `troupe topic delete missing orders --yes | true`.
+func TestPrintResultsToClosedPipe(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -53,12 +53,12 @@ func TestResultsThatNobodyReads(t *testing.T) {
 	defer w.Close()
 	r.Close()
 	for _, p := range []Printer{{Out: w}, {Out: w, JSON: true}, {Out: w, awk: true}} {
-		all := []Result{{Name: "a", Result: "deleted"}, {"b", "failed", "refused"}}
-		if err := CommandError(p.PrintResults(all)); !errors.As(err, new(Failure)) || !strings.HasSuffix(err.Error(), "b: refused") {
-			t.Errorf("%+v ends with %v", p, err)
+		all := []Result{{Name: "a", Result: "deleted"}, {"b", "failed", "rejected"}}
+		if err := CommandError(p.PrintResults(all)); !errors.As(err, new(Failure)) || !strings.HasSuffix(err.Error(), "b: rejected") {
+			t.Errorf("%+v: got %v, want the item's failure", p, err)
 		}
 		if err := CommandError(p.PrintResults(all[:1])); err != nil {
-			t.Errorf("%+v ends with %v, though nothing has failed", p, err)
+			t.Errorf("%+v: got %v, want nil", p, err)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (t *Tool) CompleteTopics(c *cobra.Command, _ []string, _ string) ([]string,
 // CompleteNames returns the sorted keys that list fetches from the cluster, for shell completion.
 func CompleteNames[M ~map[string]V, V any](t *Tool, c *cobra.Command, list func(context.Context, *Session) (M, error)) ([]string, cobra.ShellCompDirective) {
 	var names []string
-	err := t.Ask(func(ctx context.Context, s *Session, _ []string) error {
+	err := t.WithSession(func(ctx context.Context, s *Session, _ []string) error {
 		all, err := list(ctx, s)
 		names = slices.Sorted(maps.Keys(all))
 		return err

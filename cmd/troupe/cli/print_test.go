@@ -14,21 +14,21 @@ func TestJSONHasNoControlCharacters(t *testing.T) {
 	}
 }
 
-// counter counts what is written to it.
-type counter struct{ writes, bytes int }
+// countingWriter counts Write calls and bytes.
+type countingWriter struct{ writes, bytes int }
 
-func (c *counter) Write(b []byte) (int, error) {
+func (c *countingWriter) Write(b []byte) (int, error) {
 	c.writes, c.bytes = c.writes+1, c.bytes+len(b)
 	return len(b), nil
 }
 
-// One wide cell widens all rows only while they are few, and no blank is a write of its own.
+// Only small tables are padded to match a wide cell, and the padding is buffered.
 func TestTablesWithAWideCell(t *testing.T) {
 	const wide = 4 * maxCellBytes
 	for rows, widened := range map[int]bool{100: true, 20_000: false} {
 		all := make([]Result, rows)
 		all[0].Name = strings.Repeat("\x01", maxCellBytes)
-		var out counter
+		var out countingWriter
 		err := (&Printer{Out: &out}).PrintRows(all)
 		if err != nil || out.bytes > rows*wide != widened || out.writes > out.bytes/1000 {
 			t.Errorf("%d rows: %+v, %v", rows, out, err)

@@ -16,9 +16,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/adminclient"
 )
 
-// Tool is what the flags that all commands have say.
+// Tool holds the flag values shared by all client commands.
 type Tool struct {
-	Version string // of the binary, for the client id
+	Version string // binary version, used in the default client ID
 	brokers string
 	profile string
 	set     []string // name=value
@@ -26,20 +26,21 @@ type Tool struct {
 	Timeout time.Duration
 }
 
-// Flags gives a command and those below it the flags that all have.
-func (t *Tool) Flags(c *cobra.Command) {
+// AddFlags adds the shared flags to c and its subcommands.
+func (t *Tool) AddFlags(c *cobra.Command) {
 	f := c.PersistentFlags()
-	f.StringVarP(&t.brokers, "brokers", "b", "", "host:port of any brokers, with commas (also TROUPE_BROKERS; default "+defaultBrokers+")")
-	f.StringVar(&t.profile, "profile", "", "a profile (see troupe profile --help) with a cluster's addresses and credentials (also TROUPE_PROFILE)")
-	f.StringArrayVarP(&t.set, "config-opt", "X", nil, "name=value, a setting of the connection as librdkafka names it, such as sasl.username (see troupe profile --help)")
-	f.DurationVar(&t.Timeout, "timeout", 30*time.Second, "how long the cluster may take to answer")
+	f.StringVarP(&t.brokers, "brokers", "b", "", "comma-separated bootstrap servers, as host:port (env TROUPE_BROKERS; default "+defaultBrokers+")")
+	f.StringVar(&t.profile, "profile", "", "connection profile to use (env TROUPE_PROFILE; see troupe profile --help)")
+	f.StringArrayVarP(&t.set, "config-opt", "X", nil, "connection setting as name=value, using librdkafka names such as sasl.username (see "+
+		"troupe profile --help)")
+	f.DurationVar(&t.Timeout, "timeout", 30*time.Second, "maximum time to wait for the cluster")
 	if f.Lookup("format") == nil {
-		f.StringVarP(&t.format, "format", "o", "text", "text, json, or awk: cells with a tab between, without heads")
+		f.StringVarP(&t.format, "format", "o", "text", "output format: text, json or awk (tab-separated, no header)")
 	}
 	_ = c.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(Formats, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// Session is one run of a command: a connection to the cluster, and where its answer goes.
+// Session holds the Kafka clients and the printer for one command invocation.
 type Session struct {
 	*Printer
 	Tool   *Tool
@@ -47,13 +48,14 @@ type Session struct {
 	Admin  adminclient.Client
 }
 
-// Ask makes what a command runs of what it asks a cluster: within the time that the flags give it.
-func (t *Tool) Ask(do func(ctx context.Context, s *Session, args []string) error) func(*cobra.Command, []string) error {
+// WithSession returns a cobra RunE function that connects to the cluster and calls do. The context
+// expires after --timeout.
+func (t *Tool) WithSession(do func(ctx context.Context, s *Session, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		if _, err := OutputFormat(c); err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(Interruptible(c), t.Timeout)
+		ctx, cancel := context.WithTimeout(SignalContext(c), t.Timeout)
 		defer cancel()
 		s, err := t.Connect(ctx, c)
 		if err != nil {
@@ -64,16 +66,17 @@ func (t *Tool) Ask(do func(ctx context.Context, s *Session, args []string) error
 	}
 }
 
-// Connect makes a session, once a broker has answered.
-func (t *Tool) Connect(ctx context.Context, c *cobra.Command, more ...kgo.Opt) (*Session, error) {
-	client, err := t.dial(ctx, more...)
+// Connect returns a session after at least one broker has responded. The caller must close its
+// Client.
+func (t *Tool) Connect(ctx context.Context, c *cobra.Command, extraOpts ...kgo.Opt) (*Session, error) {
+	client, err := t.dial(ctx, extraOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return &Session{Printer: NewPrinter(c, t.format), Tool: t, Client: client, Admin: adminclient.New(client)}, nil
 }
 
-func (t *Tool) dial(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
+func (t *Tool) dial(ctx context.Context, extraOpts ...kgo.Opt) (*kgo.Client, error) {
 	set, err := t.resolveSettings()
 	if err != nil {
 		return nil, err
@@ -82,36 +85,38 @@ func (t *Tool) dial(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := kgo.NewClient(append(opts, more...)...)
+	client, err := kgo.NewClient(append(opts, extraOpts...)...)
 	if err != nil {
 		return nil, err
 	}
-	if err := reach(ctx, client); err != nil {
+	if err := pingBrokers(ctx, client); err != nil {
 		client.Close()
-		return nil, Failure{fmt.Errorf("no broker answers at %s: %w\nname one with --brokers host:port (--bootstrap-server in Kafka's scripts), TROUPE_BROKERS or --profile; `troupe dev` starts a cluster on this machine",
+		return nil, Failure{fmt.Errorf("cannot connect to any broker at %s: %w\n"+
+			"specify brokers with --brokers host:port (--bootstrap-server in Kafka's scripts), "+
+			"TROUPE_BROKERS or --profile, or run `troupe dev` to start a local cluster",
 			Sanitize(set["bootstrap.servers"]), errors.New(DescribeError(err, "")))}
 	}
 	return client, nil
 }
 
-// ReachWithin is how long brokers may take to answer at all.
-const ReachWithin = 10 * time.Second
+// ConnectTimeout limits the wait for the first response from a broker.
+const ConnectTimeout = 10 * time.Second
 
-func reach(ctx context.Context, client *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, ReachWithin)
+func pingBrokers(ctx context.Context, client *kgo.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
 	return client.Ping(ctx)
 }
 
-// Interruptible is the command's context, which ends at Ctrl-C. A reader of the output that goes is
-// found by writing, and is no reason to die.
-func Interruptible(c *cobra.Command) context.Context {
+// SignalContext returns a command context that is canceled by SIGINT or SIGTERM. It also ignores
+// SIGPIPE, so a closed output pipe causes a write error instead of killing the process.
+func SignalContext(c *cobra.Command) context.Context {
 	signal.Ignore(syscall.SIGPIPE)
 	ctx := c.Context()
 	if ctx == nil {
 		ctx = context.Background()
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second Ctrl-C ends the process
+	context.AfterFunc(ctx, stop) // A second Ctrl-C terminates the process.
 	return ctx
 }

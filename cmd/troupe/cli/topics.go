@@ -14,32 +14,33 @@ import (
 )
 
 const (
-	// a topic that was just made is not known to every broker at once
-	spreadWithin = 500 * time.Millisecond
-	spreadLook   = 20 * time.Millisecond
-	// how long the maker of a topic waits until all know it
-	knownWithin = 5 * time.Second
+	// Metadata for a new topic takes time to reach every broker.
+	metadataRetryTimeout = 500 * time.Millisecond
+	metadataPollInterval = 20 * time.Millisecond
+	// topicPropagationTimeout limits AwaitTopicLeaders.
+	topicPropagationTimeout = 5 * time.Second
 )
 
-// Topics are the topics of those names. One that nobody knows, or that has no leader, may have been
-// made a moment ago: it is asked for again for a while.
-func (s *Session) Topics(ctx context.Context, names ...string) (kadm.TopicDetails, error) {
-	for end := time.Now().Add(spreadWithin); ; {
+// DescribeTopics returns metadata for the named topics. It retries briefly if a topic is unknown or
+// leaderless, because it may have just been created.
+func (s *Session) DescribeTopics(ctx context.Context, names ...string) (kadm.TopicDetails, error) {
+	for deadline := time.Now().Add(metadataRetryTimeout); ; {
 		all, err := s.Admin.ListTopicsWithInternal(ctx, names...)
-		if err != nil || time.Now().After(end) || !anyToCome(all) {
+		if err != nil || time.Now().After(deadline) || !hasPendingTopics(all) {
 			return all, err
 		}
 		select {
 		case <-ctx.Done():
 			return all, ctx.Err()
-		case <-time.After(spreadLook):
+		case <-time.After(metadataPollInterval):
 		}
 	}
 }
 
-// Partitions are those of topics, or of all topics: these, or all if there are none.
-func (s *Session) Partitions(ctx context.Context, only []int32, names ...string) (kadm.TopicsSet, error) {
-	details, err := s.Topics(ctx, names...)
+// ResolvePartitions returns the partitions of the named topics, or of all topics if names is empty.
+// If only is non-nil, it supplies the partition numbers for each topic.
+func (s *Session) ResolvePartitions(ctx context.Context, only []int32, names ...string) (kadm.TopicsSet, error) {
+	details, err := s.DescribeTopics(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -57,12 +58,12 @@ func (s *Session) Partitions(ctx context.Context, only []int32, names ...string)
 	return set, nil
 }
 
-// Matching are the names of topics that match one of these regular expressions from end to end.
-// Those of the cluster itself are not among them.
-func (s *Session) Matching(ctx context.Context, patterns []string) ([]string, error) {
+// MatchTopics returns the non-internal topics whose full name matches any of the regular
+// expressions. It fails if none matches.
+func (s *Session) MatchTopics(ctx context.Context, patterns []string) ([]string, error) {
 	var wanted []*regexp.Regexp
 	for _, p := range patterns {
-		r, err := regexp.Compile(WholeName(p))
+		r, err := regexp.Compile(AnchorPattern(p))
 		if err != nil {
 			return nil, UsageError(err)
 		}
@@ -76,16 +77,16 @@ func (s *Session) Matching(ctx context.Context, patterns []string) ([]string, er
 		return !slices.ContainsFunc(wanted, func(r *regexp.Regexp) bool { return r.MatchString(name) })
 	})
 	if len(names) == 0 {
-		return nil, Failf("no topic has a name that matches %s", Sanitize(strings.Join(patterns, " or ")))
+		return nil, Failf("no topic matches %s", Sanitize(strings.Join(patterns, " or ")))
 	}
 	return names, nil
 }
 
-// WholeName is a regular expression that has to match from end to end: what deletes topics by a
-// pattern is to meet none whose name merely contains it.
-func WholeName(pattern string) string { return "^(?:" + pattern + ")$" }
+// AnchorPattern anchors a regular expression at both ends, so that deletion by pattern cannot match
+// a substring by accident.
+func AnchorPattern(pattern string) string { return "^(?:" + pattern + ")$" }
 
-func anyToCome(all kadm.TopicDetails) bool {
+func hasPendingTopics(all kadm.TopicDetails) bool {
 	for _, d := range all {
 		if errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
 			return true
@@ -99,14 +100,15 @@ func anyToCome(all kadm.TopicDetails) bool {
 	return false
 }
 
-// AwaitKnown waits until every broker that answers knows leaders of topics that were made, so that
-// the next command finds them whichever broker it asks.
-func (s *Session) AwaitKnown(ctx context.Context, names []string) {
-	ctx, cancel := context.WithTimeout(ctx, knownWithin)
+// AwaitTopicLeaders waits until every reachable broker reports leaders for the named topics, so
+// that the next command can use any broker. It is best effort and returns after
+// topicPropagationTimeout.
+func (s *Session) AwaitTopicLeaders(ctx context.Context, names []string) {
+	ctx, cancel := context.WithTimeout(ctx, topicPropagationTimeout)
 	defer cancel()
 	brokers, err := s.Admin.ListBrokers(ctx)
 	if err != nil || len(names) == 0 {
-		return // they are made: this is a courtesy
+		return // The topics were created, so this is not an error.
 	}
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
@@ -116,21 +118,21 @@ func (s *Session) AwaitKnown(ctx context.Context, names []string) {
 	}
 	for _, b := range brokers {
 		for {
-			answer, err := request.RequestWith(ctx, s.Client.Broker(int(b.NodeID)))
-			if err != nil || led(answer) {
+			resp, err := request.RequestWith(ctx, s.Client.Broker(int(b.NodeID)))
+			if err != nil || allHaveLeaders(resp) {
 				break
 			}
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(spreadLook):
+			case <-time.After(metadataPollInterval):
 			}
 		}
 	}
 }
 
-func led(answer *kmsg.MetadataResponse) bool {
-	for _, t := range answer.Topics {
+func allHaveLeaders(resp *kmsg.MetadataResponse) bool {
+	for _, t := range resp.Topics {
 		if t.ErrorCode != 0 {
 			return false
 		}

@@ -69,7 +69,7 @@ func (o *aclsRun) resources() []acls.Resource {
 		acls.Resources(kmsg.ACLResourceTypeUser, o.users),
 	)
 	if o.cluster {
-		all = append(all, acls.TheCluster)
+		all = append(all, acls.ClusterResource)
 	}
 	return all
 }
@@ -96,7 +96,7 @@ func (o *aclsRun) check() error {
 
 // checkNames looks how resources and principals are named.
 func (o *aclsRun) checkNames() error {
-	if err := acls.Said(o.allow, o.deny, o.allowFrom, o.denyFrom, o.topics, o.groups, o.txns, o.users, o.tokens, o.principals); err != nil {
+	if err := acls.CheckNonEmpty(o.allow, o.deny, o.allowFrom, o.denyFrom, o.topics, o.groups, o.txns, o.users, o.tokens, o.principals); err != nil {
 		return err
 	}
 	if _, known := patterns[o.pattern]; !known || o.add && o.pattern != "literal" && o.pattern != "prefixed" {
@@ -117,7 +117,7 @@ func (o *aclsRun) sets() (all []acls.Set, err error) {
 	}
 	on := func(kind kmsg.ACLResourceType, names []string, operations ...kmsg.ACLOperation) {
 		if len(names) > 0 {
-			all = append(all, acls.Set{On: acls.Resources(kind, names), Operations: operations})
+			all = append(all, acls.Set{Resources: acls.Resources(kind, names), Operations: operations})
 		}
 	}
 	if o.producer {
@@ -139,13 +139,13 @@ func (o *aclsRun) sets() (all []acls.Set, err error) {
 		return nil, err
 	}
 	for i := range all {
-		all[i].Who, all[i].Pattern = o.who(), patterns[o.pattern]
-		if len(all[i].On) == 0 { // --list
+		all[i].Subjects, all[i].Pattern = o.who(), patterns[o.pattern]
+		if len(all[i].Resources) == 0 { // --list
 			all[i].Pattern = kmsg.ACLResourcePatternTypeAny
 		}
 	}
 	if o.idempotent { // the cluster has no other names, whatever the pattern
-		all = append(all, acls.Set{On: []acls.Resource{acls.TheCluster}, Pattern: kmsg.ACLResourcePatternTypeLiteral, Who: o.who(), Operations: []kmsg.ACLOperation{kmsg.ACLOperationIdempotentWrite}})
+		all = append(all, acls.Set{Resources: []acls.Resource{acls.ClusterResource}, Pattern: kmsg.ACLResourcePatternTypeLiteral, Subjects: o.who(), Operations: []kmsg.ACLOperation{kmsg.ACLOperationIdempotentWrite}})
 	}
 	return all, nil
 }
@@ -186,7 +186,7 @@ func (o *aclsRun) fit(all []acls.Set) error {
 
 // named are the ACLs of the operations that the flags name.
 func (o *aclsRun) named() (acls.Set, error) {
-	s := acls.Set{On: o.resources()}
+	s := acls.Set{Resources: o.resources()}
 	for _, name := range o.operations {
 		op, err := kmsg.ParseACLOperation(name)
 		if err != nil {
@@ -205,15 +205,15 @@ func (o *aclsRun) named() (acls.Set, error) {
 func (o *aclsRun) exact() bool { return o.add || o.remove && len(o.allow)+len(o.deny) > 0 }
 
 // who are those whom the flags name; anybody if ACLs are looked for.
-func (o *aclsRun) who() (all []acls.Who) {
+func (o *aclsRun) who() (all []acls.Subject) {
 	if !o.exact() {
 		return nil
 	}
 	if len(o.allow) > 0 {
-		all = acls.People(kmsg.ACLPermissionTypeAllow, o.allow, orAnywhere(o.allowFrom))
+		all = acls.Subjects(kmsg.ACLPermissionTypeAllow, o.allow, orAnywhere(o.allowFrom))
 	}
 	if len(o.deny) > 0 {
-		all = append(all, acls.People(kmsg.ACLPermissionTypeDeny, o.deny, orAnywhere(o.denyFrom))...)
+		all = append(all, acls.Subjects(kmsg.ACLPermissionTypeDeny, o.deny, orAnywhere(o.denyFrom))...)
 	}
 	return all
 }

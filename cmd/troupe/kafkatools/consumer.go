@@ -67,7 +67,7 @@ func (o *consumerRun) run(c *cobra.Command) error {
 	if err != nil {
 		return cli.UsageError(err)
 	}
-	ctx := cli.Interruptible(c)
+	ctx := cli.SignalContext(c)
 	r, err := o.connect(ctx, c, options...)
 	if err != nil {
 		return err

@@ -94,7 +94,7 @@ const within = 60 * time.Second
 // ask makes what a command runs of what it asks the cluster.
 func (s *script) ask(do func(context.Context, *run) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
-		ctx, cancel := context.WithTimeout(cli.Interruptible(c), within)
+		ctx, cancel := context.WithTimeout(cli.SignalContext(c), within)
 		defer cancel()
 		r, err := s.connect(ctx, c)
 		if err != nil {

@@ -123,7 +123,7 @@ func TestACLsToRemove(t *testing.T) {
 	}
 	want := acls.ACL{
 		Resource: acls.Resource{Kind: kmsg.ACLResourceTypeTopic, Name: "t"}, Pattern: kmsg.ACLResourcePatternTypeLiteral,
-		Who: acls.Who{Permission: kmsg.ACLPermissionTypeAllow, Principal: "User:a", Host: "*"}, Operation: kmsg.ACLOperationAll,
+		Subject: acls.Subject{Permission: kmsg.ACLPermissionTypeAllow, Principal: "User:a", Host: "*"}, Operation: kmsg.ACLOperationAll,
 	}
 	if got := sets[0].ACLs(); !slices.Equal(got, []acls.ACL{want}) {
 		t.Errorf("other operations, or those from some hosts, go too: %+v", got)
@@ -138,7 +138,7 @@ func TestNamesAreNoCommands(t *testing.T) {
 	r.print("%s\n", evil)
 	row(&out, evil, 1)
 	list := listing{"ACLs", nil, map[string][]string{}}
-	list.add(acls.ACL{Resource: acls.Resource{Name: evil}, Who: acls.Who{Principal: evil, Host: evil}})
+	list.add(acls.ACL{Resource: acls.Resource{Name: evil}, Subject: acls.Subject{Principal: evil, Host: evil}})
 	list.print(r)
 	if got := out.String(); strings.ContainsAny(got, "\x1b\a") || strings.Contains(got, "\nc") {
 		t.Errorf("%q", got)

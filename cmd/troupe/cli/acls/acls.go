@@ -1,8 +1,5 @@
-// Package acls makes, finds and deletes ACLs of every kind of resource: kadm knows none about
-// users.
-//
-//   - An ACL says who may, or may not, do what to what.
-//   - A Set is many at once: every combination of its parts.
+// Package acls creates, finds and deletes ACLs for all resource types, including user resources,
+// which kadm does not support.
 package acls
 
 import (
@@ -15,24 +12,25 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// ACL is one rule. In a filter any part may be missing, and is then of no matter.
+// ACL allows or denies a principal an operation on a resource. In a filter, zero-valued fields
+// match anything.
 type ACL struct {
 	Resource
 	Pattern kmsg.ACLResourcePatternType
-	Who
+	Subject
 	Operation kmsg.ACLOperation
 }
 
-// Resource is what a rule is about.
+// Resource identifies the resource to which an ACL applies.
 type Resource struct {
 	Kind kmsg.ACLResourceType
 	Name string
 }
 
-// TheCluster is the cluster itself.
-var TheCluster = Resource{kmsg.ACLResourceTypeCluster, "kafka-cluster"}
+// ClusterResource is the singleton cluster resource.
+var ClusterResource = Resource{kmsg.ACLResourceTypeCluster, "kafka-cluster"}
 
-// Resources are those of a kind by their names.
+// Resources returns a resource of the given type for each name.
 func Resources(kind kmsg.ACLResourceType, names []string) (all []Resource) {
 	for _, name := range names {
 		all = append(all, Resource{kind, name})
@@ -40,118 +38,118 @@ func Resources(kind kmsg.ACLResourceType, names []string) (all []Resource) {
 	return all
 }
 
-// Said refuses names, principals and hosts that were given and are empty, as by a variable that a
-// script did not set: in a filter that would mean all of them.
-func Said(given ...[]string) error {
+// CheckNonEmpty rejects empty names, principals and hosts. They can result from an unset shell
+// variable and would match everything in a filter.
+func CheckNonEmpty(given ...[]string) error {
 	for _, all := range given {
 		if slices.Contains(all, "") {
-			return cli.Usagef("a name, a principal or a host is empty: leave the flag out to mean all")
+			return cli.Usagef("a name, principal or host is empty: omit the flag to match all values")
 		}
 	}
 	return nil
 }
 
-// Who is whom a rule allows something, or denies it.
-type Who struct {
+// Subject is the principal and host to which an ACL allows or denies access.
+type Subject struct {
 	Permission      kmsg.ACLPermissionType
 	Principal, Host string
 }
 
-// People are principals from hosts. Where there are none of either, it does not matter who, or from
-// where.
-func People(p kmsg.ACLPermissionType, principals, hosts []string) (all []Who) {
-	for _, principal := range orAny(principals) {
-		for _, host := range orAny(hosts) {
-			all = append(all, Who{p, principal, host})
+// Subjects returns every combination of principals and hosts. An empty list contributes one
+// match-any value.
+func Subjects(p kmsg.ACLPermissionType, principals, hosts []string) (all []Subject) {
+	for _, principal := range orWildcard(principals) {
+		for _, host := range orWildcard(hosts) {
+			all = append(all, Subject{p, principal, host})
 		}
 	}
 	return all
 }
 
-// orAny are some, or one that may be any.
-func orAny[T any](some []T) []T {
-	if len(some) == 0 {
+// orWildcard returns values or, if it is empty, a single zero value, which matches anything.
+func orWildcard[T any](values []T) []T {
+	if len(values) == 0 {
 		return make([]T, 1)
 	}
-	return some
+	return values
 }
 
-// Set is every combination of its parts.
+// Set describes the Cartesian product of resources, subjects and operations.
 type Set struct {
-	On         []Resource
+	Resources  []Resource
 	Pattern    kmsg.ACLResourcePatternType
-	Who        []Who
+	Subjects   []Subject
 	Operations []kmsg.ACLOperation
 }
 
-// ACLs are those of the set, one by one.
+// ACLs expands the set into individual ACLs.
 func (s Set) ACLs() (all []ACL) {
-	for _, on := range orAny(s.On) {
-		for _, who := range orAny(s.Who) {
-			for _, o := range orAny(s.Operations) {
-				all = append(all, ACL{on, s.Pattern, who, o})
+	for _, resource := range orWildcard(s.Resources) {
+		for _, subject := range orWildcard(s.Subjects) {
+			for _, o := range orWildcard(s.Operations) {
+				all = append(all, ACL{resource, s.Pattern, subject, o})
 			}
 		}
 	}
 	return all
 }
 
-// Result is what became of an ACL that was to be made or deleted.
+// Result is the outcome of creating or deleting an ACL.
 type Result struct {
 	ACL
-	Err error // nil: it was
+	Err error // nil on success
 }
 
-// Create makes ACLs.
-func Create(ctx context.Context, r kmsg.Requestor, all []ACL) (done []Result, err error) {
-	q := kmsg.NewPtrCreateACLsRequest()
+// Create creates ACLs and returns their results in the same order.
+func Create(ctx context.Context, r kmsg.Requestor, all []ACL) (results []Result, err error) {
+	req := kmsg.NewPtrCreateACLsRequest()
 	for _, a := range all {
-		q.Creations = append(q.Creations, kmsg.CreateACLsRequestCreation{
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
 			ResourceType: a.Kind, ResourceName: a.Name, ResourcePatternType: a.Pattern,
 			Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.Permission,
 		})
 	}
-	answer, err := q.RequestWith(ctx, r)
+	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	if len(answer.Results) != len(all) {
-		return nil, cli.Failf("of %d ACLs the cluster answers about %d", len(all), len(answer.Results))
+	if len(resp.Results) != len(all) {
+		return nil, cli.Failf("invalid CreateACLs response: sent %d ACLs, got %d results", len(all), len(resp.Results))
 	}
-	for i, one := range answer.Results {
-		done = append(done, Result{all[i], cli.ResponseError(one.ErrorCode, one.ErrorMessage)})
+	for i, item := range resp.Results {
+		results = append(results, Result{all[i], cli.ResponseError(item.ErrorCode, item.ErrorMessage)})
 	}
-	return done, nil
+	return results, nil
 }
 
-// given is a part of a filter; nil if it does not matter.
-func given(part string) *string {
+// nilIfEmpty converts an empty filter field to nil, which matches anything.
+func nilIfEmpty(part string) *string {
 	if part == "" {
 		return nil
 	}
 	return &part
 }
 
-// Find returns the ACLs that any of some filters describes, each once.
+// Find returns the distinct ACLs that match any filter.
 func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, err error) {
 	for _, f := range filters {
-		q := kmsg.NewPtrDescribeACLsRequest()
-		q.ResourceType, q.ResourceName = cmp.Or(f.Kind, kmsg.ACLResourceTypeAny), given(f.Name)
-		q.ResourcePatternType = cmp.Or(f.Pattern, kmsg.ACLResourcePatternTypeAny)
-		q.Principal, q.Host = given(f.Principal), given(f.Host)
-		q.Operation, q.PermissionType = cmp.Or(f.Operation, kmsg.ACLOperationAny), cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny)
-		answer, err := q.RequestWith(ctx, r)
+		req := kmsg.NewPtrDescribeACLsRequest()
+		req.ResourceType, req.ResourceName = cmp.Or(f.Kind, kmsg.ACLResourceTypeAny), nilIfEmpty(f.Name)
+		req.ResourcePatternType = cmp.Or(f.Pattern, kmsg.ACLResourcePatternTypeAny)
+		req.Principal, req.Host = nilIfEmpty(f.Principal), nilIfEmpty(f.Host)
+		req.Operation, req.PermissionType = cmp.Or(f.Operation, kmsg.ACLOperationAny), cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny)
+		resp, err := req.RequestWith(ctx, r)
 		if err == nil {
-			err = cli.ResponseError(answer.ErrorCode, answer.ErrorMessage)
+			err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			return nil, err
 		}
-		for _, on := range answer.Resources {
-			for _, a := range on.ACLs {
-				one := ACL{Resource{on.ResourceType, on.ResourceName}, on.ResourcePatternType, Who{a.PermissionType, a.Principal, a.Host}, a.Operation}
-				if !slices.Contains(found, one) {
-					found = append(found, one)
+		for _, resource := range resp.Resources {
+			for _, a := range resource.ACLs {
+				item := ACL{Resource{resource.ResourceType, resource.ResourceName}, resource.ResourcePatternType, Subject{a.PermissionType, a.Principal, a.Host}, a.Operation}
+				if !slices.Contains(found, item) {
+					found = append(found, item)
 				}
 			}
 		}
@@ -159,30 +157,30 @@ func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, er
 	return found, nil
 }
 
-// Delete deletes the ACLs that any of some filters describes, and returns each of them once.
-func Delete(ctx context.Context, r kmsg.Requestor, filters []ACL) (done []Result, err error) {
-	q := kmsg.NewPtrDeleteACLsRequest()
+// Delete deletes the ACLs that match any filter and returns one result per distinct ACL.
+func Delete(ctx context.Context, r kmsg.Requestor, filters []ACL) (results []Result, err error) {
+	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, f := range filters {
-		q.Filters = append(q.Filters, kmsg.DeleteACLsRequestFilter{
-			ResourceType: cmp.Or(f.Kind, kmsg.ACLResourceTypeAny), ResourceName: given(f.Name),
-			ResourcePatternType: cmp.Or(f.Pattern, kmsg.ACLResourcePatternTypeAny), Principal: given(f.Principal), Host: given(f.Host),
+		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
+			ResourceType: cmp.Or(f.Kind, kmsg.ACLResourceTypeAny), ResourceName: nilIfEmpty(f.Name),
+			ResourcePatternType: cmp.Or(f.Pattern, kmsg.ACLResourcePatternTypeAny), Principal: nilIfEmpty(f.Principal), Host: nilIfEmpty(f.Host),
 			Operation: cmp.Or(f.Operation, kmsg.ACLOperationAny), PermissionType: cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny),
 		})
 	}
-	answer, err := q.RequestWith(ctx, r)
+	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	for _, of := range answer.Results {
-		if err := cli.ResponseError(of.ErrorCode, of.ErrorMessage); err != nil {
+	for _, filterResult := range resp.Results {
+		if err := cli.ResponseError(filterResult.ErrorCode, filterResult.ErrorMessage); err != nil {
 			return nil, err
 		}
-		for _, a := range of.MatchingACLs {
-			one := ACL{Resource{a.ResourceType, a.ResourceName}, a.ResourcePatternType, Who{a.PermissionType, a.Principal, a.Host}, a.Operation}
-			if !slices.ContainsFunc(done, func(d Result) bool { return d.ACL == one }) {
-				done = append(done, Result{one, cli.ResponseError(a.ErrorCode, a.ErrorMessage)})
+		for _, a := range filterResult.MatchingACLs {
+			item := ACL{Resource{a.ResourceType, a.ResourceName}, a.ResourcePatternType, Subject{a.PermissionType, a.Principal, a.Host}, a.Operation}
+			if !slices.ContainsFunc(results, func(d Result) bool { return d.ACL == item }) {
+				results = append(results, Result{item, cli.ResponseError(a.ErrorCode, a.ErrorMessage)})
 			}
 		}
 	}
-	return done, nil
+	return results, nil
 }

@@ -13,14 +13,16 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// Command is the command of this noun.
+// Command returns `troupe broker`.
 func Command(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "broker", Aliases: []string{"brokers"}, Short: "The brokers of any cluster: addresses, disks, and what they speak",
-		Long:    "Looks at the brokers of a cluster as every client sees them. `troupe cluster` knows more of Troupe's own nodes, and `troupe config\ndescribe broker` has their settings.",
-		Example: "  troupe broker list\n  troupe broker storage orders\n  troupe broker features --set troupe.version=5   # the last step of an upgrade",
+		Use: "broker", Aliases: []string{"brokers"}, Short: "Inspect broker addresses, disk usage, API versions and features",
+		Long: "Inspect brokers through the Kafka protocol. Use `troupe cluster` for Troupe-specific " +
+			"node details and\n" +
+			"`troupe config describe broker` for broker settings.",
+		Example: "  troupe broker list\n  troupe broker storage orders\n  troupe broker features --set troupe.version=5   # finalize an upgrade",
 	}
-	c.AddCommand(brokerList(t), brokerStorage(t), brokerAPIs(t), brokerFeatures(t), brokerQuorum(t), brokerRequest(t))
+	c.AddCommand(listCommand(t), storageCommand(t), apisCommand(t), featuresCommand(t), quorumCommand(t), requestCommand(t))
 	return c
 }
 
@@ -30,33 +32,33 @@ type brokerRow struct {
 	Port       int32  `json:"port"`
 	Rack       string `json:"rack"`
 	Controller bool   `json:"controller"`
-	Leads      int    `json:"leads"` // partitions
+	Leaders    int    `json:"leaders"` // number of partitions led
 	Replicas   int    `json:"replicas"`
 }
 
-func brokerList(t *cli.Tool) *cobra.Command {
+func listCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "All brokers, and how many partitions they lead and keep", Args: cobra.NoArgs,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		Use: "list", Aliases: []string{"ls"}, Short: "List brokers with their leader and replica counts", Args: cobra.NoArgs,
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := s.Admin.Metadata(ctx)
 			if err != nil {
 				return err
 			}
 			rows := make([]brokerRow, len(all.Brokers))
-			at := map[int32]*brokerRow{}
+			byID := map[int32]*brokerRow{}
 			for i, b := range all.Brokers {
 				rows[i] = brokerRow{Broker: b.NodeID, Host: b.Host, Port: b.Port, Controller: b.NodeID == all.Controller}
 				if b.Rack != nil {
 					rows[i].Rack = *b.Rack
 				}
-				at[b.NodeID] = &rows[i]
+				byID[b.NodeID] = &rows[i]
 			}
 			all.Topics.EachPartition(func(p kadm.PartitionDetail) {
-				if b := at[p.Leader]; b != nil {
-					b.Leads++
+				if b := byID[p.Leader]; b != nil {
+					b.Leaders++
 				}
 				for _, id := range p.Replicas {
-					if b := at[id]; b != nil {
+					if b := byID[id]; b != nil {
 						b.Replicas++
 					}
 				}
@@ -72,18 +74,18 @@ type storageRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Bytes     int64  `json:"bytes"`
-	Behind    int64  `json:"behind"` // offsets
+	Lag       int64  `json:"lag"` // in offsets
 	Directory string `json:"directory"`
 }
 
-func brokerStorage(t *cli.Tool) *cobra.Command {
+func storageCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "storage [TOPIC…]", Short: "How much each replica takes on the disk of its broker, the largest first", ValidArgsFunction: t.CompleteTopics,
+		Use: "storage [TOPIC…]", Short: "Show the disk usage of each replica, largest first", ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe broker storage\n  troupe broker storage orders --format json",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			var set kadm.TopicsSet
 			if len(args) > 0 {
-				topics, err := s.Topics(ctx, args...)
+				topics, err := s.DescribeTopics(ctx, args...)
 				if err == nil {
 					err = topics.Error()
 				}

@@ -1,3 +1,3 @@
-// Package brokers has the commands for the brokers of any cluster: who they are, what their disks
-// hold, which requests they know, and what they answer to one.
+// Package brokers implements `troupe broker`, which shows brokers, disk usage, API versions and
+// feature levels, and sends raw Kafka requests.
 package brokers

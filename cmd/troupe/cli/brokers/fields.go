@@ -15,19 +15,19 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// defaulted is a part of a request that knows what its fields are if nobody says.
-type defaulted interface{ Default() }
+// defaulter is a kmsg struct that can set its fields to their protocol defaults.
+type defaulter interface{ Default() }
 
-// fillRequest sets the fields that a JSON object names. Package json by itself would leave 0 in the
-// parts of lists where the protocol has -1 for "none": an epoch of 0 is fenced.
+// fillRequest decodes a JSON object into r, applying protocol defaults to nested structs. Plain
+// json.Unmarshal would leave 0 where the default is -1, and the broker would fence an epoch of 0.
 func fillRequest(r kmsg.Request, text []byte) error {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return nil
 	}
-	return fill(reflect.ValueOf(r).Elem(), text, kmsg.NameForKey(r.Key()))
+	return fillValue(reflect.ValueOf(r).Elem(), text, kmsg.NameForKey(r.Key()))
 }
 
-func fill(v reflect.Value, text json.RawMessage, path string) error {
+func fillValue(v reflect.Value, text json.RawMessage, path string) error {
 	switch {
 	case v.Kind() == reflect.Struct:
 		return fillFields(v, text, path)
@@ -39,7 +39,7 @@ func fill(v reflect.Value, text json.RawMessage, path string) error {
 		return fillList(v, text, path)
 	}
 	if err := json.Unmarshal(text, v.Addr().Interface()); err != nil {
-		return cli.Usagef("%s is to be a %s: %w", path, v.Type(), err)
+		return cli.Usagef("%s must be of type %s: %w", path, v.Type(), err)
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func fill(v reflect.Value, text json.RawMessage, path string) error {
 func fillList(v reflect.Value, text json.RawMessage, path string) error {
 	var parts []json.RawMessage
 	if err := json.Unmarshal(text, &parts); err != nil {
-		return cli.Usagef("%s is to be a list, [{…}]: %w", path, err)
+		return cli.Usagef("%s must be a JSON array, [{…}]: %w", path, err)
 	}
 	v.Set(reflect.MakeSlice(v.Type(), len(parts), len(parts)))
 	for i, part := range parts {
@@ -61,26 +61,26 @@ func fillList(v reflect.Value, text json.RawMessage, path string) error {
 func fillFields(v reflect.Value, text json.RawMessage, path string) error {
 	var given map[string]json.RawMessage
 	if err := json.Unmarshal(text, &given); err != nil {
-		return cli.Usagef("%s is to be an object of JSON, {…}: %w", path, err)
+		return cli.Usagef("%s must be a JSON object, {…}: %w", path, err)
 	}
-	if d, ok := v.Addr().Interface().(defaulted); ok {
+	if d, ok := v.Addr().Interface().(defaulter); ok {
 		d.Default()
 	}
-	names := fieldsOf(v)
+	names := exportedFields(v)
 	for _, name := range slices.Sorted(maps.Keys(given)) {
-		i := slices.IndexFunc(names, func(own string) bool { return strings.EqualFold(own, name) })
+		i := slices.IndexFunc(names, func(field string) bool { return strings.EqualFold(field, name) })
 		if i < 0 {
-			return cli.Usagef("%s has no field %q: it has %s", path, name, strings.Join(names, ", "))
+			return cli.Usagef("%s has no field %q; valid fields: %s", path, name, strings.Join(names, ", "))
 		}
-		if err := fill(v.FieldByName(names[i]), given[name], path+"."+names[i]); err != nil {
+		if err := fillValue(v.FieldByName(names[i]), given[name], path+"."+names[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fieldsOf are the names of what a part of a request or of an answer has.
-func fieldsOf(v reflect.Value) (names []string) {
+// exportedFields returns the names of a struct's exported fields.
+func exportedFields(v reflect.Value) (names []string) {
 	for i := range v.NumField() {
 		if f := v.Type().Field(i); f.IsExported() {
 			names = append(names, f.Name)
@@ -89,20 +89,20 @@ func fieldsOf(v reflect.Value) (names []string) {
 	return names
 }
 
-// refusals are the error codes in an answer, each by where it is.
-func refusals(answer kmsg.Response) []cli.Result {
-	return refusalsIn(reflect.ValueOf(answer), kmsg.NameForKey(answer.Key()))
+// responseErrors returns a result for each non-zero error code in resp, named by its field path.
+func responseErrors(resp kmsg.Response) []cli.Result {
+	return collectErrorCodes(reflect.ValueOf(resp), kmsg.NameForKey(resp.Key()))
 }
 
-func refusalsIn(v reflect.Value, path string) (all []cli.Result) {
+func collectErrorCodes(v reflect.Value, path string) (all []cli.Result) {
 	switch v = reflect.Indirect(v); {
 	case v.Kind() == reflect.Struct:
-		for _, name := range fieldsOf(v) {
-			all = append(all, refusalsIn(v.FieldByName(name), path+"."+name)...)
+		for _, name := range exportedFields(v) {
+			all = append(all, collectErrorCodes(v.FieldByName(name), path+"."+name)...)
 		}
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Struct:
 		for i := range v.Len() {
-			all = append(all, refusalsIn(v.Index(i), fmt.Sprintf("%s[%d]", path, i))...)
+			all = append(all, collectErrorCodes(v.Index(i), fmt.Sprintf("%s[%d]", path, i))...)
 		}
 	case v.Kind() == reflect.Int16 && strings.HasSuffix(path, "ErrorCode") && v.Int() != 0:
 		all = append(all, cli.NewResult(path, "", kerr.ErrorForCode(int16(v.Int())), ""))

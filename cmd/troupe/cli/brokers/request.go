@@ -17,57 +17,57 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// unsaid is a version or a broker that is left to the client.
-const unsaid = -1
+// autoSelect lets the client choose the request version or target broker.
+const autoSelect = -1
 
-// mostJSON is how many bytes a request may have as JSON.
-const mostJSON = 16 << 20
+// maxRequestJSONBytes limits the size of the JSON input.
+const maxRequestJSONBytes = 16 << 20
 
-// sending is what the flags of request say.
-type sending struct {
+// requestOptions holds the flags of `broker request`.
+type requestOptions struct {
 	cli.Approval
-	version int16
-	to      int32
+	version  int16
+	brokerID int32
 }
 
-func brokerRequest(t *cli.Tool) *cobra.Command {
-	o := &sending{}
+func requestCommand(t *cli.Tool) *cobra.Command {
+	o := &requestOptions{}
 	c := &cobra.Command{
-		Use: "request NAME|KEY [JSON]", Aliases: []string{"raw-req"}, Short: "Send any request of Kafka's protocol, and print the answer",
-		Long: `Sends a request that is written as JSON, here or on standard input, and prints the answer as JSON. Fields have the names that
-franz-go's package kmsg gives them; what is left out has its default, and bytes are in base64. --dry-run prints the request with them.
+		Use: "request NAME|KEY [JSON]", Aliases: []string{"raw-req"}, Short: "Send a raw Kafka protocol request and print the response",
+		Long: `Send a request given as JSON in an argument or on standard input, and print the response as JSON. Field names follow
+franz-go's kmsg package. Omitted fields use their defaults, and bytes are base64-encoded. --dry-run prints the full request.
 
-A request that does more than look is a plan until --yes. The exit code is 1 if there is an error code anywhere in the answer.
+Requests that may modify the cluster require --yes. The exit code is 1 if the response contains any error code.
 
-It goes to the controller, coordinator or leaders that it is for, or --to a broker. Produce and Fetch need --to, and Produce waits for
-all replicas whatever Acks says.`,
+The request is routed to the appropriate controller, coordinator or leaders unless --to selects a broker.
+Produce and Fetch require --to. Produce always uses acks=all, regardless of the Acks field.`,
 		Example: `  troupe broker request Metadata '{"Topics": [{"Topic": "orders"}]}'
   troupe broker request ApiVersions '{}' --version 0 --to 2
   troupe broker request DeleteGroups --yes < request.json`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error { return o.run(t, c, args) },
 	}
-	c.Flags().Int16VarP(&o.version, "version", "v", unsaid, "of the request; -1 is the newest that both sides know")
-	c.Flags().Int32Var(&o.to, "to", unsaid, "the id of the broker that is asked; -1 is whom it concerns")
+	c.Flags().Int16VarP(&o.version, "version", "v", autoSelect, "request version; -1 selects the latest mutually supported version")
+	c.Flags().Int32Var(&o.brokerID, "to", autoSelect, "ID of the target broker; -1 routes the request automatically")
 	o.AddFlags(c)
 	return c
 }
 
-func (o *sending) run(t *cli.Tool, c *cobra.Command, args []string) error {
-	request, err := requestOf(args, c.InOrStdin())
+func (o *requestOptions) run(t *cli.Tool, c *cobra.Command, args []string) error {
+	request, err := parseRequest(args, c.InOrStdin())
 	if err == nil {
-		err = o.check(request)
+		err = o.validate(request)
 	}
 	if err != nil {
 		return err
 	}
-	if dry, _ := c.Flags().GetBool("dry-run"); dry || o.PlanOnly() && !o.onlyLooks(request) {
+	if dryRun, _ := c.Flags().GetBool("dry-run"); dryRun || o.PlanOnly() && !o.isReadOnly(request) {
 		return errors.Join(cli.CommandError(cli.NewPrinter(c, "json").PrintJSON(request)), o.FinishPlan())
 	}
-	ctx, cancel := context.WithTimeout(cli.Interruptible(c), t.Timeout)
+	ctx, cancel := context.WithTimeout(cli.SignalContext(c), t.Timeout)
 	defer cancel()
 	versions := kversion.Stable()
-	if o.version != unsaid {
+	if o.version != autoSelect {
 		versions.SetMaxKeyVersion(request.Key(), o.version)
 	}
 	s, err := t.Connect(ctx, c, kgo.MaxVersions(versions))
@@ -78,28 +78,28 @@ func (o *sending) run(t *cli.Tool, c *cobra.Command, args []string) error {
 	return cli.CommandError(o.send(ctx, s, request))
 }
 
-// requestOf is the request that a command line names, with the fields that it or the input gives.
-func requestOf(args []string, in io.Reader) (kmsg.Request, error) {
-	request := requestNamed(args[0])
+// parseRequest builds the request named by args[0] from the JSON in args[1] or in.
+func parseRequest(args []string, in io.Reader) (kmsg.Request, error) {
+	request := newRequestByName(args[0])
 	if request == nil {
-		return nil, cli.Usagef("there is no request %q: `troupe broker apis` lists names and keys", args[0])
+		return nil, cli.Usagef("unknown request %q: `troupe broker apis` lists names and keys", args[0])
 	}
 	if len(args) > 1 {
 		in = strings.NewReader(args[1])
 	} else if f, ok := in.(*os.File); ok && cli.IsTerminal(f) {
 		return request, nil
 	}
-	text, err := io.ReadAll(io.LimitReader(in, mostJSON+1))
+	text, err := io.ReadAll(io.LimitReader(in, maxRequestJSONBytes+1))
 	switch {
 	case err != nil:
 		return nil, cli.Failure{Err: err}
-	case len(text) > mostJSON:
-		return nil, cli.Usagef("a request has at most %d MiB of JSON: send it in parts", mostJSON>>20)
+	case len(text) > maxRequestJSONBytes:
+		return nil, cli.Usagef("request exceeds %d MiB of JSON: split it into smaller requests", maxRequestJSONBytes>>20)
 	}
 	return request, fillRequest(request, text)
 }
 
-func requestNamed(name string) kmsg.Request {
+func newRequestByName(name string) kmsg.Request {
 	for key := range int16(kmsg.MaxKey + 1) {
 		if name == strconv.Itoa(int(key)) || strings.EqualFold(name, kmsg.NameForKey(key)) {
 			return kmsg.RequestForKey(key)
@@ -108,61 +108,62 @@ func requestNamed(name string) kmsg.Request {
 	return nil
 }
 
-// check holds the flags against a request, which may name its version itself.
-func (o *sending) check(r kmsg.Request) error {
+// validate checks the flags and sets r's version. Without --version, a version from the JSON input
+// applies.
+func (o *requestOptions) validate(r kmsg.Request) error {
 	name := kmsg.NameForKey(r.Key())
-	if o.version == unsaid && r.GetVersion() != 0 {
+	if o.version == autoSelect && r.GetVersion() != 0 {
 		o.version = r.GetVersion()
 	}
 	switch {
-	case o.version < unsaid || o.version > r.MaxVersion():
-		return cli.Usagef("--version of %s is 0 to %d, not %d", name, r.MaxVersion(), o.version)
-	case o.to < unsaid, o.to == unsaid && (name == "Produce" || name == "Fetch"):
-		return cli.Usagef("--to says which broker is asked, by its id: `troupe topic describe` shows who leads")
+	case o.version < autoSelect || o.version > r.MaxVersion():
+		return cli.Usagef("--version for %s must be 0 to %d, got %d", name, r.MaxVersion(), o.version)
+	case o.brokerID < autoSelect, o.brokerID == autoSelect && (name == "Produce" || name == "Fetch"):
+		return cli.Usagef("--to must specify a broker ID: `troupe topic describe` shows partition leaders")
 	}
 	r.SetVersion(max(o.version, 0))
 	return nil
 }
 
-// onlyLooks reports whether a request is known to change nothing.
-func (o *sending) onlyLooks(r kmsg.Request) bool {
+// isReadOnly reports whether r is known to have no side effects.
+func (o *requestOptions) isReadOnly(r kmsg.Request) bool {
 	if m, ok := r.(*kmsg.MetadataRequest); ok {
-		const asksFirst = 4 // older versions may make the topics that they name
-		return len(m.Topics) == 0 || !m.AllowAutoTopicCreation && (o.version == unsaid || o.version >= asksFirst)
+		const minAutoCreateFlagVersion = 4 // Older versions may create the requested topics.
+		return len(m.Topics) == 0 || !m.AllowAutoTopicCreation && (o.version == autoSelect || o.version >= minAutoCreateFlagVersion)
 	}
 	name := kmsg.NameForKey(r.Key())
 	return strings.Contains(name, "Describe") || strings.HasPrefix(name, "List") ||
 		slices.Contains([]string{"ApiVersions", "Fetch", "OffsetFetch", "FindCoordinator", "OffsetForLeaderEpoch"}, name)
 }
 
-func (o *sending) send(ctx context.Context, s *cli.Session, request kmsg.Request) error {
-	if err := o.spoken(ctx, s, request.Key()); err != nil {
+func (o *requestOptions) send(ctx context.Context, s *cli.Session, request kmsg.Request) error {
+	if err := o.checkVersionSupported(ctx, s, request.Key()); err != nil {
 		return err
 	}
 	var to kmsg.Requestor = s.Client
-	if o.to != unsaid {
-		to = s.Client.Broker(int(o.to))
+	if o.brokerID != autoSelect {
+		to = s.Client.Broker(int(o.brokerID))
 	}
-	answer, err := to.Request(ctx, request)
+	resp, err := to.Request(ctx, request)
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.PrintJSON(answer), cli.JoinFailures(refusals(answer)))
+	return errors.Join(s.PrintJSON(resp), cli.JoinFailures(responseErrors(resp)))
 }
 
-// spoken fails if a broker does not know the version that was chosen: the client would send an
-// older one, and say nothing.
-func (o *sending) spoken(ctx context.Context, s *cli.Session, key int16) error {
-	if o.version == unsaid {
+// checkVersionSupported returns an error if a target broker does not support the requested version.
+// The client would otherwise downgrade silently.
+func (o *requestOptions) checkVersionSupported(ctx context.Context, s *cli.Session, key int16) error {
+	if o.version == autoSelect {
 		return nil
 	}
 	all, err := s.Admin.ApiVersions(ctx)
 	for _, b := range all.Sorted() {
-		if b.Err != nil || o.to != unsaid && o.to != b.NodeID {
+		if b.Err != nil || o.brokerID != autoSelect && o.brokerID != b.NodeID {
 			continue
 		}
 		if low, high, known := b.KeyVersions(key); !known || o.version < low || o.version > high {
-			return cli.Failf("broker %d does not know version %d of %s: `troupe broker apis` shows which it does", b.NodeID, o.version, kmsg.NameForKey(key))
+			return cli.Failf("broker %d does not support version %d of %s: `troupe broker apis` lists supported versions", b.NodeID, o.version, kmsg.NameForKey(key))
 		}
 	}
 	return err

@@ -1,4 +1,4 @@
-// Package commands puts together what the rooms of a client have: the commands of all nouns.
+// Package commands assembles the client commands from the cli subpackages.
 package commands
 
 import (
@@ -15,14 +15,14 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/txn"
 )
 
-// All are the commands of a client, one for each noun.
+// All returns the top-level client commands.
 func All(version string) []*cobra.Command {
 	t := &cli.Tool{Version: version}
 	all := []*cobra.Command{
-		topics.Topic(t), records.Produce(t), records.Consume(t), groups.Command(t), topics.Config(t), brokers.Command(t), txn.Command(t), security.ACL(t), security.User(t), security.Token(t), security.Quota(t), explain.Top(t), explain.Command(t),
+		topics.Topic(t), records.Produce(t), records.Consume(t), groups.Command(t), topics.Config(t), brokers.Command(t), txn.Command(t), security.ACL(t), security.User(t), security.Token(t), security.Quota(t), explain.TopCommand(t), explain.Command(t),
 	}
 	for _, c := range all {
-		t.Flags(c)
+		t.AddFlags(c)
 	}
 	return append(all, registry.Command(t), t.ProfileCommand())
 }

@@ -1,3 +1,4 @@
-// Package explain looks for what is wrong, and says what to do about it: a group that is behind, a
-// partition that is stuck, a node that does not answer. Top shows what moves.
+// Package explain implements `troupe explain`, which diagnoses consumer lag, unavailable
+// partitions, open transactions and failed nodes, and `troupe top`, which monitors throughput and
+// lag.
 package explain

@@ -10,45 +10,46 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// Command is the command that explains.
+// Command returns `troupe explain`.
 func Command(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "explain", Short: "Why something does not go on, and what mends it",
-		Long: "Looks for the cause of what does not go on as it should, shows what speaks for it, and the command that mends it.",
-		Example: `  troupe explain lag billing        # why a group is behind
-  troupe explain stuck orders/3     # why a partition takes or gives nothing
-  troupe explain txn till-1         # why a transaction does not end, and whom it holds back
-  troupe explain slow               # where the time of writes goes
-  troupe explain node 2             # what a node holds up
-  troupe explain error 16           # what an error of Kafka's protocol means`,
+		Use: "explain", Short: "Diagnose consumer lag, unavailable partitions and other problems",
+		Long: "Find the likely causes of a problem, show the evidence and suggest remedies.",
+		Example: `  troupe explain lag billing        # diagnose consumer lag
+  troupe explain stuck orders/3     # diagnose an unavailable partition
+  troupe explain txn till-1         # diagnose a long-running transaction
+  troupe explain slow               # diagnose produce latency
+  troupe explain node 2             # check a node and its partitions
+  troupe explain error 16           # describe a Kafka error code`,
 	}
-	c.AddCommand(lag(t), stuck(t), transaction(t), node(t), code())
+	c.AddCommand(lagCommand(t), stuckCommand(t), txnCommand(t), nodeCommand(t), errorCommand())
 	return c
 }
 
-// Explanation is what was found about one thing.
+// Explanation is the diagnosis of a group, partition, transaction, node or error code.
 type Explanation struct {
-	About    string  `json:"about"`
-	Is       string  `json:"is"` // how it is, in a sentence
-	Findings []Cause `json:"causes"`
+	Subject string  `json:"subject"`
+	Summary string  `json:"summary"` // completes a sentence that starts with Subject
+	Causes  []Cause `json:"causes"`
 }
 
-// Cause is one reason why something is as it is.
+// Cause is one diagnosed cause of a problem.
 type Cause struct {
 	Cause    string   `json:"cause"`
 	Evidence []string `json:"evidence"`
-	Mend     []string `json:"mend"` // commands, or what else to do
+	Remedies []string `json:"remedies"` // suggested commands or actions
 }
 
-// Add adds a cause, what speaks for it, and what mends it.
-func (e *Explanation) Add(why string, evidence, mend []string) {
-	e.Findings = append(e.Findings, Cause{why, evidence, mend})
+// AddCause appends a cause with its evidence and remedies.
+func (e *Explanation) AddCause(cause string, evidence, remedies []string) {
+	e.Causes = append(e.Causes, Cause{cause, evidence, remedies})
 }
 
-// explained makes a command of what explains one thing.
-func explained(t *cli.Tool, what func(context.Context, *cli.Session, string) (*Explanation, error)) func(*cobra.Command, []string) error {
-	return t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
-		e, err := what(ctx, s, args[0])
+// runExplainer returns a cobra RunE function that diagnoses the first argument and prints the
+// result.
+func runExplainer(t *cli.Tool, explain func(context.Context, *cli.Session, string) (*Explanation, error)) func(*cobra.Command, []string) error {
+	return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
+		e, err := explain(ctx, s, args[0])
 		if err != nil {
 			return err
 		}
@@ -56,29 +57,29 @@ func explained(t *cli.Tool, what func(context.Context, *cli.Session, string) (*E
 	})
 }
 
-// Print prints what was found.
+// Print writes the explanation as text or JSON.
 func (e *Explanation) Print(p *cli.Printer) error {
 	if p.JSON {
 		return p.PrintJSON(e)
 	}
-	fmt.Fprintln(p.Out, cli.Sanitize(e.About)+" "+e.Is)
-	for _, f := range e.Findings {
+	fmt.Fprintln(p.Out, cli.Sanitize(e.Subject)+" "+e.Summary)
+	for _, f := range e.Causes {
 		fmt.Fprintln(p.Out, "\ncause     "+f.Cause)
 		for i, line := range f.Evidence {
 			fmt.Fprintf(p.Out, "%-9s %s\n", cli.IfElse(i == 0, "evidence", ""), line)
 		}
-		for i, line := range f.Mend {
-			fmt.Fprintf(p.Out, "%-9s %s\n", cli.IfElse(i == 0, "do", ""), line)
+		for i, line := range f.Remedies {
+			fmt.Fprintf(p.Out, "%-9s %s\n", cli.IfElse(i == 0, "remedy", ""), line)
 		}
 	}
 	return nil
 }
 
-// few joins some names, and says how many there are if they are many.
-func few(all []string) string {
-	const most = 6
-	if len(all) <= most {
+// abbreviateList joins up to six names and appends the number omitted.
+func abbreviateList(all []string) string {
+	const maxNames = 6
+	if len(all) <= maxNames {
 		return strings.Join(all, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(all[:most], ", "), len(all)-most)
+	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxNames], ", "), len(all)-maxNames)
 }

@@ -16,53 +16,56 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
 )
 
-// watching is what the flags of top say.
-type watching struct {
-	every time.Duration
-	rows  int
-	times int
+// topOptions holds the flags of `troupe top`.
+type topOptions struct {
+	interval   time.Duration
+	rows       int
+	iterations int
 }
 
-// Top is the command that shows what moves.
-func Top(t *cli.Tool) *cobra.Command {
-	w := &watching{}
+// TopCommand returns `troupe top`.
+func TopCommand(t *cli.Tool) *cobra.Command {
+	w := &topOptions{}
 	c := &cobra.Command{
-		Use: "top", Short: "Watch the busiest topics, and the groups that are furthest behind", Args: cobra.NoArgs,
-		Long:    "Shows how many offsets a second are written to topics and read by groups, until Ctrl-C. Partitions for which a group has\ncommitted nothing do not count (see troupe group describe). Into a pipe it prints one picture after the other, with --format json as JSON.",
-		Example: "  troupe top\n  troupe top --times 1 --every 10s      # what happened in ten seconds",
-		RunE:    func(c *cobra.Command, _ []string) error { return watch(t, c, w) },
+		Use: "top", Short: "Monitor topic throughput and consumer group lag", Args: cobra.NoArgs,
+		Long: "Show produce and consume rates in offsets per second until interrupted. Group " +
+			"figures exclude partitions without a committed\n" +
+			"offset (see troupe group describe). If the output is not a terminal or is JSON, each " +
+			"report is appended instead of redrawn.",
+		Example: "  troupe top\n  troupe top --iterations 1 --interval 10s      # print one ten-second sample",
+		RunE:    func(c *cobra.Command, _ []string) error { return runTop(t, c, w) },
 	}
-	c.Flags().DurationVar(&w.every, "every", 2*time.Second, "how often")
-	c.Flags().IntVar(&w.rows, "rows", 12, "how many topics and groups")
-	c.Flags().IntVarP(&w.times, "times", "n", 0, "stop after so many pictures (default: at Ctrl-C)")
+	c.Flags().DurationVar(&w.interval, "interval", 2*time.Second, "refresh interval")
+	c.Flags().IntVar(&w.rows, "rows", 12, "maximum number of rows per table")
+	c.Flags().IntVarP(&w.iterations, "iterations", "n", 0, "number of reports to print (default: until interrupted)")
 	return c
 }
 
-// shortestWatch keeps who watches from being a load.
-const shortestWatch = 200 * time.Millisecond
+// minInterval limits the load that polling puts on the cluster.
+const minInterval = 200 * time.Millisecond
 
-func watch(t *cli.Tool, c *cobra.Command, w *watching) error {
-	if w.every < shortestWatch || w.rows < 1 || w.times < 0 {
-		return fmt.Errorf("--every is at least %v, --rows 1 and --times 0", shortestWatch)
+func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
+	if w.interval < minInterval || w.rows < 1 || w.iterations < 0 {
+		return fmt.Errorf("--interval must be at least %v, --rows at least 1 and --iterations at least 0", minInterval)
 	}
-	ctx := cli.Interruptible(c)
+	ctx := cli.SignalContext(c)
 	s, err := t.Connect(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer s.Client.Close()
-	before, err := take(ctx, s)
-	tick := time.NewTicker(w.every)
+	before, err := takeSample(ctx, s)
+	tick := time.NewTicker(w.interval)
 	defer tick.Stop()
-	for n := 0; err == nil && (w.times == 0 || n < w.times); n++ {
+	for n := 0; err == nil && (w.iterations == 0 || n < w.iterations); n++ {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
 		}
 		var now sample
-		if now, err = take(ctx, s); err == nil {
-			err = picture(s, movement(before, now, w.rows))
+		if now, err = takeSample(ctx, s); err == nil {
+			err = printReport(s, computeRates(before, now, w.rows))
 			before = now
 		}
 	}
@@ -72,14 +75,14 @@ func watch(t *cli.Tool, c *cobra.Command, w *watching) error {
 	return cli.CommandError(err)
 }
 
-// sample is how far logs and groups are at a time.
+// sample contains the log end offsets and committed offsets at one point in time.
 type sample struct {
-	at   time.Time
-	ends kadm.ListedOffsets
-	read kadm.FetchOffsetsResponses
+	at        time.Time
+	ends      kadm.ListedOffsets
+	committed kadm.FetchOffsetsResponses
 }
 
-func take(ctx context.Context, s *cli.Session) (now sample, err error) {
+func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
 	now.at = time.Now()
@@ -91,18 +94,18 @@ func take(ctx context.Context, s *cli.Session) (now sample, err error) {
 		return now, err
 	}
 	if len(listed) > 0 {
-		now.read = s.Admin.FetchManyOffsets(ctx, listed.Groups()...)
-		shared, _ := s.Admin.DescribeShareGroupOffsets(ctx) // older clusters have none
+		now.committed = s.Admin.FetchManyOffsets(ctx, listed.Groups()...)
+		shared, _ := s.Admin.DescribeShareGroupOffsets(ctx) // Older clusters do not support share groups.
 		for name, g := range shared {
-			now.read[name] = kadm.FetchOffsetsResponse{Group: name, Fetched: asFarAs(g, now.ends), Err: g.Err}
+			now.committed[name] = kadm.FetchOffsetsResponse{Group: name, Fetched: equivalentCommittedOffsets(g, now.ends), Err: g.Err}
 		}
 	}
 	return now, nil
 }
 
-// asFarAs is where a group of another kind would be that has as much left to read as a share group,
-// which may be done with records beyond where it is.
-func asFarAs(g kadm.DescribedShareGroupOffsets, ends kadm.ListedOffsets) kadm.OffsetResponses {
+// equivalentCommittedOffsets returns the offsets at which a consumer group would have the same lag
+// as share group g, which may have completed records after its start offset.
+func equivalentCommittedOffsets(g kadm.DescribedShareGroupOffsets, ends kadm.ListedOffsets) kadm.OffsetResponses {
 	all := groups.DoneWith(g)
 	for _, o := range all.Sorted() {
 		if end, ok := ends.Lookup(o.Topic, o.Partition); ok && o.At >= 0 && g.Offsets[o.Topic][o.Partition].Lag >= 0 {
@@ -113,81 +116,83 @@ func asFarAs(g kadm.DescribedShareGroupOffsets, ends kadm.ListedOffsets) kadm.Of
 	return all
 }
 
-type topicPace struct {
-	Topic   string  `json:"topic"`
-	Written float64 `json:"written_a_second"`
-	Parts   int     `json:"partitions"`
-	Silent  int     `json:"without_leader"`
+type topicRate struct {
+	Topic             string  `json:"topic"`
+	ProducedPerSecond float64 `json:"produced_per_second"`
+	Partitions        int     `json:"partitions"`
+	Leaderless        int     `json:"leaderless"`
 }
 
-type groupPace struct {
-	Group string  `json:"group"`
-	Lag   int64   `json:"lag"`
-	Read  float64 `json:"read_a_second"`
-	Done  string  `json:"up_to_date_in"` // as things go; "": never
+type groupRate struct {
+	Group             string  `json:"group"`
+	Lag               int64   `json:"lag"`
+	ConsumedPerSecond float64 `json:"consumed_per_second"`
+	// at the current rates; empty if there is no lag or it is not shrinking
+	CatchUpTime string `json:"catch_up_time"`
 }
 
-// moved is what happened between two samples.
-type moved struct {
+// topReport describes the activity between two samples.
+type topReport struct {
 	At     time.Time   `json:"at"`
-	Topics []topicPace `json:"topics"`
-	Groups []groupPace `json:"groups"`
+	Topics []topicRate `json:"topics"`
+	Groups []groupRate `json:"groups"`
 }
 
-// movement tells the busiest topics and the groups that are furthest behind.
-func movement(before, now sample, rows int) moved {
+// computeRates compares two samples and returns the busiest topics and the groups with the most
+// lag, up to rows each. Topics with leaderless partitions come first.
+func computeRates(before, now sample, rows int) topReport {
 	seconds := now.at.Sub(before.at).Seconds()
-	pace := func(n int64) float64 { return float64(int64(10*float64(n)/seconds+.5)) / 10 }
-	m := moved{At: now.at.UTC(), Topics: []topicPace{}, Groups: []groupPace{}}
+	perSecond := func(n int64) float64 { return float64(int64(10*float64(n)/seconds+.5)) / 10 }
+	m := topReport{At: now.at.UTC(), Topics: []topicRate{}, Groups: []groupRate{}}
 	for topic, partitions := range now.ends {
-		row, written := topicPace{Topic: topic, Parts: len(partitions)}, int64(0)
+		row, written := topicRate{Topic: topic, Partitions: len(partitions)}, int64(0)
 		for p, o := range partitions {
-			was, ok := before.ends.Lookup(topic, p)
+			prev, ok := before.ends.Lookup(topic, p)
 			if o.Err != nil {
-				row.Silent++
-			} else if ok && was.Err == nil {
-				written += max(o.Offset-was.Offset, 0)
+				row.Leaderless++
+			} else if ok && prev.Err == nil {
+				written += max(o.Offset-prev.Offset, 0)
 			}
 		}
-		row.Written = pace(written)
+		row.ProducedPerSecond = perSecond(written)
 		m.Topics = append(m.Topics, row)
 	}
-	for name, group := range now.read {
-		m.Groups = append(m.Groups, paceOf(name, group, before, now, pace))
+	for name, group := range now.committed {
+		m.Groups = append(m.Groups, computeGroupRate(name, group, before, now, perSecond))
 	}
-	slices.SortFunc(m.Topics, func(a, b topicPace) int {
-		return cmp.Or(cmp.Compare(b.Silent, a.Silent), cmp.Compare(b.Written, a.Written), strings.Compare(a.Topic, b.Topic))
+	slices.SortFunc(m.Topics, func(a, b topicRate) int {
+		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.ProducedPerSecond, a.ProducedPerSecond), strings.Compare(a.Topic, b.Topic))
 	})
-	slices.SortFunc(m.Groups, func(a, b groupPace) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), strings.Compare(a.Group, b.Group)) })
+	slices.SortFunc(m.Groups, func(a, b groupRate) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), strings.Compare(a.Group, b.Group)) })
 	m.Topics, m.Groups = m.Topics[:min(rows, len(m.Topics))], m.Groups[:min(rows, len(m.Groups))]
 	return m
 }
 
-func paceOf(name string, group kadm.FetchOffsetsResponse, before, now sample, pace func(int64) float64) groupPace {
-	row, read, written := groupPace{Group: name}, int64(0), int64(0)
+func computeGroupRate(name string, group kadm.FetchOffsetsResponse, before, now sample, perSecond func(int64) float64) groupRate {
+	row, read, written := groupRate{Group: name}, int64(0), int64(0)
 	group.Fetched.Each(func(o kadm.OffsetResponse) {
 		end, ok := now.ends.Lookup(o.Topic, o.Partition)
 		if o.Err != nil || o.At < 0 || !ok || end.Err != nil {
 			return
 		}
 		row.Lag += max(end.Offset-o.At, 0)
-		if was, ok := before.read[name].Fetched.Lookup(o.Topic, o.Partition); ok && was.At >= 0 {
-			read += max(o.At-was.At, 0)
+		if prev, ok := before.committed[name].Fetched.Lookup(o.Topic, o.Partition); ok && prev.At >= 0 {
+			read += max(o.At-prev.At, 0)
 		}
-		if was, ok := before.ends.Lookup(o.Topic, o.Partition); ok && was.Err == nil {
-			written += max(end.Offset-was.Offset, 0)
+		if prev, ok := before.ends.Lookup(o.Topic, o.Partition); ok && prev.Err == nil {
+			written += max(end.Offset-prev.Offset, 0)
 		}
 	})
-	row.Read = pace(read)
-	if ahead := pace(read - written); row.Lag > 0 && ahead > 0 {
-		row.Done = (time.Duration(float64(row.Lag)/ahead) * time.Second).String()
+	row.ConsumedPerSecond = perSecond(read)
+	if netRate := perSecond(read - written); row.Lag > 0 && netRate > 0 {
+		row.CatchUpTime = (time.Duration(float64(row.Lag)/netRate) * time.Second).String()
 	}
 	return row
 }
 
-// picture prints what happened; on a terminal in the place of what was printed before.
-func picture(s *cli.Session, m moved) error {
-	if cli.IsTerminal(s.Out) && !s.JSON && obeys(s.Out) {
+// printReport prints a report, clearing the screen first if it writes text to a terminal.
+func printReport(s *cli.Session, m topReport) error {
+	if cli.IsTerminal(s.Out) && !s.JSON && enableANSI(s.Out) {
 		fmt.Fprint(s.Out, "\x1b[H\x1b[2J")
 	}
 	if !s.JSON {
@@ -195,8 +200,8 @@ func picture(s *cli.Session, m moved) error {
 	}
 	err := s.PrintSections(m, "", cli.Section{Name: "topics", Rows: m.Topics}, cli.Section{Name: "groups", Rows: m.Groups})
 	if !s.JSON {
-		_, wrong := fmt.Fprintln(s.Out)
-		err = errors.Join(err, wrong)
+		_, writeErr := fmt.Fprintln(s.Out)
+		err = errors.Join(err, writeErr)
 	}
 	return err
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func transaction(t *cli.Tool) *cobra.Command {
+func txnCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use: "txn ID", Short: "Why a transaction does not end, and what it holds back", Args: cobra.ExactArgs(1),
-		RunE: explained(t, func(ctx context.Context, s *cli.Session, id string) (*Explanation, error) {
+		Use: "txn ID", Short: "Diagnose a long-running transaction and the reads that it blocks", Args: cobra.ExactArgs(1),
+		RunE: runExplainer(t, func(ctx context.Context, s *cli.Session, id string) (*Explanation, error) {
 			all, err := s.Admin.DescribeTransactions(ctx, id)
 			if err == nil {
 				err = all[id].Err
@@ -28,41 +28,42 @@ func transaction(t *cli.Tool) *cobra.Command {
 }
 
 func explainTransaction(ctx context.Context, s *cli.Session, d kadm.DescribedTransaction, now time.Time) (*Explanation, error) {
-	e := &Explanation{About: "the transaction of " + d.TxnID, Findings: []Cause{}}
+	e := &Explanation{Subject: "transaction " + d.TxnID, Causes: []Cause{}}
 	started := time.UnixMilli(d.StartTimestamp)
 	switch d.State {
 	case "Ongoing":
-		e.Is = fmt.Sprintf("is open for %s, in %d partitions", now.Sub(started).Round(time.Second), partitionsOf(d))
-		e.unended(d, started.Add(time.Duration(d.TimeoutMillis)*time.Millisecond).Sub(now))
-		return e, heldByTransaction(ctx, s, e, d)
+		e.Summary = fmt.Sprintf("has been open for %s in %d partitions", now.Sub(started).Round(time.Second), countPartitions(d))
+		e.addOngoingCause(d, started.Add(time.Duration(d.TimeoutMillis)*time.Millisecond).Sub(now))
+		return e, summarizeBlockedOffsets(ctx, s, e, d)
 	case "PrepareCommit", "PrepareAbort":
-		e.Is = fmt.Sprintf("is decided (%s); %d partitions have not been told yet", d.State, partitionsOf(d))
-		return e, e.untold(ctx, s, d)
+		e.Summary = fmt.Sprintf("is in state %s; markers are pending for %d partitions", d.State, countPartitions(d))
+		return e, e.addPendingMarkerCauses(ctx, s, d)
 	}
-	e.Is = fmt.Sprintf("is over (%s): it holds nothing back", d.State)
+	e.Summary = fmt.Sprintf("is not open (%s) and blocks no consumers", d.State)
 	return e, nil
 }
 
-func partitionsOf(d kadm.DescribedTransaction) (n int) {
+func countPartitions(d kadm.DescribedTransaction) (n int) {
 	d.Topics.Each(func(string, int32) { n++ })
 	return n
 }
 
-// unended: only its producer or its timeout ends an open transaction.
-func (e *Explanation) unended(d kadm.DescribedTransaction, left time.Duration) {
+// addOngoingCause explains an open transaction, which only its producer or its timeout can end.
+// remaining is the time until the timeout.
+func (e *Explanation) addOngoingCause(d kadm.DescribedTransaction, remaining time.Duration) {
 	evidence := []string{fmt.Sprintf("producer id %d, epoch %d, transaction.timeout.ms=%d", d.ProducerID, d.ProducerEpoch, d.TimeoutMillis)}
-	mend := []string{"have its producer commit or abort", "troupe txn abort " + cli.Sanitize(d.TxnID) + "   # shuts the producer out"}
-	if left > 0 {
-		e.Add("its producer has neither committed nor aborted it", append(evidence, fmt.Sprintf("it is aborted by itself in %s", left.Round(time.Second))), mend)
+	remedies := []string{"commit or abort the transaction in the producer", "troupe txn abort " + cli.Sanitize(d.TxnID) + "   # fences the producer"}
+	if remaining > 0 {
+		e.AddCause("its producer has neither committed nor aborted it", append(evidence, fmt.Sprintf("it will time out and abort in %s", remaining.Round(time.Second))), remedies)
 		return
 	}
-	e.Add("its time is up, and it is not aborted yet", append(evidence, fmt.Sprintf("that was %s ago; node %d coordinates it", (-left).Round(time.Second), d.Coordinator)),
-		append(mend, fmt.Sprintf("troupe explain node %d", d.Coordinator)))
+	e.AddCause("the transaction has timed out but has not been aborted yet", append(evidence, fmt.Sprintf("timed out %s ago; the coordinator is node %d", (-remaining).Round(time.Second), d.Coordinator)),
+		append(remedies, fmt.Sprintf("troupe explain node %d", d.Coordinator)))
 }
 
-// untold: a decision is told to the leaders of all partitions; one without a leader keeps the
-// transaction from ending.
-func (e *Explanation) untold(ctx context.Context, s *cli.Session, d kadm.DescribedTransaction) error {
+// addPendingMarkerCauses explains a decided transaction. It cannot complete until the leader of
+// each partition has written a marker.
+func (e *Explanation) addPendingMarkerCauses(ctx context.Context, s *cli.Session, d kadm.DescribedTransaction) error {
 	topics, err := s.Admin.ListTopics(ctx, d.Topics.Topics()...)
 	if err != nil {
 		return err
@@ -70,18 +71,19 @@ func (e *Explanation) untold(ctx context.Context, s *cli.Session, d kadm.Describ
 	for _, t := range d.Topics.Sorted() {
 		for _, p := range t.Partitions {
 			if found, ok := topics[t.Topic].Partitions[p]; ok && found.Leader < 0 {
-				e.Add(cli.Sanitize(cli.PartitionName(t.Topic, p))+" has no leader: it cannot be told", nil, []string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Sanitize(t.Topic), p)})
+				e.AddCause(cli.Sanitize(cli.PartitionName(t.Topic, p))+" has no leader to write the transaction marker", nil, []string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Sanitize(t.Topic), p)})
 			}
 		}
 	}
-	if len(e.Findings) == 0 {
-		e.Add("its partitions are being told: that takes moments", []string{fmt.Sprintf("all have leaders; node %d coordinates it", d.Coordinator)}, []string{"look again in some seconds"})
+	if len(e.Causes) == 0 {
+		e.AddCause("transaction markers are being written", []string{fmt.Sprintf("all partitions have leaders; the coordinator is node %d", d.Coordinator)}, []string{"check again in a few seconds"})
 	}
 	return nil
 }
 
-// heldByTransaction: who reads what is committed gets no further than the first open transaction.
-func heldByTransaction(ctx context.Context, s *cli.Session, e *Explanation, d kadm.DescribedTransaction) error {
+// summarizeBlockedOffsets appends to the summary the number of offsets that read_committed
+// consumers cannot read in the transaction's partitions.
+func summarizeBlockedOffsets(ctx context.Context, s *cli.Session, e *Explanation, d kadm.DescribedTransaction) error {
 	if len(d.Topics) == 0 {
 		return nil
 	}
@@ -93,18 +95,18 @@ func heldByTransaction(ctx context.Context, s *cli.Session, e *Explanation, d ka
 	if err != nil {
 		return err
 	}
-	var held []string
+	var blocked []string
 	var records int64
 	for _, t := range d.Topics.Sorted() {
 		for _, p := range t.Partitions {
 			from, to := cli.LookupOffset(stable, t.Topic, p), cli.LookupOffset(ends, t.Topic, p)
 			if from != nil && to != nil && *from < *to {
-				held, records = append(held, cli.Sanitize(cli.PartitionName(t.Topic, p))), records+*to-*from
+				blocked, records = append(blocked, cli.Sanitize(cli.PartitionName(t.Topic, p))), records+*to-*from
 			}
 		}
 	}
-	if len(held) > 0 {
-		e.Is += fmt.Sprintf("; who reads what is committed waits for %d offsets of %s", records, few(held))
+	if len(blocked) > 0 {
+		e.Summary += fmt.Sprintf("; read_committed consumers are waiting for %d offsets in %s", records, abbreviateList(blocked))
 	}
 	return nil
 }

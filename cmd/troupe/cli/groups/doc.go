@@ -1,3 +1,3 @@
-// Package groups is what the command line does with groups of all kinds: who is in them, how far
-// they have read and how far they are behind, and to have them read from somewhere else.
+// Package groups implements `troupe group`, which shows members, offsets and lag, and resets or
+// deletes offsets, for all group types.
 package groups

@@ -26,7 +26,7 @@ func Command(t *cli.Tool) *cobra.Command {
 		Use: "group", Aliases: []string{"groups"}, Short: "Look at consumer groups, and move them",
 		Example: "  troupe group list\n  troupe group describe billing\n  troupe group reset billing --to @1h",
 	}
-	c.AddCommand(groupList(t), groupDescribe(t), groupReset(t), groupForget(t), groupDelete(t), records.Redrive(t, Complete(t), topics.GroupConfigs))
+	c.AddCommand(groupList(t), groupDescribe(t), groupReset(t), offsetDeleteCommand(t), groupDelete(t), records.Redrive(t, Complete(t), topics.GroupConfigs))
 	return c
 }
 
@@ -42,7 +42,7 @@ func groupList(t *cli.Tool) *cobra.Command {
 	var states, types []string
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "All groups", Args: cobra.NoArgs,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			rows, err := listGroups(ctx, s, states, types)
 			if err != nil && len(rows) == 0 {
 				return err
@@ -230,7 +230,7 @@ func groupDescribe(t *cli.Tool) *cobra.Command {
 the age of the oldest record that it has not committed. Offsets count markers of transactions and what was cleaned away, too.`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: Complete(t),
 		Example: "  troupe group describe billing\n  troupe group describe billing --section lag --format json",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			var all []*GroupDescription
 			var failed []cli.Result
 			for _, name := range args {
@@ -268,7 +268,7 @@ func groupDelete(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete GROUP…", Aliases: []string{"rm"}, Short: "Forget groups, and how far they have read", Args: cobra.MinimumNArgs(1), ValidArgsFunction: Complete(t),
 		Example: "  troupe group delete billing --yes",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			var all []cli.Result
 			if a.PlanOnly() {
 				for _, name := range args {

@@ -92,7 +92,7 @@ func addTimes(ctx context.Context, s *cli.Session, rows []LagRow, topics []strin
 		}
 		if details == nil {
 			var err error
-			if details, err = s.Topics(ctx, topics...); err != nil {
+			if details, err = s.DescribeTopics(ctx, topics...); err != nil {
 				return err
 			}
 		}

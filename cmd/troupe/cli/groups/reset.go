@@ -60,7 +60,7 @@ members cannot be moved: they would commit over it. The plan names them. rpk's -
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		r.in, r.shifted = c.InOrStdin(), c.Flags().Changed("shift")
-		return t.Ask(func(ctx context.Context, s *cli.Session, args []string) error { return r.run(ctx, s, args[0]) })(c, args)
+		return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error { return r.run(ctx, s, args[0]) })(c, args)
 	}
 	c.Flags().StringVar(&r.to, "to", "", "where to")
 	c.Flags().Int64Var(&r.shift, "shift", 0, "move every partition by so many offsets from where it is")

@@ -37,7 +37,7 @@ Of a partition that has more than --sample the beginning is read, and the rest i
 --time-range is FROM:TO. Each is 2026-01-31, 2026-01-31T12:00:00Z, 1h30m (that long ago) or milliseconds since 1970; TO also end.`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic analyze orders\n  troupe topic analyze --regex 'orders-.*' --time-range 48h:24h --section topics",
-		RunE:    t.Ask(o.run),
+		RunE:    t.WithSession(o.run),
 	}
 	f := c.Flags()
 	f.StringVarP(&o.times, "time-range", "t", "1m:end", "FROM:TO, the stretch of time")

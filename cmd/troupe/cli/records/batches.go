@@ -30,7 +30,7 @@ commit or abort. TIME is that of the newest record. The exit code is 1 if a batc
 FROM:TO lists a range. ` + "`troupe consume`" + ` shows the records themselves.`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic batches orders --partition 0 --offset -20\n  troupe topic batches orders --offset @1h --format json",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			return listBatches(ctx, s, o, args[0])
 		}),
 	}

@@ -145,7 +145,7 @@ func (o *consumption) subscribing(topics []string) []kgo.Opt {
 	if o.regex {
 		opts, topics = append(opts, kgo.ConsumeRegex()), slices.Clone(topics)
 		for i := range topics {
-			topics[i] = cli.WholeName(topics[i])
+			topics[i] = cli.AnchorPattern(topics[i])
 		}
 	}
 	return append(opts, kgo.ConsumeTopics(topics...))
@@ -156,7 +156,7 @@ func read(t *cli.Tool, c *cobra.Command, o *consumption, topics []string) error 
 	if err != nil {
 		return err
 	}
-	ctx := cli.Interruptible(c)
+	ctx := cli.SignalContext(c)
 	out, err := o.sink(cli.NewPrinter(c, "text"))
 	if err == nil {
 		out.json, err = o.schemas.decoder(ctx, t, out.Notef)

@@ -130,7 +130,7 @@ func write(t *cli.Tool, c *cobra.Command, p *production, topic string, values []
 	if err != nil {
 		return err
 	}
-	ctx := cli.Interruptible(c)
+	ctx := cli.SignalContext(c)
 	encode, err := p.schemas.encoder(ctx, t)
 	if err != nil {
 		return err

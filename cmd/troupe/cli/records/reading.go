@@ -25,13 +25,13 @@ func plan(ctx context.Context, s *cli.Session, o *consumption, from Position, to
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
 	if o.regex {
-		matching, err := s.Matching(ctx, topics)
+		matching, err := s.MatchTopics(ctx, topics)
 		if err != nil {
 			return nil, err
 		}
 		topics = matching
 	}
-	details, err := s.Topics(ctx, topics...)
+	details, err := s.DescribeTopics(ctx, topics...)
 	if err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func (r *redriving) run(t *cli.Tool, c *cobra.Command, group string) error {
 	if err != nil {
 		return cli.UsageError(err)
 	}
-	ctx := cli.Interruptible(c)
+	ctx := cli.SignalContext(c)
 	s, err := t.Connect(ctx, c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(producedBytes), kgo.BrokerMaxWriteBytes(2*producedBytes))
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ With --context NAME all of this is within a context, if the registry has context
   troupe registry schema get orders-value --print-schema
   troupe registry schema check-compatibility orders-value --schema order.avsc`,
 	}
-	t.Flags(c)
+	t.AddFlags(c)
 	f := c.PersistentFlags()
 	_ = f.MarkHidden("brokers") // it is there
 	f.Lookup("timeout").Usage = "how long the registry may take for all that the command asks"
@@ -88,7 +88,7 @@ func (r *registry) ask(do func(ctx context.Context, s *session, args []string) e
 			return err
 		}
 		defer link.Close()
-		ctx, cancel := context.WithTimeout(cli.Interruptible(c), r.tool.Timeout)
+		ctx, cancel := context.WithTimeout(cli.SignalContext(c), r.tool.Timeout)
 		defer cancel()
 		s := &session{Printer: cli.NewPrinter(c, format), Client: link, context: dotted(r.context)}
 		return cli.CommandError(do(sr.InContext(ctx, r.context), s, args))

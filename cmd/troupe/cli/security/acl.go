@@ -78,7 +78,7 @@ func (r *rights) flags(c *cobra.Command) {
 
 // set is what the flags name; what they do not name is missing.
 func (r *rights) set() (s acls.Set, err error) {
-	if err := acls.Said(r.allow, r.deny, r.hosts, r.topics, r.groups, r.txns, r.users, r.tokens); err != nil {
+	if err := acls.CheckNonEmpty(r.allow, r.deny, r.hosts, r.topics, r.groups, r.txns, r.users, r.tokens); err != nil {
 		return s, err
 	}
 	for _, name := range r.operations {
@@ -92,19 +92,19 @@ func (r *rights) set() (s acls.Set, err error) {
 	if i := slices.Index(r.users, "*"); i >= 0 { // as a resource it is all of them
 		users[i] = "*"
 	}
-	s.On = slices.Concat(
+	s.Resources = slices.Concat(
 		acls.Resources(kmsg.ACLResourceTypeTopic, r.topics), acls.Resources(kmsg.ACLResourceTypeGroup, r.groups),
 		acls.Resources(kmsg.ACLResourceTypeTransactionalId, r.txns), acls.Resources(kmsg.ACLResourceTypeUser, users),
 		acls.Resources(kmsg.ACLResourceTypeDelegationToken, r.tokens),
 	)
 	if r.cluster {
-		s.On = append(s.On, acls.TheCluster)
+		s.Resources = append(s.Resources, acls.ClusterResource)
 	}
 	if len(r.allow) > 0 {
-		s.Who = acls.People(kmsg.ACLPermissionTypeAllow, principalNames(r.allow), r.hosts)
+		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAllow, principalNames(r.allow), r.hosts)
 	}
 	if len(r.deny) > 0 {
-		s.Who = append(s.Who, acls.People(kmsg.ACLPermissionTypeDeny, principalNames(r.deny), r.hosts)...)
+		s.Subjects = append(s.Subjects, acls.Subjects(kmsg.ACLPermissionTypeDeny, principalNames(r.deny), r.hosts)...)
 	}
 	if r.prefixed {
 		s.Pattern = kmsg.ACLResourcePatternTypePrefixed
@@ -132,7 +132,7 @@ func (r *rights) created() ([]acls.ACL, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(s.Who) == 0 || len(s.On) == 0 || len(s.Operations) == 0 {
+	if len(s.Subjects) == 0 || len(s.Resources) == 0 || len(s.Operations) == 0 {
 		return nil, cli.Usagef("say who (--allow or --deny), what (--operation) and on what (--topic, --group, --transactional-id, --user, --token or --cluster)")
 	}
 	s.Pattern = cmp.Or(s.Pattern, kmsg.ACLResourcePatternTypeLiteral)
@@ -142,8 +142,8 @@ func (r *rights) created() ([]acls.ACL, error) {
 // meant are filters: what no flag speaks of may be anything.
 func (r *rights) meant() ([]acls.ACL, error) {
 	s, err := r.set()
-	if len(s.Who) == 0 {
-		s.Who = acls.People(kmsg.ACLPermissionTypeAny, nil, r.hosts)
+	if len(s.Subjects) == 0 {
+		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAny, nil, r.hosts)
 	}
 	return s.ACLs(), err
 }
@@ -165,7 +165,7 @@ func aclList(t *cli.Tool) *cobra.Command {
 	r := &rights{}
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls", "describe"}, Short: "ACLs, all or those that the flags describe", Args: cobra.NoArgs,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			rows, err := found(ctx, s, r)
 			if err != nil {
 				return err
@@ -182,7 +182,7 @@ func aclCreate(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "create", Short: "Make ACLs: one for every combination of what the flags name", Args: cobra.NoArgs,
 		Example: "  troupe acl create --allow alice --operation read,describe --topic orders --group billing",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := r.created()
 			if err != nil {
 				return err
@@ -218,7 +218,7 @@ func aclDelete(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete", Aliases: []string{"rm"}, Short: "Delete the ACLs that the flags describe", Args: cobra.NoArgs,
 		Example: "  troupe acl delete --allow alice            # which those are\n  troupe acl delete --allow alice --yes",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			rows, err := found(ctx, s, r)
 			if err != nil {
 				return err

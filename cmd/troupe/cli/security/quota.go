@@ -70,7 +70,7 @@ func quotaList(t *cli.Tool) *cobra.Command {
 	e := &entity{}
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls", "describe"}, Short: "Quotas, all or those of some clients", Args: cobra.NoArgs,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			var filter []kadm.DescribeClientQuotaComponent
 			for _, p := range e.parts() {
 				f := kadm.DescribeClientQuotaComponent{Type: p.Type, MatchName: p.Name, MatchType: kmsg.QuotasMatchTypeExact}
@@ -105,7 +105,7 @@ func quotaAlter(t *cli.Tool) *cobra.Command {
 		Long: "Sets quotas: producer_byte_rate, consumer_byte_rate (bytes a second and node), request_percentage, controller_mutation_rate;\n" +
 			"for --ip connection_creation_rate.",
 		Example: "  troupe quota alter --user alice --set producer_byte_rate=1048576 --unset consumer_byte_rate\n  troupe quota alter --user '<default>' --set consumer_byte_rate=10485760",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			entry := kadm.AlterClientQuotaEntry{Entity: e.parts()}
 			changes, err := topics.ConfigChanges(f.Set, f.Unset)
 			if err != nil {

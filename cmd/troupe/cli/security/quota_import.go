@@ -38,7 +38,7 @@ A name with ",user=", ",client-id=" or ",ip=" in it needs rpk's form, which has 
 			if im.wanted, err = readQuotas(args[0], c.InOrStdin()); err != nil {
 				return cli.Usagef("%s: %s", cli.IfElse(args[0] == "-", "standard input", args[0]), cli.Sanitize(err.Error()))
 			}
-			return t.Ask(im.run)(c, args)
+			return t.WithSession(im.run)(c, args)
 		},
 	}
 	c.Flags().BoolVar(&im.replace, "replace", false, "take away all quotas that the file does not have")

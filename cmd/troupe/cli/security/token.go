@@ -74,7 +74,7 @@ func tokenCreate(t *cli.Tool) *cobra.Command {
 	var life time.Duration
 	c := &cobra.Command{
 		Use: "create", Short: "Make a token, and print its secret", Args: cobra.NoArgs,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			request := kadm.CreateDelegationToken{Renewers: principals(renewers), MaxLifetime: life}
 			if owner != "" {
 				request.Owner = &principals([]string{owner})[0]
@@ -97,7 +97,7 @@ func tokenList(t *cli.Tool) *cobra.Command {
 	var secrets bool
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls", "describe"}, Short: "Tokens that are yours, or that you may see", Args: cobra.NoArgs,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := s.Admin.DescribeDelegationTokens(ctx, principals(owners)...)
 			if err != nil {
 				return err
@@ -146,7 +146,7 @@ func tokenRenew(t *cli.Tool) *cobra.Command {
 	var life time.Duration
 	c := &cobra.Command{
 		Use: "renew ID…", Short: "Have tokens live on, up to their end", Args: cobra.MinimumNArgs(1),
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			done, err := altered(ctx, s, args, func(d kadm.DelegationToken) (string, error) {
 				until, err := s.Admin.RenewDelegationToken(ctx, d.HMAC, life)
 				return "expires " + cli.FormatCell(until), err
@@ -173,7 +173,7 @@ func tokenExpire(t *cli.Tool) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, ids []string) (err error) {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, ids []string) (err error) {
 			var done []cli.Result
 			if len(ids) > 0 {
 				done, err = altered(ctx, s, ids, func(d kadm.DelegationToken) (string, error) { return end(ctx, s, &a, d) })

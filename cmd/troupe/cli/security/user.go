@@ -40,7 +40,7 @@ type userRow struct {
 func userList(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "All users", Args: cobra.NoArgs,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := s.Admin.DescribeUserSCRAMs(ctx)
 			if err != nil {
 				return err
@@ -81,7 +81,7 @@ func userCreate(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+			return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 				to := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password}
 				return renewal{to, c.Flags().Changed("mechanism"), c.Flags().Changed("iterations")}.run(ctx, s)
 			})(c, args)
@@ -124,7 +124,7 @@ func userDelete(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete NAME…", Aliases: []string{"rm"}, Short: "Delete users with all their passwords and delegation tokens", Args: cobra.MinimumNArgs(1),
 		Long: "Deletes the passwords of users, and ends the delegation tokens that they own or have made, as far as you may see those (describe_tokens).",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			users, err := s.Admin.DescribeUserSCRAMs(ctx, args...)
 			if err != nil {
 				return err

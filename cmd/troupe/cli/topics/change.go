@@ -22,7 +22,7 @@ func topicCreate(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "create TOPIC…", Short: "Make topics", Args: cobra.MinimumNArgs(1),
 		Example: "  troupe topic create orders --partitions 6\n  troupe topic create prices --set cleanup.policy=compact --if-not-exists\n  troupe topic create orders-2 --like orders",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			configs := map[string]*string{}
 			if like != "" {
 				model, err := modelOf(ctx, s, like)
@@ -62,7 +62,7 @@ func topicCreate(t *cli.Tool) *cobra.Command {
 					s.Notef("%s: %s", cli.Sanitize(m.Topic), cli.Sanitize(m.ErrMessage))
 				}
 			}
-			s.AwaitKnown(ctx, names)
+			s.AwaitTopicLeaders(ctx, names)
 			return s.PrintResults(all)
 		}),
 	}
@@ -83,7 +83,7 @@ type model struct {
 }
 
 func modelOf(ctx context.Context, s *cli.Session, name string) (m model, err error) {
-	details, err := s.Topics(ctx, name)
+	details, err := s.DescribeTopics(ctx, name)
 	if err == nil {
 		err = details.Error()
 	}
@@ -125,7 +125,7 @@ func topicAlter(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "alter TOPIC…", Short: "Change settings of topics, and leave all others as they are", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic alter orders --set retention.ms=3600000 --unset segment.bytes",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			return alterConfigs(ctx, s, f, args, s.Admin.AlterTopicConfigs, s.Admin.ValidateAlterTopicConfigs)
 		}),
 	}
@@ -141,7 +141,7 @@ func topicGrow(t *cli.Tool) *cobra.Command {
 		Long: "Gives topics more partitions. There is no way back, and records with a key may go to another partition than those before:\n" +
 			"consumers that rely on the order of a key have to be done with what is there.",
 		Example: "  troupe topic add-partitions orders --to 12",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			if (add > 0) == (to > 0) {
 				return cli.Usagef("say how many: --add N more, or --to N in all")
 			}
@@ -177,7 +177,7 @@ func topicDelete(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete TOPIC…", Aliases: []string{"rm"}, Short: "Delete topics with all their records", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic delete orders          # what would go\n  troupe topic delete orders --yes",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			args, err := named(ctx, s, regex, args)
 			if err != nil {
 				return err
@@ -202,7 +202,7 @@ func topicDelete(t *cli.Tool) *cobra.Command {
 }
 
 func planDeletion(ctx context.Context, s *cli.Session, names []string, a *cli.Approval) error {
-	details, err := s.Topics(ctx, names...)
+	details, err := s.DescribeTopics(ctx, names...)
 	if err != nil {
 		return err
 	}

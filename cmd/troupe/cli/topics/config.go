@@ -93,7 +93,7 @@ func configDescribe(t *cli.Tool) *cobra.Command {
 		},
 		ValidArgs: kinds,
 		Example:   "  troupe config describe topic orders\n  troupe config describe broker all      # what is set for the whole cluster\n  troupe config describe broker 1 --defaults\n  troupe config list client-metrics      # all subscriptions",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			found, err := configsOf(ctx, s, args[0], args[1:])
 			if err != nil {
 				return err
@@ -161,7 +161,7 @@ func configAlter(t *cli.Tool) *cobra.Command {
 		Use: "alter topic|broker|group|client-metrics NAME…", Aliases: []string{"set"}, Short: "Change settings, and leave all others as they are",
 		Args: cobra.MinimumNArgs(2), ValidArgs: kinds,
 		Example: "  troupe config alter topic orders --set retention.ms=3600000\n  troupe config alter broker all --unset log.retention.ms",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			switch args[0] {
 			case "topic":
 				return alterConfigs(ctx, s, f, args[1:], s.Admin.AlterTopicConfigs, s.Admin.ValidateAlterTopicConfigs)

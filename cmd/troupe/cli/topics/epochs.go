@@ -31,11 +31,11 @@ EPOCH is the newest one that the log has, up to the one that was asked for; a da
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic epoch orders\n  troupe topic epoch orders --partition 0 --epoch 3",
 	}
-	c.RunE = t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+	c.RunE = t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 		if epoch < 0 {
 			return cli.Usagef("--epoch is 0 or more: `troupe topic describe` shows the one that counts")
 		}
-		topics, err := s.Topics(ctx, args...)
+		topics, err := s.DescribeTopics(ctx, args...)
 		if err != nil {
 			return err
 		}

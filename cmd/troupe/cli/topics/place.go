@@ -29,7 +29,7 @@ func topicMove(t *cli.Tool) *cobra.Command {
 		Example: `  troupe topic move orders --replicas 3           # on three brokers each, chosen by how much they hold
   troupe topic move orders --partition 0 --to 2,3,1   # there, and broker 2 is to lead
   troupe topic move orders --cancel`,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error { return o.run(ctx, s, args) }),
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error { return o.run(ctx, s, args) }),
 	}
 	c.Flags().Int32SliceVar(&o.to, "to", nil, "ids of brokers, the one that is to lead first")
 	c.Flags().IntVarP(&o.replicas, "replicas", "r", 0, "on how many brokers; those that have a replica keep it as far as possible")
@@ -86,7 +86,7 @@ func (o *placing) run(ctx context.Context, s *cli.Session, names []string) error
 
 // plan says where the partitions that are meant are to go; nil is what cancels a move.
 func (o *placing) plan(ctx context.Context, s *cli.Session, names []string) (rows []moveRow, err error) {
-	details, err := s.Topics(ctx, names...)
+	details, err := s.DescribeTopics(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -219,8 +219,8 @@ type movingRow struct {
 func topicMoves(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
 		Use: "moves [TOPIC…]", Short: "Partitions whose replicas are moving", ValidArgsFunction: t.CompleteTopics,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
-			set, err := s.Partitions(ctx, nil, args...)
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
+			set, err := s.ResolvePartitions(ctx, nil, args...)
 			if err != nil {
 				return err
 			}
@@ -243,8 +243,8 @@ func topicElect(t *cli.Tool) *cobra.Command {
 		Use: "elect TOPIC…", Short: "Have the first replica of each partition lead it again", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Long:    "Has the first replica of each partition lead it, as the list of replicas says. Clusters do so by themselves after a while.",
 		Example: "  troupe topic elect orders",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
-			set, err := s.Partitions(ctx, partitions, args...)
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
+			set, err := s.ResolvePartitions(ctx, partitions, args...)
 			if err != nil {
 				return err
 			}

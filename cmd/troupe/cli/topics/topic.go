@@ -52,14 +52,14 @@ func topicList(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list [TOPIC…]", Aliases: []string{"ls"}, Short: "All topics, or some", ValidArgsFunction: t.CompleteTopics,
 		Long: "Lists topics: how many partitions and replicas they have, and how many partitions are without a leader or have replicas that are\nbehind.",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			args, err := named(ctx, s, regex, args)
 			if err != nil {
 				return err
 			}
 			list := s.Admin.ListTopics
 			if internal || len(args) > 0 {
-				list = s.Topics
+				list = s.DescribeTopics
 			}
 			all, err := list(ctx, args...)
 			if err != nil {
@@ -93,7 +93,7 @@ func named(ctx context.Context, s *cli.Session, regex bool, args []string) ([]st
 	if !regex || len(args) == 0 {
 		return args, nil
 	}
-	return s.Matching(ctx, args)
+	return s.MatchTopics(ctx, args)
 }
 
 // topicDescription is all that is known of a topic.
@@ -123,7 +123,7 @@ func topicDescribe(t *cli.Tool) *cobra.Command {
 		Use: "describe TOPIC…", Aliases: []string{"get"}, Short: "Partitions, replicas, offsets, and settings that differ from the default",
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic describe orders\n  troupe topic describe orders --section configs --defaults",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			args, err := named(ctx, s, regex, args)
 			if err != nil {
 				return err
@@ -153,7 +153,7 @@ func topicDescribe(t *cli.Tool) *cobra.Command {
 }
 
 func describeTopics(ctx context.Context, s *cli.Session, names []string, defaults bool) (all []topicDescription, failed []cli.Result, err error) {
-	details, err := s.Topics(ctx, names...)
+	details, err := s.DescribeTopics(ctx, names...)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -32,7 +32,7 @@ func topicTrim(t *cli.Tool) *cobra.Command {
 		Long: "Deletes all records before a place in the log: " + records.PositionHelp + ".",
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic trim orders --to @2026-01-31\n  troupe topic trim orders --to end --yes    # all there is",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			if to == "" {
 				return cli.Usagef("say up to where: --to end, --to @2026-01-31 or --to OFFSET")
 			}

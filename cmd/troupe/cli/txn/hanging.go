@@ -20,7 +20,7 @@ func txnHanging(t *cli.Tool) *cobra.Command {
 			"coordinator lost its log, or in clusters whose brokers did not verify transactions (Kafka before 3.6). --abort ends it.",
 		Example: `  troupe txn hanging orders
   troupe txn hanging orders --abort --yes`,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			all, err := hanging(ctx, s, args...)
 			if err != nil {
 				return err

@@ -51,7 +51,7 @@ func txnList(t *cli.Tool) *cobra.Command {
 	var states []string
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "All transactional ids, and how their transactions are", Args: cobra.NoArgs,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := s.Admin.ListTransactions(ctx, nil, states)
 			if err != nil && len(all) == 0 {
 				return err
@@ -84,7 +84,7 @@ func txnRowOf(d kadm.DescribedTransaction) txnRow {
 func txnDescribe(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
 		Use: "describe ID…", Aliases: []string{"get"}, Short: "Since when a transaction is open, until when, and where it has written", Args: cobra.MinimumNArgs(1),
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			all, err := s.Admin.DescribeTransactions(ctx, args...)
 			if err != nil && len(all) == 0 {
 				return err
@@ -119,7 +119,7 @@ func txnProducers(t *cli.Tool) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use: "producers TOPIC…", Aliases: []string{"describe-producers"}, Short: "Who has a transaction open in topics", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			rows, err := Producers(ctx, s, all, args...)
 			if err != nil {
 				return err
@@ -133,7 +133,7 @@ func txnProducers(t *cli.Tool) *cobra.Command {
 
 // Producers are those of topics; without all only those whose transaction is open.
 func Producers(ctx context.Context, s *cli.Session, all bool, topics ...string) (rows []producerRow, err error) {
-	set, err := s.Partitions(ctx, nil, topics...)
+	set, err := s.ResolvePartitions(ctx, nil, topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func txnAbort(t *cli.Tool) *cobra.Command {
 		Use: "abort ID", Short: "Abort an open transaction, and shut its producer out", Args: cobra.ExactArgs(1),
 		Long: "Takes a transactional id over, as the next producer with it would: its open transaction is aborted, and the producer that had it is\n" +
 			"refused from now on.",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, args []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			open, err := openNow(ctx, s, args[0])
 			if err != nil {
 				return cli.JoinFailures([]cli.Result{cli.NewResult(args[0], "", err, "")})

@@ -29,7 +29,7 @@ func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, within time.Du
 		}
 		if err = kerr.ErrorForCode(answer.Topics[0].ErrorCode); err == nil {
 			// Any broker may be asked next.
-			(&cli.Session{Client: k, Admin: adminclient.New(k)}).AwaitKnown(ctx, []string{topic})
+			(&cli.Session{Client: k, Admin: adminclient.New(k)}).AwaitTopicLeaders(ctx, []string{topic})
 		}
 		if !kerr.IsRetriable(err) {
 			return

@@ -59,7 +59,7 @@ func (o *consumer) member(c *cobra.Command) ([]kgo.Opt, error) {
 	if _, err := regexp.Compile(o.include); err != nil {
 		return nil, cli.Usagef("--include: %w", err)
 	}
-	return append(all, kgo.ConsumeRegex(), kgo.ConsumeTopics(cli.WholeName(o.include))), set.Check(c.ErrOrStderr())
+	return append(all, kgo.ConsumeRegex(), kgo.ConsumeTopics(cli.AnchorPattern(o.include))), set.Check(c.ErrOrStderr())
 }
 
 func (o *consumer) run(c *cobra.Command) error {
@@ -67,7 +67,7 @@ func (o *consumer) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	ctx, start := cli.Interruptible(c), time.Now()
+	ctx, start := cli.SignalContext(c), time.Now()
 	o.joins.since = start
 	k, err := o.Connect(ctx, options...)
 	if err != nil {

@@ -88,7 +88,7 @@ func (l *latency) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	ctx := cli.Interruptible(c)
+	ctx := cli.SignalContext(c)
 	writer, err := l.Connect(ctx, writing...)
 	if err != nil {
 		return err
@@ -120,11 +120,11 @@ func (l *latency) run(c *cobra.Command) error {
 func (l *latency) follow(ctx context.Context, out io.Writer, s *cli.Session) error {
 	ctx, cancel := context.WithTimeout(ctx, arrival)
 	defer cancel()
-	topics, err := s.Topics(ctx, l.topic)
+	topics, err := s.DescribeTopics(ctx, l.topic)
 	if err = cmp.Or(err, topics[l.topic].Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
 		fmt.Fprintf(out, "Topic %q does not exist. Will create topic with 1 partition(s) and replication factor = 1\n", l.topic)
 		if _, err = s.Admin.CreateTopic(ctx, 1, 1, nil, l.topic); err == nil {
-			s.AwaitKnown(ctx, []string{l.topic})
+			s.AwaitTopicLeaders(ctx, []string{l.topic})
 		}
 	}
 	if err != nil {

@@ -89,7 +89,7 @@ func (p *producer) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	ctx, fail := context.WithCancelCause(cli.Interruptible(c))
+	ctx, fail := context.WithCancelCause(cli.SignalContext(c))
 	defer fail(nil)
 	k, err := p.Connect(ctx, options...)
 	if err != nil {
@@ -134,7 +134,7 @@ func (p *producer) transact(ctx context.Context, k *kgo.Client) (err error) {
 		n, err = p.transaction(ctx, k, n)
 	}
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ReachWithin)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ConnectTimeout)
 		defer cancel()
 		if k.AbortBufferedRecords(ctx) == nil {
 			_ = k.EndTransaction(ctx, kgo.TryAbort) // else its coordinator does, when its time is up

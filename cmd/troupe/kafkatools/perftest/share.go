@@ -60,7 +60,7 @@ func (o *sharing) run(c *cobra.Command) error {
 	if err := set.Check(c.ErrOrStderr()); err != nil {
 		return err
 	}
-	ctx, start := cli.Interruptible(c), time.Now()
+	ctx, start := cli.SignalContext(c), time.Now()
 	members := make([]sharer, o.threads)
 	for i := range members {
 		m := &members[i]

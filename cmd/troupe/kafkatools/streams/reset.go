@@ -52,7 +52,7 @@ is named after another group. Where it cannot tell whose a topic is, it changes 
 		if err := cmp.Or(r.named(c), r.read(c)); err != nil {
 			return cli.UsageError(err)
 		}
-		ctx, cancel := context.WithTimeout(cli.Interruptible(c), within)
+		ctx, cancel := context.WithTimeout(cli.SignalContext(c), within)
 		defer cancel()
 		k, err := j.Connect(ctx)
 		if err != nil {

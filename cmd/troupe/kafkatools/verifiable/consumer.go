@@ -88,7 +88,7 @@ func (o *consumer) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	ctx, fail := context.WithCancelCause(cli.Interruptible(c))
+	ctx, fail := context.WithCancelCause(cli.SignalContext(c))
 	defer fail(nil)
 	o.out, o.fail = c.OutOrStdout(), fail
 	o.say("startup_complete", nil) // the client joins as soon as it is there

@@ -71,7 +71,7 @@ func (p *producer) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	ctx, fail := context.WithCancelCause(cli.Interruptible(c))
+	ctx, fail := context.WithCancelCause(cli.SignalContext(c))
 	defer fail(nil)
 	k, err := p.Connect(ctx, options...)
 	if err != nil {

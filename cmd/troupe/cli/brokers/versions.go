@@ -22,57 +22,60 @@ type apiRow struct {
 	Brokers []int32 `json:"brokers"`
 }
 
-func brokerAPIs(t *cli.Tool) *cobra.Command {
+func apisCommand(t *cli.Tool) *cobra.Command {
 	var release bool
 	c := &cobra.Command{
-		Use: "apis", Aliases: []string{"api-versions"}, Short: "Which requests the brokers know, and in which versions", Args: cobra.NoArgs,
-		Long: "Lists the requests that the brokers know. Where brokers differ, as they do while a cluster is upgraded, a request has several rows.\n\n" +
-			"--release guesses from them which release of Kafka each broker is: the protocol has no way to ask. Of a broker that is not Apache\n" +
-			"Kafka, as Troupe is not, the guess says little: `troupe cluster status` has the versions of Troupe's nodes.",
-		Example: "  troupe broker apis\n  troupe broker apis --release    # which brokers an upgrade of Kafka has reached",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		Use: "apis", Aliases: []string{"api-versions"}, Short: "List the APIs and versions that the brokers support", Args: cobra.NoArgs,
+		Long: "List supported APIs. An API has multiple rows if brokers support different versions, " +
+			"as during a rolling upgrade.\n\n" +
+			"--release estimates each broker's Kafka release from its API versions, because the " +
+			"protocol does not report it. The estimate\n" +
+			"is meaningful only for Apache Kafka. Use `troupe cluster status` to see Troupe versions.",
+		Example: "  troupe broker apis\n  troupe broker apis --release    # check the progress of a Kafka upgrade",
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := s.Admin.ApiVersions(ctx)
 			if err != nil {
 				return err
 			}
-			told, failed := answered(all)
+			versions, failed := successfulVersions(all)
 			if release {
-				return errors.Join(s.PrintRows(releaseRows(told)), failed)
+				return errors.Join(s.PrintRows(releaseRows(versions)), failed)
 			}
-			return errors.Join(s.PrintRows(apiRows(told)), failed)
+			return errors.Join(s.PrintRows(apiRows(versions)), failed)
 		}),
 	}
-	c.Flags().BoolVar(&release, "release", false, "only a guess at each broker's release of Kafka")
+	c.Flags().BoolVar(&release, "release", false, "show only each broker's estimated Kafka release")
 	return c
 }
 
-// answered are the brokers that have told their versions; the error names the others.
-func answered(all kadm.BrokersApiVersions) (told []kadm.BrokerApiVersions, err error) {
+// successfulVersions returns the successful ApiVersions results and an error that lists the failed
+// brokers.
+func successfulVersions(all kadm.BrokersApiVersions) (versions []kadm.BrokerApiVersions, err error) {
 	var failed []cli.Result
 	for _, b := range all.Sorted() {
 		if b.Err != nil {
 			failed = append(failed, cli.NewResult("broker "+strconv.Itoa(int(b.NodeID)), "", b.Err, ""))
 		} else {
-			told = append(told, b)
+			versions = append(versions, b)
 		}
 	}
-	return told, cli.JoinFailures(failed)
+	return versions, cli.JoinFailures(failed)
 }
 
 type releaseRow struct {
-	Broker int32  `json:"broker"`
-	Guess  string `json:"guess"`
+	Broker           int32  `json:"broker"`
+	EstimatedRelease string `json:"estimated_release"`
 }
 
-func releaseRows(told []kadm.BrokerApiVersions) (rows []releaseRow) {
-	for _, b := range told {
+func releaseRows(versions []kadm.BrokerApiVersions) (rows []releaseRow) {
+	for _, b := range versions {
 		rows = append(rows, releaseRow{b.NodeID, b.VersionGuess()})
 	}
 	return rows
 }
 
-func apiRows(told []kadm.BrokerApiVersions) (rows []apiRow) {
-	for _, b := range told {
+func apiRows(versions []kadm.BrokerApiVersions) (rows []apiRow) {
+	for _, b := range versions {
 		b.EachKeySorted(func(key, low, high int16) {
 			i := slices.IndexFunc(rows, func(r apiRow) bool { return r.Key == key && r.Min == low && r.Max == high })
 			if i < 0 {
@@ -87,21 +90,22 @@ func apiRows(told []kadm.BrokerApiVersions) (rows []apiRow) {
 
 type featureRow struct {
 	Feature string `json:"feature"`
-	Level   int16  `json:"level"` // that counts; 0 where none does
+	Level   int16  `json:"level"` // finalized level, or 0 if none
 	Min     int16  `json:"min"`
 	Max     int16  `json:"max"`
 }
 
-func brokerFeatures(t *cli.Tool) *cobra.Command {
+func featuresCommand(t *cli.Tool) *cobra.Command {
 	var set []string
-	var down, dry bool
+	var downgrade, dryRun bool
 	c := &cobra.Command{
-		Use: "features", Short: "The levels of what brokers have agreed to do, and the last step of an upgrade", Args: cobra.NoArgs,
-		Long:    "Shows the levels that count in the cluster, and those that a broker is able to. After an upgrade of all nodes --set raises them.",
+		Use: "features", Short: "Show or change cluster feature levels", Args: cobra.NoArgs,
+		Long: "Show the finalized and supported feature levels. After upgrading all nodes, use " +
+			"--set to finalize the upgrade.",
 		Example: "  troupe broker features\n  troupe broker features --set troupe.version=5",
-		RunE: t.Ask(func(ctx context.Context, s *cli.Session, _ []string) error {
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			if len(set) > 0 {
-				return setFeatures(ctx, s, set, down, dry)
+				return setFeatures(ctx, s, set, downgrade, dryRun)
 			}
 			all, err := s.Admin.ApiVersions(ctx)
 			if err != nil {
@@ -116,9 +120,9 @@ func brokerFeatures(t *cli.Tool) *cobra.Command {
 			return err
 		}),
 	}
-	c.Flags().StringArrayVarP(&set, "set", "s", nil, "name=level")
-	c.Flags().BoolVar(&down, "downgrade", false, "the level may be lower than the one that counts, if nothing is lost by it")
-	c.Flags().BoolVar(&dry, "dry-run", false, "only ask the cluster whether it would")
+	c.Flags().StringArrayVarP(&set, "set", "s", nil, "feature level to finalize, as name=level")
+	c.Flags().BoolVar(&downgrade, "downgrade", false, "allow lowering a feature level if no data would be lost")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return c
 }
 
@@ -134,7 +138,7 @@ func featureRows(r *kmsg.ApiVersionsResponse) (rows []featureRow) {
 	return rows
 }
 
-func setFeatures(ctx context.Context, s *cli.Session, set []string, down, dry bool) error {
+func setFeatures(ctx context.Context, s *cli.Session, set []string, downgrade, dryRun bool) error {
 	var updates []kadm.FeatureUpdate
 	for _, pair := range set {
 		name, text, _ := strings.Cut(pair, "=")
@@ -143,23 +147,23 @@ func setFeatures(ctx context.Context, s *cli.Session, set []string, down, dry bo
 			return cli.Usagef("%q is not name=level", pair)
 		}
 		u := kadm.FeatureUpdate{Feature: name, MaxVersionLevel: int16(level), UpgradeType: upgradeOnly}
-		if down {
+		if downgrade {
 			u.UpgradeType = safeDowngrade
 		}
 		updates = append(updates, u)
 	}
-	updated, err := s.Admin.UpdateFeatures(ctx, dry, updates...)
+	updated, err := s.Admin.UpdateFeatures(ctx, dryRun, updates...)
 	if err != nil {
 		return err
 	}
 	var all []cli.Result
 	for _, f := range updated.Sorted() {
-		all = append(all, cli.NewResult(f.Feature, cli.IfElse(dry, "would be set", "set"), f.Err, ""))
+		all = append(all, cli.NewResult(f.Feature, cli.IfElse(dryRun, "would be set", "set"), f.Err, ""))
 	}
 	return s.PrintResults(all)
 }
 
-// Kafka's kinds of changes of a feature's level.
+// Upgrade types in UpdateFeatures requests.
 const (
 	upgradeOnly   = 1
 	safeDowngrade = 2

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// obeys has a terminal follow ANSI's escape sequences, and reports whether it does.
-func obeys(terminal io.Writer) bool {
+// enableANSI enables ANSI escape sequences on a console and reports whether it succeeded.
+func enableANSI(terminal io.Writer) bool {
 	f, ok := terminal.(*os.File)
 	if !ok {
 		return false
