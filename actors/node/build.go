@@ -99,7 +99,7 @@ func (n *Node) initMembership() error {
 			close(n.ready)
 		},
 	})
-	return n.members.Identify()
+	return n.members.LoadIdentity()
 }
 
 func (n *Node) openTransport() error {
@@ -125,7 +125,7 @@ func (n *Node) openTransport() error {
 func (n *Node) initManagers() (err error) {
 	n.controller = controller.New(n.nodeCtx, controller.Options{
 		Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Space: n.space, QuorumStatus: n.QuorumStatus, Setting: n.Setting, ProposalBytes: n.config.maxProposalBytes(),
-		OnIDsSkipped: n.members.Skipped,
+		OnIDsSkipped: n.members.MarkIDsSkipped,
 	})
 	n.replicaMgr, err = replicamgr.New(n.nodeCtx, n.replicas, replicamgr.Options{
 		Disk: n.store, Journal: n.writer, Host: n.host, Leaders: n.leaders, Groups: coordinators{n}, Space: n.space, Membership: n.members, Describe: n.registration, Submit: n.controller,
@@ -135,7 +135,7 @@ func (n *Node) initManagers() (err error) {
 	if err != nil {
 		return err
 	}
-	n.controller.ReplicaMgr, n.members.Hosting = n.replicaMgr, n.replicaMgr
+	n.controller.ReplicaMgr, n.members.ReplicaMgr = n.replicaMgr, n.replicaMgr
 	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
 		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.replicaMgr.UnhurriedStore(), Dir: n.config.Dir, Settings: n.Setting,
 		Scrub: n.config.Scrub, MaxCompactionKeys: n.config.maxCompactionKeys(), PeerClocks: n.members.PeerClocks, DiskLossBlocker: n.members.DiskLossBlocker,

@@ -55,7 +55,7 @@ type Node struct {
 
 	leaders    *leadership.Manager
 	rpcs       *rpc.Registry
-	members    *membership.Membership
+	members    *membership.Manager
 	replicaMgr *replicamgr.Hosting
 	replicas   *replicamgr.Replicas
 	observer   *status.Observer
@@ -92,7 +92,7 @@ func StartWithEnv(w Env, c Config) (*Node, error) {
 	n.nodeCtx.StartTask(n.space.MaintainBallast)
 	n.nodeCtx.StartTask(n.members.PruneQuarantinedStores)
 	n.nodeCtx.StartTask(func() { n.security.Watch(n.nodeCtx.Context, n.nodeCtx) })
-	n.nodeCtx.StartTask(n.members.TellRuns)
+	n.nodeCtx.StartTask(n.members.SendRunReports)
 	return n, nil
 }
 
@@ -103,7 +103,7 @@ func (n *Node) run() {
 		n.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
-	for _, f := range []func(){n.members.Register, n.members.KeepOldBuildsOut, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer, n.replicaMgr.ReplaceLost, n.replicaMgr.TellMembers, n.replicaMgr.Assure, n.members.NoticeRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction, n.observer.WatchWaits, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.Watch} {
+	for _, f := range []func(){n.members.Register, n.members.PreventDowngrade, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer, n.replicaMgr.ReplaceLost, n.replicaMgr.TellMembers, n.replicaMgr.ServeMemberRefreshes, n.members.WatchForRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction, n.observer.WatchWaits, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.Watch} {
 		n.nodeCtx.StartTask(f)
 	}
 	n.nodeCtx.StartTask(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })
@@ -116,7 +116,7 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Removed is closed when the running node is removed from the cluster. The caller should stop the
 // node and need not restart it.
-func (n *Node) Removed() <-chan struct{} { return n.members.Left() }
+func (n *Node) Removed() <-chan struct{} { return n.members.Removed() }
 
 // AwaitFormed implements handler.ReplicaPlacer.
 func (n *Node) AwaitFormed(ctx context.Context) error { return n.members.AwaitFormed(ctx) }

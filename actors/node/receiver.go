@@ -23,16 +23,16 @@ var _ transport.Receiver = receiver{}
 // notification or dropped. A heartbeat delivered afterwards would restore the failed leader and
 // force the replica to wait for an election timeout.
 func (r receiver) Raft(from metadata.NodeID, messages []transport.Raft) {
-	r.n.members.While(from, func() { r.n.replicaMgr.HandOut(from, messages) })
+	r.n.members.RunIfVerified(from, func() { r.n.replicaMgr.HandOut(from, messages) })
 }
 
 // Told implements transport.Receiver.
 func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
 	var err error
 	switch {
-	case !r.n.members.Verified(from):
-	case kind == membership.TellRun:
-		err = r.n.members.Told(from, body)
+	case !r.n.members.CheckVerified(from):
+	case kind == membership.RunReportKind:
+		err = r.n.members.HandleRunReport(from, body)
 	default:
 		err = errors.New("unknown notification type; the peer may be running a newer version")
 	}
@@ -43,21 +43,21 @@ func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
 
 // ChunkRequest implements transport.Receiver. It ignores nodes that are not verified members.
 func (r receiver) ChunkRequest(from metadata.NodeID, request *raft.ChunkRequest) {
-	if r.n.members.Verified(from) {
+	if r.n.members.CheckVerified(from) {
 		r.n.replicaMgr.Pulled(from, request)
 	}
 }
 
 // Chunk implements transport.Receiver. It ignores nodes that are not verified members.
 func (r receiver) Chunk(from metadata.NodeID, chunk *raft.Chunk) {
-	if r.n.members.Verified(from) {
+	if r.n.members.CheckVerified(from) {
 		r.n.replicaMgr.Chunk(chunk)
 	}
 }
 
 // Ask implements transport.Receiver.
 func (r receiver) Ask(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
-	r.n.members.Ask(from, kind, body, reply)
+	r.n.members.HandleRPC(from, kind, body, reply)
 }
 
 // Unreachable implements transport.Receiver.
@@ -74,7 +74,7 @@ func (r receiver) Linked(peer metadata.NodeID, up bool) {
 			r.n.space.NotifyPeer(peer)
 		})
 	} else {
-		r.n.members.Unlinked(peer)
+		r.n.members.OnPeerDisconnected(peer)
 		r.n.replicaMgr.Down(peer)
 	}
 	r.n.nodeCtx.PeerConnChanged.Fire()
@@ -93,5 +93,5 @@ func (n *Node) registerRPCHandlers() {
 	n.transactions.Answer(t)
 	n.shares.Answer(t)
 	n.metaSync.Register(t)
-	n.members.Answer(t)
+	n.members.RegisterRPCs(t)
 }

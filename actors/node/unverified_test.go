@@ -52,7 +52,7 @@ func TestUnverifiedPeerRPCsNotServed(t *testing.T) {
 		if len(responses) > 0 || n.leaders.IsIneligible(7) {
 			t.Errorf("%s: RPC from an unverified peer was served: %v", kind, responses)
 		}
-		if n.members.Unlinked(7); len(responses) != 1 || responses[0] == nil {
+		if n.members.OnPeerDisconnected(7); len(responses) != 1 || responses[0] == nil {
 			t.Errorf("%s: got %v after disconnect, want one error", kind, responses)
 		}
 	}

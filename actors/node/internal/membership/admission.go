@@ -51,21 +51,21 @@ var joinRPC = rpc.Method[joinRequest, joinResponse]{Name: "enter", AllowUnverifi
 
 // handleJoin serves joinRPC. During shutdown it requests a retry, because an error would be a
 // permanent rejection.
-func (m *Membership) handleJoin(from metadata.NodeID, req joinRequest, reply func(joinResponse, error)) {
-	if !m.here.StartTask(func() { reply(m.admitNode(from, req)) }) {
+func (m *Manager) handleJoin(from metadata.NodeID, req joinRequest, reply func(joinResponse, error)) {
+	if !m.nodeCtx.StartTask(func() { reply(m.admitNode(from, req)) }) {
 		reply(joinResponse{RetryReason: nodectx.ErrStopping.Error()}, nil)
 	}
 }
 
 // admitNode registers a joining node in the metadata. An error is a permanent rejection.
-func (m *Membership) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, error) {
-	self := m.here.Identity()
+func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, error) {
+	self := m.nodeCtx.Identity()
 	switch {
 	case req.BootstrapMembers != nil && self.BootstrapMembers != nil && !maps.Equal(req.BootstrapMembers, self.BootstrapMembers):
 		return joinResponse{}, fmt.Errorf("the data directory of node %d belongs to another cluster, not %s: join that cluster, "+
 			"or use an empty directory",
-			req.Node.ID, m.here.Image().ClusterID)
-	case m.here.Image().ClusterID == "" || self.BootstrapMembers == nil:
+			req.Node.ID, m.nodeCtx.Image().ClusterID)
+	case m.nodeCtx.Image().ClusterID == "" || self.BootstrapMembers == nil:
 		return joinResponse{RetryReason: "the cluster has not formed yet"}, nil
 	}
 	commands, retryReason := m.admissionCommands(req)
@@ -73,7 +73,7 @@ func (m *Membership) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse
 		return joinResponse{RetryReason: retryReason}, nil
 	}
 	for _, c := range commands {
-		ctx, cancel := m.here.Timeout(m.here.Context, joinTimeout/2)
+		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout/2)
 		r, err := m.Submit(ctx, c)
 		cancel()
 		switch {
@@ -83,7 +83,7 @@ func (m *Membership) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse
 			return joinResponse{}, r.Err
 		}
 	}
-	i := m.here.Image()
+	i := m.nodeCtx.Image()
 	resp := joinResponse{BootstrapMembers: self.BootstrapMembers, Meta: i.Meta}
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		resp.Nodes = append(resp.Nodes, i.Nodes[id])
@@ -93,8 +93,8 @@ func (m *Membership) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse
 
 // admissionCommands returns the metadata commands that admit a node, or the reason why it must
 // retry.
-func (m *Membership) admissionCommands(req joinRequest) (commands []metadata.Command, retryReason string) {
-	i := m.here.Image()
+func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Command, retryReason string) {
+	i := m.nodeCtx.Image()
 	if existing := i.Nodes[req.Node.ID]; existing != nil && existing.Incarnation == req.RetiredIncarnation && req.RetiredIncarnation != 0 && existing.State != metadata.Replacing {
 		if reason := m.DiskLossBlocker(req.Node.ID); reason != "" {
 			return nil, reason
@@ -102,7 +102,7 @@ func (m *Membership) admissionCommands(req joinRequest) (commands []metadata.Com
 		commands = append(commands, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: req.Node.ID, Incarnation: req.RetiredIncarnation}})
 	}
 	commands = append(commands, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: req.Node}})
-	p, ok := m.here.Image().MetaReplicaOnNode(req.Node.ID, req.Node.Incarnation)
+	p, ok := m.nodeCtx.Image().MetaReplicaOnNode(req.Node.ID, req.Node.Incarnation)
 	if ok && req.LostMeta && (req.Lost == 0 || req.Lost == p.Replica.ID) {
 		commands = append(commands, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: metadata.MetaRaftGroup, Replica: p.Replica.ID}})
 	}
@@ -110,7 +110,7 @@ func (m *Membership) admissionCommands(req joinRequest) (commands []metadata.Com
 }
 
 // joinCluster requests admission, applies the response and returns this node's metadata replica.
-func (m *Membership) joinCluster(lostMeta bool) (metadata.PlacedReplica, error) {
+func (m *Manager) joinCluster(lostMeta bool) (metadata.PlacedReplica, error) {
 	resp, err := m.requestJoinWithRetry(0)
 	if err == nil && lostMeta {
 		resp, err = m.replaceMeta(resp)
@@ -122,7 +122,7 @@ func (m *Membership) joinCluster(lostMeta bool) (metadata.PlacedReplica, error) 
 }
 
 // replaceMeta requests a replacement for the assigned metadata replica, which this disk has lost.
-func (m *Membership) replaceMeta(resp joinResponse) (joinResponse, error) {
+func (m *Manager) replaceMeta(resp joinResponse) (joinResponse, error) {
 	p, ok := m.assignedMetaReplica(resp)
 	if !ok {
 		return resp, nil
@@ -131,13 +131,13 @@ func (m *Membership) replaceMeta(resp joinResponse) (joinResponse, error) {
 }
 
 // assignedMetaReplica returns this node's metadata replica according to a join response.
-func (m *Membership) assignedMetaReplica(resp joinResponse) (metadata.PlacedReplica, bool) {
-	return (&metadata.Image{Meta: resp.Meta}).MetaReplicaOnNode(m.here.ID, m.here.Identity().Incarnation)
+func (m *Manager) assignedMetaReplica(resp joinResponse) (metadata.PlacedReplica, bool) {
+	return (&metadata.Image{Meta: resp.Meta}).MetaReplicaOnNode(m.nodeCtx.ID, m.nodeCtx.Identity().Incarnation)
 }
 
 // newJoinRequest builds this node's join request. lost is the lost metadata replica, or 0.
-func (m *Membership) newJoinRequest(lost storage.ReplicaID) joinRequest {
-	id := m.here.Identity()
+func (m *Manager) newJoinRequest(lost storage.ReplicaID) joinRequest {
+	id := m.nodeCtx.Identity()
 	return joinRequest{
 		Node: m.Describe(), BootstrapMembers: id.BootstrapMembers, RetiredIncarnation: id.RetiredIncarnation, LostMeta: lost != 0, Lost: lost,
 	}
@@ -145,14 +145,14 @@ func (m *Membership) newJoinRequest(lost storage.ReplicaID) joinRequest {
 
 // requestJoinWithRetry retries the join request until it is accepted or rejected, or the node
 // stops.
-func (m *Membership) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, error) {
-	if len(m.Join) == 0 && len(m.here.ConfiguredPeers()) == 0 {
+func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, error) {
+	if len(m.Join) == 0 && len(m.nodeCtx.ConfiguredPeers()) == 0 {
 		return joinResponse{}, errors.New("the data directory has no usable metadata replica and no other node is configured " +
 			"(join, peers): restore the directory")
 	}
 	req := m.newJoinRequest(lost)
-	reported := m.here.Now()
-	if req.RetiredIncarnation != 0 && req.BootstrapMembers == nil && m.here.Wait(rejoinDelay, m.here.Stopping) == 0 {
+	reported := m.nodeCtx.Now()
+	if req.RetiredIncarnation != 0 && req.BootstrapMembers == nil && m.nodeCtx.Wait(rejoinDelay, m.nodeCtx.Stopping) == 0 {
 		return joinResponse{}, context.Canceled
 	}
 	for {
@@ -166,19 +166,19 @@ func (m *Membership) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse,
 		case err == nil:
 			err = errors.New(resp.RetryReason)
 		}
-		if m.here.Now().Sub(reported) > waitLogInterval {
-			m.here.Log.Warn("waiting to join the cluster", "join", m.Join, "error", err)
-			reported = m.here.Now()
+		if m.nodeCtx.Now().Sub(reported) > waitLogInterval {
+			m.nodeCtx.Log.Warn("waiting to join the cluster", "join", m.Join, "error", err)
+			reported = m.nodeCtx.Now()
 		}
-		m.outside.Store(new(err.Error()))
-		if m.here.Wait(joinRetryInterval, m.here.Stopping) == 0 {
+		m.lastJoinError.Store(new(err.Error()))
+		if m.nodeCtx.Wait(joinRetryInterval, m.nodeCtx.Stopping) == 0 {
 			return joinResponse{}, context.Canceled
 		}
 	}
 }
 
 // requestJoin tries each seed once, until one accepts or permanently rejects the request.
-func (m *Membership) requestJoin(req joinRequest) (resp joinResponse, err error) {
+func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 	for _, seed := range m.seeds() {
 		resp, err = m.requestJoinFrom(seed, req)
 		if err == nil && resp.RetryReason == "" || errors.As(err, new(*transport.RemoteError)) {
@@ -192,77 +192,77 @@ func (m *Membership) requestJoin(req joinRequest) (resp joinResponse, err error)
 type seed func(ctx context.Context, body []byte) ([]byte, error)
 
 // seeds returns the join addresses followed by the configured peers.
-func (m *Membership) seeds() (all []seed) {
+func (m *Manager) seeds() (all []seed) {
 	for _, addr := range m.Join {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
-			return m.here.Transport.AskAt(ctx, addr, joinRPC.Name, body)
+			return m.nodeCtx.Transport.AskAt(ctx, addr, joinRPC.Name, body)
 		})
 	}
-	for _, peer := range m.here.ConfiguredPeers() {
+	for _, peer := range m.nodeCtx.ConfiguredPeers() {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
-			return m.here.Transport.Call(ctx, peer, joinRPC.Name, body)
+			return m.nodeCtx.Transport.Call(ctx, peer, joinRPC.Name, body)
 		})
 	}
 	return all
 }
 
-func (m *Membership) requestJoinFrom(send seed, req joinRequest) (joinResponse, error) {
-	ctx, cancel := m.here.Timeout(m.here.Context, joinTimeout)
+func (m *Manager) requestJoinFrom(send seed, req joinRequest) (joinResponse, error) {
+	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout)
 	defer cancel()
 	return joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
 }
 
 // applyJoinResponse connects to the listed nodes, creates the metadata replica if needed, and
 // persists the cluster's identity.
-func (m *Membership) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, error) {
-	id := *m.here.Identity()
+func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, error) {
+	id := *m.nodeCtx.Identity()
 	for _, node := range resp.Nodes {
-		if node.ID != m.here.ID {
-			m.here.Transport.SetPeer(node.ID, transport.Address{Control: node.Control, Bulk: node.Bulk})
-			m.reached[node.ID] = transport.Address{Control: node.Control, Bulk: node.Bulk}
+		if node.ID != m.nodeCtx.ID {
+			m.nodeCtx.Transport.SetPeer(node.ID, transport.Address{Control: node.Control, Bulk: node.Bulk})
+			m.peerAddrs[node.ID] = transport.Address{Control: node.Control, Bulk: node.Bulk}
 		}
 	}
 	placed, ok := m.assignedMetaReplica(resp)
 	if !ok {
 		return placed, errors.New("the cluster admitted this node without assigning it a metadata replica")
 	}
-	if m.gaveUpDisk() {
-		if err := m.distrust(placed.Replica.ID); err != nil {
+	if m.isDiskRetired() {
+		if err := m.quarantineAllExcept(placed.Replica.ID); err != nil {
 			return placed, err
 		}
 	}
-	if _, err := m.Hosting.State(placed.Replica.ID); errors.Is(err, storage.ErrNotFound) {
-		m.Hosting.Write([]storage.Append{replicamgr.Begin(placed)})
+	if _, err := m.ReplicaMgr.State(placed.Replica.ID); errors.Is(err, storage.ErrNotFound) {
+		m.ReplicaMgr.Write([]storage.Append{replicamgr.Begin(placed)})
 	}
 	if id.BootstrapMembers == nil {
 		if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers, id.RetiredBootstrapMembers = resp.BootstrapMembers, nil }); err != nil {
 			return placed, err
 		}
-		m.here.Log.Info("joined the cluster", "nodes", len(resp.Nodes))
+		m.nodeCtx.Log.Info("joined the cluster", "nodes", len(resp.Nodes))
 	}
 	return placed, nil
 }
 
 // confirmMembership repeats the join request after a restart, so that a node that does not belong
 // to the cluster fails. It retries until it gets a response.
-func (m *Membership) confirmMembership() {
+func (m *Manager) confirmMembership() {
 	resp, err := m.requestJoinWithRetry(0)
 	if err == nil {
 		m.connectToNewPeers(resp.Nodes)
-	} else if !m.here.Stopped() {
-		m.here.FatalUnlessStopping(err)
+	} else if !m.nodeCtx.Stopped() {
+		m.nodeCtx.FatalUnlessStopping(err)
 	}
 }
 
 // discoverPeers sends one join request to learn the peers' addresses when no leader is known. A
 // removed node is rejected and fails.
-func (m *Membership) discoverPeers() {
-	applied := m.here.Image().Index
+func (m *Manager) discoverPeers() {
+	applied := m.nodeCtx.Image().Index
 	resp, err := m.requestJoin(m.newJoinRequest(0))
 	var rejected *transport.RemoteError
 	switch {
 	case errors.As(err, &rejected):
-		m.here.FatalUnlessStopping(fmt.Errorf("this node is no longer a cluster member: %s", rejected.Text))
+		m.nodeCtx.FatalUnlessStopping(fmt.Errorf("this node is no longer a cluster member: %s", rejected.Text))
 	case err == nil:
 		m.connectToNewPeers(resp.Nodes)
 		if resp.RetryReason == "" { // the peer committed a RegisterNode command
@@ -273,45 +273,45 @@ func (m *Membership) discoverPeers() {
 
 // TakeCommitBound returns a lower bound of the metadata commit index if the node has registered
 // through a peer since the last call, and 0 otherwise.
-func (m *Membership) TakeCommitBound() uint64 { return m.commitBound.Swap(0) }
+func (m *Manager) TakeCommitBound() uint64 { return m.commitBound.Swap(0) }
 
 // connectToNewPeers connects to nodes that joined while this node was down. One of them may be the
 // leader, and replication needs a connection in both directions.
-func (m *Membership) connectToNewPeers(nodes []*metadata.Node) {
-	i := m.here.Image()
+func (m *Manager) connectToNewPeers(nodes []*metadata.Node) {
+	i := m.nodeCtx.Image()
 	for _, other := range nodes {
-		if _, configured := m.here.InitialMembers[other.ID]; other.ID != m.here.ID && !configured && i.Nodes[other.ID] == nil {
-			m.here.Transport.SetPeer(other.ID, transport.Address{Control: other.Control, Bulk: other.Bulk})
+		if _, configured := m.nodeCtx.InitialMembers[other.ID]; other.ID != m.nodeCtx.ID && !configured && i.Nodes[other.ID] == nil {
+			m.nodeCtx.Transport.SetPeer(other.ID, transport.Address{Control: other.Control, Bulk: other.Bulk})
 		}
 	}
 }
 
 // MetaState returns the stored state and the members of the metadata replica. If the disk has no
 // usable state, it sends a join request first.
-func (m *Membership) MetaState() (state storage.State, members replica.Members, version uint64, err error) {
+func (m *Manager) MetaState() (state storage.State, members replica.Members, version uint64, err error) {
 	all, err := m.Disk.Replicas()
 	if err != nil {
 		return state, nil, 0, err
 	}
 	for _, s := range all { // the newest has the highest id
-		if s.RaftGroup == metadata.MetaRaftGroup && !m.gaveUpDisk() {
+		if s.RaftGroup == metadata.MetaRaftGroup && !m.isDiskRetired() {
 			state = s
 		}
 	}
 	if state.Last.Index > 0 {
-		return state, nodectx.MetaMembers(m.here.Identity().BootstrapMembers), 0, nil
+		return state, nodectx.MetaMembers(m.nodeCtx.Identity().BootstrapMembers), 0, nil
 	}
 	placed, err := m.joinCluster(state.Replica == 0)
 	if err != nil {
 		return state, nil, 0, err
 	}
-	state, err = m.Hosting.State(placed.Replica.ID)
+	state, err = m.ReplicaMgr.State(placed.Replica.ID)
 	return state, replica.MembersOf(placed.Partition), placed.Partition.Version, err
 }
 
 // LastJoinError returns the error of the last failed join attempt, or "" if no attempt failed.
-func (m *Membership) LastJoinError() string {
-	if reason := m.outside.Load(); reason != nil {
+func (m *Manager) LastJoinError() string {
+	if reason := m.lastJoinError.Load(); reason != nil {
 		return *reason
 	}
 	return ""

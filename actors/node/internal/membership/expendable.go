@@ -33,13 +33,13 @@ func partitionsNeedingNode(i *metadata.Image, id metadata.NodeID, expendableRaft
 
 // ledGroupsWithQuorumWithout returns the locally led Raft groups that have an in-sync majority
 // without the given node.
-func (m *Membership) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftGroupID {
-	i := m.here.Image()
+func (m *Manager) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftGroupID {
+	i := m.nodeCtx.Image()
 	expendableRaftGroups := []storage.RaftGroupID{}
 	m.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
 		p := i.RaftGroup(ref.RaftGroup)
-		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(m.Hosting.Electorates(ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
+		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(m.ReplicaMgr.Electorates(ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
 			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}
 	})
@@ -50,7 +50,7 @@ func (m *Membership) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.Ra
 // the given node.
 var expendableRPC = rpc.Method[metadata.NodeID, []storage.RaftGroupID]{Name: "spared"}
 
-func (m *Membership) handleExpendable(_ metadata.NodeID, id metadata.NodeID) ([]storage.RaftGroupID, error) {
+func (m *Manager) handleExpendable(_ metadata.NodeID, id metadata.NodeID) ([]storage.RaftGroupID, error) {
 	return m.ledGroupsWithQuorumWithout(id), nil
 }
 
@@ -68,46 +68,46 @@ const expendableCacheTTL = time.Second
 // IsReplicaExpendable reports whether the Raft group's leader has an in-sync majority without the
 // local replica. known is false if no remote leader is known or it does not respond. It is not safe
 // for concurrent use.
-func (m *Membership) IsReplicaExpendable(s storage.RaftGroupID) (expendable, known bool) {
+func (m *Manager) IsReplicaExpendable(s storage.RaftGroupID) (expendable, known bool) {
 	leader := m.Leaders.LeaderOf(s)
-	if !leader.Known || leader.Node == m.here.ID {
+	if !leader.Known || leader.Node == m.nodeCtx.ID {
 		return false, false
 	}
-	cached, ok := m.sparing[leader.Node]
-	if !ok || m.here.Now().Sub(cached.receivedAt) > expendableCacheTTL {
-		ctx, cancel := m.here.Timeout(m.here.Context, joinTimeout/3)
+	cached, ok := m.expendableCache[leader.Node]
+	if !ok || m.nodeCtx.Now().Sub(cached.receivedAt) > expendableCacheTTL {
+		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout/3)
 		defer cancel()
-		raftGroups, err := expendableRPC.Call(ctx, m.here.Transport, leader.Node, m.here.ID)
-		cached = expendableResponse{m.here.Now(), raftGroups, err == nil}
-		m.sparing[leader.Node] = cached
+		raftGroups, err := expendableRPC.Call(ctx, m.nodeCtx.Transport, leader.Node, m.nodeCtx.ID)
+		cached = expendableResponse{m.nodeCtx.Now(), raftGroups, err == nil}
+		m.expendableCache[leader.Node] = cached
 	}
 	return slices.Contains(cached.raftGroups, s), cached.known
 }
 
 // DiskLossBlocker returns the reason why the cluster still needs the data on a node's disk, or ""
 // if it does not.
-func (m *Membership) DiskLossBlocker(id metadata.NodeID) string {
-	ctx, cancel := m.here.Timeout(m.here.Context, joinTimeout/3)
+func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
+	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout/3)
 	defer cancel()
 	expendableRaftGroups := m.ledGroupsWithQuorumWithout(id)
 	var mu sync.Mutex
 	var calls []func()
-	for _, peer := range m.here.Peers() {
-		if peer == id || !m.here.Transport.Up(peer) {
+	for _, peer := range m.nodeCtx.Peers() {
+		if peer == id || !m.nodeCtx.Transport.Up(peer) {
 			continue
 		}
 		calls = append(calls, func() {
-			more, err := expendableRPC.Call(ctx, m.here.Transport, peer, id)
+			more, err := expendableRPC.Call(ctx, m.nodeCtx.Transport, peer, id)
 			if err != nil {
-				m.here.Log.Warn("failed to query peer for expendable replicas", "peer", peer, "error", err)
+				m.nodeCtx.Log.Warn("failed to query peer for expendable replicas", "peer", peer, "error", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			expendableRaftGroups = append(expendableRaftGroups, more...)
 		})
 	}
-	actors.RunConcurrently(m.here, calls...)
-	needed := partitionsNeedingNode(m.here.Image(), id, expendableRaftGroups)
+	actors.RunConcurrently(m.nodeCtx, calls...)
+	needed := partitionsNeedingNode(m.nodeCtx.Image(), id, expendableRaftGroups)
 	if len(needed) == 0 {
 		return ""
 	}

@@ -12,39 +12,38 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// near are links to a node that is up.
-type near struct{ heard }
+// connectedTransport is a directTransport whose peers are all up.
+type connectedTransport struct{ directTransport }
 
-func (near) Up(metadata.NodeID) bool { return true }
+func (connectedTransport) Up(metadata.NodeID) bool { return true }
 
-// A node asks whoever leads a shard whether that can do without what it holds of it; without a
-// leader nobody knows.
-func TestWhoLeadsTellsWhatIsNotNeeded(t *testing.T) {
+// The result comes from the Raft group's leader and is cached. Without a leader it is unknown.
+func TestIsReplicaExpendableQueriesLeader(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 3, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	leaders := leadership.New(nodeCtx, nil, nil)
-	told, leader := rpc.NewRegistry(nodeCtx), rpc.NewRegistry(nodeCtx)
-	leaders.RegisterRPCs(told)
-	// node 1 leads the shards 3 and 4 in epoch 1
-	told.Dispatch(1, "lead", []byte{3, 1, 1, 0, 4, 1, 2, 0}, func([]byte, error) {})
-	asked := 0
+	local, leader := rpc.NewRegistry(nodeCtx), rpc.NewRegistry(nodeCtx)
+	leaders.RegisterRPCs(local)
+	// Node 1 leads Raft groups 3 and 4 in epoch 1.
+	local.Dispatch(1, "lead", []byte{3, 1, 1, 0, 4, 1, 2, 0}, func([]byte, error) {})
+	calls := 0
 	expendableRPC.Handle(leader, func(from, node metadata.NodeID) ([]storage.RaftGroupID, error) {
-		asked++
+		calls++
 		if node != 3 {
-			t.Errorf("it is asked what node %d holds", node)
+			t.Errorf("request is for node %d, want 3", node)
 		}
 		return []storage.RaftGroupID{4}, nil
 	})
-	nodeCtx.Transport = &near{heard{by: leader}}
+	nodeCtx.Transport = &connectedTransport{directTransport{registry: leader}}
 	m := New(nodeCtx, Options{Leaders: leaders})
 	for _, c := range []struct {
-		raftGroup     storage.RaftGroupID
-		spared, known bool
+		raftGroup         storage.RaftGroupID
+		expendable, known bool
 	}{{3, false, true}, {4, true, true}, {5, false, false}} {
-		if spared, known := m.IsReplicaExpendable(c.raftGroup); spared != c.spared || known != c.known {
-			t.Errorf("shard %d: %v, %v", c.raftGroup, spared, known)
+		if expendable, known := m.IsReplicaExpendable(c.raftGroup); expendable != c.expendable || known != c.known {
+			t.Errorf("Raft group %d: unexpected expendable = %v, known = %v", c.raftGroup, expendable, known)
 		}
 	}
-	if asked != 1 {
-		t.Errorf("node 1 was asked %d times in a moment", asked)
+	if calls != 1 {
+		t.Errorf("node 1 received %d requests, want 1", calls)
 	}
 }

@@ -20,22 +20,22 @@ const maxFeatureQueryRounds = 10
 // initialFeatureLevels returns the highest feature levels that all initial members support. At a
 // higher level, an older member would apply FormCluster and later commands differently, and could
 // not register.
-func (m *Membership) initialFeatureLevels() map[string]int16 {
+func (m *Manager) initialFeatureLevels() map[string]int16 {
 	handshakes := make(map[metadata.NodeID]handshake)
-	if cached := m.greeting.Load(); cached != nil {
+	if cached := m.bootstrapHandshakes.Load(); cached != nil {
 		maps.Copy(handshakes, *cached)
 	}
 	var unresponsive []metadata.NodeID
 	for round := range maxFeatureQueryRounds {
-		unresponsive = slices.DeleteFunc(m.here.ConfiguredPeers(), func(id metadata.NodeID) bool { _, known := handshakes[id]; return known })
-		if len(unresponsive) == 0 || round > 0 && m.here.Wait(handshakeRetryInterval, m.here.Stopping) == 0 {
+		unresponsive = slices.DeleteFunc(m.nodeCtx.ConfiguredPeers(), func(id metadata.NodeID) bool { _, known := handshakes[id]; return known })
+		if len(unresponsive) == 0 || round > 0 && m.nodeCtx.Wait(handshakeRetryInterval, m.nodeCtx.Stopping) == 0 {
 			break
 		}
 		maps.Copy(handshakes, m.handshakeAll(unresponsive))
 	}
-	levels := commonFeatureLevels(m.here.ConfiguredPeers(), handshakes)
+	levels := commonFeatureLevels(m.nodeCtx.ConfiguredPeers(), handshakes)
 	if newest := metadata.LatestLevels(); !maps.Equal(levels, newest) {
-		m.here.Log.Warn("bootstrapping below the latest feature levels because an initial member runs an "+
+		m.nodeCtx.Log.Warn("bootstrapping below the latest feature levels because an initial member runs an "+
 			"older version or did not respond; raise the levels after upgrading all nodes",
 			"levels", levels, "newest", newest, "unresponsive", unresponsive)
 	}
@@ -59,37 +59,37 @@ const formationTimeout = time.Minute
 
 // This method blocks until all initial members have registered or formationTimeout expires. It
 // returns an error only if ctx is done first.
-func (m *Membership) AwaitFormed(ctx context.Context) error {
-	missing := m.here.Image().UnregisteredInitialNodes()
+func (m *Manager) AwaitFormed(ctx context.Context) error {
+	missing := m.nodeCtx.Image().UnregisteredInitialNodes()
 	if len(missing) == 0 {
 		return nil
 	}
-	remaining := formationTimeout - m.here.Now().Sub(m.serving)
+	remaining := formationTimeout - m.nodeCtx.Now().Sub(m.servingSince)
 	m.logMissingMembers(missing, remaining)
 	if remaining <= 0 {
 		return nil
 	}
-	wait, cancel := m.here.Timeout(ctx, remaining)
+	wait, cancel := m.nodeCtx.Timeout(ctx, remaining)
 	defer cancel()
-	err := m.here.WaitUntil(wait, &m.here.ImageChanged, func() bool {
-		return m.here.Image().ClusterID != "" && len(m.here.Image().UnregisteredInitialNodes()) == 0
+	err := m.nodeCtx.WaitUntil(wait, &m.nodeCtx.ImageChanged, func() bool {
+		return m.nodeCtx.Image().ClusterID != "" && len(m.nodeCtx.Image().UnregisteredInitialNodes()) == 0
 	})
 	if err != nil && ctx.Err() != nil {
-		return protocol.Errorf(kerr.RequestTimedOut, "the cluster is still forming: initial members %v have not registered yet", m.here.Image().UnregisteredInitialNodes())
+		return protocol.Errorf(kerr.RequestTimedOut, "the cluster is still forming: initial members %v have not registered yet", m.nodeCtx.Image().UnregisteredInitialNodes())
 	}
 	return nil
 }
 
 // logMissingMembers logs, with throttling, the initial members that have not registered.
-func (m *Membership) logMissingMembers(missing []metadata.NodeID, remaining time.Duration) {
+func (m *Manager) logMissingMembers(missing []metadata.NodeID, remaining time.Duration) {
 	switch {
-	case !m.unregistered.shouldLog(m.here.Now(), remaining <= 0):
+	case !m.missingMembersLog.shouldLog(m.nodeCtx.Now(), remaining <= 0):
 	case remaining > 0:
-		m.here.Log.Warn("topic creation is waiting for initial members to register: start them, or replace a "+
+		m.nodeCtx.Log.Warn("topic creation is waiting for initial members to register: start them, or replace a "+
 			"lost member with a node that has the same ID and an empty data directory",
 			"nodes", missing, "remaining", remaining)
 	default:
-		m.here.Log.Warn("creating topics without unregistered initial members; missing replicas will be added "+
+		m.nodeCtx.Log.Warn("creating topics without unregistered initial members; missing replicas will be added "+
 			"when they register", "nodes", missing)
 	}
 }

@@ -20,16 +20,16 @@ const (
 
 // Start opens the local metadata replica. A new node first bootstraps the cluster if that is safe,
 // and joins it otherwise.
-func (m *Membership) Start() error {
-	if m.here.Identity().BootstrapMembers != nil {
+func (m *Manager) Start() error {
+	if m.nodeCtx.Identity().BootstrapMembers != nil {
 		if err := m.checkRollback(); err != nil {
 			return err
 		}
 	}
-	m.proved.Store(true)
-	switch bootstrapped := m.here.Identity().BootstrapMembers != nil; {
+	m.rollbackChecked.Store(true)
+	switch bootstrapped := m.nodeCtx.Identity().BootstrapMembers != nil; {
 	case bootstrapped && len(m.Join) > 0:
-		m.here.StartTask(m.confirmMembership)
+		m.nodeCtx.StartTask(m.confirmMembership)
 	case bootstrapped:
 	case len(m.Join) > 0:
 		if _, err := m.joinCluster(false); err != nil {
@@ -40,19 +40,19 @@ func (m *Membership) Start() error {
 			return err
 		}
 	}
-	return m.Hosting.OpenMeta()
+	return m.ReplicaMgr.OpenMeta()
 }
 
 // bootstrapOrJoin bootstraps an empty disk as an initial member, or joins if the cluster was
 // bootstrapped without this disk. A retired disk has belonged to a cluster, so it always joins.
-func (m *Membership) bootstrapOrJoin() error {
-	if m.here.Identity().RetiredIncarnation != 0 {
+func (m *Manager) bootstrapOrJoin() error {
+	if m.nodeCtx.Identity().RetiredIncarnation != 0 {
 		_, err := m.joinCluster(false)
 		return err
 	}
 	initialMembers, err := m.agreeOnInitialMembers()
 	if foreign := (errForeignDisk{}); errors.As(err, &foreign) {
-		m.here.Log.Info("cluster was bootstrapped without this data directory; requesting to join", "peer", foreign.peer)
+		m.nodeCtx.Log.Info("cluster was bootstrapped without this data directory; requesting to join", "peer", foreign.peer)
 		_, err = m.joinCluster(false)
 		return err
 	}
@@ -63,54 +63,54 @@ func (m *Membership) bootstrapOrJoin() error {
 }
 
 // newHandshake returns this node's handshake message.
-func (m *Membership) newHandshake() handshake {
-	id := m.here.Identity()
+func (m *Manager) newHandshake() handshake {
+	id := m.nodeCtx.Identity()
 	return handshake{
-		Node: m.here.ID, Incarnation: id.Incarnation,
-		Peers: formatPeerList(m.here.InitialMembers), BootstrapMembers: id.BootstrapMembers, Clock: m.here.Now().UnixMilli(),
+		Node: m.nodeCtx.ID, Incarnation: id.Incarnation,
+		Peers: formatPeerList(m.nodeCtx.InitialMembers), BootstrapMembers: id.BootstrapMembers, Clock: m.nodeCtx.Now().UnixMilli(),
 		Features: metadata.Features,
 	}
 }
 
 // agreeOnInitialMembers repeats handshakes until this node may bootstrap, and returns the initial
 // members' incarnations.
-func (m *Membership) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
+func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 	expected := m.expectedMembers()
-	reported := m.here.Now()
+	reported := m.nodeCtx.Now()
 	for {
-		next := m.here.PeerConnChanged.Changed()
+		next := m.nodeCtx.PeerConnChanged.Changed()
 		responses := m.handshakeAll(expected)
 		d, err := decideBootstrap(m.newHandshake(), expected, responses)
 		if err != nil {
 			return nil, err
 		}
 		if d.bootstrap {
-			m.greeting.Store(&responses)
+			m.bootstrapHandshakes.Store(&responses)
 			return d.initialMembers, nil
 		}
-		if m.here.Now().Sub(reported) > waitLogInterval {
-			m.here.Log.Info("waiting for nodes to form the cluster with", "nodes", d.missing, "peers", formatPeerList(m.here.InitialMembers))
-			reported = m.here.Now()
+		if m.nodeCtx.Now().Sub(reported) > waitLogInterval {
+			m.nodeCtx.Log.Info("waiting for nodes to form the cluster with", "nodes", d.missing, "peers", formatPeerList(m.nodeCtx.InitialMembers))
+			reported = m.nodeCtx.Now()
 		}
-		if m.here.Wait(handshakeRetryInterval, next, m.here.Stopping) == 1 {
+		if m.nodeCtx.Wait(handshakeRetryInterval, next, m.nodeCtx.Stopping) == 1 {
 			return nil, context.Canceled
 		}
 	}
 }
 
-func (m *Membership) expectedMembers() []metadata.NodeID {
-	expected := []metadata.NodeID{m.here.ID}
-	return append(expected, m.here.ConfiguredPeers()...)
+func (m *Manager) expectedMembers() []metadata.NodeID {
+	expected := []metadata.NodeID{m.nodeCtx.ID}
+	return append(expected, m.nodeCtx.ConfiguredPeers()...)
 }
 
 // handshakeAll sends handshakes concurrently and returns the responses received before the timeout.
-func (m *Membership) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]handshake {
+func (m *Manager) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]handshake {
 	self := m.newHandshake()
 	responses := make(map[metadata.NodeID]handshake)
 	var mu sync.Mutex
 	var calls []func()
 	for _, peer := range nodes {
-		if peer == m.here.ID {
+		if peer == m.nodeCtx.ID {
 			continue
 		}
 		calls = append(calls, func() {
@@ -121,12 +121,12 @@ func (m *Membership) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]h
 			}
 		})
 	}
-	actors.RunConcurrently(m.here, calls...)
+	actors.RunConcurrently(m.nodeCtx, calls...)
 	return responses
 }
 
 // PeerClocks returns the clocks of the nodes that respond to a handshake, in Unix milliseconds.
-func (m *Membership) PeerClocks(nodes []metadata.NodeID) map[metadata.NodeID]int64 {
+func (m *Manager) PeerClocks(nodes []metadata.NodeID) map[metadata.NodeID]int64 {
 	all := make(map[metadata.NodeID]int64)
 	for id, h := range m.handshakeAll(nodes) {
 		all[id] = h.Clock
@@ -137,22 +137,22 @@ func (m *Membership) PeerClocks(nodes []metadata.NodeID) map[metadata.NodeID]int
 // handshakeRPC exchanges node and cluster identities.
 var handshakeRPC = rpc.Method[handshake, handshake]{Name: "hello", AllowUnverified: true}
 
-func (m *Membership) handshakePeer(peer metadata.NodeID, self handshake) (handshake, bool) {
-	ctx, cancel := m.here.Timeout(m.here.Context, handshakeTimeout)
+func (m *Manager) handshakePeer(peer metadata.NodeID, self handshake) (handshake, bool) {
+	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, handshakeTimeout)
 	defer cancel()
-	h, err := handshakeRPC.Call(ctx, m.here.Transport, peer, self)
+	h, err := handshakeRPC.Call(ctx, m.nodeCtx.Transport, peer, self)
 	return h, err == nil
 }
 
 // bootstrapMeta writes the metadata replica and then persists the initial members. After a crash in
 // between, the same bootstrap is repeated.
-func (m *Membership) bootstrapMeta(initialMembers map[metadata.NodeID]uint64) error {
-	if _, err := m.Hosting.State(metadata.MetaReplica(m.here.ID)); err != nil {
-		m.Hosting.Write([]storage.Append{bootstrapMetaAppend(m.here.ID, initialMembers)})
+func (m *Manager) bootstrapMeta(initialMembers map[metadata.NodeID]uint64) error {
+	if _, err := m.ReplicaMgr.State(metadata.MetaReplica(m.nodeCtx.ID)); err != nil {
+		m.ReplicaMgr.Write([]storage.Append{bootstrapMetaAppend(m.nodeCtx.ID, initialMembers)})
 	}
 	if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers = initialMembers }); err != nil {
 		return err
 	}
-	m.here.Log.Info("bootstrapped the metadata Raft group", "initial_members", len(initialMembers))
+	m.nodeCtx.Log.Info("bootstrapped the metadata Raft group", "initial_members", len(initialMembers))
 	return nil
 }

@@ -10,77 +10,77 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// reached is what the reconciling goroutine knows of the links it made.
-type reached map[metadata.NodeID]transport.Address
+// peerAddresses holds the last address that the reconciliation goroutine saw for each node.
+type peerAddresses map[metadata.NodeID]transport.Address
 
-// Reach links this node with the nodes of the image. The founders' addresses of the configuration
-// hold until one registers with another; a node that was removed keeps its link while it is up, to
-// hear of it. One that the image does not have, but does not say is gone either, stays: the image
-// may be that of a node that begins anew and knows nobody yet.
-func (m *Membership) Reach(i *metadata.Image) {
+// UpdatePeers synchronizes the peer connections with the image. An initial member's configured
+// address is used until it registers a different one. A removed node stays connected while it is
+// up, so that it learns of its removal. A node that is absent but not marked as removed is
+// retained, because the image may still be empty. Only the reconciliation goroutine may call it.
+func (m *Manager) UpdatePeers(i *metadata.Image) {
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		node := i.Nodes[id]
 		a := transport.Address{Control: node.Control, Bulk: node.Bulk}
-		before, known := m.reached[id]
-		_, configured := m.here.InitialMembers[id]
-		if id != m.here.ID && before != a && (known || !configured) {
-			m.here.Transport.SetPeer(id, a)
+		before, known := m.peerAddrs[id]
+		_, configured := m.nodeCtx.InitialMembers[id]
+		if id != m.nodeCtx.ID && before != a && (known || !configured) {
+			m.nodeCtx.Transport.SetPeer(id, a)
 		}
-		m.reached[id] = a
+		m.peerAddrs[id] = a
 	}
-	for id, a := range m.reached {
-		if i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0 && a != (transport.Address{}) && id != m.here.ID && !m.here.Transport.Up(id) {
-			m.here.Transport.RemovePeer(id)
-			m.reached[id] = transport.Address{} // it is linked anew if it comes back, a founder too
+	for id, a := range m.peerAddrs {
+		if i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0 && a != (transport.Address{}) && id != m.nodeCtx.ID && !m.nodeCtx.Transport.Up(id) {
+			m.nodeCtx.Transport.RemovePeer(id)
+			// forces a reconnect if the node returns, even for an initial member
+			m.peerAddrs[id] = transport.Address{}
 		}
 	}
 }
 
-// Expelled reports whether this node, with the disk it has, is no member of the cluster any more,
-// and ends it.
-func (m *Membership) Expelled(i *metadata.Image) bool {
-	if !i.IsRetired(m.here.ID, m.here.Identity().Incarnation) {
+// CheckRemoved reports whether the image has removed this node's incarnation, and initiates
+// shutdown if so.
+func (m *Manager) CheckRemoved(i *metadata.Image) bool {
+	if !i.IsRetired(m.nodeCtx.ID, m.nodeCtx.Identity().Incarnation) {
 		return false
 	}
-	m.expel(i)
+	m.handleRemoval(i)
 	return true
 }
 
-var errExpelled = errors.New("this node, with this data directory, was removed from the cluster or declared lost, and cannot come back under its old identity: " +
-	"empty the data directory, then have the node join again")
+var errRemoved = errors.New("this node's data directory was removed from the cluster or declared lost, and cannot " +
+	"rejoin under its old identity: empty the data directory, then join again")
 
-// expel ends a node that is no member any more: as asked if it was drained while it ran, else over
-// an error.
-func (m *Membership) expel(i *metadata.Image) {
-	self := i.Nodes[m.here.ID]
-	if m.accompanied.Load() && (self == nil || self.State == metadata.Draining) {
-		m.leave()
+// handleRemoval closes Removed if the node was decommissioned while running, and fails the node
+// otherwise.
+func (m *Manager) handleRemoval(i *metadata.Image) {
+	self := i.Nodes[m.nodeCtx.ID]
+	if m.sawMetaLeader.Load() && (self == nil || self.State == metadata.Draining) {
+		m.markRemoved()
 		return
 	}
-	m.here.FatalUnlessStopping(errExpelled)
+	m.nodeCtx.FatalUnlessStopping(errRemoved)
 }
 
-// Left is closed when the node was removed from the cluster while it ran: it should be stopped, and
-// need not be started again.
-func (m *Membership) Left() <-chan struct{} { return m.left }
+// Removed is closed when the running node is removed from the cluster. The caller should stop the
+// node and need not restart it.
+func (m *Manager) Removed() <-chan struct{} { return m.removed }
 
-// NoticeRemoval finds out whether the cluster has gone on without this node: one that was removed
-// may not have received the word of it, and one that was away may not know who leads by now, nor
-// where the others are. Until the node stops.
-func (m *Membership) NoticeRemoval() {
-	alone, away := 0, make(absent)
-	m.here.Every(removalEvery, func(time.Time) {
-		m.seek(away)
-		if alone++; m.here.MetaLeader() >= 0 {
-			alone = 0
-			m.accompanied.Store(true)
+// WatchForRemoval polls the peers while no metadata leader is known, until the node stops. The node
+// may have missed its own removal, or the addresses of new nodes, one of which may be the leader.
+func (m *Manager) WatchForRemoval() {
+	leaderlessChecks, unreachable := 0, make(unreachableCounts)
+	m.nodeCtx.Every(removalCheckInterval, func(time.Time) {
+		m.alternatePeerAddresses(unreachable)
+		if leaderlessChecks++; m.nodeCtx.MetaLeader() >= 0 {
+			leaderlessChecks = 0
+			m.sawMetaLeader.Store(true)
 		}
-		if alone < 2 {
+		if leaderlessChecks < 2 {
 			return
 		}
-		for _, other := range m.handshakeAll(m.here.Peers()) {
+		for _, other := range m.handshakeAll(m.nodeCtx.Peers()) {
 			if other.Removed {
-				m.expel(m.here.Image())
+				m.handleRemoval(m.nodeCtx.Image())
 				return
 			}
 		}
@@ -88,17 +88,17 @@ func (m *Membership) NoticeRemoval() {
 	})
 }
 
-const removalEvery = 2 * time.Second
+const removalCheckInterval = 2 * time.Second
 
-// greeted answers a hello.
-func (m *Membership) greeted(_ metadata.NodeID, other handshake) (handshake, error) {
+// handleHandshake serves handshakeRPC.
+func (m *Manager) handleHandshake(_ metadata.NodeID, other handshake) (handshake, error) {
 	self := m.newHandshake()
 	if self.BootstrapMembers == nil && self.Peers != other.Peers {
-		m.here.Log.Error("a node with another peer list was refused", "error", errPeerListMismatch(self, other))
+		m.nodeCtx.Log.Error("rejected node with a different peer list", "error", errPeerListMismatch(self, other))
 	}
 	if other.RemovedIncarnation != 0 && other.RemovedIncarnation == self.Incarnation && maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
-		m.expel(m.here.Image())
+		m.handleRemoval(m.nodeCtx.Image())
 	}
-	self.Removed = m.here.Image().IsRetired(other.Node, other.Incarnation)
+	self.Removed = m.nodeCtx.Image().IsRetired(other.Node, other.Incarnation)
 	return self, nil
 }

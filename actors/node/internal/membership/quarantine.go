@@ -62,17 +62,17 @@ const quarantineCheckInterval = 5 * time.Second // interval of PruneQuarantinedS
 
 // PruneQuarantinedStores periodically deletes the stores selected by deletableStores, until the
 // node stops.
-func (m *Membership) PruneQuarantinedStores() {
+func (m *Manager) PruneQuarantinedStores() {
 	k, ok := m.Disk.(storage.QuarantineManager)
 	if !ok {
 		return
 	}
-	m.here.Every(quarantineCheckInterval, func(time.Time) {
-		admitted := m.here.Identity().BootstrapMembers != nil
+	m.nodeCtx.Every(quarantineCheckInterval, func(time.Time) {
+		admitted := m.nodeCtx.Identity().BootstrapMembers != nil
 		for _, e := range deletableStores(k.QuarantinedStores(), admitted, m.Space.LocalLevel() == diskspace.Ample, m.Disk.DiskSpace().Free) {
-			m.here.Log.Warn("deleting quarantined store", "dir", e.Dir, "bytes", e.Bytes, "cause", e.Cause)
+			m.nodeCtx.Log.Warn("deleting quarantined store", "dir", e.Dir, "bytes", e.Bytes, "cause", e.Cause)
 			if err := k.DeleteQuarantined(e); err != nil {
-				m.here.Log.Warn("failed to delete quarantined store", "dir", e.Dir, "error", err)
+				m.nodeCtx.Log.Warn("failed to delete quarantined store", "dir", e.Dir, "error", err)
 			}
 		}
 	})

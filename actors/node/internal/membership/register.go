@@ -11,103 +11,103 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Register makes the node a member: it gives the cluster its id where this node leads __meta,
-// enters the node into the image, opens the doors to clients, and says so.
-func (m *Membership) Register() {
-	for !m.registered() {
-		formed := m.here.Image().ClusterID != ""
+// Register registers the node in the metadata and starts serving clients. If the cluster has no ID
+// yet, the metadata leader assigns it first.
+func (m *Manager) Register() {
+	for !m.isRegistered() {
+		formed := m.nodeCtx.Image().ClusterID != ""
 		switch {
-		case !formed && m.here.IsMetaLeader():
-			m.command(metadata.Command{FormCluster: &metadata.FormCluster{
-				ClusterID: newClusterID(), InitialNodes: m.here.Identity().BootstrapMembers, Levels: m.initialFeatureLevels(),
+		case !formed && m.nodeCtx.IsMetaLeader():
+			m.trySubmit(metadata.Command{FormCluster: &metadata.FormCluster{
+				ClusterID: newClusterID(), InitialNodes: m.nodeCtx.Identity().BootstrapMembers, Levels: m.initialFeatureLevels(),
 			}})
-		case formed && m.command(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}}):
-			m.entered()
+		case formed && m.trySubmit(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}}):
+			m.startServing()
 			return
 		default:
 			m.awaitImage()
 		}
 	}
-	m.entered()
+	m.startServing()
 }
 
-// entered lets clients in.
-func (m *Membership) entered() {
-	if m.here.Stopped() {
+// startServing accepts clients and starts the tasks that depend on registration.
+func (m *Manager) startServing() {
+	if m.nodeCtx.Stopped() {
 		return
 	}
-	m.serving = m.here.Now()
+	m.servingSince = m.nodeCtx.Now()
 	m.Serve()
-	m.Hosting.Sweep()
-	m.here.StartTask(m.keepDescribed)
+	m.ReplicaMgr.Sweep()
+	m.nodeCtx.StartTask(m.maintainRegistration)
 }
 
-// Pauses between two tries to have the metadata show this node as it is.
+// Backoff bounds for maintainRegistration.
 const (
-	describeAgain = 5 * time.Second
-	describeMost  = 5 * time.Minute
+	minReregisterBackoff = 5 * time.Second
+	maxReregisterBackoff = 5 * time.Minute
 )
 
-// keepDescribed has the metadata show this node as it is, until the node stops. A leader of an
-// older build may drop what it does not know, and does so again each time: it is tried after pauses
-// that grow, and works once a newer build leads.
-func (m *Membership) keepDescribed() {
-	pause := describeAgain
-	for m.here.Wait(pause, m.here.Stopping) != 0 {
-		have := m.here.Image().Nodes[m.here.ID]
-		if have == nil || have.Incarnation != m.here.Identity().Incarnation || m.registered() {
-			pause = describeAgain
+// maintainRegistration registers the node again whenever its metadata record is outdated, until the
+// node stops. An older leader drops unknown fields every time, so it retries with exponential
+// backoff until a newer version leads.
+func (m *Manager) maintainRegistration() {
+	backoff := minReregisterBackoff
+	for m.nodeCtx.Wait(backoff, m.nodeCtx.Stopping) != 0 {
+		current := m.nodeCtx.Image().Nodes[m.nodeCtx.ID]
+		if current == nil || current.Incarnation != m.nodeCtx.Identity().Incarnation || m.isRegistered() {
+			backoff = minReregisterBackoff
 			continue
 		}
-		if pause = min(2*pause, describeMost); pause > 2*describeAgain {
-			m.here.Log.Warn("the metadata does not show this node as it is: a node of an older build led it when that was written", "next_try", pause)
+		if backoff = min(2*backoff, maxReregisterBackoff); backoff > 2*minReregisterBackoff {
+			m.nodeCtx.Log.Warn("node registration is incomplete because the metadata leader ran an older version; retrying", "next_try", backoff)
 		}
-		ctx, cancel := m.here.Timeout(m.here.Context, nodectx.CommandTimeout)
+		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 		_, err := m.Submit(ctx, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}})
 		cancel()
 		if err != nil {
-			m.here.Log.Debug("the metadata could not be told how this node is", "error", err)
+			m.nodeCtx.Log.Debug("failed to update node registration", "error", err)
 		}
 	}
 }
 
-// registerAgain is how long to wait for another image before what was refused is tried again.
-const registerAgain = 50 * time.Millisecond
+// registerRetryInterval is the maximum wait for a new image before a retry.
+const registerRetryInterval = 50 * time.Millisecond
 
-// awaitImage waits for another image, or a moment, or the end.
-func (m *Membership) awaitImage() {
-	m.here.Wait(registerAgain, m.here.ImageChanged.Changed(), m.here.Stopping)
+// awaitImage waits for a new image, registerRetryInterval or shutdown.
+func (m *Manager) awaitImage() {
+	m.nodeCtx.Wait(registerRetryInterval, m.nodeCtx.ImageChanged.Changed(), m.nodeCtx.Stopping)
 }
 
-// registered reports whether the image describes this node as it is. A node that is stopping need
-// not be.
-func (m *Membership) registered() bool {
-	have := m.here.Image().Nodes[m.here.ID]
-	if have == nil {
-		return m.here.Stopped()
+// isRegistered reports whether the image has this node's current registration. It also returns true
+// during shutdown, to end retry loops.
+func (m *Manager) isRegistered() bool {
+	current := m.nodeCtx.Image().Nodes[m.nodeCtx.ID]
+	if current == nil {
+		return m.nodeCtx.Stopped()
 	}
 	want := m.Describe()
-	want.State = have.State
-	return m.here.Stopped() || reflect.DeepEqual(*have, want)
+	want.State = current.State
+	return m.nodeCtx.Stopped() || reflect.DeepEqual(*current, want)
 }
 
-// command submits one of the node's own commands and reports whether it was carried out; if not, it
-// waits a moment. A refusal is final: it is about this node.
-func (m *Membership) command(c metadata.Command) bool {
-	ctx, cancel := m.here.Timeout(m.here.Context, nodectx.CommandTimeout)
+// trySubmit submits a command and reports whether it was applied. It waits briefly after a
+// transient error. A rejection fails the node.
+func (m *Manager) trySubmit(c metadata.Command) bool {
+	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
 	result, err := m.Submit(ctx, c)
 	switch {
-	case err != nil && !m.here.Stopped():
-		m.here.Log.Warn("the metadata could not be changed yet, trying again", "error", err)
+	case err != nil && !m.nodeCtx.Stopped():
+		m.nodeCtx.Log.Warn("failed to submit metadata command; retrying", "error", err)
 		m.awaitImage()
 	case result.Err != nil:
-		m.here.FatalUnlessStopping(result.Err)
+		m.nodeCtx.FatalUnlessStopping(result.Err)
 	}
 	return err == nil && result.Err == nil
 }
 
-// newClusterID draws a cluster id in Kafka's form: a random UUID in 22 characters of base64.
+// newClusterID generates a cluster ID in Kafka's format: a random UUID as 22 base64 characters.
 func newClusterID() string {
 	id := metadata.WithoutLeadingDash(uuid.New())
 	return base64.RawURLEncoding.EncodeToString(id[:])

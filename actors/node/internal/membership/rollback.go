@@ -17,82 +17,84 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A disk that is replaced by an older copy of itself tells nothing of it: whatever it holds fits
-// together, what its replicas acknowledged since is not there, and they would vote as if it had
-// never been. So the nodes remember for each other how far their disks were. A node that starts has
-// the others look at its disk before it uses anything of it, and nodes exchange nothing of raft
-// before each has looked at the other's.
+// A disk that is replaced by an older copy is internally consistent, but lacks writes that its
+// replicas acknowledged, and they would vote as if those writes had never happened. To detect this,
+// nodes record each other's store versions. A starting node requests a rollback check from its
+// peers before it uses its data, and two nodes exchange Raft messages only after checking each
+// other.
 
-// runReport is what a node tells of its run.
+// runReport describes a node's current run.
 type runReport struct {
-	storage.Run        // Reached is how far the store is now
-	Opened      uint64 `json:"Opened"` // how far it was when the run began
+	storage.Run           // DurableVersion is the current store version
+	InitialVersion uint64 `json:"Opened"` // store version at the start of the run
 }
 
-// runVerdict is the answer to a runReport.
-type runVerdict struct {
-	Of   uint64    `json:"Of"`             // id of the run that was looked at
-	Back string    `json:"Back,omitempty"` // how the disk went back in time, if it did
-	Life runReport `json:"Life"`           // of the node that answers
+// runCheckResponse is the response of runCheckRPC.
+type runCheckResponse struct {
+	RunID          uint64    `json:"Of"`             // the run that was checked
+	RollbackReason string    `json:"Back,omitempty"` // empty if no rollback was detected
+	Responder      runReport `json:"Life"`           // the responder's own run
 }
 
-// rolledBack tells what speaks for a disk having gone back in time, by what is remembered of it.
-// What is told may be old.
-func rolledBack(known storage.Run, told runReport) error {
+// detectRollback returns an error if the report shows a disk that is older than the known run.
+// Delayed reports of the same run are accepted.
+func detectRollback(known storage.Run, report runReport) error {
 	switch {
-	case known.Incarnation != told.Incarnation || known.ID == told.ID:
+	case known.Incarnation != report.Incarnation || known.ID == report.ID:
 		return nil // another disk, or the same run
-	case told.Number <= known.Number:
-		return fmt.Errorf("the data directory says that it is used for the %d. time, and was seen in use for the %d. time", told.Number, known.Number)
-	case told.Opened < known.DurableVersion:
-		return fmt.Errorf("the data directory held %d writes when the node started, and was seen with %d", told.Opened, known.DurableVersion)
+	case report.Number <= known.Number:
+		return fmt.Errorf("the data directory reports run number %d, but run number %d was already observed", report.Number, known.Number)
+	case report.InitialVersion < known.DurableVersion:
+		return fmt.Errorf("the data directory was at version %d when the node started, but version %d was already observed", report.InitialVersion, known.DurableVersion)
 	}
 	return nil
 }
 
-// later returns what to remember after a report that nothing speaks against.
-func later(known storage.Run, told runReport) storage.Run {
-	if known.Incarnation == told.Incarnation {
-		told.DurableVersion = max(told.DurableVersion, known.DurableVersion)
+// mergeRun returns the run to record after an accepted report. The version of an incarnation never
+// decreases.
+func mergeRun(known storage.Run, report runReport) storage.Run {
+	if known.Incarnation == report.Incarnation {
+		report.DurableVersion = max(report.DurableVersion, known.DurableVersion)
 	}
-	return told.Run
+	return report.Run
 }
 
-// peerRuns are the runs of the other nodes, as far as they were told.
+// peerRuns holds the latest reported run of each peer.
 type peerRuns struct {
 	mu   sync.Mutex
 	runs map[metadata.NodeID]storage.Run
 }
 
-// take looks at what a node tells; news is true if it is another run than was known.
-func (l *peerRuns) take(n metadata.NodeID, told runReport) (news bool, err error) {
+// checkAndRecord checks a report for rollback and records it. isNewRun is true if the run ID has
+// changed.
+func (l *peerRuns) checkAndRecord(n metadata.NodeID, report runReport) (isNewRun bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	known := l.runs[n]
-	if err := rolledBack(known, told); err != nil {
+	if err := detectRollback(known, report); err != nil {
 		return false, err
 	}
-	l.runs[n] = later(known, told)
-	return known.ID != told.ID, nil
+	l.runs[n] = mergeRun(known, report)
+	return known.ID != report.ID, nil
 }
 
-// note remembers how far a known run is.
-func (l *peerRuns) note(n metadata.NodeID, told runReport) {
+// recordProgress updates the store version of a known run and ignores other runs.
+func (l *peerRuns) recordProgress(n metadata.NodeID, report runReport) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if known := l.runs[n]; known.ID == told.ID {
-		l.runs[n] = later(known, told)
+	if known := l.runs[n]; known.ID == report.ID {
+		l.runs[n] = mergeRun(known, report)
 	}
 }
 
-func (l *peerRuns) all() map[metadata.NodeID]storage.Run {
+func (l *peerRuns) snapshot() map[metadata.NodeID]storage.Run {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.runs)
 }
 
-// beginRun begins a run on a disk.
-func (m *Membership) beginRun(id *storage.Node) {
+// beginRun starts a new run in the node record. The caller persists the record.
+func (m *Manager) beginRun(id *storage.Node) {
 	if id.Run.Incarnation != id.Incarnation {
 		id.Run = storage.Run{Incarnation: id.Incarnation}
 	}
@@ -100,170 +102,170 @@ func (m *Membership) beginRun(id *storage.Node) {
 	id.Run.ID, id.Run.DurableVersion = newIncarnation(), m.Disk.DurableVersion()
 }
 
-// runReport is what this node tells of its run.
-func (m *Membership) runReport() runReport {
-	run := m.here.Identity().Run
+// newRunReport returns the report for this node's current run.
+func (m *Manager) newRunReport() runReport {
+	run := m.nodeCtx.Identity().Run
 	opened := run.DurableVersion
 	run.DurableVersion = m.Disk.DurableVersion()
 	return runReport{run, opened}
 }
 
-// TellRun is what a runReport is told as.
-const TellRun = "run"
+// RunReportKind is the wire name of the one-way runReport notification.
+const RunReportKind = "run"
 
-// Told takes what a peer tells of its run.
-func (m *Membership) Told(from metadata.NodeID, body []byte) error {
-	var told runReport
-	if err := json.Unmarshal(body, &told); err != nil {
+// HandleRunReport decodes and records a peer's periodic run report.
+func (m *Manager) HandleRunReport(from metadata.NodeID, body []byte) error {
+	var report runReport
+	if err := json.Unmarshal(body, &report); err != nil {
 		return err
 	}
-	m.peerRuns.note(from, told)
+	m.peerRuns.recordProgress(from, report)
 	return nil
 }
 
-// updateRecord changes the node's record, durably.
-func (m *Membership) updateRecord(change func(*storage.Node)) error {
-	m.recording.Lock()
-	defer m.recording.Unlock()
-	id := *m.here.Identity()
+// updateRecord applies change to the node record and persists it together with the peers' runs.
+func (m *Manager) updateRecord(change func(*storage.Node)) error {
+	m.recordMu.Lock()
+	defer m.recordMu.Unlock()
+	id := *m.nodeCtx.Identity()
 	change(&id)
-	id.Peers = m.peerRuns.all()
-	id.Extended = id.Extended || m.here.Image().AtLevelExtended()
-	reached := m.Disk.DurableVersion()
+	id.Peers = m.peerRuns.snapshot()
+	id.Extended = id.Extended || m.nodeCtx.Image().AtLevelExtended()
+	version := m.Disk.DurableVersion()
 	if err := m.Disk.WriteNode(id); err != nil {
 		return fmt.Errorf("write the node's record: %w", err)
 	}
-	m.recorded = reached + 1
-	m.here.SetIdentity(&id)
+	m.recordVersion = version + 1
+	m.nodeCtx.SetIdentity(&id)
 	return nil
 }
 
-// Skipped notes on the disk that the metadata has skipped ids since all disks were restored.
-func (m *Membership) Skipped() {
+// MarkIDsSkipped persists that the metadata has skipped IDs after a full restore.
+func (m *Manager) MarkIDsSkipped() {
 	if err := m.updateRecord(func(id *storage.Node) { id.Rewound = false }); err != nil {
-		m.here.FatalUnlessStopping(err)
+		m.nodeCtx.FatalUnlessStopping(err)
 	}
 }
 
-// KeepOldBuildsOut notes on the disk that the cluster has what the builds before do not know, once
-// it has: they would take the metadata for damaged, and give it up.
-func (m *Membership) KeepOldBuildsOut() {
-	extended := func() bool { return m.here.Image().AtLevelExtended() }
-	if m.here.WaitUntil(m.here.Context, &m.here.ImageChanged, extended) != nil || m.here.Identity().Extended {
+// PreventDowngrade waits until the cluster reaches the extended feature level and then marks the
+// disk, so that older versions do not open it. They would treat the metadata as corrupt and discard
+// it.
+func (m *Manager) PreventDowngrade() {
+	extended := func() bool { return m.nodeCtx.Image().AtLevelExtended() }
+	if m.nodeCtx.WaitUntil(m.nodeCtx.Context, &m.nodeCtx.ImageChanged, extended) != nil || m.nodeCtx.Identity().Extended {
 		return
 	}
 	if err := m.updateRecord(func(*storage.Node) {}); err != nil {
-		m.here.FatalUnlessStopping(err)
+		m.nodeCtx.FatalUnlessStopping(err)
 	}
 }
 
-// answerRun answers a node that has its disk looked at. That it runs is durable here before it
-// hears so.
-func (m *Membership) answerRun(from metadata.NodeID, told runReport, reply func(runVerdict, error)) {
-	j := runVerdict{Of: told.ID, Life: m.runReport()}
-	news, back := m.peerRuns.take(from, told)
-	if back != nil {
-		m.here.Log.Error("the data directory of a node holds what it held some time ago: nothing is exchanged with it", "peer", from, "error", back)
-		j.Back = back.Error()
+// handleRunCheck checks a peer's disk for rollback. It persists a new run before responding.
+func (m *Manager) handleRunCheck(from metadata.NodeID, report runReport, reply func(runCheckResponse, error)) {
+	resp := runCheckResponse{RunID: report.ID, Responder: m.newRunReport()}
+	isNewRun, rollback := m.peerRuns.checkAndRecord(from, report)
+	if rollback != nil {
+		m.nodeCtx.Log.Error("peer's data directory was rolled back; not exchanging messages with it", "peer", from, "error", rollback)
+		resp.RollbackReason = rollback.Error()
 	}
-	if !news {
-		reply(j, nil)
+	if !isNewRun {
+		reply(resp, nil)
 		return
 	}
-	if !m.here.StartTask(func() {
+	if !m.nodeCtx.StartTask(func() {
 		err := m.updateRecord(func(*storage.Node) {})
 		if err != nil {
-			m.here.FatalUnlessStopping(err)
+			m.nodeCtx.FatalUnlessStopping(err)
 		}
-		reply(j, err)
+		reply(resp, err)
 	}) {
-		reply(j, nodectx.ErrStopping)
+		reply(resp, nodectx.ErrStopping)
 	}
 }
 
-// runQuestion has the asked node look at the disk of the asking one.
-var runQuestion = rpc.Method[runReport, runVerdict]{Name: "run", AllowUnverified: true}
+// runCheckRPC requests a rollback check of the caller's disk.
+var runCheckRPC = rpc.Method[runReport, runCheckResponse]{Name: "run", AllowUnverified: true}
 
-// checkRun has a peer look at this node's disk, and looks at the peer's. back is what it says of
-// this one; an error means that the two may not exchange anything yet.
-func (m *Membership) checkRun(peer metadata.NodeID) (back string, err error) {
-	ctx, cancel := m.here.Timeout(m.here.Context, handshakeTimeout)
+// checkRun performs a mutual rollback check with a peer. rollback is the peer's evidence, if any,
+// that the local disk was rolled back. On error, the nodes must not exchange Raft messages yet.
+func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
+	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, handshakeTimeout)
 	defer cancel()
-	j, err := runQuestion.Call(ctx, m.here.Transport, peer, m.runReport())
+	resp, err := runCheckRPC.Call(ctx, m.nodeCtx.Transport, peer, m.newRunReport())
 	if err != nil {
 		return "", err
 	}
-	if j.Back != "" && j.Of == m.here.Identity().Run.ID { // not the run before the disk was given up
-		return j.Back, nil
+	// ignore a result for the run before the disk was retired
+	if resp.RollbackReason != "" && resp.RunID == m.nodeCtx.Identity().Run.ID {
+		return resp.RollbackReason, nil
 	}
-	news, err := m.peerRuns.take(peer, j.Life)
-	if err == nil && news {
+	isNewRun, err := m.peerRuns.checkAndRecord(peer, resp.Responder)
+	if err == nil && isNewRun {
 		err = m.updateRecord(func(*storage.Node) {})
 	}
 	return "", err
 }
 
 const (
-	// for the others to look at this disk; one that does not answer looks before anything is exchanged
-	// with it
-	rollbackWithin = time.Second
-	runEvery       = time.Second // between two words of how far the store is
+	// Timeout of the startup check. A peer that does not respond performs its check later, during
+	// verification.
+	rollbackCheckTimeout = time.Second
+	runReportInterval    = time.Second // interval between store version reports
 )
 
-// checkRollback has the other nodes look at this disk before anything of it is used. If one of them
-// remembers more of it than it holds, all of it is given up, and the node goes on as with an empty
-// disk.
-func (m *Membership) checkRollback() error {
-	left := m.others()
-	for end := m.here.Now().Add(rollbackWithin); len(left) > 0 && m.here.Now().Before(end); {
-		next := m.here.PeerConnChanged.Changed()
-		backs := make([]string, len(left))
-		seen := make([]bool, len(left))
+// checkRollback requests a rollback check from all known peers before the disk is used. If a peer
+// has seen a newer state, the disk is retired and the node continues as if it were empty.
+func (m *Manager) checkRollback() error {
+	pending := m.startupPeers()
+	for deadline := m.nodeCtx.Now().Add(rollbackCheckTimeout); len(pending) > 0 && m.nodeCtx.Now().Before(deadline); {
+		next := m.nodeCtx.PeerConnChanged.Changed()
+		rollbacks := make([]string, len(pending))
+		seen := make([]bool, len(pending))
 		var calls []func()
-		for i, peer := range left {
+		for i, peer := range pending {
 			calls = append(calls, func() {
-				back, err := m.checkRun(peer)
-				backs[i], seen[i] = back, err == nil
+				rollback, err := m.checkRun(peer)
+				rollbacks[i], seen[i] = rollback, err == nil
 			})
 		}
-		actors.RunConcurrently(m.here, calls...)
-		var again []metadata.NodeID
-		for i, peer := range left {
-			if backs[i] != "" {
-				return m.giveUpDisk(peer, backs[i])
+		actors.RunConcurrently(m.nodeCtx, calls...)
+		var retry []metadata.NodeID
+		for i, peer := range pending {
+			if rollbacks[i] != "" {
+				return m.retireDisk(peer, rollbacks[i])
 			}
 			if !seen[i] {
-				again = append(again, peer)
+				retry = append(retry, peer)
 			}
 		}
-		if left = again; len(left) > 0 && m.here.Wait(handshakeRetryInterval, next, m.here.Stopping) == 1 {
+		if pending = retry; len(pending) > 0 && m.nodeCtx.Wait(handshakeRetryInterval, next, m.nodeCtx.Stopping) == 1 {
 			return nil
 		}
 	}
 	return nil
 }
 
-// others are the nodes that this one knows before it has opened the metadata: by its configuration,
-// and by the last checkpoint on its disk.
-func (m *Membership) others() []metadata.NodeID {
-	others := m.here.ConfiguredPeers()
+// startupPeers connects to and returns the peers known before the metadata is open, from the
+// configuration and the last checkpoint.
+func (m *Manager) startupPeers() []metadata.NodeID {
+	peers := m.nodeCtx.ConfiguredPeers()
 	i := m.lastImage()
 	if i == nil {
-		return others
+		return peers
 	}
-	others = slices.DeleteFunc(others, func(id metadata.NodeID) bool { return i.Nodes[id] == nil && len(i.Nodes) > 0 })
+	peers = slices.DeleteFunc(peers, func(id metadata.NodeID) bool { return i.Nodes[id] == nil && len(i.Nodes) > 0 })
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
-		if id == m.here.ID || slices.Contains(others, id) {
+		if id == m.nodeCtx.ID || slices.Contains(peers, id) {
 			continue
 		}
-		m.here.Transport.SetPeer(id, transport.Address{Control: i.Nodes[id].Control, Bulk: i.Nodes[id].Bulk})
-		others = append(others, id)
+		m.nodeCtx.Transport.SetPeer(id, transport.Address{Control: i.Nodes[id].Control, Bulk: i.Nodes[id].Bulk})
+		peers = append(peers, id)
 	}
-	return others
+	return peers
 }
 
-// lastImage is the metadata as of the checkpoint on disk, nil if there is none.
-func (m *Membership) lastImage() *metadata.Image {
+// lastImage returns the image in the latest readable metadata checkpoint, or nil.
+func (m *Manager) lastImage() *metadata.Image {
 	states, err := m.Disk.Replicas()
 	if err != nil {
 		return nil
@@ -281,13 +283,14 @@ func (m *Membership) lastImage() *metadata.Image {
 	return nil
 }
 
-// giveUpDisk gives up what the disk holds: nothing of it is used any more. It stays there until the
-// cluster lets the node in, which it does when it can do without: were all disks restored from
-// backups that were made one after the other, each but the last would be given up, and what they
-// hold may be nowhere else.
-func (m *Membership) giveUpDisk(peer metadata.NodeID, back string) error {
-	m.here.Log.Error("this data directory holds what it held some time ago: nothing of it is used any more, and the node joins the cluster as one with an empty one, if the others can do without what is here",
-		"dir", m.Dir, "peer", peer, "error", back)
+// retireDisk switches to a new incarnation and stops using the disk's data. The data is retained
+// until the cluster admits the node, which shows that it is not needed. If all disks were restored
+// from backups taken at different times, all but the newest are retired, and they may hold the only
+// copy of some data.
+func (m *Manager) retireDisk(peer metadata.NodeID, rollback string) error {
+	m.nodeCtx.Log.Error("data directory was rolled back; retiring it and rejoining with an empty disk once "+
+		"the cluster does not need its data",
+		"dir", m.Dir, "peer", peer, "error", rollback)
 	return m.updateRecord(func(id *storage.Node) {
 		initialMembers := id.BootstrapMembers
 		*id = retiredNodeRecord(*id, newIncarnation())
@@ -296,61 +299,61 @@ func (m *Membership) giveUpDisk(peer metadata.NodeID, back string) error {
 	})
 }
 
-// gaveUpDisk reports whether this node gave its disk up and was not let in since: it uses nothing
-// of what is there.
-func (m *Membership) gaveUpDisk() bool {
-	id := m.here.Identity()
+// isDiskRetired reports whether the node has retired its disk and has not been readmitted. It uses
+// no stored replica in that state.
+func (m *Manager) isDiskRetired() bool {
+	id := m.nodeCtx.Identity()
 	return id.RetiredIncarnation != 0 && id.BootstrapMembers == nil
 }
 
-// distrust makes all that a disk holds that was given up unusable for good: the cluster can do
-// without it. But not the replica that the node was let in with: it was begun if the process ended
-// right after that, and ids are given out once, so it is none of those.
-func (m *Membership) distrust(but storage.ReplicaID) error {
+// quarantineAllExcept permanently quarantines the replicas of a retired disk after readmission.
+// except is the newly assigned metadata replica, which exists if the process crashed just after
+// creating it. Replica IDs are never reused, so it cannot be an old replica.
+func (m *Manager) quarantineAllExcept(except storage.ReplicaID) error {
 	states, err := m.Disk.Replicas()
 	if err != nil {
 		return err
 	}
 	var all []storage.Append
 	for _, s := range states {
-		if s.Replica != but {
+		if s.Replica != except {
 			all = append(all, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Quarantine: true})
 		}
 	}
-	m.Hosting.Write(all)
+	m.ReplicaMgr.Write(all)
 	return nil
 }
 
-// errRolledBack ends a node whose disk was found too late to have gone back in time: by whom it
-// could not ask when it started. What it holds is given up first, or it would come to the same end
-// the next time.
-var errRolledBack = errors.New("this data directory holds what it held some time ago: what is there is given up, start the node again and it will join as one with an empty directory")
+// errRolledBack fails a node whose rollback was detected by a peer that was unreachable at startup.
+// The disk is retired first, so that the next start succeeds.
+var errRolledBack = errors.New("data directory was rolled back and has been retired: restart the node to rejoin with an empty disk")
 
-// TellRuns tells the peers how far the store is, until the node stops, and keeps what they told.
-func (m *Membership) TellRuns() {
-	m.here.Every(runEvery, func(time.Time) {
-		m.failStale()
-		body, err := json.Marshal(m.runReport())
+// SendRunReports periodically sends the store version to the peers and persists theirs, until the
+// node stops.
+func (m *Manager) SendRunReports() {
+	m.nodeCtx.Every(runReportInterval, func(time.Time) {
+		m.failExpiredRPCs()
+		body, err := json.Marshal(m.newRunReport())
 		if err != nil {
 			return
 		}
-		for _, peer := range m.here.Peers() {
-			m.here.Transport.Tell(peer, TellRun, body)
+		for _, peer := range m.nodeCtx.Peers() {
+			m.nodeCtx.Transport.Tell(peer, RunReportKind, body)
 		}
-		if m.heardMore() {
+		if m.shouldPersistPeerRuns() {
 			if err := m.updateRecord(func(*storage.Node) {}); err != nil {
-				m.here.FatalUnlessStopping(err)
+				m.nodeCtx.FatalUnlessStopping(err)
 			}
 		}
 	})
 }
 
-// heardMore reports whether what the others told of their stores is to be made durable, so that it
-// outlives the end of all nodes at once: if it is new and this store was written to besides. Nodes
-// that acknowledged something together were both written to; between idle ones each note would be a
-// write for the next note.
-func (m *Membership) heardMore() bool {
-	m.recording.Lock()
-	defer m.recording.Unlock()
-	return m.Disk.DurableVersion() > m.recorded && !maps.Equal(m.peerRuns.all(), m.here.Identity().Peers)
+// shouldPersistPeerRuns reports whether the peers' runs have changed and the local store has had
+// other writes. Persisting them lets the check survive a full cluster outage. Nodes that
+// acknowledged a write together both had writes; without that condition, idle nodes would trigger
+// each other's updates forever.
+func (m *Manager) shouldPersistPeerRuns() bool {
+	m.recordMu.Lock()
+	defer m.recordMu.Unlock()
+	return m.Disk.DurableVersion() > m.recordVersion && !maps.Equal(m.peerRuns.snapshot(), m.nodeCtx.Identity().Peers)
 }

@@ -11,74 +11,73 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// A node answers nobody whom it has not seen to be a member of its cluster: another cluster's node,
-// or a program that speaks the nodes' protocol, must neither learn anything nor change leaderships,
-// the metadata or a log. Open to all are the questions by which a node is recognised, and lets
-// itself be let in.
+// A node serves RPCs only to verified cluster members. A node of another cluster, or any program
+// that implements the peer protocol, must not read data or change leaderships, metadata or logs.
+// The handshake and join RPCs are exempt.
 
 const (
-	mostWaiting      = 256      // questions of one node that wait for it to be verified
-	mostWaitingBytes = 16 << 20 // of all of them together: one question may be that large
-	longestWaiting   = 30 * time.Second
+	maxQueuedRPCsPerPeer = 256      // RPCs waiting for the peer's verification
+	maxQueuedRPCBytes    = 16 << 20 // across all peers; a single request can be this large
+	queuedRPCTimeout     = 30 * time.Second
 )
 
 var (
-	errUnverified = errors.New("this node has not seen yet that the asking one belongs to its cluster: ask again")
-	errUnlinked   = errors.New("the asking node went away before it was verified")
+	errUnverified   = errors.New("the caller is not yet verified as a cluster member: retry the request")
+	errDisconnected = errors.New("the caller disconnected before it was verified")
 )
 
-// asked is a question that waits.
-type asked struct {
-	kind  string
-	body  []byte
-	reply func([]byte, error)
-	since time.Time
+// queuedRPC is a request that waits for its sender's verification.
+type queuedRPC struct {
+	kind     string
+	body     []byte
+	reply    func([]byte, error)
+	queuedAt time.Time
 }
 
-// waitingRoom holds the questions of nodes that are being verified, each node's in the order they
-// came. Every one of them is answered, refused when there is no room, or failed when the link of
-// its node goes down or it has waited for too long: a foreign node may stay linked for ever. Safe
-// for any goroutine.
-type waitingRoom struct {
-	mu    sync.Mutex
-	of    map[metadata.NodeID][]asked
-	bytes int
+// unverifiedQueue holds RPCs from unverified peers, in arrival order per peer. Every RPC gets a
+// response: it is dispatched, rejected if the queue is full, or failed on disconnect or timeout.
+// The timeout is needed because a foreign node may stay connected indefinitely. It is safe for
+// concurrent use.
+type unverifiedQueue struct {
+	mu     sync.Mutex
+	byPeer map[metadata.NodeID][]queuedRPC
+	bytes  int
 }
 
-// add takes a question in; false if there is no room.
-func (w *waitingRoom) add(from metadata.NodeID, q asked) bool {
+// add enqueues an RPC. It returns false if the queue is full.
+func (w *unverifiedQueue) add(from metadata.NodeID, q queuedRPC) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.of[from]) >= mostWaiting || w.bytes+len(q.body) > mostWaitingBytes {
+	if len(w.byPeer[from]) >= maxQueuedRPCsPerPeer || w.bytes+len(q.body) > maxQueuedRPCBytes {
 		return false
 	}
-	if w.of == nil {
-		w.of = make(map[metadata.NodeID][]asked)
+	if w.byPeer == nil {
+		w.byPeer = make(map[metadata.NodeID][]queuedRPC)
 	}
-	w.of[from] = append(w.of[from], q)
+	w.byPeer[from] = append(w.byPeer[from], q)
 	w.bytes += len(q.body)
 	return true
 }
 
-// leave returns the questions of a node, which wait no more.
-func (w *waitingRoom) leave(from metadata.NodeID) []asked {
+// removePeer removes and returns all RPCs from a peer.
+func (w *unverifiedQueue) removePeer(from metadata.NodeID) []queuedRPC {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	all := w.of[from]
-	delete(w.of, from)
+	all := w.byPeer[from]
+	delete(w.byPeer, from)
 	for _, q := range all {
 		w.bytes -= len(q.body)
 	}
 	return all
 }
 
-// stale returns the questions that wait since before a moment, which wait no more.
-func (w *waitingRoom) stale(before time.Time) (all []asked) {
+// removeOlderThan removes and returns the RPCs queued before the given time.
+func (w *unverifiedQueue) removeOlderThan(before time.Time) (all []queuedRPC) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, from := range slices.Sorted(maps.Keys(w.of)) { // in order: a simulated run repeats
-		waiting := w.of[from]
-		fresh := slices.IndexFunc(waiting, func(q asked) bool { return !q.since.Before(before) })
+	for _, from := range slices.Sorted(maps.Keys(w.byPeer)) { // sorted for deterministic simulation
+		waiting := w.byPeer[from]
+		fresh := slices.IndexFunc(waiting, func(q queuedRPC) bool { return !q.queuedAt.Before(before) })
 		if fresh < 0 {
 			fresh = len(waiting)
 		}
@@ -86,47 +85,47 @@ func (w *waitingRoom) stale(before time.Time) (all []asked) {
 			w.bytes -= len(q.body)
 		}
 		all = append(all, waiting[:fresh]...)
-		if w.of[from] = waiting[fresh:]; len(w.of[from]) == 0 {
-			delete(w.of, from)
+		if w.byPeer[from] = waiting[fresh:]; len(w.byPeer[from]) == 0 {
+			delete(w.byPeer, from)
 		}
 	}
 	return all
 }
 
-// failStale fails what has waited for too long.
-func (m *Membership) failStale() {
-	for _, q := range m.unverified.stale(m.here.Now().Add(-longestWaiting)) {
+// failExpiredRPCs fails the RPCs that have exceeded queuedRPCTimeout.
+func (m *Manager) failExpiredRPCs() {
+	for _, q := range m.unverified.removeOlderThan(m.nodeCtx.Now().Add(-queuedRPCTimeout)) {
 		q.reply(nil, errUnverified)
 	}
 }
 
-// Ask answers a question of another node: at once if it is open to all or the node is verified,
-// else when it is.
-func (m *Membership) Ask(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
-	if m.questions.AllowsUnverified(kind) || m.verified.Has(from) {
-		m.questions.Dispatch(from, kind, body, reply)
+// HandleRPC dispatches an RPC immediately if the peer is verified or the method allows unverified
+// callers. Otherwise it queues the RPC and starts verification.
+func (m *Manager) HandleRPC(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
+	if m.rpcs.AllowsUnverified(kind) || m.verified.Has(from) {
+		m.rpcs.Dispatch(from, kind, body, reply)
 		return
 	}
-	if !m.unverified.add(from, asked{kind, bytes.Clone(body), reply, m.here.Now()}) {
+	if !m.unverified.add(from, queuedRPC{kind, bytes.Clone(body), reply, m.nodeCtx.Now()}) {
 		reply(nil, errUnverified)
 		return
 	}
-	m.verify(from)
-	if m.verified.Has(from) { // by now: what verified it may have seen the room empty
-		m.answerWaiting(from)
+	m.startVerification(from)
+	if m.verified.Has(from) { // verification may have finished before the RPC was queued
+		m.dispatchQueuedRPCs(from)
 	}
 }
 
-// answerWaiting answers what a node asked before it was verified.
-func (m *Membership) answerWaiting(from metadata.NodeID) {
-	for _, q := range m.unverified.leave(from) {
-		m.questions.Dispatch(from, q.kind, q.body, q.reply)
+// dispatchQueuedRPCs dispatches the queued RPCs of a newly verified peer.
+func (m *Manager) dispatchQueuedRPCs(from metadata.NodeID) {
+	for _, q := range m.unverified.removePeer(from) {
+		m.rpcs.Dispatch(from, q.kind, q.body, q.reply)
 	}
 }
 
-// failWaiting fails what a node asked that is not linked any more.
-func (m *Membership) failWaiting(from metadata.NodeID) {
-	for _, q := range m.unverified.leave(from) {
-		q.reply(nil, errUnlinked)
+// failQueuedRPCs fails the queued RPCs of a disconnected peer.
+func (m *Manager) failQueuedRPCs(from metadata.NodeID) {
+	for _, q := range m.unverified.removePeer(from) {
+		q.reply(nil, errDisconnected)
 	}
 }

@@ -16,63 +16,63 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// The room is bounded, for a node and for all, and empty again when everybody has left.
-func TestTheWaitingRoomIsBounded(t *testing.T) {
-	var w waitingRoom
-	for i := range mostWaiting + 10 {
-		if in := w.add(7, asked{body: make([]byte, 10)}); in != (i < mostWaiting) {
-			t.Fatalf("question %d is taken in: %v", i, in)
+// The queue enforces its per-peer and total limits, and releases memory on removal.
+func TestUnverifiedQueueLimits(t *testing.T) {
+	var w unverifiedQueue
+	for i := range maxQueuedRPCsPerPeer + 10 {
+		if in := w.add(7, queuedRPC{body: make([]byte, 10)}); in != (i < maxQueuedRPCsPerPeer) {
+			t.Fatalf("RPC %d: unexpected add = %v", i, in)
 		}
 	}
-	if w.add(8, asked{body: make([]byte, mostWaitingBytes)}) {
-		t.Error("more bytes than there is room for are taken in")
+	if w.add(8, queuedRPC{body: make([]byte, maxQueuedRPCBytes)}) {
+		t.Error("queue accepted an RPC beyond its byte limit")
 	}
-	if !w.add(8, asked{body: make([]byte, 100)}) {
-		t.Error("one node's questions keep another's out")
+	if !w.add(8, queuedRPC{body: make([]byte, 100)}) {
+		t.Error("one peer's RPCs blocked another peer")
 	}
-	if n := len(w.leave(7)); n != mostWaiting || w.bytes != 100 {
-		t.Errorf("%d leave, %d bytes stay", n, w.bytes)
+	if n := len(w.removePeer(7)); n != maxQueuedRPCsPerPeer || w.bytes != 100 {
+		t.Errorf("removed %d RPCs, %d bytes remain; want all of the peer's RPCs and 100 bytes", n, w.bytes)
 	}
-	if w.leave(8); w.bytes != 0 || len(w.of) != 0 {
-		t.Errorf("an empty room holds %d bytes", w.bytes)
+	if w.removePeer(8); w.bytes != 0 || len(w.byPeer) != 0 {
+		t.Errorf("empty queue holds %d bytes", w.bytes)
 	}
 }
 
-// A foreign node may stay linked for ever: what it asks does not wait for ever with it.
-func TestWhatWaitsTooLongFails(t *testing.T) {
-	var w waitingRoom
+// Queued RPCs expire, because a foreign node may stay connected indefinitely.
+func TestUnverifiedQueueExpiry(t *testing.T) {
+	var w unverifiedQueue
 	start := time.Unix(1000, 0)
 	for i, from := range []metadata.NodeID{7, 8, 7} {
-		w.add(from, asked{body: make([]byte, 10), since: start.Add(time.Duration(i) * time.Second)})
+		w.add(from, queuedRPC{body: make([]byte, 10), queuedAt: start.Add(time.Duration(i) * time.Second)})
 	}
-	if old := w.stale(start.Add(2 * time.Second)); len(old) != 2 || w.bytes != 10 || len(w.of) != 1 {
-		t.Errorf("%d fail, %d bytes of %d nodes stay", len(old), w.bytes, len(w.of))
+	if old := w.removeOlderThan(start.Add(2 * time.Second)); len(old) != 2 || w.bytes != 10 || len(w.byPeer) != 1 {
+		t.Errorf("got %d expired, %d bytes from %d peers remaining; want 2, 10, 1", len(old), w.bytes, len(w.byPeer))
 	}
-	if old := w.stale(start.Add(time.Hour)); len(old) != 1 || w.bytes != 0 || len(w.of) != 0 {
-		t.Errorf("%d fail, %d bytes of %d nodes stay", len(old), w.bytes, len(w.of))
+	if old := w.removeOlderThan(start.Add(time.Hour)); len(old) != 1 || w.bytes != 0 || len(w.byPeer) != 0 {
+		t.Errorf("got %d expired, %d bytes from %d peers remaining; want 1, 0, 0", len(old), w.bytes, len(w.byPeer))
 	}
 }
 
-// What a node asked while it was being verified is answered afterwards, in its order.
-func TestWhatWaitedIsAnsweredInOrder(t *testing.T) {
+// RPCs received during verification are dispatched afterwards in arrival order.
+func TestQueuedRPCsDispatchedInOrder(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	nodeCtx.SetIdentity(&storage.Node{NodeID: 1}) // no founder: it verifies nobody
+	nodeCtx.SetIdentity(&storage.Node{NodeID: 1}) // without initial members, no peer is verified
 	space := logmgr.NewSpaceMonitor(nodeCtx, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
 	leaders, table := leadership.New(nodeCtx, &replicamgr.Replicas{}, space), rpc.NewRegistry(nodeCtx)
 	leaders.RegisterRPCs(table)
 	space.RegisterRPCs(table)
 	m, order := New(nodeCtx, Options{}), []int(nil)
-	m.Answer(table)
+	m.RegisterRPCs(table)
 	body := []byte{1}
-	m.Ask(7, "rest", body, func([]byte, error) { order = append(order, 1) })
+	m.HandleRPC(7, "rest", body, func([]byte, error) { order = append(order, 1) })
 	body[0] = 0 // the buffer is used again
-	m.Ask(7, "space", []byte{0}, func([]byte, error) { order = append(order, 2) })
+	m.HandleRPC(7, "space", []byte{0}, func([]byte, error) { order = append(order, 2) })
 	m.verified.Set(7, true)
-	if m.answerWaiting(7); len(order) != 2 || order[0] != 1 || !leaders.IsIneligible(7) {
-		t.Errorf("answered in the order %v, resting: %v", order, leaders.IsIneligible(7))
+	if m.dispatchQueuedRPCs(7); len(order) != 2 || order[0] != 1 || !leaders.IsIneligible(7) {
+		t.Errorf("got order %v, ineligible %v; want [1 2], true", order, leaders.IsIneligible(7))
 	}
-	m.Ask(7, "rest", []byte{0}, func([]byte, error) { order = append(order, 3) })
+	m.HandleRPC(7, "rest", []byte{0}, func([]byte, error) { order = append(order, 3) })
 	if len(order) != 3 || leaders.IsIneligible(7) {
-		t.Errorf("a verified node waits")
+		t.Errorf("RPC from a verified peer was not dispatched immediately")
 	}
 }

@@ -7,69 +7,69 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// While calls f if a peer is verified, and keeps it so until f returns, which must not block. Else
-// it finds out whether the peer belongs to this cluster.
-func (m *Membership) While(peer metadata.NodeID, f func()) {
+// RunIfVerified calls f if the peer is verified, and starts verification otherwise. The peer stays
+// verified until f returns, so f must not block.
+func (m *Manager) RunIfVerified(peer metadata.NodeID, f func()) {
 	if !m.verified.RunIfPresent(peer, f) {
-		m.verify(peer)
+		m.startVerification(peer)
 	}
 }
 
-// Verified reports whether a peer was seen to belong to this cluster, and else finds that out.
-func (m *Membership) Verified(peer metadata.NodeID) bool {
+// CheckVerified reports whether the peer is verified, and starts verification if it is not.
+func (m *Manager) CheckVerified(peer metadata.NodeID) bool {
 	if m.verified.Has(peer) {
 		return true
 	}
-	m.verify(peer)
+	m.startVerification(peer)
 	return false
 }
 
-// Unlinked notes that the link to a peer is gone: whoever comes over the next one has to be
-// verified.
-func (m *Membership) Unlinked(peer metadata.NodeID) {
+// OnPeerDisconnected clears a peer's verification, so that its next connection is verified again.
+func (m *Manager) OnPeerDisconnected(peer metadata.NodeID) {
 	m.verified.Set(peer, false)
-	m.failWaiting(peer)
+	m.failQueuedRPCs(peer)
 }
 
-// verify finds out whether a peer belongs to this cluster, unless that is under way already.
-func (m *Membership) verify(peer metadata.NodeID) {
-	if m.here.Identity().BootstrapMembers == nil || !m.proved.Load() || !m.verifying.AddIfAbsent(peer) {
+// startVerification checks a peer's cluster identity and disk in the background, unless a check is
+// in progress.
+func (m *Manager) startVerification(peer metadata.NodeID) {
+	if m.nodeCtx.Identity().BootstrapMembers == nil || !m.rollbackChecked.Load() || !m.verifying.AddIfAbsent(peer) {
 		return
 	}
-	m.here.StartTask(func() {
+	m.nodeCtx.StartTask(func() {
 		defer m.verifying.Set(peer, false)
 		self := m.newHandshake()
 		other, ok := m.handshakePeer(peer, self)
 		if !ok || other.BootstrapMembers == nil {
 			return
 		}
-		if m.here.Image().IsRetired(other.Node, other.Incarnation) {
-			m.tellGone(peer, other.Incarnation)
+		if m.nodeCtx.Image().IsRetired(other.Node, other.Incarnation) {
+			m.notifyRemoved(peer, other.Incarnation)
 			return
 		}
 		if err := checkCompatible(self, other); err != nil {
-			m.here.Log.Error("messages of a foreign node are dropped", "peer", peer, "error", err)
-			m.here.Sleep(waitLogInterval)
+			m.nodeCtx.Log.Error("dropping messages from a node of another cluster", "peer", peer, "error", err)
+			m.nodeCtx.Sleep(waitLogInterval)
 			return
 		}
-		switch back, err := m.checkRun(peer); {
-		case back != "":
-			m.here.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, back), m.giveUpDisk(peer, back)))
+		switch rollback, err := m.checkRun(peer); {
+		case rollback != "":
+			m.nodeCtx.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, rollback), m.retireDisk(peer, rollback)))
 		case err != nil:
-			m.here.Log.Warn("nothing is exchanged yet with a node", "peer", peer, "error", err)
-			m.here.Sleep(handshakeTimeout)
+			m.nodeCtx.Log.Warn("peer verification failed; will retry", "peer", peer, "error", err)
+			m.nodeCtx.Sleep(handshakeTimeout)
 		default:
 			m.verified.Set(peer, true)
-			m.answerWaiting(peer)
+			m.dispatchQueuedRPCs(peer)
 		}
 	})
 }
 
-// tellGone tells a peer that it is no member any more. It may not find out by itself: where its
-// replica is still a learner it hears of a leader, whom its answers do not reach.
-func (m *Membership) tellGone(peer metadata.NodeID, incarnation uint64) {
+// notifyRemoved notifies a peer that it is no longer a member. The peer may not detect this itself:
+// as a learner it still receives from the leader, although its responses are dropped.
+func (m *Manager) notifyRemoved(peer metadata.NodeID, incarnation uint64) {
 	self := m.newHandshake()
 	self.RemovedIncarnation = incarnation
 	m.handshakePeer(peer, self)
-	m.here.Sleep(handshakeTimeout) // it sends on until it has ended
+	m.nodeCtx.Sleep(handshakeTimeout) // throttle; the peer sends messages until it exits
 }

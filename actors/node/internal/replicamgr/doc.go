@@ -1,26 +1,24 @@
-// Package replicamgr is the room of a node that runs its replicas: it opens what the metadata places
-// here and stops what it does not place here any more, carries their messages, gives their logs to
-// replicas elsewhere, has lost ones replaced, and tells the metadata which members their shards
-// have.
+// Package replicamgr runs a node's replicas. It opens and stops them according to the metadata,
+// routes their messages, serves log chunks to rebuilding replicas, replaces lost replicas, and
+// reports Raft membership changes to the metadata.
 //
-// Its nouns: a hosted replica is one that runs here, with its actor; Replicas is the table of them,
-// of which a reader sees one moment; the replica host is this node as its replicas see it; the log
-// source is the actor that gives logs to those elsewhere that pull them; a loss is a replica whose
-// data cannot be used, and which is out of service until another one has taken its place; a forcing
-// is a step of a recovery by the operator; a misread is what the disk could not read once of a
-// replica, which is damaged only if it cannot be read a moment later either.
+// Replicas is the table of running replicas; readers see a consistent snapshot, and only the
+// Reconcile goroutine modifies it. replicaHost is the node as seen by a replica. The log source is
+// the actor that serves chunk requests. A loss is a replica with unusable data, which is out of
+// service until it is replaced. Forced recovery removes lost members without a quorum at the
+// operator's request. A read error counts as corruption only if it persists on retry.
 //
-// It owns the table, the losses, the misreads, how many replicas are placed here, and whether the
-// disk was swept of what is not placed here. One goroutine, that of Reconcile, changes the table.
-// Its neighbours are in Options: the journal and the store, leaderships and group coordinators,
-// which hear of what comes and goes, the space on disks, membership, and whoever submits commands.
+// Manager owns the table, the losses, the pending read errors, the assigned replica count and the
+// state of the startup cleanup. Options lists its dependencies.
 //
-// Invariants: what a replica begins with is durable before it is opened; what the disk holds is
-// deleted only by an image that the metadata confirmed, never by one that is being replayed; a
-// replica that was a member of its shard and of which the disk knows nothing is lost, and never
-// begins anew under its name; members are told to the metadata only once a majority of the voters
-// cannot forget them.
+// Invariants:
+//   - A replica's initial state is durable before it is opened.
+//   - Data is deleted only on the basis of a confirmed image, never during metadata replay.
+//   - A former member whose state is missing from the disk is lost and is never recreated under the
+//     same ID.
+//   - A membership change is reported to the metadata only after a majority of the voters has
+//     persisted it.
 //
-// Begin to read in hosting.go, then reconcile.go; handout.go and replicahost.go are the ways of a
-// message, outofservice.go and force.go what happens when data is lost.
+// Start reading in manager.go, then reconcile.go. Message routing is in dispatch.go and
+// replicahost.go, and data loss handling is in outofservice.go and force.go.
 package replicamgr

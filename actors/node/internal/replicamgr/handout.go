@@ -16,7 +16,7 @@ func (hs *Hosting) noRoom() bool { return hs.Space.LocalLevel() == diskspace.Ful
 // HandOut gives the messages of a node to the replicas here.
 func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
 	full := hs.noRoom()
-	running, answers := hs.replicas.now(), beats{room: len(messages)}
+	running, answers := hs.replicas.now(), heartbeatBatcher{capacity: len(messages)}
 	for i := range messages {
 		m := &messages[i]
 		if full && logmgr.ConsumesDiskSpace(m.RaftGroup, m.Message) {

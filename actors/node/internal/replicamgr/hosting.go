@@ -48,10 +48,10 @@ type Space interface {
 
 // Membership is this node's place in the cluster.
 type Membership interface {
-	// Reach links this node with the nodes of an image.
-	Reach(i *metadata.Image)
-	// Expelled reports whether this node is no member any more by an image, and ends it then.
-	Expelled(i *metadata.Image) bool
+	// UpdatePeers links this node with the nodes of an image.
+	UpdatePeers(i *metadata.Image)
+	// CheckRemoved reports whether this node is no member any more by an image, and ends it then.
+	CheckRemoved(i *metadata.Image) bool
 	// MetaState is what this node's replica of the metadata begins with. It may wait for the cluster.
 	MetaState() (state storage.State, members replica.Members, version uint64, err error)
 	// IsReplicaExpendable reports whether who leads a shard has a majority in sync without what this node holds of
@@ -96,7 +96,7 @@ type Hosting struct {
 	source   actors.Address // the log source
 	errands  errands
 	misreads misreads
-	unsure   unsure
+	unsure   refreshQueue
 	// the disk was swept, so no image is an old one any more
 	upToDate atomic.Bool
 	// the reconciling goroutine's: some replicas could not be opened for a reason that may pass

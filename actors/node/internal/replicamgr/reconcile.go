@@ -39,8 +39,8 @@ const openAgain = 5 * time.Second
 // match starts what the image places here and does not run, stops what it does not place here
 // any more, and tells the rest of changed members.
 func (hs *Hosting) match(i *metadata.Image) error {
-	hs.Membership.Reach(i)
-	if hs.Membership.Expelled(i) {
+	hs.Membership.UpdatePeers(i)
+	if hs.Membership.CheckRemoved(i) {
 		return nil
 	}
 	placed := i.ReplicasOnNode(hs.here.ID, hs.here.Identity().Incarnation)

@@ -96,8 +96,8 @@ func TestAPassingErrorCondemnsNoReplica(t *testing.T) {
 // member is the place of a node that stays in its cluster.
 type member struct{ Membership }
 
-func (member) Reach(*metadata.Image)         {}
-func (member) Expelled(*metadata.Image) bool { return false }
+func (member) UpdatePeers(*metadata.Image)       {}
+func (member) CheckRemoved(*metadata.Image) bool { return false }
 
 // A replica that is found damaged when it is opened never runs. It leaves the disk all the same
 // when another one has taken its place, and not before.

@@ -44,7 +44,7 @@ func (g replicaHost) RequestChunks(to metadata.NodeID, p *raft.ChunkRequest) {
 func (g replicaHost) Flush() { g.hosting.here.Transport.Flush() }
 
 // RefreshMembers implements replica.Node.
-func (g replicaHost) RefreshMembers(r *replica.Ref, term uint64) { g.hosting.unsure.ask(r, term) }
+func (g replicaHost) RefreshMembers(r *replica.Ref, term uint64) { g.hosting.unsure.add(r, term) }
 
 // OnViewChanged implements replica.Node.
 func (g replicaHost) OnViewChanged(v *replica.View) { g.hosting.Leaders.OnViewChanged(v) }

@@ -96,8 +96,8 @@ func (e entrant) MetaState() (storage.State, replica.Members, uint64, error) {
 	return raft.Join(metadata.MetaRaftGroup, 9).State, nil, uint64(e), nil
 }
 
-func (entrant) Reach(*metadata.Image)         {}
-func (entrant) Expelled(*metadata.Image) bool { return false }
+func (entrant) UpdatePeers(*metadata.Image)       {}
+func (entrant) CheckRemoved(*metadata.Image) bool { return false }
 func (entrant) IsReplicaExpendable(storage.RaftGroupID) (spared, known bool) {
 	return false, false
 }

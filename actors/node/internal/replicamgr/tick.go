@@ -28,7 +28,7 @@ func (hs *Hosting) Tick() {
 		for parts < calmTicks && len(all) > partReplicas*int(parts) {
 			parts *= 2 // for good: what changes its part has a longer or a shorter pause once
 		}
-		says := beats{room: said}
+		says := heartbeatBatcher{capacity: said}
 		hurried.begin(now)
 		for i := range all {
 			at := hurried.at(i, len(all))
@@ -48,7 +48,7 @@ func (hs *Hosting) Tick() {
 }
 
 // pass lets calmTicks pass for a replica.
-func (hs *Hosting) pass(r *replica.Ref, says *beats) {
+func (hs *Hosting) pass(r *replica.Ref, says *heartbeatBatcher) {
 	due, say := r.AdvanceTicks(calmTicks)
 	if due > 0 {
 		r.Send(&replica.Tick{Ticks: due})

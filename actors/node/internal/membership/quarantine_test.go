@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-func TestWhichStoresAreSetAside(t *testing.T) {
-	held := storage.Node{NodeID: 3, Incarnation: 7, BootstrapMembers: map[storage.NodeID]uint64{1: 1, 2: 2, 3: 7}}
+func TestQuarantineBlocker(t *testing.T) {
+	record := storage.Node{NodeID: 3, Incarnation: 7, BootstrapMembers: map[storage.NodeID]uint64{1: 1, 2: 2, 3: 7}}
 	three := map[metadata.NodeID]transport.Address{1: {}, 2: {}, 3: {}}
 	for _, c := range []struct {
 		name  string
@@ -23,41 +23,41 @@ func TestWhichStoresAreSetAside(t *testing.T) {
 		peers map[metadata.NodeID]transport.Address
 		join  []string
 		u     storage.UnreadableError
-		keeps string
+		want  string
 	}{
-		{"a founder", 3, three, nil, storage.UnreadableError{HasNode: true, Node: held}, ""},
-		{"a node that joined", 3, nil, []string{"a:1"}, storage.UnreadableError{HasNode: true, Node: held}, ""},
-		{"whose it was is not known", 3, three, nil, storage.UnreadableError{}, "cannot be told"},
-		{"another node's", 2, three, nil, storage.UnreadableError{HasNode: true, Node: held}, "belongs to node 3"},
-		{"a cluster of one", 3, nil, nil, storage.UnreadableError{HasNode: true, Node: held}, "no other node"},
-		{"a cluster of one that names itself", 3, map[metadata.NodeID]transport.Address{3: {}}, nil, storage.UnreadableError{HasNode: true, Node: held}, "no other node"},
+		{"initial member", 3, three, nil, storage.UnreadableError{HasNode: true, Node: record}, ""},
+		{"a node that joined", 3, nil, []string{"a:1"}, storage.UnreadableError{HasNode: true, Node: record}, ""},
+		{"unknown owner", 3, three, nil, storage.UnreadableError{}, "owner is unknown"},
+		{"owned by another node", 2, three, nil, storage.UnreadableError{HasNode: true, Node: record}, "belongs to node 3"},
+		{"single node", 3, nil, nil, storage.UnreadableError{HasNode: true, Node: record}, "no other node"},
+		{"single node with a peer list", 3, map[metadata.NodeID]transport.Address{3: {}}, nil, storage.UnreadableError{HasNode: true, Node: record}, "no other node"},
 	} {
 		nodeCtx := nodectx.New(nodectx.Options{ID: c.id, Runtime: actors.Goroutines{}, Peers: c.peers})
-		if reason := quarantineBlocker(nodeCtx, c.join, &c.u); (reason == "") != (c.keeps == "") || !strings.Contains(reason, c.keeps) {
-			t.Errorf("%s: %q, want %q", c.name, reason, c.keeps)
+		if reason := quarantineBlocker(nodeCtx, c.join, &c.u); (reason == "") != (c.want == "") || !strings.Contains(reason, c.want) {
+			t.Errorf("%s: %q, want %q", c.name, reason, c.want)
 		}
 	}
 }
 
-func TestWhatADiskGaveUp(t *testing.T) {
+func TestRetiredNodeRecord(t *testing.T) {
 	peers := map[storage.NodeID]storage.Run{1: {Number: 4}}
 	member := storage.Node{NodeID: 3, Incarnation: 7, BootstrapMembers: map[storage.NodeID]uint64{3: 7}, Run: storage.Run{Number: 9}, Peers: peers, ClusterID: "c"}
 	once := retiredNodeRecord(member, 8)
 	if once.Incarnation != 8 || once.RetiredIncarnation != 7 || once.BootstrapMembers != nil || once.Run.Number != 0 || once.Peers[1].Number != 4 || once.ClusterID != "" {
-		t.Errorf("a member's: %+v", once)
+		t.Errorf("unexpected record after retiring a member's disk: %+v", once)
 	}
 	if twice := retiredNodeRecord(once, 9); twice.Incarnation != 9 || twice.RetiredIncarnation != 7 {
-		t.Errorf("given up again before it was let in: %+v", twice)
+		t.Errorf("unexpected record after retiring again before admission: %+v", twice)
 	}
 	once.BootstrapMembers = member.BootstrapMembers
 	if later := retiredNodeRecord(once, 9); later.RetiredIncarnation != 8 {
-		t.Errorf("given up again afterwards: %+v", later)
+		t.Errorf("unexpected record after retiring again after admission: %+v", later)
 	}
 }
 
-// TestADiskIsNeeded looks at five nodes with a topic of three replicas and one of a single one:
-// which disks may give themselves up, by who leads and who is in sync.
-func TestADiskIsNeeded(t *testing.T) {
+// The test checks which disks are needed for various ISRs, with five nodes and partitions of three
+// replicas or one.
+func TestPartitionsNeedingNode(t *testing.T) {
 	i := imageOf(t, [][]metadata.NodeID{{1, 2, 3}, {3, 4, 5}, {5}})
 	t0, t1, t2 := i.Topics["t"].Partitions[0], i.Topics["t"].Partitions[1], i.Topics["t"].Partitions[2]
 	expendableRaftGroups := func(without metadata.NodeID, inSync map[*metadata.Partition][]metadata.NodeID) (all []storage.RaftGroupID) {
@@ -75,10 +75,10 @@ func TestADiskIsNeeded(t *testing.T) {
 		inSync in
 		needed []string
 	}{
-		{"all others are well", 1, in{i.Meta: {2, 3, 4, 5}, t0: {2, 3}, t1: {3, 4, 5}, t2: {5}}, nil},
-		{"two disks at once: nobody leads what both were of", 2, in{i.Meta: {1, 4, 5}, t1: {4, 5}, t2: {5}}, []string{"t-0"}},
-		{"a word from before counts the node itself", 2, in{i.Meta: {1, 2, 3, 4, 5}, t0: {1, 2}, t1: {3, 4, 5}, t2: {5}}, []string{"t-0"}},
-		{"what is nowhere else", 5, in{i.Meta: {1, 2, 3, 4}, t0: {1, 2, 3}, t1: {3, 4}}, []string{"t-2"}},
+		{"all peers in sync", 1, in{i.Meta: {2, 3, 4, 5}, t0: {2, 3}, t1: {3, 4, 5}, t2: {5}}, nil},
+		{"two lost disks leave a partition leaderless", 2, in{i.Meta: {1, 4, 5}, t1: {4, 5}, t2: {5}}, []string{"t-0"}},
+		{"stale ISR includes the node", 2, in{i.Meta: {1, 2, 3, 4, 5}, t0: {1, 2}, t1: {3, 4, 5}, t2: {5}}, []string{"t-0"}},
+		{"only replica", 5, in{i.Meta: {1, 2, 3, 4}, t0: {1, 2, 3}, t1: {3, 4}}, []string{"t-2"}},
 		{"the metadata have no majority", 1, in{t0: {2, 3}, t1: {3, 4, 5}, t2: {5}}, []string{"__meta"}},
 	} {
 		if got := partitionsNeedingNode(i, c.node, expendableRaftGroups(c.node, c.inSync)); !slices.Equal(got, c.needed) {
@@ -87,7 +87,7 @@ func TestADiskIsNeeded(t *testing.T) {
 	}
 }
 
-// imageOf is the image of five nodes and a topic.
+// imageOf returns an image with five nodes and one topic with the given placement.
 func imageOf(t *testing.T, placement [][]metadata.NodeID) *metadata.Image {
 	t.Helper()
 	m := metadata.NewMachine()
@@ -107,14 +107,14 @@ func imageOf(t *testing.T, placement [][]metadata.NodeID) *metadata.Image {
 		initialMembers[n+1] = uint64(n) + 1
 	}
 	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialMembers}})
-	for n, life := range initialMembers {
-		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n, Incarnation: life}}})
+	for n, incarnation := range initialMembers {
+		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n, Incarnation: incarnation}}})
 	}
 	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: placement}})
 	return m.Image()
 }
 
-func TestEvidenceGoesWhenItIsNotWorthItsRoom(t *testing.T) {
+func TestDeletableStores(t *testing.T) {
 	all := []storage.QuarantinedStore{{Dir: "1"}, {Dir: "2"}, {Dir: "3", Bytes: 100}}
 	for _, c := range []struct {
 		all             []storage.QuarantinedStore
@@ -125,7 +125,7 @@ func TestEvidenceGoesWhenItIsNotWorthItsRoom(t *testing.T) {
 		{all, false, true, 1000, 0}, {all, false, false, 10, 0}, {all, true, true, 200, 2}, {all, true, true, 199, 3}, {all, true, false, 1000, 3}, {nil, true, false, 10, 0}, {all[2:], true, true, 200, 0},
 	} {
 		if got := deletableStores(c.all, c.admitted, c.ample, c.free); len(got) != c.want || fmt.Sprint(got) != fmt.Sprint(c.all[:c.want]) {
-			t.Errorf("%+v: %v may go, want the first %d", c, got, c.want)
+			t.Errorf("%+v: got deletable %v, want the first %d", c, got, c.want)
 		}
 	}
 }

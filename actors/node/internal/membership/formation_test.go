@@ -14,16 +14,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// A cluster begins at levels that every founder's build supports: one that does not would apply the
-// metadata's commands in another way than the others, and could not register.
-func TestAClusterBeginsAtWhatAllFoundersSupport(t *testing.T) {
-	// as they are told by one of the first builds, this one, and the next one
+// A cluster must start at feature levels that all initial members support. Otherwise a member would
+// apply commands differently and could not register.
+func TestCommonFeatureLevels(t *testing.T) {
+	// Handshakes of the earliest, the current and a future version.
 	var first, same, next handshake
-	for said, h := range map[string]*handshake{
+	for text, h := range map[string]*handshake{
 		`{"Node":2,"Incarnation":102,"Peers":"1,2,3"}`:                                                   &first,
 		`{"Node":2,"Incarnation":102,"Features":{"troupe.version":{"Min":1,"Max":99},"more":{"Min":1}}}`: &next,
 	} {
-		if err := json.Unmarshal([]byte(said), h); err != nil {
+		if err := json.Unmarshal([]byte(text), h); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -33,7 +33,7 @@ func TestAClusterBeginsAtWhatAllFoundersSupport(t *testing.T) {
 	}
 	newest := metadata.LatestLevels()
 	if len(newest) == 0 {
-		t.Fatal("this build has no level to begin at")
+		t.Fatal("this version defines no feature levels")
 	}
 	for name, c := range map[string]struct {
 		two, three *handshake
@@ -44,26 +44,25 @@ func TestAClusterBeginsAtWhatAllFoundersSupport(t *testing.T) {
 		"one of the first":                  {&same, &first, nil},
 		"two of the first":                  {&first, &first, nil},
 		"one of the first, one of the next": {&first, &next, nil},
-		"one that did not tell":             {&same, nil, nil},
+		"missing handshake":                 {&same, nil, nil},
 	} {
-		told := map[metadata.NodeID]handshake{}
+		handshakes := map[metadata.NodeID]handshake{}
 		for id, h := range map[metadata.NodeID]*handshake{2: c.two, 3: c.three} {
 			if h != nil {
-				told[id] = *h
+				handshakes[id] = *h
 			}
 		}
-		if got := commonFeatureLevels([]metadata.NodeID{2, 3}, told); !maps.Equal(got, c.want) {
-			t.Errorf("%s: begins at %v, want %v", name, got, c.want)
+		if got := commonFeatureLevels([]metadata.NodeID{2, 3}, handshakes); !maps.Equal(got, c.want) {
+			t.Errorf("%s: got levels %v, want %v", name, got, c.want)
 		}
 	}
 	if got := commonFeatureLevels(nil, nil); !maps.Equal(got, newest) {
-		t.Errorf("a cluster of one begins at %v, want %v", got, newest)
+		t.Errorf("single node: got levels %v, want %v", got, newest)
 	}
 }
 
-// A founder that died before it registered is waited for a while and not for ever, and the log says
-// which it is.
-func TestAFounderThatNeverRegisters(t *testing.T) {
+// The wait for an initial member that never registers is bounded, and the log names the member.
+func TestFormationWaitTimesOut(t *testing.T) {
 	var log strings.Builder
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	m := New(nodeCtx, Options{})
@@ -74,39 +73,39 @@ func TestAFounderThatNeverRegisters(t *testing.T) {
 		image.Meta.Replicas = append(image.Meta.Replicas, metadata.Replica{Node: id + 1, Bootstrap: true})
 	}
 	nodeCtx.SetImage(&image)
-	m.serving = nodeCtx.Now().Add(-formationTimeout / 2)
+	m.servingSince = nodeCtx.Now().Add(-formationTimeout / 2)
 	short, cancel := context.WithCancel(context.Background())
 	cancel()
 	for range 3 {
 		if err := m.AwaitFormed(short); err == nil || !strings.Contains(err.Error(), "[3]") {
-			t.Errorf("half of the time is over: %v", err)
+			t.Errorf("before the timeout: got %v, want an error that names node 3", err)
 		}
 	}
-	if said := log.String(); strings.Count(said, "\n") != 1 || !strings.Contains(said, "topics wait") || !strings.Contains(said, "nodes=[3]") {
-		t.Errorf("the log says %q", said)
+	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "topic creation is waiting") || !strings.Contains(text, "nodes=[3]") {
+		t.Errorf("log = %q, want one warning about node 3", text)
 	}
 	log.Reset()
-	m.serving = nodeCtx.Now().Add(-formationTimeout)
+	m.servingSince = nodeCtx.Now().Add(-formationTimeout)
 	for range 3 {
 		if err := m.AwaitFormed(short); err != nil {
-			t.Errorf("the time is over: %v", err)
+			t.Errorf("after the timeout: got %v, want nil", err)
 		}
 	}
-	if said := log.String(); strings.Count(said, "\n") != 1 || !strings.Contains(said, "created without") || !strings.Contains(said, "nodes=[3]") {
-		t.Errorf("the log says %q", said)
+	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "creating topics without") || !strings.Contains(text, "nodes=[3]") {
+		t.Errorf("log = %q, want one warning about node 3", text)
 	}
 }
 
-// What is waited for is told every few seconds.
-func TestReminders(t *testing.T) {
+// A wait is logged once per interval, and once more after the timeout.
+func TestLogThrottle(t *testing.T) {
 	r, now := logThrottle{}, time.Unix(1000, 0)
 	for _, c := range []struct {
-		after   time.Duration
-		givenUp bool
-		due     bool
+		after    time.Duration
+		timedOut bool
+		due      bool
 	}{{0, false, true}, {waitLogInterval - 1, false, false}, {waitLogInterval, false, true}, {waitLogInterval, true, true}, {2 * waitLogInterval, true, false}, {9 * waitLogInterval, false, false}} {
-		if due := r.shouldLog(now.Add(c.after), c.givenUp); due != c.due {
-			t.Errorf("after %v, given up %v: %v", c.after, c.givenUp, due)
+		if due := r.shouldLog(now.Add(c.after), c.timedOut); due != c.due {
+			t.Errorf("after %v, timed out %v: unexpected shouldLog = %v", c.after, c.timedOut, due)
 		}
 	}
 }

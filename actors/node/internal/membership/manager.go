@@ -1,0 +1,120 @@
+package membership
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
+	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Options holds the dependencies of a Manager.
+type Options struct {
+	// Join lists control addresses of an existing cluster. It is empty for initial members.
+	Join     []string
+	Dir      string // data directory
+	Disk     storage.Store
+	Space    *logmgr.SpaceMonitor
+	Leaders  *leadership.Manager
+	Replicas *replicamgr.Replicas
+	Submit   func(context.Context, metadata.Command) (metadata.Result, error)
+	Describe func() metadata.Node // returns the node's registration record
+	Serve    func()               // starts serving clients; called after registration
+
+	ReplicaMgr *replicamgr.Hosting // must be set before Start
+}
+
+// Manager manages this node's cluster membership. Its methods are safe for concurrent use unless
+// documented otherwise.
+type Manager struct {
+	Options
+	nodeCtx *nodectx.Node
+	rpcs    *rpc.Registry
+
+	verified, verifying nodectx.NodeSet // peers with completed and in-progress verification
+	unverified          unverifiedQueue // RPCs from peers that are not verified yet
+	peerRuns            peerRuns
+	rollbackChecked     atomic.Bool // the startup rollback check has finished
+
+	recordMu      sync.Mutex // serializes updates of the node record
+	recordVersion uint64     // store version after the last record update; guarded by recordMu
+
+	// bootstrapHandshakes holds the responses that led to a bootstrap in this run. The map is
+	// read-only.
+	bootstrapHandshakes atomic.Pointer[map[metadata.NodeID]handshake]
+	// peerAddrs is accessed only by the reconciliation goroutine.
+	peerAddrs peerAddresses
+	// expendableCache is keyed by leader. Only the goroutine that replaces lost replicas accesses
+	// it.
+	expendableCache map[metadata.NodeID]expendableResponse
+	// servingSince is set before the first client is served.
+	servingSince      time.Time
+	missingMembersLog logThrottle // throttles logMissingMembers
+	// lastJoinError is the error of the last failed join attempt.
+	lastJoinError atomic.Pointer[string]
+	sawMetaLeader atomic.Bool   // a metadata leader was known at some point in this run
+	commitBound   atomic.Uint64 // see TakeCommitBound
+
+	removed     chan struct{} // closed once the node was removed from the cluster
+	markRemoved func()        // closes removed; idempotent
+}
+
+// New returns a Manager. It does not contact any peer.
+func New(nodeCtx *nodectx.Node, o Options) *Manager {
+	m := &Manager{Options: o, nodeCtx: nodeCtx, peerAddrs: peerAddresses{}, expendableCache: make(map[metadata.NodeID]expendableResponse), removed: make(chan struct{})}
+	m.markRemoved = sync.OnceFunc(func() {
+		nodeCtx.Log.Info("this node was removed from the cluster; you can stop it permanently and delete its data directory")
+		close(m.removed)
+	})
+	return m
+}
+
+// RegisterRPCs registers the membership handlers and retains t to dispatch RPCs from verified
+// peers.
+func (m *Manager) RegisterRPCs(t *rpc.Registry) {
+	m.rpcs = t
+	handshakeRPC.Handle(t, m.handleHandshake)
+	runCheckRPC.HandleAsync(t, m.handleRunCheck)
+	joinRPC.HandleAsync(t, m.handleJoin)
+	expendableRPC.Handle(t, m.handleExpendable)
+}
+
+// LoadIdentity reads and validates the node record, or creates it on an empty disk, and persists
+// the start of a new run.
+func (m *Manager) LoadIdentity() error {
+	id, err := m.Disk.Node()
+	switch {
+	case errors.Is(err, storage.ErrNotFound):
+		id = storage.Node{NodeID: m.nodeCtx.ID, Incarnation: newIncarnation()}
+	case err != nil:
+		return fmt.Errorf("read node record: %w", err)
+	case id.NodeID != m.nodeCtx.ID:
+		return fmt.Errorf("the data directory %s belongs to node %d, but this node is %d: check node.id and the directory", m.Dir, id.NodeID, m.nodeCtx.ID)
+	}
+	m.beginRun(&id)
+	m.peerRuns.runs = make(map[metadata.NodeID]storage.Run)
+	maps.Copy(m.peerRuns.runs, id.Peers)
+	if err := m.Disk.WriteNode(id); err != nil {
+		return fmt.Errorf("write node record for node %d: %w", m.nodeCtx.ID, err)
+	}
+	m.nodeCtx.SetIdentity(&id)
+	return nil
+}
+
+func newIncarnation() uint64 {
+	var b [8]byte
+	rand.Read(b[:]) // never fails
+	return binary.BigEndian.Uint64(b[:])
+}

@@ -1,0 +1,40 @@
+package replicamgr
+
+import (
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// heartbeatBatcher collects the heartbeats of idle replicas into one batch per peer.
+type heartbeatBatcher struct {
+	batches  []heartbeatBatch
+	capacity int // initial capacity of each batch
+}
+
+type heartbeatBatch struct {
+	node     metadata.NodeID
+	messages []transport.Raft
+}
+
+// add appends a heartbeat to its destination's batch.
+func (b *heartbeatBatcher) add(s storage.RaftGroupID, heartbeat replica.IdleHeartbeat) {
+	i := 0
+	for i < len(b.batches) && b.batches[i].node != heartbeat.To {
+		i++
+	}
+	if i == len(b.batches) {
+		b.batches = append(b.batches, heartbeatBatch{heartbeat.To, make([]transport.Raft, 0, b.capacity)})
+	}
+	b.batches[i].messages = append(b.batches[i].messages, transport.Raft{RaftGroup: s, Message: heartbeat.Message, Wire: heartbeat.Wire})
+}
+
+// send sends all batches and returns the size of the largest.
+func (b *heartbeatBatcher) send(tr transport.Links) (maxBatch int) {
+	for _, batch := range b.batches {
+		tr.SendAll(batch.node, batch.messages)
+		maxBatch = max(maxBatch, len(batch.messages))
+	}
+	return maxBatch
+}

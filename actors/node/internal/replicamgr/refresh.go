@@ -1,0 +1,71 @@
+package replicamgr
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// refreshQueue holds new leaders that need an up-to-date replica assignment before they change
+// membership.
+type refreshQueue struct {
+	mu    sync.Mutex
+	terms map[*replica.Ref]uint64 // term of each request
+	added nodectx.Signal
+}
+
+func (u *refreshQueue) add(r *replica.Ref, term uint64) {
+	u.mu.Lock()
+	if u.terms == nil {
+		u.terms = make(map[*replica.Ref]uint64)
+	}
+	u.terms[r] = max(u.terms[r], term)
+	u.mu.Unlock()
+	u.added.Fire()
+}
+
+func (u *refreshQueue) drain() (all map[*replica.Ref]uint64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	all, u.terms = u.terms, nil
+	return all
+}
+
+// ServeMemberRefreshes serves queued refresh requests in batches until the node stops.
+func (hs *Hosting) ServeMemberRefreshes() {
+	for {
+		next, timeout := hs.unsure.added.Changed(), actors.Forever
+		if requests := hs.unsure.drain(); len(requests) > 0 && !hs.refreshMembers(requests) {
+			for r, term := range requests {
+				hs.unsure.add(r, term)
+			}
+			next, timeout = nil, settleEvery
+		}
+		if hs.here.Wait(timeout, next, hs.here.Stopping) == 1 {
+			return
+		}
+	}
+}
+
+// refreshMembers commits a barrier command to bring the image up to date, and sends each replica
+// its assignment. It returns false if the barrier fails, for example without a metadata quorum.
+func (hs *Hosting) refreshMembers(requests map[*replica.Ref]uint64) bool {
+	ctx, cancel := hs.here.Timeout(hs.here.Context, nodectx.CommandTimeout)
+	defer cancel()
+	if _, err := hs.Submit.Submit(ctx, metadata.BarrierCommand()); err != nil {
+		return false
+	}
+	i := hs.here.Image()
+	for _, r := range slices.SortedFunc(maps.Keys(requests), func(a, b *replica.Ref) int { return cmp.Compare(a.Replica, b.Replica) }) {
+		if p := i.RaftGroup(r.RaftGroup); p != nil {
+			r.Send(&replica.MembersChanged{Members: replica.MembersOf(p), Version: p.Version, Index: i.Index, Term: requests[r]})
+		}
+	}
+	return true
+}
