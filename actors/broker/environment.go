@@ -29,6 +29,6 @@ func InMemory(s *memory.Store) *node.Env {
 // n. Kafka clients still connect over TCP.
 func WithNetwork(env *node.Env, n *Network, id metadata.NodeID) *node.Env {
 	result := *env
-	result.Transport = func(transport.Options) (transport.Links, error) { return n.Links(id), nil }
+	result.Transport = func(transport.Options) (transport.Transport, error) { return n.NewTransport(id), nil }
 	return &result
 }

@@ -27,7 +27,7 @@ import (
 // ground is a node with one replica that is the whole shard: what it sends goes nowhere.
 type ground struct{ *groupcommit.Journal }
 
-func (ground) Send(metadata.NodeID, transport.Raft) bool                         { return true }
+func (ground) Send(metadata.NodeID, transport.RaftMessage) bool                  { return true }
 func (ground) RequestChunks(metadata.NodeID, *raft.ChunkRequest)                 {}
 func (ground) Flush()                                                            {}
 func (ground) OnViewChanged(*replica.View)                                       {}

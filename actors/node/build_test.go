@@ -17,7 +17,7 @@ func TestTransportFatalErrorFailsNode(t *testing.T) {
 	errAbort := errors.New("aborted by test")
 	w := DefaultEnv()
 	w.Store = func(Config) (storage.Store, error) { return memory.New(), nil }
-	w.Transport = func(o transport.Options) (transport.Links, error) { opts = o; return nil, errAbort }
+	w.Transport = func(o transport.Options) (transport.Transport, error) { opts = o; return nil, errAbort }
 	_, err := newNode(w, Config{
 		ID: 1, Dir: t.TempDir(), Listeners: []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
 		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { fatalErr = err },

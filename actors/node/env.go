@@ -26,7 +26,7 @@ type Env struct {
 	QuarantineStore func(c Config, cause error, initial storage.Node) (path string, err error)
 	Writer          func(storage.Store, groupcommit.Options) GroupCommitWriter
 	Host            func(actors.Options) Host
-	Transport       func(transport.Options) (transport.Links, error)
+	Transport       func(transport.Options) (transport.Transport, error)
 	Server          func(server.Options) (Server, error)
 }
 
@@ -78,7 +78,7 @@ func DefaultEnv() Env {
 	}
 }
 
-func newTransport(o transport.Options) (transport.Links, error) {
+func newTransport(o transport.Options) (transport.Transport, error) {
 	r, err := transport.New(o)
 	if err != nil {
 		return nil, err // avoid returning a typed nil in the interface

@@ -16,18 +16,18 @@ type receiver struct{ n *Node }
 
 var _ transport.Receiver = receiver{}
 
-// Raft implements transport.Receiver.
+// HandleRaft implements transport.Receiver.
 //
 // Messages from unverified nodes are dropped, because metadata replicas have the same IDs in every
 // cluster. When a connection fails, its messages are either delivered before the node-down
 // notification or dropped. A heartbeat delivered afterwards would restore the failed leader and
 // force the replica to wait for an election timeout.
-func (r receiver) Raft(from metadata.NodeID, messages []transport.Raft) {
+func (r receiver) HandleRaft(from metadata.NodeID, messages []transport.RaftMessage) {
 	r.n.members.RunIfVerified(from, func() { r.n.replicaMgr.HandOut(from, messages) })
 }
 
-// Told implements transport.Receiver.
-func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
+// HandleNotification implements transport.Receiver.
+func (r receiver) HandleNotification(from metadata.NodeID, kind string, body []byte) {
 	var err error
 	switch {
 	case !r.n.members.CheckVerified(from):
@@ -41,22 +41,22 @@ func (r receiver) Told(from metadata.NodeID, kind string, body []byte) {
 	}
 }
 
-// ChunkRequest implements transport.Receiver. It ignores nodes that are not verified members.
-func (r receiver) ChunkRequest(from metadata.NodeID, request *raft.ChunkRequest) {
+// HandleChunkRequest implements transport.Receiver. It ignores nodes that are not verified members.
+func (r receiver) HandleChunkRequest(from metadata.NodeID, request *raft.ChunkRequest) {
 	if r.n.members.CheckVerified(from) {
 		r.n.replicaMgr.Pulled(from, request)
 	}
 }
 
-// Chunk implements transport.Receiver. It ignores nodes that are not verified members.
-func (r receiver) Chunk(from metadata.NodeID, chunk *raft.Chunk) {
+// HandleChunk implements transport.Receiver. It ignores nodes that are not verified members.
+func (r receiver) HandleChunk(from metadata.NodeID, chunk *raft.Chunk) {
 	if r.n.members.CheckVerified(from) {
 		r.n.replicaMgr.Chunk(chunk)
 	}
 }
 
-// Ask implements transport.Receiver.
-func (r receiver) Ask(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
+// HandleRPC implements transport.Receiver.
+func (r receiver) HandleRPC(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
 	r.n.members.HandleRPC(from, kind, body, reply)
 }
 
@@ -65,8 +65,8 @@ func (r receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {
 	r.n.replicaMgr.Unreachable(s, to)
 }
 
-// Linked implements transport.Receiver.
-func (r receiver) Linked(peer metadata.NodeID, up bool) {
+// OnPeerStateChange implements transport.Receiver.
+func (r receiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
 	r.n.nodeCtx.Log.Info("peer connection state changed", "peer", peer, "up", up)
 	if up {
 		r.n.nodeCtx.StartTask(func() {

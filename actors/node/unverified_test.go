@@ -43,7 +43,7 @@ func TestUnverifiedPeerRPCsNotServed(t *testing.T) {
 			continue
 		}
 		r := receiver{n}
-		r.Ask(7, kind, []byte{1}, func(body []byte, err error) {
+		r.HandleRPC(7, kind, []byte{1}, func(body []byte, err error) {
 			if body != nil {
 				t.Errorf("%s: unverified peer received %q", kind, body)
 			}

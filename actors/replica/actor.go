@@ -20,7 +20,7 @@ type Node interface {
 	Write(groupcommit.Write)
 	// Send queues a Raft message for a peer. It returns false if the peer is known to be down.
 	// Later delivery failures are reported with an Unreachable message.
-	Send(to metadata.NodeID, m transport.Raft) bool
+	Send(to metadata.NodeID, m transport.RaftMessage) bool
 	// RequestChunks requests part of a peer replica's log. Delivery is not guaranteed.
 	RequestChunks(to metadata.NodeID, p *raft.ChunkRequest)
 	// Flush signals that all messages of the current mailbox batch have been queued.
@@ -312,7 +312,7 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 	a.stats.onMessageSent(m)
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
-	if node == noNode || !a.node.Send(node, transport.Raft{RaftGroup: a.ref.RaftGroup, Message: m, Marks: a.traces.tracesForMessage(m)}) {
+	if node == noNode || !a.node.Send(node, transport.RaftMessage{RaftGroup: a.ref.RaftGroup, Message: m, Traces: a.traces.tracesForMessage(m)}) {
 		a.reportUnreachable(to)
 	}
 }

@@ -57,8 +57,8 @@ func (n *singleNode) Write(w groupcommit.Write) {
 	}
 	w.Done()
 }
-func (n *singleNode) Send(metadata.NodeID, transport.Raft) bool       { return true }
-func (*singleNode) RequestChunks(metadata.NodeID, *raft.ChunkRequest) {}
+func (n *singleNode) Send(metadata.NodeID, transport.RaftMessage) bool { return true }
+func (*singleNode) RequestChunks(metadata.NodeID, *raft.ChunkRequest)  {}
 
 func (*singleNode) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
 

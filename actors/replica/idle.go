@@ -51,7 +51,7 @@ type IdleHeartbeat struct {
 // HandleIdleHeartbeat consumes m if the replica is idle and m is an expected heartbeat or heartbeat
 // response. If ok is false, the caller must deliver m to the actor. The caller must send response
 // if its Message is non-nil. An undecoded message must match byte for byte.
-func (r *Ref) HandleIdleHeartbeat(m *transport.Raft) (response IdleHeartbeat, ok bool) {
+func (r *Ref) HandleIdleHeartbeat(m *transport.RaftMessage) (response IdleHeartbeat, ok bool) {
 	i := r.idle.Load()
 	if i == nil {
 		return response, false
@@ -72,7 +72,7 @@ func (r *Ref) HandleIdleHeartbeat(m *transport.Raft) (response IdleHeartbeat, ok
 }
 
 // matchesHeartbeat reports whether m is the message expected from this peer.
-func (b *idlePeer) matchesHeartbeat(m *transport.Raft) bool {
+func (b *idlePeer) matchesHeartbeat(m *transport.RaftMessage) bool {
 	if m.Message == nil {
 		return bytes.Equal(m.Wire, b.expectedWire)
 	}

@@ -59,7 +59,7 @@ func (n *testNode) Write(w groupcommit.Write) {
 	}
 	w.Done()
 }
-func (n *testNode) Send(to metadata.NodeID, m transport.Raft) bool {
+func (n *testNode) Send(to metadata.NodeID, m transport.RaftMessage) bool {
 	n.sent = append(n.sent, sentMessage{to, m.Message})
 	return true
 }
@@ -137,7 +137,7 @@ func (w *testGroup) deliverMessage(from metadata.NodeID, s sentMessage) {
 		return
 	}
 	n := w.nodes[s.to-1]
-	switch response, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Message: s.m}); {
+	switch response, ok := n.ref.HandleIdleHeartbeat(&transport.RaftMessage{Message: s.m}); {
 	case !ok:
 		n.ref.Send(&Step{From: from, Message: s.m})
 	case response.Message != nil:
@@ -582,7 +582,7 @@ func TestIdleHeartbeatMatchedWithoutDecoding(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			response, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Wire: in})
+			response, ok := n.ref.HandleIdleHeartbeat(&transport.RaftMessage{Wire: in})
 			if !ok || (response.Message == nil) != i.isLeader {
 				t.Errorf("node %d did not match %v or returned the wrong response %v", n.id, b.In, response.Message)
 			}
@@ -594,7 +594,7 @@ func TestIdleHeartbeatMatchedWithoutDecoding(t *testing.T) {
 			if in, err = proto.Marshal(another); err != nil {
 				t.Fatal(err)
 			}
-			if _, ok := n.ref.HandleIdleHeartbeat(&transport.Raft{Wire: in}); ok {
+			if _, ok := n.ref.HandleIdleHeartbeat(&transport.RaftMessage{Wire: in}); ok {
 				t.Errorf("node %d matched unexpected message %v", n.id, another)
 			}
 		}

@@ -251,8 +251,8 @@ func (v *View) TracedRanges(from, to int64) []tracing.TracedRange {
 }
 
 // NewStep wraps a Raft message received from a peer for delivery to the actor.
-func NewStep(from metadata.NodeID, m transport.Raft) *Step {
-	return &Step{From: from, Message: m.Message, Marks: m.Marks, Arrived: m.Arrived}
+func NewStep(from metadata.NodeID, m transport.RaftMessage) *Step {
+	return &Step{From: from, Message: m.Message, Marks: m.Traces, Arrived: m.Arrived}
 }
 
 // onRoleOrTermChange discards pending traces when leadership changes.

@@ -63,7 +63,7 @@ func TestTracedBatchSpans(t *testing.T) {
 	}
 	leaderTiming := leader.timingForWrite(appendOf(11, data[0]))
 	leader.onSubmitted()
-	step := NewStep(2, transport.Raft{Message: message, Marks: marks, Arrived: 20})
+	step := NewStep(2, transport.RaftMessage{Message: message, Traces: marks, Arrived: 20})
 	follower.onMessageReceived(step)
 	follower.onMessageReceived(step) // retransmission
 	followerTiming := follower.timingForWrite(appendOf(11, data[0]))
@@ -145,7 +145,7 @@ func TestWriteTimingConcurrentAccess(t *testing.T) {
 	follower := &entryTracer{tracer: tracer, raftGroup: 7, replica: 2}
 	data := stagedEntry(t)
 	message := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Term: new(uint64(5)), Entries: appendOf(11, data[0]).Entries}
-	follower.onMessageReceived(NewStep(2, transport.Raft{Message: message, Marks: []tracing.EntryTrace{{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}}}, Arrived: 20}))
+	follower.onMessageReceived(NewStep(2, transport.RaftMessage{Message: message, Traces: []tracing.EntryTrace{{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}}}, Arrived: 20}))
 	j := groupcommit.New(memory.New(), groupcommit.Options{Fatal: func(err error) { t.Error(err) }})
 	defer j.Close()
 	at := storage.Position{Index: 10, Term: 5}

@@ -6,13 +6,13 @@ import (
 )
 
 // Addresses implements Links.
-func (r *Remotes) Addresses() (listen, advertised Address) { return r.listen, r.advertised }
+func (r *GRPCTransport) Addresses() (listen, advertised Address) { return r.listen, r.advertised }
 
 // resolveBoundAddresses records the actual listen and advertised addresses after binding.
-func (r *Remotes) resolveBoundAddresses() {
+func (r *GRPCTransport) resolveBoundAddresses() {
 	at := func(l trafficClass, listen, advertised string) (string, string) {
 		if _, port, err := net.SplitHostPort(listen); err == nil && port == "0" {
-			listen = r.systems[l].Protoactor().Address() // see config
+			listen = r.systems[l].Protoactor().Address() // see newRemoteConfig
 		}
 		return listen, Advertise(advertised, listen)
 	}

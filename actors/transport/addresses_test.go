@@ -15,7 +15,7 @@ func TestAdvertise(t *testing.T) {
 		{":0", "[::]:4000", "localhost:4000"},
 	} {
 		if got := Advertise(c.advertised, c.bound); got != c.want {
-			t.Errorf("%q, bound to %s, is advertised as %s, want %s", c.advertised, c.bound, got, c.want)
+			t.Errorf("Advertise(%q, %s) = %s, want %s", c.advertised, c.bound, got, c.want)
 		}
 	}
 }

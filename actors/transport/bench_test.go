@@ -20,54 +20,54 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// sizes are of the entries that the benchmarks carry.
-var sizes = []int{1 << 10, 16 << 10, 128 << 10, 1 << 20}
+// benchEntrySizes lists the entry sizes to benchmark, in bytes.
+var benchEntrySizes = []int{1 << 10, 16 << 10, 128 << 10, 1 << 20}
 
-// underWay bounds the bytes that the benchmarks have under way, in both forms.
-const underWay = 8 << 20
+// benchWindowBytes limits in-flight data in the transport and plain gRPC benchmarks.
+const benchWindowBytes = 8 << 20
 
-// BenchmarkLink carries appends of one entry each from one node's links to another's, in one
-// process: ns, bytes allocated and allocations of both ends.
+// BenchmarkLink sends single-entry appends between two transports in one process. The results
+// include both ends.
 func BenchmarkLink(b *testing.B) {
 	arrived := make(chan int, 1<<16)
-	links := twoNodes(b, counting{arrived: arrived})
-	for _, size := range sizes {
+	links := twoNodes(b, countingReceiver{arrived: arrived})
+	for _, size := range benchEntrySizes {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
-			m := Raft{RaftGroup: 7, Message: &raftpb.Message{
+			m := RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
 				Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
 				Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, size)}},
 			}}
-			flow(b, size, arrived, func() { links.Send(2, m) })
+			runPipelined(b, size, arrived, func() { links.Send(2, m) })
 		})
 	}
 }
 
-// BenchmarkAlone carries an append that comes alone: the next is sent when it has arrived.
+// BenchmarkAlone measures appends without pipelining.
 func BenchmarkAlone(b *testing.B) {
 	arrived := make(chan int, 1)
-	links := twoNodes(b, counting{arrived: arrived})
-	m := Raft{RaftGroup: 7, Message: &raftpb.Message{
+	links := twoNodes(b, countingReceiver{arrived: arrived})
+	m := RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
 		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<10)}},
 	}}
 	b.ReportAllocs()
-	before := processor()
+	before := cpuTime()
 	for b.Loop() {
 		links.Send(2, m)
 		<-arrived
 	}
-	b.ReportMetric(float64(processor()-before)/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(float64(cpuTime()-before)/float64(b.N), "cpu-ns/op")
 }
 
-// BenchmarkPlainGRPC carries the same bytes over a stream of plain gRPC, with the options of the
-// links, in a message with one field of bytes.
+// BenchmarkPlainGRPC is a baseline that sends the same payloads over a plain gRPC stream with the
+// same options.
 func BenchmarkPlainGRPC(b *testing.B) {
 	arrived := make(chan int, 1<<16)
 	stream := plainStream(b, arrived)
-	for _, size := range sizes {
+	for _, size := range benchEntrySizes {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
 			m := wrapperspb.Bytes(make([]byte, size))
-			flow(b, size, arrived, func() {
+			runPipelined(b, size, arrived, func() {
 				if err := stream.SendMsg(m); err != nil {
 					b.Fatal(err)
 				}
@@ -76,13 +76,12 @@ func BenchmarkPlainGRPC(b *testing.B) {
 	}
 }
 
-// flow sends as often as the benchmark asks, with so much under way, and waits until all has
-// arrived. It also tells the processor time: on a machine with other work the time on the clock
-// says little.
-func flow(b *testing.B, size int, arrived <-chan int, send func()) {
+// runPipelined sends b.N messages with bounded in-flight data and waits for delivery. It also
+// reports CPU time, which is more reliable than wall time on a busy machine.
+func runPipelined(b *testing.B, size int, arrived <-chan int, send func()) {
 	b.SetBytes(int64(size))
 	b.ReportAllocs()
-	most := min(max(underWay/size, 2), 1024)
+	maxInFlight := min(max(benchWindowBytes/size, 2), 1024)
 	sent, got := 0, 0
 	await := func(n int) {
 		for got < n {
@@ -90,23 +89,23 @@ func flow(b *testing.B, size int, arrived <-chan int, send func()) {
 			case k := <-arrived:
 				got += k
 			case <-time.After(5 * time.Second):
-				b.Skipf("%d of %d arrived: the link was lost, the machine has too much to do", got, sent)
+				b.Skipf("received %d of %d messages: connection lost, probably because of machine load", got, sent)
 			}
 		}
 	}
-	before := processor()
-	b.ResetTimer() // not b.Loop, whose time ends before the last has arrived
+	before := cpuTime()
+	b.ResetTimer() // b.Loop would stop the timer before the last delivery
 	for range b.N {
 		send()
 		sent++
-		await(sent - most)
+		await(sent - maxInFlight)
 	}
 	await(sent)
-	b.ReportMetric(float64(processor()-before)/float64(sent), "cpu-ns/op")
+	b.ReportMetric(float64(cpuTime()-before)/float64(sent), "cpu-ns/op")
 }
 
-// processor is the processor time that the process has used.
-func processor() time.Duration {
+// cpuTime returns the CPU time used by the process.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0
@@ -114,32 +113,33 @@ func processor() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// counting is a receiver that counts raft messages.
-type counting struct{ arrived chan<- int }
+// countingReceiver is a receiver that counts raft messages.
+type countingReceiver struct{ arrived chan<- int }
 
-func (c counting) Raft(_ metadata.NodeID, messages []Raft) { c.arrived <- len(messages) }
-func (counting) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
+func (c countingReceiver) HandleRaft(_ metadata.NodeID, messages []RaftMessage) {
+	c.arrived <- len(messages)
+}
+func (countingReceiver) HandleRPC(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
 	reply(nil, nil)
 }
-func (counting) Told(metadata.NodeID, string, []byte)             {}
-func (counting) ChunkRequest(metadata.NodeID, *raft.ChunkRequest) {}
-func (counting) Chunk(metadata.NodeID, *raft.Chunk)               {}
-func (counting) Linked(metadata.NodeID, bool)                     {}
-func (counting) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
-	panic("the benchmark sent more than the window takes")
+func (countingReceiver) HandleNotification(metadata.NodeID, string, []byte)     {}
+func (countingReceiver) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest) {}
+func (countingReceiver) HandleChunk(metadata.NodeID, *raft.Chunk)               {}
+func (countingReceiver) OnPeerStateChange(metadata.NodeID, bool)                {}
+func (countingReceiver) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
+	panic("benchmark exceeded the send window")
 }
 
-// twoNodes links two nodes of this process and returns the links of the first; the second hears
-// with the receiver.
-func twoNodes(b *testing.B, second Receiver) Links {
-	addresses := []Address{{free(b), free(b)}, {free(b), free(b)}}
-	var nodes []*Remotes
+// twoNodes connects two transports and returns the first. The other delivers to second.
+func twoNodes(b *testing.B, second Receiver) Transport {
+	addresses := []Address{{freeAddress(b), freeAddress(b)}, {freeAddress(b), freeAddress(b)}}
+	var nodes []*GRPCTransport
 	for i, a := range addresses {
 		r, err := New(Options{Self: metadata.NodeID(i + 1), Incarnation: 1, Listen: a, Advertised: a, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			b.Fatal(err)
 		}
-		var receiver Receiver = counting{}
+		var receiver Receiver = countingReceiver{}
 		if i == 1 {
 			receiver = second
 		}
@@ -150,15 +150,15 @@ func twoNodes(b *testing.B, second Receiver) Links {
 		r.SetPeer(metadata.NodeID(2-i), addresses[1-i])
 		nodes = append(nodes, r)
 	}
-	for late := time.Now().Add(30 * time.Second); !nodes[0].Up(2) || !nodes[1].Up(1); runtime.Gosched() {
-		if time.Now().After(late) {
-			b.Fatal("the nodes are not linked")
+	for deadline := time.Now().Add(30 * time.Second); !nodes[0].Up(2) || !nodes[1].Up(1); runtime.Gosched() {
+		if time.Now().After(deadline) {
+			b.Fatal("timed out waiting for the nodes to connect")
 		}
 	}
 	return nodes[0]
 }
 
-func free(b *testing.B) string {
+func freeAddress(b *testing.B) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
@@ -182,11 +182,11 @@ func plainStream(b *testing.B, arrived chan<- int) grpc.ClientStream {
 			arrived <- 1
 		}
 	}}
-	server := grpc.NewServer(serverSizes(underWay)...)
+	server := grpc.NewServer(serverBufferOptions(benchWindowBytes)...)
 	server.RegisterService(&grpc.ServiceDesc{ServiceName: "bench.Plain", HandlerType: (*any)(nil), Streams: []grpc.StreamDesc{streaming}}, nil)
 	go server.Serve(l)
 	b.Cleanup(server.Stop)
-	cc, err := grpc.NewClient(l.Addr().String(), append(clientSizes(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+	cc, err := grpc.NewClient(l.Addr().String(), append(clientBufferOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -24,13 +24,12 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// childEnv makes a process of this test binary a node: "id control bulk window", and "id control
-// bulk" of each peer that it knows from the beginning. Nodes of a test are processes because they
-// must be killed and frozen, and because protoactor sets grpc's logger anew with every remote that
-// starts.
+// childEnv runs the test binary as a node. Its value is "id control bulk window", followed by "id
+// control bulk" for each initial peer. Nodes are separate processes so that tests can kill and
+// pause them, and because each protoactor remote resets gRPC's global logger.
 const childEnv = "TROUPE_REMOTE_TEST_NODE"
 
-// TestMain has every buffer spoilt that is given back: who still reads it then gets other bytes.
+// TestMain poisons recycled buffers to expose use after release.
 func TestMain(m *testing.M) {
 	frameBuffers.onPut = func(b []byte) {
 		for i := range b {
@@ -47,23 +46,23 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// child is a node under test. It answers each line of its input with one line.
+// child is a node under test. It prints one response line per input command.
 type child struct {
-	links *Remotes
-	sent  uint64 // index of the last message sent
+	transport *GRPCTransport
+	sent      uint64 // index of the last message sent
 
 	mu     sync.Mutex
-	counts map[string]*tally // by "from lane"
+	counts map[string]*arrivalCount // by "sender class"
 
 	unreachable atomic.Int64
 	ups, downs  atomic.Int64
-	asked       atomic.Int64
+	requests    atomic.Int64
 }
 
-// tally is what came from a peer on one lane since the last "count".
-type tally struct {
-	n, disorder int
-	last        uint64
+// arrivalCount tracks the messages received from one peer in one class.
+type arrivalCount struct {
+	n, outOfOrder int
+	last          uint64
 }
 
 func runChild(spec string, in io.Reader, out io.Writer) error {
@@ -81,9 +80,9 @@ func runChild(spec string, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	c := &child{links: links, counts: map[string]*tally{}}
+	c := &child{transport: links, counts: map[string]*arrivalCount{}}
 	for known := strings.Fields(spec)[4:]; len(known) > 0; known = known[3:] {
-		c.do(append([]string{"peer"}, known[:3]...))
+		c.runCommand(append([]string{"peer"}, known[:3]...))
 	}
 	if err := links.Start(c); err != nil {
 		return err
@@ -91,104 +90,104 @@ func runChild(spec string, in io.Reader, out io.Writer) error {
 	fmt.Fprintln(out, "ready")
 	lines := bufio.NewScanner(in)
 	for lines.Scan() {
-		fmt.Fprintln(out, c.do(strings.Fields(lines.Text())))
+		fmt.Fprintln(out, c.runCommand(strings.Fields(lines.Text())))
 	}
 	links.Stop()
 	return nil
 }
 
-func (c *child) do(line []string) string {
+func (c *child) runCommand(line []string) string {
 	var a, b, d int
 	switch line[0] {
 	case "peer": // id control bulk
 		fmt.Sscan(line[1], &a)
-		c.links.SetPeer(metadata.NodeID(a), Address{line[2], line[3]})
+		c.transport.SetPeer(metadata.NodeID(a), Address{line[2], line[3]})
 		return "ok"
 	case "forget": // id
 		fmt.Sscan(line[1], &a)
-		c.links.RemovePeer(metadata.NodeID(a))
+		c.transport.RemovePeer(metadata.NodeID(a))
 		return "ok"
 	case "routines":
 		return fmt.Sprint(runtime.NumGoroutine())
 	case "up": // id
 		fmt.Sscan(line[1], &a)
-		return fmt.Sprint(c.links.Up(metadata.NodeID(a)), c.ups.Load(), c.downs.Load())
-	case "send": // to lane count size
+		return fmt.Sprint(c.transport.Up(metadata.NodeID(a)), c.ups.Load(), c.downs.Load())
+	case "send": // to class count size
 		fmt.Sscan(line[1]+" "+line[3]+" "+line[4], &a, &b, &d)
 		c.send(metadata.NodeID(a), line[2], b, d)
 		return fmt.Sprint(c.unreachable.Swap(0))
-	case "count": // from lane
+	case "count": // from class
 		return c.count(line[1] + " " + line[2])
-	case "exchanged": // with lane
+	case "exchanged": // peer class
 		fmt.Sscan(line[1], &a)
-		return c.exchanged(metadata.NodeID(a), line[2])
+		return c.trafficStats(metadata.NodeID(a), line[2])
 	case "ask": // to kind size milliseconds
 		fmt.Sscan(line[1]+" "+line[3]+" "+line[4], &a, &b, &d)
-		return c.ask(b, time.Duration(d)*time.Millisecond, func(ctx context.Context, body []byte) ([]byte, error) {
-			return c.links.Call(ctx, metadata.NodeID(a), line[2], body)
+		return c.runEchoCall(b, time.Duration(d)*time.Millisecond, func(ctx context.Context, body []byte) ([]byte, error) {
+			return c.transport.Call(ctx, metadata.NodeID(a), line[2], body)
 		})
 	case "askat": // address kind size milliseconds
 		fmt.Sscan(line[3]+" "+line[4], &b, &d)
-		return c.ask(b, time.Duration(d)*time.Millisecond, func(ctx context.Context, body []byte) ([]byte, error) {
-			return c.links.AskAt(ctx, line[1], line[2], body)
+		return c.runEchoCall(b, time.Duration(d)*time.Millisecond, func(ctx context.Context, body []byte) ([]byte, error) {
+			return c.transport.CallAddress(ctx, line[1], line[2], body)
 		})
 	case "asked":
-		return fmt.Sprint(c.asked.Load())
-	case "pings": // address count, where the answers are to go
+		return fmt.Sprint(c.requests.Load())
+	case "pings": // address count replyAddress
 		fmt.Sscan(line[2], &a)
 		for range a {
-			f := c.links.frame(framePing, control, 1)
-			c.links.sendReply(line[1], append(f.newBuffer(len(line[3])), line[3]...))
+			f := c.transport.newFrame(framePing, control, 1)
+			c.transport.sendReply(line[1], append(f.newBuffer(len(line[3])), line[3]...))
 		}
 		return "ok"
 	}
-	return "what?"
+	return "unknown command"
 }
 
-// send sends heartbeats (lane control), entries (lane bulk) or what is only told (carry, tell) with
-// ascending indexes.
-func (c *child) send(to metadata.NodeID, lane string, count, size int) {
+// send sends messages with ascending indexes. class selects heartbeats ("control"), entries
+// ("bulk"), chunks ("carry") or notifications ("tell").
+func (c *child) send(to metadata.NodeID, class string, count, size int) {
 	for range count {
 		c.sent++
-		if lane == "carry" || lane == "tell" {
-			c.tell(to, lane, size)
+		if class == "carry" || class == "tell" {
+			c.sendOneWay(to, class, size)
 			continue
 		}
 		m := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), Commit: new(c.sent)}
-		if lane == "bulk" {
+		if class == "bulk" {
 			m.Type = raftpb.MsgApp.Enum()
 			m.Entries = []*raftpb.Entry{{Index: new(c.sent), Term: new(uint64(3)), Data: bytes.Repeat([]byte{byte(c.sent)}, size)}}
 		}
-		c.links.Send(to, Raft{RaftGroup: 7, Message: m})
+		c.transport.Send(to, RaftMessage{RaftGroup: 7, Message: m})
 	}
-	c.links.Flush()
+	c.transport.Flush()
 }
 
-func (c *child) tell(to metadata.NodeID, lane string, size int) {
+func (c *child) sendOneWay(to metadata.NodeID, class string, size int) {
 	body := append(binary.BigEndian.AppendUint64(nil, c.sent), make([]byte, size)...)
-	if lane == "tell" {
-		c.links.Tell(to, lane, body)
+	if class == "tell" {
+		c.transport.Notify(to, class, body)
 		return
 	}
 	entries := []*raftpb.Entry{{Index: new(c.sent), Data: body}}
-	if !c.links.SendChunk(to, &raft.Chunk{First: c.sent, Entries: entries}) {
+	if !c.transport.SendChunk(to, &raft.Chunk{First: c.sent, Entries: entries}) {
 		c.unreachable.Add(1)
 	}
 }
 
-// ChunkRequest implements Receiver.
-func (c *child) ChunkRequest(metadata.NodeID, *raft.ChunkRequest) {}
+// HandleChunkRequest implements Receiver.
+func (c *child) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest) {}
 
-// Chunk implements Receiver.
-func (c *child) Chunk(from metadata.NodeID, chunk *raft.Chunk) {
-	c.Told(from, "carry", chunk.Entries[0].Data)
+// HandleChunk implements Receiver.
+func (c *child) HandleChunk(from metadata.NodeID, chunk *raft.Chunk) {
+	c.HandleNotification(from, "carry", chunk.Entries[0].Data)
 }
 
-// Told implements Receiver.
-func (c *child) Told(from metadata.NodeID, kind string, body []byte) {
+// HandleNotification implements Receiver.
+func (c *child) HandleNotification(from metadata.NodeID, kind string, body []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.tally(fmt.Sprint(from, " ", kind), binary.BigEndian.Uint64(body))
+	c.recordArrivalLocked(fmt.Sprint(from, " ", kind), binary.BigEndian.Uint64(body))
 }
 
 func (c *child) count(key string) string {
@@ -198,14 +197,14 @@ func (c *child) count(key string) string {
 	if t == nil {
 		return "0 0 0"
 	}
-	return fmt.Sprint(t.n, t.last, t.disorder)
+	return fmt.Sprint(t.n, t.last, t.outOfOrder)
 }
 
-// exchanged is what was sent and received, in frames and bytes.
-func (c *child) exchanged(with metadata.NodeID, lane string) string {
-	for _, p := range c.links.Read() {
-		for _, l := range p.Lanes {
-			if p.Peer == with && l.Name == lane {
+// trafficStats formats the frames and bytes sent to and received from a peer.
+func (c *child) trafficStats(with metadata.NodeID, class string) string {
+	for _, p := range c.transport.Stats() {
+		for _, l := range p.Classes {
+			if p.Peer == with && l.Name == class {
 				return fmt.Sprint(l.FramesSent, l.BytesSent, l.FramesReceived, l.BytesReceived)
 			}
 		}
@@ -213,11 +212,11 @@ func (c *child) exchanged(with metadata.NodeID, lane string) string {
 	return "0 0 0 0"
 }
 
-func (c *child) ask(size int, timeout time.Duration, ask func(context.Context, []byte) ([]byte, error)) string {
+func (c *child) runEchoCall(size int, timeout time.Duration, call func(context.Context, []byte) ([]byte, error)) string {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	body := bytes.Repeat([]byte{'q'}, size)
-	got, err := ask(ctx, body)
+	got, err := call(ctx, body)
 	var remote *RemoteError
 	switch {
 	case errors.As(err, &remote):
@@ -232,42 +231,42 @@ func (c *child) ask(size int, timeout time.Duration, ask func(context.Context, [
 	return "ok"
 }
 
-// Raft implements Receiver.
-func (c *child) Raft(from metadata.NodeID, messages []Raft) {
+// HandleRaft implements Receiver.
+func (c *child) HandleRaft(from metadata.NodeID, messages []RaftMessage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range messages {
 		if err := m.Decode(); err != nil {
 			panic(err)
 		}
-		lane, index := "control", m.Message.GetCommit()
+		class, index := "control", m.Message.GetCommit()
 		if m.Message.GetType() == raftpb.MsgApp {
 			e := m.Message.Entries[0]
-			lane, index = "bulk", e.GetIndex()
+			class, index = "bulk", e.GetIndex()
 			if bytes.Count(e.Data, []byte{byte(index)}) != len(e.Data) {
-				panic("an entry arrived with other bytes")
+				panic("received corrupt entry data")
 			}
 		}
-		c.tally(fmt.Sprint(from, " ", lane), index)
+		c.recordArrivalLocked(fmt.Sprint(from, " ", class), index)
 	}
 }
 
-// tally counts an arrival. The caller holds mu.
-func (c *child) tally(key string, index uint64) {
+// recordArrivalLocked counts a message and checks its order. The caller must hold c.mu.
+func (c *child) recordArrivalLocked(key string, index uint64) {
 	t := c.counts[key]
 	if t == nil {
-		t = &tally{}
+		t = &arrivalCount{}
 		c.counts[key] = t
 	}
 	if index <= t.last && index != 1 {
-		t.disorder++
+		t.outOfOrder++
 	}
 	t.n, t.last = t.n+1, index
 }
 
-// Ask implements Receiver.
-func (c *child) Ask(_ metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
-	c.asked.Add(1)
+// HandleRPC implements Receiver.
+func (c *child) HandleRPC(_ metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
+	c.requests.Add(1)
 	switch kind {
 	case "echo":
 		go reply(body, nil)
@@ -278,8 +277,8 @@ func (c *child) Ask(_ metadata.NodeID, kind string, body []byte, reply func([]by
 	}
 }
 
-// Linked implements Receiver.
-func (c *child) Linked(_ metadata.NodeID, up bool) {
+// OnPeerStateChange implements Receiver.
+func (c *child) OnPeerStateChange(_ metadata.NodeID, up bool) {
 	if up {
 		c.ups.Add(1)
 	} else {

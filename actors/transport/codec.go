@@ -217,7 +217,7 @@ func (r batchReader) readName(before []string) ([]string, error) {
 	case len(before) > 0:
 	case string(b) == messageName:
 		return frameTypes, nil
-	case string(b) == linkName:
+	case string(b) == frameActorName:
 		return frameTargets, nil
 	}
 	return append(before, string(b)), nil

@@ -107,7 +107,7 @@ func FuzzTheCodec(f *testing.F) {
 // A frame is not copied to be sent, and once to be received.
 func TestFramesAreSentFromWhereTheyAre(t *testing.T) {
 	frame := make([]byte, 1<<20)
-	m := batched(batchOf(messageName, linkName, frame))
+	m := batched(batchOf(messageName, frameActorName, frame))
 	sent, err := frameCodec.Marshal(m)
 	if err != nil {
 		t.Fatal(err)

@@ -105,7 +105,7 @@ func (d *connTracker) expiredDials(now time.Time) (addresses []string) {
 	defer d.mu.Unlock()
 	for cc, since := range d.all {
 		switch {
-		case since.IsZero() || now.Sub(since) < dialFor || cc.GetState() == connectivity.Shutdown:
+		case since.IsZero() || now.Sub(since) < dialTimeout || cc.GetState() == connectivity.Shutdown:
 		case d.latest[cc.Target()] == cc:
 			addresses = append(addresses, cc.Target())
 		default:

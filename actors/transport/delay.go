@@ -17,19 +17,19 @@ type delayQueue struct {
 func (n *Network) Delay(from, to metadata.NodeID, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	w := n.slow[way{from, to}]
+	w := n.delays[route{from, to}]
 	if w == nil {
 		w = &delayQueue{}
-		n.slow[way{from, to}] = w
+		n.delays[route{from, to}] = w
 	}
 	w.latency = d
 }
 
 // deliverLocked schedules f on l after the configured delay. The caller must hold n.mu.
-func (n *Network) deliverLocked(w way, l *local, f func()) {
-	d := n.slow[w]
+func (n *Network) deliverLocked(w route, l *memoryTransport, f func()) {
+	d := n.delays[w]
 	if d == nil || d.latency == 0 && len(d.inFlight) == 0 {
-		l.post(f)
+		l.enqueueLocked(f)
 		return
 	}
 	d.inFlight = append(d.inFlight, f)
@@ -40,7 +40,7 @@ func (n *Network) deliverLocked(w way, l *local, f func()) {
 		next := d.inFlight[0]
 		d.inFlight = d.inFlight[1:]
 		if n.nodes[w.to] == l && !n.cuts[w] {
-			l.post(next)
+			l.enqueueLocked(next)
 		}
 	})
 }

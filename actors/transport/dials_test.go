@@ -85,9 +85,9 @@ func TestNobodyWaitsForAPeerThatDoesNotRead(t *testing.T) {
 // As soon as protoactor hears that a connection ended it may make another one to the same address,
 // and would never learn that this one was closed with the first: nothing would get there any more.
 func TestWhatIsDialledMeanwhileStays(t *testing.T) {
-	for name, end := range map[string]func(*Remotes, string){
-		"hangUp": func(r *Remotes, address string) { r.hangUp(control, address) },
-		"leave":  func(r *Remotes, address string) { r.leave(control, address) },
+	for name, end := range map[string]func(*GRPCTransport, string){
+		"hangUp": func(r *GRPCTransport, address string) { r.disconnect(control, address) },
+		"leave":  func(r *GRPCTransport, address string) { r.disconnectIfUnused(control, address) },
 	} {
 		r, err := New(Options{Self: 1, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
@@ -98,7 +98,7 @@ func TestWhatIsDialledMeanwhileStays(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.dials[control].trackConn(cc)
+			r.conns[control].trackConn(cc)
 			return cc
 		}
 		first := dial()
@@ -109,7 +109,7 @@ func TestWhatIsDialledMeanwhileStays(t *testing.T) {
 			}
 		})
 		end(r, first.Target())
-		r.dials[control].closing.Wait()
+		r.conns[control].closing.Wait()
 		if first.GetState() != connectivity.Shutdown || second.GetState() == connectivity.Shutdown {
 			t.Errorf("%s: the first connection is %v, the second %v", name, first.GetState(), second.GetState())
 		}

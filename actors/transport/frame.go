@@ -111,7 +111,7 @@ func parseFrame(b []byte) (frame, error) {
 }
 
 // appendRaft adds a message to the body of a raft frame.
-func appendRaft(b []byte, m Raft) ([]byte, error) {
+func appendRaft(b []byte, m RaftMessage) ([]byte, error) {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.RaftGroup))
 	at := len(b)
 	b = append(b, 0, 0, 0, 0)
@@ -129,7 +129,7 @@ func appendRaft(b []byte, m Raft) ([]byte, error) {
 
 // parseRaft appends the messages of a Raft frame body to all. It drops local-only messages and
 // leaves heartbeats encoded. The messages take ownership of b.
-func parseRaft(all []Raft, b []byte) ([]Raft, error) {
+func parseRaft(all []RaftMessage, b []byte) ([]RaftMessage, error) {
 	frame := len(b)
 	for len(b) > 0 {
 		if len(b) < raftHeader || uint64(binary.BigEndian.Uint32(b[8:])) > uint64(len(b)-raftHeader) {
@@ -137,7 +137,7 @@ func parseRaft(all []Raft, b []byte) ([]Raft, error) {
 		}
 		end := raftHeader + int(binary.BigEndian.Uint32(b[8:]))
 		if body := b[raftHeader:end:end]; isEncodedHeartbeat(body) {
-			all = append(all, Raft{RaftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b)), Wire: body})
+			all = append(all, RaftMessage{RaftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b)), Wire: body})
 			b = b[end:]
 			continue
 		}
@@ -146,7 +146,7 @@ func parseRaft(all []Raft, b []byte) ([]Raft, error) {
 			return nil, err
 		}
 		if !raft.IsLocalMsgTarget(m.GetFrom()) && !raft.IsLocalMsgTarget(m.GetTo()) && !raft.IsLocalMsg(m.GetType()) {
-			all = append(all, Raft{RaftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b)), Message: m})
+			all = append(all, RaftMessage{RaftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b)), Message: m})
 		}
 		b = b[end:]
 	}

@@ -13,18 +13,18 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-func entries(index uint64, sizes ...int) Raft {
+func entries(index uint64, sizes ...int) RaftMessage {
 	m := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(4)), To: new(uint64(5)), Term: new(uint64(6)), Index: new(index - 1)}
 	for i, size := range sizes {
 		m.Entries = append(m.Entries, &raftpb.Entry{Index: new(index + uint64(i)), Data: bytes.Repeat([]byte{byte(i)}, size)})
 	}
-	return Raft{RaftGroup: storage.RaftGroupID(index), Message: m}
+	return RaftMessage{RaftGroup: storage.RaftGroupID(index), Message: m}
 }
 
 func TestRaftMessagesSurviveTheirFrame(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var b []byte
-		var in []Raft
+		var in []RaftMessage
 		for range rapid.IntRange(0, 20).Draw(t, "messages") {
 			sizes := rapid.SliceOfN(rapid.IntRange(0, 3000), 0, 5).Draw(t, "sizes")
 			in = append(in, entries(rapid.Uint64Range(1, 1<<60).Draw(t, "index"), sizes...))
@@ -68,7 +68,7 @@ func TestSmallEntriesDoNotKeepTheirFrame(t *testing.T) {
 
 // What is read by hand is what protobuf reads, whatever comes.
 func FuzzParseMessage(f *testing.F) {
-	for _, r := range []Raft{entries(1, 10, 20_000), entries(3), heartbeat(9), {Message: &raftpb.Message{
+	for _, r := range []RaftMessage{entries(1, 10, 20_000), entries(3), heartbeat(9), {Message: &raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), Snapshot: &raftpb.Snapshot{Data: []byte("snapshot"), Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(3))}}, Context: []byte("context"),
 		Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum(), Term: new(uint64(1)), Index: new(uint64(2)), Data: []byte{}}, {}},
 	}}} {
@@ -114,7 +114,7 @@ func TestLocalMessagesAreDropped(t *testing.T) {
 		{Type: raftpb.MsgAppResp.Enum(), From: new(uint64(1)), To: new(uint64(raft.LocalApplyThread))},
 		{Type: raftpb.MsgHup.Enum(), From: new(uint64(1)), To: new(uint64(2))},
 	} {
-		b, _ = appendRaft(b, Raft{RaftGroup: 1, Message: m})
+		b, _ = appendRaft(b, RaftMessage{RaftGroup: 1, Message: m})
 	}
 	if out, err := parseRaft(nil, b); err != nil || len(out) != 0 {
 		t.Fatalf("%v, %v", out, err)
@@ -166,7 +166,7 @@ func FuzzParse(f *testing.F) {
 }
 
 func BenchmarkPack(b *testing.B) {
-	for name, m := range map[string]Raft{"heartbeat": heartbeat(1 << 30), "entry of 16 KiB": entries(1<<30, 16<<10)} {
+	for name, m := range map[string]RaftMessage{"heartbeat": heartbeat(1 << 30), "entry of 16 KiB": entries(1<<30, 16<<10)} {
 		b.Run(name, func(b *testing.B) {
 			buffer := make([]byte, 0, 1<<20)
 			b.ReportAllocs()

@@ -109,7 +109,7 @@ func isValidEnvelope(b *remote.MessageBatch, e *remote.MessageEnvelope) bool {
 }
 
 func isFrame(b *remote.MessageBatch, e *remote.MessageEnvelope) bool {
-	return isValidEnvelope(b, e) && b.TypeNames[e.TypeId] == messageName && b.Targets[e.Target] == linkName
+	return isValidEnvelope(b, e) && b.TypeNames[e.TypeId] == messageName && b.Targets[e.Target] == frameActorName
 }
 
 // snapshotSender returns the node ID that a snapshot message claims as its sender. It returns false

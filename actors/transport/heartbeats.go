@@ -25,7 +25,7 @@ var errInvalidHeartbeat = errors.New("transport: invalid heartbeat: wrong type, 
 
 // Decode populates m.Message from m.Wire if necessary. It fails unless m.Wire is a valid heartbeat
 // or heartbeat response.
-func (m *Raft) Decode() error {
+func (m *RaftMessage) Decode() error {
 	if m.Message != nil {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (m *Raft) Decode() error {
 }
 
 // encodedSize estimates the size of m in a frame, in bytes.
-func (m *Raft) encodedSize() int {
+func (m *RaftMessage) encodedSize() int {
 	if m.Wire != nil {
 		return raftHeader + len(m.Wire)
 	}
@@ -51,26 +51,26 @@ func (m *Raft) encodedSize() int {
 
 // windowBytes returns the flow control cost of m. It does not dereference pre-encoded heartbeats,
 // which avoids a CPU cache miss per idle replica.
-func (m *Raft) windowBytes() int {
+func (m *RaftMessage) windowBytes() int {
 	if m.Wire != nil {
 		return estimateMessageBytes(nil)
 	}
 	return estimateMessageBytes(m.Message)
 }
 
-// SendAll implements Links.
-func (r *Remotes) SendAll(to metadata.NodeID, heartbeats []Raft) {
+// SendHeartbeats implements Links.
+func (r *GRPCTransport) SendHeartbeats(to metadata.NodeID, heartbeats []RaftMessage) {
 	n := 0
 	for _, m := range heartbeats {
 		n += m.windowBytes()
 	}
 	p := r.peer(to)
-	if p != nil && p.up.Load() && p.windows[control].take(n) {
+	if p != nil && p.up.Load() && p.windows[control].tryAcquire(n) {
 		p.out[control].Send(heartbeats)
 		return
 	}
 	if p != nil {
-		p.meter.lanes[control].dropped.Add(uint64(len(heartbeats)))
+		p.metrics.classes[control].dropped.Add(uint64(len(heartbeats)))
 	}
 	for _, m := range heartbeats {
 		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))

@@ -47,16 +47,16 @@ func harass(t *testing.T, c remote.RemotingClient) {
 	}
 	pill, _ := proto.Marshal(&actor.PoisonPill{})
 	bad := []*remote.MessageBatch{
-		batchOf("actor.PoisonPill", linkName, pill),
-		batchOf("actor.Stop", linkName, nil),
+		batchOf("actor.PoisonPill", frameActorName, pill),
+		batchOf("actor.Stop", frameActorName, nil),
 		batchOf("actor.PoisonPill", "activator", pill),
-		batchOf("no.such.Type", linkName, nil),
-		batchOf(messageName, linkName, nil),
-		batchOf(messageName, linkName, []byte("garbage that is longer than the header of a frame")),
-		batchOf(messageName, linkName, lying(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0xff, 0xff, 0xff, 0xff, 1})),
-		batchOf(messageName, linkName, lying(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 1, 0xff})),
-		batchOf(messageName, linkName, lying(99, 2, nil)),
-		batchOf(messageName, linkName, lying(1, 99, nil)),
+		batchOf("no.such.Type", frameActorName, nil),
+		batchOf(messageName, frameActorName, nil),
+		batchOf(messageName, frameActorName, []byte("garbage that is longer than the header of a frame")),
+		batchOf(messageName, frameActorName, lying(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0xff, 0xff, 0xff, 0xff, 1})),
+		batchOf(messageName, frameActorName, lying(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 1, 0xff})),
+		batchOf(messageName, frameActorName, lying(99, 2, nil)),
+		batchOf(messageName, frameActorName, lying(1, 99, nil)),
 		{Envelopes: []*remote.MessageEnvelope{{TypeId: 9, Target: 9}, {TypeId: -1}, {Sender: 5}}},
 	}
 	for _, batch := range bad {

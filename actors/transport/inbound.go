@@ -17,7 +17,7 @@ import (
 // because a handoff would cost more than processing most frames. It is also an actor, which
 // receives the node's RPCs to itself.
 type inbound struct {
-	transport     *Remotes
+	transport     *GRPCTransport
 	class         trafficClass
 	snapshotActor actors.Address // set before the listener starts
 
@@ -29,8 +29,8 @@ type inbound struct {
 // during a reconnect.
 type receiveState struct {
 	mu       sync.Mutex
-	inbox    *inbox           // nil until the first frame from a known peer
-	messages []Raft           // empty slice reused between frames
+	inbox    *receiveWindow   // nil until the first frame from a known peer
+	messages []RaftMessage    // empty slice reused between frames
 	traces   []raftGroupTrace // for the next Raft frame
 }
 
@@ -87,11 +87,11 @@ func (i *inbound) dispatchFrame(b []byte) error {
 		return nil // addressed to a previous owner of this address
 	}
 	p := r.peer(f.from)
-	if p != nil && f.class == control && p.hear(f, r.now()) {
-		r.poke()
+	if p != nil && f.class == control && p.observeControlFrame(f, r.now()) {
+		r.wakeMonitor()
 	}
 	if p != nil {
-		p.meter.received(f.class, len(b))
+		p.metrics.recordReceived(f.class, len(b))
 	}
 	switch f.kind {
 	case framePing:
@@ -100,7 +100,7 @@ func (i *inbound) dispatchFrame(b []byte) error {
 	case frameRequest:
 		return r.handleRequest(f)
 	case frameResponse:
-		return r.asks.handleResponse(f.from, f.body)
+		return r.calls.handleResponse(f.from, f.body)
 	case frameCredit:
 		return handleCredit(p, f)
 	case frameTraces, frameRaft, frameNotification:
@@ -140,7 +140,7 @@ func (i *inbound) handleRaftFrame(p *peer, a *receiveState, f frame) error {
 			p.countSnapshotMessage(typeOffer, viaFrame)
 		}
 	}
-	i.deliverAndCredit(p, a, f, n, func() { i.transport.receiver.Raft(f.from, messages) })
+	i.deliverAndCredit(p, a, f, n, func() { i.transport.receiver.HandleRaft(f.from, messages) })
 	return nil
 }
 
@@ -148,7 +148,7 @@ func (i *inbound) handleRaftFrame(p *peer, a *receiveState, f frame) error {
 const maxReusedMessages = 4096
 
 // recycleMessages clears the delivered messages and saves the slice for reuse.
-func (a *receiveState) recycleMessages(messages []Raft) {
+func (a *receiveState) recycleMessages(messages []RaftMessage) {
 	clear(messages)
 	if cap(messages) > maxReusedMessages {
 		messages = nil
@@ -162,7 +162,7 @@ func (i *inbound) handleNotification(p *peer, a *receiveState, f frame) error {
 	if err != nil {
 		return err
 	}
-	i.deliverAndCredit(p, a, f, told{kind, body}.weight(), func() { err = i.deliverTell(p, f.from, kind, body) })
+	i.deliverAndCredit(p, a, f, notification{kind, body}.windowBytes(), func() { err = i.deliverNotification(p, f.from, kind, body) })
 	return err
 }
 
@@ -174,16 +174,16 @@ func (i *inbound) deliverAndCredit(p *peer, a *receiveState, f frame, n int, del
 		return
 	}
 	if a.inbox == nil {
-		a.inbox = &inbox{session: f.session}
+		a.inbox = &receiveWindow{session: f.session}
 	}
-	if !a.inbox.open(f.session) {
+	if !a.inbox.acceptSession(f.session) {
 		return
 	}
 	deliver()
-	if !a.inbox.add(n) {
+	if !a.inbox.addReceived(n) {
 		return
 	}
-	c := i.transport.frame(frameCredit, f.class, f.from)
+	c := i.transport.newFrame(frameCredit, f.class, f.from)
 	c.session = f.session
 	b := binary.BigEndian.AppendUint64(c.newBuffer(16), f.session)
 	p.out[control].Send(binary.BigEndian.AppendUint64(b, uint64(a.inbox.received)))
@@ -194,18 +194,18 @@ func handleCredit(p *peer, f frame) error {
 		return errFrame
 	}
 	if p != nil {
-		p.windows[f.class].credit(binary.BigEndian.Uint64(f.body), int64(binary.BigEndian.Uint64(f.body[8:])))
+		p.windows[f.class].applyCredit(binary.BigEndian.Uint64(f.body), int64(binary.BigEndian.Uint64(f.body[8:])))
 	}
 	return nil
 }
 
 // sendPong responds to a ping. Only one pong is queued for an unreachable sender, which continues
 // to ping.
-func (r *Remotes) sendPong(to metadata.NodeID, address string) {
-	if !r.dials[control].reservePong(address) {
+func (r *GRPCTransport) sendPong(to metadata.NodeID, address string) {
+	if !r.conns[control].reservePong(address) {
 		return
 	}
-	f := r.frame(framePong, control, to)
+	f := r.newFrame(framePong, control, to)
 	f.session = r.bootIDFor(to)
 	r.sendReply(address, append(f.newBuffer(len(r.features)), r.features...))
 }
@@ -216,21 +216,21 @@ const nonPeerBootIDBit = 2
 // bootIDFor returns the boot ID to report to node n. A node that is not a known peer receives no
 // credit, so its send windows fill. It is given a different ID, so that it detects a restart and
 // resets its windows once it becomes a peer.
-func (r *Remotes) bootIDFor(n metadata.NodeID) uint64 {
+func (r *GRPCTransport) bootIDFor(n metadata.NodeID) uint64 {
 	if r.peer(n) == nil {
-		return r.life ^ nonPeerBootIDBit // never 0, because boot IDs are odd
+		return r.bootID ^ nonPeerBootIDBit // never 0, because boot IDs are odd
 	}
-	return r.life
+	return r.bootID
 }
 
 // sendReply sends a control frame to address, which need not belong to a known peer.
-func (r *Remotes) sendReply(address string, frame []byte) {
+func (r *GRPCTransport) sendReply(address string, frame []byte) {
 	r.sendTo(address, &message{frame: frame})
 }
 
-func (r *Remotes) sendTo(address string, m *message) {
+func (r *GRPCTransport) sendTo(address string, m *message) {
 	if p := r.peerAt(control, address); p != nil {
-		p.meter.sent(control, len(m.frame))
+		p.metrics.recordSent(control, len(m.frame))
 	}
-	r.systems[control].Protoactor().Root.Send(actor.NewPID(address, linkName), m)
+	r.systems[control].Protoactor().Root.Send(actor.NewPID(address, frameActorName), m)
 }

@@ -238,7 +238,7 @@ func TestAPeerThatIsKnownAnewStaysUp(t *testing.T) {
 			t.Logf("up, and how often it came and went: %s", now)
 			begin, last = time.Now(), now
 		}
-		return time.Since(begin) > 2*silentFor
+		return time.Since(begin) > 2*peerTimeout
 	})
 }
 

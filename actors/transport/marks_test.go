@@ -12,28 +12,28 @@ import (
 func TestMarksFindTheirEntries(t *testing.T) {
 	a := &receiveState{}
 	var body []byte
-	in := []Raft{entries(10, 1, 1, 1), entries(20, 1)}
+	in := []RaftMessage{entries(10, 1, 1, 1), entries(20, 1)}
 	trace := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{2}}
 	// 99 is in no message
-	in[0].Marks = []tracing.EntryTrace{{Index: 11, Context: trace}, {Index: 99, Context: trace}}
+	in[0].Traces = []tracing.EntryTrace{{Index: 11, Context: trace}, {Index: 99, Context: trace}}
 	for _, m := range in {
 		body = appendTraces(body, m)
 	}
 	if err := a.handleTraceFrame(frame{from: 4, body: body}); err != nil {
 		t.Fatal(err)
 	}
-	out := []Raft{entries(10, 1, 1, 1), entries(20, 1), entries(11, 1)}
+	out := []RaftMessage{entries(10, 1, 1, 1), entries(20, 1), entries(11, 1)}
 	out[2].RaftGroup = 12
 	a.attachTraces(out)
-	if len(out[0].Marks) != 1 || out[0].Marks[0] != in[0].Marks[0] || out[0].Arrived == 0 {
-		t.Errorf("marks %v, arrived %d, want entry 11", out[0].Marks, out[0].Arrived)
+	if len(out[0].Traces) != 1 || out[0].Traces[0] != in[0].Traces[0] || out[0].Arrived == 0 {
+		t.Errorf("marks %v, arrived %d, want entry 11", out[0].Traces, out[0].Arrived)
 	}
-	if out[1].Marks != nil || out[2].Marks != nil {
-		t.Errorf("entries that nobody traces are marked: %v %v", out[1].Marks, out[2].Marks)
+	if out[1].Traces != nil || out[2].Traces != nil {
+		t.Errorf("entries that nobody traces are marked: %v %v", out[1].Traces, out[2].Traces)
 	}
-	again := []Raft{entries(10, 1, 1, 1)}
-	if a.attachTraces(again); again[0].Marks != nil || a.traces != nil {
-		t.Errorf("marks outlive their frame: %v", again[0].Marks)
+	again := []RaftMessage{entries(10, 1, 1, 1)}
+	if a.attachTraces(again); again[0].Traces != nil || a.traces != nil {
+		t.Errorf("marks outlive their frame: %v", again[0].Traces)
 	}
 }
 

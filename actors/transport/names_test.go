@@ -16,7 +16,7 @@ import (
 // A node that comes back under its name with another address is found by the next attempt: every
 // one looks the name up, where gRPC's own resolver would use what it found for 30 seconds.
 func TestEveryDialLooksTheNameUp(t *testing.T) {
-	c, err := config("127.0.0.1:0", "h:1", 0, guard{log: slog.New(slog.NewTextHandler(io.Discard, nil))}, newConnTracker(), insecure.NewCredentials())
+	c, err := newRemoteConfig("127.0.0.1:0", "h:1", 0, guard{log: slog.New(slog.NewTextHandler(io.Discard, nil))}, newConnTracker(), insecure.NewCredentials())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestEveryDialLooksTheNameUp(t *testing.T) {
 // An IPv6 address is listened on as it was written.
 func TestIPv6IsListenedOn(t *testing.T) {
 	for listen, want := range map[string]string{"[::1]:7": "[::1]:7", "[fe80::1%lo]:7": "[fe80::1%lo]:7", "127.0.0.1:7": "127.0.0.1:7", ":7": ":7"} {
-		c, err := config(listen, "h:1", 0, guard{log: slog.Default()}, newConnTracker(), insecure.NewCredentials())
+		c, err := newRemoteConfig(listen, "h:1", 0, guard{log: slog.Default()}, newConnTracker(), insecure.NewCredentials())
 		if err != nil || c.Address() != want {
 			t.Errorf("%s is listened on as %v, %v", listen, c, err)
 		}

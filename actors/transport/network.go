@@ -14,116 +14,118 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Network joins nodes inside one process, for tests of what stands on Links: messages arrive in
-// order and are encoded on their way, unless a test cuts the way or makes it long. There are no
-// windows. All methods are safe for any goroutine.
+// Network is an in-process network for testing users of Transport. Messages are encoded and
+// delivered in order, and tests can inject partitions and latency. It has no flow control. It is
+// safe for concurrent use.
 type Network struct {
-	mu    sync.Mutex
-	nodes map[metadata.NodeID]*local
-	at    map[string]metadata.NodeID // by the control addresses that anybody knows
-	cuts  map[way]bool
-	slow  map[way]*delayQueue
+	mu        sync.Mutex
+	nodes     map[metadata.NodeID]*memoryTransport
+	byAddress map[string]metadata.NodeID // control addresses registered by any node
+	cuts      map[route]bool
+	delays    map[route]*delayQueue
 }
 
-// way is one direction between two nodes.
-type way struct{ from, to metadata.NodeID }
+// route is one direction between two nodes.
+type route struct{ from, to metadata.NodeID }
 
-// NewNetwork makes a network without nodes.
+// NewNetwork returns an empty network.
 func NewNetwork() *Network {
-	return &Network{nodes: make(map[metadata.NodeID]*local), at: make(map[string]metadata.NodeID), cuts: make(map[way]bool), slow: make(map[way]*delayQueue)}
+	return &Network{nodes: make(map[metadata.NodeID]*memoryTransport), byAddress: make(map[string]metadata.NodeID), cuts: make(map[route]bool), delays: make(map[route]*delayQueue)}
 }
 
-// Links makes the links of a node. A node that starts anew takes the place of the one before, which
-// must have stopped.
-func (n *Network) Links(self metadata.NodeID) Links {
-	l := &local{
+// NewTransport returns a transport for node self. Any previous transport for that node must be
+// stopped before the new transport starts.
+func (n *Network) NewTransport(self metadata.NodeID) Transport {
+	l := &memoryTransport{
 		network: n, self: self,
 		peers: make(map[metadata.NodeID]bool),
 		wake:  make(chan struct{}, 1), stopping: make(chan struct{}),
 	}
-	l.asks.init()
+	l.calls.init()
 	return l
 }
 
-// Cut loses whatever a node sends to another, from now on. The links of both go down at once.
-func (n *Network) Cut(from, to metadata.NodeID) { n.cut(from, to, true) }
+// Cut drops all messages from one node to another. Both nodes immediately see the connection as
+// down.
+func (n *Network) Cut(from, to metadata.NodeID) { n.setCut(from, to, true) }
 
-// Heal ends a Cut.
-func (n *Network) Heal(from, to metadata.NodeID) { n.cut(from, to, false) }
+// Heal reverses a Cut.
+func (n *Network) Heal(from, to metadata.NodeID) { n.setCut(from, to, false) }
 
-// Isolate cuts a node off from all others that run, both ways.
+// Isolate partitions node from all running nodes, in both directions.
 func (n *Network) Isolate(node metadata.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for other := range n.nodes {
-		n.cuts[way{node, other}], n.cuts[way{other, node}] = true, true
+		n.cuts[route{node, other}], n.cuts[route{other, node}] = true, true
 	}
-	n.refresh()
+	n.updateConnectivityLocked()
 }
 
-// Rejoin ends Isolate, and every Cut from or to the node, whether the others run or not.
+// Rejoin removes all cuts to and from node, including cuts that involve stopped nodes.
 func (n *Network) Rejoin(node metadata.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	maps.DeleteFunc(n.cuts, func(w way, _ bool) bool { return w.from == node || w.to == node })
-	n.refresh()
+	maps.DeleteFunc(n.cuts, func(w route, _ bool) bool { return w.from == node || w.to == node })
+	n.updateConnectivityLocked()
 }
 
-func (n *Network) cut(from, to metadata.NodeID, on bool) {
+func (n *Network) setCut(from, to metadata.NodeID, on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.cuts[way{from, to}] = on
-	n.refresh()
+	n.cuts[route{from, to}] = on
+	n.updateConnectivityLocked()
 }
 
-// refresh tells the nodes which of their links changed. The caller holds mu.
-func (n *Network) refresh() {
+// updateConnectivityLocked notifies nodes of changed peer connections. The caller must hold n.mu.
+func (n *Network) updateConnectivityLocked() {
 	for _, l := range n.nodes {
-		for peer, was := range l.peers {
-			up := n.nodes[peer] != nil && !n.cuts[way{l.self, peer}] && !n.cuts[way{peer, l.self}]
-			if up == was {
+		for peer, wasUp := range l.peers {
+			up := n.nodes[peer] != nil && !n.cuts[route{l.self, peer}] && !n.cuts[route{peer, l.self}]
+			if up == wasUp {
 				continue
 			}
 			l.peers[peer] = up
 			if !up {
-				l.asks.failCallsTo(peer)
+				l.calls.failCallsTo(peer)
 			}
-			l.post(func() { l.receiver.Linked(peer, up) })
+			l.enqueueLocked(func() { l.receiver.OnPeerStateChange(peer, up) })
 		}
 	}
 }
 
-// carry has a node do something with what another sent; false if the way is cut.
-func (n *Network) carry(from, to metadata.NodeID, deliver func(*local)) bool {
+// routeMessage schedules deliver on the destination node. It returns false if the route is cut or
+// the node is stopped.
+func (n *Network) routeMessage(from, to metadata.NodeID, deliver func(*memoryTransport)) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.nodes[to]
-	if l == nil || n.cuts[way{from, to}] {
+	if l == nil || n.cuts[route{from, to}] {
 		return false
 	}
-	n.deliverLocked(way{from, to}, l, func() { deliver(l) })
+	n.deliverLocked(route{from, to}, l, func() { deliver(l) })
 	return true
 }
 
-// local is one node's Links.
-type local struct {
+// memoryTransport implements Transport on a Network.
+type memoryTransport struct {
 	network *Network
 	self    metadata.NodeID
-	asks    callTable
+	calls   callTable
 
 	receiver Receiver
-	peers    map[metadata.NodeID]bool // to whether the link is up; guarded by the network's mu
-	queue    []func()                 // what the node has still to do; guarded by the network's mu
+	peers    map[metadata.NodeID]bool // connection state; guarded by network.mu
+	queue    []func()                 // pending deliveries; guarded by network.mu
 
-	wake     chan struct{} // holds one token while there may be something in queue
+	wake     chan struct{} // signals that queue may be non-empty
 	stopping chan struct{}
 	done     sync.WaitGroup
 }
 
-var _ Links = (*local)(nil)
+var _ Transport = (*memoryTransport)(nil)
 
-// post queues something for the node's goroutine. The caller holds the network's mu.
-func (l *local) post(f func()) {
+// enqueueLocked schedules f on the node's goroutine. The caller must hold network.mu.
+func (l *memoryTransport) enqueueLocked(f func()) {
 	l.queue = append(l.queue, f)
 	select {
 	case l.wake <- struct{}{}:
@@ -132,20 +134,20 @@ func (l *local) post(f func()) {
 }
 
 // Start implements Links.
-func (l *local) Start(r Receiver) error {
+func (l *memoryTransport) Start(r Receiver) error {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
 	if l.network.nodes[l.self] != nil {
-		return fmt.Errorf("remote: node %d is in the network already: stop it first", l.self)
+		return fmt.Errorf("transport: node %d is already running in this network; stop it first", l.self)
 	}
 	l.receiver = r
 	l.network.nodes[l.self] = l
 	l.done.Go(l.run)
-	l.network.refresh()
+	l.network.updateConnectivityLocked()
 	return nil
 }
 
-func (l *local) run() {
+func (l *memoryTransport) run() {
 	for {
 		select {
 		case <-l.wake:
@@ -163,147 +165,147 @@ func (l *local) run() {
 }
 
 // Addresses implements Links.
-func (l *local) Addresses() (listen, advertised Address) { return listen, advertised }
+func (l *memoryTransport) Addresses() (listen, advertised Address) { return listen, advertised }
 
 // SetPeer implements Links. The network finds nodes by their id.
-func (l *local) SetPeer(n metadata.NodeID, a Address) {
+func (l *memoryTransport) SetPeer(n metadata.NodeID, a Address) {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
-	l.network.at[a.Control] = n
+	l.network.byAddress[a.Control] = n
 	if _, known := l.peers[n]; !known {
 		l.peers[n] = false
-		l.network.refresh()
+		l.network.updateConnectivityLocked()
 	}
 }
 
 // RemovePeer implements Links.
-func (l *local) RemovePeer(n metadata.NodeID) {
+func (l *memoryTransport) RemovePeer(n metadata.NodeID) {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
 	if l.peers[n] {
-		l.asks.failCallsTo(n)
-		l.post(func() { l.receiver.Linked(n, false) })
+		l.calls.failCallsTo(n)
+		l.enqueueLocked(func() { l.receiver.OnPeerStateChange(n, false) })
 	}
 	delete(l.peers, n)
 }
 
 // Send implements Links.
-func (l *local) Send(to metadata.NodeID, m Raft) {
+func (l *memoryTransport) Send(to metadata.NodeID, m RaftMessage) {
 	b, err := appendRaft(nil, m)
 	if err != nil {
 		panic(err)
 	}
-	sent := l.Up(to) && l.network.carry(l.self, to, func(other *local) {
+	sent := l.Up(to) && l.network.routeMessage(l.self, to, func(other *memoryTransport) {
 		messages, err := parseRaft(nil, b)
 		if err != nil {
 			panic(err)
 		}
-		other.receiver.Raft(l.self, messages)
+		other.receiver.HandleRaft(l.self, messages)
 	})
 	if !sent {
 		l.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 	}
 }
 
-// Read implements Links: nothing is measured.
-func (l *local) Read() []PeerReading { return nil }
+// Stats implements Transport. No statistics are collected.
+func (l *memoryTransport) Stats() []PeerStats { return nil }
 
-// Refused implements Links: nobody is asked for proof.
-func (l *local) Refused() uint64 { return 0 }
+// RejectedConnections implements Transport. In-memory peers are not authenticated.
+func (l *memoryTransport) RejectedConnections() uint64 { return 0 }
 
-// SendAll implements Links.
-func (l *local) SendAll(to metadata.NodeID, beats []Raft) {
-	for _, m := range beats {
+// SendHeartbeats implements Links.
+func (l *memoryTransport) SendHeartbeats(to metadata.NodeID, heartbeats []RaftMessage) {
+	for _, m := range heartbeats {
 		l.Send(to, m)
 	}
 }
 
 // Flush implements Links.
-func (l *local) Flush() {}
+func (l *memoryTransport) Flush() {}
 
 // Call implements Links.
-func (l *local) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
-	id, ch, err := l.asks.registerCall(to)
+func (l *memoryTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+	id, ch, err := l.calls.registerCall(to)
 	if err != nil {
 		return nil, err
 	}
-	defer l.asks.removeCall(id)
-	if !l.Up(to) { // after begin: either this sees the link down, or fail sees the question
+	defer l.calls.removeCall(id)
+	if !l.Up(to) { // Check after registering, so that either this check or failCallsTo detects a disconnect.
 		return nil, errUnreachable(to)
 	}
-	l.ask(to, id, kind, body)
+	l.sendRequest(to, id, kind, body)
 	return awaitResponse(ctx, to, kind, ch)
 }
 
-func (l *local) ask(to metadata.NodeID, id uint64, kind string, body []byte) {
-	question := append([]byte(nil), body...)
-	l.network.carry(l.self, to, func(other *local) {
-		other.receiver.Ask(l.self, kind, question, func(body []byte, err error) {
+func (l *memoryTransport) sendRequest(to metadata.NodeID, id uint64, kind string, body []byte) {
+	request := append([]byte(nil), body...)
+	l.network.routeMessage(l.self, to, func(other *memoryTransport) {
+		other.receiver.HandleRPC(l.self, kind, request, func(body []byte, err error) {
 			b := appendResponse(nil, id, body, err)
-			l.network.carry(to, l.self, func(asker *local) { _ = asker.asks.handleResponse(to, b) })
+			l.network.routeMessage(to, l.self, func(caller *memoryTransport) { _ = caller.calls.handleResponse(to, b) })
 		})
 	})
 }
 
-// AskAt implements Links.
-func (l *local) AskAt(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
+// CallAddress implements Links.
+func (l *memoryTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
 	l.network.mu.Lock()
-	to, known := l.network.at[address]
+	to, known := l.network.byAddress[address]
 	l.network.mu.Unlock()
-	id, ch, err := l.asks.registerCall(anyNode)
+	id, ch, err := l.calls.registerCall(anyNode)
 	if err != nil {
 		return nil, err
 	}
-	defer l.asks.removeCall(id)
+	defer l.calls.removeCall(id)
 	if known {
-		l.ask(to, id, kind, body)
+		l.sendRequest(to, id, kind, body)
 	}
 	return awaitResponse(ctx, anyNode, kind, ch)
 }
 
-// Tell implements Links.
-func (l *local) Tell(to metadata.NodeID, kind string, body []byte) {
+// Notify implements Links.
+func (l *memoryTransport) Notify(to metadata.NodeID, kind string, body []byte) {
 	b := append([]byte(nil), body...)
-	l.deliver(to, func(r Receiver) { r.Told(l.self, kind, b) })
+	l.deliver(to, func(r Receiver) { r.HandleNotification(l.self, kind, b) })
 }
 
 // RequestChunks implements Links.
-func (l *local) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
+func (l *memoryTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	m := snapshotpb.NewChunkRequest(request)
-	l.deliver(to, func(r Receiver) { r.ChunkRequest(l.self, m.ToRaft()) })
+	l.deliver(to, func(r Receiver) { r.HandleChunkRequest(l.self, m.ToRaft()) })
 }
 
 // SendChunk implements Links.
-func (l *local) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
+func (l *memoryTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	received, err := proto.CloneOf(snapshotpb.NewChunk(chunk)).ToRaft()
 	if err != nil {
 		panic(err)
 	}
-	return l.deliver(to, func(r Receiver) { r.Chunk(l.self, received) })
+	return l.deliver(to, func(r Receiver) { r.HandleChunk(l.self, received) })
 }
 
 // deliver schedules f on the peer's goroutine. It returns false if the peer is unreachable.
-func (l *local) deliver(to metadata.NodeID, f func(Receiver)) bool {
-	return l.Up(to) && l.network.carry(l.self, to, func(other *local) { f(other.receiver) })
+func (l *memoryTransport) deliver(to metadata.NodeID, f func(Receiver)) bool {
+	return l.Up(to) && l.network.routeMessage(l.self, to, func(other *memoryTransport) { f(other.receiver) })
 }
 
 // Up implements Links.
-func (l *local) Up(n metadata.NodeID) bool {
+func (l *memoryTransport) Up(n metadata.NodeID) bool {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
 	return l.peers[n]
 }
 
 // Stop implements Links.
-func (l *local) Stop() {
+func (l *memoryTransport) Stop() {
 	l.network.mu.Lock()
 	running := l.network.nodes[l.self] == l
 	if running {
 		delete(l.network.nodes, l.self)
-		l.network.refresh()
+		l.network.updateConnectivityLocked()
 	}
 	l.network.mu.Unlock()
-	l.asks.close()
+	l.calls.close()
 	if running {
 		close(l.stopping)
 		l.done.Wait()

@@ -15,23 +15,23 @@ import (
 
 // probe is a receiver that hands everything to channels.
 type probe struct {
-	raft        chan Raft
+	raft        chan RaftMessage
 	linked      chan bool
 	unreachable chan storage.ReplicaID
 	told        chan string
 }
 
 func newProbe() *probe {
-	return &probe{make(chan Raft, 100), make(chan bool, 100), make(chan storage.ReplicaID, 100), make(chan string, 100)}
+	return &probe{make(chan RaftMessage, 100), make(chan bool, 100), make(chan storage.ReplicaID, 100), make(chan string, 100)}
 }
 
-func (p *probe) Raft(_ metadata.NodeID, messages []Raft) {
+func (p *probe) HandleRaft(_ metadata.NodeID, messages []RaftMessage) {
 	for _, m := range messages {
 		p.raft <- m
 	}
 }
 
-func (p *probe) Ask(_ metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
+func (p *probe) HandleRPC(_ metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
 	switch kind {
 	case "echo":
 		reply(body, nil)
@@ -39,12 +39,12 @@ func (p *probe) Ask(_ metadata.NodeID, kind string, body []byte, reply func([]by
 		reply(nil, errors.New("not here"))
 	}
 }
-func (p *probe) Told(_ metadata.NodeID, kind string, body []byte) {
+func (p *probe) HandleNotification(_ metadata.NodeID, kind string, body []byte) {
 	p.told <- kind + " " + string(body)
 }
-func (p *probe) ChunkRequest(metadata.NodeID, *raft.ChunkRequest)        { p.told <- "chunk request" }
-func (p *probe) Chunk(_ metadata.NodeID, c *raft.Chunk)                  { p.told <- string(c.Entries[0].Data) }
-func (p *probe) Linked(_ metadata.NodeID, up bool)                       { p.linked <- up }
+func (p *probe) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest)  { p.told <- "chunk request" }
+func (p *probe) HandleChunk(_ metadata.NodeID, c *raft.Chunk)            { p.told <- string(c.Entries[0].Data) }
+func (p *probe) OnPeerStateChange(_ metadata.NodeID, up bool)            { p.linked <- up }
 func (p *probe) Unreachable(_ storage.RaftGroupID, to storage.ReplicaID) { p.unreachable <- to }
 
 // receive takes a value that must come soon.
@@ -60,15 +60,15 @@ func receive[T comparable](t *testing.T, from chan T, want T) {
 	}
 }
 
-func heartbeat(commit uint64) Raft {
-	return Raft{RaftGroup: 7, Message: &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(2)), Commit: new(commit)}}
+func heartbeat(commit uint64) RaftMessage {
+	return RaftMessage{RaftGroup: 7, Message: &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(2)), Commit: new(commit)}}
 }
 
 func TestNetwork(t *testing.T) {
 	network := NewNetwork()
-	a, b := network.Links(1), network.Links(2)
+	a, b := network.NewTransport(1), network.NewTransport(2)
 	pa, pb := newProbe(), newProbe()
-	start := func(l Links, p *probe, peer metadata.NodeID) {
+	start := func(l Transport, p *probe, peer metadata.NodeID) {
 		t.Helper()
 		if err := l.Start(p); err != nil {
 			t.Fatal(err)
@@ -82,7 +82,7 @@ func TestNetwork(t *testing.T) {
 	receive(t, pa.linked, true)
 	receive(t, pb.linked, true)
 
-	a.Tell(2, "news", []byte("of a"))
+	a.Notify(2, "news", []byte("of a"))
 	receive(t, pb.told, "news of a")
 	a.RequestChunks(2, &raft.ChunkRequest{})
 	receive(t, pb.told, "chunk request")
@@ -123,7 +123,7 @@ func TestNetwork(t *testing.T) {
 
 	b.Stop()
 	receive(t, pa.linked, false)
-	b, pb = network.Links(2), newProbe()
+	b, pb = network.NewTransport(2), newProbe()
 	start(b, pb, 1)
 	receive(t, pa.linked, true)
 	b.Stop()
@@ -151,19 +151,19 @@ func TestALongWay(t *testing.T) {
 	b.SetPeer(1, Address{})
 	receive(t, pa.linked, true)
 	network.Delay(1, 2, late)
-	a.Tell(2, "first", nil)
+	a.Notify(2, "first", nil)
 	network.Delay(1, 2, late/2)
-	a.Tell(2, "second", nil)
+	a.Notify(2, "second", nil)
 	network.Delay(1, 2, 0)
-	a.Tell(2, "third", nil)
+	a.Notify(2, "third", nil)
 	for _, want := range []string{"first ", "second ", "third "} {
 		receive(t, pb.told, want)
 	}
-	a.Tell(2, "fourth", nil)
+	a.Notify(2, "fourth", nil)
 	receive(t, pb.told, "fourth ")
 	network.Delay(1, 2, late)
 	from := time.Now()
-	a.Tell(2, "fifth", nil)
+	a.Notify(2, "fifth", nil)
 	receive(t, pb.told, "fifth ")
 	if took := time.Since(from); took < late {
 		t.Errorf("it took %s, want %s at least", took, late)
@@ -171,10 +171,10 @@ func TestALongWay(t *testing.T) {
 }
 
 // neighbours starts two nodes in a network of their own, which end with the test.
-func neighbours(t *testing.T) (network *Network, a, b Links, pa, pb *probe) {
+func neighbours(t *testing.T) (network *Network, a, b Transport, pa, pb *probe) {
 	t.Helper()
 	network = NewNetwork()
-	a, b, pa, pb = network.Links(1), network.Links(2), newProbe(), newProbe()
+	a, b, pa, pb = network.NewTransport(1), network.NewTransport(2), newProbe(), newProbe()
 	for _, err := range []error{a.Start(pa), b.Start(pb)} {
 		if err != nil {
 			t.Fatal(err)
@@ -191,7 +191,7 @@ func TestRejoinEndsCutsToNodesThatAreDown(t *testing.T) {
 	network.Cut(1, 2)
 	network.Cut(2, 1)
 	network.Rejoin(1)
-	a, b, heard := network.Links(1), network.Links(2), newProbe()
+	a, b, heard := network.NewTransport(1), network.NewTransport(2), newProbe()
 	if err := errors.Join(a.Start(heard), b.Start(newProbe())); err != nil {
 		t.Fatal(err)
 	}

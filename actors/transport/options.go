@@ -18,45 +18,46 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Options are what the links of a node are made with.
+// Options configures a node's transport.
 type Options struct {
 	Self        metadata.NodeID
 	Incarnation uint64
-	Listen      Address // where to listen, host:port; port 0 takes one that is free
-	Advertised  Address // where the peers find it; empty, or with port 0: where it listens
+	Listen      Address // port 0 selects a free port
+	Advertised  Address // missing parts default to the listen address
 	Logger      *slog.Logger
-	// Fatal is called when the links are broken beyond repair. Where it returns they are to be
-	// stopped. By default it logs.
+	// Fatal is called on unrecoverable errors. If it returns, the owner must stop the transport.
+	// The default logs the error.
 	Fatal func(error)
-	// when the node's periods began: the links look after their peers when the node is awake anyway;
-	// the links' own begin by default
+	// Origin aligns peer health checks with the node's other timers, to reduce wakeups. The default
+	// is the creation time.
 	Origin time.Time
-	// most bytes under way to one peer on the bulk lane, 64 MiB by default; a quarter of it on the
-	// control lane
+	// Window limits the in-flight bulk bytes per peer. The default is 64 MiB. Control traffic is
+	// limited to a quarter of it.
 	Window   int
 	Security Security
 }
 
 const (
-	// no message of protoactor's may be larger: window and the largest entry fit
+	// maxMessage is the gRPC message size limit. It fits a window plus the largest entry.
 	maxMessage   = 256 << 20
-	writerBatch  = 8                      // frames that protoactor may put into one message
-	frameTarget  = 256 << 10              // a frame is sent once it is this large
-	largeMessage = 32 << 10               // a message of this size has a frame for itself
-	pingEvery    = 200 * time.Millisecond // between two pings
-	// a peer that was heard of since then is not asked for a sign of life
-	quietFor   = 500 * time.Millisecond
-	silentFor  = 1500 * time.Millisecond
-	probeEvery = 10 * time.Second // between two pings to a peer without a connection
-	// what waits for a connection this long is dropped
-	dialFor      = 10 * time.Second
-	dialAttempt  = time.Second
-	dialMaxDelay = 150 * time.Millisecond
+	writerBatch  = 8         // maximum frames per protoactor message
+	frameTarget  = 256 << 10 // size at which a frame is flushed
+	largeMessage = 32 << 10  // minimum size for a dedicated frame
+	pingInterval = 200 * time.Millisecond
+	// pingAfterIdle suppresses pings to peers with more recent traffic.
+	pingAfterIdle = 500 * time.Millisecond
+	peerTimeout   = 1500 * time.Millisecond
+	probeInterval = 10 * time.Second // ping interval while disconnected
+	// dialTimeout limits the time that messages wait for a connection.
+	dialTimeout        = 10 * time.Second
+	dialAttemptTimeout = time.Second
+	dialMaxDelay       = 150 * time.Millisecond
 )
 
-// config is protoactor's configuration for one lane: its defaults lose data without a word (limits
-// by count, none by bytes, slow and leaking reconnects), so every one that matters is set.
-func config(listen, advertised string, window int, in guard, dials *connTracker, creds credentials.TransportCredentials) (*remote.Config, error) {
+// newRemoteConfig returns the protoactor configuration for one traffic class. It overrides all
+// relevant defaults, which silently drop data, limit queues only by count, and reconnect slowly
+// with leaks.
+func newRemoteConfig(listen, advertised string, window int, in guard, dials *connTracker, creds credentials.TransportCredentials) (*remote.Config, error) {
 	host, port, err := net.SplitHostPort(listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen address %q: %w", listen, err)
@@ -66,7 +67,7 @@ func config(listen, advertised string, window int, in guard, dials *connTracker,
 		return nil, fmt.Errorf("listen address %q: %w", listen, err)
 	}
 	if number == 0 {
-		advertised = "" // protoactor then tells where it listens
+		advertised = "" // protoactor then reports the bound address
 	}
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]" // protoactor joins host and port with a colon
@@ -74,19 +75,19 @@ func config(listen, advertised string, window int, in guard, dials *connTracker,
 	dial := []grpc.DialOption{
 		grpc.WithTransportCredentials(creds), grpc.WithResolvers(passthroughResolver{}),
 		grpc.WithStreamInterceptor(dials.interceptStream),
-		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: dialAttempt, Backoff: backoff.Config{
+		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: dialAttemptTimeout, Backoff: backoff.Config{
 			BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: dialMaxDelay,
 		}}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
 	}
-	dial = append(dial, clientSizes()...)
+	dial = append(dial, clientBufferOptions()...)
 	serve := []grpc.ServerOption{
 		grpc.Creds(creds), grpc.ForceServerCodecV2(frameCodec), grpc.ChainStreamInterceptor(in.interceptStream), grpc.ChainUnaryInterceptor(in.rejectUnary),
-		grpc.WaitForHandlers(true), // Stop does
-		grpc.ConnectionTimeout(proofTimeout),
+		grpc.WaitForHandlers(true), // Stop waits for stream handlers
+		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 	}
-	serve = append(serve, serverSizes(window)...)
+	serve = append(serve, serverBufferOptions(window)...)
 	return remote.Configure(host, number,
 		remote.WithAdvertisedHost(advertised),
 		remote.WithDialOptions(dial...),
@@ -100,8 +101,8 @@ func config(listen, advertised string, window int, in guard, dials *connTracker,
 	), nil
 }
 
-// clientSizes are windows and buffers of the side that sends.
-func clientSizes() []grpc.DialOption {
+// clientBufferOptions returns the sender's gRPC window and buffer sizes.
+func clientBufferOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithInitialWindowSize(8 << 20), grpc.WithInitialConnWindowSize(16 << 20),
 		grpc.WithWriteBufferSize(256 << 10), grpc.WithReadBufferSize(256 << 10), experimental.WithBufferPool(frameBuffers),
@@ -109,14 +110,14 @@ func clientSizes() []grpc.DialOption {
 	}
 }
 
-// leastReceived is the least that gRPC receives ahead of who reads it.
-const leastReceived = 8 << 20
+// minReceiveWindow is the minimum gRPC receive window, in bytes.
+const minReceiveWindow = 8 << 20
 
-// serverSizes are those of the side that receives, from a peer that has at most a window of bytes
-// under way. gRPC lets through no less: it would let so much through in a round trip, however far
-// the peer is. It takes no more memory for that, which the window bounds at both ends together.
-func serverSizes(window int) []grpc.ServerOption {
-	received := int32(min(max(window, leastReceived), maxMessage))
+// serverBufferOptions returns the receiver's gRPC window and buffer sizes. The gRPC window is at
+// least the transport window, because it caps the bytes per round trip. This costs no extra memory,
+// since the transport window bounds both ends together.
+func serverBufferOptions(window int) []grpc.ServerOption {
+	received := int32(min(max(window, minReceiveWindow), maxMessage))
 	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
 		grpc.InitialWindowSize(received), grpc.InitialConnWindowSize(received),

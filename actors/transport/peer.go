@@ -15,151 +15,152 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// linkName is the name of the actor that frames are sent to, on every node and lane.
-const linkName = "link"
+// frameActorName is the name of the actor that receives frames in each traffic class. It is part of
+// the wire format.
+const frameActorName = "link"
 
-// peer is what a node holds of another: for each lane an actor that packs frames, and the window
-// that bounds what is under way.
+// peer is the connection state for a remote node. Each traffic class has an outbound actor and a
+// flow control window.
 type peer struct {
 	id      metadata.NodeID
 	address Address
 	out     [numClasses]actors.Address
-	windows [numClasses]window
-	meter   *peerMeter
+	windows [numClasses]sendWindow
+	metrics *peerMetrics
 
 	up atomic.Bool
-	// when something came over the control lane last, in ns of the process's clock; 0 if not since the
-	// link was lost
-	heard     atomic.Int64
-	life      atomic.Uint64 // of the peer's process, as its pings tell; 0 if unknown
-	lost      atomic.Bool   // the connection, or the peer's process, ended since the last look
-	connected atomic.Bool   // this node's own connection on the control lane is there
-	probed    atomic.Int64  // when a ping was sent that waits for the connection; 0 if none
-	// snapshotActorsLife is the life of the last peer process that advertised snapshot actors.
-	snapshotActorsLife atomic.Uint64
+	// lastReceived is the monotonic time of the last control frame, in nanoseconds, or 0 after a
+	// disconnect.
+	lastReceived atomic.Int64
+	bootID       atomic.Uint64 // identifies the peer process; 0 if unknown
+	lost         atomic.Bool   // disconnected or restarted since the last updatePeerState
+	connected    atomic.Bool   // the outgoing control connection is established
+	lastProbe    atomic.Int64  // time of the ping queued while disconnected, or 0
+	// snapshotActorsBootID is the boot ID of the last peer process that advertised snapshot actors.
+	snapshotActorsBootID atomic.Uint64
 
 	mu        sync.Mutex
-	snapshots map[snapshot]struct{} // sent in this session of the bulk lane
+	snapshots map[snapshotKey]struct{} // sent in the current bulk session; guarded by mu
 }
 
-// snapshot is a raft snapshot to a replica. Raft waits for word of it, where it repeats everything
-// else unasked.
-type snapshot struct {
+// snapshotKey identifies the recipient of a snapshot. Raft retries other messages automatically,
+// but must be notified of a lost snapshot.
+type snapshotKey struct {
 	raftGroup storage.RaftGroupID
 	to        storage.ReplicaID
 }
 
-// hear notes a frame of the control lane and reports whether the peer's state may have changed by
-// it. Only an answer to a ping brings a link up, because both ways must work; anything keeps it up.
-func (p *peer) hear(f frame, now int64) bool {
+// observeControlFrame updates liveness and reports whether the peer's state may have changed. Only
+// a pong marks a peer as up, because it confirms both directions. Any frame extends liveness.
+func (p *peer) observeControlFrame(f frame, now int64) bool {
 	if f.kind == framePong {
 		p.recordFeatures(f)
 	}
 	if f.kind == framePing || f.kind == framePong {
-		if before := p.life.Swap(f.session); before != 0 && before != f.session {
-			p.lost.Store(true) // another process than before, even if no connection was seen to end
+		if before := p.bootID.Swap(f.session); before != 0 && before != f.session {
+			p.lost.Store(true) // the peer restarted, even if no disconnect was observed
 			return true
 		}
 	}
 	up := p.up.Load()
 	if up || f.kind == framePong {
-		p.heard.Store(now)
+		p.lastReceived.Store(now)
 	}
 	return !up && f.kind == framePong
 }
 
-func (p *peer) host(l trafficClass) string {
+func (p *peer) addressFor(l trafficClass) string {
 	if l == bulk {
 		return p.address.Bulk
 	}
 	return p.address.Control
 }
 
-// outbound is the link actor of one peer and lane: it packs all that a turn brings into as few
-// frames as possible.
+// outbound is the sending actor for one peer and traffic class. It packs each mailbox batch into as
+// few frames as possible.
 type outbound struct {
-	remotes *Remotes
-	peer    *peer
-	lane    trafficClass
-	pid     *actor.PID
-	last    *message // that protoactor was given to send; nil if frames go to the stream
-	single  *single
+	transport *GRPCTransport
+	peer      *peer
+	class     trafficClass
+	pid       *actor.PID
+	last      *message // last message queued in protoactor; nil when sending directly
+	batch     *singleFrameBatch
 }
 
 // HandleBatch implements actors.Actor.
 func (o *outbound) HandleBatch(messages []any) {
-	p := packing{o: o}
+	p := frameBuilder{o: o}
 	for i, m := range messages {
 		switch m := m.(type) {
-		case Raft:
+		case RaftMessage:
 			p.add(m, messages[i:])
-		case []Raft:
-			for _, beat := range m {
-				p.add(beat, messages[i:])
+		case []RaftMessage:
+			for _, heartbeat := range m {
+				p.add(heartbeat, messages[i:])
 			}
-		case told:
-			p.send() // in the order told
-			o.send(o.tell(m))
+		case notification:
+			p.flush() // preserve send order
+			o.send(o.encodeNotification(m))
 		case snapshotpb.Message:
-			p.send()
+			p.flush()
 			o.sendToSnapshotActor(m)
 		case []byte:
 			o.send(m)
 		case *message:
-			o.ask(m)
+			o.sendRequest(m)
 		}
 	}
-	p.send()
+	p.flush()
 }
 
-// packing is the raft frame that a turn fills, and the marks that go before it.
-type packing struct {
-	o        *outbound
-	b, marks []byte
+// frameBuilder accumulates a Raft frame and its preceding trace frame.
+type frameBuilder struct {
+	o         *outbound
+	b, traces []byte
 }
 
-// add adds a message, the first of those that follow. A large one has a frame for itself, where its
-// entries can stay at the other end.
-func (p *packing) add(m Raft, follow []any) {
+// add appends m. remaining starts with m and is used to size a new buffer. A large message gets its
+// own frame, so that the receiver need not copy its entries.
+func (p *frameBuilder) add(m RaftMessage, remaining []any) {
 	n := m.windowBytes()
 	if n >= largeMessage {
-		p.send()
-		follow = follow[:1]
+		p.flush()
+		remaining = remaining[:1]
 	}
-	if len(m.Marks) > 0 {
-		p.marks = p.o.addTraces(p.marks, m)
+	if len(m.Traces) > 0 {
+		p.traces = p.o.addTraces(p.traces, m)
 	}
 	if p.b == nil {
-		f := p.o.remotes.frame(frameRaft, p.o.lane, p.o.peer.id)
-		f.session = p.o.peer.windows[p.o.lane].now()
-		p.b = f.newPooledBuffer(roomFor(follow))
+		f := p.o.transport.newFrame(frameRaft, p.o.class, p.o.peer.id)
+		f.session = p.o.peer.windows[p.o.class].currentSession()
+		p.b = f.newPooledBuffer(estimateFrameBytes(remaining))
 	}
 	next, err := appendRaft(p.b, m)
 	if err != nil {
-		p.o.remotes.options.Fatal(err) // raft made a message that cannot be encoded
+		p.o.transport.options.Fatal(err) // Raft produced an unencodable message
 		return
 	}
 	if p.b = next; n >= largeMessage || len(p.b) >= frameTarget {
-		p.send()
+		p.flush()
 	}
 }
 
-// send sends the frame, if there is one.
-func (p *packing) send() {
+// flush sends the pending frame, if any.
+func (p *frameBuilder) flush() {
 	if p.b != nil {
-		p.o.sendWithTraces(p.marks, p.b)
-		p.b, p.marks = nil, nil
+		p.o.sendWithTraces(p.traces, p.b)
+		p.b, p.traces = nil, nil
 	}
 }
 
-// roomFor is how many bytes the messages take that go into one frame.
-func roomFor(messages []any) (capacity int) {
+// estimateFrameBytes returns the size of the leading messages that fit in one frame.
+func estimateFrameBytes(messages []any) (capacity int) {
 	for _, m := range messages {
 		n := 0
 		switch m := m.(type) {
-		case Raft:
+		case RaftMessage:
 			n = m.encodedSize()
-		case []Raft:
+		case []RaftMessage:
 			for i := range m {
 				n += m[i].encodedSize()
 			}
@@ -177,122 +178,123 @@ func roomFor(messages []any) (capacity int) {
 // Stopped implements actors.Actor.
 func (o *outbound) Stopped() {}
 
-// told is something to be told.
-type told struct {
+// notification is a one-way message.
+type notification struct {
 	kind string
 	body []byte
 }
 
-func (t told) weight() int { return 96 + len(t.body) }
+func (t notification) windowBytes() int { return 96 + len(t.body) }
 
-func (o *outbound) tell(t told) []byte {
-	f := o.remotes.frame(frameNotification, o.lane, o.peer.id)
-	f.session = o.peer.windows[o.lane].now()
+func (o *outbound) encodeNotification(t notification) []byte {
+	f := o.transport.newFrame(frameNotification, o.class, o.peer.id)
+	f.session = o.peer.windows[o.class].currentSession()
 	b := f.newBuffer(1 + len(t.kind) + len(t.body))
 	b = append(append(b, byte(len(t.kind))), t.kind...)
 	return append(b, t.body...)
 }
 
-// Tell implements Links.
-func (r *Remotes) Tell(to metadata.NodeID, kind string, body []byte) {
-	r.tell(control, to, told{kind, body})
+// Notify implements Links.
+func (r *GRPCTransport) Notify(to metadata.NodeID, kind string, body []byte) {
+	r.enqueueNotification(control, to, notification{kind, body})
 }
 
-func (r *Remotes) tell(l trafficClass, to metadata.NodeID, t told) bool {
+func (r *GRPCTransport) enqueueNotification(l trafficClass, to metadata.NodeID, t notification) bool {
 	p := r.peer(to)
-	if p == nil || !p.up.Load() || !p.windows[l].take(t.weight()) {
+	if p == nil || !p.up.Load() || !p.windows[l].tryAcquire(t.windowBytes()) {
 		return false
 	}
 	p.out[l].Send(t)
 	return true
 }
 
-// send gives a frame to the peer's stream. Where there is none, protoactor makes one for what it is
-// given, and what comes meanwhile has to wait behind that. What a stream does not take is lost.
+// send writes a frame to the peer's stream. Without a stream it queues the frame in protoactor,
+// which dials, and later frames queue after it. Failed writes are dropped.
 func (o *outbound) send(frame []byte) {
-	if !o.stream(frame) {
-		o.give(&message{frame: frame})
+	if !o.trySendDirect(frame) {
+		o.sendViaProtoactor(&message{frame: frame})
 	}
 }
 
-// ask sends a question whose asker still waits.
-func (o *outbound) ask(m *message) {
-	if m.callerCtx.Err() == nil && !o.stream(m.frame) {
-		o.give(m)
+// sendRequest sends an RPC request unless its context is done.
+func (o *outbound) sendRequest(m *message) {
+	if m.callerCtx.Err() == nil && !o.trySendDirect(m.frame) {
+		o.sendViaProtoactor(m)
 	}
 }
 
-// stream gives a frame to the peer's stream; false if there is none, or others have to go first.
-func (o *outbound) stream(frame []byte) bool {
+// trySendDirect writes a frame to the established stream. It returns false if no stream exists or
+// earlier frames are still queued.
+func (o *outbound) trySendDirect(frame []byte) bool {
 	if o.last != nil && !o.last.encoded.Load() {
 		return false
 	}
-	s := o.remotes.dials[o.lane].establishedStream(o.pid.Address)
+	s := o.transport.conns[o.class].establishedStream(o.pid.Address)
 	if s == nil {
 		return false
 	}
 	o.last = nil
-	o.peer.meter.sent(o.lane, len(frame))
-	_ = s.SendMsg(o.single.of(frame)) // protoactor, which reads the stream, hears of its end too
-	o.single.of(nil)
+	o.peer.metrics.recordSent(o.class, len(frame))
+	_ = s.SendMsg(o.batch.withFrame(frame)) // protoactor's reader also detects stream failure
+	o.batch.withFrame(nil)
 	return true
 }
 
-// give has protoactor send a frame.
-func (o *outbound) give(m *message) {
-	o.peer.meter.sent(o.lane, len(m.frame))
+// sendViaProtoactor queues a frame in protoactor's endpoint writer.
+func (o *outbound) sendViaProtoactor(m *message) {
+	o.peer.metrics.recordSent(o.class, len(m.frame))
 	o.last = m
-	o.remotes.systems[o.lane].Protoactor().Root.Send(o.pid, m)
+	o.transport.systems[o.class].Protoactor().Root.Send(o.pid, m)
 }
 
-// The names in a batch of frames. Nobody changes them, nor appends to them in place.
+// Type and target names shared by all frame batches. They must not be modified in place.
 var (
 	frameTypes   = []string{messageName}
-	frameTargets = []string{linkName}
+	frameTargets = []string{frameActorName}
 )
 
-// single is a batch of one frame, as protoactor sends it, to be used again and again: gRPC is done
-// with it, but for the frame, when it has taken it.
-type single struct {
+// singleFrameBatch is a reusable protoactor batch with one envelope. After SendMsg returns, gRPC
+// references only the frame.
+type singleFrameBatch struct {
 	message  remote.RemoteMessage
 	envelope remote.MessageEnvelope
 }
 
-func newSingle() *single {
-	s := &single{}
+func newSingleFrameBatch() *singleFrameBatch {
+	s := &singleFrameBatch{}
 	s.message.MessageType = &remote.RemoteMessage_MessageBatch{MessageBatch: &remote.MessageBatch{
 		TypeNames: frameTypes, Targets: frameTargets, Envelopes: []*remote.MessageEnvelope{&s.envelope},
 	}}
 	return s
 }
 
-func (s *single) of(frame []byte) *remote.RemoteMessage {
+func (s *singleFrameBatch) withFrame(frame []byte) *remote.RemoteMessage {
 	s.envelope.MessageData = frame
 	return &s.message
 }
 
-// frame starts a frame to a node.
-func (r *Remotes) frame(k frameKind, l trafficClass, to metadata.NodeID) *frame {
+// newFrame returns a frame header addressed to a node.
+func (r *GRPCTransport) newFrame(k frameKind, l trafficClass, to metadata.NodeID) *frame {
 	return &frame{kind: k, class: l, from: r.options.Self, to: to, incarnation: r.options.Incarnation}
 }
 
 // Send implements Links.
-func (r *Remotes) Send(to metadata.NodeID, m Raft) {
+func (r *GRPCTransport) Send(to metadata.NodeID, m RaftMessage) {
 	p := r.peer(to)
 	l := trafficClassOf(m.Message)
-	if p == nil || !p.up.Load() || !p.windows[l].take(estimateMessageBytes(m.Message)) {
+	if p == nil || !p.up.Load() || !p.windows[l].tryAcquire(estimateMessageBytes(m.Message)) {
 		if p != nil {
-			p.meter.lanes[l].dropped.Add(1)
+			p.metrics.classes[l].dropped.Add(1)
 		}
-		if n := estimateMessageBytes(m.Message); n > largestFrame {
-			r.log.Error("a raft message is too large to be sent: the replica stays behind", "shard", m.RaftGroup, "to", to, "type", m.Message.GetType(), "bytes", n, "limit", largestFrame)
+		if n := estimateMessageBytes(m.Message); n > maxFrameBytes {
+			r.log.Error("dropping oversized Raft message; replica cannot catch up", "raft_group", m.RaftGroup, "to", to, "type", m.Message.GetType(), "bytes", n, "limit", maxFrameBytes)
 		}
 		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 		return
 	}
 	if m.Message.GetType() == raftpb.MsgSnap {
 		p.mu.Lock()
-		p.snapshots[snapshot{m.RaftGroup, storage.ReplicaID(m.Message.GetTo())}] = struct{}{}
+		p.snapshots[snapshotKey{m.RaftGroup, storage.ReplicaID(m.Message.GetTo())}] = struct{}{}
 		p.mu.Unlock()
 		if p.hasSnapshotActors() {
 			p.out[l].Send(snapshotpb.NewOffer(m.RaftGroup, m.Message))
@@ -302,62 +304,63 @@ func (r *Remotes) Send(to metadata.NodeID, m Raft) {
 	p.out[l].Send(m)
 }
 
-// resetBulk begins another session of a peer's bulk lane and reports the snapshots of the one that
-// ended.
-func (r *Remotes) resetBulk(p *peer) {
+// resetBulk starts a new bulk session and reports the previous session's snapshots as undelivered.
+func (r *GRPCTransport) resetBulk(p *peer) {
 	p.windows[bulk].reset()
 	p.mu.Lock()
-	gone := p.snapshots
-	p.snapshots = make(map[snapshot]struct{})
+	lostSnapshots := p.snapshots
+	p.snapshots = make(map[snapshotKey]struct{})
 	p.mu.Unlock()
-	for s := range gone {
+	for s := range lostSnapshots {
 		r.receiver.Unreachable(s.raftGroup, s.to)
 	}
 }
 
-// Flush implements Links: the link actors pack what has gathered by the time of their turn.
-func (r *Remotes) Flush() {}
+// Flush implements Transport. It is a no-op, because outbound actors flush after each mailbox
+// batch.
+func (r *GRPCTransport) Flush() {}
 
-// ping asks a peer for a sign of life, unless it gave one just now: between nodes that share shards
-// there are always beats. What is sent while there is no connection waits for it, so then only one
-// is sent, and another now and then should it have been lost.
-func (r *Remotes) ping(p *peer) {
+// maybePing pings a peer unless it sent recent traffic, as peers with a common Raft group always
+// do. Pings queue while disconnected, so only one is then sent per probeInterval.
+func (r *GRPCTransport) maybePing(p *peer) {
 	now := r.now()
 	switch connected := p.connected.Load(); {
-	case connected && p.up.Load() && time.Duration(now-p.heard.Load()) < quietFor:
+	case connected && p.up.Load() && time.Duration(now-p.lastReceived.Load()) < pingAfterIdle:
 		return
 	case !connected:
-		if probed := p.probed.Load(); probed != 0 && time.Duration(now-probed) < probeEvery {
+		if probed := p.lastProbe.Load(); probed != 0 && time.Duration(now-probed) < probeInterval {
 			return
 		}
-		p.probed.Store(now)
+		p.lastProbe.Store(now)
 	}
-	f := r.frame(framePing, control, p.id)
-	f.session = r.life
+	f := r.newFrame(framePing, control, p.id)
+	f.session = r.bootID
 	p.out[control].Send(append(f.newBuffer(len(r.advertised.Control)), r.advertised.Control...))
 }
 
-// look notes whether a peer has been silent too long.
-func (r *Remotes) look(p *peer, now int64) {
+// updatePeerState marks a peer up or down based on its last activity. On a change it resets the
+// windows and notifies the Receiver.
+func (r *GRPCTransport) updatePeerState(p *peer, now int64) {
 	lost := p.lost.Swap(false)
 	if lost {
-		p.heard.Store(0)
+		p.lastReceived.Store(0)
 	}
-	heard := p.heard.Load()
-	up := heard != 0 && time.Duration(now-heard) < silentFor
+	lastReceived := p.lastReceived.Load()
+	up := lastReceived != 0 && time.Duration(now-lastReceived) < peerTimeout
 	if p.up.Swap(up) == up {
 		return
 	}
 	p.windows[control].reset()
 	r.resetBulk(p)
 	if !up {
-		r.asks.failCallsTo(p.id)
+		r.calls.failCallsTo(p.id)
 	}
-	r.receiver.Linked(p.id, up)
+	r.receiver.OnPeerStateChange(p.id, up)
 	if !up && !lost {
-		// a connection over which nothing comes would come back late, if ever: repetitions get rare
+		// Reconnect, because TCP retransmission backoff would delay the recovery of a stalled
+		// connection.
 		for l := range numClasses {
-			r.hangUp(l, p.host(l))
+			r.disconnect(l, p.addressFor(l))
 		}
 	}
 }

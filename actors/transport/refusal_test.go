@@ -87,7 +87,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	}{
 		"without TLS":           {nil, "does not look like a TLS handshake"},
 		"without a certificate": {showing(), "didn't provide a certificate"},
-		"with a long chain":     {showing(chained(issue(t, ca, "here", 3), ca, mostBetween+1)), "other certificates come with it"},
+		"with a long chain":     {showing(chained(issue(t, ca, "here", 3), ca, maxIntermediates+1)), "other certificates come with it"},
 		"of another cluster":    {showing(*issue(t, ca, "there", 3)), "the peer is a node of the cluster"},
 		"of another authority":  {showing(*issue(t, newAuthority(t), "here", 3)), "unknown authority"},
 	} {
@@ -101,7 +101,7 @@ func TestStrangersAreRefused(t *testing.T) {
 					t.Fatal("it is let in")
 				}
 			}
-			within(t, 30*time.Second, "every refusal is counted, and the reason logged", func() bool { return a.Refused() == 3 && a.log.has(stranger.reason) })
+			within(t, 30*time.Second, "every refusal is counted, and the reason logged", func() bool { return a.RejectedConnections() == 3 && a.log.has(stranger.reason) })
 		})
 	}
 }
@@ -113,7 +113,7 @@ func TestANodeRefusesAServerOfAnotherCluster(t *testing.T) {
 	b := startSecure(t, 2, Security{Identity: papersOf(t, ca, ca, "there", 2)})
 	a.SetPeer(2, b.at)
 	within(t, 30*time.Second, "the refusal is counted, and the reason logged", func() bool {
-		return a.Refused() > 0 && a.log.has("the peer is a node of the cluster")
+		return a.RejectedConnections() > 0 && a.log.has("the peer is a node of the cluster")
 	})
 }
 
@@ -126,7 +126,7 @@ func TestAHealthCheckIsNoRefusal(t *testing.T) {
 	if _, err := io.ReadAll(c); err != nil { // the node closes when it has judged
 		t.Fatal(err)
 	}
-	if logged := a.log.has("refused"); logged || a.Refused() > 0 {
-		t.Errorf("%d refusals are counted; logged: %t", a.Refused(), logged)
+	if logged := a.log.has("refused"); logged || a.RejectedConnections() > 0 {
+		t.Errorf("%d refusals are counted; logged: %t", a.RejectedConnections(), logged)
 	}
 }

@@ -100,32 +100,32 @@ func (a *callTable) close() {
 }
 
 // Call implements Links.
-func (r *Remotes) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+func (r *GRPCTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	p := r.peer(to)
 	if p == nil {
 		return nil, fmt.Errorf("transport: unknown node %d", to)
 	}
 	begin := latency.Now()
 	response, err := r.callPeer(ctx, p, kind, body)
-	p.meter.asked(kind, begin, err)
+	p.metrics.recordRPC(kind, begin, err)
 	return response, err
 }
 
-func (r *Remotes) callPeer(ctx context.Context, p *peer, kind string, body []byte) ([]byte, error) {
+func (r *GRPCTransport) callPeer(ctx context.Context, p *peer, kind string, body []byte) ([]byte, error) {
 	to := p.id
 	if len(body) > maxRPCBytes {
 		return nil, fmt.Errorf("transport: RPC request of %d bytes exceeds the maximum of %d", len(body), maxRPCBytes)
 	}
-	id, ch, err := r.asks.registerCall(to)
+	id, ch, err := r.calls.registerCall(to)
 	if err != nil {
 		return nil, err
 	}
-	defer r.asks.removeCall(id)
+	defer r.calls.removeCall(id)
 	// Check after registering, so that either this check or failCallsTo detects a disconnect.
 	if !p.up.Load() {
 		return nil, errUnreachable(to)
 	}
-	b := r.frame(frameRequest, control, to).newBuffer(len(body) + 64)
+	b := r.newFrame(frameRequest, control, to).newBuffer(len(body) + 64)
 	b = rpcRequest{id, kind, r.advertised.Control, body}.appendTo(b)
 	p.out[control].Send(&message{frame: b, callerCtx: ctx})
 	return awaitResponse(ctx, to, kind, ch)
@@ -134,25 +134,25 @@ func (r *Remotes) callPeer(ctx context.Context, p *peer, kind string, body []byt
 // anyNode is the destination of an RPC to an address with an unknown node ID.
 const anyNode metadata.NodeID = -1
 
-// AskAt implements Links.
-func (r *Remotes) AskAt(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
+// CallAddress implements Links.
+func (r *GRPCTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
 	if len(body) > maxRPCBytes {
 		return nil, fmt.Errorf("transport: RPC request of %d bytes exceeds the maximum of %d", len(body), maxRPCBytes)
 	}
-	id, ch, err := r.asks.registerCall(anyNode)
+	id, ch, err := r.calls.registerCall(anyNode)
 	if err != nil {
 		return nil, err
 	}
-	defer r.asks.removeCall(id)
-	b := r.frame(frameRequest, control, anyNode).newBuffer(len(body) + 64)
+	defer r.calls.removeCall(id)
+	b := r.newFrame(frameRequest, control, anyNode).newBuffer(len(body) + 64)
 	b = rpcRequest{id, kind, r.advertised.Control, body}.appendTo(b)
 	r.sendTo(address, &message{frame: b, callerCtx: ctx})
 	select {
 	case got := <-ch:
 		return got.body, got.err
 	case <-ctx.Done():
-		if r.dials[control].establishedStream(address) == nil {
-			r.hangUp(control, address) // otherwise protoactor dials indefinitely
+		if r.conns[control].establishedStream(address) == nil {
+			r.disconnect(control, address) // otherwise protoactor dials indefinitely
 		}
 		return nil, fmt.Errorf("transport: no response to RPC %q from %s: %w", kind, address, ctx.Err())
 	}
@@ -181,13 +181,13 @@ func appendResponse(b []byte, id uint64, body []byte, err error) []byte {
 }
 
 // handleRequest passes an incoming RPC to the Receiver and sends its response.
-func (r *Remotes) handleRequest(f frame) error {
+func (r *GRPCTransport) handleRequest(f frame) error {
 	q, err := parseRequest(f.body)
 	if err != nil {
 		return err
 	}
-	r.receiver.Ask(f.from, q.kind, q.body, func(body []byte, err error) {
-		b := r.frame(frameResponse, control, f.from).newBuffer(len(body) + 64)
+	r.receiver.HandleRPC(f.from, q.kind, q.body, func(body []byte, err error) {
+		b := r.newFrame(frameResponse, control, f.from).newBuffer(len(body) + 64)
 		r.sendReply(q.replyAddress, appendResponse(b, q.id, body, err))
 	})
 	return nil

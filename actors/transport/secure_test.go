@@ -94,20 +94,20 @@ func (e *echoes) from(n metadata.NodeID) int {
 	return e.heard[n]
 }
 
-func (e *echoes) Ask(from metadata.NodeID, _ string, b []byte, reply func([]byte, error)) {
+func (e *echoes) HandleRPC(from metadata.NodeID, _ string, b []byte, reply func([]byte, error)) {
 	e.note(from)
 	reply(b, nil)
 }
-func (e *echoes) Raft(from metadata.NodeID, _ []Raft)                { e.note(from) }
-func (e *echoes) Told(from metadata.NodeID, _ string, _ []byte)      { e.note(from) }
-func (e *echoes) ChunkRequest(metadata.NodeID, *raft.ChunkRequest)   {}
-func (e *echoes) Chunk(metadata.NodeID, *raft.Chunk)                 {}
-func (e *echoes) Linked(metadata.NodeID, bool)                       {}
-func (e *echoes) Unreachable(storage.RaftGroupID, storage.ReplicaID) {}
+func (e *echoes) HandleRaft(from metadata.NodeID, _ []RaftMessage)            { e.note(from) }
+func (e *echoes) HandleNotification(from metadata.NodeID, _ string, _ []byte) { e.note(from) }
+func (e *echoes) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest)      {}
+func (e *echoes) HandleChunk(metadata.NodeID, *raft.Chunk)                    {}
+func (e *echoes) OnPeerStateChange(metadata.NodeID, bool)                     {}
+func (e *echoes) Unreachable(storage.RaftGroupID, storage.ReplicaID)          {}
 
 // linkedNode is a node of this process.
 type linkedNode struct {
-	*Remotes
+	*GRPCTransport
 	hears *echoes
 	at    Address
 	log   *lines
@@ -169,7 +169,7 @@ func TestNobodySpeaksForAnother(t *testing.T) {
 	}
 	for _, from := range []metadata.NodeID{2, 3} { // the second shows that the first has come
 		f := frame{kind: frameNotification, class: control, from: from, to: 1, incarnation: 1, session: 1}
-		b := batchOf(messageName, linkName, append(f.newBuffer(0), 1, 'x'))
+		b := batchOf(messageName, frameActorName, append(f.newBuffer(0), 1, 'x'))
 		if err := s.Send(&remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: b}}); err != nil {
 			t.Fatal(err)
 		}
@@ -218,10 +218,10 @@ func TestLinksBecomeSecureInSteps(t *testing.T) {
 		return Security{Identity: papersOf(t, ca, ca, "here", n), Stage: s}
 	}
 	for what, pair := range map[string][2]Security{
-		"plain and accepted":    {{}, with(2, Accepted)},
-		"accepted and offered":  {with(1, Accepted), with(2, Offered)},
-		"offered and required":  {with(1, Offered), with(2, Required)},
-		"accepted and accepted": {with(1, Accepted), with(2, Accepted)},
+		"plain and accepted":    {{}, with(2, TLSAccepted)},
+		"accepted and offered":  {with(1, TLSAccepted), with(2, TLSOffered)},
+		"offered and required":  {with(1, TLSOffered), with(2, TLSRequired)},
+		"accepted and accepted": {with(1, TLSAccepted), with(2, TLSAccepted)},
 	} {
 		a, b := startSecure(t, 1, pair[0]), startSecure(t, 2, pair[1])
 		acquaint(a, b)
@@ -234,7 +234,7 @@ func TestLinksBecomeSecureInSteps(t *testing.T) {
 func TestACertificateOfAnotherNodeIsToldAtTheStart(t *testing.T) {
 	ca := newAuthority(t)
 	long := &papers{}
-	long.change(new(chained(issue(t, ca, "here", 1), ca, mostBetween+1)), ca)
+	long.change(new(chained(issue(t, ca, "here", 1), ca, maxIntermediates+1)), ca)
 	for want, p := range map[string]*papers{
 		"in peer.tls.authorities":       long,
 		"of node 2, and this is node 1": papersOf(t, ca, ca, "here", 2),
@@ -252,7 +252,7 @@ func TestSilenceKeepsNoNodeOut(t *testing.T) {
 	ca := newAuthority(t)
 	a := startSecure(t, 1, Security{Identity: papersOf(t, ca, ca, "here", 1)})
 	b := startSecure(t, 2, Security{Identity: papersOf(t, ca, ca, "here", 2)})
-	ended := make(chan error, mostUnproved+10)
+	ended := make(chan error, maxUnauthenticatedConns+10)
 	for range cap(ended) {
 		c, err := net.Dial("tcp", a.at.Control)
 		if err != nil {
@@ -278,7 +278,7 @@ func TestHandshakesWaitAndLinksDoNot(t *testing.T) {
 	b := startSecure(t, 2, Security{Identity: papersOf(t, ca, ca, "here", 2)})
 	acquaint(a, b)
 	within(t, 30*time.Second, "nodes with certificates are linked", func() bool { return a.Up(2) && b.Up(1) })
-	turns := a.secure[control].shaking
+	turns := a.creds[control].handshakes
 	for range preauth.HalfTheProcessors() {
 		turns.Take(netip.Addr{}, nil)
 	}
@@ -307,13 +307,13 @@ func (c clinging) Close() error {
 // does not read.
 func TestNobodyWaitsForAPeerWhoseCertificateIsOld(t *testing.T) {
 	ca := newAuthority(t)
-	s := newSecure(Options{Security: Security{Identity: papersOf(t, ca, ca, "here", 1)}, Logger: slog.New(slog.DiscardHandler)}, nil)
+	s := newPeerCredentials(Options{Security: Security{Identity: papersOf(t, ca, ca, "here", 1)}, Logger: slog.New(slog.DiscardHandler)}, nil)
 	here, there := net.Pipe()
 	read := make(chan struct{})
-	s.open[&proved{Conn: clinging{here, read}, owner: s}] = struct{}{}
+	s.open[&authenticatedConn{Conn: clinging{here, read}, owner: s}] = struct{}{}
 	reviewed := make(chan struct{})
 	var closing sync.WaitGroup
-	go func() { s.review(closing.Go); close(reviewed) }()
+	go func() { s.closeUntrustedConns(closing.Go); close(reviewed) }()
 	select {
 	case <-reviewed:
 	case <-time.After(10 * time.Second):
@@ -325,7 +325,7 @@ func TestNobodyWaitsForAPeerWhoseCertificateIsOld(t *testing.T) {
 	if _, err := there.Read(make([]byte, 1)); err == nil || len(s.open) > 0 {
 		t.Error("the connection is open")
 	}
-	if n := s.refused.Load(); n != 1 {
+	if n := s.rejected.Load(); n != 1 {
 		t.Errorf("%d refusals are counted", n)
 	}
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// snapshotActors lists the snapshot actor of each lane and the message types that peers may send to
-// it. The guard enforces this allowlist. All names are part of the wire format (ADR 68).
+// snapshotActors lists the snapshot actor of each traffic class and the message types that peers
+// may send to it. The guard enforces this allowlist. All names are part of the wire format (ADR
+// 68).
 var snapshotActors = [numClasses]struct {
 	name  string
 	types []string
@@ -27,7 +28,7 @@ var snapshotActors = [numClasses]struct {
 // runs the snapshot actors. Older versions send an empty body and ignore a received body.
 const featureSnapshotActors byte = 1 << 0
 
-// Tell frame kinds that carry chunk requests and chunks if either node lacks snapshot actors.
+// Notification kinds that carry chunk requests and chunks if either node lacks snapshot actors.
 const (
 	legacyChunkRequest = "pull"
 	legacyChunk        = "chunk"
@@ -36,38 +37,38 @@ const (
 // recordFeatures stores the features that the peer advertised in a pong.
 func (p *peer) recordFeatures(pong frame) {
 	if len(pong.body) > 0 && pong.body[0]&featureSnapshotActors != 0 {
-		p.snapshotActorsLife.Store(pong.session)
+		p.snapshotActorsBootID.Store(pong.session)
 	}
 }
 
 // hasSnapshotActors reports whether the peer's current process advertised featureSnapshotActors.
 // An advertisement expires when the peer restarts, because it may have been downgraded.
 func (p *peer) hasSnapshotActors() bool {
-	life := p.life.Load()
-	return life != 0 && life|nonPeerBootIDBit == p.snapshotActorsLife.Load()|nonPeerBootIDBit
+	bootID := p.bootID.Load()
+	return bootID != 0 && bootID|nonPeerBootIDBit == p.snapshotActorsBootID.Load()|nonPeerBootIDBit
 }
 
 // RequestChunks implements Links.
-func (r *Remotes) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
+func (r *GRPCTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	if p := r.peer(to); p != nil && p.hasSnapshotActors() {
 		p.enqueueSnapshotMessage(control, snapshotpb.NewChunkRequest(request))
 		return
 	}
-	r.tell(control, to, told{legacyChunkRequest, request.Encode()})
+	r.enqueueNotification(control, to, notification{legacyChunkRequest, request.Encode()})
 }
 
 // SendChunk implements Links.
-func (r *Remotes) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
+func (r *GRPCTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	if p := r.peer(to); p != nil && p.hasSnapshotActors() {
 		return p.enqueueSnapshotMessage(bulk, snapshotpb.NewChunk(chunk))
 	}
-	return r.tell(bulk, to, told{legacyChunk, chunk.Encode()})
+	return r.enqueueNotification(bulk, to, notification{legacyChunk, chunk.Encode()})
 }
 
 // enqueueSnapshotMessage passes m to the outbound actor. It returns false if the peer is down or
 // the window is full. The window also bounds protoactor's send queue, which has no limit.
 func (p *peer) enqueueSnapshotMessage(l trafficClass, m snapshotpb.Message) bool {
-	if !p.up.Load() || !p.windows[l].take(snapshotWeight(m)) {
+	if !p.up.Load() || !p.windows[l].tryAcquire(snapshotWeight(m)) {
 		return false
 	}
 	p.out[l].Send(m)
@@ -90,15 +91,15 @@ func snapshotWeight(m snapshotpb.Message) int {
 // Later frames can overtake m, because they bypass protoactor's endpoint writer.
 func (o *outbound) sendToSnapshotActor(m snapshotpb.Message) {
 	h := m.GetHeader()
-	h.FromNode, h.ToNode = int32(o.remotes.options.Self), int32(o.peer.id)
-	h.Session = o.peer.windows[o.lane].now()
-	o.peer.meter.sent(o.lane, proto.Size(m))
-	pid := actor.NewPID(o.peer.host(o.lane), snapshotActors[o.lane].name)
-	o.remotes.systems[o.lane].Protoactor().Root.Send(pid, m)
+	h.FromNode, h.ToNode = int32(o.transport.options.Self), int32(o.peer.id)
+	h.Session = o.peer.windows[o.class].currentSession()
+	o.peer.metrics.recordSent(o.class, proto.Size(m))
+	pid := actor.NewPID(o.peer.addressFor(o.class), snapshotActors[o.class].name)
+	o.transport.systems[o.class].Protoactor().Root.Send(pid, m)
 }
 
-// snapshotActor receives one lane's snapshot messages from protoactor remoting. It validates them,
-// passes them to the Receiver and returns flow control credit. It never blocks.
+// snapshotActor receives the snapshot messages of one traffic class from protoactor remoting. It
+// validates them, passes them to the Receiver and returns flow control credit. It never blocks.
 type snapshotActor struct{ in *inbound }
 
 // mailboxBarrier is a local message. The snapshot actor closes it after processing all earlier
@@ -130,7 +131,7 @@ func (s snapshotActor) receive(m snapshotpb.Message) {
 	from := metadata.NodeID(h.GetFromNode())
 	p := r.peer(from)
 	if p != nil {
-		p.meter.received(s.in.class, proto.Size(m))
+		p.metrics.recordReceived(s.in.class, proto.Size(m))
 	}
 	a := s.in.receiveStateFor(from, p)
 	a.mu.Lock()
@@ -152,23 +153,23 @@ func (s snapshotActor) deliver(p *peer, from metadata.NodeID, m snapshotpb.Messa
 			return err
 		}
 		p.countSnapshotMessage(typeOffer, viaActor)
-		receiver.Raft(from, []Raft{{RaftGroup: storage.RaftGroupID(m.Group), Message: offer}})
+		receiver.HandleRaft(from, []RaftMessage{{RaftGroup: storage.RaftGroupID(m.Group), Message: offer}})
 	case *snapshotpb.ChunkRequest:
 		p.countSnapshotMessage(typeChunkRequest, viaActor)
-		receiver.ChunkRequest(from, m.ToRaft())
+		receiver.HandleChunkRequest(from, m.ToRaft())
 	case *snapshotpb.Chunk:
 		chunk, err := m.ToRaft()
 		if err != nil {
 			return err
 		}
 		p.countSnapshotMessage(typeChunk, viaActor)
-		receiver.Chunk(from, chunk)
+		receiver.HandleChunk(from, chunk)
 	}
 	return nil
 }
 
-// deliverTell passes the body of a tell frame to the Receiver, decoding legacy snapshot messages.
-func (i *inbound) deliverTell(p *peer, from metadata.NodeID, kind string, body []byte) error {
+// deliverNotification passes a notification to the Receiver, decoding legacy snapshot messages.
+func (i *inbound) deliverNotification(p *peer, from metadata.NodeID, kind string, body []byte) error {
 	receiver := i.transport.receiver
 	switch kind {
 	case legacyChunkRequest:
@@ -177,16 +178,16 @@ func (i *inbound) deliverTell(p *peer, from metadata.NodeID, kind string, body [
 			return fmt.Errorf("decode chunk request from node %d: %w", from, err)
 		}
 		p.countSnapshotMessage(typeChunkRequest, viaFrame)
-		receiver.ChunkRequest(from, request)
+		receiver.HandleChunkRequest(from, request)
 	case legacyChunk:
 		chunk, err := raft.ParseChunk(body)
 		if err != nil {
 			return fmt.Errorf("decode chunk from node %d: %w", from, err)
 		}
 		p.countSnapshotMessage(typeChunk, viaFrame)
-		receiver.Chunk(from, chunk)
+		receiver.HandleChunk(from, chunk)
 	default:
-		receiver.Told(from, kind, body)
+		receiver.HandleNotification(from, kind, body)
 	}
 	return nil
 }

@@ -33,22 +33,22 @@ import (
 // snapshotNode is an in-process node that records the snapshot messages it receives.
 type snapshotNode struct {
 	nobody
-	links    *Remotes
+	links    *GRPCTransport
 	received chan string
 	paused   sync.Mutex // Holding it blocks chunk delivery.
 }
 
-func (n *snapshotNode) Raft(from metadata.NodeID, messages []Raft) {
+func (n *snapshotNode) HandleRaft(from metadata.NodeID, messages []RaftMessage) {
 	for _, m := range messages {
 		n.received <- fmt.Sprintf("offer %d from %d: %s", m.RaftGroup, from, m.Message.GetSnapshot().GetData())
 	}
 }
 
-func (n *snapshotNode) ChunkRequest(from metadata.NodeID, p *raft.ChunkRequest) {
+func (n *snapshotNode) HandleChunkRequest(from metadata.NodeID, p *raft.ChunkRequest) {
 	n.received <- fmt.Sprintf("request %d from %d", p.Seq, from)
 }
 
-func (n *snapshotNode) Chunk(from metadata.NodeID, c *raft.Chunk) {
+func (n *snapshotNode) HandleChunk(from metadata.NodeID, c *raft.Chunk) {
 	n.paused.Lock()
 	defer n.paused.Unlock()
 	n.received <- fmt.Sprintf("chunk %d from %d", c.Seq, from)
@@ -92,9 +92,9 @@ func startSnapshotPair(t *testing.T, features ...byte) (a, b *snapshotNode) {
 	b = startSnapshotNode(t, 2, features, Security{Identity: papersOf(t, ca, ca, "here", 2)})
 	a.links.SetPeer(2, b.links.advertised)
 	b.links.SetPeer(1, a.links.advertised)
-	connected := func(r, to *Remotes) bool {
+	connected := func(r, to *GRPCTransport) bool {
 		p := r.peer(to.options.Self)
-		return p.life.Load() == to.life && !p.lost.Load() && p.up.Load()
+		return p.bootID.Load() == to.bootID && !p.lost.Load() && p.up.Load()
 	}
 	within(t, time.Minute, "nodes connect", func() bool {
 		return connected(a.links, b.links) && connected(b.links, a.links)
@@ -129,16 +129,16 @@ func TestSnapshotDeliveryIsNegotiated(t *testing.T) {
 	for delivery, features := range map[string][]byte{"actor": {featureSnapshotActors}, "frame": nil} {
 		t.Run(delivery, func(t *testing.T) {
 			a, b := startSnapshotPair(t, features...)
-			a.links.Send(2, Raft{RaftGroup: 7, Message: testOffer()})
+			a.links.Send(2, RaftMessage{RaftGroup: 7, Message: testOffer()})
 			b.expect(t, "offer 7 from 1: state")
 			a.links.RequestChunks(2, &raft.ChunkRequest{Seq: 4})
 			b.expect(t, "request 4 from 1")
 			a.links.SendChunk(2, testChunk(4, 8*mebi)) // larger than the window and gRPC's default limit
 			b.expect(t, "chunk 4 from 1")
 
-			isZero := func(s SnapshotReading) bool { return s.Received == 0 }
-			got := slices.DeleteFunc(b.links.Read()[0].Snapshots, isZero)
-			want := []SnapshotReading{{"offer", delivery, 1}, {"chunk_request", delivery, 1}, {"chunk", delivery, 1}}
+			isZero := func(s SnapshotStats) bool { return s.Received == 0 }
+			got := slices.DeleteFunc(b.links.Stats()[0].Snapshots, isZero)
+			want := []SnapshotStats{{"offer", delivery, 1}, {"chunk_request", delivery, 1}, {"chunk", delivery, 1}}
 			if !slices.Equal(got, want) {
 				t.Errorf("received %v, want %v", got, want)
 			}
@@ -163,7 +163,7 @@ func TestSnapshotFeatureExpiresOnPeerRestart(t *testing.T) {
 		{"unknown features only", frame{kind: framePong, session: 7, body: []byte{2}}, false},
 		{"additional features", frame{kind: framePong, session: 9, body: []byte{3, 1}}, true},
 	} {
-		p.hear(step.frame, 1)
+		p.observeControlFrame(step.frame, 1)
 		if got := p.hasSnapshotActors(); got != step.want {
 			t.Errorf("%s: hasSnapshotActors() = %t, want %t", step.name, got, step.want)
 		}
@@ -185,7 +185,7 @@ func TestSnapshotChunksRespectWindow(t *testing.T) {
 	for seq := range sent {
 		b.expect(t, fmt.Sprintf("chunk %d from 1", seq))
 	}
-	drained := func() bool { return a.links.Read()[0].Lanes[bulk].UnderWay == 0 }
+	drained := func() bool { return a.links.Stats()[0].Classes[bulk].InFlightBytes == 0 }
 	within(t, time.Minute, "all chunks are credited", drained)
 
 	corrupt := snapshotpb.NewChunk(testChunk(3, size))
@@ -265,7 +265,7 @@ func reachesProtoactor(t *testing.T, s *guarded) bool {
 func TestGuardAllowlist(t *testing.T) {
 	var got []string
 	for l := range numClasses {
-		for _, target := range []string{"snapshot-source", "snapshot-receiver", linkName, "activator", ""} {
+		for _, target := range []string{"snapshot-source", "snapshot-receiver", frameActorName, "activator", ""} {
 			for _, m := range []proto.Message{
 				&snapshotpb.Offer{}, &snapshotpb.ChunkRequest{}, &snapshotpb.Chunk{}, &snapshotpb.HeaderOnly{},
 				&actor.PoisonPill{}, &actor.Stop{}, &actor.Watch{}, &actor.Terminated{}, &remote.ActorPidRequest{},
@@ -274,7 +274,7 @@ func TestGuardAllowlist(t *testing.T) {
 				name := string(proto.MessageName(m))
 				batch := batchOf(name, target, []byte{0x0a, 2, 0x08, 2}) // a valid header
 				if reachesProtoactor(t, guardedStream(&inbound{class: l}, batch)) {
-					got = append(got, laneNames[l]+" "+target+" "+name)
+					got = append(got, classNames[l]+" "+target+" "+name)
 				}
 			}
 		}
@@ -343,13 +343,13 @@ func TestGuardWaitsForSnapshotActor(t *testing.T) {
 func TestSnapshotLegacyGoldenEncodings(t *testing.T) {
 	request := &raft.ChunkRequest{RaftGroup: 1, From: 2, To: 3, Stream: 4, Seq: 5, Next: 6, Upto: 7, Credit: 8}
 	for _, c := range []struct {
-		message told
+		message notification
 		want    string
 	}{
-		{told{legacyChunkRequest, request.Encode()}, "pull " +
+		{notification{legacyChunkRequest, request.Encode()}, "pull " +
 			"0000000000000001000000000000000200000000000000030000000000000004" +
 			"0000000000000005000000000000000600000000000000070000000000000008"},
-		{told{legacyChunk, testChunk(4, 1).Encode()}, "chunk fa8e5ae7" +
+		{notification{legacyChunk, testChunk(4, 1).Encode()}, "chunk fa8e5ae7" +
 			"0000000000000007000000000000000200000000000000030000000000000004" + "00000000000000000500060178"},
 	} {
 		if got := c.message.kind + " " + hex.EncodeToString(c.message.body); got != c.want {

@@ -20,15 +20,15 @@ import (
 // nobody receives nothing.
 type nobody struct{}
 
-func (nobody) Raft(metadata.NodeID, []Raft) {}
-func (nobody) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
+func (nobody) HandleRaft(metadata.NodeID, []RaftMessage) {}
+func (nobody) HandleRPC(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
 	reply(nil, nil)
 }
-func (nobody) Told(metadata.NodeID, string, []byte)               {}
-func (nobody) ChunkRequest(metadata.NodeID, *raft.ChunkRequest)   {}
-func (nobody) Chunk(metadata.NodeID, *raft.Chunk)                 {}
-func (nobody) Linked(metadata.NodeID, bool)                       {}
-func (nobody) Unreachable(storage.RaftGroupID, storage.ReplicaID) {}
+func (nobody) HandleNotification(metadata.NodeID, string, []byte)     {}
+func (nobody) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest) {}
+func (nobody) HandleChunk(metadata.NodeID, *raft.Chunk)               {}
+func (nobody) OnPeerStateChange(metadata.NodeID, bool)                {}
+func (nobody) Unreachable(storage.RaftGroupID, storage.ReplicaID)     {}
 
 // Links that stop end the connections that they have, those that peers have to them, and those that
 // they are still trying to make.
@@ -40,7 +40,7 @@ func TestStopEndsConnections(t *testing.T) {
 	}
 	absent := Address{gone.Addr().String(), gone.Addr().String()}
 	gone.Close()
-	var both [2]*Remotes
+	var both [2]*GRPCTransport
 	for i := range both {
 		r, err := New(Options{Self: metadata.NodeID(i), Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {

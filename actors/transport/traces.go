@@ -21,8 +21,8 @@ type raftGroupTrace struct {
 }
 
 // appendTraces appends the trace contexts of m to a trace frame body.
-func appendTraces(b []byte, m Raft) []byte {
-	for _, k := range m.Marks {
+func appendTraces(b []byte, m RaftMessage) []byte {
+	for _, k := range m.Traces {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.RaftGroup))
 		b = binary.BigEndian.AppendUint64(b, k.Index)
 		b = append(append(b, k.Trace[:]...), k.Span[:]...)
@@ -46,11 +46,11 @@ func parseTraces(b []byte) ([]raftGroupTrace, error) {
 }
 
 // addTraces adds the trace contexts of m to trace frame b, creating the frame if b is nil.
-func (o *outbound) addTraces(b []byte, m Raft) []byte {
+func (o *outbound) addTraces(b []byte, m RaftMessage) []byte {
 	if b == nil {
-		b = o.remotes.frame(frameTraces, o.lane, o.peer.id).newBuffer(len(m.Marks) * encodedTraceBytes)
+		b = o.transport.newFrame(frameTraces, o.class, o.peer.id).newBuffer(len(m.Traces) * encodedTraceBytes)
 	}
-	if len(b)+len(m.Marks)*encodedTraceBytes > frameHeader+maxTracesPerFrame*encodedTraceBytes {
+	if len(b)+len(m.Traces)*encodedTraceBytes > frameHeader+maxTracesPerFrame*encodedTraceBytes {
 		return b // drop excess traces
 	}
 	return appendTraces(b, m)
@@ -74,7 +74,7 @@ func (a *receiveState) handleTraceFrame(f frame) error {
 }
 
 // attachTraces assigns the stored trace contexts to the messages that contain their entries.
-func (a *receiveState) attachTraces(messages []Raft) {
+func (a *receiveState) attachTraces(messages []RaftMessage) {
 	if a.traces == nil {
 		return
 	}
@@ -90,7 +90,7 @@ func (a *receiveState) attachTraces(messages []Raft) {
 		first, last := entries[0].GetIndex(), entries[len(entries)-1].GetIndex()
 		for _, k := range traces {
 			if k.raftGroup == m.RaftGroup && k.Index >= first && k.Index <= last {
-				m.Marks, m.Arrived = append(m.Marks, k.EntryTrace), now
+				m.Traces, m.Arrived = append(m.Traces, k.EntryTrace), now
 			}
 		}
 	}

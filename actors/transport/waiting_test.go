@@ -73,7 +73,7 @@ func TestAnAnswerIsToOneLifeOfANode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		questions[i], _, _ = r.asks.registerCall(2)
+		questions[i], _, _ = r.calls.registerCall(2)
 		r.Stop()
 	}
 	if questions[0] == questions[1] {

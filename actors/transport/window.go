@@ -5,64 +5,62 @@ import (
 	"sync"
 )
 
-// creditEvery is after how many received bytes a peer is given credit. It is the same on every
-// node, whatever its windows are.
-const creditEvery = 256 << 10
+// creditIntervalBytes is the data received between credit frames. It is the same on all nodes,
+// regardless of window size.
+const creditIntervalBytes = 256 << 10
 
-// minWindow is the smallest window: with less, credit would come too late.
-const minWindow = 4 * creditEvery
+// minWindow is the minimum window size at which credit arrives before the sender stalls.
+const minWindow = 4 * creditIntervalBytes
 
-// largestFrame is the most bytes of one frame: with it in a message are others, of up to half a
-// window, and what says where each begins.
-const largestFrame = maxMessage - 64<<20
+// maxFrameBytes limits a single frame. The rest of a gRPC message is reserved for envelopes and up
+// to half a window of other frames.
+const maxFrameBytes = maxMessage - 64<<20
 
-// window bounds the bytes under way to a peer on one lane. A session is one life of the connection:
-// what was under way when it ended is lost, and counts no more.
+// sendWindow limits the in-flight bytes for one peer and traffic class. Each connection starts a
+// new session, which discards the previous in-flight count.
 //
-//	acked <= sent; sent - acked is under way, or received and not yet worth a credit
-type window struct {
+// Invariant: acked <= sent. The difference is in transit, or received but not yet credited.
+type sendWindow struct {
 	mu      sync.Mutex
 	limit   int
 	session uint64
 	sent    int64 // in this session
-	acked   int64 // of them
+	acked   int64 // credited in this session
 }
 
-// open begins the first session, under a number that no earlier life of this process has used: the
-// peer may still count those.
-func (w *window) open(limit int) { w.limit, w.session = max(limit, minWindow), rand.Uint64() }
+// init sets the limit and selects a random session number, because the peer may still track
+// sessions from before a restart.
+func (w *sendWindow) init(limit int) { w.limit, w.session = max(limit, minWindow), rand.Uint64() }
 
-// take reserves n bytes; false if they do not fit. What is larger than half of the window, or than
-// all of it, goes through once no more than half is under way: it would otherwise wait for ever
-// while smaller messages keep coming, and a partition whose entry it is would stand still. Nothing
-// else is let through then until that much has arrived.
+// tryAcquire reserves n bytes and reports whether it succeeded. While at most half of the window is
+// used, it admits a message of any size, so that small messages cannot starve a large entry and
+// stall its partition. The window then stays closed until the excess is credited.
 //
-// What no message can hold is never let through: gRPC would end the connection over it, and all
-// that is under way with it.
-func (w *window) take(n int) bool {
-	if n > largestFrame {
+// Sizes above maxFrameBytes always fail, because gRPC would close the connection and lose all
+// in-flight data.
+func (w *sendWindow) tryAcquire(n int) bool {
+	if n > maxFrameBytes {
 		return false
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if under := w.sent - w.acked; under > int64(w.limit)/2 && under+int64(n) > int64(w.limit) {
+	if inFlight := w.sent - w.acked; inFlight > int64(w.limit)/2 && inFlight+int64(n) > int64(w.limit) {
 		return false
 	}
 	w.sent += int64(n)
 	return true
 }
 
-// now returns the session that a frame belongs to.
-func (w *window) now() uint64 {
+// currentSession returns the session number for outgoing frames.
+func (w *sendWindow) currentSession() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.session
 }
 
-// credit takes the peer's word that it has received so many bytes in a session. They can be more
-// than were sent in it: what waited to be packed when a session began was counted in the one
-// before.
-func (w *window) credit(session uint64, bytes int64) {
+// applyCredit records the cumulative bytes that the peer received in a session. The value can
+// exceed sent, because messages queued during a reset were charged to the previous session.
+func (w *sendWindow) applyCredit(session uint64, bytes int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if session == w.session {
@@ -70,50 +68,50 @@ func (w *window) credit(session uint64, bytes int64) {
 	}
 }
 
-// underWay is how many bytes were sent and not acknowledged.
-func (w *window) underWay() int64 {
+// inFlightBytes returns the bytes sent but not acknowledged.
+func (w *sendWindow) inFlightBytes() int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.sent - w.acked
 }
 
-// reset begins another session.
-func (w *window) reset() {
+// reset starts a new session.
+func (w *sendWindow) reset() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.session++
 	w.sent, w.acked = 0, 0
 }
 
-// inbox counts what was received from a peer on one lane, to give it credit. It is owned by the
-// receiving link.
-type inbox struct {
+// receiveWindow counts the bytes received from one peer and traffic class, to grant credit. It is
+// guarded by receiveState.mu.
+type receiveWindow struct {
 	session  uint64
 	received int64
-	told     int64
+	credited int64
 }
 
-// manySessions is more than any link goes through while a frame is on its way.
-const manySessions = 1 << 20
+// staleSessionRange exceeds the number of resets that can occur while a frame is in flight.
+const staleSessionRange = 1 << 20
 
-// open reports whether frames of a session are still taken, and begins one that is not of the
-// recent past. The sessions of a peer's next life begin anywhere.
-func (i *inbox) open(session uint64) bool {
-	if before := i.session - session; before > 0 && before < manySessions {
+// acceptSession returns false for a recently superseded session. Any other session becomes current,
+// because a restarted peer starts at a random number.
+func (i *receiveWindow) acceptSession(session uint64) bool {
+	if age := i.session - session; age > 0 && age < staleSessionRange {
 		return false
 	}
 	if session != i.session {
-		*i = inbox{session: session}
+		*i = receiveWindow{session: session}
 	}
 	return true
 }
 
-// add counts a frame and reports whether credit should be sent now.
-func (i *inbox) add(n int) bool {
+// addReceived counts n bytes and reports whether credit is due.
+func (i *receiveWindow) addReceived(n int) bool {
 	i.received += int64(n)
-	if i.received-i.told < creditEvery {
+	if i.received-i.credited < creditIntervalBytes {
 		return false
 	}
-	i.told = i.received
+	i.credited = i.received
 	return true
 }

@@ -12,9 +12,9 @@ import (
 // under way, and once nothing is under way any more it takes a message of any size.
 func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var w window
-		var box inbox
-		w.open(minWindow)
+		var w sendWindow
+		var box receiveWindow
+		w.init(minWindow)
 		type sent struct {
 			session uint64
 			n       int
@@ -25,16 +25,16 @@ func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
 		receive := func() {
 			f := under[0]
 			under = under[1:]
-			if f.session == w.now() {
+			if f.session == w.currentSession() {
 				inSession -= f.n
 			}
-			if box.open(f.session) && box.add(f.n) {
-				w.credit(f.session, box.received)
+			if box.acceptSession(f.session) && box.addReceived(f.n) {
+				w.applyCredit(f.session, box.received)
 			}
 		}
 		pack := func() {
 			for _, n := range waiting {
-				under = append(under, sent{w.now(), n})
+				under = append(under, sent{w.currentSession(), n})
 				inSession += n
 			}
 			waiting = nil
@@ -42,7 +42,7 @@ func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"send": func(t *rapid.T) {
 				n := rapid.IntRange(1, 2*minWindow).Draw(t, "bytes")
-				if w.take(n) {
+				if w.tryAcquire(n) {
 					waiting = append(waiting, n)
 				}
 			},
@@ -60,8 +60,8 @@ func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
 				}
 			},
 			"the process ends": func(*rapid.T) {
-				w = window{}
-				w.open(minWindow)
+				w = sendWindow{}
+				w.init(minWindow)
 				under, waiting, inSession = nil, nil, 0
 			},
 		})
@@ -69,10 +69,10 @@ func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
 		for len(under) > 0 {
 			receive()
 		}
-		if !w.take(10 * minWindow) {
+		if !w.tryAcquire(10 * minWindow) {
 			t.Fatalf("nothing is under way, but the window counts %d sent and %d acknowledged", w.sent, w.acked)
 		}
-		if w.take(minWindow) {
+		if w.tryAcquire(minWindow) {
 			t.Fatal("more than its limit")
 		}
 	})
@@ -81,22 +81,22 @@ func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
 // The largest entry goes through a window smaller than itself though others never leave the window
 // empty.
 func TestALargeMessageIsNotStarved(t *testing.T) {
-	var w window
-	w.open(16 << 20)
+	var w sendWindow
+	w.init(16 << 20)
 	const small = 1 << 20
 	var under []int
 	passed := false
 	for turn := range 1000 {
-		for w.take(small) {
+		for w.tryAcquire(small) {
 			under = append(under, small)
 		}
 		for range 1 + turn%12 { // credit comes in pieces, and never for all of it
 			if len(under) > 1 {
-				w.credit(w.now(), w.acked+int64(under[0]))
+				w.applyCredit(w.currentSession(), w.acked+int64(under[0]))
 				under = under[1:]
 			}
 		}
-		if w.take(storage.MaxEntryBytes) {
+		if w.tryAcquire(storage.MaxEntryBytes) {
 			passed = true
 			break
 		}
@@ -104,14 +104,14 @@ func TestALargeMessageIsNotStarved(t *testing.T) {
 	if !passed {
 		t.Fatal("an entry of the largest size never goes through")
 	}
-	if w.take(small) {
+	if w.tryAcquire(small) {
 		t.Fatal("more than the window is under way, and more is let through")
 	}
-	if most := w.underWay(); most > maxMessage {
+	if most := w.inFlightBytes(); most > maxMessage {
 		t.Fatalf("%d bytes are under way, more than a message may have", most)
 	}
-	var idle window
-	if idle.open(64 << 20); idle.take(maxMessage) {
+	var idle sendWindow
+	if idle.init(64 << 20); idle.tryAcquire(maxMessage) {
 		t.Fatal("gRPC would end the connection over a message of this size")
 	}
 }

@@ -42,7 +42,7 @@ func auditOptions(c *config.Config) (audit.Options, error) {
 }
 
 // peerTLSStages maps the values of peer.tls.stage to transport stages.
-var peerTLSStages = map[string]transport.Stage{"required": transport.Required, "offered": transport.Offered, "accepted": transport.Accepted}
+var peerTLSStages = map[string]transport.Stage{"required": transport.TLSRequired, "offered": transport.TLSOffered, "accepted": transport.TLSAccepted}
 
 // loadPeerIdentity loads the node's peer certificate, or returns nil if peer TLS is disabled. The
 // source reloads changed files only if peers would accept the new identity.
@@ -56,7 +56,7 @@ func loadPeerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, er
 	source, err := certs.Open("peer.tls", certs.Stores{
 		Keys: certs.Store{Location: c.Certificate, KeyPassword: c.KeyPassword}, Trust: certs.Store{Location: c.CAFile},
 	})
-	source.Accept(func(now, next *certs.Identity) error { return transport.Replaces(now, next, self) })
+	source.Accept(func(now, next *certs.Identity) error { return transport.ValidateReplacement(now, next, self) })
 	return source, err
 }
 

@@ -45,8 +45,8 @@ func (c *peerBlocklist) setPeers(peers []metadata.NodeID) {
 	before := c.blockedPeers()
 	c.peers.Store(&peers)
 	for _, peer := range slices.Concat(before, peers) {
-		if wasBlocked := slices.Contains(before, peer); wasBlocked != c.isBlocked(peer) && c.transport != nil && c.transport.Links.Up(peer) {
-			c.transport.receiver.Linked(peer, wasBlocked)
+		if wasBlocked := slices.Contains(before, peer); wasBlocked != c.isBlocked(peer) && c.transport != nil && c.transport.Transport.Up(peer) {
+			c.transport.receiver.OnPeerStateChange(peer, wasBlocked)
 		}
 	}
 }
@@ -59,19 +59,19 @@ func (c *peerBlocklist) setTransport(l *blockingTransport) {
 }
 
 // wrapTransport returns a transport factory that applies the blocklist.
-func (c *peerBlocklist) wrapTransport(open func(transport.Options) (transport.Links, error)) func(transport.Options) (transport.Links, error) {
-	return func(o transport.Options) (transport.Links, error) {
+func (c *peerBlocklist) wrapTransport(open func(transport.Options) (transport.Transport, error)) func(transport.Options) (transport.Transport, error) {
+	return func(o transport.Options) (transport.Transport, error) {
 		inner, err := open(o)
 		if err != nil {
 			return nil, err
 		}
-		return &blockingTransport{Links: inner, blocklist: c}, nil
+		return &blockingTransport{Transport: inner, blocklist: c}, nil
 	}
 }
 
 // blockingTransport treats blocked peers as disconnected. The underlying connections stay open.
 type blockingTransport struct {
-	transport.Links
+	transport.Transport
 	blocklist     *peerBlocklist
 	receiver      transport.Receiver
 	peerByAddress sync.Map // control address to metadata.NodeID
@@ -81,29 +81,29 @@ type blockingTransport struct {
 func (l *blockingTransport) Start(r transport.Receiver) error {
 	l.receiver = r
 	l.blocklist.setTransport(l)
-	return l.Links.Start(filteringReceiver{r, l.blocklist})
+	return l.Transport.Start(filteringReceiver{r, l.blocklist})
 }
 
 // Stop implements transport.Links.
 func (l *blockingTransport) Stop() {
 	l.blocklist.setTransport(nil)
-	l.Links.Stop()
+	l.Transport.Stop()
 }
 
 // SetPeer implements transport.Links.
 func (l *blockingTransport) SetPeer(n metadata.NodeID, a transport.Address) {
 	l.peerByAddress.Store(a.Control, n)
-	l.Links.SetPeer(n, a)
+	l.Transport.SetPeer(n, a)
 }
 
 // Up implements transport.Links.
 func (l *blockingTransport) Up(n metadata.NodeID) bool {
-	return !l.blocklist.isBlocked(n) && l.Links.Up(n)
+	return !l.blocklist.isBlocked(n) && l.Transport.Up(n)
 }
 
-// Read implements transport.Links.
-func (l *blockingTransport) Read() []transport.PeerReading {
-	all := l.Links.Read()
+// Stats implements transport.Links.
+func (l *blockingTransport) Stats() []transport.PeerStats {
+	all := l.Transport.Stats()
 	for i := range all {
 		all[i].Up = all[i].Up && !l.blocklist.isBlocked(all[i].Peer)
 	}
@@ -111,46 +111,46 @@ func (l *blockingTransport) Read() []transport.PeerReading {
 }
 
 // Send implements transport.Links.
-func (l *blockingTransport) Send(to metadata.NodeID, m transport.Raft) {
+func (l *blockingTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 	if l.blocklist.isBlocked(to) {
 		l.reportUnreachable(m)
 		return
 	}
-	l.Links.Send(to, m)
+	l.Transport.Send(to, m)
 }
 
-// SendAll implements transport.Links.
-func (l *blockingTransport) SendAll(to metadata.NodeID, heartbeats []transport.Raft) {
+// SendHeartbeats implements transport.Links.
+func (l *blockingTransport) SendHeartbeats(to metadata.NodeID, heartbeats []transport.RaftMessage) {
 	if l.blocklist.isBlocked(to) {
 		l.reportUnreachable(heartbeats...)
 		return
 	}
-	l.Links.SendAll(to, heartbeats)
+	l.Transport.SendHeartbeats(to, heartbeats)
 }
 
-func (l *blockingTransport) reportUnreachable(all ...transport.Raft) {
+func (l *blockingTransport) reportUnreachable(all ...transport.RaftMessage) {
 	for _, m := range all {
 		l.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 	}
 }
 
-// Tell implements transport.Links.
-func (l *blockingTransport) Tell(to metadata.NodeID, kind string, body []byte) {
+// Notify implements transport.Links.
+func (l *blockingTransport) Notify(to metadata.NodeID, kind string, body []byte) {
 	if !l.blocklist.isBlocked(to) {
-		l.Links.Tell(to, kind, body)
+		l.Transport.Notify(to, kind, body)
 	}
 }
 
 // RequestChunks implements transport.Links.
 func (l *blockingTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	if !l.blocklist.isBlocked(to) {
-		l.Links.RequestChunks(to, request)
+		l.Transport.RequestChunks(to, request)
 	}
 }
 
 // SendChunk implements transport.Links.
 func (l *blockingTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
-	return !l.blocklist.isBlocked(to) && l.Links.SendChunk(to, chunk)
+	return !l.blocklist.isBlocked(to) && l.Transport.SendChunk(to, chunk)
 }
 
 // Call implements transport.Links.
@@ -158,15 +158,15 @@ func (l *blockingTransport) Call(ctx context.Context, to metadata.NodeID, kind s
 	if l.blocklist.isBlocked(to) {
 		return nil, blockedPeerError(to)
 	}
-	return l.Links.Call(ctx, to, kind, body)
+	return l.Transport.Call(ctx, to, kind, body)
 }
 
-// AskAt implements transport.Links.
-func (l *blockingTransport) AskAt(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
+// CallAddress implements transport.Links.
+func (l *blockingTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
 	if to, known := l.peerByAddress.Load(address); known && l.blocklist.isBlocked(to.(metadata.NodeID)) {
 		return nil, blockedPeerError(to.(metadata.NodeID))
 	}
-	return l.Links.AskAt(ctx, address, kind, body)
+	return l.Transport.CallAddress(ctx, address, kind, body)
 }
 
 func blockedPeerError(to metadata.NodeID) error {
@@ -179,11 +179,11 @@ type filteringReceiver struct {
 	blocklist *peerBlocklist
 }
 
-// Linked implements transport.Receiver.
-func (r filteringReceiver) Linked(peer metadata.NodeID, up bool) {
+// OnPeerStateChange implements transport.Receiver.
+func (r filteringReceiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
 	r.blocklist.notifyMu.Lock()
 	defer r.blocklist.notifyMu.Unlock()
 	if !up || !r.blocklist.isBlocked(peer) {
-		r.Receiver.Linked(peer, up)
+		r.Receiver.OnPeerStateChange(peer, up)
 	}
 }

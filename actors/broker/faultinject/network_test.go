@@ -16,19 +16,21 @@ import (
 // recordingTransport is an always-connected transport that records sends and receiver
 // notifications.
 type recordingTransport struct {
-	transport.Links
+	transport.Transport
 	receiver transport.Receiver
 	got      []string
 }
 
 func (w *recordingTransport) recordEvent(args ...any) { w.got = append(w.got, fmt.Sprint(args...)) }
 
-func (w *recordingTransport) Start(r transport.Receiver) error           { w.receiver = r; return nil }
-func (w *recordingTransport) SetPeer(metadata.NodeID, transport.Address) {}
-func (w *recordingTransport) Up(metadata.NodeID) bool                    { return true }
-func (w *recordingTransport) Send(metadata.NodeID, transport.Raft)       { w.recordEvent("send") }
-func (w *recordingTransport) SendAll(metadata.NodeID, []transport.Raft)  { w.recordEvent("heartbeats") }
-func (w *recordingTransport) Tell(metadata.NodeID, string, []byte)       { w.recordEvent("notify") }
+func (w *recordingTransport) Start(r transport.Receiver) error            { w.receiver = r; return nil }
+func (w *recordingTransport) SetPeer(metadata.NodeID, transport.Address)  {}
+func (w *recordingTransport) Up(metadata.NodeID) bool                     { return true }
+func (w *recordingTransport) Send(metadata.NodeID, transport.RaftMessage) { w.recordEvent("send") }
+func (w *recordingTransport) SendHeartbeats(metadata.NodeID, []transport.RaftMessage) {
+	w.recordEvent("heartbeats")
+}
+func (w *recordingTransport) Notify(metadata.NodeID, string, []byte) { w.recordEvent("notify") }
 func (w *recordingTransport) RequestChunks(metadata.NodeID, *raft.ChunkRequest) {
 	w.recordEvent("request")
 }
@@ -37,8 +39,8 @@ func (w *recordingTransport) SendChunk(metadata.NodeID, *raft.Chunk) bool {
 	return true
 }
 
-func (w *recordingTransport) Read() []transport.PeerReading {
-	return []transport.PeerReading{{Peer: 2, Up: true}, {Peer: 3, Up: true}}
+func (w *recordingTransport) Stats() []transport.PeerStats {
+	return []transport.PeerStats{{Peer: 2, Up: true}, {Peer: 3, Up: true}}
 }
 
 func (w *recordingTransport) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
@@ -46,7 +48,7 @@ func (w *recordingTransport) Call(context.Context, metadata.NodeID, string, []by
 	return nil, nil
 }
 
-func (w *recordingTransport) AskAt(context.Context, string, string, []byte) ([]byte, error) {
+func (w *recordingTransport) CallAddress(context.Context, string, string, []byte) ([]byte, error) {
 	w.recordEvent("call address")
 	return nil, nil
 }
@@ -56,7 +58,9 @@ type recordingReceiver struct {
 	recorder *recordingTransport
 }
 
-func (h recordingReceiver) Linked(peer metadata.NodeID, up bool) { h.recorder.recordEvent(peer, up) }
+func (h recordingReceiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
+	h.recorder.recordEvent(peer, up)
+}
 func (h recordingReceiver) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
 	h.recorder.recordEvent("dropped")
 }
@@ -64,7 +68,7 @@ func (h recordingReceiver) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
 // Blocking a peer drops all traffic to it and notifies the node. Other peers are unaffected.
 func TestSetBlockedPeers(t *testing.T) {
 	f, w := &Faults{}, &recordingTransport{}
-	wrapped, err := f.WrapEnv(node.Env{Transport: func(transport.Options) (transport.Links, error) { return w, nil }}).Transport(transport.Options{})
+	wrapped, err := f.WrapEnv(node.Env{Transport: func(transport.Options) (transport.Transport, error) { return w, nil }}).Transport(transport.Options{})
 	if err == nil {
 		err = wrapped.Start(recordingReceiver{recorder: w})
 	}
@@ -81,21 +85,21 @@ func TestSetBlockedPeers(t *testing.T) {
 	sendAllKinds := func(to metadata.NodeID, up bool) {
 		t.Helper()
 		wrapped.SetPeer(to, transport.Address{Control: fmt.Sprint(to)})
-		wrapped.Send(to, transport.Raft{})
-		wrapped.SendAll(to, []transport.Raft{{}})
-		wrapped.Tell(to, "", nil)
+		wrapped.Send(to, transport.RaftMessage{})
+		wrapped.SendHeartbeats(to, []transport.RaftMessage{{}})
+		wrapped.Notify(to, "", nil)
 		wrapped.RequestChunks(to, nil)
 		_, callErr := wrapped.Call(t.Context(), to, "", nil)
-		_, addrCallErr := wrapped.AskAt(t.Context(), fmt.Sprint(to), "", nil)
-		if results := []bool{wrapped.Up(to), wrapped.Read()[to-2].Up, wrapped.SendChunk(to, nil), callErr == nil, addrCallErr == nil}; slices.Contains(results, !up) {
+		_, addrCallErr := wrapped.CallAddress(t.Context(), fmt.Sprint(to), "", nil)
+		if results := []bool{wrapped.Up(to), wrapped.Stats()[to-2].Up, wrapped.SendChunk(to, nil), callErr == nil, addrCallErr == nil}; slices.Contains(results, !up) {
 			t.Errorf("node %d: %v, want all %v", to, results, up)
 		}
 	}
 	all := []string{"send", "heartbeats", "notify", "request", "call", "call address", "chunk"}
 
 	f.SetBlockedPeers(2)
-	w.receiver.Linked(2, true) // the underlying transport reconnected
-	w.receiver.Linked(3, true)
+	w.receiver.OnPeerStateChange(2, true) // the underlying transport reconnected
+	w.receiver.OnPeerStateChange(3, true)
 	expect("2 false", "3 true")
 	sendAllKinds(2, false)
 	expect("dropped", "dropped")

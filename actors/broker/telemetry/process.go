@@ -10,14 +10,14 @@ import (
 )
 
 // lane is one lane's part of what was exchanged with a peer.
-type lane = transport.LaneReading
+type lane = transport.ClassStats
 
 // lanes reads a value of every peer and lane.
 func lanes(of func(*lane) float64) func(*reading, *points) {
 	return func(r *reading, p *points) {
 		for _, peer := range r.Peers {
-			for i := range peer.Lanes {
-				p.put(of(&peer.Lanes[i]), strconv.Itoa(int(peer.Peer)), peer.Lanes[i].Name)
+			for i := range peer.Classes {
+				p.put(of(&peer.Classes[i]), strconv.Itoa(int(peer.Peer)), peer.Classes[i].Name)
 			}
 		}
 	}

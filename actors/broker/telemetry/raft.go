@@ -143,23 +143,23 @@ func followers(of func(*replica.FollowerStatus) float64) func(*reading, *points)
 
 func rpcLatency(r *reading, p *points) {
 	for _, peer := range r.Peers {
-		for _, a := range peer.Asks {
-			p.spread(a.Took, millis, a.Kind, strconv.Itoa(int(peer.Peer)))
+		for _, a := range peer.RPCs {
+			p.spread(a.Latency, millis, a.Kind, strconv.Itoa(int(peer.Peer)))
 		}
 	}
 }
 
 func rpcCalls(r *reading, p *points) {
 	for _, peer := range r.Peers {
-		for _, a := range peer.Asks {
-			p.put(float64(a.Took.Count), a.Kind, strconv.Itoa(int(peer.Peer)))
+		for _, a := range peer.RPCs {
+			p.put(float64(a.Latency.Count), a.Kind, strconv.Itoa(int(peer.Peer)))
 		}
 	}
 }
 
 func rpcErrors(r *reading, p *points) {
 	for _, peer := range r.Peers {
-		for _, a := range peer.Asks {
+		for _, a := range peer.RPCs {
 			p.put(float64(a.Failed), a.Kind, strconv.Itoa(int(peer.Peer)))
 		}
 	}

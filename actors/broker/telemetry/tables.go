@@ -222,7 +222,7 @@ var remoteFamilies = []family{
 	{"troupe_remote_bytes_sent_total", counter, "By", ofLane, "Bytes of the frames sent.", lanes(func(l *lane) float64 { return float64(l.BytesSent) })},
 	{"troupe_remote_bytes_received_total", counter, "By", ofLane, "Bytes of the frames received.", lanes(func(l *lane) float64 { return float64(l.BytesReceived) })},
 	{"troupe_remote_dropped_total", counter, "{message}", ofLane, "Raft messages that were not sent because the link was down or its window full.", lanes(func(l *lane) float64 { return float64(l.Dropped) })},
-	{"troupe_remote_bytes_under_way", gauge, "By", ofLane, "Bytes sent and not known to have arrived.", lanes(func(l *lane) float64 { return float64(l.UnderWay) })},
+	{"troupe_remote_bytes_under_way", gauge, "By", ofLane, "Bytes sent and not known to have arrived.", lanes(func(l *lane) float64 { return float64(l.InFlightBytes) })},
 	{"troupe_remote_snapshot_messages_received_total", counter, "{message}", []string{"peer", "type", "delivery"},
 		"Total number of snapshot messages received from the peer, by type (offer, chunk_request, chunk) and " +
 			"delivery method (actor: protoactor remoting; frame: the fallback for older versions).",

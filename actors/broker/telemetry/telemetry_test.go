@@ -38,12 +38,12 @@ func observation(partitions int) *node.Observation {
 		Status: node.Status{Node: 1, ClusterID: "c", MetaLeader: 1}, Version: "v1", Image: metadata.NewMachine().Image(),
 		Meters: &replica.Metrics{}, Stages: &latency.Recorder{}, Gone: map[string]replica.Counters{"": {ElectionsWon: 60}, "topic-001": {ElectionsWon: 40, Commits: 1000}},
 		Server: server.Reading{Answered: []server.Answered{{Key: 0, Code: 6, Took: latency.Counts{Count: 2, Sum: 3e6, Buckets: []latency.Bucket{{UpperBound: 1e6, Count: 1}, {UpperBound: 2e6, Count: 1}}}}}},
-		Peers:  []transport.PeerReading{{Peer: 2, Up: true, Asks: []transport.AskReading{{Kind: "hello", Failed: 1}}}},
+		Peers:  []transport.PeerStats{{Peer: 2, Up: true, RPCs: []transport.RPCStats{{Kind: "hello", Failed: 1}}}},
 	}
 	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, Reclaimed: 2000}
 	o.Meters.TailReads.Store(7)
-	o.Peers[0].Lanes[0].Name, o.Peers[0].Lanes[1].Name = "control", "bulk"
-	o.Peers[0].Snapshots = []transport.SnapshotReading{{Type: "offer", Delivery: "actor", Received: 1}}
+	o.Peers[0].Classes[0].Name, o.Peers[0].Classes[1].Name = "control", "bulk"
+	o.Peers[0].Snapshots = []transport.SnapshotStats{{Type: "offer", Delivery: "actor", Received: 1}}
 	for i := range partitions {
 		r := node.ReplicaReading{Topic: fmt.Sprintf("topic-%03d", i/10), Partition: int32(i % 10), Wanted: 3, View: &replica.View{Log: logreader.Log{HighWatermark: int64(i)}}}
 		r.Standing.Status = raft.Status{Role: raft.Follower, Term: uint64(5 + i), Last: 30, Commit: 20, Applied: 20}

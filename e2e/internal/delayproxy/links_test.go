@@ -23,7 +23,7 @@ func TestLinksBringAWindowAtOnce(t *testing.T) {
 	)
 	arrived := make(chan int, entries)
 	links := far(t, delay, receiver{arrived: arrived})
-	m := transport.Raft{RaftGroup: 7, Message: &raftpb.Message{
+	m := transport.RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
 		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<20)}},
 	}}
@@ -51,9 +51,9 @@ func TestLinksBringAWindowAtOnce(t *testing.T) {
 }
 
 // far links two nodes, whose messages take so long each way, and returns the first one's links.
-func far(t *testing.T, delay time.Duration, second transport.Receiver) transport.Links {
+func far(t *testing.T, delay time.Duration, second transport.Receiver) transport.Transport {
 	t.Helper()
-	var nodes []*transport.Remotes
+	var nodes []*transport.GRPCTransport
 	var ways []transport.Address
 	for id, r := range []transport.Receiver{receiver{}, second} {
 		local := transport.Address{Control: "127.0.0.1:0", Bulk: "127.0.0.1:0"}
@@ -96,12 +96,14 @@ func way(t *testing.T, to string, delay time.Duration) string {
 // receiver counts raft messages.
 type receiver struct{ arrived chan<- int }
 
-func (r receiver) Raft(_ metadata.NodeID, messages []transport.Raft) { r.arrived <- len(messages) }
-func (receiver) Ask(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
+func (r receiver) HandleRaft(_ metadata.NodeID, messages []transport.RaftMessage) {
+	r.arrived <- len(messages)
+}
+func (receiver) HandleRPC(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
 	reply(nil, nil)
 }
-func (receiver) Told(metadata.NodeID, string, []byte)                    {}
-func (receiver) ChunkRequest(metadata.NodeID, *raft.ChunkRequest)        {}
-func (receiver) Chunk(metadata.NodeID, *raft.Chunk)                      {}
-func (receiver) Linked(metadata.NodeID, bool)                            {}
+func (receiver) HandleNotification(metadata.NodeID, string, []byte)      {}
+func (receiver) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest)  {}
+func (receiver) HandleChunk(metadata.NodeID, *raft.Chunk)                {}
+func (receiver) OnPeerStateChange(metadata.NodeID, bool)                 {}
 func (receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {}

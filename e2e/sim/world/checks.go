@@ -95,7 +95,7 @@ func (k *shadow) lives(r storage.ReplicaID, on metadata.NodeID) {
 }
 
 // sending looks at a raft message that leaves a process.
-func (w *World) sending(p *Process, m transport.Raft) {
+func (w *World) sending(p *Process, m transport.RaftMessage) {
 	from := storage.ReplicaID(m.Message.GetFrom())
 	switch m.Message.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
@@ -117,7 +117,7 @@ func (w *World) sending(p *Process, m transport.Raft) {
 }
 
 // holds checks that a replica's disk holds the term and the entries that it speaks of.
-func (w *World) holds(p *Process, m transport.Raft, does string) {
+func (w *World) holds(p *Process, m transport.RaftMessage, does string) {
 	s, ok := p.Machine.Disk.Store.State(memory.Durable, storage.ReplicaID(m.Message.GetFrom()))
 	term := m.Message.GetTerm()
 	if !ok || s.Term < term || s.Term == term && s.Last.Index < m.Message.GetIndex() {
@@ -127,7 +127,7 @@ func (w *World) holds(p *Process, m transport.Raft, does string) {
 }
 
 // voting checks that a replica's disk holds the vote that it gives, and that it gave no other.
-func (w *World) voting(p *Process, m transport.Raft) {
+func (w *World) voting(p *Process, m transport.RaftMessage) {
 	term, from, to := m.Message.GetTerm(), storage.ReplicaID(m.Message.GetFrom()), m.Message.GetTo()
 	w.votes(m.RaftGroup, term, from, to)
 	s, ok := p.Machine.Disk.Store.State(memory.Durable, from)
@@ -137,7 +137,7 @@ func (w *World) voting(p *Process, m transport.Raft) {
 }
 
 // received looks at a raft message that reaches a process.
-func (w *World) received(_ *Process, m transport.Raft) {
+func (w *World) received(_ *Process, m transport.RaftMessage) {
 	w.Mix(uint64(m.RaftGroup)<<32 | uint64(m.Message.GetType()))
 	w.Mix(m.Message.GetTo() ^ m.Message.GetFrom()<<20)
 	w.Mix(m.Message.GetTerm()<<32 | m.Message.GetIndex())

@@ -28,10 +28,10 @@ type links struct {
 
 type link struct {
 	up  bool
-	out [2][]transport.Raft // gathered until Flush, by lane
+	out [2][]transport.RaftMessage // gathered until Flush, by lane
 }
 
-var _ transport.Links = (*links)(nil)
+var _ transport.Transport = (*links)(nil)
 
 // Start implements transport.Links.
 func (l *links) Start(r transport.Receiver) error {
@@ -72,7 +72,7 @@ func (l *links) set(n metadata.NodeID, up bool) {
 	}
 	k.up = up
 	l.p.world.Note(l.p, "link to n%d up: %t", n, up)
-	l.receiver.Linked(n, up)
+	l.receiver.OnPeerStateChange(n, up)
 	l.p.world.WatchLink(l.p.Machine.ID, n) // it may have changed meanwhile
 }
 
@@ -82,7 +82,7 @@ func (l *links) set(n metadata.NodeID, up bool) {
 const bulkBytes = 4 << 10
 
 // Send implements transport.Links.
-func (l *links) Send(to metadata.NodeID, m transport.Raft) {
+func (l *links) Send(to metadata.NodeID, m transport.RaftMessage) {
 	w := l.p.world
 	w.sending(l.p, m)
 	k := l.peers[to]
@@ -109,14 +109,14 @@ func isBulk(m *raftpb.Message) bool {
 	return n > bulkBytes
 }
 
-// Read implements transport.Links: nothing is measured.
-func (l *links) Read() []transport.PeerReading { return nil }
+// Stats implements transport.Links: nothing is measured.
+func (l *links) Stats() []transport.PeerStats { return nil }
 
-// Refused implements transport.Links: nobody is asked for proof.
-func (l *links) Refused() uint64 { return 0 }
+// RejectedConnections implements transport.Links: nobody is asked for proof.
+func (l *links) RejectedConnections() uint64 { return 0 }
 
-// SendAll implements transport.Links.
-func (l *links) SendAll(to metadata.NodeID, beats []transport.Raft) {
+// SendHeartbeats implements transport.Links.
+func (l *links) SendHeartbeats(to metadata.NodeID, beats []transport.RaftMessage) {
 	if k := l.peers[to]; k != nil {
 		k.out[0] = slices.Grow(k.out[0], len(beats))
 	}
@@ -142,7 +142,7 @@ func (l *links) Flush() {
 	}
 }
 
-func (l *links) transmit(to metadata.NodeID, bulk bool, messages []transport.Raft) {
+func (l *links) transmit(to metadata.NodeID, bulk bool, messages []transport.RaftMessage) {
 	w := l.p.world
 	other := w.Machines[to].Process
 	if other == nil {
@@ -153,12 +153,12 @@ func (l *links) transmit(to metadata.NodeID, bulk bool, messages []transport.Raf
 		if other.links.receiver == nil {
 			return
 		}
-		copies, own := make([]transport.Raft, len(messages)), make([]raftpb.Message, len(messages))
+		copies, own := make([]transport.RaftMessage, len(messages)), make([]raftpb.Message, len(messages))
 		for i, m := range messages {
 			w.received(other, m)
-			copies[i] = transport.Raft{RaftGroup: m.RaftGroup, Message: copied(&own[i], m.Message, w.wire)}
+			copies[i] = transport.RaftMessage{RaftGroup: m.RaftGroup, Message: copied(&own[i], m.Message, w.wire)}
 		}
-		other.links.receiver.Raft(from, copies)
+		other.links.receiver.HandleRaft(from, copies)
 	})
 }
 
@@ -185,8 +185,8 @@ func (l *links) Call(ctx context.Context, to metadata.NodeID, kind string, body 
 	return l.ask(ctx, l.p.world.Machines[to].Process, kind, body)
 }
 
-// AskAt implements transport.Links.
-func (l *links) AskAt(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
+// CallAddress implements transport.Links.
+func (l *links) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
 	for _, id := range l.p.world.Order {
 		if m := l.p.world.Machines[id]; m.control() == address && m.Process != nil {
 			return l.ask(ctx, m.Process, kind, body)
@@ -207,7 +207,7 @@ func (l *links) ask(ctx context.Context, other *Process, kind string, body []byt
 			return
 		}
 		w.Event(other, "asked %s by n%d", kind, me)
-		other.links.receiver.Ask(me, kind, append([]byte(nil), body...), func(b []byte, err error) {
+		other.links.receiver.HandleRPC(me, kind, append([]byte(nil), body...), func(b []byte, err error) {
 			b = append([]byte(nil), b...)
 			w.linger(func() {
 				w.post(other, l.p, false, func() {
@@ -230,15 +230,15 @@ func (l *links) ask(ctx context.Context, other *Process, kind string, body []byt
 	return answer, failed
 }
 
-// Tell implements transport.Links.
-func (l *links) Tell(to metadata.NodeID, kind string, body []byte) {
-	l.deliver(to, false, func(r transport.Receiver) { r.Told(l.p.Machine.ID, kind, slices.Clone(body)) })
+// Notify implements transport.Links.
+func (l *links) Notify(to metadata.NodeID, kind string, body []byte) {
+	l.deliver(to, false, func(r transport.Receiver) { r.HandleNotification(l.p.Machine.ID, kind, slices.Clone(body)) })
 }
 
 // RequestChunks implements transport.Links.
 func (l *links) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	m := snapshotpb.NewChunkRequest(request)
-	l.deliver(to, false, func(r transport.Receiver) { r.ChunkRequest(l.p.Machine.ID, m.ToRaft()) })
+	l.deliver(to, false, func(r transport.Receiver) { r.HandleChunkRequest(l.p.Machine.ID, m.ToRaft()) })
 }
 
 // SendChunk implements transport.Links.
@@ -249,7 +249,7 @@ func (l *links) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 		if err != nil {
 			panic(err) // The simulated network never corrupts messages, so the sender has a bug.
 		}
-		r.Chunk(l.p.Machine.ID, received)
+		r.HandleChunk(l.p.Machine.ID, received)
 	})
 }
 

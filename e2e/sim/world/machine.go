@@ -83,7 +83,7 @@ func (w *World) world(p *Process) node.Env {
 			return p.journal
 		},
 		Host: func(actors.Options) node.Host { return hosting{p} },
-		Transport: func(transport.Options) (transport.Links, error) {
+		Transport: func(transport.Options) (transport.Transport, error) {
 			p.links = &links{p: p, peers: make(map[metadata.NodeID]*link)}
 			return p.links, nil
 		},

@@ -136,7 +136,7 @@ func TestValidateLostNodesSkipsRejoinedNode(t *testing.T) {
 // its peers.
 type fakeSurvivors struct {
 	ReplicaManager
-	transport.Links
+	transport.Transport
 	local, remote []recovery.Survivor
 	down          metadata.NodeID
 }

@@ -40,7 +40,7 @@ func (l *testLeader) Write(w groupcommit.Write) {
 	}
 	w.Done()
 }
-func (*testLeader) Send(metadata.NodeID, transport.Raft) bool                         { return true }
+func (*testLeader) Send(metadata.NodeID, transport.RaftMessage) bool                  { return true }
 func (*testLeader) RequestChunks(metadata.NodeID, *raft.ChunkRequest)                 {}
 func (*testLeader) Flush()                                                            {}
 func (*testLeader) OnViewChanged(*replica.View)                                       {}
@@ -238,7 +238,7 @@ func TestCompactionRequiresSpaceForOutput(t *testing.T) {
 
 // staticTransport reports all peers as up, or all as down.
 type staticTransport struct {
-	transport.Links
+	transport.Transport
 	up bool
 }
 

@@ -52,7 +52,7 @@ func TestCompactionRespectsReservations(t *testing.T) {
 
 // directTransport dispatches RPCs directly to a peer's registry.
 type directTransport struct {
-	transport.Links
+	transport.Transport
 	from metadata.NodeID
 	node *rpc.Registry
 }

@@ -19,7 +19,7 @@ import (
 
 // failingTransport records each reported level and then fails the RPC.
 type failingTransport struct {
-	transport.Links
+	transport.Transport
 	sent chan diskspace.Level
 }
 

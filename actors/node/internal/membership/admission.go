@@ -195,7 +195,7 @@ type seed func(ctx context.Context, body []byte) ([]byte, error)
 func (m *Manager) seeds() (all []seed) {
 	for _, addr := range m.Join {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
-			return m.nodeCtx.Transport.AskAt(ctx, addr, joinRPC.Name, body)
+			return m.nodeCtx.Transport.CallAddress(ctx, addr, joinRPC.Name, body)
 		})
 	}
 	for _, peer := range m.nodeCtx.ConfiguredPeers() {

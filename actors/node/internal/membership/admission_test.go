@@ -22,7 +22,7 @@ import (
 
 // seedTransport returns canned join responses.
 type seedTransport struct {
-	transport.Links
+	transport.Transport
 	responses map[string]any // by address: a joinResponse or an error
 	called    []string
 	lost      []storage.ReplicaID // Lost field of each request
@@ -33,7 +33,7 @@ func (d *seedTransport) SetPeer(id metadata.NodeID, _ transport.Address) {
 	d.connected = append(d.connected, id)
 }
 
-func (d *seedTransport) AskAt(_ context.Context, address, _ string, body []byte) ([]byte, error) {
+func (d *seedTransport) CallAddress(_ context.Context, address, _ string, body []byte) ([]byte, error) {
 	var e joinRequest
 	if err := json.Unmarshal(body, &e); err != nil {
 		return nil, err

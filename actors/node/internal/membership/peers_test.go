@@ -18,7 +18,7 @@ import (
 
 // recordingTransport records the configured peers.
 type recordingTransport struct {
-	transport.Links
+	transport.Transport
 	peers []metadata.NodeID
 	tried []string // addresses, in order
 }

@@ -338,7 +338,7 @@ func (m *Manager) SendRunReports() {
 			return
 		}
 		for _, peer := range m.nodeCtx.Peers() {
-			m.nodeCtx.Transport.Tell(peer, RunReportKind, body)
+			m.nodeCtx.Transport.Notify(peer, RunReportKind, body)
 		}
 		if m.shouldPersistPeerRuns() {
 			if err := m.updateRecord(func(*storage.Node) {}); err != nil {

@@ -23,7 +23,7 @@ type Options struct {
 	ID        metadata.NodeID
 	Runtime   actors.Runtime
 	Log       *slog.Logger
-	Transport transport.Links // may be set on the Node later, before any task starts
+	Transport transport.Transport // may be set on the Node later, before any task starts
 	// Peers are the configured initial members of the cluster.
 	Peers map[metadata.NodeID]transport.Address
 	// Fatal is called on an unrecoverable error. See Node.ReportFatal.
@@ -36,7 +36,7 @@ type Node struct {
 	actors.Runtime
 	ID        metadata.NodeID
 	Log       *slog.Logger
-	Transport transport.Links
+	Transport transport.Transport
 	StartTime time.Time // periodic tasks are aligned to this time
 	// InitialMembers are the configured initial members of the cluster. The map is read-only.
 	InitialMembers map[metadata.NodeID]transport.Address

@@ -14,7 +14,7 @@ import (
 func (hs *Hosting) noRoom() bool { return hs.Space.LocalLevel() == diskspace.Full || hs.Crowded() }
 
 // HandOut gives the messages of a node to the replicas here.
-func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.Raft) {
+func (hs *Hosting) HandOut(from metadata.NodeID, messages []transport.RaftMessage) {
 	full := hs.noRoom()
 	running, answers := hs.replicas.now(), heartbeatBatcher{capacity: len(messages)}
 	for i := range messages {

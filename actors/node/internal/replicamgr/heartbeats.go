@@ -15,7 +15,7 @@ type heartbeatBatcher struct {
 
 type heartbeatBatch struct {
 	node     metadata.NodeID
-	messages []transport.Raft
+	messages []transport.RaftMessage
 }
 
 // add appends a heartbeat to its destination's batch.
@@ -25,15 +25,15 @@ func (b *heartbeatBatcher) add(s storage.RaftGroupID, heartbeat replica.IdleHear
 		i++
 	}
 	if i == len(b.batches) {
-		b.batches = append(b.batches, heartbeatBatch{heartbeat.To, make([]transport.Raft, 0, b.capacity)})
+		b.batches = append(b.batches, heartbeatBatch{heartbeat.To, make([]transport.RaftMessage, 0, b.capacity)})
 	}
-	b.batches[i].messages = append(b.batches[i].messages, transport.Raft{RaftGroup: s, Message: heartbeat.Message, Wire: heartbeat.Wire})
+	b.batches[i].messages = append(b.batches[i].messages, transport.RaftMessage{RaftGroup: s, Message: heartbeat.Message, Wire: heartbeat.Wire})
 }
 
 // send sends all batches and returns the size of the largest.
-func (b *heartbeatBatcher) send(tr transport.Links) (maxBatch int) {
+func (b *heartbeatBatcher) send(tr transport.Transport) (maxBatch int) {
 	for _, batch := range b.batches {
-		tr.SendAll(batch.node, batch.messages)
+		tr.SendHeartbeats(batch.node, batch.messages)
 		maxBatch = max(maxBatch, len(batch.messages))
 	}
 	return maxBatch

@@ -29,7 +29,7 @@ func (d *disks) HasSpace() bool                     { return d.own == diskspace.
 
 // asking are links that count chunk requests.
 type asking struct {
-	transport.Links
+	transport.Transport
 	told int
 }
 
@@ -51,7 +51,7 @@ func (deaf) OnReplicaRemoved(storage.RaftGroupID) {}
 func (deaf) OnLeaderRegistered()                  {}
 
 // resting is a Hosting with one replica that does nothing.
-func resting(t *testing.T, begin storage.Append, d *disks, links transport.Links) (*Hosting, *mailbox) {
+func resting(t *testing.T, begin storage.Append, d *disks, links transport.Transport) (*Hosting, *mailbox) {
 	t.Helper()
 	hs := &Hosting{here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: links}), replicas: &Replicas{}}
 	hs.Space, hs.Crowded, hs.Leaders = d, func() bool { return false }, deaf{}

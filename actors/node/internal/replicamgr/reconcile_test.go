@@ -173,7 +173,7 @@ func (e *eager) Send(m any) {
 }
 
 // unlinked are the links of a node that is alone.
-type unlinked struct{ transport.Links }
+type unlinked struct{ transport.Transport }
 
 func (unlinked) Flush() {}
 

@@ -21,7 +21,7 @@ var _ replica.Node = replicaHost{}
 func (g replicaHost) Write(w groupcommit.Write) { g.hosting.Journal.Write(w) }
 
 // Send implements replica.Node.
-func (g replicaHost) Send(to metadata.NodeID, m transport.Raft) bool {
+func (g replicaHost) Send(to metadata.NodeID, m transport.RaftMessage) bool {
 	switch {
 	case !g.hosting.here.Transport.Up(to):
 		return false // the links would say so, too, by a message that costs the replica a turn

@@ -38,11 +38,11 @@ func (p *player) Send(m any) {
 }
 
 // mute are links to nobody.
-type mute struct{ transport.Links }
+type mute struct{ transport.Transport }
 
-func (mute) Flush()                               {}
-func (mute) Up(metadata.NodeID) bool              { return false }
-func (mute) Send(metadata.NodeID, transport.Raft) {}
+func (mute) Flush()                                      {}
+func (mute) Up(metadata.NodeID) bool                     { return false }
+func (mute) Send(metadata.NodeID, transport.RaftMessage) {}
 
 // noted are the members that __meta was told of.
 type noted []metadata.MembershipReport

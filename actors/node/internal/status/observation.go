@@ -35,7 +35,7 @@ type Observation struct {
 	Meters *replica.Metrics
 	Stages *latency.Recorder
 	Server server.Reading
-	Peers  []transport.PeerReading
+	Peers  []transport.PeerStats
 	Groups []GroupReading // coordinated here
 
 	PeersRefused uint64 // connections between nodes whose other side did not prove who it is
@@ -97,7 +97,7 @@ func (o *Observer) observe() *Observation {
 	seen := &Observation{
 		Status: o.Status(), Version: o.Version, Image: o.here.Image(),
 		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), SetAside: storage.QuarantinedStores(o.Disk), Scrub: o.Upkeep.ScrubStats(),
-		Server: o.Server.Read(), Peers: o.here.Transport.Read(), PeersRefused: o.here.Transport.Refused(),
+		Server: o.Server.Read(), Peers: o.here.Transport.Stats(), PeersRefused: o.here.Transport.RejectedConnections(),
 	}
 	seen.GroupBytes, seen.GroupsUnreadable = o.Groups.Bytes(), o.Groups.Damaged()
 	seen.Letters = o.Letters()

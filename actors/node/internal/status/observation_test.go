@@ -60,16 +60,16 @@ func (slowly) Known(context.Context, []int64) ([]int64, error) { return nil, nil
 
 // asked are links on which questions are answered by a function.
 type asked struct {
-	transport.Links
+	transport.Transport
 	answer func(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error)
 }
 
 func (a asked) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	return a.answer(ctx, to, kind, body)
 }
-func (asked) Read() []transport.PeerReading { return nil }
-func (asked) Refused() uint64               { return 3 }
-func (asked) Up(metadata.NodeID) bool       { return true }
+func (asked) Stats() []transport.PeerStats { return nil }
+func (asked) RejectedConnections() uint64  { return 3 }
+func (asked) Up(metadata.NodeID) bool      { return true }
 
 // paced is a clock on which time-outs are as long as a function says.
 type paced struct {
@@ -81,7 +81,7 @@ func (p paced) Timeout(parent context.Context, d time.Duration) (context.Context
 	return p.Goroutines.Timeout(parent, p.of(d))
 }
 
-func observer(r actors.Runtime, links transport.Links, b bare) *Observer {
+func observer(r actors.Runtime, links transport.Transport, b bare) *Observer {
 	here := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: links})
 	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets}, coordinator.Options{Runtime: here, Image: here.Image})
 	return New(here, Options{

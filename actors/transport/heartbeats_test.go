@@ -9,17 +9,16 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A beat comes as it was sent, and is decoded when it is asked for. Only beats are left as they
-// came.
-func TestBeatsAreDecodedWhenAskedFor(t *testing.T) {
-	answer := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(3)), Context: []byte("round")}
-	wire, err := proto.Marshal(answer)
+// Heartbeats stay encoded until Decode is called. Other messages are decoded immediately.
+func TestHeartbeatsDecodedLazily(t *testing.T) {
+	response := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(3)), Context: []byte("round")}
+	wire, err := proto.Marshal(response)
 	if err != nil {
 		t.Fatal(err)
 	}
-	beat, encoded, other := heartbeat(5), Raft{RaftGroup: 8, Message: answer, Wire: wire}, entries(9, 10)
+	request, encoded, other := heartbeat(5), RaftMessage{RaftGroup: 8, Message: response, Wire: wire}, entries(9, 10)
 	var b []byte
-	for _, m := range []Raft{beat, encoded, other} {
+	for _, m := range []RaftMessage{request, encoded, other} {
 		if b, err = appendRaft(b, m); err != nil {
 			t.Fatal(err)
 		}
@@ -28,9 +27,9 @@ func TestBeatsAreDecodedWhenAskedFor(t *testing.T) {
 	if err != nil || len(out) != 3 || out[0].Message != nil || out[1].Message != nil || out[2].Wire != nil {
 		t.Fatalf("%+v, %v", out, err)
 	}
-	for i, want := range []Raft{beat, encoded, other} {
+	for i, want := range []RaftMessage{request, encoded, other} {
 		if estimateMessageBytes(out[i].Message) != estimateMessageBytes(want.Message) {
-			t.Errorf("message %d weighs %d where it is received and %d where it was sent", i, estimateMessageBytes(out[i].Message), estimateMessageBytes(want.Message))
+			t.Errorf("message %d: receiver size = %d, sender size = %d", i, estimateMessageBytes(out[i].Message), estimateMessageBytes(want.Message))
 		}
 		if err := out[i].Decode(); err != nil || out[i].RaftGroup != want.RaftGroup || !proto.Equal(out[i].Message, want.Message) {
 			t.Errorf("sent %v, got %v, %v", want, out[i], err)
@@ -38,9 +37,9 @@ func TestBeatsAreDecodedWhenAskedFor(t *testing.T) {
 	}
 }
 
-// What only begins as a beat is not taken for one.
-func TestWhatOnlyBeginsAsABeatIsRefused(t *testing.T) {
-	begins := []byte{1 << 3, byte(raftpb.MsgHeartbeat)}
+// A heartbeat prefix must not bypass validation.
+func TestDecodeRejectsInvalidHeartbeats(t *testing.T) {
+	prefix := []byte{1 << 3, byte(raftpb.MsgHeartbeat)}
 	for name, m := range map[string]*raftpb.Message{
 		"another type":   {Type: raftpb.MsgApp.Enum()},
 		"entries":        {Entries: entries(1, 10).Message.Entries},
@@ -51,12 +50,12 @@ func TestWhatOnlyBeginsAsABeatIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := Raft{Wire: append(begins[:2:2], rest...)}
+		got := RaftMessage{Wire: append(prefix[:2:2], rest...)}
 		if err := got.Decode(); !isEncodedHeartbeat(got.Wire) || !errors.Is(err, errInvalidHeartbeat) || got.Message != nil {
 			t.Errorf("%s: %v, %v", name, got.Message, err)
 		}
 	}
-	if got := (&Raft{Wire: append(begins[:2:2], 0xff)}); !errors.Is(got.Decode(), errFrame) {
-		t.Error("what is malformed was decoded")
+	if got := (&RaftMessage{Wire: append(prefix[:2:2], 0xff)}); !errors.Is(got.Decode(), errFrame) {
+		t.Error("malformed input did not return errFrame")
 	}
 }

@@ -1,0 +1,365 @@
+package transport
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/remote"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// GRPCTransport implements Transport with protoactor remoting over gRPC. It uses one actor system
+// per traffic class, so that log entries never delay votes and heartbeats.
+type GRPCTransport struct {
+	options Options
+	log     *slog.Logger
+	systems [numClasses]*actors.System
+	remotes [numClasses]*remote.Remote
+	// listening marks the started remotes. Only these can be shut down.
+	listening [numClasses]bool
+	// listen and advertised are set by Start.
+	listen, advertised Address
+	in                 [numClasses]*inbound
+	conns              [numClasses]*connTracker
+	creds              [numClasses]*peerCredentials // nil without TLS
+	receiver           Receiver
+	started            time.Time
+	bootID             uint64 // random odd number that identifies this process
+	features           []byte // feature flags advertised in pongs
+
+	mu      sync.RWMutex
+	peers   map[metadata.NodeID]*peer
+	metrics map[metadata.NodeID]*peerMetrics // includes former peers, so counters never decrease
+	// spawned generates unique actor names, because a stopping actor briefly retains its name.
+	spawned atomic.Uint64
+
+	calls callTable
+
+	wake     chan struct{} // signals a connection change to monitorPeers
+	stop     sync.Once
+	stopping chan struct{}
+	done     sync.WaitGroup
+}
+
+var _ Transport = (*GRPCTransport)(nil)
+
+// New creates a transport. Call Start to begin listening.
+func New(o Options) (*GRPCTransport, error) {
+	if o.Window == 0 {
+		o.Window = 64 << 20
+	}
+	if o.Origin.IsZero() {
+		o.Origin = time.Now()
+	}
+	if o.Fatal == nil {
+		o.Fatal = func(err error) { o.Logger.Error("peer transport failed", "error", err) }
+	}
+	r := &GRPCTransport{
+		options:  o,
+		log:      o.Logger,
+		started:  time.Now(),
+		bootID:   rand.Uint64() | 1,
+		features: []byte{featureSnapshotActors},
+		peers:    make(map[metadata.NodeID]*peer),
+		metrics:  make(map[metadata.NodeID]*peerMetrics),
+		wake:     make(chan struct{}, 1),
+		stopping: make(chan struct{}),
+	}
+	r.calls.init()
+	r.calls.lastID = r.bootID // avoid matching responses addressed to a previous process
+	if i := o.Security.Identity; i != nil {
+		if err := ValidateIdentity(i.Get(), o.Self); err != nil {
+			return nil, err
+		}
+	}
+	for l := range numClasses {
+		listen, advertised := o.Listen.Control, o.Advertised.Control
+		if l == bulk {
+			listen, advertised = o.Listen.Bulk, o.Advertised.Bulk
+		}
+		r.conns[l] = newConnTracker()
+		r.in[l] = &inbound{transport: r, class: l, from: make(map[metadata.NodeID]*receiveState)}
+		c, err := newRemoteConfig(listen, advertised, o.Window, guard{o.Logger, r.in[l]}, r.conns[l], r.newCredentials(l))
+		if err != nil {
+			return nil, err
+		}
+		r.systems[l] = actors.NewSystem(actors.Options{Logger: newDebugLogger(o.Logger), Fatal: func(name string, cause any, stack []byte) {
+			o.Fatal(fmt.Errorf("transport actor %s panicked: %v\n%s", name, cause, stack))
+		}})
+		r.remotes[l] = remote.NewRemote(r.systems[l].Protoactor(), c)
+	}
+	return r, nil
+}
+
+// newCredentials returns the gRPC credentials for a traffic class: mutual TLS if configured,
+// otherwise plaintext.
+func (r *GRPCTransport) newCredentials(l trafficClass) credentials.TransportCredentials {
+	if r.options.Security.Identity == nil {
+		return insecure.NewCredentials()
+	}
+	r.creds[l] = newPeerCredentials(r.options, func(address string) (nodes []metadata.NodeID) {
+		for _, p := range r.listPeers() {
+			if p.addressFor(l) == address {
+				nodes = append(nodes, p.id)
+			}
+		}
+		return nodes
+	})
+	return r.creds[l]
+}
+
+// newDebugLogger demotes protoactor's logs to debug level. Connection changes are reported to the
+// Receiver instead.
+func newDebugLogger(log *slog.Logger) *slog.Logger {
+	return slog.New(debugHandler{log.Handler()})
+}
+
+// Start implements Links.
+func (r *GRPCTransport) Start(receiver Receiver) (err error) {
+	r.receiver = receiver
+	defer func() { // protoactor panics when it cannot listen
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%v (control.listen is %s, bulk.listen %s)", cause, r.options.Listen.Control, r.options.Listen.Bulk)
+		}
+	}()
+	for l := range numClasses {
+		if _, err := r.systems[l].Spawn(frameActorName, r.in[l]); err != nil {
+			return err
+		}
+		r.in[l].snapshotActor, err = r.systems[l].Spawn(snapshotActors[l].name, snapshotActor{r.in[l]})
+		if err != nil {
+			return err
+		}
+		r.remotes[l].Start()
+		r.listening[l] = true
+		// Subscribe after Start, so that protoactor removes a terminated endpoint before this
+		// handler triggers a reconnect.
+		r.systems[l].Protoactor().EventStream.Subscribe(func(event any) { r.handleEndpointEvent(l, event) })
+	}
+	r.resolveBoundAddresses()
+	r.done.Go(r.monitorPeers)
+	return nil
+}
+
+// handleEndpointEvent processes protoactor's connect and disconnect events.
+func (r *GRPCTransport) handleEndpointEvent(l trafficClass, event any) {
+	select {
+	case <-r.stopping:
+		return
+	default:
+	}
+	switch e := event.(type) {
+	case *remote.EndpointConnectedEvent:
+		r.conns[l].clearPendingPong(e.Address)
+		r.onConnectionChange(l, e.Address, true)
+	case *remote.EndpointTerminatedEvent:
+		r.conns[l].clearPendingPong(e.Address)
+		r.onConnectionChange(l, e.Address, false)
+	}
+}
+
+func (r *GRPCTransport) onConnectionChange(l trafficClass, address string, connected bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, p := range r.peers {
+		if p.addressFor(l) != address {
+			continue
+		}
+		switch {
+		case l == control:
+			p.connected.Store(connected)
+			p.lastProbe.Store(0)
+			if !connected {
+				p.lost.Store(true)
+			}
+		case !connected:
+			r.resetBulk(p)
+		}
+		r.wakeMonitor()
+	}
+}
+
+func (r *GRPCTransport) wakeMonitor() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// monitorPeers pings peers, updates their state, revalidates certificates and expires dials until
+// shutdown.
+func (r *GRPCTransport) monitorPeers() {
+	due := time.NewTimer(pingInterval)
+	defer due.Stop()
+	for {
+		for _, p := range r.listPeers() {
+			r.updatePeerState(p, r.now())
+			r.maybePing(p)
+		}
+		for l := range numClasses {
+			r.creds[l].closeUntrustedConns(r.done.Go)
+			for _, address := range r.conns[l].expiredDials(time.Now()) {
+				r.disconnect(l, address)
+			}
+		}
+		due.Reset(actors.UntilDue(time.Now(), r.options.Origin, pingInterval))
+		select {
+		case <-due.C:
+		case <-r.wake:
+		case <-r.stopping:
+			return
+		}
+	}
+}
+
+// now returns the monotonic nanoseconds since creation. It never returns 0.
+func (r *GRPCTransport) now() int64 { return int64(time.Since(r.started)) + 1 }
+
+func (r *GRPCTransport) listPeers() []*peer {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	all := make([]*peer, 0, len(r.peers))
+	for _, p := range r.peers {
+		all = append(all, p)
+	}
+	return all
+}
+
+func (r *GRPCTransport) peer(n metadata.NodeID) *peer {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.peers[n]
+}
+
+// SetPeer implements Links.
+func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
+	if existing := r.peer(n); existing != nil {
+		if existing.address == a {
+			return
+		}
+		r.RemovePeer(n)
+	}
+	p := &peer{id: n, address: a, metrics: r.metricsFor(n), snapshots: make(map[snapshotKey]struct{})}
+	p.windows[control].init(r.options.Window / 4)
+	p.windows[bulk].init(r.options.Window)
+	for l := range numClasses {
+		o := &outbound{transport: r, peer: p, class: l, pid: actor.NewPID(p.addressFor(l), frameActorName), batch: newSingleFrameBatch()}
+		address, err := r.systems[l].Spawn(fmt.Sprintf("to-%d@%s-%d", n, p.addressFor(l), r.spawned.Add(1)), o)
+		if err != nil {
+			r.options.Fatal(fmt.Errorf("transport: start outbound actor for node %d: %w", n, err))
+			return
+		}
+		p.out[l] = address
+	}
+	r.mu.Lock()
+	r.peers[n] = p
+	// another peer may share the address
+	p.connected.Store(r.conns[control].establishedStream(a.Control) != nil)
+	r.mu.Unlock()
+	r.wakeMonitor()
+}
+
+// metricsFor returns the counters for node n, which persist if the peer is removed and added again.
+func (r *GRPCTransport) metricsFor(n metadata.NodeID) *peerMetrics {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := r.metrics[n]
+	if m == nil {
+		m = &peerMetrics{}
+		r.metrics[n] = m
+	}
+	return m
+}
+
+// RemovePeer implements Links.
+func (r *GRPCTransport) RemovePeer(n metadata.NodeID) {
+	r.mu.Lock()
+	p := r.peers[n]
+	delete(r.peers, n)
+	r.mu.Unlock()
+	if p == nil {
+		return
+	}
+	for l, out := range p.out {
+		out.Stop(func() { r.disconnectIfUnused(trafficClass(l), p.addressFor(trafficClass(l))) })
+	}
+}
+
+// disconnectIfUnused closes the connection to address unless a peer uses it. It repeats after one
+// second in case a dial was about to start.
+func (r *GRPCTransport) disconnectIfUnused(l trafficClass, address string) {
+	end := func() {
+		if r.peerAt(l, address) == nil {
+			r.conns[l].disconnect(address, func(bool) { r.terminateEndpoint(l, address) })
+		}
+	}
+	end()
+	time.AfterFunc(time.Second, func() {
+		select {
+		case <-r.stopping:
+		default:
+			end()
+		}
+	})
+}
+
+// peerAt returns a peer with the given address, or nil.
+func (r *GRPCTransport) peerAt(l trafficClass, address string) *peer {
+	for _, p := range r.listPeers() {
+		if p.addressFor(l) == address {
+			return p
+		}
+	}
+	return nil
+}
+
+// disconnect closes the connection or dial attempt to address and drops queued messages. Protoactor
+// reconnects on the next send.
+func (r *GRPCTransport) disconnect(l trafficClass, address string) {
+	select {
+	case <-r.stopping:
+		return
+	default:
+	}
+	r.conns[l].disconnect(address, func(established bool) {
+		if !established { // Otherwise protoactor detects the closed stream itself.
+			r.terminateEndpoint(l, address)
+		}
+	})
+}
+
+// terminateEndpoint removes protoactor's endpoint for address.
+func (r *GRPCTransport) terminateEndpoint(l trafficClass, address string) {
+	r.systems[l].Protoactor().EventStream.Publish(&remote.EndpointTerminatedEvent{Address: address})
+}
+
+// Up implements Links.
+func (r *GRPCTransport) Up(n metadata.NodeID) bool {
+	p := r.peer(n)
+	return p != nil && p.up.Load()
+}
+
+// Stop implements Links.
+func (r *GRPCTransport) Stop() { r.stop.Do(r.shutdown) }
+
+func (r *GRPCTransport) shutdown() {
+	close(r.stopping)
+	r.done.Wait()
+	r.calls.close()
+	for l := range numClasses {
+		r.conns[l].close()
+		if r.listening[l] {
+			r.remotes[l].Shutdown(false)
+		}
+		r.systems[l].Shutdown()
+	}
+}

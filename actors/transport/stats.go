@@ -1,0 +1,158 @@
+package transport
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// PeerStats holds the cumulative traffic statistics for one peer.
+type PeerStats struct {
+	Peer    metadata.NodeID
+	Up      bool
+	Classes [numClasses]ClassStats
+	RPCs    []RPCStats
+	// Snapshots has one element per message type and delivery method.
+	Snapshots []SnapshotStats
+}
+
+// SnapshotStats counts the snapshot messages received from a peer.
+type SnapshotStats struct {
+	Type     string // "offer", "chunk_request" or "chunk"
+	Delivery string // "actor" for protoactor remoting, "frame" for the legacy encoding
+	Received uint64
+}
+
+type snapshotType int
+
+const (
+	typeOffer snapshotType = iota
+	typeChunkRequest
+	typeChunk
+)
+
+type deliveryMethod int
+
+const (
+	viaActor deliveryMethod = iota
+	viaFrame
+)
+
+var (
+	snapshotTypeNames = [...]string{typeOffer: "offer", typeChunkRequest: "chunk_request", typeChunk: "chunk"}
+	deliveryNames     = [...]string{viaActor: "actor", viaFrame: "frame"}
+)
+
+// countSnapshotMessage counts a received message. p is nil if the sender is not a known peer.
+func (p *peer) countSnapshotMessage(t snapshotType, d deliveryMethod) {
+	if p != nil {
+		p.metrics.snapshots[t][d].Add(1)
+	}
+}
+
+// ClassStats holds a peer's statistics for one traffic class.
+type ClassStats struct {
+	Name           string
+	FramesSent     uint64
+	BytesSent      uint64
+	FramesReceived uint64
+	BytesReceived  uint64
+	Dropped        uint64 // Raft messages dropped because the peer was down or the window was full
+	InFlightBytes  int64  // sent but not acknowledged
+}
+
+// RPCStats holds the statistics for one RPC kind.
+type RPCStats struct {
+	Kind    string
+	Latency latency.Counts // nanoseconds until the response or failure
+	Failed  uint64         // transport errors and error responses
+}
+
+// peerMetrics holds the live counters for one peer.
+type peerMetrics struct {
+	classes [numClasses]struct {
+		framesOut, bytesOut, framesIn, bytesIn, dropped atomic.Uint64
+	}
+	rpcs      sync.Map // kind → *rpcMetrics
+	snapshots [len(snapshotTypeNames)][len(deliveryNames)]atomic.Uint64
+}
+
+type rpcMetrics struct {
+	duration latency.Histogram
+	failed   atomic.Uint64
+}
+
+func (m *peerMetrics) recordSent(l trafficClass, bytes int) {
+	m.classes[l].framesOut.Add(1)
+	m.classes[l].bytesOut.Add(uint64(bytes))
+}
+
+func (m *peerMetrics) recordReceived(l trafficClass, bytes int) {
+	m.classes[l].framesIn.Add(1)
+	m.classes[l].bytesIn.Add(uint64(bytes))
+}
+
+// recordRPC records the latency and outcome of an RPC started at begin.
+func (m *peerMetrics) recordRPC(kind string, begin latency.Timestamp, err error) {
+	a, ok := m.rpcs.Load(kind)
+	if !ok {
+		a, _ = m.rpcs.LoadOrStore(kind, &rpcMetrics{})
+	}
+	meter := a.(*rpcMetrics)
+	meter.duration.Record(begin.NanosUntil(latency.Now()))
+	if err != nil {
+		meter.failed.Add(1)
+	}
+}
+
+var classNames = [numClasses]string{"control", "bulk"}
+
+// Stats returns per-peer statistics, sorted by node ID.
+func (r *GRPCTransport) Stats() []PeerStats {
+	r.mu.RLock()
+	peers := maps.Clone(r.peers)
+	r.mu.RUnlock()
+	var all []PeerStats
+	for _, id := range slices.SortedFunc(maps.Keys(peers), cmp.Compare[metadata.NodeID]) {
+		all = append(all, peers[id].collectStats())
+	}
+	return all
+}
+
+// RejectedConnections implements Links.
+func (r *GRPCTransport) RejectedConnections() (n uint64) {
+	for _, s := range r.creds {
+		if s != nil {
+			n += s.rejected.Load()
+		}
+	}
+	return n
+}
+
+func (p *peer) collectStats() PeerStats {
+	out := PeerStats{Peer: p.id, Up: p.up.Load()}
+	for l := range numClasses {
+		m := &p.metrics.classes[l]
+		out.Classes[l] = ClassStats{
+			Name: classNames[l], FramesSent: m.framesOut.Load(), BytesSent: m.bytesOut.Load(), FramesReceived: m.framesIn.Load(),
+			BytesReceived: m.bytesIn.Load(), Dropped: m.dropped.Load(), InFlightBytes: p.windows[l].inFlightBytes(),
+		}
+	}
+	for t, typeName := range snapshotTypeNames {
+		for d, delivery := range deliveryNames {
+			out.Snapshots = append(out.Snapshots, SnapshotStats{typeName, delivery, p.metrics.snapshots[t][d].Load()})
+		}
+	}
+	p.metrics.rpcs.Range(func(k, v any) bool {
+		a := v.(*rpcMetrics)
+		out.RPCs = append(out.RPCs, RPCStats{k.(string), a.duration.Read(), a.failed.Load()})
+		return true
+	})
+	slices.SortFunc(out.RPCs, func(a, b RPCStats) int { return cmp.Compare(a.Kind, b.Kind) })
+	return out
+}

@@ -1,0 +1,347 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	grpcpeer "google.golang.org/grpc/peer"
+
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Identity provides the node's certificate, which names a certs.Member, and its trusted CAs.
+// certs.Source implements it.
+type Identity interface {
+	// Get returns the current identity. A changed pointer triggers revalidation of open
+	// connections. Get must be non-blocking and safe for concurrent use.
+	Get() *certs.Identity
+}
+
+// Security configures mutual TLS 1.3 for peer connections. The zero value uses plaintext.
+type Security struct {
+	Identity Identity // nil: no TLS
+	Stage    Stage
+}
+
+// Limits on unauthenticated connections. Legitimate peers abandon a dial after the shorter
+// dialAttemptTimeout.
+const (
+	handshakeTimeout        = 5 * time.Second
+	maxUnauthenticatedConns = 256
+)
+
+// Stage is a step in the rolling migration from plaintext to TLS. All nodes must reach a stage
+// before any node advances.
+type Stage uint8
+
+// Migration proceeds from TLSAccepted through TLSOffered to TLSRequired. A new secure cluster
+// starts at TLSRequired.
+const (
+	TLSRequired Stage = iota // dial and accept only TLS
+	TLSOffered               // dial with TLS; accept both
+	TLSAccepted              // dial with plaintext; accept both
+)
+
+// peerCredentials implements gRPC transport credentials for one traffic class.
+type peerCredentials struct {
+	self     metadata.NodeID
+	security Security
+	log      *slog.Logger
+	// nodesAt returns the nodes expected at an address. Peer discovery can temporarily assign two.
+	nodesAt func(address string) []metadata.NodeID
+
+	mu              sync.Mutex
+	open            map[*authenticatedConn]struct{}
+	checkedIdentity *certs.Identity // last used to validate the open connections
+
+	unauthenticated *preauth.Lobby[net.Conn] // limits connections awaiting authentication
+	handshakes      *preauth.Turns           // schedules handshake CPU time
+
+	rejected   atomic.Uint64 // total rejected connections
+	lastLogged atomic.Int64  // last rejection log, in Unix nanoseconds
+}
+
+// authenticatedConn is a connection with a verified peer certificate chain.
+type authenticatedConn struct {
+	net.Conn
+	owner *peerCredentials
+	chain []*x509.Certificate
+}
+
+// Close implements net.Conn.
+func (p *authenticatedConn) Close() error {
+	p.owner.mu.Lock()
+	delete(p.owner.open, p)
+	p.owner.mu.Unlock()
+	return p.Conn.Close()
+}
+
+// peerAuthInfo exposes the authenticated peer identity to gRPC handlers.
+type peerAuthInfo struct {
+	credentials.TLSInfo
+	certs.Member
+}
+
+func newPeerCredentials(o Options, nodesAt func(string) []metadata.NodeID) *peerCredentials {
+	return &peerCredentials{
+		self: o.Self, security: o.Security, log: o.Logger, nodesAt: nodesAt, open: make(map[*authenticatedConn]struct{}),
+		unauthenticated: preauth.New[net.Conn](maxUnauthenticatedConns), handshakes: preauth.NewTurns(preauth.HalfTheProcessors()),
+	}
+}
+
+// ValidateIdentity returns an error if peers would reject own as the identity of node self.
+func ValidateIdentity(own *certs.Identity, self metadata.NodeID) error {
+	if own.Certificate == nil || own.Authorities == nil {
+		return errors.New("peer TLS requires a certificate, its private key and the CA certificates")
+	}
+	m, err := certs.MemberOf(own.Leaf())
+	if err != nil {
+		return fmt.Errorf("invalid peer TLS certificate: %w", err)
+	}
+	if !m.Is(m.Cluster, self) {
+		return fmt.Errorf("peer TLS certificate was issued for node %d, but this is node %d", m.Node, self)
+	}
+	if err := verifyChain(own.Leaf(), own.Certificate.Certificate[1:], own.Authorities); err != nil {
+		return fmt.Errorf("peer TLS certificate would be rejected by other nodes: %w", err)
+	}
+	return nil
+}
+
+// maxIntermediates limits the cost of chain verification. With mutually signed certificates, an
+// attacker can force 15 signature checks using three intermediates and about 100 using five.
+const maxIntermediates = 3
+
+// verifyChain verifies leaf against roots, allowing at most maxIntermediates intermediates.
+func verifyChain(leaf *x509.Certificate, intermediates [][]byte, roots *x509.CertPool) error {
+	if len(intermediates) > maxIntermediates {
+		return fmt.Errorf("chain has %d intermediate certificates, maximum is %d: move those nearest the root "+
+			"to peer.tls.authorities", len(intermediates), maxIntermediates)
+	}
+	return certs.Verify(leaf, intermediates, roots)
+}
+
+// ValidateReplacement returns an error if a running node cannot rotate to identity next, because it
+// is invalid or belongs to another cluster.
+func ValidateReplacement(current, next *certs.Identity, self metadata.NodeID) error {
+	if err := ValidateIdentity(next, self); err != nil {
+		return err
+	}
+	oldMember, err := certs.MemberOf(current.Leaf())
+	// ValidateIdentity already checked the ignored error.
+	if newMember, _ := certs.MemberOf(next.Leaf()); err == nil && newMember.Cluster != oldMember.Cluster {
+		return fmt.Errorf("peer TLS certificate belongs to cluster %q, but this node is in cluster %q", newMember.Cluster, oldMember.Cluster)
+	}
+	return nil
+}
+
+// authenticatePeer verifies that chain identifies a member of this cluster and returns the member.
+func (s *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Member, error) {
+	if len(chain) == 0 {
+		return certs.Member{}, errors.New("the peer has no certificate")
+	}
+	rest := make([][]byte, 0, len(chain)-1)
+	for _, c := range chain[1:] {
+		rest = append(rest, c.Raw)
+	}
+	now := s.security.Identity.Get()
+	if err := verifyChain(chain[0], rest, now.Authorities); err != nil {
+		return certs.Member{}, err
+	}
+	m, err := certs.MemberOf(chain[0])
+	if err != nil {
+		return m, err
+	}
+	own, err := certs.MemberOf(now.Leaf())
+	if err == nil && m.Cluster != own.Cluster {
+		err = fmt.Errorf("peer belongs to cluster %q, expected %q", m.Cluster, own.Cluster)
+	}
+	return m, err
+}
+
+// tlsConfig returns the TLS configuration for one connection. Peers are verified by certificate
+// identity instead of host name.
+func (s *peerCredentials) tlsConfig() *tls.Config {
+	own := s.security.Identity.Get().Certificate
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"}, Certificates: []tls.Certificate{*own},
+		ClientAuth: tls.RequireAnyClientCert, InsecureSkipVerify: true, SessionTicketsDisabled: true,
+		VerifyConnection: func(c tls.ConnectionState) error {
+			_, err := s.authenticatePeer(c.PeerCertificates)
+			return err
+		},
+	}
+}
+
+// ClientHandshake implements credentials.TransportCredentials.
+func (s *peerCredentials) ClientHandshake(ctx context.Context, address string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if s.security.Stage == TLSAccepted {
+		return insecure.NewCredentials().ClientHandshake(ctx, address, raw)
+	}
+	conn := tls.Client(raw, s.tlsConfig())
+	if err := conn.HandshakeContext(ctx); err != nil {
+		s.recordRejection("outgoing peer TLS handshake failed", address, err)
+		return nil, nil, err
+	}
+	p, m, err := s.registerConn(conn)
+	if err != nil {
+		return nil, nil, err
+	}
+	is := func(n metadata.NodeID) bool { return m.Is(m.Cluster, n) }
+	if expected := s.nodesAt(address); len(expected) > 0 && !slices.ContainsFunc(expected, is) {
+		err := fmt.Errorf("expected node %d at this address, but the certificate identifies node %d", expected[0], m.Node)
+		s.recordRejection("outgoing peer TLS handshake failed", address, err)
+		_ = p.Close() // return the original error
+		return nil, nil, err
+	}
+	return p, m, nil
+}
+
+// ServerHandshake implements credentials.TransportCredentials.
+func (s *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	from, scheduled := raw.RemoteAddr().String(), s.handshakes.Handshake(raw)
+	defer scheduled.End()
+	// gRPC's deadline does not interrupt the scheduler wait
+	defer time.AfterFunc(handshakeTimeout, scheduled.End).Stop()
+	raw = scheduled
+	if out, full := s.unauthenticated.Enter(raw, preauth.AddressOf(raw)); full {
+		_ = out.Close() // evicted by the limiter
+	}
+	defer s.unauthenticated.Leave(raw)
+	if s.security.Stage != TLSRequired {
+		peeked, plain, err := detectPlaintext(raw)
+		if err != nil {
+			return nil, nil, err
+		}
+		if raw = peeked; plain {
+			return insecure.NewCredentials().ServerHandshake(raw)
+		}
+	}
+	conn := tls.Server(raw, s.tlsConfig())
+	err := conn.Handshake() // gRPC has set a deadline
+	scheduled.End()         // release the slot before logging
+	if err != nil {
+		if err != io.EOF { // Do not count port probes as rejections.
+			s.recordRejection("rejected incoming peer connection: TLS authentication failed", from, err)
+		}
+		return nil, nil, err
+	}
+	p, m, err := s.registerConn(conn)
+	if err != nil {
+		return nil, nil, err
+	}
+	return p, m, nil
+}
+
+// registerConn authenticates the peer of c and tracks the connection for revalidation. It closes c
+// on failure.
+func (s *peerCredentials) registerConn(c *tls.Conn) (*authenticatedConn, peerAuthInfo, error) {
+	state := c.ConnectionState()
+	m, err := s.authenticatePeer(state.PeerCertificates)
+	if err != nil {
+		_ = c.Close() // return the original error
+		return nil, peerAuthInfo{}, err
+	}
+	p := &authenticatedConn{Conn: c, owner: s, chain: state.PeerCertificates}
+	s.mu.Lock()
+	s.open[p] = struct{}{}
+	s.mu.Unlock()
+	return p, peerAuthInfo{credentials.TLSInfo{State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, m}, nil
+}
+
+// closeUntrustedConns revalidates open connections after an identity change. It closes untrusted
+// connections through spawn, because an unresponsive peer can block Close for seconds.
+func (s *peerCredentials) closeUntrustedConns(spawn func(func())) {
+	if s == nil {
+		return
+	}
+	now := s.security.Identity.Get()
+	s.mu.Lock()
+	var untrusted []*authenticatedConn
+	if now != s.checkedIdentity {
+		for p := range s.open {
+			if _, err := s.authenticatePeer(p.chain); err != nil {
+				untrusted = append(untrusted, p)
+			}
+		}
+	}
+	s.checkedIdentity = now
+	s.mu.Unlock()
+	for _, p := range untrusted {
+		s.rejected.Add(1)
+		s.log.Warn("closing peer connection: certificate is no longer trusted", "address", p.RemoteAddr())
+		spawn(func() { _ = p.Close() }) // best effort
+	}
+}
+
+// recordRejection counts a rejected connection. It logs at most every five seconds, because
+// rejected peers retry.
+func (s *peerCredentials) recordRejection(msg, address string, cause error) {
+	s.rejected.Add(1)
+	now, last := time.Now().UnixNano(), s.lastLogged.Load()
+	if time.Duration(now-last) >= 5*time.Second && s.lastLogged.CompareAndSwap(last, now) {
+		s.log.Warn(msg, "address", address, "error", cause)
+	}
+}
+
+// Info implements credentials.TransportCredentials.
+func (s *peerCredentials) Info() credentials.ProtocolInfo {
+	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
+}
+
+// Clone implements credentials.TransportCredentials. Clones share all state.
+func (s *peerCredentials) Clone() credentials.TransportCredentials { return s }
+
+// OverrideServerName implements credentials.TransportCredentials.
+func (s *peerCredentials) OverrideServerName(string) error { return nil }
+
+// detectPlaintext reads one byte to determine whether c uses plaintext. The returned connection
+// replays that byte.
+func detectPlaintext(c net.Conn) (conn net.Conn, plain bool, err error) {
+	var first [1]byte
+	if _, err := c.Read(first[:]); err != nil {
+		_ = c.Close() // return the original error
+		return nil, false, err
+	}
+	const handshake = 0x16 // the type of TLS's first record
+	return &prefixedConn{Conn: c, first: first[:]}, first[0] != handshake, nil
+}
+
+// prefixedConn returns previously consumed bytes before reading from Conn.
+type prefixedConn struct {
+	net.Conn
+	first []byte
+}
+
+// Read implements net.Conn.
+func (b *prefixedConn) Read(p []byte) (int, error) {
+	if len(b.first) > 0 && len(p) > 0 {
+		n := copy(p, b.first)
+		b.first = b.first[n:]
+		return n, nil
+	}
+	return b.Conn.Read(p)
+}
+
+// memberOf returns the authenticated peer of a stream, or false for plaintext.
+func memberOf(ctx context.Context) (certs.Member, bool) {
+	p, ok := grpcpeer.FromContext(ctx)
+	if !ok {
+		return certs.Member{}, false
+	}
+	m, ok := p.AuthInfo.(peerAuthInfo)
+	return m.Member, ok
+}
