@@ -244,7 +244,7 @@ func TestCorruptEntryReturnsError(t *testing.T) {
 		w.processReady(leader)
 		w.drain()
 	}
-	leader.disk.Corrupt(leader.id, BootstrapPosition.Index+3)
+	leader.disk.CorruptEntry(leader.id, BootstrapPosition.Index+3)
 	w.start(w.members[2])
 	for range 60 {
 		leader.replica.Tick()

@@ -92,7 +92,7 @@ func TestChunkSourceReportsUnavailableLog(t *testing.T) {
 		}
 		s.expectNoChunk(t)
 	}
-	logs.Corrupt(2, 60)
+	logs.CorruptEntry(2, 60)
 	s.HandleRequest(&ChunkRequest{From: 9, To: 2, Stream: 1, Next: 60, Upto: 110, Credit: 2})
 	s.HasPending()
 	if got, _, err := s.Next(logs); !got.Unavailable || !errors.Is(err, storage.ErrCorrupt) {

@@ -46,7 +46,7 @@ func TestBrokerStopsAfterStoreFailure(t *testing.T) {
 			t.Errorf("Err() = %v while running, want nil", err)
 		}
 		cause := errors.New("injected disk failure")
-		s.Fail(cause)
+		s.FailWrites(cause)
 		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.AllowAutoTopicCreation())
 		if err != nil {
 			t.Fatal(err)

@@ -95,7 +95,7 @@ func TestOtherFailuresAreFatal(t *testing.T) {
 			t.Fatal(err)
 		}
 		if name == "the disk" {
-			store.Fail(errors.New("input/output error"))
+			store.FailWrites(errors.New("input/output error"))
 		}
 		var fatal error
 		j := New(store, Options{Fatal: func(err error) { fatal = err }})

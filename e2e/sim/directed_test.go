@@ -116,7 +116,7 @@ func TestADiskThatWentBackIsGivenUpOnce(t *testing.T) {
 		w.Run(world.Instant(40 * time.Second))
 		w.Crash(m, world.KeepsSome, "its disk is replaced by an older copy")
 		before := m.Disk.Store.Backup()
-		m.Disk.Store.Roll(copied)
+		m.Disk.Store.RestoreBackup(copied)
 		w.Loses(m, before, "its disk is an older copy")
 		m.Excused, m.Joins = true, true
 		lives := m.Lives

@@ -82,7 +82,7 @@ func rollBack(w *scene, n metadata.NodeID) Fault {
 		}
 		w.Crash(m, world.KeepsSome, what)
 		before := m.Disk.Store.Backup()
-		m.Disk.Store.Roll(*copied)
+		m.Disk.Store.RestoreBackup(*copied)
 		m.Excused = true
 		w.Loses(m, before, what)
 		w.Readdress(m)

@@ -63,7 +63,7 @@ func restoreAll(t *testing.T, seed uint64) {
 		stop("all disks are replaced by older copies")
 		for m, copied := range saved {
 			before := m.Disk.Store.Backup()
-			m.Disk.Store.Roll(copied)
+			m.Disk.Store.RestoreBackup(copied)
 			w.Loses(m, before, "its disk is an older copy")
 		}
 		start(30 * time.Second)
@@ -133,7 +133,7 @@ func (w *scene) alike(t *testing.T, p *metadata.Partition) {
 			continue
 		}
 		for i := s.Start.Index + 1; i <= s.Last.Index; i++ {
-			seal, _ := store.Seal(memory.Live, r.ID, i)
+			seal, _ := store.EntryInfo(memory.Live, r.ID, i)
 			entry := fmt.Sprintf("of term %d, %08x", seal.Term, seal.CRC)
 			if first, known := held[i]; known && entry != first {
 				t.Errorf("seed %d: entry %d of shard %d is %s on n%d, and %s elsewhere", w.Options.Seed, i, p.RaftGroup, entry, r.Node, first)

@@ -49,7 +49,7 @@ func (m *testNode) corruptLastEntry(r storage.ReplicaID) error {
 	if !ok || state.Last == state.Start {
 		return errEmptyLog
 	}
-	m.store.Corrupt(r, state.Last.Index)
+	m.store.CorruptEntry(r, state.Last.Index)
 	return nil
 }
 

@@ -111,7 +111,7 @@ func (c *Cluster) PowerLoss(id int) {
 func (m *testNode) setWriteError(err error) {
 	m.faults.SetPowerOff(err != nil)
 	if m.store != nil {
-		m.store.Fail(err)
+		m.store.FailWrites(err)
 	}
 }
 

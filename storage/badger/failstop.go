@@ -24,7 +24,7 @@ type failStopLogger struct {
 	firstErr     atomic.Pointer[error]     // first write failure
 	db           atomic.Pointer[badger.DB] // nil until the database is open
 	loaded       atomic.Bool               // the store has finished loading
-	tableWatcher *manifest.Watch           // notified of tables created by compactions
+	tableWatcher *manifest.Watcher         // notified of tables created by compactions
 	// beforeRewrite, if non-nil, is called before a value log file is rewritten. It panics to abort
 	// the rewrite.
 	beforeRewrite func(file uint32)
@@ -112,6 +112,6 @@ func (l *failStopLogger) Debugf(format string, v ...any) {
 		l.log.Log(context.Background(), traceLevel, "badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
 	}
 	if e := compat.ParseMessage(slog.LevelDebug, format, v); e.Kind == compat.TableStarted && l.tableWatcher != nil {
-		l.tableWatcher.Begun(e.Keys)
+		l.tableWatcher.TableStarted(e.Keys)
 	}
 }

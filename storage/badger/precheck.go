@@ -56,7 +56,7 @@ func (o *Options) recoverManifest(log *failStopLogger) (tables []uint64, err err
 	if tables, err = checkManifest(o.Dir, o.badgerOptions(log)); err != nil {
 		return nil, err
 	}
-	undone, err := manifest.Finish(o.Dir)
+	undone, err := manifest.Recover(o.Dir)
 	if err != nil || !undone {
 		return tables, err
 	}

@@ -1,24 +1,24 @@
-// Package diskspace decides what a node still writes as its disk fills. Badger writes through memory
-// maps: it does not return an error at the end of the disk, the process dies. So a node stops
-// taking before it comes to that, in two steps, and goes on once there is space again.
+// Package diskspace defines the watermarks that restrict writes as a disk fills. Badger writes
+// through memory maps, so a full disk crashes the process instead of returning an error. A node
+// therefore stops accepting writes earlier, in two stages, and resumes when space is freed.
 package diskspace
 
-// Level is how full a node's disk is.
+// Level is the disk pressure on a node.
 type Level uint8
 
-// The levels.
+// Disk pressure levels.
 const (
-	// Ample takes everything.
+	// Ample accepts all writes.
 	Ample Level = iota
-	// Low refuses what producers and groups want to write, and leaderships go to nodes with space.
-	// What leaders on other nodes send is taken.
+	// Low rejects producer and group writes, and transfers leadership to nodes with free space.
+	// Replication from other leaders continues.
 	Low
-	// Full does not take entries of leaders on other nodes either. What frees space goes on: deleted
-	// topics, trims that are in the log; so do votes and metadata.
+	// Full also rejects replicated entries. Votes, metadata and operations that free space (topic
+	// deletion and trims already in the log) continue.
 	Full
 )
 
-// String names the level for people.
+// String returns the level's display name.
 func (l Level) String() string {
 	switch l {
 	case Ample:
@@ -31,36 +31,36 @@ func (l Level) String() string {
 	return "?"
 }
 
-// Watermarks say how much space is to stay free. The larger of the two counts; the zero value
-// watches nothing.
+// Watermarks specifies the minimum free disk space. The larger of the two limits applies. The zero
+// value disables the check.
 type Watermarks struct {
 	FreeBytes   int64
 	FreePercent float64 // of the file system
 }
 
-// Mark is how many free bytes are low on a file system of that size.
-func (w Watermarks) Mark(total int64) int64 {
+// LowThreshold returns the free bytes below which a file system of total bytes is Low.
+func (w Watermarks) LowThreshold(total int64) int64 {
 	return max(w.FreeBytes, int64(w.FreePercent/100*float64(total)))
 }
 
-// Needed is how many bytes have to be free on a file system of that size for Low to end.
-func (w Watermarks) Needed(total int64) int64 {
-	mark := w.Mark(total)
+// ResumeThreshold returns the free bytes at which a file system of total bytes returns to Ample.
+func (w Watermarks) ResumeThreshold(total int64) int64 {
+	mark := w.LowThreshold(total)
 	return mark + mark/4
 }
 
-// Next returns the level by the bytes that are free, less those that are on their way to the disk.
-// Below the mark the level is Low, below half of it Full; for a level to end a quarter more than
-// where it began must be free, so that a node does not go back and forth with every file that
-// Badger gives back. A total of 0 is unknown, which is Ample.
-func (w Watermarks) Next(before Level, free, total int64) Level {
-	mark := w.Mark(total)
+// NextLevel returns the new level, given the free bytes minus pending writes. It is Low below
+// LowThreshold and Full below half of that. Leaving a level requires 25% more free space than
+// entering it, so that the level does not flap as Badger deletes files. An unknown total (0) is
+// Ample.
+func (w Watermarks) NextLevel(before Level, free, total int64) Level {
+	mark := w.LowThreshold(total)
 	if total == 0 || mark == 0 {
 		return Ample
 	}
 	low, full := mark, mark/2
 	if before >= Low {
-		low = w.Needed(total)
+		low = w.ResumeThreshold(total)
 	}
 	if before >= Full {
 		full += full / 4

@@ -1,4 +1,4 @@
-// Package memory is storage.Store in memory. It can crash, forgetting what was not synced, and it
-// can corrupt and lose entries, so that tests and the simulator see what a disk may do. It is
-// deterministic and starts no goroutine.
+// Package memory implements storage.Store in memory. For tests and the simulator, it can simulate
+// crashes that drop unsynced writes, and corrupt or lose entries. It is deterministic and starts no
+// goroutines.
 package memory

@@ -7,81 +7,82 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Seal is what an entry on the disk is known by, without its data.
-type Seal struct {
+// EntryInfo describes a stored entry without copying its data.
+type EntryInfo struct {
 	Term uint64
 	Type int32
 	CRC  uint32
-	Data []byte // the disk's own memory: not to be written to
+	Data []byte // aliases the store's memory; must not be modified
 }
 
-// Image is one of the two states of a disk.
+// Image selects the live or the durable state of the simulated disk.
 type Image bool
 
-// The images: what readers see, and what a crash would leave.
+// Live is the state visible to readers. Durable is the state that survives a crash.
 const (
 	Live    Image = false
 	Durable Image = true
 )
 
-// Seal returns what an image holds at an index of a replica's log; ok is false if nothing is there,
-// or nothing whole.
-func (s *Store) Seal(of Image, id storage.ReplicaID, index uint64) (seal Seal, ok bool) {
+// EntryInfo describes a replica's entry in the given image. ok is false if the entry is out of
+// range or lost.
+func (s *Store) EntryInfo(which Image, id storage.ReplicaID, index uint64) (info EntryInfo, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := s.image(of).replicas[id]
-	if r == nil || index <= r.held.State.Start.Index || index > r.held.State.Last.Index {
-		return seal, false
+	r := s.image(which).replicas[id]
+	if r == nil || index <= r.status.State.Start.Index || index > r.status.State.Last.Index {
+		return info, false
 	}
-	it := r.at(index)
+	it := r.entryAt(index)
 	if it.lost {
-		return seal, false
+		return info, false
 	}
-	return Seal{it.entry.GetTerm(), int32(it.entry.GetType()), it.crc, it.entry.Data}, true
+	return EntryInfo{it.entry.GetTerm(), int32(it.entry.GetType()), it.crc, it.entry.Data}, true
 }
 
-// State returns the state record that an image holds of a replica; ok is false if there is none.
-func (s *Store) State(of Image, id storage.ReplicaID) (state storage.State, ok bool) {
+// State returns a replica's state in the given image. ok is false if the replica is unknown.
+func (s *Store) State(which Image, id storage.ReplicaID) (state storage.State, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := s.image(of).replicas[id]
-	if r == nil || !r.held.Known {
+	r := s.image(which).replicas[id]
+	if r == nil || !r.status.Known {
 		return state, false
 	}
-	return r.held.State, true
+	return r.status.State, true
 }
 
-// image returns one of the images. The caller holds mu.
-func (s *Store) image(of Image) *image {
-	if of == Durable {
+// image returns the selected image. The caller must hold s.mu.
+func (s *Store) image(which Image) *image {
+	if which == Durable {
 		return s.durable
 	}
 	return s.live
 }
 
-// Backup is a copy of what was durable at some time.
+// Backup is a point-in-time copy of the durable state.
 type Backup struct{ image *image }
 
-// Backup copies what is durable now.
+// Backup returns a copy of the durable state.
 func (s *Store) Backup() Backup {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return Backup{s.durable.clone()}
 }
 
-// Roll puts an older copy of the disk back, as a careless operator does, and opens the store again.
-func (s *Store) Roll(back Backup) {
+// RestoreBackup rolls the disk back to a backup and reopens the store, without marking it as
+// restored.
+func (s *Store) RestoreBackup(backup Backup) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending, s.durable = nil, back.image.clone()
-	s.open()
+	s.pending, s.durable = nil, backup.image.clone()
+	s.openLocked()
 }
 
 // States returns the state of every replica in the copy, in order of replica id.
 func (b Backup) States() []storage.State {
 	var all []storage.State
 	for _, id := range slices.Sorted(maps.Keys(b.image.replicas)) {
-		if h := b.image.replicas[id].held; h.Known {
+		if h := b.image.replicas[id].status; h.Known {
 			all = append(all, h.State)
 		}
 	}

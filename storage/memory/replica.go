@@ -11,22 +11,22 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// item is one entry on the disk. It is shared by the live and the durable image and by their
-// copies: damage is damage in both.
-type item struct {
+// storedEntry is a log entry on the simulated disk. All images and backups share it, so corruption
+// affects all of them.
+type storedEntry struct {
 	entry *raftpb.Entry
 	crc   uint32
 	lost  bool
 }
 
-func newItem(e *raftpb.Entry) *item {
-	e = copied(e)
-	return &item{entry: e, crc: crc32.ChecksumIEEE(e.Data)}
+func newStoredEntry(e *raftpb.Entry) *storedEntry {
+	e = cloneEntry(e)
+	return &storedEntry{entry: e, crc: crc32.ChecksumIEEE(e.Data)}
 }
 
-// copied is proto.CloneOf, without finding out at every entry what fields there are: a simulated
-// cluster copies entries more often than it does anything else.
-func copied(e *raftpb.Entry) *raftpb.Entry {
+// cloneEntry is equivalent to proto.CloneOf but avoids reflection. Copying entries is the
+// simulator's most frequent operation.
+func cloneEntry(e *raftpb.Entry) *raftpb.Entry {
 	numbers := &struct {
 		term, index uint64
 		kind        raftpb.EntryType
@@ -44,24 +44,24 @@ func copied(e *raftpb.Entry) *raftpb.Entry {
 	return c
 }
 
-func (i *item) whole() bool { return !i.lost && crc32.ChecksumIEEE(i.entry.Data) == i.crc }
+func (i *storedEntry) isIntact() bool { return !i.lost && crc32.ChecksumIEEE(i.entry.Data) == i.crc }
 
-// replica is what is held of one replica: entries[k] has the index held.State.Start.Index+1+k,
-// next[k] held.State.Next.Start.Index+1+k.
+// replica is the stored data of one replica. entries[k] has index status.State.Start.Index+1+k, and
+// next[k] has index status.State.Next.Start.Index+1+k.
 type replica struct {
-	held       storage.ReplicaStatus
-	checkpoint *storage.Checkpoint
-	entries    []*item
-	next       []*item
-	distrusted bool
+	status      storage.ReplicaStatus
+	checkpoint  *storage.Checkpoint
+	entries     []*storedEntry
+	next        []*storedEntry
+	quarantined bool
 }
 
 // image is the content of a disk.
 type image struct {
-	reached  uint64 // writes ever
-	begun    storage.ReplicaID
-	node     *storage.Node
-	replicas map[storage.ReplicaID]*replica
+	version           uint64 // total number of writes
+	maxCreatedReplica storage.ReplicaID
+	node              *storage.Node
+	replicas          map[storage.ReplicaID]*replica
 }
 
 func newImage() *image { return &image{replicas: make(map[storage.ReplicaID]*replica)} }
@@ -69,15 +69,15 @@ func newImage() *image { return &image{replicas: make(map[storage.ReplicaID]*rep
 // clone returns a copy that shares entries and checkpoints, which are never changed.
 func (m *image) clone() *image {
 	c := newImage()
-	c.reached, c.begun = m.reached, m.begun
+	c.version, c.maxCreatedReplica = m.version, m.maxCreatedReplica
 	if m.node != nil {
 		n := cloneNode(*m.node)
 		c.node = &n
 	}
 	for id, r := range m.replicas {
 		d := *r
-		d.entries = append([]*item(nil), r.entries...)
-		d.next = append([]*item(nil), r.next...)
+		d.entries = append([]*storedEntry(nil), r.entries...)
+		d.next = append([]*storedEntry(nil), r.next...)
 		c.replicas[id] = &d
 	}
 	return c
@@ -96,10 +96,10 @@ func cloneCheckpoint(c *storage.Checkpoint) *storage.Checkpoint {
 	}
 }
 
-// bytes is how much entries and checkpoints take.
-func (m *image) bytes() (n int64) {
+// sizeBytes returns the total size of all entries and checkpoints.
+func (m *image) sizeBytes() (n int64) {
 	for _, r := range m.replicas {
-		for _, log := range [][]*item{r.entries, r.next} {
+		for _, log := range [][]*storedEntry{r.entries, r.next} {
 			for _, it := range log {
 				n += int64(len(it.entry.Data))
 			}
@@ -111,34 +111,34 @@ func (m *image) bytes() (n int64) {
 	return n
 }
 
-// held returns what is held of a replica.
-func (m *image) held(id storage.ReplicaID) storage.ReplicaStatus {
+// replicaStatus returns a replica's status, or the zero value if it is unknown.
+func (m *image) replicaStatus(id storage.ReplicaID) storage.ReplicaStatus {
 	if r, ok := m.replicas[id]; ok {
-		return r.held
+		return r.status
 	}
 	return storage.ReplicaStatus{}
 }
 
-// change is an append with what is held after it; it owns its memory.
+// change is a private copy of a validated append, with the resulting status.
 type change struct {
 	after      storage.ReplicaStatus
-	distrust   bool
-	entries    []*item
-	next       []*item
+	quarantine bool
+	entries    []*storedEntry
+	next       []*storedEntry
 	checkpoint *storage.Checkpoint
 }
 
-// apply performs a change that was checked.
+// apply applies a validated change.
 func (m *image) apply(c change) {
 	id := c.after.State.Replica
 	if c.after.Removed {
-		m.replicas[id] = &replica{held: c.after}
+		m.replicas[id] = &replica{status: c.after}
 		return
 	}
 	r, ok := m.replicas[id]
-	if c.distrust {
+	if c.quarantine {
 		if ok {
-			r.held.Suspect, r.distrusted = true, true
+			r.status.Suspect, r.quarantined = true, true
 		}
 		return
 	}
@@ -146,28 +146,27 @@ func (m *image) apply(c change) {
 		r = &replica{}
 		m.replicas[id] = r
 	}
-	r.entries, r.next = r.rebuilt(c), r.filled(c)
-	r.held = c.after
+	r.entries, r.next = r.entriesAfter(c), r.nextEntriesAfter(c)
+	r.status = c.after
 	if c.checkpoint != nil {
 		r.checkpoint = c.checkpoint
 	}
 }
 
-// rebuilt returns the entries after a change: of the old ones those that stand, and the new ones.
-func (r *replica) rebuilt(c change) []*item {
-	s, before := c.after.State, r.held.State
+// entriesAfter returns the current log after c: the surviving entries followed by the new ones.
+func (r *replica) entriesAfter(c change) []*storedEntry {
+	s, before := c.after.State, r.status.State
 	switch {
 	case s.Generation == before.Generation:
-		return spliced(r.entries, before.Start.Index, s, c.entries)
+		return spliceLog(r.entries, before.Start.Index, s, c.entries)
 	case s.Generation == before.Generation+1 && len(r.next) > 0 && s.Start.Index >= before.Next.Start.Index:
-		return spliced(r.next, before.Next.Start.Index, s, c.entries)
+		return spliceLog(r.next, before.Next.Start.Index, s, c.entries)
 	}
-	return append([]*item(nil), c.entries...) // the other image gets a copy of its own
+	return append([]*storedEntry(nil), c.entries...) // images must not share the slice
 }
 
-// spliced returns what a state leaves of a log that begins behind start, with more entries behind
-// it.
-func spliced(log []*item, start uint64, s storage.State, more []*item) []*item {
+// spliceLog trims and truncates log, which starts after index start, to match s, then appends more.
+func spliceLog(log []*storedEntry, start uint64, s storage.State, more []*storedEntry) []*storedEntry {
 	first := s.Last.Index + 1
 	if len(more) > 0 {
 		first = more[0].entry.GetIndex()
@@ -178,8 +177,8 @@ func spliced(log []*item, start uint64, s storage.State, more []*item) []*item {
 	return append(log[from:to], more...)
 }
 
-// filled returns the next generation's entries after a change.
-func (r *replica) filled(c change) []*item {
+// nextEntriesAfter returns the next generation's entries after c.
+func (r *replica) nextEntriesAfter(c change) []*storedEntry {
 	next := c.after.State.Next
 	switch {
 	case next == storage.LogRange{}:
@@ -187,10 +186,12 @@ func (r *replica) filled(c change) []*item {
 	case len(c.next) == 0:
 		return r.next
 	case c.next[0].entry.GetIndex() == next.Start.Index+1:
-		return append([]*item(nil), c.next...)
+		return append([]*storedEntry(nil), c.next...)
 	}
 	return append(r.next, c.next...)
 }
 
-// at returns the entry of an index within the log.
-func (r *replica) at(index uint64) *item { return r.entries[index-r.held.State.Start.Index-1] }
+// entryAt returns the entry at index, which must be within the log.
+func (r *replica) entryAt(index uint64) *storedEntry {
+	return r.entries[index-r.status.State.Start.Index-1]
+}

@@ -12,16 +12,16 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Store is storage.Store in memory. The zero value is not usable; see New.
+// Store implements storage.Store in memory. Create it with New.
 type Store struct {
 	mu      sync.Mutex
-	live    *image // what readers see
-	durable *image // what a crash leaves; the same as live unless writes are delayed
+	live    *image // visible to readers
+	durable *image // survives a crash; same as live unless syncs are delayed
 	delayed bool
 	pending [][]change // in live, not yet in durable
 	suspect map[storage.ReplicaID]error
 	fail    error
-	limit   int64 // bytes of the disk, 0 without end
+	limit   int64 // capacity in bytes; 0 means unlimited
 	closed  bool
 }
 
@@ -50,17 +50,17 @@ func (s *Store) Node() (storage.Node, error) {
 func (s *Store) WriteNode(n storage.Node) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.usable(); err != nil {
+	if err := s.checkWritable(); err != nil {
 		return err
 	}
 	n = cloneNode(n)
 	s.live.node, s.durable.node = &n, &n
-	s.durable.reached++
+	s.durable.version++
 	return nil
 }
 
-// usable tells why nothing can be written. The caller holds mu.
-func (s *Store) usable() error {
+// checkWritable returns ErrClosed or the injected write error, if any. The caller must hold s.mu.
+func (s *Store) checkWritable() error {
 	if s.closed {
 		return storage.ErrClosed
 	}
@@ -76,8 +76,8 @@ func (s *Store) Replicas() ([]storage.State, error) {
 	}
 	var all []storage.State
 	for _, r := range s.live.replicas {
-		if r.held.Known && !r.held.Suspect {
-			all = append(all, r.held.State)
+		if r.status.Known && !r.status.Suspect {
+			all = append(all, r.status.State)
 		}
 	}
 	slices.SortFunc(all, func(a, b storage.State) int { return cmp.Compare(a.Replica, b.Replica) })
@@ -95,24 +95,24 @@ func (s *Store) SuspectReplicas() map[storage.ReplicaID]error {
 func (s *Store) IsRemoved(id storage.ReplicaID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.live.held(id).Removed
+	return s.live.replicaStatus(id).Removed
 }
 
 // MaxCreatedReplica implements storage.Store.
 func (s *Store) MaxCreatedReplica() storage.ReplicaID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.live.begun
+	return s.live.maxCreatedReplica
 }
 
 // SetMaxCreatedReplica implements storage.Store. It is never delayed.
 func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.usable(); err != nil {
+	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	s.live.begun, s.durable.begun = r, r
+	s.live.maxCreatedReplica, s.durable.maxCreatedReplica = r, r
 	return nil
 }
 
@@ -120,14 +120,14 @@ func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
 func (s *Store) Write(appends []storage.Append) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.usable(); err != nil {
+	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	changes, err := s.check(appends)
+	changes, err := s.planChanges(appends)
 	if err != nil {
 		return err
 	}
-	if s.overflows(appends) {
+	if s.exceedsCapacity(appends) {
 		return ErrFull
 	}
 	for _, c := range changes {
@@ -135,14 +135,14 @@ func (s *Store) Write(appends []storage.Append) error {
 		switch r := c.after.State.Replica; {
 		case c.after.Removed:
 			delete(s.suspect, r)
-		case c.distrust && s.suspect[r] == nil:
+		case c.quarantine && s.suspect[r] == nil:
 			s.suspect[r] = storage.ErrQuarantined
 		}
 	}
 	if s.delayed {
 		s.pending = append(s.pending, changes)
 	} else {
-		s.durable.reached++
+		s.durable.version++
 	}
 	return nil
 }
@@ -151,45 +151,45 @@ func (s *Store) Write(appends []storage.Append) error {
 func (s *Store) DurableVersion() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.durable.reached
+	return s.durable.version
 }
 
-// check decides about all appends before any of them is performed, and copies them.
-func (s *Store) check(appends []storage.Append) ([]change, error) {
+// planChanges validates and copies all appends before any is applied.
+func (s *Store) planChanges(appends []storage.Append) ([]change, error) {
 	var cost storage.Cost
-	held := make(map[storage.ReplicaID]storage.ReplicaStatus, len(appends))
+	statuses := make(map[storage.ReplicaID]storage.ReplicaStatus, len(appends))
 	changes := make([]change, 0, len(appends))
 	for i := range appends {
 		a := &appends[i]
 		id := a.State.Replica
-		before, ok := held[id]
+		before, ok := statuses[id]
 		if !ok {
-			before = s.live.held(id)
+			before = s.live.replicaStatus(id)
 		}
 		after, err := before.AfterAppend(a)
 		if err != nil {
-			return nil, fmt.Errorf("storage/memory: replica %d of shard %d: %w", id, a.State.RaftGroup, err)
+			return nil, fmt.Errorf("storage/memory: replica %d of Raft group %d: %w", id, a.State.RaftGroup, err)
 		}
-		held[id] = after
+		statuses[id] = after
 		cost = cost.Plus(a.Cost())
 		changes = append(changes, newChange(a, after))
 	}
 	if !cost.Fits() {
-		return nil, fmt.Errorf("storage/memory: %w: a write of %d keys and %d small bytes is too large: split it", storage.ErrInvalidAppend, cost.Keys, cost.Bytes)
+		return nil, fmt.Errorf("storage/memory: %w: write of %d keys and %d inline bytes exceeds the transaction limits", storage.ErrInvalidAppend, cost.Keys, cost.Bytes)
 	}
 	return changes, nil
 }
 
 func newChange(a *storage.Append, after storage.ReplicaStatus) change {
-	c := change{after: after, distrust: a.Quarantine && !after.Removed}
-	if after.Removed || c.distrust {
+	c := change{after: after, quarantine: a.Quarantine && !after.Removed}
+	if after.Removed || c.quarantine {
 		return c
 	}
 	for _, e := range a.Entries {
-		c.entries = append(c.entries, newItem(e))
+		c.entries = append(c.entries, newStoredEntry(e))
 	}
 	for _, e := range a.NextEntries {
-		c.next = append(c.next, newItem(e))
+		c.next = append(c.next, newStoredEntry(e))
 	}
 	if a.Checkpoint != nil {
 		c.checkpoint = cloneCheckpoint(a.Checkpoint)
@@ -201,36 +201,36 @@ func newChange(a *storage.Append, after storage.ReplicaStatus) change {
 func (s *Store) Entries(id storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r, err := s.replica(id)
+	r, err := s.readableReplica(id)
 	if err != nil {
 		return nil, err
 	}
-	start, last := r.held.State.Start.Index, r.held.State.Last.Index
+	start, last := r.status.State.Start.Index, r.status.State.Last.Index
 	if lo <= start || hi > last+1 || lo >= hi {
 		return nil, fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w", lo, hi, id, start, last, storage.ErrOutOfRange)
 	}
 	var entries []*raftpb.Entry
 	var bytes uint64
 	for i := lo; i < hi; i++ {
-		it := r.at(i)
+		it := r.entryAt(i)
 		if bytes += uint64(len(it.entry.Data)); len(entries) > 0 && bytes > maxBytes {
 			break
 		}
-		if !it.whole() {
+		if !it.isIntact() {
 			return nil, fmt.Errorf("entry %d of replica %d: %w", i, id, storage.ErrCorrupt)
 		}
-		entries = append(entries, copied(it.entry))
+		entries = append(entries, cloneEntry(it.entry))
 	}
 	return entries, nil
 }
 
-// replica returns a replica that may be read. The caller holds mu.
-func (s *Store) replica(id storage.ReplicaID) (*replica, error) {
+// readableReplica returns a replica unless it is unknown or suspect. The caller must hold s.mu.
+func (s *Store) readableReplica(id storage.ReplicaID) (*replica, error) {
 	if s.closed {
 		return nil, storage.ErrClosed
 	}
 	r, ok := s.live.replicas[id]
-	if !ok || !r.held.Known {
+	if !ok || !r.status.Known {
 		return nil, fmt.Errorf("replica %d: %w", id, storage.ErrNotFound)
 	}
 	if err := s.suspect[id]; err != nil {
@@ -243,32 +243,31 @@ func (s *Store) replica(id storage.ReplicaID) (*replica, error) {
 func (s *Store) Checkpoint(id storage.ReplicaID) (*storage.Checkpoint, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r, err := s.replica(id)
+	r, err := s.readableReplica(id)
 	switch {
 	case err != nil:
 		return nil, err
 	case r.checkpoint == nil:
-		return nil, fmt.Errorf("the checkpoint of replica %d: %w", id, storage.ErrNotFound)
+		return nil, fmt.Errorf("read checkpoint of replica %d: %w", id, storage.ErrNotFound)
 	}
 	return cloneCheckpoint(r.checkpoint), nil
 }
 
-// Usage implements storage.Store. Nothing dead is kept, so that nothing of it has to be given back.
+// Usage implements storage.Store. Obsolete data is freed immediately, so Disk equals Live.
 func (s *Store) Usage() (u storage.Usage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	u.Live = s.live.bytes()
+	u.Live = s.live.sizeBytes()
 	u.Disk = u.Live
-	u.Free = s.room().Free
+	u.Free = s.diskSpaceLocked().Free
 	return u
 }
 
-// Close implements storage.Store. What was delayed and not synced becomes durable, as on a disk
-// that is left in peace. Reopen opens the store again.
+// Close implements storage.Store. It syncs all pending writes. Use Reopen to open the store again.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.sync(len(s.pending))
+	s.syncLocked(len(s.pending))
 	s.closed = true
 	return nil
 }

@@ -25,7 +25,7 @@ func TestContract(t *testing.T) {
 	})
 }
 
-// TestContractDelayed is the same with every write delayed until the store is closed.
+// TestContractDelayed runs the contract tests with syncs delayed until Close.
 func TestContractDelayed(t *testing.T) {
 	stores := map[string]*Store{}
 	storagetest.Run(t, func(dir string) (storage.Store, error) {
@@ -34,27 +34,27 @@ func TestContractDelayed(t *testing.T) {
 			return s, nil
 		}
 		stores[dir] = New()
-		stores[dir].Delay()
+		stores[dir].DelaySync()
 		return stores[dir], nil
 	})
 }
 
-func founded(t *testing.T, s *Store, r storage.ReplicaID) storage.State {
+func bootstrapReplica(t *testing.T, s *Store, r storage.ReplicaID) storage.State {
 	t.Helper()
 	p := storage.Position{Index: 10, Term: 5}
 	state := storage.State{RaftGroup: 1, Replica: r, Start: p, Last: p}
-	write(t, s, storage.Append{State: state, Checkpoint: &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{}}})
+	mustWrite(t, s, storage.Append{State: state, Checkpoint: &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{}}})
 	return state
 }
 
-func write(t *testing.T, s *Store, a ...storage.Append) {
+func mustWrite(t *testing.T, s *Store, a ...storage.Append) {
 	t.Helper()
 	if err := s.Write(a); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func grown(s storage.State, n int) storage.Append {
+func appendN(s storage.State, n int) storage.Append {
 	a := storage.Append{State: s}
 	for range n {
 		a.State.Last.Index++
@@ -63,7 +63,7 @@ func grown(s storage.State, n int) storage.Append {
 	return a
 }
 
-func last(t *testing.T, s *Store) uint64 {
+func lastIndex(t *testing.T, s *Store) uint64 {
 	t.Helper()
 	all, err := s.Replicas()
 	if err != nil || len(all) != 1 {
@@ -72,50 +72,50 @@ func last(t *testing.T, s *Store) uint64 {
 	return all[0].Last.Index
 }
 
-func TestCrashForgetsWhatWasNotSynced(t *testing.T) {
+func TestCrashDropsUnsyncedWrites(t *testing.T) {
 	s := New()
-	state := founded(t, s, 1)
-	s.Delay()
+	state := bootstrapReplica(t, s, 1)
+	s.DelaySync()
 	for range 3 {
-		a := grown(state, 2)
-		write(t, s, a)
+		a := appendN(state, 2)
+		mustWrite(t, s, a)
 		state = a.State
 	}
-	if last(t, s) != 16 || s.Pending() != 3 {
-		t.Fatalf("last %d, pending %d", last(t, s), s.Pending())
+	if lastIndex(t, s) != 16 || s.Pending() != 3 {
+		t.Fatalf("last %d, pending %d", lastIndex(t, s), s.Pending())
 	}
 	s.Sync(1)
 	s.Crash()
-	if last(t, s) != 12 || s.Pending() != 0 || len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("after the crash: last %d, pending %d, suspect %v", last(t, s), s.Pending(), s.SuspectReplicas())
+	if lastIndex(t, s) != 12 || s.Pending() != 0 || len(s.SuspectReplicas()) != 0 {
+		t.Fatalf("after the crash: last %d, pending %d, suspect %v", lastIndex(t, s), s.Pending(), s.SuspectReplicas())
 	}
 	if _, err := s.Entries(1, 13, 14, 1); !errors.Is(err, storage.ErrOutOfRange) {
-		t.Fatalf("a forgotten entry: %v", err)
+		t.Fatalf("read dropped entry = %v, want ErrOutOfRange", err)
 	}
 	state.Last.Index = 12
-	write(t, s, grown(state, 1)) // what follows follows what is left
+	mustWrite(t, s, appendN(state, 1)) // continue from the surviving entries
 	s.Sync(1)
 	s.Crash()
-	if last(t, s) != 13 {
-		t.Fatalf("last %d, want 13", last(t, s))
+	if lastIndex(t, s) != 13 {
+		t.Fatalf("last %d, want 13", lastIndex(t, s))
 	}
 }
 
-func TestDamage(t *testing.T) {
+func TestInjectedCorruption(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		damage  func(*Store)
+		corrupt func(*Store)
 		suspect bool
 	}{
-		{"an old entry corrupt", func(s *Store) { s.Corrupt(1, 11) }, false},
-		{"the last entry corrupt", func(s *Store) { s.Corrupt(1, 20) }, true},
-		{"an old entry lost", func(s *Store) { s.Lose(1, 11) }, true},
+		{"an old entry corrupt", func(s *Store) { s.CorruptEntry(1, 11) }, false},
+		{"the last entry corrupt", func(s *Store) { s.CorruptEntry(1, 20) }, true},
+		{"an old entry lost", func(s *Store) { s.LoseEntry(1, 11) }, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := New()
-			state := founded(t, s, 1)
-			write(t, s, grown(state, 10))
-			c.damage(s)
+			state := bootstrapReplica(t, s, 1)
+			mustWrite(t, s, appendN(state, 10))
+			c.corrupt(s)
 			if _, err := s.Entries(1, 11, 21, 100); !errors.Is(err, storage.ErrCorrupt) {
 				t.Fatalf("read: %v, want ErrCorrupt", err)
 			}
@@ -124,44 +124,44 @@ func TestDamage(t *testing.T) {
 				t.Fatalf("suspect: %v, want %v", err, c.suspect)
 			}
 			if c.suspect {
-				suspectIsOutOfService(t, s, state)
+				checkSuspectUnavailable(t, s, state)
 			}
 		})
 	}
 }
 
-func suspectIsOutOfService(t *testing.T, s *Store, state storage.State) {
+func checkSuspectUnavailable(t *testing.T, s *Store, state storage.State) {
 	t.Helper()
 	if all, _ := s.Replicas(); len(all) != 0 {
 		t.Fatalf("a suspect replica is among %v", all)
 	}
-	if err := s.Write([]storage.Append{grown(state, 1)}); !errors.Is(err, storage.ErrCorrupt) {
+	if err := s.Write([]storage.Append{appendN(state, 1)}); !errors.Is(err, storage.ErrCorrupt) {
 		t.Fatalf("a write to a suspect replica: %v, want ErrCorrupt", err)
 	}
-	write(t, s, storage.Append{State: state, Remove: true})
+	mustWrite(t, s, storage.Append{State: state, Remove: true})
 	if len(s.SuspectReplicas()) != 0 {
 		t.Fatalf("suspect after it was removed: %v", s.SuspectReplicas())
 	}
 }
 
-func TestFail(t *testing.T) {
+func TestFailWrites(t *testing.T) {
 	s, full := New(), errors.New("full")
-	state := founded(t, s, 1)
-	s.Fail(full)
-	if err := s.Write([]storage.Append{grown(state, 1)}); err != full {
+	state := bootstrapReplica(t, s, 1)
+	s.FailWrites(full)
+	if err := s.Write([]storage.Append{appendN(state, 1)}); err != full {
 		t.Fatalf("%v, want %v", err, full)
 	}
-	s.Fail(nil)
-	write(t, s, grown(state, 1))
+	s.FailWrites(nil)
+	mustWrite(t, s, appendN(state, 1))
 }
 
-// TestVerifyTellsEveryPlace damages several entries of a log.
-func TestVerifyTellsEveryPlace(t *testing.T) {
+// Verify continues after the first corrupt entry.
+func TestVerifyReportsEveryCorruptEntry(t *testing.T) {
 	s := New()
-	state := founded(t, s, 1)
-	write(t, s, grown(state, 200))
+	state := bootstrapReplica(t, s, 1)
+	mustWrite(t, s, appendN(state, 200))
 	for _, i := range []uint64{11, 12, 100, 210} {
-		s.Corrupt(1, i)
+		s.CorruptEntry(1, i)
 	}
 	var got *storage.ReplicaReport
 	if err := storage.Verify(t.Context(), s, func(v storage.VerifyProgress) { got = cmp.Or(v.Report, got) }); err != nil {
@@ -172,46 +172,46 @@ func TestVerifyTellsEveryPlace(t *testing.T) {
 	}
 }
 
-// A write that is torn on a disk that lies is there by half: who had entries in it is suspect. One
-// without entries is gone.
-func TestTear(t *testing.T) {
+// A torn write makes the replicas that lost entries suspect. A torn write without entries is
+// dropped.
+func TestCrashWithTornWrite(t *testing.T) {
 	s := New()
-	one, two := founded(t, s, 1), founded(t, s, 2)
-	s.Delay()
-	a, b := grown(one, 2), grown(two, 2)
-	write(t, s, a)
-	write(t, s, grown(a.State, 4), b)
-	write(t, s, grown(b.State, 1))
-	if torn := s.Tear(1); len(torn) != 2 || torn[0] != 1 || torn[1] != 2 {
-		t.Fatalf("torn: %v, want 1, of whose entries one is missing, and 2, of which both are", torn)
+	one, two := bootstrapReplica(t, s, 1), bootstrapReplica(t, s, 2)
+	s.DelaySync()
+	a, b := appendN(one, 2), appendN(two, 2)
+	mustWrite(t, s, a)
+	mustWrite(t, s, appendN(a.State, 4), b)
+	mustWrite(t, s, appendN(b.State, 1))
+	if torn := s.CrashWithTornWrite(1); len(torn) != 2 || torn[0] != 1 || torn[1] != 2 {
+		t.Fatalf("torn replicas = %v, want [1 2]", torn)
 	}
 	if bad := s.SuspectReplicas(); len(bad) != 2 || !errors.Is(bad[1], storage.ErrCorrupt) {
 		t.Fatalf("suspect: %v", bad)
 	}
 
 	s = New()
-	one = founded(t, s, 1)
-	s.Delay()
-	a = grown(one, 2)
-	write(t, s, a)
+	one = bootstrapReplica(t, s, 1)
+	s.DelaySync()
+	a = appendN(one, 2)
+	mustWrite(t, s, a)
 	a.State.Term++
-	write(t, s, storage.Append{State: a.State})
-	if torn := s.Tear(1); len(torn) != 0 || last(t, s) != 12 || s.Pending() != 0 {
-		t.Fatalf("torn: %v, last %d, pending %d", torn, last(t, s), s.Pending())
+	mustWrite(t, s, storage.Append{State: a.State})
+	if torn := s.CrashWithTornWrite(1); len(torn) != 0 || lastIndex(t, s) != 12 || s.Pending() != 0 {
+		t.Fatalf("torn: %v, last %d, pending %d", torn, lastIndex(t, s), s.Pending())
 	}
 	if got, _ := s.State(Durable, 1); got.Term != one.Term {
-		t.Fatalf("term %d of a write that is gone", got.Term)
+		t.Fatalf("term %d from a dropped write survived", got.Term)
 	}
 }
 
-// TestManyReplicasAreRestored: a node has more of them than one transaction takes.
-func TestManyReplicasAreRestored(t *testing.T) {
+// The replicas do not fit in one transaction.
+func TestMarkRestoredWithManyReplicas(t *testing.T) {
 	s, last := New(), storage.ReplicaID(3000)
 	if err := s.WriteNode(storage.Node{NodeID: 1}); err != nil {
 		t.Fatal(err)
 	}
 	for r := range last {
-		founded(t, s, r+1)
+		bootstrapReplica(t, s, r+1)
 	}
 	if _, err := storage.MarkRestored(s); err != nil {
 		t.Fatal(err)
@@ -222,21 +222,20 @@ func TestManyReplicasAreRestored(t *testing.T) {
 	}
 	for _, state := range states {
 		if state.Term == 0 {
-			t.Fatalf("it goes on in its old term: %+v", state)
+			t.Fatalf("term was not raised: %+v", state)
 		}
 	}
 }
 
-// TestACopyIsTheEntry: what is copied is all of an entry, fields that are not set among it, and
-// memory of its own.
-func TestACopyIsTheEntry(t *testing.T) {
+// A clone preserves unset fields and does not share data.
+func TestCloneEntry(t *testing.T) {
 	kind := raftpb.EntryConfChangeV2
 	for _, e := range []*raftpb.Entry{
 		{},
 		{Index: new(uint64(7)), Data: []byte{}},
 		{Index: new(uint64(7)), Term: new(uint64(3)), Type: &kind, Data: []byte("x")},
 	} {
-		c := copied(e)
+		c := cloneEntry(e)
 		if want := proto.CloneOf(e); !proto.Equal(c, want) || (c.Data == nil) != (want.Data == nil) {
 			t.Errorf("the copy of %v is %v", e, c)
 		}

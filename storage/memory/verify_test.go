@@ -9,44 +9,44 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// replacing is the store of a running node: a replica in which damage was met is gone so many
-// reads later.
-type replacing struct {
+// replacingStore simulates a running node, which removes a replica a given number of reads after
+// detecting corruption.
+type replacingStore struct {
 	*Store
-	met   bool
-	reads int
+	sawCorruption bool
+	reads         int
 }
 
-func (s *replacing) Entries(id storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
-	if s.met && s.reads == 0 {
+func (s *replacingStore) Entries(id storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	if s.sawCorruption && s.reads == 0 {
 		return nil, storage.ErrNotFound
 	}
 	entries, err := s.Store.Entries(id, lo, hi, maxBytes)
-	if s.met {
+	if s.sawCorruption {
 		s.reads--
 	}
-	s.met = s.met || errors.Is(err, storage.ErrCorrupt)
+	s.sawCorruption = s.sawCorruption || errors.Is(err, storage.ErrCorrupt)
 	return entries, err
 }
 
-// Damage is told however soon after it was met its replica is replaced.
-func TestVerifyTellsOfDamageThatIsGone(t *testing.T) {
+// Corruption is reported regardless of how quickly the replica is replaced.
+func TestVerifyReportsCorruptionOfRemovedReplica(t *testing.T) {
 	for reads := range 12 {
-		s := &replacing{Store: sixEntries(t), reads: reads}
-		s.Corrupt(1, 3)
-		if told := damageOf(t, s); len(told) != 1 {
-			t.Errorf("gone after %d reads: %q; want the one damaged entry", reads, told)
+		s := &replacingStore{Store: newSixEntryStore(t), reads: reads}
+		s.CorruptEntry(1, 3)
+		if reported := verifyCorruptions(t, s); len(reported) != 1 {
+			t.Errorf("removed after %d reads: got %q, want one corrupt entry", reads, reported)
 		}
 	}
 }
 
-// misreading is a store whose first read fails, and whose replica goes after some more.
-type misreading struct {
+// flakyStore fails the first read, and reports the replica as removed on the fifth.
+type flakyStore struct {
 	*Store
 	reads int
 }
 
-func (s *misreading) Entries(id storage.ReplicaID, lo, _, _ uint64) ([]*raftpb.Entry, error) {
+func (s *flakyStore) Entries(id storage.ReplicaID, lo, _, _ uint64) ([]*raftpb.Entry, error) {
 	switch s.reads++; s.reads {
 	case 1:
 		return nil, storage.ErrCorrupt
@@ -56,13 +56,13 @@ func (s *misreading) Entries(id storage.ReplicaID, lo, _, _ uint64) ([]*raftpb.E
 	return s.Store.Entries(id, lo, lo+1, 0)
 }
 
-func TestWhatWasReadAgainAndFoundWholeIsNoDamage(t *testing.T) {
-	if told := damageOf(t, &misreading{Store: sixEntries(t)}); len(told) > 0 {
-		t.Errorf("%q", told)
+func TestVerifyIgnoresTransientCorruption(t *testing.T) {
+	if reported := verifyCorruptions(t, &flakyStore{Store: newSixEntryStore(t)}); len(reported) > 0 {
+		t.Errorf("%q", reported)
 	}
 }
 
-func sixEntries(t *testing.T) *Store {
+func newSixEntryStore(t *testing.T) *Store {
 	t.Helper()
 	a := storage.Append{State: storage.State{RaftGroup: 7, Replica: 1, Term: 1, Last: storage.Position{Index: 6, Term: 1}}}
 	for index := range uint64(6) {
@@ -75,15 +75,15 @@ func sixEntries(t *testing.T) *Store {
 	return s
 }
 
-func damageOf(t *testing.T, s storage.Store) (told []string) {
+func verifyCorruptions(t *testing.T, s storage.Store) (reported []string) {
 	t.Helper()
 	err := storage.Verify(t.Context(), s, func(v storage.VerifyProgress) {
 		if v.Report != nil {
-			told = append(told, v.Report.Corruptions...)
+			reported = append(reported, v.Report.Corruptions...)
 		}
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return told
+	return reported
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// fixture is a store under test that can be opened again.
+// fixture is a reopenable store under test.
 type fixture struct {
 	testing.TB
 	storage.Store
@@ -40,7 +40,7 @@ func (f *fixture) start() {
 	f.Store = s
 }
 
-// reopen closes and opens the store, and expects that every replica is proved.
+// reopen closes and reopens the store, and checks that no replica is suspect.
 func (f *fixture) reopen() {
 	f.Helper()
 	if err := f.Store.Close(); err != nil {
@@ -48,7 +48,7 @@ func (f *fixture) reopen() {
 	}
 	f.start()
 	if bad := f.SuspectReplicas(); len(bad) > 0 {
-		f.Fatalf("suspect after it was opened again: %v", bad)
+		f.Fatalf("suspect replicas after reopening: %v", bad)
 	}
 }
 
@@ -59,22 +59,22 @@ func (f *fixture) write(appends ...storage.Append) {
 	}
 }
 
-// check expects a replica to hold exactly these entries, now and when opened again.
-func (f *fixture) check(r storage.ReplicaID, state storage.State, want []*raftpb.Entry) {
+// checkDurable checks a replica's state and entries before and after reopening the store.
+func (f *fixture) checkDurable(r storage.ReplicaID, state storage.State, want []*raftpb.Entry) {
 	f.Helper()
-	f.holds(r, state, want)
+	f.checkReplica(r, state, want)
 	f.reopen()
-	f.holds(r, state, want)
+	f.checkReplica(r, state, want)
 }
 
-func (f *fixture) holds(r storage.ReplicaID, state storage.State, want []*raftpb.Entry) {
+func (f *fixture) checkReplica(r storage.ReplicaID, state storage.State, want []*raftpb.Entry) {
 	f.Helper()
 	if got := f.stateOf(r); got != state {
 		f.Fatalf("state of replica %d:\n%+v, want\n%+v", r, got, state)
 	}
 	if len(want) == 0 {
 		if state.Last != state.Start {
-			f.Fatalf("the test is wrong: %+v holds entries", state)
+			f.Fatalf("invalid test: state %+v has entries, but none are expected", state)
 		}
 		return
 	}
@@ -82,15 +82,15 @@ func (f *fixture) holds(r storage.ReplicaID, state storage.State, want []*raftpb
 	if err != nil {
 		f.Fatalf("entries: %v", err)
 	}
-	if err := same(got, want); err != nil {
+	if err := compareEntries(got, want); err != nil {
 		f.Fatalf("entries of replica %d: %v", r, err)
 	}
-	room := func(n int) []byte { return make([]byte, n) }
-	if got, err = storage.EntriesWithAlloc(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62, room); err == nil {
-		err = same(got, want)
+	alloc := func(n int) []byte { return make([]byte, n) }
+	if got, err = storage.EntriesWithAlloc(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62, alloc); err == nil {
+		err = compareEntries(got, want)
 	}
 	if err != nil {
-		f.Fatalf("entries of replica %d, read into memory of the reader's: %v", r, err)
+		f.Fatalf("EntriesWithAlloc of replica %d: %v", r, err)
 	}
 }
 
@@ -109,7 +109,7 @@ func (f *fixture) stateOf(r storage.ReplicaID) storage.State {
 	return storage.State{}
 }
 
-func same(got, want []*raftpb.Entry) error {
+func compareEntries(got, want []*raftpb.Entry) error {
 	if len(got) != len(want) {
 		return fmt.Errorf("%d entries, want %d", len(got), len(want))
 	}
@@ -125,30 +125,30 @@ func same(got, want []*raftpb.Entry) error {
 
 const raftGroup = storage.RaftGroupID(70)
 
-// founding is where the logs of these tests begin.
-var founding = storage.Position{Index: 10, Term: 5}
+// bootstrapPosition is the initial position of all test logs.
+var bootstrapPosition = storage.Position{Index: 10, Term: 5}
 
-func found(r storage.ReplicaID) storage.Append {
+func bootstrapAppend(r storage.ReplicaID) storage.Append {
 	return storage.Append{
-		State: storage.State{RaftGroup: raftGroup, Replica: r, Term: 5, Commit: 10, Start: founding, Last: founding},
+		State: storage.State{RaftGroup: raftGroup, Replica: r, Term: 5, Commit: 10, Start: bootstrapPosition, Last: bootstrapPosition},
 		Checkpoint: &storage.Checkpoint{
-			Position: founding,
+			Position: bootstrapPosition,
 			Conf:     &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}},
 		},
 	}
 }
 
-// run makes entries [lo, hi) of a term; each has its own data, of the given size.
-func run(lo, hi, term uint64, size int) []*raftpb.Entry {
+// makeEntries returns entries [lo, hi) in term, each with size bytes of distinct data.
+func makeEntries(lo, hi, term uint64, size int) []*raftpb.Entry {
 	var entries []*raftpb.Entry
 	for i := lo; i < hi; i++ {
-		entries = append(entries, &raftpb.Entry{Index: new(i), Term: new(term), Type: raftpb.EntryNormal.Enum(), Data: data(i, term, size)})
+		entries = append(entries, &raftpb.Entry{Index: new(i), Term: new(term), Type: raftpb.EntryNormal.Enum(), Data: entryData(i, term, size)})
 	}
 	return entries
 }
 
-// data differs for each index and term, and does not compress.
-func data(index, term uint64, size int) []byte {
+// entryData returns incompressible data that is determined by index and term.
+func entryData(index, term uint64, size int) []byte {
 	if size == 0 {
 		return nil
 	}
@@ -163,15 +163,15 @@ func data(index, term uint64, size int) []byte {
 	return b
 }
 
-// appended is an append of entries behind a state.
-func appended(s storage.State, entries ...*raftpb.Entry) storage.Append {
+// appendAfter returns an Append that adds entries to state s.
+func appendAfter(s storage.State, entries ...*raftpb.Entry) storage.Append {
 	last := entries[len(entries)-1]
 	s.Last = storage.Position{Index: last.GetIndex(), Term: last.GetTerm()}
 	s.Term = last.GetTerm()
 	return storage.Append{State: s, Entries: entries}
 }
 
-func cloned(entries []*raftpb.Entry) []*raftpb.Entry {
+func cloneEntries(entries []*raftpb.Entry) []*raftpb.Entry {
 	out := make([]*raftpb.Entry, len(entries))
 	for i, e := range entries {
 		out[i] = proto.CloneOf(e)

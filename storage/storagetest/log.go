@@ -31,30 +31,30 @@ func testNode(t *testing.T, open Opener) {
 	}
 }
 
-func testFoundAppendRead(t *testing.T, open Opener) {
+func testBootstrapAppendRead(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
+	a := bootstrapAppend(1)
 	f.write(a)
-	f.check(1, a.State, nil)
+	f.checkDurable(1, a.State, nil)
 
-	// All types, no data, small data in the tree and large data beside it.
-	entries := slices.Concat(run(11, 12, 6, 0), run(12, 20, 6, 100), run(20, 24, 6, 5000), run(24, 25, 6, 8<<20))
+	// Cover different entry types, and empty, inline and value log entries.
+	entries := slices.Concat(makeEntries(11, 12, 6, 0), makeEntries(12, 20, 6, 100), makeEntries(20, 24, 6, 5000), makeEntries(24, 25, 6, 8<<20))
 	entries[3].Type = raftpb.EntryConfChangeV2.Enum()
-	b := appended(a.State, entries...)
+	b := appendAfter(a.State, entries...)
 	b.State.Vote, b.State.Commit = 2, 17
 	f.write(b)
-	f.check(1, b.State, entries)
+	f.checkDurable(1, b.State, entries)
 
-	c := storage.Append{State: b.State} // a vote alone
+	c := storage.Append{State: b.State} // vote only
 	c.State.Term, c.State.Vote = 9, 3
 	f.write(c)
-	f.check(1, c.State, entries)
+	f.checkDurable(1, c.State, entries)
 }
 
 func testMaxBytes(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
-	b := appended(a.State, run(11, 31, 5, 100)...)
+	a := bootstrapAppend(1)
+	b := appendAfter(a.State, makeEntries(11, 31, 5, 100)...)
 	f.write(a, b)
 	for _, c := range []struct {
 		lo, hi, maxBytes uint64
@@ -67,7 +67,7 @@ func testMaxBytes(t *testing.T, open Opener) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := same(got, b.Entries[c.lo-11:][:c.want]); err != nil {
+		if err := compareEntries(got, b.Entries[c.lo-11:][:c.want]); err != nil {
 			t.Errorf("[%d, %d) within %d bytes: %v", c.lo, c.hi, c.maxBytes, err)
 		}
 	}
@@ -75,8 +75,8 @@ func testMaxBytes(t *testing.T, open Opener) {
 
 func testBounds(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
-	f.write(a, appended(a.State, run(11, 21, 5, 10)...))
+	a := bootstrapAppend(1)
+	f.write(a, appendAfter(a.State, makeEntries(11, 21, 5, 10)...))
 	for _, c := range []struct{ lo, hi uint64 }{{10, 12}, {0, 5}, {11, 22}, {21, 22}, {15, 15}, {16, 15}} {
 		if _, err := f.Entries(1, c.lo, c.hi, 1); !errors.Is(err, storage.ErrOutOfRange) {
 			t.Errorf("[%d, %d): %v, want ErrOutOfRange", c.lo, c.hi, err)
@@ -92,103 +92,103 @@ func testBounds(t *testing.T, open Opener) {
 
 func testTruncate(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
-	b := appended(a.State, run(11, 31, 5, 2000)...)
+	a := bootstrapAppend(1)
+	b := appendAfter(a.State, makeEntries(11, 31, 5, 2000)...)
 	f.write(a, b)
 
-	c := appended(b.State, run(20, 23, 6, 2000)...) // a conflict: 23 to 30 are gone, too
+	c := appendAfter(b.State, makeEntries(20, 23, 6, 2000)...) // the conflict also truncates 23 to 30
 	f.write(c)
 	want := slices.Concat(b.Entries[:9], c.Entries)
-	f.check(1, c.State, want)
+	f.checkDurable(1, c.State, want)
 
-	d := storage.Append{State: c.State} // by the state alone
+	d := storage.Append{State: c.State} // truncate without new entries
 	d.State.Last = storage.Position{Index: 15, Term: 5}
 	f.write(d)
-	f.check(1, d.State, want[:5])
+	f.checkDurable(1, d.State, want[:5])
 
-	e := appended(d.State, run(16, 40, 7, 2000)...) // grown again over all that was there
+	e := appendAfter(d.State, makeEntries(16, 40, 7, 2000)...) // reuse all truncated indexes
 	f.write(e)
-	f.check(1, e.State, slices.Concat(want[:5], e.Entries))
+	f.checkDurable(1, e.State, slices.Concat(want[:5], e.Entries))
 }
 
-// testTruncateMany cuts off far more than one transaction can delete, and grows again before it can
-// be deleted.
+// testTruncateMany truncates more entries than one transaction can delete, then reuses their
+// indexes before they are deleted.
 func testTruncateMany(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
+	a := bootstrapAppend(1)
 	f.write(a)
 	s := a.State
 	for lo := uint64(11); lo < 12011; lo += 4000 {
-		b := appended(s, run(lo, lo+4000, 5, 1)...)
+		b := appendAfter(s, makeEntries(lo, lo+4000, 5, 1)...)
 		f.write(b)
 		s = b.State
 	}
-	c := appended(s, run(11, 13, 6, 1)...)
+	c := appendAfter(s, makeEntries(11, 13, 6, 1)...)
 	f.write(c)
-	d := appended(c.State, run(13, 2013, 7, 1)...)
+	d := appendAfter(c.State, makeEntries(13, 2013, 7, 1)...)
 	f.write(d)
 	want := slices.Concat(c.Entries, d.Entries)
-	f.check(1, d.State, want)
-	f.tidy()
-	f.check(1, d.State, want)
+	f.checkDurable(1, d.State, want)
+	f.reclaimAll()
+	f.checkDurable(1, d.State, want)
 }
 
 func testTrim(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
-	b := appended(a.State, run(11, 31, 5, 2000)...)
+	a := bootstrapAppend(1)
+	b := appendAfter(a.State, makeEntries(11, 31, 5, 2000)...)
 	f.write(a, b)
 	c := storage.Append{State: b.State, Checkpoint: checkpointAt(25, 5, nil)}
 	c.State.Start = storage.Position{Index: 20, Term: 5}
 	f.write(c)
-	f.check(1, c.State, b.Entries[10:])
+	f.checkDurable(1, c.State, b.Entries[10:])
 	if _, err := f.Entries(1, 20, 22, 1); !errors.Is(err, storage.ErrOutOfRange) {
 		t.Errorf("a trimmed entry: %v, want ErrOutOfRange", err)
 	}
 	d := storage.Append{State: c.State, Checkpoint: checkpointAt(30, 5, nil)}
-	d.State.Start = d.State.Last // all of it
+	d.State.Start = d.State.Last // trim the entire log
 	f.write(d)
-	f.check(1, d.State, nil)
-	e := appended(d.State, run(31, 33, 8, 10)...)
+	f.checkDurable(1, d.State, nil)
+	e := appendAfter(d.State, makeEntries(31, 33, 8, 10)...)
 	f.write(e)
-	f.check(1, e.State, e.Entries)
+	f.checkDurable(1, e.State, e.Entries)
 }
 
 func testTrimMany(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
+	a := bootstrapAppend(1)
 	f.write(a)
 	s := a.State
 	for lo := uint64(11); lo < 12011; lo += 4000 {
-		b := appended(s, run(lo, lo+4000, 5, 1)...)
+		b := appendAfter(s, makeEntries(lo, lo+4000, 5, 1)...)
 		f.write(b)
 		s = b.State
 	}
 	s.Start = storage.Position{Index: 12000, Term: 5}
 	f.write(storage.Append{State: s, Checkpoint: checkpointAt(12005, 5, nil)})
-	want := run(12001, 12011, 5, 1)
-	f.check(1, s, want)
-	f.tidy()
-	f.check(1, s, want)
-	b := appended(s, run(12011, 12020, 6, 1)...)
+	want := makeEntries(12001, 12011, 5, 1)
+	f.checkDurable(1, s, want)
+	f.reclaimAll()
+	f.checkDurable(1, s, want)
+	b := appendAfter(s, makeEntries(12011, 12020, 6, 1)...)
 	f.write(b)
-	f.check(1, b.State, slices.Concat(want, b.Entries))
+	f.checkDurable(1, b.State, slices.Concat(want, b.Entries))
 }
 
-// tidy lets the store do what it puts off.
-func (f *fixture) tidy() {
+// reclaimAll runs the store's deferred cleanup to completion.
+func (f *fixture) reclaimAll() {
 	f.Helper()
 	t, ok := f.Store.(storage.Reclaimer)
 	for n := 0; ok; n++ {
 		more, err := t.Reclaim()
 		if err != nil {
-			f.Fatalf("tidy: %v", err)
+			f.Fatalf("Reclaim: %v", err)
 		}
 		if !more {
 			return
 		}
 		if n > 10_000 {
-			f.Fatal("tidy does not come to an end")
+			f.Fatal("Reclaim did not finish after 10,000 calls")
 		}
 	}
 }

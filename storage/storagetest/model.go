@@ -10,16 +10,16 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// remade makes entries anew of their indexes, terms and sizes, to compare the data with.
-func remade(entries []*raftpb.Entry) []*raftpb.Entry {
+// regenerateEntries rebuilds entries from their indexes, terms and sizes, for comparison.
+func regenerateEntries(entries []*raftpb.Entry) []*raftpb.Entry {
 	var out []*raftpb.Entry
 	for _, e := range entries {
-		out = append(out, run(e.GetIndex(), e.GetIndex()+1, e.GetTerm(), len(e.Data))...)
+		out = append(out, makeEntries(e.GetIndex(), e.GetIndex()+1, e.GetTerm(), len(e.Data))...)
 	}
 	return out
 }
 
-// modelReplica is what a replica ought to hold.
+// modelReplica is the expected state of a replica.
 type modelReplica struct {
 	state      storage.State
 	entries    map[uint64]*raftpb.Entry
@@ -28,7 +28,8 @@ type modelReplica struct {
 	removed    bool
 }
 
-// model is a store and what it ought to hold. Its methods are the actions that rapid chooses from.
+// model pairs a store with its expected state. Its exported methods are rapid state machine
+// actions.
 type model struct {
 	open     Opener
 	dir      string
@@ -61,8 +62,8 @@ func (m *model) start(t *rapid.T) {
 	m.store = s
 }
 
-// pick returns a replica that was not removed, founding it if it is new.
-func (m *model) pick(t *rapid.T) *modelReplica {
+// pickReplica returns a random live replica, bootstrapping it if necessary.
+func (m *model) pickReplica(t *rapid.T) *modelReplica {
 	id := storage.ReplicaID(rapid.IntRange(1, 3).Draw(t, "replica"))
 	for m.replicas[id] != nil && m.replicas[id].removed {
 		id += 3
@@ -70,15 +71,15 @@ func (m *model) pick(t *rapid.T) *modelReplica {
 	if r := m.replicas[id]; r != nil {
 		return r
 	}
-	a := found(id)
+	a := bootstrapAppend(id)
 	r := &modelReplica{state: a.State, entries: map[uint64]*raftpb.Entry{}, checkpoint: a.Checkpoint}
 	m.replicas[id] = r
 	m.group = append(m.group, a)
 	return r
 }
 
-// ask adds an append of the replica's present state to the group.
-func (m *model) ask(r *modelReplica, entries []*raftpb.Entry, c *storage.Checkpoint) {
+// queueAppend adds an append with the replica's current state to the pending write.
+func (m *model) queueAppend(r *modelReplica, entries []*raftpb.Entry, c *storage.Checkpoint) {
 	m.group = append(m.group, storage.Append{State: r.state, Entries: entries, Checkpoint: c, Cold: len(m.group)%2 == 0})
 }
 
@@ -101,8 +102,8 @@ func (r *modelReplica) prune() {
 	}
 }
 
-// at returns the position of an index of the log.
-func (r *modelReplica) at(index uint64) storage.Position {
+// positionAt returns the position of an index of the log.
+func (r *modelReplica) positionAt(index uint64) storage.Position {
 	if index == r.state.Start.Index {
 		return r.state.Start
 	}
@@ -113,44 +114,44 @@ var sizes = rapid.SampledFrom([]int{0, 1, 500, 1100, 30_000})
 
 // Append adds entries at the end, or over the tail above the checkpoint.
 func (m *model) Append(t *rapid.T) {
-	r := m.pick(t)
+	r := m.pickReplica(t)
 	m.term++
 	lo := rapid.Uint64Range(max(r.checkpoint.Index, r.state.Start.Index)+1, r.state.Last.Index+1).Draw(t, "from")
 	n := rapid.Uint64Range(1, 12).Draw(t, "entries")
-	entries := run(lo, lo+n, m.term, sizes.Draw(t, "size"))
+	entries := makeEntries(lo, lo+n, m.term, sizes.Draw(t, "size"))
 	r.put(entries)
-	m.ask(r, entries, nil)
+	m.queueAppend(r, entries, nil)
 }
 
-// Truncate cuts the tail off by the state alone.
+// Truncate truncates the log without adding entries.
 func (m *model) Truncate(t *rapid.T) {
-	r := m.pick(t)
-	r.state.Last = r.at(rapid.Uint64Range(r.checkpoint.Index, r.state.Last.Index).Draw(t, "last"))
+	r := m.pickReplica(t)
+	r.state.Last = r.positionAt(rapid.Uint64Range(r.checkpoint.Index, r.state.Last.Index).Draw(t, "last"))
 	r.prune()
-	m.ask(r, nil, nil)
+	m.queueAppend(r, nil, nil)
 }
 
-// Vote changes the state alone.
+// Vote updates only the hard state.
 func (m *model) Vote(t *rapid.T) {
-	r := m.pick(t)
+	r := m.pickReplica(t)
 	m.term++
 	r.state.Term, r.state.Vote = m.term, rapid.Uint64Range(0, 3).Draw(t, "vote")
-	m.ask(r, nil, nil)
+	m.queueAppend(r, nil, nil)
 }
 
 // Checkpoint replaces the checkpoint and may trim up to it.
 func (m *model) Checkpoint(t *rapid.T) {
-	r := m.pick(t)
-	p := r.at(rapid.Uint64Range(r.checkpoint.Index, r.state.Last.Index).Draw(t, "checkpoint"))
-	r.checkpoint = checkpointAt(p.Index, p.Term, data(p.Index, p.Term, sizes.Draw(t, "size")))
-	r.state.Start = r.at(rapid.Uint64Range(r.state.Start.Index, p.Index).Draw(t, "start"))
+	r := m.pickReplica(t)
+	p := r.positionAt(rapid.Uint64Range(r.checkpoint.Index, r.state.Last.Index).Draw(t, "checkpoint"))
+	r.checkpoint = checkpointAt(p.Index, p.Term, entryData(p.Index, p.Term, sizes.Draw(t, "size")))
+	r.state.Start = r.positionAt(rapid.Uint64Range(r.state.Start.Index, p.Index).Draw(t, "start"))
 	r.prune()
-	m.ask(r, nil, r.checkpoint)
+	m.queueAppend(r, nil, r.checkpoint)
 }
 
 // Snapshot replaces the whole log by a position above it.
 func (m *model) Snapshot(t *rapid.T) {
-	r := m.pick(t)
+	r := m.pickReplica(t)
 	m.term++
 	p := storage.Position{Index: r.state.Last.Index + rapid.Uint64Range(0, 5).Draw(t, "ahead"), Term: m.term}
 	r.checkpoint = checkpointAt(p.Index, p.Term, nil)
@@ -160,12 +161,12 @@ func (m *model) Snapshot(t *rapid.T) {
 	}
 	r.state.Start, r.state.Last, r.state.Term = p, p, p.Term
 	r.prune()
-	m.ask(r, nil, r.checkpoint)
+	m.queueAppend(r, nil, r.checkpoint)
 }
 
-// Fill adds entries to the next generation, or begins it anew anywhere.
-func (m *model) Fill(t *rapid.T) {
-	r := m.pick(t)
+// StageEntries extends the next generation or restarts it at a random position.
+func (m *model) StageEntries(t *rapid.T) {
+	r := m.pickReplica(t)
 	m.term++
 	next := &r.state.Next
 	if len(r.next) == 0 || rapid.IntRange(0, 3).Draw(t, "anew") == 0 {
@@ -173,24 +174,24 @@ func (m *model) Fill(t *rapid.T) {
 		*next, r.next = storage.LogRange{Start: p, Last: p}, nil
 	}
 	lo := next.Last.Index + 1
-	entries := run(lo, lo+rapid.Uint64Range(1, 12).Draw(t, "entries"), m.term, sizes.Draw(t, "size"))
+	entries := makeEntries(lo, lo+rapid.Uint64Range(1, 12).Draw(t, "entries"), m.term, sizes.Draw(t, "size"))
 	next.Last = storage.Position{Index: entries[len(entries)-1].GetIndex(), Term: m.term}
 	r.next = append(r.next, entries...)
 	m.group = append(m.group, storage.Append{State: r.state, NextEntries: entries})
 }
 
-// GiveUp gives the next generation up.
-func (m *model) GiveUp(t *rapid.T) {
-	r := m.pick(t)
+// DiscardStaged discards the next generation.
+func (m *model) DiscardStaged(t *rapid.T) {
+	r := m.pickReplica(t)
 	r.state.Next, r.next = storage.LogRange{}, nil
-	m.ask(r, nil, nil)
+	m.queueAppend(r, nil, nil)
 }
 
-// Flip makes a part of the next generation current.
-func (m *model) Flip(t *rapid.T) {
-	r := m.pick(t)
+// ActivateStaged makes a range of the next generation the current log.
+func (m *model) ActivateStaged(t *rapid.T) {
+	r := m.pickReplica(t)
 	if len(r.next) == 0 {
-		t.Skip("there is none")
+		t.Skip("no staged entries")
 	}
 	next := r.state.Next
 	last := rapid.Uint64Range(next.Start.Index+1, next.Last.Index).Draw(t, "last")
@@ -200,23 +201,23 @@ func (m *model) Flip(t *rapid.T) {
 		r.entries[e.GetIndex()] = e
 	}
 	r.state.Start, r.state.Last = next.Start, next.Last
-	r.state.Start, r.state.Last = r.at(start), r.at(last)
+	r.state.Start, r.state.Last = r.positionAt(start), r.positionAt(last)
 	r.state.Generation++
 	r.state.Next, r.next = storage.LogRange{}, nil
 	r.checkpoint = checkpointAt(last, r.state.Last.Term, nil)
 	r.prune()
-	m.ask(r, nil, r.checkpoint)
+	m.queueAppend(r, nil, r.checkpoint)
 }
 
-// Remove removes a replica for good.
+// Remove removes a replica.
 func (m *model) Remove(t *rapid.T) {
-	r := m.pick(t)
+	r := m.pickReplica(t)
 	m.group = append(m.group, storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: r.state.Replica}, Remove: true})
 	*r = modelReplica{removed: true}
 }
 
-// Tidy lets the store do what it put off.
-func (m *model) Tidy(t *rapid.T) {
+// Reclaim runs one step of deferred cleanup.
+func (m *model) Reclaim(t *rapid.T) {
 	m.Check(t)
 	if s, ok := m.store.(storage.Reclaimer); ok {
 		if _, err := s.Reclaim(); err != nil {
@@ -237,7 +238,8 @@ func (m *model) Reopen(t *rapid.T) {
 	}
 }
 
-// Check writes the group, unless more is to join it, and compares store and model.
+// Check writes the pending appends and compares the store with the model. It randomly defers both
+// to form larger writes.
 func (m *model) Check(t *rapid.T) {
 	if len(m.group) > 0 {
 		if rapid.IntRange(0, 3).Draw(t, "join") == 0 && len(m.group) < 8 {
@@ -256,21 +258,21 @@ func (m *model) compare(t *rapid.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	held := map[storage.ReplicaID]storage.State{}
+	stored := map[storage.ReplicaID]storage.State{}
 	for _, s := range all {
-		held[s.Replica] = s
+		stored[s.Replica] = s
 	}
 	for id, r := range m.replicas {
-		if s, ok := held[id]; ok == r.removed || ok && s != r.state {
+		if s, ok := stored[id]; ok == r.removed || ok && s != r.state {
 			t.Fatalf("replica %d is %+v (%v), want %+v (%v)", id, s, ok, r.state, !r.removed)
 		}
-		delete(held, id)
+		delete(stored, id)
 		if !r.removed {
 			r.compare(t, m.store)
 		}
 	}
-	if len(held) > 0 {
-		t.Fatalf("replicas nobody made: %v", held)
+	if len(stored) > 0 {
+		t.Fatalf("unexpected replicas: %v", stored)
 	}
 }
 
@@ -291,7 +293,7 @@ func (r *modelReplica) compare(t *rapid.T, s storage.Store) {
 	for i := r.state.Start.Index + 1; i <= r.state.Last.Index; i++ {
 		want = append(want, r.entries[i])
 	}
-	if err := same(got, want); err != nil {
+	if err := compareEntries(got, want); err != nil {
 		t.Fatalf("replica %d: %v", id, err)
 	}
 }

@@ -11,16 +11,16 @@ import (
 // testRefusals gives the store what does not follow.
 func testRefusals(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
-	b := appended(a.State, run(11, 31, 5, 10)...)
+	a := bootstrapAppend(1)
+	b := appendAfter(a.State, makeEntries(11, 31, 5, 10)...)
 	b.Checkpoint = checkpointAt(20, 5, nil)
 	f.write(a, b)
 	for name, change := range map[string]func(*storage.Append){
 		"no shard":         func(c *storage.Append) { c.State.RaftGroup = 0 },
 		"no replica":       func(c *storage.Append) { c.State.Replica = 0 },
 		"another shard":    func(c *storage.Append) { c.State.RaftGroup++ },
-		"a hole":           func(c *storage.Append) { *c = appended(b.State, run(32, 34, 5, 1)...) },
-		"a hole inside":    func(c *storage.Append) { c.Entries = append(run(31, 33, 5, 1), run(34, 35, 5, 1)...) },
+		"a hole":           func(c *storage.Append) { *c = appendAfter(b.State, makeEntries(32, 34, 5, 1)...) },
+		"a hole inside":    func(c *storage.Append) { c.Entries = append(makeEntries(31, 33, 5, 1), makeEntries(34, 35, 5, 1)...) },
 		"another end":      func(c *storage.Append) { c.State.Last.Index++ },
 		"another end term": func(c *storage.Append) { c.State.Last.Term++ },
 		"grown by nothing": func(c *storage.Append) { c.Entries = nil },
@@ -39,63 +39,63 @@ func testRefusals(t *testing.T, open Opener) {
 		},
 		"a generation without a beginning": func(c *storage.Append) { c.State.Generation = 1 },
 	} {
-		c := appended(b.State, run(31, 34, 5, 1)...)
+		c := appendAfter(b.State, makeEntries(31, 34, 5, 1)...)
 		change(&c)
 		if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrInvalidAppend) {
 			t.Errorf("%s: %v, want ErrRefused", name, err)
 		}
 	}
-	first := appended(found(7).State, run(15, 20, 5, 1)...)
+	first := appendAfter(bootstrapAppend(7).State, makeEntries(15, 20, 5, 1)...)
 	if err := f.Write([]storage.Append{first}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Errorf("a new log with a hole: %v, want ErrRefused", err)
 	}
-	f.check(1, b.State, b.Entries)
+	f.checkDurable(1, b.State, b.Entries)
 }
 
 // testRefusedWhole expects nothing of a write whose last append is refused.
 func testRefusedWhole(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
+	a := bootstrapAppend(1)
 	f.write(a)
-	b := appended(a.State, run(11, 13, 5, 10)...)
-	c := appended(found(2).State, run(20, 21, 5, 10)...)
+	b := appendAfter(a.State, makeEntries(11, 13, 5, 10)...)
+	c := appendAfter(bootstrapAppend(2).State, makeEntries(20, 21, 5, 10)...)
 	if err := f.Write([]storage.Append{b, c}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("%v, want ErrRefused", err)
 	}
-	f.check(1, a.State, nil)
+	f.checkDurable(1, a.State, nil)
 }
 
 // testLargestWrite writes as much as the bounds allow, and more.
 func testLargestWrite(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
+	a := bootstrapAppend(1)
 	f.write(a)
 	n := uint64(storage.MaxKeys - 2)
-	b := appended(a.State, run(11, 11+n, 5, 0)...)
+	b := appendAfter(a.State, makeEntries(11, 11+n, 5, 0)...)
 	for _, size := range []int{8, 16} {
-		c := appended(a.State, run(11, 11+n, 5, size)...)
+		c := appendAfter(a.State, makeEntries(11, 11+n, 5, size)...)
 		if cost := c.Cost(); cost.Fits() {
 			b = c
 		}
 	}
 	f.write(b)
-	f.check(1, b.State, b.Entries)
+	f.checkDurable(1, b.State, b.Entries)
 
-	c := appended(b.State, run(b.State.Last.Index+1, b.State.Last.Index+1+uint64(storage.MaxKeys), 5, 0)...)
+	c := appendAfter(b.State, makeEntries(b.State.Last.Index+1, b.State.Last.Index+1+uint64(storage.MaxKeys), 5, 0)...)
 	if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("a write beyond the bounds: %v, want ErrRefused", err)
 	}
 	next := b.State.Last.Index + 1
-	large := appended(b.State, run(next, next+2, 5, storage.MaxEntryBytes)...)
+	large := appendAfter(b.State, makeEntries(next, next+2, 5, storage.MaxEntryBytes)...)
 	f.write(large)
 	got, err := f.Entries(1, next, next+2, 1<<62)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := same(got, large.Entries); err != nil {
+	if err := compareEntries(got, large.Entries); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Write([]storage.Append{appended(large.State, run(next+2, next+3, 5, storage.MaxEntryBytes+1)...)}); !errors.Is(err, storage.ErrInvalidAppend) {
+	if err := f.Write([]storage.Append{appendAfter(large.State, makeEntries(next+2, next+3, 5, storage.MaxEntryBytes+1)...)}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("an entry beyond the bound: %v, want ErrRefused", err)
 	}
 }
@@ -103,9 +103,9 @@ func testLargestWrite(t *testing.T, open Opener) {
 // testOwnership writes over what was given to the store and what it returned.
 func testOwnership(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
-	b := appended(a.State, run(11, 21, 5, 3000)...)
-	want := cloned(b.Entries)
+	a := bootstrapAppend(1)
+	b := appendAfter(a.State, makeEntries(11, 21, 5, 3000)...)
+	want := cloneEntries(b.Entries)
 	c := checkpointAt(12, 5, []byte("machine"))
 	b.Checkpoint = c
 	f.write(a, b)
@@ -118,7 +118,7 @@ func testOwnership(t *testing.T, open Opener) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := same(got, want); err != nil {
+		if err := compareEntries(got, want); err != nil {
 			t.Fatal(err)
 		}
 		for _, e := range got {
@@ -134,8 +134,8 @@ func testOwnership(t *testing.T, open Opener) {
 
 func testClosed(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
-	f.write(a, appended(a.State, run(11, 21, 5, 10)...))
+	a := bootstrapAppend(1)
+	f.write(a, appendAfter(a.State, makeEntries(11, 21, 5, 10)...))
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -154,8 +154,8 @@ func testClosed(t *testing.T, open Opener) {
 // one moment.
 func testReaders(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a := found(1)
-	s := appended(a.State, run(11, 31, 5, 1200)...)
+	a := bootstrapAppend(1)
+	s := appendAfter(a.State, makeEntries(11, 31, 5, 1200)...)
 	f.write(a, s)
 	stop := make(chan struct{})
 	var readers sync.WaitGroup
@@ -165,7 +165,7 @@ func testReaders(t *testing.T, open Opener) {
 	state := s.State
 	for term := uint64(6); term < 60; term++ {
 		lo := state.Last.Index - 9
-		b := appended(state, run(lo, lo+12, term, 1200)...) // conflicts with the last ten
+		b := appendAfter(state, makeEntries(lo, lo+12, term, 1200)...) // conflicts with the last ten
 		b.State.Start = storage.Position{Index: lo - 1, Term: state.Last.Term}
 		b.Checkpoint = checkpointAt(lo, term, nil)
 		f.write(b)
@@ -202,7 +202,7 @@ func readUntil(t *testing.T, s storage.Store, stop chan struct{}) {
 				return
 			}
 		}
-		if err := same(got, remade(got)); err != nil {
+		if err := compareEntries(got, regenerateEntries(got)); err != nil {
 			t.Error(err)
 			return
 		}

@@ -19,7 +19,7 @@ func Run(t *testing.T, open Opener) {
 		test func(*testing.T, Opener)
 	}{
 		{"Node", testNode},
-		{"FoundAppendRead", testFoundAppendRead},
+		{"FoundAppendRead", testBootstrapAppendRead},
 		{"MaxBytes", testMaxBytes},
 		{"Bounds", testBounds},
 		{"Truncate", testTruncate},
@@ -34,9 +34,9 @@ func Run(t *testing.T, open Opener) {
 		{"Checkpoint", testCheckpoint},
 		{"Remove", testRemove},
 		{"Begun", testBegun},
-		{"Distrust", testDistrust},
+		{"Distrust", testQuarantine},
 		{"Verify", testVerify},
-		{"Reached", testReached},
+		{"Reached", testDurableVersion},
 		{"Usage", testUsage},
 		{"Refusals", testRefusals},
 		{"RefusedWhole", testRefusedWhole},

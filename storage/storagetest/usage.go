@@ -23,13 +23,13 @@ func testUsage(t *testing.T, open Opener) {
 			f.reopen()
 		}
 	}
-	a := found(1)
+	a := bootstrapAppend(1)
 	f.write(a)
 	live("founded", 0)
-	b := appended(a.State, run(11, 51, 5, 5000)...)
+	b := appendAfter(a.State, makeEntries(11, 51, 5, 5000)...)
 	f.write(b)
 	live("forty entries", 40*5000)
-	c := appended(b.State, run(41, 46, 6, 800)...) // small ones lie elsewhere
+	c := appendAfter(b.State, makeEntries(41, 46, 6, 800)...) // small ones lie elsewhere
 	f.write(c)
 	live("a tail replaced", 30*5000+5*800)
 	d := storage.Append{State: c.State, Checkpoint: checkpointAt(30, 5, make([]byte, 100_000))}
@@ -39,7 +39,7 @@ func testUsage(t *testing.T, open Opener) {
 	f.write(storage.Append{State: d.State, Checkpoint: checkpointAt(30, 5, make([]byte, 40_000))})
 	live("another checkpoint", 10*5000+5*800+40_000)
 
-	e := storage.Append{State: d.State, NextEntries: run(21, 61, 7, 4000)}
+	e := storage.Append{State: d.State, NextEntries: makeEntries(21, 61, 7, 4000)}
 	e.State.Next = storage.LogRange{Start: storage.Position{Index: 20, Term: 5}, Last: storage.Position{Index: 60, Term: 7}}
 	f.write(e)
 	live("a log pulled beside", 10*5000+5*800+40_000+40*4000)
@@ -48,8 +48,8 @@ func testUsage(t *testing.T, open Opener) {
 	g.State.Start, g.State.Last = storage.Position{Index: 20, Term: 5}, storage.Position{Index: 60, Term: 7}
 	f.write(g)
 	live("and current", 40*4000)
-	other := found(2)
-	f.write(other, appended(other.State, run(11, 21, 5, 5000)...))
+	other := bootstrapAppend(2)
+	f.write(other, appendAfter(other.State, makeEntries(11, 21, 5, 5000)...))
 	live("another replica", 40*4000+10*5000)
 	f.write(storage.Append{State: g.State, Remove: true})
 	live("one removed", 10*5000)

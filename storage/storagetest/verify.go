@@ -11,8 +11,8 @@ import (
 // testVerify expects a proof of every replica that tells exactly what it holds.
 func testVerify(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a, empty, bad := found(1), found(2), found(3)
-	b := appended(a.State, run(11, 811, 5, 5000)...)
+	a, empty, bad := bootstrapAppend(1), bootstrapAppend(2), bootstrapAppend(3)
+	b := appendAfter(a.State, makeEntries(11, 811, 5, 5000)...)
 	f.write(a, empty, bad)
 	f.write(b)
 	c := storage.Append{State: b.State, Checkpoint: checkpointAt(400, 5, []byte("m"))}

@@ -272,7 +272,7 @@ func (w *World) committed(m *mailbox, v *replica.View) {
 		if w.Checks.damaged[place{v.Replica, i}] {
 			continue
 		}
-		held, ok := store.Seal(memory.Live, v.Replica, i)
+		held, ok := store.EntryInfo(memory.Live, v.Replica, i)
 		if !ok {
 			continue // compacted, or brought by a snapshot
 		}

@@ -32,9 +32,9 @@ func (w *World) Damage(m *Machine, vanish, near bool) {
 		m.Excused = true
 		w.Checks.damaged[place{s.Replica, index}] = true
 		if vanish {
-			store.Lose(s.Replica, index)
+			store.LoseEntry(s.Replica, index)
 		} else {
-			store.Corrupt(s.Replica, index)
+			store.CorruptEntry(s.Replica, index)
 		}
 		w.Event(w.Clients, "damage")
 		w.Note(w.Clients, "entry %d of replica %d of shard %d (of %d to %d) on %s is damaged, gone: %t", index, s.Replica, s.RaftGroup, s.Start.Index+1, s.Last.Index, m.Name(), vanish)
@@ -55,7 +55,7 @@ func (w *World) Forget(m *Machine) (forgotten int) {
 		if s.RaftGroup == metadata.MetaRaftGroup {
 			continue
 		}
-		m.Disk.Store.Forget(s.Replica)
+		m.Disk.Store.LoseReplica(s.Replica)
 		w.Checks.forgotten[s.Replica] = "its disk knows nothing of it any more"
 		forgotten++
 	}
@@ -83,7 +83,7 @@ func (w *World) tear(m *Machine) {
 	if store.Pending() == 0 {
 		return
 	}
-	for _, r := range store.Tear(w.Pick(store.Pending())) {
+	for _, r := range store.CrashWithTornWrite(w.Pick(store.Pending())) {
 		m.Excused = true
 		w.Checks.forgotten[r] = "its last write was torn"
 		w.Event(w.Clients, "torn")

@@ -21,7 +21,7 @@ type Disk struct {
 // NewDisk makes an empty disk.
 func NewDisk() *Disk {
 	d := &Disk{Store: memory.New()}
-	d.Store.Delay()
+	d.Store.DelaySync()
 	return d
 }
 
@@ -31,9 +31,9 @@ var errFull = errors.New("no space left on device")
 func (d *Disk) Fill(full bool) {
 	d.full = full
 	if full {
-		d.Store.Fail(errFull)
+		d.Store.FailWrites(errFull)
 	} else {
-		d.Store.Fail(nil)
+		d.Store.FailWrites(nil)
 	}
 }
 

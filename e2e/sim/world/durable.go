@@ -29,7 +29,7 @@ func (k *shadow) counts(v, before *replica.View) {
 // power. It was committed by the members of its time: those that its leader counted by, which may
 // be behind the view's (a leader with a slow disk applies a change of members after its followers),
 // or those of the view, or of the one before.
-func (w *World) durable(v, before *replica.View, index uint64, seal memory.Seal) {
+func (w *World) durable(v, before *replica.View, index uint64, seal memory.EntryInfo) {
 	confs := []*raftpb.ConfState{v.Conf}
 	if before != nil && before.Conf != v.Conf {
 		confs = append(confs, before.Conf)
@@ -66,7 +66,7 @@ func majority(of []uint64, have []storage.ReplicaID) bool {
 
 // holders are the replicas of a shard that hold an entry, or have no need of it any more, whatever
 // happens to the power.
-func (w *World) holders(s storage.RaftGroupID, index uint64, seal memory.Seal) (have []storage.ReplicaID) {
+func (w *World) holders(s storage.RaftGroupID, index uint64, seal memory.EntryInfo) (have []storage.ReplicaID) {
 	k := w.Checks.RaftGroup(s)
 	for _, r := range k.order {
 		store := w.Machines[k.members[r]].Disk.Store
@@ -76,7 +76,7 @@ func (w *World) holders(s storage.RaftGroupID, index uint64, seal memory.Seal) (
 			have = append(have, r)
 			continue
 		}
-		there, ok := store.Seal(memory.Durable, r, index)
+		there, ok := store.EntryInfo(memory.Durable, r, index)
 		state, known := store.State(memory.Durable, r)
 		if known && (ok && there.Term == seal.Term && there.CRC == seal.CRC && state.Term >= seal.Term || state.Start.Index >= index) {
 			have = append(have, r)

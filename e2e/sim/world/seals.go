@@ -9,7 +9,7 @@ type seal struct {
 	crc  uint32
 }
 
-func sealOf(s memory.Seal) seal { return seal{s.Term, s.Type, s.CRC} }
+func sealOf(s memory.EntryInfo) seal { return seal{s.Term, s.Type, s.CRC} }
 
 // seal returns the place for the seal of an entry.
 func (k *shadow) seal(index uint64) *seal {

@@ -136,7 +136,7 @@ func (s testReplicas) newWorker(free int64) *compactionWorker {
 	const size = 1 << 40
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: staticTransport{up: true}, Log: slog.New(slog.DiscardHandler)})
 	disk := memory.New()
-	disk.Limit(size)
+	disk.SetCapacity(size)
 	o := SpaceOptions{Store: disk, Disk: DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: size - free}}, Unwritten: func() int64 { return 0 }}
 	return New(nodeCtx, Options{Replicas: s, Space: NewSpaceMonitor(nodeCtx, o)}).newCompactionWorker(false, nil)
 }
@@ -299,7 +299,7 @@ func TestCompactionHeadroom(t *testing.T) {
 		{mark * 11 / 16, true, mark / 16},
 	} {
 		disk := memory.New()
-		disk.Limit(c.free)
+		disk.SetCapacity(c.free)
 		s := NewSpaceMonitor(nil, SpaceOptions{Store: disk, Disk: DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}}, Unwritten: func() int64 { return 0 }})
 		if got := s.compactionHeadroom(c.low); got != c.want {
 			t.Errorf("free %d, low %v: got headroom %d, want %d", c.free, c.low, got, c.want)

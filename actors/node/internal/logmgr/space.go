@@ -122,7 +122,7 @@ func LogStall(log *slog.Logger, st groupcommit.Stall) {
 func (s *SpaceMonitor) refreshLevel() diskspace.Level {
 	space := s.options.Store.DiskSpace()
 	free := space.Free - s.options.Unwritten()
-	level := s.options.Disk.Watermarks.Next(s.LocalLevel(), free, space.Total)
+	level := s.options.Disk.Watermarks.NextLevel(s.LocalLevel(), free, space.Total)
 	s.level.Store(uint32(level))
 	s.free.Store(space.Free)
 	return level
@@ -138,9 +138,9 @@ func (s *SpaceMonitor) broadcast() {
 // logLevelChange logs a transition to the given space level.
 func (s *SpaceMonitor) logLevelChange(level diskspace.Level) {
 	space, marks := s.options.Store.DiskSpace(), s.options.Disk.Watermarks
-	attributes := []any{"free", space.Free, "watermark", marks.Mark(space.Total), "size", space.Total, "dir", s.options.Dir}
+	attributes := []any{"free", space.Free, "watermark", marks.LowThreshold(space.Total), "size", space.Total, "dir", s.options.Dir}
 	if level != diskspace.Ample {
-		attributes = append(attributes, "needed", marks.Needed(space.Total), "settings", "disk.free.min.bytes, disk.free.min.percent")
+		attributes = append(attributes, "needed", marks.ResumeThreshold(space.Total), "settings", "disk.free.min.bytes, disk.free.min.percent")
 	}
 	switch level {
 	case diskspace.Ample:
@@ -192,7 +192,7 @@ func (s *SpaceMonitor) HasSpace() bool { return s.LocalLevel() == diskspace.Ampl
 // space, so it gets up to 1/8 of the watermark, but never enough to reach the full level.
 func (s *SpaceMonitor) compactionHeadroom(low bool) int64 {
 	space := s.options.Store.DiskSpace()
-	mark := s.options.Disk.Watermarks.Mark(space.Total)
+	mark := s.options.Disk.Watermarks.LowThreshold(space.Total)
 	if space.Total == 0 || mark == 0 {
 		return math.MaxInt64
 	}

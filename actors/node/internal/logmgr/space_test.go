@@ -36,7 +36,7 @@ func TestSpaceMonitorResendsAmpleLevel(t *testing.T) {
 	tr := &failingTransport{sent: make(chan diskspace.Level, 1)}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: tr, Log: slog.New(slog.DiscardHandler), Peers: map[metadata.NodeID]transport.Address{2: {}}})
 	disk := memory.New()
-	disk.Limit(mark / 4)
+	disk.SetCapacity(mark / 4)
 	s := NewSpaceMonitor(nodeCtx, SpaceOptions{Store: disk, Disk: DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}}, Unwritten: func() int64 { return 0 }})
 	now := time.Unix(1000, 0)
 	for _, want := range []diskspace.Level{diskspace.Full, diskspace.Ample, diskspace.Ample} {
@@ -49,7 +49,7 @@ func TestSpaceMonitorResendsAmpleLevel(t *testing.T) {
 		case <-time.After(10 * time.Second):
 			t.Errorf("timed out waiting for a report of level %v", want)
 		}
-		disk.Limit(4 * mark)
+		disk.SetCapacity(4 * mark)
 		now = now.Add(spaceResendInterval)
 	}
 	nodeCtx.Stop()
@@ -65,7 +65,7 @@ func TestSpaceMonitorLogsLevelChanges(t *testing.T) {
 	defer nodeCtx.WaitForTasks()
 	defer nodeCtx.Stop()
 	disk := memory.New()
-	disk.Limit(mark * 3 / 4)
+	disk.SetCapacity(mark * 3 / 4)
 	s := NewSpaceMonitor(nodeCtx, SpaceOptions{Store: disk, Disk: DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}}, Unwritten: func() int64 { return 0 }})
 	const needed = mark + mark/4
 	now := time.Unix(1000, 0)
@@ -74,7 +74,7 @@ func TestSpaceMonitorLogsLevelChanges(t *testing.T) {
 		lines int
 		want  string
 	}{{mark * 3 / 4, 1, "nearly full"}, {needed - 1, 1, fmt.Sprint("needed=", needed)}, {needed, 2, "disk space recovered"}, {needed, 2, ""}} {
-		disk.Limit(step.free)
+		disk.SetCapacity(step.free)
 		now = now.Add(spaceResendInterval)
 		s.checkAndBroadcast(now)
 		if got := log.String(); strings.Count(got, "\n") != step.lines || !strings.Contains(got, step.want) {

@@ -238,7 +238,7 @@ func TestADamagedReplicaDoesNotHideTheOthers(t *testing.T) {
 	if left, err := hs.Survivors(); err != nil || len(left) != 1 {
 		t.Fatalf("while all is well it tells of %+v, %v", left, err)
 	}
-	disk.Corrupt(7, a.State.Last.Index)
+	disk.CorruptEntry(7, a.State.Last.Index)
 	if left, err := hs.Survivors(); !errors.Is(err, storage.ErrCorrupt) {
 		t.Fatalf("it tells of %+v, %v", left, err)
 	}

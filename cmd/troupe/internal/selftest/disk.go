@@ -72,7 +72,7 @@ var defaultWatermarks = diskspace.Watermarks{FreeBytes: 2 << 30, FreePercent: 5}
 // hasSpaceForTest reports whether free space would stay above the default watermark during the
 // throughput test.
 func hasSpaceForTest(r storage.DiskSpace) bool {
-	return r.Free-bulkBytes >= defaultWatermarks.Mark(r.Total)
+	return r.Free-bulkBytes >= defaultWatermarks.LowThreshold(r.Total)
 }
 
 func measureWriteThroughput(ctx context.Context, f *os.File, dir string) Result {

@@ -109,8 +109,8 @@ func TestVerifyOnline(t *testing.T) {
 	if err := ReadOnlineResults(response(), &Report{Out: &out, Progress: &out}); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	s.Corrupt(1, 20)
-	s.Corrupt(1, 33)
+	s.CorruptEntry(1, 20)
+	s.CorruptEntry(1, 33)
 	out.Reset()
 	err := ReadOnlineResults(response(), &Report{Out: &out, Progress: &out})
 	if !errors.Is(err, ErrCorrupt) || !strings.Contains(out.String(), "entry 20 ") || !strings.Contains(out.String(), "entry 33 ") ||

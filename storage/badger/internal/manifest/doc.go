@@ -1,15 +1,14 @@
-// Package manifest keeps Badger from losing what lies in its tables.
+// Package manifest prevents data loss from failed Badger compactions.
 //
-// A compaction of Badger 4.9.6 forgets the error of a table that could not be written: it takes the
-// tables that it read off the list of tables, puts those on it that were written, and deletes the
-// files of the former. Whatever was in the missing one is gone: a disk that refuses one write, or a
-// process without descriptors for a moment, costs acknowledged data.
+// A Badger 4.9.6 compaction ignores the error for an output table that it cannot write. It still
+// replaces the input tables in the manifest and deletes their files. One failed write, or a brief
+// shortage of file descriptors, therefore loses acknowledged data.
 //
-// So each change of the list is checked before a file is deleted for it: what was in the tables
-// that it takes away must be in those that it adds (see Watch). If it is not, the change is taken
-// back and the store ends. A process that ended in between leaves the change to Finish. The store
-// ends as well if the list cannot be synced: Badger would delete the new tables, which the disk may
-// have on the list.
+// Watcher verifies each manifest change before any file is deleted: all live keys of the removed
+// tables must be in the added tables. Otherwise it reverts the change and fails the store. If the
+// process exits before the check, Recover performs it on the next start. A failed manifest sync
+// also fails the store, because Badger would delete new tables that the on-disk manifest may
+// reference.
 //
-// See docs/adr/0057.
+// See ADR 57.
 package manifest

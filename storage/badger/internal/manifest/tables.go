@@ -12,65 +12,66 @@ import (
 	"github.com/dgraph-io/ristretto/v2/z"
 )
 
-// deleted marks a value as a deletion, as Badger has it.
-const deleted = 1 << 0
+// bitDelete is Badger's tombstone flag.
+const bitDelete = 1 << 0
 
-// missing returns the first key whose newest version is in old and not in made, which was made of
-// it; nil if there is none. Deletions need not be there, and older versions are read by nobody.
-func missing(old, made y.Iterator) []byte {
+// firstMissingKey returns the first key whose newest version is in a compaction's inputs but not in
+// its outputs, or nil. Tombstones and older versions may be dropped.
+func firstMissingKey(inputs, outputs y.Iterator) []byte {
 	var key []byte // with its version
-	made.Rewind()
-	for old.Rewind(); old.Valid(); old.Next() {
-		if y.SameKey(old.Key(), key) {
+	outputs.Rewind()
+	for inputs.Rewind(); inputs.Valid(); inputs.Next() {
+		if y.SameKey(inputs.Key(), key) {
 			continue
 		}
-		key = y.SafeCopy(key, old.Key())
-		if old.Value().Meta&deleted != 0 {
+		key = y.SafeCopy(key, inputs.Key())
+		if inputs.Value().Meta&bitDelete != 0 {
 			continue
 		}
-		for made.Valid() && y.CompareKeys(made.Key(), key) < 0 {
-			made.Next()
+		for outputs.Valid() && y.CompareKeys(outputs.Key(), key) < 0 {
+			outputs.Next()
 		}
-		if !made.Valid() || !bytes.Equal(made.Key(), key) {
+		if !outputs.Valid() || !bytes.Equal(outputs.Key(), key) {
 			return key
 		}
 	}
 	return nil
 }
 
-// opened are tables that are read.
-type opened struct {
-	keys   y.Iterator // of all, in order, the newest version of each first
-	counts []uint64   // of the keys in each
+// tableReader reads a set of open tables.
+type tableReader struct {
+	keys   y.Iterator // merged in key order, newest version first
+	counts []uint64   // number of keys in each table
 	files  []*z.MmapFile
 }
 
-func open(dir string, some tables) (*opened, error) {
-	o := &opened{}
+func openTables(dir string, set tableSet) (*tableReader, error) {
+	o := &tableReader{}
 	levels := map[uint32][]*table.Table{}
-	for id, c := range some {
-		t, err := o.open(table.NewFilename(id, dir))
+	for id, c := range set {
+		t, err := o.openTable(table.NewFilename(id, dir))
 		if err != nil {
 			return nil, errors.Join(err, o.close())
 		}
 		levels[c.Level] = append(levels[c.Level], t)
 	}
-	each := []y.Iterator{table.NewConcatIterator(nil, table.NOCACHE)} // one at least is needed
+	// merging requires at least one iterator
+	iterators := []y.Iterator{table.NewConcatIterator(nil, table.NOCACHE)}
 	for level, all := range levels {
-		if level == 0 { // its tables overlap
+		if level == 0 { // level 0 tables overlap
 			for _, t := range all {
-				each = append(each, t.NewIterator(table.NOCACHE))
+				iterators = append(iterators, t.NewIterator(table.NOCACHE))
 			}
 			continue
 		}
 		slices.SortFunc(all, func(a, b *table.Table) int { return y.CompareKeys(a.Smallest(), b.Smallest()) })
-		each = append(each, table.NewConcatIterator(all, table.NOCACHE))
+		iterators = append(iterators, table.NewConcatIterator(all, table.NOCACHE))
 	}
-	o.keys = table.NewMergeIterator(each, false)
+	o.keys = table.NewMergeIterator(iterators, false)
 	return o, nil
 }
 
-func (o *opened) open(path string) (*table.Table, error) {
+func (o *tableReader) openTable(path string) (*table.Table, error) {
 	file, err := z.OpenMmapFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
@@ -83,9 +84,9 @@ func (o *opened) open(path string) (*table.Table, error) {
 	return t, err
 }
 
-// close closes the files as they are: Badger's way syncs each, and deletes it if nobody else has it
-// open.
-func (o *opened) close() (err error) {
+// close unmaps and closes the files directly. Badger's methods would sync each file and delete it
+// with its last reference.
+func (o *tableReader) close() (err error) {
 	for _, f := range o.files {
 		err = errors.Join(err, z.Munmap(f.Data), f.Fd.Close())
 	}

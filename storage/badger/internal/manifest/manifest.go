@@ -15,48 +15,47 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// tables are those that a list names: for the number of each, the change that put it there.
-type tables map[uint64]*pb.ManifestChange
+// tableSet maps each table ID to the manifest change that created it.
+type tableSet map[uint64]*pb.ManifestChange
 
-// The list is a log of changes behind a header of eight bytes; a change that a crash cut off ends
-// it.
+// The manifest is an 8-byte header followed by change set records. A torn record marks the end.
 //
 //	0         4          8
 //	+---------+----------+------------------------+
 //	| bytes:4 | crc32c:4 | pb.ManifestChangeSet   |
 //	+---------+----------+------------------------+
 const (
-	listHeader   = 8
-	changeHeader = 8
+	fileHeaderBytes   = 8
+	recordHeaderBytes = 8
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// read returns the tables that a list names, and those that it named before its last change.
-func read(list io.ReaderAt) (before, now tables, err error) {
-	r := bufio.NewReader(io.NewSectionReader(list, listHeader, math.MaxInt64-listHeader))
-	before, now = tables{}, tables{}
+// readManifest returns the manifest's tables before and after its last change.
+func readManifest(manifest io.ReaderAt) (before, now tableSet, err error) {
+	r := bufio.NewReader(io.NewSectionReader(manifest, fileHeaderBytes, math.MaxInt64-fileHeaderBytes))
+	before, now = tableSet{}, tableSet{}
 	var last *pb.ManifestChangeSet
 	for {
-		changes, err := next(r)
+		changes, err := readChangeSet(r)
 		if errors.Is(err, io.EOF) {
 			maps.Copy(now, before)
 			now.apply(last)
 			return before, now, nil
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("read the list of tables: %w", err)
+			return nil, nil, fmt.Errorf("read Badger manifest: %w", err)
 		}
 		before.apply(last)
 		last = changes
 	}
 }
 
-// next reads a change; io.EOF if there is none that is whole.
-func next(r io.Reader) (*pb.ManifestChangeSet, error) {
-	head := make([]byte, changeHeader)
+// readChangeSet reads the next record. It returns io.EOF if no complete record remains.
+func readChangeSet(r io.Reader) (*pb.ManifestChangeSet, error) {
+	head := make([]byte, recordHeaderBytes)
 	if _, err := io.ReadFull(r, head); err != nil {
-		return nil, ended(err)
+		return nil, truncationAsEOF(err)
 	}
 	body, err := io.ReadAll(io.LimitReader(r, int64(binary.BigEndian.Uint32(head))))
 	switch {
@@ -65,20 +64,20 @@ func next(r io.Reader) (*pb.ManifestChangeSet, error) {
 	case len(body) < int(binary.BigEndian.Uint32(head)):
 		return nil, io.EOF
 	case crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(head[4:]):
-		return nil, errors.New("a change has a wrong checksum")
+		return nil, errors.New("manifest record checksum mismatch")
 	}
 	changes := &pb.ManifestChangeSet{}
 	return changes, proto.Unmarshal(body, changes)
 }
 
-func ended(err error) error {
+func truncationAsEOF(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return io.EOF
 	}
 	return err
 }
 
-func (t tables) apply(changes *pb.ManifestChangeSet) {
+func (t tableSet) apply(changes *pb.ManifestChangeSet) {
 	for _, c := range changes.GetChanges() {
 		if c.Op == pb.ManifestChange_DELETE {
 			delete(t, c.Id)
@@ -88,16 +87,15 @@ func (t tables) apply(changes *pb.ManifestChangeSet) {
 	}
 }
 
-// without returns the tables that others are not.
-func (t tables) without(others tables) tables {
+// without returns the tables of t that are not in others.
+func (t tableSet) without(others tableSet) tableSet {
 	rest := maps.Clone(t)
 	maps.DeleteFunc(rest, func(id uint64, _ *pb.ManifestChange) bool { return others[id] != nil })
 	return rest
 }
 
-// undo appends a change to a list that names the tables in now, after which it names those that it
-// named before.
-func undo(list *os.File, before, now tables) error {
+// revertChange appends and syncs a record that changes the table set from now back to before.
+func revertChange(manifest *os.File, before, now tableSet) error {
 	changes := &pb.ManifestChangeSet{}
 	for _, c := range before.without(now) {
 		changes.Changes = append(changes.Changes, c)
@@ -111,8 +109,8 @@ func undo(list *os.File, before, now tables) error {
 	}
 	record := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
 	record = binary.BigEndian.AppendUint32(record, crc32.Checksum(body, castagnoli))
-	if _, err := list.Write(append(record, body...)); err != nil {
-		return fmt.Errorf("take a change of the list of tables back: %w", err)
+	if _, err := manifest.Write(append(record, body...)); err != nil {
+		return fmt.Errorf("revert manifest change: %w", err)
 	}
-	return list.Sync()
+	return manifest.Sync()
 }

@@ -9,9 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A disk with a size takes what fits, refuses the rest, keeps what it has, and has room again after
-// a trim.
-func TestLimit(t *testing.T) {
+// A full store rejects new data, preserves existing data, and accepts writes again after a trim.
+func TestSetCapacity(t *testing.T) {
 	s := New()
 	p := storage.Position{Index: 10, Term: 5}
 	state := storage.State{RaftGroup: 7, Replica: 1, Start: p, Last: p}
@@ -29,15 +28,15 @@ func TestLimit(t *testing.T) {
 	entry := func(i uint64) *raftpb.Entry {
 		return &raftpb.Entry{Index: new(i), Term: new(uint64(5)), Data: make([]byte, 100)}
 	}
-	if room := s.DiskSpace(); room.Total != 0 {
-		t.Fatalf("a disk without a size has %+v", room)
+	if space := s.DiskSpace(); space.Total != 0 {
+		t.Fatalf("DiskSpace of unlimited store = %+v, want zero", space)
 	}
-	s.Limit(250)
+	s.SetCapacity(250)
 	if err := write(entry(11), entry(12)); err != nil {
 		t.Fatal(err)
 	}
-	if room := s.DiskSpace(); room != (storage.DiskSpace{Free: 50, Total: 250}) {
-		t.Fatalf("%+v", room)
+	if space := s.DiskSpace(); space != (storage.DiskSpace{Free: 50, Total: 250}) {
+		t.Fatalf("%+v", space)
 	}
 	if err := write(entry(13)); !errors.Is(err, ErrFull) {
 		t.Fatalf("%v, want ErrFull", err)
@@ -47,7 +46,7 @@ func TestLimit(t *testing.T) {
 		t.Fatalf("%d entries after the crash, %v", len(got), err)
 	}
 	if err := write(); err != nil {
-		t.Fatalf("a write that brings nothing: %v", err)
+		t.Fatalf("state-only write: %v", err)
 	}
 	state.Start = storage.Position{Index: 11, Term: 5}
 	if err := write(); err != nil {

@@ -8,27 +8,27 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// testDistrust makes a replica suspect for good.
-func testDistrust(t *testing.T, open Opener) {
+// testQuarantine checks that a quarantined replica remains suspect until it is removed.
+func testQuarantine(t *testing.T, open Opener) {
 	f := newFixture(t, open)
-	a, other := found(1), found(2)
-	b := appended(a.State, run(11, 21, 5, 2000)...)
+	a, other := bootstrapAppend(1), bootstrapAppend(2)
+	b := appendAfter(a.State, makeEntries(11, 21, 5, 2000)...)
 	f.write(a, b, other)
 	bad := storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Quarantine: true}
 	f.write(bad)
-	f.write(bad) // once more does no harm
+	f.write(bad) // idempotent
 	for range 2 {
 		if err := f.SuspectReplicas()[1]; len(f.SuspectReplicas()) != 1 || !errors.Is(err, storage.ErrQuarantined) || !errors.Is(err, storage.ErrCorrupt) {
 			t.Fatalf("suspect: %v, want replica 1", f.SuspectReplicas())
 		}
 		if all, err := f.Replicas(); err != nil || len(all) != 1 || all[0].Replica != 2 {
-			t.Fatalf("in service: %v, %v", all, err)
+			t.Fatalf("Replicas = %v, %v; want only replica 2", all, err)
 		}
 		if _, err := f.Entries(1, 11, 12, 1); !errors.Is(err, storage.ErrCorrupt) {
-			t.Fatalf("entries of it: %v, want ErrCorrupt", err)
+			t.Fatalf("read quarantined replica = %v, want ErrCorrupt", err)
 		}
-		if err := f.Write([]storage.Append{appended(b.State, run(21, 22, 5, 1)...)}); !errors.Is(err, storage.ErrCorrupt) {
-			t.Fatalf("a write to it: %v, want ErrCorrupt", err)
+		if err := f.Write([]storage.Append{appendAfter(b.State, makeEntries(21, 22, 5, 1)...)}); !errors.Is(err, storage.ErrCorrupt) {
+			t.Fatalf("write to quarantined replica = %v, want ErrCorrupt", err)
 		}
 		if err := f.Close(); err != nil {
 			t.Fatal(err)
@@ -40,13 +40,13 @@ func testDistrust(t *testing.T, open Opener) {
 	f.reopen()
 	f.isGone(1)
 	if err := f.Write([]storage.Append{{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Quarantine: true}}); !errors.Is(err, storage.ErrInvalidAppend) {
-		t.Fatalf("distrust of a replica that is not there: %v, want ErrRefused", err)
+		t.Fatalf("quarantine unknown replica = %v, want ErrInvalidAppend", err)
 	}
 }
 
-// testReached expects every write, of the node's record as well and by whatever goroutine, to take
-// the store further, and none to be forgotten.
-func testReached(t *testing.T, open Opener) {
+// testDurableVersion checks that concurrent Write and WriteNode calls each advance the version and
+// are durable.
+func testDurableVersion(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	before := f.DurableVersion()
 	const writes = 20
@@ -58,19 +58,19 @@ func testReached(t *testing.T, open Opener) {
 			}
 		}
 	})
-	a := found(1)
+	a := bootstrapAppend(1)
 	f.write(a)
 	for i := uint64(11); i < 11+writes; i++ {
-		a = appended(a.State, run(i, i+1, 5, 10)...)
+		a = appendAfter(a.State, makeEntries(i, i+1, 5, 10)...)
 		f.write(a)
 	}
 	all.Wait()
 	f.reopen()
 	if got := f.DurableVersion(); got < before+2*writes+1 {
-		t.Fatalf("it reached %d and then, with %d writes, %d", before, 2*writes+1, got)
+		t.Fatalf("version was %d, and after %d writes is only %d", before, 2*writes+1, got)
 	}
 	if n, err := f.Node(); err != nil || n.Run.Number != writes-1 {
 		t.Fatalf("the node's record is %+v, %v", n, err)
 	}
-	f.holds(1, a.State, run(11, 11+writes, 5, 10))
+	f.checkReplica(1, a.State, makeEntries(11, 11+writes, 5, 10))
 }

@@ -1,0 +1,121 @@
+package manifest
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/troupe-mq/troupe/storage/badger/files"
+)
+
+// backupName is a hard link to the manifest. After 10,000 deletions, Badger replaces the manifest
+// with a rewritten file that already includes the pending, unverified change. The link preserves
+// the old manifest in case of a failure or crash.
+const backupName = badger.ManifestFilename + ".kept"
+
+// linkBackup points backupName at the current manifest. It does nothing if hard links are
+// unsupported.
+func linkBackup(dir string) error {
+	manifest, backup := filepath.Join(dir, badger.ManifestFilename), filepath.Join(dir, backupName)
+	currentInfo, err := os.Stat(manifest)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	backupInfo, err2 := os.Stat(backup)
+	switch {
+	case err != nil:
+		return err
+	case err2 == nil && os.SameFile(currentInfo, backupInfo):
+		return nil
+	case err2 == nil:
+		err2 = os.Remove(backup)
+	}
+	if err2 != nil && !errors.Is(err2, fs.ErrNotExist) {
+		return err2
+	}
+	if os.Link(manifest, backup) != nil {
+		return nil
+	}
+	return files.SyncDir(dir)
+}
+
+// Recover verifies the last manifest change if all tables that it removed still exist, because the
+// process may have exited before the check. It reverts a change that loses data. No process may
+// have dir open.
+func Recover(dir string) (reverted bool, err error) {
+	manifest, err := os.OpenFile(filepath.Join(dir, badger.ManifestFilename), os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, manifest.Close()) }()
+	before, now, err := readManifest(manifest)
+	if err != nil {
+		return false, err
+	}
+	old, err := tablesBeforeRewrite(dir, manifest)
+	if err != nil {
+		return false, err
+	}
+	rewritten := len(before) == 0 && len(old) > 0 // the rewrite includes the unverified change
+	if rewritten {
+		before = old
+	}
+	if inputsExist, err := before.without(now).allFilesExist(dir); err != nil || !inputsExist {
+		return false, err // inputs are truncated and deleted only after verification
+	}
+	outputsExist, err := now.without(before).allFilesExist(dir)
+	if err != nil {
+		return false, err
+	}
+	if outputsExist || !rewritten { // otherwise Badger considered the change failed and deleted its outputs
+		if err := verifyChange(dir, before, now, assumeIncomplete); !errors.Is(err, errDataLoss) {
+			return false, err
+		}
+	}
+	if _, err := manifest.Seek(0, io.SeekEnd); err != nil {
+		return false, err
+	}
+	return true, revertChange(manifest, before, now)
+}
+
+// tablesBeforeRewrite returns the tables in the backup manifest, or nil if no rewrite awaits
+// verification.
+func tablesBeforeRewrite(dir string, manifest *os.File) (before tableSet, err error) {
+	backup, err := os.Open(filepath.Join(dir, backupName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer backup.Close()
+	currentInfo, err := manifest.Stat()
+	backupInfo, err2 := backup.Stat()
+	if err := errors.Join(err, err2); err != nil || os.SameFile(currentInfo, backupInfo) {
+		return nil, err
+	}
+	_, before, err = readManifest(backup)
+	return before, err
+}
+
+// allFilesExist reports whether every table has a non-empty file.
+func (t tableSet) allFilesExist(dir string) (bool, error) {
+	for id := range t {
+		info, err := os.Stat(table.NewFilename(id, dir))
+		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
