@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// Addresses implements Links.
+// Addresses implements Transport.
 func (r *GRPCTransport) Addresses() (listen, advertised Address) { return r.listen, r.advertised }
 
 // resolveBoundAddresses records the actual listen and advertised addresses after binding.

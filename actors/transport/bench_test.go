@@ -30,14 +30,14 @@ const benchWindowBytes = 8 << 20
 // include both ends.
 func BenchmarkLink(b *testing.B) {
 	arrived := make(chan int, 1<<16)
-	links := twoNodes(b, countingReceiver{arrived: arrived})
+	tr := twoNodes(b, countingReceiver{arrived: arrived})
 	for _, size := range benchEntrySizes {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
 			m := RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
 				Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
 				Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, size)}},
 			}}
-			runPipelined(b, size, arrived, func() { links.Send(2, m) })
+			runPipelined(b, size, arrived, func() { tr.Send(2, m) })
 		})
 	}
 }
@@ -45,7 +45,7 @@ func BenchmarkLink(b *testing.B) {
 // BenchmarkAlone measures appends without pipelining.
 func BenchmarkAlone(b *testing.B) {
 	arrived := make(chan int, 1)
-	links := twoNodes(b, countingReceiver{arrived: arrived})
+	tr := twoNodes(b, countingReceiver{arrived: arrived})
 	m := RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
 		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<10)}},
@@ -53,7 +53,7 @@ func BenchmarkAlone(b *testing.B) {
 	b.ReportAllocs()
 	before := cpuTime()
 	for b.Loop() {
-		links.Send(2, m)
+		tr.Send(2, m)
 		<-arrived
 	}
 	b.ReportMetric(float64(cpuTime()-before)/float64(b.N), "cpu-ns/op")

@@ -72,7 +72,7 @@ func runChild(spec string, in io.Reader, out io.Writer) error {
 	if _, err := fmt.Sscan(spec, &self, &listen.Control, &listen.Bulk, &window); err != nil {
 		return err
 	}
-	links, err := New(Options{
+	tr, err := New(Options{
 		Self: self, Incarnation: 1, Listen: listen, Advertised: listen, Window: window,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelInfo})),
 		Fatal:  func(err error) { fmt.Fprintln(os.Stderr, "fatal:", err); os.Exit(3) },
@@ -80,11 +80,11 @@ func runChild(spec string, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	c := &child{transport: links, counts: map[string]*arrivalCount{}}
+	c := &child{transport: tr, counts: map[string]*arrivalCount{}}
 	for known := strings.Fields(spec)[4:]; len(known) > 0; known = known[3:] {
 		c.runCommand(append([]string{"peer"}, known[:3]...))
 	}
-	if err := links.Start(c); err != nil {
+	if err := tr.Start(c); err != nil {
 		return err
 	}
 	fmt.Fprintln(out, "ready")
@@ -92,7 +92,7 @@ func runChild(spec string, in io.Reader, out io.Writer) error {
 	for lines.Scan() {
 		fmt.Fprintln(out, c.runCommand(strings.Fields(lines.Text())))
 	}
-	links.Stop()
+	tr.Stop()
 	return nil
 }
 

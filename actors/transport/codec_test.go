@@ -11,11 +11,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-func batched(b *remote.MessageBatch) *remote.RemoteMessage {
+func wrapBatch(b *remote.MessageBatch) *remote.RemoteMessage {
 	return &remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: b}}
 }
 
-// drawMessage is any message that protoactor may send, most of them batches of frames.
+// drawMessage generates a random protoactor message, usually a batch.
 func drawMessage(t *rapid.T) *remote.RemoteMessage {
 	names := rapid.SliceOfN(rapid.String(), 0, 3)
 	b := &remote.MessageBatch{TypeNames: names.Draw(t, "types"), Targets: names.Draw(t, "targets")}
@@ -33,11 +33,11 @@ func drawMessage(t *rapid.T) *remote.RemoteMessage {
 	case 1:
 		b.Senders = append(b.Senders, actor.NewPID("host", "id"))
 	}
-	return batched(b)
+	return wrapBatch(b)
 }
 
-// cut makes of bytes what arrives of them: several buffers.
-func cut(t *rapid.T, b []byte) (all mem.BufferSlice) {
+// splitRandomly splits b into buffers of random size, like gRPC's receive path.
+func splitRandomly(t *rapid.T, b []byte) (all mem.BufferSlice) {
 	for len(b) > 0 {
 		n := rapid.IntRange(1, len(b)).Draw(t, "piece")
 		all = append(all, mem.SliceBuffer(b[:n]))
@@ -46,9 +46,8 @@ func cut(t *rapid.T, b []byte) (all mem.BufferSlice) {
 	return all
 }
 
-// What the codec writes protobuf reads, and the other way round: nodes with and without it
-// understand one another.
-func TestTheCodecIsProtobuf(t *testing.T) {
+// Nodes with and without the custom codec must interoperate.
+func TestCodecCompatibleWithProtobuf(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawMessage(t)
 		want, err := proto.Marshal(m)
@@ -61,18 +60,18 @@ func TestTheCodecIsProtobuf(t *testing.T) {
 		}
 		read := &remote.RemoteMessage{}
 		if err := proto.Unmarshal(written.Materialize(), read); err != nil || !proto.Equal(read, m) {
-			t.Fatalf("protobuf reads %v of %v, %v", read, m, err)
+			t.Fatalf("proto.Unmarshal = %v, want %v (error %v)", read, m, err)
 		}
 		again := &remote.RemoteMessage{}
-		if err := frameCodec.Unmarshal(cut(t, want), again); err != nil || !proto.Equal(again, m) {
-			t.Fatalf("the codec reads %v of %v, %v", again, m, err)
+		if err := frameCodec.Unmarshal(splitRandomly(t, want), again); err != nil || !proto.Equal(again, m) {
+			t.Fatalf("codec.Unmarshal = %v, want %v (error %v)", again, m, err)
 		}
 	})
 }
 
-// agree holds the codec against protobuf over any bytes: what protobuf refuses the codec may read,
-// if it only is laxer about text; never the other way round.
-func agree(t interface{ Fatalf(string, ...any) }, b []byte) {
+// checkCodecMatchesProtobuf verifies that the codec decodes all input that protobuf accepts, with
+// the same result. The codec may additionally accept invalid UTF-8.
+func checkCodecMatchesProtobuf(t interface{ Fatalf(string, ...any) }, b []byte) {
 	want, got := &remote.RemoteMessage{}, &remote.RemoteMessage{}
 	failed, err := proto.Unmarshal(b, want), frameCodec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(b)}, got)
 	if err != nil && failed == nil {
@@ -83,7 +82,7 @@ func agree(t interface{ Fatalf(string, ...any) }, b []byte) {
 	}
 }
 
-func TestTheCodecReadsMalformedBytesLikeProtobuf(t *testing.T) {
+func TestCodecMalformedInput(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b, err := proto.Marshal(drawMessage(t))
 		if err != nil || len(b) == 0 {
@@ -92,22 +91,22 @@ func TestTheCodecReadsMalformedBytesLikeProtobuf(t *testing.T) {
 		for range rapid.IntRange(1, 3).Draw(t, "flips") {
 			b[rapid.IntRange(0, min(len(b), 64)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
 		}
-		agree(t, b[:rapid.IntRange(0, len(b)).Draw(t, "length")])
+		checkCodecMatchesProtobuf(t, b[:rapid.IntRange(0, len(b)).Draw(t, "length")])
 	})
 }
 
 func FuzzTheCodec(f *testing.F) {
-	for _, m := range []*remote.RemoteMessage{batched(batchOf("type", "target", []byte("data"))), batched(&remote.MessageBatch{})} {
+	for _, m := range []*remote.RemoteMessage{wrapBatch(batchOf("type", "target", []byte("data"))), wrapBatch(&remote.MessageBatch{})} {
 		b, _ := proto.Marshal(m)
 		f.Add(b)
 	}
-	f.Fuzz(func(t *testing.T, b []byte) { agree(t, b) })
+	f.Fuzz(func(t *testing.T, b []byte) { checkCodecMatchesProtobuf(t, b) })
 }
 
-// A frame is not copied to be sent, and once to be received.
-func TestFramesAreSentFromWhereTheyAre(t *testing.T) {
+// A frame is sent without copying and received with one copy.
+func TestCodecAvoidsFrameCopies(t *testing.T) {
 	frame := make([]byte, 1<<20)
-	m := batched(batchOf(messageName, frameActorName, frame))
+	m := wrapBatch(batchOf(messageName, frameActorName, frame))
 	sent, err := frameCodec.Marshal(m)
 	if err != nil {
 		t.Fatal(err)

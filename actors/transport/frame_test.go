@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-func entries(index uint64, sizes ...int) RaftMessage {
+func appendMessage(index uint64, sizes ...int) RaftMessage {
 	m := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(4)), To: new(uint64(5)), Term: new(uint64(6)), Index: new(index - 1)}
 	for i, size := range sizes {
 		m.Entries = append(m.Entries, &raftpb.Entry{Index: new(index + uint64(i)), Data: bytes.Repeat([]byte{byte(i)}, size)})
@@ -21,13 +21,13 @@ func entries(index uint64, sizes ...int) RaftMessage {
 	return RaftMessage{RaftGroup: storage.RaftGroupID(index), Message: m}
 }
 
-func TestRaftMessagesSurviveTheirFrame(t *testing.T) {
+func TestRaftFrameRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var b []byte
 		var in []RaftMessage
 		for range rapid.IntRange(0, 20).Draw(t, "messages") {
 			sizes := rapid.SliceOfN(rapid.IntRange(0, 3000), 0, 5).Draw(t, "sizes")
-			in = append(in, entries(rapid.Uint64Range(1, 1<<60).Draw(t, "index"), sizes...))
+			in = append(in, appendMessage(rapid.Uint64Range(1, 1<<60).Draw(t, "index"), sizes...))
 			var err error
 			if b, err = appendRaft(b, in[len(in)-1]); err != nil {
 				t.Fatal(err)
@@ -45,9 +45,9 @@ func TestRaftMessagesSurviveTheirFrame(t *testing.T) {
 	})
 }
 
-// An entry that is most of its frame stays in it; a smaller one must not keep the frame alive.
-func TestSmallEntriesDoNotKeepTheirFrame(t *testing.T) {
-	want := entries(1, 100_000, 10, 40_000)
+// An entry that fills most of a frame aliases it. Smaller entries are copied.
+func TestSmallEntriesDoNotPinFrame(t *testing.T) {
+	want := appendMessage(1, 100_000, 10, 40_000)
 	b, _ := appendRaft(nil, want)
 	out, err := parseRaft(nil, b)
 	if err != nil {
@@ -56,56 +56,55 @@ func TestSmallEntriesDoNotKeepTheirFrame(t *testing.T) {
 	clear(b)
 	got := out[0].Message.Entries
 	if !proto.Equal(got[1], want.Message.Entries[1]) || !proto.Equal(got[2], want.Message.Entries[2]) {
-		t.Error("a small entry changed with its frame")
+		t.Error("small entry aliases the frame")
 	}
 	if !bytes.Equal(got[0].Data, make([]byte, 100_000)) {
 		t.Error("an entry that is most of its frame was copied")
 	}
 	if cap(got[0].Data) != len(got[0].Data) {
-		t.Error("who appends to an entry writes into its frame")
+		t.Error("entry has spare capacity inside the frame")
 	}
 }
 
-// What is read by hand is what protobuf reads, whatever comes.
+// FuzzParseMessage compares parseMessage with proto.Unmarshal.
 func FuzzParseMessage(f *testing.F) {
-	for _, r := range []RaftMessage{entries(1, 10, 20_000), entries(3), heartbeat(9), {Message: &raftpb.Message{
+	for _, r := range []RaftMessage{appendMessage(1, 10, 20_000), appendMessage(3), heartbeat(9), {Message: &raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), Snapshot: &raftpb.Snapshot{Data: []byte("snapshot"), Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(3))}}, Context: []byte("context"),
 		Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum(), Term: new(uint64(1)), Index: new(uint64(2)), Data: []byte{}}, {}},
 	}}} {
 		b, _ := proto.Marshal(r.Message)
 		f.Add(b)
 	}
-	f.Fuzz(func(t *testing.T, b []byte) { readAlike(t, b) })
+	f.Fuzz(func(t *testing.T, b []byte) { checkParserMatchesProtobuf(t, b) })
 }
 
-// readAlike holds what is read by hand against what protobuf reads.
-func readAlike(t interface{ Fatalf(string, ...any) }, b []byte) {
+// checkParserMatchesProtobuf verifies that parseMessage and proto.Unmarshal agree on b.
+func checkParserMatchesProtobuf(t interface{ Fatalf(string, ...any) }, b []byte) {
 	want := &raftpb.Message{}
 	failed := proto.Unmarshal(b, want)
 	got, err := parseMessage(b, len(b))
 	if (err != nil) != (failed != nil) {
-		t.Fatalf("by hand %v, by protobuf %v", err, failed)
+		t.Fatalf("parseMessage error = %v, want %v", err, failed)
 	}
 	if err == nil && !proto.Equal(got, want) {
-		t.Fatalf("by hand %v, by protobuf %v", got, want)
+		t.Fatalf("parseMessage = %v, want %v", got, want)
 	}
 }
 
-func TestMalformedMessagesAreReadLikeProtobufDoes(t *testing.T) {
+func TestParseMessageMalformedInput(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b, err := proto.Marshal(entries(rapid.Uint64().Draw(t, "index"), rapid.SliceOfN(rapid.IntRange(0, 40), 0, 3).Draw(t, "sizes")...).Message)
+		b, err := proto.Marshal(appendMessage(rapid.Uint64().Draw(t, "index"), rapid.SliceOfN(rapid.IntRange(0, 40), 0, 3).Draw(t, "sizes")...).Message)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for range rapid.IntRange(0, 3).Draw(t, "flips") {
 			b[rapid.IntRange(0, len(b)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
 		}
-		readAlike(t, b[:rapid.IntRange(0, len(b)).Draw(t, "length")])
+		checkParserMatchesProtobuf(t, b[:rapid.IntRange(0, len(b)).Draw(t, "length")])
 	})
 }
 
-// Only a node itself may send these to itself: from a peer they could claim that something is
-// durable.
+// A peer could use Raft's local-only messages to falsely acknowledge a disk write.
 func TestLocalMessagesAreDropped(t *testing.T) {
 	var b []byte
 	for _, m := range []*raftpb.Message{
@@ -121,7 +120,7 @@ func TestLocalMessagesAreDropped(t *testing.T) {
 	}
 }
 
-func TestAMessageIsItsFrame(t *testing.T) {
+func TestMessageEncodingAliasesFrame(t *testing.T) {
 	f := frame{kind: frameRaft, class: bulk, from: 1, to: 2, incarnation: 3, session: 4}
 	sent := &message{frame: append(f.newBuffer(10), "body"...)}
 	wire, err := proto.Marshal(sent)
@@ -143,7 +142,7 @@ func TestAMessageIsItsFrame(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	b, _ := appendRaft(nil, entries(1, 10, 20))
+	b, _ := appendRaft(nil, appendMessage(1, 10, 20))
 	head := frame{kind: frameRaft}
 	f.Add(append(head.newBuffer(0), b...))
 	f.Add(append(head.newBuffer(0), rpcRequest{1, "kind", "host:1", []byte("x")}.appendTo(nil)...))
@@ -156,7 +155,7 @@ func FuzzParse(f *testing.F) {
 			t.Error(err)
 		}
 		if q, err := parseRequest(got.body); err == nil && !bytes.Equal(q.appendTo(nil), got.body) {
-			t.Error("a question changed")
+			t.Error("RPC request changed in a round trip")
 		}
 		var a callTable
 		a.init()
@@ -166,7 +165,7 @@ func FuzzParse(f *testing.F) {
 }
 
 func BenchmarkPack(b *testing.B) {
-	for name, m := range map[string]RaftMessage{"heartbeat": heartbeat(1 << 30), "entry of 16 KiB": entries(1<<30, 16<<10)} {
+	for name, m := range map[string]RaftMessage{"heartbeat": heartbeat(1 << 30), "entry of 16 KiB": appendMessage(1<<30, 16<<10)} {
 		b.Run(name, func(b *testing.B) {
 			buffer := make([]byte, 0, 1<<20)
 			b.ReportAllocs()

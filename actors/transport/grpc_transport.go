@@ -123,7 +123,7 @@ func newDebugLogger(log *slog.Logger) *slog.Logger {
 	return slog.New(debugHandler{log.Handler()})
 }
 
-// Start implements Links.
+// Start implements Transport.
 func (r *GRPCTransport) Start(receiver Receiver) (err error) {
 	r.receiver = receiver
 	defer func() { // protoactor panics when it cannot listen
@@ -240,7 +240,7 @@ func (r *GRPCTransport) peer(n metadata.NodeID) *peer {
 	return r.peers[n]
 }
 
-// SetPeer implements Links.
+// SetPeer implements Transport.
 func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 	if existing := r.peer(n); existing != nil {
 		if existing.address == a {
@@ -280,7 +280,7 @@ func (r *GRPCTransport) metricsFor(n metadata.NodeID) *peerMetrics {
 	return m
 }
 
-// RemovePeer implements Links.
+// RemovePeer implements Transport.
 func (r *GRPCTransport) RemovePeer(n metadata.NodeID) {
 	r.mu.Lock()
 	p := r.peers[n]
@@ -342,13 +342,13 @@ func (r *GRPCTransport) terminateEndpoint(l trafficClass, address string) {
 	r.systems[l].Protoactor().EventStream.Publish(&remote.EndpointTerminatedEvent{Address: address})
 }
 
-// Up implements Links.
+// Up implements Transport.
 func (r *GRPCTransport) Up(n metadata.NodeID) bool {
 	p := r.peer(n)
 	return p != nil && p.up.Load()
 }
 
-// Stop implements Links.
+// Stop implements Transport.
 func (r *GRPCTransport) Stop() { r.stop.Do(r.shutdown) }
 
 func (r *GRPCTransport) shutdown() {

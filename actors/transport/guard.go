@@ -34,7 +34,7 @@ func (g guard) interceptStream(srv any, s grpc.ServerStream, _ *grpc.StreamServe
 			err = status.Errorf(codes.InvalidArgument, "malformed message: %v", cause)
 		}
 	}()
-	stream := &guarded{ServerStream: s, guard: g}
+	stream := &filteredStream{ServerStream: s, guard: g}
 	defer stream.awaitDelivery()
 	return next(srv, stream)
 }
@@ -45,8 +45,8 @@ func (g guard) rejectUnary(ctx context.Context, _ any, info *grpc.UnaryServerInf
 	return nil, status.Error(codes.Unimplemented, "unary calls are not supported")
 }
 
-// guardedStream is an incoming peer stream filtered by guard.
-type guarded struct {
+// filteredStream is an incoming peer stream filtered by guard.
+type filteredStream struct {
 	grpc.ServerStream
 	guard guard
 	// delivering is set if messages from the last batch may be in the snapshot actor's mailbox.
@@ -56,7 +56,7 @@ type guarded struct {
 // awaitDelivery waits until the snapshot actor has processed the last batch. This bounds its
 // mailbox to one batch per stream, and prevents calls to the Receiver after Stop returns. The wait
 // needs no timeout, because the actor never blocks and outlives all streams.
-func (s *guarded) awaitDelivery() {
+func (s *filteredStream) awaitDelivery() {
 	if !s.delivering {
 		return
 	}
@@ -67,7 +67,7 @@ func (s *guarded) awaitDelivery() {
 }
 
 // RecvMsg implements grpc.ServerStream.
-func (s *guarded) RecvMsg(m any) error {
+func (s *filteredStream) RecvMsg(m any) error {
 	s.awaitDelivery()
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err

@@ -58,7 +58,7 @@ func (m *RaftMessage) windowBytes() int {
 	return estimateMessageBytes(m.Message)
 }
 
-// SendHeartbeats implements Links.
+// SendHeartbeats implements Transport.
 func (r *GRPCTransport) SendHeartbeats(to metadata.NodeID, heartbeats []RaftMessage) {
 	n := 0
 	for _, m := range heartbeats {

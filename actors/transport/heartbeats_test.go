@@ -16,7 +16,7 @@ func TestHeartbeatsDecodedLazily(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	request, encoded, other := heartbeat(5), RaftMessage{RaftGroup: 8, Message: response, Wire: wire}, entries(9, 10)
+	request, encoded, other := heartbeat(5), RaftMessage{RaftGroup: 8, Message: response, Wire: wire}, appendMessage(9, 10)
 	var b []byte
 	for _, m := range []RaftMessage{request, encoded, other} {
 		if b, err = appendRaft(b, m); err != nil {
@@ -42,7 +42,7 @@ func TestDecodeRejectsInvalidHeartbeats(t *testing.T) {
 	prefix := []byte{1 << 3, byte(raftpb.MsgHeartbeat)}
 	for name, m := range map[string]*raftpb.Message{
 		"another type":   {Type: raftpb.MsgApp.Enum()},
-		"entries":        {Entries: entries(1, 10).Message.Entries},
+		"entries":        {Entries: appendMessage(1, 10).Message.Entries},
 		"a local sender": {From: new(uint64(raft.LocalAppendThread))},
 		"a local target": {To: new(uint64(raft.LocalApplyThread))},
 	} {

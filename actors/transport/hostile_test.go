@@ -16,30 +16,30 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Whatever a stranger sends, the node lives and its links work.
-func TestAStrangerHarmsNobody(t *testing.T) {
-	a, b := pair(t, 0)
+// Malicious input must not crash the node or disrupt its peer connections.
+func TestTransportSurvivesMaliciousClient(t *testing.T) {
+	a, b := startPair(t, 0)
 	for _, address := range []string{b.address.Control, b.address.Bulk} {
 		conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		harass(t, remote.NewRemotingClient(conn))
+		sendMaliciousMessages(t, remote.NewRemotingClient(conn))
 	}
-	if got := a.do("ask 2 echo 100 2000"); got != "ok" {
-		t.Errorf("after all that: %s", got)
+	if got := a.runCommand("ask 2 echo 100 2000"); got != "ok" {
+		t.Errorf("RPC after malicious input: got %s, want ok", got)
 	}
-	sendAll(t, a, b, 10, mebi)
-	sendAll(t, b, a, 10, mebi)
+	sendUntilDelivered(t, a, b, 10, mebi)
+	sendUntilDelivered(t, b, a, 10, mebi)
 }
 
-func harass(t *testing.T, c remote.RemotingClient) {
+func sendMaliciousMessages(t *testing.T, c remote.RemotingClient) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	if _, err := c.ListProcesses(ctx, &remote.ListProcessesRequest{}); status.Code(err) != codes.Unimplemented {
-		t.Errorf("a call that panics in protoactor: %v", err)
+		t.Errorf("ListProcesses: got %v, want Unimplemented", err)
 	}
 	s, err := c.Receive(ctx)
 	if err != nil {
@@ -53,10 +53,10 @@ func harass(t *testing.T, c remote.RemotingClient) {
 		batchOf("no.such.Type", frameActorName, nil),
 		batchOf(messageName, frameActorName, nil),
 		batchOf(messageName, frameActorName, []byte("garbage that is longer than the header of a frame")),
-		batchOf(messageName, frameActorName, lying(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0xff, 0xff, 0xff, 0xff, 1})),
-		batchOf(messageName, frameActorName, lying(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 1, 0xff})),
-		batchOf(messageName, frameActorName, lying(99, 2, nil)),
-		batchOf(messageName, frameActorName, lying(1, 99, nil)),
+		batchOf(messageName, frameActorName, forgeRaftFrame(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0xff, 0xff, 0xff, 0xff, 1})),
+		batchOf(messageName, frameActorName, forgeRaftFrame(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 1, 0xff})),
+		batchOf(messageName, frameActorName, forgeRaftFrame(99, 2, nil)),
+		batchOf(messageName, frameActorName, forgeRaftFrame(1, 99, nil)),
 		{Envelopes: []*remote.MessageEnvelope{{TypeId: 9, Target: 9}, {TypeId: -1}, {Sender: 5}}},
 	}
 	for _, batch := range bad {
@@ -65,7 +65,7 @@ func harass(t *testing.T, c remote.RemotingClient) {
 			t.Fatal(err)
 		}
 	}
-	// The stream still works: the node answers a greeting behind all that.
+	// The stream must still complete a handshake.
 	err = s.Send(&remote.RemoteMessage{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
 		ConnectionType: &remote.ConnectRequest_ServerConnection{ServerConnection: &remote.ServerConnection{MemberId: "stranger"}},
 	}}})
@@ -84,8 +84,8 @@ func batchOf(typeName, target string, data []byte) *remote.MessageBatch {
 	}
 }
 
-// lying returns a raft frame with a body of our choice.
-func lying(from, to metadata.NodeID, body []byte) []byte {
+// forgeRaftFrame returns a Raft frame with an arbitrary sender and body.
+func forgeRaftFrame(from, to metadata.NodeID, body []byte) []byte {
 	f := frame{kind: frameRaft, class: bulk, from: from, to: to, incarnation: 1, session: 12345}
 	return append(f.newBuffer(0), body...)
 }

@@ -133,7 +133,7 @@ func (l *memoryTransport) enqueueLocked(f func()) {
 	}
 }
 
-// Start implements Links.
+// Start implements Transport.
 func (l *memoryTransport) Start(r Receiver) error {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
@@ -164,10 +164,10 @@ func (l *memoryTransport) run() {
 	}
 }
 
-// Addresses implements Links.
+// Addresses implements Transport.
 func (l *memoryTransport) Addresses() (listen, advertised Address) { return listen, advertised }
 
-// SetPeer implements Links. The network finds nodes by their id.
+// SetPeer implements Transport. The network finds nodes by their id.
 func (l *memoryTransport) SetPeer(n metadata.NodeID, a Address) {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
@@ -178,7 +178,7 @@ func (l *memoryTransport) SetPeer(n metadata.NodeID, a Address) {
 	}
 }
 
-// RemovePeer implements Links.
+// RemovePeer implements Transport.
 func (l *memoryTransport) RemovePeer(n metadata.NodeID) {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
@@ -189,7 +189,7 @@ func (l *memoryTransport) RemovePeer(n metadata.NodeID) {
 	delete(l.peers, n)
 }
 
-// Send implements Links.
+// Send implements Transport.
 func (l *memoryTransport) Send(to metadata.NodeID, m RaftMessage) {
 	b, err := appendRaft(nil, m)
 	if err != nil {
@@ -213,17 +213,17 @@ func (l *memoryTransport) Stats() []PeerStats { return nil }
 // RejectedConnections implements Transport. In-memory peers are not authenticated.
 func (l *memoryTransport) RejectedConnections() uint64 { return 0 }
 
-// SendHeartbeats implements Links.
+// SendHeartbeats implements Transport.
 func (l *memoryTransport) SendHeartbeats(to metadata.NodeID, heartbeats []RaftMessage) {
 	for _, m := range heartbeats {
 		l.Send(to, m)
 	}
 }
 
-// Flush implements Links.
+// Flush implements Transport.
 func (l *memoryTransport) Flush() {}
 
-// Call implements Links.
+// Call implements Transport.
 func (l *memoryTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	id, ch, err := l.calls.registerCall(to)
 	if err != nil {
@@ -247,7 +247,7 @@ func (l *memoryTransport) sendRequest(to metadata.NodeID, id uint64, kind string
 	})
 }
 
-// CallAddress implements Links.
+// CallAddress implements Transport.
 func (l *memoryTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
 	l.network.mu.Lock()
 	to, known := l.network.byAddress[address]
@@ -263,19 +263,19 @@ func (l *memoryTransport) CallAddress(ctx context.Context, address, kind string,
 	return awaitResponse(ctx, anyNode, kind, ch)
 }
 
-// Notify implements Links.
+// Notify implements Transport.
 func (l *memoryTransport) Notify(to metadata.NodeID, kind string, body []byte) {
 	b := append([]byte(nil), body...)
 	l.deliver(to, func(r Receiver) { r.HandleNotification(l.self, kind, b) })
 }
 
-// RequestChunks implements Links.
+// RequestChunks implements Transport.
 func (l *memoryTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	m := snapshotpb.NewChunkRequest(request)
 	l.deliver(to, func(r Receiver) { r.HandleChunkRequest(l.self, m.ToRaft()) })
 }
 
-// SendChunk implements Links.
+// SendChunk implements Transport.
 func (l *memoryTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	received, err := proto.CloneOf(snapshotpb.NewChunk(chunk)).ToRaft()
 	if err != nil {
@@ -289,14 +289,14 @@ func (l *memoryTransport) deliver(to metadata.NodeID, f func(Receiver)) bool {
 	return l.Up(to) && l.network.routeMessage(l.self, to, func(other *memoryTransport) { f(other.receiver) })
 }
 
-// Up implements Links.
+// Up implements Transport.
 func (l *memoryTransport) Up(n metadata.NodeID) bool {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
 	return l.peers[n]
 }
 
-// Stop implements Links.
+// Stop implements Transport.
 func (l *memoryTransport) Stop() {
 	l.network.mu.Lock()
 	running := l.network.nodes[l.self] == l

@@ -13,25 +13,25 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// probe is a receiver that hands everything to channels.
-type probe struct {
-	raft        chan RaftMessage
-	linked      chan bool
-	unreachable chan storage.ReplicaID
-	told        chan string
+// channelReceiver is a Receiver that forwards events to channels.
+type channelReceiver struct {
+	raft          chan RaftMessage
+	peerStates    chan bool
+	unreachable   chan storage.ReplicaID
+	notifications chan string
 }
 
-func newProbe() *probe {
-	return &probe{make(chan RaftMessage, 100), make(chan bool, 100), make(chan storage.ReplicaID, 100), make(chan string, 100)}
+func newChannelReceiver() *channelReceiver {
+	return &channelReceiver{make(chan RaftMessage, 100), make(chan bool, 100), make(chan storage.ReplicaID, 100), make(chan string, 100)}
 }
 
-func (p *probe) HandleRaft(_ metadata.NodeID, messages []RaftMessage) {
+func (p *channelReceiver) HandleRaft(_ metadata.NodeID, messages []RaftMessage) {
 	for _, m := range messages {
 		p.raft <- m
 	}
 }
 
-func (p *probe) HandleRPC(_ metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
+func (p *channelReceiver) HandleRPC(_ metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
 	switch kind {
 	case "echo":
 		reply(body, nil)
@@ -39,16 +39,22 @@ func (p *probe) HandleRPC(_ metadata.NodeID, kind string, body []byte, reply fun
 		reply(nil, errors.New("not here"))
 	}
 }
-func (p *probe) HandleNotification(_ metadata.NodeID, kind string, body []byte) {
-	p.told <- kind + " " + string(body)
+func (p *channelReceiver) HandleNotification(_ metadata.NodeID, kind string, body []byte) {
+	p.notifications <- kind + " " + string(body)
 }
-func (p *probe) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest)  { p.told <- "chunk request" }
-func (p *probe) HandleChunk(_ metadata.NodeID, c *raft.Chunk)            { p.told <- string(c.Entries[0].Data) }
-func (p *probe) OnPeerStateChange(_ metadata.NodeID, up bool)            { p.linked <- up }
-func (p *probe) Unreachable(_ storage.RaftGroupID, to storage.ReplicaID) { p.unreachable <- to }
+func (p *channelReceiver) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest) {
+	p.notifications <- "chunk request"
+}
+func (p *channelReceiver) HandleChunk(_ metadata.NodeID, c *raft.Chunk) {
+	p.notifications <- string(c.Entries[0].Data)
+}
+func (p *channelReceiver) OnPeerStateChange(_ metadata.NodeID, up bool) { p.peerStates <- up }
+func (p *channelReceiver) Unreachable(_ storage.RaftGroupID, to storage.ReplicaID) {
+	p.unreachable <- to
+}
 
-// receive takes a value that must come soon.
-func receive[T comparable](t *testing.T, from chan T, want T) {
+// expectValue requires want to be the next value received, within five seconds.
+func expectValue[T comparable](t *testing.T, from chan T, want T) {
 	t.Helper()
 	select {
 	case got := <-from:
@@ -56,7 +62,7 @@ func receive[T comparable](t *testing.T, from chan T, want T) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	case <-time.After(5 * time.Second):
-		t.Fatalf("%v did not come", want)
+		t.Fatalf("timed out waiting for %v", want)
 	}
 }
 
@@ -67,8 +73,8 @@ func heartbeat(commit uint64) RaftMessage {
 func TestNetwork(t *testing.T) {
 	network := NewNetwork()
 	a, b := network.NewTransport(1), network.NewTransport(2)
-	pa, pb := newProbe(), newProbe()
-	start := func(l Transport, p *probe, peer metadata.NodeID) {
+	pa, pb := newChannelReceiver(), newChannelReceiver()
+	start := func(l Transport, p *channelReceiver, peer metadata.NodeID) {
 		t.Helper()
 		if err := l.Start(p); err != nil {
 			t.Fatal(err)
@@ -77,20 +83,20 @@ func TestNetwork(t *testing.T) {
 	}
 	start(a, pa, 2)
 	a.Send(2, heartbeat(1))
-	receive(t, pa.unreachable, 2)
+	expectValue(t, pa.unreachable, 2)
 	start(b, pb, 1)
-	receive(t, pa.linked, true)
-	receive(t, pb.linked, true)
+	expectValue(t, pa.peerStates, true)
+	expectValue(t, pb.peerStates, true)
 
 	a.Notify(2, "news", []byte("of a"))
-	receive(t, pb.told, "news of a")
+	expectValue(t, pb.notifications, "news of a")
 	a.RequestChunks(2, &raft.ChunkRequest{})
-	receive(t, pb.told, "chunk request")
+	expectValue(t, pb.notifications, "chunk request")
 	chunk := &raft.Chunk{Entries: []*raftpb.Entry{{Data: []byte("load of b")}}}
 	if !b.SendChunk(1, chunk) || b.SendChunk(3, chunk) {
-		t.Error("carried to whom it could not be, or not to whom it could")
+		t.Error("SendChunk must succeed only for the connected peer")
 	}
-	receive(t, pa.told, "load of b")
+	expectValue(t, pa.notifications, "load of b")
 	for n := range uint64(50) {
 		a.Send(2, heartbeat(n))
 	}
@@ -106,50 +112,50 @@ func TestNetwork(t *testing.T) {
 	if got, err := a.Call(ctx, 2, "echo", []byte("x")); err != nil || string(got) != "x" {
 		t.Fatalf("%q, %v", got, err)
 	}
-	var refused *RemoteError
-	if _, err := a.Call(ctx, 2, "refuse", nil); !errors.As(err, &refused) || refused.Text != "not here" {
+	var remoteErr *RemoteError
+	if _, err := a.Call(ctx, 2, "refuse", nil); !errors.As(err, &remoteErr) || remoteErr.Text != "not here" {
 		t.Fatal(err)
 	}
 
 	network.Cut(2, 1)
-	receive(t, pa.linked, false)
-	receive(t, pb.linked, false)
+	expectValue(t, pa.peerStates, false)
+	expectValue(t, pb.peerStates, false)
 	if _, err := a.Call(ctx, 2, "echo", nil); err == nil {
-		t.Fatal("a question went over a cut link")
+		t.Fatal("RPC succeeded across a network partition")
 	}
 	network.Rejoin(1)
-	receive(t, pa.linked, true)
-	receive(t, pb.linked, true)
+	expectValue(t, pa.peerStates, true)
+	expectValue(t, pb.peerStates, true)
 
 	b.Stop()
-	receive(t, pa.linked, false)
-	b, pb = network.NewTransport(2), newProbe()
+	expectValue(t, pa.peerStates, false)
+	b, pb = network.NewTransport(2), newChannelReceiver()
 	start(b, pb, 1)
-	receive(t, pa.linked, true)
+	expectValue(t, pa.peerStates, true)
 	b.Stop()
 	a.Stop()
 }
 
-func TestAQuestionFailsWithItsLink(t *testing.T) {
-	network, a, _, pa, _ := neighbours(t)
+func TestCallFailsOnDisconnect(t *testing.T) {
+	network, a, _, pa, _ := newMemoryPair(t)
 	a.SetPeer(2, Address{})
-	receive(t, pa.linked, true)
+	expectValue(t, pa.peerStates, true)
 	failed := make(chan bool)
 	go func() {
 		_, err := a.Call(t.Context(), 2, "nothing", nil)
 		failed <- err != nil
 	}()
 	network.Isolate(2)
-	receive(t, failed, true)
+	expectValue(t, failed, true)
 }
 
-// What is on a long way arrives later and in order, whatever becomes of the way meanwhile.
-func TestALongWay(t *testing.T) {
+// Delayed messages stay in order when the delay changes.
+func TestNetworkDelayPreservesOrder(t *testing.T) {
 	const late = 20 * time.Millisecond
-	network, a, b, pa, pb := neighbours(t)
+	network, a, b, pa, pb := newMemoryPair(t)
 	a.SetPeer(2, Address{})
 	b.SetPeer(1, Address{})
-	receive(t, pa.linked, true)
+	expectValue(t, pa.peerStates, true)
 	network.Delay(1, 2, late)
 	a.Notify(2, "first", nil)
 	network.Delay(1, 2, late/2)
@@ -157,24 +163,24 @@ func TestALongWay(t *testing.T) {
 	network.Delay(1, 2, 0)
 	a.Notify(2, "third", nil)
 	for _, want := range []string{"first ", "second ", "third "} {
-		receive(t, pb.told, want)
+		expectValue(t, pb.notifications, want)
 	}
 	a.Notify(2, "fourth", nil)
-	receive(t, pb.told, "fourth ")
+	expectValue(t, pb.notifications, "fourth ")
 	network.Delay(1, 2, late)
 	from := time.Now()
 	a.Notify(2, "fifth", nil)
-	receive(t, pb.told, "fifth ")
-	if took := time.Since(from); took < late {
-		t.Errorf("it took %s, want %s at least", took, late)
+	expectValue(t, pb.notifications, "fifth ")
+	if elapsed := time.Since(from); elapsed < late {
+		t.Errorf("it took %s, want %s at least", elapsed, late)
 	}
 }
 
-// neighbours starts two nodes in a network of their own, which end with the test.
-func neighbours(t *testing.T) (network *Network, a, b Transport, pa, pb *probe) {
+// newMemoryPair starts two in-memory transports and stops them when the test ends.
+func newMemoryPair(t *testing.T) (network *Network, a, b Transport, pa, pb *channelReceiver) {
 	t.Helper()
 	network = NewNetwork()
-	a, b, pa, pb = network.NewTransport(1), network.NewTransport(2), newProbe(), newProbe()
+	a, b, pa, pb = network.NewTransport(1), network.NewTransport(2), newChannelReceiver(), newChannelReceiver()
 	for _, err := range []error{a.Start(pa), b.Start(pb)} {
 		if err != nil {
 			t.Fatal(err)
@@ -185,18 +191,18 @@ func neighbours(t *testing.T) (network *Network, a, b Transport, pa, pb *probe) 
 	return network, a, b, pa, pb
 }
 
-// A cut between two nodes that were both down outlasted the Rejoin of either.
+// Regression test: Rejoin did not remove cuts between stopped nodes.
 func TestRejoinEndsCutsToNodesThatAreDown(t *testing.T) {
 	network := NewNetwork()
 	network.Cut(1, 2)
 	network.Cut(2, 1)
 	network.Rejoin(1)
-	a, b, heard := network.NewTransport(1), network.NewTransport(2), newProbe()
-	if err := errors.Join(a.Start(heard), b.Start(newProbe())); err != nil {
+	a, b, receiver := network.NewTransport(1), network.NewTransport(2), newChannelReceiver()
+	if err := errors.Join(a.Start(receiver), b.Start(newChannelReceiver())); err != nil {
 		t.Fatal(err)
 	}
 	defer a.Stop()
 	defer b.Stop()
 	a.SetPeer(2, Address{})
-	receive(t, heard.linked, true)
+	expectValue(t, receiver.peerStates, true)
 }

@@ -194,7 +194,7 @@ func (o *outbound) encodeNotification(t notification) []byte {
 	return append(b, t.body...)
 }
 
-// Notify implements Links.
+// Notify implements Transport.
 func (r *GRPCTransport) Notify(to metadata.NodeID, kind string, body []byte) {
 	r.enqueueNotification(control, to, notification{kind, body})
 }
@@ -278,7 +278,7 @@ func (r *GRPCTransport) newFrame(k frameKind, l trafficClass, to metadata.NodeID
 	return &frame{kind: k, class: l, from: r.options.Self, to: to, incarnation: r.options.Incarnation}
 }
 
-// Send implements Links.
+// Send implements Transport.
 func (r *GRPCTransport) Send(to metadata.NodeID, m RaftMessage) {
 	p := r.peer(to)
 	l := trafficClassOf(m.Message)

@@ -15,48 +15,48 @@ import (
 	"time"
 )
 
-// node is a process that runs a child.
-type node struct {
-	t       *testing.T
-	id      int
-	address Address
-	window  int
-	knows   []*node // before it listens
-	cmd     *exec.Cmd
-	in      io.WriteCloser
-	out     *bufio.Reader
-	log     *logLines
+// nodeProcess controls a child process that runs a transport.
+type nodeProcess struct {
+	t            *testing.T
+	id           int
+	address      Address
+	window       int
+	initialPeers []*nodeProcess // configured before listening
+	cmd          *exec.Cmd
+	in           io.WriteCloser
+	out          *bufio.Reader
+	log          *logLines
 }
 
-// start runs a node and waits until it listens.
-func start(t *testing.T, id, window int) *node {
+// startNode runs a node and waits until it listens.
+func startNode(t *testing.T, id, window int) *nodeProcess {
 	t.Helper()
-	n := &node{t: t, id: id, address: Address{freePort(t), freePort(t)}, window: window}
+	n := &nodeProcess{t: t, id: id, address: Address{freePort(t), freePort(t)}, window: window}
 	n.run()
 	t.Cleanup(n.kill)
 	return n
 }
 
-// acquainted starts two nodes that know each other before either listens, so that nobody is ever
-// asked by a stranger, and waits for their link.
-func acquainted(t *testing.T) (*node, *node) {
+// startPreconfiguredPair connects two nodes that are configured as peers before listening, so that
+// no frame comes from an unknown sender.
+func startPreconfiguredPair(t *testing.T) (*nodeProcess, *nodeProcess) {
 	t.Helper()
-	a := &node{t: t, id: 1, address: Address{freePort(t), freePort(t)}}
-	b := &node{t: t, id: 2, address: Address{freePort(t), freePort(t)}, knows: []*node{a}}
-	a.knows = []*node{b}
-	for _, n := range []*node{a, b} {
+	a := &nodeProcess{t: t, id: 1, address: Address{freePort(t), freePort(t)}}
+	b := &nodeProcess{t: t, id: 2, address: Address{freePort(t), freePort(t)}, initialPeers: []*nodeProcess{a}}
+	a.initialPeers = []*nodeProcess{b}
+	for _, n := range []*nodeProcess{a, b} {
 		n.run()
 		t.Cleanup(n.kill)
 	}
-	linked(t, a, b)
+	awaitConnected(t, a, b)
 	return a, b
 }
 
-func (n *node) run() {
+func (n *nodeProcess) run() {
 	n.t.Helper()
 	n.cmd = exec.Command(os.Args[0])
 	spec := fmt.Sprintf("%s=%d %s %s %d", childEnv, n.id, n.address.Control, n.address.Bulk, n.window)
-	for _, other := range n.knows {
+	for _, other := range n.initialPeers {
 		spec += fmt.Sprintf(" %d %s %s", other.id, other.address.Control, other.address.Bulk)
 	}
 	n.cmd.Env = append(os.Environ(), spec)
@@ -74,24 +74,24 @@ func (n *node) run() {
 	if err := n.cmd.Start(); err != nil {
 		n.t.Fatal(err)
 	}
-	if line := n.line(); line != "ready" {
+	if line := n.readLine(); line != "ready" {
 		n.t.Fatalf("node %d: %q", n.id, line)
 	}
 }
 
-func (n *node) kill() {
+func (n *nodeProcess) kill() {
 	if n.cmd.ProcessState != nil {
 		return
 	}
 	n.cmd.Process.Kill()
 	n.cmd.Wait()
-	n.log.races()
+	n.log.checkRaces()
 }
 
-func (n *node) signal(s syscall.Signal) {
+func (n *nodeProcess) signal(s syscall.Signal) {
 	n.t.Helper()
 	err := n.cmd.Process.Signal(s)
-	if err == nil && s == syscall.SIGSTOP { // its threads run on until they have heard of it
+	if err == nil && s == syscall.SIGSTOP { // Wait until all threads have stopped.
 		var status syscall.WaitStatus
 		if _, err = syscall.Wait4(n.cmd.Process.Pid, &status, syscall.WUNTRACED, nil); err == nil && !status.Stopped() {
 			n.t.Fatalf("node %d has ended with status %#x", n.id, status)
@@ -102,87 +102,87 @@ func (n *node) signal(s syscall.Signal) {
 	}
 }
 
-func (n *node) line() string {
+func (n *nodeProcess) readLine() string {
 	n.t.Helper()
 	line, err := n.out.ReadString('\n')
 	if err != nil {
-		n.t.Fatalf("node %d is gone: %v", n.id, err)
+		n.t.Fatalf("read from node %d: %v", n.id, err)
 	}
 	return strings.TrimSpace(line)
 }
 
-// do has the node carry out a command and returns its answer.
-func (n *node) do(format string, args ...any) string {
+// runCommand sends a command to the child and returns its response.
+func (n *nodeProcess) runCommand(format string, args ...any) string {
 	n.t.Helper()
 	if _, err := fmt.Fprintf(n.in, format+"\n", args...); err != nil {
 		n.t.Fatal(err)
 	}
-	return n.line()
+	return n.readLine()
 }
 
-func (n *node) peer(other *node) {
+func (n *nodeProcess) addPeer(other *nodeProcess) {
 	n.t.Helper()
-	n.do("peer %d %s %s", other.id, other.address.Control, other.address.Bulk)
+	n.runCommand("peer %d %s %s", other.id, other.address.Control, other.address.Bulk)
 }
 
-func (n *node) up(other *node) bool {
+func (n *nodeProcess) isConnectedTo(other *nodeProcess) bool {
 	n.t.Helper()
-	return strings.HasPrefix(n.do("up %d", other.id), "true")
+	return strings.HasPrefix(n.runCommand("up %d", other.id), "true")
 }
 
-// received returns how many messages came from a node on a lane, and the index of the last. It
-// fails the test if any came twice or out of order.
-func (n *node) received(from *node, lane string) (count int, last uint64) {
+// received returns the message count and last index for a sender and class. It fails the test on
+// duplicates or reordering.
+func (n *nodeProcess) received(from *nodeProcess, class string) (count int, last uint64) {
 	n.t.Helper()
 	var disorder int
-	fmt.Sscan(n.do("count %d %s", from.id, lane), &count, &last, &disorder)
+	fmt.Sscan(n.runCommand("count %d %s", from.id, class), &count, &last, &disorder)
 	if disorder > 0 {
-		n.t.Fatalf("%d messages of node %d came out of order on lane %s", disorder, from.id, lane)
+		n.t.Fatalf("%d messages from node %d arrived out of order in class %s", disorder, from.id, class)
 	}
 	return count, last
 }
 
 // send sends messages and returns how many of them were reported unreachable.
-func (n *node) send(to *node, lane string, count, size int) (dropped int) {
+func (n *nodeProcess) send(to *nodeProcess, class string, count, size int) (dropped int) {
 	n.t.Helper()
-	fmt.Sscan(n.do("send %d %s %d %d", to.id, lane, count, size), &dropped)
+	fmt.Sscan(n.runCommand("send %d %s %d %d", to.id, class, count, size), &dropped)
 	return dropped
 }
 
-// within polls until a condition holds and returns how long that took.
-func within(t *testing.T, limit time.Duration, what string, holds func() bool) time.Duration {
+// waitFor polls until condition is true and returns the elapsed time.
+func waitFor(t *testing.T, limit time.Duration, description string, condition func() bool) time.Duration {
 	t.Helper()
 	begin := time.Now()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for !holds() {
+	for !condition() {
 		if time.Since(begin) > limit {
-			t.Fatalf("not within %v: %s", limit, what)
+			t.Fatalf("timed out after %v waiting until %s", limit, description)
 		}
 		<-tick.C
 	}
 	return time.Since(begin)
 }
 
-// pair starts two nodes that know each other and waits for their link.
-func pair(t *testing.T, window int) (*node, *node) {
+// startPair starts two nodes and waits until they are connected.
+func startPair(t *testing.T, window int) (*nodeProcess, *nodeProcess) {
 	t.Helper()
-	a, b := start(t, 1, window), start(t, 2, window)
-	a.peer(b)
-	b.peer(a)
-	linked(t, a, b)
+	a, b := startNode(t, 1, window), startNode(t, 2, window)
+	a.addPeer(b)
+	b.addPeer(a)
+	awaitConnected(t, a, b)
 	return a, b
 }
 
-func linked(t *testing.T, a, b *node) time.Duration {
+func awaitConnected(t *testing.T, a, b *nodeProcess) time.Duration {
 	t.Helper()
-	return within(t, 5*time.Second, "both are linked", func() bool { return a.up(b) && b.up(a) })
+	return waitFor(t, 5*time.Second, "both nodes are connected", func() bool { return a.isConnectedTo(b) && b.isConnectedTo(a) })
 }
 
-// ports are those that freePort has returned: the system may have one again as soon as it is free.
+// ports records the results of freePort, because the OS may reuse a released port immediately.
 var ports sync.Map
 
-// freePort returns an address of loopback at which nobody listens, another one each time.
+// freePort returns a distinct, unused loopback address.
 func freePort(t *testing.T) string {
 	t.Helper()
 	for {
@@ -197,7 +197,7 @@ func freePort(t *testing.T) string {
 	}
 }
 
-// logLines writes what a node logs into the test's log.
+// logLines forwards a child's log output to the test log.
 type logLines struct {
 	t   *testing.T
 	id  int
@@ -209,9 +209,9 @@ func (l *logLines) Write(b []byte) (int, error) {
 	return l.all.Write(b)
 }
 
-// races fails the test over data races that the node reported, but for those of grpc's logger:
-// protoactor sets it twice.
-func (l *logLines) races() {
+// checkRaces fails the test if the child reported a data race. It ignores races on gRPC's logger,
+// which protoactor sets twice.
+func (l *logLines) checkRaces() {
 	reports := strings.Split(l.all.String(), "WARNING: DATA RACE")
 	for _, report := range reports[1:] {
 		if !strings.Contains(report, "grpclog") {

@@ -99,7 +99,7 @@ func (a *callTable) close() {
 	}
 }
 
-// Call implements Links.
+// Call implements Transport.
 func (r *GRPCTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	p := r.peer(to)
 	if p == nil {
@@ -134,7 +134,7 @@ func (r *GRPCTransport) callPeer(ctx context.Context, p *peer, kind string, body
 // anyNode is the destination of an RPC to an address with an unknown node ID.
 const anyNode metadata.NodeID = -1
 
-// CallAddress implements Links.
+// CallAddress implements Transport.
 func (r *GRPCTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
 	if len(body) > maxRPCBytes {
 		return nil, fmt.Errorf("transport: RPC request of %d bytes exceeds the maximum of %d", len(body), maxRPCBytes)

@@ -48,7 +48,7 @@ func (p *peer) hasSnapshotActors() bool {
 	return bootID != 0 && bootID|nonPeerBootIDBit == p.snapshotActorsBootID.Load()|nonPeerBootIDBit
 }
 
-// RequestChunks implements Links.
+// RequestChunks implements Transport.
 func (r *GRPCTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	if p := r.peer(to); p != nil && p.hasSnapshotActors() {
 		p.enqueueSnapshotMessage(control, snapshotpb.NewChunkRequest(request))
@@ -57,7 +57,7 @@ func (r *GRPCTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkReq
 	r.enqueueNotification(control, to, notification{legacyChunkRequest, request.Encode()})
 }
 
-// SendChunk implements Links.
+// SendChunk implements Transport.
 func (r *GRPCTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	if p := r.peer(to); p != nil && p.hasSnapshotActors() {
 		return p.enqueueSnapshotMessage(bulk, snapshotpb.NewChunk(chunk))

@@ -32,10 +32,10 @@ import (
 
 // snapshotNode is an in-process node that records the snapshot messages it receives.
 type snapshotNode struct {
-	nobody
-	links    *GRPCTransport
-	received chan string
-	paused   sync.Mutex // Holding it blocks chunk delivery.
+	nopReceiver
+	transport *GRPCTransport
+	received  chan string
+	paused    sync.Mutex // Holding it blocks chunk delivery.
 }
 
 func (n *snapshotNode) HandleRaft(from metadata.NodeID, messages []RaftMessage) {
@@ -76,7 +76,7 @@ func startSnapshotNode(t *testing.T, id metadata.NodeID, features []byte, s Secu
 		t.Fatal(err)
 	}
 	r.features = features
-	n := &snapshotNode{links: r, received: make(chan string, 1000)}
+	n := &snapshotNode{transport: r, received: make(chan string, 1000)}
 	if err := r.Start(n); err != nil {
 		t.Fatal(err)
 	}
@@ -88,16 +88,16 @@ func startSnapshotNode(t *testing.T, id metadata.NodeID, features []byte, s Secu
 func startSnapshotPair(t *testing.T, features ...byte) (a, b *snapshotNode) {
 	t.Helper()
 	ca := newAuthority(t)
-	a = startSnapshotNode(t, 1, features, Security{Identity: papersOf(t, ca, ca, "here", 1)})
-	b = startSnapshotNode(t, 2, features, Security{Identity: papersOf(t, ca, ca, "here", 2)})
-	a.links.SetPeer(2, b.links.advertised)
-	b.links.SetPeer(1, a.links.advertised)
+	a = startSnapshotNode(t, 1, features, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
+	b = startSnapshotNode(t, 2, features, Security{Identity: newTestIdentity(t, ca, ca, "here", 2)})
+	a.transport.SetPeer(2, b.transport.advertised)
+	b.transport.SetPeer(1, a.transport.advertised)
 	connected := func(r, to *GRPCTransport) bool {
 		p := r.peer(to.options.Self)
 		return p.bootID.Load() == to.bootID && !p.lost.Load() && p.up.Load()
 	}
-	within(t, time.Minute, "nodes connect", func() bool {
-		return connected(a.links, b.links) && connected(b.links, a.links)
+	waitFor(t, time.Minute, "nodes connect", func() bool {
+		return connected(a.transport, b.transport) && connected(b.transport, a.transport)
 	})
 	return a, b
 }
@@ -129,15 +129,15 @@ func TestSnapshotDeliveryIsNegotiated(t *testing.T) {
 	for delivery, features := range map[string][]byte{"actor": {featureSnapshotActors}, "frame": nil} {
 		t.Run(delivery, func(t *testing.T) {
 			a, b := startSnapshotPair(t, features...)
-			a.links.Send(2, RaftMessage{RaftGroup: 7, Message: testOffer()})
+			a.transport.Send(2, RaftMessage{RaftGroup: 7, Message: testOffer()})
 			b.expect(t, "offer 7 from 1: state")
-			a.links.RequestChunks(2, &raft.ChunkRequest{Seq: 4})
+			a.transport.RequestChunks(2, &raft.ChunkRequest{Seq: 4})
 			b.expect(t, "request 4 from 1")
-			a.links.SendChunk(2, testChunk(4, 8*mebi)) // larger than the window and gRPC's default limit
+			a.transport.SendChunk(2, testChunk(4, 8*mebi)) // larger than the window and gRPC's default limit
 			b.expect(t, "chunk 4 from 1")
 
 			isZero := func(s SnapshotStats) bool { return s.Received == 0 }
-			got := slices.DeleteFunc(b.links.Stats()[0].Snapshots, isZero)
+			got := slices.DeleteFunc(b.transport.Stats()[0].Snapshots, isZero)
 			want := []SnapshotStats{{"offer", delivery, 1}, {"chunk_request", delivery, 1}, {"chunk", delivery, 1}}
 			if !slices.Equal(got, want) {
 				t.Errorf("received %v, want %v", got, want)
@@ -175,7 +175,7 @@ func TestSnapshotChunksRespectWindow(t *testing.T) {
 	a, b := startSnapshotPair(t, featureSnapshotActors)
 	b.paused.Lock()
 	var sent uint64
-	for sent < 100 && a.links.SendChunk(2, testChunk(sent, size)) {
+	for sent < 100 && a.transport.SendChunk(2, testChunk(sent, size)) {
 		sent++
 	}
 	b.paused.Unlock()
@@ -185,24 +185,24 @@ func TestSnapshotChunksRespectWindow(t *testing.T) {
 	for seq := range sent {
 		b.expect(t, fmt.Sprintf("chunk %d from 1", seq))
 	}
-	drained := func() bool { return a.links.Stats()[0].Classes[bulk].InFlightBytes == 0 }
-	within(t, time.Minute, "all chunks are credited", drained)
+	drained := func() bool { return a.transport.Stats()[0].Classes[bulk].InFlightBytes == 0 }
+	waitFor(t, time.Minute, "all chunks are credited", drained)
 
 	corrupt := snapshotpb.NewChunk(testChunk(3, size))
 	corrupt.Checksum++
-	if !a.links.peer(2).enqueueSnapshotMessage(bulk, corrupt) {
+	if !a.transport.peer(2).enqueueSnapshotMessage(bulk, corrupt) {
 		t.Fatal("empty window rejected a chunk")
 	}
-	within(t, time.Minute, "the corrupt chunk is credited", drained)
-	a.links.SendChunk(2, testChunk(4, size))
+	waitFor(t, time.Minute, "the corrupt chunk is credited", drained)
+	a.transport.SendChunk(2, testChunk(4, size))
 	b.expect(t, "chunk 4 from 1")
 }
 
 func TestSnapshotSenderCannotBeForged(t *testing.T) {
 	ca := newAuthority(t)
-	n := startSnapshotNode(t, 1, nil, Security{Identity: papersOf(t, ca, ca, "here", 1)})
-	conn, err := grpc.NewClient(n.links.advertised.Bulk, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{
-		InsecureSkipVerify: true, Certificates: []tls.Certificate{*issue(t, ca, "here", 3)},
+	n := startSnapshotNode(t, 1, nil, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
+	conn, err := grpc.NewClient(n.transport.advertised.Bulk, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{
+		InsecureSkipVerify: true, Certificates: []tls.Certificate{*issueCertificate(t, ca, "here", 3)},
 	})))
 	if err != nil {
 		t.Fatal(err)
@@ -249,12 +249,12 @@ func (s repeatingStream) RecvMsg(m any) error {
 	return nil
 }
 
-func guardedStream(in *inbound, batch *remote.MessageBatch) *guarded {
-	return &guarded{ServerStream: repeatingStream{batch: batch}, guard: guard{slog.New(slog.DiscardHandler), in}}
+func guardedStream(in *inbound, batch *remote.MessageBatch) *filteredStream {
+	return &filteredStream{ServerStream: repeatingStream{batch: batch}, guard: guard{slog.New(slog.DiscardHandler), in}}
 }
 
 // reachesProtoactor reports whether the guard passes the next batch on.
-func reachesProtoactor(t *testing.T, s *guarded) bool {
+func reachesProtoactor(t *testing.T, s *filteredStream) bool {
 	var m remote.RemoteMessage
 	if err := s.RecvMsg(&m); err != nil {
 		t.Error(err)

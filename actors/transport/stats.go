@@ -124,7 +124,7 @@ func (r *GRPCTransport) Stats() []PeerStats {
 	return all
 }
 
-// RejectedConnections implements Links.
+// RejectedConnections implements Transport.
 func (r *GRPCTransport) RejectedConnections() (n uint64) {
 	for _, s := range r.creds {
 		if s != nil {

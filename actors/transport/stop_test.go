@@ -1,6 +1,6 @@
 //go:build !race
 
-// protoactor starts two remotes in one process with a race over the log of gRPC.
+// Starting several protoactor remotes in one process races on gRPC's global logger.
 
 package transport
 
@@ -17,21 +17,20 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// nobody receives nothing.
-type nobody struct{}
+// nopReceiver discards all messages.
+type nopReceiver struct{}
 
-func (nobody) HandleRaft(metadata.NodeID, []RaftMessage) {}
-func (nobody) HandleRPC(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
+func (nopReceiver) HandleRaft(metadata.NodeID, []RaftMessage) {}
+func (nopReceiver) HandleRPC(_ metadata.NodeID, _ string, _ []byte, reply func([]byte, error)) {
 	reply(nil, nil)
 }
-func (nobody) HandleNotification(metadata.NodeID, string, []byte)     {}
-func (nobody) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest) {}
-func (nobody) HandleChunk(metadata.NodeID, *raft.Chunk)               {}
-func (nobody) OnPeerStateChange(metadata.NodeID, bool)                {}
-func (nobody) Unreachable(storage.RaftGroupID, storage.ReplicaID)     {}
+func (nopReceiver) HandleNotification(metadata.NodeID, string, []byte)     {}
+func (nopReceiver) HandleChunkRequest(metadata.NodeID, *raft.ChunkRequest) {}
+func (nopReceiver) HandleChunk(metadata.NodeID, *raft.Chunk)               {}
+func (nopReceiver) OnPeerStateChange(metadata.NodeID, bool)                {}
+func (nopReceiver) Unreachable(storage.RaftGroupID, storage.ReplicaID)     {}
 
-// Links that stop end the connections that they have, those that peers have to them, and those that
-// they are still trying to make.
+// Stop closes outgoing, incoming and pending connections.
 func TestStopEndsConnections(t *testing.T) {
 	running := goleak.IgnoreCurrent()
 	gone, err := net.Listen("tcp", "127.0.0.1:0")
@@ -46,7 +45,7 @@ func TestStopEndsConnections(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := r.Start(nobody{}); err != nil {
+		if err := r.Start(nopReceiver{}); err != nil {
 			t.Fatal(err)
 		}
 		r.SetPeer(7, absent)
@@ -58,7 +57,7 @@ func TestStopEndsConnections(t *testing.T) {
 	}
 	for deadline := time.Now().Add(time.Minute); !both[0].Up(1) || !both[1].Up(0); <-time.After(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("they are not linked")
+			t.Fatal("timed out waiting for the nodes to connect")
 		}
 	}
 	for _, r := range both {
@@ -73,8 +72,8 @@ func TestStopEndsConnections(t *testing.T) {
 	}
 }
 
-// Links that could not all be bound give back what was.
-func TestAFailedStartGivesBack(t *testing.T) {
+// If one listener fails to bind, Stop releases the other.
+func TestFailedStartReleasesResources(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -85,8 +84,8 @@ func TestAFailedStartGivesBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Start(nobody{}); err == nil {
-		t.Error("it started")
+	if err := r.Start(nopReceiver{}); err == nil {
+		t.Error("Start succeeded on a port in use")
 	}
 	r.Stop()
 	if err := goleak.Find(running); err != nil {

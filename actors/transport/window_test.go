@@ -8,9 +8,9 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// However connections end and frames are lost with them, a window never lets more than its limit
-// under way, and once nothing is under way any more it takes a message of any size.
-func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
+// After any sequence of disconnects and lost frames, a drained window admits an oversized message
+// and then enforces its limit.
+func TestWindowRecoversAfterReset(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var w sendWindow
 		var box receiveWindow
@@ -19,12 +19,12 @@ func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
 			session uint64
 			n       int
 		}
-		var waiting []int // taken, not packed
-		var under []sent
+		var waiting []int // acquired but not yet framed
+		var inFlight []sent
 		inSession := 0
 		receive := func() {
-			f := under[0]
-			under = under[1:]
+			f := inFlight[0]
+			inFlight = inFlight[1:]
 			if f.session == w.currentSession() {
 				inSession -= f.n
 			}
@@ -34,7 +34,7 @@ func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
 		}
 		pack := func() {
 			for _, n := range waiting {
-				under = append(under, sent{w.currentSession(), n})
+				inFlight = append(inFlight, sent{w.currentSession(), n})
 				inSession += n
 			}
 			waiting = nil
@@ -48,52 +48,51 @@ func TestAWindowNeitherLeaksNorSticks(t *testing.T) {
 			},
 			"pack": func(*rapid.T) { pack() },
 			"receive": func(t *rapid.T) {
-				if len(under) > 0 {
+				if len(inFlight) > 0 {
 					receive()
 				}
 			},
 			"the connection ends": func(*rapid.T) {
 				w.reset()
 				inSession = 0
-				if len(under) > 0 && rapid.Bool().Draw(t, "lost") {
-					under = nil
+				if len(inFlight) > 0 && rapid.Bool().Draw(t, "lost") {
+					inFlight = nil
 				}
 			},
 			"the process ends": func(*rapid.T) {
 				w = sendWindow{}
 				w.init(minWindow)
-				under, waiting, inSession = nil, nil, 0
+				inFlight, waiting, inSession = nil, nil, 0
 			},
 		})
 		pack()
-		for len(under) > 0 {
+		for len(inFlight) > 0 {
 			receive()
 		}
 		if !w.tryAcquire(10 * minWindow) {
-			t.Fatalf("nothing is under way, but the window counts %d sent and %d acknowledged", w.sent, w.acked)
+			t.Fatalf("drained window is still full: %d sent, %d acknowledged", w.sent, w.acked)
 		}
 		if w.tryAcquire(minWindow) {
-			t.Fatal("more than its limit")
+			t.Fatal("full window admitted a message")
 		}
 	})
 }
 
-// The largest entry goes through a window smaller than itself though others never leave the window
-// empty.
-func TestALargeMessageIsNotStarved(t *testing.T) {
+// An entry larger than the window is admitted even if the window never drains completely.
+func TestWindowDoesNotStarveLargeMessage(t *testing.T) {
 	var w sendWindow
 	w.init(16 << 20)
 	const small = 1 << 20
-	var under []int
+	var inFlight []int
 	passed := false
-	for turn := range 1000 {
+	for round := range 1000 {
 		for w.tryAcquire(small) {
-			under = append(under, small)
+			inFlight = append(inFlight, small)
 		}
-		for range 1 + turn%12 { // credit comes in pieces, and never for all of it
-			if len(under) > 1 {
-				w.applyCredit(w.currentSession(), w.acked+int64(under[0]))
-				under = under[1:]
+		for range 1 + round%12 { // Grant partial credit only.
+			if len(inFlight) > 1 {
+				w.applyCredit(w.currentSession(), w.acked+int64(inFlight[0]))
+				inFlight = inFlight[1:]
 			}
 		}
 		if w.tryAcquire(storage.MaxEntryBytes) {
@@ -102,16 +101,16 @@ func TestALargeMessageIsNotStarved(t *testing.T) {
 		}
 	}
 	if !passed {
-		t.Fatal("an entry of the largest size never goes through")
+		t.Fatal("maximum-size entry was starved")
 	}
 	if w.tryAcquire(small) {
-		t.Fatal("more than the window is under way, and more is let through")
+		t.Fatal("full window admitted a message")
 	}
-	if most := w.inFlightBytes(); most > maxMessage {
-		t.Fatalf("%d bytes are under way, more than a message may have", most)
+	if total := w.inFlightBytes(); total > maxMessage {
+		t.Fatalf("%d in-flight bytes exceed the gRPC message limit", total)
 	}
 	var idle sendWindow
 	if idle.init(64 << 20); idle.tryAcquire(maxMessage) {
-		t.Fatal("gRPC would end the connection over a message of this size")
+		t.Fatal("window admitted a message that exceeds the frame limit")
 	}
 }

@@ -128,9 +128,9 @@ func TestPeerIdentityRejectsInvalidReload(t *testing.T) {
 		}
 	}
 	install(dir, "node-2", caCertFile)
-	expectRejected("of node 2, and this is node 1")
+	expectRejected("for node 2, but this is node 1")
 	install(otherDir, "node-1", caCertFile)
-	expectRejected(`of the cluster "bills"`)
+	expectRejected(`belongs to cluster "bills"`)
 	mustTLS(t, dir, "rotate-ca")
 	mustTLS(t, dir, "remove-old-ca")
 	install(dir, "node-1", caCertFile)

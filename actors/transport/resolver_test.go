@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// A node that comes back under its name with another address is found by the next attempt: every
-// one looks the name up, where gRPC's own resolver would use what it found for 30 seconds.
-func TestEveryDialLooksTheNameUp(t *testing.T) {
+// Every dial must resolve the host name. gRPC's resolver would cache a restarted node's old address
+// for 30 seconds.
+func TestDialResolvesNameEachAttempt(t *testing.T) {
 	c, err := newRemoteConfig("127.0.0.1:0", "h:1", 0, guard{log: slog.New(slog.NewTextHandler(io.Discard, nil))}, newConnTracker(), insecure.NewCredentials())
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +27,7 @@ func TestEveryDialLooksTheNameUp(t *testing.T) {
 			case dialled <- address:
 			default:
 			}
-			return nil, errors.New("not there")
+			return nil, errors.New("injected dial failure")
 		}))...)
 	if err != nil {
 		t.Fatal(err)
@@ -38,20 +38,20 @@ func TestEveryDialLooksTheNameUp(t *testing.T) {
 		select {
 		case address := <-dialled:
 			if address != "no.such.host.invalid:7" {
-				t.Fatalf("the dialer was given %q, not the name", address)
+				t.Fatalf("dialed %q, want the unresolved name", address)
 			}
 		case <-time.After(20 * time.Second):
-			t.Fatal("not dialled: the name was resolved before")
+			t.Fatal("timed out waiting for a dial")
 		}
 	}
 }
 
-// An IPv6 address is listened on as it was written.
-func TestIPv6IsListenedOn(t *testing.T) {
+// IPv6 listen addresses retain their brackets.
+func TestIPv6ListenAddress(t *testing.T) {
 	for listen, want := range map[string]string{"[::1]:7": "[::1]:7", "[fe80::1%lo]:7": "[fe80::1%lo]:7", "127.0.0.1:7": "127.0.0.1:7", ":7": ":7"} {
 		c, err := newRemoteConfig(listen, "h:1", 0, guard{log: slog.Default()}, newConnTracker(), insecure.NewCredentials())
 		if err != nil || c.Address() != want {
-			t.Errorf("%s is listened on as %v, %v", listen, c, err)
+			t.Errorf("listen address %s: got config %v, error %v", listen, c, err)
 		}
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-func TestMarksFindTheirEntries(t *testing.T) {
+func TestTracesAttachToEntries(t *testing.T) {
 	a := &receiveState{}
 	var body []byte
-	in := []RaftMessage{entries(10, 1, 1, 1), entries(20, 1)}
+	in := []RaftMessage{appendMessage(10, 1, 1, 1), appendMessage(20, 1)}
 	trace := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{2}}
 	// 99 is in no message
 	in[0].Traces = []tracing.EntryTrace{{Index: 11, Context: trace}, {Index: 99, Context: trace}}
@@ -22,22 +22,22 @@ func TestMarksFindTheirEntries(t *testing.T) {
 	if err := a.handleTraceFrame(frame{from: 4, body: body}); err != nil {
 		t.Fatal(err)
 	}
-	out := []RaftMessage{entries(10, 1, 1, 1), entries(20, 1), entries(11, 1)}
+	out := []RaftMessage{appendMessage(10, 1, 1, 1), appendMessage(20, 1), appendMessage(11, 1)}
 	out[2].RaftGroup = 12
 	a.attachTraces(out)
 	if len(out[0].Traces) != 1 || out[0].Traces[0] != in[0].Traces[0] || out[0].Arrived == 0 {
-		t.Errorf("marks %v, arrived %d, want entry 11", out[0].Traces, out[0].Arrived)
+		t.Errorf("got traces %v, arrival %d, want entry 11", out[0].Traces, out[0].Arrived)
 	}
 	if out[1].Traces != nil || out[2].Traces != nil {
-		t.Errorf("entries that nobody traces are marked: %v %v", out[1].Traces, out[2].Traces)
+		t.Errorf("untraced entries have traces: %v %v", out[1].Traces, out[2].Traces)
 	}
-	again := []RaftMessage{entries(10, 1, 1, 1)}
+	again := []RaftMessage{appendMessage(10, 1, 1, 1)}
 	if a.attachTraces(again); again[0].Traces != nil || a.traces != nil {
-		t.Errorf("marks outlive their frame: %v", again[0].Traces)
+		t.Errorf("traces attached to a later frame: %v", again[0].Traces)
 	}
 }
 
-func TestMarksTakeAnyBytes(t *testing.T) {
+func TestTraceFrameArbitraryInput(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := &receiveState{}
 		body := rapid.SliceOfN(rapid.Byte(), 0, 3*encodedTraceBytes).Draw(t, "body")

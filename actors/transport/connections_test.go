@@ -15,15 +15,15 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// stuck is a connection to a peer that does not read any more, once full is set.
-type stuck struct {
+// blockedConn blocks writes once full is set, simulating a peer that stopped reading.
+type blockedConn struct {
 	net.Conn
 	full   *atomic.Bool
 	closed chan struct{}
 	close  func()
 }
 
-func (s *stuck) Write(b []byte) (int, error) {
+func (s *blockedConn) Write(b []byte) (int, error) {
 	if s.full.Load() {
 		<-s.closed
 		return 0, net.ErrClosed
@@ -31,19 +31,19 @@ func (s *stuck) Write(b []byte) (int, error) {
 	return s.Conn.Write(b)
 }
 
-func (s *stuck) Close() error {
+func (s *blockedConn) Close() error {
 	s.close()
 	return s.Conn.Close()
 }
 
-// stuckDials returns connections to peers that do not read any more.
-func stuckDials(t *testing.T, count int) (d *connTracker, addresses []string) {
+// newBlockedConns returns a tracker with count connections whose writes block.
+func newBlockedConns(t *testing.T, count int) (d *connTracker, addresses []string) {
 	t.Helper()
 	full, d := new(atomic.Bool), newConnTracker()
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 		closed := make(chan struct{})
-		return &stuck{c, full, closed, sync.OnceFunc(func() { close(closed) })}, err
+		return &blockedConn{c, full, closed, sync.OnceFunc(func() { close(closed) })}, err
 	}
 	for range count {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -59,7 +59,7 @@ func stuckDials(t *testing.T, count int) (d *connTracker, addresses []string) {
 			t.Fatal(err)
 		}
 		cc.Connect()
-		within(t, 10*time.Second, "it is connected", func() bool { return cc.GetState() == connectivity.Ready })
+		waitFor(t, 10*time.Second, "connection is ready", func() bool { return cc.GetState() == connectivity.Ready })
 		d.trackConn(cc)
 		addresses = append(addresses, cc.Target())
 	}
@@ -67,27 +67,27 @@ func stuckDials(t *testing.T, count int) (d *connTracker, addresses []string) {
 	return d, addresses
 }
 
-// gRPC waits five seconds for a peer to take its farewell. Whoever hangs up on one watches the
-// others too, and a node that stops may have several.
-func TestNobodyWaitsForAPeerThatDoesNotRead(t *testing.T) {
-	d, addresses := stuckDials(t, 3)
+// gRPC waits five seconds to send GOAWAY. That must not block the peer monitor, and shutdown must
+// close connections concurrently.
+func TestDisconnectDoesNotBlockOnStalledPeer(t *testing.T) {
+	d, addresses := newBlockedConns(t, 3)
 	begin := time.Now()
 	d.disconnect(addresses[0], func(bool) {})
-	if took := time.Since(begin); took > 2*time.Second {
-		t.Errorf("to hang up on one took %v", took)
+	if elapsed := time.Since(begin); elapsed > 2*time.Second {
+		t.Errorf("disconnect took %v, want at most 2s", elapsed)
 	}
 	d.close()
-	if took := time.Since(begin); took > 9*time.Second {
-		t.Errorf("to close all took %v, want what one takes", took)
+	if elapsed := time.Since(begin); elapsed > 9*time.Second {
+		t.Errorf("close took %v, want at most 9s", elapsed)
 	}
 }
 
-// As soon as protoactor hears that a connection ended it may make another one to the same address,
-// and would never learn that this one was closed with the first: nothing would get there any more.
-func TestWhatIsDialledMeanwhileStays(t *testing.T) {
+// Protoactor may redial as soon as it is notified of a disconnect. Closing that new connection
+// would go undetected and drop all further messages.
+func TestDisconnectPreservesRedialedConnection(t *testing.T) {
 	for name, end := range map[string]func(*GRPCTransport, string){
-		"hangUp": func(r *GRPCTransport, address string) { r.disconnect(control, address) },
-		"leave":  func(r *GRPCTransport, address string) { r.disconnectIfUnused(control, address) },
+		"disconnect":         func(r *GRPCTransport, address string) { r.disconnect(control, address) },
+		"disconnectIfUnused": func(r *GRPCTransport, address string) { r.disconnectIfUnused(control, address) },
 	} {
 		r, err := New(Options{Self: 1, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
@@ -111,7 +111,7 @@ func TestWhatIsDialledMeanwhileStays(t *testing.T) {
 		end(r, first.Target())
 		r.conns[control].closing.Wait()
 		if first.GetState() != connectivity.Shutdown || second.GetState() == connectivity.Shutdown {
-			t.Errorf("%s: the first connection is %v, the second %v", name, first.GetState(), second.GetState())
+			t.Errorf("%s: connection states are %v and %v, want only the first closed", name, first.GetState(), second.GetState())
 		}
 		r.Stop()
 	}
