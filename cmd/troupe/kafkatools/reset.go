@@ -144,7 +144,7 @@ func (g *groupsRun) fromCommitted(p *target) error {
 	case g.shifted && p.Committed == nil: // a guess might skip records that nobody has read
 		return cli.Failf("cannot shift %s: the group has committed nothing there", cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)))
 	case g.shifted:
-		p.New = records.Shifted(*p.Committed, g.shift)
+		p.New = records.ShiftOffset(*p.Committed, g.shift)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 func lagCommand(t *cli.Tool) *cobra.Command {
 	var watch time.Duration
 	c := &cobra.Command{
-		Use: "lag GROUP", Short: "Diagnose consumer group lag", Args: cobra.ExactArgs(1), ValidArgsFunction: groups.Complete(t),
+		Use: "lag GROUP", Short: "Diagnose consumer group lag", Args: cobra.ExactArgs(1), ValidArgsFunction: groups.CompleteGroups(t),
 		RunE: runExplainer(t, func(ctx context.Context, s *cli.Session, name string) (*Explanation, error) {
 			return explainLag(ctx, s, name, watch)
 		}),
@@ -50,8 +50,8 @@ func explainLag(ctx context.Context, s *cli.Session, name string, watch time.Dur
 			continue
 		}
 		l.lagged = append(l.lagged, r)
-		if r.Behind != nil {
-			maxLagSeconds = max(maxLagSeconds, *r.Behind)
+		if r.LagSeconds != nil {
+			maxLagSeconds = max(maxLagSeconds, *r.LagSeconds)
 		}
 		if !seen[r.Topic] {
 			seen[r.Topic], l.topics = true, append(l.topics, r.Topic)
@@ -156,9 +156,9 @@ func (l *lagDiagnosis) checkAssignments() bool {
 		return true
 	}
 	if g.State != "Stable" {
-		evidence := []string{fmt.Sprintf("its state is %s, members: %s", g.State, abbreviateList(groups.WhoIsIn(g)))}
-		if len(g.Late) > 0 {
-			evidence = append(evidence, "waiting for these members to revoke partitions or fetch their new assignment: "+abbreviateList(g.Late))
+		evidence := []string{fmt.Sprintf("its state is %s, members: %s", g.State, abbreviateList(groups.MemberLabels(g)))}
+		if len(g.Reconciling) > 0 {
+			evidence = append(evidence, "waiting for these members to revoke partitions or fetch their new assignment: "+abbreviateList(g.Reconciling))
 		}
 		l.AddCause("the group is rebalancing, which slows or pauses consumption", evidence,
 			[]string{"check again in a minute: `troupe group describe " + cli.Sanitize(g.Group) + "`",
@@ -174,7 +174,7 @@ func (l *lagDiagnosis) checkAssignments() bool {
 	if len(unassigned) == 0 {
 		return false
 	}
-	l.AddCause("no member is assigned to "+abbreviateList(unassigned), []string{"the group has committed offsets for these partitions, but its members have other assignments: " + abbreviateList(groups.WhoIsIn(g))},
+	l.AddCause("no member is assigned to "+abbreviateList(unassigned), []string{"the group has committed offsets for these partitions, but its members have other assignments: " + abbreviateList(groups.MemberLabels(g))},
 		[]string{"subscribe the consumers to the topic again if it is still needed"})
 	return len(unassigned) == len(l.lagged)
 }
@@ -202,7 +202,7 @@ func checkConsumeRate(ctx context.Context, s *cli.Session, l *lagDiagnosis, watc
 	switch {
 	case read == 0:
 		l.AddCause("the group is not committing offsets: consumers may be hung, retrying a failed record "+
-			"or committing infrequently", append(evidence, "members: "+abbreviateList(groups.WhoIsIn(l.group))),
+			"or committing infrequently", append(evidence, "members: "+abbreviateList(groups.MemberLabels(l.group))),
 			[]string{"check the consumer logs", fmt.Sprintf("troupe consume %s --partition %d --offset %d --num 1 --format json   # inspect the next record",
 				cli.Sanitize(l.lagged[0].Topic), l.lagged[0].Partition, nextOffset(l.lagged[0]))})
 	case read > written:

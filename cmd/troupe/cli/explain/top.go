@@ -106,7 +106,7 @@ func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 // equivalentCommittedOffsets returns the offsets at which a consumer group would have the same lag
 // as share group g, which may have completed records after its start offset.
 func equivalentCommittedOffsets(g kadm.DescribedShareGroupOffsets, ends kadm.ListedOffsets) kadm.OffsetResponses {
-	all := groups.DoneWith(g)
+	all := groups.ShareStartOffsets(g)
 	for _, o := range all.Sorted() {
 		if end, ok := ends.Lookup(o.Topic, o.Partition); ok && o.At >= 0 && g.Offsets[o.Topic][o.Partition].Lag >= 0 {
 			o.At = max(o.At, end.Offset-g.Offsets[o.Topic][o.Partition].Lag)

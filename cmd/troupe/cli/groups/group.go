@@ -20,13 +20,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol/adminclient"
 )
 
-// Command is the command of this noun.
+// Command returns `troupe group`.
 func Command(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "group", Aliases: []string{"groups"}, Short: "Look at consumer groups, and move them",
+		Use: "group", Aliases: []string{"groups"}, Short: "Inspect and manage consumer groups and their offsets",
 		Example: "  troupe group list\n  troupe group describe billing\n  troupe group reset billing --to @1h",
 	}
-	c.AddCommand(groupList(t), groupDescribe(t), groupReset(t), offsetDeleteCommand(t), groupDelete(t), records.Redrive(t, Complete(t), topics.GroupConfigs))
+	c.AddCommand(listCommand(t), describeCommand(t), resetCommand(t), offsetDeleteCommand(t), deleteCommand(t), records.Redrive(t, CompleteGroups(t), topics.GroupConfigs))
 	return c
 }
 
@@ -38,10 +38,10 @@ type groupRow struct {
 	Coordinator int32  `json:"coordinator"`
 }
 
-func groupList(t *cli.Tool) *cobra.Command {
+func listCommand(t *cli.Tool) *cobra.Command {
 	var states, types []string
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "All groups", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List groups", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			rows, err := listGroups(ctx, s, states, types)
 			if err != nil && len(rows) == 0 {
@@ -50,33 +50,33 @@ func groupList(t *cli.Tool) *cobra.Command {
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
-	c.Flags().StringSliceVar(&states, "state", nil, "only those that are Stable, Empty, PreparingRebalance, …")
-	c.Flags().StringSliceVar(&types, "type", nil, "only classic, consumer, streams or share groups")
+	c.Flags().StringSliceVar(&states, "state", nil, "filter by state: Stable, Empty, PreparingRebalance, …")
+	c.Flags().StringSliceVar(&types, "type", nil, "filter by type: classic, consumer, streams or share")
 	return c
 }
 
-// listGroups asks every broker for its groups. What some do not answer is the error, beside the
-// groups of the others.
+// listGroups lists the groups on all brokers. If some brokers fail, it returns partial results and
+// an error.
 func listGroups(ctx context.Context, s *cli.Session, states, types []string) (rows []groupRow, err error) {
 	request := kmsg.NewPtrListGroupsRequest()
 	request.StatesFilter, request.TypesFilter = states, types
-	for _, raftGroup := range s.Client.RequestSharded(ctx, request) {
-		answer, ok := raftGroup.Resp.(*kmsg.ListGroupsResponse)
-		if wrong := raftGroup.Err; wrong != nil || !ok {
-			err = errors.Join(err, wrong)
+	for _, result := range s.Client.RequestSharded(ctx, request) {
+		resp, ok := result.Resp.(*kmsg.ListGroupsResponse)
+		if reqErr := result.Err; reqErr != nil || !ok {
+			err = errors.Join(err, reqErr)
 			continue
 		}
-		err = errors.Join(err, kerr.ErrorForCode(answer.ErrorCode))
-		for _, g := range answer.Groups {
-			rows = append(rows, groupRow{g.Group, g.GroupState, g.GroupType, g.ProtocolType, raftGroup.Meta.NodeID})
+		err = errors.Join(err, kerr.ErrorForCode(resp.ErrorCode))
+		for _, g := range resp.Groups {
+			rows = append(rows, groupRow{g.Group, g.GroupState, g.GroupType, g.ProtocolType, result.Meta.NodeID})
 		}
 	}
 	slices.SortFunc(rows, func(a, b groupRow) int { return strings.Compare(a.Group, b.Group) })
 	return rows, err
 }
 
-// Complete completes names of groups.
-func Complete(t *cli.Tool) cobra.CompletionFunc {
+// CompleteGroups provides shell completion for group IDs.
+func CompleteGroups(t *cli.Tool) cobra.CompletionFunc {
 	return func(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		return cli.CompleteNames(t, c, func(ctx context.Context, s *cli.Session) (kadm.ListedGroups, error) {
 			return s.Admin.ListGroups(ctx)
@@ -84,7 +84,7 @@ func Complete(t *cli.Tool) cobra.CompletionFunc {
 	}
 }
 
-// GroupDescription is a group of any kind.
+// GroupDescription describes a classic, consumer, streams or share group.
 type GroupDescription struct {
 	Group       string      `json:"group"`
 	State       string      `json:"state"`
@@ -97,17 +97,17 @@ type GroupDescription struct {
 	Partitions  []LagRow    `json:"lag" table:"-"`
 	Address     string      `json:"coordinator_address" table:"-"` // host:port
 	*Epochs
-	// Late are the members that have yet to follow the newest assignment, where that is known.
-	Late []string `json:"-" table:"-"`
-	// Topology is what the application of a streams group has said that it does.
+	// Reconciling lists the members that have not reached the latest assignment epoch (KIP-848
+	// only).
+	Reconciling []string `json:"-" table:"-"`
+	// Topology is the topology registered by a streams group.
 	Topology *kmsg.StreamsGroupDescribeResponseGroupTopology `json:"-" table:"-"`
 
-	assigned map[string]map[int32]string // to whom
-	shared   kadm.ShareOffsets           // of a share group, once it was asked how far it is
+	assigned     map[string]map[int32]string // member IDs by topic and partition
+	shareOffsets kadm.ShareOffsets           // set by fetchCommitted for a share group
 }
 
-// Epochs are how often a group of the consumer protocol changed, and up to which of the changes
-// partitions were given out. Other groups have none.
+// Epochs contains the group epoch and target assignment epoch of a KIP-848 consumer group.
 type Epochs struct {
 	Epoch           int32 `json:"epoch"`
 	AssignmentEpoch int32 `json:"assignment_epoch"`
@@ -119,24 +119,24 @@ type memberRow struct {
 	Client   string   `json:"client"`
 	Host     string   `json:"host"`
 	Assigned []string `json:"assigned"`
-	*newerRow
+	*consumerMemberDetails
 }
 
-// newerRow is what else is known of a member of a group of the consumer protocol.
-type newerRow struct {
+// consumerMemberDetails contains the member fields specific to KIP-848 consumer groups.
+type consumerMemberDetails struct {
 	Epoch   int32    `json:"epoch"`
-	Target  []string `json:"target"`  // what it is to have
-	Classic *bool    `json:"classic"` // whether it speaks the older protocol; nil: not told
+	Target  []string `json:"target"`  // target assignment
+	Classic *bool    `json:"classic"` // uses the classic protocol; nil if unknown
 }
 
-func (g *GroupDescription) add(m memberRow, assigned kadm.TopicsSet) {
+func (g *GroupDescription) addMember(m memberRow, assigned kadm.TopicsSet) {
 	m.Assigned = partitionNames(assigned)
 	for _, tp := range assigned.Sorted() {
 		for _, p := range tp.Partitions {
 			if g.assigned[tp.Topic] == nil {
 				g.assigned[tp.Topic] = map[int32]string{}
 			}
-			if other := g.assigned[tp.Topic][p]; other != "" { // members of a share group read together
+			if other := g.assigned[tp.Topic][p]; other != "" { // Share group members can share a partition.
 				g.assigned[tp.Topic][p] = other + ", " + m.Member
 			} else {
 				g.assigned[tp.Topic][p] = m.Member
@@ -157,12 +157,12 @@ func partitionNames(set kadm.TopicsSet) []string {
 	return all
 }
 
-// coordinatedBy says which broker coordinates the group.
-func (g *GroupDescription) coordinatedBy(b kadm.BrokerDetail) {
+// setCoordinator records the ID and address of the group coordinator.
+func (g *GroupDescription) setCoordinator(b kadm.BrokerDetail) {
 	g.Coordinator, g.Address = b.NodeID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 }
 
-// DescribeGroup tells the state and members of a group of any kind.
+// DescribeGroup returns the state and members of a group of any type.
 func DescribeGroup(ctx context.Context, s *cli.Session, name string) (*GroupDescription, error) {
 	g := &GroupDescription{Group: name, Members: []memberRow{}, Partitions: []LagRow{}, assigned: map[string]map[int32]string{}}
 	classic, err := s.Admin.DescribeGroups(ctx, name)
@@ -172,7 +172,7 @@ func DescribeGroup(ctx context.Context, s *cli.Session, name string) (*GroupDesc
 	}
 	if err == nil && c.State != "Dead" {
 		g.State, g.Type, g.Assignor = c.State, "classic", c.Protocol
-		g.coordinatedBy(c.Coordinator)
+		g.setCoordinator(c.Coordinator)
 		for _, m := range c.Members {
 			assigned := kadm.TopicsSet{}
 			if a, ok := m.Assigned.AsConsumer(); ok {
@@ -180,55 +180,55 @@ func DescribeGroup(ctx context.Context, s *cli.Session, name string) (*GroupDesc
 					assigned.Add(t.Topic, t.Partitions...)
 				}
 			}
-			g.add(memberRow{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, nil}, assigned)
+			g.addMember(memberRow{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, nil}, assigned)
 		}
 		return g, nil
 	}
 	if adminclient.NoCoordinator(err) {
 		return nil, err
 	}
-	// of the protocol of KIP-848, perhaps: a classic request does not know those
-	newer, other := s.Admin.DescribeConsumerGroups(ctx, name)
-	d, ok := newer[name]
-	if other != nil || !ok || d.Err != nil {
+	// DescribeGroups covers only classic groups, so try the other types, starting with KIP-848.
+	consumerGroups, consumerErr := s.Admin.DescribeConsumerGroups(ctx, name)
+	d, ok := consumerGroups[name]
+	if consumerErr != nil || !ok || d.Err != nil {
 		if describeStreams(ctx, s, g) || describeShare(ctx, s, g) {
 			return g, nil
 		}
 		if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
-			return nil, ErrNoGroup
+			return nil, ErrGroupNotFound
 		}
 		return nil, err
 	}
-	g.addAll(d)
+	g.fillFromConsumerGroup(d)
 	return g, nil
 }
 
-// addAll takes what is told of a group of the consumer protocol.
-func (g *GroupDescription) addAll(d kadm.DescribedConsumerGroup) {
+// fillFromConsumerGroup populates g from a ConsumerGroupDescribe result.
+func (g *GroupDescription) fillFromConsumerGroup(d kadm.DescribedConsumerGroup) {
 	g.State, g.Type, g.Assignor, g.Epochs = d.State, "consumer", d.AssignorName, &Epochs{d.Epoch, d.AssignmentEpoch}
-	g.coordinatedBy(d.Coordinator)
+	g.setCoordinator(d.Coordinator)
 	for _, m := range d.Members {
-		row := memberRow{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, &newerRow{m.MemberEpoch, partitionNames(m.TargetAssignment), nil}}
+		row := memberRow{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, &consumerMemberDetails{m.MemberEpoch, partitionNames(m.TargetAssignment), nil}}
 		if m.MemberType >= 0 {
 			row.Classic = new(m.MemberType == 0)
 		}
-		if g.add(row, m.Assignment); m.MemberEpoch < d.AssignmentEpoch {
-			g.Late = append(g.Late, row.who())
+		if g.addMember(row, m.Assignment); m.MemberEpoch < d.AssignmentEpoch {
+			g.Reconciling = append(g.Reconciling, row.label())
 		}
 	}
 }
 
-// ErrNoGroup is what DescribeGroup says of a group that the cluster does not know.
-var ErrNoGroup = errors.New("there is no such group, and nothing was committed for it (`troupe group list` shows those that there are)")
+// ErrGroupNotFound is returned by DescribeGroup for an unknown group.
+var ErrGroupNotFound = errors.New("group not found (run `troupe group list` to list groups)")
 
-func groupDescribe(t *cli.Tool) *cobra.Command {
-	var part string
-	var quick bool
+func describeCommand(t *cli.Tool) *cobra.Command {
+	var section string
+	var skipTimeLag bool
 	c := &cobra.Command{
-		Use: "describe GROUP…", Aliases: []string{"get"}, Short: "Members, and how far each partition is behind",
-		Long: `Tells the state and the members of groups, and for each partition how many offsets the group is behind, and since when: BEHIND is
-the age of the oldest record that it has not committed. Offsets count markers of transactions and what was cleaned away, too.`,
-		Args: cobra.MinimumNArgs(1), ValidArgsFunction: Complete(t),
+		Use: "describe GROUP…", Aliases: []string{"get"}, Short: "Show group members, committed offsets and consumer lag",
+		Long: `Show the state and members of each group, and its consumer lag per partition. LAG is in offsets and includes transaction
+markers and compacted records. LAG-SECONDS is the age of the first record at or after the committed offset.`,
+		Args: cobra.MinimumNArgs(1), ValidArgsFunction: CompleteGroups(t),
 		Example: "  troupe group describe billing\n  troupe group describe billing --section lag --format json",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			var all []*GroupDescription
@@ -236,7 +236,7 @@ the age of the oldest record that it has not committed. Offsets count markers of
 			for _, name := range args {
 				g, err := DescribeGroup(ctx, s, name)
 				if err == nil {
-					err = AddLag(ctx, s, g, !quick)
+					err = AddLag(ctx, s, g, !skipTimeLag)
 				}
 				if err != nil {
 					failed = append(failed, cli.NewResult(name, "", err, ""))
@@ -251,33 +251,33 @@ the age of the oldest record that it has not committed. Offsets count markers of
 				if i > 0 {
 					fmt.Fprintln(s.Out)
 				}
-				if err := s.PrintSections(g, part, cli.Section{Name: "summary", Rows: []GroupDescription{*g}}, cli.Section{Name: "members", Rows: g.Members}, cli.Section{Name: "lag", Rows: g.Partitions}); err != nil {
+				if err := s.PrintSections(g, section, cli.Section{Name: "summary", Rows: []GroupDescription{*g}}, cli.Section{Name: "members", Rows: g.Members}, cli.Section{Name: "lag", Rows: g.Partitions}); err != nil {
 					return errors.Join(err, cli.JoinFailures(failed))
 				}
 			}
 			return cli.JoinFailures(failed)
 		}),
 	}
-	c.Flags().StringVar(&part, "section", "", "only summary, members or lag")
-	c.Flags().BoolVar(&quick, "no-times", false, "do not read records to tell since when partitions are behind")
+	c.Flags().StringVar(&section, "section", "", "print only this section: summary, members or lag")
+	c.Flags().BoolVar(&skipTimeLag, "no-time-lag", false, "do not fetch records to compute LAG-SECONDS")
 	return c
 }
 
-func groupDelete(t *cli.Tool) *cobra.Command {
+func deleteCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	c := &cobra.Command{
-		Use: "delete GROUP…", Aliases: []string{"rm"}, Short: "Forget groups, and how far they have read", Args: cobra.MinimumNArgs(1), ValidArgsFunction: Complete(t),
+		Use: "delete GROUP…", Aliases: []string{"rm"}, Short: "Delete groups and their committed offsets", Args: cobra.MinimumNArgs(1), ValidArgsFunction: CompleteGroups(t),
 		Example: "  troupe group delete billing --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			var all []cli.Result
 			if a.PlanOnly() {
 				for _, name := range args {
 					g, err := DescribeGroup(ctx, s, name)
-					did := ""
+					action := ""
 					if err == nil {
-						did = cli.IfElse(g.MemberCount == 0, "would be deleted", "would be refused, has members: "+strings.Join(WhoIsIn(g), ", "))
+						action = cli.IfElse(g.MemberCount == 0, "would be deleted", "would be rejected, has members: "+strings.Join(MemberLabels(g), ", "))
 					}
-					all = append(all, cli.NewResult(name, did, err, ""))
+					all = append(all, cli.NewResult(name, action, err, ""))
 				}
 				return errors.Join(s.PrintResults(all), a.FinishPlan())
 			}
@@ -295,14 +295,14 @@ func groupDelete(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// WhoIsIn are the members of a group, as their owners know them.
-func WhoIsIn(g *GroupDescription) (all []string) {
+// MemberLabels returns a display string with the client ID, host and member ID of each member.
+func MemberLabels(g *GroupDescription) (all []string) {
 	for _, m := range g.Members {
-		all = append(all, m.who())
+		all = append(all, m.label())
 	}
 	return all
 }
 
-func (m *memberRow) who() string {
+func (m *memberRow) label() string {
 	return cli.Sanitize(fmt.Sprintf("%s at %s (%s)", m.Client, strings.TrimPrefix(m.Host, "/"), m.Member))
 }

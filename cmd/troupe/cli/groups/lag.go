@@ -14,25 +14,26 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
 
-// LagRow is how far a group has read a partition.
+// LagRow contains a group's offsets and lag for one partition.
 type LagRow struct {
-	Topic     string   `json:"topic"`
-	Partition int32    `json:"partition"`
-	Committed *int64   `json:"committed"` // nil: nothing
-	End       *int64   `json:"end"`       // nil: nobody leads it
-	Lag       *int64   `json:"lag"`       // offsets
-	Behind    *float64 `json:"behind_seconds"`
-	Member    string   `json:"member"`
-	Start     *int64   `json:"start" table:"-"`
-	Epoch     *int32   `json:"committed_leader_epoch" table:"-"` // nil: not told
+	Topic      string   `json:"topic"`
+	Partition  int32    `json:"partition"`
+	Committed  *int64   `json:"committed"` // nil if no offset is committed
+	End        *int64   `json:"end"`       // nil if the partition has no leader
+	Lag        *int64   `json:"lag"`       // in offsets
+	LagSeconds *float64 `json:"lag_seconds"`
+	Member     string   `json:"member"`
+	Start      *int64   `json:"start" table:"-"`
+	Epoch      *int32   `json:"committed_leader_epoch" table:"-"` // nil if unknown
 }
 
-// timesOf is for how many partitions records are read to tell since when they are behind.
-const timesOf = 256
+// maxTimeLagPartitions limits the number of partitions fetched to compute time lag.
+const maxTimeLagPartitions = 256
 
-// AddLag tells for all partitions that the group has committed or is given how far behind it is.
-func AddLag(ctx context.Context, s *cli.Session, g *GroupDescription, times bool) error {
-	committed, err := committed(ctx, s, g)
+// AddLag adds to g the lag of each partition that has a committed offset or is assigned to a
+// member.
+func AddLag(ctx context.Context, s *cli.Session, g *GroupDescription, withTimeLag bool) error {
+	committed, err := fetchCommitted(ctx, s, g)
 	if err != nil {
 		return err
 	}
@@ -55,7 +56,7 @@ func AddLag(ctx context.Context, s *cli.Session, g *GroupDescription, times bool
 			}
 		}
 		if from := cmp.Or(row.Committed, row.Start); from != nil && row.End != nil {
-			lag := g.lagOf(topic, partition, *from, *row.End)
+			lag := g.partitionLag(topic, partition, *from, *row.End)
 			row.Lag, g.Lag = &lag, g.Lag+lag
 		}
 		g.Partitions = append(g.Partitions, row)
@@ -71,22 +72,22 @@ func AddLag(ctx context.Context, s *cli.Session, g *GroupDescription, times bool
 	slices.SortFunc(g.Partitions, func(a, b LagRow) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	if times {
-		return addTimes(ctx, s, g.Partitions, topics)
+	if withTimeLag {
+		return addTimeLag(ctx, s, g.Partitions, topics)
 	}
 	return nil
 }
 
-// addTimes reads the first record that the group has not committed in each partition: its age is
-// how long the group is behind. Where there is none to read it is not told.
-func addTimes(ctx context.Context, s *cli.Session, rows []LagRow, topics []string) error {
+// addTimeLag sets each row's time lag to the age of the first unconsumed record. It leaves the
+// field nil if that record cannot be read.
+func addTimeLag(ctx context.Context, s *cli.Session, rows []LagRow, topics []string) error {
 	var details kadm.TopicDetails
-	left := timesOf
+	remaining := maxTimeLagPartitions
 	for i := range rows {
 		r := &rows[i]
-		if r.Lag == nil || *r.Lag == 0 || left == 0 {
+		if r.Lag == nil || *r.Lag == 0 || remaining == 0 {
 			if r.Lag != nil && *r.Lag == 0 {
-				r.Behind = new(float64)
+				r.LagSeconds = new(float64)
 			}
 			continue
 		}
@@ -96,18 +97,19 @@ func addTimes(ctx context.Context, s *cli.Session, rows []LagRow, topics []strin
 				return err
 			}
 		}
-		left--
+		remaining--
 		d := details[r.Topic]
-		if at := oldest(ctx, s, d, d.Partitions[r.Partition], max(*cmp.Or(r.Committed, r.Start), *r.Start), *r.End); !at.IsZero() {
+		if at := firstRecordTime(ctx, s, d, d.Partitions[r.Partition], max(*cmp.Or(r.Committed, r.Start), *r.Start), *r.End); !at.IsZero() {
 			seconds := max(time.Since(at).Round(100*time.Millisecond).Seconds(), 0)
-			r.Behind = &seconds
+			r.LagSeconds = &seconds
 		}
 	}
 	return nil
 }
 
-// oldest is the time of the first record from an offset on; zero if none could be read.
-func oldest(ctx context.Context, s *cli.Session, d kadm.TopicDetail, p kadm.PartitionDetail, offset, end int64) time.Time {
+// firstRecordTime returns the timestamp of the first record at or after offset, or the zero time if
+// none can be read.
+func firstRecordTime(ctx context.Context, s *cli.Session, d kadm.TopicDetail, p kadm.PartitionDetail, offset, end int64) time.Time {
 	for p.Leader >= 0 && offset < end {
 		records, next, err := records.Peek(ctx, s, p, d.ID, offset)
 		switch {

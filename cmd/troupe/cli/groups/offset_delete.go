@@ -14,7 +14,7 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var topics []string
 	c := &cobra.Command{
-		Use: "offset-delete GROUP --topic TOPIC", Aliases: []string{"forget"}, Short: "Delete a group's committed offsets for selected topics", Args: cobra.ExactArgs(1), ValidArgsFunction: Complete(t),
+		Use: "offset-delete GROUP --topic TOPIC", Aliases: []string{"forget"}, Short: "Delete a group's committed offsets for selected topics", Args: cobra.ExactArgs(1), ValidArgsFunction: CompleteGroups(t),
 		Long: "Delete a group's committed offsets for topics that it no longer consumes, so that " +
 			"they stop contributing to its lag.\n" +
 			"The request is rejected for topics to which a member is still subscribed.",
@@ -27,7 +27,7 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return cli.JoinFailures([]cli.Result{cli.NewResult(args[0], "", err, "")})
 			}
-			committed, err := committed(ctx, s, group)
+			committed, err := fetchCommitted(ctx, s, group)
 			if err != nil {
 				return err
 			}

@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
 
-// resetRow is what a reset does to one partition of a group.
+// resetRow describes the offset change for one partition.
 type resetRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -28,107 +28,109 @@ type resetRow struct {
 	Error     string `json:"error,omitempty" table:"-"`
 }
 
-// resetting is what the flags of a reset say.
-type resetting struct {
+// resetOptions holds the flags of `group reset`.
+type resetOptions struct {
 	cli.Approval
-	to     string
-	like   string // a group
-	shift  int64
-	topics []string
+	to      string
+	toGroup string // group whose offsets to copy
+	shift   int64
+	topics  []string
 
-	shifted bool // --shift was given: 0 is a value of it
+	shiftSet bool // distinguishes --shift 0 from an absent flag
 
-	offsets string    // a file
-	in      io.Reader // what the command reads
+	offsetsFile string    // path, or "-" for standard input
+	in          io.Reader // standard input
 }
 
-func groupReset(t *cli.Tool) *cobra.Command {
-	r := &resetting{}
+func resetCommand(t *cli.Tool) *cobra.Command {
+	r := &resetOptions{}
 	c := &cobra.Command{
-		Use: "reset GROUP --to WHERE", Aliases: []string{"seek"}, Short: "Have a group read on from somewhere else",
-		Long: `Sets what a group has committed, so that its members read on from there. Without --yes it prints what would change. A group with
-members cannot be moved: they would commit over it. The plan names them. rpk's --to-file, --to-group and --topics are understood.
+		Use: "reset GROUP --to POSITION", Aliases: []string{"seek"}, Short: "Reset a group's committed offsets",
+		Long: `Reset a group's committed offsets. Without --yes, only print the plan. The group must have no active members, because they
+would overwrite the new offsets; the plan lists any members. The rpk flags --to-file and --topics are also accepted.
 
---to is ` + records.PositionHelp + `.`,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: Complete(t),
-		Example: `  troupe group reset billing --to @1h             # what would change
+--to accepts ` + records.PositionHelp + `.`,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: CompleteGroups(t),
+		Example: `  troupe group reset billing --to @1h             # preview the changes
   troupe group reset billing --to @1h --yes
   troupe group reset billing --to start --topic orders --yes
-  troupe group reset billing --shift -100 --yes    # a hundred back in each partition
-  troupe group reset audit --like billing --yes    # to where another group is
+  troupe group reset billing --shift -100 --yes    # rewind each partition by 100 offsets
+  troupe group reset audit --to-group billing --yes    # copy another group's offsets
   echo '[{"topic": "orders", "partition": 0, "offset": 42}]' | troupe group reset billing --offsets - --yes`,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r.in, r.shifted = c.InOrStdin(), c.Flags().Changed("shift")
+		r.in, r.shiftSet = c.InOrStdin(), c.Flags().Changed("shift")
 		return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error { return r.run(ctx, s, args[0]) })(c, args)
 	}
-	c.Flags().StringVar(&r.to, "to", "", "where to")
-	c.Flags().Int64Var(&r.shift, "shift", 0, "move every partition by so many offsets from where it is")
-	c.Flags().StringVar(&r.like, "like", "", "a group: to where that one is, in all topics that it reads or in those of --topic")
-	c.Flags().StringVar(&r.offsets, "offsets", "", "a file with lines of topic,partition,offset, or with blanks between them, or kcl's JSON; - is standard input")
-	c.Flags().StringSliceVarP(&r.topics, "topic", "t", nil, "only these topics; one that the group has not read yet, too (default: all that it has)")
+	c.Flags().StringVar(&r.to, "to", "", "target position: start, end, an offset, +N, -N or @TIME")
+	c.Flags().Int64Var(&r.shift, "shift", 0, "add this number, which may be negative, to each committed offset")
+	c.Flags().StringVar(&r.toGroup, "to-group", "", "copy the committed offsets of this group, optionally limited by --topic")
+	c.Flags().StringVar(&r.offsetsFile, "offsets", "", "file of offsets: lines of topic,partition,offset (comma- or space-separated) or kcl "+
+		"JSON; - for standard input")
+	c.Flags().StringSliceVarP(&r.topics, "topic", "t", nil, "topics to reset, which need not have committed offsets (default: all topics with committed offsets)")
 	r.AddFlags(c)
 	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(cmp.Or(seekFlags[name], name))
+		return pflag.NormalizedName(cmp.Or(resetFlagAliases[name], name))
 	})
 	return c
 }
 
-// seekFlags are ours by the names that rpk has for them.
-var seekFlags = map[string]string{"to-file": "offsets", "to-group": "like", "topics": "topic"}
+// resetFlagAliases maps rpk flag names and deprecated names to the canonical flags.
+var resetFlagAliases = map[string]string{"to-file": "offsets", "like": "to-group", "topics": "topic"}
 
-func (r *resetting) run(ctx context.Context, s *cli.Session, name string) error {
-	if ways := []bool{r.to != "", r.shifted, r.like != "", r.offsets != ""}; len(slices.DeleteFunc(ways, func(on bool) bool { return !on })) != 1 {
-		return cli.Usagef("say where to: --to start, --to @2026-01-31T12:00:00Z, --to OFFSET …, --shift N, --like GROUP, or --offsets FILE")
+func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) error {
+	if modes := []bool{r.to != "", r.shiftSet, r.toGroup != "", r.offsetsFile != ""}; len(slices.DeleteFunc(modes, func(on bool) bool { return !on })) != 1 {
+		return cli.Usagef("specify exactly one target: --to POSITION (such as start, 42 or " +
+			"@2026-01-31T12:00:00Z), --shift N, --to-group GROUP or --offsets FILE")
 	}
 	group, err := DescribeGroup(ctx, s, name)
-	if errors.Is(err, ErrNoGroup) && (len(r.topics) > 0 || r.like != "" || r.offsets != "") {
-		group, err = &GroupDescription{Group: name}, nil // it begins with this
+	if errors.Is(err, ErrGroupNotFound) && (len(r.topics) > 0 || r.toGroup != "" || r.offsetsFile != "") {
+		group, err = &GroupDescription{Group: name}, nil // The commit creates the group.
 	}
 	if err != nil {
 		return cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, "")})
 	}
-	rows, to, err := r.plan(ctx, s, group)
+	rows, to, err := r.planReset(ctx, s, group)
 	if err != nil {
 		return err
 	}
 	if len(rows) == 0 {
-		return r.nothing(name)
+		return r.emptyPlanError(name)
 	}
 	if group.MemberCount > 0 {
-		s.Notef("%s has members, which would commit over this. Stop them first:\n  %s", cli.Sanitize(name), strings.Join(WhoIsIn(group), "\n  "))
+		s.Notef("%s has members that would overwrite the new offsets. Stop them first:\n  %s", cli.Sanitize(name), strings.Join(MemberLabels(group), "\n  "))
 	}
 	if r.PlanOnly() {
 		return errors.Join(s.PrintRows(rows), r.FinishPlan())
 	}
 	if group.MemberCount > 0 {
-		return cli.Failf("%s was not moved: it has %d members", cli.Sanitize(name), group.MemberCount)
+		return cli.Failf("%s was not reset: it has %d members", cli.Sanitize(name), group.MemberCount)
 	}
-	return reset(ctx, s, group, rows, to)
+	return applyReset(ctx, s, group, rows, to)
 }
 
-// nothing says why there is nothing to change.
-func (r *resetting) nothing(name string) error {
+// emptyPlanError explains why the plan contains no offsets.
+func (r *resetOptions) emptyPlanError(name string) error {
 	switch {
-	case r.like != "":
-		return cli.Failf("%s has committed nothing there", cli.Sanitize(r.like))
-	case r.offsets != "":
-		return cli.Failf("there are no offsets in --offsets %s", r.offsets)
+	case r.toGroup != "":
+		return cli.Failf("%s has no committed offsets for the selected topics", cli.Sanitize(r.toGroup))
+	case r.offsetsFile != "":
+		return cli.Failf("no offsets found in --offsets %s", r.offsetsFile)
 	}
-	return cli.Failf("%s has committed nothing: --topic says which topics are meant", cli.Sanitize(name))
+	return cli.Failf("%s has no committed offsets: specify topics with --topic", cli.Sanitize(name))
 }
 
-// plan is what is to change.
-func (r *resetting) plan(ctx context.Context, s *cli.Session, group *GroupDescription) (rows []resetRow, to kadm.Offsets, err error) {
-	committed, err := committed(ctx, s, group)
+// planReset returns the planned changes and the offsets to commit.
+func (r *resetOptions) planReset(ctx context.Context, s *cli.Session, group *GroupDescription) (rows []resetRow, to kadm.Offsets, err error) {
+	committed, err := fetchCommitted(ctx, s, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil, err
 	}
-	if r.like != "" {
-		return r.planLike(ctx, s, committed)
+	if r.toGroup != "" {
+		return r.planFromGroup(ctx, s, committed)
 	}
-	if r.offsets != "" {
-		return r.planOffsets(ctx, s, committed)
+	if r.offsetsFile != "" {
+		return r.planFromFile(ctx, s, committed)
 	}
 	topics := r.topics
 	if topics == nil {
@@ -144,21 +146,21 @@ func (r *resetting) plan(ctx context.Context, s *cli.Session, group *GroupDescri
 			return nil, nil, cli.UsageError(err)
 		}
 	}
-	places, err := records.Places(ctx, s, nil, p, b, topics)
+	targets, err := records.ResolveOffsets(ctx, s, nil, p, b, topics)
 	if err != nil {
 		return nil, nil, err
 	}
 	to = kadm.Offsets{}
-	for _, o := range places.Sorted() {
-		row := resetRowOf(committed, o)
-		if r.shifted && row.Committed == nil {
-			// any offset would be a guess, and might skip what the group has yet to read
-			s.Notef("%s stays as it is: the group has committed nothing there that could be shifted (--to says where to)", cli.Sanitize(cli.PartitionName(o.Topic, o.Partition)))
+	for _, o := range targets.Sorted() {
+		row := newResetRow(committed, o)
+		if r.shiftSet && row.Committed == nil {
+			// Guessing a base offset could skip unconsumed records.
+			s.Notef("skipping %s: no committed offset to shift (use --to instead)", cli.Sanitize(cli.PartitionName(o.Topic, o.Partition)))
 			continue
 		}
-		if r.shifted {
+		if r.shiftSet {
 			start, end := cli.LookupOffset(b.Starts, o.Topic, o.Partition), cli.LookupOffset(b.Ends, o.Topic, o.Partition)
-			o.At = min(max(records.Shifted(*row.Committed, r.shift), *start), *end)
+			o.At = min(max(records.ShiftOffset(*row.Committed, r.shift), *start), *end)
 		}
 		row.New = o.At
 		rows = append(rows, row)
@@ -167,20 +169,20 @@ func (r *resetting) plan(ctx context.Context, s *cli.Session, group *GroupDescri
 	return rows, to, nil
 }
 
-// planLike takes another group's place.
-func (r *resetting) planLike(ctx context.Context, s *cli.Session, committedHere kadm.OffsetResponses) (rows []resetRow, to kadm.Offsets, err error) {
-	other, err := DescribeGroup(ctx, s, r.like)
+// planFromGroup plans a reset to another group's committed offsets.
+func (r *resetOptions) planFromGroup(ctx context.Context, s *cli.Session, current kadm.OffsetResponses) (rows []resetRow, to kadm.Offsets, err error) {
+	other, err := DescribeGroup(ctx, s, r.toGroup)
 	if err != nil {
-		return nil, nil, cli.JoinFailures([]cli.Result{cli.NewResult(r.like, "", err, "")})
+		return nil, nil, cli.JoinFailures([]cli.Result{cli.NewResult(r.toGroup, "", err, "")})
 	}
-	there, err := committed(ctx, s, other)
+	sourceOffsets, err := fetchCommitted(ctx, s, other)
 	if err != nil {
 		return nil, nil, err
 	}
 	to = kadm.Offsets{}
-	for _, o := range there.Sorted() {
+	for _, o := range sourceOffsets.Sorted() {
 		if o.Err == nil && o.At >= 0 && (r.topics == nil || slices.Contains(r.topics, o.Topic)) {
-			row := resetRowOf(committedHere, o.Offset)
+			row := newResetRow(current, o.Offset)
 			row.New = o.At
 			rows = append(rows, row)
 			to.AddOffset(o.Topic, o.Partition, o.At, -1)
@@ -189,16 +191,16 @@ func (r *resetting) planLike(ctx context.Context, s *cli.Session, committedHere 
 	return rows, to, nil
 }
 
-func resetRowOf(committed kadm.OffsetResponses, o kadm.Offset) resetRow {
+func newResetRow(committed kadm.OffsetResponses, o kadm.Offset) resetRow {
 	row := resetRow{Topic: o.Topic, Partition: o.Partition}
-	if was, known := committed.Lookup(o.Topic, o.Partition); known && was.At >= 0 {
-		row.Committed = &was.At
+	if prev, known := committed.Lookup(o.Topic, o.Partition); known && prev.At >= 0 {
+		row.Committed = &prev.At
 	}
 	return row
 }
 
-func reset(ctx context.Context, s *cli.Session, group *GroupDescription, rows []resetRow, to kadm.Offsets) error {
-	outcome, err := commit(ctx, s, group, to)
+func applyReset(ctx context.Context, s *cli.Session, group *GroupDescription, rows []resetRow, to kadm.Offsets) error {
+	outcome, err := commitOffsets(ctx, s, group, to)
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,7 @@ import (
 
 const shareType = "share"
 
-// describeShare tells the state and members of a group that shares records (KIP-932), and reports
-// whether the group is one.
+// describeShare populates g and returns true if it is a share group (KIP-932).
 func describeShare(ctx context.Context, s *cli.Session, g *GroupDescription) bool {
 	all, _ := s.Admin.DescribeShareGroups(ctx, g.Group)
 	d, ok := all[g.Group]
@@ -19,15 +18,15 @@ func describeShare(ctx context.Context, s *cli.Session, g *GroupDescription) boo
 		return false
 	}
 	g.State, g.Type, g.Assignor = d.GroupState, shareType, d.Assignor
-	g.coordinatedBy(d.Coordinator)
+	g.setCoordinator(d.Coordinator)
 	for _, m := range d.Members {
-		g.add(memberRow{m.MemberID, nil, m.ClientID, m.ClientHost, nil, nil}, m.Assignment)
+		g.addMember(memberRow{m.MemberID, nil, m.ClientID, m.ClientHost, nil, nil}, m.Assignment)
 	}
 	return true
 }
 
-// committed is how far a group has read; a share group, up to where all records are done with.
-func committed(ctx context.Context, s *cli.Session, g *GroupDescription) (kadm.OffsetResponses, error) {
+// fetchCommitted returns a group's committed offsets, or the start offsets of a share group.
+func fetchCommitted(ctx context.Context, s *cli.Session, g *GroupDescription) (kadm.OffsetResponses, error) {
 	if g.Type != shareType {
 		return s.Admin.FetchOffsets(ctx, g.Group)
 	}
@@ -35,21 +34,22 @@ func committed(ctx context.Context, s *cli.Session, g *GroupDescription) (kadm.O
 	if err == nil {
 		err = all[g.Group].Err
 	}
-	g.shared = all[g.Group].Offsets
-	return DoneWith(all[g.Group]), err
+	g.shareOffsets = all[g.Group].Offsets
+	return ShareStartOffsets(all[g.Group]), err
 }
 
-// lagOf is how many offsets of a partition a group has yet to read. Of a share group the cluster
-// knows better: records beyond where it is may be done with.
-func (g *GroupDescription) lagOf(topic string, partition int32, from, end int64) int64 {
-	if o, told := g.shared[topic][partition]; told && o.Err == nil && o.Lag >= 0 {
+// partitionLag returns the lag in offsets. For a share group it prefers the broker's value, which
+// excludes completed records after the start offset.
+func (g *GroupDescription) partitionLag(topic string, partition int32, from, end int64) int64 {
+	if o, ok := g.shareOffsets[topic][partition]; ok && o.Err == nil && o.Lag >= 0 {
 		return o.Lag
 	}
 	return max(end-from, 0)
 }
 
-// DoneWith is up to where a share group is done with all records.
-func DoneWith(d kadm.DescribedShareGroupOffsets) kadm.OffsetResponses {
+// ShareStartOffsets converts a share group's start offsets, before which all records are complete,
+// to committed offsets.
+func ShareStartOffsets(d kadm.DescribedShareGroupOffsets) kadm.OffsetResponses {
 	committed := kadm.OffsetResponses{}
 	for _, o := range d.Offsets.Sorted() {
 		committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset, LeaderEpoch: -1}, Err: o.Err})
@@ -57,12 +57,13 @@ func DoneWith(d kadm.DescribedShareGroupOffsets) kadm.OffsetResponses {
 	return committed
 }
 
-// commit sets how far a group of any kind has read, and tells what became of each partition.
-func commit(ctx context.Context, s *cli.Session, g *GroupDescription, to kadm.Offsets) (outcome func(string, int32) error, err error) {
+// commitOffsets sets the offsets of a group of any type. The returned function looks up each
+// partition's error.
+func commitOffsets(ctx context.Context, s *cli.Session, g *GroupDescription, to kadm.Offsets) (outcome func(string, int32) error, err error) {
 	if g.Type != shareType {
-		done, err := s.Admin.CommitOffsets(ctx, g.Group, to)
-		return func(topic string, p int32) error { one, _ := done.Lookup(topic, p); return one.Err }, err
+		results, err := s.Admin.CommitOffsets(ctx, g.Group, to)
+		return func(topic string, p int32) error { one, _ := results.Lookup(topic, p); return one.Err }, err
 	}
-	done, err := s.Admin.AlterShareGroupOffsets(ctx, g.Group, to)
-	return func(topic string, p int32) error { err, _ := done.Lookup(topic, p); return err }, err
+	results, err := s.Admin.AlterShareGroupOffsets(ctx, g.Group, to)
+	return func(topic string, p int32) error { err, _ := results.Lookup(topic, p); return err }, err
 }

@@ -14,63 +14,64 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// mostSampled is how many MiB of a partition can be read: the size of each batch is kept.
-const mostSampled = 256
+// maxSampleMiB limits the sample per partition, because every sampled batch size is held in memory.
+const maxSampleMiB = 256
 
-// analysis is what the flags of analyze say.
-type analysis struct {
-	consumption
-	times, section string
-	sampled        int64 // MiB
+// analyzeOptions holds the flags of `topic analyze`.
+type analyzeOptions struct {
+	consumeOptions
+	timeRange, section string
+	sampleMiB          int64 // per partition
 }
 
-// Analyze is the command that tells how topics were written.
-func Analyze(t *cli.Tool) *cobra.Command {
-	o := &analysis{}
+// AnalyzeCommand returns `topic analyze`.
+func AnalyzeCommand(t *cli.Tool) *cobra.Command {
+	o := &analyzeOptions{}
 	c := &cobra.Command{
-		Use: "analyze TOPIC…", Short: "How many batches were written a second, and how large they are",
-		Long: `Reads what was written in a stretch of time, by the records' own times, and tells how much it was and in what batches: many small
-ones cost a cluster more than a few large ones (see linger.ms of producers). Sizes are bytes as they are stored; P50 is the median.
+		Use: "analyze TOPIC…", Short: "Analyze produce rates and batch sizes",
+		Long: `Report throughput and batch sizes for a range of record timestamps. Many small batches are more expensive for brokers than
+a few large batches (see the producer's linger.ms). Sizes are stored bytes; P50 is the median.
 
-Of a partition that has more than --sample the beginning is read, and the rest is taken to be like it: READ-PERCENT is below 100 then.
+If a partition has more data than --sample, results are extrapolated from the start of the range and READ-PERCENT is below 100.
 
---time-range is FROM:TO. Each is 2026-01-31, 2026-01-31T12:00:00Z, 1h30m (that long ago) or milliseconds since 1970; TO also end.`,
+--time-range is FROM:TO. Each is a date (2026-01-31), a timestamp (2026-01-31T12:00:00Z), an age (1h30m) or Unix
+milliseconds. TO can also be end.`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic analyze orders\n  troupe topic analyze --regex 'orders-.*' --time-range 48h:24h --section topics",
 		RunE:    t.WithSession(o.run),
 	}
 	f := c.Flags()
-	f.StringVarP(&o.times, "time-range", "t", "1m:end", "FROM:TO, the stretch of time")
-	f.Int64Var(&o.sampled, "sample", 4, "how many MiB of each partition are read, up to 256")
-	f.StringVar(&o.section, "section", "", "only summary, topics or partitions")
-	f.BoolVar(&o.regex, "regex", false, "the names are regular expressions, which match from end to end: 'orders-.*'")
-	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "only these partitions")
+	f.StringVarP(&o.timeRange, "time-range", "t", "1m:end", "time range to analyze, as FROM:TO")
+	f.Int64Var(&o.sampleMiB, "sample", 4, "MiB to sample per partition, up to 256")
+	f.StringVar(&o.section, "section", "", "print only this section: summary, topics or partitions")
+	f.BoolVar(&o.regex, "regex", false, "treat topic names as regular expressions that must match the whole name, such as 'orders-.*'")
+	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to analyze (default: all)")
 	return c
 }
 
-// report is how topics were written: all together, each, and each partition.
-type report struct {
+// trafficReport contains produce statistics in total, per topic and per partition.
+type trafficReport struct {
 	Summary    trafficRow   `json:"summary"`
 	Topics     []trafficRow `json:"topics"`
 	Partitions []trafficRow `json:"partitions"`
 }
 
-func (o *analysis) run(ctx context.Context, s *cli.Session, topics []string) error {
-	if o.sampled < 1 || o.sampled > mostSampled {
-		return cli.Usagef("--sample is 1 to %d (MiB), not %d", mostSampled, o.sampled)
+func (o *analyzeOptions) run(ctx context.Context, s *cli.Session, topics []string) error {
+	if o.sampleMiB < 1 || o.sampleMiB > maxSampleMiB {
+		return cli.Usagef("--sample must be 1 to %d (MiB), got %d", maxSampleMiB, o.sampleMiB)
 	}
 	if !slices.Contains([]string{"", "summary", "topics", "partitions"}, o.section) {
-		return cli.Usagef("--section is summary, topics or partitions, not %q", o.section)
+		return cli.Usagef("--section must be summary, topics or partitions, got %q", o.section)
 	}
-	from, to, seconds, err := parseTimes(o.times, time.Now())
+	from, to, seconds, err := parseTimeRange(o.timeRange, time.Now())
 	if err != nil {
 		return cli.Usagef("--time-range: %w", err)
 	}
-	r, err := plan(ctx, s, &o.consumption, from, &to, topics)
+	r, err := newRangeReader(ctx, s, &o.consumeOptions, from, &to, topics)
 	if err != nil {
 		return err
 	}
-	all, err := r.report(ctx, o.sampled<<20, seconds)
+	all, err := r.analyzeTraffic(ctx, o.sampleMiB<<20, seconds)
 	if err != nil {
 		return err
 	}
@@ -78,8 +79,9 @@ func (o *analysis) run(ctx context.Context, s *cli.Session, topics []string) err
 		cli.Section{Name: "topics", Rows: all.Topics}, cli.Section{Name: "partitions", Rows: all.Partitions})
 }
 
-// parseTimes reads a range of times, and tells how much of it has passed. Without TO it has no end.
-func parseTimes(text string, now time.Time) (from, to Position, seconds float64, err error) {
+// parseTimeRange parses FROM[:TO] and returns the length of the range in seconds, excluding any
+// part after now. TO defaults to the log end.
+func parseTimeRange(text string, now time.Time) (from, to Position, seconds float64, err error) {
 	from, until, err := parseRange("@"+strings.TrimPrefix(text, "@"), now)
 	if err != nil {
 		return from, to, 0, err
@@ -88,62 +90,63 @@ func parseTimes(text string, now time.Time) (from, to Position, seconds float64,
 	if until != nil && *until != to {
 		to, last = *until, min(until.n, last)
 		if to.From != 't' {
-			return from, to, 0, errors.New("TO is a time or end, as in 1h:end")
+			return from, to, 0, errors.New("TO must be a time or end, as in 1h:end")
 		}
 	}
 	if last <= from.n {
-		return from, to, 0, errors.New("FROM is to be in the past and before TO, as in 2h:1h")
+		return from, to, 0, errors.New("FROM must be in the past and before TO, as in 2h:1h")
 	}
 	return from, to, float64(last-from.n) / 1000, nil
 }
 
-// report samples all partitions, up to so many bytes of each.
-func (r *reading) report(ctx context.Context, most int64, seconds float64) (all report, err error) {
+// analyzeTraffic samples up to maxBytes of each partition and computes rates over the given number
+// of seconds.
+func (r *rangeReader) analyzeTraffic(ctx context.Context, maxBytes int64, seconds float64) (all trafficReport, err error) {
 	var total traffic
 	for _, topic := range slices.Sorted(maps.Keys(r.next)) {
-		var ofTopic traffic
+		var topicTotal traffic
 		for _, p := range slices.Sorted(maps.Keys(r.next[topic])) {
-			one, err := r.sample(ctx, r.topics[topic], p, most)
+			stats, err := r.sample(ctx, r.topics[topic], p, maxBytes)
 			if err != nil {
 				return all, cli.JoinFailures([]cli.Result{cli.NewResult(cli.PartitionName(topic, p), "", err, "")})
 			}
-			all.Partitions = append(all.Partitions, one.row(topic, &p, seconds))
-			ofTopic.add(one)
+			all.Partitions = append(all.Partitions, stats.toRow(topic, &p, seconds))
+			topicTotal.add(stats)
 		}
-		all.Topics = append(all.Topics, ofTopic.row(topic, nil, seconds))
-		total.add(ofTopic)
+		all.Topics = append(all.Topics, topicTotal.toRow(topic, nil, seconds))
+		total.add(topicTotal)
 	}
-	all.Summary = total.row("", nil, seconds)
+	all.Summary = total.toRow("", nil, seconds)
 	return all, nil
 }
 
-// trafficRow is how a partition was written, or several together.
+// trafficRow contains the produce statistics of one or more partitions.
 type trafficRow struct {
-	Topic     string  `json:"topic,omitempty"`
-	Partition *int32  `json:"partition,omitempty"`
-	Batches   int64   `json:"batches"`
-	Records   int64   `json:"records"`
-	BatchRate float64 `json:"batches_a_second"`
-	ByteRate  float64 `json:"bytes_a_second"`
-	Mean      int64   `json:"size_mean"`
-	P25       int32   `json:"p25"`
-	P50       int32   `json:"p50"`
-	P75       int32   `json:"p75"`
-	P99       int32   `json:"p99"`
-	Read      int64   `json:"read_percent"` // of the offsets
+	Topic       string  `json:"topic,omitempty"`
+	Partition   *int32  `json:"partition,omitempty"`
+	Batches     int64   `json:"batches"`
+	Records     int64   `json:"records"`
+	BatchRate   float64 `json:"batches_per_second"`
+	ByteRate    float64 `json:"bytes_per_second"`
+	Mean        int64   `json:"size_mean"`
+	P25         int32   `json:"p25"`
+	P50         int32   `json:"p50"`
+	P75         int32   `json:"p75"`
+	P99         int32   `json:"p99"`
+	ReadPercent int64   `json:"read_percent"` // percentage of offsets sampled
 }
 
-func (t *traffic) row(topic string, partition *int32, seconds float64) trafficRow {
+func (t *traffic) toRow(topic string, partition *int32, seconds float64) trafficRow {
 	rate := func(n float64) float64 { return math.Round(n/seconds*1000) / 1000 }
 	row := trafficRow{Topic: topic, Partition: partition, Batches: int64(math.Round(t.batches)), Records: int64(math.Round(t.records)),
-		BatchRate: rate(t.batches), ByteRate: rate(t.bytes), Read: 100}
+		BatchRate: rate(t.batches), ByteRate: rate(t.bytes), ReadPercent: 100}
 	if t.read < t.offsets {
-		row.Read = 100 * t.read / t.offsets
+		row.ReadPercent = 100 * t.read / t.offsets
 	}
 	if len(t.sizes) > 0 {
 		slices.Sort(t.sizes)
-		at := func(percent int) int32 { return t.sizes[(len(t.sizes)*percent-1)/100] }
-		row.Mean, row.P25, row.P50, row.P75, row.P99 = int64(math.Round(t.bytes/t.batches)), at(25), at(50), at(75), at(99)
+		percentile := func(percent int) int32 { return t.sizes[(len(t.sizes)*percent-1)/100] }
+		row.Mean, row.P25, row.P50, row.P75, row.P99 = int64(math.Round(t.bytes/t.batches)), percentile(25), percentile(50), percentile(75), percentile(99)
 	}
 	return row
 }

@@ -14,19 +14,19 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// mostListed is how many batches can be listed: the table is made when all are read.
-const mostListed = 1_000_000
+// maxListedBatches bounds memory use, because all rows are collected before printing.
+const maxListedBatches = 1_000_000
 
-// Batches is the command that tells what logs are made of.
-func Batches(t *cli.Tool) *cobra.Command {
-	o := &consumption{}
+// BatchesCommand returns `topic batches`.
+func BatchesCommand(t *cli.Tool) *cobra.Command {
+	o := &consumeOptions{}
 	c := &cobra.Command{
-		Use: "batches TOPIC", Aliases: []string{"dump"}, Short: "The batches of a log: producers, sequences, transactions, sizes and checksums",
-		Long: `Lists the batches that the leaders of a topic's partitions have, as kafka-dump-log does of a file; also those that consumers never see:
-markers, and what open or aborted transactions wrote. KIND is records, transactional, or the marker that ends a producer's transaction:
-commit or abort. TIME is that of the newest record. The exit code is 1 if a batch is not what its checksum says.
+		Use: "batches TOPIC", Aliases: []string{"dump"}, Short: "List record batches with their producers, sequences, transactions, sizes and checksums",
+		Long: `List the record batches on a topic's partition leaders, like kafka-dump-log. The list includes transaction markers and
+batches of open or aborted transactions. KIND is records, transactional, commit or abort. TIME is the batch's maximum
+timestamp. The exit code is 1 if any batch fails its checksum.
 
---offset says where: ` + PositionHelp + `.
+--offset accepts ` + PositionHelp + `.
 FROM:TO lists a range. ` + "`troupe consume`" + ` shows the records themselves.`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic batches orders --partition 0 --offset -20\n  troupe topic batches orders --offset @1h --format json",
@@ -34,13 +34,13 @@ FROM:TO lists a range. ` + "`troupe consume`" + ` shows the records themselves.`
 			return listBatches(ctx, s, o, args[0])
 		}),
 	}
-	c.Flags().StringVar(&o.offset, "offset", "start", "where to begin, or FROM:TO")
-	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "only these partitions")
-	c.Flags().Int64VarP(&o.most, "num", "n", 1000, "stop after so many batches, up to 1000000")
+	c.Flags().StringVar(&o.offset, "offset", "start", "start position, or a range as FROM:TO")
+	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to list (default: all)")
+	c.Flags().Int64VarP(&o.limit, "num", "n", 1000, "maximum number of batches, up to 1000000")
 	return c
 }
 
-// batchRow is the head of a batch. What it does not have is nil.
+// batchRow describes a batch header. Fields that do not apply are nil.
 type batchRow struct {
 	Partition        int32     `json:"partition"`
 	Offset           int64     `json:"offset"`
@@ -54,24 +54,25 @@ type batchRow struct {
 	CoordinatorEpoch *int32    `json:"coordinator_epoch" table:"-"`
 	LeaderEpoch      int32     `json:"leader_epoch"`
 	Time             time.Time `json:"time"`
-	AppendTime       bool      `json:"append_time" table:"-"` // Time is the broker's
+	AppendTime       bool      `json:"append_time" table:"-"` // Time was assigned by the broker
 	Codec            string    `json:"codec"`
 	Bytes            int       `json:"bytes"`
 	CRC              uint32    `json:"crc"`
 	Intact           bool      `json:"intact"`
 }
 
-// codecNames are all that three bits can say.
+// codecNames covers every value of the three-bit compression field.
 var codecNames = []string{"none", "gzip", "snappy", "lz4", "zstd", "5", "6", "7"}
 
-// lastTime is the last one that JSON can say. A producer may write any.
-var lastTime = time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
+// maxJSONTime caps producer-supplied timestamps, because time.Time cannot be encoded as JSON after
+// the year 9999.
+var maxJSONTime = time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
 
-func batchRowOf(partition int32, b batch.Batch) batchRow {
+func newBatchRow(partition int32, b batch.Batch) batchRow {
 	row := batchRow{Partition: partition, Offset: b.BaseOffset(), LastOffset: b.LastOffset(), Records: b.Count(), LeaderEpoch: b.LeaderEpoch(),
 		AppendTime: b.AppendTime(), Codec: codecNames[b.Codec()], Bytes: len(b), CRC: b.CRC(), Intact: b.Intact()}
 	if ms := b.MaxTimestamp(); ms >= 0 {
-		row.Time = time.UnixMilli(min(ms, lastTime.UnixMilli())).UTC()
+		row.Time = time.UnixMilli(min(ms, maxJSONTime.UnixMilli())).UTC()
 	}
 	if b.ProducerID() >= 0 {
 		row.Producer, row.Epoch = new(b.ProducerID()), new(b.ProducerEpoch())
@@ -79,8 +80,8 @@ func batchRowOf(partition int32, b batch.Batch) batchRow {
 	if b.BaseSequence() >= 0 {
 		row.Sequence, row.LastSequence = new(b.BaseSequence()), new(b.LastSequence())
 	}
-	switch marker, is := b.Marker(); {
-	case is:
+	switch marker, isMarker := b.Marker(); {
+	case isMarker:
 		row.Kind, row.CoordinatorEpoch = cli.IfElse(marker.Commit, "commit", "abort"), new(marker.CoordinatorEpoch)
 	case b.Control():
 		row.Kind = "control"
@@ -90,9 +91,9 @@ func batchRowOf(partition int32, b batch.Batch) batchRow {
 	return row
 }
 
-func listBatches(ctx context.Context, s *cli.Session, o *consumption, topic string) error {
-	if o.most < 1 || o.most > mostListed {
-		return cli.Usagef("--num is 1 to %d, not %d", mostListed, o.most)
+func listBatches(ctx context.Context, s *cli.Session, o *consumeOptions, topic string) error {
+	if o.limit < 1 || o.limit > maxListedBatches {
+		return cli.Usagef("--num must be 1 to %d, got %d", maxListedBatches, o.limit)
 	}
 	from, to, err := parseRange(o.offset, time.Now())
 	if err != nil {
@@ -101,50 +102,52 @@ func listBatches(ctx context.Context, s *cli.Session, o *consumption, topic stri
 	if to == nil {
 		to = &Position{From: 'e'}
 	}
-	r, err := plan(ctx, s, o, from, to, []string{topic})
+	r, err := newRangeReader(ctx, s, o, from, to, []string{topic})
 	if err != nil {
 		return err
 	}
 	var rows []batchRow
 	var failed []cli.Result
 	for _, p := range slices.Sorted(maps.Keys(r.next[topic])) {
-		more, err := r.heads(ctx, topic, p, int(o.most)+1-len(rows)) // one more tells that there are more
+		// Read one extra batch to detect truncation.
+		more, err := r.readBatchHeaders(ctx, topic, p, int(o.limit)+1-len(rows))
 		if rows = append(rows, more...); err != nil {
 			failed = append(failed, cli.NewResult(cli.PartitionName(topic, p), "", err, ""))
 		}
 	}
-	if len(rows) > int(o.most) {
-		next := rows[o.most]
-		s.Notef("there are more, from offset %d of partition %d on: --num lists more", next.Offset, next.Partition)
-		rows = rows[:o.most]
+	if len(rows) > int(o.limit) {
+		next := rows[o.limit]
+		s.Notef("output truncated at offset %d of partition %d: increase --num to list more", next.Offset, next.Partition)
+		rows = rows[:o.limit]
 	}
-	return errors.Join(s.PrintRows(rows), cli.JoinFailures(append(failed, damaged(topic, rows)...)))
+	return errors.Join(s.PrintRows(rows), cli.JoinFailures(append(failed, checksumFailures(topic, rows)...)))
 }
 
-// heads are those of a partition's batches that hold what is to be read, up to so many.
-func (r *reading) heads(ctx context.Context, topic string, partition int32, most int) (rows []batchRow, err error) {
-	at, stop := r.next[topic][partition].At, r.stop[topic][partition].At
-	for at < stop && len(rows) < most {
-		batches, err := r.batches(ctx, r.topics[topic], partition, at)
-		if err != nil || len(batches) == 0 { // the rest was cleaned away
+// readBatchHeaders returns the headers of up to maxBatches batches that overlap the partition's
+// selected range.
+func (r *rangeReader) readBatchHeaders(ctx context.Context, topic string, partition int32, maxBatches int) (rows []batchRow, err error) {
+	offset, stop := r.next[topic][partition].At, r.stop[topic][partition].At
+	for offset < stop && len(rows) < maxBatches {
+		batches, err := r.batches(ctx, r.topics[topic], partition, offset)
+		if err != nil || len(batches) == 0 { // An empty result means that the remainder was compacted.
 			return rows, err
 		}
 		for _, b := range batches {
-			if b.BaseOffset() < stop && len(rows) < most {
-				rows = append(rows, batchRowOf(partition, b))
+			if b.BaseOffset() < stop && len(rows) < maxBatches {
+				rows = append(rows, newBatchRow(partition, b))
 			}
-			at = max(b.NextOffset(), at+1) // a damaged one may say anything
+			offset = max(b.NextOffset(), offset+1) // Make progress even if the header is corrupt.
 		}
 	}
 	return rows, nil
 }
 
-// damaged are the batches that are not what their checksums say.
-func damaged(topic string, rows []batchRow) (all []cli.Result) {
+// checksumFailures returns a failed result for each batch with an invalid CRC.
+func checksumFailures(topic string, rows []batchRow) (all []cli.Result) {
 	for _, row := range rows {
 		if !row.Intact {
 			all = append(all, cli.Result{Name: cli.PartitionName(topic, row.Partition),
-				Error: fmt.Sprintf("the batch at offset %d is not what its checksum says (`troupe storage verify` looks at a node's disk)", row.Offset)})
+				Error: fmt.Sprintf("checksum mismatch in the batch at offset %d (check the node's disk with `troupe storage verify`)", row.Offset)})
 		}
 	}
 	return all

@@ -1,3 +1,3 @@
-// Package records writes and reads records: produce and consume. A position is a place in a log as
-// users say it; a reading is what consume does without a group.
+// Package records implements the commands that write, read and inspect records: produce, consume,
+// topic analyze, topic batches and group redrive.
 package records

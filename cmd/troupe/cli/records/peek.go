@@ -11,36 +11,37 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// Peek reads what a partition's leader has at an offset, without waiting: some records, and the
-// offset after what was looked at. A log has gaps: markers of transactions, and what compaction
-// took.
+// Peek fetches records at offset from the partition leader without waiting, and returns the next
+// offset to fetch. The offset can advance without any records because of transaction markers or
+// compaction.
 func Peek(ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64) (records []*kgo.Record, next int64, err error) {
-	answer, err := fetch(ctx, s, p, id, offset, 1)
+	resp, err := fetchPartition(ctx, s, p, id, offset, 1)
 	if err != nil {
 		return nil, offset, err
 	}
 	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: p.Topic, Partition: p.Partition, Offset: offset},
-		answer, kgo.DefaultDecompressor(), nil)
+		resp, kgo.DefaultDecompressor(), nil)
 	return read.Records, next, read.Err
 }
 
-// fetch asks a partition's leader for what it has at an offset, without waiting. However few bytes
-// are asked for, the first batch comes whole.
-func fetch(ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64, bytes int32) (*kmsg.FetchResponseTopicPartition, error) {
+// fetchPartition sends a non-blocking Fetch request to the partition leader. The first batch is
+// returned in full even if it exceeds maxBytes.
+func fetchPartition(ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64, maxBytes int32) (*kmsg.FetchResponseTopicPartition, error) {
 	request := kmsg.NewPtrFetchRequest()
 	request.MaxBytes, request.MaxWaitMillis = 1<<20, 0
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic, topic.TopicID = p.Topic, id
 	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, offset, bytes
+	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, offset, maxBytes
 	topic.Partitions = append(topic.Partitions, partition)
 	request.Topics = append(request.Topics, topic)
-	answer, err := request.RequestWith(ctx, s.Client.Broker(int(p.Leader)))
+	resp, err := request.RequestWith(ctx, s.Client.Broker(int(p.Leader)))
 	if err != nil {
 		return nil, err
 	}
-	if len(answer.Topics) == 0 || len(answer.Topics[0].Partitions) == 0 {
-		return nil, errors.New("its leader has left it out of the answer, as it does for a client beyond its quota: try again later")
+	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return nil, errors.New("the leader omitted the partition from its response, possibly because the client is " +
+			"throttled: try again later")
 	}
-	return &answer.Topics[0].Partitions[0], nil
+	return &resp.Topics[0].Partitions[0], nil
 }

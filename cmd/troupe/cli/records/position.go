@@ -16,19 +16,21 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// Position is a place in every log of a topic, as the command line writes it.
+// Position is a log position from the command line. It resolves to an offset in each partition.
 type Position struct {
-	From byte  // 's' the start, 'e' the end, 'o' an offset, 't' a time
-	n    int64 // added to start, end and 0; milliseconds since 1970 for a time
+	From byte  // 's' log start, 'e' log end, 'o' absolute offset, 't' timestamp
+	n    int64 // relative or absolute offset, or Unix milliseconds for 't'
 }
 
-// Beyond reports whether a position is an offset that a log with this end does not have yet.
-func (p Position) Beyond(end int64) bool { return p.From == 'o' && p.n > end }
+// IsAfter reports whether p is an absolute offset greater than end.
+func (p Position) IsAfter(end int64) bool { return p.From == 'o' && p.n > end }
 
-const PositionHelp = `start, end, an offset (42), so many after the start (+10) or before the end (-10), or @ and a time:
-2026-01-31, 2026-01-31T12:00:00Z, 1h30m (that long ago), or milliseconds since 1970`
+// PositionHelp describes the syntax that ParsePosition accepts.
+const PositionHelp = `start, end, an offset (42), an offset relative to the start (+10) or end (-10), or @TIME.
+TIME is a date (2026-01-31), a timestamp (2026-01-31T12:00:00Z), an age (1h30m) or Unix milliseconds`
 
-// ParsePosition reads a position. Names are those of all of Kafka's tools.
+// ParsePosition parses a position. It also accepts the synonyms for start and end used by other
+// Kafka tools.
 func ParsePosition(s string, now time.Time) (Position, error) {
 	switch s {
 	case "start", "earliest", "beginning", "oldest":
@@ -36,7 +38,7 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 	case "end", "latest", "newest":
 		return Position{From: 'e'}, nil
 	case "json":
-		return Position{}, errors.New("-o is --offset here, a place in a log: --format json prints JSON")
+		return Position{}, errors.New("-o means --offset for this command: use --format json for JSON output")
 	}
 	if at, ok := strings.CutPrefix(s, "@"); ok {
 		t, err := parseTime(at, now)
@@ -45,7 +47,7 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 	n, err := strconv.ParseInt(s, 10, 64)
 	switch {
 	case err != nil:
-		return Position{}, fmt.Errorf("%q is no place in a log: give %s", s, PositionHelp)
+		return Position{}, fmt.Errorf("invalid position %q: expected %s", s, PositionHelp)
 	case s[0] == '+':
 		return Position{'s', n}, nil
 	case s[0] == '-':
@@ -54,7 +56,7 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 	return Position{'o', n}, nil
 }
 
-// parseTime reads a time, or how long ago it was. What names no zone is UTC.
+// parseTime parses an absolute time or a duration before now. The default time zone is UTC.
 func parseTime(s string, now time.Time) (time.Time, error) {
 	if d, err := time.ParseDuration(strings.TrimPrefix(s, "-")); err == nil && s != "0" {
 		return now.Add(-d), nil
@@ -67,11 +69,12 @@ func parseTime(s string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%q is no time: write 2026-01-31, 2026-01-31T12:00:00Z, 1h30m (that long ago) or milliseconds since 1970", s)
+	return time.Time{}, fmt.Errorf("invalid time %q: expected 2026-01-31, 2026-01-31T12:00:00Z, an age such as 1h30m, or "+
+		"Unix milliseconds", s)
 }
 
-// parseRange reads FROM or FROM:TO. Times have colons themselves: what can be read as one position
-// is one. The @ of the first is understood for the second.
+// parseRange parses FROM or FROM:TO. Timestamps contain colons, so it first tries to parse s as a
+// single position. TO may omit the @ if FROM is a time.
 func parseRange(s string, now time.Time) (from Position, to *Position, err error) {
 	if from, err = ParsePosition(s, now); err == nil {
 		return from, nil, nil
@@ -84,12 +87,12 @@ func parseRange(s string, now time.Time) (from Position, to *Position, err error
 		if left == "" {
 			left = "start"
 		}
-		first, wrong := ParsePosition(left, now)
-		if wrong != nil {
+		first, parseErr := ParsePosition(left, now)
+		if parseErr != nil {
 			continue
 		}
 		for _, right := range []string{cli.IfElse(first.From == 't', "@", "") + right, right} {
-			if second, wrong := ParsePosition(right, now); wrong == nil {
+			if second, parseErr := ParsePosition(right, now); parseErr == nil {
 				return first, &second, nil
 			}
 		}
@@ -97,22 +100,23 @@ func parseRange(s string, now time.Time) (from Position, to *Position, err error
 	return from, nil, err
 }
 
-// Shifted is the offset that lies so many after another, or before it. It ends at the largest one:
-// a sum that went round would lie before the start, and mean the opposite.
-func Shifted(offset, by int64) int64 { return offset + min(by, math.MaxInt64-max(offset, 0)) }
+// ShiftOffset returns offset+delta, saturating at MaxInt64. An overflow would be clamped to the log
+// start instead of the log end.
+func ShiftOffset(offset, delta int64) int64 { return offset + min(delta, math.MaxInt64-max(offset, 0)) }
 
-// Bounds are where the logs of some topics begin and end.
+// Bounds contains log start and end offsets by partition.
 type Bounds struct{ Starts, Ends kadm.ListedOffsets }
 
-// ledWithin is how long a partition is waited for that has no leader: it may have been made a
-// moment ago, and the broker that is asked may be the last to hear of it.
-const ledWithin = 2 * time.Second
+// leaderWaitTimeout limits retries for a leaderless partition, which may be so new that the
+// broker's metadata does not show its leader.
+const leaderWaitTimeout = 2 * time.Second
 
-// ListBounds asks for them. The end is the last stable offset if only what was committed counts.
-func ListBounds(ctx context.Context, s *cli.Session, committed bool, topics ...string) (b Bounds, err error) {
-	for end := time.Now().Add(ledWithin); ; {
-		b, err = listBounds(ctx, s, committed, topics...)
-		if !b.leaderless(err) || time.Now().After(end) {
+// ListBounds returns the start and end offsets of topics. With readCommitted, the end is the last
+// stable offset.
+func ListBounds(ctx context.Context, s *cli.Session, readCommitted bool, topics ...string) (b Bounds, err error) {
+	for end := time.Now().Add(leaderWaitTimeout); ; {
+		b, err = listBounds(ctx, s, readCommitted, topics...)
+		if !b.hasLeaderlessPartition(err) || time.Now().After(end) {
 			return b, err
 		}
 		select {
@@ -123,17 +127,17 @@ func ListBounds(ctx context.Context, s *cli.Session, committed bool, topics ...s
 	}
 }
 
-// leaderless reports whether a partition had no leader.
-func (b Bounds) leaderless(err error) bool {
+// hasLeaderlessPartition reports whether err or the listed offsets indicate LEADER_NOT_AVAILABLE.
+func (b Bounds) hasLeaderlessPartition(err error) bool {
 	return slices.ContainsFunc([]error{err, b.Starts.Error(), b.Ends.Error()}, func(err error) bool { return errors.Is(err, kerr.LeaderNotAvailable) })
 }
 
-func listBounds(ctx context.Context, s *cli.Session, committed bool, topics ...string) (b Bounds, err error) {
+func listBounds(ctx context.Context, s *cli.Session, readCommitted bool, topics ...string) (b Bounds, err error) {
 	if len(topics) == 0 {
-		return b, nil // which would be all
+		return b, nil // kadm would list all topics.
 	}
 	list := s.Admin.ListEndOffsets
-	if committed {
+	if readCommitted {
 		list = s.Admin.ListCommittedOffsets
 	}
 	if b.Starts, err = s.Admin.ListStartOffsets(ctx, topics...); err == nil {
@@ -142,18 +146,18 @@ func listBounds(ctx context.Context, s *cli.Session, committed bool, topics ...s
 	return b, err
 }
 
-// resolve is what a position is in each partition, within the bounds of its log.
-func resolve(ctx context.Context, s *cli.Session, p Position, b Bounds, topics ...string) (kadm.ListedOffsets, error) {
-	at := kadm.ListedOffsets{}
+// resolvePosition converts p to an offset in each partition, clamped to the log's bounds.
+func resolvePosition(ctx context.Context, s *cli.Session, p Position, b Bounds, topics ...string) (kadm.ListedOffsets, error) {
+	offsets := kadm.ListedOffsets{}
 	if len(topics) == 0 {
-		return at, nil
+		return offsets, nil
 	}
 	if p.From == 't' {
 		listed, err := s.Admin.ListOffsetsAfterMilli(ctx, p.n, topics...)
 		if err != nil {
 			return nil, err
 		}
-		at = listed
+		offsets = listed
 	}
 	b.Starts.Each(func(start kadm.ListedOffset) {
 		end, _ := b.Ends.Lookup(start.Topic, start.Partition)
@@ -163,11 +167,11 @@ func resolve(ctx context.Context, s *cli.Session, p Position, b Bounds, topics .
 		}
 		switch p.From {
 		case 't':
-			o, _ = at.Lookup(start.Topic, start.Partition)
+			o, _ = offsets.Lookup(start.Topic, start.Partition)
 		case 's':
-			o.Offset = Shifted(start.Offset, p.n)
+			o.Offset = ShiftOffset(start.Offset, p.n)
 		case 'e':
-			o.Offset = Shifted(end.Offset, p.n)
+			o.Offset = ShiftOffset(end.Offset, p.n)
 		default:
 			o.Offset = p.n
 		}
@@ -175,10 +179,10 @@ func resolve(ctx context.Context, s *cli.Session, p Position, b Bounds, topics .
 			o.Offset = end.Offset
 		}
 		o.Offset = max(o.Offset, start.Offset)
-		if at[o.Topic] == nil {
-			at[o.Topic] = map[int32]kadm.ListedOffset{}
+		if offsets[o.Topic] == nil {
+			offsets[o.Topic] = map[int32]kadm.ListedOffset{}
 		}
-		at[o.Topic][o.Partition] = o
+		offsets[o.Topic][o.Partition] = o
 	})
-	return at, nil
+	return offsets, nil
 }

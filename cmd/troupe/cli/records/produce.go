@@ -15,55 +15,53 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// production is what the flags of produce say.
-type production struct {
-	format, report string
-	key            string
-	headers        []string
-	partition      int32
-	tombstone      bool
-	compression    string
-	acks           string
-	batch          batchBytes
-	schemas        describing
+// produceOptions holds the flags of `troupe produce`.
+type produceOptions struct {
+	format, outputFormat string
+	key                  string
+	headers              []string
+	partition            int32
+	tombstone            bool
+	compression          string
+	acks                 string
+	batch                batchLimit
+	schemas              describing
 }
 
-// Produce is the command that writes records.
-func Produce(t *cli.Tool) *cobra.Command {
-	p := &production{}
+// ProduceCommand returns `troupe produce`.
+func ProduceCommand(t *cli.Tool) *cobra.Command {
+	p := &produceOptions{}
 	c := &cobra.Command{
-		Use: "produce TOPIC [VALUE…]", Short: "Write records to a topic", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Long: `Writes records to a topic: the values that are given, or else what standard input has, a line each. The command ends when all
-are acknowledged, with exit code 1 if one is not, or if none is for as long as --timeout says.
-A topic that is not there is made, if the cluster does so.
+		Use: "produce TOPIC [VALUE…]", Short: "Produce records to a topic", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Long: `Produce the VALUE arguments, or one record per line of standard input, and wait for all acknowledgements. Exit with code 1
+if a record fails or no acknowledgement arrives within --timeout. A missing topic is created if the cluster allows it.
 
---format says how the input is read: text (a value a line), json (a line each, as consume --format json writes them), or a format:
-%k the key, %v the value, %h{%k=%v } headers, %p the partition, %d the time in ms, \t and \n; a length before what it is of, such
-as %V{big32}%v, reads anything.
+--format is text (one value per line), json (the output of consume --format json) or a template: %k key, %v value,
+%h{%k=%v } headers, %p partition, %d timestamp in ms, \t and \n. For binary data, use a length prefix such as %V{big32}%v.
 
-With --schema each value is JSON, and is written in Avro or Protobuf, as its schema in a registry says (--registry, or the setting
-schema.registry.url). Of a union in Avro the first that fits counts, unless the value is written {"name of its type": value}.`,
+With --schema, JSON values are encoded as Avro or Protobuf using the schema registry (--registry or schema.registry.url).
+An Avro union uses the first matching branch unless you write the value as {"type name": value}.`,
 		Example: `  troupe produce greetings hello
   echo hello | troupe produce greetings
   troupe produce orders --key 42 --header source=shop '{"total": 9}'
   troupe produce orders --format '%k\t%v\n' < orders.tsv
-  troupe produce orders --key 42 --tombstone      # a record without a value: compaction forgets the key
+  troupe produce orders --key 42 --tombstone      # write a null value so that compaction deletes the key
   troupe produce orders --registry http://localhost:8081 --schema orders-value '{"total": 9}'
   troupe consume orders --exit --format json | troupe produce copy --format json`,
-		RunE: func(c *cobra.Command, args []string) error { return write(t, c, p, args[0], args[1:]) },
+		RunE: func(c *cobra.Command, args []string) error { return runProduce(t, c, p, args[0], args[1:]) },
 	}
 	f := c.Flags()
-	f.StringVarP(&p.format, "format", "f", "text", "how the input is read: text, json or a format")
-	f.StringVarP(&p.report, "output-format", "o", "", "what is printed for each record that is acknowledged: json or a format, such as '%p %o\\n'")
-	f.StringVarP(&p.key, "key", "k", "", "the key of records that bring none")
-	f.StringArrayVarP(&p.headers, "header", "H", nil, "key=value, for every record")
-	f.Int32VarP(&p.partition, "partition", "p", -1, "write to this partition, whatever the key")
-	f.BoolVarP(&p.tombstone, "tombstone", "Z", false, "write one record without a value; of the input, empty values are none")
-	f.StringVarP(&p.compression, "compression", "z", "snappy", "none, gzip, snappy, lz4 or zstd")
-	f.StringVar(&p.schemas.registry, "registry", "", "URL of the registry that has the schemas")
-	f.StringVar(&p.schemas.value, "schema", "", "the schema of values: a subject, of which the newest counts, or an id")
-	f.StringVar(&p.schemas.key, "key-schema", "", "the schema of keys")
-	f.StringVar(&p.acks, "acks", "all", "all, 1 or 0: who has to have a record before it counts as written")
+	f.StringVarP(&p.format, "format", "f", "text", "input format: text, json or a template")
+	f.StringVarP(&p.outputFormat, "output-format", "o", "", "print each acknowledged record as json or with a template such as '%p %o\\n'")
+	f.StringVarP(&p.key, "key", "k", "", "key for records that have no key")
+	f.StringArrayVarP(&p.headers, "header", "H", nil, "header to add to every record, as key=value")
+	f.Int32VarP(&p.partition, "partition", "p", -1, "produce to this partition regardless of the key")
+	f.BoolVarP(&p.tombstone, "tombstone", "Z", false, "write empty values as null; with --key and no VALUE, write a single tombstone")
+	f.StringVarP(&p.compression, "compression", "z", "snappy", "compression codec: none, gzip, snappy, lz4 or zstd")
+	f.StringVar(&p.schemas.registry, "registry", "", "schema registry URL")
+	f.StringVar(&p.schemas.value, "schema", "", "value schema: a subject (latest version) or a schema ID")
+	f.StringVar(&p.schemas.key, "key-schema", "", "key schema: a subject (latest version) or a schema ID")
+	f.StringVar(&p.acks, "acks", "all", "required acknowledgements: all, 1 or 0")
 	return c
 }
 
@@ -71,17 +69,17 @@ var codecs = map[string]kgo.CompressionCodec{
 	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
-// producedBytes is the largest record: what a topic may take at most.
-const producedBytes = 32 << 20
+// maxRecordBytes is the maximum record size. It covers the largest allowed max.message.bytes.
+const maxRecordBytes = 32 << 20
 
-func (p *production) options() ([]kgo.Opt, error) {
+func (p *produceOptions) clientOptions() ([]kgo.Opt, error) {
 	codec, ok := codecs[p.compression]
 	if !ok {
-		return nil, fmt.Errorf("--compression is none, gzip, snappy, lz4 or zstd, not %q", p.compression)
+		return nil, fmt.Errorf("--compression must be none, gzip, snappy, lz4 or zstd, got %q", p.compression)
 	}
 	opts := []kgo.Opt{
-		kgo.ProducerBatchCompression(codec), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytesFn(p.batch.of), kgo.BrokerMaxWriteBytes(2 * producedBytes),
-		kgo.UnknownTopicRetries(askedAgain),
+		kgo.ProducerBatchCompression(codec), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytesFn(p.batch.forTopic), kgo.BrokerMaxWriteBytes(2 * maxRecordBytes),
+		kgo.UnknownTopicRetries(unknownTopicRetries),
 	}
 	if p.partition >= 0 || strings.Contains(p.format, "%p") {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -93,18 +91,19 @@ func (p *production) options() ([]kgo.Opt, error) {
 	case "0":
 		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 	default:
-		return nil, fmt.Errorf("--acks is all, 1 or 0, not %q", p.acks)
+		return nil, fmt.Errorf("--acks must be all, 1 or 0, got %q", p.acks)
 	}
 	return opts, nil
 }
 
-// source is where the records come from.
-func (p *production) source(in io.Reader, values []string) (func() (*kgo.Record, error), error) {
+// newSource returns an iterator over values or, if values is empty, over the records in the input.
+// It ends with io.EOF.
+func (p *produceOptions) newSource(in io.Reader, values []string) (func() (*kgo.Record, error), error) {
 	if p.tombstone && len(values) == 0 && p.key != "" {
 		values = []string{""}
 	}
 	if len(values) == 0 {
-		return recordSource(in, p.format)
+		return newRecordSource(in, p.format)
 	}
 	return func() (*kgo.Record, error) {
 		if len(values) == 0 {
@@ -116,17 +115,17 @@ func (p *production) source(in io.Reader, values []string) (func() (*kgo.Record,
 	}, nil
 }
 
-// write produces until the source is dry.
-func write(t *cli.Tool, c *cobra.Command, p *production, topic string, values []string) error {
-	opts, err := p.options()
+// runProduce produces all input records to topic.
+func runProduce(t *cli.Tool, c *cobra.Command, p *produceOptions, topic string, values []string) error {
+	opts, err := p.clientOptions()
 	if err != nil {
 		return err
 	}
-	more, err := headers(p.headers)
+	extraHeaders, err := parseHeaders(p.headers)
 	if err != nil {
 		return err
 	}
-	next, err := p.source(c.InOrStdin(), values)
+	next, err := p.newSource(c.InOrStdin(), values)
 	if err != nil {
 		return err
 	}
@@ -140,8 +139,8 @@ func write(t *cli.Tool, c *cobra.Command, p *production, topic string, values []
 		return err
 	}
 	defer s.Client.Close()
-	p.batch.learn(ctx, s, topic)
-	report, err := p.reporter(s.Printer, topic)
+	p.batch.loadFromTopic(ctx, s, topic)
+	report, err := p.newReporter(s.Printer, topic)
 	if err != nil {
 		return err
 	}
@@ -150,14 +149,14 @@ func write(t *cli.Tool, c *cobra.Command, p *production, topic string, values []
 		if err != nil {
 			return nil, err
 		}
-		p.complete(r)
-		r.Topic, r.Headers = topic, append(r.Headers, more...)
+		p.applyFlags(r)
+		r.Topic, r.Headers = topic, append(r.Headers, extraHeaders...)
 		return r, encode(r)
 	}))
 }
 
-// complete gives a record what the flags say.
-func (p *production) complete(r *kgo.Record) {
+// applyFlags applies --key, --tombstone and --partition to r.
+func (p *produceOptions) applyFlags(r *kgo.Record) {
 	if r.Key == nil && p.key != "" {
 		r.Key = []byte(p.key)
 	}
@@ -169,32 +168,32 @@ func (p *production) complete(r *kgo.Record) {
 	}
 }
 
-// reports tells of records that were acknowledged.
-type reports struct {
+// deliveryReporter counts acknowledged records and optionally prints them.
+type deliveryReporter struct {
 	*cli.Printer
-	topic string
-	form  func([]byte, *kgo.Record) ([]byte, error) // nil: only how many
-	mu    sync.Mutex
-	n     int
-	last  *kgo.Record
-	err   error // the first
+	topic  string
+	format func([]byte, *kgo.Record) ([]byte, error) // nil to print only a summary
+	mu     sync.Mutex
+	n      int
+	last   *kgo.Record
+	err    error // first error
 }
 
-func (p *production) reporter(out *cli.Printer, topic string) (r *reports, err error) {
-	r = &reports{Printer: out, topic: topic}
-	if p.report != "" {
-		r.form, err = recordForm(p.report)
+func (p *produceOptions) newReporter(out *cli.Printer, topic string) (r *deliveryReporter, err error) {
+	r = &deliveryReporter{Printer: out, topic: topic}
+	if p.outputFormat != "" {
+		r.format, err = newRecordFormatter(p.outputFormat)
 	}
 	return r, err
 }
 
-// done is called once for each record, by any goroutine.
-func (r *reports) done(record *kgo.Record, err error) {
+// onDelivery records the result of one record. It is safe for concurrent use.
+func (r *deliveryReporter) onDelivery(record *kgo.Record, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err == nil && r.form != nil {
+	if err == nil && r.format != nil {
 		var line []byte
-		if line, err = r.form(nil, record); err == nil {
+		if line, err = r.format(nil, record); err == nil {
 			_, err = r.Out.Write(line)
 		}
 	}
@@ -207,48 +206,48 @@ func (r *reports) done(record *kgo.Record, err error) {
 	r.n, r.last = r.n+1, record
 }
 
-// produceAll writes what the source has, and waits until all is acknowledged or one is refused.
-func produceAll(ctx context.Context, s *cli.Session, r *reports, next func() (*kgo.Record, error)) error {
-	patience, ctx, cancel := patient(ctx, s.Tool.Timeout)
+// produceAll produces the records from next and waits until all are acknowledged or one fails.
+func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next func() (*kgo.Record, error)) error {
+	watchdog, ctx, cancel := newAckWatchdog(ctx, s.Tool.Timeout)
 	defer cancel()
 	send := func(record *kgo.Record) {
-		patience.sent()
+		watchdog.onSend()
 		s.Client.Produce(ctx, record, func(record *kgo.Record, err error) {
-			patience.answered()
-			if r.done(record, err); err != nil {
+			watchdog.onResponse()
+			if r.onDelivery(record, err); err != nil {
 				cancel()
 			}
 		})
 	}
-	var wrong error
-	dry := make(chan error, 1)
-	go func() { dry <- drain(ctx, next, send) }()
+	var sourceErr error
+	sourceDone := make(chan error, 1)
+	go func() { sourceDone <- sendAll(ctx, next, send) }()
 	select {
-	case wrong = <-dry:
-	case <-ctx.Done(): // the source may stay open, and silent, for ever
-		wrong = context.Cause(ctx)
+	case sourceErr = <-sourceDone:
+	case <-ctx.Done(): // The source may block indefinitely.
+		sourceErr = context.Cause(ctx)
 	}
-	flushed := s.Client.Flush(ctx)
+	flushErr := s.Client.Flush(ctx)
 	if s.Client.BufferedProduceRecords() == 0 {
-		flushed = nil // ctx ended when all had been answered
+		flushErr = nil // Ignore a cancellation after all records completed.
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.form == nil {
-		r.summary()
+	if r.format == nil {
+		r.printSummary()
 	}
-	failed := cmp.Or(r.err, flushed)
-	if late := new(unanswered); failed != nil && errors.As(context.Cause(ctx), late) {
-		failed = *late
+	failed := cmp.Or(r.err, flushErr)
+	if timeoutErr := new(ackTimeoutError); failed != nil && errors.As(context.Cause(ctx), timeoutErr) {
+		failed = *timeoutErr
 	}
-	if failed = cmp.Or(failed, wrong); failed != nil {
+	if failed = cmp.Or(failed, sourceErr); failed != nil {
 		return cli.Failf("%s: after %d records: %s", cli.Sanitize(r.topic), r.n, cli.DescribeError(failed, ""))
 	}
 	return nil
 }
 
-// drain sends what a source has until it is dry or ctx ends, and tells what is wrong with it.
-func drain(ctx context.Context, next func() (*kgo.Record, error), send func(*kgo.Record)) error {
+// sendAll passes records from next to send until EOF, an input error or cancellation.
+func sendAll(ctx context.Context, next func() (*kgo.Record, error), send func(*kgo.Record)) error {
 	for read := 1; ; read++ {
 		record, err := next()
 		switch {
@@ -259,14 +258,14 @@ func drain(ctx context.Context, next func() (*kgo.Record, error), send func(*kgo
 		case errors.As(err, new(misfit)):
 			return fmt.Errorf("record %d of the input: %w", read, err)
 		case err != nil:
-			return fmt.Errorf("record %d of the input does not have the form that --format says: %w", read, err)
+			return fmt.Errorf("record %d of the input does not match --format: %w", read, err)
 		}
 		send(record)
 	}
 }
 
-// summary says what was written.
-func (r *reports) summary() {
+// printSummary prints the number of records written. The caller must hold r.mu.
+func (r *deliveryReporter) printSummary() {
 	switch {
 	case r.n == 1:
 		r.Notef("1 record written to %s, partition %d, offset %d", cli.Sanitize(r.topic), r.last.Partition, r.last.Offset)
@@ -275,6 +274,6 @@ func (r *reports) summary() {
 	}
 }
 
-// askedAgain is how often a topic that is not there is asked for, ten times a second: Kafka says
-// that there is none while it makes one, which takes seconds if it is busy.
-const askedAgain = 60
+// unknownTopicRetries is the number of metadata retries, at ten per second, for a missing topic.
+// Kafka reports a topic as unknown during auto-creation, which can take seconds.
+const unknownTopicRetries = 60

@@ -19,8 +19,8 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// recordJSON is a record as one line of JSON, which consume writes and produce reads. A key or
-// value that is no text is in the field for base64; null is none, which as a value is a tombstone.
+// recordJSON is the JSON line format that consume writes and produce reads. Data that is not valid
+// UTF-8 uses the base64 fields. A null value without base64 data is a tombstone.
 type recordJSON struct {
 	Topic     string       `json:"topic,omitempty"`
 	Partition *int32       `json:"partition,omitempty"`
@@ -39,8 +39,9 @@ type headerJSON struct {
 	ValBytes []byte  `json:"value_base64,omitempty"`
 }
 
-// texts splits bytes into what JSON has for them.
-func texts(b []byte) (*string, []byte) {
+// textOrBinary returns b as a string if it is valid UTF-8, and as bytes otherwise. Both results are
+// nil if b is nil.
+func textOrBinary(b []byte) (*string, []byte) {
 	if b == nil {
 		return nil, nil
 	}
@@ -51,8 +52,8 @@ func texts(b []byte) (*string, []byte) {
 	return &s, nil
 }
 
-// bytesOf is the inverse of texts.
-func bytesOf(s *string, b []byte) []byte {
+// fieldBytes is the inverse of textOrBinary.
+func fieldBytes(s *string, b []byte) []byte {
 	if s == nil {
 		return b
 	}
@@ -66,12 +67,12 @@ func AppendJSON(b []byte, r *kgo.Record) ([]byte, error) {
 		utc := r.Timestamp.UTC()
 		j.Timestamp = &utc
 	}
-	j.Key, j.KeyBytes = texts(r.Key)
-	j.Value, j.ValBytes = texts(r.Value)
+	j.Key, j.KeyBytes = textOrBinary(r.Key)
+	j.Value, j.ValBytes = textOrBinary(r.Value)
 	for _, h := range r.Headers {
-		one := headerJSON{Key: h.Key}
-		one.Value, one.ValBytes = texts(h.Value)
-		j.Headers = append(j.Headers, one)
+		header := headerJSON{Key: h.Key}
+		header.Value, header.ValBytes = textOrBinary(h.Value)
+		j.Headers = append(j.Headers, header)
 	}
 	out := bytes.NewBuffer(b)
 	e := json.NewEncoder(out)
@@ -80,8 +81,8 @@ func AppendJSON(b []byte, r *kgo.Record) ([]byte, error) {
 	return append(out.Bytes()[:len(b)], cli.SanitizeJSON(out.Bytes()[len(b):])...), err
 }
 
-// recordForm writes records one after the other: by a format of franz-go's, or as JSON.
-func recordForm(format string) (func([]byte, *kgo.Record) ([]byte, error), error) {
+// newRecordFormatter returns a function that appends a record as text, JSON or a franz-go template.
+func newRecordFormatter(format string) (func([]byte, *kgo.Record) ([]byte, error), error) {
 	if format == "json" {
 		return AppendJSON, nil
 	}
@@ -90,13 +91,13 @@ func recordForm(format string) (func([]byte, *kgo.Record) ([]byte, error), error
 	}
 	f, err := kgo.NewRecordFormatter(format)
 	if err != nil {
-		return nil, fmt.Errorf("the format %q: %w (see --help)", format, err)
+		return nil, fmt.Errorf("invalid format %q: %w (see --help)", format, err)
 	}
 	return func(b []byte, r *kgo.Record) ([]byte, error) { return f.AppendRecord(b, r), nil }, nil
 }
 
-// recordSource reads records until io.EOF.
-func recordSource(in io.Reader, format string) (func() (*kgo.Record, error), error) {
+// newRecordSource returns a function that reads the next record, or returns io.EOF.
+func newRecordSource(in io.Reader, format string) (func() (*kgo.Record, error), error) {
 	if format == "json" {
 		d := json.NewDecoder(in)
 		return func() (*kgo.Record, error) {
@@ -104,34 +105,34 @@ func recordSource(in io.Reader, format string) (func() (*kgo.Record, error), err
 			if err := d.Decode(&j); err != nil {
 				return nil, err
 			}
-			return j.record(), nil
+			return j.toRecord(), nil
 		}, nil
 	}
 	if format == "text" {
-		return values(in), nil
+		return newLineSource(in), nil
 	}
 	if strings.HasSuffix(format, `\n`) {
-		in = &lines{in: in}
+		in = &trailingNewlineReader{in: in}
 	}
 	r, err := kgo.NewRecordReader(in, format)
 	if err != nil {
-		return nil, fmt.Errorf("the format %q: %w (see --help)", format, err)
+		return nil, fmt.Errorf("invalid format %q: %w (see --help)", format, err)
 	}
 	return r.ReadRecord, nil
 }
 
-// values reads a value a line, as it is; on Windows, where lines end with CR LF, without the CR.
-func values(in io.Reader) func() (*kgo.Record, error) {
+// newLineSource returns a source of one value per line. It strips a trailing CR only on Windows.
+func newLineSource(in io.Reader) func() (*kgo.Record, error) {
 	s := bufio.NewScanner(in)
-	s.Buffer(make([]byte, 64<<10), producedBytes)
-	s.Split(func(data []byte, end bool) (int, []byte, error) {
+	s.Buffer(make([]byte, 64<<10), maxRecordBytes)
+	s.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		if i := bytes.IndexByte(data, '\n'); i >= 0 {
 			if runtime.GOOS == "windows" {
 				return i + 1, bytes.TrimSuffix(data[:i], []byte("\r")), nil
 			}
 			return i + 1, data[:i], nil
 		}
-		if end && len(data) > 0 {
+		if atEOF && len(data) > 0 {
 			return len(data), data, nil
 		}
 		return 0, nil, nil
@@ -141,37 +142,37 @@ func values(in io.Reader) func() (*kgo.Record, error) {
 			return &kgo.Record{Value: append([]byte{}, s.Bytes()...)}, nil
 		}
 		if errors.Is(s.Err(), bufio.ErrTooLong) {
-			return nil, fmt.Errorf("a line has more than %d MiB", producedBytes>>20)
+			return nil, fmt.Errorf("line exceeds %d MiB", maxRecordBytes>>20)
 		}
 		return nil, cmp.Or(s.Err(), io.EOF)
 	}
 }
 
-// lines is text whose last line ends, whether or not it did.
-type lines struct {
-	in   io.Reader
-	open bool // the last byte ended no line
+// trailingNewlineReader appends a newline if the last input line lacks one.
+type trailingNewlineReader struct {
+	in           io.Reader
+	needsNewline bool // the last byte read was not a newline
 }
 
 // Read implements io.Reader.
-func (l *lines) Read(b []byte) (int, error) {
+func (l *trailingNewlineReader) Read(b []byte) (int, error) {
 	n, err := l.in.Read(b)
 	if n > 0 {
-		l.open = b[n-1] != '\n'
-		return n, nil // an error comes again
+		l.needsNewline = b[n-1] != '\n'
+		return n, nil // The next Read returns the error again.
 	}
-	if errors.Is(err, io.EOF) && l.open && len(b) > 0 {
-		b[0], l.open = '\n', false
+	if errors.Is(err, io.EOF) && l.needsNewline && len(b) > 0 {
+		b[0], l.needsNewline = '\n', false
 		return 1, nil
 	}
 	return 0, err
 }
 
-// record is what is to be written: where it was stays behind.
-func (j *recordJSON) record() *kgo.Record {
-	r := &kgo.Record{Key: bytesOf(j.Key, j.KeyBytes), Value: bytesOf(j.Value, j.ValBytes)}
+// toRecord returns the record to produce, without the original topic, partition and offset.
+func (j *recordJSON) toRecord() *kgo.Record {
+	r := &kgo.Record{Key: fieldBytes(j.Key, j.KeyBytes), Value: fieldBytes(j.Value, j.ValBytes)}
 	for _, h := range j.Headers {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: bytesOf(h.Value, h.ValBytes)})
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: fieldBytes(h.Value, h.ValBytes)})
 	}
 	if j.Timestamp != nil {
 		r.Timestamp = *j.Timestamp
@@ -179,12 +180,12 @@ func (j *recordJSON) record() *kgo.Record {
 	return r
 }
 
-// headers reads headers written as key=value, or key:value as rpk has them.
-func headers(all []string) (found []kgo.RecordHeader, err error) {
+// parseHeaders parses headers in the form key=value or, as in rpk, key:value.
+func parseHeaders(all []string) (found []kgo.RecordHeader, err error) {
 	for _, h := range all {
 		i := strings.IndexAny(h, "=:")
 		if i <= 0 {
-			return nil, errors.New("a header is written key=value, not " + strconv.Quote(h))
+			return nil, errors.New("header must be key=value, got " + strconv.Quote(h))
 		}
 		found = append(found, kgo.RecordHeader{Key: h[:i], Value: []byte(h[i+1:])})
 	}

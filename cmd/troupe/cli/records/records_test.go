@@ -48,7 +48,7 @@ func TestPlacesInALog(t *testing.T) {
 // The last line of a text counts, whether or not it ends.
 func TestLastLine(t *testing.T) {
 	for in, want := range map[string]string{"": "", "a": "a\n", "a\n": "a\n", "a\n\n": "a\n\n", "a\x00": "a\x00\n"} {
-		if got, err := io.ReadAll(&lines{in: strings.NewReader(in)}); err != nil || string(got) != want {
+		if got, err := io.ReadAll(&trailingNewlineReader{in: strings.NewReader(in)}); err != nil || string(got) != want {
 			t.Errorf("%q is read as %q, %v", in, got, err)
 		}
 	}
@@ -56,7 +56,7 @@ func TestLastLine(t *testing.T) {
 
 func TestValuesAreLines(t *testing.T) {
 	big := strings.Repeat("x", 1<<20)
-	next := values(strings.NewReader("a\r\n\n" + big))
+	next := newLineSource(strings.NewReader("a\r\n\n" + big))
 	first := "a\r"
 	if runtime.GOOS == "windows" {
 		first = "a"
@@ -69,7 +69,7 @@ func TestValuesAreLines(t *testing.T) {
 	if _, err := next(); err != io.EOF {
 		t.Error(err)
 	}
-	if _, err := values(strings.NewReader(strings.Repeat("x", producedBytes+1)))(); err == nil || !strings.Contains(err.Error(), "32 MiB") {
+	if _, err := newLineSource(strings.NewReader(strings.Repeat("x", maxRecordBytes+1)))(); err == nil || !strings.Contains(err.Error(), "32 MiB") {
 		t.Error(err)
 	}
 }
@@ -83,7 +83,7 @@ func TestLeadersAreWaitedFor(t *testing.T) {
 		starts, ends, err error
 		want              bool
 	}{{nil, nil, nil, false}, {kerr.LeaderNotAvailable, nil, nil, true}, {nil, kerr.LeaderNotAvailable, nil, true}, {nil, nil, kerr.LeaderNotAvailable, true}, {kerr.TopicAuthorizationFailed, nil, nil, false}} {
-		if got := (Bounds{of(c.starts), of(c.ends)}).leaderless(c.err); got != c.want {
+		if got := (Bounds{of(c.starts), of(c.ends)}).hasLeaderlessPartition(c.err); got != c.want {
 			t.Errorf("%+v: %t", c, got)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // redriving writes dead letters of a share group (KIP-1191) back to where their records came from.
 type redriving struct {
 	cli.Approval
-	consumption
+	consumeOptions
 	letters, to string
 	believed    []string // topics
 	rate        int
@@ -58,14 +58,14 @@ unless --topic names that too.`,
 	f.StringVar(&r.offset, "offset", "", "where to begin among the letters, or FROM:TO")
 	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "only letters in these partitions")
 	f.StringVar(&r.grep, "grep", "", "only letters whose key, value or headers match this regular expression")
-	f.Int64VarP(&r.most, "num", "n", 0, "stop after so many")
+	f.Int64VarP(&r.limit, "num", "n", 0, "stop after so many")
 	r.AddFlags(c)
 	return c
 }
 
 // chosen reports whether some letters are meant, not all that are new.
 func (r *redriving) chosen() bool {
-	return r.offset != "" || r.partitions != nil || r.grep != "" || r.most > 0
+	return r.offset != "" || r.partitions != nil || r.grep != "" || r.limit > 0
 }
 
 func (r *redriving) run(t *cli.Tool, c *cobra.Command, group string) error {
@@ -78,7 +78,7 @@ func (r *redriving) run(t *cli.Tool, c *cobra.Command, group string) error {
 		return cli.UsageError(err)
 	}
 	ctx := cli.SignalContext(c)
-	s, err := t.Connect(ctx, c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(producedBytes), kgo.BrokerMaxWriteBytes(2*producedBytes))
+	s, err := t.Connect(ctx, c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(maxRecordBytes), kgo.BrokerMaxWriteBytes(2*maxRecordBytes))
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (r *redriving) run(t *cli.Tool, c *cobra.Command, group string) error {
 	if to == nil {
 		to = &Position{From: 'e'}
 	}
-	p, err := plan(ctx, s, &r.consumption, from, to, []string{r.letters})
+	p, err := newRangeReader(ctx, s, &r.consumeOptions, from, to, []string{r.letters})
 	if err != nil {
 		return cli.CommandError(err)
 	}
@@ -118,13 +118,13 @@ func (r *redriving) lettersTopic(ctx context.Context) (string, error) {
 	return "", cli.Failf("%s has no topic for dead letters (%s): --letters names one", cli.Sanitize(r.group), configdef.DeadLetterTopic)
 }
 
-func (r *redriving) carryOut(ctx context.Context, p *reading) error {
-	wanted, err := r.sink(r.Printer)
+func (r *redriving) carryOut(ctx context.Context, p *rangeReader) error {
+	wanted, err := r.newSink(r.Printer)
 	if err != nil {
 		return cli.UsageError(err)
 	}
 	order := redrive.Order{
-		Group: r.group, Letters: r.letters, Matches: wanted.matches, Most: r.most, Remember: !r.chosen(), To: r.to, Rate: r.rate, Plan: r.PlanOnly(),
+		Group: r.group, Letters: r.letters, Matches: wanted.matches, Most: r.limit, Remember: !r.chosen(), To: r.to, Rate: r.rate, Plan: r.PlanOnly(),
 		Believed: r.believed,
 	}
 	for _, from := range p.next.Sorted() {

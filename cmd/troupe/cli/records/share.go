@@ -12,14 +12,14 @@ import (
 
 // readShared reads as a member of a share group. A record that was printed is accepted; what came
 // with it and is not wanted any more goes back, for others.
-func readShared(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumption, out *sink, topics []string) error {
+func readShared(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumeOptions, out *recordSink, topics []string) error {
 	if c.Flags().Changed("offset") || o.exit || o.partitions != nil || o.grep != "" {
 		return errors.New("a share group says itself which records its members get: --share-group goes with --num, not with --exit, --partition, --offset or --grep")
 	}
 	refused := make(refusal, 1)
-	opts := append(o.subscribing(topics), kgo.ShareGroup(o.sharing), kgo.ShareAckCallback(refused.note))
-	if o.most > 0 {
-		opts = append(opts, kgo.ShareMaxRecords(int32(min(o.most, 500))), kgo.ShareMaxRecordsStrict())
+	opts := append(o.subscriptionOptions(topics), kgo.ShareGroup(o.shareGroup), kgo.ShareAckCallback(refused.note))
+	if o.limit > 0 {
+		opts = append(opts, kgo.ShareMaxRecords(int32(min(o.limit, 500))), kgo.ShareMaxRecordsStrict())
 	}
 	s, err := t.Connect(ctx, c, opts...)
 	if err != nil {
@@ -35,7 +35,7 @@ func readShared(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumpti
 		for _, r := range fetched.Records() {
 			ack := kgo.AckRelease
 			if err == nil {
-				if err = out.record(r); err == nil || errors.Is(err, errEnough) {
+				if err = out.printRecord(r); err == nil || errors.Is(err, errLimitReached) {
 					ack = kgo.AckAccept
 				}
 			}
@@ -45,7 +45,7 @@ func readShared(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumpti
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.Timeout)
 	defer cancel()
 	told := s.Client.FlushAcks(ending)
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errLimitReached) {
 		err = nil
 	}
 	return errors.Join(cli.CommandError(errors.Join(err, told)), refused.first())

@@ -24,7 +24,7 @@ func (t *traffic) add(more traffic) {
 
 // sample reads the heads of a partition's batches, up to about so many bytes of batches, and takes
 // the rest to be like them.
-func (r *reading) sample(ctx context.Context, d kadm.TopicDetail, partition int32, most int64) (t traffic, err error) {
+func (r *rangeReader) sample(ctx context.Context, d kadm.TopicDetail, partition int32, most int64) (t traffic, err error) {
 	begin, stop := r.next[d.Topic][partition].At, r.stop[d.Topic][partition].At
 	t.offsets = max(stop-begin, 0)
 	for t.read < t.offsets && t.bytes < float64(most) {
@@ -54,15 +54,15 @@ func (r *reading) sample(ctx context.Context, d kadm.TopicDetail, partition int3
 }
 
 // batches are those that a partition's leader has from an offset on, unopened: a MiB of them.
-func (r *reading) batches(ctx context.Context, d kadm.TopicDetail, partition int32, offset int64) (all []batch.Batch, err error) {
-	answer, err := fetch(ctx, r.Session, d.Partitions[partition], d.ID, offset, 1<<20)
+func (r *rangeReader) batches(ctx context.Context, d kadm.TopicDetail, partition int32, offset int64) (all []batch.Batch, err error) {
+	resp, err := fetchPartition(ctx, r.Session, d.Partitions[partition], d.ID, offset, 1<<20)
 	if err != nil {
 		return nil, err
 	}
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, err
 	}
-	for rest := answer.RecordBatches; len(rest) > 0; {
+	for rest := resp.RecordBatches; len(rest) > 0; {
 		b, after, whole := batch.Next(rest)
 		if !whole && len(all) > 0 {
 			break // the last one may be cut off, the first never is

@@ -44,7 +44,7 @@ func topicTrim(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			places, err := records.Places(ctx, s, partitions, p, b, args)
+			places, err := records.ResolveOffsets(ctx, s, partitions, p, b, args)
 			if err != nil {
 				return err
 			}
@@ -68,7 +68,7 @@ func topicTrim(t *cli.Tool) *cobra.Command {
 func noneBeyond(p records.Position, places kadm.Offsets, b records.Bounds) error {
 	var failed []cli.Result
 	places.Each(func(o kadm.Offset) {
-		if end, _ := b.Ends.Lookup(o.Topic, o.Partition); p.Beyond(end.Offset) {
+		if end, _ := b.Ends.Lookup(o.Topic, o.Partition); p.IsAfter(end.Offset) {
 			failed = append(failed, cli.Result{Name: cli.PartitionName(o.Topic, o.Partition),
 				Error: fmt.Sprintf("it ends at %d: --partition says which partitions are meant, and --to end deletes all there is", end.Offset)})
 		}

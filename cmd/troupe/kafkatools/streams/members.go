@@ -18,9 +18,9 @@ import (
 func (r *reset) group(ctx context.Context, listed bool) (*groups.GroupDescription, error) {
 	g, err := groups.DescribeGroup(ctx, r.Session, r.id)
 	switch {
-	case errors.Is(err, groups.ErrNoGroup) && listed:
+	case errors.Is(err, groups.ErrGroupNotFound) && listed:
 		return nil, cli.Failf("the group %s is there, and its coordinator does not tell who is in it: try again", cli.Sanitize(r.id))
-	case errors.Is(err, groups.ErrNoGroup):
+	case errors.Is(err, groups.ErrGroupNotFound):
 		return &groups.GroupDescription{Group: r.id}, nil
 	case err == nil && g.Type == "share":
 		return nil, cli.Failf("%s is a share group, and no application of Kafka Streams: `troupe group reset` moves it", cli.Sanitize(r.id))
@@ -31,7 +31,7 @@ func (r *reset) group(ctx context.Context, listed bool) (*groups.GroupDescriptio
 // active is the error of an application that has members.
 func (r *reset) active(g *groups.GroupDescription) error {
 	return cli.Failf("Consumer group '%s' is still active and has following members: %s. Stop all instances of the application; --force removes members that have stopped without leaving",
-		cli.Sanitize(r.id), strings.Join(groups.WhoIsIn(g), ", "))
+		cli.Sanitize(r.id), strings.Join(groups.MemberLabels(g), ", "))
 }
 
 // expel takes all members out of the group. A dry run only says so, unlike that of Kafka.

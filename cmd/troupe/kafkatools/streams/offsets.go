@@ -68,7 +68,7 @@ func (r *reset) targets(ctx context.Context, said io.Writer, inputs, through []s
 	if err != nil {
 		return nil, err
 	}
-	places, err := records.Places(ctx, r.Session, nil, r.position, b, inputs)
+	places, err := records.ResolveOffsets(ctx, r.Session, nil, r.position, b, inputs)
 	if err = cmp.Or(err, b.Starts.Error(), b.Ends.Error()); err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (s *scenario) number(o kadm.Offset, committed kadm.OffsetResponses) (*int64
 		if !known || was.At < 0 { // a guess might skip records that nobody has read
 			return nil, cli.Failf("nothing was changed: cannot shift %s: the application has committed nothing there", name)
 		}
-		return new(records.Shifted(was.At, s.shift)), nil
+		return new(records.ShiftOffset(was.At, s.shift)), nil
 	case s.file != "":
 		written, known := s.written.Lookup(o.Topic, o.Partition)
 		if !known {

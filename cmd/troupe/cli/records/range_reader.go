@@ -12,16 +12,17 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// reading is how far partitions are read that are read directly, up to offsets if there are any.
-type reading struct {
+// rangeReader consumes offset ranges from directly assigned partitions.
+type rangeReader struct {
 	*cli.Session
 	topics kadm.TopicDetails
-	next   kadm.Offsets // the offset that comes next
-	stop   kadm.Offsets // the first that is not wanted any more; nil: there is none
+	next   kadm.Offsets // next offset to read
+	stop   kadm.Offsets // exclusive end offsets; nil if unbounded
 }
 
-// plan finds where to begin and to stop, and has the client read there.
-func plan(ctx context.Context, s *cli.Session, o *consumption, from Position, to *Position, topics []string) (*reading, error) {
+// newRangeReader resolves the topics and the start and stop offsets. to is nil for an unbounded
+// read.
+func newRangeReader(ctx context.Context, s *cli.Session, o *consumeOptions, from Position, to *Position, topics []string) (*rangeReader, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
 	if o.regex {
@@ -40,23 +41,24 @@ func plan(ctx context.Context, s *cli.Session, o *consumption, from Position, to
 			return nil, cli.JoinFailures([]cli.Result{cli.NewResult(d.Topic, "", d.Err, "")})
 		}
 	}
-	r := &reading{Session: s, topics: details}
-	bounds, err := ListBounds(ctx, s, o.committed, topics...)
+	r := &rangeReader{Session: s, topics: details}
+	bounds, err := ListBounds(ctx, s, o.readCommitted, topics...)
 	if err != nil {
 		return nil, err
 	}
-	if r.next, err = Places(ctx, s, o.partitions, from, bounds, topics); err != nil {
+	if r.next, err = ResolveOffsets(ctx, s, o.partitions, from, bounds, topics); err != nil {
 		return nil, err
 	}
 	if to != nil {
-		r.stop, err = Places(ctx, s, o.partitions, *to, bounds, topics)
+		r.stop, err = ResolveOffsets(ctx, s, o.partitions, *to, bounds, topics)
 	}
 	return r, err
 }
 
-// Places are a position's offsets in the partitions that are wanted.
-func Places(ctx context.Context, s *cli.Session, only []int32, p Position, b Bounds, topics []string) (kadm.Offsets, error) {
-	listed, err := resolve(ctx, s, p, b, topics...)
+// ResolveOffsets resolves p in the given partitions of each topic, or in all partitions if only is
+// nil.
+func ResolveOffsets(ctx context.Context, s *cli.Session, only []int32, p Position, b Bounds, topics []string) (kadm.Offsets, error) {
+	listed, err := resolvePosition(ctx, s, p, b, topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +71,7 @@ func Places(ctx context.Context, s *cli.Session, only []int32, p Position, b Bou
 		for topic := range listed {
 			for _, p := range only {
 				if _, ok := found.Lookup(topic, p); !ok {
-					return nil, cli.Usagef("%s has no partition %d: it has %d", cli.Sanitize(topic), p, len(listed[topic]))
+					return nil, cli.Usagef("%s has no partition %d (partition count: %d)", cli.Sanitize(topic), p, len(listed[topic]))
 				}
 			}
 		}
@@ -77,12 +79,13 @@ func Places(ctx context.Context, s *cli.Session, only []int32, p Position, b Bou
 	return found, nil
 }
 
-// idle is after how long without records gaps at the end of a log are looked for.
-const idle = 250 * time.Millisecond
+// gapCheckInterval is the idle time after which the reader checks for an offset gap at the end of
+// its range.
+const gapCheckInterval = 250 * time.Millisecond
 
-// run reads until the last offset that is wanted, or until do fails.
-func (r *reading) run(ctx context.Context, do func(*kgo.Record) error) error {
-	r.finish()
+// run calls do for each record until all partitions reach their stop offsets or an error occurs.
+func (r *rangeReader) run(ctx context.Context, do func(*kgo.Record) error) error {
+	r.removeFinished()
 	if len(r.next) == 0 {
 		return nil
 	}
@@ -100,7 +103,7 @@ func (r *reading) run(ctx context.Context, do func(*kgo.Record) error) error {
 			return err
 		}
 		for _, record := range fetched.Records() {
-			if err := r.take(record, do); err != nil {
+			if err := r.processRecord(record, do); err != nil {
 				return err
 			}
 		}
@@ -109,19 +112,19 @@ func (r *reading) run(ctx context.Context, do func(*kgo.Record) error) error {
 				return err
 			}
 		}
-		r.finish()
+		r.removeFinished()
 	}
 	return nil
 }
 
-// poll waits for records; if there is an end to reach, not for long.
-func (r *reading) poll(ctx context.Context) (kgo.Fetches, error) {
-	within, cancel := ctx, context.CancelFunc(func() {})
+// poll waits for records. For a bounded read, it returns after at most gapCheckInterval.
+func (r *rangeReader) poll(ctx context.Context) (kgo.Fetches, error) {
+	pollCtx, cancel := ctx, context.CancelFunc(func() {})
 	if r.stop != nil {
-		within, cancel = context.WithTimeout(ctx, idle)
+		pollCtx, cancel = context.WithTimeout(ctx, gapCheckInterval)
 	}
 	defer cancel()
-	fetched := r.Client.PollRecords(within, 1000)
+	fetched := r.Client.PollRecords(pollCtx, 1000)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -133,8 +136,9 @@ func (r *reading) poll(ctx context.Context) (kgo.Fetches, error) {
 	return fetched, nil
 }
 
-// take has something done with a record if it lies before the end.
-func (r *reading) take(record *kgo.Record, do func(*kgo.Record) error) error {
+// processRecord advances the partition's position and calls do if the record precedes the stop
+// offset.
+func (r *rangeReader) processRecord(record *kgo.Record, do func(*kgo.Record) error) error {
 	next, ok := r.next.Lookup(record.Topic, record.Partition)
 	if !ok || record.Offset < next.At {
 		return nil
@@ -147,8 +151,8 @@ func (r *reading) take(record *kgo.Record, do func(*kgo.Record) error) error {
 	return do(record)
 }
 
-// finish forgets the partitions that were read as far as is wanted.
-func (r *reading) finish() {
+// removeFinished stops reading the partitions that have reached their stop offsets.
+func (r *rangeReader) removeFinished() {
 	if r.stop == nil {
 		return
 	}
@@ -166,9 +170,9 @@ func (r *reading) finish() {
 	r.Client.PauseFetchPartitions(done)
 }
 
-// skipGaps goes past offsets at the end of a log that have no record, for which the client would
-// wait for ever: those of records that were cleaned away or whose transaction was aborted.
-func (r *reading) skipGaps(ctx context.Context) error {
+// skipGaps advances past trailing offsets that yield no records because of compaction or aborted
+// transactions. The client would otherwise wait indefinitely.
+func (r *rangeReader) skipGaps(ctx context.Context) error {
 	var open kadm.OffsetsList
 	r.next.Each(func(o kadm.Offset) { open = append(open, o) })
 	for _, o := range open {
@@ -180,7 +184,7 @@ func (r *reading) skipGaps(ctx context.Context) error {
 		for o.At < stop.At {
 			records, next, err := Peek(ctx, r.Session, d.Partitions[o.Partition], d.ID, o.At)
 			if err != nil || len(records) > 0 || next <= o.At {
-				break // the client reads it, or knows better whom to ask
+				break // Let the client fetch the records or find the new leader.
 			}
 			o.At = next
 			r.next.Add(o)

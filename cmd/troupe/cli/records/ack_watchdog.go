@@ -1,0 +1,55 @@
+package records
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// ackWatchdog cancels a context if records are in flight and none completes within the timeout. The
+// client would otherwise retry indefinitely. Every response restarts the timer, so large or slow
+// inputs do not time out.
+type ackWatchdog struct {
+	timeout  time.Duration
+	mu       sync.Mutex
+	inFlight int
+	timer    *time.Timer
+}
+
+// newAckWatchdog returns a watchdog and the context that it cancels on timeout.
+func newAckWatchdog(ctx context.Context, timeout time.Duration) (*ackWatchdog, context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	p := &ackWatchdog{timeout: timeout}
+	p.timer = time.AfterFunc(timeout, func() { cancel(ackTimeoutError(timeout)) })
+	p.timer.Stop()
+	return p, ctx, func() { p.timer.Stop(); cancel(nil) }
+}
+
+// onSend must be called before each record is produced.
+func (p *ackWatchdog) onSend() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.inFlight++; p.inFlight == 1 {
+		p.timer.Reset(p.timeout)
+	}
+}
+
+// onResponse must be called once when each record succeeds or fails.
+func (p *ackWatchdog) onResponse() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.inFlight--; p.inFlight == 0 {
+		p.timer.Stop()
+	} else {
+		p.timer.Reset(p.timeout)
+	}
+}
+
+// ackTimeoutError reports that no record was acknowledged for the given duration.
+type ackTimeoutError time.Duration
+
+func (u ackTimeoutError) Error() string {
+	return fmt.Sprintf("no acknowledgement from the cluster for %v (--timeout); unacknowledged records may "+
+		"still have been written", time.Duration(u))
+}
