@@ -16,7 +16,7 @@ import (
 // appendPartialCompaction appends an entry from a compaction that never completes.
 func (n *singleNode) appendPartialCompaction(bytes int) {
 	n.t.Helper()
-	sweep := partition.NewSweep(partition.Cleaning{Upto: 1}, 1<<20)
+	sweep := partition.NewSweep(partition.CompactionPlan{Upto: 1}, 1<<20)
 	if _, err := sweep.Keep(batch.Build([]batch.Record{{Key: []byte("k"), Value: make([]byte, bytes)}})); err != nil {
 		n.t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ type Maintain struct {
 // MaintenanceResult is the outcome of a Maintain request.
 type MaintenanceResult struct {
 	Err           *protocol.Error // set if the replica is not the leader
-	Compaction    partition.Cleaning
+	Compaction    partition.CompactionPlan
 	CompactionDue bool  // the caller should run Compaction
 	NewLogStart   int64 // offset of the staged trim, or -1
 	Epoch         int32
@@ -64,18 +64,18 @@ func (m *Maintain) reject(cause *protocol.Error) {
 
 func (m *Maintain) stage(c *partitionHandler) {
 	t := MaintenanceResult{NewLogStart: -1, Epoch: c.epoch}
-	if to := c.machine.Expired(m.Policy, m.Now); m.EnforceRetention && to > c.machine.Start() {
+	if to := c.machine.RetentionStartOffset(m.Policy, m.Now); m.EnforceRetention && to > c.machine.Start() {
 		if _, _, err := c.machine.StageTrim(to); err == nil {
 			t.NewLogStart = to
 		}
 	}
 	if m.EnforceRetention && m.Expiration > 0 {
 		c.machine.ForgetTurnedAway(m.Now)
-		if expiration := c.machine.Remembers(m.Now, m.Expiration, c.producers.partitionLimit()); c.machine.ClockDue(m.Now, expiration) {
+		if expiration := c.machine.ProducerExpiration(m.Now, m.Expiration, c.producers.partitionLimit()); c.machine.ClockDue(m.Now, expiration) {
 			c.machine.StageClock(m.Now, expiration)
 		}
 	}
-	t.Compaction, t.CompactionDue = c.machine.Cleanable(m.Policy, m.Now)
+	t.Compaction, t.CompactionDue = c.machine.PlanCompaction(m.Policy, m.Now)
 	m.Done(t)
 }
 

@@ -66,7 +66,7 @@ func (c *partitionHandler) onBecomeLeader(term uint64) {
 func (c *partitionHandler) enqueueRequest(m any) bool {
 	switch m := m.(type) {
 	case *DescribeProducers:
-		m.Done(c.machine.Remembered(), nil)
+		m.Done(c.machine.ProducerStates(), nil)
 		return true
 	case *partition.TurnedAway:
 		c.machine.Expect(*m)
@@ -192,7 +192,7 @@ func (c *partitionHandler) onApplied(e raft.Applied) {
 		c.maxTimestamp = h.MaxTimestamp
 		c.countCommitted(a.Next-h.BaseOffset, len(e.Data)-partition.HeaderBytes)
 	}
-	c.tail.Trim(max(a.Start, c.machine.Cleaned().Upto))
+	c.tail.Trim(max(a.Start, c.machine.CompactedRange().Upto))
 }
 
 func (c *partitionHandler) sendResponses() {
@@ -269,7 +269,7 @@ func (c *partitionHandler) fillView(v *View, first uint64) {
 	v.LastStable = c.machine.LastStable()
 	v.SetSource(logreader.Source{
 		Store: c.store, Replica: c.replica, First: max(first, c.machine.Reclaimable()+1), Applied: c.last, LastRecordsIndex: c.machine.LastRecords(),
-		Cleaned: c.machine.Cleaned(), Runs: c.machine.Runs(), Aborted: c.machine.Aborted(), AbortedFrom: c.machine.AbortedFrom(),
+		Cleaned: c.machine.CompactedRange(), Runs: c.machine.RetainedRuns(), Aborted: c.machine.Aborted(), AbortedFrom: c.machine.AbortedFrom(),
 		Epochs: c.machine.Epochs(), MaxTimestamp: c.maxTimestamp, Written: c.machine.Written(), Counter: c.timings.metrics,
 	})
 	v.SetCaches(&c.tail, &v.publisher.logs)

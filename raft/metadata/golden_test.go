@@ -131,7 +131,7 @@ func TestLevel1EncodingsRoundTrip(t *testing.T) {
 func TestGoldenSnapshot(t *testing.T) {
 	defer func(now map[string]LevelRange) { Features = now }(Features)
 	Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: 2}}
-	b := checkGolden(t, "snapshot", furnished(t).m.Snapshot())
+	b := checkGolden(t, "snapshot", newPopulatedFixture(t).m.Snapshot())
 	m := NewMachine()
 	if err := m.Restore(b); err != nil || !bytes.Equal(m.Snapshot(), b) {
 		t.Errorf("round trip: error %v, got %s", err, m.Snapshot())

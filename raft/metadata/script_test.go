@@ -11,15 +11,14 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestScripts runs the stories of testdata/stories: every command is given to a cluster's metadata,
-// and what stands below it is why it was refused, or the replicas of every partition after it (as
-// shape writes them) and the nodes that are not as usual. `go test ./raft/metadata -rewrite` writes
-// what is printed now, to be read as a diff.
+// TestScripts runs the data-driven tests in testdata/stories. Each command prints its error, or all
+// partition replicas (see formatReplicas) and non-active nodes. `go test ./raft/metadata -rewrite`
+// updates the expected output.
 //
-//	cluster N     begins anew, with founders 1 to N and a topic t on all of them
-//	topic NAME N,… N,…   a topic with a partition on each of these lists of nodes
-//	do            the command that follows, as it stands in the log; the first shard has number 256
-//	seen          every shard has the members that it shall have, and its leader says so
+//	cluster N            bootstrap nodes 1 to N with a topic t on all nodes
+//	topic NAME N,… N,…   create a topic with one partition per node list
+//	do                   apply the JSON command in the input; Raft group IDs start at 256
+//	seen                 report that every group has reached its target membership
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/stories", func(t *testing.T, path string) {
 		var h *fixture
@@ -40,20 +39,20 @@ func TestScripts(t *testing.T) {
 					return "refused: " + r.Err.Error()
 				}
 			case "topic":
-				if r := h.apply(h.topic(t, d)); r.Err != nil {
+				if r := h.apply(h.parseTopicCommand(t, d)); r.Err != nil {
 					return "refused: " + r.Err.Error()
 				}
 			case "seen":
-				h.seen()
+				h.reportTargetMembers()
 			default:
-				d.Fatalf(t, "there is no %s", d.Cmd)
+				d.Fatalf(t, "unknown command %s", d.Cmd)
 			}
-			return h.told()
+			return h.formatState()
 		})
 	})
 }
 
-func (h *fixture) topic(t *testing.T, d *datadriven.TestData) Command {
+func (h *fixture) parseTopicCommand(t *testing.T, d *datadriven.TestData) Command {
 	c := &CreateTopic{Name: d.CmdArgs[0].Key, ID: TopicID{byte(h.index)}}
 	for _, arg := range d.CmdArgs[1:] {
 		var nodes []NodeID
@@ -65,8 +64,8 @@ func (h *fixture) topic(t *testing.T, d *datadriven.TestData) Command {
 	return Command{CreateTopic: c}
 }
 
-// seen has the leader of every shard tell that its members are as they shall be.
-func (h *fixture) seen() {
+// reportTargetMembers reports that every group has reached its target membership.
+func (h *fixture) reportTargetMembers() {
 	for _, p := range h.partitions() {
 		s := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1}
 		for _, r := range p.Replicas {
@@ -89,7 +88,7 @@ func (h *fixture) partitions() (all []*Partition) {
 	return all
 }
 
-func (h *fixture) told() string {
+func (h *fixture) formatState() string {
 	var out []string
 	for _, p := range h.partitions() {
 		name := "__meta"

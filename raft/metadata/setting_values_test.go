@@ -8,11 +8,11 @@ import (
 // Earlier versions stored values exactly as the client sent them.
 func TestStoredSettingsWithPadding(t *testing.T) {
 	const backoff = "troupe.share.retry.backoff.ms"
-	m, do := resolving(t, nil)
+	m, do := newSettingsMachine(t, nil)
 	m.image.Levels = LatestLevels()
-	do(configure(DefaultNode, nil, "log.cleaner.backoff.ms", "20000 "))
-	do(configure(1, nil, "replica.selector.class", " "))
-	do(configure(0, &TopicID{2}, "errors.deadletterqueue.group.enable", "true\n"))
+	do(setConfigCommand(DefaultNode, nil, "log.cleaner.backoff.ms", "20000 "))
+	do(setConfigCommand(1, nil, "replica.selector.class", " "))
+	do(setConfigCommand(0, &TopicID{2}, "errors.deadletterqueue.group.enable", "true\n"))
 	do(Command{AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{backoff: new(" 50")}}})
 	restored := NewMachineForNode(m.image.local)
 	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Equal(m.Image()) {
@@ -40,9 +40,9 @@ func TestStoredSettingsWithPadding(t *testing.T) {
 }
 
 func TestStoredSettingsMalformed(t *testing.T) {
-	m, do := resolving(t, nil)
-	do(configure(0, &TopicID{2}, "retention.ms", "30d"))
-	do(configure(0, &TopicID{2}, "min.cleanable.dirty.ratio", "NaN"))
+	m, do := newSettingsMachine(t, nil)
+	do(setConfigCommand(0, &TopicID{2}, "retention.ms", "30d"))
+	do(setConfigCommand(0, &TopicID{2}, "min.cleanable.dirty.ratio", "NaN"))
 	if p := m.Image().Topics["own"].Settings().Policy; p.RetentionMS != -1 || p.DirtyRatio != 0.5 {
 		t.Errorf("got %+v, want unlimited retention and the default ratio", p)
 	}

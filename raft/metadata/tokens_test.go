@@ -9,28 +9,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func token(id string, expires int64) Token {
+func newToken(id string, expires int64) Token {
 	return Token{ID: id, Owner: "User:a", Requester: "User:b", Renewers: []string{"User:c"}, Expires: expires, MaxExpiry: 1000}
 }
 
-// Tokens are made, renewed and removed, outlive a snapshot, and are refused below the level that
-// brought them. What is gone stays gone, however late somebody renews it.
+// Tokens can be created, renewed and deleted, survive a snapshot and require LevelExtended. A
+// delayed renewal does not restore a deleted token.
 func TestTokens(t *testing.T) {
-	if err := newFixture(t, 1).mustReject(Command{AlterTokens: &AlterTokens{Create: []Token{token("x", 10)}}}); err.Kafka != kerr.UnsupportedVersion {
-		t.Errorf("below the level: %v", err)
+	if err := newFixture(t, 1).mustReject(Command{AlterTokens: &AlterTokens{Create: []Token{newToken("x", 10)}}}); err.Kafka != kerr.UnsupportedVersion {
+		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
 	}
 	h := newExtendedFixture(t)
 	alter := func(c AlterTokens) map[string]Token { return h.mustApply(Command{AlterTokens: &c}).Tokens }
-	alter(AlterTokens{Create: []Token{token("x", 10), token("y", 20), token("z", 30)}})
+	alter(AlterTokens{Create: []Token{newToken("x", 10), newToken("y", 20), newToken("z", 30)}})
 	if got := alter(AlterTokens{Expire: map[string]int64{"x": 2000, "y": 5}}); got["x"].Expires != 1000 || got["y"].Expires != 5 {
-		t.Errorf("renewed: %+v", got)
+		t.Errorf("unexpected expiry after renewal: %+v", got)
 	}
-	again := NewMachine()
-	if err := again.Restore(h.m.Snapshot()); err != nil || !again.Image().Equal(h.m.Image()) || !bytes.Equal(again.Snapshot(), h.m.Snapshot()) {
-		t.Errorf("a snapshot does not hold them: %v", err)
+	restored := NewMachine()
+	if err := restored.Restore(h.m.Snapshot()); err != nil || !restored.Image().Equal(h.m.Image()) || !bytes.Equal(restored.Snapshot(), h.m.Snapshot()) {
+		t.Errorf("snapshot did not restore the tokens: %v", err)
 	}
 	if got := alter(AlterTokens{Before: 5}); len(got) != 3 {
-		t.Errorf("gone before its time: %+v", got)
+		t.Errorf("token deleted before expiry: %+v", got)
 	}
 	if got := alter(AlterTokens{Before: 6, Delete: []string{"z", "nothing"}}); len(got) != 1 || got["x"].ID != "x" {
 		t.Errorf("%+v", got)
@@ -38,7 +38,7 @@ func TestTokens(t *testing.T) {
 	if err := h.mustReject(Command{AlterTokens: &AlterTokens{Expire: map[string]int64{"x": 7, "y": 7}}}); err.Kafka != kerr.DelegationTokenNotFound {
 		t.Error(err)
 	}
-	long := token("l", 10)
+	long := newToken("l", 10)
 	long.Renewers = []string{strings.Repeat("x", maxTokenBytes)}
 	if err := h.mustReject(Command{AlterTokens: &AlterTokens{Create: []Token{long}}}); err.Kafka != kerr.PolicyViolation {
 		t.Error(err)
@@ -48,32 +48,32 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// Nobody alone takes all the room that there is for tokens.
+// One requester cannot exhaust the cluster's token limit.
 func TestTokensAreBounded(t *testing.T) {
 	all := map[string]Token{}
 	for n := range maxTokensPerRequester {
-		one := token(fmt.Sprint(n), 10)
-		all[one.ID] = one
+		tok := newToken(fmt.Sprint(n), 10)
+		all[tok.ID] = tok
 	}
-	one := token("0", 10)
-	if err := checkTokenLimits(all, one); err != nil {
+	tok := newToken("0", 10)
+	if err := checkTokenLimits(all, tok); err != nil {
 		t.Error(err)
 	}
-	one.ID = "one more"
-	if all[one.ID] = one; checkTokenLimits(all, one) == nil {
-		t.Error("one principal has more than its share")
+	tok.ID = "one more"
+	if all[tok.ID] = tok; checkTokenLimits(all, tok) == nil {
+		t.Error("per-requester limit was not enforced")
 	}
-	one.Requester = "User:other"
-	if all[one.ID] = one; checkTokenLimits(all, one) != nil {
-		t.Error("nobody else may have one")
+	tok.Requester = "User:other"
+	if all[tok.ID] = tok; checkTokenLimits(all, tok) != nil {
+		t.Error("token of another requester was rejected")
 	}
 }
 
-// Whoever is asked for has to do with a token one by one as among others.
-func TestTokensOfAny(t *testing.T) {
-	is := token("x", 10)
+// InvolvesAny agrees with Involves.
+func TestTokenInvolvesAny(t *testing.T) {
+	tok := newToken("x", 10)
 	for _, name := range []string{"User:a", "User:b", "User:c", "User:d"} {
-		if got := is.InvolvesAny(map[string]bool{name: true, "User:e": true}); got != is.Involves(name) || got != (name != "User:d") {
+		if got := tok.InvolvesAny(map[string]bool{name: true, "User:e": true}); got != tok.Involves(name) || got != (name != "User:d") {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -6,8 +6,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// resolving returns the machine of node 1 with topics "own", which has a setting, and "plain".
-func resolving(t *testing.T, static map[string]string) (m *Machine, do func(Command)) {
+// newSettingsMachine returns node 1's state machine with the topics "own", which has an override,
+// and "plain".
+func newSettingsMachine(t *testing.T, static map[string]string) (m *Machine, do func(Command)) {
 	t.Helper()
 	m = NewMachineForNode(LocalConfig{Node: 1, Static: configdef.StoredValues(configdef.Broker, static)})
 	do = func(c Command) {
@@ -29,8 +30,8 @@ func resolving(t *testing.T, static map[string]string) (m *Machine, do func(Comm
 	return m, do
 }
 
-// configure sets one setting of a node, or of a topic if that is named.
-func configure(node NodeID, topic *TopicID, name, value string) Command {
+// setConfigCommand sets a topic config, or a node config if topic is nil.
+func setConfigCommand(node NodeID, topic *TopicID, name, value string) Command {
 	c := &AlterConfigs{Topic: topic, Set: map[string]*string{name: &value}}
 	if topic == nil {
 		c.Node = &node
@@ -38,60 +39,60 @@ func configure(node NodeID, topic *TopicID, name, value string) Command {
 	return Command{AlterConfigs: c}
 }
 
-func TestSettingsFollowWhatIsSet(t *testing.T) {
-	m, do := resolving(t, map[string]string{"message.max.bytes": "2000", "log.retention.hours": "2"})
-	limits := func(what string, plain, own int) {
+func TestTopicSettingsPrecedence(t *testing.T) {
+	m, do := newSettingsMachine(t, map[string]string{"message.max.bytes": "2000", "log.retention.hours": "2"})
+	limits := func(stage string, plain, own int) {
 		t.Helper()
 		for name, want := range map[string]int{"plain": plain, "own": own} {
 			if got := m.Image().Topics[name].Settings().MaxMessageBytes; got != want {
-				t.Errorf("%s: max.message.bytes of %s is %d, want %d", what, name, got, want)
+				t.Errorf("%s: max.message.bytes of %s is %d, want %d", stage, name, got, want)
 			}
 		}
 	}
-	limits("what the node was started with", 2000, 100)
+	limits("static config", 2000, 100)
 	if got := m.Image().Topics["own"].Settings().Policy.RetentionMS; got != 7_200_000 {
 		t.Errorf("retention.ms is %d by log.retention.hours=2", got)
 	}
-	do(configure(DefaultNode, nil, "message.max.bytes", "3000"))
+	do(setConfigCommand(DefaultNode, nil, "message.max.bytes", "3000"))
 	limits("the cluster's default", 3000, 100)
 	before := m.Image()
-	do(configure(2, nil, "message.max.bytes", "5000"))
-	limits("another node's", 3000, 100)
+	do(setConfigCommand(2, nil, "message.max.bytes", "5000"))
+	limits("override on another node", 3000, 100)
 	if m.Image().Topics["plain"] != before.Topics["plain"] {
-		t.Error("what is set for another node changes topics here")
+		t.Error("another node's config changed a local topic")
 	}
-	do(configure(1, nil, "message.max.bytes", "4000"))
-	limits("the node's own", 4000, 100)
+	do(setConfigCommand(1, nil, "message.max.bytes", "4000"))
+	limits("node override", 4000, 100)
 	if m.Image().Topics["own"] != before.Topics["own"] {
-		t.Error("a topic of which nothing changed is another one")
+		t.Error("unaffected topic was copied")
 	}
 	if before.Topics["plain"].Settings().MaxMessageBytes != 3000 {
-		t.Error("an image that readers hold has changed")
+		t.Error("previous image was mutated")
 	}
-	do(configure(0, &TopicID{2}, "max.message.bytes", "200"))
-	limits("the topic's", 4000, 200)
-	do(configure(1, nil, "replica.selector.class", ""))
+	do(setConfigCommand(0, &TopicID{2}, "max.message.bytes", "200"))
+	limits("topic override", 4000, 200)
+	do(setConfigCommand(1, nil, "replica.selector.class", ""))
 	if m.Image().Broker().RackAware {
-		t.Error("the node's settings do not follow what is set for it")
+		t.Error("broker settings ignore the node override")
 	}
-	again := NewMachineForNode(m.image.local)
-	if err := again.Restore(m.Snapshot()); err != nil || !again.Image().Equal(m.Image()) {
+	restored := NewMachineForNode(m.image.local)
+	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Equal(m.Image()) {
 		t.Errorf("a snapshot restores other settings (%v)", err)
 	}
 }
 
-// A topic that is moved keeps its settings, and they are not worked out again.
-func TestSettingsOutliveOtherChanges(t *testing.T) {
-	m, do := resolving(t, nil)
+// Adding partitions does not recompute a topic's settings.
+func TestTopicSettingsReusedAfterPartitionChange(t *testing.T) {
+	m, do := newSettingsMachine(t, nil)
 	before := m.Image().Topics["own"]
 	do(Command{CreatePartitions: &CreatePartitions{ID: TopicID{2}, From: 1, Placement: [][]NodeID{{2}}}})
 	if after := m.Image().Topics["own"]; after == before || after.Settings() != before.Settings() {
-		t.Error("more partitions give a topic other settings")
+		t.Error("adding partitions recomputed the settings")
 	}
 }
 
-// What is read from the values is what they say.
-func TestSettingsAreRead(t *testing.T) {
+// Config strings are parsed into the corresponding fields.
+func TestTopicSettingsParsing(t *testing.T) {
 	got := *(&Topic{Configs: map[string]string{
 		"compression.type": "zstd", "message.timestamp.type": "LogAppendTime", "min.insync.replicas": "2", "cleanup.policy": "compact,delete",
 		"message.timestamp.before.max.ms": "5", "message.timestamp.after.max.ms": " 6", "max.message.bytes": "2147483647",

@@ -11,12 +11,12 @@ import (
 	"testing"
 )
 
-// tomorrow adds fields that no build knows to every value within v's JSON that has a place for
-// them.
-func tomorrow(raw json.RawMessage, t reflect.Type) json.RawMessage {
+// addUnknownFields adds unrecognized fields to every JSON object in raw whose type has an Unknown
+// field.
+func addUnknownFields(raw json.RawMessage, t reflect.Type) json.RawMessage {
 	switch t.Kind() {
 	case reflect.Pointer:
-		return tomorrow(raw, t.Elem())
+		return addUnknownFields(raw, t.Elem())
 	case reflect.Struct:
 		var fields map[string]json.RawMessage
 		if json.Unmarshal(raw, &fields) != nil || fields == nil {
@@ -25,7 +25,7 @@ func tomorrow(raw json.RawMessage, t reflect.Type) json.RawMessage {
 		l := layoutOf(t)
 		for name, index := range l.fields {
 			if value, ok := fields[name]; ok {
-				fields[name] = tomorrow(value, t.FieldByIndex(index).Type)
+				fields[name] = addUnknownFields(value, t.FieldByIndex(index).Type)
 			}
 		}
 		if l.unknown != nil {
@@ -39,7 +39,7 @@ func tomorrow(raw json.RawMessage, t reflect.Type) json.RawMessage {
 			return raw
 		}
 		for at := range items {
-			items[at] = tomorrow(items[at], t.Elem())
+			items[at] = addUnknownFields(items[at], t.Elem())
 		}
 		return mustMarshal(items)
 	case reflect.Map:
@@ -48,7 +48,7 @@ func tomorrow(raw json.RawMessage, t reflect.Type) json.RawMessage {
 			return raw
 		}
 		for k := range items {
-			items[k] = tomorrow(items[k], t.Elem())
+			items[k] = addUnknownFields(items[k], t.Elem())
 		}
 		return mustMarshal(items)
 	}
@@ -70,8 +70,9 @@ func sameJSON(t *testing.T, a, b []byte) bool {
 	return canonical(a) == canonical(b)
 }
 
-// furnished is a house in which every part of an image has something.
-func furnished(t *testing.T) *fixture {
+// newPopulatedFixture returns a fixture with nodes, listeners, a reassignment, configs and a
+// recovery.
+func newPopulatedFixture(t *testing.T) *fixture {
 	h := newLevel2Fixture(t, 4)
 	value, node := "1000", NodeID(2)
 	c := registerThisBuild(5, 500)
@@ -84,9 +85,8 @@ func furnished(t *testing.T) *fixture {
 	return h
 }
 
-// Every value that an image is made of has a place for what a newer build adds, also those that are
-// added to this build.
-func TestEveryPartOfAnImageKeepsWhatIsUnknown(t *testing.T) {
+// Every type in an image, including types added later, must have an Unknown field.
+func TestUnknownFieldPresentInAllImageTypes(t *testing.T) {
 	parts := buildLayouts(reflect.TypeFor[snapshot]())
 	delete(parts, reflect.TypeFor[nextFields]())
 	for part, l := range parts {
@@ -99,12 +99,11 @@ func TestEveryPartOfAnImageKeepsWhatIsUnknown(t *testing.T) {
 	}
 }
 
-// A snapshot of a newer build is restored, changed by commands and written again by this build
-// without losing anything of it.
-func TestASnapshotOfTomorrowSurvivesThisBuild(t *testing.T) {
-	h := furnished(t)
+// A newer version's fields survive a restore, further commands and a new snapshot.
+func TestUnknownFieldsPreservedInSnapshot(t *testing.T) {
+	h := newPopulatedFixture(t)
 	plain := h.m.Snapshot()
-	newer := append([]byte{snapshotVersion}, tomorrow(plain[1:], reflect.TypeFor[snapshot]())...)
+	newer := append([]byte{snapshotVersion}, addUnknownFields(plain[1:], reflect.TypeFor[snapshot]())...)
 	if n := strings.Count(string(newer), "Tomorrow"); n < 15 {
 		t.Fatalf("only %d additions: %s", n, newer)
 	}
@@ -112,7 +111,7 @@ func TestASnapshotOfTomorrowSurvivesThisBuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !sameJSON(t, h.m.Snapshot()[1:], newer[1:]) {
-		t.Fatalf("restored and written:\n%s\nwas\n%s", h.m.Snapshot(), newer)
+		t.Fatalf("round trip: got\n%s\nwant\n%s", h.m.Snapshot(), newer)
 	}
 	for _, c := range []Command{
 		{RestNode: &RestNode{Node: 2, On: true}},
@@ -122,28 +121,27 @@ func TestASnapshotOfTomorrowSurvivesThisBuild(t *testing.T) {
 		h.mustApply(c)
 	}
 	i := h.m.Image()
-	left := []Unknown{i.Unknown, i.Nodes[2].Unknown, i.Nodes[5].Listeners[0].Unknown, i.Nodes[5].Features[ClusterVersion].Unknown, i.Topics["t"].Unknown,
+	preserved := []Unknown{i.Unknown, i.Nodes[2].Unknown, i.Nodes[5].Listeners[0].Unknown, i.Nodes[5].Features[ClusterVersion].Unknown, i.Topics["t"].Unknown,
 		i.Partition("t", 0).Unknown, i.Partition("t", 0).Replicas[0].Unknown, i.Recoveries[0].Unknown, i.Recoveries[0].RaftGroups[0].Unknown}
-	for at, u := range left {
+	for at, u := range preserved {
 		if !strings.Contains(string(u), "Tomorrow") {
-			t.Errorf("part %d has only %q after commands", at, u)
+			t.Errorf("value %d lost its unknown fields: %q", at, u)
 		}
 	}
 	if i.Partition("t", 1).Unknown != "" {
-		t.Error("what this build made has something unknown")
+		t.Error("new partition has unknown fields")
 	}
 }
 
-// A command of a newer build goes into the log byte for byte as it came, though an older build
-// takes it apart on the way, and what it says of a node or a recovery is in the image.
-func TestACommandOfTomorrowSurvivesThisBuild(t *testing.T) {
+// A newer version's command re-encodes to identical bytes, and its unknown fields reach the image.
+func TestUnknownFieldsPreservedInCommand(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(sampleCommands())) {
 		c := sampleCommands()[name]
 		data, err := c.Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		newer := append([]byte{commandVersion}, tomorrow(data[1:], reflect.TypeFor[Command]())...)
+		newer := append([]byte{commandVersion}, addUnknownFields(data[1:], reflect.TypeFor[Command]())...)
 		newer = bytes.Replace(newer, []byte(`":{`), []byte(`":{"Added":[{}],`), 1)
 		newer = bytes.Replace(newer, []byte(`,}`), []byte(`}`), 1)
 		decoded, err := Decode(newer)
@@ -151,7 +149,7 @@ func TestACommandOfTomorrowSurvivesThisBuild(t *testing.T) {
 			t.Fatalf("%s: %s: %v", name, newer, err)
 		}
 		if again, err := decoded.Encode(); err != nil || !bytes.Equal(again, newer) {
-			t.Errorf("%s: came as %s, goes on as %s (%v)", name, newer, again, err)
+			t.Errorf("%s: round trip changed %s to %s (%v)", name, newer, again, err)
 		}
 	}
 	h := newLevel2Fixture(t, 3)
@@ -160,23 +158,22 @@ func TestACommandOfTomorrowSurvivesThisBuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.index++
-	if _, err := h.m.Apply(h.index, 1, append([]byte{commandVersion}, tomorrow(data[1:], reflect.TypeFor[Command]())...)); err != nil {
+	if _, err := h.m.Apply(h.index, 1, append([]byte{commandVersion}, addUnknownFields(data[1:], reflect.TypeFor[Command]())...)); err != nil {
 		t.Fatal(err)
 	}
 	n := h.m.Image().Nodes[2]
 	if !strings.Contains(string(n.Unknown), "Tomorrow") || !strings.Contains(string(n.Features[ClusterVersion].Unknown), "Tomorrow") {
 		t.Errorf("%+v", n)
 	}
-	// The node's own word counts: what it does not say any more, after it went back to an older build,
-	// is gone.
+	// A registration after a downgrade replaces the node's unknown fields.
 	h.mustApply(registerThisBuild(2, initialIncarnation(2)))
 	if n := h.m.Image().Nodes[2]; n.Unknown != "" {
 		t.Errorf("%+v", n)
 	}
 }
 
-// What is passed on between nodes keeps it as well, in types that are no part of an image.
-func TestValuesWithinOtherTypesKeepWhatIsUnknown(t *testing.T) {
+// Image types also preserve unknown fields when nested in RPC messages.
+func TestUnknownFieldsPreservedInRPCTypes(t *testing.T) {
 	type message struct {
 		Node  Node
 		Nodes []*Node `json:"Nodes,omitempty"`
@@ -192,7 +189,7 @@ func TestValuesWithinOtherTypesKeepWhatIsUnknown(t *testing.T) {
 	}
 	for _, bad := range []string{``, `{`, `[]`, `{"Node":{"ID":"x"}}`, `{"Node":{}}{}`} {
 		if err := Unmarshal([]byte(bad), new(message)); err == nil {
-			t.Errorf("%s was read", bad)
+			t.Errorf("invalid input %s was accepted", bad)
 		}
 	}
 }

@@ -16,7 +16,7 @@ var eager = Policy{Compact: true, SegmentBytes: 0, SegmentMS: -1, MaxLagMS: -1, 
 // visible returns the batches that a consumer sees from the log's start on.
 func (s *solo) visible() (all []batch.Batch) {
 	s.t.Helper()
-	c := s.p.Cleaned()
+	c := s.p.CompactedRange()
 	take := func(index uint64) {
 		h, ok, err := ParseHeader(s.log[index-1])
 		if err != nil || !ok || index <= s.p.Reclaimable() {
@@ -27,13 +27,13 @@ func (s *solo) visible() (all []batch.Batch) {
 			if !ok {
 				s.t.Fatalf("entry %d is torn", index)
 			}
-			if (h.Kind == KindKept || b.BaseOffset() >= c.Upto) && b.NextOffset() > s.p.Start() {
+			if (h.Kind == KindRetained || b.BaseOffset() >= c.Upto) && b.NextOffset() > s.p.Start() {
 				all = append(all, b)
 			}
 			rest = after
 		}
 	}
-	for _, k := range c.Kept {
+	for _, k := range c.Retained {
 		take(k.Index)
 	}
 	for i := max(c.Index, s.p.Reclaimable()) + 1; i <= s.p.index; i++ {
@@ -69,7 +69,7 @@ func (s *solo) between(from, to int64, f func(batch.Batch) error) error {
 }
 
 // sweep carries a cleaning out and returns its entries.
-func (s *solo) sweep(c Cleaning, limit int) (entries [][]byte) {
+func (s *solo) sweep(c CompactionPlan, limit int) (entries [][]byte) {
 	s.t.Helper()
 	w, written := NewSweep(c, limit), int64(0)
 	if err := w.Look(s.between); err != nil {
@@ -136,7 +136,7 @@ func drawKeyed(t *rapid.T, time int64) batch.Batch {
 func TestCleaningKeepsTheLastOfEachKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newSolo(t, Limits{Keys: 1 + bits.Draw(t, "keys")/16})
-		s.p.marks.distance = 300
+		s.p.segments.targetBytes = 300
 		written := map[int64]batch.Record{}
 		latest := map[string]int64{}
 		now := int64(1000)
@@ -164,7 +164,7 @@ func TestCleaningKeepsTheLastOfEachKey(t *testing.T) {
 			case what < 195:
 				s.restart()
 			default:
-				c, ok := s.p.Cleanable(eager, now)
+				c, ok := s.p.PlanCompaction(eager, now)
 				if !ok {
 					continue
 				}
@@ -196,14 +196,14 @@ func checkCleaned(t *rapid.T, s *solo, written map[int64]batch.Record, latest ma
 	if all := s.visible(); s.p.start < s.p.next && (len(all) == 0 || all[len(all)-1].NextOffset() != s.p.next) {
 		t.Fatalf("the log is [%d, %d), nobody who reads its %d batches comes to the end", s.p.start, s.p.next, len(all))
 	}
-	due := s.p.cleaned.bound(now, eager.TombstoneMS)
+	due := s.p.compaction.tombstoneHorizon(now, eager.TombstoneMS)
 	for offset, r := range written {
 		newest := latest[string(r.Key)] == offset
 		switch {
 		case offset < s.p.Start():
 		case newest && !seen[offset] && (r.Value != nil || offset >= due):
 			t.Fatalf("the last record of key %s, %d, is gone", r.Key, offset)
-		case offset >= s.p.cleaned.Upto && !seen[offset]:
+		case offset >= s.p.compaction.Upto && !seen[offset]:
 			t.Fatalf("offset %d was never cleaned and is gone", offset)
 		}
 	}
@@ -211,7 +211,7 @@ func checkCleaned(t *rapid.T, s *solo, written map[int64]batch.Record, latest ma
 	// deletes, never what lies before without it.
 	for offset := range seen {
 		at := latest[string(written[offset].Key)]
-		if offset < s.p.cleaned.Upto && at < s.p.cleaned.Upto && at != offset {
+		if offset < s.p.compaction.Upto && at < s.p.compaction.Upto && at != offset {
 			t.Fatalf("offset %d is seen behind a cleaning, the last of its key is %d", offset, at)
 		}
 	}
@@ -219,11 +219,11 @@ func checkCleaned(t *rapid.T, s *solo, written map[int64]batch.Record, latest ma
 
 func TestACleaningThatWasBrokenOffCountsForNothing(t *testing.T) {
 	s := newSolo(t, Limits{})
-	s.p.marks.distance = 1
+	s.p.segments.targetBytes = 1
 	for i := range 20 {
 		s.commitBatch(batch.Build([]batch.Record{{Key: fmt.Append(nil, i%10), Value: fmt.Append(nil, i)}}))
 	}
-	c, ok := s.p.Cleanable(eager, 1)
+	c, ok := s.p.PlanCompaction(eager, 1)
 	if !ok || c.Upto != 20 {
 		t.Fatalf("%+v %v", c, ok)
 	}
@@ -244,10 +244,10 @@ func TestACleaningThatWasBrokenOffCountsForNothing(t *testing.T) {
 	if s.p.Reclaimable() < c.index {
 		t.Fatalf("reclaimable up to %d, cleaned up to %d", s.p.Reclaimable(), c.index)
 	}
-	if _, ok := s.p.Cleanable(eager, 1); ok {
+	if _, ok := s.p.PlanCompaction(eager, 1); ok {
 		t.Fatal("there is nothing to clean")
 	}
-	if first := s.p.Cleaned().Kept[0].Index; s.p.Reclaimable() != first-1 {
+	if first := s.p.CompactedRange().Retained[0].Index; s.p.Reclaimable() != first-1 {
 		t.Fatalf("reclaimable up to %d, though entry %d is the first that holds anything", s.p.Reclaimable(), first)
 	}
 	// An entry that does not continue a cleaning is a broken invariant.
@@ -269,13 +269,13 @@ func TestALogAtRestLeavesNothingBehind(t *testing.T) {
 		s.commitBatch(batch.Build([]batch.Record{r}))
 	}
 	for pass, now := range []int64{1, 1 + 2*eager.TombstoneMS} {
-		c, ok := s.p.Cleanable(eager, now)
+		c, ok := s.p.PlanCompaction(eager, now)
 		if !ok {
 			t.Fatalf("cleaning %d is not due", pass+1)
 		}
 		s.stageEntries(s.sweep(c, 100))
 		for range 2 { // and after a restart
-			if first := s.p.Cleaned().Kept[0].Index; s.p.Reclaimable() != first-1 {
+			if first := s.p.CompactedRange().Retained[0].Index; s.p.Reclaimable() != first-1 {
 				t.Fatalf("after cleaning %d it is reclaimable up to %d, though entry %d is the first that holds anything", pass+1, s.p.Reclaimable(), first)
 			}
 			s.restart()
@@ -300,11 +300,11 @@ func (s *solo) commitBatch(b batch.Batch) {
 // same.
 func TestProducersSurviveTheCleaningOfTheirRecords(t *testing.T) {
 	s := newSolo(t, Limits{})
-	s.p.marks.distance = 1
+	s.p.segments.targetBytes = 1
 	for seq := range int32(8) {
 		s.commit(sent{producer: 7, seq: seq, value: "without a key, so it is dropped"})
 	}
-	c, _ := s.p.Cleanable(eager, 1)
+	c, _ := s.p.PlanCompaction(eager, 1)
 	s.stageEntries(s.sweep(c, 1000))
 	if seen := s.visible(); len(seen) != 1 || seen[0].Count() != 0 || seen[0].NextOffset() != 8 {
 		t.Fatalf("%d batches are seen, want the last one without its record", len(seen))

@@ -58,15 +58,15 @@ func (l *ledger) check(t *rapid.T, s *solo, now int64) {
 	}
 	latest := map[string]int64{}
 	for offset, r := range l.written {
-		if offset < s.p.cleaned.Upto && l.committed(offset) {
+		if offset < s.p.compaction.Upto && l.committed(offset) {
 			latest[string(r.Key)] = max(latest[string(r.Key)], offset)
 		}
 	}
-	due := s.p.cleaned.bound(now, eager.TombstoneMS)
+	due := s.p.compaction.tombstoneHorizon(now, eager.TombstoneMS)
 	for offset, r := range l.written {
-		wanted := offset >= s.p.cleaned.Upto || latest[string(r.Key)] == offset && (r.Value != nil || offset >= due)
+		wanted := offset >= s.p.compaction.Upto || latest[string(r.Key)] == offset && (r.Value != nil || offset >= due)
 		if offset >= s.p.Start() && offset < stable && l.committed(offset) && wanted && !seen[offset] {
-			t.Fatalf("offset %d is committed and gone; cleaned up to %d, stable %d", offset, s.p.cleaned.Upto, stable)
+			t.Fatalf("offset %d is committed and gone; cleaned up to %d, stable %d", offset, s.p.compaction.Upto, stable)
 		}
 	}
 	marked(t, s, raw)
@@ -86,7 +86,7 @@ func marked(t *rapid.T, s *solo, raw []batch.Batch) {
 		}
 	}
 	for id := range pending {
-		if s.p.producers[id].transaction() == noTransaction {
+		if s.p.producers[id].openTxnStart() == noTransaction {
 			t.Fatalf("records of producer %d are kept, and no marker behind them", id)
 		}
 	}
@@ -98,7 +98,7 @@ func marked(t *rapid.T, s *solo, raw []batch.Batch) {
 func TestCleaningKnowsTransactions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newSolo(t, Limits{Aborted: 1 + bits.Draw(t, "aborted")/64, Keys: 1 + bits.Draw(t, "keys")/16})
-		s.p.marks.distance = 300
+		s.p.segments.targetBytes = 300
 		l := &ledger{map[int64]batch.Record{}, map[int64]*bool{}, map[int64]*bool{}}
 		now := int64(1000)
 		for range 10 + bits.Draw(t, "steps")/6 {
@@ -122,7 +122,7 @@ func TestCleaningKnowsTransactions(t *testing.T) {
 			case what < 205:
 				s.restart()
 			default:
-				c, ok := s.p.Cleanable(eager, now)
+				c, ok := s.p.PlanCompaction(eager, now)
 				if !ok {
 					continue
 				}
@@ -145,7 +145,7 @@ func TestCleaningKnowsTransactions(t *testing.T) {
 func TestManyAbortedTransactions(t *testing.T) {
 	const transactions, keys = 500, 64
 	s := newSolo(t, Limits{Aborted: 1, Keys: keys})
-	s.p.marks.distance = 1 << 20 // one stretch
+	s.p.segments.targetBytes = 1 << 20 // one stretch
 	for i := range transactions {
 		b := batch.Build([]batch.Record{{Key: fmt.Append(nil, i%3), Value: []byte("v")}})
 		b.SetProducer(7, 0, batch.NoSequence)
@@ -153,8 +153,8 @@ func TestManyAbortedTransactions(t *testing.T) {
 		s.commitBatch(b)
 		s.end(7, 0, i < 3)
 	}
-	c, ok := s.p.Cleanable(eager, 1)
-	if !ok || c.Untold <= c.Dirty {
+	c, ok := s.p.PlanCompaction(eager, 1)
+	if !ok || c.AbortedFrom <= c.Dirty {
 		t.Fatalf("the test is wrong: %+v", c)
 	}
 	w := NewSweep(c, 1<<20)
@@ -172,7 +172,7 @@ func TestManyAbortedTransactions(t *testing.T) {
 // A marker goes once all of its transaction has gone before, and its time has come.
 func TestMarkersGoLast(t *testing.T) {
 	s := newSolo(t, Limits{})
-	s.p.marks.distance = 1
+	s.p.segments.targetBytes = 1
 	keyed := func(key string) {
 		b := batch.Build([]batch.Record{{Key: []byte(key), Value: []byte("v")}})
 		b.SetProducer(7, 0, batch.NoSequence)
@@ -181,7 +181,7 @@ func TestMarkersGoLast(t *testing.T) {
 	}
 	clean := func(now int64, want ...int64) {
 		t.Helper()
-		c, ok := s.p.Cleanable(eager, now)
+		c, ok := s.p.PlanCompaction(eager, now)
 		if !ok {
 			t.Fatalf("nothing to clean at %d", now)
 		}

@@ -5,110 +5,111 @@ import (
 	"slices"
 )
 
-// clocked is a reading of the leader's clock that stands in the log: an entry of kind trim that
-// trims nothing, with the flag flagClock, so that builds which do not know it pass it by. It is the
-// only time by which a partition forgets producers, and the age of records that have none. All
-// replicas apply the same readings at the same places, whatever their own clocks and whatever
-// timestamps clients write.
-type clocked struct {
+// clockEntry records the leader's time in the log. It is encoded as a no-op KindTrim entry with
+// flagClock, which older versions ignore. It is the only time source for producer expiration and
+// for aging records without timestamps, so replicas agree regardless of local clocks and client
+// timestamps.
+type clockEntry struct {
 	time       int64 // ms since the epoch
-	expiration int64 // ms after which a silent producer is forgotten
+	expiration int64 // producer idle timeout in ms
 }
 
 const clockBytes = HeaderBytes + 2*8
 
-// put makes an entry: the header, then time and expiration.
-func (c clocked) put() []byte {
+// encode returns the entry: the header followed by time and expiration.
+func (c clockEntry) encode() []byte {
 	b := make([]byte, HeaderBytes, clockBytes)
-	Header{Kind: KindTrim, Clock: true, MaxTimestamp: -1}.put(b)
+	Header{Kind: KindTrim, Clock: true, MaxTimestamp: -1}.encodeTo(b)
 	b = binary.BigEndian.AppendUint64(b, uint64(c.time))
 	return binary.BigEndian.AppendUint64(b, uint64(c.expiration))
 }
 
-// parseClock reads an entry that is long enough.
-func parseClock(data []byte) clocked {
-	return clocked{
+// parseClock decodes a clock entry. data must be at least clockBytes long.
+func parseClock(data []byte) clockEntry {
+	return clockEntry{
 		time:       int64(binary.BigEndian.Uint64(data[HeaderBytes:])),
 		expiration: int64(binary.BigEndian.Uint64(data[HeaderBytes+8:])),
 	}
 }
 
-// clock applies a reading.
-func (p *Partition) clock(c clocked) {
-	p.marks.stamp(c.time)
-	p.expire(c)
+// applyClock timestamps untimed segments and expires idle producers.
+func (p *Partition) applyClock(c clockEntry) {
+	p.segments.fillMissingTimes(c.time)
+	p.expireProducers(c)
 }
 
-// expire notes of producers that wrote since the last reading that they were silent from now on at
-// the earliest, and forgets those that have been silent for longer than they are remembered. One
-// with an open transaction is never forgotten: its marker could not end it.
-func (p *Partition) expire(c clocked) {
-	p.readAt = c.time
+// expireProducers starts the idle timer of producers that wrote since the last clock entry and
+// evicts producers idle for longer than the expiration. Producers with an open transaction are
+// exempt, because their marker could not otherwise end it.
+func (p *Partition) expireProducers(c clockEntry) {
+	p.clockTime = c.time
 	for id, known := range p.producers {
-		since, silent := known.silentSince()
+		since, idle := known.idleSince()
 		switch {
-		case !silent:
-			p.producers[id] = known.silent(c.time)
-		case known.open == noTransaction && c.time-since > c.expiration:
-			p.forget(id)
+		case !idle:
+			p.producers[id] = known.withIdleSince(c.time)
+		case known.txnStart == noTransaction && c.time-since > c.expiration:
+			p.expireProducer(id)
 		}
 	}
-	p.boundFormers()
+	p.limitExpiredProducers()
 }
 
-// leastRemembered is how long a silent producer is remembered in any case, in ms: for longer than
-// clients repeat a batch by default. That is 2 minutes for Java's, and 5 for librdkafka.
-const leastRemembered = 330_000
+// minProducerExpirationMS is the lower bound when the expiration is shortened to free capacity. It
+// exceeds the default client retry periods: 2 minutes for Java and 5 for librdkafka.
+const minProducerExpirationMS = 330_000
 
-// Remembers returns for how long silent producers are to be remembered by the next reading of the
-// clock: for expiration, unless three quarters are taken of the room for most. Then those who have
-// been silent for longest are to go until half of it is free, or all that were for leastRemembered.
+// ProducerExpiration returns the idle timeout in milliseconds for the next clock entry. This is
+// expiration, unless more than three quarters of maxProducers are in use. It is then lowered, but
+// not below minProducerExpirationMS, to evict the longest-idle producers until half the capacity is
+// free.
 //
-// The leader decides, and the reading says it to all replicas. So the room that there is may differ
-// between nodes, and what they forget does not.
-func (p *Partition) Remembers(now, expiration int64, most int) int64 {
-	most = bounded(most)
-	if len(p.producers) <= most*3/4 || expiration <= leastRemembered {
+// The clock entry replicates the leader's choice, so replicas evict the same producers even if
+// their limits differ.
+func (p *Partition) ProducerExpiration(now, expiration int64, maxProducers int) int64 {
+	maxProducers = bounded(maxProducers)
+	if len(p.producers) <= maxProducers*3/4 || expiration <= minProducerExpirationMS {
 		return expiration
 	}
-	var silences []int64
+	var idleTimes []int64
 	for _, known := range p.producers {
-		if since, silent := known.silentSince(); silent && known.open == noTransaction {
-			silences = append(silences, now-since)
+		if since, idle := known.idleSince(); idle && known.txnStart == noTransaction {
+			idleTimes = append(idleTimes, now-since)
 		}
 	}
-	slices.Sort(silences)
-	least := int64(leastRemembered)
-	if stay := len(silences) - (len(p.producers) - most/2); stay >= 0 {
-		least = max(least, silences[stay]-1)
+	slices.Sort(idleTimes)
+	threshold := int64(minProducerExpirationMS)
+	if numRetained := len(idleTimes) - (len(p.producers) - maxProducers/2); numRetained >= 0 {
+		threshold = max(threshold, idleTimes[numRetained]-1)
 	}
-	return min(least, expiration)
+	return min(threshold, expiration)
 }
 
-// readings is how many readings are made while a silent producer is remembered.
-const readings = 8
+// clockEntriesPerExpiration is the number of clock entries per expiration period while producers
+// are active.
+const clockEntriesPerExpiration = 8
 
-// ClockDue reports whether a reading of the clock is to be put into the log: somebody's silence is
-// to be noted, or ends with being forgotten, or there are records without a time.
+// ClockDue reports whether a clock entry is needed to start an idle timer, expire a producer or
+// timestamp untimed records.
 func (p *Partition) ClockDue(now, expiration int64) bool {
-	if p.marks.untimed() {
+	if p.segments.hasUntimedRecords() {
 		return true
 	}
-	note := now-p.readAt >= expiration/readings || now < p.readAt
+	markDue := now-p.clockTime >= expiration/clockEntriesPerExpiration || now < p.clockTime
 	for _, known := range p.producers {
-		since, silent := known.silentSince()
-		if !silent && note || silent && known.open == noTransaction && now-since > expiration {
+		since, idle := known.idleSince()
+		if !idle && markDue || idle && known.txnStart == noTransaction && now-since > expiration {
 			return true
 		}
 	}
 	return false
 }
 
-// StageClock stages a reading of the clock. Nothing while not leading.
+// StageClock stages a clock entry. It is a no-op on non-leaders.
 func (p *Partition) StageClock(now, expiration int64) {
 	if p.staged == nil {
 		return
 	}
 	p.staged.finish()
-	p.staged.done = append(p.staged.done, clocked{now, expiration}.put())
+	p.staged.done = append(p.staged.done, clockEntry{now, expiration}.encode())
 }

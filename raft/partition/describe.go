@@ -5,26 +5,24 @@ import (
 	"slices"
 )
 
-// ProducerState is what is remembered of an idempotent producer, as those who look at producers see
-// it.
+// ProducerState describes an idempotent producer for DescribeProducers.
 type ProducerState struct {
 	ID            int64 `json:"ID"`
 	Epoch         int16 `json:"Epoch"`
-	LastSequence  int32 `json:"LastSequence"`  // -1 if it has numbered none in this epoch
-	LastTimestamp int64 `json:"LastTimestamp"` // the largest of its newest batch, ms since the epoch
+	LastSequence  int32 `json:"LastSequence"`  // -1 if no sequence was used in this epoch
+	LastTimestamp int64 `json:"LastTimestamp"` // max timestamp of the last batch, Unix ms
 
-	TransactionStart int64 `json:"TransactionStart"` // first offset of its open transaction, -1 if there is none
-	// CoordinatorEpoch is that of who ended its last transaction, -1 if nobody did.
+	TransactionStart int64 `json:"TransactionStart"` // first offset of the open transaction, or -1
+	// CoordinatorEpoch is the epoch in the producer's last transaction marker, or -1.
 	CoordinatorEpoch int32 `json:"CoordinatorEpoch"`
 }
 
-// Remembered returns what is remembered of each idempotent producer by what is applied, in order of
-// id.
-func (p *Partition) Remembered() []ProducerState {
+// ProducerStates returns the applied state of all idempotent producers, sorted by ID.
+func (p *Partition) ProducerStates() []ProducerState {
 	all := make([]ProducerState, 0, len(p.producers))
 	for id, known := range p.producers {
-		newest := known.newest()
-		all = append(all, ProducerState{id, known.epoch, newest.last, newest.time, known.open, known.coordinator})
+		newest := known.lastBatch()
+		all = append(all, ProducerState{id, known.epoch, newest.last, newest.time, known.txnStart, known.coordinatorEpoch})
 	}
 	slices.SortFunc(all, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })
 	return all

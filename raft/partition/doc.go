@@ -1,29 +1,27 @@
-// Package partition is a partition's state machine: offsets, idempotent producers, epochs and the
-// log's start.
+// Package partition implements the partition state machine, which tracks offsets, idempotent
+// producers, leader epochs and the log start offset.
 //
-// An entry of a partition's log:
+// A log entry has this layout, with big-endian integers:
 //
-//	0      1         2        4           8             16                24
-//	+------+---------+--------+-----------+-------------+-----------------+------------------------+
-//	| kind | version | flag,  | batches:4 | base        | max             | record batches, back   |
-//	| :1   | :1      | zero:1 |           | offset:8    | timestamp:8     | to back                |
-//	+------+---------+--------+-----------+-------------+-----------------+------------------------+
+//	0      1         2        4           8          16            24
+//	+------+---------+--------+-----------+----------+-------------+----------------+
+//	| kind | version | flag,  | batches:4 | base     | max         | record batches |
+//	| :1   | :1      | zero:1 |           | offset:8 | timestamp:8 |                |
+//	+------+---------+--------+-----------+----------+-------------+----------------+
 //
-// Base offset is that of the first record; max timestamp is the largest of the whole log up to and
-// including the entry. What follows the header is what consumers get. In an entry of kind trim,
-// base offset is where the log shall start, and nothing follows; with the flag 2 it trims nothing
-// and a reading of the leader's clock follows: see clocked.put.
+// In a KindRecords entry, base offset is the offset of the first record, and max timestamp covers
+// the entire log up to and including the entry. The batches are served to consumers unchanged. A
+// KindTrim entry has the new log start as its base offset and no payload. With flag 2, it instead
+// carries the leader's time (see clockEntry).
 //
-// A log is cleaned by appending (docs/adr/0009): the leader goes through the records below an
-// offset, appends those that are to be kept as entries of kind kept, their batches' offsets
-// unchanged, and at last one of kind cleaned. With that one applied, records below the offset are
-// those in the kept entries, and everything before is reclaimable. In a kept entry base offset is
-// the first offset that it answers for, and the flag marks the first one of a cleaning. In one of
-// kind cleaned base offset is where the cleaning ended, and its five integers of 8 bytes follow the
-// header: see cleaning.put. Integers are big-endian.
+// Log compaction only appends (ADR 9). The leader scans the records below an offset, appends the
+// survivors with their original offsets as KindRetained entries, and finishes with a
+// KindCompactionEnd entry. Once that is applied, the retained entries replace the scanned range,
+// which becomes reclaimable. A retained entry's base offset is the first offset that it covers, and
+// its flag marks the first entry of a compaction. The end entry's base offset is the end of the
+// scanned range, and five 8-byte integers follow its header (see compactionEnd.encode).
 //
-// A record is given its offset by the leader alone, in Partition.Stage (stage.go), before anything
-// is proposed; Unstage takes back what raft did not take. Begin to read in partition.go, which has
-// the three states that a partition is in at once (applied, end of the log, staged), then stage.go
-// and entry.go.
+// Only the leader assigns offsets, in Partition.Stage, before proposing. Unstage reverts entries
+// that Raft did not accept. Start with partition.go, which describes the applied, appended and
+// staged states, then read stage.go and entry.go.
 package partition

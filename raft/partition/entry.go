@@ -12,7 +12,7 @@ import (
 // HeaderBytes is the size of an entry's header.
 const HeaderBytes = 24
 
-// MaxBatchBytes is the largest batch that can be stored: an entry holds it whole.
+// MaxBatchBytes is the maximum batch size. A batch must fit in one entry.
 const MaxBatchBytes = batch.MaxBytes
 
 // Compilation fails here if the largest batch does not fit in an entry.
@@ -20,10 +20,10 @@ const _ uint = storage.MaxEntryBytes - HeaderBytes - MaxBatchBytes
 
 // Kinds of entries.
 const (
-	KindRecords = 1 // record batches that producers sent
-	KindTrim    = 2 // moves the log's start
-	KindKept    = 3 // record batches that a cleaning keeps of what lies before them
-	KindCleaned = 4 // the end of a cleaning: what it kept takes the place of what it went through
+	KindRecords       = 1 // record batches that producers sent
+	KindTrim          = 2 // moves the log's start
+	KindRetained      = 3 // record batches that survived log compaction
+	KindCompactionEnd = 4 // replaces the compacted range with the retained entries
 )
 
 const entryVersion = 1
@@ -34,27 +34,26 @@ type Header struct {
 	Batches      uint32
 	BaseOffset   int64
 	MaxTimestamp int64 // ms since the epoch, -1 before the first record
-	First        bool  // of the entries that one cleaning keeps
-	// an entry of kind trim that trims nothing and holds a reading of the leader's clock
+	First        bool  // first retained entry of a compaction
+	// Clock marks a KindTrim entry that contains a clockEntry.
 	Clock bool
 }
 
 // Flags of a header, by kind.
 const (
-	flagFirst = 1 // of KindKept
-	flagClock = 2 // of KindTrim
+	flagFirst = 1 // for KindRetained
+	flagClock = 2 // for KindTrim
 )
 
-var errEntry = errors.New("partition: an entry that this build does not understand")
+var errInvalidEntry = errors.New("partition: malformed or unsupported log entry")
 
-// ParseHeader reads the header of an entry's data. ok is false for entries of Raft's own, which
-// have none.
+// ParseHeader decodes an entry header. ok is false for Raft's internal entries, which have no data.
 func ParseHeader(data []byte) (h Header, ok bool, err error) {
 	if len(data) == 0 {
 		return h, false, nil
 	}
-	if len(data) < HeaderBytes || data[1] != entryVersion || data[0] < KindRecords || data[0] > KindCleaned {
-		return h, false, errEntry
+	if len(data) < HeaderBytes || data[1] != entryVersion || data[0] < KindRecords || data[0] > KindCompactionEnd {
+		return h, false, errInvalidEntry
 	}
 	return Header{
 		Kind:         data[0],
@@ -69,7 +68,7 @@ func ParseHeader(data []byte) (h Header, ok bool, err error) {
 // Payload returns the record batches of an entry.
 func Payload(data []byte) []byte { return data[HeaderBytes:] }
 
-func (h Header) put(data []byte) {
+func (h Header) encodeTo(data []byte) {
 	data[0], data[1] = h.Kind, entryVersion
 	switch {
 	case h.First:
@@ -82,15 +81,15 @@ func (h Header) put(data []byte) {
 	binary.BigEndian.PutUint64(data[16:], uint64(h.MaxTimestamp))
 }
 
-// each calls f with every batch of an entry and checks that their offsets follow one another from
-// the header's base.
-func (h Header) each(data []byte, f func(batch.Batch)) (next int64, err error) {
+// forEachBatch calls f for each batch, verifies that offsets are contiguous from BaseOffset, and
+// returns the next offset.
+func (h Header) forEachBatch(data []byte, f func(batch.Batch)) (next int64, err error) {
 	rest := Payload(data)
 	next = h.BaseOffset
 	for range h.Batches {
 		b, after, ok := batch.Next(rest)
 		if !ok || b.BaseOffset() != next || b.LastOffsetDelta() < 0 {
-			return 0, fmt.Errorf("partition: the batches of an entry do not follow one another at offset %d", next)
+			return 0, fmt.Errorf("partition: malformed or non-contiguous batch at offset %d", next)
 		}
 		f(b)
 		next, rest = b.NextOffset(), after

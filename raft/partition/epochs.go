@@ -2,35 +2,35 @@ package partition
 
 import "sort"
 
-// EpochEnd answers OffsetForLeaderEpoch (KIP-320) as Kafka's LeaderEpochFileCache does: the largest
-// epoch not above the one asked for that has records, and the offset after its last record. A
-// consumer compares both with its position to learn whether what it read was truncated.
+// EpochEnd implements OffsetForLeaderEpoch (KIP-320) like Kafka's LeaderEpochFileCache. It returns
+// the largest epoch <= requested that has records, and its end offset. Consumers use the result to
+// detect truncation.
 //
-// epochs are where the epochs of the log's records begin, in order; current is the leader's own
-// epoch, which has records or not; end is the offset after the log's last record.
+// epochs lists the epoch start offsets in order, current is the leader's epoch, which may have no
+// records, and end is the log end offset.
 //
-// An epoch older than all that is known is answered with itself and the start of the first known
-// one: its records were trimmed, not truncated, so whoever read them goes on. (-1, -1), which has a
-// consumer reset its position, is for epochs that are not known because they are newer.
-func EpochEnd(epochs []Epoch, asked, current int32, end int64) (epoch int32, offset int64) {
+// For an epoch older than all known epochs, it returns that epoch and the first known start offset,
+// because those records were trimmed, not truncated. For a negative or future epoch it returns (-1,
+// -1), which makes the consumer reset its position.
+func EpochEnd(epochs []Epoch, requested, current int32, end int64) (epoch int32, offset int64) {
 	switch {
-	case asked < 0 || asked > current:
+	case requested < 0 || requested > current:
 		return -1, -1
-	case asked == current:
+	case requested == current:
 		return current, end
 	}
-	i := sort.Search(len(epochs), func(i int) bool { return epochs[i].Epoch > asked })
+	i := sort.Search(len(epochs), func(i int) bool { return epochs[i].Epoch > requested })
 	if i < len(epochs) {
 		end = epochs[i].Start
 	}
 	if i == 0 {
-		return asked, end
+		return requested, end
 	}
 	return epochs[i-1].Epoch, end
 }
 
-// EpochOf returns the epoch of the record at an offset, or of the log's end; -1 if the offset lies
-// before all that is known.
+// EpochOf returns the leader epoch at offset, which may be the log end, or -1 if offset precedes
+// all known epochs.
 func EpochOf(epochs []Epoch, offset int64) int32 {
 	i := sort.Search(len(epochs), func(i int) bool { return epochs[i].Start > offset })
 	if i == 0 {

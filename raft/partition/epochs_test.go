@@ -25,7 +25,7 @@ func (w *world) history(h *host) (all []read) {
 		if !ok || header.Kind != KindRecords {
 			continue
 		}
-		header.each(e.data, func(b batch.Batch) {
+		header.forEachBatch(e.data, func(b batch.Batch) {
 			for o := b.BaseOffset(); o < b.NextOffset(); o++ {
 				all = append(all, read{o, b.LeaderEpoch()})
 			}

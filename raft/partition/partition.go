@@ -6,27 +6,27 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// Partition is a partition's state machine; it implements raft.Machine. It has one owner.
+// Partition is the partition state machine and implements raft.Machine. It is not safe for
+// concurrent use.
 //
-// It keeps three states, one on top of the other: as of the last applied entry; as of the end of
-// the log (applied and the tail that is not committed); and, on the leader, as of what is staged
-// (the whole log and the entries under construction).
+// It maintains three cumulative states: the applied state; the appended state, which adds the
+// uncommitted tail; and, on the leader, the staged state, which adds entries not yet proposed.
 type Partition struct {
 	limits Limits
-	applied
-	tail    []tailEntry      // entries appended and not applied, contiguous behind applied.index
-	staged  *staged          // nil unless leading
-	formers map[int64]former // producers that were forgotten since this replica runs
-	turned  []TurnedAway     // the latest last, each of another producer
-	behind  uint64           // see leaveBehind
+	appliedState
+	tail          []tailEntry               // unapplied entries, contiguous after the applied index
+	staged        *staged                   // nil unless leading
+	expired       map[int64]expiredProducer // producers expired since the last restore
+	rejected      []TurnedAway              // one per producer, oldest first
+	obsoleteIndex uint64                    // see updateObsoleteIndex
 }
 
 // Limits bound a partition's entries. Zero fields take the default.
 type Limits struct {
-	EntryBytes int // most bytes of an entry that holds more than one request, 1 MiB by default
-	Aborted    int // most aborted transactions that are remembered, 131,072 by default
-	// Keys is how many keys a cleaning remembers at a time, at some 40 bytes each: 1,048,576 by
-	// default.
+	EntryBytes int // maximum size of a multi-request entry; default 1 MiB
+	Aborted    int // maximum tracked aborted transactions; default 131,072
+	// Keys is the maximum number of keys that log compaction holds in memory, at about 40 bytes
+	// each. Default 1,048,576.
 	Keys int
 }
 
@@ -42,26 +42,26 @@ func (l *Limits) setDefaults() {
 	}
 }
 
-// applied is the state as of the last applied entry: what a snapshot holds.
-type applied struct {
-	index     uint64
-	next      int64 // offset behind the last record: the high watermark
-	start     int64 // first offset kept
-	maxTime   int64 // largest timestamp so far, -1 before the first record
-	epochs    []Epoch
-	producers map[int64]*producer
-	readAt    int64 // the newest reading of the leader's clock in the log, ms since the epoch
-	marks     marks
-	cleaned   cleaned
+// appliedState is the state as of the last applied entry. Snapshots serialize it.
+type appliedState struct {
+	index      uint64
+	next       int64 // high watermark
+	start      int64 // log start offset
+	maxTime    int64 // largest timestamp so far, -1 before the first record
+	epochs     []Epoch
+	producers  map[int64]*producer
+	clockTime  int64 // time of the latest clock entry, Unix ms
+	segments   segmentIndex
+	compaction compactionState
 
 	transactions transactions
 }
 
-func emptyState() applied {
-	return applied{maxTime: -1, producers: map[int64]*producer{}, marks: marks{distance: markBytes}}
+func emptyState() appliedState {
+	return appliedState{maxTime: -1, producers: map[int64]*producer{}, segments: segmentIndex{targetBytes: minSegmentBytes}}
 }
 
-// Epoch is where a leader epoch's records begin.
+// Epoch is the start offset of a leader epoch.
 type Epoch struct {
 	Epoch int32
 	Start int64
@@ -72,34 +72,34 @@ type tailEntry struct {
 	index, term uint64
 	data        []byte
 	header      Header
-	records     bool  // it holds records
-	next        int64 // offset behind the entry
+	hasRecords  bool  // KindRecords
+	next        int64 // log end offset after the entry
 	maxTime     int64
 }
 
-// Applied is what applying an entry results in.
+// Applied is the result of applying an entry.
 type Applied struct {
-	Next  int64 // the high watermark then
-	Start int64 // the first offset kept then
+	Next  int64 // high watermark
+	Start int64 // log start offset
 }
 
-// New makes an empty partition.
+// New returns an empty partition.
 func New(l Limits) *Partition {
 	l.setDefaults()
-	return &Partition{limits: l, applied: emptyState(), formers: make(map[int64]former)}
+	return &Partition{limits: l, appliedState: emptyState(), expired: make(map[int64]expiredProducer)}
 }
 
 // HighWatermark is the first offset that is not committed.
 func (p *Partition) HighWatermark() int64 { return p.next }
 
-// Start is the first offset kept.
+// Start returns the log start offset.
 func (p *Partition) Start() int64 { return p.start }
 
 // MaxTimestamp is the largest timestamp of committed records in ms since the epoch, -1 before the
 // first.
 func (p *Partition) MaxTimestamp() int64 { return p.maxTime }
 
-// End is the offset behind the last record of the log, committed or not.
+// End returns the log end offset, including uncommitted records.
 func (p *Partition) End() int64 {
 	if n := len(p.tail); n > 0 {
 		return p.tail[n-1].next
@@ -107,7 +107,7 @@ func (p *Partition) End() int64 {
 	return p.next
 }
 
-// Epochs are where the leader epochs of committed records begin, in order. Never changed in place.
+// Epochs returns the leader epochs of committed records in order. The slice is immutable.
 func (p *Partition) Epochs() []Epoch { return p.epochs }
 
 // endTime is the largest timestamp of the log, committed or not.
@@ -121,13 +121,13 @@ func (p *Partition) endTime() int64 {
 // Append implements raft.Machine.
 func (p *Partition) Append(index, term uint64, data []byte) error {
 	if index <= p.index {
-		return fmt.Errorf("partition: entry %d would replace an applied one (applied up to %d)", index, p.index)
+		return fmt.Errorf("partition: cannot append entry %d at or below applied index %d", index, p.index)
 	}
 	p.truncate(index)
 	if last := p.lastIndex(); last > 0 && index != last+1 {
 		return fmt.Errorf("partition: entry %d does not follow entry %d", index, last)
 	}
-	e, err := p.parse(index, term, data)
+	e, err := p.parseEntry(index, term, data)
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (p *Partition) Append(index, term uint64, data []byte) error {
 	return nil
 }
 
-// truncate drops the tail from an index on.
+// truncate discards unapplied entries with index >= from.
 func (p *Partition) truncate(from uint64) {
 	for n := len(p.tail); n > 0 && p.tail[n-1].index >= from; n = len(p.tail) {
 		p.tail[n-1] = tailEntry{}
@@ -151,8 +151,8 @@ func (p *Partition) lastIndex() uint64 {
 	return p.index
 }
 
-// parse checks an entry against the end of the log.
-func (p *Partition) parse(index, term uint64, data []byte) (tailEntry, error) {
+// parseEntry decodes an entry and verifies that its offsets and timestamp continue the log.
+func (p *Partition) parseEntry(index, term uint64, data []byte) (tailEntry, error) {
 	e := tailEntry{index: index, term: term, data: data, next: p.End(), maxTime: p.endTime()}
 	h, ok, err := ParseHeader(data)
 	if err != nil || !ok {
@@ -160,19 +160,19 @@ func (p *Partition) parse(index, term uint64, data []byte) (tailEntry, error) {
 	}
 	e.header = h
 	if h.Clock && len(data) < clockBytes {
-		return e, errEntry
+		return e, errInvalidEntry
 	}
 	if h.Kind != KindRecords {
 		return e, nil
 	}
 	if h.BaseOffset != e.next {
-		return e, fmt.Errorf("partition: entry %d begins at offset %d, the log ends at %d", index, h.BaseOffset, e.next)
+		return e, fmt.Errorf("partition: entry %d has base offset %d, expected log end offset %d", index, h.BaseOffset, e.next)
 	}
 	if h.MaxTimestamp < e.maxTime {
-		return e, fmt.Errorf("partition: entry %d brings the log's largest timestamp back from %d to %d", index, e.maxTime, h.MaxTimestamp)
+		return e, fmt.Errorf("partition: entry %d lowers the maximum timestamp from %d to %d", index, e.maxTime, h.MaxTimestamp)
 	}
-	e.records, e.maxTime = true, h.MaxTimestamp
-	e.next, err = h.each(data, func(batch.Batch) {})
+	e.hasRecords, e.maxTime = true, h.MaxTimestamp
+	e.next, err = h.forEachBatch(data, func(batch.Batch) {})
 	return e, err
 }
 
@@ -187,52 +187,52 @@ func (p *Partition) Apply(index, term uint64, _ []byte) (any, error) {
 	p.index = index
 	switch e.header.Kind {
 	case KindRecords:
-		p.take(e)
+		p.applyRecords(e)
 	case KindTrim:
 		if e.header.Clock {
-			p.clock(parseClock(e.data))
+			p.applyClock(parseClock(e.data))
 		} else {
 			p.trim(e.header.BaseOffset)
 		}
-	case KindKept, KindCleaned:
-		if err := p.clean(e); err != nil {
+	case KindRetained, KindCompactionEnd:
+		if err := p.applyCompactionEntry(e); err != nil {
 			return nil, err
 		}
 	}
 	return Applied{p.next, p.start}, nil
 }
 
-// take applies an entry of records.
-func (p *Partition) take(e tailEntry) {
+// applyRecords applies a KindRecords entry.
+func (p *Partition) applyRecords(e tailEntry) {
 	if n := len(p.epochs); n == 0 || p.epochs[n-1].Epoch < int32(e.term) {
 		p.epochs = append(p.epochs, Epoch{int32(e.term), e.header.BaseOffset})
 	}
 	p.next, p.maxTime = e.next, e.maxTime
 	largest := int64(-1)
 	untimed := false
-	e.header.each(e.data, func(b batch.Batch) {
+	e.header.forEachBatch(e.data, func(b batch.Batch) {
 		largest = max(largest, b.MaxTimestamp())
 		untimed = untimed || b.MaxTimestamp() < 0
 		if id := b.ProducerID(); id >= 0 {
-			p.hear(id, b)
+			p.applyProducerBatch(id, b)
 		}
 	})
 	if untimed {
 		largest = -1
 	}
-	p.marks.add(e.index, e.next, len(e.data)-HeaderBytes, stretch{largest, largest})
+	p.segments.addEntry(e.index, e.next, len(e.data)-HeaderBytes, segmentTimes{largest, largest})
 }
 
-// hear takes note of a producer's applied batch.
-func (p *Partition) hear(id int64, b batch.Batch) {
+// applyProducerBatch updates producer and transaction state for an applied batch.
+func (p *Partition) applyProducerBatch(id int64, b batch.Batch) {
 	p.staged.settle(id, p.next)
 	before := p.producers[id]
-	after := before.with(b, p.maxTime)
+	after := before.withBatch(b, p.maxTime)
 	if after == nil {
 		delete(p.producers, id)
 	} else {
 		p.producers[id] = after
-		delete(p.formers, id)
+		delete(p.expired, id)
 		p.taken(id)
 	}
 	if b.Transactional() {
@@ -241,21 +241,21 @@ func (p *Partition) hear(id int64, b batch.Batch) {
 	}
 }
 
-// trim moves the start; never back, never past the end.
+// trim advances the log start offset, capped at the high watermark.
 func (p *Partition) trim(to int64) {
 	if to = min(to, p.next); to <= p.start {
 		return
 	}
 	p.start = to
-	p.marks.trim(to, p.index, to == p.next, p.cleaned.origin)
-	p.cleaned.trim(to)
-	p.cleaned.runs.drop(p.marks.reclaimable)
+	p.segments.trim(to, p.index, to == p.next, p.compaction.originalBytes)
+	p.compaction.trim(to)
+	p.compaction.runs.dropReclaimed(p.segments.reclaimable)
 	p.transactions.forget(to)
 	p.trimEpochs()
 }
 
-// trimEpochs drops the epochs that have no records left. What Epochs returned before stays as it
-// was.
+// trimEpochs discards epochs with no remaining records. It copies the slice, so earlier results of
+// Epochs remain valid.
 func (p *Partition) trimEpochs() {
 	if len(p.epochs) == 0 {
 		return
@@ -264,7 +264,7 @@ func (p *Partition) trimEpochs() {
 	for first+1 < len(p.epochs) && p.epochs[first+1].Start <= p.start {
 		first++
 	}
-	kept := append([]Epoch(nil), p.epochs[first:]...)
-	kept[0].Start = max(kept[0].Start, p.start)
-	p.epochs = kept
+	retained := append([]Epoch(nil), p.epochs[first:]...)
+	retained[0].Start = max(retained[0].Start, p.start)
+	p.epochs = retained
 }

@@ -82,13 +82,13 @@ func TestAppendRefusesWhatDoesNotFollow(t *testing.T) {
 		b := plain("x").batch()
 		b.SetBaseOffset(base)
 		data := append(make([]byte, HeaderBytes), b...)
-		Header{Kind: KindRecords, Batches: 1, BaseOffset: base, MaxTimestamp: maxTime}.put(data)
+		Header{Kind: KindRecords, Batches: 1, BaseOffset: base, MaxTimestamp: maxTime}.encodeTo(data)
 		return data
 	}
 	torn := entry(2, 10)
 	torn = torn[:len(torn)-1]
 	lying := entry(2, 10)
-	Header{Kind: KindRecords, Batches: 2, BaseOffset: 2, MaxTimestamp: 10}.put(lying)
+	Header{Kind: KindRecords, Batches: 2, BaseOffset: 2, MaxTimestamp: 10}.encodeTo(lying)
 	for name, test := range map[string]struct {
 		index uint64
 		data  []byte
@@ -226,7 +226,7 @@ func TestRecycledBuffersDoNotLeakIntoOtherEntries(t *testing.T) {
 			continue
 		}
 		var err2 error
-		if next, err2 = h.each(data, func(b batch.Batch) {
+		if next, err2 = h.forEachBatch(data, func(b batch.Batch) {
 			if records, err := b.Records(); err != nil || records[0].Value[0] != 'v' {
 				t.Fatalf("entry %d: %v", i+1, err)
 			}

@@ -1,97 +1,98 @@
 package partition
 
-// Expired returns where the log should start by a policy: the high watermark at most, Start if
-// nothing is to be deleted. As Kafka does with segments it deletes stretches from the oldest on:
-// those whose largest timestamp is older than retention.ms, and those without which retention.bytes
-// are left.
-func (p *Partition) Expired(policy Policy, now int64) int64 {
+// RetentionStartOffset returns the log start offset required by the retention policy, between Start
+// and the high watermark. Like Kafka, it deletes the oldest segments while they are older than
+// retention.ms or at least retention.bytes would remain.
+func (p *Partition) RetentionStartOffset(policy Policy, now int64) int64 {
 	if !policy.Delete {
 		return p.start
 	}
 	to, all := p.start, true
-	for _, m := range p.marks.at {
-		if !older(m.largest, now, policy.RetentionMS) && !p.surplus(m, policy.RetentionBytes) {
+	for _, m := range p.segments.closed {
+		if !isOlderThan(m.largest, now, policy.RetentionMS) && !p.exceedsRetentionBytes(m, policy.RetentionBytes) {
 			all = false
 			break
 		}
 		to = max(to, m.next)
 	}
-	if all && p.marks.since > 0 && older(p.marks.open.largest, now, policy.RetentionMS) {
-		return p.next // Kafka, too, begins another segment when all of the last one is too old
+	if all && p.segments.activeBytes > 0 && isOlderThan(p.segments.activeTimes.largest, now, policy.RetentionMS) {
+		return p.next // Kafka also rolls and deletes an expired active segment
 	}
 	return to
 }
 
-// surplus reports whether so many bytes are left behind a mark.
-func (p *Partition) surplus(m mark, bytes int64) bool { return bytes >= 0 && p.bytesFrom(m) >= bytes }
-
-// bytesFrom is how many bytes of record batches the log keeps behind a mark.
-func (p *Partition) bytesFrom(m mark) int64 {
-	return p.cleaned.bytes(m.next) + p.marks.bytes - max(m.bytes, p.cleaned.origin)
+// exceedsRetentionBytes reports whether at least bytes remain after segment m. A negative limit
+// means unlimited.
+func (p *Partition) exceedsRetentionBytes(m segment, bytes int64) bool {
+	return bytes >= 0 && p.bytesAfter(m) >= bytes
 }
 
-// Cleaning says what a cleaning is to do.
-type Cleaning struct {
-	Start      int64 // the log's: what lies below is gone
-	Dirty      int64 // from here on the log was not cleaned before
-	Upto       int64 // the first offset that is left alone
-	Tombstones int64 // records without a value below this offset are dropped
-	Time       int64 // when it was decided, in ms since the epoch
-	Bytes      int64 // of record batches to go through: what it keeps takes no more
-	Untold     int64 // AbortedFrom, if that matters: up to there the batches tell what was aborted
-	Keys       int   // most keys to be remembered at a time; 0 for no bound
-
-	index   uint64 // of the last entry whose records lie below Upto
-	origin  int64
-	aborted []Aborted // all transactions that were aborted and have records below Upto, and others
+// bytesAfter returns the size of the batches stored after segment m.
+func (p *Partition) bytesAfter(m segment) int64 {
+	return p.compaction.retainedBytesFrom(m.next) + p.segments.bytes - max(m.bytes, p.compaction.originalBytes)
 }
 
-// Cleanable tells what should be cleaned by a policy; false if nothing should. The rules are
-// Kafka's: a share of the log larger than min.cleanable.dirty.ratio was not cleaned, or something
-// of it is older than max.compaction.lag.ms, or tombstones are due; what is younger than
-// min.compaction.lag.ms, and the end of the log, is left alone, and so is everything from the first
-// offset of an open transaction on. Tombstones are a reason of their own when the newest are due,
-// too: a log that is written no more is cleaned once for all of them, and not for each.
+// CompactionPlan describes one log compaction.
+type CompactionPlan struct {
+	Start       int64 // log start offset
+	Dirty       int64 // first offset not yet compacted
+	Upto        int64 // end offset, exclusive
+	Tombstones  int64 // tombstones below this offset are removed
+	Time        int64 // planning time, Unix ms
+	Bytes       int64 // input size, which bounds the output size
+	AbortedFrom int64 // below this offset, aborts must be found by scanning
+	Keys        int   // maximum keys in memory; 0 is unlimited
+
+	index         uint64 // last entry with records below Upto
+	originalBytes int64
+	aborted       []Aborted // superset of the tracked aborts below Upto
+}
+
+// PlanCompaction returns the next compaction, or false if none is due. As in Kafka, compaction is
+// due if the dirty ratio exceeds min.cleanable.dirty.ratio, dirty records are older than
+// max.compaction.lag.ms, or tombstones have expired. It excludes records newer than
+// min.compaction.lag.ms, the active segment, and offsets from the last stable offset onward.
+// Tombstones alone trigger it only when all have expired, so an idle log is compacted only once for
+// them.
 //
-// Each cleaning writes all that was kept once more, behind everything else. So one goes through
-// more that was not cleaned than there is that was, however many keys that are, if there is so
-// much: what they write in all stays in proportion to the log.
-func (p *Partition) Cleanable(policy Policy, now int64) (Cleaning, bool) {
-	c := Cleaning{
-		Start: p.start, Dirty: max(p.cleaned.Upto, p.start), Upto: p.cleaned.Upto, Time: now,
-		Tombstones: p.cleaned.bound(now, policy.TombstoneMS), Bytes: p.cleaned.bytes(p.start), index: p.cleaned.Index, origin: p.cleaned.origin,
+// Each compaction rewrites all retained records. To bound write amplification, it covers more dirty
+// than clean bytes if available, regardless of the key count.
+func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bool) {
+	c := CompactionPlan{
+		Start: p.start, Dirty: max(p.compaction.Upto, p.start), Upto: p.compaction.Upto, Time: now,
+		Tombstones: p.compaction.tombstoneHorizon(now, policy.TombstoneMS), Bytes: p.compaction.retainedBytesFrom(p.start), index: p.compaction.Index, originalBytes: p.compaction.originalBytes,
 		aborted: p.transactions.aborted, Keys: p.limits.Keys,
 	}
 	if !policy.Compact {
 		return c, false
 	}
-	due := p.cleaned.tombstones > 0 && c.Tombstones > p.cleaned.swept && c.Tombstones == p.cleaned.Upto
-	end, first, ok := p.cleanEnd(policy, now)
+	due := p.compaction.tombstones > 0 && c.Tombstones > p.compaction.tombstonesPurgedTo && c.Tombstones == p.compaction.Upto
+	end, first, ok := p.findCompactionEnd(policy, now)
 	if !ok {
 		return c, due
 	}
-	clean, dirty := c.Bytes, end.bytes-p.cleaned.origin
-	if !policy.dirty(clean, dirty) && !older(first, now, policy.MaxLagMS) {
+	clean, dirty := c.Bytes, end.bytes-p.compaction.originalBytes
+	if !policy.exceedsDirtyRatio(clean, dirty) && !isOlderThan(first, now, policy.MaxLagMS) {
 		return c, due
 	}
-	c.Upto, c.Bytes, c.index, c.origin, c.Untold = end.next, clean+dirty, end.index, end.bytes, p.transactions.from
+	c.Upto, c.Bytes, c.index, c.originalBytes, c.AbortedFrom = end.next, clean+dirty, end.index, end.bytes, p.transactions.from
 	return c, true
 }
 
-// cleanEnd returns how far the log can be cleaned, and the time at which the part begins that was
-// not cleaned before; false if there is none.
-func (p *Partition) cleanEnd(policy Policy, now int64) (end mark, first int64, ok bool) {
-	stable, clean := p.LastStable(), p.cleaned.bytes(p.start)
-	// enough is there for a cleaning without the stretch up to offset next
+// findCompactionEnd returns the last segment to compact and the first timestamp of the dirty range.
+// ok is false if no dirty segment is eligible.
+func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, first int64, ok bool) {
+	stable, clean := p.LastStable(), p.compaction.retainedBytesFrom(p.start)
+	// enough reports whether the plan is large enough without the segment ending at next.
 	enough := func(next int64) bool {
-		dirty := end.bytes - p.cleaned.origin
-		return ok && next-max(p.cleaned.Upto, p.start) > int64(p.limits.Keys) && dirty > clean && policy.dirty(clean, dirty)
+		dirty := end.bytes - p.compaction.originalBytes
+		return ok && next-max(p.compaction.Upto, p.start) > int64(p.limits.Keys) && dirty > clean && policy.exceedsDirtyRatio(clean, dirty)
 	}
-	take := func(m mark) bool {
-		if m.next <= p.cleaned.Upto {
+	include := func(m segment) bool {
+		if m.next <= p.compaction.Upto {
 			return true
 		}
-		if m.next > stable || policy.MinLagMS > 0 && !older(m.largest, now, policy.MinLagMS) || enough(m.next) {
+		if m.next > stable || policy.MinLagMS > 0 && !isOlderThan(m.largest, now, policy.MinLagMS) || enough(m.next) {
 			return false
 		}
 		if !ok {
@@ -100,14 +101,14 @@ func (p *Partition) cleanEnd(policy Policy, now int64) (end mark, first int64, o
 		end, ok = m, true
 		return true
 	}
-	for _, m := range p.marks.at {
-		if !take(m) {
+	for _, m := range p.segments.closed {
+		if !include(m) {
 			return end, first, ok
 		}
 	}
-	rolled := p.marks.since >= policy.SegmentBytes || older(p.marks.open.first, now, min(policy.SegmentMS, policy.MaxLagMS))
-	if p.marks.since > 0 && rolled {
-		take(p.marks.last(p.next))
+	rolled := p.segments.activeBytes >= policy.SegmentBytes || isOlderThan(p.segments.activeTimes.first, now, min(policy.SegmentMS, policy.MaxLagMS))
+	if p.segments.activeBytes > 0 && rolled {
+		include(p.segments.activeSegment(p.next))
 	}
 	return end, first, ok
 }

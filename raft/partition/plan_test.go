@@ -14,9 +14,9 @@ import (
 func aged(t *testing.T) *solo {
 	s := newSolo(t, Limits{})
 	for i := range 11 {
-		s.p.marks.distance = 1
+		s.p.segments.targetBytes = 1
 		if i == 10 {
-			s.p.marks.distance = 1 << 20
+			s.p.segments.targetBytes = 1 << 20
 		}
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: int64(i+1) * 100, Key: fmt.Append(nil, "k", i), Value: make([]byte, 100)}}))
 	}
@@ -26,7 +26,7 @@ func aged(t *testing.T) *solo {
 var kafkas = Policy{RetentionMS: -1, RetentionBytes: -1, SegmentMS: 7 * 24 * 3600 * 1000, SegmentBytes: 1 << 30, MaxLagMS: math.MaxInt64, DirtyRatio: 0.5, TombstoneMS: 86400_000}
 
 func TestExpired(t *testing.T) {
-	size := aged(t).p.marks.bytes / 11
+	size := aged(t).p.segments.bytes / 11
 	for _, c := range []struct {
 		name        string
 		delete      bool
@@ -57,7 +57,7 @@ func TestExpired(t *testing.T) {
 			}
 			policy := kafkas
 			policy.Delete, policy.RetentionMS, policy.RetentionBytes = c.delete, c.ms, c.bytes
-			if got := s.p.Expired(policy, c.now); got != c.want {
+			if got := s.p.RetentionStartOffset(policy, c.now); got != c.want {
 				t.Fatalf("the log is to start at %d, want %d", got, c.want)
 			}
 		})
@@ -69,16 +69,16 @@ func TestExpired(t *testing.T) {
 func TestExpiredStopsAtWhatIsNotTooOld(t *testing.T) {
 	s := newSolo(t, Limits{})
 	for i, time := range []int64{100, 5000, 200, 300} {
-		s.p.marks.distance = 1
+		s.p.segments.targetBytes = 1
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: time, Value: fmt.Append(nil, i)}}))
 	}
 	policy := kafkas
 	policy.Delete, policy.RetentionMS = true, 1000
-	if got := s.p.Expired(policy, 2000); got != 1 {
+	if got := s.p.RetentionStartOffset(policy, 2000); got != 1 {
 		t.Fatalf("%d, want 1", got)
 	}
 	s.trim(2)
-	if got := s.p.Expired(policy, 2000); got != 4 {
+	if got := s.p.RetentionStartOffset(policy, 2000); got != 4 {
 		t.Fatalf("%d, want 4", got)
 	}
 }
@@ -107,7 +107,7 @@ func TestCleanable(t *testing.T) {
 			if c.clean > 0 {
 				before := kafkas
 				before.Compact, before.DirtyRatio, before.MinLagMS = true, 0, 1
-				at, ok := s.p.Cleanable(before, int64(c.clean)*100+2)
+				at, ok := s.p.PlanCompaction(before, int64(c.clean)*100+2)
 				if !ok || at.Upto != int64(c.clean) {
 					t.Fatalf("the test is wrong: %+v", at)
 				}
@@ -118,7 +118,7 @@ func TestCleanable(t *testing.T) {
 			if c.set != nil {
 				c.set(&policy)
 			}
-			got, ok := s.p.Cleanable(policy, c.now)
+			got, ok := s.p.PlanCompaction(policy, c.now)
 			if !ok {
 				got.Upto = -1
 			}
@@ -136,7 +136,7 @@ func TestTombstonesAreDueOnce(t *testing.T) {
 	s.commitBatch(batch.Build([]batch.Record{{Key: []byte("a")}, {Key: []byte("b"), Value: []byte("v")}}))
 	clean := func(now int64) {
 		t.Helper()
-		c, ok := s.p.Cleanable(policy, now)
+		c, ok := s.p.PlanCompaction(policy, now)
 		if !ok {
 			t.Fatalf("nothing to clean at %d", now)
 		}
@@ -146,14 +146,14 @@ func TestTombstonesAreDueOnce(t *testing.T) {
 	if n := len(records(t, s.visible())); n != 2 {
 		t.Fatalf("%d records after the first cleaning", n)
 	}
-	if _, ok := s.p.Cleanable(policy, 11_000); ok {
+	if _, ok := s.p.PlanCompaction(policy, 11_000); ok {
 		t.Fatal("the tombstone is not due yet")
 	}
 	clean(11_001)
 	if left := records(t, s.visible()); len(left) != 1 || string(left[0].Key) != "b" {
 		t.Fatalf("%v is left", left)
 	}
-	if _, ok := s.p.Cleanable(policy, 99_000); ok {
+	if _, ok := s.p.PlanCompaction(policy, 99_000); ok {
 		t.Fatal("there is no tombstone any more")
 	}
 }
@@ -162,7 +162,7 @@ func TestTombstonesAreDueOnce(t *testing.T) {
 func TestTombstonesOfAnIdleLogAreDueTogether(t *testing.T) {
 	s := newSolo(t, Limits{})
 	clean := func(now int64) bool {
-		c, ok := s.p.Cleanable(eager, now)
+		c, ok := s.p.PlanCompaction(eager, now)
 		if ok {
 			s.stageEntries(s.sweep(c, 1<<20))
 		}
@@ -190,48 +190,48 @@ func TestTombstonesOfAnIdleLogAreDueTogether(t *testing.T) {
 func TestALargeLogIsNotCopiedForALittle(t *testing.T) {
 	const mib, record = 1 << 20, 100
 	s := newSolo(t, Limits{})
-	s.p.cleaned.Upto, s.p.next = 1, 1
-	s.p.cleaned.Kept = []Kept{{Bytes: 128 * mib}}
+	s.p.compaction.Upto, s.p.next = 1, 1
+	s.p.compaction.Retained = []RetainedEntry{{Bytes: 128 * mib}}
 	for range 10 << 10 / 16 {
 		s.p.next += 16 * mib / record
-		s.p.marks.distance = 1
-		s.p.marks.add(1, s.p.next, 16*mib, stretch{})
+		s.p.segments.targetBytes = 1
+		s.p.segments.addEntry(1, s.p.next, 16*mib, segmentTimes{})
 	}
 	policy := kafkas
 	policy.Compact = true
 	written := int64(0)
 	for range 1000 {
-		c, due := s.p.Cleanable(policy, 0)
+		c, due := s.p.PlanCompaction(policy, 0)
 		if !due {
 			break
 		}
 		written += c.Bytes // all of it is live
-		s.p.cleaned.Upto, s.p.cleaned.origin = c.Upto, c.origin
-		s.p.cleaned.Kept = []Kept{{Bytes: c.Bytes}}
+		s.p.compaction.Upto, s.p.compaction.originalBytes = c.Upto, c.originalBytes
+		s.p.compaction.Retained = []RetainedEntry{{Bytes: c.Bytes}}
 	}
-	if written > 3*s.p.marks.bytes {
-		t.Errorf("%d MiB are written anew for a log of %d", written/mib, s.p.marks.bytes/mib)
+	if written > 3*s.p.segments.bytes {
+		t.Errorf("%d MiB are written anew for a log of %d", written/mib, s.p.segments.bytes/mib)
 	}
 }
 
 // The state of a log that is cleaned for ever does not grow, and its stretches stay small.
 func TestMarksOfACleanedLogStayFew(t *testing.T) {
 	s := newSolo(t, Limits{})
-	s.p.marks.distance = markBytes
+	s.p.segments.targetBytes = minSegmentBytes
 	for i := range 300 {
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: int64(i), Key: fmt.Append(nil, i%7), Value: make([]byte, 32<<10)}}))
 		if i%20 == 19 {
-			c, ok := s.p.Cleanable(eager, int64(i))
+			c, ok := s.p.PlanCompaction(eager, int64(i))
 			if !ok {
 				t.Fatal("nothing to clean")
 			}
 			s.stageEntries(s.sweep(c, 1<<20))
 		}
 	}
-	if n := len(s.p.marks.at); n > cleanedMarks+2 || s.p.marks.distance != markBytes || len(s.p.cleaned.passed) > maxPassed {
-		t.Fatalf("%d marks %d bytes apart, %d cleanings remembered", n, s.p.marks.distance, len(s.p.cleaned.passed))
+	if n := len(s.p.segments.closed); n > maxCompactedSegments+2 || s.p.segments.targetBytes != minSegmentBytes || len(s.p.compaction.passes) > maxCompactionPasses {
+		t.Fatalf("%d marks %d bytes apart, %d cleanings remembered", n, s.p.segments.targetBytes, len(s.p.compaction.passes))
 	}
-	if got := s.p.cleaned.bytes(0); got > 8*(33<<10) {
+	if got := s.p.compaction.retainedBytesFrom(0); got > 8*(33<<10) {
 		t.Fatalf("%d bytes are kept of seven keys", got)
 	}
 }
@@ -252,7 +252,7 @@ func TestPolicyOf(t *testing.T) {
 // they are deleted and cleaned like others, and never before they are that old.
 func TestRecordsWithoutATimeAge(t *testing.T) {
 	s := newSolo(t, Limits{})
-	s.p.marks.distance = 200 // two entries
+	s.p.segments.targetBytes = 200 // two entries
 	write := func(time int64) {
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: time, Key: []byte("k"), Value: make([]byte, 60)}}))
 	}
@@ -261,7 +261,7 @@ func TestRecordsWithoutATimeAge(t *testing.T) {
 	for range 5 {
 		write(-1)
 	}
-	if got := s.p.Expired(policy, 1<<40); got != 0 {
+	if got := s.p.RetentionStartOffset(policy, 1<<40); got != 0 {
 		t.Fatalf("nobody knows how old they are, and the log is to start at %d", got)
 	}
 	if !s.read(10_000, 1<<40) || s.read(10_100, 1<<40) {
@@ -269,24 +269,24 @@ func TestRecordsWithoutATimeAge(t *testing.T) {
 	}
 	write(-1) // in a stretch with one that the reading was made after
 	write(50)
-	if got := s.p.Expired(policy, 11_000); got != 0 {
+	if got := s.p.RetentionStartOffset(policy, 11_000); got != 0 {
 		t.Fatalf("none is too old, and the log is to start at %d", got)
 	}
-	if got := s.p.Expired(policy, 11_001); got != 4 {
+	if got := s.p.RetentionStartOffset(policy, 11_001); got != 4 {
 		t.Fatalf("four are too old, and the log is to start at %d", got)
 	}
 	if !s.read(12_000, 1<<40) {
 		t.Fatal("there are records without a time again")
 	}
-	if got := s.p.Expired(policy, 13_000); got != 4 {
+	if got := s.p.RetentionStartOffset(policy, 13_000); got != 4 {
 		t.Fatalf("the log is to start at %d before the others are too old", got)
 	}
-	if got := s.p.Expired(policy, 13_001); got != 7 {
+	if got := s.p.RetentionStartOffset(policy, 13_001); got != 7 {
 		t.Fatalf("all are too old, and the log is to start at %d", got)
 	}
 	policy = kafkas
 	policy.Compact, policy.MaxLagMS, policy.DirtyRatio = true, 1000, 1
-	if _, due := s.p.Cleanable(policy, 11_001); !due {
+	if _, due := s.p.PlanCompaction(policy, 11_001); !due {
 		t.Fatal("they are older than max.compaction.lag.ms and are not cleaned")
 	}
 }

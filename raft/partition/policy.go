@@ -6,14 +6,14 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// Policy is what a topic's settings say about its old records. Times are in ms; what does not count
-// is negative.
+// Policy contains a topic's retention and log compaction settings. Durations are in milliseconds. A
+// negative limit is disabled.
 type Policy struct {
 	Delete, Compact bool
 
 	RetentionMS, RetentionBytes int64
-	// SegmentMS and SegmentBytes tell when the end of the log, which is neither deleted by size nor
-	// cleaned, becomes old: what Kafka begins another segment for.
+	// SegmentMS and SegmentBytes are Kafka's roll thresholds. The active segment, which is exempt
+	// from size-based retention, becomes eligible for compaction when it reaches either.
 	SegmentMS, SegmentBytes int64
 	MinLagMS, MaxLagMS      int64
 	TombstoneMS             int64
@@ -37,11 +37,11 @@ func PolicyOf(setting func(name string) configdef.Value) Policy {
 	}
 }
 
-// dirty reports whether so many bytes that were not cleaned are a reason to clean.
-func (p Policy) dirty(clean, dirty int64) bool {
+// exceedsDirtyRatio reports whether the fraction of uncompacted bytes exceeds DirtyRatio.
+func (p Policy) exceedsDirtyRatio(clean, dirty int64) bool {
 	return float64(dirty) > p.DirtyRatio*float64(clean+dirty)
 }
 
-// older reports whether a time lies more than ms before now. Records without a timestamp have no
-// age.
-func older(time, now, ms int64) bool { return time >= 0 && ms >= 0 && now-time > ms }
+// isOlderThan reports whether time is more than ms before now. It is false for a missing timestamp
+// or a negative limit.
+func isOlderThan(time, now, ms int64) bool { return time >= 0 && ms >= 0 && now-time > ms }

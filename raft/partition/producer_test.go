@@ -143,10 +143,10 @@ func TestReadingsOfWrongClocksForgetNobody(t *testing.T) {
 			t.Fatalf("forgotten at %d", now)
 		}
 	}
-	if _, silent := (&producer{heard: 1_700_000_000_000}).silentSince(); silent {
+	if _, idle := (&producer{activity: 1_700_000_000_000}).idleSince(); idle {
 		t.Fatal("the log's time is taken for a reading of the clock")
 	}
-	if _, silent := (*producer)(nil).with(sent{producer: 1, time: 1 << 60}.batch(), 1<<60).silentSince(); silent {
+	if _, idle := (*producer)(nil).withBatch(sent{producer: 1, time: 1 << 60}.batch(), 1<<60).idleSince(); idle {
 		t.Fatal("a timestamp ahead by ages is taken for a reading of the clock")
 	}
 }
@@ -213,7 +213,7 @@ func TestTheLongestSilentMakeRoom(t *testing.T) {
 	reading := func(after int64) {
 		s.p.Unstage()
 		now += after
-		s.read(now, s.p.Remembers(now, day, most))
+		s.read(now, s.p.ProducerExpiration(now, day, most))
 	}
 	come := func(from, n int64) (taken int) {
 		for id := from; id < from+n; id++ {
@@ -227,7 +227,7 @@ func TestTheLongestSilentMakeRoom(t *testing.T) {
 	}
 	s.commit(in(1<<40, 0, 0))
 	come(0, 100)
-	if reading(minute); s.p.Remembers(now, day, most) != day {
+	if reading(minute); s.p.ProducerExpiration(now, day, most) != day {
 		t.Fatal("somebody is to be forgotten, and there is room")
 	}
 	come(100, 60)
@@ -298,8 +298,8 @@ func TestWhatAForgottenProducerRepeats(t *testing.T) {
 		for now := int64(3000); now < 5000; now += 1000 {
 			s.read(now, 100)
 		}
-		if len(s.p.formers) > s.p.Producers() {
-			t.Errorf("%d producers are forgotten half, %d remembered", len(s.p.formers), s.p.Producers())
+		if len(s.p.expired) > s.p.Producers() {
+			t.Errorf("%d producers are forgotten half, %d remembered", len(s.p.expired), s.p.Producers())
 		}
 	}
 }

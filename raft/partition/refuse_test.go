@@ -80,7 +80,7 @@ func TestSweepPassesOverWhatNobodyCanRead(t *testing.T) {
 	all := []batch.Batch{
 		keyed(0, "a", "old"), keyed(1, "b", "kept"), rubbish(2, []byte("no gzip")), rubbish(3, append(half.Payload(), "and more"...)), keyed(4, "a", "new"),
 	}
-	s := NewSweep(Cleaning{Upto: 5, Tombstones: -1}, 1<<20)
+	s := NewSweep(CompactionPlan{Upto: 5, Tombstones: -1}, 1<<20)
 	for _, b := range all {
 		if err := s.note(b); err != nil {
 			t.Fatalf("note %d: %v", b.BaseOffset(), err)
@@ -91,12 +91,12 @@ func TestSweepPassesOverWhatNobodyCanRead(t *testing.T) {
 			t.Fatalf("keep %d: %v", b.BaseOffset(), err)
 		}
 	}
-	var kept []int64
+	var retained []int64
 	for rest := Payload(s.End()[0]); len(rest) > 0; {
 		b, after, _ := batch.Next(rest)
-		kept, rest = append(kept, b.BaseOffset()), after
+		retained, rest = append(retained, b.BaseOffset()), after
 	}
-	if want := []int64{1, 2, 3, 4}; len(kept) != len(want) || kept[0] != 1 || kept[1] != 2 || kept[2] != 3 || kept[3] != 4 {
-		t.Fatalf("offsets %v are kept, want %v", kept, want)
+	if want := []int64{1, 2, 3, 4}; len(retained) != len(want) || retained[0] != 1 || retained[1] != 2 || retained[2] != 3 || retained[3] != 4 {
+		t.Fatalf("offsets %v are kept, want %v", retained, want)
 	}
 }

@@ -26,19 +26,19 @@ func TestALogOfMoreKeysThanAreRemembered(t *testing.T) {
 			key, value := fmt.Sprint("key ", rng.Intn(keys)), fmt.Sprint("value ", i, j)
 			all[j], latest[key] = batch.Record{Key: []byte(key), Value: []byte(value)}, value
 		}
-		s.p.marks.distance = 1
+		s.p.segments.targetBytes = 1
 		b := batch.Build(all)
 		s.commitBatch(b)
 		produced += int64(len(b))
 		live = max(live, int64(len(latest)*len(b)/perBatch))
-		if c, due := s.p.Cleanable(policy, 0); due {
+		if c, due := s.p.PlanCompaction(policy, 0); due {
 			for _, entry := range s.sweep(c, 1000) {
 				written += int64(len(entry))
 				s.stageEntries([][]byte{entry})
 			}
 		}
-		if kept := s.p.bytesFrom(mark{next: s.p.start}); i*perBatch > 2*keys && kept > 4*live {
-			t.Fatalf("%d bytes are kept after %d records, %d are live", kept, (i+1)*perBatch, live)
+		if retained := s.p.bytesAfter(segment{next: s.p.start}); i*perBatch > 2*keys && retained > 4*live {
+			t.Fatalf("%d bytes are kept after %d records, %d are live", retained, (i+1)*perBatch, live)
 		}
 	}
 	if written > 2*produced {
@@ -56,13 +56,13 @@ func TestALogOfMoreKeysThanAreRemembered(t *testing.T) {
 // All keys have their round, and no round remembers more of them than it may.
 func TestRoundsGoThroughAllKeys(t *testing.T) {
 	const keys, limit = 1000, 64
-	r := firstRound(limit)
-	seen := map[key]int{}
+	r := newOffsetMap(limit)
+	seen := map[keyDigest]int{}
 	for rounds := 1; ; rounds++ {
 		for again := range 2 {
 			for i := range int64(keys) {
-				k := keyOf(binary.AppendVarint(nil, i))
-				if before, known := r.see(k, int64(again)*keys+i); known && before != i {
+				k := digestKey(binary.AppendVarint(nil, i))
+				if before, known := r.put(k, int64(again)*keys+i); known && before != i {
 					t.Fatalf("key %d was seen at %d, and it is said to have been at %d", i, i, before)
 				}
 				if len(r.latest) > limit {
@@ -75,13 +75,13 @@ func TestRoundsGoThroughAllKeys(t *testing.T) {
 				t.Fatalf("the last place of a key is said to be %d", at)
 			}
 		}
-		if r.last() {
+		if r.isLastRound() {
 			if len(seen) != keys || rounds > 2*keys/limit {
 				t.Fatalf("%d keys had their round, in %d rounds", len(seen), rounds)
 			}
 			break
 		}
-		r.next()
+		r.nextRound()
 	}
 	for k, n := range seen {
 		if n != 1 {

@@ -2,30 +2,29 @@ package partition
 
 import "sort"
 
-// minRun is how many entries of kept records in a row are worth a jump; maxRuns how many jumps are
-// remembered.
+// minRunLength is the minimum number of entries in a recorded run, and maxRuns is the maximum
+// number of runs.
 const (
-	minRun  = 8
-	maxRuns = 256
+	minRunLength = 8
+	maxRuns      = 256
 )
 
-// Run is a row of entries [From, To] that hold nothing but kept records.
-type Run struct{ From, To uint64 }
+// RetainedRun is an inclusive index range that contains only KindRetained entries.
+type RetainedRun struct{ From, To uint64 }
 
-// runs are rows of entries that whoever reads the log's records in order of index may jump over. It
-// is for speed alone.
-type runs struct {
-	closed []Run // long enough, in order. Never changed in place
-	open   Run   // From 0: none
+// retainedRuns tracks the ranges that sequential readers can skip. It is only an optimization.
+type retainedRuns struct {
+	closed []RetainedRun // sorted runs of at least minRunLength; immutable
+	open   RetainedRun   // latest run; From is 0 if unset
 }
 
-// kept takes note of an entry of kept records.
-func (r *runs) kept(index uint64) {
+// addEntry records a KindRetained entry.
+func (r *retainedRuns) addEntry(index uint64) {
 	if r.open.From == 0 || r.open.To+1 != index {
 		r.open.From = index
 	}
 	r.open.To = index
-	if r.open.To-r.open.From+1 < minRun {
+	if r.open.To-r.open.From+1 < minRunLength {
 		return
 	}
 	n := len(r.closed)
@@ -38,18 +37,20 @@ func (r *runs) kept(index uint64) {
 	}
 }
 
-// drop forgets rows of which nothing is needed.
-func (r *runs) drop(reclaimable uint64) {
+// dropReclaimed discards runs that end at or below reclaimable.
+func (r *retainedRuns) dropReclaimed(reclaimable uint64) {
 	for len(r.closed) > 0 && r.closed[0].To <= reclaimable {
 		r.closed = r.closed[1:]
 	}
 }
 
-// Runs are rows of entries without records of producers, in order. Never changed in place.
-func (p *Partition) Runs() []Run { return p.cleaned.runs.closed }
+// RetainedRuns returns the sorted index ranges that contain only compaction output. The slice is
+// immutable.
+func (p *Partition) RetainedRuns() []RetainedRun { return p.compaction.runs.closed }
 
-// Jump returns the first index from which on entries are not in one of the rows.
-func Jump(runs []Run, index uint64) uint64 {
+// SkipRetainedRun returns the index after the run containing index, or index itself if no run
+// contains it.
+func SkipRetainedRun(runs []RetainedRun, index uint64) uint64 {
 	i := sort.Search(len(runs), func(i int) bool { return runs[i].To >= index })
 	if i < len(runs) && runs[i].From <= index {
 		return runs[i].To + 1

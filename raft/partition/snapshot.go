@@ -7,46 +7,42 @@ import (
 	"slices"
 )
 
-// Versions of snapshots. The second is written as long as there is nothing of transactions to tell:
-// earlier builds know no other. So is the third as long as all that was aborted is remembered: an
-// earlier build would take the rest for committed.
+// Snapshot versions. The lowest sufficient version is written, for compatibility with older builds.
+// Version 3 adds transaction state. Version 4 is required once aborted transactions have been
+// evicted, because an older build would treat them as committed.
 const (
 	plainSnapshot         = 2
 	transactionalSnapshot = 3
 	boundedSnapshot       = 4
 )
 
-var errSnapshot = errors.New("partition: a snapshot that this build does not understand")
+var errInvalidSnapshot = errors.New("partition: malformed or unsupported snapshot")
 
-// Snapshot implements raft.Machine. It is a version byte and then varints:
+// Snapshot implements raft.Machine. The encoding is a version byte followed by varints, where [...]
+// is a count-prefixed list:
 //
-//	index, next, start, max timestamp, newest reading of the clock
-//	number of epochs     of each: epoch, start
-//	number of producers  in order of id, of each: id, epoch, heard, number of batches
-//	                     of each batch: first and last sequence, base offset, max timestamp
-//	number of marks      of each: index, next, bytes, first and largest timestamp
-//	                     then distance, bytes, bytes since the last one,
-//	                     first and largest timestamp since,
-//	                     last entry of records, reclaimable index
-//	cleaned              upto, index, origin, tombstones, swept;
-//	                     number of kept entries and each (base, index, bytes);
-//	                     number of passed and each (upto, time)
-//	                     pending: term, and its kept entries; number of runs and each (from, to),
-//	                     and the open one
+//	header      index, next, start, maxTime, clockTime
+//	epochs      [epoch, start]
+//	producers   [id, epoch, activity, [first and last sequence, base offset, max timestamp]]
+//	segments    [index, next, bytes, first and largest timestamp], targetBytes, bytes,
+//	            activeBytes, activeTimes (two values), lastRecordsIndex, reclaimable
+//	compaction  upto, index, originalBytes, tombstones, tombstonesPurgedTo,
+//	            retained [base, index, bytes], passes [upto, time],
+//	            pending term, pending retained [base, index, bytes],
+//	            runs [from, to], open run (from, to)
 //
-// and in version 3 what transactions.go speaks of:
+// Version 3 appends the transaction state:
 //
-//	number of producers  that took part in transactions, in order of id, of each: id,
-//	                     coordinator's epoch, first offset of the open transaction
-//	number of aborted    of each: producer, first and last offset, last stable offset then
+//	producers   [id, coordinator epoch, first offset of the open transaction]
+//	aborted     [producer, first offset, last offset, last stable offset]
 //
-// and in version 4 the offset from which on they are all.
+// Version 4 appends the offset from which the aborted list is complete.
 //
-// It is the same on every replica that has applied the same entries, and bounded by
-// StageOptions.Producers.
+// Producers are sorted by ID, so replicas at the same index produce identical snapshots. The
+// producer limit in StageOptions bounds the size.
 func (p *Partition) Snapshot() []byte {
-	w := &writer{b: []byte{plainSnapshot}}
-	w.put(int64(p.index), p.next, p.start, p.maxTime, p.readAt)
+	w := &varintWriter{b: []byte{plainSnapshot}}
+	w.put(int64(p.index), p.next, p.start, p.maxTime, p.clockTime)
 	w.put(int64(len(p.epochs)))
 	for _, e := range p.epochs {
 		w.put(int64(e.Epoch), e.Start)
@@ -56,11 +52,11 @@ func (p *Partition) Snapshot() []byte {
 		w.put(id)
 		p.producers[id].write(w)
 	}
-	p.marks.write(w)
-	p.cleaned.write(w)
-	if took := p.transactional(); len(took)+len(p.transactions.aborted) > 0 {
+	p.segments.write(w)
+	p.compaction.write(w)
+	if txnProducers := p.transactional(); len(txnProducers)+len(p.transactions.aborted) > 0 {
 		w.b[0] = transactionalSnapshot
-		p.writeTransactions(w, took)
+		p.writeTransactions(w, txnProducers)
 	}
 	if p.transactions.from > 0 {
 		w.b[0] = boundedSnapshot
@@ -71,26 +67,26 @@ func (p *Partition) Snapshot() []byte {
 
 // Restore implements raft.Machine.
 func (p *Partition) Restore(b []byte) error {
-	p.applied, p.tail, p.staged = emptyState(), nil, nil
-	clear(p.formers)
-	p.turned, p.behind = nil, 0
+	p.appliedState, p.tail, p.staged = emptyState(), nil, nil
+	clear(p.expired)
+	p.rejected, p.obsoleteIndex = nil, 0
 	if len(b) == 0 {
 		return nil
 	}
 	if b[0] < plainSnapshot || b[0] > boundedSnapshot {
-		return errSnapshot
+		return errInvalidSnapshot
 	}
-	r := &reader{b: b[1:]}
-	p.index, p.next, p.start, p.maxTime, p.readAt = uint64(r.next()), r.next(), r.next(), r.next(), r.next()
-	for n := r.count(); n > 0; n-- {
+	r := &varintReader{b: b[1:]}
+	p.index, p.next, p.start, p.maxTime, p.clockTime = uint64(r.next()), r.next(), r.next(), r.next(), r.next()
+	for n := r.readCount(); n > 0; n-- {
 		p.epochs = append(p.epochs, Epoch{int32(r.next()), r.next()})
 	}
-	for n := r.count(); n > 0; n-- {
+	for n := r.readCount(); n > 0; n-- {
 		id := r.next()
 		p.producers[id] = readProducer(r)
 	}
-	p.marks = readMarks(r)
-	p.cleaned = readCleaned(r)
+	p.segments = readSegmentIndex(r)
+	p.compaction = readCompactionState(r)
 	if b[0] >= transactionalSnapshot {
 		p.readTransactions(r)
 	}
@@ -99,109 +95,109 @@ func (p *Partition) Restore(b []byte) error {
 	}
 	p.transactions.bound(p.limits.Aborted)
 	if r.bad || len(r.b) > 0 {
-		return errSnapshot
+		return errInvalidSnapshot
 	}
-	p.leaveBehind()
+	p.updateObsoleteIndex()
 	return nil
 }
 
-func (p *producer) write(w *writer) {
-	w.put(int64(p.epoch), p.heard, int64(p.n))
+func (p *producer) write(w *varintWriter) {
+	w.put(int64(p.epoch), p.activity, int64(p.n))
 	for _, s := range p.recent[:p.n] {
 		w.put(int64(s.first), int64(s.last), s.base, s.time)
 	}
 }
 
-func readProducer(r *reader) *producer {
-	p := &producer{epoch: int16(r.next()), coordinator: -1, heard: r.next(), open: noTransaction}
-	n := r.count()
-	if n < 1 || n > keptBatches {
+func readProducer(r *varintReader) *producer {
+	p := &producer{epoch: int16(r.next()), coordinatorEpoch: -1, activity: r.next(), txnStart: noTransaction}
+	n := r.readCount()
+	if n < 1 || n > maxRecentBatches {
 		r.bad = true
 		n = 1
 	}
 	p.n = int8(n)
 	for i := range p.n {
-		p.recent[i] = sequences{int32(r.next()), int32(r.next()), r.next(), r.next()}
+		p.recent[i] = batchMetadata{int32(r.next()), int32(r.next()), r.next(), r.next()}
 	}
 	return p
 }
 
-func (m *marks) write(w *writer) {
-	w.put(int64(len(m.at)))
-	for _, at := range m.at {
+func (m *segmentIndex) write(w *varintWriter) {
+	w.put(int64(len(m.closed)))
+	for _, at := range m.closed {
 		w.put(int64(at.index), at.next, at.bytes, at.first, at.largest)
 	}
-	w.put(m.distance, m.bytes, m.since, m.open.first, m.open.largest, int64(m.records), int64(m.reclaimable))
+	w.put(m.targetBytes, m.bytes, m.activeBytes, m.activeTimes.first, m.activeTimes.largest, int64(m.lastRecordsIndex), int64(m.reclaimable))
 }
 
-func readMarks(r *reader) (m marks) {
-	for n := r.count(); n > 0; n-- {
-		m.at = append(m.at, mark{uint64(r.next()), r.next(), r.next(), stretch{r.next(), r.next()}})
+func readSegmentIndex(r *varintReader) (m segmentIndex) {
+	for n := r.readCount(); n > 0; n-- {
+		m.closed = append(m.closed, segment{uint64(r.next()), r.next(), r.next(), segmentTimes{r.next(), r.next()}})
 	}
-	m.distance, m.bytes, m.since, m.open = r.next(), r.next(), r.next(), stretch{r.next(), r.next()}
-	m.records, m.reclaimable = uint64(r.next()), uint64(r.next())
+	m.targetBytes, m.bytes, m.activeBytes, m.activeTimes = r.next(), r.next(), r.next(), segmentTimes{r.next(), r.next()}
+	m.lastRecordsIndex, m.reclaimable = uint64(r.next()), uint64(r.next())
 	return m
 }
 
-func (c *cleaned) write(w *writer) {
-	w.put(c.Upto, int64(c.Index), c.origin, c.tombstones, c.swept)
-	writeKept(w, c.Kept)
-	w.put(int64(len(c.passed)))
-	for _, p := range c.passed {
+func (c *compactionState) write(w *varintWriter) {
+	w.put(c.Upto, int64(c.Index), c.originalBytes, c.tombstones, c.tombstonesPurgedTo)
+	writeRetained(w, c.Retained)
+	w.put(int64(len(c.passes)))
+	for _, p := range c.passes {
 		w.put(p.upto, p.time)
 	}
 	w.put(int64(c.pending.term))
-	writeKept(w, c.pending.kept)
+	writeRetained(w, c.pending.retained)
 	w.put(int64(len(c.runs.closed)))
 	for _, run := range append(slices.Clip(c.runs.closed), c.runs.open) {
 		w.put(int64(run.From), int64(run.To))
 	}
 }
 
-func readCleaned(r *reader) (c cleaned) {
-	c.Upto, c.Index, c.origin, c.tombstones, c.swept = r.next(), uint64(r.next()), r.next(), r.next(), r.next()
-	c.Kept = readKept(r)
-	for n := r.count(); n > 0; n-- {
-		c.passed = append(c.passed, passed{r.next(), r.next()})
+func readCompactionState(r *varintReader) (c compactionState) {
+	c.Upto, c.Index, c.originalBytes, c.tombstones, c.tombstonesPurgedTo = r.next(), uint64(r.next()), r.next(), r.next(), r.next()
+	c.Retained = readRetained(r)
+	for n := r.readCount(); n > 0; n-- {
+		c.passes = append(c.passes, compactionPass{r.next(), r.next()})
 	}
 	c.pending.term = uint64(r.next())
-	c.pending.kept = readKept(r)
-	for n := r.count(); n > 0; n-- {
-		c.runs.closed = append(c.runs.closed, Run{uint64(r.next()), uint64(r.next())})
+	c.pending.retained = readRetained(r)
+	for n := r.readCount(); n > 0; n-- {
+		c.runs.closed = append(c.runs.closed, RetainedRun{uint64(r.next()), uint64(r.next())})
 	}
-	c.runs.open = Run{uint64(r.next()), uint64(r.next())}
+	c.runs.open = RetainedRun{uint64(r.next()), uint64(r.next())}
 	return c
 }
 
-func writeKept(w *writer, kept []Kept) {
-	w.put(int64(len(kept)))
-	for _, k := range kept {
+func writeRetained(w *varintWriter, retained []RetainedEntry) {
+	w.put(int64(len(retained)))
+	for _, k := range retained {
 		w.put(k.Base, int64(k.Index), k.Bytes)
 	}
 }
 
-func readKept(r *reader) (kept []Kept) {
-	for n := r.count(); n > 0; n-- {
-		kept = append(kept, Kept{r.next(), uint64(r.next()), r.next()})
+func readRetained(r *varintReader) (retained []RetainedEntry) {
+	for n := r.readCount(); n > 0; n-- {
+		retained = append(retained, RetainedEntry{r.next(), uint64(r.next()), r.next()})
 	}
-	return kept
+	return retained
 }
 
-type writer struct{ b []byte }
+type varintWriter struct{ b []byte }
 
-func (w *writer) put(values ...int64) {
+func (w *varintWriter) put(values ...int64) {
 	for _, v := range values {
 		w.b = binary.AppendVarint(w.b, v)
 	}
 }
 
-// reader reads varints; bad is set at the first that is not there.
-type reader struct {
+// varintReader decodes varints and sets bad on truncated or invalid input.
+type varintReader struct {
 	b   []byte
 	bad bool
 }
 
-func (r *reader) next() int64 {
+func (r *varintReader) next() int64 {
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
 		r.bad = true
@@ -211,8 +207,8 @@ func (r *reader) next() int64 {
 	return v
 }
 
-// count reads a number of things to come, each of which takes a byte at least.
-func (r *reader) count() int64 {
+// readCount reads a list length and checks it against the remaining input, at one byte per element.
+func (r *varintReader) readCount() int64 {
 	n := r.next()
 	if n < 0 || n > int64(len(r.b)) {
 		r.bad = true

@@ -10,7 +10,7 @@ import (
 // lived is a partition with a bit of everything.
 func lived(t tester) *solo {
 	s := newSolo(t, Limits{})
-	s.p.marks.distance = 100
+	s.p.segments.targetBytes = 100
 	for i := range int32(12) {
 		s.commit(sent{producer: int64(i % 3), seq: i / 3, time: int64(i) * 1000, records: 1})
 	}
@@ -45,7 +45,7 @@ func TestRestoreReturnsToTheSnapshot(t *testing.T) {
 func TestARestoredReplicaGoesOnAsTheOthers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newSolo(t, Limits{})
-		s.p.marks.distance = 150
+		s.p.segments.targetBytes = 150
 		states := [][]byte{nil, nil}
 		note := func() { states = append(states, s.p.Snapshot()) }
 		now := int64(0)

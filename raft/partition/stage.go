@@ -102,10 +102,10 @@ func (p *Partition) Unstage() {
 	s.producers = make(map[int64]stagedProducer)
 	s.open, s.done = s.open[:0], nil
 	for _, e := range p.tail {
-		if !e.records {
+		if !e.hasRecords {
 			continue
 		}
-		e.header.each(e.data, func(b batch.Batch) { s.follow(b, e.maxTime, p) })
+		e.header.forEachBatch(e.data, func(b batch.Batch) { s.follow(b, e.maxTime, p) })
 	}
 	p.lost(was)
 }
@@ -116,7 +116,7 @@ func (s *staged) follow(b batch.Batch, logTime int64, p *Partition) {
 	if id < 0 {
 		return
 	}
-	s.producers[id] = stagedProducer{p.producer(id).with(b, logTime), b.NextOffset()}
+	s.producers[id] = stagedProducer{p.producer(id).withBatch(b, logTime), b.NextOffset()}
 }
 
 // settle forgets what is staged of a producer once all of it is applied. s may be nil.
@@ -169,11 +169,11 @@ func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Err
 	fresh := false
 	if id := first.ProducerID(); id >= 0 {
 		known := p.producer(id)
-		if at, ok := known.repeated(first); ok {
+		if at, ok := known.findDuplicate(first); ok {
 			return at.staged(o), nil
 		}
-		if f, ok := p.formers[id]; ok && known == nil && f.has(first) {
-			return f.repeated(first, o)
+		if f, ok := p.expired[id]; ok && known == nil && f.containsBatch(first) {
+			return f.duplicateResult(first, o)
 		}
 		if err := p.refusal(known, first, o); err != nil {
 			return Staged{}, err
@@ -198,7 +198,7 @@ func (p *Partition) refusal(known *producer, b batch.Batch, o StageOptions) *pro
 		}
 		return known.ends(m, 0)
 	case known != nil:
-		return known.check(b)
+		return known.validateBatch(b)
 	case o.Fresh && b.BaseSequence() > 0:
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d began a transaction with sequence %d", b.ProducerID(), b.BaseSequence())
 	case b.BaseSequence() >= 0 && p.crowded(o.Producers): // coordinators bound theirs themselves
@@ -209,8 +209,8 @@ func (p *Partition) refusal(known *producer, b batch.Batch, o StageOptions) *pro
 }
 
 // staged is the answer to a repetition of the batch.
-func (s sequences) staged(o StageOptions) Staged {
-	at := Staged{BaseOffset: s.base, Until: s.next(), LogAppendTime: -1}
+func (s batchMetadata) staged(o StageOptions) Staged {
+	at := Staged{BaseOffset: s.base, Until: s.nextOffset(), LogAppendTime: -1}
 	if o.AppendTime >= 0 {
 		at.LogAppendTime = s.time
 	}
@@ -290,7 +290,7 @@ func (s *staged) finish() {
 		return
 	}
 	s.header.MaxTimestamp = s.maxTime
-	s.header.put(s.open)
+	s.header.encodeTo(s.open)
 	s.done = append(s.done, s.open)
 	s.open = nil
 }
@@ -339,7 +339,7 @@ func (p *Partition) StageTrim(offset int64) (start int64, done bool, err *protoc
 	}
 	p.staged.finish()
 	entry := make([]byte, HeaderBytes)
-	Header{Kind: KindTrim, BaseOffset: offset, MaxTimestamp: p.staged.maxTime}.put(entry)
+	Header{Kind: KindTrim, BaseOffset: offset, MaxTimestamp: p.staged.maxTime}.encodeTo(entry)
 	p.staged.done = append(p.staged.done, entry)
 	return offset, false, nil
 }

@@ -43,7 +43,7 @@ func (p *producer) lastCoordinator() int32 {
 	if p == nil {
 		return -1
 	}
-	return p.coordinator
+	return p.coordinatorEpoch
 }
 
 // ends tells why a marker does not end the producer's transaction, by the rules of Kafka's
@@ -52,11 +52,11 @@ func (p *producer) ends(m batch.Marker, version int8) *protocol.Error {
 	switch {
 	case p == nil:
 		return nil
-	case m.CoordinatorEpoch < p.coordinator:
-		return protocol.Errorf(kerr.TransactionCoordinatorFenced, "the marker is of coordinator epoch %d, and one of %d came before", m.CoordinatorEpoch, p.coordinator)
+	case m.CoordinatorEpoch < p.coordinatorEpoch:
+		return protocol.Errorf(kerr.TransactionCoordinatorFenced, "the marker is of coordinator epoch %d, and one of %d came before", m.CoordinatorEpoch, p.coordinatorEpoch)
 	case m.ProducerEpoch < p.epoch:
 		return protocol.Errorf(kerr.InvalidProducerEpoch, "the marker is of epoch %d of producer %d, which is at %d", m.ProducerEpoch, m.ProducerID, p.epoch)
-	case version >= bumped && m.ProducerEpoch == p.epoch && p.open != noTransaction:
+	case version >= bumped && m.ProducerEpoch == p.epoch && p.txnStart != noTransaction:
 		return protocol.Errorf(kerr.InvalidProducerEpoch, "producer %d began its next transaction with epoch %d: the marker ended the one before", m.ProducerID, p.epoch)
 	}
 	return nil
@@ -64,7 +64,7 @@ func (p *producer) ends(m batch.Marker, version int8) *protocol.Error {
 
 // ended reports whether the producer's newest transaction is over by this very marker.
 func (p *producer) ended(m batch.Marker) bool {
-	return p.open == noTransaction && p.epoch == m.ProducerEpoch && p.coordinator == m.CoordinatorEpoch
+	return p.txnStart == noTransaction && p.epoch == m.ProducerEpoch && p.coordinatorEpoch == m.CoordinatorEpoch
 }
 
 // Begins reports whether a producer's batch of a transaction would begin the transaction here: then
@@ -78,13 +78,13 @@ func (p *Partition) Begins(b batch.Batch) bool {
 		return false
 	}
 	known := p.producer(b.ProducerID())
-	if _, again := known.repeated(b); again {
+	if _, again := known.findDuplicate(b); again {
 		return false
 	}
-	if known.transaction() != noTransaction {
+	if known.openTxnStart() != noTransaction {
 		return b.ProducerEpoch() > known.epoch && b.BaseSequence() == 0
 	}
-	return known.check(b) == nil
+	return known.validateBatch(b) == nil
 }
 
 // Continues reports whether a producer's batch would be a part of the transaction that is open
@@ -94,6 +94,6 @@ func (p *Partition) Continues(b batch.Batch) bool {
 		return false
 	}
 	known := p.producer(b.ProducerID())
-	_, again := known.repeated(b)
-	return !again && known.transaction() != noTransaction && known.check(b) == nil
+	_, again := known.findDuplicate(b)
+	return !again && known.openTxnStart() != noTransaction && known.validateBatch(b) == nil
 }

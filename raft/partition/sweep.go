@@ -19,15 +19,15 @@ import (
 // The last batch below Upto stays, without records if none of them does: whoever reads to the end
 // of the log gets there. As Kafka's cleaner, which leaves such a batch at the end of each round.
 type Sweep struct {
-	Cleaning
+	CompactionPlan
 	limit int // bytes of an entry, about
-	round round
+	round offsetMap
 	// replaced are records of which it is known that a later one has their key: by place
-	replaced   numbers
+	replaced   sparseBitset
 	cleanAt    int64          // how many records lie before the batch that is looked at, from Start on
 	unreadable map[int64]bool // batches from Dirty on, by offset, that nobody can read
 	fates      fates
-	undone     numbers // batches of aborted transactions that are not remembered: by place
+	undone     sparseBitset // batches of aborted transactions that are not remembered: by place
 	// read are producers of whose transaction Keep has seen records and not yet the marker, and
 	// whether any of them stay
 	read map[int64]bool
@@ -44,10 +44,10 @@ type Sweep struct {
 }
 
 // NewSweep begins a cleaning that makes entries of about so many bytes.
-func NewSweep(c Cleaning, entryBytes int) *Sweep {
+func NewSweep(c CompactionPlan, entryBytes int) *Sweep {
 	return &Sweep{
-		Cleaning: c, limit: entryBytes, round: firstRound(c.Keys), replaced: numbers{}, unreadable: map[int64]bool{},
-		fates: fatesOf(c.aborted), undone: numbers{}, read: make(map[int64]bool), first: true, base: c.Start, largest: -1,
+		CompactionPlan: c, limit: entryBytes, round: newOffsetMap(c.Keys), replaced: sparseBitset{}, unreadable: map[int64]bool{},
+		fates: fatesOf(c.aborted), undone: sparseBitset{}, read: make(map[int64]bool), first: true, base: c.Start, largest: -1,
 	}
 }
 
@@ -64,7 +64,7 @@ func (s *Sweep) Look(between Between) error {
 		return err
 	}
 	for {
-		if err := between(s.Dirty, s.Upto, s.note); err != nil || s.round.last() {
+		if err := between(s.Dirty, s.Upto, s.note); err != nil || s.round.isLastRound() {
 			return err
 		}
 		if s.cleanAt = 0; s.Start < s.Dirty {
@@ -72,7 +72,7 @@ func (s *Sweep) Look(between Between) error {
 				return err
 			}
 		}
-		s.round.next()
+		s.round.nextRound()
 	}
 }
 
@@ -109,7 +109,7 @@ func (s *Sweep) Write(between Between, put func(entry []byte) error) error {
 // judge finds out what was aborted where only the batches tell, for some transactions at a time: it
 // keeps a bit for each batch.
 func (s *Sweep) judge(between Between) error {
-	for from, end := s.Dirty, min(s.Untold, s.Upto); from < end; {
+	for from, end := s.Dirty, min(s.AbortedFrom, s.Upto); from < end; {
 		to, fates, err := s.try(between, from, end)
 		if err != nil {
 			return err
@@ -134,7 +134,7 @@ var errTried = errors.New("partition: all that was to be heard was heard")
 func (s *Sweep) try(between Between, from, end int64) (to int64, _ fates, err error) {
 	var trial Trial
 	to = end
-	err = between(from, s.Untold, func(b batch.Batch) error {
+	err = between(from, s.AbortedFrom, func(b batch.Batch) error {
 		if b.BaseOffset() < to {
 			trial.Hear(b)
 		} else {
@@ -166,7 +166,7 @@ func (s *Sweep) note(b batch.Batch) error {
 	}
 	return b.Outlines(func(r batch.Outline) bool {
 		if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto {
-			if before, again := s.round.see(keyOf(r.Key), r.Offset); again {
+			if before, again := s.round.put(digestKey(r.Key), r.Offset); again {
 				s.replaced.add(before - s.Dirty)
 			}
 		}
@@ -188,7 +188,7 @@ func (s *Sweep) readable(b batch.Batch) bool {
 func (s *Sweep) strike(b batch.Batch) error {
 	n := int64(0)
 	b.Outlines(func(r batch.Outline) bool {
-		if _, again := s.round.seen(keyOf(r.Key)); again {
+		if _, again := s.round.lookup(digestKey(r.Key)); again {
 			s.replaced.add(s.place(r.Offset, n))
 		}
 		n++
@@ -211,14 +211,14 @@ func (s *Sweep) passed(b batch.Batch) { s.cleanAt += int64(max(b.Count(), 0)) }
 
 // Keep takes a batch and returns an entry when there is enough for one, else nil.
 func (s *Sweep) Keep(b batch.Batch) (entry []byte, err error) {
-	kept, err := s.kept(b)
+	retained, err := s.kept(b)
 	if err != nil {
 		return nil, err
 	}
 	s.passed(b)
 	s.emptied = nil
-	if len(kept) > 0 {
-		entry = s.add(kept)
+	if len(retained) > 0 {
+		entry = s.add(retained)
 	} else {
 		s.emptied = b.Emptied()
 		s.emptied.SetTransaction(false, false)
@@ -239,30 +239,30 @@ func (s *Sweep) kept(b batch.Batch) (batch.Batch, error) {
 		return nil, nil
 	}
 	before, n := s.tombstones, int64(-1)
-	kept, err := b.Filter(func(r batch.Outline) bool { n++; return s.stays(r, n) })
+	retained, err := b.Filter(func(r batch.Outline) bool { n++; return s.stays(r, n) })
 	if err != nil && !errors.Is(err, batch.ErrRecords) {
 		return nil, err
 	}
-	if err != nil || len(kept) > MaxBatchBytes { // compressed less well than it was
-		kept, s.tombstones = b, before
+	if err != nil || len(retained) > MaxBatchBytes { // compressed less well than it was
+		retained, s.tombstones = b, before
 	}
-	s.saw(b, len(kept) > 0)
-	return kept, nil
+	s.saw(b, len(retained) > 0)
+	return retained, nil
 }
 
 // saw takes note of records of a transaction.
-func (s *Sweep) saw(b batch.Batch, kept bool) {
+func (s *Sweep) saw(b batch.Batch, retained bool) {
 	if b.Transactional() {
-		s.read[b.ProducerID()] = s.read[b.ProducerID()] || kept
+		s.read[b.ProducerID()] = s.read[b.ProducerID()] || retained
 	}
 }
 
 // marker returns a control batch if it stays, else nil.
 func (s *Sweep) marker(b batch.Batch) batch.Batch {
-	kept, seen := s.read[b.ProducerID()]
+	retained, seen := s.read[b.ProducerID()]
 	delete(s.read, b.ProducerID())
 	switch {
-	case kept:
+	case retained:
 		return b
 	case !seen && b.BaseOffset() < s.Tombstones:
 		return nil
@@ -293,7 +293,7 @@ func (s *Sweep) stays(r batch.Outline, n int64) bool {
 	if r.Key == nil || r.Offset < s.Start || s.replaced.has(s.place(r.Offset, n)) {
 		return false
 	}
-	if last, ok := s.round.seen(keyOf(r.Key)); ok && last > r.Offset {
+	if last, ok := s.round.lookup(digestKey(r.Key)); ok && last > r.Offset {
 		return false
 	}
 	if !r.Null {
@@ -309,7 +309,7 @@ func (s *Sweep) stays(r batch.Outline, n int64) bool {
 // cut finishes the entry under construction.
 func (s *Sweep) cut() []byte {
 	entry := s.open
-	Header{Kind: KindKept, First: s.first, Batches: s.batches, BaseOffset: s.base, MaxTimestamp: s.largest}.put(entry)
+	Header{Kind: KindRetained, First: s.first, Batches: s.batches, BaseOffset: s.base, MaxTimestamp: s.largest}.encodeTo(entry)
 	s.first, s.base, s.open, s.batches = false, s.next, nil, 0
 	s.entries++
 	return entry
@@ -328,10 +328,10 @@ func (s *Sweep) End() [][]byte {
 	if s.open != nil {
 		entries = append(entries, s.cut())
 	}
-	return append(entries, cleaning{
-		upto: uint64(s.Upto), index: s.index, entries: s.entries, origin: s.origin,
-		tombstones: s.tombstones, swept: max(s.Tombstones, 0), time: s.Time,
-	}.put())
+	return append(entries, compactionEnd{
+		upto: uint64(s.Upto), index: s.index, entries: s.entries, originalBytes: s.originalBytes,
+		tombstones: s.tombstones, tombstonesPurgedTo: max(s.Tombstones, 0), time: s.Time,
+	}.encode())
 }
 
 // StageEntry stages an entry of a Sweep. It returns which of those that Cut returns next it is.

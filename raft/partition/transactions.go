@@ -60,7 +60,7 @@ func (p *Partition) OpenTransactions() int { return len(p.transactions.open) }
 
 // follow takes note of what an applied batch of a transaction made of its producer.
 func (t *transactions) follow(before, after *producer, b batch.Batch) {
-	was, is := before.transaction(), after.transaction()
+	was, is := before.openTxnStart(), after.openTxnStart()
 	switch {
 	case was == is:
 	case was == noTransaction:

@@ -135,7 +135,7 @@ func TestAMarkerForAProducerThatIsForgotten(t *testing.T) {
 	}
 	s.propose()
 	s.apply()
-	if known := s.p.producer(7); known != s.p.producers[7] || known.numbered() || len(s.p.staged.producers) != 0 {
+	if known := s.p.producer(7); known != s.p.producers[7] || known.hasSequences() || len(s.p.staged.producers) != 0 {
 		t.Fatalf("the log says %+v, and the leader knows %+v", s.p.producers[7], known)
 	}
 }
@@ -289,7 +289,7 @@ func TestRememberedTellsOfTransactions(t *testing.T) {
 		{ID: 1, Epoch: 0, LastSequence: 0, TransactionStart: 0, CoordinatorEpoch: -1},
 		{ID: 2, Epoch: 6, LastSequence: -1, LastTimestamp: 10, TransactionStart: -1, CoordinatorEpoch: 4},
 	}
-	for i, got := range s.p.Remembered() {
+	for i, got := range s.p.ProducerStates() {
 		if got != want[i] {
 			t.Errorf("%+v, want %+v", got, want[i])
 		}

@@ -75,7 +75,7 @@ func TestProducersSurviveTheTrimOfTheirRecords(t *testing.T) {
 func TestReclaimable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newSolo(t, Limits{})
-		s.p.marks.distance = 200 // so that marks become too many
+		s.p.segments.targetBytes = 200 // so that marks become too many
 		ends := map[uint64]int64{1: 0}
 		last := uint64(0)
 		for range rapid.IntRange(1, 40).Draw(t, "rounds") {
@@ -96,8 +96,8 @@ func TestReclaimable(t *testing.T) {
 					t.Fatalf("entry %d ends at %d, the log starts at %d", i, ends[i], s.p.start)
 				}
 			}
-			if len(s.p.marks.at) > maxMarks {
-				t.Fatalf("%d marks", len(s.p.marks.at))
+			if len(s.p.segments.closed) > maxSegments {
+				t.Fatalf("%d marks", len(s.p.segments.closed))
 			}
 			last = got
 		}
@@ -110,7 +110,7 @@ func TestReclaimable(t *testing.T) {
 
 func TestReclaimableIsKnownToASmallPartOfTheLog(t *testing.T) {
 	s := newSolo(t, Limits{})
-	s.p.marks.distance = 1
+	s.p.segments.targetBytes = 1
 	const entries = 5000
 	for range entries {
 		s.commit(plain("x"))

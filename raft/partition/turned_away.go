@@ -47,29 +47,29 @@ func (p *Partition) Expect(t TurnedAway) {
 	if p.producer(t.id) != nil {
 		return // its next sequence number is known
 	}
-	if f, ok := p.formers[t.id]; ok && f.epoch == t.epoch && f.holds(t.first) {
+	if f, ok := p.expired[t.id]; ok && f.epoch == t.epoch && f.containsSequence(t.first) {
 		return // it is in the log already and not taken again, which would end the wait for it
 	}
 	if at := p.turnedAt(t.id); at >= 0 {
-		if before := p.turned[at]; before.epoch == t.epoch && before.first < t.first {
+		if before := p.rejected[at]; before.epoch == t.epoch && before.first < t.first {
 			return
 		}
-		p.turned = slices.Delete(p.turned, at, at+1)
+		p.rejected = slices.Delete(p.rejected, at, at+1)
 	}
-	if len(p.turned) >= mostTurnedAway {
-		p.turned = slices.Delete(p.turned, 0, 1)
+	if len(p.rejected) >= mostTurnedAway {
+		p.rejected = slices.Delete(p.rejected, 0, 1)
 	}
-	p.turned = append(p.turned, t)
+	p.rejected = append(p.rejected, t)
 }
 
 func (p *Partition) turnedAt(id int64) int {
-	return slices.IndexFunc(p.turned, func(t TurnedAway) bool { return t.id == id })
+	return slices.IndexFunc(p.rejected, func(t TurnedAway) bool { return t.id == id })
 }
 
 // taken tells that a batch of a producer is taken, here or by another leader.
 func (p *Partition) taken(id int64) {
 	if at := p.turnedAt(id); at >= 0 {
-		p.turned = slices.Delete(p.turned, at, at+1)
+		p.rejected = slices.Delete(p.rejected, at, at+1)
 	}
 }
 
@@ -78,9 +78,9 @@ func (p *Partition) taken(id int64) {
 // comes next would be refused for ever. To be called once in a while on the leader; its time may
 // be its own, for no state that replicas have of a log depends on these batches.
 func (p *Partition) ForgetTurnedAway(now int64) {
-	p.turned = slices.DeleteFunc(p.turned, func(t TurnedAway) bool { return t.since > 0 && now-t.since > leastRemembered })
-	for at := range p.turned {
-		if t := &p.turned[at]; t.since == 0 {
+	p.rejected = slices.DeleteFunc(p.rejected, func(t TurnedAway) bool { return t.since > 0 && now-t.since > minProducerExpirationMS })
+	for at := range p.rejected {
+		if t := &p.rejected[at]; t.since == 0 {
 			t.since = now
 		}
 	}
@@ -89,7 +89,7 @@ func (p *Partition) ForgetTurnedAway(now int64) {
 // lost turns away what was staged and is not in the log, in the order in which it came.
 func (p *Partition) lost(was map[int64]stagedProducer) {
 	for _, id := range slices.SortedFunc(maps.Keys(was), func(a, b int64) int { return cmp.Compare(was[a].next, was[b].next) }) {
-		if known := was[id].producer; known.numbered() {
+		if known := was[id].producer; known.hasSequences() {
 			p.Expect(TurnedAway{id: id, epoch: known.epoch, first: known.recent[0].first})
 		}
 	}
@@ -99,8 +99,8 @@ func (p *Partition) lost(was map[int64]stagedProducer) {
 // may.
 func (p *Partition) overtakes(b batch.Batch) *protocol.Error {
 	at := p.turnedAt(b.ProducerID())
-	if at < 0 || p.turned[at].epoch != b.ProducerEpoch() || b.BaseSequence() <= p.turned[at].first {
+	if at < 0 || p.rejected[at].epoch != b.ProducerEpoch() || b.BaseSequence() <= p.rejected[at].first {
 		return nil
 	}
-	return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d sent sequence %d, and %d is to be sent again", b.ProducerID(), b.BaseSequence(), p.turned[at].first)
+	return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d sent sequence %d, and %d is to be sent again", b.ProducerID(), b.BaseSequence(), p.rejected[at].first)
 }

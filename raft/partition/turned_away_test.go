@@ -32,8 +32,8 @@ func TestNothingOvertakesAFirstBatchThatIsToBeSentAgain(t *testing.T) {
 		if next := s.stage(second); next.BaseOffset != at.Until {
 			t.Errorf("%s: the first is at %+v, the second at %+v", name, at, next)
 		}
-		if len(s.p.turned) > 0 {
-			t.Errorf("%s: %v is remembered", name, s.p.turned)
+		if len(s.p.rejected) > 0 {
+			t.Errorf("%s: %v is remembered", name, s.p.rejected)
 		}
 	}
 }
@@ -49,12 +49,12 @@ func TestWhoBeginsAnewNeedNotSendAgain(t *testing.T) {
 	for id := range int64(10 * mostTurnedAway) {
 		s.p.TurnAway(sent{producer: 100 + id}.batch())
 	}
-	if len(s.p.turned) != mostTurnedAway || s.p.turnedAt(100) >= 0 {
-		t.Errorf("%d are remembered", len(s.p.turned))
+	if len(s.p.rejected) != mostTurnedAway || s.p.turnedAt(100) >= 0 {
+		t.Errorf("%d are remembered", len(s.p.rejected))
 	}
 	s.commit(sent{producer: 99 + 10*mostTurnedAway})
-	if len(s.p.turned) != mostTurnedAway-1 {
-		t.Errorf("%d are remembered after one of them was taken", len(s.p.turned))
+	if len(s.p.rejected) != mostTurnedAway-1 {
+		t.Errorf("%d are remembered after one of them was taken", len(s.p.rejected))
 	}
 }
 
@@ -70,7 +70,7 @@ func TestWhatDoesNotComeAgainIsNotWaitedForLong(t *testing.T) {
 		if s.p.ForgetTurnedAway(now); now == 1_700_000_000_000 && s.p.turnedAt(7) < 0 {
 			t.Error("it is forgotten at once")
 		}
-		now += leastRemembered / 2
+		now += minProducerExpirationMS / 2
 	}
 	s.stage(sent{producer: 7, seq: 6})
 	if _, err := s.p.Stage(sent{producer: 8, seq: 6}.batch(), StageOptions{AppendTime: -1}); err == nil {
@@ -109,6 +109,6 @@ func TestTheLatestThatAreLostAreRemembered(t *testing.T) {
 	}
 	s.p.Follow()
 	if latest := 1000 - int64(2*mostTurnedAway-1); s.p.turnedAt(latest) < 0 || s.p.turnedAt(1000) >= 0 {
-		t.Errorf("%v are remembered", s.p.turned)
+		t.Errorf("%v are remembered", s.p.rejected)
 	}
 }

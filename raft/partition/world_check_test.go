@@ -17,7 +17,7 @@ func (w *world) check(h *host) {
 		if header.BaseOffset != next {
 			w.t.Fatalf("entry %d begins at %d, the one before ends at %d", i+1, header.BaseOffset, next)
 		}
-		next, err = header.each(e.data, func(b batch.Batch) {
+		next, err = header.forEachBatch(e.data, func(b batch.Batch) {
 			if b.Control() {
 				return
 			}

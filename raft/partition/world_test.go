@@ -186,7 +186,7 @@ func (w *world) propose(l *host, drop bool) {
 func (w *world) produce(c *client, l *host) {
 	switch {
 	case w.endTransaction(c):
-	case c.unacknowledged() < keptBatches && w.dice(3, "new") > 0:
+	case c.unacknowledged() < maxRecentBatches && w.dice(3, "new") > 0:
 		n := 1 + w.dice(3, "records")
 		value := fmt.Sprintf("%d/%d/%d", c.id, c.epoch, c.next)
 		c.sent = append(c.sent, &request{sent: sent{
@@ -194,14 +194,14 @@ func (w *world) produce(c *client, l *host) {
 		}})
 		c.next += int32(n)
 	}
-	upto := len(c.sent) - w.dice(min(keptBatches, len(c.sent)+1), "requests")
+	upto := len(c.sent) - w.dice(min(maxRecentBatches, len(c.sent)+1), "requests")
 	w.sendAll(c, c.sent[:upto], l)
 }
 
 // sendAll sends the requests that are not acknowledged in order, and sometimes one that is.
 func (w *world) sendAll(c *client, requests []*request, l *host) {
 	for i, r := range requests {
-		known := r.acked && i >= len(c.sent)-keptBatches && c.mayRepeat(r)
+		known := r.acked && i >= len(c.sent)-maxRecentBatches && c.mayRepeat(r)
 		if known && rapid.Bool().Draw(w.t, "again") || !r.acked {
 			w.send(c, r, l)
 		}

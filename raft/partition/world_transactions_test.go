@@ -67,7 +67,7 @@ func plainly(log []logged) (open map[int64]int64, aborted []Aborted) {
 		if !ok || h.Kind != KindRecords {
 			continue
 		}
-		h.each(e.data, func(b batch.Batch) {
+		h.forEachBatch(e.data, func(b batch.Batch) {
 			first, ongoing := open[b.ProducerID()]
 			switch m, marker := b.Marker(); {
 			case marker && ongoing && !m.Commit:
@@ -157,7 +157,7 @@ func (w *world) checkTransactions(h *host) {
 	var all []batch.Batch
 	for _, e := range h.log[:h.commit] {
 		if header, ok, _ := ParseHeader(e.data); ok && header.Kind == KindRecords {
-			header.each(e.data, func(b batch.Batch) { all = append(all, b) })
+			header.forEachBatch(e.data, func(b batch.Batch) { all = append(all, b) })
 		}
 	}
 	span := h.p.HighWatermark() - h.p.Start()

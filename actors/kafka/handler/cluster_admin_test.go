@@ -173,7 +173,7 @@ func TestReassign(t *testing.T) {
 	says(t, "calling off nothing", move(true), kerr.NoReassignmentInProgress, "not being reassigned")
 	says(t, "to no node", reassign(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Replicas: []int32{}}, true), kerr.InvalidReplicaAssignment, "needs one")
 	says(t, "to a node that is not there", move(true, 1, 2, 9), kerr.InvalidReplicaAssignment, "node 9 is not in the cluster")
-	says(t, "twice to one", move(true, 1, 2, 2), kerr.InvalidReplicaAssignment, "named twice")
+	says(t, "twice to one", move(true, 1, 2, 2), kerr.InvalidReplicaAssignment, "listed twice")
 	says(t, "below 0", move(true, 1, 2, -3), kerr.InvalidReplicaAssignment, "below 0")
 	says(t, "resizing where that is forbidden", move(false, 1, 2), kerr.InvalidReplicationFactor, "forbids")
 	says(t, "an unknown topic", reassign(context.Background(), o, "nope", kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, true), kerr.UnknownTopicOrPartition, "")

@@ -35,8 +35,8 @@ type Source struct {
 	First            uint64            // first entry that may be read
 	Applied          uint64            // last entry that may be read
 	LastRecordsIndex uint64            // last entry that contains produced records
-	Cleaned          partition.Cleaned
-	Runs             []partition.Run // entry ranges without produced records
+	Cleaned          partition.CompactedRange
+	Runs             []partition.RetainedRun // entry ranges without produced records
 	Aborted          []partition.Aborted
 	// AbortedFrom is the first offset covered by Aborted. Earlier reads must scan for markers.
 	AbortedFrom  int64

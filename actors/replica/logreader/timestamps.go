@@ -19,7 +19,7 @@ type TimestampOffset struct {
 
 // seekTimestamp returns a position at or shortly before the first timestamp of at least ms.
 func (l *Log) seekTimestamp(ms int64) (p readPosition, err error) {
-	p.compacted = sort.Search(len(l.src.Cleaned.Kept), func(i int) bool {
+	p.compacted = sort.Search(len(l.src.Cleaned.Retained), func(i int) bool {
 		h, failed := l.compactedHeader(i)
 		if failed != nil {
 			err = failed
@@ -43,7 +43,7 @@ func (l *Log) seekTimestamp(ms int64) (p readPosition, err error) {
 
 // compactedHeader reads the header of the i-th compacted entry.
 func (l *Log) compactedHeader(i int) (partition.Header, error) {
-	data, err := l.readEntry(l.src.Cleaned.Kept[i].Index)
+	data, err := l.readEntry(l.src.Cleaned.Retained[i].Index)
 	if err != nil {
 		return partition.Header{}, err
 	}

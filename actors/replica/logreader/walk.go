@@ -16,8 +16,8 @@ import (
 
 // readStore fills r from the store, starting at offset, and bookmarks the end position.
 func (l *Log) readStore(offset int64, r *batchCollector) error {
-	from := readPosition{compacted: len(l.src.Cleaned.Kept)}
-	if at := l.src.Cleaned.Holding(offset); at >= 0 {
+	from := readPosition{compacted: len(l.src.Cleaned.Retained)}
+	if at := l.src.Cleaned.FindEntry(offset); at >= 0 {
 		from.compacted = at
 	}
 	var err error
@@ -83,11 +83,11 @@ func (r *readOptions) waitForRead() error {
 // walkEntries calls f for each record entry in offset order, starting at from, until f returns
 // false. Compacted entries are reported with index 0.
 func (l *Log) walkEntries(from readPosition, r readOptions, f func(index uint64, data []byte) (more bool, err error)) error {
-	for ; from.compacted < len(l.src.Cleaned.Kept); from.compacted++ {
+	for ; from.compacted < len(l.src.Cleaned.Retained); from.compacted++ {
 		if err := r.waitForRead(); err != nil {
 			return err
 		}
-		data, err := l.readEntry(l.src.Cleaned.Kept[from.compacted].Index)
+		data, err := l.readEntry(l.src.Cleaned.Retained[from.compacted].Index)
 		if err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (l *Log) walkEntries(from readPosition, r readOptions, f func(index uint64,
 			return err
 		}
 	}
-	for index := partition.Jump(l.src.Runs, from.index); index <= l.src.LastRecordsIndex; index = partition.Jump(l.src.Runs, index) {
+	for index := partition.SkipRetainedRun(l.src.Runs, from.index); index <= l.src.LastRecordsIndex; index = partition.SkipRetainedRun(l.src.Runs, index) {
 		n := r.nextReadSize()
 		if n == 0 {
 			return nil
@@ -123,8 +123,8 @@ func (l *Log) walkEntries(from readPosition, r readOptions, f func(index uint64,
 
 // ScanRange calls f for each batch that overlaps the offsets [from, to).
 func (l *Log) ScanRange(from, to int64, f func(batch.Batch) error) error {
-	at := readPosition{compacted: len(l.src.Cleaned.Kept), index: l.src.First}
-	if i := l.src.Cleaned.Holding(from); i >= 0 {
+	at := readPosition{compacted: len(l.src.Cleaned.Retained), index: l.src.First}
+	if i := l.src.Cleaned.FindEntry(from); i >= 0 {
 		at.compacted = i
 	} else if from > l.src.Cleaned.Upto {
 		var err error
@@ -222,7 +222,7 @@ func (l *Log) binarySearchEntries(lo, hi uint64, beyond func(partition.Header) b
 
 // headerFrom returns the header of the first record entry in [index, hi].
 func (l *Log) headerFrom(index, hi uint64) (partition.Header, bool, error) {
-	for index = partition.Jump(l.src.Runs, index); index <= hi; index = partition.Jump(l.src.Runs, index+1) {
+	for index = partition.SkipRetainedRun(l.src.Runs, index); index <= hi; index = partition.SkipRetainedRun(l.src.Runs, index+1) {
 		data, err := l.readEntry(index)
 		if err != nil {
 			return partition.Header{}, false, err

@@ -36,7 +36,7 @@ type compactionWorker struct {
 
 // deferredCompaction is a compaction that was skipped for lack of disk space.
 type deferredCompaction struct {
-	partition.Cleaning
+	partition.CompactionPlan
 	outputBytes int64 // space that the compaction needs
 }
 
@@ -118,7 +118,7 @@ func (c *compactionWorker) compactPartition(p *metadata.Partition, ref *replica.
 
 // stillLacksSpace reports whether a similar compaction was deferred and still does not fit. This
 // avoids rereading the whole log to compute the output size.
-func (c *compactionWorker) stillLacksSpace(ref *replica.Ref, next partition.Cleaning) bool {
+func (c *compactionWorker) stillLacksSpace(ref *replica.Ref, next partition.CompactionPlan) bool {
 	t, ok := c.deferred[ref.RaftGroup]
 	return ok && next.Bytes < t.Bytes+t.Bytes/4 && next.Tombstones == t.Tombstones && !c.hasSpaceFor(ref, t.outputBytes, false)
 }

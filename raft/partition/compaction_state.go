@@ -1,0 +1,193 @@
+package partition
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sort"
+)
+
+// RetainedEntry locates a log entry containing records that survived log compaction.
+type RetainedEntry struct {
+	// Base is the first offset covered. Coverage ends at the next entry's Base or at
+	// CompactedRange.Upto.
+	Base  int64
+	Index uint64 // Raft log index
+	Bytes int64  // total batch size
+}
+
+// CompactedRange is the compacted prefix of a log. Records below offset Upto are stored in
+// Retained, in offset order.
+type CompactedRange struct {
+	Upto     int64
+	Index    uint64          // last original entry with records below Upto
+	Retained []RetainedEntry // immutable
+}
+
+// compactionState is a partition's replicated log compaction state.
+type compactionState struct {
+	CompactedRange
+	// originalBytes is the cumulative size of all batches below Upto before any compaction.
+	originalBytes      int64
+	tombstones         int64 // retained tombstones and markers of empty transactions
+	tombstonesPurgedTo int64 // tombstones below this offset were removed
+	passes             []compactionPass
+	pending            pendingCompaction
+	runs               retainedRuns
+}
+
+// compactionPass records when compaction reached an offset, in Unix milliseconds on the leader's
+// clock. The age of tombstones below that offset is measured from this time.
+type compactionPass struct{ upto, time int64 }
+
+// maxCompactionPasses limits the pass history. Discarding a pass only delays tombstone removal.
+const maxCompactionPasses = 64
+
+// pendingCompaction lists the retained entries of an unfinished compaction.
+type pendingCompaction struct {
+	term     uint64
+	retained []RetainedEntry
+}
+
+// compactionEnd is the content of a KindCompactionEnd entry. See compactionState for the fields.
+type compactionEnd struct {
+	upto, index        uint64
+	entries            int
+	originalBytes      int64
+	tombstones         int64
+	tombstonesPurgedTo int64
+	time               int64
+}
+
+const compactionEndSize = HeaderBytes + 5*8
+
+// encode returns the entry: the header followed by index, originalBytes, tombstones,
+// tombstonesPurgedTo and time.
+func (c compactionEnd) encode() []byte {
+	b := make([]byte, HeaderBytes, compactionEndSize)
+	Header{Kind: KindCompactionEnd, Batches: uint32(c.entries), BaseOffset: int64(c.upto)}.encodeTo(b)
+	for _, v := range []int64{int64(c.index), c.originalBytes, c.tombstones, c.tombstonesPurgedTo, c.time} {
+		b = binary.BigEndian.AppendUint64(b, uint64(v))
+	}
+	return b
+}
+
+func parseCompactionEnd(h Header, data []byte) (c compactionEnd, err error) {
+	if len(data) != compactionEndSize {
+		return c, errInvalidEntry
+	}
+	v := func(i int) int64 { return int64(binary.BigEndian.Uint64(data[HeaderBytes+8*i:])) }
+	return compactionEnd{
+		upto: uint64(h.BaseOffset), entries: int(h.Batches),
+		index: uint64(v(0)), originalBytes: v(1), tombstones: v(2), tombstonesPurgedTo: v(3), time: v(4),
+	}, nil
+}
+
+// applyCompactionEntry applies a KindRetained or KindCompactionEnd entry. The leader appends them
+// in order, so an out-of-sequence entry is an invariant violation.
+func (p *Partition) applyCompactionEntry(e tailEntry) error {
+	c := &p.compaction
+	if e.header.Kind == KindRetained {
+		c.runs.addEntry(e.index)
+		if e.header.First {
+			c.pending = pendingCompaction{term: e.term}
+		}
+		if n := len(c.pending.retained); c.pending.term != e.term || n > 0 && c.pending.retained[n-1].Base >= e.header.BaseOffset {
+			return fmt.Errorf("partition: retained entry %d at offset %d does not continue the pending compaction", e.index, e.header.BaseOffset)
+		}
+		c.pending.retained = append(c.pending.retained, RetainedEntry{e.header.BaseOffset, e.index, int64(len(e.data) - HeaderBytes)})
+		return nil
+	}
+	end, err := parseCompactionEnd(e.header, e.data)
+	if err != nil {
+		return err
+	}
+	if end.entries == 0 {
+		c.pending = pendingCompaction{term: e.term} // discard any abandoned compaction
+	}
+	same := c.pending.term == e.term && len(c.pending.retained) == end.entries
+	if !same || end.index >= e.index || int64(end.upto) > p.next || int64(end.upto) < c.Upto {
+		return fmt.Errorf("partition: entry %d ends a compaction of %d entries up to offset %d, which does not "+
+			"match the pending compaction of %d entries", e.index, end.entries, end.upto, len(c.pending.retained))
+	}
+	c.finish(end)
+	c.trim(p.start)
+	p.transactions.forget(int64(end.upto))
+	p.segments.onCompacted(int64(end.upto), end.index, end.originalBytes)
+	c.runs.dropReclaimed(p.segments.reclaimable)
+	p.updateObsoleteIndex()
+	return nil
+}
+
+// updateObsoleteIndex makes everything before the first retained entry of a fully compacted log
+// reclaimable. That range contains only the output of superseded or abandoned compactions, and an
+// idle log has no later compaction to release it. The index is derived and not stored in snapshots,
+// so replicated state matches older versions. It must not be called while a compaction is reading
+// the log.
+func (p *Partition) updateObsoleteIndex() {
+	c := &p.compaction
+	if c.Upto == 0 || p.segments.lastRecordsIndex > c.Index {
+		return
+	}
+	p.obsoleteIndex = p.index
+	for _, retained := range [][]RetainedEntry{c.pending.retained, c.Retained} {
+		if len(retained) > 0 {
+			p.obsoleteIndex = retained[0].Index - 1
+		}
+	}
+}
+
+// finish replaces the compacted range with the pending retained entries.
+func (c *compactionState) finish(end compactionEnd) {
+	c.CompactedRange = CompactedRange{int64(end.upto), end.index, c.pending.retained}
+	c.originalBytes, c.tombstones, c.tombstonesPurgedTo = end.originalBytes, end.tombstones, end.tombstonesPurgedTo
+	c.pending = pendingCompaction{}
+	if n := len(c.passes); n == 0 || c.passes[n-1].upto < int64(end.upto) {
+		c.passes = append(c.passes, compactionPass{int64(end.upto), end.time})
+	}
+	if len(c.passes) > maxCompactionPasses {
+		c.passes = slices.Delete(c.passes, 1, 2)
+	}
+}
+
+// trim discards retained entries below the log start offset.
+func (c *compactionState) trim(start int64) {
+	if start >= c.Upto {
+		c.Retained, c.tombstones = nil, 0
+		return
+	}
+	c.Retained = c.Retained[max(c.FindEntry(start), 0):]
+}
+
+// FindEntry returns the position in Retained that covers offset, or -1 if offset is beyond the
+// range or the range is empty.
+func (c CompactedRange) FindEntry(offset int64) int {
+	if offset >= c.Upto || len(c.Retained) == 0 {
+		return -1
+	}
+	return max(sort.Search(len(c.Retained), func(i int) bool { return c.Retained[i].Base > offset })-1, 0)
+}
+
+// retainedBytesFrom returns the size of the retained entries that cover offsets from onward.
+func (c *compactionState) retainedBytesFrom(from int64) (n int64) {
+	if i := c.FindEntry(from); i >= 0 {
+		for _, k := range c.Retained[i:] {
+			n += k.Bytes
+		}
+	}
+	return n
+}
+
+// tombstoneHorizon returns the offset below which records were compacted more than ms milliseconds
+// ago.
+func (c *compactionState) tombstoneHorizon(now, ms int64) (offset int64) {
+	for _, p := range c.passes {
+		if now-p.time > ms {
+			offset = p.upto
+		}
+	}
+	return offset
+}
+
+// CompactedRange returns the compacted prefix of the log.
+func (p *Partition) CompactedRange() CompactedRange { return p.compaction.CompactedRange }
