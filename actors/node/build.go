@@ -128,16 +128,16 @@ func (n *Node) initManagers() (err error) {
 		OnIDsSkipped: n.members.MarkIDsSkipped,
 	})
 	n.replicaMgr, err = replicamgr.New(n.nodeCtx, n.replicas, replicamgr.Options{
-		Disk: n.store, Journal: n.writer, Host: n.host, Leaders: n.leaders, Groups: coordinators{n}, Space: n.space, Membership: n.members, Describe: n.registration, Submit: n.controller,
+		Disk: n.store, Writer: n.writer, Host: n.host, Leaders: n.leaders, Coordinators: coordinators{n}, Space: n.space, Membership: n.members, Describe: n.registration, Submit: n.controller,
 		Replica: replica.Options{Limits: n.raftLimits(), Stages: &n.stages, Producers: n.producers, Metrics: &n.meters, Tracer: n.config.Tracer, VerifyTxn: n.transactions.Join},
-		Local:   n.localConfig(), CacheBytes: n.cacheBytes, Crowded: n.isWriteBacklogFull, LogBytes: n.config.RebuildBytesPerSecond,
+		Local:   n.localConfig(), CacheBytes: n.cacheBytes, IsWriteBacklogFull: n.isWriteBacklogFull, RebuildBytesPerSecond: n.config.RebuildBytesPerSecond,
 	})
 	if err != nil {
 		return err
 	}
 	n.controller.ReplicaMgr, n.members.ReplicaMgr = n.replicaMgr, n.replicaMgr
 	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
-		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.replicaMgr.UnhurriedStore(), Dir: n.config.Dir, Settings: n.Setting,
+		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.replicaMgr.RetryingStore(), Dir: n.config.Dir, Settings: n.Setting,
 		Scrub: n.config.Scrub, MaxCompactionKeys: n.config.maxCompactionKeys(), PeerClocks: n.members.PeerClocks, DiskLossBlocker: n.members.DiskLossBlocker,
 		SyncMetadata: n.metaSync.Sync,
 	})

@@ -56,7 +56,7 @@ type Node struct {
 	leaders    *leadership.Manager
 	rpcs       *rpc.Registry
 	members    *membership.Manager
-	replicaMgr *replicamgr.Hosting
+	replicaMgr *replicamgr.Manager
 	replicas   *replicamgr.Replicas
 	observer   *status.Observer
 	space      *logmgr.SpaceMonitor
@@ -86,7 +86,7 @@ func StartWithEnv(w Env, c Config) (*Node, error) {
 		n.nodeCtx.Transport.SetPeer(id, c.Peers[id])
 	}
 	n.nodeCtx.StartTask(n.run)
-	n.nodeCtx.StartTask(n.replicaMgr.Tick)
+	n.nodeCtx.StartTask(n.replicaMgr.RunTicker)
 	n.nodeCtx.StartTask(n.leaders.RunGossip)
 	n.nodeCtx.StartTask(n.space.Run)
 	n.nodeCtx.StartTask(n.space.MaintainBallast)
@@ -103,7 +103,7 @@ func (n *Node) run() {
 		n.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
-	for _, f := range []func(){n.members.Register, n.members.PreventDowngrade, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer, n.replicaMgr.ReplaceLost, n.replicaMgr.TellMembers, n.replicaMgr.ServeMemberRefreshes, n.members.WatchForRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction, n.observer.WatchWaits, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.Watch} {
+	for _, f := range []func(){n.members.Register, n.members.PreventDowngrade, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer, n.replicaMgr.ReplaceLost, n.replicaMgr.ReportMembershipChanges, n.replicaMgr.ServeMemberRefreshes, n.members.WatchForRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction, n.observer.WatchWaits, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.Watch} {
 		n.nodeCtx.StartTask(f)
 	}
 	n.nodeCtx.StartTask(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })

@@ -23,7 +23,7 @@ var _ transport.Receiver = receiver{}
 // notification or dropped. A heartbeat delivered afterwards would restore the failed leader and
 // force the replica to wait for an election timeout.
 func (r receiver) HandleRaft(from metadata.NodeID, messages []transport.RaftMessage) {
-	r.n.members.RunIfVerified(from, func() { r.n.replicaMgr.HandOut(from, messages) })
+	r.n.members.RunIfVerified(from, func() { r.n.replicaMgr.DispatchRaftMessages(from, messages) })
 }
 
 // HandleNotification implements transport.Receiver.
@@ -44,14 +44,14 @@ func (r receiver) HandleNotification(from metadata.NodeID, kind string, body []b
 // HandleChunkRequest implements transport.Receiver. It ignores nodes that are not verified members.
 func (r receiver) HandleChunkRequest(from metadata.NodeID, request *raft.ChunkRequest) {
 	if r.n.members.CheckVerified(from) {
-		r.n.replicaMgr.Pulled(from, request)
+		r.n.replicaMgr.HandleChunkRequest(from, request)
 	}
 }
 
 // HandleChunk implements transport.Receiver. It ignores nodes that are not verified members.
 func (r receiver) HandleChunk(from metadata.NodeID, chunk *raft.Chunk) {
 	if r.n.members.CheckVerified(from) {
-		r.n.replicaMgr.Chunk(chunk)
+		r.n.replicaMgr.HandleChunk(chunk)
 	}
 }
 
@@ -62,7 +62,7 @@ func (r receiver) HandleRPC(from metadata.NodeID, kind string, body []byte, repl
 
 // Unreachable implements transport.Receiver.
 func (r receiver) Unreachable(s storage.RaftGroupID, to storage.ReplicaID) {
-	r.n.replicaMgr.Unreachable(s, to)
+	r.n.replicaMgr.ReportUnreachable(s, to)
 }
 
 // OnPeerStateChange implements transport.Receiver.
@@ -75,7 +75,7 @@ func (r receiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
 		})
 	} else {
 		r.n.members.OnPeerDisconnected(peer)
-		r.n.replicaMgr.Down(peer)
+		r.n.replicaMgr.ReportNodeDown(peer)
 	}
 	r.n.nodeCtx.PeerConnChanged.Fire()
 	r.n.leaders.Updates().Fire()
@@ -87,7 +87,7 @@ func (n *Node) registerRPCHandlers() {
 	n.rpcs = t
 	n.leaders.RegisterRPCs(t)
 	n.space.RegisterRPCs(t)
-	n.replicaMgr.Answer(t)
+	n.replicaMgr.RegisterRPCs(t)
 	n.controller.RegisterRPCs(t)
 	n.observer.Answer(t)
 	n.transactions.Answer(t)

@@ -128,9 +128,9 @@ func (n *Node) internalClient() sharemgr.Client {
 // leads.
 func (n *Node) endTransactions(ctx context.Context, target metadata.NodeID, endings []txnmarker.Ending) ([]txnmarker.Failure, error) {
 	if target == n.nodeCtx.ID {
-		return replicamgr.EndQuestion.CallWith(endings, func(body []byte) ([]byte, error) { return n.callLocal(ctx, replicamgr.EndQuestion.Name, body) })
+		return replicamgr.WriteMarkersRPC.CallWith(endings, func(body []byte) ([]byte, error) { return n.callLocal(ctx, replicamgr.WriteMarkersRPC.Name, body) })
 	}
-	return replicamgr.EndQuestion.Call(ctx, n.nodeCtx.Transport, target, endings)
+	return replicamgr.WriteMarkersRPC.Call(ctx, n.nodeCtx.Transport, target, endings)
 }
 
 // callLocal dispatches an RPC to the local handler and waits for the response or until ctx is done.

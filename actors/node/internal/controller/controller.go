@@ -32,7 +32,7 @@ type LeaderTracker interface {
 type ReplicaManager interface {
 	Survivors() ([]recovery.Survivor, error)
 	// ForceRecovery makes the step's replica, on any node, continue without the lost members.
-	ForceAt(context.Context, recovery.Step) error
+	ForceRecovery(context.Context, recovery.Step) error
 	Lost() []replicamgr.Loss
 }
 

@@ -63,7 +63,7 @@ func (o *Controller) collectSurvivors(ctx context.Context, image *metadata.Image
 		if id == o.nodeCtx.ID || slices.Contains(lost, id) {
 			continue
 		}
-		remote, err := replicamgr.LeftQuestion.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
+		remote, err := replicamgr.SurvivorsRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
 		switch {
 		case err == nil && !slices.ContainsFunc(remote, isInitializedMetaReplica):
 			return nil, nil, invalidRequestf("node %d has no metadata yet and cannot list its replicas: restart it with this "+
@@ -91,7 +91,7 @@ func isInitializedMetaReplica(s recovery.Survivor) bool {
 }
 
 func (o *Controller) hasLostMetadata(ctx context.Context, id metadata.NodeID) bool {
-	lost, err := replicamgr.MetaLostQuestion.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
+	lost, err := replicamgr.MetaLostRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
 	return err == nil && lost
 }
 
@@ -179,7 +179,7 @@ func (o *Controller) executePlan(ctx context.Context, p recovery.Plan, submit su
 	}
 	var failed []string
 	for _, s := range steps {
-		if err := o.ReplicaMgr.ForceAt(ctx, s); err != nil {
+		if err := o.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
 			failed = append(failed, fmt.Sprintf("%s: %v", s.Name, err))
 		}
 	}
@@ -201,7 +201,7 @@ func (o *Controller) recoverMeta(ctx context.Context, s recovery.Step, r metadat
 		return err
 	}
 	s.Then = [][]byte{data}
-	if err := o.ReplicaMgr.ForceAt(ctx, s); err != nil {
+	if err := o.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
 		return err
 	}
 	if err := o.nodeCtx.WaitUntil(ctx, o.Leaders.Updates(), func() bool { return o.nodeCtx.MetaLeader() >= 0 }); err != nil {

@@ -25,7 +25,7 @@ type slowReplicaManager struct {
 	callerReturned <-chan struct{} // closed after the request returns
 }
 
-func (s *slowReplicaManager) ForceAt(ctx context.Context, _ recovery.Step) error {
+func (s *slowReplicaManager) ForceRecovery(ctx context.Context, _ recovery.Step) error {
 	if s.forced++; s.forced == 2 {
 		s.cancel()
 		<-s.callerReturned
@@ -88,7 +88,7 @@ type crashingReplicaManager struct {
 	log [][]byte // entries appended by the recovery step
 }
 
-func (b *crashingReplicaManager) ForceAt(_ context.Context, s recovery.Step) error {
+func (b *crashingReplicaManager) ForceRecovery(_ context.Context, s recovery.Step) error {
 	b.log = s.Then
 	return errors.New("the node is gone")
 }
@@ -199,7 +199,7 @@ func TestPlanRecoveryForLostReplicaOnLiveNode(t *testing.T) {
 type metaLostPeer struct{ fakeSurvivors }
 
 func (b *metaLostPeer) Call(_ context.Context, _ metadata.NodeID, method string, _ []byte) ([]byte, error) {
-	if method == replicamgr.MetaLostQuestion.Name {
+	if method == replicamgr.MetaLostRPC.Name {
 		return []byte("true"), nil
 	}
 	return nil, &transport.RemoteError{Text: "it has just started"}

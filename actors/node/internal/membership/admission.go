@@ -232,7 +232,7 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 		}
 	}
 	if _, err := m.ReplicaMgr.State(placed.Replica.ID); errors.Is(err, storage.ErrNotFound) {
-		m.ReplicaMgr.Write([]storage.Append{replicamgr.Begin(placed)})
+		m.ReplicaMgr.Write([]storage.Append{replicamgr.InitialAppend(placed)})
 	}
 	if id.BootstrapMembers == nil {
 		if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers, id.RetiredBootstrapMembers = resp.BootstrapMembers, nil }); err != nil {

@@ -214,10 +214,10 @@ func TestJoinResumesAfterCrash(t *testing.T) {
 	old, in := storage.Append{State: storage.State{RaftGroup: 300, Replica: 5}}, metaOn4(12)
 	store := memory.New()
 	d := syncWriter{t, store}
-	d.Writes([]groupcommit.Write{{Append: old}, {Append: replicamgr.Begin(metadata.PlacedReplica{Partition: in, Replica: in.Replicas[0]})}})
+	d.Writes([]groupcommit.Write{{Append: old}, {Append: replicamgr.InitialAppend(metadata.PlacedReplica{Partition: in, Replica: in.Replicas[0]})}})
 	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: &seedTransport{}, Log: slog.New(slog.DiscardHandler)})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, RetiredIncarnation: 6})
-	hosted, err := replicamgr.New(nodeCtx, nil, replicamgr.Options{Disk: store, Journal: d, Host: d})
+	hosted, err := replicamgr.New(nodeCtx, nil, replicamgr.Options{Disk: store, Writer: d, Host: d})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func (m *Manager) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftG
 	m.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
 		p := i.RaftGroup(ref.RaftGroup)
-		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(m.ReplicaMgr.Electorates(ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
+		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(m.ReplicaMgr.VoterSets(ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
 			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}
 	})

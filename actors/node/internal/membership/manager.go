@@ -33,7 +33,7 @@ type Options struct {
 	Describe func() metadata.Node // returns the node's registration record
 	Serve    func()               // starts serving clients; called after registration
 
-	ReplicaMgr *replicamgr.Hosting // must be set before Start
+	ReplicaMgr *replicamgr.Manager // must be set before Start
 }
 
 // Manager manages this node's cluster membership. Its methods are safe for concurrent use unless

@@ -38,7 +38,7 @@ func (m *Manager) startServing() {
 	}
 	m.servingSince = m.nodeCtx.Now()
 	m.Serve()
-	m.ReplicaMgr.Sweep()
+	m.ReplicaMgr.ScheduleOrphanCleanup()
 	m.nodeCtx.StartTask(m.maintainRegistration)
 }
 

@@ -14,77 +14,80 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Force has a replica of this node go on without lost ones. done is called once.
-func (hs *Hosting) Force(s recovery.Step, done func(error)) {
-	hs.errands.add(func() { done(hs.forceOne(s)) })
+// ForceLocal schedules the forced recovery of a local replica without its lost members. It calls
+// done exactly once.
+func (mgr *Manager) ForceLocal(s recovery.Step, done func(error)) {
+	mgr.tasks.add(func() { done(mgr.forceReplica(s)) })
 }
 
-// errLed refuses a recovery of what needs none.
-var errLed = errors.New("the shard has a leader")
+// errHasLeader rejects forced recovery of a Raft group that does not need it.
+var errHasLeader = errors.New("the Raft group has a leader")
 
-// forceOne writes the operator's word into the log of a replica. One that runs is stopped for it
-// and opened again; one that the image is too old to place begins with it.
-func (hs *Hosting) forceOne(s recovery.Step) error {
-	h := hs.replicas.now().byRaftGroup[s.RaftGroup]
+// forceReplica appends the forced membership change to a replica's log. A running replica is
+// stopped and reopened. A replica that is newer than the image applies the change when it is first
+// opened.
+func (mgr *Manager) forceReplica(s recovery.Step) error {
+	h := mgr.replicas.snapshot().byRaftGroup[s.RaftGroup]
 	switch {
-	case h == nil && hs.sleeps(s):
+	case h == nil && mgr.isStoredButUnopened(s):
 	case h == nil || h.ref.Replica != s.Replica:
-		return fmt.Errorf("replica %d does not run here any more", s.Replica)
+		return fmt.Errorf("replica %d is no longer running on this node", s.Replica)
 	case h.ref.View().Leader != 0:
-		return errLed
+		return errHasLeader
 	default:
-		hs.halt(s.RaftGroup, h)
+		mgr.stopReplica(s.RaftGroup, h)
 	}
-	a, err := hs.forced(s)
+	a, err := mgr.buildRecoveryAppend(s)
 	if err == nil {
-		hs.here.Log.Warn("the operator has a replica go on without the majority of its shard", "partition", s.Name, "shard", s.RaftGroup, "replica", s.Replica,
-			"lost", s.Lost, "at", a.State.Commit, "term", a.State.Term)
-		hs.Write([]storage.Append{a})
+		mgr.nodeCtx.Log.Warn("forcing replica recovery without quorum at operator request", "partition", s.Name, "raft_group", s.RaftGroup, "replica", s.Replica,
+			"lost", s.Lost, "commit_index", a.State.Commit, "term", a.State.Term)
+		mgr.Write([]storage.Append{a})
 	}
 	if s.RaftGroup != metadata.MetaRaftGroup {
-		return err // the next look at the image opens it
+		return err // the next reconciliation reopens the replica
 	}
-	return errors.Join(err, hs.openMetaAgain())
+	return errors.Join(err, mgr.reopenMeta())
 }
 
-// openMetaAgain opens the replica of __meta, which was stopped. If that fails the node ends:
-// nothing opens it but a restart.
-func (hs *Hosting) openMetaAgain() error {
-	err := hs.OpenMeta()
+// reopenMeta opens the stopped metadata replica. An error is fatal, because only a restart would
+// open it again.
+func (mgr *Manager) reopenMeta() error {
+	err := mgr.OpenMeta()
 	if err != nil {
-		hs.here.FatalUnlessStopping(err)
+		mgr.nodeCtx.FatalUnlessStopping(err)
 	}
 	return err
 }
 
-// sleeps reports whether a replica is on disk, and whole as far as is known, and was not opened
-// yet.
-func (hs *Hosting) sleeps(s recovery.Step) bool {
-	state, err := hs.State(s.Replica)
-	return err == nil && state.RaftGroup == s.RaftGroup && s.RaftGroup != metadata.MetaRaftGroup && !hs.lost.has(s.Replica)
+// isStoredButUnopened reports whether the step's partition replica is on disk and not known to be
+// corrupt. The caller has checked that it is not running.
+func (mgr *Manager) isStoredButUnopened(s recovery.Step) bool {
+	state, err := mgr.State(s.Replica)
+	return err == nil && state.RaftGroup == s.RaftGroup && s.RaftGroup != metadata.MetaRaftGroup && !mgr.lost.has(s.Replica)
 }
 
-// halt stops a replica and waits until all that it wrote is durable.
-func (hs *Hosting) halt(s storage.RaftGroupID, h *hosted) {
-	hs.replicas.change(nil, []storage.RaftGroupID{s})
-	actors.AwaitAll(hs.here, h.address.Stop)
-	hs.Groups.Forget(s)
-	hs.Leaders.OnReplicaRemoved(s)
-	hs.awaitJournal()
+// stopReplica stops a replica and waits until its writes are durable.
+func (mgr *Manager) stopReplica(s storage.RaftGroupID, h *localReplica) {
+	mgr.replicas.update(nil, []storage.RaftGroupID{s})
+	actors.AwaitAll(mgr.nodeCtx, h.address.Stop)
+	mgr.Coordinators.Forget(s)
+	mgr.Leaders.OnReplicaRemoved(s)
+	mgr.flushWrites()
 }
 
-// forced makes the entries of a recovery.
-func (hs *Hosting) forced(s recovery.Step) (storage.Append, error) {
-	state, err := hs.State(s.Replica)
+// buildRecoveryAppend returns the write that performs a recovery step.
+func (mgr *Manager) buildRecoveryAppend(s recovery.Step) (storage.Append, error) {
+	state, err := mgr.State(s.Replica)
 	if err != nil {
 		return storage.Append{}, err
 	}
-	checkpoint, err := hs.Disk.Checkpoint(s.Replica)
+	checkpoint, err := mgr.Disk.Checkpoint(s.Replica)
 	if err != nil {
 		return storage.Append{}, err
 	}
-	f := raft.ForceOptions{State: state, Checkpoint: checkpoint, Entries: hs.Disk, Lost: s.Lost, Term: s.Term}
-	// what the lost nodes gave out last is not known, and must not be given out again
+	f := raft.ForceOptions{State: state, Checkpoint: checkpoint, Entries: mgr.Disk, Lost: s.Lost, Term: s.Term}
+	// The lost nodes may have allocated IDs that this replica has not seen. They must not be
+	// reused.
 	if s.RaftGroup == metadata.MetaRaftGroup {
 		skip := metadata.SkipIDsCommand()
 		data, err := skip.Encode()
@@ -96,30 +99,31 @@ func (hs *Hosting) forced(s recovery.Step) (storage.Append, error) {
 	return raft.Force(f)
 }
 
-// awaitJournal waits until all that was given to the journal is durable.
-func (hs *Hosting) awaitJournal() {
+// flushWrites blocks until all previously submitted writes are durable.
+func (mgr *Manager) flushWrites() {
 	done := make(chan struct{})
-	hs.Journal.Write(groupcommit.Write{Done: func() { close(done) }})
-	hs.awaitDurable(done)
+	mgr.Writer.Write(groupcommit.Write{Done: func() { close(done) }})
+	mgr.awaitDurable(done)
 }
 
-// forceQuestion has a replica go on without lost ones; it is answered once that does.
-var forceQuestion = rpc.Method[recovery.Step, rpc.Empty]{Name: "force"}
+// forceRPC executes a recovery step on the receiver and responds when it is complete.
+var forceRPC = rpc.Method[recovery.Step, rpc.Empty]{Name: "force"}
 
-func (hs *Hosting) forceAsked(_ metadata.NodeID, s recovery.Step, reply func(rpc.Empty, error)) {
-	hs.Force(s, func(err error) { reply(rpc.Empty{}, err) })
+func (mgr *Manager) handleForce(_ metadata.NodeID, s recovery.Step, reply func(rpc.Empty, error)) {
+	mgr.ForceLocal(s, func(err error) { reply(rpc.Empty{}, err) })
 }
 
-// ForceAt has a replica forced wherever it is.
-func (hs *Hosting) ForceAt(ctx context.Context, s recovery.Step) error {
-	if s.Node != hs.here.ID {
-		_, err := forceQuestion.Call(ctx, hs.here.Transport, s.Node, s)
+// ForceRecovery executes a recovery step on the node that hosts its replica and waits for the
+// result.
+func (mgr *Manager) ForceRecovery(ctx context.Context, s recovery.Step) error {
+	if s.Node != mgr.nodeCtx.ID {
+		_, err := forceRPC.Call(ctx, mgr.nodeCtx.Transport, s.Node, s)
 		return err
 	}
 	var failed error
 	done := make(chan struct{})
-	hs.Force(s, func(err error) { failed = err; close(done) })
-	if hs.here.Wait(actors.Forever, done, ctx.Done()) != 0 {
+	mgr.ForceLocal(s, func(err error) { failed = err; close(done) })
+	if mgr.nodeCtx.Wait(actors.Forever, done, ctx.Done()) != 0 {
 		return ctx.Err()
 	}
 	return failed

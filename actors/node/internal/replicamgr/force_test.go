@@ -16,53 +16,53 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// silent is a journal whose store has failed.
-type silent struct{}
+// stuckWriter never completes a write, like a writer whose store has failed.
+type stuckWriter struct{}
 
-func (silent) Write(groupcommit.Write)    {}
-func (silent) Writes([]groupcommit.Write) {}
+func (stuckWriter) Write(groupcommit.Write)    {}
+func (stuckWriter) Writes([]groupcommit.Write) {}
 
-// Who waits for the journal of a node that breaks does not wait for ever, or the node could not be
-// stopped, and does not go on.
-func TestTheJournalOfABrokenNodeIsNotWaitedFor(t *testing.T) {
-	here := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Fatal: func(error) {}})
-	hs := &Hosting{here: here, Options: Options{Journal: silent{}}}
+// When the node fails, a goroutine in flushWrites must exit. It must neither block shutdown nor
+// continue.
+func TestFlushWritesExitsOnNodeFailure(t *testing.T) {
+	nodeCtx := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Fatal: func(error) {}})
+	mgr := &Manager{nodeCtx: nodeCtx, Options: Options{Writer: stuckWriter{}}}
 	ended := make(chan struct{})
-	here.StartTask(func() {
-		hs.awaitJournal()
-		t.Error("it went on as if all was durable")
+	nodeCtx.StartTask(func() {
+		mgr.flushWrites()
+		t.Error("flushWrites returned although the write is not durable")
 	})
-	here.ReportFatal(errors.New("the disk burns"))
-	go func() { here.WaitForTasks(); close(ended) }()
+	nodeCtx.ReportFatal(errors.New("injected disk failure"))
+	go func() { nodeCtx.WaitForTasks(); close(ended) }()
 	select {
 	case <-ended:
 	case <-time.After(time.Minute):
-		t.Fatal("it waits for ever")
+		t.Fatal("timed out waiting for the task to exit")
 	}
 }
 
-// nowhere is a membership that does not know what this node's replica of __meta begins with.
-type nowhere struct{ Membership }
+// failingMembership is a Membership whose MetaState always fails.
+type failingMembership struct{ Membership }
 
-func (nowhere) MetaState() (storage.State, replica.Members, uint64, error) {
+func (failingMembership) MetaState() (storage.State, replica.Members, uint64, error) {
 	return storage.State{}, nil, 0, errors.New("the disk cannot be read")
 }
 
-// A node whose replica of __meta cannot be opened again, when it was stopped for a recovery, ends:
-// it would learn of nothing any more, and seem to be well.
-func TestANodeWithoutMetadataEnds(t *testing.T) {
+// If the metadata replica cannot be reopened after a recovery, the node must fail. Otherwise it
+// would appear healthy without receiving metadata.
+func TestMetaReopenFailureIsFatal(t *testing.T) {
 	var failed error
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed = err }})
-	hs := hostingOf(here, memory.New(), &crowd{})
-	hs.Membership, hs.Journal = nowhere{}, &written{}
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed = err }})
+	mgr := hostingOf(nodeCtx, memory.New(), &crowd{})
+	mgr.Membership, mgr.Writer = failingMembership{}, &written{}
 	const meta = metadata.MetaRaftGroup
-	if err := hs.Disk.Write([]storage.Append{founded(meta)}); err != nil {
+	if err := mgr.Disk.Write([]storage.Append{founded(meta)}); err != nil {
 		t.Fatal(err)
 	}
-	if err := hs.add(placedHere(meta)); err != nil {
+	if err := mgr.addReplicas(placedHere(meta)); err != nil {
 		t.Fatal(err)
 	}
-	if err := hs.forceOne(recovery.Step{RaftGroup: meta, Replica: 7}); err == nil || failed == nil {
-		t.Errorf("the operator is told %v, and the node ends over %v", err, failed)
+	if err := mgr.forceReplica(recovery.Step{RaftGroup: meta, Replica: 7}); err == nil || failed == nil {
+		t.Errorf("got error %v and fatal error %v, want both non-nil", err, failed)
 	}
 }

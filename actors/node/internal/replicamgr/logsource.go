@@ -9,60 +9,60 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// logSource is the actor that gives the logs of this node's replicas to those elsewhere that pull
-// them, no faster than its rate.
+// logSource is the actor that sends rate-limited log chunks to rebuilding replicas on other nodes.
 type logSource struct {
-	hosting *Hosting
-	address actors.Address // its own
-	source  raft.ChunkSource
-	nodes   map[storage.ReplicaID]metadata.NodeID // where those are that pull
-	rate    nodectx.RateLimiter
-	waiting bool // for the rate
+	mgr       *Manager
+	address   actors.Address // this actor's address
+	source    raft.ChunkSource
+	nodes     map[storage.ReplicaID]metadata.NodeID // node of each requesting replica
+	rate      nodectx.RateLimiter
+	throttled bool // a resumeSending timer is pending
 }
 
-// pulled is a Pull that came from a node.
-type pulled struct {
-	from metadata.NodeID
-	pull *raft.ChunkRequest
+// peerChunkRequest is a chunk request and the node that sent it.
+type peerChunkRequest struct {
+	from    metadata.NodeID
+	request *raft.ChunkRequest
 }
 
-// goOn tells the logSource that it may send again.
-type goOn struct{}
+// resumeSending notifies the logSource that its rate limit delay has elapsed.
+type resumeSending struct{}
 
-func (hs *Hosting) openSource() error {
-	l := &logSource{hosting: hs, source: raft.ChunkSource{ChunkBytes: hs.Replica.Limits.ChunkBytes}, nodes: make(map[storage.ReplicaID]metadata.NodeID)}
+func (mgr *Manager) startLogSource() error {
+	l := &logSource{mgr: mgr, source: raft.ChunkSource{ChunkBytes: mgr.Replica.Limits.ChunkBytes}, nodes: make(map[storage.ReplicaID]metadata.NodeID)}
 	if l.source.ChunkBytes == 0 {
 		l.source.ChunkBytes = raft.DefaultChunkBytes
 	}
-	l.rate.BytesPerSecond = hs.LogBytes
+	l.rate.BytesPerSecond = mgr.RebuildBytesPerSecond
 	if l.rate.BytesPerSecond == 0 {
-		l.rate.BytesPerSecond = defaultLendBytes
+		l.rate.BytesPerSecond = defaultRebuildBytesPerSecond
 	}
-	address, err := hs.Host.Spawn("log-source", l)
+	address, err := mgr.Host.Spawn("log-source", l)
 	if err != nil {
 		return err
 	}
-	l.address, hs.source = address, address
+	l.address, mgr.source = address, address
 	return nil
 }
 
-// Pulled takes a Pull of another node. One whose disk is full would drop what it asks for.
-func (hs *Hosting) Pulled(from metadata.NodeID, p *raft.ChunkRequest) {
-	if hs.Space.IsPeerFull(from) {
+// HandleChunkRequest pins the requested log and queues the request. It ignores a peer with a full
+// disk, which would drop the chunks.
+func (mgr *Manager) HandleChunkRequest(from metadata.NodeID, p *raft.ChunkRequest) {
+	if mgr.Space.IsPeerFull(from) {
 		return
 	}
-	if ref := hs.replicas.Get(p.RaftGroup); ref != nil && ref.Replica == p.To {
+	if ref := mgr.replicas.Get(p.RaftGroup); ref != nil && ref.Replica == p.To {
 		ref.Send(&replica.PinLog{To: p.From, Next: p.Next})
 	}
-	hs.source.Send(&pulled{from, p})
+	mgr.source.Send(&peerChunkRequest{from, p})
 }
 
-// Chunk takes a piece of a log that a replica here pulls, which asks again for one that is dropped.
-func (hs *Hosting) Chunk(c *raft.Chunk) {
-	if !c.Unavailable && hs.noRoom() {
+// HandleChunk delivers a log chunk to the local replica. The replica requests dropped chunks again.
+func (mgr *Manager) HandleChunk(c *raft.Chunk) {
+	if !c.Unavailable && mgr.shouldDropAppends() {
 		return
 	}
-	if ref := hs.replicas.Get(c.RaftGroup); ref != nil && ref.Replica == c.To {
+	if ref := mgr.replicas.Get(c.RaftGroup); ref != nil && ref.Replica == c.To {
 		ref.Send(&replica.ChunkReceived{Chunk: c})
 	}
 }
@@ -71,40 +71,40 @@ func (hs *Hosting) Chunk(c *raft.Chunk) {
 func (l *logSource) HandleBatch(messages []any) {
 	for _, m := range messages {
 		switch m := m.(type) {
-		case *pulled:
-			l.nodes[m.pull.From] = m.from
-			l.source.HandleRequest(m.pull)
-		case *goOn:
-			l.waiting = false
+		case *peerChunkRequest:
+			l.nodes[m.request.From] = m.from
+			l.source.HandleRequest(m.request)
+		case *resumeSending:
+			l.throttled = false
 		}
 	}
-	for !l.waiting && l.source.HasPending() {
-		if wait := l.rate.Delay(l.hosting.here.Now()); wait > 0 {
-			l.waiting = true
-			l.hosting.here.After(wait, func() { l.address.Send(&goOn{}) })
+	for !l.throttled && l.source.HasPending() {
+		if wait := l.rate.Delay(l.mgr.nodeCtx.Now()); wait > 0 {
+			l.throttled = true
+			l.mgr.nodeCtx.After(wait, func() { l.address.Send(&resumeSending{}) })
 			return
 		}
-		l.give()
+		l.sendNextChunk()
 	}
 }
 
-// give sends the next chunk. One that is lost on its way, or that the link has no room for, is
-// asked for again.
-func (l *logSource) give() {
-	c, bytes, err := l.source.Next(l.hosting.Store())
+// sendNextChunk reads and sends one chunk. If it is lost or exceeds the send window, the receiver
+// requests it again.
+func (l *logSource) sendNextChunk() {
+	c, bytes, err := l.source.Next(l.mgr.Store())
 	l.rate.Consume(bytes)
 	if err != nil {
-		l.hosting.here.Log.Error("the log of a replica here cannot be given to another", "shard", c.RaftGroup, "error", err)
+		l.mgr.nodeCtx.Log.Error("failed to read log chunk for a rebuilding replica", "raft_group", c.RaftGroup, "error", err)
 	}
-	if ref := l.hosting.replicas.Get(c.RaftGroup); c.Unavailable && ref != nil {
+	if ref := l.mgr.replicas.Get(c.RaftGroup); c.Unavailable && ref != nil {
 		ref.Send(&replica.SnapshotFailed{To: c.To})
 	}
-	l.hosting.here.Transport.SendChunk(l.nodes[c.To], c)
+	l.mgr.nodeCtx.Transport.SendChunk(l.nodes[c.To], c)
 }
 
 // Stopped implements actors.Actor.
 func (l *logSource) Stopped() {}
 
-// defaultLendBytes is how much of its logs a node gives away in a second: a part of what a disk and
-// a network of today can do, so that clients hardly notice.
-const defaultLendBytes = 64 << 20
+// defaultRebuildBytesPerSecond is the default chunk rate limit. It is a fraction of typical disk
+// and network bandwidth, to limit the impact on clients.
+const defaultRebuildBytesPerSecond = 64 << 20

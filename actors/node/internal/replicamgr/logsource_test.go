@@ -17,25 +17,25 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// disks are how full those of the nodes are.
-type disks struct {
-	own  diskspace.Level
-	full []metadata.NodeID
+// fakeSpace is a SpaceMonitor with fixed levels.
+type fakeSpace struct {
+	local diskspace.Level
+	full  []metadata.NodeID
 }
 
-func (d *disks) LocalLevel() diskspace.Level        { return d.own }
-func (d *disks) IsPeerFull(id metadata.NodeID) bool { return slices.Contains(d.full, id) }
-func (d *disks) HasSpace() bool                     { return d.own == diskspace.Ample }
+func (d *fakeSpace) LocalLevel() diskspace.Level        { return d.local }
+func (d *fakeSpace) IsPeerFull(id metadata.NodeID) bool { return slices.Contains(d.full, id) }
+func (d *fakeSpace) HasSpace() bool                     { return d.local == diskspace.Ample }
 
-// asking are links that count chunk requests.
-type asking struct {
+// countingTransport counts chunk requests.
+type countingTransport struct {
 	transport.Transport
-	told int
+	requests int
 }
 
-func (a *asking) RequestChunks(metadata.NodeID, *raft.ChunkRequest) { a.told++ }
+func (a *countingTransport) RequestChunks(metadata.NodeID, *raft.ChunkRequest) { a.requests++ }
 
-// mailbox is an actor that only counts what it is sent.
+// mailbox is an actor address that counts messages.
 type mailbox struct {
 	actors.Address
 	messages int
@@ -43,67 +43,67 @@ type mailbox struct {
 
 func (m *mailbox) Send(any) { m.messages++ }
 
-// deaf hears of views and does nothing.
-type deaf struct{}
+// noopLeaderTracker ignores all notifications.
+type noopLeaderTracker struct{}
 
-func (deaf) OnViewChanged(*replica.View)          {}
-func (deaf) OnReplicaRemoved(storage.RaftGroupID) {}
-func (deaf) OnLeaderRegistered()                  {}
+func (noopLeaderTracker) OnViewChanged(*replica.View)          {}
+func (noopLeaderTracker) OnReplicaRemoved(storage.RaftGroupID) {}
+func (noopLeaderTracker) OnLeaderRegistered()                  {}
 
-// resting is a Hosting with one replica that does nothing.
-func resting(t *testing.T, begin storage.Append, d *disks, links transport.Transport) (*Hosting, *mailbox) {
+// newManagerWithStubReplica returns a Manager with one replica whose messages are only counted.
+func newManagerWithStubReplica(t *testing.T, initial storage.Append, d *fakeSpace, tr transport.Transport) (*Manager, *mailbox) {
 	t.Helper()
-	hs := &Hosting{here: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: links}), replicas: &Replicas{}}
-	hs.Space, hs.Crowded, hs.Leaders = d, func() bool { return false }, deaf{}
-	store, box, own := memory.New(), &mailbox{}, begin.State
-	if err := store.Write([]storage.Append{begin}); err != nil {
+	mgr := &Manager{nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: tr}), replicas: &Replicas{}}
+	mgr.Space, mgr.IsWriteBacklogFull, mgr.Leaders = d, func() bool { return false }, noopLeaderTracker{}
+	store, box, state := memory.New(), &mailbox{}, initial.State
+	if err := store.Write([]storage.Append{initial}); err != nil {
 		t.Fatal(err)
 	}
 	ref, err := replica.OpenPartition(replica.Options{
-		RaftGroup: own.RaftGroup, Replica: own.Replica, Self: 1, State: own, Store: store, Node: replicaHost{hs},
+		RaftGroup: state.RaftGroup, Replica: state.Replica, Self: 1, State: state, Store: store, Node: replicaHost{mgr},
 	}, func(*replica.Actor) (replica.Mailbox, error) { return box.Send, nil })
 	if err != nil {
 		t.Fatal(err)
 	}
-	hs.replicas.change(map[storage.RaftGroupID]*hosted{own.RaftGroup: {ref: ref}}, nil)
+	mgr.replicas.update(map[storage.RaftGroupID]*localReplica{state.RaftGroup: {ref: ref}}, nil)
 	box.messages = 0
-	return hs, box
+	return mgr, box
 }
 
-// The log that goes with a snapshot takes space as entries do. A node whose disk is full neither
-// takes it nor asks for it, and is given none; that there is none to give it hears.
-func TestAFullDiskTakesNoLogs(t *testing.T) {
-	d, links := &disks{}, &asking{}
-	begin := raft.Join(300, 7)
-	own := begin.State
-	hs, box := resting(t, begin, d, links)
-	piece := &raft.Chunk{RaftGroup: own.RaftGroup, To: own.Replica, First: 1, Entries: []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1))}}}
-	gone := &raft.Chunk{RaftGroup: own.RaftGroup, To: own.Replica, Unavailable: true}
+// A node with a full disk neither accepts nor requests log chunks. It still delivers Unavailable
+// responses.
+func TestFullDiskDropsChunks(t *testing.T) {
+	d, tr := &fakeSpace{}, &countingTransport{}
+	initial := raft.Join(300, 7)
+	state := initial.State
+	mgr, box := newManagerWithStubReplica(t, initial, d, tr)
+	piece := &raft.Chunk{RaftGroup: state.RaftGroup, To: state.Replica, First: 1, Entries: []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1))}}}
+	unavailable := &raft.Chunk{RaftGroup: state.RaftGroup, To: state.Replica, Unavailable: true}
 	for _, c := range []struct {
 		level         diskspace.Level
 		chunks, pulls int
 	}{{diskspace.Low, 2, 1}, {diskspace.Full, 1, 0}, {diskspace.Ample, 2, 1}} {
-		d.own, box.messages, links.told = c.level, 0, 0
-		for _, chunk := range []*raft.Chunk{piece, gone} {
-			hs.Chunk(chunk)
+		d.local, box.messages, tr.requests = c.level, 0, 0
+		for _, chunk := range []*raft.Chunk{piece, unavailable} {
+			mgr.HandleChunk(chunk)
 		}
-		replicaHost{hs}.RequestChunks(2, &raft.ChunkRequest{RaftGroup: own.RaftGroup, From: own.Replica})
-		if box.messages != c.chunks || links.told != c.pulls {
-			t.Errorf("disk at level %d: %d chunks were taken and %d asked for, want %d and %d", c.level, box.messages, links.told, c.chunks, c.pulls)
+		replicaHost{mgr}.RequestChunks(2, &raft.ChunkRequest{RaftGroup: state.RaftGroup, From: state.Replica})
+		if box.messages != c.chunks || tr.requests != c.pulls {
+			t.Errorf("disk level %d: got %d chunks delivered and %d requested, want %d and %d", c.level, box.messages, tr.requests, c.chunks, c.pulls)
 		}
 	}
 }
 
-// A node that is full is given no logs, whatever it asked for before it was.
-func TestAFullPeerIsGivenNoLogs(t *testing.T) {
-	d, source := &disks{full: []metadata.NodeID{3}}, &mailbox{}
-	hs, box := resting(t, raft.Join(300, 7), d, nil)
-	hs.source = source
-	ask := &raft.ChunkRequest{RaftGroup: 300, From: 8, To: 7}
+// A peer with a full disk receives no chunks, even if it requested them earlier.
+func TestChunkRequestFromFullPeerIgnored(t *testing.T) {
+	d, source := &fakeSpace{full: []metadata.NodeID{3}}, &mailbox{}
+	mgr, box := newManagerWithStubReplica(t, raft.Join(300, 7), d, nil)
+	mgr.source = source
+	req := &raft.ChunkRequest{RaftGroup: 300, From: 8, To: 7}
 	for _, from := range []metadata.NodeID{2, 3} {
-		hs.Pulled(from, ask)
+		mgr.HandleChunkRequest(from, req)
 	}
 	if source.messages != 1 || box.messages != 1 {
-		t.Errorf("%d pulls were taken, and %d held the log, want those of one node", source.messages, box.messages)
+		t.Errorf("got %d queued requests and %d log pins, want 1 and 1", source.messages, box.messages)
 	}
 }

@@ -15,59 +15,59 @@ import (
 )
 
 const (
-	settleEvery   = 2 * tickEvery
-	settleTimeout = time.Second
+	membershipReportInterval = 2 * tickInterval
+	membershipConfirmTimeout = time.Second
 )
 
-// TellMembers tells __meta what members the shards have that this node leads, where that is news,
-// until the node stops.
-func (hs *Hosting) TellMembers() {
+// ReportMembershipChanges periodically reports the membership changes of locally led Raft groups to
+// the metadata, until the node stops.
+func (mgr *Manager) ReportMembershipChanges() {
 	var last *metadata.Image
-	hs.here.Every(settleEvery, func(time.Time) { last = hs.tellNews(last) })
+	mgr.nodeCtx.Every(membershipReportInterval, func(time.Time) { last = mgr.reportMembershipOnce(last) })
 }
 
-// tellNews tells what is news once. It takes and returns the last image by which all was told
-// that there was to tell; nil if there is none.
-func (hs *Hosting) tellNews(last *metadata.Image) *metadata.Image {
-	i := hs.here.Image()
-	seen, behind := hs.seen(i, i == last)
-	if last = i; len(seen)+len(behind) > 0 {
+// reportMembershipOnce runs one reporting round. It returns the current image if no change was
+// found, and nil otherwise. last is the previous round's result.
+func (mgr *Manager) reportMembershipOnce(last *metadata.Image) *metadata.Image {
+	i := mgr.nodeCtx.Image()
+	reports, rewound := mgr.collectMembershipChanges(i, i == last)
+	if last = i; len(reports)+len(rewound) > 0 {
 		last = nil
 	}
-	if seen = hs.confirmed(append(seen, hs.stillLed(behind)...)); len(seen) > 0 {
-		hs.tellSettled(seen)
+	if reports = mgr.filterDurable(append(reports, mgr.filterStillLeader(rewound)...)); len(reports) > 0 {
+		mgr.submitMembershipReports(reports)
 	}
 	return last
 }
 
-// seen returns the members of the led shards that differ from what the image says. If the last look
-// was at the same image and all that it saw is told, those are left out whose replicas have rested
-// since. What is as of no later entry than was told last would change nothing, unless the log went
-// back: those shards are apart.
-func (hs *Hosting) seen(i *metadata.Image, sameImage bool) (seen []metadata.MembershipReport, behind []sighting) {
-	for _, ref := range hs.replicas.now().refs {
+// collectMembershipChanges returns the locally led Raft groups whose membership differs from the
+// image. If sameImage is set, it skips replicas that have been idle since the last round. The
+// metadata ignores reports at or below the last reported index, so those are returned separately;
+// see rewoundReport.
+func (mgr *Manager) collectMembershipChanges(i *metadata.Image, sameImage bool) (reports []metadata.MembershipReport, rewound []rewoundReport) {
+	for _, ref := range mgr.replicas.snapshot().refs {
 		v := ref.View()
-		if rested := ref.StayedIdle(); rested && sameImage || v.Role != replica.Leader {
+		if idle := ref.StayedIdle(); idle && sameImage || v.Role != replica.Leader {
 			continue
 		}
 		p, g := i.RaftGroup(ref.RaftGroup), ref.Membership()
 		if p == nil || g == nil || g.Version != p.Version || !g.Durable || len(g.Conf.GetVotersOutgoing()) > 0 {
 			continue
 		}
-		s := metadata.MembershipReport{RaftGroup: ref.RaftGroup, Version: g.Version, Index: asOf(v, g), Voters: ReplicaIDs(g.Conf.GetVoters()), Learners: ReplicaIDs(g.Conf.GetLearners())}
+		s := metadata.MembershipReport{RaftGroup: ref.RaftGroup, Version: g.Version, Index: membershipIndex(v, g), Voters: ReplicaIDs(g.Conf.GetVoters()), Learners: ReplicaIDs(g.Conf.GetLearners())}
 		switch {
 		case !p.NeedsMembershipReport(s.Voters, s.Learners):
 		case s.Index > p.ReportedIndex:
-			seen = append(seen, s)
+			reports = append(reports, s)
 		case v.Conf == g.Conf && s.RaftGroup != metadata.MetaRaftGroup:
 			s.Index = p.ReportedIndex + 1
-			behind = append(behind, sighting{ref, v.Epoch, s})
+			rewound = append(rewound, rewoundReport{ref, v.Epoch, s})
 		}
 	}
-	return seen, behind
+	return reports, rewound
 }
 
-// ReplicaIDs are raft's ids as the store's.
+// ReplicaIDs converts Raft node IDs to replica IDs.
 func ReplicaIDs(ids []uint64) []storage.ReplicaID {
 	out := make([]storage.ReplicaID, len(ids))
 	for i, id := range ids {
@@ -76,104 +76,108 @@ func ReplicaIDs(ids []uint64) []storage.ReplicaID {
 	return out
 }
 
-// confirmed keeps what a majority of the voters cannot forget any more. What leaves is deleted
-// then, and must not be needed by a replica that forgot in a crash that it has left.
-func (hs *Hosting) confirmed(seen []metadata.MembershipReport) []metadata.MembershipReport {
-	if len(seen) == 0 {
+// filterDurable returns the reports whose configuration a majority of the voters has persisted. A
+// report causes removed replicas to be deleted, so a crash must not restore a configuration that
+// needs them.
+func (mgr *Manager) filterDurable(reports []metadata.MembershipReport) []metadata.MembershipReport {
+	if len(reports) == 0 {
 		return nil
 	}
-	at := make(map[metadata.NodeID][]metadata.MembershipReport) // whom to ask about what
+	byNode := make(map[metadata.NodeID][]metadata.MembershipReport) // reports to confirm with each peer
 	votes := make(map[storage.RaftGroupID]int)
-	for _, s := range seen {
-		members := hs.here.Members(s.RaftGroup)
+	for _, s := range reports {
+		members := mgr.nodeCtx.Members(s.RaftGroup)
 		for _, v := range s.Voters {
-			if node := members.NodeOf(v); node == hs.here.ID {
+			if node := members.NodeOf(v); node == mgr.nodeCtx.ID {
 				votes[s.RaftGroup]++
 			} else {
-				at[node] = append(at[node], s)
+				byNode[node] = append(byNode[node], s)
 			}
 		}
 	}
 	var mu sync.Mutex
-	var asks []func()
-	for _, node := range slices.Sorted(maps.Keys(at)) {
-		asks = append(asks, func() {
-			yes := hs.askGroup(node, at[node])
+	var calls []func()
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		calls = append(calls, func() {
+			durable := mgr.queryDurableMembership(node, byNode[node])
 			mu.Lock()
 			defer mu.Unlock()
-			for _, s := range yes {
+			for _, s := range durable {
 				votes[s]++
 			}
 		})
 	}
-	actors.RunConcurrently(hs.here, asks...)
-	return slices.DeleteFunc(seen, func(s metadata.MembershipReport) bool { return votes[s.RaftGroup] <= len(s.Voters)/2 })
+	actors.RunConcurrently(mgr.nodeCtx, calls...)
+	return slices.DeleteFunc(reports, func(s metadata.MembershipReport) bool { return votes[s.RaftGroup] <= len(s.Voters)/2 })
 }
 
-// askGroup asks a node which of the shards' members its replicas cannot forget.
-func (hs *Hosting) askGroup(node metadata.NodeID, about []metadata.MembershipReport) (yes []storage.RaftGroupID) {
-	if !hs.here.Transport.Up(node) {
+// queryDurableMembership returns the Raft groups for which a peer has persisted the reported
+// configuration, or nil on error.
+func (mgr *Manager) queryDurableMembership(node metadata.NodeID, reports []metadata.MembershipReport) (durable []storage.RaftGroupID) {
+	if !mgr.nodeCtx.Transport.Up(node) {
 		return nil
 	}
-	ctx, cancel := hs.here.Timeout(hs.here.Context, settleTimeout)
+	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, membershipConfirmTimeout)
 	defer cancel()
-	yes, err := groupQuestion.Call(ctx, hs.here.Transport, node, about)
+	durable, err := durableMembershipRPC.Call(ctx, mgr.nodeCtx.Transport, node, reports)
 	if err != nil {
 		return nil
 	}
-	return yes
+	return durable
 }
 
-// groupQuestion asks which members of shards the asked node cannot forget.
-var groupQuestion = rpc.Method[[]metadata.MembershipReport, []storage.RaftGroupID]{Name: "group"}
+// durableMembershipRPC returns the Raft groups for which the receiver has persisted the given
+// configuration.
+var durableMembershipRPC = rpc.Method[[]metadata.MembershipReport, []storage.RaftGroupID]{Name: "group"}
 
-func (hs *Hosting) confirm(_ metadata.NodeID, about []metadata.MembershipReport) ([]storage.RaftGroupID, error) {
-	yes := []storage.RaftGroupID{}
-	for _, s := range about {
-		ref := hs.replicas.Get(s.RaftGroup)
+func (mgr *Manager) handleDurableMembership(_ metadata.NodeID, reports []metadata.MembershipReport) ([]storage.RaftGroupID, error) {
+	durable := []storage.RaftGroupID{}
+	for _, s := range reports {
+		ref := mgr.replicas.Get(s.RaftGroup)
 		if ref == nil {
 			continue
 		}
 		g := ref.Membership()
 		if g != nil && g.Durable && len(g.Conf.GetVotersOutgoing()) == 0 &&
-			same(g.Conf.GetVoters(), s.Voters) && same(g.Conf.GetLearners(), s.Learners) {
-			yes = append(yes, s.RaftGroup)
+			equalReplicaSets(g.Conf.GetVoters(), s.Voters) && equalReplicaSets(g.Conf.GetLearners(), s.Learners) {
+			durable = append(durable, s.RaftGroup)
 		}
 	}
-	return yes, nil
+	return durable, nil
 }
 
-// same reports whether two lists hold the same, in whatever order.
-func same(a []uint64, b []storage.ReplicaID) bool {
+// equalReplicaSets reports whether a and b contain the same IDs in any order.
+func equalReplicaSets(a []uint64, b []storage.ReplicaID) bool {
 	sorted := ReplicaIDs(a)
 	slices.Sort(sorted)
 	return slices.Equal(sorted, slices.Sorted(slices.Values(b)))
 }
 
-func (hs *Hosting) tellSettled(seen []metadata.MembershipReport) {
-	ctx, cancel := hs.here.Timeout(hs.here.Context, nodectx.CommandTimeout)
+func (mgr *Manager) submitMembershipReports(reports []metadata.MembershipReport) {
+	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if _, err := hs.Submit.Submit(ctx, metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: seen}}); err != nil {
-		if !hs.here.Stopped() {
-			hs.here.Log.Debug("the metadata could not be told of members", "error", err)
+	if _, err := mgr.Submit.Submit(ctx, metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: reports}}); err != nil {
+		if !mgr.nodeCtx.Stopped() {
+			mgr.nodeCtx.Log.Debug("failed to report Raft group membership to the metadata", "error", err)
 		}
 		return
 	}
-	for _, s := range seen {
-		hs.here.Log.Info("the members of a shard changed", "partition", hs.here.RaftGroupName(s.RaftGroup), "voters", s.Voters, "learners", s.Learners)
+	for _, s := range reports {
+		mgr.nodeCtx.Log.Info("Raft group membership changed", "partition", mgr.nodeCtx.RaftGroupName(s.RaftGroup), "voters", s.Voters, "learners", s.Learners)
 	}
 }
 
-// Electorates returns the nodes of those that vote in a shard which this node leads, as the shard
-// itself has them: one set, or two while members are exchanged. nil if they are not known.
-func (hs *Hosting) Electorates(ref *replica.Ref) (sets [][]metadata.NodeID) {
+// VoterSets returns the voter nodes in a local leader's Raft configuration: one set, or two during
+// joint consensus. Lost or unknown replicas appear as -1. It returns nil if the configuration is
+// unknown.
+func (mgr *Manager) VoterSets(ref *replica.Ref) (sets [][]metadata.NodeID) {
 	g := ref.Membership()
 	if g == nil || g.Conf == nil {
 		return nil
 	}
-	members := hs.here.Members(ref.RaftGroup)
+	members := mgr.nodeCtx.Members(ref.RaftGroup)
 	lost := func(id storage.ReplicaID) bool {
-		p := hs.here.Image().RaftGroup(ref.RaftGroup)
+		p := mgr.nodeCtx.Image().RaftGroup(ref.RaftGroup)
 		return p != nil && slices.ContainsFunc(p.Leaving, func(r metadata.Replica) bool { return r.ID == id && r.Lost })
 	}
 	for _, voters := range [][]uint64{g.Conf.GetVoters(), g.Conf.GetVotersOutgoing()} {

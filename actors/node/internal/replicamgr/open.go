@@ -8,43 +8,43 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// options are what a replica of a shard on this node is opened with.
-func (hs *Hosting) options(state storage.State, h *hosted) replica.Options {
-	o := hs.Replica
-	o.RaftGroup, o.Replica, o.Self, o.Members, o.Version = state.RaftGroup, state.Replica, hs.here.ID, h.members, h.version
-	o.TailCacheBytes = func() int { return hs.CacheBytes(hs.Placed()) }
+// replicaOptions returns the options for opening a local replica.
+func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica.Options {
+	o := mgr.Replica
+	o.RaftGroup, o.Replica, o.Self, o.Members, o.Version = state.RaftGroup, state.Replica, mgr.nodeCtx.ID, h.members, h.version
+	o.TailCacheBytes = func() int { return mgr.CacheBytes(mgr.AssignedCount()) }
 	if o.Limits.CacheBytes == 0 {
-		// of entries that the tail holds too, for the most part
+		// mostly the same entries as the tail cache
 		o.Limits.CacheBytes = uint64(o.TailCacheBytes())
 	}
 	if o.Limits.CheckpointBytes == 0 {
-		o.Limits.CheckpointBytes = checkpointBytes(hs.Placed())
+		o.Limits.CheckpointBytes = checkpointBytes(mgr.AssignedCount())
 	}
-	o.State, o.Store, o.Node, o.HasDiskSpace = state, hs.Store(), replicaHost{hs}, hs.Space.HasSpace
-	o.Now = func() int64 { return hs.here.Now().UnixMilli() }
+	o.State, o.Store, o.Node, o.HasDiskSpace = state, mgr.Store(), replicaHost{mgr}, mgr.Space.HasSpace
+	o.Now = func() int64 { return mgr.nodeCtx.Now().UnixMilli() }
 	return o
 }
 
-// A node that was killed reads and applies again what lies behind the checkpoints of its replicas.
-// replayBytes is how much that is to be for all of them, as far as the bounds for one allow: with
-// less the checkpoints themselves would weigh.
+// After a crash, a node replays the entries after each replica's checkpoint. totalReplayBytes is
+// the target across all replicas, subject to the per-replica bounds. Below the minimum, checkpoints
+// would be too expensive.
 const (
-	replayBytes = 128 << 20
-	leastReplay = 128 << 10
-	mostReplay  = 1 << 20
+	totalReplayBytes   = 128 << 20
+	minCheckpointBytes = 128 << 10
+	maxCheckpointBytes = 1 << 20
 )
 
-// checkpointBytes is after how many bytes one of so many replicas has a checkpoint.
+// checkpointBytes returns the log bytes between checkpoints, given the number of local replicas.
 func checkpointBytes(replicas int64) uint64 {
-	return uint64(min(max(replayBytes/max(replicas, 1), leastReplay), mostReplay))
+	return uint64(min(max(totalReplayBytes/max(replicas, 1), minCheckpointBytes), maxCheckpointBytes))
 }
 
-// spawner starts a replica's actor and keeps its address in h.
-func (hs *Hosting) spawner(h *hosted) replica.Spawner {
+// spawner returns a function that starts a replica's actor and stores its address in h.
+func (mgr *Manager) spawner(h *localReplica) replica.Spawner {
 	return func(a *replica.Actor) (replica.Mailbox, error) {
-		address, err := hs.Host.Spawn(a.Name(), a)
+		address, err := mgr.Host.Spawn(a.Name(), a)
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", errPassing, err)
+			return nil, fmt.Errorf("%w: %w", errTransient, err)
 		}
 		h.address = address
 		return address.Send, nil
@@ -52,26 +52,25 @@ func (hs *Hosting) spawner(h *hosted) replica.Spawner {
 }
 
 // OpenMeta opens this node's replica of __meta.
-func (hs *Hosting) OpenMeta() error {
-	state, members, version, err := hs.Membership.MetaState()
+func (mgr *Manager) OpenMeta() error {
+	state, members, version, err := mgr.Membership.MetaState()
 	if err != nil {
-		return fmt.Errorf("this node's replica of the metadata: %w", err)
+		return fmt.Errorf("load local metadata replica: %w", err)
 	}
-	h := &hosted{members: members, version: version, commit: max(state.Commit, version)}
-	h.ref, err = replica.OpenMetadata(hs.options(state, h), hs.Local, hs.spawner(h), hs.imageApplied)
+	h := &localReplica{members: members, version: version, minImageIndex: max(state.Commit, version)}
+	h.ref, err = replica.OpenMetadata(mgr.replicaOptions(state, h), mgr.Local, mgr.spawner(h), mgr.onImageApplied)
 	if err != nil {
 		return err
 	}
-	hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: h}, nil)
-	hs.here.SetMetaReplica(h.ref)
+	mgr.replicas.update(map[storage.RaftGroupID]*localReplica{metadata.MetaRaftGroup: h}, nil)
+	mgr.nodeCtx.SetMetaReplica(h.ref)
 	return nil
 }
 
-// imageApplied is called by the actor of __meta with every image. A replica that is opened again
-// shows those of its checkpoint and of its log once more: what was known does not become unknown by
-// it, or replicas would be taken for deleted.
-func (hs *Hosting) imageApplied(i *metadata.Image) {
-	if i.Index >= hs.here.Image().Index {
-		hs.here.SetImage(i)
+// onImageApplied publishes an image from the metadata actor. It ignores the older images that a
+// reopened replica replays, which would make newer replicas appear deleted.
+func (mgr *Manager) onImageApplied(i *metadata.Image) {
+	if i.Index >= mgr.nodeCtx.Image().Index {
+		mgr.nodeCtx.SetImage(i)
 	}
 }

@@ -15,182 +15,182 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Loss is a replica on this node whose data cannot be used, and why.
+// Loss describes a local replica with unusable data.
 type Loss struct {
-	RaftGroup storage.RaftGroupID `json:"Shard"`
-	Replica   storage.ReplicaID   `json:"Replica"`
-	Topic     string              `json:"Topic"`
-	Partition int32               `json:"Partition"`
-	Cause     string              `json:"Cause"`
-	Refused   string              `json:"Refused,omitempty"` // why no other replica takes its place, if none does
+	RaftGroup         storage.RaftGroupID `json:"Shard"`
+	Replica           storage.ReplicaID   `json:"Replica"`
+	Topic             string              `json:"Topic"`
+	Partition         int32               `json:"Partition"`
+	Cause             string              `json:"Cause"`
+	NotReplacedReason string              `json:"Refused,omitempty"` // set while replacement is blocked
 }
 
-// outOfService are the replicas on this node that are out of service until others have taken their
-// places.
-type outOfService struct {
-	mu  sync.Mutex
-	all map[storage.ReplicaID]Loss
-	new chan struct{} // holds a token after one was added
-	// put are those of them that __meta refused to replace
-	put map[storage.ReplicaID]putOff
+// lossTracker holds the local replicas that are out of service until they are replaced.
+type lossTracker struct {
+	mu        sync.Mutex
+	byReplica map[storage.ReplicaID]Loss
+	added     chan struct{} // receives a token when a loss is added
+	// backoffs holds the losses whose replacement the metadata rejected.
+	backoffs map[storage.ReplicaID]replaceBackoff
 }
 
-// putOff is when __meta is asked again about a loss.
-type putOff struct {
+// replaceBackoff schedules the next replacement attempt.
+type replaceBackoff struct {
 	until time.Time
-	pause time.Duration
+	delay time.Duration
 }
 
-func newOutOfService() *outOfService {
-	return &outOfService{all: make(map[storage.ReplicaID]Loss), new: make(chan struct{}, 1), put: make(map[storage.ReplicaID]putOff)}
+func newLossTracker() *lossTracker {
+	return &lossTracker{byReplica: make(map[storage.ReplicaID]Loss), added: make(chan struct{}, 1), backoffs: make(map[storage.ReplicaID]replaceBackoff)}
 }
 
-// add reports whether the loss is news.
-func (l *outOfService) add(loss Loss) bool {
+// add records a loss and reports whether it is new.
+func (l *lossTracker) add(loss Loss) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, known := l.all[loss.Replica]; known {
+	if _, known := l.byReplica[loss.Replica]; known {
 		return false
 	}
-	l.all[loss.Replica] = loss
+	l.byReplica[loss.Replica] = loss
 	select {
-	case l.new <- struct{}{}:
+	case l.added <- struct{}{}:
 	default:
 	}
 	return true
 }
 
 // has reports whether a replica is out of service.
-func (l *outOfService) has(r storage.ReplicaID) bool {
+func (l *lossTracker) has(r storage.ReplicaID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, ok := l.all[r]
+	_, ok := l.byReplica[r]
 	return ok
 }
 
-// list returns the outOfService in order of replica.
-func (l *outOfService) list() []Loss {
+// list returns the losses sorted by replica ID.
+func (l *lossTracker) list() []Loss {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	list := make([]Loss, 0, len(l.all))
-	for _, r := range slices.Sorted(maps.Keys(l.all)) {
-		list = append(list, l.all[r])
+	list := make([]Loss, 0, len(l.byReplica))
+	for _, r := range slices.Sorted(maps.Keys(l.byReplica)) {
+		list = append(list, l.byReplica[r])
 	}
 	return list
 }
 
-// due returns those of the list about which __meta is to be asked.
-func (l *outOfService) due(now time.Time) []Loss {
+// dueForReplacement returns the losses that are not in backoff.
+func (l *lossTracker) dueForReplacement(now time.Time) []Loss {
 	list := l.list()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.DeleteFunc(list, func(loss Loss) bool { return now.Before(l.put[loss.Replica].until) })
+	return slices.DeleteFunc(list, func(loss Loss) bool { return now.Before(l.backoffs[loss.Replica].until) })
 }
 
-// putOff has __meta left alone with a loss that it refuses to replace, for longer each time: many
-// would fill its log.
-func (l *outOfService) putOff(r storage.ReplicaID, now time.Time) {
+// backOff doubles the retry delay after a rejection, so that retries do not fill the metadata log.
+func (l *lossTracker) backOff(r storage.ReplicaID, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	pause := min(replaceLatest, max(replaceLater, 2*l.put[r].pause))
-	l.put[r] = putOff{now.Add(pause), pause}
+	delay := min(maxReplaceBackoff, max(minReplaceBackoff, 2*l.backoffs[r].delay))
+	l.backoffs[r] = replaceBackoff{now.Add(delay), delay}
 }
 
-// refused notes why a loss is not made good; false if that was known.
-func (l *outOfService) refused(r storage.ReplicaID, why string) bool {
+// setNotReplacedReason records why a replica is not replaced and reports whether the reason
+// changed.
+func (l *lossTracker) setNotReplacedReason(r storage.ReplicaID, reason string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	loss, ok := l.all[r]
-	if !ok || loss.Refused == why {
+	loss, ok := l.byReplica[r]
+	if !ok || loss.NotReplacedReason == reason {
 		return false
 	}
-	loss.Refused = why
-	l.all[r] = loss
+	loss.NotReplacedReason = reason
+	l.byReplica[r] = loss
 	return true
 }
 
-// settle forgets what another replica has taken the place of, or nobody asks for any more, and
-// returns it.
-func (l *outOfService) settle(i *metadata.Image) (over []storage.ReplicaID) {
+// pruneResolved removes and returns the losses whose replicas have been replaced or are no longer
+// assigned.
+func (l *lossTracker) pruneResolved(i *metadata.Image) (resolved []storage.ReplicaID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for r, loss := range l.all {
+	for r, loss := range l.byReplica {
 		p := i.RaftGroup(loss.RaftGroup)
 		if p == nil || !slices.ContainsFunc(p.Members(), func(m metadata.Replica) bool { return m.ID == r && !m.Lost }) {
-			delete(l.all, r)
-			delete(l.put, r)
-			over = append(over, r)
+			delete(l.byReplica, r)
+			delete(l.backoffs, r)
+			resolved = append(resolved, r)
 		}
 	}
-	return over
+	return resolved
 }
 
-// lose takes a replica out of service whose data cannot be used. Another one is to take its place.
-func (hs *Hosting) lose(p metadata.PlacedReplica, cause error) {
+// markLost takes a replica with unusable data out of service and queues it for replacement.
+func (mgr *Manager) markLost(p metadata.PlacedReplica, cause error) {
 	loss := Loss{p.Partition.RaftGroup, p.Replica.ID, p.Partition.Topic, p.Partition.Index, cause.Error(), ""}
-	if hs.lost.add(loss) {
-		hs.here.Log.Error("a replica is out of service and is replaced by a new one", "topic", loss.Topic, "partition", loss.Partition,
-			"shard", loss.RaftGroup, "replica", loss.Replica, "error", cause)
+	if mgr.lost.add(loss) {
+		mgr.nodeCtx.Log.Error("replica is out of service and will be replaced", "topic", loss.Topic, "partition", loss.Partition,
+			"raft_group", loss.RaftGroup, "replica", loss.Replica, "error", cause)
 	}
 }
 
 const (
-	replaceAgain  = time.Second      // between two tries to have a lost replica replaced
-	replaceLater  = 10 * time.Second // after a refusal
-	replaceLatest = 10 * time.Minute // after many
+	replaceRetryInterval = time.Second      // after a transient failure
+	minReplaceBackoff    = 10 * time.Second // after the first rejection
+	maxReplaceBackoff    = 10 * time.Minute // after repeated rejections
 )
 
-// ReplaceLost has lost replicas replaced, until the node stops.
-func (hs *Hosting) ReplaceLost() {
+// ReplaceLost requests replacements for lost replicas until the node stops.
+func (mgr *Manager) ReplaceLost() {
 	for {
-		wait := replaceLater
-		for _, loss := range hs.lost.due(hs.here.Now()) {
-			if !hs.replaceOne(loss) {
-				wait = replaceAgain
+		wait := minReplaceBackoff
+		for _, loss := range mgr.lost.dueForReplacement(mgr.nodeCtx.Now()) {
+			if !mgr.requestReplacement(loss) {
+				wait = replaceRetryInterval
 			}
 		}
-		if hs.here.Wait(wait, hs.lost.new, hs.here.Stopping) == 1 {
+		if mgr.nodeCtx.Wait(wait, mgr.lost.added, mgr.nodeCtx.Stopping) == 1 {
 			return
 		}
 	}
 }
 
-// replaceOne asks __meta for another replica in the place of one; false if no answer came. It does
-// not ask while this one is needed: one that leaves would be given up for the asking, and deleted.
-// An old image does not tell.
-func (hs *Hosting) replaceOne(l Loss) bool {
-	if !hs.upToDate.Load() {
+// requestReplacement submits a ReplaceReplica command and returns false if it should be retried
+// soon. It submits nothing while the replica is needed, because the metadata would delete a leaving
+// replica unconditionally. That check requires an up-to-date image.
+func (mgr *Manager) requestReplacement(l Loss) bool {
+	if !mgr.upToDate.Load() {
 		return false
 	}
-	if err := hs.needed(l); err != nil {
-		hs.notReplaced(l, err)
-		return !errors.Is(err, errNobodyLeads)
+	if err := mgr.checkReplaceable(l); err != nil {
+		mgr.recordNotReplaced(l, err)
+		return !errors.Is(err, errNoRemoteLeader)
 	}
-	ctx, cancel := hs.here.Timeout(hs.here.Context, nodectx.CommandTimeout)
+	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	r, err := hs.Submit.Submit(ctx, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: l.RaftGroup, Replica: l.Replica}})
+	r, err := mgr.Submit.Submit(ctx, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: l.RaftGroup, Replica: l.Replica}})
 	switch {
 	case err != nil:
 		return false
 	case r.Err != nil:
-		hs.lost.putOff(l.Replica, hs.here.Now())
-		hs.notReplaced(l, r.Err)
+		mgr.lost.backOff(l.Replica, mgr.nodeCtx.Now())
+		mgr.recordNotReplaced(l, r.Err)
 	default:
-		hs.here.Log.Warn("a lost replica is replaced", "topic", l.Topic, "partition", l.Partition, "replica", l.Replica)
+		mgr.nodeCtx.Log.Warn("replacing lost replica", "topic", l.Topic, "partition", l.Partition, "replica", l.Replica)
 	}
 	return true
 }
 
 var (
-	errNobodyLeads = errors.New("nobody else is known to lead the partition, who could tell that it is not needed")
-	errNeeded      = errors.New("it may hold what is nowhere else: without it no majority is in sync. Bring all nodes up; if that does not help, see troupe cluster recover --lost \"\"")
+	errNoRemoteLeader = errors.New("the partition has no known leader on another node to confirm that the replica is not needed")
+	errReplicaNeeded  = errors.New("the replica may hold the only copy of some data: no majority is in sync without it. " +
+		"Start all nodes; if that does not help, see troupe cluster recover --lost \"\"")
 )
 
-// needed tells why a replica may not be given up now, nil if it may. Of two, one with a log is
-// enough, or neither would ever be replaced. Of more it takes a majority in sync without it, which
-// has all that was acknowledged: another one may be down, and far behind.
-func (hs *Hosting) needed(l Loss) error {
-	i := hs.here.Image()
+// checkReplaceable returns an error if the replica must not be discarded yet. With two voters, one
+// intact log suffices, or neither could ever be replaced. With more, an in-sync majority without
+// the replica is required, since only that is sure to have all acknowledged writes.
+func (mgr *Manager) checkReplaceable(l Loss) error {
+	i := mgr.nodeCtx.Image()
 	p := i.RaftGroup(l.RaftGroup)
 	if p == nil {
 		return nil
@@ -201,58 +201,57 @@ func (hs *Hosting) needed(l Loss) error {
 	if len(p.CurrentVoters()) < 3 {
 		return nil
 	}
-	switch spared, known := hs.Membership.IsReplicaExpendable(l.RaftGroup); {
+	switch expendable, known := mgr.Membership.IsReplicaExpendable(l.RaftGroup); {
 	case !known:
-		return errNobodyLeads
-	case !spared:
-		return errNeeded
+		return errNoRemoteLeader
+	case !expendable:
+		return errReplicaNeeded
 	}
 	return nil
 }
 
-// notReplaced notes why a loss is not made good.
-func (hs *Hosting) notReplaced(l Loss, why error) {
-	if hs.lost.refused(l.Replica, why.Error()) {
-		hs.here.Log.Error("a lost replica is not replaced", "topic", l.Topic, "partition", l.Partition, "replica", l.Replica, "error", why)
+// recordNotReplaced records why a replica is not replaced, and logs each new reason.
+func (mgr *Manager) recordNotReplaced(l Loss, reason error) {
+	if mgr.lost.setNotReplacedReason(l.Replica, reason.Error()) {
+		mgr.nodeCtx.Log.Error("cannot replace lost replica", "topic", l.Topic, "partition", l.Partition, "replica", l.Replica, "error", reason)
 	}
 }
 
-// sweepAgain is the pause before another try to have the metadata confirm that this node is a
-// member.
-const sweepAgain = time.Second
+// cleanupRetryInterval is the delay between attempts to confirm the node's membership.
+const cleanupRetryInterval = time.Second
 
-// Sweep deletes what lies on this disk of replicas that were placed elsewhere or replaced while the
-// node was away. What there is to delete an old image does not tell: the metadata has to answer
-// first, however long that takes, and a node that it refuses ends.
-func (hs *Hosting) Sweep() {
-	hs.sweepBy(func(ctx context.Context) (metadata.Result, error) {
-		return hs.Submit.Submit(ctx, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: hs.Describe()}})
+// ScheduleOrphanCleanup arranges the deletion of replicas that were moved or replaced while the
+// node was down. That requires a current image, so it first commits a registration, retrying
+// indefinitely. A rejection fails the node.
+func (mgr *Manager) ScheduleOrphanCleanup() {
+	mgr.scheduleOrphanCleanup(func(ctx context.Context) (metadata.Result, error) {
+		return mgr.Submit.Submit(ctx, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: mgr.Describe()}})
 	})
 }
 
-func (hs *Hosting) sweepBy(register func(context.Context) (metadata.Result, error)) {
-	for !hs.here.Stopped() {
-		ctx, cancel := hs.here.Timeout(hs.here.Context, nodectx.CommandTimeout)
+func (mgr *Manager) scheduleOrphanCleanup(register func(context.Context) (metadata.Result, error)) {
+	for !mgr.nodeCtx.Stopped() {
+		ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 		r, err := register(ctx)
 		cancel()
 		switch {
 		case err != nil:
-			hs.here.Sleep(sweepAgain)
+			mgr.nodeCtx.Sleep(cleanupRetryInterval)
 		case r.Err != nil:
-			hs.here.FatalUnlessStopping(r.Err)
+			mgr.nodeCtx.FatalUnlessStopping(r.Err)
 			return
 		default:
-			hs.sweepAt.Store(r.Index)
-			hs.here.ImageChanged.Fire()
+			mgr.cleanupIndex.Store(r.Index)
+			mgr.nodeCtx.ImageChanged.Fire()
 			return
 		}
 	}
 }
 
-// buried returns what deletes the suspect replicas that an image does not know any more, in which
-// others have taken their places. The caller knows that the image is not old.
-func (hs *Hosting) buried(i *metadata.Image) []storage.Append {
-	suspect := hs.Disk.SuspectReplicas()
+// quarantinedRemovals returns the writes that delete quarantined replicas that are no longer in the
+// image. The image must be up to date.
+func (mgr *Manager) quarantinedRemovals(i *metadata.Image) []storage.Append {
+	suspect := mgr.Disk.SuspectReplicas()
 	if len(suspect) == 0 {
 		return nil
 	}
@@ -261,7 +260,7 @@ func (hs *Hosting) buried(i *metadata.Image) []storage.Append {
 			delete(suspect, m.ID)
 		}
 	})
-	hs.replicas.Each(func(ref *replica.Ref) { delete(suspect, ref.Replica) })
+	mgr.replicas.Each(func(ref *replica.Ref) { delete(suspect, ref.Replica) })
 	var removes []storage.Append
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
 		removes = append(removes, storage.Append{State: storage.State{RaftGroup: metadata.MetaRaftGroup, Replica: r}, Remove: true})
@@ -269,50 +268,50 @@ func (hs *Hosting) buried(i *metadata.Image) []storage.Append {
 	return removes
 }
 
-// neverOpened returns what deletes those of some replicas that lie on disk and do not run: they
-// were found damaged when they were to be opened, so nobody stops them. The caller knows that
-// nobody asks for them any more.
-func (hs *Hosting) neverOpened(over []storage.ReplicaID) (removes []storage.Append) {
-	if len(over) == 0 {
+// unopenedRemovals returns the writes that delete the given replicas if they are on disk but not
+// running. They failed to open, so the normal removal path misses them. The replicas must no longer
+// be assigned.
+func (mgr *Manager) unopenedRemovals(resolved []storage.ReplicaID) (removes []storage.Append) {
+	if len(resolved) == 0 {
 		return nil
 	}
-	states, err := hs.Disk.Replicas()
+	states, err := mgr.Disk.Replicas()
 	if err != nil {
-		return nil // the next start sweeps the disk
+		return nil // the next startup cleanup deletes them
 	}
 	for _, s := range states {
 		runs := func(ref *replica.Ref) bool { return ref.Replica == s.Replica }
-		if slices.Contains(over, s.Replica) && !slices.ContainsFunc(hs.replicas.All(), runs) {
+		if slices.Contains(resolved, s.Replica) && !slices.ContainsFunc(mgr.replicas.All(), runs) {
 			removes = append(removes, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Remove: true})
 		}
 	}
 	return removes
 }
 
-// swept returns what deletes the replicas on disk that an image does not know here. The caller
-// knows that the image is not old. Of which shard a suspect replica is, the disk does not tell: it
-// is deleted by its id.
-func (hs *Hosting) swept(placed map[storage.RaftGroupID]metadata.PlacedReplica) []storage.Append {
-	here := make(map[storage.ReplicaID]bool, len(placed))
+// orphanRemovals returns the writes that delete stored replicas that are neither assigned nor
+// running. placed must come from an up-to-date image. A quarantined replica's Raft group is
+// unknown, so it is deleted by ID alone.
+func (mgr *Manager) orphanRemovals(placed map[storage.RaftGroupID]metadata.PlacedReplica) []storage.Append {
+	retained := make(map[storage.ReplicaID]bool, len(placed))
 	for _, p := range placed {
-		here[p.Replica.ID] = true
+		retained[p.Replica.ID] = true
 	}
-	for _, h := range hs.replicas.now().byRaftGroup {
-		here[h.ref.Replica] = true
+	for _, h := range mgr.replicas.snapshot().byRaftGroup {
+		retained[h.ref.Replica] = true
 	}
 	var removes []storage.Append
-	states, err := hs.Disk.Replicas()
+	states, err := mgr.Disk.Replicas()
 	if err != nil {
 		return nil
 	}
 	for _, s := range states {
-		if !here[s.Replica] {
+		if !retained[s.Replica] {
 			removes = append(removes, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Remove: true})
 		}
 	}
-	suspect := hs.Disk.SuspectReplicas()
+	suspect := mgr.Disk.SuspectReplicas()
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
-		if !here[r] {
+		if !retained[r] {
 			removes = append(removes, storage.Append{State: storage.State{RaftGroup: metadata.MetaRaftGroup, Replica: r}, Remove: true})
 		}
 	}

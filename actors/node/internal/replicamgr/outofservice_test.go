@@ -28,8 +28,8 @@ func (c *counting) Submit(context.Context, metadata.Command) (metadata.Result, e
 }
 
 // losing is a Hosting on node 1 that lost replica 7 of shard 300.
-func losing(answers *counting, p *metadata.Partition) *Hosting {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+func losing(answers *counting, p *metadata.Partition) *Manager {
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	i := metadata.NewMachine().Image()
 	for id := range metadata.NodeID(3) {
 		i.Nodes[id+1] = &metadata.Node{ID: id + 1}
@@ -37,10 +37,10 @@ func losing(answers *counting, p *metadata.Partition) *Hosting {
 	p.RaftGroup, p.Topic = 300, "t"
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{p}}
 	i.RaftGroups[300] = metadata.RaftGroupRef{Topic: "t"}
-	here.SetImage(i)
-	hs := &Hosting{here: here, lost: newOutOfService(), Options: Options{Submit: answers}}
-	hs.lose(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: 7, Node: 1}}, errors.New("a byte is wrong"))
-	return hs
+	nodeCtx.SetImage(i)
+	mgr := &Manager{nodeCtx: nodeCtx, lost: newLossTracker(), Options: Options{Submit: answers}}
+	mgr.markLost(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: 7, Node: 1}}, errors.New("a byte is wrong"))
+	return mgr
 }
 
 // What a partition leaves is given up for the asking, and deleted: its node does not ask while
@@ -58,9 +58,9 @@ func TestTheLastWholeReplicaThatLeavesIsKept(t *testing.T) {
 		{"the next one had the log when the node was last up", metadata.Replica{ID: 8, Node: 2}, true, 0},
 	} {
 		answers := &counting{}
-		hs := losing(answers, &metadata.Partition{Replicas: []metadata.Replica{c.next}, Leaving: leaving})
-		hs.upToDate.Store(!c.old)
-		if answered := hs.replaceOne(hs.Lost()[0]); answers.asked != c.asked || answered == c.old {
+		mgr := losing(answers, &metadata.Partition{Replicas: []metadata.Replica{c.next}, Leaving: leaving})
+		mgr.upToDate.Store(!c.old)
+		if answered := mgr.requestReplacement(mgr.Lost()[0]); answers.asked != c.asked || answered == c.old {
 			t.Errorf("%s: __meta was asked %d times, want %d", c.name, answers.asked, c.asked)
 		}
 	}
@@ -93,15 +93,15 @@ func TestADamagedReplicaIsKeptAsLongAsItIsNeeded(t *testing.T) {
 		{"a majority is in sync without it", true, true, 1},
 	} {
 		answers, p := &counting{}, three
-		hs := losing(answers, &p)
-		hs.Membership = asked{nil, c.spared, c.known}
-		hs.upToDate.Store(true)
+		mgr := losing(answers, &p)
+		mgr.Membership = asked{nil, c.spared, c.known}
+		mgr.upToDate.Store(true)
 		// a leader is elected within moments
-		if answered := hs.replaceOne(hs.Lost()[0]); answers.asked != c.asked || answered != c.known {
+		if answered := mgr.requestReplacement(mgr.Lost()[0]); answers.asked != c.asked || answered != c.known {
 			t.Errorf("%s: __meta was asked %d times, want %d; it can wait: %v", c.name, answers.asked, c.asked, answered)
 		}
-		if why := hs.Lost()[0].Refused; (why == "") != (c.asked > 0) {
-			t.Errorf("%s: the operator is told %q", c.name, why)
+		if reason := mgr.Lost()[0].NotReplacedReason; (reason == "") != (c.asked > 0) {
+			t.Errorf("%s: the operator is told %q", c.name, reason)
 		}
 	}
 }
@@ -109,18 +109,18 @@ func TestADamagedReplicaIsKeptAsLongAsItIsNeeded(t *testing.T) {
 // Many losses that cannot be made good do not fill the log of __meta.
 func TestARefusedLossIsPutOffForLongerEachTime(t *testing.T) {
 	answers := &counting{answer: metadata.Result{Err: protocol.Errorf(kerr.KafkaStorageError, "no")}}
-	hs := losing(answers, &metadata.Partition{Replicas: []metadata.Replica{{ID: 7, Node: 1}, {ID: 8, Node: 2}}})
-	hs.upToDate.Store(true)
-	loss, now := hs.Lost()[0].Replica, time.Unix(0, 0)
-	hs.replaceOne(hs.Lost()[0])
-	if len(hs.lost.due(hs.here.Now())) > 0 || hs.Lost()[0].Refused == "" {
+	mgr := losing(answers, &metadata.Partition{Replicas: []metadata.Replica{{ID: 7, Node: 1}, {ID: 8, Node: 2}}})
+	mgr.upToDate.Store(true)
+	loss, now := mgr.Lost()[0].Replica, time.Unix(0, 0)
+	mgr.requestReplacement(mgr.Lost()[0])
+	if len(mgr.lost.dueForReplacement(mgr.nodeCtx.Now())) > 0 || mgr.Lost()[0].NotReplacedReason == "" {
 		t.Error("what was refused is due at once")
 	}
-	delete(hs.lost.put, storage.ReplicaID(loss))
+	delete(mgr.lost.backoffs, storage.ReplicaID(loss))
 	tries := 0
-	for end := now.Add(time.Hour); now.Before(end); now = now.Add(replaceLater) {
-		for range hs.lost.due(now) {
-			hs.lost.putOff(loss, now)
+	for end := now.Add(time.Hour); now.Before(end); now = now.Add(minReplaceBackoff) {
+		for range mgr.lost.dueForReplacement(now) {
+			mgr.lost.backOff(loss, now)
 			tries++
 		}
 	}

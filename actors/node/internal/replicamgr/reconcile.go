@@ -14,51 +14,51 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Reconcile makes the running replicas match every new image, until the node stops.
-func (hs *Hosting) Reconcile() {
+// Reconcile aligns the running replicas with each new image until the node stops.
+func (mgr *Manager) Reconcile() {
 	for {
-		next := hs.here.ImageChanged.Changed()
-		hs.errands.run()
-		if err := hs.match(hs.here.Image()); err != nil {
-			hs.here.FatalUnlessStopping(err)
+		next := mgr.nodeCtx.ImageChanged.Changed()
+		mgr.tasks.run()
+		if err := mgr.reconcileImage(mgr.nodeCtx.Image()); err != nil {
+			mgr.nodeCtx.FatalUnlessStopping(err)
 			return
 		}
-		again := actors.Forever
-		if hs.unopened {
-			again = openAgain
+		timeout := actors.Forever
+		if mgr.retryOpen {
+			timeout = openRetryInterval
 		}
-		if hs.here.Wait(again, next, hs.here.Stopping, hs.errands.due) == 1 {
+		if mgr.nodeCtx.Wait(timeout, next, mgr.nodeCtx.Stopping, mgr.tasks.ready) == 1 {
 			return
 		}
 	}
 }
 
-// openAgain is the pause before another try to open replicas.
-const openAgain = 5 * time.Second
+// openRetryInterval is the delay before reopening replicas after a transient error.
+const openRetryInterval = 5 * time.Second
 
-// match starts what the image places here and does not run, stops what it does not place here
-// any more, and tells the rest of changed members.
-func (hs *Hosting) match(i *metadata.Image) error {
-	hs.Membership.UpdatePeers(i)
-	if hs.Membership.CheckRemoved(i) {
+// reconcileImage starts newly assigned replicas, removes unassigned replicas, and notifies the rest
+// of membership changes.
+func (mgr *Manager) reconcileImage(i *metadata.Image) error {
+	mgr.Membership.UpdatePeers(i)
+	if mgr.Membership.CheckRemoved(i) {
 		return nil
 	}
-	placed := i.ReplicasOnNode(hs.here.ID, hs.here.Identity().Incarnation)
-	hs.placed.Store(int64(len(placed)))
-	if p, ok := i.MetaReplicaOnNode(hs.here.ID, hs.here.Identity().Incarnation); ok {
+	placed := i.ReplicasOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation)
+	mgr.assigned.Store(int64(len(placed)))
+	if p, ok := i.MetaReplicaOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation); ok {
 		placed[metadata.MetaRaftGroup] = p
 	}
-	var gone []storage.RaftGroupID
+	var unassigned []storage.RaftGroupID
 	missing := make(map[storage.RaftGroupID]metadata.PlacedReplica)
-	running := hs.replicas.now()
+	running := mgr.replicas.snapshot()
 	for _, s := range running.raftGroups {
 		h := running.byRaftGroup[s]
 		p, ok := placed[s]
 		switch {
 		case ok && p.Replica.ID == h.ref.Replica:
-			hs.tellMembers(h, p.Partition, i.Index)
+			mgr.notifyMembersChanged(h, p.Partition, i.Index)
 		case s != metadata.MetaRaftGroup:
-			gone = append(gone, s)
+			unassigned = append(unassigned, s)
 		}
 	}
 	for s, p := range placed {
@@ -66,20 +66,20 @@ func (hs *Hosting) match(i *metadata.Image) error {
 			missing[s] = p
 		}
 	}
-	over := hs.lost.settle(i)
-	hs.remove(gone)
-	if at := hs.sweepAt.Load(); at != 0 && i.Index >= at {
-		hs.sweepAt.Store(0)
-		hs.Write(hs.swept(placed))
-		hs.upToDate.Store(true)
+	resolved := mgr.lost.pruneResolved(i)
+	mgr.removeReplicas(unassigned)
+	if index := mgr.cleanupIndex.Load(); index != 0 && i.Index >= index {
+		mgr.cleanupIndex.Store(0)
+		mgr.Write(mgr.orphanRemovals(placed))
+		mgr.upToDate.Store(true)
 	}
-	if hs.upToDate.Load() {
-		hs.Write(append(hs.buried(i), hs.neverOpened(over)...))
+	if mgr.upToDate.Load() {
+		mgr.Write(append(mgr.quarantinedRemovals(i), mgr.unopenedRemovals(resolved)...))
 	}
-	return hs.add(missing)
+	return mgr.addReplicas(missing)
 }
 
-func (hs *Hosting) tellMembers(h *hosted, p *metadata.Partition, index uint64) {
+func (mgr *Manager) notifyMembersChanged(h *localReplica, p *metadata.Partition, index uint64) {
 	members := replica.MembersOf(p)
 	if h.version != p.Version || !slices.Equal(h.members, members) {
 		h.members, h.version = members, p.Version
@@ -87,142 +87,142 @@ func (hs *Hosting) tellMembers(h *hosted, p *metadata.Partition, index uint64) {
 	}
 }
 
-// remove stops replicas and deletes what they hold.
-func (hs *Hosting) remove(raftGroups []storage.RaftGroupID) {
+// removeReplicas stops replicas and deletes their data.
+func (mgr *Manager) removeReplicas(raftGroups []storage.RaftGroupID) {
 	if len(raftGroups) == 0 {
 		return
 	}
-	running := hs.replicas.now().byRaftGroup
-	hs.replicas.change(nil, raftGroups)
+	running := mgr.replicas.snapshot().byRaftGroup
+	mgr.replicas.update(nil, raftGroups)
 	var stops []func(done func())
 	var removes []storage.Append
 	for _, s := range raftGroups {
 		h := running[s]
 		stops = append(stops, h.address.Stop)
-		hs.Leaders.OnReplicaRemoved(s)
-		hs.Groups.Forget(s)
+		mgr.Leaders.OnReplicaRemoved(s)
+		mgr.Coordinators.Forget(s)
 		removes = append(removes, storage.Append{State: storage.State{RaftGroup: s, Replica: h.ref.Replica}, Remove: true})
 	}
-	actors.AwaitAll(hs.here, stops...)
-	hs.Write(removes)
+	actors.AwaitAll(mgr.nodeCtx, stops...)
+	mgr.Write(removes)
 }
 
-// add opens replicas, writing first what those begin with that the store does not know.
-func (hs *Hosting) add(missing map[storage.RaftGroupID]metadata.PlacedReplica) error {
-	hs.unopened = false
+// addReplicas opens replicas, after persisting the initial state of new ones.
+func (mgr *Manager) addReplicas(missing map[storage.RaftGroupID]metadata.PlacedReplica) error {
+	mgr.retryOpen = false
 	if len(missing) == 0 {
 		return nil
 	}
-	states, err := hs.states()
+	states, err := mgr.loadStates()
 	if err != nil {
 		return err
 	}
-	suspect := hs.Disk.SuspectReplicas()
-	var begins []storage.Append
-	newest := hs.Disk.MaxCreatedReplica()
+	suspect := mgr.Disk.SuspectReplicas()
+	var initial []storage.Append
+	newest := mgr.Disk.MaxCreatedReplica()
 	for _, s := range slices.Sorted(maps.Keys(missing)) {
 		p := missing[s]
 		newest = max(newest, p.Replica.ID)
 		cause, bad := suspect[p.Replica.ID]
 		_, known := states[p.Replica.ID]
 		switch {
-		case hs.Disk.IsRemoved(p.Replica.ID):
-			delete(missing, s) // the image is one of before: __meta is being replayed after a restart
+		case mgr.Disk.IsRemoved(p.Replica.ID):
+			delete(missing, s) // stale image: the metadata log is being replayed after a restart
 		case bad:
 			delete(missing, s)
-			hs.lose(p, cause)
-		case !known && hs.forgotten(p):
+			mgr.markLost(p, cause)
+		case !known && mgr.checkMissingState(p):
 			delete(missing, s)
 		case !known:
-			a := Begin(p)
+			a := InitialAppend(p)
 			states[p.Replica.ID] = a.State
-			begins = append(begins, a)
+			initial = append(initial, a)
 		}
 	}
-	if err := hs.beginAll(begins, newest); err != nil {
+	if err := mgr.createReplicas(initial, newest); err != nil {
 		return err
 	}
-	hs.publish(hs.openAll(missing, states))
+	mgr.publish(mgr.openAll(missing, states))
 	return nil
 }
 
-// publish lets replicas be found. They run since they were opened, and may have won an election.
-func (hs *Hosting) publish(added map[storage.RaftGroupID]*hosted) {
-	hs.replicas.change(added, nil)
+// publish adds opened replicas to the table. They are already running and may have won an election.
+func (mgr *Manager) publish(added map[storage.RaftGroupID]*localReplica) {
+	mgr.replicas.update(added, nil)
 	for _, h := range added {
 		if h.ref.View().Role == replica.Leader {
-			hs.Leaders.OnLeaderRegistered()
+			mgr.Leaders.OnLeaderRegistered()
 			return
 		}
 	}
 }
 
-// openAll returns the replicas that could be opened. One that is damaged is lost; one that only
-// could not be read now is tried again: its data is good, and may be the last there is.
-func (hs *Hosting) openAll(missing map[storage.RaftGroupID]metadata.PlacedReplica, states map[storage.ReplicaID]storage.State) map[storage.RaftGroupID]*hosted {
-	added := make(map[storage.RaftGroupID]*hosted, len(missing))
-	var passing error
+// openAll returns the replicas that opened successfully. A corrupt replica is marked lost. A
+// transient failure is retried later, because the data may be the last intact copy.
+func (mgr *Manager) openAll(missing map[storage.RaftGroupID]metadata.PlacedReplica, states map[storage.ReplicaID]storage.State) map[storage.RaftGroupID]*localReplica {
+	added := make(map[storage.RaftGroupID]*localReplica, len(missing))
+	var transientErr error
 	for _, s := range slices.Sorted(maps.Keys(missing)) {
 		p := missing[s]
-		r, err := hs.open(p, states[p.Replica.ID])
+		r, err := mgr.openPartition(p, states[p.Replica.ID])
 		switch {
-		case errors.Is(err, errPassing):
-			passing = err
+		case errors.Is(err, errTransient):
+			transientErr = err
 		case err != nil:
-			hs.lose(p, err)
+			mgr.markLost(p, err)
 		default:
 			added[s] = r
 		}
 	}
-	if passing != nil && !hs.here.Stopped() {
-		hs.unopened = true
-		hs.here.Log.Error("replicas cannot be opened now, and are tried again", "error", passing)
+	if transientErr != nil && !mgr.nodeCtx.Stopped() {
+		mgr.retryOpen = true
+		mgr.nodeCtx.Log.Error("failed to open replicas; will retry", "error", transientErr)
 	}
 	return added
 }
 
-// forgotten reports whether a replica was here once that the disk does not know, and has another
-// one take its place.
-func (hs *Hosting) forgotten(p metadata.PlacedReplica) bool {
+// checkMissingState reports whether a replica without stored state may have existed on this disk,
+// so that it must not be created. If the loss is certain, it marks the replica lost.
+func (mgr *Manager) checkMissingState(p metadata.PlacedReplica) bool {
 	member := !p.Replica.Bootstrap && !p.Replica.Pending
 	switch {
-	case !member && p.Replica.ID > hs.Disk.MaxCreatedReplica():
+	case !member && p.Replica.ID > mgr.Disk.MaxCreatedReplica():
 		return false
-	// an old image may name one that was deleted before it was ever here
-	case member || hs.upToDate.Load():
-		hs.lose(p, errForgotten)
+	// A stale image may list a replica that was deleted before this node created it.
+	case member || mgr.upToDate.Load():
+		mgr.markLost(p, errStateMissing)
 	}
 	return true
 }
 
-// beginAll has replicas begin, and notes up to which one all were: a founding one that began again,
-// on a disk that has lost all of it, would vote a second time. Those that the disk knows count as
-// well, or nobody would ever make up for a note that a crash prevented or the disk lost. Ids are
-// given out in order, so the newest that is missing tells of all. It is noted once they are
-// durable: who crashes in between does not take one for forgotten that never was.
-func (hs *Hosting) beginAll(begins []storage.Append, newest storage.ReplicaID) error {
-	hs.Write(begins)
-	if newest == hs.Disk.MaxCreatedReplica() {
+// createReplicas persists the initial states and then the highest created replica ID. That ID
+// prevents a bootstrap replica whose data was lost from being recreated and voting twice. One ID
+// suffices because IDs are allocated in order. It also covers replicas already on disk, which
+// repairs a lost update. It is written last, so that a crash cannot make a never-created replica
+// look lost.
+func (mgr *Manager) createReplicas(initial []storage.Append, newest storage.ReplicaID) error {
+	mgr.Write(initial)
+	if newest == mgr.Disk.MaxCreatedReplica() {
 		return nil
 	}
-	return hs.Disk.SetMaxCreatedReplica(newest)
+	return mgr.Disk.SetMaxCreatedReplica(newest)
 }
 
-var errForgotten = errors.New("it was a member of its shard, and the disk knows nothing of it")
+var errStateMissing = errors.New("the replica was a member of its Raft group, but its state is missing from the disk")
 
-// Begin returns what a replica begins with that was never on this disk: the founding of its shard,
-// or nothing.
-func Begin(p metadata.PlacedReplica) storage.Append {
+// InitialAppend returns the first write of a new replica: the Raft group's bootstrap state, or an
+// empty state for a joining replica.
+func InitialAppend(p metadata.PlacedReplica) storage.Append {
 	if p.Replica.Bootstrap {
 		return raft.Bootstrap(p.Partition.RaftGroup, p.Replica.ID, p.Partition.InitialReplicas, nil)
 	}
 	return raft.Join(p.Partition.RaftGroup, p.Replica.ID)
 }
 
-func (hs *Hosting) open(p metadata.PlacedReplica, state storage.State) (*hosted, error) {
-	h := &hosted{members: replica.MembersOf(p.Partition), version: p.Partition.Version}
+func (mgr *Manager) openPartition(p metadata.PlacedReplica, state storage.State) (*localReplica, error) {
+	h := &localReplica{members: replica.MembersOf(p.Partition), version: p.Partition.Version}
 	var err error
-	h.ref, err = replica.OpenPartition(hs.options(state, h), hs.spawner(h))
+	h.ref, err = replica.OpenPartition(mgr.replicaOptions(state, h), mgr.spawner(h))
 	if err != nil {
 		return nil, fmt.Errorf("%s-%d: %w", p.Partition.Topic, p.Partition.Index, err)
 	}

@@ -39,7 +39,7 @@ func (nobody) Stop(done func()) { done() }
 
 // founded is a shard's founding on the disk of its one replica, 7.
 func founded(s storage.RaftGroupID) storage.Append {
-	return Begin(metadata.PlacedReplica{Partition: &metadata.Partition{RaftGroup: s, InitialReplicas: []storage.ReplicaID{7}}, Replica: metadata.Replica{ID: 7, Bootstrap: true}})
+	return InitialAppend(metadata.PlacedReplica{Partition: &metadata.Partition{RaftGroup: s, InitialReplicas: []storage.ReplicaID{7}}, Replica: metadata.Replica{ID: 7, Bootstrap: true}})
 }
 
 // placedHere has that replica on node 1, where it was for long.
@@ -49,10 +49,10 @@ func placedHere(s storage.RaftGroupID) map[storage.RaftGroupID]metadata.PlacedRe
 }
 
 // hostingOf makes a room on some disk.
-func hostingOf(here *nodectx.Node, disk storage.Store, host actors.Host) *Hosting {
-	return &Hosting{
-		Options: Options{Disk: disk, Host: host, Space: roomy{}, Leaders: unasked{}, Groups: ungrouped{}, CacheBytes: func(int64) int { return 0 }},
-		here:    here, replicas: &Replicas{}, lost: newOutOfService(),
+func hostingOf(nodeCtx *nodectx.Node, disk storage.Store, host actors.Host) *Manager {
+	return &Manager{
+		Options: Options{Disk: disk, Host: host, Space: roomy{}, Leaders: unasked{}, Coordinators: ungrouped{}, CacheBytes: func(int64) int { return 0 }},
+		nodeCtx: nodeCtx, replicas: &Replicas{}, lost: newLossTracker(),
 	}
 }
 
@@ -74,20 +74,20 @@ func TestAPassingErrorCondemnsNoReplica(t *testing.T) {
 		if err := disk.Write([]storage.Append{founded(256)}); err != nil {
 			t.Fatal(err)
 		}
-		here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-		hs := hostingOf(here, disk, host)
+		nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+		mgr := hostingOf(nodeCtx, disk, host)
 		disk.err, host.full = c.read, c.room
-		if err := hs.add(placedHere(256)); err != nil {
+		if err := mgr.addReplicas(placedHere(256)); err != nil {
 			t.Fatal(err)
 		}
-		if got := hs.Lost(); len(got) != c.lost || hs.unopened != (c.lost == 0) {
-			t.Errorf("%s: lost are %v, and it is tried again: %v", c.name, got, hs.unopened)
+		if got := mgr.Lost(); len(got) != c.lost || mgr.retryOpen != (c.lost == 0) {
+			t.Errorf("%s: lost are %v, and it is tried again: %v", c.name, got, mgr.retryOpen)
 		}
 		disk.err, host.full = nil, nil
-		if err := hs.add(placedHere(256)); err != nil {
+		if err := mgr.addReplicas(placedHere(256)); err != nil {
 			t.Fatal(err)
 		}
-		if c.lost == 0 && (hs.replicas.Get(256) == nil || hs.unopened) {
+		if c.lost == 0 && (mgr.replicas.Get(256) == nil || mgr.retryOpen) {
 			t.Errorf("%s: it is not opened afterwards", c.name)
 		}
 	}
@@ -106,11 +106,11 @@ func TestADamagedReplicaThatNeverRanLeavesTheDisk(t *testing.T) {
 	if err := disk.Write([]storage.Append{founded(256)}); err != nil {
 		t.Fatal(err)
 	}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	here.SetIdentity(&storage.Node{Incarnation: 1})
-	hs := hostingOf(here, disk, &crowd{})
-	hs.Membership, hs.Journal = member{}, direct{disk: disk}
-	hs.upToDate.Store(true)
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	nodeCtx.SetIdentity(&storage.Node{Incarnation: 1})
+	mgr := hostingOf(nodeCtx, disk, &crowd{})
+	mgr.Membership, mgr.Writer = member{}, direct{disk: disk}
+	mgr.upToDate.Store(true)
 	for _, c := range []struct {
 		name     string
 		replicas []metadata.Replica
@@ -122,10 +122,10 @@ func TestADamagedReplicaThatNeverRanLeavesTheDisk(t *testing.T) {
 		i := metadata.NewMachine().Image()
 		i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{RaftGroup: 256, Topic: "t", Replicas: c.replicas}}}
 		i.RaftGroups[256] = metadata.RaftGroupRef{Topic: "t"}
-		if err := hs.match(i); err != nil {
+		if err := mgr.reconcileImage(i); err != nil {
 			t.Fatal(err)
 		}
-		states, err := hs.states()
+		states, err := mgr.loadStates()
 		if _, there := states[7]; err != nil || there != c.onDisk {
 			t.Errorf("%s: it is on the disk: %v, %v", c.name, there, err)
 		}
@@ -133,19 +133,19 @@ func TestADamagedReplicaThatNeverRanLeavesTheDisk(t *testing.T) {
 }
 
 // unasked is told of views.
-type unasked struct{ Leaderships }
+type unasked struct{ LeaderTracker }
 
 func (unasked) OnViewChanged(*replica.View)          {}
 func (unasked) OnReplicaRemoved(storage.RaftGroupID) {}
 func (unasked) OnLeaderRegistered()                  {}
 
 // ungrouped has no coordinators.
-type ungrouped struct{ Groups }
+type ungrouped struct{ Coordinators }
 
 func (ungrouped) Forget(storage.RaftGroupID) {}
 
 // roomy is a disk with room.
-type roomy struct{ Space }
+type roomy struct{ SpaceMonitor }
 
 func (roomy) HasSpace() bool { return true }
 
@@ -193,17 +193,17 @@ func TestALeaderThatIsQuickIsFound(t *testing.T) {
 	if err := disk.Write([]storage.Append{founded(256)}); err != nil {
 		t.Fatal(err)
 	}
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: unlinked{}, Log: slog.New(slog.DiscardHandler)})
-	hs, found := hostingOf(here, disk, &eager{}), false
-	hs.Journal = direct{disk: disk}
-	hs.Leaders = woken{look: func() {
-		ref := hs.replicas.Get(256)
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: unlinked{}, Log: slog.New(slog.DiscardHandler)})
+	mgr, found := hostingOf(nodeCtx, disk, &eager{}), false
+	mgr.Writer = direct{disk: disk}
+	mgr.Leaders = woken{look: func() {
+		ref := mgr.replicas.Get(256)
 		found = found || ref != nil && ref.View().Role == replica.Leader
 	}}
-	if err := hs.add(placedHere(256)); err != nil {
+	if err := mgr.addReplicas(placedHere(256)); err != nil {
 		t.Fatal(err)
 	}
-	if role := hs.replicas.Get(256).View().Role; role != replica.Leader || !found {
+	if role := mgr.replicas.Get(256).View().Role; role != replica.Leader || !found {
 		t.Errorf("it is a %v, and was found as the leader: %v", role, found)
 	}
 }

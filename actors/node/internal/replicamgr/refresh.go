@@ -38,16 +38,16 @@ func (u *refreshQueue) drain() (all map[*replica.Ref]uint64) {
 }
 
 // ServeMemberRefreshes serves queued refresh requests in batches until the node stops.
-func (hs *Hosting) ServeMemberRefreshes() {
+func (mgr *Manager) ServeMemberRefreshes() {
 	for {
-		next, timeout := hs.unsure.added.Changed(), actors.Forever
-		if requests := hs.unsure.drain(); len(requests) > 0 && !hs.refreshMembers(requests) {
+		next, timeout := mgr.refreshes.added.Changed(), actors.Forever
+		if requests := mgr.refreshes.drain(); len(requests) > 0 && !mgr.refreshMembers(requests) {
 			for r, term := range requests {
-				hs.unsure.add(r, term)
+				mgr.refreshes.add(r, term)
 			}
-			next, timeout = nil, settleEvery
+			next, timeout = nil, membershipReportInterval
 		}
-		if hs.here.Wait(timeout, next, hs.here.Stopping) == 1 {
+		if mgr.nodeCtx.Wait(timeout, next, mgr.nodeCtx.Stopping) == 1 {
 			return
 		}
 	}
@@ -55,13 +55,13 @@ func (hs *Hosting) ServeMemberRefreshes() {
 
 // refreshMembers commits a barrier command to bring the image up to date, and sends each replica
 // its assignment. It returns false if the barrier fails, for example without a metadata quorum.
-func (hs *Hosting) refreshMembers(requests map[*replica.Ref]uint64) bool {
-	ctx, cancel := hs.here.Timeout(hs.here.Context, nodectx.CommandTimeout)
+func (mgr *Manager) refreshMembers(requests map[*replica.Ref]uint64) bool {
+	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if _, err := hs.Submit.Submit(ctx, metadata.BarrierCommand()); err != nil {
+	if _, err := mgr.Submit.Submit(ctx, metadata.BarrierCommand()); err != nil {
 		return false
 	}
-	i := hs.here.Image()
+	i := mgr.nodeCtx.Image()
 	for _, r := range slices.SortedFunc(maps.Keys(requests), func(a, b *replica.Ref) int { return cmp.Compare(a.Replica, b.Replica) }) {
 		if p := i.RaftGroup(r.RaftGroup); p != nil {
 			r.Send(&replica.MembersChanged{Members: replica.MembersOf(p), Version: p.Version, Index: i.Index, Term: requests[r]})

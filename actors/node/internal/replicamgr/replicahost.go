@@ -12,73 +12,74 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// replicaHost is the node as its replica actors see it.
-type replicaHost struct{ hosting *Hosting }
+// replicaHost implements replica.Node for the local replicas.
+type replicaHost struct{ mgr *Manager }
 
 var _ replica.Node = replicaHost{}
 
 // Write implements replica.Node.
-func (g replicaHost) Write(w groupcommit.Write) { g.hosting.Journal.Write(w) }
+func (h replicaHost) Write(w groupcommit.Write) { h.mgr.Writer.Write(w) }
 
 // Send implements replica.Node.
-func (g replicaHost) Send(to metadata.NodeID, m transport.RaftMessage) bool {
+func (h replicaHost) Send(to metadata.NodeID, m transport.RaftMessage) bool {
 	switch {
-	case !g.hosting.here.Transport.Up(to):
-		return false // the links would say so, too, by a message that costs the replica a turn
-	case g.hosting.Space.IsPeerFull(to) && logmgr.ConsumesDiskSpace(m.RaftGroup, m.Message):
-		return true // it would be dropped there
+	case !h.mgr.nodeCtx.Transport.Up(to):
+		return false // avoids an Unreachable message, which would wake the replica again
+	case h.mgr.Space.IsPeerFull(to) && logmgr.ConsumesDiskSpace(m.RaftGroup, m.Message):
+		return true // the peer would drop it
 	}
-	g.hosting.here.Transport.Send(to, m)
+	h.mgr.nodeCtx.Transport.Send(to, m)
 	return true
 }
 
 // RequestChunks implements replica.Node.
-func (g replicaHost) RequestChunks(to metadata.NodeID, p *raft.ChunkRequest) {
-	if g.hosting.noRoom() {
-		return // what came would be dropped; the replica asks again
+func (h replicaHost) RequestChunks(to metadata.NodeID, p *raft.ChunkRequest) {
+	if h.mgr.shouldDropAppends() {
+		return // the chunks would be dropped; the replica retries
 	}
-	g.hosting.here.Transport.RequestChunks(to, p)
+	h.mgr.nodeCtx.Transport.RequestChunks(to, p)
 }
 
 // Flush implements replica.Node.
-func (g replicaHost) Flush() { g.hosting.here.Transport.Flush() }
+func (h replicaHost) Flush() { h.mgr.nodeCtx.Transport.Flush() }
 
 // RefreshMembers implements replica.Node.
-func (g replicaHost) RefreshMembers(r *replica.Ref, term uint64) { g.hosting.unsure.add(r, term) }
+func (h replicaHost) RefreshMembers(r *replica.Ref, term uint64) { h.mgr.refreshes.add(r, term) }
 
 // OnViewChanged implements replica.Node.
-func (g replicaHost) OnViewChanged(v *replica.View) { g.hosting.Leaders.OnViewChanged(v) }
+func (h replicaHost) OnViewChanged(v *replica.View) { h.mgr.Leaders.OnViewChanged(v) }
 
 // OnSnapshotRestored implements replica.Node.
-func (g replicaHost) OnSnapshotRestored(s storage.RaftGroupID, r storage.ReplicaID, index uint64) {
-	g.hosting.here.Log.Info("a replica caught up by a snapshot and the log that goes with it", "shard", s, "replica", r, "index", index)
-	g.hosting.restored.Add(1)
+func (h replicaHost) OnSnapshotRestored(s storage.RaftGroupID, r storage.ReplicaID, index uint64) {
+	h.mgr.nodeCtx.Log.Info("replica caught up from a snapshot", "raft_group", s, "replica", r, "index", index)
+	h.mgr.snapshotsRestored.Add(1)
 }
 
 // Quarantine implements replica.Node.
-func (g replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
-	if errors.Is(cause, errPassing) && errors.Is(cause, storage.ErrCorrupt) {
-		g.hosting.stalled(s, r, cause)
+func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
+	if errors.Is(cause, errTransient) && errors.Is(cause, storage.ErrCorrupt) {
+		h.mgr.handleTransientReadError(s, r, cause)
 		return
 	}
-	if errors.Is(cause, metadata.ErrUpgradeRequired) || errors.Is(cause, errPassing) {
-		// a newer build goes on with it, or this one once the disk can be read again
-		g.hosting.here.FatalUnlessStopping(cause)
+	if errors.Is(cause, metadata.ErrUpgradeRequired) || errors.Is(cause, errTransient) {
+		// The data may be intact. An upgrade, or a restart once the disk is readable, can resume
+		// it.
+		h.mgr.nodeCtx.FatalUnlessStopping(cause)
 		return
 	}
-	g.hosting.here.Log.Error("a replica is quarantined: it neither votes nor serves any more", "shard", s, "replica", r, "error", cause)
-	g.hosting.Journal.Write(groupcommit.Write{
-		// a restart must not make it forget that
+	h.mgr.nodeCtx.Log.Error("replica quarantined; it no longer votes or serves requests", "raft_group", s, "replica", r, "error", cause)
+	h.mgr.Writer.Write(groupcommit.Write{
+		// quarantine must survive a restart
 		Append: storage.Append{State: storage.State{RaftGroup: s, Replica: r}, Quarantine: true},
-		// it was never there
+		// rejected only if the replica was never stored
 		Refused: func(error) {},
 		Done: func() {
 			if s == metadata.MetaRaftGroup {
-				g.hosting.here.FatalUnlessStopping(cause)
+				h.mgr.nodeCtx.FatalUnlessStopping(cause)
 			}
 		},
 	})
-	if p := g.hosting.here.Image().RaftGroup(s); p != nil && s != metadata.MetaRaftGroup {
-		g.hosting.lose(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: r}}, cause)
+	if p := h.mgr.nodeCtx.Image().RaftGroup(s); p != nil && s != metadata.MetaRaftGroup {
+		h.mgr.markLost(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: r}}, cause)
 	}
 }

@@ -11,65 +11,64 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// hosted is a replica that runs on this node.
-type hosted struct {
+// localReplica is a replica that runs on this node.
+type localReplica struct {
 	ref     *replica.Ref
 	address actors.Address
-	members replica.Members // as it was told, with their version
+	members replica.Members // last assignment sent to the replica, at version
 	version uint64
-	// of __meta only: the first image that shows what was known when it was opened, to the disk or to
-	// the node that let this one in. Never changed
-	commit uint64
+	// minImageIndex, set only for the metadata replica, is the index that the disk or the admitting
+	// node knew to be committed when it was opened. It is immutable.
+	minImageIndex uint64
 }
 
-// Replicas are the replicas that run on this node. Readers see an immutable map; the reconciling
-// goroutine alone changes it.
+// Replicas is the copy-on-write table of running replicas. Only the reconciliation goroutine
+// modifies it.
 type Replicas struct {
-	current atomic.Pointer[running]
-	mu      sync.Mutex // between Stop and the reconciling goroutine
+	current atomic.Pointer[replicaTable]
+	mu      sync.Mutex // serializes updates
 }
 
-// running are replicas by shard. Immutable.
-type running struct {
-	byRaftGroup map[storage.RaftGroupID]*hosted
-	// in order: what is done to all is done in one order, or the simulator could not repeat it
+// replicaTable is an immutable snapshot of the running replicas.
+type replicaTable struct {
+	byRaftGroup map[storage.RaftGroupID]*localReplica
+	// raftGroups is sorted, so that iteration is deterministic in the simulator.
 	raftGroups []storage.RaftGroupID
 	refs       []*replica.Ref // in the same order
 }
 
-// now returns the replicas of this moment. What belongs together is to be read from one such
-// answer.
-func (r *Replicas) now() *running {
+// snapshot returns the current table. Related reads must use the same snapshot.
+func (r *Replicas) snapshot() *replicaTable {
 	if m := r.current.Load(); m != nil {
 		return m
 	}
-	return &running{}
+	return &replicaTable{}
 }
 
-// Get returns the replica of a shard, nil if none runs here.
+// Get returns the local replica of a Raft group, or nil.
 func (r *Replicas) Get(s storage.RaftGroupID) *replica.Ref {
-	if h := r.now().byRaftGroup[s]; h != nil {
+	if h := r.snapshot().byRaftGroup[s]; h != nil {
 		return h.ref
 	}
 	return nil
 }
 
-// Each calls f with every replica, in the order of shards.
+// Each calls f for every replica in order of Raft group ID.
 func (r *Replicas) Each(f func(*replica.Ref)) {
-	for _, ref := range r.now().refs {
+	for _, ref := range r.snapshot().refs {
 		f(ref)
 	}
 }
 
-// All returns the replicas of this moment, in the order of shards. Not to be changed.
-func (r *Replicas) All() []*replica.Ref { return r.now().refs }
+// All returns the running replicas sorted by Raft group ID. The caller must not modify the slice.
+func (r *Replicas) All() []*replica.Ref { return r.snapshot().refs }
 
-// change publishes a map with some replicas added and others gone.
-func (r *Replicas) change(add map[storage.RaftGroupID]*hosted, remove []storage.RaftGroupID) {
+// update publishes a new table with the given additions and removals.
+func (r *Replicas) update(add map[storage.RaftGroupID]*localReplica, remove []storage.RaftGroupID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	before := r.now().byRaftGroup
-	next := make(map[storage.RaftGroupID]*hosted, len(before)+len(add))
+	before := r.snapshot().byRaftGroup
+	next := make(map[storage.RaftGroupID]*localReplica, len(before)+len(add))
 	for s, h := range before {
 		next[s] = h
 	}
@@ -79,17 +78,17 @@ func (r *Replicas) change(add map[storage.RaftGroupID]*hosted, remove []storage.
 	for _, s := range remove {
 		delete(next, s)
 	}
-	all := &running{byRaftGroup: next, raftGroups: slices.Sorted(maps.Keys(next))}
+	all := &replicaTable{byRaftGroup: next, raftGroups: slices.Sorted(maps.Keys(next))}
 	for _, s := range all.raftGroups {
 		all.refs = append(all.refs, next[s].ref)
 	}
 	r.current.Store(all)
 }
 
-// Stop ends all replicas and waits until each has finished its last turn.
+// Stop stops all replicas and waits for each to finish its last mailbox batch.
 func (r *Replicas) Stop(w actors.Runtime) {
 	var stops []func(done func())
-	for _, h := range r.now().byRaftGroup {
+	for _, h := range r.snapshot().byRaftGroup {
 		stops = append(stops, h.address.Stop)
 	}
 	actors.AwaitAll(w, stops...)

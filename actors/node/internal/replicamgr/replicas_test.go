@@ -17,9 +17,9 @@ func TestReplicasOfOneMoment(t *testing.T) {
 		for i := range 20_000 {
 			s := storage.RaftGroupID(1 + i%raftGroups)
 			if r.Get(s) == nil {
-				r.change(map[storage.RaftGroupID]*hosted{s: {ref: &replica.Ref{}}}, nil)
+				r.update(map[storage.RaftGroupID]*localReplica{s: {ref: &replica.Ref{}}}, nil)
 			} else {
-				r.change(nil, []storage.RaftGroupID{s})
+				r.update(nil, []storage.RaftGroupID{s})
 			}
 		}
 	})

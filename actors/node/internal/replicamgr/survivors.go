@@ -15,89 +15,88 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Survivors tells what the replicas that run here have on disk, and which are damaged. It fails
-// while some are still to be opened: a recovery takes what is not told of for lost, and goes on
-// without it.
-func (hs *Hosting) Survivors() ([]recovery.Survivor, error) {
-	hosted, begun := hs.replicas.now(), hs.Disk.MaxCreatedReplica()
-	states, err := hs.states() // after both: the disk knows whatever runs, and whatever was begun
+// Survivors returns the persisted state of the local replicas and lists the corrupt replicas. It
+// fails while any replica is still unopened, because a recovery treats unreported replicas as lost.
+func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
+	table, maxCreated := mgr.replicas.snapshot(), mgr.Disk.MaxCreatedReplica()
+	states, err := mgr.loadStates() // read second, so it covers all running and created replicas
 	if err != nil {
 		return nil, err
 	}
-	i := hs.here.Image() // after the disk: it knows of what was begun by then
-	if err := hs.allOpen(i, hosted, begun, states); err != nil {
+	i := mgr.nodeCtx.Image() // read last, so it covers the replicas created so far
+	if err := mgr.checkAllOpen(i, table, maxCreated, states); err != nil {
 		return nil, err
 	}
 	var all []recovery.Survivor
-	for _, s := range hosted.raftGroups {
-		ref := hosted.byRaftGroup[s].ref
+	for _, s := range table.raftGroups {
+		ref := table.byRaftGroup[s].ref
 		state, ok := states[ref.Replica]
 		if !ok {
 			continue
 		}
-		one, err := hs.survivor(state, ref.View())
+		survivor, err := mgr.describeSurvivor(state, ref.View())
 		if err != nil {
-			return nil, fmt.Errorf("replica %d of shard %d: %w", ref.Replica, s, err)
+			return nil, fmt.Errorf("replica %d of Raft group %d: %w", ref.Replica, s, err)
 		}
-		all = append(all, one)
+		all = append(all, survivor)
 	}
-	for _, l := range hs.Lost() {
-		all = append(all, recovery.Survivor{RaftGroup: l.RaftGroup, Replica: l.Replica, Node: hs.here.ID, OutOfService: true})
+	for _, l := range mgr.Lost() {
+		all = append(all, recovery.Survivor{RaftGroup: l.RaftGroup, Replica: l.Replica, Node: mgr.nodeCtx.ID, OutOfService: true})
 	}
-	asleep, err := hs.asleep(i, states)
-	return append(all, asleep...), err
+	unopened, err := mgr.survivorsNewerThanImage(i, states)
+	return append(all, unopened...), err
 }
 
-// asleep tells of replicas on disk that the image is too old to know: ids are given out in order,
-// and a newer image has placed them. Of __meta a node that has just started knows no more than what
-// was committed when it last wrote to it, and without a leader it learns no more.
-func (hs *Hosting) asleep(i *metadata.Image, states map[storage.ReplicaID]storage.State) (all []recovery.Survivor, _ error) {
+// survivorsNewerThanImage returns the stored replicas whose IDs were allocated after the image.
+// After a restart, the image reflects only the last persisted commit index, and it cannot advance
+// without a metadata leader.
+func (mgr *Manager) survivorsNewerThanImage(i *metadata.Image, states map[storage.ReplicaID]storage.State) (all []recovery.Survivor, _ error) {
 	for _, r := range slices.Sorted(maps.Keys(states)) {
 		if r < i.NextReplica || states[r].RaftGroup == metadata.MetaRaftGroup {
 			continue
 		}
-		one, err := hs.survivor(states[r], nil)
+		survivor, err := mgr.describeSurvivor(states[r], nil)
 		switch {
-		case errors.Is(err, errPassing):
-			return nil, fmt.Errorf("replica %d of shard %d: %w", r, states[r].RaftGroup, err)
+		case errors.Is(err, errTransient):
+			return nil, fmt.Errorf("replica %d of Raft group %d: %w", r, states[r].RaftGroup, err)
 		case err != nil:
-			hs.here.Log.Error("a damaged replica is not told of", "shard", states[r].RaftGroup, "replica", r, "error", err)
+			mgr.nodeCtx.Log.Error("omitting corrupt replica from the recovery report", "raft_group", states[r].RaftGroup, "replica", r, "error", err)
 		default:
-			all = append(all, one)
+			all = append(all, survivor)
 		}
 	}
 	return all, nil
 }
 
-var errReadsMetadata = errors.New("it has just started, and still reads the metadata: ask again in a while")
+var errLoadingMetadata = errors.New("the node is still loading metadata after startup: retry later")
 
-// allOpen tells why this node does not run all that it has, nil if it does. The image of one that
-// has just started is that of a checkpoint, and that of one which was let in again is empty until
-// it has the log of __meta: both place here less than there is.
-func (hs *Hosting) allOpen(i *metadata.Image, hosted *running, begun storage.ReplicaID, states map[storage.ReplicaID]storage.State) error {
-	if meta := hosted.byRaftGroup[metadata.MetaRaftGroup]; meta == nil || i.Index < meta.commit {
-		return errReadsMetadata
+// checkAllOpen returns an error unless all local replicas are running. The image can list too few
+// replicas: it starts at a checkpoint after a restart, and is empty after readmission until the
+// metadata log arrives.
+func (mgr *Manager) checkAllOpen(i *metadata.Image, table *replicaTable, maxCreated storage.ReplicaID, states map[storage.ReplicaID]storage.State) error {
+	if meta := table.byRaftGroup[metadata.MetaRaftGroup]; meta == nil || i.Index < meta.minImageIndex {
+		return errLoadingMetadata
 	}
-	left := 0
-	for s, p := range i.ReplicasOnNode(hs.here.ID, hs.here.Identity().Incarnation) {
-		r, h := p.Replica.ID, hosted.byRaftGroup[s]
+	pending := 0
+	for s, p := range i.ReplicasOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation) {
+		r, h := p.Replica.ID, table.byRaftGroup[s]
 		_, known := states[r]
-		// an old image may name one that was deleted
-		nothing := !known && (r <= begun || hs.Disk.IsRemoved(r))
-		if runs := h != nil && h.ref.Replica == r; !runs && !nothing && !hs.lost.has(r) {
-			left++
+		// A stale image may list a deleted replica.
+		deleted := !known && (r <= maxCreated || mgr.Disk.IsRemoved(r))
+		if runs := h != nil && h.ref.Replica == r; !runs && !deleted && !mgr.lost.has(r) {
+			pending++
 		}
 	}
-	if left > 0 {
-		return fmt.Errorf("%d of its replicas are still to be opened: ask again in a while", left)
+	if pending > 0 {
+		return fmt.Errorf("%d replicas are not open yet: retry later", pending)
 	}
 	return nil
 }
 
-// survivor tells of one replica; shown is nil if it does not run. One that turns out to be damaged
-// hears of it and is out of service from then on: it would hide the others each time.
-func (hs *Hosting) survivor(state storage.State, shown *replica.View) (recovery.Survivor, error) {
-	disk := hs.Store()
+// describeSurvivor returns the recovery state of one replica. view is nil if it is not running. A
+// replica found corrupt is taken out of service, so that it does not fail every later call.
+func (mgr *Manager) describeSurvivor(state storage.State, view *replica.View) (recovery.Survivor, error) {
+	disk := mgr.Store()
 	checkpoint, err := disk.Checkpoint(state.Replica)
 	if err != nil {
 		return recovery.Survivor{}, err
@@ -106,27 +105,27 @@ func (hs *Hosting) survivor(state storage.State, shown *replica.View) (recovery.
 	if err != nil {
 		return recovery.Survivor{}, err
 	}
-	commit, mark, err := committed(state, checkpoint, shown)
+	commit, highWatermark, err := commitPosition(state, checkpoint, view)
 	if err != nil {
 		return recovery.Survivor{}, err
 	}
-	asked, err := raft.MembersAt(min(commit, state.Last.Index), state, checkpoint, disk)
+	committedConf, err := raft.MembersAt(min(commit, state.Last.Index), state, checkpoint, disk)
 	if err != nil {
 		return recovery.Survivor{}, err
 	}
 	return recovery.Survivor{
-		RaftGroup: state.RaftGroup, Replica: state.Replica, Node: hs.here.ID,
-		Term: state.Term, LastTerm: state.Last.Term, Last: state.Last.Index, Commit: commit, HighWatermark: mark,
+		RaftGroup: state.RaftGroup, Replica: state.Replica, Node: mgr.nodeCtx.ID,
+		Term: state.Term, LastTerm: state.Last.Term, Last: state.Last.Index, Commit: commit, HighWatermark: highWatermark,
 		Voters: ReplicaIDs(conf.GetVoters()), Learners: ReplicaIDs(conf.GetLearners()), OutgoingVoters: ReplicaIDs(conf.GetVotersOutgoing()),
-		Asked: ReplicaIDs(asked.GetVoters()), AskedToo: ReplicaIDs(asked.GetVotersOutgoing()),
+		Asked: ReplicaIDs(committedConf.GetVoters()), AskedToo: ReplicaIDs(committedConf.GetVotersOutgoing()),
 	}, nil
 }
 
-// committed returns the last entry, and the first offset behind it, that a replica knows to be
-// committed. Of one that does not run the offset is that of its checkpoint: there may be more.
-func committed(state storage.State, c *storage.Checkpoint, shown *replica.View) (index uint64, mark int64, _ error) {
-	if shown != nil {
-		return max(state.Commit, shown.Applied()), shown.HighWatermark, nil
+// commitPosition returns a replica's known commit index and high watermark. For a replica that is
+// not running, the high watermark is a lower bound from its checkpoint.
+func commitPosition(state storage.State, c *storage.Checkpoint, view *replica.View) (index uint64, highWatermark int64, _ error) {
+	if view != nil {
+		return max(state.Commit, view.Applied()), view.HighWatermark, nil
 	}
 	p := partition.New(partition.Limits{})
 	if err := p.Restore(c.Machine); err != nil {
@@ -135,23 +134,22 @@ func committed(state storage.State, c *storage.Checkpoint, shown *replica.View) 
 	return max(state.Commit, c.Index), p.HighWatermark(), nil
 }
 
-// LeftQuestion asks what replicas of the asked node have on disk.
-var LeftQuestion = rpc.Method[rpc.Empty, []recovery.Survivor]{Name: "left"}
+// SurvivorsRPC returns the persisted state of the receiver's replicas.
+var SurvivorsRPC = rpc.Method[rpc.Empty, []recovery.Survivor]{Name: "left"}
 
-func (hs *Hosting) leftAsked(metadata.NodeID, rpc.Empty) ([]recovery.Survivor, error) {
-	return hs.Survivors()
+func (mgr *Manager) handleSurvivors(metadata.NodeID, rpc.Empty) ([]recovery.Survivor, error) {
+	return mgr.Survivors()
 }
 
-// MetaLostQuestion asks whether the asked node is a member whose disk holds no usable replica of
-// the metadata, or a blank one. It opens nothing before it has the metadata, which needs a leader
-// of __meta. Nodes of before refuse to answer.
-var MetaLostQuestion = rpc.Method[rpc.Empty, bool]{Name: "meta-lost"}
+// MetaLostRPC reports whether the receiver is a member whose metadata replica is unusable or blank.
+// Such a node opens no replica until a metadata leader exists. Older versions reject the RPC.
+var MetaLostRPC = rpc.Method[rpc.Empty, bool]{Name: "meta-lost"}
 
-func (hs *Hosting) metaLostAsked(metadata.NodeID, rpc.Empty) (bool, error) {
-	states, err := hs.Disk.Replicas()
+func (mgr *Manager) handleMetaLost(metadata.NodeID, rpc.Empty) (bool, error) {
+	states, err := mgr.Disk.Replicas()
 	if err != nil {
 		return false, err
 	}
 	has := func(s storage.State) bool { return s.RaftGroup == metadata.MetaRaftGroup && s.Last.Index > 0 }
-	return hs.here.Identity().BootstrapMembers != nil && !slices.ContainsFunc(states, has), nil
+	return mgr.nodeCtx.Identity().BootstrapMembers != nil && !slices.ContainsFunc(states, has), nil
 }

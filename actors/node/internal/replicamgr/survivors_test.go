@@ -33,7 +33,7 @@ func TestOnlyWhoHasOpenedAllTellsWhatIsLeft(t *testing.T) {
 		disk  bool   // it knows the replica
 		meta  bool   // __meta runs
 		image uint64 // the last entry that it shows
-		then  func(*Hosting) error
+		then  func(*Manager) error
 		tells bool
 	}{
 		{"nothing runs", 7, true, false, commit, nil, false},
@@ -41,28 +41,28 @@ func TestOnlyWhoHasOpenedAllTellsWhatIsLeft(t *testing.T) {
 		{"the replica is still to be opened", 7, true, true, commit, nil, false},
 		{"the replica is still to begin", 0, false, true, commit, nil, false},
 		{"the replica runs", 7, true, true, commit, openIt, true},
-		{"the replica is out of service", 7, true, true, commit, func(hs *Hosting) error { hs.lose(placed, errors.New("a byte is wrong")); return nil }, true},
+		{"the replica is out of service", 7, true, true, commit, func(mgr *Manager) error { mgr.markLost(placed, errors.New("a byte is wrong")); return nil }, true},
 		{"the replica was deleted", 7, false, true, commit, nil, true},
 	} {
-		hs := seeing(placed, c.image, &crowd{})
+		mgr := seeing(placed, c.image, &crowd{})
 		if c.disk {
-			if err := hs.Disk.Write([]storage.Append{founded(raftGroup)}); err != nil {
+			if err := mgr.Disk.Write([]storage.Append{founded(raftGroup)}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := hs.Disk.SetMaxCreatedReplica(c.begun); err != nil {
+		if err := mgr.Disk.SetMaxCreatedReplica(c.begun); err != nil {
 			t.Fatal(err)
 		}
 		if c.meta {
-			hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, commit: commit}}, nil)
+			mgr.replicas.update(map[storage.RaftGroupID]*localReplica{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, minImageIndex: commit}}, nil)
 		}
 		if c.then != nil {
-			if err := c.then(hs); err != nil {
+			if err := c.then(mgr); err != nil {
 				t.Fatal(err)
 			}
 		}
-		left, err := hs.Survivors()
-		if (err == nil) != c.tells || c.tells && len(left) != len(hs.replicas.All())-1+len(hs.Lost()) {
+		left, err := mgr.Survivors()
+		if (err == nil) != c.tells || c.tells && len(left) != len(mgr.replicas.All())-1+len(mgr.Lost()) {
 			t.Errorf("%s: it tells of %+v, %v", c.name, left, err)
 		}
 	}
@@ -71,20 +71,20 @@ func TestOnlyWhoHasOpenedAllTellsWhatIsLeft(t *testing.T) {
 // A node whose replica of the metadata was lost is let in again, and has a blank one at first. It
 // knows of none of its partitions then: who took that for all that is left would give them up.
 func TestABlankReplicaOfTheMetadataTellsOfNothing(t *testing.T) {
-	hs := seeing(placedHere(256)[256], 0, &crowd{})
-	hs.here.SetIdentity(&storage.Node{NodeID: 1, BootstrapMembers: map[storage.NodeID]uint64{1: 5}})
-	hs.here.SetImage(metadata.NewMachine().Image())
-	if err := hs.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaRaftGroup, 9)}); err != nil {
+	mgr := seeing(placedHere(256)[256], 0, &crowd{})
+	mgr.nodeCtx.SetIdentity(&storage.Node{NodeID: 1, BootstrapMembers: map[storage.NodeID]uint64{1: 5}})
+	mgr.nodeCtx.SetImage(metadata.NewMachine().Image())
+	if err := mgr.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaRaftGroup, 9)}); err != nil {
 		t.Fatal(err)
 	}
-	hs.Membership = entrant(70)
-	if err := hs.OpenMeta(); err != nil {
+	mgr.Membership = entrant(70)
+	if err := mgr.OpenMeta(); err != nil {
 		t.Fatal(err)
 	}
-	if left, err := hs.Survivors(); err == nil {
+	if left, err := mgr.Survivors(); err == nil {
 		t.Errorf("it tells of %+v", left)
 	}
-	if lost, err := hs.metaLostAsked(2, rpc.Empty{}); !lost || err != nil {
+	if lost, err := mgr.handleMetaLost(2, rpc.Empty{}); !lost || err != nil {
 		t.Errorf("it has not lost the metadata: %v", err)
 	}
 }
@@ -104,17 +104,17 @@ func (entrant) IsReplicaExpendable(storage.RaftGroupID) (spared, known bool) {
 
 // Who asks what is left does so while the members of __meta change.
 func TestWhatIsLeftIsToldWhileMembersChange(t *testing.T) {
-	hs := seeing(placedHere(256)[256], 70, &crowd{})
-	hs.Membership = entrant(70)
-	err := hs.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaRaftGroup, 9)})
-	if err := errors.Join(err, openIt(hs), hs.OpenMeta()); err != nil {
+	mgr := seeing(placedHere(256)[256], 70, &crowd{})
+	mgr.Membership = entrant(70)
+	err := mgr.Disk.Write([]storage.Append{founded(256), raft.Join(metadata.MetaRaftGroup, 9)})
+	if err := errors.Join(err, openIt(mgr), mgr.OpenMeta()); err != nil {
 		t.Fatal(err)
 	}
 	var moved sync.WaitGroup
 	moved.Go(func() {
-		hs.tellMembers(hs.replicas.now().byRaftGroup[metadata.MetaRaftGroup], &metadata.Partition{Version: 71}, 1)
+		mgr.notifyMembersChanged(mgr.replicas.snapshot().byRaftGroup[metadata.MetaRaftGroup], &metadata.Partition{Version: 71}, 1)
 	})
-	if left, err := hs.Survivors(); err != nil || len(left) != 2 {
+	if left, err := mgr.Survivors(); err != nil || len(left) != 2 {
 		t.Errorf("it tells of %+v, %v", left, err)
 	}
 	moved.Wait()
@@ -122,30 +122,30 @@ func TestWhatIsLeftIsToldWhileMembersChange(t *testing.T) {
 
 // asleep is a node that came back with an image of before a partition was made. It has the
 // partition's one replica, 7, on disk.
-func asleep(t *testing.T) *Hosting {
-	hs := seeing(placedHere(256)[256], 70, &crowd{})
+func asleep(t *testing.T) *Manager {
+	mgr := seeing(placedHere(256)[256], 70, &crowd{})
 	i := metadata.NewMachine().Image()
 	i.Index, i.NextReplica = 70, 7
-	hs.here.SetImage(i)
-	hs.Journal = direct{disk: hs.Disk}
+	mgr.nodeCtx.SetImage(i)
+	mgr.Writer = direct{disk: mgr.Disk}
 	a := founded(256)
 	a.State.Replica = 6 // deleted before that image
-	if err := hs.Disk.Write([]storage.Append{founded(256), a}); err != nil {
+	if err := mgr.Disk.Write([]storage.Append{founded(256), a}); err != nil {
 		t.Fatal(err)
 	}
-	hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, commit: 70}}, nil)
-	return hs
+	mgr.replicas.update(map[storage.RaftGroupID]*localReplica{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, minImageIndex: 70}}, nil)
+	return mgr
 }
 
 // What was committed last the disk does not tell, and without a leader of __meta nobody does. A
 // replica that was placed by it is told of all the same, and can go on: it may be the only one.
 func TestWhatTheImageIsTooOldToPlaceIsLeftToo(t *testing.T) {
-	hs := asleep(t)
-	left, err := hs.Survivors()
+	mgr := asleep(t)
+	left, err := mgr.Survivors()
 	if err != nil || len(left) != 1 || left[0].Replica != 7 || left[0].RaftGroup != 256 || left[0].Commit != raft.BootstrapPosition.Index || !slices.Equal(left[0].Voters, []storage.ReplicaID{7}) {
 		t.Fatalf("it tells of %+v, %v", left, err)
 	}
-	before, err := hs.State(7)
+	before, err := mgr.State(7)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,33 +157,33 @@ func TestWhatTheImageIsTooOldToPlaceIsLeftToo(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := &raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Index: new(a.Last.Index), Term: new(a.Last.Term), Data: data}
-	if err := hs.Disk.Write([]storage.Append{{State: a, Entries: []*raftpb.Entry{e}}}); err != nil {
+	if err := mgr.Disk.Write([]storage.Append{{State: a, Entries: []*raftpb.Entry{e}}}); err != nil {
 		t.Fatal(err)
 	}
 	step := recovery.Step{RaftGroup: 256, Replica: 7, Lost: []storage.ReplicaID{8}, Term: before.Term + 1}
-	if err := hs.forceOne(step); err != nil {
+	if err := mgr.forceReplica(step); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := hs.State(7); err != nil || s.Term != step.Term || s.Commit != a.Last.Index+1 {
+	if s, err := mgr.State(7); err != nil || s.Term != step.Term || s.Commit != a.Last.Index+1 {
 		t.Errorf("it goes on from %+v, %v", s, err)
 	}
-	hs.lose(placedHere(256)[256], errors.New("a byte is wrong"))
-	if hs.forceOne(recovery.Step{RaftGroup: 256, Replica: 7, Lost: []storage.ReplicaID{7}, Term: 99}) == nil {
+	mgr.markLost(placedHere(256)[256], errors.New("a byte is wrong"))
+	if mgr.forceReplica(recovery.Step{RaftGroup: 256, Replica: 7, Lost: []storage.ReplicaID{7}, Term: 99}) == nil {
 		t.Error("a replica that is out of service goes on")
 	}
 }
 
-func openIt(hs *Hosting) error { return hs.add(placedHere(256)) }
+func openIt(mgr *Manager) error { return mgr.addReplicas(placedHere(256)) }
 
 // seeing is a Hosting on node 1 with an empty disk, whose image places one replica there.
-func seeing(placed metadata.PlacedReplica, image uint64, host actors.Host) *Hosting {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
-	here.SetIdentity(&storage.Node{NodeID: 1})
+func seeing(placed metadata.PlacedReplica, image uint64, host actors.Host) *Manager {
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	nodeCtx.SetIdentity(&storage.Node{NodeID: 1})
 	i := metadata.NewMachine().Image()
 	i.Index, i.Topics["t"] = image, &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{placed.Partition}}
 	i.RaftGroups[placed.Partition.RaftGroup] = metadata.RaftGroupRef{Topic: "t"}
-	here.SetImage(i)
-	return hostingOf(here, memory.New(), host)
+	nodeCtx.SetImage(i)
+	return hostingOf(nodeCtx, memory.New(), host)
 }
 
 // ward is a host whose actors hear of damage, and of nothing else.
@@ -225,24 +225,24 @@ func (d direct) Writes(all []groupcommit.Write) {
 // of when it asks again.
 func TestADamagedReplicaDoesNotHideTheOthers(t *testing.T) {
 	const raftGroup = 256
-	hs := seeing(placedHere(raftGroup)[raftGroup], 0, ward{})
-	disk := hs.Disk.(*memory.Store)
-	hs.Journal = direct{disk: disk}
+	mgr := seeing(placedHere(raftGroup)[raftGroup], 0, ward{})
+	disk := mgr.Disk.(*memory.Store)
+	mgr.Writer = direct{disk: disk}
 	a := founded(raftGroup)
 	a.State.Last.Index++
 	a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
-	if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(7), openIt(hs)); err != nil {
+	if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(7), openIt(mgr)); err != nil {
 		t.Fatal(err)
 	}
-	hs.replicas.change(map[storage.RaftGroupID]*hosted{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}}}, nil)
-	if left, err := hs.Survivors(); err != nil || len(left) != 1 {
+	mgr.replicas.update(map[storage.RaftGroupID]*localReplica{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}}}, nil)
+	if left, err := mgr.Survivors(); err != nil || len(left) != 1 {
 		t.Fatalf("while all is well it tells of %+v, %v", left, err)
 	}
 	disk.CorruptEntry(7, a.State.Last.Index)
-	if left, err := hs.Survivors(); !errors.Is(err, storage.ErrCorrupt) {
+	if left, err := mgr.Survivors(); !errors.Is(err, storage.ErrCorrupt) {
 		t.Fatalf("it tells of %+v, %v", left, err)
 	}
-	if left, err := hs.Survivors(); err != nil || len(left) != 1 || !left[0].OutOfService {
+	if left, err := mgr.Survivors(); err != nil || len(left) != 1 || !left[0].OutOfService {
 		t.Errorf("asked again it tells of %+v, %v", left, err)
 	}
 }

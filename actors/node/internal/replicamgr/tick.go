@@ -7,64 +7,66 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 )
 
-// tickEvery is one tick of raft's time.
-const tickEvery = 100 * time.Millisecond
+// tickInterval is the duration of one Raft tick.
+const tickInterval = 100 * time.Millisecond
 
-// Tick advances the time of all replicas, from one ticker, until the node stops. A late tick is one
-// tick: time that the process did not run does not count against a leader.
+// RunTicker drives all replicas from one ticker until the node stops. A late tick counts once, so a
+// process pause does not time out a leader.
 //
-// A replica that leads, or knows who does, has nothing to do at most ticks: unless it hands
-// leadership over, it gets calmTicks at once. To wake it costs more than what it then does. One
-// that is idle is not woken at all as long as the others are heard of: see replica.Ref.Pass. Few
-// replicas have their turn together, so that what they say goes in one frame; many in several
-// parts, one after the other.
-func (hs *Hosting) Tick() {
-	one, now, parts := &replica.Tick{Ticks: 1}, uint64(0), uint64(1)
-	said := 0 // to a node, when anything was said last
-	var hurried hurry
-	hs.here.Every(tickEvery, func(time.Time) {
-		now++
-		all := hs.replicas.now().refs
-		for parts < calmTicks && len(all) > partReplicas*int(parts) {
-			parts *= 2 // for good: what changes its part has a longer or a shorter pause once
+// A stable replica (one that knows its leader and is not transferring leadership) has no work on
+// most ticks, and waking it costs more than the work, so it receives stableTickBatch ticks at a
+// time. An idle replica is not woken while its heartbeats arrive; see replica.Ref.AdvanceTicks. A
+// small number of replicas ticks together, so that their heartbeats share a frame. Larger numbers
+// are spread over several phases.
+func (mgr *Manager) RunTicker() {
+	singleTick, tick, phases := &replica.Tick{Ticks: 1}, uint64(0), uint64(1)
+	lastBatchSize := 0 // capacity hint for the next heartbeat batch
+	var slots fastTickSlots
+	mgr.nodeCtx.Every(tickInterval, func(time.Time) {
+		tick++
+		all := mgr.replicas.snapshot().refs
+		for phases < stableTickBatch && len(all) > replicasPerPhase*int(phases) {
+			phases *= 2 // never decreases, because changing phase distorts one heartbeat interval
 		}
-		says := heartbeatBatcher{capacity: said}
-		hurried.begin(now)
+		batcher := heartbeatBatcher{capacity: lastBatchSize}
+		slots.startTick(tick)
 		for i := range all {
-			at := hurried.at(i, len(all))
-			switch r := all[at]; {
-			case !r.IsIdle() && (r.IsTransferringLeadership() || hurried.free() && r.NeedsEveryTick()):
-				r.Send(one)
-				hurried.take(at)
-			case (uint64(r.RaftGroup)%parts*(calmTicks/parts)+now)%calmTicks == 0:
-				hs.pass(r, &says)
+			index := slots.indexAt(i, len(all))
+			switch r := all[index]; {
+			case !r.IsIdle() && (r.IsTransferringLeadership() || slots.hasFreeSlot() && r.NeedsEveryTick()):
+				r.Send(singleTick)
+				slots.acquire(index)
+			case (uint64(r.RaftGroup)%phases*(stableTickBatch/phases)+tick)%stableTickBatch == 0:
+				mgr.advanceStableReplica(r, &batcher)
 			}
 		}
-		if most := says.send(hs.here.Transport); most > 0 {
-			said = most
+		if size := batcher.send(mgr.nodeCtx.Transport); size > 0 {
+			lastBatchSize = size
 		}
-		hs.here.Transport.Flush()
+		mgr.nodeCtx.Transport.Flush()
 	})
 }
 
-// pass lets calmTicks pass for a replica.
-func (hs *Hosting) pass(r *replica.Ref, says *heartbeatBatcher) {
-	due, say := r.AdvanceTicks(calmTicks)
+// advanceStableReplica advances a replica by stableTickBatch ticks and collects its idle
+// heartbeats.
+func (mgr *Manager) advanceStableReplica(r *replica.Ref, batcher *heartbeatBatcher) {
+	due, heartbeats := r.AdvanceTicks(stableTickBatch)
 	if due > 0 {
 		r.Send(&replica.Tick{Ticks: due})
 	}
-	for _, s := range say {
-		// the links would answer that it is lost, and that would wake the replica
-		if !s.Absent || hs.here.Transport.Up(s.To) {
-			says.add(r.RaftGroup, s)
+	for _, s := range heartbeats {
+		// skip absent peers: the send failure would wake the replica
+		if !s.Absent || mgr.nodeCtx.Transport.Up(s.To) {
+			batcher.add(r.RaftGroup, s)
 		}
 	}
 }
 
 const (
-	// calmTicks is how many ticks a calm replica takes at once: as many as lie between two heartbeats,
-	// far fewer than an election timeout has.
-	calmTicks = raft.HeartbeatTicks
-	// partReplicas is how many replicas have their turn together, before there are calmTicks parts.
-	partReplicas = 256
+	// stableTickBatch is the number of ticks delivered together to a stable replica: one heartbeat
+	// interval, far below the election timeout.
+	stableTickBatch = raft.HeartbeatTicks
+	// replicasPerPhase is the number of replicas that tick together, until the phase count reaches
+	// stableTickBatch.
+	replicasPerPhase = 256
 )

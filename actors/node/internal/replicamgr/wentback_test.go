@@ -54,25 +54,25 @@ func (n *noted) Submit(_ context.Context, c metadata.Command) (metadata.Result, 
 
 // leading is a node on which replica 7 leads its shard alone. The metadata has seen it with
 // replica 8, as of some entry.
-func leading(t *testing.T, settled uint64) (*Hosting, *noted) {
+func leading(t *testing.T, settled uint64) (*Manager, *noted) {
 	t.Helper()
 	placed := placedHere(256)
 	p := placed[256].Partition
 	p.Version, p.ReportedIndex = 3, settled
 	p.Replicas = append(p.Replicas, metadata.Replica{ID: 8, Node: 2})
-	hs, told := seeing(placed[256], 70, stage{}), &noted{}
-	hs.here.Transport, hs.Journal, hs.Submit = mute{}, direct{disk: hs.Disk}, told
-	if err := errors.Join(hs.Disk.Write([]storage.Append{founded(256)}), hs.Disk.SetMaxCreatedReplica(7), hs.add(placed)); err != nil {
+	mgr, told := seeing(placed[256], 70, stage{}), &noted{}
+	mgr.nodeCtx.Transport, mgr.Writer, mgr.Submit = mute{}, direct{disk: mgr.Disk}, told
+	if err := errors.Join(mgr.Disk.Write([]storage.Append{founded(256)}), mgr.Disk.SetMaxCreatedReplica(7), mgr.addReplicas(placed)); err != nil {
 		t.Fatal(err)
 	}
-	ref := hs.replicas.Get(256)
+	ref := mgr.replicas.Get(256)
 	for range 1000 {
 		ref.Send(&replica.Tick{Ticks: 1})
 	}
 	if v := ref.View(); v.Role != replica.Leader {
 		t.Fatalf("it does not lead: %+v", v)
 	}
-	return hs, told
+	return mgr, told
 }
 
 // A recovery had a shard go on with a log that ends before the entry as of which the metadata saw
@@ -81,19 +81,19 @@ func leading(t *testing.T, settled uint64) (*Hosting, *noted) {
 func TestMembersAreBelievedThoughTheLogWentBack(t *testing.T) {
 	first, _ := leading(t, 0)
 	for _, settled := range []uint64{0, first.replicas.Get(256).View().Applied(), 500_000} {
-		hs, told := leading(t, settled)
-		hs.tellNews(nil)
+		mgr, told := leading(t, settled)
+		mgr.reportMembershipOnce(nil)
 		if len(*told) != 1 || (*told)[0].Index <= settled || (*told)[0].Version != 3 || len((*told)[0].Voters) != 1 {
 			t.Errorf("last seen as of entry %d: the metadata is told %+v", settled, *told)
 		}
 	}
-	hs, _ := leading(t, 500_000)
-	_, behind := hs.seen(hs.here.Image(), false)
+	mgr, _ := leading(t, 500_000)
+	_, behind := mgr.collectMembershipChanges(mgr.nodeCtx.Image(), false)
 	if len(behind) != 1 {
 		t.Fatalf("it sees %+v", behind)
 	}
 	behind[0].epoch--
-	if led := hs.stillLed(behind); len(led) > 0 {
+	if led := mgr.filterStillLeader(behind); len(led) > 0 {
 		t.Errorf("who led before is believed: %+v", led)
 	}
 }

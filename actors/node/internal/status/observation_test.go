@@ -36,8 +36,8 @@ func (b bare) LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR { return b.
 func (bare) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { return true }
 func (bare) Draining() bool                                          { return false }
 func (bare) Lost() []replicamgr.Loss                                 { return nil }
-func (bare) Restored() int64                                         { return 0 }
-func (bare) Electorates(*replica.Ref) [][]metadata.NodeID            { return nil }
+func (bare) SnapshotsRestored() int64                                { return 0 }
+func (bare) VoterSets(*replica.Ref) [][]metadata.NodeID              { return nil }
 func (bare) Get(storage.RaftGroupID) *replica.Ref                    { return nil }
 func (bare) All() []*replica.Ref                                     { return nil }
 func (bare) Each(func(*replica.Ref))                                 {}

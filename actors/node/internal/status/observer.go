@@ -39,10 +39,10 @@ type Leaderships interface {
 // Hosting runs the replicas of this node.
 type Hosting interface {
 	Lost() []replicamgr.Loss
-	// Restored is how often a replica here caught up by a snapshot.
-	Restored() int64
-	// Electorates are the nodes of those that vote in a shard which this node leads.
-	Electorates(*replica.Ref) [][]metadata.NodeID
+	// SnapshotsRestored is how often a replica here caught up by a snapshot.
+	SnapshotsRestored() int64
+	// VoterSets are the nodes of those that vote in a shard which this node leads.
+	VoterSets(*replica.Ref) [][]metadata.NodeID
 }
 
 // Replicas are those that run on this node.

@@ -37,7 +37,7 @@ func (o *Observer) Status() Status {
 		Node:        o.here.ID,
 		ClusterID:   o.here.Image().ClusterID,
 		MetaLeader:  o.here.MetaLeader(),
-		Restored:    o.Hosting.Restored(),
+		Restored:    o.Hosting.SnapshotsRestored(),
 		Quarantined: int64(len(o.Hosting.Lost())),
 		Draining:    o.Leaders.Draining(),
 		Disk:        o.Space.LocalLevel().String(),

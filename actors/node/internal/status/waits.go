@@ -192,8 +192,8 @@ func behindOf(read []ReplicaReading) (all []health.LaggingReplica) {
 func (o *Observer) quarantined() (all []health.Quarantined) {
 	for _, l := range o.Hosting.Lost() {
 		cause := l.Cause
-		if l.Refused != "" {
-			cause += "; " + l.Refused
+		if l.NotReplacedReason != "" {
+			cause += "; " + l.NotReplacedReason
 		}
 		all = append(all, health.Quarantined{RaftGroup: l.RaftGroup, Replica: l.Replica, Cause: cause})
 	}
@@ -209,7 +209,7 @@ func (o *Observer) changing(image *metadata.Image) (all []health.VoterSets) {
 		if p := image.RaftGroup(ref.RaftGroup); p == nil || !p.IsReconfiguring() {
 			return
 		}
-		if sets := o.Hosting.Electorates(ref); sets != nil {
+		if sets := o.Hosting.VoterSets(ref); sets != nil {
 			all = append(all, health.VoterSets{RaftGroup: ref.RaftGroup, Sets: sets})
 		}
 	})

@@ -1,0 +1,85 @@
+package replicamgr
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// checkedStore wraps the node's store. When any read finds corruption, it notifies the affected
+// replica, which is then quarantined.
+type checkedStore struct {
+	storage.Store
+	mgr *Manager
+}
+
+// Entries implements storage.Store.
+func (w checkedStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	entries, err := w.Store.Entries(r, lo, hi, maxBytes)
+	return entries, w.checkReadError(r, err, func() error { return w.probeEntries(r, lo, hi, maxBytes) })
+}
+
+// EntriesWithAlloc implements storage.Placer.
+func (w checkedStore) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte) ([]*raftpb.Entry, error) {
+	entries, err := storage.EntriesWithAlloc(w.Store, r, lo, hi, maxBytes, alloc)
+	return entries, w.checkReadError(r, err, func() error { return w.probeEntries(r, lo, hi, maxBytes) })
+}
+
+// probeEntries reads entries only to check that they are readable.
+func (w checkedStore) probeEntries(r storage.ReplicaID, lo, hi, maxBytes uint64) error {
+	_, err := w.Store.Entries(r, lo, hi, maxBytes)
+	return err
+}
+
+// Checkpoint implements storage.Store.
+func (w checkedStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
+	c, err := w.Store.Checkpoint(r)
+	return c, w.checkReadError(r, err, func() error { _, err := w.Store.Checkpoint(r); return err })
+}
+
+// checkReadError returns the error to report to a reader. A first EIO is transient and schedules
+// retry, which repeats the read.
+func (w checkedStore) checkReadError(r storage.ReplicaID, err error, retry func() error) error {
+	if errors.Is(err, storage.ErrCorrupt) && errors.Is(err, syscall.EIO) && !w.mgr.hasFailedRetry(r, retry) {
+		return fmt.Errorf("%w: %w", errTransient, err)
+	}
+	return w.mgr.classifyReadError(r, err)
+}
+
+// Floor implements storage.Floored.
+func (w checkedStore) Floor() uint64 { return storage.FloorOf(w.Store) }
+
+// errTransient marks a failure to open or read a replica whose data may be intact.
+var errTransient = errors.New("replica temporarily unavailable")
+
+// classifyReadError reports corruption to the replica and wraps other unexpected errors in
+// errTransient.
+func (mgr *Manager) classifyReadError(r storage.ReplicaID, err error) error {
+	switch {
+	case err == nil, errors.Is(err, storage.ErrNotFound), errors.Is(err, storage.ErrOutOfRange):
+		return err
+	case !errors.Is(err, storage.ErrCorrupt):
+		return fmt.Errorf("%w: %w", errTransient, err)
+	}
+	mgr.reportCorruption(r, err)
+	return err
+}
+
+// reportCorruption notifies the replica, if it is running, and marks any pending read retry as
+// failed.
+func (mgr *Manager) reportCorruption(r storage.ReplicaID, cause error) {
+	mgr.readRetries.markCorrupt(r, cause)
+	mgr.replicas.Each(func(ref *replica.Ref) {
+		if ref.Replica == r {
+			ref.Send(&replica.CorruptionDetected{Cause: cause})
+		}
+	})
+}
+
+// Store returns the node's store with corruption reporting. The caller must not write to it.
+func (mgr *Manager) Store() storage.Store { return checkedStore{mgr.Disk, mgr} }

@@ -1,0 +1,61 @@
+package replicamgr
+
+import (
+	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/diskspace"
+)
+
+// shouldDropAppends reports whether the disk or the write backlog is full. Entries and snapshots
+// from peers are then dropped, and the senders retry.
+func (mgr *Manager) shouldDropAppends() bool {
+	return mgr.Space.LocalLevel() == diskspace.Full || mgr.IsWriteBacklogFull()
+}
+
+// DispatchRaftMessages delivers a peer's messages to the local replicas. It responds to heartbeats
+// for idle replicas without waking their actors.
+func (mgr *Manager) DispatchRaftMessages(from metadata.NodeID, messages []transport.RaftMessage) {
+	full := mgr.shouldDropAppends()
+	running, responses := mgr.replicas.snapshot(), heartbeatBatcher{capacity: len(messages)}
+	for i := range messages {
+		m := &messages[i]
+		if full && logmgr.ConsumesDiskSpace(m.RaftGroup, m.Message) {
+			continue
+		}
+		h := running.byRaftGroup[m.RaftGroup]
+		if h == nil {
+			continue
+		}
+		resp, ok := h.ref.HandleIdleHeartbeat(m)
+		if !ok && m.Message == nil {
+			if err := m.Decode(); err != nil {
+				mgr.nodeCtx.Log.Warn("dropping undecodable Raft message", "peer", from, "partition", mgr.nodeCtx.RaftGroupName(m.RaftGroup), "error", err)
+				continue
+			}
+			resp, ok = h.ref.HandleIdleHeartbeat(m)
+		}
+		switch {
+		case !ok:
+			h.ref.Send(replica.NewStep(from, *m))
+		case resp.Message != nil:
+			responses.add(m.RaftGroup, resp)
+		}
+	}
+	responses.send(mgr.nodeCtx.Transport)
+	mgr.nodeCtx.Transport.Flush()
+}
+
+// ReportUnreachable notifies the local replica that a message to another replica was not delivered.
+func (mgr *Manager) ReportUnreachable(s storage.RaftGroupID, to storage.ReplicaID) {
+	if ref := mgr.replicas.Get(s); ref != nil {
+		ref.Send(&replica.Unreachable{To: to})
+	}
+}
+
+// ReportNodeDown notifies all local replicas that a peer has disconnected.
+func (mgr *Manager) ReportNodeDown(peer metadata.NodeID) {
+	mgr.replicas.Each(func(ref *replica.Ref) { ref.Send(&replica.NodeDown{Node: peer}) })
+}

@@ -1,0 +1,182 @@
+package replicamgr
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"sync/atomic"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/groupcommit"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/diskspace"
+)
+
+// GroupCommitWriter persists appends asynchronously.
+type GroupCommitWriter interface {
+	Write(groupcommit.Write)
+	Writes([]groupcommit.Write)
+}
+
+// LeaderTracker receives the leadership changes of local replicas.
+type LeaderTracker interface {
+	OnViewChanged(v *replica.View)
+	// OnLeaderRegistered is called after a replica that already leads is added to Replicas.
+	OnLeaderRegistered()
+	OnReplicaRemoved(s storage.RaftGroupID)
+}
+
+// Coordinators is the set of coordinators attached to local replicas.
+type Coordinators interface {
+	Forget(s storage.RaftGroupID)
+	// EndTransaction ends a transaction in a partition of __consumer_offsets.
+	EndTransaction(partition int32, m batch.Marker, version int8, done func(*protocol.Error))
+}
+
+// SpaceMonitor reports the disk space level of this node and its peers.
+type SpaceMonitor interface {
+	LocalLevel() diskspace.Level
+	IsPeerFull(metadata.NodeID) bool
+	HasSpace() bool
+}
+
+// Membership provides the node's cluster membership state.
+type Membership interface {
+	// UpdatePeers connects to the nodes in the image.
+	UpdatePeers(i *metadata.Image)
+	// CheckRemoved reports whether the image has removed this node, and initiates shutdown if so.
+	CheckRemoved(i *metadata.Image) bool
+	// MetaState returns the state with which to open the metadata replica. It may block until the
+	// node has joined.
+	MetaState() (state storage.State, members replica.Members, version uint64, err error)
+	// IsReplicaExpendable reports whether the Raft group's leader has an in-sync majority without
+	// the local replica. known is false if no remote leader is known or it does not respond.
+	IsReplicaExpendable(s storage.RaftGroupID) (expendable, known bool)
+}
+
+// Submitter commits commands to the metadata Raft group.
+type Submitter interface {
+	Submit(ctx context.Context, c metadata.Command) (metadata.Result, error)
+}
+
+// Options holds the dependencies of a Manager.
+type Options struct {
+	Disk         storage.Store
+	Writer       GroupCommitWriter
+	Host         actors.Host
+	Leaders      LeaderTracker
+	Coordinators Coordinators
+	Space        SpaceMonitor
+	Membership   Membership
+	Describe     func() metadata.Node // returns the node's registration record
+	Submit       Submitter
+
+	// Replica holds the options common to all replicas. The Manager sets the per-replica fields.
+	Replica               replica.Options
+	Local                 metadata.LocalConfig     // resolves this node's effective settings
+	CacheBytes            func(replicas int64) int // tail cache size per replica, given the replica count
+	IsWriteBacklogFull    func() bool              // if true, appends from peers are dropped
+	RebuildBytesPerSecond int64                    // rate limit for sending log chunks
+}
+
+// Manager runs the replicas that the metadata assigns to this node. It is safe for concurrent use
+// unless documented otherwise.
+type Manager struct {
+	Options
+	nodeCtx           *nodectx.Node
+	replicas          *Replicas
+	assigned          atomic.Int64 // partition replicas assigned to this node
+	snapshotsRestored atomic.Int64 // total since startup
+	lost              *lossTracker
+	source            actors.Address // the log source
+	tasks             taskQueue
+	readRetries       readRetries
+	refreshes         refreshQueue
+	// upToDate is set after the startup cleanup. From then on, images are not replayed history.
+	upToDate atomic.Bool
+	// retryOpen is set if a replica failed to open with a transient error. Only the reconciliation
+	// goroutine accesses it.
+	retryOpen bool
+	// cleanupIndex is the minimum image index for the startup cleanup, or 0 if no cleanup is
+	// pending.
+	cleanupIndex atomic.Uint64
+}
+
+// New returns a Manager with no running replicas and starts its log source.
+func New(nodeCtx *nodectx.Node, r *Replicas, o Options) (*Manager, error) {
+	mgr := &Manager{Options: o, nodeCtx: nodeCtx, replicas: r, lost: newLossTracker(), tasks: taskQueue{ready: make(chan struct{}, 1)}}
+	return mgr, mgr.startLogSource()
+}
+
+// RegisterRPCs registers the replica manager's RPC handlers.
+func (mgr *Manager) RegisterRPCs(t *rpc.Registry) {
+	durableMembershipRPC.Handle(t, mgr.handleDurableMembership)
+	SurvivorsRPC.HandleInGoroutine(t, mgr.handleSurvivors)
+	MetaLostRPC.HandleInGoroutine(t, mgr.handleMetaLost)
+	forceRPC.HandleAsync(t, mgr.handleForce)
+	WriteMarkersRPC.HandleAsync(t, mgr.handleWriteMarkers)
+}
+
+// AssignedCount returns the number of partition replicas assigned to this node.
+func (mgr *Manager) AssignedCount() int64 { return mgr.assigned.Load() }
+
+// SnapshotsRestored returns the number of snapshots that local replicas have installed since
+// startup.
+func (mgr *Manager) SnapshotsRestored() int64 { return mgr.snapshotsRestored.Load() }
+
+// Lost returns the out-of-service local replicas, sorted by replica ID.
+func (mgr *Manager) Lost() []Loss { return mgr.lost.list() }
+
+// Write blocks until the appends are durable. If the node fails first, it exits the calling
+// goroutine, which must not proceed as if they were.
+func (mgr *Manager) Write(appends []storage.Append) {
+	if len(appends) == 0 {
+		return
+	}
+	done := make(chan struct{})
+	writes := make([]groupcommit.Write, len(appends))
+	for i, a := range appends {
+		writes[i] = groupcommit.Write{Append: a}
+	}
+	writes[len(writes)-1].Done = func() { close(done) }
+	mgr.Writer.Writes(writes)
+	mgr.awaitDurable(done)
+}
+
+// awaitDurable blocks until a write's Done callback closes done. It exits the calling goroutine if
+// the node fails first.
+func (mgr *Manager) awaitDurable(done <-chan struct{}) {
+	if mgr.nodeCtx.Wait(actors.Forever, done, mgr.nodeCtx.Failed) != 0 {
+		runtime.Goexit()
+	}
+}
+
+// State returns a replica's persisted state, or storage.ErrNotFound.
+func (mgr *Manager) State(r storage.ReplicaID) (storage.State, error) {
+	all, err := mgr.loadStates()
+	if err != nil {
+		return storage.State{}, err
+	}
+	if s, ok := all[r]; ok {
+		return s, nil
+	}
+	return storage.State{}, storage.ErrNotFound
+}
+
+func (mgr *Manager) loadStates() (map[storage.ReplicaID]storage.State, error) {
+	list, err := mgr.Disk.Replicas()
+	if err != nil {
+		return nil, fmt.Errorf("list the replicas on disk: %w", err)
+	}
+	states := make(map[storage.ReplicaID]storage.State, len(list))
+	for _, s := range list {
+		states[s.Replica] = s
+	}
+	return states, nil
+}

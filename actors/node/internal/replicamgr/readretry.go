@@ -1,0 +1,172 @@
+package replicamgr
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Read errors can be transient, for example with a weak sector or a storage path failover.
+// Quarantine is permanent, and with shared storage it could affect all replicas of a partition
+// simultaneously. A failed read is therefore retried before it counts as corruption.
+
+// readRetryDelay is the delay before a failed read is retried.
+const readRetryDelay = 5 * time.Second
+
+// readRetry tracks the retry of a replica's failed read.
+type readRetry struct {
+	done       chan struct{} // closed when the retry completes
+	corruption error         // the retry's error, or corruption found meanwhile; final once done is closed
+}
+
+// readRetries holds the pending retries and the retries that confirmed corruption.
+type readRetries struct {
+	mu        sync.Mutex
+	byReplica map[storage.ReplicaID]*readRetry
+}
+
+// get returns a replica's retry, or nil.
+func (m *readRetries) get(r storage.ReplicaID) *readRetry {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.byReplica[r]
+}
+
+// getOrCreate returns a replica's retry and whether this call created it.
+func (m *readRetries) getOrCreate(r storage.ReplicaID) (_ *readRetry, created bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if known := m.byReplica[r]; known != nil {
+		return known, false
+	}
+	if m.byReplica == nil {
+		m.byReplica = make(map[storage.ReplicaID]*readRetry)
+	}
+	m.byReplica[r] = &readRetry{done: make(chan struct{})}
+	return m.byReplica[r], true
+}
+
+// markCorrupt records corruption that another read found during a pending retry. The suspended
+// replica would ignore the notification.
+func (m *readRetries) markCorrupt(r storage.ReplicaID, corruption error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if retry := m.byReplica[r]; retry != nil && retry.corruption == nil {
+		retry.corruption = corruption
+	}
+}
+
+// finish completes a retry. corruption is nil if the retry found none.
+func (m *readRetries) finish(r storage.ReplicaID, corruption error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	retry := m.byReplica[r]
+	if corruption != nil {
+		retry.corruption = corruption
+	}
+	if retry.corruption == nil {
+		delete(m.byReplica, r)
+	}
+	close(retry.done)
+}
+
+// hasFailedRetry reports whether a completed retry has confirmed corruption. If no retry exists, it
+// schedules read after readRetryDelay, and the replica is notified if that fails.
+func (mgr *Manager) hasFailedRetry(r storage.ReplicaID, read func() error) bool {
+	m, created := mgr.readRetries.getOrCreate(r)
+	if created {
+		mgr.nodeCtx.StartTask(func() { mgr.retryRead(r, read) })
+	}
+	select {
+	case <-m.done:
+		return m.corruption != nil
+	default:
+		return false
+	}
+}
+
+func (mgr *Manager) retryRead(r storage.ReplicaID, read func() error) {
+	mgr.nodeCtx.Sleep(readRetryDelay)
+	if mgr.nodeCtx.Stopped() {
+		return
+	}
+	err := read()
+	if !errors.Is(err, storage.ErrCorrupt) {
+		mgr.nodeCtx.Log.Warn("disk read error was transient; retry found no corruption", "replica", r, "error", err)
+		mgr.readRetries.finish(r, nil)
+		return
+	}
+	mgr.readRetries.finish(r, err)
+	mgr.reportCorruption(r, err)
+}
+
+// handleTransientReadError handles a replica that suspended itself after a read error. It reopens
+// the replica if the retry succeeds, and quarantines it otherwise.
+func (mgr *Manager) handleTransientReadError(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
+	mgr.nodeCtx.Log.Warn("replica suspended after a log read error; waiting for retry", "raft_group", s, "replica", r, "error", cause)
+	m := mgr.readRetries.get(r)
+	mgr.nodeCtx.StartTask(func() {
+		if m != nil && mgr.nodeCtx.Wait(actors.Forever, m.done, mgr.nodeCtx.Stopping) != 0 {
+			return
+		}
+		if m != nil && m.corruption != nil {
+			replicaHost{mgr}.Quarantine(s, r, m.corruption)
+			return
+		}
+		mgr.tasks.add(func() { mgr.reopen(s, r) })
+	})
+}
+
+// reopen stops a replica so that the next reconciliation opens it again. Only the reconciliation
+// goroutine may call it.
+func (mgr *Manager) reopen(s storage.RaftGroupID, r storage.ReplicaID) {
+	h := mgr.replicas.snapshot().byRaftGroup[s]
+	if h == nil || h.ref.Replica != r {
+		return
+	}
+	mgr.stopReplica(s, h)
+	if s == metadata.MetaRaftGroup {
+		_ = mgr.reopenMeta() // an error has already failed the node
+	}
+}
+
+// retryingStore waits for the retry of a failed read instead of returning a transient error.
+type retryingStore struct{ checkedStore }
+
+// RetryingStore is like Store, but a failed read blocks for several seconds until it has been
+// retried. Actors must not use it.
+func (mgr *Manager) RetryingStore() storage.Store { return retryingStore{checkedStore{mgr.Disk, mgr}} }
+
+// Entries implements storage.Store.
+func (u retryingStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	entries, err := u.checkedStore.Entries(r, lo, hi, maxBytes)
+	if u.waitForRetry(r, err) {
+		return u.checkedStore.Entries(r, lo, hi, maxBytes)
+	}
+	return entries, err
+}
+
+// Checkpoint implements storage.Store.
+func (u retryingStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
+	c, err := u.checkedStore.Checkpoint(r)
+	if u.waitForRetry(r, err) {
+		return u.checkedStore.Checkpoint(r)
+	}
+	return c, err
+}
+
+// waitForRetry blocks until the retry completes if err is a first read failure. It reports whether
+// the caller should read again.
+func (u retryingStore) waitForRetry(r storage.ReplicaID, err error) bool {
+	if !errors.Is(err, errTransient) || !errors.Is(err, storage.ErrCorrupt) {
+		return false
+	}
+	m, nodeCtx := u.mgr.readRetries.get(r), u.mgr.nodeCtx
+	return m == nil || nodeCtx.Wait(actors.Forever, m.done, nodeCtx.Stopping) == 0
+}
