@@ -101,10 +101,10 @@ func localDialAddress(l node.Listener) (address string, loopbackOnly bool) {
 // newSASLListener describes how the console connects to the SASL listener l on any node. The
 // console sends passwords over these connections, so it verifies the TLS certificates of other
 // nodes.
-func (b *Broker) newSASLListener(l node.Listener, advertised string) *console.Door {
+func (b *Broker) newSASLListener(l node.Listener, advertised string) *console.SASLListener {
 	listener := b.node.Security().Listener(l.Name)
 	local, _ := localDialAddress(l)
-	return &console.Door{Brokers: []string{advertised}, Mechanisms: listener.Mechanisms(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	return &console.SASLListener{Brokers: []string{advertised}, Mechanisms: listener.Mechanisms(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		// VerifyConnection replaces the default verification.
 		tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
 		tlsConfig.ServerName, _, _ = net.SplitHostPort(address)

@@ -24,7 +24,7 @@ func TestAdminClientUsesLocalToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &fakeCluster{}
-	server.Config.Handler = httpapi.Handler(httpapi.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: httpauth.New(httpauth.Options{Token: "for operators", Own: localToken})})
+	server.Config.Handler = httpapi.Handler(httpapi.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: httpauth.New(httpauth.Options{Token: "for operators", LocalToken: localToken})})
 	server.StartTLS()
 	defer server.Close()
 	caFile := filepath.Join(dir, "ca.crt")

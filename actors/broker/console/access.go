@@ -35,7 +35,7 @@ type aclRow struct {
 const maxUsersShown = 100
 
 func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, e
 	acls, err := p.listACLs(ctx, client)
 	v.addWarning("cannot list ACLs", err)
 	p.ACLsLoaded = err == nil
-	p.pager, p.Rows = turn(r, acls)
+	p.pager, p.Rows = paginate(r, acls)
 	return v, nil
 }
 
@@ -56,7 +56,7 @@ func (p *accessView) matchesSearch(texts ...string) bool {
 	return slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(strings.ToLower(s), strings.ToLower(p.Find)) })
 }
 
-func (p *accessView) addUsers(ctx context.Context, client *asker) error {
+func (p *accessView) addUsers(ctx context.Context, client *userClient) error {
 	all, err := client.DescribeUserSCRAMs(ctx)
 	for _, u := range all.Sorted() {
 		if !p.matchesSearch(u.User) {
@@ -75,7 +75,7 @@ func (p *accessView) addUsers(ctx context.Context, client *asker) error {
 	return err
 }
 
-func (p *accessView) listACLs(ctx context.Context, client *asker) (rows []aclRow, err error) {
+func (p *accessView) listACLs(ctx context.Context, client *userClient) (rows []aclRow, err error) {
 	filter := kadm.NewACLs().AnyResource().Operations(kadm.OpAny).Allow().AllowHosts().Deny().DenyHosts().ResourcePatternType(kadm.ACLPatternAny)
 	all, err := client.DescribeACLs(ctx, filter)
 	seen := map[aclRow]bool{} // an ACL can match several of the request's filters

@@ -72,7 +72,7 @@ const maxEffectsShown = 40
 const maxMovesShown = 50
 
 func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	if err := c.mayLook(r); err != nil {
+	if err := c.authorizeClusterPage(r); err != nil {
 		return nil, err
 	}
 	h := c.options.Node.Health(ctx)

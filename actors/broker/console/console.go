@@ -37,7 +37,7 @@ type Options struct {
 	// anonymous users can see only the state that Node provides.
 	Brokers []string
 	// SASLListener is the Kafka listener for password logins, or nil.
-	SASLListener *Door
+	SASLListener *SASLListener
 	Gate         *httpauth.Gate   // authenticates requests and authorizes access to cluster state
 	Schemas      *schema.Registry // nil disables schema decoding
 	Logger       *slog.Logger     // nil disables logging
@@ -61,7 +61,7 @@ type Console struct {
 	secret [32]byte // random HMAC key for CSRF tokens and session keys
 
 	mu       sync.Mutex
-	sessions map[visitorKey]*visitor
+	sessions map[sessionKey]*session
 	closed   bool
 }
 
@@ -90,7 +90,7 @@ func New(o Options) *Console {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	o.PageTimeout = cmp.Or(o.PageTimeout, defaultPageTimeout)
-	c := &Console{options: o, mux: http.NewServeMux(), readSlots: make(chan struct{}, maxConcurrentReads), decompressSlots: make(chan struct{}, 1), sessions: map[visitorKey]*visitor{}}
+	c := &Console{options: o, mux: http.NewServeMux(), readSlots: make(chan struct{}, maxConcurrentReads), decompressSlots: make(chan struct{}, 1), sessions: map[sessionKey]*session{}}
 	rand.Read(c.secret[:]) // never fails
 	c.registerRoutes()
 	return c
@@ -111,7 +111,7 @@ func (c *Console) registerRoutes() {
 	c.mux.HandleFunc("GET "+Path+"access", c.pageHandler("access", c.accessPage))
 	c.mux.HandleFunc("GET "+Path+"quotas", c.pageHandler("quotas", c.quotasPage))
 	c.mux.HandleFunc("GET "+Path+"nodes/{node}", c.pageHandler("node", c.nodePage))
-	c.mux.HandleFunc("GET "+Path+"login", c.login)
+	c.mux.HandleFunc("GET "+Path+"login", c.handleLogin)
 	for _, form := range []struct {
 		path, name string
 		page       func(context.Context, *http.Request) (*pageData, error)
@@ -119,10 +119,10 @@ func (c *Console) registerRoutes() {
 	}{
 		{"new-topic", "new-topic", c.newTopicPage, c.createTopic},
 		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord},
-		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redrive},
-		{"group/reset", "reset", c.resetPage, c.reset},
+		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redriveOne},
+		{"group/reset", "reset", c.resetPage, c.applyOffsetReset},
 		{"group/letters", "letters", c.deadLettersPage, c.redriveSelected},
-		{"group/redrive", "redriving", c.redrivingPage, c.redriveAll},
+		{"group/redrive", "redriving", c.redriveJobPage, c.startOrStopRedriveJob},
 	} {
 		c.mux.HandleFunc("GET "+Path+form.path, c.pageHandler(form.name, form.page))
 		c.mux.HandleFunc("POST "+Path+form.path, c.formHandler(form.name, form.page, form.submit))
@@ -164,7 +164,7 @@ func (c *Console) Close() {
 		c.options.Schemas.Close()
 	}
 	for key, v := range c.sessions {
-		v.end()
+		v.close()
 		delete(c.sessions, key)
 	}
 }

@@ -26,7 +26,7 @@ type message struct {
 	Transactional bool
 	Producer      int64 // producer ID, or -1
 	Epoch         int16
-	TxnStatus     string        // txnAborted, txnOpen, txnBlocked or empty
+	TxnStatus     string        // TxnAborted, TxnOpen, TxnBlocked or empty
 	Unreadable    string        // batch decoding error, if any
 	Trace         *traceContext // nil without a valid traceparent header
 }

@@ -48,13 +48,15 @@ type deadLetterRow struct {
 
 // canCommitProgress reports whether the page is unfiltered and starts at the committed redrive
 // offsets. Only then can a redrive advance those offsets without skipping records.
-func (p *deadLettersView) New() bool { return p.Find == "" && !p.IncludeRedriven && p.Cursor == "" }
+func (p *deadLettersView) canCommitProgress() bool {
+	return p.Find == "" && !p.IncludeRedriven && p.Cursor == ""
+}
 
 // maxDeadLettersShown is the page size.
 const maxDeadLettersShown = 100
 
 func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +68,7 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err != nil || p.DeadLetterTopic == "" {
 		return v, err
 	}
-	d, err := topicNamed(ctx, client, at(r, p.DeadLetterTopic, 0, 0))
+	d, err := describePathTopic(ctx, client, withRecordPath(r, p.DeadLetterTopic, 0, 0))
 	if err == nil {
 		err = c.loadDeadLetters(ctx, client, d, v, p)
 	}
@@ -77,7 +79,7 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 }
 
 // lookupDeadLetterTopic returns the group's configured dead-letter topic, or "" if it has none.
-func lookupDeadLetterTopic(ctx context.Context, client *asker, group string) (string, error) {
+func lookupDeadLetterTopic(ctx context.Context, client *userClient, group string) (string, error) {
 	r, resource := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeGroupConfig, group, []string{configdef.DeadLetterTopic}
 	r.Resources = append(r.Resources, resource)
@@ -98,7 +100,7 @@ func lookupDeadLetterTopic(ctx context.Context, client *asker, group string) (st
 
 // openCursors returns a cursor per partition at the first record to list. If progressErr is not
 // nil, the redrive offsets were unavailable and the cursors may include redriven records.
-func (p *deadLettersView) openCursors(ctx context.Context, client *asker, d kadm.TopicDetail) (all []*cursor, progressErr, err error) {
+func (p *deadLettersView) openCursors(ctx context.Context, client *userClient, d kadm.TopicDetail) (all []*cursor, progressErr, err error) {
 	from := &messagesView{messageQuery: messageQuery{From: "start", query: url.Values{"on": {p.Cursor}}}}
 	if all, err = from.openCursors(ctx, client, d); err != nil || p.Cursor != "" || p.IncludeRedriven {
 		return all, nil, err
@@ -113,7 +115,7 @@ func (p *deadLettersView) openCursors(ctx context.Context, client *asker, d kadm
 }
 
 // loadDeadLetters reads one page of dead-letter records, oldest first.
-func (c *Console) loadDeadLetters(ctx context.Context, client *asker, d kadm.TopicDetail, v *pageData, p *deadLettersView) error {
+func (c *Console) loadDeadLetters(ctx context.Context, client *userClient, d kadm.TopicDetail, v *pageData, p *deadLettersView) error {
 	cursors, progressErr, err := p.openCursors(ctx, client, d)
 	if err != nil {
 		return err
@@ -124,9 +126,9 @@ func (c *Console) loadDeadLetters(ctx context.Context, client *asker, d kadm.Top
 		return err
 	}
 	defer release()
-	reader := c.reader(client, d)
-	reader.sizes, reader.matches = displayOptions{maxKeyBytes: 512, maxValueBytes: 512}, p.matchesRecord
-	for _, m := range reader.take(ctx, cursors, maxDeadLettersShown) {
+	reader := c.newRecordReader(client, d)
+	reader.display, reader.matches = displayOptions{maxKeyBytes: 512, maxValueBytes: 512}, p.matchesRecord
+	for _, m := range reader.readMerged(ctx, cursors, maxDeadLettersShown) {
 		if l, ok := deadletter.Open(headerOnlyRecord(m)); ok {
 			p.Rows = append(p.Rows, deadLetterRow{m, l, m.headerValue(deadletter.HeaderMessage)})
 		}
@@ -137,8 +139,8 @@ func (c *Console) loadDeadLetters(ctx context.Context, client *asker, d kadm.Top
 		if errors.Is(c.err, errLeaderUnavailable) {
 			continue // its resume offset is unknown
 		}
-		pageEnds[c.Partition] = c.resume(false)
-		p.HasMore = p.HasMore || len(c.held) > 0 || c.left(false) > 0
+		pageEnds[c.Partition] = c.resumeOffset(false)
+		p.HasMore = p.HasMore || len(c.buffered) > 0 || c.remainingOffsets(false) > 0
 	}
 	p.NextCursor = encodeCursor(pageEnds)
 	return nil
@@ -175,7 +177,7 @@ func (m *message) headerValue(name string) string {
 // redriveSelected redrives the dead-letter records selected in the form and returns the redirect
 // location.
 func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return "", err
 	}
@@ -189,10 +191,10 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 	}
 	pageEnds, selected := decodeCursor(r.PostFormValue("upto")), parseSelectedRows(rows)
 	request := redrive.Order{Group: p.Name, Letters: p.DeadLetterTopic, Spans: selected}
-	if request.Remember = p.New() && r.PostFormValue("listed") == strconv.Itoa(len(rows)); request.Remember {
+	if request.Remember = p.canCommitProgress() && r.PostFormValue("listed") == strconv.Itoa(len(rows)); request.Remember {
 		request.Spans = addPageEnds(selected, pageEnds)
 	}
-	out, redriveErr := c.redriveNow(ctx, client, request)
+	out, redriveErr := c.runRedriveSync(ctx, client, request)
 	remaining := rewindToUnprocessed(selected, out.Next, pageEnds)
 	if redriveErr == context.DeadlineExceeded && remaining > 0 {
 		redriveErr = nil // the page reports the remaining count

@@ -15,8 +15,8 @@ const shareKind = "share"
 
 // describeGroups fills in the state and members of the groups. Each group type has its own API,
 // which does not find other types, so it tries the APIs in sequence.
-func describeGroups(ctx context.Context, client *asker, all []*group) {
-	for _, describeType := range []func(context.Context, *asker, []*group) []*group{describeClassicGroups, describeConsumerGroups, describeShareGroups, describeStreamsGroups} {
+func describeGroups(ctx context.Context, client *userClient, all []*group) {
+	for _, describeType := range []func(context.Context, *userClient, []*group) []*group{describeClassicGroups, describeConsumerGroups, describeShareGroups, describeStreamsGroups} {
 		if len(all) == 0 {
 			return // an empty request would describe all groups
 		}
@@ -28,7 +28,7 @@ var errNoGroup = notFound("group does not exist or you are not authorized to des
 
 // describeClassicGroups describes the classic groups and returns the remaining groups. It sets
 // their error, which persists unless another API finds them.
-func describeClassicGroups(ctx context.Context, client *asker, all []*group) (remaining []*group) {
+func describeClassicGroups(ctx context.Context, client *userClient, all []*group) (remaining []*group) {
 	described, err := client.DescribeGroups(ctx, groupNames(all)...)
 	for _, g := range all {
 		d, ok := described[g.Name]
@@ -52,7 +52,7 @@ func describeClassicGroups(ctx context.Context, client *asker, all []*group) (re
 }
 
 // describeConsumerGroups describes the KIP-848 consumer groups and returns the remaining groups.
-func describeConsumerGroups(ctx context.Context, client *asker, all []*group) (remaining []*group) {
+func describeConsumerGroups(ctx context.Context, client *userClient, all []*group) (remaining []*group) {
 	described, _ := client.DescribeConsumerGroups(ctx, groupNames(all)...)
 	for _, g := range all {
 		d, ok := described[g.Name]
@@ -69,7 +69,7 @@ func describeConsumerGroups(ctx context.Context, client *asker, all []*group) (r
 }
 
 // describeShareGroups describes the share groups (KIP-932) and returns the remaining groups.
-func describeShareGroups(ctx context.Context, client *asker, all []*group) (remaining []*group) {
+func describeShareGroups(ctx context.Context, client *userClient, all []*group) (remaining []*group) {
 	described, _ := client.DescribeShareGroups(ctx, groupNames(all)...)
 	for _, g := range all {
 		d, ok := described[g.Name]
@@ -86,7 +86,7 @@ func describeShareGroups(ctx context.Context, client *asker, all []*group) (rema
 }
 
 // describeStreamsGroups describes the streams groups (KIP-1071) and returns the remaining groups.
-func describeStreamsGroups(ctx context.Context, client *asker, all []*group) (remaining []*group) {
+func describeStreamsGroups(ctx context.Context, client *userClient, all []*group) (remaining []*group) {
 	described := map[string]*kmsg.StreamsGroupDescribeResponseGroup{}
 	coordinators := client.FindGroupCoordinators(ctx, groupNames(all)...)
 	namesByNode := map[int32][]string{}
@@ -154,7 +154,7 @@ func (g *group) addMember(m member, owned kadm.TopicsSet) {
 
 // fetchCommittedOffsets returns the groups' committed offsets or, for share groups, their start
 // offsets.
-func fetchCommittedOffsets(ctx context.Context, client *asker, all []*group) kadm.FetchOffsetsResponses {
+func fetchCommittedOffsets(ctx context.Context, client *userClient, all []*group) kadm.FetchOffsetsResponses {
 	var shares, remaining []string
 	for _, g := range all {
 		if g.Kind == shareKind {
@@ -186,7 +186,7 @@ func fetchCommittedOffsets(ctx context.Context, client *asker, all []*group) kad
 }
 
 // resetOffsets sets the offsets from which the group resumes consuming.
-func (g *group) resetOffsets(ctx context.Context, client *asker, offsets kadm.Offsets) error {
+func (g *group) resetOffsets(ctx context.Context, client *userClient, offsets kadm.Offsets) error {
 	if g.Kind != shareKind {
 		return client.CommitAllOffsets(ctx, g.Name, offsets)
 	}

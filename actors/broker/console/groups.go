@@ -53,7 +53,7 @@ type groupPartition struct {
 }
 
 func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 			all = append(all, &group{Name: g.Group, State: g.State, Kind: g.ProtocolType, Coordinator: g.Coordinator, Lag: -1})
 		}
 	}
-	p.pager, p.Rows = turn(r, all)
+	p.pager, p.Rows = paginate(r, all)
 	v := &pageData{Title: "Groups", Body: p, RefreshSeconds: 5}
 	describeGroups(ctx, client, p.Rows)
 	v.addWarning("cannot load consumer lag for some groups", loadOffsetLag(ctx, client, p.Rows))
@@ -77,7 +77,7 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 }
 
 // loadOffsetLag fills in the committed offsets and offset lag of the groups.
-func loadOffsetLag(ctx context.Context, client *asker, all []*group) error {
+func loadOffsetLag(ctx context.Context, client *userClient, all []*group) error {
 	if len(all) == 0 {
 		return nil
 	}
@@ -177,7 +177,7 @@ type groupView struct {
 }
 
 func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +191,7 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 	}
 	v.addWarning("cannot load offset lag for some partitions", err)
 	c.loadLagHistory(ctx, []*group{g})
-	p.pager, p.Rows = turn(r, g.Partitions)
+	p.pager, p.Rows = paginate(r, g.Partitions)
 	v.addWarning("cannot load time lag for some partitions", c.loadTimeLag(ctx, client, p.Rows))
 	for _, part := range p.Rows {
 		p.TimeLag = max(p.TimeLag, part.TimeLag)
@@ -200,7 +200,7 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 }
 
 // loadTimeLag sets each partition's TimeLag by reading its first unconsumed record.
-func (c *Console) loadTimeLag(ctx context.Context, client *asker, all []groupPartition) error {
+func (c *Console) loadTimeLag(ctx context.Context, client *userClient, all []groupPartition) error {
 	laggingTopics := map[string]bool{}
 	for i := range all {
 		if all[i].Lag == 0 {
@@ -222,8 +222,8 @@ func (c *Console) loadTimeLag(ctx context.Context, client *asker, all []groupPar
 	}
 	defer release()
 	for topic := range laggingTopics {
-		r := c.reader(client, topics[topic])
-		r.brief = true
+		r := c.newRecordReader(client, topics[topic])
+		r.firstBatchOnly = true
 		var cursors []*cursor
 		var targets []*groupPartition
 		for i := range all {
@@ -233,10 +233,10 @@ func (c *Console) loadTimeLag(ctx context.Context, client *asker, all []groupPar
 				cursors, targets = append(cursors, cur), append(targets, p)
 			}
 		}
-		r.read(ctx, cursors)
+		r.advanceCursors(ctx, cursors)
 		for i, part := range cursors {
-			if err = errors.Join(err, part.err); len(part.held) > 0 {
-				targets[i].TimeLag = max(time.Since(part.held[0].Time), 0)
+			if err = errors.Join(err, part.err); len(part.buffered) > 0 {
+				targets[i].TimeLag = max(time.Since(part.buffered[0].Time), 0)
 			}
 		}
 	}

@@ -109,11 +109,11 @@ func parseTimeInput(s string, now time.Time) (time.Time, bool) {
 }
 
 func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, client, r)
+	d, err := describePathTopic(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
@@ -133,13 +133,13 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	}
 	defer release()
 	from := time.Now()
-	reader := c.reader(client, d)
-	reader.back, reader.matches, reader.sizes = p.From == "newest", p.recordFilter(), displayOptions{1 << 10, 4 << 10, p.Format}
-	p.Rows = reader.take(ctx, cursors, p.Count)
+	reader := c.newRecordReader(client, d)
+	reader.backward, reader.matches, reader.display = p.From == "newest", p.recordFilter(), displayOptions{1 << 10, 4 << 10, p.Format}
+	p.Rows = reader.readMerged(ctx, cursors, p.Count)
 	release()
 	p.Read, p.Bytes, p.Took = reader.records.Load(), reader.bytes.Load(), time.Since(from)
 	v.warnUnreadablePartitions(cursors)
-	p.setNextPageURL(cursors, reader.back)
+	p.setNextPageURL(cursors, reader.backward)
 	c.decodeMessages(ctx, v, p.Rows...)
 	if n := len(d.Partitions); p.Key != "" && p.Partition == "" && n > 1 {
 		at := kgo.StickyKeyPartitioner(nil).ForTopic(d.Topic).Partition(&kgo.Record{Key: []byte(p.Key)}, n)
@@ -165,7 +165,7 @@ var errLeaderUnavailable = errors.New("partition leader is unavailable; try agai
 
 // openCursors returns a positioned cursor for each selected partition. The cursor of an unavailable
 // partition has errLeaderUnavailable and must not be treated as empty.
-func (p *messagesView) openCursors(ctx context.Context, client *asker, d kadm.TopicDetail) (cursors []*cursor, err error) {
+func (p *messagesView) openCursors(ctx context.Context, client *userClient, d kadm.TopicDetail) (cursors []*cursor, err error) {
 	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
 	if err != nil && len(offsets.ends) == 0 {
 		return nil, err
@@ -197,7 +197,7 @@ func (p *messagesView) openCursors(ctx context.Context, client *asker, d kadm.To
 }
 
 // startOffsetFunc returns a function that computes the query's start offset in a partition.
-func (p *messagesView) startOffsetFunc(ctx context.Context, client *asker, topic string) (startOffset func(log logStats, partition int32) int64, err error) {
+func (p *messagesView) startOffsetFunc(ctx context.Context, client *userClient, topic string) (startOffset func(log logStats, partition int32) int64, err error) {
 	switch p.From {
 	case "newest":
 		return func(e logStats, _ int32) int64 { return e.End }, nil
@@ -244,12 +244,12 @@ func decodeCursor(s string) map[int32]int64 {
 func (p *messagesView) setNextPageURL(cursors []*cursor, backward bool) {
 	var positions []string
 	for _, c := range cursors {
-		if len(c.held) == 0 && c.done(backward) {
+		if len(c.buffered) == 0 && c.isExhausted(backward) {
 			continue
 		}
 		at := *c
-		at.next, at.held = c.resume(backward), nil
-		p.Remaining += at.left(backward)
+		at.next, at.buffered = c.resumeOffset(backward), nil
+		p.Remaining += at.remainingOffsets(backward)
 		positions = append(positions, strconv.Itoa(int(c.Partition))+"-"+strconv.FormatInt(at.next, 10))
 	}
 	if positions == nil {
@@ -273,7 +273,7 @@ type messageView struct {
 
 // cursorAt returns a cursor for one partition at offset, clamped to the log's range.
 func cursorAt(
-	ctx context.Context, client *asker, d kadm.TopicDetail, partition string, offset int64,
+	ctx context.Context, client *userClient, d kadm.TopicDetail, partition string, offset int64,
 ) (*cursor, error) {
 	from := messageQuery{Partition: partition, From: "offset", At: strconv.FormatInt(offset, 10)}
 	all, err := (&messagesView{messageQuery: from}).openCursors(ctx, client, d)
@@ -292,11 +292,11 @@ func cursorAt(
 // if the record is absent, never because its partition is unavailable: a missing source record is
 // treated as permanently lost.
 func (c *Console) readMessage(ctx context.Context, r *http.Request, s displayOptions, matches func(batch.Record) bool) (*messageView, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, client, r)
+	d, err := describePathTopic(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
@@ -313,14 +313,14 @@ func (c *Console) readMessage(ctx context.Context, r *http.Request, s displayOpt
 		return nil, err
 	}
 	defer release()
-	reader := c.reader(client, d)
-	reader.sizes, reader.matches = s, func(x batch.Record) bool { return x.Offset == offset && (matches == nil || matches(x)) }
+	reader := c.newRecordReader(client, d)
+	reader.display, reader.matches = s, func(x batch.Record) bool { return x.Offset == offset && (matches == nil || matches(x)) }
 	if cur.next == offset && offset < cur.End {
-		if reader.read(ctx, []*cursor{cur}); cur.err != nil {
+		if reader.advanceCursors(ctx, []*cursor{cur}); cur.err != nil {
 			return nil, cur.err
 		}
-		if cur.labelUnstableRecords(cur.held); len(cur.held) > 0 {
-			return &messageView{Topic: d.Topic, message: cur.held[0], Before: max(offset-1, cur.Start), After: min(offset+1, cur.End-1)}, nil
+		if cur.labelUnstableRecords(cur.buffered); len(cur.buffered) > 0 {
+			return &messageView{Topic: d.Topic, message: cur.buffered[0], Before: max(offset-1, cur.Start), After: min(offset+1, cur.End-1)}, nil
 		}
 	}
 	return nil, notFound("no record at offset " + strconv.FormatInt(offset, 10) + ": it was deleted, has not been written yet, or is a transaction marker")

@@ -21,11 +21,11 @@ type produceForm struct {
 }
 
 func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, client, r)
+	d, err := describePathTopic(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageDat
 }
 
 func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return "", err
 	}

@@ -26,18 +26,18 @@ type nodeView struct {
 }
 
 func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, error) {
-	if err := c.mayLook(r); err != nil {
+	if err := c.authorizeClusterPage(r); err != nil {
 		return nil, err
 	}
 	id, err := strconv.ParseInt(r.PathValue("node"), 10, 32)
 	var h health.Cluster
-	var client *asker
+	var client *userClient
 	var topics []*kmsg.MetadataResponseTopic
 	loadErr := runConcurrently( // both calls scan all partitions
 		func() error { h = c.options.Node.Health(ctx); return nil },
 		func() (err error) {
-			if client, err = c.ask(r); err == nil {
-				topics, err = client.everyTopic(ctx)
+			if client, err = c.clientForRequest(r); err == nil {
+				topics, err = client.fetchAllTopicMetadata(ctx)
 			}
 			return err
 		})
@@ -80,7 +80,7 @@ func (p *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataRespon
 		}
 	}
 	var shown []partition
-	p.pager, shown = turn(r, append(all[0], all[1]...))
+	p.pager, shown = paginate(r, append(all[0], all[1]...))
 	for _, part := range shown {
 		d := kadm.PartitionDetail{Topic: *part.topic.Topic, Partition: part.Partition, Leader: part.Leader, LeaderEpoch: part.LeaderEpoch, Replicas: part.Replicas, ISR: part.ISR}
 		p.Rows = append(p.Rows, partitionRowOf(d, logStats{Size: -1}))
@@ -88,11 +88,11 @@ func (p *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataRespon
 }
 
 // loadSizesAndSettings queries the node through the Kafka API, if it is up.
-func (p *nodeView) loadSizesAndSettings(ctx context.Context, client *asker, v *pageData) error {
+func (p *nodeView) loadSizesAndSettings(ctx context.Context, client *userClient, v *pageData) error {
 	if !p.Up {
 		return nil
 	}
-	if err := client.refresh(ctx); err != nil {
+	if err := client.refreshMetadata(ctx); err != nil {
 		return err
 	}
 	v.addWarning("cannot load replica sizes", p.loadReplicaSizes(ctx, client))
@@ -102,7 +102,7 @@ func (p *nodeView) loadSizesAndSettings(ctx context.Context, client *asker, v *p
 	}
 	v.addWarning("cannot load node settings", err)
 	for _, r := range configs {
-		for _, s := range settingsIn(r.Configs, func(s kmsg.ConfigSource) bool { return s != kmsg.ConfigSourceDefaultConfig }) {
+		for _, s := range convertSettings(r.Configs, func(s kmsg.ConfigSource) bool { return s != kmsg.ConfigSourceDefaultConfig }) {
 			if s.Set {
 				p.Settings = append(p.Settings, s)
 			}
@@ -112,7 +112,7 @@ func (p *nodeView) loadSizesAndSettings(ctx context.Context, client *asker, v *p
 }
 
 // loadReplicaSizes sets each row's size to that of this node's replica.
-func (p *nodeView) loadReplicaSizes(ctx context.Context, client *asker) error {
+func (p *nodeView) loadReplicaSizes(ctx context.Context, client *userClient) error {
 	set := kadm.TopicsSet{}
 	for i := range p.Rows {
 		set.Add(p.Rows[i].Topic, p.Rows[i].Partition)

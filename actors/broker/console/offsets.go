@@ -39,7 +39,7 @@ func runConcurrently(funcs ...func() error) error {
 
 // fetchLogOffsets queries the partitions' offsets and sizes. Results from unavailable nodes are
 // omitted without an error.
-func fetchLogOffsets(ctx context.Context, client *asker, partitions kadm.TopicsSet) (l logOffsets, err error) {
+func fetchLogOffsets(ctx context.Context, client *userClient, partitions kadm.TopicsSet) (l logOffsets, err error) {
 	if len(partitions) == 0 {
 		return l, nil // an empty request would list all topics
 	}
@@ -71,7 +71,7 @@ func ignorePartialFailure(err error, results int) error {
 	return err
 }
 
-func fetchPartitionSizes(ctx context.Context, client *asker, partitions kadm.TopicsSet) (map[topicPartition]int64, error) {
+func fetchPartitionSizes(ctx context.Context, client *userClient, partitions kadm.TopicsSet) (map[topicPartition]int64, error) {
 	dirs, err := client.DescribeAllLogDirs(ctx, partitions)
 	sizes := map[topicPartition]int64{}
 	dirs.Each(func(d kadm.DescribedLogDir) {

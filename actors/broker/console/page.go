@@ -57,7 +57,7 @@ func (v *pageData) warnUnreadablePartitions(cursors []*cursor) (n int) {
 		}
 	}
 	if n > maxReadErrorsShown {
-		v.Warnings = append(v.Warnings, plural(n-maxReadErrorsShown, "more partition")+" cannot be read")
+		v.Warnings = append(v.Warnings, pluralize(n-maxReadErrorsShown, "more partition")+" cannot be read")
 	}
 	return n
 }
@@ -87,7 +87,7 @@ func parsePages() map[string]*template.Template {
 	for _, f := range names {
 		name, page := strings.CutSuffix(f.Name(), ".html")
 		if page && name != "frame" && name != "parts" {
-			all[name] = template.Must(template.New("frame.html").Funcs(functions).ParseFS(files, "pages/frame.html", "pages/parts.html", path.Join("pages", f.Name())))
+			all[name] = template.Must(template.New("frame.html").Funcs(templateFuncs).ParseFS(files, "pages/frame.html", "pages/parts.html", path.Join("pages", f.Name())))
 		}
 	}
 	return all

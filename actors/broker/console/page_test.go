@@ -7,23 +7,23 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/internal/templatetest"
 )
 
-// bodies are what the views of pages hold.
-var bodies = map[string]any{
+// pageBodies maps each template name to a value of its pageData.Body type.
+var pageBodies = map[string]any{
 	"access": &accessView{}, "cluster": &clusterView{}, "error": "", "group": &groupView{}, "groups": &groupsView{},
 	"letters": &deadLettersView{}, "message": &messageView{}, "messages": &messagesView{}, "new-message": produceForm{},
-	"new-topic": newTopic{}, "node": &nodeView{}, "partition": &partitionView{}, "quotas": &quotasView{},
-	"redrive": &redriveView{}, "redriving": &redrivingView{}, "reset": &resetView{}, "topic": &topicView{},
+	"new-topic": newTopicForm{}, "node": &nodeView{}, "partition": &partitionView{}, "quotas": &quotasView{},
+	"redrive": &redriveView{}, "redriving": &redriveJobView{}, "reset": &resetView{}, "topic": &topicView{},
 	"topics": &topicsView{}, "transactions": &transactionsView{},
 }
 
-// No page fails on a branch that tests do not take.
-func TestPagesFitWhatFillsThem(t *testing.T) {
+// Every template branch type-checks, including branches that other tests do not execute.
+func TestTemplatesTypeCheck(t *testing.T) {
 	for name, page := range parsePages() {
-		body, known := bodies[name]
+		body, known := pageBodies[name]
 		if !known {
-			t.Errorf("%s: say in bodies what fills it", name)
+			t.Errorf("template %s is missing from pageBodies", name)
 		}
-		if err := (templatetest.Page{Template: page, Functions: functions, Data: reflect.TypeFor[*pageData](), Any: reflect.TypeOf(body)}).Check(); err != nil {
+		if err := (templatetest.Page{Template: page, Functions: templateFuncs, Data: reflect.TypeFor[*pageData](), Any: reflect.TypeOf(body)}).Check(); err != nil {
 			t.Errorf("%s:\n%v", name, err)
 		}
 	}

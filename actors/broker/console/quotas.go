@@ -45,22 +45,22 @@ var quotaFormats = map[string]struct {
 	label  string
 	format func(float64) string
 }{
-	"producer_byte_rate":       {"produced per second", func(n float64) string { return sizeOf(int64(n)) }},
-	"consumer_byte_rate":       {"fetched per second", func(n float64) string { return sizeOf(int64(n)) }},
-	"request_percentage":       {"of a thread's time", func(n float64) string { return rate(n) + " %" }},
-	"controller_mutation_rate": {"partitions created or deleted per second", rate},
-	"connection_creation_rate": {"new connections per second", rate},
+	"producer_byte_rate":       {"produced per second", func(n float64) string { return formatBytes(int64(n)) }},
+	"consumer_byte_rate":       {"fetched per second", func(n float64) string { return formatBytes(int64(n)) }},
+	"request_percentage":       {"of a thread's time", func(n float64) string { return formatRate(n) + " %" }},
+	"controller_mutation_rate": {"partitions created or deleted per second", formatRate},
+	"connection_creation_rate": {"new connections per second", formatRate},
 }
 
 func formatQuota(q kadm.ClientQuotaValue) quotaLimit {
 	if known, ok := quotaFormats[q.Key]; ok {
 		return quotaLimit{known.label, known.format(q.Value)}
 	}
-	return quotaLimit{q.Key, rate(q.Value)}
+	return quotaLimit{q.Key, formatRate(q.Value)}
 }
 
 func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
@@ -80,9 +80,9 @@ func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*pageData, e
 		}
 		rows = append(rows, row)
 	}
-	p.pager, p.Rows = turn(r, rows)
+	p.pager, p.Rows = paginate(r, rows)
 	v := &pageData{Title: "Quotas", Body: p, RefreshSeconds: 5}
-	if err = c.maySeeToo(r); err == nil {
+	if err = c.authorizeClusterSection(r); err == nil {
 		err = p.addThrottled(ctx, c.options.Node)
 	}
 	v.addWarning("cannot list all throttled clients", err)

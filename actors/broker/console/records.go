@@ -15,182 +15,186 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// What a page reads of a topic is bounded, whatever it looks for: so many bytes and so long.
+// Limits on the records that one page scans, regardless of its filter.
 const (
-	budgetBytes = 32 << 20
-	budgetTime  = 3 * time.Second
+	maxScanBytes    = 32 << 20
+	maxScanDuration = 3 * time.Second
 )
 
-// A step through a partition takes about so many bytes, and at most so many offsets. The first one
-// is a single batch: it is not known yet how large records are.
+// Target and maximum size of one scan step in a partition. A backward scan starts with a single
+// batch, because the record size is not yet known.
 const (
-	stepBytes   = 512 << 10
-	stepOffsets = 20_000
+	targetStepBytes = 512 << 10
+	maxStepOffsets  = 20_000
 )
 
-// shownHeaders is how many headers of a record are looked at.
-const shownHeaders = 100
+// maxHeadersShown is the maximum number of headers decoded per record.
+const maxHeadersShown = 100
 
-// reader goes through partitions of a topic, towards the past or the future, and keeps what
-// matches.
-type reader struct {
-	raw     *kgo.Client
-	id      kadm.TopicID
-	back    bool                    // from the newest on
-	matches func(batch.Record) bool // nil: all do
-	sizes   displayOptions          // how much is kept of each
-	brief   bool                    // the first batch of each partition will do
-	opening chan struct{}           // a place for each batch that may be inflated at a time
+// recordReader scans a topic's partitions forward or backward and collects matching records.
+type recordReader struct {
+	raw             *kgo.Client
+	id              kadm.TopicID
+	backward        bool                    // newest first
+	matches         func(batch.Record) bool // nil matches all records
+	display         displayOptions          // format and truncation of each record
+	firstBatchOnly  bool                    // fetch only one batch per partition
+	decompressSlots chan struct{}           // semaphore for batch decompression
 
-	until          time.Time
+	deadline       time.Time
 	bytes, records atomic.Int64 // read so far
 }
 
-// reader makes one that may read for budgetTime.
-func (c *Console) reader(client *asker, d kadm.TopicDetail) *reader {
-	return &reader{raw: client.raw, id: d.ID, opening: c.decompressSlots, until: time.Now().Add(budgetTime)}
+// newRecordReader returns a reader whose deadline is maxScanDuration from now.
+func (c *Console) newRecordReader(client *userClient, d kadm.TopicDetail) *recordReader {
+	return &recordReader{raw: client.raw, id: d.ID, decompressSlots: c.decompressSlots, deadline: time.Now().Add(maxScanDuration)}
 }
 
-func (r *reader) spent() bool { return r.bytes.Load() >= budgetBytes || time.Now().After(r.until) }
+func (r *recordReader) isBudgetExhausted() bool {
+	return r.bytes.Load() >= maxScanBytes || time.Now().After(r.deadline)
+}
 
-// cursor is how far a reader has come in a partition.
+// cursor is a recordReader's position in one partition.
 type cursor struct {
 	kadm.PartitionDetail
 	logStats
-	next    int64       // what is still to be read begins here; towards the past, it ends here
-	held    []*message  // matched, and is not on the page yet: the next one first
-	step    int64       // offsets
-	size    int64       // bytes an offset, about
-	markers []txnMarker // of transactions, in no order
-	edge    bool        // all from some offset up to the end of the log has been read
-	err     error
+	next           int64       // start of the unread range, or its exclusive end if scanning backward
+	buffered       []*message  // matches not yet returned, in scan order
+	step           int64       // offsets in the next backward step
+	bytesPerOffset int64       // estimated from the previous step
+	markers        []txnMarker // transaction markers read so far, unordered
+	reachedLogEnd  bool        // the scanned range extends to the log end
+	err            error
 }
 
-func (c *cursor) done(back bool) bool { return c.err != nil || c.left(back) == 0 }
+func (c *cursor) isExhausted(backward bool) bool {
+	return c.err != nil || c.remainingOffsets(backward) == 0
+}
 
-// left is how many offsets have not been looked at.
-func (c *cursor) left(back bool) int64 {
-	if back {
+// remainingOffsets returns the number of offsets not yet scanned.
+func (c *cursor) remainingOffsets(backward bool) int64 {
+	if backward {
 		return max(c.next-c.Start, 0)
 	}
 	return max(c.End-c.next, 0)
 }
 
-// resume is where the next page goes on.
-func (c *cursor) resume(back bool) int64 {
+// resumeOffset returns the position at which the next page starts.
+func (c *cursor) resumeOffset(backward bool) int64 {
 	switch {
-	case len(c.held) == 0:
+	case len(c.buffered) == 0:
 		return c.next
-	case back:
-		return c.held[0].Offset + 1
+	case backward:
+		return c.buffered[0].Offset + 1
 	}
-	return c.held[0].Offset
+	return c.buffered[0].Offset
 }
 
-// atOnce is how many partitions are read at the same time.
-const atOnce = 8
+// maxConcurrentFetches is the maximum number of partitions fetched in parallel.
+const maxConcurrentFetches = 8
 
-// take returns the next messages of all partitions, in the order of their time.
-func (r *reader) take(ctx context.Context, all []*cursor, maxSize int) (taken []*message) {
-	for len(taken) < maxSize {
-		dry := slices.DeleteFunc(slices.Clone(all), func(c *cursor) bool { return len(c.held) > 0 || c.done(r.back) })
-		if len(dry) > 0 && !r.spent() && ctx.Err() == nil {
-			r.read(ctx, dry)
-			continue // any of them may have what is next
+// readMerged returns up to maxMessages messages from the cursors, merged by timestamp.
+func (r *recordReader) readMerged(ctx context.Context, cursors []*cursor, maxMessages int) (merged []*message) {
+	for len(merged) < maxMessages {
+		empty := slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return len(c.buffered) > 0 || c.isExhausted(r.backward) })
+		if len(empty) > 0 && !r.isBudgetExhausted() && ctx.Err() == nil {
+			r.advanceCursors(ctx, empty)
+			continue // an empty cursor may yield the next message
 		}
-		first := r.first(all)
+		first := r.nextInTimeOrder(cursors)
 		if first == nil {
 			break
 		}
-		taken, first.held = append(taken, first.held[0]), first.held[1:]
+		merged, first.buffered = append(merged, first.buffered[0]), first.buffered[1:]
 	}
-	for _, c := range all {
-		c.labelUnstableRecords(taken)
+	for _, c := range cursors {
+		c.labelUnstableRecords(merged)
 	}
-	return taken
+	return merged
 }
 
-// read takes a step in each of some partitions.
-func (r *reader) read(ctx context.Context, all []*cursor) {
-	for some := range slices.Chunk(all, atOnce) {
-		each := make([]func() error, len(some))
-		for i, c := range some {
-			each[i] = func() error { c.err = r.advance(ctx, c); return nil }
+// advanceCursors performs one scan step on each cursor.
+func (r *recordReader) advanceCursors(ctx context.Context, cursors []*cursor) {
+	for chunk := range slices.Chunk(cursors, maxConcurrentFetches) {
+		funcs := make([]func() error, len(chunk))
+		for i, c := range chunk {
+			funcs[i] = func() error { c.err = r.advanceCursor(ctx, c); return nil }
 		}
-		_ = runConcurrently(each...) // a cursor keeps its error
+		_ = runConcurrently(funcs...) // errors are stored in the cursors
 	}
 }
 
-// first is the partition whose next message comes before those of all others.
-func (r *reader) first(all []*cursor) (first *cursor) {
-	for _, c := range all {
-		if len(c.held) == 0 {
+// nextInTimeOrder returns the cursor whose buffered message comes next, or nil if all buffers are
+// empty.
+func (r *recordReader) nextInTimeOrder(cursors []*cursor) (first *cursor) {
+	for _, c := range cursors {
+		if len(c.buffered) == 0 {
 			continue
 		}
 		if first == nil {
 			first = c
 			continue
 		}
-		if order := c.held[0].Time.Compare(first.held[0].Time); order > 0 && r.back || order < 0 && !r.back {
+		if order := c.buffered[0].Time.Compare(first.buffered[0].Time); order > 0 && r.backward || order < 0 && !r.backward {
 			first = c
 		}
 	}
 	return first
 }
 
-// advance takes a step in a partition.
-func (r *reader) advance(ctx context.Context, c *cursor) error {
-	if !r.back {
-		all, _, next, err := r.fetch(ctx, c, c.next, c.End)
-		c.held, c.next, c.edge = append(c.held, all...), next, next >= c.End
+// advanceCursor performs one scan step and buffers the matches.
+func (r *recordReader) advanceCursor(ctx context.Context, c *cursor) error {
+	if !r.backward {
+		all, _, next, err := r.fetchRange(ctx, c, c.next, c.End)
+		c.buffered, c.next, c.reachedLogEnd = append(c.buffered, all...), next, next >= c.End
 		return err
 	}
-	c.edge = c.edge || c.next == c.End
+	c.reachedLogEnd = c.reachedLogEnd || c.next == c.End
 	from, before := max(c.next-c.step, c.Start), r.bytes.Load()
 	lowest, found := from, []*message(nil)
 	for next := from; next < c.next; {
-		all, first, after, err := r.fetch(ctx, c, next, c.next)
+		all, first, after, err := r.fetchRange(ctx, c, next, c.next)
 		if err != nil {
 			return err
 		}
-		if r.spent() && c.step > 1 && after < c.next {
-			return nil // too large a step: the next page goes on from here, in smaller ones
+		if r.isBudgetExhausted() && c.step > 1 && after < c.next {
+			return nil // discard the incomplete step; the next page retries with smaller steps
 		}
 		found, lowest, next = append(found, all...), min(lowest, first), after
 	}
 	slices.Reverse(found)
-	c.held, c.size = append(c.held, found...), (r.bytes.Load()-before)/max(c.next-lowest, 1)+1
-	c.next, c.step = lowest, min(max(stepBytes/c.size, 1), stepOffsets, 16*c.step)
+	c.buffered, c.bytesPerOffset = append(c.buffered, found...), (r.bytes.Load()-before)/max(c.next-lowest, 1)+1
+	c.next, c.step = lowest, min(max(targetStepBytes/c.bytesPerOffset, 1), maxStepOffsets, 16*c.step)
 	return nil
 }
 
-// fetch reads some batches from an offset on, and returns what matches of them below another one,
-// and where they begin and end. The first batch comes whole, and towards the past all of it is
-// wanted.
-func (r *reader) fetch(ctx context.Context, c *cursor, offset, to int64) (all []*message, first, next int64, err error) {
+// fetchRange fetches batches starting at offset. It returns the matching records before offset to,
+// and the range [first, next) that the batches cover. A backward scan also includes the first
+// batch's records before offset.
+func (r *recordReader) fetchRange(ctx context.Context, c *cursor, offset, to int64) (messages []*message, first, next int64, err error) {
 	request := kmsg.NewPtrFetchRequest()
-	// there are records: it waits for room for them alone
-	request.MaxBytes, request.MaxWaitMillis = 1<<20, patience
+	// The records exist, so the leader waits only for fetch memory.
+	request.MaxBytes, request.MaxWaitMillis = 1<<20, fetchMaxWaitMillis
 	end := c.End
 	if offset < c.Stable {
-		request.IsolationLevel, end = 1, c.Stable // then the leader tells which transactions were aborted
+		request.IsolationLevel, end = 1, c.Stable // read_committed reports aborted transactions
 	}
 	topic, partition := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	topic.Topic, topic.TopicID = c.Topic, r.id
 	partition.Partition, partition.FetchOffset = c.Partition, offset
-	from, maxSize := offset, int64(stepBytes)
-	if r.back {
-		from, maxSize = 0, min(2*c.size*(to-offset)+1, 2*stepBytes)
+	from, maxSize := offset, int64(targetStepBytes)
+	if r.backward {
+		from, maxSize = 0, min(2*c.bytesPerOffset*(to-offset)+1, 2*targetStepBytes)
 	}
-	if r.brief {
+	if r.firstBatchOnly {
 		maxSize = 1
 	}
 	partition.PartitionMaxBytes = int32(maxSize)
 	topic.Partitions = append(topic.Partitions, partition)
 	request.Topics = append(request.Topics, topic)
-	got, err := r.ask(ctx, int(c.Leader), request)
+	got, err := r.sendFetch(ctx, int(c.Leader), request)
 	if got != nil && got.ErrorCode == kerr.OffsetOutOfRange.Code && got.LogStartOffset > offset {
-		return nil, offset, min(got.LogStartOffset, end), nil // it was trimmed meanwhile
+		return nil, offset, min(got.LogStartOffset, end), nil // the log was trimmed concurrently
 	}
 	if err != nil {
 		return nil, offset, offset, err
@@ -199,23 +203,24 @@ func (r *reader) fetch(ctx context.Context, c *cursor, offset, to int64) (all []
 	first, next = offset, offset
 	aborted := newAbortedTxnTracker(got.AbortedTransactions)
 	for b, rest, ok := batch.Next(got.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
-		if m, is := b.Marker(); is {
+		if m, isMarker := b.Marker(); isMarker {
 			c.markers = append(c.markers, txnMarker{b.BaseOffset(), m.ProducerID, m.Commit})
 			aborted.onMarker(m.ProducerID)
 		} else if !b.Control() {
-			opened, err := r.open(ctx, c, b, aborted.isAborted(b), from, to)
+			decoded, err := r.decodeBatch(ctx, c, b, aborted.isAborted(b), from, to)
 			if err != nil {
 				return nil, offset, offset, err
 			}
-			all = append(all, opened...)
+			messages = append(messages, decoded...)
 		}
 		first, next = min(first, b.BaseOffset()), b.NextOffset()
 	}
-	return all, first, max(next, offset+1), nil
+	return messages, first, max(next, offset+1), nil
 }
 
-// ask fetches from one partition. The error is that of the answer, if there is one.
-func (r *reader) ask(ctx context.Context, leader int, request *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
+// sendFetch sends a single-partition Fetch request and converts the response's error codes to an
+// error.
+func (r *recordReader) sendFetch(ctx context.Context, leader int, request *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
 	resp, err := request.RequestWith(ctx, r.raw.Broker(leader))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -224,48 +229,48 @@ func (r *reader) ask(ctx context.Context, leader int, request *kmsg.FetchRequest
 		return nil, err
 	}
 	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return nil, errNothing
+		return nil, errEmptyFetch
 	}
 	got := &resp.Topics[0].Partitions[0]
 	if err = kerr.ErrorForCode(got.ErrorCode); err == nil && len(got.RecordBatches) == 0 {
-		err = errNothing
+		err = errEmptyFetch
 	}
 	return got, err
 }
 
-// patience is how long a leader may take to find room for records, in ms.
-const patience = 2000
+// fetchMaxWaitMillis is the maximum time that a leader may wait for fetch memory.
+const fetchMaxWaitMillis = 2000
 
-var errNothing = errors.New("its leader has no room for more records at the moment: try again")
+var errEmptyFetch = errors.New("partition leader has no fetch memory available; try again")
 
-// open returns what matches in a batch between two offsets. The error is that the time was up
-// first.
-func (r *reader) open(
+// decodeBatch returns the batch's matching records in [from, to), with a placeholder message if
+// decoding fails. It returns an error only if ctx expires first.
+func (r *recordReader) decodeBatch(
 	ctx context.Context, c *cursor, b batch.Batch, aborted bool, from, to int64,
-) (all []*message, _ error) {
+) (messages []*message, _ error) {
 	select {
-	case r.opening <- struct{}{}: // a small batch may hold a large one
-		defer func() { <-r.opening }()
+	case r.decompressSlots <- struct{}{}: // a small batch can decompress to a large size
+		defer func() { <-r.decompressSlots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	err := b.EachWith(shownHeaders, func(x batch.Record) bool {
+	err := b.EachWith(maxHeadersShown, func(x batch.Record) bool {
 		if x.Offset >= to {
 			return false
 		}
 		r.records.Add(1)
 		if x.Offset >= from && (r.matches == nil || r.matches(x)) {
-			m := r.sizes.newMessage(x)
+			m := r.display.newMessage(x)
 			m.Partition, m.Transactional, m.Producer, m.Epoch = c.Partition, b.Transactional(), b.ProducerID(), b.ProducerEpoch()
 			if aborted {
-				m.TxnStatus = Aborted
+				m.TxnStatus = TxnAborted
 			}
-			all = append(all, m)
+			messages = append(messages, m)
 		}
 		return true
 	})
 	if err != nil {
-		all = append(all, &message{Partition: c.Partition, Offset: b.BaseOffset(), Time: time.UnixMilli(b.MaxTimestamp()), Unreadable: err.Error()})
+		messages = append(messages, &message{Partition: c.Partition, Offset: b.BaseOffset(), Time: time.UnixMilli(b.MaxTimestamp()), Unreadable: err.Error()})
 	}
-	return all, nil
+	return messages, nil
 }

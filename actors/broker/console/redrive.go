@@ -18,179 +18,181 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// redriveView is a dead letter whose record can be written again.
+// redriveView is the template data for confirming the redrive of one dead-letter record.
 type redriveView struct {
 	deadletter.Opened
-	Letters string // their topic
-	At      string // of the letter: partition/offset
+	DeadLetterTopic string
+	At              string // "partition/offset" of the dead-letter record
 
-	span redrive.Span // of the letter alone
+	span redrive.Span // contains only this record
 }
 
-// isLetter reports whether a record is a dead letter.
-func (p *messageView) isLetter() bool {
+// isDeadLetter reports whether the record has a dead-letter source offset header.
+func (p *messageView) isDeadLetter() bool {
 	return slices.ContainsFunc(p.Headers, func(h header) bool { return h.Key == deadletter.HeaderOffset })
 }
 
 func (c *Console) redrivePage(ctx context.Context, r *http.Request) (*pageData, error) {
-	p, err := c.letter(ctx, r)
+	p, err := c.readDeadLetter(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	return &pageData{Title: "Write again", Section: "topics", Body: p}, nil
+	return &pageData{Title: "Redrive record", Section: "topics", Body: p}, nil
 }
 
-// letter reads the one that a path names.
-func (c *Console) letter(ctx context.Context, r *http.Request) (*redriveView, error) {
-	record, err := c.whole(ctx, r)
+// readDeadLetter reads and parses the dead-letter record that the request path identifies.
+func (c *Console) readDeadLetter(ctx context.Context, r *http.Request) (*redriveView, error) {
+	record, err := c.readFullRecord(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	l, ok := deadletter.Open(record)
 	if !ok {
-		return nil, notFound("this is no dead letter of a share group")
+		return nil, notFound("record is not a share group dead-letter record")
 	}
 	span := redrive.Span{Partition: record.Partition, From: record.Offset, Upto: record.Offset + 1}
 	return &redriveView{l, record.Topic, fmt.Sprintf("%d/%d", record.Partition, record.Offset), span}, nil
 }
 
-// whole is the record that a path names, with all that it has.
-func (c *Console) whole(ctx context.Context, r *http.Request) (*kgo.Record, error) {
-	all := &kgo.Record{}
+// readFullRecord returns the untruncated record that the request path identifies.
+func (c *Console) readFullRecord(ctx context.Context, r *http.Request) (*kgo.Record, error) {
+	record := &kgo.Record{}
 	p, err := c.readMessage(ctx, r, displayOptions{}, func(x batch.Record) bool {
-		all.Key, all.Value = slices.Clone(x.Key), slices.Clone(x.Value)
+		record.Key, record.Value = slices.Clone(x.Key), slices.Clone(x.Value)
 		for _, h := range x.Headers {
-			all.Headers = append(all.Headers, kgo.RecordHeader{Key: h.Key, Value: slices.Clone(h.Value)})
+			record.Headers = append(record.Headers, kgo.RecordHeader{Key: h.Key, Value: slices.Clone(h.Value)})
 		}
 		return true
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	case len(all.Headers) >= shownHeaders:
-		return nil, badInput("it has too many headers for this page: use troupe group redrive")
+	case len(record.Headers) >= maxHeadersShown:
+		return nil, badInput("record has too many headers for the console; use troupe group redrive")
 	}
-	all.Topic, all.Partition, all.Offset = p.Topic, p.Partition, p.Offset
-	return all, nil
+	record.Topic, record.Partition, record.Offset = p.Topic, p.Partition, p.Offset
+	return record, nil
 }
 
-// at is a request as if its path named a record.
-func at(r *http.Request, topic string, partition int32, offset int64) *http.Request {
-	there := r.Clone(r.Context())
-	there.SetPathValue("topic", topic)
-	there.SetPathValue("partition", strconv.Itoa(int(partition)))
-	there.SetPathValue("offset", strconv.FormatInt(offset, 10))
-	return there
+// withRecordPath returns a copy of r whose path values identify the given record.
+func withRecordPath(r *http.Request, topic string, partition int32, offset int64) *http.Request {
+	clone := r.Clone(r.Context())
+	clone.SetPathValue("topic", topic)
+	clone.SetPathValue("partition", strconv.Itoa(int(partition)))
+	clone.SetPathValue("offset", strconv.FormatInt(offset, 10))
+	return clone
 }
 
-// redriver writes records again with a client. It waits a little longer than that tries, whose
-// error says more.
-func (c *Console) redriver(client *kgo.Client) redrive.Client {
-	return redrive.Client{Kafka: client, Patience: retryWithin * 3 / 2, Headers: 10 * shownHeaders, Opening: c.decompressSlots}
+// newRedriveClient returns a redrive client. Its timeout exceeds the Kafka client's retry timeout,
+// so that the more specific Kafka error is reported.
+func (c *Console) newRedriveClient(client *kgo.Client) redrive.Client {
+	return redrive.Client{Kafka: client, Patience: clientRetryTimeout * 3 / 2, Headers: 10 * maxHeadersShown, Opening: c.decompressSlots}
 }
 
-// redriveNow carries out an order while its page waits, until a fifth of the page's time is left.
-func (c *Console) redriveNow(ctx context.Context, client *asker, o redrive.Order) (redrive.Outcome, error) {
-	if c.redrives.Writing(o.Group) { // it may come to the same letters, or have come
+// runRedriveSync runs a redrive within an HTTP request. It stops when one fifth of the page timeout
+// remains.
+func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redrive.Order) (redrive.Outcome, error) {
+	if c.redrives.Writing(o.Group) { // the job could redrive the same records
 		return redrive.Outcome{}, httpError{http.StatusConflict, redrive.ErrBegun.Error()}
 	}
-	done, err := c.acquireReadSlot(ctx)
+	release, err := c.acquireReadSlot(ctx)
 	if err != nil {
 		return redrive.Outcome{}, err
 	}
-	defer done()
-	end, _ := ctx.Deadline()
-	ctx, cancel := context.WithDeadline(ctx, end.Add(-c.options.PageTimeout/5))
+	defer release()
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithDeadline(ctx, deadline.Add(-c.options.PageTimeout/5))
 	defer cancel()
-	out, err := c.redriver(client.raw).Run(ctx, o, nil)
+	out, err := c.newRedriveClient(client.raw).Run(ctx, o, nil)
 	if len(out.Stuck) > 0 {
-		text := fmt.Sprintf("%s; %s written", stuckAt(out.Stuck[0]), plural(out.Written, "record"))
+		text := fmt.Sprintf("%s; %s redriven", describeBlockedRedrive(out.Stuck[0]), pluralize(out.Written, "record"))
 		return out, httpError{httpStatusOf(out.Stuck[0].Err), text}
 	}
 	return out, err
 }
 
-// stuckAt says which letter holds up those behind it, and why.
-func stuckAt(s redrive.Stuck) string {
+// describeBlockedRedrive explains which dead-letter record blocks its partition's redrive, and why.
+func describeBlockedRedrive(s redrive.Stuck) string {
 	if errors.Is(s.Err, redrive.ErrNotRead) {
-		s.Err = fmt.Errorf("%w (if it is not: its own page writes it, or troupe group redrive --topic)", s.Err)
+		s.Err = fmt.Errorf("%w (if you trust the record, redrive it from its own page or with troupe group redrive --topic)", s.Err)
 	}
 	if s.To == "" {
-		return fmt.Sprintf("letter %s-%d at %d holds up those behind it: %s", s.Topic, s.Partition, s.Offset, formatError(s.Err))
+		return fmt.Sprintf("dead-letter record %s-%d at %d blocks later records: %s", s.Topic, s.Partition, s.Offset, formatError(s.Err))
 	}
-	return fmt.Sprintf("the record of letter %s-%d at %d was refused by %q: %s", s.Topic, s.Partition, s.Offset, s.To, formatError(s.Err))
+	return fmt.Sprintf("redrive of dead-letter record %s-%d at %d was rejected by topic %q: %s", s.Topic, s.Partition, s.Offset, s.To, formatError(s.Err))
 }
 
-// redrive writes the record of one letter again.
-func (c *Console) redrive(ctx context.Context, r *http.Request) (string, error) {
-	client, err := c.ask(r)
+// redriveOne redrives a single dead-letter record and returns the path of the new record.
+func (c *Console) redriveOne(ctx context.Context, r *http.Request) (string, error) {
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return "", err
 	}
-	p, err := c.letter(ctx, r)
+	p, err := c.readDeadLetter(ctx, r)
 	if err != nil {
 		return "", err
 	}
-	// the button that was pressed names the topic
-	order := redrive.Order{Group: p.Group, Letters: p.Letters, Spans: []redrive.Span{p.span}, Believed: []string{p.Topic}}
-	out, err := c.redriveNow(ctx, client, order)
+	// The submit button names the topic, so the user has confirmed it.
+	request := redrive.Order{Group: p.Group, Letters: p.DeadLetterTopic, Spans: []redrive.Span{p.span}, Believed: []string{p.Topic}}
+	out, err := c.runRedriveSync(ctx, client, request)
 	if out.Written == 0 {
-		return "", cmp.Or(err, notFound("there is nothing left of the record of this letter"))
+		return "", cmp.Or(err, notFound("cannot redrive: the source record no longer exists"))
 	}
 	return fmt.Sprintf("%stopics/%s/%d/%d", Path, url.PathEscape(out.Last.Topic), out.Last.Partition, out.Last.Offset), nil
 }
 
-// redrivingView is the form by which all letters of a group are written again, or all that contain
-// something, and how far the last such job of the visitor is.
-type redrivingView struct {
+// redriveJobView is the template data for the bulk redrive form and the progress of the user's
+// latest job.
+type redriveJobView struct {
 	deadLettersView
-	Rate          string
-	Job           *redrive.Job
-	Found, Gone   int64    // letters
-	Running, Over bool     // Over: it was stopped
-	Troubles      []string // of the job
+	Rate                  string
+	Job                   *redrive.Job
+	Found, MissingSources int64    // counts of dead-letter records
+	Running, Canceled     bool     // job state
+	Errors                []string // job failures, formatted for display
 }
 
-// What a visitor may choose of a job.
-const usualRate, mostRate, longestFind = 100, 100_000, 1000
+// Default and limits for job parameters. Rates are in records per second.
+const defaultRedriveRate, maxRedriveRate, maxSearchBytes = 100, 100_000, 1000
 
-func redrivingOf(ctx context.Context, client *asker, r *http.Request) (p *redrivingView, err error) {
-	p = &redrivingView{Rate: cmp.Or(r.FormValue("rate"), strconv.Itoa(usualRate))}
-	// copies, or a job would keep all of the form that they are parts of
+func parseRedriveJobForm(ctx context.Context, client *userClient, r *http.Request) (p *redriveJobView, err error) {
+	p = &redriveJobView{Rate: cmp.Or(r.FormValue("rate"), strconv.Itoa(defaultRedriveRate))}
+	// Clone the strings so that a job does not retain the whole form body.
 	p.Name, p.Find, p.IncludeRedriven = strings.Clone(r.FormValue("name")), strings.Clone(r.FormValue("find")), r.FormValue("old") != ""
 	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err == nil && p.DeadLetterTopic == "" {
-		err = notFound("this group keeps no dead letters")
+		err = notFound("group has no dead-letter topic")
 	}
 	return p, err
 }
 
-func (c *Console) redrivingPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+func (c *Console) redriveJobPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	p, err := redrivingOf(ctx, client, r)
-	v := &pageData{Title: "Write all again", Section: "groups", Body: p}
-	if p.Job = c.redrives.Of(client.by, p.Name); p.Job == nil {
+	p, err := parseRedriveJobForm(ctx, client, r)
+	v := &pageData{Title: "Bulk redrive", Section: "groups", Body: p}
+	if p.Job = c.redrives.Of(client.owner, p.Name); p.Job == nil {
 		return v, err
 	}
-	v.addWarning("no other can be begun", err) // this one is still to be seen, and stopped
+	v.addWarning("cannot start another job", err) // the current job must remain visible and stoppable
 	if p.Running = p.Job.Ended.IsZero(); p.Running {
 		v.RefreshSeconds = 1
 	}
-	p.Found, p.Gone = p.Job.Total()
+	p.Found, p.MissingSources = p.Job.Total()
 	for _, s := range p.Job.Stuck {
-		p.Troubles = append(p.Troubles, stuckAt(s))
+		p.Errors = append(p.Errors, describeBlockedRedrive(s))
 	}
-	if p.Over = p.Job.Err == context.Canceled; p.Job.Err != nil && !p.Over {
-		p.Troubles = append(p.Troubles, formatError(p.Job.Err))
+	if p.Canceled = p.Job.Err == context.Canceled; p.Job.Err != nil && !p.Canceled {
+		p.Errors = append(p.Errors, formatError(p.Job.Err))
 	}
 	return v, nil
 }
 
-// redriveAll begins a job, which counts letters or writes their records again, or stops it.
-func (c *Console) redriveAll(ctx context.Context, r *http.Request) (string, error) {
-	ask, err := c.ask(r)
+// startOrStopRedriveJob handles the bulk redrive form. It starts a dry run or a redrive, or stops
+// the user's job.
+func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (string, error) {
+	user, err := c.clientForRequest(r)
 	if err != nil {
 		return "", err
 	}
@@ -198,57 +200,58 @@ func (c *Console) redriveAll(ctx context.Context, r *http.Request) (string, erro
 	for _, name := range []string{"name", "find", "old", "rate"} {
 		to.Set(name, r.FormValue(name))
 	}
-	back := Path + "group/redrive?" + to.Encode()
+	location := Path + "group/redrive?" + to.Encode()
 	if r.PostFormValue("do") == "stop" {
-		c.redrives.Stop(ask.by, r.FormValue("name"))
-		return back, nil
+		c.redrives.Stop(user.owner, r.FormValue("name"))
+		return location, nil
 	}
-	p, err := redrivingOf(ctx, ask, r)
+	p, err := parseRedriveJobForm(ctx, user, r)
 	if err != nil {
 		return "", err
 	}
-	order, err := p.order(ctx, ask, r)
+	request, err := p.buildRequest(ctx, user, r)
 	if err != nil {
 		return "", err
 	}
-	// the visitor's own client ends when they have not been seen for a while
-	client, err := kgo.NewClient(ask.raw.Opts()...)
+	// The job needs its own client, because the session's client closes when idle.
+	client, err := kgo.NewClient(user.raw.Opts()...)
 	if err != nil {
 		return "", err
 	}
-	if err := c.redrives.Begin(ask.by, c.redriver(client), order); err != nil {
+	if err := c.redrives.Begin(user.owner, c.newRedriveClient(client), request); err != nil {
 		client.Close()
 		return "", httpError{http.StatusConflict, err.Error()}
 	}
-	return back, nil
+	return location, nil
 }
 
-// order is for the letters that are there now: those that are given up again meanwhile are left.
-func (p *redrivingView) order(ctx context.Context, client *asker, r *http.Request) (o redrive.Order, err error) {
-	o = redrive.Order{Group: p.Name, Letters: p.DeadLetterTopic, Matches: containing(p.Find), Remember: p.New(), Plan: r.PostFormValue("do") != "write"}
-	if o.Rate, _ = strconv.Atoi(p.Rate); o.Rate < 1 || o.Rate > mostRate || len(p.Find) > longestFind {
-		return o, badInput(fmt.Sprintf("the rate is 1 to %d, and what is looked for has at most %d bytes", mostRate, longestFind))
+// buildRequest returns a redrive request that ends at the current end offsets, so that records
+// dead-lettered again during the job are not included.
+func (p *redriveJobView) buildRequest(ctx context.Context, client *userClient, r *http.Request) (o redrive.Order, err error) {
+	o = redrive.Order{Group: p.Name, Letters: p.DeadLetterTopic, Matches: textFilter(p.Find), Remember: p.canCommitProgress(), Plan: r.PostFormValue("do") != "write"}
+	if o.Rate, _ = strconv.Atoi(p.Rate); o.Rate < 1 || o.Rate > maxRedriveRate || len(p.Find) > maxSearchBytes {
+		return o, badInput(fmt.Sprintf("rate must be between 1 and %d records per second, and the search text at most %d bytes", maxRedriveRate, maxSearchBytes))
 	}
-	d, err := topicNamed(ctx, client, at(r, p.DeadLetterTopic, 0, 0))
+	d, err := describePathTopic(ctx, client, withRecordPath(r, p.DeadLetterTopic, 0, 0))
 	if err != nil {
 		return o, err
 	}
-	cursors, unknown, err := p.openCursors(ctx, client, d)
+	cursors, progressErr, err := p.openCursors(ctx, client, d)
 	for _, c := range cursors {
 		o.Spans, err = append(o.Spans, redrive.Span{Partition: c.Partition, From: c.next, Upto: c.End}), cmp.Or(err, c.err)
 	}
-	return o, cmp.Or(err, unknown)
+	return o, cmp.Or(err, progressErr)
 }
 
-// containing matches the letters that the list shows to who looks for a text; nil if all.
-func containing(text string) func(*kgo.Record) bool {
+// textFilter returns the record list's search predicate for text, or nil if text is empty.
+func textFilter(text string) func(*kgo.Record) bool {
 	found := (&messageQuery{Find: text}).recordFilter()
 	if found == nil {
 		return nil
 	}
-	return func(letter *kgo.Record) bool {
-		r := batch.Record{Key: letter.Key, Value: letter.Value}
-		for _, h := range letter.Headers {
+	return func(deadLetter *kgo.Record) bool {
+		r := batch.Record{Key: deadLetter.Key, Value: deadLetter.Value}
+		for _, h := range deadLetter.Headers {
 			r.Headers = append(r.Headers, batch.Header{Key: h.Key, Value: h.Value})
 		}
 		return found(r)

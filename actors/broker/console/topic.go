@@ -18,28 +18,28 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/health"
 )
 
-// topicView is one topic.
+// topicView is the template data for a single topic.
 type topicView struct {
 	topicRow
 	ID       string
 	Rows     []partitionRow
-	Settings []setting // that were set
-	Others   []setting // at their defaults
+	Settings []setting // topic-level overrides
+	Defaults []setting // settings without an override
 	pager
 }
 
 type partitionRow struct {
 	Topic         string
 	Partition     int32
-	Leader, Epoch int32 // -1: none
+	Leader, Epoch int32 // -1 without a leader
 	Replicas      []replicaCell
 	logStats
 }
 
-// replicaCell is a replica in the row of its partition.
+// replicaCell is one replica in a partition row.
 type replicaCell struct {
-	Node          int32
-	Leads, InSync bool
+	Node             int32
+	IsLeader, InSync bool
 }
 
 func partitionRowOf(p kadm.PartitionDetail, e logStats) partitionRow {
@@ -50,8 +50,8 @@ func partitionRowOf(p kadm.PartitionDetail, e logStats) partitionRow {
 	return row
 }
 
-// topicNamed is a topic that a path names.
-func topicNamed(ctx context.Context, client *asker, r *http.Request) (kadm.TopicDetail, error) {
+// describePathTopic returns the metadata of the topic in the request path.
+func describePathTopic(ctx context.Context, client *userClient, r *http.Request) (kadm.TopicDetail, error) {
 	name := r.PathValue("topic")
 	all, err := client.ListTopicsWithInternal(ctx, name)
 	if err != nil {
@@ -59,95 +59,95 @@ func topicNamed(ctx context.Context, client *asker, r *http.Request) (kadm.Topic
 	}
 	d := all[name]
 	if errors.Is(d.Err, kerr.UnknownTopicOrPartition) || d.Topic == "" {
-		return d, notFound("there is no topic " + strconv.Quote(name) + ", or you may not know of it")
+		return d, notFound("topic " + strconv.Quote(name) + " does not exist or you are not authorized to describe it")
 	}
 	return d, d.Err
 }
 
 func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, client, r)
+	d, err := describePathTopic(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
 	p := &topicView{ID: base64.RawURLEncoding.EncodeToString(d.ID[:]), topicRow: topicRow{Name: d.Topic, Partitions: len(d.Partitions), Replicas: d.Partitions.NumReplicas(), Internal: d.IsInternal}}
 	v := &pageData{Title: d.Topic, Section: "topics", Body: p, RefreshSeconds: 5}
 	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
-	v.addWarning("offsets and sizes are not all known", err)
-	set, err := settingsOf(ctx, client, d.Topic)
-	v.addWarning("settings are not known", err)
+	v.addWarning("cannot load some offsets and sizes", err)
+	set, err := describeTopicSettings(ctx, client, d.Topic)
+	v.addWarning("cannot load topic settings", err)
 	for _, s := range set[d.Topic] {
 		if s.Set {
 			p.Settings = append(p.Settings, s)
 		} else {
-			p.Others = append(p.Others, s)
+			p.Defaults = append(p.Defaults, s)
 		}
 	}
 	rows := make([]partitionRow, 0, len(d.Partitions))
-	for _, one := range d.Partitions.Sorted() {
-		e := all.statsFor(topicPartition{d.Topic, one.Partition})
+	for _, part := range d.Partitions.Sorted() {
+		e := all.statsFor(topicPartition{d.Topic, part.Partition})
 		p.add(e)
-		rows = append(rows, partitionRowOf(one, e))
+		rows = append(rows, partitionRowOf(part, e))
 	}
-	p.pager, p.Rows = turn(r, rows)
+	p.pager, p.Rows = paginate(r, rows)
 	return v, nil
 }
 
-// partitionView is one partition.
+// partitionView is the template data for a single partition.
 type partitionView struct {
 	partitionRow
 	Members   []node.ReplicaStatus
-	Wrong     []health.Problem
-	Producers []producerRow // the latest first
-	More      int           // producers that are not shown
+	Issues    []health.Problem
+	Producers []producerRow // open transactions first, then by most recent write
+	Omitted   int           // producers beyond maxProducersShown
 }
 
 type producerRow struct {
 	ID    int64
 	Epoch int16
 	Last  time.Time
-	Open  int64 // offset at which its open transaction began; -1: none is open
+	Open  int64 // first offset of the open transaction, or -1
 }
 
-// shownProducers is how many producers a page has.
-const shownProducers = 100
+// maxProducersShown is the maximum number of listed producers.
+const maxProducersShown = 100
 
 func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := topicNamed(ctx, client, r)
+	d, err := describePathTopic(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
 	number, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
-	one, ok := d.Partitions[int32(number)]
+	part, ok := d.Partitions[int32(number)]
 	if err != nil || !ok {
 		return nil, notFound("topic " + d.Topic + " has no partition " + strconv.Quote(r.PathValue("partition")))
 	}
 	name := d.Topic + "-" + strconv.FormatInt(number, 10)
 	v := &pageData{Title: name, Section: "topics", RefreshSeconds: 5}
 	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
-	v.addWarning("offsets and sizes are not all known", err)
-	p := &partitionView{partitionRow: partitionRowOf(one, all.statsFor(topicPartition{d.Topic, one.Partition}))}
+	v.addWarning("cannot load some offsets and sizes", err)
+	p := &partitionView{partitionRow: partitionRowOf(part, all.statsFor(topicPartition{d.Topic, part.Partition}))}
 	v.Body = p
-	if err := c.maySeeToo(r); err != nil {
-		v.addWarning("how its replicas are is not told", err)
+	if err := c.authorizeClusterSection(r); err != nil {
+		v.addWarning("replica status is hidden", err)
 	} else {
 		members, err := c.options.Node.Topic(ctx, d.Topic)
-		v.addWarning("how its replicas are is not known", err)
-		p.Members = slices.DeleteFunc(members, func(m node.ReplicaStatus) bool { return m.Partition != one.Partition })
-		p.Wrong = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x health.Problem) bool { return x.Partition != name })
+		v.addWarning("cannot load replica status", err)
+		p.Members = slices.DeleteFunc(members, func(m node.ReplicaStatus) bool { return m.Partition != part.Partition })
+		p.Issues = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x health.Problem) bool { return x.Partition != name })
 	}
-	v.addWarning("who writes to it is not known", p.addProducers(ctx, client))
+	v.addWarning("cannot list producers", p.addProducers(ctx, client))
 	return v, nil
 }
 
-func (p *partitionView) addProducers(ctx context.Context, client *asker) error {
+func (p *partitionView) addProducers(ctx context.Context, client *userClient) error {
 	set := kadm.TopicsSet{}
 	set.Add(p.Topic, p.Partition)
 	found, err := client.DescribeProducers(ctx, set)
@@ -163,16 +163,16 @@ func (p *partitionView) addProducers(ctx context.Context, client *asker) error {
 	slices.SortStableFunc(p.Producers, func(a, b producerRow) int {
 		return cmp.Or(cmp.Compare(boolToInt(b.Open >= 0), boolToInt(a.Open >= 0)), b.Last.Compare(a.Last))
 	})
-	if len(p.Producers) > shownProducers {
-		p.Producers, p.More = p.Producers[:shownProducers], len(p.Producers)-shownProducers
+	if len(p.Producers) > maxProducersShown {
+		p.Producers, p.Omitted = p.Producers[:maxProducersShown], len(p.Producers)-maxProducersShown
 	}
 	return nil
 }
 
-// role is what a member is, in words.
-func role(m node.ReplicaStatus) string {
+// formatRole returns the display text for a replica's Raft role.
+func formatRole(m node.ReplicaStatus) string {
 	if m.Pending {
-		return strings.TrimSpace(m.Role + ", coming")
+		return strings.TrimSpace(m.Role + ", pending")
 	}
 	return m.Role
 }

@@ -15,76 +15,77 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// topicsView is a page of the list of topics.
+// topicsView is the template data for one page of the topic list.
 type topicsView struct {
-	Find     string
-	Internal bool // the cluster's own, too
-	Ailing   bool // only those with partitions that have no leader, or replicas that are behind
-	Rows     []topicRow
+	Find          string
+	Internal      bool // include internal topics
+	UnhealthyOnly bool // only topics with leaderless or under-replicated partitions
+	Rows          []topicRow
 	pager
 }
 
 type topicRow struct {
-	Name                 string
-	Partitions, Replicas int
-	Leaderless, Behind   int // partitions
-	Internal             bool
-	Differs              []string // settings that somebody has set
+	Name                        string
+	Partitions, Replicas        int
+	Leaderless, UnderReplicated int // partition counts
+	Internal                    bool
+	Overrides                   []string // non-default settings, as "name = value"
 	logStats
 }
 
-// perPage is how many rows a list has: what a page asks the cluster for does not grow with the
-// cluster.
-const perPage = 50
+// rowsPerPage is the page size of lists. It bounds a page's detail queries regardless of cluster
+// size.
+const rowsPerPage = 50
 
-// pager says which rows of a list are shown.
+// pager describes the displayed range of a paginated list.
 type pager struct {
-	Page, Pages, Total, First, Last int    // pages and rows from 1 on
-	Before, After                   string // queries that lead to the pages beside it
+	Page, Pages, Total, First, Last int    // page and row numbers start at 1
+	Before, After                   string // query strings of the previous and next page
 }
 
-// turn cuts the rows of the page that a request asks for out of all of them.
-func turn[T any](r *http.Request, all []T) (pager, []T) {
-	p := pager{Total: len(all), Pages: max((len(all)+perPage-1)/perPage, 1)}
-	n, _ := strconv.Atoi(r.FormValue("page")) // what is no number is the first
+// paginate returns the rows of the page that r selects.
+func paginate[T any](r *http.Request, all []T) (pager, []T) {
+	p := pager{Total: len(all), Pages: max((len(all)+rowsPerPage-1)/rowsPerPage, 1)}
+	n, _ := strconv.Atoi(r.FormValue("page")) // an invalid number selects page 1
 	p.Page = min(max(n, 1), p.Pages)
-	first := (p.Page - 1) * perPage
-	rows := all[first:min(first+perPage, len(all))]
+	first := (p.Page - 1) * rowsPerPage
+	rows := all[first:min(first+rowsPerPage, len(all))]
 	p.First, p.Last = min(first+1, len(all)), first+len(rows)
-	p.Before, p.After = toPage(r, p.Page-1), toPage(r, p.Page+1)
+	p.Before, p.After = pageURL(r, p.Page-1), pageURL(r, p.Page+1)
 	return p, rows
 }
 
-// toPage is the link to another page of the list that a request asks for, as a query.
-func toPage(r *http.Request, page int) string {
+// pageURL returns r's query string with a different page number.
+func pageURL(r *http.Request, page int) string {
 	q := r.URL.Query()
 	q.Set("page", strconv.Itoa(page))
 	return "?" + q.Encode()
 }
 
 func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
-	p := &topicsView{Find: strings.TrimSpace(r.FormValue("find")), Internal: r.FormValue("internal") != "", Ailing: r.FormValue("ailing") != ""}
-	all, err := topicList(ctx, client)
+	p := &topicsView{Find: strings.TrimSpace(r.FormValue("find")), Internal: r.FormValue("internal") != "", UnhealthyOnly: r.FormValue("ailing") != ""}
+	all, err := listTopics(ctx, client)
 	if err != nil {
 		return nil, err
 	}
 	find := strings.ToLower(p.Find)
 	all = slices.DeleteFunc(all, func(t topicRow) bool {
-		return t.Internal && !p.Internal || p.Ailing && t.Leaderless+t.Behind == 0 || !strings.Contains(strings.ToLower(t.Name), find)
+		return t.Internal && !p.Internal || p.UnhealthyOnly && t.Leaderless+t.UnderReplicated == 0 || !strings.Contains(strings.ToLower(t.Name), find)
 	})
-	p.pager, p.Rows = turn(r, all)
+	p.pager, p.Rows = paginate(r, all)
 	v := &pageData{Title: "Topics", Body: p, RefreshSeconds: 5}
-	v.addWarning("sizes and rates are not all known", measure(ctx, client, p.Rows))
+	v.addWarning("cannot load some topic sizes and rates", loadTopicDetails(ctx, client, p.Rows))
 	return v, nil
 }
 
-// topicList are all topics that the user may know of, by name, as far as the metadata tells.
-func topicList(ctx context.Context, client *asker) ([]topicRow, error) {
-	topics, err := client.everyTopic(ctx)
+// listTopics returns rows, sorted by name, for all topics that the user may describe. It uses only
+// the Metadata API.
+func listTopics(ctx context.Context, client *userClient) ([]topicRow, error) {
+	topics, err := client.fetchAllTopicMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +97,7 @@ func topicList(ctx context.Context, client *asker) ([]topicRow, error) {
 			if p.Leader < 0 {
 				row.Leaderless++
 			} else if len(p.ISR) < len(p.Replicas) {
-				row.Behind++
+				row.UnderReplicated++
 			}
 		}
 		all = append(all, row)
@@ -104,20 +105,20 @@ func topicList(ctx context.Context, client *asker) ([]topicRow, error) {
 	return all, nil
 }
 
-// measure adds what only the brokers that have the topics know.
-func measure(ctx context.Context, client *asker, rows []topicRow) error {
-	of := kadm.TopicsSet{}
+// loadTopicDetails fills in the rows' offsets, sizes, rates and overrides.
+func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) error {
+	partitions := kadm.TopicsSet{}
 	for _, t := range rows {
 		for p := range t.Partitions {
-			of.Add(t.Name, int32(p))
+			partitions.Add(t.Name, int32(p))
 		}
 	}
-	stale := client.refresh(ctx, of.Topics()...)
+	refreshErr := client.refreshMetadata(ctx, partitions.Topics()...)
 	var all logOffsets
 	set := map[string][]setting{}
 	err := runConcurrently(
-		func() (err error) { all, err = fetchLogOffsets(ctx, client, of); return err },
-		func() (err error) { set, err = settingsOf(ctx, client, of.Topics()...); return err })
+		func() (err error) { all, err = fetchLogOffsets(ctx, client, partitions); return err },
+		func() (err error) { set, err = describeTopicSettings(ctx, client, partitions.Topics()...); return err })
 	for i := range rows {
 		t := &rows[i]
 		for p := range t.Partitions {
@@ -125,24 +126,24 @@ func measure(ctx context.Context, client *asker, rows []topicRow) error {
 		}
 		for _, s := range set[t.Name] {
 			if s.Set && s.Value != s.Default {
-				t.Differs = append(t.Differs, s.Name+" = "+s.Value)
+				t.Overrides = append(t.Overrides, s.Name+" = "+s.Value)
 			}
 		}
 	}
-	return cmp.Or(err, stale)
+	return cmp.Or(err, refreshErr)
 }
 
-// setting is one of a topic's.
+// setting is a topic or broker configuration entry.
 type setting struct {
 	Name, Value, Default string
-	Set                  bool // by somebody, for this topic
+	Set                  bool // explicitly configured
 }
 
-// settingsOf are the settings of topics, those that somebody has set first.
-func settingsOf(ctx context.Context, client *asker, topics ...string) (map[string][]setting, error) {
-	of := map[string][]setting{}
+// describeTopicSettings returns each topic's settings, with overrides first.
+func describeTopicSettings(ctx context.Context, client *userClient, topics ...string) (map[string][]setting, error) {
+	byTopic := map[string][]setting{}
 	if len(topics) == 0 {
-		return of, nil
+		return byTopic, nil
 	}
 	all, err := client.DescribeTopicConfigs(ctx, topics...)
 	for _, r := range all {
@@ -150,26 +151,26 @@ func settingsOf(ctx context.Context, client *asker, topics ...string) (map[strin
 			err = r.Err
 			continue
 		}
-		of[r.Name] = settingsIn(r.Configs, func(s kmsg.ConfigSource) bool { return s == kmsg.ConfigSourceDynamicTopicConfig })
+		byTopic[r.Name] = convertSettings(r.Configs, func(s kmsg.ConfigSource) bool { return s == kmsg.ConfigSourceDynamicTopicConfig })
 	}
-	return of, err
+	return byTopic, err
 }
 
-// settingsIn makes settings of what was described; set reports whether what has this source is not
-// the default.
-func settingsIn(configs []kadm.Config, set func(kmsg.ConfigSource) bool) (all []setting) {
+// convertSettings converts and sorts DescribeConfigs entries. isOverride reports whether a source
+// counts as explicitly configured.
+func convertSettings(configs []kadm.Config, isOverride func(kmsg.ConfigSource) bool) (all []setting) {
 	for _, c := range configs {
-		s := setting{Name: c.Key, Value: c.MaybeValue(), Set: set(c.Source)}
+		s := setting{Name: c.Key, Value: c.MaybeValue(), Set: isOverride(c.Source)}
 		if c.Sensitive {
 			s.Value = "(secret)"
 		}
 		for _, other := range c.Synonyms {
-			if !set(other.Source) && s.Default == "" && other.Value != nil {
+			if !isOverride(other.Source) && s.Default == "" && other.Value != nil {
 				s.Default = *other.Value
 			}
 		}
 		if d := cmp.Or(configdef.Topic(c.Key), configdef.Broker(c.Key)); s.Default == "" && d != nil {
-			s.Default = d.Default // Kafka's tools are not told of some defaults
+			s.Default = d.Default // DescribeConfigs omits some defaults
 		}
 		all = append(all, s)
 	}
@@ -179,24 +180,24 @@ func settingsIn(configs []kadm.Config, set func(kmsg.ConfigSource) bool) (all []
 	return all
 }
 
-// newTopic is the form for a topic.
-type newTopic struct{ Name, Partitions, Replicas, Settings string }
+// newTopicForm is the template data for creating a topic.
+type newTopicForm struct{ Name, Partitions, Replicas, Settings string }
 
 func (c *Console) newTopicPage(_ context.Context, r *http.Request) (*pageData, error) {
-	return &pageData{Title: "New topic", Section: "topics", Body: newTopic{
+	return &pageData{Title: "New topic", Section: "topics", Body: newTopicForm{
 		r.FormValue("name"), r.FormValue("partitions"), r.FormValue("replicas"), r.FormValue("settings"),
 	}}, nil
 }
 
 func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return "", err
 	}
 	partitions, err := strconv.ParseInt(cmp.Or(r.FormValue("partitions"), "-1"), 10, 32)
 	replicas, err2 := strconv.ParseInt(cmp.Or(r.FormValue("replicas"), "-1"), 10, 16)
 	if err != nil || err2 != nil {
-		return "", badInput("partitions and replicas are whole numbers, or empty for the cluster's defaults")
+		return "", badInput("partition count and replication factor must be integers, or empty for the cluster defaults")
 	}
 	pairs, err := parsePairs("settings", r.FormValue("settings"), "=")
 	if err != nil {

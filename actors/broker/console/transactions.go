@@ -11,42 +11,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// transactionsView is a page of the list of transactional ids.
+// transactionsView is the template data for one page of transactional IDs.
 type transactionsView struct {
 	Find string
-	Open int // of all
+	Open int // open transactions, regardless of filter and page
 	Rows []transactionRow
 	pager
 }
 
 type transactionRow struct {
-	ID, State   string
-	Producer    int64
-	Epoch       int16
-	Coordinator int32
-	Began       time.Time // zero: none is open
-	Timeout     time.Duration
-	Holds       []heldPart
-	More        int // partitions that are not shown
-	Unknown     string
+	ID, State     string
+	Producer      int64
+	Epoch         int16
+	Coordinator   int32
+	StartTime     time.Time // zero unless a transaction is open
+	Timeout       time.Duration
+	Partitions    []txnPartition
+	Omitted       int // partitions beyond maxTxnPartitionsShown
+	DescribeError string
 }
 
-// heldPart is a partition that an open transaction has written to.
-type heldPart struct {
+// txnPartition is a partition in an open transaction.
+type txnPartition struct {
 	topicPartition
-	Offsets int64 // that nobody who reads committed records gets yet, for this or another transaction
+	Offsets int64 // offsets after the last stable offset, due to any transaction
 }
 
-// open reports whether a transaction in this state has not ended.
-func open(state string) bool {
+// isTxnOpen reports whether a transaction in this state is incomplete.
+func isTxnOpen(state string) bool {
 	return state == "Ongoing" || strings.HasPrefix(state, "Prepare")
 }
 
-// shownParts is how many partitions of a transaction a page names.
-const shownParts = 20
+// maxTxnPartitionsShown is the maximum number of partitions listed per transaction.
+const maxTxnPartitionsShown = 20
 
 func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	client, err := c.ask(r)
+	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
 	}
@@ -57,66 +57,69 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 	p := &transactionsView{Find: strings.TrimSpace(r.FormValue("find"))}
 	var all []transactionRow
 	for _, x := range listed.Sorted() {
-		if open(x.State) {
+		if isTxnOpen(x.State) {
 			p.Open++
 		}
 		if strings.Contains(strings.ToLower(x.TxnID), strings.ToLower(p.Find)) {
 			all = append(all, transactionRow{ID: x.TxnID, State: x.State, Producer: x.ProducerID, Coordinator: x.Coordinator})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b transactionRow) int { return cmp.Compare(boolToInt(open(b.State)), boolToInt(open(a.State))) })
-	p.pager, p.Rows = turn(r, all)
+	slices.SortStableFunc(all, func(a, b transactionRow) int {
+		return cmp.Compare(boolToInt(isTxnOpen(b.State)), boolToInt(isTxnOpen(a.State)))
+	})
+	p.pager, p.Rows = paginate(r, all)
 	v := &pageData{Title: "Transactions", Body: p, RefreshSeconds: 5}
-	v.addWarning("what transactions hold back is not all known", p.describe(ctx, client))
+	v.addWarning("cannot load some transaction details", p.loadDetails(ctx, client))
 	return v, nil
 }
 
-// describe adds since when the transactions of a page are open, and what they hold back.
-func (p *transactionsView) describe(ctx context.Context, client *asker) error {
+// loadDetails fills in the start times, partitions and blocked offsets of the page's transactions.
+func (p *transactionsView) loadDetails(ctx context.Context, client *userClient) error {
 	var names []string
 	for _, row := range p.Rows {
 		names = append(names, row.ID)
 	}
 	if len(names) == 0 {
-		return nil // which would be all
+		return nil // an empty request would describe all transactions
 	}
-	told, err := client.DescribeTransactions(ctx, names...)
-	if err = ignorePartialFailure(err, len(told)); err != nil {
+	described, err := client.DescribeTransactions(ctx, names...)
+	if err = ignorePartialFailure(err, len(described)); err != nil {
 		return err
 	}
 	written := kadm.TopicsSet{}
 	for i := range p.Rows {
-		p.Rows[i].add(told[p.Rows[i].ID], written)
+		p.Rows[i].applyDescription(described[p.Rows[i].ID], written)
 	}
-	held, err := fetchLogOffsets(ctx, client, written)
+	offsets, err := fetchLogOffsets(ctx, client, written)
 	for _, row := range p.Rows {
-		for i := range row.Holds {
-			row.Holds[i].Offsets = held.statsFor(row.Holds[i].topicPartition).unstableOffsets()
+		for i := range row.Partitions {
+			row.Partitions[i].Offsets = offsets.statsFor(row.Partitions[i].topicPartition).unstableOffsets()
 		}
 	}
 	return err
 }
 
-// add takes what its coordinator tells, and notes where the transaction has written.
-func (row *transactionRow) add(d kadm.DescribedTransaction, written kadm.TopicsSet) {
+// applyDescription copies the coordinator's description to row and adds the listed partitions to
+// written.
+func (row *transactionRow) applyDescription(d kadm.DescribedTransaction, written kadm.TopicsSet) {
 	if d.Err != nil {
-		row.Unknown = formatError(d.Err)
+		row.DescribeError = formatError(d.Err)
 		return
 	}
 	row.Epoch, row.Timeout = d.ProducerEpoch, time.Duration(d.TimeoutMillis)*time.Millisecond
-	if !open(d.State) {
+	if !isTxnOpen(d.State) {
 		return
 	}
 	if d.StartTimestamp > 0 {
-		row.Began = time.UnixMilli(d.StartTimestamp)
+		row.StartTime = time.UnixMilli(d.StartTimestamp)
 	}
 	for _, t := range d.Topics.Sorted() {
 		for _, partition := range t.Partitions {
-			if len(row.Holds) == shownParts {
-				row.More++
+			if len(row.Partitions) == maxTxnPartitionsShown {
+				row.Omitted++
 				continue
 			}
-			row.Holds = append(row.Holds, heldPart{topicPartition: topicPartition{t.Topic, partition}})
+			row.Partitions = append(row.Partitions, txnPartition{topicPartition: topicPartition{t.Topic, partition}})
 			written.Add(t.Topic, partition)
 		}
 	}

@@ -11,9 +11,9 @@ import (
 
 // Reasons why read_committed consumers cannot read a record.
 const (
-	Aborted = "aborted" // its transaction was aborted
-	Open    = "open"    // its transaction is still open
-	Held    = "held"    // it follows an open transaction
+	TxnAborted = "aborted" // its transaction was aborted
+	TxnOpen    = "open"    // its transaction is still open
+	TxnBlocked = "held"    // it follows an open transaction
 )
 
 // txnMarker is a commit or abort marker in a partition.
@@ -54,15 +54,15 @@ func (c *cursor) labelUnstableRecords(messages []*message) {
 		if m.Partition != c.Partition || m.Offset < c.Stable || c.Stable < 0 {
 			continue
 		}
-		m.TxnStatus = Held
+		m.TxnStatus = TxnBlocked
 		if !m.Transactional {
 			continue
 		}
 		laterMarkers := slices.DeleteFunc(slices.Clone(c.markers), func(e txnMarker) bool { return e.producer != m.Producer || e.offset < m.Offset })
-		if len(laterMarkers) == 0 && c.edge {
-			m.TxnStatus = Open
+		if len(laterMarkers) == 0 && c.reachedLogEnd {
+			m.TxnStatus = TxnOpen
 		} else if len(laterMarkers) > 0 && !slices.MinFunc(laterMarkers, func(a, b txnMarker) int { return cmp.Compare(a.offset, b.offset) }).commit {
-			m.TxnStatus = Aborted
+			m.TxnStatus = TxnAborted
 		}
 	}
 }

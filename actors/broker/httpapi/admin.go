@@ -36,8 +36,8 @@ const adminTimeout = 30 * time.Second
 
 // operate adds the endpoints behind `troupe cluster` and `troupe topic`.
 func operate(m *http.ServeMux, n Operated, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/status", g.Look(asked(func(ctx context.Context, _ *http.Request) (any, error) { return n.Health(ctx), nil })))
-	m.HandleFunc("GET /admin/can-restart", g.Look(asked(func(ctx context.Context, r *http.Request) (any, error) {
+	m.HandleFunc("GET /admin/status", g.RequireDescribe(asked(func(ctx context.Context, _ *http.Request) (any, error) { return n.Health(ctx), nil })))
+	m.HandleFunc("GET /admin/can-restart", g.RequireDescribe(asked(func(ctx context.Context, r *http.Request) (any, error) {
 		id, err := nodeIn(r)
 		if err != nil {
 			return nil, err
@@ -45,7 +45,7 @@ func operate(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 		reasons := n.StopBlockers(ctx, id)
 		return RestartAnswer{Safe: len(reasons) == 0, Reasons: reasons}, nil
 	})))
-	m.HandleFunc("POST /admin/maintenance", g.Change(asked(func(ctx context.Context, r *http.Request) (any, error) {
+	m.HandleFunc("POST /admin/maintenance", g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
 		id, err := nodeIn(r)
 		if err != nil {
 			return nil, err
@@ -56,14 +56,14 @@ func operate(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 		}
 		return struct{}{}, n.SetMaintenance(ctx, id, on)
 	})))
-	m.HandleFunc("GET /admin/recover", g.Look(asked(func(ctx context.Context, r *http.Request) (any, error) {
+	m.HandleFunc("GET /admin/recover", g.RequireDescribe(asked(func(ctx context.Context, r *http.Request) (any, error) {
 		lost, err := nodesIn(r.FormValue("lost"))
 		if err != nil {
 			return nil, err
 		}
 		return n.PlanRecovery(ctx, lost)
 	})))
-	m.HandleFunc("POST /admin/recover", g.Change(asked(func(ctx context.Context, r *http.Request) (any, error) {
+	m.HandleFunc("POST /admin/recover", g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
 		lost, err := nodesIn(r.FormValue("lost"))
 		if err != nil {
 			return nil, err
@@ -76,15 +76,15 @@ func operate(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 }
 
 func operateTopics(m *http.ServeMux, n Operated, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/topic", g.Look(asked(func(ctx context.Context, r *http.Request) (any, error) { return n.Topic(ctx, r.FormValue("topic")) })))
-	m.HandleFunc("POST /admin/read-replicas", g.Change(asked(func(ctx context.Context, r *http.Request) (any, error) {
+	m.HandleFunc("GET /admin/topic", g.RequireDescribe(asked(func(ctx context.Context, r *http.Request) (any, error) { return n.Topic(ctx, r.FormValue("topic")) })))
+	m.HandleFunc("POST /admin/read-replicas", g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
 		count, err := strconv.Atoi(r.FormValue("count"))
 		if err != nil {
 			return nil, badRequest("count is not a number: " + strconv.Quote(r.FormValue("count")))
 		}
 		return struct{}{}, n.SetReadOnlyReplicas(ctx, r.FormValue("topic"), count)
 	})))
-	m.HandleFunc("POST /admin/promote", g.Change(asked(func(ctx context.Context, r *http.Request) (any, error) {
+	m.HandleFunc("POST /admin/promote", g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
 		partition, err := strconv.ParseInt(r.FormValue("partition"), 10, 32)
 		if err != nil {
 			return nil, badRequest("partition is not a number: " + strconv.Quote(r.FormValue("partition")))
@@ -100,9 +100,9 @@ func operateTopics(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 // operateNodes adds the endpoints that change which nodes there are, and the one that shows how far
 // that is.
 func operateNodes(m *http.ServeMux, n Operated, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/moves", g.Look(asked(func(ctx context.Context, _ *http.Request) (any, error) { return n.Cluster(ctx) })))
+	m.HandleFunc("GET /admin/moves", g.RequireDescribe(asked(func(ctx context.Context, _ *http.Request) (any, error) { return n.Cluster(ctx) })))
 	change := func(path string, command func(id metadata.NodeID, r *http.Request) (metadata.Command, error)) {
-		m.HandleFunc("POST "+path, g.Change(asked(func(ctx context.Context, r *http.Request) (any, error) {
+		m.HandleFunc("POST "+path, g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
 			id, err := nodeIn(r)
 			if err != nil {
 				return nil, err
@@ -132,7 +132,7 @@ func operateNodes(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 // operateReplace adds the endpoint that tells what it would cost to declare the disk of a node
 // lost.
 func operateReplace(m *http.ServeMux, n Operated, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/replace", g.Look(asked(func(_ context.Context, r *http.Request) (any, error) {
+	m.HandleFunc("GET /admin/replace", g.RequireDescribe(asked(func(_ context.Context, r *http.Request) (any, error) {
 		id, err := nodeIn(r)
 		if err != nil {
 			return nil, err

@@ -18,18 +18,18 @@ func Console(pages http.Handler, open bool, names []string) http.Handler {
 			asked = r.Clone(r.Context())
 			asked.Header.Del("Sec-Fetch-Site")
 		}
-		if httpauth.Forwarded(r) && !unnamed(r) { // by the proxy's name; the pages ask who it is
+		if httpauth.IsForwarded(r) && !unnamed(r) { // by the proxy's name; the pages ask who it is
 			asked = named(asked, []string{hostOf(r)})
 		}
 		if open {
 			asked = asHere(asked, names)
 		}
-		why := httpauth.Foreign(asked)
+		why := httpauth.NonLocalReason(asked)
 		if why == "" && !open && unnamed(r) {
-			why = httpauth.ByProxy
+			why = httpauth.ProxiedReason
 		}
 		// over TLS the certificate has proved the name
-		if why != "" && r.TLS != nil && httpauth.Foreign(asHere(asked, []string{hostOf(r)})) == "" {
+		if why != "" && r.TLS != nil && httpauth.NonLocalReason(asHere(asked, []string{hostOf(r)})) == "" {
 			if why = ""; r.Header.Get("Authorization") == "" { // else the pages ask whether it is right
 				w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 				http.Error(w, "Log in by a name and a password of the cluster.", http.StatusUnauthorized)
@@ -50,7 +50,7 @@ const loginPath = "/console/login"
 // unnamed reports whether a proxy passes a request on of somebody who does not say who they are,
 // nor is about to.
 func unnamed(r *http.Request) bool {
-	return httpauth.Forwarded(r) && r.Header.Get("Authorization") == "" && r.URL.Path != loginPath
+	return httpauth.IsForwarded(r) && r.Header.Get("Authorization") == "" && r.URL.Path != loginPath
 }
 
 // howToReach says how people on other machines come to the console.

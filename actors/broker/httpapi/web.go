@@ -62,16 +62,16 @@ func Handler(o Options) http.Handler {
 	m, n, g := http.NewServeMux(), o.Node, o.Gate
 	metrics := o.Metrics.ServeHTTP
 	if !o.OpenMetrics {
-		metrics = g.Look(metrics)
+		metrics = g.RequireDescribe(metrics)
 	}
 	m.HandleFunc("GET /metrics", metrics)
 	m.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	m.HandleFunc("GET /readyz", ready(n))
-	m.HandleFunc("GET /statusz", g.Look(statusz(n, o.Version)))
+	m.HandleFunc("GET /statusz", g.RequireDescribe(statusz(n, o.Version)))
 	if o.Level != nil {
 		level := logLevel(o.Level, o.Logger)
-		m.HandleFunc("GET /log/level", httpauth.Local(level))
-		m.HandleFunc("PUT /log/level", g.Change(level))
+		m.HandleFunc("GET /log/level", httpauth.RequireLocal(level))
+		m.HandleFunc("PUT /log/level", g.RequireAlter(level))
 	}
 	first := "/statusz"
 	if o.Console != nil {
@@ -79,9 +79,9 @@ func Handler(o Options) http.Handler {
 		m.Handle(first, o.Console)
 	}
 	m.Handle("GET /{$}", http.RedirectHandler(first, http.StatusFound))
-	m.HandleFunc("GET /admin/connections", g.Look(connections(n)))
+	m.HandleFunc("GET /admin/connections", g.RequireDescribe(connections(n)))
 	if o.Faults != nil {
-		m.HandleFunc("POST /dev/", httpauth.Local(http.StripPrefix("/dev", o.Faults).ServeHTTP))
+		m.HandleFunc("POST /dev/", httpauth.RequireLocal(http.StripPrefix("/dev", o.Faults).ServeHTTP))
 	}
 	operate(m, n, g)
 	debug(m, n)
@@ -90,14 +90,14 @@ func Handler(o Options) http.Handler {
 
 // debug adds the endpoints for whoever looks for a fault.
 func debug(m *http.ServeMux, n Node) {
-	m.HandleFunc("GET /debug/replica", httpauth.Local(replicaDigest(n)))
-	m.HandleFunc("GET /debug/storage", httpauth.Local(func(w http.ResponseWriter, r *http.Request) { Verify(r.Context(), w, n.Store()) }))
-	m.HandleFunc("GET /debug/stages", httpauth.Local(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, n.Stages()) }))
-	m.HandleFunc("GET /debug/pprof/", httpauth.Local(pprof.Index))
-	m.HandleFunc("GET /debug/pprof/profile", httpauth.Local(pprof.Profile))
-	m.HandleFunc("GET /debug/pprof/trace", httpauth.Local(pprof.Trace))
-	m.HandleFunc("GET /debug/pprof/symbol", httpauth.Local(pprof.Symbol))
-	m.HandleFunc("GET /debug/pprof/cmdline", httpauth.Local(pprof.Cmdline))
+	m.HandleFunc("GET /debug/replica", httpauth.RequireLocal(replicaDigest(n)))
+	m.HandleFunc("GET /debug/storage", httpauth.RequireLocal(func(w http.ResponseWriter, r *http.Request) { Verify(r.Context(), w, n.Store()) }))
+	m.HandleFunc("GET /debug/stages", httpauth.RequireLocal(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, n.Stages()) }))
+	m.HandleFunc("GET /debug/pprof/", httpauth.RequireLocal(pprof.Index))
+	m.HandleFunc("GET /debug/pprof/profile", httpauth.RequireLocal(pprof.Profile))
+	m.HandleFunc("GET /debug/pprof/trace", httpauth.RequireLocal(pprof.Trace))
+	m.HandleFunc("GET /debug/pprof/symbol", httpauth.RequireLocal(pprof.Symbol))
+	m.HandleFunc("GET /debug/pprof/cmdline", httpauth.RequireLocal(pprof.Cmdline))
 }
 
 // ready answers 200 while clients should come here, else 503 and why not.

@@ -1,13 +1,13 @@
-// Package httpauth decides who may ask a node what over HTTP: by the same users, certificates and ACLs
-// as over Kafka's protocol, and by tokens for operators and their programs.
+// Package httpauth authenticates and authorizes HTTP requests. It uses the same users, certificates
+// and ACLs as the Kafka listeners, and also accepts admin bearer tokens.
 //
-// Where the cluster has an authorizer, looking at it needs Describe of the cluster and changing it
-// Alter. Where it has none, everybody looks, as everybody reads every topic; changes are taken from
-// this machine, or with the token if one is configured. No other site that somebody's browser looks
-// at changes anything, and no password or token is taken that crossed a network in the clear.
+// With an authorizer, reading cluster state requires the Describe permission on the cluster and
+// changing it requires Alter. Without an authorizer, reads are public, as topics are. Changes then
+// require the admin token or, if none is configured, a local request. Cross-site changes and
+// credentials sent over an unencrypted network are always rejected.
 //
-// Begin to read at Gate.Who. Pages ask Gate.Look and Gate.Change for the whole cluster, and
-// Gate.May for anything else.
+// Gate.Authenticate identifies the caller. Gate.RequireDescribe and Gate.RequireAlter protect
+// cluster-wide endpoints, and Gate.Allows checks other resources.
 package httpauth
 
 import (
@@ -28,268 +28,274 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 )
 
-// Changes are taken at this rate, from all who ask together: far more than operators and their
-// scripts need, far less than it takes to keep the metadata busy. Requests that are refused take
-// nothing of it.
+// Rate limit for mutating requests, shared by all callers. It is ample for operators and scripts
+// but too low to overload the metadata Raft group. Denied requests do not count.
 const (
 	changesPerSecond = 10
-	changesAtOnce    = 50
+	changeBurst      = 50
 )
 
-// Users are those of the cluster. Safe for any goroutine.
+// Users authenticates the cluster's users. Implementations must be safe for concurrent use.
 type Users interface {
-	// Password returns whose a password is. Guesses are bounded by where they come from.
+	// Password verifies a user's password and returns the principal. Attempts are rate limited by
+	// source address.
 	Password(ctx context.Context, from netip.Addr, user, password string) (authz.Principal, error)
-	// Certificate returns whose a certificate is that TLS has taken.
+	// Certificate returns the principal for a client certificate that TLS has verified.
 	Certificate(*x509.Certificate) (authz.Principal, error)
 }
 
-// Options are what a gate is made with. The zero value is for a node on which everybody may do
-// everything from its own machine.
+// Options configures a Gate. The zero value allows all reads, and changes from the local machine.
 type Options struct {
-	Token string // that operators bear; empty: none
-	// Own is a token for programs that can read the files of the node, and where it stands there;
-	// nil: none.
-	Own *OwnToken
-	// Access returns who may do what as of now; nil: everybody everything.
+	Token string // admin bearer token; empty if not configured
+	// LocalToken, if not nil, is an admin token for programs that can read the node's data
+	// directory.
+	LocalToken *OwnToken
+	// Access returns the current authorizer. If nil, ACLs allow all operations.
 	Access func() authz.Authorizer
-	Users  Users // nil: there are none
-	// Names are what others call this node, beside the names and addresses of its machine.
-	Names []string
-	Audit *audit.Log
+	Users  Users // nil disables password and certificate authentication
+	// HostAliases lists the node's host names other than the machine's own.
+	HostAliases []string
+	Audit       *audit.Log
 }
 
-// Gate lets requests through. All methods are safe for any goroutine.
+// Gate enforces access control for HTTP requests. Its methods are safe for concurrent use.
 type Gate struct {
-	options Options
-	changes *rate.Limiter
-	guesses guesses
-	now     func() time.Time
+	options       Options
+	changeLimiter *rate.Limiter
+	tokenFailures tokenFailureLimiter
+	now           func() time.Time
 }
 
-// New makes a gate.
+// New returns a Gate with the given options.
 func New(o Options) *Gate {
 	if o.Access == nil {
 		o.Access = func() authz.Authorizer { return authz.Open{} }
 	}
-	return &Gate{options: o, now: time.Now, changes: rate.NewLimiter(changesPerSecond, changesAtOnce)}
+	return &Gate{options: o, now: time.Now, changeLimiter: rate.NewLimiter(changesPerSecond, changeBurst)}
 }
 
-// Visitor is who asks.
-type Visitor struct {
+// Caller is the identity of an HTTP client.
+type Caller struct {
 	authz.Client
-	// Operator is one who bears a token of the node, and may do everything.
-	Operator bool
+	// IsAdmin is true if the caller presented an admin token, which grants all permissions.
+	IsAdmin bool
 }
 
-// Refusal is why a request is not let through, as it is answered.
-type Refusal struct {
-	Code int // of HTTP
-	Why  string
+// Denial is the status and message of a rejected request.
+type Denial struct {
+	Code   int // HTTP status code
+	Reason string
 }
 
-func (r *Refusal) Error() string { return r.Why }
+func (r *Denial) Error() string { return r.Reason }
 
-func refuse(code int, format string, a ...any) *Refusal {
-	return &Refusal{code, fmt.Sprintf(format, a...)}
+func newDenial(code int, format string, a ...any) *Denial {
+	return &Denial{code, fmt.Sprintf(format, a...)}
 }
 
-// nobody is whoever has not said who they are.
-func nobody(r *http.Request) Visitor {
-	return Visitor{Client: authz.Client{Principal: authz.Anonymous, Host: remoteOf(r)}}
+// anonymousCaller returns the unauthenticated identity for r.
+func anonymousCaller(r *http.Request) Caller {
+	return Caller{Client: authz.Client{Principal: authz.Anonymous, Host: remoteAddr(r)}}
 }
 
-// Who returns who asks: an operator by a token, a user by a password or a certificate, otherwise
-// nobody (authz.Anonymous). What is wrong is refused, never taken for nobody's.
-func (g *Gate) Who(r *http.Request) (Visitor, *Refusal) {
-	v := nobody(r)
+// Authenticate identifies the caller by admin token, password or client certificate. A request
+// without credentials is anonymous. Invalid credentials are denied, never treated as anonymous.
+func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
+	v := anonymousCaller(r)
 	user, password, basic := r.BasicAuth()
-	said := r.Header.Get("Authorization")
+	credentials := r.Header.Get("Authorization")
 	switch {
-	case said != "" && r.TLS == nil && !here(r):
-		return v, refuse(http.StatusForbidden, "passwords and tokens are taken from this machine only, or over TLS (metrics.listen: https://…): this one has crossed the network in the clear")
+	case credentials != "" && r.TLS == nil && !isLoopbackRequest(r):
+		return v, newDenial(http.StatusForbidden, "credentials were sent unencrypted; remote authentication requires TLS (set "+
+			"metrics.listen to an https:// address)")
 	case basic && g.options.Users != nil:
 		p, err := g.options.Users.Password(r.Context(), v.Host, user, password)
 		if err != nil {
-			return v, refuse(http.StatusUnauthorized, "%v", err)
+			return v, newDenial(http.StatusUnauthorized, "%v", err)
 		}
 		v.Principal = p
-	case said != "":
-		if refusal := g.token(r); refusal != nil {
-			return v, refusal
+	case credentials != "":
+		if denial := g.verifyToken(r); denial != nil {
+			return v, denial
 		}
-		v.Operator = true
+		v.IsAdmin = true
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && g.options.Users != nil:
 		p, err := g.options.Users.Certificate(r.TLS.PeerCertificates[0])
 		if err != nil {
-			return v, refuse(http.StatusForbidden, "%v", err)
+			return v, newDenial(http.StatusForbidden, "%v", err)
 		}
 		v.Principal = p
 	}
 	return v, nil
 }
 
-// token refuses a request whose token is not the node's. Who has guessed too often is refused
-// whatever it bears, or it would learn when it is right; but for the node's own token, which is
-// too long to be guessed.
-func (g *Gate) token(r *http.Request) *Refusal {
-	if g.bearsOwn(r) {
+// verifyToken checks the request's bearer token. After too many failures from one source it denies
+// even the correct token, so that further guesses reveal nothing. The local token is exempt,
+// because it is too long to guess.
+func (g *Gate) verifyToken(r *http.Request) *Denial {
+	if g.hasLocalToken(r) {
 		return nil
 	}
-	right := bears(r, g.options.Token)
+	valid := hasBearerToken(r, g.options.Token)
 	switch {
-	case !g.guesses.try(r, g.now(), right):
-		return refuse(http.StatusTooManyRequests, "too many wrong tokens have come from this address: try again in a second")
-	case !right:
-		return refuse(http.StatusUnauthorized, "this is not a token of this node (admin.token; --token, TROUPE_ADMIN_TOKEN)")
+	case !g.tokenFailures.allowAttempt(r, g.now(), valid):
+		return newDenial(http.StatusTooManyRequests, "too many invalid tokens from this address; retry in one second")
+	case !valid:
+		return newDenial(http.StatusUnauthorized, "invalid admin token; pass this node's admin.token with --token or TROUPE_ADMIN_TOKEN")
 	}
 	return nil
 }
 
-// bearsOwn reports whether a request has the node's own token, and is from where that counts.
-func (g *Gate) bearsOwn(r *http.Request) bool {
-	return (here(r) || fromOwnAddress(r)) && !Forwarded(r) && bears(r, g.options.Own.text())
+// hasLocalToken reports whether r is a direct request from this machine with the local token.
+func (g *Gate) hasLocalToken(r *http.Request) bool {
+	return (isLoopbackRequest(r) || isFromListenerAddress(r)) && !IsForwarded(r) && hasBearerToken(r, g.options.LocalToken.text())
 }
 
-// fromOwnAddress reports whether a request comes from the address that it was sent to, as do those
-// of the node's machine where the node does not listen on loopback.
-func fromOwnAddress(r *http.Request) bool {
+// isFromListenerAddress reports whether r's source and destination addresses are equal. This
+// identifies local requests to a non-loopback listener.
+func isFromListenerAddress(r *http.Request) bool {
 	to, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	return ok && to.AddrPort().Addr().Unmap() == remoteOf(r)
+	return ok && to.AddrPort().Addr().Unmap() == remoteAddr(r)
 }
 
-// bears reports whether a request has a token, in a time that tells nothing of the token. Nobody
-// has an empty one.
-func bears(r *http.Request, token string) bool {
-	said, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	got, want := sha256.Sum256([]byte(said)), sha256.Sum256([]byte(token))
+// hasBearerToken compares the request's bearer token with token in constant time. An empty token
+// never matches.
+func hasBearerToken(r *http.Request, token string) bool {
+	credentials, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	got, want := sha256.Sum256([]byte(credentials)), sha256.Sum256([]byte(token))
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && ok && token != ""
 }
 
-var tooMany = &Refusal{http.StatusTooManyRequests, "too many changes at once: try again in a second"}
+var changeRateExceeded = &Denial{http.StatusTooManyRequests, "too many changes: admin API rate limit exceeded; retry in one second"}
 
-// May reports whether a visitor may do an operation to a resource.
-func (g *Gate) May(v Visitor, o authz.Operation, r authz.Resource) bool {
-	return v.Operator || g.options.Access().Allows(v.Client, o, r)
+// Allows reports whether the caller may perform the operation on the resource.
+func (g *Gate) Allows(v Caller, o authz.Operation, r authz.Resource) bool {
+	return v.IsAdmin || g.options.Access().Allows(v.Client, o, r)
 }
 
-// open reports whether everybody may do everything, as far as ACLs go.
-func (g *Gate) open() bool {
+// hasNoAuthorizer reports whether ACL enforcement is disabled.
+func (g *Gate) hasNoAuthorizer() bool {
 	_, open := g.options.Access().(authz.Open)
 	return open
 }
 
-// Look lets through who may see how the cluster is.
-func (g *Gate) Look(next http.HandlerFunc) http.HandlerFunc {
+// RequireDescribe wraps next to require the Describe permission on the cluster.
+func (g *Gate) RequireDescribe(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if g.open() {
-			g.through(w, r, g.rebound(r), next)
+		if g.hasNoAuthorizer() {
+			g.serveOrDeny(w, r, g.checkDNSRebinding(r), next)
 			return
 		}
-		v, refusal := g.Who(r)
-		if refusal == nil && !g.May(v, authz.Describe, authz.TheCluster) {
-			refusal = g.denied(v, "see how the cluster is", authz.Describe)
+		v, denial := g.Authenticate(r)
+		if denial == nil && !g.Allows(v, authz.Describe, authz.TheCluster) {
+			denial = g.permissionDenial(v, "view cluster status", authz.Describe)
 		}
-		if refusal == nil && r.Header.Get("Authorization") == "" { // ACLs let nobody in particular look
-			refusal = g.rebound(r)
+		if denial == nil && r.Header.Get("Authorization") == "" { // ACLs allow anonymous access
+			denial = g.checkDNSRebinding(r)
 		}
-		g.note(r, v, authz.Describe, refusal)
-		g.through(w, r, refusal, next)
+		g.writeAuditEvent(r, v, authz.Describe, denial)
+		g.serveOrDeny(w, r, denial, next)
 	}
 }
 
-// rebound refuses what a page may have caused, where nobody has proved who they are: a site that
-// points its own name at this machine (DNS rebinding) reads what a browser here is answered. Over
-// TLS the name is proved by the certificate, and a request without a name is of no browser. A
-// browser elsewhere cannot be told from a scrape by the name of a service, and is let through.
-func (g *Gate) rebound(r *http.Request) *Refusal {
-	if r.TLS != nil || !here(r) || r.Host == "" || ownName(r.Host, g.options.Names...) {
+// checkDNSRebinding denies a local plaintext request with an unknown Host header. A website that
+// resolves its own name to this machine could otherwise read unauthenticated responses through a
+// local browser.
+//
+// TLS requests are safe because the certificate authenticates the name, and browsers always send a
+// Host. Remote requests are allowed because they are indistinguishable from scrapes that use a
+// service name.
+func (g *Gate) checkDNSRebinding(r *http.Request) *Denial {
+	if r.TLS != nil || !isLoopbackRequest(r) || r.Host == "" || isLocalHostName(r.Host, g.options.HostAliases...) {
 		return nil
 	}
-	return refuse(http.StatusForbidden, "from this machine only under a name or address of this node: %s is none", r.Host)
+	return newDenial(http.StatusForbidden, "invalid Host header: %s is not a name or address of this node", r.Host)
 }
 
-// Change lets through who may change the cluster, at a bounded rate, and no other site.
-func (g *Gate) Change(next http.HandlerFunc) http.HandlerFunc {
+// RequireAlter wraps next to require permission to change the cluster. It also applies the rate
+// limit and rejects cross-site requests.
+func (g *Gate) RequireAlter(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		v, refusal := g.mayChange(r)
-		g.note(r, v, authz.Alter, refusal)
-		g.through(w, r, refusal, next)
+		v, denial := g.authorizeChange(r)
+		g.writeAuditEvent(r, v, authz.Alter, denial)
+		g.serveOrDeny(w, r, denial, next)
 	}
 }
 
-// note has the audit log know what was decided of the cluster as a whole.
-func (g *Gate) note(r *http.Request, v Visitor, o authz.Operation, refusal *Refusal) {
-	noted(r, refusal)
-	if v.Operator {
-		v.Principal = operator
+// writeAuditEvent records an authorization decision on the cluster resource.
+func (g *Gate) writeAuditEvent(r *http.Request, v Caller, o authz.Operation, denial *Denial) {
+	markDenialAudited(r, denial)
+	if v.IsAdmin {
+		v.Principal = adminPrincipal
 	}
 	g.options.Audit.Note(audit.Decision{
-		Client: v.Client, Service: "HTTP", API: r.Method + " " + r.URL.Path, Operation: o, Resource: authz.TheCluster, Allowed: refusal == nil,
+		Client: v.Client, Service: "HTTP", API: r.Method + " " + r.URL.Path, Operation: o, Resource: authz.TheCluster, Allowed: denial == nil,
 	})
 }
 
-// operator is who the audit log says that bears a token of the node.
-var operator = authz.Principal{Type: "Operator", Name: "token"}
+// adminPrincipal represents admin token holders in the audit log.
+var adminPrincipal = authz.Principal{Type: "Operator", Name: "token"}
 
-func (g *Gate) mayChange(r *http.Request) (Visitor, *Refusal) {
-	if r.TLS == nil || here(r) { // over TLS the name is proved by the certificate
-		if why := Foreign(r); why != "" {
-			return nobody(r), refuse(http.StatusForbidden, "changes are taken %s", why)
+func (g *Gate) authorizeChange(r *http.Request) (Caller, *Denial) {
+	if r.TLS == nil || isLoopbackRequest(r) { // with TLS, the certificate authenticates the host name
+		if reason := NonLocalReason(r); reason != "" {
+			return anonymousCaller(r), newDenial(http.StatusForbidden, "change denied: %s", reason)
 		}
-	} else if why := otherSite(r); why != "" {
-		return nobody(r), refuse(http.StatusForbidden, "changes are taken %s", why)
+	} else if reason := crossSiteReason(r); reason != "" {
+		return anonymousCaller(r), newDenial(http.StatusForbidden, "change denied: %s", reason)
 	}
-	v, refusal := g.Who(r)
+	v, denial := g.Authenticate(r)
 	switch {
-	case refusal != nil:
-		return v, refusal
-	case v.Operator:
-	case g.open() && g.options.Token != "":
-		return v, refuse(http.StatusUnauthorized, "this node takes changes only with its admin.token (--token, TROUPE_ADMIN_TOKEN)")
-	case g.open() && (!here(r) || Forwarded(r)):
-		return v, refuse(http.StatusUnauthorized, "this node takes changes from its own machine only, or with its admin.token (--token, TROUPE_ADMIN_TOKEN)")
-	case !g.May(v, authz.Alter, authz.TheCluster):
-		return v, g.denied(v, "change the cluster", authz.Alter)
+	case denial != nil:
+		return v, denial
+	case v.IsAdmin:
+	case g.hasNoAuthorizer() && g.options.Token != "":
+		return v, newDenial(http.StatusUnauthorized, "changes require this node's admin.token; pass it with --token or TROUPE_ADMIN_TOKEN")
+	case g.hasNoAuthorizer() && (!isLoopbackRequest(r) || IsForwarded(r)):
+		return v, newDenial(http.StatusUnauthorized, "remote changes require admin.token; configure it on this node and pass it with "+
+			"--token or TROUPE_ADMIN_TOKEN")
+	case !g.Allows(v, authz.Alter, authz.TheCluster):
+		return v, g.permissionDenial(v, "change the cluster", authz.Alter)
 	}
-	if !g.changes.AllowN(g.now(), 1) {
-		return v, tooMany
+	if !g.changeLimiter.AllowN(g.now(), 1) {
+		return v, changeRateExceeded
 	}
 	return v, nil
 }
 
-// denied refuses who is known and may not, or asks who it is.
-func (g *Gate) denied(v Visitor, what string, o authz.Operation) *Refusal {
+// permissionDenial returns 401 for an anonymous caller and 403 for an authenticated caller.
+func (g *Gate) permissionDenial(v Caller, action string, o authz.Operation) *Denial {
 	if v.Principal == authz.Anonymous {
-		return refuse(http.StatusUnauthorized, "who are you? To %s takes a user who may %s it, or a token of this node (--token, TROUPE_ADMIN_TOKEN)", what, o)
+		return newDenial(http.StatusUnauthorized, "authentication required to %s: log in as a user with the %s permission on the "+
+			"cluster, or pass the admin token (--token, TROUPE_ADMIN_TOKEN)", action, o)
 	}
-	return refuse(http.StatusForbidden, "%s may not %s: that takes an ACL for %s of the cluster", v.Principal, what, o)
+	return newDenial(http.StatusForbidden, "%s is not authorized to %s: requires the %s permission on the cluster", v.Principal, action, o)
 }
 
-// through answers a refusal, or lets a request through.
-func (g *Gate) through(w http.ResponseWriter, r *http.Request, refusal *Refusal, next http.HandlerFunc) {
-	if refusal == nil {
+// serveOrDeny calls next if denial is nil, and otherwise writes the error response.
+func (g *Gate) serveOrDeny(w http.ResponseWriter, r *http.Request, denial *Denial, next http.HandlerFunc) {
+	if denial == nil {
 		next(w, r)
 		return
 	}
-	switch refusal.Code {
+	switch denial.Code {
 	case http.StatusTooManyRequests:
 		w.Header().Set("Retry-After", "1")
 	case http.StatusUnauthorized:
-		g.challenge(w, r)
+		g.writeChallenge(w, r)
 	}
-	http.Error(w, refusal.Why, refusal.Code)
+	http.Error(w, denial.Reason, denial.Code)
 }
 
-// challenge says how to prove who one is; to programs on this machine also where the node's own
-// token is.
-func (g *Gate) challenge(w http.ResponseWriter, r *http.Request) {
+// writeChallenge sets the WWW-Authenticate headers. For local callers it includes the path of the
+// local token file.
+func (g *Gate) writeChallenge(w http.ResponseWriter, r *http.Request) {
 	bearer := "Bearer"
-	if g.options.Own != nil && Foreign(r) == "" && !Forwarded(r) {
-		bearer += fmt.Sprintf(" token_file=%q", g.options.Own.File)
+	if g.options.LocalToken != nil && NonLocalReason(r) == "" && !IsForwarded(r) {
+		bearer += fmt.Sprintf(" token_file=%q", g.options.LocalToken.File)
 	}
 	w.Header().Add("WWW-Authenticate", bearer)
-	if g.options.Users != nil && !g.open() {
+	if g.options.Users != nil && !g.hasNoAuthorizer() {
 		w.Header().Add("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 	}
 }

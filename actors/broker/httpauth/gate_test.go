@@ -78,7 +78,7 @@ func (authorized) Allows(c authz.Client, o authz.Operation, r authz.Resource) bo
 // prove who they are; and operators. No password and no token counts that came in the clear.
 func TestACLsCountOverHTTP(t *testing.T) {
 	own := written(t)
-	g := New(Options{Token: "operators", Own: own, Users: users{}, Access: func() authz.Authorizer { return authorized{} }})
+	g := New(Options{Token: "operators", LocalToken: own, Users: users{}, Access: func() authz.Authorizer { return authorized{} }})
 	as := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth(user, password) }
 	}
@@ -124,10 +124,10 @@ func TestACLsCountOverHTTP(t *testing.T) {
 		"another site in a user's browser":  {secure("", func(r *http.Request) { as("admin", "secret")(r); r.Header.Set("Sec-Fetch-Site", "cross-site") }), 200, 403},
 		"another site, by an older browser": {secure("admin", func(r *http.Request) { r.Header.Set("Origin", "https://evil.example") }), 200, 403},
 	} {
-		if got := asked(g.Look, c.from).StatusCode; got != c.look {
+		if got := asked(g.RequireDescribe, c.from).StatusCode; got != c.look {
 			t.Errorf("%s looks: %d, want %d", name, got, c.look)
 		}
-		if got := asked(g.Change, c.from).StatusCode; got != c.change {
+		if got := asked(g.RequireAlter, c.from).StatusCode; got != c.change {
 			t.Errorf("%s changes something: %d, want %d", name, got, c.change)
 		}
 	}
@@ -136,7 +136,7 @@ func TestACLsCountOverHTTP(t *testing.T) {
 // Where nobody is asked who they are, everybody looks; but no site whose name is pointed at this
 // machine, by the browser of somebody on it.
 func TestNoSiteLooksByItsOwnName(t *testing.T) {
-	g := New(Options{Names: []string{"kafka-1.example"}})
+	g := New(Options{HostAliases: []string{"kafka-1.example"}})
 	for name, c := range map[string]struct {
 		from, host string
 		secure     bool
@@ -151,7 +151,7 @@ func TestNoSiteLooksByItsOwnName(t *testing.T) {
 		"another machine":         {"192.0.2.1:4", "any.example:9094", false, 200},
 		"a name that is proved":   {"127.0.0.1:4", "any.example:9094", true, 200},
 	} {
-		got := asked(g.Look, func(r *http.Request) {
+		got := asked(g.RequireDescribe, func(r *http.Request) {
 			if r.RemoteAddr, r.Host = c.from, c.host; c.secure {
 				r.TLS = &tls.ConnectionState{}
 			}
@@ -183,8 +183,8 @@ func TestNoSiteLooksAsNobody(t *testing.T) {
 		"an operator":               {everybody, "proxy.example", bearing("operators"), 200},
 		"who is yet to log in":      {authorized{}, "proxy.example", nothing, 401},
 	} {
-		g := New(Options{Token: "operators", Users: users{}, Names: []string{"kafka-1.example"}, Access: func() authz.Authorizer { return c.by }})
-		if got := asked(g.Look, func(r *http.Request) { r.Host = c.host; c.more(r) }).StatusCode; got != c.want {
+		g := New(Options{Token: "operators", Users: users{}, HostAliases: []string{"kafka-1.example"}, Access: func() authz.Authorizer { return c.by }})
+		if got := asked(g.RequireDescribe, func(r *http.Request) { r.Host = c.host; c.more(r) }).StatusCode; got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 	}
@@ -201,17 +201,17 @@ func TestTheOwnToken(t *testing.T) {
 	if info, err := os.Stat(own.File); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
-	g := New(Options{Token: "secret", Own: own})
-	answer := asked(g.Change, func(*http.Request) {})
+	g := New(Options{Token: "secret", LocalToken: own})
+	answer := asked(g.RequireAlter, func(*http.Request) {})
 	token := ReadOwnToken(answer, node)
-	if got := asked(g.Change, bearing(token)).StatusCode; got != http.StatusOK {
+	if got := asked(g.RequireAlter, bearing(token)).StatusCode; got != http.StatusOK {
 		t.Errorf("with the token %q that was pointed to: %d", token, got)
 	}
 	for who, comes := range map[string]func(*http.Request){
 		"another machine": func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" },
 		"one by a proxy":  func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") },
 	} {
-		far := asked(New(Options{Own: own, Access: func() authz.Authorizer { return authorized{} }}).Look, comes)
+		far := asked(New(Options{LocalToken: own, Access: func() authz.Authorizer { return authorized{} }}).RequireDescribe, comes)
 		if said := far.Header.Values("WWW-Authenticate"); far.StatusCode != http.StatusUnauthorized || strings.Contains(strings.Join(said, " "), "file") {
 			t.Errorf("%s is told %q", who, said)
 		}
@@ -244,14 +244,14 @@ func TestTheOwnTokenIsForItsNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g := New(Options{Token: "secret", Own: own})
-		answer, peer := asked(g.Change, func(*http.Request) {}), netip.MustParseAddrPort(c.peer)
+		g := New(Options{Token: "secret", LocalToken: own})
+		answer, peer := asked(g.RequireAlter, func(*http.Request) {}), netip.MustParseAddrPort(c.peer)
 		if got := ReadOwnToken(answer, peer); (got != "") != c.read {
 			t.Errorf("the token of %s, for %s: %q", c.bound, c.peer, got)
 		}
 		// the command line of an older build sends all that is in the file
 		text, err := os.ReadFile(own.File)
-		if got := asked(g.Change, bearing(strings.TrimSpace(string(text)))).StatusCode; err != nil || got != http.StatusOK {
+		if got := asked(g.RequireAlter, bearing(strings.TrimSpace(string(text)))).StatusCode; err != nil || got != http.StatusOK {
 			t.Errorf("the file of %s as a whole: %d, %v", c.bound, got, err)
 		}
 		if err := os.WriteFile(own.File, []byte(ownPrefix+"OLDER\n"), 0o600); err != nil || ReadOwnToken(answer, peer) != "" {
@@ -267,8 +267,8 @@ func TestChangesComeAtABoundedRate(t *testing.T) {
 	g := New(Options{Token: "secret"})
 	g.now = func() time.Time { return now }
 	count := func(address, token string) (taken int) {
-		for range 2 * changesAtOnce {
-			if answer := asked(g.Change, func(r *http.Request) { from(address)(r); bearing(token)(r) }); answer.StatusCode != http.StatusTooManyRequests {
+		for range 2 * changeBurst {
+			if answer := asked(g.RequireAlter, func(r *http.Request) { from(address)(r); bearing(token)(r) }); answer.StatusCode != http.StatusTooManyRequests {
 				taken++
 			} else if answer.Header.Get("Retry-After") == "" {
 				t.Fatal("it is not said when to try again")
@@ -281,9 +281,9 @@ func TestChangesComeAtABoundedRate(t *testing.T) {
 		guesses int
 		changes int
 	}{
-		{0, guessesAtOnce, changesAtOnce},
-		{time.Second, guessesPerSecond, changesPerSecond},
-		{time.Hour, guessesAtOnce, changesAtOnce},
+		{0, failureBurst, changeBurst},
+		{time.Second, failuresPerSecond, changesPerSecond},
+		{time.Hour, failureBurst, changeBurst},
 		{-time.Hour, 0, 0}, // by a clock that went back
 	} {
 		now = now.Add(step.after)
@@ -300,11 +300,11 @@ func TestChangesComeAtABoundedRate(t *testing.T) {
 // where the node's own token is.
 func TestStrangersKeepNobodyOut(t *testing.T) {
 	own := written(t)
-	g := New(Options{Own: own, Access: func() authz.Authorizer { return authorized{} }})
-	for range 3 * changesAtOnce {
-		asked(g.Look, func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" })
+	g := New(Options{LocalToken: own, Access: func() authz.Authorizer { return authorized{} }})
+	for range 3 * changeBurst {
+		asked(g.RequireDescribe, func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" })
 	}
-	if answer := asked(g.Look, func(*http.Request) {}); ReadOwnToken(answer, node) == "" {
+	if answer := asked(g.RequireDescribe, func(*http.Request) {}); ReadOwnToken(answer, node) == "" {
 		t.Errorf("it is told %s", answer.Status)
 	}
 }
@@ -312,14 +312,14 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 // What a proxy on this machine passes on is not from this machine.
 func TestAProxyIsNotThisMachine(t *testing.T) {
 	passed := func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") }
-	if got := asked(New(Options{}).Change, passed).StatusCode; got != http.StatusUnauthorized {
+	if got := asked(New(Options{}).RequireAlter, passed).StatusCode; got != http.StatusUnauthorized {
 		t.Errorf("a change: %d", got)
 	}
-	if got := asked(Local, passed).StatusCode; got != http.StatusForbidden {
+	if got := asked(RequireLocal, passed).StatusCode; got != http.StatusForbidden {
 		t.Errorf("what only this machine may see: %d", got)
 	}
 	both := func(r *http.Request) { bearing("secret")(r); passed(r) }
-	if got := asked(New(Options{Token: "secret"}).Change, both).StatusCode; got != http.StatusOK {
+	if got := asked(New(Options{Token: "secret"}).RequireAlter, both).StatusCode; got != http.StatusOK {
 		t.Errorf("a change with the token: %d", got)
 	}
 }

@@ -34,18 +34,18 @@ func TestGuessesAtTheTokenAreBounded(t *testing.T) {
 		"whoever comes via a proxy": {proxied, from("127.0.0.1:4")},
 	} {
 		own, now := written(t), time.Unix(1000, 0)
-		g := New(Options{Token: "secret", Own: own, Access: func() authz.Authorizer { return authorized{} }})
+		g := New(Options{Token: "secret", LocalToken: own, Access: func() authz.Authorizer { return authorized{} }})
 		g.now = func() time.Time { return now }
 		look := func(comes func(*http.Request), token string) int {
-			return asked(g.Look, func(r *http.Request) { comes(r); bearing(token)(r) }).StatusCode
+			return asked(g.RequireDescribe, func(r *http.Request) { comes(r); bearing(token)(r) }).StatusCode
 		}
-		for i := range 2 * guessesAtOnce {
+		for i := range 2 * failureBurst {
 			look(c.guesser(i), "guess")
 		}
 		if got := look(c.guesser(200), "secret"); got != http.StatusTooManyRequests {
 			t.Errorf("%s guesses right at last: %d", who, got)
 		}
-		for range 2 * guessesAtOnce { // what is right counts for nothing
+		for range 2 * failureBurst { // what is right counts for nothing
 			if got := look(c.operator, "secret"); got != http.StatusOK {
 				t.Fatalf("while %s guesses, an operator elsewhere: %d", who, got)
 			}
@@ -62,12 +62,12 @@ func TestGuessesAtTheTokenAreBounded(t *testing.T) {
 
 // However many addresses guess, what is kept of them is bounded.
 func TestGuessersAreForgotten(t *testing.T) {
-	var all guesses
-	for i := range mostGuessers + 1 {
+	var all tokenFailureLimiter
+	for i := range maxTrackedSources + 1 {
 		r := &http.Request{RemoteAddr: fmt.Sprintf("10.%d.%d.%d:4", i>>16, i>>8&255, i&255)}
-		all.try(r, time.Unix(1000, 0), false)
+		all.allowAttempt(r, time.Unix(1000, 0), false)
 	}
-	if len(all.by) > mostGuessers {
-		t.Errorf("%d are remembered", len(all.by))
+	if len(all.bySource) > maxTrackedSources {
+		t.Errorf("%d are remembered", len(all.bySource))
 	}
 }

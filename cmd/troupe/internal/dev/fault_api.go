@@ -61,11 +61,11 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 		return nil, err
 	}
 	m := http.NewServeMux()
-	m.HandleFunc("GET /{$}", httpauth.Local(func(w http.ResponseWriter, _ *http.Request) {
+	m.HandleFunc("GET /{$}", httpauth.RequireLocal(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, faultAPIHelp, c.options.faultAPIAddress())
 	}))
 	for name, fault := range faultHandlers {
-		m.HandleFunc("POST /"+name, httpauth.Local(func(w http.ResponseWriter, r *http.Request) {
+		m.HandleFunc("POST /"+name, httpauth.RequireLocal(func(w http.ResponseWriter, r *http.Request) {
 			targets, err := selectNodes(nodes, "node", r.FormValue("node"))
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusBadRequest)
