@@ -33,7 +33,7 @@ func TestConsoleShowsLagHistory(t *testing.T) {
 			t.Fatal("timed out waiting for the group's lag metric")
 		}
 	}
-	checkContains(t, getPage(t, b, "/console/groups"), `<a href="/console/group?name=shipping">shipping</a>`, `aria-label="offsets behind in the last `, `at most 2"><polyline points="0.0,1.0 120.0,1.0"/>`)
+	checkContains(t, getPage(t, b, "/console/groups"), `<a href="/console/group?name=shipping">shipping</a>`, `aria-label="consumer lag in the last `, `peak 2"><polyline points="0.0,1.0 120.0,1.0"/>`)
 }
 
 // Throttled clients are listed with their client IDs escaped.
@@ -41,7 +41,7 @@ func TestConsoleShowsThrottledClients(t *testing.T) {
 	injection := `<img src=x onerror=alert(1)>`
 	b, client := startConsoleBroker(t, kgo.ClientID(injection), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	createTopic(t, client, "t", 1, nil)
-	checkContains(t, getPage(t, b, "/console/quotas"), "Nobody is throttled now")
+	checkContains(t, getPage(t, b, "/console/quotas"), "No clients are throttled")
 	quotas := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &injection}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 100}}}}
 	if _, err := kadm.NewClient(client).AlterClientQuotas(t.Context(), quotas); err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestConsoleShowsThrottledClients(t *testing.T) {
 	// exceeds the burst allowance of 1000 bytes
 	produceRecords(t, client, &kgo.Record{Topic: "t", Value: make([]byte, 1100)})
 	page := getPage(t, b, "/console/quotas")
-	checkContains(t, page, "Throttled now", "&lt;img src=x onerror=alert(1)&gt;", "<td>node 1<td><b>100 B</b> written a second")
+	checkContains(t, page, "Throttled clients", "&lt;img src=x onerror=alert(1)&gt;", "<td>node 1<td><b>100 B</b> produced per second")
 	if strings.Contains(page, injection) {
 		t.Error("page contains the unescaped client ID")
 	}
@@ -66,7 +66,7 @@ func TestConsoleShowsTraceIDs(t *testing.T) {
 	produceRecords(t, client, tracedRecord("00-"+id+"-b7ad6b7169203331-01"), tracedRecord("00-"+id+"-b7ad6b7169203331-00"), tracedRecord(`00-"><script>-b7ad6b7169203331-01`), &kgo.Record{Topic: "t"})
 	copied := `<code class="copy">` + id + `</code>`
 	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), copied, `href="/console/topics/t/messages?find=`+id+`"`)
-	checkContains(t, getPage(t, b, "/console/topics/t/0/1"), copied, "its producer does not record it")
+	checkContains(t, getPage(t, b, "/console/topics/t/0/1"), copied, "not sampled")
 	if got := recordPositions(getPage(t, b, "/console/topics/t/messages?find="+id)); len(got) != 2 {
 		t.Errorf("trace search returned offsets %v, want 2 records", got)
 	}

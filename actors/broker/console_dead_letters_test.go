@@ -191,7 +191,7 @@ func TestConsoleRedriveCommitsProgressBeforeTimeout(t *testing.T) {
 	// records.
 	_, page = request(0, http.MethodGet, deadLettersPath+"&old=1", nil)
 	code, page := request(0, http.MethodPost, deadLettersPath, parseFormFields(page))
-	checkContains(t, page, "letter dlq.jobs-0 at 2 was refused")
+	checkContains(t, page, "record dlq.jobs-0 at 2 was rejected")
 	if rows := parseFormFields(page)["row"]; code < 400 || strings.Join(rows, " ") != "0-2 0-3" {
 		t.Errorf("got status %d and remaining rows %q, want an error and 0-2 0-3", code, rows)
 	}

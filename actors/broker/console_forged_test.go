@@ -28,14 +28,14 @@ func TestConsoleRejectsForgedDeadLetter(t *testing.T) {
 		t.Fatal("forged dead-letter records were redriven to payments")
 	}
 	for _, form := range []string{"do=count", "do=write"} {
-		checkContains(t, submitRedriveAndWait(t, b, form, "Not all are done"), "dlq.jobs-0 at 1", "dlq.jobs-1 at 0", "payments")
+		checkContains(t, submitRedriveAndWait(t, b, form, "Incomplete"), "dlq.jobs-0 at 1", "dlq.jobs-1 at 0", "payments")
 	}
 	if page := payments(); strings.Contains(page, "pay alice") || jobsEndOffset(t, client) != 2 {
 		t.Errorf("jobs has %d records, want 2 and no forged record in payments: %s", jobsEndOffset(t, client), page)
 	}
 
 	singlePath := "/console/topics/dlq.jobs/0/1/redrive"
-	checkContains(t, getPage(t, b, singlePath), "Write it to payments")
+	checkContains(t, getPage(t, b, singlePath), "Redrive to payments")
 	if code, _ := submitForm(t, b, "", singlePath, url.Values{}, nil); code != http.StatusSeeOther {
 		t.Fatal(code)
 	}

@@ -86,7 +86,7 @@ func TestConsoleForms(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan := "/console/group/reset?name=billing&to=start"
-	checkContains(t, getPage(t, b, plan), `name="row" value="orders/2/0"`, "Move 1\u00a0partition")
+	checkContains(t, getPage(t, b, plan), `name="row" value="orders/2/0"`, "Reset 1\u00a0partition")
 	committed := func() int64 {
 		all, err := admin.FetchOffsets(t.Context(), "billing")
 		if err != nil {
@@ -108,7 +108,7 @@ func TestConsoleForms(t *testing.T) {
 			t.Errorf("%v: got status %d and offset %d, want 4xx and 0", invalid, code, committed())
 		}
 	}
-	checkContains(t, getPage(t, b, "/console/group/reset?name=billing&to=elsewhere"), "to is start, newest, time or offset")
+	checkContains(t, getPage(t, b, "/console/group/reset?name=billing&to=elsewhere"), "reset target must be start, newest, time or offset")
 }
 
 // A redrive produces to the source topic, using the copy in the dead-letter record or else the
@@ -156,7 +156,7 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 	for _, name := range []string{"jobs", "dlq.jobs"} {
 		createTopic(t, client, name, 1, nil)
 	}
-	checkContains(t, getPage(t, b, "/console/group/letters?name=crew"), "This group keeps none")
+	checkContains(t, getPage(t, b, "/console/group/letters?name=crew"), "This group has no dead-letter topic")
 	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	set.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew",
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")}}}}
@@ -192,7 +192,7 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 		}
 		return all
 	}
-	checkContains(t, getPage(t, b, page), "Nothing has been written yet", "jobs-0 at 7", "&lt;b&gt;too often")
+	checkContains(t, getPage(t, b, page), "This is a preview", "jobs-0 at 7", "&lt;b&gt;too often")
 	if _, rows := form(page, nil); strings.Join(rows, " ") != "0-0 0-2 0-3 0-4" || len(written()) != 0 {
 		t.Errorf("got preview %q and produced records %q, want four rows and no records", rows, written())
 	}
@@ -220,7 +220,7 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 	if code != http.StatusSeeOther {
 		t.Fatal(code)
 	}
-	checkContains(t, getPage(t, b, location), "2\u00a0records written again", "There are none that were not written again")
+	checkContains(t, getPage(t, b, location), "2\u00a0records redriven", "No records are pending redrive")
 	if got := strings.Join(written(), ","); got != "two,one,two,four" {
 		t.Errorf("got records %s, want two,one,two,four", got)
 	}

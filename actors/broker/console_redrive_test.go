@@ -81,17 +81,17 @@ func TestConsoleRedriveJob(t *testing.T) {
 	const n = 900
 	b, client := startWithDeadLetters(t, n)
 	checkContains(t, getPage(t, b, deadLettersPath), "/console/group/redrive?name=crew")
-	checkContains(t, submitRedriveAndWait(t, b, "do=count", "Done:"), "900\u00a0letters counted")
+	checkContains(t, submitRedriveAndWait(t, b, "do=count", "Done:"), "900\u00a0records counted")
 	if got := jobsEndOffset(t, client); got != n {
 		t.Fatalf("dry run produced %d records, want 0", got-n)
 	}
 	began := time.Now()
-	checkContains(t, submitRedriveAndWait(t, b, "do=write&find=poison&rate=20", "Done:"), "9\u00a0records written again")
+	checkContains(t, submitRedriveAndWait(t, b, "do=write&find=poison&rate=20", "Done:"), "9\u00a0records redriven")
 	if took := time.Since(began); took < 8*time.Second/20 {
 		t.Errorf("9 records at 20 per second took %v, want at least 400ms", took)
 	}
 
-	submitRedriveAndWait(t, b, "do=write&rate=2", "2\u00a0records written again")
+	submitRedriveAndWait(t, b, "do=write&rate=2", "2\u00a0records redriven")
 	for form, want := range map[string]int{"rate=5": http.StatusConflict, "rate=0": http.StatusBadRequest, "rate=100001": http.StatusBadRequest} {
 		fields, _ := url.ParseQuery("name=crew&do=write&" + form)
 		if code, _ := submitForm(t, b, "", redrivePath, fields, nil); code != want {
@@ -103,8 +103,8 @@ func TestConsoleRedriveJob(t *testing.T) {
 	if got := jobsEndOffset(t, client); got != 2*n+9 {
 		t.Errorf("redrove %d records, want %d", got-n, n+9)
 	}
-	checkContains(t, getPage(t, b, deadLettersPath), "There are none that were not written again")
-	checkContains(t, submitRedriveAndWait(t, b, "do=count&old=1", "Done:"), "900\u00a0letters counted")
+	checkContains(t, getPage(t, b, deadLettersPath), "No records are pending redrive")
+	checkContains(t, submitRedriveAndWait(t, b, "do=count&old=1", "Done:"), "900\u00a0records counted")
 }
 
 // A rejected record blocks only its own partition, trimmed records are skipped, and order is
@@ -178,7 +178,7 @@ func TestRedriveStopsIfCommitFails(t *testing.T) {
 // stopped even after the group's dead-letter setting is removed.
 func TestConsoleRedriveJobBlocksManualRedrive(t *testing.T) {
 	b, client := startWithDeadLetters(t, 50)
-	page := submitRedriveAndWait(t, b, "do=write&rate=1", "So far")
+	page := submitRedriveAndWait(t, b, "do=write&rate=1", "In progress")
 	if code, _ := submitForm(t, b, "", deadLettersPath, parseFormFields(getPage(t, b, deadLettersPath)), nil); code != http.StatusConflict {
 		t.Errorf("manual redrive during a job: got status %d, want 409", code)
 	}
@@ -217,7 +217,7 @@ func TestConsoleRedriveJobOwnedByPrincipal(t *testing.T) {
 			r.SetBasicAuth(user, "secret")
 			r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), "Basic", "basic", 1))
 		})
-		if code != http.StatusOK || strings.Contains(page, "letters counted") != wantVisible {
+		if code != http.StatusOK || strings.Contains(page, "records counted") != wantVisible {
 			t.Errorf("%s: want job visible=%t, got status %d: %s", user, wantVisible, code, page)
 		}
 	}

@@ -103,10 +103,10 @@ func TestConsoleOverviewPages(t *testing.T) {
 	for range 12 {
 		produceRecords(t, client, &kgo.Record{Topic: "orders", Partition: 2, Value: []byte("v")})
 	}
-	checkContains(t, getPage(t, b, "/"), "Healthy", "this one") // redirects to the console
+	checkContains(t, getPage(t, b, "/"), "Healthy", "local node") // redirects to the console
 	checkContains(t, getPage(t, b, "/console/topics"), `href="/console/topics/orders"`, `<div class="chips"><span>retention.ms = 86400000</span></div>`, `<td class="n">12`, " B<td>")
 	checkContains(t, getPage(t, b, "/console/topics/orders"), `href="/console/topics/orders/2"`, "min.insync.replicas", `<td class="n">12`)
-	checkContains(t, getPage(t, b, "/console/topics/orders/2"), "Partition 2", "in sync", "producer id")
+	checkContains(t, getPage(t, b, "/console/topics/orders/2"), "Partition 2", "in sync", "producer ID")
 	createTopic(t, client, "bills", 1, nil)
 	page := getPage(t, b, "/console/nodes/1") // the new topic appears immediately
 	if got, want := regexp.MustCompile(`(bills|orders)-\d`).FindAllString(page, -1), []string{"bills-0", "orders-0", "orders-1", "orders-2"}; !slices.Equal(got, want) {
@@ -180,7 +180,7 @@ func TestConsoleMessagePagination(t *testing.T) {
 // transactionLabels returns the transaction status of each record on a page, newest first.
 func transactionLabels(page string) (all []string) {
 	for _, row := range regexp.MustCompile(`(?s)<tr id="r.*?</tr>`).FindAllString(page, -1) {
-		label := regexp.MustCompile(`<span class="tag [a-z]+" title="[^"]*">(aborted|open|held back)</span>`).FindStringSubmatch(row)
+		label := regexp.MustCompile(`<span class="tag [a-z]+" title="[^"]*">(aborted|open|blocked)</span>`).FindStringSubmatch(row)
 		all = append(all, strings.Join(label[min(1, len(label)):], ""))
 	}
 	return all
@@ -232,9 +232,9 @@ func TestConsoleLabelsTransactionalRecords(t *testing.T) {
 	produceRecords(t, plain, &kgo.Record{Topic: "t"})
 	runTxn(one, kgo.TryCommit)
 	runTxn(one, kgo.TryAbort)
-	end("aborted", "held back", "held back", "open", "", "aborted", "")
+	end("aborted", "blocked", "blocked", "open", "", "aborted", "")
 	checkContains(t, getPage(t, b, "/console/topics/t/0"), "<span class=\"tag warn\">open</span> since offset")
-	checkContains(t, getPage(t, b, "/console/transactions"), `<th scope="row" class="code">two<td>Ongoing`, "offsets held back", `<dt>open</dt><dd>1`)
+	checkContains(t, getPage(t, b, "/console/transactions"), `<th scope="row" class="code">two<td>Ongoing`, "offsets blocked", `<dt>open</dt><dd>1`)
 	if err := two.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
@@ -257,7 +257,7 @@ func TestConsoleEscapesRecordContent(t *testing.T) {
 	page := getPage(t, b, "/console/topics/t/messages")
 	checkContains(t, page, "a␛[2Jb␀c⟨202E⟩d⟨2028⟩e", "9007199254740993", "ff 00 01 02", "&lt;script")
 	one := getPage(t, b, "/console/topics/t/0/4")
-	checkContains(t, one, "10.0 MiB", "This is the beginning")
+	checkContains(t, one, "10.0 MiB", "Truncated.")
 	for _, p := range []string{page, one, getPage(t, b, "/console/topics/t/0/0")} {
 		if n := strings.Count(p, "<script"); n != 1 || strings.Contains(p, "<img src=x") {
 			t.Errorf("page contains injected markup (%d script tags, want 1)", n)
@@ -295,7 +295,7 @@ func TestConsoleShowsGroupLag(t *testing.T) {
 	}
 	checkContains(t, getPage(t, b, "/console/groups"), `href="/console/group?name=a%2fb%3fc%3d%3cb%3e%26%22d%22"`, `<td class="n">1<td class="n">2`)
 	checkContains(t, getPage(t, b, "/console/group?name="+url.QueryEscape(name)), "t-0", "<td class=\"n\">3 h 1 min", "up to date", "billing", "stable")
-	checkContains(t, getPage(t, b, "/console/nodes/1"), "__consumer_offsets-0", "t-1", "this one")
+	checkContains(t, getPage(t, b, "/console/nodes/1"), "__consumer_offsets-0", "t-1", "local node")
 }
 
 // sendHeartbeat retries a group heartbeat until it succeeds.
@@ -445,7 +445,7 @@ func TestConsoleEnforcesACLs(t *testing.T) {
 	if _, err := admin.AlterClientQuotas(t.Context(), limit); err != nil {
 		t.Fatal(err)
 	}
-	for path, all := range map[string][]string{"access": {"User:alice", "describe_configs", "SCRAM-SHA-512"}, "quotas": {"alice", "<b>2.0 MiB</b> written a second"}} {
+	for path, all := range map[string][]string{"access": {"User:alice", "describe_configs", "SCRAM-SHA-512"}, "quotas": {"alice", "<b>2.0 MiB</b> produced per second"}} {
 		_, page := getAsUser(t, b, "admin", "secret", "/console/"+path)
 		checkContains(t, page, all...)
 		if _, page = getAsUser(t, b, "alice", "secret", "/console/"+path); strings.Contains(page, all[1]) {

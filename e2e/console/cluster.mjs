@@ -1,9 +1,9 @@
-// A cluster of the real binary, with something to show on every page, and with what strangers may
-// write into records and names.
+// Starts a cluster from the real binary and populates it with data for every page, including
+// malicious records and names.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { kafkajs, patience } from './tools.mjs'
+import { kafkajs, timeoutMs } from './tools.mjs'
 
 const binary = process.env.E2E_BIN ?? 'bin/troupe'
 
@@ -12,15 +12,15 @@ export const controls = '\u0007\u001b[31m\u202e'
 export const hostile = controls + attack // a name
 export const large = Buffer.alloc(10 << 20, attack) // a value
 // Numbers that become others on their way through a float.
-export const beyond = '9007199254740993' // 2^53 + 1
-export const highest = '9223372036854775807'
+export const unsafeInteger = '9007199254740993' // 2^53 + 1
+export const maxInt64 = '9223372036854775807'
 export const alice = { username: 'alice', password: 'wonderland' }
 
-// start returns a cluster of three, where who does not log in may do everything, and a user only
-// what ACLs allow.
+// start returns a three-node cluster. Anonymous clients have full access; ACLs restrict other
+// users.
 export async function start() {
   const dev = spawn(binary, ['dev', '--nodes', '3', '--ports', 'auto', '--print', 'json', '--until-stdin-closes',
-    '--secure', '--set', 'allow.everyone.if.no.acl.found=false'], { stdio: ['pipe', 'pipe', 'ignore'] })
+    '--secure', '--set', 'allow.everyone.if.no.acl.reportFailure=false'], { stdio: ['pipe', 'pipe', 'ignore'] })
   for await (const line of createInterface({ input: dev.stdout })) return new Cluster(dev, JSON.parse(line))
   throw new Error('the cluster did not start')
 }
@@ -34,10 +34,10 @@ class Cluster {
     execFileSync(binary, [...args, '--brokers', this.ready.bootstrap_servers], { input, stdio: 'pipe' })
   }
 
-  // client is for what the command line does not do.
+  // client returns a KafkaJS client for operations that the CLI does not support.
   client(clientId) {
     return new kafkajs.Kafka({
-      clientId, brokers: this.ready.brokers, logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: patience, requestTimeout: patience, retry: { retries: 10 },
+      clientId, brokers: this.ready.brokers, logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: timeoutMs, requestTimeout: timeoutMs, retry: { retries: 10 },
     })
   }
 
@@ -48,8 +48,8 @@ class Cluster {
   }
 
   async kill(node) {
-    const answer = await fetch(`${this.ready.faults}/kill?node=${node}`, { method: 'POST' })
-    if (!answer.ok) throw new Error(await answer.text())
+    const response = await fetch(`${this.ready.faults}/kill?node=${node}`, { method: 'POST' })
+    if (!response.ok) throw new Error(await response.text())
   }
 
   async stop() {
@@ -64,11 +64,11 @@ export async function fill(c) {
 
 function orders(c) {
   c.troupe('', 'topic', 'create', 'orders', '--partitions', '3', '--set', 'retention.ms=3600000')
-  c.troupe('', 'produce', 'orders', '--partition', '0', '--key', hostile, '--header', `${controls}<b>=${hostile}`, attack, `{"id": ${beyond}}`)
+  c.troupe('', 'produce', 'orders', '--partition', '0', '--key', hostile, '--header', `${controls}<b>=${hostile}`, attack, `{"id": ${unsafeInteger}}`)
   c.troupe(controls.repeat(2000), 'produce', 'orders', '--partition', '0')
-  c.troupe(attack.repeat(8000), 'produce', 'orders', '--partition', '1') // nearly as long as topics take by default
+  c.troupe(attack.repeat(8000), 'produce', 'orders', '--partition', '1') // close to the default size limit
   c.troupe('', 'consume', 'orders', '--group', 'billing', '--num', '4')
-  c.troupe('a\nb\nc', 'produce', 'orders', '--partition', '0') // which the group has yet to read
+  c.troupe('a\nb\nc', 'produce', 'orders', '--partition', '0') // creates consumer lag
   c.troupe('', 'produce', 'orders', '--partition', '2', '--header', 'traceparent=00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00', 'traced')
 }
 
@@ -76,14 +76,14 @@ function letters(c) {
   c.troupe('', 'topic', 'create', 'dlq.orders', '--partitions', '1')
   c.troupe('', 'config', 'alter', 'group', 'crew', '--set', 'errors.deadletterqueue.topic.name=dlq.orders', '--set', 'share.auto.offset.reset=earliest')
   c.troupe('', 'consume', 'orders', '--share-group', 'crew', '--num', '1')
-  for (const offset of [0, 1, beyond]) {
+  for (const offset of [0, 1, unsafeInteger]) {
     const headers = Object.entries({ group: 'crew', topic: 'orders', partition: 0, offset, message: hostile })
     c.troupe('', 'produce', 'dlq.orders', ...headers.flatMap(([name, value]) => ['--header', `__dlq.errors.${name}=${value}`]), `letter ${offset} ${hostile}`)
   }
 }
 
 function users(c) {
-  c.troupe(alice.password, 'user', 'set-password', alice.username) // one of the first users of such a cluster
+  c.troupe(alice.password, 'user', 'set-password', alice.username) // a bootstrap user
   c.troupe('', 'acl', 'create', '--topic', 'orders', '--group', 'billing', '--allow', alice.username, '--operation', 'read')
   c.troupe('', 'quota', 'alter', '--user', alice.username, '--set', 'producer_byte_rate=1000000')
   const shelves = Array.from({ length: 52 }, (_, i) => `shelf-${i}`) // more than a page
@@ -97,7 +97,7 @@ async function largeValue(c) {
   await producer.disconnect()
 }
 
-// transactions leaves one that was aborted, and one that is open with a record behind it.
+// transactions creates an aborted transaction, and an open transaction followed by a record.
 async function transactions(c) {
   c.troupe('', 'topic', 'create', 'payments', '--partitions', '1')
   const producer = await c.producer('payer', { transactionalId: hostile, transactionTimeout: 900_000 })
@@ -110,13 +110,13 @@ async function transactions(c) {
   c.troupe('', 'produce', 'payments', 'waiting')
 }
 
-// member leaves a group with one. No log comes as far as the offsets that it has committed: brokers
-// count them from 0. But a group may commit any.
+// member creates a group with one member. It commits offsets far beyond the log end, which Kafka
+// allows.
 async function member(c) {
   const consumer = c.client(hostile).consumer({ groupId: hostile, sessionTimeout: 1_800_000, heartbeatInterval: 60_000 })
   await consumer.connect()
   await consumer.subscribe({ topic: 'orders' })
   await consumer.run({ autoCommit: false, eachMessage: async () => {} })
   consumer.pause([{ topic: 'orders' }])
-  await consumer.commitOffsets([beyond, highest].map((offset, partition) => ({ topic: 'orders', partition, offset })))
+  await consumer.commitOffsets([unsafeInteger, maxInt64].map((offset, partition) => ({ topic: 'orders', partition, offset })))
 }

@@ -1,4 +1,4 @@
-// What `task console:tools` has installed, what was asked for, and a way to wait.
+// Dependencies installed by `task console:tools`, command-line arguments and polling helpers.
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { delimiter, join, resolve } from 'node:path'
@@ -12,25 +12,25 @@ export const axe = readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8')
 
 export const { values: { short }, positionals: only } = parseArgs({ options: { short: { type: 'boolean' } }, allowPositionals: true })
 
-// patience is how many ms anything may take: other tests may have the processors.
-export const patience = 120_000
+// timeoutMs limits every operation. It allows for CPU contention from other tests.
+export const timeoutMs = 120_000
 
-// browserPath is that of Chromium; of its headless shell, which is quicker, if there is one.
+// browserPath returns the path of Chromium, preferring the faster headless shell.
 export function browserPath() {
   const all = ['chromium-headless-shell', 'chromium'].flatMap(name => process.env.PATH.split(delimiter).map(dir => join(dir, name)))
   const path = process.env.CHROMIUM ?? all.find(p => existsSync(p))
-  if (!path) throw new Error('there is no Chromium: apt-get install chromium-headless-shell, or say where one is by CHROMIUM=')
+  if (!path) throw new Error('Chromium not found: run apt-get install chromium-headless-shell, or set CHROMIUM to its path')
   return path
 }
 
-// within asks again and again, for so many ms at most, and returns whether it came to be so.
-export async function within(ms, is) {
-  for (const end = Date.now() + ms; !await is(); await setTimeout(200)) {
+// pollFor polls condition for up to ms milliseconds and reports whether it became true.
+export async function pollFor(ms, condition) {
+  for (const end = Date.now() + ms; !await condition(); await setTimeout(200)) {
     if (Date.now() > end) return false
   }
   return true
 }
 
-export async function until(what, is) {
-  if (!await within(patience, is)) throw new Error(`waited in vain until ${what}`)
+export async function until(what, condition) {
+  if (!await pollFor(timeoutMs, condition)) throw new Error(`timed out waiting until ${what}`)
 }

@@ -1,27 +1,28 @@
 'use strict'
-// Pages are whole without this: it keeps them up to date, and has "/" go to the search.
+// Optional enhancements: auto-refresh and the "/" search shortcut. Pages work without this
+// script.
 
 const visible = () => document.visibilityState === 'visible'
 
-// busy reports whether somebody would lose what they do if the page changed under their hands.
-function busy() {
+// isUserInteracting reports whether a refresh would discard a text selection or form input.
+function isUserInteracting() {
 	const at = document.activeElement
 	return !getSelection().isCollapsed || at && at.matches('input, select, textarea, button')
 }
 
-// alike returns what finds all that can have the focus and are like one of them: by where they
-// lead, or else by what they are a part of.
-function alike(one) {
+// similarElementFinder returns a function that finds the focusable elements with the same tag as
+// element and the same link target or enclosing ID.
+function similarElementFinder(element) {
 	const name = e => e.tagName + (e.getAttribute('href') ?? e.closest('[id]')?.id)
-	const wanted = name(one)
+	const wanted = name(element)
 	return () => [...document.querySelectorAll('a, summary, [tabindex]')].filter(e => name(e) === wanted)
 }
 
-// keepPlace returns what puts the focus and tables that were scrolled back to where they are now.
-function keepPlace() {
+// saveViewState returns a function that restores the current focus and table scroll positions.
+function saveViewState() {
 	const tables = () => [...document.querySelectorAll('.wide')]
 	const left = tables().map(t => t.scrollLeft)
-	const same = alike(document.activeElement)
+	const same = similarElementFinder(document.activeElement)
 	const nth = same().indexOf(document.activeElement)
 	return () => {
 		tables().forEach((t, i) => { t.scrollLeft = left[i] ?? 0 })
@@ -29,19 +30,19 @@ function keepPlace() {
 	}
 }
 
-// refresh puts what the server says now in the place of what is shown; what was folded open stays so.
+// refresh reloads the page content and preserves expanded sections.
 async function refresh() {
-	if (!visible() || busy()) return
-	const answer = await fetch(location.href, { headers: { Accept: 'text/html' } })
-	if (!answer.ok || busy()) return
-	const fresh = new DOMParser().parseFromString(await answer.text(), 'text/html')
+	if (!visible() || isUserInteracting()) return
+	const response = await fetch(location.href, { headers: { Accept: 'text/html' } })
+	if (!response.ok || isUserInteracting()) return
+	const fresh = new DOMParser().parseFromString(await response.text(), 'text/html')
 	for (const open of document.querySelectorAll('details[open][id]')) {
 		const same = fresh.getElementById(open.id)
 		if (same) same.open = true
 	}
-	const backToPlace = keepPlace()
+	const restoreViewState = saveViewState()
 	for (const part of ['main', 'footer']) document.querySelector(part).replaceWith(fresh.querySelector(part))
-	backToPlace()
+	restoreViewState()
 	live()
 }
 
@@ -52,7 +53,7 @@ function live() {
 const every = Number(document.body.dataset.live)
 if (every) {
 	live()
-	setInterval(() => refresh().catch(() => {}), every * 1000) // the node is away: what is shown says since when
+	setInterval(() => refresh().catch(() => {}), every * 1000) // on failure, the footer shows the last update
 }
 
 document.addEventListener('keydown', e => {
