@@ -36,9 +36,9 @@ func testQuarantine(t *testing.T, open Opener) {
 		f.start()
 	}
 	f.write(storage.Append{State: bad.State, Remove: true})
-	f.isGone(1)
+	f.checkRemoved(1)
 	f.reopen()
-	f.isGone(1)
+	f.checkRemoved(1)
 	if err := f.Write([]storage.Append{{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Quarantine: true}}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("quarantine unknown replica = %v, want ErrInvalidAppend", err)
 	}

@@ -20,7 +20,7 @@ func checkpointAt(index, term uint64, machine []byte) *storage.Checkpoint {
 	}
 }
 
-// testSnapshot replaces a log by a position above it, in the same generation.
+// testSnapshot resets the log to a later position in the same generation.
 func testSnapshot(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
@@ -35,7 +35,7 @@ func testSnapshot(t *testing.T, open Opener) {
 	f.write(d)
 	f.checkDurable(1, d.State, d.Entries)
 
-	// amid a tail that conflicts
+	// Install a snapshot inside a conflicting tail.
 	e := storage.Append{State: d.State, Checkpoint: checkpointAt(102, 9, nil)}
 	e.State.Start = e.Checkpoint.Position
 	e.State.Last, e.State.Term = e.State.Start, 9
@@ -46,7 +46,7 @@ func testSnapshot(t *testing.T, open Opener) {
 	f.checkDurable(1, g.State, g.Entries)
 }
 
-// testGeneration makes a new keyspace current, whose log may begin lower.
+// testGeneration switches to a new generation, whose log may start at a lower index.
 func testGeneration(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
@@ -71,15 +71,15 @@ func testCheckpoint(t *testing.T, open Opener) {
 	for i, size := range []int{0, 10, 5000, 4 << 20, 9<<20 + 1, 20, 0} {
 		want := checkpointAt(11+uint64(i), 5, entryData(uint64(i), 1, size))
 		f.write(storage.Append{State: b.State, Checkpoint: want})
-		f.hasCheckpoint(1, want)
+		f.checkCheckpoint(1, want)
 		f.reopen()
-		f.hasCheckpoint(1, want)
+		f.checkCheckpoint(1, want)
 	}
-	f.write(storage.Append{State: b.State}) // leaves it
-	f.hasCheckpoint(1, checkpointAt(17, 5, nil))
+	f.write(storage.Append{State: b.State}) // a nil Checkpoint preserves the stored one
+	f.checkCheckpoint(1, checkpointAt(17, 5, nil))
 }
 
-func (f *fixture) hasCheckpoint(r storage.ReplicaID, want *storage.Checkpoint) {
+func (f *fixture) checkCheckpoint(r storage.ReplicaID, want *storage.Checkpoint) {
 	f.Helper()
 	got, err := f.Checkpoint(r)
 	if err != nil {
@@ -97,11 +97,11 @@ func testRemove(t *testing.T, open Opener) {
 	c := appendAfter(other.State, makeEntries(11, 21, 5, 2000)...)
 	f.write(a, other, c)
 	f.write(b)
-	gone := storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Remove: true}
-	f.write(gone)
+	removal := storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Remove: true}
+	f.write(removal)
 	for _, after := range []func(){func() {}, f.reopen, f.reclaimAll, f.reopen} {
 		after()
-		f.isGone(1)
+		f.checkRemoved(1)
 		f.checkReplica(2, c.State, c.Entries)
 	}
 	if err := f.Write([]storage.Append{a}); !errors.Is(err, storage.ErrRemoved) {
@@ -110,18 +110,18 @@ func testRemove(t *testing.T, open Opener) {
 	if !f.IsRemoved(1) || f.IsRemoved(2) || f.IsRemoved(77) {
 		t.Fatalf("removed: 1 %t, 2 %t, 77 %t", f.IsRemoved(1), f.IsRemoved(2), f.IsRemoved(77))
 	}
-	f.write(gone) // once more does no harm
+	f.write(removal) // idempotent
 	f.write(storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Remove: true})
 	if err := f.Write([]storage.Append{bootstrapAppend(9)}); !errors.Is(err, storage.ErrRemoved) {
-		t.Fatalf("a write to a replica removed before it was there: %v, want ErrRemoved", err)
+		t.Fatalf("write to replica removed before creation = %v, want ErrRemoved", err)
 	}
 	if err := f.Write([]storage.Append{{State: other.State, Remove: true}, other}); !errors.Is(err, storage.ErrRemoved) {
-		t.Fatalf("a write behind the removal in the same group: %v, want ErrRemoved", err)
+		t.Fatalf("append after removal in the same Write = %v, want ErrRemoved", err)
 	}
 	f.checkReplica(2, c.State, c.Entries)
 }
 
-func (f *fixture) isGone(r storage.ReplicaID) {
+func (f *fixture) checkRemoved(r storage.ReplicaID) {
 	f.Helper()
 	all, err := f.Replicas()
 	if err != nil || slices.ContainsFunc(all, func(s storage.State) bool { return s.Replica == r }) {
@@ -149,17 +149,17 @@ func testOrder(t *testing.T, open Opener) {
 		}
 		for i, s := range all {
 			if s.Replica != ids[i] {
-				t.Fatalf("replica %d stands where %d should", s.Replica, ids[i])
+				t.Fatalf("got replica %d, want %d", s.Replica, ids[i])
 			}
 		}
 		f.reopen()
 	}
 }
 
-func testBegun(t *testing.T, open Opener) {
+func testMaxCreatedReplica(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	if got := f.MaxCreatedReplica(); got != 0 {
-		t.Fatalf("a new store says that replica %d was begun", got)
+		t.Fatalf("MaxCreatedReplica of a new store = %d, want 0", got)
 	}
 	for _, r := range []storage.ReplicaID{1 << 40, 7} {
 		if err := f.SetMaxCreatedReplica(r); err != nil {
@@ -169,7 +169,7 @@ func testBegun(t *testing.T, open Opener) {
 		for _, after := range []func(){func() {}, f.reopen} {
 			after()
 			if got := f.MaxCreatedReplica(); got != r {
-				t.Fatalf("replica %d was begun, the store says %d", r, got)
+				t.Fatalf("MaxCreatedReplica: want %d, got %d", r, got)
 			}
 		}
 	}

@@ -1,5 +1,5 @@
-// Package storagetest is the contract of storage.Store as tests. Every implementation runs all of
-// it.
+// Package storagetest provides the conformance tests that every storage.Store implementation must
+// pass.
 package storagetest
 
 import (
@@ -8,8 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Opener opens the store of a directory, which exists and is empty the first time. It is called
-// again for the same directory after the store was closed, and must then return what was written.
+// Opener opens the store in dir, which is initially empty. It is called again after Close, and must
+// then return the persisted data.
 type Opener func(dir string) (storage.Store, error)
 
 // Run tests an implementation against the contract.
@@ -19,7 +19,7 @@ func Run(t *testing.T, open Opener) {
 		test func(*testing.T, Opener)
 	}{
 		{"Node", testNode},
-		{"FoundAppendRead", testBootstrapAppendRead},
+		{"BootstrapAppendRead", testBootstrapAppendRead},
 		{"MaxBytes", testMaxBytes},
 		{"Bounds", testBounds},
 		{"Truncate", testTruncate},
@@ -28,18 +28,18 @@ func Run(t *testing.T, open Opener) {
 		{"TrimMany", testTrimMany},
 		{"Snapshot", testSnapshot},
 		{"Generation", testGeneration},
-		{"Next", testNext},
-		{"NextAbandoned", testNextAbandoned},
-		{"NextRefusals", testNextRefusals},
+		{"Next", testNextGeneration},
+		{"NextAbandoned", testNextGenerationAbandoned},
+		{"InvalidNextGeneration", testInvalidNextGeneration},
 		{"Checkpoint", testCheckpoint},
 		{"Remove", testRemove},
-		{"Begun", testBegun},
-		{"Distrust", testQuarantine},
+		{"MaxCreatedReplica", testMaxCreatedReplica},
+		{"Quarantine", testQuarantine},
 		{"Verify", testVerify},
-		{"Reached", testDurableVersion},
+		{"DurableVersion", testDurableVersion},
 		{"Usage", testUsage},
-		{"Refusals", testRefusals},
-		{"RefusedWhole", testRefusedWhole},
+		{"InvalidAppends", testInvalidAppends},
+		{"RejectionIsAtomic", testRejectionIsAtomic},
 		{"LargestWrite", testLargestWrite},
 		{"Ownership", testOwnership},
 		{"Order", testOrder},

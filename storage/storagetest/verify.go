@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// testVerify expects a proof of every replica that tells exactly what it holds.
+// testVerify checks the progress updates and replica reports of storage.Verify.
 func testVerify(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a, empty, bad := bootstrapAppend(1), bootstrapAppend(2), bootstrapAppend(3)
@@ -23,7 +23,7 @@ func testVerify(t *testing.T, open Opener) {
 	last, calls := storage.VerifyProgress{}, 0
 	err := storage.Verify(context.Background(), f, func(v storage.VerifyProgress) {
 		if v.Replicas < last.Replicas || v.Bytes < last.Bytes || v.Total != 3 {
-			t.Fatalf("%+v comes after %+v", v, last)
+			t.Fatalf("invalid progress %+v after %+v", v, last)
 		}
 		last = v
 		calls++
@@ -32,18 +32,18 @@ func testVerify(t *testing.T, open Opener) {
 		}
 	})
 	if err != nil || last.Replicas != 3 || last.Bytes != 790*5000 || calls < 6 {
-		t.Fatalf("%v, at last %+v in %d calls", err, last, calls)
+		t.Fatalf("Verify = %v, with unexpected final progress %+v after %d calls", err, last, calls)
 	}
-	provesWhatIsHeld(t, got)
-	ended, cancel := context.WithCancel(context.Background())
+	checkReports(t, got)
+	canceled, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := storage.Verify(ended, f, func(storage.VerifyProgress) {}); !errors.Is(err, context.Canceled) {
-		t.Errorf("an ended context: %v", err)
+	if err := storage.Verify(canceled, f, func(storage.VerifyProgress) {}); !errors.Is(err, context.Canceled) {
+		t.Errorf("Verify with canceled context = %v, want context.Canceled", err)
 	}
 }
 
-// provesWhatIsHeld compares the proofs of a whole replica, an empty and a distrusted one.
-func provesWhatIsHeld(t *testing.T, got map[storage.ReplicaID]storage.ReplicaReport) {
+// checkReports checks the reports of an intact, an empty and a quarantined replica.
+func checkReports(t *testing.T, got map[storage.ReplicaID]storage.ReplicaReport) {
 	t.Helper()
 	if p := got[1]; !p.IsIntact() || p.RaftGroup != raftGroup || p.First != 21 || p.Last != 810 || p.Bytes != 790*5000 || p.Checkpoint != 400 {
 		t.Errorf("replica 1: %+v", p)
@@ -52,6 +52,6 @@ func provesWhatIsHeld(t *testing.T, got map[storage.ReplicaID]storage.ReplicaRep
 		t.Errorf("replica 2, an empty log: %+v", p)
 	}
 	if p := got[3]; p.IsIntact() || len(p.Corruptions) != 1 {
-		t.Errorf("replica 3, distrusted: %+v", p)
+		t.Errorf("replica 3, quarantined: %+v", p)
 	}
 }

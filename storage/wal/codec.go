@@ -11,26 +11,25 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// The body of a record is a write: its version, 1; the length and the JSON of the node's record, 0
-// if it does not change; how many appends there are; and of each
+// A record body encodes a writeBatch: bodyVersion, the length-prefixed JSON node record (empty if
+// unchanged), the number of appends, and for each append:
 //
-//	the generation, and the state's other numbers in the order of words,
-//	the number of entries, and of each of them type, term, length, data,
-//	the length of the members in a checkpoint, 0 for none, the members, index, term, length, data
+//	the generation, then the other state fields in stateFields order
+//	the entry count, then type, term, length and data of each entry
+//	the length of the checkpoint's ConfState (0 if absent), ConfState, index, term, length, data
 //
-// All numbers are unsigned varints. Entries end at the state's last one, so that none says where it
-// stands.
+// Integers are unsigned varints. Entry indexes are implicit, because entries end at State.Last.
 const bodyVersion = 1
 
-var errBody = errors.New("the body of a record in the commit log cannot be read")
+var errInvalidRecord = errors.New("invalid WAL record body")
 
-// write is what one record holds.
-type write struct {
+// writeBatch is the content of one WAL record.
+type writeBatch struct {
 	node    *storage.Node
 	appends []storage.Append
 }
 
-func (w *write) encode(b []byte) ([]byte, error) {
+func (w *writeBatch) encode(b []byte) ([]byte, error) {
 	var node []byte
 	if w.node != nil {
 		var err error
@@ -54,8 +53,8 @@ func appendBytes(b, data []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(data))), data...)
 }
 
-// words are the numbers of a state but for its generation.
-func words(s *storage.State) [13]*uint64 {
+// stateFields returns pointers to the fields of s, except Generation, in encoding order.
+func stateFields(s *storage.State) [13]*uint64 {
 	return [13]*uint64{
 		(*uint64)(&s.RaftGroup), (*uint64)(&s.Replica), &s.Term, &s.Vote, &s.Commit,
 		&s.Start.Index, &s.Start.Term, &s.Last.Index, &s.Last.Term,
@@ -65,7 +64,7 @@ func words(s *storage.State) [13]*uint64 {
 
 func encodeAppend(b []byte, a *storage.Append) ([]byte, error) {
 	b = binary.AppendUvarint(b, uint64(a.State.Generation))
-	for _, n := range words(&a.State) {
+	for _, n := range stateFields(&a.State) {
 		b = binary.AppendUvarint(b, *n)
 	}
 	b = binary.AppendUvarint(b, uint64(len(a.Entries)))
@@ -80,7 +79,7 @@ func encodeAppend(b []byte, a *storage.Append) ([]byte, error) {
 	}
 	conf, err := json.Marshal(c.Conf)
 	if err != nil {
-		return nil, fmt.Errorf("the members in a checkpoint: %w", err)
+		return nil, fmt.Errorf("encode checkpoint membership: %w", err)
 	}
 	b = appendBytes(b, conf)
 	b = binary.AppendUvarint(b, c.Index)
@@ -88,29 +87,29 @@ func encodeAppend(b []byte, a *storage.Append) ([]byte, error) {
 	return appendBytes(b, c.Machine), nil
 }
 
-// reader takes numbers and bytes off a body. After the first failure all are zero.
-type reader struct {
-	b   []byte
-	bad bool
+// decoder reads a record body. After the first failure, its methods return zero values.
+type decoder struct {
+	b      []byte
+	failed bool
 }
 
-func (r *reader) number() uint64 {
+func (r *decoder) readUvarint() uint64 {
 	n, used := binary.Uvarint(r.b)
 	if used <= 0 {
-		r.b, r.bad = nil, true
+		r.b, r.failed = nil, true
 		return 0
 	}
 	r.b = r.b[used:]
 	return n
 }
 
-// bytes aliases the body; nil if there are none.
-func (r *reader) bytes() []byte {
-	n := r.number()
+// readBytes returns a length-prefixed slice that aliases the body, or nil if it is empty.
+func (r *decoder) readBytes() []byte {
+	n := r.readUvarint()
 	if n > uint64(len(r.b)) {
-		r.b, r.bad = nil, true
+		r.b, r.failed = nil, true
 	}
-	if n == 0 || r.bad {
+	if n == 0 || r.failed {
 		return nil
 	}
 	data := r.b[:n:n]
@@ -118,73 +117,73 @@ func (r *reader) bytes() []byte {
 	return data
 }
 
-// count returns how many things follow, each of one byte at least.
-func (r *reader) count() int {
-	n := r.number()
+// readCount reads an element count and checks that at least one byte remains per element.
+func (r *decoder) readCount() int {
+	n := r.readUvarint()
 	if n > uint64(len(r.b)) {
-		r.b, r.bad = nil, true
+		r.b, r.failed = nil, true
 		return 0
 	}
 	return int(n)
 }
 
-// decode reads a body; what it returns aliases it.
-func decode(body []byte) (w write, err error) {
+// decodeBatch decodes a record body. The result aliases body.
+func decodeBatch(body []byte) (w writeBatch, err error) {
 	if len(body) == 0 || body[0] != bodyVersion {
-		return w, fmt.Errorf("%w: it is of another version", errBody)
+		return w, fmt.Errorf("%w: unsupported version", errInvalidRecord)
 	}
-	r := &reader{b: body[1:]}
-	if node := r.bytes(); node != nil {
+	r := &decoder{b: body[1:]}
+	if node := r.readBytes(); node != nil {
 		w.node = &storage.Node{}
 		if err := json.Unmarshal(node, w.node); err != nil {
-			return w, fmt.Errorf("%w: the node's record: %v", errBody, err)
+			return w, fmt.Errorf("%w: decode node record: %v", errInvalidRecord, err)
 		}
 	}
-	w.appends = make([]storage.Append, r.count())
+	w.appends = make([]storage.Append, r.readCount())
 	for i := range w.appends {
-		if err := r.append(&w.appends[i]); err != nil {
+		if err := r.readAppend(&w.appends[i]); err != nil {
 			return w, err
 		}
 	}
-	if r.bad || len(r.b) > 0 {
-		return w, errBody
+	if r.failed || len(r.b) > 0 {
+		return w, errInvalidRecord
 	}
 	return w, nil
 }
 
-func (r *reader) append(a *storage.Append) error {
-	a.State.Generation = uint32(r.number())
-	for _, n := range words(&a.State) {
-		*n = r.number()
+func (r *decoder) readAppend(a *storage.Append) error {
+	a.State.Generation = uint32(r.readUvarint())
+	for _, n := range stateFields(&a.State) {
+		*n = r.readUvarint()
 	}
-	if n := r.count(); n > 0 {
-		a.Entries = r.entries(n, a.State.Last.Index)
+	if n := r.readCount(); n > 0 {
+		a.Entries = r.readEntries(n, a.State.Last.Index)
 	}
-	conf := r.bytes()
+	conf := r.readBytes()
 	if conf == nil {
 		return nil
 	}
 	c := &storage.Checkpoint{Conf: &raftpb.ConfState{}}
 	if err := json.Unmarshal(conf, c.Conf); err != nil {
-		return fmt.Errorf("%w: the members in a checkpoint: %v", errBody, err)
+		return fmt.Errorf("%w: decode checkpoint membership: %v", errInvalidRecord, err)
 	}
-	c.Index, c.Term = r.number(), r.number()
-	c.Machine = r.bytes()
+	c.Index, c.Term = r.readUvarint(), r.readUvarint()
+	c.Machine = r.readBytes()
 	a.Checkpoint = c
 	return nil
 }
 
-// entries reads n entries, the last of which stands at an index.
-func (r *reader) entries(n int, last uint64) []*raftpb.Entry {
+// readEntries reads n consecutive entries that end at index last.
+func (r *decoder) readEntries(n int, last uint64) []*raftpb.Entry {
 	all := make([]*raftpb.Entry, n)
 	for i := range all {
 		if len(r.b) == 0 {
-			r.bad = true
+			r.failed = true
 			return nil
 		}
 		kind := raftpb.EntryType(r.b[0])
 		r.b = r.b[1:]
-		all[i] = &raftpb.Entry{Type: &kind, Index: new(last - uint64(n-1-i)), Term: new(r.number()), Data: r.bytes()}
+		all[i] = &raftpb.Entry{Type: &kind, Index: new(last - uint64(n-1-i)), Term: new(r.readUvarint()), Data: r.readBytes()}
 	}
 	return all
 }

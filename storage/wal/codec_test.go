@@ -11,12 +11,12 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-func sample() write {
+func sampleBatch() writeBatch {
 	s := storage.State{
 		RaftGroup: 1, Replica: 2, Generation: 3, Term: 4, Vote: 5, Commit: 6, Start: storage.Position{Index: 7, Term: 1}, Last: storage.Position{Index: 301, Term: 4},
 		Next: storage.LogRange{Start: storage.Position{Index: 8, Term: 2}, Last: storage.Position{Index: 9, Term: 2}},
 	}
-	return write{
+	return writeBatch{
 		node: &storage.Node{ClusterID: "c", NodeID: 3, Incarnation: 9},
 		appends: []storage.Append{
 			{State: s, Entries: []*raftpb.Entry{
@@ -28,27 +28,27 @@ func sample() write {
 	}
 }
 
-// TestGoldenBytes holds the form of what is stored: builds to come read what this one wrote.
+// TestGoldenBytes pins the record encoding, which future builds must be able to read.
 func TestGoldenBytes(t *testing.T) {
-	w := sample()
+	w := sampleBatch()
 	b, err := w.encode(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := hex.EncodeToString(b); got != golden {
-		t.Errorf("a write is stored as\n%s, want\n%s", got, golden)
+		t.Errorf("encoded batch:\n%s, want\n%s", got, golden)
 	}
 	stored, _ := hex.DecodeString(golden)
-	got, err := decode(stored)
+	got, err := decodeBatch(stored)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !reflect.DeepEqual(got.node, w.node) || !reflect.DeepEqual(got.appends[0].State, w.appends[0].State) || len(got.appends[0].Entries) != 2 {
-		t.Errorf("%+v was read, want %+v", got, w)
+		t.Errorf("decoded %+v, want %+v", got, w)
 	}
 	again, err := got.encode(nil)
 	if err != nil || !bytes.Equal(again, b) {
-		t.Errorf("what was read is stored as\n%x, %v", again, err)
+		t.Errorf("re-encoded batch differs:\n%x, %v", again, err)
 	}
 }
 
@@ -57,13 +57,13 @@ const golden = "01727b22436c75737465724944223a2263222c224e6f64654944223a332c2249
 	"6572223a302c224944223a302c2252656163686564223a307d7d020301020405060701ad020408020902020003" +
 	"026162020400000301020405060701ad020408020902000e7b22766f74657273223a5b315d7dac0203016d"
 
-// FuzzDecode expects that nothing makes the reader panic, and that what it reads can be written.
+// FuzzDecode checks that decoding never panics and that every decoded batch can be encoded.
 func FuzzDecode(f *testing.F) {
-	w := sample()
+	w := sampleBatch()
 	b, _ := w.encode(nil)
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		w, err := decode(b)
+		w, err := decodeBatch(b)
 		if err != nil {
 			return
 		}

@@ -17,15 +17,15 @@ func TestMain(m *testing.M) {
 	}
 	flag.Parse()
 	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {
-		f.Value.Set("20") // each opens a store, several times
+		f.Value.Set("20") // each check opens a store several times
 	}
 	os.Exit(m.Run())
 }
 
-func options(t testing.TB, dir string) badger.Options {
+func testOptions(t testing.TB, dir string) badger.Options {
 	return badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal: %v", err) }, ValueLogBytes: 64 << 20}
 }
 
 func TestContract(t *testing.T) {
-	storagetest.Run(t, func(dir string) (storage.Store, error) { return Open(options(t, dir)) })
+	storagetest.Run(t, func(dir string) (storage.Store, error) { return Open(testOptions(t, dir)) })
 }

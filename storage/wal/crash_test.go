@@ -25,7 +25,7 @@ func dirOf(s *Store) string { return filepath.Dir(s.segments.files[0].Name()) }
 // begun returns a store with a few replicas, and a directory to which nothing small was written.
 func begun(t *testing.T) (s *Store, states []storage.State) {
 	t.Helper()
-	s, err := Open(options(t, t.TempDir()))
+	s, err := Open(testOptions(t, t.TempDir()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func killed(t *testing.T, s *Store) (dir string) {
 	t.Helper()
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	if err := s.settled(); err != nil {
+	if err := s.waitForFlush(); err != nil {
 		t.Fatal(err)
 	}
 	return copied(t, dirOf(s))
@@ -109,7 +109,7 @@ func copied(t *testing.T, from string) (dir string) {
 // holds opens a copy and returns where the logs end, or how it is found to be damaged.
 func holds(t *testing.T, dir string, size int) (ends []uint64, doubted int) {
 	t.Helper()
-	s, err := Open(options(t, dir))
+	s, err := Open(testOptions(t, dir))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func TestWhatIsAcknowledgedOutlivesItsProcess(t *testing.T) {
 		for range writes {
 			grow(t, s, states, 3000)
 		}
-		below := s.below.ReplicaStatus(1).State.Last.Index
+		below := s.base.ReplicaStatus(1).State.Last.Index
 		if ahead := 10+uint64(writes) > below; ahead != (writes > 0) {
 			t.Errorf("%d writes: Badger's store reaches %d: what is small is to lie ahead of it", writes, below)
 		}
@@ -177,7 +177,7 @@ func TestManySmallEntriesGoToTheLog(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if ahead := !s.fresh.empty(); ahead != c.ahead {
+		if ahead := !s.active.isEmpty(); ahead != c.ahead {
 			t.Errorf("%+v: it lies ahead: %v", c, ahead)
 		}
 		want := []uint64{states[0].Last.Index, 10, 10}
@@ -254,9 +254,9 @@ func TestATornRecordIsAllOrNothing(t *testing.T) {
 	file, floor := filepath.Join(dirOf(s), segmentNames[s.segments.current]), filepath.Join(dirOf(s), "FLOOR")
 	before, _ := os.ReadFile(file)
 	low, _ := os.ReadFile(floor)
-	at := s.segments.at
+	at := s.segments.offset
 	grow(t, s, states, size)
-	end := s.segments.at
+	end := s.segments.offset
 	if end-at < 3*blockBytes {
 		t.Fatalf("the write has %d blocks: it is too small to be torn", (end-at)/blockBytes)
 	}
@@ -293,9 +293,9 @@ func TestAnyFlippedBitOfTheLogIsFound(t *testing.T) {
 		dir := killed(t, s)
 		path := filepath.Join(dir, name)
 		b, _ := os.ReadFile(path)
-		at := random.IntN(int(s.segments.at))
+		at := random.IntN(int(s.segments.offset))
 		if round < 10 { // in the head of the file, or of a record
-			at = round%5*blockBytes + random.IntN(headBytes)
+			at = round%5*blockBytes + random.IntN(recordHeaderBytes)
 		}
 		b[at] ^= 1 << random.IntN(8)
 		if err := os.WriteFile(path, b, 0o600); err != nil {
@@ -319,14 +319,14 @@ func TestAnyFlippedBitOfTheLogIsFound(t *testing.T) {
 // does not know the salt can have it taken for one.
 func TestARecordBelongsToItsLog(t *testing.T) {
 	s, states := begun(t)
-	forged := make([]byte, headBytes)
+	forged := make([]byte, recordHeaderBytes)
 	binary.LittleEndian.PutUint64(forged, s.segments.salt+1)
 	binary.LittleEndian.PutUint64(forged[8:], s.DurableVersion()+2)
-	binary.LittleEndian.PutUint32(forged[20:], checksum(forged))
-	if all := scan(append(make([]byte, blockBytes), forged...), s.segments.salt); len(all) != 0 {
+	binary.LittleEndian.PutUint32(forged[20:], recordChecksum(forged))
+	if all := scanRecords(append(make([]byte, blockBytes), forged...), s.segments.salt); len(all) != 0 {
 		t.Errorf("%d records with another salt were read", len(all))
 	}
-	if all := scan(append(make([]byte, blockBytes), forged...), s.segments.salt+1); len(all) != 1 {
+	if all := scanRecords(append(make([]byte, blockBytes), forged...), s.segments.salt+1); len(all) != 1 {
 		t.Errorf("%d records were read: the test shows nothing", len(all))
 	}
 	grow(t, s, states, 10)
@@ -346,7 +346,7 @@ func TestWithoutALog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	without, err := Open(options(t, closed))
+	without, err := Open(testOptions(t, closed))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -356,7 +356,7 @@ func TestWithoutALog(t *testing.T) {
 	if err := without.WriteNode(storage.Node{NodeID: 3}); err != nil {
 		t.Error(err)
 	}
-	if n, err := without.below.Node(); err != nil || n.NodeID != 3 {
+	if n, err := without.base.Node(); err != nil || n.NodeID != 3 {
 		t.Errorf("Badger holds %+v, %v", n, err)
 	}
 	if err := without.Close(); err != nil {
@@ -385,7 +385,7 @@ func TestAnIdleStoreHearsOfWhatWasTrimmed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := s.below.ReplicaStatus(1).State.Start.Index; got != 13 {
+	if got := s.base.ReplicaStatus(1).State.Start.Index; got != 13 {
 		t.Errorf("in Badger's store the log begins behind %d, want 13", got)
 	}
 }

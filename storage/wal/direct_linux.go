@@ -7,10 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openDirect opens a file whose writes are durable when they return. They go past the kernel's
-// pages if the file system can do that: through them, a block that is written takes with it all
-// that lies in one piece with it in memory, up to megabytes. Where it cannot, the pages are
-// forgotten, and come back one by one.
+// openDirect opens a file for synchronous writes, with O_DIRECT if supported. Through the page
+// cache, writing one block could write back a folio of several megabytes. The fallback evicts the
+// file, so that it is cached again in single pages.
 func openDirect(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|unix.O_DIRECT|unix.O_DSYNC, 0)
 	if !errors.Is(err, unix.EINVAL) {

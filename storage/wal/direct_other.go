@@ -4,5 +4,5 @@ package wal
 
 import "os"
 
-// openDirect opens a file whose writes are durable when they return.
+// openDirect opens a file for synchronous writes.
 func openDirect(path string) (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_SYNC, 0) }

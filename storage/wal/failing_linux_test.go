@@ -102,7 +102,7 @@ func openedIn(dir string, end func(error)) *Store {
 func tidied(s *Store, end func(error)) {
 	look := time.NewTicker(10 * time.Millisecond)
 	defer look.Stop()
-	for begin := time.Now(); time.Since(begin) < 8*time.Second && s.below.Usage().Reclaimed == 0; <-look.C {
+	for begin := time.Now(); time.Since(begin) < 8*time.Second && s.base.Usage().Reclaimed == 0; <-look.C {
 		_, err := s.Reclaim()
 		end(err)
 	}
@@ -207,7 +207,7 @@ func failing(t *testing.T, dir string, done, until uint64, f fault) run {
 		return 0
 	})
 	forks.Unlock()
-	if errors.Is(err, syscallfault.ErrUnwatched) {
+	if errors.Is(err, syscallfault.ErrUnsupported) {
 		t.Skip(err)
 	}
 	if err != nil {
@@ -253,7 +253,7 @@ func stands(t *testing.T, dir string, acked uint64) error {
 		do(n + 1)
 	}
 	forks.Lock()
-	s, err := Open(options(t, dir))
+	s, err := Open(testOptions(t, dir))
 	forks.Unlock()
 	if err != nil {
 		return err
@@ -367,7 +367,7 @@ func TestAnOpeningThatFails(t *testing.T) {
 // only if the store was not closed, and not if a start was interrupted since.
 func TestAnEndThatCannotBeRead(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Open(options(t, dir))
+	s, err := Open(testOptions(t, dir))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -404,7 +404,7 @@ func TestALogThatWasNeverThereIsNotMissed(t *testing.T) {
 	if err := errors.Join(s.Close(), os.Remove(first), os.Mkdir(first, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	s, err := Open(options(t, dir))
+	s, err := Open(testOptions(t, dir))
 	if err != nil || s.segments != nil {
 		t.Fatalf("%v, or there is a log", err)
 	}

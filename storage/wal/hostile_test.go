@@ -37,13 +37,13 @@ func TestDeletionsKeepUpWithABusyStore(t *testing.T) {
 	for range 600 {
 		trimmed(t, s, &states[0], 50, 8000)
 	}
-	if s.below.ReplicaStatus(1).State.Last.Index < 10_000 {
+	if s.base.ReplicaStatus(1).State.Last.Index < 10_000 {
 		t.Fatal("hardly anything came to Badger's store: the test shows nothing")
 	}
-	if err := s.settled(); err != nil {
+	if err := s.waitForFlush(); err != nil {
 		t.Fatal(err)
 	}
-	if s.below.NeedsReclaim() {
+	if s.base.NeedsReclaim() {
 		t.Error("what was trimmed is not deleted")
 	}
 }
@@ -67,16 +67,16 @@ func TestATrickleGivesSpaceBack(t *testing.T) {
 	if _, err := s.Reclaim(); err != nil { // Badger's store hears of it
 		t.Fatal(err)
 	}
-	if !s.below.NeedsReclaim() {
+	if !s.base.NeedsReclaim() {
 		t.Fatal("there is nothing to delete: the test shows nothing")
 	}
 	for range 200 {
 		grow(t, s, states, 10)
-		if err := s.settled(); err != nil {
+		if err := s.waitForFlush(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if s.below.NeedsReclaim() {
+	if s.base.NeedsReclaim() {
 		t.Error("what was trimmed is not deleted")
 	}
 }

@@ -42,7 +42,7 @@ func TestKilledAtAnyMoment(t *testing.T) {
 		}
 		for look, open := range []func() (*Store, error){
 			func() (*Store, error) { return Inspect(dir) },
-			func() (*Store, error) { return Open(options(t, dir)) },
+			func() (*Store, error) { return Open(testOptions(t, dir)) },
 		} {
 			_, missing := os.Stat(filepath.Join(dir, "MANIFEST"))
 			if missing != nil && done == 0 && look == 0 {
@@ -78,7 +78,7 @@ const killDir, killStep = "TROUPE_COMMITLOG_KILL_DIR", "TROUPE_COMMITLOG_KILL_ST
 
 // killedAfter runs the child for so many steps, or not even until the store is open, kills it a
 // little later, and returns its last step that was acknowledged.
-func killedAfter(t *testing.T, dir string, done uint64, steps int) uint64 {
+func killedAfter(t *testing.T, dir string, done uint64, effects int) uint64 {
 	t.Helper()
 	child := exec.Command(os.Args[0])
 	child.Env = append(os.Environ(), killDir+"="+dir, killStep+"="+strconv.FormatUint(done, 10))
@@ -97,11 +97,11 @@ func killedAfter(t *testing.T, dir string, done uint64, steps int) uint64 {
 	kill := func() {
 		time.AfterFunc(time.Duration(rand.IntN(100_000))*time.Microsecond, func() { _ = child.Process.Kill() })
 	}
-	if steps == 0 {
+	if effects == 0 {
 		kill()
 	}
 	for lines.Scan() {
-		if steps--; steps == 0 {
+		if effects--; effects == 0 {
 			kill()
 		}
 		if done, err = strconv.ParseUint(lines.Text(), 10, 64); err != nil {

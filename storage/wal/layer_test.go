@@ -19,7 +19,7 @@ func TestALayerKnowsWhatIsCold(t *testing.T) {
 		if err := s.Write([]storage.Append{{State: state, Entries: []*raftpb.Entry{e}, Cold: cold}}); err != nil {
 			t.Fatal(err)
 		}
-		if all := s.fresh.appends(); len(all) != 1 || all[0].Cold != cold {
+		if all := s.active.appends(); len(all) != 1 || all[0].Cold != cold {
 			t.Fatalf("after an append that is cold: %v, Badger would be given %+v", cold, all)
 		}
 	}

@@ -12,29 +12,29 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-// readTries bounds how often a read begins anew because writes changed the log under it.
-const readTries = 8
+// maxReadAttempts limits the optimistic attempts of a read that races with writes.
+const maxReadAttempts = 8
 
 // Node implements storage.Store.
 func (s *Store) Node() (storage.Node, error) {
 	s.mu.RLock()
-	for _, l := range []*layer{s.fresh, s.older} {
+	for _, l := range []*writeBuffer{s.active, s.flushing} {
 		if l != nil && l.node != nil {
 			defer s.mu.RUnlock()
 			return *l.node, nil
 		}
 	}
 	s.mu.RUnlock()
-	return s.below.Node()
+	return s.base.Node()
 }
 
 // Replicas implements storage.Store.
 func (s *Store) Replicas() ([]storage.State, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	all, err := s.below.Replicas()
+	all, err := s.base.Replicas()
 	for i := range all {
-		if c := s.newest(all[i].Replica); c != nil {
+		if c := s.latestChangeLocked(all[i].Replica); c != nil {
 			all[i] = c.State
 		}
 	}
@@ -44,7 +44,7 @@ func (s *Store) Replicas() ([]storage.State, error) {
 // Checkpoint implements storage.Store.
 func (s *Store) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
 	s.mu.RLock()
-	for _, l := range []*layer{s.fresh, s.older} {
+	for _, l := range []*writeBuffer{s.active, s.flushing} {
 		if l == nil || l.changed[r] == nil || l.changed[r].Checkpoint == nil {
 			continue
 		}
@@ -54,106 +54,105 @@ func (s *Store) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
 		return &c, nil
 	}
 	s.mu.RUnlock()
-	return s.below.Checkpoint(r)
+	return s.base.Checkpoint(r)
 }
 
-// Entries implements storage.Store. What lies ahead comes from memory, and the rest from Badger. A
-// write that takes entries away may come between the two: then both are read anew, at last with the
-// writer held up.
+// Entries implements storage.Store. It combines buffered entries with entries from Badger. If a
+// concurrent write removes entries, it retries, and finally blocks the writer to read.
 func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	return s.EntriesWithAlloc(r, lo, hi, maxBytes, nil)
 }
 
-// EntriesWithAlloc implements storage.Placer.
-func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, room func(int) []byte) ([]*raftpb.Entry, error) {
-	read := reading{s.below, r, lo, hi, maxBytes, room}
-	for range readTries {
-		v := s.look(r)
-		if v.none() {
-			return read.entries()
+// EntriesWithAlloc implements storage.AllocReader.
+func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(int) []byte) ([]*raftpb.Entry, error) {
+	read := readRequest{s.base, r, lo, hi, maxBytes, alloc}
+	for range maxReadAttempts {
+		v := s.snapshotBuffers(r)
+		if v.isEmpty() {
+			return read.readFromBadger()
 		}
-		entries, err := v.entries(read)
-		if v.cuts%2 == 0 && s.look(r).cuts == v.cuts {
+		entries, err := v.readEntries(read)
+		if v.removalSeq%2 == 0 && s.snapshotBuffers(r).removalSeq == v.removalSeq {
 			return entries, err
 		}
 	}
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	if v := s.look(r); !v.none() {
-		return v.entries(read)
+	if v := s.snapshotBuffers(r); !v.isEmpty() {
+		return v.readEntries(read)
 	}
-	return read.entries()
+	return read.readFromBadger()
 }
 
-// reading is what is asked for.
-type reading struct {
-	below            *badger.Store
+// readRequest holds the arguments of EntriesWithAlloc.
+type readRequest struct {
+	base             *badger.Store
 	replica          storage.ReplicaID
 	lo, hi, maxBytes uint64
-	room             func(int) []byte // for large entries; may be nil
+	alloc            func(int) []byte // for large entries; may be nil
 }
 
-// entries reads from Badger alone.
-func (r reading) entries() ([]*raftpb.Entry, error) {
-	return storage.EntriesWithAlloc(r.below, r.replica, r.lo, r.hi, r.maxBytes, r.room)
+// readFromBadger reads the range from Badger, ignoring the write buffers.
+func (r readRequest) readFromBadger() ([]*raftpb.Entry, error) {
+	return storage.EntriesWithAlloc(r.base, r.replica, r.lo, r.hi, r.maxBytes, r.alloc)
 }
 
-// ahead is what lay ahead of a replica at a moment.
-type ahead struct {
-	cuts  uint64    // the store's, then
-	state [2]change // of the fresh layer and the older one
-	there [2]bool
+// bufferSnapshot is a point-in-time copy of a replica's buffered changes.
+type bufferSnapshot struct {
+	removalSeq uint64           // Store.removalSeq at the time of the copy
+	state      [2]replicaChange // active buffer, then flushing buffer
+	present    [2]bool
 }
 
-func (v *ahead) none() bool { return !v.there[0] && !v.there[1] }
+func (v *bufferSnapshot) isEmpty() bool { return !v.present[0] && !v.present[1] }
 
-func (s *Store) look(r storage.ReplicaID) (v ahead) {
+func (s *Store) snapshotBuffers(r storage.ReplicaID) (v bufferSnapshot) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	v.cuts = s.cuts
-	for i, l := range []*layer{s.fresh, s.older} {
+	v.removalSeq = s.removalSeq
+	for i, l := range []*writeBuffer{s.active, s.flushing} {
 		if l != nil && l.changed[r] != nil {
-			v.state[i], v.there[i] = *l.changed[r], true
+			v.state[i], v.present[i] = *l.changed[r], true
 		}
 	}
 	return v
 }
 
-// entries reads from below and, behind that, from both layers.
-func (v *ahead) entries(r reading) (entries []*raftpb.Entry, err error) {
+// readEntries reads from Badger, the flushing buffer and the active buffer, in that order.
+func (v *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, err error) {
 	lo, hi := r.lo, r.hi
 	state := v.state[0].State
-	if !v.there[0] {
+	if !v.present[0] {
 		state = v.state[1].State
 	}
 	if lo <= state.Start.Index || hi > state.Last.Index+1 || lo >= hi {
 		return nil, fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w", lo, hi, state.Replica, state.Start.Index, state.Last.Index, storage.ErrOutOfRange)
 	}
-	from := [2]uint64{hi, hi} // where the parts of the layers begin
+	from := [2]uint64{hi, hi} // first index served by each buffer
 	for i := range v.state {
 		if i > 0 {
 			from[i] = from[i-1]
 		}
-		if v.there[i] {
-			from[i] = min(from[i], max(lo, v.state[i].from()))
+		if v.present[i] {
+			from[i] = min(from[i], max(lo, v.state[i].firstIndex()))
 		}
 	}
-	left := int64(min(r.maxBytes, math.MaxInt64))
+	budget := int64(min(r.maxBytes, math.MaxInt64))
 	if lo < from[1] {
 		r.hi = from[1]
-		if entries, err = r.entries(); err != nil {
+		if entries, err = r.readFromBadger(); err != nil {
 			return nil, err
 		}
 		if uint64(len(entries)) < from[1]-lo {
 			return entries, nil
 		}
 		for _, e := range entries {
-			left -= int64(len(e.Data))
+			budget -= int64(len(e.Data))
 		}
 	}
-	entries = copies(entries, v.state[1].Entries, from[1], from[0], &left)
+	entries = appendEntryCopies(entries, v.state[1].Entries, from[1], from[0], &budget)
 	if uint64(len(entries)) < from[0]-lo {
 		return entries, nil
 	}
-	return copies(entries, v.state[0].Entries, from[0], hi, &left), nil
+	return appendEntryCopies(entries, v.state[0].Entries, from[0], hi, &budget), nil
 }

@@ -8,56 +8,56 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// found is what the log held when the store was opened. It is badger.Ahead.
-type found struct {
+// recoveredLog holds the WAL contents read on open. It implements badger.WAL.
+type recoveredLog struct {
 	dir     string
 	salt    uint64
-	records []record // that Badger does not have, in order
+	records []record // unflushed records, in order
 }
 
-// Files implements badger.Ahead.
-func (f *found) Files() []string { return segmentNames }
+// Files implements badger.WAL.
+func (f *recoveredLog) Files() []string { return segmentNames }
 
-// Scan implements badger.Ahead.
-func (f *found) Scan(from uint64) (reached, shown uint64, err error) {
-	salt, all, err := readSegments(f.dir)
+// Scan implements badger.WAL.
+func (f *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) {
+	salt, scanned, err := readSegments(f.dir)
 	if err != nil {
 		return 0, 0, fmt.Errorf("storage/wal: %w", err)
 	}
 	f.salt = salt
-	slices.SortFunc(all, func(a, b record) int { return cmp.Compare(a.number, b.number) })
-	reached = from
-	for _, r := range all {
-		if r.number == reached+1 {
+	slices.SortFunc(scanned, func(a, b record) int { return cmp.Compare(a.number, b.number) })
+	recovered = from
+	for _, r := range scanned {
+		if r.number == recovered+1 {
 			f.records = append(f.records, r)
-			reached++
+			recovered++
 		}
-		shown = max(shown, r.number)
+		maxSeen = max(maxSeen, r.number)
 	}
-	return reached, shown, nil
+	return recovered, maxSeen, nil
 }
 
-// replay takes the records into the fresh layer, as they were when they were written. Of a replica
-// that is suspect nothing is taken: what it holds is evidence.
-func (s *Store) replay(f *found, full func() error) error {
+// replay adds the recovered records to the active buffer and calls flush whenever it is full. It
+// skips suspect replicas, to preserve their data for diagnosis.
+func (s *Store) replay(f *recoveredLog, flush func() error) error {
 	for _, r := range f.records {
-		w, err := decode(r.body)
+		w, err := decodeBatch(r.body)
 		if err != nil {
-			return fmt.Errorf("write %d: %w", r.number, err)
+			return fmt.Errorf("replay record %d: %w", r.number, err)
 		}
 		suspect := s.SuspectReplicas()
 		w.appends = slices.DeleteFunc(w.appends, func(a storage.Append) bool { return suspect[a.State.Replica] != nil })
-		steps, all, err := s.steps(w.appends)
-		if err == nil && !all {
-			err = fmt.Errorf("%w: it is not one for the log", errBody)
+		effects, eligible, err := s.planAppends(w.appends)
+		if err == nil && !eligible {
+			err = fmt.Errorf("%w: record contains an append that must bypass the WAL", errInvalidRecord)
 		}
 		if err != nil {
-			return fmt.Errorf("write %d: %w", r.number, err)
+			return fmt.Errorf("replay record %d: %w", r.number, err)
 		}
-		s.fresh.add(r.number, w, steps, blocks(headBytes+len(r.body)))
-		s.number.Store(r.number)
-		if s.fresh.full() {
-			if err := full(); err != nil {
+		s.active.add(r.number, w, effects, alignToBlock(recordHeaderBytes+len(r.body)))
+		s.lastSeq.Store(r.number)
+		if s.active.isFull() {
+			if err := flush(); err != nil {
 				return err
 			}
 		}

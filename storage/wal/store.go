@@ -13,32 +13,32 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-// Store is storage.Store: a Badger store behind a commit log.
+// Store implements storage.Store as a Badger store with a write-ahead log.
 type Store struct {
-	below    *badger.Store // not embedded: whatever reads there does not see what lies ahead
-	segments *segments     // nil if there is no log: everything goes to Badger
+	base     *badger.Store  // not embedded, because its reads miss buffered writes
+	segments *segmentWriter // nil if the WAL is disabled
 	fatal    func(error)
 
-	writer   sync.Mutex // held by whoever writes; before mu
-	closed   bool
-	broken   error         // why nothing is written any more: nobody knows what is there of a write
-	node     *storage.Node // the record as it was written last, nil before
-	settling *settling     // the last one that began, nil before the first
+	writer    sync.Mutex // serializes writes; acquired before mu
+	closed    bool
+	writeErr  error         // permanent error of a write with unknown outcome
+	node      *storage.Node // last written node record, or nil
+	lastFlush *flushJob     // nil until the first flush
 
-	number atomic.Uint64 // of the newest write
+	lastSeq atomic.Uint64 // sequence number of the last write
 
-	mu    sync.RWMutex
-	fresh *layer // never nil
-	older *layer // that is being written to Badger; nil if none is
-	// cuts counts the writes that took entries away; odd while one is on its way to Badger that no
-	// layer shows
-	cuts uint64
+	mu       sync.RWMutex
+	active   *writeBuffer // never nil
+	flushing *writeBuffer // nil unless a flush is in flight
+	// removalSeq is a sequence lock that lets readers detect writes that remove entries. It is odd
+	// while such a write bypasses the buffers.
+	removalSeq uint64
 }
 
-// settling is a layer on its way to Badger.
-type settling struct {
-	done chan struct{} // closed at its end
-	err  error         // of it; final
+// flushJob is a background flush of a write buffer to Badger.
+type flushJob struct {
+	done chan struct{} // closed on completion
+	err  error         // valid once done is closed
 }
 
 var (
@@ -51,251 +51,254 @@ var (
 	_ storage.AllocReader       = (*Store)(nil)
 )
 
-// Open opens the store in a directory as badger.Open does, with a log in front of it. What the log
-// holds is in Badger when it returns. Where there is no space for the log it does without.
+// Open opens the store as badger.Open does, and replays the WAL into Badger. If the segments cannot
+// be created, for example on a full disk, the store runs without a WAL.
 func Open(o badger.Options) (*Store, error) {
-	found := &found{dir: o.Dir}
-	o.WAL = found
-	below, err := badger.Open(o)
+	recovered := &recoveredLog{dir: o.Dir}
+	o.WAL = recovered
+	base, err := badger.Open(o)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{below: below, fresh: newLayer(), fatal: o.Fatal}
-	s.number.Store(below.DurableVersion())
-	if err := s.takeUp(found); err != nil {
-		return nil, errors.Join(fmt.Errorf("storage/wal: take up what was written last: %w", err), below.Close())
+	s := &Store{base: base, active: newWriteBuffer(), fatal: o.Fatal}
+	s.lastSeq.Store(base.DurableVersion())
+	if err := s.replayAndFlush(recovered); err != nil {
+		return nil, errors.Join(fmt.Errorf("storage/wal: replay: %w", err), base.Close())
 	}
-	if s.segments, err = openSegments(o.Dir, found.salt); err != nil {
+	if s.segments, err = openSegments(o.Dir, recovered.salt); err != nil {
 		logger := o.Logger
 		if logger == nil {
 			logger = slog.New(slog.DiscardHandler)
 		}
-		logger.Warn("there is no commit log: small writes take longer until the node is started with more space", "dir", o.Dir, "error", err)
+		logger.Warn("WAL disabled: cannot create segments; small writes are slower until the node "+
+			"restarts with enough disk space", "dir", o.Dir, "error", err)
 	}
-	// that there is none may stay unsaid, where there is no space for that either
-	if err := below.SetWALActive(s.segments != nil); err != nil && s.segments != nil {
-		return nil, errors.Join(fmt.Errorf("storage/wal: note that there is a log: %w", err), s.segments.close(), below.Close())
+	// A failure to record that the WAL is disabled is harmless, and expected on a full disk.
+	if err := base.SetWALActive(s.segments != nil); err != nil && s.segments != nil {
+		return nil, errors.Join(fmt.Errorf("storage/wal: mark WAL as active: %w", err), s.segments.close(), base.Close())
 	}
 	return s, nil
 }
 
-// takeUp writes to Badger what was found in the log.
-func (s *Store) takeUp(f *found) error {
-	if s.below.LostWrites() || len(f.records) == 0 {
+// replayAndFlush writes the recovered WAL records to Badger.
+func (s *Store) replayAndFlush(f *recoveredLog) error {
+	if s.base.LostWrites() || len(f.records) == 0 {
 		return nil
 	}
-	settle := func() error { return s.through(nil, nil) }
-	if err := s.replay(f, settle); err != nil || s.fresh.empty() {
+	flush := func() error { return s.writeThrough(nil, nil) }
+	if err := s.replay(f, flush); err != nil || s.active.isEmpty() {
 		return err
 	}
-	return settle()
+	return flush()
 }
 
-// Inspect opens the store in a directory to be looked at, as badger.Inspect does, with what the log
-// ahead of it holds.
+// Inspect opens the store read-only as badger.Inspect does, including the unflushed WAL records.
 func Inspect(dir string) (*Store, error) {
-	found := &found{dir: dir}
-	below, err := badger.Inspect(dir, found)
+	recovered := &recoveredLog{dir: dir}
+	base, err := badger.Inspect(dir, recovered)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{below: below, fresh: newLayer()}
-	s.number.Store(below.DurableVersion())
-	if !s.below.LostWrites() {
-		err = s.replay(found, func() error { return nil }) // it stays in memory
+	s := &Store{base: base, active: newWriteBuffer()}
+	s.lastSeq.Store(base.DurableVersion())
+	if !s.base.LostWrites() {
+		err = s.replay(recovered, func() error { return nil }) // never flush
 	}
 	if err != nil {
-		return nil, errors.Join(err, below.Close())
+		return nil, errors.Join(err, base.Close())
 	}
 	return s, nil
 }
 
 // Write implements storage.Store.
-func (s *Store) Write(appends []storage.Append) error { return s.write(write{appends: appends}) }
+func (s *Store) Write(appends []storage.Append) error { return s.write(writeBatch{appends: appends}) }
 
-// WriteNode implements storage.Store. How far disks are changes every second, and goes to the log;
-// whatever else changes is in Badger, and in the file beside it, at once.
-func (s *Store) WriteNode(n storage.Node) error { return s.write(write{node: &n}) }
+// WriteNode implements storage.Store. Updates to durable versions, which occur every second, go to
+// the WAL. Any other change is written immediately to Badger and the NODE file.
+func (s *Store) WriteNode(n storage.Node) error { return s.write(writeBatch{node: &n}) }
 
-func (s *Store) write(w write) error {
+func (s *Store) write(w writeBatch) error {
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	if s.closed {
 		return storage.ErrClosed
 	}
-	if err := errors.Join(s.broken, s.failed()); err != nil {
+	if err := errors.Join(s.writeErr, s.flushError()); err != nil {
 		return err
 	}
-	steps, small, err := s.decide(w)
+	effects, useWAL, err := s.routeWrite(w)
 	switch {
 	case err != nil:
 		return err
-	case !small:
-		err = s.through(w.appends, w.node)
+	case !useWAL:
+		err = s.writeThrough(w.appends, w.node)
 	default:
-		err = s.log(w, steps)
+		err = s.appendToWAL(w, effects)
 	}
 	if err == nil && w.node != nil {
 		s.node = w.node
 	}
-	return s.noted(err)
+	return s.latchError(err)
 }
 
-// noted keeps a failure that leaves open what was written: the next write would have the number of
-// the one that failed, and of two with one number only one is found again.
-func (s *Store) noted(err error) error {
+// latchError returns err, and blocks further writes if the failed write's outcome is unknown. The
+// next write would reuse its sequence number, and recovery would replay only one of the two.
+func (s *Store) latchError(err error) error {
 	if err != nil && !errors.Is(err, storage.ErrInvalidAppend) && !errors.Is(err, storage.ErrRemoved) && !errors.Is(err, storage.ErrCorrupt) {
-		s.broken = err
+		s.writeErr = err
 	}
 	return err
 }
 
-// log writes to the log.
-func (s *Store) log(w write, steps []step) error {
+// appendToWAL makes w durable in the WAL and adds it to the active buffer. The caller must hold
+// s.writer.
+func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 	body, err := w.encode(make([]byte, 0, w.cost().Bytes+int(w.dataBytes())))
 	if err != nil {
 		return err
 	}
 	if !s.segments.fits(body) {
-		if err := s.turn(); err != nil {
+		if err := s.startFlush(); err != nil {
 			return err
 		}
 	}
-	number := s.number.Load() + 1
+	number := s.lastSeq.Load() + 1
 	if err := s.segments.append(number, body); err != nil {
 		return err
 	}
-	own, err := decode(body) // what is kept is what would be read
+	decoded, err := decodeBatch(body) // buffer a private copy, identical to the result of replay
 	if err != nil {
 		return err
 	}
-	for i := range own.appends {
-		own.appends[i].Cold = w.appends[i].Cold // which is not stored
+	for i := range decoded.appends {
+		decoded.appends[i].Cold = w.appends[i].Cold // not encoded
 	}
-	if err := s.below.RaiseFloor(number); err != nil {
+	if err := s.base.RaiseFloor(number); err != nil {
 		return err
 	}
 	s.mu.Lock()
-	if slices.ContainsFunc(steps, func(s step) bool { return s.cuts }) {
-		s.cuts += 2
+	if slices.ContainsFunc(effects, func(s appendEffect) bool { return s.removesEntries }) {
+		s.removalSeq += 2
 	}
-	s.fresh.add(number, own, steps, blocks(headBytes+len(body)))
+	s.active.add(number, decoded, effects, alignToBlock(recordHeaderBytes+len(body)))
 	s.mu.Unlock()
-	s.number.Store(number)
+	s.lastSeq.Store(number)
 	if s.shouldFlush() {
-		return s.turn()
+		return s.startFlush()
 	}
 	return nil
 }
 
-// turn has the fresh layer written to Badger while the log goes on in the other file.
-func (s *Store) turn() error {
-	if err := s.settled(); err != nil {
+// startFlush waits for the previous flush, switches to a new buffer and segment, and flushes the
+// old buffer in the background. The caller must hold s.writer.
+func (s *Store) startFlush() error {
+	if err := s.waitForFlush(); err != nil {
 		return err
 	}
-	l, now := s.fresh, &settling{done: make(chan struct{})}
+	l, job := s.active, &flushJob{done: make(chan struct{})}
 	s.mu.Lock()
-	s.older, s.fresh = l, newLayer()
+	s.flushing, s.active = l, newWriteBuffer()
 	s.mu.Unlock()
-	s.segments.turn()
-	s.settling = now
+	s.segments.rotate()
+	s.lastFlush = job
 	go func() {
-		defer close(now.done)
-		if now.err = s.below.WriteAtVersion(l.number, l.appends(), l.node); now.err != nil {
-			s.fatal(now.err)
+		defer close(job.done)
+		if job.err = s.base.WriteAtVersion(l.number, l.appends(), l.node); job.err != nil {
+			s.fatal(job.err)
 			return
 		}
 		s.mu.Lock()
-		s.older = nil
+		s.flushing = nil
 		s.mu.Unlock()
 	}()
 	return nil
 }
 
-// settled waits until no layer is on its way to Badger.
-func (s *Store) settled() error {
-	if s.settling == nil {
+// waitForFlush waits for the last flush and returns its error.
+func (s *Store) waitForFlush() error {
+	if s.lastFlush == nil {
 		return nil
 	}
-	<-s.settling.done
-	return s.settling.err
+	<-s.lastFlush.done
+	return s.lastFlush.err
 }
 
-// idle reports whether no layer is on its way to Badger.
-func (s *Store) idle() bool {
-	if s.settling == nil {
+// isFlushIdle reports whether no flush is in flight.
+func (s *Store) isFlushIdle() bool {
+	if s.lastFlush == nil {
 		return true
 	}
 	select {
-	case <-s.settling.done:
+	case <-s.lastFlush.done:
 		return true
 	default:
 		return false
 	}
 }
 
-// failed returns why a layer did not get to Badger, if that is known.
-func (s *Store) failed() error {
-	if s.settling == nil || !s.idle() {
+// flushError returns the error of a completed flush, without blocking.
+func (s *Store) flushError() error {
+	if s.lastFlush == nil || !s.isFlushIdle() {
 		return nil
 	}
-	return s.settling.err
+	return s.lastFlush.err
 }
 
-// through writes to Badger, with all that lies ahead.
-func (s *Store) through(appends []storage.Append, n *storage.Node) error {
-	if err := s.settled(); err != nil {
+// writeThrough synchronously writes the buffered data, appends and the optional node record n to
+// Badger.
+func (s *Store) writeThrough(appends []storage.Append, n *storage.Node) error {
+	if err := s.waitForFlush(); err != nil {
 		return err
 	}
-	l := s.fresh
-	if !l.empty() && !l.cost.Plus(costOf(appends)).Fits() {
-		if err := s.below.WriteAtVersion(l.number, l.appends(), l.node); err != nil {
+	l := s.active
+	if !l.isEmpty() && !l.cost.Plus(costOf(appends)).Fits() {
+		if err := s.base.WriteAtVersion(l.number, l.appends(), l.node); err != nil {
 			return err
 		}
-		s.renew()
-		l = s.fresh
+		s.resetActiveBuffer()
+		l = s.active
 	}
-	number := s.number.Load()
-	if len(appends) > 0 || n != nil || l.empty() {
+	number := s.lastSeq.Load()
+	if len(appends) > 0 || n != nil || l.isEmpty() {
 		number++
 	}
 	if n == nil {
 		n = l.node
 	}
-	cut := s.cutting(appends)
-	err := s.below.WriteAtVersion(number, append(l.appends(), appends...), n)
+	removing := s.toggleRemoval(appends)
+	err := s.base.WriteAtVersion(number, append(l.appends(), appends...), n)
 	if err == nil {
-		s.number.Store(number)
-		s.renew()
+		s.lastSeq.Store(number)
+		s.resetActiveBuffer()
 	}
-	if cut {
-		s.cutting(nil)
+	if removing {
+		s.toggleRemoval(nil)
 	}
 	return err
 }
 
-// cutting notes, if there is need, that appends which take entries away are on their way to Badger,
-// or with none that they are there.
-func (s *Store) cutting(appends []storage.Append) bool {
+// toggleRemoval makes removalSeq odd if appends remove entries, and reports whether it changed.
+// After the write, a call with nil makes it even again.
+func (s *Store) toggleRemoval(appends []storage.Append) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	cuts := s.cuts%2 == 1
+	toggle := s.removalSeq%2 == 1
 	for i := range appends {
-		cuts = cuts || cutsOff(s.heldNow(appends[i].State.Replica).State, &appends[i])
+		toggle = toggle || removesEntries(s.replicaStatusLocked(appends[i].State.Replica).State, &appends[i])
 	}
-	if cuts {
-		s.cuts++
+	if toggle {
+		s.removalSeq++
 	}
-	return cuts
+	return toggle
 }
 
-// renew begins an empty layer: all that was in the last one is in Badger.
-func (s *Store) renew() {
+// resetActiveBuffer replaces the flushed active buffer and rotates the segment.
+func (s *Store) resetActiveBuffer() {
 	s.mu.Lock()
-	s.fresh = newLayer()
+	s.active = newWriteBuffer()
 	s.mu.Unlock()
 	if s.segments != nil {
-		s.segments.turn()
+		s.segments.rotate()
 	}
 }
 
@@ -306,59 +309,60 @@ func costOf(appends []storage.Append) (c storage.Cost) {
 	return c
 }
 
-// Reclaim implements storage.Tidier.
+// Reclaim implements storage.Reclaimer.
 func (s *Store) Reclaim() (more bool, err error) {
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	if s.closed {
 		return false, storage.ErrClosed
 	}
-	if err := errors.Join(s.broken, s.settled()); err != nil {
+	if err := errors.Join(s.writeErr, s.waitForFlush()); err != nil {
 		return false, err
 	}
-	if !s.fresh.empty() {
-		if !s.fresh.trims && !s.below.NeedsReclaim() {
-			return false, s.below.SyncFloor()
+	if !s.active.isEmpty() {
+		if !s.active.trims && !s.base.NeedsReclaim() {
+			return false, s.base.SyncFloor()
 		}
-		return true, s.noted(s.through(nil, nil))
+		return true, s.latchError(s.writeThrough(nil, nil))
 	}
-	more, err = s.below.Reclaim()
-	s.number.Store(s.below.DurableVersion())
-	return more, s.noted(err)
+	more, err = s.base.Reclaim()
+	s.lastSeq.Store(s.base.DurableVersion())
+	return more, s.latchError(err)
 }
 
 // DurableVersion implements storage.Store.
-func (s *Store) DurableVersion() uint64 { return s.number.Load() }
+func (s *Store) DurableVersion() uint64 { return s.lastSeq.Load() }
 
-// usageWait is how long Usage waits for Badger. It does so once for a disk that is stalled: who
-// comes later finds a layer on its way, and does not wait.
-const usageWait = time.Second
+// usageFlushTimeout is the maximum time that Usage waits for a flush. On a stalled disk only the
+// first call waits, because later calls find a flush in flight.
+const usageFlushTimeout = time.Second
 
-// Usage implements storage.Store. What lies ahead is written to Badger first, which weighs it,
-// unless that takes long: whoever finds out what is wrong with a disk asks here, too. Then no more
-// is missing than a log holds.
+// Usage implements storage.Store. It first flushes the buffer, because only the Badger store tracks
+// sizes. The wait is bounded so that a stalled disk can be diagnosed; the result then omits at most
+// the contents of the WAL.
 func (s *Store) Usage() storage.Usage {
-	if now := s.weigh(); now != nil {
-		t := time.NewTimer(usageWait)
+	if job := s.tryStartFlush(); job != nil {
+		t := time.NewTimer(usageFlushTimeout)
 		defer t.Stop()
 		select {
-		case <-now.done:
+		case <-job.done:
 		case <-t.C:
 		}
 	}
-	return s.below.Usage()
+	return s.base.Usage()
 }
 
-// weigh has what lies ahead written to Badger, if nothing is on its way to the disk.
-func (s *Store) weigh() *settling {
+// tryStartFlush starts a flush of a non-empty buffer unless a write or flush is in flight. It
+// returns the new job, or nil.
+func (s *Store) tryStartFlush() *flushJob {
 	if !s.writer.TryLock() {
 		return nil
 	}
 	defer s.writer.Unlock()
-	if s.closed || s.segments == nil || s.fresh.empty() || !s.idle() || s.turn() != nil {
+	if s.closed || s.segments == nil || s.active.isEmpty() || !s.isFlushIdle() || s.startFlush() != nil {
 		return nil
 	}
-	return s.settling
+	return s.lastFlush
 }
 
 // Close implements storage.Store.
@@ -369,12 +373,12 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.closed = true
-	err := errors.Join(s.broken, s.settled())
+	err := errors.Join(s.writeErr, s.waitForFlush())
 	if s.segments != nil {
-		if err == nil && !s.fresh.empty() {
-			err = s.through(nil, nil)
+		if err == nil && !s.active.isEmpty() {
+			err = s.writeThrough(nil, nil)
 		}
 		err = errors.Join(err, s.segments.close())
 	}
-	return errors.Join(err, s.below.Close())
+	return errors.Join(err, s.base.Close())
 }

@@ -19,7 +19,7 @@ const (
 	maxRecordKeys  = storage.MaxKeys / 2
 )
 
-// Flushing. The write buffer (layer) is flushed to Badger as one transaction when it is full. At
+// Flushing. The write buffer is flushed to Badger as one transaction when it is full. At
 // most two buffers exist, one per segment, so these limits also bound memory use and replay time.
 const (
 	// segmentBytes is the size of each of the two WAL files. It is part of the stored format.
@@ -42,19 +42,19 @@ const (
 	_ = uint(storage.MaxBytes - flushCostBytes - bypassBytes)
 )
 
-// large reports whether w must bypass the WAL because of its size.
-func (w *write) large() bool {
+// isLarge reports whether w must bypass the WAL because of its size.
+func (w *writeBatch) isLarge() bool {
 	total, cost := w.dataBytes(), w.cost()
 	return total-w.smallEntryBytes() >= bypassBytes || cost.Bytes >= bypassBytes ||
 		total >= maxRecordBytes || cost.Keys > maxRecordKeys
 }
 
-// full reports whether the buffer must be flushed before it accepts another write.
-func (l *layer) full() bool {
+// isFull reports whether the buffer must be flushed before it accepts another write.
+func (l *writeBuffer) isFull() bool {
 	return l.bytes > flushBytes || l.cost.Keys > flushCostKeys || l.cost.Bytes > flushCostBytes
 }
 
 // shouldFlush reports whether to flush the active buffer. The caller must hold s.writer.
 func (s *Store) shouldFlush() bool {
-	return s.fresh.full() || s.fresh.writes >= reclaimFlushWrites && s.below.HasPendingCleanup() && s.idle()
+	return s.active.isFull() || s.active.writes >= reclaimFlushWrites && s.base.HasPendingCleanup() && s.isFlushIdle()
 }

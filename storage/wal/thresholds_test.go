@@ -10,9 +10,9 @@ import (
 )
 
 // nextWrite returns a write that appends one entry of size bytes, and advances state.
-func nextWrite(state *storage.State, size int) write {
+func nextWrite(state *storage.State, size int) writeBatch {
 	state.Last.Index++
-	return write{appends: []storage.Append{{State: *state, Entries: []*raftpb.Entry{entry(*state, size)}}}}
+	return writeBatch{appends: []storage.Append{{State: *state, Entries: []*raftpb.Entry{entry(*state, size)}}}}
 }
 
 func TestRoutingIgnoresEarlierWrites(t *testing.T) {
@@ -22,7 +22,7 @@ func TestRoutingIgnoresEarlierWrites(t *testing.T) {
 	}
 	for size, want := range map[int]bool{bypassBytes - 1: true, bypassBytes: false} {
 		state := states[0]
-		if _, logged, err := s.decide(nextWrite(&state, size)); err != nil || logged != want {
+		if _, logged, err := s.routeWrite(nextWrite(&state, size)); err != nil || logged != want {
 			t.Errorf("write of %d bytes: logged = %v, want %v; error: %v", size, logged, want, err)
 		}
 	}
@@ -33,12 +33,12 @@ func TestBufferFlushesOnlyWhenFull(t *testing.T) {
 	for range 20 {
 		grow(t, s, states, 10)
 	}
-	for buffered := s.fresh.bytes; buffered <= flushBytes; {
+	for buffered := s.active.bytes; buffered <= flushBytes; {
 		if err := s.write(nextWrite(&states[0], largeEntryBytes)); err != nil {
 			t.Fatal(err)
 		}
 		buffered += largeEntryBytes + blockBytes
-		if flushed := s.fresh.empty(); flushed != (buffered > flushBytes) {
+		if flushed := s.active.isEmpty(); flushed != (buffered > flushBytes) {
 			t.Fatalf("after %d bytes: flushed = %v, threshold is %d", buffered, flushed, flushBytes)
 		}
 	}
@@ -53,16 +53,16 @@ func TestReplayOversizedRecords(t *testing.T) {
 	for range 230 {
 		grow(t, s, states, 3000)
 	}
-	var w write
+	var w writeBatch
 	for i := range states {
 		w.appends = append(w.appends, nextWrite(&states[i], size/replicas).appends...)
 	}
-	steps, _, err := s.steps(w.appends)
+	effects, _, err := s.planAppends(w.appends)
 	if err != nil {
 		t.Fatal(err)
 	}
 	segment := s.segments.current
-	if err := s.log(w, steps); err != nil || s.segments.current == segment || s.fresh.writes != 1 {
+	if err := s.appendToWAL(w, effects); err != nil || s.segments.current == segment || s.active.writes != 1 {
 		t.Fatalf("the record did not start the other segment; error: %v", err)
 	}
 	copyLog(t, s, crashed)

@@ -21,9 +21,9 @@ func TestUsageWaitsForNoStalledDisk(t *testing.T) {
 	}
 	s.writer.Lock()
 	answers("a write")
-	before := s.settling
-	s.settling = &settling{done: make(chan struct{})}
+	before := s.lastFlush
+	s.lastFlush = &flushJob{done: make(chan struct{})}
 	s.writer.Unlock()
 	answers("a layer")
-	s.settling = before
+	s.lastFlush = before
 }

@@ -45,7 +45,7 @@ func VerifyOffline(ctx context.Context, dir string, r *Report) error {
 	if err != nil {
 		return fmt.Errorf("%w: if the node is running, verify it online with --address", err)
 	}
-	for _, m := range s.Mended() {
+	for _, m := range s.Repairs() {
 		fmt.Fprintf(r.Out, "will be repaired at the next node start: %s\n", m)
 	}
 	err = store.Verify(ctx, s, r.addResult)

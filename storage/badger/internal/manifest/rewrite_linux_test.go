@@ -105,7 +105,7 @@ func runRewriteChild(t *testing.T, dir, call string, number int) map[string]int 
 		}
 		return 0
 	})
-	if errors.Is(err, syscallfault.ErrUnwatched) {
+	if errors.Is(err, syscallfault.ErrUnsupported) {
 		t.Skip(err)
 	}
 	if err != nil {

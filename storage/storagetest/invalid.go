@@ -8,27 +8,27 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// testRefusals gives the store what does not follow.
-func testRefusals(t *testing.T, open Opener) {
+// testInvalidAppends checks that inconsistent appends are rejected.
+func testInvalidAppends(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
 	b := appendAfter(a.State, makeEntries(11, 31, 5, 10)...)
 	b.Checkpoint = checkpointAt(20, 5, nil)
 	f.write(a, b)
 	for name, change := range map[string]func(*storage.Append){
-		"no shard":         func(c *storage.Append) { c.State.RaftGroup = 0 },
-		"no replica":       func(c *storage.Append) { c.State.Replica = 0 },
-		"another shard":    func(c *storage.Append) { c.State.RaftGroup++ },
-		"a hole":           func(c *storage.Append) { *c = appendAfter(b.State, makeEntries(32, 34, 5, 1)...) },
-		"a hole inside":    func(c *storage.Append) { c.Entries = append(makeEntries(31, 33, 5, 1), makeEntries(34, 35, 5, 1)...) },
-		"another end":      func(c *storage.Append) { c.State.Last.Index++ },
-		"another end term": func(c *storage.Append) { c.State.Last.Term++ },
-		"grown by nothing": func(c *storage.Append) { c.Entries = nil },
-		"start beyond end": func(c *storage.Append) { c.State.Start = storage.Position{Index: 50, Term: 5} },
-		"start backwards":  func(c *storage.Append) { c.State.Start.Index-- },
-		"checkpoint above": func(c *storage.Append) { c.Checkpoint = checkpointAt(50, 5, nil) },
-		"checkpoint below": func(c *storage.Append) { c.Checkpoint = checkpointAt(9, 5, nil) },
-		"no members":       func(c *storage.Append) { c.Checkpoint = &storage.Checkpoint{Position: b.State.Last} },
+		"no Raft group":            func(c *storage.Append) { c.State.RaftGroup = 0 },
+		"no replica":               func(c *storage.Append) { c.State.Replica = 0 },
+		"different Raft group":     func(c *storage.Append) { c.State.RaftGroup++ },
+		"a hole":                   func(c *storage.Append) { *c = appendAfter(b.State, makeEntries(32, 34, 5, 1)...) },
+		"a hole inside":            func(c *storage.Append) { c.Entries = append(makeEntries(31, 33, 5, 1), makeEntries(34, 35, 5, 1)...) },
+		"another end":              func(c *storage.Append) { c.State.Last.Index++ },
+		"another end term":         func(c *storage.Append) { c.State.Last.Term++ },
+		"extended without entries": func(c *storage.Append) { c.Entries = nil },
+		"start beyond end":         func(c *storage.Append) { c.State.Start = storage.Position{Index: 50, Term: 5} },
+		"start backwards":          func(c *storage.Append) { c.State.Start.Index-- },
+		"checkpoint above":         func(c *storage.Append) { c.Checkpoint = checkpointAt(50, 5, nil) },
+		"checkpoint below":         func(c *storage.Append) { c.Checkpoint = checkpointAt(9, 5, nil) },
+		"no members":               func(c *storage.Append) { c.Checkpoint = &storage.Checkpoint{Position: b.State.Last} },
 		"trimmed checkpoint": func(c *storage.Append) {
 			*c = storage.Append{State: b.State}
 			c.State.Start = storage.Position{Index: 25, Term: 5}
@@ -42,30 +42,30 @@ func testRefusals(t *testing.T, open Opener) {
 		c := appendAfter(b.State, makeEntries(31, 34, 5, 1)...)
 		change(&c)
 		if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrInvalidAppend) {
-			t.Errorf("%s: %v, want ErrRefused", name, err)
+			t.Errorf("%s: %v, want ErrInvalidAppend", name, err)
 		}
 	}
 	first := appendAfter(bootstrapAppend(7).State, makeEntries(15, 20, 5, 1)...)
 	if err := f.Write([]storage.Append{first}); !errors.Is(err, storage.ErrInvalidAppend) {
-		t.Errorf("a new log with a hole: %v, want ErrRefused", err)
+		t.Errorf("a new log with a hole: %v, want ErrInvalidAppend", err)
 	}
 	f.checkDurable(1, b.State, b.Entries)
 }
 
-// testRefusedWhole expects nothing of a write whose last append is refused.
-func testRefusedWhole(t *testing.T, open Opener) {
+// testRejectionIsAtomic checks that no part of a Write is applied if its last append is invalid.
+func testRejectionIsAtomic(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
 	f.write(a)
 	b := appendAfter(a.State, makeEntries(11, 13, 5, 10)...)
 	c := appendAfter(bootstrapAppend(2).State, makeEntries(20, 21, 5, 10)...)
 	if err := f.Write([]storage.Append{b, c}); !errors.Is(err, storage.ErrInvalidAppend) {
-		t.Fatalf("%v, want ErrRefused", err)
+		t.Fatalf("%v, want ErrInvalidAppend", err)
 	}
 	f.checkDurable(1, a.State, nil)
 }
 
-// testLargestWrite writes as much as the bounds allow, and more.
+// testLargestWrite writes at and above the transaction and entry size limits.
 func testLargestWrite(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
@@ -83,7 +83,7 @@ func testLargestWrite(t *testing.T, open Opener) {
 
 	c := appendAfter(b.State, makeEntries(b.State.Last.Index+1, b.State.Last.Index+1+uint64(storage.MaxKeys), 5, 0)...)
 	if err := f.Write([]storage.Append{c}); !errors.Is(err, storage.ErrInvalidAppend) {
-		t.Fatalf("a write beyond the bounds: %v, want ErrRefused", err)
+		t.Fatalf("a write beyond the bounds: %v, want ErrInvalidAppend", err)
 	}
 	next := b.State.Last.Index + 1
 	large := appendAfter(b.State, makeEntries(next, next+2, 5, storage.MaxEntryBytes)...)
@@ -96,11 +96,11 @@ func testLargestWrite(t *testing.T, open Opener) {
 		t.Fatal(err)
 	}
 	if err := f.Write([]storage.Append{appendAfter(large.State, makeEntries(next+2, next+3, 5, storage.MaxEntryBytes+1)...)}); !errors.Is(err, storage.ErrInvalidAppend) {
-		t.Fatalf("an entry beyond the bound: %v, want ErrRefused", err)
+		t.Fatalf("an entry beyond the bound: %v, want ErrInvalidAppend", err)
 	}
 }
 
-// testOwnership writes over what was given to the store and what it returned.
+// testOwnership checks that the store shares no memory with its arguments or results.
 func testOwnership(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
@@ -150,8 +150,7 @@ func testClosed(t *testing.T, open Opener) {
 	f.start()
 }
 
-// testReaders reads while a writer appends, truncates and trims: every run that a reader gets is of
-// one moment.
+// testReaders checks that reads are consistent during concurrent appends, truncations and trims.
 func testReaders(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
@@ -175,7 +174,7 @@ func testReaders(t *testing.T, open Opener) {
 	readers.Wait()
 }
 
-// readUntil checks that terms and data fit each other in every run of entries.
+// readUntil reads the log until stop is closed, checking term order and entry data.
 func readUntil(t *testing.T, s storage.Store, stop chan struct{}) {
 	for {
 		select {
@@ -198,7 +197,7 @@ func readUntil(t *testing.T, s storage.Store, stop chan struct{}) {
 		}
 		for i, e := range got {
 			if i > 0 && e.GetTerm() < got[i-1].GetTerm() {
-				t.Errorf("term %d stands behind term %d: a run of two moments", e.GetTerm(), got[i-1].GetTerm())
+				t.Errorf("inconsistent read: term %d follows term %d", e.GetTerm(), got[i-1].GetTerm())
 				return
 			}
 		}

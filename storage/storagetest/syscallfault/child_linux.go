@@ -12,23 +12,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketName tells the test binary that it is to become a watched process, and by which descriptor
-// to hand over the kernel's questions.
-const socketName = "TROUPE_CALLS_SOCKET"
+// socketEnv runs the test binary as the child and specifies the socket descriptor on which to send
+// the seccomp listener.
+const socketEnv = "TROUPE_CALLS_SOCKET"
 
 func init() {
-	socket, err := strconv.Atoi(os.Getenv(socketName))
+	socket, err := strconv.Atoi(os.Getenv(socketEnv))
 	if err != nil {
 		return
 	}
-	_ = os.Unsetenv(socketName)
-	fmt.Fprintln(os.Stderr, "become a watched process:", enter(socket))
+	_ = os.Unsetenv(socketEnv)
+	fmt.Fprintln(os.Stderr, "execute with system call interception:", execWithFilter(socket))
 	os.Exit(3)
 }
 
-// enter has the kernel ask about this thread, and becomes the command that the arguments name, in
-// which all threads are asked about. It returns only if that fails.
-func enter(socket int) error {
+// execWithFilter installs the filter on this thread and executes os.Args, whose threads all inherit
+// it. It returns only on failure.
+func execWithFilter(socket int) error {
 	runtime.LockOSThread()
 	path, err := exec.LookPath(os.Args[0])
 	if err != nil {
@@ -37,24 +37,24 @@ func enter(socket int) error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}
-	if err := filter(socket); err != 0 {
+	if err := installFilter(socket); err != 0 {
 		return fmt.Errorf("seccomp: %w", err)
 	}
 	unix.CloseOnExec(socket)
 	return unix.Exec(path, os.Args, os.Environ())
 }
 
-// filter begins the questions, and sends the descriptor that they come by. Nobody answers before
-// that, so nothing in between may call the kernel, not even for memory.
-func filter(socket int) unix.Errno {
-	code := program()
+// installFilter enables notifications and sends the listener descriptor on socket. No other system
+// call, even for memory allocation, may occur in between, because the parent cannot respond yet.
+func installFilter(socket int) unix.Errno {
+	code := buildFilter()
 	p := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
 	rights := unix.UnixRights(0)
 	message := unix.Msghdr{Iov: &unix.Iovec{Base: new(byte)}, Control: &rights[0]}
 	message.Iov.SetLen(1)
 	message.SetIovlen(1)
 	message.SetControllen(len(rights))
-	// a signal must not have the kernel begin a call anew that was asked about
+	// A signal must not restart a call whose notification was already received.
 	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
 	listener, _, errno := unix.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&p)))
 	if errno != 0 {
@@ -65,13 +65,13 @@ func filter(socket int) unix.Errno {
 	return errno
 }
 
-// program returns the filter: the kernel asks about the calls that are watched, and does all
-// others.
-func program() []unix.SockFilter {
-	const numberOfCall = 0 // in struct seccomp_data
-	p := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: numberOfCall}}
-	left := len(watched)
-	for number := range watched {
+// buildFilter returns a BPF program that notifies for the intercepted calls and allows all other
+// calls.
+func buildFilter() []unix.SockFilter {
+	const syscallNumberOffset = 0 // in struct seccomp_data
+	p := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: syscallNumberOffset}}
+	left := len(interceptedCalls)
+	for number := range interceptedCalls {
 		p = append(p, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: uint32(number), Jt: uint8(left)})
 		left--
 	}

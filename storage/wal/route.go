@@ -1,0 +1,117 @@
+package wal
+
+import (
+	"fmt"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+)
+
+// smallEntryBytes returns the total data size of the entries below largeEntryBytes.
+func (w *writeBatch) smallEntryBytes() (n int64) {
+	for i := range w.appends {
+		for _, e := range w.appends[i].Entries {
+			if len(e.Data) < largeEntryBytes {
+				n += int64(len(e.Data))
+			}
+		}
+	}
+	return n
+}
+
+// dataBytes returns the total size of the batch's entry and checkpoint data.
+func (w *writeBatch) dataBytes() (n int64) {
+	for i := range w.appends {
+		n += w.appends[i].DataBytes()
+		if c := w.appends[i].Checkpoint; c != nil {
+			n += int64(len(c.Machine))
+		}
+	}
+	return n
+}
+
+func (w *writeBatch) cost() storage.Cost { return costOf(w.appends) }
+
+// appendEffect describes the effect of an append on its replica.
+type appendEffect struct {
+	after          storage.ReplicaStatus
+	removesEntries bool // existing entries are removed or replaced
+	trims          bool // the log start advances
+}
+
+func newAppendEffect(before storage.ReplicaStatus, a *storage.Append) (appendEffect, error) {
+	after, err := before.AfterAppend(a)
+	return appendEffect{after, removesEntries(before.State, a), a.State.Start != before.State.Start}, err
+}
+
+// removesEntries reports whether a removes or replaces existing entries.
+func removesEntries(before storage.State, a *storage.Append) bool {
+	return a.Remove || a.State.Generation != before.Generation || a.State.Start != before.Start || a.State.Last.Index < before.Last.Index ||
+		len(a.Entries) > 0 && a.Entries[0].GetIndex() <= before.Last.Index
+}
+
+// routeWrite reports whether w goes to the WAL and, if so, validates it and returns its effects.
+// The Badger store validates all other writes.
+func (s *Store) routeWrite(w writeBatch) (effects []appendEffect, useWAL bool, err error) {
+	if s.segments == nil || w.isLarge() || w.node != nil && (s.node == nil || !badger.EqualExceptVersions(*w.node, *s.node)) {
+		return nil, false, nil
+	}
+	return s.planAppends(w.appends)
+}
+
+// planAppends validates appends in order and returns their effects. eligible is false if any append
+// must bypass the WAL.
+func (s *Store) planAppends(appends []storage.Append) (effects []appendEffect, eligible bool, err error) {
+	effects = make([]appendEffect, len(appends))
+	for i := range appends {
+		a := &appends[i]
+		before := s.replicaStatus(a.State.Replica)
+		for k := range i {
+			if appends[k].State.Replica == a.State.Replica {
+				before = effects[k].after
+			}
+		}
+		if !isWALEligible(before, a) {
+			return nil, false, nil
+		}
+		if effects[i], err = newAppendEffect(before, a); err != nil {
+			return nil, false, fmt.Errorf("storage/wal: replica %d of Raft group %d: %w", a.State.Replica, a.State.RaftGroup, err)
+		}
+	}
+	return effects, true, nil
+}
+
+// isWALEligible reports whether a affects only the current log of an existing, healthy replica.
+// Such appends can always be merged.
+func isWALEligible(before storage.ReplicaStatus, a *storage.Append) bool {
+	return before.Known && !before.Suspect && !a.Remove && !a.Quarantine && len(a.NextEntries) == 0 &&
+		a.State.Generation == before.State.Generation && a.State.Next == before.State.Next
+}
+
+// replicaStatus returns the latest replica status, including buffered writes. The caller must have
+// exclusive write access.
+func (s *Store) replicaStatus(r storage.ReplicaID) storage.ReplicaStatus {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.replicaStatusLocked(r)
+}
+
+// replicaStatusLocked is like replicaStatus. The caller must hold s.mu.
+func (s *Store) replicaStatusLocked(r storage.ReplicaID) storage.ReplicaStatus {
+	if c := s.latestChangeLocked(r); c != nil {
+		return c.status
+	}
+	return s.base.ReplicaStatus(r)
+}
+
+// latestChangeLocked returns the replica's newest buffered change, or nil. The caller must hold
+// s.mu.
+func (s *Store) latestChangeLocked(r storage.ReplicaID) *replicaChange {
+	if c := s.active.changed[r]; c != nil {
+		return c
+	}
+	if s.flushing != nil {
+		return s.flushing.changed[r]
+	}
+	return nil
+}
