@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// coordinator is the actor around a core: it loads one when its partition is led here, appends what
-// it writes, and wakes it when it is time. After a failed write it loads another.
+// coordinator is the actor that hosts a state machine. It loads the state when the local replica
+// becomes leader, appends its writes and runs its timers. It reloads after a failed write.
 type coordinator[C coordination.Core] struct {
 	host    *Host[C]
 	kind    Kind[C]
@@ -20,140 +20,138 @@ type coordinator[C coordination.Core] struct {
 	send    func(any)
 	unwatch func()
 
-	state  state
-	epoch  int32         // of the leadership that core is of, or is being loaded for; -1 while idle
-	core   C             // while serving
-	life   *life         // of core, or of what is being loaded: news of another one is void
-	failed time.Time     // when a write or load failed last
-	queued []*request[C] // that came while loading
-	unsure []*request[C] // that wait until the other replicas have said that this one leads
-	led    time.Time     // when this replica is known to have led last
+	state                state
+	epoch                int32         // leader epoch of the current or loading state; -1 while idle
+	machine              C             // valid while serving
+	generation           *generation   // messages from other generations are ignored
+	lastFailure          time.Time     // last failed write or load
+	queued               []*request[C] // received while loading
+	awaitingConfirmation []*request[C] // waiting for a quorum to confirm leadership
+	leaseStart           time.Time     // latest time at which leadership is confirmed
 
-	timer   actors.Timer
-	timerAt int64
-	looked  time.Time // at the clock
+	timer          actors.Timer
+	timerAt        int64
+	lastClockCheck time.Time // see adjustForClockJump
 }
 
-// state is what a coordinator does.
+// state is a coordinator's lifecycle state.
 type state uint8
 
 const (
 	idle    state = iota // this node does not lead the partition
-	loading              // from the wait for the log's end on
-	serving              // there is a core
+	loading              // waiting for the barrier or replaying the log
+	serving              // the state machine is loaded
 )
 
-// life is the identity of one core from the beginning of its load to its end. What was asked for in
-// one life may be answered in another, or to the next actor of the same name.
-type life struct{ _ byte }
+// generation identifies one state machine instance by pointer. It detects responses that arrive
+// after a reload or reach a later actor with the same name.
+type generation struct{ _ byte }
 
-// viewed tells that the replica published a view; woken that a deadline has come.
+// Messages that a coordinator sends to itself.
 type (
-	viewedMessage struct{}
-	wokenMessage  struct{}
-	// settled tells that everything in the log is committed, so that it can be loaded, or why that is
-	// not known.
-	settled struct {
-		life *life
-		err  *protocol.Error
+	viewChangedMessage struct{}
+	deadlineMessage    struct{}
+	// barrierResult reports that the log is fully committed and can be loaded, or an error.
+	barrierResult struct {
+		generation *generation
+		err        *protocol.Error
 	}
-	// resumed ends the pause after a failed write.
-	resumed struct{ life *life }
-	// loaded brings what a load made.
-	loaded[C coordination.Core] struct {
-		life    *life
-		core    C
-		began   time.Time
-		damaged damaged
-		err     error
+	// backoffExpired ends the pause after a failed write or load.
+	backoffExpired struct{ generation *generation }
+	// loadResult delivers a loaded state machine.
+	loadResult[C coordination.Core] struct {
+		generation *generation
+		machine    C
+		startedAt  time.Time
+		corrupt    corruptRecords
+		err        error
 	}
-	// confirmed brings what the other replicas said of the leadership that a request waits for.
-	confirmed[C coordination.Core] struct {
+	// confirmResult delivers the outcome of a request's leadership check.
+	confirmResult[C coordination.Core] struct {
 		request *request[C]
-		asked   time.Time
+		sentAt  time.Time
 		err     *protocol.Error
 	}
-	// appended brings what became of so many writes.
-	appended struct {
-		life   *life
-		asked  time.Time
-		writes int
-		err    *protocol.Error
+	// appendResult delivers the outcome of a batch of writes.
+	appendResult struct {
+		generation *generation
+		sentAt     time.Time
+		writes     int
+		err        *protocol.Error
 	}
 )
 
 var (
-	viewed = &viewedMessage{}
-	woken  = &wokenMessage{}
+	viewChanged     = &viewChangedMessage{}
+	deadlineReached = &deadlineMessage{}
 )
 
-// now is the time for the core, in ms. That the clock was set shows in it only after follow: what
-// was timed by the new clock before would be shifted as well, and be due that much too late.
-func (c *coordinator[C]) now() int64 { return c.onWall(c.options.Runtime.Now()) }
+// now returns the state machine's time in Unix milliseconds. It hides a wall clock jump until
+// adjustForClockJump runs, because deadlines set from the new time would otherwise be shifted
+// twice.
+func (c *coordinator[C]) now() int64 { return c.wallMillis(c.options.Runtime.Now()) }
 
-// follow has all that is due keep its distance when somebody has set the clock since the last look:
-// offsets carry the time on the wall, but a session lasts as long as it lasts.
-func (c *coordinator[C]) follow() {
+// adjustForClockJump shifts all deadlines if the wall clock was stepped since the last call.
+// Offsets need wall clock timestamps, but session durations must not change.
+func (c *coordinator[C]) adjustForClockJump() {
 	now := c.options.Runtime.Now()
-	// what lies between two readings is measured by the clock that nobody sets
-	set := now.UnixMilli() - c.looked.Add(now.Sub(c.looked)).UnixMilli()
-	c.looked = now
-	if set > -setBy && set < setBy {
+	// Sub uses the monotonic clock.
+	jump := now.UnixMilli() - c.lastClockCheck.Add(now.Sub(c.lastClockCheck)).UnixMilli()
+	c.lastClockCheck = now
+	if jump > -minClockJumpMillis && jump < minClockJumpMillis {
 		return
 	}
-	c.core.Shift(set)
+	c.machine.Shift(jump)
 }
 
-// onWall is what the clock would have shown at a reading, in ms, had it been set as it was at the
-// last look at it.
-func (c *coordinator[C]) onWall(at time.Time) int64 {
-	return c.looked.Add(at.Sub(c.looked)).UnixMilli()
+// wallMillis converts at to Unix milliseconds, ignoring clock jumps since lastClockCheck.
+func (c *coordinator[C]) wallMillis(at time.Time) int64 {
+	return c.lastClockCheck.Add(at.Sub(c.lastClockCheck)).UnixMilli()
 }
 
-// setBy is from how many ms on the two clocks of a machine have not just been read one after the
-// other.
-const setBy = 10
+// minClockJumpMillis is the smallest difference between the wall and monotonic clocks that counts
+// as a jump.
+const minClockJumpMillis = 10
 
 // HandleBatch implements actors.Actor.
 func (c *coordinator[C]) HandleBatch(messages []any) {
-	began := c.options.Runtime.Now()
+	batchStart := c.options.Runtime.Now()
 	if c.state == serving {
-		c.follow()
-		c.core.ReadOnly(c.options.Room != nil && !c.options.Room())
+		c.adjustForClockJump()
+		c.machine.ReadOnly(c.options.HasDiskSpace != nil && !c.options.HasDiskSpace())
 	}
 	for _, m := range messages {
 		switch m := m.(type) {
-		case *viewedMessage:
-			c.look()
+		case *viewChangedMessage:
+			c.syncWithLeadership()
 		case *request[C]:
-			c.request(m)
-		case *settled:
-			c.settled(m)
-		case *resumed:
-			c.resumed(m)
-		case *loaded[C]:
-			c.loaded(m)
-		case *confirmed[C]:
-			c.confirmed(m)
-		case *appended:
-			c.appended(m)
-		case *wokenMessage:
+			c.handleRequest(m)
+		case *barrierResult:
+			c.onBarrierResult(m)
+		case *backoffExpired:
+			c.onBackoffExpired(m)
+		case *loadResult[C]:
+			c.onLoadResult(m)
+		case *confirmResult[C]:
+			c.onConfirmResult(m)
+		case *appendResult:
+			c.onAppendResult(m)
+		case *deadlineMessage:
 			c.timerAt = 0
 		}
 	}
 	if c.state != serving {
 		return
 	}
-	c.follow()
-	c.trust()
-	// A turn ends what was due when it began: whoever asked since then lies in the mailbox, however
-	// long the turn took.
-	c.core.Expire(c.onWall(began))
-	c.append()
-	if c.kind.Turned != nil {
-		c.kind.Turned(c.core, c.epoch)
+	c.adjustForClockJump()
+	c.updateConfirmMode()
+	// Expire as of the batch start, because later heartbeats are still in the mailbox.
+	c.machine.Expire(c.wallMillis(batchStart))
+	c.flushWrites()
+	if c.kind.AfterBatch != nil {
+		c.kind.AfterBatch(c.machine, c.epoch)
 	}
-	c.wake()
+	c.scheduleTimer()
 }
 
 // Stopped implements actors.Actor.
@@ -165,52 +163,52 @@ func (c *coordinator[C]) Stopped() {
 	}
 }
 
-// maxQueued is how many requests wait for a load; the others are told to try again.
+// maxQueued limits the requests that wait for a load. Further requests get
+// COORDINATOR_LOAD_IN_PROGRESS.
 const maxQueued = 10_000
 
-func (c *coordinator[C]) request(m *request[C]) {
+func (c *coordinator[C]) handleRequest(m *request[C]) {
 	if c.state == idle {
-		c.look()
+		c.syncWithLeadership()
 	}
 	switch {
 	case c.state == serving:
-		c.run(m)
+		c.runRequest(m)
 	case c.state == loading && len(c.queued) < maxQueued:
 		c.queued = append(c.queued, m)
 	case c.state == loading:
-		m.refuse(errLoading)
+		m.reject(errLoading)
 	default:
-		m.refuse(errNotCoordinator)
+		m.reject(errNotCoordinator)
 	}
 }
 
-// run runs a request; one that wants to be sure, after the other replicas have said that this one
-// leads.
-func (c *coordinator[C]) run(m *request[C]) {
-	if m.sure {
-		c.confirm(m)
+// runRequest runs m, after a leadership check if m is linearizable.
+func (c *coordinator[C]) runRequest(m *request[C]) {
+	if m.linearizable {
+		c.runAfterConfirmation(m)
 		return
 	}
-	c.trust()
-	m.run(c.now(), c.core)
+	c.updateConfirmMode()
+	m.run(c.now(), c.machine)
 }
 
-// dequeue runs or refuses what came while loading.
-func (c *coordinator[C]) dequeue(refused *protocol.Error) {
+// drainQueue runs the requests queued during loading, or fails them if rejection is non-nil.
+func (c *coordinator[C]) drainQueue(rejection *protocol.Error) {
 	queued := c.queued
 	c.queued = nil
 	for _, m := range queued {
-		if refused != nil {
-			m.refuse(refused)
+		if rejection != nil {
+			m.reject(rejection)
 		} else {
-			c.run(m)
+			c.runRequest(m)
 		}
 	}
 }
 
-// wake sets the timer for the core's next deadline.
-func (c *coordinator[C]) wake() {
-	next := c.core.Next()
+// scheduleTimer sets the timer to the state machine's next deadline.
+func (c *coordinator[C]) scheduleTimer() {
+	next := c.machine.Next()
 	if next == 0 || next == c.timerAt {
 		return
 	}
@@ -218,5 +216,5 @@ func (c *coordinator[C]) wake() {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
-	c.timer = c.options.Runtime.After(time.Duration(max(next-c.now(), 1))*time.Millisecond, func() { c.send(woken) })
+	c.timer = c.options.Runtime.After(time.Duration(max(next-c.now(), 1))*time.Millisecond, func() { c.send(deadlineReached) })
 }

@@ -8,26 +8,26 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// append sends what the turn wrote, in order, as batches that fit into an entry.
-func (c *coordinator[C]) append() {
-	for _, writes := range coordination.Batches(c.core.TakeWrites(), cmp.Or(c.kind.BatchBytes, batchBytes)) {
+// flushWrites appends the pending writes in order, in batches that fit in a log entry.
+func (c *coordinator[C]) flushWrites() {
+	for _, writes := range coordination.Batches(c.machine.TakeWrites(), cmp.Or(c.kind.BatchBytes, defaultBatchBytes)) {
 		c.appendBatch(writes)
 	}
 }
 
 func (c *coordinator[C]) appendBatch(writes []*coordination.Write) {
-	life, n, now := c.life, len(writes), c.options.Runtime.Now()
-	c.ref.Append(&replica.AppendRequest{Batches: batchOf(writes, c.now()), Epoch: c.epoch, Done: func(a replica.AppendResult) {
-		c.send(&appended{life, now, n, a.Err})
+	gen, n, now := c.generation, len(writes), c.options.Runtime.Now()
+	c.ref.Append(&replica.AppendRequest{Batches: buildBatch(writes, c.now()), Epoch: c.epoch, Done: func(a replica.AppendResult) {
+		c.send(&appendResult{gen, now, n, a.Err})
 	}})
 }
 
-// batchOf makes one batch of writes, which are of one producer.
-func batchOf(writes []*coordination.Write, at int64) batch.Batch {
+// buildBatch encodes writes, which must have the same producer, as one record batch.
+func buildBatch(writes []*coordination.Write, timestamp int64) batch.Batch {
 	var records []batch.Record
 	for _, w := range writes {
 		for _, r := range w.Records {
-			records = append(records, batch.Record{Timestamp: at, Key: r.Key, Value: r.Value})
+			records = append(records, batch.Record{Timestamp: timestamp, Key: r.Key, Value: r.Value})
 		}
 	}
 	b := batch.Build(records)
@@ -38,28 +38,27 @@ func batchOf(writes []*coordination.Write, at int64) batch.Batch {
 	return b
 }
 
-// noSequence is in place of a sequence number in a producer's batch that the producer did not send
-// itself.
+// noSequence is the sequence number of batches written on behalf of a producer.
 const noSequence = -1
 
-// producerOf is whose records a batch holds.
+// producerOf returns the producer fields of b.
 func producerOf(b batch.Batch) coordination.Producer {
 	return coordination.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), Transactional: b.Transactional(), Control: b.Control()}
 }
 
-// appended tells the core what became of its writes, in the order of the log. After one that failed
-// another core is loaded, with what the log holds.
-func (c *coordinator[C]) appended(m *appended) {
-	if m.life != c.life {
+// onAppendResult reports committed writes to the state machine in log order. A failure reloads the
+// state from the log.
+func (c *coordinator[C]) onAppendResult(m *appendResult) {
+	if m.generation != c.generation {
 		return
 	}
 	if m.err == nil {
-		c.leads(m.asked)
-		c.core.Committed(c.now(), m.writes)
+		c.renewLease(m.sentAt)
+		c.machine.Committed(c.now(), m.writes)
 		return
 	}
-	c.options.Logger.Warn("a coordinator's write failed; it reloads its partition", "kind", c.kind.Name, "actor", c.name, "error", m.err)
+	c.options.Logger.Warn("coordinator write failed; reloading state from the log", "kind", c.kind.Name, "actor", c.name, "error", m.err)
 	c.abandon(m.err)
-	c.failed = c.options.Runtime.Now()
-	c.look()
+	c.lastFailure = c.options.Runtime.Now()
+	c.syncWithLeadership()
 }

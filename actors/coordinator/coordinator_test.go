@@ -24,76 +24,76 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// ground is a node with one replica that is the whole shard: what it sends goes nowhere.
-type ground struct{ *groupcommit.Journal }
+// stubNode hosts single-replica Raft groups and discards outgoing messages.
+type stubNode struct{ *groupcommit.Journal }
 
-func (ground) Send(metadata.NodeID, transport.RaftMessage) bool                  { return true }
-func (ground) RequestChunks(metadata.NodeID, *raft.ChunkRequest)                 {}
-func (ground) Flush()                                                            {}
-func (ground) OnViewChanged(*replica.View)                                       {}
-func (ground) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
-func (ground) RefreshMembers(*replica.Ref, uint64)                               {}
-func (ground) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error)  { panic(err) }
+func (stubNode) Send(metadata.NodeID, transport.RaftMessage) bool                  { return true }
+func (stubNode) RequestChunks(metadata.NodeID, *raft.ChunkRequest)                 {}
+func (stubNode) Flush()                                                            {}
+func (stubNode) OnViewChanged(*replica.View)                                       {}
+func (stubNode) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
+func (stubNode) RefreshMembers(*replica.Ref, uint64)                               {}
+func (stubNode) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error)  { panic(err) }
 
-// leader is a node that leads the one partition of __consumer_offsets.
-type leader struct {
-	*led
+// groupFixture is a node that leads the only partition of __consumer_offsets.
+type groupFixture struct {
+	*testNode
 	ref *replica.Ref
 
-	expire    time.Duration             // of the next coordinators; 0 is an hour
-	retention int64                     // of offsets; 0 is 1e9
-	agreed    func(int64) (int64, bool) // see Options
-	syncMeta  func() error
+	retentionInterval time.Duration             // for new hosts; 0 means one hour
+	retention         int64                     // offset retention in milliseconds; 0 means 1e9
+	clusterTime       func(int64) (int64, bool) // see Options
+	syncMeta          func() error
 }
 
-const raftGroup, own = storage.RaftGroupID(300), storage.ReplicaID(1 << 33)
+const raftGroup, offsetsReplica = storage.RaftGroupID(300), storage.ReplicaID(1 << 33)
 
-func lead(t *testing.T) *leader {
+func newGroupFixture(t *testing.T) *groupFixture {
 	t.Helper()
-	l := newLed(t)
-	return &leader{led: l, ref: l.lead(metadata.ConsumerOffsets, raftGroup, own)}
+	l := newTestNode(t)
+	return &groupFixture{testNode: l, ref: l.openLeader(metadata.ConsumerOffsets, raftGroup, offsetsReplica)}
 }
 
-// led is a node that leads whole shards by itself, each the one partition of a topic.
-type led struct {
-	t       *testing.T
-	system  *actors.System
-	store   storage.Store
-	journal *groupcommit.Journal
-	image   *metadata.Image
-	full    atomic.Bool // the replicas take no records
-	deposed atomic.Bool // the replicas hear that they do not lead only when they ask
+// testNode leads single-partition, single-replica topics.
+type testNode struct {
+	t        *testing.T
+	system   *actors.System
+	store    storage.Store
+	writer   *groupcommit.Journal
+	image    *metadata.Image
+	diskFull atomic.Bool // reject appends
+	deposed  atomic.Bool // fail leadership checks without changing the view
 }
 
-func newLed(t *testing.T) *led {
+func newTestNode(t *testing.T) *testNode {
 	store := memory.New()
-	l := &led{
-		t: t, store: store, journal: groupcommit.New(store, groupcommit.Options{Fatal: func(err error) { panic(err) }}),
+	l := &testNode{
+		t: t, store: store, writer: groupcommit.New(store, groupcommit.Options{Fatal: func(err error) { panic(err) }}),
 		system: actors.NewSystem(actors.Options{Logger: slog.New(slog.DiscardHandler), Fatal: func(name string, cause any, _ []byte) { panic(cause) }}),
 		image:  &metadata.Image{Topics: map[string]*metadata.Topic{}},
 	}
-	t.Cleanup(func() { l.system.Shutdown(); l.journal.Close() })
+	t.Cleanup(func() { l.system.Shutdown(); l.writer.Close() })
 	return l
 }
 
-// lead makes the node lead the partition of one more topic.
-func (l *led) lead(topic string, raftGroup storage.RaftGroupID, own storage.ReplicaID) *replica.Ref {
+// openLeader creates a topic and waits until its replica is the leader.
+func (l *testNode) openLeader(topic string, raftGroup storage.RaftGroupID, replicaID storage.ReplicaID) *replica.Ref {
 	l.t.Helper()
-	found := raft.Bootstrap(raftGroup, own, []storage.ReplicaID{own}, nil)
-	if err := l.store.Write([]storage.Append{found}); err != nil {
+	bootstrap := raft.Bootstrap(raftGroup, replicaID, []storage.ReplicaID{replicaID}, nil)
+	if err := l.store.Write([]storage.Append{bootstrap}); err != nil {
 		l.t.Fatal(err)
 	}
 	l.image.Topics[topic] = &metadata.Topic{Name: topic, Partitions: []*metadata.Partition{{Topic: topic, RaftGroup: raftGroup}}}
 	ref, err := replica.OpenPartition(replica.Options{
-		RaftGroup: raftGroup, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}}, State: found.State, Store: l.store, Node: ground{l.journal},
-		Now: func() int64 { return time.Now().UnixMilli() }, HasDiskSpace: func() bool { return !l.full.Load() },
+		RaftGroup: raftGroup, Replica: replicaID, Self: 1, Members: replica.Members{{Replica: replicaID, Node: 1}}, State: bootstrap.State, Store: l.store, Node: stubNode{l.writer},
+		Now: func() int64 { return time.Now().UnixMilli() }, HasDiskSpace: func() bool { return !l.diskFull.Load() },
 	}, func(a *replica.Actor) (replica.Mailbox, error) {
 		address, err := l.system.Spawn(a.Name(), a)
 		if err != nil {
 			return nil, err
 		}
 		return func(m any) {
-			if c, asks := m.(*replica.ConfirmLeadership); asks && l.deposed.Load() {
+			if c, ok := m.(*replica.ConfirmLeadership); ok && l.deposed.Load() {
 				c.Done(protocol.Errorf(kerr.NotLeaderForPartition, "another replica leads"))
 				return
 			}
@@ -114,117 +114,116 @@ func (l *led) lead(topic string, raftGroup storage.RaftGroupID, own storage.Repl
 		select {
 		case <-changed:
 		case <-limit:
-			l.t.Fatalf("the replica does not lead: %+v", ref.View())
+			l.t.Fatalf("replica did not become leader: %+v", ref.View())
 		}
 	}
 	return ref
 }
 
-func (o *leader) coordinators() *Host[*group.Coordinator] {
-	kind := Groups(func() group.Config {
+func (o *groupFixture) newHost() *Host[*group.Coordinator] {
+	kind := GroupKind(func() group.Config {
 		return group.Config{
 			Offsets: offsets.Config{MaxMetadataBytes: 100, RetentionMS: cmp.Or(o.retention, 1e9)},
 			Classic: classic.Config{MinSessionTimeoutMS: 1, MaxSessionTimeoutMS: 60_000, MaxSize: 10},
 		}
-	}, cmp.Or(o.expire, time.Hour), 0)
+	}, cmp.Or(o.retentionInterval, time.Hour), 0)
 	c := New(kind, o.options())
 	o.t.Cleanup(c.Close)
 	return c
 }
 
-// options are those of a host on the node.
-func (o *leader) options() Options {
+// options returns the Host options for this node.
+func (o *groupFixture) options() Options {
 	return Options{
 		Host: o.system, Runtime: actors.Goroutines{},
 		Image:        func() *metadata.Image { return o.image },
 		Replica:      func(storage.RaftGroupID) *replica.Ref { return o.ref },
-		Agreed:       o.agreed,
+		ClusterTime:  o.clusterTime,
 		SyncMetadata: o.syncMeta,
 		Logger:       slog.New(slog.DiscardHandler),
 	}
 }
 
-// do runs a command and returns why it was refused, nil if it ran.
-func do(t *testing.T, c *Host[*group.Coordinator], run Command[*group.Coordinator]) *protocol.Error {
+// runCommand waits for a command and returns its rejection error, if any.
+func runCommand(t *testing.T, c *Host[*group.Coordinator], run Command[*group.Coordinator]) *protocol.Error {
 	t.Helper()
 	outcome := make(chan *protocol.Error, 1)
-	c.Do("group", func(now int64, core *group.Coordinator) {
-		run(now, core)
+	c.Do("group", func(now int64, machine *group.Coordinator) {
+		run(now, machine)
 		outcome <- nil
 	}, func(err *protocol.Error) { outcome <- err })
 	select {
 	case err := <-outcome:
 		return err
 	case <-time.After(20 * time.Second):
-		t.Fatal("neither run nor refused")
+		t.Fatal("timed out waiting for the command")
 		return nil
 	}
 }
 
-func commit(t *testing.T, c *Host[*group.Coordinator], at int64) {
+func commitOffset(t *testing.T, c *Host[*group.Coordinator], at int64) {
 	t.Helper()
 	r := kmsg.NewPtrOffsetCommitRequest()
 	topic, p := kmsg.NewOffsetCommitRequestTopic(), kmsg.NewOffsetCommitRequestTopicPartition()
 	topic.Topic, p.Offset = "t", at
 	topic.Partitions = append(topic.Partitions, p)
 	r.Version, r.Group, r.Generation, r.Topics = 9, "group", -1, append(r.Topics, topic)
-	answer := make(chan int16, 1)
-	refused := do(t, c, func(now int64, core *group.Coordinator) {
-		core.Commit(now, r, func(string) ([16]byte, int) { return [16]byte{1}, 1 }, func(r kmsg.Response) {
-			answer <- r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+	response := make(chan int16, 1)
+	rejection := runCommand(t, c, func(now int64, machine *group.Coordinator) {
+		machine.Commit(now, r, func(string) ([16]byte, int) { return [16]byte{1}, 1 }, func(r kmsg.Response) {
+			response <- r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 		})
 	})
-	if refused != nil {
-		t.Fatal(refused)
+	if rejection != nil {
+		t.Fatal(rejection)
 	}
 	select {
-	case code := <-answer:
+	case code := <-response:
 		if code != 0 {
 			t.Fatal(kerr.ErrorForCode(code))
 		}
 	case <-time.After(20 * time.Second):
-		t.Fatal("the commit is not answered")
+		t.Fatal("timed out waiting for the commit response")
 	}
 }
 
 func committedOffset(t *testing.T, c *Host[*group.Coordinator]) (at int64) {
 	t.Helper()
-	if refused := do(t, c, func(_ int64, core *group.Coordinator) {
-		at = core.Fetch("group", "t", [16]byte{1}, []int32{0})[0].Offset
-	}); refused != nil {
-		t.Fatal(refused)
+	if rejection := runCommand(t, c, func(_ int64, machine *group.Coordinator) {
+		at = machine.Fetch("group", "t", [16]byte{1}, []int32{0})[0].Offset
+	}); rejection != nil {
+		t.Fatal(rejection)
 	}
 	return at
 }
 
-// What was acknowledged is in the log: the next coordinator of the partition has it, and so has one
-// that was stopped and asked again.
-func TestCoordinatorsLoadWhatWasCommitted(t *testing.T) {
-	o := lead(t)
-	first := o.coordinators()
+// Acknowledged offsets survive a coordinator restart.
+func TestCoordinatorLoadsCommittedOffsets(t *testing.T) {
+	o := newGroupFixture(t)
+	first := o.newHost()
 	if at := committedOffset(t, first); at != -1 {
-		t.Errorf("a group that never committed is at %d", at)
+		t.Errorf("initial offset = %d, want -1", at)
 	}
-	commit(t, first, 5)
-	commit(t, first, 7)
-	if at := committedOffset(t, o.coordinatorsAfter(first)); at != 7 {
-		t.Errorf("the next coordinator has the group at %d, want 7", at)
+	commitOffset(t, first, 5)
+	commitOffset(t, first, 7)
+	if at := committedOffset(t, o.restartHost(first)); at != 7 {
+		t.Errorf("offset after restart = %d, want 7", at)
 	}
 }
 
-// coordinatorsAfter ends some and makes others.
-func (o *leader) coordinatorsAfter(c *Host[*group.Coordinator]) *Host[*group.Coordinator] {
+// restartHost closes c and returns a new Host.
+func (o *groupFixture) restartHost(c *Host[*group.Coordinator]) *Host[*group.Coordinator] {
 	c.Close()
-	return o.coordinators()
+	return o.newHost()
 }
 
-func TestAForgottenCoordinatorIsLoadedAgain(t *testing.T) {
-	o := lead(t)
-	c := o.coordinators()
-	commit(t, c, 5)
-	c.Forget(raftGroup)
-	for limit := time.Now().Add(20 * time.Second); ; { // its name is free once it has stopped
-		outcome := do(t, c, func(int64, *group.Coordinator) {})
+func TestStoppedCoordinatorReloads(t *testing.T) {
+	o := newGroupFixture(t)
+	c := o.newHost()
+	commitOffset(t, c, 5)
+	c.StopCoordinator(raftGroup)
+	for limit := time.Now().Add(20 * time.Second); ; { // Retry until the old actor releases its name.
+		outcome := runCommand(t, c, func(int64, *group.Coordinator) {})
 		if outcome == nil {
 			break
 		}
@@ -233,34 +232,34 @@ func TestAForgottenCoordinatorIsLoadedAgain(t *testing.T) {
 		}
 	}
 	if at := committedOffset(t, c); at != 5 {
-		t.Errorf("the group is at %d, want 5", at)
+		t.Errorf("offset = %d, want 5", at)
 	}
 }
 
-func TestWhoDoesNotCoordinateSaysSo(t *testing.T) {
-	o := lead(t)
-	c := o.coordinators()
-	never := func(int64, *group.Coordinator) { t.Error("it ran") }
-	wants := func(what string, want *kerr.Error) {
+func TestUnavailableCoordinatorErrors(t *testing.T) {
+	o := newGroupFixture(t)
+	c := o.newHost()
+	never := func(int64, *group.Coordinator) { t.Error("command ran unexpectedly") }
+	expectError := func(name string, want *kerr.Error) {
 		t.Helper()
-		if got := do(t, c, never); got == nil || got.Kafka != want {
-			t.Errorf("%s: %v, want %s", what, got, want.Message)
+		if got := runCommand(t, c, never); got == nil || got.Kafka != want {
+			t.Errorf("%s: %v, want %s", name, got, want.Message)
 		}
 	}
-	if n := c.Each(func(int64, *group.Coordinator) {}, func(*protocol.Error) {}); n != 1 {
+	if n := c.DoAll(func(int64, *group.Coordinator) {}, func(*protocol.Error) {}); n != 1 {
 		t.Errorf("%d partitions are led here, want 1", n)
 	}
 	ref := o.ref
 	o.ref = nil
-	wants("the partition is elsewhere", kerr.NotCoordinator)
-	if n := c.Each(never, func(*protocol.Error) {}); n != 0 {
+	expectError("the partition is elsewhere", kerr.NotCoordinator)
+	if n := c.DoAll(never, func(*protocol.Error) {}); n != 0 {
 		t.Errorf("%d partitions are led here, want none", n)
 	}
 	o.ref = ref
 	image := o.image
 	o.image = &metadata.Image{}
-	wants("there is no such topic", kerr.CoordinatorNotAvailable)
+	expectError("missing topic", kerr.CoordinatorNotAvailable)
 	o.image = image
 	c.Close()
-	wants("the node stops", kerr.CoordinatorNotAvailable)
+	expectError("closed host", kerr.CoordinatorNotAvailable)
 }

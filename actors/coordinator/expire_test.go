@@ -16,21 +16,20 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// ahead is a runtime whose clocks are ahead, by more and more.
-type ahead struct {
+// offsetClock advances both the wall and monotonic clocks by an adjustable offset.
+type offsetClock struct {
 	actors.Goroutines
-	by atomic.Int64
+	offset atomic.Int64
 }
 
 // Now implements actors.Runtime.
-func (r *ahead) Now() time.Time { return time.Now().Add(time.Duration(r.by.Load())) }
+func (r *offsetClock) Now() time.Time { return time.Now().Add(time.Duration(r.offset.Load())) }
 
-// Whoever is heard of while a turn takes longer than a session is there still: what it sent lies in
-// the mailbox until the next turn.
-func TestNobodyExpiresWhoWasHeardDuringALongTurn(t *testing.T) {
+// A member whose heartbeat is queued must survive a mailbox batch that outlasts its session.
+func TestSlowBatchDoesNotExpireMember(t *testing.T) {
 	const session = 45_000
-	l, clock := newLed(t), &ahead{}
-	ref := l.lead(toyTopic, toyRaftGroup, toyReplica)
+	l, clock := newTestNode(t), &offsetClock{}
+	ref := l.openLeader(toyTopic, toyRaftGroup, toyReplica)
 	h := New(Kind[*counters]{
 		Name: "counters", Topic: toyTopic, New: newCounters, Partition: func(string, int) int32 { return 0 },
 	}, Options{
@@ -39,63 +38,63 @@ func TestNobodyExpiresWhoWasHeardDuringALongTurn(t *testing.T) {
 	})
 	t.Cleanup(h.Close)
 	var expired atomic.Bool
-	refused, heard := func(err *protocol.Error) { t.Error(err) }, make(chan struct{})
-	hear := func(now int64, c *counters) {
-		c.ring("member", now+session, func(err *kerr.Error) { expired.Store(err == nil) })
+	rejection, processed := func(err *protocol.Error) { t.Error(err) }, make(chan struct{})
+	heartbeat := func(now int64, c *counters) {
+		c.setAlarm("member", now+session, func(err *kerr.Error) { expired.Store(err == nil) })
 	}
-	h.Do("member", hear, refused)
+	h.Do("member", heartbeat, rejection)
 	h.Do("other", func(int64, *counters) {
 		h.Do("member", func(now int64, c *counters) {
-			hear(now, c)
-			close(heard)
-		}, refused)
-		clock.by.Add(int64(60 * time.Second))
-	}, refused)
+			heartbeat(now, c)
+			close(processed)
+		}, rejection)
+		clock.offset.Add(int64(60 * time.Second))
+	}, rejection)
 	select {
-	case <-heard:
-	case <-time.After(answeredWithin):
-		t.Fatal("nobody answers")
+	case <-processed:
+	case <-time.After(responseTimeout):
+		t.Fatal("timed out waiting for the heartbeat")
 	}
 	if expired.Load() {
-		t.Error("a member was removed whose heartbeat had come")
+		t.Error("member expired despite a queued heartbeat")
 	}
 }
 
-// settable is a runtime whose clock on the wall is set, and not the one that it measures by.
-type settable struct {
+// wallJumpClock shifts the wall clock but not the monotonic clock.
+type wallJumpClock struct {
 	actors.Goroutines
-	by atomic.Int64
+	offset atomic.Int64
 }
 
-// Now implements actors.Runtime. Package time has no way to move one of a reading's two clocks.
-func (r *settable) Now() time.Time {
-	by := r.by.Load()
+// Now implements actors.Runtime. It uses unsafe because package time cannot shift only one clock.
+func (r *wallJumpClock) Now() time.Time {
+	by := r.offset.Load()
 	now := time.Now().Add(time.Duration(by))
 	(*struct{ wall, monotonic int64 })(unsafe.Pointer(&now)).monotonic -= by
 	return now
 }
 
-// A session that begins in the turn in which the clock is set forward is as long as any other.
-func TestAClockSetWithinATurnLengthensNoSession(t *testing.T) {
+// A session started in the same mailbox batch as a forward clock jump has the normal duration.
+func TestClockJumpDoesNotExtendSession(t *testing.T) {
 	const session = 45_000
-	l, clock := newLed(t), &settable{}
-	h := hostCounters(l, l.lead(toyTopic, toyRaftGroup, toyReplica), 0)
+	l, clock := newTestNode(t), &wallJumpClock{}
+	h := hostCounters(l, l.openLeader(toyTopic, toyRaftGroup, toyReplica), 0)
 	h.options.Runtime = clock
-	refused, left := func(err *protocol.Error) { t.Error(err) }, make(chan int64, 1)
-	hear := func(now int64, c *counters) {
-		c.ring("member", now+session, func(*kerr.Error) {})
-		h.Do("member", func(now int64, c *counters) { left <- c.alarms["member"].at - now }, refused)
+	rejection, remaining := func(err *protocol.Error) { t.Error(err) }, make(chan int64, 1)
+	heartbeat := func(now int64, c *counters) {
+		c.setAlarm("member", now+session, func(*kerr.Error) {})
+		h.Do("member", func(now int64, c *counters) { remaining <- c.alarms["member"].at - now }, rejection)
 	}
-	h.Do("member", func(int64, *counters) { // these two come in one turn
-		h.Do("member", func(int64, *counters) { clock.by.Store(int64(time.Hour)) }, refused)
-		h.Do("member", hear, refused)
-	}, refused)
+	h.Do("member", func(int64, *counters) { // These two commands share a mailbox batch.
+		h.Do("member", func(int64, *counters) { clock.offset.Store(int64(time.Hour)) }, rejection)
+		h.Do("member", heartbeat, rejection)
+	}, rejection)
 	select {
-	case ms := <-left:
-		if ms > session+setBy {
-			t.Errorf("%d ms are left of a session of %d", ms, session)
+	case ms := <-remaining:
+		if ms > session+minClockJumpMillis {
+			t.Errorf("remaining session = %d ms, want at most %d", ms, session)
 		}
-	case <-time.After(answeredWithin):
-		t.Fatal("nobody answers")
+	case <-time.After(responseTimeout):
+		t.Fatal("timed out waiting for the command")
 	}
 }

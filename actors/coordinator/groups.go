@@ -11,9 +11,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Groups describes the group coordinators. config is read for each core, retention is the time
-// between two looks for expired offsets, and memory is what the groups of a node may take.
-func Groups(config func() group.Config, retention time.Duration, memory int64) Kind[*group.Coordinator] {
+// GroupKind returns the Kind for group coordinators. config is called for each new state machine,
+// retention is the offset expiration interval, and memory is the node-wide limit in bytes.
+func GroupKind(config func() group.Config, retention time.Duration, memory int64) Kind[*group.Coordinator] {
 	return Kind[*group.Coordinator]{
 		Name: "groups", Topic: metadata.ConsumerOffsets, Partition: coordination.PartitionOf,
 		New: func(b coordination.Budget) *group.Coordinator {
@@ -25,8 +25,8 @@ func Groups(config func() group.Config, retention time.Duration, memory int64) K
 	}
 }
 
-// Topics tells what an image knows of topics.
-func Topics(image *metadata.Image) offsets.Topics {
+// TopicLookup returns a function that resolves a topic name to its ID and partition count in image.
+func TopicLookup(image *metadata.Image) offsets.Topics {
 	return func(name string) ([16]byte, int) {
 		t := image.Topics[name]
 		if t == nil {

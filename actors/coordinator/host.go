@@ -16,196 +16,197 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Options are what a host needs of the node. All functions are safe for any goroutine.
+// Options holds a Host's dependencies. All functions must be safe for concurrent use.
 type Options struct {
 	Host    actors.Host
 	Runtime actors.Runtime
 	Image   func() *metadata.Image
-	Replica func(storage.RaftGroupID) *replica.Ref // nil if none runs here
-	// Agreed returns the time by which things expire, of a time on this node's clock; false if it is
-	// not known, then none do. nil is the node's own.
-	Agreed func(now int64) (int64, bool)
-	Room   func() bool // the disk takes writes; nil if always
-	Logger *slog.Logger
+	Replica func(storage.RaftGroupID) *replica.Ref // returns nil if the replica is not local
+	// ClusterTime converts local time to the cluster time used for expiration. If it returns false,
+	// expiration is skipped. If nil, local time is used.
+	ClusterTime  func(now int64) (int64, bool)
+	HasDiskSpace func() bool // nil means always
+	Logger       *slog.Logger
 	// SyncMetadata blocks until Image contains all committed changes. Retention is skipped if it
 	// fails. It must return when the node stops. If it is nil, Image is always current.
 	SyncMetadata func() error
 }
 
-// Host runs the coordinators of one kind on a node: one actor for each partition of the kind's
-// topic that it has been asked about. Safe for any goroutine.
+// Host runs a node's coordinators of one kind. It lazily starts one actor per partition of the
+// kind's topic. It is safe for concurrent use.
 type Host[C coordination.Core] struct {
-	kind     Kind[C]
-	options  Options
-	budget   *budget
-	damaged  atomic.Int64
-	sweeping atomic.Bool // sweepOnce is running
+	kind             Kind[C]
+	options          Options
+	budget           *budget
+	corruptRecords   atomic.Int64
+	retentionRunning atomic.Bool
 
-	// mu is held while an actor is sent a request: none comes after the message that stops it, so all
-	// are answered.
-	mu     sync.Mutex
-	actors map[storage.RaftGroupID]actors.Address
-	closed bool
-	sweep  actors.Timer // nil if the kind has no retention
+	// mu guards the fields below. It is held while sending, so that no request follows an actor's
+	// stop message.
+	mu             sync.Mutex
+	actors         map[storage.RaftGroupID]actors.Address
+	closed         bool
+	retentionTimer actors.Timer // nil if the kind has no retention
 }
 
-// New makes the host of a kind.
+// New returns a Host for kind k and starts its retention timer, if any.
 func New[C coordination.Core](k Kind[C], o Options) *Host[C] {
 	h := &Host[C]{kind: k, options: o, budget: &budget{limit: k.Memory}, actors: make(map[storage.RaftGroupID]actors.Address)}
 	if k.Retention > 0 {
-		h.sweepLater()
+		h.scheduleRetention()
 	}
 	return h
 }
 
-// sweepLater applies retention from time to time, whether or not anybody asks for anything.
-func (h *Host[C]) sweepLater() {
+// scheduleRetention runs retention periodically, independently of client traffic.
+func (h *Host[C]) scheduleRetention() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.closed {
-		h.sweep = h.options.Runtime.After(h.kind.Retention, func() {
-			h.options.Runtime.Go(h.sweepOnce)
-			h.sweepLater()
+		h.retentionTimer = h.options.Runtime.After(h.kind.Retention, func() {
+			h.options.Runtime.Go(h.runRetention)
+			h.scheduleRetention()
 		})
 	}
 }
 
-// sweepOnce applies retention after confirming that the metadata is current. A stale image would,
+// runRetention applies retention after confirming that the metadata is current. A stale image would,
 // for example, make a new topic appear deleted.
-func (h *Host[C]) sweepOnce() {
-	if h.options.Image().Topics[h.kind.Topic] == nil || h.sweeping.Swap(true) {
+func (h *Host[C]) runRetention() {
+	if h.options.Image().Topics[h.kind.Topic] == nil || h.retentionRunning.Swap(true) {
 		return
 	}
-	defer h.sweeping.Store(false)
+	defer h.retentionRunning.Store(false)
 	if h.options.SyncMetadata != nil {
 		if err := h.options.SyncMetadata(); err != nil {
 			h.options.Logger.Info("skipping coordinator state expiration", "kind", h.kind.Name, "error", err)
 			return
 		}
 	}
-	h.Each(h.applyRetention, func(*protocol.Error) {})
+	h.DoAll(h.applyRetention, func(*protocol.Error) {})
 }
 
-// applyRetention has things expire by the earlier of two clocks: they carry the time of the node
-// that took them, and one clock that is ahead must not make all of them old.
-func (h *Host[C]) applyRetention(now int64, core C) {
-	if h.options.Agreed == nil {
-		core.ApplyRetention(now)
-	} else if agreed, ok := h.options.Agreed(now); ok {
-		core.ApplyRetention(min(now, agreed))
+// applyRetention expires state using the earlier of local time and cluster time. Timestamps may
+// come from other nodes, so one fast clock must not expire them all.
+func (h *Host[C]) applyRetention(now int64, machine C) {
+	if h.options.ClusterTime == nil {
+		machine.ApplyRetention(now)
+	} else if clusterTime, ok := h.options.ClusterTime(now); ok {
+		machine.ApplyRetention(min(now, clusterTime))
 	}
 }
 
-// Damaged counts records that could not be read when partitions were loaded.
-func (h *Host[C]) Damaged() int64 { return h.damaged.Load() }
+// CorruptRecords returns the number of unreadable records skipped during loading.
+func (h *Host[C]) CorruptRecords() int64 { return h.corruptRecords.Load() }
 
-// Bytes is about what all cores take in memory.
+// Bytes returns the approximate memory used by all state machines.
 func (h *Host[C]) Bytes() int64 { return h.budget.used.Load() }
 
-// Command is something to do with the core of a partition, on its actor's turn. now is in ms.
-type Command[C coordination.Core] func(now int64, core C)
+// Command is a function that the coordinator actor runs on its state machine. now is in Unix
+// milliseconds.
+type Command[C coordination.Core] func(now int64, machine C)
 
 var (
 	errNotCoordinator = protocol.Errorf(kerr.NotCoordinator, "this node is not the coordinator")
 	errLoading        = protocol.Errorf(kerr.CoordinatorLoadInProgress, "the coordinator is loading")
 )
 
-// request is a Command on its way; refuse is called instead of it if this node does not coordinate.
+// request is a queued Command. reject is called instead of run if the coordinator is unavailable.
 type request[C coordination.Core] struct {
-	run    Command[C]
-	refuse func(*protocol.Error)
-	sure   bool // run only once a majority has said that this node coordinates
+	run          Command[C]
+	reject       func(*protocol.Error)
+	linearizable bool // run only after a quorum confirms leadership
 }
 
-// OnUndelivered implements actors.Asking: the coordinator has stopped.
-func (r *request[C]) OnUndelivered() { r.refuse(errNotCoordinator) }
+// OnUndelivered implements actors.Request. It rejects a request to a stopped coordinator.
+func (r *request[C]) OnUndelivered() { r.reject(errNotCoordinator) }
 
-// Do runs a command at a key's coordinator, or tells refuse why this node cannot. One of the two
-// is called, once, without blocking the caller.
-func (h *Host[C]) Do(key string, run Command[C], refuse func(*protocol.Error)) {
-	h.do(key, &request[C]{run, refuse, false})
+// Do runs a command on the coordinator for key without blocking. Exactly one of run and reject is
+// called, once.
+func (h *Host[C]) Do(key string, run Command[C], reject func(*protocol.Error)) {
+	h.routeByKey(key, &request[C]{run, reject, false})
 }
 
-// Sure is Do for a command that tells what was committed and writes nothing: it runs once a
-// majority has said that this node coordinates. One that was deposed and does not know it yet would
-// tell what was true once.
-func (h *Host[C]) Sure(key string, run Command[C], refuse func(*protocol.Error)) {
-	h.do(key, &request[C]{run, refuse, true})
+// DoLinearizable is like Do, but first confirms leadership with a quorum. Use it for reads, which a
+// deposed leader would otherwise serve from stale state.
+func (h *Host[C]) DoLinearizable(key string, run Command[C], reject func(*protocol.Error)) {
+	h.routeByKey(key, &request[C]{run, reject, true})
 }
 
-func (h *Host[C]) do(key string, r *request[C]) {
+func (h *Host[C]) routeByKey(key string, r *request[C]) {
 	t := h.options.Image().Topics[h.kind.Topic]
 	if t == nil {
-		r.refuse(protocol.Errorf(kerr.CoordinatorNotAvailable, "%s is not there yet", h.kind.Topic))
+		r.reject(protocol.Errorf(kerr.CoordinatorNotAvailable, "topic %s does not exist yet", h.kind.Topic))
 		return
 	}
-	h.at(t.Partitions[h.kind.Partition(key, len(t.Partitions))], r)
+	h.routeToPartition(t.Partitions[h.kind.Partition(key, len(t.Partitions))], r)
 }
 
-// At is Do, or Sure, for a partition of the kind's topic, whatever key it is about.
-func (h *Host[C]) At(partition int32, sure bool, run Command[C], refuse func(*protocol.Error)) {
+// DoAtPartition is like Do or DoLinearizable, but selects the coordinator by partition index.
+func (h *Host[C]) DoAtPartition(partition int32, linearizable bool, run Command[C], reject func(*protocol.Error)) {
 	t := h.options.Image().Topics[h.kind.Topic]
 	if t == nil || partition < 0 || int(partition) >= len(t.Partitions) {
-		refuse(protocol.Errorf(kerr.UnknownTopicOrPartition, "there is no partition %d of %s", partition, h.kind.Topic))
+		reject(protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %s does not exist", partition, h.kind.Topic))
 		return
 	}
-	h.at(t.Partitions[partition], &request[C]{run, refuse, sure})
+	h.routeToPartition(t.Partitions[partition], &request[C]{run, reject, linearizable})
 }
 
-// Each runs a command at every coordinator on this node; refuse is called for those that are
-// loading. Partitions that this node does not lead are passed over.
-func (h *Host[C]) Each(run Command[C], refuse func(*protocol.Error)) (asked int) {
+// DoAll runs a command on the coordinator of every partition that this node leads, and returns
+// their number. Either run or reject is called once per coordinator.
+func (h *Host[C]) DoAll(run Command[C], reject func(*protocol.Error)) (calls int) {
 	t := h.options.Image().Topics[h.kind.Topic]
 	if t == nil {
 		return 0
 	}
 	for _, p := range t.Partitions {
 		if ref := h.options.Replica(p.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
-			asked++
-			h.at(p, &request[C]{run, refuse, false})
+			calls++
+			h.routeToPartition(p, &request[C]{run, reject, false})
 		}
 	}
-	return asked
+	return calls
 }
 
-// Awaken makes the coordinators of all partitions that this node leads. One that is there loads as
-// soon as its replica leads; who has something to do that nobody asks for calls this now and then.
-func (h *Host[C]) Awaken() {
+// StartCoordinators starts the coordinators of all partitions that this node leads. A started
+// coordinator loads whenever its replica becomes leader. Call it periodically for kinds that have
+// background work.
+func (h *Host[C]) StartCoordinators() {
 	t := h.options.Image().Topics[h.kind.Topic]
 	if t == nil {
 		return
 	}
 	for _, p := range t.Partitions {
 		if ref := h.options.Replica(p.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
-			h.awaken(p, ref)
+			h.startCoordinator(p, ref)
 		}
 	}
 }
 
-func (h *Host[C]) awaken(p *metadata.Partition, ref *replica.Ref) {
+func (h *Host[C]) startCoordinator(p *metadata.Partition, ref *replica.Ref) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if _, err := h.actor(p, ref); err != nil {
-		h.options.Logger.Debug("a coordinator could not be started; it is tried again", "kind", h.kind.Name, "error", err)
+	if _, err := h.ensureActorLocked(p, ref); err != nil {
+		h.options.Logger.Debug("failed to start coordinator; will retry", "kind", h.kind.Name, "error", err)
 	}
 }
 
-func (h *Host[C]) at(p *metadata.Partition, r *request[C]) {
+func (h *Host[C]) routeToPartition(p *metadata.Partition, r *request[C]) {
 	ref := h.options.Replica(p.RaftGroup)
 	if ref == nil || ref.View().Role != replica.Leader {
-		r.refuse(errNotCoordinator)
+		r.reject(errNotCoordinator)
 		return
 	}
 	if err := h.send(p, ref, r); err != nil {
-		r.refuse(protocol.Errorf(kerr.CoordinatorNotAvailable, "%v", err))
+		r.reject(protocol.Errorf(kerr.CoordinatorNotAvailable, "%v", err))
 	}
 }
 
-// send gives a request to the actor of a partition, starting it at the first call.
+// send delivers r to the partition's actor, starting the actor if necessary.
 func (h *Host[C]) send(p *metadata.Partition, ref *replica.Ref, r *request[C]) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	address, err := h.actor(p, ref)
+	address, err := h.ensureActorLocked(p, ref)
 	if err != nil {
 		return err
 	}
@@ -213,7 +214,7 @@ func (h *Host[C]) send(p *metadata.Partition, ref *replica.Ref, r *request[C]) e
 	return nil
 }
 
-func (h *Host[C]) actor(p *metadata.Partition, ref *replica.Ref) (actors.Address, error) {
+func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (actors.Address, error) {
 	if h.closed {
 		return nil, fmt.Errorf("this node is stopping")
 	}
@@ -226,14 +227,14 @@ func (h *Host[C]) actor(p *metadata.Partition, ref *replica.Ref) (actors.Address
 		return nil, err
 	}
 	a.send = address.Send
-	a.unwatch = ref.Watch(func() { address.Send(viewed) })
+	a.unwatch = ref.Watch(func() { address.Send(viewChanged) })
 	h.actors[p.RaftGroup] = address
-	address.Send(viewed)
+	address.Send(viewChanged)
 	return address, nil
 }
 
-// Forget stops the coordinator of a shard that is gone from this node.
-func (h *Host[C]) Forget(s storage.RaftGroupID) {
+// StopCoordinator stops the coordinator of a Raft group whose local replica was removed.
+func (h *Host[C]) StopCoordinator(s storage.RaftGroupID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if address := h.actors[s]; address != nil {
@@ -247,8 +248,8 @@ func (h *Host[C]) Close() {
 	var stopped sync.WaitGroup
 	h.mu.Lock()
 	h.closed = true
-	if h.sweep != nil {
-		h.sweep.Stop()
+	if h.retentionTimer != nil {
+		h.retentionTimer.Stop()
 	}
 	for _, address := range h.actors {
 		stopped.Add(1)

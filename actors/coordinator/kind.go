@@ -10,30 +10,30 @@ import (
 
 // Kind describes the coordinators of one topic.
 type Kind[C coordination.Core] struct {
-	// Name is what they coordinate, as it stands in the names of their actors and in the log.
+	// Name identifies the kind in actor names and log messages.
 	Name string
-	// Topic is the internal topic with what they remember.
+	// Topic is the internal topic that stores the coordinator state.
 	Topic string
-	// Partition returns which of so many partitions of the topic a key belongs to.
+	// Partition maps a key to a partition index.
 	Partition func(key string, partitions int) int32
-	// New makes a core that knows nothing yet, and takes its memory from a budget.
+	// New creates an empty state machine that charges its memory to the budget.
 	New func(coordination.Budget) C
-	// Retention is the time between two looks for what was kept for its time; 0 never looks.
+	// Retention is the interval between expiration checks. Zero disables them.
 	Retention time.Duration
-	// Memory is what all cores of a node may take; 0 does not bound it.
+	// Memory is the node-wide state limit in bytes. Zero means unlimited.
 	Memory int64
-	// BatchBytes is how large a batch of writes becomes, 0 is a megabyte. A write that is larger by
-	// itself has one of its own.
+	// BatchBytes is the target record batch size, 1 MiB by default. A larger write gets its own
+	// batch.
 	BatchBytes int
-	// Turned is called after every turn of a core, with the leader epoch that it coordinates in: for
-	// what a core hands out beside its writes. It must not block; nil if there is nothing.
-	Turned func(core C, epoch int32)
+	// AfterBatch, if set, is called with the leader epoch after each mailbox batch, to collect
+	// state machine output other than writes. It must not block.
+	AfterBatch func(machine C, epoch int32)
 }
 
-// batchBytes is Kind.BatchBytes if there is no other.
-const batchBytes = 1 << 20
+// defaultBatchBytes is the default for Kind.BatchBytes.
+const defaultBatchBytes = 1 << 20
 
-// budget is the memory of all cores of a kind on a node; it is a coordination.Budget.
+// budget implements coordination.Budget for all of a node's state machines of one kind.
 type budget struct {
 	limit int64
 	used  atomic.Int64

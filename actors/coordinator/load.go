@@ -11,77 +11,77 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// reloadPause is how soon after a failed write or load a partition is loaded anew: what failed
-// is likely to fail again.
-const reloadPause = time.Second
+// reloadBackoff delays a reload after a failed write or load, because an immediate retry would
+// probably fail.
+const reloadBackoff = time.Second
 
-// look begins to load when this node has begun to lead, and drops everything when it does not lead
-// any more.
-func (c *coordinator[C]) look() {
+// syncWithLeadership starts loading when the replica leads a new epoch, and discards the state when
+// leadership is lost.
+func (c *coordinator[C]) syncWithLeadership() {
 	v := c.ref.View()
-	leads := v.Role == replica.Leader
-	if leads && v.Epoch == c.epoch && c.state != idle {
+	isLeader := v.Role == replica.Leader
+	if isLeader && v.Epoch == c.epoch && c.state != idle {
 		return
 	}
 	c.abandon(errNotCoordinator)
-	if !leads {
+	if !isLeader {
 		return
 	}
 	c.epoch, c.state = v.Epoch, loading
-	life := c.life
-	if pause := reloadPause - c.options.Runtime.Now().Sub(c.failed); !c.failed.IsZero() && pause > 0 {
-		c.options.Runtime.After(pause, func() { c.send(&resumed{life}) })
+	gen := c.generation
+	if pause := reloadBackoff - c.options.Runtime.Now().Sub(c.lastFailure); !c.lastFailure.IsZero() && pause > 0 {
+		c.options.Runtime.After(pause, func() { c.send(&backoffExpired{gen}) })
 		return
 	}
-	c.settle()
+	c.sendBarrier()
 }
 
-// resumed goes on after the pause.
-func (c *coordinator[C]) resumed(m *resumed) {
-	if m.life == c.life && c.state == loading {
-		c.settle()
+// onBackoffExpired resumes loading after reloadBackoff.
+func (c *coordinator[C]) onBackoffExpired(m *backoffExpired) {
+	if m.generation == c.generation && c.state == loading {
+		c.sendBarrier()
 	}
 }
 
-// settle waits until what is in the log is committed: the coordinator before this one, on this node
-// or another, may have appended what is not yet.
-func (c *coordinator[C]) settle() {
-	life := c.life
-	c.led = c.options.Runtime.Now() // or nothing is loaded
-	c.ref.Send(&replica.Barrier{Epoch: c.epoch, Done: func(err *protocol.Error) { c.send(&settled{life, err}) }})
+// sendBarrier requests a notification when the entire log is committed. The previous coordinator
+// may have left uncommitted writes.
+func (c *coordinator[C]) sendBarrier() {
+	gen := c.generation
+	c.leaseStart = c.options.Runtime.Now() // only used if the load succeeds
+	c.ref.Send(&replica.Barrier{Epoch: c.epoch, Done: func(err *protocol.Error) { c.send(&barrierResult{gen, err}) }})
 }
 
-func (c *coordinator[C]) settled(m *settled) {
-	if m.life != c.life || c.state != loading {
+func (c *coordinator[C]) onBarrierResult(m *barrierResult) {
+	if m.generation != c.generation || c.state != loading {
 		return
 	}
 	if m.err != nil {
-		c.abandon(errNotCoordinator) // the next view, or request, tries again
+		c.abandon(errNotCoordinator) // the next view change or request retries
 		return
 	}
-	v, core := c.ref.View(), c.kind.New(c.host.budget)
+	v, machine := c.ref.View(), c.kind.New(c.host.budget)
 	c.options.Runtime.Go(func() {
-		l := &loaded[C]{life: m.life, core: core, began: c.options.Runtime.Now()}
-		l.err = load(l.core, v, v.LogStart, v.HighWatermark, &l.damaged)
-		l.core.Loaded(l.began.Add(trustedFor).UnixMilli()) // the one before may answer until then
+		l := &loadResult[C]{generation: m.generation, machine: machine, startedAt: c.options.Runtime.Now()}
+		l.err = replayLog(l.machine, v, v.LogStart, v.HighWatermark, &l.corrupt)
+		l.machine.Loaded(l.startedAt.Add(leaseDuration).UnixMilli()) // the predecessor's lease may last until then
 		c.send(l)
 	})
 }
 
-// damaged are records that could not be read.
-type damaged struct {
+// corruptRecords summarizes the records skipped during a load.
+type corruptRecords struct {
 	records int64
 	first   error
 }
 
-// log is what a core is loaded from: the committed records of a partition.
-type log interface {
+// committedLog reads a partition's committed records.
+type committedLog interface {
 	Read(offset int64, limits logreader.Limits) ([]logreader.Chunk, error)
 }
 
-// load replays the committed records of a partition up to its high watermark. What cannot be read
-// to there is an error: a core that was loaded in part would have lost what was acknowledged.
-func load(core coordination.Core, from log, start, end int64, d *damaged) error {
+// replayLog applies the records in [start, end) to machine. It fails if it cannot reach end,
+// because a partial load would lose acknowledged writes.
+func replayLog(machine coordination.Core, from committedLog, start, end int64, d *corruptRecords) error {
 	for offset := start; offset < end; {
 		chunks, err := from.Read(offset, logreader.Limits{MaxBytes: loadBytes, MinOne: true, Upto: end})
 		if err != nil {
@@ -94,30 +94,30 @@ func load(core coordination.Core, from log, start, end int64, d *damaged) error 
 				if !ok {
 					break
 				}
-				if err := replay(core, b, d); err != nil {
+				if err := replayBatch(machine, b, d); err != nil {
 					return err
 				}
 				offset, rest = b.NextOffset(), after
 			}
 		}
 		if offset <= before {
-			return fmt.Errorf("nothing can be read at offset %d, the committed records end at %d", offset, end)
+			return fmt.Errorf("no readable batch at offset %d, before high watermark %d", offset, end)
 		}
 	}
 	return nil
 }
 
-// loadBytes is how much is read at once.
+// loadBytes is the read size used during loading.
 const loadBytes = 1 << 20
 
-func replay(core coordination.Core, b batch.Batch, d *damaged) error {
+func replayBatch(machine coordination.Core, b batch.Batch, d *corruptRecords) error {
 	records, err := b.Records()
 	if err != nil {
 		return err
 	}
-	by := producerOf(b)
+	producer := producerOf(b)
 	for _, r := range records {
-		if err := core.Replay(by, coordination.Record{Key: r.Key, Value: r.Value, At: r.Timestamp}); err != nil {
+		if err := machine.Replay(producer, coordination.Record{Key: r.Key, Value: r.Value, At: r.Timestamp}); err != nil {
 			d.records++
 			if d.first == nil {
 				d.first = err
@@ -127,44 +127,43 @@ func replay(core coordination.Core, b batch.Batch, d *damaged) error {
 	return nil
 }
 
-func (c *coordinator[C]) loaded(m *loaded[C]) {
-	if m.life != c.life {
+func (c *coordinator[C]) onLoadResult(m *loadResult[C]) {
+	if m.generation != c.generation {
 		m.OnUndelivered()
 		return
 	}
 	if m.err != nil {
-		c.options.Logger.Error("a coordinator could not load its partition; clients are told to try again", "kind", c.kind.Name, "actor", c.name, "error", m.err)
-		m.core.Abandon(errLoading.Kafka)
+		c.options.Logger.Error("coordinator failed to load its partition; clients will retry", "kind", c.kind.Name, "actor", c.name, "error", m.err)
+		m.machine.Abandon(errLoading.Kafka)
 		c.abandon(errLoading) // the next request tries again, after a pause
-		c.failed = c.options.Runtime.Now()
+		c.lastFailure = c.options.Runtime.Now()
 		return
 	}
-	if n := m.damaged.records; n > 0 {
-		c.host.damaged.Add(n)
-		c.options.Logger.Error("a coordinator left out records that cannot be read", "kind", c.kind.Name,
-			"actor", c.name, "records", n, "first_error", m.damaged.first)
+	if n := m.corrupt.records; n > 0 {
+		c.host.corruptRecords.Add(n)
+		c.options.Logger.Error("coordinator skipped unreadable records during load", "kind", c.kind.Name,
+			"actor", c.name, "records", n, "first_error", m.corrupt.first)
 	}
-	c.state, c.core, c.looked = serving, m.core, m.began
-	c.follow()
-	c.dequeue(nil)
+	c.state, c.machine, c.lastClockCheck = serving, m.machine, m.startedAt
+	c.adjustForClockJump()
+	c.drainQueue(nil)
 }
 
-// OnUndelivered implements actors.Asking: the coordinator has stopped while its core was loaded,
-// which gives its memory back.
-func (l *loaded[C]) OnUndelivered() { l.core.Abandon(errNotCoordinator.Kafka) }
+// OnUndelivered implements actors.Request. It releases the memory of a state machine whose
+// coordinator stopped during the load.
+func (l *loadResult[C]) OnUndelivered() { l.machine.Abandon(errNotCoordinator.Kafka) }
 
-// abandon answers everybody who waits with an error, and lets go of the core: whoever coordinates
-// next loads another.
+// abandon fails all waiting requests, discards the state machine and starts a new generation.
 func (c *coordinator[C]) abandon(cause *protocol.Error) {
-	was, core := c.state, c.core
+	previous, machine := c.state, c.machine
 	var none C
-	c.state, c.epoch, c.core, c.life = idle, -1, none, new(life)
-	c.dequeue(cause)
-	if was == serving {
-		core.Abandon(coordination.Translate(cause))
+	c.state, c.epoch, c.machine, c.generation = idle, -1, none, new(generation)
+	c.drainQueue(cause)
+	if previous == serving {
+		machine.Abandon(coordination.Translate(cause))
 	}
-	for _, m := range c.unsure {
-		m.refuse(errNotCoordinator)
+	for _, m := range c.awaitingConfirmation {
+		m.reject(errNotCoordinator)
 	}
-	c.unsure = nil
+	c.awaitingConfirmation = nil
 }

@@ -10,122 +10,124 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Sought is what topics are looked for by: whoever wants the same of one image finds the same.
-type Sought struct {
-	Image *metadata.Image
-	Regex string // as consumer.WholeNames has it
-	By    any    // who may know of some; comparable
+// TopicQuery identifies a topic search. Equal queries have equal results.
+type TopicQuery struct {
+	Image  *metadata.Image
+	Regex  string // must match the entire topic name
+	Client any    // authorization identity; must be comparable
 }
 
-// search is one that is under way.
-type search struct {
-	over  chan struct{}
-	found []string
-	done  bool // nobody called it off
+// topicSearch is a running search, shared by callers with equal queries.
+type topicSearch struct {
+	finished chan struct{}
+	found    []string
+	complete bool // false if canceled
 }
 
-// seeker is who has topics looked for.
-type seeker struct {
-	turn     actors.Semaphore
-	searches int // under way, or waiting for the turn
+// searchClient serializes the searches of one client.
+type searchClient struct {
+	semaphore actors.Semaphore
+	searches  int // running or waiting
 }
 
-// searchMS is how long one search goes on before it is another's turn.
-const searchMS = 1
+// searchSliceMillis is the time slice after which a search yields.
+const searchSliceMillis = 1
 
-// Search returns the topics, in order, that a regular expression matches and somebody may know
-// of; none if gone is closed before all were looked at.
-// Some expressions take a second for all names, and clients choose them. So this is for those who
-// may wait, not for coordinators: one search goes on at a time on a node, and after a moment the
-// next does. Each client has one among them, however many it begins. Those who seek the same
-// together wait for one.
-func (s *TopicsSeen) Search(r actors.Runtime, what Sought, gone <-chan struct{}, may func(name string) bool) []string {
+// Search returns the sorted names of the authorized topics that match query, or nil if canceled is
+// closed first.
+//
+// Client-supplied expressions can take a second to evaluate, so coordinator actors must not call
+// Search. Searches run one at a time in short time slices, with at most one active search per
+// client. Concurrent equal queries share one search.
+func (s *TopicTracker) Search(r actors.Runtime, query TopicQuery, canceled <-chan struct{}, isAuthorized func(name string) bool) []string {
 	for {
-		one, begun := s.begin(what)
-		if !begun {
-			one.found, one.done = s.alone(r, what, gone, may)
-			s.end(what, one)
-			return one.found
+		search, running := s.joinSearch(query)
+		if !running {
+			search.found, search.complete = s.runForClient(r, query, canceled, isAuthorized)
+			s.finishSearch(query, search)
+			return search.found
 		}
-		if r.Wait(actors.Forever, one.over, gone) == 1 {
+		if r.Wait(actors.Forever, search.finished, canceled) == 1 {
 			return nil
 		}
-		if one.done {
-			return one.found
+		if search.complete {
+			return search.found
 		}
 	}
 }
 
-// begin returns the search for something, and whether it was under way before.
-func (s *TopicsSeen) begin(what Sought) (one *search, begun bool) {
+// joinSearch returns the search for query, creating it if necessary, and whether it was already
+// running.
+func (s *TopicTracker) joinSearch(query TopicQuery) (search *topicSearch, running bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.turn == nil {
-		s.turn, s.searches, s.seekers = actors.NewSemaphore(), make(map[Sought]*search), make(map[any]*seeker)
+	if s.semaphore == nil {
+		s.semaphore, s.searches, s.clients = actors.NewSemaphore(), make(map[TopicQuery]*topicSearch), make(map[any]*searchClient)
 	}
-	if one, begun = s.searches[what]; !begun {
-		one = &search{over: make(chan struct{})}
-		s.searches[what] = one
+	if search, running = s.searches[query]; !running {
+		search = &topicSearch{finished: make(chan struct{})}
+		s.searches[query] = search
 	}
-	return one, begun
+	return search, running
 }
 
-func (s *TopicsSeen) end(what Sought, one *search) {
+func (s *TopicTracker) finishSearch(query TopicQuery, search *topicSearch) {
 	s.mu.Lock()
-	delete(s.searches, what)
+	delete(s.searches, query)
 	s.mu.Unlock()
-	close(one.over)
+	close(search.finished)
 }
 
-// alone searches once no other search of the same client is under way. Until then it holds
-// nothing: a client may begin thousands.
-func (s *TopicsSeen) alone(r actors.Runtime, what Sought, gone <-chan struct{}, may func(name string) bool) (found []string, done bool) {
-	by := s.enter(what.By)
-	defer s.leave(what.By, by)
-	if r.Wait(actors.Forever, by.turn, gone) == 1 {
+// runForClient runs query after the client's earlier searches finish. It allocates no search state
+// while waiting, because a client can queue thousands.
+func (s *TopicTracker) runForClient(r actors.Runtime, query TopicQuery, canceled <-chan struct{}, isAuthorized func(name string) bool) (found []string, done bool) {
+	client := s.acquireClient(query.Client)
+	defer s.releaseClient(query.Client, client)
+	if r.Wait(actors.Forever, client.semaphore, canceled) == 1 {
 		return nil, false
 	}
-	defer by.turn.Release()
-	return what.among(r, s.turn, gone, may)
+	defer client.semaphore.Release()
+	return query.matchTopics(r, s.semaphore, canceled, isAuthorized)
 }
 
-func (s *TopicsSeen) enter(who any) *seeker {
+func (s *TopicTracker) acquireClient(key any) *searchClient {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	by := s.seekers[who]
-	if by == nil {
-		by = &seeker{turn: actors.NewSemaphore()}
-		s.seekers[who] = by
+	client := s.clients[key]
+	if client == nil {
+		client = &searchClient{semaphore: actors.NewSemaphore()}
+		s.clients[key] = client
 	}
-	by.searches++
-	return by
+	client.searches++
+	return client
 }
 
-func (s *TopicsSeen) leave(who any, by *seeker) {
+func (s *TopicTracker) releaseClient(key any, client *searchClient) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if by.searches--; by.searches == 0 {
-		delete(s.seekers, who)
+	if client.searches--; client.searches == 0 {
+		delete(s.clients, key)
 	}
 }
 
-// among goes through all topics, a part at each turn; done is false if gone was closed before.
-func (w Sought) among(r actors.Runtime, turn actors.Semaphore, gone <-chan struct{}, may func(name string) bool) (found []string, done bool) {
+// matchTopics scans all topics, holding semaphore for one time slice at a time. done is false if
+// the scan was canceled.
+func (w TopicQuery) matchTopics(r actors.Runtime, semaphore actors.Semaphore, canceled <-chan struct{}, isAuthorized func(name string) bool) (found []string, done bool) {
 	pattern, err := consumer.WholeNames(w.Regex)
 	if err != nil {
-		return nil, true // as the group says to who asked
+		return nil, true // the group coordinator reports invalid expressions
 	}
 	names := slices.Collect(maps.Keys(w.Image.Topics))
 	for len(names) > 0 {
-		if r.Wait(actors.Forever, turn, gone) == 1 {
+		if r.Wait(actors.Forever, semaphore, canceled) == 1 {
 			return nil, false
 		}
-		for end := r.Now().Add(searchMS * time.Millisecond); len(names) > 0 && !r.Now().After(end); names = names[1:] {
-			if pattern.MatchString(names[0]) && may(names[0]) {
+		for end := r.Now().Add(searchSliceMillis * time.Millisecond); len(names) > 0 && !r.Now().After(end); names = names[1:] {
+			if pattern.MatchString(names[0]) && isAuthorized(names[0]) {
 				found = append(found, names[0])
 			}
 		}
-		turn.Release()
+		semaphore.Release()
 	}
 	slices.Sort(found)
 	return found, true

@@ -7,36 +7,35 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// TopicsSeen tells when there are other topics than before, or larger ones, and looks for some.
-// Most images differ in something else, and to look for the topics of every group costs more than
-// to compare two images.
-// Safe for any goroutine; the zero value is ready for use.
-type TopicsSeen struct {
-	mu    sync.Mutex
-	image *metadata.Image // the newest that was looked at
-	since uint64          // index of the first image with these topics
+// TopicTracker detects changes to the set of topics and their partition counts, and runs regex
+// searches. Most metadata updates change neither, and comparing images is cheaper than resolving
+// every group's subscriptions. It is safe for concurrent use, and the zero value is ready.
+type TopicTracker struct {
+	mu      sync.Mutex
+	image   *metadata.Image // latest image seen
+	version uint64          // index of the first image with these topics
 
-	turn     actors.Semaphore // of those who search; nil before the first
-	searches map[Sought]*search
-	seekers  map[any]*seeker // by Sought.By
+	semaphore actors.Semaphore // held by the running search; created lazily
+	searches  map[TopicQuery]*topicSearch
+	clients   map[any]*searchClient // by TopicQuery.Client
 }
 
-// Version returns the index of the first image that had an image's topics, as far as is known
-// here.
-func (s *TopicsSeen) Version(image *metadata.Image) uint64 {
+// Version returns the index of the earliest observed image since which the topics of image are
+// unchanged.
+func (s *TopicTracker) Version(image *metadata.Image) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.image != nil && image.Index < s.image.Index {
-		return min(s.since, image.Index) // nobody is to take what comes next for older
+		return min(s.version, image.Index) // must not exceed the version of a later image
 	}
 	if s.image == nil || !sameTopics(s.image, image) {
-		s.since = image.Index
+		s.version = image.Index
 	}
 	s.image = image
-	return s.since
+	return s.version
 }
 
-// sameTopics reports whether two images have the same topics of the same size.
+// sameTopics reports whether two images have the same topics and partition counts.
 func sameTopics(a, b *metadata.Image) bool {
 	if a == b {
 		return true

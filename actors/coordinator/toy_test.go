@@ -18,17 +18,17 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// counters is a core that counts for its clients, one number a key.
+// counters is a minimal state machine with one counter per key.
 type counters struct {
 	coordination.Uncommitted
 	writer coordination.Writer
 	memory coordination.Account
 	counts map[string]int64
 	alarms map[string]alarm // by key
-	loaded int64            // when what no record says began
+	loaded int64            // session start time supplied after loading
 }
 
-// alarm is an answer that leaves at a time.
+// alarm is a response scheduled for a deadline.
 type alarm struct {
 	at    int64
 	reply func(*kerr.Error)
@@ -40,28 +40,28 @@ func newCounters(b coordination.Budget) *counters {
 	return c
 }
 
-// counted says that a key has a count, 0 that it is not there.
-type counted struct {
+// counterChange sets a counter. Zero deletes it.
+type counterChange struct {
 	in    *counters
 	key   string
 	count int64
 }
 
 func (c *counters) decode(_ coordination.Producer, r coordination.Record) (coordination.Change, error) {
-	change := &counted{in: c, key: string(r.Key)}
+	change := &counterChange{in: c, key: string(r.Key)}
 	switch len(r.Value) {
 	case 0:
 	case 8:
 		change.count = int64(binary.BigEndian.Uint64(r.Value))
 	default:
-		return nil, fmt.Errorf("a count of %d bytes", len(r.Value))
+		return nil, fmt.Errorf("invalid counter value: got %d bytes, want 0 or 8", len(r.Value))
 	}
 	return change, nil
 }
 
-func (c *counted) Key() string { return c.key }
+func (c *counterChange) Key() string { return c.key }
 
-func (c *counted) Record() coordination.Record {
+func (c *counterChange) Record() coordination.Record {
 	r := coordination.Record{Key: []byte(c.key)}
 	if c.count != 0 {
 		r.Value = binary.BigEndian.AppendUint64(nil, uint64(c.count))
@@ -69,7 +69,7 @@ func (c *counted) Record() coordination.Record {
 	return r
 }
 
-func (c *counted) Apply() {
+func (c *counterChange) Apply() {
 	before := c.in.counts[c.key]
 	c.in.memory.Charge(c.count - before)
 	if c.in.counts[c.key] = c.count; c.count == 0 {
@@ -77,9 +77,9 @@ func (c *counted) Apply() {
 	}
 }
 
-// add adds to a count; done is told what it came to.
+// add increments a counter and passes the committed value to done.
 func (c *counters) add(key string, n int64, done func(int64, *kerr.Error)) {
-	change := &counted{in: c, key: key, count: c.counts[key] + n}
+	change := &counterChange{in: c, key: key, count: c.counts[key] + n}
 	if err := c.writer.Write(key, []coordination.Record{change.Record()}); err != nil {
 		done(0, err)
 		return
@@ -88,8 +88,8 @@ func (c *counters) add(key string, n int64, done func(int64, *kerr.Error)) {
 	c.When(key, func(err *kerr.Error) { done(count, err) })
 }
 
-// ring has an answer leave at a time.
-func (c *counters) ring(key string, at int64, reply func(*kerr.Error)) {
+// setAlarm schedules reply for the given time.
+func (c *counters) setAlarm(key string, at int64, reply func(*kerr.Error)) {
 	c.alarms[key] = alarm{at, reply}
 }
 
@@ -140,11 +140,11 @@ func (c *counters) Abandon(cause *kerr.Error) {
 const (
 	toyTopic                 = "__counters"
 	toyRaftGroup, toyReplica = storage.RaftGroupID(301), storage.ReplicaID(2 << 33)
-	answeredWithin           = 20 * time.Second
+	responseTimeout          = 20 * time.Second
 )
 
-// hostCounters runs counters beside whatever else the node coordinates.
-func hostCounters(l *led, ref *replica.Ref, retention time.Duration) *Host[*counters] {
+// hostCounters starts a Host for counters on l.
+func hostCounters(l *testNode, ref *replica.Ref, retention time.Duration) *Host[*counters] {
 	h := New(Kind[*counters]{
 		Name: "counters", Topic: toyTopic, New: newCounters, Retention: retention, BatchBytes: 64,
 		Partition: func(key string, partitions int) int32 { return int32(len(key) % partitions) },
@@ -162,45 +162,45 @@ func hostCounters(l *led, ref *replica.Ref, retention time.Duration) *Host[*coun
 	return h
 }
 
-// add adds to a count at its coordinator and returns what it came to.
-func add(t *testing.T, h *Host[*counters], key string, n int64) int64 {
+// incrementCounter adds n to a counter and returns the committed value.
+func incrementCounter(t *testing.T, h *Host[*counters], key string, n int64) int64 {
 	t.Helper()
 	type outcome struct {
 		count int64
 		err   error
 	}
-	told := make(chan outcome, 1)
+	results := make(chan outcome, 1)
 	h.Do(key, func(_ int64, c *counters) {
 		c.add(key, n, func(count int64, err *kerr.Error) {
 			if err != nil {
-				told <- outcome{err: err}
+				results <- outcome{err: err}
 				return
 			}
-			told <- outcome{count: count}
+			results <- outcome{count: count}
 		})
-	}, func(err *protocol.Error) { told <- outcome{err: err} })
+	}, func(err *protocol.Error) { results <- outcome{err: err} })
 	select {
-	case o := <-told:
+	case o := <-results:
 		if o.err != nil {
 			t.Fatal(o.err)
 		}
 		return o.count
-	case <-time.After(answeredWithin):
-		t.Fatal("nobody answers")
+	case <-time.After(responseTimeout):
+		t.Fatal("timed out waiting for the response")
 		return 0
 	}
 }
 
-// The host knows nothing of groups: counters over another topic run beside them, are written,
-// loaded, woken, told to apply retention and abandoned by the same code, and have their own memory.
-func TestAnyCoreIsHosted(t *testing.T) {
-	o := lead(t)
-	groups := o.coordinators()
-	ref := o.led.lead(toyTopic, toyRaftGroup, toyReplica)
-	toys := hostCounters(o.led, ref, 0)
-	commit(t, groups, 5)
+// Host is independent of consumer groups. Writes, loading, timers, retention and shutdown work for
+// a second kind, which has a separate memory budget.
+func TestHostRunsCustomStateMachine(t *testing.T) {
+	o := newGroupFixture(t)
+	groups := o.newHost()
+	ref := o.testNode.openLeader(toyTopic, toyRaftGroup, toyReplica)
+	toys := hostCounters(o.testNode, ref, 0)
+	commitOffset(t, groups, 5)
 	for i := range int64(10) {
-		if got := add(t, toys, "a", 1); got != i+1 {
+		if got := incrementCounter(t, toys, "a", 1); got != i+1 {
 			t.Fatalf("the count is %d, want %d", got, i+1)
 		}
 	}
@@ -208,47 +208,47 @@ func TestAnyCoreIsHosted(t *testing.T) {
 		t.Errorf("counters take %d bytes, groups %d", toys.Bytes(), groups.Bytes())
 	}
 
-	rung := make(chan *kerr.Error, 2)
-	toys.Do("a", func(now int64, c *counters) { c.ring("a", now+1, func(err *kerr.Error) { rung <- err }) },
-		func(err *protocol.Error) { rung <- err.Kafka })
-	if err := <-rung; err != nil {
+	fired := make(chan *kerr.Error, 2)
+	toys.Do("a", func(now int64, c *counters) { c.setAlarm("a", now+1, func(err *kerr.Error) { fired <- err }) },
+		func(err *protocol.Error) { fired <- err.Kafka })
+	if err := <-fired; err != nil {
 		t.Errorf("the alarm: %v", err)
 	}
-	toys.Do("a", func(now int64, c *counters) { c.ring("a", now+1e9, func(err *kerr.Error) { rung <- err }) },
-		func(err *protocol.Error) { rung <- err.Kafka })
+	toys.Do("a", func(now int64, c *counters) { c.setAlarm("a", now+1e9, func(err *kerr.Error) { fired <- err }) },
+		func(err *protocol.Error) { fired <- err.Kafka })
 	toys.Close()
-	if err := <-rung; err != kerr.NotCoordinator {
-		t.Errorf("who waited for a coordinator that stopped was told %v", err)
+	if err := <-fired; err != kerr.NotCoordinator {
+		t.Errorf("waiter on stopped coordinator: got %v, want NOT_COORDINATOR", err)
 	}
 	if toys.Bytes() != 0 {
-		t.Errorf("%d bytes were not given back", toys.Bytes())
+		t.Errorf("leaked %d bytes", toys.Bytes())
 	}
 
-	toys = hostCounters(o.led, ref, 0)
-	if got := add(t, toys, "a", 1); got != 11 {
-		t.Errorf("the next coordinator counts to %d, want 11", got)
+	toys = hostCounters(o.testNode, ref, 0)
+	if got := incrementCounter(t, toys, "a", 1); got != 11 {
+		t.Errorf("count after restart = %d, want 11", got)
 	}
 	toys.Close()
-	toys = hostCounters(o.led, ref, time.Millisecond)
-	for end := time.Now().Add(answeredWithin); ; {
-		if got := add(t, toys, "a", 1); got == 1 {
-			break // retention forgot the count before
+	toys = hostCounters(o.testNode, ref, time.Millisecond)
+	for end := time.Now().Add(responseTimeout); ; {
+		if got := incrementCounter(t, toys, "a", 1); got == 1 {
+			break // retention deleted the previous count
 		}
 		if time.Now().After(end) {
 			t.Fatal("retention is not applied")
 		}
 	}
 	if at := committedOffset(t, groups); at != 5 {
-		t.Errorf("the group beside it is at %d, want 5", at)
+		t.Errorf("group offset = %d, want 5", at)
 	}
 }
 
-// A turn's writes are batches of the kind's size.
-func TestABatchIsAsLargeAsItsKindSays(t *testing.T) {
-	l := newLed(t)
-	ref := l.lead(toyTopic, toyRaftGroup, toyReplica)
+// Writes are split according to Kind.BatchBytes.
+func TestKindBatchBytes(t *testing.T) {
+	l := newTestNode(t)
+	ref := l.openLeader(toyTopic, toyRaftGroup, toyReplica)
 	toys := hostCounters(l, ref, 0)
-	add(t, toys, "key", 1)
+	incrementCounter(t, toys, "key", 1)
 	before := ref.View().HighWatermark
 	done := make(chan struct{})
 	toys.Do("key", func(_ int64, c *counters) {
@@ -264,9 +264,9 @@ func TestABatchIsAsLargeAsItsKindSays(t *testing.T) {
 	}
 	batches := 0
 	for _, chunk := range chunks {
-		batches += len(split(t, chunk))
+		batches += len(splitBatches(t, chunk))
 	}
 	if batches != 9 { // each is more than half of 64 bytes
-		t.Errorf("9 writes are %d batches", batches)
+		t.Errorf("got %d batches, want 9", batches)
 	}
 }

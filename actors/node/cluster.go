@@ -59,7 +59,7 @@ func (n *Node) Drain(ctx context.Context) error { return n.leaders.Drain(ctx) }
 func (n *Node) JoinTransaction(j txn.Join, done func(*protocol.Error)) { n.transactions.Join(j, done) }
 
 // EndTransactions implements handler.TxnParticipant.
-func (n *Node) EndTransactions(all []txnmarker.Ending, done func([]txnmarker.Failure)) {
+func (n *Node) EndTransactions(all []txnmarker.Request, done func([]txnmarker.Failure)) {
 	n.replicaMgr.EndTransactions(all, done)
 }
 

@@ -85,15 +85,15 @@ func (h fencingHandler) Handle(r *server.Request, p *server.Pending) {
 
 // openCoordinators creates the group, transaction and share coordinators.
 func (n *Node) openCoordinators() error {
-	kind := coordinator.Groups(n.groupConfig, n.settings().Millis("offsets.retention.check.interval.ms"), n.config.Memory/groupMemoryDivisor)
+	kind := coordinator.GroupKind(n.groupConfig, n.settings().Millis("offsets.retention.check.interval.ms"), n.config.Memory/groupMemoryDivisor)
 	options := coordinator.Options{
-		Host:    n.host,
-		Runtime: n.nodeCtx,
-		Image:   n.Image,
-		Replica: n.Replica,
-		Agreed:  func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
-		Room:    n.space.HasSpace,
-		Logger:  n.nodeCtx.Log,
+		Host:         n.host,
+		Runtime:      n.nodeCtx,
+		Image:        n.Image,
+		Replica:      n.Replica,
+		ClusterTime:  func(now int64) (int64, bool) { return n.logMgr.ToClusterTime(now) },
+		HasDiskSpace: n.space.HasSpace,
+		Logger:       n.nodeCtx.Log,
 
 		SyncMetadata: n.metaSync.Sync,
 	}
@@ -126,7 +126,7 @@ func (n *Node) internalClient() sharemgr.Client {
 
 // endTransactions requests that the target node write transaction markers to the partitions that it
 // leads.
-func (n *Node) endTransactions(ctx context.Context, target metadata.NodeID, endings []txnmarker.Ending) ([]txnmarker.Failure, error) {
+func (n *Node) endTransactions(ctx context.Context, target metadata.NodeID, endings []txnmarker.Request) ([]txnmarker.Failure, error) {
 	if target == n.nodeCtx.ID {
 		return replicamgr.WriteMarkersRPC.CallWith(endings, func(body []byte) ([]byte, error) { return n.callLocal(ctx, replicamgr.WriteMarkersRPC.Name, body) })
 	}
@@ -153,8 +153,8 @@ type coordinators struct{ n *Node }
 
 // Forget implements replicamgr.Groups.
 func (c coordinators) Forget(s storage.RaftGroupID) {
-	c.n.groups.Forget(s)
-	c.n.transactions.Forget(s)
+	c.n.groups.StopCoordinator(s)
+	c.n.transactions.StopCoordinator(s)
 	c.n.shares.Forget(s)
 }
 

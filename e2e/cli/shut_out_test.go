@@ -61,7 +61,7 @@ func shutOut(s shell, id string, of []txnmarker.Topic) {
 	}
 	m := batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: math.MaxInt32}
 	told := make(chan []txnmarker.Failure, 1)
-	s.cluster.Broker(1).Node().EndTransactions([]txnmarker.Ending{{Marker: m, Topics: of}}, func(failed []txnmarker.Failure) { told <- failed })
+	s.cluster.Broker(1).Node().EndTransactions([]txnmarker.Request{{Marker: m, Topics: of}}, func(failed []txnmarker.Failure) { told <- failed })
 	if failed := <-told; len(failed) > 0 {
 		s.t.Fatal(failed)
 	}

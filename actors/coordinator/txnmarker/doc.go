@@ -1,5 +1,5 @@
-// Package txnmarker has the leaders of partitions write the markers that end transactions.
+// Package txnmarker writes transaction commit and abort markers on partition leaders.
 //
-//	Ending   a transaction that is decided, and partitions that are to learn of it
-//	Failure  a partition whose marker is not committed, as far as is known
+// A [Request] lists the partitions of a decided transaction. [Writer] writes the markers and
+// returns a [Failure] for each marker that is not known to be committed.
 package txnmarker

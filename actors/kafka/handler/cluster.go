@@ -126,7 +126,7 @@ type TxnParticipant interface {
 	// coordinator.
 	JoinTransaction(j txn.Join, done func(*protocol.Error))
 	// EndTransactions writes transaction markers. done receives the markers that failed to commit.
-	EndTransactions(all []txnmarker.Ending, done func([]txnmarker.Failure))
+	EndTransactions(all []txnmarker.Request, done func([]txnmarker.Failure))
 }
 
 // BrokerConfig provides this node's configuration, using Kafka's setting names.

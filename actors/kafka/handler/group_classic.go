@@ -10,7 +10,7 @@ import (
 )
 
 // joinGroup has a member join its group.
-func joinGroup(c *Call, seen *coordinator.TopicsSeen) {
+func joinGroup(c *Call, seen *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.JoinGroupRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, core *group.Coordinator) {
 		if core.Consumer.JoinAny(now, c.client(), request, surroundings(c, seen, request.Group), c.Answer) {
@@ -43,7 +43,7 @@ func syncGroup(c *Call) {
 func (c *Call) waits() { c.pending.Keep(len(c.ClientID)) }
 
 // heartbeat keeps a member's session alive.
-func heartbeat(c *Call, seen *coordinator.TopicsSeen) {
+func heartbeat(c *Call, seen *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.HeartbeatRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, core *group.Coordinator) {
 		core.Consumer.HeartbeatAny(now, request, surroundings(c, seen, request.Group), c.Answer)

@@ -26,7 +26,7 @@ var errClassicOnly = protocol.Errorf(kerr.UnsupportedVersion, "The consumer grou
 	"Raise it once every node runs this build, or set group.protocol=classic.", metadata.ClusterVersion, metadata.LevelExtended)
 
 // consumerGroupHeartbeat keeps a member in its group and tells it what it is to read (KIP-848).
-func consumerGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
+func consumerGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.ConsumerGroupHeartbeatRequest)
 	refuse := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
@@ -53,7 +53,7 @@ func consumerGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
 type beat struct {
 	*Call
 	at     Coordinated
-	seen   *coordinator.TopicsSeen
+	seen   *coordinator.TopicTracker
 	line   *beats
 	refuse func(*protocol.Error)
 
@@ -116,7 +116,7 @@ func (b *beat) search() {
 	if b.image == nil {
 		return
 	}
-	what := coordinator.Sought{Image: b.image, Regex: b.found.Regex, By: b.From}
+	what := coordinator.TopicQuery{Image: b.image, Regex: b.found.Regex, Client: b.From}
 	b.found.Topics = b.seen.Search(b.Cluster.Runtime(), what, b.Connection.Closed, func(name string) bool {
 		return b.may(authz.Describe, authz.Topic, name)
 	})
@@ -214,11 +214,11 @@ func (a *attendee) lost(connection uint64) {
 }
 
 // surroundings are what a group's coordinator is told of the cluster, if it asks.
-func surroundings(c *Call, seen *coordinator.TopicsSeen, id string) func() member.Surroundings {
+func surroundings(c *Call, seen *coordinator.TopicTracker, id string) func() member.Surroundings {
 	return func() member.Surroundings { return surroundingsBy(c.Cluster.Image(), c, seen, id) }
 }
 
-func surroundingsBy(image *metadata.Image, c *Call, seen *coordinator.TopicsSeen, id string) member.Surroundings {
+func surroundingsBy(image *metadata.Image, c *Call, seen *coordinator.TopicTracker, id string) member.Surroundings {
 	around := member.Surroundings{
 		Version: seen.Version(image),
 		// of members who may know more than this client

@@ -17,12 +17,12 @@ type Groups interface {
 	// Do runs a command at a group's coordinator, or tells refuse why this node cannot: exactly one of
 	// the two, once.
 	Do(id string, run Command, refuse func(*protocol.Error))
-	// Sure is Do for a command that tells what was committed: it runs once a majority has said that
+	// DoLinearizable is Do for a command that tells what was committed: it runs once a majority has said that
 	// this node coordinates.
-	Sure(id string, run Command, refuse func(*protocol.Error))
-	// Each runs a command at every coordinator on this node, or refuse for it, and returns how many
+	DoLinearizable(id string, run Command, refuse func(*protocol.Error))
+	// DoAll runs a command at every coordinator on this node, or refuse for it, and returns how many
 	// there are.
-	Each(run Command, refuse func(*protocol.Error)) int
+	DoAll(run Command, refuse func(*protocol.Error)) int
 }
 
 // client is who a call comes from, as groups show it.

@@ -28,7 +28,9 @@ func (o one) Do(_ string, do Command, failed func(*protocol.Error)) {
 	o.core.Committed(1, len(o.core.TakeWrites()))
 }
 
-func (o one) Sure(id string, do Command, failed func(*protocol.Error)) { o.Do(id, do, failed) }
+func (o one) DoLinearizable(id string, do Command, failed func(*protocol.Error)) {
+	o.Do(id, do, failed)
+}
 
 // A topic whose id nobody knows is told apart from a partition that its topic does not have.
 func TestOffsetsOfUnknownTopicIDs(t *testing.T) {

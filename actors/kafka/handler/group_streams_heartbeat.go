@@ -26,7 +26,7 @@ import (
 // streamsGroupHeartbeat keeps a member of a Kafka Streams application in its group and tells it its
 // tasks (KIP-1071). Topics of the application that are missing are made before it is answered,
 // if its client has sent the topology that names them.
-func streamsGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
+func streamsGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.StreamsGroupHeartbeatRequest)
 	refuse := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
@@ -74,7 +74,7 @@ func (c *Call) mayWorkWith(topics []string) *protocol.Error {
 	return nil
 }
 
-func streamsSurroundings(c *Call, seen *coordinator.TopicsSeen, id string) streams.Surroundings {
+func streamsSurroundings(c *Call, seen *coordinator.TopicTracker, id string) streams.Surroundings {
 	image := c.Cluster.Image()
 	warmups := int(GroupSetting(c.Cluster, id, "streams.num.warmup.replicas"))
 	if !image.AtLevel4() {

@@ -22,7 +22,7 @@ type Table struct {
 	txns     Transactions
 	shares   Shares
 	sharing  *shareSessions
-	topics   coordinator.TopicsSeen
+	topics   coordinator.TopicTracker
 	handlers map[int16]handler
 	versions []kmsg.ApiVersionsResponseApiKey
 }

@@ -80,6 +80,6 @@ func plain(h func(*Call)) func(*Table) func(*Call) {
 }
 
 // seeing binds a handler that has to know when topics change.
-func seeing(h func(*Call, *coordinator.TopicsSeen)) func(*Table) func(*Call) {
+func seeing(h func(*Call, *coordinator.TopicTracker)) func(*Table) func(*Call) {
 	return func(t *Table) func(*Call) { return func(c *Call) { h(c, &t.topics) } }
 }

@@ -67,7 +67,7 @@ func (g *guarded) AwaitLeaderships(context.Context, func() bool) error { return 
 
 func (g *guarded) JoinTransaction(_ txn.Join, done func(*protocol.Error)) { done(nil) }
 
-func (g *guarded) EndTransactions(_ []txnmarker.Ending, done func([]txnmarker.Failure)) { done(nil) }
+func (g *guarded) EndTransactions(_ []txnmarker.Request, done func([]txnmarker.Failure)) { done(nil) }
 
 func (g *guarded) Ends(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
 	return nil
@@ -89,11 +89,11 @@ func (c *coordinated) Do(_ string, run Command, _ func(*protocol.Error)) {
 	c.core.Committed(1, len(c.core.TakeWrites()))
 }
 
-func (c *coordinated) Sure(id string, run Command, refuse func(*protocol.Error)) {
+func (c *coordinated) DoLinearizable(id string, run Command, refuse func(*protocol.Error)) {
 	c.Do(id, run, refuse)
 }
 
-func (c *coordinated) Each(run Command, refuse func(*protocol.Error)) int {
+func (c *coordinated) DoAll(run Command, refuse func(*protocol.Error)) int {
 	c.Do("", run, refuse)
 	return 1
 }
@@ -106,11 +106,11 @@ func (c *transacted) Do(_ string, run TransactionCommand, _ func(*protocol.Error
 	c.core.Committed(1, len(c.core.TakeWrites()))
 }
 
-func (c *transacted) Sure(id string, run TransactionCommand, refuse func(*protocol.Error)) {
+func (c *transacted) DoLinearizable(id string, run TransactionCommand, refuse func(*protocol.Error)) {
 	c.Do(id, run, refuse)
 }
 
-func (c *transacted) Each(run TransactionCommand, refuse func(*protocol.Error)) int {
+func (c *transacted) DoAll(run TransactionCommand, refuse func(*protocol.Error)) int {
 	c.Do("", run, refuse)
 	return 1
 }

@@ -106,7 +106,7 @@ func (c *Call) TopicsOf(i *metadata.Image, o authz.Operation) []string {
 // topics tells the coordinator of a group of topics' ids and sizes, of those that the client may do
 // something to.
 func (c *Call) topics(o authz.Operation) offsets.Topics {
-	all := coordinator.Topics(c.Cluster.Image())
+	all := coordinator.TopicLookup(c.Cluster.Image())
 	return func(name string) ([16]byte, int) {
 		if !c.may(o, authz.Topic, name) {
 			return [16]byte{}, 0
@@ -173,13 +173,13 @@ func (t Transactional) Sure(run TransactionCommand, refuse func(*protocol.Error)
 		refuse(t.err)
 		return
 	}
-	t.transactions.Sure(t.id, run, refuse)
+	t.transactions.DoLinearizable(t.id, run, refuse)
 }
 
 // TransactionCoordinators is Transactions.Each. What it brings is still to be held against what the
 // client may do.
 func (c *Call) TransactionCoordinators(run TransactionCommand, refuse func(*protocol.Error)) int {
-	return c.transactions.Each(run, refuse)
+	return c.transactions.DoAll(run, refuse)
 }
 
 // Group finds the coordinator of a group to do something to the group.
@@ -212,12 +212,12 @@ func (g Coordinated) Sure(run Command, refuse func(*protocol.Error)) {
 		refuse(g.err)
 		return
 	}
-	g.groups.Sure(g.id, run, refuse)
+	g.groups.DoLinearizable(g.id, run, refuse)
 }
 
 // Coordinators is Groups.Each. What it brings is still to be held against what the client may do.
 func (c *Call) Coordinators(run Command, refuse func(*protocol.Error)) int {
-	return c.groups.Each(run, refuse)
+	return c.groups.DoAll(run, refuse)
 }
 
 // topicNamed finds a topic whatever the client may do: for what the node does for itself, and for
@@ -261,7 +261,7 @@ func allTopics(image *metadata.Image) (all []*metadata.Topic) {
 func eachTopic(image *metadata.Image) iter.Seq[*metadata.Topic] { return maps.Values(image.Topics) }
 
 // anyTopics tells of topics whatever the client may do; see topicNamed.
-func anyTopics(image *metadata.Image) offsets.Topics { return coordinator.Topics(image) }
+func anyTopics(image *metadata.Image) offsets.Topics { return coordinator.TopicLookup(image) }
 
 // topicsByID returns the names of topics whatever the client may do: who shows them sees to that.
 func topicsByID(image *metadata.Image) member.TopicNamed {

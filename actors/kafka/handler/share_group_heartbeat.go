@@ -14,7 +14,7 @@ import (
 
 // shareGroupHeartbeat keeps a member in its share group and tells it where to read (KIP-932). The
 // first one has the topic created in which is kept what groups have done.
-func shareGroupHeartbeat(c *Call, seen *coordinator.TopicsSeen) {
+func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.ShareGroupHeartbeatRequest)
 	refuse := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)

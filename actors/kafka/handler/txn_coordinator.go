@@ -17,8 +17,8 @@ type TransactionCommand = coordinator.Command[*txn.Coordinator]
 type Transactions interface {
 	// Do, Sure and Each are as for Groups, with transactional ids.
 	Do(id string, run TransactionCommand, refuse func(*protocol.Error))
-	Sure(id string, run TransactionCommand, refuse func(*protocol.Error))
-	Each(run TransactionCommand, refuse func(*protocol.Error)) int
+	DoLinearizable(id string, run TransactionCommand, refuse func(*protocol.Error))
+	DoAll(run TransactionCommand, refuse func(*protocol.Error)) int
 	// Identified waits until there are producer ids to hand out, or none can be had soon.
 	Identified()
 }

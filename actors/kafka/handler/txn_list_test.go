@@ -44,7 +44,7 @@ func (tills) take(core *txn.Coordinator, id string) {
 	core.Init(1, r, func(kmsg.Response) {})
 }
 
-func (s tills) Each(run TransactionCommand, _ func(*protocol.Error)) int {
+func (s tills) DoAll(run TransactionCommand, _ func(*protocol.Error)) int {
 	for _, core := range s.cores {
 		run(1, core)
 	}

@@ -23,9 +23,9 @@ func writeTxnMarkers(c *Call) {
 		c.Answer(written(request, func(int, string, int32) int16 { return err.Kafka.Code }))
 		return
 	}
-	all := make([]txnmarker.Ending, len(request.Markers))
+	all := make([]txnmarker.Request, len(request.Markers))
 	for i, m := range request.Markers {
-		all[i] = txnmarker.Ending{
+		all[i] = txnmarker.Request{
 			Marker:  batch.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: batch.NoCoordinator, Commit: m.Committed},
 			Version: m.TransactionVersion,
 		}
@@ -36,10 +36,10 @@ func writeTxnMarkers(c *Call) {
 	c.Cluster.EndTransactions(all, func(failed []txnmarker.Failure) {
 		codes := make(map[txnmarker.Failure]int16, len(failed))
 		for _, f := range failed {
-			codes[txnmarker.Failure{Ending: f.Ending, Topic: f.Topic, Partition: f.Partition}] = f.Code
+			codes[txnmarker.Failure{RequestIndex: f.RequestIndex, Topic: f.Topic, Partition: f.Partition}] = f.Code
 		}
 		c.Answer(written(request, func(i int, topic string, partition int32) int16 {
-			return codes[txnmarker.Failure{Ending: i, Topic: topic, Partition: partition}]
+			return codes[txnmarker.Failure{RequestIndex: i, Topic: topic, Partition: partition}]
 		}))
 	})
 }

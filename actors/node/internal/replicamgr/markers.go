@@ -10,20 +10,20 @@ import (
 
 // WriteMarkersRPC writes transaction markers to partitions led by the receiver. The response lists
 // the markers that were not committed.
-var WriteMarkersRPC = rpc.Method[[]txnmarker.Ending, []txnmarker.Failure]{Name: "markers"}
+var WriteMarkersRPC = rpc.Method[[]txnmarker.Request, []txnmarker.Failure]{Name: "markers"}
 
 // markerTimeout is the timeout for marker writes requested by a client.
 const markerTimeout = 30 * time.Second
 
 // EndTransactions writes markers to the partitions that this node leads; see txnmarker.Leaders.
-func (mgr *Manager) EndTransactions(all []txnmarker.Ending, done func([]txnmarker.Failure)) {
-	mgr.markerWriter().End(all, markerTimeout, done)
+func (mgr *Manager) EndTransactions(all []txnmarker.Request, done func([]txnmarker.Failure)) {
+	mgr.markerWriter().WriteMarkers(all, markerTimeout, done)
 }
 
-func (mgr *Manager) markerWriter() txnmarker.Leaders {
-	return txnmarker.Leaders{Image: mgr.nodeCtx.Image, Replica: mgr.replicas.Get, Offsets: mgr.Coordinators.EndTransaction, After: mgr.nodeCtx.After}
+func (mgr *Manager) markerWriter() txnmarker.Writer {
+	return txnmarker.Writer{Image: mgr.nodeCtx.Image, Replica: mgr.replicas.Get, WriteOffsetsMarker: mgr.Coordinators.EndTransaction, After: mgr.nodeCtx.After}
 }
 
-func (mgr *Manager) handleWriteMarkers(_ metadata.NodeID, all []txnmarker.Ending, reply func([]txnmarker.Failure, error)) {
-	mgr.markerWriter().End(all, txnmarker.Wait(all), func(failed []txnmarker.Failure) { reply(failed, nil) })
+func (mgr *Manager) handleWriteMarkers(_ metadata.NodeID, all []txnmarker.Request, reply func([]txnmarker.Failure, error)) {
+	mgr.markerWriter().WriteMarkers(all, txnmarker.Timeout(all), func(failed []txnmarker.Failure) { reply(failed, nil) })
 }

@@ -74,7 +74,7 @@ func (s *Shares) check(k sharestate.Key, snapshot int32) {
 
 // begunHere asks the coordinator on this node.
 func (s *Shares) begunHere(k sharestate.Key, done func(added bool, err *kerr.Error)) {
-	s.options.Groups.Sure(k.Group, func(_ int64, core *group.Coordinator) {
+	s.options.Groups.DoLinearizable(k.Group, func(_ int64, core *group.Coordinator) {
 		all, _ := core.Share.Begun(k.Group)
 		topic := sharegroup.FindTopic(all, k.Topic)
 		if !slices.Contains(topic.Partitions, k.Partition) {

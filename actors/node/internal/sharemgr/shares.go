@@ -22,9 +22,9 @@ import (
 
 // GroupReader reads the state of the group coordinators on this node.
 type GroupReader interface {
-	// Sure calls run on the group's coordinator once a quorum has confirmed its leadership, or
+	// DoLinearizable calls run on the group's coordinator once a quorum has confirmed its leadership, or
 	// calls reject with the error. Exactly one of the two is called, once.
-	Sure(id string, run coordinator.Command[*group.Coordinator], reject func(*protocol.Error))
+	DoLinearizable(id string, run coordinator.Command[*group.Coordinator], reject func(*protocol.Error))
 }
 
 // Options are what the room works with. All functions are safe for any goroutine.
@@ -71,7 +71,7 @@ func (s *Shares) gone(topic [16]byte) bool { return s.here.Image().ByID[topic] =
 // Forget stops whatever there is for a shard that is gone from this node: the coordinator of its
 // states, or those who share its records.
 func (s *Shares) Forget(raftGroup storage.RaftGroupID) {
-	s.states.Forget(raftGroup)
+	s.states.StopCoordinator(raftGroup)
 	s.Host.Forget(raftGroup)
 }
 
@@ -118,7 +118,7 @@ func (s *Shares) Answer(table *rpc.Registry) {
 func (s *Shares) doHere(c sharestate.Command, done sharestate.Outcome) {
 	ask := s.states.Do
 	if c.Act == sharestate.Look { // it writes nothing by which another coordinator would be noticed
-		ask = s.states.Sure
+		ask = s.states.DoLinearizable
 	}
 	ask(c.Key.String(), func(now int64, core *sharestate.Coordinator) { core.Do(now, c, done) }, func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })
 }

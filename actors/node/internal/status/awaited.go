@@ -29,7 +29,7 @@ func (o *Observer) awaited(ctx context.Context) []health.Blocker {
 		return ""
 	}
 	answers := nodectx.NewCollector[health.Blocker]()
-	answers.Expect(o.Groups.Each(
+	answers.Expect(o.Groups.DoAll(
 		func(now int64, c *group.Coordinator) { answers.Add(keeping(c.Awaited(named), now)...) },
 		func(*protocol.Error) { answers.Add() }))
 	all := answers.Wait(ctx, o.here)

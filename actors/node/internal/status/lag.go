@@ -153,9 +153,9 @@ func (l *lagTimes) endsUntil(ctx context.Context, led func(storage.RaftGroupID) 
 func (o *Observer) survey(ctx context.Context) []offsets.Surveyed {
 	ctx, cancel := o.here.Timeout(ctx, partWithin/2)
 	defer cancel()
-	topics := coordinator.Topics(o.here.Image())
+	topics := coordinator.TopicLookup(o.here.Image())
 	answers := nodectx.NewCollector[offsets.Surveyed]()
-	answers.Expect(o.Groups.Each(
+	answers.Expect(o.Groups.DoAll(
 		func(_ int64, c *group.Coordinator) { answers.Add(c.Survey(topics)...) },
 		func(*protocol.Error) { answers.Add() }))
 	return answers.Wait(ctx, o.here)

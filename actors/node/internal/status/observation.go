@@ -99,7 +99,7 @@ func (o *Observer) observe() *Observation {
 		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), SetAside: storage.QuarantinedStores(o.Disk), Scrub: o.Upkeep.ScrubStats(),
 		Server: o.Server.Read(), Peers: o.here.Transport.Stats(), PeersRefused: o.here.Transport.RejectedConnections(),
 	}
-	seen.GroupBytes, seen.GroupsUnreadable = o.Groups.Bytes(), o.Groups.Damaged()
+	seen.GroupBytes, seen.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
 	seen.Letters = o.Letters()
 	seen.Quotas = o.Quotas.Most(ClientsShown)
 	seen.ClientMetrics = o.ClientMetrics.Read()

@@ -20,7 +20,7 @@ func newLingerSender(t *testing.T, linger time.Duration) (*written, *atomic.Int6
 	})
 	w, requests := sending(t, 1, leaders, nil), new(atomic.Int64)
 	w.linger = linger
-	w.write = func(context.Context, metadata.NodeID, []txnmarker.Ending) ([]txnmarker.Failure, error) {
+	w.write = func(context.Context, metadata.NodeID, []txnmarker.Request) ([]txnmarker.Failure, error) {
 		requests.Add(1)
 		return nil, nil
 	}

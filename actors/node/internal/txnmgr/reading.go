@@ -56,7 +56,7 @@ const oldest = 100
 // Read tells how the transactions of this node are; what does not answer before ctx ends is left
 // out.
 func (t *Transactions) Read(ctx context.Context) Reading {
-	r := Reading{Committed: t.counts.committed.Load(), Told: t.counts.markers.Read(), Bytes: t.Bytes(), Damaged: t.Damaged()}
+	r := Reading{Committed: t.counts.committed.Load(), Told: t.counts.markers.Read(), Bytes: t.Bytes(), Damaged: t.CorruptRecords()}
 	for i := range r.Aborted {
 		r.Aborted[i] = t.counts.aborted[i].Load()
 	}
@@ -64,7 +64,7 @@ func (t *Transactions) Read(ctx context.Context) Reading {
 	r.Markers = t.sender.unsent
 	t.sender.mu.Unlock()
 	answers := nodectx.NewCollector[txn.Surveyed]()
-	answers.Expect(t.Each(func(_ int64, c *txn.Coordinator) { answers.Add(c.Survey(oldest)) }, func(*protocol.Error) { answers.Add() }))
+	answers.Expect(t.DoAll(func(_ int64, c *txn.Coordinator) { answers.Add(c.Survey(oldest)) }, func(*protocol.Error) { answers.Add() }))
 	for _, s := range answers.Wait(ctx, t.here) {
 		r.IDs += s.IDs
 		r.Open += s.All
@@ -91,7 +91,7 @@ func (t *Transactions) Known(ctx context.Context, producers []int64) ([]int64, e
 	}
 	var away atomic.Bool
 	answers := nodectx.NewCollector[[]kmsg.ListTransactionsResponseTransactionState]()
-	asked := t.Each(func(now int64, c *txn.Coordinator) { answers.Add(c.List(now, wanted)) }, func(*protocol.Error) { away.Store(true); answers.Add() })
+	asked := t.DoAll(func(now int64, c *txn.Coordinator) { answers.Add(c.List(now, wanted)) }, func(*protocol.Error) { away.Store(true); answers.Add() })
 	answers.Expect(asked)
 	got := answers.Wait(ctx, t.here)
 	if away.Load() || len(got) < asked {

@@ -76,7 +76,7 @@ type (
 type sender struct {
 	here    *nodectx.Node
 	leaders Leaderships
-	write   func(ctx context.Context, at metadata.NodeID, endings []txnmarker.Ending) ([]txnmarker.Failure, error)
+	write   func(ctx context.Context, at metadata.NodeID, endings []txnmarker.Request) ([]txnmarker.Failure, error)
 	// refresh returns when this node's image is as new as the metadata was when it was called.
 	refresh func(context.Context) error
 	// ours reports whether this node still coordinates a transaction. If not, another one sends its
@@ -294,10 +294,10 @@ func (s *sender) ask(node metadata.NodeID, all []marker) {
 	}
 	failed := make(map[place]bool)
 	for _, f := range failures {
-		if f.Ending < 0 || f.Ending >= len(of) {
+		if f.RequestIndex < 0 || f.RequestIndex >= len(of) {
 			continue
 		}
-		m := place{of[f.Ending], f.Topic, f.Partition}
+		m := place{of[f.RequestIndex], f.Topic, f.Partition}
 		if final(f.Code) {
 			s.here.Log.Info("a partition knows a later epoch than that of a marker", "partition", f.Partition, "topic", f.Topic,
 				"transactional_id", m.of.TransactionalID, "producer", m.of.ProducerID, "epoch", m.of.ProducerEpoch, "says", f.Message)
@@ -341,7 +341,7 @@ func final(code int16) bool {
 }
 
 // request is what a node is asked for markers, and which transaction each part of it is about.
-func request(all []marker) (endings []txnmarker.Ending, of []*ending) {
+func request(all []marker) (endings []txnmarker.Request, of []*ending) {
 	at := make(map[*ending]int)
 	for _, m := range all {
 		i, known := at[m.of]
@@ -349,9 +349,9 @@ func request(all []marker) (endings []txnmarker.Ending, of []*ending) {
 			i = len(endings)
 			at[m.of] = i
 			of = append(of, m.of)
-			endings = append(endings, txnmarker.Ending{
+			endings = append(endings, txnmarker.Request{
 				Marker:  batch.Marker{ProducerID: m.of.ProducerID, ProducerEpoch: m.of.ProducerEpoch, CoordinatorEpoch: m.of.epoch, Commit: m.of.Commit},
-				Version: int8(m.of.Version), Wait: (txnmarker.Soon + m.pause).Milliseconds(),
+				Version: int8(m.of.Version), TimeoutMillis: (txnmarker.MinTimeout + m.pause).Milliseconds(),
 			})
 		}
 		topics := endings[i].Topics

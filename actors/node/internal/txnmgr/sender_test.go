@@ -52,7 +52,7 @@ func sending(t *testing.T, partitions int, leaders leading, fate func(marker str
 		ours: func(*ending) bool { return true }, over: func(e *ending) { w.over <- e },
 		refresh: func(context.Context) error { return nil },
 	}
-	w.write = func(_ context.Context, _ metadata.NodeID, endings []txnmarker.Ending) (failures []txnmarker.Failure, err error) {
+	w.write = func(_ context.Context, _ metadata.NodeID, endings []txnmarker.Request) (failures []txnmarker.Failure, err error) {
 		for i, e := range endings {
 			for _, topic := range e.Topics {
 				for _, p := range topic.Partitions {
@@ -64,7 +64,7 @@ func sending(t *testing.T, partitions int, leaders leading, fate func(marker str
 					}
 					w.leave(name, code)
 					if code != 0 {
-						failures = append(failures, txnmarker.Failure{Ending: i, Topic: topic.Name, Partition: p, Code: code})
+						failures = append(failures, txnmarker.Failure{RequestIndex: i, Topic: topic.Name, Partition: p, Code: code})
 					}
 				}
 			}
@@ -220,10 +220,10 @@ func TestACoreThatIsLoadedAgainSendsNoMarkersTwice(t *testing.T) {
 func TestMarkersOfFarMajorities(t *testing.T) {
 	w := sending(t, 2, anywhere, nil)
 	waits, near := make(chan bool), make(chan bool)
-	w.write = func(_ context.Context, _ metadata.NodeID, all []txnmarker.Ending) ([]txnmarker.Failure, error) {
+	w.write = func(_ context.Context, _ metadata.NodeID, all []txnmarker.Request) ([]txnmarker.Failure, error) {
 		switch {
 		case all[0].ProducerID == 100:
-		case txnmarker.Wait(all) < 100*time.Millisecond:
+		case txnmarker.Timeout(all) < 100*time.Millisecond:
 			return []txnmarker.Failure{{Topic: "t", Code: kerr.RequestTimedOut.Code}}, nil
 		default:
 			waits <- true

@@ -31,7 +31,7 @@ type Options struct {
 	Memory      int64 // for transactional ids; 0 does not bound it
 	// End has a node write the markers of transactions to partitions that it leads, and returns those
 	// whose marker is not committed.
-	End func(ctx context.Context, at metadata.NodeID, endings []txnmarker.Ending) ([]txnmarker.Failure, error)
+	End func(ctx context.Context, at metadata.NodeID, endings []txnmarker.Request) ([]txnmarker.Failure, error)
 	// Submit has a command committed by the metadata, and returns when this node's image has it.
 	Submit func(context.Context, metadata.Command) (metadata.Result, error)
 }
@@ -60,7 +60,7 @@ func New(here *nodectx.Node, o Options) *Transactions {
 	}
 	t.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
 		Name: "transactions", Topic: metadata.TransactionState, Partition: coordination.PartitionOf,
-		New: t.core, Retention: retentionEvery, Memory: o.Memory, Turned: t.turned,
+		New: t.core, Retention: retentionEvery, Memory: o.Memory, AfterBatch: t.turned,
 	}, o.Coordinator)
 	return t
 }
@@ -84,7 +84,7 @@ const (
 // Watch has transactions end that nobody asks for, until the node stops: their coordinators load
 // whether or not a client comes.
 func (t *Transactions) Watch() {
-	t.here.Every(awakenEvery, func(time.Time) { t.Awaken() })
+	t.here.Every(awakenEvery, func(time.Time) { t.StartCoordinators() })
 }
 
 // Answer has the room answer what other nodes ask of it.

@@ -11,20 +11,19 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Whoever has something to do that nobody asks for is awake without being asked, and what a core
-// hands out is taken after its turns, with the epoch in which it leads.
-func TestCoordinatorsAwaken(t *testing.T) {
-	l := newLed(t)
-	ref := l.lead(toyTopic, toyRaftGroup, toyReplica)
-	turned := make(chan int32, 100)
+// StartCoordinators loads state without a request, and AfterBatch receives the leader epoch.
+func TestStartCoordinators(t *testing.T) {
+	l := newTestNode(t)
+	ref := l.openLeader(toyTopic, toyRaftGroup, toyReplica)
+	epochs := make(chan int32, 100)
 	h := New(Kind[*counters]{
 		Name: "counters", Topic: toyTopic, New: newCounters, Partition: func(string, int) int32 { return 0 },
-		Turned: func(c *counters, epoch int32) {
+		AfterBatch: func(c *counters, epoch int32) {
 			if c == nil {
-				t.Error("a turn without a core")
+				t.Error("AfterBatch received a nil state machine")
 			}
 			select {
-			case turned <- epoch:
+			case epochs <- epoch:
 			default:
 			}
 		},
@@ -33,16 +32,16 @@ func TestCoordinatorsAwaken(t *testing.T) {
 		Replica: func(storage.RaftGroupID) *replica.Ref { return ref }, Logger: slog.New(slog.DiscardHandler),
 	})
 	t.Cleanup(h.Close)
-	h.Awaken()
-	h.Awaken() // those that are awake stay as they are
+	h.StartCoordinators()
+	h.StartCoordinators() // idempotent
 	select {
-	case epoch := <-turned:
+	case epoch := <-epochs:
 		if epoch != ref.View().Epoch {
 			t.Errorf("in epoch %d, want %d", epoch, ref.View().Epoch)
 		}
-	case <-time.After(answeredWithin):
-		t.Fatal("no coordinator loads that nobody asks")
+	case <-time.After(responseTimeout):
+		t.Fatal("timed out waiting for the coordinator to load")
 	}
 	h.Close()
-	h.Awaken() // a node that stops begins nothing
+	h.StartCoordinators() // no-op after Close
 }

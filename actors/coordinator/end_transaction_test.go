@@ -12,34 +12,34 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group"
 )
 
-// A transaction outlives the coordinator that its offsets were committed at, and the partition
-// knows as much of it as the coordinator does.
-func TestATransactionEndsAtTheNextCoordinator(t *testing.T) {
-	o := lead(t)
-	c := o.coordinators()
-	commit(t, c, 5)
+// Pending transactional offsets survive a restart, and the partition's last stable offset tracks
+// the transaction.
+func TestTransactionSurvivesCoordinatorRestart(t *testing.T) {
+	o := newGroupFixture(t)
+	c := o.newHost()
+	commitOffset(t, c, 5)
 	marker := batch.Marker{ProducerID: 7, CoordinatorEpoch: 3, Commit: true}
 	for round, at := range []int64{10, 20} {
 		commitInTransaction(t, c, at)
 		if v := o.ref.View(); v.LastStable >= v.HighWatermark {
-			t.Errorf("round %d: the partition knows of no open transaction: %+v", round, v)
+			t.Errorf("round %d: partition has no open transaction: %+v", round, v)
 		}
 		if got := committedOffset(t, c); got >= at {
-			t.Errorf("the group is at %d before the transaction has ended", got)
+			t.Errorf("offset %d is visible before the transaction committed", got)
 		}
-		c = o.coordinatorsAfter(c)
-		end(t, c, marker)
-		end(t, c, marker) // whose answer was lost
+		c = o.restartHost(c)
+		mustEndTransaction(t, c, marker)
+		mustEndTransaction(t, c, marker) // retry after a lost response
 		if v := o.ref.View(); v.LastStable != v.HighWatermark {
 			t.Errorf("round %d: a transaction is open after its end: %+v", round, v)
 		}
-		if c = o.coordinatorsAfter(c); committedOffset(t, c) != at {
-			t.Errorf("the group is at %d after the transaction, want %d", committedOffset(t, c), at)
+		if c = o.restartHost(c); committedOffset(t, c) != at {
+			t.Errorf("offset after commit = %d, want %d", committedOffset(t, c), at)
 		}
 	}
 }
 
-func end(t *testing.T, c *Host[*group.Coordinator], m batch.Marker) {
+func mustEndTransaction(t *testing.T, c *Host[*group.Coordinator], m batch.Marker) {
 	t.Helper()
 	done := make(chan *protocol.Error, 1)
 	EndTransaction(c, 0, m, 1, func(err *protocol.Error) { done <- err })
@@ -49,7 +49,7 @@ func end(t *testing.T, c *Host[*group.Coordinator], m batch.Marker) {
 			t.Fatal(err)
 		}
 	case <-time.After(20 * time.Second):
-		t.Fatal("nobody says whether the transaction has ended")
+		t.Fatal("timed out waiting for EndTransaction")
 	}
 }
 
@@ -60,25 +60,25 @@ func commitInTransaction(t *testing.T, c *Host[*group.Coordinator], at int64) {
 	topic.Topic, p.Offset = "t", at
 	topic.Partitions = append(topic.Partitions, p)
 	r.Version, r.Group, r.ProducerID, r.Topics = 3, "group", 7, append(r.Topics, topic)
-	answer := make(chan int16, 1)
-	if refused := do(t, c, func(now int64, core *group.Coordinator) {
-		a, err := core.Admit(r)
+	response := make(chan int16, 1)
+	if rejection := runCommand(t, c, func(now int64, machine *group.Coordinator) {
+		a, err := machine.Admit(r)
 		if err != nil {
-			answer <- err.Code
+			response <- err.Code
 			return
 		}
-		core.CommitInTransaction(now, r, a, func(string) ([16]byte, int) { return [16]byte{1}, 1 }, func(r kmsg.Response) {
-			answer <- r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+		machine.CommitInTransaction(now, r, a, func(string) ([16]byte, int) { return [16]byte{1}, 1 }, func(r kmsg.Response) {
+			response <- r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 		})
-	}); refused != nil {
-		t.Fatal(refused)
+	}); rejection != nil {
+		t.Fatal(rejection)
 	}
 	select {
-	case code := <-answer:
+	case code := <-response:
 		if code != 0 {
 			t.Fatal(kerr.ErrorForCode(code))
 		}
 	case <-time.After(20 * time.Second):
-		t.Fatal("the commit is not answered")
+		t.Fatal("timed out waiting for the commit response")
 	}
 }

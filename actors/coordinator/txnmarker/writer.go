@@ -1,0 +1,155 @@
+package txnmarker
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Writer writes markers to the partitions that this node leads.
+type Writer struct {
+	Image   func() *metadata.Image
+	Replica func(storage.RaftGroupID) *replica.Ref
+	// WriteOffsetsMarker writes a marker to __consumer_offsets through the group coordinator, which
+	// must observe it.
+	WriteOffsetsMarker func(partition int32, m batch.Marker, version int8, done func(*protocol.Error))
+	After              func(time.Duration, func()) actors.Timer
+}
+
+// markerKey identifies one marker in a list of requests.
+type markerKey struct {
+	request   int
+	topic     string
+	partition int32
+}
+
+func (p markerKey) compare(q markerKey) int {
+	return cmp.Or(cmp.Compare(p.request, q.request), cmp.Compare(p.topic, q.topic), cmp.Compare(p.partition, q.partition))
+}
+
+// WriteMarkers writes the requested markers and calls done once with the failures, when all markers
+// finish or timeout expires. Unfinished markers report REQUEST_TIMED_OUT but continue to replicate,
+// and a retry waits for the same markers. WriteMarkers does not block, and done must not block.
+func (l Writer) WriteMarkers(requests []Request, timeout time.Duration, done func([]Failure)) {
+	w := &resultCollector{pending: make(map[markerKey]bool), done: done}
+	for i, e := range requests {
+		for _, t := range e.Topics {
+			for _, n := range t.Partitions {
+				w.pending[markerKey{i, t.Name, n}] = true
+			}
+		}
+	}
+	if len(w.pending) == 0 {
+		done(nil)
+		return
+	}
+	for i, e := range requests {
+		for _, t := range e.Topics {
+			for _, n := range t.Partitions {
+				l.writeMarker(e, t.Name, n, func(err *protocol.Error) { w.recordResult(markerKey{i, t.Name, n}, err) })
+			}
+		}
+	}
+	w.startTimeout(l.After, timeout)
+}
+
+// writeMarker writes one marker to partition n of topic.
+func (l Writer) writeMarker(e Request, topic string, n int32, done func(*protocol.Error)) {
+	p := l.Image().Partition(topic, n)
+	if p == nil {
+		done(protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist", n, topic))
+		return
+	}
+	if topic == metadata.ConsumerOffsets {
+		l.WriteOffsetsMarker(n, e.Marker, e.Version, done)
+		return
+	}
+	ref := l.Replica(p.RaftGroup)
+	if ref == nil {
+		done(notLeaderError(topic, n))
+		return
+	}
+	v := ref.View()
+	if v.Role != replica.Leader {
+		done(notLeaderError(topic, n))
+		return
+	}
+	ref.Send(&replica.EndTransaction{Marker: e.Marker, Version: e.Version, Epoch: v.Epoch, Done: done})
+}
+
+func notLeaderError(topic string, n int32) *protocol.Error {
+	return protocol.Errorf(kerr.NotLeaderForPartition, "this node is not the leader of %s-%d", topic, n)
+}
+
+// resultCollector gathers marker results. It is safe for concurrent use.
+type resultCollector struct {
+	mu      sync.Mutex
+	pending map[markerKey]bool // nil after completion
+	failed  []Failure
+	done    func([]Failure)
+	timer   actors.Timer // nil until all markers are submitted
+}
+
+// startTimeout starts the timer after all markers are submitted. No result may be reported earlier:
+// a retry could overtake the original marker, which in transaction version 1 would then end the
+// next transaction.
+func (w *resultCollector) startTimeout(after func(time.Duration, func()) actors.Timer, timeout time.Duration) {
+	w.mu.Lock()
+	w.timer = after(timeout, w.expire)
+	w.unlockAndMaybeFinish()
+}
+
+func (w *resultCollector) recordResult(key markerKey, err *protocol.Error) {
+	w.mu.Lock()
+	if !w.pending[key] {
+		w.mu.Unlock()
+		return
+	}
+	if delete(w.pending, key); err != nil {
+		w.addFailureLocked(key, err)
+	}
+	w.unlockAndMaybeFinish()
+}
+
+// unlockAndMaybeFinish releases w.mu and calls done if all markers are submitted and finished.
+func (w *resultCollector) unlockAndMaybeFinish() {
+	last := w.timer != nil && w.pending != nil && len(w.pending) == 0
+	if last {
+		w.pending = nil
+		w.timer.Stop()
+	}
+	w.mu.Unlock()
+	if last {
+		w.done(w.failed)
+	}
+}
+
+func (w *resultCollector) addFailureLocked(key markerKey, err *protocol.Error) {
+	w.failed = append(w.failed, Failure{key.request, key.topic, key.partition, err.Kafka.Code, err.Error()})
+}
+
+var errMarkerTimeout = protocol.Errorf(kerr.RequestTimedOut, "timed out waiting for the transaction marker to commit: a majority of replicas must be available")
+
+func (w *resultCollector) expire() {
+	w.mu.Lock()
+	late := w.pending
+	w.pending = nil
+	for _, key := range slices.SortedFunc(maps.Keys(late), markerKey.compare) {
+		w.addFailureLocked(key, errMarkerTimeout)
+	}
+	w.mu.Unlock()
+	if late != nil {
+		w.done(w.failed)
+	}
+}
