@@ -26,7 +26,7 @@ func Command(t *cli.Tool) *cobra.Command {
 		Use: "group", Aliases: []string{"groups"}, Short: "Inspect and manage consumer groups and their offsets",
 		Example: "  troupe group list\n  troupe group describe billing\n  troupe group reset billing --to @1h",
 	}
-	c.AddCommand(listCommand(t), describeCommand(t), resetCommand(t), offsetDeleteCommand(t), deleteCommand(t), records.Redrive(t, CompleteGroups(t), topics.GroupConfigs))
+	c.AddCommand(listCommand(t), describeCommand(t), resetCommand(t), offsetDeleteCommand(t), deleteCommand(t), records.RedriveCommand(t, CompleteGroups(t), topics.GroupConfigs))
 	return c
 }
 

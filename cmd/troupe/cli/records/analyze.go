@@ -102,11 +102,11 @@ func parseTimeRange(text string, now time.Time) (from, to Position, seconds floa
 // analyzeTraffic samples up to maxBytes of each partition and computes rates over the given number
 // of seconds.
 func (r *rangeReader) analyzeTraffic(ctx context.Context, maxBytes int64, seconds float64) (all trafficReport, err error) {
-	var total traffic
+	var total trafficStats
 	for _, topic := range slices.Sorted(maps.Keys(r.next)) {
-		var topicTotal traffic
+		var topicTotal trafficStats
 		for _, p := range slices.Sorted(maps.Keys(r.next[topic])) {
-			stats, err := r.sample(ctx, r.topics[topic], p, maxBytes)
+			stats, err := r.samplePartition(ctx, r.topics[topic], p, maxBytes)
 			if err != nil {
 				return all, cli.JoinFailures([]cli.Result{cli.NewResult(cli.PartitionName(topic, p), "", err, "")})
 			}
@@ -136,7 +136,7 @@ type trafficRow struct {
 	ReadPercent int64   `json:"read_percent"` // percentage of offsets sampled
 }
 
-func (t *traffic) toRow(topic string, partition *int32, seconds float64) trafficRow {
+func (t *trafficStats) toRow(topic string, partition *int32, seconds float64) trafficRow {
 	rate := func(n float64) float64 { return math.Round(n/seconds*1000) / 1000 }
 	row := trafficRow{Topic: topic, Partition: partition, Batches: int64(math.Round(t.batches)), Records: int64(math.Round(t.records)),
 		BatchRate: rate(t.batches), ByteRate: rate(t.bytes), ReadPercent: 100}

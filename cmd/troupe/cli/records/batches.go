@@ -128,7 +128,7 @@ func listBatches(ctx context.Context, s *cli.Session, o *consumeOptions, topic s
 func (r *rangeReader) readBatchHeaders(ctx context.Context, topic string, partition int32, maxBatches int) (rows []batchRow, err error) {
 	offset, stop := r.next[topic][partition].At, r.stop[topic][partition].At
 	for offset < stop && len(rows) < maxBatches {
-		batches, err := r.batches(ctx, r.topics[topic], partition, offset)
+		batches, err := r.fetchBatches(ctx, r.topics[topic], partition, offset)
 		if err != nil || len(batches) == 0 { // An empty result means that the remainder was compacted.
 			return rows, err
 		}

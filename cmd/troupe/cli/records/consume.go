@@ -25,7 +25,7 @@ type consumeOptions struct {
 	readCommitted  bool
 	raw            bool
 	rack           string
-	schemas        described
+	schemas        decodeOptions
 }
 
 // ConsumeCommand returns `troupe consume`.
@@ -163,7 +163,7 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	ctx := cli.SignalContext(c)
 	out, err := o.newSink(cli.NewPrinter(c, "text"))
 	if err == nil {
-		out.decode, err = o.schemas.decoder(ctx, t, out.Notef)
+		out.decode, err = o.schemas.newDecoder(ctx, t, out.Notef)
 	}
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 		return consumeInGroup(ctx, t, c, o, from, out, topics)
 	}
 	if o.shareGroup != "" {
-		return readShared(ctx, t, c, o, out, topics)
+		return consumeInShareGroup(ctx, t, c, o, out, topics)
 	}
 	s, err := t.Connect(ctx, c, o.clientOptions()...)
 	if err != nil {

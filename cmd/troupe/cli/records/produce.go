@@ -25,7 +25,7 @@ type produceOptions struct {
 	compression          string
 	acks                 string
 	batch                batchLimit
-	schemas              describing
+	schemas              encodeOptions
 }
 
 // ProduceCommand returns `troupe produce`.
@@ -130,7 +130,7 @@ func runProduce(t *cli.Tool, c *cobra.Command, p *produceOptions, topic string, 
 		return err
 	}
 	ctx := cli.SignalContext(c)
-	encode, err := p.schemas.encoder(ctx, t)
+	encode, err := p.schemas.newEncoder(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func sendAll(ctx context.Context, next func() (*kgo.Record, error), send func(*k
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case errors.As(err, new(misfit)):
+		case errors.As(err, new(schemaMismatchError)):
 			return fmt.Errorf("record %d of the input: %w", read, err)
 		case err != nil:
 			return fmt.Errorf("record %d of the input does not match --format: %w", read, err)

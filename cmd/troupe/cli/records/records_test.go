@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func TestPlacesInALog(t *testing.T) {
+func TestParseRange(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000).UTC()
 	hour := now.Add(-time.Hour).UnixMilli()
 	noon := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC).UnixMilli()
@@ -35,18 +35,18 @@ func TestPlacesInALog(t *testing.T) {
 	} {
 		from, to, err := parseRange(s, now)
 		if err != nil || from != want.from || (to == nil) != (want.to == nil) || to != nil && *to != *want.to {
-			t.Errorf("%q is %v to %v, %v", s, from, to, err)
+			t.Errorf("parseRange(%q): unexpected result %v to %v, error %v", s, from, to, err)
 		}
 	}
 	for _, s := range []string{"", "soon", "@", "@soon", "1:soon", "9223372036854775808", "1:2:3"} {
 		if from, to, err := parseRange(s, now); err == nil {
-			t.Errorf("%q is %v to %v", s, from, to)
+			t.Errorf("parseRange(%q) = %v to %v, want an error", s, from, to)
 		}
 	}
 }
 
-// The last line of a text counts, whether or not it ends.
-func TestLastLine(t *testing.T) {
+// The last line is terminated even if the input has no trailing newline.
+func TestTrailingNewlineReader(t *testing.T) {
 	for in, want := range map[string]string{"": "", "a": "a\n", "a\n": "a\n", "a\n\n": "a\n\n", "a\x00": "a\x00\n"} {
 		if got, err := io.ReadAll(&trailingNewlineReader{in: strings.NewReader(in)}); err != nil || string(got) != want {
 			t.Errorf("%q is read as %q, %v", in, got, err)
@@ -54,7 +54,7 @@ func TestLastLine(t *testing.T) {
 	}
 }
 
-func TestValuesAreLines(t *testing.T) {
+func TestLineSource(t *testing.T) {
 	big := strings.Repeat("x", 1<<20)
 	next := newLineSource(strings.NewReader("a\r\n\n" + big))
 	first := "a\r"
@@ -74,16 +74,16 @@ func TestValuesAreLines(t *testing.T) {
 	}
 }
 
-// What was made a moment ago has no leader that all brokers know, and is waited for.
-func TestLeadersAreWaitedFor(t *testing.T) {
-	of := func(err error) kadm.ListedOffsets {
+// Only LEADER_NOT_AVAILABLE, as returned for new partitions, causes a retry.
+func TestHasLeaderlessPartition(t *testing.T) {
+	withErr := func(err error) kadm.ListedOffsets {
 		return kadm.ListedOffsets{"t": {0: {Topic: "t", Err: err}}}
 	}
 	for _, c := range []struct {
 		starts, ends, err error
 		want              bool
 	}{{nil, nil, nil, false}, {kerr.LeaderNotAvailable, nil, nil, true}, {nil, kerr.LeaderNotAvailable, nil, true}, {nil, nil, kerr.LeaderNotAvailable, true}, {kerr.TopicAuthorizationFailed, nil, nil, false}} {
-		if got := (Bounds{of(c.starts), of(c.ends)}).hasLeaderlessPartition(c.err); got != c.want {
+		if got := (Bounds{withErr(c.starts), withErr(c.ends)}).hasLeaderlessPartition(c.err); got != c.want {
 			t.Errorf("%+v: %t", c, got)
 		}
 	}

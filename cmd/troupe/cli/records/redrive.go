@@ -16,62 +16,63 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// redriving writes dead letters of a share group (KIP-1191) back to where their records came from.
-type redriving struct {
+// redriver produces a share group's dead-letter records (KIP-1191) back to their source topics.
+type redriver struct {
 	cli.Approval
 	consumeOptions
-	letters, to string
-	believed    []string // topics
-	rate        int
+	deadLetterTopic, to string
+	allowedTopics       []string // source topics accepted even without group offsets
+	rate                int
 
 	*cli.Session
 	configs func(ctx context.Context, s *cli.Session, groups ...string) (kadm.ResourceConfigs, error)
 	group   string
 }
 
-// Redrive is the command that writes dead letters back. configs are the settings of groups.
-func Redrive(t *cli.Tool, complete cobra.CompletionFunc, configs func(context.Context, *cli.Session, ...string) (kadm.ResourceConfigs, error)) *cobra.Command {
-	r := &redriving{configs: configs}
+// RedriveCommand returns `group redrive`. configs fetches group configurations.
+func RedriveCommand(t *cli.Tool, complete cobra.CompletionFunc, configs func(context.Context, *cli.Session, ...string) (kadm.ResourceConfigs, error)) *cobra.Command {
+	r := &redriver{configs: configs}
 	c := &cobra.Command{
-		Use: "redrive GROUP", Short: "Write dead letters of a share group back to the topics of their records", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
-		Long: `Writes the records that a share group has given up again, to the topics that they came from: its members get them anew, and so do all
-other readers of those topics. Without --yes it tells how many there are.
+		Use: "redrive GROUP", Short: "Republish a share group's dead-letter records to their source topics", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
+		Long: `Republish a share group's dead-letter records to their source topics. All consumers of those topics receive the records
+again, not only this group. Without --yes, only count the records.
 
-Without --offset, --partition, --num or --grep it goes on where it ended last, which is committed for the group redrive.GROUP, and so writes
-each letter once; a letter that is refused holds up those behind it in its partition, until its cause is mended.
-With one of them it writes what they say, again if need be. A record written again has a header ` + deadletter.HeaderRedriven + `,
-which names its letter.
+By default, the command resumes from offsets committed under the group redrive.GROUP, so it does not repeat records.
+A rejected record blocks the rest of its partition until you fix the cause. With --offset, --partition, --num or --grep,
+it republishes the selected records even if they were redriven before.
 
-Whoever may write to the topic of the letters can make one up. So a letter is refused that names a topic in which the group has no offsets,
-unless --topic names that too.`,
-		Example: `  troupe group redrive orders                         # how many there are
-  troupe group redrive orders --yes --rate 50         # all that are new, 50 a second
-  troupe group redrive orders --partition 0 --offset 17:18 --yes        # one
+Each republished record has the header ` + deadletter.HeaderRedriven + `, which identifies its dead-letter record.
+
+Any client with write access to the dead-letter topic can forge a record. A record is therefore rejected if the group has
+no offsets for its source topic, unless you allow that topic with --topic.`,
+		Example: `  troupe group redrive orders                         # count the pending records
+  troupe group redrive orders --yes --rate 50         # redrive new records at 50 per second
+  troupe group redrive orders --partition 0 --offset 17:18 --yes        # redrive a single record
   troupe group redrive orders --offset @1h --grep 'errors.message=.*exceeded' --yes`,
 		RunE: func(c *cobra.Command, args []string) error { return r.run(t, c, args[0]) },
 	}
 	f := c.Flags()
-	f.StringVar(&r.letters, "letters", "", "the topic of the letters (default: what the group's settings say)")
-	f.StringVar(&r.to, "to", "", "write all records to this topic")
-	f.StringSliceVar(&r.believed, "topic", nil, "believe letters of these topics too, though the group has no offsets in them")
-	f.IntVar(&r.rate, "rate", 100, "the most records in a second")
-	f.StringVar(&r.offset, "offset", "", "where to begin among the letters, or FROM:TO")
-	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "only letters in these partitions")
-	f.StringVar(&r.grep, "grep", "", "only letters whose key, value or headers match this regular expression")
-	f.Int64VarP(&r.limit, "num", "n", 0, "stop after so many")
+	f.StringVar(&r.deadLetterTopic, "dead-letter-topic", "", "dead-letter topic to read (default: from the group configuration)")
+	f.StringVar(&r.to, "to", "", "write all records to this topic instead of their source topics")
+	f.StringSliceVar(&r.allowedTopics, "topic", nil, "also allow these source topics, even if the group has no offsets for them")
+	f.IntVar(&r.rate, "rate", 100, "maximum number of records per second")
+	f.StringVar(&r.offset, "offset", "", "start position in the dead-letter topic, or a range as FROM:TO")
+	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "partitions of the dead-letter topic to read (default: all)")
+	f.StringVar(&r.grep, "grep", "", "redrive only records whose key, value or headers match this regular expression")
+	f.Int64VarP(&r.limit, "num", "n", 0, "maximum number of records to redrive")
 	r.AddFlags(c)
 	return c
 }
 
-// chosen reports whether some letters are meant, not all that are new.
-func (r *redriving) chosen() bool {
+// hasFilter reports whether the flags select specific records instead of all new records.
+func (r *redriver) hasFilter() bool {
 	return r.offset != "" || r.partitions != nil || r.grep != "" || r.limit > 0
 }
 
-func (r *redriving) run(t *cli.Tool, c *cobra.Command, group string) error {
+func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 	r.format = "text"
 	if r.rate < 1 {
-		return cli.Usagef("--rate is 1 at least")
+		return cli.Usagef("--rate must be at least 1")
 	}
 	from, to, err := parseRange(cmp.Or(r.offset, "start"), time.Now())
 	if err != nil {
@@ -84,48 +85,48 @@ func (r *redriving) run(t *cli.Tool, c *cobra.Command, group string) error {
 	}
 	defer s.Client.Close()
 	r.Session, r.group = s, group
-	if r.letters == "" {
-		if r.letters, err = r.lettersTopic(ctx); err != nil {
+	if r.deadLetterTopic == "" {
+		if r.deadLetterTopic, err = r.lookupDeadLetterTopic(ctx); err != nil {
 			return cli.CommandError(err)
 		}
 	}
 	if to == nil {
 		to = &Position{From: 'e'}
 	}
-	p, err := newRangeReader(ctx, s, &r.consumeOptions, from, to, []string{r.letters})
+	p, err := newRangeReader(ctx, s, &r.consumeOptions, from, to, []string{r.deadLetterTopic})
 	if err != nil {
 		return cli.CommandError(err)
 	}
-	return cli.CommandError(r.carryOut(ctx, p))
+	return cli.CommandError(r.execute(ctx, p))
 }
 
-// lettersTopic is where the group's settings send letters.
-func (r *redriving) lettersTopic(ctx context.Context) (string, error) {
+// lookupDeadLetterTopic returns the dead-letter topic from the group configuration.
+func (r *redriver) lookupDeadLetterTopic(ctx context.Context) (string, error) {
 	all, err := r.configs(ctx, r.Session, r.group)
 	if err != nil {
 		return "", err
 	}
-	for _, of := range all {
-		for _, c := range of.Configs {
+	for _, resource := range all {
+		for _, c := range resource.Configs {
 			if c.Key == configdef.DeadLetterTopic && c.MaybeValue() != "" {
 				return c.MaybeValue(), nil
 			}
 		}
-		if of.Err != nil {
-			return "", cli.JoinFailures([]cli.Result{cli.NewResult(r.group, "", of.Err, of.ErrMessage)})
+		if resource.Err != nil {
+			return "", cli.JoinFailures([]cli.Result{cli.NewResult(r.group, "", resource.Err, resource.ErrMessage)})
 		}
 	}
-	return "", cli.Failf("%s has no topic for dead letters (%s): --letters names one", cli.Sanitize(r.group), configdef.DeadLetterTopic)
+	return "", cli.Failf("%s has no dead-letter topic (%s): specify --dead-letter-topic", cli.Sanitize(r.group), configdef.DeadLetterTopic)
 }
 
-func (r *redriving) carryOut(ctx context.Context, p *rangeReader) error {
-	wanted, err := r.newSink(r.Printer)
+func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
+	filter, err := r.newSink(r.Printer)
 	if err != nil {
 		return cli.UsageError(err)
 	}
 	order := redrive.Order{
-		Group: r.group, Letters: r.letters, Matches: wanted.matches, Most: r.limit, Remember: !r.chosen(), To: r.to, Rate: r.rate, Plan: r.PlanOnly(),
-		Believed: r.believed,
+		Group: r.group, Letters: r.deadLetterTopic, Matches: filter.matches, Most: r.limit, Remember: !r.hasFilter(), To: r.to, Rate: r.rate, Plan: r.PlanOnly(),
+		Believed: r.allowedTopics,
 	}
 	for _, from := range p.next.Sorted() {
 		stop, _ := p.stop.Lookup(from.Topic, from.Partition)
@@ -133,7 +134,7 @@ func (r *redriving) carryOut(ctx context.Context, p *rangeReader) error {
 	}
 	out, err := redrive.Client{Kafka: r.Client, Patience: r.Tool.Timeout}.Run(ctx, order, nil)
 	for _, s := range out.Stuck {
-		err = errors.Join(err, stuckAt(s))
+		err = errors.Join(err, blockedRecordError(s))
 	}
 	if err == nil && r.PlanOnly() {
 		err = r.FinishPlan()
@@ -141,16 +142,17 @@ func (r *redriving) carryOut(ctx context.Context, p *rangeReader) error {
 	return errors.Join(r.PrintRows(out.Topics), err)
 }
 
-// stuckAt says which letter holds up those behind it, and why.
-func stuckAt(s redrive.Stuck) error {
-	letter, why := cli.PartitionName(cli.Sanitize(s.Topic), s.Partition), cli.Sanitize(cli.DescribeError(s.Err, ""))
+// blockedRecordError describes the dead-letter record that stopped the redrive of a partition.
+func blockedRecordError(s redrive.Stuck) error {
+	partition, reason := cli.PartitionName(cli.Sanitize(s.Topic), s.Partition), cli.Sanitize(cli.DescribeError(s.Err, ""))
 	switch {
 	case errors.Is(s.Err, redrive.ErrNoTopic):
-		return cli.Failf("there is no topic %s for the letter %s at %d: --to names another", cli.Sanitize(s.To), letter, s.Offset)
+		return cli.Failf("topic %s not found for the dead-letter record in %s at offset %d: use --to to select another topic", cli.Sanitize(s.To), partition, s.Offset)
 	case errors.Is(s.Err, redrive.ErrNotRead):
-		return cli.Failf("the letter %s at %d holds up those behind it: %s; if it is not, --topic names the topic", letter, s.Offset, why)
+		return cli.Failf("the dead-letter record in %s at offset %d blocks later records: %s; if the record is "+
+			"legitimate, allow its source topic with --topic", partition, s.Offset, reason)
 	case s.To == "":
-		return cli.Failf("the letter %s at %d holds up those behind it: %s", letter, s.Offset, why)
+		return cli.Failf("the dead-letter record in %s at offset %d blocks later records: %s", partition, s.Offset, reason)
 	}
-	return cli.Failf("the letter %s at %d could not be written to %s: %s", letter, s.Offset, cli.Sanitize(s.To), why)
+	return cli.Failf("the dead-letter record in %s at offset %d could not be written to %s: %s", partition, s.Offset, cli.Sanitize(s.To), reason)
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-// described is what the flags of consume say of schemas.
-type described struct{ registry, message string }
+// decodeOptions holds the schema flags of `troupe consume`.
+type decodeOptions struct{ registry, message string }
 
-// mostReasons is how many different reasons are told why something is not decoded.
-const mostReasons = 10
+// maxDecodeWarnings limits the number of distinct decoding errors that are printed.
+const maxDecodeWarnings = 10
 
-// decoder returns what makes JSON of keys and values, and tells each reason once why it could not;
-// nil if there are no schemas.
-func (d described) decoder(ctx context.Context, t *cli.Tool, note func(string, ...any)) (func(*kgo.Record) *kgo.Record, error) {
+// newDecoder returns a function that decodes keys and values to JSON, or nil if no schema source is
+// configured. Each distinct decoding error is passed to note once.
+func (d decodeOptions) newDecoder(ctx context.Context, t *cli.Tool, note func(string, ...any)) (func(*kgo.Record) *kgo.Record, error) {
 	registry, err := t.Registry(d.registry)
 	if err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func (d described) decoder(ctx context.Context, t *cli.Tool, note func(string, .
 	if d.message != "" {
 		i := strings.LastIndexByte(d.message, ':')
 		if i < 0 {
-			return nil, cli.Usagef("--proto is FILE:MESSAGE, such as order.proto:shop.Order")
+			return nil, cli.Usagef("--proto must be FILE:MESSAGE, such as order.proto:shop.Order")
 		}
 		if value, err = schema.Message(ctx, d.message[:i], d.message[i+1:]); err != nil {
 			return nil, fmt.Errorf("--proto: %w", err)
@@ -38,38 +38,39 @@ func (d described) decoder(ctx context.Context, t *cli.Tool, note func(string, .
 	if registry == nil && value == nil {
 		return nil, nil
 	}
-	var told []string
-	decoded := func(data []byte, by schema.Schema) []byte {
+	var reported []string
+	decoded := func(data []byte, fallback schema.Schema) []byte {
 		text, err := data, error(nil)
-		if _, named := schema.Names(data); named && registry != nil {
+		if _, hasSchemaID := schema.Names(data); hasSchemaID && registry != nil {
 			text, err = registry.JSON(ctx, data)
-		} else if by != nil && data != nil {
-			text, err = by.JSON(data)
+		} else if fallback != nil && data != nil {
+			text, err = fallback.JSON(data)
 		}
 		if err == nil {
 			return text
 		}
-		if why := err.Error(); ctx.Err() == nil && len(told) < mostReasons && !slices.Contains(told, why) {
-			told = append(told, why)
-			note("Not decoded: %s", cli.Sanitize(why))
+		if reason := err.Error(); ctx.Err() == nil && len(reported) < maxDecodeWarnings && !slices.Contains(reported, reason) {
+			reported = append(reported, reason)
+			note("Failed to decode record: %s", cli.Sanitize(reason))
 		}
 		return data
 	}
 	return func(r *kgo.Record) *kgo.Record {
-		shown := *r
-		shown.Key, shown.Value = decoded(r.Key, nil), decoded(r.Value, value)
-		return &shown
+		copied := *r
+		copied.Key, copied.Value = decoded(r.Key, nil), decoded(r.Value, value)
+		return &copied
 	}, nil
 }
 
-// describing is what the flags of produce say of schemas.
-type describing struct{ registry, key, value string }
+// encodeOptions holds the schema flags of `troupe produce`.
+type encodeOptions struct{ registry, key, value string }
 
-// misfit is why JSON does not fit its schema.
-type misfit struct{ error }
+// schemaMismatchError reports that JSON input does not conform to its schema.
+type schemaMismatchError struct{ error }
 
-// encoder returns what makes data of JSON in keys and values. What is null stays so.
-func (d describing) encoder(ctx context.Context, t *cli.Tool) (func(*kgo.Record) error, error) {
+// newEncoder returns a function that encodes a record's JSON key and value in place. Null keys and
+// values are preserved.
+func (d encodeOptions) newEncoder(ctx context.Context, t *cli.Tool) (func(*kgo.Record) error, error) {
 	if d.key == "" && d.value == "" {
 		return func(*kgo.Record) error { return nil }, nil
 	}
@@ -80,11 +81,11 @@ func (d describing) encoder(ctx context.Context, t *cli.Tool) (func(*kgo.Record)
 	if registry == nil {
 		return nil, cli.ErrNoRegistry
 	}
-	key, err := encoding(ctx, registry, d.key)
+	key, err := newFieldEncoder(ctx, registry, d.key)
 	if err != nil {
 		return nil, cli.Failure{Err: err}
 	}
-	value, err := encoding(ctx, registry, d.value)
+	value, err := newFieldEncoder(ctx, registry, d.value)
 	if err != nil {
 		return nil, cli.Failure{Err: err}
 	}
@@ -96,7 +97,7 @@ func (d describing) encoder(ctx context.Context, t *cli.Tool) (func(*kgo.Record)
 	}, nil
 }
 
-func encoding(ctx context.Context, registry *schema.Registry, name string) (func([]byte) ([]byte, error), error) {
+func newFieldEncoder(ctx context.Context, registry *schema.Registry, name string) (func([]byte) ([]byte, error), error) {
 	if name == "" {
 		return func(b []byte) ([]byte, error) { return b, nil }, nil
 	}
@@ -110,7 +111,7 @@ func encoding(ctx context.Context, registry *schema.Registry, name string) (func
 		}
 		data, err := s.Data(text)
 		if err != nil {
-			return nil, misfit{fmt.Errorf("it does not fit the schema %s: %w", name, err)}
+			return nil, schemaMismatchError{fmt.Errorf("data does not match schema %s: %w", name, err)}
 		}
 		return append(schema.Header(id), data...), nil
 	}, nil

@@ -10,14 +10,15 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// readShared reads as a member of a share group. A record that was printed is accepted; what came
-// with it and is not wanted any more goes back, for others.
-func readShared(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumeOptions, out *recordSink, topics []string) error {
+// consumeInShareGroup consumes as a share group member. It accepts printed records and releases all
+// other acquired records.
+func consumeInShareGroup(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumeOptions, out *recordSink, topics []string) error {
 	if c.Flags().Changed("offset") || o.exit || o.partitions != nil || o.grep != "" {
-		return errors.New("a share group says itself which records its members get: --share-group goes with --num, not with --exit, --partition, --offset or --grep")
+		return errors.New("--share-group cannot be combined with --exit, --partition, --offset or --grep; use " +
+			"--num to limit the output")
 	}
-	refused := make(refusal, 1)
-	opts := append(o.subscriptionOptions(topics), kgo.ShareGroup(o.shareGroup), kgo.ShareAckCallback(refused.note))
+	ackErr := make(firstAckError, 1)
+	opts := append(o.subscriptionOptions(topics), kgo.ShareGroup(o.shareGroup), kgo.ShareAckCallback(ackErr.onAckResults))
 	if o.limit > 0 {
 		opts = append(opts, kgo.ShareMaxRecords(int32(min(o.limit, 500))), kgo.ShareMaxRecordsStrict())
 	}
@@ -42,31 +43,31 @@ func readShared(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumeOp
 			r.Ack(ack)
 		}
 	}
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.Timeout)
+	flushCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.Timeout)
 	defer cancel()
-	told := s.Client.FlushAcks(ending)
+	flushErr := s.Client.FlushAcks(flushCtx)
 	if errors.Is(err, errLimitReached) {
 		err = nil
 	}
-	return errors.Join(cli.CommandError(errors.Join(err, told)), refused.first())
+	return errors.Join(cli.CommandError(errors.Join(err, flushErr)), ackErr.takeError())
 }
 
-// refusal holds why the first acknowledgement that failed did. Safe for any goroutine.
-type refusal chan error
+// firstAckError stores the first acknowledgement failure. It is safe for concurrent use.
+type firstAckError chan error
 
-func (r refusal) note(_ *kgo.Client, results kgo.ShareAckResults) {
-	for _, one := range results {
-		if one.Err == nil {
+func (r firstAckError) onAckResults(_ *kgo.Client, results kgo.ShareAckResults) {
+	for _, result := range results {
+		if result.Err == nil {
 			continue
 		}
 		select {
-		case r <- cli.Failf("%s-%d was not acknowledged, so what was printed of it may be read again: %s", cli.Sanitize(one.Topic), one.Partition, cli.DescribeError(one.Err, "")):
+		case r <- cli.Failf("failed to acknowledge records in %s-%d, so they may be delivered again: %s", cli.Sanitize(result.Topic), result.Partition, cli.DescribeError(result.Err, "")):
 		default:
 		}
 	}
 }
 
-func (r refusal) first() error {
+func (r firstAckError) takeError() error {
 	select {
 	case err := <-r:
 		return err

@@ -11,54 +11,57 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// mostReasons is how many reasons people are told why a schema is not compatible.
-const mostReasons = 20
+// maxPrintedReasons limits the incompatibility reasons included in an error message.
+const maxPrintedReasons = 20
 
-// verdict is whether a schema may follow a version of a subject.
-type verdict struct {
+// compatibilityResult is the result of checking a schema against a subject version.
+type compatibilityResult struct {
 	Subject    string   `json:"subject"`
 	Version    string   `json:"version"`
 	Compatible bool     `json:"compatible"`
 	Reasons    []string `json:"reasons,omitempty" table:"-"`
 }
 
-func (r *registry) schemaCheck() *cobra.Command {
-	var d draft
-	against := versionOrAll{latest}
+func (r *registry) schemaCheckCommand() *cobra.Command {
+	var d schemaInput
+	against := versionOrAll{latestVersion}
 	c := &cobra.Command{
-		Use: "check-compatibility SUBJECT --schema FILE", Aliases: []string{"check"}, Short: "Whether a schema may follow a version of a subject, and why not", Args: named(cobra.ExactArgs(1)), ValidArgsFunction: r.complete,
-		Long:    "The registry judges by the subject's compatibility level, and registers nothing. If the schema is not compatible the exit code is 1.",
+		Use: "check-compatibility SUBJECT --schema FILE", Aliases: []string{"check"}, Short: "Check whether a schema is compatible with a subject version", Args: subjectArgs(cobra.ExactArgs(1)), ValidArgsFunction: r.completeSubjects,
+		Long: "Check a schema using the subject's compatibility level, without registering it. Exit " +
+			"with code 1 if it is not compatible.",
 		Example: "  troupe registry schema check-compatibility orders-value --schema order.avsc",
-		PreRunE: d.read,
-		RunE: r.ask(func(ctx context.Context, s *session, args []string) error {
-			v, err := s.judge(d.normalizing(ctx), args[0], against.version, d.schema)
+		PreRunE: d.loadSchema,
+		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
+			v, err := s.testCompatibility(d.withNormalize(ctx), args[0], against.version, d.schema)
 			if err != nil {
-				return failure(err)
+				return requestFailure(err)
 			}
-			return errors.Join(s.PrintRows([]verdict{v}), v.failure())
+			return errors.Join(s.PrintRows([]compatibilityResult{v}), v.asError())
 		}),
 	}
-	d.flags(c)
-	c.Flags().VarP(&against, versionFlag, "v", "its number, latest, or all that the subject's level looks at")
+	d.addFlags(c)
+	c.Flags().VarP(&against, versionFlag, "v", "version to check against: a number, latest, or all (the versions that the "+
+		"compatibility level covers)")
 	return c
 }
 
-func (s *session) judge(ctx context.Context, subject string, v version, schema sr.Schema) (verdict, error) {
-	said, err := s.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, int(v), schema)
-	return verdict{subject, v.String(), said.Is, said.Messages}, err
+func (s *session) testCompatibility(ctx context.Context, subject string, v version, schema sr.Schema) (compatibilityResult, error) {
+	resp, err := s.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, int(v), schema)
+	return compatibilityResult{subject, v.String(), resp.Is, resp.Messages}, err
 }
 
-// failure says why a schema is not compatible; nil if it is.
-func (v verdict) failure() error {
+// asError returns an error that lists the incompatibilities, or nil if the schema is compatible.
+func (v compatibilityResult) asError() error {
 	if v.Compatible {
 		return nil
 	}
-	text := fmt.Sprintf("the schema is not compatible with %s (`troupe registry compatibility-level get` shows what it has to keep to)", cli.Sanitize(v.Subject))
-	for _, why := range v.Reasons[:min(len(v.Reasons), mostReasons)] {
-		text += "\n  " + cli.Sanitize(why)
+	text := fmt.Sprintf("the schema is not compatible with %s (`troupe registry compatibility-level get` "+
+		"shows the required level)", cli.Sanitize(v.Subject))
+	for _, reason := range v.Reasons[:min(len(v.Reasons), maxPrintedReasons)] {
+		text += "\n  " + cli.Sanitize(reason)
 	}
-	if more := len(v.Reasons) - mostReasons; more > 0 {
-		text += fmt.Sprintf("\n  and %d more, which check-compatibility --format json has", more)
+	if more := len(v.Reasons) - maxPrintedReasons; more > 0 {
+		text += fmt.Sprintf("\n  and %d more; use check-compatibility --format json to see all", more)
 	}
 	return cli.Failure{Err: errors.New(text)}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// defaultContext has the subjects that name no other.
+// defaultContext contains all unqualified subjects.
 const defaultContext = "."
 
-// splitSubject takes :.context:name apart; the context is "" if a subject says none.
+// splitSubject parses :.context:name. The context is empty for an unqualified subject.
 func splitSubject(subject string) (context, name string) {
 	if rest, ok := strings.CutPrefix(subject, ":."); ok {
 		if context, name, ok := strings.Cut(rest, ":"); ok {
@@ -26,44 +26,47 @@ func splitSubject(subject string) (context, name string) {
 	return "", subject
 }
 
-// dotted is a context as registries name it; they take it without its dot, too.
-func dotted(name string) string { return "." + strings.TrimPrefix(name, ".") }
+// canonicalContext adds the leading dot that registries return but do not require.
+func canonicalContext(name string) string { return "." + strings.TrimPrefix(name, ".") }
 
-// isContext reports whether a name is that of a context. Registries drop colons around it.
+// isContext reports whether name is a valid context name. Colons are invalid because registries
+// strip them.
 func isContext(name string) bool {
 	return strings.TrimSpace(name) != "" && name != ".." && !strings.Contains(name, ":")
 }
 
-// isSubject reports whether a name is that of one subject. To a registry :.staging is a context,
-// with or without a colon behind it, and :*: is all of them.
+// isSubject reports whether subject identifies a single subject. Registries treat :.staging and
+// :.staging: as a whole context, and :*: as all contexts.
 func isSubject(subject string) bool {
 	in, name := splitSubject(subject)
 	return (in == "" || isContext(in)) && !slices.Contains([]string{"", ".", ".."}, strings.TrimSpace(name)) &&
 		!strings.HasPrefix(name, ":.") && !strings.HasPrefix(name, ":*:")
 }
 
-// elsewhere reports whether an answer names a subject of another context than was asked about:
-// what the default context does not have, registries look for in all others.
-func (s *session) elsewhere(asked, answered string) bool {
-	want, _ := splitSubject(asked)
-	got, _ := splitSubject(answered)
+// isOtherContext reports whether the returned subject is in a different context from the requested
+// subject. Registries search other contexts after a miss in the default context.
+func (s *session) isOtherContext(requested, returned string) bool {
+	want, _ := splitSubject(requested)
+	got, _ := splitSubject(returned)
 	return got != "" && got != cmp.Or(want, s.context)
 }
 
-// inContextOf has ids be those of the context that a subject says, if it says one.
-func inContextOf(ctx context.Context, subject string) context.Context {
+// withSubjectContext scopes schema ID lookups to the subject's context if the subject is qualified.
+func withSubjectContext(ctx context.Context, subject string) context.Context {
 	if name, _ := splitSubject(subject); name != "" {
 		return sr.InContext(ctx, name)
 	}
 	return ctx
 }
 
-func (r *registry) contexts() *cobra.Command {
+func (r *registry) contextCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "context", Aliases: []string{"contexts"}, Short: "List and delete contexts",
-		Long: "A context has subjects and ids of its own. It is made with its first schema: by --context .NAME, or as the subject :.NAME:SUBJECT.\nNot every registry has contexts.",
+		Long: "Manage contexts, which are namespaces for subjects and schema IDs. To create a " +
+			"context, register a schema with\n" +
+			"--context .NAME or the subject :.NAME:SUBJECT. Not all registries support contexts.",
 	}
-	c.AddCommand(r.contextList(), r.contextDelete())
+	c.AddCommand(r.contextListCommand(), r.contextDeleteCommand())
 	return c
 }
 
@@ -73,63 +76,64 @@ type contextRow struct {
 	Mode    string `json:"mode"`
 }
 
-func (r *registry) contextList() *cobra.Command {
+func (r *registry) contextListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "All contexts, with their compatibility levels and modes", Args: cobra.NoArgs,
-		RunE: r.ask(func(ctx context.Context, s *session, _ []string) error {
+		Use: "list", Aliases: []string{"ls"}, Short: "List contexts with their compatibility levels and modes", Args: cobra.NoArgs,
+		RunE: r.withSession(func(ctx context.Context, s *session, _ []string) error {
 			all, err := s.Contexts(ctx)
-			if err := cmp.Or(err, s.keep(len(all), "")); err != nil {
-				return failure(err)
+			if err := cmp.Or(err, s.reserveRows(len(all), "")); err != nil {
+				return requestFailure(err)
 			}
 			slices.Sort(all)
 			rows := make([]contextRow, len(all))
-			err = each(ctx, all, func(ctx context.Context, i int, name string) (err error) {
-				rows[i], err = s.contextRow(sr.InContext(ctx, name), name)
+			err = forEachConcurrently(ctx, all, func(ctx context.Context, i int, name string) (err error) {
+				rows[i], err = s.describeContext(sr.InContext(ctx, name), name)
 				return err
 			})
 			if err != nil {
-				return failure(err)
+				return requestFailure(err)
 			}
 			return s.PrintRows(rows)
 		}),
 	}
 }
 
-// contextRow leaves out what the registry does not have for a context.
-func (s *session) contextRow(ctx context.Context, name string) (row contextRow, err error) {
+// describeContext returns a context's compatibility level and mode, leaving unavailable values
+// empty.
+func (s *session) describeContext(ctx context.Context, name string) (row contextRow, err error) {
 	row.Context = name
-	if row.Level, err = level.counts(ctx, s, global); err != nil && !absent(err) {
+	if row.Level, err = compatibilitySetting.effectiveValue(ctx, s, globalSubject); err != nil && !isNotFoundOrUnsupported(err) {
 		return row, err
 	}
-	if row.Mode, err = mode.counts(ctx, s, global); err != nil && !absent(err) {
+	if row.Mode, err = modeSetting.effectiveValue(ctx, s, globalSubject); err != nil && !isNotFoundOrUnsupported(err) {
 		return row, err
 	}
 	return row, nil
 }
 
-func (r *registry) contextDelete() *cobra.Command {
-	var d deletion
+func (r *registry) contextDeleteCommand() *cobra.Command {
+	var d deleteOptions
 	c := &cobra.Command{
-		Use: "delete CONTEXT…", Aliases: []string{"rm"}, Short: "Delete contexts that have no subjects, not even deleted ones", Args: cobra.MinimumNArgs(1),
+		Use: "delete CONTEXT…", Aliases: []string{"rm"}, Short: "Delete contexts that contain no active or soft-deleted subjects", Args: cobra.MinimumNArgs(1),
 		Example: "  troupe registry context delete .staging --yes",
-		RunE: r.ask(func(ctx context.Context, s *session, args []string) error {
-			there, err := s.Contexts(ctx)
+		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
+			existing, err := s.Contexts(ctx)
 			if err != nil {
-				return failure(err)
+				return requestFailure(err)
 			}
 			var all []cli.Result
 			for _, name := range args {
-				switch name = dotted(name); {
+				switch name = canonicalContext(name); {
 				case name == defaultContext:
-					err = errors.New("the default context stays")
-				case !slices.Contains(there, name):
-					err = errors.New("there is no such context (`troupe registry context list` shows those that there are)")
+					err = errors.New("the default context cannot be deleted")
+				case !slices.Contains(existing, name):
+					err = errors.New("context not found (run `troupe registry context list` to list contexts)")
 				default:
-					err = d.carryOut(func(sr.DeleteHow) error { return s.DeleteContext(ctx, name) })
+					err = d.execute(func(sr.DeleteHow) error { return s.DeleteContext(ctx, name) })
 				}
-				all = append(all, resultOf(name, d.did(), err))
+				all = append(all, newResult(name, d.resultText(), err))
 			}
-			return s.end(d.Approval, all...)
+			return s.printOutcome(d.Approval, all...)
 		}),
 	}
 	d.AddFlags(c)

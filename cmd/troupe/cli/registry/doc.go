@@ -1,7 +1,7 @@
-// Package registry is what the command line does with a registry of schemas: any that speaks
-// Confluent's interface over HTTP. No broker is asked.
+// Package registry implements `troupe registry` for any schema registry with a Confluent-compatible
+// HTTP API. It does not connect to brokers.
 //
-// A subject has versions, and each version is a schema, which has an id. A compatibility level
-// says which new versions a subject takes, and a mode whether it takes any. A context is a registry
-// within the registry, with subjects and ids of its own.
+// A subject has versions, each of which is a schema with an ID. The compatibility level determines
+// which new versions a subject accepts, and the mode determines whether it is writable. A context
+// is a namespace with its own subjects and IDs.
 package registry

@@ -16,94 +16,96 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-// errNoRegistry is the error of an answer that says all is well, and not what it was asked.
-var errNoRegistry = errors.New("the answer is not one of a registry of schemas: check --registry, or the setting schema.registry.url")
+// errInvalidResponse indicates a successful HTTP response without the expected content.
+var errInvalidResponse = errors.New("invalid schema registry response: check --registry or schema.registry.url")
 
-// adviceByCode says what to do about a registry's own codes of errors.
-var adviceByCode = map[int]string{
-	sr.ErrSubjectNotFound.Code:       "`troupe registry subject list` shows those that there are",
-	sr.ErrVersionNotFound.Code:       "`troupe registry schema list SUBJECT` shows those that there are",
-	sr.ErrSchemaNotFound.Code:        "`troupe registry schema list` shows those that there are",
-	sr.ErrOperationNotPermitted.Code: "`troupe registry mode get` shows what may be changed",
-	sr.ErrReferenceExists.Code:       "`troupe registry schema references` shows who refers to it",
+// hintsByCode maps registry error codes to remedies.
+var hintsByCode = map[int]string{
+	sr.ErrSubjectNotFound.Code:       "run `troupe registry subject list` to list subjects",
+	sr.ErrVersionNotFound.Code:       "run `troupe registry schema list SUBJECT` to list versions",
+	sr.ErrSchemaNotFound.Code:        "run `troupe registry schema list` to list schemas",
+	sr.ErrOperationNotPermitted.Code: "check the mode with `troupe registry mode get`",
+	sr.ErrReferenceExists.Code:       "`troupe registry schema references` lists the referencing schemas",
 	sr.ErrContextNotEmpty.Code:       "delete its subjects first, with --permanent",
 }
 
-const unknownThere = "this registry does not have that, or it is at another URL"
+const unsupportedHint = "the registry does not support this operation, or the URL is incorrect"
 
-// adviceByStatus says it where only HTTP's status does.
-var adviceByStatus = map[int]string{
-	http.StatusUnauthorized:     "log in by the setting schema.registry.basic.auth.user.info or schema.registry.bearer.auth.token",
-	http.StatusForbidden:        "ask who administers the registry for the right",
-	http.StatusNotFound:         unknownThere,
-	http.StatusMethodNotAllowed: unknownThere,
-	http.StatusConflict:         "`troupe registry compatibility-level get` shows what a new version has to keep to",
+// hintsByStatus maps HTTP status codes to fallback remedies.
+var hintsByStatus = map[int]string{
+	http.StatusUnauthorized:     "authenticate with schema.registry.basic.auth.user.info or schema.registry.bearer.auth.token",
+	http.StatusForbidden:        "request permission from the registry administrator",
+	http.StatusNotFound:         unsupportedHint,
+	http.StatusMethodNotAllowed: unsupportedHint,
+	http.StatusConflict:         "`troupe registry compatibility-level get` shows the required level",
 }
 
-// inWords is what went wrong with a question, with what to do next. It has no URL in it, which may
-// hold a secret.
-func inWords(err error) string {
-	if said, ok := errors.AsType[*sr.ResponseError](err); ok {
-		return refusal(said)
+// describeError formats a request error with a remedy. It omits the URL, which may contain
+// credentials.
+func describeError(err error) string {
+	if resp, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return describeResponseError(resp)
 	}
-	sent, unanswered := errors.AsType[*url.Error](err)
+	urlErr, isURLErr := errors.AsType[*url.Error](err)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return "the registry did not answer in time (--timeout gives it more); what it was to change may be changed all the same"
+		return "timed out waiting for the registry (increase --timeout); any requested change may " +
+			"still have been applied"
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
 	case errors.As(err, new(*http.MaxBytesError)):
-		return fmt.Sprintf("an answer of the registry has more than %d MiB, or more than %d values", answerBytes>>20, schema.MostValues(answerBytes))
+		return fmt.Sprintf("registry response exceeds %d MiB or contains more than %d values", maxResponseBytes>>20, schema.MostValues(maxResponseBytes))
 	case errors.As(err, new(*json.SyntaxError)), errors.As(err, new(*json.UnmarshalTypeError)):
-		return errNoRegistry.Error()
-	case unanswered:
-		return "the registry does not answer: " + cli.Sanitize(sent.Err.Error()) + " (--registry, or the setting schema.registry.url, says where it is)"
+		return errInvalidResponse.Error()
+	case isURLErr:
+		return "no response from the registry: " + cli.Sanitize(urlErr.Err.Error()) + " (check --registry or schema.registry.url)"
 	case errors.Unwrap(err) != nil:
-		return "the registry's answer cannot be read: " + cli.Sanitize(errors.Unwrap(err).Error())
+		return "failed to read the registry response: " + cli.Sanitize(errors.Unwrap(err).Error())
 	}
 	return cli.Sanitize(err.Error())
 }
 
-// refusal is an answer that says no. A page that is no registry's is not shown: those of proxies
-// repeat the request, with its login.
-func refusal(said *sr.ResponseError) string {
-	if said.StatusCode < http.StatusBadRequest {
-		return "the registry is elsewhere: it answers with a redirection, which is not followed"
+// describeResponseError formats an HTTP error response. It omits bodies that are not registry
+// errors, because proxies may echo request credentials.
+func describeResponseError(resp *sr.ResponseError) string {
+	if resp.StatusCode < http.StatusBadRequest {
+		return "the registry returned a redirect, which is not followed; check the registry URL"
 	}
-	message := http.StatusText(said.StatusCode)
-	if said.ErrorCode != 0 {
-		message = cmp.Or(said.Message, message)
+	message := http.StatusText(resp.StatusCode)
+	if resp.ErrorCode != 0 {
+		message = cmp.Or(resp.Message, message)
 	}
-	text := fmt.Sprintf("the registry says %d: %s", said.StatusCode, cli.Sanitize(message))
-	next := adviceByCode[said.ErrorCode]
-	if next == "" && said.ErrorCode/100 != http.StatusNotFound { // 404xx: it knows the question
-		next = adviceByStatus[said.StatusCode]
+	text := fmt.Sprintf("the registry returned HTTP %d: %s", resp.StatusCode, cli.Sanitize(message))
+	hint := hintsByCode[resp.ErrorCode]
+	// A 404xx code means that the endpoint exists.
+	if hint == "" && resp.ErrorCode/100 != http.StatusNotFound {
+		hint = hintsByStatus[resp.StatusCode]
 	}
-	if next != "" {
-		text += " (" + next + ")"
+	if hint != "" {
+		text += " (" + hint + ")"
 	}
 	return text
 }
 
-// failure ends a command with what went wrong with a question.
-func failure(err error) error { return cli.Failure{Err: errors.New(inWords(err))} }
+// requestFailure converts a registry request error to a cli.Failure.
+func requestFailure(err error) error { return cli.Failure{Err: errors.New(describeError(err))} }
 
-// resultOf is what was done to an item, or why not.
-func resultOf(name, did string, err error) cli.Result {
+// newResult returns a result that reports action on success, or describes err on failure.
+func newResult(name, action string, err error) cli.Result {
 	if err != nil {
-		return cli.Result{Name: name, Result: "failed", Error: inWords(err)}
+		return cli.Result{Name: name, Result: "failed", Error: describeError(err)}
 	}
-	return cli.Result{Name: name, Result: did}
+	return cli.Result{Name: name, Result: action}
 }
 
-// says reports whether the registry has answered with one of some errors.
-func says(err error, one ...*sr.Error) bool {
-	said, ok := errors.AsType[*sr.ResponseError](err)
-	return ok && slices.ContainsFunc(one, func(e *sr.Error) bool { return e.Code == said.ErrorCode })
+// hasErrorCode reports whether err is a registry response with one of the given error codes.
+func hasErrorCode(err error, targets ...*sr.Error) bool {
+	resp, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && slices.ContainsFunc(targets, func(e *sr.Error) bool { return e.Code == resp.ErrorCode })
 }
 
-// absent reports whether what was asked for is not there, be it a subject or the question itself.
-func absent(err error) bool {
-	said, ok := errors.AsType[*sr.ResponseError](err)
-	return ok && (said.StatusCode == http.StatusNotFound || said.StatusCode == http.StatusMethodNotAllowed)
+// isNotFoundOrUnsupported reports whether err is an HTTP 404 or 405 response.
+func isNotFoundOrUnsupported(err error) bool {
+	resp, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && (resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusMethodNotAllowed)
 }

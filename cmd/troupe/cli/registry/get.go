@@ -16,16 +16,16 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// getting is what the flags of get say.
-type getting struct {
-	draft
+// getOptions holds the flags of `registry schema get`.
+type getOptions struct {
+	schemaInput
 	version                 version
 	id                      int
 	deleted, text, metadata bool
 }
 
-// told is a schema with the versions that it is.
-type told struct {
+// schemaDetails is a schema and the subject versions that use it.
+type schemaDetails struct {
 	ID         int                  `json:"id"`
 	Type       string               `json:"type"`
 	Versions   []sr.SubjectVersion  `json:"versions"`
@@ -35,90 +35,92 @@ type told struct {
 	Rules      *sr.SchemaRuleSet    `json:"rules,omitempty"`
 }
 
-func toldOf(id int, s sr.Schema, versions ...sr.SubjectVersion) told {
-	// JSON has lists, also where they are empty
+func newSchemaDetails(id int, s sr.Schema, versions ...sr.SubjectVersion) schemaDetails {
+	// Encode empty lists as [] instead of null.
 	versions, s.References = append([]sr.SubjectVersion{}, versions...), append([]sr.SchemaReference{}, s.References...)
-	return told{id, s.Type.String(), versions, s.Schema, s.References, s.SchemaMetadata, s.SchemaRuleSet}
+	return schemaDetails{id, s.Type.String(), versions, s.Schema, s.References, s.SchemaMetadata, s.SchemaRuleSet}
 }
 
-func (r *registry) schemaGet() *cobra.Command {
-	g := getting{version: latest}
+func (r *registry) schemaGetCommand() *cobra.Command {
+	g := getOptions{version: latestVersion}
 	c := &cobra.Command{
-		Use: "get [SUBJECT]", Aliases: []string{"describe"}, Short: "A schema: by its version, by its id, or by its text", Args: named(cobra.MaximumNArgs(1)), ValidArgsFunction: r.complete,
-		Long: "Finds a schema, and says which versions of which subjects it is. --print-schema prints its text instead: as the registry has it,\n" +
-			"or on a terminal indented. --format json has all of it, with what the schema refers to.",
+		Use: "get [SUBJECT]", Aliases: []string{"describe"}, Short: "Look up a schema by version, ID or content", Args: subjectArgs(cobra.MaximumNArgs(1)), ValidArgsFunction: r.completeSubjects,
+		Long: "Look up a schema and list the subject versions that use it. --print-schema prints " +
+			"the schema text instead, indented\n" +
+			"on a terminal. --format json prints all details, including references.",
 		Example: `  troupe registry schema get orders-value --print-schema         # the latest version
-  troupe registry schema get --id 7                              # which subjects have what a record names
-  troupe registry schema get orders-value --schema order.avsc    # which version a file is; exit code 1 if none`,
-		PreRunE: g.check,
-		RunE: r.ask(func(ctx context.Context, s *session, args []string) error {
-			found, err := g.find(withDeleted(ctx, g.deleted), s, strings.Join(args, ""))
+  troupe registry schema get --id 7                              # find the subjects that use a schema ID
+  troupe registry schema get orders-value --schema order.avsc    # find the version that matches a file; exit code 1 if none`,
+		PreRunE: g.validate,
+		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
+			found, err := g.findSchema(withDeleted(ctx, g.deleted), s, strings.Join(args, ""))
 			if err == nil && found.Schema == "" {
-				err = errNoRegistry
+				err = errInvalidResponse
 			}
 			if err != nil {
-				return failure(err)
+				return requestFailure(err)
 			}
-			return g.print(s, found)
+			return g.printDetails(s, found)
 		}),
 	}
-	g.flags(c)
-	g.version.flag(c, "its number, or latest")
-	deletedFlag(c, &g.deleted)
-	c.Flags().IntVarP(&g.id, "id", "i", 0, "the schema with this id; with a subject, only if that has it")
-	c.Flags().BoolVar(&g.text, "print-schema", false, "print its text")
-	c.Flags().BoolVar(&g.metadata, "print-metadata", false, "print the properties that it was registered with")
+	g.addFlags(c)
+	g.version.addFlag(c, "version number, or latest")
+	addDeletedFlag(c, &g.deleted)
+	c.Flags().IntVarP(&g.id, "id", "i", 0, "look up by schema ID, restricted to SUBJECT if given")
+	c.Flags().BoolVar(&g.text, "print-schema", false, "print the schema text")
+	c.Flags().BoolVar(&g.metadata, "print-metadata", false, "print the schema's metadata properties")
 	c.MarkFlagsMutuallyExclusive(versionFlag, "id", "schema")
 	c.MarkFlagsMutuallyExclusive("print-schema", "print-metadata")
 	return c
 }
 
-func (g *getting) check(c *cobra.Command, args []string) error {
+func (g *getOptions) validate(c *cobra.Command, args []string) error {
 	switch {
 	case c.Flags().Changed("id") && g.id < 1:
-		return errors.New("--id is a number from 1 on")
+		return errors.New("--id must be positive")
 	case g.id == 0 && len(args) == 0:
-		return errors.New("say which: a SUBJECT, or --id")
+		return errors.New("specify a SUBJECT or --id")
 	case c.Flags().Changed("schema"):
-		return g.read(c, args)
+		return g.loadSchema(c, args)
 	}
 	return nil
 }
 
-func (g *getting) find(ctx context.Context, s *session, subject string) (_ told, err error) {
+func (g *getOptions) findSchema(ctx context.Context, s *session, subject string) (_ schemaDetails, err error) {
 	var found sr.SubjectSchema
 	switch {
 	case g.id != 0:
-		return s.byID(inContextOf(ctx, subject), g.id, subject)
+		return s.findByID(withSubjectContext(ctx, subject), g.id, subject)
 	case g.file != "":
-		found, err = s.lookUp(g.normalizing(ctx), subject, g.schema)
+		found, err = s.findByContent(g.withNormalize(ctx), subject, g.schema)
 	default:
-		found, err = s.version(ctx, subject, g.version)
+		found, err = s.fetchVersion(ctx, subject, g.version)
 	}
-	return toldOf(found.ID, found.Schema, sr.SubjectVersion{Subject: found.Subject, Version: found.Version}), err
+	return newSchemaDetails(found.ID, found.Schema, sr.SubjectVersion{Subject: found.Subject, Version: found.Version}), err
 }
 
-// byID finds a schema with all versions that it is, or those of one subject.
-func (s *session) byID(ctx context.Context, id int, subject string) (told, error) {
+// findByID returns a schema and the versions that use it, restricted to subject if that is not
+// empty.
+func (s *session) findByID(ctx context.Context, id int, subject string) (schemaDetails, error) {
 	schema, err := s.SchemaByID(ctx, id)
 	if err != nil {
-		return told{}, err
+		return schemaDetails{}, err
 	}
-	all, err := s.uses(ctx, id)
-	if err != nil && !says(err, sr.ErrSchemaNotFound) { // all that it was may be deleted
-		return told{}, err
+	all, err := s.versionsUsingID(ctx, id)
+	if err != nil && !hasErrorCode(err, sr.ErrSchemaNotFound) { // All versions that used it may be deleted.
+		return schemaDetails{}, err
 	}
 	if subject != "" {
 		_, name := splitSubject(subject)
 		all = slices.DeleteFunc(all, func(v sr.SubjectVersion) bool {
 			_, other := splitSubject(v.Subject)
-			return other != name || s.elsewhere(subject, v.Subject)
+			return other != name || s.isOtherContext(subject, v.Subject)
 		})
 		if len(all) == 0 {
-			return told{}, fmt.Errorf("schema %d is no version of %s: --id alone shows whose it is", id, subject)
+			return schemaDetails{}, fmt.Errorf("schema %d is not a version of %s: omit the subject to list its subjects", id, subject)
 		}
 	}
-	return toldOf(id, schema, all...), nil
+	return newSchemaDetails(id, schema, all...), nil
 }
 
 type propertyRow struct {
@@ -126,14 +128,14 @@ type propertyRow struct {
 	Value string `json:"value"`
 }
 
-func (g *getting) print(s *session, t told) error {
+func (g *getOptions) printDetails(s *session, t schemaDetails) error {
 	switch {
 	case s.JSON:
 		return s.PrintJSON(t)
 	case g.text:
 		text := []byte(strings.TrimSuffix(t.Schema, "\n"))
 		if cli.IsTerminal(s.Out) {
-			text = forPeople(text)
+			text = formatForTerminal(text)
 		}
 		_, err := s.Out.Write(append(text, '\n'))
 		return err
@@ -151,31 +153,32 @@ func (g *getting) print(s *session, t told) error {
 		rows = append(rows, schemaRow{v.Subject, v.Version, t.ID, t.Type})
 	}
 	if len(rows) == 0 {
-		s.Notef("Schema %d is there, but no subject has it: --deleted shows whose it was, --print-schema its text.", t.ID)
+		s.Notef("Schema %d exists, but no subject uses it. Use --deleted to show deleted versions or "+
+			"--print-schema to show its text.", t.ID)
 	}
 	return s.PrintRows(rows)
 }
 
-// What JSON may have that is indented: each line of it grows by its depth.
+// Limits for indenting JSON, because the output grows with both size and nesting depth.
 const (
-	indentedBytes = 512 << 10
-	indentedDepth = 32
+	maxIndentBytes = 512 << 10
+	maxIndentDepth = 32
 )
 
-// forPeople is a schema's text for a terminal, which obeys nothing in it.
-func forPeople(text []byte) []byte {
+// formatForTerminal indents a JSON schema within the limits and escapes control characters.
+func formatForTerminal(text []byte) []byte {
 	var indented bytes.Buffer
-	if len(text) <= indentedBytes && shallow(text) && json.Indent(&indented, text, "", "  ") == nil {
+	if len(text) <= maxIndentBytes && isShallowJSON(text) && json.Indent(&indented, text, "", "  ") == nil {
 		text = indented.Bytes()
 	}
 	return cli.EscapeControlChars(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")))
 }
 
-// shallow reports whether no JSON in a text lies deeper than indentedDepth.
-func shallow(text []byte) bool {
+// isShallowJSON reports whether the nesting depth of text is at most maxIndentDepth.
+func isShallowJSON(text []byte) bool {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
-	for depth := 0; depth <= indentedDepth; {
+	for depth := 0; depth <= maxIndentDepth; {
 		switch token, err := d.Token(); {
 		case err != nil:
 			return true

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 )
 
-// everyVerb has a line for each way in which a registry is asked.
-var everyVerb = []string{
+// allCommands covers every kind of registry request.
+var allCommands = []string{
 	"subject list", "subject delete a --permanent --yes",
 	"schema list", "schema list a", "schema get a", "schema get --id 1", "schema get a -s order.avsc", "schema references a", "schema delete a -v 1 --yes",
 	"schema create a -s order.avsc", "schema create a -s order.avsc --dry-run", "schema check a -s order.avsc",
@@ -23,26 +23,26 @@ var everyVerb = []string{
 	"context list", "context delete .a --yes",
 }
 
-func served(t *testing.T, h http.HandlerFunc) shell {
+func shellWithHandler(t *testing.T, h http.HandlerFunc) shell {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	return shellAt(t, server.URL)
 }
 
-func saying(status int, body string) http.HandlerFunc {
+func fixedResponse(status int, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		io.WriteString(w, body)
 	}
 }
 
-func obeyed(text string) bool {
+func hasControlChars(text string) bool {
 	return strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && r != '\t' && !unicode.IsPrint(r) })
 }
 
-// Whatever is wrong with a registry, each verb ends, with exit code 1 and in a few harmless words
-// that have no secret in them.
-func TestRegistriesThatAreNone(t *testing.T) {
+// With a broken registry, every command exits with code 1 and a short, sanitized message that
+// contains no credentials.
+func TestCommandsFailSafelyOnBrokenRegistry(t *testing.T) {
 	const secret = "hunter2"
 	for name, c := range map[string]struct {
 		handler     http.HandlerFunc
@@ -51,35 +51,35 @@ func TestRegistriesThatAreNone(t *testing.T) {
 		"silent": {func(_ http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()
-		}, "--timeout 20ms", "did not answer in time"},
+		}, "--timeout 20ms", "timed out waiting"},
 		"stops halfway": {func(w http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 			io.WriteString(w, "[")
 			http.NewResponseController(w).Flush()
 			<-r.Context().Done()
-		}, "--timeout 20ms", "did not answer in time"},
-		"without end": {func(w http.ResponseWriter, _ *http.Request) {
-			for much, err := make([]byte, 1<<16), error(nil); err == nil; {
-				_, err = w.Write(much)
+		}, "--timeout 20ms", "timed out waiting"},
+		"endless body": {func(w http.ResponseWriter, _ *http.Request) {
+			for chunk, err := make([]byte, 1<<16), error(nil); err == nil; {
+				_, err = w.Write(chunk)
 			}
-		}, "", "more than 4 MiB"},
-		"hangs up": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "", "does not answer"},
-		"leads elsewhere": {func(w http.ResponseWriter, r *http.Request) {
+		}, "", "exceeds 4 MiB"},
+		"hangs up": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "", "no response from the registry"},
+		"redirect": {func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
-		}, "", "a redirection"},
-		"a page":             {saying(http.StatusOK, "<html>"), "", "not one of a registry"},
-		"a proxy that tells": {saying(http.StatusBadGateway, "you said "+secret), "", "502: Bad Gateway"},
-		"wants a login":      {saying(http.StatusUnauthorized, ""), "", "log in by the setting"},
-		"repeats the login":  {saying(http.StatusUnauthorized, `{"error_code": 401, "message": "who is `+secret+`?"}`), "", "401: who is ***?"},
-		"many rules":         {saying(http.StatusOK, `{"ruleSet": {"domainRules": [`+strings.Repeat("{},", 300_000)+`{}]}}`), "", "more than 262144 values"},
-		"shouts":             {saying(http.StatusInternalServerError, `{"error_code": 50001, "message": "\u001b[2J`+strings.Repeat("a", 1<<16)+`"}`), "", `500: \x1b[2Jaaa`},
+		}, "", "a redirect"},
+		"HTML page":                   {fixedResponse(http.StatusOK, "<html>"), "", "invalid schema registry response"},
+		"proxy echoes credentials":    {fixedResponse(http.StatusBadGateway, "you said "+secret), "", "502: Bad Gateway"},
+		"unauthorized":                {fixedResponse(http.StatusUnauthorized, ""), "", "authenticate with"},
+		"registry echoes credentials": {fixedResponse(http.StatusUnauthorized, `{"error_code": 401, "message": "who is `+secret+`?"}`), "", "401: who is ***?"},
+		"many rules":                  {fixedResponse(http.StatusOK, `{"ruleSet": {"domainRules": [`+strings.Repeat("{},", 300_000)+`{}]}}`), "", "more than 262144 values"},
+		"oversized message":           {fixedResponse(http.StatusInternalServerError, `{"error_code": 50001, "message": "\u001b[2J`+strings.Repeat("a", 1<<16)+`"}`), "", `500: \x1b[2Jaaa`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := served(t, c.handler)
+			s := shellWithHandler(t, c.handler)
 			s.url = strings.Replace(s.url, "//", "//"+secret+":"+secret+"@", 1)
-			for _, line := range everyVerb {
+			for _, line := range allCommands {
 				out, errs, code := s.run("", strings.Fields(line+" "+c.flags)...)
-				if all := out + errs; code != 1 || !strings.Contains(errs, c.want) || strings.Contains(all, secret) || obeyed(all) || len(all) > 2000 {
+				if all := out + errs; code != 1 || !strings.Contains(errs, c.want) || strings.Contains(all, secret) || hasControlChars(all) || len(all) > 2000 {
 					t.Errorf("%s: %d %.300q %.300q, want 1 and %q", line, code, out, errs, c.want)
 				}
 			}
@@ -87,21 +87,22 @@ func TestRegistriesThatAreNone(t *testing.T) {
 	}
 }
 
-// What says that all is well, whatever it is asked, has not done it.
-func TestAnAnswerWithNothingInIt(t *testing.T) {
-	s := served(t, saying(http.StatusOK, "{}"))
-	for _, line := range everyVerb {
+// A 200 response without the expected content is not treated as success.
+func TestEmptyResponseIsFailure(t *testing.T) {
+	s := shellWithHandler(t, fixedResponse(http.StatusOK, "{}"))
+	for _, line := range allCommands {
 		if out, errs, code := s.run("", strings.Fields(line)...); code != 1 {
 			t.Errorf("%s: %d %q %q", line, code, out, errs)
 		}
 	}
 }
 
-// Each answer is small enough, and each leads to many more.
-func TestListsOfListsHaveAnEnd(t *testing.T) {
+// The total result is bounded even if each response is within its limit and triggers many more
+// requests.
+func TestListingSizeLimit(t *testing.T) {
 	numbers := "[" + strings.Repeat("1,", 200_000) + "1]"
 	name := `"` + strings.Repeat("a", 1<<20) + `"`
-	s := served(t, func(w http.ResponseWriter, r *http.Request) {
+	s := shellWithHandler(t, func(w http.ResponseWriter, r *http.Request) {
 		switch path := r.URL.Path; {
 		case path == "/subjects":
 			io.WriteString(w, `["a", "b", "c"]`)
@@ -114,12 +115,12 @@ func TestListsOfListsHaveAnEnd(t *testing.T) {
 		}
 	})
 	s.expects(
-		expect{line: "schema list", err: "more than a list may hold", code: 1},
-		expect{line: "schema references a", err: "more than a list may hold", code: 1},
+		expect{line: "schema list", err: "exceeds the size limit", code: 1},
+		expect{line: "schema references a", err: "exceeds the size limit", code: 1},
 	)
 }
 
-func TestStrangersNamesAreHarmless(t *testing.T) {
+func TestUntrustedNamesAreEscaped(t *testing.T) {
 	s, fake := withOrders(t)
 	const evil = `\u001b]0;x\u0007\u009b2J\nb`
 	answers(fake, "GET /subjects ", http.StatusOK, `["a`+evil+`", "orders"]`)
@@ -128,25 +129,25 @@ func TestStrangersNamesAreHarmless(t *testing.T) {
 	answers(fake, "GET /config", http.StatusOK, `{"compatibilityLevel": "`+evil+`"}`)
 	for _, line := range []string{"subject list", "schema get a", "schema get a --print-metadata", "schema check a -s order.avsc", "compat get", "compat reset a --dry-run", "context list"} {
 		out, errs, _ := s.run("", strings.Fields(line)...)
-		if all := out + errs; obeyed(all) || !strings.Contains(all, `\x1b]0;x`) || len(all) > 2000 {
+		if all := out + errs; hasControlChars(all) || !strings.Contains(all, `\x1b]0;x`) || len(all) > 2000 {
 			t.Errorf("%s: %.500q", line, all)
 		}
 	}
-	if out, _, _ := (shell{t, ""}).run("", "__complete", "schema", "get", "-R", s.url, ""); obeyed(out) || !strings.HasPrefix(out, "orders\n") {
-		t.Errorf("completed by %q", out)
+	if out, _, _ := (shell{t, ""}).run("", "__complete", "schema", "get", "-R", s.url, ""); hasControlChars(out) || !strings.HasPrefix(out, "orders\n") {
+		t.Errorf("got completions %q, want only the safe name", out)
 	}
 }
 
-func TestSchemasOnATerminal(t *testing.T) {
+func TestFormatForTerminal(t *testing.T) {
 	deep := strings.Repeat(`["]",`, 1000) + "1" + strings.Repeat("]", 1000)
-	long, _ := json.Marshal(make([]int, indentedBytes))
+	long, _ := json.Marshal(make([]int, maxIndentBytes))
 	for text, want := range map[string]string{
 		`{"a":["` + "\u009b" + `"]}`: "{\n  \"a\": [\n    \"\\xc2\\x9b\"\n  ]\n}",
 		"// \x1b[2J\r\n\tmessage\r":  "// \\x1b[2J\n\tmessage\\x0d",
 		deep:                         deep,
 		string(long):                 string(long),
 	} {
-		if got := string(forPeople([]byte(text))); got != want {
+		if got := string(formatForTerminal([]byte(text))); got != want {
 			t.Errorf("%.50q is shown as %.100q", text, got)
 		}
 	}
@@ -165,7 +166,7 @@ func TestLoginsAndTLS(t *testing.T) {
 		}
 		s.expects(
 			expect{line: "mode get -X " + setting, err: "certificate", code: 1},
-			expect{line: "mode get -X ssl.ca.location=ca.pem", err: "log in by the setting", code: 1},
+			expect{line: "mode get -X ssl.ca.location=ca.pem", err: "authenticate with", code: 1},
 			expect{line: "mode get -o awk -X ssl.ca.location=ca.pem -X " + setting, out: "(global) READWRITE"},
 		)
 	}

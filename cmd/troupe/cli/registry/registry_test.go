@@ -164,7 +164,7 @@ func TestCommandLinesThatAreWrong(t *testing.T) {
 	} {
 		s.expects(expect{line: line, err: want, code: 2})
 	}
-	s.expects(expect{line: "schema create a -s - -t json", in: strings.Repeat("1", fileBytes+1), err: "more than 2 MiB", code: 2})
+	s.expects(expect{line: "schema create a -s - -t json", in: strings.Repeat("1", maxFileBytes+1), err: "more than 2 MiB", code: 2})
 	if _, errs, code := s.run("", "mode", "set", "", "--mode", "READONLY"); code != 2 {
 		t.Errorf("an empty name is taken for all subjects: %d %s", code, errs)
 	}

@@ -13,64 +13,66 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func (r *registry) settingReset(k setting) *cobra.Command {
-	var globalToo bool
+func (r *registry) settingResetCommand(k setting) *cobra.Command {
+	var includeGlobal bool
 	var a cli.Approval
 	c := &cobra.Command{
-		Use: "reset SUBJECT…", Short: "Have the global " + k.flag + " count for subjects again", Args: named(cobra.ArbitraryArgs), ValidArgsFunction: r.complete,
-		RunE: r.ask(func(ctx context.Context, s *session, args []string) error {
-			if len(args) == 0 && !globalToo {
-				return cli.Usagef("say which: a SUBJECT, or --global")
+		Use: "reset SUBJECT…", Short: "Reset subjects to the global " + k.flag, Args: subjectArgs(cobra.ArbitraryArgs), ValidArgsFunction: r.completeSubjects,
+		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
+			if len(args) == 0 && !includeGlobal {
+				return cli.Usagef("specify a SUBJECT or --global")
 			}
-			var found []resetting
-			for _, subject := range meant(args, globalToo) {
-				found = append(found, k.look(ctx, s, subject))
+			var found []resetPlan
+			for _, subject := range targetSubjects(args, includeGlobal) {
+				found = append(found, k.planReset(ctx, s, subject))
 			}
-			if !slices.ContainsFunc(found, func(one resetting) bool { return one.others != "" }) {
+			if !slices.ContainsFunc(found, func(item resetPlan) bool { return item.otherFields != "" }) {
 				a.AutoApprove()
 			}
 			var all []cli.Result
-			for _, one := range found {
-				all = append(all, k.reset(ctx, s, one, a.PlanOnly()))
+			for _, item := range found {
+				all = append(all, k.applyReset(ctx, s, item, a.PlanOnly()))
 			}
-			return s.end(a, all...)
+			return s.printOutcome(a, all...)
 		}),
 	}
-	if k.besides != "" {
-		c.Long = fmt.Sprintf("The registry drops all that it keeps with the %s: %s.\n"+
-			"If one of the subjects has any of that, the command is a plan until --yes.", k.flag, k.besides)
+	if k.relatedConfig != "" {
+		c.Long = fmt.Sprintf("Resetting the %s also deletes the configuration stored with it: %s.\n"+
+			"If any subject has such configuration, the command requires --yes.", k.flag, k.relatedConfig)
 	}
-	c.Flags().BoolVar(&globalToo, "global", false, "the global one, which becomes what the registry was started with")
-	approvalFlags(c, &a, k.besides != "", "if more than the "+k.flag+" is dropped")
+	c.Flags().BoolVar(&includeGlobal, "global", false, "reset the global value to the registry's startup default")
+	addApprovalFlags(c, &a, k.relatedConfig != "", "if more than the "+k.flag+" would be deleted")
 	return c
 }
 
-// resetting is what a reset would take from a subject. All are looked at before any is changed.
-type resetting struct {
-	subject, value, others string
-	err                    error
+// resetPlan describes the configuration that a reset removes from a subject. All subjects are
+// planned before any is changed.
+type resetPlan struct {
+	subject, value, otherFields string
+	err                         error
 }
 
-func (k setting) look(ctx context.Context, s *session, subject string) resetting {
-	own, err := k.ask(ctx, s, http.MethodGet, subject, nil)
-	one := resetting{subject: subject, value: cmp.Or(own.value, "not set"), err: err}
-	if own.others != nil {
-		one.others = cli.Sanitize(strings.Join(own.others, ", "))
+func (k setting) planReset(ctx context.Context, s *session, subject string) resetPlan {
+	override, err := k.requestEntry(ctx, s, http.MethodGet, subject, nil)
+	item := resetPlan{subject: subject, value: cmp.Or(override.value, "not set"), err: err}
+	if override.otherFields != nil {
+		item.otherFields = cli.Sanitize(strings.Join(override.otherFields, ", "))
 	}
-	return one
+	return item
 }
 
-// reset tells what it takes away, for who wants it back.
-func (k setting) reset(ctx context.Context, s *session, one resetting, planned bool) cli.Result {
-	name, err := nameOf(one.subject), one.err
+// applyReset resets a subject unless planOnly is set. The result includes the previous value so
+// that the user can restore it.
+func (k setting) applyReset(ctx context.Context, s *session, item resetPlan, planOnly bool) cli.Result {
+	name, err := displayName(item.subject), item.err
 	switch {
-	case absent(err) && one.subject != global:
-		_, err := s.SubjectVersions(ctx, one.subject)
-		return resultOf(name, "has none of its own", err)
-	case planned:
-		return resultOf(name, "is "+one.value+", would be reset"+cli.IfElse(one.others != "", ", and lose "+one.others, ""), err)
+	case isNotFoundOrUnsupported(err) && item.subject != globalSubject:
+		_, err := s.SubjectVersions(ctx, item.subject)
+		return newResult(name, "has no override", err)
+	case planOnly:
+		return newResult(name, "is "+item.value+", would be reset"+cli.IfElse(item.otherFields != "", ", and lose "+item.otherFields, ""), err)
 	case err == nil:
-		err = s.Do(ctx, http.MethodDelete, k.at(one.subject), nil, nil)
+		err = s.Do(ctx, http.MethodDelete, k.pathFor(item.subject), nil, nil)
 	}
-	return resultOf(name, "reset, was "+one.value+cli.IfElse(one.others != "", ", has lost "+one.others, ""), err)
+	return newResult(name, "reset, was "+item.value+cli.IfElse(item.otherFields != "", ", also removed "+item.otherFields, ""), err)
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func (r *registry) schemas() *cobra.Command {
-	c := &cobra.Command{Use: "schema", Aliases: []string{"schemas"}, Short: "List, read, check, register and delete the versions of subjects"}
-	c.AddCommand(r.schemaList(), r.schemaGet(), r.schemaCreate(), r.schemaCheck(), r.schemaReferences(), r.schemaDelete())
+func (r *registry) schemaCommand() *cobra.Command {
+	c := &cobra.Command{Use: "schema", Aliases: []string{"schemas"}, Short: "List, get, check, register and delete schema versions"}
+	c.AddCommand(r.schemaListCommand(), r.schemaGetCommand(), r.schemaCreateCommand(), r.schemaCheckCommand(), r.schemaReferencesCommand(), r.schemaDeleteCommand())
 	return c
 }
 
-// schemaRow is a version of a subject in a list.
+// schemaRow describes one subject version in a listing.
 type schemaRow struct {
 	Subject string `json:"subject"`
 	Version int    `json:"version"`
@@ -27,43 +27,44 @@ type schemaRow struct {
 	Type    string `json:"type"`
 }
 
-func (r *registry) schemaList() *cobra.Command {
+func (r *registry) schemaListCommand() *cobra.Command {
 	var deleted bool
 	c := &cobra.Command{
-		Use: "list [SUBJECT…]", Aliases: []string{"ls"}, Short: "The versions of all subjects, or of some, with their ids", Args: named(cobra.ArbitraryArgs), ValidArgsFunction: r.complete,
-		RunE: r.ask(func(ctx context.Context, s *session, args []string) error {
+		Use: "list [SUBJECT…]", Aliases: []string{"ls"}, Short: "List subject versions and their schema IDs", Args: subjectArgs(cobra.ArbitraryArgs), ValidArgsFunction: r.completeSubjects,
+		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			ctx = withDeleted(ctx, deleted)
-			all, missing, err := s.versionsOf(ctx, args)
+			all, missing, err := s.listVersions(ctx, args)
 			if err != nil {
-				return failure(err)
+				return requestFailure(err)
 			}
-			return errors.Join(s.list(ctx, all), cli.JoinFailures(missing))
+			return errors.Join(s.printVersions(ctx, all), cli.JoinFailures(missing))
 		}),
 	}
-	deletedFlag(c, &deleted)
+	addDeletedFlag(c, &deleted)
 	return c
 }
 
-// versionsOf finds the versions of some subjects, and which of those have none; or of all subjects.
-// It does not ask for all schemas at once: registries cut that answer short, and do not say so.
-func (s *session) versionsOf(ctx context.Context, asked []string) (_ []sr.SubjectVersion, missing []cli.Result, err error) {
-	subjects := asked
-	if len(asked) == 0 {
+// listVersions returns the versions of the requested subjects, or of all subjects if none are
+// given, and any per-subject failures. It avoids the bulk schema endpoint, which registries
+// truncate silently.
+func (s *session) listVersions(ctx context.Context, requested []string) (_ []sr.SubjectVersion, missing []cli.Result, err error) {
+	subjects := requested
+	if len(requested) == 0 {
 		if subjects, err = s.allSubjects(ctx); err != nil {
 			return nil, nil, err
 		}
 	}
-	found, missing := make([][]sr.SubjectVersion, len(subjects)), make([]cli.Result, len(asked))
-	err = each(ctx, subjects, func(ctx context.Context, i int, subject string) error {
+	found, missing := make([][]sr.SubjectVersion, len(subjects)), make([]cli.Result, len(requested))
+	err = forEachConcurrently(ctx, subjects, func(ctx context.Context, i int, subject string) error {
 		numbers, err := s.SubjectVersions(ctx, subject)
 		switch {
-		case err != nil && len(asked) > 0:
-			missing[i] = resultOf(subject, "", err)
+		case err != nil && len(requested) > 0:
+			missing[i] = newResult(subject, "", err)
 			return nil
-		case says(err, sr.ErrSubjectNotFound): // it has been deleted meanwhile
+		case hasErrorCode(err, sr.ErrSubjectNotFound): // The subject was deleted concurrently.
 			return nil
 		}
-		if err := cmp.Or(err, s.keep(len(numbers), subject)); err != nil {
+		if err := cmp.Or(err, s.reserveRows(len(numbers), subject)); err != nil {
 			return err
 		}
 		for _, n := range numbers {
@@ -74,10 +75,11 @@ func (s *session) versionsOf(ctx context.Context, asked []string) (_ []sr.Subjec
 	return slices.Concat(found...), missing, err
 }
 
-// list prints versions with their ids and types. Of their schemas nothing is kept.
-func (s *session) list(ctx context.Context, all []sr.SubjectVersion) error {
+// printVersions fetches and prints the ID and type of each version without retaining the schema
+// text.
+func (s *session) printVersions(ctx context.Context, all []sr.SubjectVersion) error {
 	rows := make([]schemaRow, len(all))
-	err := each(ctx, all, func(ctx context.Context, i int, v sr.SubjectVersion) error {
+	err := forEachConcurrently(ctx, all, func(ctx context.Context, i int, v sr.SubjectVersion) error {
 		var found struct {
 			ID   int           `json:"id"`
 			Type sr.SchemaType `json:"schemaType"`
@@ -87,7 +89,7 @@ func (s *session) list(ctx context.Context, all []sr.SubjectVersion) error {
 		return err
 	})
 	if err != nil {
-		return failure(err)
+		return requestFailure(err)
 	}
 	slices.SortFunc(rows, func(a, b schemaRow) int {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
@@ -95,54 +97,55 @@ func (s *session) list(ctx context.Context, all []sr.SubjectVersion) error {
 	return s.PrintRows(slices.Compact(rows))
 }
 
-func (r *registry) schemaReferences() *cobra.Command {
+func (r *registry) schemaReferencesCommand() *cobra.Command {
 	var deleted bool
-	v := latest
+	v := latestVersion
 	c := &cobra.Command{
-		Use: "references SUBJECT", Aliases: []string{"refs"}, Short: "The schemas that refer to a version of a subject", Args: named(cobra.ExactArgs(1)), ValidArgsFunction: r.complete,
-		Long:    "While there are any, the version cannot be deleted. What a schema refers to itself is in `troupe registry schema get --format json`.",
+		Use: "references SUBJECT", Aliases: []string{"refs"}, Short: "List the schemas that reference a subject version", Args: subjectArgs(cobra.ExactArgs(1)), ValidArgsFunction: r.completeSubjects,
+		Long: "A referenced version cannot be deleted. To see a schema's own references, run " +
+			"`troupe registry schema get --format json`.",
 		Example: "  troupe registry schema references money --schema-version 1",
-		RunE: r.ask(func(ctx context.Context, s *session, args []string) error {
+		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			ctx = withDeleted(ctx, deleted)
-			all, err := s.referrers(ctx, args[0], v)
+			all, err := s.findReferrers(ctx, args[0], v)
 			if err != nil {
-				return failure(err)
+				return requestFailure(err)
 			}
-			return s.list(ctx, all)
+			return s.printVersions(ctx, all)
 		}),
 	}
-	v.flag(c, "its number, or latest")
-	deletedFlag(c, &deleted)
+	v.addFlag(c, "version number, or latest")
+	addDeletedFlag(c, &deleted)
 	return c
 }
 
-// referrers finds the versions that refer to one.
-func (s *session) referrers(ctx context.Context, subject string, v version) ([]sr.SubjectVersion, error) {
-	to, err := s.version(ctx, subject, v)
+// findReferrers returns the subject versions that reference version v of subject.
+func (s *session) findReferrers(ctx context.Context, subject string, v version) ([]sr.SubjectVersion, error) {
+	to, err := s.fetchVersion(ctx, subject, v)
 	if err != nil {
 		return nil, err
 	}
 	var ids []int
 	err = s.Do(ctx, http.MethodGet, versionPath(subject, to.Version)+"/referencedby", nil, &ids)
-	if err := cmp.Or(err, s.keep(len(ids), "")); err != nil {
+	if err := cmp.Or(err, s.reserveRows(len(ids), "")); err != nil {
 		return nil, err
 	}
 	found := make([][]sr.SubjectVersion, len(ids))
-	err = each(inContextOf(ctx, subject), ids, func(ctx context.Context, i, id int) (err error) {
-		found[i], err = s.uses(ctx, id)
+	err = forEachConcurrently(withSubjectContext(ctx, subject), ids, func(ctx context.Context, i, id int) (err error) {
+		found[i], err = s.versionsUsingID(ctx, id)
 		return err
 	})
 	return slices.Concat(found...), err
 }
 
-// uses finds the versions that are the schema with an id.
-func (s *session) uses(ctx context.Context, id int) ([]sr.SubjectVersion, error) {
+// versionsUsingID returns the subject versions that use a schema ID.
+func (s *session) versionsUsingID(ctx context.Context, id int) ([]sr.SubjectVersion, error) {
 	all, err := s.SchemaVersionsByID(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	for _, v := range all {
-		if err := s.keep(1, v.Subject); err != nil {
+		if err := s.reserveRows(1, v.Subject); err != nil {
 			return nil, err
 		}
 	}

@@ -17,111 +17,111 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// setting is what a registry has for all subjects, and each subject may have for itself.
+// setting describes a registry option that has a global value and per-subject overrides.
 type setting struct {
-	noun, short, long string
-	aliases           []string
-	flag              string // that gives a value, and what people call it
-	values            []string
-	example           string // of the values
-	path, field       string // in the registry's interface
-	forced            string // what --force does, if there is one
-	purging           string // the value that makes a registry forget deleted schemas, if there is one
-	besides           string // what a registry keeps with it, and drops with it
+	command, short, long string
+	aliases              []string
+	flag                 string // flag name, also used as the display name
+	values               []string
+	example              string // example value
+	path, field          string // URL path and JSON field in the registry API
+	forceHelp            string // help for --force; empty if unsupported
+	purgeValue           string // value that purges soft-deleted schemas, if any
+	relatedConfig        string // other configuration that a reset also deletes
 }
 
-var level = setting{
-	noun: "compatibility-level", aliases: []string{"compatibility", "compat"}, short: "Which new versions subjects take",
-	long: `BACKWARD   consumers with the new schema can read what was written with the one before: consumers change first
-FORWARD    consumers with the schema before can read what is written with the new one: producers change first
-FULL       both
-NONE       any schema is taken
+var compatibilitySetting = setting{
+	command: "compatibility-level", aliases: []string{"compatibility", "compat"}, short: "Manage schema compatibility levels",
+	long: `BACKWARD   the new schema can read data written with the previous schema; upgrade consumers first
+FORWARD    the previous schema can read data written with the new schema; upgrade producers first
+FULL       both BACKWARD and FORWARD
+NONE       no compatibility check
 
-With _TRANSITIVE behind one of the first three that holds for all versions before, and not for the latest only.`,
+Append _TRANSITIVE to BACKWARD, FORWARD or FULL to check against all previous versions instead of only the latest.`,
 	flag: "level", values: []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}, example: "FULL",
-	path: "/config", field: "compatibility", besides: "an alias, normalize, metadata, rule sets",
+	path: "/config", field: "compatibility", relatedConfig: "an alias, normalize, metadata, rule sets",
 }
 
-var mode = setting{
-	noun: "mode", short: "Whether subjects may be changed",
-	long: `READWRITE          schemas are registered and deleted
-READONLY           they are not
-READONLY_OVERRIDE  as the global mode: they are not, whatever mode a subject has
-IMPORT             schemas are registered with the ids and versions that they have in another registry (schema create --id)
+var modeSetting = setting{
+	command: "mode", short: "Manage read-write, read-only and import modes",
+	long: `READWRITE          allow registering and deleting schemas
+READONLY           reject changes
+READONLY_OVERRIDE  as the global mode, reject changes regardless of subject modes
+IMPORT             allow registering schemas with explicit IDs and versions (schema create --id)
 
-On the change to IMPORT Confluent's registry forgets deleted schemas for good, and records that name their ids may never be read
-again: that change is a plan until --yes.`,
+Switching to IMPORT requires --yes, because Confluent's registry permanently purges soft-deleted schemas.
+Records that use their IDs can become unreadable.`,
 	flag: "mode", values: []string{"READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"}, example: "READONLY",
-	path: "/mode", field: "mode", forced: "IMPORT although there are schemas already, whose ids may be in the way", purging: "IMPORT",
+	path: "/mode", field: "mode", forceHelp: "switch to IMPORT even if schemas exist, which risks ID conflicts", purgeValue: "IMPORT",
 }
 
-// global stands for all subjects that have no setting of their own.
-const global = ""
+// globalSubject selects the global value, which applies to subjects without an override.
+const globalSubject = ""
 
-func nameOf(subject string) string { return cmp.Or(subject, "(global)") }
+func displayName(subject string) string { return cmp.Or(subject, "(global)") }
 
-// meant are the subjects of a command line; without any it means the global setting.
-func meant(args []string, globalToo bool) []string {
-	if globalToo || len(args) == 0 {
-		return append([]string{global}, args...)
+// targetSubjects returns args, preceded by globalSubject if includeGlobal is set or args is empty.
+func targetSubjects(args []string, includeGlobal bool) []string {
+	if includeGlobal || len(args) == 0 {
+		return append([]string{globalSubject}, args...)
 	}
 	return args
 }
 
-func (k setting) at(subject string) string {
+func (k setting) pathFor(subject string) string {
 	return strings.TrimSuffix(k.path+"/"+url.PathEscape(subject), "/")
 }
 
-// entry is what a registry keeps at a setting's path.
-type entry struct {
-	value  string   // "" if it has only others
-	others []string // names of what else it has
+// settingEntry is the configuration stored at a setting's path.
+type settingEntry struct {
+	value       string   // empty if only other fields are set
+	otherFields []string // names of the other non-null fields
 }
 
-// ask sends a request whose answer is an entry. The registry's client would refuse values that it
-// does not know, and take an answer without any for IMPORT.
-func (k setting) ask(ctx context.Context, s *session, method, subject string, body any) (e entry, err error) {
-	var said map[string]json.RawMessage
-	if err := s.Do(ctx, method, k.at(subject), body, &said); err != nil {
+// requestEntry sends a request and decodes the entry itself, because the sr client rejects unknown
+// values and interprets a missing value as IMPORT.
+func (k setting) requestEntry(ctx context.Context, s *session, method, subject string, body any) (e settingEntry, err error) {
+	var resp map[string]json.RawMessage
+	if err := s.Do(ctx, method, k.pathFor(subject), body, &resp); err != nil {
 		return e, err
 	}
-	for name, value := range said {
+	for name, value := range resp {
 		switch {
 		case string(value) == "null":
 		case name == "compatibilityLevel", name == k.field:
 			err = cmp.Or(err, json.Unmarshal(value, &e.value))
-		case k.besides != "":
-			e.others = append(e.others, name)
+		case k.relatedConfig != "":
+			e.otherFields = append(e.otherFields, name)
 		}
 	}
-	const longest = 64
-	if err != nil || e.value == "" && e.others == nil || len(e.value) > longest {
-		return entry{}, errNoRegistry
+	const maxValueBytes = 64
+	if err != nil || e.value == "" && e.otherFields == nil || len(e.value) > maxValueBytes {
+		return settingEntry{}, errInvalidResponse
 	}
-	slices.Sort(e.others)
+	slices.Sort(e.otherFields)
 	return e, nil
 }
 
-// value is ask where the answer has to have a value.
-func (k setting) value(ctx context.Context, s *session, method, subject string, body any) (string, error) {
-	e, err := k.ask(ctx, s, method, subject, body)
+// requestValue is like requestEntry but requires the response to contain a value.
+func (k setting) requestValue(ctx context.Context, s *session, method, subject string, body any) (string, error) {
+	e, err := k.requestEntry(ctx, s, method, subject, body)
 	if err == nil && e.value == "" {
-		err = errNoRegistry
+		err = errInvalidResponse
 	}
 	return e.value, err
 }
 
-// counts finds the value that counts for a subject, whether that is its own or not.
-func (k setting) counts(ctx context.Context, s *session, subject string) (string, error) {
-	return k.value(sr.WithParams(ctx, sr.DefaultToGlobal), s, http.MethodGet, subject, nil)
+// effectiveValue returns the subject's override or, if it has none, the global value.
+func (k setting) effectiveValue(ctx context.Context, s *session, subject string) (string, error) {
+	return k.requestValue(sr.WithParams(ctx, sr.DefaultToGlobal), s, http.MethodGet, subject, nil)
 }
 
-func (r *registry) settings(k setting) *cobra.Command {
+func (r *registry) settingCommand(k setting) *cobra.Command {
 	c := &cobra.Command{
-		Use: k.noun, Aliases: k.aliases, Short: k.short,
-		Long: fmt.Sprintf("A subject has a %s of its own, or else the global one.\n\n%s", k.flag, k.long),
+		Use: k.command, Aliases: k.aliases, Short: k.short,
+		Long: fmt.Sprintf("Subjects without an override use the global %s.\n\n%s", k.flag, k.long),
 	}
-	c.AddCommand(r.settingGet(k), r.settingSet(k), r.settingReset(k))
+	c.AddCommand(r.settingGetCommand(k), r.settingSetCommand(k), r.settingResetCommand(k))
 	return c
 }
 
@@ -130,18 +130,18 @@ type settingRow struct {
 	Value   string `json:"value"`
 }
 
-func (r *registry) settingGet(k setting) *cobra.Command {
-	var globalToo bool
+func (r *registry) settingGetCommand(k setting) *cobra.Command {
+	var includeGlobal bool
 	c := &cobra.Command{
-		Use: "get [SUBJECT…]", Short: "The " + k.flag + " that counts for subjects, or the global one", Args: named(cobra.ArbitraryArgs), ValidArgsFunction: r.complete,
-		RunE: r.ask(func(ctx context.Context, s *session, args []string) error {
+		Use: "get [SUBJECT…]", Short: "Show the effective " + k.flag + " of subjects, or the global value", Args: subjectArgs(cobra.ArbitraryArgs), ValidArgsFunction: r.completeSubjects,
+		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			var rows []settingRow
 			var failed []cli.Result
-			for _, subject := range meant(args, globalToo) {
-				if value, err := k.get(ctx, s, subject); err != nil {
-					failed = append(failed, resultOf(nameOf(subject), "", err))
+			for _, subject := range targetSubjects(args, includeGlobal) {
+				if value, err := k.getValue(ctx, s, subject); err != nil {
+					failed = append(failed, newResult(displayName(subject), "", err))
 				} else {
-					rows = append(rows, settingRow{nameOf(subject), value})
+					rows = append(rows, settingRow{displayName(subject), value})
 				}
 			}
 			if len(rows) == 0 && !s.JSON {
@@ -150,87 +150,87 @@ func (r *registry) settingGet(k setting) *cobra.Command {
 			return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 		}),
 	}
-	c.Flags().BoolVar(&globalToo, "global", false, "the global one, too")
+	c.Flags().BoolVar(&includeGlobal, "global", false, "also show the global value")
 	return c
 }
 
-// get is counts, but fails for a name that is nothing to the registry.
-func (k setting) get(ctx context.Context, s *session, subject string) (string, error) {
-	if subject == global {
-		return k.counts(ctx, s, subject)
+// getValue is like effectiveValue but fails for an unknown subject.
+func (k setting) getValue(ctx context.Context, s *session, subject string) (string, error) {
+	if subject == globalSubject {
+		return k.effectiveValue(ctx, s, subject)
 	}
-	own, err := k.ask(ctx, s, http.MethodGet, subject, nil)
-	if own.value != "" || err != nil && !absent(err) {
-		return own.value, err
+	override, err := k.requestEntry(ctx, s, http.MethodGet, subject, nil)
+	if override.value != "" || err != nil && !isNotFoundOrUnsupported(err) {
+		return override.value, err
 	}
 	if _, err := s.SubjectVersions(ctx, subject); err != nil {
 		return "", err
 	}
-	value, err := k.counts(ctx, s, subject)
+	value, err := k.effectiveValue(ctx, s, subject)
 	if err == nil {
-		s.Notef("%s has no %s of its own.", cli.Sanitize(subject), k.flag)
+		s.Notef("%s has no %s override.", cli.Sanitize(subject), k.flag)
 	}
 	return value, err
 }
 
-func (r *registry) settingSet(k setting) *cobra.Command {
+func (r *registry) settingSetCommand(k setting) *cobra.Command {
 	var value string
-	var globalToo, force bool
+	var includeGlobal, force bool
 	var a cli.Approval
 	c := &cobra.Command{
-		Use: fmt.Sprintf("set [SUBJECT…] --%s %s", k.flag, strings.ToUpper(k.flag)), Short: "Give subjects a " + k.flag + " of their own, or change the global one",
-		Args: named(cobra.ArbitraryArgs), ValidArgsFunction: r.complete,
-		Long:    fmt.Sprintf("Without a subject the global %s changes. `troupe registry %s --help` says what each means.", k.flag, k.noun),
-		Example: fmt.Sprintf("  troupe registry %s set orders-value --%s %s", k.noun, k.flag, k.example),
-		RunE: r.ask(func(ctx context.Context, s *session, args []string) error {
+		Use: fmt.Sprintf("set [SUBJECT…] --%s %s", k.flag, strings.ToUpper(k.flag)), Short: "Set the " + k.flag + " of subjects, or the global value",
+		Args: subjectArgs(cobra.ArbitraryArgs), ValidArgsFunction: r.completeSubjects,
+		Long:    fmt.Sprintf("Omit the subject to set the global %s. `troupe registry %s --help` describes the values.", k.flag, k.command),
+		Example: fmt.Sprintf("  troupe registry %s set orders-value --%s %s", k.command, k.flag, k.example),
+		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			if value = strings.ToUpper(value); !slices.Contains(k.values, value) {
-				return cli.Usagef("--%s is one of %s", k.flag, strings.Join(k.values, ", "))
+				return cli.Usagef("--%s must be one of %s", k.flag, strings.Join(k.values, ", "))
 			}
 			if force {
 				ctx = sr.WithParams(ctx, sr.Force)
 			}
-			would := "would be " + value
-			if value == k.purging {
-				would += ", and the registry may forget its deleted schemas for good"
+			planText := "would be " + value
+			if value == k.purgeValue {
+				planText += ", and the registry may permanently purge its soft-deleted schemas"
 			} else {
 				a.AutoApprove()
 			}
 			var all []cli.Result
-			for _, subject := range meant(args, globalToo) {
+			for _, subject := range targetSubjects(args, includeGlobal) {
 				if a.PlanOnly() {
-					all = append(all, k.plan(ctx, s, subject, would))
+					all = append(all, k.planSet(ctx, s, subject, planText))
 				} else {
-					all = append(all, k.set(ctx, s, subject, value))
+					all = append(all, k.setValue(ctx, s, subject, value))
 				}
 			}
-			return s.end(a, all...)
+			return s.printOutcome(a, all...)
 		}),
 	}
 	c.Flags().StringVar(&value, k.flag, "", strings.Join(k.values, ", "))
 	_ = c.RegisterFlagCompletionFunc(k.flag, cobra.FixedCompletions(k.values, cobra.ShellCompDirectiveNoFileComp))
-	c.Flags().BoolVar(&globalToo, "global", false, "the global one, too")
-	approvalFlags(c, &a, k.purging != "", "for "+k.purging)
-	if k.forced != "" {
-		c.Flags().BoolVar(&force, "force", false, k.forced)
+	c.Flags().BoolVar(&includeGlobal, "global", false, "also set the global value")
+	addApprovalFlags(c, &a, k.purgeValue != "", "for "+k.purgeValue)
+	if k.forceHelp != "" {
+		c.Flags().BoolVar(&force, "force", false, k.forceHelp)
 	}
 	return c
 }
 
-// approvalFlags shows --yes only where some cases need it.
-func approvalFlags(c *cobra.Command, a *cli.Approval, needed bool, cases string) {
-	a.AddConditionalFlags(c, cases)
+// addApprovalFlags adds the approval flags and hides --yes if it is never needed.
+func addApprovalFlags(c *cobra.Command, a *cli.Approval, needed bool, condition string) {
+	a.AddConditionalFlags(c, condition)
 	c.Flags().Lookup("yes").Hidden = !needed
 }
 
-func (k setting) plan(ctx context.Context, s *session, subject, would string) cli.Result {
-	is, err := k.counts(ctx, s, subject)
-	return resultOf(nameOf(subject), "is "+is+", "+would, err)
+func (k setting) planSet(ctx context.Context, s *session, subject, planText string) cli.Result {
+	current, err := k.effectiveValue(ctx, s, subject)
+	return newResult(displayName(subject), "is "+current+", "+planText, err)
 }
 
-func (k setting) set(ctx context.Context, s *session, subject, value string) cli.Result {
-	is, err := k.value(ctx, s, http.MethodPut, subject, map[string]string{k.field: value})
-	if err == nil && is != value {
-		err = fmt.Errorf("the registry has made it %s", is)
+func (k setting) setValue(ctx context.Context, s *session, subject, value string) cli.Result {
+	current, err := k.requestValue(ctx, s, http.MethodPut, subject, map[string]string{k.field: value})
+	if err == nil && current != value {
+		err = fmt.Errorf("the registry set it to %s instead", current)
 	}
-	return resultOf(nameOf(subject), "is "+value, err)
+	return newResult(displayName(subject), "is "+value, err)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func (r *registry) subjects() *cobra.Command {
+func (r *registry) subjectCommand() *cobra.Command {
 	c := &cobra.Command{Use: "subject", Aliases: []string{"subjects"}, Short: "List and delete subjects"}
-	c.AddCommand(r.subjectList(), r.subjectDelete())
+	c.AddCommand(r.subjectListCommand(), r.subjectDeleteCommand())
 	return c
 }
 
@@ -19,14 +19,14 @@ type subjectRow struct {
 	Subject string `json:"subject"`
 }
 
-func (r *registry) subjectList() *cobra.Command {
+func (r *registry) subjectListCommand() *cobra.Command {
 	var deleted bool
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "All subjects", Args: cobra.NoArgs,
-		RunE: r.ask(func(ctx context.Context, s *session, _ []string) error {
+		Use: "list", Aliases: []string{"ls"}, Short: "List subjects", Args: cobra.NoArgs,
+		RunE: r.withSession(func(ctx context.Context, s *session, _ []string) error {
 			all, err := s.allSubjects(withDeleted(ctx, deleted))
 			if err != nil {
-				return failure(err)
+				return requestFailure(err)
 			}
 			var rows []subjectRow
 			for _, name := range all {
@@ -35,26 +35,26 @@ func (r *registry) subjectList() *cobra.Command {
 			return s.PrintRows(rows)
 		}),
 	}
-	deletedFlag(c, &deleted)
+	addDeletedFlag(c, &deleted)
 	return c
 }
 
-// allSubjects are the names of subjects, in order.
+// allSubjects returns the sorted subject names.
 func (s *session) allSubjects(ctx context.Context) ([]string, error) {
 	all, err := s.Subjects(ctx)
 	if err != nil {
 		return nil, err
 	}
 	slices.Sort(all)
-	return all, s.keep(len(all), "")
+	return all, s.reserveRows(len(all), "")
 }
 
-// complete completes the names of subjects, but for those that a terminal would obey.
-func (r *registry) complete(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+// completeSubjects provides shell completion for subjects, omitting names that are unsafe to print.
+func (r *registry) completeSubjects(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	var names []string
-	err := r.ask(func(ctx context.Context, s *session, _ []string) (err error) {
+	err := r.withSession(func(ctx context.Context, s *session, _ []string) (err error) {
 		if names, err = s.allSubjects(ctx); err != nil {
-			return failure(err)
+			return requestFailure(err)
 		}
 		return nil
 	})(c, nil)

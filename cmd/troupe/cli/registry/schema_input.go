@@ -1,0 +1,185 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+	"go.yaml.in/yaml/v3"
+)
+
+// maxFileBytes limits input files so that a schema still fits in a response after JSON escaping.
+const maxFileBytes = maxResponseBytes / 2
+
+// schemaInput is a schema specified by command-line flags.
+type schemaInput struct {
+	file, kind             string
+	references, properties []string
+	normalize              bool
+
+	schema sr.Schema // set by loadSchema
+}
+
+// schemaTypes maps type names and file extensions to schema types.
+var schemaTypes = map[string]sr.SchemaType{
+	"avro": sr.TypeAvro, "avsc": sr.TypeAvro, "protobuf": sr.TypeProtobuf, "proto": sr.TypeProtobuf, "json": sr.TypeJSON,
+}
+
+func (d *schemaInput) addFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVarP(&d.file, "schema", "s", "", "schema file, or - for standard input")
+	f.StringVarP(&d.kind, "type", "t", "", "schema type: avro, protobuf or json (default: inferred from the extension .avsc, "+
+		".avro, .proto or .json)")
+	f.StringSliceVarP(&d.references, "references", "r", nil, "schema references as NAME:SUBJECT:VERSION, or a file with these three fields per "+
+		"line or as a .json or .yaml list")
+	f.StringArrayVarP(&d.properties, "metadata-properties", "p", nil, "schema metadata, such as its owner, as name=value or a JSON object")
+	f.BoolVar(&d.normalize, "normalize", false, "normalize the schema so that formatting and property order are ignored")
+	_ = c.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"avro", "protobuf", "json"}, cobra.ShellCompDirectiveNoFileComp))
+}
+
+// loadSchema reads the schema. It runs before the request timeout starts because the input may be
+// interactive.
+func (d *schemaInput) loadSchema(c *cobra.Command, _ []string) (err error) {
+	if d.file == "" {
+		return errors.New("--schema is required: specify a file, or - for standard input")
+	}
+	kind, known := schemaTypes[strings.ToLower(cmp.Or(d.kind, strings.TrimPrefix(filepath.Ext(d.file), ".")))]
+	if !known {
+		return errors.New("cannot determine the schema type: use --type avro, protobuf or json")
+	}
+	d.schema.Type = kind
+	if d.file == "-" {
+		d.schema.Schema, err = readText(c.InOrStdin())
+	} else {
+		d.schema.Schema, err = readFile(d.file)
+	}
+	if err != nil {
+		return fmt.Errorf("--schema: %w", err)
+	}
+	if d.schema.References, err = parseReferences(d.references); err != nil {
+		return fmt.Errorf("--references: %w", err)
+	}
+	d.schema.SchemaMetadata, err = parseProperties(d.properties)
+	return err
+}
+
+// withNormalize adds the normalize parameter to requests if --normalize is set.
+func (d *schemaInput) withNormalize(ctx context.Context) context.Context {
+	if d.normalize {
+		return sr.WithParams(ctx, sr.Normalize)
+	}
+	return ctx
+}
+
+func readFile(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	return readText(f)
+}
+
+func readText(r io.Reader) (string, error) {
+	b, err := io.ReadAll(io.LimitReader(r, maxFileBytes+1))
+	text := strings.TrimPrefix(string(b), "\ufeff") // Windows editors may add a byte order mark.
+	switch {
+	case err != nil:
+		return "", err
+	case len(b) > maxFileBytes:
+		return "", fmt.Errorf("input exceeds %d MiB", maxFileBytes>>20)
+	case strings.TrimSpace(text) == "":
+		return "", errors.New("input is empty")
+	case !utf8.ValidString(text):
+		return "", errors.New("input is not valid UTF-8")
+	}
+	return text, nil
+}
+
+// referencePattern matches NAME:SUBJECT:VERSION. NAME may be a URL and SUBJECT may include a
+// context.
+var referencePattern = regexp.MustCompile(`^(.+?):((?::\.[^:]*:)?[^:]+):([1-9]\d{0,8})$`)
+
+func parseReferences(given []string) (all []sr.SchemaReference, err error) {
+	for _, item := range given {
+		if m := referencePattern.FindStringSubmatch(item); m != nil {
+			n, _ := strconv.Atoi(m[3]) // The pattern guarantees a valid number.
+			all = append(all, sr.SchemaReference{Name: m[1], Subject: m[2], Version: n})
+			continue
+		}
+		more, err := readReferenceFile(item)
+		if err != nil {
+			return nil, fmt.Errorf("%q is neither NAME:SUBJECT:VERSION nor a valid reference file: %w", item, err)
+		}
+		all = append(all, more...)
+	}
+	return all, nil
+}
+
+// readReferenceFile reads schema references in one of rpk's file formats.
+func readReferenceFile(path string) (all []sr.SchemaReference, err error) {
+	text, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	switch filepath.Ext(path) {
+	case ".json":
+		err = json.Unmarshal([]byte(text), &all)
+	case ".yaml", ".yml":
+		err = yaml.Unmarshal([]byte(text), &all)
+	default:
+		all = parseReferenceLines(text)
+	}
+	for i, item := range all {
+		if err == nil && (item.Name == "" || item.Subject == "" || item.Version < 1) {
+			err = fmt.Errorf("entry %d must have a name, a subject and a positive version", i+1)
+		}
+	}
+	return all, err
+}
+
+// parseReferenceLines parses one reference per non-empty line. Malformed lines yield invalid
+// references, which the caller rejects.
+func parseReferenceLines(text string) (all []sr.SchemaReference) {
+	for line := range strings.Lines(text) {
+		switch words := strings.Fields(line); len(words) {
+		case 0:
+		case 3:
+			n, _ := strconv.Atoi(words[2]) // The caller rejects version 0.
+			all = append(all, sr.SchemaReference{Name: words[0], Subject: words[1], Version: n})
+		default:
+			all = append(all, sr.SchemaReference{})
+		}
+	}
+	return all
+}
+
+func parseProperties(given []string) (*sr.SchemaMetadata, error) {
+	if len(given) == 0 {
+		return nil, nil
+	}
+	all := map[string]string{}
+	for _, item := range given {
+		name, value, pair := strings.Cut(item, "=")
+		object := strings.HasPrefix(strings.TrimSpace(item), "{")
+		switch {
+		case object && json.Unmarshal([]byte(item), &all) == nil:
+		case !object && pair && name != "":
+			all[name] = value
+		default:
+			return nil, fmt.Errorf("--metadata-properties: %q is neither name=value nor a JSON object of strings", item)
+		}
+	}
+	return &sr.SchemaMetadata{Properties: all}, nil
+}
