@@ -51,7 +51,7 @@ func (c *Compactor) Compact(r *Ref, t MaintenanceResult) (read, retained int64, 
 	if v.Epoch != t.Epoch || v.Role != Leader || v.HighWatermark < t.Compaction.Upto {
 		return 0, 0, fmt.Errorf("%w: replica view does not match the planned leader epoch or end offset", ErrCompactionAborted)
 	}
-	p := &compactionRun{Compactor: c, ref: r, view: v, epoch: t.Epoch, compaction: partition.NewSweep(t.Compaction, compactionEntryBytes)}
+	p := &compactionRun{Compactor: c, ref: r, view: v, epoch: t.Epoch, compaction: partition.NewCompactor(t.Compaction, compactionEntryBytes)}
 	if err := p.run(); err != nil {
 		return p.read, p.retained, fmt.Errorf("%w: %w", ErrCompactionAborted, err)
 	}
@@ -64,14 +64,14 @@ type compactionRun struct {
 	ref             *Ref
 	view            *View
 	epoch           int32
-	compaction      *partition.Sweep
+	compaction      *partition.Compactor
 	read, retained  int64
 	maxOutputBytes  int64 // upper bound on the retained bytes
 	readBeforeWrite int64 // bytes read before the write phase
 }
 
 func (p *compactionRun) run() error {
-	if err := p.compaction.Look(p.forEachBatch); err != nil {
+	if err := p.compaction.Scan(p.forEachBatch); err != nil {
 		return err
 	}
 	if err := p.checkSpace(); err != nil {
@@ -87,7 +87,7 @@ func (p *compactionRun) checkSpace() (err error) {
 	if p.maxOutputBytes = p.compaction.Bytes; p.HasSpace == nil || p.HasSpace(p.maxOutputBytes, false) {
 		return nil
 	}
-	if p.maxOutputBytes, err = p.compaction.Size(p.forEachBatch); err == nil && !p.HasSpace(p.maxOutputBytes, false) {
+	if p.maxOutputBytes, err = p.compaction.OutputSize(p.forEachBatch); err == nil && !p.HasSpace(p.maxOutputBytes, false) {
 		err = &InsufficientSpaceError{p.maxOutputBytes}
 	}
 	return err

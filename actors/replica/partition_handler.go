@@ -59,7 +59,7 @@ func (c *partitionHandler) onRestored(applied uint64) {
 }
 
 func (c *partitionHandler) onBecomeLeader(term uint64) {
-	c.machine.Lead(term)
+	c.machine.BecomeLeader(term)
 	c.epoch, c.isLeader = int32(term), true
 }
 
@@ -68,8 +68,8 @@ func (c *partitionHandler) enqueueRequest(m any) bool {
 	case *DescribeProducers:
 		m.Done(c.machine.ProducerStates(), nil)
 		return true
-	case *partition.TurnedAway:
-		c.machine.Expect(*m)
+	case *partition.RejectedBatch:
+		c.machine.ExpectRetry(*m)
 		return true
 	}
 	r, ok := m.(leaderRequest)
@@ -91,7 +91,7 @@ func (c *partitionHandler) buildEntries() [][]byte {
 		m.stage(c)
 	}
 	c.queued = nil
-	return c.machine.Cut()
+	return c.machine.TakeStagedEntries()
 }
 
 // stageRecords stages m for the next proposal. On failure it rejects m and returns the error.
@@ -102,24 +102,24 @@ func (c *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		return err
 	}
 	if c.hasDiskSpace != nil && !c.hasDiskSpace() {
-		c.machine.TurnAway(m.Batches)
+		c.machine.RecordRejection(m.Batches)
 		m.reject(errDiskFull)
 		return errDiskFull
 	}
 	fresh := m.Transaction != nil && !m.Transaction.VerifyOnly
-	at, err := c.producers.stageRecords(c.machine, m, partition.StageOptions{AppendTime: c.appendTime(m), Fresh: fresh}, &c.producerUsage, c.now)
+	at, err := c.producers.stageRecords(c.machine, m, partition.StageOptions{AppendTime: c.appendTime(m), RequireSequenceZero: fresh}, &c.producerUsage, c.now)
 	if err != nil {
 		c.rejectRecords(m, err)
 		return err
 	}
 	done := AppendResult{BaseOffset: at.BaseOffset, LogAppendTime: at.LogAppendTime}
-	if at.Until <= c.machine.HighWatermark() {
+	if at.EndOffset <= c.machine.HighWatermark() {
 		done.LogStart = c.machine.Start()
 		m.Done(done)
 		return nil
 	}
-	c.awaitCommit(pendingAppend{at.Until, done, m.Done})
-	c.traces.onStaged(m, at.BaseOffset, at.Until, c.timings.batchStart)
+	c.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})
+	c.traces.onStaged(m, at.BaseOffset, at.EndOffset, c.timings.batchStart)
 	return nil
 }
 
@@ -222,14 +222,14 @@ func (c *partitionHandler) countCommitted(records int64, bytes int) {
 func (c *partitionHandler) failPending(cause *protocol.Error) {
 	for _, m := range c.queued {
 		if r, ok := m.(*AppendRequest); ok {
-			c.machine.TurnAway(r.Batches) // this replica may soon lead again
+			c.machine.RecordRejection(r.Batches) // this replica may soon lead again
 		}
 		m.reject(cause)
 	}
 	c.queued = nil
 	c.failStaged(cause)
 	if c.isLeader {
-		c.machine.Follow()
+		c.machine.BecomeFollower()
 		c.isLeader = false
 	}
 }
@@ -246,7 +246,7 @@ func (c *partitionHandler) failStaged(cause *protocol.Error) {
 	}
 	c.waiting, c.trims, c.compactionEntries = nil, nil, nil
 	for _, j := range c.verifier.pending {
-		c.machine.TurnAway(j.waiting[0].Batches)
+		c.machine.RecordRejection(j.waiting[0].Batches)
 	}
 	c.verifier.failAll(cause)
 	c.checks.failAll(cause)

@@ -64,7 +64,7 @@ func (p *ProducerLimiter) partitionLimit() int {
 	if p == nil {
 		return 0
 	}
-	return int(min(max(p.capacity-p.count.Load(), minProducersPerPartition), partition.MostProducers))
+	return int(min(max(p.capacity-p.count.Load(), minProducersPerPartition), partition.MaxProducers))
 }
 
 // unreservedLimit returns the part of the partition limit that is available to all clients.
@@ -76,15 +76,15 @@ func (p *ProducerLimiter) unreservedLimit() int {
 // stageRecords stages a client's records subject to the producer limit. The client's identity
 // matters only when the unreserved capacity is exhausted.
 func (p *ProducerLimiter) stageRecords(to *partition.Partition, m *AppendRequest, o partition.StageOptions, s *producerUsage, now func() int64) (partition.Staged, *protocol.Error) {
-	o.Producers = p.unreservedLimit()
+	o.MaxProducers = p.unreservedLimit()
 	at, err := to.Stage(m.Batches, o)
-	if err == partition.ErrCrowded && !p.isHeavyCreator(m.From, now()) {
-		o.Producers = s.limitWithReserve(to.Producers(), p.partitionLimit(), now())
-		if at, err = to.Stage(m.Batches, o); at.New {
+	if err == partition.ErrTooManyProducers && !p.isHeavyCreator(m.From, now()) {
+		o.MaxProducers = s.limitWithReserve(to.Producers(), p.partitionLimit(), now())
+		if at, err = to.Stage(m.Batches, o); at.NewProducer {
 			s.reserveUsed++
 		}
 	}
-	if at.New {
+	if at.NewProducer {
 		p.recordCreation(m.From, now())
 	}
 	return at, err
@@ -108,7 +108,7 @@ func (s *producerUsage) limitWithReserve(count, limit int, now int64) int {
 	if count <= limit {
 		return limit
 	}
-	return min(max(count-s.reserveUsed+limit/reserveDivisor, limit), partition.MostProducers)
+	return min(max(count-s.reserveUsed+limit/reserveDivisor, limit), partition.MaxProducers)
 }
 
 // isHeavyCreator reports whether c recently created producers for at least one eighth of the
@@ -119,7 +119,7 @@ func (p *ProducerLimiter) isHeavyCreator(c authz.Client, now int64) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return int64(p.createdBy[p.resolveOwnerLocked(c, now)]) >= max(min(p.capacity, partition.MostProducers)/reserveDivisor, 1)
+	return int64(p.createdBy[p.resolveOwnerLocked(c, now)]) >= max(min(p.capacity, partition.MaxProducers)/reserveDivisor, 1)
 }
 
 // recordCreation attributes a new producer to c.

@@ -110,7 +110,7 @@ func (r *Ref) Append(p *AppendRequest) {
 // that the producer's later batches cannot overtake them. Call it before responding to the client.
 // It never blocks.
 func (r *Ref) NotifyRejected(batches []byte) {
-	if t, ok := partition.FirstOf(batches); ok {
+	if t, ok := partition.NewRejectedBatch(batches); ok {
 		r.send(&t)
 	}
 }

@@ -36,11 +36,11 @@ func spanNames(all []tracing.Span) (names []string) {
 func stagedEntry(t *testing.T) [][]byte {
 	t.Helper()
 	p := partition.New(partition.Limits{})
-	p.Lead(5)
+	p.BecomeLeader(5)
 	if _, err := p.Stage(batch.Build([]batch.Record{{Value: []byte("x")}}), partition.StageOptions{AppendTime: -1}); err != nil {
 		t.Fatal(err)
 	}
-	return p.Cut()
+	return p.TakeStagedEntries()
 }
 
 func appendOf(index uint64, data []byte) *storage.Append {

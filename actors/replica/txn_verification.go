@@ -80,7 +80,7 @@ func (c *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 	if !ok {
 		return false
 	}
-	id, continues := b.ProducerID(), c.machine.Continues(b)
+	id, continues := b.ProducerID(), c.machine.ContinuesTransaction(b)
 	if continues && c.verifier.isVerifiedOwner(id, m.Transaction.TransactionalID) {
 		return false
 	}
@@ -88,7 +88,7 @@ func (c *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 		j.waiting = append(j.waiting, m)
 		return true
 	}
-	if !continues && !c.machine.Begins(b) {
+	if !continues && !c.machine.BeginsTransaction(b) {
 		return false
 	}
 	rejected, wasRejected := c.verifier.rejected[id]

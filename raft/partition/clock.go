@@ -67,7 +67,7 @@ const minProducerExpirationMS = 330_000
 // The clock entry replicates the leader's choice, so replicas evict the same producers even if
 // their limits differ.
 func (p *Partition) ProducerExpiration(now, expiration int64, maxProducers int) int64 {
-	maxProducers = bounded(maxProducers)
+	maxProducers = effectiveProducerLimit(maxProducers)
 	if len(p.producers) <= maxProducers*3/4 || expiration <= minProducerExpirationMS {
 		return expiration
 	}
@@ -110,6 +110,6 @@ func (p *Partition) StageClock(now, expiration int64) {
 	if p.staged == nil {
 		return
 	}
-	p.staged.finish()
+	p.staged.finishEntry()
 	p.staged.done = append(p.staged.done, clockEntry{now, expiration}.encode())
 }

@@ -112,7 +112,7 @@ func (p *Partition) applyCompactionEntry(e tailEntry) error {
 	}
 	c.finish(end)
 	c.trim(p.start)
-	p.transactions.forget(int64(end.upto))
+	p.transactions.dropAbortedBefore(int64(end.upto))
 	p.segments.onCompacted(int64(end.upto), end.index, end.originalBytes)
 	c.runs.dropReclaimed(p.segments.reclaimable)
 	p.updateObsoleteIndex()

@@ -50,7 +50,7 @@ func (f expiredProducer) distanceFromLast(sequence int32) int32 {
 // success.
 func (f expiredProducer) duplicateResult(b batch.Batch, o StageOptions) (Staged, *protocol.Error) {
 	if b.BaseSequence() == f.newest.first && b.LastSequence() == f.newest.last {
-		return f.newest.staged(o), nil
+		return f.newest.duplicateResult(o), nil
 	}
 	return Staged{}, protocol.Errorf(kerr.DuplicateSequenceNumber, "producer %d sent duplicate sequence %d, which is already in the log", b.ProducerID(), b.BaseSequence())
 }

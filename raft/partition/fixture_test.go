@@ -7,8 +7,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// sent describes a batch that a client sends.
-type sent struct {
+// batchSpec describes a test batch.
+type batchSpec struct {
 	producer int64 // -1 for none
 	epoch    int16
 	seq      int32
@@ -16,12 +16,12 @@ type sent struct {
 	time     int64 // of all records
 	value    string
 	padding  int
-	// of a transaction, or its end
+	// transactional marks a transactional batch. A non-nil marker produces a control batch instead.
 	transactional bool
 	marker        *batch.Marker
 }
 
-func (s sent) batch() batch.Batch {
+func (s batchSpec) batch() batch.Batch {
 	if s.marker != nil {
 		return s.marker.Batch(s.time)
 	}
@@ -39,17 +39,18 @@ func (s sent) batch() batch.Batch {
 	return b
 }
 
-func plain(value string) sent { return sent{producer: -1, value: value} }
+func plainBatch(value string) batchSpec { return batchSpec{producer: -1, value: value} }
 
-// tester is what testing.T and rapid.T have in common.
+// tester is the common subset of testing.T and rapid.T.
 type tester interface {
 	Helper()
 	Fatal(...any)
 	Fatalf(string, ...any)
 }
 
-// solo is a partition that leads alone: what is proposed is appended, and applied when told.
-type solo struct {
+// singleReplica drives a leader partition without Raft. Entries are appended on propose and applied
+// on demand.
+type singleReplica struct {
 	t     tester
 	p     *Partition
 	term  uint64
@@ -57,20 +58,20 @@ type solo struct {
 	terms []uint64
 }
 
-func newSolo(t tester, l Limits) *solo {
-	s := &solo{t: t, p: New(l)}
-	s.lead(1)
+func newSingleReplica(t tester, l Limits) *singleReplica {
+	s := &singleReplica{t: t, p: New(l)}
+	s.becomeLeader(1)
 	return s
 }
 
-func (s *solo) lead(term uint64) {
+func (s *singleReplica) becomeLeader(term uint64) {
 	s.term = term
 	s.append(nil)
-	s.p.Lead(term)
+	s.p.BecomeLeader(term)
 }
 
 // append appends a copy, as raft does.
-func (s *solo) append(data []byte) {
+func (s *singleReplica) append(data []byte) {
 	s.t.Helper()
 	data = bytes.Clone(data)
 	s.log, s.terms = append(s.log, data), append(s.terms, s.term)
@@ -79,19 +80,19 @@ func (s *solo) append(data []byte) {
 	}
 }
 
-// propose appends what was staged.
-func (s *solo) propose() (entries int) {
+// propose appends the staged entries and returns their count.
+func (s *singleReplica) propose() (entries int) {
 	s.t.Helper()
-	cut := s.p.Cut()
-	for _, data := range cut {
+	staged := s.p.TakeStagedEntries()
+	for _, data := range staged {
 		s.append(data)
 		s.p.Recycle(data)
 	}
-	return len(cut)
+	return len(staged)
 }
 
 // apply applies everything appended.
-func (s *solo) apply() {
+func (s *singleReplica) apply() {
 	s.t.Helper()
 	for i := s.p.index + 1; i <= uint64(len(s.log)); i++ {
 		if _, err := s.p.Apply(i, s.terms[i-1], s.log[i-1]); err != nil {
@@ -100,8 +101,8 @@ func (s *solo) apply() {
 	}
 }
 
-// stage stages a batch that must be taken.
-func (s *solo) stage(b sent) Staged {
+// stage stages a batch and fails the test if it is rejected.
+func (s *singleReplica) stage(b batchSpec) Staged {
 	s.t.Helper()
 	at, err := s.p.Stage(b.batch(), StageOptions{AppendTime: -1})
 	if err != nil {
@@ -111,7 +112,7 @@ func (s *solo) stage(b sent) Staged {
 }
 
 // commit stages, proposes and applies.
-func (s *solo) commit(b sent) Staged {
+func (s *singleReplica) commit(b batchSpec) Staged {
 	s.t.Helper()
 	at := s.stage(b)
 	s.propose()

@@ -15,9 +15,9 @@ type Partition struct {
 	limits Limits
 	appliedState
 	tail          []tailEntry               // unapplied entries, contiguous after the applied index
-	staged        *staged                   // nil unless leading
+	staged        *stagedState              // nil unless leading
 	expired       map[int64]expiredProducer // producers expired since the last restore
-	rejected      []TurnedAway              // one per producer, oldest first
+	rejected      []RejectedBatch           // one per producer, oldest first
 	obsoleteIndex uint64                    // see updateObsoleteIndex
 }
 
@@ -54,7 +54,7 @@ type appliedState struct {
 	segments   segmentIndex
 	compaction compactionState
 
-	transactions transactions
+	transactions txnState
 }
 
 func emptyState() appliedState {
@@ -225,7 +225,7 @@ func (p *Partition) applyRecords(e tailEntry) {
 
 // applyProducerBatch updates producer and transaction state for an applied batch.
 func (p *Partition) applyProducerBatch(id int64, b batch.Batch) {
-	p.staged.settle(id, p.next)
+	p.staged.releaseApplied(id, p.next)
 	before := p.producers[id]
 	after := before.withBatch(b, p.maxTime)
 	if after == nil {
@@ -233,11 +233,11 @@ func (p *Partition) applyProducerBatch(id int64, b batch.Batch) {
 	} else {
 		p.producers[id] = after
 		delete(p.expired, id)
-		p.taken(id)
+		p.clearRejected(id)
 	}
 	if b.Transactional() {
-		p.transactions.follow(before, after, b)
-		p.transactions.bound(p.limits.Aborted)
+		p.transactions.applyBatch(before, after, b)
+		p.transactions.limitAborted(p.limits.Aborted)
 	}
 }
 
@@ -250,7 +250,7 @@ func (p *Partition) trim(to int64) {
 	p.segments.trim(to, p.index, to == p.next, p.compaction.originalBytes)
 	p.compaction.trim(to)
 	p.compaction.runs.dropReclaimed(p.segments.reclaimable)
-	p.transactions.forget(to)
+	p.transactions.dropAbortedBefore(to)
 	p.trimEpochs()
 }
 

@@ -10,12 +10,12 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-func TestRequestsShareAnEntryUpToTheLimit(t *testing.T) {
-	s := newSolo(t, Limits{EntryBytes: 400})
+func TestStagePacksRequestsUpToEntryLimit(t *testing.T) {
+	s := newSingleReplica(t, Limits{EntryBytes: 400})
 	var want [][]byte
-	for i, b := range []sent{plain("a"), plain("b"), {producer: -1, padding: 1000}, plain("c"), plain("d")} {
+	for i, b := range []batchSpec{plainBatch("a"), plainBatch("b"), {producer: -1, padding: 1000}, plainBatch("c"), plainBatch("d")} {
 		at := s.stage(b)
-		if at.BaseOffset != int64(i) || at.Until != int64(i+1) || at.LogAppendTime != -1 {
+		if at.BaseOffset != int64(i) || at.EndOffset != int64(i+1) || at.LogAppendTime != -1 {
 			t.Fatalf("request %d is staged at %+v", i, at)
 		}
 		stamped := b.batch()
@@ -23,44 +23,44 @@ func TestRequestsShareAnEntryUpToTheLimit(t *testing.T) {
 		stamped.SetLeaderEpoch(1)
 		want = append(want, stamped)
 	}
-	cut := s.p.Cut()
-	if len(cut) != 3 {
-		t.Fatalf("%d entries, want a+b, the large one, c+d", len(cut))
+	entries := s.p.TakeStagedEntries()
+	if len(entries) != 3 {
+		t.Fatalf("got %d entries, want 3: a+b, the large batch, c+d", len(entries))
 	}
 	var got []byte
-	for _, data := range cut {
+	for _, data := range entries {
 		got = append(got, Payload(data)...)
 	}
 	if !bytes.Equal(got, bytes.Join(want, nil)) {
 		t.Fatal("the entries do not hold the stamped batches")
 	}
-	if s.p.Cut() != nil {
-		t.Fatal("a second Cut returns entries again")
+	if s.p.TakeStagedEntries() != nil {
+		t.Fatal("second TakeStagedEntries call returned entries")
 	}
 }
 
-func TestHeaderSaysWhereAnEntryBegins(t *testing.T) {
-	s := newSolo(t, Limits{})
-	s.commit(sent{producer: -1, time: 500, records: 3})
-	s.stage(sent{producer: -1, time: 400})
-	s.stage(sent{producer: -1, time: 450})
-	h, ok, err := ParseHeader(s.p.Cut()[0])
+func TestParseHeader(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	s.commit(batchSpec{producer: -1, time: 500, records: 3})
+	s.stage(batchSpec{producer: -1, time: 400})
+	s.stage(batchSpec{producer: -1, time: 450})
+	h, ok, err := ParseHeader(s.p.TakeStagedEntries()[0])
 	if want := (Header{Kind: KindRecords, Batches: 2, BaseOffset: 3, MaxTimestamp: 500}); err != nil || !ok || h != want {
 		t.Fatalf("%+v %v %v, want %+v", h, ok, err, want)
 	}
 	for _, bad := range [][]byte{{1}, make([]byte, HeaderBytes), append([]byte{KindRecords, 9}, make([]byte, 30)...)} {
 		if _, ok, err := ParseHeader(bad); ok || err == nil {
-			t.Errorf("%x is taken for an entry", bad)
+			t.Errorf("invalid header %x was accepted", bad)
 		}
 	}
 	if _, ok, err := ParseHeader(nil); ok || err != nil {
-		t.Error("an entry of Raft's own is not recognised")
+		t.Error("empty entry was not recognized as internal to Raft")
 	}
 }
 
-func TestAppendTimeIsTheLeadersClock(t *testing.T) {
-	s := newSolo(t, Limits{})
-	b := sent{producer: 7, time: 5}.batch()
+func TestStageSetsLogAppendTime(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	b := batchSpec{producer: 7, time: 5}.batch()
 	at, err := s.p.Stage(b, StageOptions{AppendTime: 9000})
 	if err != nil || at.LogAppendTime != 9000 {
 		t.Fatalf("%+v %v", at, err)
@@ -71,15 +71,15 @@ func TestAppendTimeIsTheLeadersClock(t *testing.T) {
 	if _, err := batch.Check(stored); err != nil || stored.MaxTimestamp() != 9000 || !stored.AppendTime() || s.p.MaxTimestamp() != 9000 {
 		t.Fatalf("stored with time %d: %v", stored.MaxTimestamp(), err)
 	}
-	again, err := s.p.Stage(sent{producer: 7, time: 5}.batch(), StageOptions{AppendTime: 9999})
+	again, err := s.p.Stage(batchSpec{producer: 7, time: 5}.batch(), StageOptions{AppendTime: 9999})
 	if err != nil || again.LogAppendTime != 9000 || again.BaseOffset != 0 {
-		t.Fatalf("the repetition is answered with %+v %v, want the original's time", again, err)
+		t.Fatalf("duplicate: got %+v, %v; want the original append time", again, err)
 	}
 }
 
-func TestAppendRefusesWhatDoesNotFollow(t *testing.T) {
+func TestAppendRejectsInvalidEntries(t *testing.T) {
 	entry := func(base, maxTime int64) []byte {
-		b := plain("x").batch()
+		b := plainBatch("x").batch()
 		b.SetBaseOffset(base)
 		data := append(make([]byte, HeaderBytes), b...)
 		Header{Kind: KindRecords, Batches: 1, BaseOffset: base, MaxTimestamp: maxTime}.encodeTo(data)
@@ -87,38 +87,38 @@ func TestAppendRefusesWhatDoesNotFollow(t *testing.T) {
 	}
 	torn := entry(2, 10)
 	torn = torn[:len(torn)-1]
-	lying := entry(2, 10)
-	Header{Kind: KindRecords, Batches: 2, BaseOffset: 2, MaxTimestamp: 10}.encodeTo(lying)
+	miscounted := entry(2, 10)
+	Header{Kind: KindRecords, Batches: 2, BaseOffset: 2, MaxTimestamp: 10}.encodeTo(miscounted)
 	for name, test := range map[string]struct {
 		index uint64
 		data  []byte
 	}{
-		"a gap of offsets":    {4, entry(3, 10)},
-		"an offset again":     {4, entry(1, 10)},
-		"time that goes back": {4, entry(2, 4)},
-		"a torn batch":        {4, torn},
-		"too few batches":     {4, lying},
-		"an unknown kind":     {4, append([]byte{9, 1}, make([]byte, 40)...)},
-		"a gap of indexes":    {5, nil},
-		"an applied index":    {2, entry(0, 10)},
+		"offset gap":           {4, entry(3, 10)},
+		"offset overlap":       {4, entry(1, 10)},
+		"decreasing timestamp": {4, entry(2, 4)},
+		"a torn batch":         {4, torn},
+		"too few batches":      {4, miscounted},
+		"an unknown kind":      {4, append([]byte{9, 1}, make([]byte, 40)...)},
+		"a gap of indexes":     {5, nil},
+		"an applied index":     {2, entry(0, 10)},
 	} {
-		s := newSolo(t, Limits{})
-		s.commit(sent{producer: -1, time: 5})
-		s.stage(sent{producer: -1, time: 5})
+		s := newSingleReplica(t, Limits{})
+		s.commit(batchSpec{producer: -1, time: 5})
+		s.stage(batchSpec{producer: -1, time: 5})
 		s.propose()
 		if err := s.p.Append(test.index, 1, test.data); err == nil {
-			t.Errorf("%s is taken", name)
+			t.Errorf("%s: entry was accepted", name)
 		}
 	}
 }
 
-func TestApplyRefusesWhatWasNotAppended(t *testing.T) {
-	s := newSolo(t, Limits{})
+func TestApplyRejectsUnappendedEntries(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
 	if _, err := s.p.Apply(1, 2, nil); err == nil {
-		t.Error("another term is applied")
+		t.Error("entry with the wrong term was applied")
 	}
 	if _, err := s.p.Apply(2, 1, nil); err == nil {
-		t.Error("an entry is left out")
+		t.Error("entry was applied out of order")
 	}
 	s.apply()
 	if _, err := s.p.Apply(2, 1, nil); err == nil {
@@ -126,77 +126,77 @@ func TestApplyRefusesWhatWasNotAppended(t *testing.T) {
 	}
 }
 
-func TestHighWatermarkIsWhatIsApplied(t *testing.T) {
-	s := newSolo(t, Limits{})
-	s.stage(sent{producer: -1, records: 3})
+func TestHighWatermarkAdvancesOnApply(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	s.stage(batchSpec{producer: -1, records: 3})
 	s.propose()
 	if s.p.HighWatermark() != 0 || s.p.End() != 3 || s.p.LastStable() != 0 {
 		t.Fatalf("high watermark %d, end %d before it is committed", s.p.HighWatermark(), s.p.End())
 	}
 	s.apply()
 	if s.p.HighWatermark() != 3 || s.p.LastStable() != 3 {
-		t.Fatalf("high watermark %d", s.p.HighWatermark())
+		t.Fatalf("got high watermark %d, want 3", s.p.HighWatermark())
 	}
 }
 
-func TestUnstageGoesBackToTheEndOfTheLog(t *testing.T) {
-	s := newSolo(t, Limits{})
-	s.commit(sent{producer: 7, seq: 0})
-	s.stage(sent{producer: 7, seq: 1})
+func TestUnstageResetsToLogEnd(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	s.commit(batchSpec{producer: 7, seq: 0})
+	s.stage(batchSpec{producer: 7, seq: 1})
 	s.propose() // in the log, not committed
-	s.stage(sent{producer: 7, seq: 2})
+	s.stage(batchSpec{producer: 7, seq: 2})
 	s.p.Unstage()
-	if cut := s.p.Cut(); cut != nil {
-		t.Fatalf("%d entries are left of what was dropped", len(cut))
+	if entries := s.p.TakeStagedEntries(); entries != nil {
+		t.Fatalf("got %d entries after Unstage, want 0", len(entries))
 	}
-	if at := s.stage(sent{producer: 7, seq: 2}); at.BaseOffset != 2 {
+	if at := s.stage(batchSpec{producer: 7, seq: 2}); at.BaseOffset != 2 {
 		t.Fatalf("staged again at %d, want 2", at.BaseOffset)
 	}
-	if at := s.stage(sent{producer: 7, seq: 1}); at.BaseOffset != 1 || at.Until != 2 {
-		t.Fatalf("the repetition of what is not committed: %+v", at)
+	if at := s.stage(batchSpec{producer: 7, seq: 1}); at.BaseOffset != 1 || at.EndOffset != 2 {
+		t.Fatalf("duplicate of an uncommitted batch: got %+v, want offset 1", at)
 	}
 }
 
-func TestOnlyLeadersStage(t *testing.T) {
+func TestStageRequiresLeader(t *testing.T) {
 	p := New(Limits{})
-	if _, err := p.Stage(plain("x").batch(), StageOptions{AppendTime: -1}); err == nil || err.Kafka != kerr.NotLeaderForPartition {
+	if _, err := p.Stage(plainBatch("x").batch(), StageOptions{AppendTime: -1}); err == nil || err.Kafka != kerr.NotLeaderForPartition {
 		t.Errorf("Stage: %v", err)
 	}
 	if _, _, err := p.StageTrim(0); err == nil || err.Kafka != kerr.NotLeaderForPartition {
 		t.Errorf("StageTrim: %v", err)
 	}
 	p.Unstage()
-	if p.Cut() != nil {
-		t.Error("Cut returns entries")
+	if p.TakeStagedEntries() != nil {
+		t.Error("follower has staged entries")
 	}
 }
 
-func TestStageRefusesBrokenRequestsWhole(t *testing.T) {
-	s := newSolo(t, Limits{})
-	good := plain("x").batch()
+func TestStageRejectsMalformedRequestsAtomically(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	good := plainBatch("x").batch()
 	for name, bytes := range map[string][]byte{
-		"nothing":            nil,
-		"a torn batch":       good[:len(good)-1],
-		"a good, a torn one": append(append([]byte{}, good...), good[:30]...),
-		"a producer's two":   append(append([]byte{}, good...), sent{producer: 7}.batch()...),
+		"nothing":                             nil,
+		"a torn batch":                        good[:len(good)-1],
+		"valid then truncated batch":          append(append([]byte{}, good...), good[:30]...),
+		"multiple batches with a producer ID": append(append([]byte{}, good...), batchSpec{producer: 7}.batch()...),
 	} {
 		if _, err := s.p.Stage(bytes, StageOptions{AppendTime: -1}); err == nil {
-			t.Errorf("%s is taken", name)
+			t.Errorf("%s: request was accepted", name)
 		}
 	}
-	if s.p.Cut() != nil {
-		t.Error("a refused request left something")
+	if s.p.TakeStagedEntries() != nil {
+		t.Error("rejected request staged an entry")
 	}
 }
 
-func TestEpochsAreThoseThatHaveRecords(t *testing.T) {
-	s := newSolo(t, Limits{})
-	s.commit(sent{producer: -1, records: 2})
-	s.lead(3) // no records in 3
-	s.lead(4)
-	s.commit(sent{producer: -1, records: 5})
-	s.lead(6)
-	s.commit(plain("x"))
+func TestEpochsExcludeEmptyTerms(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	s.commit(batchSpec{producer: -1, records: 2})
+	s.becomeLeader(3) // no records in 3
+	s.becomeLeader(4)
+	s.commit(batchSpec{producer: -1, records: 5})
+	s.becomeLeader(6)
+	s.commit(plainBatch("x"))
 	before := s.p.Epochs()
 	if want := []Epoch{{1, 0}, {4, 2}, {6, 7}}; !reflect.DeepEqual(before, want) {
 		t.Fatalf("%v, want %v", before, want)
@@ -207,17 +207,17 @@ func TestEpochsAreThoseThatHaveRecords(t *testing.T) {
 	}
 	s.trim(-1)
 	if want := []Epoch{{6, 8}}; !reflect.DeepEqual(s.p.Epochs(), want) {
-		t.Fatalf("%v after the whole was trimmed, want %v", s.p.Epochs(), want)
+		t.Fatalf("got %v after a full trim, want %v", s.p.Epochs(), want)
 	}
 	if want := []Epoch{{1, 0}, {4, 2}, {6, 7}}; !reflect.DeepEqual(before, want) {
-		t.Fatal("what was returned before has changed")
+		t.Fatal("earlier Epochs result was mutated")
 	}
 }
 
 func TestRecycledBuffersDoNotLeakIntoOtherEntries(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	for i := range 20 {
-		s.commit(sent{producer: -1, value: "v", padding: (i % 3) * 300})
+		s.commit(batchSpec{producer: -1, value: "v", padding: (i % 3) * 300})
 	}
 	next := int64(0)
 	for i, data := range s.log {
@@ -235,6 +235,6 @@ func TestRecycledBuffersDoNotLeakIntoOtherEntries(t *testing.T) {
 		}
 	}
 	if next != 20 {
-		t.Fatalf("the log ends at %d", next)
+		t.Fatalf("got log end %d, want 20", next)
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// aged is a partition of ten stretches of one entry each, of the times 100, 200, … 1000 ms, and an
-// open one of time 1100.
-func aged(t *testing.T) *solo {
-	s := newSolo(t, Limits{})
+// newSegmentedReplica returns a partition with ten single-entry segments at times 100 to 1000 ms
+// and an active segment at 1100 ms.
+func newSegmentedReplica(t *testing.T) *singleReplica {
+	s := newSingleReplica(t, Limits{})
 	for i := range 11 {
 		s.p.segments.targetBytes = 1
 		if i == 10 {
@@ -23,10 +23,10 @@ func aged(t *testing.T) *solo {
 	return s
 }
 
-var kafkas = Policy{RetentionMS: -1, RetentionBytes: -1, SegmentMS: 7 * 24 * 3600 * 1000, SegmentBytes: 1 << 30, MaxLagMS: math.MaxInt64, DirtyRatio: 0.5, TombstoneMS: 86400_000}
+var basePolicy = Policy{RetentionMS: -1, RetentionBytes: -1, SegmentMS: 7 * 24 * 3600 * 1000, SegmentBytes: 1 << 30, MaxLagMS: math.MaxInt64, DirtyRatio: 0.5, TombstoneMS: 86400_000}
 
-func TestExpired(t *testing.T) {
-	size := aged(t).p.segments.bytes / 11
+func TestRetentionStartOffset(t *testing.T) {
+	size := newSegmentedReplica(t).p.segments.bytes / 11
 	for _, c := range []struct {
 		name        string
 		delete      bool
@@ -36,43 +36,42 @@ func TestExpired(t *testing.T) {
 		trim        int64
 		futureFirst bool
 	}{
-		{name: "nothing is said", delete: true, ms: -1, bytes: -1, now: 1 << 40, want: 0},
+		{name: "no limits", delete: true, ms: -1, bytes: -1, now: 1 << 40, want: 0},
 		{name: "the policy does not delete", ms: 1, bytes: 1, now: 1 << 40, want: 0},
-		{name: "nothing is too old", delete: true, ms: 1000, bytes: -1, now: 1100, want: 0},
-		{name: "as old as allowed", delete: true, ms: 900, bytes: -1, now: 1000, want: 0},
-		{name: "one is too old", delete: true, ms: 900, bytes: -1, now: 1001, want: 1},
-		{name: "all but the end is too old", delete: true, ms: 100, bytes: -1, now: 1200, want: 10},
-		{name: "the end, too", delete: true, ms: 100, bytes: -1, now: 1201, want: 11},
-		{name: "bytes of all", delete: true, ms: -1, bytes: 11 * size, now: 0, want: 0},
-		{name: "a byte less than all", delete: true, ms: -1, bytes: 11*size - 1, now: 0, want: 0},
-		{name: "one stretch less than all", delete: true, ms: -1, bytes: 10 * size, now: 0, want: 1},
-		{name: "the end stays however little is to be kept", delete: true, ms: -1, bytes: 0, now: 0, want: 10},
-		{name: "the larger deletion counts", delete: true, ms: 900, bytes: 5 * size, now: 1001, want: 6},
-		{name: "what is trimmed stays trimmed", delete: true, ms: 900, bytes: -1, now: 1001, trim: 4, want: 4},
+		{name: "no segment expired", delete: true, ms: 1000, bytes: -1, now: 1100, want: 0},
+		{name: "exactly at the time limit", delete: true, ms: 900, bytes: -1, now: 1000, want: 0},
+		{name: "first segment expired", delete: true, ms: 900, bytes: -1, now: 1001, want: 1},
+		{name: "closed segments expired", delete: true, ms: 100, bytes: -1, now: 1200, want: 10},
+		{name: "active segment expired", delete: true, ms: 100, bytes: -1, now: 1201, want: 11},
+		{name: "exactly at the size limit", delete: true, ms: -1, bytes: 11 * size, now: 0, want: 0},
+		{name: "one byte over the limit", delete: true, ms: -1, bytes: 11*size - 1, now: 0, want: 0},
+		{name: "one segment over the limit", delete: true, ms: -1, bytes: 10 * size, now: 0, want: 1},
+		{name: "size limit exempts the active segment", delete: true, ms: -1, bytes: 0, now: 0, want: 10},
+		{name: "stricter limit applies", delete: true, ms: 900, bytes: 5 * size, now: 1001, want: 6},
+		{name: "start never decreases", delete: true, ms: 900, bytes: -1, now: 1001, trim: 4, want: 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := aged(t)
+			s := newSegmentedReplica(t)
 			if c.trim > 0 {
 				s.trim(c.trim)
 			}
-			policy := kafkas
+			policy := basePolicy
 			policy.Delete, policy.RetentionMS, policy.RetentionBytes = c.delete, c.ms, c.bytes
 			if got := s.p.RetentionStartOffset(policy, c.now); got != c.want {
-				t.Fatalf("the log is to start at %d, want %d", got, c.want)
+				t.Fatalf("got start offset %d, want %d", got, c.want)
 			}
 		})
 	}
 }
 
-// A stretch with a timestamp ahead of its time keeps what lies behind it, until it is trimmed away;
-// then it counts no more.
-func TestExpiredStopsAtWhatIsNotTooOld(t *testing.T) {
-	s := newSolo(t, Limits{})
+// A segment with a future timestamp blocks the deletion of later segments until it is trimmed.
+func TestRetentionStopsAtUnexpiredSegment(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
 	for i, time := range []int64{100, 5000, 200, 300} {
 		s.p.segments.targetBytes = 1
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: time, Value: fmt.Append(nil, i)}}))
 	}
-	policy := kafkas
+	policy := basePolicy
 	policy.Delete, policy.RetentionMS = true, 1000
 	if got := s.p.RetentionStartOffset(policy, 2000); got != 1 {
 		t.Fatalf("%d, want 1", got)
@@ -83,37 +82,37 @@ func TestExpiredStopsAtWhatIsNotTooOld(t *testing.T) {
 	}
 }
 
-func TestCleanable(t *testing.T) {
+func TestPlanCompaction(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		set   func(*Policy)
 		now   int64
-		clean int // offsets cleaned before, with the same policy but a ratio of 0
+		clean int // end offset of a preceding compaction
 		want  int64
 	}{
 		{name: "the policy does not compact", set: func(p *Policy) { p.Compact = false }, want: -1},
-		{name: "all but the end", want: 10},
-		{name: "not what is young", set: func(p *Policy) { p.MinLagMS = 500 }, now: 1000, want: 4},
-		{name: "nothing is old enough", set: func(p *Policy) { p.MinLagMS = 500 }, now: 600, want: -1},
-		{name: "the end is old by its time", set: func(p *Policy) { p.SegmentMS = 50 }, now: 1200, want: 11},
-		{name: "the end is old by its size", set: func(p *Policy) { p.SegmentBytes = 100 }, want: 11},
-		{name: "the end is old by the longest lag", set: func(p *Policy) { p.MaxLagMS = 50 }, now: 1200, want: 11},
-		{name: "too little is dirty", set: func(p *Policy) { p.MinLagMS = 500 }, now: 1000, clean: 8, want: -1},
-		{name: "enough is dirty", set: func(p *Policy) { p.DirtyRatio = 0.1 }, clean: 8, want: 10},
-		{name: "little is dirty and too old", set: func(p *Policy) { p.MaxLagMS = 700 }, now: 1700, clean: 8, want: 10},
+		{name: "active segment excluded", want: 10},
+		{name: "minimum lag excludes recent segments", set: func(p *Policy) { p.MinLagMS = 500 }, now: 1000, want: 4},
+		{name: "minimum lag excludes all segments", set: func(p *Policy) { p.MinLagMS = 500 }, now: 600, want: -1},
+		{name: "active segment rolled by time", set: func(p *Policy) { p.SegmentMS = 50 }, now: 1200, want: 11},
+		{name: "active segment rolled by size", set: func(p *Policy) { p.SegmentBytes = 100 }, want: 11},
+		{name: "active segment rolled by maximum lag", set: func(p *Policy) { p.MaxLagMS = 50 }, now: 1200, want: 11},
+		{name: "below dirty ratio", set: func(p *Policy) { p.MinLagMS = 500 }, now: 1000, clean: 8, want: -1},
+		{name: "above dirty ratio", set: func(p *Policy) { p.DirtyRatio = 0.1 }, clean: 8, want: 10},
+		{name: "maximum lag overrides dirty ratio", set: func(p *Policy) { p.MaxLagMS = 700 }, now: 1700, clean: 8, want: 10},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := aged(t)
+			s := newSegmentedReplica(t)
 			if c.clean > 0 {
-				before := kafkas
+				before := basePolicy
 				before.Compact, before.DirtyRatio, before.MinLagMS = true, 0, 1
 				at, ok := s.p.PlanCompaction(before, int64(c.clean)*100+2)
 				if !ok || at.Upto != int64(c.clean) {
-					t.Fatalf("the test is wrong: %+v", at)
+					t.Fatalf("setup failed: plan %+v", at)
 				}
-				s.stageEntries(s.sweep(at, 1<<20))
+				s.stageEntries(s.compact(at, 1<<20))
 			}
-			policy := kafkas
+			policy := basePolicy
 			policy.Compact = true
 			if c.set != nil {
 				c.set(&policy)
@@ -123,73 +122,73 @@ func TestCleanable(t *testing.T) {
 				got.Upto = -1
 			}
 			if got.Upto != c.want {
-				t.Fatalf("to be cleaned up to %d, want %d", got.Upto, c.want)
+				t.Fatalf("got compaction end %d, want %d", got.Upto, c.want)
 			}
 		})
 	}
 }
 
-// Tombstones are a reason to clean of their own, once, when their time has come.
+// Expired tombstones trigger exactly one compaction.
 func TestTombstonesAreDueOnce(t *testing.T) {
-	s := newSolo(t, Limits{})
-	policy := eager
+	s := newSingleReplica(t, Limits{})
+	policy := eagerPolicy
 	s.commitBatch(batch.Build([]batch.Record{{Key: []byte("a")}, {Key: []byte("b"), Value: []byte("v")}}))
 	clean := func(now int64) {
 		t.Helper()
 		c, ok := s.p.PlanCompaction(policy, now)
 		if !ok {
-			t.Fatalf("nothing to clean at %d", now)
+			t.Fatalf("no compaction due at %d", now)
 		}
-		s.stageEntries(s.sweep(c, 1<<20))
+		s.stageEntries(s.compact(c, 1<<20))
 	}
 	clean(10_000)
-	if n := len(records(t, s.visible())); n != 2 {
-		t.Fatalf("%d records after the first cleaning", n)
+	if n := len(decodeRecords(t, s.visibleBatches())); n != 2 {
+		t.Fatalf("got %d records after the first compaction, want 2", n)
 	}
 	if _, ok := s.p.PlanCompaction(policy, 11_000); ok {
-		t.Fatal("the tombstone is not due yet")
+		t.Fatal("compaction planned before the tombstone expired")
 	}
 	clean(11_001)
-	if left := records(t, s.visible()); len(left) != 1 || string(left[0].Key) != "b" {
-		t.Fatalf("%v is left", left)
+	if left := decodeRecords(t, s.visibleBatches()); len(left) != 1 || string(left[0].Key) != "b" {
+		t.Fatalf("got records %v, want only key b", left)
 	}
 	if _, ok := s.p.PlanCompaction(policy, 99_000); ok {
-		t.Fatal("there is no tombstone any more")
+		t.Fatal("compaction planned without tombstones")
 	}
 }
 
-// Who deletes a key now and then and writes no more has the log written anew once, not for each.
+// An idle log is compacted once for all of its tombstones.
 func TestTombstonesOfAnIdleLogAreDueTogether(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	clean := func(now int64) bool {
-		c, ok := s.p.PlanCompaction(eager, now)
+		c, ok := s.p.PlanCompaction(eagerPolicy, now)
 		if ok {
-			s.stageEntries(s.sweep(c, 1<<20))
+			s.stageEntries(s.compact(c, 1<<20))
 		}
 		return ok
 	}
 	for i := range int64(10) {
 		s.commitBatch(batch.Build([]batch.Record{{Key: fmt.Append(nil, "k", i)}, {Key: []byte("a"), Value: []byte("v")}}))
 		if !clean(100 * i) {
-			t.Fatal("nothing to clean")
+			t.Fatal("no compaction due")
 		}
 	}
-	cleanings := 0
+	compactions := 0
 	for now := int64(900); now < 5000; now += 10 {
 		if clean(now) {
-			cleanings++
+			compactions++
 		}
 	}
-	if left := records(t, s.visible()); cleanings != 1 || len(left) != 1 {
-		t.Fatalf("%d cleanings left %d records, want one and one", cleanings, len(left))
+	if left := decodeRecords(t, s.visibleBatches()); compactions != 1 || len(left) != 1 {
+		t.Fatalf("got %d compactions and %d records, want 1 and 1", compactions, len(left))
 	}
 }
 
-// TestALargeLogIsNotCopiedForALittle: where more is live than one cleaning goes through, each would
-// write all of it anew for a small part of the log, and its copies would fill the disk.
-func TestALargeLogIsNotCopiedForALittle(t *testing.T) {
+// If each compaction rewrote a large retained set for a small dirty range, the copies would fill
+// the disk.
+func TestCompactionWriteAmplificationIsBounded(t *testing.T) {
 	const mib, record = 1 << 20, 100
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	s.p.compaction.Upto, s.p.next = 1, 1
 	s.p.compaction.Retained = []RetainedEntry{{Bytes: 128 * mib}}
 	for range 10 << 10 / 16 {
@@ -197,7 +196,7 @@ func TestALargeLogIsNotCopiedForALittle(t *testing.T) {
 		s.p.segments.targetBytes = 1
 		s.p.segments.addEntry(1, s.p.next, 16*mib, segmentTimes{})
 	}
-	policy := kafkas
+	policy := basePolicy
 	policy.Compact = true
 	written := int64(0)
 	for range 1000 {
@@ -205,34 +204,34 @@ func TestALargeLogIsNotCopiedForALittle(t *testing.T) {
 		if !due {
 			break
 		}
-		written += c.Bytes // all of it is live
+		written += c.Bytes // all records are retained
 		s.p.compaction.Upto, s.p.compaction.originalBytes = c.Upto, c.originalBytes
 		s.p.compaction.Retained = []RetainedEntry{{Bytes: c.Bytes}}
 	}
 	if written > 3*s.p.segments.bytes {
-		t.Errorf("%d MiB are written anew for a log of %d", written/mib, s.p.segments.bytes/mib)
+		t.Errorf("compaction wrote %d MiB for a %d MiB log, want at most 3x", written/mib, s.p.segments.bytes/mib)
 	}
 }
 
-// The state of a log that is cleaned for ever does not grow, and its stretches stay small.
-func TestMarksOfACleanedLogStayFew(t *testing.T) {
-	s := newSolo(t, Limits{})
+// Repeated compaction grows neither the state nor the segment size.
+func TestCompactedSegmentCountIsBounded(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
 	s.p.segments.targetBytes = minSegmentBytes
 	for i := range 300 {
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: int64(i), Key: fmt.Append(nil, i%7), Value: make([]byte, 32<<10)}}))
 		if i%20 == 19 {
-			c, ok := s.p.PlanCompaction(eager, int64(i))
+			c, ok := s.p.PlanCompaction(eagerPolicy, int64(i))
 			if !ok {
-				t.Fatal("nothing to clean")
+				t.Fatal("no compaction due")
 			}
-			s.stageEntries(s.sweep(c, 1<<20))
+			s.stageEntries(s.compact(c, 1<<20))
 		}
 	}
 	if n := len(s.p.segments.closed); n > maxCompactedSegments+2 || s.p.segments.targetBytes != minSegmentBytes || len(s.p.compaction.passes) > maxCompactionPasses {
-		t.Fatalf("%d marks %d bytes apart, %d cleanings remembered", n, s.p.segments.targetBytes, len(s.p.compaction.passes))
+		t.Fatalf("state grew to %d segments of %d bytes and %d passes", n, s.p.segments.targetBytes, len(s.p.compaction.passes))
 	}
 	if got := s.p.compaction.retainedBytesFrom(0); got > 8*(33<<10) {
-		t.Fatalf("%d bytes are kept of seven keys", got)
+		t.Fatalf("retained %d bytes, too many for seven keys", got)
 	}
 }
 
@@ -248,45 +247,45 @@ func TestPolicyOf(t *testing.T) {
 	}
 }
 
-// Records without a time are as old as the first reading of the clock after them says, at least: so
-// they are deleted and cleaned like others, and never before they are that old.
-func TestRecordsWithoutATimeAge(t *testing.T) {
-	s := newSolo(t, Limits{})
+// Records without timestamps age from the next clock entry, so they are eventually deleted or
+// compacted, but never early.
+func TestUntimedRecordsAgeFromClockEntry(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
 	s.p.segments.targetBytes = 200 // two entries
 	write := func(time int64) {
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: time, Key: []byte("k"), Value: make([]byte, 60)}}))
 	}
-	policy := kafkas
+	policy := basePolicy
 	policy.Delete, policy.RetentionMS = true, 1000
 	for range 5 {
 		write(-1)
 	}
 	if got := s.p.RetentionStartOffset(policy, 1<<40); got != 0 {
-		t.Fatalf("nobody knows how old they are, and the log is to start at %d", got)
+		t.Fatalf("before any clock entry: got start offset %d, want 0", got)
 	}
 	if !s.read(10_000, 1<<40) || s.read(10_100, 1<<40) {
-		t.Fatal("one reading is to be put into the log")
+		t.Fatal("want exactly one clock entry")
 	}
-	write(-1) // in a stretch with one that the reading was made after
+	write(-1) // shares a segment with a record before the clock entry
 	write(50)
 	if got := s.p.RetentionStartOffset(policy, 11_000); got != 0 {
-		t.Fatalf("none is too old, and the log is to start at %d", got)
+		t.Fatalf("got start offset %d, want 0", got)
 	}
 	if got := s.p.RetentionStartOffset(policy, 11_001); got != 4 {
-		t.Fatalf("four are too old, and the log is to start at %d", got)
+		t.Fatalf("got start offset %d, want 4", got)
 	}
 	if !s.read(12_000, 1<<40) {
-		t.Fatal("there are records without a time again")
+		t.Fatal("no clock entry for new untimed records")
 	}
 	if got := s.p.RetentionStartOffset(policy, 13_000); got != 4 {
-		t.Fatalf("the log is to start at %d before the others are too old", got)
+		t.Fatalf("got start offset %d, want 4", got)
 	}
 	if got := s.p.RetentionStartOffset(policy, 13_001); got != 7 {
-		t.Fatalf("all are too old, and the log is to start at %d", got)
+		t.Fatalf("got start offset %d, want 7", got)
 	}
-	policy = kafkas
+	policy = basePolicy
 	policy.Compact, policy.MaxLagMS, policy.DirtyRatio = true, 1000, 1
 	if _, due := s.p.PlanCompaction(policy, 11_001); !due {
-		t.Fatal("they are older than max.compaction.lag.ms and are not cleaned")
+		t.Fatal("no compaction due after max.compaction.lag.ms")
 	}
 }

@@ -20,8 +20,8 @@ func attributes(b batch.Batch, set byte) batch.Batch {
 // What is no part of the log of a partition is refused before it is staged, whoever brings it, and
 // changes nothing.
 func TestStageRefuses(t *testing.T) {
-	s := newSolo(t, Limits{})
-	s.lead(1)
+	s := newSingleReplica(t, Limits{})
+	s.becomeLeader(1)
 	one := func() batch.Batch { return batch.Build([]batch.Record{{Key: []byte("k"), Value: []byte("v")}}) }
 	transactional := attributes(one(), 0x10)
 	transactional.SetProducer(7, 0, 0)
@@ -44,7 +44,7 @@ func TestStageRefuses(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, test.want)
 		}
 	}
-	if entries := s.p.Cut(); len(entries) > 0 {
+	if entries := s.p.TakeStagedEntries(); len(entries) > 0 {
 		t.Fatalf("%d entries were staged", len(entries))
 	}
 	full := batch.Build([]batch.Record{{Value: make([]byte, MaxBatchBytes-len(one())-16)}})
@@ -80,19 +80,19 @@ func TestSweepPassesOverWhatNobodyCanRead(t *testing.T) {
 	all := []batch.Batch{
 		keyed(0, "a", "old"), keyed(1, "b", "kept"), rubbish(2, []byte("no gzip")), rubbish(3, append(half.Payload(), "and more"...)), keyed(4, "a", "new"),
 	}
-	s := NewSweep(CompactionPlan{Upto: 5, Tombstones: -1}, 1<<20)
+	s := NewCompactor(CompactionPlan{Upto: 5, Tombstones: -1}, 1<<20)
 	for _, b := range all {
-		if err := s.note(b); err != nil {
+		if err := s.indexDirtyBatch(b); err != nil {
 			t.Fatalf("note %d: %v", b.BaseOffset(), err)
 		}
 	}
 	for _, b := range all {
-		if _, err := s.Keep(b); err != nil {
+		if _, err := s.CompactBatch(b); err != nil {
 			t.Fatalf("keep %d: %v", b.BaseOffset(), err)
 		}
 	}
 	var retained []int64
-	for rest := Payload(s.End()[0]); len(rest) > 0; {
+	for rest := Payload(s.Finish()[0]); len(rest) > 0; {
 		b, after, _ := batch.Next(rest)
 		retained, rest = append(retained, b.BaseOffset()), after
 	}

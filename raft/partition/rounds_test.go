@@ -14,8 +14,8 @@ import (
 // producers do, and who reads it sees the last value of each key.
 func TestALogOfMoreKeysThanAreRemembered(t *testing.T) {
 	const keys, perBatch, rewritten = 400, 10, 30
-	s := newSolo(t, Limits{Keys: 16})
-	policy := kafkas
+	s := newSingleReplica(t, Limits{Keys: 16})
+	policy := basePolicy
 	policy.Compact = true
 	rng := rand.New(rand.NewSource(1))
 	latest, live := map[string]string{}, int64(0)
@@ -32,7 +32,7 @@ func TestALogOfMoreKeysThanAreRemembered(t *testing.T) {
 		produced += int64(len(b))
 		live = max(live, int64(len(latest)*len(b)/perBatch))
 		if c, due := s.p.PlanCompaction(policy, 0); due {
-			for _, entry := range s.sweep(c, 1000) {
+			for _, entry := range s.compact(c, 1000) {
 				written += int64(len(entry))
 				s.stageEntries([][]byte{entry})
 			}
@@ -45,7 +45,7 @@ func TestALogOfMoreKeysThanAreRemembered(t *testing.T) {
 		t.Errorf("cleanings wrote %d bytes, producers %d", written, produced)
 	}
 	seen := map[string]string{}
-	for _, r := range records(t, s.visible()) {
+	for _, r := range decodeRecords(t, s.visibleBatches()) {
 		seen[string(r.Key)] = string(r.Value)
 	}
 	if fmt.Sprint(seen) != fmt.Sprint(latest) {

@@ -54,13 +54,13 @@ func (p *Partition) Snapshot() []byte {
 	}
 	p.segments.write(w)
 	p.compaction.write(w)
-	if txnProducers := p.transactional(); len(txnProducers)+len(p.transactions.aborted) > 0 {
+	if txnProducers := p.transactionalProducerIDs(); len(txnProducers)+len(p.transactions.aborted) > 0 {
 		w.b[0] = transactionalSnapshot
 		p.writeTransactions(w, txnProducers)
 	}
-	if p.transactions.from > 0 {
+	if p.transactions.abortedFrom > 0 {
 		w.b[0] = boundedSnapshot
-		w.put(p.transactions.from)
+		w.put(p.transactions.abortedFrom)
 	}
 	return w.b
 }
@@ -91,9 +91,9 @@ func (p *Partition) Restore(b []byte) error {
 		p.readTransactions(r)
 	}
 	if b[0] == boundedSnapshot {
-		p.transactions.from = r.next()
+		p.transactions.abortedFrom = r.next()
 	}
-	p.transactions.bound(p.limits.Aborted)
+	p.transactions.limitAborted(p.limits.Aborted)
 	if r.bad || len(r.b) > 0 {
 		return errInvalidSnapshot
 	}

@@ -8,14 +8,14 @@ import (
 )
 
 // lived is a partition with a bit of everything.
-func lived(t tester) *solo {
-	s := newSolo(t, Limits{})
+func lived(t tester) *singleReplica {
+	s := newSingleReplica(t, Limits{})
 	s.p.segments.targetBytes = 100
 	for i := range int32(12) {
-		s.commit(sent{producer: int64(i % 3), seq: i / 3, time: int64(i) * 1000, records: 1})
+		s.commit(batchSpec{producer: int64(i % 3), seq: i / 3, time: int64(i) * 1000, records: 1})
 	}
-	s.lead(9)
-	s.commit(plain("x"))
+	s.becomeLeader(9)
+	s.commit(plainBatch("x"))
 	s.trim(5)
 	return s
 }
@@ -44,14 +44,14 @@ func TestRestoreReturnsToTheSnapshot(t *testing.T) {
 // producers and sets the same marks.
 func TestARestoredReplicaGoesOnAsTheOthers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newSolo(t, Limits{})
+		s := newSingleReplica(t, Limits{})
 		s.p.segments.targetBytes = 150
 		states := [][]byte{nil, nil}
 		note := func() { states = append(states, s.p.Snapshot()) }
 		now := int64(0)
 		for range 50 + bits.Draw(t, "entries") {
 			now += int64(bits.Draw(t, "pause") / 32)
-			s.commit(sent{producer: int64(len(states)), time: now, padding: bits.Draw(t, "padding")})
+			s.commit(batchSpec{producer: int64(len(states)), time: now, padding: bits.Draw(t, "padding")})
 			note()
 			if s.read(now, 80) {
 				note()
@@ -83,7 +83,7 @@ func TestARestoredReplicaGoesOnAsTheOthers(t *testing.T) {
 func TestRestoreForgetsTheTail(t *testing.T) {
 	s := lived(t)
 	snapshot := s.p.Snapshot()
-	s.stage(plain("not committed"))
+	s.stage(plainBatch("not committed"))
 	s.propose()
 	if err := s.p.Restore(snapshot); err != nil || s.p.End() != 13 {
 		t.Fatalf("the log ends at %d: %v", s.p.End(), err)

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// transactional returns the producers of which there is something to tell about transactions, in
-// order.
-func (p *Partition) transactional() (ids []int64) {
+// transactionalProducerIDs returns the sorted IDs of producers with an open or completed
+// transaction.
+func (p *Partition) transactionalProducerIDs() (ids []int64) {
 	for id, known := range p.producers {
 		if known.txnStart != noTransaction || known.coordinatorEpoch != -1 {
 			ids = append(ids, id)
@@ -29,7 +29,7 @@ func (p *Partition) writeTransactions(w *varintWriter, producers []int64) {
 	}
 }
 
-// readTransactions reads them into a partition whose producers are read.
+// readTransactions decodes the transaction state. The producers must already be decoded.
 func (p *Partition) readTransactions(r *varintReader) {
 	t := &p.transactions
 	for n := r.readCount(); n > 0; n-- {
@@ -41,10 +41,10 @@ func (p *Partition) readTransactions(r *varintReader) {
 		}
 		known.coordinatorEpoch, known.txnStart = coordinator, open
 		if open != noTransaction {
-			t.open = append(t.open, opened{open, id})
+			t.open = append(t.open, openTxn{open, id})
 		}
 	}
-	slices.SortFunc(t.open, func(a, b opened) int { return cmp.Compare(a.first, b.first) })
+	slices.SortFunc(t.open, func(a, b openTxn) int { return cmp.Compare(a.first, b.first) })
 	for n := r.readCount(); n > 0; n-- {
 		t.aborted = append(t.aborted, Aborted{r.next(), r.next(), r.next(), r.next()})
 	}

@@ -7,69 +7,69 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// staged is what a leader has decided and not handed to raft: the state at the very end, and the
-// entries under construction.
-type staged struct {
+// stagedState is the leader's state including entries not yet proposed to Raft.
+type stagedState struct {
 	term      uint64
 	next      int64
 	maxTime   int64
-	producers map[int64]stagedProducer // those that differ from applied
+	producers map[int64]stagedProducer // producers that differ from the applied state
 
-	open   []byte   // the entry under construction, header included; empty if there is none
-	header Header   // of it
+	open   []byte   // entry under construction with its header, or empty
+	header Header   // header of open
 	done   [][]byte // finished entries
 	spare  []byte   // a buffer for the next entry
 }
 
-// stagedProducer is a producer as of the end of what is staged; nil if it is not known there.
+// stagedProducer is a producer's state after all staged entries. producer is nil if those entries
+// remove it.
 type stagedProducer struct {
 	*producer
-	next int64 // offset behind its last batch
+	next int64 // offset after its last batch
 }
 
-// Staged is where a request's records will be.
+// Staged contains the offsets assigned to a request's records.
 type Staged struct {
 	BaseOffset int64
-	// Until is the high watermark at which all of them are committed. For a repetition of an earlier
-	// batch, that batch's: it may be reached already.
-	Until         int64
-	LogAppendTime int64 // ms since the epoch, -1 unless the leader's clock is stamped
-	New           bool  // they are the first of a producer that was not remembered
+	// EndOffset is the high watermark at which the records are committed. For a duplicate, it
+	// refers to the original batch and may already be reached.
+	EndOffset     int64
+	LogAppendTime int64 // Unix ms; -1 if producer timestamps are used
+	NewProducer   bool  // first batch of a previously unknown producer
 }
 
-// StageOptions are how records are appended.
+// StageOptions configures Stage.
 type StageOptions struct {
-	AppendTime int64 // the broker's time to stamp, in ms since the epoch; -1 leaves the producer's
-	// the most producers to remember; 0 takes MostProducers, which is the most in any case
-	Producers int
-	// Fresh is for producers who number their batches from 0 in every transaction (KIP-890): one that
-	// is not known may not begin anywhere else
-	Fresh bool
+	AppendTime int64 // LogAppendTime in Unix ms; -1 retains producer timestamps
+	// MaxProducers limits the tracked producers. It defaults to, and is capped at, the MaxProducers
+	// constant.
+	MaxProducers int
+	// RequireSequenceZero requires an unknown producer to start at sequence 0, as KIP-890 producers
+	// do in every transaction.
+	RequireSequenceZero bool
 }
 
-// MostProducers is how many idempotent producers a partition remembers at most, at some 200 bytes
-// each: a snapshot has to hold them.
-const MostProducers = 1 << 16
+// MaxProducers is the hard limit on idempotent producers per partition. Each uses about 200 bytes,
+// and all must fit in a snapshot.
+const MaxProducers = 1 << 16
 
-// ErrCrowded refuses a producer that is not known, with an error that has its client try again. To
-// forget another for it at once would be to forget one that may be about to repeat a batch: see
-// Remembers.
-var ErrCrowded = protocol.Errorf(kerr.KafkaStorageError, "the partition remembers as many idempotent producers as it may: another is taken when one of them "+
-	"has been silent for some minutes")
+// ErrTooManyProducers is the retriable error for a new producer at the producer limit. Evicting
+// another producer immediately could break its duplicate detection. See ProducerExpiration.
+var ErrTooManyProducers = protocol.Errorf(kerr.KafkaStorageError, "the partition has reached its limit of idempotent producers: retry after an existing "+
+	"producer has been idle for several minutes")
 
-// bounded is how many producers are remembered where a number is asked for; see StageOptions.
-func bounded(most int) int {
-	if most <= 0 || most > MostProducers {
-		return MostProducers
+// effectiveProducerLimit applies the default and cap to StageOptions.MaxProducers.
+func effectiveProducerLimit(limit int) int {
+	if limit <= 0 || limit > MaxProducers {
+		return MaxProducers
 	}
-	return most
+	return limit
 }
 
-// crowded reports whether there is no room for a producer that is not known.
-func (p *Partition) crowded(most int) bool {
-	most = bounded(most)
+// atProducerLimit reports whether the applied and staged producers have reached the limit.
+func (p *Partition) atProducerLimit(limit int) bool {
+	limit = effectiveProducerLimit(limit)
 	n := len(p.producers)
-	if n+len(p.staged.producers) < most {
+	if n+len(p.staged.producers) < limit {
 		return false
 	}
 	for id, known := range p.staged.producers {
@@ -77,41 +77,41 @@ func (p *Partition) crowded(most int) bool {
 			n++
 		}
 	}
-	return n >= most
+	return n >= limit
 }
 
-// Producers is how many idempotent producers are remembered.
+// Producers returns the number of tracked idempotent producers.
 func (p *Partition) Producers() int { return len(p.producers) }
 
-// Lead begins to lead in a term: what is staged starts from the whole log, the part that is not
-// committed included.
-func (p *Partition) Lead(term uint64) {
-	p.staged = &staged{term: term}
+// BecomeLeader initializes the staged state for term from the entire log, including uncommitted
+// entries.
+func (p *Partition) BecomeLeader(term uint64) {
+	p.staged = &stagedState{term: term}
 	p.Unstage()
 }
 
-// Unstage drops what raft did not take: staged is again the end of the log. Nothing while not
-// leading.
+// Unstage discards entries that Raft did not accept and resets the staged state to the log end. It
+// is a no-op on non-leaders.
 func (p *Partition) Unstage() {
 	s := p.staged
 	if s == nil {
 		return
 	}
 	s.next, s.maxTime = p.End(), p.endTime()
-	was := s.producers
+	previous := s.producers
 	s.producers = make(map[int64]stagedProducer)
 	s.open, s.done = s.open[:0], nil
 	for _, e := range p.tail {
 		if !e.hasRecords {
 			continue
 		}
-		e.header.forEachBatch(e.data, func(b batch.Batch) { s.follow(b, e.maxTime, p) })
+		e.header.forEachBatch(e.data, func(b batch.Batch) { s.trackProducer(b, e.maxTime, p) })
 	}
-	p.lost(was)
+	p.rejectUnstaged(previous)
 }
 
-// follow takes note of whose the next batch is.
-func (s *staged) follow(b batch.Batch, logTime int64, p *Partition) {
+// trackProducer updates the staged state of b's producer.
+func (s *stagedState) trackProducer(b batch.Batch, logTime int64, p *Partition) {
 	id := b.ProducerID()
 	if id < 0 {
 		return
@@ -119,8 +119,8 @@ func (s *staged) follow(b batch.Batch, logTime int64, p *Partition) {
 	s.producers[id] = stagedProducer{p.producer(id).withBatch(b, logTime), b.NextOffset()}
 }
 
-// settle forgets what is staged of a producer once all of it is applied. s may be nil.
-func (s *staged) settle(id int64, applied int64) {
+// releaseApplied discards a producer's staged state once its last batch is applied. s may be nil.
+func (s *stagedState) releaseApplied(id int64, applied int64) {
 	if s == nil {
 		return
 	}
@@ -129,15 +129,15 @@ func (s *staged) settle(id int64, applied int64) {
 	}
 }
 
-// Follow ends leading.
-func (p *Partition) Follow() {
-	if was := p.staged; was != nil {
+// BecomeFollower discards the staged state.
+func (p *Partition) BecomeFollower() {
+	if previous := p.staged; previous != nil {
 		p.staged = nil
-		p.lost(was.producers)
+		p.rejectUnstaged(previous.producers)
 	}
 }
 
-// producer returns what is known of a producer at the end of what is staged, if anything is.
+// producer returns a producer's latest state, including staged batches, or nil if it is unknown.
 func (p *Partition) producer(id int64) *producer {
 	if p.staged == nil {
 		return p.producers[id]
@@ -148,78 +148,79 @@ func (p *Partition) producer(id int64) *producer {
 	return p.producers[id]
 }
 
-// errNotLeading refuses what only a leader may do.
-var errNotLeading = protocol.Errorf(kerr.NotLeaderForPartition, "this replica does not lead the partition: ask for its leader again")
+// errNotLeader is returned by leader-only operations on a non-leader.
+var errNotLeader = protocol.Errorf(kerr.NotLeaderForPartition, "this replica is not the partition leader: refresh metadata and retry")
 
-// Stage decides on one request: whole batches back to back that were checked. It stamps offsets and
-// epoch into them and copies them into the entry under construction; a repetition of an earlier
-// batch is answered with that batch's place and not copied. Refused requests change nothing.
+// Stage assigns offsets and the leader epoch to one request's validated, concatenated batches,
+// modifying them in place, and copies them into the entry under construction. For a duplicate
+// batch, it returns the original offsets and stages nothing. A rejected request stages nothing.
 //
-// A batch of a transaction is taken as one that belongs to it: see Begins. The markers that
-// coordinators write into their own partitions come this way, too.
+// The caller must verify transactional batches with the coordinator (see BeginsTransaction).
+// Coordinators also use Stage to write markers to their own partitions.
 func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Error) {
 	if p.staged == nil {
-		return Staged{}, errNotLeading
+		return Staged{}, errNotLeader
 	}
 	count, err := countBatches(batches)
 	if err != nil {
 		return Staged{}, err
 	}
 	first, _, _ := batch.Next(batches)
-	fresh := false
+	isNew := false
 	if id := first.ProducerID(); id >= 0 {
 		known := p.producer(id)
 		if at, ok := known.findDuplicate(first); ok {
-			return at.staged(o), nil
+			return at.duplicateResult(o), nil
 		}
 		if f, ok := p.expired[id]; ok && known == nil && f.containsBatch(first) {
 			return f.duplicateResult(first, o)
 		}
-		if err := p.refusal(known, first, o); err != nil {
+		if err := p.validateProducerBatch(known, first, o); err != nil {
 			return Staged{}, err
 		}
-		if fresh = known == nil && first.BaseSequence() >= 0; fresh {
-			p.taken(id)
+		if isNew = known == nil && first.BaseSequence() >= 0; isNew {
+			p.clearRejected(id)
 		}
 	}
-	at := p.staged.add(batches, count, o, p)
-	at.New = fresh
+	at := p.staged.appendBatches(batches, count, o, p)
+	at.NewProducer = isNew
 	return at, nil
 }
 
-// refusal tells why a producer's batch is not taken; nil if it is. known is nil for one that is not
-// remembered.
-func (p *Partition) refusal(known *producer, b batch.Batch, o StageOptions) *protocol.Error {
+// validateProducerBatch returns an error if a producer's batch must be rejected. known is nil for
+// an unknown producer.
+func (p *Partition) validateProducerBatch(known *producer, b batch.Batch, o StageOptions) *protocol.Error {
 	switch {
 	case b.Control():
 		m, ok := b.Marker()
 		if !ok {
-			return protocol.Errorf(kerr.InvalidRecord, "a control batch of producer %d that is no marker", b.ProducerID())
+			return protocol.Errorf(kerr.InvalidRecord, "control batch of producer %d is not a transaction marker", b.ProducerID())
 		}
-		return known.ends(m, 0)
+		return known.validateMarker(m, 0)
 	case known != nil:
 		return known.validateBatch(b)
-	case o.Fresh && b.BaseSequence() > 0:
+	case o.RequireSequenceZero && b.BaseSequence() > 0:
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d began a transaction with sequence %d", b.ProducerID(), b.BaseSequence())
-	case b.BaseSequence() >= 0 && p.crowded(o.Producers): // coordinators bound theirs themselves
-		p.TurnAway(b)
-		return ErrCrowded
+	case b.BaseSequence() >= 0 && p.atProducerLimit(o.MaxProducers): // Coordinators limit their unsequenced producers.
+		p.RecordRejection(b)
+		return ErrTooManyProducers
 	}
-	return p.overtakes(b)
+	return p.checkRetryOrder(b)
 }
 
-// staged is the answer to a repetition of the batch.
-func (s batchMetadata) staged(o StageOptions) Staged {
-	at := Staged{BaseOffset: s.base, Until: s.nextOffset(), LogAppendTime: -1}
+// duplicateResult returns the Stage result for a retry of this batch.
+func (s batchMetadata) duplicateResult(o StageOptions) Staged {
+	at := Staged{BaseOffset: s.base, EndOffset: s.nextOffset(), LogAppendTime: -1}
 	if o.AppendTime >= 0 {
 		at.LogAppendTime = s.time
 	}
 	return at
 }
 
-// add stamps and copies.
-func (s *staged) add(batches []byte, count uint32, o StageOptions, p *Partition) Staged {
-	s.room(len(batches), p.limits.EntryBytes)
+// appendBatches sets the batches' offsets, epoch and append time and copies them into the open
+// entry.
+func (s *stagedState) appendBatches(batches []byte, count uint32, o StageOptions, p *Partition) Staged {
+	s.reserve(len(batches), p.limits.EntryBytes)
 	at := Staged{BaseOffset: s.next, LogAppendTime: o.AppendTime}
 	for rest := batches; len(rest) > 0; {
 		var b batch.Batch
@@ -230,32 +231,32 @@ func (s *staged) add(batches []byte, count uint32, o StageOptions, p *Partition)
 			b.SetAppendTime(o.AppendTime)
 		}
 		s.next = b.NextOffset()
-		if !b.Control() { // a marker is no record, and a search for its time would find none
+		if !b.Control() { // Exclude markers, because a timestamp lookup would find no record.
 			s.maxTime = max(s.maxTime, b.MaxTimestamp())
 		}
-		s.follow(b, s.maxTime, p)
+		s.trackProducer(b, s.maxTime, p)
 	}
 	s.open = append(s.open, batches...)
 	s.header.Batches += count
-	at.Until = s.next
+	at.EndOffset = s.next
 	return at
 }
 
-// countBatches counts whole batches back to back. An idempotent producer's must be alone, as Kafka
-// wants it: else a part of the request might be a repetition and the rest not.
+// countBatches validates the framing of concatenated batches and counts them. As in Kafka, an
+// idempotent producer may send only one batch, so that a request cannot be a partial duplicate.
 func countBatches(batches []byte) (n uint32, _ *protocol.Error) {
 	if len(batches) > MaxBatchBytes {
-		return 0, protocol.Errorf(kerr.MessageTooLarge, "%d bytes are too much for one entry, which takes %d", len(batches), MaxBatchBytes)
+		return 0, protocol.Errorf(kerr.MessageTooLarge, "record batches of %d bytes exceed the maximum of %d", len(batches), MaxBatchBytes)
 	}
 	idempotent := false
 	for rest := batches; len(rest) > 0; n++ {
 		var b batch.Batch
 		var ok bool
 		if b, rest, ok = batch.Next(rest); !ok || b.LastOffsetDelta() < 0 {
-			return 0, protocol.Errorf(kerr.CorruptMessage, "the record batches do not end where their lengths say")
+			return 0, protocol.Errorf(kerr.CorruptMessage, "record batch has an invalid length or offset delta")
 		}
 		if b.ProducerID() < 0 && (b.Transactional() || b.Control()) {
-			return 0, protocol.Errorf(kerr.InvalidTxnState, "a transaction without a producer")
+			return 0, protocol.Errorf(kerr.InvalidTxnState, "transactional or control batch has no producer ID")
 		}
 		idempotent = idempotent || b.ProducerID() >= 0
 	}
@@ -268,10 +269,11 @@ func countBatches(batches []byte) (n uint32, _ *protocol.Error) {
 	return n, nil
 }
 
-// room makes the entry under construction one that takes n more bytes.
-func (s *staged) room(n, limit int) {
+// reserve ensures that an entry is open for n more bytes, first finishing the current entry if it
+// would exceed limit.
+func (s *stagedState) reserve(n, limit int) {
 	if len(s.open) > HeaderBytes && len(s.open)+n > limit {
-		s.finish()
+		s.finishEntry()
 	}
 	if len(s.open) > 0 {
 		return
@@ -285,7 +287,7 @@ func (s *staged) room(n, limit int) {
 	s.header = Header{Kind: KindRecords, BaseOffset: s.next}
 }
 
-func (s *staged) finish() {
+func (s *stagedState) finishEntry() {
 	if len(s.open) == 0 {
 		return
 	}
@@ -295,49 +297,48 @@ func (s *staged) finish() {
 	s.open = nil
 }
 
-// Cut returns the entries that were staged since the last Cut, in order. They are the caller's
-// until it calls Recycle.
-func (p *Partition) Cut() [][]byte {
+// TakeStagedEntries returns the entries staged since the previous call, in order. The caller owns
+// each until it calls Recycle.
+func (p *Partition) TakeStagedEntries() [][]byte {
 	s := p.staged
 	if s == nil {
 		return nil
 	}
-	s.finish()
+	s.finishEntry()
 	done := s.done
 	s.done = nil
 	return done
 }
 
-// keepBuffer is the largest buffer kept for the next entry: there may be thousands of partitions,
-// each with its own.
-const keepBuffer = 256 << 10
+// maxSpareBufferBytes limits the reusable buffer, which each of thousands of partitions may hold.
+const maxSpareBufferBytes = 256 << 10
 
-// Recycle gives the buffer of an entry back once raft has cloned it. One that is much too large for
-// what comes is let go.
+// Recycle offers an entry's buffer for reuse after Raft has copied it. Oversized buffers are
+// discarded.
 func (p *Partition) Recycle(entry []byte) {
 	s := p.staged
-	if s == nil || cap(entry) > keepBuffer || cap(entry) > 8*len(entry) || cap(entry) <= cap(s.spare) {
+	if s == nil || cap(entry) > maxSpareBufferBytes || cap(entry) > 8*len(entry) || cap(entry) <= cap(s.spare) {
 		return
 	}
 	s.spare = entry[:0]
 }
 
-// StageTrim stages an entry that moves the log's start to an offset; -1 is the high watermark. It
-// returns where the log will start; done is true if it starts there already.
+// StageTrim stages an entry that advances the log start to offset; -1 means the high watermark. It
+// returns the resulting start offset. done is true if no entry was needed.
 func (p *Partition) StageTrim(offset int64) (start int64, done bool, err *protocol.Error) {
 	if p.staged == nil {
-		return 0, false, errNotLeading
+		return 0, false, errNotLeader
 	}
 	if offset == -1 {
 		offset = p.next
 	}
 	if offset < 0 || offset > p.next {
-		return 0, false, protocol.Errorf(kerr.OffsetOutOfRange, "the log cannot start at %d: it holds committed offsets up to %d", offset, p.next)
+		return 0, false, protocol.Errorf(kerr.OffsetOutOfRange, "cannot trim the log to offset %d: must be between 0 and the high watermark %d", offset, p.next)
 	}
 	if offset <= p.start {
 		return p.start, true, nil
 	}
-	p.staged.finish()
+	p.staged.finishEntry()
 	entry := make([]byte, HeaderBytes)
 	Header{Kind: KindTrim, BaseOffset: offset, MaxTimestamp: p.staged.maxTime}.encodeTo(entry)
 	p.staged.done = append(p.staged.done, entry)

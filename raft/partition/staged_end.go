@@ -1,8 +1,7 @@
 package partition
 
-// StagedEnd returns the offset after everything that was staged, by this leader or before it: once
-// the high watermark reaches it, all of it is committed. It is the end of the log while this
-// replica does not lead.
+// StagedEnd returns the offset after all appended and staged records. They are committed once the
+// high watermark reaches it. On a non-leader it equals End.
 func (p *Partition) StagedEnd() int64 {
 	if p.staged == nil {
 		return p.End()

@@ -8,38 +8,37 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// transactions are those of a partition as of the last applied entry. They follow from the log, so
-// they are the same on every replica.
-type transactions struct {
-	// open are those without a marker, in order of their first offset. Each is in producer.open of its
-	// producer, too
-	open []opened
-	// aborted are those whose records are kept and whose markers lie at from or behind it, in order of
-	// their last offset. Never changed in place
-	aborted []Aborted
-	from    int64
+// txnState is a partition's applied transaction state. It is derived from the log and identical on
+// all replicas.
+type txnState struct {
+	// open lists the open transactions by first offset. It mirrors producer.txnStart.
+	open []openTxn
+	// aborted lists the aborted transactions still in the log whose markers are at or after
+	// abortedFrom, sorted by marker offset. Its elements are never modified.
+	aborted     []Aborted
+	abortedFrom int64
 }
 
-// opened is a transaction without a marker.
-type opened struct {
+// openTxn is a transaction without a marker.
+type openTxn struct {
 	first    int64 // offset of its first batch
 	producer int64
 }
 
-// Aborted is a transaction that was aborted: who reads what is committed does not see its records.
+// Aborted describes an aborted transaction, whose records are hidden from read_committed consumers.
 type Aborted struct {
 	ProducerID  int64
 	First, Last int64 // offsets of its first batch and of its marker
-	// Stable is where the earliest transaction began that was open behind the marker, or the offset
-	// behind the marker: those that are aborted later begin there at the earliest.
+	// Stable is the last stable offset immediately after the marker. Transactions aborted later
+	// start at or after it.
 	Stable int64
 }
 
-// noTransaction is in place of a first offset.
+// noTransaction is the start offset value for a producer with no open transaction.
 const noTransaction = -1
 
-// LastStable is the first offset of the earliest open transaction, else the high watermark. What
-// lies below it is decided. It never goes back.
+// LastStable returns the last stable offset: the start of the earliest open transaction, or else
+// the high watermark. It never decreases.
 func (p *Partition) LastStable() int64 {
 	if len(p.transactions.open) == 0 {
 		return p.next
@@ -47,34 +46,34 @@ func (p *Partition) LastStable() int64 {
 	return max(p.transactions.open[0].first, p.start)
 }
 
-// Aborted are the aborted transactions whose records are kept and whose markers lie at AbortedFrom
-// or behind it, in order of their last offset. Never changed in place.
+// Aborted returns the aborted transactions still in the log whose markers are at or after
+// AbortedFrom, sorted by marker offset. The slice is immutable.
 func (p *Partition) Aborted() []Aborted { return p.transactions.aborted }
 
-// AbortedFrom is the offset below which a Trial has to find out what was aborted: there were too
-// many transactions to remember all. 0 if there were not.
-func (p *Partition) AbortedFrom() int64 { return p.transactions.from }
+// AbortedFrom returns the offset below which aborted transactions were evicted from memory and must
+// be found with an AbortScanner, or 0 if the list is complete.
+func (p *Partition) AbortedFrom() int64 { return p.transactions.abortedFrom }
 
-// OpenTransactions is how many transactions have no marker yet.
+// OpenTransactions returns the number of open transactions.
 func (p *Partition) OpenTransactions() int { return len(p.transactions.open) }
 
-// follow takes note of what an applied batch of a transaction made of its producer.
-func (t *transactions) follow(before, after *producer, b batch.Batch) {
-	was, is := before.openTxnStart(), after.openTxnStart()
+// applyBatch opens or closes a transaction, given the producer's state before and after b.
+func (t *txnState) applyBatch(before, after *producer, b batch.Batch) {
+	oldStart, newStart := before.openTxnStart(), after.openTxnStart()
 	switch {
-	case was == is:
-	case was == noTransaction:
-		t.open = append(t.open, opened{is, b.ProducerID()})
+	case oldStart == newStart:
+	case oldStart == noTransaction:
+		t.open = append(t.open, openTxn{newStart, b.ProducerID()})
 	default:
-		at, _ := slices.BinarySearchFunc(t.open, was, func(o opened, first int64) int { return cmp.Compare(o.first, first) })
+		at, _ := slices.BinarySearchFunc(t.open, oldStart, func(o openTxn, first int64) int { return cmp.Compare(o.first, first) })
 		t.open = slices.Delete(t.open, at, at+1)
 		if m, _ := b.Marker(); !m.Commit {
-			t.abort(Aborted{ProducerID: b.ProducerID(), First: was, Last: b.LastOffset()})
+			t.abort(Aborted{ProducerID: b.ProducerID(), First: oldStart, Last: b.LastOffset()})
 		}
 	}
 }
 
-func (t *transactions) abort(a Aborted) {
+func (t *txnState) abort(a Aborted) {
 	a.Stable = a.Last + 1
 	if len(t.open) > 0 {
 		a.Stable = t.open[0].first
@@ -82,51 +81,53 @@ func (t *transactions) abort(a Aborted) {
 	t.aborted = append(t.aborted, a)
 }
 
-// forget drops what was aborted before an offset: its records are gone.
-func (t *transactions) forget(before int64) {
+// dropAbortedBefore discards transactions that ended before the given offset, whose records have
+// been deleted.
+func (t *txnState) dropAbortedBefore(before int64) {
 	n := sort.Search(len(t.aborted), func(i int) bool { return t.aborted[i].Last >= before })
 	t.aborted = t.aborted[n:]
-	if t.from <= before {
-		t.from = 0
+	if t.abortedFrom <= before {
+		t.abortedFrom = 0
 	}
 }
 
-// bound drops the older half of what was aborted if that is more than so many.
-func (t *transactions) bound(most int) {
-	if len(t.aborted) <= most {
+// limitAborted evicts the oldest aborted transactions, down to half of limit, when their count
+// exceeds it.
+func (t *txnState) limitAborted(limit int) {
+	if len(t.aborted) <= limit {
 		return
 	}
-	t.aborted = slices.Clone(t.aborted[len(t.aborted)-(most+1)/2:])
-	t.from = t.aborted[0].Last
+	t.aborted = slices.Clone(t.aborted[len(t.aborted)-(limit+1)/2:])
+	t.abortedFrom = t.aborted[0].Last
 }
 
-// Overlapping returns of aborted transactions in order of their last offset those that have batches
-// or their marker in [from, to).
-func Overlapping(aborted []Aborted, from, to int64) (some []Aborted) {
+// Overlapping returns the transactions that overlap the offset range [from, to). aborted must be
+// sorted by Last.
+func Overlapping(aborted []Aborted, from, to int64) (overlapping []Aborted) {
 	i := sort.Search(len(aborted), func(i int) bool { return aborted[i].Last >= from })
 	for ; i < len(aborted); i++ {
 		if aborted[i].First < to {
-			some = append(some, aborted[i])
+			overlapping = append(overlapping, aborted[i])
 		}
 		if aborted[i].Stable >= to {
 			break
 		}
 	}
-	return some
+	return overlapping
 }
 
-// fates tells of batches below the last stable offset whether they were aborted: aborted
-// transactions in order of producer and last offset.
-type fates []Aborted
+// abortedIndex lists aborted transactions sorted by producer and marker offset. Lookups are valid
+// below the last stable offset.
+type abortedIndex []Aborted
 
-func fatesOf(aborted []Aborted) fates {
+func newAbortedIndex(aborted []Aborted) abortedIndex {
 	f := slices.Clone(aborted)
 	slices.SortStableFunc(f, func(a, b Aborted) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	return f
 }
 
-// aborted reports whether a batch was.
-func (f fates) aborted(b batch.Batch) bool {
+// contains reports whether b belongs to an aborted transaction.
+func (f abortedIndex) contains(b batch.Batch) bool {
 	id, at := b.ProducerID(), b.BaseOffset()
 	i := sort.Search(len(f), func(i int) bool { return f[i].ProducerID > id || f[i].ProducerID == id && f[i].Last >= at })
 	return b.Transactional() && i < len(f) && f[i].ProducerID == id && f[i].First <= at

@@ -12,12 +12,12 @@ import (
 )
 
 // in is a batch of a transaction.
-func in(producer int64, epoch int16, seq int32) sent {
-	return sent{producer: producer, epoch: epoch, seq: seq, transactional: true, value: "x"}
+func in(producer int64, epoch int16, seq int32) batchSpec {
+	return batchSpec{producer: producer, epoch: epoch, seq: seq, transactional: true, value: "x"}
 }
 
 // end commits or aborts a transaction by a marker.
-func (s *solo) end(producer int64, epoch int16, commit bool) (until int64) {
+func (s *singleReplica) end(producer int64, epoch int16, commit bool) (until int64) {
 	s.t.Helper()
 	until, err := s.p.StageMarker(batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: 4, Commit: commit}, 0, 0, 10)
 	if err != nil {
@@ -31,20 +31,20 @@ func (s *solo) end(producer int64, epoch int16, commit bool) (until int64) {
 // The last stable offset is where the earliest open transaction begins, among those that are
 // committed; it never goes back, and a trim takes it along.
 func TestLastStable(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	stable := func(what string, want int64) {
 		t.Helper()
 		if got := s.p.LastStable(); got != want {
 			t.Fatalf("%s: %d, want %d", what, got, want)
 		}
 	}
-	s.commit(plain("a"))
+	s.commit(plainBatch("a"))
 	stable("without transactions", 1)
 	s.stage(in(1, 0, 0))
 	s.propose()
 	stable("one began and is not committed", 1)
 	s.commit(in(2, 0, 0))
-	s.commit(plain("b"))
+	s.commit(plainBatch("b"))
 	stable("two are open", 1)
 	s.end(1, 0, false)
 	stable("the first is aborted", 2)
@@ -65,23 +65,23 @@ func TestLastStable(t *testing.T) {
 func TestMarkersThatAreOld(t *testing.T) {
 	const id = 7
 	for name, test := range map[string]struct {
-		before  []sent
+		before  []batchSpec
 		marker  batch.Marker
 		version int8
 		want    *kerr.Error
 	}{
 		"nobody is known":                 {nil, batch.Marker{}, 2, nil},
-		"the end of the open one":         {[]sent{in(id, 3, 0)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
-		"its end with the next epoch":     {[]sent{in(id, 3, 0)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
-		"that again":                      {[]sent{in(id, 3, 0), ended(id, 4)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
-		"that again, and the next began":  {[]sent{in(id, 3, 0), ended(id, 4), in(id, 4, 0)}, batch.Marker{ProducerEpoch: 4}, 2, kerr.InvalidProducerEpoch},
-		"of an epoch before":              {[]sent{in(id, 3, 0)}, batch.Marker{ProducerEpoch: 2}, 0, kerr.InvalidProducerEpoch},
-		"of a coordinator before":         {[]sent{in(id, 3, 0), ended(id, 3), in(id, 3, 1)}, batch.Marker{ProducerEpoch: 3, CoordinatorEpoch: -1}, 0, kerr.TransactionCoordinatorFenced},
-		"of the same coordinator":         {[]sent{in(id, 3, 0), ended(id, 3), in(id, 3, 1)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
-		"of one that was idempotent only": {[]sent{{producer: id, epoch: 3}}, batch.Marker{ProducerEpoch: 3}, 2, nil},
+		"the end of the open one":         {[]batchSpec{in(id, 3, 0)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
+		"its end with the next epoch":     {[]batchSpec{in(id, 3, 0)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
+		"that again":                      {[]batchSpec{in(id, 3, 0), ended(id, 4)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
+		"that again, and the next began":  {[]batchSpec{in(id, 3, 0), ended(id, 4), in(id, 4, 0)}, batch.Marker{ProducerEpoch: 4}, 2, kerr.InvalidProducerEpoch},
+		"of an epoch before":              {[]batchSpec{in(id, 3, 0)}, batch.Marker{ProducerEpoch: 2}, 0, kerr.InvalidProducerEpoch},
+		"of a coordinator before":         {[]batchSpec{in(id, 3, 0), ended(id, 3), in(id, 3, 1)}, batch.Marker{ProducerEpoch: 3, CoordinatorEpoch: -1}, 0, kerr.TransactionCoordinatorFenced},
+		"of the same coordinator":         {[]batchSpec{in(id, 3, 0), ended(id, 3), in(id, 3, 1)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
+		"of one that was idempotent only": {[]batchSpec{{producer: id, epoch: 3}}, batch.Marker{ProducerEpoch: 3}, 2, nil},
 	} {
 		for _, where := range []string{"staged", "in the log", "committed", "restored"} {
-			s := newSolo(t, Limits{})
+			s := newSingleReplica(t, Limits{})
 			for _, b := range test.before {
 				if _, err := (&host{p: s.p}).stage(b, 0); err != nil {
 					t.Fatal(name, err)
@@ -99,7 +99,7 @@ func TestMarkersThatAreOld(t *testing.T) {
 
 // Who asks again for a marker waits for the one that is written.
 func TestAMarkerIsWrittenOnce(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	s.commit(in(7, 0, 0))
 	m := batch.Marker{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 4}
 	for _, where := range []string{"staged", "in the log", "committed", "restored"} {
@@ -122,7 +122,7 @@ func TestAMarkerIsWrittenOnce(t *testing.T) {
 // A producer may be forgotten while a marker for it is on its way: the leader has to know no more
 // of it than the others.
 func TestAMarkerForAProducerThatIsForgotten(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	s.commit(in(7, 0, 0))
 	s.end(7, 0, true)
 	s.read(10_000, 1000)
@@ -143,7 +143,7 @@ func TestAMarkerForAProducerThatIsForgotten(t *testing.T) {
 // By version 1 a transaction has the partition and no batch in it. The marker of its first
 // coordinator comes after that of the second, and in the middle of the next transaction.
 func TestAnEarlierCoordinatorEndsNoLaterTransaction(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	mark := func(coordinator int32, commit bool) *protocol.Error {
 		_, err := s.p.StageMarker(batch.Marker{ProducerID: 7, CoordinatorEpoch: coordinator, Commit: commit}, 0, 0, 0)
 		s.propose()
@@ -159,7 +159,7 @@ func TestAnEarlierCoordinatorEndsNoLaterTransaction(t *testing.T) {
 }
 
 func TestMarkersFillNoPartitionWithProducers(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	for id := range int64(10) {
 		if _, err := s.p.StageMarker(batch.Marker{ProducerID: id}, 0, 4, 0); err != nil {
 			t.Fatal(err)
@@ -175,7 +175,7 @@ func TestMarkersFillNoPartitionWithProducers(t *testing.T) {
 // transaction take nothing.
 func TestCoordinatorsProducersAreForgotten(t *testing.T) {
 	for _, where := range []string{"staged", "in the log", "committed", "restored"} {
-		s := newSolo(t, Limits{})
+		s := newSingleReplica(t, Limits{})
 		for id := range int64(10) {
 			s.stage(in(id, 0, -1))
 			s.stage(ended(id, 1))
@@ -191,45 +191,45 @@ func TestCoordinatorsProducersAreForgotten(t *testing.T) {
 }
 
 // ended is a marker, as if sent.
-func ended(id int64, epoch int16) sent {
-	return sent{producer: id, marker: &batch.Marker{ProducerID: id, ProducerEpoch: epoch}}
+func ended(id int64, epoch int16) batchSpec {
+	return batchSpec{producer: id, marker: &batch.Marker{ProducerID: id, ProducerEpoch: epoch}}
 }
 
 // What a producer may send in a transaction and around one.
 func TestBatchesOfTransactions(t *testing.T) {
 	const id = 7
 	for name, test := range map[string]struct {
-		before []sent
-		send   sent
+		before []batchSpec
+		send   batchSpec
 		want   *kerr.Error
 		begins bool
 	}{
 		"the first of all":                       {nil, in(id, 0, 0), nil, true},
-		"the second":                             {[]sent{in(id, 0, 0)}, in(id, 0, 1), nil, false},
-		"the first again":                        {[]sent{in(id, 0, 0)}, in(id, 0, 0), nil, false},
-		"the first again, after the end":         {[]sent{in(id, 0, 0), ended(id, 0)}, in(id, 0, 0), nil, false},
-		"the next with the same epoch":           {[]sent{in(id, 0, 0), ended(id, 0)}, in(id, 0, 1), nil, true},
-		"the next with another epoch":            {[]sent{in(id, 0, 5), ended(id, 1)}, in(id, 1, 0), nil, true},
-		"the next with another epoch, not at 0":  {[]sent{in(id, 0, 5), ended(id, 1)}, in(id, 1, 6), kerr.OutOfOrderSequenceNumber, false},
-		"late, of a transaction that has ended":  {[]sent{in(id, 0, 0), ended(id, 1)}, in(id, 0, 1), kerr.InvalidProducerEpoch, false},
-		"plain, while one is open":               {[]sent{in(id, 0, 0)}, sent{producer: id, seq: 1}, kerr.InvalidTxnState, false},
-		"the next, before the marker":            {[]sent{in(id, 0, 0)}, in(id, 1, 0), kerr.ConcurrentTransactions, true},
-		"the second of the next, before it":      {[]sent{in(id, 0, 0)}, in(id, 1, 1), kerr.ConcurrentTransactions, false},
-		"a coordinator's, without numbers":       {[]sent{in(id, 0, -1)}, in(id, 0, -1), nil, false},
-		"a coordinator's in the next epoch":      {[]sent{in(id, 0, -1), ended(id, 1)}, in(id, 1, -1), nil, true},
-		"a coordinator's marker that ends it":    {[]sent{in(id, 0, -1)}, ended(id, 0), nil, false},
-		"a coordinator's marker of before":       {[]sent{in(id, 1, -1)}, ended(id, 0), kerr.InvalidProducerEpoch, false},
+		"the second":                             {[]batchSpec{in(id, 0, 0)}, in(id, 0, 1), nil, false},
+		"the first again":                        {[]batchSpec{in(id, 0, 0)}, in(id, 0, 0), nil, false},
+		"the first again, after the end":         {[]batchSpec{in(id, 0, 0), ended(id, 0)}, in(id, 0, 0), nil, false},
+		"the next with the same epoch":           {[]batchSpec{in(id, 0, 0), ended(id, 0)}, in(id, 0, 1), nil, true},
+		"the next with another epoch":            {[]batchSpec{in(id, 0, 5), ended(id, 1)}, in(id, 1, 0), nil, true},
+		"the next with another epoch, not at 0":  {[]batchSpec{in(id, 0, 5), ended(id, 1)}, in(id, 1, 6), kerr.OutOfOrderSequenceNumber, false},
+		"late, of a transaction that has ended":  {[]batchSpec{in(id, 0, 0), ended(id, 1)}, in(id, 0, 1), kerr.InvalidProducerEpoch, false},
+		"plain, while one is open":               {[]batchSpec{in(id, 0, 0)}, batchSpec{producer: id, seq: 1}, kerr.InvalidTxnState, false},
+		"the next, before the marker":            {[]batchSpec{in(id, 0, 0)}, in(id, 1, 0), kerr.ConcurrentTransactions, true},
+		"the second of the next, before it":      {[]batchSpec{in(id, 0, 0)}, in(id, 1, 1), kerr.ConcurrentTransactions, false},
+		"a coordinator's, without numbers":       {[]batchSpec{in(id, 0, -1)}, in(id, 0, -1), nil, false},
+		"a coordinator's in the next epoch":      {[]batchSpec{in(id, 0, -1), ended(id, 1)}, in(id, 1, -1), nil, true},
+		"a coordinator's marker that ends it":    {[]batchSpec{in(id, 0, -1)}, ended(id, 0), nil, false},
+		"a coordinator's marker of before":       {[]batchSpec{in(id, 1, -1)}, ended(id, 0), kerr.InvalidProducerEpoch, false},
 		"a coordinator's marker of nobody known": {nil, ended(id, 0), nil, false},
 	} {
 		for _, where := range []string{"staged", "in the log", "committed", "restored"} {
-			s := newSolo(t, Limits{})
-			s.commit(plain("so that no offset is 0"))
+			s := newSingleReplica(t, Limits{})
+			s.commit(plainBatch("so that no offset is 0"))
 			for _, b := range test.before {
 				s.stage(b)
 			}
 			s.bring(where)
 			b := test.send.batch()
-			if got := s.p.Begins(b); !b.Control() && got != test.begins {
+			if got := s.p.BeginsTransaction(b); !b.Control() && got != test.begins {
 				t.Errorf("%s, %s: begins a transaction: %v", name, where, got)
 			}
 			_, err := s.p.Stage(b, StageOptions{AppendTime: -1})
@@ -243,8 +243,8 @@ func TestBatchesOfTransactions(t *testing.T) {
 // By KIP-890 a producer numbers the batches of each transaction from 0: one that begins elsewhere
 // has lost the first, and will send it again.
 func TestATransactionBeginsAtZero(t *testing.T) {
-	s := newSolo(t, Limits{})
-	fresh := StageOptions{AppendTime: -1, Fresh: true}
+	s := newSingleReplica(t, Limits{})
+	fresh := StageOptions{AppendTime: -1, RequireSequenceZero: true}
 	if _, err := s.p.Stage(in(7, 0, 1).batch(), fresh); err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
 		t.Fatalf("the second batch of a transaction is taken before the first: %v", err)
 	}
@@ -260,7 +260,7 @@ func TestATransactionBeginsAtZero(t *testing.T) {
 // not read again and again for its sake.
 func TestOpenTransactionsAreRemembered(t *testing.T) {
 	const expiration = 1000
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	s.commit(in(1, 0, 0))
 	s.read(10_000, expiration)
 	for now := int64(20_000); now < 90_000; now += 10_000 {
@@ -281,7 +281,7 @@ func TestOpenTransactionsAreRemembered(t *testing.T) {
 }
 
 func TestRememberedTellsOfTransactions(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	s.commit(in(1, 0, 0))
 	s.commit(in(2, 5, 8))
 	s.end(2, 6, true)

@@ -8,7 +8,7 @@ import (
 )
 
 // trim commits a trim and returns where the log starts.
-func (s *solo) trim(to int64) int64 {
+func (s *singleReplica) trim(to int64) int64 {
 	s.t.Helper()
 	start, _, err := s.p.StageTrim(to)
 	if err != nil {
@@ -23,17 +23,17 @@ func (s *solo) trim(to int64) int64 {
 }
 
 func TestTrimMovesTheStartForwardOnly(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	for range 10 {
-		s.commit(plain("x"))
+		s.commit(plainBatch("x"))
 	}
 	if got := s.trim(4); got != 4 {
 		t.Fatalf("trimmed to %d", got)
 	}
-	if start, done, err := s.p.StageTrim(2); start != 4 || !done || err != nil || s.p.Cut() != nil {
+	if start, done, err := s.p.StageTrim(2); start != 4 || !done || err != nil || s.p.TakeStagedEntries() != nil {
 		t.Fatalf("back to 2: %d %v %v", start, done, err)
 	}
-	s.stage(plain("not committed"))
+	s.stage(plainBatch("not committed"))
 	s.propose()
 	for _, offset := range []int64{11, -2} {
 		if _, _, err := s.p.StageTrim(offset); err == nil || err.Kafka != kerr.OffsetOutOfRange {
@@ -46,13 +46,13 @@ func TestTrimMovesTheStartForwardOnly(t *testing.T) {
 }
 
 func TestATrimLiesBehindWhatWasStagedBefore(t *testing.T) {
-	s := newSolo(t, Limits{})
-	s.commit(plain("x"))
-	s.stage(plain("y"))
+	s := newSingleReplica(t, Limits{})
+	s.commit(plainBatch("x"))
+	s.stage(plainBatch("y"))
 	if _, _, err := s.p.StageTrim(1); err != nil {
 		t.Fatal(err)
 	}
-	s.stage(plain("z"))
+	s.stage(plainBatch("z"))
 	if n := s.propose(); n != 3 {
 		t.Fatalf("%d entries, want y, the trim, z", n)
 	}
@@ -63,10 +63,10 @@ func TestATrimLiesBehindWhatWasStagedBefore(t *testing.T) {
 }
 
 func TestProducersSurviveTheTrimOfTheirRecords(t *testing.T) {
-	s := newSolo(t, Limits{})
-	s.commit(sent{producer: 7, seq: 0})
+	s := newSingleReplica(t, Limits{})
+	s.commit(batchSpec{producer: 7, seq: 0})
 	s.trim(-1)
-	if at := s.stage(sent{producer: 7, seq: 0}); at.BaseOffset != 0 || at.Until != 1 {
+	if at := s.stage(batchSpec{producer: 7, seq: 0}); at.BaseOffset != 0 || at.EndOffset != 1 {
 		t.Fatalf("the repetition is staged at %+v", at)
 	}
 }
@@ -74,13 +74,13 @@ func TestProducersSurviveTheTrimOfTheirRecords(t *testing.T) {
 // What is reclaimable is below the start, as much as promised, and never goes back.
 func TestReclaimable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newSolo(t, Limits{})
+		s := newSingleReplica(t, Limits{})
 		s.p.segments.targetBytes = 200 // so that marks become too many
 		ends := map[uint64]int64{1: 0}
 		last := uint64(0)
 		for range rapid.IntRange(1, 40).Draw(t, "rounds") {
 			for range rapid.IntRange(0, 60).Draw(t, "entries") {
-				s.commit(sent{producer: -1, padding: rapid.IntRange(0, 300).Draw(t, "padding")})
+				s.commit(batchSpec{producer: -1, padding: rapid.IntRange(0, 300).Draw(t, "padding")})
 				ends[s.p.index] = s.p.next
 			}
 			if rapid.Bool().Draw(t, "trim") {
@@ -109,11 +109,11 @@ func TestReclaimable(t *testing.T) {
 }
 
 func TestReclaimableIsKnownToASmallPartOfTheLog(t *testing.T) {
-	s := newSolo(t, Limits{})
+	s := newSingleReplica(t, Limits{})
 	s.p.segments.targetBytes = 1
 	const entries = 5000
 	for range entries {
-		s.commit(plain("x"))
+		s.commit(plainBatch("x"))
 	}
 	s.trim(entries / 2)
 	if got := s.p.Reclaimable(); got > entries/2+1 || got < entries/2-entries/100 {

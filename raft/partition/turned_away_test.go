@@ -10,26 +10,26 @@ import (
 // is refused and there is room again.
 func TestNothingOvertakesAFirstBatchThatIsToBeSentAgain(t *testing.T) {
 	const id = 7
-	first, second := sent{producer: id, records: 3}, sent{producer: id, seq: 3}
-	for name, refuse := range map[string]func(*solo){
-		"there is no room for its producer": func(s *solo) {
-			s.stage(sent{producer: 1})
-			if _, err := s.p.Stage(first.batch(), StageOptions{AppendTime: -1, Producers: 1}); err != ErrCrowded {
+	first, second := batchSpec{producer: id, records: 3}, batchSpec{producer: id, seq: 3}
+	for name, refuse := range map[string]func(*singleReplica){
+		"there is no room for its producer": func(s *singleReplica) {
+			s.stage(batchSpec{producer: 1})
+			if _, err := s.p.Stage(first.batch(), StageOptions{AppendTime: -1, MaxProducers: 1}); err != ErrTooManyProducers {
 				t.Fatalf("it is not refused for want of room: %v", err)
 			}
 		},
-		"its replica does not take it":   func(s *solo) { s.p.TurnAway(first.batch()) },
-		"raft does not take it":          func(s *solo) { s.stage(first); s.stage(second); s.p.Cut(); s.p.Unstage() },
-		"another leads for a moment":     func(s *solo) { s.stage(first); s.p.Follow(); s.lead(2) },
-		"the second is refused, as well": func(s *solo) { s.p.TurnAway(first.batch()); s.p.TurnAway(second.batch()) },
+		"its replica does not take it":   func(s *singleReplica) { s.p.RecordRejection(first.batch()) },
+		"raft does not take it":          func(s *singleReplica) { s.stage(first); s.stage(second); s.p.TakeStagedEntries(); s.p.Unstage() },
+		"another leads for a moment":     func(s *singleReplica) { s.stage(first); s.p.BecomeFollower(); s.becomeLeader(2) },
+		"the second is refused, as well": func(s *singleReplica) { s.p.RecordRejection(first.batch()); s.p.RecordRejection(second.batch()) },
 	} {
-		s := newSolo(t, Limits{})
+		s := newSingleReplica(t, Limits{})
 		refuse(s)
 		if _, err := s.p.Stage(second.batch(), StageOptions{AppendTime: -1}); err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
 			t.Errorf("%s: the second is the first that is taken: %v", name, err)
 		}
 		at := s.stage(first)
-		if next := s.stage(second); next.BaseOffset != at.Until {
+		if next := s.stage(second); next.BaseOffset != at.EndOffset {
 			t.Errorf("%s: the first is at %+v, the second at %+v", name, at, next)
 		}
 		if len(s.p.rejected) > 0 {
@@ -41,19 +41,19 @@ func TestNothingOvertakesAFirstBatchThatIsToBeSentAgain(t *testing.T) {
 // Only what was behind it is held back: who has begun anew has a later epoch or begins at 0. What
 // is remembered is little, whoever invents producers.
 func TestWhoBeginsAnewNeedNotSendAgain(t *testing.T) {
-	s := newSolo(t, Limits{})
-	for _, b := range []sent{{producer: 1}, {producer: 2, epoch: 1, seq: 9}} {
-		s.p.TurnAway(sent{producer: b.producer, seq: 5}.batch())
+	s := newSingleReplica(t, Limits{})
+	for _, b := range []batchSpec{{producer: 1}, {producer: 2, epoch: 1, seq: 9}} {
+		s.p.RecordRejection(batchSpec{producer: b.producer, seq: 5}.batch())
 		s.stage(b)
 	}
-	for id := range int64(10 * mostTurnedAway) {
-		s.p.TurnAway(sent{producer: 100 + id}.batch())
+	for id := range int64(10 * maxRejectedBatches) {
+		s.p.RecordRejection(batchSpec{producer: 100 + id}.batch())
 	}
-	if len(s.p.rejected) != mostTurnedAway || s.p.turnedAt(100) >= 0 {
+	if len(s.p.rejected) != maxRejectedBatches || s.p.findRejected(100) >= 0 {
 		t.Errorf("%d are remembered", len(s.p.rejected))
 	}
-	s.commit(sent{producer: 99 + 10*mostTurnedAway})
-	if len(s.p.rejected) != mostTurnedAway-1 {
+	s.commit(batchSpec{producer: 99 + 10*maxRejectedBatches})
+	if len(s.p.rejected) != maxRejectedBatches-1 {
 		t.Errorf("%d are remembered after one of them was taken", len(s.p.rejected))
 	}
 }
@@ -61,19 +61,19 @@ func TestWhoBeginsAnewNeedNotSendAgain(t *testing.T) {
 // A producer was told by another leader that its first batch is in the log, or gave it up. It does
 // not send it here again, and is not refused for ever. One that still sends it is waited for.
 func TestWhatDoesNotComeAgainIsNotWaitedForLong(t *testing.T) {
-	s := newSolo(t, Limits{})
-	gone, comes := sent{producer: 7, seq: 5}, sent{producer: 8, seq: 5}
-	s.p.TurnAway(gone.batch())
+	s := newSingleReplica(t, Limits{})
+	gone, comes := batchSpec{producer: 7, seq: 5}, batchSpec{producer: 8, seq: 5}
+	s.p.RecordRejection(gone.batch())
 	now := int64(1_700_000_000_000)
 	for range 4 {
-		s.p.TurnAway(comes.batch())
-		if s.p.ForgetTurnedAway(now); now == 1_700_000_000_000 && s.p.turnedAt(7) < 0 {
+		s.p.RecordRejection(comes.batch())
+		if s.p.ExpireRejectedBatches(now); now == 1_700_000_000_000 && s.p.findRejected(7) < 0 {
 			t.Error("it is forgotten at once")
 		}
 		now += minProducerExpirationMS / 2
 	}
-	s.stage(sent{producer: 7, seq: 6})
-	if _, err := s.p.Stage(sent{producer: 8, seq: 6}.batch(), StageOptions{AppendTime: -1}); err == nil {
+	s.stage(batchSpec{producer: 7, seq: 6})
+	if _, err := s.p.Stage(batchSpec{producer: 8, seq: 6}.batch(), StageOptions{AppendTime: -1}); err == nil {
 		t.Error("the second batch is taken before the first, which is still sent")
 	}
 }
@@ -81,21 +81,21 @@ func TestWhatDoesNotComeAgainIsNotWaitedForLong(t *testing.T) {
 // A batch that is in the log though its producer was forgotten is answered as a repetition, and not
 // taken: what comes behind it does not wait for that.
 func TestWhatIsInTheLogHoldsNothingBack(t *testing.T) {
-	s := newSolo(t, Limits{})
-	first, second := sent{producer: 7, seq: 5}, sent{producer: 7, seq: 6}
+	s := newSingleReplica(t, Limits{})
+	first, second := batchSpec{producer: 7, seq: 5}, batchSpec{producer: 7, seq: 6}
 	at := s.commit(first)
 	s.read(1000, 100)
-	s.commit(sent{producer: 8})
+	s.commit(batchSpec{producer: 8})
 	s.read(2000, 100)
 	if s.p.producers[7] != nil {
 		t.Fatal("the producer is not forgotten")
 	}
-	s.p.TurnAway(first.batch())
+	s.p.RecordRejection(first.batch())
 	if again := s.stage(first); again.BaseOffset != at.BaseOffset {
 		t.Errorf("it is at %+v, and its repetition at %+v", at, again)
 	}
-	s.p.TurnAway(second.batch())
-	if _, err := s.p.Stage(sent{producer: 7, seq: 7}.batch(), StageOptions{AppendTime: -1}); err == nil {
+	s.p.RecordRejection(second.batch())
+	if _, err := s.p.Stage(batchSpec{producer: 7, seq: 7}.batch(), StageOptions{AppendTime: -1}); err == nil {
 		t.Error("the third batch is taken before the second")
 	}
 	s.stage(second)
@@ -103,12 +103,12 @@ func TestWhatIsInTheLogHoldsNothingBack(t *testing.T) {
 
 // Of more producers than are remembered those count that came last, whatever their ids.
 func TestTheLatestThatAreLostAreRemembered(t *testing.T) {
-	s := newSolo(t, Limits{})
-	for id := range int64(2 * mostTurnedAway) {
-		s.stage(sent{producer: 1000 - id})
+	s := newSingleReplica(t, Limits{})
+	for id := range int64(2 * maxRejectedBatches) {
+		s.stage(batchSpec{producer: 1000 - id})
 	}
-	s.p.Follow()
-	if latest := 1000 - int64(2*mostTurnedAway-1); s.p.turnedAt(latest) < 0 || s.p.turnedAt(1000) >= 0 {
+	s.p.BecomeFollower()
+	if latest := 1000 - int64(2*maxRejectedBatches-1); s.p.findRejected(latest) < 0 || s.p.findRejected(1000) >= 0 {
 		t.Errorf("%v are remembered", s.p.rejected)
 	}
 }

@@ -36,7 +36,7 @@ type promise struct {
 
 // request is a batch of one client that it repeats until it is acknowledged.
 type request struct {
-	sent  sent
+	sent  batchSpec
 	acked bool
 	at    int64 // where it was acknowledged
 }
@@ -126,13 +126,13 @@ func (w *world) elect(c, voter *host) {
 	w.adopt(c, term)
 	c.leads, c.match = true, map[*host]int{}
 	w.append(c, len(c.log), logged{term: term})
-	c.p.Lead(term)
+	c.p.BecomeLeader(term)
 }
 
 // adopt makes a host follow in a newer term: nobody who waits there gets an answer.
 func (w *world) adopt(h *host, term uint64) {
 	h.term, h.leads, h.waiting = term, false, nil
-	h.p.Follow()
+	h.p.BecomeFollower()
 }
 
 // replicate brings a follower's log to the leader's up to a position, and tells it what is
@@ -169,7 +169,7 @@ func (w *world) advance(l *host) {
 
 // propose puts what a leader has cut into its log, unless raft drops it.
 func (w *world) propose(l *host, drop bool) {
-	cut := l.p.Cut()
+	cut := l.p.TakeStagedEntries()
 	if drop {
 		l.p.Unstage()
 		l.waiting = nil
@@ -189,7 +189,7 @@ func (w *world) produce(c *client, l *host) {
 	case c.unacknowledged() < maxRecentBatches && w.dice(3, "new") > 0:
 		n := 1 + w.dice(3, "records")
 		value := fmt.Sprintf("%d/%d/%d", c.id, c.epoch, c.next)
-		c.sent = append(c.sent, &request{sent: sent{
+		c.sent = append(c.sent, &request{sent: batchSpec{
 			producer: c.id, epoch: c.epoch, seq: c.next, records: n, time: int64(len(c.sent)), value: value, transactional: c.version > 0,
 		}})
 		c.next += int32(n)
@@ -234,7 +234,7 @@ func (w *world) newest(l *host) bool {
 func (w *world) answer(l *host) {
 	left := l.waiting[:0]
 	for _, p := range l.waiting {
-		if p.at.Until > l.p.HighWatermark() {
+		if p.at.EndOffset > l.p.HighWatermark() {
 			left = append(left, p)
 			continue
 		}

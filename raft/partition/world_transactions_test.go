@@ -29,7 +29,7 @@ func (c *client) unacknowledged() (n int) {
 // begins no other before.
 func (w *world) endTransaction(c *client) (busy bool) {
 	if c.ending != nil && c.ending.acked {
-		if c.ending = nil; c.version == bumped {
+		if c.ending = nil; c.version == txnVersion2 {
 			c.epoch, c.next = c.epoch+1, 0
 		}
 	}
@@ -38,25 +38,25 @@ func (w *world) endTransaction(c *client) (busy bool) {
 		return c.ending != nil
 	}
 	m := &batch.Marker{ProducerID: c.id, ProducerEpoch: c.epoch, CoordinatorEpoch: int32(len(c.sent) / 8), Commit: w.dice(2, "commit") > 0}
-	if c.version == bumped {
+	if c.version == txnVersion2 {
 		m.ProducerEpoch++
 	}
-	c.ending = &request{sent: sent{producer: c.id, marker: m, time: int64(len(c.sent))}}
+	c.ending = &request{sent: batchSpec{producer: c.id, marker: m, time: int64(len(c.sent))}}
 	c.sent = append(c.sent, c.ending)
 	return true
 }
 
 // mayRepeat reports whether an acknowledged request may arrive again. With one epoch for all
 // transactions a late marker ends whichever is open: nobody can tell (KIP-890 says so).
-func (c *client) mayRepeat(r *request) bool { return r.sent.marker == nil || c.version == bumped }
+func (c *client) mayRepeat(r *request) bool { return r.sent.marker == nil || c.version == txnVersion2 }
 
 // stage stages what a client, or the coordinator for it, has sent.
-func (h *host) stage(s sent, version int8) (Staged, *protocol.Error) {
+func (h *host) stage(s batchSpec, version int8) (Staged, *protocol.Error) {
 	if s.marker == nil {
 		return h.p.Stage(s.batch(), StageOptions{AppendTime: -1})
 	}
 	until, err := h.p.StageMarker(*s.marker, version, 0, s.time)
-	return Staged{BaseOffset: until - 1, Until: until}, err
+	return Staged{BaseOffset: until - 1, EndOffset: until}, err
 }
 
 // plainly reads of a log what became of its transactions, in the plainest way.
@@ -135,14 +135,14 @@ func committed(all []batch.Batch, p *Partition, from, to int64) (seen []batch.Ba
 
 // tried has the batches tell what was aborted.
 func tried(all []batch.Batch, p *Partition, from, to int64) []Aborted {
-	var t Trial
+	var t AbortScanner
 	for _, b := range all {
 		switch {
 		case b.LastOffset() < from || b.BaseOffset() >= p.AbortedFrom() && b.BaseOffset() >= to:
 		case b.BaseOffset() < to:
-			t.Hear(b)
+			t.AddBatch(b)
 		default:
-			t.End(b)
+			t.AddTrailingBatch(b)
 		}
 	}
 	return t.Aborted(p.Aborted())

@@ -109,7 +109,7 @@ func TestAReplicaHearsWhatWasRefusedInFrontOfIt(t *testing.T) {
 	if refused == nil || refused.Kafka != kerr.NotLeaderForPartition {
 		t.Fatalf("it is answered with %v", refused)
 	}
-	if want, _ := partition.FirstOf(b); len(told) != 1 || *told[0].(*partition.TurnedAway) != want {
+	if want, _ := partition.NewRejectedBatch(b); len(told) != 1 || *told[0].(*partition.RejectedBatch) != want {
 		t.Errorf("the replica is told %v", told)
 	}
 }

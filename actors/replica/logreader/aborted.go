@@ -28,9 +28,9 @@ const markerScanBytes = 1 << 20
 // scanForAborted finds the aborted transactions in chunks that precede the in-memory aborted index.
 // It reads forward until it finds their markers or reaches the indexed range.
 func (l *Log) scanForAborted(chunks []Chunk) ([]partition.Aborted, error) {
-	var t partition.Trial
-	next := ForEachBatch(chunks, t.Hear)
-	for t.Open() && next < l.src.AbortedFrom {
+	var t partition.AbortScanner
+	next := ForEachBatch(chunks, t.AddBatch)
+	for t.HasOpen() && next < l.src.AbortedFrom {
 		more, readLog, err := l.read(next, Limits{MaxBytes: markerScanBytes, MinOne: true, Upto: l.src.AbortedFrom}, l.src.Counter)
 		if err != nil {
 			return nil, err
@@ -38,7 +38,7 @@ func (l *Log) scanForAborted(chunks []Chunk) ([]partition.Aborted, error) {
 		if len(more) == 0 {
 			return nil, protocol.Errorf(kerr.KafkaStorageError, "no data at offset %d while scanning for a transaction marker", next)
 		}
-		l, next = readLog, ForEachBatch(more, t.End)
+		l, next = readLog, ForEachBatch(more, t.AddTrailingBatch)
 	}
 	return t.Aborted(l.src.Aborted), nil
 }

@@ -1,0 +1,355 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Compactor executes a CompactionPlan on batches supplied by the caller. Call Scan, then Write.
+//
+// It retains the latest record of each key below Upto, except expired tombstones. Like Kafka, it
+// drops records without a key, which compacted topics reject. Aborted records are dropped and
+// supersede nothing; all transactions with records below Upto have ended. A marker is retained
+// while its transaction has records, and then as long as a tombstone, because a consumer may have
+// read the records but not yet the marker.
+//
+// As in Kafka's cleaner, the last batch below Upto is retained even if it is empty, so that
+// consumers can reach the log end.
+type Compactor struct {
+	CompactionPlan
+	limit   int // target entry size in bytes
+	offsets offsetMap
+	// superseded contains the bitPosition of records known to have a later record with the same
+	// key.
+	superseded     sparseBitset
+	recordsScanned int64          // records between Start and the current batch
+	unreadable     map[int64]bool // base offsets of undecodable dirty batches
+	trackedAborts  abortedIndex
+	scannedAborts  sparseBitset // aborted batches found by scanAborted, as offset - Dirty
+	// txnRetained contains the producers with a transaction open at the current position. The value
+	// is true if any of its records were retained.
+	txnRetained map[int64]bool
+
+	first      bool
+	base       int64 // first offset covered by the open entry
+	next       int64 // offset after the last batch
+	largest    int64
+	batches    uint32
+	open       []byte
+	entries    int
+	tombstones int64
+	emptyTail  batch.Batch // placeholder for the last batch if it was dropped, or nil
+}
+
+// NewCompactor returns a Compactor that produces entries of about entryBytes.
+func NewCompactor(c CompactionPlan, entryBytes int) *Compactor {
+	return &Compactor{
+		CompactionPlan: c, limit: entryBytes, offsets: newOffsetMap(c.Keys), superseded: sparseBitset{}, unreadable: map[int64]bool{},
+		trackedAborts: newAbortedIndex(c.aborted), scannedAborts: sparseBitset{}, txnRetained: make(map[int64]bool), first: true, base: c.Start, largest: -1,
+	}
+}
+
+// BatchIterator calls f, in order, for each batch that overlaps the offset range [from, to).
+// Repeated calls must yield the same batches.
+type BatchIterator func(from, to int64, f func(batch.Batch) error) error
+
+// Scan finds aborted and superseded records.
+//
+// If the keys exceed the memory limit, it processes them in rounds. Each round indexes the dirty
+// range and then marks superseded records in the clean range. Write performs that second step for
+// the final round.
+func (s *Compactor) Scan(iterate BatchIterator) error {
+	if err := s.scanAborted(iterate); err != nil {
+		return err
+	}
+	for {
+		if err := iterate(s.Dirty, s.Upto, s.indexDirtyBatch); err != nil || s.offsets.isLastRound() {
+			return err
+		}
+		if s.recordsScanned = 0; s.Start < s.Dirty {
+			if err := iterate(s.Start, s.Dirty, s.markSupersededClean); err != nil {
+				return err
+			}
+		}
+		s.offsets.nextRound()
+	}
+}
+
+// OutputSize returns the number of bytes that Write will produce. Call it after Scan; it reads all
+// batches.
+func (s *Compactor) OutputSize(iterate BatchIterator) (bytes int64, err error) {
+	counting := *s
+	counting.txnRetained = make(map[int64]bool)
+	err = counting.Write(iterate, func(entry []byte) error { bytes += int64(len(entry)); return nil })
+	return bytes, err
+}
+
+// Write compacts the batches and passes each resulting entry to put, which must stage and commit
+// them in order. Call it after Scan.
+func (s *Compactor) Write(iterate BatchIterator, put func(entry []byte) error) error {
+	s.recordsScanned = 0
+	err := iterate(s.Start, s.Upto, func(b batch.Batch) error {
+		entry, err := s.CompactBatch(b)
+		if err != nil || entry == nil {
+			return err
+		}
+		return put(entry)
+	})
+	if err != nil {
+		return err
+	}
+	for _, entry := range s.Finish() {
+		if err := put(entry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scanAborted finds aborted batches below AbortedFrom by reading the log. It holds a bounded number
+// of transactions at a time and records one bit per batch.
+func (s *Compactor) scanAborted(iterate BatchIterator) error {
+	for from, end := s.Dirty, min(s.AbortedFrom, s.Upto); from < end; {
+		to, aborts, err := s.scanAbortedRange(iterate, from, end)
+		if err != nil {
+			return err
+		}
+		err = iterate(from, to, func(b batch.Batch) error {
+			if aborts.contains(b) {
+				s.scannedAborts.add(b.BaseOffset() - s.Dirty)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		from = to
+	}
+	return nil
+}
+
+var errScanComplete = errors.New("partition: aborted transaction scan is complete")
+
+// scanAbortedRange returns the aborted transactions with batches in [from, to). to is end, or lower
+// if more than Keys/4 transactions were aborted.
+func (s *Compactor) scanAbortedRange(iterate BatchIterator, from, end int64) (to int64, _ abortedIndex, err error) {
+	var scanner AbortScanner
+	to = end
+	err = iterate(from, s.AbortedFrom, func(b batch.Batch) error {
+		if b.BaseOffset() < to {
+			scanner.AddBatch(b)
+		} else {
+			scanner.AddTrailingBatch(b)
+		}
+		if s.Keys > 0 && to == end && len(scanner.aborted) > s.Keys/4 {
+			to = min(b.NextOffset(), end)
+		}
+		if b.NextOffset() >= to && !scanner.HasOpen() {
+			return errScanComplete
+		}
+		return nil
+	})
+	if errors.Is(err, errScanComplete) {
+		err = nil
+	}
+	return to, newAbortedIndex(scanner.Aborted(nil)), err
+}
+
+// wasAborted reports whether b belongs to an aborted transaction.
+func (s *Compactor) wasAborted(b batch.Batch) bool {
+	return s.trackedAborts.contains(b) || s.scannedAborts.has(b.BaseOffset()-s.Dirty)
+}
+
+// indexDirtyBatch adds the keys of an uncompacted batch to the offset map and marks their earlier
+// records as superseded.
+func (s *Compactor) indexDirtyBatch(b batch.Batch) error {
+	if b.Control() || s.wasAborted(b) || !s.isReadable(b) {
+		return nil
+	}
+	return b.Outlines(func(r batch.Outline) bool {
+		if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto {
+			if before, found := s.offsets.put(digestKey(r.Key), r.Offset); found {
+				s.superseded.add(before - s.Dirty)
+			}
+		}
+		return true
+	})
+}
+
+// isReadable reports whether b's records can be decoded. Older versions accepted batches without
+// decoding them. An unreadable batch is retained unchanged and supersedes nothing.
+func (s *Compactor) isReadable(b batch.Batch) bool {
+	if s.offsets.from == 0 && b.Outlines(func(batch.Outline) bool { return true }) != nil {
+		s.unreadable[b.BaseOffset()] = true
+	}
+	return !s.unreadable[b.BaseOffset()]
+}
+
+// markSupersededClean marks the records of a previously compacted batch whose keys are in the
+// offset map. Marks in unreadable batches have no effect.
+func (s *Compactor) markSupersededClean(b batch.Batch) error {
+	n := int64(0)
+	b.Outlines(func(r batch.Outline) bool {
+		if _, found := s.offsets.lookup(digestKey(r.Key)); found {
+			s.superseded.add(s.bitPosition(r.Offset, n))
+		}
+		n++
+		return true
+	})
+	s.countRecords(b)
+	return nil
+}
+
+// bitPosition returns the position in superseded of the current batch's nth record. Dirty records
+// have dense offsets and are indexed by offset. Clean records are sparse and are indexed by count.
+func (s *Compactor) bitPosition(offset, n int64) int64 {
+	if offset >= s.Dirty {
+		return offset - s.Dirty
+	}
+	return s.Upto - s.Dirty + s.recordsScanned + n
+}
+
+func (s *Compactor) countRecords(b batch.Batch) { s.recordsScanned += int64(max(b.Count(), 0)) }
+
+// CompactBatch processes the next batch. It returns a completed entry, or nil if the open entry is
+// not full.
+func (s *Compactor) CompactBatch(b batch.Batch) (entry []byte, err error) {
+	retained, err := s.filterBatch(b)
+	if err != nil {
+		return nil, err
+	}
+	s.countRecords(b)
+	s.emptyTail = nil
+	if len(retained) > 0 {
+		entry = s.appendBatch(retained)
+	} else {
+		s.emptyTail = b.Emptied()
+		s.emptyTail.SetTransaction(false, false)
+	}
+	s.next = b.NextOffset()
+	return entry, nil
+}
+
+// filterBatch returns the retained part of b, or nil.
+func (s *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
+	switch {
+	case b.Count() == 0: // Placeholder from an earlier compaction.
+		return nil, nil
+	case b.Control():
+		return s.filterMarker(b), nil
+	case s.wasAborted(b):
+		s.trackTxnBatch(b, false)
+		return nil, nil
+	}
+	before, n := s.tombstones, int64(-1)
+	retained, err := b.Filter(func(r batch.Outline) bool { n++; return s.shouldRetain(r, n) })
+	if err != nil && !errors.Is(err, batch.ErrRecords) {
+		return nil, err
+	}
+	if err != nil || len(retained) > MaxBatchBytes { // Unreadable, or too large after recompression.
+		retained, s.tombstones = b, before
+	}
+	s.trackTxnBatch(b, len(retained) > 0)
+	return retained, nil
+}
+
+// trackTxnBatch records whether a transactional batch had retained records.
+func (s *Compactor) trackTxnBatch(b batch.Batch, retained bool) {
+	if b.Transactional() {
+		s.txnRetained[b.ProducerID()] = s.txnRetained[b.ProducerID()] || retained
+	}
+}
+
+// filterMarker returns the control batch b if it must be retained, or nil.
+func (s *Compactor) filterMarker(b batch.Batch) batch.Batch {
+	retained, seen := s.txnRetained[b.ProducerID()]
+	delete(s.txnRetained, b.ProducerID())
+	switch {
+	case retained:
+		return b
+	case !seen && b.BaseOffset() < s.Tombstones:
+		return nil
+	}
+	s.tombstones++
+	return b
+}
+
+// appendBatch adds b to the open entry. If b does not fit, it starts a new entry and returns the
+// completed entry.
+func (s *Compactor) appendBatch(b batch.Batch) (entry []byte) {
+	if len(s.open) > HeaderBytes && len(s.open)+len(b) > s.limit {
+		entry = s.finishEntry()
+	}
+	if s.open == nil {
+		s.open = make([]byte, HeaderBytes)
+	}
+	s.open = append(s.open, b...)
+	if !b.Control() {
+		s.largest = max(s.largest, b.MaxTimestamp())
+	}
+	s.batches++
+	return entry
+}
+
+// shouldRetain reports whether to retain the current batch's nth record, and counts retained
+// tombstones.
+func (s *Compactor) shouldRetain(r batch.Outline, n int64) bool {
+	if r.Key == nil || r.Offset < s.Start || s.superseded.has(s.bitPosition(r.Offset, n)) {
+		return false
+	}
+	if last, ok := s.offsets.lookup(digestKey(r.Key)); ok && last > r.Offset {
+		return false
+	}
+	if !r.Null {
+		return true
+	}
+	if r.Offset < s.Tombstones {
+		return false
+	}
+	s.tombstones++
+	return true
+}
+
+// finishEntry completes and returns the open entry.
+func (s *Compactor) finishEntry() []byte {
+	entry := s.open
+	Header{Kind: KindRetained, First: s.first, Batches: s.batches, BaseOffset: s.base, MaxTimestamp: s.largest}.encodeTo(entry)
+	s.first, s.base, s.open, s.batches = false, s.next, nil, 0
+	s.entries++
+	return entry
+}
+
+// Finish returns any remaining retained entries followed by the KindCompactionEnd entry.
+func (s *Compactor) Finish() [][]byte {
+	var entries [][]byte
+	if s.emptyTail != nil {
+		s.next = s.emptyTail.BaseOffset() // base offset if the placeholder starts a new entry
+		if entry := s.appendBatch(s.emptyTail); entry != nil {
+			entries = append(entries, entry)
+		}
+	}
+	if s.open != nil {
+		entries = append(entries, s.finishEntry())
+	}
+	return append(entries, compactionEnd{
+		upto: uint64(s.Upto), index: s.index, entries: s.entries, originalBytes: s.originalBytes,
+		tombstones: s.tombstones, tombstonesPurgedTo: max(s.Tombstones, 0), time: s.Time,
+	}.encode())
+}
+
+// StageEntry stages a Compactor entry and returns its position in the next TakeStagedEntries
+// result.
+func (p *Partition) StageEntry(entry []byte) (int, error) {
+	switch {
+	case p.staged == nil:
+		return 0, errNotLeader
+	case len(entry) > storage.MaxEntryBytes:
+		return 0, fmt.Errorf("partition: entry of %d bytes exceeds the maximum entry size", len(entry))
+	}
+	p.staged.finishEntry()
+	p.staged.done = append(p.staged.done, entry)
+	return len(p.staged.done) - 1, nil
+}
