@@ -142,9 +142,9 @@ func (n *Node) initManagers() (err error) {
 		SyncMetadata: n.metaSync.Sync,
 	})
 	n.observer = status.New(n.nodeCtx, status.Options{
-		Version: n.config.Version, Leaders: n.leaders, Hosting: n.replicaMgr, Replicas: n.replicas, Space: n.space, Upkeep: n.logMgr,
-		Journal: n.writer, Groups: n.groups, Transactions: n.transactions, Letters: n.shares.Letters, Shares: n.shares.Read, Quotas: n.quotas, ClientMetrics: n.clientMetrics, Disk: n.store, Ledger: &n.counters, Meters: &n.meters, Stages: &n.stages,
-		Ready: n.ready, Outside: n.members.LastJoinError,
+		Version: n.config.Version, Leaders: n.leaders, ReplicaMgr: n.replicaMgr, Replicas: n.replicas, Space: n.space, LogMgr: n.logMgr,
+		Writer: n.writer, Groups: n.groups, Transactions: n.transactions, DeadLetterStats: n.shares.DeadLetterStats, Shares: n.shares.Read, Quotas: n.quotas, ClientMetrics: n.clientMetrics, Disk: n.store, InFlight: &n.counters, Meters: &n.meters, Stages: &n.stages,
+		Ready: n.ready, LastJoinError: n.members.LastJoinError,
 	})
 	return nil
 }

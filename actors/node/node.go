@@ -46,7 +46,7 @@ type Node struct {
 	host          Host
 	groups        *coordinator.Host[*group.Coordinator]
 	transactions  *txnmgr.Transactions
-	shares        *sharemgr.Shares
+	shares        *sharemgr.Manager
 	server        Server
 	guard         *authz.Guard    // nil if authorization is disabled
 	security      *authn.Security // client authentication

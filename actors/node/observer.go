@@ -14,13 +14,13 @@ import (
 
 // Types returned by the monitoring API.
 type (
-	Observation    = status.Observation
-	Status         = status.Status
-	ReplicaReading = status.ReplicaReading
-	GroupReading   = status.GroupReading
-	LagReading     = status.LagReading
-	Digest         = status.Digest
-	Throttled      = status.Throttled
+	Observation  = status.Observation
+	Status       = status.Status
+	ReplicaStats = status.ReplicaStats
+	GroupStats   = status.GroupStats
+	PartitionLag = status.PartitionLag
+	Digest       = status.Digest
+	Throttled    = status.Throttled
 )
 
 // MetaTopic is the display name of the metadata Raft group.
@@ -54,7 +54,7 @@ func (n *Node) Trends(ctx context.Context, coordinator metadata.NodeID, groups [
 // StopBlockers returns the reasons why stopping the node is currently unsafe. An empty result means
 // it is safe.
 func (n *Node) StopBlockers(ctx context.Context, id metadata.NodeID) []string {
-	return n.observer.MayStop(ctx, id)
+	return n.observer.StopBlockers(ctx, id)
 }
 
 // Digest computes the digest of a replica on this node. It reads the whole log.

@@ -89,9 +89,9 @@ func (n *Node) registerRPCHandlers() {
 	n.space.RegisterRPCs(t)
 	n.replicaMgr.RegisterRPCs(t)
 	n.controller.RegisterRPCs(t)
-	n.observer.Answer(t)
+	n.observer.RegisterRPCs(t)
 	n.transactions.Answer(t)
-	n.shares.Answer(t)
+	n.shares.RegisterRPCs(t)
 	n.metaSync.Register(t)
 	n.members.RegisterRPCs(t)
 }

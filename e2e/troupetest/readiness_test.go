@@ -22,16 +22,16 @@ func eventually(t *testing.T, condition func() bool) bool {
 func TestHealthyClusterNotUnderReplicated(t *testing.T) {
 	t.Parallel()
 	c := troupetest.Start(t, troupetest.Nodes(4), troupetest.Topic("orders", 4))
-	var underReplicated []node.ReplicaReading
+	var underReplicated []node.ReplicaStats
 	leaders := 0
 	healthy := eventually(t, func() bool {
 		underReplicated, leaders = nil, 0
 		for id := 1; id <= 4; id++ {
 			for _, r := range c.Broker(id).Node().Observe(t.Context()).Replicas {
-				if !r.Standing.Established {
+				if !r.Status.Established {
 					continue
 				}
-				if leaders++; r.Standing.InSync < r.Wanted {
+				if leaders++; r.Status.InSync < r.Wanted {
 					underReplicated = append(underReplicated, r)
 				}
 			}

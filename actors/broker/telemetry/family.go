@@ -38,8 +38,8 @@ func families(d *deliverer, f *forward.Forwarder) []family {
 // reading is an observation, and how finely it is to be shown.
 type reading struct {
 	*node.Observation
-	scope Scope               // of what belongs to partitions
-	shown []node.GroupReading // as they are labelled
+	scope Scope             // of what belongs to partitions
+	shown []node.GroupStats // as they are labelled
 	// of share groups that read partitions here, labelled as those
 	shares []sharepartition.GroupReading
 	// of what belongs to partitions that a group consumes: there may be more of those
@@ -51,7 +51,7 @@ type reading struct {
 func newReading(o *node.Observation, s Scope) *reading {
 	replicas, places := max(o.Status.Replicas, len(o.Replicas)), 0
 	for _, g := range o.Groups {
-		places += max(g.Places, len(g.Lags))
+		places += max(g.CommittedOffsets, len(g.Lags))
 	}
 	return &reading{o, s.of(replicas), shownGroups(o.Groups), shownShares(o.Shares.Groups), s.of(max(places, replicas))}
 }

@@ -19,11 +19,11 @@ const otherGroups = "(others)"
 // shownGroups returns the groups as they are shown, by distinct labels: those with members first,
 // then those with offsets; what is beyond the bound is one group, and so are those that look the
 // same.
-func shownGroups(all []node.GroupReading) []node.GroupReading {
-	sorted := slices.SortedFunc(slices.Values(all), func(a, b node.GroupReading) int {
+func shownGroups(all []node.GroupStats) []node.GroupStats {
+	sorted := slices.SortedFunc(slices.Values(all), func(a, b node.GroupStats) int {
 		return cmp.Or(first(a.Members > 0, b.Members > 0), first(len(a.Lags) > 0, len(b.Lags) > 0), cmp.Compare(a.Group, b.Group))
 	})
-	var shown []node.GroupReading
+	var shown []node.GroupStats
 	at := make(map[string]int)
 	for _, g := range sorted {
 		label := protocol.Label(g.Group)

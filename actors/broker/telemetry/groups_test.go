@@ -19,11 +19,11 @@ import (
 // bounded number of series.
 func TestNamesOfGroupsSpoilNothing(t *testing.T) {
 	o := observation(30)
-	o.Groups = []node.GroupReading{
+	o.Groups = []node.GroupStats{
 		{Group: "plain", State: "Stable", Members: 3},
-		{Group: "\xff\xfe", State: "Empty", Lags: []node.LagReading{{Topic: "t", Records: 5, Behind: time.Second}}},
+		{Group: "\xff\xfe", State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 5, TimeLag: time.Second}}},
 		// looks the same
-		{Group: "\xfd\xfc", State: "Empty", Lags: []node.LagReading{{Topic: "t", Records: 6, Behind: 3 * time.Second}}},
+		{Group: "\xfd\xfc", State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 6, TimeLag: 3 * time.Second}}},
 		{Group: strings.Repeat("é", 500), State: "Empty"},
 	}
 	f, _, _ := scrape(t, Partitions, o)
@@ -80,7 +80,7 @@ func checkLabels(t *testing.T, o *node.Observation) {
 func TestManyGroupsHaveFewSeries(t *testing.T) {
 	o := observation(30)
 	for i := range 3 * groupsShown {
-		g := node.GroupReading{Group: fmt.Sprintf("group-%05d", i), State: "Empty", Lags: []node.LagReading{{Topic: "t", Records: 1}}}
+		g := node.GroupStats{Group: fmt.Sprintf("group-%05d", i), State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 1}}}
 		if i == 3*groupsShown-1 {
 			g.State, g.Members = "Stable", 7
 		}
@@ -106,7 +106,7 @@ func TestManyGroupsHaveFewSeries(t *testing.T) {
 // Each kind of group is counted, and of those that share records it is told what they wait for.
 func TestKindsOfGroups(t *testing.T) {
 	o := observation(3)
-	o.Groups = []node.GroupReading{
+	o.Groups = []node.GroupStats{
 		{Group: "a", Kind: "classic", State: "Stable", Members: 2, Epoch: 7},
 		{Group: "b", Kind: "share", State: "Stable", Members: 3, Epoch: 4, Age: time.Minute},
 		{Group: "c", Kind: "consumer", State: "Reconciling", Members: 1, Epoch: 5, Age: time.Second},

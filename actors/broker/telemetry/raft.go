@@ -21,8 +21,8 @@ var raftFamilies = []family{
 	{"troupe_raft_follower_count", gauge, "{replica}", nil, "Replicas on this node that follow a leader or look for one, learners included.",
 		roles(func(s *replica.Status) bool { return s.Role != raft.Leader })},
 	{"troupe_raft_isr_size", gauge, "{replica}", ofPartition, "Replicas in sync, told by the leader. Folded: the smallest.",
-		byReplica(smallest, func(r *node.ReplicaReading) (float64, bool) {
-			return float64(r.Standing.InSync), r.Standing.Established
+		byReplica(smallest, func(r *node.ReplicaStats) (float64, bool) {
+			return float64(r.Status.InSync), r.Status.Established
 		})},
 	{"troupe_raft_current_term", gauge, "1", ofPartition, "Raft's term, Kafka's leader epoch. Folded: the largest.",
 		standing(largest, func(s *replica.Status) float64 { return float64(s.Term) })},
@@ -49,16 +49,16 @@ var raftFamilies = []family{
 	{"troupe_raft_election_latency_ms", histogram, "ms", nil, "From standing for election until leading; one per election won here.",
 		whole(millis, func(o *node.Observation) *latency.Histogram { return &o.Meters.Election })},
 	{"troupe_raft_votes_received", gauge, "{vote}", ofPartition, "Votes in the last election that the replica stood for, its own among them. Folded: the smallest.",
-		byReplica(smallest, func(r *node.ReplicaReading) (float64, bool) { return float64(r.Standing.Votes), r.Standing.Votes > 0 })},
+		byReplica(smallest, func(r *node.ReplicaStats) (float64, bool) { return float64(r.Status.Votes), r.Status.Votes > 0 })},
 	{"troupe_raft_snapshot_count", counter, "{snapshot}", ofPartition, "Snapshots of its own state that the replica took.",
 		total(func(c replica.Counters) uint64 { return c.Snapshots })},
 	{"troupe_raft_snapshot_size_bytes", gauge, "By", ofPartition, "Size of the newest snapshot taken or received since the replica was opened. Folded: the sum.",
-		byReplica(sum, func(r *node.ReplicaReading) (float64, bool) {
-			return float64(r.Standing.SnapshotBytes), r.Standing.SnapshotIndex > 0
+		byReplica(sum, func(r *node.ReplicaStats) (float64, bool) {
+			return float64(r.Status.SnapshotBytes), r.Status.SnapshotIndex > 0
 		})},
 	{"troupe_raft_snapshot_last_index", gauge, "{entry}", ofPartition, "Last entry in that snapshot. Folded: the sum.",
-		byReplica(sum, func(r *node.ReplicaReading) (float64, bool) {
-			return float64(r.Standing.SnapshotIndex), r.Standing.SnapshotIndex > 0
+		byReplica(sum, func(r *node.ReplicaStats) (float64, bool) {
+			return float64(r.Status.SnapshotIndex), r.Status.SnapshotIndex > 0
 		})},
 	{"troupe_raft_snapshot_create_latency_ms", histogram, "ms", nil, "From taking a snapshot until it is durable.",
 		whole(millis, func(o *node.Observation) *latency.Histogram { return &o.Meters.SnapshotCreate })},
@@ -80,8 +80,8 @@ var raftFamilies = []family{
 	{"troupe_raft_log_size_entries", gauge, "{entry}", ofPartition, "Entries in the replica's log. Folded: the sum.",
 		standing(sum, func(s *replica.Status) float64 { return float64(s.Last - s.Start) })},
 	{"troupe_raft_log_size_bytes", gauge, "By", ofPartition, "Bytes of record batches in the log, known to what two marks are apart (at most 2 MiB or about a hundredth); not told of __meta. Folded: the sum.",
-		byReplica(sum, func(r *node.ReplicaReading) (float64, bool) {
-			return float64(r.Standing.LogBytes), r.Standing.LogBytes >= 0
+		byReplica(sum, func(r *node.ReplicaStats) (float64, bool) {
+			return float64(r.Status.LogBytes), r.Status.LogBytes >= 0
 		})},
 	{"troupe_raft_log_compactions_total", counter, "{compaction}", ofPartition, "How often the log's start moved forward.",
 		total(func(c replica.Counters) uint64 { return c.Compactions })},
@@ -98,7 +98,7 @@ var raftFamilies = []family{
 
 // standing reads a value that every replica has.
 func standing(f fold, of func(*replica.Status) float64) func(*reading, *points) {
-	return byReplica(f, func(r *node.ReplicaReading) (float64, bool) { return of(&r.Standing), true })
+	return byReplica(f, func(r *node.ReplicaStats) (float64, bool) { return of(&r.Status), true })
 }
 
 // roles counts replicas.
@@ -106,7 +106,7 @@ func roles(is func(*replica.Status) bool) func(*reading, *points) {
 	return func(r *reading, p *points) {
 		n := 0
 		for i := range r.Replicas {
-			if is(&r.Replicas[i].Standing) {
+			if is(&r.Replicas[i].Status) {
 				n++
 			}
 		}
@@ -122,8 +122,8 @@ func nodeState(r *reading, p *points) {
 	states := map[raft.Role]float64{raft.Leader: 1, raft.Candidate: 2, raft.Follower: 3, raft.Learner: 4}
 	id := strconv.Itoa(int(r.Node))
 	for _, one := range r.Replicas {
-		v := states[one.Standing.Role]
-		if one.Standing.Quarantined {
+		v := states[one.Status.Role]
+		if one.Status.Quarantined {
 			v = 0
 		}
 		p.put(v, one.Topic, strconv.Itoa(int(one.Partition)), id)
@@ -133,9 +133,9 @@ func nodeState(r *reading, p *points) {
 // followers reads a value of every follower of the led replicas; the third label is the follower's
 // node.
 func followers(of func(*replica.FollowerStatus) float64) func(*reading, *points) {
-	return byReplicaAnd(largest, func(r *node.ReplicaReading, emit func(float64, string)) {
-		for i := range r.Standing.Followers {
-			f := &r.Standing.Followers[i]
+	return byReplicaAnd(largest, func(r *node.ReplicaStats, emit func(float64, string)) {
+		for i := range r.Status.Followers {
+			f := &r.Status.Followers[i]
 			emit(of(f), strconv.Itoa(int(f.Node)))
 		}
 	})

@@ -57,8 +57,8 @@ func smallest(a, b float64) float64 { return min(a, b) }
 
 // byReplica reads a value of every replica that has one. The family's labels are topic and
 // partition.
-func byReplica(f fold, of func(*node.ReplicaReading) (v float64, ok bool)) func(*reading, *points) {
-	return byReplicaAnd(f, func(r *node.ReplicaReading, emit func(float64, string)) {
+func byReplica(f fold, of func(*node.ReplicaStats) (v float64, ok bool)) func(*reading, *points) {
+	return byReplicaAnd(f, func(r *node.ReplicaStats, emit func(float64, string)) {
 		if v, ok := of(r); ok {
 			emit(v, "")
 		}
@@ -66,7 +66,7 @@ func byReplica(f fold, of func(*node.ReplicaReading) (v float64, ok bool)) func(
 }
 
 // byReplicaAnd reads values of every replica, each with one more label.
-func byReplicaAnd(f fold, of func(r *node.ReplicaReading, emit func(v float64, extra string))) func(*reading, *points) {
+func byReplicaAnd(f fold, of func(r *node.ReplicaStats, emit func(v float64, extra string))) func(*reading, *points) {
 	return func(r *reading, p *points) {
 		into := folder{fold: f, at: make(map[folded]float64)}
 		for i := range r.Replicas {
@@ -92,9 +92,9 @@ func totals(of func(c replica.Counters, emit func(v uint64, extra string))) func
 			of(c, func(v uint64, extra string) { into.add(r.scope.name(topic, partition, extra), float64(v)) })
 		}
 		for i := range r.Replicas {
-			add(r.Replicas[i].Topic, r.Replicas[i].Partition, r.Replicas[i].Standing.Counts)
+			add(r.Replicas[i].Topic, r.Replicas[i].Partition, r.Replicas[i].Status.Counts)
 		}
-		for topic, c := range r.Gone {
+		for topic, c := range r.UnlistedCounters {
 			if r.scope == Off || r.scope == Topics && topic != "" {
 				add(topic, -1, c)
 			}

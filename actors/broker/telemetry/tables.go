@@ -23,11 +23,11 @@ var partitionFamilies = []family{
 	{"troupe_fetch_bytes_total", counter, "By", ofPartition, "Bytes of record batches handed out to consumers.",
 		total(func(c replica.Counters) uint64 { return c.FetchedBytes })},
 	{"troupe_partition_high_watermark", gauge, "{offset}", ofPartition, "First offset that is not committed, as far as this replica knows. Folded: the sum.",
-		byReplica(sum, func(r *node.ReplicaReading) (float64, bool) {
+		byReplica(sum, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(r.View.HighWatermark), r.Topic != node.MetaTopic
 		})},
 	{"troupe_partition_log_start_offset", gauge, "{offset}", ofPartition, "First offset kept. Folded: the sum.",
-		byReplica(sum, func(r *node.ReplicaReading) (float64, bool) {
+		byReplica(sum, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(r.View.LogStart), r.Topic != node.MetaTopic
 		})},
 	{"troupe_partition_requests_waiting", gauge, "{request}", ofPartition, "Requests that the replica has taken and not answered. Folded: the sum.",
@@ -41,7 +41,7 @@ var partitionFamilies = []family{
 func underReplicated(r *reading, p *points) {
 	n := 0
 	for i := range r.Replicas {
-		if s := &r.Replicas[i]; s.Standing.Established && s.Standing.InSync < s.Wanted {
+		if s := &r.Replicas[i]; s.Status.Established && s.Status.InSync < s.Wanted {
 			n++
 		}
 	}
@@ -106,8 +106,8 @@ func errorName(code int16) string {
 
 var groupFamilies = []family{
 	{"troupe_share_dead_letters_total", counter, "{record}", []string{"outcome"}, "Dead letters of share groups, for records in partitions that this node led: written, or given up (lost), of which the node's log has the records.", func(r *reading, p *points) {
-		p.put(float64(r.Letters.Letters), "written")
-		p.put(float64(r.Letters.Failed), "lost")
+		p.put(float64(r.DeadLetters.Letters), "written")
+		p.put(float64(r.DeadLetters.Failed), "lost")
 	}},
 	{"troupe_share_deliveries_total", counter, "{record}", []string{"again"}, "Records that this node handed out to members of share groups, and of those the ones that somebody had before (true).", func(r *reading, p *points) {
 		p.put(float64(r.Shares.First), "false")
@@ -126,8 +126,8 @@ var groupFamilies = []family{
 			p.put(float64(in[state]), state)
 		}
 	}},
-	{"troupe_groups_by_kind", gauge, "{group}", []string{"kind"}, "Groups that this node coordinates, by kind.", kinds(func(*node.GroupReading) int { return 1 })},
-	{"troupe_group_members_by_kind", gauge, "{member}", []string{"kind"}, "Their members, by kind of group.", kinds(func(g *node.GroupReading) int { return g.Members })},
+	{"troupe_groups_by_kind", gauge, "{group}", []string{"kind"}, "Groups that this node coordinates, by kind.", kinds(func(*node.GroupStats) int { return 1 })},
+	{"troupe_group_members_by_kind", gauge, "{member}", []string{"kind"}, "Their members, by kind of group.", kinds(func(g *node.GroupStats) int { return g.Members })},
 	{"troupe_group_epoch", gauge, "1", []string{"group"}, "Epoch of a group, or generation of a classic one: it grows with every change of who reads what. Of (others) the largest.", func(r *reading, p *points) {
 		for _, g := range r.shown {
 			p.put(float64(g.Epoch), g.Group)
@@ -150,13 +150,13 @@ var groupFamilies = []family{
 		}
 	}},
 	{"troupe_group_lag_records", gauge, "{record}", []string{"group", "topic", "partition"}, "Committed records behind the group's committed offset, told by its coordinator. Folded: the sum.",
-		lags(sum, func(l *node.LagReading) (float64, bool) { return float64(l.Records), true })},
+		lags(sum, func(l *node.PartitionLag) (float64, bool) { return float64(l.Records), true })},
 	{"troupe_group_lag_seconds", gauge, "s", []string{"group", "topic", "partition"}, "Age of the first of those records by its timestamp, 0 if there is none. Folded: the largest.",
-		lags(largest, func(l *node.LagReading) (float64, bool) { return l.Behind.Seconds(), l.Behind >= 0 })},
+		lags(largest, func(l *node.PartitionLag) (float64, bool) { return l.TimeLag.Seconds(), l.TimeLag >= 0 })},
 }
 
 // kinds adds something up for each kind of group.
-func kinds(of func(*node.GroupReading) int) func(*reading, *points) {
+func kinds(of func(*node.GroupStats) int) func(*reading, *points) {
 	return func(r *reading, p *points) {
 		in := make(map[string]int)
 		for i := range r.Groups {
@@ -178,7 +178,7 @@ func shares(of func(*sharepartition.GroupReading) float64) func(*reading, *point
 }
 
 // lags reads a value of every partition that groups have offsets for, if it has one.
-func lags(f fold, of func(*node.LagReading) (v float64, ok bool)) func(*reading, *points) {
+func lags(f fold, of func(*node.PartitionLag) (v float64, ok bool)) func(*reading, *points) {
 	return func(r *reading, p *points) {
 		for _, g := range r.shown {
 			into := folder{fold: f, at: make(map[folded]float64)}
@@ -203,8 +203,8 @@ var journalFamilies = []family{
 	{"troupe_journal_wait_ms", histogram, "ms", nil, "How long a write waits for its transaction to begin.", whole(millis, func(o *node.Observation) *latency.Histogram { return &o.Stages.Wait })},
 	{"troupe_journal_group_writes", histogram, "{write}", nil, "Writes merged into one transaction.", whole(counts, func(o *node.Observation) *latency.Histogram { return &o.Stages.GroupWrites })},
 	{"troupe_journal_group_bytes", histogram, "By", nil, "Bytes of entry data in one transaction.", whole(sizes, func(o *node.Observation) *latency.Histogram { return &o.Stages.GroupBytes })},
-	{"troupe_journal_queue_writes", gauge, "{write}", nil, "Writes that wait for a transaction.", number(func(o *node.Observation) int { return o.JournalWrites })},
-	{"troupe_journal_queue_bytes", gauge, "By", nil, "Bytes of entry data in them.", number(func(o *node.Observation) int64 { return o.JournalBytes })},
+	{"troupe_journal_queue_writes", gauge, "{write}", nil, "Writes that wait for a transaction.", number(func(o *node.Observation) int { return o.QueuedWrites })},
+	{"troupe_journal_queue_bytes", gauge, "By", nil, "Bytes of entry data in them.", number(func(o *node.Observation) int64 { return o.QueuedWriteBytes })},
 }
 
 var ofLane = []string{"peer", "lane"}
@@ -216,7 +216,7 @@ var remoteFamilies = []family{
 		}
 	}},
 	{"troupe_remote_refused_total", counter, "{connection}", nil, "Connections from or to other nodes that were ended because the other side did not prove to be the right node of this cluster (peer.tls).",
-		number(func(o *node.Observation) uint64 { return o.PeersRefused })},
+		number(func(o *node.Observation) uint64 { return o.RejectedPeerConns })},
 	{"troupe_remote_frames_sent_total", counter, "{frame}", ofLane, "Frames sent to the node on the lane (control: votes, heartbeats, questions; bulk: entries, snapshots).", lanes(func(l *lane) float64 { return float64(l.FramesSent) })},
 	{"troupe_remote_frames_received_total", counter, "{frame}", ofLane, "Frames received from it.", lanes(func(l *lane) float64 { return float64(l.FramesReceived) })},
 	{"troupe_remote_bytes_sent_total", counter, "By", ofLane, "Bytes of the frames sent.", lanes(func(l *lane) float64 { return float64(l.BytesSent) })},
@@ -244,11 +244,11 @@ var storageFamilies = []family{
 	{"troupe_storage_cache_bytes", gauge, "By", nil, "Committed records that are kept in memory for consumers close behind, by entries' size.", func(r *reading, p *points) {
 		n := 0
 		for i := range r.Replicas {
-			n += r.Replicas[i].Standing.TailBytes
+			n += r.Replicas[i].Status.TailBytes
 		}
 		p.put(float64(n))
 	}},
-	{"troupe_storage_set_aside", gauge, "{store}", nil, "Damaged stores that the node put aside, and that are still there as evidence.", number(func(o *node.Observation) int { return len(o.SetAside) })},
+	{"troupe_storage_set_aside", gauge, "{store}", nil, "Damaged stores that the node put aside, and that are still there as evidence.", number(func(o *node.Observation) int { return len(o.QuarantinedStores) })},
 	{"troupe_scrub_bytes_total", counter, "By", nil, "Bytes of what is stored that were read in the background and compared with length and checksum.", number(func(o *node.Observation) int64 { return o.Scrub.Bytes })},
 	{"troupe_scrub_passes_total", counter, "{pass}", nil, "Times that all that is stored was looked through.", number(func(o *node.Observation) int64 { return o.Scrub.Passes })},
 	{"troupe_scrub_damage_total", counter, "{replica}", nil, "Replicas found damaged by that, and damaged tables of the store.", number(func(o *node.Observation) int64 { return o.Scrub.Corruptions })},

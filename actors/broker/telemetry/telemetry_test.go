@@ -36,7 +36,7 @@ func (s still) Observe(context.Context) *node.Observation { return s.o }
 func observation(partitions int) *node.Observation {
 	o := &node.Observation{
 		Status: node.Status{Node: 1, ClusterID: "c", MetaLeader: 1}, Version: "v1", Image: metadata.NewMachine().Image(),
-		Meters: &replica.Metrics{}, Stages: &latency.Recorder{}, Gone: map[string]replica.Counters{"": {ElectionsWon: 60}, "topic-001": {ElectionsWon: 40, Commits: 1000}},
+		Meters: &replica.Metrics{}, Stages: &latency.Recorder{}, UnlistedCounters: map[string]replica.Counters{"": {ElectionsWon: 60}, "topic-001": {ElectionsWon: 40, Commits: 1000}},
 		Server: server.Reading{Answered: []server.Answered{{Key: 0, Code: 6, Took: latency.Counts{Count: 2, Sum: 3e6, Buckets: []latency.Bucket{{UpperBound: 1e6, Count: 1}, {UpperBound: 2e6, Count: 1}}}}}},
 		Peers:  []transport.PeerStats{{Peer: 2, Up: true, RPCs: []transport.RPCStats{{Kind: "hello", Failed: 1}}}},
 	}
@@ -45,14 +45,14 @@ func observation(partitions int) *node.Observation {
 	o.Peers[0].Classes[0].Name, o.Peers[0].Classes[1].Name = "control", "bulk"
 	o.Peers[0].Snapshots = []transport.SnapshotStats{{Type: "offer", Delivery: "actor", Received: 1}}
 	for i := range partitions {
-		r := node.ReplicaReading{Topic: fmt.Sprintf("topic-%03d", i/10), Partition: int32(i % 10), Wanted: 3, View: &replica.View{Log: logreader.Log{HighWatermark: int64(i)}}}
-		r.Standing.Status = raft.Status{Role: raft.Follower, Term: uint64(5 + i), Last: 30, Commit: 20, Applied: 20}
-		r.Standing.Counts = replica.Counters{ElectionsWon: 1, Commits: 10}
-		r.Standing.TailBytes = 100
-		r.Standing.Start, r.Standing.Voters, r.Standing.Members = 10, 3, 3
+		r := node.ReplicaStats{Topic: fmt.Sprintf("topic-%03d", i/10), Partition: int32(i % 10), Wanted: 3, View: &replica.View{Log: logreader.Log{HighWatermark: int64(i)}}}
+		r.Status.Status = raft.Status{Role: raft.Follower, Term: uint64(5 + i), Last: 30, Commit: 20, Applied: 20}
+		r.Status.Counts = replica.Counters{ElectionsWon: 1, Commits: 10}
+		r.Status.TailBytes = 100
+		r.Status.Start, r.Status.Voters, r.Status.Members = 10, 3, 3
 		if i%3 == 0 {
-			r.Standing.Role, r.Standing.Established, r.Standing.InSync = raft.Leader, true, 2
-			r.Standing.Followers = []replica.FollowerStatus{{Node: 2, Lag: uint64(i), LagTime: time.Second}, {Node: 3}}
+			r.Status.Role, r.Status.Established, r.Status.InSync = raft.Leader, true, 2
+			r.Status.Followers = []replica.FollowerStatus{{Node: 2, Lag: uint64(i), LagTime: time.Second}, {Node: 3}}
 		}
 		o.Replicas = append(o.Replicas, r)
 	}
@@ -232,7 +232,7 @@ func TestSeriesOfTopicsAndOfTheNode(t *testing.T) {
 
 func TestRefusedPeersAreShown(t *testing.T) {
 	o := observation(0)
-	o.PeersRefused = 3
+	o.RejectedPeerConns = 3
 	f, _, _ := scrape(t, Off, o)
 	if got := at(t, f, "troupe_remote_refused_total"); got != 3 {
 		t.Errorf("%g were refused, want 3", got)
@@ -245,9 +245,9 @@ func TestLagsOfManyGroups(t *testing.T) {
 	consumed := func(groups int) {
 		o.Groups = nil
 		for i := range groups {
-			g := node.GroupReading{Group: fmt.Sprintf("group-%03d", i), State: "Stable"}
+			g := node.GroupStats{Group: fmt.Sprintf("group-%03d", i), State: "Stable"}
 			for p := range int32(10) {
-				g.Lags = append(g.Lags, node.LagReading{Topic: "topic-000", Partition: p, Records: int64(p), Behind: time.Duration(p) * time.Second})
+				g.Lags = append(g.Lags, node.PartitionLag{Topic: "topic-000", Partition: p, Records: int64(p), TimeLag: time.Duration(p) * time.Second})
 			}
 			o.Groups = append(o.Groups, g)
 		}
@@ -278,12 +278,12 @@ func TestLagsOfManyGroups(t *testing.T) {
 func TestSeriesStayWhileReplicasAreSilent(t *testing.T) {
 	o := observation(900)
 	o.Status.Replicas = 3 * AutoLimit
-	o.Groups = []node.GroupReading{{Group: "g", State: "Stable", Lags: []node.LagReading{{Topic: "t", Records: 1}}}}
+	o.Groups = []node.GroupStats{{Group: "g", State: "Stable", Lags: []node.PartitionLag{{Topic: "t", Records: 1}}}}
 	f, _, _ := scrape(t, Auto, o)
 	if n := len(f["troupe_raft_current_term"].GetMetric()); n != 1 {
 		t.Errorf("%d series of %d replicas of which 900 answered, want one", n, o.Status.Replicas)
 	}
-	o.Status.Replicas, o.Groups[0].Places = 900, 3*AutoLimit
+	o.Status.Replicas, o.Groups[0].CommittedOffsets = 900, 3*AutoLimit
 	f, _, _ = scrape(t, Auto, o)
 	if got := at(t, f, "troupe_group_lag_records", "group", "g"); got != 1 {
 		t.Errorf("the lag of the group is %g, want 1", got)

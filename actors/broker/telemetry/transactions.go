@@ -27,7 +27,7 @@ var transactionFamilies = []family{
 	}},
 	{"troupe_transaction_markers_waiting", gauge, "{marker}", nil, "Markers that partitions are to get and have not taken yet.", number(func(o *node.Observation) int64 { return o.Transactions.Markers })},
 	{"troupe_partition_last_stable_offset_lag", gauge, "{offset}", ofPartition, "How far the first open transaction of a partition led here is behind the high watermark: what read_committed consumers do not get yet. Folded: the largest.",
-		byReplica(largest, func(r *node.ReplicaReading) (float64, bool) {
+		byReplica(largest, func(r *node.ReplicaStats) (float64, bool) {
 			return float64(max(r.View.HighWatermark-r.View.LastStable, 0)), r.Topic != node.MetaTopic && r.View.Role == replica.Leader
 		})},
 	{"troupe_transactional_ids", gauge, "{id}", nil, "Transactional ids that this node coordinates.", number(func(o *node.Observation) int { return o.Transactions.IDs })},

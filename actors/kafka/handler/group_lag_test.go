@@ -12,7 +12,7 @@ import (
 )
 
 // lag is what is observed of the lag of a group in the topic.
-func (c *cluster) lag(group string) *node.LagReading {
+func (c *cluster) lag(group string) *node.PartitionLag {
 	for _, g := range c.node.Observe(c.ctx).Groups {
 		if g.Group == group && len(g.Lags) == 1 {
 			return &g.Lags[0]
@@ -50,7 +50,7 @@ func TestDeletedRecordsAreNoLag(t *testing.T) {
 		lag := c.lag("g")
 		for ; lag == nil && c.ctx.Err() == nil; lag = c.lag("g") {
 		}
-		if lag == nil || lag.Records != want.records || int64(lag.Behind.Hours()) != want.hours {
+		if lag == nil || lag.Records != want.records || int64(lag.TimeLag.Hours()) != want.hours {
 			t.Errorf("trimmed to %d: %+v, want %d records of %d hours", want.trim, lag, want.records, want.hours)
 		}
 	}

@@ -30,9 +30,9 @@ func (b *busy) Replica(storage.RaftGroupID) *replica.Ref {
 	return nil
 }
 
-func (b *busy) State(c sharestate.Command, done sharestate.Outcome) {
+func (b *busy) ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome) {
 	b.states++
-	b.unshared.State(c, done)
+	b.unshared.ExecuteStateCommand(c, done)
 }
 
 // A partition costs its leader, and other nodes, much more than the four bytes by which a client

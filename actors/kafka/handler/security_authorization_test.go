@@ -126,7 +126,9 @@ func (unshared) Unread(sharestate.Key)                                      {}
 func (unshared) Take(_ sharepartition.Place, t *sharepartition.Take)        { t.Done(sharepartition.Taken{}) }
 func (unshared) Report(_ sharepartition.Place, r *sharepartition.Report)    { r.Done(nil) }
 func (unshared) Watch(sharepartition.Place, string, func()) (cancel func()) { return func() {} }
-func (unshared) State(_ sharestate.Command, done sharestate.Outcome)        { done(sharestate.State{}, nil) }
+func (unshared) ExecuteStateCommand(_ sharestate.Command, done sharestate.Outcome) {
+	done(sharestate.State{}, nil)
+}
 
 // filled gives a request's arrays an element each, its strings the name of the topic, and topics'
 // ids that topic's.

@@ -82,7 +82,7 @@ func (c *Call) shareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, beg
 			}
 			added := sharegroup.FindTopic(begun, topic.ID).IsAdded(n)
 			all.more()
-			c.shares.State(sharestate.Command{Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n}}, func(is sharestate.State, err *kerr.Error) {
+			c.shares.ExecuteStateCommand(sharestate.Command{Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n}}, func(is sharestate.State, err *kerr.Error) {
 				if added && (err == kerr.GroupIDNotFound || err == nil && is.Uninitialized()) {
 					is.Start, err = 0, nil // the first fetch will persist this start offset
 				}
@@ -196,7 +196,7 @@ func alterShareGroupOffsets(c *Call) {
 			}
 			command := sharestate.Command{Act: sharestate.Set, Key: sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition}, Is: sharestate.State{Saved: sharedelivery.Saved{Start: want.StartOffset}}}
 			sets = append(sets, func(all *several) {
-				c.shares.State(command, func(_ sharestate.State, err *kerr.Error) {
+				c.shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) {
 					all.one(func() {
 						if err != nil {
 							p.ErrorCode, p.ErrorMessage = err.Code, &err.Description
@@ -332,7 +332,7 @@ func (c *Call) forsake(id string, topics []sharegroup.BegunTopic, refuse func(*p
 	for _, t := range topics {
 		for _, n := range t.Partitions {
 			all.more()
-			c.shares.State(sharestate.Command{Act: sharestate.Delete, Key: sharestate.Key{Group: id, Topic: t.ID, Partition: n}}, func(_ sharestate.State, err *kerr.Error) {
+			c.shares.ExecuteStateCommand(sharestate.Command{Act: sharestate.Delete, Key: sharestate.Key{Group: id, Topic: t.ID, Partition: n}}, func(_ sharestate.State, err *kerr.Error) {
 				all.one(func() {
 					if err != nil {
 						failed = err

@@ -28,7 +28,7 @@ func (a *afar) Ends(context.Context, []storage.RaftGroupID) map[storage.RaftGrou
 	return a.ends
 }
 
-func (a *afar) State(_ sharestate.Command, done sharestate.Outcome) {
+func (a *afar) ExecuteStateCommand(_ sharestate.Command, done sharestate.Outcome) {
 	done(sharestate.State{Saved: sharedelivery.Saved{Start: 3, Done: 2}}, nil)
 }
 

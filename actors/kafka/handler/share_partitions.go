@@ -22,8 +22,8 @@ type Shares interface {
 	Report(at sharepartition.Place, r *sharepartition.Report)
 	Watch(at sharepartition.Place, member string, wake func()) (cancel func())
 	Unread(at sharestate.Key)
-	// State has something done with the state of a share partition, wherever that is kept.
-	State(c sharestate.Command, done sharestate.Outcome)
+	// ExecuteStateCommand has something done with the state of a share partition, wherever that is kept.
+	ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome)
 }
 
 // shareStates are the coordinators of those states.

@@ -53,13 +53,13 @@ func (failingMembership) MetaState() (storage.State, replica.Members, uint64, er
 func TestMetaReopenFailureIsFatal(t *testing.T) {
 	var failed error
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed = err }})
-	mgr := hostingOf(nodeCtx, memory.New(), &crowd{})
-	mgr.Membership, mgr.Writer = failingMembership{}, &written{}
+	mgr := newTestManager(nodeCtx, memory.New(), &stubHost{})
+	mgr.Membership, mgr.Writer = failingMembership{}, &recordingWriter{}
 	const meta = metadata.MetaRaftGroup
-	if err := mgr.Disk.Write([]storage.Append{founded(meta)}); err != nil {
+	if err := mgr.Disk.Write([]storage.Append{bootstrapAppend(meta)}); err != nil {
 		t.Fatal(err)
 	}
-	if err := mgr.addReplicas(placedHere(meta)); err != nil {
+	if err := mgr.addReplicas(localAssignment(meta)); err != nil {
 		t.Fatal(err)
 	}
 	if err := mgr.forceReplica(recovery.Step{RaftGroup: meta, Replica: 7}); err == nil || failed == nil {

@@ -65,13 +65,13 @@ func TestReadErrorQuarantinesOnlyIfPersistent(t *testing.T) {
 		byReplica   bool // the replica reads
 		quarantined bool
 	}{{1, false, false}, {2, false, true}, {1, true, false}, {2, true, true}} {
-		mgr := seeing(placedHere(raftGroup)[raftGroup], 0, ward{})
-		clock, writer, disk := &deferredRuntime{}, &written{}, &flakyStore{Store: memory.New()}
+		mgr := newManagerWithImage(localAssignment(raftGroup)[raftGroup], 0, corruptionOnlyHost{})
+		clock, writer, disk := &deferredRuntime{}, &recordingWriter{}, &flakyStore{Store: memory.New()}
 		mgr.nodeCtx.Runtime, mgr.Writer, mgr.Disk = clock, writer, disk
-		a := founded(raftGroup)
+		a := bootstrapAppend(raftGroup)
 		a.State.Last.Index++
 		a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
-		if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(r), openIt(mgr)); err != nil {
+		if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(r), openTestReplica(mgr)); err != nil {
 			t.Fatal(err)
 		}
 		disk.fails = c.fails
@@ -102,7 +102,7 @@ func TestReadErrorQuarantinesOnlyIfPersistent(t *testing.T) {
 		if stopped := mgr.replicas.Get(raftGroup) != before; stopped != c.byReplica {
 			t.Errorf("%+v: unexpected stopped = %v", c, stopped)
 		}
-		if err := errors.Join(openIt(mgr), read()); err != nil || mgr.replicas.Get(raftGroup) == nil {
+		if err := errors.Join(openTestReplica(mgr), read()); err != nil || mgr.replicas.Get(raftGroup) == nil {
 			t.Errorf("%+v: replica unusable after the retry: %v", c, err)
 		}
 	}
@@ -111,10 +111,10 @@ func TestReadErrorQuarantinesOnlyIfPersistent(t *testing.T) {
 // The scrubber must count persistent read errors as corruption, but not transient errors.
 func TestRetryingStoreWaitsForRetry(t *testing.T) {
 	for fails, corrupt := range map[int]bool{1: false, 100: true} {
-		mgr := seeing(placedHere(256)[256], 0, ward{})
+		mgr := newManagerWithImage(localAssignment(256)[256], 0, corruptionOnlyHost{})
 		disk := &flakyStore{Store: memory.New()}
-		mgr.nodeCtx.Runtime, mgr.Writer, mgr.Disk = &deferredRuntime{runOnWait: true}, &written{}, disk
-		a := founded(256)
+		mgr.nodeCtx.Runtime, mgr.Writer, mgr.Disk = &deferredRuntime{runOnWait: true}, &recordingWriter{}, disk
+		a := bootstrapAppend(256)
 		a.State.Last.Index++
 		a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
 		if err := disk.Write([]storage.Append{a}); err != nil {
@@ -132,10 +132,10 @@ func TestRetryingStoreWaitsForRetry(t *testing.T) {
 // quarantine it, so that it never votes again.
 func TestCorruptionDuringReadRetryQuarantines(t *testing.T) {
 	const raftGroup, r = 256, 7
-	mgr := seeing(placedHere(raftGroup)[raftGroup], 0, ward{})
-	clock, writer, disk := &deferredRuntime{}, &written{}, &flakyStore{Store: memory.New(), fails: 1}
+	mgr := newManagerWithImage(localAssignment(raftGroup)[raftGroup], 0, corruptionOnlyHost{})
+	clock, writer, disk := &deferredRuntime{}, &recordingWriter{}, &flakyStore{Store: memory.New(), fails: 1}
 	mgr.nodeCtx.Runtime, mgr.Writer, mgr.Disk = clock, writer, disk
-	if err := errors.Join(disk.Write([]storage.Append{founded(raftGroup)}), disk.SetMaxCreatedReplica(r), openIt(mgr)); err != nil {
+	if err := errors.Join(disk.Write([]storage.Append{bootstrapAppend(raftGroup)}), disk.SetMaxCreatedReplica(r), openTestReplica(mgr)); err != nil {
 		t.Fatal(err)
 	}
 	_, err := mgr.Store().Entries(r, 1, 2, 0)

@@ -8,12 +8,12 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Whoever goes through the replicas while some come and go sees those of one moment.
-func TestReplicasOfOneMoment(t *testing.T) {
+// Iteration sees a consistent snapshot while replicas are added and removed.
+func TestReplicasIterationDuringUpdates(t *testing.T) {
 	var r Replicas
 	const raftGroups = 8
-	var coming sync.WaitGroup
-	coming.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		for i := range 20_000 {
 			s := storage.RaftGroupID(1 + i%raftGroups)
 			if r.Get(s) == nil {
@@ -24,11 +24,11 @@ func TestReplicasOfOneMoment(t *testing.T) {
 		}
 	})
 	done := make(chan struct{})
-	go func() { coming.Wait(); close(done) }()
+	go func() { wg.Wait(); close(done) }()
 	for seen := 0; ; {
 		r.Each(func(ref *replica.Ref) {
 			if ref == nil {
-				t.Error("a replica that is none")
+				t.Error("Each visited a nil replica")
 			}
 			seen++
 		})

@@ -1,4 +1,4 @@
-// Package sharemgr is the room of a node for share groups' partitions (KIP-932): it coordinates what
-// is kept of them in the partitions of __share_group_state that this node leads, and asks whoever
-// coordinates the others. Who hands out records, and to whom, is in actors/sharepartition.
+// Package sharemgr manages share-partition state on a node (KIP-932). It runs the share
+// coordinators for the locally led partitions of __share_group_state and forwards other requests to
+// their coordinators. Record delivery is in actors/sharepartition.
 package sharemgr

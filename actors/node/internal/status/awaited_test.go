@@ -8,7 +8,7 @@ import (
 
 // Who keeps others of its group waiting is named with its client, once that takes long.
 func TestWhoIsAwaitedIsNamed(t *testing.T) {
-	all := keeping([]offsets.Awaited{
+	all := memberBlockers([]offsets.Awaited{
 		{Group: "g", Member: "quick", Does: "join again", Since: 96_000, Until: 130_000},
 		{Group: "g", Member: "slow", ClientID: "billing", ClientHost: "/10.0.0.7", Does: "give up orders-2", Since: 90_000, Until: 120_000},
 	}, 100_000)

@@ -41,16 +41,16 @@ func crowd() (*metadata.Image, []offsets.Surveyed) {
 // carry.
 func leads(questions int) asked {
 	return asked{answer: func(_ context.Context, _ metadata.NodeID, _ string, body []byte) ([]byte, error) {
-		var places []place
+		var positions []logPosition
 		if questions--; questions < 0 || len(body) > longest {
 			return nil, errors.New("too long, or too late")
 		}
-		if err := metadata.Unmarshal(body, &places); err != nil {
+		if err := metadata.Unmarshal(body, &positions); err != nil {
 			return nil, err
 		}
-		ends := make([]end, len(places))
-		for i, p := range places {
-			ends[i] = end{Known: true, End: 2 * farOffset, Time: -1, Stable: 2 * farOffset}
+		ends := make([]logEnd, len(positions))
+		for i, p := range positions {
+			ends[i] = logEnd{Known: true, End: 2 * farOffset, Time: -1, Stable: 2 * farOffset}
 			if p.Offset < ends[i].End {
 				ends[i].Time = p.Offset
 			}
@@ -69,8 +69,8 @@ func TestLagsOfManyPlaces(t *testing.T) {
 	image, groups := crowd()
 	for _, c := range []struct{ questions, times int }{{1000, manyGroups * manyPartitions}, {2, manyGroups}} {
 		o := observer(actors.Goroutines{}, leads(c.questions), bare{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
-		o.here.SetImage(image)
-		ends := o.gatherEnds(t.Context(), groups)
+		o.nodeCtx.SetImage(image)
+		ends := o.collectLogEnds(t.Context(), groups)
 		lags, times, timed := 0, 0, make(map[int64]bool)
 		for p, e := range ends {
 			if e.lag(p.Offset) == 2*farOffset-p.Offset {

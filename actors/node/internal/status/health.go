@@ -14,93 +14,94 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// reportWithin is how long another node may take to report.
-const reportWithin = 2 * time.Second
+// reportTimeout is the timeout for a peer's health report.
+const reportTimeout = 2 * time.Second
 
-// What may pass is looked at so many times, at this distance, before it is told: who is in sync
-// changes with every moment of load, whom leaderships are handed to as well.
+// Transient problems are checked repeatedly before they are reported, because ISRs and leaders
+// change briefly under load and during transfers.
 const (
-	healthLooks = 5
-	healthAgain = 250 * time.Millisecond
+	maxHealthChecks       = 5
+	healthRecheckInterval = 250 * time.Millisecond
 )
 
-// Health tells how the cluster is, as this node sees it and the others report. It takes a second if
-// something is wrong that may pass, and does not.
+// Health assesses cluster health from local state and the peers' reports. It takes about one second
+// if a transient problem persists.
 func (o *Observer) Health(ctx context.Context) health.Cluster {
-	c := o.look().Assess()
-	for looks := 1; looks < healthLooks && c.HasOnlyTransientProblems() && o.here.Wait(healthAgain, ctx.Done()) != 0; looks++ {
-		c = o.look().Assess()
+	c := o.freshSnapshot().Assess()
+	for checks := 1; checks < maxHealthChecks && c.HasOnlyTransientProblems() && o.nodeCtx.Wait(healthRecheckInterval, ctx.Done()) != 0; checks++ {
+		c = o.freshSnapshot().Assess()
 	}
 	return c
 }
 
-// look returns a picture that is begun from now on. It costs a turn of every leader in the
-// cluster that is not idle, so that all who look at once are given the same.
-func (o *Observer) look() health.Snapshot {
-	return o.pictures.get(o.here, func() health.Snapshot { return o.picture(o.here.Context) })
+// freshSnapshot returns a snapshot whose collection started after the call. Concurrent callers
+// share it, because it wakes every non-idle leader in the cluster.
+func (o *Observer) freshSnapshot() health.Snapshot {
+	return o.snapshots.get(o.nodeCtx, func() health.Snapshot { return o.buildSnapshot(o.nodeCtx.Context) })
 }
 
-// MayStop tells what speaks against stopping a node now: nothing if it is safe.
-func (o *Observer) MayStop(_ context.Context, id metadata.NodeID) []string {
-	return o.look().StopBlockers(id)
+// StopBlockers returns the reasons why stopping the node is currently unsafe. An empty result means
+// it is safe.
+func (o *Observer) StopBlockers(_ context.Context, id metadata.NodeID) []string {
+	return o.freshSnapshot().StopBlockers(id)
 }
 
-// picture gathers what this node knows and what the others report in time.
-func (o *Observer) picture(ctx context.Context) health.Snapshot {
-	image := o.here.Image()
+// buildSnapshot combines local state with the reports that arrive in time.
+func (o *Observer) buildSnapshot(ctx context.Context) health.Snapshot {
+	image := o.nodeCtx.Image()
 	p := health.Snapshot{
-		Image: image, MetaLeader: o.here.MetaLeader(), Alive: o.here.Alive,
+		Image: image, MetaLeader: o.nodeCtx.MetaLeader(), Alive: o.nodeCtx.Alive,
 		Leader: func(s storage.RaftGroupID) health.Leader {
 			l := o.Leaders.LeaderOf(s)
 			return health.Leader{Known: l.Known, Node: l.Node, InSync: l.InSync}
 		},
-		Reports: o.reports(ctx, image),
+		Reports: o.collectReports(ctx, image),
 	}
-	// anew: a node that is silent has used all of the time for reports
-	ctx, cancel := o.here.Timeout(ctx, reportWithin)
+	// Use a new timeout, because an unresponsive node exhausts the first.
+	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
-	p.BlockedGroups, p.CoordinatedProducers = o.heldUp(ctx, p), o.coordinated(ctx, p)
+	p.BlockedGroups, p.CoordinatedProducers = o.collectBlockedGroups(ctx, p), o.coordinatedProducers(ctx, p)
 	return p
 }
 
-// reports asks all nodes that are up how they are.
-func (o *Observer) reports(ctx context.Context, image *metadata.Image) map[metadata.NodeID]health.Report {
-	ctx, cancel := o.here.Timeout(ctx, reportWithin)
+// collectReports requests health reports from all live nodes concurrently.
+func (o *Observer) collectReports(ctx context.Context, image *metadata.Image) map[metadata.NodeID]health.Report {
+	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
 	all := make(map[metadata.NodeID]health.Report)
 	var mu sync.Mutex
-	var each []func()
+	var calls []func()
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		if !o.here.Alive(id) {
+		if !o.nodeCtx.Alive(id) {
 			continue
 		}
-		each = append(each, func() {
-			if r, ok := o.reportOf(ctx, id); ok {
+		calls = append(calls, func() {
+			if r, ok := o.fetchReport(ctx, id); ok {
 				mu.Lock()
 				defer mu.Unlock()
 				all[id] = r
 			}
 		})
 	}
-	actors.RunConcurrently(o.here, each...)
+	actors.RunConcurrently(o.nodeCtx, calls...)
 	return all
 }
 
-func (o *Observer) reportOf(ctx context.Context, id metadata.NodeID) (r health.Report, ok bool) {
-	if id == o.here.ID {
-		short, cancel := o.here.Timeout(ctx, observeWithin)
+func (o *Observer) fetchReport(ctx context.Context, id metadata.NodeID) (r health.Report, ok bool) {
+	if id == o.nodeCtx.ID {
+		short, cancel := o.nodeCtx.Timeout(ctx, observeTimeout)
 		defer cancel()
 		return o.report(short), true
 	}
-	r, err := reportQuestion.Call(ctx, o.here.Transport, id, rpc.Empty{})
+	r, err := reportRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
 	return r, err == nil
 }
 
-// reportQuestion asks a node how it is.
-var reportQuestion = rpc.Method[rpc.Empty, health.Report]{Name: "report"}
+// reportRPC requests a node's health report.
+var reportRPC = rpc.Method[rpc.Empty, health.Report]{Name: "report"}
 
-func (o *Observer) reportAsked(metadata.NodeID, rpc.Empty) (health.Report, error) {
-	ctx, cancel := o.here.Timeout(o.here.Context, observeWithin)
+func (o *Observer) handleReport(metadata.NodeID, rpc.Empty) (health.Report, error) {
+	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
 	return o.report(ctx), nil
 }

@@ -15,11 +15,11 @@ func TestWhoIsHeldUp(t *testing.T) {
 	}{
 		{5, 9, 5, true}, {5, 9, 4, true}, {5, 9, 6, false}, {9, 9, 9, false}, {9, 9, 3, false},
 	} {
-		if got := (end{Known: true, Stable: test.stable, End: test.end}).holds(test.committed); got != test.want {
+		if got := (logEnd{Known: true, Stable: test.stable, End: test.end}).isBlockedByTxn(test.committed); got != test.want {
 			t.Errorf("%+v: %v", test, got)
 		}
 	}
-	if (end{}).holds(-1) {
+	if (logEnd{}).isBlockedByTxn(-1) {
 		t.Error("nobody knows")
 	}
 }

@@ -16,82 +16,83 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// GroupReading is how a consumer group that this node coordinates is.
-type GroupReading struct {
-	Group   string        `json:"Group"`
-	Kind    string        `json:"Kind"` // Kafka's, as is State
-	State   string        `json:"State"`
-	Members int           `json:"Members"`
-	Epoch   int32         `json:"Epoch"`  // it grows with every change of who reads what
-	Age     time.Duration `json:"Age"`    // of its assignment, 0 if that is not known
-	Places  int           `json:"Places"` // committed offsets that it has
-	Lags    []LagReading  `json:"Lags"`   // of those whose partition's leader answered in time
+// GroupStats describes a consumer group coordinated by this node.
+type GroupStats struct {
+	Group            string         `json:"Group"`
+	Kind             string         `json:"Kind"` // Kafka's group type; State also uses Kafka's names
+	State            string         `json:"State"`
+	Members          int            `json:"Members"`
+	Epoch            int32          `json:"Epoch"`  // increases with every assignment change
+	Age              time.Duration  `json:"Age"`    // age of the assignment; 0 if unknown
+	CommittedOffsets int            `json:"Places"` // number of committed offsets
+	Lags             []PartitionLag `json:"Lags"`   // omits partitions whose leader did not respond in time
 }
 
-// LagReading is how far a group is behind the end of one partition.
-type LagReading struct {
+// PartitionLag is a group's consumer lag in one partition.
+type PartitionLag struct {
 	Topic     string `json:"Topic"`
 	Partition int32  `json:"Partition"`
 	// from the committed offset, or the log's start if that is later, to the high watermark
 	Records int64 `json:"Records"`
-	// age of the first of those records by its timestamp: 0 if there is none, -1 if it could not be
-	// read in time
-	Behind time.Duration `json:"Behind"`
+	// TimeLag is the age of the first unconsumed record: 0 without lag, and -1 if its timestamp
+	// could not be read in time.
+	TimeLag time.Duration `json:"Behind"`
 }
 
-// place is an offset in a shard's log, and end what its leader says of it. JSON on the wire.
+// logPosition is an offset in a partition, and logEnd is the leader's response for it. Both are
+// sent as JSON.
 type (
-	place struct {
+	logPosition struct {
 		RaftGroup storage.RaftGroupID `json:"Shard"`
 		Offset    int64               `json:"Offset"`
 	}
-	end struct {
-		Known bool  `json:"Known"` // the asked node leads the shard
+	logEnd struct {
+		Known bool  `json:"Known"` // false if the responder is not the leader
 		Start int64 `json:"Start"`
 		End   int64 `json:"End"`
-		Time  int64 `json:"Time"` // of the record at the place, in ms since the epoch; -1 if there is none
-		// Stable is where the first open transaction begins, End if there is none.
+		Time  int64 `json:"Time"` // Unix milliseconds of the record at the position; -1 if unavailable
+		// Stable is the last stable offset. It equals End if no transaction is open.
 		Stable int64 `json:"Stable"`
 	}
 )
 
-// lagTimes remembers the timestamps of records that groups stand at, so that a group that stands
-// still costs nothing.
-type lagTimes struct {
-	mu    sync.Mutex
-	known map[place]int64
+// timestampCache caches the record timestamps at committed offsets, so that an idle group causes no
+// disk reads.
+type timestampCache struct {
+	mu         sync.Mutex
+	timestamps map[logPosition]int64
 }
 
-// lag is how many records lie between a committed offset and the end. What was trimmed is not there
-// to be read.
-func (e end) lag(committed int64) int64 { return max(e.End-max(committed, e.Start), 0) }
+// lag returns the number of offsets from committed to the high watermark, excluding trimmed
+// records.
+func (e logEnd) lag(committed int64) int64 { return max(e.End-max(committed, e.Start), 0) }
 
-const lagTimesKept = 10_000
+const maxCachedTimestamps = 10_000
 
-func (l *lagTimes) get(p place) (int64, bool) {
+func (l *timestampCache) get(p logPosition) (int64, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t, ok := l.known[p]
+	t, ok := l.timestamps[p]
 	return t, ok
 }
 
-func (l *lagTimes) put(p place, t int64) {
+func (l *timestampCache) put(p logPosition, t int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.known == nil {
-		l.known = make(map[place]int64)
+	if l.timestamps == nil {
+		l.timestamps = make(map[logPosition]int64)
 	}
-	for other := range l.known { // any one: the rest still saves its reads
-		if len(l.known) >= lagTimesKept {
-			delete(l.known, other)
+	for other := range l.timestamps { // evict an arbitrary entry
+		if len(l.timestamps) >= maxCachedTimestamps {
+			delete(l.timestamps, other)
 		}
 		break
 	}
-	l.known[p] = t
+	l.timestamps[p] = t
 }
 
-// led is what a replica here shows that leads a shard, nil if none does.
-func (o *Observer) led(s storage.RaftGroupID) *replica.View {
+// leaderView returns the local replica's view if it is the leader, and nil otherwise.
+func (o *Observer) leaderView(s storage.RaftGroupID) *replica.View {
 	ref := o.Replicas.Get(s)
 	if ref == nil {
 		return nil
@@ -102,13 +103,13 @@ func (o *Observer) led(s storage.RaftGroupID) *replica.View {
 	return nil
 }
 
-// endIn tells how far behind the end of a log that is led here a place is. The record's time may
-// have to be read from the store, which is not begun any more once ctx has ended.
-func (l *lagTimes) endIn(ctx context.Context, v *replica.View, p place) end {
+// logEndFor returns the log bounds and the record timestamp at p. It starts no disk read after ctx
+// is done.
+func (l *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPosition) logEnd {
 	if v == nil {
-		return end{}
+		return logEnd{}
 	}
-	e := end{Known: true, Start: v.LogStart, End: v.HighWatermark, Time: -1, Stable: v.LastStable}
+	e := logEnd{Known: true, Start: v.LogStart, End: v.HighWatermark, Time: -1, Stable: v.LastStable}
 	if p.Offset >= v.HighWatermark {
 		return e
 	}
@@ -124,69 +125,69 @@ func (l *lagTimes) endIn(ctx context.Context, v *replica.View, p place) end {
 	return e
 }
 
-// endsQuestion asks how far behind the ends of their logs places are, in shards that the asked node
-// leads.
-var endsQuestion = rpc.Method[[]place, []end]{Name: "ends"}
+// logEndsRPC returns the log bounds and record timestamps for positions in partitions led by the
+// receiver.
+var logEndsRPC = rpc.Method[[]logPosition, []logEnd]{Name: "ends"}
 
-func (o *Observer) ends(_ metadata.NodeID, places []place) ([]end, error) {
-	return o.lagTimes.ends(o.here, o.led, places), nil
+func (o *Observer) handleLogEnds(_ metadata.NodeID, positions []logPosition) ([]logEnd, error) {
+	return o.timestamps.logEnds(o.nodeCtx, o.leaderView, positions), nil
 }
 
-// ends is endIn for many places, in views that led returns.
-func (l *lagTimes) ends(here *nodectx.Node, led func(storage.RaftGroupID) *replica.View, places []place) []end {
-	ctx, cancel := here.Timeout(here.Context, readsWithin)
+// logEnds calls logEndFor for each position, and limits disk reads to timestampReadTimeout.
+func (l *timestampCache) logEnds(nodeCtx *nodectx.Node, leaderView func(storage.RaftGroupID) *replica.View, positions []logPosition) []logEnd {
+	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, timestampReadTimeout)
 	defer cancel()
-	return l.endsUntil(ctx, led, places)
+	return l.logEndsContext(ctx, leaderView, positions)
 }
 
-// endsUntil is ends with times that are read until ctx ends.
-func (l *lagTimes) endsUntil(ctx context.Context, led func(storage.RaftGroupID) *replica.View, places []place) []end {
-	all := make([]end, len(places))
-	for i, p := range places {
-		all[i] = l.endIn(ctx, led(p.RaftGroup), p)
+// logEndsContext is like logEnds but reads timestamps until ctx is done.
+func (l *timestampCache) logEndsContext(ctx context.Context, leaderView func(storage.RaftGroupID) *replica.View, positions []logPosition) []logEnd {
+	all := make([]logEnd, len(positions))
+	for i, p := range positions {
+		all[i] = l.logEndFor(ctx, leaderView(p.RaftGroup), p)
 	}
 	return all
 }
 
-// survey asks the coordinators on this node for their groups. Those that do not answer in half of
-// the time are left out: the rest is for the leaders of what the groups read.
-func (o *Observer) survey(ctx context.Context) []offsets.Surveyed {
-	ctx, cancel := o.here.Timeout(ctx, partWithin/2)
+// listGroups returns the groups of the local coordinators. It waits for half of componentTimeout,
+// which leaves the rest for querying partition leaders.
+func (o *Observer) listGroups(ctx context.Context) []offsets.Surveyed {
+	ctx, cancel := o.nodeCtx.Timeout(ctx, componentTimeout/2)
 	defer cancel()
-	topics := coordinator.TopicLookup(o.here.Image())
-	answers := nodectx.NewCollector[offsets.Surveyed]()
-	answers.Expect(o.Groups.DoAll(
-		func(_ int64, c *group.Coordinator) { answers.Add(c.Survey(topics)...) },
-		func(*protocol.Error) { answers.Add() }))
-	return answers.Wait(ctx, o.here)
+	topics := coordinator.TopicLookup(o.nodeCtx.Image())
+	responses := nodectx.NewCollector[offsets.Surveyed]()
+	responses.Expect(o.Groups.DoAll(
+		func(_ int64, c *group.Coordinator) { responses.Add(c.Survey(topics)...) },
+		func(*protocol.Error) { responses.Add() }))
+	return responses.Wait(ctx, o.nodeCtx)
 }
 
-// readGroups tells how the groups coordinated here are. Partitions whose leader does not answer in
-// time are left out.
-func (o *Observer) readGroups(ctx context.Context) []GroupReading {
-	surveyed := o.survey(ctx)
-	ends := o.gatherEnds(ctx, surveyed)
-	image, now := o.here.Image(), o.here.Now().UnixMilli()
-	groups := make([]GroupReading, 0, len(surveyed))
+// readGroups returns the state and lag of locally coordinated groups. It omits partitions whose
+// leader does not respond in time.
+func (o *Observer) readGroups(ctx context.Context) []GroupStats {
+	surveyed := o.listGroups(ctx)
+	ends := o.collectLogEnds(ctx, surveyed)
+	image, now := o.nodeCtx.Image(), o.nodeCtx.Now().UnixMilli()
+	groups := make([]GroupStats, 0, len(surveyed))
 	for _, s := range surveyed {
-		g := GroupReading{Group: s.Group, Kind: s.Kind, State: s.State, Members: s.Members, Epoch: s.Epoch, Places: len(s.Offsets)}
+		g := GroupStats{Group: s.Group, Kind: s.Kind, State: s.State, Members: s.Members, Epoch: s.Epoch, CommittedOffsets: len(s.Offsets)}
 		if s.Assigned > 0 {
 			g.Age = time.Duration(max(now-s.Assigned, 0)) * time.Millisecond
 		}
-		for _, at := range s.Offsets {
-			p := image.Partition(at.Topic, at.Partition)
+		for _, committed := range s.Offsets {
+			p := image.Partition(committed.Topic, committed.Partition)
 			if p == nil {
 				continue
 			}
-			e, ok := ends[place{p.RaftGroup, at.Offset}]
+			e, ok := ends[logPosition{p.RaftGroup, committed.Offset}]
 			if !ok || !e.Known {
 				continue
 			}
-			lag := LagReading{Topic: at.Topic, Partition: at.Partition, Records: e.lag(at.Offset)}
+			lag := PartitionLag{Topic: committed.Topic, Partition: committed.Partition, Records: e.lag(committed.Offset)}
 			if e.Time >= 0 {
-				lag.Behind = time.Duration(max(now-e.Time, 0)) * time.Millisecond
+				lag.TimeLag = time.Duration(max(now-e.Time, 0)) * time.Millisecond
 			} else if lag.Records > 0 {
-				lag.Behind = -1
+				lag.TimeLag = -1
 			}
 			g.Lags = append(g.Lags, lag)
 		}

@@ -20,7 +20,7 @@ func TestLagBeginsAtTheLogsStart(t *testing.T) {
 	for _, test := range []struct{ start, end, committed, want int64 }{
 		{0, 10, 4, 6}, {7, 10, 4, 3}, {10, 10, 4, 0}, {0, 10, 12, 0}, {0, 10, 10, 0},
 	} {
-		if got := (end{Known: true, Start: test.start, End: test.end}).lag(test.committed); got != test.want {
+		if got := (logEnd{Known: true, Start: test.start, End: test.end}).lag(test.committed); got != test.want {
 			t.Errorf("%+v: %d", test, got)
 		}
 	}
@@ -50,33 +50,33 @@ func (s *slow) Entries(storage.ReplicaID, uint64, uint64, uint64) ([]*raftpb.Ent
 // Who scrapes waits for half a second. Nobody reads for him after that, or passes pile up.
 func TestTimesAreReadForAsLongAsSomebodyWaits(t *testing.T) {
 	disk := &slow{}
-	here := nodectx.New(nodectx.Options{Runtime: disk, Log: slog.New(slog.DiscardHandler)})
+	nodeCtx := nodectx.New(nodectx.Options{Runtime: disk, Log: slog.New(slog.DiscardHandler)})
 	v := &replica.View{Role: replica.Leader, Log: logreader.Log{HighWatermark: 10}}
 	v.SetSource(logreader.Source{Store: disk, Replica: 1, First: 1, Applied: 1, LastRecordsIndex: 1})
-	places := make([]place, 2000)
-	for i := range places {
-		places[i] = place{storage.RaftGroupID(i), 3}
+	positions := make([]logPosition, 2000)
+	for i := range positions {
+		positions[i] = logPosition{storage.RaftGroupID(i), 3}
 	}
-	var l lagTimes
-	all := l.ends(here, func(storage.RaftGroupID) *replica.View { return v }, places)
+	var l timestampCache
+	all := l.logEnds(nodeCtx, func(storage.RaftGroupID) *replica.View { return v }, positions)
 	if disk.left < -10*time.Millisecond || disk.left > 0 {
 		t.Errorf("reading ended %v after it was due", -disk.left)
 	}
 	if last := all[len(all)-1]; !last.Known || last.lag(3) != 7 {
 		t.Errorf("how many records there are takes no reading: %+v", last)
 	}
-	here.Stop()
-	if l.ends(here, func(storage.RaftGroupID) *replica.View { return v }, places); disk.left < readsWithin {
-		t.Errorf("a node that stops reads for %v", readsWithin-disk.left)
+	nodeCtx.Stop()
+	if l.logEnds(nodeCtx, func(storage.RaftGroupID) *replica.View { return v }, positions); disk.left < timestampReadTimeout {
+		t.Errorf("a node that stops reads for %v", timestampReadTimeout-disk.left)
 	}
 }
 
 func TestAFullCacheOfTimesForgetsOne(t *testing.T) {
-	var l lagTimes
-	for i := range int64(lagTimesKept + 5) {
-		l.put(place{1, i}, i)
-		if _, ok := l.get(place{1, i}); !ok || int64(len(l.known)) != min(i+1, lagTimesKept) {
-			t.Fatalf("%d places are known after %d", len(l.known), i+1)
+	var l timestampCache
+	for i := range int64(maxCachedTimestamps + 5) {
+		l.put(logPosition{1, i}, i)
+		if _, ok := l.get(logPosition{1, i}); !ok || int64(len(l.timestamps)) != min(i+1, maxCachedTimestamps) {
+			t.Fatalf("%d places are known after %d", len(l.timestamps), i+1)
 		}
 	}
 }

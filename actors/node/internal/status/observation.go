@@ -21,152 +21,154 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Observation is what can be measured of a node at one moment. It is gathered when somebody asks:
-// between two observations measuring costs counters only. Not to be changed.
+// Observation is a read-only snapshot of a node's metrics. It is collected on demand; between
+// observations, only counters are updated.
 type Observation struct {
 	Status
 	Version  string
 	Image    *metadata.Image
-	NodesUp  int              // of those registered, this one included
-	Replicas []ReplicaReading // that run here and answered in time, in order of topic and partition
-	// Gone is what replicas counted that are not among those: they do not run here any more, or did
-	// not answer in time. By topic; "" is of topics that are not there any more.
-	Gone   map[string]replica.Counters
-	Meters *replica.Metrics
-	Stages *latency.Recorder
-	Server server.Reading
-	Peers  []transport.PeerStats
-	Groups []GroupReading // coordinated here
+	NodesUp  int            // live registered nodes, including this node
+	Replicas []ReplicaStats // local replicas that responded in time, sorted by topic and partition
+	// UnlistedCounters holds, by topic, the counters of replicas missing from Replicas because they
+	// stopped or timed out. Deleted topics use the key "".
+	UnlistedCounters map[string]replica.Counters
+	Meters           *replica.Metrics
+	Stages           *latency.Recorder
+	Server           server.Reading
+	Peers            []transport.PeerStats
+	Groups           []GroupStats // coordinated here
 
-	PeersRefused uint64 // connections between nodes whose other side did not prove who it is
+	RejectedPeerConns uint64 // peer connections that failed authentication
 
-	GroupBytes       int64 // what groups take in memory, about
+	GroupBytes       int64 // estimated memory used by groups
 	GroupsUnreadable int64 // records that could not be read when groups were loaded
 
 	Transactions txnmgr.Reading         // coordinated here
-	Letters      deadletter.Written     // of share groups, for records in partitions that are led here
-	Shares       sharepartition.Reading // partitions that are led here, as share groups have them
+	DeadLetters  deadletter.Written     // dead-letter records for locally led partitions
+	Shares       sharepartition.Reading // locally led share-partitions
 
-	ClientMetrics clientmetrics.Reading // of clients that send them here
+	ClientMetrics clientmetrics.Reading // KIP-714 telemetry received by this node
 
-	// of clients that quotas apply to: those that were throttled longest, ClientsShown of each kind
+	// Quotas lists the most throttled clients, at most MaxQuotaClients per quota type.
 	Quotas []quota.Use
 
-	JournalWrites int   // that wait for a transaction
-	JournalBytes  int64 // of entry data in them
-	Store         storage.Usage
-	SetAside      []storage.QuarantinedStore // damaged stores that were put aside
-	Scrub         logmgr.ScrubStats
+	QueuedWrites      int   // writes waiting for the next group commit
+	QueuedWriteBytes  int64 // entry bytes in those writes
+	Store             storage.Usage
+	QuarantinedStores []storage.QuarantinedStore // corrupt stores retained on disk
+	Scrub             logmgr.ScrubStats
 }
 
-// ReplicaReading is one replica of this node.
-type ReplicaReading struct {
+// ReplicaStats describes one local replica.
+type ReplicaStats struct {
 	Topic     string // __meta for the metadata
 	Partition int32
-	Wanted    int // replicas that should be in sync: those that vote, or shall
-	Standing  replica.Status
+	Wanted    int // expected ISR size: current and pending voters
+	Status    replica.Status
 	View      *replica.View
 
 	total *replica.FinalCounters
 }
 
-// ClientsShown is of how many clients it is shown what they use, by kind of quota: clients choose
-// their ids, and each is a series.
-const ClientsShown = 50
+// MaxQuotaClients is the maximum number of clients reported per quota type. It bounds metric
+// cardinality, since clients choose their IDs.
+const MaxQuotaClients = 50
 
-// observeWithin is how long an observation waits for actors and for other nodes.
-const observeWithin = 500 * time.Millisecond
+// observeTimeout is the maximum time that an observation waits for actors and peers.
+const observeTimeout = 500 * time.Millisecond
 
-// partWithin is how long its parts are gathered that take several to answer: what some said is to
-// arrive though others are silent.
-const partWithin = observeWithin * 4 / 5
+// componentTimeout bounds the parts of an observation that query several sources, so that partial
+// results arrive before observeTimeout.
+const componentTimeout = observeTimeout * 4 / 5
 
-// readsWithin is how long times of records are read for it from the store: what was found is to
-// arrive while somebody waits. It is remembered, so that the next observation gets further.
-const readsWithin = observeWithin / 2
+// timestampReadTimeout bounds disk reads of record timestamps, so that partial results arrive in
+// time. They are cached, so the next observation continues from there.
+const timestampReadTimeout = observeTimeout / 2
 
-// Observe returns an observation that is begun from now on. One is made at a time, for all who ask
-// meanwhile.
+// Observe returns an observation whose collection started after the call. Collections run one at a
+// time, and waiting callers share the result.
 func (o *Observer) Observe(context.Context) *Observation {
-	return o.observations.get(o.here, o.observe)
+	return o.observations.get(o.nodeCtx, o.observe)
 }
 
 func (o *Observer) observe() *Observation {
-	ctx, cancel := o.here.Timeout(o.here.Context, observeWithin)
+	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
-	seen := &Observation{
-		Status: o.Status(), Version: o.Version, Image: o.here.Image(),
-		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), SetAside: storage.QuarantinedStores(o.Disk), Scrub: o.Upkeep.ScrubStats(),
-		Server: o.Server.Read(), Peers: o.here.Transport.Stats(), PeersRefused: o.here.Transport.RejectedConnections(),
+	obs := &Observation{
+		Status: o.Status(), Version: o.Version, Image: o.nodeCtx.Image(),
+		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), QuarantinedStores: storage.QuarantinedStores(o.Disk), Scrub: o.LogMgr.ScrubStats(),
+		Server: o.Server.Read(), Peers: o.nodeCtx.Transport.Stats(), RejectedPeerConns: o.nodeCtx.Transport.RejectedConnections(),
 	}
-	seen.GroupBytes, seen.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
-	seen.Letters = o.Letters()
-	seen.Quotas = o.Quotas.Most(ClientsShown)
-	seen.ClientMetrics = o.ClientMetrics.Read()
-	seen.JournalWrites, seen.JournalBytes = o.Journal.Queued()
-	for id := range seen.Image.Nodes {
-		if o.here.Alive(id) {
-			seen.NodesUp++
+	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
+	obs.DeadLetters = o.DeadLetterStats()
+	obs.Quotas = o.Quotas.Most(MaxQuotaClients)
+	obs.ClientMetrics = o.ClientMetrics.Read()
+	obs.QueuedWrites, obs.QueuedWriteBytes = o.Writer.Queued()
+	for id := range obs.Image.Nodes {
+		if o.nodeCtx.Alive(id) {
+			obs.NodesUp++
 		}
 	}
-	held := nodectx.NewCollectorExpecting[txnmgr.Reading](1)
-	o.aside(ctx, partWithin, func(ctx context.Context) { held.Add(o.Transactions.Read(ctx)) })
-	shared := nodectx.NewCollectorExpecting[sharepartition.Reading](1)
-	o.aside(ctx, readsWithin, func(ctx context.Context) { shared.Add(o.Shares(ctx)) })
-	groups := nodectx.NewCollectorExpecting[GroupReading](1)
-	o.aside(ctx, partWithin, func(ctx context.Context) { groups.Add(o.readGroups(ctx)...) })
-	seen.Replicas = o.readReplicas(ctx, seen.Image, o.Replicas.All())
-	seen.Gone = o.tally.rest(seen.Replicas, seen.Image)
-	seen.Groups = groups.Wait(ctx, o.here)
-	if read := held.Wait(ctx, o.here); len(read) > 0 {
-		seen.Transactions = read[0]
+	txns := nodectx.NewCollectorExpecting[txnmgr.Reading](1)
+	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { txns.Add(o.Transactions.Read(ctx)) })
+	shares := nodectx.NewCollectorExpecting[sharepartition.Reading](1)
+	o.collectAsync(ctx, timestampReadTimeout, func(ctx context.Context) { shares.Add(o.Shares(ctx)) })
+	groups := nodectx.NewCollectorExpecting[GroupStats](1)
+	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { groups.Add(o.readGroups(ctx)...) })
+	obs.Replicas = o.readReplicas(ctx, obs.Image, o.Replicas.All())
+	obs.UnlistedCounters = o.counters.rest(obs.Replicas, obs.Image)
+	obs.Groups = groups.Wait(ctx, o.nodeCtx)
+	if read := txns.Wait(ctx, o.nodeCtx); len(read) > 0 {
+		obs.Transactions = read[0]
 	}
-	if read := shared.Wait(ctx, o.here); len(read) > 0 {
-		seen.Shares = read[0]
+	if read := shares.Wait(ctx, o.nodeCtx); len(read) > 0 {
+		obs.Shares = read[0]
 	}
-	return seen
+	return obs
 }
 
-// aside gathers a part of an observation, for less time than the observation waits for it.
-func (o *Observer) aside(ctx context.Context, within time.Duration, gather func(context.Context)) {
-	o.here.StartTask(func() {
-		short, cancel := o.here.Timeout(ctx, within)
+// collectAsync runs collect in a node task with the given timeout, which should be below
+// observeTimeout.
+func (o *Observer) collectAsync(ctx context.Context, timeout time.Duration, collect func(context.Context)) {
+	o.nodeCtx.StartTask(func() {
+		short, cancel := o.nodeCtx.Timeout(ctx, timeout)
 		defer cancel()
-		gather(short)
+		collect(short)
 	})
 }
 
-// readReplicas asks replicas where they stand.
-func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, running []*replica.Ref) []ReplicaReading {
-	answers := nodectx.NewCollectorExpecting[replica.Status](len(running))
+// readReplicas requests the status of each replica and returns the responses received before ctx is
+// done.
+func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, running []*replica.Ref) []ReplicaStats {
+	responses := nodectx.NewCollectorExpecting[replica.Status](len(running))
 	refs := make(map[storage.RaftGroupID]*replica.Ref, len(running))
 	for _, ref := range running {
 		refs[ref.RaftGroup] = ref
-		ref.Send(&replica.GetStatus{Done: func(s replica.Status) { answers.Add(s) }, OnStopped: func() { answers.Add() }})
+		ref.Send(&replica.GetStatus{Done: func(s replica.Status) { responses.Add(s) }, OnStopped: func() { responses.Add() }})
 	}
-	all := make([]ReplicaReading, 0, len(running))
-	for _, s := range answers.Wait(ctx, o.here) {
-		if r, ok := readingOf(image, s); ok {
+	all := make([]ReplicaStats, 0, len(running))
+	for _, s := range responses.Wait(ctx, o.nodeCtx) {
+		if r, ok := newReplicaStats(image, s); ok {
 			ref := refs[s.RaftGroup]
 			r.View, r.total = ref.View(), ref.FinalCounters
 			all = append(all, r)
 		}
 	}
-	slices.SortFunc(all, func(a, b ReplicaReading) int {
+	slices.SortFunc(all, func(a, b ReplicaStats) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all
 }
 
-// readingOf tells of which partition a replica is, and how many of it should be in sync. Learners
-// and readers never count as that. False if the partition was deleted meanwhile.
-func readingOf(image *metadata.Image, s replica.Status) (ReplicaReading, bool) {
+// newReplicaStats adds the partition name and expected ISR size, which excludes learners and
+// read-only replicas. It returns false if the partition was deleted.
+func newReplicaStats(image *metadata.Image, s replica.Status) (ReplicaStats, bool) {
 	if s.RaftGroup == metadata.MetaRaftGroup {
-		return ReplicaReading{Topic: nodectx.MetaTopic, Wanted: s.Voters, Standing: s}, true
+		return ReplicaStats{Topic: nodectx.MetaTopic, Wanted: s.Voters, Status: s}, true
 	}
 	p := image.RaftGroup(s.RaftGroup)
 	if p == nil {
-		return ReplicaReading{}, false
+		return ReplicaStats{}, false
 	}
-	return ReplicaReading{Topic: p.Topic, Partition: p.Index, Wanted: p.ReplicationFactor(), Standing: s}, true
+	return ReplicaStats{Topic: p.Topic, Partition: p.Index, Wanted: p.ReplicationFactor(), Status: s}, true
 }

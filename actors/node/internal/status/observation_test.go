@@ -82,12 +82,12 @@ func (p paced) Timeout(parent context.Context, d time.Duration) (context.Context
 }
 
 func observer(r actors.Runtime, links transport.Transport, b bare) *Observer {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: links})
-	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets}, coordinator.Options{Runtime: here, Image: here.Image})
-	return New(here, Options{
-		Leaders: b, Hosting: b, Replicas: b, Space: b, Upkeep: b, Journal: b, Server: b, Groups: groups, Transactions: slowly{},
-		Letters: func() deadletter.Written { return deadletter.Written{} }, Shares: func(context.Context) sharepartition.Reading { return sharepartition.Reading{} },
-		Quotas: quota.NewKeeper(), ClientMetrics: clientmetrics.NewKeeper(nil, &inflight.Counters{}), Disk: memory.New(), Ledger: &inflight.Counters{}, Outside: func() string { return "" },
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: links})
+	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets}, coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image})
+	return New(nodeCtx, Options{
+		Leaders: b, ReplicaMgr: b, Replicas: b, Space: b, LogMgr: b, Writer: b, Server: b, Groups: groups, Transactions: slowly{},
+		DeadLetterStats: func() deadletter.Written { return deadletter.Written{} }, Shares: func(context.Context) sharepartition.Reading { return sharepartition.Reading{} },
+		Quotas: quota.NewKeeper(), ClientMetrics: clientmetrics.NewKeeper(nil, &inflight.Counters{}), Disk: memory.New(), InFlight: &inflight.Counters{}, LastJoinError: func() string { return "" },
 	})
 }
 
@@ -95,7 +95,7 @@ func observer(r actors.Runtime, links transport.Transport, b bare) *Observer {
 // before the observation's time is up.
 func TestWhatIsKnownIsShownThoughSomeAreSilent(t *testing.T) {
 	patient := func(d time.Duration) time.Duration {
-		if d >= observeWithin {
+		if d >= observeTimeout {
 			return time.Hour
 		}
 		return d
@@ -110,7 +110,7 @@ func TestWhatIsKnownIsShownThoughSomeAreSilent(t *testing.T) {
 
 func TestRefusedPeersAreObserved(t *testing.T) {
 	o := observer(paced{of: func(time.Duration) time.Duration { return time.Millisecond }}, asked{}, bare{})
-	if got := o.Observe(t.Context()).PeersRefused; got != 3 {
+	if got := o.Observe(t.Context()).RejectedPeerConns; got != 3 {
 		t.Errorf("%d were refused, the links say 3", got)
 	}
 }
@@ -122,15 +122,15 @@ func TestASilentNodeHidesNoWaitingGroup(t *testing.T) {
 		switch {
 		case to == 3:
 			<-ctx.Done()
-		case kind == reportQuestion.Name:
+		case kind == reportRPC.Name:
 			return metadata.Marshal(health.Report{Node: to, Blockers: []health.Blocker{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}}})
-		case kind == heldUpQuestion.Name && ctx.Err() == nil:
+		case kind == blockedGroupsRPC.Name && ctx.Err() == nil:
 			return metadata.Marshal([]health.BlockedGroup{{RaftGroup: 300, Group: "waits"}})
 		}
 		return nil, context.DeadlineExceeded
 	}}, bare{})
-	o.here.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}, 3: {}}})
-	if p := o.picture(t.Context()); len(p.Reports) != 1 || len(p.BlockedGroups) != 1 {
+	o.nodeCtx.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}, 3: {}}})
+	if p := o.buildSnapshot(t.Context()); len(p.Reports) != 1 || len(p.BlockedGroups) != 1 {
 		t.Errorf("%d nodes report, and %v wait", len(p.Reports), p.BlockedGroups)
 	}
 }
@@ -140,7 +140,7 @@ func TestOnlyVotersAreWanted(t *testing.T) {
 	p := &metadata.Partition{Topic: "t", Index: 2, RaftGroup: 300, Replicas: []metadata.Replica{{Node: 1}, {Node: 2}, {Node: 3}, {Node: 4, Role: metadata.Reader}}}
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{nil, nil, p}}}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{300: {Topic: "t", Partition: 2}}}
 	for _, raftGroup := range []storage.RaftGroupID{metadata.MetaRaftGroup, 300} {
-		if r, ok := readingOf(image, replica.Status{RaftGroup: raftGroup, Members: 4, Voters: 3}); !ok || r.Wanted != 3 {
+		if r, ok := newReplicaStats(image, replica.Status{RaftGroup: raftGroup, Members: 4, Voters: 3}); !ok || r.Wanted != 3 {
 			t.Errorf("%s wants %d replicas in sync, 3 vote", r.Topic, r.Wanted)
 		}
 	}

@@ -27,106 +27,106 @@ import (
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
-// Leaderships are who leads what.
-type Leaderships interface {
+// LeaderTracker provides the known leader of each Raft group.
+type LeaderTracker interface {
 	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
-	// InSync reports whether a replica is in sync by the last word of its leader.
+	// InSync reports whether the leader's latest announcement lists the replica as in sync.
 	InSync(storage.RaftGroupID, storage.ReplicaID) bool
-	// Draining reports whether this node hands its leaderships over, to stop.
+	// Draining reports whether this node is transferring its leaderships before shutdown.
 	Draining() bool
 }
 
-// Hosting runs the replicas of this node.
-type Hosting interface {
+// ReplicaManager provides the state of the local replicas.
+type ReplicaManager interface {
 	Lost() []replicamgr.Loss
-	// SnapshotsRestored is how often a replica here caught up by a snapshot.
+	// SnapshotsRestored returns the number of snapshots installed since startup.
 	SnapshotsRestored() int64
-	// VoterSets are the nodes of those that vote in a shard which this node leads.
+	// VoterSets returns the voter nodes of a locally led Raft group.
 	VoterSets(*replica.Ref) [][]metadata.NodeID
 }
 
-// Replicas are those that run on this node.
+// Replicas provides access to the running local replicas.
 type Replicas interface {
 	Get(storage.RaftGroupID) *replica.Ref
 	All() []*replica.Ref
 	Each(f func(*replica.Ref))
 }
 
-// Space is how full this node's disk is.
-type Space interface {
+// SpaceMonitor reports the local disk's space level and free bytes.
+type SpaceMonitor interface {
 	LocalLevel() diskspace.Level
 	Free() int64
 }
 
-// Upkeep keeps what is stored in order.
-type Upkeep interface{ ScrubStats() logmgr.ScrubStats }
+// LogManager provides scrub statistics.
+type LogManager interface{ ScrubStats() logmgr.ScrubStats }
 
-// Journal is what makes appends durable.
-type Journal interface {
-	// Queued is what waits for a transaction.
+// GroupCommitWriter provides the state of the write queue.
+type GroupCommitWriter interface {
+	// This method returns the writes and bytes waiting for the next group commit.
 	Queued() (writes int, bytes int64)
-	// Busy is for how long the transaction under way has been.
+	// This method returns the elapsed time of the group commit in progress.
 	Busy() time.Duration
 }
 
-// Server is where clients come in.
+// Server provides the Kafka server's statistics.
 type Server interface{ Read() server.Reading }
 
-// Options are what an Observer looks at.
+// Options holds the components that an Observer monitors.
 type Options struct {
-	Version  string // of the build
-	Leaders  Leaderships
-	Hosting  Hosting
-	Replicas Replicas
-	Space    Space
-	Upkeep   Upkeep
-	Journal  Journal
-	Server   Server // may be set later, before anything runs
-	Groups   *coordinator.Host[*group.Coordinator]
-	// Transactions may be set later, before anything runs.
-	Transactions Transactions
-	Letters      func() deadletter.Written
-	Shares       func(context.Context) sharepartition.Reading
-	Quotas       *quota.Keeper
-	// ClientMetrics keeps who sends those.
+	Version    string // build version
+	Leaders    LeaderTracker
+	ReplicaMgr ReplicaManager
+	Replicas   Replicas
+	Space      SpaceMonitor
+	LogMgr     LogManager
+	Writer     GroupCommitWriter
+	Server     Server // may be set later, before any task starts
+	Groups     *coordinator.Host[*group.Coordinator]
+	// Transactions may be set later, before any task starts.
+	Transactions    Transactions
+	DeadLetterStats func() deadletter.Written
+	Shares          func(context.Context) sharepartition.Reading
+	Quotas          *quota.Keeper
+	// ClientMetrics tracks the clients that push telemetry.
 	ClientMetrics *clientmetrics.Keeper
 	Disk          storage.Store
-	Ledger        *inflight.Counters
+	InFlight      *inflight.Counters
 	Meters        *replica.Metrics
 	Stages        *latency.Recorder
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
-	// Outside is why the cluster did not let the node in when it last asked, empty if it did.
-	Outside func() string
+	// LastJoinError returns the error of the last failed join attempt, or "".
+	LastJoinError func() string
 }
 
-// Observer looks at a node, and by the reports of the others at its cluster. Safe for any
-// goroutine.
+// Observer monitors the local node and, through peer reports, the cluster. It is safe for
+// concurrent use.
 type Observer struct {
 	Options
-	here         *nodectx.Node
-	waits        waits
-	lagTimes     lagTimes
-	trends       lagtrend.Keeper // of groups that are coordinated here
-	caught       sync.Map        // ids of replicas that have been in sync since the node started
-	outOfService sync.Map        // replicas that cannot be used, as their nodes said, by node
-	pictures     shared[health.Snapshot]
-	observations shared[*Observation]
-	tally        tally // of the observation that is being made
+	nodeCtx      *nodectx.Node
+	stalls       waits
+	timestamps   timestampCache
+	trends       lagtrend.Keeper // lag history of locally coordinated groups
+	caughtUp     sync.Map        // ids of replicas that have been in sync since the node started
+	outOfService sync.Map        // node ID to its last reported out-of-service replica IDs
+	snapshots    coalescer[health.Snapshot]
+	observations coalescer[*Observation]
+	counters     tally // accessed only by the observation in progress
 }
 
-// New makes the room of a node.
-func New(here *nodectx.Node, o Options) *Observer {
-	return &Observer{Options: o, here: here, pictures: newShared[health.Snapshot](), observations: newShared[*Observation]()}
+// New returns an Observer for the node.
+func New(nodeCtx *nodectx.Node, o Options) *Observer {
+	return &Observer{Options: o, nodeCtx: nodeCtx, snapshots: newCoalescer[health.Snapshot](), observations: newCoalescer[*Observation]()}
 }
 
-// Answer has the room answer what other nodes ask of it.
-func (o *Observer) Answer(t *rpc.Registry) {
-	endsQuestion.HandleInGoroutine(t, o.ends) // it may read from the store
-	standingQuestion.HandleInGoroutine(t, o.standingAsked)
-	reportQuestion.HandleInGoroutine(t, o.reportAsked)
-	quarantinedQuestion.HandleInGoroutine(t, o.quarantinedAsked)
-	heldUpQuestion.HandleInGoroutine(t, o.heldUpAsked)
-	knownQuestion.HandleInGoroutine(t, o.knownAsked)
+// RegisterRPCs registers the monitoring RPC handlers.
+func (o *Observer) RegisterRPCs(t *rpc.Registry) {
+	logEndsRPC.HandleInGoroutine(t, o.handleLogEnds) // it may read from the store
+	quorumStatusRPC.HandleInGoroutine(t, o.handleQuorumStatus)
+	reportRPC.HandleInGoroutine(t, o.handleReport)
+	quarantinedRPC.HandleInGoroutine(t, o.handleQuarantined)
+	blockedGroupsRPC.HandleInGoroutine(t, o.handleBlockedGroups)
+	knownProducersRPC.HandleInGoroutine(t, o.handleKnownProducers)
 	throttledQuestion.HandleInGoroutine(t, o.throttledAsked)
 	trendsQuestion.HandleInGoroutine(t, o.trendsAsked)
 }

@@ -15,20 +15,20 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// outOfServiceEvery is how often nodes are asked for replicas that are out of service.
-const outOfServiceEvery = 5 * time.Second
+// outOfServicePollInterval is the polling interval of WatchOutOfService.
+const outOfServicePollInterval = 5 * time.Second
 
-// WatchOutOfService asks the nodes of what waits here for long, though enough of them are up, which
-// of their replicas are out of service, until the node stops. These do not vote, and may be kept as
-// long as nobody leads.
+// WatchOutOfService polls for out-of-service replicas in partitions that are stalled although a
+// majority of their nodes is up, until the node stops. Such replicas do not vote, and may not be
+// replaced while the partition has no leader.
 func (o *Observer) WatchOutOfService() {
-	o.here.Every(outOfServiceEvery, func(time.Time) {
-		ctx, cancel := o.here.Timeout(o.here.Context, reportWithin)
+	o.nodeCtx.Every(outOfServicePollInterval, func(time.Time) {
+		ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, reportTimeout)
 		defer cancel()
-		var each []func()
-		for _, id := range o.suspects() {
-			each = append(each, func() {
-				if all, ok := o.quarantinedOf(ctx, id); ok {
+		var calls []func()
+		for _, id := range o.nodesWithUnexplainedStalls() {
+			calls = append(calls, func() {
+				if all, ok := o.fetchQuarantined(ctx, id); ok {
 					var replicas []storage.ReplicaID
 					for _, q := range all {
 						replicas = append(replicas, q.Replica)
@@ -37,41 +37,43 @@ func (o *Observer) WatchOutOfService() {
 				}
 			})
 		}
-		actors.RunConcurrently(o.here, each...)
+		actors.RunConcurrently(o.nodeCtx, calls...)
 	})
 }
 
-// quarantinedQuestion asks a node which of its replicas are out of service. A whole report takes a
-// turn of many replicas: where things wait because processors are short, they would wait longer.
-var quarantinedQuestion = rpc.Method[rpc.Empty, []health.Quarantined]{Name: "quarantined"}
+// quarantinedRPC returns a node's out-of-service replicas. A full health report wakes many
+// replicas, which would worsen stalls caused by CPU overload.
+var quarantinedRPC = rpc.Method[rpc.Empty, []health.Quarantined]{Name: "quarantined"}
 
-func (o *Observer) quarantinedAsked(metadata.NodeID, rpc.Empty) ([]health.Quarantined, error) {
+func (o *Observer) handleQuarantined(metadata.NodeID, rpc.Empty) ([]health.Quarantined, error) {
 	return o.quarantined(), nil
 }
 
-// quarantinedOf asks a node that; one of an older build, which refuses the question, for a report.
-func (o *Observer) quarantinedOf(ctx context.Context, id metadata.NodeID) (_ []health.Quarantined, ok bool) {
-	if id == o.here.ID {
+// fetchQuarantined returns a node's out-of-service replicas. It falls back to a full report for
+// older versions.
+func (o *Observer) fetchQuarantined(ctx context.Context, id metadata.NodeID) (_ []health.Quarantined, ok bool) {
+	if id == o.nodeCtx.ID {
 		return o.quarantined(), true
 	}
-	all, err := quarantinedQuestion.Call(ctx, o.here.Transport, id, rpc.Empty{})
+	all, err := quarantinedRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
 	if errors.As(err, new(*transport.RemoteError)) {
-		r, ok := o.reportOf(ctx, id)
+		r, ok := o.fetchReport(ctx, id)
 		return r.Quarantined, ok
 	}
 	return all, err == nil
 }
 
-// suspects are the nodes that are up and hold what waits, where no node that is down explains it.
-func (o *Observer) suspects() []metadata.NodeID {
-	image, nodes := o.here.Image(), make(map[metadata.NodeID]bool)
-	for _, w := range o.waits.list() {
+// nodesWithUnexplainedStalls returns the live nodes of the stalled partitions in which a majority
+// of the voters' nodes is up.
+func (o *Observer) nodesWithUnexplainedStalls() []metadata.NodeID {
+	image, nodes := o.nodeCtx.Image(), make(map[metadata.NodeID]bool)
+	for _, w := range o.stalls.list() {
 		p := image.RaftGroup(w.RaftGroup)
-		if p == nil || len(absent(p, o.up)) > 0 {
+		if p == nil || len(votersBlockingQuorum(p, o.isNodeUp)) > 0 {
 			continue
 		}
 		for _, r := range p.Replicas {
-			if o.up(r) {
+			if o.isNodeUp(r) {
 				nodes[r.Node] = true
 			}
 		}
@@ -79,24 +81,25 @@ func (o *Observer) suspects() []metadata.NodeID {
 	return slices.Sorted(maps.Keys(nodes))
 }
 
-// up reports whether the node of a replica is up.
-func (o *Observer) up(r metadata.Replica) bool { return o.here.Alive(r.Node) }
+// isNodeUp reports whether the node of a replica is up.
+func (o *Observer) isNodeUp(r metadata.Replica) bool { return o.nodeCtx.Alive(r.Node) }
 
-// serves reports whether a replica can vote, by the last word of its node.
-func (o *Observer) serves(r metadata.Replica) bool {
-	told, _ := o.outOfService.Load(r.Node)
-	out, _ := told.([]storage.ReplicaID)
-	return o.up(r) && !slices.Contains(out, r.ID)
+// canVote reports whether the replica's node is up and has not reported it as out of service.
+func (o *Observer) canVote(r metadata.Replica) bool {
+	reported, _ := o.outOfService.Load(r.Node)
+	out, _ := reported.([]storage.ReplicaID)
+	return o.isNodeUp(r) && !slices.Contains(out, r.ID)
 }
 
-// absent returns the nodes of the voters that cannot vote if too few can, else none.
-func absent(p *metadata.Partition, can func(metadata.Replica) bool) (nodes []metadata.NodeID) {
+// votersBlockingQuorum returns the sorted nodes of the voters that cannot vote, or nil if a
+// majority can.
+func votersBlockingQuorum(p *metadata.Partition, canVote func(metadata.Replica) bool) (nodes []metadata.NodeID) {
 	voters := 0
 	for _, r := range p.Replicas {
 		if r.Role != metadata.Voter {
 			continue
 		}
-		if voters++; !can(r) {
+		if voters++; !canVote(r) {
 			nodes = append(nodes, r.Node)
 		}
 	}

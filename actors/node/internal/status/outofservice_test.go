@@ -35,7 +35,7 @@ func TestWhoIsOutOfServiceIsAskedCheaply(t *testing.T) {
 			}
 			return metadata.Marshal(out)
 		}}, bare{})
-		got, known := o.quarantinedOf(t.Context(), 2)
+		got, known := o.fetchQuarantined(t.Context(), 2)
 		if known != c.known || known && (len(got) != 1 || got[0].Replica != 70) || !slices.Equal(questions, c.asked) {
 			t.Errorf("%s: asked for %v, and told %v, %v", name, questions, got, known)
 		}

@@ -19,19 +19,19 @@ func TestManyWhoAskAreToldTheSame(t *testing.T) {
 		var reports atomic.Int64
 		release := make(chan struct{})
 		o := observer(actors.Goroutines{}, asked{answer: func(_ context.Context, to metadata.NodeID, kind string, _ []byte) ([]byte, error) {
-			if kind == reportQuestion.Name {
+			if kind == reportRPC.Name {
 				reports.Add(1)
 				<-release
 			}
 			return metadata.Marshal(health.Report{Node: to})
 		}}, bare{})
-		defer o.here.Stop()
-		o.here.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}}})
+		defer o.nodeCtx.Stop()
+		o.nodeCtx.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}}})
 		var all sync.WaitGroup
 		for i := range 50 {
 			all.Go(func() {
 				if i%2 == 0 {
-					o.MayStop(t.Context(), 2)
+					o.StopBlockers(t.Context(), 2)
 				} else if c := o.Health(t.Context()); len(c.Nodes) != 1 || !c.Nodes[0].Up {
 					t.Errorf("it is told of %+v", c.Nodes)
 				}

@@ -34,17 +34,17 @@ type Status struct {
 // Status tells how the node is.
 func (o *Observer) Status() Status {
 	s := Status{
-		Node:        o.here.ID,
-		ClusterID:   o.here.Image().ClusterID,
-		MetaLeader:  o.here.MetaLeader(),
-		Restored:    o.Hosting.SnapshotsRestored(),
-		Quarantined: int64(len(o.Hosting.Lost())),
+		Node:        o.nodeCtx.ID,
+		ClusterID:   o.nodeCtx.Image().ClusterID,
+		MetaLeader:  o.nodeCtx.MetaLeader(),
+		Restored:    o.ReplicaMgr.SnapshotsRestored(),
+		Quarantined: int64(len(o.ReplicaMgr.Lost())),
 		Draining:    o.Leaders.Draining(),
 		Disk:        o.Space.LocalLevel().String(),
 		DiskFree:    o.Space.Free(),
-		InFlight:    o.Ledger.Read(),
+		InFlight:    o.InFlight.Read(),
 	}
-	image := o.here.Image()
+	image := o.nodeCtx.Image()
 	o.Replicas.Each(func(r *replica.Ref) {
 		v := r.View()
 		s.Replicas++
@@ -75,13 +75,13 @@ func (o *Observer) behind(r *replica.Ref, v *replica.View) bool {
 	if v.Role == replica.Leader || v.Role == replica.Learner {
 		return false
 	}
-	if _, caught := o.caught.Load(r.Replica); caught {
+	if _, caught := o.caughtUp.Load(r.Replica); caught {
 		return false
 	}
 	if !o.Leaders.InSync(r.RaftGroup, r.Replica) {
 		return true
 	}
-	o.caught.Store(r.Replica, struct{}{})
+	o.caughtUp.Store(r.Replica, struct{}{})
 	return false
 }
 
@@ -92,11 +92,11 @@ func (o *Observer) Unready() error {
 	switch {
 	case s.Draining:
 		return errors.New("draining: leaderships are being handed over")
-	case !s.Joined && o.Outside() != "":
-		return fmt.Errorf("not a member of the cluster yet: %s", o.Outside())
+	case !s.Joined && o.LastJoinError() != "":
+		return fmt.Errorf("not a member of the cluster yet: %s", o.LastJoinError())
 	case !s.Joined:
 		return errors.New("not a member of the cluster yet")
-	case o.here.Fenced():
+	case o.nodeCtx.Fenced():
 		return nodectx.ErrFenced
 	case s.MetaLeader < 0:
 		return errors.New("the metadata has no leader")
@@ -124,7 +124,7 @@ var ErrNoReplica = errors.New("no replica of this partition runs on this node")
 
 // Digest computes the digest of a replica on this node. It reads the whole log.
 func (o *Observer) Digest(topic string, partition int32) (Digest, error) {
-	p := o.here.Image().Partition(topic, partition)
+	p := o.nodeCtx.Image().Partition(topic, partition)
 	if p == nil {
 		return Digest{}, ErrNoReplica
 	}

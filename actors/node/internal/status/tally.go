@@ -20,14 +20,14 @@ type counted struct {
 }
 
 // rest takes what was read of replicas, and returns by topic what all others have counted.
-func (t *tally) rest(read []ReplicaReading, image *metadata.Image) map[string]replica.Counters {
+func (t *tally) rest(read []ReplicaStats, image *metadata.Image) map[string]replica.Counters {
 	if t.last == nil {
 		t.last, t.gone = make(map[*replica.FinalCounters]counted), make(map[string]replica.Counters)
 	}
 	heard := make(map[*replica.FinalCounters]bool, len(read))
 	for i := range read {
 		r := &read[i]
-		heard[r.total], t.last[r.total] = true, counted{r.Topic, r.Standing.Counts}
+		heard[r.total], t.last[r.total] = true, counted{r.Topic, r.Status.Counts}
 	}
 	rest := make(map[string]replica.Counters)
 	for of, c := range t.last {

@@ -10,18 +10,18 @@ import (
 // Sums over replicas only grow, whoever of them is silent, stops or is deleted.
 func TestSumsDoNotGoBack(t *testing.T) {
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"orders": {}}}
-	of := func(total *replica.FinalCounters, records uint64) ReplicaReading {
-		r := ReplicaReading{Topic: "orders", total: total}
-		r.Standing.Counts.Records = records
+	of := func(total *replica.FinalCounters, records uint64) ReplicaStats {
+		r := ReplicaStats{Topic: "orders", total: total}
+		r.Status.Counts.Records = records
 		return r
 	}
 	var counts tally
 	stays, leaves := &replica.FinalCounters{}, &replica.FinalCounters{}
-	look := func(when, topic string, want uint64, read ...ReplicaReading) {
+	look := func(when, topic string, want uint64, read ...ReplicaStats) {
 		t.Helper()
 		got := counts.rest(read, image)[topic].Records
 		for _, r := range read {
-			got += r.Standing.Counts.Records
+			got += r.Status.Counts.Records
 		}
 		if got != want {
 			t.Errorf("%s: %d records, want %d", when, got, want)

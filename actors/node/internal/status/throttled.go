@@ -27,19 +27,19 @@ const throttledMost = 200
 var throttledQuestion = rpc.Method[rpc.Empty, []quota.Silence]{Name: "throttled"}
 
 func (o *Observer) throttledAsked(metadata.NodeID, rpc.Empty) ([]quota.Silence, error) {
-	return o.Quotas.Silences(o.here.Now(), throttledMost), nil
+	return o.Quotas.Silences(o.nodeCtx.Now(), throttledMost), nil
 }
 
 // Throttled asks all nodes whom they keep waiting for quotas; the longest wait comes first. The
 // error names nodes that did not say.
 func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
-	ctx, cancel := o.here.Timeout(ctx, reportWithin)
+	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var silent []metadata.NodeID
-	var each []func()
-	for _, id := range slices.Sorted(maps.Keys(o.here.Image().Nodes)) {
-		each = append(each, func() {
+	var calls []func()
+	for _, id := range slices.Sorted(maps.Keys(o.nodeCtx.Image().Nodes)) {
+		calls = append(calls, func() {
 			some, err := o.throttledAt(ctx, id)
 			mu.Lock()
 			defer mu.Unlock()
@@ -51,7 +51,7 @@ func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
 			}
 		})
 	}
-	actors.RunConcurrently(o.here, each...)
+	actors.RunConcurrently(o.nodeCtx, calls...)
 	slices.SortFunc(all, func(a, b Throttled) int { return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(a.Node, b.Node)) })
 	if len(silent) > 0 {
 		slices.Sort(silent)
@@ -61,11 +61,11 @@ func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
 }
 
 func (o *Observer) throttledAt(ctx context.Context, id metadata.NodeID) ([]quota.Silence, error) {
-	if id == o.here.ID {
+	if id == o.nodeCtx.ID {
 		return o.throttledAsked(id, rpc.Empty{})
 	}
-	if !o.here.Alive(id) {
+	if !o.nodeCtx.Alive(id) {
 		return nil, nil // it keeps nobody waiting
 	}
-	return throttledQuestion.Call(ctx, o.here.Transport, id, rpc.Empty{})
+	return throttledQuestion.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
 }

@@ -27,13 +27,13 @@ const heldAfter = 30 * time.Second
 
 // held tells which transactions of this node's hold partitions back for long.
 func (o *Observer) held(ctx context.Context) (all []health.Blocker) {
-	now := o.here.Now().UnixMilli()
+	now := o.nodeCtx.Now().UnixMilli()
 	for _, t := range o.Transactions.Read(ctx).Oldest {
 		ms := now - t.Began
 		if ms < health.StallThresholdMS || t.Until != 0 && ms < heldAfter.Milliseconds() || len(t.Topics) == 0 {
 			continue
 		}
-		h := health.Blocker{MS: ms, Reason: holds(t, now), RaftGroups: raftGroupsOf(o.here.Image(), t.Topics)}
+		h := health.Blocker{MS: ms, Reason: holds(t, now), RaftGroups: raftGroupsOf(o.nodeCtx.Image(), t.Topics)}
 		if len(h.RaftGroups) > 0 {
 			h.RaftGroup = h.RaftGroups[0]
 		}
@@ -82,6 +82,6 @@ func holds(t txn.Open, now int64) string {
 	if t.Until == 0 {
 		return what + " is decided (" + t.State + "), and a partition's leader has yet to take the marker: it is sent until one does"
 	}
-	left := time.Duration(max(t.Until-now, 0)) * time.Millisecond
-	return fmt.Sprintf("%s is open, and read_committed consumers wait behind it: its producer ends it, or else its time-out in %s, or `troupe txn abort`", what, left.Round(time.Second))
+	remaining := time.Duration(max(t.Until-now, 0)) * time.Millisecond
+	return fmt.Sprintf("%s is open, and read_committed consumers wait behind it: its producer ends it, or else its time-out in %s, or `troupe txn abort`", what, remaining.Round(time.Second))
 }

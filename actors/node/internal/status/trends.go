@@ -14,11 +14,11 @@ var trendsQuestion = rpc.Method[[]lagtrend.Group, []lagtrend.Series]{Name: "tren
 
 // follow remembers how far groups are behind, as often as somebody measures this node. Those of
 // which not every partition was measured would seem to catch up.
-func (o *Observer) follow(groups []GroupReading) {
-	now := o.here.Now()
+func (o *Observer) follow(groups []GroupStats) {
+	now := o.nodeCtx.Now()
 	for i := range groups {
 		g := &groups[i]
-		if len(g.Lags) == 0 || len(g.Lags) < g.Places {
+		if len(g.Lags) == 0 || len(g.Lags) < g.CommittedOffsets {
 			continue
 		}
 		var behind int64
@@ -43,12 +43,12 @@ func (o *Observer) trendsAsked(_ metadata.NodeID, of []lagtrend.Group) ([]lagtre
 // each; none if it does not say.
 func (o *Observer) Trends(ctx context.Context, coordinator metadata.NodeID, of []lagtrend.Group) []lagtrend.Series {
 	var all []lagtrend.Series
-	if coordinator == o.here.ID {
+	if coordinator == o.nodeCtx.ID {
 		all, _ = o.trendsAsked(coordinator, of)
-	} else if o.here.Alive(coordinator) {
-		ctx, cancel := o.here.Timeout(ctx, observeWithin)
+	} else if o.nodeCtx.Alive(coordinator) {
+		ctx, cancel := o.nodeCtx.Timeout(ctx, observeTimeout)
 		defer cancel()
-		all, _ = trendsQuestion.Call(ctx, o.here.Transport, coordinator, of) // an older build does not know
+		all, _ = trendsQuestion.Call(ctx, o.nodeCtx.Transport, coordinator, of) // an older build does not know
 	}
 	if len(all) != len(of) {
 		return nil

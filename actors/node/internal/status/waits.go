@@ -57,7 +57,7 @@ func (w *waits) look(now time.Time, found []waiting) (named, over []health.Stall
 
 // without returns those waits that are not among others. When a majority is down, every partition
 // may wait.
-func without(all, others []health.Stall) (left []health.Stall) {
+func without(all, others []health.Stall) (remaining []health.Stall) {
 	key := func(x health.Stall) waiting {
 		return waiting{raftGroup: x.RaftGroup, replica: x.Replica, phase: x.Phase}
 	}
@@ -67,10 +67,10 @@ func without(all, others []health.Stall) (left []health.Stall) {
 	}
 	for _, x := range all {
 		if !among[key(x)] {
-			left = append(left, x)
+			remaining = append(remaining, x)
 		}
 	}
-	return left
+	return remaining
 }
 
 // list returns what waits for so long that it is named.
@@ -87,28 +87,28 @@ const (
 
 // WatchWaits names what waits for long, in the log and for reports, until the node stops.
 func (o *Observer) WatchWaits() {
-	o.here.Every(waitsEvery, func(now time.Time) {
-		named, over := o.waits.look(now, o.waitingNow())
+	o.nodeCtx.Every(waitsEvery, func(now time.Time) {
+		named, over := o.stalls.look(now, o.waitingNow())
 		for i, w := range named {
 			if i == waitsLogged {
-				o.here.Log.Warn("and more wait: see troupe cluster status", "more", len(named)-i)
+				o.nodeCtx.Log.Warn("and more wait: see troupe cluster status", "more", len(named)-i)
 				break
 			}
-			o.here.Log.Warn("something waits", "partition", o.here.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "for", w.Detail, "since", time.Duration(w.MS)*time.Millisecond)
+			o.nodeCtx.Log.Warn("something waits", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "for", w.Detail, "since", time.Duration(w.MS)*time.Millisecond)
 		}
 		for i, w := range over {
 			if i == waitsLogged {
-				o.here.Log.Info("and more go on", "more", len(over)-i)
+				o.nodeCtx.Log.Info("and more go on", "more", len(over)-i)
 				break
 			}
-			o.here.Log.Info("what waited goes on", "partition", o.here.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "waited", time.Duration(w.MS)*time.Millisecond)
+			o.nodeCtx.Log.Info("what waited goes on", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "waited", time.Duration(w.MS)*time.Millisecond)
 		}
 	})
 }
 
 // waitingNow looks at the views of all replicas, and at the journal.
 func (o *Observer) waitingNow() (found []waiting) {
-	image := o.here.Image()
+	image := o.nodeCtx.Image()
 	o.Replicas.Each(func(r *replica.Ref) {
 		if r.IsIdle() {
 			return
@@ -128,7 +128,7 @@ func (o *Observer) waitingNow() (found []waiting) {
 		}
 		found = append(found, w)
 	})
-	if o.Journal.Busy() > waitsEvery {
+	if o.Writer.Busy() > waitsEvery {
 		found = append(found, waiting{phase: health.Syncing, detail: "the disk, for one transaction"})
 	}
 	return found
@@ -139,10 +139,10 @@ func (o *Observer) missing(p *metadata.Partition) string {
 	if p == nil {
 		return ""
 	}
-	if down := absent(p, o.up); len(down) > 0 {
+	if down := votersBlockingQuorum(p, o.isNodeUp); len(down) > 0 {
 		return fmt.Sprintf("nodes %v, which are down", down)
 	}
-	if out := absent(p, o.serves); len(out) > 0 {
+	if out := votersBlockingQuorum(p, o.canVote); len(out) > 0 {
 		return fmt.Sprintf("nodes %v, which are down or have their replicas out of service", out)
 	}
 	return ""
@@ -151,12 +151,12 @@ func (o *Observer) missing(p *metadata.Partition) string {
 // report tells how this node is, for other nodes and for this one's own judgement. Only leaders
 // that may know of a member who is behind are asked: it takes a turn of each.
 func (o *Observer) report(ctx context.Context) health.Report {
-	image, usage := o.here.Image(), o.Disk.Usage()
+	image, usage := o.nodeCtx.Image(), o.Disk.Usage()
 	r := health.Report{
-		Node: o.here.ID, Version: o.Version, Draining: o.Leaders.Draining(), DiskUsed: usage.Disk, DiskFree: usage.Free, Stalls: o.waits.list(),
+		Node: o.nodeCtx.ID, Version: o.Version, Draining: o.Leaders.Draining(), DiskUsed: usage.Disk, DiskFree: usage.Free, Stalls: o.stalls.list(),
 	}
 	for _, e := range storage.QuarantinedStores(o.Disk) {
-		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.here.Now().Sub(e.At).Milliseconds()})
+		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.nodeCtx.Now().Sub(e.At).Milliseconds()})
 	}
 	r.Quarantined = o.quarantined()
 	var unsure []*replica.Ref
@@ -170,15 +170,15 @@ func (o *Observer) report(ctx context.Context) health.Report {
 		}
 	})
 	r.Lagging = behindOf(o.readReplicas(ctx, image, unsure))
-	r.Members, r.Blockers, r.OverdueTxns = o.changing(image), o.held(ctx), o.late(ctx)
-	r.Blockers = append(r.Blockers, o.awaited(ctx)...)
+	r.Members, r.Blockers, r.OverdueTxns = o.changing(image), o.held(ctx), o.overdueTxns(ctx)
+	r.Blockers = append(r.Blockers, o.blockingMembers(ctx)...)
 	return r
 }
 
 // behindOf returns the members that leaders know to lack something for long, or do not hear of.
-func behindOf(read []ReplicaReading) (all []health.LaggingReplica) {
+func behindOf(read []ReplicaStats) (all []health.LaggingReplica) {
 	for i := range read {
-		s := &read[i].Standing
+		s := &read[i].Status
 		for _, f := range s.Followers {
 			if ms := f.LagTime.Milliseconds(); s.Established && (ms >= health.StallThresholdMS || !f.Reachable) {
 				all = append(all, health.LaggingReplica{RaftGroup: s.RaftGroup, Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable, Entries: f.Lag, MS: ms})
@@ -190,7 +190,7 @@ func behindOf(read []ReplicaReading) (all []health.LaggingReplica) {
 
 // quarantined returns the replicas of this node that are out of service.
 func (o *Observer) quarantined() (all []health.Quarantined) {
-	for _, l := range o.Hosting.Lost() {
+	for _, l := range o.ReplicaMgr.Lost() {
 		cause := l.Cause
 		if l.NotReplacedReason != "" {
 			cause += "; " + l.NotReplacedReason
@@ -209,7 +209,7 @@ func (o *Observer) changing(image *metadata.Image) (all []health.VoterSets) {
 		if p := image.RaftGroup(ref.RaftGroup); p == nil || !p.IsReconfiguring() {
 			return
 		}
-		if sets := o.Hosting.VoterSets(ref); sets != nil {
+		if sets := o.ReplicaMgr.VoterSets(ref); sets != nil {
 			all = append(all, health.VoterSets{RaftGroup: ref.RaftGroup, Sets: sets})
 		}
 	})

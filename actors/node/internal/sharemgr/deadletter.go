@@ -1,0 +1,114 @@
+package sharemgr
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Client performs Kafka client operations in process, with the same validation as for external
+// clients.
+type Client struct {
+	// Append writes a batch to a partition that this node must lead. done is called once, on any
+	// goroutine.
+	Append func(topic string, partition int32, b batch.Batch, done func(*protocol.Error))
+	// Create creates a topic with the default partition count and replication factor, unless it
+	// exists.
+	Create  func(ctx context.Context, topic string, settings map[string]string) error
+	Setting func(name string) configdef.Value // returns a broker setting
+}
+
+// appendRequest carries a batch of dead-letter records for a partition.
+type appendRequest struct {
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
+	Batch     []byte `json:"Batch"`
+}
+
+// appendResponse is the result of an appendRequest.
+type appendResponse struct {
+	Code    int16  `json:"Code"` // Kafka error code
+	Message string `json:"Message"`
+}
+
+// deadLetterRPC appends dead-letter records on the partition leader.
+var deadLetterRPC = rpc.Method[appendRequest, appendResponse]{Name: "dead-letters"}
+
+func (s *Manager) newDeadLetterWriter() *deadletter.Writer {
+	return deadletter.New(deadletter.Options{
+		Runtime: s.nodeCtx, Logger: s.nodeCtx.Log, Context: s.nodeCtx.Context, Do: s.nodeCtx.StartTask, Image: s.nodeCtx.Image,
+		Setting: s.options.Client.Setting, Create: s.options.Client.Create, Append: s.appendToLeader,
+	})
+}
+
+// DeadLetterStats returns the counters of this node's dead-letter writer.
+func (s *Manager) DeadLetterStats() deadletter.Written { return s.deadLetters.Read() }
+
+// appendToLeader appends a batch on the partition's local or remote leader and waits for the
+// result.
+func (s *Manager) appendToLeader(ctx context.Context, topic string, partition int32, b batch.Batch) error {
+	p := s.nodeCtx.Image().Partition(topic, partition)
+	if p == nil {
+		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist", partition, topic)
+	}
+	l := s.options.Leader(p.RaftGroup)
+	switch {
+	case !l.Known:
+		return protocol.Errorf(kerr.LeaderNotAvailable, "%s-%d has no leader", topic, partition)
+	case l.Node != s.nodeCtx.ID:
+		got, err := deadLetterRPC.Call(ctx, s.nodeCtx.Transport, l.Node, appendRequest{topic, partition, b})
+		if err != nil {
+			return err
+		}
+		return got.error()
+	}
+	var failed *protocol.Error
+	done := make(chan struct{})
+	s.options.Client.Append(topic, partition, b, func(err *protocol.Error) {
+		failed = err
+		close(done)
+	})
+	if s.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
+		return ctx.Err()
+	}
+	if failed != nil {
+		return failed
+	}
+	return nil
+}
+
+func (p appendResponse) error() error {
+	if p.Code == 0 {
+		return nil
+	}
+	return protocol.Errorf(kerr.TypedErrorForCode(p.Code), "%s", p.Message)
+}
+
+// handleDeadLetterAppend validates and appends dead-letter records from another node.
+func (s *Manager) handleDeadLetterAppend(_ metadata.NodeID, p appendRequest, reply func(appendResponse, error)) {
+	b, err := batch.Check(p.Batch)
+	if err != nil {
+		reply(appendResponse{err.Kafka.Code, err.Error()}, nil)
+		return
+	}
+	write := func() {
+		s.options.Client.Append(p.Topic, p.Partition, b, func(err *protocol.Error) {
+			if err != nil {
+				reply(appendResponse{err.Kafka.Code, err.Error()}, nil)
+				return
+			}
+			reply(appendResponse{}, nil)
+		})
+	}
+	if !s.nodeCtx.StartTask(write) { // the batch may have to be compressed
+		reply(appendResponse{kerr.NotLeaderForPartition.Code, "this node is stopping"}, nil)
+	}
+}

@@ -1,0 +1,129 @@
+package sharemgr
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Requests to a moving or unresponsive coordinator are retried for about one election. Members'
+// acknowledgements wait during that time.
+const (
+	coordinatorTimeout  = 5 * time.Second
+	initialRetryBackoff = 20 * time.Millisecond // doubles up to 16 times this value
+)
+
+// ExecuteStateCommand sends a command to the share coordinator of its key, on any node. It does not
+// block, and calls done exactly once on any goroutine.
+//
+// A missing state is created only if the group consumes the partition, because any other state
+// could never be deleted.
+func (s *Manager) ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome) {
+	deadline := s.nodeCtx.Now().Add(coordinatorTimeout)
+	if c.Act != sharestate.Read {
+		s.sendStateCommand(c, deadline, done)
+		return
+	}
+	first := c
+	first.There = true
+	s.sendStateCommand(first, deadline, func(state sharestate.State, err *kerr.Error) {
+		if err == kerr.GroupIDNotFound || err == nil && state.Uninitialized() {
+			s.initialize(c, deadline, done)
+			return
+		}
+		done(state, err)
+	})
+}
+
+// initialize executes a Read command for a state that is missing or uninitialized. For an added
+// partition, it also persists start offset 0. Otherwise the caller applies the group's reset policy.
+func (s *Manager) initialize(read sharestate.Command, deadline time.Time, done sharestate.Outcome) {
+	s.queryPartitionInit(read.Key, deadline, func(added bool, err *kerr.Error) {
+		if err != nil {
+			done(sharestate.State{}, err)
+			return
+		}
+		s.sendStateCommand(read, deadline, func(state sharestate.State, err *kerr.Error) {
+			if err != nil || !added || !state.Uninitialized() {
+				done(state, err)
+				return
+			}
+			state.Start = 0
+			s.sendStateCommand(sharestate.Command{Act: sharestate.Write, Key: read.Key, Is: state}, deadline, done)
+		})
+	})
+}
+
+// sendStateCommand routes a command to its share coordinator, with retries until the deadline.
+func (s *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, done sharestate.Outcome) {
+	e := &coordinatorCall[sharestate.State]{
+		Manager: s, topic: metadata.ShareGroupState, key: c.Key.String(), deadline: deadline, done: done,
+		local: func(done func(sharestate.State, *kerr.Error)) { s.executeLocal(c, done) },
+		remote: func(node metadata.NodeID) (sharestate.State, *kerr.Error) {
+			got, err := callCoordinator(s, shareStateRPC, node, c, deadline)
+			if err != nil {
+				return sharestate.State{}, kerr.CoordinatorNotAvailable
+			}
+			return got.State, kerr.TypedErrorForCode(got.Code)
+		},
+	}
+	e.run(initialRetryBackoff)
+}
+
+// coordinatorCall is a retried request to the local or remote coordinator of a key.
+type coordinatorCall[T any] struct {
+	*Manager
+	topic, key string
+	local      func(done func(T, *kerr.Error))
+	remote     func(node metadata.NodeID) (T, *kerr.Error)
+	deadline   time.Time
+	done       func(T, *kerr.Error)
+}
+
+func (e *coordinatorCall[T]) run(backoff time.Duration) {
+	nodeCtx := e.Manager.nodeCtx
+	onResult := func(got T, err *kerr.Error) {
+		if !isRetriable(err) || nodeCtx.Stopped() || !nodeCtx.Now().Add(backoff).Before(e.deadline) {
+			e.done(got, err)
+			return
+		}
+		nodeCtx.After(backoff, func() { e.run(min(2*backoff, 16*initialRetryBackoff)) })
+	}
+	var zero T
+	topic := nodeCtx.Image().Topics[e.topic]
+	if topic == nil {
+		onResult(zero, kerr.CoordinatorNotAvailable)
+		return
+	}
+	l := e.options.Leader(topic.Partitions[coordination.PartitionOf(e.key, len(topic.Partitions))].RaftGroup)
+	switch {
+	case !l.Known:
+		onResult(zero, kerr.CoordinatorNotAvailable)
+	case l.Node == nodeCtx.ID:
+		e.local(onResult)
+	case !nodeCtx.StartTask(func() { onResult(e.remote(l.Node)) }):
+		e.done(zero, kerr.CoordinatorNotAvailable)
+	}
+}
+
+// callCoordinator sends an RPC to a remote coordinator. After an error, the outcome is unknown.
+// Retrying is safe: a write based on outdated state is rejected, and its sender reads again.
+func callCoordinator[Req, Resp any](s *Manager, q rpc.Method[Req, Resp], node metadata.NodeID, r Req, deadline time.Time) (Resp, error) {
+	ctx, cancel := s.nodeCtx.Timeout(s.nodeCtx.Context, deadline.Sub(s.nodeCtx.Now()))
+	defer cancel()
+	got, err := q.Call(ctx, s.nodeCtx.Transport, node, r)
+	if err != nil {
+		s.nodeCtx.Log.Debug("share or group coordinator RPC failed", "node", node, "rpc", q.Name, "error", err)
+	}
+	return got, err
+}
+
+// isRetriable reports whether the error indicates a moving, loading or unavailable coordinator.
+func isRetriable(err *kerr.Error) bool {
+	return err == kerr.NotCoordinator || err == kerr.CoordinatorNotAvailable || err == kerr.CoordinatorLoadInProgress
+}

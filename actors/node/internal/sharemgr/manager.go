@@ -1,0 +1,124 @@
+package sharemgr
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/coordinator"
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/sharepartition"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// GroupReader reads the state of the group coordinators on this node.
+type GroupReader interface {
+	// DoLinearizable calls run on the group's coordinator once a quorum has confirmed its leadership, or
+	// calls reject with the error. Exactly one of the two is called, once.
+	DoLinearizable(id string, run coordinator.Command[*group.Coordinator], reject func(*protocol.Error))
+}
+
+// Options holds the dependencies of a Manager. All functions must be safe for concurrent use.
+type Options struct {
+	Coordinator coordinator.Options
+	Groups      GroupReader // local group coordinators
+	Leader      func(storage.RaftGroupID) clusterinfo.LeaderAndISR
+	Memory      int64 // budget for share-partition state, in bytes; 0 means unlimited
+	Client      Client
+	Tracer      *tracing.Tracer // nil while tracing is off
+}
+
+// Manager hosts the node's share coordinators and its locally led share-partitions. It is safe for
+// concurrent use.
+type Manager struct {
+	*sharepartition.Host
+	states      *coordinator.Host[*sharestate.Coordinator]
+	deadLetters *deadletter.Writer
+	options     Options
+	nodeCtx     *nodectx.Node
+}
+
+// retentionInterval is the interval between scans for the state of deleted topics.
+const retentionInterval = 10 * time.Minute
+
+// New returns a Manager for the node.
+func New(nodeCtx *nodectx.Node, o Options) *Manager {
+	s := &Manager{options: o, nodeCtx: nodeCtx}
+	s.states = coordinator.New(coordinator.Kind[*sharestate.Coordinator]{
+		Name: "shares", Topic: metadata.ShareGroupState, Partition: coordination.PartitionOf,
+		New: func(b coordination.Budget) *sharestate.Coordinator {
+			return sharestate.New(sharestate.Config{Budget: b, Gone: s.isTopicDeleted, Check: s.deleteStateIfUnused})
+		},
+		Retention: retentionInterval, Memory: o.Memory,
+	}, o.Coordinator)
+	s.deadLetters = s.newDeadLetterWriter()
+	s.Host = sharepartition.New(sharepartition.Options{Host: o.Coordinator.Host, Runtime: nodeCtx, State: s.ExecuteStateCommand, Letters: s.deadLetters.Write, Tracer: o.Tracer})
+	return s
+}
+
+// isTopicDeleted reports whether the topic ID is absent from the local image.
+func (s *Manager) isTopicDeleted(topic [16]byte) bool { return s.nodeCtx.Image().ByID[topic] == nil }
+
+// This method stops the share coordinator and the share-partitions of a Raft group whose replica
+// has left this node.
+func (s *Manager) Forget(raftGroup storage.RaftGroupID) {
+	s.states.StopCoordinator(raftGroup)
+	s.Host.Forget(raftGroup)
+}
+
+// Close stops all share-partitions and share coordinators.
+func (s *Manager) Close() {
+	s.Host.Close()
+	s.states.Close()
+}
+
+// stateResponse is the response of shareStateRPC.
+type stateResponse struct {
+	Code  int16            `json:"Code"` // Kafka error code
+	State sharestate.State `json:"State"`
+}
+
+// shareStateRPC executes a command on the receiver's share coordinator.
+var shareStateRPC = rpc.Method[sharestate.Command, stateResponse]{Name: "share-state"}
+
+// RegisterRPCs registers the share group RPC handlers.
+func (s *Manager) RegisterRPCs(table *rpc.Registry) {
+	deadLetterRPC.HandleAsync(table, s.handleDeadLetterAppend)
+	legacyPartitionInitRPC.HandleAsync(table, func(_ metadata.NodeID, k sharestate.Key, reply func(int16, error)) {
+		s.queryPartitionInitLocal(k, func(_ bool, err *kerr.Error) {
+			if err != nil {
+				reply(err.Code, nil)
+				return
+			}
+			reply(0, nil)
+		})
+	})
+	partitionInitRPC.HandleAsync(table, s.handlePartitionInit)
+	shareStateRPC.HandleAsync(table, func(_ metadata.NodeID, c sharestate.Command, reply func(stateResponse, error)) {
+		s.executeLocal(c, func(state sharestate.State, err *kerr.Error) {
+			if err != nil {
+				reply(stateResponse{Code: err.Code}, nil)
+				return
+			}
+			reply(stateResponse{State: state}, nil)
+		})
+	})
+}
+
+// executeLocal executes a command on the local share coordinator.
+func (s *Manager) executeLocal(c sharestate.Command, done sharestate.Outcome) {
+	run := s.states.Do
+	if c.Act == sharestate.Look { // no write would reveal a newer coordinator, so confirm leadership
+		run = s.states.DoLinearizable
+	}
+	run(c.Key.String(), func(now int64, core *sharestate.Coordinator) { core.Do(now, c, done) }, func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })
+}

@@ -1,0 +1,86 @@
+package sharemgr
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/group"
+	sharegroup "github.com/troupe-mq/troupe/protocol/group/share"
+	"github.com/troupe-mq/troupe/protocol/sharestate"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// legacyPartitionInitRPC queries the group coordinator whether a share group consumes a partition.
+// The response is a Kafka error code: INVALID_REQUEST if it does not.
+var legacyPartitionInitRPC = rpc.Method[sharestate.Key, int16]{Name: "share-begun"}
+
+// partitionInitRPC supersedes legacyPartitionInitRPC. Its response also specifies where the group starts.
+var partitionInitRPC = rpc.Method[sharestate.Key, partitionInitResponse]{Name: "share-partition-init"}
+
+type partitionInitResponse struct {
+	Code  int16 `json:"Code"`  // Kafka error code, as for legacyPartitionInitRPC
+	Added bool  `json:"Added"` // see sharegroup.BegunTopic.IsAdded
+}
+
+func (s *Manager) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply func(partitionInitResponse, error)) {
+	s.queryPartitionInitLocal(k, func(added bool, err *kerr.Error) {
+		resp := partitionInitResponse{Added: added}
+		if err != nil {
+			resp.Code = err.Code
+		}
+		reply(resp, nil)
+	})
+}
+
+// queryPartitionInit queries the group coordinator. It calls done with INVALID_REQUEST if the group does not consume
+// the partition. added is true if the partition was added after the group started to consume the topic.
+func (s *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done func(added bool, err *kerr.Error)) {
+	e := &coordinatorCall[bool]{
+		Manager: s, topic: metadata.ConsumerOffsets, key: k.Group, deadline: deadline, done: done,
+		local: func(done func(bool, *kerr.Error)) { s.queryPartitionInitLocal(k, done) },
+		remote: func(node metadata.NodeID) (bool, *kerr.Error) {
+			var unsupported *transport.RemoteError
+			resp, err := callCoordinator(s, partitionInitRPC, node, k, deadline)
+			if errors.As(err, &unsupported) {
+				resp.Code, err = callCoordinator(s, legacyPartitionInitRPC, node, k, deadline)
+			}
+			switch {
+			case errors.As(err, &unsupported): // the peer predates both RPCs
+				return false, nil
+			case err != nil:
+				return false, kerr.CoordinatorNotAvailable
+			}
+			return resp.Added, kerr.TypedErrorForCode(resp.Code)
+		},
+	}
+	e.run(initialRetryBackoff)
+}
+
+// deleteStateIfUnused deletes a state from the local share coordinator if its group does not
+// consume the partition.
+func (s *Manager) deleteStateIfUnused(k sharestate.Key, snapshot int32) {
+	s.queryPartitionInit(k, s.nodeCtx.Now().Add(coordinatorTimeout), func(_ bool, err *kerr.Error) {
+		if err == kerr.InvalidRequest {
+			s.states.Do(k.String(), func(_ int64, core *sharestate.Coordinator) { core.Forsake(k, snapshot) }, func(*protocol.Error) {})
+		}
+	})
+}
+
+// queryPartitionInitLocal is queryPartitionInit for a group coordinated by this node.
+func (s *Manager) queryPartitionInitLocal(k sharestate.Key, done func(added bool, err *kerr.Error)) {
+	s.options.Groups.DoLinearizable(k.Group, func(_ int64, core *group.Coordinator) {
+		all, _ := core.Share.Begun(k.Group)
+		topic := sharegroup.FindTopic(all, k.Topic)
+		if !slices.Contains(topic.Partitions, k.Partition) {
+			done(false, kerr.InvalidRequest)
+			return
+		}
+		done(topic.IsAdded(k.Partition), nil)
+	}, func(err *protocol.Error) { done(false, err.Kafka) })
+}

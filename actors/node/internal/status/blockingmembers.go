@@ -1,0 +1,54 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/group"
+	"github.com/troupe-mq/troupe/protocol/group/offsets"
+)
+
+// maxBlockingMembers limits a report to the members that have blocked their groups the longest.
+const maxBlockingMembers = 100
+
+// blockingMembers returns the members of locally coordinated groups that are stalling a rebalance,
+// longest first.
+func (o *Observer) blockingMembers(ctx context.Context) []health.Blocker {
+	image := o.nodeCtx.Image()
+	topicName := func(id [16]byte) string {
+		if t := image.ByID[id]; t != nil {
+			return t.Name
+		}
+		return ""
+	}
+	responses := nodectx.NewCollector[health.Blocker]()
+	responses.Expect(o.Groups.DoAll(
+		func(now int64, c *group.Coordinator) { responses.Add(memberBlockers(c.Awaited(topicName), now)...) },
+		func(*protocol.Error) { responses.Add() }))
+	all := responses.Wait(ctx, o.nodeCtx)
+	slices.SortStableFunc(all, func(a, b health.Blocker) int { return cmp.Compare(b.MS, a.MS) })
+	return all[:min(len(all), maxBlockingMembers)]
+}
+
+// memberBlockers returns a Blocker for each member that has been awaited for at least the stall
+// threshold.
+func memberBlockers(members []offsets.Awaited, now int64) (all []health.Blocker) {
+	for _, m := range members {
+		if now-m.Since < health.StallThresholdMS {
+			continue
+		}
+		remaining := time.Duration(max(m.Until-now, 0)) * time.Millisecond
+		all = append(all, health.Blocker{MS: now - m.Since, Reason: fmt.Sprintf(
+			"member %q of group %q, client %q at %s, has yet to %s and is blocking other members: "+
+				"it will be removed in %s",
+			m.Member, m.Group, m.ClientID, strings.TrimPrefix(m.ClientHost, "/"), m.Does, remaining.Round(time.Second))})
+	}
+	return all
+}

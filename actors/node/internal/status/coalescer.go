@@ -1,0 +1,57 @@
+package status
+
+import (
+	"sync"
+
+	"github.com/troupe-mq/troupe/actors"
+)
+
+// coalescer shares an expensive computation among concurrent callers. At most one computation runs
+// and one is queued. Every caller receives a result whose computation started after its call.
+type coalescer[T any] struct {
+	running actors.Semaphore // held during a computation
+
+	mu   sync.Mutex
+	next *coalescedCall[T] // the queued computation, or nil
+}
+
+// coalescedCall is one computation. value is valid after done is closed.
+type coalescedCall[T any] struct {
+	done  chan struct{}
+	value T
+}
+
+func newCoalescer[T any]() coalescer[T] { return coalescer[T]{running: actors.NewSemaphore()} }
+
+// get returns the result of a computation that starts after this call. The first caller computes
+// for all, so compute must not depend on one caller's context.
+func (s *coalescer[T]) get(r actors.Runtime, compute func() T) T {
+	call, first := s.join()
+	if !first {
+		r.Wait(actors.Forever, call.done)
+		return call.value
+	}
+	s.running.Acquire(r)
+	defer s.running.Release()
+	s.detachNext()
+	call.value = compute()
+	close(call.done)
+	return call.value
+}
+
+// join returns the queued computation and whether this call created it.
+func (s *coalescer[T]) join() (call *coalescedCall[T], first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if first = s.next == nil; first {
+		s.next = &coalescedCall[T]{done: make(chan struct{})}
+	}
+	return s.next, first
+}
+
+// detachNext marks the queued computation as started, so that later callers queue a new one.
+func (s *coalescer[T]) detachNext() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.next = nil
+}

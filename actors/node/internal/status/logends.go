@@ -1,0 +1,150 @@
+package status
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/protocol/group/offsets"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+const (
+	// maxPositionsPerRPC bounds the size of one logEndsRPC. Clients control the number of
+	// positions, and the RPC shares a connection with heartbeats.
+	maxPositionsPerRPC = 4096
+	// boundsOnlyOffset is beyond every log, so querying it returns the log bounds without a disk
+	// read.
+	boundsOnlyOffset = math.MaxInt64
+)
+
+// logEndResults collects the leaders' responses concurrently.
+type logEndResults struct {
+	mu   sync.Mutex
+	ends map[logPosition]logEnd
+}
+
+func (f *logEndResults) put(p logPosition, e logEnd) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.ends[p] = e
+}
+
+// collectLogEnds queries the leaders of all partitions in which the groups have committed offsets.
+// Leaders that do not respond before ctx is done are omitted.
+func (o *Observer) collectLogEnds(ctx context.Context, groups []offsets.Surveyed) map[logPosition]logEnd {
+	all := logEndResults{ends: make(map[logPosition]logEnd)}
+	o.queryNodes(o.positionsByLeader(groups), func(node metadata.NodeID, positions []logPosition) { o.queryLogEnds(ctx, node, positions, &all) })
+	return all.ends
+}
+
+// Ends implements handler.LeaderClient.
+func (o *Observer) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+	requests, seen := make(map[metadata.NodeID][]logPosition), make(map[storage.RaftGroupID]bool)
+	for _, s := range raftGroups {
+		if l := o.Leaders.LeaderOf(s); l.Known && !seen[s] {
+			seen[s] = true
+			requests[l.Node] = append(requests[l.Node], logPosition{s, boundsOnlyOffset})
+		}
+	}
+	all := logEndResults{ends: make(map[logPosition]logEnd)}
+	o.queryNodes(requests, func(node metadata.NodeID, positions []logPosition) { o.queryInBatches(ctx, node, positions, all.put) })
+	ends := make(map[storage.RaftGroupID]int64, len(all.ends))
+	for p, e := range all.ends {
+		if e.Known { // false if the node lost leadership
+			ends[p.RaftGroup] = e.End
+		}
+	}
+	return ends
+}
+
+// queryNodes calls query concurrently for each node and waits for all calls.
+func (o *Observer) queryNodes(requests map[metadata.NodeID][]logPosition, query func(metadata.NodeID, []logPosition)) {
+	var calls []func()
+	for _, node := range slices.Sorted(maps.Keys(requests)) {
+		calls = append(calls, func() { query(node, requests[node]) })
+	}
+	actors.RunConcurrently(o.nodeCtx, calls...)
+}
+
+// positionsByLeader returns the groups' committed positions by leader node. It interleaves the
+// groups, so that a large group cannot starve the rest.
+func (o *Observer) positionsByLeader(groups []offsets.Surveyed) map[metadata.NodeID][]logPosition {
+	image, seen := o.nodeCtx.Image(), make(map[logPosition]bool)
+	requests := make(map[metadata.NodeID][]logPosition)
+	remaining := slices.Clone(groups)
+	for i := 0; len(remaining) > 0; i++ {
+		remaining = slices.DeleteFunc(remaining, func(g offsets.Surveyed) bool { return len(g.Offsets) <= i })
+		for _, g := range remaining {
+			p := image.Partition(g.Offsets[i].Topic, g.Offsets[i].Partition)
+			if p == nil {
+				continue
+			}
+			pos := logPosition{p.RaftGroup, g.Offsets[i].Offset}
+			if l := o.Leaders.LeaderOf(p.RaftGroup); l.Known && !seen[pos] {
+				seen[pos] = true
+				requests[l.Node] = append(requests[l.Node], pos)
+			}
+		}
+	}
+	return requests
+}
+
+// queryLogEnds first requests a node's log bounds, which determine the lag of every position, and
+// then the record timestamps of the lagging positions.
+func (o *Observer) queryLogEnds(ctx context.Context, node metadata.NodeID, positions []logPosition, all *logEndResults) {
+	logs := make(map[storage.RaftGroupID]logEnd)
+	var raftGroups []logPosition
+	for _, p := range positions {
+		if _, known := logs[p.RaftGroup]; !known {
+			logs[p.RaftGroup] = logEnd{}
+			raftGroups = append(raftGroups, logPosition{p.RaftGroup, boundsOnlyOffset})
+		}
+	}
+	o.queryInBatches(ctx, node, raftGroups, func(p logPosition, e logEnd) { logs[p.RaftGroup] = e })
+	var lagging []logPosition
+	for _, p := range positions {
+		e := logs[p.RaftGroup]
+		all.put(p, e)
+		if e.lag(p.Offset) > 0 {
+			lagging = append(lagging, p)
+		}
+	}
+	o.queryInBatches(ctx, node, lagging, func(p logPosition, e logEnd) {
+		if e.Known { // false if the node lost leadership
+			all.put(p, e)
+		}
+	})
+}
+
+// queryInBatches queries a node in batches of maxPositionsPerRPC and stops at the first failure.
+func (o *Observer) queryInBatches(ctx context.Context, node metadata.NodeID, positions []logPosition, onResult func(logPosition, logEnd)) {
+	for batch := range slices.Chunk(positions, maxPositionsPerRPC) {
+		ends := o.fetchLogEnds(ctx, node, batch)
+		if ends == nil {
+			return
+		}
+		for i, e := range ends {
+			onResult(batch[i], e)
+		}
+	}
+}
+
+// fetchLogEnds queries the local or a remote node. It returns nil on failure.
+func (o *Observer) fetchLogEnds(ctx context.Context, node metadata.NodeID, positions []logPosition) []logEnd {
+	if ctx.Err() != nil {
+		return nil
+	}
+	if node == o.nodeCtx.ID {
+		return o.timestamps.logEndsContext(ctx, o.leaderView, positions)
+	}
+	all, err := logEndsRPC.Call(ctx, o.nodeCtx.Transport, node, positions)
+	if err != nil || len(all) != len(positions) {
+		return nil
+	}
+	return all
+}

@@ -1,0 +1,125 @@
+package status
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+const (
+	// overdueTxnAge is Kafka's default transaction.max.timeout.ms plus five minutes. An older
+	// transaction is only a candidate; the coordinators determine whether it is hanging.
+	overdueTxnAge  = 20 * time.Minute
+	maxOverdueTxns = 100 // per health report
+)
+
+// overdueTxns returns the transactions in locally led partitions that are older than overdueTxnAge,
+// by the producer's timestamp on the first record.
+func (o *Observer) overdueTxns(ctx context.Context) (all []health.OverdueTxn) {
+	now := o.nodeCtx.Now()
+	o.Replicas.Each(func(ref *replica.Ref) {
+		v := ref.View()
+		if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || v.LastStable >= v.HighWatermark || len(all) == maxOverdueTxns {
+			return
+		}
+		e := o.timestamps.logEndFor(ctx, v, logPosition{ref.RaftGroup, v.LastStable})
+		if e.Time < 0 || now.Sub(time.UnixMilli(e.Time)) < overdueTxnAge {
+			return
+		}
+		all = append(all, health.OverdueTxn{RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - e.Time})
+	})
+	for i := range all {
+		o.resolveProducer(ctx, &all[i])
+	}
+	return slices.DeleteFunc(all, func(l health.OverdueTxn) bool { return l.Producer < 0 })
+}
+
+// resolveProducer sets the transaction's producer ID and epoch. The ID is -1 if the transaction has
+// ended.
+func (o *Observer) resolveProducer(ctx context.Context, l *health.OverdueTxn) {
+	l.Producer = -1
+	ref := o.Replicas.Get(l.RaftGroup)
+	if ref == nil {
+		return
+	}
+	collector := nodectx.NewCollectorExpecting[[]partition.ProducerState](1)
+	ref.Send(&replica.DescribeProducers{Done: func(all []partition.ProducerState, _ *protocol.Error) { collector.Add(all) }})
+	for _, all := range collector.Wait(ctx, o.nodeCtx) {
+		for _, p := range all {
+			if p.TransactionStart == l.Offset {
+				l.Producer, l.Epoch = p.ID, p.Epoch
+			}
+		}
+	}
+}
+
+// knownProducersRPC returns the given producers that have a transaction at one of the receiver's
+// coordinators.
+var knownProducersRPC = rpc.Method[[]int64, []int64]{Name: "producers"}
+
+func (o *Observer) handleKnownProducers(_ metadata.NodeID, producers []int64) ([]int64, error) {
+	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
+	defer cancel()
+	return o.Transactions.Known(ctx, producers)
+}
+
+// coordinatedProducers returns the producers of overdue transactions that a coordinator knows. A
+// transaction counts as hanging only if every coordinator responded, so it returns nil if any is
+// unavailable.
+func (o *Observer) coordinatedProducers(ctx context.Context, p health.Snapshot) map[int64]bool {
+	var producers []int64
+	for _, r := range p.Reports {
+		for _, l := range r.OverdueTxns {
+			producers = append(producers, l.Producer)
+		}
+	}
+	if len(producers) == 0 || len(p.Reports) < len(p.Image.Nodes) || hasLeaderlessTxnPartition(p) {
+		return nil
+	}
+	slices.Sort(producers)
+	producers = slices.Compact(producers)
+	var mu sync.Mutex
+	known := make(map[int64]bool)
+	failed := false
+	var calls []func()
+	for _, id := range slices.Sorted(maps.Keys(p.Reports)) {
+		calls = append(calls, func() {
+			found, err := o.fetchKnownProducers(ctx, id, producers)
+			mu.Lock()
+			defer mu.Unlock()
+			failed = failed || err != nil
+			for _, producer := range found {
+				known[producer] = true
+			}
+		})
+	}
+	actors.RunConcurrently(o.nodeCtx, calls...)
+	if failed {
+		return nil
+	}
+	return known
+}
+
+// hasLeaderlessTxnPartition reports whether any __transaction_state partition lacks a known leader.
+func hasLeaderlessTxnPartition(p health.Snapshot) bool {
+	topic := p.Image.Topics[metadata.TransactionState]
+	return topic != nil && slices.ContainsFunc(topic.Partitions, func(part *metadata.Partition) bool { return !p.Leader(part.RaftGroup).Known })
+}
+
+func (o *Observer) fetchKnownProducers(ctx context.Context, id metadata.NodeID, producers []int64) ([]int64, error) {
+	if id == o.nodeCtx.ID {
+		return o.handleKnownProducers(id, producers)
+	}
+	return knownProducersRPC.Call(ctx, o.nodeCtx.Transport, id, producers)
+}

@@ -1,0 +1,76 @@
+package status
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// errNotLeader is returned when the local replica is missing or is not an established leader.
+var errNotLeader = errors.New("node: this node is not the leader of the Raft group")
+
+// QuorumStatus implements handler.LeaderClient.
+func (o *Observer) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+	l := o.Leaders.LeaderOf(s)
+	var out clusterinfo.QuorumStatus
+	var err error
+	switch {
+	case !l.Known:
+		return out, protocol.Errorf(kerr.LeaderNotAvailable, "the partition has no known leader")
+	case l.Node == o.nodeCtx.ID:
+		out, err = o.localQuorumStatus(ctx, s)
+	default:
+		out, err = quorumStatusRPC.Call(ctx, o.nodeCtx.Transport, l.Node, s)
+	}
+	if err != nil {
+		return out, protocol.Errorf(kerr.LeaderNotAvailable, "failed to get quorum status from leader node %d: %v", l.Node, err)
+	}
+	return out, nil
+}
+
+func (o *Observer) localQuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+	ref := o.Replicas.Get(s)
+	if ref == nil {
+		return clusterinfo.QuorumStatus{}, errNotLeader
+	}
+	collector := nodectx.NewCollectorExpecting[replica.Status](1)
+	ref.Send(&replica.GetStatus{Done: func(s replica.Status) { collector.Add(s) }, OnStopped: func() { collector.Add() }})
+	for _, status := range collector.Wait(ctx, o.nodeCtx) {
+		if status.Established {
+			return o.toQuorumStatus(status), nil
+		}
+	}
+	return clusterinfo.QuorumStatus{}, errNotLeader
+}
+
+// toQuorumStatus converts a leader's replica status.
+func (o *Observer) toQuorumStatus(status replica.Status) clusterinfo.QuorumStatus {
+	out := clusterinfo.QuorumStatus{Leader: o.nodeCtx.ID, Epoch: int32(status.Term), Commit: status.Commit, Members: []clusterinfo.ReplicaProgress{
+		{Replica: status.Replica, Node: o.nodeCtx.ID, RecentActive: true, Match: status.Last},
+	}}
+	for _, f := range status.Followers {
+		out.Members = append(out.Members, clusterinfo.ReplicaProgress{
+			Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable,
+			Match: status.Last - f.Lag, Lag: f.Lag, LagTime: f.LagTime,
+		})
+	}
+	return out
+}
+
+// quorumStatusRPC requests the replication progress of a Raft group from its leader.
+var quorumStatusRPC = rpc.Method[storage.RaftGroupID, clusterinfo.QuorumStatus]{Name: "standing"}
+
+func (o *Observer) handleQuorumStatus(_ metadata.NodeID, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error) {
+	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
+	defer cancel()
+	return o.localQuorumStatus(ctx, s)
+}
