@@ -25,7 +25,7 @@ import (
 )
 
 // stubNode hosts single-replica Raft groups and discards outgoing messages.
-type stubNode struct{ *groupcommit.Journal }
+type stubNode struct{ *groupcommit.Writer }
 
 func (stubNode) Send(metadata.NodeID, transport.RaftMessage) bool                  { return true }
 func (stubNode) RequestChunks(metadata.NodeID, *raft.ChunkRequest)                 {}
@@ -59,7 +59,7 @@ type testNode struct {
 	t        *testing.T
 	system   *actors.System
 	store    storage.Store
-	writer   *groupcommit.Journal
+	writer   *groupcommit.Writer
 	image    *metadata.Image
 	diskFull atomic.Bool // reject appends
 	deposed  atomic.Bool // fail leadership checks without changing the view

@@ -1,4 +1,4 @@
-// Package groupcommit is the node's append thread: it merges what all replicas ask for into one
-// transaction and one sync. Begin to read in journal.go, then run.go (the thread), merge.go (what
-// goes into one transaction) and refuse.go (what the store does not take).
+// Package groupcommit merges the appends of all replicas on a node into one transaction and one
+// sync. writer.go defines the API, run.go the writer goroutine, merge.go the construction of
+// transactions, and reject.go the handling of invalid appends.
 package groupcommit

@@ -2,9 +2,9 @@ package groupcommit
 
 import "github.com/troupe-mq/troupe/storage"
 
-// Fitting returns how many writes from the beginning make one transaction: as many as fit, one at
-// least.
-func Fitting(writes []Write, maxBytes int64) int {
+// NextGroupSize returns the number of leading writes that fit in one transaction and in maxBytes of
+// entry data. The first write is always included.
+func NextGroupSize(writes []Write, maxBytes int64) int {
 	var bytes int64
 	var cost storage.Cost
 	for i, w := range writes {
@@ -17,27 +17,28 @@ func Fitting(writes []Write, maxBytes int64) int {
 	return len(writes)
 }
 
-// Merge makes of a group's writes one append per replica, in one transaction; a write too large for
-// one is cut into several, to be written one after the other. Barriers add nothing.
+// Merge converts a group of writes to transactions, merging each replica's appends where possible
+// and omitting barriers. The result is at most one transaction, unless a single oversized write is
+// split into several, which must be written in order.
 func Merge(g []Write) [][]storage.Append {
 	switch {
-	case len(g) == 1 && g[0].barrier():
+	case len(g) == 1 && g[0].isBarrier():
 		return nil
 	case len(g) == 1:
-		return cut(g[0].Append)
+		return splitAppend(g[0].Append)
 	}
-	at := make(map[storage.ReplicaID]int, len(g))
+	indexByReplica := make(map[storage.ReplicaID]int, len(g))
 	merged := make([]storage.MergedAppend, 0, len(g))
 	for i := range g {
-		if g[i].barrier() {
+		if g[i].isBarrier() {
 			continue
 		}
 		a := &g[i].Append
-		k, known := at[a.State.Replica]
+		k, known := indexByReplica[a.State.Replica]
 		if known && merged[k].Merge(a) {
 			continue
 		}
-		at[a.State.Replica] = len(merged)
+		indexByReplica[a.State.Replica] = len(merged)
 		merged = append(merged, storage.MergedAppend{Append: *a})
 	}
 	if len(merged) == 0 {
@@ -50,14 +51,14 @@ func Merge(g []Write) [][]storage.Append {
 	return [][]storage.Append{appends}
 }
 
-// cut splits an append of very many entries into several that each fit a transaction. Each is an
-// append that could have been asked for. The checkpoint goes with the first part that reaches it,
-// because the start that comes with every part may need it.
-func cut(a storage.Append) [][]storage.Append {
+// splitAppend splits a into valid appends that each fit in a transaction. The checkpoint goes with
+// the first part that reaches its index, because the new log start, which every part carries, may
+// require it.
+func splitAppend(a storage.Append) [][]storage.Append {
 	var parts [][]storage.Append
-	for !fits(&a) && len(a.Entries) > 1 {
+	for !fitsTransaction(&a) && len(a.Entries) > 1 {
 		part := a
-		for len(part.Entries) > 1 && !fits(&part) {
+		for len(part.Entries) > 1 && !fitsTransaction(&part) {
 			part.Entries = part.Entries[:len(part.Entries)/2]
 		}
 		last := part.Entries[len(part.Entries)-1]
@@ -74,4 +75,4 @@ func cut(a storage.Append) [][]storage.Append {
 	return append(parts, []storage.Append{a})
 }
 
-func fits(a *storage.Append) bool { return a.Cost().Fits() }
+func fitsTransaction(a *storage.Append) bool { return a.Cost().Fits() }

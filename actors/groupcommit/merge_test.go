@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// author asks for the appends of one replica, each of which follows the ones before.
-type author struct {
+// appendGenerator generates a valid sequence of appends for one replica.
+type appendGenerator struct {
 	state      storage.State
 	terms      map[uint64]uint64
 	next       map[uint64]uint64 // terms in the next generation
@@ -21,7 +21,7 @@ type author struct {
 	removed    bool
 }
 
-func (a *author) at(i uint64) storage.Position {
+func (a *appendGenerator) positionAt(i uint64) storage.Position {
 	if i == a.state.Start.Index {
 		return a.state.Start
 	}
@@ -32,20 +32,20 @@ func checkpointAt(p storage.Position) *storage.Checkpoint {
 	return &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{Voters: []uint64{p.Term}}, Machine: fmt.Append(nil, p)}
 }
 
-// draw draws an append.
-func (a *author) draw(t *rapid.T, term uint64) storage.Append {
+// draw returns a random valid append.
+func (a *appendGenerator) draw(t *rapid.T, term uint64) storage.Append {
 	from := func(lo, hi uint64) uint64 { return rapid.Uint64Range(lo, hi).Draw(t, "index") }
 	last := a.state.Last.Index
 	switch rapid.SampledFrom([]string{"append", "append", "append", "cut", "vote", "checkpoint", "snapshot", "rebuild", "fill", "fill", "flip", "remove", "distrust"}).Draw(t, "what") {
 	case "append":
 		return a.append(from(a.checkpoint+1, last+1), from(1, 6), term)
 	case "cut":
-		a.state.Last = a.at(from(a.checkpoint, last))
+		a.state.Last = a.positionAt(from(a.checkpoint, last))
 	case "vote":
 		a.state.Term, a.state.Vote = term, term%3
 	case "checkpoint":
-		p := a.at(from(a.checkpoint, last))
-		a.state.Start = a.at(from(a.state.Start.Index, p.Index))
+		p := a.positionAt(from(a.checkpoint, last))
+		a.state.Start = a.positionAt(from(a.state.Start.Index, p.Index))
 		a.checkpoint = p.Index
 		return storage.Append{State: a.state, Checkpoint: checkpointAt(p)}
 	case "snapshot":
@@ -56,7 +56,7 @@ func (a *author) draw(t *rapid.T, term uint64) storage.Append {
 		}
 		a.state.Start, a.state.Last, a.checkpoint = p, p, p.Index
 		return storage.Append{State: a.state, Checkpoint: checkpointAt(p)}
-	case "rebuild": // a new generation that begins anywhere
+	case "rebuild": // a new generation at an arbitrary index
 		p := storage.Position{Index: from(1, last), Term: term}
 		a.state.Generation++
 		a.state.Start, a.state.Next, a.checkpoint = p, storage.LogRange{}, p.Index
@@ -64,7 +64,7 @@ func (a *author) draw(t *rapid.T, term uint64) storage.Append {
 		b.Checkpoint = checkpointAt(p)
 		return b
 	case "fill":
-		return a.fill(from(0, 3) == 0, from(1, last), from(1, 6), term)
+		return a.stageEntries(from(0, 3) == 0, from(1, last), from(1, 6), term)
 	case "flip":
 		if a.state.Next != (storage.LogRange{}) {
 			next := a.state.Next
@@ -87,11 +87,11 @@ func (a *author) draw(t *rapid.T, term uint64) storage.Append {
 	return storage.Append{State: a.state}
 }
 
-// fill adds n entries to the next generation, which it may begin anew behind an index.
-func (a *author) fill(anew bool, behind, n, term uint64) storage.Append {
+// stageEntries adds n entries to the next generation, optionally restarting it after index start.
+func (a *appendGenerator) stageEntries(restart bool, start, n, term uint64) storage.Append {
 	next := &a.state.Next
-	if anew || *next == (storage.LogRange{}) {
-		p := storage.Position{Index: behind, Term: 5}
+	if restart || *next == (storage.LogRange{}) {
+		p := storage.Position{Index: start, Term: 5}
 		*next, a.next = storage.LogRange{Start: p, Last: p}, map[uint64]uint64{}
 	}
 	var entries []*raftpb.Entry
@@ -103,7 +103,7 @@ func (a *author) fill(anew bool, behind, n, term uint64) storage.Append {
 	return storage.Append{State: a.state, NextEntries: entries}
 }
 
-func (a *author) append(lo, n, term uint64) storage.Append {
+func (a *appendGenerator) append(lo, n, term uint64) storage.Append {
 	var entries []*raftpb.Entry
 	for i := lo; i < lo+n; i++ {
 		a.terms[i] = term
@@ -113,19 +113,18 @@ func (a *author) append(lo, n, term uint64) storage.Append {
 	return storage.Append{State: a.state, Entries: entries}
 }
 
-// TestMergedIsOneByOne writes the same appends one by one into one store and merged in groups into
-// another.
+// TestMergedIsOneByOne checks that merged and individual appends produce identical stores.
 func TestMergedIsOneByOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		authors := map[storage.ReplicaID]*author{}
+		generators := map[storage.ReplicaID]*appendGenerator{}
 		var writes []Write
 		for term := uint64(6); term < 6+rapid.Uint64Range(1, 40).Draw(t, "writes"); term++ {
 			r := storage.ReplicaID(rapid.IntRange(1, 3).Draw(t, "replica"))
-			a, ok := authors[r]
+			a, ok := generators[r]
 			switch {
 			case !ok:
-				authors[r] = &author{state: found(r).State, terms: map[uint64]uint64{}, checkpoint: founding.Index}
-				writes = append(writes, Write{Append: found(r)})
+				generators[r] = &appendGenerator{state: bootstrapAppend(r).State, terms: map[uint64]uint64{}, checkpoint: bootstrapPosition.Index}
+				writes = append(writes, Write{Append: bootstrapAppend(r)})
 			case !a.removed:
 				writes = append(writes, Write{Append: a.draw(t, term)})
 			}
@@ -141,7 +140,7 @@ func TestMergedIsOneByOne(t *testing.T) {
 			}
 			left = left[n:]
 		}
-		if a, b := describe(t, plain), describe(t, grouped); a != b {
+		if a, b := describeStore(t, plain), describeStore(t, grouped); a != b {
 			t.Fatalf("one by one:\n%s\nmerged:\n%s", a, b)
 		}
 	})
@@ -153,8 +152,8 @@ func must(t *rapid.T, err error) {
 	}
 }
 
-// describe tells all that a store holds.
-func describe(t *rapid.T, s storage.Store) (text string) {
+// describeStore returns the contents of a store as text.
+func describeStore(t *rapid.T, s storage.Store) (text string) {
 	states, err := s.Replicas()
 	must(t, err)
 	text += fmt.Sprintln(s.SuspectReplicas())
@@ -174,26 +173,26 @@ func describe(t *rapid.T, s storage.Store) (text string) {
 	return text
 }
 
-func TestWriteBehindARemovalIsRefused(t *testing.T) {
+func TestMergedWriteAfterRemovalIsRejected(t *testing.T) {
 	s := memory.New()
-	gone := storage.Append{State: found(1).State, Remove: true}
-	for _, appends := range Merge([]Write{{Append: found(1)}, {Append: gone}, {Append: found(1)}}) {
+	gone := storage.Append{State: bootstrapAppend(1).State, Remove: true}
+	for _, appends := range Merge([]Write{{Append: bootstrapAppend(1)}, {Append: gone}, {Append: bootstrapAppend(1)}}) {
 		if err := s.Write(appends); !errors.Is(err, storage.ErrRemoved) {
 			t.Fatalf("%v, want ErrRemoved", err)
 		}
 	}
 }
 
-func TestCutManyEntries(t *testing.T) {
+func TestMergeSplitsOversizedAppend(t *testing.T) {
 	s := memory.New()
-	a := grown(found(1).State, 3*storage.MaxKeys, []byte("some data"))
-	a.State.Commit, a.Checkpoint = a.State.Last.Index, found(1).Checkpoint
+	a := appendN(bootstrapAppend(1).State, 3*storage.MaxKeys, []byte("some data"))
+	a.State.Commit, a.Checkpoint = a.State.Last.Index, bootstrapAppend(1).Checkpoint
 	parts := Merge([]Write{{Append: a}})
 	if len(parts) < 4 {
 		t.Fatalf("%d parts", len(parts))
 	}
 	for _, appends := range parts {
-		if len(appends) != 1 || !fits(&appends[0]) {
+		if len(appends) != 1 || !fitsTransaction(&appends[0]) {
 			t.Fatalf("a part of %d appends does not fit", len(appends))
 		}
 		if err := s.Write(appends); err != nil {
@@ -210,14 +209,14 @@ func TestCutManyEntries(t *testing.T) {
 	}
 }
 
-// TestMergeKeepsWhatItWasGiven merges appends whose entries share an array, as raft's do.
-func TestMergeKeepsWhatItWasGiven(t *testing.T) {
-	log := grown(found(1).State, 10, []byte("x"))
-	a, b := grown(found(1).State, 5, nil), log
-	a.Entries = log.Entries[:5] // with room for more behind it
-	b.Entries = grown(a.State, 5, []byte("other")).Entries
+// The entries share a backing array, as Raft's do.
+func TestMergeDoesNotModifyInput(t *testing.T) {
+	log := appendN(bootstrapAppend(1).State, 10, []byte("x"))
+	a, b := appendN(bootstrapAppend(1).State, 5, nil), log
+	a.Entries = log.Entries[:5] // has spare capacity
+	b.Entries = appendN(a.State, 5, []byte("other")).Entries
 	Merge([]Write{{Append: a}, {Append: b}})
 	if string(log.Entries[5].Data) != "x" {
-		t.Fatal("merging wrote behind the entries of an append")
+		t.Fatal("Merge overwrote the input's backing array")
 	}
 }

@@ -7,55 +7,54 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// run is the journal's goroutine: it writes what is queued, tidies when nothing is, and ends after
-// Close or a failure.
-func (j *Journal) run() {
+// run is the writer goroutine. It commits queued writes, reclaims space when idle, and exits after
+// Close or a store failure.
+func (j *Writer) run() {
 	defer close(j.done)
 	var queued []Write
-	for untidy := true; ; {
-		var last bool
-		queued, last = j.take(queued)
+	for needsReclaim := true; ; {
+		var closed bool
+		queued, closed = j.drainQueue(queued)
 		switch {
 		case len(queued) > 0:
-			n := Fitting(queued, j.options.GroupBytes)
+			n := NextGroupSize(queued, j.options.MaxGroupBytes)
 			if !j.commit(queued[:n]) {
 				return
 			}
-			clear(queued[:n]) // what was written must not stay reachable
-			queued, untidy = queued[n:], true
-		case last:
+			clear(queued[:n]) // allow written entries to be garbage collected
+			queued, needsReclaim = queued[n:], true
+		case closed:
 			return
-		case j.idle(untidy):
+		case j.waitForWork(needsReclaim):
 			var ok bool
-			if untidy, ok = j.tidy(); !ok {
+			if needsReclaim, ok = j.reclaimSpace(); !ok {
 				return
 			}
 		}
 	}
 }
 
-// take adds what was queued meanwhile to what is still to be written, and reports whether no more
-// will come.
-func (j *Journal) take(left []Write) ([]Write, bool) {
+// drainQueue appends newly queued writes to pending and reports whether the Writer is closed.
+func (j *Writer) drainQueue(pending []Write) ([]Write, bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if len(left) == 0 {
-		left = j.queue
+	if len(pending) == 0 {
+		pending = j.queue
 	} else {
-		left = append(left, j.queue...)
+		pending = append(pending, j.queue...)
 	}
 	j.queue = nil
-	return left, j.closed
+	return pending, j.closed
 }
 
-// idle waits for the next write; true if none came for so long that the store, which is untidy, may
-// tidy.
-func (j *Journal) idle(untidy bool) bool {
-	if !untidy {
+// waitForWork blocks until it is signaled and returns false. If needsReclaim is set, it returns
+// true after ReclaimDelay without a signal.
+func (j *Writer) waitForWork(needsReclaim bool) bool {
+	if !needsReclaim {
 		<-j.wake
 		return false
 	}
-	t := time.NewTimer(j.options.Idle)
+	t := time.NewTimer(j.options.ReclaimDelay)
 	defer t.Stop()
 	select {
 	case <-j.wake:
@@ -65,11 +64,11 @@ func (j *Journal) idle(untidy bool) bool {
 	}
 }
 
-// tidy lets the store do some of what it put off, until it is done or a write comes; more tells
-// whether some is left, ok is false if the store failed.
-func (j *Journal) tidy() (more, ok bool) {
-	t, able := j.store.(storage.Reclaimer)
-	if !able {
+// reclaimSpace runs the store's deferred cleanup until it finishes or a write arrives. more reports
+// whether cleanup remains; ok is false if the store failed.
+func (j *Writer) reclaimSpace() (more, ok bool) {
+	t, supported := j.store.(storage.Reclaimer)
+	if !supported {
 		return false, true
 	}
 	for {
@@ -78,28 +77,28 @@ func (j *Journal) tidy() (more, ok bool) {
 			j.fail(err)
 			return false, false
 		}
-		if !more || j.awake() {
+		if !more || j.hasPendingWork() {
 			return more, true
 		}
 	}
 }
 
-// awake reports whether there is something to do, without taking the token.
-func (j *Journal) awake() bool { return len(j.wake) > 0 }
+// hasPendingWork reports whether a wakeup is pending, without consuming it.
+func (j *Writer) hasPendingWork() bool { return len(j.wake) > 0 }
 
-// commit makes a group durable and reports it; false if the store failed.
-func (j *Journal) commit(g []Write) bool {
+// commit persists g and calls its callbacks. It returns false if the store failed.
+func (j *Writer) commit(g []Write) bool {
 	begin := latency.Now()
-	j.began.Store(int64(begin))
-	defer j.began.Store(0)
-	all := dataBytes(g)
-	g, err := j.perform(j.taken(g))
+	j.commitStart.Store(int64(begin))
+	defer j.commitStart.Store(0)
+	totalBytes := dataBytes(g)
+	g, err := j.writeGroup(j.filterRejected(g))
 	if err != nil {
 		j.fail(err)
 		return false
 	}
-	j.unwritten.Add(-all)
-	j.measure(g, begin)
+	j.unwritten.Add(-totalBytes)
+	j.recordMetrics(g, begin)
 	for _, w := range g {
 		if w.Times != nil {
 			w.Times.Set(Times{begin, latency.Now()})
@@ -111,18 +110,18 @@ func (j *Journal) commit(g []Write) bool {
 	return true
 }
 
-// measure tells how a group went that began then and is durable now.
-func (j *Journal) measure(g []Write, begin latency.Timestamp) {
+// recordMetrics records a completed group commit that started at begin.
+func (j *Writer) recordMetrics(g []Write, begin latency.Timestamp) {
 	if j.options.Observe == nil && j.options.Stages == nil {
 		return
 	}
 	took, bytes := begin.NanosUntil(latency.Now()), dataBytes(g)
 	if j.options.Observe != nil {
-		j.options.Observe(Group{len(g), bytes, time.Duration(took)})
+		j.options.Observe(CommitStats{len(g), bytes, time.Duration(took)})
 	}
 	if c := j.options.Stages; c != nil {
 		for i := range g {
-			c.Wait.Record(g[i].given.NanosUntil(begin))
+			c.Wait.Record(g[i].queuedAt.NanosUntil(begin))
 		}
 		c.Sync.Record(took)
 		c.GroupWrites.Record(int64(len(g)))
@@ -130,8 +129,8 @@ func (j *Journal) measure(g []Write, begin latency.Timestamp) {
 	}
 }
 
-// fail closes the journal without a word to those who wait: nothing may be acknowledged any more.
-func (j *Journal) fail(err error) {
+// fail closes the Writer, drops the queued writes without acknowledging them, and calls Fatal.
+func (j *Writer) fail(err error) {
 	j.mu.Lock()
 	j.closed, j.queue = true, nil
 	j.mu.Unlock()

@@ -75,8 +75,8 @@ func (n *Node) openStore() error {
 	for r, cause := range store.SuspectReplicas() {
 		n.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service", "replica", r, "error", cause)
 	}
-	n.writer = n.env.Writer(store, groupcommit.Options{Fatal: n.config.Fatal, Stages: &n.stages, Slow: n.config.Disk.SlowSync, Stalled: func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) }})
-	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{Disk: n.config.Disk, Dir: n.config.Dir, Store: store, Unwritten: n.writer.Unwritten})
+	n.writer = n.env.Writer(store, groupcommit.Options{Fatal: n.config.Fatal, Stages: &n.stages, StallThreshold: n.config.Disk.SlowSync, OnStall: func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) }})
+	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{Disk: n.config.Disk, Dir: n.config.Dir, Store: store, Unwritten: n.writer.UnwrittenBytes})
 	n.leaders = leadership.New(n.nodeCtx, n.replicas, n.space)
 	n.host = n.env.Host(actors.Options{Logger: n.nodeCtx.Log, Fatal: n.onActorPanic})
 	return nil

@@ -34,12 +34,12 @@ type Env struct {
 // replaces.
 type GroupCommitWriter interface {
 	Write(groupcommit.Write)
-	Writes([]groupcommit.Write)
+	WriteAll([]groupcommit.Write)
 	// These methods return the entry bytes not yet on disk, the writes queued for the next
 	// transaction, and the elapsed time of the current transaction.
-	Unwritten() int64
+	UnwrittenBytes() int64
 	Queued() (writes int, bytes int64)
-	Busy() time.Duration
+	CommitElapsed() time.Duration
 	Close()
 }
 

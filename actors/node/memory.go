@@ -147,5 +147,5 @@ func (n *Node) requestBytes() int64 {
 // appends from remote leaders are dropped, and the leaders retry them one at a time. Otherwise a
 // node with a slower disk than the quorum would buffer entries without bound.
 func (n *Node) isWriteBacklogFull() bool {
-	return n.config.Memory > 0 && n.writer.Unwritten() > n.config.Memory/backlogMemoryDivisor
+	return n.config.Memory > 0 && n.writer.UnwrittenBytes() > n.config.Memory/backlogMemoryDivisor
 }

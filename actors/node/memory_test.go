@@ -32,7 +32,7 @@ type backlogWriter struct {
 	bytes int64
 }
 
-func (b *backlogWriter) Unwritten() int64 { return b.bytes }
+func (b *backlogWriter) UnwrittenBytes() int64 { return b.bytes }
 
 func TestWriteBacklogLimit(t *testing.T) {
 	waits := &backlogWriter{}

@@ -265,7 +265,7 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 	}
 	for _, w := range fx.Writes {
 		a.timings.onWriteSubmitted(w.State.Last.Index, a.stats.onWriteSubmitted(&w))
-		a.node.Write(groupcommit.Write{Append: w, Times: a.traces.timingForWrite(&w), Done: func() { a.ref.send(writeDurableMessage) }, Refused: func(err error) { a.ref.send(&CorruptionDetected{Cause: err}) }})
+		a.node.Write(groupcommit.Write{Append: w, Times: a.traces.timingForWrite(&w), Done: func() { a.ref.send(writeDurableMessage) }, OnRejected: func(err error) { a.ref.send(&CorruptionDetected{Cause: err}) }})
 	}
 	before := a.status
 	a.status = a.replica.Status()

@@ -152,7 +152,7 @@ func TestWriteTimingConcurrentAccess(t *testing.T) {
 	a := appendOf(11, data[0])
 	a.State = storage.State{RaftGroup: 7, Replica: 2, Start: at, Last: storage.Position{Index: 11, Term: 5}}
 	a.Entries[0].Term = new(uint64(5))
-	j.Writes([]groupcommit.Write{{Append: *a, Times: follower.timingForWrite(a)}})
+	j.WriteAll([]groupcommit.Write{{Append: *a, Times: follower.timingForWrite(a)}})
 	for deadline := time.Now().Add(time.Minute); len(seen()) == 0 && time.Now().Before(deadline); {
 		follower.onWriteDurable()
 	}

@@ -30,7 +30,7 @@ import (
 )
 
 // ground is a node with one replica that is the whole shard: what it sends goes nowhere.
-type ground struct{ *groupcommit.Journal }
+type ground struct{ *groupcommit.Writer }
 
 func (ground) Send(metadata.NodeID, transport.RaftMessage) bool                  { return true }
 func (ground) RequestChunks(metadata.NodeID, *raft.ChunkRequest)                 {}

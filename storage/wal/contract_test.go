@@ -12,8 +12,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(killDir); dir != "" {
-		untilKilled(dir)
+	if dir := os.Getenv(killDirEnv); dir != "" {
+		killChildMain(dir)
 	}
 	flag.Parse()
 	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {

@@ -22,8 +22,8 @@ const replicas = 3
 
 func dirOf(s *Store) string { return filepath.Dir(s.segments.files[0].Name()) }
 
-// begun returns a store with a few replicas, and a directory to which nothing small was written.
-func begun(t *testing.T) (s *Store, states []storage.State) {
+// newTestStore returns a store with three replicas and an empty WAL.
+func newTestStore(t *testing.T) (s *Store, states []storage.State) {
 	t.Helper()
 	s, err := Open(testOptions(t, t.TempDir()))
 	if err != nil {
@@ -50,40 +50,40 @@ func begun(t *testing.T) (s *Store, states []storage.State) {
 	return s, states
 }
 
-// grow appends an entry of a size to every replica.
-func grow(t *testing.T, s *Store, states []storage.State, size int) {
+// appendToAll appends one entry of size bytes to every replica.
+func appendToAll(t *testing.T, s *Store, states []storage.State, size int) {
 	t.Helper()
 	var all []storage.Append
 	for i := range states {
 		state := &states[i]
 		state.Last.Index++
-		all = append(all, storage.Append{State: *state, Entries: []*raftpb.Entry{entry(*state, size)}})
+		all = append(all, storage.Append{State: *state, Entries: []*raftpb.Entry{lastEntry(*state, size)}})
 	}
 	if err := s.Write(all); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// entry is what a replica's log holds at its end.
-func entry(s storage.State, size int) *raftpb.Entry {
+// lastEntry returns the deterministic entry for position s.Last.
+func lastEntry(s storage.State, size int) *raftpb.Entry {
 	text := fmt.Sprintf("replica %d, entry %d; ", s.Replica, s.Last.Index)
 	data := []byte(strings.Repeat(text, size/len(text)+1)[:size])
 	return &raftpb.Entry{Index: new(s.Last.Index), Term: new(s.Last.Term), Type: raftpb.EntryNormal.Enum(), Data: data}
 }
 
-// killed returns a copy of a store's directory as a killed process would leave it at this moment.
-func killed(t *testing.T, s *Store) (dir string) {
+// crashImage returns a copy of the store directory as a process crash would leave it.
+func crashImage(t *testing.T, s *Store) (dir string) {
 	t.Helper()
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	if err := s.waitForFlush(); err != nil {
 		t.Fatal(err)
 	}
-	return copied(t, dirOf(s))
+	return copyDir(t, dirOf(s))
 }
 
-// copied returns a copy of a directory, with holes where that has some.
-func copied(t *testing.T, from string) (dir string) {
+// copyDir returns a sparse copy of a directory.
+func copyDir(t *testing.T, from string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	all, err := os.ReadDir(from)
@@ -91,13 +91,13 @@ func copied(t *testing.T, from string) (dir string) {
 		t.Fatal(err)
 	}
 	for _, f := range all {
-		is, err := os.Open(filepath.Join(from, f.Name()))
+		src, err := os.Open(filepath.Join(from, f.Name()))
 		if err != nil {
 			t.Fatal(err)
 		}
 		to, err := os.Create(filepath.Join(dir, f.Name()))
 		if err == nil {
-			err = errors.Join(files.CopySparse(to, is), to.Close(), is.Close())
+			err = errors.Join(files.CopySparse(to, src), to.Close(), src.Close())
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -106,8 +106,9 @@ func copied(t *testing.T, from string) (dir string) {
 	return dir
 }
 
-// holds opens a copy and returns where the logs end, or how it is found to be damaged.
-func holds(t *testing.T, dir string, size int) (ends []uint64, doubted int) {
+// openAndVerify opens dir and reads all logs. It returns their last indexes and the number of
+// suspect replicas.
+func openAndVerify(t *testing.T, dir string, size int) (lastIndexes []uint64, suspect int) {
 	t.Helper()
 	s, err := Open(testOptions(t, dir))
 	if err != nil {
@@ -120,7 +121,7 @@ func holds(t *testing.T, dir string, size int) (ends []uint64, doubted int) {
 	}()
 	states, _ := s.Replicas()
 	for _, state := range states {
-		ends = append(ends, state.Last.Index)
+		lastIndexes = append(lastIndexes, state.Last.Index)
 		if state.Last == state.Start {
 			continue
 		}
@@ -128,95 +129,93 @@ func holds(t *testing.T, dir string, size int) (ends []uint64, doubted int) {
 		if err != nil || len(got) != int(state.Last.Index-state.Start.Index) {
 			t.Fatalf("replica %d: %d entries, %v", state.Replica, len(got), err)
 		}
-		if want := entry(state, size); !bytes.Equal(got[len(got)-1].Data, want.Data) {
+		if want := lastEntry(state, size); !bytes.Equal(got[len(got)-1].Data, want.Data) {
 			t.Fatalf("replica %d ends with %.60q, want %.60q", state.Replica, got[len(got)-1].Data, want.Data)
 		}
 	}
-	return ends, len(s.SuspectReplicas())
+	return lastIndexes, len(s.SuspectReplicas())
 }
 
-// TestWhatIsAcknowledgedOutlivesItsProcess kills a store that holds nothing ahead of Badger, a
-// little, and more than a layer.
-func TestWhatIsAcknowledgedOutlivesItsProcess(t *testing.T) {
+// The crash occurs after no writes, a few writes, and more than one buffer of writes.
+func TestAcknowledgedWritesSurviveCrash(t *testing.T) {
 	for _, writes := range []int{0, 1, 7, 900} {
-		s, states := begun(t)
+		s, states := newTestStore(t)
 		for range writes {
-			grow(t, s, states, 3000)
+			appendToAll(t, s, states, 3000)
 		}
-		below := s.base.ReplicaStatus(1).State.Last.Index
-		if ahead := 10+uint64(writes) > below; ahead != (writes > 0) {
-			t.Errorf("%d writes: Badger's store reaches %d: what is small is to lie ahead of it", writes, below)
+		flushedIndex := s.base.ReplicaStatus(1).State.Last.Index
+		if buffered := 10+uint64(writes) > flushedIndex; buffered != (writes > 0) {
+			t.Errorf("%d writes: Badger is at index %d, want the latest small writes to be buffered", writes, flushedIndex)
 		}
 		want := slices.Repeat([]uint64{10 + uint64(writes)}, replicas)
-		if ends, doubted := holds(t, killed(t, s), 3000); !slices.Equal(ends, want) || doubted > 0 {
-			t.Errorf("%d writes: the logs end at %v, want %v; %d are suspect", writes, ends, want, doubted)
+		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 3000); !slices.Equal(lastIndexes, want) || suspect > 0 {
+			t.Errorf("%d writes: the logs end at %v, want %v; %d are suspect", writes, lastIndexes, want, suspect)
 		}
 	}
 }
 
-// TestManySmallEntriesGoToTheLog writes more than bypassBytes at a time, through several layers. It
-// lies ahead of Badger if the entries are small and not too many, and outlives its process wherever
-// it lies.
-func TestManySmallEntriesGoToTheLog(t *testing.T) {
+// Writes of at least bypassBytes go to the WAL if their entries are small and fit in one record.
+// They survive a crash on either path.
+func TestRoutingBySize(t *testing.T) {
 	for _, c := range []struct {
 		size, entries int
-		ahead         bool
+		buffered      bool
 	}{
 		{largeEntryBytes - 1, maxRecordBytes / largeEntryBytes, true}, {1500, 500, true},
 		{largeEntryBytes - 1, maxRecordBytes/largeEntryBytes + 1, false},
 		{largeEntryBytes, bypassBytes / largeEntryBytes, false},
 	} {
-		s, states := begun(t)
-		for range 13 { // the last one fills no layer
+		s, states := newTestStore(t)
+		for range 13 { // the last write does not fill a buffer
 			var entries []*raftpb.Entry
 			for range c.entries {
 				states[0].Last.Index++
-				entries = append(entries, entry(states[0], c.size))
+				entries = append(entries, lastEntry(states[0], c.size))
 			}
 			if err := s.Write([]storage.Append{{State: states[0], Entries: entries}}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if ahead := !s.active.isEmpty(); ahead != c.ahead {
-			t.Errorf("%+v: it lies ahead: %v", c, ahead)
+		if buffered := !s.active.isEmpty(); buffered != c.buffered {
+			t.Errorf("%+v: got buffered = %v", c, buffered)
 		}
 		want := []uint64{states[0].Last.Index, 10, 10}
-		if ends, doubted := holds(t, killed(t, s), c.size); !slices.Equal(ends, want) || doubted > 0 {
-			t.Errorf("%+v: the logs end at %v, want %v; %d are suspect", c, ends, want, doubted)
+		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), c.size); !slices.Equal(lastIndexes, want) || suspect > 0 {
+			t.Errorf("%+v: the logs end at %v, want %v; %d are suspect", c, lastIndexes, want, suspect)
 		}
 	}
 }
 
-// TestAFullLogIsTakenUp kills a store while the older layer is still on its way to Badger and the
-// fresh one is full: together they are more than one write may hold.
-func TestAFullLogIsTakenUp(t *testing.T) {
-	s, states := begun(t)
-	slow := killed(t, s) // Badger as it is now
+// The crash occurs with one buffer being flushed and the other full. Together they exceed the
+// limits of one transaction.
+func TestReplayTwoFullSegments(t *testing.T) {
+	s, states := newTestStore(t)
+	unflushedDir := crashImage(t, s) // Badger before any flush
 	var cost storage.Cost
-	for range 8 { // four to a layer
+	for range 8 { // four writes per buffer
 		state := &states[0]
 		a := storage.Append{}
 		for range 1000 {
 			state.Last.Index++
-			a.Entries = append(a.Entries, entry(*state, 20))
+			a.Entries = append(a.Entries, lastEntry(*state, 20))
 		}
 		a.State = *state
 		if cost = cost.Plus(a.Cost()); s.Write([]storage.Append{a}) != nil {
-			t.Fatal("not written")
+			t.Fatal("Write failed")
 		}
 	}
 	if cost.Fits() {
-		t.Fatalf("%+v is a write: the test shows nothing", cost)
+		t.Fatalf("test setup: cost %+v fits in one transaction", cost)
 	}
-	copyLog(t, s, slow)
+	copyWAL(t, s, unflushedDir)
 	want := []uint64{states[0].Last.Index, 10, 10}
-	if ends, doubted := holds(t, slow, 20); !slices.Equal(ends, want) || doubted > 0 {
-		t.Errorf("the logs end at %v, want %v; %d are suspect", ends, want, doubted)
+	if lastIndexes, suspect := openAndVerify(t, unflushedDir, 20); !slices.Equal(lastIndexes, want) || suspect > 0 {
+		t.Errorf("the logs end at %v, want %v; %d are suspect", lastIndexes, want, suspect)
 	}
 }
 
-// copyLog puts the log and the floor of a store into another directory.
-func copyLog(t *testing.T, s *Store, to string) {
+// copyWAL copies the WAL segments and the FLOOR file to another directory.
+func copyWAL(t *testing.T, s *Store, to string) {
 	t.Helper()
 	for _, name := range append([]string{"FLOOR"}, segmentNames...) {
 		b, err := os.ReadFile(filepath.Join(dirOf(s), name))
@@ -229,39 +228,39 @@ func copyLog(t *testing.T, s *Store, to string) {
 	}
 }
 
-// TestTwoAppendsOfOneReplicaAreTakenUp has the second of a write follow the first.
-func TestTwoAppendsOfOneReplicaAreTakenUp(t *testing.T) {
-	s, states := begun(t)
+// The second append in a record is validated against the result of the first.
+func TestReplayTwoAppendsToOneReplica(t *testing.T) {
+	s, states := newTestStore(t)
 	var both []storage.Append
 	for range 2 {
 		states[0].Last.Index++
-		both = append(both, storage.Append{State: states[0], Entries: []*raftpb.Entry{entry(states[0], 50)}})
+		both = append(both, storage.Append{State: states[0], Entries: []*raftpb.Entry{lastEntry(states[0], 50)}})
 	}
 	if err := s.Write(both); err != nil {
 		t.Fatal(err)
 	}
-	if ends, doubted := holds(t, killed(t, s), 50); !slices.Equal(ends, []uint64{12, 10, 10}) || doubted > 0 {
-		t.Errorf("the logs end at %v; %d are suspect", ends, doubted)
+	if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 50); !slices.Equal(lastIndexes, []uint64{12, 10, 10}) || suspect > 0 {
+		t.Errorf("the logs end at %v; %d are suspect", lastIndexes, suspect)
 	}
 }
 
-// TestATornRecordIsAllOrNothing leaves out each block of the last write, which nobody was told of:
-// the whole write is there, or nothing of it, and nobody is doubted.
-func TestATornRecordIsAllOrNothing(t *testing.T) {
+// The test omits each block of an unacknowledged record. The write must be atomic and no replica
+// may become suspect.
+func TestTornRecordIsAtomic(t *testing.T) {
 	const size = 5000
-	s, states := begun(t)
-	grow(t, s, states, size)
+	s, states := newTestStore(t)
+	appendToAll(t, s, states, size)
 	file, floor := filepath.Join(dirOf(s), segmentNames[s.segments.current]), filepath.Join(dirOf(s), "FLOOR")
 	before, _ := os.ReadFile(file)
 	low, _ := os.ReadFile(floor)
 	at := s.segments.offset
-	grow(t, s, states, size)
+	appendToAll(t, s, states, size)
 	end := s.segments.offset
 	if end-at < 3*blockBytes {
 		t.Fatalf("the write has %d blocks: it is too small to be torn", (end-at)/blockBytes)
 	}
 	for block := at; block <= end; block += blockBytes {
-		dir := killed(t, s)
+		dir := crashImage(t, s)
 		after, _ := os.ReadFile(filepath.Join(dir, filepath.Base(file)))
 		if block < end {
 			copy(after[block:block+blockBytes], before[block:])
@@ -273,52 +272,50 @@ func TestATornRecordIsAllOrNothing(t *testing.T) {
 		if block == end {
 			want = slices.Repeat([]uint64{12}, replicas)
 		}
-		if ends, doubted := holds(t, dir, size); !slices.Equal(ends, want) || doubted > 0 {
-			t.Errorf("block at %d: the logs end at %v, want %v; %d are suspect", block, ends, want, doubted)
+		if lastIndexes, suspect := openAndVerify(t, dir, size); !slices.Equal(lastIndexes, want) || suspect > 0 {
+			t.Errorf("block at %d: the logs end at %v, want %v; %d are suspect", block, lastIndexes, want, suspect)
 		}
 	}
 }
 
-// TestAnyFlippedBitOfTheLogIsFound flips bits in what was acknowledged: what is lost by it is never
-// passed over, and where nothing is stored nothing is lost.
-func TestAnyFlippedBitOfTheLogIsFound(t *testing.T) {
-	s, states := begun(t)
+// A bit flip in acknowledged WAL data either makes all replicas suspect or loses nothing.
+func TestWALBitFlipIsDetectedOrHarmless(t *testing.T) {
+	s, states := newTestStore(t)
 	for range 4 {
-		grow(t, s, states, 700)
+		appendToAll(t, s, states, 700)
 	}
 	name := segmentNames[s.segments.current]
 	random := rand.New(rand.NewPCG(1, 2))
-	lost, whole := 0, 0
+	lost, intact := 0, 0
 	for round := range 30 {
-		dir := killed(t, s)
+		dir := crashImage(t, s)
 		path := filepath.Join(dir, name)
 		b, _ := os.ReadFile(path)
 		at := random.IntN(int(s.segments.offset))
-		if round < 10 { // in the head of the file, or of a record
+		if round < 10 { // target a segment or record header
 			at = round%5*blockBytes + random.IntN(recordHeaderBytes)
 		}
 		b[at] ^= 1 << random.IntN(8)
 		if err := os.WriteFile(path, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		switch ends, doubted := holds(t, dir, 700); {
-		case doubted == replicas:
+		switch lastIndexes, suspect := openAndVerify(t, dir, 700); {
+		case suspect == replicas:
 			lost++
-		case doubted == 0 && slices.Equal(ends, []uint64{14, 14, 14}):
-			whole++
+		case suspect == 0 && slices.Equal(lastIndexes, []uint64{14, 14, 14}):
+			intact++
 		default:
-			t.Errorf("bit at %d: the logs end at %v, %d are suspect", at, ends, doubted)
+			t.Errorf("bit at %d: the logs end at %v, %d are suspect", at, lastIndexes, suspect)
 		}
 	}
-	if lost == 0 || whole == 0 {
-		t.Errorf("%d times something was lost and %d times not: the test shows nothing", lost, whole)
+	if lost == 0 || intact == 0 {
+		t.Errorf("%d flips lost data and %d were harmless, want both outcomes", lost, intact)
 	}
 }
 
-// TestARecordBelongsToItsLog stores what looks like a record where a record may begin: nobody who
-// does not know the salt can have it taken for one.
-func TestARecordBelongsToItsLog(t *testing.T) {
-	s, states := begun(t)
+// Client data cannot forge a record without the salt.
+func TestScanRejectsRecordWithWrongSalt(t *testing.T) {
+	s, states := newTestStore(t)
 	forged := make([]byte, recordHeaderBytes)
 	binary.LittleEndian.PutUint64(forged, s.segments.salt+1)
 	binary.LittleEndian.PutUint64(forged[8:], s.DurableVersion()+2)
@@ -327,16 +324,16 @@ func TestARecordBelongsToItsLog(t *testing.T) {
 		t.Errorf("%d records with another salt were read", len(all))
 	}
 	if all := scanRecords(append(make([]byte, blockBytes), forged...), s.segments.salt+1); len(all) != 1 {
-		t.Errorf("%d records were read: the test shows nothing", len(all))
+		t.Errorf("got %d records with the matching salt, want 1", len(all))
 	}
-	grow(t, s, states, 10)
+	appendToAll(t, s, states, 10)
 }
 
-// TestWithoutALog writes to Badger alone where the log's files cannot be made.
-func TestWithoutALog(t *testing.T) {
-	s, states := begun(t)
-	grow(t, s, states, 100)
-	dir := killed(t, s)
+// If the segments cannot be created, all writes go directly to Badger.
+func TestStoreWorksWithoutWAL(t *testing.T) {
+	s, states := newTestStore(t)
+	appendToAll(t, s, states, 100)
+	dir := crashImage(t, s)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -351,7 +348,7 @@ func TestWithoutALog(t *testing.T) {
 		t.Fatal(err)
 	}
 	if without.segments != nil {
-		t.Fatal("there is a log: the test shows nothing")
+		t.Fatal("test setup: WAL is enabled")
 	}
 	if err := without.WriteNode(storage.Node{NodeID: 3}); err != nil {
 		t.Error(err)
@@ -362,17 +359,16 @@ func TestWithoutALog(t *testing.T) {
 	if err := without.Close(); err != nil {
 		t.Error(err)
 	}
-	if ends, _ := holds(t, dir, 100); !slices.Equal(ends, []uint64{11, 11, 11}) {
-		t.Errorf("the logs end at %v", ends)
+	if lastIndexes, _ := openAndVerify(t, dir, 100); !slices.Equal(lastIndexes, []uint64{11, 11, 11}) {
+		t.Errorf("the logs end at %v", lastIndexes)
 	}
 }
 
-// TestAnIdleStoreHearsOfWhatWasTrimmed trims a log by a small write: the space that it gives back
-// is Badger's, which must hear of it though nothing else is written.
-func TestAnIdleStoreHearsOfWhatWasTrimmed(t *testing.T) {
-	s, states := begun(t)
+// A buffered trim must reach Badger without further writes, so that its space is freed.
+func TestReclaimFlushesBufferedTrim(t *testing.T) {
+	s, states := newTestStore(t)
 	for range 5 {
-		grow(t, s, states, 2000)
+		appendToAll(t, s, states, 2000)
 	}
 	states[0].Start = storage.Position{Index: 13, Term: 5}
 	a := storage.Append{State: states[0], Checkpoint: &storage.Checkpoint{Position: states[0].Start, Conf: &raftpb.ConfState{Voters: []uint64{1}}}}
@@ -386,6 +382,6 @@ func TestAnIdleStoreHearsOfWhatWasTrimmed(t *testing.T) {
 		}
 	}
 	if got := s.base.ReplicaStatus(1).State.Start.Index; got != 13 {
-		t.Errorf("in Badger's store the log begins behind %d, want 13", got)
+		t.Errorf("log start in Badger = %d, want 13", got)
 	}
 }

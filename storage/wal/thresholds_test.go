@@ -12,13 +12,13 @@ import (
 // nextWrite returns a write that appends one entry of size bytes, and advances state.
 func nextWrite(state *storage.State, size int) writeBatch {
 	state.Last.Index++
-	return writeBatch{appends: []storage.Append{{State: *state, Entries: []*raftpb.Entry{entry(*state, size)}}}}
+	return writeBatch{appends: []storage.Append{{State: *state, Entries: []*raftpb.Entry{lastEntry(*state, size)}}}}
 }
 
 func TestRoutingIgnoresEarlierWrites(t *testing.T) {
-	s, states := begun(t)
+	s, states := newTestStore(t)
 	for range 20 {
-		grow(t, s, states, 10)
+		appendToAll(t, s, states, 10)
 	}
 	for size, want := range map[int]bool{bypassBytes - 1: true, bypassBytes: false} {
 		state := states[0]
@@ -29,9 +29,9 @@ func TestRoutingIgnoresEarlierWrites(t *testing.T) {
 }
 
 func TestBufferFlushesOnlyWhenFull(t *testing.T) {
-	s, states := begun(t)
+	s, states := newTestStore(t)
 	for range 20 {
-		grow(t, s, states, 10)
+		appendToAll(t, s, states, 10)
 	}
 	for buffered := s.active.bytes; buffered <= flushBytes; {
 		if err := s.write(nextWrite(&states[0], largeEntryBytes)); err != nil {
@@ -48,10 +48,10 @@ func TestBufferFlushesOnlyWhenFull(t *testing.T) {
 // does not fit, and must be replayed after a crash.
 func TestReplayOversizedRecords(t *testing.T) {
 	const size = 1536 << 10
-	s, states := begun(t)
-	crashed := killed(t, s) // Badger before any flush
+	s, states := newTestStore(t)
+	crashed := crashImage(t, s) // Badger before any flush
 	for range 230 {
-		grow(t, s, states, 3000)
+		appendToAll(t, s, states, 3000)
 	}
 	var w writeBatch
 	for i := range states {
@@ -65,9 +65,9 @@ func TestReplayOversizedRecords(t *testing.T) {
 	if err := s.appendToWAL(w, effects); err != nil || s.segments.current == segment || s.active.writes != 1 {
 		t.Fatalf("the record did not start the other segment; error: %v", err)
 	}
-	copyLog(t, s, crashed)
+	copyWAL(t, s, crashed)
 	want := slices.Repeat([]uint64{states[0].Last.Index}, replicas)
-	if ends, suspect := holds(t, crashed, size/replicas); !slices.Equal(ends, want) || suspect > 0 {
+	if ends, suspect := openAndVerify(t, crashed, size/replicas); !slices.Equal(ends, want) || suspect > 0 {
 		t.Errorf("last indexes are %v, want %v; %d replicas are suspect", ends, want, suspect)
 	}
 }

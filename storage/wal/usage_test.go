@@ -5,25 +5,24 @@ import (
 	"time"
 )
 
-// TestUsageWaitsForNoStalledDisk: a write that hangs in the kernel keeps the writer, or a layer on
-// its way to Badger. Who looks for what is wrong with the node asks for its usage, again and again.
-func TestUsageWaitsForNoStalledDisk(t *testing.T) {
-	s, _ := begun(t)
-	answers := func(what string) {
+// Diagnostics poll Usage, so it must return while a write or flush hangs in the kernel.
+func TestUsageReturnsWhileDiskIsStalled(t *testing.T) {
+	s, _ := newTestStore(t)
+	checkReturns := func(operation string) {
 		t.Helper()
-		answered := make(chan struct{})
-		go func() { _ = s.Usage(); close(answered) }()
+		returned := make(chan struct{})
+		go func() { _ = s.Usage(); close(returned) }()
 		select {
-		case <-answered:
+		case <-returned:
 		case <-time.After(10 * time.Second):
-			t.Errorf("while %s hangs nobody is told how much is stored", what)
+			t.Errorf("Usage blocked while %s was stalled", operation)
 		}
 	}
 	s.writer.Lock()
-	answers("a write")
+	checkReturns("a write")
 	before := s.lastFlush
 	s.lastFlush = &flushJob{done: make(chan struct{})}
 	s.writer.Unlock()
-	answers("a layer")
+	checkReturns("a flush")
 	s.lastFlush = before
 }

@@ -64,21 +64,21 @@ func (j *journaling) Write(w groupcommit.Write) {
 	j.start()
 }
 
-// Writes implements node.Journal.
-func (j *journaling) Writes(all []groupcommit.Write) {
+// WriteAll implements node.Journal.
+func (j *journaling) WriteAll(all []groupcommit.Write) {
 	for _, w := range all {
 		j.Write(w)
 	}
 }
 
-// Unwritten implements node.Journal.
-func (j *journaling) Unwritten() int64 { return j.waits }
+// UnwrittenBytes implements node.Journal.
+func (j *journaling) UnwrittenBytes() int64 { return j.waits }
 
 // Queued implements node.Journal.
 func (j *journaling) Queued() (writes int, bytes int64) { return 0, 0 }
 
-// Busy implements node.Journal.
-func (j *journaling) Busy() time.Duration { return 0 }
+// CommitElapsed implements node.Journal.
+func (j *journaling) CommitElapsed() time.Duration { return 0 }
 
 // Close implements node.Journal.
 func (j *journaling) Close() { j.closed = true }
@@ -93,7 +93,7 @@ func (j *journaling) start() {
 
 // begin writes a group; until it is synced it is there to be read and lost in a crash.
 func (j *journaling) begin() {
-	n := groupcommit.Fitting(j.queue, groupBytes)
+	n := groupcommit.NextGroupSize(j.queue, groupBytes)
 	group := j.queue[:n:n]
 	j.queue = j.queue[n:]
 	for _, appends := range groupcommit.Merge(group) {

@@ -110,7 +110,7 @@ func (s *SpaceMonitor) MaintainBallast() {
 
 // LogStall logs the start or end of a slow disk sync.
 func LogStall(log *slog.Logger, st groupcommit.Stall) {
-	attributes := []any{"elapsed", st.Took, "writes", st.Writes, "bytes", st.Bytes, "queued_bytes", st.Behind}
+	attributes := []any{"elapsed", st.Elapsed, "writes", st.Writes, "bytes", st.Bytes, "queued_bytes", st.QueuedBytes}
 	if st.Ended {
 		log.Warn("slow disk sync completed", attributes...)
 		return

@@ -193,9 +193,9 @@ type syncWriter struct {
 	store storage.Store
 }
 
-func (d syncWriter) Write(w groupcommit.Write) { d.Writes([]groupcommit.Write{w}) }
+func (d syncWriter) Write(w groupcommit.Write) { d.WriteAll([]groupcommit.Write{w}) }
 
-func (d syncWriter) Writes(all []groupcommit.Write) {
+func (d syncWriter) WriteAll(all []groupcommit.Write) {
 	for _, w := range all {
 		if err := d.store.Write([]storage.Append{w.Append}); err != nil {
 			d.t.Fatal(err)
@@ -214,7 +214,7 @@ func TestJoinResumesAfterCrash(t *testing.T) {
 	old, in := storage.Append{State: storage.State{RaftGroup: 300, Replica: 5}}, metaOn4(12)
 	store := memory.New()
 	d := syncWriter{t, store}
-	d.Writes([]groupcommit.Write{{Append: old}, {Append: replicamgr.InitialAppend(metadata.PlacedReplica{Partition: in, Replica: in.Replicas[0]})}})
+	d.WriteAll([]groupcommit.Write{{Append: old}, {Append: replicamgr.InitialAppend(metadata.PlacedReplica{Partition: in, Replica: in.Replicas[0]})}})
 	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: &seedTransport{}, Log: slog.New(slog.DiscardHandler)})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, RetiredIncarnation: 6})
 	hosted, err := replicamgr.New(nodeCtx, nil, replicamgr.Options{Disk: store, Writer: d, Host: d})

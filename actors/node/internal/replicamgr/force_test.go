@@ -19,8 +19,8 @@ import (
 // stuckWriter never completes a write, like a writer whose store has failed.
 type stuckWriter struct{}
 
-func (stuckWriter) Write(groupcommit.Write)    {}
-func (stuckWriter) Writes([]groupcommit.Write) {}
+func (stuckWriter) Write(groupcommit.Write)      {}
+func (stuckWriter) WriteAll([]groupcommit.Write) {}
 
 // When the node fails, a goroutine in flushWrites must exit. It must neither block shutdown nor
 // continue.

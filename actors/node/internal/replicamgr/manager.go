@@ -21,7 +21,7 @@ import (
 // GroupCommitWriter persists appends asynchronously.
 type GroupCommitWriter interface {
 	Write(groupcommit.Write)
-	Writes([]groupcommit.Write)
+	WriteAll([]groupcommit.Write)
 }
 
 // LeaderTracker receives the leadership changes of local replicas.
@@ -145,7 +145,7 @@ func (mgr *Manager) Write(appends []storage.Append) {
 		writes[i] = groupcommit.Write{Append: a}
 	}
 	writes[len(writes)-1].Done = func() { close(done) }
-	mgr.Writer.Writes(writes)
+	mgr.Writer.WriteAll(writes)
 	mgr.awaitDurable(done)
 }
 

@@ -72,7 +72,7 @@ func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		// quarantine must survive a restart
 		Append: storage.Append{State: storage.State{RaftGroup: s, Replica: r}, Quarantine: true},
 		// rejected only if the replica was never stored
-		Refused: func(error) {},
+		OnRejected: func(error) {},
 		Done: func() {
 			if s == metadata.MetaRaftGroup {
 				h.mgr.nodeCtx.FatalUnlessStopping(cause)

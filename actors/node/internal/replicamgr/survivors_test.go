@@ -210,7 +210,7 @@ type syncWriter struct{ disk storage.Store }
 
 func (d syncWriter) Write(w groupcommit.Write) {
 	if err := d.disk.Write([]storage.Append{w.Append}); err != nil {
-		w.Refused(err)
+		w.OnRejected(err)
 		return
 	}
 	if w.Done != nil {
@@ -218,7 +218,7 @@ func (d syncWriter) Write(w groupcommit.Write) {
 	}
 }
 
-func (d syncWriter) Writes(all []groupcommit.Write) {
+func (d syncWriter) WriteAll(all []groupcommit.Write) {
 	for _, w := range all {
 		d.Write(w)
 	}

@@ -45,7 +45,7 @@ func (bare) LocalLevel() diskspace.Level                             { return 0 
 func (bare) Free() int64                                             { return 0 }
 func (bare) ScrubStats() logmgr.ScrubStats                           { return logmgr.ScrubStats{} }
 func (bare) Queued() (int, int64)                                    { return 0, 0 }
-func (bare) Busy() time.Duration                                     { return 0 }
+func (bare) CommitElapsed() time.Duration                            { return 0 }
 func (bare) Read() server.Reading                                    { return server.Reading{} }
 
 // slowly tells of transactions when time is up: one of their coordinators does not answer.

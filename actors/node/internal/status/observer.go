@@ -66,7 +66,7 @@ type GroupCommitWriter interface {
 	// This method returns the writes and bytes waiting for the next group commit.
 	Queued() (writes int, bytes int64)
 	// This method returns the elapsed time of the group commit in progress.
-	Busy() time.Duration
+	CommitElapsed() time.Duration
 }
 
 // Server provides the Kafka server's statistics.

@@ -128,7 +128,7 @@ func (o *Observer) waitingNow() (found []waiting) {
 		}
 		found = append(found, w)
 	})
-	if o.Writer.Busy() > waitsEvery {
+	if o.Writer.CommitElapsed() > waitsEvery {
 		found = append(found, waiting{phase: health.Syncing, detail: "the disk, for one transaction"})
 	}
 	return found

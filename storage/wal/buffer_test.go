@@ -8,10 +8,10 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// That entries are cold is not stored in the log, and comes to Badger all the same: as the newest
-// append of their replica says it.
-func TestALayerKnowsWhatIsCold(t *testing.T) {
-	s, states := begun(t)
+// Append.Cold is not stored in the WAL, but the flush uses the value from the replica's last
+// append.
+func TestBufferPreservesColdHint(t *testing.T) {
+	s, states := newTestStore(t)
 	state := states[0]
 	for _, cold := range []bool{true, false, true} {
 		state.Last.Index++
@@ -20,7 +20,7 @@ func TestALayerKnowsWhatIsCold(t *testing.T) {
 			t.Fatal(err)
 		}
 		if all := s.active.appends(); len(all) != 1 || all[0].Cold != cold {
-			t.Fatalf("after an append that is cold: %v, Badger would be given %+v", cold, all)
+			t.Fatalf("after append with Cold=%v, buffer has %+v", cold, all)
 		}
 	}
 }

@@ -25,41 +25,41 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// TestKilledAtAnyMoment kills a process again and again, while it writes, reads, tidies, closes the
-// store and opens it, and compares what is then there with a model: it holds all that was
-// acknowledged, and of the write under way all or nothing.
-func TestKilledAtAnyMoment(t *testing.T) {
+// The test repeatedly kills a process while it writes, reads, reclaims, closes or opens the store,
+// then compares the store with a model. Acknowledged writes must survive and the in-flight write
+// must be atomic.
+func TestRecoveryAfterRandomKill(t *testing.T) {
 	rounds := 4
 	if n, err := strconv.Atoi(os.Getenv("TROUPE_KILL_ROUNDS")); err == nil {
 		rounds = n
 	}
 	dir, model, done := t.TempDir(), memory.New(), uint64(0)
 	for round := range rounds {
-		acked := killedAfter(t, dir, done, round%2*(30+rand.IntN(60)))
+		acked := runAndKillChild(t, dir, done, round%2*(30+rand.IntN(60)))
 		for done < acked {
 			done++
-			perform(t, model, done)
+			applyStep(t, model, done)
 		}
-		for look, open := range []func() (*Store, error){
+		for attempt, open := range []func() (*Store, error){
 			func() (*Store, error) { return Inspect(dir) },
 			func() (*Store, error) { return Open(testOptions(t, dir)) },
 		} {
 			_, missing := os.Stat(filepath.Join(dir, "MANIFEST"))
-			if missing != nil && done == 0 && look == 0 {
-				continue // it was killed before there was a store to look at
+			if missing != nil && done == 0 && attempt == 0 {
+				continue // killed before the store was created
 			}
 			s, err := open()
 			if err != nil {
 				t.Fatalf("round %d, after step %d: %v", round, done, err)
 			}
-			if before := compare(s, model); before != nil && done == acked {
+			if before := compareStores(s, model); before != nil && done == acked {
 				done++
-				perform(t, model, done)
-				if err := compare(s, model); err != nil {
+				applyStep(t, model, done)
+				if err := compareStores(s, model); err != nil {
 					t.Fatalf("round %d: the store is neither at step %d: %v\nnor at step %d: %v", round, acked, before, done, err)
 				}
 			} else if before != nil {
-				t.Fatalf("round %d: what is looked at is at step %d, and what is opened is not: %v", round, done, before)
+				t.Fatalf("round %d: Inspect matches step %d, but Open does not: %v", round, done, before)
 			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
@@ -67,21 +67,21 @@ func TestKilledAtAnyMoment(t *testing.T) {
 		}
 	}
 	if done < 50 {
-		t.Errorf("%d steps were done: the test shows nothing", done)
+		t.Errorf("completed %d steps, want at least 50", done)
 	}
 	t.Logf("%d steps", done)
 }
 
-// killDir and killStep tell the test binary that it is to be killed: where to write, and how much
-// was done there already.
-const killDir, killStep = "TROUPE_COMMITLOG_KILL_DIR", "TROUPE_COMMITLOG_KILL_STEP"
+// killDirEnv and killStepEnv run the test binary as the child and specify its directory and last
+// completed step.
+const killDirEnv, killStepEnv = "TROUPE_COMMITLOG_KILL_DIR", "TROUPE_COMMITLOG_KILL_STEP"
 
-// killedAfter runs the child for so many steps, or not even until the store is open, kills it a
-// little later, and returns its last step that was acknowledged.
-func killedAfter(t *testing.T, dir string, done uint64, effects int) uint64 {
+// runAndKillChild kills the child shortly after the given number of steps, or during startup if it
+// is 0. It returns the last acknowledged step.
+func runAndKillChild(t *testing.T, dir string, done uint64, steps int) uint64 {
 	t.Helper()
 	child := exec.Command(os.Args[0])
-	child.Env = append(os.Environ(), killDir+"="+dir, killStep+"="+strconv.FormatUint(done, 10))
+	child.Env = append(os.Environ(), killDirEnv+"="+dir, killStepEnv+"="+strconv.FormatUint(done, 10))
 	child.Stderr = os.Stderr
 	out, err := child.StdoutPipe()
 	if err == nil {
@@ -91,78 +91,78 @@ func killedAfter(t *testing.T, dir string, done uint64, effects int) uint64 {
 		t.Fatal(err)
 	}
 	lines := bufio.NewScanner(out)
-	if !lines.Scan() { // it begins
-		t.Fatal("the child said nothing")
+	if !lines.Scan() { // startup line
+		t.Fatal("child produced no output")
 	}
 	kill := func() {
 		time.AfterFunc(time.Duration(rand.IntN(100_000))*time.Microsecond, func() { _ = child.Process.Kill() })
 	}
-	if effects == 0 {
+	if steps == 0 {
 		kill()
 	}
 	for lines.Scan() {
-		if effects--; effects == 0 {
+		if steps--; steps == 0 {
 			kill()
 		}
 		if done, err = strconv.ParseUint(lines.Text(), 10, 64); err != nil {
-			t.Errorf("the child says %q", lines.Text())
+			t.Errorf("unexpected child output %q", lines.Text())
 		}
 	}
 	if err := child.Wait(); child.ProcessState.Exited() {
-		t.Fatalf("the child ended by itself: %v", err)
+		t.Fatalf("child exited before it was killed: %v", err)
 	}
 	return done
 }
 
-// untilKilled is the child.
-func untilKilled(dir string) {
-	die := func(err error) {
+// killChildMain runs the child's workload until the process is killed.
+func killChildMain(dir string) {
+	exitOnError := func(err error) {
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "the child:", err)
 			os.Exit(1)
 		}
 	}
-	done, err := strconv.ParseUint(os.Getenv(killStep), 10, 64)
-	die(err)
+	done, err := strconv.ParseUint(os.Getenv(killStepEnv), 10, 64)
+	exitOnError(err)
 	model := memory.New()
 	for n := range done {
-		die(next(model, n+1)(model))
+		exitOnError(randomStep(model, n+1)(model))
 	}
 	fmt.Println("begun")
-	o := badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: die, ValueLogBytes: 64 << 20}
+	o := badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: exitOnError, ValueLogBytes: 64 << 20}
 	s, err := Open(o)
-	die(err)
+	exitOnError(err)
 	for {
 		done++
-		do := next(model, done)
-		die(do(s))
-		die(do(model))
+		do := randomStep(model, done)
+		exitOnError(do(s))
+		exitOnError(do(model))
 		fmt.Println(done)
 		switch rand.IntN(400) {
 		case 0:
-			die(s.Close())
+			exitOnError(s.Close())
 			s, err = Open(o)
-			die(err)
+			exitOnError(err)
 		case 1:
 			_ = s.Usage()
 		case 2, 3, 4:
 			_, err := s.Reclaim()
-			die(err)
+			exitOnError(err)
 		case 5, 6, 7, 8:
-			die(compare(s, model))
+			exitOnError(compareStores(s, model))
 		}
 	}
 }
 
-func perform(t *testing.T, model *memory.Store, step uint64) {
+func applyStep(t *testing.T, model *memory.Store, step uint64) {
 	t.Helper()
-	if err := next(model, step)(model); err != nil {
+	if err := randomStep(model, step)(model); err != nil {
 		t.Fatalf("step %d: %v", step, err)
 	}
 }
 
-// next returns what is done in a step, which follows from its number and from what the model holds.
-func next(model *memory.Store, step uint64) func(storage.Store) error {
+// randomStep returns an operation that is determined by the step number and the model's state.
+func randomStep(model *memory.Store, step uint64) func(storage.Store) error {
 	random := rand.New(rand.NewPCG(step, 7))
 	if step == 1 || random.IntN(12) == 0 {
 		n := storage.Node{NodeID: 3, Incarnation: 7 + step/1000, Peers: map[storage.NodeID]storage.Run{}}
@@ -171,34 +171,34 @@ func next(model *memory.Store, step uint64) func(storage.Store) error {
 		}
 		return func(s storage.Store) error { return s.WriteNode(n) }
 	}
-	held, _ := model.Replicas()
+	states, _ := model.Replicas()
 	var all []storage.Append
 	for r := range storage.ReplicaID(4) {
 		if random.IntN(3) == 0 || r == 0 {
-			all = append(all, changed(model, held, r+1, step, random))
+			all = append(all, randomAppend(model, states, r+1, step, random))
 		}
 	}
 	return func(s storage.Store) error { return s.Write(all) }
 }
 
-// changed returns an append to the replica in a place, which is another one after each removal.
-func changed(model *memory.Store, held []storage.State, place storage.ReplicaID, step uint64, random *rand.Rand) storage.Append {
-	at := slices.IndexFunc(held, func(s storage.State) bool { return s.Replica%4 == place%4 })
+// randomAppend returns an append for the replica in slot, which gets a new ID after each removal.
+func randomAppend(model *memory.Store, states []storage.State, slot storage.ReplicaID, step uint64, random *rand.Rand) storage.Append {
+	at := slices.IndexFunc(states, func(s storage.State) bool { return s.Replica%4 == slot%4 })
 	if at < 0 {
-		for model.IsRemoved(place) {
-			place += 4
+		for model.IsRemoved(slot) {
+			slot += 4
 		}
 		p := storage.Position{Index: 10, Term: step}
-		return storage.Append{State: storage.State{RaftGroup: 9, Replica: place, Term: step, Start: p, Last: p}, Checkpoint: checkpoint(p, 0)}
+		return storage.Append{State: storage.State{RaftGroup: 9, Replica: slot, Term: step, Start: p, Last: p}, Checkpoint: checkpoint(p, 0)}
 	}
-	state := held[at]
+	state := states[at]
 	c, _ := model.Checkpoint(state.Replica)
 	state.Term = step
 	a := storage.Append{}
 	grow := func(from, n uint64, size int) {
 		for i := range n {
 			state.Last = storage.Position{Index: from + i, Term: step}
-			a.Entries = append(a.Entries, entry(state, size+int(i%9)))
+			a.Entries = append(a.Entries, lastEntry(state, size+int(i%9)))
 		}
 	}
 	term := func(index uint64) storage.Position {
@@ -244,8 +244,8 @@ func checkpoint(p storage.Position, size int) *storage.Checkpoint {
 	return &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{Voters: []uint64{1, p.Index}}, Machine: make([]byte, size)}
 }
 
-// compare returns what a store holds that the model does not, or the other way round.
-func compare(s, model storage.Store) error {
+// compareStores returns an error that describes the first difference between s and model.
+func compareStores(s, model storage.Store) error {
 	n, err := s.Node()
 	m, err2 := model.Node()
 	if !errors.Is(err, err2) || err == nil && !reflect.DeepEqual(n, m) {
@@ -254,10 +254,10 @@ func compare(s, model storage.Store) error {
 	if bad := s.SuspectReplicas(); len(bad) > 0 {
 		return fmt.Errorf("suspect: %v", slices.Collect(maps.Values(bad)))
 	}
-	is, err := s.Replicas()
+	got, err := s.Replicas()
 	want, _ := model.Replicas()
-	if err != nil || !slices.Equal(is, want) {
-		return fmt.Errorf("the replicas are %+v, %v, want %+v", is, err, want)
+	if err != nil || !slices.Equal(got, want) {
+		return fmt.Errorf("the replicas are %+v, %v, want %+v", got, err, want)
 	}
 	for _, state := range want {
 		if err := compareReplica(s, model, state); err != nil {

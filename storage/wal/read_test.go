@@ -10,13 +10,13 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// TestReadersSeeOneMoment has a log overwritten again and again, by small writes and by large ones,
-// while others read all of it: what they get is the log as one of the writes left it.
-func TestReadersSeeOneMoment(t *testing.T) {
+// While small and large writes overwrite a log, every read must return the state after one of the
+// writes.
+func TestConcurrentReadsAreConsistent(t *testing.T) {
 	const first, last, writes = 11, 60, 120
-	s, states := begun(t)
+	s, states := newTestStore(t)
 	from := func(write uint64) uint64 { return first + write*7919%37 }
-	wrote := func(index, upTo uint64) uint64 { // the write that an entry is of
+	lastWriterOf := func(index, upTo uint64) uint64 { // the last write up to upTo that covered index
 		for upTo > 0 && from(upTo) > index {
 			upTo--
 		}
@@ -58,8 +58,8 @@ func TestReadersSeeOneMoment(t *testing.T) {
 				}
 				now := got[len(got)-1].GetTerm() - 5
 				for _, e := range got {
-					if is := e.GetTerm() - 5; is != wrote(e.GetIndex(), now) {
-						t.Errorf("entry %d is of write %d, and the last one of write %d", e.GetIndex(), is, now)
+					if is := e.GetTerm() - 5; is != lastWriterOf(e.GetIndex(), now) {
+						t.Errorf("inconsistent read: entry %d is from write %d, but the last entry is from write %d", e.GetIndex(), is, now)
 						return
 					}
 				}
@@ -69,7 +69,7 @@ func TestReadersSeeOneMoment(t *testing.T) {
 	var failed error
 	for write := range uint64(writes) {
 		if failed = errors.Join(failed, overwrite(write+1)); write%5 == 4 {
-			_ = s.Usage() // which has a layer settled
+			_ = s.Usage() // forces a flush
 		}
 	}
 	close(done)

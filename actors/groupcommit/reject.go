@@ -1,0 +1,116 @@
+package groupcommit
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// isRejection reports whether err means that the store rejected a Write without applying it. After
+// other errors the outcome is unknown.
+func isRejection(err error) bool {
+	return errors.Is(err, storage.ErrInvalidAppend) || errors.Is(err, storage.ErrRemoved)
+}
+
+// isLogWrite reports whether w is neither a removal nor a quarantine.
+func (w Write) isLogWrite() bool { return !w.Append.Remove && !w.Append.Quarantine }
+
+// filterRejected fails the log writes of previously rejected replicas and returns the remaining
+// writes.
+func (j *Writer) filterRejected(g []Write) []Write {
+	if len(j.rejected) == 0 {
+		return g
+	}
+	accepted := make([]Write, 0, len(g))
+	for _, w := range g {
+		if err := j.rejected[w.Append.State.Replica]; err != nil && w.OnRejected != nil && w.isLogWrite() {
+			w.OnRejected(err)
+			continue
+		}
+		accepted = append(accepted, w)
+	}
+	return accepted
+}
+
+// writeGroup persists g and returns the writes that became durable. If the store rejects the group,
+// it retries each replica separately, so that one invalid append does not affect other Raft groups.
+func (j *Writer) writeGroup(g []Write) ([]Write, error) {
+	err := j.writeMerged(g)
+	if !isRejection(err) {
+		return g, err
+	}
+	rejected := make([]bool, len(g))
+	for _, r := range replicaIDs(g) {
+		if err := j.retryReplica(g, r, rejected); err != nil {
+			return nil, err
+		}
+	}
+	var durable []Write
+	for i, w := range g {
+		if !rejected[i] {
+			durable = append(durable, w)
+		}
+	}
+	return durable, nil
+}
+
+// retryReplica persists the writes of replica r. On rejection it fails the log writes and retries
+// the rest; if those are rejected too, it fails them. Failed writes are marked in rejected.
+func (j *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) error {
+	for logWritesOnly := true; ; logWritesOnly = false {
+		err := j.writeMerged(writesForReplica(g, r, rejected))
+		if !isRejection(err) {
+			return err
+		}
+		for i, w := range g {
+			if w.Append.State.Replica != r || rejected[i] || logWritesOnly && !w.isLogWrite() {
+				continue
+			}
+			if w.OnRejected == nil {
+				return err
+			}
+			rejected[i] = true
+			w.OnRejected(err)
+		}
+		j.markRejected(r, err)
+	}
+}
+
+func (j *Writer) markRejected(r storage.ReplicaID, err error) {
+	if j.rejected == nil {
+		j.rejected = make(map[storage.ReplicaID]error)
+	}
+	j.rejected[r] = err
+}
+
+// writeMerged merges g and writes the resulting transactions.
+func (j *Writer) writeMerged(g []Write) error {
+	for _, appends := range Merge(g) {
+		if err := j.writeTransaction(appends, g); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replicaIDs returns the distinct replica IDs in g, in order of first appearance. Barriers have ID
+// 0.
+func replicaIDs(g []Write) (all []storage.ReplicaID) {
+	for _, w := range g {
+		if r := w.Append.State.Replica; !slices.Contains(all, r) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// writesForReplica returns the writes of r that are not marked in rejected.
+func writesForReplica(g []Write, r storage.ReplicaID, rejected []bool) (writes []Write) {
+	for i, w := range g {
+		if w.Append.State.Replica == r && !rejected[i] {
+			writes = append(writes, w)
+		}
+	}
+	return writes
+}

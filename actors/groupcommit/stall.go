@@ -1,0 +1,38 @@
+package groupcommit
+
+import (
+	"time"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// Stall describes a transaction that exceeded Options.StallThreshold.
+type Stall struct {
+	Writes      int
+	Bytes       int64 // of entry data
+	QueuedBytes int64 // entry data waiting for later transactions
+	Elapsed     time.Duration
+	Ended       bool // false while the transaction is in flight
+}
+
+// UnwrittenBytes returns the size of submitted entry data that is not yet durable, including the
+// current transaction.
+func (j *Writer) UnwrittenBytes() int64 { return j.unwritten.Load() }
+
+// writeTransaction writes appends to the store and calls OnStall if that is slow.
+func (j *Writer) writeTransaction(appends []storage.Append, g []Write) error {
+	if j.options.StallThreshold == 0 || j.options.OnStall == nil {
+		return j.store.Write(appends)
+	}
+	begin := time.Now()
+	stall := func(ended bool) {
+		bytes := dataBytes(g)
+		j.options.OnStall(Stall{len(g), bytes, j.UnwrittenBytes() - bytes, time.Since(begin), ended})
+	}
+	timer := time.AfterFunc(j.options.StallThreshold, func() { stall(false) })
+	err := j.store.Write(appends)
+	if !timer.Stop() {
+		stall(true)
+	}
+	return err
+}

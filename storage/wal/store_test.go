@@ -1,0 +1,122 @@
+package wal
+
+import (
+	"bytes"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// The size estimate of a write excludes the node record. O_DIRECT writes must be aligned for any
+// record size.
+func TestWriteNodeRecordSizes(t *testing.T) {
+	s, _ := newTestStore(t)
+	n := storage.Node{NodeID: 3, Peers: map[storage.NodeID]storage.Run{}}
+	for id := range storage.NodeID(140) {
+		n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63}
+		for version := range uint64(2) { // the first write adds a peer and bypasses the WAL
+			n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63, DurableVersion: version << 40}
+			if err := s.WriteNode(n); err != nil {
+				t.Fatalf("%d peers: %v", id+1, err)
+			}
+			n.Peers = maps.Clone(n.Peers)
+		}
+	}
+}
+
+// The test continuously trims as much as it appends, on a log larger than a write buffer.
+func TestDeletionsKeepUpWithABusyStore(t *testing.T) {
+	s, states := newTestStore(t)
+	for range 600 {
+		appendAndTrim(t, s, &states[0], 50, 8000)
+	}
+	if s.base.ReplicaStatus(1).State.Last.Index < 10_000 {
+		t.Fatal("test setup: too few entries were flushed to Badger")
+	}
+	if err := s.waitForFlush(); err != nil {
+		t.Fatal(err)
+	}
+	if s.base.NeedsReclaim() {
+		t.Error("trimmed entries were not deleted")
+	}
+}
+
+// After a large trim, writes are too small to fill a buffer but too frequent for idle cleanup.
+func TestLowWriteRateReclaimsSpace(t *testing.T) {
+	s, states := newTestStore(t)
+	for range 5 {
+		a := storage.Append{}
+		for range 4000 {
+			states[0].Last.Index++
+			a.Entries = append(a.Entries, lastEntry(states[0], 40))
+		}
+		a.State = states[0]
+		if err := s.Write([]storage.Append{a}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	appendAndTrim(t, s, &states[0], 1, 0)
+	if _, err := s.Reclaim(); err != nil { // flushes the trim to Badger
+		t.Fatal(err)
+	}
+	if !s.base.NeedsReclaim() {
+		t.Fatal("test setup: no deletions are pending")
+	}
+	for range 200 {
+		appendToAll(t, s, states, 10)
+		if err := s.waitForFlush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if s.base.NeedsReclaim() {
+		t.Error("trimmed entries were not deleted")
+	}
+}
+
+// appendAndTrim appends entries and trims all but the last retain existing entries.
+func appendAndTrim(t *testing.T, s *Store, state *storage.State, entries int, retain uint64) {
+	t.Helper()
+	a := storage.Append{}
+	state.Start.Index = max(state.Start.Index, state.Last.Index-min(retain, state.Last.Index))
+	for range entries {
+		state.Last.Index++
+		a.Entries = append(a.Entries, lastEntry(*state, 20))
+	}
+	a.State = *state
+	a.Checkpoint = &storage.Checkpoint{Position: state.Start, Conf: &raftpb.ConfState{Voters: []uint64{1}}}
+	if err := s.Write([]storage.Append{a}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The outcome of a failed write is unknown, so later writes must fail. Earlier writes must survive.
+func TestWritesRejectedAfterWALFailure(t *testing.T) {
+	s, states := newTestStore(t)
+	appendToAll(t, s, states, 100)
+	disk := s.segments.files
+	for i := range s.segments.files {
+		s.segments.files[i], _ = os.Open(filepath.Join(dirOf(s), segmentNames[i])) // read-only
+	}
+	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 7, Run: storage.Run{DurableVersion: 1}}); err == nil {
+		t.Fatal("test setup: write to a read-only segment succeeded")
+	}
+	s.segments.files = disk
+	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 8}); err == nil {
+		t.Error("write succeeded after a WAL failure")
+	}
+	if err := s.Close(); err == nil {
+		t.Error("Close succeeded, want an error")
+	}
+	if identity, err := os.ReadFile(filepath.Join(dirOf(s), "NODE")); err != nil || !bytes.Contains(identity, []byte(`"Format":3`)) {
+		t.Errorf("NODE = %.200q, %v; want format 3 while the WAL has unflushed writes", identity, err)
+	}
+	if ends, suspect := openAndVerify(t, dirOf(s), 100); !slices.Equal(ends, []uint64{11, 11, 11}) || suspect > 0 {
+		t.Errorf("the logs end at %v, %d are suspect", ends, suspect)
+	}
+}

@@ -1,0 +1,445 @@
+//go:build !race
+
+package wal
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
+)
+
+// These variables run the test binary as the fault injection child and specify its directory and
+// last step. It resumes after the step in killStepEnv.
+const failDirEnv, failUntilEnv = "TROUPE_COMMITLOG_FAIL_DIR", "TROUPE_COMMITLOG_FAIL_UNTIL"
+
+// The child runs failSteps steps and reopens the store at failReopen. The initial run is killed at
+// failKilled.
+const failSteps, failReopen, failKilled = 80, 70, 60
+
+func init() {
+	if dir := os.Getenv(failDirEnv); dir != "" {
+		faultChildMain(dir)
+	}
+}
+
+// faultChildMain runs the child's workload and exits on the first error.
+func faultChildMain(dir string) {
+	exitOnError := func(err error) {
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "ended:", err)
+			os.Exit(1)
+		}
+	}
+	done, err := strconv.ParseUint(os.Getenv(killStepEnv), 10, 64)
+	exitOnError(err)
+	until, err := strconv.ParseUint(os.Getenv(failUntilEnv), 10, 64)
+	exitOnError(err)
+	killed := done == 0 // the initial run, whose directory the other runs copy
+	model := memory.New()
+	for n := range done {
+		exitOnError(heavyStep(model, n+1)(model))
+	}
+	s := openInChild(dir, exitOnError)
+	for done < until {
+		done++
+		do := heavyStep(model, done)
+		exitOnError(do(s))
+		exitOnError(do(model))
+		fmt.Println(done)
+		if done%7 == 0 {
+			_, err := s.Reclaim()
+			exitOnError(err)
+		}
+		if done == failReopen {
+			waitForReclaim(s, exitOnError)
+			exitOnError(s.Close())
+			s = openInChild(dir, exitOnError)
+		}
+	}
+	if killed {
+		<-time.After(time.Minute) // wait to be killed at exactly this step
+	}
+	exitOnError(s.Close())
+	os.Exit(0)
+}
+
+// corruptPrefix starts an output line in which the child reports corruption.
+const corruptPrefix = "corrupt: "
+
+func openInChild(dir string, exitOnError func(error)) *Store {
+	s, err := Open(badger.Options{Dir: dir, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)), Fatal: exitOnError, ValueLogBytes: 64 << 20})
+	if errors.Is(err, storage.ErrCorrupt) {
+		fmt.Printf("%s%q\n", corruptPrefix, err)
+	}
+	exitOnError(err)
+	for _, err := range s.SuspectReplicas() {
+		fmt.Printf("%s%q\n", corruptPrefix, err)
+	}
+	return s
+}
+
+// waitForReclaim calls Reclaim until a value log file is freed, for at most 8 seconds.
+func waitForReclaim(s *Store, exitOnError func(error)) {
+	poll := time.NewTicker(10 * time.Millisecond)
+	defer poll.Stop()
+	for begin := time.Now(); time.Since(begin) < 8*time.Second && s.base.Usage().Reclaimed == 0; <-poll.C {
+		_, err := s.Reclaim()
+		exitOnError(err)
+	}
+}
+
+// heavyStep is like randomStep, but every third step fills Badger's memtable or value log.
+func heavyStep(model *memory.Store, step uint64) func(storage.Store) error {
+	states, _ := model.Replicas()
+	size, n := 900, uint64(700)
+	switch {
+	case step%3 != 0 || len(states) == 0:
+		return randomStep(model, step)
+	case step%2 == 0:
+		size, n = 1<<20, 8
+	}
+	state := states[int(step)%len(states)]
+	a := storage.Append{Checkpoint: &storage.Checkpoint{Position: state.Last, Conf: &raftpb.ConfState{Voters: []uint64{step}}}}
+	state.Start = state.Last
+	for range n {
+		state.Last = storage.Position{Index: state.Last.Index + 1, Term: step}
+		a.Entries = append(a.Entries, lastEntry(state, size))
+	}
+	a.State = state
+	return func(s storage.Store) error { return s.Write([]storage.Append{a}) }
+}
+
+// fault fails the given occurrence of a kind of system call and, if always is set, all later
+// occurrences.
+type fault struct {
+	kind   string // see kindOf
+	number int
+	always bool
+	errno  unix.Errno
+}
+
+func (f fault) String() string {
+	name := fmt.Sprintf("%s %d %s", f.kind, f.number, unix.ErrnoName(f.errno))
+	if f.always {
+		name += " always"
+	}
+	return strings.ReplaceAll(name, " ", "_")
+}
+
+var digits = regexp.MustCompile(`[0-9]+`)
+
+// kindOf groups calls by system call name and file type.
+func kindOf(c syscallfault.Call) string {
+	return c.Name + " " + digits.ReplaceAllString(filepath.Base(c.Path), "N")
+}
+
+// errnoOf returns a realistic error for a kind of call.
+func errnoOf(kind string) unix.Errno {
+	switch name, _, _ := strings.Cut(kind, " "); name {
+	case "open":
+		return unix.EMFILE
+	case "mmap", "munmap":
+		return unix.ENOMEM
+	case "ftruncate", "write", "mkdir", "rename":
+		return unix.ENOSPC
+	}
+	return unix.EIO
+}
+
+// childResult is the outcome of a child process.
+type childResult struct {
+	acked       uint64   // last acknowledged step
+	hung        bool     // the child timed out
+	corruptions []string // reported by the child
+	stderr      string
+	counts      map[string]int // system calls by kind
+}
+
+// forkMu prevents opening a store during a fork, because the child inherits directory locks until
+// exec.
+var forkMu sync.Mutex
+
+// runFaultChild runs steps (done, until] in a child process and injects f.
+func runFaultChild(t *testing.T, dir string, done, until uint64, f fault) childResult {
+	t.Helper()
+	r := childResult{acked: done, counts: map[string]int{}}
+	var stderr strings.Builder
+	child := exec.Command(os.Args[0])
+	child.Env = append(os.Environ(), failDirEnv+"="+dir, killStepEnv+"="+strconv.FormatUint(done, 10), failUntilEnv+"="+strconv.FormatUint(until, 10))
+	child.Stderr = &stderr
+	out, err := child.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var mu sync.Mutex // guards counts
+	forkMu.Lock()
+	err = syscallfault.Start(child, func(c syscallfault.Call) unix.Errno {
+		if !strings.HasPrefix(c.Path, dir) {
+			return 0
+		}
+		kind := kindOf(c)
+		mu.Lock()
+		defer mu.Unlock()
+		r.counts[kind]++
+		if n := r.counts[kind]; kind == f.kind && (n == f.number || f.always && n > f.number) {
+			return f.errno
+		}
+		return 0
+	})
+	forkMu.Unlock()
+	if errors.Is(err, syscallfault.ErrUnsupported) {
+		t.Skip(err)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	hung := make(chan struct{})
+	timeout := time.AfterFunc(time.Minute, func() {
+		close(hung)
+		_ = child.Process.Signal(unix.SIGQUIT)
+	})
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		if reason, ok := strings.CutPrefix(lines.Text(), corruptPrefix); ok {
+			r.corruptions = append(r.corruptions, reason)
+		} else if r.acked, err = strconv.ParseUint(lines.Text(), 10, 64); err != nil {
+			t.Errorf("unexpected child output %q", lines.Text())
+		}
+		if done == 0 && r.acked == until {
+			_ = child.Process.Kill()
+		}
+	}
+	_ = child.Wait()
+	if !timeout.Stop() {
+		<-hung
+		r.hung = true
+	}
+	r.stderr = stderr.String()
+	mu.Lock()
+	defer mu.Unlock()
+	r.counts = maps.Clone(r.counts)
+	return r
+}
+
+// verifyAcked checks that the store matches the model after step acked or the following, in-flight
+// step.
+func verifyAcked(t *testing.T, dir string, acked uint64) error {
+	t.Helper()
+	model := memory.New()
+	do := func(step uint64) {
+		if err := heavyStep(model, step)(model); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for n := range acked {
+		do(n + 1)
+	}
+	forkMu.Lock()
+	s, err := Open(testOptions(t, dir))
+	forkMu.Unlock()
+	if err != nil {
+		return err
+	}
+	if err = compareStores(s, model); err != nil && acked < failSteps {
+		if do(acked + 1); compareStores(s, model) == nil {
+			err = nil
+		}
+	}
+	return errors.Join(err, s.Close())
+}
+
+// injectAndVerify runs the child with f on a copy of directory begin, and verifies the result.
+func (f fault) injectAndVerify(t *testing.T, begin string, done uint64) {
+	dir := copyDir(t, begin)
+	r := runFaultChild(t, dir, done, failSteps, f)
+	if r.hung {
+		t.Error("child timed out")
+	}
+	if len(r.corruptions) > 0 && !strings.HasPrefix(f.kind, "read ") {
+		t.Errorf("child reported corruption: %s", r.corruptions)
+	}
+	if err := verifyAcked(t, dir, r.acked); err != nil {
+		t.Errorf("store lost writes acknowledged up to step %d: %v", r.acked, err)
+	}
+	if t.Failed() {
+		t.Logf("child stderr:\n%.20000s", r.stderr)
+	}
+}
+
+// After any failed system call, the process must exit or continue without hanging, and all
+// acknowledged writes must survive. TROUPE_FAILING=all tests every kind of call at many points,
+// which takes an hour.
+func TestSyscallFailureLosesNoAckedWrites(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a process for each injected fault")
+	}
+	killed := t.TempDir()
+	done := runFaultChild(t, killed, 0, failKilled, fault{}).acked
+	if done != failKilled {
+		t.Fatalf("child exited early after step %d", done)
+	}
+	all := regressionFaults
+	if os.Getenv("TROUPE_FAILING") == "all" {
+		all = enumerateFaults(t, killed, done)
+	}
+	for _, f := range all {
+		t.Run(f.String(), func(t *testing.T) {
+			t.Parallel()
+			f.injectAndVerify(t, killed, done)
+		})
+	}
+}
+
+// regressionFaults lists faults that once caused data loss, and other fatal faults.
+var regressionFaults = []fault{
+	// Both the inputs and the outputs of a compaction were deleted.
+	{kind: "fsync MANIFEST", number: 2, errno: unix.EIO},
+	{kind: "fsync MANIFEST", number: 3, errno: unix.EIO},
+	// A compaction ignored the error for its output table.
+	{kind: "open N.sst", number: 8, errno: unix.EMFILE},
+	// A stale memtable log resurrected deleted keys.
+	{kind: "munmap N.mem", number: 2, errno: unix.ENOMEM},
+	{kind: "pwrite commit-N.log", number: 9, errno: unix.EIO},
+	{kind: "ftruncate N.mem", number: 2, errno: unix.ENOSPC},
+}
+
+// A second fault occurs while opening and closing the store left by a first fault.
+// TROUPE_FAILING=all fails every call once.
+func TestSyscallFailureDuringOpen(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a process for each injected fault")
+	}
+	killed := t.TempDir()
+	done := runFaultChild(t, killed, 0, failKilled, fault{}).acked
+	before := regressionFaults[:1]
+	if os.Getenv("TROUPE_FAILING") == "all" {
+		before = regressionFaults
+	}
+	for _, f := range before {
+		left := copyDir(t, killed)
+		acked := runFaultChild(t, left, done, failSteps, f).acked
+		all := []fault{{kind: "getdents N", number: 31, errno: unix.EIO}}
+		if os.Getenv("TROUPE_FAILING") == "all" {
+			all = nil
+			for kind, n := range runFaultChild(t, copyDir(t, left), acked, acked, fault{}).counts {
+				for number := range n {
+					all = append(all, fault{kind: kind, number: number + 1, errno: errnoOf(kind)})
+				}
+			}
+		}
+		for _, second := range all {
+			t.Run(f.String()+"_and_"+second.String(), func(t *testing.T) {
+				t.Parallel()
+				dir := copyDir(t, left)
+				if r := runFaultChild(t, dir, acked, acked, second); r.hung || len(r.corruptions) > 0 && !strings.HasPrefix(second.kind, "read ") {
+					t.Errorf("hung: %v; corruption: %v", r.hung, r.corruptions)
+				}
+				if err := verifyAcked(t, dir, acked); err != nil {
+					t.Errorf("store lost writes acknowledged up to step %d: %v", acked, err)
+				}
+			})
+		}
+	}
+}
+
+// An unreadable newest value log file would crash Badger on every start. Open must report
+// corruption instead, and succeed once the file is readable. An unreadable WAL is ignored after a
+// clean close, even if a later startup was interrupted.
+func TestOpenWithUnreadableLogTail(t *testing.T) {
+	dir := t.TempDir()
+	s, err := Open(testOptions(t, dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := storage.Position{Index: 10, Term: 5}
+	a := storage.Append{State: storage.State{RaftGroup: 9, Replica: 1, Term: 5, Start: at, Last: storage.Position{Index: 11, Term: 5}}}
+	a.Entries = []*raftpb.Entry{lastEntry(a.State, 100_000)}
+	if err := errors.Join(s.WriteNode(storage.Node{NodeID: 3}), s.Write([]storage.Append{a}), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	log := fault{kind: "read commit-N.log", number: 1, errno: unix.EIO}
+	for _, c := range []struct {
+		fault
+		exits, corrupt bool
+	}{
+		{log, false, false},
+		// This startup fails after marking the store open.
+		{fault{kind: "open N.vlog", number: 1, errno: unix.EMFILE}, true, false}, {log, false, false},
+		{fault{kind: "read N.vlog", number: 1, errno: unix.EIO}, true, true}, {},
+	} {
+		r := runFaultChild(t, dir, 1, 1, c.fault)
+		if ended := strings.Contains(r.stderr, "ended:"); r.hung || ended != c.exits || (len(r.corruptions) > 0) != c.corrupt {
+			t.Errorf("%v: hung: %v, corruption: %v\n%s", c.fault, r.hung, r.corruptions, r.stderr)
+		}
+	}
+}
+
+// The store runs without a WAL because one segment cannot be created. After a crash, a read error
+// on the other, unused segment must be ignored.
+func TestOpenIgnoresUnreadableDisabledWAL(t *testing.T) {
+	s, states := newTestStore(t)
+	dir := dirOf(s)
+	first := filepath.Join(dir, segmentNames[0])
+	if err := errors.Join(s.Close(), os.Remove(first), os.Mkdir(first, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Open(testOptions(t, dir))
+	if err != nil || s.segments != nil {
+		t.Fatalf("Open = %v, want a store with the WAL disabled", err)
+	}
+	appendToAll(t, s, states, 10)
+	saved := map[string][]byte{"NODE": nil, "FLOOR": nil} // restored later to simulate a crash
+	for name := range saved {
+		if saved[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(s.Close(), os.Remove(first)); err != nil {
+		t.Fatal(err)
+	}
+	for name, was := range saved {
+		if err := os.WriteFile(filepath.Join(dir, name), was, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := runFaultChild(t, dir, 1, 1, fault{kind: "read commit-N.log", number: 1, errno: unix.EIO})
+	if r.hung || len(r.corruptions) > 0 || strings.Contains(r.stderr, "ended:") {
+		t.Errorf("hung: %v, corruption: %v\n%s", r.hung, r.corruptions, r.stderr)
+	}
+}
+
+// enumerateFaults returns faults that sample every kind of system call in the workload.
+func enumerateFaults(t *testing.T, begin string, done uint64) (all []fault) {
+	only := regexp.MustCompile(os.Getenv("TROUPE_FAILING_ONLY"))
+	counts := runFaultChild(t, copyDir(t, begin), done, failSteps, fault{}).counts
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		n := counts[kind]
+		for number := 1; number <= n; number += 1 + number/8 {
+			for _, always := range []bool{false, true} {
+				if f := (fault{kind, number, always, errnoOf(kind)}); only.MatchString(f.String()) {
+					all = append(all, f)
+				}
+			}
+		}
+	}
+	return all
+}
