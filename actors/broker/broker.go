@@ -88,13 +88,13 @@ func (b *Broker) startHTTP() (err error) {
 	if b.http, err = httpapi.Listen(b.config.HTTP, c.Logger); err != nil {
 		return err
 	}
-	localToken, err := httpauth.WriteOwnToken(c.Dir, b.http.Address())
+	localToken, err := httpauth.WriteLocalToken(c.Dir, b.http.Address())
 	if err != nil {
 		return err
 	}
 	g := httpauth.New(httpauth.Options{Token: b.config.AdminToken, LocalToken: localToken, Access: b.node.Access, Users: users, HostAliases: b.advertisedHosts(), Audit: c.Audit})
 	b.http.Serve(g.AuditDenials(httpapi.Handler(httpapi.Options{
-		Node: b.node, Metrics: b.telemetry.Metrics(), OpenMetrics: b.config.PublicMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
+		Node: b.node, Metrics: b.telemetry.Metrics(), PublicMetrics: b.config.PublicMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
 		Gate: g, Console: b.openConsole(g), Faults: b.config.FaultHandler,
 	})), users.TLS)
 	go b.watchHTTPServer()

@@ -60,7 +60,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	}
 	o.Schemas = b.newSchemaRegistry()
 	b.console = console.New(o)
-	return httpapi.Console(b.console, open, b.advertisedHosts())
+	return httpapi.GuardConsole(b.console, open, b.advertisedHosts())
 }
 
 // newSchemaRegistry returns the console's schema registry client, or nil if the configuration is

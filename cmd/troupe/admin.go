@@ -88,7 +88,7 @@ func (a *adminClient) requestStream(ctx context.Context, method, path string, q 
 	}})
 	resp, err := a.sendRequest(traced, client, method, path, token)
 	if err == nil && needsCredentials(resp) {
-		if token = httpauth.ReadOwnToken(resp, peer); token != "" {
+		if token = httpauth.ReadLocalToken(resp, peer); token != "" {
 			_ = resp.Body.Close() // The body is not needed.
 			resp, err = a.sendRequest(ctx, pinnedClient(peer, client), method, path, token)
 		}

@@ -19,7 +19,7 @@ import (
 func TestAdminClientUsesLocalToken(t *testing.T) {
 	dir := t.TempDir()
 	server := httptest.NewUnstartedServer(nil)
-	localToken, err := httpauth.WriteOwnToken(dir, server.Listener.Addr())
+	localToken, err := httpauth.WriteLocalToken(dir, server.Listener.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestLocalTokenSentOnlyToIssuingNode(t *testing.T) {
 		w.WriteHeader(http.StatusUnauthorized)
 	}
 	node, other := httptest.NewUnstartedServer(nil), httptest.NewUnstartedServer(nil)
-	localToken, err := httpauth.WriteOwnToken(t.TempDir(), node.Listener.Addr())
+	localToken, err := httpauth.WriteLocalToken(t.TempDir(), node.Listener.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -86,7 +86,7 @@ func canRestartCommand(a *adminClient) *cobra.Command {
 		Long: `Check that stopping a node would not cause any partition to lose quorum or reject acks=all writes.
 Exit with code 0 if it is safe. Otherwise, list the affected partitions and exit with code 1.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			var resp httpapi.RestartAnswer
+			var resp httpapi.CanRestartResponse
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/can-restart", url.Values{"node": {args[0]}}, &resp); err != nil {
 				return err
 			}

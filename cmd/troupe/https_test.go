@@ -69,7 +69,7 @@ func TestAdminAPIAuthorizationOverHTTPS(t *testing.T) {
 	for _, c := range []struct{ address, args, want string }{
 		{as("root:secret"), "cluster maintenance on 1", ""},
 		{as("guest:secret"), "cluster maintenance on 1", "User:guest may not change the cluster"},
-		{as("guest:secret"), "cluster status", "User:guest may not see how the cluster is"},
+		{as("guest:secret"), "cluster status", "User:guest is not authorized to view cluster status"},
 		{as("root:guess"), "cluster status", "wrong user or password"},
 		{url, "cluster maintenance off 1", ""}, // uses the local token
 		{url, "storage verify", ""},

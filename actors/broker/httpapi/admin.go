@@ -16,8 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Operated is what an operator can see of and do to a cluster by one of its nodes, whichever it is.
-type Operated interface {
+// ClusterAdmin is the cluster administration interface that every node provides.
+type ClusterAdmin interface {
 	Health(context.Context) health.Cluster
 	StopBlockers(context.Context, metadata.NodeID) []string
 	SetMaintenance(ctx context.Context, node metadata.NodeID, on bool) error
@@ -31,65 +31,65 @@ type Operated interface {
 	PlanReplacement(node metadata.NodeID) (node.Replacement, error)
 }
 
-// adminTimeout bounds what an operator asks for.
+// adminTimeout is the maximum duration of an admin request.
 const adminTimeout = 30 * time.Second
 
-// operate adds the endpoints behind `troupe cluster` and `troupe topic`.
-func operate(m *http.ServeMux, n Operated, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/status", g.RequireDescribe(asked(func(ctx context.Context, _ *http.Request) (any, error) { return n.Health(ctx), nil })))
-	m.HandleFunc("GET /admin/can-restart", g.RequireDescribe(asked(func(ctx context.Context, r *http.Request) (any, error) {
-		id, err := nodeIn(r)
+// registerAdminRoutes adds the endpoints for `troupe cluster` and `troupe topic`.
+func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+	m.HandleFunc("GET /admin/status", g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) { return n.Health(ctx), nil })))
+	m.HandleFunc("GET /admin/can-restart", g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+		id, err := parseNodeParam(r)
 		if err != nil {
 			return nil, err
 		}
 		reasons := n.StopBlockers(ctx, id)
-		return RestartAnswer{Safe: len(reasons) == 0, Reasons: reasons}, nil
+		return CanRestartResponse{Safe: len(reasons) == 0, Reasons: reasons}, nil
 	})))
-	m.HandleFunc("POST /admin/maintenance", g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
-		id, err := nodeIn(r)
+	m.HandleFunc("POST /admin/maintenance", g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+		id, err := parseNodeParam(r)
 		if err != nil {
 			return nil, err
 		}
 		on, err := strconv.ParseBool(r.FormValue("on"))
 		if err != nil {
-			return nil, badRequest("on is neither true nor false")
+			return nil, badRequest("parameter \"on\" must be true or false")
 		}
 		return struct{}{}, n.SetMaintenance(ctx, id, on)
 	})))
-	m.HandleFunc("GET /admin/recover", g.RequireDescribe(asked(func(ctx context.Context, r *http.Request) (any, error) {
-		lost, err := nodesIn(r.FormValue("lost"))
+	m.HandleFunc("GET /admin/recover", g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+		lost, err := parseNodeIDs(r.FormValue("lost"))
 		if err != nil {
 			return nil, err
 		}
 		return n.PlanRecovery(ctx, lost)
 	})))
-	m.HandleFunc("POST /admin/recover", g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
-		lost, err := nodesIn(r.FormValue("lost"))
+	m.HandleFunc("POST /admin/recover", g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+		lost, err := parseNodeIDs(r.FormValue("lost"))
 		if err != nil {
 			return nil, err
 		}
 		return n.Recover(ctx, lost, r.FormValue("plan"))
 	})))
-	operateTopics(m, n, g)
-	operateNodes(m, n, g)
-	operateReplace(m, n, g)
+	registerTopicRoutes(m, n, g)
+	registerMembershipRoutes(m, n, g)
+	registerReplacementPlanRoute(m, n, g)
 }
 
-func operateTopics(m *http.ServeMux, n Operated, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/topic", g.RequireDescribe(asked(func(ctx context.Context, r *http.Request) (any, error) { return n.Topic(ctx, r.FormValue("topic")) })))
-	m.HandleFunc("POST /admin/read-replicas", g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
+func registerTopicRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+	m.HandleFunc("GET /admin/topic", g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) { return n.Topic(ctx, r.FormValue("topic")) })))
+	m.HandleFunc("POST /admin/read-replicas", g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 		count, err := strconv.Atoi(r.FormValue("count"))
 		if err != nil {
 			return nil, badRequest("count is not a number: " + strconv.Quote(r.FormValue("count")))
 		}
 		return struct{}{}, n.SetReadOnlyReplicas(ctx, r.FormValue("topic"), count)
 	})))
-	m.HandleFunc("POST /admin/promote", g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
+	m.HandleFunc("POST /admin/promote", g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 		partition, err := strconv.ParseInt(r.FormValue("partition"), 10, 32)
 		if err != nil {
 			return nil, badRequest("partition is not a number: " + strconv.Quote(r.FormValue("partition")))
 		}
-		id, err := nodeIn(r)
+		id, err := parseNodeParam(r)
 		if err != nil {
 			return nil, err
 		}
@@ -97,13 +97,13 @@ func operateTopics(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 	})))
 }
 
-// operateNodes adds the endpoints that change which nodes there are, and the one that shows how far
-// that is.
-func operateNodes(m *http.ServeMux, n Operated, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/moves", g.RequireDescribe(asked(func(ctx context.Context, _ *http.Request) (any, error) { return n.Cluster(ctx) })))
-	change := func(path string, command func(id metadata.NodeID, r *http.Request) (metadata.Command, error)) {
-		m.HandleFunc("POST "+path, g.RequireAlter(asked(func(ctx context.Context, r *http.Request) (any, error) {
-			id, err := nodeIn(r)
+// registerMembershipRoutes adds the endpoints that decommission and replace nodes and report
+// reassignment progress.
+func registerMembershipRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+	m.HandleFunc("GET /admin/moves", g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) { return n.Cluster(ctx) })))
+	registerCommand := func(path string, command func(id metadata.NodeID, r *http.Request) (metadata.Command, error)) {
+		m.HandleFunc("POST "+path, g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			id, err := parseNodeParam(r)
 			if err != nil {
 				return nil, err
 			}
@@ -114,26 +114,26 @@ func operateNodes(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 			return struct{}{}, n.SubmitAdminCommand(ctx, c)
 		})))
 	}
-	change("/admin/decommission", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
+	registerCommand("/admin/decommission", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
 		return metadata.Command{DrainNode: &metadata.DrainNode{Node: id, Cancel: r.FormValue("cancel") == "true"}}, nil
 	})
-	change("/admin/replace", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
+	registerCommand("/admin/replace", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
 		c := &metadata.ReplaceNode{Node: id}
-		if of := r.FormValue("incarnation"); of != "" { // without one, any disk is meant
+		if param := r.FormValue("incarnation"); param != "" { // if omitted, any incarnation matches
 			var err error
-			if c.Incarnation, err = strconv.ParseUint(of, 10, 64); err != nil {
-				return metadata.Command{}, badRequest("incarnation is not a number: " + strconv.Quote(of))
+			if c.Incarnation, err = strconv.ParseUint(param, 10, 64); err != nil {
+				return metadata.Command{}, badRequest("incarnation is not a number: " + strconv.Quote(param))
 			}
 		}
 		return metadata.Command{ReplaceNode: c}, nil
 	})
 }
 
-// operateReplace adds the endpoint that tells what it would cost to declare the disk of a node
-// lost.
-func operateReplace(m *http.ServeMux, n Operated, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/replace", g.RequireDescribe(asked(func(_ context.Context, r *http.Request) (any, error) {
-		id, err := nodeIn(r)
+// registerReplacementPlanRoute adds the endpoint that previews the impact of declaring a node's
+// disk lost.
+func registerReplacementPlanRoute(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+	m.HandleFunc("GET /admin/replace", g.RequireDescribe(jsonHandler(func(_ context.Context, r *http.Request) (any, error) {
+		id, err := parseNodeParam(r)
 		if err != nil {
 			return nil, err
 		}
@@ -141,56 +141,56 @@ func operateReplace(m *http.ServeMux, n Operated, g *httpauth.Gate) {
 	})))
 }
 
-// RestartAnswer is the answer of /admin/can-restart.
-type RestartAnswer struct {
+// CanRestartResponse is the response body of /admin/can-restart.
+type CanRestartResponse struct {
 	Safe    bool     `json:"safe"`
 	Reasons []string `json:"reasons"`
 }
 
-// badRequest is an error of whoever asks.
+// badRequest is an error caused by invalid request parameters.
 type badRequest string
 
 func (b badRequest) Error() string { return string(b) }
 
-func nodeIn(r *http.Request) (metadata.NodeID, error) {
+func parseNodeParam(r *http.Request) (metadata.NodeID, error) {
 	id, err := strconv.ParseInt(r.FormValue("node"), 10, 32)
 	if err != nil {
-		return 0, badRequest("node is not a node id: " + strconv.Quote(r.FormValue("node")))
+		return 0, badRequest("invalid node ID: " + strconv.Quote(r.FormValue("node")))
 	}
 	return metadata.NodeID(id), nil
 }
 
-// nodesIn reads node ids with commas between.
-func nodesIn(list string) (nodes []metadata.NodeID, err error) {
+// parseNodeIDs parses a comma-separated list of node IDs.
+func parseNodeIDs(list string) (nodes []metadata.NodeID, err error) {
 	if list == "" {
 		return nil, nil
 	}
 	for item := range strings.SplitSeq(list, ",") {
 		id, err := strconv.ParseInt(strings.TrimSpace(item), 10, 32)
 		if err != nil {
-			return nil, badRequest("not node ids with commas between: " + strconv.Quote(list))
+			return nil, badRequest("expected comma-separated node IDs, got " + strconv.Quote(list))
 		}
 		nodes = append(nodes, metadata.NodeID(id))
 	}
 	return nodes, nil
 }
 
-// asked answers with JSON, or with the text of an error: 400 if the cluster refused or did not
-// understand, 503 if it could not.
-func asked(answer func(context.Context, *http.Request) (any, error)) http.HandlerFunc {
+// jsonHandler responds with handle's result as JSON. Errors are plain text, with status 400 for
+// invalid or permanently rejected requests and 503 otherwise.
+func jsonHandler(handle func(context.Context, *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), adminTimeout)
 		defer cancel()
-		v, err := answer(ctx, r)
+		v, err := handle(ctx, r)
 		if err == nil {
 			writeJSON(w, v)
 			return
 		}
 		code, text := http.StatusServiceUnavailable, err.Error()
-		var refused *protocol.Error
-		if errors.As(err, &refused) && refused.Detail != "" {
-			text = refused.Detail
-			if !refused.Kafka.Retriable {
+		var protocolErr *protocol.Error
+		if errors.As(err, &protocolErr) && protocolErr.Detail != "" {
+			text = protocolErr.Detail
+			if !protocolErr.Kafka.Retriable {
 				code = http.StatusBadRequest
 			}
 		}

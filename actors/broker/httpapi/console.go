@@ -8,79 +8,84 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/httpauth"
 )
 
-// Console guards pages for people that show what clients can read. They answer on this machine, and
-// over TLS to who logs in; if open, to whoever reaches the address by a name that this node is
-// known by. Another site may lead here by a link, and cause nothing else.
-func Console(pages http.Handler, open bool, names []string) http.Handler {
+// GuardConsole restricts the console to local requests and to users who log in over TLS. If public
+// is true, it also allows remote requests addressed to the node's IP address or host names. The
+// only allowed cross-site request is a top-level link navigation.
+func GuardConsole(pages http.Handler, public bool, names []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked := r
+		checked := r
 		if r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") == "navigate" && r.Header.Get("Sec-Fetch-Dest") == "document" {
-			asked = r.Clone(r.Context())
-			asked.Header.Del("Sec-Fetch-Site")
+			checked = r.Clone(r.Context())
+			checked.Header.Del("Sec-Fetch-Site")
 		}
-		if httpauth.IsForwarded(r) && !unnamed(r) { // by the proxy's name; the pages ask who it is
-			asked = named(asked, []string{hostOf(r)})
+		if httpauth.IsForwarded(r) && !isAnonymousProxied(r) { // accept the proxy's host name; the console authenticates
+			checked = withAliasAsLocalhost(checked, []string{hostOf(r)})
 		}
-		if open {
-			asked = asHere(asked, names)
+		if public {
+			checked = asLocalRequest(checked, names)
 		}
-		why := httpauth.NonLocalReason(asked)
-		if why == "" && !open && unnamed(r) {
-			why = httpauth.ProxiedReason
+		reason := httpauth.NonLocalReason(checked)
+		if reason == "" && !public && isAnonymousProxied(r) {
+			reason = httpauth.ProxiedReason
 		}
-		// over TLS the certificate has proved the name
-		if why != "" && r.TLS != nil && httpauth.NonLocalReason(asHere(asked, []string{hostOf(r)})) == "" {
-			if why = ""; r.Header.Get("Authorization") == "" { // else the pages ask whether it is right
+		// With TLS, the certificate authenticates the host name.
+		if reason != "" && r.TLS != nil && httpauth.NonLocalReason(asLocalRequest(checked, []string{hostOf(r)})) == "" {
+			// otherwise the console verifies the credentials
+			if reason = ""; r.Header.Get("Authorization") == "" {
 				w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
-				http.Error(w, "Log in by a name and a password of the cluster.", http.StatusUnauthorized)
+				http.Error(w, "Authentication required. Log in with your Kafka user name and password.", http.StatusUnauthorized)
 				return
 			}
 		}
-		if why != "" {
-			http.Error(w, "The console answers "+why+".\n\n"+howToReach, http.StatusForbidden)
+		if reason != "" {
+			http.Error(w, "Console request denied: "+reason+".\n\n"+remoteAccessHelp, http.StatusForbidden)
 			return
 		}
 		pages.ServeHTTP(w, r)
 	})
 }
 
-// loginPath is the page that has a browser ask for a name and a password, and shows nothing else.
+// loginPath triggers the browser's login prompt and exposes no data.
 const loginPath = "/console/login"
 
-// unnamed reports whether a proxy passes a request on of somebody who does not say who they are,
-// nor is about to.
-func unnamed(r *http.Request) bool {
+// isAnonymousProxied reports whether r is a proxied request without credentials, other than for the
+// login page.
+func isAnonymousProxied(r *http.Request) bool {
 	return httpauth.IsForwarded(r) && r.Header.Get("Authorization") == "" && r.URL.Path != loginPath
 }
 
-// howToReach says how people on other machines come to the console.
-const howToReach = `From another machine: ssh -L 9094:localhost:9094 HOST, then open http://localhost:9094/ (with this node's metrics.listen).
-With metrics.listen: https://... it answers everybody who logs in; by a proxy on the node's machine, at ` + loginPath + `. To open it to everybody who reaches this address, where clients need not log in either: console.enabled=true.
+// remoteAccessHelp explains how to access the console from another machine.
+const remoteAccessHelp = `To access the console remotely, use one of these options:
+- Run ssh -L 9094:localhost:9094 HOST (with the port of metrics.listen), then open http://localhost:9094/.
+- Set metrics.listen to an https:// address and log in.
+- Use a reverse proxy on the node's machine and log in at ` + loginPath + `.
+- If Kafka clients do not authenticate, set console.enabled=true to allow anonymous access.
 `
 
-// asHere is a request as if it came from this machine, by one of the names that the node has.
-func asHere(r *http.Request, names []string) *http.Request {
-	here := named(r, names)
-	here.RemoteAddr = "127.0.0.1:0"
-	return here
+// asLocalRequest is like withAliasAsLocalhost but also sets a loopback source address.
+func asLocalRequest(r *http.Request, names []string) *http.Request {
+	clone := withAliasAsLocalhost(r, names)
+	clone.RemoteAddr = "127.0.0.1:0"
+	return clone
 }
 
-// named is a request as if it asked for localhost, if it asks for one of some names.
-func named(r *http.Request, names []string) *http.Request {
-	here := r.Clone(r.Context())
+// withAliasAsLocalhost returns a copy of r. If its host is in names, the Host header and a matching
+// Origin are rewritten to localhost.
+func withAliasAsLocalhost(r *http.Request, names []string) *http.Request {
+	clone := r.Clone(r.Context())
 	host, port := hostOf(r), strings.TrimPrefix(r.Host[len(hostOf(r)):], ":")
 	if slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, host) }) {
-		if here.Host = "localhost"; port != "" {
-			here.Host += ":" + port
+		if clone.Host = "localhost"; port != "" {
+			clone.Host += ":" + port
 		}
 		if origin := r.Header.Get("Origin"); origin != "" && httpauth.SameHost(origin, r.Host) {
-			here.Header.Set("Origin", "http://"+here.Host)
+			clone.Header.Set("Origin", "http://"+clone.Host)
 		}
 	}
-	return here
+	return clone
 }
 
-// hostOf is the name that a request asks for, without the port.
+// hostOf returns the request's Host header without the port.
 func hostOf(r *http.Request) string {
 	if i := strings.LastIndexByte(r.Host, ':'); i > strings.LastIndexByte(r.Host, ']') {
 		return r.Host[:i]

@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-// The console answers this machine, and others if it is open; never a name that is pointed here,
-// nor what another site sends.
-func TestWhoMayLookAtTheConsole(t *testing.T) {
+// The console allows local requests, and remote requests if it is public. It always rejects DNS
+// rebinding and cross-site forms.
+func TestGuardConsole(t *testing.T) {
 	link := map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}
 	frame := map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "iframe"}
 	form := map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document", "Origin": "http://evil.example"}
 	proxy := map[string]string{"X-Forwarded-For": "192.0.2.1"}
-	by := func(origin string) map[string]string {
+	proxiedLogin := func(origin string) map[string]string {
 		return map[string]string{"X-Forwarded-For": "192.0.2.1", "Authorization": "Basic YTpi", "Origin": origin}
 	}
 	for name, c := range map[string]struct {
@@ -24,30 +24,30 @@ func TestWhoMayLookAtTheConsole(t *testing.T) {
 		headers            map[string]string
 		want, open         int
 	}{
-		"another machine, over TLS":   {"GET", "192.0.2.1:4", "https://broker.example:9094", nil, 401, 200},
-		"one who logs in over TLS":    {"GET", "192.0.2.1:4", "https://proxy.example", map[string]string{"Authorization": "Basic YTpi"}, 200, 200},
-		"another site's form to them": {"POST", "192.0.2.1:4", "https://broker.example", map[string]string{"Authorization": "Basic YTpi", "Origin": "http://evil.example"}, 403, 403},
-		"others, by a proxy here":     {"GET", "127.0.0.1:4", "localhost:9094", proxy, 403, 200},
-		"others, by one over TLS":     {"GET", "127.0.0.1:4", "https://localhost:9094", proxy, 401, 200},
-		"who logs in by a proxy here": {"GET", "127.0.0.1:4", "localhost:9094", map[string]string{"Authorization": "Basic YTpi", "Forwarded": "for=192.0.2.1"}, 200, 200},
-		"their form there":            {"POST", "127.0.0.1:4", "console.example", by("https://console.example"), 200, 200},
-		"another site's, by a proxy":  {"POST", "127.0.0.1:4", "console.example", by("https://evil.example"), 403, 403},
-		"a proxy elsewhere, in clear": {"POST", "192.0.2.1:4", "console.example", by("https://console.example"), 403, 200},
-		"nobody, by the proxy's name": {"GET", "127.0.0.1:4", "console.example", proxy, 403, 403},
-		"a browser here":              {"GET", "127.0.0.1:4", "localhost:9094", nil, 200, 200},
-		"a link from another site":    {"GET", "127.0.0.1:4", "localhost:9094", link, 200, 200},
-		"a frame of another site":     {"GET", "127.0.0.1:4", "localhost:9094", frame, 403, 403},
-		"a form of another site":      {"POST", "127.0.0.1:4", "localhost:9094", form, 403, 403},
-		"a name that is pointed here": {"GET", "127.0.0.1:4", "evil.example:9094", nil, 403, 403},
-		"another machine":             {"GET", "192.0.2.1:4", "192.0.2.9:9094", nil, 403, 200},
-		"another machine, by name":    {"GET", "192.0.2.1:4", "broker.example:9094", nil, 403, 200},
-		"its own form":                {"POST", "192.0.2.1:4", "broker.example:9094", map[string]string{"Origin": "http://broker.example:9094", "Sec-Fetch-Site": "same-origin"}, 403, 200},
-		"another site's form there":   {"POST", "192.0.2.1:4", "broker.example:9094", form, 403, 403},
-		"such a name elsewhere":       {"GET", "192.0.2.1:4", "evil.example:9094", nil, 403, 403},
+		"another machine, over TLS":     {"GET", "192.0.2.1:4", "https://broker.example:9094", nil, 401, 200},
+		"authenticated over TLS":        {"GET", "192.0.2.1:4", "https://proxy.example", map[string]string{"Authorization": "Basic YTpi"}, 200, 200},
+		"authenticated cross-site form": {"POST", "192.0.2.1:4", "https://broker.example", map[string]string{"Authorization": "Basic YTpi", "Origin": "http://evil.example"}, 403, 403},
+		"anonymous via local proxy":     {"GET", "127.0.0.1:4", "localhost:9094", proxy, 403, 200},
+		"anonymous via local TLS proxy": {"GET", "127.0.0.1:4", "https://localhost:9094", proxy, 401, 200},
+		"authenticated via local proxy": {"GET", "127.0.0.1:4", "localhost:9094", map[string]string{"Authorization": "Basic YTpi", "Forwarded": "for=192.0.2.1"}, 200, 200},
+		"same-origin form via proxy":    {"POST", "127.0.0.1:4", "console.example", proxiedLogin("https://console.example"), 200, 200},
+		"cross-site form via proxy":     {"POST", "127.0.0.1:4", "console.example", proxiedLogin("https://evil.example"), 403, 403},
+		"remote plaintext proxy":        {"POST", "192.0.2.1:4", "console.example", proxiedLogin("https://console.example"), 403, 200},
+		"anonymous with proxy host":     {"GET", "127.0.0.1:4", "console.example", proxy, 403, 403},
+		"local browser":                 {"GET", "127.0.0.1:4", "localhost:9094", nil, 200, 200},
+		"a link from another site":      {"GET", "127.0.0.1:4", "localhost:9094", link, 200, 200},
+		"a frame of another site":       {"GET", "127.0.0.1:4", "localhost:9094", frame, 403, 403},
+		"a form of another site":        {"POST", "127.0.0.1:4", "localhost:9094", form, 403, 403},
+		"DNS rebinding":                 {"GET", "127.0.0.1:4", "evil.example:9094", nil, 403, 403},
+		"another machine":               {"GET", "192.0.2.1:4", "192.0.2.9:9094", nil, 403, 200},
+		"another machine, by name":      {"GET", "192.0.2.1:4", "broker.example:9094", nil, 403, 200},
+		"remote same-origin form":       {"POST", "192.0.2.1:4", "broker.example:9094", map[string]string{"Origin": "http://broker.example:9094", "Sec-Fetch-Site": "same-origin"}, 403, 200},
+		"remote cross-site form":        {"POST", "192.0.2.1:4", "broker.example:9094", form, 403, 403},
+		"remote DNS rebinding":          {"GET", "192.0.2.1:4", "evil.example:9094", nil, 403, 403},
 	} {
 		for open, want := range map[bool]int{false: c.want, true: c.open} {
 			pages := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "records") })
-			m := Handler(Options{Node: &operator{}, Metrics: http.NotFoundHandler(), Console: Console(pages, open, []string{"broker.example"})})
+			m := Handler(Options{Node: &recordingNode{}, Metrics: http.NotFoundHandler(), Console: GuardConsole(pages, open, []string{"broker.example"})})
 			r := httptest.NewRequest(c.method, "/console/", nil)
 			host, secure := strings.CutPrefix(c.host, "https://")
 			if r.RemoteAddr, r.Host = c.from, host; secure {
@@ -65,16 +65,16 @@ func TestWhoMayLookAtTheConsole(t *testing.T) {
 	}
 }
 
-// Who comes by a proxy on the node's machine finds where to log in.
-func TestTheLoginIsReachedByAProxy(t *testing.T) {
+// The login page is reachable through a local proxy without credentials.
+func TestGuardConsoleAllowsProxiedLogin(t *testing.T) {
 	for _, host := range []string{"localhost:9094", "console.example"} {
 		r := httptest.NewRequest(http.MethodGet, loginPath, nil)
 		r.RemoteAddr, r.Host = "127.0.0.1:4", host
 		r.Header.Set("Via", "1.1 proxy")
 		w := httptest.NewRecorder()
-		Console(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), false, nil).ServeHTTP(w, r)
+		GuardConsole(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), false, nil).ServeHTTP(w, r)
 		if w.Code != http.StatusOK {
-			t.Errorf("%s answered %d: %s", host, w.Code, w.Body)
+			t.Errorf("%s: got status %d, want 200: %s", host, w.Code, w.Body)
 		}
 	}
 }

@@ -21,127 +21,126 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 )
 
-// adminAlone are the users and the ACLs of a cluster in which admin may do everything, and guest
-// and everybody else nothing.
-type adminAlone struct{ authz.Open }
+// adminOnlyAuth authenticates admin and guest, and authorizes only admin.
+type adminOnlyAuth struct{ authz.Open }
 
-func (adminAlone) Password(_ context.Context, _ netip.Addr, user, password string) (authz.Principal, error) {
+func (adminOnlyAuth) Password(_ context.Context, _ netip.Addr, user, password string) (authz.Principal, error) {
 	if (user != "admin" && user != "guest") || password != "secret" {
 		return authz.Anonymous, errors.New("wrong user or password")
 	}
 	return authz.Principal{Type: "User", Name: user}, nil
 }
 
-func (adminAlone) Certificate(*x509.Certificate) (authz.Principal, error) {
-	return authz.Anonymous, errors.New("no certificate counts")
+func (adminOnlyAuth) Certificate(*x509.Certificate) (authz.Principal, error) {
+	return authz.Anonymous, errors.New("certificates are not accepted")
 }
 
-func (adminAlone) Allows(c authz.Client, _ authz.Operation, _ authz.Resource) bool {
+func (adminOnlyAuth) Allows(c authz.Client, _ authz.Operation, _ authz.Resource) bool {
 	return c.Principal.Name == "admin"
 }
 
-// What is asked for: one thing behind each of the guards.
+// One route for each access policy.
 const (
-	aLook      = "GET /metrics"
-	aChange    = "POST /admin/maintenance?node=3&on=true"
-	aLocalPage = "GET /log/level"
-	theConsole = "GET /console/"
+	describeRoute = "GET /metrics"
+	alterRoute    = "POST /admin/maintenance?node=3&on=true"
+	localRoute    = "GET /log/level"
+	consoleRoute  = "GET /console/"
 )
 
-// visit is the lines of a request's head below the first, and the way that they come.
-type visit struct {
-	head         string
-	here, secure bool
+// fuzzRequest holds a request's raw headers and connection properties.
+type fuzzRequest struct {
+	head          string
+	local, secure bool
 }
 
-// getsIn asks a new node, which has counted no guesses, and returns the request as HTTP reads it.
-func (v visit) getsIn(asked string) (r *http.Request, in bool) {
-	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(asked + " HTTP/1.1\r\n" + v.head + "\r\n\r\n")))
+// sendToNewNode sends the request to a new handler, which has no rate limit history. It returns the
+// parsed request and whether it was allowed.
+func (v fuzzRequest) sendToNewNode(route string) (r *http.Request, allowed bool) {
+	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(route + " HTTP/1.1\r\n" + v.head + "\r\n\r\n")))
 	if err != nil {
 		return nil, false
 	}
-	if r.RemoteAddr = "192.0.2.1:4"; v.here {
+	if r.RemoteAddr = "192.0.2.1:4"; v.local {
 		r.RemoteAddr = "127.0.0.1:4"
 	}
 	if v.secure {
 		r.TLS = &tls.ConnectionState{}
 	}
-	page, o, w := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), &operator{}, httptest.NewRecorder()
-	g := httpauth.New(httpauth.Options{Token: "operators", Users: adminAlone{}, Access: func() authz.Authorizer { return adminAlone{} }})
-	Handler(Options{Node: o, Metrics: page, Level: &slog.LevelVar{}, Gate: g, Console: Console(page, false, nil)}).ServeHTTP(w, r.Clone(r.Context()))
-	return r, w.Code == http.StatusOK || len(o.asked) > 0
+	page, o, w := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), &recordingNode{}, httptest.NewRecorder()
+	g := httpauth.New(httpauth.Options{Token: "operators", Users: adminOnlyAuth{}, Access: func() authz.Authorizer { return adminOnlyAuth{} }})
+	Handler(Options{Node: o, Metrics: page, Level: &slog.LevelVar{}, Gate: g, Console: GuardConsole(page, false, nil)}).ServeHTTP(w, r.Clone(r.Context()))
+	return r, w.Code == http.StatusOK || len(o.maintenanceCalls) > 0
 }
 
-// mayGetIn says what it takes at least, without any of the gate's code.
-func (v visit) mayGetIn(asked string, r *http.Request) bool {
-	said, private := r.Header.Get("Authorization"), v.here || v.secure
-	switch asked {
-	case aLook:
-		return private && proves(said)
-	case aChange:
-		return private && proves(said) && ofThisSite(r)
-	case theConsole:
-		if said != "" { // its pages ask the gate whether that is right
+// policyAllows checks the necessary conditions for access, independently of the production code.
+func (v fuzzRequest) policyAllows(route string, r *http.Request) bool {
+	authorization, private := r.Header.Get("Authorization"), v.local || v.secure
+	switch route {
+	case describeRoute:
+		return private && hasAdminCredentials(authorization)
+	case alterRoute:
+		return private && hasAdminCredentials(authorization) && isSameOrigin(r)
+	case consoleRoute:
+		if authorization != "" { // the console itself verifies the credentials
 			return private
 		}
-		return v.here && !proxied(r) && !pointable(r.Host)
+		return v.local && !isProxied(r) && !isRebindableHost(r.Host)
 	}
-	return v.here && !proxied(r) && !pointable(r.Host) && ofThisSite(r)
+	return v.local && !isProxied(r) && !isRebindableHost(r.Host) && isSameOrigin(r)
 }
 
-// proves reports whether an Authorization header has the token, or the password of admin.
-func proves(said string) bool {
-	scheme, rest, _ := strings.Cut(said, " ")
+// hasAdminCredentials reports whether an Authorization header contains the admin token or password.
+func hasAdminCredentials(authorization string) bool {
+	scheme, rest, _ := strings.Cut(authorization, " ")
 	pair, err := base64.StdEncoding.DecodeString(rest)
-	return said == "Bearer operators" || strings.EqualFold(scheme, "Basic") && err == nil && string(pair) == "admin:secret"
+	return authorization == "Bearer operators" || strings.EqualFold(scheme, "Basic") && err == nil && string(pair) == "admin:secret"
 }
 
-func ofThisSite(r *http.Request) bool {
+func isSameOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	_, at, _ := strings.Cut(origin, "://")
 	return slices.Contains([]string{"", "none", "same-origin"}, r.Header.Get("Sec-Fetch-Site")) && (origin == "" || strings.EqualFold(at, r.Host))
 }
 
-func proxied(r *http.Request) bool {
+func isProxied(r *http.Request) bool {
 	return r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For")+r.Header.Get("X-Real-Ip")+r.Header.Get("Via") != ""
 }
 
-var domain = regexp.MustCompile(`^((?:[\w-]+\.)+[a-zA-Z]+)(:\d*)?$`)
+var domainPattern = regexp.MustCompile(`^((?:[\w-]+\.)+[a-zA-Z]+)(:\d*)?$`)
 
-// pointable reports whether a Host header has a name that a stranger may own, and point here.
-func pointable(host string) bool {
+// isRebindableHost reports whether a Host header is a domain that an attacker could control.
+func isRebindableHost(host string) bool {
 	machine, _ := os.Hostname()
-	found := domain.FindStringSubmatch(host)
+	found := domainPattern.FindStringSubmatch(host)
 	return found != nil && !strings.EqualFold(found[1], machine)
 }
 
-// Whatever the head of a request says, nobody looks or changes without a right password or token
-// that was not sent in the clear, no other site changes anything, and what is for this machine
-// stays there.
+// FuzzHead checks that no request headers bypass authentication, the TLS requirement for
+// credentials, cross-site protection or the local-only restriction.
 func FuzzHead(f *testing.F) {
-	const here, admin = "Host: localhost:9094\r\n", "Authorization: Basic YWRtaW46c2VjcmV0\r\n"
-	everything := []string{aLook, aChange, aLocalPage, theConsole}
-	for _, asked := range everything {
-		if _, in := (visit{head: here + admin, here: true}).getsIn(asked); !in {
-			f.Fatalf("%s lets nobody in, which proves nothing", asked)
+	const local, admin = "Host: localhost:9094\r\n", "Authorization: Basic YWRtaW46c2VjcmV0\r\n"
+	routes := []string{describeRoute, alterRoute, localRoute, consoleRoute}
+	for _, route := range routes {
+		if _, allowed := (fuzzRequest{head: local + admin, local: true}).sendToNewNode(route); !allowed {
+			f.Fatalf("%s rejects valid credentials, so fuzzing it would be vacuous", route)
 		}
 	}
 	for _, head := range []string{
-		here, here + admin, here + "Authorization: Bearer operators", here + "Authorization: Bearer ", here + "Authorization: operators",
-		here + "Authorization: Basic YWRtaW46", here + "Authorization: basic Z3Vlc3Q6c2VjcmV0", here + "Cookie: Authorization=\"Bearer operators\"; user=admin",
-		here + admin + "Origin: http://localhost:9094\r\nSec-Fetch-Site: same-origin", here + admin + "Origin: http://localhost:9094.evil.example",
-		here + admin + "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Mode: navigate\r\nSec-Fetch-Dest: document",
-		here + "X-Forwarded-For: 127.0.0.1", "Host: [::1]:9094\r\nForwarded: for=127.0.0.1\r\n" + admin, "Host: localhost.evil.example:9094", "Host: ]:[",
+		local, local + admin, local + "Authorization: Bearer operators", local + "Authorization: Bearer ", local + "Authorization: operators",
+		local + "Authorization: Basic YWRtaW46", local + "Authorization: basic Z3Vlc3Q6c2VjcmV0", local + "Cookie: Authorization=\"Bearer operators\"; user=admin",
+		local + admin + "Origin: http://localhost:9094\r\nSec-Fetch-Site: same-origin", local + admin + "Origin: http://localhost:9094.evil.example",
+		local + admin + "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Mode: navigate\r\nSec-Fetch-Dest: document",
+		local + "X-Forwarded-For: 127.0.0.1", "Host: [::1]:9094\r\nForwarded: for=127.0.0.1\r\n" + admin, "Host: localhost.evil.example:9094", "Host: ]:[",
 	} {
-		for way := range 4 {
-			f.Add(head, way&1 != 0, way&2 != 0)
+		for mode := range 4 {
+			f.Add(head, mode&1 != 0, mode&2 != 0)
 		}
 	}
-	f.Fuzz(func(t *testing.T, head string, here, secure bool) {
-		v := visit{head, here, secure}
-		for _, asked := range everything {
-			if r, in := v.getsIn(asked); in && !v.mayGetIn(asked, r) {
-				t.Errorf("%s lets in %#v", asked, v)
+	f.Fuzz(func(t *testing.T, head string, local, secure bool) {
+		v := fuzzRequest{head, local, secure}
+		for _, route := range routes {
+			if r, allowed := v.sendToNewNode(route); allowed && !v.policyAllows(route, r) {
+				t.Errorf("%s allowed unauthorized request %#v", route, v)
 			}
 		}
 	})

@@ -8,20 +8,20 @@ import (
 	"strings"
 )
 
-// logLevel answers GET with the least level that is logged, and changes it with PUT: debug, info,
-// warn or error, until the process ends.
-func logLevel(level *slog.LevelVar, log *slog.Logger) http.HandlerFunc {
+// logLevelHandler returns the minimum log level on GET and sets it on PUT to debug, info, warn or
+// error. The change lasts until the process exits.
+func logLevelHandler(level *slog.LevelVar, log *slog.Logger) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			text, _ := io.ReadAll(io.LimitReader(r.Body, 64))
 			var next slog.Level
 			if err := next.UnmarshalText([]byte(strings.TrimSpace(string(text)))); err != nil {
-				http.Error(w, "send debug, info, warn or error", http.StatusBadRequest)
+				http.Error(w, "invalid log level: must be debug, info, warn or error", http.StatusBadRequest)
 				return
 			}
 			before := level.Level()
 			level.Set(next)
-			log.Warn("the log level was changed", "from", before, "to", next, "by", r.RemoteAddr)
+			log.Warn("log level changed", "from", before, "to", next, "remote_addr", r.RemoteAddr)
 		}
 		fmt.Fprintln(w, strings.ToLower(level.Level().String()))
 	}

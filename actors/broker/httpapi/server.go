@@ -14,73 +14,73 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 )
 
-// Server listens for a node's endpoints. Listen binds, Serve answers.
+// Server is a node's HTTP server. Create it with Listen and start it with Serve.
 type Server struct {
-	listener *callers
+	listener *limitedListener
 	http     http.Server
-	cancel   context.CancelFunc // of the requests under way
-	done     chan struct{}      // closed when it has ended
-	err      error              // why, if not by Close; set before done is closed
+	cancel   context.CancelFunc // cancels in-flight requests
+	done     chan struct{}      // closed when serving stops
+	err      error              // nil after Close; set before done is closed
 }
 
-// headerTimeout is how long a client may take for the head of a request, and again for its body.
+// headerTimeout limits the time to read a request's headers and, separately, its body.
 const headerTimeout = 5 * time.Second
 
-// closeGrace is how long Close waits for answers under way.
+// closeGrace is the maximum time that Close waits for in-flight requests.
 const closeGrace = time.Second
 
-// Listen binds host:port; port 0 takes one that is free. Operators are let in, but not with the
-// descriptors that the store needs.
+// Listen binds address (host:port); port 0 selects a free port. Connections cannot use the file
+// descriptors reserved for the store.
 func Listen(address string, log *slog.Logger) (*Server, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("listen for HTTP on %s: %w", address, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &Server{listener: &callers{Listener: server.Spare(l), in: preauth.New[*caller](mostCallers)}, cancel: cancel, done: make(chan struct{})}
+	s := &Server{listener: &limitedListener{Listener: server.Spare(l), limiter: preauth.New[*limitedConn](maxConnections)}, cancel: cancel, done: make(chan struct{})}
 	s.http.ReadHeaderTimeout, s.http.IdleTimeout = headerTimeout, idleTimeout
-	s.http.MaxHeaderBytes = largestHead
+	s.http.MaxHeaderBytes = maxHeaderBytes
 	s.http.BaseContext = func(net.Listener) context.Context { return ctx }
-	s.http.ErrorLog = slog.NewLogLogger(&complaints{Handler: log.Handler()}, slog.LevelWarn)
+	s.http.ErrorLog = slog.NewLogLogger(&serverLogHandler{Handler: log.Handler()}, slog.LevelWarn)
 	return s, nil
 }
 
-// Address is where the server is bound.
+// Address returns the bound address.
 func (s *Server) Address() net.Addr { return s.listener.Addr() }
 
-// Serve begins to answer, on a goroutine of its own, until Close; by TLS if a configuration is
-// given.
-func (s *Server) Serve(h http.Handler, secure *tls.Config) {
-	s.http.Handler = whole(h, headerTimeout)
+// Serve serves requests in a new goroutine until Close. It uses TLS if tlsConfig is not nil.
+func (s *Server) Serve(h http.Handler, tlsConfig *tls.Config) {
+	s.http.Handler = bufferRequestBody(h, headerTimeout)
 	listener := net.Listener(s.listener)
-	if secure != nil {
-		listener = tls.NewListener(listener, secure)
+	if tlsConfig != nil {
+		listener = tls.NewListener(listener, tlsConfig)
 		s.listener.handshakes = preauth.NewTurns(preauth.HalfTheProcessors())
-		s.http.ConnState = shakenHands
+		s.http.ConnState = endHandshakeOnRequest
 	}
 	go func() {
 		defer close(s.done)
 		if err := s.http.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-			s.err = fmt.Errorf("HTTP on %s: %w", s.listener.Addr(), err)
+			s.err = fmt.Errorf("serve HTTP on %s: %w", s.listener.Addr(), err)
 		}
 	}()
 }
 
-// Done is closed once the server has ended; Err says why.
+// Done returns a channel that is closed when the server stops.
 func (s *Server) Done() <-chan struct{} { return s.done }
 
-// Err is why the server has ended; nil after Close.
+// Err returns the error that stopped the server, or nil after Close. Call it only after Done is
+// closed.
 func (s *Server) Err() error { return s.err }
 
-// Close ends the server: what is being answered is given up, and a moment to end. After Serve only
-// once.
+// Close cancels in-flight requests, waits up to closeGrace for them and stops the server. Call it
+// only once.
 func (s *Server) Close() error {
 	s.cancel()
-	if s.http.Handler == nil { // it never served
+	if s.http.Handler == nil { // Serve was never called
 		return s.listener.Close()
 	}
-	ctx, enough := context.WithTimeout(context.Background(), closeGrace)
-	defer enough()
+	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
+	defer cancel()
 	err := s.http.Shutdown(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = s.http.Close()

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func listen(t *testing.T) *Server {
+func newTestServer(t *testing.T) *Server {
 	t.Helper()
 	s, err := Listen("127.0.0.1:0", slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -16,16 +16,16 @@ func listen(t *testing.T) *Server {
 	return s
 }
 
-// Close gives up what is being answered, and leaves the port.
-func TestCloseEndsWhatIsAnswered(t *testing.T) {
-	s := listen(t)
+// Close cancels in-flight requests and releases the port.
+func TestCloseCancelsRequests(t *testing.T) {
+	s := newTestServer(t)
 	begun, ended := make(chan struct{}), make(chan struct{})
 	s.Serve(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		close(begun)
 		<-r.Context().Done()
 		close(ended)
 	}), nil)
-	go http.Get("http://" + s.Address().String()) // answered or not
+	go http.Get("http://" + s.Address().String()) // the result is irrelevant
 	<-begun
 	if err := s.Close(); err != nil {
 		t.Error(err)
@@ -34,7 +34,7 @@ func TestCloseEndsWhatIsAnswered(t *testing.T) {
 	select {
 	case <-s.Done():
 	case <-time.After(time.Minute):
-		t.Fatal("it goes on")
+		t.Fatal("server did not stop after Close")
 	}
 	if s.Err() != nil {
 		t.Error(s.Err())
@@ -43,19 +43,19 @@ func TestCloseEndsWhatIsAnswered(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := again.Close(); err != nil { // it never served
+	if err := again.Close(); err != nil { // Close without Serve
 		t.Error(err)
 	}
 }
 
-// A listener that is lost ends the server, which says so.
-func TestALostListenerIsTold(t *testing.T) {
-	s := listen(t)
+// A listener failure stops the server and is reported by Err.
+func TestServerReportsListenerFailure(t *testing.T) {
+	s := newTestServer(t)
 	s.Serve(http.NotFoundHandler(), nil)
 	s.listener.Close()
 	<-s.Done()
 	if s.Err() == nil {
-		t.Error("it ended without a word")
+		t.Error("Err() = nil, want the listener error")
 	}
 	_ = s.Close()
 }

@@ -18,7 +18,7 @@ import (
 var statuszText string
 
 // statuszFunctions are the functions available to the /statusz template.
-var statuszFunctions = template.FuncMap{"bytes": sizeOf, "open": inflight.Snapshot.Outstanding}
+var statuszFunctions = template.FuncMap{"bytes": formatBytes, "open": inflight.Snapshot.Outstanding}
 
 var statuszPage = parseStatusz()
 
@@ -26,19 +26,19 @@ func parseStatusz() *template.Template {
 	return template.Must(template.New("statusz").Funcs(statuszFunctions).Parse(statuszText))
 }
 
-// statusPage is what the page shows.
+// statusPage is the template data for /statusz.
 type statusPage struct {
 	health.Cluster
 	Self    node.Status
-	Unready string // why this node is not ready, empty if it is
+	Unready string // readiness error, if any
 	Version string
 	At      string
-	Up      int // nodes
+	Up      int // number of reachable nodes
 }
 
-// statusz is a page for people: the cluster as this node sees it, without scripts. Who asks for
-// JSON, by ?format=json or by an Accept header that does not want HTML, gets the node's own status.
-func statusz(n Node, version string) http.HandlerFunc {
+// statuszHandler serves this node's view of the cluster as HTML without scripts. With ?format=json,
+// or if Accept lacks text/html, it returns the local node's status as JSON.
+func statuszHandler(n Node, version string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("format") == "json" || !strings.Contains(r.Header.Get("Accept"), "text/html") {
 			writeJSON(w, n.Status())
@@ -48,8 +48,8 @@ func statusz(n Node, version string) http.HandlerFunc {
 		if err := n.CheckReady(); err != nil {
 			p.Unready = err.Error()
 		}
-		for _, one := range p.Nodes {
-			if one.Up {
+		for _, member := range p.Nodes {
+			if member.Up {
 				p.Up++
 			}
 		}
@@ -60,12 +60,12 @@ func statusz(n Node, version string) http.HandlerFunc {
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
-		_, _ = b.WriteTo(w) // the client went away
+		_, _ = b.WriteTo(w) // fails only if the client disconnected
 	}
 }
 
-// sizeOf writes a number of bytes for people.
-func sizeOf(n int64) string {
+// formatBytes formats a size in binary units, or as a dash if it is not positive.
+func formatBytes(n int64) string {
 	if n <= 0 {
 		return "–"
 	}

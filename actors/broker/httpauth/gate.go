@@ -49,7 +49,7 @@ type Options struct {
 	Token string // admin bearer token; empty if not configured
 	// LocalToken, if not nil, is an admin token for programs that can read the node's data
 	// directory.
-	LocalToken *OwnToken
+	LocalToken *LocalToken
 	// Access returns the current authorizer. If nil, ACLs allow all operations.
 	Access func() authz.Authorizer
 	Users  Users // nil disables password and certificate authentication
@@ -148,7 +148,7 @@ func (g *Gate) verifyToken(r *http.Request) *Denial {
 
 // hasLocalToken reports whether r is a direct request from this machine with the local token.
 func (g *Gate) hasLocalToken(r *http.Request) bool {
-	return (isLoopbackRequest(r) || isFromListenerAddress(r)) && !IsForwarded(r) && hasBearerToken(r, g.options.LocalToken.text())
+	return (isLoopbackRequest(r) || isFromListenerAddress(r)) && !IsForwarded(r) && hasBearerToken(r, g.options.LocalToken.valueOrEmpty())
 }
 
 // isFromListenerAddress reports whether r's source and destination addresses are equal. This

@@ -18,75 +18,76 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 )
 
-// node is where requests go.
-var node = netip.MustParseAddrPort("127.0.0.1:9094")
+// nodeAddr is the destination of test requests.
+var nodeAddr = netip.MustParseAddrPort("127.0.0.1:9094")
 
-// asked sends a request through what guards it, and returns its answer.
-func asked(through func(http.HandlerFunc) http.HandlerFunc, change func(*http.Request)) *http.Response {
+// sendRequest sends a local request, modified by change, through middleware and returns the
+// response.
+func sendRequest(middleware func(http.HandlerFunc) http.HandlerFunc, change func(*http.Request)) *http.Response {
 	r := httptest.NewRequest(http.MethodPost, "/", nil)
 	r.RemoteAddr, r.Host = "127.0.0.1:4", "127.0.0.1:9094"
 	change(r)
 	w := httptest.NewRecorder()
-	through(func(http.ResponseWriter, *http.Request) {})(w, r)
+	middleware(func(http.ResponseWriter, *http.Request) {})(w, r)
 	return w.Result()
 }
 
-func bearing(token string) func(*http.Request) {
+func withBearerToken(token string) func(*http.Request) {
 	return func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+token) }
 }
 
-// written is the own token of the node that asked asks.
-func written(t *testing.T) *OwnToken {
+// newTestLocalToken writes a local token for nodeAddr.
+func newTestLocalToken(t *testing.T) *LocalToken {
 	t.Helper()
-	own, err := WriteOwnToken(t.TempDir(), net.TCPAddrFromAddrPort(node))
+	localToken, err := WriteLocalToken(t.TempDir(), net.TCPAddrFromAddrPort(nodeAddr))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return own
+	return localToken
 }
 
-// comesTo has a request arrive at an address of the node.
-func comesTo(r *http.Request, at string) {
+// setLocalAddr sets the address on which the server received r.
+func setLocalAddr(r *http.Request, at string) {
 	*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(at))))
 }
 
-// users are two: admin, whose ACLs are those of authorized, and guest, who has none.
-type users struct{}
+// fakeUsers authenticates admin and guest. fakeAuthorizer grants guest no permissions.
+type fakeUsers struct{}
 
-func (users) Password(_ context.Context, _ netip.Addr, user, password string) (authz.Principal, error) {
+func (fakeUsers) Password(_ context.Context, _ netip.Addr, user, password string) (authz.Principal, error) {
 	if (user != "admin" && user != "guest") || password != "secret" {
 		return authz.Anonymous, errors.New("wrong user or password")
 	}
 	return authz.Principal{Type: "User", Name: user}, nil
 }
 
-func (users) Certificate(c *x509.Certificate) (authz.Principal, error) {
+func (fakeUsers) Certificate(c *x509.Certificate) (authz.Principal, error) {
 	if c.Subject.CommonName == "" {
 		return authz.Anonymous, errors.New("no name")
 	}
 	return authz.Principal{Type: "User", Name: c.Subject.CommonName}, nil
 }
 
-// authorized lets admin change the cluster, and looker look at it.
-type authorized struct{ authz.Open }
+// fakeAuthorizer grants admin all cluster operations and viewer only Describe.
+type fakeAuthorizer struct{ authz.Open }
 
-func (authorized) Allows(c authz.Client, o authz.Operation, r authz.Resource) bool {
-	return r == authz.TheCluster && (c.Principal.Name == "admin" || c.Principal.Name == "looker" && o == authz.Describe)
+func (fakeAuthorizer) Allows(c authz.Client, o authz.Operation, r authz.Resource) bool {
+	return r == authz.TheCluster && (c.Principal.Name == "admin" || c.Principal.Name == "viewer" && o == authz.Describe)
 }
 
-// Who may look at a cluster with ACLs and who may change it are those whom ACLs let, however they
-// prove who they are; and operators. No password and no token counts that came in the clear.
-func TestACLsCountOverHTTP(t *testing.T) {
-	own := written(t)
-	g := New(Options{Token: "operators", LocalToken: own, Users: users{}, Access: func() authz.Authorizer { return authorized{} }})
-	as := func(user, password string) func(*http.Request) {
+// ACLs apply to every authentication method, and admin tokens bypass them. Remote plaintext
+// credentials are rejected.
+func TestGateEnforcesACLs(t *testing.T) {
+	localToken := newTestLocalToken(t)
+	g := New(Options{Token: "operators", LocalToken: localToken, Users: fakeUsers{}, Access: func() authz.Authorizer { return fakeAuthorizer{} }})
+	withPassword := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth(user, password) }
 	}
-	elsewhere := func(more func(*http.Request)) func(*http.Request) {
+	remote := func(more func(*http.Request)) func(*http.Request) {
 		return func(r *http.Request) { r.RemoteAddr, r.Host = "192.0.2.1:4", "broker.example:9094"; more(r) }
 	}
 	secure := func(certificate string, more func(*http.Request)) func(*http.Request) {
-		return elsewhere(func(r *http.Request) {
+		return remote(func(r *http.Request) {
 			r.TLS = &tls.ConnectionState{}
 			if certificate != "" {
 				c := &x509.Certificate{}
@@ -96,62 +97,64 @@ func TestACLsCountOverHTTP(t *testing.T) {
 			more(r)
 		})
 	}
-	nothing := func(*http.Request) {}
+	noop := func(*http.Request) {}
 	for name, c := range map[string]struct {
-		from         func(*http.Request)
-		look, change int
+		from                    func(*http.Request)
+		wantDescribe, wantAlter int
 	}{
-		"nobody":                            {nothing, 401, 401},
-		"a user who may":                    {as("admin", "secret"), 200, 200},
-		"a user who may not":                {as("guest", "secret"), 403, 403},
-		"a wrong password":                  {as("admin", "guess"), 401, 401},
-		"the token of operators":            {bearing("operators"), 200, 200},
-		"the node's own token":              {bearing(own.token), 200, 200},
-		"the same, elsewhere":               {secure("", bearing(own.token)), 401, 401},
-		"the same, at the node's address":   {secure("", func(r *http.Request) { bearing(own.token)(r); comesTo(r, "192.0.2.1:9094") }), 200, 200},
-		"the same, from the next machine":   {secure("", func(r *http.Request) { bearing(own.token)(r); comesTo(r, "192.0.2.2:9094") }), 401, 401},
-		"the same, by a proxy":              {func(r *http.Request) { bearing(own.token)(r); r.Header.Set("Via", "1.1 proxy") }, 401, 401},
-		"another token":                     {bearing("guess"), 401, 401},
-		"no token":                          {bearing(""), 401, 401},
-		"nobody elsewhere":                  {elsewhere(nothing), 401, 403},
-		"a user elsewhere, in the clear":    {elsewhere(as("admin", "secret")), 403, 403},
-		"a token elsewhere, in the clear":   {elsewhere(bearing("operators")), 403, 403},
-		"a user elsewhere, by TLS":          {secure("", as("admin", "secret")), 200, 200},
-		"a token elsewhere, by TLS":         {secure("", bearing("operators")), 200, 200},
-		"nobody elsewhere, by TLS":          {secure("", nothing), 401, 401},
-		"a certificate":                     {secure("admin", nothing), 200, 200},
-		"a certificate that may look":       {secure("looker", nothing), 200, 403},
-		"another site in a user's browser":  {secure("", func(r *http.Request) { as("admin", "secret")(r); r.Header.Set("Sec-Fetch-Site", "cross-site") }), 200, 403},
-		"another site, by an older browser": {secure("admin", func(r *http.Request) { r.Header.Set("Origin", "https://evil.example") }), 200, 403},
+		"anonymous":                          {noop, 401, 401},
+		"authorized user":                    {withPassword("admin", "secret"), 200, 200},
+		"unauthorized user":                  {withPassword("guest", "secret"), 403, 403},
+		"a wrong password":                   {withPassword("admin", "guess"), 401, 401},
+		"admin token":                        {withBearerToken("operators"), 200, 200},
+		"local token":                        {withBearerToken(localToken.token), 200, 200},
+		"local token, remote":                {secure("", withBearerToken(localToken.token)), 401, 401},
+		"local token, from listener address": {secure("", func(r *http.Request) { withBearerToken(localToken.token)(r); setLocalAddr(r, "192.0.2.1:9094") }), 200, 200},
+		"local token, from adjacent address": {secure("", func(r *http.Request) { withBearerToken(localToken.token)(r); setLocalAddr(r, "192.0.2.2:9094") }), 401, 401},
+		"local token, proxied":               {func(r *http.Request) { withBearerToken(localToken.token)(r); r.Header.Set("Via", "1.1 proxy") }, 401, 401},
+		"another token":                      {withBearerToken("guess"), 401, 401},
+		"no token":                           {withBearerToken(""), 401, 401},
+		"remote anonymous":                   {remote(noop), 401, 403},
+		"remote user, plaintext":             {remote(withPassword("admin", "secret")), 403, 403},
+		"remote token, plaintext":            {remote(withBearerToken("operators")), 403, 403},
+		"remote user, TLS":                   {secure("", withPassword("admin", "secret")), 200, 200},
+		"remote token, TLS":                  {secure("", withBearerToken("operators")), 200, 200},
+		"remote anonymous, TLS":              {secure("", noop), 401, 401},
+		"a certificate":                      {secure("admin", noop), 200, 200},
+		"certificate with Describe":          {secure("viewer", noop), 200, 403},
+		"cross-site Sec-Fetch-Site": {secure("", func(r *http.Request) {
+			withPassword("admin", "secret")(r)
+			r.Header.Set("Sec-Fetch-Site", "cross-site")
+		}), 200, 403},
+		"cross-site Origin": {secure("admin", func(r *http.Request) { r.Header.Set("Origin", "https://evil.example") }), 200, 403},
 	} {
-		if got := asked(g.RequireDescribe, c.from).StatusCode; got != c.look {
-			t.Errorf("%s looks: %d, want %d", name, got, c.look)
+		if got := sendRequest(g.RequireDescribe, c.from).StatusCode; got != c.wantDescribe {
+			t.Errorf("%s: RequireDescribe returned %d, want %d", name, got, c.wantDescribe)
 		}
-		if got := asked(g.RequireAlter, c.from).StatusCode; got != c.change {
-			t.Errorf("%s changes something: %d, want %d", name, got, c.change)
+		if got := sendRequest(g.RequireAlter, c.from).StatusCode; got != c.wantAlter {
+			t.Errorf("%s: RequireAlter returned %d, want %d", name, got, c.wantAlter)
 		}
 	}
 }
 
-// Where nobody is asked who they are, everybody looks; but no site whose name is pointed at this
-// machine, by the browser of somebody on it.
-func TestNoSiteLooksByItsOwnName(t *testing.T) {
+// Without an authorizer, reads are public, but DNS rebinding through a local browser is rejected.
+func TestDNSRebindingRejectedWithoutAuthorizer(t *testing.T) {
 	g := New(Options{HostAliases: []string{"kafka-1.example"}})
 	for name, c := range map[string]struct {
 		from, host string
 		secure     bool
 		want       int
 	}{
-		"such a name":             {"127.0.0.1:4", "evil.example:9094", false, 403},
-		"such a name, version 6":  {"[::1]:4", "evil.example", false, 403},
-		"no name":                 {"127.0.0.1:4", "", false, 200},
-		"a name of the machine":   {"127.0.0.1:4", "localhost:9094", false, 200},
-		"an address":              {"127.0.0.1:4", "192.0.2.7:9094", false, 200},
-		"a name that clients use": {"127.0.0.1:4", "Kafka-1.example:9094", false, 200},
-		"another machine":         {"192.0.2.1:4", "any.example:9094", false, 200},
-		"a name that is proved":   {"127.0.0.1:4", "any.example:9094", true, 200},
+		"rebound host":              {"127.0.0.1:4", "evil.example:9094", false, 403},
+		"rebound host, IPv6":        {"[::1]:4", "evil.example", false, 403},
+		"no name":                   {"127.0.0.1:4", "", false, 200},
+		"a name of the machine":     {"127.0.0.1:4", "localhost:9094", false, 200},
+		"an address":                {"127.0.0.1:4", "192.0.2.7:9094", false, 200},
+		"advertised host":           {"127.0.0.1:4", "Kafka-1.example:9094", false, 200},
+		"another machine":           {"192.0.2.1:4", "any.example:9094", false, 200},
+		"host authenticated by TLS": {"127.0.0.1:4", "any.example:9094", true, 200},
 	} {
-		got := asked(g.RequireDescribe, func(r *http.Request) {
+		got := sendRequest(g.RequireDescribe, func(r *http.Request) {
 			if r.RemoteAddr, r.Host = c.from, c.host; c.secure {
 				r.TLS = &tls.ConnectionState{}
 			}
@@ -162,74 +165,73 @@ func TestNoSiteLooksByItsOwnName(t *testing.T) {
 	}
 }
 
-// An authorizer that lets everybody look does not let such a site look. Who says who it is comes
-// by any name, as by a proxy on this machine, and so do scrapes from other machines.
-func TestNoSiteLooksAsNobody(t *testing.T) {
+// DNS rebinding is rejected even if ACLs allow anonymous reads. Authenticated and remote requests
+// may use any Host.
+func TestDNSRebindingRejectedWithAnonymousAccess(t *testing.T) {
 	everybody := authz.NewRules(authz.Settings{AllowEveryone: true})
-	nothing := func(*http.Request) {}
+	noop := func(*http.Request) {}
 	for name, c := range map[string]struct {
-		by   authz.Authorizer
-		host string
-		more func(*http.Request)
-		want int
+		authorizer authz.Authorizer
+		host       string
+		more       func(*http.Request)
+		want       int
 	}{
-		"such a name":               {everybody, "evil.example:9094", nothing, 403},
-		"one that plays a proxy":    {everybody, "evil.example:9094", func(r *http.Request) { r.Header.Set("Via", "1.1 proxy") }, 403},
-		"one that makes up a token": {everybody, "evil.example:9094", bearing("guess"), 401},
-		"a name of the machine":     {everybody, "localhost:9094", nothing, 200},
-		"a name that clients use":   {everybody, "kafka-1.example:9094", nothing, 200},
-		"a scrape by a service":     {everybody, "troupe.svc:9094", func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" }, 200},
-		"a user":                    {everybody, "proxy.example", func(r *http.Request) { r.SetBasicAuth("guest", "secret") }, 200},
-		"an operator":               {everybody, "proxy.example", bearing("operators"), 200},
-		"who is yet to log in":      {authorized{}, "proxy.example", nothing, 401},
+		"rebound host":                    {everybody, "evil.example:9094", noop, 403},
+		"rebound host with proxy header":  {everybody, "evil.example:9094", func(r *http.Request) { r.Header.Set("Via", "1.1 proxy") }, 403},
+		"rebound host with invalid token": {everybody, "evil.example:9094", withBearerToken("guess"), 401},
+		"a name of the machine":           {everybody, "localhost:9094", noop, 200},
+		"advertised host":                 {everybody, "kafka-1.example:9094", noop, 200},
+		"a scrape by a service":           {everybody, "troupe.svc:9094", func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" }, 200},
+		"a user":                          {everybody, "proxy.example", func(r *http.Request) { r.SetBasicAuth("guest", "secret") }, 200},
+		"an operator":                     {everybody, "proxy.example", withBearerToken("operators"), 200},
+		"login required":                  {fakeAuthorizer{}, "proxy.example", noop, 401},
 	} {
-		g := New(Options{Token: "operators", Users: users{}, HostAliases: []string{"kafka-1.example"}, Access: func() authz.Authorizer { return c.by }})
-		if got := asked(g.RequireDescribe, func(r *http.Request) { r.Host = c.host; c.more(r) }).StatusCode; got != c.want {
+		g := New(Options{Token: "operators", Users: fakeUsers{}, HostAliases: []string{"kafka-1.example"}, Access: func() authz.Authorizer { return c.authorizer }})
+		if got := sendRequest(g.RequireDescribe, func(r *http.Request) { r.Host = c.host; c.more(r) }).StatusCode; got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 	}
 }
 
-// Programs on this machine are told where the node's own token is, and others are not; nobody is
-// led to send another file.
-func TestTheOwnToken(t *testing.T) {
+// Only local callers learn the token's path, and ReadLocalToken returns no other file's contents.
+func TestLocalTokenDiscovery(t *testing.T) {
 	dir := t.TempDir()
-	own, err := WriteOwnToken(dir, net.TCPAddrFromAddrPort(node))
+	localToken, err := WriteLocalToken(dir, net.TCPAddrFromAddrPort(nodeAddr))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if info, err := os.Stat(own.File); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(localToken.File); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
-	g := New(Options{Token: "secret", LocalToken: own})
-	answer := asked(g.RequireAlter, func(*http.Request) {})
-	token := ReadOwnToken(answer, node)
-	if got := asked(g.RequireAlter, bearing(token)).StatusCode; got != http.StatusOK {
-		t.Errorf("with the token %q that was pointed to: %d", token, got)
+	g := New(Options{Token: "secret", LocalToken: localToken})
+	resp := sendRequest(g.RequireAlter, func(*http.Request) {})
+	token := ReadLocalToken(resp, nodeAddr)
+	if got := sendRequest(g.RequireAlter, withBearerToken(token)).StatusCode; got != http.StatusOK {
+		t.Errorf("discovered token %q: got status %d, want 200", token, got)
 	}
-	for who, comes := range map[string]func(*http.Request){
+	for name, modify := range map[string]func(*http.Request){
 		"another machine": func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" },
-		"one by a proxy":  func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") },
+		"proxied":         func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") },
 	} {
-		far := asked(New(Options{LocalToken: own, Access: func() authz.Authorizer { return authorized{} }}).RequireDescribe, comes)
-		if said := far.Header.Values("WWW-Authenticate"); far.StatusCode != http.StatusUnauthorized || strings.Contains(strings.Join(said, " "), "file") {
-			t.Errorf("%s is told %q", who, said)
+		remoteResp := sendRequest(New(Options{LocalToken: localToken, Access: func() authz.Authorizer { return fakeAuthorizer{} }}).RequireDescribe, modify)
+		if challenges := remoteResp.Header.Values("WWW-Authenticate"); remoteResp.StatusCode != http.StatusUnauthorized || strings.Contains(strings.Join(challenges, " "), "file") {
+			t.Errorf("%s: got challenges %q, want 401 without a token path", name, challenges)
 		}
 	}
 	secret := filepath.Join(dir, "id_rsa")
-	for _, file := range []string{secret, filepath.Join(t.TempDir(), ownTokenFile)} {
+	for _, file := range []string{secret, filepath.Join(t.TempDir(), localTokenFile)} {
 		if err := os.WriteFile(file, []byte("a private key"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		answer.Header.Set("WWW-Authenticate", `Bearer token_file="`+file+`"`)
-		if got := ReadOwnToken(answer, node); got != "" {
-			t.Errorf("%s is read: %q", file, got)
+		resp.Header.Set("WWW-Authenticate", `Bearer token_file="`+file+`"`)
+		if got := ReadLocalToken(resp, nodeAddr); got != "" {
+			t.Errorf("ReadLocalToken disclosed %s: %q", file, got)
 		}
 	}
 }
 
-// The token is read for where its node listens, and for nowhere else.
-func TestTheOwnTokenIsForItsNode(t *testing.T) {
+// ReadLocalToken returns the token only for its node's listen address.
+func TestLocalTokenBoundToAddress(t *testing.T) {
 	for _, c := range []struct {
 		bound, peer string
 		read        bool
@@ -240,41 +242,41 @@ func TestTheOwnTokenIsForItsNode(t *testing.T) {
 		{"0.0.0.0:9094", "127.0.0.1:9094", true}, {"0.0.0.0:9094", "[::1]:9094", false},
 		{"192.0.2.1:9094", "127.0.0.1:9094", false},
 	} {
-		own, err := WriteOwnToken(t.TempDir(), net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.bound)))
+		localToken, err := WriteLocalToken(t.TempDir(), net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.bound)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		g := New(Options{Token: "secret", LocalToken: own})
-		answer, peer := asked(g.RequireAlter, func(*http.Request) {}), netip.MustParseAddrPort(c.peer)
-		if got := ReadOwnToken(answer, peer); (got != "") != c.read {
-			t.Errorf("the token of %s, for %s: %q", c.bound, c.peer, got)
+		g := New(Options{Token: "secret", LocalToken: localToken})
+		resp, peer := sendRequest(g.RequireAlter, func(*http.Request) {}), netip.MustParseAddrPort(c.peer)
+		if got := ReadLocalToken(resp, peer); (got != "") != c.read {
+			t.Errorf("node bound to %s, peer %s: unexpected token %q", c.bound, c.peer, got)
 		}
-		// the command line of an older build sends all that is in the file
-		text, err := os.ReadFile(own.File)
-		if got := asked(g.RequireAlter, bearing(strings.TrimSpace(string(text)))).StatusCode; err != nil || got != http.StatusOK {
-			t.Errorf("the file of %s as a whole: %d, %v", c.bound, got, err)
+		// Older CLI builds send the file's entire contents.
+		text, err := os.ReadFile(localToken.File)
+		if got := sendRequest(g.RequireAlter, withBearerToken(strings.TrimSpace(string(text)))).StatusCode; err != nil || got != http.StatusOK {
+			t.Errorf("token file for %s: got status %d and error %v, want 200", c.bound, got, err)
 		}
-		if err := os.WriteFile(own.File, []byte(ownPrefix+"OLDER\n"), 0o600); err != nil || ReadOwnToken(answer, peer) != "" {
-			t.Errorf("a token that does not say where its node is, is read for %s: %v", c.peer, err)
+		if err := os.WriteFile(localToken.File, []byte(localTokenPrefix+"OLDER\n"), 0o600); err != nil || ReadLocalToken(resp, peer) != "" {
+			t.Errorf("token without an address was accepted for %s: %v", c.peer, err)
 		}
 	}
 }
 
-// What changes something is taken at a bounded rate, and so are guesses of the token, which keep
-// nobody out who has it at another address; looks are not counted.
-func TestChangesComeAtABoundedRate(t *testing.T) {
+// Changes and invalid tokens are rate limited. Failures from one address do not block valid tokens
+// from another.
+func TestGateRateLimits(t *testing.T) {
 	now := time.Unix(1000, 0)
 	g := New(Options{Token: "secret"})
 	g.now = func() time.Time { return now }
-	count := func(address, token string) (taken int) {
+	count := func(address, token string) (accepted int) {
 		for range 2 * changeBurst {
-			if answer := asked(g.RequireAlter, func(r *http.Request) { from(address)(r); bearing(token)(r) }); answer.StatusCode != http.StatusTooManyRequests {
-				taken++
-			} else if answer.Header.Get("Retry-After") == "" {
-				t.Fatal("it is not said when to try again")
+			if resp := sendRequest(g.RequireAlter, func(r *http.Request) { withTLSSource(address)(r); withBearerToken(token)(r) }); resp.StatusCode != http.StatusTooManyRequests {
+				accepted++
+			} else if resp.Header.Get("Retry-After") == "" {
+				t.Fatal("429 response has no Retry-After header")
 			}
 		}
-		return taken
+		return accepted
 	}
 	for _, step := range []struct {
 		after   time.Duration
@@ -284,42 +286,41 @@ func TestChangesComeAtABoundedRate(t *testing.T) {
 		{0, failureBurst, changeBurst},
 		{time.Second, failuresPerSecond, changesPerSecond},
 		{time.Hour, failureBurst, changeBurst},
-		{-time.Hour, 0, 0}, // by a clock that went back
+		{-time.Hour, 0, 0}, // the clock moves backward
 	} {
 		now = now.Add(step.after)
 		if n := count("192.0.2.1:4", "guessed"); n != step.guesses {
-			t.Errorf("%s later %d guesses, want %d", step.after, n, step.guesses)
+			t.Errorf("after %s: allowed %d invalid attempts, want %d", step.after, n, step.guesses)
 		}
 		if n := count("127.0.0.1:4", "secret"); n != step.changes {
-			t.Errorf("%s later %d changes, want %d", step.after, n, step.changes)
+			t.Errorf("after %s: allowed %d changes, want %d", step.after, n, step.changes)
 		}
 	}
 }
 
-// Who brings no token guesses none: however often strangers ask, a program on this machine is told
-// where the node's own token is.
-func TestStrangersKeepNobodyOut(t *testing.T) {
-	own := written(t)
-	g := New(Options{LocalToken: own, Access: func() authz.Authorizer { return authorized{} }})
+// Requests without a token do not count as failures, so they cannot block local token discovery.
+func TestAnonymousRequestsNotRateLimited(t *testing.T) {
+	localToken := newTestLocalToken(t)
+	g := New(Options{LocalToken: localToken, Access: func() authz.Authorizer { return fakeAuthorizer{} }})
 	for range 3 * changeBurst {
-		asked(g.RequireDescribe, func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" })
+		sendRequest(g.RequireDescribe, func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" })
 	}
-	if answer := asked(g.RequireDescribe, func(*http.Request) {}); ReadOwnToken(answer, node) == "" {
-		t.Errorf("it is told %s", answer.Status)
+	if resp := sendRequest(g.RequireDescribe, func(*http.Request) {}); ReadLocalToken(resp, nodeAddr) == "" {
+		t.Errorf("got %s without a usable token path", resp.Status)
 	}
 }
 
-// What a proxy on this machine passes on is not from this machine.
-func TestAProxyIsNotThisMachine(t *testing.T) {
-	passed := func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") }
-	if got := asked(New(Options{}).RequireAlter, passed).StatusCode; got != http.StatusUnauthorized {
-		t.Errorf("a change: %d", got)
+// A request forwarded by a local proxy is treated as remote.
+func TestProxiedRequestsAreNotLocal(t *testing.T) {
+	forwarded := func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") }
+	if got := sendRequest(New(Options{}).RequireAlter, forwarded).StatusCode; got != http.StatusUnauthorized {
+		t.Errorf("RequireAlter returned %d, want 401", got)
 	}
-	if got := asked(RequireLocal, passed).StatusCode; got != http.StatusForbidden {
-		t.Errorf("what only this machine may see: %d", got)
+	if got := sendRequest(RequireLocal, forwarded).StatusCode; got != http.StatusForbidden {
+		t.Errorf("RequireLocal returned %d, want 403", got)
 	}
-	both := func(r *http.Request) { bearing("secret")(r); passed(r) }
-	if got := asked(New(Options{Token: "secret"}).RequireAlter, both).StatusCode; got != http.StatusOK {
-		t.Errorf("a change with the token: %d", got)
+	both := func(r *http.Request) { withBearerToken("secret")(r); forwarded(r) }
+	if got := sendRequest(New(Options{Token: "secret"}).RequireAlter, both).StatusCode; got != http.StatusOK {
+		t.Errorf("RequireAlter with a token returned %d, want 200", got)
 	}
 }

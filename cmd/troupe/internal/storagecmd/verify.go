@@ -49,7 +49,7 @@ func VerifyOffline(ctx context.Context, dir string, r *Report) error {
 		fmt.Fprintf(r.Out, "will be repaired at the next node start: %s\n", m)
 	}
 	err = store.Verify(ctx, s, r.addResult)
-	end := httpapi.EndOf(s)
+	end := httpapi.StoreVersionsOf(s)
 	if err := errors.Join(err, s.Close()); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func ReadOnlineResults(body io.Reader, r *Report) error {
 	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
-		var l httpapi.Line
+		var l httpapi.VerifyEvent
 		switch err := json.Unmarshal(lines.Bytes(), &l); {
 		case err != nil:
 			return fmt.Errorf("invalid response %.100q: %w", lines.Bytes(), err)
@@ -125,10 +125,10 @@ func (r *Report) printReplica(p *store.ReplicaReport) {
 	}
 }
 
-func (r *Report) printSummary(e httpapi.End) error {
-	floor := fmt.Sprintf("minimum expected store transaction %d, current %d", e.Floor, e.Reached)
+func (r *Report) printSummary(e httpapi.StoreVersions) error {
+	floor := fmt.Sprintf("minimum expected store transaction %d, current %d", e.Floor, e.Durable)
 	if e.Floor == 0 {
-		floor = fmt.Sprintf("minimum expected store transaction unknown, current %d", e.Reached)
+		floor = fmt.Sprintf("minimum expected store transaction unknown, current %d", e.Durable)
 	}
 	fmt.Fprintf(r.Out, "%d replicas, %d entries, %s read and checked for length and checksum errors; %s\n", r.replicas, r.entries, formatBytes(r.bytes), floor)
 	if r.corrupt > 0 {

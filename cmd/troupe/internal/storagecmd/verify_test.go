@@ -102,7 +102,7 @@ func TestVerifyOnline(t *testing.T) {
 	}
 	response := func() io.Reader {
 		w := httptest.NewRecorder()
-		httpapi.Verify(t.Context(), w, s)
+		httpapi.ServeVerification(t.Context(), w, s)
 		return w.Body
 	}
 	var out bytes.Buffer
