@@ -25,7 +25,7 @@ func TestLockNotHeldWhileBlocking(t *testing.T) {
 		for _, file := range files {
 			for n := range ast.Preorder(file) {
 				for _, call := range blockingCallsUnderLock(statements(n), blocking) {
-					t.Errorf("%s: %s may block while a mutex is held; unlock first or use actors.Turn",
+					t.Errorf("%s: %s may block while a mutex is held; unlock first or use actors.Semaphore",
 						position(call), lastName(call.Fun))
 				}
 			}

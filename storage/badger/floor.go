@@ -81,8 +81,8 @@ func readFloor(file io.ReaderAt) (r floorState, err error) {
 	r.slotCorrupt = r.known && (!valid || !secondValid && !singleSlot)
 	closed, closedValid := decodeSlot(b[closedSlot:])
 	r.closed = r.known && closedValid && closed == r.number
-	begun, _ := decodeSlot(b[maxReplicaSlot:])
-	r.maxCreatedReplica = storage.ReplicaID(begun)
+	maxReplica, _ := decodeSlot(b[maxReplicaSlot:])
+	r.maxCreatedReplica = storage.ReplicaID(maxReplica)
 	return r, nil
 }
 

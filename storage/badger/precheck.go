@@ -56,8 +56,8 @@ func (o *Options) recoverManifest(log *failStopLogger) (tables []uint64, err err
 	if tables, err = checkManifest(o.Dir, o.badgerOptions(log)); err != nil {
 		return nil, err
 	}
-	undone, err := manifest.Recover(o.Dir)
-	if err != nil || !undone {
+	reverted, err := manifest.Recover(o.Dir)
+	if err != nil || !reverted {
 		return tables, err
 	}
 	o.Logger.Warn("rolled back incomplete Badger compaction after unclean shutdown", "dir", o.Dir)

@@ -62,7 +62,7 @@ func (s *Store) activeRecord(r storage.ReplicaID) (replicaRecord, uint64, error)
 // replica only the ID is retained, to save memory. It is retained permanently, so that replaying an
 // old metadata image cannot recreate the replica.
 func (s *Store) lookupRecord(r storage.ReplicaID) replicaRecord {
-	if _, gone := s.removed[r]; gone {
+	if _, removed := s.removed[r]; removed {
 		return replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: r}, Removed: true}}
 	}
 	return s.records[r]
