@@ -146,8 +146,8 @@ func NewSemaphore() Semaphore {
 	return t
 }
 
-// Acquire blocks until the caller holds the semaphore.
-func (t Semaphore) Acquire(r Runtime) { r.Wait(Forever, t) }
+// AcquireBlocking blocks until the caller holds the semaphore.
+func (t Semaphore) AcquireBlocking(r Runtime) { r.Wait(Forever, t) }
 
 // Release releases the semaphore.
 func (t Semaphore) Release() { t <- struct{}{} }

@@ -75,7 +75,7 @@ func TestSemaphore(t *testing.T) {
 	var all []func()
 	for range 8 {
 		all = append(all, func() {
-			sem.Acquire(Goroutines{})
+			sem.AcquireBlocking(Goroutines{})
 			defer sem.Release()
 			if holders.Add(1) != 1 {
 				t.Error("semaphore has multiple holders")

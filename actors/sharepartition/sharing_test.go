@@ -137,7 +137,7 @@ func (d *desk) state(c sharestate.Command, done sharestate.Outcome) {
 			done(sharestate.State{}, sharestate.NoRoom)
 			return
 		}
-		d.keeps.Acquire(actors.Goroutines{})
+		d.keeps.AcquireBlocking(actors.Goroutines{})
 		defer d.keeps.Release()
 		d.core.Do(1, c, done)
 		d.core.Committed(1, len(d.core.TakeWrites()))
@@ -266,7 +266,7 @@ func TestMembersLeave(t *testing.T) {
 func TestNobodyWaitsForTheState(t *testing.T) {
 	d := open(t)
 	d.produce(4)
-	d.keeps.Acquire(actors.Goroutines{})
+	d.keeps.AcquireBlocking(actors.Goroutines{})
 	d.Admit("g", "a")
 	d.Admit("g", "b")
 	told := make(chan Taken, 1)
@@ -596,7 +596,7 @@ func TestShareGroupsAreRead(t *testing.T) {
 // no reason to ask for them.
 func TestWhoWaitsForTheStateIsLeftAlone(t *testing.T) {
 	d := open(t)
-	d.keeps.Acquire(actors.Goroutines{})
+	d.keeps.AcquireBlocking(actors.Goroutines{})
 	defer d.keeps.Release()
 	d.Admit("g", "a")
 	var woken atomic.Int64

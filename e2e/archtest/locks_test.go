@@ -9,7 +9,7 @@ import (
 )
 
 // blockingPrimitives are the functions and methods in package actors that block the caller.
-var blockingPrimitives = []string{"Wait", "Together", "AwaitAll", "Every", "Enter"}
+var blockingPrimitives = []string{"Wait", "RunConcurrently", "AwaitAll", "Every", "AcquireBlocking"}
 
 // The simulator runs one goroutine at a time, so blocking while holding a mutex can deadlock it.
 // The check resolves calls by name within a package. It can report false positives, and it does not

@@ -66,7 +66,7 @@ func (c *Call) mayProduce() *protocol.Error {
 const blockTimeoutMS = 10_000
 
 func (ids *producerIDs) take(c *Call) (int64, error) {
-	ids.free.Acquire(c.Cluster.Runtime())
+	ids.free.AcquireBlocking(c.Cluster.Runtime())
 	defer ids.free.Release()
 	if ids.next == ids.end {
 		ctx, cancel := c.timeout(blockTimeoutMS)

@@ -31,7 +31,7 @@ func (s *coalescer[T]) get(r actors.Runtime, compute func() T) T {
 		r.Wait(actors.Forever, call.done)
 		return call.value
 	}
-	s.running.Acquire(r)
+	s.running.AcquireBlocking(r)
 	defer s.running.Release()
 	s.detachNext()
 	call.value = compute()
