@@ -24,7 +24,7 @@ const (
 var ErrStopped = errors.New("supervisor has stopped")
 
 // Node is the supervisor's interface to its node. All methods must be safe for concurrent use. Only Reports and
-// Commit may block, and the actor calls them through Do.
+// Commit may block, and the actor calls them through StartTask.
 type Node interface {
 	// Now returns the current time.
 	Now() time.Time
@@ -59,7 +59,7 @@ type Actor struct {
 	address actors.Address
 	status  atomic.Pointer[Status]
 
-	// Only Turn accesses the remaining fields.
+	// Only HandleBatch accesses the remaining fields.
 	placer    Placer
 	planner   *Supervisor // nil unless the node is the metadata leader
 	inRound   bool
@@ -85,7 +85,7 @@ type (
 	}
 )
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *placeMsg) OnUndelivered() { m.done(metadata.Command{}, nil, ErrStopped) }
 
 // commandResult is the outcome of a planned command.
@@ -191,16 +191,16 @@ func (a *Actor) planRound(reports []Report) {
 		a.inRound = false
 		return
 	}
-	out := a.planner.Look(in)
+	out := a.planner.RunRound(in)
 	a.status.Store(&out.Status)
 	a.idleImage = nil
-	if len(out.Commands)+len(out.Status.Planned)+len(out.Status.Moving)+len(out.Status.Refused) == 0 {
+	if len(out.Commands)+len(out.Status.Planned)+len(out.Status.Moving)+len(out.Status.Rejected) == 0 {
 		a.idleImage, a.idleNodes = image, targets
 	}
 	a.node.StartTask(func() {
 		results := commitAll(out.Commands, a.node.Commit)
 		for _, r := range results {
-			a.logResult(r, out.Why)
+			a.logResult(r, out.Reasons)
 		}
 		a.address.Send(&committedMsg{results})
 	})
@@ -212,7 +212,7 @@ func (a *Actor) finishRound(results []commandResult) {
 		return
 	}
 	for _, r := range results {
-		a.planner.Answered(r.command, r.rejection)
+		a.planner.RecordResult(r.command, r.rejection)
 	}
 }
 
@@ -243,9 +243,9 @@ func commitAll(commands []metadata.Command, commit func(metadata.Command) (metad
 func (a *Actor) logResult(r commandResult, reasons map[storage.RaftGroupID]Reason) {
 	switch c := r.command; {
 	case r.rejection != nil:
-		a.log.Warn("the metadata refused a planned change, which is tried again later", "error", r.rejection)
+		a.log.Warn("planned metadata change rejected; will retry", "error", r.rejection)
 	case c.RemoveNode != nil:
-		a.log.Info("a node was removed from the cluster", "removed", c.RemoveNode.Node)
+		a.log.Info("removed drained node from the cluster", "removed", c.RemoveNode.Node)
 	case c.AlterReplicas != nil:
 		name, targets := a.node.RaftGroupName(c.AlterReplicas.RaftGroup), c.AlterReplicas.Targets
 		if reason, ok := reasons[c.AlterReplicas.RaftGroup]; ok {

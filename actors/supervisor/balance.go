@@ -7,38 +7,38 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// balance moves replicas from the fullest nodes to the emptiest until no pair is more than one
-// apart between which a replica can be moved.
-func (s *state) balance() {
-	var nodes []*home
-	for _, h := range s.homes {
+// balanceReplicas moves replicas from the most to the least loaded nodes, until any two nodes that
+// can exchange a replica differ by at most one.
+func (s *planState) balanceReplicas() {
+	var nodes []*planNode
+	for _, h := range s.nodes {
 		if h.usable {
 			nodes = append(nodes, h)
 		}
 	}
-	s.index()
-	for s.shift(nodes) {
+	s.resetSearches()
+	for s.moveOneReplica(nodes) {
 	}
 }
 
-// shift makes a node have one replica fewer and another one more; false if that would make nothing
-// more even. What costs nothing comes first: replicas that are placed anew anyhow go elsewhere.
-func (s *state) shift(nodes []*home) bool {
-	full := slices.Clone(nodes)
-	slices.SortStableFunc(full, func(a, b *home) int { return cmp.Compare(b.replicas, a.replicas) })
-	if slices.ContainsFunc(full, s.divert) {
+// moveOneReplica plans one move that improves the balance, and reports whether it found one. It
+// prefers to retarget a planned replica, which copies no extra data.
+func (s *planState) moveOneReplica(nodes []*planNode) bool {
+	byLoad := slices.Clone(nodes)
+	slices.SortStableFunc(byLoad, func(a, b *planNode) int { return cmp.Compare(b.replicas, a.replicas) })
+	if slices.ContainsFunc(byLoad, s.retargetNewReplica) {
 		return true
 	}
-	for _, from := range full {
-		for _, to := range slices.Backward(full) {
+	for _, from := range byLoad {
+		for _, to := range slices.Backward(byLoad) {
 			if from.replicas < to.replicas+2 {
 				break
 			}
-			if to.spared {
+			if to.inCooldown {
 				continue
 			}
-			if p, i := s.movable(from, to); p != nil {
-				s.replace(p, i, to, Balance)
+			if p, i := s.findMovableReplica(from, to); p != nil {
+				s.moveTarget(p, i, to, ReasonBalance)
 				return true
 			}
 		}
@@ -46,72 +46,74 @@ func (s *state) shift(nodes []*home) bool {
 	return false
 }
 
-// hop is one target of a partition going to a node.
-type hop struct {
-	p    *part
+// replicaHop moves target i of partition p away from a node.
+type replicaHop struct {
+	p    *planPartition
 	i    int
-	from *home
+	from *planNode
 }
 
-// divert takes a newcomer off a node, by as many hops of newcomers from node to node as it takes to
-// end at one with two fewer replicas; false if there is no such way.
-func (s *state) divert(from *home) bool {
-	came := map[*home]hop{from: {}}
-	queue := []*home{from}
+// retargetNewReplica searches breadth-first for a chain of planned replicas that leads from a node
+// to a node with at least two fewer replicas. It shifts each replica along the chain and reports
+// whether it found one.
+func (s *planState) retargetNewReplica(from *planNode) bool {
+	reachedBy := map[*planNode]replicaHop{from: {}}
+	queue := []*planNode{from}
 	for len(queue) > 0 {
 		at := queue[0]
 		queue = queue[1:]
 		if at.replicas+2 <= from.replicas {
 			for at != from {
-				h := came[at]
-				s.replace(h.p, h.i, at, Balance)
+				h := reachedBy[at]
+				s.moveTarget(h.p, h.i, at, ReasonBalance)
 				at = h.from
 			}
 			return true
 		}
-		if s.first(way{what: arrived, from: at}) == nil {
+		if s.findPartition(searchKey{kind: hasNewTarget, from: at}) == nil {
 			continue
 		}
-		for _, next := range s.steps(diverted, at, func(h *home) bool { _, seen := came[h]; return seen || h.spared }) {
-			came[next.to] = hop{next.p, next.p.at(at.id), at}
+		for _, next := range s.edgesFrom(retargetNew, at, func(h *planNode) bool { _, seen := reachedBy[h]; return seen || h.inCooldown }) {
+			reachedBy[next.to] = replicaHop{next.p, next.p.targetIndex(at.id), at}
 			queue = append(queue, next.to)
 		}
 	}
 	return false
 }
 
-// at returns which target is on a node, -1 if none is.
-func (p *part) at(n metadata.NodeID) int {
+// targetIndex returns the index of the target on node n, or -1.
+func (p *planPartition) targetIndex(n metadata.NodeID) int {
 	return slices.IndexFunc(p.targets, func(t metadata.Target) bool { return t.Node == n })
 }
 
-// fits reports whether target i of a partition can go from one node to another without the
-// partition being in fewer racks.
-func (s *state) fits(p *part, i int, from, to *home) bool {
-	return !p.on(to.id) && s.inRack(p, i, to.rack) <= s.inRack(p, i, from.rack)
+// canPlaceTarget reports whether target i can move to a node without duplicating a replica or
+// reducing rack diversity.
+func (s *planState) canPlaceTarget(p *planPartition, i int, from, to *planNode) bool {
+	return !p.hasTargetOn(to.id) && s.countInRack(p, i, to.rack) <= s.countInRack(p, i, from.rack)
 }
 
-// movable finds a replica that can go from one node to another.
-func (s *state) movable(from, to *home) (*part, int) {
-	for _, what := range takenFirst(from, to) {
-		if p := s.first(way{what, from, to}); p != nil {
-			return p, p.at(from.id)
+// findMovableReplica returns a partition and target index that can move between the nodes, or nil.
+func (s *planState) findMovableReplica(from, to *planNode) (*planPartition, int) {
+	for _, kind := range movePriority(from, to) {
+		if p := s.findPartition(searchKey{kind, from, to}); p != nil {
+			return p, p.targetIndex(from.id)
 		}
 	}
 	return nil, 0
 }
 
-// ordinarySlack is by how many more ordinary replicas than others a node may be behind another one
-// before those are moved: a small topic that is deleted is no reason to copy a large one.
-const ordinarySlack = 4
+// userReplicaSlack is the amount by which the user replica imbalance must exceed the internal
+// replica imbalance before user replicas move first. It avoids copying a large topic because a
+// small topic was deleted.
+const userReplicaSlack = 4
 
-// takenFirst is the order in which replicas go from one node to another. The cluster's own are many
-// and small: were they taken for all that a node lacks, one that comes would get no work. So it
-// gets of the kind that it lacks more, rather one that does not lead, and a coordinator last.
-func takenFirst(from, to *home) [4]int {
+// movePriority returns the order in which replica kinds are moved. Internal replicas are numerous
+// and small, so moving only those would give a new node no load. The kind with the larger imbalance
+// goes first, followers precede leaders, and coordinators go last.
+func movePriority(from, to *planNode) [4]int {
 	internal := from.internal - to.internal
-	if ordinary := from.replicas - to.replicas - internal; ordinary > internal+ordinarySlack {
-		return [...]int{followsOrdinary, headsOrdinary, followsInternal, headsInternal}
+	if user := from.replicas - to.replicas - internal; user > internal+userReplicaSlack {
+		return [...]int{moveUserFollower, moveUserLeader, moveInternalFollower, moveInternalLeader}
 	}
-	return [...]int{followsInternal, followsOrdinary, headsOrdinary, headsInternal}
+	return [...]int{moveInternalFollower, moveUserFollower, moveUserLeader, moveInternalLeader}
 }

@@ -6,67 +6,66 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// redirect takes replicas that are on their way to a node that has been down for long elsewhere:
-// back to a node that the partition is leaving, which has its log, or to a new one. A replica that
-// is rebuilt where it was is waited for, as every node that is only down.
-func (s *state) redirect(p *part, gone map[metadata.NodeID]bool) {
-	for i, r := range p.is.Replicas {
-		rebuilt := slices.ContainsFunc(p.is.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
-		if !gone[r.Node] || !r.Pending || r.Reinstated || r.Role != metadata.Voter || rebuilt || p.targets[i].Node != r.Node {
+// redirectPendingReplicas retargets pending voters on nodes in longDown. It prefers a node that the
+// partition is leaving, which already has the log. A replica being rebuilt in place waits for its
+// node, like any existing replica.
+func (s *planState) redirectPendingReplicas(p *planPartition, longDown map[metadata.NodeID]bool) {
+	for i, r := range p.current.Replicas {
+		rebuilt := slices.ContainsFunc(p.current.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
+		if !longDown[r.Node] || !r.Pending || r.Reinstated || r.Role != metadata.Voter || rebuilt || p.targets[i].Node != r.Node {
 			continue
 		}
-		to := s.former(p)
+		to := s.findDepartingVoterNode(p)
 		if to == nil {
-			to = s.best(p, i)
+			to = s.selectDestination(p, i)
 		}
 		if to != nil {
-			s.replace(p, i, to, Redirect)
+			s.moveTarget(p, i, to, ReasonRedirect)
 		}
 	}
 }
 
-// former returns a usable node that a voter of the partition is leaving, nil if there is none.
-func (s *state) former(p *part) *home {
-	for _, r := range p.is.Leaving {
-		if h := s.byID[r.Node]; h != nil && h.usable && r.Role == metadata.Voter && !s.image.IsReplicaLost(r) && !p.on(r.Node) {
+// findDepartingVoterNode returns a usable node whose intact voter is being removed from p, or nil.
+func (s *planState) findDepartingVoterNode(p *planPartition) *planNode {
+	for _, r := range p.current.Leaving {
+		if h := s.byID[r.Node]; h != nil && h.usable && r.Role == metadata.Voter && !s.image.IsReplicaLost(r) && !p.hasTargetOn(r.Node) {
 			return h
 		}
 	}
 	return nil
 }
 
-// fill adds voters to a partition that has fewer than it should have, as far as there are nodes for
-// them.
-func (s *state) fill(p *part) {
-	if !p.settled && !p.changed {
+// addMissingVoters adds voters until p reaches its target count or no eligible node remains.
+func (s *planState) addMissingVoters(p *planPartition) {
+	if !p.stable && !p.changed {
 		return
 	}
-	for p.voters() < p.wanted {
-		to := s.best(p, len(p.targets))
+	for p.voterCount() < p.targetVoters {
+		to := s.selectDestination(p, len(p.targets))
 		if to == nil {
 			return
 		}
-		to.hold(p, 1)
+		to.addReplicas(p, 1)
 		at := slices.IndexFunc(p.targets, func(t metadata.Target) bool { return t.Role == metadata.Reader })
 		if at < 0 {
 			at = len(p.targets)
 		}
 		p.targets = slices.Insert(p.targets, at, metadata.Target{Node: to.id})
-		p.change(Fill)
+		p.markChanged(ReasonFill)
 	}
 }
 
-// wanted is how many voters a partition should have: what was wanted when it was made, or what
-// topics of the cluster's own should have.
-func wanted(image *metadata.Image, p *metadata.Partition, internal int) int {
+// targetVoterCount returns the voter count requested at creation. Internal topics without one use
+// the configured count, internal.
+func targetVoterCount(image *metadata.Image, p *metadata.Partition, internal int) int {
 	if t := image.Topics[p.Topic]; p.TargetVoters == 0 && t != nil && t.Internal {
 		return internal
 	}
 	return p.TargetVoters
 }
 
-// voters counts the targets that vote.
-func (p *part) voters() (n int) {
+// voterCount returns the number of voting targets.
+func (p *planPartition) voterCount() (n int) {
 	for _, t := range p.targets {
 		if t.Role == metadata.Voter {
 			n++

@@ -16,9 +16,9 @@ func TestPartitionsAreFilledUp(t *testing.T) {
 	h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "two", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2}}}})
 	h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{3}, Internal: true, Placement: [][]metadata.NodeID{{1, 2}}}})
 	s := New(DefaultLimits)
-	look := func() Output { return s.Look(Input{Image: h.image(), Usable: h.usable, Seconds: 1, Internal: 3}) }
-	for raftGroup, why := range look().Why {
-		if why == Fill {
+	look := func() Output { return s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1, Internal: 3}) }
+	for raftGroup, reason := range look().Reasons {
+		if reason == ReasonFill {
 			t.Fatalf("shard %d is filled up, and there is no third node", raftGroup)
 		}
 	}
@@ -30,7 +30,7 @@ func TestPartitionsAreFilledUp(t *testing.T) {
 	for range 20 {
 		out := look()
 		for _, c := range out.Commands {
-			if c.AlterReplicas != nil && out.Why[c.AlterReplicas.RaftGroup] == Fill && c.AlterReplicas.RaftGroup != metadata.MetaRaftGroup {
+			if c.AlterReplicas != nil && out.Reasons[c.AlterReplicas.RaftGroup] == ReasonFill && c.AlterReplicas.RaftGroup != metadata.MetaRaftGroup {
 				filled++
 			}
 			h.must(c)

@@ -13,7 +13,7 @@ import (
 // coordinate makes the topic of groups, as even as a new cluster has it.
 func (h *house) coordinate(partitions int) {
 	h.t.Helper()
-	placement, err := measure(h.image(), h.usable).placePartitions(partitions, 3)
+	placement, err := newClusterLoad(h.image(), h.usable).placePartitions(partitions, 3)
 	if err != nil {
 		h.t.Fatalf("%v", err)
 	}
@@ -42,7 +42,7 @@ func TestCoordinatorsStayWhileTopicsComeAndGo(t *testing.T) {
 			if is := h.image().Topics[name]; is != nil {
 				h.must(metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: is.ID}})
 			} else {
-				placement, _ := measure(h.image(), h.usable).placePartitions(rapid.IntRange(1, 4).Draw(t, "partitions"), 3)
+				placement, _ := newClusterLoad(h.image(), h.usable).placePartitions(rapid.IntRange(1, 4).Draw(t, "partitions"), 3)
 				h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: metadata.TopicID{byte(i), 3}, Placement: placement}})
 			}
 			h.settle()
@@ -87,7 +87,7 @@ func TestNodesThatComeGetTheirShareOfCoordinators(t *testing.T) {
 	for _, interruptions := range []int{0, 100} {
 		h := grown(t, 300)
 		for range interruptions {
-			for _, c := range New(DefaultLimits).Look(Input{Image: h.image(), Usable: h.usable}).Commands {
+			for _, c := range New(DefaultLimits).RunRound(Input{Image: h.image(), Usable: h.usable}).Commands {
 				h.must(c)
 			}
 			h.settle()
@@ -105,7 +105,7 @@ func TestNodesThatComeGetTheirShareOfCoordinators(t *testing.T) {
 func TestNodesThatComeGetTheirShareOfOrdinaryPartitions(t *testing.T) {
 	h := grown(t, 30)
 	h.run()
-	if replicas, leaders := h.spreadOf("t"); apart(replicas) > ordinarySlack || apart(leaders) > 4 {
+	if replicas, leaders := h.spreadOf("t"); apart(replicas) > userReplicaSlack || apart(leaders) > 4 {
 		t.Errorf("replicas %v, leaders %v", replicas, leaders)
 	}
 }

@@ -21,13 +21,13 @@ func TestProgressOfAPullIsSeen(t *testing.T) {
 	comes := h.image().Partition("t", 0).Replicas[2].ID
 	led := Report{RaftGroup: p.RaftGroup, Bytes: 1000, Last: 150, Start: 50, Matches: []Match{{Replica: comes}}}
 	s := New(DefaultLimits)
-	look := func(pulled uint64) Moving {
+	look := func(pulled uint64) MoveStatus {
 		t.Helper()
 		in := Input{Image: h.image(), Usable: h.usable, Seconds: 1, Reports: []Report{led}}
 		if pulled > 0 { // told before and after the leader's word: nodes answer in any order
-			in.Reports = []Report{{RaftGroup: p.RaftGroup, Pulled: &Match{comes, pulled}}, led, {RaftGroup: p.RaftGroup + 1, Pulled: &Match{storage.ReplicaID(1), 1}}}
+			in.Reports = []Report{{RaftGroup: p.RaftGroup, SnapshotProgress: &Match{comes, pulled}}, led, {RaftGroup: p.RaftGroup + 1, SnapshotProgress: &Match{storage.ReplicaID(1), 1}}}
 		}
-		out := s.Look(in)
+		out := s.RunRound(in)
 		if len(out.Status.Moving) != 1 {
 			t.Fatalf("%+v", out.Status)
 		}
@@ -36,8 +36,8 @@ func TestProgressOfAPullIsSeen(t *testing.T) {
 	if m := look(0); m.Done != 0 || m.BytesLeft != 1000 {
 		t.Errorf("before anything came: %+v", m)
 	}
-	if m := look(80); m.Done != 0.3 || m.BytesLeft != 700 || s.meter.rate != 300*smooth {
-		t.Errorf("with 30 of 100 entries: %+v, %f bytes a second", m, s.meter.rate)
+	if m := look(80); m.Done != 0.3 || m.BytesLeft != 700 || s.transfers.rate != 300*rateSmoothing {
+		t.Errorf("with 30 of 100 entries: %+v, %f bytes a second", m, s.transfers.rate)
 	}
 	if m := look(140); m.Done != 0.9 || m.BytesLeft != 100 {
 		t.Errorf("with 90 of 100 entries: %+v", m)
@@ -50,7 +50,7 @@ func TestProgressOfAPullIsSeen(t *testing.T) {
 		t.Errorf("when all has come: %+v", m)
 	}
 	h.settle()
-	if s.Look(Input{Image: h.image(), Usable: h.usable, Seconds: 1}); len(s.meter.pulled) > 0 {
-		t.Errorf("it is remembered for ever: %v", s.meter.pulled)
+	if s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1}); len(s.transfers.snapshotIndex) > 0 {
+		t.Errorf("it is remembered for ever: %v", s.transfers.snapshotIndex)
 	}
 }

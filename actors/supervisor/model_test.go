@@ -41,7 +41,7 @@ func TestMovesEnd(t *testing.T) {
 		for id, n := range m.image().Nodes {
 			m.disks[id] = n.Incarnation
 		}
-		m.core = New(Limits{Moves: 2, PerNode: 1, Bytes: 1 << 30, Reordered: 2, Patience: 10})
+		m.core = New(Limits{Moves: 2, PerNode: 1, Bytes: 1 << 30, LeaderChanges: 2, StallSeconds: 10})
 		for range rapid.IntRange(1, 25).Draw(t, "events") {
 			m.event()
 			m.slow = rapid.IntRange(0, 3).Draw(t, "slow") == 0
@@ -60,9 +60,9 @@ func TestMovesEnd(t *testing.T) {
 // actor does.
 func (m *model) looks(n int) {
 	for range n {
-		out := m.core.Look(Input{Image: m.image(), Usable: m.usable, Seconds: 1})
+		out := m.core.RunRound(Input{Image: m.image(), Usable: m.usable, Seconds: 1})
 		for _, c := range out.Commands {
-			m.core.Answered(c, m.give(c))
+			m.core.RecordResult(c, m.give(c))
 		}
 		m.settleAll()
 	}
@@ -78,7 +78,7 @@ func (m *model) give(c metadata.Command) error {
 		return r.Err
 	}
 	image := m.image()
-	for p := range partitions(image) {
+	for p := range allPartitions(image) {
 		for _, r := range p.Replicas {
 			if refused := image.CheckNodeEligible(r.Node); r.ID >= before && refused != nil {
 				m.rt.Fatalf("%+v placed %+v: %v", c, r, refused)
@@ -113,7 +113,7 @@ func (m *model) event() {
 	case 7, 8:
 		m.operate()
 	case 9:
-		for p := range partitions(image) {
+		for p := range allPartitions(image) {
 			m.poisoned[p.RaftGroup] = rapid.IntRange(0, 7).Draw(m.rt, "poisoned") == 0
 		}
 	}
@@ -157,7 +157,7 @@ func (m *model) operate() {
 		return
 	}
 	nodes := some()
-	for p := range partitions(image) {
+	for p := range allPartitions(image) {
 		if rapid.Bool().Draw(m.rt, "this") {
 			_ = m.give(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: p.TargetsForVoters(nodes), TargetVoters: len(nodes)}})
 		}
@@ -190,7 +190,7 @@ func (m *model) works(r metadata.Replica) bool {
 // settleAll has every shard come as near to what it shall be as it can now, and tells __meta.
 func (m *model) settleAll() {
 	image := m.image()
-	all := slices.Collect(partitions(image))
+	all := slices.Collect(allPartitions(image))
 	for _, p := range append(all, image.Meta) {
 		c := m.confs[p.RaftGroup]
 		if c == nil {
@@ -290,15 +290,15 @@ func (m *model) othersWentOn() {
 		return m.poisoned[p.RaftGroup] || !m.majority(m.confs[p.RaftGroup].voters) ||
 			slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return !m.works(r) })
 	}
-	out := m.core.Look(Input{Image: image, Usable: m.usable, Seconds: 1})
-	for p := range partitions(image) {
+	out := m.core.RunRound(Input{Image: image, Usable: m.usable, Seconds: 1})
+	for p := range allPartitions(image) {
 		if p.IsReconfiguring() && !needs(p) {
 			m.rt.Fatalf("%s-%d still moves though nothing keeps it from it: %+v", p.Topic, p.Index, p)
 		}
 	}
 	m.elsewhere(out)
 	for _, v := range out.Status.Planned {
-		if p := image.RaftGroup(v.RaftGroup); !m.poisoned[v.RaftGroup] && v.Why <= Fill && !needs(p) {
+		if p := image.RaftGroup(v.RaftGroup); !m.poisoned[v.RaftGroup] && v.Reason <= ReasonFill && !needs(p) {
 			m.rt.Fatalf("%+v waits, under way are %+v", v, out.Status.Moving)
 		}
 	}
@@ -316,7 +316,7 @@ func (m *model) elsewhere(out Output) {
 		}
 		return n
 	}
-	for p := range partitions(image) {
+	for p := range allPartitions(image) {
 		for _, r := range p.Replicas {
 			rebuilt := slices.ContainsFunc(p.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
 			if r.Pending && !r.Reinstated && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt && m.majority(m.confs[p.RaftGroup].voters) && !m.poisoned[p.RaftGroup] && free(p) > 0 {
@@ -343,7 +343,7 @@ func (m *model) heal() {
 // atRest holds that all that was begun has ended.
 func (m *model) atRest() {
 	image := m.image()
-	out := m.core.Look(Input{Image: image, Usable: m.usable, Seconds: 1})
+	out := m.core.RunRound(Input{Image: image, Usable: m.usable, Seconds: 1})
 	if len(out.Status.Moving)+len(out.Status.Planned)+len(out.Commands) > 0 || image.Meta.IsReconfiguring() {
 		m.rt.Fatalf("no rest: moving %+v, planned %+v, commands %+v, __meta %+v", out.Status.Moving, out.Status.Planned, out.Commands, image.Meta)
 	}
@@ -358,7 +358,7 @@ func (m *model) atRest() {
 			homes++
 		}
 	}
-	for p := range partitions(image) {
+	for p := range allPartitions(image) {
 		if p.ReplicationFactor() < min(p.TargetVoters, homes) {
 			m.rt.Fatalf("%s-%d has %d voters, %d are wanted of %d nodes", p.Topic, p.Index, p.ReplicationFactor(), p.TargetVoters, homes)
 		}

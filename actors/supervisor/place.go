@@ -25,7 +25,7 @@ func CheckReplicationFactor(replicationFactor, nodes int) error {
 // placePartitions selects the nodes for n new partitions, preferred leader first, and adds them to l. It balances
 // replicas, preferred leaders and failover leaders (the second node of each partition) across all topics, and spreads
 // each partition over as many racks as possible. It selects unusable nodes only if too few other nodes exist.
-func (l *load) placePartitions(n, replicationFactor int) ([][]metadata.NodeID, error) {
+func (l *clusterLoad) placePartitions(n, replicationFactor int) ([][]metadata.NodeID, error) {
 	if err := CheckReplicationFactor(replicationFactor, len(l.nodes)); err != nil {
 		return nil, err
 	}
@@ -35,25 +35,25 @@ func (l *load) placePartitions(n, replicationFactor int) ([][]metadata.NodeID, e
 	}
 	placement := make([][]metadata.NodeID, n)
 	for i := range placement {
-		placement[i] = l.partition(replicationFactor)
+		placement[i] = l.placePartition(replicationFactor)
 	}
 	return placement, nil
 }
 
-// load is how much each node has, kept up to date as partitions are placed.
-type load struct {
-	nodes  []*burden
-	byNode map[metadata.NodeID]*burden
-	// partitions that the second is the next to lead when the first, the preferred leader, is gone
-	heirs map[pair]int
-	// partitions of which the second has a replica, and the first is the preferred leader
-	follows map[pair]int
+// clusterLoad holds per-node replica counts and is updated during placement.
+type clusterLoad struct {
+	nodes  []*nodeLoad
+	byNode map[metadata.NodeID]*nodeLoad
+	// failoverCounts counts partitions by preferred leader and first failover node.
+	failoverCounts map[nodePair]int
+	// followerCounts counts partitions by preferred leader and follower.
+	followerCounts map[nodePair]int
 }
 
-type pair struct{ first, second metadata.NodeID }
+type nodePair struct{ first, second metadata.NodeID }
 
-// burden is what one node has.
-type burden struct {
+// nodeLoad holds one node's replica and leader counts.
+type nodeLoad struct {
 	node     metadata.NodeID
 	rack     string
 	usable   bool
@@ -61,20 +61,20 @@ type burden struct {
 	leaders  int // partitions that prefer the node as leader
 }
 
-func measure(image *metadata.Image, usable func(metadata.NodeID) bool) *load {
-	byNode := make(map[metadata.NodeID]*burden, len(image.Nodes))
-	l := &load{byNode: byNode, heirs: make(map[pair]int), follows: make(map[pair]int)}
+func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *clusterLoad {
+	byNode := make(map[metadata.NodeID]*nodeLoad, len(image.Nodes))
+	l := &clusterLoad{byNode: byNode, failoverCounts: make(map[nodePair]int), followerCounts: make(map[nodePair]int)}
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		if image.CheckNodeEligible(id) != nil {
 			continue
 		}
-		b := &burden{node: id, rack: image.Nodes[id].Rack, usable: usable(id)}
+		b := &nodeLoad{node: id, rack: image.Nodes[id].Rack, usable: usable(id)}
 		byNode[id] = b
 		l.nodes = append(l.nodes, b)
 	}
 	for _, t := range image.Topics {
 		for _, p := range t.Partitions {
-			l.inherit(p.Nodes())
+			l.countFollowers(p.Nodes())
 			for i, r := range p.Replicas {
 				if b := byNode[r.Node]; b != nil {
 					b.replicas++
@@ -88,20 +88,20 @@ func measure(image *metadata.Image, usable func(metadata.NodeID) bool) *load {
 	return l
 }
 
-// partition places one partition: the leader where fewest are, the others where fewest replicas
-// are, in racks not taken yet first.
-func (l *load) partition(replicas int) []metadata.NodeID {
+// placePartition selects the nodes for one partition. The leader goes to the node with the fewest
+// leaders. Followers prefer unused racks, then nodes with the fewest replicas.
+func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 	taken := make(map[metadata.NodeID]bool, replicas)
 	racks := make(map[string]int)
-	nodes := make([]*burden, 0, replicas)
+	nodes := make([]*nodeLoad, 0, replicas)
 	for i := range replicas {
-		best := l.best(func(a, b *burden) int {
+		best := l.selectNode(func(a, b *nodeLoad) int {
 			order := preferUsable(a, b)
 			if i == 0 {
 				return cmp.Or(order, cmp.Compare(a.leaders, b.leaders), cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.node, b.node))
 			}
 			return cmp.Or(order, cmp.Compare(racks[a.rack], racks[b.rack]), cmp.Compare(a.replicas, b.replicas),
-				cmp.Compare(l.follows[pair{nodes[0].node, a.node}], l.follows[pair{nodes[0].node, b.node}]), cmp.Compare(a.leaders, b.leaders), cmp.Compare(a.node, b.node))
+				cmp.Compare(l.followerCounts[nodePair{nodes[0].node, a.node}], l.followerCounts[nodePair{nodes[0].node, b.node}]), cmp.Compare(a.leaders, b.leaders), cmp.Compare(a.node, b.node))
 		}, taken)
 		taken[best.node] = true
 		racks[best.rack]++
@@ -111,37 +111,37 @@ func (l *load) partition(replicas int) []metadata.NodeID {
 		}
 		nodes = append(nodes, best)
 	}
-	return l.succeed(nodes)
+	return l.orderFollowers(nodes)
 }
 
-// succeed puts the followers in order: the next to lead is one that follows the leader so least
-// often. Else one node would take over all of another's partitions.
-func (l *load) succeed(nodes []*burden) []metadata.NodeID {
+// orderFollowers sorts followers so that the leader's least used failover node comes first.
+// Otherwise one node could inherit all partitions of a failed node.
+func (l *clusterLoad) orderFollowers(nodes []*nodeLoad) []metadata.NodeID {
 	first := nodes[0].node
-	slices.SortStableFunc(nodes[1:], func(a, b *burden) int {
-		return cmp.Or(preferUsable(a, b), cmp.Compare(l.heirs[pair{first, a.node}], l.heirs[pair{first, b.node}]))
+	slices.SortStableFunc(nodes[1:], func(a, b *nodeLoad) int {
+		return cmp.Or(preferUsable(a, b), cmp.Compare(l.failoverCounts[nodePair{first, a.node}], l.failoverCounts[nodePair{first, b.node}]))
 	})
 	ids := make([]metadata.NodeID, len(nodes))
 	for i, b := range nodes {
 		ids[i] = b.node
 	}
-	l.inherit(ids)
+	l.countFollowers(ids)
 	return ids
 }
 
-// inherit counts who follows whom in a partition.
-func (l *load) inherit(nodes []metadata.NodeID) {
+// countFollowers adds one partition to the failover and follower counts.
+func (l *clusterLoad) countFollowers(nodes []metadata.NodeID) {
 	for i, n := range nodes {
 		if i == 1 {
-			l.heirs[pair{nodes[0], n}]++
+			l.failoverCounts[nodePair{nodes[0], n}]++
 		}
 		if i > 0 {
-			l.follows[pair{nodes[0], n}]++
+			l.followerCounts[nodePair{nodes[0], n}]++
 		}
 	}
 }
 
-func preferUsable(a, b *burden) int {
+func preferUsable(a, b *nodeLoad) int {
 	switch {
 	case a.usable == b.usable:
 		return 0
@@ -151,8 +151,8 @@ func preferUsable(a, b *burden) int {
 	return 1
 }
 
-func (l *load) best(compare func(a, b *burden) int, taken map[metadata.NodeID]bool) *burden {
-	var best *burden
+func (l *clusterLoad) selectNode(compare func(a, b *nodeLoad) int, taken map[metadata.NodeID]bool) *nodeLoad {
+	var best *nodeLoad
 	for _, b := range l.nodes {
 		if !taken[b.node] && (best == nil || compare(b, best) < 0) {
 			best = b

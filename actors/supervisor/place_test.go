@@ -15,13 +15,13 @@ func TestADeadNodesLeadershipsAreSpread(t *testing.T) {
 		for _, topic := range []string{"one", "two", "three"} { // the topics that there are count
 			h.place(topic, each*n*(n-1)/3, 3)
 		}
-		heirs := make(map[pair]int)
-		for p := range partitions(h.image()) {
-			heirs[pair{p.Replicas[0].Node, p.Replicas[1].Node}]++
+		heirs := make(map[nodePair]int)
+		for p := range allPartitions(h.image()) {
+			heirs[nodePair{p.Replicas[0].Node, p.Replicas[1].Node}]++
 		}
 		for first := range h.image().Nodes {
 			for second := range h.image().Nodes {
-				if got := heirs[pair{first, second}]; first != second && (got < each-2 || got > each+2) {
+				if got := heirs[nodePair{first, second}]; first != second && (got < each-2 || got > each+2) {
 					t.Errorf("%d nodes: node %d takes over %d partitions of node %d, want about %d", n, second, got, first, each)
 				}
 			}
@@ -34,7 +34,7 @@ func TestAnUnusableNodeIsTheLastToLead(t *testing.T) {
 	h := newHouse(t, nodes(3, 1)...)
 	h.down[2] = true
 	h.place("topic", 30, 3)
-	for p := range partitions(h.image()) {
+	for p := range allPartitions(h.image()) {
 		if p.Replicas[2].Node != metadata.NodeID(2) {
 			t.Fatalf("the node that is down is not the last of %+v", p.Replicas)
 		}

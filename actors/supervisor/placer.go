@@ -56,7 +56,7 @@ type Placer struct {
 
 	// load caches the replica counts of image plus the reservations. A nil image invalidates the cache.
 	image   *metadata.Image
-	load    *load
+	load    *clusterLoad
 	counted map[target]bool // targets of the reservations included in load
 }
 
@@ -105,7 +105,7 @@ func (p *Placer) refresh(image *metadata.Image, preferred func(metadata.NodeID) 
 		}
 		return
 	}
-	p.image, p.load, p.counted = image, measure(image, preferred), make(map[target]bool)
+	p.image, p.load, p.counted = image, newClusterLoad(image, preferred), make(map[target]bool)
 	for _, c := range p.reserved {
 		if p.markCounted(c) {
 			p.load.addCommand(image, c)
@@ -148,7 +148,7 @@ func partitionReplicaIDs(p *metadata.Partition) []storage.ReplicaID {
 }
 
 // buildCommand selects the nodes for r and adds the new replicas to l.
-func (l *load) buildCommand(image *metadata.Image, r Request) (_ *metadata.Command, err error) {
+func (l *clusterLoad) buildCommand(image *metadata.Image, r Request) (_ *metadata.Command, err error) {
 	switch {
 	case r.CreateTopic != nil:
 		c := *r.CreateTopic
@@ -164,14 +164,14 @@ func (l *load) buildCommand(image *metadata.Image, r Request) (_ *metadata.Comma
 			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "cannot place read replicas: topic was deleted")
 		}
 		c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: partitionReplicaIDs(p)}
-		c.Targets, _, err = l.readers(image, p, r.ReadReplicas.Count)
+		c.Targets, _, err = l.placeReadReplicas(image, p, r.ReadReplicas.Count)
 		return &metadata.Command{AlterReplicas: &c}, err
 	}
 	return nil, protocol.Errorf(kerr.InvalidRequest, "unsupported placement request; upgrade the metadata leader")
 }
 
 // addCommand adds the new replicas of a pending command to l.
-func (l *load) addCommand(image *metadata.Image, c *metadata.Command) {
+func (l *clusterLoad) addCommand(image *metadata.Image, c *metadata.Command) {
 	switch {
 	case c.CreateTopic != nil:
 		l.addPartitions(c.CreateTopic.Placement)
@@ -189,9 +189,9 @@ func (l *load) addCommand(image *metadata.Image, c *metadata.Command) {
 }
 
 // addPartitions adds partitions to l. Each slice lists the nodes of one partition, preferred leader first.
-func (l *load) addPartitions(placement [][]metadata.NodeID) {
+func (l *clusterLoad) addPartitions(placement [][]metadata.NodeID) {
 	for _, nodes := range placement {
-		l.inherit(nodes)
+		l.countFollowers(nodes)
 		for i, id := range nodes {
 			if b := l.byNode[id]; b != nil {
 				b.replicas++

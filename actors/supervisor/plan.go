@@ -9,267 +9,263 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Reason is why a partition's replicas are to be others, or in another order. The more urgent is
-// the smaller.
+// Reason is the cause of a reassignment. Smaller values are more urgent.
 type Reason uint8
 
 const (
-	// Restore gives a replica whose disk is lost a successor.
-	Restore Reason = iota
-	// Drain takes a replica off a node that is being emptied.
-	Drain
-	// Redirect takes a replica that has not come yet to another node, because its node has been down
-	// for long.
-	Redirect
-	// Fill gives a partition the voters that it should have and never had.
-	Fill
-	// Spread puts a partition's replicas into different racks.
-	Spread
-	// Balance takes a replica from a node that has more than others.
-	Balance
-	// Lead changes only who is preferred as leader.
-	Lead
+	// ReasonRestore replaces a replica whose disk was lost.
+	ReasonRestore Reason = iota
+	// ReasonDrain moves a replica off a draining node.
+	ReasonDrain
+	// ReasonRedirect retargets a pending replica whose node has been down for too long.
+	ReasonRedirect
+	// ReasonFill adds voters to a partition created below its target replication factor.
+	ReasonFill
+	// ReasonSpread distributes a partition's replicas across racks.
+	ReasonSpread
+	// ReasonBalance moves a replica off an overloaded node.
+	ReasonBalance
+	// ReasonLead changes only the preferred leader.
+	ReasonLead
 )
 
-var reasons = [...]string{"restore", "drain", "redirect", "fill", "spread", "balance", "lead"}
+var reasonNames = [...]string{"restore", "drain", "redirect", "fill", "spread", "balance", "lead"}
 
-func (r Reason) String() string { return reasons[r] }
+func (r Reason) String() string { return reasonNames[r] }
 
 // MarshalText implements encoding.TextMarshaler.
 func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (r *Reason) UnmarshalText(b []byte) error {
-	*r = Reason(max(0, slices.Index(reasons[:], string(b))))
+	*r = Reason(max(0, slices.Index(reasonNames[:], string(b))))
 	return nil
 }
 
-// Move is one partition's change of replicas.
+// Move is a reassignment of one partition.
 type Move struct {
-	Topic     string              `json:"Topic"`
-	Partition int32               `json:"Partition"`
-	RaftGroup storage.RaftGroupID `json:"Shard"`
-	Why       Reason              `json:"Why"`
-	Seen      []storage.ReplicaID `json:"Seen"` // the replicas that the move was planned for
-	Targets   []metadata.Target   `json:"Targets"`
+	Topic            string              `json:"Topic"`
+	Partition        int32               `json:"Partition"`
+	RaftGroup        storage.RaftGroupID `json:"Shard"`
+	Reason           Reason              `json:"Why"`
+	ExpectedReplicas []storage.ReplicaID `json:"Seen"` // replicas at planning time
+	Targets          []metadata.Target   `json:"Targets"`
 }
 
-// Plan returns the moves that make the cluster as it shall be, the urgent first: nothing on nodes
-// that are emptied, no replica lost, every partition with the voters it should have, in as many
-// racks as can be, on the nodes that are usable as many replicas as on any other, give or take one,
-// and likewise preferred leaders. It moves as few replicas as that takes, and nothing at all if the
-// cluster is so already. It depends on nothing but its arguments.
+// Plan returns the reassignments that repair and balance the cluster, most urgent first.
+// Afterwards, draining nodes are empty, lost replicas are replaced, and each partition has its
+// target voter count in as many racks as possible. Replica and preferred leader counts on usable
+// nodes differ by at most one. Plan is deterministic and minimizes the number of moved replicas.
 //
-// Nodes that are not usable, because they are down, neither receive replicas nor give any away
-// unless they are emptied.
+// Unusable nodes receive no replicas, and lose replicas only if they are draining.
 func Plan(image *metadata.Image, usable func(metadata.NodeID) bool) []Move {
-	return plan(planning{image: image, usable: usable})
+	return computePlan(planInput{image: image, usable: usable})
 }
 
-// planning is what a plan is made of.
-type planning struct {
+// planInput holds the inputs of computePlan.
+type planInput struct {
 	image    *metadata.Image
 	usable   func(metadata.NodeID) bool
-	gone     map[metadata.NodeID]bool // down for so long that what is on its way there goes elsewhere
-	spared   map[metadata.NodeID]bool // get only what must be somewhere
-	internal int                      // voters of the cluster's own topics
+	longDown map[metadata.NodeID]bool // pending replicas on these nodes are redirected
+	cooldown map[metadata.NodeID]bool // nodes that receive only mandatory moves
+	internal int                      // target voter count for internal topics
 }
 
-// plan is Plan with all that the supervisor knows.
-func plan(in planning) []Move {
-	s := survey(in)
-	s.mend(in.gone)
-	s.balance()
-	s.lead()
-	return s.changes()
+// computePlan implements Plan with the supervisor's additional inputs.
+func computePlan(in planInput) []Move {
+	s := newPlanState(in)
+	s.planRepairs(in.longDown)
+	s.balanceReplicas()
+	s.balanceLeaders()
+	return s.sortedMoves()
 }
 
-// mend plans what is needed, however full the nodes are.
-func (s *state) mend(gone map[metadata.NodeID]bool) {
-	for _, p := range s.parts {
-		s.restore(p)
-		s.redirect(p, gone)
+// planRepairs plans the moves required regardless of node load.
+func (s *planState) planRepairs(longDown map[metadata.NodeID]bool) {
+	for _, p := range s.partitions {
+		s.replaceLostAndDraining(p)
+		s.redirectPendingReplicas(p, longDown)
 	}
-	for _, p := range s.parts {
-		s.fill(p)
+	for _, p := range s.partitions {
+		s.addMissingVoters(p)
 	}
-	for _, p := range s.parts {
-		s.spread(p)
+	for _, p := range s.partitions {
+		s.spreadAcrossRacks(p)
 	}
 }
 
-// changes are the moves that the plan has come to, the urgent first.
-func (s *state) changes() (moves []Move) {
-	for _, p := range s.parts {
+// sortedMoves returns the planned moves, most urgent first.
+func (s *planState) sortedMoves() (moves []Move) {
+	for _, p := range s.partitions {
 		if p.changed {
-			moves = append(moves, p.move())
+			moves = append(moves, p.toMove())
 		}
 	}
-	slices.SortStableFunc(moves, func(a, b Move) int { return cmp.Compare(a.Why, b.Why) })
+	slices.SortStableFunc(moves, func(a, b Move) int { return cmp.Compare(a.Reason, b.Reason) })
 	return moves
 }
 
-// state is a plan under construction: the cluster as it will be after the moves so far.
-type state struct {
-	image *metadata.Image
-	homes []*home // nodes that replicas may be on, in order of id
-	byID  map[metadata.NodeID]*home
-	parts []*part // in order of shard
-	racks int     // of the usable homes
+// planState models the cluster after the moves planned so far.
+type planState struct {
+	image      *metadata.Image
+	nodes      []*planNode // eligible nodes, by ID
+	byID       map[metadata.NodeID]*planNode
+	partitions []*planPartition // by Raft group ID
+	racks      int              // racks with a usable node
 
-	searches map[way]*search
+	searches map[searchKey]*searchCursor
 }
 
-// home is a node that replicas may be on.
-type home struct {
+// planNode is an eligible node and its planned load.
+type planNode struct {
 	id           metadata.NodeID
 	rack         string
 	usable       bool
-	spared       bool // gets only what must be somewhere
+	inCooldown   bool // receives only mandatory moves
 	replicas     int
-	internal     int // those of them that are of the cluster's own topics
-	leaders      int // partitions that prefer it
-	coordinators int // those of them that are of the cluster's own topics
+	internal     int // replicas of internal topics
+	leaders      int // preferred leaderships
+	coordinators int // preferred leaderships of internal topics
 
-	parts   []*part // with a target there when the searches began, in order of shard
-	changed []*part // that had one there after their targets changed since
+	partitions []*planPartition // hosted as of resetSearches, by Raft group ID
+	changed    []*planPartition // hosted partitions modified since resetSearches
 }
 
-// hold notes that a partition has a replica on the node (1), or has so no more (-1).
-func (h *home) hold(p *part, n int) {
+// addReplicas adjusts the node's replica counts for p by n (1 or -1).
+func (h *planNode) addReplicas(p *planPartition, n int) {
 	h.replicas += n
 	if p.internal {
 		h.internal += n
 	}
 }
 
-// count notes that a partition prefers the node (1), or does so no more (-1).
-func (h *home) count(p *part, n int) {
+// addLeaders adjusts the node's preferred leader counts for p by n (1 or -1).
+func (h *planNode) addLeaders(p *planPartition, n int) {
 	h.leaders += n
 	if p.internal {
 		h.coordinators += n
 	}
 }
 
-// part is a partition.
-type part struct {
-	is       *metadata.Partition
-	targets  []metadata.Target
-	settled  bool // its members are as the metadata wants them: only then is it moved without need
-	changed  bool
-	internal bool // of the cluster's own topics
-	wanted   int  // voters that it should have; 0 is what it has
-	why      Reason
+// planPartition is a partition and its planned replicas.
+type planPartition struct {
+	current      *metadata.Partition
+	targets      []metadata.Target
+	stable       bool // not reconfiguring, so optional moves are allowed
+	changed      bool
+	internal     bool // belongs to an internal topic
+	targetVoters int  // 0 retains the current count
+	reason       Reason
 }
 
-func survey(in planning) *state {
+func newPlanState(in planInput) *planState {
 	image, usable := in.image, in.usable
-	s := &state{image: image, byID: make(map[metadata.NodeID]*home)}
+	s := &planState{image: image, byID: make(map[metadata.NodeID]*planNode)}
 	racks := make(map[string]bool)
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		n := image.Nodes[id]
 		if image.CheckNodeEligible(id) != nil {
 			continue
 		}
-		h := &home{id: id, rack: n.Rack, usable: usable(id), spared: in.spared[id]}
-		s.homes, s.byID[id] = append(s.homes, h), h
+		h := &planNode{id: id, rack: n.Rack, usable: usable(id), inCooldown: in.cooldown[id]}
+		s.nodes, s.byID[id] = append(s.nodes, h), h
 		if h.usable {
 			racks[h.rack] = true
 		}
 	}
 	s.racks = len(racks)
 	for _, t := range image.Topics {
-		for _, is := range t.Partitions {
-			p := &part{is: is, settled: !is.IsReconfiguring(), internal: t.Internal, wanted: wanted(image, is, in.internal)}
-			for i, r := range is.Replicas {
+		for _, current := range t.Partitions {
+			p := &planPartition{current: current, stable: !current.IsReconfiguring(), internal: t.Internal, targetVoters: targetVoterCount(image, current, in.internal)}
+			for i, r := range current.Replicas {
 				p.targets = append(p.targets, metadata.Target{Node: r.Node, Role: r.Role})
 				if h := s.byID[r.Node]; h != nil {
-					h.hold(p, 1)
+					h.addReplicas(p, 1)
 					if i == 0 {
-						h.count(p, 1)
+						h.addLeaders(p, 1)
 					}
 				}
 			}
-			s.parts = append(s.parts, p)
+			s.partitions = append(s.partitions, p)
 		}
 	}
-	slices.SortFunc(s.parts, func(a, b *part) int { return cmp.Compare(a.is.RaftGroup, b.is.RaftGroup) })
+	slices.SortFunc(s.partitions, func(a, b *planPartition) int { return cmp.Compare(a.current.RaftGroup, b.current.RaftGroup) })
 	return s
 }
 
-func (p *part) move() Move {
-	m := Move{Topic: p.is.Topic, Partition: p.is.Index, RaftGroup: p.is.RaftGroup, Why: p.why, Targets: p.targets}
-	for _, r := range p.is.Replicas {
-		m.Seen = append(m.Seen, r.ID)
+func (p *planPartition) toMove() Move {
+	m := Move{Topic: p.current.Topic, Partition: p.current.Index, RaftGroup: p.current.RaftGroup, Reason: p.reason, Targets: p.targets}
+	for _, r := range p.current.Replicas {
+		m.ExpectedReplicas = append(m.ExpectedReplicas, r.ID)
 	}
 	return m
 }
 
-func (p *part) on(n metadata.NodeID) bool {
+func (p *planPartition) hasTargetOn(n metadata.NodeID) bool {
 	return slices.ContainsFunc(p.targets, func(t metadata.Target) bool { return t.Node == n })
 }
 
-// change notes why a partition is moved: the first reason counts.
-func (p *part) change(why Reason) {
+// markChanged marks p as modified. Only the first reason is recorded.
+func (p *planPartition) markChanged(reason Reason) {
 	if !p.changed {
-		p.changed, p.why = true, why
+		p.changed, p.reason = true, reason
 	}
 }
 
-// restore plans what must be: successors of lost replicas where they were, and others for those on
-// nodes that are emptied or gone.
-func (s *state) restore(p *part) {
-	for i, r := range p.is.Replicas {
+// replaceLostAndDraining rebuilds lost replicas in place and moves replicas off draining or removed
+// nodes.
+func (s *planState) replaceLostAndDraining(p *planPartition) {
+	for i, r := range p.current.Replicas {
 		h := s.byID[r.Node]
 		n := s.image.Nodes[r.Node]
 		switch {
 		case h != nil && h.usable && s.image.IsReplicaLost(r):
-			p.change(Restore)
+			p.markChanged(ReasonRestore)
 		case h == nil && (n == nil || n.State != metadata.Replacing):
-			if to := s.best(p, i); to != nil {
-				s.replace(p, i, to, Drain)
+			if to := s.selectDestination(p, i); to != nil {
+				s.moveTarget(p, i, to, ReasonDrain)
 			}
 		}
 	}
 }
 
-// replace gives a target to another node.
-func (s *state) replace(p *part, i int, to *home, why Reason) {
+// moveTarget assigns target i of p to another node and updates the counts.
+func (s *planState) moveTarget(p *planPartition, i int, to *planNode, reason Reason) {
 	if from := s.byID[p.targets[i].Node]; from != nil {
-		from.hold(p, -1)
+		from.addReplicas(p, -1)
 		if i == 0 {
-			from.count(p, -1)
+			from.addLeaders(p, -1)
 		}
 	}
-	to.hold(p, 1)
+	to.addReplicas(p, 1)
 	if i == 0 {
-		to.count(p, 1)
+		to.addLeaders(p, 1)
 	}
 	p.targets[i].Node = to.id
-	p.change(why)
-	s.touch(p)
+	p.markChanged(reason)
+	s.invalidateSearches(p)
 }
 
-// best returns the usable node for a partition's target i that has the fewest replicas, in a rack
-// of its own if there is one. One that is spared comes last.
-func (s *state) best(p *part, i int) *home {
-	var best *home
-	for _, h := range s.homes {
+// selectDestination returns the best usable node for target i, or nil. It prefers nodes not in
+// cooldown, then unused racks, then fewer replicas.
+func (s *planState) selectDestination(p *planPartition, i int) *planNode {
+	var best *planNode
+	for _, h := range s.nodes {
 		switch {
-		case !h.usable || p.on(h.id) || best != nil && h.spared && !best.spared:
-		case best == nil || best.spared && !h.spared || s.compare(p, i, h, best) < 0:
+		case !h.usable || p.hasTargetOn(h.id) || best != nil && h.inCooldown && !best.inCooldown:
+		case best == nil || best.inCooldown && !h.inCooldown || s.compareDestinations(p, i, h, best) < 0:
 			best = h
 		}
 	}
 	return best
 }
 
-func (s *state) compare(p *part, i int, a, b *home) int {
-	return cmp.Or(cmp.Compare(s.inRack(p, i, a.rack), s.inRack(p, i, b.rack)), cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.leaders, b.leaders))
+func (s *planState) compareDestinations(p *planPartition, i int, a, b *planNode) int {
+	return cmp.Or(cmp.Compare(s.countInRack(p, i, a.rack), s.countInRack(p, i, b.rack)), cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.leaders, b.leaders))
 }
 
-// inRack counts a partition's replicas in a rack, target i left out.
-func (s *state) inRack(p *part, i int, rack string) (n int) {
+// countInRack counts the targets of p in rack, excluding target i.
+func (s *planState) countInRack(p *planPartition, i int, rack string) (n int) {
 	for j, t := range p.targets {
 		if h := s.byID[t.Node]; j != i && h != nil && h.rack == rack {
 			n++
@@ -278,23 +274,23 @@ func (s *state) inRack(p *part, i int, rack string) (n int) {
 	return n
 }
 
-// spread takes replicas out of racks that have several of them while others have none.
-func (s *state) spread(p *part) {
-	if !p.settled && !p.changed {
+// spreadAcrossRacks moves replicas that share a rack to unused racks.
+func (s *planState) spreadAcrossRacks(p *planPartition) {
+	if !p.stable && !p.changed {
 		return
 	}
-	for i, t := range slices.Backward(p.targets) { // rather followers than the leader
+	for i, t := range slices.Backward(p.targets) { // Move followers before the leader.
 		h := s.byID[t.Node]
-		if h == nil || !h.usable || s.inRack(p, i, h.rack) == 0 {
+		if h == nil || !h.usable || s.countInRack(p, i, h.rack) == 0 {
 			continue
 		}
-		if to := s.best(p, i); to != nil && !to.spared && s.inRack(p, i, to.rack) == 0 {
-			s.replace(p, i, to, Spread)
+		if to := s.selectDestination(p, i); to != nil && !to.inCooldown && s.countInRack(p, i, to.rack) == 0 {
+			s.moveTarget(p, i, to, ReasonSpread)
 		}
 	}
 }
 
-// newcomer reports whether a target is on a node that the partition has no replica on yet.
-func (p *part) newcomer(i int) bool {
-	return !slices.ContainsFunc(p.is.Replicas, func(r metadata.Replica) bool { return r.Node == p.targets[i].Node })
+// isNewTarget reports whether target i is on a node that has no current replica of p.
+func (p *planPartition) isNewTarget(i int) bool {
+	return !slices.ContainsFunc(p.current.Replicas, func(r metadata.Replica) bool { return r.Node == p.targets[i].Node })
 }

@@ -92,7 +92,7 @@ func (h *house) topic(name string, placement ...[]metadata.NodeID) {
 // place has Place create a topic.
 func (h *house) place(name string, partitions, replicas int) {
 	h.t.Helper()
-	placement, err := measure(h.image(), h.usable).placePartitions(partitions, replicas)
+	placement, err := newClusterLoad(h.image(), h.usable).placePartitions(partitions, replicas)
 	if err != nil {
 		h.t.Fatalf("%v", err)
 	}
@@ -103,7 +103,7 @@ func (h *house) place(name string, partitions, replicas int) {
 func (h *house) settle() {
 	h.t.Helper()
 	h.log++
-	all := slices.Collect(partitions(h.image()))
+	all := slices.Collect(allPartitions(h.image()))
 	if h.image().Meta != nil {
 		all = append(all, h.image().Meta)
 	}
@@ -129,13 +129,13 @@ func (h *house) settle() {
 // were placed anew.
 func (h *house) run() (placed int) {
 	h.t.Helper()
-	s := New(Limits{Moves: 6, PerNode: 2, Bytes: 1 << 30, Reordered: 3})
+	s := New(Limits{Moves: 6, PerNode: 2, Bytes: 1 << 30, LeaderChanges: 3})
 	for round := 0; ; round++ {
 		if round > 5_000 {
 			h.t.Fatalf("no end after %d rounds: %+v", round, Plan(h.image(), h.usable))
 		}
 		before := h.image().NextReplica
-		out := s.Look(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
+		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
 		for _, c := range out.Commands {
 			h.must(c)
 		}
@@ -160,7 +160,7 @@ func under(i *metadata.Image) (u underway) {
 		restores bool
 	}
 	to := map[kind]int{}
-	for p := range partitions(i) {
+	for p := range allPartitions(i) {
 		restores := slices.ContainsFunc(p.Leaving, i.IsReplicaLost)
 		if p.IsReconfiguring() && !restores {
 			u.moves++
@@ -184,7 +184,7 @@ func (h *house) load() (replicas, leaders map[metadata.NodeID]int) {
 			replicas[id], leaders[id] = 0, 0
 		}
 	}
-	for p := range partitions(h.image()) {
+	for p := range allPartitions(h.image()) {
 		for i, r := range p.Replicas {
 			if _, counts := replicas[r.Node]; !counts {
 				continue
@@ -309,7 +309,7 @@ func TestALostDiskIsFilledAgain(t *testing.T) {
 	if placed := h.run(); placed != 6 {
 		t.Fatalf("%d replicas were placed anew, want 6", placed)
 	}
-	for p := range partitions(h.image()) {
+	for p := range allPartitions(h.image()) {
 		if slices.ContainsFunc(p.Members(), h.image().IsReplicaLost) {
 			t.Fatalf("%+v", p.Members())
 		}
@@ -397,7 +397,7 @@ func trouble(t *rapid.T, h *house) {
 
 // misplaced counts the replicas that cannot stay.
 func (h *house) misplaced() (n int) {
-	for p := range partitions(h.image()) {
+	for p := range allPartitions(h.image()) {
 		for _, r := range p.Replicas {
 			if n := h.image().Nodes[r.Node]; n.State == metadata.Replacing {
 				continue // waited for
@@ -412,7 +412,7 @@ func (h *house) misplaced() (n int) {
 
 func (h *house) holds(t *rapid.T, racks int) {
 	image := h.image()
-	for p := range partitions(image) {
+	for p := range allPartitions(image) {
 		in := map[string]bool{}
 		if slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return image.Nodes[r.Node].State == metadata.Replacing }) {
 			continue // waited for
@@ -458,7 +458,7 @@ func rackSizes(i *metadata.Image) map[string]int {
 // evenLeaders reports whether every partition is on every node, so that the leaders can be chosen
 // freely.
 func evenLeaders(h *house) bool {
-	for p := range partitions(h.image()) {
+	for p := range allPartitions(h.image()) {
 		if len(p.Replicas) < len(h.image().Nodes) {
 			return false
 		}
@@ -489,7 +489,7 @@ func TestNoFlapping(t *testing.T) {
 }
 
 func shapes(i *metadata.Image) (all [][]storage.ReplicaID) {
-	for p := range partitions(i) {
+	for p := range allPartitions(i) {
 		var ids []storage.ReplicaID
 		for _, r := range p.Replicas {
 			ids = append(ids, r.ID)

@@ -26,7 +26,7 @@ import (
 //	run                                it looks until it says nothing more
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		s := &story{supervisor: New(Limits{Moves: 6, PerNode: 2, Bytes: 1 << 30, Reordered: 3})}
+		s := &story{supervisor: New(Limits{Moves: 6, PerNode: 2, Bytes: 1 << 30, LeaderChanges: 3})}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string { return s.step(t, d) })
 	})
 }
@@ -78,7 +78,7 @@ func number(t *testing.T, d *datadriven.TestData, at int) int {
 
 func (s *story) look() string {
 	var out []string
-	for _, c := range s.supervisor.Look(Input{Image: s.image(), Usable: s.usable, Seconds: 1}).Commands {
+	for _, c := range s.supervisor.RunRound(Input{Image: s.image(), Usable: s.usable, Seconds: 1}).Commands {
 		text, err := json.Marshal(c)
 		if err != nil {
 			s.t.Fatalf("%v", err)

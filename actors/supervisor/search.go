@@ -7,90 +7,107 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// A plan asks again and again for the first partition of which something can go from one node to
-// another, and changes one partition in between. To look through all of them each time would take
-// their number squared. So what was looked at is not looked at again before it changes.
+// The planner repeatedly searches for the first partition that can move between two nodes, and
+// changes one partition between searches. To avoid quadratic time, each search resumes at its
+// previous position and revisits only changed partitions.
 
-// way is what a search is for.
-type way struct {
-	what     int // of conditions
-	from, to *home
+// searchKey identifies an incremental search by move kind, source and destination.
+type searchKey struct {
+	kind     int // index into movePredicates
+	from, to *planNode
 }
 
-// The conditions on which a partition can be taken, by the targets that it has at the moment.
+// Move kinds. Each selects partitions by their currently planned targets.
 const (
-	followsOrdinary = iota // its replica on from can go to to, and does not lead
-	followsInternal        // the same of one of the cluster's own topics
-	headsOrdinary          // its replica on from can go to to, and leads
-	headsInternal          // the same of one of the cluster's own topics
-	diverted               // a newcomer on from can go to to instead
-	arrived                // there is a newcomer on from
-	passed                 // it is led by from, and to may lead it instead
-	passedOrdinary         // the same, and it is not of the cluster's own topics
-	passedInternal         // the same, and it is
+	moveUserFollower       = iota // a user topic follower can move
+	moveInternalFollower          // an internal topic follower can move
+	moveUserLeader                // a user topic leader replica can move
+	moveInternalLeader            // an internal topic leader replica can move
+	retargetNew                   // a planned replica can use the destination instead
+	hasNewTarget                  // the source has a planned replica
+	transferAnyLeader             // leadership can move to an existing replica
+	transferUserLeader            // as transferAnyLeader, for user topics
+	transferInternalLeader        // as transferAnyLeader, for internal topics
 )
 
-var conditions = [...]func(*state, *part, *home, *home) bool{
-	followsOrdinary: func(s *state, p *part, from, to *home) bool { return !p.internal && s.follows(p, from, to) },
-	followsInternal: func(s *state, p *part, from, to *home) bool { return p.internal && s.follows(p, from, to) },
-	headsOrdinary:   func(s *state, p *part, from, to *home) bool { return !p.internal && s.heads(p, from, to) },
-	headsInternal:   func(s *state, p *part, from, to *home) bool { return p.internal && s.heads(p, from, to) },
-	diverted: func(s *state, p *part, from, to *home) bool {
-		return p.came(from) && s.fits(p, p.at(from.id), from, to)
+var movePredicates = [...]func(*planState, *planPartition, *planNode, *planNode) bool{
+	moveUserFollower: func(s *planState, p *planPartition, from, to *planNode) bool {
+		return !p.internal && s.canMoveFollower(p, from, to)
 	},
-	arrived:        func(_ *state, p *part, from, _ *home) bool { return p.came(from) },
-	passed:         func(_ *state, p *part, from, to *home) bool { return p.passes(from, to) },
-	passedOrdinary: func(_ *state, p *part, from, to *home) bool { return !p.internal && p.passes(from, to) },
-	passedInternal: func(_ *state, p *part, from, to *home) bool { return p.internal && p.passes(from, to) },
+	moveInternalFollower: func(s *planState, p *planPartition, from, to *planNode) bool {
+		return p.internal && s.canMoveFollower(p, from, to)
+	},
+	moveUserLeader: func(s *planState, p *planPartition, from, to *planNode) bool {
+		return !p.internal && s.canMoveLeader(p, from, to)
+	},
+	moveInternalLeader: func(s *planState, p *planPartition, from, to *planNode) bool {
+		return p.internal && s.canMoveLeader(p, from, to)
+	},
+	retargetNew: func(s *planState, p *planPartition, from, to *planNode) bool {
+		return p.hasNewTargetOn(from) && s.canPlaceTarget(p, p.targetIndex(from.id), from, to)
+	},
+	hasNewTarget:      func(_ *planState, p *planPartition, from, _ *planNode) bool { return p.hasNewTargetOn(from) },
+	transferAnyLeader: func(_ *planState, p *planPartition, from, to *planNode) bool { return p.canTransferLeader(from, to) },
+	transferUserLeader: func(_ *planState, p *planPartition, from, to *planNode) bool {
+		return !p.internal && p.canTransferLeader(from, to)
+	},
+	transferInternalLeader: func(_ *planState, p *planPartition, from, to *planNode) bool {
+		return p.internal && p.canTransferLeader(from, to)
+	},
 }
 
-func (p *part) passes(from, to *home) bool { return p.leads(from.id) && p.mayLead(to) }
-
-func (s *state) follows(p *part, from, to *home) bool {
-	return p.at(from.id) > 0 && s.moves(p, from, to)
+func (p *planPartition) canTransferLeader(from, to *planNode) bool {
+	return p.hasMovableLeaderOn(from.id) && p.canLeadOn(to)
 }
 
-func (s *state) heads(p *part, from, to *home) bool {
-	return p.at(from.id) == 0 && s.moves(p, from, to)
+func (s *planState) canMoveFollower(p *planPartition, from, to *planNode) bool {
+	return p.targetIndex(from.id) > 0 && s.canMoveReplica(p, from, to)
 }
 
-func (s *state) moves(p *part, from, to *home) bool {
-	return (p.settled || p.changed) && s.fits(p, p.at(from.id), from, to)
+func (s *planState) canMoveLeader(p *planPartition, from, to *planNode) bool {
+	return p.targetIndex(from.id) == 0 && s.canMoveReplica(p, from, to)
 }
 
-// came reports whether a partition has a newcomer on a node.
-func (p *part) came(to *home) bool { i := p.at(to.id); return i >= 0 && p.newcomer(i) }
-
-// mayLead reports whether a partition can be led by a node without anything being copied.
-func (p *part) mayLead(h *home) bool {
-	i := p.at(h.id)
-	return i > 0 && p.targets[i].Role == metadata.Voter && !p.newcomer(i)
+func (s *planState) canMoveReplica(p *planPartition, from, to *planNode) bool {
+	return (p.stable || p.changed) && s.canPlaceTarget(p, p.targetIndex(from.id), from, to)
 }
 
-// search is how far it was looked for a way.
-type search struct {
-	next    int     // which of from.parts is the next; none before it would do
-	changed int     // which of from.changed is the next
-	again   []*part // those of them that would do when they were looked at, in order
+// hasNewTargetOn reports whether the plan adds a replica of p to the node.
+func (p *planPartition) hasNewTargetOn(to *planNode) bool {
+	i := p.targetIndex(to.id)
+	return i >= 0 && p.isNewTarget(i)
 }
 
-// index has searches begin with the partitions as they are.
-func (s *state) index() {
-	s.searches = make(map[way]*search)
-	for _, h := range s.homes {
-		h.parts, h.changed = nil, nil
+// canLeadOn reports whether h has a voting follower of p that can lead without copying data.
+func (p *planPartition) canLeadOn(h *planNode) bool {
+	i := p.targetIndex(h.id)
+	return i > 0 && p.targets[i].Role == metadata.Voter && !p.isNewTarget(i)
+}
+
+// searchCursor is the position of an incremental search.
+type searchCursor struct {
+	next       int              // index into from.partitions; earlier elements did not match
+	changed    int              // index into from.changed
+	candidates []*planPartition // changed partitions that matched when visited, sorted
+}
+
+// resetSearches discards all cursors and rebuilds the per-node partition lists.
+func (s *planState) resetSearches() {
+	s.searches = make(map[searchKey]*searchCursor)
+	for _, h := range s.nodes {
+		h.partitions, h.changed = nil, nil
 	}
-	for _, p := range s.parts {
+	for _, p := range s.partitions {
 		for _, t := range p.targets {
 			if h := s.byID[t.Node]; h != nil {
-				h.parts = append(h.parts, p)
+				h.partitions = append(h.partitions, p)
 			}
 		}
 	}
 }
 
-// touch tells that the targets of a partition are others now.
-func (s *state) touch(p *part) {
+// invalidateSearches queues p for reevaluation after its targets change.
+func (s *planState) invalidateSearches(p *planPartition) {
 	for _, t := range p.targets {
 		if h := s.byID[t.Node]; h != nil {
 			h.changed = append(h.changed, p)
@@ -98,64 +115,66 @@ func (s *state) touch(p *part) {
 	}
 }
 
-// first returns the first partition that can be taken for a way, nil if there is none.
-func (s *state) first(w way) *part {
-	found, fits := s.searches[w], func(p *part) bool { return conditions[w.what](s, p, w.from, w.to) }
-	if found == nil {
-		found = new(search)
-		s.searches[w] = found
+// findPartition returns the matching partition with the lowest Raft group ID, or nil.
+func (s *planState) findPartition(w searchKey) *planPartition {
+	cursor, fits := s.searches[w], func(p *planPartition) bool { return movePredicates[w.kind](s, p, w.from, w.to) }
+	if cursor == nil {
+		cursor = new(searchCursor)
+		s.searches[w] = cursor
 	}
-	for ; found.changed < len(w.from.changed); found.changed++ {
-		if p := w.from.changed[found.changed]; fits(p) {
-			found.take(p)
+	for ; cursor.changed < len(w.from.changed); cursor.changed++ {
+		if p := w.from.changed[cursor.changed]; fits(p) {
+			cursor.addCandidate(p)
 		}
 	}
-	for len(found.again) > 0 && !fits(found.again[0]) {
-		found.again = found.again[1:]
+	for len(cursor.candidates) > 0 && !fits(cursor.candidates[0]) {
+		cursor.candidates = cursor.candidates[1:]
 	}
-	for found.next < len(w.from.parts) && !fits(w.from.parts[found.next]) {
-		found.next++
+	for cursor.next < len(w.from.partitions) && !fits(w.from.partitions[cursor.next]) {
+		cursor.next++
 	}
-	return found.first(w.from)
+	return cursor.firstCandidate(w.from)
 }
 
-func (f *search) take(p *part) {
-	if at, there := slices.BinarySearchFunc(f.again, p, byRaftGroup); !there {
-		f.again = slices.Insert(f.again, at, p)
+func (f *searchCursor) addCandidate(p *planPartition) {
+	if at, exists := slices.BinarySearchFunc(f.candidates, p, byRaftGroup); !exists {
+		f.candidates = slices.Insert(f.candidates, at, p)
 	}
 }
 
-func (f *search) first(from *home) (best *part) {
-	if len(f.again) > 0 {
-		best = f.again[0]
+func (f *searchCursor) firstCandidate(from *planNode) (best *planPartition) {
+	if len(f.candidates) > 0 {
+		best = f.candidates[0]
 	}
-	if f.next < len(from.parts) && (best == nil || byRaftGroup(from.parts[f.next], best) < 0) {
-		best = from.parts[f.next]
+	if f.next < len(from.partitions) && (best == nil || byRaftGroup(from.partitions[f.next], best) < 0) {
+		best = from.partitions[f.next]
 	}
 	return best
 }
 
-func byRaftGroup(a, b *part) int { return cmp.Compare(a.is.RaftGroup, b.is.RaftGroup) }
-
-// step is a node that something of a partition can go to.
-type step struct {
-	p  *part
-	to *home
+func byRaftGroup(a, b *planPartition) int {
+	return cmp.Compare(a.current.RaftGroup, b.current.RaftGroup)
 }
 
-// steps returns which other nodes can be reached from one, in the order in which somebody finds
-// them who looks through all partitions.
-func (s *state) steps(what int, from *home, but func(*home) bool) (all []step) {
-	for _, to := range s.homes {
-		if !to.usable || to == from || but(to) {
+// moveEdge is a possible move of a replica or leadership to a node.
+type moveEdge struct {
+	p  *planPartition
+	to *planNode
+}
+
+// edgesFrom returns one possible move to each usable destination not excluded by skip, in the order
+// of a linear partition scan.
+func (s *planState) edgesFrom(kind int, from *planNode, skip func(*planNode) bool) (all []moveEdge) {
+	for _, to := range s.nodes {
+		if !to.usable || to == from || skip(to) {
 			continue
 		}
-		if p := s.first(way{what, from, to}); p != nil {
-			all = append(all, step{p, to})
+		if p := s.findPartition(searchKey{kind, from, to}); p != nil {
+			all = append(all, moveEdge{p, to})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b step) int {
-		return cmp.Or(byRaftGroup(a.p, b.p), cmp.Compare(a.p.at(a.to.id), b.p.at(b.to.id)))
+	slices.SortStableFunc(all, func(a, b moveEdge) int {
+		return cmp.Or(byRaftGroup(a.p, b.p), cmp.Compare(a.p.targetIndex(a.to.id), b.p.targetIndex(b.to.id)))
 	})
 	return all
 }

@@ -13,11 +13,11 @@ import (
 
 // plain evens a cluster out by the same rules as a state, and looks through all partitions for
 // every step.
-type plain struct{ *state }
+type plain struct{ *planState }
 
-func (s plain) shift(nodes []*home) bool {
+func (s plain) shift(nodes []*planNode) bool {
 	full := slices.Clone(nodes)
-	slices.SortStableFunc(full, func(a, b *home) int { return cmp.Compare(b.replicas, a.replicas) })
+	slices.SortStableFunc(full, func(a, b *planNode) int { return cmp.Compare(b.replicas, a.replicas) })
 	if slices.ContainsFunc(full, s.divert) {
 		return true
 	}
@@ -27,7 +27,7 @@ func (s plain) shift(nodes []*home) bool {
 				break
 			}
 			if p, i := s.movable(from, to); p != nil {
-				s.replace(p, i, to, Balance)
+				s.moveTarget(p, i, to, ReasonBalance)
 				return true
 			}
 		}
@@ -35,28 +35,28 @@ func (s plain) shift(nodes []*home) bool {
 	return false
 }
 
-func (s plain) divert(from *home) bool {
-	came := map[*home]hop{from: {}}
-	queue := []*home{from}
+func (s plain) divert(from *planNode) bool {
+	reachedBy := map[*planNode]replicaHop{from: {}}
+	queue := []*planNode{from}
 	for len(queue) > 0 {
 		at := queue[0]
 		queue = queue[1:]
 		if at.replicas+2 <= from.replicas {
 			for at != from {
-				h := came[at]
-				s.replace(h.p, h.i, at, Balance)
+				h := reachedBy[at]
+				s.moveTarget(h.p, h.i, at, ReasonBalance)
 				at = h.from
 			}
 			return true
 		}
-		for _, p := range s.parts {
-			i := p.at(at.id)
-			if i < 0 || !p.newcomer(i) {
+		for _, p := range s.partitions {
+			i := p.targetIndex(at.id)
+			if i < 0 || !p.isNewTarget(i) {
 				continue
 			}
-			for _, to := range s.homes {
-				if _, seen := came[to]; !seen && to.usable && s.fits(p, i, at, to) {
-					came[to] = hop{p, i, at}
+			for _, to := range s.nodes {
+				if _, seen := reachedBy[to]; !seen && to.usable && s.canPlaceTarget(p, i, at, to) {
+					reachedBy[to] = replicaHop{p, i, at}
 					queue = append(queue, to)
 				}
 			}
@@ -65,12 +65,12 @@ func (s plain) divert(from *home) bool {
 	return false
 }
 
-func (s plain) movable(from, to *home) (*part, int) {
-	for _, what := range takenFirst(from, to) {
-		internal, leads := what == followsInternal || what == headsInternal, what == headsOrdinary || what == headsInternal
-		for _, p := range s.parts {
-			i := p.at(from.id)
-			if i >= 0 && (p.settled || p.changed) && s.fits(p, i, from, to) && p.internal == internal && (i == 0) == leads {
+func (s plain) movable(from, to *planNode) (*planPartition, int) {
+	for _, kind := range movePriority(from, to) {
+		internal, leads := kind == moveInternalFollower || kind == moveInternalLeader, kind == moveUserLeader || kind == moveInternalLeader
+		for _, p := range s.partitions {
+			i := p.targetIndex(from.id)
+			if i >= 0 && (p.stable || p.changed) && s.canPlaceTarget(p, i, from, to) && p.internal == internal && (i == 0) == leads {
 				return p, i
 			}
 		}
@@ -79,17 +79,17 @@ func (s plain) movable(from, to *home) (*part, int) {
 }
 
 func (s plain) lead() {
-	ordinary, all := func(h *home) bool { return s.relieve(h, false) }, func(h *home) bool { return s.relieve(h, true) }
-	known := !slices.ContainsFunc(s.parts, s.arrives)
-	for s.unburden(s.share) || s.unburden(ordinary) || known && s.unburden(all) {
+	ordinary, all := func(h *planNode) bool { return s.relieve(h, false) }, func(h *planNode) bool { return s.relieve(h, true) }
+	known := !slices.ContainsFunc(s.partitions, s.hasIncomingReplica)
+	for s.offloadBusiestNode(s.share) || s.offloadBusiestNode(ordinary) || known && s.offloadBusiestNode(all) {
 	}
 }
 
-func (s plain) share(from *home) bool {
-	for _, to := range s.homes {
-		for _, p := range s.parts {
-			if to.needs(from) && p.internal && p.passes(from, to) {
-				s.passOn(from, to, map[*home]pass{to: {p, p.at(to.id)}})
+func (s plain) share(from *planNode) bool {
+	for _, to := range s.nodes {
+		for _, p := range s.partitions {
+			if to.needsCoordinatorFrom(from) && p.internal && p.canTransferLeader(from, to) {
+				s.applyLeaderPath(from, to, map[*planNode]leaderHop{to: {p, p.targetIndex(to.id)}})
 				return true
 			}
 		}
@@ -97,26 +97,26 @@ func (s plain) share(from *home) bool {
 	return false
 }
 
-func (s plain) relieve(from *home, internal bool) bool {
-	came := map[*home]pass{} // by which pass a node was reached
-	queue := []*home{from}
+func (s plain) relieve(from *planNode, internal bool) bool {
+	reachedBy := map[*planNode]leaderHop{} // by which pass a node was reached
+	queue := []*planNode{from}
 	for len(queue) > 0 {
 		at := queue[0]
 		queue = queue[1:]
 		if at != from && at.leaders+2 <= from.leaders {
-			s.passOn(from, at, came)
+			s.applyLeaderPath(from, at, reachedBy)
 			return true
 		}
-		for _, p := range s.parts {
-			if !p.leads(at.id) || p.internal && !internal {
+		for _, p := range s.partitions {
+			if !p.hasMovableLeaderOn(at.id) || p.internal && !internal {
 				continue
 			}
 			for i, t := range p.targets {
 				to := s.byID[t.Node]
-				if _, seen := came[to]; i == 0 || to == nil || !to.usable || to == from || seen || t.Role != metadata.Voter || p.newcomer(i) {
+				if _, seen := reachedBy[to]; i == 0 || to == nil || !to.usable || to == from || seen || t.Role != metadata.Voter || p.isNewTarget(i) {
 					continue
 				}
-				came[to] = pass{p, i}
+				reachedBy[to] = leaderHop{p, i}
 				queue = append(queue, to)
 			}
 		}
@@ -133,19 +133,19 @@ func TestSearchesFindTheFirst(t *testing.T) {
 		h.crowd(t)
 		trouble(t, h)
 		h.down[metadata.NodeID(rapid.Int32Range(0, 7).Draw(t, "down"))] = true
-		in := planning{image: h.image(), usable: h.usable, internal: rapid.IntRange(0, 3).Draw(t, "internal")}
-		s, all := survey(in), plain{survey(in)}
-		s.mend(nil)
-		all.mend(nil)
-		s.balance()
-		for all.shift(slices.DeleteFunc(slices.Clone(all.homes), func(h *home) bool { return !h.usable })) {
+		in := planInput{image: h.image(), usable: h.usable, internal: rapid.IntRange(0, 3).Draw(t, "internal")}
+		s, all := newPlanState(in), plain{newPlanState(in)}
+		s.planRepairs(nil)
+		all.planRepairs(nil)
+		s.balanceReplicas()
+		for all.shift(slices.DeleteFunc(slices.Clone(all.nodes), func(h *planNode) bool { return !h.usable })) {
 		}
-		if got, want := fmt.Sprint(s.changes()), fmt.Sprint(all.changes()); got != want {
+		if got, want := fmt.Sprint(s.sortedMoves()), fmt.Sprint(all.sortedMoves()); got != want {
 			t.Fatalf("replicas: %s, want %s", got, want)
 		}
-		s.lead()
+		s.balanceLeaders()
 		all.lead()
-		if got, want := fmt.Sprint(s.changes()), fmt.Sprint(all.changes()); got != want {
+		if got, want := fmt.Sprint(s.sortedMoves()), fmt.Sprint(all.sortedMoves()); got != want {
 			t.Fatalf("leaders: %s, want %s", got, want)
 		}
 	})

@@ -9,55 +9,54 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// watch knows for how long nodes have been unusable and moves have not progressed. It only counts
-// the seconds between looks, so a new leader of __meta begins to count anew.
-type watch struct {
-	away  map[metadata.NodeID]float64
-	moves map[storage.RaftGroupID]progress
+// stallTracker measures node downtime and reassignment stalls. It accumulates the time between
+// rounds, so a new metadata leader starts from zero.
+type stallTracker struct {
+	downSeconds map[metadata.NodeID]float64
+	moves       map[storage.RaftGroupID]moveProgress
 }
 
-// progress is how far a move was when it was seen to progress last, and for how long it has not
-// since.
-type progress struct {
-	at      mark
-	seconds float64
+// moveProgress holds a reassignment's last position and the seconds since it changed.
+type moveProgress struct {
+	position movePosition
+	seconds  float64
 }
 
-// mark is everything that changes when a move progresses.
-type mark struct {
-	version, settled uint64
-	pending, leaving int
-	upto             uint64 // sum of what the newcomers have
+// movePosition holds the values that change when a reassignment progresses.
+type movePosition struct {
+	version, reportedIndex uint64
+	pending, leaving       int
+	upto                   uint64 // sum of the pending replicas' log indexes
 }
 
-// read takes one look into account.
-func (w *watch) read(in Input, m *meter) {
-	away := make(map[metadata.NodeID]float64)
+// update advances the timers by one round.
+func (w *stallTracker) update(in Input, m *transferTracker) {
+	downSeconds := make(map[metadata.NodeID]float64)
 	for id := range in.Image.Nodes {
 		if !in.Usable(id) {
-			away[id] = w.away[id] + in.Seconds
+			downSeconds[id] = w.downSeconds[id] + in.Seconds
 		}
 	}
-	moves := make(map[storage.RaftGroupID]progress)
-	for p := range partitions(in.Image) {
+	moves := make(map[storage.RaftGroupID]moveProgress)
+	for p := range allPartitions(in.Image) {
 		if !p.IsReconfiguring() {
 			continue
 		}
-		now := progress{at: m.mark(p)}
-		if before, known := w.moves[p.RaftGroup]; known && before.at == now.at {
+		now := moveProgress{position: m.positionOf(p)}
+		if before, known := w.moves[p.RaftGroup]; known && before.position == now.position {
 			now.seconds = before.seconds + in.Seconds
 		}
 		moves[p.RaftGroup] = now
 	}
-	w.away, w.moves = away, moves
+	w.downSeconds, w.moves = downSeconds, moves
 }
 
-// mark tells how far a move is.
-func (m *meter) mark(p *metadata.Partition) mark {
-	pending := pendingOf(p)
-	at := mark{version: p.Version, settled: p.ReportedIndex, pending: len(pending), leaving: len(p.Leaving)}
+// positionOf returns the current position of the reassignment of p.
+func (m *transferTracker) positionOf(p *metadata.Partition) movePosition {
+	pending := pendingReplicas(p)
+	at := movePosition{version: p.Version, reportedIndex: p.ReportedIndex, pending: len(pending), leaving: len(p.Leaving)}
 	for _, id := range pending {
-		upto := m.pulled[id]
+		upto := m.snapshotIndex[id]
 		for _, match := range m.reports[p.RaftGroup].Matches {
 			if match.Replica == id {
 				upto = max(upto, match.Upto)
@@ -68,40 +67,40 @@ func (m *meter) mark(p *metadata.Partition) mark {
 	return at
 }
 
-// gaveUp returns the nodes that have been unusable for longer than the limit: what is on its way to
-// one of them goes elsewhere.
-func (w *watch) gaveUp(patience float64) map[metadata.NodeID]bool {
-	gone := make(map[metadata.NodeID]bool)
-	for id, seconds := range w.away {
-		gone[id] = seconds >= patience
+// longDownNodes returns the nodes that have been unusable for at least timeoutSeconds. Their
+// pending replicas are redirected.
+func (w *stallTracker) longDownNodes(timeoutSeconds float64) map[metadata.NodeID]bool {
+	longDown := make(map[metadata.NodeID]bool)
+	for id, seconds := range w.downSeconds {
+		longDown[id] = seconds >= timeoutSeconds
 	}
-	maps.DeleteFunc(gone, func(_ metadata.NodeID, over bool) bool { return !over })
-	return gone
+	maps.DeleteFunc(longDown, func(_ metadata.NodeID, over bool) bool { return !over })
+	return longDown
 }
 
-// stalled tells why a move cannot end as things are, empty if it can. Such a move does not count
-// against the limits: others must not wait for it. It counts again as soon as it progresses.
-func (s *Supervisor) stalled(in Input, p *metadata.Partition) string {
+// stallReason returns the reason that a reassignment cannot complete, or "". A stalled reassignment
+// does not count against the limits until it progresses again.
+func (s *Supervisor) stallReason(in Input, p *metadata.Partition) string {
 	for _, r := range p.Replicas {
 		if r.Pending && r.Role == metadata.Voter && !in.Usable(r.Node) {
-			return fmt.Sprintf("node %d, which a replica is on its way to, is down", r.Node)
+			return fmt.Sprintf("destination node %d is down", r.Node)
 		}
 	}
-	if voters := p.CurrentVoters(); !majority(in, voters) {
-		return fmt.Sprintf("too few of the %d replicas that vote now are up", len(voters))
+	if voters := p.CurrentVoters(); !hasUsableQuorum(in, voters) {
+		return fmt.Sprintf("no quorum available among the %d current voters", len(voters))
 	}
 	to := slices.DeleteFunc(slices.Clone(p.Replicas), func(r metadata.Replica) bool { return r.Role != metadata.Voter })
-	if !majority(in, to) {
-		return fmt.Sprintf("too few of the %d replicas that shall vote are up", len(to))
+	if !hasUsableQuorum(in, to) {
+		return fmt.Sprintf("no quorum available among the %d target voters", len(to))
 	}
-	if still := s.watch.moves[p.RaftGroup].seconds; still >= s.limits.Patience {
-		return fmt.Sprintf("no progress for %d s", int(still))
+	if stalledFor := s.stalls.moves[p.RaftGroup].seconds; stalledFor >= s.limits.StallSeconds {
+		return fmt.Sprintf("no progress for %d s", int(stalledFor))
 	}
 	return ""
 }
 
-// majority reports whether a majority of voters is up.
-func majority(in Input, voters []metadata.Replica) bool {
+// hasUsableQuorum reports whether a majority of voters are intact and on usable nodes.
+func hasUsableQuorum(in Input, voters []metadata.Replica) bool {
 	up := 0
 	for _, r := range voters {
 		if in.Usable(r.Node) && !in.Image.IsReplicaLost(r) {
@@ -111,60 +110,60 @@ func majority(in Input, voters []metadata.Replica) bool {
 	return up > len(voters)/2
 }
 
-// hold is a command that __meta refused, which is not tried again before a pause is over.
-type hold struct {
+// commandBackoff delays the retry of a rejected metadata command.
+type commandBackoff struct {
 	command metadata.Command
-	why     string
-	until   float64 // on the supervisor's clock
+	reason  string
+	until   float64 // seconds on Supervisor.clock
 	pause   float64
 }
 
-// Pauses between two tries of a command that is refused, in seconds.
+// Bounds of the retry backoff for rejected commands.
 const (
-	firstPause = 1
-	maxPause   = 60
+	minBackoffSeconds = 1
+	maxBackoffSeconds = 60
 )
 
-// key names what a command is about.
-func key(c metadata.Command) string {
+// commandKey describes the subject of c. It is the backoff key and appears in the status.
+func commandKey(c metadata.Command) string {
 	switch {
 	case c.AlterReplicas != nil:
-		return fmt.Sprint("replicas of shard ", c.AlterReplicas.RaftGroup)
+		return fmt.Sprint("replicas of Raft group ", c.AlterReplicas.RaftGroup)
 	case c.RemoveNode != nil:
 		return fmt.Sprint("removal of node ", c.RemoveNode.Node)
 	}
 	return "other"
 }
 
-// Answered tells the supervisor what became of a command: nil if __meta took it. One that was
-// refused is held back for a while, and longer each time, so that it neither fills the log of
-// __meta nor has others wait.
-func (s *Supervisor) Answered(c metadata.Command, refusal error) {
-	k := key(c)
-	if refusal == nil {
-		delete(s.held, k)
+// RecordResult reports the outcome of a command; rejection is nil on success. Rejected commands are
+// retried with exponential backoff, so that they neither fill the metadata log nor block other
+// commands.
+func (s *Supervisor) RecordResult(c metadata.Command, rejection error) {
+	k := commandKey(c)
+	if rejection == nil {
+		delete(s.backoffs, k)
 		return
 	}
-	pause := min(maxPause, max(firstPause, 2*s.held[k].pause))
-	s.held[k] = hold{command: c, why: refusal.Error(), until: s.clock + pause, pause: pause}
+	pause := min(maxBackoffSeconds, max(minBackoffSeconds, 2*s.backoffs[k].pause))
+	s.backoffs[k] = commandBackoff{command: c, reason: rejection.Error(), until: s.clock + pause, pause: pause}
 }
 
-// waits reports whether a command is held back.
-func (s *Supervisor) waits(c metadata.Command) bool {
-	h, held := s.held[key(c)]
-	return held && s.clock < h.until
+// isInBackoff reports whether c must wait before its next attempt.
+func (s *Supervisor) isInBackoff(c metadata.Command) bool {
+	h, ok := s.backoffs[commandKey(c)]
+	return ok && s.clock < h.until
 }
 
-// forget drops what is known of refusals that are long over.
-func (s *Supervisor) forget() {
-	maps.DeleteFunc(s.held, func(_ string, h hold) bool { return s.clock > h.until+maxPause })
+// pruneBackoffs deletes long-expired backoff state.
+func (s *Supervisor) pruneBackoffs() {
+	maps.DeleteFunc(s.backoffs, func(_ string, h commandBackoff) bool { return s.clock > h.until+maxBackoffSeconds })
 }
 
-// refused lists what is held back, in order of name.
-func (s *Supervisor) refused() (all []Refused) {
-	for _, k := range slices.Sorted(maps.Keys(s.held)) {
-		h := s.held[k]
-		all = append(all, Refused{What: k, Why: h.why, Seconds: max(0, h.until-s.clock)})
+// rejectedChanges lists the recently rejected commands, sorted by key.
+func (s *Supervisor) rejectedChanges() (all []RejectedChange) {
+	for _, k := range slices.Sorted(maps.Keys(s.backoffs)) {
+		h := s.backoffs[k]
+		all = append(all, RejectedChange{Subject: k, Reason: h.reason, Seconds: max(0, h.until-s.clock)})
 	}
 	return all
 }

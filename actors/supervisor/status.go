@@ -9,63 +9,64 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Status is what the supervisor shows: the nodes, the moves under way, and those that wait for
-// room.
+// Status describes the nodes and the running and queued reassignments.
 type Status struct {
-	Nodes       []NodeStatus `json:"Nodes"`
-	Moving      []Moving     `json:"Moving"`
-	Planned     []Move       `json:"Planned"`           // not begun yet, in order
-	BytesLeft   int64        `json:"BytesLeft"`         // of the moves under way
-	BytesPerSec float64      `json:"BytesPerSec"`       // at which replicas under way receive their logs
-	Refused     []Refused    `json:"Refused,omitempty"` // what __meta refuses, and is tried again later
+	Nodes       []NodeStatus     `json:"Nodes"`
+	Moving      []MoveStatus     `json:"Moving"`
+	Planned     []Move           `json:"Planned"`           // not started, in priority order
+	BytesLeft   int64            `json:"BytesLeft"`         // for running reassignments
+	BytesPerSec float64          `json:"BytesPerSec"`       // total catch-up rate
+	Rejected    []RejectedChange `json:"Refused,omitempty"` // commands that await a retry
 }
 
-// Refused is a change that __meta refused.
-type Refused struct {
-	What    string  `json:"What"`
-	Why     string  `json:"Why"`
-	Seconds float64 `json:"Seconds"` // until it is tried again
+// RejectedChange is a planned command that the metadata state machine rejected.
+type RejectedChange struct {
+	Subject string  `json:"What"`
+	Reason  string  `json:"Why"`
+	Seconds float64 `json:"Seconds"` // until the next attempt
 }
 
-// NodeStatus is one node.
+// NodeStatus describes one node's state and load.
 type NodeStatus struct {
 	ID       metadata.NodeID `json:"ID"`
 	State    string          `json:"State"`
 	Up       bool            `json:"Up"`
 	Rack     string          `json:"Rack,omitempty"`
 	Version  string          `json:"Version,omitempty"`
-	Replicas int             `json:"Replicas"` // of partitions, those that come and those that leave included
+	Replicas int             `json:"Replicas"` // including incoming and departing replicas
 	Leaders  int             `json:"Leaders"`  // partitions that prefer it as leader
-	Bytes    int64           `json:"Bytes"`    // about what its replicas hold
-	Meta     string          `json:"Meta"`     // its part in __meta: voter, learner or none
-	Drain    *Draining       `json:"Drain,omitempty"`
+	Bytes    int64           `json:"Bytes"`    // approximate size of its replicas
+	Meta     string          `json:"Meta"`     // metadata role: voter, learner or none
+	Drain    *DrainStatus    `json:"Drain,omitempty"`
 }
 
-// Draining is how far the emptying of a node is.
-type Draining struct {
-	Partitions int     `json:"Partitions"` // that still have a replica there
-	Bytes      int64   `json:"Bytes"`      // about what the others still have to receive
-	Seconds    float64 `json:"Seconds"`    // how long that takes at the present rate; -1 if nothing moves
+// DrainStatus is the progress of a node drain.
+type DrainStatus struct {
+	Partitions int     `json:"Partitions"` // partitions still on the node
+	Bytes      int64   `json:"Bytes"`      // approximate data left to copy
+	Seconds    float64 `json:"Seconds"`    // estimated time remaining; -1 if the rate is zero
 }
 
-// Moving is a partition whose members change.
-type Moving struct {
+// MoveStatus is the progress of a running reassignment.
+type MoveStatus struct {
 	Topic     string            `json:"Topic"`
 	Partition int32             `json:"Partition"`
-	To        []metadata.NodeID `json:"To"`   // on the way
-	From      []metadata.NodeID `json:"From"` // leaving
-	// how much of the log the slowest newcomer has, 0 to 1; -1 if no leader tells
+	To        []metadata.NodeID `json:"To"`   // nodes gaining a replica
+	From      []metadata.NodeID `json:"From"` // nodes losing a replica
+	// Done is the fraction of the log on the slowest new replica, or -1 without a leader report.
 	Done      float64 `json:"Done"`
 	BytesLeft int64   `json:"BytesLeft"`
-	Waits     string  `json:"Waits,omitempty"` // what for
-	// changes that raft turned into nothing, and that were tried again
-	Refused int `json:"Refused,omitempty"`
-	// why it cannot end as things are; it then counts against no limit
+	Waits     string  `json:"Waits,omitempty"` // condition that the leader is waiting for
+	// RejectedChanges counts the configuration changes that Raft ignored and the leader retried.
+	RejectedChanges int `json:"Refused,omitempty"`
+	// Stalled is the reason that the move cannot complete, if any. Stalled moves do not count
+	// against the limits.
 	Stalled string `json:"Stalled,omitempty"`
 }
 
-// partitions are all partitions of an image, without __meta, in order of topic and number.
-func partitions(i *metadata.Image) iter.Seq[*metadata.Partition] {
+// allPartitions iterates over all topic partitions by topic name and index. It excludes the
+// metadata Raft group.
+func allPartitions(i *metadata.Image) iter.Seq[*metadata.Partition] {
 	return func(yield func(*metadata.Partition) bool) {
 		for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
 			for _, p := range i.Topics[name].Partitions {
@@ -77,14 +78,14 @@ func partitions(i *metadata.Image) iter.Seq[*metadata.Partition] {
 	}
 }
 
-func (s *Supervisor) status(in Input) Status {
-	out := Status{Planned: s.planned, BytesLeft: s.meter.left, BytesPerSec: s.meter.rate, Refused: s.refused()}
+func (s *Supervisor) buildStatus(in Input) Status {
+	out := Status{Planned: s.planned, BytesLeft: s.transfers.totalRemaining, BytesPerSec: s.transfers.rate, Rejected: s.rejectedChanges()}
 	nodes := make(map[metadata.NodeID]*NodeStatus)
 	for _, id := range slices.Sorted(maps.Keys(in.Image.Nodes)) {
-		nodes[id] = describe(in, in.Image.Nodes[id])
+		nodes[id] = newNodeStatus(in, in.Image.Nodes[id])
 	}
-	for p := range partitions(in.Image) {
-		bytes := s.meter.size(p.RaftGroup)
+	for p := range allPartitions(in.Image) {
+		bytes := s.transfers.logBytes(p.RaftGroup)
 		for i, n := range p.Nodes() {
 			node := nodes[n]
 			if node == nil {
@@ -97,18 +98,18 @@ func (s *Supervisor) status(in Input) Status {
 			}
 			if node.Drain != nil {
 				node.Drain.Partitions++
-				node.Drain.Bytes += s.toGo(p, bytes)
+				node.Drain.Bytes += s.bytesToDrain(p, bytes)
 			}
 		}
 		if p.IsReconfiguring() {
-			out.Moving = append(out.Moving, s.moving(in, p))
+			out.Moving = append(out.Moving, s.moveStatus(in, p))
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		node := nodes[id]
 		if d := node.Drain; d != nil && d.Bytes > 0 {
-			if d.Seconds = -1; s.meter.rate > 0 {
-				d.Seconds = float64(d.Bytes) / s.meter.rate
+			if d.Seconds = -1; s.transfers.rate > 0 {
+				d.Seconds = float64(d.Bytes) / s.transfers.rate
 			}
 		}
 		out.Nodes = append(out.Nodes, *node)
@@ -116,19 +117,19 @@ func (s *Supervisor) status(in Input) Status {
 	return out
 }
 
-// toGo is what newcomers of a partition have to receive before a replica can leave: all of it if
-// none has been chosen yet.
-func (s *Supervisor) toGo(p *metadata.Partition, bytes int64) int64 {
+// bytesToDrain returns the bytes to copy before a replica of p can be removed. It is the full size
+// if the reassignment has not started.
+func (s *Supervisor) bytesToDrain(p *metadata.Partition, bytes int64) int64 {
 	if p.IsReconfiguring() {
-		return s.meter.leftOf(p.RaftGroup)
+		return s.transfers.remainingBytes(p.RaftGroup)
 	}
 	return bytes
 }
 
-func describe(in Input, n *metadata.Node) *NodeStatus {
+func newNodeStatus(in Input, n *metadata.Node) *NodeStatus {
 	s := &NodeStatus{ID: n.ID, State: n.State.String(), Up: in.Usable(n.ID), Rack: n.Rack, Version: n.Version, Meta: "none"}
 	if n.State == metadata.Draining {
-		s.Drain = &Draining{}
+		s.Drain = &DrainStatus{}
 	}
 	if in.Image.Meta == nil {
 		return s
@@ -145,8 +146,8 @@ func describe(in Input, n *metadata.Node) *NodeStatus {
 	return s
 }
 
-func (s *Supervisor) moving(in Input, p *metadata.Partition) Moving {
-	m := Moving{Topic: p.Topic, Partition: p.Index, Done: -1, BytesLeft: s.meter.leftOf(p.RaftGroup), Stalled: s.stalled(in, p)}
+func (s *Supervisor) moveStatus(in Input, p *metadata.Partition) MoveStatus {
+	m := MoveStatus{Topic: p.Topic, Partition: p.Index, Done: -1, BytesLeft: s.transfers.remainingBytes(p.RaftGroup), Stalled: s.stallReason(in, p)}
 	for _, r := range p.Replicas {
 		if r.Pending {
 			m.To = append(m.To, r.Node)
@@ -155,13 +156,13 @@ func (s *Supervisor) moving(in Input, p *metadata.Partition) Moving {
 	for _, r := range p.Leaving {
 		m.From = append(m.From, r.Node)
 	}
-	if r, ok := s.meter.reports[p.RaftGroup]; ok {
-		m.Done, m.Waits, m.Refused = s.meter.done(r, pendingOf(p)), r.Waits, r.Refused
+	if r, ok := s.transfers.reports[p.RaftGroup]; ok {
+		m.Done, m.Waits, m.RejectedChanges = s.transfers.completedFraction(r, pendingReplicas(p)), r.WaitReason, r.RejectedChanges
 	}
 	return m
 }
 
-func pendingOf(p *metadata.Partition) (pending []storage.ReplicaID) {
+func pendingReplicas(p *metadata.Partition) (pending []storage.ReplicaID) {
 	for _, r := range p.Replicas {
 		if r.Pending {
 			pending = append(pending, r.ID)

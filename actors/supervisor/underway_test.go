@@ -33,24 +33,24 @@ func besieged(t *testing.T) (*house, []Report) {
 // large those are. Of its like there are only so many to a node at once.
 func TestLostReplicasDoNotWaitForMoves(t *testing.T) {
 	h, reports := besieged(t)
-	s := New(Limits{Moves: 3, PerNode: 2, Bytes: 1 << 30, Patience: 60})
+	s := New(Limits{Moves: 3, PerNode: 2, Bytes: 1 << 30, StallSeconds: 60})
 	for _, want := range []int{2, 0} {
-		out := s.Look(Input{Image: h.image(), Usable: h.usable, Seconds: 1, Reports: reports})
-		begun := 0
+		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1, Reports: reports})
+		started := 0
 		for _, c := range out.Commands {
 			if c.AlterReplicas != nil && c.AlterReplicas.RaftGroup != metadata.MetaRaftGroup {
-				begun++
-				if out.Why[c.AlterReplicas.RaftGroup] != Restore {
+				started++
+				if out.Reasons[c.AlterReplicas.RaftGroup] != ReasonRestore {
 					t.Errorf("%+v begins beyond the limits", c.AlterReplicas)
 				}
 			}
 			h.must(c)
 		}
-		if begun != want {
-			t.Errorf("%d lost replicas get a successor, want %d; planned are %d moves", begun, want, len(out.Status.Planned))
+		if started != want {
+			t.Errorf("%d lost replicas get a successor, want %d; planned are %d moves", started, want, len(out.Status.Planned))
 		}
 	}
-	if lost := slices.ContainsFunc(s.planned, func(m Move) bool { return m.Why == Restore }); !lost {
+	if lost := slices.ContainsFunc(s.planned, func(m Move) bool { return m.Reason == ReasonRestore }); !lost {
 		t.Error("none of the lost ones is left for later")
 	}
 }

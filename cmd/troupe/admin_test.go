@@ -86,8 +86,8 @@ func (s *fakeCluster) Cluster(context.Context) (node.ClusterStatus, error) {
 		return node.ClusterStatus{Status: supervisor.Status{Nodes: []supervisor.NodeStatus{now}}}, nil
 	}
 	return node.ClusterStatus{Status: supervisor.Status{
-		Nodes:  []supervisor.NodeStatus{{ID: 7, State: "draining", Drain: &supervisor.Draining{Partitions: 3, Bytes: 30 << 20, Seconds: 10}}},
-		Moving: []supervisor.Moving{{Topic: "t", Partition: 4, To: []metadata.NodeID{8}, From: []metadata.NodeID{7}, Done: 0.5, BytesLeft: 1 << 20}}, BytesPerSec: 3 << 20,
+		Nodes:  []supervisor.NodeStatus{{ID: 7, State: "draining", Drain: &supervisor.DrainStatus{Partitions: 3, Bytes: 30 << 20, Seconds: 10}}},
+		Moving: []supervisor.MoveStatus{{Topic: "t", Partition: 4, To: []metadata.NodeID{8}, From: []metadata.NodeID{7}, Done: 0.5, BytesLeft: 1 << 20}}, BytesPerSec: 3 << 20,
 	}}, nil
 }
 
@@ -169,7 +169,7 @@ func TestNodesAreDecommissionedAndReplaced(t *testing.T) {
 
 // The --wait flag tolerates a plan that predates the request, and compares node IDs numerically.
 func TestDecommissionWait(t *testing.T) {
-	before, during, gone := supervisor.NodeStatus{ID: 7}, supervisor.NodeStatus{ID: 7, Drain: &supervisor.Draining{Partitions: 3}}, supervisor.NodeStatus{ID: 8}
+	before, during, gone := supervisor.NodeStatus{ID: 7}, supervisor.NodeStatus{ID: 7, Drain: &supervisor.DrainStatus{Partitions: 3}}, supervisor.NodeStatus{ID: 8}
 	for _, test := range []struct {
 		looks      []supervisor.NodeStatus
 		wantOutput string

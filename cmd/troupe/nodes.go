@@ -167,14 +167,14 @@ func printMoves(out io.Writer, s supervisor.Status) {
 		fmt.Fprintf(w, "%s-%d\t%v\t%v\t%s\t%s\t%s\n", m.Topic, m.Partition, m.To, m.From, done, formatMiB(m.BytesLeft), moveWaitReason(m))
 	}
 	w.Flush()
-	for _, r := range s.Refused {
-		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.Seconds, r.What, r.Why)
+	for _, r := range s.Rejected {
+		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.Seconds, r.Subject, r.Reason)
 	}
 	fmt.Fprintf(out, "\nmoving %d, planned %d, %s remaining at %s/s\n", len(s.Moving), len(s.Planned), formatMiB(s.BytesLeft), formatMiB(int64(s.BytesPerSec)))
 }
 
 // moveWaitReason describes why a move is waiting. Stalled moves do not block other moves.
-func moveWaitReason(m supervisor.Moving) string {
+func moveWaitReason(m supervisor.MoveStatus) string {
 	if m.Stalled != "" {
 		return "stalled: " + m.Stalled
 	}

@@ -17,7 +17,7 @@ type clusterView struct {
 	Up        int
 	Issues    rootCauseList // problems that make the cluster unhealthy
 	Notices   rootCauseList // intentional or harmless conditions
-	Moving    []supervisor.Moving
+	Moving    []supervisor.MoveStatus
 	Omitted   int // reassignments beyond maxMovesShown
 	Planned   int
 	BytesLeft int64 // remaining in running reassignments
@@ -29,7 +29,7 @@ type nodeRow struct {
 	health.Node
 	IsLocal bool
 	// Drain is the progress of moving replicas off the node, or nil if it is not draining.
-	Drain *supervisor.Draining
+	Drain *supervisor.DrainStatus
 }
 
 // rootCause is a health problem with its effects grouped by kind.

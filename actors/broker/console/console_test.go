@@ -80,7 +80,7 @@ func TestClusterPageGroupsProblemsByCause(t *testing.T) {
 		h.Problems = append(h.Problems, health.Problem{Kind: health.UnderReplicated, Node: -1, Partition: "orders-1", Reason: injection, CausedBy: []metadata.NodeID{3}})
 	}
 	h.Problems = append(h.Problems, health.Problem{Kind: health.Leaderless, Node: -1, Partition: "lost-0", Reason: "all replicas are down"})
-	moving := []supervisor.Moving{{Topic: "orders", Partition: 2, To: []metadata.NodeID{1}, Done: .5, BytesLeft: 3 << 20, Stalled: injection}}
+	moving := []supervisor.MoveStatus{{Topic: "orders", Partition: 2, To: []metadata.NodeID{1}, Done: .5, BytesLeft: 3 << 20, Stalled: injection}}
 	c := New(Options{Node: fakeNode{health: h, status: node.ClusterStatus{Status: supervisor.Status{Moving: moving}}}})
 	defer c.Close()
 	code, page := getPage(t, c, Path)

@@ -101,13 +101,13 @@ func (o *Controller) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Repor
 		raftGroup := ref.RaftGroup
 		if ref.View().Role != replica.Leader {
 			if g := ref.Membership(); g != nil && g.ReceivedIndex > 0 {
-				reports = append(reports, supervisor.Report{RaftGroup: raftGroup, Pulled: &supervisor.Match{Replica: ref.Replica, Upto: g.ReceivedIndex}})
+				reports = append(reports, supervisor.Report{RaftGroup: raftGroup, SnapshotProgress: &supervisor.Match{Replica: ref.Replica, Upto: g.ReceivedIndex}})
 			}
 			continue
 		}
 		r := supervisor.Report{RaftGroup: raftGroup, Bytes: ref.Bytes()}
 		if g := ref.Membership(); g != nil && g.IsLeader {
-			r.Last, r.Start, r.Waits, r.Refused = g.Last, g.Start, g.WaitReason, g.RejectedChanges
+			r.Last, r.Start, r.WaitReason, r.RejectedChanges = g.Last, g.Start, g.WaitReason, g.RejectedChanges
 			for _, p := range g.Progress {
 				r.Matches = append(r.Matches, supervisor.Match{Replica: p.Replica, Upto: p.Match})
 			}

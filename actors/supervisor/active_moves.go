@@ -1,0 +1,55 @@
+package supervisor
+
+import (
+	"slices"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// activeMoves counts the running, non-stalled reassignments against Limits.
+type activeMoves struct {
+	moves          int
+	remainingBytes int64
+	incoming       map[metadata.NodeID]int // pending replicas per node
+	restored       map[metadata.NodeID]int // subset of incoming whose partitions lost a replica
+}
+
+func (s *Supervisor) countActiveMoves(in Input) *activeMoves {
+	active := &activeMoves{incoming: make(map[metadata.NodeID]int), restored: make(map[metadata.NodeID]int)}
+	for p := range allPartitions(in.Image) {
+		if !p.IsReconfiguring() || s.stallReason(in, p) != "" {
+			continue
+		}
+		var to []metadata.NodeID
+		for _, r := range p.Replicas {
+			if r.Pending {
+				to = append(to, r.Node)
+			}
+		}
+		active.addMove(to, slices.ContainsFunc(p.Leaving, in.Image.IsReplicaLost), s.transfers.remainingBytes(p.RaftGroup))
+	}
+	return active
+}
+
+// addMove counts a move to the given destination nodes.
+func (u *activeMoves) addMove(to []metadata.NodeID, isRestore bool, remainingBytes int64) {
+	u.moves++
+	u.remainingBytes += remainingBytes
+	for _, n := range to {
+		u.incoming[n]++
+		if isRestore {
+			u.restored[n]++
+		}
+	}
+}
+
+// canStart reports whether another move fits within l.
+func (u *activeMoves) canStart(l Limits, reason Reason, to []metadata.NodeID) bool {
+	incoming := u.incoming
+	if reason == ReasonRestore {
+		incoming = u.restored
+	} else if u.moves >= l.Moves || u.remainingBytes > l.Bytes {
+		return false
+	}
+	return !slices.ContainsFunc(to, func(n metadata.NodeID) bool { return incoming[n] >= l.PerNode })
+}
