@@ -26,7 +26,7 @@ var allCommands = []string{
 func shellWithHandler(t *testing.T, h http.HandlerFunc) shell {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
-	return shellAt(t, server.URL)
+	return newShell(t, server.URL)
 }
 
 func fixedResponse(status int, body string) http.HandlerFunc {
@@ -114,19 +114,19 @@ func TestListingSizeLimit(t *testing.T) {
 			io.WriteString(w, numbers)
 		}
 	})
-	s.expects(
+	s.runAndCheck(
 		expect{line: "schema list", err: "exceeds the size limit", code: 1},
 		expect{line: "schema references a", err: "exceeds the size limit", code: 1},
 	)
 }
 
 func TestUntrustedNamesAreEscaped(t *testing.T) {
-	s, fake := withOrders(t)
+	s, fake := newOrdersRegistry(t)
 	const evil = `\u001b]0;x\u0007\u009b2J\nb`
-	answers(fake, "GET /subjects ", http.StatusOK, `["a`+evil+`", "orders"]`)
-	answers(fake, "GET /subjects/a/", http.StatusOK, `{"subject": "`+evil+`", "version": 1, "schema": "1", "metadata": {"properties": {"`+evil+`": "`+evil+`"}}}`)
-	answers(fake, "POST /compatibility", http.StatusOK, `{"messages": [`+strings.Repeat(`"`+evil+`",`, 1000)+`""]}`)
-	answers(fake, "GET /config", http.StatusOK, `{"compatibilityLevel": "`+evil+`"}`)
+	stubResponse(fake, "GET /subjects ", http.StatusOK, `["a`+evil+`", "orders"]`)
+	stubResponse(fake, "GET /subjects/a/", http.StatusOK, `{"subject": "`+evil+`", "version": 1, "schema": "1", "metadata": {"properties": {"`+evil+`": "`+evil+`"}}}`)
+	stubResponse(fake, "POST /compatibility", http.StatusOK, `{"messages": [`+strings.Repeat(`"`+evil+`",`, 1000)+`""]}`)
+	stubResponse(fake, "GET /config", http.StatusOK, `{"compatibilityLevel": "`+evil+`"}`)
 	for _, line := range []string{"subject list", "schema get a", "schema get a --print-metadata", "schema check a -s order.avsc", "compat get", "compat reset a --dry-run", "context list"} {
 		out, errs, _ := s.run("", strings.Fields(line)...)
 		if all := out + errs; hasControlChars(all) || !strings.Contains(all, `\x1b]0;x`) || len(all) > 2000 {
@@ -160,11 +160,11 @@ func TestLoginsAndTLS(t *testing.T) {
 	} {
 		server := httptest.NewTLSServer(srfake.NewRegistry(srfake.WithAuth(header)).Handler())
 		t.Cleanup(server.Close)
-		s := shellAt(t, server.URL)
+		s := newShell(t, server.URL)
 		if err := os.WriteFile("ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s.expects(
+		s.runAndCheck(
 			expect{line: "mode get -X " + setting, err: "certificate", code: 1},
 			expect{line: "mode get -X ssl.ca.location=ca.pem", err: "authenticate with", code: 1},
 			expect{line: "mode get -o awk -X ssl.ca.location=ca.pem -X " + setting, out: "(global) READWRITE"},

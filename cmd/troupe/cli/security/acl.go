@@ -14,17 +14,17 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/acls"
 )
 
-// ACL is the command for ACLs.
-func ACL(t *cli.Tool) *cobra.Command {
+// ACLCommand returns `troupe acl`.
+func ACLCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "acl", Aliases: []string{"acls"}, Short: "Who may do what",
+		Use: "acl", Aliases: []string{"acls"}, Short: "Manage ACLs",
 		Example: `  troupe acl create --allow alice --operation read,describe --topic orders
   troupe acl create --allow billing --operation read --topic bills- --group billing- --prefixed
   troupe acl create --allow scheduler --operation create_tokens --user alice
   troupe acl list --topic orders
   troupe acl delete --allow alice --yes`,
 	}
-	c.AddCommand(aclList(t), aclCreate(t), aclDelete(t))
+	c.AddCommand(aclListCommand(t), aclCreateCommand(t), aclDeleteCommand(t))
 	return c
 }
 
@@ -39,57 +39,57 @@ type aclRow struct {
 	Error      string `json:"error,omitempty" table:"-"`
 }
 
-func rowOfACL(a acls.ACL, err error) aclRow {
-	row := aclRow{a.Principal, a.Host, lower(a.Kind), a.Name, lower(a.Pattern), lower(a.Operation), lower(a.Permission), ""}
+func newACLRow(a acls.ACL, err error) aclRow {
+	row := aclRow{a.Principal, a.Host, lowerName(a.Kind), a.Name, lowerName(a.Pattern), lowerName(a.Operation), lowerName(a.Permission), ""}
 	if err != nil {
 		row.Error = err.Error()
 	}
 	return row
 }
 
-// order is what lists are sorted by: Kafka tells ACLs in any order.
-func (r aclRow) order() []string {
+// sortKey defines the listing order, because Kafka returns ACLs unordered.
+func (r aclRow) sortKey() []string {
 	return []string{r.Resource, r.Name, r.Pattern, r.Principal, r.Host, r.Operation, r.Permission}
 }
 
-func lower(v interface{ String() string }) string { return strings.ToLower(v.String()) }
+func lowerName(v interface{ String() string }) string { return strings.ToLower(v.String()) }
 
-// rights are what the flags say of ACLs: which are to be made, or which are meant.
-type rights struct {
+// aclFlags holds the flags that describe the ACLs to create or match.
+type aclFlags struct {
 	allow, deny, hosts, topics, groups, txns, users, tokens, operations []string
 
 	cluster, prefixed bool
 }
 
-func (r *rights) flags(c *cobra.Command) {
+func (r *aclFlags) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringSliceVar(&r.allow, "allow", nil, "principals that may: alice is User:alice, * everybody")
-	f.StringSliceVar(&r.deny, "deny", nil, "principals that may not, whatever else allows it")
-	f.StringSliceVar(&r.hosts, "host", nil, "addresses they come from (default: any)")
+	f.StringSliceVar(&r.allow, "allow", nil, "allowed principals; alice is short for User:alice, and * matches all users")
+	f.StringSliceVar(&r.deny, "deny", nil, "denied principals; deny takes precedence over allow")
+	f.StringSliceVar(&r.hosts, "host", nil, "client IP addresses (default: any)")
 	f.StringSliceVar(&r.operations, "operation", nil, "all, read, write, create, delete, alter, describe, cluster_action, describe_configs, alter_configs, idempotent_write, create_tokens or describe_tokens")
-	f.StringSliceVar(&r.topics, "topic", nil, "topics; * is all")
-	f.StringSliceVar(&r.groups, "group", nil, "consumer groups")
-	f.StringSliceVar(&r.txns, "transactional-id", nil, "transactional ids")
-	f.StringSliceVar(&r.users, "user", nil, "users, for whom tokens are made and shown (create_tokens, describe_tokens)")
-	f.StringSliceVar(&r.tokens, "token", nil, "ids of delegation tokens (describe)")
-	f.BoolVar(&r.cluster, "cluster", false, "the cluster itself")
-	f.BoolVar(&r.prefixed, "prefixed", false, "the names are those that others begin with")
+	f.StringSliceVar(&r.topics, "topic", nil, "topic names; * matches all topics")
+	f.StringSliceVar(&r.groups, "group", nil, "consumer group IDs")
+	f.StringSliceVar(&r.txns, "transactional-id", nil, "transactional IDs")
+	f.StringSliceVar(&r.users, "user", nil, "user resources, for the create_tokens and describe_tokens operations")
+	f.StringSliceVar(&r.tokens, "token", nil, "delegation token IDs, for the describe operation")
+	f.BoolVar(&r.cluster, "cluster", false, "select the cluster resource")
+	f.BoolVar(&r.prefixed, "prefixed", false, "treat resource names as prefixes")
 }
 
-// set is what the flags name; what they do not name is missing.
-func (r *rights) set() (s acls.Set, err error) {
+// toSet converts the flags to an ACL set, leaving unspecified fields empty.
+func (r *aclFlags) toSet() (s acls.Set, err error) {
 	if err := acls.CheckNonEmpty(r.allow, r.deny, r.hosts, r.topics, r.groups, r.txns, r.users, r.tokens); err != nil {
 		return s, err
 	}
 	for _, name := range r.operations {
 		o, err := kmsg.ParseACLOperation(name)
 		if err != nil {
-			return s, cli.Usagef("--operation: there is no %q", name)
+			return s, cli.Usagef("--operation: unknown operation %q", name)
 		}
 		s.Operations = append(s.Operations, o)
 	}
 	users := principalNames(r.users)
-	if i := slices.Index(r.users, "*"); i >= 0 { // as a resource it is all of them
+	if i := slices.Index(r.users, "*"); i >= 0 { // The resource wildcard is "*", not "User:*".
 		users[i] = "*"
 	}
 	s.Resources = slices.Concat(
@@ -112,7 +112,7 @@ func (r *rights) set() (s acls.Set, err error) {
 	return s, nil
 }
 
-// principalNames are names as ACLs have them: alice is User:alice.
+// principalNames adds the "User:" prefix to names without a known principal type.
 func principalNames(names []string) (all []string) {
 	for _, name := range names {
 		if !strings.HasPrefix(name, "User:") && !strings.HasPrefix(name, "Group:") && !strings.HasPrefix(name, "RedpandaRole:") {
@@ -123,121 +123,123 @@ func principalNames(names []string) (all []string) {
 	return all
 }
 
-// created are the ACLs to make.
-func (r *rights) created() ([]acls.ACL, error) {
+// aclsToCreate validates the flags and returns the ACLs, defaulting to any host and literal names.
+func (r *aclFlags) aclsToCreate() ([]acls.ACL, error) {
 	if len(r.hosts) == 0 {
 		r.hosts = []string{"*"}
 	}
-	s, err := r.set()
+	s, err := r.toSet()
 	if err != nil {
 		return nil, err
 	}
 	if len(s.Subjects) == 0 || len(s.Resources) == 0 || len(s.Operations) == 0 {
-		return nil, cli.Usagef("say who (--allow or --deny), what (--operation) and on what (--topic, --group, --transactional-id, --user, --token or --cluster)")
+		return nil, cli.Usagef("specify a principal (--allow or --deny), an --operation and a resource (--topic, " +
+			"--group, --transactional-id, --user, --token or --cluster)")
 	}
 	s.Pattern = cmp.Or(s.Pattern, kmsg.ACLResourcePatternTypeLiteral)
 	return s.ACLs(), nil
 }
 
-// meant are filters: what no flag speaks of may be anything.
-func (r *rights) meant() ([]acls.ACL, error) {
-	s, err := r.set()
+// toFilters converts the flags to ACL filters in which unspecified fields match anything.
+func (r *aclFlags) toFilters() ([]acls.ACL, error) {
+	s, err := r.toSet()
 	if len(s.Subjects) == 0 {
 		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAny, nil, r.hosts)
 	}
 	return s.ACLs(), err
 }
 
-func found(ctx context.Context, s *cli.Session, r *rights) (rows []aclRow, err error) {
-	filters, err := r.meant()
+func findACLRows(ctx context.Context, s *cli.Session, r *aclFlags) (rows []aclRow, err error) {
+	filters, err := r.toFilters()
 	if err != nil {
 		return nil, err
 	}
 	all, err := acls.Find(ctx, s.Client, filters)
 	for _, a := range all {
-		rows = append(rows, rowOfACL(a, nil))
+		rows = append(rows, newACLRow(a, nil))
 	}
-	slices.SortFunc(rows, func(a, b aclRow) int { return slices.Compare(a.order(), b.order()) })
+	slices.SortFunc(rows, func(a, b aclRow) int { return slices.Compare(a.sortKey(), b.sortKey()) })
 	return rows, err
 }
 
-func aclList(t *cli.Tool) *cobra.Command {
-	r := &rights{}
+func aclListCommand(t *cli.Tool) *cobra.Command {
+	r := &aclFlags{}
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls", "describe"}, Short: "ACLs, all or those that the flags describe", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls", "describe"}, Short: "List ACLs that match the given filters", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			rows, err := found(ctx, s, r)
+			rows, err := findACLRows(ctx, s, r)
 			if err != nil {
 				return err
 			}
 			return s.PrintRows(rows)
 		}),
 	}
-	r.flags(c)
+	r.addFlags(c)
 	return c
 }
 
-func aclCreate(t *cli.Tool) *cobra.Command {
-	r := &rights{}
+func aclCreateCommand(t *cli.Tool) *cobra.Command {
+	r := &aclFlags{}
 	c := &cobra.Command{
-		Use: "create", Short: "Make ACLs: one for every combination of what the flags name", Args: cobra.NoArgs,
+		Use: "create", Short: "Create an ACL for each combination of principal, host, resource and operation", Args: cobra.NoArgs,
 		Example: "  troupe acl create --allow alice --operation read,describe --topic orders --group billing",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			all, err := r.created()
+			all, err := r.aclsToCreate()
 			if err != nil {
 				return err
 			}
-			done, err := acls.Create(ctx, s.Client, all)
+			results, err := acls.Create(ctx, s.Client, all)
 			if err != nil {
 				return err
 			}
-			return told(s, done)
+			return printACLResults(s, results)
 		}),
 	}
-	r.flags(c)
+	r.addFlags(c)
 	return c
 }
 
-// told prints what became of ACLs, unless none of them is well.
-func told(s *cli.Session, done []acls.Result) error {
+// printACLResults prints the results and returns the failures. If all ACLs failed, table output is
+// replaced by the first error.
+func printACLResults(s *cli.Session, results []acls.Result) error {
 	var rows []aclRow
 	var failed []cli.Result
-	for _, d := range done {
-		if rows = append(rows, rowOfACL(d.ACL, d.Err)); d.Err != nil {
+	for _, d := range results {
+		if rows = append(rows, newACLRow(d.ACL, d.Err)); d.Err != nil {
 			failed = append(failed, cli.Result{Name: d.Principal, Error: d.Err.Error()})
 		}
 	}
 	if len(failed) == len(rows) && len(rows) > 0 && !s.JSON {
-		return cli.JoinFailures(failed[:1]) // they fail for one reason
+		return cli.JoinFailures(failed[:1]) // They usually have the same cause.
 	}
 	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 }
 
-func aclDelete(t *cli.Tool) *cobra.Command {
-	r, a := &rights{}, cli.Approval{}
+func aclDeleteCommand(t *cli.Tool) *cobra.Command {
+	r, a := &aclFlags{}, cli.Approval{}
 	c := &cobra.Command{
-		Use: "delete", Aliases: []string{"rm"}, Short: "Delete the ACLs that the flags describe", Args: cobra.NoArgs,
-		Example: "  troupe acl delete --allow alice            # which those are\n  troupe acl delete --allow alice --yes",
+		Use: "delete", Aliases: []string{"rm"}, Short: "Delete ACLs that match the given filters", Args: cobra.NoArgs,
+		Example: "  troupe acl delete --allow alice            # preview the matching ACLs\n  troupe acl delete --allow alice --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			rows, err := found(ctx, s, r)
+			rows, err := findACLRows(ctx, s, r)
 			if err != nil {
 				return err
 			}
 			if a.PlanOnly() {
 				return errors.Join(s.PrintRows(rows), a.FinishPlan())
 			}
-			filters, err := r.meant()
+			filters, err := r.toFilters()
 			if err != nil {
 				return err
 			}
-			done, err := acls.Delete(ctx, s.Client, filters)
+			results, err := acls.Delete(ctx, s.Client, filters)
 			if err != nil {
 				return err
 			}
-			return told(s, done)
+			return printACLResults(s, results)
 		}),
 	}
-	r.flags(c)
+	r.addFlags(c)
 	a.AddFlags(c)
 	return c
 }

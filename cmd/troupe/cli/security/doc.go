@@ -1,2 +1,3 @@
-// Package security says who may do what, and how much of it: users, tokens, ACLs and quotas.
+// Package security implements the commands for SCRAM users, delegation tokens, ACLs and client
+// quotas.
 package security

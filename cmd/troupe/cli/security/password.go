@@ -12,48 +12,49 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// renewal is a new password of a user.
-type renewal struct {
-	to      kadm.UpsertSCRAM
-	alone   bool // for its mechanism, and none of the others that the user has
-	exactly bool // with its iterations, though the old one had more
+// passwordChange sets a user's SCRAM password.
+type passwordChange struct {
+	upsert          kadm.UpsertSCRAM
+	singleMechanism bool // leave the user's other mechanisms unchanged
+	exactIterations bool // allow fewer iterations than the existing credential
 }
 
-// run sets it, and says by which mechanisms the old one still lets in.
-func (r renewal) run(ctx context.Context, s *cli.Session) error {
-	users, err := s.Admin.DescribeUserSCRAMs(ctx, r.to.User)
-	if err = cmp.Or(err, users[r.to.User].Err); err != nil && !errors.Is(err, kerr.ResourceNotFound) {
+// run sets the password and warns about mechanisms for which the old password remains valid.
+func (r passwordChange) run(ctx context.Context, s *cli.Session) error {
+	users, err := s.Admin.DescribeUserSCRAMs(ctx, r.upsert.User)
+	if err = cmp.Or(err, users[r.upsert.User].Err); err != nil && !errors.Is(err, kerr.ResourceNotFound) {
 		return err
 	}
-	old := users[r.to.User].CredInfos
-	var done kadm.AlteredUserSCRAMs
-	for _, one := range r.plan(old) { // Kafka alters a user once in a request
-		if done, err = s.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{one}); err != nil || !done.Ok() {
+	old := users[r.upsert.User].CredInfos
+	var results kadm.AlteredUserSCRAMs
+	for _, upsert := range r.planUpserts(old) { // Kafka allows one change per user in a request.
+		if results, err = s.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert}); err != nil || !results.Ok() {
 			break
 		}
-		old = slices.DeleteFunc(old, func(c kadm.CredInfo) bool { return c.Mechanism == one.Mechanism })
+		old = slices.DeleteFunc(old, func(c kadm.CredInfo) bool { return c.Mechanism == upsert.Mechanism })
 	}
 	for _, c := range old {
-		s.Notef("the old password still counts for %s: `troupe user set-password` without --mechanism sets all", c.Mechanism)
+		s.Notef("the old password is still valid for %s: run `troupe user set-password` without "+
+			"--mechanism to update all mechanisms", c.Mechanism)
 	}
 	if err != nil {
 		return err
 	}
-	return s.PrintResults(alteredUsers(done, "has this password"))
+	return s.PrintResults(userResults(results, "password set"))
 }
 
-// plan is what is set for a user who has some credentials.
-func (r renewal) plan(has []kadm.CredInfo) []kadm.UpsertSCRAM {
-	all := []kadm.UpsertSCRAM{r.to}
-	for _, c := range has {
-		one := r.to
-		if one.Mechanism = c.Mechanism; !r.exactly {
-			one.Iterations = max(one.Iterations, c.Iterations)
+// planUpserts returns the credentials to write, given the user's existing credentials.
+func (r passwordChange) planUpserts(existing []kadm.CredInfo) []kadm.UpsertSCRAM {
+	all := []kadm.UpsertSCRAM{r.upsert}
+	for _, c := range existing {
+		upsert := r.upsert
+		if upsert.Mechanism = c.Mechanism; !r.exactIterations {
+			upsert.Iterations = max(upsert.Iterations, c.Iterations)
 		}
-		if c.Mechanism == r.to.Mechanism {
-			all[0] = one
-		} else if !r.alone {
-			all = append(all, one)
+		if c.Mechanism == r.upsert.Mechanism {
+			all[0] = upsert
+		} else if !r.singleMechanism {
+			all = append(all, upsert)
 		}
 	}
 	return all

@@ -14,34 +14,35 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/topics"
 )
 
-// Quota is the command for quotas.
-func Quota(t *cli.Tool) *cobra.Command {
+// QuotaCommand returns `troupe quota`.
+func QuotaCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "quota", Aliases: []string{"quotas"}, Short: "How much clients may ask of the cluster",
+		Use: "quota", Aliases: []string{"quotas"}, Short: "Manage client quotas",
 		Example: "  troupe quota alter --user alice --set producer_byte_rate=1048576\n  troupe quota list",
 	}
-	c.AddCommand(quotaList(t), quotaAlter(t), quotaImport(t))
+	c.AddCommand(quotaListCommand(t), quotaAlterCommand(t), quotaImportCommand(t))
 	return c
 }
 
-// entity is whom a quota is for. "<default>" stands for all that have none of their own.
-type entity struct{ user, client, ip string }
+// entityFlags selects a quota entity. The name "<default>" applies to all clients without a
+// specific quota.
+type entityFlags struct{ user, client, ip string }
 
-const anyOther = "<default>"
+const defaultEntityName = "<default>"
 
-func (e *entity) flags(c *cobra.Command) {
-	c.Flags().StringVar(&e.user, "user", "", "a user; "+anyOther+" for all that have no quota of their own")
-	c.Flags().StringVar(&e.client, "client-id", "", "a client id; with --user: that client of that user")
-	c.Flags().StringVar(&e.ip, "ip", "", "an address")
+func (e *entityFlags) addFlags(c *cobra.Command) {
+	c.Flags().StringVar(&e.user, "user", "", "user name, or "+defaultEntityName+" for users without a specific quota")
+	c.Flags().StringVar(&e.client, "client-id", "", "client ID; combine with --user to select one user's client")
+	c.Flags().StringVar(&e.ip, "ip", "", "client IP address")
 }
 
-func (e *entity) parts() (all []kadm.ClientQuotaEntityComponent) {
+func (e *entityFlags) components() (all []kadm.ClientQuotaEntityComponent) {
 	for _, p := range []struct{ kind, name string }{{"user", e.user}, {"client-id", e.client}, {"ip", e.ip}} {
 		if p.name == "" {
 			continue
 		}
 		c := kadm.ClientQuotaEntityComponent{Type: p.kind}
-		if p.name != anyOther {
+		if p.name != defaultEntityName {
 			c.Name = &p.name
 		}
 		all = append(all, c)
@@ -57,7 +58,7 @@ type quotaRow struct {
 func entityName(parts []kadm.ClientQuotaEntityComponent) string {
 	var all []string
 	for _, p := range parts {
-		name := anyOther
+		name := defaultEntityName
 		if p.Name != nil {
 			name = *p.Name
 		}
@@ -66,13 +67,13 @@ func entityName(parts []kadm.ClientQuotaEntityComponent) string {
 	return strings.Join(all, ",")
 }
 
-func quotaList(t *cli.Tool) *cobra.Command {
-	e := &entity{}
+func quotaListCommand(t *cli.Tool) *cobra.Command {
+	e := &entityFlags{}
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls", "describe"}, Short: "Quotas, all or those of some clients", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls", "describe"}, Short: "List client quotas", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			var filter []kadm.DescribeClientQuotaComponent
-			for _, p := range e.parts() {
+			for _, p := range e.components() {
 				f := kadm.DescribeClientQuotaComponent{Type: p.Type, MatchName: p.Name, MatchType: kmsg.QuotasMatchTypeExact}
 				if p.Name == nil {
 					f.MatchType = kmsg.QuotasMatchTypeDefault
@@ -94,51 +95,52 @@ func quotaList(t *cli.Tool) *cobra.Command {
 			return s.PrintRows(rows)
 		}),
 	}
-	e.flags(c)
+	e.addFlags(c)
 	return c
 }
 
-func quotaAlter(t *cli.Tool) *cobra.Command {
-	e, f := &entity{}, topics.ConfigFlags{}
+func quotaAlterCommand(t *cli.Tool) *cobra.Command {
+	e, f := &entityFlags{}, topics.ConfigFlags{}
 	c := &cobra.Command{
-		Use: "alter", Aliases: []string{"set"}, Short: "Set quotas of clients, or take them away", Args: cobra.NoArgs,
-		Long: "Sets quotas: producer_byte_rate, consumer_byte_rate (bytes a second and node), request_percentage, controller_mutation_rate;\n" +
-			"for --ip connection_creation_rate.",
+		Use: "alter", Aliases: []string{"set"}, Short: "Set or remove client quotas", Args: cobra.NoArgs,
+		Long: "Set or remove producer_byte_rate and consumer_byte_rate (bytes per second per node), " +
+			"request_percentage and\n" +
+			"controller_mutation_rate. With --ip, the available quota is connection_creation_rate.",
 		Example: "  troupe quota alter --user alice --set producer_byte_rate=1048576 --unset consumer_byte_rate\n  troupe quota alter --user '<default>' --set consumer_byte_rate=10485760",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			entry := kadm.AlterClientQuotaEntry{Entity: e.parts()}
-			changes, err := topics.ConfigChanges(f.Set, f.Unset)
+			entry := kadm.AlterClientQuotaEntry{Entity: e.components()}
+			changes, err := topics.ParseConfigChanges(f.Set, f.Unset)
 			if err != nil {
 				return err
 			}
 			if len(entry.Entity) == 0 || len(changes) == 0 {
-				return cli.Usagef("say whose (--user, --client-id or --ip) and what (--set name=value or --unset name)")
+				return cli.Usagef("specify an entity (--user, --client-id or --ip) and a change (--set name=value or --unset name)")
 			}
 			for _, c := range changes {
 				op := kadm.AlterClientQuotaOp{Key: c.Name, Remove: c.Value == nil}
 				if c.Value != nil {
 					if op.Value, err = strconv.ParseFloat(*c.Value, 64); err != nil {
-						return cli.Usagef("%s is a number, not %q", c.Name, *c.Value)
+						return cli.Usagef("%s must be a number, got %q", c.Name, *c.Value)
 					}
 				}
 				entry.Ops = append(entry.Ops, op)
 			}
 			alter := s.Admin.AlterClientQuotas
-			if f.Dry {
+			if f.DryRun {
 				alter = s.Admin.ValidateAlterClientQuotas
 			}
 			all, err := alter(ctx, []kadm.AlterClientQuotaEntry{entry})
 			if err != nil {
 				return err
 			}
-			var done []cli.Result
+			var results []cli.Result
 			for _, a := range all {
-				done = append(done, cli.NewResult(cmp.Or(entityName(a.Entity), "quota"), cli.IfElse(f.Dry, "would be altered", "altered"), a.Err, a.ErrMessage))
+				results = append(results, cli.NewResult(cmp.Or(entityName(a.Entity), "quota"), cli.IfElse(f.DryRun, "would be altered", "altered"), a.Err, a.ErrMessage))
 			}
-			return s.PrintResults(done)
+			return s.PrintResults(results)
 		}),
 	}
-	e.flags(c)
-	f.Flags(c)
+	e.addFlags(c)
+	f.AddFlags(c)
 	return c
 }

@@ -18,10 +18,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// quotaSet is quotas by quotaKey.
+// quotaSet contains quota values by entity and quota name.
 type quotaSet map[quotaKey]quota
 
-// quotaKey is one quota of one entity.
+// quotaKey identifies one quota of one entity.
 type quotaKey struct{ entity, name string }
 
 type quota struct {
@@ -29,57 +29,58 @@ type quota struct {
 	value  float64
 }
 
-// ordered is an entity with the user before the client id: brokers and files have either order.
-func ordered(e kadm.ClientQuotaEntity) kadm.ClientQuotaEntity {
+// sortedEntity returns e with the user before the client ID. Brokers and files use either order.
+func sortedEntity(e kadm.ClientQuotaEntity) kadm.ClientQuotaEntity {
 	return slices.SortedFunc(slices.Values(e), func(a, b kadm.ClientQuotaEntityComponent) int { return cmp.Compare(b.Type, a.Type) })
 }
 
-// entityKey tells entities apart even where entityName does not: a name may have any characters.
+// entityKey returns a unique key for e. entityName is ambiguous because names can contain any
+// character.
 func entityKey(e kadm.ClientQuotaEntity) (key string) {
-	for _, p := range ordered(e) {
+	for _, p := range sortedEntity(e) {
 		key += strconv.Quote(p.Type)
 		if p.Name != nil {
-			key += "=" + strconv.Quote(canonical(p.Type, *p.Name))
+			key += "=" + strconv.Quote(canonicalName(p.Type, *p.Name))
 		}
 	}
 	return key
 }
 
-// canonical is the name of an entity in one spelling: an address has many.
-func canonical(kind, name string) string {
+// canonicalName normalizes IP addresses and returns other entity names unchanged.
+func canonicalName(kind, name string) string {
 	if address, err := netip.ParseAddr(name); kind == "ip" && err == nil {
 		return address.Unmap().WithZone("").String()
 	}
 	return name
 }
 
-// writtenQuotas are those of one entity as a file has them. The names of the fields are rpk's.
-type writtenQuotas struct {
-	Entity []writtenPart  `json:"Entity"`
-	Values []writtenValue `json:"Values"`
+// fileEntry contains one entity's quotas in rpk's file format.
+type fileEntry struct {
+	Entity []fileComponent `json:"Entity"`
+	Values []fileValue     `json:"Values"`
 }
 
-type writtenPart struct {
+type fileComponent struct {
 	Type string `json:"Type"`
 	Name string `json:"Name"`
 }
 
-// writtenValue has its number in Value or in Values: releases of rpk differ.
-type writtenValue struct {
+// fileValue is a quota value. The number is in Value or Values, depending on the rpk release.
+type fileValue struct {
 	Key    string      `json:"Key"`
 	Value  json.Number `json:"Value"`
 	Values json.Number `json:"Values"`
 }
 
-// parseQuotas reads what `quota list --format json` prints, which is a list, or what rpk's
-// `cluster quotas describe` does, which is an object. Either may be JSON or YAML.
+// parseQuotas parses the list printed by `quota list --format json` or the object printed by `rpk
+// cluster quotas describe`, as JSON or YAML.
 func parseQuotas(text []byte) (quotaSet, error) {
-	written, err := decodeQuotas(text)
+	entries, err := decodeQuotas(text)
 	if err != nil {
 		return nil, err
 	}
 	all := quotaSet{}
-	for i, w := range written {
+	for i, w := range entries {
 		if err := all.add(w); err != nil {
 			return nil, fmt.Errorf("entry %d: %w", i+1, err)
 		}
@@ -87,33 +88,33 @@ func parseQuotas(text []byte) (quotaSet, error) {
 	return all, nil
 }
 
-func decodeQuotas(text []byte) ([]writtenQuotas, error) {
+func decodeQuotas(text []byte) ([]fileEntry, error) {
 	var shape any
-	if err := decode(text, &shape); err != nil && !errors.Is(err, io.EOF) {
+	if err := decodeStrict(text, &shape); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	switch shape.(type) {
 	case map[string]any:
-		var file struct{ Quotas []writtenQuotas }
-		err := decode(text, &file)
+		var file struct{ Quotas []fileEntry }
+		err := decodeStrict(text, &file)
 		return file.Quotas, err
 	case []any:
 		var rows []quotaRow
-		err := decode(text, &rows)
-		var all []writtenQuotas
+		err := decodeStrict(text, &rows)
+		var all []fileEntry
 		for _, row := range rows {
-			all = append(all, row.written())
+			all = append(all, row.toFileEntry())
 		}
 		return all, err
 	}
-	// An empty file is what a command that failed leaves, and must not take all quotas away.
-	return nil, errors.New("there is no list of quotas in it, as `troupe quota list --format json` prints one")
+	// A failed export leaves an empty file, which must not cause all quotas to be deleted.
+	return nil, errors.New("input contains no list of quotas; expected the format of `troupe quota list --format json`")
 }
 
-// decode refuses fields that it does not know, and a second document: with --replace, what is
-// overlooked is taken away.
-func decode(text []byte, into any) error {
-	if json.Valid(text) { // YAML does not know all of JSON's escapes
+// decodeStrict rejects unknown fields and extra documents, because --replace would delete any
+// quotas that were silently skipped.
+func decodeStrict(text []byte, into any) error {
+	if json.Valid(text) { // YAML does not support all JSON escapes.
 		d := json.NewDecoder(bytes.NewReader(text))
 		d.DisallowUnknownFields()
 		return d.Decode(into)
@@ -124,35 +125,36 @@ func decode(text []byte, into any) error {
 		return err
 	}
 	if !errors.Is(d.Decode(new(any)), io.EOF) {
-		return errors.New("something follows the quotas")
+		return errors.New("unexpected content after the quotas")
 	}
 	return nil
 }
 
-// nextPart is where a part of an entity ends. Not at every comma: a certificate's name has some.
-var nextPart = regexp.MustCompile(`,(user|client-id|ip)=`)
+// componentSeparator matches the start of the next entity component. A comma alone is insufficient
+// because distinguished names contain commas.
+var componentSeparator = regexp.MustCompile(`,(user|client-id|ip)=`)
 
-// written undoes what `quota list` does to make a row.
-func (r quotaRow) written() (w writtenQuotas) {
+// toFileEntry parses a row printed by `quota list`.
+func (r quotaRow) toFileEntry() (w fileEntry) {
 	for rest := r.Entity; rest != ""; {
 		part := rest
-		if at := nextPart.FindStringIndex(rest); at != nil {
+		if at := componentSeparator.FindStringIndex(rest); at != nil {
 			part = rest[:at[0]]
 		}
 		rest = strings.TrimPrefix(rest[len(part):], ",")
 		kind, name, _ := strings.Cut(part, "=")
-		w.Entity = append(w.Entity, writtenPart{kind, name})
+		w.Entity = append(w.Entity, fileComponent{kind, name})
 	}
 	for _, pair := range r.Quotas {
 		key, value, _ := strings.Cut(pair, "=")
-		w.Values = append(w.Values, writtenValue{Key: key, Value: json.Number(value)})
+		w.Values = append(w.Values, fileValue{Key: key, Value: json.Number(value)})
 	}
 	return w
 }
 
-// add leaves it to the cluster which kinds of entities and of quotas there are.
-func (all quotaSet) add(w writtenQuotas) error {
-	e, err := w.entity()
+// add adds the quotas in w. Entity types and quota names are validated by the cluster.
+func (all quotaSet) add(w fileEntry) error {
+	e, err := w.toEntity()
 	if err != nil {
 		return err
 	}
@@ -160,27 +162,27 @@ func (all quotaSet) add(w writtenQuotas) error {
 		text := string(cmp.Or(v.Value, v.Values))
 		value, err := strconv.ParseFloat(text, 64)
 		if err != nil || math.IsNaN(value) || math.IsInf(value, 0) {
-			return fmt.Errorf("%q is a number, not %q", v.Key, text)
+			return fmt.Errorf("%q must be a number, got %q", v.Key, text)
 		}
 		key := quotaKey{entityKey(e), v.Key}
-		if _, twice := all[key]; twice {
-			return fmt.Errorf("%q of %q is there twice", v.Key, entityName(e))
+		if _, duplicate := all[key]; duplicate {
+			return fmt.Errorf("duplicate quota %q for %q", v.Key, entityName(e))
 		}
 		all[key] = quota{e, value}
 	}
 	return nil
 }
 
-func (w writtenQuotas) entity() (e kadm.ClientQuotaEntity, err error) {
-	if len(w.Entity) == 0 || slices.ContainsFunc(w.Entity, func(p writtenPart) bool { return p.Type == "" || p.Name == "" }) {
-		return nil, errors.New("its entity is to have a type and a name, as user=alice or client-id=" + anyOther)
+func (w fileEntry) toEntity() (e kadm.ClientQuotaEntity, err error) {
+	if len(w.Entity) == 0 || slices.ContainsFunc(w.Entity, func(p fileComponent) bool { return p.Type == "" || p.Name == "" }) {
+		return nil, errors.New("entity must have a type and a name, as in user=alice or client-id=" + defaultEntityName)
 	}
 	for _, p := range w.Entity {
 		part := kadm.ClientQuotaEntityComponent{Type: p.Type}
-		if p.Name != anyOther {
+		if p.Name != defaultEntityName {
 			part.Name = &p.Name
 		}
 		e = append(e, part)
 	}
-	return ordered(e), nil
+	return sortedEntity(e), nil
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestFilesOfQuotas(t *testing.T) {
+func TestParseQuotas(t *testing.T) {
 	const both = `"user"="alice""client-id" a=1.5;`
 	for text, want := range map[string]string{
 		`[{"entity": "user=alice,client-id=<default>", "quotas": ["a=1.5"]}]`:                                                                              both,
@@ -16,20 +16,20 @@ func TestFilesOfQuotas(t *testing.T) {
 		`{"quotas":[{"entity":[{"name":"a,ip=b","type":"user"}],"values":[{"key":"a","value":7}]}]}`:                                                       `"user"="a,ip=b" a=7;`,
 		"quotas:\n- entity:\n  - name: 12\n    type: client-id\n  values:\n  - key: a\n    value: 7\n":                                                     `"client-id"="12" a=7;`,
 		`[]`: "",
-		`{}`: "", // rpk's, of a cluster without quotas
+		`{}`: "", // rpk's output for a cluster without quotas
 	} {
 		all, err := parseQuotas([]byte(text))
 		got := ""
-		for _, c := range difference(nil, all, false) {
-			got += fmt.Sprintf("%s %s=%v;", entityKey(c.of), c.Quota, *c.New)
+		for _, c := range diffQuotas(nil, all, false) {
+			got += fmt.Sprintf("%s %s=%v;", entityKey(c.components), c.Quota, *c.New)
 		}
 		if err != nil || got != want {
-			t.Errorf("%s\nis %s (%v), want %s", text, got, err, want)
+			t.Errorf("%s\ngot %s (%v), want %s", text, got, err, want)
 		}
 	}
 }
 
-func TestWrongFilesOfQuotas(t *testing.T) {
+func TestParseQuotasRejectsInvalidInput(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                       "no list of quotas",
 		"null":                                   "no list of quotas",
@@ -37,14 +37,14 @@ func TestWrongFilesOfQuotas(t *testing.T) {
 		`[{"entity": "user=a"`:                   "line 1",
 		`{"quota": []}`:                          "unknown field",
 		"quota: []":                              "not found",
-		"[]\n---\n[]":                            "something follows",
-		"[{quotas: [a=1]}]":                      "entry 1: its entity",
-		"[{entity: alice, quotas: [a=1]}]":       "entry 1: its entity",
-		"[{entity: user=a, quotas: [a]}]":        "is a number",
-		"[{entity: user=a, quotas: [a=NaN]}]":    "is a number",
-		"[{entity: user=a, quotas: [a=1, a=2]}]": "twice",
+		"[]\n---\n[]":                            "unexpected content",
+		"[{quotas: [a=1]}]":                      "entry 1: entity must",
+		"[{entity: alice, quotas: [a=1]}]":       "entry 1: entity must",
+		"[{entity: user=a, quotas: [a]}]":        "must be a number",
+		"[{entity: user=a, quotas: [a=NaN]}]":    "must be a number",
+		"[{entity: user=a, quotas: [a=1, a=2]}]": "duplicate",
 
-		`[{entity: "ip=::ffff:10.0.0.1", quotas: [a=1]}, {entity: ip=10.0.0.1, quotas: [a=2]}]`: "twice",
+		`[{entity: "ip=::ffff:10.0.0.1", quotas: [a=1]}, {entity: ip=10.0.0.1, quotas: [a=2]}]`: "duplicate",
 	} {
 		if _, err := parseQuotas([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
@@ -52,11 +52,11 @@ func TestWrongFilesOfQuotas(t *testing.T) {
 	}
 }
 
-// A cluster has its own way to write an address.
-func TestAnAddressIsTheSameHoweverItIsWritten(t *testing.T) {
+// The cluster may format an IP address differently from the file.
+func TestDiffQuotasNormalizesIPAddresses(t *testing.T) {
 	now, err := parseQuotas([]byte(`[{entity: "ip=2001:db8::1", quotas: [a=1]}]`))
-	wanted, wrong := parseQuotas([]byte(`[{entity: "ip=2001:DB8:0:0:0:0:0:1", quotas: [a=1]}]`))
-	if changes := difference(now, wanted, true); err != nil || wrong != nil || len(changes) > 0 {
-		t.Errorf("%+v, %v, %v", changes, err, wrong)
+	wanted, wantedErr := parseQuotas([]byte(`[{entity: "ip=2001:DB8:0:0:0:0:0:1", quotas: [a=1]}]`))
+	if changes := diffQuotas(now, wanted, true); err != nil || wantedErr != nil || len(changes) > 0 {
+		t.Errorf("%+v, %v, %v", changes, err, wantedErr)
 	}
 }

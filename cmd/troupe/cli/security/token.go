@@ -15,15 +15,18 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Token is the command for delegation tokens.
-func Token(t *cli.Tool) *cobra.Command {
+// TokenCommand returns `troupe token`.
+func TokenCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "token", Aliases: []string{"tokens"}, Short: "Delegation tokens: what you may do, lent to a program for a time",
-		Long: "Delegation tokens log in by SCRAM as the user that they belong to: the id is the user name, the secret the password, and the client says tokenauth=true (here: -X sasl.tokenauth=true).\n" +
-			"They need delegation.token.secret.key on every node, and a login of your own that is none of them.",
-		Example: "  troupe token create --max-life 12h --renewer scheduler\n  troupe token list\n  troupe token expire ID --yes",
+		Use: "token", Aliases: []string{"tokens"}, Short: "Manage delegation tokens",
+		Long: "A delegation token is a temporary SCRAM credential with its owner's permissions. " +
+			"Clients use the token ID as the user name,\n" +
+			"the secret as the password, and set tokenauth=true (in this CLI: -X sasl.tokenauth=true).\n" +
+			"Every node needs delegation.token.secret.key. To manage tokens, authenticate with a " +
+			"credential other than a token.",
+		Example: "  troupe token create --max-lifetime 12h --renewer scheduler\n  troupe token list\n  troupe token expire ID --yes",
 	}
-	c.AddCommand(tokenCreate(t), tokenList(t), tokenRenew(t), tokenExpire(t))
+	c.AddCommand(tokenCreateCommand(t), tokenListCommand(t), tokenRenewCommand(t), tokenExpireCommand(t))
 	return c
 }
 
@@ -34,30 +37,30 @@ type tokenRow struct {
 	Renewers  []string  `json:"renewers"`
 	Issued    time.Time `json:"issued"`
 	Expires   time.Time `json:"expires"`
-	Ends      time.Time `json:"ends"`
+	MaxExpiry time.Time `json:"max_expiry"`
 }
 
-// secretRow is a token with what it is shown by.
+// secretRow describes a token including its base64-encoded HMAC secret.
 type secretRow struct {
-	ID      string    `json:"id"`
-	Secret  string    `json:"secret"`
-	Owner   string    `json:"owner"`
-	Expires time.Time `json:"expires"`
-	Ends    time.Time `json:"ends"`
+	ID        string    `json:"id"`
+	Secret    string    `json:"secret"`
+	Owner     string    `json:"owner"`
+	Expires   time.Time `json:"expires"`
+	MaxExpiry time.Time `json:"max_expiry"`
 }
 
-func named(p kadm.Principal) string { return p.Type + ":" + p.Name }
+func formatPrincipal(p kadm.Principal) string { return p.Type + ":" + p.Name }
 
-func rowOf(d kadm.DelegationToken) tokenRow {
-	row := tokenRow{ID: d.TokenID, Owner: named(d.Owner), Requester: named(d.TokenRequesterPrincipal), Renewers: []string{}, Issued: d.IssueTimestamp, Expires: d.ExpiryTimestamp, Ends: d.MaxTimestamp}
+func newTokenRow(d kadm.DelegationToken) tokenRow {
+	row := tokenRow{ID: d.TokenID, Owner: formatPrincipal(d.Owner), Requester: formatPrincipal(d.TokenRequesterPrincipal), Renewers: []string{}, Issued: d.IssueTimestamp, Expires: d.ExpiryTimestamp, MaxExpiry: d.MaxTimestamp}
 	for _, r := range d.Renewers {
-		row.Renewers = append(row.Renewers, named(r))
+		row.Renewers = append(row.Renewers, formatPrincipal(r))
 	}
 	return row
 }
 
-// principals reads names: alice is User:alice.
-func principals(names []string) (all []kadm.Principal) {
+// parsePrincipals parses Type:name values. The type defaults to User.
+func parsePrincipals(names []string) (all []kadm.Principal) {
 	for _, name := range names {
 		kind, rest, ok := strings.Cut(name, ":")
 		if !ok {
@@ -68,59 +71,59 @@ func principals(names []string) (all []kadm.Principal) {
 	return all
 }
 
-func tokenCreate(t *cli.Tool) *cobra.Command {
+func tokenCreateCommand(t *cli.Tool) *cobra.Command {
 	var owner string
 	var renewers []string
-	var life time.Duration
+	var lifetime time.Duration
 	c := &cobra.Command{
-		Use: "create", Short: "Make a token, and print its secret", Args: cobra.NoArgs,
+		Use: "create", Short: "Create a delegation token and print its secret", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			request := kadm.CreateDelegationToken{Renewers: principals(renewers), MaxLifetime: life}
+			request := kadm.CreateDelegationToken{Renewers: parsePrincipals(renewers), MaxLifetime: lifetime}
 			if owner != "" {
-				request.Owner = &principals([]string{owner})[0]
+				request.Owner = &parsePrincipals([]string{owner})[0]
 			}
-			made, err := s.Admin.CreateDelegationToken(ctx, request)
+			token, err := s.Admin.CreateDelegationToken(ctx, request)
 			if err != nil {
 				return err
 			}
-			return s.PrintRows([]secretRow{{made.TokenID, base64.StdEncoding.EncodeToString(made.HMAC), named(made.Owner), made.ExpiryTimestamp, made.MaxTimestamp}})
+			return s.PrintRows([]secretRow{{token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC), formatPrincipal(token.Owner), token.ExpiryTimestamp, token.MaxTimestamp}})
 		}),
 	}
-	c.Flags().StringVar(&owner, "owner", "", "whom it is a token of (default: you); others need create_tokens on that user")
-	c.Flags().StringSliceVar(&renewers, "renewer", nil, "who may renew and expire it, besides the owner")
-	c.Flags().DurationVar(&life, "max-life", 0, "how long it lives, however often it is renewed (default: as the cluster says)")
+	c.Flags().StringVar(&owner, "owner", "", "token owner (default: you); another owner requires create_tokens on that user")
+	c.Flags().StringSliceVar(&renewers, "renewer", nil, "principals that may renew and expire the token in addition to its owner")
+	c.Flags().DurationVar(&lifetime, "max-lifetime", 0, "maximum token lifetime, including renewals (default: the cluster setting)")
 	return c
 }
 
-func tokenList(t *cli.Tool) *cobra.Command {
+func tokenListCommand(t *cli.Tool) *cobra.Command {
 	var owners []string
 	var secrets bool
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls", "describe"}, Short: "Tokens that are yours, or that you may see", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls", "describe"}, Short: "List the delegation tokens that you own or may describe", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			all, err := s.Admin.DescribeDelegationTokens(ctx, principals(owners)...)
+			all, err := s.Admin.DescribeDelegationTokens(ctx, parsePrincipals(owners)...)
 			if err != nil {
 				return err
 			}
 			var rows []tokenRow
-			var shown []secretRow
+			var secretRows []secretRow
 			for _, d := range all {
-				rows = append(rows, rowOf(d))
-				shown = append(shown, secretRow{d.TokenID, base64.StdEncoding.EncodeToString(d.HMAC), named(d.Owner), d.ExpiryTimestamp, d.MaxTimestamp})
+				rows = append(rows, newTokenRow(d))
+				secretRows = append(secretRows, secretRow{d.TokenID, base64.StdEncoding.EncodeToString(d.HMAC), formatPrincipal(d.Owner), d.ExpiryTimestamp, d.MaxTimestamp})
 			}
 			if secrets {
-				return s.PrintRows(shown)
+				return s.PrintRows(secretRows)
 			}
 			return s.PrintRows(rows)
 		}),
 	}
-	c.Flags().StringSliceVar(&owners, "owner", nil, "only those of these users")
-	c.Flags().BoolVar(&secrets, "secrets", false, "print what they are shown by")
+	c.Flags().StringSliceVar(&owners, "owner", nil, "list only the tokens of these users")
+	c.Flags().BoolVar(&secrets, "secrets", false, "print the token secrets")
 	return c
 }
 
-// altered does something to tokens by their ids.
-func altered(ctx context.Context, s *cli.Session, ids []string, do func(kadm.DelegationToken) (string, error)) ([]cli.Result, error) {
+// applyToTokens calls do for each token ID and collects the results.
+func applyToTokens(ctx context.Context, s *cli.Session, ids []string, do func(kadm.DelegationToken) (string, error)) ([]cli.Result, error) {
 	all, err := s.Admin.DescribeDelegationTokens(ctx)
 	if err != nil {
 		return nil, err
@@ -129,93 +132,94 @@ func altered(ctx context.Context, s *cli.Session, ids []string, do func(kadm.Del
 	for _, d := range all {
 		known[d.TokenID] = d
 	}
-	var done []cli.Result
+	var results []cli.Result
 	for _, id := range ids {
 		d, ok := known[id]
 		if !ok {
-			done = append(done, cli.Result{Name: id, Error: "there is no such token, or it is not yours: `troupe token list` shows those that are"})
+			results = append(results, cli.Result{Name: id, Error: "token not found or not accessible: run `troupe token list` to list your tokens"})
 			continue
 		}
-		did, err := do(d)
-		done = append(done, cli.NewResult(id, did, err, ""))
+		action, err := do(d)
+		results = append(results, cli.NewResult(id, action, err, ""))
 	}
-	return done, nil
+	return results, nil
 }
 
-func tokenRenew(t *cli.Tool) *cobra.Command {
-	var life time.Duration
+func tokenRenewCommand(t *cli.Tool) *cobra.Command {
+	var lifetime time.Duration
 	c := &cobra.Command{
-		Use: "renew ID…", Short: "Have tokens live on, up to their end", Args: cobra.MinimumNArgs(1),
+		Use: "renew ID…", Short: "Renew delegation tokens, up to their maximum lifetime", Args: cobra.MinimumNArgs(1),
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			done, err := altered(ctx, s, args, func(d kadm.DelegationToken) (string, error) {
-				until, err := s.Admin.RenewDelegationToken(ctx, d.HMAC, life)
+			results, err := applyToTokens(ctx, s, args, func(d kadm.DelegationToken) (string, error) {
+				until, err := s.Admin.RenewDelegationToken(ctx, d.HMAC, lifetime)
 				return "expires " + cli.FormatCell(until), err
 			})
 			if err != nil {
 				return err
 			}
-			return s.PrintResults(done)
+			return s.PrintResults(results)
 		}),
 	}
-	c.Flags().DurationVar(&life, "for", 0, "how long from now on (default: as the cluster says)")
+	c.Flags().DurationVar(&lifetime, "for", 0, "renewal period, starting now (default: the cluster setting)")
 	return c
 }
 
-func tokenExpire(t *cli.Tool) *cobra.Command {
+func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var owners []string
 	c := &cobra.Command{
-		Use: "expire [ID…]", Aliases: []string{"rm", "delete"}, Short: "End tokens at once, and their connections",
-		Long: "Ends tokens that you own or may renew. Those of others need alter on the cluster, and describe_tokens on their owner to be found.",
+		Use: "expire [ID…]", Aliases: []string{"rm", "delete"}, Short: "Expire delegation tokens immediately and close their connections",
+		Long: "Expire tokens that you own or may renew. Other tokens require alter on the cluster " +
+			"and describe_tokens on their owner.",
 		Args: func(_ *cobra.Command, ids []string) error {
 			if (len(ids) == 0) == (len(owners) == 0) {
-				return cli.Usagef("name the ids of tokens, or their --owner")
+				return cli.Usagef("specify either token IDs or --owner")
 			}
 			return nil
 		},
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, ids []string) (err error) {
-			var done []cli.Result
+			var results []cli.Result
 			if len(ids) > 0 {
-				done, err = altered(ctx, s, ids, func(d kadm.DelegationToken) (string, error) { return end(ctx, s, &a, d) })
+				results, err = applyToTokens(ctx, s, ids, func(d kadm.DelegationToken) (string, error) { return expireToken(ctx, s, &a, d) })
 			} else {
-				done, err = endAllOf(ctx, s, &a, principals(owners))
+				results, err = expireUserTokens(ctx, s, &a, parsePrincipals(owners))
 			}
 			switch {
 			case err != nil:
 				return err
 			case a.PlanOnly():
-				return errors.Join(s.PrintResults(done), a.FinishPlan())
+				return errors.Join(s.PrintResults(results), a.FinishPlan())
 			}
-			return s.PrintResults(done)
+			return s.PrintResults(results)
 		}),
 	}
-	c.Flags().StringSliceVar(&owners, "owner", nil, "all that these users own, or have made for others")
+	c.Flags().StringSliceVar(&owners, "owner", nil, "expire all tokens that these users own or created")
 	a.AddFlags(c)
 	return c
 }
 
-// end ends a token, unless that is only planned.
-func end(ctx context.Context, s *cli.Session, a *cli.Approval, d kadm.DelegationToken) (string, error) {
+// expireToken expires a token unless only a plan is requested, and returns the result text.
+func expireToken(ctx context.Context, s *cli.Session, a *cli.Approval, d kadm.DelegationToken) (string, error) {
 	if a.PlanOnly() {
-		return "would end", nil
+		return "would be expired", nil
 	}
 	_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, protocol.EndAnyTokenMS*time.Millisecond)
-	return "ended", err
+	return "expired", err
 }
 
-// endAllOf ends the tokens that some users own, and those whose secrets they were given as they
-// made them for others. One that they may only renew is somebody else's, and is named.
-func endAllOf(ctx context.Context, s *cli.Session, a *cli.Approval, users []kadm.Principal) ([]cli.Result, error) {
+// expireUserTokens expires the tokens that users own or created, since a creator also knows the
+// secret. Tokens that they can only renew belong to another user and only cause a warning.
+func expireUserTokens(ctx context.Context, s *cli.Session, a *cli.Approval, users []kadm.Principal) ([]cli.Result, error) {
 	all, err := s.Admin.DescribeDelegationTokens(ctx, users...)
-	var done []cli.Result
+	var results []cli.Result
 	for _, d := range all {
 		if !slices.Contains(users, d.Owner) && !slices.Contains(users, d.TokenRequesterPrincipal) {
-			s.Notef("the token %s of %s stays: as its renewer, the user may have read its secret",
-				cli.Sanitize(d.TokenID), cli.Sanitize(named(d.Owner)))
+			s.Notef("token %s of %s was not expired, but the user is a renewer and may know its secret",
+				cli.Sanitize(d.TokenID), cli.Sanitize(formatPrincipal(d.Owner)))
 			continue
 		}
-		did, err := end(ctx, s, a, d)
-		done = append(done, cli.NewResult(d.TokenID, did, err, ""))
+		action, err := expireToken(ctx, s, a, d)
+		results = append(results, cli.NewResult(d.TokenID, action, err, ""))
 	}
-	return done, err
+	return results, err
 }

@@ -19,13 +19,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// User is the command for users and their passwords.
-func User(t *cli.Tool) *cobra.Command {
+// UserCommand returns `troupe user`.
+func UserCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "user", Aliases: []string{"users"}, Short: "Users that log in with a password (SCRAM)",
-		Example: "  troupe user create alice              # asks for the password\n  troupe user list\n  troupe user delete alice --yes",
+		Use: "user", Aliases: []string{"users"}, Short: "Manage SCRAM users and passwords",
+		Example: "  troupe user create alice              # prompts for the password\n  troupe user list\n  troupe user delete alice --yes",
 	}
-	c.AddCommand(userList(t), userCreate(t), userDelete(t))
+	c.AddCommand(userListCommand(t), userCreateCommand(t), userDeleteCommand(t))
 	return c
 }
 
@@ -34,12 +34,12 @@ var mechanisms = map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha25
 type userRow struct {
 	User       string   `json:"user"`
 	Mechanisms []string `json:"mechanisms"`
-	Iterations []int32  `json:"iterations"` // of each mechanism
+	Iterations []int32  `json:"iterations"` // parallel to Mechanisms
 }
 
-func userList(t *cli.Tool) *cobra.Command {
+func userListCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "All users", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List SCRAM users", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := s.Admin.DescribeUserSCRAMs(ctx)
 			if err != nil {
@@ -58,24 +58,27 @@ func userList(t *cli.Tool) *cobra.Command {
 	}
 }
 
-// usualIterations are those that an attacker who has read the cluster's disk pays for each guess.
-const usualIterations = 8192
+// defaultIterations is the default SCRAM iteration count, which determines the cost of guessing
+// passwords from stolen credentials.
+const defaultIterations = 8192
 
-func userCreate(t *cli.Tool) *cobra.Command {
+func userCreateCommand(t *cli.Tool) *cobra.Command {
 	var mechanism string
 	var iterations int32
 	c := &cobra.Command{
-		Use: "create NAME", Aliases: []string{"set-password"}, Short: "Make a user, or give one a new password", Args: cobra.ExactArgs(1),
-		Long: "Makes a user, or gives one a new password, which is the first line of standard input. The cluster never learns the password itself.\n" +
-			"It counts for SCRAM-SHA-512 and for every mechanism that the user has, so that the old one counts for none. With --mechanism\n" +
-			"it counts for that one alone: clients can then move to it one by one.",
+		Use: "create NAME", Aliases: []string{"set-password"}, Short: "Create a user or change a user's password", Args: cobra.ExactArgs(1),
+		Long: "Create a user or change a password. The password is read from the first line of " +
+			"standard input and is never sent to the\n" +
+			"cluster. It applies to SCRAM-SHA-512 and all of the user's existing mechanisms, " +
+			"which invalidates the old password.\n" +
+			"Use --mechanism to update only one mechanism and migrate clients gradually.",
 		RunE: func(c *cobra.Command, args []string) error {
 			m, ok := mechanisms[strings.ToUpper(mechanism)]
 			if !ok {
-				return fmt.Errorf("--mechanism is SCRAM-SHA-256 or SCRAM-SHA-512, not %q", mechanism)
+				return fmt.Errorf("--mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512, got %q", mechanism)
 			}
 			if iterations < sasl.MinIterations || iterations > sasl.MaxIterations {
-				return fmt.Errorf("--iterations is %d to %d, not %d", sasl.MinIterations, sasl.MaxIterations, iterations)
+				return fmt.Errorf("--iterations must be %d to %d, got %d", sasl.MinIterations, sasl.MaxIterations, iterations)
 			}
 			password, err := readPassword(c.InOrStdin(), c.ErrOrStderr())
 			if err != nil {
@@ -83,23 +86,23 @@ func userCreate(t *cli.Tool) *cobra.Command {
 			}
 			return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 				to := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password}
-				return renewal{to, c.Flags().Changed("mechanism"), c.Flags().Changed("iterations")}.run(ctx, s)
+				return passwordChange{to, c.Flags().Changed("mechanism"), c.Flags().Changed("iterations")}.run(ctx, s)
 			})(c, args)
 		},
 	}
-	c.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "SCRAM-SHA-256 or SCRAM-SHA-512, and no other")
-	c.Flags().Int32Var(&iterations, "iterations", usualIterations, fmt.Sprintf("how often the password is hashed, %d to %d; unless this is given, never less than before", sasl.MinIterations, sasl.MaxIterations))
+	c.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "set the password only for this mechanism: SCRAM-SHA-256 or SCRAM-SHA-512")
+	c.Flags().Int32Var(&iterations, "iterations", defaultIterations, fmt.Sprintf("SCRAM iteration count, %d to %d; if omitted, a higher existing count is preserved", sasl.MinIterations, sasl.MaxIterations))
 	return c
 }
 
-func alteredUsers(all kadm.AlteredUserSCRAMs, did string) (done []cli.Result) {
+func userResults(all kadm.AlteredUserSCRAMs, action string) (results []cli.Result) {
 	for _, u := range all.Sorted() {
-		done = append(done, cli.NewResult(u.User, did, u.Err, u.ErrMessage))
+		results = append(results, cli.NewResult(u.User, action, u.Err, u.ErrMessage))
 	}
-	return done
+	return results
 }
 
-// readPassword reads a line, unseen if a person types it.
+// readPassword reads one line. On a terminal, it prompts and disables echo.
 func readPassword(in io.Reader, prompt io.Writer) (string, error) {
 	line := ""
 	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
@@ -111,19 +114,21 @@ func readPassword(in io.Reader, prompt io.Writer) (string, error) {
 		}
 		line = string(typed)
 	} else {
-		line, _ = bufio.NewReader(in).ReadString('\n') // the end of the input ends the line, too
+		line, _ = bufio.NewReader(in).ReadString('\n') // EOF also terminates the line.
 	}
 	if line = strings.TrimRight(line, "\r\n"); line == "" {
-		return "", errors.New("a password is needed: type it, or give it as a line of standard input")
+		return "", errors.New("a password is required: enter it at the prompt or provide it on standard input")
 	}
 	return line, nil
 }
 
-func userDelete(t *cli.Tool) *cobra.Command {
+func userDeleteCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	c := &cobra.Command{
 		Use: "delete NAME…", Aliases: []string{"rm"}, Short: "Delete users with all their passwords and delegation tokens", Args: cobra.MinimumNArgs(1),
-		Long: "Deletes the passwords of users, and ends the delegation tokens that they own or have made, as far as you may see those (describe_tokens).",
+		Long: "Delete the users' SCRAM credentials and expire the delegation tokens that they own " +
+			"or created. Only tokens that you may\n" +
+			"describe (describe_tokens) are expired.",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			users, err := s.Admin.DescribeUserSCRAMs(ctx, args...)
 			if err != nil {
@@ -137,7 +142,8 @@ func userDelete(t *cli.Tool) *cobra.Command {
 					all = append(all, cli.NewResult(u.User, "would be deleted", u.Err, u.ErrMessage))
 				}
 			}
-			tokens, err := endTokens(ctx, s, &a, all) // last: until then the users could make more
+			// Do this last, because users can create tokens until they are deleted.
+			tokens, err := expireDeletedUserTokens(ctx, s, &a, all)
 			if all = append(all, tokens...); a.PlanOnly() {
 				return errors.Join(s.PrintResults(all), err, a.FinishPlan())
 			}
@@ -148,33 +154,35 @@ func userDelete(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// endTokens ends the delegation tokens of the users that were deleted, or would be.
-func endTokens(ctx context.Context, s *cli.Session, a *cli.Approval, users []cli.Result) ([]cli.Result, error) {
-	var gone []kadm.Principal
+// expireDeletedUserTokens expires, or plans to expire, the delegation tokens of the successfully
+// deleted users.
+func expireDeletedUserTokens(ctx context.Context, s *cli.Session, a *cli.Approval, users []cli.Result) ([]cli.Result, error) {
+	var deleted []kadm.Principal
 	for _, u := range users {
 		if u.Error == "" {
-			gone = append(gone, kadm.Principal{Type: "User", Name: u.Name})
+			deleted = append(deleted, kadm.Principal{Type: "User", Name: u.Name})
 		}
 	}
-	if len(gone) == 0 {
+	if len(deleted) == 0 {
 		return nil, nil
 	}
-	done, err := endAllOf(ctx, s, a, gone)
-	for i := range done {
-		done[i].Name = "token " + done[i].Name
+	results, err := expireUserTokens(ctx, s, a, deleted)
+	for i := range results {
+		results[i].Name = "token " + results[i].Name
 	}
-	const later = "`troupe token expire --owner NAME` ends them"
+	const hint = "run `troupe token expire --owner NAME`"
 	switch {
 	case err == nil || errors.Is(err, kerr.DelegationTokenAuthDisabled):
-		return done, nil
-	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed): // also where there are none
-		s.Notef("delegation tokens, if the cluster has any, stay: only who has logged in sees them, and then %s", later)
+		return results, nil
+	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed): // Returned even if no tokens exist.
+		s.Notef("delegation tokens, if any, were not expired: authenticate and %s", hint)
 		return nil, nil
 	}
-	return nil, cli.Failf("delegation tokens could not be looked for (%s): %s", cli.DescribeError(err, ""), later)
+	return nil, cli.Failf("failed to list delegation tokens (%s): %s", cli.DescribeError(err, ""), hint)
 }
 
-// deleteUser deletes passwords one by one: Kafka refuses a request that names a user twice.
+// deleteUser deletes one credential per request, because Kafka rejects duplicate users in a
+// request.
 func deleteUser(ctx context.Context, s *cli.Session, u kadm.DescribedUserSCRAM) cli.Result {
 	for _, c := range u.CredInfos {
 		deleted, err := s.Admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: u.User, Mechanism: c.Mechanism}}, nil)

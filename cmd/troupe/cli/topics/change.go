@@ -13,19 +13,19 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func topicCreate(t *cli.Tool) *cobra.Command {
+func createCommand(t *cli.Tool) *cobra.Command {
 	var partitions int32
 	var replicas int16
 	var set []string
 	var like string
-	var lenient, dry bool
+	var ifNotExists, dryRun bool
 	c := &cobra.Command{
-		Use: "create TOPIC…", Short: "Make topics", Args: cobra.MinimumNArgs(1),
+		Use: "create TOPIC…", Short: "Create topics", Args: cobra.MinimumNArgs(1),
 		Example: "  troupe topic create orders --partitions 6\n  troupe topic create prices --set cleanup.policy=compact --if-not-exists\n  troupe topic create orders-2 --like orders",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			configs := map[string]*string{}
 			if like != "" {
-				model, err := modelOf(ctx, s, like)
+				model, err := loadTopicTemplate(ctx, s, like)
 				if err != nil {
 					return err
 				}
@@ -36,7 +36,7 @@ func topicCreate(t *cli.Tool) *cobra.Command {
 					replicas = model.replicas
 				}
 			}
-			changes, err := ConfigChanges(set, nil)
+			changes, err := ParseConfigChanges(set, nil)
 			if err != nil {
 				return err
 			}
@@ -44,18 +44,18 @@ func topicCreate(t *cli.Tool) *cobra.Command {
 				configs[c.Name] = c.Value
 			}
 			create := s.Admin.CreateTopics
-			if dry {
+			if dryRun {
 				create = s.Admin.ValidateCreateTopics
 			}
-			made, err := create(ctx, partitions, replicas, configs, args...)
+			responses, err := create(ctx, partitions, replicas, configs, args...)
 			if err != nil {
 				return err
 			}
 			var all []cli.Result
 			var names []string
-			for _, m := range made.Sorted() {
-				all = append(all, created(m, lenient, dry))
-				if m.Err == nil && !dry {
+			for _, m := range responses.Sorted() {
+				all = append(all, createResult(m, ifNotExists, dryRun))
+				if m.Err == nil && !dryRun {
 					names = append(names, m.Topic)
 				}
 				if m.Err == nil && m.ErrMessage != "" {
@@ -66,23 +66,24 @@ func topicCreate(t *cli.Tool) *cobra.Command {
 			return s.PrintResults(all)
 		}),
 	}
-	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "how many partitions; the cluster's num.partitions by default")
-	c.Flags().Int16VarP(&replicas, "replicas", "r", -1, "on how many nodes each is kept; the cluster's default.replication.factor by default")
-	c.Flags().StringArrayVarP(&set, "set", "c", nil, "name=value, a setting of the topic")
-	c.Flags().StringVar(&like, "like", "", "a topic whose partitions, replicas and settings it gets, where no flag says otherwise; no records")
-	c.Flags().BoolVar(&lenient, "if-not-exists", false, "a topic that there is already is no failure")
-	c.Flags().BoolVar(&dry, "dry-run", false, "only ask the cluster whether it would")
+	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions (default: the cluster's num.partitions)")
+	c.Flags().Int16VarP(&replicas, "replicas", "r", -1, "replication factor (default: the cluster's default.replication.factor)")
+	c.Flags().StringArrayVarP(&set, "set", "c", nil, "topic setting, as name=value")
+	c.Flags().StringVar(&like, "like", "", "copy the partition count, replication factor and settings of this topic (not its "+
+		"records); other flags take precedence")
+	c.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without creating topics")
 	return c
 }
 
-// model is what a topic has that another one is to be like.
-type model struct {
+// topicTemplate contains the properties that --like copies from an existing topic.
+type topicTemplate struct {
 	partitions int32
 	replicas   int16
-	configs    map[string]*string // those that were set for the topic itself
+	configs    map[string]*string // topic-level overrides only
 }
 
-func modelOf(ctx context.Context, s *cli.Session, name string) (m model, err error) {
+func loadTopicTemplate(ctx context.Context, s *cli.Session, name string) (m topicTemplate, err error) {
 	details, err := s.DescribeTopics(ctx, name)
 	if err == nil {
 		err = details.Error()
@@ -99,7 +100,7 @@ func modelOf(ctx context.Context, s *cli.Session, name string) (m model, err err
 		return m, cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, set.ErrMessage)})
 	}
 	d := details[name].Partitions
-	m = model{partitions: int32(len(d)), replicas: int16(d.NumReplicas()), configs: map[string]*string{}}
+	m = topicTemplate{partitions: int32(len(d)), replicas: int16(d.NumReplicas()), configs: map[string]*string{}}
 	for _, c := range set.Configs {
 		if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
 			m.configs[c.Key] = c.Value
@@ -108,11 +109,11 @@ func modelOf(ctx context.Context, s *cli.Session, name string) (m model, err err
 	return m, nil
 }
 
-func created(m kadm.CreateTopicResponse, lenient, dry bool) cli.Result {
+func createResult(m kadm.CreateTopicResponse, ifNotExists, dryRun bool) cli.Result {
 	switch {
-	case lenient && errors.Is(m.Err, kerr.TopicAlreadyExists):
+	case ifNotExists && errors.Is(m.Err, kerr.TopicAlreadyExists):
 		return cli.Result{Name: m.Topic, Result: "exists"}
-	case dry:
+	case dryRun:
 		return cli.NewResult(m.Topic, "would be created", m.Err, m.ErrMessage)
 	case m.Err == nil && m.NumPartitions > 0:
 		return cli.Result{Name: m.Topic, Result: fmt.Sprintf("created, partitions: %d, replicas: %d", m.NumPartitions, m.ReplicationFactor)}
@@ -120,36 +121,36 @@ func created(m kadm.CreateTopicResponse, lenient, dry bool) cli.Result {
 	return cli.NewResult(m.Topic, "created", m.Err, m.ErrMessage)
 }
 
-func topicAlter(t *cli.Tool) *cobra.Command {
+func alterCommand(t *cli.Tool) *cobra.Command {
 	var f ConfigFlags
 	c := &cobra.Command{
-		Use: "alter TOPIC…", Short: "Change settings of topics, and leave all others as they are", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Use: "alter TOPIC…", Short: "Update the specified topic settings", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic alter orders --set retention.ms=3600000 --unset segment.bytes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			return alterConfigs(ctx, s, f, args, s.Admin.AlterTopicConfigs, s.Admin.ValidateAlterTopicConfigs)
 		}),
 	}
-	f.Flags(c)
+	f.AddFlags(c)
 	return c
 }
 
-func topicGrow(t *cli.Tool) *cobra.Command {
+func addPartitionsCommand(t *cli.Tool) *cobra.Command {
 	var add, to int
-	var dry bool
+	var dryRun bool
 	c := &cobra.Command{
-		Use: "add-partitions TOPIC…", Short: "Give topics more partitions", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Long: "Gives topics more partitions. There is no way back, and records with a key may go to another partition than those before:\n" +
-			"consumers that rely on the order of a key have to be done with what is there.",
+		Use: "add-partitions TOPIC…", Short: "Add partitions to topics", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Long: "Add partitions to topics. This is irreversible and changes the key-to-partition mapping.\n" +
+			"Consumers that rely on per-key ordering must finish processing existing records first.",
 		Example: "  troupe topic add-partitions orders --to 12",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			if (add > 0) == (to > 0) {
-				return cli.Usagef("say how many: --add N more, or --to N in all")
+				return cli.Usagef("specify either --add N (additional partitions) or --to N (total partitions)")
 			}
 			change, n := s.Admin.CreatePartitions, add
 			switch {
-			case dry && to > 0:
+			case dryRun && to > 0:
 				change, n = s.Admin.ValidateUpdatePartitions, to
-			case dry:
+			case dryRun:
 				change = s.Admin.ValidateCreatePartitions
 			case to > 0:
 				change, n = s.Admin.UpdatePartitions, to
@@ -160,23 +161,23 @@ func topicGrow(t *cli.Tool) *cobra.Command {
 			}
 			var all []cli.Result
 			for _, r := range changed.Sorted() {
-				all = append(all, cli.NewResult(r.Topic, cli.IfElse(dry, "would get them", "has them"), r.Err, r.ErrMessage))
+				all = append(all, cli.NewResult(r.Topic, cli.IfElse(dryRun, "partitions would be added", "partitions added"), r.Err, r.ErrMessage))
 			}
 			return s.PrintResults(all)
 		}),
 	}
-	c.Flags().IntVarP(&add, "add", "n", 0, "how many more")
-	c.Flags().IntVar(&to, "to", 0, "how many in all")
-	c.Flags().BoolVar(&dry, "dry-run", false, "only ask the cluster whether it would")
+	c.Flags().IntVarP(&add, "add", "n", 0, "number of partitions to add")
+	c.Flags().IntVar(&to, "to", 0, "new total number of partitions")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without adding partitions")
 	return c
 }
 
-func topicDelete(t *cli.Tool) *cobra.Command {
+func deleteCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var regex bool
 	c := &cobra.Command{
 		Use: "delete TOPIC…", Aliases: []string{"rm"}, Short: "Delete topics with all their records", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Example: "  troupe topic delete orders          # what would go\n  troupe topic delete orders --yes",
+		Example: "  troupe topic delete orders          # preview the deletion\n  troupe topic delete orders --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			args, err := named(ctx, s, regex, args)
 			if err != nil {
@@ -206,7 +207,7 @@ func planDeletion(ctx context.Context, s *cli.Session, names []string, a *cli.Ap
 	if err != nil {
 		return err
 	}
-	ends, _ := s.Admin.ListEndOffsets(ctx, names...) // for the plan only
+	ends, _ := s.Admin.ListEndOffsets(ctx, names...) // Best effort: the offsets are only displayed.
 	starts, _ := s.Admin.ListStartOffsets(ctx, names...)
 	var all []cli.Result
 	for _, d := range details.Sorted() {

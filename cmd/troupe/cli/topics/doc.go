@@ -1,3 +1,3 @@
-// Package topics makes, changes, trims and deletes topics, and changes settings: those of topics
-// and those of brokers.
+// Package topics implements `troupe topic` and `troupe config`, which manage topics, replica
+// placement and dynamic configuration.
 package topics

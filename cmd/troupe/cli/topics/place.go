@@ -123,16 +123,16 @@ func (o *placing) plan(ctx context.Context, s *cli.Session, names []string) (row
 func there(ctx context.Context, s *cli.Session, rows []moveRow) error {
 	q := kmsg.NewPtrDescribeClusterRequest()
 	q.IncludeFencedBrokers = true // replicas can go to one that is down
-	answer, err := q.RequestWith(ctx, s.Client)
+	resp, err := q.RequestWith(ctx, s.Client)
 	if err != nil {
 		return err
 	}
 	for _, r := range rows {
 		for _, id := range r.To {
 			if id < 0 {
-				return cli.Failf("%s cannot have %d replicas: there are %d brokers", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), len(r.To), len(answer.Brokers))
+				return cli.Failf("%s cannot have %d replicas: there are %d brokers", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), len(r.To), len(resp.Brokers))
 			}
-			if !slices.ContainsFunc(answer.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
+			if !slices.ContainsFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
 				return cli.Failf("there is no broker %d (`troupe broker list` shows those that there are)", id)
 			}
 		}

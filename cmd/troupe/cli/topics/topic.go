@@ -21,7 +21,7 @@ func Topic(t *cli.Tool) *cobra.Command {
   troupe topic list
   troupe topic describe orders`,
 	}
-	c.AddCommand(topicList(t), topicCreate(t), topicDescribe(t), topicAlter(t), topicGrow(t), topicTrim(t), topicMove(t), topicMoves(t), topicElect(t), topicEpoch(t), records.AnalyzeCommand(t), records.BatchesCommand(t), topicDelete(t))
+	c.AddCommand(topicList(t), createCommand(t), topicDescribe(t), alterCommand(t), addPartitionsCommand(t), topicTrim(t), topicMove(t), topicMoves(t), topicElect(t), topicEpoch(t), records.AnalyzeCommand(t), records.BatchesCommand(t), deleteCommand(t))
 	return c
 }
 
