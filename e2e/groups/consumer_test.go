@@ -331,7 +331,7 @@ func TestSettingsOfOneGroup(t *testing.T) {
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}}
 	got, err := r.RequestWith(context.Background(), client)
-	if err != nil || len(got.Resources[0].Configs) != len(configdef.OfGroups) {
+	if err != nil || len(got.Resources[0].Configs) != len(configdef.GroupSettings) {
 		t.Fatal(err, got)
 	}
 	if interval := got.Resources[0].Configs[0]; *interval.Value != "7000" || interval.Source != kmsg.ConfigSourceGroupConfig {

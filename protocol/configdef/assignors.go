@@ -1,31 +1,33 @@
 package configdef
 
-// RackTags is the setting of a streams group that names the client tags by which copies of a task's
-// state are kept apart.
+// RackTags names the streams group setting that lists the client tags for rack-aware standby task
+// placement.
 const RackTags = "streams.rack.aware.assignment.tags"
 
-const offloadDoc = "No effect: assignments are made where the group is coordinated, in milliseconds."
+const offloadDoc = "Accepted for compatibility; has no effect. The group coordinator always computes assignments inline."
 
-// assignorSettings are the settings of groups about who assigns their work, and how.
+// assignorSettings are the group settings that configure assignors.
 var assignorSettings = []Setting{
-	text(RackTags, "", "group."+RackTags, "The client tags, separated by commas, in which members of the streams group that have the state of one task are to differ, as far as there are such members."),
-	word("streams.assignor.name", "sticky", "", "Who gives out the tasks of the streams group.", "sticky"),
+	text(RackTags, "", "group."+RackTags, "Comma-separated client tags for rack-aware assignment in a streams group. Where "+
+		"possible, the active and standby replicas of a task are assigned to members with "+
+		"different tag values."),
+	word("streams.assignor.name", "sticky", "", "Task assignor used by the streams group.", "sticky"),
 	boolean("consumer.assignor.offload.enable", "true", "", offloadDoc),
 	boolean("share.assignor.offload.enable", "true", "", offloadDoc),
 	boolean("streams.assignor.offload.enable", "true", "", offloadDoc),
 }
 
-// assignorBrokerSettings are those of the brokers.
+// assignorBrokerSettings returns the broker settings that configure assignors.
 func assignorBrokerSettings() []Setting {
 	all := []Setting{
-		text("group."+RackTags, "", "", assignorSettings[0].Doc+" A group may have its own."),
-		words("group.streams.assignors", "sticky", "", "Who may give out the tasks of streams groups.", "sticky"),
+		text("group."+RackTags, "", "", assignorSettings[0].Doc+" Can be overridden per group."),
+		words("group.streams.assignors", "sticky", "", "Task assignors available to streams groups.", "sticky"),
 		boolean("group.consumer.assignor.offload.enable", "true", "", offloadDoc),
 		boolean("group.share.assignor.offload.enable", "true", "", offloadDoc),
 		boolean("group.streams.assignor.offload.enable", "true", "", offloadDoc),
 	}
 	for i := range all {
-		all[i] = fixed(all[i])
+		all[i] = readOnly(all[i])
 	}
 	return all
 }

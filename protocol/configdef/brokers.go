@@ -9,62 +9,70 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// RackSelector is the name of Kafka's way to choose the replica that a consumer reads from.
+// RackSelector is the class name of Kafka's rack-aware replica selector.
 const RackSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
-// StandardAuthorizer is the name of Kafka's way to decide by ACLs.
+// StandardAuthorizer is the class name of Kafka's ACL authorizer.
 const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-// OfBrokers are the settings of a broker by Kafka's names, in order of name: those that are the
-// cluster-wide defaults of a topic's, and those of the broker itself.
-var OfBrokers = brokers()
+// BrokerSettings lists all broker settings, including the defaults for topic settings, sorted by
+// name.
+var BrokerSettings = buildBrokerSettings()
 
-func brokers() []Setting {
+func buildBrokerSettings() []Setting {
 	all := []Setting{
-		fixed(list("advertised.listeners", "", "What clients are told to connect to.")),
-		fixed(boolean("allow.everyone.if.no.acl.found", "false", "", "With an authorizer: everybody may do everything to what no ACL names.")),
-		fixed(word("authorizer.class.name", "", "", "Who may do what is decided by ACLs; empty lets everybody do everything.", "", StandardAuthorizer)),
-		fixed(boolean("auto.create.topics.enable", "true", "", "Topics are created when a client asks for one that is not there.")),
-		fixed(integer("broker.id", "-1", "", -1, "The node's id.")),
-		fixed(text("broker.rack", "", "", "The rack, zone or host that the node is in.")),
-		fixed(long("connections.max.idle.ms", "600000", "", -1, maxLong, "A connection that is silent this long is closed.")),
-		fixed(boolean("controlled.shutdown.enable", "true", "", "Leaderships are handed over before a node stops.")),
-		fixed(integer("default.replication.factor", "3", "", 1, "Replicas of a topic that does not say; fewer if there are fewer nodes.")),
-		fixed(boolean("delete.topic.enable", "true", "", "Topics can be deleted.")),
-		fixed(integer("fetch.max.bytes", "57671680", "", 1024, "The most bytes in one answer to a fetch.")),
-		fixed(long("fetch.purgatory.purge.interval.requests", "1000", "", 0, maxLong, "Accepted for Kafka's tools.")),
-		fixed(integer("group.initial.rebalance.delay.ms", "3000", "", 0, "How long a new group waits for more members before its first rebalance.")),
-		fixed(integer("group.max.session.timeout.ms", "1800000", "", 1, "The longest session timeout a member may ask for.")),
-		fixed(integer("group.max.size", "2147483647", "", 1, "The most members of a group.")),
-		fixed(integer("group.min.session.timeout.ms", "6000", "", 1, "The shortest session timeout a member may ask for.")),
-		long("log.cleaner.backoff.ms", "15000", "", 0, maxLong, "How often compacted topics are looked through for what should be cleaned; 100 ms at least."),
-		fixed(number("log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308", "How fast cleaning reads; what it keeps is replicated like what producers send.")),
-		fixed(list("listeners", "PLAINTEXT://:9092", "Where clients connect.")),
-		fixed(list("log.dirs", "", "The directory of everything the node keeps; data.dir where the node is started.")),
-		fixed(integer("max.connections", "2147483647", "", 0, "The most connections of clients. Where there are as many, the one that was idle longest is closed for the next.")),
-		fixed(integer("max.connections.per.ip", "2147483647", "", 0, "The most connections of clients from one IP address.")),
-		fixed(integer("max.incremental.fetch.session.cache.slots", "1000", "", 0, "The most fetch sessions kept.")),
-		integer("num.io.threads", "8", "", 1, "Accepted for Kafka's tools."),
-		integer("num.network.threads", "3", "", 1, "Accepted for Kafka's tools."),
-		fixed(integer("node.id", "-1", "", -1, "The node's id.")),
-		fixed(integer("num.partitions", "1", "", 1, "Partitions of a topic that does not say.")),
-		fixed(integer("offset.metadata.max.bytes", "4096", "", 0, "The longest metadata of a committed offset.")),
-		fixed(list("process.roles", "broker,controller", "What a node does: every node serves clients and holds the metadata.")),
-		fixed(text("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", "", "How each listener is protected.")),
-		fixed(integer("producer.id.expiration.ms", "86400000", "", 1, "How long an idempotent producer is remembered.")),
-		fixed(long("queued.max.request.bytes", "-1", "", -1, maxLong, "The most bytes of requests under way on a node; -1 is an eighth of its memory.")),
-		long("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong, "Accepted for Kafka's tools."),
-		long("leader.replication.throttled.rate", "9223372036854775807", "", 0, maxLong, "Accepted for Kafka's tools."),
-		word("replica.selector.class", RackSelector, "", "Whether consumers with a client.rack are sent to a replica in their rack (KIP-392); empty keeps them at the leader.", RackSelector, ""),
-		long("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "", 0, maxLong, "Accepted for Kafka's tools; a node has one directory."),
-		fixed(boolean("replication.factor.clamp.enable", "false", "", "A topic that asks for more replicas than there are nodes is made with as many as there are: for development (Kafka: no such setting).")),
-		fixed(integer("socket.request.max.bytes", "104857600", "", 1, "The largest request.")),
-		fixed(principals("super.users", "With an authorizer: principals that may do everything, with semicolons between them.")),
+		readOnly(list("advertised.listeners", "", "Listener addresses advertised to clients in metadata responses.")),
+		readOnly(boolean("allow.everyone.if.no.acl.found", "false", "", "Whether the authorizer allows all principals to access resources that have no ACLs.")),
+		readOnly(word("authorizer.class.name", "", "", "Authorizer for client requests. Set it to Kafka's StandardAuthorizer class name to "+
+			"enforce ACLs. If empty, all requests are allowed.", "", StandardAuthorizer)),
+		readOnly(boolean("auto.create.topics.enable", "true", "", "Whether to create a topic automatically when a client requests metadata for a topic "+
+			"that does not exist.")),
+		readOnly(integer("broker.id", "-1", "", -1, "Unique ID of this node. Same as node.id.")),
+		readOnly(text("broker.rack", "", "", "Failure domain of this node, such as its rack, availability zone or host.")),
+		readOnly(long("connections.max.idle.ms", "600000", "", -1, maxLong, "Time in milliseconds after which an idle client connection is closed.")),
+		readOnly(boolean("controlled.shutdown.enable", "true", "", "Whether the node transfers its partition leaderships before shutting down.")),
+		readOnly(integer("default.replication.factor", "3", "", 1, "Replication factor of topics created without an explicit value. Limited to the number of nodes.")),
+		readOnly(boolean("delete.topic.enable", "true", "", "Whether clients can delete topics.")),
+		readOnly(integer("fetch.max.bytes", "57671680", "", 1024, "Maximum size of a fetch response, in bytes.")),
+		readOnly(long("fetch.purgatory.purge.interval.requests", "1000", "", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect.")),
+		readOnly(integer("group.initial.rebalance.delay.ms", "3000", "", 0, "Time in milliseconds that a new group waits for more members before its first rebalance.")),
+		readOnly(integer("group.max.session.timeout.ms", "1800000", "", 1, "Maximum session timeout that a classic group member can request, in milliseconds.")),
+		readOnly(integer("group.max.size", "2147483647", "", 1, "Maximum number of members in a classic group.")),
+		readOnly(integer("group.min.session.timeout.ms", "6000", "", 1, "Minimum session timeout that a classic group member can request, in milliseconds.")),
+		long("log.cleaner.backoff.ms", "15000", "", 0, maxLong, "Interval in milliseconds between checks for partitions that need log compaction. The "+
+			"effective minimum is 100."),
+		readOnly(number("log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308", "Maximum read rate of log compaction, in bytes per second. Retained records are "+
+			"replicated like produced records.")),
+		readOnly(list("listeners", "PLAINTEXT://:9092", "Comma-separated addresses on which the node accepts client connections.")),
+		readOnly(list("log.dirs", "", "Directory that stores all of the node's data. Set it with data.dir at startup.")),
+		readOnly(integer("max.connections", "2147483647", "", 0, "Maximum number of client connections per node. At the limit, the longest-idle "+
+			"connection is closed to admit a new connection.")),
+		readOnly(integer("max.connections.per.ip", "2147483647", "", 0, "Maximum number of client connections from one IP address.")),
+		readOnly(integer("max.incremental.fetch.session.cache.slots", "1000", "", 0, "Maximum number of cached incremental fetch sessions.")),
+		integer("num.io.threads", "8", "", 1, "Accepted for compatibility with Kafka tools; has no effect."),
+		integer("num.network.threads", "3", "", 1, "Accepted for compatibility with Kafka tools; has no effect."),
+		readOnly(integer("node.id", "-1", "", -1, "Unique ID of this node.")),
+		readOnly(integer("num.partitions", "1", "", 1, "Number of partitions of topics created without an explicit value.")),
+		readOnly(integer("offset.metadata.max.bytes", "4096", "", 0, "Maximum size of the metadata in an offset commit, in bytes.")),
+		readOnly(list("process.roles", "broker,controller", "Roles of this node. Every Troupe node is both a broker and a controller.")),
+		readOnly(text("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", "", "Security protocol of each listener, as comma-separated NAME:PROTOCOL pairs.")),
+		readOnly(integer("producer.id.expiration.ms", "86400000", "", 1, "Time in milliseconds after which a partition discards the state of an idle idempotent producer.")),
+		readOnly(long("queued.max.request.bytes", "-1", "", -1, maxLong, "Maximum total size of in-flight requests per node, in bytes. -1 uses 1/8 of the node's memory.")),
+		long("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect."),
+		long("leader.replication.throttled.rate", "9223372036854775807", "", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect."),
+		word("replica.selector.class", RackSelector, "", "Replica selector for follower fetching (KIP-392). By default, consumers that set "+
+			"client.rack fetch from a replica in their rack. If empty, consumers fetch from the leader.", RackSelector, ""),
+		long("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect because a node has only "+
+			"one data directory."),
+		readOnly(boolean("replication.factor.clamp.enable", "false", "", "Whether to reduce a new topic's replication factor to the number of nodes instead of "+
+			"rejecting the request. Intended for development. Troupe only.")),
+		readOnly(integer("socket.request.max.bytes", "104857600", "", 1, "Maximum size of a client request, in bytes.")),
+		readOnly(principals("super.users", "Semicolon-separated principals that bypass all ACL checks.")),
 	}
-	all = append(all, timesAndLogs()...)
+	all = append(all, retentionAndTxnSettings()...)
 	all = append(all, consumerBrokerSettings()...)
 	all = append(all, shareBrokerSettings()...)
-	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()), fixed(telemetryBytes()))
+	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()), readOnly(telemetryMaxBytesSetting()))
 	for _, t := range OfTopics {
 		if t.Broker != "" {
 			t.Name = t.Broker
@@ -80,36 +88,39 @@ func brokers() []Setting {
 	return all
 }
 
-// timesAndLogs are the settings of how long logs, offsets and transactions are kept, and where.
-func timesAndLogs() []Setting {
+// retentionAndTxnSettings returns the settings for retention, transactions and internal topics.
+func retentionAndTxnSettings() []Setting {
 	return []Setting{
-		fixed(integer("log.retention.hours", "168", "", -1, "How long records are kept; log.retention.ms and log.retention.minutes win.")),
-		fixed(integer("log.retention.minutes", "", "", -1, "How long records are kept; log.retention.ms wins. Empty: log.retention.hours says it.")),
-		fixed(integer("log.roll.hours", "168", "", 1, "How old the end of a log may become before compaction may touch it; log.roll.ms wins.")),
-		fixed(integer("offsets.retention.minutes", "10080", "", 1, "How long offsets are kept of a group without members, and of topics that a group reads no more.")),
-		fixed(integer("offsets.topic.num.partitions", "50", "", 1, "Partitions of __consumer_offsets.")),
-		fixed(integer("offsets.topic.replication.factor", "3", "", 1, "Replicas of __consumer_offsets; fewer if there are fewer nodes.")),
-		fixed(long("transaction.marker.linger.ms", "0", "", 0, 500,
+		readOnly(integer("log.retention.hours", "168", "", -1, "Default record retention time in hours. log.retention.ms and log.retention.minutes take precedence.")),
+		readOnly(integer("log.retention.minutes", "", "", -1, "Default record retention time in minutes. log.retention.ms takes precedence. If "+
+			"empty, log.retention.hours applies.")),
+		readOnly(integer("log.roll.hours", "168", "", 1, "Age in hours after which the active segment becomes eligible for log compaction. "+
+			"log.roll.ms takes precedence.")),
+		readOnly(integer("offsets.retention.minutes", "10080", "", 1, "Retention time in minutes for the committed offsets of empty groups and of topics "+
+			"that a group no longer subscribes to.")),
+		readOnly(integer("offsets.topic.num.partitions", "50", "", 1, "Number of partitions of the __consumer_offsets topic.")),
+		readOnly(integer("offsets.topic.replication.factor", "3", "", 1, "Replication factor of the __consumer_offsets topic. Limited to the number of nodes.")),
+		readOnly(long("transaction.marker.linger.ms", "0", "", 0, 500,
 			"Maximum time in milliseconds (0 to 500) that transaction markers are delayed for batching. "+
 				"Also delays read_committed consumers and the producer's next transaction. Troupe only.")),
-		fixed(integer("transaction.max.timeout.ms", "900000", "", 1, "The longest time-out of transactions that a producer may ask for.")),
-		fixed(integer("transaction.state.log.num.partitions", "50", "", 1, "Partitions of __transaction_state.")),
-		fixed(integer("transaction.state.log.replication.factor", "3", "", 1, "Replicas of __transaction_state; fewer if there are fewer nodes.")),
-		fixed(integer("transactional.id.expiration.ms", "604800000", "", 1, "How long a transactional id is remembered that has no transaction.")),
-		fixed(long("log.retention.check.interval.ms", "300000", "", 1, maxLong, "How often it is looked for records to be deleted by retention.ms and retention.bytes.")),
-		fixed(long("offsets.retention.check.interval.ms", "600000", "", 1, maxLong, "How often expired offsets are looked for.")),
+		readOnly(integer("transaction.max.timeout.ms", "900000", "", 1, "Maximum transaction timeout that a producer can request, in milliseconds.")),
+		readOnly(integer("transaction.state.log.num.partitions", "50", "", 1, "Number of partitions of the __transaction_state topic.")),
+		readOnly(integer("transaction.state.log.replication.factor", "3", "", 1, "Replication factor of the __transaction_state topic. Limited to the number of nodes.")),
+		readOnly(integer("transactional.id.expiration.ms", "604800000", "", 1, "Time in milliseconds after which a transactional ID with no open transaction expires.")),
+		readOnly(long("log.retention.check.interval.ms", "300000", "", 1, maxLong, "Interval in milliseconds between checks for records that exceed retention.ms or retention.bytes.")),
+		readOnly(long("offsets.retention.check.interval.ms", "600000", "", 1, maxLong, "Interval in milliseconds between checks for expired committed offsets.")),
 	}
 }
 
-// fixed marks a setting that is given at the start.
-func fixed(c Setting) Setting {
+// readOnly marks a setting as configurable only at startup.
+func readOnly(c Setting) Setting {
 	c.ReadOnly = true
 	return c
 }
 
-var brokersByName = byName(OfBrokers)
+var brokersByName = byName(BrokerSettings)
 
-// Broker returns the description of a broker setting, nil for a name that is not known.
+// Broker returns the definition of a broker setting, or nil if the name is unknown.
 func Broker(name string) *Setting {
 	if c := brokersByName[name]; c != nil {
 		return c
@@ -117,7 +128,7 @@ func Broker(name string) *Setting {
 	return ofListener(name)
 }
 
-// CheckBroker tells why a broker setting may not be given a value; nil if it may.
+// CheckBroker returns an error if the broker setting is unknown or the value is invalid.
 func CheckBroker(name, value string) *protocol.Error {
 	c := Broker(name)
 	if c == nil {

@@ -9,50 +9,53 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// The settings of a subscription of clients' metrics (KIP-714).
+// Setting names of a client metrics subscription (KIP-714).
 const (
 	SubscribedMetrics  = "metrics"
 	SubscribedInterval = "interval.ms"
 	SubscribedMatch    = "match"
 )
 
-// Bounds of SubscribedInterval in ms, and what a client is told that no subscription is for.
+// Push interval limits in milliseconds. DefaultInterval also applies to clients that match no
+// subscription.
 const (
-	leastInterval = 100
-	mostInterval  = 3_600_000
+	minPushInterval = 100
+	maxPushInterval = 3_600_000
 
 	DefaultInterval = 300_000
 )
 
-// OfClientMetrics are the settings that a subscription may have, in order of name. What clients
-// may be matched by is checked where they are.
-var OfClientMetrics = []Setting{
+// ClientMetricsSettings lists the subscription settings, sorted by name. Match selectors are
+// validated by the package that evaluates them.
+var ClientMetricsSettings = []Setting{
 	{
 		Name: SubscribedInterval, Type: kmsg.ConfigTypeInt, Default: strconv.Itoa(DefaultInterval), validate: checkInterval,
-		Doc: "How often clients send their metrics, in ms.",
+		Doc: "Interval in milliseconds at which clients push metrics.",
 	},
-	list(SubscribedMatch, "", "Which clients are meant: name=pattern, all of which hold; empty for every client."),
-	list(SubscribedMetrics, "", "How the names of the metrics begin that clients send; * for all, empty for none."),
+	list(SubscribedMatch, "", "Comma-separated name=pattern selectors, all of which a client must match. If empty, "+
+		"the subscription applies to all clients."),
+	list(SubscribedMetrics, "", "Comma-separated name prefixes of the metrics that clients push. Use * for all "+
+		"metrics or an empty value for none."),
 }
 
-// telemetryBytes is the broker setting that bounds what a client sends at once.
-func telemetryBytes() Setting {
+// telemetryMaxBytesSetting defines telemetry.max.bytes.
+func telemetryMaxBytesSetting() Setting {
 	const name = "telemetry.max.bytes"
 	return Setting{
 		Name: name, Type: kmsg.ConfigTypeInt, Default: "1048576", validate: limits(1, 8<<20),
-		Doc: "The most bytes of metrics that a client may send at once, compressed or not; 8388608 at most.",
+		Doc: "Maximum size of one client metrics push in bytes, before or after decompression. " +
+			"Must not exceed 8388608.",
 	}
 }
 
-var clientMetrics = byName(OfClientMetrics)
+var clientMetrics = byName(ClientMetricsSettings)
 
-// ClientMetrics returns the description of a subscription's setting, nil for a name that is not
-// known.
+// ClientMetrics returns the definition of a subscription setting, or nil if the name is unknown.
 func ClientMetrics(name string) *Setting { return clientMetrics[name] }
 
 func checkInterval(v Value) *protocol.Error {
-	if n := v.Int(); n < leastInterval || n > mostInterval {
-		return protocol.Errorf(kerr.InvalidRequest, "Invalid value %d for %s, interval must be between %d and %d (1 hour)", n, SubscribedInterval, leastInterval, mostInterval)
+	if n := v.Int(); n < minPushInterval || n > maxPushInterval {
+		return protocol.Errorf(kerr.InvalidRequest, "Invalid value %d for %s, interval must be between %d and %d (1 hour)", n, SubscribedInterval, minPushInterval, maxPushInterval)
 	}
 	return nil
 }

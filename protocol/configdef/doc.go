@@ -1,3 +1,3 @@
-// Package configdef describes Kafka's settings of topics, brokers and groups: names, types,
-// defaults, what they are for, and which values they may have. What is set is in raft/metadata.
+// Package configdef defines Kafka's topic, broker and group settings: their names, types, defaults,
+// descriptions and valid values. Package raft/metadata stores the configured values.
 package configdef

@@ -64,7 +64,7 @@ var perListener = byName(allFixed(securitySettings))
 
 func allFixed(configs []Setting) (all []Setting) {
 	for _, c := range configs {
-		all = append(all, fixed(c))
+		all = append(all, readOnly(c))
 	}
 	return all
 }

@@ -68,15 +68,15 @@ func shareBrokerSettings() (all []Setting) {
 			continue
 		}
 		bounds := shareBounds[c.Name]
-		all = append(all, ownOrBrokers(c, bounds[0], bounds[1])...)
+		all = append(all, groupDefaultAndBounds(c, bounds[0], bounds[1])...)
 	}
 	size := integer("group.share.max.size", "200", "", 1, "The most members of a share group.")
 	size.validate = limits(1, math.MaxInt16)
-	return append(all, fixed(size),
+	return append(all, readOnly(size),
 		boolean("errors.deadletterqueue.auto.create.topics.enable", "false", "", "Whether a topic for dead letters that a share group names is made if it is not there."),
 		text("errors.deadletterqueue.topic.name.prefix", "dlq.", "", "How the names of topics begin that share groups may have their dead letters written to; empty for any."),
-		fixed(integer("group.share.max.share.sessions", "2000", "", 1, "The most members of share groups that take records from a node.")),
-		fixed(integer("share.coordinator.state.topic.num.partitions", "50", "", 1, "Partitions of __share_group_state.")),
-		fixed(integer("share.coordinator.state.topic.replication.factor", "3", "", 1, "Replicas of __share_group_state; fewer if there are fewer nodes.")),
+		readOnly(integer("group.share.max.share.sessions", "2000", "", 1, "The most members of share groups that take records from a node.")),
+		readOnly(integer("share.coordinator.state.topic.num.partitions", "50", "", 1, "Partitions of __share_group_state.")),
+		readOnly(integer("share.coordinator.state.topic.replication.factor", "3", "", 1, "Replicas of __share_group_state; fewer if there are fewer nodes.")),
 	)
 }

@@ -33,22 +33,22 @@ func streamsBrokerSettings() (all []Setting) {
 	for _, c := range streamsSettings {
 		doc := c.Doc + " A group may have its own."
 		if c.Type == kmsg.ConfigTypeLong {
-			all = append(all, fixed(long(c.Broker, c.Default, "", 0, maxLong, doc)))
+			all = append(all, readOnly(long(c.Broker, c.Default, "", 0, maxLong, doc)))
 		} else {
-			all = append(all, fixed(integer(c.Broker, c.Default, "", 0, doc)))
+			all = append(all, readOnly(integer(c.Broker, c.Default, "", 0, doc)))
 		}
 	}
 	const least, most = "The least that a streams group may set for itself.", "The most that a streams group may set for itself."
 	return append(all,
-		fixed(integer("group.streams.min.assignment.interval.ms", "0", "", 0, least)),
-		fixed(integer("group.streams.max.assignment.interval.ms", "15000", "", 0, most)),
-		fixed(integer("group.streams.min.heartbeat.interval.ms", "5000", "", 1, least)),
-		fixed(integer("group.streams.max.heartbeat.interval.ms", "15000", "", 1, most)),
-		fixed(integer("group.streams.min.session.timeout.ms", "45000", "", 1, least)),
-		fixed(integer("group.streams.max.session.timeout.ms", "60000", "", 1, most)),
-		fixed(integer("group.streams.min.task.offset.interval.ms", "15000", "", 1, least)),
-		fixed(integer("group.streams.max.standby.replicas", "2", "", 0, most)),
-		fixed(integer("group.streams.max.warmup.replicas", "20", "", 0, most)),
-		fixed(integer("group.streams.max.size", strconv.Itoa(1<<31-1), "", 1, "The most members of a streams group.")),
+		readOnly(integer("group.streams.min.assignment.interval.ms", "0", "", 0, least)),
+		readOnly(integer("group.streams.max.assignment.interval.ms", "15000", "", 0, most)),
+		readOnly(integer("group.streams.min.heartbeat.interval.ms", "5000", "", 1, least)),
+		readOnly(integer("group.streams.max.heartbeat.interval.ms", "15000", "", 1, most)),
+		readOnly(integer("group.streams.min.session.timeout.ms", "45000", "", 1, least)),
+		readOnly(integer("group.streams.max.session.timeout.ms", "60000", "", 1, most)),
+		readOnly(integer("group.streams.min.task.offset.interval.ms", "15000", "", 1, least)),
+		readOnly(integer("group.streams.max.standby.replicas", "2", "", 0, most)),
+		readOnly(integer("group.streams.max.warmup.replicas", "20", "", 0, most)),
+		readOnly(integer("group.streams.max.size", strconv.Itoa(1<<31-1), "", 1, "The most members of a streams group.")),
 	)
 }

@@ -116,14 +116,14 @@ func (s *singleReplica) restart() {
 
 // drawKeyed generates a batch with a small key space and some tombstones.
 func drawKeyed(t *rapid.T, time int64) batch.Batch {
-	all := make([]batch.Record, 1+bits.Draw(t, "records")/64)
+	all := make([]batch.Record, 1+uniformByte.Draw(t, "records")/64)
 	for i := range all {
-		all[i] = batch.Record{Timestamp: time, Key: fmt.Append(nil, "k", bits.Draw(t, "key")/24)}
-		if bits.Draw(t, "tombstone") > 60 {
+		all[i] = batch.Record{Timestamp: time, Key: fmt.Append(nil, "k", uniformByte.Draw(t, "key")/24)}
+		if uniformByte.Draw(t, "tombstone") > 60 {
 			all[i].Value = fmt.Append(nil, "v", time, i)
 		}
 	}
-	b, err := batch.Build(all).Recompress(int8(bits.Draw(t, "snappy")/128) * 2)
+	b, err := batch.Build(all).Recompress(int8(uniformByte.Draw(t, "snappy")/128) * 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,15 +135,15 @@ func drawKeyed(t *rapid.T, time int64) batch.Batch {
 // deleted values never reappear, and the log tail is unchanged.
 func TestCompactionRetainsLatestRecordPerKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newSingleReplica(t, Limits{Keys: 1 + bits.Draw(t, "keys")/16})
+		s := newSingleReplica(t, Limits{Keys: 1 + uniformByte.Draw(t, "keys")/16})
 		s.p.segments.targetBytes = 300
 		written := map[int64]batch.Record{}
 		latest := map[string]int64{}
 		now := int64(1000)
-		for range 5 + bits.Draw(t, "steps")/8 {
-			pause := int64(bits.Draw(t, "pause"))
+		for range 5 + uniformByte.Draw(t, "steps")/8 {
+			pause := int64(uniformByte.Draw(t, "pause"))
 			now += max(pause, (pause-128)*20) // sometimes exceeds the tombstone retention
-			switch action := bits.Draw(t, "what"); {
+			switch action := uniformByte.Draw(t, "what"); {
 			case action < 170:
 				if _, err := s.p.Stage(drawKeyed(t, now), StageOptions{AppendTime: -1}); err != nil {
 					t.Fatal(err)
@@ -158,7 +158,7 @@ func TestCompactionRetainsLatestRecordPerKey(t *testing.T) {
 					rest = after
 				}
 			case action < 185:
-				s.trim(s.p.start + int64(bits.Draw(t, "trim"))*(s.p.next-s.p.start)/256)
+				s.trim(s.p.start + int64(uniformByte.Draw(t, "trim"))*(s.p.next-s.p.start)/256)
 			case action < 190:
 				s.becomeLeader(s.term + 1)
 			case action < 195:
@@ -169,7 +169,7 @@ func TestCompactionRetainsLatestRecordPerKey(t *testing.T) {
 					continue
 				}
 				entries := s.compact(c, 200)
-				if bits.Draw(t, "interrupted") < 60 { // Simulate a leader change or cancellation.
+				if uniformByte.Draw(t, "interrupted") < 60 { // Simulate a leader change or cancellation.
 					entries = entries[:len(entries)/2]
 				}
 				s.stageEntries(entries)

@@ -51,7 +51,7 @@ func (l *txnLogModel) isCommitted(offset int64) bool {
 func (l *txnLogModel) check(t *rapid.T, s *singleReplica, now int64) {
 	raw, stable := s.visibleBatches(), s.p.LastStable()
 	seen := map[int64]bool{}
-	for _, r := range decodeRecords(t, committed(raw, s.p, s.p.Start(), stable)) {
+	for _, r := range decodeRecords(t, readCommitted(raw, s.p, s.p.Start(), stable)) {
 		want := l.written[r.Offset]
 		if !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) || !l.isCommitted(r.Offset) {
 			t.Fatalf("got record %+v, want %+v (committed: %v)", r, want, l.isCommitted(r.Offset))
@@ -98,28 +98,28 @@ func checkMarkersRetained(t *rapid.T, s *singleReplica, raw []batch.Batch) {
 // stable offset, and retains markers while their transactions have records.
 func TestCompactionWithTransactions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newSingleReplica(t, Limits{Aborted: 1 + bits.Draw(t, "aborted")/64, Keys: 1 + bits.Draw(t, "keys")/16})
+		s := newSingleReplica(t, Limits{Aborted: 1 + uniformByte.Draw(t, "aborted")/64, Keys: 1 + uniformByte.Draw(t, "keys")/16})
 		s.p.segments.targetBytes = 300
 		l := &txnLogModel{map[int64]batch.Record{}, map[int64]*bool{}, map[int64]*bool{}}
 		now := int64(1000)
-		for range 10 + bits.Draw(t, "steps")/6 {
-			now += int64(bits.Draw(t, "pause")) * 4
-			producer := 1 + int64(bits.Draw(t, "producer")/86)
-			switch action := bits.Draw(t, "what"); {
+		for range 10 + uniformByte.Draw(t, "steps")/6 {
+			now += int64(uniformByte.Draw(t, "pause")) * 4
+			producer := 1 + int64(uniformByte.Draw(t, "producer")/86)
+			switch action := uniformByte.Draw(t, "what"); {
 			case action < 50:
 				l.writeKeyed(t, s, 0, now)
 			case action < 140:
 				l.writeKeyed(t, s, producer, now)
 			case action < 190:
 				outcome := l.open[producer]
-				commit := bits.Draw(t, "commit") < 128
+				commit := uniformByte.Draw(t, "commit") < 128
 				if outcome != nil {
 					*outcome = commit
 				}
 				delete(l.open, producer)
-				s.end(producer, 0, commit)
+				s.endTxn(producer, 0, commit)
 			case action < 200:
-				s.trim(s.p.start + int64(bits.Draw(t, "trim"))*(s.p.next-s.p.start)/512)
+				s.trim(s.p.start + int64(uniformByte.Draw(t, "trim"))*(s.p.next-s.p.start)/512)
 			case action < 205:
 				s.restart()
 			default:
@@ -131,7 +131,7 @@ func TestCompactionWithTransactions(t *testing.T) {
 					t.Fatalf("compaction end %d exceeds last stable offset %d", c.Upto, s.p.LastStable())
 				}
 				entries := s.compact(c, 200)
-				if bits.Draw(t, "interrupted") < 40 {
+				if uniformByte.Draw(t, "interrupted") < 40 {
 					entries = entries[:len(entries)/2]
 				}
 				s.stageEntries(entries)
@@ -151,7 +151,7 @@ func TestCompactionWithManyAbortedTransactions(t *testing.T) {
 		b.SetProducer(7, 0, batch.NoSequence)
 		b.SetTransaction(true, false)
 		s.commitBatch(b)
-		s.end(7, 0, i < 3)
+		s.endTxn(7, 0, i < 3)
 	}
 	c, ok := s.p.PlanCompaction(eagerPolicy, 1)
 	if !ok || c.AbortedFrom <= c.Dirty {
@@ -195,12 +195,12 @@ func TestCompactionRemovesMarkersAfterRecords(t *testing.T) {
 		}
 	}
 	keyed("a") // 0, and its marker at 1
-	s.end(7, 0, true)
+	s.endTxn(7, 0, true)
 	keyed("b") // 2, aborted by 3
-	s.end(7, 0, false)
+	s.endTxn(7, 0, false)
 	compact(10_000, 0, 1, 3)
 	keyed("a") // 4, which replaces the first, and its marker at 5
-	s.end(7, 0, true)
+	s.endTxn(7, 0, true)
 	compact(12_000, 1, 4, 5) // the abort marker has expired
 	s.commitBatch(batch.Build([]batch.Record{{Key: []byte("c"), Value: []byte("v")}}))
 	compact(14_000, 4, 5, 6)

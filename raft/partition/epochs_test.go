@@ -15,7 +15,7 @@ type recordEpoch struct {
 }
 
 // appliedRecords returns all records that h has applied, including trimmed records, in order.
-func (w *world) appliedRecords(h *host) (all []recordEpoch) {
+func (w *simGroup) appliedRecords(h *simReplica) (all []recordEpoch) {
 	for _, e := range h.log[:h.p.index] {
 		header, ok, err := ParseHeader(e.data)
 		if err != nil {
@@ -34,7 +34,7 @@ func (w *world) appliedRecords(h *host) (all []recordEpoch) {
 }
 
 // checkEpochs verifies EpochEnd and EpochOf against h's applied records.
-func (w *world) checkEpochs(h *host) {
+func (w *simGroup) checkEpochs(h *simReplica) {
 	all := w.appliedRecords(h)
 	ends := map[int32]int64{} // end offset by epoch
 	for _, r := range all {
@@ -72,10 +72,10 @@ func (w *world) checkEpochs(h *host) {
 // consumer that has read only committed records.
 func TestEpochsAgreeWithTheLog(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWorld(t)
-		for range 50 + 2*bits.Draw(t, "steps") {
+		w := newSimGroup(t)
+		for range 50 + 2*uniformByte.Draw(t, "steps") {
 			w.step()
-			w.checkEpochs(w.hosts[bits.Draw(t, "replica")%len(w.hosts)])
+			w.checkEpochs(w.replicas[uniformByte.Draw(t, "replica")%len(w.replicas)])
 		}
 		for range 2 { // Trim the old records, then the entire log.
 			h := w.heal()

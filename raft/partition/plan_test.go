@@ -263,7 +263,7 @@ func TestUntimedRecordsAgeFromClockEntry(t *testing.T) {
 	if got := s.p.RetentionStartOffset(policy, 1<<40); got != 0 {
 		t.Fatalf("before any clock entry: got start offset %d, want 0", got)
 	}
-	if !s.read(10_000, 1<<40) || s.read(10_100, 1<<40) {
+	if !s.advanceClock(10_000, 1<<40) || s.advanceClock(10_100, 1<<40) {
 		t.Fatal("want exactly one clock entry")
 	}
 	write(-1) // shares a segment with a record before the clock entry
@@ -274,7 +274,7 @@ func TestUntimedRecordsAgeFromClockEntry(t *testing.T) {
 	if got := s.p.RetentionStartOffset(policy, 11_001); got != 4 {
 		t.Fatalf("got start offset %d, want 4", got)
 	}
-	if !s.read(12_000, 1<<40) {
+	if !s.advanceClock(12_000, 1<<40) {
 		t.Fatal("no clock entry for new untimed records")
 	}
 	if got := s.p.RetentionStartOffset(policy, 13_000); got != 4 {

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// lived is a partition with a bit of everything.
-func lived(t tester) *singleReplica {
+// newPopulatedReplica returns a partition with several producers, epochs and segments, and a trim.
+func newPopulatedReplica(t tester) *singleReplica {
 	s := newSingleReplica(t, Limits{})
 	s.p.segments.targetBytes = 100
 	for i := range int32(12) {
@@ -20,48 +20,48 @@ func lived(t tester) *singleReplica {
 	return s
 }
 
-func TestRestoreReturnsToTheSnapshot(t *testing.T) {
-	s := lived(t)
+func TestSnapshotRoundTrip(t *testing.T) {
+	s := newPopulatedReplica(t)
 	want := s.p.Snapshot()
 	p := New(Limits{})
 	if err := p.Restore(want); err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(p.Snapshot(), want) {
-		t.Fatal("the snapshot of the restored differs")
+		t.Fatal("snapshot changed in a round trip")
 	}
 	if p.HighWatermark() != 13 || p.Start() != 5 || p.End() != 13 || p.MaxTimestamp() != 11000 || p.Reclaimable() != s.p.Reclaimable() {
 		t.Fatalf("[%d, %d), end %d, time %d", p.Start(), p.HighWatermark(), p.End(), p.MaxTimestamp())
 	}
 	for _, empty := range [][]byte{nil, {}} {
 		if err := p.Restore(empty); err != nil || p.HighWatermark() != 0 || p.End() != 0 || !bytes.Equal(p.Snapshot(), New(Limits{}).Snapshot()) {
-			t.Fatalf("the state of an empty shard: %v", err)
+			t.Fatalf("empty snapshot did not restore the initial state: %v", err)
 		}
 	}
 }
 
-// A replica that starts from a snapshot makes the same of every later entry: it forgets the same
-// producers and sets the same marks.
-func TestARestoredReplicaGoesOnAsTheOthers(t *testing.T) {
+// A restored replica reaches the same state after every later entry, including producer expiration
+// and segment boundaries.
+func TestRestoredReplicaAppliesIdentically(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newSingleReplica(t, Limits{})
 		s.p.segments.targetBytes = 150
 		states := [][]byte{nil, nil}
-		note := func() { states = append(states, s.p.Snapshot()) }
+		recordState := func() { states = append(states, s.p.Snapshot()) }
 		now := int64(0)
-		for range 50 + bits.Draw(t, "entries") {
-			now += int64(bits.Draw(t, "pause") / 32)
-			s.commit(batchSpec{producer: int64(len(states)), time: now, padding: bits.Draw(t, "padding")})
-			note()
-			if s.read(now, 80) {
-				note()
+		for range 50 + uniformByte.Draw(t, "entries") {
+			now += int64(uniformByte.Draw(t, "pause") / 32)
+			s.commit(batchSpec{producer: int64(len(states)), time: now, padding: uniformByte.Draw(t, "padding")})
+			recordState()
+			if s.advanceClock(now, 80) {
+				recordState()
 			}
-			if bits.Draw(t, "trim") < 10 {
+			if uniformByte.Draw(t, "trim") < 10 {
 				s.trim(s.p.start + 1)
-				note()
+				recordState()
 			}
 		}
-		from := 2 + bits.Draw(t, "from")*(len(s.log)-2)/256
+		from := 2 + uniformByte.Draw(t, "from")*(len(s.log)-2)/256
 		restored := New(Limits{})
 		if err := restored.Restore(states[from]); err != nil {
 			t.Fatal(err)
@@ -74,54 +74,54 @@ func TestARestoredReplicaGoesOnAsTheOthers(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !bytes.Equal(restored.Snapshot(), states[i]) {
-				t.Fatalf("started from the snapshot at %d, it differs at %d", from, i)
+				t.Fatalf("replica restored at index %d diverged at index %d", from, i)
 			}
 		}
 	})
 }
 
-func TestRestoreForgetsTheTail(t *testing.T) {
-	s := lived(t)
+func TestRestoreDiscardsUncommittedTail(t *testing.T) {
+	s := newPopulatedReplica(t)
 	snapshot := s.p.Snapshot()
 	s.stage(plainBatch("not committed"))
 	s.propose()
 	if err := s.p.Restore(snapshot); err != nil || s.p.End() != 13 {
-		t.Fatalf("the log ends at %d: %v", s.p.End(), err)
+		t.Fatalf("got log end %d, want 13: %v", s.p.End(), err)
 	}
 }
 
-func TestRestoreRefusesWhatIsNotASnapshot(t *testing.T) {
-	whole := lived(t).p.Snapshot()
-	for n := 1; n < len(whole); n++ {
-		if New(Limits{}).Restore(whole[:n]) == nil {
-			t.Fatalf("%d of %d bytes are taken", n, len(whole))
+func TestRestoreRejectsMalformedSnapshot(t *testing.T) {
+	valid := newPopulatedReplica(t).p.Snapshot()
+	for n := 1; n < len(valid); n++ {
+		if New(Limits{}).Restore(valid[:n]) == nil {
+			t.Fatalf("snapshot truncated to %d of %d bytes was accepted", n, len(valid))
 		}
 	}
-	if New(Limits{}).Restore(append(bytes.Clone(whole), 0)) == nil {
-		t.Fatal("a byte more is taken")
+	if New(Limits{}).Restore(append(bytes.Clone(valid), 0)) == nil {
+		t.Fatal("snapshot with a trailing byte was accepted")
 	}
 	if New(Limits{}).Restore([]byte{boundedSnapshot + 1, 0}) == nil {
-		t.Fatal("another version is taken")
+		t.Fatal("unknown snapshot version was accepted")
 	}
 }
 
 func FuzzRestore(f *testing.F) {
-	f.Add(lived(f).p.Snapshot())
+	f.Add(newPopulatedReplica(f).p.Snapshot())
 	f.Add([]byte{plainSnapshot})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p := New(Limits{})
 		if p.Restore(b) != nil || len(b) == 0 {
 			return
 		}
-		again := New(Limits{})
-		if err := again.Restore(p.Snapshot()); err != nil || !bytes.Equal(again.Snapshot(), p.Snapshot()) {
-			t.Fatalf("a snapshot that was taken does not survive: %v", err)
+		restored := New(Limits{})
+		if err := restored.Restore(p.Snapshot()); err != nil || !bytes.Equal(restored.Snapshot(), p.Snapshot()) {
+			t.Fatalf("accepted snapshot does not round-trip: %v", err)
 		}
 	})
 }
 
 func FuzzAppend(f *testing.F) {
-	for _, data := range lived(f).log {
+	for _, data := range newPopulatedReplica(f).log {
 		f.Add(data)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -130,7 +130,7 @@ func FuzzAppend(f *testing.F) {
 			return
 		}
 		if _, err := p.Apply(1, 1, data); err != nil || p.HighWatermark() < 0 {
-			t.Fatalf("what was appended is not applied: %v, high watermark %d", err, p.HighWatermark())
+			t.Fatalf("apply accepted entry: %v, high watermark %d", err, p.HighWatermark())
 		}
 	})
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// in is a batch of a transaction.
-func in(producer int64, epoch int16, seq int32) batchSpec {
+// txnBatch returns a transactional batch.
+func txnBatch(producer int64, epoch int16, seq int32) batchSpec {
 	return batchSpec{producer: producer, epoch: epoch, seq: seq, transactional: true, value: "x"}
 }
 
-// end commits or aborts a transaction by a marker.
-func (s *singleReplica) end(producer int64, epoch int16, commit bool) (until int64) {
+// endTxn stages and applies a commit or abort marker.
+func (s *singleReplica) endTxn(producer int64, epoch int16, commit bool) (until int64) {
 	s.t.Helper()
 	until, err := s.p.StageMarker(batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: 4, Commit: commit}, 0, 0, 10)
 	if err != nil {
@@ -28,41 +28,40 @@ func (s *singleReplica) end(producer int64, epoch int16, commit bool) (until int
 	return until
 }
 
-// The last stable offset is where the earliest open transaction begins, among those that are
-// committed; it never goes back, and a trim takes it along.
+// The last stable offset is the start of the earliest open transaction in the applied log. It never
+// decreases and is at least the log start.
 func TestLastStable(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
-	stable := func(what string, want int64) {
+	stable := func(name string, want int64) {
 		t.Helper()
 		if got := s.p.LastStable(); got != want {
-			t.Fatalf("%s: %d, want %d", what, got, want)
+			t.Fatalf("%s: %d, want %d", name, got, want)
 		}
 	}
 	s.commit(plainBatch("a"))
 	stable("without transactions", 1)
-	s.stage(in(1, 0, 0))
+	s.stage(txnBatch(1, 0, 0))
 	s.propose()
-	stable("one began and is not committed", 1)
-	s.commit(in(2, 0, 0))
+	stable("first batch not yet applied", 1)
+	s.commit(txnBatch(2, 0, 0))
 	s.commit(plainBatch("b"))
 	stable("two are open", 1)
-	s.end(1, 0, false)
+	s.endTxn(1, 0, false)
 	stable("the first is aborted", 2)
 	s.trim(4)
-	stable("the start is behind where the other began", 4)
-	s.end(2, 0, true)
+	stable("trimmed past the open transaction's start", 4)
+	s.endTxn(2, 0, true)
 	stable("all have ended", 6)
 	if got := s.p.Aborted(); len(got) != 1 || got[0] != (Aborted{1, 1, 4, 2}) {
-		t.Fatalf("aborted are %+v", got)
+		t.Fatalf("unexpected aborted transactions %+v", got)
 	}
 	if s.trim(5); len(s.p.Aborted()) != 0 {
-		t.Fatalf("what was trimmed is remembered: %+v", s.p.Aborted())
+		t.Fatalf("trimmed transactions are still tracked: %+v", s.p.Aborted())
 	}
 }
 
-// The rules of Kafka's ProducerAppendInfo for markers, and those of KIP-890 and KAFKA-19999 for
-// their repetition.
-func TestMarkersThatAreOld(t *testing.T) {
+// Marker validation follows Kafka's ProducerAppendInfo, and KIP-890 and KAFKA-19999 for retries.
+func TestStageMarkerRejectsStaleMarkers(t *testing.T) {
 	const id = 7
 	for name, test := range map[string]struct {
 		before  []batchSpec
@@ -70,65 +69,65 @@ func TestMarkersThatAreOld(t *testing.T) {
 		version int8
 		want    *kerr.Error
 	}{
-		"nobody is known":                 {nil, batch.Marker{}, 2, nil},
-		"the end of the open one":         {[]batchSpec{in(id, 3, 0)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
-		"its end with the next epoch":     {[]batchSpec{in(id, 3, 0)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
-		"that again":                      {[]batchSpec{in(id, 3, 0), ended(id, 4)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
-		"that again, and the next began":  {[]batchSpec{in(id, 3, 0), ended(id, 4), in(id, 4, 0)}, batch.Marker{ProducerEpoch: 4}, 2, kerr.InvalidProducerEpoch},
-		"of an epoch before":              {[]batchSpec{in(id, 3, 0)}, batch.Marker{ProducerEpoch: 2}, 0, kerr.InvalidProducerEpoch},
-		"of a coordinator before":         {[]batchSpec{in(id, 3, 0), ended(id, 3), in(id, 3, 1)}, batch.Marker{ProducerEpoch: 3, CoordinatorEpoch: -1}, 0, kerr.TransactionCoordinatorFenced},
-		"of the same coordinator":         {[]batchSpec{in(id, 3, 0), ended(id, 3), in(id, 3, 1)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
-		"of one that was idempotent only": {[]batchSpec{{producer: id, epoch: 3}}, batch.Marker{ProducerEpoch: 3}, 2, nil},
+		"unknown producer":                  {nil, batch.Marker{}, 2, nil},
+		"same epoch":                        {[]batchSpec{txnBatch(id, 3, 0)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
+		"bumped epoch":                      {[]batchSpec{txnBatch(id, 3, 0)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
+		"duplicate":                         {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 4)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
+		"duplicate during next transaction": {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 4), txnBatch(id, 4, 0)}, batch.Marker{ProducerEpoch: 4}, 2, kerr.InvalidProducerEpoch},
+		"old producer epoch":                {[]batchSpec{txnBatch(id, 3, 0)}, batch.Marker{ProducerEpoch: 2}, 0, kerr.InvalidProducerEpoch},
+		"old coordinator epoch":             {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 3), txnBatch(id, 3, 1)}, batch.Marker{ProducerEpoch: 3, CoordinatorEpoch: -1}, 0, kerr.TransactionCoordinatorFenced},
+		"same coordinator epoch":            {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 3), txnBatch(id, 3, 1)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
+		"non-transactional producer":        {[]batchSpec{{producer: id, epoch: 3}}, batch.Marker{ProducerEpoch: 3}, 2, nil},
 	} {
-		for _, where := range []string{"staged", "in the log", "committed", "restored"} {
+		for _, phase := range []string{"staged", "in the log", "committed", "restored"} {
 			s := newSingleReplica(t, Limits{})
 			for _, b := range test.before {
-				if _, err := (&host{p: s.p}).stage(b, 0); err != nil {
+				if _, err := (&simReplica{p: s.p}).stage(b, 0); err != nil {
 					t.Fatal(name, err)
 				}
 			}
-			s.bring(where)
+			s.advanceTo(phase)
 			test.marker.ProducerID = id
 			_, err := s.p.StageMarker(test.marker, test.version, 0, 0)
 			if (err == nil) != (test.want == nil) || err != nil && err.Kafka != test.want {
-				t.Errorf("%s, %s: %v, want %v", name, where, err, test.want)
+				t.Errorf("%s, %s: %v, want %v", name, phase, err, test.want)
 			}
 		}
 	}
 }
 
-// Who asks again for a marker waits for the one that is written.
-func TestAMarkerIsWrittenOnce(t *testing.T) {
+// A retried marker waits for the original marker.
+func TestStageMarkerDeduplicates(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
-	s.commit(in(7, 0, 0))
+	s.commit(txnBatch(7, 0, 0))
 	m := batch.Marker{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 4}
-	for _, where := range []string{"staged", "in the log", "committed", "restored"} {
+	for _, phase := range []string{"staged", "in the log", "committed", "restored"} {
 		until, err := s.p.StageMarker(m, 2, 0, 0)
-		applied := where == "committed" || where == "restored"
+		applied := phase == "committed" || phase == "restored"
 		if err != nil || until != 2 && !(applied && until <= s.p.HighWatermark()) {
-			t.Fatalf("%s: it is committed at %d: %v", where, until, err)
+			t.Fatalf("%s: unexpected end offset %d: %v", phase, until, err)
 		}
-		s.bring(where)
+		s.advanceTo(phase)
 		if end := s.p.StagedEnd(); end != 2 {
-			t.Fatalf("%s: the log ends at %d", where, end)
+			t.Fatalf("%s: got log end %d, want 2", phase, end)
 		}
 	}
 	m.ProducerID = 8
 	if until, err := s.p.StageMarker(m, 2, 0, 0); err != nil || until != 0 {
-		t.Fatalf("one for nobody is committed at %d: %v", until, err)
+		t.Fatalf("unknown producer: got end offset %d, want 0: %v", until, err)
 	}
 }
 
-// A producer may be forgotten while a marker for it is on its way: the leader has to know no more
-// of it than the others.
-func TestAMarkerForAProducerThatIsForgotten(t *testing.T) {
+// If a producer expires while its marker is in flight, the leader's staged state must converge to
+// the applied state.
+func TestStageMarkerForExpiringProducer(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
-	s.commit(in(7, 0, 0))
-	s.end(7, 0, true)
-	s.read(10_000, 1000)
+	s.commit(txnBatch(7, 0, 0))
+	s.endTxn(7, 0, true)
+	s.advanceClock(10_000, 1000)
 	s.p.StageClock(20_000, 1000)
 	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 7, ProducerEpoch: 1}, 2, 0, 0); err == nil {
-		t.Fatal("the marker is of an older coordinator")
+		t.Fatal("marker with an old coordinator epoch was accepted")
 	}
 	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 5}, 2, 0, 0); err != nil {
 		t.Fatal(err)
@@ -136,13 +135,13 @@ func TestAMarkerForAProducerThatIsForgotten(t *testing.T) {
 	s.propose()
 	s.apply()
 	if known := s.p.producer(7); known != s.p.producers[7] || known.hasSequences() || len(s.p.staged.producers) != 0 {
-		t.Fatalf("the log says %+v, and the leader knows %+v", s.p.producers[7], known)
+		t.Fatalf("applied state %+v differs from staged state %+v", s.p.producers[7], known)
 	}
 }
 
-// By version 1 a transaction has the partition and no batch in it. The marker of its first
-// coordinator comes after that of the second, and in the middle of the next transaction.
-func TestAnEarlierCoordinatorEndsNoLaterTransaction(t *testing.T) {
+// A version 1 transaction adds the partition but writes no batch. The old coordinator's marker
+// arrives after the new coordinator's, during the next transaction.
+func TestStageMarkerFencesOldCoordinator(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	mark := func(coordinator int32, commit bool) *protocol.Error {
 		_, err := s.p.StageMarker(batch.Marker{ProducerID: 7, CoordinatorEpoch: coordinator, Commit: commit}, 0, 0, 0)
@@ -151,14 +150,14 @@ func TestAnEarlierCoordinatorEndsNoLaterTransaction(t *testing.T) {
 		return err
 	}
 	first := mark(6, false)
-	s.commit(in(7, 0, 0))
+	s.commit(txnBatch(7, 0, 0))
 	late := mark(5, false)
 	if next := mark(6, true); first != nil || late == nil || next != nil || len(s.p.Aborted()) > 0 || s.p.OpenTransactions() > 0 {
-		t.Fatalf("the markers are told %v, %v and %v; aborted: %+v", first, late, next, s.p.Aborted())
+		t.Fatalf("got marker errors %v, %v, %v and aborts %+v; want only the second marker rejected", first, late, next, s.p.Aborted())
 	}
 }
 
-func TestMarkersFillNoPartitionWithProducers(t *testing.T) {
+func TestStageMarkerRespectsProducerLimit(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	for id := range int64(10) {
 		if _, err := s.p.StageMarker(batch.Marker{ProducerID: id}, 0, 4, 0); err != nil {
@@ -167,36 +166,36 @@ func TestMarkersFillNoPartitionWithProducers(t *testing.T) {
 	}
 	s.propose()
 	if s.apply(); s.p.Producers() != 4 {
-		t.Fatalf("%d producers are remembered", s.p.Producers())
+		t.Fatalf("got %d producers, want 4", s.p.Producers())
 	}
 }
 
-// The producers that coordinators write offsets for may be many: those that have ended their
-// transaction take nothing.
-func TestCoordinatorsProducersAreForgotten(t *testing.T) {
-	for _, where := range []string{"staged", "in the log", "committed", "restored"} {
+// Producers that only commit offsets may be numerous, so no state remains after their transactions
+// end.
+func TestUnsequencedProducerRemovedAfterMarker(t *testing.T) {
+	for _, phase := range []string{"staged", "in the log", "committed", "restored"} {
 		s := newSingleReplica(t, Limits{})
 		for id := range int64(10) {
-			s.stage(in(id, 0, -1))
-			s.stage(ended(id, 1))
-			if s.bring(where); s.p.producer(id) != nil {
-				t.Fatalf("%s: producer %d is known", where, id)
+			s.stage(txnBatch(id, 0, -1))
+			s.stage(abortMarker(id, 1))
+			if s.advanceTo(phase); s.p.producer(id) != nil {
+				t.Fatalf("%s: producer %d is still tracked", phase, id)
 			}
 		}
 		s.propose()
 		if s.apply(); s.p.Producers() != 0 || s.p.OpenTransactions() != 0 || len(s.p.staged.producers) != 0 {
-			t.Fatalf("%s: %d producers, %d staged", where, s.p.Producers(), len(s.p.staged.producers))
+			t.Fatalf("%s: %d producers, %d staged", phase, s.p.Producers(), len(s.p.staged.producers))
 		}
 	}
 }
 
-// ended is a marker, as if sent.
-func ended(id int64, epoch int16) batchSpec {
+// abortMarker returns an abort marker as a batchSpec.
+func abortMarker(id int64, epoch int16) batchSpec {
 	return batchSpec{producer: id, marker: &batch.Marker{ProducerID: id, ProducerEpoch: epoch}}
 }
 
-// What a producer may send in a transaction and around one.
-func TestBatchesOfTransactions(t *testing.T) {
+// This test covers batches sent before, during and after a transaction.
+func TestTransactionalBatchValidation(t *testing.T) {
 	const id = 7
 	for name, test := range map[string]struct {
 		before []batchSpec
@@ -204,87 +203,86 @@ func TestBatchesOfTransactions(t *testing.T) {
 		want   *kerr.Error
 		begins bool
 	}{
-		"the first of all":                       {nil, in(id, 0, 0), nil, true},
-		"the second":                             {[]batchSpec{in(id, 0, 0)}, in(id, 0, 1), nil, false},
-		"the first again":                        {[]batchSpec{in(id, 0, 0)}, in(id, 0, 0), nil, false},
-		"the first again, after the end":         {[]batchSpec{in(id, 0, 0), ended(id, 0)}, in(id, 0, 0), nil, false},
-		"the next with the same epoch":           {[]batchSpec{in(id, 0, 0), ended(id, 0)}, in(id, 0, 1), nil, true},
-		"the next with another epoch":            {[]batchSpec{in(id, 0, 5), ended(id, 1)}, in(id, 1, 0), nil, true},
-		"the next with another epoch, not at 0":  {[]batchSpec{in(id, 0, 5), ended(id, 1)}, in(id, 1, 6), kerr.OutOfOrderSequenceNumber, false},
-		"late, of a transaction that has ended":  {[]batchSpec{in(id, 0, 0), ended(id, 1)}, in(id, 0, 1), kerr.InvalidProducerEpoch, false},
-		"plain, while one is open":               {[]batchSpec{in(id, 0, 0)}, batchSpec{producer: id, seq: 1}, kerr.InvalidTxnState, false},
-		"the next, before the marker":            {[]batchSpec{in(id, 0, 0)}, in(id, 1, 0), kerr.ConcurrentTransactions, true},
-		"the second of the next, before it":      {[]batchSpec{in(id, 0, 0)}, in(id, 1, 1), kerr.ConcurrentTransactions, false},
-		"a coordinator's, without numbers":       {[]batchSpec{in(id, 0, -1)}, in(id, 0, -1), nil, false},
-		"a coordinator's in the next epoch":      {[]batchSpec{in(id, 0, -1), ended(id, 1)}, in(id, 1, -1), nil, true},
-		"a coordinator's marker that ends it":    {[]batchSpec{in(id, 0, -1)}, ended(id, 0), nil, false},
-		"a coordinator's marker of before":       {[]batchSpec{in(id, 1, -1)}, ended(id, 0), kerr.InvalidProducerEpoch, false},
-		"a coordinator's marker of nobody known": {nil, ended(id, 0), nil, false},
+		"first batch":                                   {nil, txnBatch(id, 0, 0), nil, true},
+		"second batch":                                  {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 0, 1), nil, false},
+		"duplicate":                                     {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 0, 0), nil, false},
+		"duplicate after marker":                        {[]batchSpec{txnBatch(id, 0, 0), abortMarker(id, 0)}, txnBatch(id, 0, 0), nil, false},
+		"next transaction, same epoch":                  {[]batchSpec{txnBatch(id, 0, 0), abortMarker(id, 0)}, txnBatch(id, 0, 1), nil, true},
+		"next transaction, new epoch":                   {[]batchSpec{txnBatch(id, 0, 5), abortMarker(id, 1)}, txnBatch(id, 1, 0), nil, true},
+		"new epoch with nonzero sequence":               {[]batchSpec{txnBatch(id, 0, 5), abortMarker(id, 1)}, txnBatch(id, 1, 6), kerr.OutOfOrderSequenceNumber, false},
+		"delayed batch of ended transaction":            {[]batchSpec{txnBatch(id, 0, 0), abortMarker(id, 1)}, txnBatch(id, 0, 1), kerr.InvalidProducerEpoch, false},
+		"non-transactional during transaction":          {[]batchSpec{txnBatch(id, 0, 0)}, batchSpec{producer: id, seq: 1}, kerr.InvalidTxnState, false},
+		"next transaction before marker":                {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 1, 0), kerr.ConcurrentTransactions, true},
+		"next transaction's second batch before marker": {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 1, 1), kerr.ConcurrentTransactions, false},
+		"coordinator batch":                             {[]batchSpec{txnBatch(id, 0, -1)}, txnBatch(id, 0, -1), nil, false},
+		"coordinator batch in next epoch":               {[]batchSpec{txnBatch(id, 0, -1), abortMarker(id, 1)}, txnBatch(id, 1, -1), nil, true},
+		"coordinator marker":                            {[]batchSpec{txnBatch(id, 0, -1)}, abortMarker(id, 0), nil, false},
+		"stale coordinator marker":                      {[]batchSpec{txnBatch(id, 1, -1)}, abortMarker(id, 0), kerr.InvalidProducerEpoch, false},
+		"coordinator marker for unknown producer":       {nil, abortMarker(id, 0), nil, false},
 	} {
-		for _, where := range []string{"staged", "in the log", "committed", "restored"} {
+		for _, phase := range []string{"staged", "in the log", "committed", "restored"} {
 			s := newSingleReplica(t, Limits{})
 			s.commit(plainBatch("so that no offset is 0"))
 			for _, b := range test.before {
 				s.stage(b)
 			}
-			s.bring(where)
+			s.advanceTo(phase)
 			b := test.send.batch()
 			if got := s.p.BeginsTransaction(b); !b.Control() && got != test.begins {
-				t.Errorf("%s, %s: begins a transaction: %v", name, where, got)
+				t.Errorf("%s, %s: unexpected BeginsTransaction = %v", name, phase, got)
 			}
 			_, err := s.p.Stage(b, StageOptions{AppendTime: -1})
 			if (err == nil) != (test.want == nil) || err != nil && err.Kafka != test.want {
-				t.Errorf("%s, %s: %v, want %v", name, where, err, test.want)
+				t.Errorf("%s, %s: %v, want %v", name, phase, err, test.want)
 			}
 		}
 	}
 }
 
-// By KIP-890 a producer numbers the batches of each transaction from 0: one that begins elsewhere
-// has lost the first, and will send it again.
-func TestATransactionBeginsAtZero(t *testing.T) {
+// Under KIP-890, each transaction starts at sequence 0. Any other start means that the first batch
+// was lost and will be retried.
+func TestTransactionV2RequiresSequenceZero(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	fresh := StageOptions{AppendTime: -1, RequireSequenceZero: true}
-	if _, err := s.p.Stage(in(7, 0, 1).batch(), fresh); err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
-		t.Fatalf("the second batch of a transaction is taken before the first: %v", err)
+	if _, err := s.p.Stage(txnBatch(7, 0, 1).batch(), fresh); err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
+		t.Fatalf("got %v, want OUT_OF_ORDER_SEQUENCE_NUMBER", err)
 	}
-	if _, err := s.p.Stage(in(7, 0, 0).batch(), fresh); err != nil {
+	if _, err := s.p.Stage(txnBatch(7, 0, 0).batch(), fresh); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.p.Stage(in(8, 0, 41).batch(), StageOptions{AppendTime: -1}); err != nil {
-		t.Fatalf("one that does not number so is refused after it was forgotten: %v", err)
+	if _, err := s.p.Stage(txnBatch(8, 0, 41).batch(), StageOptions{AppendTime: -1}); err != nil {
+		t.Fatalf("unknown version 1 producer was rejected: %v", err)
 	}
 }
 
-// A producer with an open transaction is not forgotten however long it is silent, and the clock is
-// not read again and again for its sake.
-func TestOpenTransactionsAreRemembered(t *testing.T) {
+// A producer with an open transaction never expires and causes no repeated clock entries.
+func TestOpenTransactionPreventsProducerExpiration(t *testing.T) {
 	const expiration = 1000
 	s := newSingleReplica(t, Limits{})
-	s.commit(in(1, 0, 0))
-	s.read(10_000, expiration)
+	s.commit(txnBatch(1, 0, 0))
+	s.advanceClock(10_000, expiration)
 	for now := int64(20_000); now < 90_000; now += 10_000 {
-		if s.read(now, expiration) {
-			t.Fatalf("a reading at %d changes nothing", now)
+		if s.advanceClock(now, expiration) {
+			t.Fatalf("unnecessary clock entry at time %d", now)
 		}
 	}
 	if s.p.Producers() != 1 || s.p.LastStable() != 0 {
 		t.Fatalf("%d producers, last stable offset %d", s.p.Producers(), s.p.LastStable())
 	}
-	s.end(1, 0, true)
+	s.endTxn(1, 0, true)
 	for now := int64(100_000); now < 102_000; now += 500 {
-		s.read(now, expiration)
+		s.advanceClock(now, expiration)
 	}
 	if s.p.Producers() != 0 || s.p.LastStable() != 2 {
-		t.Fatalf("%d producers are left after the end, last stable offset %d", s.p.Producers(), s.p.LastStable())
+		t.Fatalf("got %d producers and last stable offset %d, want 0 and 2", s.p.Producers(), s.p.LastStable())
 	}
 }
 
-func TestRememberedTellsOfTransactions(t *testing.T) {
+func TestProducerStatesIncludeTransactions(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
-	s.commit(in(1, 0, 0))
-	s.commit(in(2, 5, 8))
-	s.end(2, 6, true)
+	s.commit(txnBatch(1, 0, 0))
+	s.commit(txnBatch(2, 5, 8))
+	s.endTxn(2, 6, true)
 	want := []ProducerState{
 		{ID: 1, Epoch: 0, LastSequence: 0, TransactionStart: 0, CoordinatorEpoch: -1},
 		{ID: 2, Epoch: 6, LastSequence: -1, LastTimestamp: 10, TransactionStart: -1, CoordinatorEpoch: 4},
@@ -296,26 +294,26 @@ func TestRememberedTellsOfTransactions(t *testing.T) {
 	}
 }
 
-// Snapshots as builds have written them. Without transactions they are what the first release
-// reads; a build that has none of them is told nothing that it does not know.
+// These snapshot encodings must not change. Without transactions, the encoding must remain readable
+// by the first release.
 func TestGoldenSnapshots(t *testing.T) {
-	s := lived(t)
+	s := newPopulatedReplica(t)
 	golden := func(want string) {
 		t.Helper()
 		if got := hex.EncodeToString(s.p.Snapshot()); got != want {
-			t.Errorf("the snapshot is %s, want %s", got, want)
+			t.Errorf("got snapshot %s, want %s", got, want)
 		}
 		b, _ := hex.DecodeString(want)
 		if p := New(Limits{}); p.Restore(b) != nil || !bytes.Equal(p.Snapshot(), b) {
-			t.Error("it is not read")
+			t.Error("golden snapshot does not round-trip")
 		}
 	}
 	golden("02201a0af0ab010004020a1218060000d08c010800000000020206f02e04040ce05d060612d08c010200a09c0108000002d00f020208c03e04040eb06d060614a09c010400f0ab0108000004a01f02020a904e040410807d060616f0ab01080e0cb006c03e904e1210c008e05db06d1614d00a807dd08c011a18e00ca09c01f0ab01c801ea0d8a0100001e0a000000000000000000000000")
-	s.commit(in(8, 2, 3))
-	s.end(8, 3, false)
-	s.commit(in(9, 0, 0))
+	s.commit(txnBatch(8, 2, 3))
+	s.endTxn(8, 3, false)
+	s.commit(txnBatch(9, 0, 0))
 	golden("0326200af0ab010004020a12180a0000d08c010800000000020206f02e04040ce05d060612d08c010200a09c0108000002d00f020208c03e04040eb06d060614a09c010400f0ab0108000004a01f02020a904e040410807d060616f0ab011006f0ab010201011c141200f0ab010200001e000c0e0cb006c03e904e1210c008e05db06d1614d00a807dd08c011a18e00ca09c01f0ab01221cf40e000026209a111414c8019a11001414260a0000000000000000000000000410080112011e02101a1c1e")
 	s.p.limits.Aborted = 1
-	s.end(9, 0, false)
+	s.endTxn(9, 0, false)
 	golden("0428220af0ab010004020a12180a0000d08c010800000000020206f02e04040ce05d060612d08c010200a09c0108000002d00f020208c03e04040eb06d060614a09c010400f0ab0108000004a01f02020a904e040410807d060616f0ab011006f0ab010201011c141200f0ab010200001e000c0e0cb006c03e904e1210c008e05db06d1614d00a807dd08c011a18e00ca09c01f0ab01221cf40e000026209a111414c801b6129c011414280a0000000000000000000000000410080112080102121e202220")
 }

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// trim commits a trim and returns where the log starts.
+// trim commits a trim and returns the new start offset.
 func (s *singleReplica) trim(to int64) int64 {
 	s.t.Helper()
 	start, _, err := s.p.StageTrim(to)
@@ -17,7 +17,7 @@ func (s *singleReplica) trim(to int64) int64 {
 	s.propose()
 	s.apply()
 	if s.p.Start() != start {
-		s.t.Fatalf("the log starts at %d, StageTrim said %d", s.p.Start(), start)
+		s.t.Fatalf("got start offset %d, want %d", s.p.Start(), start)
 	}
 	return start
 }
@@ -28,10 +28,10 @@ func TestTrimMovesTheStartForwardOnly(t *testing.T) {
 		s.commit(plainBatch("x"))
 	}
 	if got := s.trim(4); got != 4 {
-		t.Fatalf("trimmed to %d", got)
+		t.Fatalf("got start offset %d, want 4", got)
 	}
 	if start, done, err := s.p.StageTrim(2); start != 4 || !done || err != nil || s.p.TakeStagedEntries() != nil {
-		t.Fatalf("back to 2: %d %v %v", start, done, err)
+		t.Fatalf("trim below the start: got %d, %v, %v; want a no-op", start, done, err)
 	}
 	s.stage(plainBatch("not committed"))
 	s.propose()
@@ -45,7 +45,7 @@ func TestTrimMovesTheStartForwardOnly(t *testing.T) {
 	}
 }
 
-func TestATrimLiesBehindWhatWasStagedBefore(t *testing.T) {
+func TestTrimPreservesStagingOrder(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.commit(plainBatch("x"))
 	s.stage(plainBatch("y"))
@@ -62,20 +62,20 @@ func TestATrimLiesBehindWhatWasStagedBefore(t *testing.T) {
 	}
 }
 
-func TestProducersSurviveTheTrimOfTheirRecords(t *testing.T) {
+func TestTrimPreservesProducerState(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.commit(batchSpec{producer: 7, seq: 0})
 	s.trim(-1)
 	if at := s.stage(batchSpec{producer: 7, seq: 0}); at.BaseOffset != 0 || at.EndOffset != 1 {
-		t.Fatalf("the repetition is staged at %+v", at)
+		t.Fatalf("duplicate staged at %+v, want offset 0", at)
 	}
 }
 
-// What is reclaimable is below the start, as much as promised, and never goes back.
+// Reclaimable covers only trimmed entries, is exact after a full trim and never decreases.
 func TestReclaimable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newSingleReplica(t, Limits{})
-		s.p.segments.targetBytes = 200 // so that marks become too many
+		s.p.segments.targetBytes = 200 // forces segment merges
 		ends := map[uint64]int64{1: 0}
 		last := uint64(0)
 		for range rapid.IntRange(1, 40).Draw(t, "rounds") {
@@ -97,7 +97,7 @@ func TestReclaimable(t *testing.T) {
 				}
 			}
 			if len(s.p.segments.closed) > maxSegments {
-				t.Fatalf("%d marks", len(s.p.segments.closed))
+				t.Fatalf("too many segments: %d", len(s.p.segments.closed))
 			}
 			last = got
 		}
@@ -108,7 +108,7 @@ func TestReclaimable(t *testing.T) {
 	})
 }
 
-func TestReclaimableIsKnownToASmallPartOfTheLog(t *testing.T) {
+func TestReclaimableAccuracy(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.p.segments.targetBytes = 1
 	const entries = 5000

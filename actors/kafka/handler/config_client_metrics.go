@@ -24,8 +24,8 @@ func (c *Call) describeSubscription(request *kmsg.DescribeConfigsRequest, want k
 		return nil, protocol.Errorf(kerr.InvalidRequest, "Client metrics subscription name must not be empty")
 	}
 	own := c.Cluster.Image().ClientMetrics[want.ResourceName]
-	for i := range configdef.OfClientMetrics {
-		d := &configdef.OfClientMetrics[i]
+	for i := range configdef.ClientMetricsSettings {
+		d := &configdef.ClientMetricsSettings[i]
 		if !asksFor(want.ConfigNames, d.Name) {
 			continue
 		}

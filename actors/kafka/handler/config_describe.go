@@ -73,7 +73,7 @@ func asksFor(names []string, name string) bool {
 }
 
 func describeResource(c *Call, request *kmsg.DescribeConfigsRequest, names []string, at resource) []kmsg.DescribeConfigsResponseResourceConfig {
-	all := configdef.OfBrokers
+	all := configdef.BrokerSettings
 	values := func(d *configdef.Setting) []layer { return brokerLayers(c.Cluster, at.node, d) }
 	if at.topic != nil {
 		all = configdef.OfTopics
@@ -110,7 +110,7 @@ func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, 
 		return out
 	}
 	for _, l := range layers {
-		if !request.IncludeSynonyms || l.source == kmsg.ConfigSourceDefaultConfig && configdef.Follows(l.name) {
+		if !request.IncludeSynonyms || l.source == kmsg.ConfigSourceDefaultConfig && configdef.HasImplicitDefault(l.name) {
 			break
 		}
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()

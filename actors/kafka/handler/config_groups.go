@@ -50,8 +50,8 @@ func (c *Call) describeGroupConfigs(request *kmsg.DescribeConfigsRequest, want k
 	if want.ResourceName == "" {
 		return nil, errNoGroupName
 	}
-	for i := range configdef.OfGroups {
-		if d := &configdef.OfGroups[i]; asksFor(want.ConfigNames, d.Name) {
+	for i := range configdef.GroupSettings {
+		if d := &configdef.GroupSettings[i]; asksFor(want.ConfigNames, d.Name) {
 			out = append(out, describeConfig(request, d, groupLayers(c.Cluster, want.ResourceName, d)))
 		}
 	}

@@ -71,7 +71,7 @@ You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings 
 		"variables (TROUPE_LOG_RETENTION_MS for log.retention.ms).\n\n" +
 		"| Setting | Default | Description |\n" +
 		"|---|---|---|\n")
-	for _, c := range configdef.OfBrokers {
+	for _, c := range configdef.BrokerSettings {
 		if c.Unused {
 			unused = append(unused, "`"+c.Name+"`")
 		} else if _, ok := config.Find(c.Name); !ok {
@@ -92,7 +92,7 @@ You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings 
 }
 
 func defaultOf(s config.Setting) string {
-	for _, c := range configdef.OfBrokers {
+	for _, c := range configdef.BrokerSettings {
 		if s.Kafka && c.Name == s.Name {
 			return c.Default
 		}

@@ -2,8 +2,9 @@ package partition
 
 import "github.com/troupe-mq/troupe/protocol/batch"
 
-// check reads the committed log as a consumer would.
-func (w *world) check(h *host) {
+// checkCommittedLog verifies that the committed log has contiguous offsets, correct epochs and no
+// duplicates.
+func (w *simGroup) checkCommittedLog(h *simReplica) {
 	next := int64(0)
 	at := map[string]int64{}
 	for i, e := range h.log[:h.commit] {
@@ -15,7 +16,7 @@ func (w *world) check(h *host) {
 			continue
 		}
 		if header.BaseOffset != next {
-			w.t.Fatalf("entry %d begins at %d, the one before ends at %d", i+1, header.BaseOffset, next)
+			w.t.Fatalf("entry %d: got base offset %d, want %d", i+1, header.BaseOffset, next)
 		}
 		next, err = header.forEachBatch(e.data, func(b batch.Batch) {
 			if b.Control() {
@@ -27,7 +28,7 @@ func (w *world) check(h *host) {
 			}
 			value := string(records[0].Value)
 			if first, ok := at[value]; ok {
-				w.t.Fatalf("%q is at %d and at %d", value, first, b.BaseOffset())
+				w.t.Fatalf("%q is duplicated at offsets %d and %d", value, first, b.BaseOffset())
 			}
 			at[value] = b.BaseOffset()
 		})
@@ -41,8 +42,8 @@ func (w *world) check(h *host) {
 	w.checkClients(at)
 }
 
-// checkClients looks for every request where it was acknowledged, and for all of them in order.
-func (w *world) checkClients(at map[string]int64) {
+// checkClients verifies that all requests are stored in order at their acknowledged offsets.
+func (w *simGroup) checkClients(at map[string]int64) {
 	for _, c := range w.clients {
 		last := int64(-1)
 		for _, r := range c.sent {
@@ -54,7 +55,7 @@ func (w *world) checkClients(at map[string]int64) {
 				w.t.Fatalf("%q: acknowledged %v at %d, found %v at %d", r.sent.value, r.acked, r.at, ok, offset)
 			}
 			if offset <= last {
-				w.t.Fatalf("%q is at %d, before the one that was sent first", r.sent.value, offset)
+				w.t.Fatalf("%q at offset %d precedes an earlier request", r.sent.value, offset)
 			}
 			last = offset
 		}

@@ -9,10 +9,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// A log with many times more keys than a cleaning remembers is cleaned as any other: however often
-// all of them are written anew it keeps to a few times what is live, cleanings write no more than
-// producers do, and who reads it sees the last value of each key.
-func TestALogOfMoreKeysThanAreRemembered(t *testing.T) {
+// With far more keys than the offset map holds, compaction still bounds space and write
+// amplification and retains each key's latest value.
+func TestCompactionWithMoreKeysThanLimit(t *testing.T) {
 	const keys, perBatch, rewritten = 400, 10, 30
 	s := newSingleReplica(t, Limits{Keys: 16})
 	policy := basePolicy
@@ -38,46 +37,46 @@ func TestALogOfMoreKeysThanAreRemembered(t *testing.T) {
 			}
 		}
 		if retained := s.p.bytesAfter(segment{next: s.p.start}); i*perBatch > 2*keys && retained > 4*live {
-			t.Fatalf("%d bytes are kept after %d records, %d are live", retained, (i+1)*perBatch, live)
+			t.Fatalf("retained %d bytes after %d records, want at most 4x the %d live bytes", retained, (i+1)*perBatch, live)
 		}
 	}
 	if written > 2*produced {
-		t.Errorf("cleanings wrote %d bytes, producers %d", written, produced)
+		t.Errorf("compaction wrote %d bytes, want at most 2x the %d produced", written, produced)
 	}
 	seen := map[string]string{}
 	for _, r := range decodeRecords(t, s.visibleBatches()) {
 		seen[string(r.Key)] = string(r.Value)
 	}
 	if fmt.Sprint(seen) != fmt.Sprint(latest) {
-		t.Errorf("%d keys are seen, of %d, or not their last values", len(seen), len(latest))
+		t.Errorf("latest values differ: got %d keys, want %d", len(seen), len(latest))
 	}
 }
 
-// All keys have their round, and no round remembers more of them than it may.
-func TestRoundsGoThroughAllKeys(t *testing.T) {
+// Every key is in exactly one round, and no round exceeds the limit.
+func TestOffsetMapRoundsCoverAllKeys(t *testing.T) {
 	const keys, limit = 1000, 64
 	r := newOffsetMap(limit)
 	seen := map[keyDigest]int{}
 	for rounds := 1; ; rounds++ {
-		for again := range 2 {
+		for pass := range 2 {
 			for i := range int64(keys) {
 				k := digestKey(binary.AppendVarint(nil, i))
-				if before, known := r.put(k, int64(again)*keys+i); known && before != i {
-					t.Fatalf("key %d was seen at %d, and it is said to have been at %d", i, i, before)
+				if before, known := r.put(k, int64(pass)*keys+i); known && before != i {
+					t.Fatalf("key %d: want previous offset %d, got %d", i, i, before)
 				}
 				if len(r.latest) > limit {
-					t.Fatalf("%d keys are remembered", len(r.latest))
+					t.Fatalf("map has %d keys, exceeding the limit", len(r.latest))
 				}
 			}
 		}
 		for k, at := range r.latest {
 			if seen[k]++; at < keys {
-				t.Fatalf("the last place of a key is said to be %d", at)
+				t.Fatalf("got stale latest offset %d", at)
 			}
 		}
 		if r.isLastRound() {
 			if len(seen) != keys || rounds > 2*keys/limit {
-				t.Fatalf("%d keys had their round, in %d rounds", len(seen), rounds)
+				t.Fatalf("missing keys or too many rounds: %d keys in %d rounds", len(seen), rounds)
 			}
 			break
 		}

@@ -8,11 +8,11 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// transacting is what a client has that writes in transactions.
-type transacting struct {
-	version int8 // of transactions: 0 for none, 1, or 2 with an epoch for each
+// clientTxnState is the state of a transactional client.
+type clientTxnState struct {
+	version int8 // transaction version; 0 if non-transactional
 	epoch   int16
-	ending  *request // the marker of the transaction that is being ended; nil if none is
+	ending  *request // in-flight marker, or nil
 }
 
 func (c *client) unacknowledged() (n int) {
@@ -24,20 +24,19 @@ func (c *client) unacknowledged() (n int) {
 	return n
 }
 
-// endTransaction has a client end its transaction now and then, if all of it is acknowledged, and
-// reports whether it may write nothing because the end is not. As Kafka's coordinators do, it
-// begins no other before.
-func (w *world) endTransaction(c *client) (busy bool) {
+// endTransaction randomly ends a fully acknowledged transaction and reports whether a marker is in
+// flight. As in Kafka, the next transaction must wait for the marker.
+func (w *simGroup) endTransaction(c *client) (busy bool) {
 	if c.ending != nil && c.ending.acked {
 		if c.ending = nil; c.version == txnVersion2 {
 			c.epoch, c.next = c.epoch+1, 0
 		}
 	}
 	began := len(c.sent) > 0 && c.sent[len(c.sent)-1].sent.marker == nil
-	if c.version == 0 || c.ending != nil || !began || c.unacknowledged() > 0 || w.dice(3, "end") > 0 && !w.healing {
+	if c.version == 0 || c.ending != nil || !began || c.unacknowledged() > 0 || w.drawInt(3, "end") > 0 && !w.healing {
 		return c.ending != nil
 	}
-	m := &batch.Marker{ProducerID: c.id, ProducerEpoch: c.epoch, CoordinatorEpoch: int32(len(c.sent) / 8), Commit: w.dice(2, "commit") > 0}
+	m := &batch.Marker{ProducerID: c.id, ProducerEpoch: c.epoch, CoordinatorEpoch: int32(len(c.sent) / 8), Commit: w.drawInt(2, "commit") > 0}
 	if c.version == txnVersion2 {
 		m.ProducerEpoch++
 	}
@@ -46,12 +45,12 @@ func (w *world) endTransaction(c *client) (busy bool) {
 	return true
 }
 
-// mayRepeat reports whether an acknowledged request may arrive again. With one epoch for all
-// transactions a late marker ends whichever is open: nobody can tell (KIP-890 says so).
+// mayRepeat reports whether an acknowledged request can safely be duplicated. In version 1, a
+// delayed marker would undetectably end the next transaction (KIP-890).
 func (c *client) mayRepeat(r *request) bool { return r.sent.marker == nil || c.version == txnVersion2 }
 
-// stage stages what a client, or the coordinator for it, has sent.
-func (h *host) stage(s batchSpec, version int8) (Staged, *protocol.Error) {
+// stage stages a batch or marker.
+func (h *simReplica) stage(s batchSpec, version int8) (Staged, *protocol.Error) {
 	if s.marker == nil {
 		return h.p.Stage(s.batch(), StageOptions{AppendTime: -1})
 	}
@@ -59,8 +58,8 @@ func (h *host) stage(s batchSpec, version int8) (Staged, *protocol.Error) {
 	return Staged{BaseOffset: until - 1, EndOffset: until}, err
 }
 
-// plainly reads of a log what became of its transactions, in the plainest way.
-func plainly(log []logged) (open map[int64]int64, aborted []Aborted) {
+// modelTransactions is the reference implementation for a log's open and aborted transactions.
+func modelTransactions(log []simEntry) (open map[int64]int64, aborted []Aborted) {
 	open = map[int64]int64{}
 	for _, e := range log {
 		h, ok, _ := ParseHeader(e.data)
@@ -83,9 +82,9 @@ func plainly(log []logged) (open map[int64]int64, aborted []Aborted) {
 	return open, aborted
 }
 
-// decided holds what a host knows of transactions against its log.
-func (w *world) decided(h *host) {
-	open, aborted := plainly(h.log[:h.p.index])
+// checkTxnState compares h's transaction state with the reference model.
+func (w *simGroup) checkTxnState(h *simReplica) {
+	open, aborted := modelTransactions(h.log[:h.p.index])
 	stable := h.p.HighWatermark()
 	if len(open) > 0 {
 		stable = max(slices.Min(slices.Collect(maps.Values(open))), h.p.Start())
@@ -97,20 +96,20 @@ func (w *world) decided(h *host) {
 	aborted = slices.DeleteFunc(aborted, func(a Aborted) bool { return a.Last < h.p.Start() })
 	aborted = slices.DeleteFunc(aborted, func(a Aborted) bool { return a.Last < h.p.AbortedFrom() })
 	if len(aborted) > 3 {
-		w.t.Fatalf("%d transactions are remembered", len(aborted))
+		w.t.Fatalf("got %d tracked aborts, want at most 3", len(aborted))
 	}
 	same := func(a, b Aborted) bool { return a.ProducerID == b.ProducerID && a.First == b.First && a.Last == b.Last }
 	if got := h.p.Aborted(); !slices.EqualFunc(got, aborted, same) {
-		w.t.Fatalf("aborted are %+v, want %+v", got, aborted)
+		w.t.Fatalf("got aborted transactions %+v, want %+v", got, aborted)
 	}
 }
 
-// committed reads [from, to) as a consumer does that wants what is committed only: of each producer
-// it passes over what lies between the first offset of an aborted transaction and its marker.
-func committed(all []batch.Batch, p *Partition, from, to int64) (seen []batch.Batch) {
+// readCommitted reads [from, to) like a read_committed consumer, skipping markers and aborted
+// batches.
+func readCommitted(all []batch.Batch, p *Partition, from, to int64) (seen []batch.Batch) {
 	aborted := slices.Clone(Overlapping(p.Aborted(), from, to))
 	if from < p.AbortedFrom() {
-		aborted = tried(all, p, from, to)
+		aborted = scanAborts(all, p, from, to)
 	}
 	slices.SortFunc(aborted, func(a, b Aborted) int { return int(a.First - b.First) })
 	hidden := map[int64]bool{}
@@ -133,8 +132,8 @@ func committed(all []batch.Batch, p *Partition, from, to int64) (seen []batch.Ba
 	return seen
 }
 
-// tried has the batches tell what was aborted.
-func tried(all []batch.Batch, p *Partition, from, to int64) []Aborted {
+// scanAborts finds the aborted transactions in [from, to) with an AbortScanner.
+func scanAborts(all []batch.Batch, p *Partition, from, to int64) []Aborted {
 	var t AbortScanner
 	for _, b := range all {
 		switch {
@@ -148,9 +147,9 @@ func tried(all []batch.Batch, p *Partition, from, to int64) []Aborted {
 	return t.Aborted(p.Aborted())
 }
 
-// checkTransactions has a consumer read from any offset on: it sees of each transaction all or
-// nothing, as it ended, and everything else.
-func (w *world) checkTransactions(h *host) {
+// checkTransactions verifies that a read_committed consumer sees exactly the committed and
+// non-transactional batches of a random range.
+func (w *simGroup) checkTransactions(h *simReplica) {
 	if h.p.OpenTransactions() > 0 || h.p.LastStable() != h.p.HighWatermark() {
 		w.t.Fatalf("%d transactions are left open", h.p.OpenTransactions())
 	}
@@ -161,10 +160,10 @@ func (w *world) checkTransactions(h *host) {
 		}
 	}
 	span := h.p.HighWatermark() - h.p.Start()
-	from := h.p.Start() + int64(w.dice(256, "from"))*span/256
-	to := from + int64(w.dice(256, "to"))*(h.p.HighWatermark()-from)/256
+	from := h.p.Start() + int64(w.drawInt(256, "from"))*span/256
+	to := from + int64(w.drawInt(256, "to"))*(h.p.HighWatermark()-from)/256
 	seen := map[int64]bool{}
-	for _, b := range committed(all, h.p, from, to) {
+	for _, b := range readCommitted(all, h.p, from, to) {
 		seen[b.BaseOffset()] = true
 	}
 	for _, c := range w.clients {
@@ -176,7 +175,7 @@ func (w *world) checkTransactions(h *host) {
 			}
 			last := r.at + int64(r.sent.records) - 1
 			if want := visible && last >= from && r.at < to && from < to; seen[r.at] != want {
-				w.t.Fatalf("%q at %d is seen in [%d, %d): %v, want %v", r.sent.value, r.at, from, to, seen[r.at], want)
+				w.t.Fatalf("visibility of %q at offset %d in [%d, %d): got %v, want %v", r.sent.value, r.at, from, to, seen[r.at], want)
 			}
 		}
 	}

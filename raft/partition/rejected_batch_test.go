@@ -1,0 +1,113 @@
+package partition
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// After a new producer's first batch is rejected, its second batch must not be accepted before the
+// retry.
+func TestRejectedBatchBlocksLaterSequences(t *testing.T) {
+	const id = 7
+	first, second := batchSpec{producer: id, records: 3}, batchSpec{producer: id, seq: 3}
+	for name, reject := range map[string]func(*singleReplica){
+		"producer limit": func(s *singleReplica) {
+			s.stage(batchSpec{producer: 1})
+			if _, err := s.p.Stage(first.batch(), StageOptions{AppendTime: -1, MaxProducers: 1}); err != ErrTooManyProducers {
+				t.Fatalf("got %v, want ErrTooManyProducers", err)
+			}
+		},
+		"rejected by replica":   func(s *singleReplica) { s.p.RecordRejection(first.batch()) },
+		"proposal dropped":      func(s *singleReplica) { s.stage(first); s.stage(second); s.p.TakeStagedEntries(); s.p.Unstage() },
+		"leader change":         func(s *singleReplica) { s.stage(first); s.p.BecomeFollower(); s.becomeLeader(2) },
+		"both batches rejected": func(s *singleReplica) { s.p.RecordRejection(first.batch()); s.p.RecordRejection(second.batch()) },
+	} {
+		s := newSingleReplica(t, Limits{})
+		reject(s)
+		if _, err := s.p.Stage(second.batch(), StageOptions{AppendTime: -1}); err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
+			t.Errorf("%s: got %v for the second batch, want OUT_OF_ORDER_SEQUENCE_NUMBER", name, err)
+		}
+		at := s.stage(first)
+		if next := s.stage(second); next.BaseOffset != at.EndOffset {
+			t.Errorf("%s: batches are not contiguous: %+v, %+v", name, at, next)
+		}
+		if len(s.p.rejected) > 0 {
+			t.Errorf("%s: rejections were not cleared: %v", name, s.p.rejected)
+		}
+	}
+}
+
+// A producer may restart with a new epoch or at sequence 0. The number of tracked rejections is
+// bounded.
+func TestRejectedBatchAllowsProducerRestart(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	for _, b := range []batchSpec{{producer: 1}, {producer: 2, epoch: 1, seq: 9}} {
+		s.p.RecordRejection(batchSpec{producer: b.producer, seq: 5}.batch())
+		s.stage(b)
+	}
+	for id := range int64(10 * maxRejectedBatches) {
+		s.p.RecordRejection(batchSpec{producer: 100 + id}.batch())
+	}
+	if len(s.p.rejected) != maxRejectedBatches || s.p.findRejected(100) >= 0 {
+		t.Errorf("got %d rejections, want only the latest maxRejectedBatches", len(s.p.rejected))
+	}
+	s.commit(batchSpec{producer: 99 + 10*maxRejectedBatches})
+	if len(s.p.rejected) != maxRejectedBatches-1 {
+		t.Errorf("got %d rejections after a retry, want maxRejectedBatches-1", len(s.p.rejected))
+	}
+}
+
+// A rejection expires if the batch is never retried, because it was abandoned or acknowledged by
+// another leader. Each retry renews it.
+func TestRejectedBatchExpires(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	abandoned, retried := batchSpec{producer: 7, seq: 5}, batchSpec{producer: 8, seq: 5}
+	s.p.RecordRejection(abandoned.batch())
+	now := int64(1_700_000_000_000)
+	for range 4 {
+		s.p.RecordRejection(retried.batch())
+		if s.p.ExpireRejectedBatches(now); now == 1_700_000_000_000 && s.p.findRejected(7) < 0 {
+			t.Error("rejection expired immediately")
+		}
+		now += minProducerExpirationMS / 2
+	}
+	s.stage(batchSpec{producer: 7, seq: 6})
+	if _, err := s.p.Stage(batchSpec{producer: 8, seq: 6}.batch(), StageOptions{AppendTime: -1}); err == nil {
+		t.Error("second batch was accepted while the first is being retried")
+	}
+}
+
+// An expired producer's duplicate is never staged, so its rejection must not block later batches.
+func TestRejectedDuplicateIsNotTracked(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	first, second := batchSpec{producer: 7, seq: 5}, batchSpec{producer: 7, seq: 6}
+	at := s.commit(first)
+	s.advanceClock(1000, 100)
+	s.commit(batchSpec{producer: 8})
+	s.advanceClock(2000, 100)
+	if s.p.producers[7] != nil {
+		t.Fatal("producer did not expire")
+	}
+	s.p.RecordRejection(first.batch())
+	if again := s.stage(first); again.BaseOffset != at.BaseOffset {
+		t.Errorf("original is at %+v, but its duplicate is at %+v", at, again)
+	}
+	s.p.RecordRejection(second.batch())
+	if _, err := s.p.Stage(batchSpec{producer: 7, seq: 7}.batch(), StageOptions{AppendTime: -1}); err == nil {
+		t.Error("third batch was accepted before the second")
+	}
+	s.stage(second)
+}
+
+// Eviction follows staging order, not producer ID.
+func TestRejectedBatchesEvictOldest(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	for id := range int64(2 * maxRejectedBatches) {
+		s.stage(batchSpec{producer: 1000 - id})
+	}
+	s.p.BecomeFollower()
+	if latest := 1000 - int64(2*maxRejectedBatches-1); s.p.findRejected(latest) < 0 || s.p.findRejected(1000) >= 0 {
+		t.Errorf("got rejections %v, want the most recent", s.p.rejected)
+	}
+}
