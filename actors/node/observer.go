@@ -36,7 +36,7 @@ func (n *Node) Observe(ctx context.Context) *Observation { return n.observer.Obs
 func (n *Node) Status() Status { return n.observer.Status() }
 
 // CheckReady returns nil if the node can accept new clients, and the reason otherwise.
-func (n *Node) CheckReady() error { return n.observer.Unready() }
+func (n *Node) CheckReady() error { return n.observer.CheckReady() }
 
 // Health assesses cluster health from local state and the reports of the other nodes.
 func (n *Node) Health(ctx context.Context) health.Cluster { return n.observer.Health(ctx) }

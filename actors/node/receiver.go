@@ -90,7 +90,7 @@ func (n *Node) registerRPCHandlers() {
 	n.replicaMgr.RegisterRPCs(t)
 	n.controller.RegisterRPCs(t)
 	n.observer.RegisterRPCs(t)
-	n.transactions.Answer(t)
+	n.transactions.RegisterRPCs(t)
 	n.shares.RegisterRPCs(t)
 	n.metaSync.Register(t)
 	n.members.RegisterRPCs(t)

@@ -99,7 +99,7 @@ func (n *Node) openCoordinators() error {
 	}
 	n.groups = coordinator.New(kind, options)
 	n.transactions = txnmgr.New(n.nodeCtx, txnmgr.Options{
-		Coordinator: options, Leaders: n.leaders, Settings: n.Setting, Memory: n.config.Memory / txnMemoryDivisor, End: n.endTransactions, Submit: n.Submit,
+		Coordinator: options, Leaders: n.leaders, Settings: n.Setting, Memory: n.config.Memory / txnMemoryDivisor, WriteMarkers: n.endTransactions, Submit: n.Submit,
 	})
 	n.shares = sharemgr.New(n.nodeCtx, sharemgr.Options{Coordinator: options, Groups: n.groups, Leader: n.leaders.LeaderOf, Memory: n.config.Memory / shareStateMemoryDivisor, Client: n.internalClient(), Tracer: n.config.Tracer})
 	return nil

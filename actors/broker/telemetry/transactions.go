@@ -23,7 +23,7 @@ var transactionFamilies = []family{
 		}
 	}},
 	{"troupe_transaction_markers_ms", histogram, "ms", nil, "From the decision that ends a transaction until all its partitions know.", func(r *reading, p *points) {
-		p.spread(r.Transactions.Told, millis)
+		p.spread(r.Transactions.MarkerLatency, millis)
 	}},
 	{"troupe_transaction_markers_waiting", gauge, "{marker}", nil, "Markers that partitions are to get and have not taken yet.", number(func(o *node.Observation) int64 { return o.Transactions.Markers })},
 	{"troupe_partition_last_stable_offset_lag", gauge, "{offset}", ofPartition, "How far the first open transaction of a partition led here is behind the high watermark: what read_committed consumers do not get yet. Folded: the largest.",
@@ -33,5 +33,5 @@ var transactionFamilies = []family{
 	{"troupe_transactional_ids", gauge, "{id}", nil, "Transactional ids that this node coordinates.", number(func(o *node.Observation) int { return o.Transactions.IDs })},
 	{"troupe_transaction_bytes", gauge, "By", nil, "About what they take in memory (bounded by a thirty-second of it).", number(func(o *node.Observation) int64 { return o.Transactions.Bytes })},
 	{"troupe_transaction_unreadable_records_total", counter, "{record}", nil, "Records of __transaction_state that could not be read when transactions were loaded.",
-		number(func(o *node.Observation) int64 { return o.Transactions.Damaged })},
+		number(func(o *node.Observation) int64 { return o.Transactions.CorruptRecords })},
 }

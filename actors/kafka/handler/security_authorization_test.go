@@ -115,7 +115,7 @@ func (c *transacted) DoAll(run TransactionCommand, refuse func(*protocol.Error))
 	return 1
 }
 
-func (c *transacted) Identified() {}
+func (c *transacted) WaitForProducerIDs() {}
 
 // unshared has nothing to share, and keeps nothing.
 type unshared struct{}

@@ -19,13 +19,13 @@ type Transactions interface {
 	Do(id string, run TransactionCommand, refuse func(*protocol.Error))
 	DoLinearizable(id string, run TransactionCommand, refuse func(*protocol.Error))
 	DoAll(run TransactionCommand, refuse func(*protocol.Error)) int
-	// Identified waits until there are producer ids to hand out, or none can be had soon.
-	Identified()
+	// WaitForProducerIDs waits until there are producer ids to hand out, or none can be had soon.
+	WaitForProducerIDs()
 }
 
 // initTransactional has a producer be the one of its transactional id.
 func (c *Call) initTransactional(request *kmsg.InitProducerIDRequest) {
-	c.transactions.Identified()
+	c.transactions.WaitForProducerIDs()
 	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, core *txn.Coordinator) {
 		core.Init(now, request, c.Answer)
 	}, func(err *protocol.Error) {

@@ -91,7 +91,7 @@ func (o *Observer) fetchReport(ctx context.Context, id metadata.NodeID) (r healt
 	if id == o.nodeCtx.ID {
 		short, cancel := o.nodeCtx.Timeout(ctx, observeTimeout)
 		defer cancel()
-		return o.report(short), true
+		return o.buildReport(short), true
 	}
 	r, err := reportRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
 	return r, err == nil
@@ -103,5 +103,5 @@ var reportRPC = rpc.Method[rpc.Empty, health.Report]{Name: "report"}
 func (o *Observer) handleReport(metadata.NodeID, rpc.Empty) (health.Report, error) {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
-	return o.report(ctx), nil
+	return o.buildReport(ctx), nil
 }

@@ -193,6 +193,6 @@ func (o *Observer) readGroups(ctx context.Context) []GroupStats {
 		}
 		groups = append(groups, g)
 	}
-	o.follow(groups)
+	o.recordLag(groups)
 	return groups
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Records that were trimmed are no lag: nobody can read them any more.
-func TestLagBeginsAtTheLogsStart(t *testing.T) {
+// Trimmed records cannot be read, so they do not count as lag.
+func TestLagExcludesTrimmedRecords(t *testing.T) {
 	for _, test := range []struct{ start, end, committed, want int64 }{
 		{0, 10, 4, 6}, {7, 10, 4, 3}, {10, 10, 4, 0}, {0, 10, 12, 0}, {0, 10, 10, 0},
 	} {
@@ -26,30 +26,31 @@ func TestLagBeginsAtTheLogsStart(t *testing.T) {
 	}
 }
 
-// slow is a store whose reads take a millisecond each, by the clock of who waits for them.
-type slow struct {
+// slowStore is a store and runtime in which each read consumes one millisecond of the current
+// timeout.
+type slowStore struct {
 	storage.Store
 	actors.Goroutines
-	left time.Duration
-	over func()
+	remaining time.Duration
+	cancel    func()
 }
 
-func (s *slow) Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+func (s *slowStore) Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
-	s.left, s.over = d, cancel
+	s.remaining, s.cancel = d, cancel
 	return ctx, cancel
 }
 
-func (s *slow) Entries(storage.ReplicaID, uint64, uint64, uint64) ([]*raftpb.Entry, error) {
-	if s.left -= time.Millisecond; s.left <= 0 {
-		s.over()
+func (s *slowStore) Entries(storage.ReplicaID, uint64, uint64, uint64) ([]*raftpb.Entry, error) {
+	if s.remaining -= time.Millisecond; s.remaining <= 0 {
+		s.cancel()
 	}
 	return nil, storage.ErrNotFound
 }
 
-// Who scrapes waits for half a second. Nobody reads for him after that, or passes pile up.
-func TestTimesAreReadForAsLongAsSomebodyWaits(t *testing.T) {
-	disk := &slow{}
+// Reads must stop at the scrape timeout, or successive scrapes would accumulate.
+func TestTimestampReadsStopAtTimeout(t *testing.T) {
+	disk := &slowStore{}
 	nodeCtx := nodectx.New(nodectx.Options{Runtime: disk, Log: slog.New(slog.DiscardHandler)})
 	v := &replica.View{Role: replica.Leader, Log: logreader.Log{HighWatermark: 10}}
 	v.SetSource(logreader.Source{Store: disk, Replica: 1, First: 1, Applied: 1, LastRecordsIndex: 1})
@@ -59,24 +60,24 @@ func TestTimesAreReadForAsLongAsSomebodyWaits(t *testing.T) {
 	}
 	var l timestampCache
 	all := l.logEnds(nodeCtx, func(storage.RaftGroupID) *replica.View { return v }, positions)
-	if disk.left < -10*time.Millisecond || disk.left > 0 {
-		t.Errorf("reading ended %v after it was due", -disk.left)
+	if disk.remaining < -10*time.Millisecond || disk.remaining > 0 {
+		t.Errorf("reads ended %v after the deadline", -disk.remaining)
 	}
 	if last := all[len(all)-1]; !last.Known || last.lag(3) != 7 {
-		t.Errorf("how many records there are takes no reading: %+v", last)
+		t.Errorf("got %+v, want lag 7 without a disk read", last)
 	}
 	nodeCtx.Stop()
-	if l.logEnds(nodeCtx, func(storage.RaftGroupID) *replica.View { return v }, positions); disk.left < timestampReadTimeout {
-		t.Errorf("a node that stops reads for %v", timestampReadTimeout-disk.left)
+	if l.logEnds(nodeCtx, func(storage.RaftGroupID) *replica.View { return v }, positions); disk.remaining < timestampReadTimeout {
+		t.Errorf("stopping node read for %v, want 0", timestampReadTimeout-disk.remaining)
 	}
 }
 
-func TestAFullCacheOfTimesForgetsOne(t *testing.T) {
+func TestTimestampCacheEvictsOneEntry(t *testing.T) {
 	var l timestampCache
 	for i := range int64(maxCachedTimestamps + 5) {
 		l.put(logPosition{1, i}, i)
 		if _, ok := l.get(logPosition{1, i}); !ok || int64(len(l.timestamps)) != min(i+1, maxCachedTimestamps) {
-			t.Fatalf("%d places are known after %d", len(l.timestamps), i+1)
+			t.Fatalf("unexpected cache size %d after %d insertions", len(l.timestamps), i+1)
 		}
 	}
 }

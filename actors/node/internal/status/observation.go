@@ -43,7 +43,7 @@ type Observation struct {
 	GroupBytes       int64 // estimated memory used by groups
 	GroupsUnreadable int64 // records that could not be read when groups were loaded
 
-	Transactions txnmgr.Reading         // coordinated here
+	Transactions txnmgr.Stats           // coordinated here
 	DeadLetters  deadletter.Written     // dead-letter records for locally led partitions
 	Shares       sharepartition.Reading // locally led share-partitions
 
@@ -109,14 +109,14 @@ func (o *Observer) observe() *Observation {
 			obs.NodesUp++
 		}
 	}
-	txns := nodectx.NewCollectorExpecting[txnmgr.Reading](1)
+	txns := nodectx.NewCollectorExpecting[txnmgr.Stats](1)
 	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { txns.Add(o.Transactions.Read(ctx)) })
 	shares := nodectx.NewCollectorExpecting[sharepartition.Reading](1)
 	o.collectAsync(ctx, timestampReadTimeout, func(ctx context.Context) { shares.Add(o.Shares(ctx)) })
 	groups := nodectx.NewCollectorExpecting[GroupStats](1)
 	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { groups.Add(o.readGroups(ctx)...) })
 	obs.Replicas = o.readReplicas(ctx, obs.Image, o.Replicas.All())
-	obs.UnlistedCounters = o.counters.rest(obs.Replicas, obs.Image)
+	obs.UnlistedCounters = o.counters.unlistedCounters(obs.Replicas, obs.Image)
 	obs.Groups = groups.Wait(ctx, o.nodeCtx)
 	if read := txns.Wait(ctx, o.nodeCtx); len(read) > 0 {
 		obs.Transactions = read[0]

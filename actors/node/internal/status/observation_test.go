@@ -29,72 +29,74 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// bare is all that an Observer looks at, with nothing in it.
-type bare struct{ leader clusterinfo.LeaderAndISR }
+// stubDeps implements the Observer's dependencies with empty results.
+type stubDeps struct{ leader clusterinfo.LeaderAndISR }
 
-func (b bare) LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR { return b.leader }
-func (bare) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { return true }
-func (bare) Draining() bool                                          { return false }
-func (bare) Lost() []replicamgr.Loss                                 { return nil }
-func (bare) SnapshotsRestored() int64                                { return 0 }
-func (bare) VoterSets(*replica.Ref) [][]metadata.NodeID              { return nil }
-func (bare) Get(storage.RaftGroupID) *replica.Ref                    { return nil }
-func (bare) All() []*replica.Ref                                     { return nil }
-func (bare) Each(func(*replica.Ref))                                 {}
-func (bare) LocalLevel() diskspace.Level                             { return 0 }
-func (bare) Free() int64                                             { return 0 }
-func (bare) ScrubStats() logmgr.ScrubStats                           { return logmgr.ScrubStats{} }
-func (bare) Queued() (int, int64)                                    { return 0, 0 }
-func (bare) CommitElapsed() time.Duration                            { return 0 }
-func (bare) Read() server.Reading                                    { return server.Reading{} }
+func (b stubDeps) LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR { return b.leader }
+func (stubDeps) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { return true }
+func (stubDeps) Draining() bool                                          { return false }
+func (stubDeps) Lost() []replicamgr.Loss                                 { return nil }
+func (stubDeps) SnapshotsRestored() int64                                { return 0 }
+func (stubDeps) VoterSets(*replica.Ref) [][]metadata.NodeID              { return nil }
+func (stubDeps) Get(storage.RaftGroupID) *replica.Ref                    { return nil }
+func (stubDeps) All() []*replica.Ref                                     { return nil }
+func (stubDeps) Each(func(*replica.Ref))                                 {}
+func (stubDeps) LocalLevel() diskspace.Level                             { return 0 }
+func (stubDeps) Free() int64                                             { return 0 }
+func (stubDeps) ScrubStats() logmgr.ScrubStats                           { return logmgr.ScrubStats{} }
+func (stubDeps) Queued() (int, int64)                                    { return 0, 0 }
+func (stubDeps) CommitElapsed() time.Duration                            { return 0 }
+func (stubDeps) Read() server.Reading                                    { return server.Reading{} }
 
-// slowly tells of transactions when time is up: one of their coordinators does not answer.
-type slowly struct{}
+// slowTxnManager responds only at the deadline, as if one coordinator were unresponsive.
+type slowTxnManager struct{}
 
-func (slowly) Read(ctx context.Context) txnmgr.Reading {
+func (slowTxnManager) Read(ctx context.Context) txnmgr.Stats {
 	<-ctx.Done()
-	return txnmgr.Reading{Committed: 7}
+	return txnmgr.Stats{Committed: 7}
 }
 
-func (slowly) Known(context.Context, []int64) ([]int64, error) { return nil, nil }
+func (slowTxnManager) ProducersWithOpenTxns(context.Context, []int64) ([]int64, error) {
+	return nil, nil
+}
 
-// asked are links on which questions are answered by a function.
-type asked struct {
+// funcTransport serves RPCs with a function.
+type funcTransport struct {
 	transport.Transport
-	answer func(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error)
+	handle func(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error)
 }
 
-func (a asked) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
-	return a.answer(ctx, to, kind, body)
+func (a funcTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
+	return a.handle(ctx, to, kind, body)
 }
-func (asked) Stats() []transport.PeerStats { return nil }
-func (asked) RejectedConnections() uint64  { return 3 }
-func (asked) Up(metadata.NodeID) bool      { return true }
+func (funcTransport) Stats() []transport.PeerStats { return nil }
+func (funcTransport) RejectedConnections() uint64  { return 3 }
+func (funcTransport) Up(metadata.NodeID) bool      { return true }
 
-// paced is a clock on which time-outs are as long as a function says.
-type paced struct {
+// scaledTimeoutRuntime passes each timeout through scale.
+type scaledTimeoutRuntime struct {
 	actors.Goroutines
-	of func(time.Duration) time.Duration
+	scale func(time.Duration) time.Duration
 }
 
-func (p paced) Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	return p.Goroutines.Timeout(parent, p.of(d))
+func (p scaledTimeoutRuntime) Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	return p.Goroutines.Timeout(parent, p.scale(d))
 }
 
-func observer(r actors.Runtime, links transport.Transport, b bare) *Observer {
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: links})
+func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Observer {
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: tr})
 	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets}, coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image})
 	return New(nodeCtx, Options{
-		Leaders: b, ReplicaMgr: b, Replicas: b, Space: b, LogMgr: b, Writer: b, Server: b, Groups: groups, Transactions: slowly{},
+		Leaders: b, ReplicaMgr: b, Replicas: b, Space: b, LogMgr: b, Writer: b, Server: b, Groups: groups, Transactions: slowTxnManager{},
 		DeadLetterStats: func() deadletter.Written { return deadletter.Written{} }, Shares: func(context.Context) sharepartition.Reading { return sharepartition.Reading{} },
 		Quotas: quota.NewKeeper(), ClientMetrics: clientmetrics.NewKeeper(nil, &inflight.Counters{}), Disk: memory.New(), InFlight: &inflight.Counters{}, LastJoinError: func() string { return "" },
 	})
 }
 
-// One coordinator that does not answer hides nothing but itself: what the others said is there
-// before the observation's time is up.
-func TestWhatIsKnownIsShownThoughSomeAreSilent(t *testing.T) {
-	patient := func(d time.Duration) time.Duration {
+// With one unresponsive coordinator, the other results must still arrive before the observation
+// times out.
+func TestObserveIncludesPartialResults(t *testing.T) {
+	scale := func(d time.Duration) time.Duration {
 		if d >= observeTimeout {
 			return time.Hour
 		}
@@ -102,23 +104,23 @@ func TestWhatIsKnownIsShownThoughSomeAreSilent(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	o := observer(paced{of: patient}, asked{}, bare{})
-	if seen := o.Observe(ctx); seen.Transactions.Committed != 7 || ctx.Err() != nil {
-		t.Errorf("%d transactions were committed, want 7; %v", seen.Transactions.Committed, ctx.Err())
+	o := newTestObserver(scaledTimeoutRuntime{scale: scale}, funcTransport{}, stubDeps{})
+	if obs := o.Observe(ctx); obs.Transactions.Committed != 7 || ctx.Err() != nil {
+		t.Errorf("%d transactions were committed, want 7; %v", obs.Transactions.Committed, ctx.Err())
 	}
 }
 
-func TestRefusedPeersAreObserved(t *testing.T) {
-	o := observer(paced{of: func(time.Duration) time.Duration { return time.Millisecond }}, asked{}, bare{})
+func TestObserveCountsRejectedPeers(t *testing.T) {
+	o := newTestObserver(scaledTimeoutRuntime{scale: func(time.Duration) time.Duration { return time.Millisecond }}, funcTransport{}, stubDeps{})
 	if got := o.Observe(t.Context()).RejectedPeerConns; got != 3 {
-		t.Errorf("%d were refused, the links say 3", got)
+		t.Errorf("got %d rejected connections, want 3", got)
 	}
 }
 
-// A node that does not report uses up the time for reports, not that of the questions after it.
-func TestASilentNodeHidesNoWaitingGroup(t *testing.T) {
-	hasty := func(d time.Duration) time.Duration { return d / 4 }
-	o := observer(paced{of: hasty}, asked{answer: func(ctx context.Context, to metadata.NodeID, kind string, _ []byte) ([]byte, error) {
+// An unresponsive node exhausts the report timeout, but not the timeout of the later RPCs.
+func TestSnapshotIncludesBlockedGroupsDespiteUnresponsiveNode(t *testing.T) {
+	scale := func(d time.Duration) time.Duration { return d / 4 }
+	o := newTestObserver(scaledTimeoutRuntime{scale: scale}, funcTransport{handle: func(ctx context.Context, to metadata.NodeID, kind string, _ []byte) ([]byte, error) {
 		switch {
 		case to == 3:
 			<-ctx.Done()
@@ -128,20 +130,20 @@ func TestASilentNodeHidesNoWaitingGroup(t *testing.T) {
 			return metadata.Marshal([]health.BlockedGroup{{RaftGroup: 300, Group: "waits"}})
 		}
 		return nil, context.DeadlineExceeded
-	}}, bare{})
+	}}, stubDeps{})
 	o.nodeCtx.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}, 3: {}}})
 	if p := o.buildSnapshot(t.Context()); len(p.Reports) != 1 || len(p.BlockedGroups) != 1 {
-		t.Errorf("%d nodes report, and %v wait", len(p.Reports), p.BlockedGroups)
+		t.Errorf("got %d reports and blocked groups %v, want one of each", len(p.Reports), p.BlockedGroups)
 	}
 }
 
-// Replicas that learn are never in sync, and lack nowhere.
-func TestOnlyVotersAreWanted(t *testing.T) {
+// Learners are never in the ISR and must not count as missing from it.
+func TestExpectedISRSizeCountsOnlyVoters(t *testing.T) {
 	p := &metadata.Partition{Topic: "t", Index: 2, RaftGroup: 300, Replicas: []metadata.Replica{{Node: 1}, {Node: 2}, {Node: 3}, {Node: 4, Role: metadata.Reader}}}
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{nil, nil, p}}}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{300: {Topic: "t", Partition: 2}}}
 	for _, raftGroup := range []storage.RaftGroupID{metadata.MetaRaftGroup, 300} {
 		if r, ok := newReplicaStats(image, replica.Status{RaftGroup: raftGroup, Members: 4, Voters: 3}); !ok || r.Wanted != 3 {
-			t.Errorf("%s wants %d replicas in sync, 3 vote", r.Topic, r.Wanted)
+			t.Errorf("%s: got expected ISR size %d, want 3", r.Topic, r.Wanted)
 		}
 	}
 }

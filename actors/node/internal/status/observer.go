@@ -84,7 +84,7 @@ type Options struct {
 	Server     Server // may be set later, before any task starts
 	Groups     *coordinator.Host[*group.Coordinator]
 	// Transactions may be set later, before any task starts.
-	Transactions    Transactions
+	Transactions    TxnManager
 	DeadLetterStats func() deadletter.Written
 	Shares          func(context.Context) sharepartition.Reading
 	Quotas          *quota.Keeper
@@ -104,14 +104,14 @@ type Options struct {
 type Observer struct {
 	Options
 	nodeCtx      *nodectx.Node
-	stalls       waits
+	stalls       stallTracker
 	timestamps   timestampCache
 	trends       lagtrend.Keeper // lag history of locally coordinated groups
 	caughtUp     sync.Map        // ids of replicas that have been in sync since the node started
 	outOfService sync.Map        // node ID to its last reported out-of-service replica IDs
 	snapshots    coalescer[health.Snapshot]
 	observations coalescer[*Observation]
-	counters     tally // accessed only by the observation in progress
+	counters     counterHistory // accessed only by the observation in progress
 }
 
 // New returns an Observer for the node.
@@ -127,6 +127,6 @@ func (o *Observer) RegisterRPCs(t *rpc.Registry) {
 	quarantinedRPC.HandleInGoroutine(t, o.handleQuarantined)
 	blockedGroupsRPC.HandleInGoroutine(t, o.handleBlockedGroups)
 	knownProducersRPC.HandleInGoroutine(t, o.handleKnownProducers)
-	throttledQuestion.HandleInGoroutine(t, o.throttledAsked)
-	trendsQuestion.HandleInGoroutine(t, o.trendsAsked)
+	throttledRPC.HandleInGoroutine(t, o.handleThrottled)
+	trendsRPC.HandleInGoroutine(t, o.handleTrends)
 }

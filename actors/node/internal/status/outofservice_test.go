@@ -12,32 +12,32 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// A whole report is asked for only of a node that does not know the smaller question: not of one
-// that is too busy to answer it.
-func TestWhoIsOutOfServiceIsAskedCheaply(t *testing.T) {
+// The full report is requested only from a node that does not support quarantinedRPC, not from an
+// overloaded node.
+func TestFetchQuarantinedFallsBackOnlyForOlderVersion(t *testing.T) {
 	out := []health.Quarantined{{RaftGroup: 7, Replica: 70}}
 	for name, c := range map[string]struct {
-		refusal error
-		asked   []string
-		known   bool
+		err      error
+		wantRPCs []string
+		known    bool
 	}{
 		"this build":     {nil, []string{"quarantined"}, true},
 		"an older build": {&transport.RemoteError{Text: "unknown"}, []string{"quarantined", "report"}, true},
-		"busy":           {errors.New("too late"), []string{"quarantined"}, false},
+		"busy":           {errors.New("timeout"), []string{"quarantined"}, false},
 	} {
-		var questions []string
-		o := observer(actors.Goroutines{}, asked{answer: func(_ context.Context, _ metadata.NodeID, kind string, _ []byte) ([]byte, error) {
-			switch questions = append(questions, kind); {
+		var rpcs []string
+		o := newTestObserver(actors.Goroutines{}, funcTransport{handle: func(_ context.Context, _ metadata.NodeID, kind string, _ []byte) ([]byte, error) {
+			switch rpcs = append(rpcs, kind); {
 			case kind == "report":
 				return metadata.Marshal(health.Report{Quarantined: out})
-			case c.refusal != nil:
-				return nil, c.refusal
+			case c.err != nil:
+				return nil, c.err
 			}
 			return metadata.Marshal(out)
-		}}, bare{})
+		}}, stubDeps{})
 		got, known := o.fetchQuarantined(t.Context(), 2)
-		if known != c.known || known && (len(got) != 1 || got[0].Replica != 70) || !slices.Equal(questions, c.asked) {
-			t.Errorf("%s: asked for %v, and told %v, %v", name, questions, got, known)
+		if known != c.known || known && (len(got) != 1 || got[0].Replica != 70) || !slices.Equal(rpcs, c.wantRPCs) {
+			t.Errorf("%s: unexpected RPCs %v or result %v, %v", name, rpcs, got, known)
 		}
 	}
 }

@@ -71,7 +71,7 @@ var knownProducersRPC = rpc.Method[[]int64, []int64]{Name: "producers"}
 func (o *Observer) handleKnownProducers(_ metadata.NodeID, producers []int64) ([]int64, error) {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
-	return o.Transactions.Known(ctx, producers)
+	return o.Transactions.ProducersWithOpenTxns(ctx, producers)
 }
 
 // coordinatedProducers returns the producers of overdue transactions that a coordinator knows. A

@@ -10,28 +10,29 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Status is how a node is, for health checks and people.
+// Status summarizes the local node for health checks and operators.
 type Status struct {
 	Node       metadata.NodeID `json:"Node"`
 	ClusterID  string          `json:"ClusterID"`
 	MetaLeader metadata.NodeID `json:"MetaLeader"` // -1 if unknown
-	Replicas   int             `json:"Replicas"`   // that run here, __meta's included
-	Leaders    int             `json:"Leaders"`    // of them
-	Leaderless int             `json:"Leaderless"` // replicas here that know no leader
-	// of those: others are up that make a majority, so that this node could know one
-	Astray int `json:"Astray"`
-	// voting replicas here that have not been in sync since the node started
+	Replicas   int             `json:"Replicas"`   // running replicas, including the metadata replica
+	Leaders    int             `json:"Leaders"`    // running replicas that are leaders
+	Leaderless int             `json:"Leaderless"` // local replicas without a known leader
+	// LeaderlessWithQuorum counts the leaderless replicas for which a majority of the voters is
+	// available.
+	LeaderlessWithQuorum int `json:"Astray"`
+	// Local voters that have not been in sync since the node started.
 	Behind      int               `json:"Behind"`
-	Quarantined int64             `json:"Quarantined"` // replicas here that are out of service
-	Restored    int64             `json:"Restored"`    // times a replica here caught up by a snapshot since the start
+	Quarantined int64             `json:"Quarantined"` // out-of-service local replicas
+	Restored    int64             `json:"Restored"`    // snapshots installed since startup
 	Draining    bool              `json:"Draining"`
-	Disk        string            `json:"Disk"`     // ample, low (writes are refused) or full
+	Disk        string            `json:"Disk"`     // ample, low (writes are rejected) or full
 	DiskFree    int64             `json:"DiskFree"` // bytes
-	InFlight    inflight.Snapshot `json:"InFlight"` // all at zero if no client wants anything
-	Joined      bool              `json:"Joined"`   // a member that serves clients
+	InFlight    inflight.Snapshot `json:"InFlight"` // all zero when no client request is active
+	Joined      bool              `json:"Joined"`   // the node is registered and serves clients
 }
 
-// Status tells how the node is.
+// Status returns the status of the local node.
 func (o *Observer) Status() Status {
 	s := Status{
 		Node:        o.nodeCtx.ID,
@@ -53,10 +54,10 @@ func (o *Observer) Status() Status {
 		}
 		if v.Leader == 0 {
 			s.Leaderless++
-			if o.missing(image.RaftGroup(r.RaftGroup)) == "" {
-				s.Astray++
+			if o.describeMissingQuorum(image.RaftGroup(r.RaftGroup)) == "" {
+				s.LeaderlessWithQuorum++
 			}
-		} else if o.behind(r, v) {
+		} else if o.isCatchingUp(r, v) {
 			s.Behind++
 		}
 	})
@@ -68,14 +69,13 @@ func (o *Observer) Status() Status {
 	return s
 }
 
-// behind reports whether a replica that votes has yet to catch up, by its leader's own word. One
-// that has once been in sync stays counted: that a busy node's replicas fall back for a moment is
-// no reason to turn clients away.
-func (o *Observer) behind(r *replica.Ref, v *replica.View) bool {
+// isCatchingUp reports whether a voter has not been in its leader's ISR since startup. Later lag is
+// ignored, so that brief lag under load does not affect readiness.
+func (o *Observer) isCatchingUp(r *replica.Ref, v *replica.View) bool {
 	if v.Role == replica.Leader || v.Role == replica.Learner {
 		return false
 	}
-	if _, caught := o.caughtUp.Load(r.Replica); caught {
+	if _, ok := o.caughtUp.Load(r.Replica); ok {
 		return false
 	}
 	if !o.Leaders.InSync(r.RaftGroup, r.Replica) {
@@ -85,13 +85,13 @@ func (o *Observer) behind(r *replica.Ref, v *replica.View) bool {
 	return false
 }
 
-// Unready tells why the node should not get new clients now, nil if it should. That a partition has
-// no majority is no reason: it is no better elsewhere, and the node serves the others.
-func (o *Observer) Unready() error {
+// CheckReady returns nil if the node can accept new clients, and the reason otherwise. A partition
+// without quorum does not affect readiness, because no other node can serve it either.
+func (o *Observer) CheckReady() error {
 	s := o.Status()
 	switch {
 	case s.Draining:
-		return errors.New("draining: leaderships are being handed over")
+		return errors.New("draining: transferring leaderships")
 	case !s.Joined && o.LastJoinError() != "":
 		return fmt.Errorf("not a member of the cluster yet: %s", o.LastJoinError())
 	case !s.Joined:
@@ -100,22 +100,22 @@ func (o *Observer) Unready() error {
 		return nodectx.ErrFenced
 	case s.MetaLeader < 0:
 		return errors.New("the metadata has no leader")
-	case s.Astray > 0:
-		return fmt.Errorf("%d of %d replicas here know no leader, though a majority is up", s.Astray, s.Replicas)
+	case s.LeaderlessWithQuorum > 0:
+		return fmt.Errorf("%d of %d local replicas know no leader, although a majority is up", s.LeaderlessWithQuorum, s.Replicas)
 	case s.Behind > 0:
-		return fmt.Errorf("%d of %d replicas here have yet to catch up with their leaders", s.Behind, s.Replicas)
+		return fmt.Errorf("%d of %d local replicas have yet to catch up with their leaders", s.Behind, s.Replicas)
 	}
 	return nil
 }
 
-// Digest is what one replica holds, to be compared between the nodes.
+// Digest summarizes a replica's log for comparison between nodes.
 type Digest struct {
 	RaftGroup     uint64 `json:"shard"`
 	Replica       uint64 `json:"replica"`
 	Applied       uint64 `json:"applied"`
 	LogStart      int64  `json:"log_start"`
 	HighWatermark int64  `json:"high_watermark"`
-	// SHA-256 over index, term and data of every committed entry kept
+	// Hash is the SHA-256 of the index, term and data of every retained committed entry.
 	Hash string `json:"hash"`
 }
 

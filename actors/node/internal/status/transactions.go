@@ -13,27 +13,28 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Transactions are those that this node coordinates.
-type Transactions interface {
-	Read(context.Context) txnmgr.Reading
-	// Known returns those producers that have a transaction which is not over, or an error if not all
-	// coordinators could say.
-	Known(context.Context, []int64) ([]int64, error)
+// TxnManager provides the state of locally coordinated transactions.
+type TxnManager interface {
+	Read(context.Context) txnmgr.Stats
+	// ProducersWithOpenTxns returns the given producers that have an incomplete transaction. It
+	// fails unless all coordinators respond.
+	ProducersWithOpenTxns(context.Context, []int64) ([]int64, error)
 }
 
-// heldAfter is how long a transaction may be open before it is named: consumers that read what is
-// committed wait behind it.
-const heldAfter = 30 * time.Second
+// longTxnThreshold is the age at which an open transaction is reported as blocking read_committed
+// consumers.
+const longTxnThreshold = 30 * time.Second
 
-// held tells which transactions of this node's hold partitions back for long.
-func (o *Observer) held(ctx context.Context) (all []health.Blocker) {
+// blockingTxns returns the locally coordinated transactions that have blocked consumers for a long
+// time.
+func (o *Observer) blockingTxns(ctx context.Context) (all []health.Blocker) {
 	now := o.nodeCtx.Now().UnixMilli()
 	for _, t := range o.Transactions.Read(ctx).Oldest {
 		ms := now - t.Began
-		if ms < health.StallThresholdMS || t.Until != 0 && ms < heldAfter.Milliseconds() || len(t.Topics) == 0 {
+		if ms < health.StallThresholdMS || t.Until != 0 && ms < longTxnThreshold.Milliseconds() || len(t.Topics) == 0 {
 			continue
 		}
-		h := health.Blocker{MS: ms, Reason: holds(t, now), RaftGroups: raftGroupsOf(o.nodeCtx.Image(), t.Topics)}
+		h := health.Blocker{MS: ms, Reason: blockingTxnReason(t, now), RaftGroups: raftGroupsOf(o.nodeCtx.Image(), t.Topics)}
 		if len(h.RaftGroups) > 0 {
 			h.RaftGroup = h.RaftGroups[0]
 		}
@@ -42,14 +43,16 @@ func (o *Observer) held(ctx context.Context) (all []health.Blocker) {
 	return all
 }
 
-// namedMost is how many partitions of a transaction are named, and looked at for groups that wait.
-const namedMost = 10
+// maxListedPartitions is the number of a transaction's partitions that are listed and checked for
+// blocked groups.
+const maxListedPartitions = 10
 
-// shardsOf are the first partitions of a transaction that are there.
+// raftGroupsOf returns the Raft groups of up to maxListedPartitions existing partitions of a
+// transaction.
 func raftGroupsOf(image *metadata.Image, topics []txn.Topic) (all []storage.RaftGroupID) {
 	for _, t := range topics {
 		for _, n := range t.Partitions {
-			if p := image.Partition(t.Name, n); p != nil && len(all) < namedMost {
+			if p := image.Partition(t.Name, n); p != nil && len(all) < maxListedPartitions {
 				all = append(all, p.RaftGroup)
 			}
 		}
@@ -57,13 +60,13 @@ func raftGroupsOf(image *metadata.Image, topics []txn.Topic) (all []storage.Raft
 	return all
 }
 
-// placesOf names the partitions of a transaction.
-func placesOf(topics []txn.Topic) string {
+// formatPartitions returns a truncated list of a transaction's partition names.
+func formatPartitions(topics []txn.Topic) string {
 	var names []string
 	more := 0
 	for _, t := range topics {
 		for _, n := range t.Partitions {
-			if len(names) < namedMost {
+			if len(names) < maxListedPartitions {
 				names = append(names, fmt.Sprintf("%s-%d", t.Name, n))
 			} else {
 				more++
@@ -71,17 +74,18 @@ func placesOf(topics []txn.Topic) string {
 		}
 	}
 	if more > 0 {
-		return fmt.Sprintf("%s and %d others", strings.Join(names, ", "), more)
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
 	}
 	return strings.Join(names, ", ")
 }
 
-// holds says of a transaction who holds back what, and what ends that.
-func holds(t txn.Open, now int64) string {
-	what := fmt.Sprintf("transaction of %q (producer %d, epoch %d) in %s", t.TransactionalID, t.ProducerID, t.ProducerEpoch, placesOf(t.Topics))
+// blockingTxnReason describes a blocking transaction and the ways in which it can end.
+func blockingTxnReason(t txn.Open, now int64) string {
+	subject := fmt.Sprintf("transaction of %q (producer %d, epoch %d) in %s", t.TransactionalID, t.ProducerID, t.ProducerEpoch, formatPartitions(t.Topics))
 	if t.Until == 0 {
-		return what + " is decided (" + t.State + "), and a partition's leader has yet to take the marker: it is sent until one does"
+		return subject + " is decided (" + t.State + "), but a partition leader has not committed its marker yet; retrying"
 	}
 	remaining := time.Duration(max(t.Until-now, 0)) * time.Millisecond
-	return fmt.Sprintf("%s is open, and read_committed consumers wait behind it: its producer ends it, or else its time-out in %s, or `troupe txn abort`", what, remaining.Round(time.Second))
+	return fmt.Sprintf("%s is open and blocks read_committed consumers until its producer ends it, it times "+
+		"out in %s, or you run `troupe txn abort`", subject, remaining.Round(time.Second))
 }

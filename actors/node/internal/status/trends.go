@@ -9,48 +9,48 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// trendsQuestion asks a node how far groups that it coordinates were behind.
-var trendsQuestion = rpc.Method[[]lagtrend.Group, []lagtrend.Series]{Name: "trends"}
+// trendsRPC returns the lag history of groups coordinated by the receiver.
+var trendsRPC = rpc.Method[[]lagtrend.Group, []lagtrend.Series]{Name: "trends"}
 
-// follow remembers how far groups are behind, as often as somebody measures this node. Those of
-// which not every partition was measured would seem to catch up.
-func (o *Observer) follow(groups []GroupStats) {
+// recordLag records each group's total lag on every observation. It skips partially measured
+// groups, which would appear to be catching up.
+func (o *Observer) recordLag(groups []GroupStats) {
 	now := o.nodeCtx.Now()
 	for i := range groups {
 		g := &groups[i]
 		if len(g.Lags) == 0 || len(g.Lags) < g.CommittedOffsets {
 			continue
 		}
-		var behind int64
+		var lag int64
 		partitions := make([]string, 0, len(g.Lags))
 		for _, l := range g.Lags {
-			behind += l.Records
+			lag += l.Records
 			partitions = append(partitions, l.Topic+"-"+strconv.Itoa(int(l.Partition)))
 		}
-		o.trends.Add(lagtrend.Of(g.Group, partitions), now, behind)
+		o.trends.Add(lagtrend.Of(g.Group, partitions), now, lag)
 	}
 }
 
-func (o *Observer) trendsAsked(_ metadata.NodeID, of []lagtrend.Group) ([]lagtrend.Series, error) {
-	all := make([]lagtrend.Series, len(of))
-	for i, g := range of {
+func (o *Observer) handleTrends(_ metadata.NodeID, groups []lagtrend.Group) ([]lagtrend.Series, error) {
+	all := make([]lagtrend.Series, len(groups))
+	for i, g := range groups {
 		all[i] = o.trends.Read(g)
 	}
 	return all, nil
 }
 
-// Trends returns how far groups were behind by what their coordinator remembers, a series for
-// each; none if it does not say.
-func (o *Observer) Trends(ctx context.Context, coordinator metadata.NodeID, of []lagtrend.Group) []lagtrend.Series {
+// Trends returns one lag series per group from their coordinator, or nil if it does not respond.
+func (o *Observer) Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series {
 	var all []lagtrend.Series
 	if coordinator == o.nodeCtx.ID {
-		all, _ = o.trendsAsked(coordinator, of)
+		all, _ = o.handleTrends(coordinator, groups)
 	} else if o.nodeCtx.Alive(coordinator) {
 		ctx, cancel := o.nodeCtx.Timeout(ctx, observeTimeout)
 		defer cancel()
-		all, _ = trendsQuestion.Call(ctx, o.nodeCtx.Transport, coordinator, of) // an older build does not know
+		// older versions reject the RPC
+		all, _ = trendsRPC.Call(ctx, o.nodeCtx.Transport, coordinator, groups)
 	}
-	if len(all) != len(of) {
+	if len(all) != len(groups) {
 		return nil
 	}
 	return all

@@ -15,31 +15,31 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Questions for the coordinator of a transaction, which are answered with Kafka's code: whether one
-// partition belongs to it, and to have several do.
+// joinRPC adds or verifies one partition of a transaction, and joinBatchRPC adds several. Both
+// return a Kafka error code.
 var (
-	joinQuestion  = rpc.Method[txn.Join, int16]{Name: "join"}
-	joinsQuestion = rpc.Method[txn.Joins, int16]{Name: "joins"}
+	joinRPC      = rpc.Method[txn.Join, int16]{Name: "join"}
+	joinBatchRPC = rpc.Method[txn.Joins, int16]{Name: "joins"}
 )
 
-// How long the coordinator is asked again if it moves or does not answer: about an election. Who
-// produces waits for it, and so do its other requests.
+// Requests to a moving or unresponsive coordinator are retried for about one election. The
+// producer's requests wait during that time.
 const (
-	joinWithin = 5 * time.Second
-	joinAgain  = 20 * time.Millisecond // at first, and at most sixteen times as long
+	joinTimeout        = 5 * time.Second
+	initialJoinBackoff = 20 * time.Millisecond // doubles up to 16 times this value
 )
 
-// answerJoins answers nodes that lead partitions.
-func (t *Transactions) answerJoins(table *rpc.Registry) {
-	joinQuestion.HandleAsync(table, func(_ metadata.NodeID, j txn.Join, reply func(int16, error)) {
-		t.joinHere([]joining{{Join: j}}, byCode(reply))
+// registerJoinRPCs registers the handlers for joins from partition leaders.
+func (t *Manager) registerJoinRPCs(table *rpc.Registry) {
+	joinRPC.HandleAsync(table, func(_ metadata.NodeID, j txn.Join, reply func(int16, error)) {
+		t.joinLocal([]pendingJoin{{Join: j}}, replyWithCode(reply))
 	})
-	joinsQuestion.HandleAsync(table, func(_ metadata.NodeID, j txn.Joins, reply func(int16, error)) {
-		t.joinsHere(j, byCode(reply))
+	joinBatchRPC.HandleAsync(table, func(_ metadata.NodeID, j txn.Joins, reply func(int16, error)) {
+		t.joinBatchLocal(j, replyWithCode(reply))
 	})
 }
 
-func byCode(reply func(int16, error)) func(*kerr.Error) {
+func replyWithCode(reply func(int16, error)) func(*kerr.Error) {
 	return func(err *kerr.Error) {
 		if err != nil {
 			reply(err.Code, nil)
@@ -49,23 +49,23 @@ func byCode(reply func(int16, error)) func(*kerr.Error) {
 	}
 }
 
-// joinHere asks the coordinator on this node.
-func (t *Transactions) joinHere(all []joining, done func(*kerr.Error)) {
+// joinLocal submits joins to the local coordinator.
+func (t *Manager) joinLocal(all []pendingJoin, done func(*kerr.Error)) {
 	if len(all) > 1 {
-		t.joinsHere(together(all), done)
+		t.joinBatchLocal(mergeJoins(all), done)
 		return
 	}
 	t.Do(all[0].TransactionalID, func(now int64, c *txn.Coordinator) { c.Join(now, all[0].Join, done) },
 		func(err *protocol.Error) { done(err.Kafka) })
 }
 
-func (t *Transactions) joinsHere(j txn.Joins, done func(*kerr.Error)) {
+func (t *Manager) joinBatchLocal(j txn.Joins, done func(*kerr.Error)) {
 	t.Do(j.TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinAll(now, j, done) },
 		func(err *protocol.Error) { done(err.Kafka) })
 }
 
-// together is what joins of one transaction ask for.
-func together(all []joining) txn.Joins {
+// mergeJoins combines the joins of one transaction into one request.
+func mergeJoins(all []pendingJoin) txn.Joins {
 	j := all[0]
 	out := txn.Joins{TransactionalID: j.TransactionalID, ProducerID: j.ProducerID, ProducerEpoch: j.ProducerEpoch, Topics: map[string][]int32{}}
 	for _, j := range all {
@@ -75,73 +75,75 @@ func together(all []joining) txn.Joins {
 	return out
 }
 
-// Join asks the coordinator of a transaction, wherever it is, for a partition that this node leads;
-// see txn.Join. done is called once, on any goroutine; Join does not block.
-func (t *Transactions) Join(j txn.Join, done func(*protocol.Error)) {
-	one := joining{j, func(err *kerr.Error) { done(refusal(j, err)) }}
-	if j.VerifyOnly { // nothing is written, and each has an answer of its own
-		t.ask([]joining{one}, one.done)
+// Join adds a locally led partition to a transaction, or verifies it, at the coordinator on any
+// node; see txn.Join. It does not block, and calls done exactly once on any goroutine.
+func (t *Manager) Join(j txn.Join, done func(*protocol.Error)) {
+	pending := pendingJoin{j, func(err *kerr.Error) { done(joinError(j, err)) }}
+	if j.VerifyOnly { // not batched: it writes nothing and needs a per-partition result
+		t.sendJoins([]pendingJoin{pending}, pending.done)
 		return
 	}
-	t.joins.join(one)
+	t.joins.join(pending)
 }
 
-// ask asks for partitions of one transaction until there is an answer that stands.
-func (t *Transactions) ask(all []joining, done func(*kerr.Error)) {
-	t.tryJoin(all, t.here.Now().Add(joinWithin), joinAgain, done)
+// sendJoins sends the joins of one transaction and retries coordinator errors for up to
+// joinTimeout.
+func (t *Manager) sendJoins(all []pendingJoin, done func(*kerr.Error)) {
+	t.tryJoin(all, t.nodeCtx.Now().Add(joinTimeout), initialJoinBackoff, done)
 }
 
-func (t *Transactions) tryJoin(all []joining, until time.Time, pause time.Duration, done func(*kerr.Error)) {
-	outcome := func(err *kerr.Error) {
-		if !movable(err) || t.here.Stopped() || !t.here.Now().Add(pause).Before(until) {
+func (t *Manager) tryJoin(all []pendingJoin, deadline time.Time, backoff time.Duration, done func(*kerr.Error)) {
+	onResult := func(err *kerr.Error) {
+		if !isRetriable(err) || t.nodeCtx.Stopped() || !t.nodeCtx.Now().Add(backoff).Before(deadline) {
 			done(err)
 			return
 		}
-		t.here.After(pause, func() { t.tryJoin(all, until, min(2*pause, 16*joinAgain), done) })
+		t.nodeCtx.After(backoff, func() { t.tryJoin(all, deadline, min(2*backoff, 16*initialJoinBackoff), done) })
 	}
 	p := t.coordinatorOf(all[0].TransactionalID)
 	if p == nil {
-		outcome(kerr.CoordinatorNotAvailable)
+		onResult(kerr.CoordinatorNotAvailable)
 		return
 	}
 	switch l := t.Leaders.LeaderOf(p.RaftGroup); {
 	case !l.Known:
-		outcome(kerr.CoordinatorNotAvailable)
-	case l.Node == t.here.ID:
-		t.joinHere(all, outcome)
-	case !t.here.StartTask(func() { outcome(t.askAt(l.Node, all, until)) }):
+		onResult(kerr.CoordinatorNotAvailable)
+	case l.Node == t.nodeCtx.ID:
+		t.joinLocal(all, onResult)
+	case !t.nodeCtx.StartTask(func() { onResult(t.joinRemote(l.Node, all, deadline)) }):
 		done(kerr.CoordinatorNotAvailable)
 	}
 }
 
-// askAt asks the coordinator on another node.
-func (t *Transactions) askAt(at metadata.NodeID, all []joining, until time.Time) *kerr.Error {
-	ctx, cancel := t.here.Timeout(t.here.Context, until.Sub(t.here.Now()))
+// joinRemote sends joins to the coordinator on another node.
+func (t *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline time.Time) *kerr.Error {
+	ctx, cancel := t.nodeCtx.Timeout(t.nodeCtx.Context, deadline.Sub(t.nodeCtx.Now()))
 	defer cancel()
 	code, err := int16(0), error(nil)
 	if len(all) == 1 {
-		code, err = joinQuestion.Call(ctx, t.here.Transport, at, all[0].Join)
+		code, err = joinRPC.Call(ctx, t.nodeCtx.Transport, node, all[0].Join)
 	} else {
-		code, err = joinsQuestion.Call(ctx, t.here.Transport, at, together(all))
+		code, err = joinBatchRPC.Call(ctx, t.nodeCtx.Transport, node, mergeJoins(all))
 	}
 	if older := new(transport.RemoteError); len(all) > 1 && errors.As(err, &older) {
-		return t.askEach(at, all, until)
+		return t.joinRemoteIndividually(node, all, deadline)
 	}
 	if err != nil {
-		t.here.Log.Debug("the coordinator of a transaction could not be asked", "node", at, "transactional_id", all[0].TransactionalID, "error", err)
+		t.nodeCtx.Log.Debug("transaction coordinator RPC failed", "node", node, "transactional_id", all[0].TransactionalID, "error", err)
 		return kerr.CoordinatorNotAvailable
 	}
 	return kerr.TypedErrorForCode(code)
 }
 
-// askEach asks for one partition at a time a node whose build knows no other way.
-func (t *Transactions) askEach(at metadata.NodeID, all []joining, until time.Time) *kerr.Error {
+// joinRemoteIndividually sends one RPC per partition, for older versions without joinBatchRPC. It
+// returns the first error.
+func (t *Manager) joinRemoteIndividually(node metadata.NodeID, all []pendingJoin, deadline time.Time) *kerr.Error {
 	errs := make([]*kerr.Error, len(all))
-	asks := make([]func(), len(all))
+	calls := make([]func(), len(all))
 	for i := range all {
-		asks[i] = func() { errs[i] = t.askAt(at, all[i:i+1], until) }
+		calls[i] = func() { errs[i] = t.joinRemote(node, all[i:i+1], deadline) }
 	}
-	actors.RunConcurrently(t.here.Runtime, asks...)
+	actors.RunConcurrently(t.nodeCtx.Runtime, calls...)
 	first := slices.IndexFunc(errs, func(err *kerr.Error) bool { return err != nil })
 	if first < 0 {
 		return nil
@@ -149,15 +151,16 @@ func (t *Transactions) askEach(at metadata.NodeID, all []joining, until time.Tim
 	return errs[first]
 }
 
-// movable reports whether another coordinator, or the same one later, may say something else.
-func movable(err *kerr.Error) bool {
+// isRetriable reports whether the error indicates a moving, loading or unavailable coordinator.
+func isRetriable(err *kerr.Error) bool {
 	return err == kerr.NotCoordinator || err == kerr.CoordinatorNotAvailable || err == kerr.CoordinatorLoadInProgress
 }
 
-func refusal(j txn.Join, err *kerr.Error) *protocol.Error {
+func joinError(j txn.Join, err *kerr.Error) *protocol.Error {
 	if err == nil {
 		return nil
 	}
-	return protocol.Errorf(err, "the coordinator of transactional id %q does not have %s/%d in the transaction of producer %d, epoch %d: %s",
+	return protocol.Errorf(err, "the coordinator of transactional ID %q did not confirm %s/%d as part of the "+
+		"transaction of producer %d, epoch %d: %s",
 		j.TransactionalID, j.Topic, j.Partition, j.ProducerID, j.ProducerEpoch, err.Description)
 }

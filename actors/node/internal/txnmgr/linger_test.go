@@ -33,7 +33,7 @@ func TestMarkerLingerBatchesRequests(t *testing.T) {
 	for linger, want := range map[time.Duration]int64{0: transactions, 48 * time.Millisecond: transactions / 10} {
 		synctest.Test(t, func(t *testing.T) {
 			w, requests := newLingerSender(t, linger)
-			w.sender.over = func(e *ending) {
+			w.markerSender.onComplete = func(e *pendingTxn) {
 				if d := time.Since(time.UnixMilli(e.Decided)); d > linger {
 					t.Errorf("linger %v: transaction %d completed after %v", linger, e.ProducerID, d)
 				}
@@ -42,7 +42,7 @@ func TestMarkerLingerBatchesRequests(t *testing.T) {
 			for i := range int64(transactions) {
 				e := transaction(i, 0)
 				e.Decided = (<-time.After(interval)).UnixMilli()
-				w.end(e)
+				w.sendMarkers(e)
 			}
 			for range transactions {
 				w.await(t)
@@ -59,14 +59,14 @@ func TestMarkerLingerDropsMarkersAfterLeadershipLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, requests := newLingerSender(t, 50*time.Millisecond)
 		var deposed atomic.Bool
-		w.ours = func(*ending) bool { return !deposed.Load() }
-		w.end(transaction(1, 0))
+		w.isCoordinator = func(*pendingTxn) bool { return !deposed.Load() }
+		w.sendMarkers(transaction(1, 0))
 		deposed.Store(true)
 		<-time.After(w.linger)
 		synctest.Wait()
-		if requests.Load() != 0 || w.unsent != 0 || len(w.ends) != 0 || len(w.over) != 0 {
+		if requests.Load() != 0 || w.unsent != 0 || len(w.inFlight) != 0 || len(w.over) != 0 {
 			t.Errorf("got %d requests, %d unsent markers, %d pending and %d completed transactions; want 0",
-				requests.Load(), w.unsent, len(w.ends), len(w.over))
+				requests.Load(), w.unsent, len(w.inFlight), len(w.over))
 		}
 	})
 }

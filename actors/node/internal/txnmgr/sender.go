@@ -18,348 +18,351 @@ import (
 )
 
 const (
-	mostMarkers = 2000 // in one question
-	mostAsks    = 8    // questions under way in one lane
-	// markersWithin is how long a node may take to answer one. What it may still write then is sent
-	// again.
-	markersWithin = 30 * time.Second
-	// markerAgain is how soon a marker is sent again, at first; every time twice as late, up to
-	// markerLatest.
-	markerAgain  = 10 * time.Millisecond
-	markerLatest = time.Second
+	maxMarkersPerRPC = 2000 // batch size limit
+	maxRPCsPerQueue  = 8    // concurrent RPCs per markerQueue
+	// markerRPCTimeout is the timeout of one marker RPC. Its markers are then retried, although
+	// they may still be written.
+	markerRPCTimeout = 30 * time.Second
+	// The retry delay starts at initialMarkerBackoff and doubles up to maxMarkerBackoff.
+	initialMarkerBackoff = 10 * time.Millisecond
+	maxMarkerBackoff     = time.Second
 )
 
-// ending is a transaction whose partitions are told.
-type ending struct {
+// pendingTxn is a decided transaction whose markers are being written.
+type pendingTxn struct {
 	*txn.Ending
-	by    *metadata.Partition // of __transaction_state
-	epoch int32               // in which that decided
-	left  int                 // markers that are not committed, by sender.mu
-	// told is what the core is told once they are: a core that was loaded since, in the same epoch,
-	// has one of its own. By sender.mu
-	told *txn.Ending
+	statePartition *metadata.Partition // of __transaction_state
+	epoch          int32               // coordinator epoch of the decision
+	remaining      int                 // uncommitted markers; guarded by markerSender.mu
+	// latest is passed to the coordinator on completion. A coordinator reloaded in the same epoch
+	// supplies its own value. It is guarded by markerSender.mu.
+	latest *txn.Ending
 }
 
-// same reports whether another core handed out the same ending.
-func (e *ending) same(o *ending) bool {
+// isSameDecision reports whether o is the same decision, reissued by a reloaded coordinator.
+func (e *pendingTxn) isSameDecision(o *pendingTxn) bool {
 	return o != nil && e.epoch == o.epoch && e.ProducerID == o.ProducerID && e.ProducerEpoch == o.ProducerEpoch && e.Decided == o.Decided
 }
 
-// place is a partition of a transaction, marker one that is to learn of its end.
+// markerTarget is one partition of a transaction, and marker adds its retry state.
 type (
-	place struct {
-		of        *ending
+	markerTarget struct {
+		pending   *pendingTxn
 		topic     string
 		partition int32
 	}
 	marker struct {
-		place
-		pause time.Duration // before it is sent again
+		markerTarget
+		backoff time.Duration // delay before the next retry
 	}
 )
 
-// lane is what goes one way: what is for one node, and has been sent about as often. A marker that
-// takes long is waited for longer each time, else one whose majority is far away would never be
-// seen committed. On a way of its own it holds back none that is new.
+// markerQueue holds the markers with the same destination and backoff. A marker's timeout grows
+// with each retry, or a high-latency quorum would never commit it in time. Separate queues prevent
+// slow retries from delaying new markers.
 type (
-	lane struct {
+	markerQueue struct {
 		waiting []marker
-		asks    int
+		workers int
 	}
-	way struct {
-		node  metadata.NodeID
-		pause time.Duration // of its markers
+	queueKey struct {
+		node    metadata.NodeID
+		backoff time.Duration // shared by all markers in the queue
 	}
 )
 
-// sender has markers written, on all nodes.
-type sender struct {
-	here    *nodectx.Node
-	leaders Leaderships
-	write   func(ctx context.Context, at metadata.NodeID, endings []txnmarker.Request) ([]txnmarker.Failure, error)
-	// refresh returns when this node's image is as new as the metadata was when it was called.
+// markerSender sends transaction markers to partition leaders and retries until they are committed.
+type markerSender struct {
+	nodeCtx *nodectx.Node
+	leaders LeaderTracker
+	write   func(ctx context.Context, at metadata.NodeID, requests []txnmarker.Request) ([]txnmarker.Failure, error)
+	// refresh blocks until the image includes all metadata committed before the call.
 	refresh func(context.Context) error
-	// ours reports whether this node still coordinates a transaction. If not, another one sends its
-	// markers.
-	ours func(*ending) bool
-	over func(*ending) // all partitions know
+	// isCoordinator reports whether this node still coordinates a transaction. Otherwise the new
+	// coordinator sends its markers.
+	isCoordinator func(*pendingTxn) bool
+	onComplete    func(*pendingTxn) // called after all markers are committed
 	// linger is the maximum time that new markers are delayed to batch them with the markers of other
 	// transactions (transaction.marker.linger.ms). Zero sends them immediately.
 	linger time.Duration
 
-	mu     sync.Mutex
-	ends   map[string]*ending // those under way, by transactional id
-	lanes  map[way]*lane
-	unsent int64 // markers that are not committed
+	mu       sync.Mutex
+	inFlight map[string]*pendingTxn // by transactional ID
+	queues   map[queueKey]*markerQueue
+	unsent   int64 // markers that are not committed
 
-	lingering []marker // delayed by linger; if non-empty, one call of release is scheduled
+	lingering []marker // delayed by linger; if non-empty, one flushLingering call is scheduled
 }
 
-// end has all partitions of a transaction learn of its end. They are told once: of two that are
-// told the same by version 1 of transactions, the later could end the next transaction.
-func (s *sender) end(e *ending) {
-	if s.joins(e) {
+// sendMarkers starts writing a transaction's markers unless they are already in flight. In
+// transaction protocol V1, a duplicate marker could end the next transaction.
+func (s *markerSender) sendMarkers(e *pendingTxn) {
+	if s.mergeIfInFlight(e) {
 		return
 	}
 	var all []marker
 	for _, t := range e.Topics {
 		for _, p := range t.Partitions {
-			all = append(all, marker{place{e, t.Name, p}, markerAgain})
+			all = append(all, marker{markerTarget{e, t.Name, p}, initialMarkerBackoff})
 		}
 	}
 	if len(all) == 0 {
-		s.over(e)
+		s.onComplete(e)
 		return
 	}
-	if lingers := s.begin(e, all); !lingers {
-		s.send(all)
+	if lingers := s.trackTxn(e, all); !lingers {
+		s.routeMarkers(all)
 	}
 }
 
-// begin notes that the markers of an ending are under way, and keeps them if they are to linger.
-func (s *sender) begin(e *ending, all []marker) (lingers bool) {
+// trackTxn records a transaction as in flight and reports whether its markers were deferred by
+// linger.
+func (s *markerSender) trackTxn(e *pendingTxn, all []marker) (lingers bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e.left, e.told, s.ends[e.TransactionalID] = len(all), e.Ending, e
+	e.remaining, e.latest, s.inFlight[e.TransactionalID] = len(all), e.Ending, e
 	s.unsent += int64(len(all))
 	if s.linger == 0 {
 		return false
 	}
 	if len(s.lingering) == 0 {
-		s.here.After(s.linger, s.release)
+		s.nodeCtx.After(s.linger, s.flushLingering)
 	}
 	s.lingering = append(s.lingering, all...)
 	return true
 }
 
-// release sends the markers that linger.
-func (s *sender) release() {
+// flushLingering sends the markers deferred by linger.
+func (s *markerSender) flushLingering() {
 	s.mu.Lock()
 	all := s.lingering
 	s.lingering = nil
 	s.mu.Unlock()
-	s.send(all)
+	s.routeMarkers(all)
 }
 
-// joins reports whether the markers of an ending are under way already. Its core is told of them.
-func (s *sender) joins(e *ending) bool {
+// mergeIfInFlight reports whether the same decision is already in flight. If so, its completion is
+// reported to e's coordinator.
+func (s *markerSender) mergeIfInFlight(e *pendingTxn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	under := s.ends[e.TransactionalID]
-	if !e.same(under) {
+	existing := s.inFlight[e.TransactionalID]
+	if !e.isSameDecision(existing) {
 		return false
 	}
-	under.told = e.Ending
+	existing.latest = e.Ending
 	return true
 }
 
-// send brings markers on their way to whoever leads their partitions.
-func (s *sender) send(all []marker) {
-	image := s.here.Image()
-	to := make(map[way][]marker)
+// routeMarkers queues each marker for its partition's leader, or retries later if the leader is
+// unknown.
+func (s *markerSender) routeMarkers(all []marker) {
+	image := s.nodeCtx.Image()
+	byQueue := make(map[queueKey][]marker)
 	var later, missing []marker
 	for _, m := range all {
 		p := image.Partition(m.topic, m.partition)
-		if !s.ours(m.of) {
-			s.forget(m.of)
-		} else if m.of.RaftGroup != 0 && uint64(image.NextRaftGroup) <= m.of.RaftGroup {
-			later = append(later, m) // the name may be that of a deleted topic, which would take the marker
+		if !s.isCoordinator(m.pending) {
+			s.abandonMarker(m.pending)
+		} else if m.pending.RaftGroup != 0 && uint64(image.NextRaftGroup) <= m.pending.RaftGroup {
+			// stale image: the name may refer to a deleted topic, which would accept the marker
+			later = append(later, m)
 		} else if p == nil {
 			missing = append(missing, m)
 		} else if l := s.leaders.LeaderOf(p.RaftGroup); l.Known {
-			w := way{l.Node, m.pause}
-			to[w] = append(to[w], m)
+			w := queueKey{l.Node, m.backoff}
+			byQueue[w] = append(byQueue[w], m)
 		} else {
 			later = append(later, m)
 		}
 	}
-	for _, w := range slices.SortedFunc(maps.Keys(to), way.compare) {
-		s.queue(w, to[w])
+	for _, w := range slices.SortedFunc(maps.Keys(byQueue), queueKey.compare) {
+		s.enqueue(w, byQueue[w])
 	}
-	s.again(later)
+	s.scheduleRetry(later)
 	if len(missing) > 0 {
-		s.here.StartTask(func() { s.missed(missing) })
+		s.nodeCtx.StartTask(func() { s.resolveMissingPartitions(missing) })
 	}
 }
 
-// forget gives up a marker that another coordinator sends.
-func (s *sender) forget(e *ending) {
+// abandonMarker drops a marker that the new coordinator will send.
+func (s *markerSender) abandonMarker(e *pendingTxn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsent--
-	s.done(e)
+	s.untrackLocked(e)
 }
 
-// done forgets an ending that is not under way any more.
-func (s *sender) done(e *ending) {
-	if s.ends[e.TransactionalID] == e {
-		delete(s.ends, e.TransactionalID)
+// untrackLocked removes a transaction from inFlight. The caller must hold s.mu.
+func (s *markerSender) untrackLocked(e *pendingTxn) {
+	if s.inFlight[e.TransactionalID] == e {
+		delete(s.inFlight, e.TransactionalID)
 	}
 }
 
-// again sends markers after a pause, each after its own.
-func (s *sender) again(all []marker) {
+// scheduleRetry resends each marker after its backoff, which it doubles.
+func (s *markerSender) scheduleRetry(all []marker) {
 	after := make(map[time.Duration][]marker)
 	for _, m := range all {
-		pause := m.pause
-		m.pause = min(2*m.pause, markerLatest)
-		after[pause] = append(after[pause], m)
+		backoff := m.backoff
+		m.backoff = min(2*m.backoff, maxMarkerBackoff)
+		after[backoff] = append(after[backoff], m)
 	}
-	for _, pause := range slices.Sorted(maps.Keys(after)) {
-		s.here.After(pause, func() { s.send(after[pause]) })
+	for _, backoff := range slices.Sorted(maps.Keys(after)) {
+		s.nodeCtx.After(backoff, func() { s.routeMarkers(after[backoff]) })
 	}
 }
 
-// missed finds out whether partitions are gone that the image does not have: it may be older than
-// they are.
-func (s *sender) missed(all []marker) {
-	ctx, cancel := s.here.Timeout(s.here.Context, markersWithin)
+// resolveMissingPartitions refreshes the image, which may predate the partitions. It completes the
+// markers of deleted partitions and resends the rest.
+func (s *markerSender) resolveMissingPartitions(all []marker) {
+	ctx, cancel := s.nodeCtx.Timeout(s.nodeCtx.Context, markerRPCTimeout)
 	defer cancel()
 	if err := s.refresh(ctx); err != nil {
-		s.again(all)
+		s.scheduleRetry(all)
 		return
 	}
-	var there []marker
+	var present []marker
 	for _, m := range all {
-		if s.here.Image().Partition(m.topic, m.partition) == nil {
-			s.committed(m.place)
+		if s.nodeCtx.Image().Partition(m.topic, m.partition) == nil {
+			s.markCommitted(m.markerTarget)
 		} else {
-			there = append(there, m)
+			present = append(present, m)
 		}
 	}
-	s.send(there)
+	s.routeMarkers(present)
 }
 
-// committed notes that a partition knows of the end of a transaction.
-func (s *sender) committed(m place) {
+// markCommitted records a committed marker and calls onComplete after a transaction's last one.
+func (s *markerSender) markCommitted(m markerTarget) {
 	s.mu.Lock()
-	m.of.left--
+	m.pending.remaining--
 	s.unsent--
-	over := m.of.left == 0
-	told := &ending{Ending: m.of.told, by: m.of.by, epoch: m.of.epoch}
-	if over {
-		s.done(m.of)
+	complete := m.pending.remaining == 0
+	completed := &pendingTxn{Ending: m.pending.latest, statePartition: m.pending.statePartition, epoch: m.pending.epoch}
+	if complete {
+		s.untrackLocked(m.pending)
 	}
 	s.mu.Unlock()
-	if over {
-		s.over(told)
+	if complete {
+		s.onComplete(completed)
 	}
 }
 
-func (w way) compare(v way) int {
-	return cmp.Or(cmp.Compare(w.node, v.node), cmp.Compare(w.pause, v.pause))
+func (w queueKey) compare(v queueKey) int {
+	return cmp.Or(cmp.Compare(w.node, v.node), cmp.Compare(w.backoff, v.backoff))
 }
 
-// queue has markers go their way as soon as not too many questions are under way on it.
-func (s *sender) queue(w way, all []marker) {
+// enqueue adds markers to a queue and starts a worker if fewer than maxRPCsPerQueue are running.
+func (s *markerSender) enqueue(w queueKey, all []marker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := s.lanes[w]
+	l := s.queues[w]
 	if l == nil {
-		l = &lane{}
-		s.lanes[w] = l
+		l = &markerQueue{}
+		s.queues[w] = l
 	}
 	l.waiting = append(l.waiting, all...)
-	if l.asks < mostAsks && s.here.StartTask(func() { s.work(w, l) }) {
-		l.asks++
+	if l.workers < maxRPCsPerQueue && s.nodeCtx.StartTask(func() { s.drainQueue(w, l) }) {
+		l.workers++
 	}
 }
 
-// work asks a node until nothing waits on its way there.
-func (s *sender) work(w way, l *lane) {
+// drainQueue sends batches until the queue is empty.
+func (s *markerSender) drainQueue(w queueKey, l *markerQueue) {
 	for {
 		s.mu.Lock()
-		n := min(len(l.waiting), mostMarkers)
+		n := min(len(l.waiting), maxMarkersPerRPC)
 		all := l.waiting[:n:n]
 		if l.waiting = l.waiting[n:]; n == 0 {
-			l.asks--
+			l.workers--
 			s.mu.Unlock()
 			return
 		}
 		s.mu.Unlock()
-		s.ask(w.node, all)
+		s.sendBatch(w.node, all)
 	}
 }
 
-// ask has a node write markers, and sends those again that it did not.
-func (s *sender) ask(node metadata.NodeID, all []marker) {
-	ctx, cancel := s.here.Timeout(s.here.Context, markersWithin)
+// sendBatch sends one marker RPC and schedules retries for the failures.
+func (s *markerSender) sendBatch(node metadata.NodeID, all []marker) {
+	ctx, cancel := s.nodeCtx.Timeout(s.nodeCtx.Context, markerRPCTimeout)
 	defer cancel()
-	endings, of := request(all)
-	failures, err := s.write(ctx, node, endings)
+	requests, txns := buildMarkerRequests(all)
+	failures, err := s.write(ctx, node, requests)
 	if err != nil {
-		s.here.Log.Debug("markers of transactions could not be sent; they are sent again", "node", node, "markers", len(all), "error", err)
-		s.unanswered(all)
+		s.nodeCtx.Log.Debug("failed to send transaction markers; will retry", "node", node, "markers", len(all), "error", err)
+		s.retryUnknownOutcome(all)
 		return
 	}
-	failed := make(map[place]bool)
+	failed := make(map[markerTarget]bool)
 	for _, f := range failures {
-		if f.RequestIndex < 0 || f.RequestIndex >= len(of) {
+		if f.RequestIndex < 0 || f.RequestIndex >= len(txns) {
 			continue
 		}
-		m := place{of[f.RequestIndex], f.Topic, f.Partition}
-		if final(f.Code) {
-			s.here.Log.Info("a partition knows a later epoch than that of a marker", "partition", f.Partition, "topic", f.Topic,
-				"transactional_id", m.of.TransactionalID, "producer", m.of.ProducerID, "epoch", m.of.ProducerEpoch, "says", f.Message)
+		m := markerTarget{txns[f.RequestIndex], f.Topic, f.Partition}
+		if isFencedCode(f.Code) {
+			s.nodeCtx.Log.Info("transaction marker fenced by a newer epoch", "partition", f.Partition, "topic", f.Topic,
+				"transactional_id", m.pending.TransactionalID, "producer", m.pending.ProducerID, "epoch", m.pending.ProducerEpoch, "error", f.Message)
 			continue
 		}
 		failed[m] = true
 	}
-	var again []marker
+	var retry []marker
 	for _, m := range all {
-		if failed[m.place] {
-			again = append(again, m)
+		if failed[m.markerTarget] {
+			retry = append(retry, m)
 		} else {
-			s.committed(m.place)
+			s.markCommitted(m.markerTarget)
 		}
 	}
-	s.again(again)
+	s.scheduleRetry(retry)
 }
 
-// unanswered sends markers again that may have been written, or may be still. By version 1 of
-// transactions one that comes late would end the next transaction: those wait until nothing can be
-// left of a link that broke.
-func (s *sender) unanswered(all []marker) {
-	var sure, late []marker
+// retryUnknownOutcome retries markers that may have been written or may still arrive. In
+// transaction protocol V1, a late marker would end the next transaction, so V1 markers wait until a
+// failed connection can no longer deliver them.
+func (s *markerSender) retryUnknownOutcome(all []marker) {
+	var v2, v1 []marker
 	for _, m := range all {
-		if m.of.Version >= 2 {
-			sure = append(sure, m)
+		if m.pending.Version >= 2 {
+			v2 = append(v2, m)
 			continue
 		}
-		m.pause = markerLatest
-		late = append(late, m)
+		m.backoff = maxMarkerBackoff
+		v1 = append(v1, m)
 	}
-	s.again(sure)
-	s.again(late)
+	s.scheduleRetry(v2)
+	s.scheduleRetry(v1)
 }
 
-// final reports whether the transaction is not open on a partition, by what it says. Who is
-// told of a later coordinator is deposed, and cannot write that the transaction is over: only
-// coordinators raise that epoch (batch.Marker.After).
-func final(code int16) bool {
+// isFencedCode reports whether the error code means that the marker needs no retry. Only
+// coordinators raise the coordinator epoch (see batch.Marker), so a fenced coordinator is deposed
+// and cannot record the completion.
+func isFencedCode(code int16) bool {
 	return code == kerr.InvalidProducerEpoch.Code || code == kerr.TransactionCoordinatorFenced.Code
 }
 
-// request is what a node is asked for markers, and which transaction each part of it is about.
-func request(all []marker) (endings []txnmarker.Request, of []*ending) {
-	at := make(map[*ending]int)
+// buildMarkerRequests groups markers by transaction. txns[i] is the transaction of requests[i].
+func buildMarkerRequests(all []marker) (requests []txnmarker.Request, txns []*pendingTxn) {
+	indexOf := make(map[*pendingTxn]int)
 	for _, m := range all {
-		i, known := at[m.of]
+		i, known := indexOf[m.pending]
 		if !known {
-			i = len(endings)
-			at[m.of] = i
-			of = append(of, m.of)
-			endings = append(endings, txnmarker.Request{
-				Marker:  batch.Marker{ProducerID: m.of.ProducerID, ProducerEpoch: m.of.ProducerEpoch, CoordinatorEpoch: m.of.epoch, Commit: m.of.Commit},
-				Version: int8(m.of.Version), TimeoutMillis: (txnmarker.MinTimeout + m.pause).Milliseconds(),
+			i = len(requests)
+			indexOf[m.pending] = i
+			txns = append(txns, m.pending)
+			requests = append(requests, txnmarker.Request{
+				Marker:  batch.Marker{ProducerID: m.pending.ProducerID, ProducerEpoch: m.pending.ProducerEpoch, CoordinatorEpoch: m.pending.epoch, Commit: m.pending.Commit},
+				Version: int8(m.pending.Version), TimeoutMillis: (txnmarker.MinTimeout + m.backoff).Milliseconds(),
 			})
 		}
-		topics := endings[i].Topics
+		topics := requests[i].Topics
 		if n := len(topics); n > 0 && topics[n-1].Name == m.topic {
 			topics[n-1].Partitions = append(topics[n-1].Partitions, m.partition)
 			continue
 		}
-		endings[i].Topics = append(topics, txnmarker.Topic{Name: m.topic, Partitions: []int32{m.partition}})
+		requests[i].Topics = append(topics, txnmarker.Topic{Name: m.topic, Partitions: []int32{m.partition}})
 	}
-	return endings, of
+	return requests, txns
 }

@@ -30,26 +30,26 @@ func (f leading) Updates() *nodectx.Signal                                { retu
 
 // written is a sender among nodes that write markers by a function, and what came of it.
 type written struct {
-	*sender
+	*markerSender
 	mu    sync.Mutex
 	got   map[string]int // markers committed, by partition and producer
 	under map[string]bool
-	over  chan *ending
+	over  chan *pendingTxn
 }
 
 // sending makes a sender in a cluster with a topic of so many partitions.
 func sending(t *testing.T, partitions int, leaders leading, fate func(marker string) (int16, error)) *written {
-	here := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) }})
-	t.Cleanup(func() { here.Stop(); here.WaitForTasks() })
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) }})
+	t.Cleanup(func() { nodeCtx.Stop(); nodeCtx.WaitForTasks() })
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Name: "t"}}}
 	for i := range partitions {
 		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: int32(i), RaftGroup: storage.RaftGroupID(i + 1)})
 	}
-	here.SetImage(image)
-	w := &written{got: map[string]int{}, under: map[string]bool{}, over: make(chan *ending, 10_000)}
-	w.sender = &sender{
-		here: here, leaders: leaders, lanes: map[way]*lane{}, ends: map[string]*ending{},
-		ours: func(*ending) bool { return true }, over: func(e *ending) { w.over <- e },
+	nodeCtx.SetImage(image)
+	w := &written{got: map[string]int{}, under: map[string]bool{}, over: make(chan *pendingTxn, 10_000)}
+	w.markerSender = &markerSender{
+		nodeCtx: nodeCtx, leaders: leaders, queues: map[queueKey]*markerQueue{}, inFlight: map[string]*pendingTxn{},
+		isCoordinator: func(*pendingTxn) bool { return true }, onComplete: func(e *pendingTxn) { w.over <- e },
 		refresh: func(context.Context) error { return nil },
 	}
 	w.write = func(_ context.Context, _ metadata.NodeID, endings []txnmarker.Request) (failures []txnmarker.Failure, err error) {
@@ -92,11 +92,11 @@ func (w *written) leave(name string, code int16) {
 	}
 }
 
-func transaction(producer int64, partitions ...int32) *ending {
-	return &ending{Ending: &txn.Ending{TransactionalID: fmt.Sprint(producer), ProducerID: producer, Version: 2, Topics: []txn.Topic{{Name: "t", Partitions: partitions}}}}
+func transaction(producer int64, partitions ...int32) *pendingTxn {
+	return &pendingTxn{Ending: &txn.Ending{TransactionalID: fmt.Sprint(producer), ProducerID: producer, Version: 2, Topics: []txn.Topic{{Name: "t", Partitions: partitions}}}}
 }
 
-func (w *written) await(t *testing.T) *ending {
+func (w *written) await(t *testing.T) *pendingTxn {
 	t.Helper()
 	select {
 	case e := <-w.over:
@@ -124,7 +124,7 @@ func TestMarkersArriveWhateverHappens(t *testing.T) {
 	})
 	const transactions = 200
 	for i := range int64(transactions) {
-		w.end(transaction(i, int32(i%20), int32((i+1)%20), int32((i+7)%20)))
+		w.sendMarkers(transaction(i, int32(i%20), int32((i+1)%20), int32((i+7)%20)))
 	}
 	for range transactions {
 		e := w.await(t)
@@ -136,8 +136,8 @@ func TestMarkersArriveWhateverHappens(t *testing.T) {
 		}
 		w.mu.Unlock()
 	}
-	w.sender.mu.Lock()
-	defer w.sender.mu.Unlock()
+	w.markerSender.mu.Lock()
+	defer w.markerSender.mu.Unlock()
 	if w.unsent != 0 || len(w.over) != 0 {
 		t.Errorf("%d markers are counted as not sent, %d transactions were over twice", w.unsent, len(w.over))
 	}
@@ -156,15 +156,15 @@ func TestDeletedPartitionsNeedNoMarker(t *testing.T) {
 		case 1:
 			return errors.New("the metadata has no leader")
 		case 2: // the partition was there, only not known
-			next := *w.here.Image()
+			next := *w.nodeCtx.Image()
 			next.Topics = map[string]*metadata.Topic{"t": {Name: "t", Partitions: append(next.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: 1, RaftGroup: 2})}}
-			w.here.SetImage(&next)
+			w.nodeCtx.SetImage(&next)
 		}
 		return nil
 	}
-	w.end(transaction(7, 0, 1))
+	w.sendMarkers(transaction(7, 0, 1))
 	w.await(t)
-	w.end(transaction(8, 0, 5))
+	w.sendMarkers(transaction(8, 0, 5))
 	w.await(t)
 	if w.got["1/0 of 7"] != 1 || w.got["5/0 of 8"] != 0 || asked.Load() != 3 {
 		t.Errorf("%v, asked %d times", w.got, asked.Load())
@@ -174,16 +174,16 @@ func TestDeletedPartitionsNeedNoMarker(t *testing.T) {
 // A partition that knows a later epoch has no such transaction open.
 func TestLaterEpochsAreFinal(t *testing.T) {
 	w := sending(t, 2, anywhere, func(string) (int16, error) { return kerr.InvalidProducerEpoch.Code, nil })
-	w.end(transaction(7, 0, 1))
+	w.sendMarkers(transaction(7, 0, 1))
 	w.await(t)
 }
 
 // Who does not coordinate any more sends nothing, and says nothing.
 func TestOthersSendTheirMarkersThemselves(t *testing.T) {
 	w := sending(t, 2, anywhere, func(string) (int16, error) { return 0, nil })
-	w.ours = func(e *ending) bool { return e.ProducerID == 8 }
-	w.end(transaction(7, 0, 1))
-	w.end(transaction(8, 0, 1))
+	w.isCoordinator = func(e *pendingTxn) bool { return e.ProducerID == 8 }
+	w.sendMarkers(transaction(7, 0, 1))
+	w.sendMarkers(transaction(8, 0, 1))
 	if e := w.await(t); e.ProducerID != 8 || len(w.over) != 0 || w.got["0/0 of 7"] != 0 || w.unsent != 0 {
 		t.Errorf("%v, %d unsent", w.got, w.unsent)
 	}
@@ -198,10 +198,10 @@ func TestACoreThatIsLoadedAgainSendsNoMarkersTwice(t *testing.T) {
 		<-written
 		return 0, nil
 	})
-	w.end(transaction(7, 0))
+	w.sendMarkers(transaction(7, 0))
 	<-asked
 	again := transaction(7, 0)
-	w.end(again)
+	w.sendMarkers(again)
 	other := transaction(7, 1)
 	other.epoch++ // of the next leadership
 	written <- true
@@ -209,9 +209,9 @@ func TestACoreThatIsLoadedAgainSendsNoMarkersTwice(t *testing.T) {
 		t.Error("the core that is there is not told")
 	}
 	close(written)
-	w.end(other)
-	if e := w.await(t); e.Ending != other.Ending || len(asked) != 1 || w.got["0/0 of 7"] != 1 || len(w.ends) != 0 {
-		t.Errorf("%d questions, %v, %d under way", len(asked), w.got, len(w.ends))
+	w.sendMarkers(other)
+	if e := w.await(t); e.Ending != other.Ending || len(asked) != 1 || w.got["0/0 of 7"] != 1 || len(w.inFlight) != 0 {
+		t.Errorf("%d questions, %v, %d under way", len(asked), w.got, len(w.inFlight))
 	}
 }
 
@@ -231,20 +231,20 @@ func TestMarkersOfFarMajorities(t *testing.T) {
 		}
 		return nil, nil
 	}
-	for i := range int64(mostAsks) {
-		w.end(transaction(i, 0))
+	for i := range int64(maxRPCsPerQueue) {
+		w.sendMarkers(transaction(i, 0))
 		select {
 		case <-waits:
 		case <-time.After(time.Minute):
 			t.Fatal("a marker that takes 100 ms is never waited for")
 		}
 	}
-	w.end(transaction(100, 1))
+	w.sendMarkers(transaction(100, 1))
 	if e := w.await(t); e.ProducerID != 100 {
 		t.Errorf("producer %d is told first", e.ProducerID)
 	}
 	close(near)
-	for range mostAsks {
+	for range maxRPCsPerQueue {
 		w.await(t)
 	}
 }
@@ -256,20 +256,20 @@ func TestMarkersWaitForAnImageWithTheirTopics(t *testing.T) {
 		return clusterinfo.LeaderAndISR{Known: true, Node: 1}
 	},
 		func(string) (int16, error) { asked.Add(1); return 0, nil })
-	w.ours = func(*ending) bool {
+	w.isCoordinator = func(*pendingTxn) bool {
 		if looked.Add(1) == 3 {
 			if asked.Load() > 0 {
 				t.Error("the marker was sent by the old image")
 			}
-			newer := *w.here.Image()
+			newer := *w.nodeCtx.Image()
 			newer.NextRaftGroup = 8
-			w.here.SetImage(&newer)
+			w.nodeCtx.SetImage(&newer)
 		}
 		return true
 	}
 	e := transaction(1, 0)
 	e.RaftGroup = 7
-	w.end(e)
+	w.sendMarkers(e)
 	if w.await(t); looked.Load() < 3 || asked.Load() != 1 {
 		t.Errorf("sent %d times, after %d looks", asked.Load(), looked.Load())
 	}

@@ -17,12 +17,12 @@ const (
 	manyGroups     = 500
 	manyPartitions = 400
 	farOffset      = 1 << 60
-	longest        = 16 << 20 // that links carry
+	maxRPCBytes    = 16 << 20 // transport limit
 )
 
-// crowd are many groups that have committed an offset in each partition of a topic, which another
-// node leads.
-func crowd() (*metadata.Image, []offsets.Surveyed) {
+// manyGroupsFixture returns a topic and many groups with a committed offset in each of its
+// partitions.
+func manyGroupsFixture() (*metadata.Image, []offsets.Surveyed) {
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {}}}
 	for i := range int32(manyPartitions) {
 		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: i, RaftGroup: storage.RaftGroupID(1000 + i)})
@@ -37,13 +37,13 @@ func crowd() (*metadata.Image, []offsets.Surveyed) {
 	return image, groups
 }
 
-// leads answers as the node does that leads all of them, so many questions of a size that links
-// carry.
-func leads(questions int) asked {
-	return asked{answer: func(_ context.Context, _ metadata.NodeID, _ string, body []byte) ([]byte, error) {
+// leaderTransport simulates the leader of all partitions. It serves at most maxCalls RPCs and
+// enforces maxRPCBytes.
+func leaderTransport(maxCalls int) funcTransport {
+	return funcTransport{handle: func(_ context.Context, _ metadata.NodeID, _ string, body []byte) ([]byte, error) {
 		var positions []logPosition
-		if questions--; questions < 0 || len(body) > longest {
-			return nil, errors.New("too long, or too late")
+		if maxCalls--; maxCalls < 0 || len(body) > maxRPCBytes {
+			return nil, errors.New("request too large or call limit reached")
 		}
 		if err := metadata.Unmarshal(body, &positions); err != nil {
 			return nil, err
@@ -55,20 +55,20 @@ func leads(questions int) asked {
 				ends[i].Time = p.Offset
 			}
 		}
-		answer, err := metadata.Marshal(ends)
-		if len(answer) > longest {
-			return nil, errors.New("too long an answer")
+		resp, err := metadata.Marshal(ends)
+		if len(resp) > maxRPCBytes {
+			return nil, errors.New("response too large")
 		}
-		return answer, err
+		return resp, err
 	}}
 }
 
-// How many places there are is up to clients: one of them must not keep the lags of all groups from
-// being told.
-func TestLagsOfManyPlaces(t *testing.T) {
-	image, groups := crowd()
-	for _, c := range []struct{ questions, times int }{{1000, manyGroups * manyPartitions}, {2, manyGroups}} {
-		o := observer(actors.Goroutines{}, leads(c.questions), bare{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
+// Clients control the number of positions. A large number must not prevent lag reporting for all
+// groups.
+func TestCollectLogEndsWithManyPositions(t *testing.T) {
+	image, groups := manyGroupsFixture()
+	for _, c := range []struct{ maxCalls, times int }{{1000, manyGroups * manyPartitions}, {2, manyGroups}} {
+		o := newTestObserver(actors.Goroutines{}, leaderTransport(c.maxCalls), stubDeps{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
 		o.nodeCtx.SetImage(image)
 		ends := o.collectLogEnds(t.Context(), groups)
 		lags, times, timed := 0, 0, make(map[int64]bool)
@@ -82,7 +82,7 @@ func TestLagsOfManyPlaces(t *testing.T) {
 			}
 		}
 		if lags != manyGroups*manyPartitions || times < c.times || len(timed) != manyGroups {
-			t.Errorf("%d questions are answered: %d lags and %d times are known, of %d groups", c.questions, lags, times, len(timed))
+			t.Errorf("with %d RPCs: got only %d lags and %d timestamps for %d groups", c.maxCalls, lags, times, len(timed))
 		}
 	}
 }

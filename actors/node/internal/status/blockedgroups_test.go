@@ -7,8 +7,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/txn"
 )
 
-// A group waits for a transaction if it has read up to there, and there is more.
-func TestWhoIsHeldUp(t *testing.T) {
+// A group is blocked if a transaction is open and the group has not read past its start.
+func TestIsBlockedByTxn(t *testing.T) {
 	for _, test := range []struct {
 		stable, end, committed int64
 		want                   bool
@@ -20,21 +20,21 @@ func TestWhoIsHeldUp(t *testing.T) {
 		}
 	}
 	if (logEnd{}).isBlockedByTxn(-1) {
-		t.Error("nobody knows")
+		t.Error("unknown log end reported as blocked")
 	}
 }
 
-func TestWhatATransactionHolds(t *testing.T) {
+func TestBlockingTxnReason(t *testing.T) {
 	open := txn.Open{TransactionalID: "till", ProducerID: 7, ProducerEpoch: 2, State: "Ongoing", Began: 1000, Until: 61_000,
 		Topics: []txn.Topic{{Name: "paid", Partitions: []int32{0, 3}}}}
-	for _, want := range []string{`"till" (producer 7, epoch 2) in paid-0, paid-3 is open`, "time-out in 20s", "troupe txn abort"} {
-		if got := holds(open, 41_000); !strings.Contains(got, want) {
-			t.Errorf("%q does not say %q", got, want)
+	for _, want := range []string{`"till" (producer 7, epoch 2) in paid-0, paid-3 is open`, "times out in 20s", "troupe txn abort"} {
+		if got := blockingTxnReason(open, 41_000); !strings.Contains(got, want) {
+			t.Errorf("%q does not contain %q", got, want)
 		}
 	}
 	open.Until, open.State = 0, "PrepareCommit"
 	open.Topics[0].Partitions = make([]int32, 30)
-	if got := holds(open, 41_000); !strings.Contains(got, "and 20 others is decided (PrepareCommit)") {
+	if got := blockingTxnReason(open, 41_000); !strings.Contains(got, "and 20 more is decided (PrepareCommit)") {
 		t.Errorf("%q", got)
 	}
 }

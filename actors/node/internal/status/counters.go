@@ -1,0 +1,56 @@
+package status
+
+import (
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// counterHistory retains replica counters, so that their sums stay monotonic when a replica stops
+// or times out. A decrease would look like a counter reset.
+type counterHistory struct {
+	last map[*replica.FinalCounters]topicCounters // last response of each replica, until it stops
+	// stopped holds the totals of stopped replicas by topic. Deleted topics use the key "".
+	stopped map[string]replica.Counters
+}
+
+type topicCounters struct {
+	topic  string
+	counts replica.Counters
+}
+
+// unlistedCounters records the given readings and returns, by topic, the counters of all other
+// replicas.
+func (t *counterHistory) unlistedCounters(read []ReplicaStats, image *metadata.Image) map[string]replica.Counters {
+	if t.last == nil {
+		t.last, t.stopped = make(map[*replica.FinalCounters]topicCounters), make(map[string]replica.Counters)
+	}
+	listed := make(map[*replica.FinalCounters]bool, len(read))
+	for i := range read {
+		r := &read[i]
+		listed[r.total], t.last[r.total] = true, topicCounters{r.Topic, r.Status.Counts}
+	}
+	unlisted := make(map[string]replica.Counters)
+	for final, c := range t.last {
+		if listed[final] {
+			continue
+		}
+		if all := final.Load(); all != nil {
+			t.stopped[c.topic] = t.stopped[c.topic].Plus(*all)
+			delete(t.last, final)
+			continue
+		}
+		unlisted[c.topic] = unlisted[c.topic].Plus(c.counts)
+	}
+	for topic, c := range t.stopped {
+		if image.Topics[topic] == nil && topic != nodectx.MetaTopic {
+			delete(t.stopped, topic)
+			topic = ""
+			t.stopped[topic] = t.stopped[topic].Plus(c)
+		}
+	}
+	for topic, c := range t.stopped {
+		unlisted[topic] = unlisted[topic].Plus(c)
+	}
+	return unlisted
+}

@@ -1,0 +1,221 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// activeWait is an operation that is currently waiting.
+type activeWait struct {
+	raftGroup storage.RaftGroupID // 0 is the node itself
+	replica   storage.ReplicaID
+	phase     health.Phase
+	detail    string
+}
+
+// stallTracker records the start of each wait to detect stalls.
+type stallTracker struct {
+	mu     sync.Mutex
+	since  map[activeWait]time.Time // the key omits detail
+	stalls []health.Stall
+}
+
+func (w activeWait) key() activeWait { w.detail = ""; return w }
+
+// update records the current waits. It returns the waits that newly exceed the stall threshold and
+// the stalls that have ended.
+func (w *stallTracker) update(now time.Time, found []activeWait) (started, ended []health.Stall) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before := w.stalls
+	since := make(map[activeWait]time.Time, len(found))
+	w.stalls = nil
+	for _, f := range found {
+		start, known := w.since[f.key()]
+		if !known {
+			start = now
+		}
+		since[f.key()] = start
+		if ms := now.Sub(start).Milliseconds(); ms >= health.StallThresholdMS {
+			w.stalls = append(w.stalls, health.Stall{RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail})
+		}
+	}
+	w.since = since
+	slices.SortFunc(w.stalls, func(a, b health.Stall) int {
+		return cmp.Or(cmp.Compare(a.RaftGroup, b.RaftGroup), cmp.Compare(a.Phase, b.Phase))
+	})
+	return subtractStalls(w.stalls, before), subtractStalls(before, w.stalls)
+}
+
+// subtractStalls returns the elements of all that are not in others. It runs in linear time,
+// because every partition may stall after quorum loss.
+func subtractStalls(all, others []health.Stall) (remaining []health.Stall) {
+	key := func(x health.Stall) activeWait {
+		return activeWait{raftGroup: x.RaftGroup, replica: x.Replica, phase: x.Phase}
+	}
+	excluded := make(map[activeWait]bool, len(others))
+	for _, x := range others {
+		excluded[key(x)] = true
+	}
+	for _, x := range all {
+		if !excluded[key(x)] {
+			remaining = append(remaining, x)
+		}
+	}
+	return remaining
+}
+
+// list returns the current stalls.
+func (w *stallTracker) list() []health.Stall {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.stalls)
+}
+
+const (
+	stallCheckInterval = time.Second
+	maxLoggedStalls    = 10 // per check; a node failure can stall every partition
+)
+
+// WatchStalls detects and logs stalls and records them for health reports, until the node stops.
+func (o *Observer) WatchStalls() {
+	o.nodeCtx.Every(stallCheckInterval, func(now time.Time) {
+		started, ended := o.stalls.update(now, o.activeWaits())
+		for i, w := range started {
+			if i == maxLoggedStalls {
+				o.nodeCtx.Log.Warn("additional stalled operations omitted; see troupe cluster status", "count", len(started)-i)
+				break
+			}
+			o.nodeCtx.Log.Warn("replica operation stalled", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "detail", w.Detail, "duration", time.Duration(w.MS)*time.Millisecond)
+		}
+		for i, w := range ended {
+			if i == maxLoggedStalls {
+				o.nodeCtx.Log.Info("additional resumed operations omitted", "count", len(ended)-i)
+				break
+			}
+			o.nodeCtx.Log.Info("stalled replica operation resumed", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "duration", time.Duration(w.MS)*time.Millisecond)
+		}
+	})
+}
+
+// activeWaits returns the replicas without an established leader, and any slow group commit.
+func (o *Observer) activeWaits() (found []activeWait) {
+	image := o.nodeCtx.Image()
+	o.Replicas.Each(func(r *replica.Ref) {
+		if r.IsIdle() {
+			return
+		}
+		v := r.View()
+		w := activeWait{raftGroup: r.RaftGroup, replica: r.Replica}
+		switch {
+		case v.Role == replica.Candidate && v.Leader == r.Replica:
+			w.phase, w.detail = health.BecomingLeader, o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
+		case v.Role == replica.Leader || v.Leader != 0:
+			return
+		default:
+			w.phase, w.detail = health.Electing, o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
+			if w.detail != "" {
+				w.phase = health.NoQuorum
+			}
+		}
+		found = append(found, w)
+	})
+	if o.Writer.CommitElapsed() > stallCheckInterval {
+		found = append(found, activeWait{phase: health.Syncing, detail: "a group commit is waiting for the disk"})
+	}
+	return found
+}
+
+// describeMissingQuorum describes the unavailable voters of a partition, or returns "" if a
+// majority can vote.
+func (o *Observer) describeMissingQuorum(p *metadata.Partition) string {
+	if p == nil {
+		return ""
+	}
+	if down := votersBlockingQuorum(p, o.isNodeUp); len(down) > 0 {
+		return fmt.Sprintf("nodes %v, which are down", down)
+	}
+	if out := votersBlockingQuorum(p, o.canVote); len(out) > 0 {
+		return fmt.Sprintf("nodes %v, which are down or have their replicas out of service", out)
+	}
+	return ""
+}
+
+// buildReport returns this node's health report. It queries only leaders that may have lagging
+// followers, because each query wakes an actor.
+func (o *Observer) buildReport(ctx context.Context) health.Report {
+	image, usage := o.nodeCtx.Image(), o.Disk.Usage()
+	r := health.Report{
+		Node: o.nodeCtx.ID, Version: o.Version, Draining: o.Leaders.Draining(), DiskUsed: usage.Disk, DiskFree: usage.Free, Stalls: o.stalls.list(),
+	}
+	for _, e := range storage.QuarantinedStores(o.Disk) {
+		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.nodeCtx.Now().Sub(e.At).Milliseconds()})
+	}
+	r.Quarantined = o.quarantined()
+	var toQuery []*replica.Ref
+	o.Replicas.Each(func(ref *replica.Ref) {
+		r.Replicas++
+		if ref.IsIdleAndFullyReplicated() {
+			r.Leaders++
+		} else if ref.View().Role == replica.Leader {
+			r.Leaders++
+			toQuery = append(toQuery, ref)
+		}
+	})
+	r.Lagging = laggingFollowers(o.readReplicas(ctx, image, toQuery))
+	r.Members, r.Blockers, r.OverdueTxns = o.reconfiguringVoterSets(image), o.blockingTxns(ctx), o.overdueTxns(ctx)
+	r.Blockers = append(r.Blockers, o.blockingMembers(ctx)...)
+	return r
+}
+
+// laggingFollowers returns the followers that are unreachable or have lagged for at least the stall
+// threshold.
+func laggingFollowers(read []ReplicaStats) (all []health.LaggingReplica) {
+	for i := range read {
+		s := &read[i].Status
+		for _, f := range s.Followers {
+			if ms := f.LagTime.Milliseconds(); s.Established && (ms >= health.StallThresholdMS || !f.Reachable) {
+				all = append(all, health.LaggingReplica{RaftGroup: s.RaftGroup, Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable, Entries: f.Lag, MS: ms})
+			}
+		}
+	}
+	return all
+}
+
+// quarantined returns the replicas of this node that are out of service.
+func (o *Observer) quarantined() (all []health.Quarantined) {
+	for _, l := range o.ReplicaMgr.Lost() {
+		cause := l.Cause
+		if l.NotReplacedReason != "" {
+			cause += "; " + l.NotReplacedReason
+		}
+		all = append(all, health.Quarantined{RaftGroup: l.RaftGroup, Replica: l.Replica, Cause: cause})
+	}
+	return all
+}
+
+// reconfiguringVoterSets returns the voters of locally led Raft groups that are changing
+// membership.
+func (o *Observer) reconfiguringVoterSets(image *metadata.Image) (all []health.VoterSets) {
+	o.Replicas.Each(func(ref *replica.Ref) {
+		if ref.View().Role != replica.Leader {
+			return
+		}
+		if p := image.RaftGroup(ref.RaftGroup); p == nil || !p.IsReconfiguring() {
+			return
+		}
+		if sets := o.ReplicaMgr.VoterSets(ref); sets != nil {
+			all = append(all, health.VoterSets{RaftGroup: ref.RaftGroup, Sets: sets})
+		}
+	})
+	return all
+}

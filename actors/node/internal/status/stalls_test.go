@@ -1,0 +1,64 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/node/health"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+func TestStallReportedAfterThreshold(t *testing.T) {
+	var w stallTracker
+	begin := time.Unix(1000, 0)
+	at := func(ms int64) time.Time { return begin.Add(time.Duration(ms) * time.Millisecond) }
+	electing := activeWait{raftGroup: 7, replica: 70, phase: health.Electing}
+	check := func(ms int64, wantStarted, wantEnded int, found ...activeWait) {
+		t.Helper()
+		started, ended := w.update(at(ms), found)
+		if len(started) != wantStarted || len(ended) != wantEnded {
+			t.Errorf("after %d ms: started %v, ended %v, want %d and %d", ms, started, ended, wantStarted, wantEnded)
+		}
+	}
+	check(0, 0, 0, electing)
+	check(health.StallThresholdMS-1, 0, 0, electing)
+	if len(w.list()) != 0 {
+		t.Errorf("stall reported before the threshold: %v", w.list())
+	}
+	check(health.StallThresholdMS, 1, 0, electing)
+	changed := electing
+	changed.detail = "updated detail"
+	check(health.StallThresholdMS+1000, 0, 0, changed)
+	if l := w.list(); len(l) != 1 || l[0].MS != health.StallThresholdMS+1000 || l[0].Detail != changed.detail {
+		t.Errorf("got %+v, want one stall with the updated detail", l)
+	}
+	check(health.StallThresholdMS+2000, 0, 1)
+	check(health.StallThresholdMS+3000, 0, 0, electing) // the timer restarts
+	if len(w.list()) != 0 {
+		t.Errorf("ended stall is still listed: %v", w.list())
+	}
+	other := activeWait{raftGroup: 7, replica: 70, phase: health.NoQuorum}
+	check(2*health.StallThresholdMS, 0, 0, other) // a phase change also restarts the timer
+}
+
+// After quorum loss every partition may stall, and the check runs every second.
+func TestStallTrackerScalesLinearly(t *testing.T) {
+	const many = 200_000 // a quadratic algorithm would take minutes
+	found := make([]activeWait, many)
+	for i := range found {
+		found[i] = activeWait{raftGroup: storage.RaftGroupID(i + 1), phase: health.Electing}
+	}
+	var w stallTracker
+	begin := time.Unix(1000, 0)
+	w.update(begin, found)
+	began := time.Now()
+	for i := range 2 {
+		started, _ := w.update(begin.Add(time.Duration(i+1)*time.Hour), found)
+		if want := many * (1 - i); len(started) != want {
+			t.Errorf("update %d reported %d stalls, want %d", i, len(started), want)
+		}
+	}
+	if elapsed := time.Since(began); elapsed > 20*time.Second {
+		t.Errorf("took %v, want at most 20s", elapsed)
+	}
+}

@@ -1,0 +1,131 @@
+package txnmgr
+
+import (
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/protocol/txn"
+)
+
+// Joins are batched because each RPC causes the coordinator to persist the transaction's full
+// partition list.
+const (
+	// maxInFlightJoins is the maximum number of concurrent join RPCs per transaction from one node.
+	// Further joins are batched into the next RPC.
+	maxInFlightJoins = 4
+	// joinBatchDelay is the maximum wait for the other joins of a Produce request, which arrive
+	// from separate replicas. The join for a rejected batch never arrives.
+	joinBatchDelay = 2 * time.Millisecond
+)
+
+// pendingJoin is a request to add a partition to a transaction, with its callback.
+type pendingJoin struct {
+	txn.Join
+	done func(*kerr.Error)
+}
+
+// txnKey identifies a producer's transaction.
+type txnKey struct {
+	id       string
+	producer int64
+	epoch    int16
+}
+
+func txnKeyOf(j txn.Join) txnKey {
+	return txnKey{j.TransactionalID, j.ProducerID, j.ProducerEpoch}
+}
+
+// joinBatcher batches the joins of a transaction that come from one request or accumulate under
+// load. A join is never completed by an RPC sent before it arrived, because its partition watches
+// for markers only from that point. It is safe for concurrent use.
+type joinBatcher struct {
+	send  func(all []pendingJoin, done func(*kerr.Error)) // sends joins of one transaction; must not block
+	after func(time.Duration, func()) actors.Timer
+
+	mu    sync.Mutex
+	byTxn map[txnKey]*joinBatch // transactions with queued joins or in-flight RPCs
+}
+
+// joinBatch is the batching state of one transaction.
+type joinBatch struct {
+	inFlight int
+	waiting  []pendingJoin  // empty unless more joins are expected or maxInFlightJoins is reached
+	expected *expectedJoins // nil if no more joins are expected
+}
+
+// expectedJoins counts the joins of a request that have not arrived yet.
+type expectedJoins struct {
+	joins int
+	timer actors.Timer
+}
+
+// join queues j and sends its batch when it is ready.
+func (g *joinBatcher) join(j pendingJoin) {
+	key := txnKeyOf(j.Join)
+	g.updateAndSend(key, func(t *joinBatch) {
+		t.waiting = append(t.waiting, j)
+		if t.expected != nil {
+			t.recordArrival()
+		} else if j.Among > 1 {
+			t.expected = g.expect(key, j.Among-1)
+		}
+	})
+}
+
+// recordArrival counts an expected join and stops the timer after the last one.
+func (t *joinBatch) recordArrival() {
+	if t.expected.joins--; t.expected.joins == 0 {
+		t.expected.timer.Stop()
+		t.expected = nil
+	}
+}
+
+// expect starts a timer that abandons the wait for the given number of joins.
+func (g *joinBatcher) expect(key txnKey, joins int) *expectedJoins {
+	r := &expectedJoins{joins: joins}
+	r.timer = g.after(joinBatchDelay, func() {
+		g.updateAndSend(key, func(t *joinBatch) {
+			if t.expected == r {
+				t.expected = nil
+			}
+		})
+	})
+	return r
+}
+
+// updateAndSend applies change to a transaction's state and sends its batch if it is ready.
+func (g *joinBatcher) updateAndSend(key txnKey, change func(*joinBatch)) {
+	all := g.updateAndTake(key, change)
+	if len(all) == 0 {
+		return
+	}
+	g.send(all, func(err *kerr.Error) {
+		for _, j := range all {
+			j.done(err)
+		}
+		g.updateAndSend(key, func(t *joinBatch) { t.inFlight-- })
+	})
+}
+
+// updateAndTake applies change under the lock, then removes and returns the joins that are ready to
+// send.
+func (g *joinBatcher) updateAndTake(key txnKey, change func(*joinBatch)) (all []pendingJoin) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	t := g.byTxn[key]
+	if t == nil {
+		t = &joinBatch{}
+		g.byTxn[key] = t
+	}
+	if change(t); len(t.waiting) > 0 && t.expected == nil && t.inFlight < maxInFlightJoins {
+		all, t.waiting = t.waiting, nil
+		t.inFlight++
+	}
+	if t.inFlight == 0 && len(t.waiting) == 0 {
+		delete(g.byTxn, key)
+	}
+	return all
+}

@@ -1,0 +1,140 @@
+package txnmgr
+
+import (
+	"context"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/coordinator"
+	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/txn"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// LeaderTracker provides the known leader of each Raft group.
+type LeaderTracker interface {
+	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
+	Updates() *nodectx.Signal
+}
+
+// Options holds the dependencies of a Manager. All functions must be safe for concurrent use.
+type Options struct {
+	Coordinator coordinator.Options
+	Leaders     LeaderTracker
+	Settings    nodectx.Settings
+	Memory      int64 // budget for transaction state, in bytes; 0 means unlimited
+	// WriteMarkers writes transaction markers to partitions led by node and returns the failures.
+	WriteMarkers func(ctx context.Context, node metadata.NodeID, requests []txnmarker.Request) ([]txnmarker.Failure, error)
+	// Submit commits a metadata command and returns once the local image includes it.
+	Submit func(context.Context, metadata.Command) (metadata.Result, error)
+}
+
+// Manager coordinates the transactions of the locally led partitions of __transaction_state. It is
+// safe for concurrent use.
+type Manager struct {
+	*coordinator.Host[*txn.Coordinator]
+	Options
+	nodeCtx   *nodectx.Node
+	producers producerIDAllocator
+	sender    markerSender
+	joins     joinBatcher
+	counts    txnCounters
+}
+
+// New returns a Manager for the node.
+func New(nodeCtx *nodectx.Node, o Options) *Manager {
+	t := &Manager{Options: o, nodeCtx: nodeCtx}
+	t.producers.mgr = t
+	t.joins = joinBatcher{send: t.sendJoins, after: nodeCtx.After, byTxn: make(map[txnKey]*joinBatch)}
+	t.sender = markerSender{
+		nodeCtx: nodeCtx, leaders: o.Leaders, write: o.WriteMarkers, refresh: t.refreshImage, isCoordinator: t.isCoordinator, onComplete: t.completeTxn,
+		inFlight: make(map[string]*pendingTxn), queues: make(map[queueKey]*markerQueue),
+		linger: o.Settings.Millis("transaction.marker.linger.ms"),
+	}
+	t.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
+		Name: "transactions", Topic: metadata.TransactionState, Partition: coordination.PartitionOf,
+		New: t.newCoordinator, Retention: retentionInterval, Memory: o.Memory, AfterBatch: t.afterBatch,
+	}, o.Coordinator)
+	return t
+}
+
+func (t *Manager) newCoordinator(b coordination.Budget) *txn.Coordinator {
+	return txn.New(txn.Config{
+		MaxTimeoutMS: int32(t.Settings.Number("transaction.max.timeout.ms")),
+		ExpirationMS: t.Settings.Number("transactional.id.expiration.ms"),
+		NextID:       t.producers.next,
+		Budget:       b,
+	})
+}
+
+const (
+	// retentionInterval is the interval at which coordinators may expire transactional IDs. They
+	// scan less often.
+	retentionInterval = time.Minute
+	// coordinatorStartInterval bounds the delay before a first-time leader resumes its
+	// predecessor's transactions.
+	coordinatorStartInterval = time.Second
+)
+
+// RunCoordinators periodically starts the coordinators of newly led partitions, so that
+// transactions complete or time out without client requests. It returns when the node stops.
+func (t *Manager) RunCoordinators() {
+	t.nodeCtx.Every(coordinatorStartInterval, func(time.Time) { t.StartCoordinators() })
+}
+
+// RegisterRPCs registers the transaction RPC handlers.
+func (t *Manager) RegisterRPCs(table *rpc.Registry) { t.registerJoinRPCs(table) }
+
+// coordinatorOf returns the __transaction_state partition of a transactional ID, or nil if the
+// topic does not exist.
+func (t *Manager) coordinatorOf(id string) *metadata.Partition {
+	topic := t.nodeCtx.Image().Topics[metadata.TransactionState]
+	if topic == nil {
+		return nil
+	}
+	return topic.Partitions[coordination.PartitionOf(id, len(topic.Partitions))]
+}
+
+// afterBatch sends the markers of the transactions that a coordinator decided in its last mailbox
+// batch.
+func (t *Manager) afterBatch(c *txn.Coordinator, epoch int32) {
+	for _, e := range c.TakeEndings() {
+		t.counts.recordDecision(e)
+		t.sender.sendMarkers(&pendingTxn{Ending: e, epoch: epoch, statePartition: t.coordinatorOf(e.TransactionalID)})
+	}
+}
+
+// completeTxn notifies the coordinator that all markers are committed. If the coordinator has
+// moved, its successor sends the markers again.
+func (t *Manager) completeTxn(e *pendingTxn) {
+	t.Do(e.TransactionalID, func(now int64, c *txn.Coordinator) {
+		c.Ended(now, e.Ending)
+		t.counts.recordCompletion(now, e.Ending)
+	}, func(*protocol.Error) {})
+}
+
+// isCoordinator reports whether this node still leads the transaction's state partition in the
+// epoch of the decision.
+func (t *Manager) isCoordinator(e *pendingTxn) bool {
+	if e.statePartition == nil { // the topic was deleted a moment ago
+		return false
+	}
+	ref := t.Coordinator.Replica(e.statePartition.RaftGroup)
+	if ref == nil || t.nodeCtx.Stopped() {
+		return false
+	}
+	v := ref.View()
+	return v.Role == replica.Leader && v.Epoch == e.epoch
+}
+
+// refreshImage commits a barrier command to bring the local image up to date.
+func (t *Manager) refreshImage(ctx context.Context) error {
+	_, err := t.Submit(ctx, metadata.BarrierCommand())
+	return err
+}

@@ -1,0 +1,91 @@
+package txnmgr
+
+import (
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+const (
+	producerIDBlockSize         = 1000 // IDs reserved per metadata command
+	producerIDPrefetchThreshold = producerIDBlockSize / 2
+	// producerIDFetchTimeout is the timeout for reserving a block.
+	producerIDFetchTimeout = 10 * time.Second
+)
+
+// producerIDAllocator allocates cluster-unique producer IDs without blocking, by prefetching the
+// next block.
+type producerIDAllocator struct {
+	mgr *Manager
+
+	mu        sync.Mutex
+	blocks    []idBlock
+	available int
+	fetching  chan struct{} // closed when the fetch ends; nil if no fetch is in flight
+}
+
+type idBlock struct{ next, end int64 }
+
+// next returns an ID, or false if no ID is available. It starts a fetch when the supply is low.
+func (p *producerIDAllocator) next() (int64, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.available <= producerIDPrefetchThreshold {
+		p.startFetchLocked()
+	}
+	if p.available == 0 {
+		return 0, false
+	}
+	p.available--
+	id := p.blocks[0].next
+	if p.blocks[0].next++; p.blocks[0].next == p.blocks[0].end {
+		p.blocks = p.blocks[1:]
+	}
+	return id, true
+}
+
+// startFetchLocked requests a block unless a fetch is in flight. The caller must hold p.mu.
+func (p *producerIDAllocator) startFetchLocked() {
+	if p.fetching != nil {
+		return
+	}
+	done := make(chan struct{})
+	if p.mgr.nodeCtx.StartTask(func() { p.fetchBlock(done) }) {
+		p.fetching = done
+	}
+}
+
+func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
+	nodeCtx := p.mgr.nodeCtx
+	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, producerIDFetchTimeout)
+	defer cancel()
+	result, err := p.mgr.Submit(ctx, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlockSize}})
+	if err == nil && result.Err != nil {
+		err = result.Err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil {
+		p.blocks = append(p.blocks, idBlock{result.FirstProducerID, result.FirstProducerID + producerIDBlockSize})
+		p.available += producerIDBlockSize
+	} else {
+		nodeCtx.Log.Warn("failed to allocate producer IDs for transactions; will retry", "error", err)
+	}
+	p.fetching = nil
+	close(done)
+}
+
+// WaitForProducerIDs blocks until producer IDs are available or one fetch has failed or timed out.
+func (t *Manager) WaitForProducerIDs() {
+	p := &t.producers
+	p.mu.Lock()
+	if p.available == 0 {
+		p.startFetchLocked()
+	}
+	done, empty := p.fetching, p.available == 0
+	p.mu.Unlock()
+	if empty && done != nil {
+		t.nodeCtx.Wait(producerIDFetchTimeout, done, t.nodeCtx.Stopping)
+	}
+}

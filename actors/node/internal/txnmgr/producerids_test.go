@@ -1,0 +1,61 @@
+package txnmgr
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Producer IDs are unique and prefetched, and a failed fetch is retried.
+func TestProducerIDsAreUnique(t *testing.T) {
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) }})
+	t.Cleanup(func() { nodeCtx.Stop(); nodeCtx.WaitForTasks() })
+	var fetches atomic.Int64
+	r := &Manager{nodeCtx: nodeCtx, Options: Options{Submit: func(_ context.Context, c metadata.Command) (metadata.Result, error) {
+		n := fetches.Add(1)
+		if n == 1 {
+			return metadata.Result{}, errors.New("no leader")
+		}
+		return metadata.Result{FirstProducerID: n * c.AllocateProducerIDs.Count}, nil
+	}}}
+	r.producers.mgr = r
+	if r.WaitForProducerIDs(); fetches.Load() != 1 {
+		t.Fatalf("got %d fetches, want 1", fetches.Load())
+	}
+	var allocated sync.Map
+	var wg sync.WaitGroup
+	for range 4 {
+		wg.Go(func() {
+			for range producerIDBlockSize {
+				r.WaitForProducerIDs()
+				id, ok := r.producers.next()
+				if !ok {
+					continue // other goroutines exhausted the block
+				}
+				if _, duplicate := allocated.LoadOrStore(id, true); duplicate {
+					t.Errorf("producer ID %d allocated twice", id)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	n := 0
+	allocated.Range(func(any, any) bool { n++; return true })
+	if n < 4*producerIDBlockSize-100 || fetches.Load() > 8 {
+		t.Errorf("allocated %d IDs with %d fetches, want about 4000 with at most 8", n, fetches.Load())
+	}
+}
+
+// __transaction_state may be deleted while markers are in flight.
+func TestIsCoordinatorWithoutStateTopic(t *testing.T) {
+	if (&Manager{}).isCoordinator(&pendingTxn{}) {
+		t.Fatal("isCoordinator = true without a state partition")
+	}
+}

@@ -1,0 +1,110 @@
+package txnmgr
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+	"github.com/troupe-mq/troupe/actors/node/internal/nodectx"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/txn"
+)
+
+// txnCounters counts the transactions ended by this node.
+type txnCounters struct {
+	committed     atomic.Uint64
+	aborted       [txn.Causes]atomic.Uint64
+	markerLatency latency.Histogram // nanoseconds from the decision until all markers were committed
+}
+
+func (c *txnCounters) recordDecision(e *txn.Ending) {
+	if e.Commit && e.Cause != txn.TakenOver {
+		c.committed.Add(1)
+	} else {
+		c.aborted[e.Cause].Add(1)
+	}
+}
+
+func (c *txnCounters) recordCompletion(now int64, e *txn.Ending) {
+	c.markerLatency.Record(max(now-e.Decided, 0) * 1e6)
+}
+
+// Stats describes the transactions coordinated by this node.
+type Stats struct {
+	IDs  int `json:"IDs"`  // transactional ids
+	Open int `json:"Open"` // incomplete transactions
+	// Oldest lists up to maxOldestTxns incomplete transactions, oldest first.
+	Oldest []txn.Open    `json:"Oldest"`
+	Age    time.Duration `json:"Age"` // age of the oldest incomplete transaction
+	// Committed and Aborted count decisions since the node started. Aborted is indexed by cause.
+	// Its takeover entry counts both commits and aborts decided by a previous coordinator.
+	Committed uint64             `json:"Committed"`
+	Aborted   [txn.Causes]uint64 `json:"Aborted"`
+	Markers   int64              `json:"Markers"` // markers not yet committed
+	// nanoseconds from the decision until all markers were committed
+	MarkerLatency  latency.Counts `json:"Told"`
+	Bytes          int64          `json:"Bytes"`   // estimated memory used by transaction state
+	CorruptRecords int64          `json:"Damaged"` // records that could not be read
+}
+
+// maxOldestTxns is the maximum length of Stats.Oldest.
+const maxOldestTxns = 100
+
+// Read returns the node's transaction statistics. It omits coordinators that do not respond before
+// ctx is done.
+func (t *Manager) Read(ctx context.Context) Stats {
+	r := Stats{Committed: t.counts.committed.Load(), MarkerLatency: t.counts.markerLatency.Read(), Bytes: t.Bytes(), CorruptRecords: t.CorruptRecords()}
+	for i := range r.Aborted {
+		r.Aborted[i] = t.counts.aborted[i].Load()
+	}
+	t.sender.mu.Lock()
+	r.Markers = t.sender.unsent
+	t.sender.mu.Unlock()
+	responses := nodectx.NewCollector[txn.Surveyed]()
+	responses.Expect(t.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Survey(maxOldestTxns)) }, func(*protocol.Error) { responses.Add() }))
+	for _, s := range responses.Wait(ctx, t.nodeCtx) {
+		r.IDs += s.IDs
+		r.Open += s.All
+		r.Oldest = append(r.Oldest, s.Open...)
+	}
+	slices.SortFunc(r.Oldest, func(a, b txn.Open) int {
+		return cmp.Or(cmp.Compare(a.Began, b.Began), cmp.Compare(a.TransactionalID, b.TransactionalID))
+	})
+	if r.Oldest = r.Oldest[:min(len(r.Oldest), maxOldestTxns)]; len(r.Oldest) > 0 {
+		r.Age = time.Duration(max(t.nodeCtx.Now().UnixMilli()-r.Oldest[0].Began, 0)) * time.Millisecond
+	}
+	return r
+}
+
+// errCoordinatorUnavailable is returned when a local coordinator fails or times out.
+var errCoordinatorUnavailable = errors.New("node: not all transaction coordinators responded")
+
+// ProducersWithOpenTxns returns the given producers that have an incomplete transaction at a local
+// coordinator.
+func (t *Manager) ProducersWithOpenTxns(ctx context.Context, producers []int64) ([]int64, error) {
+	filter := txn.Filter{States: txn.Unfinished, Producers: make(map[int64]bool)}
+	for _, id := range producers {
+		filter.Producers[id] = true
+	}
+	var failed atomic.Bool
+	responses := nodectx.NewCollector[[]kmsg.ListTransactionsResponseTransactionState]()
+	count := t.DoAll(func(now int64, c *txn.Coordinator) { responses.Add(c.List(now, filter)) }, func(*protocol.Error) { failed.Store(true); responses.Add() })
+	responses.Expect(count)
+	got := responses.Wait(ctx, t.nodeCtx)
+	if failed.Load() || len(got) < count {
+		return nil, errCoordinatorUnavailable
+	}
+	var known []int64
+	for _, all := range got {
+		for _, x := range all {
+			known = append(known, x.ProducerID)
+		}
+	}
+	return known, nil
+}
