@@ -30,7 +30,7 @@ func TestReadReplicas(t *testing.T) {
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "read", Partitions: 1})
 	p.Wait(100, 30*time.Second)
-	if out, code := operator(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2"); code == 0 || !strings.Contains(out, "there is room for 1 read replicas, not 2") {
+	if out, code := operator(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2"); code == 0 || !strings.Contains(out, "at most 1 read replicas are possible, requested 2") {
 		t.Errorf("two readers on one node: %d, %s", code, out)
 	}
 	if out, code := operator(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "1"); code != 0 {

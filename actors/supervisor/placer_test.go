@@ -16,7 +16,7 @@ func topicRequest(id byte, partitions int) Request {
 	return Request{CreateTopic: topic, Partitions: partitions, ReplicationFactor: 1}
 }
 
-func (h *house) reserve(p *Placer, r Request) *metadata.Command {
+func (h *testCluster) reserve(p *Placer, r Request) *metadata.Command {
 	h.t.Helper()
 	c, err := p.Place(h.image(), h.usable, r)
 	if err != nil {
@@ -26,7 +26,7 @@ func (h *house) reserve(p *Placer, r Request) *metadata.Command {
 }
 
 // expectPlacement reserves a topic with one single-replica partition per expected node.
-func (h *house) expectPlacement(p *Placer, id byte, want ...metadata.NodeID) {
+func (h *testCluster) expectPlacement(p *Placer, id byte, want ...metadata.NodeID) {
 	h.t.Helper()
 	c := h.reserve(p, topicRequest(id, len(want)))
 	if got := slices.Concat(c.CreateTopic.Placement...); !slices.Equal(got, want) {
@@ -35,16 +35,16 @@ func (h *house) expectPlacement(p *Placer, id byte, want ...metadata.NodeID) {
 }
 
 func TestPlacerTracksNodeChanges(t *testing.T) {
-	h, p := newHouse(t, nodes(3, 0)...), new(Placer)
+	h, p := newTestCluster(t, testNodes(3, 0)...), new(Placer)
 	h.expectPlacement(p, 1, 1)
 	h.expectPlacement(p, 2, 2)
 	h.down[3] = true
 	h.expectPlacement(p, 3, 1, 2)
 	h.down[3] = false
 	h.expectPlacement(p, 4, 3, 3, 1)
-	h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: nodes(4, 0)[3]}})
+	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: testNodes(4, 0)[3]}})
 	h.expectPlacement(p, 5, 4, 4, 2, 3)
-	h.must(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
 	h.expectPlacement(p, 6, 4, 2, 3, 4)
 }
 
@@ -53,8 +53,8 @@ func TestPlacerCountsReservationOnce(t *testing.T) {
 	for _, kind := range []string{"topic", "partitions", "read replicas"} {
 		for _, stage := range []string{"reserved", "new image", "duplicate", "committed", "released", "failed"} {
 			t.Run(kind+"/"+stage, func(t *testing.T) {
-				h, p := newHouse(t, nodes(3, 0)...), new(Placer)
-				h.topic("t", []metadata.NodeID{1})
+				h, p := newTestCluster(t, testNodes(3, 0)...), new(Placer)
+				h.createTopic("t", []metadata.NodeID{1})
 				topic, r := h.image().Topics["t"], topicRequest(1, 1)
 				switch kind {
 				case "partitions":
@@ -66,13 +66,13 @@ func TestPlacerCountsReservationOnce(t *testing.T) {
 				h.expectPlacement(p, 2, 3) // an unrelated reservation
 				switch stage {
 				case "new image":
-					h.do(metadata.BarrierCommand())
+					h.applyCommand(metadata.BarrierCommand())
 				case "duplicate":
 					h.reserve(p, r)
 				case "committed":
-					h.must(*c)
+					h.mustApply(*c)
 				case "released":
-					h.must(*c)
+					h.mustApply(*c)
 					p.Release(c)
 				case "failed":
 					p.Release(c)
@@ -90,7 +90,7 @@ func TestPlacerCountsReservationOnce(t *testing.T) {
 }
 
 func TestPlacerRejectsInvalidRequests(t *testing.T) {
-	h, p := newHouse(t, nodes(3, 0)...), new(Placer)
+	h, p := newTestCluster(t, testNodes(3, 0)...), new(Placer)
 	for _, test := range []struct {
 		request Request
 		want    *kerr.Error

@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// house is a cluster's metadata that plans are made for and carried out on.
-type house struct {
+// testCluster is a metadata state machine to which tests apply plans.
+type testCluster struct {
 	t interface {
 		Helper()
 		Fatalf(string, ...any)
@@ -20,30 +20,30 @@ type house struct {
 	m     *metadata.Machine
 	index uint64
 	down  map[metadata.NodeID]bool
-	log   uint64 // index of the shards' logs
+	log   uint64 // simulated partition log index
 }
 
-func newHouse(t *testing.T, nodes ...metadata.Node) *house {
-	h := &house{t: t}
-	h.build(nodes)
+func newTestCluster(t *testing.T, nodes ...metadata.Node) *testCluster {
+	h := &testCluster{t: t}
+	h.bootstrap(nodes)
 	return h
 }
 
-func (h *house) build(nodes []metadata.Node) {
+func (h *testCluster) bootstrap(nodes []metadata.Node) {
 	h.m, h.down = metadata.NewMachine(), map[metadata.NodeID]bool{}
-	founders := map[metadata.NodeID]uint64{}
+	initialNodes := map[metadata.NodeID]uint64{}
 	for _, n := range nodes[:min(3, len(nodes))] {
-		founders[n.ID] = n.Incarnation
+		initialNodes[n.ID] = n.Incarnation
 	}
-	h.must(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: founders, Levels: metadata.LatestLevels()}})
+	h.mustApply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialNodes, Levels: metadata.LatestLevels()}})
 	for _, n := range nodes {
-		h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
+		h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
 	}
-	h.settle()
+	h.completeMoves()
 }
 
-// nodes are n nodes, in racks r of them large unless r is 0.
-func nodes(n, racks int) (all []metadata.Node) {
+// testNodes returns n nodes distributed over the given number of racks. Zero means no racks.
+func testNodes(n, racks int) (all []metadata.Node) {
 	for i := range n {
 		node := metadata.Node{ID: metadata.NodeID(i + 1), Incarnation: uint64(i + 1)}
 		if racks > 0 {
@@ -54,12 +54,12 @@ func nodes(n, racks int) (all []metadata.Node) {
 	return all
 }
 
-func (h *house) image() *metadata.Image { return h.m.Image() }
+func (h *testCluster) image() *metadata.Image { return h.m.Image() }
 
-func (h *house) usable(n metadata.NodeID) bool { return !h.down[n] }
+func (h *testCluster) usable(n metadata.NodeID) bool { return !h.down[n] }
 
-// do applies a command; nodes run this build.
-func (h *house) do(c metadata.Command) metadata.Result {
+// applyCommand applies c. Registered nodes default to this build's features.
+func (h *testCluster) applyCommand(c metadata.Command) metadata.Result {
 	h.t.Helper()
 	if c.RegisterNode != nil && c.RegisterNode.Node.Features == nil {
 		c.RegisterNode.Node.Features = metadata.Features
@@ -76,31 +76,31 @@ func (h *house) do(c metadata.Command) metadata.Result {
 	return r.(metadata.Result)
 }
 
-func (h *house) must(c metadata.Command) {
+func (h *testCluster) mustApply(c metadata.Command) {
 	h.t.Helper()
-	if r := h.do(c); r.Err != nil {
+	if r := h.applyCommand(c); r.Err != nil {
 		h.t.Fatalf("%+v: %v", c, r.Err)
 	}
 }
 
-func (h *house) topic(name string, placement ...[]metadata.NodeID) {
+func (h *testCluster) createTopic(name string, placement ...[]metadata.NodeID) {
 	h.t.Helper()
 	id := metadata.TopicID{byte(len(h.image().Topics) + 1), 1}
-	h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: id, Placement: placement}})
+	h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: id, Placement: placement}})
 }
 
-// place has Place create a topic.
-func (h *house) place(name string, partitions, replicas int) {
+// placeTopic creates a topic with automatic placement.
+func (h *testCluster) placeTopic(name string, partitions, replicas int) {
 	h.t.Helper()
 	placement, err := newClusterLoad(h.image(), h.usable).placePartitions(partitions, replicas)
 	if err != nil {
 		h.t.Fatalf("%v", err)
 	}
-	h.topic(name, placement...)
+	h.createTopic(name, placement...)
 }
 
-// settle has all shards get the members they shall have, but for replicas on nodes that are down.
-func (h *house) settle() {
+// completeMoves completes all reassignments, except those with a pending voter on a failed node.
+func (h *testCluster) completeMoves() {
 	h.t.Helper()
 	h.log++
 	all := slices.Collect(allPartitions(h.image()))
@@ -121,40 +121,39 @@ func (h *house) settle() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.must(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.MembershipReport{s}}})
+		h.mustApply(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.MembershipReport{s}}})
 	}
 }
 
-// run carries out what a supervisor says until it says nothing more, and returns how many replicas
-// were placed anew.
-func (h *house) run() (placed int) {
+// runUntilStable applies supervisor commands until none remain, and returns the number of new
+// replicas.
+func (h *testCluster) runUntilStable() (placed int) {
 	h.t.Helper()
 	s := New(Limits{Moves: 6, PerNode: 2, Bytes: 1 << 30, LeaderChanges: 3})
 	for round := 0; ; round++ {
 		if round > 5_000 {
-			h.t.Fatalf("no end after %d rounds: %+v", round, Plan(h.image(), h.usable))
+			h.t.Fatalf("not converged after %d rounds: %+v", round, Plan(h.image(), h.usable))
 		}
 		before := h.image().NextReplica
 		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
 		for _, c := range out.Commands {
-			h.must(c)
+			h.mustApply(c)
 		}
-		if a := under(h.image()); a.moves > 6 || a.perNode > 2 {
-			h.t.Fatalf("%d moves at once, %d to one node: more than the limits", a.moves, a.perNode)
+		if a := countMoves(h.image()); a.moves > 6 || a.perNode > 2 {
+			h.t.Fatalf("got %d concurrent moves and %d per node, want at most 6 and 2", a.moves, a.perNode)
 		}
 		placed += int(h.image().NextReplica - before)
-		h.settle()
+		h.completeMoves()
 		if len(out.Commands) == 0 {
 			return placed
 		}
 	}
 }
 
-type underway struct{ moves, perNode int }
+type moveCounts struct{ moves, perNode int }
 
-// under counts what is bound by the limits: lost replicas get successors besides other moves, each
-// kind with a bound of its own for a node.
-func under(i *metadata.Image) (u underway) {
+// countMoves counts the moves subject to Limits. Restores have a separate per-node count.
+func countMoves(i *metadata.Image) (u moveCounts) {
 	type kind struct {
 		to       metadata.NodeID
 		restores bool
@@ -176,8 +175,8 @@ func under(i *metadata.Image) (u underway) {
 	return u
 }
 
-// load counts replicas and preferred leaders by node, of the nodes that replicas may be on.
-func (h *house) load() (replicas, leaders map[metadata.NodeID]int) {
+// loadByNode counts the replicas and preferred leaders on each eligible, usable node.
+func (h *testCluster) loadByNode() (replicas, leaders map[metadata.NodeID]int) {
 	replicas, leaders = map[metadata.NodeID]int{}, map[metadata.NodeID]int{}
 	for id, n := range h.image().Nodes {
 		if n.AcceptsReplicas() && h.usable(id) {
@@ -198,16 +197,16 @@ func (h *house) load() (replicas, leaders map[metadata.NodeID]int) {
 	return replicas, leaders
 }
 
-func apart(counts map[metadata.NodeID]int) int {
-	least, most := 1<<30, 0
+func imbalance(counts map[metadata.NodeID]int) int {
+	lowest, highest := 1<<30, 0
 	for _, n := range counts {
-		least, most = min(least, n), max(most, n)
+		lowest, highest = min(lowest, n), max(highest, n)
 	}
-	return most - least
+	return highest - lowest
 }
 
-// excess is how many replicas at least have to move for the counts to be within one of each other.
-func excess(counts map[metadata.NodeID]int) int {
+// minMovesToBalance returns the minimum moves needed for the counts to differ by at most one.
+func minMovesToBalance(counts map[metadata.NodeID]int) int {
 	total, n := 0, len(counts)
 	var sorted []int
 	for _, c := range counts {
@@ -227,50 +226,50 @@ func excess(counts map[metadata.NodeID]int) int {
 	return moves
 }
 
-func TestNinePartitionsOnThreeNodesLeadThreeEach(t *testing.T) {
-	h := newHouse(t, nodes(3, 0)...)
+func TestPlanBalancesLeadersWithoutCopying(t *testing.T) {
+	h := newTestCluster(t, testNodes(3, 0)...)
 	all := []metadata.NodeID{1, 2, 3}
-	h.topic("t", all, all, all, all, all, all, all, all, all)
-	if placed := h.run(); placed != 0 {
+	h.createTopic("t", all, all, all, all, all, all, all, all, all)
+	if placed := h.runUntilStable(); placed != 0 {
 		t.Fatalf("%d replicas were moved to change leaders", placed)
 	}
-	replicas, leaders := h.load()
+	replicas, leaders := h.loadByNode()
 	if fmt.Sprint(replicas) != "map[1:9 2:9 3:9]" || fmt.Sprint(leaders) != "map[1:3 2:3 3:3]" {
-		t.Fatalf("replicas %v, leaders %v", replicas, leaders)
+		t.Fatalf("unbalanced: replicas %v, leaders %v", replicas, leaders)
 	}
 }
 
-func TestAThousandPartitionsAndANodeThatComes(t *testing.T) {
-	h := newHouse(t, nodes(4, 0)...)
+func TestPlanMinimizesMovesToNewNode(t *testing.T) {
+	h := newTestCluster(t, testNodes(4, 0)...)
 	for i := range 10 {
-		h.place(fmt.Sprint("t", i), 100, 3)
+		h.placeTopic(fmt.Sprint("t", i), 100, 3)
 	}
 	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
-		t.Fatalf("what Place made even is changed: %d moves, the first %+v", len(moves), moves[0])
+		t.Fatalf("got %d moves after initial placement, want 0; first: %+v", len(moves), moves[0])
 	}
-	h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 5, Incarnation: 5}}})
-	replicas, _ := h.load()
-	least := excess(replicas)
-	if placed := h.run() - 0; placed != least {
-		t.Fatalf("%d replicas moved, %d would do", placed, least)
+	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 5, Incarnation: 5}}})
+	replicas, _ := h.loadByNode()
+	lowest := minMovesToBalance(replicas)
+	if placed := h.runUntilStable() - 0; placed != lowest {
+		t.Fatalf("moved %d replicas, want %d", placed, lowest)
 	}
-	replicas, leaders := h.load()
-	if apart(replicas) > 1 || apart(leaders) > 1 {
-		t.Fatalf("replicas %v, leaders %v", replicas, leaders)
+	replicas, leaders := h.loadByNode()
+	if imbalance(replicas) > 1 || imbalance(leaders) > 1 {
+		t.Fatalf("unbalanced: replicas %v, leaders %v", replicas, leaders)
 	}
 }
 
-func TestADrainedNodeIsEmptiedAndRemoved(t *testing.T) {
-	h := newHouse(t, nodes(5, 0)...)
-	h.place("t", 50, 2)
-	replicas, _ := h.load()
+func TestDrainRemovesNode(t *testing.T) {
+	h := newTestCluster(t, testNodes(5, 0)...)
+	h.placeTopic("t", 50, 2)
+	replicas, _ := h.loadByNode()
 	on := replicas[2]
-	h.must(metadata.Command{DrainNode: &metadata.DrainNode{Node: 2}})
-	if placed := h.run(); placed != on {
-		t.Fatalf("%d replicas were placed anew, node 2 had %d", placed, on)
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 2}})
+	if placed := h.runUntilStable(); placed != on {
+		t.Fatalf("created %d replicas, want %d", placed, on)
 	}
-	replicas, leaders := h.load()
-	if h.image().Nodes[2] != nil || apart(replicas) > 1 || apart(leaders) > 1 {
+	replicas, leaders := h.loadByNode()
+	if h.image().Nodes[2] != nil || imbalance(replicas) > 1 || imbalance(leaders) > 1 {
 		t.Fatalf("node 2 is %v, replicas %v, leaders %v", h.image().Nodes[2], replicas, leaders)
 	}
 	voters := 0
@@ -284,30 +283,30 @@ func TestADrainedNodeIsEmptiedAndRemoved(t *testing.T) {
 	}
 }
 
-func TestADeadNodeThatIsDrainedIsReplacedByTheOthers(t *testing.T) {
-	h := newHouse(t, nodes(4, 0)...)
-	h.place("t", 12, 3)
+func TestDrainFailedNode(t *testing.T) {
+	h := newTestCluster(t, testNodes(4, 0)...)
+	h.placeTopic("t", 12, 3)
 	h.down[1] = true
 	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
-		t.Fatalf("a node that is only down is taken something from: %+v", moves[0])
+		t.Fatalf("downtime alone caused a move: %+v", moves[0])
 	}
-	h.must(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
-	h.run()
-	if replicas, _ := h.load(); h.image().Nodes[1] != nil || fmt.Sprint(replicas) != "map[2:12 3:12 4:12]" {
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
+	h.runUntilStable()
+	if replicas, _ := h.loadByNode(); h.image().Nodes[1] != nil || fmt.Sprint(replicas) != "map[2:12 3:12 4:12]" {
 		t.Fatalf("node 1 is %v, replicas %v", h.image().Nodes[1], replicas)
 	}
 }
 
-func TestALostDiskIsFilledAgain(t *testing.T) {
-	h := newHouse(t, nodes(3, 0)...)
-	h.place("t", 6, 3)
-	h.must(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 3}})
+func TestLostDiskIsRebuilt(t *testing.T) {
+	h := newTestCluster(t, testNodes(3, 0)...)
+	h.placeTopic("t", 6, 3)
+	h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 3}})
 	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
 		t.Fatalf("moved before the node is back: %+v", moves[0])
 	}
-	h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 3, Incarnation: 33}}})
-	if placed := h.run(); placed != 6 {
-		t.Fatalf("%d replicas were placed anew, want 6", placed)
+	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 3, Incarnation: 33}}})
+	if placed := h.runUntilStable(); placed != 6 {
+		t.Fatalf("created %d replicas, want 6", placed)
 	}
 	for p := range allPartitions(h.image()) {
 		if slices.ContainsFunc(p.Members(), h.image().IsReplicaLost) {
@@ -316,43 +315,43 @@ func TestALostDiskIsFilledAgain(t *testing.T) {
 	}
 }
 
-func TestANodeThatComesBackGetsItsShare(t *testing.T) {
-	h := newHouse(t, nodes(3, 0)...)
+func TestRecoveredNodeIsRebalanced(t *testing.T) {
+	h := newTestCluster(t, testNodes(3, 0)...)
 	h.down[3] = true
-	h.place("t", 9, 2)
+	h.placeTopic("t", 9, 2)
 	h.down[3] = false
-	h.run()
-	if replicas, leaders := h.load(); apart(replicas) > 1 || apart(leaders) > 1 {
-		t.Fatalf("replicas %v, leaders %v", replicas, leaders)
+	h.runUntilStable()
+	if replicas, leaders := h.loadByNode(); imbalance(replicas) > 1 || imbalance(leaders) > 1 {
+		t.Fatalf("unbalanced: replicas %v, leaders %v", replicas, leaders)
 	}
 }
 
-// TestPlans holds for random clusters and troubles what a plan promises.
-func TestPlans(t *testing.T) {
+// The guarantees of Plan hold for random clusters and node changes.
+func TestPlanInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &house{t: t}
+		h := &testCluster{t: t}
 		racks := rapid.SampledFrom([]int{0, 0, 2, 3}).Draw(t, "racks")
-		h.build(nodes(rapid.IntRange(1, 7).Draw(t, "nodes"), racks))
-		h.crowd(t)
-		trouble(t, h)
-		replicas, _ := h.load()
-		least := h.misplaced()
+		h.bootstrap(testNodes(rapid.IntRange(1, 7).Draw(t, "nodes"), racks))
+		h.createRandomTopics(t)
+		applyRandomNodeChanges(t, h)
+		replicas, _ := h.loadByNode()
+		lowest := h.countMisplaced()
 		if len(rackSizes(h.image())) == 1 {
-			least = max(least, excess(replicas))
+			lowest = max(lowest, minMovesToBalance(replicas))
 		}
-		placed := h.run()
+		placed := h.runUntilStable()
 		if moves := Plan(h.image(), h.usable); len(moves) > 0 {
-			t.Fatalf("at rest, and yet moves are planned: %+v", moves)
+			t.Fatalf("moves planned after convergence: %+v", moves)
 		}
-		if placed < least {
-			t.Fatalf("%d replicas were placed anew, %d have to be", placed, least)
+		if placed < lowest {
+			t.Fatalf("created %d replicas, want at least %d", placed, lowest)
 		}
-		h.holds(t, racks)
+		h.checkInvariants(t, racks)
 	})
 }
 
-// crowd fills the cluster without order.
-func (h *house) crowd(t *rapid.T) {
+// createRandomTopics creates topics with random placement.
+func (h *testCluster) createRandomTopics(t *rapid.T) {
 	n := len(h.image().Nodes)
 	for i := range rapid.IntRange(0, 4).Draw(t, "topics") {
 		replicas := rapid.IntRange(1, min(n, 4)).Draw(t, "replicas")
@@ -367,40 +366,40 @@ func (h *house) crowd(t *rapid.T) {
 			})).Draw(t, "order")
 			placement = append(placement, all[:replicas])
 		}
-		h.must(metadata.Command{CreateTopic: &metadata.CreateTopic{
+		h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{
 			Name: fmt.Sprint("t", i), ID: metadata.TopicID{byte(i + 1), 1}, Internal: rapid.Bool().Draw(t, "internal"), Placement: placement,
 		}})
 	}
 }
 
-// trouble has nodes come, be drained or lose their disks.
-func trouble(t *rapid.T, h *house) {
+// applyRandomNodeChanges randomly adds nodes, drains nodes and replaces disks.
+func applyRandomNodeChanges(t *rapid.T, h *testCluster) {
 	next := metadata.NodeID(len(h.image().Nodes) + 1)
 	for i := range rapid.IntRange(0, 3).Draw(t, "troubles") {
 		node := rapid.Int32Range(1, int32(next-1)).Draw(t, "node")
 		switch rapid.IntRange(0, 2).Draw(t, "trouble") {
 		case 0:
-			h.do(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: next, Incarnation: uint64(next), Rack: fmt.Sprint("rack", next%2)}}})
+			h.applyCommand(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: next, Incarnation: uint64(next), Rack: fmt.Sprint("rack", next%2)}}})
 			next++
 		case 1:
-			h.do(metadata.Command{DrainNode: &metadata.DrainNode{Node: metadata.NodeID(node)}})
+			h.applyCommand(metadata.Command{DrainNode: &metadata.DrainNode{Node: metadata.NodeID(node)}})
 		case 2:
-			if h.do(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: metadata.NodeID(node)}}).Err == nil {
-				// another one each time: one that was given up does not return
+			if h.applyCommand(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: metadata.NodeID(node)}}).Err == nil {
+				// A lost incarnation cannot be reused.
 				disk := uint64(1000*(i+1)) + uint64(node)
-				h.do(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: metadata.NodeID(node), Incarnation: disk, Rack: h.image().Nodes[metadata.NodeID(node)].Rack}}})
+				h.applyCommand(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: metadata.NodeID(node), Incarnation: disk, Rack: h.image().Nodes[metadata.NodeID(node)].Rack}}})
 			}
 		}
-		h.settle()
+		h.completeMoves()
 	}
 }
 
-// misplaced counts the replicas that cannot stay.
-func (h *house) misplaced() (n int) {
+// countMisplaced counts the replicas that are lost or on ineligible nodes.
+func (h *testCluster) countMisplaced() (n int) {
 	for p := range allPartitions(h.image()) {
 		for _, r := range p.Replicas {
 			if n := h.image().Nodes[r.Node]; n.State == metadata.Replacing {
-				continue // waited for
+				continue // awaiting node replacement
 			}
 			if h.image().IsReplicaLost(r) || !h.image().Nodes[r.Node].AcceptsReplicas() {
 				n++
@@ -410,16 +409,16 @@ func (h *house) misplaced() (n int) {
 	return n
 }
 
-func (h *house) holds(t *rapid.T, racks int) {
+func (h *testCluster) checkInvariants(t *rapid.T, racks int) {
 	image := h.image()
 	for p := range allPartitions(image) {
 		in := map[string]bool{}
 		if slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return image.Nodes[r.Node].State == metadata.Replacing }) {
-			continue // waited for
+			continue // awaiting node replacement
 		}
 		for _, r := range p.Replicas {
 			if image.IsReplicaLost(r) || !image.Nodes[r.Node].AcceptsReplicas() {
-				t.Fatalf("replica %+v stayed", r)
+				t.Fatalf("lost or ineligible replica %+v was not replaced", r)
 			}
 			in[image.Nodes[r.Node].Rack] = true
 		}
@@ -433,12 +432,12 @@ func (h *house) holds(t *rapid.T, racks int) {
 			t.Fatalf("%s-%d is in %d racks of %d with %d replicas", p.Topic, p.Index, len(in), len(all), len(p.Replicas))
 		}
 	}
-	replicas, leaders := h.load()
-	if racks == 0 && len(rackSizes(image)) == 1 && apart(replicas) > 1 {
-		t.Fatalf("replicas %v", replicas)
+	replicas, leaders := h.loadByNode()
+	if racks == 0 && len(rackSizes(image)) == 1 && imbalance(replicas) > 1 {
+		t.Fatalf("unbalanced replicas: %v", replicas)
 	}
-	if evenLeaders(h) && apart(leaders) > 1 {
-		t.Fatalf("leaders %v", leaders)
+	if isFullyReplicated(h) && imbalance(leaders) > 1 {
+		t.Fatalf("unbalanced leaders: %v", leaders)
 	}
 	for id, n := range image.Nodes {
 		if n.State == metadata.Draining && len(replicas) > 0 {
@@ -455,9 +454,9 @@ func rackSizes(i *metadata.Image) map[string]int {
 	return sizes
 }
 
-// evenLeaders reports whether every partition is on every node, so that the leaders can be chosen
+// isFullyReplicated reports whether every partition is on every node, so that the leaders can be chosen
 // freely.
-func evenLeaders(h *house) bool {
+func isFullyReplicated(h *testCluster) bool {
 	for p := range allPartitions(h.image()) {
 		if len(p.Replicas) < len(h.image().Nodes) {
 			return false
@@ -466,29 +465,28 @@ func evenLeaders(h *house) bool {
 	return true
 }
 
-// TestNoFlapping holds that a node that goes and comes back changes nothing: neither while it is
-// away nor after.
+// A temporary node outage must not change any assignment.
 func TestNoFlapping(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &house{t: t}
-		h.build(nodes(rapid.IntRange(2, 6).Draw(t, "nodes"), rapid.IntRange(0, 3).Draw(t, "racks")))
-		h.crowd(t)
-		h.run()
+		h := &testCluster{t: t}
+		h.bootstrap(testNodes(rapid.IntRange(2, 6).Draw(t, "nodes"), rapid.IntRange(0, 3).Draw(t, "racks")))
+		h.createRandomTopics(t)
+		h.runUntilStable()
 		at := h.image()
 		for range 3 {
 			n := rapid.Int32Range(1, int32(len(at.Nodes))).Draw(t, "node")
 			h.down[metadata.NodeID(n)] = true
-			h.run()
+			h.runUntilStable()
 			h.down[metadata.NodeID(n)] = false
-			h.run()
+			h.runUntilStable()
 		}
-		if before := at.Topics; len(before) > 0 && fmt.Sprint(shapes(at)) != fmt.Sprint(shapes(h.image())) {
-			t.Fatalf("from %v to %v", shapes(at), shapes(h.image()))
+		if before := at.Topics; len(before) > 0 && fmt.Sprint(assignments(at)) != fmt.Sprint(assignments(h.image())) {
+			t.Fatalf("assignments changed from %v to %v", assignments(at), assignments(h.image()))
 		}
 	})
 }
 
-func shapes(i *metadata.Image) (all [][]storage.ReplicaID) {
+func assignments(i *metadata.Image) (all [][]storage.ReplicaID) {
 	for p := range allPartitions(i) {
 		var ids []storage.ReplicaID
 		for _, r := range p.Replicas {

@@ -14,61 +14,60 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// TestScripts runs the stories of testdata: what stands below a command is what the supervisor
-// gives to the metadata when it looks next, or where everything is. What is printed now is written
-// there by `go test ./actors/supervisor -rewrite`, to be read as a diff.
+// TestScripts runs the datadriven tests in testdata. Each directive prints the supervisor's
+// commands or the replica assignments. Update them with `go test ./actors/supervisor -rewrite`.
 //
-//	nodes N [racks=R]                  a cluster of them, with nothing in it
-//	topic NAME partitions=P replicas=R is placed by Place
-//	down N… | up N…                    nodes go and come back
-//	do                                 the metadata gets the command that follows
-//	look                               the supervisor looks once; its commands are carried out
-//	run                                it looks until it says nothing more
+//	nodes N [racks=R]                  create an empty cluster
+//	topic NAME partitions=P replicas=R create a topic with automatic placement
+//	down N… | up N…                    stop or start nodes
+//	do                                 apply the following metadata command
+//	look                               run one round and apply its commands
+//	run                                run rounds until stable
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		s := &story{supervisor: New(Limits{Moves: 6, PerNode: 2, Bytes: 1 << 30, LeaderChanges: 3})}
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string { return s.step(t, d) })
+		s := &scriptRunner{supervisor: New(Limits{Moves: 6, PerNode: 2, Bytes: 1 << 30, LeaderChanges: 3})}
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string { return s.runDirective(t, d) })
 	})
 }
 
-type story struct {
-	*house
+type scriptRunner struct {
+	*testCluster
 	supervisor *Supervisor
 }
 
-func (s *story) step(t *testing.T, d *datadriven.TestData) string {
+func (s *scriptRunner) runDirective(t *testing.T, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "nodes":
 		racks := 0
 		d.MaybeScanArgs(t, "racks", &racks)
-		s.house = newHouse(t, nodes(number(t, d, 0), racks)...)
+		s.testCluster = newTestCluster(t, testNodes(intArg(t, d, 0), racks)...)
 	case "topic":
 		var partitions, replicas int
 		d.ScanArgs(t, "partitions", &partitions)
 		d.ScanArgs(t, "replicas", &replicas)
-		s.place(d.CmdArgs[0].Key, partitions, replicas)
-		s.house.settle()
+		s.placeTopic(d.CmdArgs[0].Key, partitions, replicas)
+		s.testCluster.completeMoves()
 	case "down", "up":
 		for at := range d.CmdArgs {
-			s.down[metadata.NodeID(number(t, d, at))] = d.Cmd == "down"
+			s.down[metadata.NodeID(intArg(t, d, at))] = d.Cmd == "down"
 		}
 	case "do":
 		var c metadata.Command
 		if err := json.Unmarshal([]byte(d.Input), &c); err != nil {
 			d.Fatalf(t, "%v", err)
 		}
-		s.must(c)
+		s.mustApply(c)
 	case "look":
-		return s.look()
+		return s.runRound()
 	case "run":
-		s.run()
+		s.runUntilStable()
 	default:
-		d.Fatalf(t, "there is no %s", d.Cmd)
+		d.Fatalf(t, "unknown directive %s", d.Cmd)
 	}
-	return s.told()
+	return s.formatAssignments()
 }
 
-func number(t *testing.T, d *datadriven.TestData, at int) int {
+func intArg(t *testing.T, d *datadriven.TestData, at int) int {
 	n, err := strconv.Atoi(d.CmdArgs[at].Key)
 	if err != nil {
 		d.Fatalf(t, "%v", err)
@@ -76,7 +75,7 @@ func number(t *testing.T, d *datadriven.TestData, at int) int {
 	return n
 }
 
-func (s *story) look() string {
+func (s *scriptRunner) runRound() string {
 	var out []string
 	for _, c := range s.supervisor.RunRound(Input{Image: s.image(), Usable: s.usable, Seconds: 1}).Commands {
 		text, err := json.Marshal(c)
@@ -84,17 +83,17 @@ func (s *story) look() string {
 			s.t.Fatalf("%v", err)
 		}
 		out = append(out, string(text))
-		s.must(c)
+		s.mustApply(c)
 	}
-	s.house.settle()
+	s.testCluster.completeMoves()
 	if out == nil {
 		return "nothing"
 	}
 	return strings.Join(out, "\n")
 }
 
-// told writes where the replicas of every partition are, the preferred leader first.
-func (s *story) told() string {
+// formatAssignments lists each partition's nodes, preferred leader first.
+func (s *scriptRunner) formatAssignments() string {
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(s.image().Topics)) {
 		for _, p := range s.image().Topics[name].Partitions {

@@ -11,14 +11,13 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// plain evens a cluster out by the same rules as a state, and looks through all partitions for
-// every step.
-type plain struct{ *planState }
+// linearPlanner is a reference planner that scans all partitions at every step.
+type linearPlanner struct{ *planState }
 
-func (s plain) shift(nodes []*planNode) bool {
+func (s linearPlanner) moveOneLinear(nodes []*planNode) bool {
 	full := slices.Clone(nodes)
 	slices.SortStableFunc(full, func(a, b *planNode) int { return cmp.Compare(b.replicas, a.replicas) })
-	if slices.ContainsFunc(full, s.divert) {
+	if slices.ContainsFunc(full, s.retargetLinear) {
 		return true
 	}
 	for _, from := range full {
@@ -26,7 +25,7 @@ func (s plain) shift(nodes []*planNode) bool {
 			if from.replicas < to.replicas+2 {
 				break
 			}
-			if p, i := s.movable(from, to); p != nil {
+			if p, i := s.findMovableLinear(from, to); p != nil {
 				s.moveTarget(p, i, to, ReasonBalance)
 				return true
 			}
@@ -35,7 +34,7 @@ func (s plain) shift(nodes []*planNode) bool {
 	return false
 }
 
-func (s plain) divert(from *planNode) bool {
+func (s linearPlanner) retargetLinear(from *planNode) bool {
 	reachedBy := map[*planNode]replicaHop{from: {}}
 	queue := []*planNode{from}
 	for len(queue) > 0 {
@@ -65,7 +64,7 @@ func (s plain) divert(from *planNode) bool {
 	return false
 }
 
-func (s plain) movable(from, to *planNode) (*planPartition, int) {
+func (s linearPlanner) findMovableLinear(from, to *planNode) (*planPartition, int) {
 	for _, kind := range movePriority(from, to) {
 		internal, leads := kind == moveInternalFollower || kind == moveInternalLeader, kind == moveUserLeader || kind == moveInternalLeader
 		for _, p := range s.partitions {
@@ -78,14 +77,14 @@ func (s plain) movable(from, to *planNode) (*planPartition, int) {
 	return nil, 0
 }
 
-func (s plain) lead() {
-	ordinary, all := func(h *planNode) bool { return s.relieve(h, false) }, func(h *planNode) bool { return s.relieve(h, true) }
+func (s linearPlanner) balanceLeadersLinear() {
+	ordinary, all := func(h *planNode) bool { return s.moveLeaderLinear(h, false) }, func(h *planNode) bool { return s.moveLeaderLinear(h, true) }
 	known := !slices.ContainsFunc(s.partitions, s.hasIncomingReplica)
-	for s.offloadBusiestNode(s.share) || s.offloadBusiestNode(ordinary) || known && s.offloadBusiestNode(all) {
+	for s.offloadBusiestNode(s.moveCoordinatorLinear) || s.offloadBusiestNode(ordinary) || known && s.offloadBusiestNode(all) {
 	}
 }
 
-func (s plain) share(from *planNode) bool {
+func (s linearPlanner) moveCoordinatorLinear(from *planNode) bool {
 	for _, to := range s.nodes {
 		for _, p := range s.partitions {
 			if to.needsCoordinatorFrom(from) && p.internal && p.canTransferLeader(from, to) {
@@ -97,8 +96,8 @@ func (s plain) share(from *planNode) bool {
 	return false
 }
 
-func (s plain) relieve(from *planNode, internal bool) bool {
-	reachedBy := map[*planNode]leaderHop{} // by which pass a node was reached
+func (s linearPlanner) moveLeaderLinear(from *planNode, internal bool) bool {
+	reachedBy := map[*planNode]leaderHop{} // breadth-first search tree
 	queue := []*planNode{from}
 	for len(queue) > 0 {
 		at := queue[0]
@@ -124,46 +123,44 @@ func (s plain) relieve(from *planNode, internal bool) bool {
 	return false
 }
 
-// TestSearchesFindTheFirst holds that nothing is planned otherwise than by looking through all
-// partitions.
-func TestSearchesFindTheFirst(t *testing.T) {
+// Incremental search must produce the same plan as the reference planner.
+func TestIncrementalSearchMatchesLinearScan(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &house{t: t}
-		h.build(nodes(rapid.IntRange(1, 7).Draw(t, "nodes"), rapid.SampledFrom([]int{0, 0, 2, 3}).Draw(t, "racks")))
-		h.crowd(t)
-		trouble(t, h)
+		h := &testCluster{t: t}
+		h.bootstrap(testNodes(rapid.IntRange(1, 7).Draw(t, "nodes"), rapid.SampledFrom([]int{0, 0, 2, 3}).Draw(t, "racks")))
+		h.createRandomTopics(t)
+		applyRandomNodeChanges(t, h)
 		h.down[metadata.NodeID(rapid.Int32Range(0, 7).Draw(t, "down"))] = true
 		in := planInput{image: h.image(), usable: h.usable, internal: rapid.IntRange(0, 3).Draw(t, "internal")}
-		s, all := newPlanState(in), plain{newPlanState(in)}
+		s, all := newPlanState(in), linearPlanner{newPlanState(in)}
 		s.planRepairs(nil)
 		all.planRepairs(nil)
 		s.balanceReplicas()
-		for all.shift(slices.DeleteFunc(slices.Clone(all.nodes), func(h *planNode) bool { return !h.usable })) {
+		for all.moveOneLinear(slices.DeleteFunc(slices.Clone(all.nodes), func(h *planNode) bool { return !h.usable })) {
 		}
 		if got, want := fmt.Sprint(s.sortedMoves()), fmt.Sprint(all.sortedMoves()); got != want {
 			t.Fatalf("replicas: %s, want %s", got, want)
 		}
 		s.balanceLeaders()
-		all.lead()
+		all.balanceLeadersLinear()
 		if got, want := fmt.Sprint(s.sortedMoves()), fmt.Sprint(all.sortedMoves()); got != want {
 			t.Fatalf("leaders: %s, want %s", got, want)
 		}
 	})
 }
 
-// TestManyPartitionsArePlannedInNoTime has a node come to a cluster that is full, and another one
-// be emptied: a plan that takes the square of its partitions would take minutes.
-func TestManyPartitionsArePlannedInNoTime(t *testing.T) {
+// Adding and draining a node with 50,000 partitions would take minutes with a quadratic planner.
+func TestPlanScalesToManyPartitions(t *testing.T) {
 	const partitions = 50_000
-	h := newHouse(t, nodes(6, 0)...)
-	h.place("t", partitions, 3)
-	h.settle()
-	h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 7, Incarnation: 7}}})
+	h := newTestCluster(t, testNodes(6, 0)...)
+	h.placeTopic("t", partitions, 3)
+	h.completeMoves()
+	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 7, Incarnation: 7}}})
 	if n := len(Plan(h.image(), h.usable)); n < partitions*3/7 {
-		t.Errorf("%d partitions are moved to a node that is new", n)
+		t.Errorf("too few moves after adding a node: %d", n)
 	}
-	h.must(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
 	if n := len(Plan(h.image(), h.usable)); n < partitions/2 {
-		t.Errorf("%d partitions are moved off a node", n)
+		t.Errorf("too few moves after draining a node: %d", n)
 	}
 }

@@ -9,36 +9,36 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// settleMeta has the metadata's voters become as they are planned, until nothing more is planned.
-func (h *house) settleMeta() {
+// convergeMetadataVoters applies PlanMeta until it returns no change.
+func (h *testCluster) convergeMetadataVoters() {
 	h.t.Helper()
 	for round := 0; ; round++ {
-		h.settle()
+		h.completeMoves()
 		m, ok := PlanMeta(h.image(), h.usable)
 		if !ok {
 			return
 		}
 		if round > 20 {
-			h.t.Fatalf("no end: %+v", m)
+			h.t.Fatalf("metadata voters did not converge: %+v", m)
 		}
-		h.must(m.command())
+		h.mustApply(m.command())
 	}
 }
 
-func (h *house) votes(n metadata.NodeID) bool {
+func (h *testCluster) isMetadataVoter(n metadata.NodeID) bool {
 	return slices.ContainsFunc(h.image().Meta.Replicas, func(r metadata.Replica) bool { return r.Node == n && r.Role == metadata.Voter })
 }
 
-// TestChosenVotersStay holds for random clusters and troubles that what is accepted of an operator
-// about the voters of __meta is not undone by the plan, at whatever moment it came.
+// The planner never reverts an accepted AddVoter or RemoveVoter, for random clusters and node
+// changes.
 func TestChosenVotersStay(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &house{t: t}
-		h.build(nodes(rapid.IntRange(1, 7).Draw(t, "nodes"), rapid.IntRange(0, 3).Draw(t, "racks")))
+		h := &testCluster{t: t}
+		h.bootstrap(testNodes(rapid.IntRange(1, 7).Draw(t, "nodes"), rapid.IntRange(0, 3).Draw(t, "racks")))
 		if rapid.Bool().Draw(t, "calm") {
-			h.settleMeta()
+			h.convergeMetadataVoters()
 		}
-		trouble(t, h)
+		applyRandomNodeChanges(t, h)
 		ids := slices.Sorted(func(yield func(metadata.NodeID) bool) {
 			for id := range h.image().Nodes {
 				if !yield(id) {
@@ -50,13 +50,13 @@ func TestChosenVotersStay(t *testing.T) {
 			h.down[id] = rapid.IntRange(0, 4).Draw(t, "down") == 0
 		}
 		for range rapid.IntRange(1, 3).Draw(t, "choices") {
-			h.choice(t, rapid.SampledFrom(ids).Draw(t, "node"), rapid.Bool().Draw(t, "add"))
+			h.checkVoterChange(t, rapid.SampledFrom(ids).Draw(t, "node"), rapid.Bool().Draw(t, "add"))
 		}
 	})
 }
 
-// choice is one choice of the operator's, and what becomes of it.
-func (h *house) choice(t *rapid.T, id metadata.NodeID, add bool) {
+// checkVoterChange adds or removes a voter and verifies that an accepted change persists.
+func (h *testCluster) checkVoterChange(t *rapid.T, id metadata.NodeID, add bool) {
 	change := RemoveVoter
 	if add {
 		change = AddVoter
@@ -65,16 +65,16 @@ func (h *house) choice(t *rapid.T, id metadata.NodeID, add bool) {
 	if err != nil {
 		return
 	}
-	h.must(metadata.Command{AlterReplicas: &c})
-	h.settleMeta()
-	if h.votes(id) != add {
-		t.Fatalf("the choice to have node %d vote (%v) was accepted and undone: %+v", id, add, h.image().Meta.Replicas)
+	h.mustApply(metadata.Command{AlterReplicas: &c})
+	h.convergeMetadataVoters()
+	if h.isMetadataVoter(id) != add {
+		t.Fatalf("voter change for node %d (add = %v) was reverted: %+v", id, add, h.image().Meta.Replicas)
 	}
 }
 
-func TestTheOperatorChoosesWhoVotes(t *testing.T) {
-	h := newHouse(t, nodes(6, 0)...)
-	h.settleMeta()
+func TestRemoveVoterPromotesReplacement(t *testing.T) {
+	h := newTestCluster(t, testNodes(6, 0)...)
+	h.convergeMetadataVoters()
 	for _, choice := range []struct {
 		remove, instead metadata.NodeID
 	}{{1, 6}, {6, 1}} {
@@ -82,29 +82,29 @@ func TestTheOperatorChoosesWhoVotes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h.must(metadata.Command{AlterReplicas: &c})
-		h.settleMeta()
-		if h.votes(choice.remove) || !h.votes(choice.instead) {
-			t.Fatalf("node %d is to vote instead of %d: %+v", choice.instead, choice.remove, h.image().Meta.Replicas)
+		h.mustApply(metadata.Command{AlterReplicas: &c})
+		h.convergeMetadataVoters()
+		if h.isMetadataVoter(choice.remove) || !h.isMetadataVoter(choice.instead) {
+			t.Fatalf("node %d did not replace voter %d: %+v", choice.instead, choice.remove, h.image().Meta.Replicas)
 		}
 	}
 }
 
-// A node that is being emptied votes no more, so another one is wanted: it may be named.
-func TestAVoterIsNamedForOneThatLeaves(t *testing.T) {
-	h := newHouse(t, nodes(5, 0)...)
-	h.settle()
-	h.must(metadata.Command{DrainNode: &metadata.DrainNode{Node: 2}})
+// The operator can choose the replacement for a draining voter.
+func TestAddVoterReplacesDrainingNode(t *testing.T) {
+	h := newTestCluster(t, testNodes(5, 0)...)
+	h.completeMoves()
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 2}})
 	if _, err := AddVoter(h.image(), h.usable, 2); err == nil {
-		t.Fatal("a node that leaves is given a vote")
+		t.Fatal("AddVoter accepted a draining node")
 	}
 	c, err := AddVoter(h.image(), h.usable, 5)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.must(metadata.Command{AlterReplicas: &c})
-	h.settleMeta()
-	if h.votes(2) || !h.votes(5) {
-		t.Fatalf("node 5 is to vote instead of 2: %+v", h.image().Meta.Replicas)
+	h.mustApply(metadata.Command{AlterReplicas: &c})
+	h.convergeMetadataVoters()
+	if h.isMetadataVoter(2) || !h.isMetadataVoter(5) {
+		t.Fatalf("node 5 did not replace voter 2: %+v", h.image().Meta.Replicas)
 	}
 }

@@ -169,7 +169,7 @@ func quorum(t *testing.T, j jvm) {
 	}
 	// A fourth voter is refused, and the tool says what to do instead.
 	out, err := try(j.tool(kafkaQuorum, "--command-config", controller(t, observer, observed), "add-controller"), "")
-	if err == nil || !strings.Contains(out, "remove another voter") {
+	if err == nil || !strings.Contains(out, "remove a voter") {
 		t.Errorf("a fourth voter: %v\n%s", err, out)
 	}
 	// A voter other than the leader makes room for the observer.

@@ -340,7 +340,7 @@ func TestMetadataVoters(t *testing.T) {
 		return fmt.Sprint(nodes)
 	}
 	says(t, "a voter", changeVoters(ctx, o, nil, 1, none, supervisor.AddVoter), kerr.DuplicateVoter, "")
-	says(t, "a fourth", changeVoters(ctx, o, nil, 4, none, supervisor.AddVoter), kerr.InvalidRequest, "remove another voter")
+	says(t, "a fourth", changeVoters(ctx, o, nil, 4, none, supervisor.AddVoter), kerr.InvalidRequest, "remove a voter")
 	says(t, "a node that is not there", changeVoters(ctx, o, nil, 9, none, supervisor.AddVoter), kerr.VoterNotFound, "")
 	says(t, "another cluster", changeVoters(ctx, o, &wrong, 1, none, supervisor.RemoveVoter), kerr.InconsistentClusterID, "this cluster is c")
 	says(t, "another disk", changeVoters(ctx, o, nil, 1, DirectoryID(o.Image().Nodes[2]), supervisor.RemoveVoter), kerr.VoterNotFound, "another data directory")

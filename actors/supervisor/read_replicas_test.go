@@ -8,9 +8,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// racked is a cluster of six nodes in the racks a, b, c, a, b, c with a topic of two partitions on
-// the first three.
-func racked() (*metadata.Image, *metadata.Topic) {
+// newRackedImage returns six nodes in racks a, b, c, a, b, c and a two-partition topic on the first
+// three.
+func newRackedImage() (*metadata.Image, *metadata.Topic) {
 	i := &metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{}, Topics: map[string]*metadata.Topic{}}
 	for n := range metadata.NodeID(6) {
 		i.Nodes[n+1] = &metadata.Node{ID: n + 1, Rack: string(rune('a' + n%3))}
@@ -27,13 +27,13 @@ func racked() (*metadata.Image, *metadata.Topic) {
 	return i, t
 }
 
-func everywhere(metadata.NodeID) bool { return true }
+func alwaysUsable(metadata.NodeID) bool { return true }
 
-func TestReaders(t *testing.T) {
-	image, topic := racked()
+func TestPlanReadReplicas(t *testing.T) {
+	image, topic := newRackedImage()
 	places := func(n int) string {
 		t.Helper()
-		changes, err := planReadReplicas(image, everywhere, topic, n)
+		changes, err := planReadReplicas(image, alwaysUsable, topic, n)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,32 +44,32 @@ func TestReaders(t *testing.T) {
 		return strings.Join(all, " ")
 	}
 	if got := places(0); got != "" {
-		t.Errorf("nothing is to change, and yet %s", got)
+		t.Errorf("got changes %s, want none", got)
 	}
 	if got, want := places(1), "[{1 0} {2 0} {3 0} {4 1}] [{1 0} {2 0} {3 0} {5 1}]"; got != want {
-		t.Errorf("one each: %s, want %s: evenly", got, want)
+		t.Errorf("count 1: got %s, want %s", got, want)
 	}
 	if got, want := places(3), "[{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}] [{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}]"; got != want {
-		t.Errorf("three each: %s, want %s", got, want)
+		t.Errorf("count 3: got %s, want %s", got, want)
 	}
-	if _, err := planReadReplicas(image, everywhere, topic, 4); err == nil || !strings.Contains(err.Error(), "there is room for 3 read replicas, not 4") {
-		t.Errorf("four each: %v", err)
+	if _, err := planReadReplicas(image, alwaysUsable, topic, 4); err == nil || !strings.Contains(err.Error(), "at most 3 read replicas are possible, requested 4") {
+		t.Errorf("count 4: got %v, want a too-few-nodes error", err)
 	}
-	if _, err := planReadReplicas(image, everywhere, topic, -1); err == nil {
-		t.Error("-1 each")
+	if _, err := planReadReplicas(image, alwaysUsable, topic, -1); err == nil {
+		t.Error("negative count was accepted")
 	}
 
-	// Those that are there stay; a rack without a replica comes first, a node that is not usable last.
+	// Existing read replicas stay. New replicas prefer unused racks and avoid unusable nodes.
 	topic.Partitions = topic.Partitions[:1]
 	topic.Partitions[0].Replicas = []metadata.Replica{{Node: 1}, {Node: 6, Role: metadata.Reader}}
 	if got, want := places(2), "[{1 0} {6 1} {2 1}]"; got != want {
-		t.Errorf("another: %s, want %s", got, want)
+		t.Errorf("count 2: got %s, want %s", got, want)
 	}
 	changes, err := planReadReplicas(image, func(n metadata.NodeID) bool { return n != 2 }, topic, 2)
 	if err != nil || fmt.Sprint(changes[0].Targets) != "[{1 0} {6 1} {5 1}]" {
-		t.Errorf("another, node 2 being down: %v, %v", changes, err)
+		t.Errorf("with node 2 down: got %v, %v; want node 5", changes, err)
 	}
 	if got, want := places(0), "[{1 0}]"; got != want {
-		t.Errorf("none: %s, want %s", got, want)
+		t.Errorf("count 0: got %s, want %s", got, want)
 	}
 }

@@ -1,0 +1,179 @@
+package supervisor
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// runDefaultRounds runs planning rounds with DefaultLimits, completes all possible moves and
+// returns the number of applied commands.
+func (h *testCluster) runDefaultRounds(rounds int) (commands int) {
+	s := New(DefaultLimits)
+	for range rounds {
+		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
+		for _, c := range out.Commands {
+			if r := h.applyCommand(c); r.Err != nil {
+				s.RecordResult(c, r.Err)
+				continue
+			}
+			s.RecordResult(c, nil)
+			commands++
+		}
+		h.completeMoves()
+	}
+	return commands
+}
+
+// Regression test: 40 manual reassignments to a failed node exhausted the limits and blocked its
+// decommission.
+func TestDecommissionFailedMoveTarget(t *testing.T) {
+	h := newTestCluster(t, testNodes(5, 0)...)
+	var placement [][]metadata.NodeID
+	for range 40 {
+		placement = append(placement, []metadata.NodeID{1, 2, 3})
+	}
+	h.createTopic("t", placement...)
+	h.completeMoves()
+	h.down[4] = true
+	for p := range allPartitions(h.image()) {
+		h.mustApply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2}, {Node: 4}}}})
+	}
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
+	n := h.runDefaultRounds(1000)
+	left := 0
+	for p := range allPartitions(h.image()) {
+		for _, r := range p.Replicas {
+			if r.Node == 4 {
+				left++
+			}
+		}
+	}
+	if left > 0 || h.image().Nodes[4] != nil {
+		t.Errorf("after 1000 rounds (%d commands): node 4 has %d replicas, registered = %v; want 0, false", n, left, h.image().Nodes[4] != nil)
+	}
+	// Further commands are still accepted.
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 5}})
+	h.createTopic("u", []metadata.NodeID{1, 2, 3})
+	h.completeMoves()
+}
+
+// A node that fails while rebuilding 40 corrupt replicas in place can be decommissioned.
+func TestDecommissionRebuildingNode(t *testing.T) {
+	h := newTestCluster(t, testNodes(5, 0)...)
+	var placement [][]metadata.NodeID
+	for range 40 {
+		placement = append(placement, []metadata.NodeID{1, 2, 4})
+	}
+	h.createTopic("t", placement...)
+	h.completeMoves()
+	h.down[4] = true
+	for p := range allPartitions(h.image()) {
+		h.mustApply(metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: p.RaftGroup, Replica: p.Replicas[2].ID}})
+	}
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
+	n := h.runDefaultRounds(1000)
+	if h.image().Nodes[4] != nil {
+		t.Errorf("node 4 was not removed after 1000 rounds (%d commands)", n)
+	}
+}
+
+// Metadata voter 3 is decommissioned, and its replacement, node 4, fails before promotion. Both
+// nodes must be removable.
+func TestMetadataVoterTargetFails(t *testing.T) {
+	for _, replace := range []bool{false, true} {
+		h := newTestCluster(t, testNodes(4, 0)...)
+		h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 3}})
+		s := New(DefaultLimits)
+		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
+		for _, c := range out.Commands {
+			h.mustApply(c)
+		}
+		if !h.image().Meta.IsReconfiguring() {
+			t.Fatalf("no move of __meta: %+v", out.Commands)
+		}
+		h.down[4] = true // before it is a voter
+		h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 5, Incarnation: 55}}})
+		if replace { // the operator's last resort
+			h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 4}})
+		}
+		h.runDefaultRounds(300)
+		h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
+		h.runDefaultRounds(1000)
+		if h.image().Nodes[3] != nil || h.image().Nodes[4] != nil {
+			t.Errorf("replace=%v: node 3 registered = %v, node 4 registered = %v, want both removed; "+
+				"metadata replicas %+v, leaving %+v", replace,
+				h.image().Nodes[3] != nil, h.image().Nodes[4] != nil, h.image().Meta.Replicas, h.image().Meta.Leaving)
+		}
+	}
+}
+
+// A rejected command is retried with exponential backoff, appears in the status and does not block
+// other moves.
+func TestRejectedMoveBacksOff(t *testing.T) {
+	h := newTestCluster(t, testNodes(4, 0)...)
+	h.createTopic("t", []metadata.NodeID{1, 2, 4}, []metadata.NodeID{1, 2, 4})
+	h.completeMoves()
+	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
+	rejected := h.image().Partition("t", 0).RaftGroup
+	s, tries := New(DefaultLimits), 0
+	var status Status
+	for range 600 {
+		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
+		for _, c := range out.Commands {
+			if c.AlterReplicas != nil && c.AlterReplicas.RaftGroup == rejected {
+				tries++
+				s.RecordResult(c, errors.New("the reason"))
+				continue
+			}
+			h.mustApply(c)
+			s.RecordResult(c, nil)
+		}
+		h.completeMoves()
+		status = out.Status
+	}
+	if tries < 5 || tries > 20 {
+		t.Errorf("got %d attempts in 600 s, want 5 to 20", tries)
+	}
+	if len(status.Rejected) != 1 || status.Rejected[0].Reason != "the reason" {
+		t.Errorf("Rejected = %+v, want the injected error", status.Rejected)
+	}
+	if p := h.image().Partition("t", 1); p.IsReconfiguring() || p.Nodes()[2] == 4 {
+		t.Errorf("unrelated partition did not move: %+v", p)
+	}
+}
+
+// Node 4 has too little disk space for an equal share and becomes usable again after each redirect.
+// The cooldown must limit the resulting oscillation.
+func TestCooldownLimitsMovesToSmallNode(t *testing.T) {
+	const capacity, step, day = 6, 10, 24 * 60 * 60
+	h := newTestCluster(t, testNodes(4, 0)...)
+	var placement [][]metadata.NodeID
+	for range 24 {
+		placement = append(placement, []metadata.NodeID{1, 2, 3})
+	}
+	h.createTopic("t", placement...)
+	h.completeMoves()
+	s, commands, highest := New(DefaultLimits), 0, 0
+	for range day / step {
+		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: step})
+		commands += len(out.Commands)
+		for _, c := range out.Commands {
+			h.mustApply(c)
+		}
+		has := 0
+		for p := range allPartitions(h.image()) {
+			if slices.Contains(p.Nodes(), 4) {
+				has++
+			}
+		}
+		highest, h.down[4] = max(highest, has), has > capacity
+		h.completeMoves()
+	}
+	if highest <= capacity || commands > 200 {
+		t.Errorf("node 4 peaked at %d replicas (capacity %d) with %d commands in a day; want an "+
+			"overflow and at most 200", highest, capacity, commands)
+	}
+}
