@@ -58,7 +58,7 @@ func (b *Broker) startTelemetry() (err error) {
 	if b.telemetry, err = telemetry.New(b.config.Telemetry); err != nil {
 		return err
 	}
-	b.config.Node.Tracer, b.config.Node.ClientMetrics = b.telemetry.Tracer(), b.telemetry.Clients()
+	b.config.Node.Tracer, b.config.Node.ClientMetrics = b.telemetry.Tracer(), b.telemetry.ClientMetricsReceiver()
 	return nil
 }
 
@@ -73,7 +73,7 @@ func (b *Broker) startNode() (err error) {
 		return err
 	}
 	if b.telemetry != nil {
-		b.telemetry.Observe(b.node)
+		b.telemetry.SetSource(b.node)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (b *Broker) startHTTP() (err error) {
 	}
 	g := httpauth.New(httpauth.Options{Token: b.config.AdminToken, LocalToken: localToken, Access: b.node.Access, Users: users, HostAliases: b.advertisedHosts(), Audit: c.Audit})
 	b.http.Serve(g.AuditDenials(httpapi.Handler(httpapi.Options{
-		Node: b.node, Metrics: b.telemetry.Metrics(), PublicMetrics: b.config.PublicMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
+		Node: b.node, Metrics: b.telemetry.MetricsHandler(), PublicMetrics: b.config.PublicMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
 		Gate: g, Console: b.openConsole(g), Faults: b.config.FaultHandler,
 	})), users.TLS)
 	go b.watchHTTPServer()

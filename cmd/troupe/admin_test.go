@@ -162,7 +162,7 @@ func TestNodesAreDecommissionedAndReplaced(t *testing.T) {
 	if _, err := runAdmin(t, s, "cluster", "decommission", "9"); err == nil || !strings.Contains(err.Error(), "the last one") {
 		t.Fatalf("got %v, want the server's rejection", err)
 	}
-	if _, err := runAdmin(t, s, "cluster", "decommission", "nine"); err == nil || !strings.Contains(err.Error(), "not a node id") {
+	if _, err := runAdmin(t, s, "cluster", "decommission", "nine"); err == nil || !strings.Contains(err.Error(), "invalid node ID") {
 		t.Fatalf("got %v, want an invalid node ID error", err)
 	}
 }
@@ -231,7 +231,7 @@ func TestAdminCommands(t *testing.T) {
 		{"cluster moves --format yaml", "", "--format must be text or json"},
 		{"cluster can-restart 7", "t-0: no other replica", "node 7 should not be stopped now"},
 		{"cluster can-restart 3", "node 3 can be stopped", ""},
-		{"cluster can-restart nine", "", `node is not a node id: "nine"`},
+		{"cluster can-restart nine", "", `invalid node ID: "nine"`},
 		{"cluster maintenance on 3", "node 3 is in maintenance", ""},
 		{"cluster maintenance off 3", "node 3 is active", ""},
 		{"cluster maintenance on 9", "", "node 9 is not registered"},
@@ -277,7 +277,7 @@ func TestRecoverRequiresConfirmation(t *testing.T) {
 		{"cluster recover --lost 2,3 --accept-data-loss", "", true, "recovery complete"},
 		{"cluster recover --lost=", "yes\n", false, "with all nodes up: 1 Raft groups"},
 		{"cluster recover --lost 2", "I accept data loss\n", false, "nothing to recover"},
-		{"cluster recover --lost two", "", false, "not node ids"},
+		{"cluster recover --lost two", "", false, "expected comma-separated node IDs"},
 		{"cluster recover", "", false, "required flag"},
 	} {
 		s := &fakeCluster{}

@@ -143,8 +143,8 @@ func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 func telemetryOptions(c *config.Config) telemetry.Options {
 	return telemetry.Options{
 		Partitions: telemetry.Scope(c.Telemetry.Partitions),
-		Endpoint:   c.Telemetry.Endpoint, Protocol: c.Telemetry.OTLPProtocol, PushEvery: c.Telemetry.MetricsInterval,
-		Ratio: c.Telemetry.TraceRatio,
+		Endpoint:   c.Telemetry.Endpoint, Protocol: c.Telemetry.OTLPProtocol, PushInterval: c.Telemetry.MetricsInterval,
+		SampleRatio: c.Telemetry.TraceRatio,
 	}
 }
 
@@ -158,5 +158,5 @@ func newLogger(c *config.Config) (*slog.Logger, *slog.LevelVar) {
 	if text {
 		h = slog.NewTextHandler(os.Stderr, o)
 	}
-	return slog.New(telemetry.Handler(h)).With("node", c.NodeID), level
+	return slog.New(telemetry.NewLogHandler(h)).With("node", c.NodeID), level
 }

@@ -6,40 +6,43 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
-// forward prepares what hands metrics of clients on, if there is where to.
-func (t *Telemetry) forward() (err error) {
+// startClientForwarder starts forwarding client metrics if an OTLP endpoint is configured.
+func (t *Telemetry) startClientForwarder() (err error) {
 	if t.options.Endpoint != "" {
 		t.clients, err = forward.New(forward.Options{Endpoint: t.options.Endpoint, Protocol: t.options.Protocol, Node: t.options.NodeID, Logger: t.options.Logger})
 	}
 	return err
 }
 
-// Clients takes what clients tell of themselves; nil if nobody wants it.
-func (t *Telemetry) Clients() clientmetrics.Receiver {
+// ClientMetricsReceiver returns the receiver for client metrics (KIP-714), or nil without an OTLP
+// endpoint.
+func (t *Telemetry) ClientMetricsReceiver() clientmetrics.Receiver {
 	if t.clients == nil {
 		return nil
 	}
 	return t.clients
 }
 
-// clientFamilies count what clients tell of themselves; f may be nil.
-func clientFamilies(f *forward.Forwarder) []family {
+// clientFamilies returns the metrics about client telemetry. f may be nil.
+func clientFamilies(f *forward.Forwarder) []metricFamily {
 	lost := func() (dropped, failed uint64) {
 		if f == nil {
 			return 0, 0
 		}
 		return f.Lost()
 	}
-	return []family{
-		{"troupe_client_metrics_instances", gauge, "{client}", nil, "Clients that send their metrics to this node, or ask what is wanted of them.",
-			number(func(o *node.Observation) int { return o.ClientMetrics.Instances })},
-		{"troupe_client_metrics_pushes_total", counter, "{push}", nil, "Pushes of clients' metrics that were taken.",
-			number(func(o *node.Observation) uint64 { return o.ClientMetrics.Pushed })},
-		{"troupe_client_metrics_throttled_total", counter, "{request}", nil, "Requests about clients' metrics that came before their time.",
-			number(func(o *node.Observation) uint64 { return o.ClientMetrics.Throttled })},
-		{"troupe_client_metrics_dropped_total", counter, "{push}", nil, "Pushes lost because too many waited for the receiver.",
-			number(func(*node.Observation) uint64 { dropped, _ := lost(); return dropped })},
-		{"troupe_client_metrics_errors_total", counter, "{push}", nil, "Pushes lost because the receiver was away or refused them.",
-			number(func(*node.Observation) uint64 { _, failed := lost(); return failed })},
+	return []metricFamily{
+		{"troupe_client_metrics_instances", gauge, "{client}", nil, "Number of client instances that push metrics to this node or request telemetry " +
+			"subscriptions (KIP-714).",
+			readScalar(func(o *node.Observation) int { return o.ClientMetrics.Instances })},
+		{"troupe_client_metrics_pushes_total", counter, "{push}", nil, "Total number of accepted client metrics pushes.",
+			readScalar(func(o *node.Observation) uint64 { return o.ClientMetrics.Pushed })},
+		{"troupe_client_metrics_throttled_total", counter, "{request}", nil, "Total number of client telemetry requests throttled for arriving before the push interval elapsed.",
+			readScalar(func(o *node.Observation) uint64 { return o.ClientMetrics.Throttled })},
+		{"troupe_client_metrics_dropped_total", counter, "{push}", nil, "Total number of client metrics pushes dropped because the forwarding queue was full.",
+			readScalar(func(*node.Observation) uint64 { dropped, _ := lost(); return dropped })},
+		{"troupe_client_metrics_errors_total", counter, "{push}", nil, "Total number of client metrics pushes lost because the OTLP collector was " +
+			"unreachable or rejected them.",
+			readScalar(func(*node.Observation) uint64 { _, failed := lost(); return failed })},
 	}
 }

@@ -2,5 +2,5 @@
 
 package telemetry
 
-// cpuSeconds is the processor time that Go code has used, where the system does not tell of all.
-func cpuSeconds() float64 { return sample("/cpu/classes/user:cpu-seconds") }
+// cpuSeconds returns the CPU time used by Go code, on systems without getrusage.
+func cpuSeconds() float64 { return readRuntimeMetric("/cpu/classes/user:cpu-seconds") }

@@ -4,7 +4,7 @@ package telemetry
 
 import "golang.org/x/sys/unix"
 
-// cpuSeconds is the processor time that the process has used.
+// cpuSeconds returns the process's total user and system CPU time.
 func cpuSeconds() float64 {
 	var u unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &u) != nil {

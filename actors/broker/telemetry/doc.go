@@ -1,10 +1,11 @@
-// Package telemetry makes of what can be observed of a node what OpenTelemetry carries: metrics at
-// /metrics and over OTLP, and the spans of sampled requests over OTLP. It is the only package that
-// knows OpenTelemetry.
+// Package telemetry exports a node's metrics, at /metrics and over OTLP, and its sampled traces,
+// over OTLP. It isolates the rest of the broker from OpenTelemetry.
 //
-// A metric is a family: its name, unit, labels, what it means, and how it is read from a
-// node.Observation. An observation is gathered when somebody scrapes; in between nothing but plain
-// counters and histograms at the shells is touched. To add a metric: count at the shell, show it in
-// node.Observation (its fields are in actors/node/internal/status), add a line to one of the tables here
-// (families), and write the documentation with go test ./actors/broker/telemetry -update.
+// Each metric is a metricFamily with a name, unit, labels, help text and a function that reads it
+// from a node.Observation. Observations are collected on each scrape or push; hot paths update only
+// plain counters and histograms.
+//
+// To add a metric, count it in the owning actor, expose it in node.Observation (see
+// actors/node/internal/status), add it to a table listed in allFamilies, and regenerate the
+// documentation with go test ./actors/broker/telemetry -update.
 package telemetry

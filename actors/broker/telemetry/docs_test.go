@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the table of metrics")
+var update = flag.Bool("update", false, "regenerate the metrics table in the documentation")
 
 const page = "../../../docs/operate/observability.md"
 
@@ -17,9 +17,8 @@ const (
 	stop  = "<!-- end of metrics -->\n"
 )
 
-// TestTheDocumentationIsTheTables compares the table of metrics on the page with the families; with
-// -update it writes it.
-func TestTheDocumentationIsTheTables(t *testing.T) {
+// The documented metrics table matches the definitions. -update regenerates it.
+func TestMetricsDocumentationUpToDate(t *testing.T) {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -27,9 +26,9 @@ func TestTheDocumentationIsTheTables(t *testing.T) {
 	before, rest, ok := strings.Cut(string(text), begin)
 	_, after, closed := strings.Cut(rest, stop)
 	if !ok || !closed {
-		t.Fatalf("%s has no place for the table: %s…%s", page, begin, stop)
+		t.Fatalf("%s lacks the table markers %s…%s", page, begin, stop)
 	}
-	want := before + begin + table() + stop + after
+	want := before + begin + renderMetricsTable() + stop + after
 	if *update {
 		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -37,14 +36,14 @@ func TestTheDocumentationIsTheTables(t *testing.T) {
 		return
 	}
 	if string(text) != want {
-		t.Errorf("%s does not list the metrics as they are: go test ./actors/broker/telemetry -update", page)
+		t.Errorf("%s is out of date; run go test ./actors/broker/telemetry -update", page)
 	}
 }
 
-func table() string {
+func renderMetricsTable() string {
 	var b strings.Builder
-	b.WriteString("| metric | kind | unit | labels | |\n|---|---|---|---|---|\n")
-	for _, f := range families(nil, nil) {
+	b.WriteString("| Metric | Type | Unit | Labels | Description |\n|---|---|---|---|---|\n")
+	for _, f := range allFamilies(nil, nil) {
 		labels := ""
 		if len(f.labels) > 0 {
 			labels = "`" + strings.Join(f.labels, "`, `") + "`"
@@ -54,23 +53,23 @@ func table() string {
 	return b.String()
 }
 
-// TestFamiliesKeepToTheirNames holds the tables to what the names promise.
-func TestFamiliesKeepToTheirNames(t *testing.T) {
+// Metric names are unique, and their suffixes match their types and units.
+func TestMetricNamingConventions(t *testing.T) {
 	seen := map[string]bool{}
-	for _, f := range families(nil, nil) {
+	for _, f := range allFamilies(nil, nil) {
 		if seen[f.name] {
-			t.Errorf("%s is there twice", f.name)
+			t.Errorf("duplicate metric %s", f.name)
 		}
 		seen[f.name] = true
 		if !strings.HasPrefix(f.name, "troupe_") || f.unit == "" || f.help == "" || !strings.HasSuffix(f.help, ".") {
-			t.Errorf("%s: a name begins with troupe_, and has a unit and a sentence that says what it is", f.name)
+			t.Errorf("%s: want the troupe_ prefix, a unit and help text that ends with a period", f.name)
 		}
 		if strings.HasSuffix(f.name, "_total") && f.kind != counter {
-			t.Errorf("%s is a %s, but its name says that it only grows", f.name, f.kind)
+			t.Errorf("%s is a %s, want a counter", f.name, f.kind)
 		}
 		for suffix, unit := range map[string]string{"_bytes": "By", "_bytes_total": "By", "_ms": "ms", "_seconds": "s", "_seconds_total": "s"} {
 			if strings.HasSuffix(f.name, suffix) && f.unit != unit {
-				t.Errorf("%s has the unit %s, but its name says %s", f.name, f.unit, unit)
+				t.Errorf("%s has unit %s, want %s", f.name, f.unit, unit)
 			}
 		}
 	}

@@ -7,106 +7,109 @@ import (
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 )
 
-// kind is what a metric's value does.
-type kind string
+// metricKind is a Prometheus metric type.
+type metricKind string
 
 const (
-	gauge     kind = "gauge"     // goes up and down
-	counter   kind = "counter"   // only grows, until the process ends
-	histogram kind = "histogram" // counts values by size
+	gauge     metricKind = "gauge"     // can increase and decrease
+	counter   metricKind = "counter"   // monotonic until the process restarts
+	histogram metricKind = "histogram" // counts observations in buckets
 )
 
-// family is one metric.
-type family struct {
+// metricFamily defines a metric and how to collect its points.
+type metricFamily struct {
 	name   string
-	kind   kind
-	unit   string // as OpenTelemetry writes units (UCUM)
+	kind   metricKind
+	unit   string // in OpenTelemetry's UCUM notation
 	labels []string
 	help   string
-	read   func(*reading, *points)
+	read   func(*scrapeData, *pointSet)
 }
 
-// families are all metrics, in the order of the documentation.
-func families(d *deliverer, f *forward.Forwarder) []family {
-	var all []family
-	for _, table := range [][]family{raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, transactionFamilies, journalFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f)} {
+// allFamilies returns all metrics in documentation order. d and f may be nil.
+func allFamilies(d *spanPipeline, f *forward.Forwarder) []metricFamily {
+	var all []metricFamily
+	for _, table := range [][]metricFamily{raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, transactionFamilies, groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f)} {
 		all = append(all, table...)
 	}
 	return all
 }
 
-// reading is an observation, and how finely it is to be shown.
-type reading struct {
+// scrapeData is a node observation together with the granularity at which to export it.
+type scrapeData struct {
 	*node.Observation
-	scope Scope             // of what belongs to partitions
-	shown []node.GroupStats // as they are labelled
-	// of share groups that read partitions here, labelled as those
-	shares []sharepartition.GroupReading
-	// of what belongs to partitions that a group consumes: there may be more of those
-	lags Scope
+	scope          Scope             // for per-partition metrics
+	reportedGroups []node.GroupStats // merged by label; see limitGroups
+	// reportedShareGroups holds the share groups that consume local partitions, merged by label.
+	reportedShareGroups []sharepartition.GroupReading
+	// lagScope applies to consumer lag, which can have more series than the node has replicas.
+	lagScope Scope
 }
 
-// newReading settles how finely an observation is to be shown: by what there is, not by what
-// answered in time, or series would come and go with the load.
-func newReading(o *node.Observation, s Scope) *reading {
-	replicas, places := max(o.Status.Replicas, len(o.Replicas)), 0
+// newScrapeData resolves the scope for an observation. It counts all replicas and offsets, not only
+// those that responded before the timeout, so that the set of series does not vary with load.
+func newScrapeData(o *node.Observation, s Scope) *scrapeData {
+	replicas, groupPartitions := max(o.Status.Replicas, len(o.Replicas)), 0
 	for _, g := range o.Groups {
-		places += max(g.CommittedOffsets, len(g.Lags))
+		groupPartitions += max(g.CommittedOffsets, len(g.Lags))
 	}
-	return &reading{o, s.of(replicas), shownGroups(o.Groups), shownShares(o.Shares.Groups), s.of(max(places, replicas))}
+	return &scrapeData{o, s.resolveAuto(replicas), limitGroups(o.Groups), limitShareGroups(o.Shares.Groups), s.resolveAuto(max(groupPartitions, replicas))}
 }
 
-// points gathers the points of one family.
-type points struct {
-	labels  []string
-	values  []value
-	spreads []spread
+// pointSet collects the data points of one metric.
+type pointSet struct {
+	labels     []string
+	values     []scalarPoint
+	histograms []histogramPoint
 }
 
-// value is a point of a gauge or counter; labels that are empty are left out.
-type value struct {
-	of     float64
+// scalarPoint is a gauge or counter value. Empty labels are omitted.
+type scalarPoint struct {
+	value  float64
 	labels []string
 }
 
-// spread is a point of a histogram.
-type spread struct {
-	of     latency.Counts
-	in     measure
+// histogramPoint is one series of a histogram.
+type histogramPoint struct {
+	counts latency.Counts
+	layout bucketLayout
 	labels []string
 }
 
-func (p *points) put(v float64, labels ...string) { p.values = append(p.values, value{v, labels}) }
-
-func (p *points) spread(c latency.Counts, m measure, labels ...string) {
-	p.spreads = append(p.spreads, spread{c, m, labels})
+func (p *pointSet) addValue(v float64, labels ...string) {
+	p.values = append(p.values, scalarPoint{v, labels})
 }
 
-// measure says how a histogram's values are shown: divided by a number, counted up to bounds.
-type measure struct {
+func (p *pointSet) addHistogram(c latency.Counts, m bucketLayout, labels ...string) {
+	p.histograms = append(p.histograms, histogramPoint{c, m, labels})
+}
+
+// bucketLayout defines a histogram's exported buckets. Raw values are divided by divisor before
+// comparison with the upper bounds.
+type bucketLayout struct {
 	divisor float64
 	bounds  []float64
 }
 
 var (
-	// of ns
-	millis = measure{1e6, []float64{0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000}}
-	sizes  = measure{1, []float64{256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20}}
-	counts = measure{1, []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}}
+	// Raw latencies are in nanoseconds.
+	millisBuckets = bucketLayout{1e6, []float64{0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000}}
+	byteBuckets   = bucketLayout{1, []float64{256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20}}
+	countBuckets  = bucketLayout{1, []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}}
 )
 
-// number reads a family of one point without labels.
-func number[N int | int32 | int64 | uint64 | float64](of func(*node.Observation) N) func(*reading, *points) {
-	return func(r *reading, p *points) { p.put(float64(of(r.Observation))) }
+// readScalar returns a collector for a single unlabeled value.
+func readScalar[N int | int32 | int64 | uint64 | float64](get func(*node.Observation) N) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) { p.addValue(float64(get(r.Observation))) }
 }
 
-// whole reads a family of one histogram without labels.
-func whole(m measure, of func(*node.Observation) *latency.Histogram) func(*reading, *points) {
-	return func(r *reading, p *points) { p.spread(of(r.Observation).Read(), m) }
+// readHistogram returns a collector for a single unlabeled histogram.
+func readHistogram(m bucketLayout, get func(*node.Observation) *latency.Histogram) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) { p.addHistogram(get(r.Observation).Read(), m) }
 }
 
-// truth is 1 or 0.
-func truth(b bool) float64 {
+// boolToFloat returns 1 for true and 0 for false.
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}

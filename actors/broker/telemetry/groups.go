@@ -9,64 +9,65 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// groupsShown is how many groups have series of their own. Clients choose how many groups there are
-// and what they are called; a receiver of metrics has to remember every name.
-const groupsShown = 1000
+// maxGroupLabels limits the cardinality of the group label, because clients control the number and
+// names of groups.
+const maxGroupLabels = 1000
 
-// otherGroups is the label of all groups that have none of their own.
+// otherGroups is the label that aggregates all groups beyond maxGroupLabels.
 const otherGroups = "(others)"
 
-// shownGroups returns the groups as they are shown, by distinct labels: those with members first,
-// then those with offsets; what is beyond the bound is one group, and so are those that look the
-// same.
-func shownGroups(all []node.GroupStats) []node.GroupStats {
+// limitGroups merges groups that have the same sanitized label, and merges groups beyond
+// maxGroupLabels into otherGroups. Groups with members have priority, followed by groups with
+// offsets.
+func limitGroups(all []node.GroupStats) []node.GroupStats {
 	sorted := slices.SortedFunc(slices.Values(all), func(a, b node.GroupStats) int {
-		return cmp.Or(first(a.Members > 0, b.Members > 0), first(len(a.Lags) > 0, len(b.Lags) > 0), cmp.Compare(a.Group, b.Group))
+		return cmp.Or(compareTrueFirst(a.Members > 0, b.Members > 0), compareTrueFirst(len(a.Lags) > 0, len(b.Lags) > 0), cmp.Compare(a.Group, b.Group))
 	})
-	var shown []node.GroupStats
-	at := make(map[string]int)
+	var merged []node.GroupStats
+	indexByLabel := make(map[string]int)
 	for _, g := range sorted {
 		label := protocol.Label(g.Group)
-		if _, known := at[label]; !known && len(at) >= groupsShown {
+		if _, known := indexByLabel[label]; !known && len(indexByLabel) >= maxGroupLabels {
 			label = otherGroups
 		}
-		i, known := at[label]
+		i, known := indexByLabel[label]
 		if !known {
-			at[label] = len(shown)
+			indexByLabel[label] = len(merged)
 			g.Group = label
-			shown = append(shown, g)
+			merged = append(merged, g)
 			continue
 		}
-		shown[i].Members += g.Members
-		shown[i].Epoch, shown[i].Age = max(shown[i].Epoch, g.Epoch), max(shown[i].Age, g.Age)
-		shown[i].Lags = slices.Concat(shown[i].Lags, g.Lags)
+		merged[i].Members += g.Members
+		merged[i].Epoch, merged[i].Age = max(merged[i].Epoch, g.Epoch), max(merged[i].Age, g.Age)
+		merged[i].Lags = slices.Concat(merged[i].Lags, g.Lags)
 	}
-	return shown
+	return merged
 }
 
-// shownShares returns share groups as they are shown: what is beyond the bound is one.
-func shownShares(all []sharepartition.GroupReading) (shown []sharepartition.GroupReading) {
+// limitShareGroups is like limitGroups for share groups. Groups with the oldest pending records
+// have priority.
+func limitShareGroups(all []sharepartition.GroupReading) (merged []sharepartition.GroupReading) {
 	sorted := slices.SortedFunc(slices.Values(all), func(a, b sharepartition.GroupReading) int {
 		return cmp.Or(-cmp.Compare(a.Oldest, b.Oldest), cmp.Compare(a.Group, b.Group))
 	})
-	at := make(map[string]int)
+	indexByLabel := make(map[string]int)
 	for _, g := range sorted {
 		label := protocol.Label(g.Group)
-		if _, known := at[label]; !known && len(at) >= groupsShown {
+		if _, known := indexByLabel[label]; !known && len(indexByLabel) >= maxGroupLabels {
 			label = otherGroups
 		}
-		if i, known := at[label]; known {
-			shown[i].Locked += g.Locked
-			continue // the oldest came first
+		if i, known := indexByLabel[label]; known {
+			merged[i].Locked += g.Locked
+			continue // the first group already has the maximum age
 		}
-		at[label], g.Group = len(shown), label
-		shown = append(shown, g)
+		indexByLabel[label], g.Group = len(merged), label
+		merged = append(merged, g)
 	}
-	return shown
+	return merged
 }
 
-// first compares two so that what is true comes first.
-func first(a, b bool) int {
+// compareTrueFirst orders true before false.
+func compareTrueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0

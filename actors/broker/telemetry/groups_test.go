@@ -15,14 +15,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// The names of groups are their clients': whatever they are, metrics are delivered, and of a
-// bounded number of series.
-func TestNamesOfGroupsSpoilNothing(t *testing.T) {
+// Clients choose group IDs. Invalid UTF-8 and long IDs must not break the export.
+func TestGroupLabelsSanitized(t *testing.T) {
 	o := observation(30)
 	o.Groups = []node.GroupStats{
 		{Group: "plain", State: "Stable", Members: 3},
 		{Group: "\xff\xfe", State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 5, TimeLag: time.Second}}},
-		// looks the same
+		// same label as the next group
 		{Group: "\xfd\xfc", State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 6, TimeLag: 3 * time.Second}}},
 		{Group: strings.Repeat("é", 500), State: "Empty"},
 	}
@@ -32,24 +31,24 @@ func TestNamesOfGroupsSpoilNothing(t *testing.T) {
 	}
 	same := strings.Repeat("\uFFFD", 1)
 	if got := at(t, f, "troupe_group_lag_records", "group", same, "topic", "t", "partition", "0"); got != 11 {
-		t.Errorf("the lag of what is shown as one is %g, want 11", got)
+		t.Errorf("got merged lag %g, want 11", got)
 	}
 	if got := at(t, f, "troupe_group_lag_seconds", "group", same, "topic", "t", "partition", "0"); got != 3 {
-		t.Errorf("the lag of what is shown as one is %g s, want 3", got)
+		t.Errorf("got merged lag %g s, want 3", got)
 	}
 	for _, m := range f["troupe_group_members"].GetMetric() {
 		if v := m.Label[0].GetValue(); len(v) > protocol.LongestLabel {
-			t.Errorf("a label of %d bytes", len(v))
+			t.Errorf("label of %d bytes exceeds the maximum length", len(v))
 		}
 	}
 	checkLabels(t, o)
 }
 
-// checkLabels sees what OTLP would: it takes nothing at all of a message with a string that is no
-// UTF-8.
+// checkLabels checks that series are unique and labels are valid UTF-8. OTLP rejects an entire
+// message for one invalid string.
 func checkLabels(t *testing.T, o *node.Observation) {
 	t.Helper()
-	p := &producer{families: families(nil, nil), scope: Partitions, started: time.Now()}
+	p := &metricProducer{families: allFamilies(nil, nil), scope: Partitions, started: time.Now()}
 	var source Source = still{o}
 	p.source.Store(&source)
 	all, err := p.Produce(context.Background())
@@ -65,46 +64,46 @@ func checkLabels(t *testing.T, o *node.Observation) {
 		for _, point := range g.DataPoints {
 			series := fmt.Sprint(m.Name, point.Attributes.ToSlice())
 			if seen[series] {
-				t.Errorf("%s twice", series)
+				t.Errorf("duplicate series %s", series)
 			}
 			seen[series] = true
 			for _, a := range point.Attributes.ToSlice() {
 				if !utf8.ValidString(a.Value.AsString()) {
-					t.Errorf("%s has label %q", m.Name, a.Value.AsString())
+					t.Errorf("%s has invalid UTF-8 label %q", m.Name, a.Value.AsString())
 				}
 			}
 		}
 	}
 }
 
-func TestManyGroupsHaveFewSeries(t *testing.T) {
+func TestGroupLabelCardinalityLimit(t *testing.T) {
 	o := observation(30)
-	for i := range 3 * groupsShown {
+	for i := range 3 * maxGroupLabels {
 		g := node.GroupStats{Group: fmt.Sprintf("group-%05d", i), State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 1}}}
-		if i == 3*groupsShown-1 {
+		if i == 3*maxGroupLabels-1 {
 			g.State, g.Members = "Stable", 7
 		}
 		o.Groups = append(o.Groups, g)
 	}
 	f, _, _ := scrape(t, Auto, o)
 	for _, name := range []string{"troupe_group_members", "troupe_group_lag_records"} {
-		if n := len(f[name].GetMetric()); n != groupsShown+1 {
-			t.Errorf("%s: %d series, want %d", name, n, groupsShown+1)
+		if n := len(f[name].GetMetric()); n != maxGroupLabels+1 {
+			t.Errorf("%s: %d series, want %d", name, n, maxGroupLabels+1)
 		}
 	}
-	if got := at(t, f, "troupe_group_members", "group", fmt.Sprintf("group-%05d", 3*groupsShown-1)); got != 7 {
-		t.Errorf("the one group with members has %g, want 7: it is the last to be left out", got)
+	if got := at(t, f, "troupe_group_members", "group", fmt.Sprintf("group-%05d", 3*maxGroupLabels-1)); got != 7 {
+		t.Errorf("got %g members, want 7: an active group must retain its own series", got)
 	}
-	if got := at(t, f, "troupe_group_lag_records", "group", otherGroups); got != 2*groupsShown {
-		t.Errorf("the others lag by %g, want %d", got, 2*groupsShown)
+	if got := at(t, f, "troupe_group_lag_records", "group", otherGroups); got != 2*maxGroupLabels {
+		t.Errorf("got overflow series lag %g, want %d", got, 2*maxGroupLabels)
 	}
-	if got := at(t, f, "troupe_groups", "state", "Empty"); got != 3*groupsShown-1 {
-		t.Errorf("%g empty groups, want %d", got, 3*groupsShown-1)
+	if got := at(t, f, "troupe_groups", "state", "Empty"); got != 3*maxGroupLabels-1 {
+		t.Errorf("%g empty groups, want %d", got, 3*maxGroupLabels-1)
 	}
 }
 
-// Each kind of group is counted, and of those that share records it is told what they wait for.
-func TestKindsOfGroups(t *testing.T) {
+// Groups are counted by type, and share groups report their pending records.
+func TestGroupMetricsByType(t *testing.T) {
 	o := observation(3)
 	o.Groups = []node.GroupStats{
 		{Group: "a", Kind: "classic", State: "Stable", Members: 2, Epoch: 7},
@@ -112,7 +111,7 @@ func TestKindsOfGroups(t *testing.T) {
 		{Group: "c", Kind: "consumer", State: "Reconciling", Members: 1, Epoch: 5, Age: time.Second},
 	}
 	o.Shares = sharepartition.Reading{First: 10, Again: 3, Groups: []sharepartition.GroupReading{{Group: "b", Locked: 8, Oldest: 9 * time.Second}}}
-	for i := range 2 * groupsShown {
+	for i := range 2 * maxGroupLabels {
 		o.Shares.Groups = append(o.Shares.Groups, sharepartition.GroupReading{Group: fmt.Sprintf("group-%05d", i), Locked: 1, Oldest: time.Second})
 	}
 	f, _, _ := scrape(t, Auto, o)
@@ -129,7 +128,7 @@ func TestKindsOfGroups(t *testing.T) {
 		{"troupe_group_assignment_age_seconds", []string{"group", "b"}, 60},
 		{"troupe_share_deliveries_total", []string{"again", "true"}, 3},
 		{"troupe_share_locked_records", []string{"group", "b"}, 8},
-		{"troupe_share_locked_records", []string{"group", otherGroups}, groupsShown + 1},
+		{"troupe_share_locked_records", []string{"group", otherGroups}, maxGroupLabels + 1},
 		{"troupe_share_oldest_seconds", []string{"group", "b"}, 9},
 	} {
 		if got := at(t, f, c.name, c.labels...); got != c.want {

@@ -10,33 +10,33 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 )
 
-// linesPerSecond is how often a second one event, by its level and message, is logged at most.
-const linesPerSecond = 20
+// maxLinesPerSecond limits log lines with the same level and message.
+const maxLinesPerSecond = 20
 
-// Handler makes a log handler that holds storms back and writes which trace a line belongs to. Of
-// one event at most so many lines a second pass; the first that passes afterwards says how many did
-// not. Errors always pass.
-func Handler(next slog.Handler) slog.Handler {
-	return &handler{next: next, storms: &storms{now: time.Now, events: make(map[event]*storm)}}
+// NewLogHandler wraps next with rate limiting and adds the IDs of sampled traces. It allows
+// maxLinesPerSecond lines per level and message, and the next allowed line reports the number
+// suppressed. Errors are never suppressed.
+func NewLogHandler(next slog.Handler) slog.Handler {
+	return &logHandler{next: next, limiter: &logRateLimiter{now: time.Now, events: make(map[eventKey]*eventCounter)}}
 }
 
-type handler struct {
-	next   slog.Handler
-	storms *storms
+type logHandler struct {
+	next    slog.Handler
+	limiter *logRateLimiter
 }
 
 // Enabled implements slog.Handler.
-func (h *handler) Enabled(ctx context.Context, l slog.Level) bool { return h.next.Enabled(ctx, l) }
+func (h *logHandler) Enabled(ctx context.Context, l slog.Level) bool { return h.next.Enabled(ctx, l) }
 
 // Handle implements slog.Handler.
-func (h *handler) Handle(ctx context.Context, r slog.Record) error {
-	pass, held := h.storms.pass(event{r.Level, r.Message})
-	if !pass {
+func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
+	allowed, suppressed := h.limiter.allowLine(eventKey{r.Level, r.Message})
+	if !allowed {
 		return nil
 	}
-	if held > 0 {
+	if suppressed > 0 {
 		r = r.Clone()
-		r.AddAttrs(slog.Int("lines_left_out", held))
+		r.AddAttrs(slog.Int("suppressed_lines", suppressed))
 	}
 	if c := tracing.FromContext(ctx); c.Sampled() {
 		r = r.Clone()
@@ -46,60 +46,61 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // WithAttrs implements slog.Handler.
-func (h *handler) WithAttrs(a []slog.Attr) slog.Handler {
-	return &handler{h.next.WithAttrs(a), h.storms}
+func (h *logHandler) WithAttrs(a []slog.Attr) slog.Handler {
+	return &logHandler{h.next.WithAttrs(a), h.limiter}
 }
 
 // WithGroup implements slog.Handler.
-func (h *handler) WithGroup(name string) slog.Handler {
-	return &handler{h.next.WithGroup(name), h.storms}
+func (h *logHandler) WithGroup(name string) slog.Handler {
+	return &logHandler{h.next.WithGroup(name), h.limiter}
 }
 
-// event is what lines have in common.
-type event struct {
+// eventKey identifies log lines that share a rate limit.
+type eventKey struct {
 	level   slog.Level
 	message string
 }
 
-// storm counts an event's lines in the present second.
-type storm struct {
-	second      int64
-	lines, held int
+// eventCounter counts an event's lines in the current second and its unreported suppressed lines.
+type eventCounter struct {
+	second            int64
+	lines, suppressed int
 }
 
-// storms are the events of a process; there are as many as messages in the code.
-type storms struct {
+// logRateLimiter tracks one counter per distinct level and message.
+type logRateLimiter struct {
 	now func() time.Time
 
 	mu     sync.Mutex
-	events map[event]*storm
+	events map[eventKey]*eventCounter
 }
 
-// eventsKept bounds the events, should a message be made of changing text.
-const eventsKept = 4096
+// maxTrackedEvents bounds memory use in case a message contains variable text.
+const maxTrackedEvents = 4096
 
-// pass reports whether a line is logged, and how many like it were not before.
-func (s *storms) pass(e event) (pass bool, held int) {
+// allowLine reports whether to log a line and, if so, the number suppressed since the event's
+// previous line.
+func (s *logRateLimiter) allowLine(e eventKey) (allowed bool, suppressed int) {
 	if e.level >= slog.LevelError {
 		return true, 0
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	one := s.events[e]
-	if one == nil {
-		if len(s.events) >= eventsKept {
+	state := s.events[e]
+	if state == nil {
+		if len(s.events) >= maxTrackedEvents {
 			clear(s.events)
 		}
-		one = &storm{}
-		s.events[e] = one
+		state = &eventCounter{}
+		s.events[e] = state
 	}
-	if now := s.now().Unix(); now != one.second {
-		one.second, one.lines = now, 0
+	if now := s.now().Unix(); now != state.second {
+		state.second, state.lines = now, 0
 	}
-	if one.lines++; one.lines > linesPerSecond {
-		one.held++
+	if state.lines++; state.lines > maxLinesPerSecond {
+		state.suppressed++
 		return false, 0
 	}
-	held, one.held = one.held, 0
-	return true, held
+	suppressed, state.suppressed = state.suppressed, 0
+	return true, suppressed
 }

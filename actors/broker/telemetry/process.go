@@ -9,24 +9,24 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 )
 
-// lane is one lane's part of what was exchanged with a peer.
-type lane = transport.ClassStats
+// classStats holds the counters of one traffic class of a peer connection.
+type classStats = transport.ClassStats
 
-// lanes reads a value of every peer and lane.
-func lanes(of func(*lane) float64) func(*reading, *points) {
-	return func(r *reading, p *points) {
+// readPerTrafficClass returns a collector with one series per peer and traffic class.
+func readPerTrafficClass(get func(*classStats) float64) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) {
 		for _, peer := range r.Peers {
 			for i := range peer.Classes {
-				p.put(of(&peer.Classes[i]), strconv.Itoa(int(peer.Peer)), peer.Classes[i].Name)
+				p.addValue(get(&peer.Classes[i]), strconv.Itoa(int(peer.Peer)), peer.Classes[i].Name)
 			}
 		}
 	}
 }
 
-func keys(m map[string]float64) iter.Seq[string] { return maps.Keys(m) }
+func mapKeys(m map[string]float64) iter.Seq[string] { return maps.Keys(m) }
 
-// sample reads one of the Go runtime's own metrics.
-func sample(name string) float64 {
+// readRuntimeMetric returns the value of a runtime/metrics metric.
+func readRuntimeMetric(name string) float64 {
 	s := []metrics.Sample{{Name: name}}
 	metrics.Read(s)
 	switch s[0].Value.Kind() {
@@ -38,8 +38,8 @@ func sample(name string) float64 {
 	return 0
 }
 
-func memory() map[string]float64 {
-	return map[string]float64{"total": sample("/memory/classes/total:bytes"), "heap": sample("/memory/classes/heap/objects:bytes")}
+func memoryByKind() map[string]float64 {
+	return map[string]float64{"total": readRuntimeMetric("/memory/classes/total:bytes"), "heap": readRuntimeMetric("/memory/classes/heap/objects:bytes")}
 }
 
-func gcCycles() float64 { return sample("/gc/cycles/total:gc-cycles") }
+func gcCycles() float64 { return readRuntimeMetric("/gc/cycles/total:gc-cycles") }

@@ -14,58 +14,58 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Source is what is observed; node.Node is one.
+// Source provides node observations. node.Node implements it.
 type Source interface {
 	Observe(context.Context) *node.Observation
 }
 
-// producer gives the SDK's readers all families, read when they ask.
-type producer struct {
-	families []family
+// metricProducer collects all metrics on demand for the OpenTelemetry SDK's readers.
+type metricProducer struct {
+	families []metricFamily
 	scope    Scope
 	started  time.Time
 	source   atomic.Pointer[Source]
 }
 
-var _ metric.Producer = (*producer)(nil)
+var _ metric.Producer = (*metricProducer)(nil)
 
 // Produce implements metric.Producer.
-func (p *producer) Produce(ctx context.Context) ([]metricdata.ScopeMetrics, error) {
+func (p *metricProducer) Produce(ctx context.Context) ([]metricdata.ScopeMetrics, error) {
 	source := p.source.Load()
 	if source == nil {
 		return nil, nil
 	}
 	o := (*source).Observe(ctx)
-	r := newReading(o, p.scope)
-	window := span{p.started, time.Now()}
+	r := newScrapeData(o, p.scope)
+	window := timeRange{p.started, time.Now()}
 	out := metricdata.ScopeMetrics{Scope: instrumentation.Scope{Name: "troupe", Version: o.Version}}
 	for _, f := range p.families {
-		in := points{labels: f.labels}
-		f.read(r, &in)
-		if m, ok := f.metrics(&in, window); ok {
+		points := pointSet{labels: f.labels}
+		f.read(r, &points)
+		if m, ok := f.toOTelMetrics(&points, window); ok {
 			out.Metrics = append(out.Metrics, m)
 		}
 	}
 	return []metricdata.ScopeMetrics{out}, nil
 }
 
-// span is the time that cumulative values cover.
-type span struct{ from, to time.Time }
+// timeRange is the interval that cumulative values cover.
+type timeRange struct{ from, to time.Time }
 
-// metrics makes of a family's points what the SDK carries; false if there are none.
-func (f *family) metrics(in *points, w span) (metricdata.Metrics, bool) {
+// toOTelMetrics converts points to the SDK's representation. It returns false if points is empty.
+func (f *metricFamily) toOTelMetrics(points *pointSet, w timeRange) (metricdata.Metrics, bool) {
 	m := metricdata.Metrics{Name: f.name, Description: f.help, Unit: f.unit}
 	if f.kind == histogram {
 		h := metricdata.Histogram[float64]{Temporality: metricdata.CumulativeTemporality}
-		for _, s := range in.spreads {
-			h.DataPoints = append(h.DataPoints, s.point(f.labels, w))
+		for _, s := range points.histograms {
+			h.DataPoints = append(h.DataPoints, s.toDataPoint(f.labels, w))
 		}
 		m.Data = h
 		return m, len(h.DataPoints) > 0
 	}
-	all := make([]metricdata.DataPoint[float64], len(in.values))
-	for i, v := range in.values {
-		all[i] = metricdata.DataPoint[float64]{Attributes: attributes(f.labels, v.labels), StartTime: w.from, Time: w.to, Value: v.of}
+	all := make([]metricdata.DataPoint[float64], len(points.values))
+	for i, v := range points.values {
+		all[i] = metricdata.DataPoint[float64]{Attributes: toAttributeSet(f.labels, v.labels), StartTime: w.from, Time: w.to, Value: v.value}
 	}
 	if f.kind == counter {
 		m.Data = metricdata.Sum[float64]{DataPoints: all, Temporality: metricdata.CumulativeTemporality, IsMonotonic: true}
@@ -75,26 +75,26 @@ func (f *family) metrics(in *points, w span) (metricdata.Metrics, bool) {
 	return m, len(all) > 0
 }
 
-// point counts the values of a histogram up to the measure's bounds. A bucket of ours that a bound
-// cuts counts above it.
-func (s *spread) point(labels []string, w span) metricdata.HistogramDataPoint[float64] {
+// toDataPoint maps internal histogram buckets to the exported bounds. An internal bucket that
+// straddles a bound is counted above it.
+func (s *histogramPoint) toDataPoint(labels []string, w timeRange) metricdata.HistogramDataPoint[float64] {
 	p := metricdata.HistogramDataPoint[float64]{
-		Attributes: attributes(labels, s.labels), StartTime: w.from, Time: w.to,
-		Count: s.of.Count, Sum: float64(s.of.Sum) / s.in.divisor,
-		Bounds: s.in.bounds, BucketCounts: make([]uint64, len(s.in.bounds)+1),
+		Attributes: toAttributeSet(labels, s.labels), StartTime: w.from, Time: w.to,
+		Count: s.counts.Count, Sum: float64(s.counts.Sum) / s.layout.divisor,
+		Bounds: s.layout.bounds, BucketCounts: make([]uint64, len(s.layout.bounds)+1),
 	}
-	at := 0
-	for _, b := range s.of.Buckets {
-		for at < len(s.in.bounds) && float64(b.UpperBound)/s.in.divisor > s.in.bounds[at] {
-			at++
+	bucket := 0
+	for _, b := range s.counts.Buckets {
+		for bucket < len(s.layout.bounds) && float64(b.UpperBound)/s.layout.divisor > s.layout.bounds[bucket] {
+			bucket++
 		}
-		p.BucketCounts[at] += b.Count
+		p.BucketCounts[bucket] += b.Count
 	}
 	return p
 }
 
-// attributes pairs names with values; those without a value are left out.
-func attributes(names, values []string) attribute.Set {
+// toAttributeSet pairs label names with sanitized values and omits empty values.
+func toAttributeSet(names, values []string) attribute.Set {
 	pairs := make([]attribute.KeyValue, 0, len(values))
 	for i, v := range values {
 		if v != "" {

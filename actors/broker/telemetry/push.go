@@ -11,15 +11,15 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// push makes the exporter of metrics.
-func (t *Telemetry) push() (e metric.Exporter, err error) {
+// newMetricExporter creates the OTLP metric exporter.
+func (t *Telemetry) newMetricExporter() (e metric.Exporter, err error) {
 	if t.options.Protocol == "http" {
 		e, err = otlpmetrichttp.New(context.Background(), otlpmetrichttp.WithEndpointURL(t.options.Endpoint+"/v1/metrics"))
 	} else {
 		e, err = otlpmetricgrpc.New(context.Background(), otlpmetricgrpc.WithEndpointURL(t.options.Endpoint))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("prepare to push metrics to %s: %w", configdef.Shown("otlp.endpoint", t.options.Endpoint), err)
+		return nil, fmt.Errorf("create OTLP metric exporter for %s: %w", configdef.Shown("otlp.endpoint", t.options.Endpoint), err)
 	}
 	return e, nil
 }

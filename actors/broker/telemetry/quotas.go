@@ -7,22 +7,23 @@ import (
 
 var quotaLabels = []string{"quota", "user", "client_id", "ip"}
 
-var quotaFamilies = []family{
-	{"troupe_quota_used_total", counter, "1", quotaLabels, "What clients have used of their quotas: bytes, percent of a core times seconds, partitions, connections. Of each quota the 50 clients that were throttled longest; the others have no series.",
-		ofQuotas(func(u quota.Use) float64 { return u.Used })},
-	{"troupe_quota_limit", gauge, "1", quotaLabels, "What they may use in a second.", ofQuotas(func(u quota.Use) float64 { return u.Limit })},
-	{"troupe_quota_throttled_seconds_total", counter, "s", quotaLabels, "For how long they were told to be silent.", ofQuotas(func(u quota.Use) float64 { return u.Throttled.Seconds() })},
+var quotaFamilies = []metricFamily{
+	{"troupe_quota_used_total", counter, "1", quotaLabels, "Total quota usage on this node, in the quota's unit: bytes, CPU percent-seconds, " +
+		"partitions or connections. Reported for the 50 most throttled entities of each quota.",
+		readPerQuota(func(u quota.Use) float64 { return u.Used })},
+	{"troupe_quota_limit", gauge, "1", quotaLabels, "Configured quota limit per second, in the quota's unit.", readPerQuota(func(u quota.Use) float64 { return u.Limit })},
+	{"troupe_quota_throttled_seconds_total", counter, "s", quotaLabels, "Total throttle time imposed on the quota entity, in seconds.", readPerQuota(func(u quota.Use) float64 { return u.Throttled.Seconds() })},
 }
 
-func ofQuotas(of func(quota.Use) float64) func(*reading, *points) {
-	return func(r *reading, p *points) {
+func readPerQuota(get func(quota.Use) float64) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) {
 		for _, u := range r.Quotas {
 			for _, name := range []*string{&u.Entity.User, &u.Entity.ClientID} {
 				if *name == metadata.DefaultEntity {
-					*name = "(others)" // that there was no meter for
+					*name = "(others)" // clients that are not tracked individually
 				}
 			}
-			p.put(of(u), u.Kind.String(), u.Entity.User, u.Entity.ClientID, u.Entity.IP)
+			p.addValue(get(u), u.Kind.String(), u.Entity.User, u.Entity.ClientID, u.Entity.IP)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-func TestQuotasAreShown(t *testing.T) {
+func TestQuotaMetrics(t *testing.T) {
 	o := observation(1)
 	o.Quotas = []quota.Use{
 		{Kind: quota.Produced, Entity: metadata.QuotaEntity{User: "u", ClientID: "c"}, Used: 7, Limit: 3, Throttled: 2 * time.Second},

@@ -11,24 +11,24 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 )
 
-// Scope is how finely what belongs to partitions is shown.
+// Scope is the granularity of per-partition metrics.
 type Scope string
 
-// The scopes. What is not shown by partition is folded: summed, or its largest or smallest value
-// taken, as the metric's meaning wants it.
+// Metric scopes. Coarser scopes aggregate partitions by sum, maximum or minimum, depending on the
+// metric.
 const (
-	// Partitions with up to AutoLimit replicas on the node, of groups' lags with up to as many of
-	// those, else Off
+	// Auto selects Partitions up to AutoLimit replicas on the node, and Off above it. For consumer
+	// lag, the number of committed offsets must also be within the limit.
 	Auto       Scope = "auto"
-	Partitions Scope = "partitions" // a series for every partition
-	Topics     Scope = "topics"     // a series for every topic
-	Off        Scope = "off"        // a series for the node
+	Partitions Scope = "partitions" // one series per partition
+	Topics     Scope = "topics"     // one series per topic
+	Off        Scope = "off"        // one series per node
 )
 
-// AutoLimit is up to how many of them Auto shows partitions.
+// AutoLimit is the maximum partition count for which Auto exports per-partition series.
 const AutoLimit = 1000
 
-// ParseScope reads a scope.
+// ParseScope parses a scope name.
 func ParseScope(s string) (Scope, error) {
 	switch scope := Scope(s); scope {
 	case Auto, Partitions, Topics, Off:
@@ -37,8 +37,8 @@ func ParseScope(s string) (Scope, error) {
 	return "", fmt.Errorf("must be one of auto, partitions, topics, off")
 }
 
-// of settles Auto for so many partitions.
-func (s Scope) of(n int) Scope {
+// resolveAuto returns the effective scope for n partitions.
+func (s Scope) resolveAuto(n int) Scope {
 	switch {
 	case s != Auto:
 		return s
@@ -48,48 +48,49 @@ func (s Scope) of(n int) Scope {
 	return Partitions
 }
 
-// fold makes one value of two where partitions are not shown apart.
-type fold func(a, b float64) float64
+// aggregateFunc combines the values of two partitions that share a series.
+type aggregateFunc func(a, b float64) float64
 
-func sum(a, b float64) float64      { return a + b }
-func largest(a, b float64) float64  { return max(a, b) }
-func smallest(a, b float64) float64 { return min(a, b) }
+func aggregateSum(a, b float64) float64 { return a + b }
+func aggregateMax(a, b float64) float64 { return max(a, b) }
+func aggregateMin(a, b float64) float64 { return min(a, b) }
 
-// byReplica reads a value of every replica that has one. The family's labels are topic and
-// partition.
-func byReplica(f fold, of func(*node.ReplicaStats) (v float64, ok bool)) func(*reading, *points) {
-	return byReplicaAnd(f, func(r *node.ReplicaStats, emit func(float64, string)) {
-		if v, ok := of(r); ok {
+// readPerReplica returns a collector, labeled by topic and partition, for the replicas for which
+// get returns true.
+func readPerReplica(f aggregateFunc, get func(*node.ReplicaStats) (v float64, ok bool)) func(*scrapeData, *pointSet) {
+	return readPerReplicaLabeled(f, func(r *node.ReplicaStats, emit func(float64, string)) {
+		if v, ok := get(r); ok {
 			emit(v, "")
 		}
 	})
 }
 
-// byReplicaAnd reads values of every replica, each with one more label.
-func byReplicaAnd(f fold, of func(r *node.ReplicaStats, emit func(v float64, extra string))) func(*reading, *points) {
-	return func(r *reading, p *points) {
-		into := folder{fold: f, at: make(map[folded]float64)}
+// readPerReplicaLabeled is like readPerReplica with a third label.
+func readPerReplicaLabeled(f aggregateFunc, get func(r *node.ReplicaStats, emit func(v float64, extra string))) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) {
+		agg := aggregator{combine: f, values: make(map[seriesKey]float64)}
 		for i := range r.Replicas {
-			one := &r.Replicas[i]
-			of(one, func(v float64, extra string) {
-				into.add(r.scope.name(one.Topic, one.Partition, extra), v)
+			stats := &r.Replicas[i]
+			get(stats, func(v float64, extra string) {
+				agg.add(r.scope.seriesFor(stats.Topic, stats.Partition, extra), v)
 			})
 		}
-		into.put(p)
+		agg.emitPoints(p)
 	}
 }
 
-// total reads a counter of every replica. What replicas counted that have gone stays in the sums.
-func total(of func(replica.Counters) uint64) func(*reading, *points) {
-	return totals(func(c replica.Counters, emit func(uint64, string)) { emit(of(c), "") })
+// readReplicaCounter returns a collector for a replica counter. Aggregated series include the
+// counts of removed replicas.
+func readReplicaCounter(get func(replica.Counters) uint64) func(*scrapeData, *pointSet) {
+	return readReplicaCountersLabeled(func(c replica.Counters, emit func(uint64, string)) { emit(get(c), "") })
 }
 
-// totals reads counters of every replica, each with one more label.
-func totals(of func(c replica.Counters, emit func(v uint64, extra string))) func(*reading, *points) {
-	return func(r *reading, p *points) {
-		into := folder{fold: sum, at: make(map[folded]float64)}
+// readReplicaCountersLabeled is like readReplicaCounter with a third label.
+func readReplicaCountersLabeled(get func(c replica.Counters, emit func(v uint64, extra string))) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) {
+		agg := aggregator{combine: aggregateSum, values: make(map[seriesKey]float64)}
 		add := func(topic string, partition int32, c replica.Counters) {
-			of(c, func(v uint64, extra string) { into.add(r.scope.name(topic, partition, extra), float64(v)) })
+			get(c, func(v uint64, extra string) { agg.add(r.scope.seriesFor(topic, partition, extra), float64(v)) })
 		}
 		for i := range r.Replicas {
 			add(r.Replicas[i].Topic, r.Replicas[i].Partition, r.Replicas[i].Status.Counts)
@@ -99,51 +100,51 @@ func totals(of func(c replica.Counters, emit func(v uint64, extra string))) func
 				add(topic, -1, c)
 			}
 		}
-		into.put(p)
+		agg.emitPoints(p)
 	}
 }
 
-// folded names one series of what belongs to partitions.
-type folded struct {
+// seriesKey identifies one series of a per-partition metric.
+type seriesKey struct {
 	topic     string
-	partition int32 // -1 if it is not shown
+	partition int32 // -1 if aggregated
 	extra     string
 }
 
-// name is the series that a partition's value belongs to.
-func (s Scope) name(topic string, partition int32, extra string) folded {
+// seriesFor returns the series that a partition contributes to in this scope.
+func (s Scope) seriesFor(topic string, partition int32, extra string) seriesKey {
 	switch s {
 	case Partitions:
-		return folded{topic, partition, extra}
+		return seriesKey{topic, partition, extra}
 	case Topics:
-		return folded{topic, -1, extra}
+		return seriesKey{topic, -1, extra}
 	}
-	return folded{"", -1, extra}
+	return seriesKey{"", -1, extra}
 }
 
-func (f folded) compare(g folded) int {
+func (f seriesKey) compare(g seriesKey) int {
 	return cmp.Or(cmp.Compare(f.topic, g.topic), cmp.Compare(f.partition, g.partition), cmp.Compare(f.extra, g.extra))
 }
 
-type folder struct {
-	fold fold
-	at   map[folded]float64
+type aggregator struct {
+	combine aggregateFunc
+	values  map[seriesKey]float64
 }
 
-func (f *folder) add(at folded, v float64) {
-	if before, ok := f.at[at]; ok {
-		v = f.fold(before, v)
+func (f *aggregator) add(key seriesKey, v float64) {
+	if before, ok := f.values[key]; ok {
+		v = f.combine(before, v)
 	}
-	f.at[at] = v
+	f.values[key] = v
 }
 
-// put adds the series in order; labels are topic, partition, and the third if the family has one.
-func (f *folder) put(p *points) {
-	for _, at := range slices.SortedFunc(maps.Keys(f.at), folded.compare) {
+// emitPoints adds the sorted series to p, labeled by topic, partition and the optional third label.
+func (f *aggregator) emitPoints(p *pointSet) {
+	for _, key := range slices.SortedFunc(maps.Keys(f.values), seriesKey.compare) {
 		partition := ""
-		if at.partition >= 0 {
-			partition = strconv.Itoa(int(at.partition))
+		if key.partition >= 0 {
+			partition = strconv.Itoa(int(key.partition))
 		}
-		p.put(f.at[at], []string{at.topic, partition, at.extra}[:len(p.labels)]...)
+		p.addValue(f.values[key], []string{key.topic, partition, key.extra}[:len(p.labels)]...)
 	}
 }

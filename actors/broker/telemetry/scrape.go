@@ -5,29 +5,29 @@ import (
 	"net/http"
 )
 
-// untilGone answers scrapes as a handler does, until their readers hang up. The handler itself
-// would go on, and complain of every family that it cannot write.
-func untilGone(h http.Handler, log *slog.Logger) http.Handler {
+// ignoreScraperDisconnect wraps h to log a client disconnect once. Otherwise h would log an error
+// for every remaining metric.
+func ignoreScraperDisconnect(h http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h.ServeHTTP(&scraper{ResponseWriter: w, log: log}, r)
+		h.ServeHTTP(&scrapeWriter{ResponseWriter: w, log: log}, r)
 	})
 }
 
-// scraper is who reads a scrape. Once it has gone, what is written to it is dropped.
-type scraper struct {
+// scrapeWriter discards output after the first write error.
+type scrapeWriter struct {
 	http.ResponseWriter
-	log  *slog.Logger
-	gone bool
+	log          *slog.Logger
+	disconnected bool
 }
 
 // Write implements http.ResponseWriter.
-func (s *scraper) Write(b []byte) (int, error) {
-	if s.gone {
+func (s *scrapeWriter) Write(b []byte) (int, error) {
+	if s.disconnected {
 		return len(b), nil
 	}
 	if _, err := s.ResponseWriter.Write(b); err != nil {
-		s.gone = true
-		s.log.Info("a scrape was not read to its end", "error", err)
+		s.disconnected = true
+		s.log.Info("client disconnected during metrics scrape", "error", err)
 	}
 	return len(b), nil
 }

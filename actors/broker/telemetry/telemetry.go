@@ -22,91 +22,92 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 )
 
-// Options are how a node is observed.
+// Options configures a node's metrics and traces.
 type Options struct {
 	NodeID     int32
 	Version    string
-	Partitions Scope // how finely metrics of partitions are shown
-	// Endpoint is the URL of an OTLP receiver, such as http://localhost:4317; empty sends nothing.
-	// What OpenTelemetry's own variables say of headers and certificates holds.
-	Endpoint  string
-	Protocol  string        // grpc or http
-	PushEvery time.Duration // between two pushes of metrics
-	Ratio     float64       // share of record batches without a trace context that are traced, 0 to 1
-	Logger    *slog.Logger
+	Partitions Scope // granularity of per-partition metrics
+	// Endpoint is the URL of an OTLP collector, such as http://localhost:4317. An empty value
+	// disables OTLP export. The standard OpenTelemetry environment variables configure headers and
+	// certificates.
+	Endpoint     string
+	Protocol     string        // grpc or http
+	PushInterval time.Duration // between OTLP metric exports
+	SampleRatio  float64       // fraction (0 to 1) of batches without a trace context to trace
+	Logger       *slog.Logger
 }
 
-// Telemetry carries the metrics of one node out.
+// Telemetry exports one node's metrics and traces.
 type Telemetry struct {
 	options  Options
-	producer *producer
+	producer *metricProducer
 	metrics  *metric.MeterProvider
 	handler  http.Handler
-	spans    *deliverer         // nil without an endpoint
+	spans    *spanPipeline      // nil without an endpoint
 	tracer   *tracing.Tracer    // nil without an endpoint
 	clients  *forward.Forwarder // nil without an endpoint
 }
 
-// mostScrapes are answered at a time: each holds all metrics in memory until they are read.
-const mostScrapes = 16
+// maxConcurrentScrapes bounds memory use, because each scrape buffers all metrics until the client
+// reads them.
+const maxConcurrentScrapes = 16
 
-// New prepares what carries metrics out; Observe says whose. End it with Shutdown.
+// New creates the exporters. Call SetSource to attach a node and Shutdown to release them.
 func New(o Options) (*Telemetry, error) {
 	t := &Telemetry{options: o}
-	if err := errors.Join(t.trace(), t.forward()); err != nil {
+	if err := errors.Join(t.startTracing(), t.startClientForwarder()); err != nil {
 		return nil, err
 	}
-	t.producer = &producer{families: families(t.spans, t.clients), scope: o.Partitions, started: time.Now()}
+	t.producer = &metricProducer{families: allFamilies(t.spans, t.clients), scope: o.Partitions, started: time.Now()}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	// Names are shown as they are written in the tables: units and _total are part of them where they
-	// belong.
+	// Export names verbatim, because they already include their unit and _total suffixes.
 	scrape, err := exporter.New(exporter.WithRegisterer(registry), exporter.WithProducer(t.producer), exporter.WithoutScopeInfo(),
 		exporter.WithoutTargetInfo(), exporter.WithTranslationStrategy(otlptranslator.NoTranslation))
 	if err != nil {
-		return nil, fmt.Errorf("prepare /metrics: %w", err)
+		return nil, fmt.Errorf("create Prometheus exporter: %w", err)
 	}
-	whole := promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: complaints{o.Logger}, MaxRequestsInFlight: mostScrapes})
-	t.handler = untilGone(whole, o.Logger)
-	options := []metric.Option{metric.WithReader(scrape), metric.WithResource(t.resource())}
+	promHandler := promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: scrapeErrorLogger{o.Logger}, MaxRequestsInFlight: maxConcurrentScrapes})
+	t.handler = ignoreScraperDisconnect(promHandler, o.Logger)
+	options := []metric.Option{metric.WithReader(scrape), metric.WithResource(t.newResource())}
 	if o.Endpoint != "" {
-		push, err := t.push()
+		push, err := t.newMetricExporter()
 		if err != nil {
 			return nil, err
 		}
-		options = append(options, metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(o.PushEvery), metric.WithProducer(t.producer))))
+		options = append(options, metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(o.PushInterval), metric.WithProducer(t.producer))))
 	}
 	t.metrics = metric.NewMeterProvider(options...)
 	return t, nil
 }
 
-// trace prepares what carries spans out, if there is where to.
-func (t *Telemetry) trace() error {
+// startTracing starts span export if an OTLP endpoint is configured.
+func (t *Telemetry) startTracing() error {
 	if t.options.Endpoint == "" {
 		return nil
 	}
-	e, err := t.spanExporter()
+	e, err := t.newSpanExporter()
 	if err != nil {
 		return err
 	}
-	t.spans = newDeliverer(e, t.resource())
-	t.tracer = tracing.NewTracer(t.options.Ratio, t.spans.record)
+	t.spans = newSpanPipeline(e, t.newResource())
+	t.tracer = tracing.NewTracer(t.options.SampleRatio, t.spans.enqueueSpan)
 	return nil
 }
 
-// Tracer decides what is traced; nil if nothing is.
+// Tracer returns the node's tracer, or nil if tracing is disabled.
 func (t *Telemetry) Tracer() *tracing.Tracer { return t.tracer }
 
-// complaints logs what is wrong with a scrape; the rest of it is answered.
-type complaints struct{ log *slog.Logger }
+// scrapeErrorLogger logs collection errors. The scrape still returns the remaining metrics.
+type scrapeErrorLogger struct{ log *slog.Logger }
 
 // Println implements promhttp.Logger.
-func (c complaints) Println(v ...any) {
-	c.log.Error("a scrape is not whole", "error", fmt.Sprint(v...))
+func (c scrapeErrorLogger) Println(v ...any) {
+	c.log.Error("metrics scrape incomplete", "error", fmt.Sprint(v...))
 }
 
-// resource is what all of a node's telemetry says of its origin.
-func (t *Telemetry) resource() *resource.Resource {
+// newResource returns the OpenTelemetry resource that identifies this node.
+func (t *Telemetry) newResource() *resource.Resource {
 	id := strconv.Itoa(int(t.options.NodeID))
 	return resource.NewSchemaless(
 		attribute.String("service.name", "troupe"), attribute.String("service.version", t.options.Version),
@@ -114,13 +115,13 @@ func (t *Telemetry) resource() *resource.Resource {
 	)
 }
 
-// Observe begins to show a node.
-func (t *Telemetry) Observe(s Source) { t.producer.source.Store(&s) }
+// SetSource sets the node whose metrics are exported.
+func (t *Telemetry) SetSource(s Source) { t.producer.source.Store(&s) }
 
-// Metrics answers scrapes.
-func (t *Telemetry) Metrics() http.Handler { return t.handler }
+// MetricsHandler returns the Prometheus scrape handler.
+func (t *Telemetry) MetricsHandler() http.Handler { return t.handler }
 
-// Shutdown delivers what is left.
+// Shutdown flushes buffered telemetry and stops the exporters.
 func (t *Telemetry) Shutdown(ctx context.Context) error {
 	var errs []error
 	if t.spans != nil {

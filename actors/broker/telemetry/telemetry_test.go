@@ -67,10 +67,10 @@ func scrape(t testing.TB, s Scope, o *node.Observation) (families map[string]*dt
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = all.Shutdown(context.Background()) })
-	all.Observe(still{o})
+	all.SetSource(still{o})
 	begin := time.Now()
 	w := httptest.NewRecorder()
-	all.Metrics().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	all.MetricsHandler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	took = time.Since(begin)
 	text, _ := io.ReadAll(w.Body)
 	parser := expfmt.NewTextParser(model.LegacyValidation)
@@ -130,20 +130,20 @@ func TestUnreadScrapesAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = all.Shutdown(context.Background()) })
-	all.Observe(still{observation(1)})
+	all.SetSource(still{observation(1)})
 	begun, read := make(chan struct{}, 1<<20), make(chan struct{})
 	var scrapes sync.WaitGroup
-	for range mostScrapes {
+	for range maxConcurrentScrapes {
 		scrapes.Go(func() {
-			all.Metrics().ServeHTTP(&unread{httptest.NewRecorder(), begun, read}, httptest.NewRequest("GET", "/metrics", nil))
+			all.MetricsHandler().ServeHTTP(&unread{httptest.NewRecorder(), begun, read}, httptest.NewRequest("GET", "/metrics", nil))
 		})
 	}
-	for range mostScrapes {
+	for range maxConcurrentScrapes {
 		<-begun
 	}
 	status := func() int {
 		w := httptest.NewRecorder()
-		all.Metrics().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+		all.MetricsHandler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 		return w.Code
 	}
 	if got := status(); got != http.StatusServiceUnavailable {

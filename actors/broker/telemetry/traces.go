@@ -21,33 +21,33 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// deliverer gives spans to the SDK on a goroutine of its own: an actor's turn only puts them into a
-// channel, and if that is full they are counted and lost. The SDK has that goroutine wait while it
-// can take no more, so that nothing is lost that is not counted.
-type deliverer struct {
+// spanPipeline passes spans to the SDK on its own goroutine, so that actors never block. If its
+// queue is full, spans are dropped and counted. The SDK runs in blocking mode, so it drops no spans
+// silently.
+type spanPipeline struct {
 	queue    chan tracing.Span
 	done     chan struct{}
 	provider *sdk.TracerProvider
 	tracer   trace.Tracer
-	over     context.Context // nothing is waited for any more after it
-	giveUp   context.CancelFunc
+	abortCtx context.Context // canceled to abandon pending exports
+	abort    context.CancelFunc
 
 	recorded, dropped atomic.Uint64
 }
 
-const spansQueued = 8192
+const maxQueuedSpans = 8192
 
-func newDeliverer(e sdk.SpanExporter, r *resource.Resource) *deliverer {
-	d := &deliverer{queue: make(chan tracing.Span, spansQueued), done: make(chan struct{})}
-	d.over, d.giveUp = context.WithCancel(context.Background())
-	d.provider = sdk.NewTracerProvider(sdk.WithBatcher(counting{e, d}, sdk.WithBatchTimeout(time.Second), sdk.WithBlocking()), sdk.WithResource(r), sdk.WithSampler(sdk.AlwaysSample()), sdk.WithIDGenerator(given{}))
+func newSpanPipeline(e sdk.SpanExporter, r *resource.Resource) *spanPipeline {
+	d := &spanPipeline{queue: make(chan tracing.Span, maxQueuedSpans), done: make(chan struct{})}
+	d.abortCtx, d.abort = context.WithCancel(context.Background())
+	d.provider = sdk.NewTracerProvider(sdk.WithBatcher(dropCountingExporter{e, d}, sdk.WithBatchTimeout(time.Second), sdk.WithBlocking()), sdk.WithResource(r), sdk.WithSampler(sdk.AlwaysSample()), sdk.WithIDGenerator(presetIDGenerator{}))
 	d.tracer = d.provider.Tracer("troupe")
 	go d.run()
 	return d
 }
 
-// record takes a span. It never blocks.
-func (d *deliverer) record(s tracing.Span) {
+// enqueueSpan queues a span, or drops it if the queue is full. It never blocks.
+func (d *spanPipeline) enqueueSpan(s tracing.Span) {
 	select {
 	case d.queue <- s:
 		d.recorded.Add(1)
@@ -56,44 +56,44 @@ func (d *deliverer) record(s tracing.Span) {
 	}
 }
 
-func (d *deliverer) run() {
+func (d *spanPipeline) run() {
 	defer close(d.done)
 	for {
 		select {
 		case s := <-d.queue:
-			if s.Name == "" { // the last, see shutdown
+			if s.Name == "" { // sentinel from shutdown
 				return
 			}
-			d.deliver(&s)
-		case <-d.over.Done():
+			d.exportSpan(&s)
+		case <-d.abortCtx.Done():
 			return
 		}
 	}
 }
 
-// counting is an exporter that counts what it does not deliver. What a collector takes in part
-// counts as lost.
-type counting struct {
+// dropCountingExporter counts the spans of failed exports as dropped. A partially accepted export
+// counts as failed.
+type dropCountingExporter struct {
 	sdk.SpanExporter
-	d *deliverer
+	pipeline *spanPipeline
 }
 
 // ExportSpans implements sdk.SpanExporter.
-func (c counting) ExportSpans(ctx context.Context, all []sdk.ReadOnlySpan) error {
+func (c dropCountingExporter) ExportSpans(ctx context.Context, all []sdk.ReadOnlySpan) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(c.d.over, cancel)()
+	defer context.AfterFunc(c.pipeline.abortCtx, cancel)()
 	err := c.SpanExporter.ExportSpans(ctx, all)
 	if err != nil {
-		c.d.dropped.Add(uint64(len(all)))
+		c.pipeline.dropped.Add(uint64(len(all)))
 	}
 	return err
 }
 
-// deliver makes the SDK's span of one of ours. What is sampled was decided before, and the ids were
-// drawn when their children needed them.
-func (d *deliverer) deliver(s *tracing.Span) {
-	ctx := context.WithValue(context.Background(), givenKey{}, s)
+// exportSpan converts s to an SDK span. Its sampling decision and IDs are already fixed, because
+// its children needed them.
+func (d *spanPipeline) exportSpan(s *tracing.Span) {
+	ctx := context.WithValue(context.Background(), spanKey{}, s)
 	if s.Parent != (tracing.SpanID{}) {
 		ctx = trace.ContextWithRemoteSpanContext(ctx, trace.NewSpanContext(trace.SpanContextConfig{
 			TraceID: trace.TraceID(s.Trace), SpanID: trace.SpanID(s.Parent), TraceFlags: trace.FlagsSampled, Remote: true,
@@ -103,15 +103,16 @@ func (d *deliverer) deliver(s *tracing.Span) {
 	if s.Kind == tracing.Server {
 		kind = trace.SpanKindServer
 	}
-	_, span := d.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Begin.Time()), trace.WithSpanKind(kind), trace.WithAttributes(attributesOf(s)...))
+	_, span := d.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Begin.Time()), trace.WithSpanKind(kind), trace.WithAttributes(spanAttributes(s)...))
 	if s.Error != "" {
 		span.SetStatus(codes.Error, s.Error)
 	}
 	span.End(trace.WithTimestamp(s.End.Time()))
 }
 
-// attributesOf says where a span was, by OpenTelemetry's conventions where they have a word for it.
-func attributesOf(s *tracing.Span) []attribute.KeyValue {
+// spanAttributes returns a span's attributes, using OpenTelemetry semantic conventions where they
+// exist.
+func spanAttributes(s *tracing.Span) []attribute.KeyValue {
 	p := &s.Location
 	all := []attribute.KeyValue{attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.shard", int64(p.RaftGroup))}
 	if p.Topic != "" {
@@ -131,13 +132,13 @@ func attributesOf(s *tracing.Span) []attribute.KeyValue {
 		all = append(all, attribute.Int64("troupe.replica", int64(p.Replica)))
 	}
 	if s.Delivery != nil {
-		all = append(all, attributesOfDelivery(s)...)
+		all = append(all, shareDeliveryAttributes(s)...)
 	}
 	return all
 }
 
-// attributesOfDelivery says whose the records of a share group are.
-func attributesOfDelivery(s *tracing.Span) []attribute.KeyValue {
+// shareDeliveryAttributes returns the attributes of a share group acquire or acknowledge span.
+func shareDeliveryAttributes(s *tracing.Span) []attribute.KeyValue {
 	d, kind := s.Delivery, "settle"
 	if s.Name == "acquire" {
 		kind = "receive"
@@ -149,10 +150,10 @@ func attributesOfDelivery(s *tracing.Span) []attribute.KeyValue {
 	}
 }
 
-// shutdown delivers what is left, for as long as ctx lasts. After that it gives up, which frees
-// whoever waits for the collector.
-func (d *deliverer) shutdown(ctx context.Context) error {
-	defer d.giveUp()
+// shutdown flushes queued spans until ctx is done, then aborts any export that is still waiting for
+// the collector.
+func (d *spanPipeline) shutdown(ctx context.Context) error {
+	defer d.abort()
 	select {
 	case d.queue <- tracing.Span{}:
 		select {
@@ -164,24 +165,24 @@ func (d *deliverer) shutdown(ctx context.Context) error {
 	return d.provider.Shutdown(ctx)
 }
 
-// given is the SDK's source of ids: those that the span has already.
-type given struct{}
+// presetIDGenerator supplies the SDK with the existing IDs of the span in the context.
+type presetIDGenerator struct{}
 
-type givenKey struct{}
+type spanKey struct{}
 
 // NewIDs implements sdk.IDGenerator.
-func (given) NewIDs(ctx context.Context) (trace.TraceID, trace.SpanID) {
-	s := ctx.Value(givenKey{}).(*tracing.Span)
+func (presetIDGenerator) NewIDs(ctx context.Context) (trace.TraceID, trace.SpanID) {
+	s := ctx.Value(spanKey{}).(*tracing.Span)
 	return trace.TraceID(s.Trace), trace.SpanID(s.Span)
 }
 
 // NewSpanID implements sdk.IDGenerator.
-func (given) NewSpanID(ctx context.Context, _ trace.TraceID) trace.SpanID {
-	return trace.SpanID(ctx.Value(givenKey{}).(*tracing.Span).Span)
+func (presetIDGenerator) NewSpanID(ctx context.Context, _ trace.TraceID) trace.SpanID {
+	return trace.SpanID(ctx.Value(spanKey{}).(*tracing.Span).Span)
 }
 
-// spanExporter makes the exporter of traces.
-func (t *Telemetry) spanExporter() (sdk.SpanExporter, error) {
+// newSpanExporter creates the OTLP trace exporter.
+func (t *Telemetry) newSpanExporter() (sdk.SpanExporter, error) {
 	var client otlptrace.Client
 	if t.options.Protocol == "http" {
 		client = otlptracehttp.NewClient(otlptracehttp.WithEndpointURL(t.options.Endpoint + "/v1/traces"))
@@ -190,23 +191,23 @@ func (t *Telemetry) spanExporter() (sdk.SpanExporter, error) {
 	}
 	e, err := otlptrace.New(context.Background(), client)
 	if err != nil {
-		return nil, fmt.Errorf("prepare to send traces to %s: %w", configdef.Shown("otlp.endpoint", t.options.Endpoint), err)
+		return nil, fmt.Errorf("create OTLP trace exporter for %s: %w", configdef.Shown("otlp.endpoint", t.options.Endpoint), err)
 	}
 	return e, nil
 }
 
-// traceFamilies count the spans of this node; t may have none.
-func traceFamilies(d *deliverer) []family {
-	of := func(read func(*deliverer) uint64) func(*reading, *points) {
-		return number(func(*node.Observation) uint64 {
+// traceFamilies returns the span export metrics. d may be nil.
+func traceFamilies(d *spanPipeline) []metricFamily {
+	get := func(read func(*spanPipeline) uint64) func(*scrapeData, *pointSet) {
+		return readScalar(func(*node.Observation) uint64 {
 			if d == nil {
 				return 0
 			}
 			return read(d)
 		})
 	}
-	return []family{
-		{"troupe_spans_total", counter, "{span}", nil, "Spans of sampled batches and fetches recorded.", of(func(d *deliverer) uint64 { return d.recorded.Load() })},
-		{"troupe_spans_dropped_total", counter, "{span}", nil, "Spans lost because the collector did not take them, or not fast enough.", of(func(d *deliverer) uint64 { return d.dropped.Load() })},
+	return []metricFamily{
+		{"troupe_spans_total", counter, "{span}", nil, "Total number of trace spans recorded for sampled batches and fetches.", get(func(d *spanPipeline) uint64 { return d.recorded.Load() })},
+		{"troupe_spans_dropped_total", counter, "{span}", nil, "Total number of trace spans dropped because the export failed or the queue was full.", get(func(d *spanPipeline) uint64 { return d.dropped.Load() })},
 	}
 }

@@ -31,9 +31,9 @@ func (dead) Shutdown(context.Context) error { return nil }
 func TestWhatIsLostIsCounted(t *testing.T) {
 	const many = 20_000
 	for _, silent := range []bool{false, true} {
-		d := newDeliverer(dead{silent}, resource.Empty())
+		d := newSpanPipeline(dead{silent}, resource.Empty())
 		for range many {
-			d.record(tracing.Span{Name: "produce", Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{1}}})
+			d.enqueueSpan(tracing.Span{Name: "produce", Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{1}}})
 		}
 		if silent && d.dropped.Load() == 0 {
 			t.Error("nobody answers, and nothing counts as lost")
@@ -63,7 +63,7 @@ func TestWhoseRecordsTheyAre(t *testing.T) {
 		Delivery: &tracing.Delivery{Group: "crew", Member: "a", Last: 9, Records: 2, Count: 4},
 	}
 	got := make(map[string]string)
-	for _, a := range attributesOf(&s) {
+	for _, a := range spanAttributes(&s) {
 		got[string(a.Key)] = a.Value.String()
 	}
 	want := map[string]string{

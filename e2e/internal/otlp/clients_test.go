@@ -22,7 +22,7 @@ import (
 // start starts a broker whose clients' metrics go to a receiver; empty: to none.
 func start(t *testing.T, receiver string) string {
 	t.Helper()
-	c := broker.Config{Telemetry: telemetry.Options{Endpoint: receiver, Protocol: "grpc", PushEvery: time.Hour}, Node: node.Config{
+	c := broker.Config{Telemetry: telemetry.Options{Endpoint: receiver, Protocol: "grpc", PushInterval: time.Hour}, Node: node.Config{
 		ID: 1, Dir: t.TempDir(), Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
 		Control: node.Endpoint{Listen: "127.0.0.1:0"}, Bulk: node.Endpoint{Listen: "127.0.0.1:0"}, Memory: 256 << 20,
 	}}
