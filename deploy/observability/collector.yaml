@@ -1,5 +1,5 @@
-# An OpenTelemetry Collector for troupe: takes metrics and traces over OTLP (otlp.endpoint=http://HOST:4317) and writes them to its log. To pass them on,
-# give the otlp exporter an address and name it in the pipelines.
+# OpenTelemetry Collector configuration that receives and logs Troupe metrics and traces
+# (otlp.endpoint=http://HOST:4317). To forward them, add an otlp exporter to the pipelines.
 receivers:
   otlp:
     protocols:

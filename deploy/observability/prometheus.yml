@@ -1,4 +1,5 @@
-# Scrapes the nodes of task run-cluster. For a cluster of your own, list its nodes' Kafka port + 2.
+# Scrapes the nodes of task run-cluster. For your own cluster, list each node's HTTP address
+# (by default, the Kafka port + 2).
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

@@ -17,69 +17,69 @@ groups:
         expr: up{job="troupe"} == 0
         for: 30s
         labels: {severity: critical}
-        annotations: {summary: 'node {{ $labels.instance }} does not answer: another loss may stop partitions'}
+        annotations: {summary: 'Node {{ $labels.instance }} is unreachable. Another failure may cause partitions to lose quorum.'}
       - alert: TroupePartitionWithoutLeader
         expr: max(troupe_partitions_leaderless) > 0
         for: 30s
         labels: {severity: critical}
-        annotations: {summary: '{{ $value }} partitions have no leader: writes to them wait'}
+        annotations: {summary: '{{ $value }} partitions have no leader and cannot accept writes.'}
       - alert: TroupeMetadataWithoutLeader
         expr: sum(troupe_metadata_leader) < 1
         for: 30s
         labels: {severity: critical}
-        annotations: {summary: 'nobody leads the metadata: topics and groups cannot change'}
+        annotations: {summary: 'The metadata Raft group has no leader. Topics and cluster configuration cannot be changed.'}
       - alert: TroupeReplicaQuarantined
         expr: troupe_replicas_quarantined > 0
         labels: {severity: critical}
-        annotations: {summary: 'a replica on {{ $labels.instance }} cannot prove its log and is out of service'}
+        annotations: {summary: 'A replica on {{ $labels.instance }} is quarantined because its log is corrupt or cannot be verified.'}
       - alert: TroupeStoreSetAside
         expr: troupe_storage_set_aside > 0
         labels: {severity: warning}
-        annotations: {summary: 'the store of {{ $labels.instance }} was damaged and is replaced; the old one is kept as evidence: test the disk, then delete it'}
+        annotations: {summary: 'The store on {{ $labels.instance }} was corrupt and has been replaced. Check the disk, then delete the quarantined store.'}
       - alert: TroupeDataRots
         expr: increase(troupe_scrub_damage_total[1h]) > 0
         labels: {severity: warning}
-        annotations: {summary: 'what {{ $labels.instance }} had stored is not what was written, and is replaced: test the disk'}
+        annotations: {summary: 'The storage scrub found corrupt data on {{ $labels.instance }}. Check the disk.'}
       - alert: TroupeUnderReplicated
         expr: sum(troupe_partitions_under_replicated) > 0
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: '{{ $value }} partitions have fewer replicas in sync than they should'}
+        annotations: {summary: '{{ $value }} partitions are under-replicated.'}
       - alert: TroupeDiskAlmostFull
         expr: troupe_storage_free_bytes / (troupe_storage_free_bytes + troupe_storage_disk_bytes) < 0.1
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: 'less than a tenth of the disk of {{ $labels.instance }} is free'}
+        annotations: {summary: 'Less than 10% of the disk space on {{ $labels.instance }} is free.'}
       - alert: TroupeCertificateEnds
         expr: troupe_certificate_not_after_seconds - time() < 1209600
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: 'a certificate of {{ $labels.instance }} ({{ $labels.certificate }}) ends in {{ $value | humanizeDuration }}: replace its files, the node reads them again'}
+        annotations: {summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. Replace its files; the node reloads them automatically.'}
       - alert: TroupeCertificateEndsNow
         expr: troupe_certificate_not_after_seconds - time() < 86400
         labels: {severity: critical}
-        annotations: {summary: 'a certificate of {{ $labels.instance }} ({{ $labels.certificate }}) ends within a day or has ended: from then on clients, or other nodes, do not connect'}
+        annotations: {summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} has expired or expires within a day. Clients or peers cannot connect after it expires.'}
       - alert: TroupeSlowSync
         expr: histogram_quantile(0.99, sum by (le, instance) (rate(troupe_journal_sync_ms_bucket[5m]))) > 250
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: 'the disk of {{ $labels.instance }} takes {{ $value }} ms for a sync'}
+        annotations: {summary: 'The p99 write and fsync latency on {{ $labels.instance }} is {{ $value }} ms.'}
       - alert: TroupeElections
         expr: sum(increase(troupe_raft_election_count{result="won"}[10m])) / sum(troupe_raft_leader_count) > 3
         labels: {severity: warning}
-        annotations: {summary: 'leaderships change again and again: is a node or a network overloaded?'}
+        annotations: {summary: 'Leader elections are unusually frequent. Check for an overloaded node or network.'}
       - alert: TroupeFollowerBehind
         expr: max by (follower_id) (troupe_raft_follower_lag_ms) > 60000
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: 'node {{ $labels.follower_id }} is {{ $value }} ms behind a leader'}
+        annotations: {summary: 'Replication lag on node {{ $labels.follower_id }} is {{ $value }} ms.'}
       - alert: TroupeGroupBehind
         expr: max by (group, topic) (troupe_group_lag_seconds) > 600
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: 'group {{ $labels.group }} is {{ $value }} s behind {{ $labels.topic }}'}
+        annotations: {summary: 'Consumer lag of group {{ $labels.group }} on topic {{ $labels.topic }} is {{ $value }} s.'}
       - alert: TroupeRequestsFail
         expr: troupe:request_errors:ratio1m > 0.05
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: '{{ $value }} of the {{ $labels.api }} requests fail'}
+        annotations: {summary: '{{ $value | humanizePercentage }} of {{ $labels.api }} requests are failing.'}
