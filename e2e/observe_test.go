@@ -210,7 +210,7 @@ func TestObserve(t *testing.T) {
 	c := cluster.New(t, 3)
 	own, by := peerPapers(t, dir)
 	for _, n := range c.Nodes {
-		n.Args("--otlp.endpoint", "http://"+receiver, "--otlp.metrics.interval", "2s", "--peer.tls.certificate", own, "--peer.tls.authorities", by)
+		n.Args("--otlp.endpoint", "http://"+receiver, "--otlp.metrics.interval", "2s", "--peer.tls.certificate", own, "--peer.tls.ca", by)
 		n.Start()
 	}
 	c.WaitReady()

@@ -119,9 +119,9 @@ func secretive(t *testing.T, dir, collector string, tokens *oauthserver.Issuer) 
 		"sasl.plain.users.file": write("users", "bob:"+planted+"\n"), "sasl.scram.first.users.file": write("first", "root:"+planted+"\n"),
 		"ssl.keystore.type": "PEM", "ssl.keystore.certificate.chain": chain, "ssl.keystore.key": key, "ssl.keystore.password": planted, "ssl.key.password": planted,
 		"listener.name.ssl.ssl.keystore.certificate.chain": listenersChain, "listener.name.ssl.ssl.keystore.key": listenersKey, "listener.name.ssl.ssl.key.password": planted,
-		"peer.tls.certificate": write("peer.pem", peersKey+peersChain), "peer.tls.authorities": write("ca.crt", string(authority)),
+		"peer.tls.certificate": write("peer.pem", peersKey+peersChain), "peer.tls.ca": write("ca.crt", string(authority)),
 		"authorizer.class.name": configdef.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice",
-		"audit.log": filepath.Join(dir, "audit"), "audit.allowed": "all", "log.level": "debug",
+		"audit.log": filepath.Join(dir, "audit"), "audit.allowed.operations": "all", "log.level": "debug",
 		"otlp.endpoint": collector, "otlp.protocol": "http", "otlp.metrics.interval": "100ms", "trace.ratio": "1",
 	}
 	maps.Copy(all, tokens.Settings())

@@ -129,7 +129,7 @@ const maxIntermediates = 3
 func verifyChain(leaf *x509.Certificate, intermediates [][]byte, roots *x509.CertPool) error {
 	if len(intermediates) > maxIntermediates {
 		return fmt.Errorf("chain has %d intermediate certificates, maximum is %d: move those nearest the root "+
-			"to peer.tls.authorities", len(intermediates), maxIntermediates)
+			"to peer.tls.ca", len(intermediates), maxIntermediates)
 	}
 	return certs.Verify(leaf, intermediates, roots)
 }

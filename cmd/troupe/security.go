@@ -36,7 +36,7 @@ func checkSecurity(c *config.Config) error {
 func auditOptions(c *config.Config) (audit.Options, error) {
 	allowed, err := audit.ParseOperations(c.AuditAllowed)
 	if err != nil {
-		err = fmt.Errorf("audit.allowed: %w", err)
+		err = fmt.Errorf("audit.allowed.operations: %w", err)
 	}
 	return audit.Options{File: c.AuditLog, Allowed: allowed}, err
 }
@@ -51,7 +51,7 @@ func loadPeerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, er
 		return nil, nil
 	}
 	if c.Certificate == "" || c.CAFile == "" {
-		return nil, errors.New("peer.tls.certificate and peer.tls.authorities must be set together")
+		return nil, errors.New("peer.tls.certificate and peer.tls.ca must be set together")
 	}
 	source, err := certs.Open("peer.tls", certs.Stores{
 		Keys: certs.Store{Location: c.Certificate, KeyPassword: c.KeyPassword}, Trust: certs.Store{Location: c.CAFile},
@@ -96,7 +96,7 @@ const insecureClientListenerHelp = `listeners: %s. To start a new node, do one o
 
 const insecurePeerListenerHelp = `peer connections: %s. Any host that connects can read and modify all data. To start a new node, do one of the following:
   - Enable mutual TLS: run "troupe tls init" once per cluster, then "troupe tls node %d". Set peer.tls.certificate
-    and peer.tls.authorities as printed, and leave peer.tls.stage at required.
+    and peer.tls.ca as printed, and leave peer.tls.stage at required.
   - If all nodes run on this machine, bind control.listen and bulk.listen to localhost.
 ` + allowInsecureHelp
 

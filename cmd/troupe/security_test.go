@@ -70,7 +70,7 @@ func TestInsecurePeerListenerRejectedOnNewNode(t *testing.T) {
 	mustTLS(t, existing, "init")
 	mustTLS(t, existing, "node", "1")
 	const peers = "--peers=1@a.example:9093,2@b.example:9093,3@c.example:9093"
-	certFlag, caFlag := "--peer.tls.certificate="+filepath.Join(existing, "node-1.crt")+","+filepath.Join(existing, "node-1.key"), "--peer.tls.authorities="+filepath.Join(existing, "ca.crt")
+	certFlag, caFlag := "--peer.tls.certificate="+filepath.Join(existing, "node-1.crt")+","+filepath.Join(existing, "node-1.key"), "--peer.tls.ca="+filepath.Join(existing, "ca.crt")
 	for _, c := range []struct {
 		args []string
 		open string
@@ -93,6 +93,13 @@ func TestInsecurePeerListenerRejectedOnNewNode(t *testing.T) {
 		if err != nil || strings.Contains(output, "warning: no authentication on externally reachable "+c.open) != (c.open != "") {
 			t.Errorf("a node with a store, %+v: %v\n%s", c, err, output)
 		}
+	}
+}
+
+func TestServerAcceptsDeprecatedFlag(t *testing.T) {
+	output, err := runCheckConfig(t, "--security.insecure=true", "--metrics.open=true")
+	if want := `metrics.allow.anonymous: "true"`; err != nil || !strings.Contains(output, want) {
+		t.Errorf("got %q, %v, want %q", output, err, want)
 	}
 }
 

@@ -40,7 +40,7 @@ func tlsCommand() *cobra.Command {
 
 const tlsHelp = `Create a certificate authority (CA) and issue node and client certificates for TLS and mutual TLS (mTLS).
 
-Store the CA directory securely, not on the nodes. Each node needs only ca.crt (peer.tls.authorities) and its
+Store the CA directory securely, not on the nodes. Each node needs only ca.crt (peer.tls.ca) and its
 node-N.crt and node-N.key (peer.tls.certificate). Nodes reload these files when they change.
 
 To rotate the CA without a restart:
@@ -100,7 +100,7 @@ ssl.client.auth: required
 ssl.keystore.location: %[1]s,%[2]s
 ssl.truststore.location: %[3]s
 peer.tls.certificate: %[1]s,%[2]s
-peer.tls.authorities: %[3]s
+peer.tls.ca: %[3]s
 
 To issue a client certificate, run: troupe tls user NAME
 `

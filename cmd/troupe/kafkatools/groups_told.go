@@ -45,7 +45,7 @@ type toldMember struct {
 
 func (g *groupsRun) tell(c *cobra.Command) error {
 	var all []told
-	err := g.own(c, &all, append([]string{"group", "describe", "--no-times", "--"}, g.groups...)...)
+	err := g.own(c, &all, append([]string{"group", "describe", "--no-time-lag", "--"}, g.groups...)...)
 	for _, one := range all {
 		if len(one.Members) == 0 {
 			fmt.Fprintf(c.ErrOrStderr(), "\nConsumer group '%s' has no active members.\n", cli.Sanitize(one.Group))

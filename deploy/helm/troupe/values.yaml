@@ -53,7 +53,7 @@ tolerations: []
 # Pods are spread over nodes and, as far as possible, over these.
 topologyKeys: [topology.kubernetes.io/zone]
 # With an authorizer in settings, Prometheus has to say who it is, which takes httpTLS, or
-# "metrics.open": "true" be set (docs/operate/security.md, Over HTTP).
+# "metrics.allow.anonymous": "true" be set (docs/operate/security.md, Over HTTP).
 podAnnotations:
   prometheus.io/scrape: "true"
   prometheus.io/port: "9094"

@@ -68,7 +68,7 @@ func doors(dir string) ([]door, error) {
 	trusted.AddCert(authority.Certificate)
 	trusts := &tls.Config{RootCAs: trusted, MinVersion: tls.VersionTLS13}
 	closed := map[string]string{"listener.security.protocol.map": "PLAINTEXT:SSL", "ssl.keystore.location": own}
-	between := map[string]string{"peer.tls.certificate": own, "peer.tls.authorities": by}
+	between := map[string]string{"peer.tls.certificate": own, "peer.tls.ca": by}
 	maps.Copy(between, closed)
 	return []door{
 		{name: openDoor, of: openDoor, goal: 1},

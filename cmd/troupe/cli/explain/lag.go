@@ -119,7 +119,7 @@ func checkBlockingTransactions(ctx context.Context, s *cli.Session, l *lagDiagno
 
 // addOpenTransactions adds a cause for each open transaction in a partition.
 func addOpenTransactions(ctx context.Context, s *cli.Session, e *Explanation, topic string, partition int32) error {
-	all, err := txn.Producers(ctx, s, false, topic)
+	all, err := txn.ListProducers(ctx, s, false, topic)
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func addOpenTransactions(ctx context.Context, s *cli.Session, e *Explanation, to
 			}
 		}
 		e.AddCause(fmt.Sprintf("an open transaction in %s is blocking read_committed consumers", cli.Sanitize(cli.PartitionName(topic, partition))),
-			[]string{fmt.Sprintf("%s, first offset %d, last write %s ago", producer, *p.Since, time.Since(p.Last).Round(time.Second))}, remedies)
+			[]string{fmt.Sprintf("%s, first offset %d, last write %s ago", producer, *p.TxnStartOffset, time.Since(p.LastWrite).Round(time.Second))}, remedies)
 	}
 	return nil
 }

@@ -179,7 +179,7 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 		Use: "delete TOPIC…", Aliases: []string{"rm"}, Short: "Delete topics with all their records", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic delete orders          # preview the deletion\n  troupe topic delete orders --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			args, err := named(ctx, s, regex, args)
+			args, err := resolveTopicNames(ctx, s, regex, args)
 			if err != nil {
 				return err
 			}
@@ -198,7 +198,7 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 		}),
 	}
 	a.AddFlags(c)
-	regexFlag(c, &regex)
+	addRegexFlag(c, &regex)
 	return c
 }
 

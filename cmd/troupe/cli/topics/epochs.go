@@ -12,49 +12,50 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// epochRow is where the time of one leader ends in the log of a partition.
+// epochRow is the end offset of a leader epoch in one partition.
 type epochRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Leader    int32  `json:"leader"` // who answered
-	Epoch     *int32 `json:"epoch"`  // nil, as End: the log knows no such epoch
+	Leader    int32  `json:"leader"` // broker that responded
+	Epoch     *int32 `json:"epoch"`  // Epoch and End are nil if the epoch is unknown
 	End       *int64 `json:"end"`
 }
 
-func topicEpoch(t *cli.Tool) *cobra.Command {
+func epochCommand(t *cli.Tool) *cobra.Command {
 	var epoch int32
 	var partitions []int32
 	c := &cobra.Command{
-		Use: "epoch TOPIC…", Aliases: []string{"offset-for-leader-epoch"}, Short: "Where the records of a leader's epoch end",
-		Long: `Asks the leaders of partitions at which offset an epoch ends: who has read further in that epoch has read what is no longer there.
-EPOCH is the newest one that the log has, up to the one that was asked for; a dash says that the leader knows none.`,
+		Use: "epoch TOPIC…", Aliases: []string{"offset-for-leader-epoch"}, Short: "Show the end offset of a leader epoch",
+		Long: `Query partition leaders for the end offset of a leader epoch. Records from that epoch at or after this offset were truncated.
+EPOCH is the latest epoch in the log that does not exceed the requested epoch, or a dash if the leader has none.`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic epoch orders\n  troupe topic epoch orders --partition 0 --epoch 3",
 	}
 	c.RunE = t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 		if epoch < 0 {
-			return cli.Usagef("--epoch is 0 or more: `troupe topic describe` shows the one that counts")
+			return cli.Usagef("--epoch must be non-negative: `troupe topic describe` shows the current epoch")
 		}
 		topics, err := s.DescribeTopics(ctx, args...)
 		if err != nil {
 			return err
 		}
-		asked, failed := currentEpochs(topics, partitions)
+		request, failed := currentEpochs(topics, partitions)
 		if c.Flags().Changed("epoch") {
-			for topic, all := range asked {
+			for topic, all := range request {
 				for p := range all {
-					asked.Add(topic, p, epoch)
+					request.Add(topic, p, epoch)
 				}
 			}
 		}
-		return epochEnds(ctx, s, asked, failed)
+		return printEpochEndOffsets(ctx, s, request, failed)
 	})
-	c.Flags().Int32VarP(&epoch, "epoch", "e", 0, "which one (default: that of each partition's leader)")
-	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "only these partitions")
+	c.Flags().Int32VarP(&epoch, "epoch", "e", 0, "leader epoch to query (default: each partition's current epoch)")
+	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "partitions to query (default: all)")
 	return c
 }
 
-// currentEpochs are those of the leaders of some partitions, or of all.
+// currentEpochs returns the current leader epochs of the given partitions, or of all partitions if
+// only is nil.
 func currentEpochs(topics kadm.TopicDetails, only []int32) (epochs kadm.OffsetForLeaderEpochRequest, failed []cli.Result) {
 	for _, d := range topics.Sorted() {
 		if d.Err != nil {
@@ -69,19 +70,20 @@ func currentEpochs(topics kadm.TopicDetails, only []int32) (epochs kadm.OffsetFo
 			if p, ok := d.Partitions[n]; ok {
 				epochs.Add(d.Topic, n, p.LeaderEpoch)
 			} else {
-				failed = append(failed, cli.Result{Name: cli.PartitionName(d.Topic, n), Error: "there is no such partition (`troupe topic describe` shows those that there are)"})
+				failed = append(failed, cli.Result{Name: cli.PartitionName(d.Topic, n), Error: "partition not found (run `troupe topic describe` to list partitions)"})
 			}
 		}
 	}
 	return epochs, failed
 }
 
-// epochEnds prints where epochs end, and fails if a partition did not tell or something has before.
-func epochEnds(ctx context.Context, s *cli.Session, asked kadm.OffsetForLeaderEpochRequest, failed []cli.Result) error {
-	if len(asked) == 0 {
+// printEpochEndOffsets queries and prints epoch end offsets. The returned error includes the
+// earlier failures in failed.
+func printEpochEndOffsets(ctx context.Context, s *cli.Session, request kadm.OffsetForLeaderEpochRequest, failed []cli.Result) error {
+	if len(request) == 0 {
 		return cli.JoinFailures(failed)
 	}
-	ends, err := s.Admin.OffsetForLeaderEpoch(ctx, asked)
+	ends, err := s.Admin.OffsetForLeaderEpoch(ctx, request)
 	var rows []epochRow
 	for _, topic := range slices.Sorted(maps.Keys(ends)) {
 		for _, p := range slices.Sorted(maps.Keys(ends[topic])) {

@@ -13,47 +13,48 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
 
-// Topic is the command for topics.
-func Topic(t *cli.Tool) *cobra.Command {
+// TopicCommand returns `troupe topic`.
+func TopicCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "topic", Aliases: []string{"topics"}, Short: "List, make, change and delete topics",
+		Use: "topic", Aliases: []string{"topics"}, Short: "List, create, alter and delete topics",
 		Example: `  troupe topic create orders --partitions 6 --set retention.ms=86400000
   troupe topic list
   troupe topic describe orders`,
 	}
-	c.AddCommand(topicList(t), createCommand(t), topicDescribe(t), alterCommand(t), addPartitionsCommand(t), topicTrim(t), topicMove(t), topicMoves(t), topicElect(t), topicEpoch(t), records.AnalyzeCommand(t), records.BatchesCommand(t), deleteCommand(t))
+	c.AddCommand(listCommand(t), createCommand(t), describeCommand(t), alterCommand(t), addPartitionsCommand(t), trimCommand(t), moveCommand(t), movesCommand(t), electCommand(t), epochCommand(t), records.AnalyzeCommand(t), records.BatchesCommand(t), deleteCommand(t))
 	return c
 }
 
-// topicRow is a topic in a list.
+// topicRow is one row of `topic list`.
 type topicRow struct {
-	Topic      string `json:"topic"`
-	Partitions int    `json:"partitions"`
-	Replicas   int    `json:"replicas"` // of its first partition
-	Leaderless int    `json:"leaderless"`
-	Behind     int    `json:"under_replicated"`
+	Topic           string `json:"topic"`
+	Partitions      int    `json:"partitions"`
+	Replicas        int    `json:"replicas"` // replication factor of the first partition
+	Leaderless      int    `json:"leaderless"`
+	UnderReplicated int    `json:"under_replicated"`
 }
 
-func topicRowOf(d kadm.TopicDetail) topicRow {
+func newTopicRow(d kadm.TopicDetail) topicRow {
 	row := topicRow{Topic: d.Topic, Partitions: len(d.Partitions), Replicas: d.Partitions.NumReplicas()}
 	for _, p := range d.Partitions {
 		if p.Leader < 0 {
 			row.Leaderless++
 		}
 		if len(p.ISR) < len(p.Replicas) {
-			row.Behind++
+			row.UnderReplicated++
 		}
 	}
 	return row
 }
 
-func topicList(t *cli.Tool) *cobra.Command {
+func listCommand(t *cli.Tool) *cobra.Command {
 	var internal, unhealthy, regex bool
 	c := &cobra.Command{
-		Use: "list [TOPIC…]", Aliases: []string{"ls"}, Short: "All topics, or some", ValidArgsFunction: t.CompleteTopics,
-		Long: "Lists topics: how many partitions and replicas they have, and how many partitions are without a leader or have replicas that are\nbehind.",
+		Use: "list [TOPIC…]", Aliases: []string{"ls"}, Short: "List topics", ValidArgsFunction: t.CompleteTopics,
+		Long: "List topics with their partition count, replication factor, and number of leaderless " +
+			"and under-replicated partitions.",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			args, err := named(ctx, s, regex, args)
+			args, err := resolveTopicNames(ctx, s, regex, args)
 			if err != nil {
 				return err
 			}
@@ -68,35 +69,35 @@ func topicList(t *cli.Tool) *cobra.Command {
 			var rows []topicRow
 			var failed []cli.Result
 			for _, d := range all.Sorted() {
-				row := topicRowOf(d)
+				row := newTopicRow(d)
 				if d.Err != nil {
 					failed = append(failed, cli.NewResult(d.Topic, "", d.Err, ""))
-				} else if !unhealthy || row.Leaderless+row.Behind > 0 {
+				} else if !unhealthy || row.Leaderless+row.UnderReplicated > 0 {
 					rows = append(rows, row)
 				}
 			}
 			return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 		}),
 	}
-	c.Flags().BoolVarP(&internal, "internal", "i", false, "those of the cluster itself, too")
-	c.Flags().BoolVar(&unhealthy, "unhealthy", false, "only those with partitions that have no leader or replicas that are behind")
-	regexFlag(c, &regex)
+	c.Flags().BoolVarP(&internal, "internal", "i", false, "include internal topics")
+	c.Flags().BoolVar(&unhealthy, "unhealthy", false, "list only topics with leaderless or under-replicated partitions")
+	addRegexFlag(c, &regex)
 	return c
 }
 
-func regexFlag(c *cobra.Command, regex *bool) {
-	c.Flags().BoolVar(regex, "regex", false, "the names are regular expressions, which match from end to end: 'orders-.*'")
+func addRegexFlag(c *cobra.Command, regex *bool) {
+	c.Flags().BoolVar(regex, "regex", false, "treat topic names as regular expressions that must match the whole name, such as 'orders-.*'")
 }
 
-// named are the topics that a command line means.
-func named(ctx context.Context, s *cli.Session, regex bool, args []string) ([]string, error) {
+// resolveTopicNames expands args as patterns if regex is set, and returns them unchanged otherwise.
+func resolveTopicNames(ctx context.Context, s *cli.Session, regex bool, args []string) ([]string, error) {
 	if !regex || len(args) == 0 {
 		return args, nil
 	}
 	return s.MatchTopics(ctx, args)
 }
 
-// topicDescription is all that is known of a topic.
+// topicDescription is the output of `topic describe` for one topic.
 type topicDescription struct {
 	Topic      string         `json:"topic"`
 	ID         string         `json:"id"`
@@ -112,19 +113,19 @@ type partitionRow struct {
 	Replicas  []int32 `json:"replicas"`
 	ISR       []int32 `json:"in_sync"`
 	Offline   []int32 `json:"offline"`
-	Start     *int64  `json:"start"` // offsets; nil if nobody tells
+	Start     *int64  `json:"start"` // log start and end offsets; nil if unavailable
 	End       *int64  `json:"end"`
 }
 
-func topicDescribe(t *cli.Tool) *cobra.Command {
-	var part string
+func describeCommand(t *cli.Tool) *cobra.Command {
+	var section string
 	var defaults, regex bool
 	c := &cobra.Command{
-		Use: "describe TOPIC…", Aliases: []string{"get"}, Short: "Partitions, replicas, offsets, and settings that differ from the default",
+		Use: "describe TOPIC…", Aliases: []string{"get"}, Short: "Show a topic's partitions, replicas, offsets and non-default settings",
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		Example: "  troupe topic describe orders\n  troupe topic describe orders --section configs --defaults",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			args, err := named(ctx, s, regex, args)
+			args, err := resolveTopicNames(ctx, s, regex, args)
 			if err != nil {
 				return err
 			}
@@ -139,16 +140,16 @@ func topicDescribe(t *cli.Tool) *cobra.Command {
 				if i > 0 {
 					fmt.Fprintln(s.Out)
 				}
-				if err := s.PrintSections(d, part, cli.Section{Name: "summary", Rows: []topicDescription{d}}, cli.Section{Name: "partitions", Rows: d.Partitions}, cli.Section{Name: "configs", Rows: d.Configs}); err != nil {
+				if err := s.PrintSections(d, section, cli.Section{Name: "summary", Rows: []topicDescription{d}}, cli.Section{Name: "partitions", Rows: d.Partitions}, cli.Section{Name: "configs", Rows: d.Configs}); err != nil {
 					return errors.Join(err, cli.JoinFailures(failed))
 				}
 			}
 			return cli.JoinFailures(failed)
 		}),
 	}
-	c.Flags().StringVar(&part, "section", "", "only summary, partitions or configs")
-	c.Flags().BoolVar(&defaults, "defaults", false, "settings that are at their default, too")
-	regexFlag(c, &regex)
+	c.Flags().StringVar(&section, "section", "", "print only this section: summary, partitions or configs")
+	c.Flags().BoolVar(&defaults, "defaults", false, "include settings that use their default value")
+	addRegexFlag(c, &regex)
 	return c
 }
 
@@ -157,37 +158,37 @@ func describeTopics(ctx context.Context, s *cli.Session, names []string, default
 	if err != nil {
 		return nil, nil, err
 	}
-	var there []string
+	var existing []string
 	for _, d := range details.Sorted() {
 		if d.Err != nil {
 			failed = append(failed, cli.NewResult(d.Topic, "", d.Err, ""))
 		} else {
-			there = append(there, d.Topic)
+			existing = append(existing, d.Topic)
 		}
 	}
-	if len(there) == 0 {
+	if len(existing) == 0 {
 		return nil, failed, nil
 	}
-	// what has no leader has no offsets: it is shown as such
-	starts, _ := s.Admin.ListStartOffsets(ctx, there...)
-	ends, _ := s.Admin.ListEndOffsets(ctx, there...)
-	configs, err := s.Admin.DescribeTopicConfigs(ctx, there...)
+	// Ignore errors: leaderless partitions are shown without offsets.
+	starts, _ := s.Admin.ListStartOffsets(ctx, existing...)
+	ends, _ := s.Admin.ListEndOffsets(ctx, existing...)
+	configs, err := s.Admin.DescribeTopicConfigs(ctx, existing...)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, name := range there {
+	for _, name := range existing {
 		d := details[name]
-		one := topicDescription{Topic: name, ID: base64.RawURLEncoding.EncodeToString(d.ID[:]), Internal: d.IsInternal, Partitions: []partitionRow{}, Configs: []configRow{}}
+		desc := topicDescription{Topic: name, ID: base64.RawURLEncoding.EncodeToString(d.ID[:]), Internal: d.IsInternal, Partitions: []partitionRow{}, Configs: []configRow{}}
 		for _, p := range d.Partitions.Sorted() {
-			one.Partitions = append(one.Partitions, partitionRow{p.Partition, p.Leader, p.LeaderEpoch, notNil(p.Replicas), notNil(p.ISR), notNil(p.OfflineReplicas),
+			desc.Partitions = append(desc.Partitions, partitionRow{p.Partition, p.Leader, p.LeaderEpoch, cloneNonNil(p.Replicas), cloneNonNil(p.ISR), cloneNonNil(p.OfflineReplicas),
 				cli.LookupOffset(starts, name, p.Partition), cli.LookupOffset(ends, name, p.Partition)})
 		}
 		if r, err := configs.On(name, nil); err == nil && r.Err == nil {
-			one.Configs = configRows(r.Configs, defaults)
+			desc.Configs = configRows(r.Configs, defaults)
 		}
-		all = append(all, one)
+		all = append(all, desc)
 	}
 	return all, failed, nil
 }
 
-func notNil(all []int32) []int32 { return append([]int32{}, all...) }
+func cloneNonNil(all []int32) []int32 { return append([]int32{}, all...) }

@@ -13,28 +13,28 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
 
-// trimRow is what becomes of the log of a partition.
+// trimRow describes the trimming of one partition.
 type trimRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Start     int64  `json:"start"`     // as it is
-	NewStart  int64  `json:"new_start"` // as it will be, or has become
-	Records   int64  `json:"offsets"`   // that go
+	Start     int64  `json:"start"`     // log start offset before trimming
+	NewStart  int64  `json:"new_start"` // planned or resulting log start offset
+	Records   int64  `json:"offsets"`   // number of offsets deleted
 	Error     string `json:"error,omitempty" table:"-"`
 }
 
-func topicTrim(t *cli.Tool) *cobra.Command {
+func trimCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var to string
 	var partitions []int32
 	c := &cobra.Command{
-		Use: "trim TOPIC… --to WHERE", Aliases: []string{"trim-prefix"}, Short: "Delete the oldest records of topics",
-		Long: "Deletes all records before a place in the log: " + records.PositionHelp + ".",
+		Use: "trim TOPIC… --to POSITION", Aliases: []string{"trim-prefix"}, Short: "Delete the oldest records of topics",
+		Long: "Permanently delete all records before a position.\n\n--to accepts " + records.PositionHelp + ".",
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Example: "  troupe topic trim orders --to @2026-01-31\n  troupe topic trim orders --to end --yes    # all there is",
+		Example: "  troupe topic trim orders --to @2026-01-31\n  troupe topic trim orders --to end --yes    # delete all records",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			if to == "" {
-				return cli.Usagef("say up to where: --to end, --to @2026-01-31 or --to OFFSET")
+				return cli.Usagef("--to is required: use --to end, --to @2026-01-31 or --to OFFSET")
 			}
 			p, err := records.ParsePosition(to, time.Now())
 			if err != nil {
@@ -44,60 +44,61 @@ func topicTrim(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			places, err := records.ResolveOffsets(ctx, s, partitions, p, b, args)
+			targets, err := records.ResolveOffsets(ctx, s, partitions, p, b, args)
 			if err != nil {
 				return err
 			}
-			if err := noneBeyond(p, places, b); err != nil {
+			if err := checkWithinLogEnd(p, targets, b); err != nil {
 				return err
 			}
-			rows := trimRows(places, b)
+			rows := trimRows(targets, b)
 			if a.PlanOnly() {
 				return errors.Join(s.PrintRows(rows), a.FinishPlan())
 			}
-			return trim(ctx, s, places, rows)
+			return deleteRecords(ctx, s, targets, rows)
 		}),
 	}
-	c.Flags().StringVar(&to, "to", "", "up to where")
-	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "only these partitions")
+	c.Flags().StringVar(&to, "to", "", "position before which all records are deleted")
+	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "partitions to trim (default: all)")
 	a.AddFlags(c)
 	return c
 }
 
-// noneBeyond refuses an offset that a partition does not have: a digit too many would delete all.
-func noneBeyond(p records.Position, places kadm.Offsets, b records.Bounds) error {
+// checkWithinLogEnd rejects an offset after the log end, so that a typo cannot delete all records.
+func checkWithinLogEnd(p records.Position, targets kadm.Offsets, b records.Bounds) error {
 	var failed []cli.Result
-	places.Each(func(o kadm.Offset) {
+	targets.Each(func(o kadm.Offset) {
 		if end, _ := b.Ends.Lookup(o.Topic, o.Partition); p.IsAfter(end.Offset) {
 			failed = append(failed, cli.Result{Name: cli.PartitionName(o.Topic, o.Partition),
-				Error: fmt.Sprintf("it ends at %d: --partition says which partitions are meant, and --to end deletes all there is", end.Offset)})
+				Error: fmt.Sprintf("offset exceeds the log end offset %d: select partitions with --partition, or use "+
+					"--to end to delete all records", end.Offset)})
 		}
 	})
 	return cli.JoinFailures(failed)
 }
 
-func trimRows(places kadm.Offsets, b records.Bounds) (rows []trimRow) {
-	for _, o := range places.Sorted() {
+func trimRows(targets kadm.Offsets, b records.Bounds) (rows []trimRow) {
+	for _, o := range targets.Sorted() {
 		start, _ := b.Starts.Lookup(o.Topic, o.Partition)
 		rows = append(rows, trimRow{Topic: o.Topic, Partition: o.Partition, Start: start.Offset, NewStart: o.At, Records: o.At - start.Offset})
 	}
 	return rows
 }
 
-func trim(ctx context.Context, s *cli.Session, places kadm.Offsets, rows []trimRow) error {
-	trimmed, err := s.Admin.DeleteRecords(ctx, places)
+func deleteRecords(ctx context.Context, s *cli.Session, targets kadm.Offsets, rows []trimRow) error {
+	trimmed, err := s.Admin.DeleteRecords(ctx, targets)
 	if err != nil {
 		return err
 	}
 	var failed []cli.Result
 	for i := range rows {
 		r := &rows[i]
-		done, _ := trimmed.Lookup(r.Topic, r.Partition)
-		if done.Err != nil {
-			r.NewStart, r.Records, r.Error = r.Start, 0, cli.DescribeError(done.Err, "")
+		result, _ := trimmed.Lookup(r.Topic, r.Partition)
+		if result.Err != nil {
+			r.NewStart, r.Records, r.Error = r.Start, 0, cli.DescribeError(result.Err, "")
 			failed = append(failed, cli.Result{Name: cli.PartitionName(r.Topic, r.Partition), Error: r.Error})
 		} else {
-			r.NewStart = done.LowWatermark
+			r.NewStart = result.LowWatermark
 		}
 	}
 	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))

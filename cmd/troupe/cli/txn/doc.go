@@ -1,2 +1,3 @@
-// Package txn looks at transactions, and ends those that hang.
+// Package txn implements `troupe txn`, which inspects transactions and aborts open or hanging
+// transactions.
 package txn

@@ -11,17 +11,20 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func txnHanging(t *cli.Tool) *cobra.Command {
+func hangingCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var abort bool
 	c := &cobra.Command{
-		Use: "hanging TOPIC…", Short: "Transactions that are open in topics, and that no coordinator knows of", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Long: "Nobody ends such a transaction: who reads what is committed waits behind it for ever. It may be there after a recovery in which its\n" +
-			"coordinator lost its log, or in clusters whose brokers did not verify transactions (Kafka before 3.6). --abort ends it.",
+		Use: "hanging TOPIC…", Short: "Find or abort hanging transactions", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Long: "A hanging transaction is open in a partition but unknown to its coordinator, so it " +
+			"blocks read_committed consumers\n" +
+			"indefinitely. It can result from a forced recovery that lost coordinator state, or " +
+			"from brokers without transaction\n" +
+			"verification (Kafka before 3.6). Use --abort to abort it.",
 		Example: `  troupe txn hanging orders
   troupe txn hanging orders --abort --yes`,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			all, err := hanging(ctx, s, args...)
+			all, err := findHanging(ctx, s, args...)
 			if err != nil {
 				return err
 			}
@@ -31,17 +34,17 @@ func txnHanging(t *cli.Tool) *cobra.Command {
 			if a.PlanOnly() {
 				return errors.Join(s.PrintRows(all), a.FinishPlan())
 			}
-			return endHanging(ctx, s, all)
+			return abortHanging(ctx, s, all)
 		}),
 	}
-	c.Flags().BoolVar(&abort, "abort", false, "abort them where they are open")
+	c.Flags().BoolVar(&abort, "abort", false, "write abort markers for the hanging transactions")
 	a.AddFlags(c)
 	return c
 }
 
-// hanging are the producers whose transaction is open in a partition, and not at any coordinator.
-func hanging(ctx context.Context, s *cli.Session, topics ...string) (hang []producerRow, err error) {
-	open, err := Producers(ctx, s, false, topics...)
+// findHanging returns the producers with an open transaction that no coordinator tracks.
+func findHanging(ctx context.Context, s *cli.Session, topics ...string) (candidates []producerRow, err error) {
+	open, err := ListProducers(ctx, s, false, topics...)
 	if err != nil || len(open) == 0 {
 		return nil, err
 	}
@@ -49,7 +52,7 @@ func hanging(ctx context.Context, s *cli.Session, topics ...string) (hang []prod
 	for i, p := range open {
 		ids[i] = p.Producer
 	}
-	// a coordinator that does not answer may know it
+	// Any error is fatal, because an unreachable coordinator may own the transaction.
 	known, err := s.Admin.ListTransactions(ctx, ids, nil)
 	if err != nil {
 		return nil, err
@@ -61,30 +64,31 @@ func hanging(ctx context.Context, s *cli.Session, topics ...string) (hang []prod
 		}
 	}
 	for _, p := range open {
-		if !coordinated(described, p) {
-			hang = append(hang, p)
+		if !hasCoordinator(described, p) {
+			candidates = append(candidates, p)
 		}
 	}
-	if len(hang) == 0 {
+	if len(candidates) == 0 {
 		return nil, nil
 	}
-	now, err := Producers(ctx, s, false, topics...)
-	return stillOpen(hang, now), err
+	now, err := ListProducers(ctx, s, false, topics...)
+	return stillOpen(candidates, now), err
 }
 
-// stillOpen are the transactions that are open on a second look, too. Any other one ended between
-// the first look and the coordinator's answer, which did not know it for that reason; its producer
-// may have begun the next one, and that is not to be aborted.
+// stillOpen returns the transactions that are open in both samples. This excludes transactions that
+// completed before the coordinator responded; aborting those could abort the producer's next
+// transaction.
 func stillOpen(before, now []producerRow) []producerRow {
 	return slices.DeleteFunc(before, func(p producerRow) bool {
 		return !slices.ContainsFunc(now, func(q producerRow) bool {
-			return q.Topic == p.Topic && q.Partition == p.Partition && q.Producer == p.Producer && q.Epoch == p.Epoch && *q.Since == *p.Since
+			return q.Topic == p.Topic && q.Partition == p.Partition && q.Producer == p.Producer && q.Epoch == p.Epoch && *q.TxnStartOffset == *p.TxnStartOffset
 		})
 	})
 }
 
-// coordinated reports whether a coordinator has a producer's transaction, with the partition in it.
-func coordinated(all kadm.DescribedTransactions, p producerRow) bool {
+// hasCoordinator reports whether a coordinator tracks a transaction of p that includes p's
+// partition.
+func hasCoordinator(all kadm.DescribedTransactions, p producerRow) bool {
 	for _, d := range all {
 		if d.ProducerID == p.Producer && d.Topics.Lookup(p.Topic, p.Partition) {
 			return true
@@ -93,16 +97,16 @@ func coordinated(all kadm.DescribedTransactions, p producerRow) bool {
 	return false
 }
 
-// endHanging aborts transactions where they are open. The epoch of the coordinator is that of its
-// last marker there, so that it is not refused.
-func endHanging(ctx context.Context, s *cli.Session, all []producerRow) error {
-	var done []cli.Result
+// abortHanging writes an abort marker for each transaction. It reuses the coordinator epoch of the
+// producer's last marker so that the new marker is not fenced.
+func abortHanging(ctx context.Context, s *cli.Session, all []producerRow) error {
+	var results []cli.Result
 	for _, p := range all {
-		in := kadm.TopicsSet{}
-		in.Add(p.Topic, p.Partition)
-		answers, err := s.Admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.Producer, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.Coordinator, 0), Topics: in})
-		answers.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, r.Err) })
-		done = append(done, cli.NewResult(cli.PartitionName(p.Topic, p.Partition), "aborted", err, ""))
+		partitions := kadm.TopicsSet{}
+		partitions.Add(p.Topic, p.Partition)
+		responses, err := s.Admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.Producer, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: partitions})
+		responses.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, r.Err) })
+		results = append(results, cli.NewResult(cli.PartitionName(p.Topic, p.Partition), "aborted", err, ""))
 	}
-	return s.PrintResults(done)
+	return s.PrintResults(results)
 }

@@ -15,17 +15,18 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// Command is the command of this noun.
+// Command returns `troupe txn`.
 func Command(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "txn", Aliases: []string{"transaction", "transactions"}, Short: "Look at transactions, and end one that nobody ends",
-		Long: "A transaction that stays open holds back all who read what is committed, in every partition that it has written to.",
+		Use: "txn", Aliases: []string{"transaction", "transactions"}, Short: "Inspect and abort transactions",
+		Long: "Inspect and abort transactions. An open transaction blocks read_committed consumers " +
+			"in every partition that it has written to.",
 		Example: `  troupe txn list --state Ongoing
   troupe txn describe billing-1
-  troupe txn producers orders          # whose transactions are open in a topic
+  troupe txn producers orders          # list producers with open transactions
   troupe txn abort billing-1 --yes`,
 	}
-	c.AddCommand(txnList(t), txnDescribe(t), txnProducers(t), txnAbort(t), txnHanging(t))
+	c.AddCommand(listCommand(t), describeCommand(t), producersCommand(t), abortCommand(t), hangingCommand(t))
 	return c
 }
 
@@ -47,10 +48,10 @@ type txnListRow struct {
 	Coordinator int32  `json:"coordinator"`
 }
 
-func txnList(t *cli.Tool) *cobra.Command {
+func listCommand(t *cli.Tool) *cobra.Command {
 	var states []string
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "All transactional ids, and how their transactions are", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List transactional IDs and their states", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := s.Admin.ListTransactions(ctx, nil, states)
 			if err != nil && len(all) == 0 {
@@ -63,11 +64,11 @@ func txnList(t *cli.Tool) *cobra.Command {
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
-	c.Flags().StringSliceVar(&states, "state", nil, "only those that are Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort or Empty")
+	c.Flags().StringSliceVar(&states, "state", nil, "filter by state: Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort or Empty")
 	return c
 }
 
-func txnRowOf(d kadm.DescribedTransaction) txnRow {
+func newTxnRow(d kadm.DescribedTransaction) txnRow {
 	row := txnRow{ID: d.TxnID, State: d.State, Producer: d.ProducerID, Epoch: &d.ProducerEpoch, Coordinator: d.Coordinator,
 		Timeout: (time.Duration(d.TimeoutMillis) * time.Millisecond).String()}
 	if d.StartTimestamp > 0 {
@@ -81,9 +82,9 @@ func txnRowOf(d kadm.DescribedTransaction) txnRow {
 	return row
 }
 
-func txnDescribe(t *cli.Tool) *cobra.Command {
+func describeCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe ID…", Aliases: []string{"get"}, Short: "Since when a transaction is open, until when, and where it has written", Args: cobra.MinimumNArgs(1),
+		Use: "describe ID…", Aliases: []string{"get"}, Short: "Show a transaction's state, start time, timeout and partitions", Args: cobra.MinimumNArgs(1),
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			all, err := s.Admin.DescribeTransactions(ctx, args...)
 			if err != nil && len(all) == 0 {
@@ -95,7 +96,7 @@ func txnDescribe(t *cli.Tool) *cobra.Command {
 				if d.Err != nil {
 					failed = append(failed, cli.NewResult(d.TxnID, "", d.Err, ""))
 				} else {
-					rows = append(rows, txnRowOf(d))
+					rows = append(rows, newTxnRow(d))
 				}
 			}
 			return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
@@ -103,36 +104,38 @@ func txnDescribe(t *cli.Tool) *cobra.Command {
 	}
 }
 
-// producerRow is one who has written to a partition with an id.
+// producerRow is the state of an idempotent or transactional producer in one partition.
 type producerRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Producer  int64  `json:"producer_id"`
 	Epoch     int16  `json:"producer_epoch"`
-	// Coordinator is the epoch of who last ended a transaction of it there, -1 if nobody has.
-	Coordinator int32     `json:"coordinator_epoch"`
-	Last        time.Time `json:"last_write"`
-	Since       *int64    `json:"open_since_offset"` // of its transaction; nil: none is open
+	// CoordinatorEpoch is the epoch in the producer's last transaction marker, or -1 if it has
+	// none.
+	CoordinatorEpoch int32     `json:"coordinator_epoch"`
+	LastWrite        time.Time `json:"last_write"`
+	TxnStartOffset   *int64    `json:"open_since_offset"` // nil if no transaction is open
 }
 
-func txnProducers(t *cli.Tool) *cobra.Command {
+func producersCommand(t *cli.Tool) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
-		Use: "producers TOPIC…", Aliases: []string{"describe-producers"}, Short: "Who has a transaction open in topics", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Use: "producers TOPIC…", Aliases: []string{"describe-producers"}, Short: "List producers with open transactions in the given topics", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			rows, err := Producers(ctx, s, all, args...)
+			rows, err := ListProducers(ctx, s, all, args...)
 			if err != nil {
 				return err
 			}
 			return s.PrintRows(rows)
 		}),
 	}
-	c.Flags().BoolVar(&all, "all", false, "also producers without an open transaction")
+	c.Flags().BoolVar(&all, "all", false, "include producers without an open transaction")
 	return c
 }
 
-// Producers are those of topics; without all only those whose transaction is open.
-func Producers(ctx context.Context, s *cli.Session, all bool, topics ...string) (rows []producerRow, err error) {
+// ListProducers returns the producers of topics. Unless all is set, it returns only producers with
+// an open transaction.
+func ListProducers(ctx context.Context, s *cli.Session, all bool, topics ...string) (rows []producerRow, err error) {
 	set, err := s.ResolvePartitions(ctx, nil, topics...)
 	if err != nil {
 		return nil, err
@@ -142,72 +145,72 @@ func Producers(ctx context.Context, s *cli.Session, all bool, topics ...string) 
 		return nil, err
 	}
 	for _, p := range found.SortedProducers() {
-		row := producerRow{Topic: p.Topic, Partition: p.Partition, Producer: p.ProducerID, Epoch: p.ProducerEpoch, Last: time.UnixMilli(p.LastTimestamp).UTC(),
-			Coordinator: p.CoordinatorEpoch}
+		row := producerRow{Topic: p.Topic, Partition: p.Partition, Producer: p.ProducerID, Epoch: p.ProducerEpoch, LastWrite: time.UnixMilli(p.LastTimestamp).UTC(),
+			CoordinatorEpoch: p.CoordinatorEpoch}
 		if p.CurrentTxnStartOffset >= 0 {
-			row.Since = &p.CurrentTxnStartOffset
+			row.TxnStartOffset = &p.CurrentTxnStartOffset
 		}
-		if all || row.Since != nil {
+		if all || row.TxnStartOffset != nil {
 			rows = append(rows, row)
 		}
 	}
 	return rows, nil
 }
 
-func txnAbort(t *cli.Tool) *cobra.Command {
+func abortCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	c := &cobra.Command{
-		Use: "abort ID", Short: "Abort an open transaction, and shut its producer out", Args: cobra.ExactArgs(1),
-		Long: "Takes a transactional id over, as the next producer with it would: its open transaction is aborted, and the producer that had it is\n" +
-			"refused from now on.",
+		Use: "abort ID", Short: "Abort an open transaction and fence its producer", Args: cobra.ExactArgs(1),
+		Long: "Reinitialize a transactional ID as a new producer would. This aborts its open " +
+			"transaction and fences the current producer.",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
-			open, err := openNow(ctx, s, args[0])
+			open, err := describeOngoing(ctx, s, args[0])
 			if err != nil {
 				return cli.JoinFailures([]cli.Result{cli.NewResult(args[0], "", err, "")})
 			}
 			if a.PlanOnly() {
-				return errors.Join(s.PrintRows([]txnRow{txnRowOf(open)}), a.FinishPlan())
+				return errors.Join(s.PrintRows([]txnRow{newTxnRow(open)}), a.FinishPlan())
 			}
-			return s.PrintResults([]cli.Result{cli.NewResult(args[0], "aborted", takeOver(ctx, s, open), "")})
+			return s.PrintResults([]cli.Result{cli.NewResult(args[0], "aborted", fenceProducer(ctx, s, open), "")})
 		}),
 	}
 	a.AddFlags(c)
 	return c
 }
 
-// openNow describes a transaction that can still be aborted. One that is decided is ended as it was
-// decided, and a producer without one is not to be shut out.
-func openNow(ctx context.Context, s *cli.Session, id string) (d kadm.DescribedTransaction, err error) {
+// describeOngoing describes a transaction and returns an error unless it is Ongoing. A decided
+// transaction cannot be aborted, and an idle producer must not be fenced.
+func describeOngoing(ctx context.Context, s *cli.Session, id string) (d kadm.DescribedTransaction, err error) {
 	all, err := s.Admin.DescribeTransactions(ctx, id)
 	if err == nil {
 		d = all[id]
 		err = d.Err
 	}
 	if err == nil && d.State != "Ongoing" {
-		err = fmt.Errorf("no transaction is open that could be aborted: the state is %s", d.State)
+		err = fmt.Errorf("no open transaction to abort: the state is %s", d.State)
 	}
 	return d, err
 }
 
-// takeOver gives a transactional id to a producer that will never write. The cluster says that it
-// is busy while it ends the transaction of the one before, which may have committed it meanwhile.
-func takeOver(ctx context.Context, s *cli.Session, open kadm.DescribedTransaction) error {
+// fenceProducer calls InitProducerID and retries while the previous transaction is completing. It
+// fails if it observes that the producer committed first.
+func fenceProducer(ctx context.Context, s *cli.Session, open kadm.DescribedTransaction) error {
 	for {
 		request := kmsg.NewPtrInitProducerIDRequest()
 		request.TransactionalID, request.TransactionTimeoutMillis = &open.TxnID, open.TimeoutMillis
-		answer, err := request.RequestWith(ctx, s.Client)
+		resp, err := request.RequestWith(ctx, s.Client)
 		if err == nil {
-			err = kerr.ErrorForCode(answer.ErrorCode)
+			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
 		if !errors.Is(err, kerr.ConcurrentTransactions) {
 			return err
 		}
-		if d, err := openNow(ctx, s, open.TxnID); err != nil && strings.HasSuffix(d.State, "Commit") {
+		if d, err := describeOngoing(ctx, s, open.TxnID); err != nil && strings.HasSuffix(d.State, "Commit") {
 			return err
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("it is still being ended: %w", err)
+			return fmt.Errorf("the transaction is still completing: %w", err)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

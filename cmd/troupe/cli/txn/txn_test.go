@@ -2,11 +2,10 @@ package txn
 
 import "testing"
 
-// A transaction that ended while its coordinator was asked does not hang, and neither does the next
-// one of the same producer.
-func TestTransactionsThatEndDoNotHang(t *testing.T) {
+// Neither a transaction that completed during the check nor its successor is reported as hanging.
+func TestStillOpenExcludesCompletedTransactions(t *testing.T) {
 	open := func(partition int32, since int64) producerRow {
-		return producerRow{Topic: "t", Partition: partition, Producer: 7, Since: &since}
+		return producerRow{Topic: "t", Partition: partition, Producer: 7, TxnStartOffset: &since}
 	}
 	got := stillOpen([]producerRow{open(0, 5), open(1, 5), open(2, 5)}, []producerRow{open(0, 5), open(1, 9)})
 	if len(got) != 1 || got[0].Partition != 0 {

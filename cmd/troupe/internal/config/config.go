@@ -121,13 +121,13 @@ func (r *resolver) resolve() *Config {
 	c.NodeID, c.DataDir, c.Rack = int32(id), v["data.dir"], v["broker.rack"]
 	c.AdminToken, c.Insecure, c.Console = v["admin.token"], v["security.insecure"] == "true", v["console.enabled"]
 	c.Registry = Registry{v["schema.registry.url"], v["schema.registry.basic.auth.user.info"]}
-	c.AuditLog, c.AuditAllowed = v["audit.log"], v["audit.allowed"]
-	c.PeerTLS = PeerTLS{v["peer.tls.certificate"], v["peer.tls.authorities"], v["peer.tls.stage"], v["ssl.key.password"]}
+	c.AuditLog, c.AuditAllowed = v["audit.log"], v["audit.allowed.operations"]
+	c.PeerTLS = PeerTLS{v["peer.tls.certificate"], v["peer.tls.ca"], v["peer.tls.stage"], v["ssl.key.password"]}
 	c.LogLevel, c.LogFormat = v["log.level"], v["log.format"]
 	c.DiskFreeBytes, _ = strconv.ParseInt(v["disk.free.min.bytes"], 10, 64)
 	c.DiskFreePercent, _ = strconv.ParseFloat(v["disk.free.min.percent"], 64)
 	c.DiskBallastBytes, _ = strconv.ParseInt(v["disk.ballast.bytes"], 10, 64)
-	c.DiskSlowSync, _ = time.ParseDuration(v["disk.slow.sync"])
+	c.DiskSlowSync, _ = time.ParseDuration(v["disk.slow.sync.threshold"])
 	c.ScrubInterval, _ = time.ParseDuration(v["disk.scrub.interval"])
 	c.ScrubBytes, _ = strconv.ParseInt(v["disk.scrub.bytes.per.second"], 10, 64)
 	c.RebuildBytes, _ = strconv.ParseInt(v["rebuild.bytes.per.second"], 10, 64)
@@ -135,7 +135,7 @@ func (r *resolver) resolve() *Config {
 	if c.Memory, _ = parseMemory(v["memory"]); v["memory"] == "" {
 		c.Memory, _ = MemoryPerNode("", 1)
 	}
-	c.Telemetry = Telemetry{AllowAnonymous: v["metrics.open"] == "true", Partitions: v["metrics.partitions"], Endpoint: strings.TrimSuffix(v["otlp.endpoint"], "/"), OTLPProtocol: v["otlp.protocol"]}
+	c.Telemetry = Telemetry{AllowAnonymous: v["metrics.allow.anonymous"] == "true", Partitions: v["metrics.partitions"], Endpoint: strings.TrimSuffix(v["otlp.endpoint"], "/"), OTLPProtocol: v["otlp.protocol"]}
 	c.Telemetry.TraceRatio, _ = strconv.ParseFloat(v["trace.ratio"], 64)
 	c.Telemetry.MetricsInterval, _ = time.ParseDuration(v["otlp.metrics.interval"])
 	r.resolvePeers(c)

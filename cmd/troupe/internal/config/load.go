@@ -122,7 +122,7 @@ func (r *resolver) addErrorf(format string, a ...any) {
 
 // isKnown reports whether name is a Troupe, Kafka or config provider setting.
 func (r *resolver) isKnown(name string) bool {
-	_, native := Find(name)
+	_, native := Find(canonicalName(name))
 	return native || configprovider.IsSetting(name) || r.catalog.isKnown(name)
 }
 
@@ -131,12 +131,16 @@ func (r *resolver) set(name, value, source string) {
 		r.addErrorf("%s: unknown setting %q%s", source, name, suggestSetting(name))
 		return
 	}
+	if current := canonicalName(name); current != name {
+		r.warnf("%s: %s is deprecated; use %s", source, name, current)
+		name = current
+	}
 	r.values[name], r.sources[name] = value, source
 }
 
 // setFromFile sets a value unless a flag or variable has already set it.
 func (r *resolver) setFromFile(name, value, path string) {
-	if r.sources[name] == "" {
+	if r.sources[canonicalName(name)] == "" {
 		r.set(name, value, path)
 	}
 }

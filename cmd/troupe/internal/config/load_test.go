@@ -14,9 +14,9 @@ var nonDefaultValues = map[string]string{
 	"node.id": "7", "data.dir": "/d", "log.level": "warn", "log.format": "json", "shutdown.timeout": "3s",
 	"listeners": "A://127.0.0.1:7000", "peers": "1@127.0.0.1:5,7@127.0.0.1:9",
 	"advertised.listeners": "PLAINTEXT://h:1",
-	"memory":               "1GiB", "disk.free.min.bytes": "1", "disk.free.min.percent": "2.5", "disk.ballast.bytes": "0", "disk.slow.sync": "2s",
+	"memory":               "1GiB", "disk.free.min.bytes": "1", "disk.free.min.percent": "2.5", "disk.ballast.bytes": "0", "disk.slow.sync.threshold": "2s",
 	"peer.tls.stage": "offered", "security.insecure": "true", "console.enabled": "false", "disk.scrub.interval": "5m", "disk.scrub.bytes.per.second": "1", "rebuild.bytes.per.second": "1",
-	"metrics.open": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317", "otlp.protocol": "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
+	"metrics.allow.anonymous": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317", "otlp.protocol": "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
 }
 
 func testValue(s Setting) string {
@@ -50,6 +50,32 @@ func TestLoadSourcePrecedence(t *testing.T) {
 			} else if c.effective[s.Name] != want {
 				t.Errorf("%s from %s: got %q, want %q", s.Name, source, c.effective[s.Name], want)
 			}
+		}
+	}
+}
+
+// Deprecated names work in every source, cause a warning and follow the usual precedence.
+func TestLoadAcceptsDeprecatedNames(t *testing.T) {
+	for old, current := range DeprecatedNames {
+		want := testValue(Setting{Name: current})
+		for source, from := range map[string]Sources{
+			"YAML":       {File: writeConfig(t, "a.yaml", old+": "+want)},
+			"properties": {File: writeConfig(t, "a.properties", old+"="+want)},
+			"variable":   {Environ: []string{Setting{Name: old}.Env() + "=" + want}},
+			"flag":       {Flags: map[string]string{old: want}},
+			"--set":      {Set: []string{old + "=" + want}, File: writeConfig(t, "a.yaml", current+": overridden")},
+		} {
+			c, err := Load(from)
+			if err != nil {
+				t.Fatalf("%s from %s: %v", old, source, err)
+			}
+			if got := c.effective[current]; got != want || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "use "+current) {
+				t.Errorf("%s from %s: got %q and warnings %q, want %q and a deprecation warning", old, source, got, c.Warnings, want)
+			}
+		}
+		c, err := Load(Sources{File: writeConfig(t, "a.yaml", old+": overridden"), Flags: map[string]string{current: want}})
+		if err != nil || c.effective[current] != want {
+			t.Errorf("--%s did not override %s in the file: %v", current, old, err)
 		}
 	}
 }

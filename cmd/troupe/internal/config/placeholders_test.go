@@ -75,7 +75,7 @@ func TestPlaceholdersResolvedBeforeTranslation(t *testing.T) {
 }
 
 func TestLoadTrimsValues(t *testing.T) {
-	c, err := Load(Sources{Set: []string{"node.id=7 ", "broker.rack= r ", "metrics.open=TRUE "}})
+	c, err := Load(Sources{Set: []string{"node.id=7 ", "broker.rack= r ", "metrics.allow.anonymous=TRUE "}})
 	if err != nil || c.NodeID != 7 || c.Rack != "r" || !c.Telemetry.AllowAnonymous {
 		t.Errorf("got %v, %v", c, err)
 	}

@@ -45,7 +45,7 @@ var Settings = []Setting{
 	{Name: "peer.tls.certificate", Group: "Cluster", Doc: "PEM file with this node's certificate and private key for mutual TLS (mTLS) between " +
 		"nodes, or two comma-separated files. Create it with `troupe tls node`. Reloaded on " +
 		"change. If empty, peer connections are neither encrypted nor authenticated."},
-	{Name: "peer.tls.authorities", Group: "Cluster", Doc: "PEM file with the CA certificates used to verify other nodes."},
+	{Name: "peer.tls.ca", Group: "Cluster", Doc: "PEM file with the CA certificates used to verify other nodes."},
 	{Name: "listeners", Group: "Network", Default: "PLAINTEXT://:9092", Doc: "Comma-separated Kafka client listeners, each NAME://host:port. The names PLAINTEXT, " +
 		"SSL, SASL_PLAINTEXT and SASL_SSL select that security protocol. Map other names with " +
 		"listener.security.protocol.map."},
@@ -81,7 +81,7 @@ var Settings = []Setting{
 		"token from data.dir if that file is readable."},
 	{Name: "audit.log", Group: "Network", Doc: "Path of the audit log, which records each denied client request as a JSON line in " +
 		"OCSF API Activity format. If empty, audit logging is disabled."},
-	{Name: "audit.allowed", Group: "Network", Doc: "Comma-separated ACL operations that the audit log also records when they are " +
+	{Name: "audit.allowed.operations", Group: "Network", Doc: "Comma-separated ACL operations that the audit log also records when they are " +
 		"allowed, such as Create,Delete,Alter,AlterConfigs, or all."},
 	{Name: "disk.free.min.bytes", Group: "Disk", Default: "2147483648", Doc: "Minimum free space on the data.dir file system, in bytes. Below this threshold, the " +
 		"node rejects writes and transfers leadership to other nodes. Below half of it, the " +
@@ -90,7 +90,7 @@ var Settings = []Setting{
 		"threshold and disk.free.min.bytes applies.", validate: validatePercent},
 	{Name: "disk.ballast.bytes", Group: "Disk", Default: "67108864", Doc: "Size in bytes of a ballast file that reserves disk space. The file is deleted if the " +
 		"disk is too full for the node to start. 0 disables it.", validate: validateNonNegativeInt},
-	{Name: "disk.slow.sync", Group: "Disk", Default: "1s", Doc: "Disk sync duration above which the node logs a slow sync warning.", validate: validatePositiveDuration},
+	{Name: "disk.slow.sync.threshold", Group: "Disk", Default: "1s", Doc: "Disk sync duration above which the node logs a slow sync warning.", validate: validatePositiveDuration},
 	{Name: "disk.scrub.interval", Group: "Disk", Default: "1h", Doc: "Interval between scrub passes, which read all stored data to detect corruption while " +
 		"other replicas can still repair it. 0s disables scrubbing.", validate: validateNonNegativeDuration},
 	{Name: "disk.scrub.bytes.per.second", Group: "Disk", Default: "4194304", Doc: "Maximum disk read rate of the background corruption scan (scrub), in bytes per " +
@@ -103,7 +103,7 @@ var Settings = []Setting{
 	{Name: "log.level", Group: "Process", Default: "info", Doc: "Minimum log level: debug, info, warn or error.", validate: oneOf("debug", "info", "warn", "error")},
 	{Name: "log.format", Group: "Process", Default: "auto", Doc: "Log format: text, json or auto (text on a terminal, otherwise json).", validate: oneOf("auto", "text", "json")},
 	{Name: "shutdown.timeout", Group: "Process", Default: "10s", Doc: "Maximum duration of a graceful shutdown, from SIGTERM to process exit.", validate: validatePositiveDuration},
-	{Name: "metrics.open", Group: "Telemetry", Default: "false", Doc: "Allow anonymous access to /metrics when an authorizer is configured. If false, " +
+	{Name: "metrics.allow.anonymous", Group: "Telemetry", Default: "false", Doc: "Allow anonymous access to /metrics when an authorizer is configured. If false, " +
 		"access requires Describe on the cluster. Metrics expose topic, group and user names.", validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "metrics.partitions", Group: "Telemetry", Default: "auto", Doc: "Granularity of partition metrics: partitions, topics, off (one series per node) or " +
 		"auto (partitions for up to 1,000 replicas on the node, otherwise off).", validate: oneOf("auto", "partitions", "topics", "off")},
@@ -127,6 +127,23 @@ var Settings = []Setting{
 	{Name: "super.users", Group: "Kafka", Kafka: true, Doc: "Semicolon-separated principals that bypass ACL checks, such as " +
 		"User:admin;User:CN=ops,O=acme. Applies only with an authorizer."},
 	{Name: "allow.everyone.if.no.acl.found", Group: "Kafka", Kafka: true, Doc: "Allow all operations on a resource that has no matching ACL. Applies only with an authorizer."},
+}
+
+// DeprecatedNames maps former setting names to their replacements. The former names are still
+// accepted in files, flags and environment variables, with a warning.
+var DeprecatedNames = map[string]string{
+	"audit.allowed":        "audit.allowed.operations",
+	"disk.slow.sync":       "disk.slow.sync.threshold",
+	"metrics.open":         "metrics.allow.anonymous",
+	"peer.tls.authorities": "peer.tls.ca",
+}
+
+// canonicalName returns the replacement for a deprecated name, and any other name unchanged.
+func canonicalName(name string) string {
+	if current, ok := DeprecatedNames[name]; ok {
+		return current
+	}
+	return name
 }
 
 // Find looks up a setting by name.

@@ -95,7 +95,7 @@ spec:
             {{- end }}
             {{- if .Values.peerTLS.secretName }}
             - {name: TROUPE_PEER_TLS_CERTIFICATE, value: "/etc/troupe/tls/tls.crt,/etc/troupe/tls/tls.key"}
-            - {name: TROUPE_PEER_TLS_AUTHORITIES, value: /etc/troupe/tls/ca.crt}
+            - {name: TROUPE_PEER_TLS_CA, value: /etc/troupe/tls/ca.crt}
             {{- end }}
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:

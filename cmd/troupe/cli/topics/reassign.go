@@ -1,0 +1,274 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+)
+
+// moveOptions holds the flags of `topic move`.
+type moveOptions struct {
+	to, partitions []int32
+	replicas       int
+	cancel, dryRun bool
+}
+
+func moveCommand(t *cli.Tool) *cobra.Command {
+	o := &moveOptions{}
+	c := &cobra.Command{
+		Use: "move TOPIC…", Short: "Reassign partition replicas or change the replication factor", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Long: "Reassign partition replicas. The old replicas remain until the new replicas have caught up.\n" +
+			"Check progress with `troupe topic moves`. Use --cancel to restore the previous assignment.",
+		Example: `  troupe topic move orders --replicas 3           # use three replicas, placed by rack and load
+  troupe topic move orders --partition 0 --to 2,3,1   # broker 2 becomes the preferred leader
+  troupe topic move orders --cancel`,
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error { return o.run(ctx, s, args) }),
+	}
+	c.Flags().Int32SliceVar(&o.to, "to", nil, "target broker IDs, starting with the preferred leader")
+	c.Flags().IntVarP(&o.replicas, "replicas", "r", 0, "new replication factor; existing replicas are retained where possible")
+	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to reassign (default: all)")
+	c.Flags().BoolVar(&o.cancel, "cancel", false, "cancel reassignments in progress")
+	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "only print the plan")
+	return c
+}
+
+// moveRow contains the current and target replicas of a partition.
+type moveRow struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	From      []int32 `json:"from"`
+	To        []int32 `json:"to"`
+	Error     string  `json:"error,omitempty" table:"-"`
+}
+
+func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) error {
+	if modes := []bool{o.to != nil, o.replicas > 0, o.cancel}; len(slices.DeleteFunc(modes, func(on bool) bool { return !on })) != 1 {
+		return cli.Usagef("specify exactly one of --to ID,ID…, --replicas N or --cancel")
+	}
+	rows, err := o.planMoves(ctx, s, names)
+	if err != nil {
+		return err
+	}
+	if o.dryRun {
+		if err := checkBrokersExist(ctx, s, rows); err != nil {
+			return err
+		}
+		return s.PrintRows(rows)
+	}
+	var request kadm.AlterPartitionAssignmentsReq
+	for _, r := range rows {
+		request.Assign(r.Topic, r.Partition, r.To)
+	}
+	responses, err := s.Admin.AlterPartitionAssignments(ctx, request)
+	if err != nil {
+		return err
+	}
+	var failed []cli.Result
+	for i := range rows {
+		r := &rows[i]
+		a := responses[r.Topic][r.Partition]
+		if a.Err != nil && !(o.cancel && errors.Is(a.Err, kerr.NoReassignmentInProgress)) {
+			r.Error = cli.DescribeError(a.Err, a.ErrMessage)
+			failed = append(failed, cli.Result{Name: cli.PartitionName(r.Topic, r.Partition), Error: r.Error})
+		} else if a.ErrMessage != "" {
+			s.Notef("%s: %s", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), cli.Sanitize(a.ErrMessage))
+		}
+	}
+	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
+}
+
+// planMoves returns the target replicas of the selected partitions. A nil target cancels a
+// reassignment.
+func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []string) (rows []moveRow, err error) {
+	details, err := s.DescribeTopics(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	all, err := s.Admin.BrokerMetadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b := newReplicaPlacer(all.Brokers, details)
+	for _, d := range details.Sorted() {
+		if d.Err != nil {
+			return nil, cli.JoinFailures([]cli.Result{cli.NewResult(d.Topic, "", d.Err, "")})
+		}
+		for _, n := range o.partitions {
+			if _, ok := d.Partitions[n]; !ok {
+				return nil, cli.Usagef("%s has no partition %d (partition count: %d)", cli.Sanitize(d.Topic), n, len(d.Partitions))
+			}
+		}
+		for _, p := range d.Partitions.Sorted() {
+			if o.partitions != nil && !slices.Contains(o.partitions, p.Partition) {
+				continue
+			}
+			row := moveRow{Topic: d.Topic, Partition: p.Partition, From: cloneNonNil(p.Replicas), To: o.to}
+			if o.replicas > 0 {
+				row.To = b.chooseReplicas(p, o.replicas)
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows, nil
+}
+
+// checkBrokersExist rejects a plan with unknown brokers, so that a dry run fails as the real
+// request would.
+func checkBrokersExist(ctx context.Context, s *cli.Session, rows []moveRow) error {
+	q := kmsg.NewPtrDescribeClusterRequest()
+	q.IncludeFencedBrokers = true // Replicas can be assigned to an offline broker.
+	resp, err := q.RequestWith(ctx, s.Client)
+	if err != nil {
+		return err
+	}
+	for _, r := range rows {
+		for _, id := range r.To {
+			if id < 0 {
+				return cli.Failf("%s cannot have %d replicas: the cluster has %d brokers", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), len(r.To), len(resp.Brokers))
+			}
+			if !slices.ContainsFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
+				return cli.Failf("broker %d not found (run `troupe broker list` to list brokers)", id)
+			}
+		}
+	}
+	return nil
+}
+
+// replicaPlacer tracks the candidate brokers and their replica counts for the selected topics.
+type replicaPlacer struct {
+	all  kadm.BrokerDetails
+	load map[int32]int
+}
+
+func newReplicaPlacer(all kadm.BrokerDetails, topics kadm.TopicDetails) *replicaPlacer {
+	b := &replicaPlacer{all, map[int32]int{}}
+	for _, d := range topics {
+		for _, p := range d.Partitions {
+			for _, id := range p.Replicas {
+				b.load[id]++
+			}
+		}
+	}
+	return b
+}
+
+// chooseReplicas selects n brokers for a partition. It retains the leader first, then in-sync
+// replicas. Each new replica goes to the least-used rack and then to the least-loaded broker.
+func (b *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) []int32 {
+	to := cloneNonNil(p.Replicas)
+	for len(to) > n {
+		out := slices.MinFunc(to, func(x, y int32) int { return cmp.Compare(retainPriority(p, x), retainPriority(p, y)) })
+		to = slices.DeleteFunc(to, func(id int32) bool { return id == out })
+		b.load[out]--
+	}
+	for len(to) < n {
+		var candidates []kadm.BrokerDetail
+		racks := map[string]int{}
+		for _, d := range b.all {
+			if slices.Contains(to, d.NodeID) {
+				racks[rackOf(d)]++
+			} else {
+				candidates = append(candidates, d)
+			}
+		}
+		if len(candidates) == 0 {
+			return append(to, -1) // The cluster rejects the invalid ID with an explanation.
+		}
+		best := slices.MinFunc(candidates, func(x, y kadm.BrokerDetail) int {
+			return cmp.Or(cmp.Compare(racks[rackOf(x)], racks[rackOf(y)]), cmp.Compare(b.load[x.NodeID], b.load[y.NodeID]), cmp.Compare(x.NodeID, y.NodeID))
+		})
+		to = append(to, best.NodeID)
+		b.load[best.NodeID]++
+	}
+	return to
+}
+
+func rackOf(d kadm.BrokerDetail) string {
+	if d.Rack == nil {
+		return ""
+	}
+	return *d.Rack
+}
+
+// retainPriority ranks a replica when shrinking an assignment; the lowest is removed first. Ties
+// are broken in favor of earlier replicas.
+func retainPriority(p kadm.PartitionDetail, id int32) int {
+	w := -slices.Index(p.Replicas, id)
+	if slices.Contains(p.ISR, id) {
+		w += len(p.Replicas)
+	}
+	if id == p.Leader {
+		w += 2 * len(p.Replicas)
+	}
+	return w
+}
+
+type reassignmentRow struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Replicas  []int32 `json:"replicas"`
+	Adding    []int32 `json:"adding"`
+	Removing  []int32 `json:"removing"`
+}
+
+func movesCommand(t *cli.Tool) *cobra.Command {
+	return &cobra.Command{
+		Use: "moves [TOPIC…]", Short: "List partition reassignments in progress", ValidArgsFunction: t.CompleteTopics,
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
+			set, err := s.ResolvePartitions(ctx, nil, args...)
+			if err != nil {
+				return err
+			}
+			all, err := s.Admin.ListPartitionReassignments(ctx, set)
+			if err != nil {
+				return err
+			}
+			var rows []reassignmentRow
+			for _, r := range all.Sorted() {
+				rows = append(rows, reassignmentRow{r.Topic, r.Partition, cloneNonNil(r.Replicas), cloneNonNil(r.AddingReplicas), cloneNonNil(r.RemovingReplicas)})
+			}
+			return s.PrintRows(rows)
+		}),
+	}
+}
+
+func electCommand(t *cli.Tool) *cobra.Command {
+	var partitions []int32
+	c := &cobra.Command{
+		Use: "elect TOPIC…", Short: "Trigger a preferred leader election", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Long: "Transfer the leadership of each partition to its preferred (first) replica. Clusters " +
+			"also do this automatically after a delay.",
+		Example: "  troupe topic elect orders",
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
+			set, err := s.ResolvePartitions(ctx, partitions, args...)
+			if err != nil {
+				return err
+			}
+			elected, err := s.Admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, set)
+			if err != nil {
+				return err
+			}
+			var all []cli.Result
+			for topic, results := range elected {
+				for n, r := range results {
+					name, err, action := cli.PartitionName(topic, n), r.Err, "elected"
+					if errors.Is(err, kerr.ElectionNotNeeded) {
+						err, action = nil, "already preferred"
+					}
+					all = append(all, cli.NewResult(name, action, err, r.ErrMessage))
+				}
+			}
+			return s.PrintResults(all)
+		}),
+	}
+	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "partitions to elect leaders for (default: all)")
+	return c
+}
