@@ -32,9 +32,9 @@ var ClientMetricsSettings = []Setting{
 		Name: SubscribedInterval, Type: kmsg.ConfigTypeInt, Default: strconv.Itoa(DefaultInterval), validate: checkInterval,
 		Doc: "Interval in milliseconds at which clients push metrics.",
 	},
-	list(SubscribedMatch, "", "Comma-separated name=pattern selectors, all of which a client must match. If empty, "+
+	listSetting(SubscribedMatch, "", "Comma-separated name=pattern selectors, all of which a client must match. If empty, "+
 		"the subscription applies to all clients."),
-	list(SubscribedMetrics, "", "Comma-separated name prefixes of the metrics that clients push. Use * for all "+
+	listSetting(SubscribedMetrics, "", "Comma-separated name prefixes of the metrics that clients push. Use * for all "+
 		"metrics or an empty value for none."),
 }
 
@@ -42,13 +42,13 @@ var ClientMetricsSettings = []Setting{
 func telemetryMaxBytesSetting() Setting {
 	const name = "telemetry.max.bytes"
 	return Setting{
-		Name: name, Type: kmsg.ConfigTypeInt, Default: "1048576", validate: limits(1, 8<<20),
+		Name: name, Type: kmsg.ConfigTypeInt, Default: "1048576", validate: inRange(1, 8<<20),
 		Doc: "Maximum size of one client metrics push in bytes, before or after decompression. " +
 			"Must not exceed 8388608.",
 	}
 }
 
-var clientMetrics = byName(ClientMetricsSettings)
+var clientMetrics = indexByName(ClientMetricsSettings)
 
 // ClientMetrics returns the definition of a subscription setting, or nil if the name is unknown.
 func ClientMetrics(name string) *Setting { return clientMetrics[name] }

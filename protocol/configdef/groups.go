@@ -11,9 +11,9 @@ import (
 var GroupSettings = slices.Concat(consumerSettings, shareSettings, streamsSettings, assignorSettings)
 
 var consumerSettings = []Setting{
-	integer("consumer.heartbeat.interval.ms", "5000", "group.consumer.heartbeat.interval.ms", 1, "Heartbeat interval for consumer group members, in milliseconds."),
-	integer("consumer.session.timeout.ms", "45000", "group.consumer.session.timeout.ms", 1, "Time in milliseconds without a heartbeat after which a consumer group member is removed."),
-	integer("consumer.assignment.interval.ms", "1000", "group.consumer.assignment.interval.ms", 0, "Minimum time in milliseconds between assignments of a consumer group, which batches "+
+	intSetting("consumer.heartbeat.interval.ms", "5000", "group.consumer.heartbeat.interval.ms", 1, "Heartbeat interval for consumer group members, in milliseconds."),
+	intSetting("consumer.session.timeout.ms", "45000", "group.consumer.session.timeout.ms", 1, "Time in milliseconds without a heartbeat after which a consumer group member is removed."),
+	intSetting("consumer.assignment.interval.ms", "1000", "group.consumer.assignment.interval.ms", 0, "Minimum time in milliseconds between assignments of a consumer group, which batches "+
 		"membership changes. A departed member's partitions are reassigned immediately, "+
 		"unless another departure just caused a reassignment."),
 }
@@ -34,13 +34,13 @@ func groupDefaultAndBounds(c Setting, from, to string) []Setting {
 		minValue = 0
 	}
 	return []Setting{
-		readOnly(integer(c.Broker, c.Default, "", minValue, c.Doc+" Can be overridden per group.")),
-		readOnly(integer(minName, from, "", minValue, "Minimum value that a group can set for "+c.Name+".")),
-		readOnly(integer(maxName, to, "", minValue, "Maximum value that a group can set for "+c.Name+".")),
+		readOnly(intSetting(c.Broker, c.Default, "", minValue, c.Doc+" Can be overridden per group.")),
+		readOnly(intSetting(minName, from, "", minValue, "Minimum value that a group can set for "+c.Name+".")),
+		readOnly(intSetting(maxName, to, "", minValue, "Maximum value that a group can set for "+c.Name+".")),
 	}
 }
 
-var groupsByName = byName(GroupSettings)
+var groupsByName = indexByName(GroupSettings)
 
 // Group returns the definition of a group setting, or nil if the name is unknown.
 func Group(name string) *Setting { return groupsByName[name] }
@@ -70,9 +70,9 @@ func consumerBrokerSettings() (all []Setting) {
 		all = append(all, groupDefaultAndBounds(c, bounds[0], bounds[1])...)
 	}
 	return append(all,
-		readOnly(integer("group.consumer.max.size", strconv.Itoa(1<<31-1), "", 1, "Maximum number of members in a consumer group.")),
-		readOnly(words("group.consumer.assignors", "uniform,range", "", "Server-side assignors available to consumer groups. The first is the default.", "uniform", "range")),
-		readOnly(ignoreCase(word("group.consumer.migration.policy", "bidirectional", "", "Allowed online migrations between the classic and consumer group protocols. upgrade "+
+		readOnly(intSetting("group.consumer.max.size", strconv.Itoa(1<<31-1), "", 1, "Maximum number of members in a consumer group.")),
+		readOnly(enumListSetting("group.consumer.assignors", "uniform,range", "", "Server-side assignors available to consumer groups. The first is the default.", "uniform", "range")),
+		readOnly(ignoreCase(enumSetting("group.consumer.migration.policy", "bidirectional", "", "Allowed online migrations between the classic and consumer group protocols. upgrade "+
 			"converts a classic group when a consumer protocol member joins. downgrade converts "+
 			"it back when only classic members remain. bidirectional allows both. With disabled, "+
 			"all members must use the same protocol.",

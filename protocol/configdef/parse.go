@@ -32,9 +32,9 @@ func CheckResolved(name, text string) *protocol.Error {
 // Parse converts and validates a new value by the rules of Kafka's ConfigDef. Errors never include
 // the value of a password.
 func (s *Setting) Parse(text string) (Value, *protocol.Error) {
-	if len(text) > maxValue {
+	if len(text) > maxValueBytes {
 		return Value{}, protocol.Errorf(kerr.InvalidConfig,
-			"The value for configuration %s has %d bytes, more than %d", s.Name, len(text), maxValue)
+			"The value for configuration %s has %d bytes, more than %d", s.Name, len(text), maxValueBytes)
 	}
 	if err := CheckResolved(s.Name, text); err != nil {
 		return Value{}, err

@@ -7,7 +7,7 @@ import (
 )
 
 func TestParseEverySetting(t *testing.T) {
-	for _, table := range [][]Setting{BrokerSettings, OfTopics, GroupSettings, ClientMetricsSettings} {
+	for _, table := range [][]Setting{BrokerSettings, TopicSettings, GroupSettings, ClientMetricsSettings} {
 		for i := range table {
 			s := &table[i]
 			if _, err := s.Parse("hunter2${env:X}"); err == nil || strings.Contains(err.Error(), "hunter2") {
@@ -65,7 +65,7 @@ func TestParseRejectsInvalidValues(t *testing.T) {
 
 // A topic or group setting inherits its broker setting's Value, so their accessors must agree.
 func TestInheritedSettingsHaveSameType(t *testing.T) {
-	for _, s := range slices.Concat(OfTopics, GroupSettings) {
+	for _, s := range slices.Concat(TopicSettings, GroupSettings) {
 		if s.Broker != "" && Broker(s.Broker).Type != s.Type {
 			t.Errorf("%s and %s have different types", s.Name, s.Broker)
 		}

@@ -6,72 +6,86 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// securitySettings are the settings by which clients prove who they are, by Kafka's names but for
-// sasl.plain.users.file. Each can be set for one listener: listener.name.NAME.SETTING, with the
-// listener's name in small letters. actors/security/authn reads them.
+// securitySettings are the TLS and SASL settings read by actors/security/authn. The names match
+// Kafka's, except for the user files. Each can be set per listener as listener.name.NAME.SETTING,
+// with NAME in lowercase.
 var securitySettings = []Setting{
-	text("ssl.keystore.type", "", "", "PEM or PKCS12; empty: as the file says. Java's own format (JKS) is not read."),
-	text("ssl.keystore.location", "", "", "The key and the certificates of a listener with TLS: a file, or several with commas between. Read again when it changes."),
-	secret("ssl.keystore.password", "The password of a PKCS12 key store."),
-	secret("ssl.keystore.key", "The private key as PEM, in place of a file."),
-	secret("ssl.key.password", "The password of a private key that is encrypted in PEM (PKCS#8: BEGIN ENCRYPTED PRIVATE KEY), in a file or in ssl.keystore.key; for that of peer.tls.certificate, too."),
-	text("ssl.keystore.certificate.chain", "", "", "The certificates as PEM, the listener's own first, in place of a file."),
-	text("ssl.truststore.type", "", "", "As ssl.keystore.type."),
-	text("ssl.truststore.location", "", "", "The authorities that vouch for clients' certificates: files with commas between. Read again when they change."),
-	secret("ssl.truststore.password", "The password of a PKCS12 trust store."),
-	text("ssl.truststore.certificates", "", "", "The authorities as PEM, in place of a file."),
-	ignoreCase(word("ssl.client.auth", "none", "", "Whether clients show a certificate: required, requested (they may) or none.", "required", "requested", "none")),
-	list("ssl.enabled.protocols", "TLSv1.2,TLSv1.3", "Versions of TLS that are spoken; older ones are not."),
-	list("ssl.cipher.suites", "", "Cipher suites of TLS 1.2; empty: all that are safe. Those of TLS 1.3 are always there."),
-	text("ssl.principal.mapping.rules", "DEFAULT", "", "How the name in a client's certificate becomes a user's: RULE:pattern/replacement/[L|U] or DEFAULT, with commas between; the first that fits counts."),
-	list("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512", "How clients log in at listeners with SASL: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER."),
-	secret("sasl.jaas.config", "Users of PLAIN as Kafka's JAAS text has them: user_NAME=\"PASSWORD\"."),
-	text("sasl.scram.first.users.file", "", "", "Who can log in to a cluster that has no users yet: a file with lines of user:password. They become users as all others; afterwards the file says nothing."),
-	text("sasl.plain.users.file", "", "", "Users of PLAIN besides those that have credentials for SCRAM: a file with lines of user:password. Read again when it changes."),
-	integer("sasl.server.max.receive.size", "524288", "", 1024, "The largest request before a client has logged in, and while it renews its login, in bytes."),
-	long("connections.max.reauth.ms", "0", "", 0, maxLong, "How long a login holds; clients renew it on the same connection (KIP-368). 0: as long as the connection, or the token."),
-	integer("connection.failed.authentication.delay.ms", "100", "", 0, "How long a client waits to hear that it was refused."),
-	text("sasl.oauthbearer.jwks.endpoint.url", "", "", "Where the keys are that tokens are signed by: https, http or file."),
-	long("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", "", 1, maxLong, "How often the keys are fetched; one that is not known is asked for at once."),
-	list("sasl.oauthbearer.expected.audience", "", "Whom tokens must be made for, one of these. Needed."),
-	text("sasl.oauthbearer.expected.issuer", "", "", "Who must have made the tokens. Needed."),
-	integer("sasl.oauthbearer.clock.skew.seconds", "30", "", 0, "How far clocks of issuer and broker may be apart."),
-	text("sasl.oauthbearer.sub.claim.name", "sub", "", "The claim that names the user."),
+	stringSetting("ssl.keystore.type", "", "", "Keystore format: PEM or PKCS12. If empty, the format is detected from the file. JKS "+
+		"is not supported."),
+	stringSetting("ssl.keystore.location", "", "", "Comma-separated paths of the files containing a TLS listener's private key and "+
+		"certificates. Reloaded on change."),
+	passwordSetting("ssl.keystore.password", "Password of the PKCS12 keystore."),
+	passwordSetting("ssl.keystore.key", "Inline PEM private key, as an alternative to ssl.keystore.location."),
+	passwordSetting("ssl.key.password", "Password of an encrypted PKCS#8 PEM private key (BEGIN ENCRYPTED PRIVATE KEY) in a "+
+		"file or in ssl.keystore.key. Also used for the key of peer.tls.certificate."),
+	stringSetting("ssl.keystore.certificate.chain", "", "", "Inline PEM certificate chain, leaf certificate first, as an alternative to ssl.keystore.location."),
+	stringSetting("ssl.truststore.type", "", "", "Truststore format: PEM or PKCS12. If empty, the format is detected from the file. "+
+		"JKS is not supported."),
+	stringSetting("ssl.truststore.location", "", "", "Comma-separated paths of the CA certificates used to verify client certificates "+
+		"(mTLS). Reloaded on change."),
+	passwordSetting("ssl.truststore.password", "Password of the PKCS12 truststore."),
+	stringSetting("ssl.truststore.certificates", "", "", "Inline PEM CA certificates, as an alternative to ssl.truststore.location."),
+	ignoreCase(enumSetting("ssl.client.auth", "none", "", "Client certificate authentication (mTLS): required, requested (optional) or none.", "required", "requested", "none")),
+	listSetting("ssl.enabled.protocols", "TLSv1.2,TLSv1.3", "Enabled TLS versions. Versions before TLS 1.2 are not supported."),
+	listSetting("ssl.cipher.suites", "", "Enabled TLS 1.2 cipher suites. If empty, all secure suites are enabled. TLS 1.3 "+
+		"suites are always enabled."),
+	stringSetting("ssl.principal.mapping.rules", "DEFAULT", "", "Comma-separated rules that map a client certificate's distinguished name to a "+
+		"username: RULE:pattern/replacement/[L|U] or DEFAULT. The first matching rule applies."),
+	listSetting("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512", "Authentication mechanisms enabled on SASL listeners: SCRAM-SHA-256, SCRAM-SHA-512, "+
+		"PLAIN or OAUTHBEARER."),
+	passwordSetting("sasl.jaas.config", "JAAS configuration that defines SASL/PLAIN users as user_NAME=\"PASSWORD\"."),
+	stringSetting("sasl.scram.first.users.file", "", "", "Path of a file with user:password lines that creates the cluster's initial SCRAM "+
+		"users. Ignored once the cluster has had any user."),
+	stringSetting("sasl.plain.users.file", "", "", "Path of a file with user:password lines that defines SASL/PLAIN users in addition to "+
+		"the SCRAM users. Reloaded on change."),
+	intSetting("sasl.server.max.receive.size", "524288", "", 1024, "Maximum request size before authentication and during reauthentication, in bytes."),
+	longSetting("connections.max.reauth.ms", "0", "", 0, maxLong, "Session lifetime in milliseconds, within which a client must reauthenticate on the "+
+		"same connection (KIP-368). If 0, the session lasts until the connection closes or "+
+		"its token expires."),
+	intSetting("connection.failed.authentication.delay.ms", "100", "", 0, "Delay before responding to a failed authentication attempt, in milliseconds."),
+	stringSetting("sasl.oauthbearer.jwks.endpoint.url", "", "", "URL (https, http or file) of the JWKS used to verify OAuth token signatures."),
+	longSetting("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", "", 1, maxLong, "JWKS refresh interval in milliseconds. An unknown key ID triggers an immediate refresh."),
+	listSetting("sasl.oauthbearer.expected.audience", "", "Accepted OAuth token audiences (aud claim); at least one must match. Required for OAUTHBEARER."),
+	stringSetting("sasl.oauthbearer.expected.issuer", "", "", "Expected OAuth token issuer (iss claim). Required for OAUTHBEARER."),
+	intSetting("sasl.oauthbearer.clock.skew.seconds", "30", "", 0, "Allowed clock skew between the OAuth token issuer and the broker, in seconds."),
+	stringSetting("sasl.oauthbearer.sub.claim.name", "sub", "", "Name of the OAuth token claim that contains the username."),
 }
 
-// tokenSettings are the settings of delegation tokens, Kafka's own.
+// tokenSettings are Kafka's delegation token settings.
 var tokenSettings = []Setting{
-	secret(TokenSecret, "What delegation tokens are made with, the same on every node; empty: there are none (KIP-48)."),
-	long("delegation.token.max.lifetime.ms", "604800000", "", 1, maxLong, "How long a delegation token lives at most, however often it is renewed."),
-	long("delegation.token.expiry.time.ms", "86400000", "", 1, maxLong, "How long a delegation token lives unless it is renewed."),
-	long("delegation.token.expiry.check.interval.ms", "3600000", "", 1, maxLong, "How often those that have expired are removed. They count no more from the moment on."),
+	passwordSetting(TokenSecret, "Secret key for generating and verifying delegation tokens (KIP-48). Must be "+
+		"identical on all nodes. If empty, delegation tokens are disabled."),
+	longSetting("delegation.token.max.lifetime.ms", "604800000", "", 1, maxLong, "Maximum lifetime of a delegation token including renewals, in milliseconds."),
+	longSetting("delegation.token.expiry.time.ms", "86400000", "", 1, maxLong, "Time in milliseconds after which a delegation token expires unless it is renewed."),
+	longSetting("delegation.token.expiry.check.interval.ms", "3600000", "", 1, maxLong, "Interval in milliseconds between deletions of expired delegation tokens. Tokens are "+
+		"rejected as soon as they expire."),
 }
 
-// TokenSecret is the setting that makes delegation tokens possible.
+// TokenSecret is the name of the setting that enables delegation tokens.
 const TokenSecret = "delegation.token.secret.key"
 
-// secret describes a setting whose value is never told.
-func secret(name, doc string) Setting {
+// passwordSetting defines a sensitive setting.
+func passwordSetting(name, doc string) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypePassword, Doc: doc}
 }
 
-// Secret reports whether the value of the setting is never told.
+// Secret reports whether the setting's value must be omitted from logs and responses.
 func (c *Setting) Secret() bool { return c.Type == kmsg.ConfigTypePassword }
 
-// perListener are the same as given for one listener: at the start, too, and not by a client, whose
-// secrets would stand in the metadata for nothing.
-var perListener = byName(allFixed(securitySettings))
+// perListener indexes the settings that allow per-listener overrides. They are read-only, so
+// clients cannot store unused secrets in the metadata.
+var perListener = indexByName(allReadOnly(securitySettings))
 
-func allFixed(configs []Setting) (all []Setting) {
+func allReadOnly(configs []Setting) (all []Setting) {
 	for _, c := range configs {
 		all = append(all, readOnly(c))
 	}
 	return all
 }
 
-// ofListener returns the description of a setting that is given for one listener, or for a
-// mechanism of it (listener.name.external.plain.sasl.jaas.config); nil if it is none.
-func ofListener(name string) *Setting {
+// lookupListenerSetting returns the definition of a listener- or mechanism-prefixed setting, such
+// as listener.name.external.plain.sasl.jaas.config, or nil.
+func lookupListenerSetting(name string) *Setting {
 	rest, ok := strings.CutPrefix(name, "listener.name.")
 	if !ok {
 		return nil

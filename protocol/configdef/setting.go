@@ -10,18 +10,17 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Setting describes one of Kafka's settings: of a topic or of a broker.
+// Setting defines a topic, broker, group or client metrics setting.
 type Setting struct {
 	Name    string
 	Type    kmsg.ConfigType
 	Default string
 	Doc     string
-	// Broker is, for a topic's setting, the broker setting that is its default for the cluster; empty
-	// if there is none.
+	// Broker names the broker setting that supplies this topic or group setting's default, if any.
 	Broker string
 	// ReadOnly broker settings are given when the node is started and cannot be altered.
 	ReadOnly bool
-	// Unused broker settings are accepted for Kafka's tools and files, and read by nothing.
+	// Unused broker settings are accepted for compatibility and have no effect.
 	Unused bool
 
 	// refine optionally completes the conversion of a string setting that has its own syntax.
@@ -34,8 +33,8 @@ type Setting struct {
 // validator returns an error if a value of the correct type is not allowed.
 type validator func(Value) *protocol.Error
 
-// limits accepts integers in the inclusive range from low to high.
-func limits(low, high int64) validator {
+// inRange accepts integers in the inclusive range from low to high.
+func inRange(low, high int64) validator {
 	return func(v Value) *protocol.Error {
 		switch {
 		case v.Int() < low:
@@ -86,57 +85,57 @@ func ignoreCase(s Setting) Setting {
 	return s
 }
 
-func long(name, value, broker string, low, high int64, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeLong, Default: value, Broker: broker, Doc: doc, validate: limits(low, high)}
+func longSetting(name, defaultValue, broker string, low, high int64, doc string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeLong, Default: defaultValue, Broker: broker, Doc: doc, validate: inRange(low, high)}
 }
 
-func integer(name, value, broker string, low int64, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeInt, Default: value, Broker: broker, Doc: doc, validate: limits(low, math.MaxInt32)}
+func intSetting(name, defaultValue, broker string, low int64, doc string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeInt, Default: defaultValue, Broker: broker, Doc: doc, validate: inRange(low, math.MaxInt32)}
 }
 
-func number(name, value, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeDouble, Default: value, Doc: doc, validate: validatePositive}
+func doubleSetting(name, defaultValue, doc string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeDouble, Default: defaultValue, Doc: doc, validate: validatePositive}
 }
 
-func boolean(name, value, broker, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeBoolean, Default: value, Broker: broker, Doc: doc}
+func boolSetting(name, defaultValue, broker, doc string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeBoolean, Default: defaultValue, Broker: broker, Doc: doc}
 }
 
-func word(name, value, broker, doc string, words ...string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: value, Broker: broker, Doc: doc, validate: oneOf(words...)}
+func enumSetting(name, defaultValue, broker, doc string, choices ...string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: defaultValue, Broker: broker, Doc: doc, validate: oneOf(choices...)}
 }
 
-func words(name, value, broker, doc string, all ...string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: value, Broker: broker, Doc: doc, validate: oneOf(all...)}
+func enumListSetting(name, defaultValue, broker, doc string, all ...string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: defaultValue, Broker: broker, Doc: doc, validate: oneOf(all...)}
 }
 
-func text(name, value, broker, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: value, Broker: broker, Doc: doc}
+func stringSetting(name, defaultValue, broker, doc string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: defaultValue, Broker: broker, Doc: doc}
 }
 
-// maxValue is the longest value of a setting, in bytes: what a string of Kafka's older versions
-// holds. Every node keeps the settings of all topics in memory.
-const maxValue = math.MaxInt16
+// maxValueBytes is the maximum length of a value, matching the string limit of older Kafka protocol
+// versions. Every node holds all topic settings in memory.
+const maxValueBytes = math.MaxInt16
 
-func list(name, value, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: value, Doc: doc}
+func listSetting(name, defaultValue, doc string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: defaultValue, Doc: doc}
 }
 
-// principals is a list of principals as ACLs name them. They have commas: semicolons are between
-// them.
-func principals(name, doc string) Setting {
+// principalListSetting defines a list of ACL principals. It is semicolon-separated because
+// principalListSetting may contain commas.
+func principalListSetting(name, doc string) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypeString, Doc: doc, validate: func(v Value) *protocol.Error {
-		for one := range strings.SplitSeq(v.text, ";") {
-			if one = strings.TrimSpace(one); one != "" && !strings.Contains(one, ":") {
-				return v.invalid("%s is no principal, which are written Type:name, as User:alice", one)
+		for principal := range strings.SplitSeq(v.text, ";") {
+			if principal = strings.TrimSpace(principal); principal != "" && !strings.Contains(principal, ":") {
+				return v.invalid("invalid principal %s: expected Type:name, such as User:alice", principal)
 			}
 		}
 		return nil
 	}}
 }
 
-// byName indexes a table of settings and parses their defaults.
-func byName(all []Setting) map[string]*Setting {
+// indexByName indexes a table of settings and parses their defaults.
+func indexByName(all []Setting) map[string]*Setting {
 	m := make(map[string]*Setting, len(all))
 	for i := range all {
 		s := &all[i]

@@ -10,48 +10,56 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// DeadLetterTopic is the setting of a group by which it has dead letters.
+// DeadLetterTopic is the name of the group setting that enables the dead-letter queue.
 const DeadLetterTopic = "errors.deadletterqueue.topic.name"
 
-// notInternal rejects the names of internal topics.
-func notInternal(v Value) *protocol.Error {
+// validateNotInternalTopic rejects the names of internal topics.
+func validateNotInternalTopic(v Value) *protocol.Error {
 	if strings.HasPrefix(v.text, "__") {
 		return protocol.Errorf(kerr.InvalidConfig, "%s: DLQ topic name must not start with '__'", v.setting.Name)
 	}
 	return nil
 }
 
-// shareSettings are the settings that a share group may have of its own (KIP-932), by Kafka
-// 4.4's names and defaults.
+// shareSettings are the per-group settings of share groups (KIP-932), with Kafka 4.4's names and
+// defaults.
 var shareSettings = []Setting{
-	boolean("errors.deadletterqueue.copy.record.enable", "false", "", "Whether a dead letter has the key, the value and the headers of its record, or only says which record it is."),
+	boolSetting("errors.deadletterqueue.copy.record.enable", "false", "", "Whether dead-letter records include the original key, value and headers. If false, "+
+		"they only identify the original record."),
 	{
-		Name: DeadLetterTopic, Type: kmsg.ConfigTypeString, validate: notInternal,
-		Doc: "The topic to which a dead letter is written of each record that the share group gives up or rejects; empty for none.",
+		Name: DeadLetterTopic, Type: kmsg.ConfigTypeString, validate: validateNotInternalTopic,
+		Doc: "Dead-letter topic for records that the share group rejects or that reach the " +
+			"delivery limit. If empty, the dead-letter queue is disabled.",
 	},
 	{
 		Name: shareStart, Type: kmsg.ConfigTypeString, Default: "latest", refine: refineShareStart,
-		Doc: "Where a share group begins in a partition that it has not read: with the records to come (latest), with the first that there is (earliest), or with the first of so long ago (by_duration:PnDTnHnMnS).",
+		Doc: "Initial position of a share group in a partition: latest (log end), earliest (log " +
+			"start) or by_duration:PnDTnHnMnS (the given duration before now).",
 	},
-	integer("share.assignment.interval.ms", "1000", "group.share.assignment.interval.ms", 0, "The least time between two assignments of a share group: members that come or go together make one."),
-	integer("share.delivery.count.limit", "5", "group.share.delivery.count.limit", 1, "How often a record is handed out in a share group before it is given up."),
-	integer("share.heartbeat.interval.ms", "5000", "group.share.heartbeat.interval.ms", 1, "How often members of the share group are told to send heartbeats."),
-	word("share.isolation.level", "read_uncommitted", "", "Whether members of the share group get records of transactions before those are committed.", "read_uncommitted", "read_committed"),
-	integer("share.partition.max.record.locks", "2000", "group.share.partition.max.record.locks", 1, "The most records of a partition that members of the share group have, or had and are to get again."),
-	integer("share.record.lock.duration.ms", "30000", "group.share.record.lock.duration.ms", 1, "How long a member of the share group has a record before others get it."),
-	boolean("share.renew.acknowledge.enable", "true", "", "Whether members of the share group may keep a record for longer."),
-	integer("share.session.timeout.ms", "45000", "group.share.session.timeout.ms", 1, "A member of the share group that is not heard of for this long is removed."),
-	boolean("troupe.share.delivery.time.enable", "false", "", "Whether records with a header troupe.delivery.time.ms are handed out in the share group no earlier than it says (Kafka: no such setting)."),
-	pause("troupe.share.retry.backoff.ms", "0", "How long a record of the share group that comes back waits before it is handed out again, the first time; then twice as long each time (Kafka: no such setting)."),
-	pause("troupe.share.retry.backoff.max.ms", "60000", "The longest that it waits (Kafka: no such setting)."),
+	intSetting("share.assignment.interval.ms", "1000", "group.share.assignment.interval.ms", 0, "Minimum time in milliseconds between assignments of a share group, which batches membership changes."),
+	intSetting("share.delivery.count.limit", "5", "group.share.delivery.count.limit", 1, "Maximum number of delivery attempts for a record in a share group."),
+	intSetting("share.heartbeat.interval.ms", "5000", "group.share.heartbeat.interval.ms", 1, "Heartbeat interval for share group members, in milliseconds."),
+	enumSetting("share.isolation.level", "read_uncommitted", "", "Transaction isolation level of the share group: read_committed delivers "+
+		"transactional records only after they are committed; read_uncommitted delivers all records.", "read_uncommitted", "read_committed"),
+	intSetting("share.partition.max.record.locks", "2000", "group.share.partition.max.record.locks", 1, "Maximum number of in-flight records per partition in a share group, including "+
+		"records awaiting redelivery."),
+	intSetting("share.record.lock.duration.ms", "30000", "group.share.record.lock.duration.ms", 1, "Time in milliseconds for which a share group member holds an acquired record before "+
+		"it can be redelivered."),
+	boolSetting("share.renew.acknowledge.enable", "true", "", "Whether share group members can renew their record locks."),
+	intSetting("share.session.timeout.ms", "45000", "group.share.session.timeout.ms", 1, "Time in milliseconds without a heartbeat after which a share group member is removed."),
+	boolSetting("troupe.share.delivery.time.enable", "false", "", "Whether the share group delays delivery of a record until the time in its "+
+		"troupe.delivery.time.ms header. Troupe only."),
+	backoffSetting("troupe.share.retry.backoff.ms", "0", "Initial delay in milliseconds before the share group redelivers a record. The delay "+
+		"doubles with each attempt. Troupe only."),
+	backoffSetting("troupe.share.retry.backoff.max.ms", "60000", "Maximum delay in milliseconds before the share group redelivers a record. Troupe only."),
 }
 
-// pause is a time for which a record waits: a day at most.
-func pause(name, value, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeInt, Default: value, Doc: doc, validate: limits(0, 24*60*60*1000)}
+// backoffSetting defines a delay in milliseconds of at most one day.
+func backoffSetting(name, value, doc string) Setting {
+	return Setting{Name: name, Type: kmsg.ConfigTypeInt, Default: value, Doc: doc, validate: inRange(0, 24*60*60*1000)}
 }
 
-// shareBounds are the least and the most that a share group may set for itself.
+// shareBounds contains the default minimum and maximum of each share group override.
 var shareBounds = map[string][2]string{
 	"share.assignment.interval.ms":     {"0", "15000"},
 	"share.delivery.count.limit":       {"2", "10"},
@@ -70,13 +78,14 @@ func shareBrokerSettings() (all []Setting) {
 		bounds := shareBounds[c.Name]
 		all = append(all, groupDefaultAndBounds(c, bounds[0], bounds[1])...)
 	}
-	size := integer("group.share.max.size", "200", "", 1, "The most members of a share group.")
-	size.validate = limits(1, math.MaxInt16)
+	size := intSetting("group.share.max.size", "200", "", 1, "Maximum number of members in a share group.")
+	size.validate = inRange(1, math.MaxInt16)
 	return append(all, readOnly(size),
-		boolean("errors.deadletterqueue.auto.create.topics.enable", "false", "", "Whether a topic for dead letters that a share group names is made if it is not there."),
-		text("errors.deadletterqueue.topic.name.prefix", "dlq.", "", "How the names of topics begin that share groups may have their dead letters written to; empty for any."),
-		readOnly(integer("group.share.max.share.sessions", "2000", "", 1, "The most members of share groups that take records from a node.")),
-		readOnly(integer("share.coordinator.state.topic.num.partitions", "50", "", 1, "Partitions of __share_group_state.")),
-		readOnly(integer("share.coordinator.state.topic.replication.factor", "3", "", 1, "Replicas of __share_group_state; fewer if there are fewer nodes.")),
+		boolSetting("errors.deadletterqueue.auto.create.topics.enable", "false", "", "Whether to create a share group's dead-letter topic automatically if it does not exist."),
+		stringSetting("errors.deadletterqueue.topic.name.prefix", "dlq.", "", "Required name prefix of dead-letter topics. If empty, any name is allowed."),
+		readOnly(intSetting("group.share.max.share.sessions", "2000", "", 1, "Maximum number of share sessions per node. Each share consumer that fetches from the "+
+			"node uses one session.")),
+		readOnly(intSetting("share.coordinator.state.topic.num.partitions", "50", "", 1, "Number of partitions of the __share_group_state topic.")),
+		readOnly(intSetting("share.coordinator.state.topic.replication.factor", "3", "", 1, "Replication factor of the __share_group_state topic. Limited to the number of nodes.")),
 	)
 }

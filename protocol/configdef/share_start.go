@@ -10,25 +10,25 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// shareStart is the setting that says where a share group begins.
+// shareStart is the name of the setting for a share group's initial position.
 const shareStart = "share.auto.offset.reset"
 
-// byDuration is what stands in front of a duration there.
+// byDuration is the prefix of duration values of shareStart.
 const byDuration = "by_duration:"
 
 // iso8601 is a duration in days, hours, minutes and seconds (PnDTnHnMn.nS).
 var iso8601 = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d{1,9})?)S)?)?$`)
 
-// duration reads one as ISO 8601 writes it. The longest that there is stands for longer ones.
-func duration(text string) (time.Duration, bool) {
+// parseISODuration parses an ISO 8601 duration, saturating at the maximum time.Duration.
+func parseISODuration(text string) (time.Duration, bool) {
 	parts := iso8601.FindStringSubmatch(text)
 	if parts == nil || strings.HasSuffix(text, "P") || strings.HasSuffix(text, "T") {
 		return 0, false
 	}
 	seconds := 0.0
-	for i, each := range []float64{24 * 60 * 60, 60 * 60, 60, 1} {
+	for i, unitSeconds := range []float64{24 * 60 * 60, 60 * 60, 60, 1} {
 		n, _ := strconv.ParseFloat(parts[i+1], 64) // "" is 0
-		seconds += n * each
+		seconds += n * unitSeconds
 	}
 	if seconds >= math.MaxInt64/float64(time.Second) {
 		return math.MaxInt64, true
@@ -36,8 +36,9 @@ func duration(text string) (time.Duration, bool) {
 	return time.Duration(seconds * float64(time.Second)), true
 }
 
-// StartsByTime reports whether a change has a share group begin some time ago.
-func StartsByTime(set map[string]*string) bool {
+// SetsResetByDuration reports whether a config change sets share.auto.offset.reset to a by_duration
+// value.
+func SetsResetByDuration(set map[string]*string) bool {
 	value := set[shareStart]
 	return value != nil && strings.HasPrefix(*value, byDuration)
 }
@@ -48,7 +49,7 @@ func refineShareStart(v Value) (Value, *protocol.Error) {
 		return v, nil
 	}
 	text, hasPrefix := strings.CutPrefix(v.text, byDuration)
-	ago, ok := duration(strings.ToUpper(text))
+	ago, ok := parseISODuration(strings.ToUpper(text))
 	if !hasPrefix || !ok {
 		return Value{}, v.invalid("Value must be latest, earliest, or by_duration:PnDTnHnMn.nS")
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Where a share group begins is said as in Kafka.
+// share.auto.offset.reset accepts Kafka's syntax.
 func TestShareStart(t *testing.T) {
 	for value, want := range map[string]time.Duration{
 		"latest": 0, "by_duration:P1D": 24 * time.Hour, "by_duration:PT36H": 36 * time.Hour, "by_duration:pt0.5s": 500 * time.Millisecond,
@@ -17,16 +17,16 @@ func TestShareStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		if earliest, ago := v.ShareStart(); earliest || ago != want {
-			t.Errorf("%s: %v ago, earliest is %v", value, ago, earliest)
+			t.Errorf("%s: unexpected duration %v or earliest %v", value, ago, earliest)
 		}
 	}
 	v, err := Group(shareStart).Parse("earliest")
 	if earliest, _ := v.ShareStart(); !earliest || err != nil {
-		t.Error("earliest is not known")
+		t.Error("failed to parse earliest")
 	}
 	for _, value := range []string{"", "none", "by_duration:", "by_duration:P", "by_duration:PT", "by_duration:P1DT", "by_duration:-PT1H", "by_duration:PT-1H", "by_duration:1h", "by_duration:P1W"} {
 		if _, err := Group(shareStart).Parse(value); err == nil {
-			t.Errorf("%q is taken", value)
+			t.Errorf("invalid value %q was accepted", value)
 		}
 	}
 }

@@ -6,19 +6,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// streamsSettings are the settings that a streams group may have of its own (KIP-1071).
+// streamsSettings are the per-group settings of streams groups (KIP-1071).
 var streamsSettings = []Setting{
-	integer("streams.assignment.interval.ms", "1000", "group.streams.assignment.interval.ms", 0, "The least time between two assignments of a streams group: members that come or go together make one."),
-	integer("streams.heartbeat.interval.ms", "5000", "group.streams.heartbeat.interval.ms", 1, "How often members of the streams group are told to send heartbeats."),
-	integer(initialDelay, "3000", "group."+initialDelay, 0, "How long a streams group that was empty waits for more members before it gives them tasks."),
-	integer("streams.session.timeout.ms", "45000", "group.streams.session.timeout.ms", 1, "A member of the streams group that is not heard of for this long is removed."),
-	integer(numStandbys, "0", "group."+numStandbys, 0, "How many copies of a task's state members of the streams group keep beside it."),
-	integer(numWarmups, "2", "group."+numWarmups, 0, "How many tasks of the streams group may have their state restored at a time by members that are to have them, while others go on with them. 0: tasks move at once, and stand still until their state is restored."),
-	integer(taskOffsets, "15000", "group."+taskOffsets, 1, "How often members of the streams group tell how much of their tasks' state they have, if that changes (Kafka: 60000)."),
-	long(recoveryLag, "10000", "group."+recoveryLag, 0, maxLong, "How many offsets may be missing of a task's state when the task moves to who has it."),
+	intSetting("streams.assignment.interval.ms", "1000", "group.streams.assignment.interval.ms", 0, "Minimum time in milliseconds between assignments of a streams group, which batches "+
+		"membership changes."),
+	intSetting("streams.heartbeat.interval.ms", "5000", "group.streams.heartbeat.interval.ms", 1, "Heartbeat interval for streams group members, in milliseconds."),
+	intSetting(initialDelay, "3000", "group."+initialDelay, 0, "Time in milliseconds that a previously empty streams group waits for more members "+
+		"before assigning tasks."),
+	intSetting("streams.session.timeout.ms", "45000", "group.streams.session.timeout.ms", 1, "Time in milliseconds without a heartbeat after which a streams group member is removed."),
+	intSetting(numStandbys, "0", "group."+numStandbys, 0, "Number of standby replicas of each stateful task in a streams group."),
+	intSetting(numWarmups, "2", "group."+numWarmups, 0, "Maximum number of concurrent warm-up tasks in a streams group. They restore state on "+
+		"the new owner while the current owner continues processing. If 0, tasks move "+
+		"immediately and pause until their state is restored."),
+	intSetting(taskOffsets, "15000", "group."+taskOffsets, 1, "Interval in milliseconds at which streams group members report changed task offsets. "+
+		"Kafka's default is 60000."),
+	longSetting(recoveryLag, "10000", "group."+recoveryLag, 0, maxLong, "Maximum state restoration lag, in offsets, at which a streams group member can take over a task."),
 }
 
-// Settings of streams groups that the brokers bound otherwise than the others, see BoundsOf.
+// Streams group settings with irregular limits. See BoundsOf.
 const (
 	numStandbys  = "streams.num.standby.replicas"
 	numWarmups   = "streams.num.warmup.replicas"
@@ -31,24 +36,24 @@ const (
 // defaults.
 func streamsBrokerSettings() (all []Setting) {
 	for _, c := range streamsSettings {
-		doc := c.Doc + " A group may have its own."
+		doc := c.Doc + " Can be overridden per group."
 		if c.Type == kmsg.ConfigTypeLong {
-			all = append(all, readOnly(long(c.Broker, c.Default, "", 0, maxLong, doc)))
+			all = append(all, readOnly(longSetting(c.Broker, c.Default, "", 0, maxLong, doc)))
 		} else {
-			all = append(all, readOnly(integer(c.Broker, c.Default, "", 0, doc)))
+			all = append(all, readOnly(intSetting(c.Broker, c.Default, "", 0, doc)))
 		}
 	}
-	const least, most = "The least that a streams group may set for itself.", "The most that a streams group may set for itself."
+	const minDoc, maxDoc = "Minimum value that a group can set for ", "Maximum value that a group can set for "
 	return append(all,
-		readOnly(integer("group.streams.min.assignment.interval.ms", "0", "", 0, least)),
-		readOnly(integer("group.streams.max.assignment.interval.ms", "15000", "", 0, most)),
-		readOnly(integer("group.streams.min.heartbeat.interval.ms", "5000", "", 1, least)),
-		readOnly(integer("group.streams.max.heartbeat.interval.ms", "15000", "", 1, most)),
-		readOnly(integer("group.streams.min.session.timeout.ms", "45000", "", 1, least)),
-		readOnly(integer("group.streams.max.session.timeout.ms", "60000", "", 1, most)),
-		readOnly(integer("group.streams.min.task.offset.interval.ms", "15000", "", 1, least)),
-		readOnly(integer("group.streams.max.standby.replicas", "2", "", 0, most)),
-		readOnly(integer("group.streams.max.warmup.replicas", "20", "", 0, most)),
-		readOnly(integer("group.streams.max.size", strconv.Itoa(1<<31-1), "", 1, "The most members of a streams group.")),
+		readOnly(intSetting("group.streams.min.assignment.interval.ms", "0", "", 0, minDoc+"streams.assignment.interval.ms.")),
+		readOnly(intSetting("group.streams.max.assignment.interval.ms", "15000", "", 0, maxDoc+"streams.assignment.interval.ms.")),
+		readOnly(intSetting("group.streams.min.heartbeat.interval.ms", "5000", "", 1, minDoc+"streams.heartbeat.interval.ms.")),
+		readOnly(intSetting("group.streams.max.heartbeat.interval.ms", "15000", "", 1, maxDoc+"streams.heartbeat.interval.ms.")),
+		readOnly(intSetting("group.streams.min.session.timeout.ms", "45000", "", 1, minDoc+"streams.session.timeout.ms.")),
+		readOnly(intSetting("group.streams.max.session.timeout.ms", "60000", "", 1, maxDoc+"streams.session.timeout.ms.")),
+		readOnly(intSetting("group.streams.min.task.offset.interval.ms", "15000", "", 1, minDoc+taskOffsets+".")),
+		readOnly(intSetting("group.streams.max.standby.replicas", "2", "", 0, maxDoc+numStandbys+".")),
+		readOnly(intSetting("group.streams.max.warmup.replicas", "20", "", 0, maxDoc+numWarmups+".")),
+		readOnly(intSetting("group.streams.max.size", strconv.Itoa(1<<31-1), "", 1, "Maximum number of members in a streams group.")),
 	)
 }

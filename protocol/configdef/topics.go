@@ -12,56 +12,64 @@ import (
 
 const maxLong = math.MaxInt64
 
-// OfTopics are the settings of a topic that Kafka 4 knows, in order of name.
-var OfTopics = []Setting{
-	words("cleanup.policy", "delete", "log.cleanup.policy", "What happens to old records: delete, compact, or both.", "delete", "compact", ""),
-	integer("compression.gzip.level", "-1", "compression.gzip.level", -1, "Level of gzip where compression.type is gzip."),
-	{Name: "compression.lz4.level", Type: kmsg.ConfigTypeInt, Default: "9", Broker: "compression.lz4.level", Doc: "Level of lz4 where compression.type is lz4.", validate: limits(1, 17)},
-	word("compression.type", "producer", "compression.type", "Codec that records are stored in; producer keeps the producer's.", "uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
-	{Name: "compression.zstd.level", Type: kmsg.ConfigTypeInt, Default: "3", Broker: "compression.zstd.level", Doc: "Level of zstd where compression.type is zstd.", validate: limits(-131072, 22)},
-	long("delete.retention.ms", "86400000", "log.cleaner.delete.retention.ms", 0, maxLong, "How long a tombstone stays after it was first compacted, in ms."),
-	boolean("errors.deadletterqueue.group.enable", "false", "", "Whether share groups may have their dead letters written to the topic."),
-	long("file.delete.delay.ms", "60000", "log.segment.delete.delay.ms", 0, maxLong, "Accepted for Kafka's tools; Troupe has no segment files."),
-	long("flush.messages", "9223372036854775807", "log.flush.interval.messages", 1, maxLong, "Accepted for Kafka's tools; every acknowledged batch is synced."),
-	long("flush.ms", "9223372036854775807", "log.flush.interval.ms", 0, maxLong, "Accepted for Kafka's tools; every acknowledged batch is synced."),
-	text("follower.replication.throttled.replicas", "", "", "Accepted for Kafka's tools."),
-	integer("index.interval.bytes", "4096", "log.index.interval.bytes", 0, "Accepted for Kafka's tools; Troupe has no index files."),
-	text("leader.replication.throttled.replicas", "", "", "Accepted for Kafka's tools."),
-	long("local.retention.bytes", "-2", "log.local.retention.bytes", -2, maxLong, "Accepted for Kafka's tools; there is no remote storage."),
-	long("local.retention.ms", "-2", "log.local.retention.ms", -2, maxLong, "Accepted for Kafka's tools; there is no remote storage."),
-	long("max.compaction.lag.ms", "9223372036854775807", "log.cleaner.max.compaction.lag.ms", 1, maxLong, "The longest a record of a compacted topic stays uncompacted, in ms."),
-	{Name: "max.decompressed.message.bytes", Type: kmsg.ConfigTypeInt, Default: "2147483639", Doc: "The largest record that a compressed batch may hold. Batches are bounded by what they inflate to: only the default is taken.", validate: oneOf("2147483639")},
-	{Name: "max.message.bytes", Type: kmsg.ConfigTypeInt, Default: "1048588", Broker: "message.max.bytes", Doc: "The largest record batch, in bytes after compression; 33554408 at most, what one entry of a log takes.", validate: limits(0, batch.MaxBytes)},
-	long("message.timestamp.after.max.ms", "3600000", "log.message.timestamp.after.max.ms", 0, maxLong, "How far a record's timestamp may lie ahead of the broker's clock."),
-	long("message.timestamp.before.max.ms", "9223372036854775807", "log.message.timestamp.before.max.ms", 0, maxLong, "How far a record's timestamp may lie behind the broker's clock."),
-	word("message.timestamp.type", "CreateTime", "log.message.timestamp.type", "Whose clock a record's timestamp is of.", "CreateTime", "LogAppendTime"),
-	{Name: "min.cleanable.dirty.ratio", Type: kmsg.ConfigTypeDouble, Default: "0.5", Broker: "log.cleaner.min.cleanable.ratio", Doc: "The share of uncompacted bytes from which a topic is compacted.", validate: validateRatio},
-	long("min.compaction.lag.ms", "0", "log.cleaner.min.compaction.lag.ms", 0, maxLong, "The shortest time a record of a compacted topic stays uncompacted, in ms."),
-	integer("min.insync.replicas", "1", "min.insync.replicas", 1, "Replicas that must be in sync for a write. An acknowledgement is a majority's sync whatever it says; a larger value refuses more."),
-	boolean("preallocate", "false", "log.preallocate", "Accepted for Kafka's tools."),
-	long("remote.copy.lag.bytes", "-1", "log.remote.copy.lag.bytes", -1, maxLong, "Accepted for Kafka's tools; there is no remote storage."),
-	long("remote.copy.lag.ms", "0", "log.remote.copy.lag.ms", -1, maxLong, "Accepted for Kafka's tools; there is no remote storage."),
-	boolean("remote.log.copy.disable", "false", "", "Accepted for Kafka's tools; there is no remote storage."),
-	boolean("remote.log.delete.on.disable", "false", "", "Accepted for Kafka's tools; there is no remote storage."),
-	{Name: "remote.storage.enable", Type: kmsg.ConfigTypeBoolean, Default: "false", Doc: "Troupe has no remote storage: only false is taken.", validate: oneOf("false")},
-	long("retention.bytes", "-1", "log.retention.bytes", -1, maxLong, "Bytes of a partition that are kept at least when the rest is deleted; -1 keeps all."),
-	long("retention.ms", "604800000", "log.retention.ms", -1, maxLong, "How long records are kept, in ms; -1 keeps them for ever."),
-	integer("segment.bytes", "1073741824", "log.segment.bytes", 14, "How large the end of a log may become before compaction may touch it; Troupe has no segment files."),
-	integer("segment.index.bytes", "10485760", "log.index.size.max.bytes", 4, "Accepted for Kafka's tools; Troupe has no index files."),
-	long("segment.jitter.ms", "0", "log.roll.jitter.ms", 0, maxLong, "Accepted for Kafka's tools."),
-	long("segment.ms", "604800000", "log.roll.ms", 1, maxLong, "How old the end of a log may become before compaction may touch it, in ms; Troupe has no segment files."),
-	{Name: "unclean.leader.election.enable", Type: kmsg.ConfigTypeBoolean, Default: "false", Broker: "unclean.leader.election.enable", Doc: "Raft has no unclean elections: only false is taken.", validate: oneOf("false")},
+// TopicSettings lists Kafka 4's topic settings, sorted by name.
+var TopicSettings = []Setting{
+	enumListSetting("cleanup.policy", "delete", "log.cleanup.policy", "Cleanup policy: delete removes records by age or size, and compact retains the "+
+		"latest record per key. Both can be specified.", "delete", "compact", ""),
+	intSetting("compression.gzip.level", "-1", "compression.gzip.level", -1, "Compression level for compression.type=gzip."),
+	{Name: "compression.lz4.level", Type: kmsg.ConfigTypeInt, Default: "9", Broker: "compression.lz4.level", Doc: "Compression level for compression.type=lz4.", validate: inRange(1, 17)},
+	enumSetting("compression.type", "producer", "compression.type", "Compression codec of stored batches. The value producer retains the codec chosen by the producer.", "uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
+	{Name: "compression.zstd.level", Type: kmsg.ConfigTypeInt, Default: "3", Broker: "compression.zstd.level", Doc: "Compression level for compression.type=zstd.", validate: inRange(-131072, 22)},
+	longSetting("delete.retention.ms", "86400000", "log.cleaner.delete.retention.ms", 0, maxLong, "Retention time of a tombstone after its first log compaction, in milliseconds."),
+	boolSetting("errors.deadletterqueue.group.enable", "false", "", "Whether share groups can use this topic as a dead-letter queue."),
+	longSetting("file.delete.delay.ms", "60000", "log.segment.delete.delay.ms", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect because Troupe has no segment files."),
+	longSetting("flush.messages", "9223372036854775807", "log.flush.interval.messages", 1, maxLong, "Accepted for compatibility with Kafka tools; has no effect because every "+
+		"acknowledged batch is synced to disk."),
+	longSetting("flush.ms", "9223372036854775807", "log.flush.interval.ms", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect because every "+
+		"acknowledged batch is synced to disk."),
+	stringSetting("follower.replication.throttled.replicas", "", "", "Accepted for compatibility with Kafka tools; has no effect."),
+	intSetting("index.interval.bytes", "4096", "log.index.interval.bytes", 0, "Accepted for compatibility with Kafka tools; has no effect because Troupe has no index files."),
+	stringSetting("leader.replication.throttled.replicas", "", "", "Accepted for compatibility with Kafka tools; has no effect."),
+	longSetting("local.retention.bytes", "-2", "log.local.retention.bytes", -2, maxLong, "Accepted for compatibility with Kafka tools; has no effect because Troupe has no tiered storage."),
+	longSetting("local.retention.ms", "-2", "log.local.retention.ms", -2, maxLong, "Accepted for compatibility with Kafka tools; has no effect because Troupe has no tiered storage."),
+	longSetting("max.compaction.lag.ms", "9223372036854775807", "log.cleaner.max.compaction.lag.ms", 1, maxLong, "Maximum time in milliseconds that a record in a compacted topic remains uncompacted."),
+	{Name: "max.decompressed.message.bytes", Type: kmsg.ConfigTypeInt, Default: "2147483639", Doc: "Maximum decompressed record size in bytes. Only the default is accepted, because " +
+		"Troupe limits the decompressed size of the whole batch instead.", validate: oneOf("2147483639")},
+	{Name: "max.message.bytes", Type: kmsg.ConfigTypeInt, Default: "1048588", Broker: "message.max.bytes", Doc: "Maximum size of a record batch after compression, in bytes. Must not exceed " +
+		"33554408, the capacity of one log entry.", validate: inRange(0, batch.MaxBytes)},
+	longSetting("message.timestamp.after.max.ms", "3600000", "log.message.timestamp.after.max.ms", 0, maxLong, "Maximum time in milliseconds by which a record timestamp can be later than the broker's clock."),
+	longSetting("message.timestamp.before.max.ms", "9223372036854775807", "log.message.timestamp.before.max.ms", 0, maxLong, "Maximum time in milliseconds by which a record timestamp can be earlier than the broker's clock."),
+	enumSetting("message.timestamp.type", "CreateTime", "log.message.timestamp.type", "Source of record timestamps: CreateTime (producer) or LogAppendTime (broker).", "CreateTime", "LogAppendTime"),
+	{Name: "min.cleanable.dirty.ratio", Type: kmsg.ConfigTypeDouble, Default: "0.5", Broker: "log.cleaner.min.cleanable.ratio", Doc: "Fraction of uncompacted bytes in a partition above which log compaction starts.", validate: validateRatio},
+	longSetting("min.compaction.lag.ms", "0", "log.cleaner.min.compaction.lag.ms", 0, maxLong, "Minimum time in milliseconds that a record in a compacted topic remains uncompacted."),
+	intSetting("min.insync.replicas", "1", "min.insync.replicas", 1, "Minimum number of in-sync replicas required to accept a write. Writes are always "+
+		"acknowledged once a Raft quorum has synced them, so a higher value only rejects more writes."),
+	boolSetting("preallocate", "false", "log.preallocate", "Accepted for compatibility with Kafka tools; has no effect."),
+	longSetting("remote.copy.lag.bytes", "-1", "log.remote.copy.lag.bytes", -1, maxLong, "Accepted for compatibility with Kafka tools; has no effect because Troupe has no tiered storage."),
+	longSetting("remote.copy.lag.ms", "0", "log.remote.copy.lag.ms", -1, maxLong, "Accepted for compatibility with Kafka tools; has no effect because Troupe has no tiered storage."),
+	boolSetting("remote.log.copy.disable", "false", "", "Accepted for compatibility with Kafka tools; has no effect because Troupe has no tiered storage."),
+	boolSetting("remote.log.delete.on.disable", "false", "", "Accepted for compatibility with Kafka tools; has no effect because Troupe has no tiered storage."),
+	{Name: "remote.storage.enable", Type: kmsg.ConfigTypeBoolean, Default: "false", Doc: "Must be false. Troupe does not support tiered storage.", validate: oneOf("false")},
+	longSetting("retention.bytes", "-1", "log.retention.bytes", -1, maxLong, "Size-based retention per partition, in bytes. The oldest records are deleted while "+
+		"at least this many bytes remain. -1 is unlimited."),
+	longSetting("retention.ms", "604800000", "log.retention.ms", -1, maxLong, "Record retention time in milliseconds. -1 is unlimited."),
+	intSetting("segment.bytes", "1073741824", "log.segment.bytes", 14, "Size in bytes at which the active segment becomes eligible for log compaction. "+
+		"Troupe's segments are logical ranges, not files."),
+	intSetting("segment.index.bytes", "10485760", "log.index.size.max.bytes", 4, "Accepted for compatibility with Kafka tools; has no effect because Troupe has no index files."),
+	longSetting("segment.jitter.ms", "0", "log.roll.jitter.ms", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect."),
+	longSetting("segment.ms", "604800000", "log.roll.ms", 1, maxLong, "Age in milliseconds after which the active segment becomes eligible for log "+
+		"compaction. Troupe's segments are logical ranges, not files."),
+	{Name: "unclean.leader.election.enable", Type: kmsg.ConfigTypeBoolean, Default: "false", Broker: "unclean.leader.election.enable", Doc: "Must be false. Raft does not allow unclean leader elections.", validate: oneOf("false")},
 }
 
-var topics = byName(OfTopics)
+var topicsByName = indexByName(TopicSettings)
 
-// Topic returns the description of a topic setting, nil for a name that Kafka does not
-// know.
-func Topic(name string) *Setting { return topics[name] }
+// Topic returns the definition of a topic setting, or nil if the name is unknown.
+func Topic(name string) *Setting { return topicsByName[name] }
 
 // ParseTopic parses a new value for the named topic setting.
 func ParseTopic(name, text string) (Value, *protocol.Error) {
-	s := topics[name]
+	s := topicsByName[name]
 	if s == nil {
 		return Value{}, protocol.Errorf(kerr.InvalidConfig, "Unknown topic config name: %s", name)
 	}

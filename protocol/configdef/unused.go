@@ -2,23 +2,22 @@ package configdef
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// unusedDoc is the documentation of every setting that is here for Kafka's tools and files only.
-const unusedDoc = "Accepted for Kafka's tools and files; without effect."
+// unusedDoc is the description of all unusedSettings.
+const unusedDoc = "Accepted for compatibility with Kafka tools; has no effect."
 
-// unused is a broker setting of Kafka that nothing here reads.
-type unused struct {
+// unusedSetting is a Kafka broker setting that Troupe accepts and ignores.
+type unusedSetting struct {
 	name   string
 	kind   kmsg.ConfigType
 	value  string // the default; empty where Kafka has none
-	static bool   // Kafka does not take it while the broker runs
+	static bool   // read-only at runtime in Kafka
 }
 
-// unusedSettings are the broker settings of Kafka 4.4 that clients, tools and files name and that
-// have nothing to set here: threads, buffers and intervals of parts that are built otherwise.
-// Names, types, defaults and what can be set dynamically are those that a broker of Kafka 4.4.0
-// tells. Settings of what is not there at all (security, quotas, tiered storage, the new kinds of
-// groups) are left out, so that nobody takes them for set.
-var unusedSettings = []unused{
+// unusedSettings lists Kafka settings that appear in tools and configuration files but tune
+// internals that Troupe implements differently. Names, types, defaults and update modes match Kafka
+// 4.4.0. Unimplemented settings for security, quotas, tiered storage and new group types are
+// omitted so that they do not appear to take effect.
+var unusedSettings = []unusedSetting{
 	{"add.partitions.to.txn.retry.backoff.max.ms", kmsg.ConfigTypeInt, "100", true},
 	{"add.partitions.to.txn.retry.backoff.ms", kmsg.ConfigTypeInt, "20", true},
 	{"auto.leader.rebalance.enable", kmsg.ConfigTypeBoolean, "true", true},
@@ -95,7 +94,7 @@ var unusedSettings = []unused{
 	{"transaction.state.log.segment.bytes", kmsg.ConfigTypeInt, "104857600", true},
 }
 
-// config returns a definition that accepts any value of the correct type.
-func (u unused) config() Setting {
+// toSetting returns a definition that accepts any value of the correct type.
+func (u unusedSetting) toSetting() Setting {
 	return Setting{Name: u.name, Type: u.kind, Default: u.value, Doc: unusedDoc, ReadOnly: u.static, Unused: true}
 }

@@ -59,7 +59,7 @@ func (i *Image) CheckCommandSupported(c *Command) *protocol.Error {
 			return err
 		}
 	}
-	if c.AlterGroup != nil && configdef.StartsByTime(c.AlterGroup.Set) {
+	if c.AlterGroup != nil && configdef.SetsResetByDuration(c.AlterGroup.Set) {
 		// Older versions would start from the latest offset.
 		return i.requireLevel(Level4, "Share groups with a by_duration offset reset")
 	}

@@ -19,7 +19,7 @@ func (t *Telemetry) newMetricExporter() (e metric.Exporter, err error) {
 		e, err = otlpmetricgrpc.New(context.Background(), otlpmetricgrpc.WithEndpointURL(t.options.Endpoint))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("create OTLP metric exporter for %s: %w", configdef.Shown("otlp.endpoint", t.options.Endpoint), err)
+		return nil, fmt.Errorf("create OTLP metric exporter for %s: %w", configdef.RedactURL("otlp.endpoint", t.options.Endpoint), err)
 	}
 	return e, nil
 }

@@ -191,7 +191,7 @@ func (t *Telemetry) newSpanExporter() (sdk.SpanExporter, error) {
 	}
 	e, err := otlptrace.New(context.Background(), client)
 	if err != nil {
-		return nil, fmt.Errorf("create OTLP trace exporter for %s: %w", configdef.Shown("otlp.endpoint", t.options.Endpoint), err)
+		return nil, fmt.Errorf("create OTLP trace exporter for %s: %w", configdef.RedactURL("otlp.endpoint", t.options.Endpoint), err)
 	}
 	return e, nil
 }

@@ -76,7 +76,7 @@ func describeResource(c *Call, request *kmsg.DescribeConfigsRequest, names []str
 	all := configdef.BrokerSettings
 	values := func(d *configdef.Setting) []layer { return brokerLayers(c.Cluster, at.node, d) }
 	if at.topic != nil {
-		all = configdef.OfTopics
+		all = configdef.TopicSettings
 		values = func(d *configdef.Setting) []layer { return topicLayers(c.Cluster, at.topic, d) }
 	}
 	var out []kmsg.DescribeConfigsResponseResourceConfig
@@ -100,7 +100,7 @@ func describeResource(c *Call, request *kmsg.DescribeConfigsRequest, names []str
 // describeConfig tells of a setting by its values, the one that counts first.
 func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, layers []layer) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType = d.Name, new(configdef.Shown(d.Name, layers[0].value)), d.ReadOnly, layers[0].source, d.Type
+	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType = d.Name, new(configdef.RedactURL(d.Name, layers[0].value)), d.ReadOnly, layers[0].source, d.Type
 	out.IsDefault = layers[0].source == kmsg.ConfigSourceDefaultConfig
 	if request.IncludeDocumentation {
 		out.Documentation = &d.Doc
@@ -114,7 +114,7 @@ func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, 
 			break
 		}
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-		s.Name, s.Value, s.Source = l.name, new(configdef.Shown(l.name, l.value)), l.source
+		s.Name, s.Value, s.Source = l.name, new(configdef.RedactURL(l.name, l.value)), l.source
 		out.ConfigSynonyms = append(out.ConfigSynonyms, s)
 	}
 	return out

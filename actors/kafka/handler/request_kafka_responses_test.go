@@ -245,7 +245,7 @@ func TestABrokersSettings(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := all["num.replica.fetchers"]; got.Documentation == nil || *got.Documentation != "Accepted for Kafka's tools and files; without effect." {
+	if got := all["num.replica.fetchers"]; got.Documentation == nil || *got.Documentation != "Accepted for compatibility with Kafka tools; has no effect." {
 		t.Errorf("what has no effect is not marked: %+v", got)
 	}
 	for name, test := range map[string]struct {

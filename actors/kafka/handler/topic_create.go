@@ -149,8 +149,8 @@ func (n *newTopic) assign(all []kmsg.CreateTopicsRequestTopicReplicaAssignment) 
 func createdConfigs(c Cluster, n *newTopic) []kmsg.CreateTopicsResponseTopicConfig {
 	t := &metadata.Topic{Name: n.name, Configs: n.configs}
 	var all []kmsg.CreateTopicsResponseTopicConfig
-	for i := range configdef.OfTopics {
-		d := &configdef.OfTopics[i]
+	for i := range configdef.TopicSettings {
+		d := &configdef.TopicSettings[i]
 		value, source := topicValue(c, t, d)
 		out := kmsg.NewCreateTopicsResponseTopicConfig()
 		out.Name, out.Value, out.Source = d.Name, &value, int8(source)

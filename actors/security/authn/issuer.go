@@ -48,7 +48,7 @@ const keysURL = "sasl.oauthbearer.jwks.endpoint.url"
 func (s *Security) keys(in listenerSettings, endpoint string) (func(kid string) []jose.JSONWebKey, error) {
 	u, err := url.Parse(endpoint)
 	if err != nil { // without the cause, which shows parts of it
-		return nil, fmt.Errorf("%s = %q is no URL; signs in a password are written as %%2F and the like", keysURL, configdef.Shown(keysURL, endpoint))
+		return nil, fmt.Errorf("%s = %q is no URL; signs in a password are written as %%2F and the like", keysURL, configdef.RedactURL(keysURL, endpoint))
 	}
 	switch u.Scheme {
 	case "file":
@@ -64,7 +64,7 @@ func (s *Security) keys(in listenerSettings, endpoint string) (func(kid string) 
 		s.tokens = append(s.tokens, k)
 		return k.find, nil
 	}
-	return nil, fmt.Errorf("%s = %q: must begin with https, http or file", keysURL, configdef.Shown(keysURL, endpoint))
+	return nil, fmt.Errorf("%s = %q: must begin with https, http or file", keysURL, configdef.RedactURL(keysURL, endpoint))
 }
 
 // find returns the keys with an id, and asks the issuer if there are none; it waits for that.
@@ -123,7 +123,7 @@ func (k *keySet) refresh(ctx context.Context, r actors.Runtime, log *slog.Logger
 		err := k.ask(ctx, 0)
 		next := k.every
 		if err != nil && ctx.Err() == nil {
-			log.Error("the keys of the tokens' issuer cannot be fetched: those that are known go on to count", "url", configdef.Shown(keysURL, k.url), "error", err)
+			log.Error("the keys of the tokens' issuer cannot be fetched: those that are known go on to count", "url", configdef.RedactURL(keysURL, k.url), "error", err)
 			next = min(next, retry)
 		}
 		if r.Wait(next, ctx.Done()) == 0 {

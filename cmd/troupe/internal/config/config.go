@@ -103,7 +103,7 @@ func (c *Config) String() string {
 			fmt.Fprintf(&b, "# %s is set\n", name)
 			continue
 		}
-		fmt.Fprintf(&b, "%s: %q\n", name, configdef.Shown(name, cmp.Or(c.templates[name], c.effective[name])))
+		fmt.Fprintf(&b, "%s: %q\n", name, configdef.RedactURL(name, cmp.Or(c.templates[name], c.effective[name])))
 	}
 	return b.String()
 }
@@ -194,14 +194,14 @@ func (r *resolver) validateAll(c *Config) {
 			r.addErrorf("%s: %s = %q resolves to an invalid value; check its type and range",
 				r.sourceOf(name), name, r.printableValue(name))
 		} else if err != nil {
-			r.addErrorf("%s: %s = %q: %w", r.sourceOf(name), name, configdef.Shown(name, r.values[name]), err)
+			r.addErrorf("%s: %s = %q: %w", r.sourceOf(name), name, configdef.RedactURL(name, r.values[name]), err)
 		}
 	}
 }
 
 // printableValue returns a non-secret value as the operator wrote it, without URL credentials.
 func (r *resolver) printableValue(name string) string {
-	return configdef.Shown(name, cmp.Or(r.templates[name], r.values[name]))
+	return configdef.RedactURL(name, cmp.Or(r.templates[name], r.values[name]))
 }
 
 func (r *resolver) sourceOf(name string) string {

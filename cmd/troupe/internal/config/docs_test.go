@@ -85,7 +85,7 @@ You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings 
 		"A topic without an override inherits the broker setting in the last column.\n\n" +
 		"| Setting | Default | Description | Broker setting |\n" +
 		"|---|---|---|---|\n")
-	for _, c := range configdef.OfTopics {
+	for _, c := range configdef.TopicSettings {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", c.Name, inlineCode(c.Default), escapeCell(c.Doc), inlineCode(c.Broker))
 	}
 	return b.String()

@@ -2,7 +2,7 @@ package configdef
 
 import "testing"
 
-func TestURLsAreShownWithoutSecrets(t *testing.T) {
+func TestRedactURL(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
 		{"a.url", "", ""},
 		{"a.url", "https://host/keys", "https://host/keys"},
@@ -14,8 +14,8 @@ func TestURLsAreShownWithoutSecrets(t *testing.T) {
 		{"peers", "1@a:9093,2@b:9093", "1@a:9093,2@b:9093"},
 		{"listeners", "SASL_SSL://:9092,SSL://:9096", "SASL_SSL://:9092,SSL://:9096"},
 	} {
-		if got := Shown(c.name, c.value); got != c.want {
-			t.Errorf("%s = %s is shown as %s, want %s", c.name, c.value, got, c.want)
+		if got := RedactURL(c.name, c.value); got != c.want {
+			t.Errorf("RedactURL(%s, %s) = %s, want %s", c.name, c.value, got, c.want)
 		}
 	}
 }
