@@ -53,9 +53,9 @@ func (s *fakeCluster) SetMaintenance(_ context.Context, n metadata.NodeID, on bo
 }
 
 func (s *fakeCluster) PlanRecovery(_ context.Context, lost []metadata.NodeID) (recovery.Plan, error) {
-	p := recovery.Plan{ID: "theplan", Lost: lost, Gone: []string{"t-9"}, Intact: 4}
+	p := recovery.Plan{ID: "theplan", Lost: lost, Unrecoverable: []string{"t-9"}, Intact: 4}
 	if len(lost) != 1 {
-		p.Steps = []recovery.Step{{Name: "t-0", Node: 1, Replica: 77, Lost: []storage.ReplicaID{78, 79}, Left: 1, Voters: 3, HighWatermark: 123, Uncommitted: 2}}
+		p.Steps = []recovery.Step{{Name: "t-0", Node: 1, Replica: 77, Lost: []storage.ReplicaID{78, 79}, Survivors: 1, Voters: 3, HighWatermark: 123, Uncommitted: 2}}
 	}
 	return p, nil
 }

@@ -76,11 +76,11 @@ func printRecoveryPlan(out io.Writer, p recovery.Plan) {
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "PARTITION\tRECOVERY-NODE\tREPLICA\tSURVIVORS\tHIGH-WATERMARK\tUNCOMMITTED")
 		for _, s := range p.Steps {
-			fmt.Fprintf(w, "%s\t%d\t%d\t%d of %d\t%d\t%d\n", s.Name, s.Node, s.Replica, s.Left, s.Voters, s.HighWatermark, s.Uncommitted)
+			fmt.Fprintf(w, "%s\t%d\t%d\t%d of %d\t%d\t%d\n", s.Name, s.Node, s.Replica, s.Survivors, s.Voters, s.HighWatermark, s.Uncommitted)
 		}
 		w.Flush()
 	}
-	if len(p.Gone) > 0 {
-		fmt.Fprintf(out, "\nThese partitions have no surviving replica and cannot be recovered: %s\n", strings.Join(p.Gone, ", "))
+	if len(p.Unrecoverable) > 0 {
+		fmt.Fprintf(out, "\nThese partitions have no surviving replica and cannot be recovered: %s\n", strings.Join(p.Unrecoverable, ", "))
 	}
 }

@@ -37,7 +37,7 @@ func TestMetadataRecoveryWithCorruptReplica(t *testing.T) {
 	survivor := c.Broker(1).Node()
 	for failed := errors.New("not tried"); failed != nil; <-time.After(50 * time.Millisecond) {
 		p, err := survivor.PlanRecovery(ctx, nil)
-		if err == nil && (len(p.Steps) != 1 || p.Steps[0].Name != "__meta" || len(p.Gone) > 0) {
+		if err == nil && (len(p.Steps) != 1 || p.Steps[0].Name != "__meta" || len(p.Unrecoverable) > 0) {
 			t.Fatalf("got plan %+v, want a single step for __meta", p)
 		}
 		if err == nil {

@@ -55,7 +55,7 @@ type Console struct {
 	readSlots       chan struct{} // semaphore for requests that read records
 	decompressSlots chan struct{} // semaphore for batch decompression
 
-	trends   lagtrend.Keeper // lag history of recently viewed groups
+	trends   lagtrend.History // lag history of recently viewed groups
 	redrives redrive.Jobs
 
 	secret [32]byte // random HMAC key for CSRF tokens and session keys

@@ -14,7 +14,7 @@ import (
 var templateFuncs = template.FuncMap{
 	"duration": formatDuration, "timeLag": formatTimeLag, "printable": func(s string) string { return escapeControlChars(s, false) },
 	"spark": sparklinePoints, "peak": peakLag, "seriesDuration": formatSeriesDuration,
-	"trend": lagtrend.Series.Course, "harmless": health.Problem.Harmless, "isZeroTime": time.Time.IsZero,
+	"trend": lagtrend.Series.Trend, "harmless": health.Problem.Harmless, "isZeroTime": time.Time.IsZero,
 	"offsets": hasLogStats.offsetCount, "unstableOffsets": hasLogStats.unstableOffsets, "preview": content.oneLinePreview, "isDeadLetter": (*messageView).isDeadLetter,
 	"countOrDash": formatCountOrDash, "rate": formatRate, "role": formatRole, "kind": problemLabel,
 	"sections": func() []section { return sections },

@@ -142,14 +142,14 @@ func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 		if measured == nil {
 			continue
 		}
-		key, isNew := lagtrend.Of(g.Name, measured), false
+		key, isNew := lagtrend.NewGroup(g.Name, measured), false
 		if g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag); isNew {
 			uncached[g.Coordinator], keys[g.Coordinator] = append(uncached[g.Coordinator], g), append(keys[g.Coordinator], key)
 		}
 	}
 	for node, groups := range uncached {
 		for i, earlier := range c.options.Node.Trends(ctx, metadata.NodeID(node), keys[node]) {
-			groups[i].Trend = c.trends.Precede(keys[node][i], earlier)
+			groups[i].Trend = c.trends.Prepend(keys[node][i], earlier)
 		}
 	}
 }

@@ -1,11 +1,11 @@
-// Package lagtrend remembers how far consumer groups were behind, and reports whether that grows.
+// Package lagtrend records the history of consumer lag and reports whether it is growing.
 //
-// Its nouns: a point is how far a group was behind at one time; a series are the points of one
-// group, in some partitions; a keeper has the series of many. Nothing is measured here: who
-// measures a group, for a page or for a scrape, leaves what it found.
+// A Point is a group's lag at one time, a Series is the points of one group and partition set, and
+// a History stores many series. The package measures nothing; console pages and metric scrapes add
+// their measurements.
 //
-// A series has the same number of points whether it is a minute long or a day: when it is full
-// every second one goes, and the others lie twice as far apart from then on.
+// A series has a bounded size for any time span. When it is full, every second point is dropped and
+// the spacing doubles.
 package lagtrend
 
 import (
@@ -13,47 +13,47 @@ import (
 	"time"
 )
 
-// Point is how far a group was behind at one time. JSON between nodes.
+// Point is a group's lag at one time. It is sent between nodes as JSON.
 type Point struct {
 	At      int64 `json:"At"` // ms since the epoch
 	Records int64 `json:"Records"`
 }
 
-// Series are points in the order of time.
+// Series is a list of points in time order.
 type Series []Point
 
 const (
-	// mostPoints is how many a series has.
-	mostPoints = 120
-	// nearest is how near they are at first, in ms.
-	nearest = 4000
+	// maxPoints is the maximum length of a series.
+	maxPoints = 120
+	// initialSpacingMS is the initial minimum interval between points.
+	initialSpacingMS = 4000
 )
 
-// add returns the series with another point, and how far points lie apart from then on. The last
-// one is always that of the latest measurement.
-func (s Series) add(p Point, apart int64) (Series, int64) {
+// add appends p and returns the series and its new spacing. The last point is always the latest
+// measurement.
+func (s Series) add(p Point, spacing int64) (Series, int64) {
 	if n := len(s); n > 0 && p.At <= s[n-1].At {
-		return s, apart // clocks go back
+		return s, spacing // the clock moved backward
 	}
-	if n := len(s); n > 1 && s[n-1].At-s[n-2].At < apart {
+	if n := len(s); n > 1 && s[n-1].At-s[n-2].At < spacing {
 		s = s[:n-1]
 	}
-	if s = append(s, p); len(s) <= mostPoints {
-		return s, apart
+	if s = append(s, p); len(s) <= maxPoints {
+		return s, spacing
 	}
 	half := s[:0]
 	for i := range s {
-		if i%2 == 0 { // the first and the last stay: there is one more than mostPoints
+		if i%2 == 0 { // the length is odd, so the first and last points are retained
 			half = append(half, s[i])
 		}
 	}
-	return half, 2 * apart
+	return half, 2 * spacing
 }
 
-// Direction is where a series goes.
+// Direction classifies the change in lag.
 type Direction string
 
-// The directions.
+// Trend directions. Unknown means that the series is too short.
 const (
 	Unknown   Direction = ""
 	Steady    Direction = "steady"
@@ -61,68 +61,68 @@ const (
 	Shrinking Direction = "shrinking"
 )
 
-// Course is how a series went on lately.
-type Course struct {
+// Trend describes the recent change in lag.
+type Trend struct {
 	Direction
-	For  time.Duration // for how long it has been so
-	Rate float64       // records a second by which it grows, or shrinks
-	Left time.Duration // until nothing is left, if it shrinks on like that
+	For  time.Duration // duration of the trend
+	Rate float64       // absolute change in records per second
+	Left time.Duration // estimated time until zero lag, if shrinking
 }
 
 const (
-	// fewest is how many points make a course: fewer lie on a line by chance.
-	fewest = 6
-	// straight is how much of what a series does a line has to explain (r²).
-	straight = 0.95
-	// notable is which share of the most that a group was ever behind by makes a change.
-	notable = 0.1
+	// minTrendPoints is the minimum number of points in a trend. Fewer may be linear by chance.
+	minTrendPoints = 6
+	// minRSquared is the minimum coefficient of determination (r²) of the linear fit.
+	minRSquared = 0.95
+	// minRelativeChange is the minimum change in a trend, as a fraction of the peak lag.
+	minRelativeChange = 0.1
 )
 
-// Course tells where the series goes: along the longest line that its last points lie on.
-func (s Series) Course() Course {
-	if len(s) < fewest {
-		return Course{}
+// Trend returns the trend of the longest suffix of the series that fits a line.
+func (s Series) Trend() Trend {
+	if len(s) < minTrendPoints {
+		return Trend{}
 	}
-	var most int64
+	var peak int64
 	for _, p := range s {
-		most = max(most, p.Records)
+		peak = max(peak, p.Records)
 	}
 	last := s[len(s)-1]
-	for from := range len(s) - fewest + 1 {
-		slope, fits := s[from:].line()
+	for from := range len(s) - minTrendPoints + 1 {
+		slope, r2 := s[from:].linearFit()
 		span := float64(last.At - s[from].At)
-		if fits < straight || math.Abs(slope)*span < max(notable*float64(most), 1) {
+		if r2 < minRSquared || math.Abs(slope)*span < max(minRelativeChange*float64(peak), 1) {
 			continue
 		}
 		if slope > 0 && from > 0 && s[from-1].Records >= last.Records {
-			break // it was as far behind right before: it commits seldom, and so goes up and down
+			break // sawtooth from infrequent commits: the lag was just as high before
 		}
-		c := Course{Direction: Growing, For: ms(span), Rate: 1000 * math.Abs(slope)}
+		c := Trend{Direction: Growing, For: ms(span), Rate: 1000 * math.Abs(slope)}
 		if slope < 0 {
 			c.Direction, c.Left = Shrinking, ms(min(float64(last.Records)/-slope, math.MaxInt32*1000))
 		}
 		return c
 	}
-	return Course{Direction: Steady, For: ms(float64(last.At - s[0].At))}
+	return Trend{Direction: Steady, For: ms(float64(last.At - s[0].At))}
 }
 
 func ms(n float64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// line fits one to the points: records a millisecond, and how much of what they do it explains.
-func (s Series) line() (slope, fits float64) {
+// linearFit returns the least-squares slope, in records per millisecond, and its r².
+func (s Series) linearFit() (slope, r2 float64) {
 	n := float64(len(s))
-	var at, records float64 // on average
+	var meanTime, meanLag float64 // meanTime is relative to the first point
 	for _, p := range s {
-		at += float64(p.At-s[0].At) / n
-		records += float64(p.Records) / n
+		meanTime += float64(p.At-s[0].At) / n
+		meanLag += float64(p.Records) / n
 	}
-	var atAt, atRecords, recordsRecords float64
+	var sxx, sxy, syy float64
 	for _, p := range s {
-		x, y := float64(p.At-s[0].At)-at, float64(p.Records)-records
-		atAt, atRecords, recordsRecords = atAt+x*x, atRecords+x*y, recordsRecords+y*y
+		x, y := float64(p.At-s[0].At)-meanTime, float64(p.Records)-meanLag
+		sxx, sxy, syy = sxx+x*x, sxy+x*y, syy+y*y
 	}
-	if atAt == 0 || recordsRecords == 0 {
+	if sxx == 0 || syy == 0 {
 		return 0, 0
 	}
-	return atRecords / atAt, atRecords * atRecords / (atAt * recordsRecords)
+	return sxy / sxx, sxy * sxy / (sxx * syy)
 }

@@ -6,105 +6,103 @@ import (
 	"time"
 )
 
-var began = time.UnixMilli(1_000_000)
+var startTime = time.UnixMilli(1_000_000)
 
-// measured is the series of a group that is measured every five seconds.
-func measured(n int, behind func(i int) int64) (s Series) {
-	var k Keeper
+// sampleSeries returns a series of n measurements taken five seconds apart.
+func sampleSeries(n int, lag func(i int) int64) (s Series) {
+	var k History
 	for i := range n {
-		s, _ = k.Add(Group{Name: "g"}, began.Add(time.Duration(i)*5*time.Second), behind(i))
+		s, _ = k.Add(Group{Name: "g"}, startTime.Add(time.Duration(i)*5*time.Second), lag(i))
 	}
 	return s
 }
 
-func TestWhereALagGoes(t *testing.T) {
+func TestTrend(t *testing.T) {
 	for name, c := range map[string]struct {
-		points int
-		behind func(i int) int64
-		want   Direction
-		long   time.Duration
-		rate   float64
+		points   int
+		lag      func(i int) int64
+		want     Direction
+		duration time.Duration
+		rate     float64
 	}{
-		"too early to say":             {5, func(i int) int64 { return int64(i) }, Unknown, 0, 0},
-		"nothing is left":              {50, func(int) int64 { return 0 }, Steady, 245 * time.Second, 0},
-		"it varies":                    {60, func(i int) int64 { return 1000 + int64(i*i%7) }, Steady, 295 * time.Second, 0},
-		"it commits once a minute":     {70, func(i int) int64 { return int64(i % 12 * 100) }, Steady, 345 * time.Second, 0},
-		"it stands still":              {60, func(i int) int64 { return int64(i * 50) }, Growing, 295 * time.Second, 10},
-		"it stands still since lately": {60, func(i int) int64 { return int64(max(i-30, 0) * 50) }, Growing, 3 * time.Minute, 8},
-		"it catches up":                {60, func(i int) int64 { return int64(10_000 - 100*i) }, Shrinking, 295 * time.Second, 20},
-		"it catches up after a fault":  {60, func(i int) int64 { return int64(min(i*100, 6000-i*100)) }, Shrinking, 150 * time.Second, 20},
+		"too few points":              {5, func(i int) int64 { return int64(i) }, Unknown, 0, 0},
+		"no lag":                      {50, func(int) int64 { return 0 }, Steady, 245 * time.Second, 0},
+		"noise":                       {60, func(i int) int64 { return 1000 + int64(i*i%7) }, Steady, 295 * time.Second, 0},
+		"commits once a minute":       {70, func(i int) int64 { return int64(i % 12 * 100) }, Steady, 345 * time.Second, 0},
+		"stalled consumer":            {60, func(i int) int64 { return int64(i * 50) }, Growing, 295 * time.Second, 10},
+		"recently stalled consumer":   {60, func(i int) int64 { return int64(max(i-30, 0) * 50) }, Growing, 3 * time.Minute, 8},
+		"catching up":                 {60, func(i int) int64 { return int64(10_000 - 100*i) }, Shrinking, 295 * time.Second, 20},
+		"catching up after an outage": {60, func(i int) int64 { return int64(min(i*100, 6000-i*100)) }, Shrinking, 150 * time.Second, 20},
 	} {
-		got := measured(c.points, c.behind).Course()
-		if got.Direction != c.want || (got.For-c.long).Abs() > 40*time.Second || got.Rate < .7*c.rate || got.Rate > 1.3*c.rate {
-			t.Errorf("%s: %+v, want %s for %v by %g", name, got, c.want, c.long, c.rate)
+		got := sampleSeries(c.points, c.lag).Trend()
+		if got.Direction != c.want || (got.For-c.duration).Abs() > 40*time.Second || got.Rate < .7*c.rate || got.Rate > 1.3*c.rate {
+			t.Errorf("%s: %+v, want %s for %v by %g", name, got, c.want, c.duration, c.rate)
 		}
 	}
-	if got := measured(60, func(i int) int64 { return int64(10_000 - 100*i) }).Course(); got.Left.Round(time.Second) != 205*time.Second {
-		t.Errorf("it has caught up in %v", got.Left)
+	if got := sampleSeries(60, func(i int) int64 { return int64(10_000 - 100*i) }).Trend(); got.Left.Round(time.Second) != 205*time.Second {
+		t.Errorf("time to catch up = %v, want 205s", got.Left)
 	}
 }
 
-// However long a group is measured, its series has no more points, the first one stays, and the
-// last one is of now.
-func TestASeriesIsBounded(t *testing.T) {
-	for _, n := range []int{1, 2, 100, mostPoints, 1000, 20_000} {
-		s := measured(n, func(i int) int64 { return int64(i) })
-		if len(s) > mostPoints || s[0].Records != 0 || s[len(s)-1].Records != int64(n-1) || n >= mostPoints && len(s) < mostPoints/2 {
-			t.Errorf("%d measurements make %d points from %+v to %+v", n, len(s), s[0], s[len(s)-1])
+// A series stays bounded and retains its first and latest points. The number of series is bounded
+// too.
+func TestHistoryIsBounded(t *testing.T) {
+	for _, n := range []int{1, 2, 100, maxPoints, 1000, 20_000} {
+		s := sampleSeries(n, func(i int) int64 { return int64(i) })
+		if len(s) > maxPoints || s[0].Records != 0 || s[len(s)-1].Records != int64(n-1) || n >= maxPoints && len(s) < maxPoints/2 {
+			t.Errorf("%d measurements: unexpected series of %d points from %+v to %+v", n, len(s), s[0], s[len(s)-1])
 		}
 	}
-	var k Keeper
-	for i := range mostSeries + 10 {
-		k.Add(Group{Name: fmt.Sprint(i)}, began.Add(time.Duration(i)*time.Second), 1)
+	var k History
+	for i := range maxSeries + 10 {
+		k.Add(Group{Name: fmt.Sprint(i)}, startTime.Add(time.Duration(i)*time.Second), 1)
 	}
-	if len(k.of) != mostSeries || k.Read(Group{Name: "9"}) != nil || k.Read(Group{Name: "10"}) == nil {
-		t.Errorf("%d series are kept", len(k.of))
+	if len(k.series) != maxSeries || k.Read(Group{Name: "9"}) != nil || k.Read(Group{Name: "10"}) == nil {
+		t.Errorf("got %d series, want maxSeries with the oldest evicted", len(k.series))
 	}
 }
 
-// More groups than there is room for do not push each other out: those that are kept go on, until
-// nobody measures them any more.
-func TestSeriesStayWhileTheyAreAddedTo(t *testing.T) {
-	var k Keeper
+// With more groups than capacity, stored series are retained until they are no longer updated.
+func TestActiveSeriesNotEvicted(t *testing.T) {
+	var k History
 	measure := func(at time.Duration, from, to int) {
 		for i := from; i < to; i++ {
-			k.Add(Group{Name: fmt.Sprint(i)}, began.Add(at), 1)
+			k.Add(Group{Name: fmt.Sprint(i)}, startTime.Add(at), 1)
 		}
 	}
 	const scrapes = 10
 	for i := range scrapes {
-		measure(time.Duration(i)*15*time.Second, 0, mostSeries+1000)
+		measure(time.Duration(i)*15*time.Second, 0, maxSeries+1000)
 	}
 	long := 0
-	for _, s := range k.of {
+	for _, s := range k.series {
 		if len(s.Series) == scrapes {
 			long++
 		}
 	}
-	if long != mostSeries {
-		t.Errorf("%d series have a point of each scrape", long)
+	if long != maxSeries {
+		t.Errorf("%d series have a point from every scrape, want maxSeries", long)
 	}
-	measure(time.Hour, mostSeries, mostSeries+1000)
-	if len(k.of) != mostSeries || k.Read(Group{Name: fmt.Sprint(mostSeries)}) == nil {
-		t.Errorf("%d series are kept, and none of the groups that are left", len(k.of))
+	measure(time.Hour, maxSeries, maxSeries+1000)
+	if len(k.series) != maxSeries || k.Read(Group{Name: fmt.Sprint(maxSeries)}) == nil {
+		t.Errorf("got %d series, want maxSeries including the active groups", len(k.series))
 	}
 }
 
-// Who measures other partitions of a group has another series; what somebody else knows of the
-// same ones comes before what is known here.
-func TestASeriesIsOfSomePartitions(t *testing.T) {
-	var here, there Keeper
-	all := Of("g", []string{"a-0", "a-1"})
-	there.Add(Of("g", []string{"a-1", "a-0"}), began, 5)
-	there.Add(all, began.Add(time.Minute), 6)
-	if s, isNew := here.Add(all, began.Add(time.Hour), 7); !isNew || len(s) != 1 {
+// A different partition set has a separate series. Prepend merges remote history for the same set.
+func TestSeriesKeyedByPartitionSet(t *testing.T) {
+	var local, remote History
+	all := NewGroup("g", []string{"a-0", "a-1"})
+	remote.Add(NewGroup("g", []string{"a-1", "a-0"}), startTime, 5)
+	remote.Add(all, startTime.Add(time.Minute), 6)
+	if s, isNew := local.Add(all, startTime.Add(time.Hour), 7); !isNew || len(s) != 1 {
 		t.Errorf("%v %v", s, isNew)
 	}
-	if there.Read(Of("g", []string{"a-0"})) != nil || there.Read(Of("g", []string{"a-0,a-1"})) != nil || there.Read(Of("h", []string{"a-0", "a-1"})) != nil {
-		t.Error("a series is told of other partitions")
+	if remote.Read(NewGroup("g", []string{"a-0"})) != nil || remote.Read(NewGroup("g", []string{"a-0,a-1"})) != nil || remote.Read(NewGroup("h", []string{"a-0", "a-1"})) != nil {
+		t.Error("Read returned the series of a different group or partition set")
 	}
-	here.Precede(all, there.Read(all))
-	s, isNew := here.Add(all, began.Add(2*time.Hour), 8)
+	local.Prepend(all, remote.Read(all))
+	s, isNew := local.Add(all, startTime.Add(2*time.Hour), 8)
 	if isNew || len(s) != 4 || s[0].Records != 5 || s[3].Records != 8 {
 		t.Errorf("%v %v", s, isNew)
 	}

@@ -1,6 +1,6 @@
-// Package recovery decides how a cluster goes on that has lost the majority of some shards for
-// good: which replica of each is to go on, without whom, and what may be lost by it. Plain
-// functions: that the plan is carried out, once and on an operator's word, is the node's business.
+// Package recovery plans the recovery of Raft groups that have permanently lost their quorum: which
+// replica continues, which members are removed, and which data may be lost. All functions are pure.
+// The node's controller executes a plan after the operator confirms it.
 package recovery
 
 import (
@@ -17,91 +17,92 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Survivor is a replica that is left, as its disk has it. JSON between nodes.
+// Survivor is the persisted state of a remaining replica. It is sent between nodes as JSON.
 type Survivor struct {
-	RaftGroup      storage.RaftGroupID `json:"Shard"`
-	Replica        storage.ReplicaID   `json:"Replica"`
-	Node           metadata.NodeID     `json:"Node"`
-	Term           uint64              `json:"Term"` // the highest it has seen
-	LastTerm       uint64              `json:"LastTerm"`
-	Last           uint64              `json:"Last"` // of its last entry
-	Commit         uint64              `json:"Commit"`
-	HighWatermark  int64               `json:"HighWatermark"`
-	Voters         []storage.ReplicaID `json:"Voters"`
-	Learners       []storage.ReplicaID `json:"Learners"`       // the shard's members as of its last entry
-	OutgoingVoters []storage.ReplicaID `json:"OutgoingVoters"` // of a change of members that was under way
-	// Asked are the voters as of what is known to be committed, and AskedToo those of a change that
-	// was under way by then: whom raft asks, whatever the log holds behind it. Older builds do not
-	// say.
-	Asked    []storage.ReplicaID `json:"Asked,omitempty"`
-	AskedToo []storage.ReplicaID `json:"AskedToo,omitempty"`
-	// OutOfService is a replica that is damaged and has no successor yet, of which nothing else is
-	// told. Older builds do not tell of it, and take one that they are told of for blank.
+	RaftGroup     storage.RaftGroupID `json:"Shard"`
+	Replica       storage.ReplicaID   `json:"Replica"`
+	Node          metadata.NodeID     `json:"Node"`
+	Term          uint64              `json:"Term"` // the highest it has seen
+	LastTerm      uint64              `json:"LastTerm"`
+	Last          uint64              `json:"Last"` // index of the last entry
+	Commit        uint64              `json:"Commit"`
+	HighWatermark int64               `json:"HighWatermark"`
+	Voters        []storage.ReplicaID `json:"Voters"`
+	// Voters and Learners are the configuration at the last entry
+	Learners       []storage.ReplicaID `json:"Learners"`
+	OutgoingVoters []storage.ReplicaID `json:"OutgoingVoters"` // set during joint consensus
+	// CommittedVoters and CommittedOutgoingVoters are the configuration at the known commit index.
+	// Raft uses it for quorums regardless of later entries. Older versions omit both.
+	CommittedVoters         []storage.ReplicaID `json:"Asked,omitempty"`
+	CommittedOutgoingVoters []storage.ReplicaID `json:"AskedToo,omitempty"`
+	// OutOfService marks a corrupt replica that has not been replaced; only its IDs are set. Older
+	// versions do not report such replicas and treat them as blank.
 	OutOfService bool `json:"OutOfService,omitempty"`
 }
 
-// Blank reports whether a replica has nothing of its shard, not even its members: it was on its way
-// there. No shard goes on with it.
-func (s *Survivor) Blank() bool { return len(s.Voters)+len(s.OutgoingVoters) == 0 }
+// IsBlank reports whether the replica has received no state, not even a configuration. A blank
+// replica is never used for recovery.
+func (s *Survivor) IsBlank() bool { return len(s.Voters)+len(s.OutgoingVoters) == 0 }
 
-// Plan is what a recovery does. JSON for programs.
+// Plan describes a recovery. Its JSON form is part of the admin API.
 type Plan struct {
-	ID     string            `json:"id"` // of this very plan: another state of the cluster has another
-	Lost   []metadata.NodeID `json:"lost_nodes"`
-	Steps  []Step            `json:"shards"`    // that lost their majority, __meta first
-	Gone   []string          `json:"gone"`      // partitions of which nothing is left
-	Intact int               `json:"untouched"` // shards that still have a majority, or lost nothing
+	ID            string            `json:"id"` // hash of the plan; changes with the cluster state
+	Lost          []metadata.NodeID `json:"lost_nodes"`
+	Steps         []Step            `json:"shards"`    // Raft groups without quorum, __meta first
+	Unrecoverable []string          `json:"gone"`      // partitions without a surviving replica
+	Intact        int               `json:"untouched"` // number of Raft groups that need no recovery
 }
 
-// Step is what is done about one shard.
+// Step describes the recovery of one Raft group.
 type Step struct {
 	RaftGroup     storage.RaftGroupID `json:"shard"`
 	Name          string              `json:"partition"`
-	Node          metadata.NodeID     `json:"node"` // whose replica goes on
+	Node          metadata.NodeID     `json:"node"` // hosts the replica that continues
 	Replica       storage.ReplicaID   `json:"replica"`
 	Lost          []storage.ReplicaID `json:"lost_replicas"`
-	Left          int                 `json:"replicas_left"`
-	Voters        int                 `json:"voters"` // that there were
+	Survivors     int                 `json:"replicas_left"`
+	Voters        int                 `json:"voters"` // voter count before the recovery
 	HighWatermark int64               `json:"high_watermark"`
-	// behind what it knows to be committed; they count from now on
+	// Uncommitted counts the entries after the known commit index. The recovery commits them.
 	Uncommitted uint64 `json:"uncommitted_entries"`
 	Term        uint64 `json:"term"`
-	// Then are commands that __meta goes on with, in the same write that gives its majority up. A
-	// plan has none. Older builds do not know them.
-	Then [][]byte `json:"then,omitempty"`
+	// ExtraCommands are metadata commands appended atomically with the forced membership change.
+	// They are set only during execution. Older versions ignore them.
+	ExtraCommands [][]byte `json:"then,omitempty"`
 }
 
-// Make plans. lost are nodes that never come back; survivors are the replicas of all others.
+// NewPlan returns the recovery plan for the permanently lost nodes, given the replicas of all other
+// nodes.
 //
-// Without lost nodes a shard is without its majority if the disks of others lost its replicas, and
-// the metadata knows, or their nodes say so: one that is still counted on may only be late to tell,
-// on a node that has just started, and would go on as another shard.
-func Make(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor) Plan {
-	p := Plan{Lost: slices.AppendSeq([]metadata.NodeID{}, slices.Values(lost)), Steps: []Step{}, Gone: []string{}}
+// If lost is empty, a replica counts as lost only if the metadata or its node reports that. Any
+// other unreported replica may be on a node that is still starting, and excluding it could split
+// the Raft group.
+func NewPlan(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor) Plan {
+	p := Plan{Lost: slices.AppendSeq([]metadata.NodeID{}, slices.Values(lost)), Steps: []Step{}, Unrecoverable: []string{}}
 	slices.Sort(p.Lost)
-	late := func(storage.ReplicaID) bool { return false }
+	isExpected := func(storage.ReplicaID) bool { return false }
 	if len(lost) == 0 {
-		late = countedOn(image)
+		isExpected = intactInMetadata(image)
 	}
 	byRaftGroup := make(map[storage.RaftGroupID][]Survivor)
 	for _, s := range survivors {
-		if !slices.Contains(lost, s.Node) && !s.Blank() {
+		if !slices.Contains(lost, s.Node) && !s.IsBlank() {
 			byRaftGroup[s.RaftGroup] = append(byRaftGroup[s.RaftGroup], s)
 		}
 	}
-	damaged := outOfService(image, survivors)
-	tells := func(r storage.ReplicaID) bool { return late(r) && !damaged[r] }
-	for _, raftGroup := range slices.Sorted(maps.Keys(byRaftGroup)) { // __meta is shard 1
-		if step, needed := plan(image, lost, byRaftGroup[raftGroup], tells); needed {
+	discardable := discardableCorruptReplicas(image, survivors)
+	mayReport := func(r storage.ReplicaID) bool { return isExpected(r) && !discardable[r] }
+	for _, raftGroup := range slices.Sorted(maps.Keys(byRaftGroup)) { // __meta has ID 1, so it comes first
+		if step, needed := planRaftGroup(image, lost, byRaftGroup[raftGroup], mayReport); needed {
 			p.Steps = append(p.Steps, step)
 		} else {
 			p.Intact++
 		}
 	}
 	health.ForEachPartition(image, func(part *metadata.Partition) {
-		has := func(r metadata.Replica) bool { return !r.Pending && late(r.ID) }
+		has := func(r metadata.Replica) bool { return !r.Pending && isExpected(r.ID) }
 		if len(byRaftGroup[part.RaftGroup]) == 0 && !slices.ContainsFunc(part.Members(), has) {
-			p.Gone = append(p.Gone, health.PartitionName(part))
+			p.Unrecoverable = append(p.Unrecoverable, health.PartitionName(part))
 		}
 	})
 	b, _ := json.Marshal(p)
@@ -110,73 +111,76 @@ func Make(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor) P
 	return p
 }
 
-// MakeMeta plans for __meta alone, of which some nodes that are up have lost their replicas. What
-// else they have they tell only once they have another one.
-func MakeMeta(image *metadata.Image, lost, without []metadata.NodeID, survivors []Survivor) Plan {
+// NewMetaPlan returns a plan for the metadata Raft group only. withoutMeta lists live nodes that
+// lost their metadata replica; they cannot report other replicas until it is replaced.
+func NewMetaPlan(image *metadata.Image, lost, withoutMeta []metadata.NodeID, survivors []Survivor) Plan {
 	meta := *image.Meta
 	for _, list := range []*[]metadata.Replica{&meta.Replicas, &meta.Leaving} {
 		*list = slices.Clone(*list)
 		for i, r := range *list {
-			(*list)[i].Lost = r.Lost || slices.Contains(without, r.Node)
+			(*list)[i].Lost = r.Lost || slices.Contains(withoutMeta, r.Node)
 		}
 	}
-	var left []Survivor
+	var remaining []Survivor
 	for _, s := range survivors {
 		if s.RaftGroup == metadata.MetaRaftGroup {
-			left = append(left, s)
+			remaining = append(remaining, s)
 		}
 	}
-	return Make(&metadata.Image{Nodes: image.Nodes, RetiredIncarnations: image.RetiredIncarnations, Meta: &meta}, lost, left)
+	return NewPlan(&metadata.Image{Nodes: image.Nodes, RetiredIncarnations: image.RetiredIncarnations, Meta: &meta}, lost, remaining)
 }
 
-// countedOn returns what reports whether the metadata takes a replica for whole.
-func countedOn(image *metadata.Image) func(storage.ReplicaID) bool {
-	whole := make(map[storage.ReplicaID]bool)
+// intactInMetadata returns a predicate for the replicas that the metadata lists and does not
+// consider lost.
+func intactInMetadata(image *metadata.Image) func(storage.ReplicaID) bool {
+	intact := make(map[storage.ReplicaID]bool)
 	health.ForEachPartition(image, func(part *metadata.Partition) {
 		for _, r := range part.Members() {
-			whole[r.ID] = !image.IsReplicaLost(r)
+			intact[r.ID] = !image.IsReplicaLost(r)
 		}
 	})
-	return func(r storage.ReplicaID) bool { return whole[r] }
+	return func(r storage.ReplicaID) bool { return intact[r] }
 }
 
-// awaited reports whether a voter of a shard is late: it may have what none of those has that are
-// left, and would have to give way to them. What a log says of the members may be old.
-func awaited(image *metadata.Image, left []Survivor, late func(storage.ReplicaID) bool) bool {
+// hasUnreportedVoter reports whether an expected voter is missing from the survivors. It may hold
+// newer data, which a recovery would discard. The metadata is checked too, because the survivors'
+// configurations may be stale.
+func hasUnreportedVoter(image *metadata.Image, remaining []Survivor, isExpected func(storage.ReplicaID) bool) bool {
 	var voters []storage.ReplicaID
-	if part := image.RaftGroup(left[0].RaftGroup); part != nil {
+	if part := image.RaftGroup(remaining[0].RaftGroup); part != nil {
 		for _, r := range part.CurrentVoters() {
 			voters = append(voters, r.ID)
 		}
 	}
-	for _, s := range left {
-		voters = slices.Concat(voters, s.Voters, s.OutgoingVoters, s.Asked, s.AskedToo)
+	for _, s := range remaining {
+		voters = slices.Concat(voters, s.Voters, s.OutgoingVoters, s.CommittedVoters, s.CommittedOutgoingVoters)
 	}
 	return slices.ContainsFunc(voters, func(r storage.ReplicaID) bool {
-		return late(r) && !slices.ContainsFunc(left, func(s Survivor) bool { return s.Replica == r })
+		return isExpected(r) && !slices.ContainsFunc(remaining, func(s Survivor) bool { return s.Replica == r })
 	})
 }
 
-// plan decides about one shard; false if a majority of its voters is left, of those as of the end
-// of the log and of those as of the commit, or if one is late.
-func plan(image *metadata.Image, lost []metadata.NodeID, left []Survivor, late func(storage.ReplicaID) bool) (Step, bool) {
-	if awaited(image, left, late) {
+// planRaftGroup returns the recovery step for one Raft group. It returns false if both the latest
+// and the committed configuration have a surviving majority, or if an expected voter has not
+// reported.
+func planRaftGroup(image *metadata.Image, lost []metadata.NodeID, remaining []Survivor, isExpected func(storage.ReplicaID) bool) (Step, bool) {
+	if hasUnreportedVoter(image, remaining, isExpected) {
 		return Step{}, false
 	}
-	best := slices.MaxFunc(left, func(a, b Survivor) int {
+	best := slices.MaxFunc(remaining, func(a, b Survivor) int {
 		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.Last, b.Last))
 	})
-	here := func(r storage.ReplicaID) bool { // a learner may be late all the same
-		return late(r) || slices.ContainsFunc(left, func(s Survivor) bool { return s.Replica == r })
+	survives := func(r storage.ReplicaID) bool { // an expected learner may still be unreported
+		return isExpected(r) || slices.ContainsFunc(remaining, func(s Survivor) bool { return s.Replica == r })
 	}
 	voters := best.Voters
-	if !majority(best.Asked, here) || !majority(best.AskedToo, here) {
-		voters = best.Asked
-	} else if majority(best.Voters, here) && majority(best.OutgoingVoters, here) {
+	if !hasMajority(best.CommittedVoters, survives) || !hasMajority(best.CommittedOutgoingVoters, survives) {
+		voters = best.CommittedVoters
+	} else if hasMajority(best.Voters, survives) && hasMajority(best.OutgoingVoters, survives) {
 		return Step{}, false
 	}
 	step := Step{
-		RaftGroup: best.RaftGroup, Name: fmt.Sprintf("shard %d", best.RaftGroup), Node: best.Node, Replica: best.Replica, Left: len(left), Voters: len(voters),
+		RaftGroup: best.RaftGroup, Name: fmt.Sprintf("Raft group %d", best.RaftGroup), Node: best.Node, Replica: best.Replica, Survivors: len(remaining), Voters: len(voters),
 		HighWatermark: best.HighWatermark, Uncommitted: best.Last - min(best.Commit, best.Last),
 	}
 	if part := image.RaftGroup(best.RaftGroup); part != nil {
@@ -184,40 +188,40 @@ func plan(image *metadata.Image, lost []metadata.NodeID, left []Survivor, late f
 	} else if best.RaftGroup == metadata.MetaRaftGroup {
 		step.Name = "__meta"
 	}
-	for _, r := range slices.Concat(best.Voters, best.Asked, best.AskedToo, learnersOn(image, lost, best)) {
-		if !here(r) && !slices.Contains(step.Lost, r) {
+	for _, r := range slices.Concat(best.Voters, best.CommittedVoters, best.CommittedOutgoingVoters, learnersOn(image, lost, best)) {
+		if !survives(r) && !slices.Contains(step.Lost, r) {
 			step.Lost = append(step.Lost, r)
 		}
 	}
-	// Terms of those who are lost are known elsewhere: to nodes, which believe the latest leader,
-	// and to partitions, which take no marker of a coordinator before the latest.
-	for _, s := range left {
+	// The new term must exceed any term of the lost replicas. Nodes trust the leader with the
+	// highest epoch, and partitions reject markers from an older coordinator epoch.
+	for _, s := range remaining {
 		step.Term = max(step.Term, s.Term+storage.RecoveryTermGap, s.LastTerm+storage.RecoveryTermGap)
 	}
 	return step, true
 }
 
-// learnersOn returns a shard's learners on some nodes. Those of all others stay, though they may
-// have nothing yet: they decide nothing, and a node whose blank replica of __meta was taken out
-// would wait for the metadata for ever.
-func learnersOn(image *metadata.Image, nodes []metadata.NodeID, s Survivor) (on []storage.ReplicaID) {
+// learnersOn returns the Raft group's learners on the given nodes. Other learners are retained even
+// if blank: they do not vote, and a node whose blank metadata replica was removed would wait
+// forever.
+func learnersOn(image *metadata.Image, nodes []metadata.NodeID, s Survivor) (learners []storage.ReplicaID) {
 	part := image.RaftGroup(s.RaftGroup)
 	if part == nil {
 		return nil
 	}
 	for _, r := range part.Members() {
 		if slices.Contains(s.Learners, r.ID) && slices.Contains(nodes, r.Node) {
-			on = append(on, r.ID)
+			learners = append(learners, r.ID)
 		}
 	}
-	return on
+	return learners
 }
 
-// majority reports whether a majority of voters is left; of none it is.
-func majority(voters []storage.ReplicaID, here func(storage.ReplicaID) bool) bool {
+// hasMajority reports whether a majority of voters survives. It returns true for an empty set.
+func hasMajority(voters []storage.ReplicaID, survives func(storage.ReplicaID) bool) bool {
 	n := 0
 	for _, v := range voters {
-		if here(v) {
+		if survives(v) {
 			n++
 		}
 	}

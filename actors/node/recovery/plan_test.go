@@ -14,8 +14,8 @@ func survivor(raftGroup storage.RaftGroupID, replica storage.ReplicaID, node met
 	return Survivor{RaftGroup: raftGroup, Replica: replica, Node: node, Term: term, LastTerm: term, Last: last, Commit: last - 1, HighWatermark: int64(last) * 10, Voters: voters, Learners: learners}
 }
 
-// image has a topic t with partitions of the shards 300 on, one for each number of replicas.
-func image() *metadata.Image {
+// testImage returns an image with topic t, whose four partitions are Raft groups 300 to 303.
+func testImage() *metadata.Image {
 	i := &metadata.Image{Topics: map[string]*metadata.Topic{}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{}, Meta: &metadata.Partition{RaftGroup: metadata.MetaRaftGroup}}
 	t := &metadata.Topic{Name: "t"}
 	for n := range int32(4) {
@@ -27,155 +27,152 @@ func image() *metadata.Image {
 	return i
 }
 
-func TestMake(t *testing.T) {
-	p := Make(image(), []metadata.NodeID{3, 2}, []Survivor{
+func TestNewPlan(t *testing.T) {
+	p := NewPlan(testImage(), []metadata.NodeID{3, 2}, []Survivor{
 		survivor(metadata.MetaRaftGroup, 2, 1, 7, 40, ids{2, 3, 4}, ids{5}), // nodes 2 and 3 had 3 and 4
-		survivor(metadata.MetaRaftGroup, 5, 4, 7, 41, ids{2, 3, 4}, ids{5}), // a learner that has more
+		survivor(metadata.MetaRaftGroup, 5, 4, 7, 41, ids{2, 3, 4}, ids{5}), // a learner with a longer log
 		survivor(300, 10, 1, 7, 100, ids{10, 20, 30}, nil),
 		survivor(301, 11, 1, 9, 50, ids{11, 21, 41}, nil), // one of three is lost
 		survivor(301, 41, 4, 9, 50, ids{11, 21, 41}, nil),
 		// three of five are lost; the shorter log has the higher term
 		survivor(302, 12, 1, 6, 90, ids{12, 22, 32, 42, 52}, nil),
 		survivor(302, 42, 4, 8, 80, ids{12, 22, 32, 42, 52}, nil),
-		// of a node that is said to be lost: it does not count
+		// ignored, because its node is lost
 		survivor(303, 23, 2, 9, 10, ids{23, 33}, nil),
 	})
-	if fmt.Sprint(p.Lost, p.Gone, p.Intact) != "[2 3] [t-3] 1" {
-		t.Errorf("lost %v, gone %v, intact %d", p.Lost, p.Gone, p.Intact)
+	if fmt.Sprint(p.Lost, p.Unrecoverable, p.Intact) != "[2 3] [t-3] 1" {
+		t.Errorf("got lost %v, unrecoverable %v, intact %d; want [2 3], [t-3], 1", p.Lost, p.Unrecoverable, p.Intact)
 	}
 	want := []Step{
-		{RaftGroup: metadata.MetaRaftGroup, Name: "__meta", Node: 4, Replica: 5, Lost: ids{3, 4}, Left: 2, Voters: 3, HighWatermark: 410, Uncommitted: 1, Term: 7 + storage.RecoveryTermGap},
-		{RaftGroup: 300, Name: "t-0", Node: 1, Replica: 10, Lost: ids{20, 30}, Left: 1, Voters: 3, HighWatermark: 1000, Uncommitted: 1, Term: 7 + storage.RecoveryTermGap},
-		{RaftGroup: 302, Name: "t-2", Node: 4, Replica: 42, Lost: ids{22, 32, 52}, Left: 2, Voters: 5, HighWatermark: 800, Uncommitted: 1, Term: 8 + storage.RecoveryTermGap},
+		{RaftGroup: metadata.MetaRaftGroup, Name: "__meta", Node: 4, Replica: 5, Lost: ids{3, 4}, Survivors: 2, Voters: 3, HighWatermark: 410, Uncommitted: 1, Term: 7 + storage.RecoveryTermGap},
+		{RaftGroup: 300, Name: "t-0", Node: 1, Replica: 10, Lost: ids{20, 30}, Survivors: 1, Voters: 3, HighWatermark: 1000, Uncommitted: 1, Term: 7 + storage.RecoveryTermGap},
+		{RaftGroup: 302, Name: "t-2", Node: 4, Replica: 42, Lost: ids{22, 32, 52}, Survivors: 2, Voters: 5, HighWatermark: 800, Uncommitted: 1, Term: 8 + storage.RecoveryTermGap},
 	}
 	if fmt.Sprint(p.Steps) != fmt.Sprint(want) {
 		t.Errorf("steps\n%+v\nwant\n%+v", p.Steps, want)
 	}
 }
 
-// While members were changed, both the old and the new ones have to have a majority.
-func TestAChangeUnderWay(t *testing.T) {
+// During joint consensus, both voter sets need a majority.
+func TestPlanDuringJointConsensus(t *testing.T) {
 	s := survivor(300, 10, 1, 7, 100, ids{10}, nil)
-	if p := Make(image(), []metadata.NodeID{2, 3}, []Survivor{s}); len(p.Steps) != 0 {
-		t.Errorf("a majority is left, and yet %+v", p.Steps)
+	if p := NewPlan(testImage(), []metadata.NodeID{2, 3}, []Survivor{s}); len(p.Steps) != 0 {
+		t.Errorf("got steps %+v, want none with a surviving majority", p.Steps)
 	}
 	s.OutgoingVoters = ids{20, 30, 10}
-	if p := Make(image(), []metadata.NodeID{2, 3}, []Survivor{s}); len(p.Steps) != 1 {
-		t.Errorf("the old members have no majority, and yet %+v", p)
+	if p := NewPlan(testImage(), []metadata.NodeID{2, 3}, []Survivor{s}); len(p.Steps) != 1 {
+		t.Errorf("got %+v, want one step for the outgoing voters", p)
 	}
 }
 
-// A replica that was the last to leave stands in the log as gone, and raft needs its vote until
-// that is committed.
-func TestAChangeThatIsNotCommitted(t *testing.T) {
+// Raft needs a removed replica's vote until its removal is committed.
+func TestPlanWithUncommittedConfChange(t *testing.T) {
 	s := survivor(300, 10, 1, 7, 100, ids{10}, nil)
-	s.Asked = ids{10, 20}
-	p := Make(image(), []metadata.NodeID{2}, []Survivor{s})
+	s.CommittedVoters = ids{10, 20}
+	p := NewPlan(testImage(), []metadata.NodeID{2}, []Survivor{s})
 	if len(p.Steps) != 1 || fmt.Sprint(p.Steps[0].Lost) != "[20]" || p.Steps[0].Voters != 2 {
 		t.Errorf("%+v", p)
 	}
-	s.Asked = ids{10}
-	if p := Make(image(), []metadata.NodeID{2}, []Survivor{s}); len(p.Steps) != 0 {
-		t.Errorf("a majority is left, and yet %+v", p.Steps)
+	s.CommittedVoters = ids{10}
+	if p := NewPlan(testImage(), []metadata.NodeID{2}, []Survivor{s}); len(p.Steps) != 0 {
+		t.Errorf("got steps %+v, want none with a surviving majority", p.Steps)
 	}
 }
 
-// Another state of the cluster is another plan, or an operator would agree to one thing and get
-// another.
-func TestPlansHaveNames(t *testing.T) {
-	of := func(last uint64, lost ...metadata.NodeID) string {
-		return Make(image(), lost, []Survivor{survivor(300, 10, 1, 7, last, ids{10, 20, 30}, nil)}).ID
+// A different cluster state must yield a different ID, so that only the reviewed plan is executed.
+func TestPlanIDDependsOnState(t *testing.T) {
+	planID := func(last uint64, lost ...metadata.NodeID) string {
+		return NewPlan(testImage(), lost, []Survivor{survivor(300, 10, 1, 7, last, ids{10, 20, 30}, nil)}).ID
 	}
-	if of(100, 2, 3) != of(100, 3, 2) || of(100, 2, 3) == of(101, 2, 3) || of(100, 2, 3) == of(100, 2, 4) {
-		t.Error("names of plans do not tell them apart")
+	if planID(100, 2, 3) != planID(100, 3, 2) || planID(100, 2, 3) == planID(101, 2, 3) || planID(100, 2, 3) == planID(100, 2, 4) {
+		t.Error("plan IDs must be equal exactly when the plans are equal")
 	}
 }
 
-// All that is left of a partition is a replica that was on its way to it and has nothing yet, not
-// even the members: the partition is gone, and the operator is told so. Beside one that has the log
-// such a replica counts for nothing.
-func TestBlankReplicasAreNothing(t *testing.T) {
+// A partition with only a blank replica is reported as unrecoverable. A blank replica never counts
+// as a survivor.
+func TestPlanIgnoresBlankReplicas(t *testing.T) {
 	blank := Survivor{RaftGroup: 300, Replica: 11, Node: 3}
-	p := Make(image(), []metadata.NodeID{2}, []Survivor{blank, survivor(301, 12, 1, 3, 9, ids{12, 22, 32}, nil), {RaftGroup: 301, Replica: 32, Node: 3}})
-	if fmt.Sprint(p.Gone) != "[__meta t-0 t-2 t-3]" || p.Intact > 0 {
-		t.Errorf("gone %v, untouched %d", p.Gone, p.Intact)
+	p := NewPlan(testImage(), []metadata.NodeID{2}, []Survivor{blank, survivor(301, 12, 1, 3, 9, ids{12, 22, 32}, nil), {RaftGroup: 301, Replica: 32, Node: 3}})
+	if fmt.Sprint(p.Unrecoverable) != "[__meta t-0 t-2 t-3]" || p.Intact > 0 {
+		t.Errorf("unexpected unrecoverable %v, intact %d", p.Unrecoverable, p.Intact)
 	}
-	if len(p.Steps) != 1 || p.Steps[0].Left != 1 || fmt.Sprint(p.Steps[0].Lost) != "[22 32]" {
+	if len(p.Steps) != 1 || p.Steps[0].Survivors != 1 || fmt.Sprint(p.Steps[0].Lost) != "[22 32]" {
 		t.Errorf("%+v", p.Steps)
 	}
 }
 
-// All nodes are there, and yet two partitions have no majority: a disk lost a replica of each. One
-// is known to be lost; the other may only be late to tell.
-func TestNoNodeIsLost(t *testing.T) {
-	i := image()
+// All nodes are up, but two partitions each lack a replica. Only the replica that is known to be
+// lost is removed; the other may not have reported yet.
+func TestPlanWithoutLostNodes(t *testing.T) {
+	i := testImage()
 	i.Nodes = map[metadata.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2}}
 	for n, lost := range []bool{true, false} {
 		part := i.Topics["t"].Partitions[n]
 		part.Replicas = []metadata.Replica{{ID: storage.ReplicaID(10 + n), Node: 1}}
 		part.Leaving = []metadata.Replica{{ID: storage.ReplicaID(20 + n), Node: 2, Lost: lost}}
 	}
-	// out of service, and kept
+	// This replica is out of service but retained.
 	i.Topics["t"].Partitions[3].Replicas = []metadata.Replica{{ID: 13, Node: 1}}
-	p := Make(i, nil, []Survivor{survivor(300, 10, 1, 7, 100, ids{10, 20}, nil), survivor(301, 11, 1, 7, 100, ids{11, 21}, nil)})
-	if len(p.Steps) != 1 || p.Steps[0].RaftGroup != 300 || fmt.Sprint(p.Steps[0].Lost) != "[20]" || p.Intact != 1 || fmt.Sprint(p.Gone) != "[__meta t-2]" {
+	p := NewPlan(i, nil, []Survivor{survivor(300, 10, 1, 7, 100, ids{10, 20}, nil), survivor(301, 11, 1, 7, 100, ids{11, 21}, nil)})
+	if len(p.Steps) != 1 || p.Steps[0].RaftGroup != 300 || fmt.Sprint(p.Steps[0].Lost) != "[20]" || p.Intact != 1 || fmt.Sprint(p.Unrecoverable) != "[__meta t-2]" {
 		t.Errorf("%+v", p)
 	}
 }
 
-// Bytes rotted on two of three disks: neither replica is given up while it is needed, and the third
-// cannot go on alone. Its node's word that a replica is damaged is enough for an operator, but not
-// where nobody is left but one that was on its way.
-func TestDamagedReplicasAreGoneOnWithout(t *testing.T) {
-	i := image()
+// With two of three replicas corrupt, neither is replaced automatically and the third has no
+// quorum. A recovery may discard replicas reported as corrupt, unless only a pending replica would
+// remain.
+func TestPlanDiscardsCorruptReplicas(t *testing.T) {
+	i := testImage()
 	i.Nodes = map[metadata.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2}, 3: {ID: 3}}
 	i.Topics["t"].Partitions[0].Replicas = []metadata.Replica{{ID: 10, Node: 1}, {ID: 20, Node: 2}, {ID: 30, Node: 3}}
 	i.Topics["t"].Partitions[1].Replicas = []metadata.Replica{{ID: 11, Node: 1}, {ID: 21, Node: 2, Pending: true}}
-	damaged := func(raftGroup storage.RaftGroupID, r storage.ReplicaID, n metadata.NodeID) Survivor {
+	corrupt := func(raftGroup storage.RaftGroupID, r storage.ReplicaID, n metadata.NodeID) Survivor {
 		return Survivor{RaftGroup: raftGroup, Replica: r, Node: n, OutOfService: true}
 	}
-	whole, comes := survivor(300, 30, 3, 7, 100, ids{10, 20, 30}, nil), survivor(301, 21, 2, 7, 50, ids{11}, ids{21})
-	p := Make(i, nil, []Survivor{damaged(300, 10, 1), damaged(300, 20, 2), whole, damaged(301, 11, 1), comes})
-	if len(p.Steps) != 1 || p.Steps[0].Replica != 30 || p.Steps[0].Left != 1 || fmt.Sprint(p.Steps[0].Lost) != "[10 20]" {
+	intact, pending := survivor(300, 30, 3, 7, 100, ids{10, 20, 30}, nil), survivor(301, 21, 2, 7, 50, ids{11}, ids{21})
+	p := NewPlan(i, nil, []Survivor{corrupt(300, 10, 1), corrupt(300, 20, 2), intact, corrupt(301, 11, 1), pending})
+	if len(p.Steps) != 1 || p.Steps[0].Replica != 30 || p.Steps[0].Survivors != 1 || fmt.Sprint(p.Steps[0].Lost) != "[10 20]" {
 		t.Errorf("%+v", p.Steps)
 	}
-	if p := Make(i, nil, []Survivor{damaged(300, 10, 1), whole}); len(p.Steps) != 0 {
-		t.Errorf("node 2 has not told of its replica yet, and it is given up: %+v", p.Steps)
+	if p := NewPlan(i, nil, []Survivor{corrupt(300, 10, 1), intact}); len(p.Steps) != 0 {
+		t.Errorf("plan discards the unreported replica of node 2: %+v", p.Steps)
 	}
 }
 
-// A disk lost two of three voters, and the third is on a node that does not tell of it yet. The one
-// that took the first one's place has a part of the log: it does not go on in place of who has all.
-func TestNobodyGoesOnBeforeAVoterThatIsLate(t *testing.T) {
-	i := image()
+// Two of three voters are lost and the third has not reported. A replacement with a partial log
+// must not be chosen over it.
+func TestPlanWaitsForUnreportedVoter(t *testing.T) {
+	i := testImage()
 	i.Nodes = map[metadata.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2}, 3: {ID: 3}}
 	part := i.Topics["t"].Partitions[2]
 	part.Replicas = []metadata.Replica{{ID: 42, Node: 1, Pending: true}, {ID: 52, Node: 2, Pending: true}, {ID: 32, Node: 3}}
 	part.Leaving = []metadata.Replica{{ID: 12, Node: 1, Lost: true}, {ID: 22, Node: 2, Lost: true}}
-	learner, whole := survivor(302, 42, 1, 7, 50, ids{12, 22, 32}, ids{42}), survivor(302, 32, 3, 7, 100, ids{12, 22, 32}, ids{42})
-	if p := Make(i, nil, []Survivor{learner}); len(p.Steps) != 0 {
+	learner, intact := survivor(302, 42, 1, 7, 50, ids{12, 22, 32}, ids{42}), survivor(302, 32, 3, 7, 100, ids{12, 22, 32}, ids{42})
+	if p := NewPlan(i, nil, []Survivor{learner}); len(p.Steps) != 0 {
 		t.Errorf("%+v", p.Steps)
 	}
-	// its log ends before the third voter came
+	// The learner's log ends before the third voter was added.
 	learner.Voters = ids{12, 22, 62}
-	if p := Make(i, nil, []Survivor{learner}); len(p.Steps) != 0 {
+	if p := NewPlan(i, nil, []Survivor{learner}); len(p.Steps) != 0 {
 		t.Errorf("with an old log: %+v", p.Steps)
 	}
-	if p := Make(i, nil, []Survivor{learner, whole}); len(p.Steps) != 1 || p.Steps[0].Replica != 32 || fmt.Sprint(p.Steps[0].Lost) != "[12 22]" {
-		t.Errorf("once it has told: %+v", p.Steps)
+	if p := NewPlan(i, nil, []Survivor{learner, intact}); len(p.Steps) != 1 || p.Steps[0].Replica != 32 || fmt.Sprint(p.Steps[0].Lost) != "[12 22]" {
+		t.Errorf("after the voter reported: got %+v, want recovery from replica 32", p.Steps)
 	}
 }
 
-// Node 4 was let in, and has nothing of __meta yet. It is up: its replica stays, and is given the
-// metadata by whoever leads next. One on a lost node goes.
-func TestABlankReaderStays(t *testing.T) {
+// The blank metadata learner on live node 4 is retained, so that the next leader can rebuild it.
+// The learner on a lost node is removed.
+func TestPlanRetainsBlankLearnerOnLiveNode(t *testing.T) {
 	i := &metadata.Image{Meta: &metadata.Partition{RaftGroup: metadata.MetaRaftGroup, Replicas: []metadata.Replica{
 		{ID: 1, Node: 1}, {ID: 2, Node: 2}, {ID: 3, Node: 3}, {ID: 40, Node: 4, Role: metadata.Reader}, {ID: 50, Node: 5, Role: metadata.Reader},
 	}}}
-	left := []Survivor{survivor(metadata.MetaRaftGroup, 1, 1, 7, 40, ids{1, 2, 3}, ids{40, 50})}
+	survivors := []Survivor{survivor(metadata.MetaRaftGroup, 1, 1, 7, 40, ids{1, 2, 3}, ids{40, 50})}
 	for name, p := range map[string]Plan{
-		"of the metadata": MakeMeta(i, []metadata.NodeID{2, 3, 5}, []metadata.NodeID{4}, left),
-		"of all":          Make(i, []metadata.NodeID{2, 3, 5}, left),
+		"metadata plan": NewMetaPlan(i, []metadata.NodeID{2, 3, 5}, []metadata.NodeID{4}, survivors),
+		"full plan":     NewPlan(i, []metadata.NodeID{2, 3, 5}, survivors),
 	} {
 		if len(p.Steps) != 1 || fmt.Sprint(p.Steps[0].Lost) != "[2 3 50]" {
 			t.Errorf("%s: %+v", name, p.Steps)

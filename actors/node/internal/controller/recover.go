@@ -42,9 +42,9 @@ func (o *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID) (
 	}
 	survivors = append(survivors, remote...)
 	if len(withoutMeta) == 0 {
-		return recovery.Make(image, lost, survivors), nil
+		return recovery.NewPlan(image, lost, survivors), nil
 	}
-	p := recovery.MakeMeta(image, lost, withoutMeta, survivors)
+	p := recovery.NewMetaPlan(image, lost, withoutMeta, survivors)
 	if len(p.Steps) == 0 {
 		return recovery.Plan{}, invalidRequestf("nodes %v lost their metadata replicas and are about to rebuild them: retry later", withoutMeta)
 	}
@@ -87,7 +87,7 @@ func (o *Controller) collectSurvivors(ctx context.Context, image *metadata.Image
 // survivor list includes one. Older versions respond without it if they have not opened their other
 // replicas yet.
 func isInitializedMetaReplica(s recovery.Survivor) bool {
-	return s.RaftGroup == metadata.MetaRaftGroup && !s.Blank()
+	return s.RaftGroup == metadata.MetaRaftGroup && !s.IsBlank()
 }
 
 func (o *Controller) hasLostMetadata(ctx context.Context, id metadata.NodeID) bool {
@@ -200,7 +200,7 @@ func (o *Controller) recoverMeta(ctx context.Context, s recovery.Step, r metadat
 	if err != nil {
 		return err
 	}
-	s.Then = [][]byte{data}
+	s.ExtraCommands = [][]byte{data}
 	if err := o.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
 		return err
 	}
@@ -221,7 +221,7 @@ func hasRecoveryRecord(i *metadata.Image, r metadata.Recovery) bool {
 
 // newRecoveryRecord returns the metadata record for a plan.
 func (o *Controller) newRecoveryRecord(p recovery.Plan) metadata.Recovery {
-	r := metadata.Recovery{At: o.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Gone: p.Gone}
+	r := metadata.Recovery{At: o.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Gone: p.Unrecoverable}
 	for _, s := range p.Steps {
 		r.RaftGroups = append(r.RaftGroups, metadata.RecoveredRaftGroup{RaftGroup: s.RaftGroup, Name: s.Name, Node: s.Node, HighWatermark: s.HighWatermark})
 	}

@@ -89,7 +89,7 @@ type crashingReplicaManager struct {
 }
 
 func (b *crashingReplicaManager) ForceRecovery(_ context.Context, s recovery.Step) error {
-	b.log = s.Then
+	b.log = s.ExtraCommands
 	return errors.New("the node is gone")
 }
 
@@ -158,7 +158,7 @@ func onlyMeta(r storage.ReplicaID, n metadata.NodeID) []recovery.Survivor {
 func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 	all := []storage.ReplicaID{2, 3, 4}
 	l := &fakeSurvivors{
-		local:  []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: all, Asked: all}},
+		local:  []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: all, CommittedVoters: all}},
 		remote: []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 9, Node: 2}},
 		down:   3,
 	}
@@ -178,7 +178,7 @@ func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 // cannot win an election, so recovery must work without any lost node.
 func TestPlanRecoveryForLostReplicaOnLiveNode(t *testing.T) {
 	pair := []storage.ReplicaID{10, 20}
-	l := &fakeSurvivors{remote: onlyMeta(3, 2), local: []recovery.Survivor{{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair}}}
+	l := &fakeSurvivors{remote: onlyMeta(3, 2), local: []recovery.Survivor{{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, CommittedVoters: pair}}}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
@@ -210,8 +210,8 @@ func (b *metaLostPeer) Call(_ context.Context, _ metadata.NodeID, method string,
 func TestPlanRecoveryForLostMetadataReplica(t *testing.T) {
 	metas, pair := []storage.ReplicaID{2, 3}, []storage.ReplicaID{10, 20}
 	b := &metaLostPeer{fakeSurvivors{local: []recovery.Survivor{
-		{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: metas, Asked: metas},
-		{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, Asked: pair},
+		{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: metas, CommittedVoters: metas},
+		{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, CommittedVoters: pair},
 	}}}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: b})
 	i := metadata.NewMachine().Image()
@@ -224,7 +224,7 @@ func TestPlanRecoveryForLostMetadataReplica(t *testing.T) {
 	i.RaftGroups[300], i.RaftGroups[301] = metadata.RaftGroupRef{Topic: "t"}, metadata.RaftGroupRef{Topic: "t", Partition: 1}
 	nodeCtx.SetImage(i)
 	p, err := New(nodeCtx, Options{ReplicaMgr: b}).PlanRecovery(t.Context(), nil)
-	if err != nil || len(p.Steps) != 1 || p.Steps[0].RaftGroup != metadata.MetaRaftGroup || !slices.Equal(p.Steps[0].Lost, metas[1:]) || len(p.Lost)+len(p.Gone) > 0 {
+	if err != nil || len(p.Steps) != 1 || p.Steps[0].RaftGroup != metadata.MetaRaftGroup || !slices.Equal(p.Steps[0].Lost, metas[1:]) || len(p.Lost)+len(p.Unrecoverable) > 0 {
 		t.Errorf("%+v, %v", p, err)
 	}
 	if i.Meta.Replicas[1].Lost {

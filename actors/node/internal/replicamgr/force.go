@@ -94,7 +94,7 @@ func (mgr *Manager) buildRecoveryAppend(s recovery.Step) (storage.Append, error)
 		if err != nil {
 			return storage.Append{}, err
 		}
-		f.ExtraEntries = append([][]byte{data}, s.Then...)
+		f.ExtraEntries = append([][]byte{data}, s.ExtraCommands...)
 	}
 	return raft.Force(f)
 }

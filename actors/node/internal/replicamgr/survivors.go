@@ -117,7 +117,7 @@ func (mgr *Manager) describeSurvivor(state storage.State, view *replica.View) (r
 		RaftGroup: state.RaftGroup, Replica: state.Replica, Node: mgr.nodeCtx.ID,
 		Term: state.Term, LastTerm: state.Last.Term, Last: state.Last.Index, Commit: commit, HighWatermark: highWatermark,
 		Voters: ReplicaIDs(conf.GetVoters()), Learners: ReplicaIDs(conf.GetLearners()), OutgoingVoters: ReplicaIDs(conf.GetVotersOutgoing()),
-		Asked: ReplicaIDs(committedConf.GetVoters()), AskedToo: ReplicaIDs(committedConf.GetVotersOutgoing()),
+		CommittedVoters: ReplicaIDs(committedConf.GetVoters()), CommittedOutgoingVoters: ReplicaIDs(committedConf.GetVotersOutgoing()),
 	}, nil
 }
 

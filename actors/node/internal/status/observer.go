@@ -106,9 +106,9 @@ type Observer struct {
 	nodeCtx      *nodectx.Node
 	stalls       stallTracker
 	timestamps   timestampCache
-	trends       lagtrend.Keeper // lag history of locally coordinated groups
-	caughtUp     sync.Map        // ids of replicas that have been in sync since the node started
-	outOfService sync.Map        // node ID to its last reported out-of-service replica IDs
+	trends       lagtrend.History // lag history of locally coordinated groups
+	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started
+	outOfService sync.Map         // node ID to its last reported out-of-service replica IDs
 	snapshots    coalescer[health.Snapshot]
 	observations coalescer[*Observation]
 	counters     counterHistory // accessed only by the observation in progress

@@ -27,7 +27,7 @@ func (o *Observer) recordLag(groups []GroupStats) {
 			lag += l.Records
 			partitions = append(partitions, l.Topic+"-"+strconv.Itoa(int(l.Partition)))
 		}
-		o.trends.Add(lagtrend.Of(g.Group, partitions), now, lag)
+		o.trends.Add(lagtrend.NewGroup(g.Group, partitions), now, lag)
 	}
 }
 

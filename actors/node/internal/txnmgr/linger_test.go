@@ -14,11 +14,11 @@ import (
 )
 
 // newLingerSender returns a sender whose writes succeed immediately, and a counter of its requests.
-func newLingerSender(t *testing.T, linger time.Duration) (*written, *atomic.Int64) {
-	leaders := leading(func(storage.RaftGroupID) clusterinfo.LeaderAndISR {
+func newLingerSender(t *testing.T, linger time.Duration) (*testSender, *atomic.Int64) {
+	leaders := leaderFunc(func(storage.RaftGroupID) clusterinfo.LeaderAndISR {
 		return clusterinfo.LeaderAndISR{Known: true, Node: 2}
 	})
-	w, requests := sending(t, 1, leaders, nil), new(atomic.Int64)
+	w, requests := newTestSender(t, 1, leaders, nil), new(atomic.Int64)
 	w.linger = linger
 	w.write = func(context.Context, metadata.NodeID, []txnmarker.Request) ([]txnmarker.Failure, error) {
 		requests.Add(1)
@@ -37,10 +37,10 @@ func TestMarkerLingerBatchesRequests(t *testing.T) {
 				if d := time.Since(time.UnixMilli(e.Decided)); d > linger {
 					t.Errorf("linger %v: transaction %d completed after %v", linger, e.ProducerID, d)
 				}
-				w.over <- e
+				w.completed <- e
 			}
 			for i := range int64(transactions) {
-				e := transaction(i, 0)
+				e := newPendingTxn(i, 0)
 				e.Decided = (<-time.After(interval)).UnixMilli()
 				w.sendMarkers(e)
 			}
@@ -60,13 +60,13 @@ func TestMarkerLingerDropsMarkersAfterLeadershipLoss(t *testing.T) {
 		w, requests := newLingerSender(t, 50*time.Millisecond)
 		var deposed atomic.Bool
 		w.isCoordinator = func(*pendingTxn) bool { return !deposed.Load() }
-		w.sendMarkers(transaction(1, 0))
+		w.sendMarkers(newPendingTxn(1, 0))
 		deposed.Store(true)
 		<-time.After(w.linger)
 		synctest.Wait()
-		if requests.Load() != 0 || w.unsent != 0 || len(w.inFlight) != 0 || len(w.over) != 0 {
+		if requests.Load() != 0 || w.unsent != 0 || len(w.inFlight) != 0 || len(w.completed) != 0 {
 			t.Errorf("got %d requests, %d unsent markers, %d pending and %d completed transactions; want 0",
-				requests.Load(), w.unsent, len(w.inFlight), len(w.over))
+				requests.Load(), w.unsent, len(w.inFlight), len(w.completed))
 		}
 	})
 }

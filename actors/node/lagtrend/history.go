@@ -1,0 +1,122 @@
+package lagtrend
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Group identifies a series by consumer group and set of measured partitions, so a user who may see
+// only some partitions gets a separate series. It is sent between nodes as JSON.
+type Group struct {
+	Name           string `json:"Name"`
+	PartitionsHash []byte `json:"In"` // SHA-256 of the sorted partition names
+}
+
+// NewGroup returns the Group for a consumer group and its measured partitions. It sorts partitions
+// in place.
+func NewGroup(name string, partitions []string) Group {
+	slices.Sort(partitions)
+	// Quoting makes the encoding unambiguous.
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", partitions))
+	return Group{name, sum[:]}
+}
+
+func (g Group) key() string { return string(g.PartitionsHash) + g.Name }
+
+// History stores the lag series of many groups. The zero value is empty. It is safe for concurrent
+// use.
+type History struct {
+	mu        sync.Mutex
+	series    map[string]*entry
+	fullUntil int64 // no series can be evicted before this Unix millisecond time
+}
+
+type entry struct {
+	Series
+	spacing int64 // minimum milliseconds between points
+}
+
+// maxSeries is the capacity of a History. A series uses about 2 KiB.
+const maxSeries = 2000
+
+// minRetentionMS protects a series from eviction after its last update. Otherwise, cycling through
+// more than maxSeries groups would evict each series before it got a second point.
+const minRetentionMS = 5 * 60 * 1000
+
+// Add records a group's lag and returns a copy of its series and whether it is new. If the History
+// is full, the returned single-point series is not stored.
+func (k *History) Add(g Group, now time.Time, records int64) (s Series, isNew bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e := k.series[g.key()]
+	if isNew = e == nil; isNew {
+		e = &entry{spacing: initialSpacingMS}
+		if k.ensureCapacity(now.UnixMilli()) {
+			k.series[g.key()] = e
+		}
+	}
+	e.Series, e.spacing = e.add(Point{now.UnixMilli(), records}, e.spacing)
+	return slices.Clone(e.Series), isNew
+}
+
+// ensureCapacity reports whether another series fits, evicting the least recently updated series if
+// allowed.
+func (k *History) ensureCapacity(now int64) bool {
+	if k.series == nil {
+		k.series = make(map[string]*entry)
+	}
+	if len(k.series) < maxSeries {
+		return true
+	}
+	if now < k.fullUntil {
+		return false // avoids a full scan for every rejected group
+	}
+	oldest, since := k.leastRecentlyUpdated()
+	if k.fullUntil = since + minRetentionMS; now < k.fullUntil {
+		return false
+	}
+	delete(k.series, oldest)
+	return true
+}
+
+// leastRecentlyUpdated returns the key and last update time of the stalest series.
+func (k *History) leastRecentlyUpdated() (oldest string, since int64) {
+	since = math.MaxInt64
+	for key, s := range k.series {
+		if at := s.Series[len(s.Series)-1].At; at < since {
+			oldest, since = key, at
+		}
+	}
+	return oldest, since
+}
+
+// Read returns a copy of a group's series, or nil.
+func (k *History) Read(g Group) Series {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if e := k.series[g.key()]; e != nil {
+		return slices.Clone(e.Series)
+	}
+	return nil
+}
+
+// Prepend inserts earlier points from another source before a group's series and returns the
+// result. If the group is not stored, it returns earlier.
+func (k *History) Prepend(g Group, earlier Series) Series {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e := k.series[g.key()]
+	if e == nil {
+		return earlier
+	}
+	later := e.Series
+	e.Series, e.spacing = nil, initialSpacingMS
+	for _, p := range append(earlier, later...) {
+		e.Series, e.spacing = e.add(p, e.spacing)
+	}
+	return slices.Clone(e.Series)
+}
