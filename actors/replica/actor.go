@@ -384,7 +384,7 @@ func (a *Actor) rejectMessages(messages []any) {
 			a.stats.statusRequests = append(a.stats.statusRequests, m)
 			continue
 		case *DescribeProducers:
-			m.refuse(errQuarantined(a.fatalErr)) // the producer state may be corrupt
+			m.reject(errQuarantined(a.fatalErr)) // the producer state may be corrupt
 			continue
 		}
 		if !isControlMessage(m) {

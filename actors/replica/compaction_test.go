@@ -328,9 +328,9 @@ func TestCompactionChecksDiskSpace(t *testing.T) {
 	due := n.runMaintenance(compactPolicy, 1)
 	var requested []int64
 	end := 3
-	c := &Compactor{Runtime: actors.Goroutines{}, HasSpace: func(left int64, begun bool) bool {
+	c := &Compactor{Runtime: actors.Goroutines{}, HasSpace: func(left int64, started bool) bool {
 		requested = append(requested, left)
-		return !begun || len(requested) < end
+		return !started || len(requested) < end
 	}}
 	if _, retained, err := c.Compact(n.ref, due); !errors.Is(err, errLowDiskSpace) || retained > 3*compactionEntryBytes || len(requested) != end {
 		t.Errorf("got %d bytes retained, error %v; want errLowDiskSpace", retained, err)

@@ -43,5 +43,5 @@ func (m *EndTransaction) stage(c *partitionHandler) {
 
 func (m *EndTransaction) reject(cause *protocol.Error) { m.Done(cause) }
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *EndTransaction) OnUndelivered() { m.reject(notLeader(0)) }

@@ -16,11 +16,11 @@ import (
 // appendPartialCompaction appends an entry from a compaction that never completes.
 func (n *singleNode) appendPartialCompaction(bytes int) {
 	n.t.Helper()
-	sweep := partition.NewCompactor(partition.CompactionPlan{Upto: 1}, 1<<20)
-	if _, err := sweep.CompactBatch(batch.Build([]batch.Record{{Key: []byte("k"), Value: make([]byte, bytes)}})); err != nil {
+	compaction := partition.NewCompactor(partition.CompactionPlan{Upto: 1}, 1<<20)
+	if _, err := compaction.CompactBatch(batch.Build([]batch.Record{{Key: []byte("k"), Value: make([]byte, bytes)}})); err != nil {
 		n.t.Fatal(err)
 	}
-	n.ref.send(&AppendCompacted{Entry: sweep.Finish()[0], Epoch: n.ref.View().Epoch, Done: func(err *protocol.Error) {
+	n.ref.send(&AppendCompacted{Entry: compaction.Finish()[0], Epoch: n.ref.View().Epoch, Done: func(err *protocol.Error) {
 		if err != nil {
 			n.t.Fatal(err)
 		}

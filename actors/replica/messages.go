@@ -16,8 +16,8 @@ import (
 type Step struct {
 	From    metadata.NodeID // sending node
 	Message *raftpb.Message
-	Marks   []tracing.EntryTrace // trace contexts of the traced entries
-	Arrived latency.Timestamp    // arrival time; set only if Marks is not empty
+	Traces  []tracing.EntryTrace // trace contexts of the traced entries
+	Arrived latency.Timestamp    // arrival time; set only if Traces is not empty
 }
 
 // Tick advances the Raft logical clock. One value is shared by all recipients.
@@ -85,4 +85,4 @@ type DescribeProducers struct {
 	Done func([]partition.ProducerState, *protocol.Error)
 }
 
-func (m *DescribeProducers) refuse(cause *protocol.Error) { m.Done(nil, cause) }
+func (m *DescribeProducers) reject(cause *protocol.Error) { m.Done(nil, cause) }

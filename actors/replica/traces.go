@@ -149,10 +149,10 @@ func (t *entryTracer) tracesForMessage(m *raftpb.Message) []tracing.EntryTrace {
 
 // onMessageReceived tracks the trace contexts attached to a leader's message, ignoring duplicates.
 func (t *entryTracer) onMessageReceived(s *Step) {
-	if len(s.Marks) == 0 || t.tracer == nil {
+	if len(s.Traces) == 0 || t.tracer == nil {
 		return
 	}
-	for _, k := range s.Marks {
+	for _, k := range s.Traces {
 		known := slices.ContainsFunc(t.entries, func(m tracedEntry) bool { return m.index == k.Index && m.parent == k.Span })
 		if known || len(t.entries) >= maxTracedEntries {
 			continue
@@ -252,7 +252,7 @@ func (v *View) TracedRanges(from, to int64) []tracing.TracedRange {
 
 // NewStep wraps a Raft message received from a peer for delivery to the actor.
 func NewStep(from metadata.NodeID, m transport.RaftMessage) *Step {
-	return &Step{From: from, Message: m.Message, Marks: m.Traces, Arrived: m.Arrived}
+	return &Step{From: from, Message: m.Message, Traces: m.Traces, Arrived: m.Arrived}
 }
 
 // onRoleOrTermChange discards pending traces when leadership changes.

@@ -57,13 +57,13 @@ func TestTracedBatchSpans(t *testing.T) {
 	leader.onStaged(request, 0, 1, 2)
 	leader.onProposed(11, 5, data)
 	message := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Term: new(uint64(5)), Entries: appendOf(11, data[0]).Entries}
-	marks := leader.tracesForMessage(message)
-	if len(marks) != 1 || marks[0].Index != 11 || marks[0].Trace != root.Trace {
-		t.Fatalf("message traces = %v, want one for index 11", marks)
+	traces := leader.tracesForMessage(message)
+	if len(traces) != 1 || traces[0].Index != 11 || traces[0].Trace != root.Trace {
+		t.Fatalf("message traces = %v, want one for index 11", traces)
 	}
 	leaderTiming := leader.timingForWrite(appendOf(11, data[0]))
 	leader.onSubmitted()
-	step := NewStep(2, transport.RaftMessage{Message: message, Traces: marks, Arrived: 20})
+	step := NewStep(2, transport.RaftMessage{Message: message, Traces: traces, Arrived: 20})
 	follower.onMessageReceived(step)
 	follower.onMessageReceived(step) // retransmission
 	followerTiming := follower.timingForWrite(appendOf(11, data[0]))
@@ -133,7 +133,7 @@ func TestTracedRangesAreBounded(t *testing.T) {
 func TestTracingDisabled(t *testing.T) {
 	tr := newEntryTracer(Options{})
 	tr.onStaged(&AppendRequest{}, 0, 1, latency.Now())
-	tr.onMessageReceived(&Step{Message: &raftpb.Message{}, Marks: []tracing.EntryTrace{{Index: 1}}})
+	tr.onMessageReceived(&Step{Message: &raftpb.Message{}, Traces: []tracing.EntryTrace{{Index: 1}}})
 	if tr.timingForWrite(appendOf(1, nil)) != nil || len(tr.entries) != 0 {
 		t.Error("entries tracked while tracing is disabled")
 	}

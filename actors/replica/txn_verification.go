@@ -168,7 +168,7 @@ func sameProducer(a, b *txn.Join) bool {
 
 func (m *verificationResult) reject(*protocol.Error) {}
 
-// OnUndelivered implements actors.Asking: waiters already failed when the replica stopped.
+// OnUndelivered implements actors.Request: waiters already failed when the replica stopped.
 func (m *verificationResult) OnUndelivered() {}
 
 // recordRejected records that the producer must retry the first batch of its transaction.

@@ -18,34 +18,34 @@ var (
 	_ actors.Request = (*GetStatus)(nil)
 )
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *AppendRequest) OnUndelivered() { m.reject(notLeader(0)) }
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *Trim) OnUndelivered() { m.reject(notLeader(0)) }
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *Maintain) OnUndelivered() { m.reject(notLeader(0)) }
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *AppendCompacted) OnUndelivered() { m.reject(notLeader(0)) }
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *ConfirmLeadership) OnUndelivered() { m.reject(notLeader(0)) }
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *Barrier) OnUndelivered() { m.reject(notLeader(0)) }
 
-// OnUndelivered implements actors.Asking.
-func (m *DescribeProducers) OnUndelivered() { m.refuse(notLeader(0)) }
+// OnUndelivered implements actors.Request.
+func (m *DescribeProducers) OnUndelivered() { m.reject(notLeader(0)) }
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *Command) OnUndelivered() { m.Done(CommandResult{Failed: notLeader(0)}) }
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *Checkpoint) OnUndelivered() { m.Done() }
 
-// OnUndelivered implements actors.Asking.
+// OnUndelivered implements actors.Request.
 func (m *GetStatus) OnUndelivered() {
 	if m.OnStopped != nil {
 		m.OnStopped()

@@ -29,7 +29,7 @@ type inbound struct {
 // during a reconnect.
 type receiveState struct {
 	mu       sync.Mutex
-	inbox    *receiveWindow   // nil until the first frame from a known peer
+	window   *receiveWindow   // nil until the first frame from a known peer
 	messages []RaftMessage    // empty slice reused between frames
 	traces   []raftGroupTrace // for the next Raft frame
 }
@@ -173,20 +173,20 @@ func (i *inbound) deliverAndCredit(p *peer, a *receiveState, f frame, n int, del
 		deliver()
 		return
 	}
-	if a.inbox == nil {
-		a.inbox = &receiveWindow{session: f.session}
+	if a.window == nil {
+		a.window = &receiveWindow{session: f.session}
 	}
-	if !a.inbox.acceptSession(f.session) {
+	if !a.window.acceptSession(f.session) {
 		return
 	}
 	deliver()
-	if !a.inbox.addReceived(n) {
+	if !a.window.addReceived(n) {
 		return
 	}
 	c := i.transport.newFrame(frameCredit, f.class, f.from)
 	c.session = f.session
 	b := binary.BigEndian.AppendUint64(c.newBuffer(16), f.session)
-	p.out[control].Send(binary.BigEndian.AppendUint64(b, uint64(a.inbox.received)))
+	p.out[control].Send(binary.BigEndian.AppendUint64(b, uint64(a.window.received)))
 }
 
 func handleCredit(p *peer, f frame) error {

@@ -57,7 +57,7 @@ const (
 // newRemoteConfig returns the protoactor configuration for one traffic class. It overrides all
 // relevant defaults, which silently drop data, limit queues only by count, and reconnect slowly
 // with leaks.
-func newRemoteConfig(listen, advertised string, window int, in guard, dials *connTracker, creds credentials.TransportCredentials) (*remote.Config, error) {
+func newRemoteConfig(listen, advertised string, window int, in guard, conns *connTracker, creds credentials.TransportCredentials) (*remote.Config, error) {
 	host, port, err := net.SplitHostPort(listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen address %q: %w", listen, err)
@@ -74,7 +74,7 @@ func newRemoteConfig(listen, advertised string, window int, in guard, dials *con
 	}
 	dial := []grpc.DialOption{
 		grpc.WithTransportCredentials(creds), grpc.WithResolvers(passthroughResolver{}),
-		grpc.WithStreamInterceptor(dials.interceptStream),
+		grpc.WithStreamInterceptor(conns.interceptStream),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: dialAttemptTimeout, Backoff: backoff.Config{
 			BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: dialMaxDelay,
 		}}),

@@ -103,10 +103,10 @@ func (m *peerMetrics) recordRPC(kind string, begin latency.Timestamp, err error)
 	if !ok {
 		a, _ = m.rpcs.LoadOrStore(kind, &rpcMetrics{})
 	}
-	meter := a.(*rpcMetrics)
-	meter.duration.Record(begin.NanosUntil(latency.Now()))
+	metrics := a.(*rpcMetrics)
+	metrics.duration.Record(begin.NanosUntil(latency.Now()))
 	if err != nil {
-		meter.failed.Add(1)
+		metrics.failed.Add(1)
 	}
 }
 
