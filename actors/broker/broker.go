@@ -92,7 +92,7 @@ func (b *Broker) startHTTP() (err error) {
 	if err != nil {
 		return err
 	}
-	g := httpauth.New(httpauth.Options{Token: b.config.AdminToken, LocalToken: localToken, Access: b.node.Access, Users: users, HostAliases: b.advertisedHosts(), Audit: c.Audit})
+	g := httpauth.New(httpauth.Options{Token: b.config.AdminToken, LocalToken: localToken, Access: b.node.Authorizer, Users: users, HostAliases: b.advertisedHosts(), Audit: c.Audit})
 	b.http.Serve(g.AuditDenials(httpapi.Handler(httpapi.Options{
 		Node: b.node, Metrics: b.telemetry.MetricsHandler(), PublicMetrics: b.config.PublicMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
 		Gate: g, Console: b.openConsole(g), Faults: b.config.FaultHandler,

@@ -35,7 +35,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	if c.Console == ConsoleOff {
 		return nil
 	}
-	o := console.Options{Node: b.node, Gate: g, Access: b.node.Access, Logger: c.Node.Logger, Version: c.Node.Version}
+	o := console.Options{Node: b.node, Gate: g, Access: b.node.Authorizer, Logger: c.Node.Logger, Version: c.Node.Version}
 	var publicAddrs []string
 	for i, l := range b.node.Addresses().Listeners {
 		p, err := authn.ProtocolOf(l.Name, c.Node.Settings["listener.security.protocol.map"])

@@ -46,8 +46,8 @@ func (n *Node) AwaitLeaderships(ctx context.Context, ok func() bool) error {
 	return n.leaders.WaitUntil(ctx, ok)
 }
 
-// Transfer implements handler.LeaderClient.
-func (n *Node) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
+// TransferLeadership implements handler.LeaderClient.
+func (n *Node) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
 	return n.leaders.Transfer(ctx, s, to)
 }
 
@@ -66,8 +66,8 @@ func (n *Node) EndTransactions(all []txnmarker.Request, done func([]txnmarker.Fa
 // MetaLeader implements handler.MetadataStore.
 func (n *Node) MetaLeader() metadata.NodeID { return n.nodeCtx.MetaLeader() }
 
-// LeadsMeta implements handler.MetadataStore.
-func (n *Node) LeadsMeta() bool { return n.nodeCtx.IsMetaLeader() }
+// IsMetaLeader implements handler.MetadataStore.
+func (n *Node) IsMetaLeader() bool { return n.nodeCtx.IsMetaLeader() }
 
 // Store returns the node's store for inspection. The caller must not write to it.
 func (n *Node) Store() storage.Store { return n.replicaMgr.Store() }
@@ -75,8 +75,8 @@ func (n *Node) Store() storage.Store { return n.replicaMgr.Store() }
 // Replica implements handler.LocalStorage.
 func (n *Node) Replica(s storage.RaftGroupID) *replica.Ref { return n.replicas.Get(s) }
 
-// Static implements handler.BrokerConfig.
-func (n *Node) Static(name string) (string, bool) {
+// StaticSetting implements handler.BrokerConfig.
+func (n *Node) StaticSetting(name string) (string, bool) {
 	v, ok := n.config.Settings[name]
 	return v, ok
 }
@@ -107,8 +107,8 @@ func (n *Node) localConfig() metadata.LocalConfig {
 	return metadata.LocalConfig{Node: n.nodeCtx.ID, Static: n.static}
 }
 
-// Access implements handler.ClientServices.
-func (n *Node) Access() authz.Authorizer {
+// Authorizer implements handler.ClientServices.
+func (n *Node) Authorizer() authz.Authorizer {
 	if n.guard == nil {
 		return authz.Open{}
 	}

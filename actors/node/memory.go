@@ -97,15 +97,15 @@ const maxReplicaLimit = 1_000_000
 
 // MaxReplicas implements handler.ReplicaPlacer. It reserves half of the memory for traffic and
 // assumes that all nodes have the same memory limit.
-func (n *Node) MostReplicas() int {
+func (n *Node) MaxReplicasPerNode() int {
 	if n.config.Memory == 0 {
 		return maxReplicaLimit
 	}
 	return int(min(max(n.config.Memory/2/replicaBytes, minReplicaLimit), maxReplicaLimit))
 }
 
-// Ledger implements handler.LocalNode.
-func (n *Node) Ledger() *inflight.Counters { return &n.counters }
+// InFlight implements handler.LocalNode.
+func (n *Node) InFlight() *inflight.Counters { return &n.counters }
 
 // The fetch session budget is Config.Memory/sessionMemoryDivisor, or defaultSessionBytes when no
 // memory limit is set.

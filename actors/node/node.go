@@ -118,8 +118,8 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 // node and need not restart it.
 func (n *Node) Removed() <-chan struct{} { return n.members.Removed() }
 
-// AwaitFormed implements handler.ReplicaPlacer.
-func (n *Node) AwaitFormed(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
+// AwaitBootstrap implements handler.ReplicaPlacer.
+func (n *Node) AwaitBootstrap(ctx context.Context) error { return n.members.AwaitFormed(ctx) }
 
 // Stages returns the cumulative latency of produce requests by stage.
 func (n *Node) Stages() latency.Snapshot { return n.stages.Read() }

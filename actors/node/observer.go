@@ -62,8 +62,8 @@ func (n *Node) Digest(topic string, partition int32) (Digest, error) {
 	return n.observer.Digest(topic, partition)
 }
 
-// Ends implements handler.LeaderClient.
-func (n *Node) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+// HighWatermarks implements handler.LeaderClient.
+func (n *Node) HighWatermarks(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
 	return n.observer.Ends(ctx, raftGroups)
 }
 

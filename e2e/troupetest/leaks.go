@@ -54,7 +54,7 @@ func (c *Cluster) checkNothingInFlight() {
 }
 
 // describeInFlight formats the broker's nonzero in-flight counters.
-func (m *testNode) describeInFlight() string { return m.broker.Node().Ledger().Read().Outstanding() }
+func (m *testNode) describeInFlight() string { return m.broker.Node().InFlight().Read().Outstanding() }
 
 // defaultLeakTimeout is the time allowed for releasing resources on a busy machine.
 const defaultLeakTimeout = 60 * time.Second

@@ -52,7 +52,7 @@ func TestCheckNoLeaksDetectsLeaks(t *testing.T) {
 	f, release := newRecordingTB(t), make(chan struct{})
 	defer close(release)
 	c := Start(f, func(o *options) { o.leakTimeout = 0 })
-	c.Broker(1).Node().Ledger().Acquire(inflight.InstanceBytes, 7)
+	c.Broker(1).Node().InFlight().Acquire(inflight.InstanceBytes, 7)
 	c.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.DropControl()
 		go leakGoroutine(release)

@@ -13,7 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// getTelemetrySubscriptions tells a client which metrics of its own it is to send (KIP-714).
+// getTelemetrySubscriptions handles GetTelemetrySubscriptions (KIP-714). It returns the metrics
+// that the client should push and the push interval.
 func getTelemetrySubscriptions(c *Call) {
 	request := c.Body.(*kmsg.GetTelemetrySubscriptionsRequest)
 	r := request.ResponseKind().(*kmsg.GetTelemetrySubscriptionsResponse)
@@ -21,44 +22,47 @@ func getTelemetrySubscriptions(c *Call) {
 	if r.ClientInstanceID == ([16]byte{}) {
 		r.ClientInstanceID = uuid.New()
 	}
-	wanted, err := c.Cluster.ClientMetrics().Get(c.Cluster.Runtime().Now(), c.Cluster.Image(), c.describes(r.ClientInstanceID), c.Connection.Closed)
-	c.forgotten()
+	subscription, err := c.Cluster.ClientMetrics().Get(c.Cluster.Runtime().Now(), c.Cluster.Image(), c.telemetryClient(r.ClientInstanceID), c.Connection.Closed)
+	c.removeTelemetryClientOnClose()
 	if err != nil {
 		r.ErrorCode = err.Kafka.Code
 		c.Answer(r)
 		return
 	}
-	r.SubscriptionID, r.RequestedMetrics, r.PushIntervalMillis = wanted.ID, wanted.Metrics, int32(wanted.Interval.Milliseconds())
-	// zstd, lz4, gzip, snappy: clients take the first that they have
+	r.SubscriptionID, r.RequestedMetrics, r.PushIntervalMillis = subscription.ID, subscription.Metrics, int32(subscription.Interval.Milliseconds())
+	// In order of preference: zstd, lz4, gzip, snappy. Clients use the first codec that they
+	// support.
 	r.AcceptedCompressionTypes = []int8{4, 3, 1, 2}
 	r.TelemetryMaxBytes, r.DeltaTemporality = int32(setting(c.Cluster, "telemetry.max.bytes")), true
 	c.Answer(r)
 }
 
-// reservedInstances are ids that Kafka gives to nobody.
-var reservedInstances = [][16]byte{{}, {15: 1}}
+// reservedInstanceIDs are the client instance IDs that Kafka never assigns.
+var reservedInstanceIDs = [][16]byte{{}, {15: 1}}
 
-// pushTelemetry takes a client's metrics. They are looked through here, and handed on elsewhere.
+// pushTelemetry handles PushTelemetry (KIP-714). The metrics are validated synchronously and
+// exported in the background.
 func pushTelemetry(c *Call) {
 	request := c.Body.(*kmsg.PushTelemetryRequest)
 	r := request.ResponseKind().(*kmsg.PushTelemetryResponse)
-	if slices.Contains(reservedInstances, request.ClientInstanceID) {
+	if slices.Contains(reservedInstanceIDs, request.ClientInstanceID) {
 		r.ErrorCode = kerr.InvalidRequest.Code
 		c.Answer(r)
 		return
 	}
 	push := clientmetrics.Push{Wanted: request.SubscriptionID, Codec: request.CompressionType, Last: request.Terminating, Metrics: request.Metrics}
-	err := c.Cluster.ClientMetrics().Push(c.Cluster.Runtime().Now(), c.Cluster.Image(), c.describes(request.ClientInstanceID), push,
+	err := c.Cluster.ClientMetrics().Push(c.Cluster.Runtime().Now(), c.Cluster.Image(), c.telemetryClient(request.ClientInstanceID), push,
 		int(setting(c.Cluster, "telemetry.max.bytes")), c.Connection.Closed)
-	c.forgotten()
+	c.removeTelemetryClientOnClose()
 	if err != nil {
 		r.ErrorCode = err.Kafka.Code
 	}
 	c.Answer(r)
 }
 
-// describes says who the client is, as subscriptions and receivers of metrics want to know it.
-func (c *Call) describes(id clientmetrics.InstanceID) *clientmetrics.Client {
+// telemetryClient returns the client attributes used to match subscriptions and label exported
+// metrics.
+func (c *Call) telemetryClient(id clientmetrics.InstanceID) *clientmetrics.Client {
 	host, port, _ := net.SplitHostPort(c.Client.String())
 	return &clientmetrics.Client{
 		Instance: id, ID: protocol.Label(c.ClientID), SoftwareName: c.Connection.SoftwareName, SoftwareVersion: c.Connection.SoftwareVersion,
@@ -66,22 +70,24 @@ func (c *Call) describes(id clientmetrics.InstanceID) *clientmetrics.Client {
 	}
 }
 
-// tells marks connections of clients that tell of themselves.
-const tells = "client metrics"
+// telemetryCleanupKey is set in Connection.Values once cleanup of the connection's telemetry state
+// is scheduled.
+const telemetryCleanupKey = "client metrics"
 
-// forgotten has a client forgotten with its connection, which may have ended already.
-func (c *Call) forgotten() {
-	closed, keeper := c.Connection.Closed, c.Cluster.ClientMetrics()
+// removeTelemetryClientOnClose deletes the client's telemetry state when the connection closes, or
+// immediately if it is already closed.
+func (c *Call) removeTelemetryClientOnClose() {
+	closed, receiver := c.Connection.Closed, c.Cluster.ClientMetrics()
 	if ended(closed) {
-		keeper.Leave(closed)
+		receiver.Leave(closed)
 		return
 	}
-	if c.Connection.Values[tells] != nil {
+	if c.Connection.Values[telemetryCleanupKey] != nil {
 		return
 	}
-	c.Connection.Values[tells] = true
+	c.Connection.Values[telemetryCleanupKey] = true
 	c.Go(func() {
 		c.Cluster.Runtime().Wait(actors.Forever, closed)
-		keeper.Leave(closed)
+		receiver.Leave(closed)
 	})
 }

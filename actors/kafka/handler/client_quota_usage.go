@@ -15,45 +15,46 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// usage is what a request takes of its client's quotas. Calls have none while the cluster has no
-// quotas.
-type usage struct {
+// quotaUsage holds the quota state of one request. Call.usage is nil if the cluster has no quotas.
+type quotaUsage struct {
 	client quota.Client
-	// until when the client is silent for the records that the request writes; zero if it need not be
-	silent time.Time
+	// throttledUntil is the end of the throttle time caused by the produced bytes, or zero if they
+	// were within the quota.
+	throttledUntil time.Time
 }
 
-// metered handles a call of a client that may have quotas. The time that it keeps the connection's
-// goroutine counts for the client's next answers. What it writes counts at once, and silences it
-// before the next request is read: those that a client has sent ahead would otherwise all be
-// carried out while the first one waits for the disk.
-func (c *Call) metered(q *metadata.Quotas, handle func(*Call)) {
-	u := &usage{client: quota.Client{User: c.From.Principal.Name, ClientID: c.ClientID}}
+// handleWithQuotas calls handle and charges the client's quotas. Time spent on the reader goroutine
+// is charged afterwards and affects later responses. Produced bytes are charged first, and throttle
+// the connection before the next request is read. Otherwise all pipelined requests would run while
+// the first waits for the disk.
+func (c *Call) handleWithQuotas(q *metadata.Quotas, handle func(*Call)) {
+	u := &quotaUsage{client: quota.Client{User: c.From.Principal.Name, ClientID: c.ClientID}}
 	if c.From.Principal == authz.Anonymous {
 		u.client.From = c.From.Host
 	}
 	c.usage = u
-	runtime, keeper := c.Cluster.Runtime(), c.Cluster.Quotas()
-	began := runtime.Now()
+	runtime, tracker := c.Cluster.Runtime(), c.Cluster.Quotas()
+	start := runtime.Now()
 	if r, ok := c.Body.(*kmsg.ProduceRequest); ok {
-		if wait := keeper.Charge(q, began, u.client, quota.Produced, float64(bytesWritten(r))); wait > 0 {
-			u.silent = began.Add(wait)
+		if wait := tracker.Charge(q, start, u.client, quota.Produced, float64(produceRecordBytes(r))); wait > 0 {
+			u.throttledUntil = start.Add(wait)
 			c.pending.Throttle(0, wait)
 		}
 	}
 	handle(c)
 	now := runtime.Now()
-	keeper.Charge(q, now, u.client, quota.Worked, 100*now.Sub(began).Seconds())
+	tracker.Charge(q, now, u.client, quota.Worked, 100*now.Sub(start).Seconds())
 }
 
-// noQuotas stands for those of a cluster whose last one was removed while a call was under way.
+// noQuotas is the empty quota set, used if the last quota is removed while a request is in flight.
 var noQuotas = new(metadata.Quotas)
 
-// quotas are those of now, not of the call's arrival: a fetch waits for as long as its client
-// likes, and a meter that is given an old rate and a new one in turn forgives what is owed.
-func (c *Call) quotas() *metadata.Quotas { return cmp.Or(c.Cluster.Image().Quotas, noQuotas) }
+// currentQuotas returns the quotas from the latest metadata image. They must not be cached per
+// request: a fetch can wait indefinitely, and alternating between an old and a new rate would erase
+// a meter's debt.
+func (c *Call) currentQuotas() *metadata.Quotas { return cmp.Or(c.Cluster.Image().Quotas, noQuotas) }
 
-func bytesWritten(r *kmsg.ProduceRequest) (n int) {
+func produceRecordBytes(r *kmsg.ProduceRequest) (n int) {
 	for i := range r.Topics {
 		for j := range r.Topics[i].Partitions {
 			n += len(r.Topics[i].Partitions[j].Records)
@@ -62,7 +63,7 @@ func bytesWritten(r *kmsg.ProduceRequest) (n int) {
 	return n
 }
 
-func bytesShared(r *kmsg.ShareFetchResponse) (n int) {
+func shareFetchRecordBytes(r *kmsg.ShareFetchResponse) (n int) {
 	for i := range r.Topics {
 		for j := range r.Topics[i].Partitions {
 			n += len(r.Topics[i].Partitions[j].Records)
@@ -71,111 +72,114 @@ func bytesShared(r *kmsg.ShareFetchResponse) (n int) {
 	return n
 }
 
-// throttle tells a client that has used more than it may for how long to be silent, and has its
-// connection take nothing for as long (KIP-219).
-func (c *Call) throttle(r kmsg.Response) {
-	keeper, now, u := c.Cluster.Quotas(), c.Cluster.Runtime().Now(), c.usage
-	wait := max(u.silent.Sub(now), keeper.Charge(c.quotas(), now, u.client, quota.Worked, 0))
+// applyThrottle charges the fetched bytes in r. If the client exceeds a quota, it sets the throttle
+// time in r and pauses reading from the connection for that time (KIP-219).
+func (c *Call) applyThrottle(r kmsg.Response) {
+	tracker, now, u := c.Cluster.Quotas(), c.Cluster.Runtime().Now(), c.usage
+	wait := max(u.throttledUntil.Sub(now), tracker.Charge(c.currentQuotas(), now, u.client, quota.Worked, 0))
 	switch r := r.(type) {
 	case *protocol.Fetched:
-		wait = max(wait, keeper.Charge(c.quotas(), now, u.client, quota.Fetched, float64(r.RecordBytes())))
+		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.Fetched, float64(r.RecordBytes())))
 	case *kmsg.ShareFetchResponse:
-		wait = max(wait, keeper.Charge(c.quotas(), now, u.client, quota.Fetched, float64(bytesShared(r))))
+		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.Fetched, float64(shareFetchRecordBytes(r))))
 	case *kmsg.CreateTopicsResponse, *kmsg.CreatePartitionsResponse, *kmsg.DeleteTopicsResponse, *kmsg.MetadataResponse:
-		wait = max(wait, keeper.Charge(c.quotas(), now, u.client, quota.Mutated, 0))
+		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.Mutated, 0))
 	}
 	wait = wait.Round(time.Millisecond)
 	if wait == 0 {
 		return
 	}
-	if told, ok := r.(kmsg.SetThrottleResponse); ok {
-		told.SetThrottle(int32(wait.Milliseconds()))
+	if throttled, ok := r.(kmsg.SetThrottleResponse); ok {
+		throttled.SetThrottle(int32(wait.Milliseconds()))
 	}
 	c.pending.Throttle(0, wait)
 }
 
-// overdrawn reports whether the client has read so much more than it may that it gets no records.
-func (c *Call) overdrawn() bool {
+// isOverFetchQuota reports whether the client exceeds its fetch quota by so much that the response
+// must contain no records.
+func (c *Call) isOverFetchQuota() bool {
 	u := c.usage
-	return u != nil && c.Cluster.Quotas().Overdrawn(c.quotas(), c.Cluster.Runtime().Now(), u.client, quota.Fetched)
+	return u != nil && c.Cluster.Quotas().Overdrawn(c.currentQuotas(), c.Cluster.Runtime().Now(), u.client, quota.Fetched)
 }
 
-// mostFetched is how many bytes of records an answer may have, of so many that the client wants.
-func (c *Call) mostFetched(want int32) int {
-	most := min(int(want), c.Cluster.Image().Broker().FetchMaxBytes)
+// maxFetchBytes returns the maximum record bytes in a response: the requested size, capped by
+// fetch.max.bytes and the client's quota.
+func (c *Call) maxFetchBytes(want int32) int {
+	limit := min(int(want), c.Cluster.Image().Broker().FetchMaxBytes)
 	if u := c.usage; u != nil {
-		return quota.AtOnce(c.quotas(), u.client, quota.Fetched, most)
+		return quota.AtOnce(c.currentQuotas(), u.client, quota.Fetched, limit)
 	}
-	return most
+	return limit
 }
 
-// mutate takes partitions that are to be created or deleted from what the client may change
-// (KIP-599). Requests from a version on are refused if it has changed too much; clients that send
-// older ones are only made to wait.
-func (c *Call) mutate(partitions int, strictSince int16) error {
+// chargeMutationQuota charges created or deleted partitions to the client's mutation quota
+// (KIP-599). If the quota is exceeded, requests of minStrictVersion or later fail with
+// THROTTLING_QUOTA_EXCEEDED. Older versions are only throttled.
+func (c *Call) chargeMutationQuota(partitions int, minStrictVersion int16) error {
 	u := c.usage
 	if u == nil {
 		return nil
 	}
-	keeper, now := c.Cluster.Quotas(), c.Cluster.Runtime().Now()
-	if c.Body.GetVersion() < strictSince {
-		keeper.Charge(c.quotas(), now, u.client, quota.Mutated, float64(partitions))
+	tracker, now := c.Cluster.Quotas(), c.Cluster.Runtime().Now()
+	if c.Body.GetVersion() < minStrictVersion {
+		tracker.Charge(c.currentQuotas(), now, u.client, quota.Mutated, float64(partitions))
 		return nil
 	}
-	if wait := keeper.Take(c.quotas(), now, u.client, quota.Mutated, float64(partitions)); wait > 0 {
+	if wait := tracker.Take(c.currentQuotas(), now, u.client, quota.Mutated, float64(partitions)); wait > 0 {
 		return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "The throttling quota has been exceeded: try again in %v.", wait.Round(time.Millisecond))
 	}
 	return nil
 }
 
-// portion is what a request brings for one partition.
-type portion struct {
-	to      *replica.Ref
+// partitionAppend is the part of a Produce request for one partition.
+type partitionAppend struct {
+	replica *replica.Ref
 	records *replica.AppendRequest
 }
 
-// give has a replica append records: at once, or in its turn if the client has used more than it
-// may.
-func (p *producing) give(one portion) {
-	if u := p.call.usage; u == nil || u.silent.IsZero() {
-		one.to.Append(one.records)
+// appendOrDefer sends records to their replica. If the client is throttled, it queues them for
+// scheduleDeferredAppends instead.
+func (p *producing) appendOrDefer(part partitionAppend) {
+	if u := p.call.usage; u == nil || u.throttledUntil.IsZero() {
+		part.replica.Append(part.records)
 		return
 	}
-	p.portions = append(p.portions, one)
+	p.portions = append(p.portions, part)
 }
 
-// spread gives the replicas what they have not got yet, one after the other. No other request of
-// the connection is read before that is over, so the order stays.
-func (p *producing) spread(patience time.Duration) {
+// scheduleDeferredAppends spreads the queued appends over the throttle time. The connection reads
+// no further request until all are sent, which preserves record order.
+func (p *producing) scheduleDeferredAppends(timeout time.Duration) {
 	if len(p.portions) == 0 {
 		return
 	}
 	sizes := make([]int, len(p.portions))
-	for i, one := range p.portions {
-		sizes[i] = len(one.records.Batches)
+	for i, part := range p.portions {
+		sizes[i] = len(part.records.Batches)
 	}
-	inTurn(p.call.Cluster, quota.Spread(p.call.usage.silent.Sub(p.call.Cluster.Runtime().Now()), patience, sizes), func(i int) {
-		p.portions[i].to.Append(p.portions[i].records)
+	runAtDelays(p.call.Cluster, quota.Spread(p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now()), timeout, sizes), func(i int) {
+		p.portions[i].replica.Append(p.portions[i].records)
 	})
 }
 
-// inTurn calls do for each of some moments, which are counted from now, never two at a time.
-func inTurn(c LocalNode, moments []time.Duration, do func(i int)) {
-	runtime, books, began := c.Runtime(), c.Ledger(), c.Runtime().Now()
-	var from func(i int)
-	from = func(i int) {
-		for ; i < len(moments); i++ {
-			if left := moments[i] - runtime.Now().Sub(began); left > 0 {
-				books.Acquire(inflight.Waits, 1)
+// runAtDelays calls do(i) once delays[i] has elapsed from now. The calls are sequential and in
+// index order.
+func runAtDelays(c LocalNode, delays []time.Duration, do func(i int)) {
+	runtime, counters, start := c.Runtime(), c.InFlight(), c.Runtime().Now()
+	var runFrom func(i int)
+	runFrom = func(i int) {
+		for ; i < len(delays); i++ {
+			if left := delays[i] - runtime.Now().Sub(start); left > 0 {
+				counters.Acquire(inflight.Waits, 1)
 				runtime.After(left, func() {
-					books.Release(inflight.Waits, 1)
+					counters.Release(inflight.Waits, 1)
 					do(i)
-					from(i + 1)
+					runFrom(i + 1)
 				})
 				return
 			}
 			do(i)
 		}
 	}
-	from(0)
+	runFrom(0)
 }

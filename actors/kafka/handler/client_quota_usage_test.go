@@ -32,12 +32,12 @@ func (s *stepping) After(d time.Duration, f func()) actors.Timer {
 // Each in its order and not before its moment; a timer that is late holds up none but the next.
 func TestPartsGoInTurn(t *testing.T) {
 	c := &stepping{operated: &operated{}, now: time.Unix(1000, 0)}
-	began, went := c.now, []time.Duration(nil)
-	inTurn(c, []time.Duration{0, time.Second, time.Second + lateness/2, 2 * time.Second}, func(i int) {
+	start, went := c.now, []time.Duration(nil)
+	runAtDelays(c, []time.Duration{0, time.Second, time.Second + lateness/2, 2 * time.Second}, func(i int) {
 		if i != len(went) {
 			t.Errorf("part %d goes after %d others", i, len(went))
 		}
-		went = append(went, c.now.Sub(began))
+		went = append(went, c.now.Sub(start))
 	})
 	for ; len(c.due) > 0; c.due = c.due[1:] {
 		if waits := c.ledger.Read()[inflight.Waits.String()]; waits != 1 {

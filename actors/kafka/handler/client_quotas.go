@@ -13,10 +13,11 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// quotaTimeoutMS bounds how long a change of quotas waits for the metadata.
+// quotaTimeoutMS is the timeout for committing a quota change, in milliseconds.
 const quotaTimeoutMS = 30_000
 
-// describeClientQuotas tells the quotas of the entities that a filter matches (KIP-546).
+// describeClientQuotas handles DescribeClientQuotas (KIP-546). It returns the quotas of the
+// entities that match the filter.
 func describeClientQuotas(c *Call) {
 	request := c.Body.(*kmsg.DescribeClientQuotasRequest)
 	r := request.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
@@ -52,7 +53,7 @@ func describeClientQuotas(c *Call) {
 	c.Answer(r)
 }
 
-// checkQuotaFilter tells why Kafka would not take a filter; nil if it would.
+// checkQuotaFilter validates a DescribeClientQuotas filter using Kafka's rules.
 func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *protocol.Error {
 	seen := make(map[string]bool)
 	for _, f := range components {
@@ -66,7 +67,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *p
 		case f.MatchType < kmsg.QuotasMatchTypeExact || f.MatchType > kmsg.QuotasMatchTypeAny:
 			return protocol.Errorf(kerr.InvalidRequest, "Unknown match type %d", f.MatchType)
 		case (f.MatchType == kmsg.QuotasMatchTypeExact) != (f.Match != nil):
-			return protocol.Errorf(kerr.InvalidRequest, "An exact match needs a name, and no other match has one.")
+			return protocol.Errorf(kerr.InvalidRequest, "A match name is required for an exact match and is not allowed for other match types.")
 		}
 		seen[f.EntityType] = true
 	}
@@ -76,8 +77,8 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *p
 	return nil
 }
 
-// quotaMatches reports whether an entity has every part that is asked for, and no other if the
-// request is strict.
+// quotaMatches reports whether an entity matches every filter component. For a strict request, the
+// entity must have no additional parts.
 func quotaMatches(request *kmsg.DescribeClientQuotasRequest, parts []quota.Part) bool {
 	if request.Strict && len(parts) != len(request.Components) {
 		return false
@@ -95,14 +96,14 @@ func quotaMatches(request *kmsg.DescribeClientQuotasRequest, parts []quota.Part)
 	return true
 }
 
-// alterClientQuotas changes those that are right, all or none, and tells of each other one why it
-// is not (KIP-546).
+// alterClientQuotas handles AlterClientQuotas (KIP-546). It commits the valid entries atomically
+// and returns an error for each invalid entry.
 func alterClientQuotas(c *Call) {
 	request := c.Body.(*kmsg.AlterClientQuotasRequest)
 	r := request.ResponseKind().(*kmsg.AlterClientQuotasResponse)
-	why := c.ClusterWide(authz.AlterConfigs)
-	if why == nil {
-		why = c.Cluster.Image().RequireExtended("Client quotas")
+	requestErr := c.ClusterWide(authz.AlterConfigs)
+	if requestErr == nil {
+		requestErr = c.Cluster.Image().RequireExtended("Client quotas")
 	}
 	var changes []metadata.QuotaChange
 	seen := make(map[metadata.QuotaEntity]bool)
@@ -111,12 +112,12 @@ func alterClientQuotas(c *Call) {
 		for _, p := range e.Entity {
 			out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
 		}
-		change, err := quotaChange(e)
+		change, err := parseQuotaChange(e)
 		if err == nil && seen[change.Entity] {
 			err = protocol.Errorf(kerr.InvalidRequest, "Ignoring duplicate entity")
 		}
-		if why != nil {
-			err = why
+		if requestErr != nil {
+			err = requestErr
 		}
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
@@ -133,29 +134,30 @@ func alterClientQuotas(c *Call) {
 		ctx, cancel := c.timeout(quotaTimeoutMS)
 		defer cancel()
 		err := submit(ctx, c.Cluster, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: changes}})
-		for at := range r.Entries {
-			if err != nil && r.Entries[at].ErrorCode == 0 {
-				r.Entries[at].ErrorCode, r.Entries[at].ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		for i := range r.Entries {
+			if err != nil && r.Entries[i].ErrorCode == 0 {
+				r.Entries[i].ErrorCode, r.Entries[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)
 			}
 		}
 		c.Answer(r)
 	})
 }
 
-// quotaChange reads what is to change of one entity.
-func quotaChange(e kmsg.AlterClientQuotasRequestEntry) (metadata.QuotaChange, *protocol.Error) {
+// parseQuotaChange validates a request entry and converts it to a metadata change.
+func parseQuotaChange(e kmsg.AlterClientQuotasRequestEntry) (metadata.QuotaChange, *protocol.Error) {
 	var parts []quota.Part
 	for _, p := range e.Entity {
 		parts = append(parts, quota.Part{Type: p.Type, Name: p.Name})
 	}
 	entity, err := quota.Entity(parts)
 	change := metadata.QuotaChange{Entity: entity, Set: make(map[string]*float64)}
-	sets := func(o kmsg.AlterClientQuotasRequestEntryOp) bool { return !o.Remove }
-	if err == nil && slices.ContainsFunc(e.Ops, sets) { // what older builds took can be removed
+	isSet := func(o kmsg.AlterClientQuotasRequestEntryOp) bool { return !o.Remove }
+	// Oversized entities accepted by older versions must remain removable.
+	if err == nil && slices.ContainsFunc(e.Ops, isSet) {
 		err = entity.CheckSize()
 	}
 	for _, o := range e.Ops {
-		if _, twice := change.Set[o.Key]; twice && err == nil {
+		if _, duplicate := change.Set[o.Key]; duplicate && err == nil {
 			err = protocol.Errorf(kerr.InvalidRequest, "Duplicate quota key %s", o.Key)
 		}
 		if change.Set[o.Key] = &o.Value; o.Remove {

@@ -86,8 +86,8 @@ func TestChangesOfTheMetadataAreThrottled(t *testing.T) {
 		call := &Call{Request: &server.Request{Body: body}, Cluster: c, pending: p}
 		call.From.Principal.Name = "u"
 		var err error
-		call.metered(c.Image().Quotas, func(*Call) {
-			err = call.mutate(15, 6)
+		call.handleWithQuotas(c.Image().Quotas, func(*Call) {
+			err = call.chargeMutationQuota(15, 6)
 			call.Answer(body.ResponseKind())
 		})
 		return p.Response().(*kmsg.CreateTopicsResponse), err
@@ -95,7 +95,7 @@ func TestChangesOfTheMetadataAreThrottled(t *testing.T) {
 	for at, version := range []int16{6, 6, 5, 5} {
 		got, err := create(version)
 		wait := time.Duration(got.ThrottleMillis) * time.Millisecond
-		if refused := protocol.Code(err) == kerr.ThrottlingQuotaExceeded.Code; refused != (at == 1) || wait < 4*time.Second {
+		if rejected := protocol.Code(err) == kerr.ThrottlingQuotaExceeded.Code; rejected != (at == 1) || wait < 4*time.Second {
 			t.Errorf("request %d: %v, to be silent for %v", at, err, wait)
 		}
 	}
@@ -138,18 +138,18 @@ func TestAWaitingFetchGoesByTheQuotaOfNow(t *testing.T) {
 	alter(1e9, false)
 	waiting := &Call{Request: &server.Request{Body: kmsg.NewPtrFetchRequest()}, Cluster: c, pending: server.NewPending()}
 	waiting.From.Principal.Name = "u"
-	waiting.metered(c.Image().Quotas, func(*Call) {})
+	waiting.handleWithQuotas(c.Image().Quotas, func(*Call) {})
 	alter(100, false)
 	c.keeper.Charge(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched, 1e6)
-	if overdrawn, most := waiting.overdrawn(), waiting.mostFetched(1<<20); !overdrawn || most != 1000 {
-		t.Errorf("overdrawn %v, may have %d bytes", overdrawn, most)
+	if overdrawn, limit := waiting.isOverFetchQuota(), waiting.maxFetchBytes(1<<20); !overdrawn || limit != 1000 {
+		t.Errorf("overdrawn %v, may have %d bytes", overdrawn, limit)
 	}
 	if !c.keeper.Overdrawn(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched) {
 		t.Error("the debt is forgiven")
 	}
 	alter(0, true)
-	if overdrawn, most := waiting.overdrawn(), waiting.mostFetched(1<<20); overdrawn || most != 1<<20 {
-		t.Errorf("without any quota: overdrawn %v, may have %d bytes", overdrawn, most)
+	if overdrawn, limit := waiting.isOverFetchQuota(), waiting.maxFetchBytes(1<<20); overdrawn || limit != 1<<20 {
+		t.Errorf("without any quota: overdrawn %v, may have %d bytes", overdrawn, limit)
 	}
 }
 
@@ -159,10 +159,10 @@ func TestAnAddressIsFoundAsItWasGiven(t *testing.T) {
 		c := newGuarding(t, metadata.LatestLevels())
 		set := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry("ip", &ip, "connection_creation_rate", 1)}}
 		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, set)
-		for asked, want := range map[string]int{ip: 1, "10.0.0.2": 0, "host": 0} {
-			r := &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "ip", Match: kmsg.StringPtr(asked)}}}
+		for requested, want := range map[string]int{ip: 1, "10.0.0.2": 0, "host": 0} {
+			r := &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "ip", Match: kmsg.StringPtr(requested)}}}
 			if got := answer[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, r); got.ErrorCode != 0 || len(got.Entries) != want {
-				t.Errorf("a quota of %s, asked for as %s: %+v", ip, asked, got)
+				t.Errorf("a quota of %s, asked for as %s: %+v", ip, requested, got)
 			}
 		}
 	}

@@ -40,8 +40,8 @@ type LocalNode interface {
 	Self() metadata.NodeID
 	// Runtime returns the clock and scheduler. Handlers must use it for all goroutines and waits.
 	Runtime() actors.Runtime
-	// Ledger returns the counters of in-flight operations.
-	Ledger() *inflight.Counters
+	// InFlight returns the counters of in-flight operations.
+	InFlight() *inflight.Counters
 	// SessionBytes returns the memory limit for fetch sessions. In-flight fetches may use four times
 	// this amount.
 	SessionBytes() int64
@@ -49,8 +49,8 @@ type LocalNode interface {
 
 // ClientServices provides authorization, quotas and telemetry for client connections.
 type ClientServices interface {
-	// Access returns the authorizer for the latest metadata.
-	Access() authz.Authorizer
+	// Authorizer returns the authorizer for the latest metadata.
+	Authorizer() authz.Authorizer
 	// Audit returns the log of authorization decisions, or nil if audit logging is disabled.
 	Audit() *audit.Log
 	// Quotas returns the tracker of client quota usage on this node.
@@ -69,9 +69,9 @@ type MetadataStore interface {
 	Submit(ctx context.Context, c metadata.Command) (metadata.Result, error)
 	// MetaLeader returns the __meta leader (Kafka's controller), or -1 if it is unknown.
 	MetaLeader() metadata.NodeID
-	// LeadsMeta reports whether this node is the __meta leader and has applied all entries committed
+	// IsMetaLeader reports whether this node is the __meta leader and has applied all entries committed
 	// in earlier terms.
-	LeadsMeta() bool
+	IsMetaLeader() bool
 }
 
 // Topology is this node's view of node liveness and partition leadership. It may be stale.
@@ -87,14 +87,14 @@ type Topology interface {
 
 // LeaderClient sends requests to Raft group leaders, whether local or remote.
 type LeaderClient interface {
-	// Transfer transfers leadership to the replica on the given node. It blocks until the transfer
+	// TransferLeadership transfers leadership to the replica on the given node. It blocks until the transfer
 	// completes, ctx is done or an internal timeout expires.
-	Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error
+	TransferLeadership(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error
 	// QuorumStatus returns the replication status of a Raft group.
 	QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clusterinfo.QuorumStatus, error)
-	// Ends returns the high watermark of each partition. Partitions whose leader does not respond
+	// HighWatermarks returns the high watermark of each partition. Partitions whose leader does not respond
 	// before ctx is done are omitted.
-	Ends(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64
+	HighWatermarks(ctx context.Context, raftGroups []storage.RaftGroupID) map[storage.RaftGroupID]int64
 }
 
 // LocalStorage provides access to this node's replicas and data directory.
@@ -110,13 +110,13 @@ type ReplicaPlacer interface {
 	// Place sends r to the supervisor, which selects nodes for the new replicas and commits the resulting command.
 	// Results and errors are the same as for Submit.
 	Place(ctx context.Context, r supervisor.Request) (metadata.Result, error)
-	// AwaitFormed blocks until the initial members have registered or their grace period has expired,
+	// AwaitBootstrap blocks until the initial members have registered or their grace period has expired,
 	// so that new topics get the full replication factor. It returns REQUEST_TIMED_OUT if ctx is done
 	// first.
-	AwaitFormed(ctx context.Context) error
-	// MostReplicas returns the maximum average number of replicas per node, which is derived from the
+	AwaitBootstrap(ctx context.Context) error
+	// MaxReplicasPerNode returns the maximum average number of replicas per node, which is derived from the
 	// memory limit. Partition creation fails above it.
-	MostReplicas() int
+	MaxReplicasPerNode() int
 }
 
 // TxnParticipant performs transaction operations for the partitions that this node leads. Its
@@ -133,8 +133,8 @@ type TxnParticipant interface {
 type BrokerConfig interface {
 	// Setting returns the effective value of a broker setting. Dynamic values override static values.
 	Setting(name string) configdef.Value
-	// Static returns the value configured at startup, or false if the setting was not specified.
-	Static(name string) (string, bool)
+	// StaticSetting returns the value configured at startup, or false if the setting was not specified.
+	StaticSetting(name string) (string, bool)
 	// TopicSetting returns the topic's override for a setting, or the broker default if it is not
 	// set.
 	TopicSetting(t *metadata.Topic, name string) configdef.Value

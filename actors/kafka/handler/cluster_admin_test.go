@@ -41,7 +41,7 @@ type operated struct {
 
 func (o *operated) Audit() *audit.Log { return o.audit }
 
-func (o *operated) Access() authz.Authorizer {
+func (o *operated) Authorizer() authz.Authorizer {
 	if o.rights == nil {
 		return authz.Open{}
 	}
@@ -66,9 +66,9 @@ type unwanted struct{}
 
 func (unwanted) Take(*clientmetrics.Client, []byte) error { return nil }
 
-func (o *operated) Ledger() *inflight.Counters { return &o.ledger }
+func (o *operated) InFlight() *inflight.Counters { return &o.ledger }
 
-func (o *operated) MostReplicas() int { return 1000 }
+func (o *operated) MaxReplicasPerNode() int { return 1000 }
 
 func (o *operated) Runtime() actors.Runtime { return actors.Goroutines{} }
 
@@ -92,7 +92,7 @@ func (o *operated) placeAndSubmit(ctx context.Context, c Cluster, r supervisor.R
 	return c.Submit(ctx, *command)
 }
 
-func (o *operated) AwaitFormed(ctx context.Context) error {
+func (o *operated) AwaitBootstrap(ctx context.Context) error {
 	if len(o.Image().UnregisteredInitialNodes()) == 0 {
 		return nil
 	}
@@ -111,7 +111,7 @@ func (o *operated) AwaitLeaderships(_ context.Context, ok func() bool) error {
 	return nil
 }
 
-func (o *operated) Transfer(_ context.Context, _ storage.RaftGroupID, to metadata.NodeID) error {
+func (o *operated) TransferLeadership(_ context.Context, _ storage.RaftGroupID, to metadata.NodeID) error {
 	o.asked = append(o.asked, to)
 	return nil
 }
@@ -167,17 +167,17 @@ func TestReassign(t *testing.T) {
 	move := func(resize bool, nodes ...int32) error {
 		p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 		p.Replicas = nodes
-		return reassign(context.Background(), o, "t", p, resize)
+		return submitReassignment(context.Background(), o, "t", p, resize)
 	}
 	replicas := func() string { return fmt.Sprint(o.Image().Partition("t", 0).Reassignment()) }
 	says(t, "calling off nothing", move(true), kerr.NoReassignmentInProgress, "not being reassigned")
-	says(t, "to no node", reassign(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Replicas: []int32{}}, true), kerr.InvalidReplicaAssignment, "needs one")
+	says(t, "to no node", submitReassignment(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Replicas: []int32{}}, true), kerr.InvalidReplicaAssignment, "needs one")
 	says(t, "to a node that is not there", move(true, 1, 2, 9), kerr.InvalidReplicaAssignment, "node 9 is not in the cluster")
 	says(t, "twice to one", move(true, 1, 2, 2), kerr.InvalidReplicaAssignment, "listed twice")
 	says(t, "below 0", move(true, 1, 2, -3), kerr.InvalidReplicaAssignment, "below 0")
 	says(t, "resizing where that is forbidden", move(false, 1, 2), kerr.InvalidReplicationFactor, "forbids")
-	says(t, "an unknown topic", reassign(context.Background(), o, "nope", kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, true), kerr.UnknownTopicOrPartition, "")
-	says(t, "an unknown partition", reassign(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: 7}, true), kerr.UnknownTopicOrPartition, "")
+	says(t, "an unknown topic", submitReassignment(context.Background(), o, "nope", kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, true), kerr.UnknownTopicOrPartition, "")
+	says(t, "an unknown partition", submitReassignment(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: 7}, true), kerr.UnknownTopicOrPartition, "")
 	if got := replicas(); got != "{[1 2 3] [] []}" {
 		t.Fatalf("what was refused changed something: %s", got)
 	}
@@ -267,9 +267,9 @@ func TestReassignLeavesReaders(t *testing.T) {
 		o.read(t)
 		want := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 		want.Replicas = test.nodes
-		says(t, fmt.Sprint(test.nodes), reassign(context.Background(), o, "t", want, false), nil, "")
+		says(t, fmt.Sprint(test.nodes), submitReassignment(context.Background(), o, "t", want, false), nil, "")
 		p := o.Image().Partition("t", 0)
-		if got := fmt.Sprintf("%v readers %v", p.Reassignment(), readersOf(p, p.Reassignment().Replicas)); got != test.want {
+		if got := fmt.Sprintf("%v readers %v", p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas)); got != test.want {
 			t.Errorf("%v: %s, want %s", test.nodes, got, test.want)
 		}
 	}
@@ -290,16 +290,16 @@ func TestReassignCountsReplacedVoters(t *testing.T) {
 	}
 	want := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	want.Replicas = []int32{2, 1, 4}
-	says(t, "two voters and the reader", reassign(context.Background(), o, "t", want, true), nil, "")
+	says(t, "two voters and the reader", submitReassignment(context.Background(), o, "t", want, true), nil, "")
 	if p := o.Image().Partition("t", 0); p.ReplicationFactor() != 3 {
-		t.Errorf("%d voters, want 3: %v readers %v", p.ReplicationFactor(), p.Reassignment(), readersOf(p, p.Reassignment().Replicas))
+		t.Errorf("%d voters, want 3: %v readers %v", p.ReplicationFactor(), p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas))
 	}
 }
 
 func TestElectLeaders(t *testing.T) {
 	o := operate(t, 3)
 	raftGroup := o.Image().Partition("t", 0).RaftGroup
-	elect := func(kind int8) error { return elect(context.Background(), o, "t", 0, kind) }
+	elect := func(kind int8) error { return electLeader(context.Background(), o, "t", 0, kind) }
 	says(t, "the preferred one", elect(0), nil, "")
 	if !slices.Equal(o.asked, []metadata.NodeID{1}) {
 		t.Errorf("the leadership was handed to %v, want node 1", o.asked)

@@ -8,8 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// describeCluster tells the cluster's id and nodes (KIP-700). In version 1 a client may ask for
-// controllers instead of brokers, which it is only told of by controllers.
+// describeCluster handles DescribeCluster (KIP-700). It returns the cluster ID and the brokers. As
+// on a Kafka broker, a request for controller endpoints (version 1 and later) fails with
+// MISMATCHED_ENDPOINT_TYPE.
 func describeCluster(c *Call) {
 	request := c.Body.(*kmsg.DescribeClusterRequest)
 	r := request.ResponseKind().(*kmsg.DescribeClusterResponse)
@@ -21,15 +22,15 @@ func describeCluster(c *Call) {
 		return
 	}
 	image := c.Cluster.Image()
-	r.ClusterID, r.ControllerID = image.ClusterID, int32(controller(c.Cluster))
+	r.ClusterID, r.ControllerID = image.ClusterID, int32(controllerID(c.Cluster))
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		at, ok := endpoint(image.Nodes[id], c.Listener)
+		addr, ok := endpoint(image.Nodes[id], c.Listener)
 		alive := c.Cluster.Alive(id)
 		if !ok || !alive && !request.IncludeFencedBrokers {
 			continue
 		}
 		b := kmsg.NewDescribeClusterResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = int32(id), at.Host, at.Port, rack(image.Nodes[id]), !alive
+		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id]), !alive
 		r.Brokers = append(r.Brokers, b)
 	}
 	c.Answer(r)

@@ -16,16 +16,17 @@ import (
 
 // Version notes
 //
-//	1  when a replica was heard of and had everything last (KIP-836)
-//	2  directory ids, listeners (KIP-853)
+//	1  last fetch and last caught-up timestamps (KIP-836)
+//	2  directory IDs, listeners (KIP-853)
 
-// quorumTopic is what Kafka calls the log of the metadata.
+// quorumTopic is Kafka's topic name for the metadata log.
 const quorumTopic = "__cluster_metadata"
 
-// quorumTimeoutMS bounds the question to the leader of __meta.
+// quorumTimeoutMS is the timeout for the status RPC to the metadata leader, in milliseconds.
 const quorumTimeoutMS = 5_000
 
-// describeQuorum tells who votes in __meta and how far everybody is, as its leader knows it.
+// describeQuorum handles DescribeQuorum. It returns the voters and observers of the metadata Raft
+// group and their replication progress, as reported by the leader.
 func describeQuorum(c *Call) {
 	request := c.Body.(*kmsg.DescribeQuorumRequest)
 	c.Go(func() {
@@ -39,7 +40,7 @@ func describeQuorum(c *Call) {
 			topic := kmsg.NewDescribeQuorumResponseTopic()
 			topic.Topic = t.Topic
 			for _, p := range distinct(t.Partitions, func(p kmsg.DescribeQuorumRequestTopicPartition) int32 { return p.Partition }) {
-				topic.Partitions = append(topic.Partitions, c.describeQuorum(t.Topic, p.Partition))
+				topic.Partitions = append(topic.Partitions, c.describeQuorumPartition(t.Topic, p.Partition))
 			}
 			r.Topics = append(r.Topics, topic)
 		}
@@ -59,21 +60,21 @@ func describeQuorum(c *Call) {
 	})
 }
 
-func (c *Call) describeQuorum(topic string, partition int32) kmsg.DescribeQuorumResponseTopicPartition {
+func (c *Call) describeQuorumPartition(topic string, partition int32) kmsg.DescribeQuorumResponseTopicPartition {
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()
 	out.Partition, out.LeaderID, out.LeaderEpoch = partition, -1, -1
-	refuse := func(err error) kmsg.DescribeQuorumResponseTopicPartition {
+	reject := func(err error) kmsg.DescribeQuorumResponseTopicPartition {
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		return out
 	}
 	if topic != quorumTopic || partition != 0 {
-		return refuse(protocol.Errorf(kerr.UnknownTopicOrPartition, "only %s-0 has a quorum that is described", quorumTopic))
+		return reject(protocol.Errorf(kerr.UnknownTopicOrPartition, "DescribeQuorum supports only partition %s-0", quorumTopic))
 	}
 	ctx, cancel := c.timeout(quorumTimeoutMS)
 	defer cancel()
 	s, err := c.Cluster.QuorumStatus(ctx, metadata.MetaRaftGroup)
 	if err != nil {
-		return refuse(err)
+		return reject(err)
 	}
 	out.LeaderID, out.LeaderEpoch, out.HighWatermark = int32(s.Leader), s.Epoch, int64(s.Commit)+1
 	now := c.Cluster.Runtime().Now().UnixMilli()

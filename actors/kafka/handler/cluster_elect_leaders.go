@@ -17,41 +17,41 @@ import (
 
 // Version notes
 //
-//	1  the kind of election (KIP-460)
+//	1  election type (KIP-460)
 
-// uncleanElection is the kind of election that gives the leadership to a replica which may lack
-// records.
+// uncleanElection is the election type that allows a replica with missing records to become leader.
 const uncleanElection = 1
 
-// electLeaders has the preferred replicas lead, of the partitions asked for or of all. An unclean
-// election is never held: Raft elects by a majority or not at all, and a lost majority is a case
-// for `troupe cluster recover`, which says what it costs first.
+// electLeaders handles ElectLeaders. It transfers leadership to the preferred replica of each
+// requested partition, or of all partitions if Topics is nil. Unclean elections are never
+// performed, because Raft requires a majority. After losing a majority, operators use `troupe
+// cluster recover`, which first reports the potential data loss.
 func electLeaders(c *Call) {
 	request := c.Body.(*kmsg.ElectLeadersRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.ElectLeadersResponse)
 		if err := c.ClusterWide(authz.Alter); err != nil {
-			c.Answer(notElected(r, request.Topics, err))
+			c.Answer(rejectElectLeaders(r, request.Topics, err))
 			return
 		}
 		ctx, cancel := c.timeout(request.TimeoutMillis)
 		defer cancel()
-		asked := allPartitions(c.Cluster.Image())
+		requested := allPartitions(c.Cluster.Image())
 		if request.Topics != nil {
-			asked = asked[:0]
-			asked = append(asked, namedOnce(request.Topics)...)
+			requested = requested[:0]
+			requested = append(requested, mergeElectionPartitions(request.Topics)...)
 		}
-		var each []func()
-		outcomes := make([][]error, len(asked))
-		for i, t := range asked {
+		var tasks []func()
+		outcomes := make([][]error, len(requested))
+		for i, t := range requested {
 			outcomes[i] = make([]error, len(t.partitions))
 			for k, n := range t.partitions {
-				each = append(each, func() { outcomes[i][k] = elect(ctx, c.Cluster, t.topic, n, request.ElectionType) })
+				tasks = append(tasks, func() { outcomes[i][k] = electLeader(ctx, c.Cluster, t.topic, n, request.ElectionType) })
 			}
 		}
-		inParts(c.Cluster.Runtime(), len(each), func(i int) { each[i]() })
-		for i, t := range asked {
-			if out := elected(t, outcomes[i], request.Topics == nil); request.Topics == nil || len(out.Partitions) > 0 {
+		inParts(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
+		for i, t := range requested {
+			if out := electionTopicResult(t, outcomes[i], request.Topics == nil); request.Topics == nil || len(out.Partitions) > 0 {
 				r.Topics = append(r.Topics, out)
 			}
 		}
@@ -59,28 +59,27 @@ func electLeaders(c *Call) {
 	})
 }
 
-// notElected refuses a request as a whole.
-func notElected(r *kmsg.ElectLeadersResponse, topics []kmsg.ElectLeadersRequestTopic, err *protocol.Error) *kmsg.ElectLeadersResponse {
+// rejectElectLeaders sets err on the response and on every requested partition.
+func rejectElectLeaders(r *kmsg.ElectLeadersResponse, topics []kmsg.ElectLeadersRequestTopic, err *protocol.Error) *kmsg.ElectLeadersResponse {
 	r.ErrorCode = err.Kafka.Code
-	for _, t := range namedOnce(topics) {
+	for _, t := range mergeElectionPartitions(topics) {
 		outcomes := make([]error, len(t.partitions))
 		for i := range outcomes {
 			outcomes[i] = err
 		}
-		r.Topics = append(r.Topics, elected(t, outcomes, false))
+		r.Topics = append(r.Topics, electionTopicResult(t, outcomes, false))
 	}
 	return r
 }
 
-// namedOnce are the partitions that a request names, each once, whether their topic is named once
-// or several times.
-func namedOnce(topics []kmsg.ElectLeadersRequestTopic) (all []namedPartitions) {
-	at := make(map[string]int)
+// mergeElectionPartitions merges repeated topics and removes duplicate partitions.
+func mergeElectionPartitions(topics []kmsg.ElectLeadersRequestTopic) (all []topicPartitions) {
+	indexByTopic := make(map[string]int)
 	for _, t := range topics {
-		i, known := at[t.Topic]
+		i, known := indexByTopic[t.Topic]
 		if !known {
 			i = len(all)
-			at[t.Topic], all = i, append(all, namedPartitions{topic: t.Topic})
+			indexByTopic[t.Topic], all = i, append(all, topicPartitions{topic: t.Topic})
 		}
 		all[i].partitions = append(all[i].partitions, t.Partitions...)
 	}
@@ -90,9 +89,9 @@ func namedOnce(topics []kmsg.ElectLeadersRequestTopic) (all []namedPartitions) {
 	return all
 }
 
-// elected makes the answer for a topic. Who asks for all partitions is told of those where
-// something was to be done.
-func elected(t namedPartitions, outcomes []error, all bool) kmsg.ElectLeadersResponseTopic {
+// electionTopicResult builds the response for one topic. If all partitions were requested, it omits
+// partitions that needed no election.
+func electionTopicResult(t topicPartitions, outcomes []error, all bool) kmsg.ElectLeadersResponseTopic {
 	topic := kmsg.NewElectLeadersResponseTopic()
 	topic.Topic = t.topic
 	for k, n := range t.partitions {
@@ -107,45 +106,49 @@ func elected(t namedPartitions, outcomes []error, all bool) kmsg.ElectLeadersRes
 	return topic
 }
 
-func elect(ctx context.Context, c Cluster, topic string, n int32, kind int8) error {
-	t, gone := topicNamed(c.Image(), topic)
-	if gone != nil {
+// electLeader transfers leadership of partition n to its preferred replica, which must be live,
+// active and in the ISR. An unclean election always returns an error.
+func electLeader(ctx context.Context, c Cluster, topic string, n int32, electionType int8) error {
+	t, topicErr := topicNamed(c.Image(), topic)
+	if topicErr != nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", topic)
 	}
 	p, unknown := partitionOf(t, n)
 	if unknown != nil {
 		return unknown
 	}
-	l := knownLeader(ctx, c, p.RaftGroup)
-	if kind == uncleanElection {
+	l := awaitKnownLeader(ctx, c, p.RaftGroup)
+	if electionType == uncleanElection {
 		if l.Known {
-			return protocol.Errorf(kerr.ElectionNotNeeded, "%s-%d has a leader, node %d", topic, n, l.Node)
+			return protocol.Errorf(kerr.ElectionNotNeeded, "%s-%d already has a leader, node %d", topic, n, l.Node)
 		}
-		return protocol.Errorf(kerr.EligibleLeadersNotAvailable, "%s-%d has no leader because no majority of its replicas is up, and none is made of a minority by this "+
-			"request: bring nodes back, or see `troupe cluster recover` if they are lost for good", topic, n)
+		return protocol.Errorf(kerr.EligibleLeadersNotAvailable, "%s-%d has no leader because a majority of its replicas is unavailable, and unclean "+
+			"election is not supported: restart the nodes, or use `troupe cluster recover` if "+
+			"they are permanently lost", topic, n)
 	}
 	preferred := p.Replicas[0].Node
 	switch {
 	case l.Known && l.Node == preferred:
-		return protocol.Errorf(kerr.ElectionNotNeeded, "the preferred replica of %s-%d leads already", topic, n)
+		return protocol.Errorf(kerr.ElectionNotNeeded, "the preferred replica of %s-%d is already the leader", topic, n)
 	case !l.Known || !c.Alive(preferred):
-		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, which is to lead %s-%d, is down or the partition has no leader", preferred, topic, n)
+		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, the preferred leader of %s-%d, is down or the partition has no leader", preferred, topic, n)
 	case c.Image().Nodes[preferred].State != metadata.Active:
-		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, which is to lead %s-%d, is in state %s", preferred, topic, n, c.Image().Nodes[preferred].State)
+		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, the preferred leader of %s-%d, is in state %s", preferred, topic, n, c.Image().Nodes[preferred].State)
 	case !slices.Contains(l.InSync, preferred):
-		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, which is to lead %s-%d, is not in sync", preferred, topic, n)
+		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, the preferred leader of %s-%d, is not in sync", preferred, topic, n)
 	}
-	return c.Transfer(ctx, p.RaftGroup, preferred)
+	return c.TransferLeadership(ctx, p.RaftGroup, preferred)
 }
 
-// leaderWithin is how long an election that may be under way by itself is waited for.
-const leaderWithin = 3 * time.Second
+// leaderWaitTimeout is the maximum time to wait for a Raft election in progress.
+const leaderWaitTimeout = 3 * time.Second
 
-// knownLeader tells who leads a shard, waiting a moment for it if nobody is known to.
-func knownLeader(ctx context.Context, c Cluster, s storage.RaftGroupID) clusterinfo.LeaderAndISR {
-	ctx, cancel := c.Runtime().Timeout(ctx, leaderWithin)
+// awaitKnownLeader returns the leader and ISR of a Raft group. If the leader is unknown, it waits
+// up to leaderWaitTimeout.
+func awaitKnownLeader(ctx context.Context, c Cluster, s storage.RaftGroupID) clusterinfo.LeaderAndISR {
+	ctx, cancel := c.Runtime().Timeout(ctx, leaderWaitTimeout)
 	defer cancel()
-	// else the answer says that there is none
+	// After a timeout, the result reports that the leader is unknown.
 	_ = c.AwaitLeaderships(ctx, func() bool { return c.Leadership(s).Known })
 	return c.Leadership(s)
 }

@@ -13,76 +13,80 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// addFeatures tells which features this node supports and at what level the cluster works
+// addFeatures adds this node's supported features and the cluster's finalized feature levels to r
 // (KIP-584).
 func addFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
 	for _, name := range slices.Sorted(maps.Keys(metadata.Features)) {
-		r.SupportedFeatures = append(r.SupportedFeatures, supported(name, metadata.Features[name]))
+		r.SupportedFeatures = append(r.SupportedFeatures, supportedFeature(name, metadata.Features[name]))
 	}
-	addKafkasFeatures(r, image)
+	addKafkaFeatures(r, image)
 	for _, name := range image.FeaturesInUse() {
-		r.FinalizedFeatures = append(r.FinalizedFeatures, finalized(name, image.Feature(name)))
+		r.FinalizedFeatures = append(r.FinalizedFeatures, finalizedFeature(name, image.Feature(name)))
 	}
 	r.FinalizedFeaturesEpoch = int64(image.LevelsAt)
 }
 
-// kafkaFeature is a feature of Kafka that its clients and tools look for: the levels of it that
-// this build has. The cluster is at the largest, from metadata.Extended on if the feature needs
-// that, before it at 0; it cannot be set to another level.
+// kafkaFeature is the supported level range of a feature that Kafka clients and tools check. Its
+// finalized level cannot be set. The level is max, or 0 if the feature requires metadata.Extended
+// and the cluster is below that level.
 type kafkaFeature struct {
-	min, max int16
-	extended bool
+	min, max         int16
+	requiresExtended bool
 }
 
 func (f kafkaFeature) level(image *metadata.Image) int16 {
-	if f.extended && !image.AtLevelExtended() {
+	if f.requiresExtended && !image.AtLevelExtended() {
 		return 0
 	}
 	return f.max
 }
 
-// kafkaFeatures are by name: metadata.version says what a broker can do at large (33 is 4.4-IV2),
-// transaction.version that the epoch of a producer may rise with each transaction, by the version
-// of its requests, group.version, share.version and streams.version that there are groups of these
-// kinds, and share.version 2 that they have dead letters.
+// kafkaFeatures lists the advertised Kafka features:
+//   - metadata.version indicates general broker capabilities (33 is 4.4-IV2).
+//   - transaction.version allows a producer epoch bump per transaction, depending on the request
+//     version.
+//   - group.version, share.version and streams.version enable the corresponding group types.
+//   - share.version 2 adds dead-letter topics.
 var kafkaFeatures = map[string]kafkaFeature{
-	"metadata.version": {min: 33, max: 33}, "group.version": {max: 1, extended: true}, "transaction.version": {max: 2, extended: true},
-	"share.version": {max: 2, extended: true}, "streams.version": {max: 1, extended: true},
+	"metadata.version": {min: 33, max: 33}, "group.version": {max: 1, requiresExtended: true}, "transaction.version": {max: 2, requiresExtended: true},
+	"share.version": {max: 2, requiresExtended: true}, "streams.version": {max: 1, requiresExtended: true},
 }
 
-// addKafkasFeatures tells of Kafka's features. Clients before version 4 cannot read a range that
-// begins at 0, and a feature at level 0 is not in use (KIP-1022).
-func addKafkasFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
+// addKafkaFeatures adds kafkaFeatures to r. Ranges that start at 0 are omitted before version 4,
+// because older clients cannot parse them. A feature at level 0 is disabled and is not listed as
+// finalized (KIP-1022).
+func addKafkaFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
 	for _, name := range slices.Sorted(maps.Keys(kafkaFeatures)) {
 		f := kafkaFeatures[name]
 		if f.min > 0 || r.Version >= 4 {
-			r.SupportedFeatures = append(r.SupportedFeatures, supported(name, metadata.LevelRange{Min: f.min, Max: f.max}))
+			r.SupportedFeatures = append(r.SupportedFeatures, supportedFeature(name, metadata.LevelRange{Min: f.min, Max: f.max}))
 		}
 		if level := f.level(image); level > 0 {
-			r.FinalizedFeatures = append(r.FinalizedFeatures, finalized(name, level))
+			r.FinalizedFeatures = append(r.FinalizedFeatures, finalizedFeature(name, level))
 		}
 	}
 }
 
-func supported(name string, l metadata.LevelRange) kmsg.ApiVersionsResponseSupportedFeature {
+func supportedFeature(name string, l metadata.LevelRange) kmsg.ApiVersionsResponseSupportedFeature {
 	f := kmsg.NewApiVersionsResponseSupportedFeature()
 	f.Name, f.MinVersion, f.MaxVersion = name, l.Min, l.Max
 	return f
 }
 
-func finalized(name string, level int16) kmsg.ApiVersionsResponseFinalizedFeature {
+func finalizedFeature(name string, level int16) kmsg.ApiVersionsResponseFinalizedFeature {
 	f := kmsg.NewApiVersionsResponseFinalizedFeature()
 	f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, level, level
 	return f
 }
 
-// update has the levels set, or only looks whether they could be.
-func (c *Call) update(ctx context.Context, command *metadata.UpdateFeatures, request *kmsg.UpdateFeaturesRequest) error {
+// submitFeatureUpdates validates the feature level changes and commits them unless the request is
+// validate-only.
+func (c *Call) submitFeatureUpdates(ctx context.Context, command *metadata.UpdateFeatures, request *kmsg.UpdateFeaturesRequest) error {
 	if len(command.Updates) == 0 {
 		return nil
 	}
-	if refused := c.Cluster.Image().ValidateFeatureUpdates(command); refused != nil {
-		return refused
+	if rejected := c.Cluster.Image().ValidateFeatureUpdates(command); rejected != nil {
+		return rejected
 	}
 	if request.ValidateOnly {
 		return nil
@@ -92,10 +96,10 @@ func (c *Call) update(ctx context.Context, command *metadata.UpdateFeatures, req
 
 // Version notes
 //
-//	1  validate only; the kind of an update instead of whether it may go back (KIP-778)
-//	2  no results one by one
+//	1  validate-only; upgrade type replaces the downgrade flag (KIP-778)
+//	2  per-feature results removed
 
-// updateFeatures sets the levels that the cluster works at: all of a request or none.
+// updateFeatures handles UpdateFeatures. It changes the cluster's feature levels atomically.
 func updateFeatures(c *Call) {
 	request := c.Body.(*kmsg.UpdateFeaturesRequest)
 	c.Go(func() {
@@ -109,25 +113,25 @@ func updateFeatures(c *Call) {
 		}
 		ctx, cancel := c.timeout(request.TimeoutMillis)
 		defer cancel()
-		if behind := catchUp(ctx, c.Cluster); behind != nil {
-			err = behind
+		if syncErr := catchUp(ctx, c.Cluster); syncErr != nil {
+			err = syncErr
 		}
 		for _, u := range request.FeatureUpdates {
-			if f, is := kafkaFeatures[u.Feature]; is {
-				if kafkas := f.level(c.Cluster.Image()); u.MaxVersionLevel != kafkas && err == nil {
+			if f, ok := kafkaFeatures[u.Feature]; ok {
+				if level := f.level(c.Cluster.Image()); u.MaxVersionLevel != level && err == nil {
 					err = protocol.Errorf(kerr.InvalidUpdateVersion, "Invalid update version %d for feature %s. Local controller %d only supports versions %d-%d",
-						u.MaxVersionLevel, u.Feature, c.Cluster.Self(), kafkas, kafkas)
+						u.MaxVersionLevel, u.Feature, c.Cluster.Self(), level, level)
 				}
 				continue
 			}
-			back := u.AllowDowngrade
+			downgrade := u.AllowDowngrade
 			if request.Version >= 1 {
-				back = u.UpgradeType > 1
+				downgrade = u.UpgradeType > 1
 			}
-			command.Updates = append(command.Updates, metadata.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Downgrade: back})
+			command.Updates = append(command.Updates, metadata.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Downgrade: downgrade})
 		}
 		if err == nil {
-			err = c.update(ctx, command, request)
+			err = c.submitFeatureUpdates(ctx, command, request)
 		}
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		for _, u := range request.FeatureUpdates {

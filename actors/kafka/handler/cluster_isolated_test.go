@@ -13,7 +13,7 @@ func TestWhoReachesNoMajorityIsCutOff(t *testing.T) {
 		want bool
 	}{{nil, false}, {[]metadata.NodeID{2}, false}, {[]metadata.NodeID{2, 3}, true}} {
 		o.down = c.down
-		if got := cutOff(o, o.Image()); got != c.want {
+		if got := isIsolated(o, o.Image()); got != c.want {
 			t.Errorf("without %v: %v, want %v", c.down, got, c.want)
 		}
 	}

@@ -14,13 +14,13 @@ import (
 
 // Version notes
 //
-//	4  bytes of the file system (KIP-827)
+//	4  total and usable file system bytes (KIP-827)
 
-// logDirsTimeoutMS bounds the look at what is on this node's disk.
+// logDirsTimeoutMS is the timeout for measuring local disk usage, in milliseconds.
 const logDirsTimeoutMS = 5_000
 
-// describeLogDirs tells what this node keeps of the partitions asked for, or of all. A node has one
-// directory.
+// describeLogDirs handles DescribeLogDirs. It returns the usage of the node's single data directory
+// and the sizes of the requested replicas, or of all local replicas.
 func describeLogDirs(c *Call) {
 	request := c.Body.(*kmsg.DescribeLogDirsRequest)
 	c.Go(func() {
@@ -35,27 +35,28 @@ func describeLogDirs(c *Call) {
 		disk := c.Cluster.Disk(ctx)
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		dir.Dir, dir.TotalBytes, dir.UsableBytes = disk.Dir, disk.Total, disk.Free
-		dir.Topics = keptHere(c.Cluster, request)
+		dir.Topics = localReplicaSizes(c.Cluster, request)
 		r.Dirs = append(r.Dirs, dir)
 		c.Answer(r)
 	})
 }
 
-// keptHere are the sizes of this node's replicas among those asked for, in order of topic and
-// partition. To ask for a few costs the same however many there are.
-func keptHere(c Cluster, request *kmsg.DescribeLogDirsRequest) (all []kmsg.DescribeLogDirsResponseDirTopic) {
-	topics, asked := askedOfDirs(c.Image(), request)
+// localReplicaSizes returns the sizes of the requested local replicas, sorted by topic and
+// partition. It visits only the requested topics.
+func localReplicaSizes(c Cluster, request *kmsg.DescribeLogDirsRequest) (all []kmsg.DescribeLogDirsResponseDirTopic) {
+	topics, requested := requestedLogDirPartitions(c.Image(), request)
 	for _, t := range topics {
 		out := kmsg.NewDescribeLogDirsResponseDirTopic()
 		out.Topic = t.Name
 		for _, p := range t.Partitions {
-			if request.Topics != nil && !asked[t][p.Index] {
+			if request.Topics != nil && !requested[t][p.Index] {
 				continue
 			}
 			if ref := c.Replica(p.RaftGroup); ref != nil {
-				one := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-				one.Partition, one.Size = p.Index, ref.Bytes() // no moves between directories could lag
-				out.Partitions = append(out.Partitions, one)
+				partition := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
+				// OffsetLag stays 0: replicas never move between directories.
+				partition.Partition, partition.Size = p.Index, ref.Bytes()
+				out.Partitions = append(out.Partitions, partition)
 			}
 		}
 		if len(out.Partitions) > 0 {
@@ -65,39 +66,39 @@ func keptHere(c Cluster, request *kmsg.DescribeLogDirsRequest) (all []kmsg.Descr
 	return all
 }
 
-// askedOfDirs are the topics that a request names, in order, and the partitions of each; all topics
-// for null.
-func askedOfDirs(image *metadata.Image, request *kmsg.DescribeLogDirsRequest) ([]*metadata.Topic, map[*metadata.Topic]map[int32]bool) {
+// requestedLogDirPartitions returns the requested topics that exist, sorted by name, and their
+// requested partitions. If Topics is nil, it returns all topics and a nil map.
+func requestedLogDirPartitions(image *metadata.Image, request *kmsg.DescribeLogDirsRequest) ([]*metadata.Topic, map[*metadata.Topic]map[int32]bool) {
 	if request.Topics == nil {
 		return allTopics(image), nil
 	}
-	asked := make(map[*metadata.Topic]map[int32]bool)
+	requested := make(map[*metadata.Topic]map[int32]bool)
 	for _, want := range request.Topics {
 		t, err := topicNamed(image, want.Topic)
 		if err != nil {
 			continue
 		}
-		if asked[t] == nil {
-			asked[t] = make(map[int32]bool)
+		if requested[t] == nil {
+			requested[t] = make(map[int32]bool)
 		}
 		for _, p := range want.Partitions {
-			asked[t][p] = true
+			requested[t][p] = true
 		}
 	}
-	return slices.SortedFunc(maps.Keys(asked), func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) }), asked
+	return slices.SortedFunc(maps.Keys(requested), func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) }), requested
 }
 
-// alterReplicaLogDirs moves replicas between the directories of a node. A node has one: replicas
-// are there already, or the directory is not one of its own.
+// alterReplicaLogDirs handles AlterReplicaLogDirs. A node has one data directory, so a move to that
+// directory is a no-op and any other target fails with LOG_DIR_NOT_FOUND.
 func alterReplicaLogDirs(c *Call) {
 	request := c.Body.(*kmsg.AlterReplicaLogDirsRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
 		ctx, cancel := c.timeout(logDirsTimeoutMS)
 		defer cancel()
-		own, denied := "", c.ClusterWide(authz.Alter)
-		if denied == nil { // a look at the disk makes it work
-			own = c.Cluster.Disk(ctx).Dir
+		dataDir, denied := "", c.ClusterWide(authz.Alter)
+		if denied == nil { // Unauthorized clients must not trigger disk I/O.
+			dataDir = c.Cluster.Disk(ctx).Dir
 		}
 		image := c.Cluster.Image()
 		for _, d := range request.Dirs {
@@ -107,15 +108,15 @@ func alterReplicaLogDirs(c *Call) {
 				for _, n := range t.Partitions {
 					p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 					p.Partition = n
-					at, unknown := partitionNamed(image, t.Topic, n)
+					partition, unknown := partitionNamed(image, t.Topic, n)
 					switch {
 					case denied != nil:
 						p.ErrorCode = denied.Kafka.Code
-					case d.Dir != own:
+					case d.Dir != dataDir:
 						p.ErrorCode = kerr.LogDirNotFound.Code
 					case unknown != nil:
 						p.ErrorCode = kerr.UnknownTopicOrPartition.Code
-					case c.Cluster.Replica(at.RaftGroup) == nil:
+					case c.Cluster.Replica(partition.RaftGroup) == nil:
 						p.ErrorCode = kerr.ReplicaNotAvailable.Code
 					}
 					out.Partitions = append(out.Partitions, p)

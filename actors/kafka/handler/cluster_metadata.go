@@ -16,55 +16,57 @@ import (
 
 // Version notes
 //
-//	 1  no topics means none, null means all; rack, controller, internal
-//	 2  cluster id
-//	 4  auto creation can be forbidden
+//	 1  an empty topic list means no topics, null means all; rack, controller, internal flag
+//	 2  cluster ID
+//	 4  clients can disable auto-creation
 //	 5  offline replicas
 //	 7  leader epoch
 //	 8  authorized operations
-//	10  topic ids
-//	12  topics by id
-//	13  an error for the whole answer
+//	10  topic IDs
+//	12  topic lookup by ID
+//	13  top-level error code
 
-// noOperations says that authorized operations were not asked for.
-const noOperations = math.MinInt32
+// operationsOmitted is the value of AuthorizedOperations when the client did not request it.
+const operationsOmitted = math.MinInt32
 
-// autoCreateTimeoutMS bounds the creation of topics that a client asked for.
+// autoCreateTimeoutMS is the timeout for auto-creating all topics of one request, in milliseconds.
 const autoCreateTimeoutMS = 10_000
 
-// clusterMetadata tells who is there and who leads what. Topics that are created on the way leave
-// the reader goroutine.
+// clusterMetadata handles Metadata. It returns the brokers and partition leaders. Topic
+// auto-creation blocks, so it runs on a separate goroutine.
 func clusterMetadata(c *Call) {
 	request := c.Body.(*kmsg.MetadataRequest)
-	missing, denied := creatable(c, request)
+	missing, denied := topicsToAutoCreate(c, request)
 	if len(missing) == 0 {
-		c.Answer(describeMetadata(c, request, denied))
+		c.Answer(buildMetadataResponse(c, request, denied))
 		return
 	}
 	c.Go(func() {
 		ctx, cancel := c.timeout(autoCreateTimeoutMS)
 		defer cancel()
-		refused := denied
+		rejected := denied
 		for _, name := range missing {
-			if err := c.createOnTheWay(ctx, &newTopic{name: name, partitions: -1, replicas: -1}); err != nil {
-				refused[name] = err
+			if err := c.autoCreateTopic(ctx, &newTopic{name: name, partitions: -1, replicas: -1}); err != nil {
+				rejected[name] = err
 			}
 		}
-		c.Answer(describeMetadata(c, request, refused))
+		c.Answer(buildMetadataResponse(c, request, rejected))
 	})
 }
 
-// createOnTheWay creates a topic that a client needs for what it asks; it may be there by now.
-func (c *Call) createOnTheWay(ctx context.Context, n *newTopic) error {
-	err := c.Cluster.AwaitFormed(ctx)
+// autoCreateTopic creates a topic that a request refers to. It returns nil if the topic already
+// exists, and LEADER_NOT_AVAILABLE for transient failures.
+func (c *Call) autoCreateTopic(ctx context.Context, n *newTopic) error {
+	err := c.Cluster.AwaitBootstrap(ctx)
 	if err == nil {
-		err = ctx.Err() // a request may need any number: the rest is created when the client asks again
+		err = ctx.Err() // After a timeout, the client's retry creates the remaining topics.
 	}
 	if err != nil {
-		return protocol.Errorf(kerr.LeaderNotAvailable, "%v", err) // which clients ask again for
+		return protocol.Errorf(kerr.LeaderNotAvailable, "%v", err) // Clients retry this error.
 	}
 	if err = n.plan(c.Cluster); err == nil {
-		err = c.mutate(n.partitions, math.MaxInt16) // whatever the version: no client knows of it here
+		// Throttle only: clients do not expect a quota error here.
+		err = c.chargeMutationQuota(n.partitions, math.MaxInt16)
 	}
 	if err == nil {
 		_, err = n.createAgain(ctx, c.Cluster)
@@ -74,22 +76,22 @@ func (c *Call) createOnTheWay(ctx context.Context, n *newTopic) error {
 	case kerr.TopicAlreadyExists.Code:
 		return nil
 	case kerr.RequestTimedOut.Code, kerr.CoordinatorNotAvailable.Code, kerr.ThrottlingQuotaExceeded.Code:
-		// as a topic's error some clients give up over these
+		// Some clients treat these codes as fatal topic errors.
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%v", err)
 	}
 	return err
 }
 
-// creatable returns the topics asked for that are not there and may be created, and those that the
-// client may not create.
-func creatable(c *Call, request *kmsg.MetadataRequest) (names []string, denied map[string]error) {
+// topicsToAutoCreate returns the missing topics that should be auto-created, and an error for each
+// missing topic that the client is not authorized to create.
+func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string, denied map[string]error) {
 	denied = make(map[string]error)
 	if !c.Cluster.Setting("auto.create.topics.enable").Bool() || request.Version >= 4 && !request.AllowAutoTopicCreation {
 		return nil, denied
 	}
 	anyTopic := c.mayAll(authz.Create)
 	for _, t := range request.Topics {
-		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil || reserved(*t.Topic) {
+		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil || isInternalTopicName(*t.Topic) {
 			continue
 		}
 		if _, err := c.Topic(*t.Topic, t.TopicID, false, authz.Describe); err == nil || err == errTopicDenied {
@@ -104,15 +106,15 @@ func creatable(c *Call, request *kmsg.MetadataRequest) (names []string, denied m
 	return distinct(names, func(name string) string { return name }), denied
 }
 
-// reserved reports whether a name is one that Troupe creates itself.
-func reserved(name string) bool {
+// isInternalTopicName reports whether name is reserved for a topic that Troupe creates itself.
+func isInternalTopicName(name string) bool {
 	return name == metadata.ConsumerOffsets || name == metadata.TransactionState || name == metadata.ShareGroupState
 }
 
-// cutOff reports whether this node reaches no majority of the cluster's nodes. It then names all of
-// them to clients: whom it does not reach they may well, and a client that is told of this node
-// alone forgets the others and asks nobody else until the cut is healed.
-func cutOff(c Topology, image *metadata.Image) bool {
+// isIsolated reports whether this node cannot reach a majority of the nodes. An isolated node lists
+// all brokers in Metadata responses, because clients may still reach them. Otherwise a client would
+// discard the other brokers and use only this node until the network partition ends.
+func isIsolated(c Topology, image *metadata.Image) bool {
 	alive := 0
 	for id := range image.Nodes {
 		if c.Alive(id) {
@@ -122,53 +124,53 @@ func cutOff(c Topology, image *metadata.Image) bool {
 	return 2*alive <= len(image.Nodes)
 }
 
-func describeMetadata(c *Call, request *kmsg.MetadataRequest, refused map[string]error) *kmsg.MetadataResponse {
+func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[string]error) *kmsg.MetadataResponse {
 	image := c.Cluster.Image()
 	r := request.ResponseKind().(*kmsg.MetadataResponse)
 	r.AuthorizedOperations = c.clusterOperations(request.IncludeClusterAuthorizedOperations)
 	if image.ClusterID != "" {
 		r.ClusterID = &image.ClusterID
 	}
-	r.ControllerID = int32(controller(c.Cluster))
-	cut := cutOff(c.Cluster, image)
+	r.ControllerID = int32(controllerID(c.Cluster))
+	isolated := isIsolated(c.Cluster, image)
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		at, ok := endpoint(image.Nodes[id], c.Listener)
-		if !ok || !cut && !c.Cluster.Alive(id) {
+		addr, ok := endpoint(image.Nodes[id], c.Listener)
+		if !ok || !isolated && !c.Cluster.Alive(id) {
 			continue
 		}
 		b := kmsg.NewMetadataResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack = int32(id), at.Host, at.Port, rack(image.Nodes[id])
+		b.NodeID, b.Host, b.Port, b.Rack = int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id])
 		r.Brokers = append(r.Brokers, b)
 	}
-	wanted := c.wanted(image, request)
+	wanted := c.requestedMetadataTopics(image, request)
 	r.Topics = slices.Grow(r.Topics, len(wanted))
 	for _, t := range wanted {
-		r.Topics = append(r.Topics, c.describeTopic(image, t, request, refused))
+		r.Topics = append(r.Topics, c.describeTopic(image, t, request, rejected))
 	}
 	return r
 }
 
-// controller is the node that leads __meta; this node if that is not known, so that clients have
-// somewhere to ask.
-func controller(c Cluster) metadata.NodeID {
+// controllerID returns the metadata leader. If the leader is unknown, it returns this node so that
+// clients can still send admin requests.
+func controllerID(c Cluster) metadata.NodeID {
 	if n := c.MetaLeader(); n >= 0 {
 		return n
 	}
 	return c.Self()
 }
 
-func rack(n *metadata.Node) *string {
+func rackOrNil(n *metadata.Node) *string {
 	if n.Rack == "" {
 		return nil
 	}
 	return &n.Rack
 }
 
-// wanted returns the topics that a request names; all that the client may describe for null, or for
-// none in version 0.
-func (c *Call) wanted(image *metadata.Image, request *kmsg.MetadataRequest) []kmsg.MetadataRequestTopic {
+// requestedMetadataTopics returns the requested topics without duplicates. A null list, or an empty
+// list in version 0, selects all topics that the client may describe.
+func (c *Call) requestedMetadataTopics(image *metadata.Image, request *kmsg.MetadataRequest) []kmsg.MetadataRequestTopic {
 	if request.Topics != nil && (request.Version > 0 || len(request.Topics) > 0) {
-		return distinct(request.Topics, topicAskedBy)
+		return distinct(request.Topics, newMetadataTopicKey)
 	}
 	names := c.TopicsOf(image, authz.Describe)
 	all := make([]kmsg.MetadataRequestTopic, len(names))
@@ -178,35 +180,35 @@ func (c *Call) wanted(image *metadata.Image, request *kmsg.MetadataRequest) []km
 	return all
 }
 
-// topicAsked is how a request names a topic: by its id, or by its name if that is zero.
-type topicAsked struct {
+// metadataTopicKey identifies a requested topic by ID, or by name if the ID is zero.
+type metadataTopicKey struct {
 	id   metadata.TopicID
 	name string
 }
 
-// topicAskedBy leaves out the name that is beside an id: it counts for nothing, and one topic would
-// be described as often as a client thinks of another name.
-func topicAskedBy(t kmsg.MetadataRequestTopic) topicAsked {
+// newMetadataTopicKey returns the deduplication key of t. It ignores the name if an ID is set.
+// Otherwise a client could inflate the response by repeating one ID with different names.
+func newMetadataTopicKey(t kmsg.MetadataRequestTopic) metadataTopicKey {
 	if t.TopicID != [16]byte{} {
-		return topicAsked{id: t.TopicID}
+		return metadataTopicKey{id: t.TopicID}
 	}
-	return topicAsked{name: nameOf(t)}
+	return metadataTopicKey{name: metadataTopicName(t)}
 }
 
-func nameOf(t kmsg.MetadataRequestTopic) string {
+func metadataTopicName(t kmsg.MetadataRequestTopic) string {
 	if t.Topic == nil {
 		return ""
 	}
 	return *t.Topic
 }
 
-func (c *Call) describeTopic(image *metadata.Image, want kmsg.MetadataRequestTopic, request *kmsg.MetadataRequest, refused map[string]error) kmsg.MetadataResponseTopic {
+func (c *Call) describeTopic(image *metadata.Image, want kmsg.MetadataRequestTopic, request *kmsg.MetadataRequest, rejected map[string]error) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
-	out.Topic, out.TopicID, out.AuthorizedOperations = want.Topic, want.TopicID, noOperations
+	out.Topic, out.TopicID, out.AuthorizedOperations = want.Topic, want.TopicID, operationsOmitted
 	if want.TopicID != [16]byte{} {
-		out.Topic = nil // its name is for who may describe it
+		out.Topic = nil // Reveal the name only after authorization.
 	}
-	name := nameOf(want)
+	name := metadataTopicName(want)
 	t, err := c.TopicOf(image, name, want.TopicID, want.TopicID != [16]byte{}, authz.Describe)
 	if err != nil {
 		out.ErrorCode = err.Kafka.Code
@@ -218,8 +220,8 @@ func (c *Call) describeTopic(image *metadata.Image, want kmsg.MetadataRequestTop
 				out.ErrorCode = invalid.Kafka.Code
 			}
 		}
-		if because := refused[name]; because != nil {
-			out.ErrorCode = protocol.Code(because)
+		if createErr := rejected[name]; createErr != nil {
+			out.ErrorCode = protocol.Code(createErr)
 		}
 		if out.Topic != nil {
 			out.AuthorizedOperations = c.operations(request.IncludeTopicAuthorizedOperations, authz.Resource{Kind: authz.Topic, Name: name})
@@ -235,7 +237,7 @@ func (c *Call) describeTopic(image *metadata.Image, want kmsg.MetadataRequestTop
 	return out
 }
 
-// brokerIDs are nodes as Kafka's protocol has them.
+// brokerIDs converts node IDs to Kafka broker IDs. It preserves nil.
 func brokerIDs(nodes []metadata.NodeID) []int32 {
 	if nodes == nil {
 		return nil
@@ -247,7 +249,7 @@ func brokerIDs(nodes []metadata.NodeID) []int32 {
 	return ids
 }
 
-// nodeIDs is the reverse of brokerIDs.
+// nodeIDs converts Kafka broker IDs to node IDs. It preserves nil.
 func nodeIDs(ids []int32) []metadata.NodeID {
 	if ids == nil {
 		return nil
@@ -264,7 +266,7 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 	out.Partition, out.Leader, out.LeaderEpoch = p.Index, -1, -1
 	out.OfflineReplicas = []int32{}
 	voters := p.Reassignment().Replicas
-	readers := readersOf(p, voters)
+	readers := readOnlyNodes(p, voters)
 	out.Replicas = brokerIDs(append(voters, readers...))
 	for _, n := range out.Replicas {
 		if !c.Alive(metadata.NodeID(n)) {
@@ -278,16 +280,17 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 		return out
 	}
 	out.Leader, out.LeaderEpoch, out.ISR = int32(l.Node), l.Epoch, brokerIDs(l.InSync)
-	// else the ISR would seem to have more that count for min.insync.replicas
+	// List read-only replicas only if all voters are in sync. Otherwise they would appear to count
+	// toward min.insync.replicas.
 	if len(readers) > 0 && len(l.InSync)+len(readers) == len(out.Replicas) {
 		out.ISR = brokerIDs(slices.Concat(l.InSync, slices.DeleteFunc(readers, func(n metadata.NodeID) bool { return !c.Alive(n) })))
 	}
 	return out
 }
 
-// readersOf returns the nodes with read-only replicas of a partition that hold none of its voters.
-// Clients go to no node to read that is not among a partition's replicas.
-func readersOf(p *metadata.Partition, voters []metadata.NodeID) (nodes []metadata.NodeID) {
+// readOnlyNodes returns the nodes that host a read-only replica of p but no voter. Metadata must
+// list them, because clients fetch only from listed replicas.
+func readOnlyNodes(p *metadata.Partition, voters []metadata.NodeID) (nodes []metadata.NodeID) {
 	for _, r := range p.Replicas {
 		if r.Role == metadata.Reader && !slices.Contains(voters, r.Node) {
 			nodes = append(nodes, r.Node)

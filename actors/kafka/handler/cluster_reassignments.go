@@ -15,10 +15,10 @@ import (
 
 // Version notes
 //
-//	1  a reassignment may be forbidden to change the number of replicas (KIP-860)
+//	1  clients can disallow replication factor changes (KIP-860)
 
-// alterPartitionAssignments has partitions moved to other nodes, or calls moves off (KIP-455). It
-// is answered when the cluster has taken note; listPartitionReassignments tells how it goes on.
+// alterPartitionAssignments starts or cancels partition reassignments (KIP-455). It responds once
+// the change is committed to the metadata. listPartitionReassignments reports the progress.
 func alterPartitionAssignments(c *Call) {
 	request := c.Body.(*kmsg.AlterPartitionAssignmentsRequest)
 	c.Cluster = &frugal{Cluster: c.Cluster}
@@ -27,40 +27,41 @@ func alterPartitionAssignments(c *Call) {
 		r.AllowReplicationFactorChange = request.Version < 1 || request.AllowReplicationFactorChange
 		ctx, cancel := c.timeout(request.TimeoutMillis)
 		defer cancel()
-		whole := c.readyToAlter(ctx)
-		if whole != nil {
-			r.ErrorCode, r.ErrorMessage = whole.Kafka.Code, protocol.Detail(whole)
+		requestErr := c.readyToAlter(ctx)
+		if requestErr != nil {
+			r.ErrorCode, r.ErrorMessage = requestErr.Kafka.Code, protocol.Detail(requestErr)
 		}
-		var each []func()
-		named := make(mentions)
+		var tasks []func()
+		seen := make(mentions)
 		for _, t := range request.Topics {
 			topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 			topic.Topic, topic.Partitions = t.Topic, make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
 			for i, p := range t.Partitions {
-				refused := whole
-				if refused == nil && !named.first(t.Topic, p.Partition) {
-					refused = errPartitionTwice
+				rejected := requestErr
+				if rejected == nil && !seen.first(t.Topic, p.Partition) {
+					rejected = errDuplicatePartition
 				}
-				each = append(each, func() {
-					topic.Partitions[i] = c.reassign(ctx, t.Topic, p, r.AllowReplicationFactorChange, refused)
+				tasks = append(tasks, func() {
+					topic.Partitions[i] = c.reassignPartition(ctx, t.Topic, p, r.AllowReplicationFactorChange, rejected)
 				})
 			}
 			r.Topics = append(r.Topics, topic)
 		}
-		inParts(c.Cluster.Runtime(), len(each), func(i int) { each[i]() })
+		inParts(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
 		c.Answer(r)
 	})
 }
 
-var errPartitionTwice = protocol.Errorf(kerr.InvalidRequest, "the request names the partition twice")
+var errDuplicatePartition = protocol.Errorf(kerr.InvalidRequest, "duplicate partition in request")
 
-// reassign moves one partition, unless that is refused already, and tells what became of it.
-func (c *Call) reassign(ctx context.Context, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, resize bool, refused *protocol.Error) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
+// reassignPartition submits one reassignment and returns its response entry. If rejected is
+// non-nil, it only reports that error.
+func (c *Call) reassignPartition(ctx context.Context, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, allowResize bool, rejected *protocol.Error) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
 	out := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 	out.Partition = want.Partition
-	err := error(refused)
-	if refused == nil {
-		err = reassign(ctx, c.Cluster, topic, want, resize)
+	err := error(rejected)
+	if rejected == nil {
+		err = submitReassignment(ctx, c.Cluster, topic, want, allowResize)
 	}
 	out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 	if err == nil {
@@ -69,8 +70,9 @@ func (c *Call) reassign(ctx context.Context, topic string, want kmsg.AlterPartit
 	return out
 }
 
-// reassign moves one partition; null replicas call its move off.
-func reassign(ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, resize bool) error {
+// submitReassignment validates and commits the reassignment of one partition. A nil replica list
+// cancels the reassignment in progress.
+func submitReassignment(ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, allowResize bool) error {
 	t, unknown := topicNamed(c.Image(), topic)
 	if unknown != nil {
 		return unknown
@@ -87,45 +89,45 @@ func reassign(ctx context.Context, c MetadataStore, topic string, want kmsg.Alte
 		}
 		nodes = before
 	} else {
-		nodes = voting(p, nodes)
-		if err := assignable(p, nodes, resize); err != nil {
+		nodes = selectVoterNodes(p, nodes)
+		if err := validateReassignment(p, nodes, allowResize); err != nil {
 			return err
 		}
 	}
 	return submit(ctx, c, metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: replicaIDs(p), Targets: p.TargetsForVoters(nodes), TargetVoters: len(nodes)}})
 }
 
-// voting returns the nodes of a list that are meant to vote. Tools write back lists that they read,
-// with the readers: those stay what they are if there are voters enough without them, else a voter
-// is to take the reader's place.
-func voting(p *metadata.Partition, nodes []metadata.NodeID) []metadata.NodeID {
-	readers := readersOf(p, p.Reassignment().Replicas)
-	others := slices.DeleteFunc(slices.Clone(nodes), func(n metadata.NodeID) bool { return slices.Contains(readers, n) })
-	if len(others) >= max(len(votersBefore(p)), p.ReplicationFactor()) {
-		return others
+// selectVoterNodes returns the nodes of a requested assignment that should be voters. Tools
+// resubmit replica lists from Metadata, which include read-only replicas. These remain read-only if
+// the list has enough other nodes, and are otherwise replaced by voters.
+func selectVoterNodes(p *metadata.Partition, nodes []metadata.NodeID) []metadata.NodeID {
+	readers := readOnlyNodes(p, p.Reassignment().Replicas)
+	nonReaders := slices.DeleteFunc(slices.Clone(nodes), func(n metadata.NodeID) bool { return slices.Contains(readers, n) })
+	if len(nonReaders) >= max(len(originalVoters(p)), p.ReplicationFactor()) {
+		return nonReaders
 	}
 	return nodes
 }
 
-// votersBefore returns the nodes that hold a partition's voters, those from before if it is moving.
-func votersBefore(p *metadata.Partition) []metadata.NodeID {
+// originalVoters returns the nodes that host p's voters, ignoring any reassignment in progress.
+func originalVoters(p *metadata.Partition) []metadata.NodeID {
 	if before, moving := p.OriginalVoters(); moving {
 		return before
 	}
 	return p.Reassignment().Replicas
 }
 
-// assignable tells why a partition cannot be put on nodes, as far as that can be told before
-// asking; nil if it can.
-func assignable(p *metadata.Partition, nodes []metadata.NodeID, resize bool) *protocol.Error {
-	had := votersBefore(p)
+// validateReassignment checks the target nodes for errors that can be detected before submitting
+// the command.
+func validateReassignment(p *metadata.Partition, nodes []metadata.NodeID, allowResize bool) *protocol.Error {
+	current := originalVoters(p)
 	switch {
 	case len(nodes) == 0:
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "no replicas are named: a partition needs one")
+		return protocol.Errorf(kerr.InvalidReplicaAssignment, "the replica list is empty: a partition requires at least one replica")
 	case slices.ContainsFunc(nodes, func(n metadata.NodeID) bool { return n < 0 }):
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "%v names a node below 0", nodes)
-	case !resize && len(nodes) != len(had):
-		return protocol.Errorf(kerr.InvalidReplicationFactor, "the partition has %d replicas, and the request forbids to make them %d", len(had), len(nodes))
+		return protocol.Errorf(kerr.InvalidReplicaAssignment, "replica list %v contains a negative node ID", nodes)
+	case !allowResize && len(nodes) != len(current):
+		return protocol.Errorf(kerr.InvalidReplicationFactor, "cannot change the replication factor from %d to %d: the request disallows replication factor changes", len(current), len(nodes))
 	}
 	return nil
 }
@@ -138,8 +140,8 @@ func replicaIDs(p *metadata.Partition) []storage.ReplicaID {
 	return ids
 }
 
-// listPartitionReassignments tells which partitions are on the way to other nodes: of those asked
-// for, or all.
+// listPartitionReassignments returns the reassignments in progress for the requested partitions, or
+// for all partitions if Topics is nil.
 func listPartitionReassignments(c *Call) {
 	request := c.Body.(*kmsg.ListPartitionReassignmentsRequest)
 	r := request.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
@@ -149,15 +151,15 @@ func listPartitionReassignments(c *Call) {
 		return
 	}
 	image := c.Cluster.Image()
-	asked := allPartitions(image)
+	requested := allPartitions(image)
 	if request.Topics != nil {
-		asked = asked[:0]
-		named := make(mentions)
+		requested = requested[:0]
+		seen := make(mentions)
 		for _, t := range request.Topics {
-			asked = append(asked, namedPartitions{t.Topic, named.once(t.Topic, t.Partitions)})
+			requested = append(requested, topicPartitions{t.Topic, seen.once(t.Topic, t.Partitions)})
 		}
 	}
-	for _, t := range asked {
+	for _, t := range requested {
 		topic := kmsg.NewListPartitionReassignmentsResponseTopic()
 		topic.Topic = t.topic
 		for _, n := range t.partitions {
@@ -180,17 +182,17 @@ func listPartitionReassignments(c *Call) {
 	c.Answer(r)
 }
 
-// namedPartitions are partitions of a topic.
-type namedPartitions struct {
+// topicPartitions is a topic name with a list of partition indexes.
+type topicPartitions struct {
 	topic      string
 	partitions []int32
 }
 
-// allPartitions are those of all topics, in order of name.
-func allPartitions(image *metadata.Image) []namedPartitions {
-	var all []namedPartitions
+// allPartitions returns the partitions of every topic, sorted by topic name.
+func allPartitions(image *metadata.Image) []topicPartitions {
+	var all []topicPartitions
 	for _, topic := range allTopics(image) {
-		t := namedPartitions{topic: topic.Name}
+		t := topicPartitions{topic: topic.Name}
 		for n := range topic.Partitions {
 			t.partitions = append(t.partitions, int32(n))
 		}

@@ -8,12 +8,12 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// unregisterTimeoutMS bounds the request, which brings no timeout of its own.
+// unregisterTimeoutMS is the timeout for UnregisterBroker, which has no timeout field.
 const unregisterTimeoutMS = 30_000
 
-// unregisterBroker takes a node out of the cluster (KIP-631). Kafka forgets a broker at once,
-// whatever it holds; here the node is decommissioned: its replicas are moved first, dead or alive,
-// and it is forgotten when it holds none any more.
+// unregisterBroker handles UnregisterBroker (KIP-631). Unlike Kafka, which removes the broker
+// immediately, it decommissions the node: whether the node is live or not, it is removed only after
+// all its replicas are reassigned.
 func unregisterBroker(c *Call) {
 	request := c.Body.(*kmsg.UnregisterBrokerRequest)
 	c.Go(func() {
@@ -21,8 +21,8 @@ func unregisterBroker(c *Call) {
 		ctx, cancel := c.timeout(unregisterTimeoutMS)
 		defer cancel()
 		err := error(nil)
-		if refused := c.readyToAlter(ctx); refused != nil {
-			err = refused
+		if rejected := c.readyToAlter(ctx); rejected != nil {
+			err = rejected
 		} else if c.Cluster.Image().Nodes[metadata.NodeID(request.BrokerID)] == nil {
 			err = protocol.Errorf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", request.BrokerID)
 		} else {

@@ -16,19 +16,19 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// alterTimeoutMS bounds a change of configs, which brings no timeout of its own.
+// alterTimeoutMS is the timeout for configuration changes, whose requests have no timeout field.
 const alterTimeoutMS = 30_000
 
-// alterTries bounds how often a change is worked out. It is overtaken only by one that is made, so
-// that as many of one setting at the same time all come through.
-const alterTries = 64
+// maxAlterAttempts limits the attempts at an incremental change. An attempt conflicts only if
+// another change succeeds, so up to this many concurrent changes to one setting all succeed.
+const maxAlterAttempts = 64
 
 var (
-	errResourceTwice = protocol.Errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
-	errOvertaken     = protocol.Errorf(kerr.RequestTimedOut, "nothing was changed, as others changed the same settings %d times meanwhile: try again", alterTries)
+	errDuplicateResource = protocol.Errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
+	errTooManyConflicts  = protocol.Errorf(kerr.RequestTimedOut, "configuration not changed after %d conflicts with concurrent updates: try again", maxAlterAttempts)
 )
 
-// alterConfigs replaces all settings of a resource by those given.
+// alterConfigs handles AlterConfigs, which replaces all settings of each resource.
 func alterConfigs(c *Call) {
 	c.Cluster = &frugal{Cluster: c.Cluster}
 	c.Go(func() {
@@ -36,10 +36,10 @@ func alterConfigs(c *Call) {
 		r := request.ResponseKind().(*kmsg.AlterConfigsResponse)
 		ctx, cancel := c.timeout(alterTimeoutMS)
 		defer cancel()
-		named := times(request.Resources, func(r kmsg.AlterConfigsRequestResource) configured {
+		counts := times(request.Resources, func(r kmsg.AlterConfigsRequestResource) configured {
 			return configuredBy(r.ResourceType, r.ResourceName)
 		})
-		behind := c.catchUpFor(ctx, named)
+		syncErr := c.syncMetadataIfNeeded(ctx, counts)
 		r.Resources = make([]kmsg.AlterConfigsResponseResource, len(request.Resources))
 		inParts(c.Cluster.Runtime(), len(request.Resources), func(i int) {
 			want := request.Resources[i]
@@ -47,9 +47,9 @@ func alterConfigs(c *Call) {
 			for _, config := range want.Configs {
 				set[config.Name] = config.Value
 			}
-			err := c.unalterable(configuredBy(want.ResourceType, want.ResourceName), named, behind)
+			err := c.checkAlterable(configuredBy(want.ResourceType, want.ResourceName), counts, syncErr)
 			if err == nil {
-				err = c.alter(ctx, want.ResourceType, want.ResourceName, configChange{set: set, replace: true, validateOnly: request.ValidateOnly})
+				err = c.applyConfigChange(ctx, want.ResourceType, want.ResourceName, configChange{set: set, replace: true, validateOnly: request.ValidateOnly})
 			}
 			out := kmsg.NewAlterConfigsResponseResource()
 			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
@@ -59,7 +59,8 @@ func alterConfigs(c *Call) {
 	})
 }
 
-// incrementalAlterConfigs changes the settings given and leaves the others (KIP-339).
+// incrementalAlterConfigs handles IncrementalAlterConfigs (KIP-339), which changes only the listed
+// settings.
 func incrementalAlterConfigs(c *Call) {
 	c.Cluster = &frugal{Cluster: c.Cluster}
 	c.Go(func() {
@@ -67,14 +68,14 @@ func incrementalAlterConfigs(c *Call) {
 		r := request.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 		ctx, cancel := c.timeout(alterTimeoutMS)
 		defer cancel()
-		named := times(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configured {
+		counts := times(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configured {
 			return configuredBy(r.ResourceType, r.ResourceName)
 		})
-		behind := c.catchUpFor(ctx, named)
+		syncErr := c.syncMetadataIfNeeded(ctx, counts)
 		r.Resources = make([]kmsg.IncrementalAlterConfigsResponseResource, len(request.Resources))
 		inParts(c.Cluster.Runtime(), len(request.Resources), func(i int) {
 			want := request.Resources[i]
-			err := c.unalterable(configuredBy(want.ResourceType, want.ResourceName), named, behind)
+			err := c.checkAlterable(configuredBy(want.ResourceType, want.ResourceName), counts, syncErr)
 			if err == nil {
 				err = c.incrementalAlter(ctx, want, request.ValidateOnly)
 			}
@@ -86,19 +87,20 @@ func incrementalAlterConfigs(c *Call) {
 	})
 }
 
-// catchUpFor catches up if one of the resources that a request names needs it.
-func (c *Call) catchUpFor(ctx context.Context, named map[configured]int) *protocol.Error {
-	for r, n := range named {
-		if n == 1 && c.buildsOnImage(r) {
+// syncMetadataIfNeeded calls syncMetadata if any resource that appears exactly once in the request
+// needs fresh metadata.
+func (c *Call) syncMetadataIfNeeded(ctx context.Context, counts map[configured]int) *protocol.Error {
+	for r, n := range counts {
+		if n == 1 && c.needsFreshMetadata(r) {
 			return catchUp(ctx, c.Cluster)
 		}
 	}
 	return nil
 }
 
-// buildsOnImage reports whether the client may change the settings of a resource, and what they
-// become, or whether that is refused, depends on what the image has of it.
-func (c *Call) buildsOnImage(r configured) bool {
+// needsFreshMetadata reports whether the client is authorized to alter r and the outcome depends on
+// the metadata image.
+func (c *Call) needsFreshMetadata(r configured) bool {
 	switch r.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		return c.may(authz.AlterConfigs, authz.Topic, r.name)
@@ -108,14 +110,14 @@ func (c *Call) buildsOnImage(r configured) bool {
 	return false
 }
 
-// unalterable tells why a resource is left as it is, whatever is asked for it; behind is the error
-// of catchUpFor.
-func (c *Call) unalterable(r configured, named map[configured]int, behind *protocol.Error) error {
+// checkAlterable returns an error if r is duplicated in the request, or needs fresh metadata and
+// the sync failed with syncErr.
+func (c *Call) checkAlterable(r configured, counts map[configured]int, syncErr *protocol.Error) error {
 	switch {
-	case named[r] > 1:
-		return errResourceTwice
-	case behind != nil && c.buildsOnImage(r):
-		return behind
+	case counts[r] > 1:
+		return errDuplicateResource
+	case syncErr != nil && c.needsFreshMetadata(r):
+		return syncErr
 	}
 	return nil
 }
@@ -127,40 +129,41 @@ func (c *Call) incrementalAlter(ctx context.Context, want kmsg.IncrementalAlterC
 		}
 		return alterLogger(c.Cluster, want, validateOnly)
 	}
-	for range alterTries {
-		if err := c.tryIncrements(ctx, want, validateOnly); !errors.Is(err, metadata.ErrConfigConflict) {
+	for range maxAlterAttempts {
+		if err := c.tryIncrementalAlter(ctx, want, validateOnly); !errors.Is(err, metadata.ErrConfigConflict) {
 			return err
 		}
 	}
-	return errOvertaken
+	return errTooManyConflicts
 }
 
-// tryIncrements works a change out from the image as it is now, and submits it.
-func (c *Call) tryIncrements(ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
-	basis := metadata.ConfigPrecondition{}
-	before, err := c.before(want, basis)
+// tryIncrementalAlter computes the new values from the current image and submits them. It returns
+// metadata.ErrConfigConflict if a value that it read has changed.
+func (c *Call) tryIncrementalAlter(ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
+	precondition := metadata.ConfigPrecondition{}
+	current, err := c.newSettingLookup(want, precondition)
 	if err != nil {
 		return err
 	}
-	set, err := increments(want.Configs, before)
+	set, err := evaluateConfigOps(want.Configs, current)
 	if err != nil {
 		return err
 	}
-	return c.alter(ctx, want.ResourceType, want.ResourceName, configChange{set: set, basis: basis, validateOnly: validateOnly})
+	return c.applyConfigChange(ctx, want.ResourceType, want.ResourceName, configChange{set: set, precondition: precondition, validateOnly: validateOnly})
 }
 
-// configChange is what is to become of the settings of a resource.
+// configChange describes an update to one resource's settings.
 type configChange struct {
 	set                   map[string]*string          // a nil value removes the setting
-	basis                 metadata.ConfigPrecondition // nil if, and only if, all are replaced
+	precondition          metadata.ConfigPrecondition // nil if and only if replace is set
 	replace, validateOnly bool
 }
 
-// alter checks and submits a change.
-func (c *Call) alter(ctx context.Context, kind kmsg.ConfigResourceType, name string, a configChange) error {
+// applyConfigChange authorizes and validates a change, and commits it unless validateOnly is set.
+func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceType, name string, a configChange) error {
 	if !utf8.ValidString(name) && (kind == kmsg.ConfigResourceTypeGroupConfig || kind == kmsg.ConfigResourceTypeClientMetrics) {
-		// the metadata would keep them by another name
-		return protocol.Errorf(kerr.InvalidRequest, "what has settings needs a name in UTF-8")
+		// The metadata encoding would alter an invalid name.
+		return protocol.Errorf(kerr.InvalidRequest, "the resource name must be valid UTF-8")
 	}
 	for key, value := range a.set {
 		if value != nil {
@@ -173,48 +176,50 @@ func (c *Call) alter(ctx context.Context, kind kmsg.ConfigResourceType, name str
 	case kmsg.ConfigResourceTypeClientMetrics:
 		return c.alterSubscription(ctx, name, a)
 	}
-	at, err := c.resourceOf(authz.AlterConfigs, kind, name)
+	target, err := c.resourceOf(authz.AlterConfigs, kind, name)
 	if err != nil {
 		return err
 	}
 	for name, value := range a.set {
-		if err := checkSetting(at, name, value, a.replace); err != nil {
+		if err := checkSetting(target, name, value, a.replace); err != nil {
 			return err
 		}
 	}
-	if err := checkForeign(c.Cluster.Image(), at, a.set); err != nil {
+	if err := checkUnknownSettingLimits(c.Cluster.Image(), target, a.set); err != nil {
 		return err
 	}
-	if at.topic != nil {
-		if err := checkPairs(c.Cluster, at.topic.Name, changed(at.topic.Configs, a.set, a.replace)); err != nil {
+	if target.topic != nil {
+		if err := checkPairs(c.Cluster, target.topic.Name, changed(target.topic.Configs, a.set, a.replace)); err != nil {
 			return err
 		}
-		notePairs(a, at.topic.Configs)
+		notePairs(a, target.topic.Configs)
 	}
 	if a.validateOnly {
 		return nil
 	}
-	command := &metadata.AlterConfigs{Set: a.set, Replace: a.replace, Basis: a.basis}
-	if at.topic != nil {
-		command.Topic = &at.topic.ID
+	command := &metadata.AlterConfigs{Set: a.set, Replace: a.replace, Basis: a.precondition}
+	if target.topic != nil {
+		command.Topic = &target.topic.ID
 	} else {
-		command.Node = &at.node
+		command.Node = &target.node
 	}
 	return submit(ctx, c.Cluster, metadata.Command{AlterConfigs: command})
 }
 
 // checkSetting validates a topic or broker setting, and replaces *value with its canonical text.
-func checkSetting(at resource, name string, value *string, replace bool) *protocol.Error {
+func checkSetting(target resource, name string, value *string, replace bool) *protocol.Error {
 	if value == nil && replace {
 		return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
 	}
-	if at.topic == nil {
-		return checkBrokers(name, value)
+	if target.topic == nil {
+		return checkBrokerSetting(name, value)
 	}
 	d := configdef.Topic(name)
 	switch {
 	case value == nil:
-		return nil // MirrorMaker removes what is default at its source, also what is not known here
+		// MirrorMaker deletes all settings that have default values at the source, even unknown
+		// ones.
+		return nil
 	case d == nil:
 		return protocol.Errorf(kerr.InvalidConfig, "Unknown topic config name: %s", name)
 	}
@@ -231,19 +236,19 @@ func canonicalize(d *configdef.Setting, text *string) *protocol.Error {
 	return err
 }
 
-// checkBrokers tells why a broker setting may not be set to a value. One that is not known is kept,
-// as Kafka does: plugins have settings of their own.
-func checkBrokers(name string, value *string) *protocol.Error {
+// checkBrokerSetting validates and canonicalizes a dynamic broker setting. Like Kafka, it accepts
+// unknown names, because plugins define their own settings.
+func checkBrokerSetting(name string, value *string) *protocol.Error {
 	d := configdef.Broker(name)
 	switch {
 	case d == nil && name == "":
-		return protocol.Errorf(kerr.InvalidRequest, "a setting needs a name")
+		return protocol.Errorf(kerr.InvalidRequest, "the setting name must not be empty")
 	case d == nil && value != nil:
 		return configdef.CheckResolved(name, *value)
 	case d == nil:
 		return nil
 	case d.ReadOnly:
-		return protocol.Errorf(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]: set it where the node is started", name)
+		return protocol.Errorf(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)
 	case value == nil:
 		return nil
 	}
@@ -253,90 +258,91 @@ func checkBrokers(name string, value *string) *protocol.Error {
 	return nil
 }
 
-// Bounds of settings that nothing here knows: every node holds them in memory.
+// Limits on unknown broker settings, which every node holds in memory.
 const (
-	mostForeign  = 100  // of one node
-	longestName  = 249  // bytes
-	longestValue = 4096 // bytes
+	maxUnknownSettings   = 100 // per node
+	maxUnknownNameBytes  = 249
+	maxUnknownValueBytes = 4096
 )
 
-// checkForeign holds the settings that nothing here knows to their bounds.
-func checkForeign(image *metadata.Image, at resource, set map[string]*string) *protocol.Error {
-	if at.topic != nil {
+// checkUnknownSettingLimits enforces the limits on the number and size of unknown broker settings.
+func checkUnknownSettingLimits(image *metadata.Image, target resource, set map[string]*string) *protocol.Error {
+	if target.topic != nil {
 		return nil
 	}
-	foreign := make(map[string]bool)
-	for name := range image.NodeConfigs[at.node] {
+	unknown := make(map[string]bool)
+	for name := range image.NodeConfigs[target.node] {
 		if configdef.Broker(name) == nil {
-			foreign[name] = true
+			unknown[name] = true
 		}
 	}
 	for name, value := range set {
 		if configdef.Broker(name) != nil || value == nil {
 			continue
 		}
-		if foreign[name] = true; len(name) > longestName || len(*value) > longestValue {
-			return protocol.Errorf(kerr.InvalidConfig, "a setting that is not known may have a name of %d bytes and a value of %d", longestName, longestValue)
+		if unknown[name] = true; len(name) > maxUnknownNameBytes || len(*value) > maxUnknownValueBytes {
+			return protocol.Errorf(kerr.InvalidConfig, "unknown setting is too large: the maximum is %d bytes for the name and %d bytes for the value", maxUnknownNameBytes, maxUnknownValueBytes)
 		}
 	}
-	if len(foreign) > mostForeign {
-		return protocol.Errorf(kerr.InvalidConfig, "a broker keeps %d settings that are not known", mostForeign)
+	if len(unknown) > maxUnknownSettings {
+		return protocol.Errorf(kerr.InvalidConfig, "too many unknown settings: the maximum is %d per broker", maxUnknownSettings)
 	}
 	return nil
 }
 
-// present tells of a setting by its name what it is, nil if it is not known, and its value.
-type present func(name string) (*configdef.Setting, string)
+// settingLookup returns a setting's definition, or nil if it is unknown, and its current value.
+type settingLookup func(name string) (*configdef.Setting, string)
 
-// before tells of the settings that a resource has before a request changes them, and notes in
-// basis those that it is asked for.
-func (c *Call) before(want kmsg.IncrementalAlterConfigsRequestResource, basis metadata.ConfigPrecondition) (present, error) {
+// newSettingLookup returns a lookup for the resource's current settings. The lookup records each
+// setting that it reads in precondition, to detect concurrent changes.
+func (c *Call) newSettingLookup(want kmsg.IncrementalAlterConfigsRequestResource, precondition metadata.ConfigPrecondition) (settingLookup, error) {
 	image := c.Cluster.Image()
 	switch want.ResourceType {
 	case kmsg.ConfigResourceTypeGroupConfig:
-		// none of them is a list, of which one would want to know
+		// Only list operations need the current value, and no group setting is a list.
 		return func(name string) (*configdef.Setting, string) { return configdef.Group(name), "" }, nil
 	case kmsg.ConfigResourceTypeClientMetrics:
-		own := image.ClientMetrics[want.ResourceName]
+		overrides := image.ClientMetrics[want.ResourceName]
 		return func(name string) (*configdef.Setting, string) {
-			basis.Record(own, name)
-			return configdef.ClientMetrics(name), own[name]
+			precondition.Record(overrides, name)
+			return configdef.ClientMetrics(name), overrides[name]
 		}, nil
 	}
-	at, err := c.resourceOf(authz.AlterConfigs, want.ResourceType, want.ResourceName)
+	target, err := c.resourceOf(authz.AlterConfigs, want.ResourceType, want.ResourceName)
 	if err != nil {
 		return nil, err
 	}
 	return func(name string) (d *configdef.Setting, value string) {
-		if at.topic != nil {
+		if target.topic != nil {
 			if d = configdef.Topic(name); d != nil {
-				basis.Record(at.topic.Configs, name)
-				value, _ = topicValue(c.Cluster, at.topic, d)
+				precondition.Record(target.topic.Configs, name)
+				value, _ = topicValue(c.Cluster, target.topic, d)
 			}
 		} else if d = configdef.Broker(name); d != nil {
-			basis.Record(image.NodeConfigs[at.node], name)
-			value, _ = brokerValue(asOf{c.Cluster, image}, at.node, d)
+			precondition.Record(image.NodeConfigs[target.node], name)
+			value, _ = brokerValue(fixedImageCluster{c.Cluster, image}, target.node, d)
 		}
 		return d, value
 	}, nil
 }
 
-// asOf is a cluster whose image stays what it is.
-type asOf struct {
+// fixedImageCluster is a Cluster that always returns the same metadata image.
+type fixedImageCluster struct {
 	Cluster
 	image *metadata.Image
 }
 
-func (c asOf) Image() *metadata.Image { return c.image }
+func (c fixedImageCluster) Image() *metadata.Image { return c.image }
 
-// increments makes of a request's operations the values that result.
-func increments(configs []kmsg.IncrementalAlterConfigsRequestResourceConfig, before present) (map[string]*string, error) {
+// evaluateConfigOps returns the values that result from set, delete, append and subtract
+// operations. A nil value deletes the setting.
+func evaluateConfigOps(configs []kmsg.IncrementalAlterConfigsRequestResourceConfig, current settingLookup) (map[string]*string, error) {
 	set := make(map[string]*string)
 	for _, config := range configs {
-		if _, twice := set[config.Name]; twice {
+		if _, duplicate := set[config.Name]; duplicate {
 			return nil, protocol.Errorf(kerr.InvalidRequest, "Error due to duplicate config keys: %s", config.Name)
 		}
-		value, err := increment(config, before)
+		value, err := evaluateConfigOp(config, current)
 		if err != nil {
 			return nil, err
 		}
@@ -345,7 +351,7 @@ func increments(configs []kmsg.IncrementalAlterConfigsRequestResourceConfig, bef
 	return set, nil
 }
 
-func increment(config kmsg.IncrementalAlterConfigsRequestResourceConfig, before present) (*string, error) {
+func evaluateConfigOp(config kmsg.IncrementalAlterConfigsRequestResourceConfig, current settingLookup) (*string, error) {
 	if config.Op == kmsg.IncrementalAlterConfigOpDelete {
 		return nil, nil
 	}
@@ -355,7 +361,7 @@ func increment(config kmsg.IncrementalAlterConfigsRequestResourceConfig, before 
 	if config.Op == kmsg.IncrementalAlterConfigOpSet {
 		return config.Value, nil
 	}
-	d, value := before(config.Name)
+	d, value := current(config.Name)
 	if d == nil || d.Type != kmsg.ConfigTypeList || config.Op > kmsg.IncrementalAlterConfigOpSubtract {
 		return nil, protocol.Errorf(kerr.InvalidConfig, "Config value append or subtract is not allowed for config key: %s", config.Name)
 	}
@@ -363,15 +369,15 @@ func increment(config kmsg.IncrementalAlterConfigsRequestResourceConfig, before 
 	return &after, nil
 }
 
-// changeList adds the items of one list to another, or takes them out.
-func changeList(before, items string, add bool) string {
-	list, changed := configdef.List(before), configdef.List(items)
+// changeList adds items to or removes items from the current list. Both lists are comma-separated.
+func changeList(current, items string, add bool) string {
+	list, changed := configdef.List(current), configdef.List(items)
 	if add {
 		return strings.Join(distinct(slices.Concat(list, changed), func(s string) string { return s }), ",")
 	}
-	gone := make(map[string]bool, len(changed))
+	removed := make(map[string]bool, len(changed))
 	for _, item := range changed {
-		gone[item] = true
+		removed[item] = true
 	}
-	return strings.Join(slices.DeleteFunc(list, func(s string) bool { return gone[s] }), ",")
+	return strings.Join(slices.DeleteFunc(list, func(s string) bool { return removed[s] }), ",")
 }

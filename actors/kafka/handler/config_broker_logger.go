@@ -10,17 +10,16 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// A node has one logger, Kafka's root, whose level is a configuration of the resource BROKER_LOGGER
-// (KIP-412). It is not stored: after a start it is what log.level says.
+// A node has a single logger, whose level is exposed as the root logger of the BROKER_LOGGER
+// resource (KIP-412). Changes are not persisted: a restart restores log.level.
 
 // rootLogger is the name of the only logger.
 const rootLogger = "root"
 
-// levels are Kafka's names of levels, and ours for each. Kafka has more of them: the next finer one
-// counts.
-var levels = map[string]string{"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warn", "ERROR": "error", "FATAL": "error"}
+// kafkaLogLevels maps each Kafka log level to the closest Troupe level.
+var kafkaLogLevels = map[string]string{"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warn", "ERROR": "error", "FATAL": "error"}
 
-// checkLogger tells why a resource is not the logger of this node; nil if it is.
+// checkLogger returns an error unless the BROKER_LOGGER resource name is this node's ID.
 func checkLogger(c LocalNode, name string) *protocol.Error {
 	id, err := strconv.ParseInt(name, 10, 32)
 	switch {
@@ -34,7 +33,7 @@ func checkLogger(c LocalNode, name string) *protocol.Error {
 	return nil
 }
 
-// describeLogger tells the level that is logged from on.
+// describeLogger returns the current log level, or nil if names excludes the root logger.
 func describeLogger(c BrokerConfig, names []string) []kmsg.DescribeConfigsResponseResourceConfig {
 	if !asksFor(names, rootLogger) {
 		return nil
@@ -45,7 +44,7 @@ func describeLogger(c BrokerConfig, names []string) []kmsg.DescribeConfigsRespon
 	return []kmsg.DescribeConfigsResponseResourceConfig{out}
 }
 
-// alterLogger sets the level, or only looks whether it could be set.
+// alterLogger validates a log level change and applies it unless validateOnly is set.
 func alterLogger(c Cluster, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
 	if err := checkLogger(c, want.ResourceName); err != nil {
 		return err
@@ -53,7 +52,7 @@ func alterLogger(c Cluster, want kmsg.IncrementalAlterConfigsRequestResource, va
 	level := ""
 	for _, config := range want.Configs {
 		var err *protocol.Error
-		if level, err = loggerLevel(config); err != nil {
+		if level, err = parseLoggerLevel(config); err != nil {
 			return err
 		}
 	}
@@ -63,8 +62,9 @@ func alterLogger(c Cluster, want kmsg.IncrementalAlterConfigsRequestResource, va
 	return nil
 }
 
-// loggerLevel reads one operation on the logger.
-func loggerLevel(config kmsg.IncrementalAlterConfigsRequestResourceConfig) (string, *protocol.Error) {
+// parseLoggerLevel validates one BROKER_LOGGER operation and returns the Troupe log level that it
+// sets.
+func parseLoggerLevel(config kmsg.IncrementalAlterConfigsRequestResourceConfig) (string, *protocol.Error) {
 	switch {
 	case config.Op == kmsg.IncrementalAlterConfigOpAppend || config.Op == kmsg.IncrementalAlterConfigOpSubtract:
 		return "", protocol.Errorf(kerr.InvalidRequest, "%s operation is not allowed for the BROKER_LOGGER resource", config.Op)
@@ -75,7 +75,7 @@ func loggerLevel(config kmsg.IncrementalAlterConfigsRequestResourceConfig) (stri
 	case config.Value == nil:
 		return "", protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", config.Name)
 	}
-	level, known := levels[*config.Value]
+	level, known := kafkaLogLevels[*config.Value]
 	if !known {
 		return "", protocol.Errorf(kerr.InvalidConfig, "Cannot set the log level of %s to %s as it is not a supported log level. "+
 			"Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN", config.Name, *config.Value)

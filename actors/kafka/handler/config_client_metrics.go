@@ -13,9 +13,10 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Subscriptions of clients' metrics are settings by name (KIP-714), which belong to the cluster.
+// A client metrics subscription is a named, cluster-wide configuration resource (KIP-714).
 
-// describeSubscription lists the settings of a subscription, whether or not there is one.
+// describeSubscription returns the settings of a client metrics subscription, or the defaults if it
+// does not exist.
 func (c *Call) describeSubscription(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) (out []kmsg.DescribeConfigsResponseResourceConfig, err error) {
 	if err := c.ClusterWide(authz.DescribeConfigs); err != nil {
 		return nil, err
@@ -23,23 +24,23 @@ func (c *Call) describeSubscription(request *kmsg.DescribeConfigsRequest, want k
 	if want.ResourceName == "" {
 		return nil, protocol.Errorf(kerr.InvalidRequest, "Client metrics subscription name must not be empty")
 	}
-	own := c.Cluster.Image().ClientMetrics[want.ResourceName]
+	overrides := c.Cluster.Image().ClientMetrics[want.ResourceName]
 	for i := range configdef.ClientMetricsSettings {
 		d := &configdef.ClientMetricsSettings[i]
 		if !asksFor(want.ConfigNames, d.Name) {
 			continue
 		}
-		layers := []layer{{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig}}
-		if value, ok := own[d.Name]; ok {
-			layers = append([]layer{{d.Name, value, kmsg.ConfigSourceClientMetricsConfig}}, layers...)
+		synonyms := []layer{{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig}}
+		if value, ok := overrides[d.Name]; ok {
+			synonyms = append([]layer{{d.Name, value, kmsg.ConfigSourceClientMetricsConfig}}, synonyms...)
 		}
-		out = append(out, describeConfig(request, d, layers))
+		out = append(out, describeConfig(request, d, synonyms))
 	}
 	return out, nil
 }
 
-// alterSubscription checks and submits a change; a nil value removes the setting, and without
-// settings there is no subscription.
+// alterSubscription validates and commits a change to a client metrics subscription. A nil value
+// deletes a setting, and deleting the last setting deletes the subscription.
 func (c *Call) alterSubscription(ctx context.Context, name string, a configChange) error {
 	if err := c.ClusterWide(authz.AlterConfigs); err != nil {
 		return err
@@ -60,9 +61,9 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 	if err := clientmetrics.Check(changed(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)); err != nil {
 		return err
 	}
-	change := metadata.Command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: a.set, Replace: a.replace, Basis: a.basis}}
-	if refused := c.Cluster.Image().CheckCommandSupported(&change); refused != nil {
-		return refused
+	change := metadata.Command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: a.set, Replace: a.replace, Basis: a.precondition}}
+	if rejected := c.Cluster.Image().CheckCommandSupported(&change); rejected != nil {
+		return rejected
 	}
 	if a.validateOnly {
 		return nil

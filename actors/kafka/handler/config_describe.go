@@ -85,11 +85,11 @@ func describeResource(c *Call, request *kmsg.DescribeConfigsRequest, names []str
 		if !asksFor(names, d.Name) {
 			continue
 		}
-		layers := values(d)
-		if at.topic == nil && at.node == metadata.DefaultNode && layers[0].source == kmsg.ConfigSourceDefaultConfig {
+		synonyms := values(d)
+		if at.topic == nil && at.node == metadata.DefaultNode && synonyms[0].source == kmsg.ConfigSourceDefaultConfig {
 			continue // of all brokers together only what was set for all is told
 		}
-		out = append(out, describeConfig(request, d, layers))
+		out = append(out, describeConfig(request, d, synonyms))
 	}
 	if at.topic == nil {
 		out = append(out, describeForeign(c.Cluster.Image(), names, at.node)...)
@@ -98,10 +98,10 @@ func describeResource(c *Call, request *kmsg.DescribeConfigsRequest, names []str
 }
 
 // describeConfig tells of a setting by its values, the one that counts first.
-func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, layers []layer) kmsg.DescribeConfigsResponseResourceConfig {
+func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, synonyms []layer) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType = d.Name, new(configdef.RedactURL(d.Name, layers[0].value)), d.ReadOnly, layers[0].source, d.Type
-	out.IsDefault = layers[0].source == kmsg.ConfigSourceDefaultConfig
+	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType = d.Name, new(configdef.RedactURL(d.Name, synonyms[0].value)), d.ReadOnly, synonyms[0].source, d.Type
+	out.IsDefault = synonyms[0].source == kmsg.ConfigSourceDefaultConfig
 	if request.IncludeDocumentation {
 		out.Documentation = &d.Doc
 	}
@@ -109,7 +109,7 @@ func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, 
 		out.Value, out.IsSensitive = nil, true
 		return out
 	}
-	for _, l := range layers {
+	for _, l := range synonyms {
 		if !request.IncludeSynonyms || l.source == kmsg.ConfigSourceDefaultConfig && configdef.HasImplicitDefault(l.name) {
 			break
 		}

@@ -72,8 +72,8 @@ func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]
 		}
 	}
 	change := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: id, Set: set, Replace: replace}}
-	if refused := c.Cluster.Image().CheckCommandSupported(&change); refused != nil {
-		return refused
+	if rejected := c.Cluster.Image().CheckCommandSupported(&change); rejected != nil {
+		return rejected
 	}
 	if validateOnly {
 		return nil
@@ -105,15 +105,15 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 	if d.Broker == "" || low == "" && high == "" {
 		return nil
 	}
-	least, most := int64(0), int64(math.MaxInt64)
+	least, limit := int64(0), int64(math.MaxInt64)
 	if low != "" {
 		least = setting(c, low)
 	}
 	if high != "" {
-		most = setting(c, high)
+		limit = setting(c, high)
 	}
-	if n := v.Int(); n < least || n > most {
-		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)", name, least, most, low, high)
+	if n := v.Int(); n < least || n > limit {
+		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)", name, least, limit, low, high)
 	}
 	return nil
 }

@@ -18,9 +18,9 @@ const leastLag, mostLag = "min.compaction.lag.ms", "max.compaction.lag.ms"
 func checkPairs(c BrokerConfig, name string, configs map[string]string) *protocol.Error {
 	topic := &metadata.Topic{Name: name, Configs: configs}
 	number := func(name string) int64 { return c.TopicSetting(topic, name).Int() }
-	const least, most = leastLag, mostLag
-	if number(least) > number(most) {
-		return protocol.Errorf(kerr.InvalidConfig, "conflict topic config setting %s (%d) > %s (%d)", least, number(least), most, number(most))
+	const least, limit = leastLag, mostLag
+	if number(least) > number(limit) {
+		return protocol.Errorf(kerr.InvalidConfig, "conflict topic config setting %s (%d) > %s (%d)", least, number(least), limit, number(limit))
 	}
 	return nil
 }
@@ -28,13 +28,13 @@ func checkPairs(c BrokerConfig, name string, configs map[string]string) *protoco
 // notePairs has a change of one of a pair rest on the other one, which it was checked against.
 func notePairs(a configChange, own map[string]string) {
 	_, least := a.set[leastLag]
-	_, most := a.set[mostLag]
+	_, limit := a.set[mostLag]
 	switch {
-	case a.replace || least == most:
+	case a.replace || least == limit:
 	case least:
-		a.basis.Record(own, mostLag)
+		a.precondition.Record(own, mostLag)
 	default:
-		a.basis.Record(own, leastLag)
+		a.precondition.Record(own, leastLag)
 	}
 }
 

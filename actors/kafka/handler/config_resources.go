@@ -118,7 +118,7 @@ func brokerLayers(c Cluster, node metadata.NodeID, d *configdef.Setting) (all []
 	if v, ok := d.Stored(of); ok {
 		all = append(all, layer{d.Name, v.Text(), kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 	}
-	if v, ok := c.Static(d.Name); ok && node == c.Self() {
+	if v, ok := c.StaticSetting(d.Name); ok && node == c.Self() {
 		all = append(all, layer{d.Name, v, kmsg.ConfigSourceStaticBrokerConfig})
 	}
 	return append(all, layer{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})

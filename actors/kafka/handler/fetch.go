@@ -124,12 +124,12 @@ func (f *fetching) resume() (err *protocol.Error) {
 	if err := f.session.advance(r.SessionEpoch); err != nil {
 		return err
 	}
-	before, most := f.session.bytes, f.session.additions(r)
-	if !f.sessions.grow(f.session, most) {
+	before, limit := f.session.bytes, f.session.additions(r)
+	if !f.sessions.grow(f.session, limit) {
 		return errNoSession(r.SessionID)
 	}
 	f.session.update(r)
-	f.sessions.grow(f.session, f.session.bytes-before-most) // what is forgotten, and named twice
+	f.sessions.grow(f.session, f.session.bytes-before-limit) // what is forgotten, and named twice
 	f.belongs()
 	return nil
 }
@@ -188,12 +188,12 @@ func (f *fetching) try(last bool) *protocol.Fetched {
 func (f *fetching) gather(image *metadata.Image, last bool) *protocol.Fetched {
 	begin := f.call.look()
 	var room int
-	if f.call.overdrawn() {
+	if f.call.isOverFetchQuota() {
 		last = true // it is told at once, without records, for how long to be silent
-	} else if room, f.later = f.call.pending.Room(f.call.mostFetched(f.request.MaxBytes)); room == 0 && (!last || !f.early.Load() && !f.call.pending.First()) {
+	} else if room, f.later = f.call.pending.Room(f.call.maxFetchBytes(f.request.MaxBytes)); room == 0 && (!last || !f.early.Load() && !f.call.pending.First()) {
 		return nil
 	}
-	g := &gathered{response: f.response(), topics: make(map[fetchKey]int), room: room, blocks: bufpool.Arena{InFlight: f.call.Cluster.Ledger()}}
+	g := &gathered{response: f.response(), topics: make(map[fetchKey]int), room: room, blocks: bufpool.Arena{InFlight: f.call.Cluster.InFlight()}}
 	g.response.SessionID = f.session.id
 	var parts []part
 	for e := f.session.order.Front(); e != nil; e = e.Next() {

@@ -12,20 +12,20 @@ import (
 
 // idle has a connection fetch so many partitions in which nothing happens, and returns what tells
 // how long that took.
-func idle(c Cluster, s *fetchSessions, connection chan struct{}, partitions int, most time.Duration) <-chan time.Duration {
+func idle(c Cluster, s *fetchSessions, connection chan struct{}, partitions int, limit time.Duration) <-chan time.Duration {
 	request, session := kmsg.NewPtrFetchRequest(), newFetchSession()
-	request.Version, request.MaxWaitMillis = 12, int32(most.Milliseconds())
+	request.Version, request.MaxWaitMillis = 12, int32(limit.Milliseconds())
 	call := &Call{Cluster: c, Request: &server.Request{Connection: &server.Connection{Closed: connection}}, pending: server.NewPending()}
 	f := &fetching{
 		call: call, request: request, sessions: s, session: session, epoch: session.epoch, ends: session.ends, partitions: partitions, bytes: int64(partitions) * readBytes,
 		growth: growth{missing: 1},
 	}
-	began, took := time.Now(), make(chan time.Duration, 1)
+	start, took := time.Now(), make(chan time.Duration, 1)
 	s.books.Acquire(inflight.Fetches, 1)
 	s.crowd.enter(f)
 	go func() {
 		f.wait()
-		took <- time.Since(began)
+		took <- time.Since(start)
 	}()
 	return took
 }

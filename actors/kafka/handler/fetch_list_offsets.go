@@ -56,8 +56,8 @@ func listOffsets(c *Call) {
 					err = unknown
 				} else if !named.first(t.Topic, p.Partition) {
 					err = errNamedTwice
-				} else if l, refused := leading(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); refused != nil {
-					err = refused
+				} else if l, rejected := leading(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
+					err = rejected
 				} else {
 					err = offsetAt(c, l.view, p.Timestamp, request.IsolationLevel == committedOnly, &part)
 				}

@@ -45,9 +45,9 @@ const (
 	readBytes      = partitionBytes + watchBytes
 )
 
-func newFetchSessions(slots func() int, limit func() int64, now func() time.Time, books *inflight.Counters) *fetchSessions {
+func newFetchSessions(slots func() int, limit func() int64, now func() time.Time, counters *inflight.Counters) *fetchSessions {
 	crowd := &fetchCrowd{limit: func() int64 { return 4 * limit() }, by: make(map[<-chan struct{}]*fetcher)}
-	return &fetchSessions{slots: slots, limit: limit, now: now, books: books, crowd: crowd, byID: make(map[int32]*list.Element), used: list.New()}
+	return &fetchSessions{slots: slots, limit: limit, now: now, books: counters, crowd: crowd, byID: make(map[int32]*list.Element), used: list.New()}
 }
 
 // find returns the session of an incremental fetch; the connection that the fetch came by owns it

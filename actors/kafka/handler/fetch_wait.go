@@ -23,8 +23,8 @@ func (f *fetching) wait() {
 		defer ref.Watch(wake)()
 	}
 	r := f.call.Cluster.Runtime()
-	began := r.Now()
-	end := began.Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
+	start := r.Now()
+	end := start.Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
 	for why := somethingCame; ; {
 		if answer := f.try(why != somethingCame); answer != nil {
 			f.finish(answer)
@@ -33,7 +33,7 @@ func (f *fetching) wait() {
 		why = f.call.await(max(end.Sub(r.Now()), 0), news, f.later, f.ends.told)
 		switch {
 		case f.early.Load():
-			f.pause(began, end)
+			f.pause(start, end)
 			why = timeIsUp
 		case why == nobodyWaits:
 			f.finish(f.outdated())
@@ -189,19 +189,19 @@ func (c *fetchCrowd) count(from *fetcher, bytes int64) {
 }
 
 // largest returns the connection whose fetches take most. The caller holds mu.
-func (c *fetchCrowd) largest() (most *fetcher) {
+func (c *fetchCrowd) largest() (limit *fetcher) {
 	for _, from := range c.by {
-		if most == nil || from.bytes > most.bytes || from.bytes == most.bytes && from.number > most.number {
-			most = from
+		if limit == nil || from.bytes > limit.bytes || from.bytes == limit.bytes && from.number > limit.number {
+			limit = from
 		}
 	}
-	return most
+	return limit
 }
 
 // pause has a fetch that ends early take some time nevertheless.
-func (f *fetching) pause(began, end time.Time) {
+func (f *fetching) pause(start, end time.Time) {
 	r := f.call.Cluster.Runtime()
-	if least := began.Add(crowdedPause); least.Before(end) {
+	if least := start.Add(crowdedPause); least.Before(end) {
 		end = least
 	}
 	r.Wait(max(end.Sub(r.Now()), 0), f.call.Connection.Closed)

@@ -90,7 +90,7 @@ func listGroups(c *Call) {
 	hidden := func(g kmsg.ListGroupsResponseGroup) bool {
 		return !whole && !c.may(authz.Describe, authz.Group, g.Group)
 	}
-	asked := c.Coordinators(func(_ int64, core *group.Coordinator) {
+	requested := c.Coordinators(func(_ int64, core *group.Coordinator) {
 		groups := slices.DeleteFunc(core.List(states, types), hidden)
 		core.WhenAll(func(err *kerr.Error) {
 			all.one(func() {
@@ -106,7 +106,7 @@ func listGroups(c *Call) {
 			}
 		})
 	})
-	all.one(func() { all.left -= math.MaxInt32 - asked - 1 })
+	all.one(func() { all.left -= math.MaxInt32 - requested - 1 })
 }
 
 // deleteGroups deletes groups without members.
@@ -119,14 +119,14 @@ func deleteGroups(c *Call) {
 		out := &r.Groups[i]
 		*out = kmsg.NewDeleteGroupsResponseGroup()
 		out.Group = id
-		refuse := func(err *protocol.Error) {
+		reject := func(err *protocol.Error) {
 			all.one(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
 		}
 		var remove Command
 		remove = func(_ int64, core *group.Coordinator) {
 			// what a share group has done with partitions goes before the group, by which it is found
 			if begun, vacant := core.Share.Begun(id); vacant && len(begun) > 0 {
-				c.forsake(id, begun, refuse, func() { c.Group(id, authz.Delete).Do(remove, refuse) })
+				c.forsake(id, begun, reject, func() { c.Group(id, authz.Delete).Do(remove, reject) })
 				return
 			}
 			core.Delete(id, func(err *kerr.Error) {
@@ -137,7 +137,7 @@ func deleteGroups(c *Call) {
 				})
 			})
 		}
-		c.Group(id, authz.Delete).Do(remove, refuse)
+		c.Group(id, authz.Delete).Do(remove, reject)
 	}
 	all.one(func() {})
 }

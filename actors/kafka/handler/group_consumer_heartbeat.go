@@ -28,7 +28,7 @@ var errClassicOnly = protocol.Errorf(kerr.UnsupportedVersion, "The consumer grou
 // consumerGroupHeartbeat keeps a member in its group and tells it what it is to read (KIP-848).
 func consumerGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.ConsumerGroupHeartbeatRequest)
-	refuse := func(err *protocol.Error) {
+	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Answer(r)
@@ -36,17 +36,17 @@ func consumerGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	image := c.Cluster.Image()
 	switch {
 	case !image.AtLevelExtended():
-		refuse(errClassicOnly)
+		reject(errClassicOnly)
 		return
 	case c.may(authz.Read, authz.Group, request.Group) && slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool {
 		return !c.decide(authz.Describe, authz.Topic, name)
 	}):
-		refuse(errTopicDenied)
+		reject(errTopicDenied)
 		return
 	}
 	at := c.Group(request.Group, authz.Read)
 	c.attend(attendee{at, request.MemberID, GroupSetting(c.Cluster, request.Group, "consumer.heartbeat.interval.ms")})
-	(&beat{Call: c, at: at, seen: seen, line: c.beats(), refuse: refuse}).begin()
+	(&beat{Call: c, at: at, seen: seen, line: c.beats(), refuse: reject}).begin()
 }
 
 // beat is a heartbeat on its way to its coordinator.
@@ -95,19 +95,19 @@ func (b *beat) finish() {
 	for over := false; !over; {
 		b.search()
 		actors.AwaitAll(b.Cluster.Runtime(), func(done func()) {
-			refuse := func(err *protocol.Error) {
+			reject := func(err *protocol.Error) {
 				over = true
 				b.refuse(err)
 				done()
 			}
 			b.at.Do(func(now int64, core *group.Coordinator) {
 				if !leaves && ended(b.Connection.Closed) {
-					refuse(errGone)
+					reject(errGone)
 					return
 				}
 				over = b.taken(now, core)
 				done()
-			}, refuse)
+			}, reject)
 		})
 	}
 }
@@ -227,7 +227,7 @@ func surroundingsBy(image *metadata.Image, c *Call, seen *coordinator.TopicTrack
 		SessionTimeoutMS:    GroupSetting(c.Cluster, id, "consumer.session.timeout.ms"),
 		HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "consumer.heartbeat.interval.ms"),
 	}
-	if rules, on := c.Cluster.Access().(*authz.Rules); on {
+	if rules, on := c.Cluster.Authorizer().(*authz.Rules); on {
 		around.Rights = member.Rights(rules.Edition(c.From.Principal))
 	}
 	return around

@@ -16,13 +16,13 @@ type Command = coordinator.Command[*group.Coordinator]
 type Groups interface {
 	// Do runs a command at a group's coordinator, or tells refuse why this node cannot: exactly one of
 	// the two, once.
-	Do(id string, run Command, refuse func(*protocol.Error))
+	Do(id string, run Command, reject func(*protocol.Error))
 	// DoLinearizable is Do for a command that tells what was committed: it runs once a majority has said that
 	// this node coordinates.
-	DoLinearizable(id string, run Command, refuse func(*protocol.Error))
+	DoLinearizable(id string, run Command, reject func(*protocol.Error))
 	// DoAll runs a command at every coordinator on this node, or refuse for it, and returns how many
 	// there are.
-	DoAll(run Command, refuse func(*protocol.Error)) int
+	DoAll(run Command, reject func(*protocol.Error)) int
 }
 
 // client is who a call comes from, as groups show it.

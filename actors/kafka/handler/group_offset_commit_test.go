@@ -51,14 +51,14 @@ func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 		r := kmsg.NewPtrOffsetCommitRequest()
 		r.Version, r.Group, r.Generation = 10, c.group, -1
 		for _, id := range []metadata.TopicID{topic.ID, {2}} {
-			asked := kmsg.NewOffsetCommitRequestTopic()
-			asked.TopicID = id
+			requested := kmsg.NewOffsetCommitRequestTopic()
+			requested.TopicID = id
 			for _, p := range []int32{0, 2} {
 				partition := kmsg.NewOffsetCommitRequestTopicPartition()
 				partition.Partition = p
-				asked.Partitions = append(asked.Partitions, partition)
+				requested.Partitions = append(requested.Partitions, partition)
 			}
-			r.Topics = append(r.Topics, asked)
+			r.Topics = append(r.Topics, requested)
 		}
 		got := answer[*kmsg.OffsetCommitResponse](t, cluster, func(call *Call) {
 			call.groups = one{core: core, refused: c.refused}

@@ -87,16 +87,16 @@ func (c *Call) addDescription(out *kmsg.StreamsGroupDescribeResponseGroup, d *to
 // answer to a heartbeat. As for a commit of offsets, who may read in the group may send it.
 func streamsGroupTopologyDescriptionUpdate(c *Call) {
 	request := c.Body.(*kmsg.StreamsGroupTopologyDescriptionUpdateRequest)
-	refuse := func(err *protocol.Error) {
+	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Answer(r)
 	}
 	if !c.Cluster.Image().AtLevelExtended() {
-		refuse(errClassicOnly)
+		reject(errClassicOnly)
 		return
 	}
 	c.Group(request.Group, authz.Read).Do(func(_ int64, core *group.Coordinator) {
 		core.Streams.UpdateDescription(request, c.Answer)
-	}, refuse)
+	}, reject)
 }

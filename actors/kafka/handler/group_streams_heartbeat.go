@@ -28,18 +28,18 @@ import (
 // if its client has sent the topology that names them.
 func streamsGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.StreamsGroupHeartbeatRequest)
-	refuse := func(err *protocol.Error) {
+	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Answer(r)
 	}
 	if !c.Cluster.Image().AtLevelExtended() {
-		refuse(errClassicOnly)
+		reject(errClassicOnly)
 		return
 	}
 	if request.Topology != nil && c.may(authz.Read, authz.Group, request.Group) {
 		if err := c.mayWorkWith(topology.Topics(request.Topology)); err != nil {
-			refuse(err)
+			reject(err)
 			return
 		}
 	}
@@ -58,13 +58,13 @@ func streamsGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 				c.Answer(r)
 			})
 		})
-	}, refuse)
+	}, reject)
 }
 
 // mayWorkWith tells why a client's application may not have these topics.
 func (c *Call) mayWorkWith(topics []string) *protocol.Error {
 	for _, name := range topics {
-		if err := metadata.ValidateTopicName(name); err != nil || reserved(name) {
+		if err := metadata.ValidateTopicName(name); err != nil || isInternalTopicName(name) {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "Topic name %s is not valid.", name)
 		}
 		if !c.decide(authz.Describe, authz.Topic, name) {
@@ -120,7 +120,7 @@ func (c *Call) createMissing(topics []kmsg.TopicInfo) (why string) {
 		for _, config := range t.Configs {
 			n.configs[config.Key] = config.Value
 		}
-		if err := c.createOnTheWay(ctx, n); err != nil {
+		if err := c.autoCreateTopic(ctx, n); err != nil {
 			failed[i] = fmt.Sprintf("%s (%v)", t.Topic, err)
 		}
 	})

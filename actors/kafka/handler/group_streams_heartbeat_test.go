@@ -26,7 +26,7 @@ type application struct {
 	denied func(by authz.Client, o authz.Operation, to authz.Resource) bool
 }
 
-func (a *application) Access() authz.Authorizer { return a }
+func (a *application) Authorizer() authz.Authorizer { return a }
 
 func (a *application) Allows(by authz.Client, o authz.Operation, to authz.Resource) bool {
 	return !a.denied(by, o, to)

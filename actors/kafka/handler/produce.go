@@ -33,9 +33,9 @@ type producing struct {
 	call     *Call
 	response *kmsg.ProduceResponse
 	acks     int16
-	named    int       // faulty records in the answer; the request's goroutine's
-	firsts   int       // see firstBatches
-	portions []portion // that wait for their turn
+	named    int               // faulty records in the answer; the request's goroutine's
+	firsts   int               // see firstBatches
+	portions []partitionAppend // that wait for their turn
 
 	mu   sync.Mutex
 	left int // partitions without an outcome
@@ -50,16 +50,16 @@ type producing struct {
 func produce(c *Call) {
 	request := c.Body.(*kmsg.ProduceRequest)
 	r := request.ResponseKind().(*kmsg.ProduceResponse)
-	p := &producing{call: c, response: r, acks: request.Acks, firsts: firstBatches(request), left: 1, drop: c.pending.Hold(), books: c.Cluster.Ledger()}
+	p := &producing{call: c, response: r, acks: request.Acks, firsts: firstBatches(request), left: 1, drop: c.pending.Hold(), books: c.Cluster.InFlight()}
 	image, whole := p.call.Cluster.Image(), c.checkProduce(request)
 	r.Topics = make([]kmsg.ProduceResponseTopic, len(request.Topics))
 	for i := range request.Topics {
 		p.topic(image, &request.Topics[i], &r.Topics[i], whole)
 	}
-	patience := time.Duration(request.TimeoutMillis) * time.Millisecond
-	p.spread(patience)
+	timeout := time.Duration(request.TimeoutMillis) * time.Millisecond
+	p.scheduleDeferredAppends(timeout)
 	if request.Acks != 0 {
-		p.until(patience)
+		p.until(timeout)
 	}
 	p.outcome(func() {})
 }
@@ -213,7 +213,7 @@ func (p *producing) partition(t *metadata.Topic, request *kmsg.ProduceRequestTop
 	p.mu.Unlock()
 	p.books.Acquire(inflight.Records, 1)
 	of := p.transactionOf(b, t, request.Partition)
-	p.give(portion{l.ref, &replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: door.settings.AppendTime, Transaction: of, From: p.call.From, Trace: p.call.trace(l.partition, b), Done: func(a replica.AppendResult) {
+	p.appendOrDefer(partitionAppend{l.ref, &replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: door.settings.AppendTime, Transaction: of, From: p.call.From, Trace: p.call.trace(l.partition, b), Done: func(a replica.AppendResult) {
 		p.books.Release(inflight.Records, 1)
 		p.outcome(func() { p.settle(l.partition, part, a) })
 	}}})

@@ -79,8 +79,8 @@ func (d *door) admit(b batch.Batch) (batch.Batch, *protocol.Error) {
 }
 
 func (d *door) fits(b batch.Batch) *protocol.Error {
-	if most := d.settings.MaxMessageBytes; len(b) > most {
-		return protocol.Errorf(kerr.MessageTooLarge, "the batch is %d bytes, max.message.bytes is %d", len(b), most)
+	if limit := d.settings.MaxMessageBytes; len(b) > limit {
+		return protocol.Errorf(kerr.MessageTooLarge, "the batch is %d bytes, max.message.bytes is %d", len(b), limit)
 	}
 	return nil
 }

@@ -25,13 +25,13 @@ type Call struct {
 	shares       Shares
 	log          *slog.Logger
 	pending      *server.Pending
-	usage        *usage // nil while there are no quotas
+	usage        *quotaUsage // nil while there are no quotas
 }
 
 // Answer resolves the call; nil means that no answer is sent. Exactly once, from any goroutine.
 func (c *Call) Answer(r kmsg.Response) {
 	if c.usage != nil {
-		c.throttle(r)
+		c.applyThrottle(r)
 	}
 	c.pending.Resolve(r)
 }
@@ -52,11 +52,11 @@ func (c *Call) Go(f func()) { c.Cluster.Runtime().Go(f) }
 // timeout returns a context that ends after some ms, or with the connection.
 func (c *Call) timeout(ms int32) (context.Context, context.CancelFunc) {
 	ctx, cancel := c.Cluster.Runtime().Timeout(context.Background(), time.Duration(max(ms, 0))*time.Millisecond)
-	c.Cluster.Ledger().Acquire(inflight.Waits, 1)
+	c.Cluster.InFlight().Acquire(inflight.Waits, 1)
 	c.Go(func() {
 		c.Cluster.Runtime().Wait(actors.Forever, c.Connection.Closed, ctx.Done())
 		cancel()
-		c.Cluster.Ledger().Release(inflight.Waits, 1)
+		c.Cluster.InFlight().Release(inflight.Waits, 1)
 	})
 	return ctx, cancel
 }

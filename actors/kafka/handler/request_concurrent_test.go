@@ -35,10 +35,10 @@ func growing(t *testing.T, c *bounded, more int32) *kmsg.CreatePartitionsRequest
 // Topics that are planned side by side, each with all the room that the cluster has left, do not
 // all get it.
 func TestTheRoomOfTheClusterIsGivenOnce(t *testing.T) {
-	const most = 40
-	c := &bounded{operate(t, 3), most}
+	const limit = 40
+	c := &bounded{operate(t, 3), limit}
 	grow := growing(t, c, 1)
-	room := int32(3*most - replicasIn(c.Image()))
+	room := int32(3*limit - replicasIn(c.Image()))
 	for i := range grow.Topics {
 		grow.Topics[i].Count = 1 + room
 	}
@@ -92,7 +92,7 @@ func TestARefusedTopicLeavesTheRoomToOthers(t *testing.T) {
 	for range 50 {
 		slices.Reverse(r.Topics) // who is looked at first is chance
 		for _, got := range answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics {
-			if refused := got.ErrorCode == kerr.PolicyViolation.Code; refused != (got.Topic == "t") {
+			if rejected := got.ErrorCode == kerr.PolicyViolation.Code; rejected != (got.Topic == "t") {
 				t.Fatalf("more partitions for %s: %v", got.Topic, told(got.ErrorCode, got.ErrorMessage))
 			}
 		}

@@ -40,8 +40,8 @@ var _ server.Handler = (*Table)(nil)
 func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *slog.Logger) *Table {
 	t := &Table{cluster: c, log: log, ids: newProducerIDs(c), groups: groups, txns: txns, shares: shares, handlers: make(map[int16]handler, len(apis))}
 	t.sessions = newFetchSessions(
-		func() int { return int(setting(c, "max.incremental.fetch.session.cache.slots")) }, c.SessionBytes, func() time.Time { return c.Runtime().Now() }, c.Ledger())
-	t.sharing = newShareSessions(shares, func() int { return int(setting(c, "group.share.max.share.sessions")) }, c.SessionBytes, c.Ledger())
+		func() int { return int(setting(c, "max.incremental.fetch.session.cache.slots")) }, c.SessionBytes, func() time.Time { return c.Runtime().Now() }, c.InFlight())
+	t.sharing = newShareSessions(shares, func() int { return int(setting(c, "group.share.max.share.sessions")) }, c.SessionBytes, c.InFlight())
 	for i := range apis {
 		a := &apis[i]
 		t.handlers[int16(a.Key)] = handler{a, a.bind(t)}
@@ -69,7 +69,7 @@ func (t *Table) Handle(r *server.Request, p *server.Pending) {
 	c, handle := &Call{Request: r, Cluster: t.cluster, groups: t.groups, transactions: t.txns, shares: t.shares, log: t.log, pending: p}, t.handlers[r.Body.Key()].handle
 	// Who has not logged in has no quota: all of them would share that of one user, and wait for it.
 	if q := t.cluster.Image().Quotas; q != nil && r.Connection.Session.Known() {
-		c.metered(q, handle)
+		c.handleWithQuotas(q, handle)
 		return
 	}
 	handle(c)

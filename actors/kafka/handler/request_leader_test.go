@@ -105,9 +105,9 @@ func TestAReplicaHearsWhatWasRefusedInFrontOfIt(t *testing.T) {
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(7, 0, 0)
 	told = nil
-	refused := p.partition(topic, &kmsg.ProduceRequestTopicPartition{Records: b}, &kmsg.ProduceResponseTopicPartition{})
-	if refused == nil || refused.Kafka != kerr.NotLeaderForPartition {
-		t.Fatalf("it is answered with %v", refused)
+	rejected := p.partition(topic, &kmsg.ProduceRequestTopicPartition{Records: b}, &kmsg.ProduceResponseTopicPartition{})
+	if rejected == nil || rejected.Kafka != kerr.NotLeaderForPartition {
+		t.Fatalf("it is answered with %v", rejected)
 	}
 	if want, _ := partition.NewRejectedBatch(b); len(told) != 1 || *told[0].(*partition.RejectedBatch) != want {
 		t.Errorf("the replica is told %v", told)

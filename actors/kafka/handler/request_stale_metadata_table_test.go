@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// LeadsMeta is not so yet, though it is the controller: one that was just elected may be behind.
-func (*lagging) LeadsMeta() bool { return false }
+// IsMetaLeader is not so yet, though it is the controller: one that was just elected may be behind.
+func (*lagging) IsMetaLeader() bool { return false }
 
 // sequel is a request that is granted only by who knows of a change before it.
 type sequel struct {

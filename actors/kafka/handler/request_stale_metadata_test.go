@@ -168,15 +168,15 @@ func TestAChangeThatIsAlwaysOvertakenEnds(t *testing.T) {
 	add := func(item string) edit {
 		return edit{configured{kmsg.ConfigResourceTypeClientMetrics, "shop"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", item}
 	}
-	node := &overtaken{bounded: c, times: 2 * alterTries}
+	node := &overtaken{bounded: c, times: 2 * maxAlterAttempts}
 	node.by = func() {
 		if err := add(fmt.Sprint("other", node.times)).at(t, c); err != nil {
 			t.Error(err)
 		}
 	}
 	err := add("mine").at(t, node)
-	if list := c.Image().ClientMetrics["shop"]["metrics"]; !errors.Is(err, kerr.RequestTimedOut) || node.times != alterTries || strings.Contains(list, "mine") {
-		t.Errorf("%v, after %d tries; the list is %s", err, 2*alterTries-node.times, list)
+	if list := c.Image().ClientMetrics["shop"]["metrics"]; !errors.Is(err, kerr.RequestTimedOut) || node.times != maxAlterAttempts || strings.Contains(list, "mine") {
+		t.Errorf("%v, after %d tries; the list is %s", err, 2*maxAlterAttempts-node.times, list)
 	}
 }
 

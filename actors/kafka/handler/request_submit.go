@@ -57,10 +57,10 @@ func (c *Call) readyToAlter(ctx context.Context) *protocol.Error {
 // may do so to any. Programs send those whenever they start, as a rule to the controller, which has
 // all that was acknowledged unless it was just elected: there it takes no commit.
 func (c *Call) catchUpForTopics(ctx context.Context, o authz.Operation) *protocol.Error {
-	if c.Cluster.LeadsMeta() {
+	if c.Cluster.IsMetaLeader() {
 		return nil
 	}
-	if !c.mayAll(o) && !c.Cluster.Access().AllowsAny(c.From, o, authz.Topic) {
+	if !c.mayAll(o) && !c.Cluster.Authorizer().AllowsAny(c.From, o, authz.Topic) {
 		return nil
 	}
 	return catchUp(ctx, c.Cluster)

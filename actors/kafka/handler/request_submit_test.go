@@ -187,13 +187,13 @@ func TestOneRequestAddsSoManyPartitions(t *testing.T) {
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.TimeoutMillis, r.ValidateOnly = 1000, true
 	r.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 5002}, {Topic: "u", Count: 5002}}
-	refused := 0
+	rejected := 0
 	for _, topic := range answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics {
 		if topic.ErrorCode == kerr.PolicyViolation.Code {
-			refused++
+			rejected++
 		}
 	}
-	if refused != 1 {
-		t.Errorf("%d of two topics are refused", refused)
+	if rejected != 1 {
+		t.Errorf("%d of two topics are refused", rejected)
 	}
 }

@@ -33,7 +33,7 @@ func (c *Call) mayACLs(o authz.Operation) *protocol.Error {
 	if err := c.ClusterWide(o); err != nil {
 		return err
 	}
-	if _, open := c.Cluster.Access().(authz.Open); open {
+	if _, open := c.Cluster.Authorizer().(authz.Open); open {
 		return errNoAuthorizer
 	}
 	return nil

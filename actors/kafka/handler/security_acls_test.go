@@ -19,7 +19,7 @@ type guarding struct {
 	guard *authz.Guard
 }
 
-func (g guarding) Access() authz.Authorizer { return g.guard.By(g.Image().ACLs) }
+func (g guarding) Authorizer() authz.Authorizer { return g.guard.By(g.Image().ACLs) }
 
 func newGuarding(t *testing.T, levels map[string]int16) guarding {
 	t.Helper()

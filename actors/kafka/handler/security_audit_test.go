@@ -55,7 +55,7 @@ func TestRefusalsAreAudited(t *testing.T) {
 			continue
 		}
 		answered, lines := auditedOf(t, a, func(Right) bool { return false })
-		refused := slices.ContainsFunc(answered, func(code int16) bool {
+		rejected := slices.ContainsFunc(answered, func(code int16) bool {
 			for _, d := range denials {
 				if d.Code == code {
 					return true
@@ -63,8 +63,8 @@ func TestRefusalsAreAudited(t *testing.T) {
 			}
 			return false
 		})
-		if !refused || len(lines) == 0 || lines[0].Status != 2 || lines[0].API.Operation != a.Key.Name() {
-			t.Errorf("%s: refused %v, and audited is %+v", a.Key.Name(), refused, lines)
+		if !rejected || len(lines) == 0 || lines[0].Status != 2 || lines[0].API.Operation != a.Key.Name() {
+			t.Errorf("%s: refused %v, and audited is %+v", a.Key.Name(), rejected, lines)
 		}
 		for alternative := range 2 {
 			_, lines := auditedOf(t, a, func(r Right) bool {

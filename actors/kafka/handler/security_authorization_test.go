@@ -69,7 +69,7 @@ func (g *guarded) JoinTransaction(_ txn.Join, done func(*protocol.Error)) { done
 
 func (g *guarded) EndTransactions(_ []txnmarker.Request, done func([]txnmarker.Failure)) { done(nil) }
 
-func (g *guarded) Ends(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+func (g *guarded) HighWatermarks(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
 	return nil
 }
 
@@ -89,12 +89,12 @@ func (c *coordinated) Do(_ string, run Command, _ func(*protocol.Error)) {
 	c.core.Committed(1, len(c.core.TakeWrites()))
 }
 
-func (c *coordinated) DoLinearizable(id string, run Command, refuse func(*protocol.Error)) {
-	c.Do(id, run, refuse)
+func (c *coordinated) DoLinearizable(id string, run Command, reject func(*protocol.Error)) {
+	c.Do(id, run, reject)
 }
 
-func (c *coordinated) DoAll(run Command, refuse func(*protocol.Error)) int {
-	c.Do("", run, refuse)
+func (c *coordinated) DoAll(run Command, reject func(*protocol.Error)) int {
+	c.Do("", run, reject)
 	return 1
 }
 
@@ -106,12 +106,12 @@ func (c *transacted) Do(_ string, run TransactionCommand, _ func(*protocol.Error
 	c.core.Committed(1, len(c.core.TakeWrites()))
 }
 
-func (c *transacted) DoLinearizable(id string, run TransactionCommand, refuse func(*protocol.Error)) {
-	c.Do(id, run, refuse)
+func (c *transacted) DoLinearizable(id string, run TransactionCommand, reject func(*protocol.Error)) {
+	c.Do(id, run, reject)
 }
 
-func (c *transacted) DoAll(run TransactionCommand, refuse func(*protocol.Error)) int {
-	c.Do("", run, refuse)
+func (c *transacted) DoAll(run TransactionCommand, reject func(*protocol.Error)) int {
+	c.Do("", run, reject)
 	return 1
 }
 
@@ -339,7 +339,7 @@ func TestTopicsAreHidden(t *testing.T) {
 	r.IncludeTopicAuthorizedOperations, r.IncludeClusterAuthorizedOperations = true, true
 	got := answer[*kmsg.MetadataResponse](t, c, clusterMetadata, r)
 	for _, topic := range got.Topics {
-		if topic.ErrorCode != kerr.TopicAuthorizationFailed.Code || topic.TopicID != (metadata.TopicID{}) || topic.AuthorizedOperations != noOperations {
+		if topic.ErrorCode != kerr.TopicAuthorizationFailed.Code || topic.TopicID != (metadata.TopicID{}) || topic.AuthorizedOperations != operationsOmitted {
 			t.Errorf("%s: %+v", *topic.Topic, topic)
 		}
 	}

@@ -47,24 +47,24 @@ func (c *Call) decide(o authz.Operation, k authz.Kind, name string) bool {
 // may reports whether the client may do something to a resource: to choose what it is told, or
 // whether something else is needed. What a request is refused for is for decide.
 func (c *Call) may(o authz.Operation, k authz.Kind, name string) bool {
-	return c.Cluster.Access().Allows(c.From, o, authz.Resource{Kind: k, Name: name})
+	return c.Cluster.Authorizer().Allows(c.From, o, authz.Resource{Kind: k, Name: name})
 }
 
 // operations are what the client may do to a resource, if it asked to be told.
-func (c *Call) operations(asked bool, r authz.Resource) int32 {
-	if !asked {
-		return noOperations
+func (c *Call) operations(requested bool, r authz.Resource) int32 {
+	if !requested {
+		return operationsOmitted
 	}
-	return authz.Operations(c.Cluster.Access(), c.From, r)
+	return authz.Operations(c.Cluster.Authorizer(), c.From, r)
 }
 
 // clusterOperations are what the client may do to the cluster, if it asked to be told; nothing if
 // it may not describe it.
-func (c *Call) clusterOperations(asked bool) int32 {
-	if asked && !c.mayAll(authz.Describe) {
+func (c *Call) clusterOperations(requested bool) int32 {
+	if requested && !c.mayAll(authz.Describe) {
 		return 0
 	}
-	return c.operations(asked, authz.TheCluster)
+	return c.operations(requested, authz.TheCluster)
 }
 
 // Topic finds a topic by id or by name to do something to it. Whoever may not is not told whether
@@ -159,27 +159,27 @@ type Transactional struct {
 }
 
 // Do is Transactions.Do for the id.
-func (t Transactional) Do(run TransactionCommand, refuse func(*protocol.Error)) {
+func (t Transactional) Do(run TransactionCommand, reject func(*protocol.Error)) {
 	if t.err != nil {
-		refuse(t.err)
+		reject(t.err)
 		return
 	}
-	t.transactions.Do(t.id, run, refuse)
+	t.transactions.Do(t.id, run, reject)
 }
 
 // Sure is Transactions.Sure for the id.
-func (t Transactional) Sure(run TransactionCommand, refuse func(*protocol.Error)) {
+func (t Transactional) Sure(run TransactionCommand, reject func(*protocol.Error)) {
 	if t.err != nil {
-		refuse(t.err)
+		reject(t.err)
 		return
 	}
-	t.transactions.DoLinearizable(t.id, run, refuse)
+	t.transactions.DoLinearizable(t.id, run, reject)
 }
 
 // TransactionCoordinators is Transactions.Each. What it brings is still to be held against what the
 // client may do.
-func (c *Call) TransactionCoordinators(run TransactionCommand, refuse func(*protocol.Error)) int {
-	return c.transactions.DoAll(run, refuse)
+func (c *Call) TransactionCoordinators(run TransactionCommand, reject func(*protocol.Error)) int {
+	return c.transactions.DoAll(run, reject)
 }
 
 // Group finds the coordinator of a group to do something to the group.
@@ -198,26 +198,26 @@ type Coordinated struct {
 }
 
 // Do is Groups.Do for the group.
-func (g Coordinated) Do(run Command, refuse func(*protocol.Error)) {
+func (g Coordinated) Do(run Command, reject func(*protocol.Error)) {
 	if g.err != nil {
-		refuse(g.err)
+		reject(g.err)
 		return
 	}
-	g.groups.Do(g.id, run, refuse)
+	g.groups.Do(g.id, run, reject)
 }
 
 // Sure is Groups.Sure for the group.
-func (g Coordinated) Sure(run Command, refuse func(*protocol.Error)) {
+func (g Coordinated) Sure(run Command, reject func(*protocol.Error)) {
 	if g.err != nil {
-		refuse(g.err)
+		reject(g.err)
 		return
 	}
-	g.groups.DoLinearizable(g.id, run, refuse)
+	g.groups.DoLinearizable(g.id, run, reject)
 }
 
 // Coordinators is Groups.Each. What it brings is still to be held against what the client may do.
-func (c *Call) Coordinators(run Command, refuse func(*protocol.Error)) int {
-	return c.groups.DoAll(run, refuse)
+func (c *Call) Coordinators(run Command, reject func(*protocol.Error)) int {
+	return c.groups.DoAll(run, reject)
 }
 
 // topicNamed finds a topic whatever the client may do: for what the node does for itself, and for

@@ -58,10 +58,10 @@ func (c *Call) nowMS() int64 { return c.Cluster.Runtime().Now().UnixMilli() }
 
 // after returns a moment some time from now: as long as the setting says, or as the client asks for
 // if that is shorter.
-func (c *Call) after(now int64, name string, asked int64) int64 {
+func (c *Call) after(now int64, name string, requested int64) int64 {
 	life := setting(c.Cluster, name)
-	if asked > 0 {
-		life = min(life, asked)
+	if requested > 0 {
+		life = min(life, requested)
 	}
 	return sum(now, life)
 }
@@ -140,12 +140,12 @@ func newTokenID() string {
 // withToken calls f, on another goroutine, with the token of a secret, and with why the client may
 // not prolong and end it; anybodys if it asks to end it whoever owns it.
 func (c *Call) withToken(secret []byte, anybodys bool, f func(context.Context, metadata.Token, error)) {
-	refused := c.tokens() // here: the session belongs to the connection's reader
+	rejected := c.tokens() // here: the session belongs to the connection's reader
 	c.Go(func() {
 		ctx, cancel := c.timeout(alterTimeoutMS)
 		defer cancel()
-		if refused != nil {
-			f(ctx, metadata.Token{}, refused)
+		if rejected != nil {
+			f(ctx, metadata.Token{}, rejected)
 			return
 		}
 		t, err := c.renewable(ctx, secret, anybodys)

@@ -24,7 +24,7 @@ type ruled struct {
 	guard *authz.Guard
 }
 
-func (r *ruled) Access() authz.Authorizer { return r.guard.By(r.Image().ACLs) }
+func (r *ruled) Authorizer() authz.Authorizer { return r.guard.By(r.Image().ACLs) }
 
 // turns are those of a coordinator, which does nothing else during one.
 type turns struct {
@@ -37,11 +37,11 @@ type turns struct {
 	held   chan struct{} // what is begun aside waits until it is closed; nil if it does not
 }
 
-func (s *turns) Do(group string, run Command, refuse func(*protocol.Error)) {
+func (s *turns) Do(group string, run Command, reject func(*protocol.Error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.on.Store(true)
-	s.coordinated.Do(group, run, refuse)
+	s.coordinated.Do(group, run, reject)
 	s.on.Store(false)
 }
 
@@ -76,8 +76,8 @@ type coordinates struct {
 	turns *turns
 }
 
-func (c *coordinates) Access() authz.Authorizer { return c.turns }
-func (c *coordinates) Runtime() actors.Runtime  { return c.turns }
+func (c *coordinates) Authorizer() authz.Authorizer { return c.turns }
+func (c *coordinates) Runtime() actors.Runtime      { return c.turns }
 
 // All topics are gone through for a new regular expression, and clients choose those: nobody waits
 // for that but who did.

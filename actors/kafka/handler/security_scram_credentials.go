@@ -72,21 +72,21 @@ func describeUser(image *metadata.Image, user string) kmsg.DescribeUserSCRAMCred
 // made of the password by them: the password itself is never here.
 func alterUserSCRAMCredentials(c *Call) {
 	request := c.Body.(*kmsg.AlterUserSCRAMCredentialsRequest)
-	refused := c.ClusterWide(authz.Alter)
-	if refused == nil {
-		refused = c.Cluster.Image().RequireExtended("users")
+	rejected := c.ClusterWide(authz.Alter)
+	if rejected == nil {
+		rejected = c.Cluster.Image().RequireExtended("users")
 	}
 	c.Go(func() {
 		ctx, cancel := c.timeout(alterTimeoutMS)
 		defer cancel()
-		if refused == nil && len(request.Deletions) > 0 { // of what may just have been set elsewhere
-			refused = catchUp(ctx, c.Cluster)
+		if rejected == nil && len(request.Deletions) > 0 { // of what may just have been set elsewhere
+			rejected = catchUp(ctx, c.Cluster)
 		}
 		a := alteration{image: c.Cluster.Image(), refused: make(map[string]*protocol.Error), met: make(map[string]bool), seen: make(map[metadata.CredentialKey]bool)}
 		a.read(request)
-		if refused != nil {
+		if rejected != nil {
 			clear(a.refused) // they would tell which users there are
-			a.refuseAll(refused)
+			a.refuseAll(rejected)
 		} else if command := a.command(); len(command.Set)+len(command.Delete) > 0 {
 			if err := submit(ctx, c.Cluster, metadata.Command{AlterCredentials: command}); err != nil {
 				a.refuseAll(protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err))

@@ -95,7 +95,7 @@ func (f *shareFetching) run() {
 	})
 	defer cancel()
 	for last := len(f.reports) > 0 || f.request.MaxWaitMillis <= 0; ; {
-		if f.call.overdrawn() {
+		if f.call.isOverFetchQuota() {
 			f.answer(nil)
 			return
 		}
@@ -156,7 +156,7 @@ func (f *shareFetching) take() (all []shared, later <-chan struct{}) {
 	if r.MaxRecords <= 0 || r.MaxBytes <= 0 {
 		return nil, nil
 	}
-	room, later := f.call.pending.Room(f.call.mostFetched(r.MaxBytes))
+	room, later := f.call.pending.Room(f.call.maxFetchBytes(r.MaxBytes))
 	if room == 0 {
 		return nil, later
 	}

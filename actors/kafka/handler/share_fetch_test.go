@@ -22,7 +22,7 @@ func TestTheLeadersOfAFetchAreConfirmedAtOnce(t *testing.T) {
 		for i := range of {
 			of[i].partition = int32(i)
 		}
-		began := time.Now()
+		start := time.Now()
 		got := takeOfAll(actors.Goroutines{}, of, 1<<20, 25, func(p sharedPartition, take *sharepartition.Take) {
 			out := sharepartition.Taken{Records: []byte{0}, Acquired: []sharedelivery.Batch{{Last: min(3, take.MaxRecords) - 1}}}
 			if take.Held(out); p.partition == deposed {
@@ -30,7 +30,7 @@ func TestTheLeadersOfAFetchAreConfirmedAtOnce(t *testing.T) {
 			}
 			time.AfterFunc(roundTrip, func() { take.Done(out) })
 		})
-		if took := time.Since(began); took != roundTrip {
+		if took := time.Since(start); took != roundTrip {
 			t.Errorf("it took %v", took)
 		}
 		if len(got) != 9 || got[8].Acquired[0].Last != 0 || got[deposed].Err == nil || len(got[deposed].Records) > 0 {

@@ -16,7 +16,7 @@ import (
 // first one has the topic created in which is kept what groups have done.
 func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.ShareGroupHeartbeatRequest)
-	refuse := func(err *protocol.Error) {
+	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Answer(r)
@@ -24,13 +24,13 @@ func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	image := c.Cluster.Image()
 	switch {
 	case !image.AtLevelExtended():
-		refuse(errNoShares)
+		reject(errNoShares)
 		return
 	case !c.decide(authz.Read, authz.Group, request.GroupID):
-		refuse(errGroupDenied)
+		reject(errGroupDenied)
 		return
 	case slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool { return !c.decide(authz.Describe, authz.Topic, name) }):
-		refuse(errTopicDenied)
+		reject(errTopicDenied)
 		return
 	}
 	c.withTopicOf(shareStates, func(*metadata.Topic) {
@@ -39,6 +39,6 @@ func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 		around.HeartbeatIntervalMS = GroupSetting(c.Cluster, request.GroupID, "share.heartbeat.interval.ms")
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, core *group.Coordinator) {
 			core.Share.Heartbeat(now, c.client(), request, around, c.Answer)
-		}, refuse)
+		}, reject)
 	})
 }

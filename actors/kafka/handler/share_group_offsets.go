@@ -32,17 +32,17 @@ func describeShareGroupOffsets(c *Call) {
 		out := &r.Groups[i]
 		*out = kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 		out.GroupID = want.GroupID
-		refuse := func(err *protocol.Error) {
+		reject := func(err *protocol.Error) {
 			all.one(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
 		}
 		c.Group(want.GroupID, authz.Describe).Do(func(_ int64, core *group.Coordinator) {
 			if err := core.Share.NotShared(want.GroupID); err != nil {
-				refuse(err)
+				reject(err)
 				return
 			}
 			begun, _ := core.Share.Begun(want.GroupID)
 			c.shareOffsets(want, begun, out, lags, func() { all.one(func() {}) })
-		}, refuse)
+		}, reject)
 	}
 	all.one(func() {})
 }
@@ -146,7 +146,7 @@ func (l *shareLags) find(done func()) {
 		for i, one := range l.all {
 			raftGroups[i] = one.raftGroup
 		}
-		ends := l.call.Cluster.Ends(ctx, raftGroups)
+		ends := l.call.Cluster.HighWatermarks(ctx, raftGroups)
 		for _, one := range l.all {
 			if end, known := ends[one.raftGroup]; known {
 				*one.out = max(end-one.done, 0)
@@ -160,16 +160,16 @@ func (l *shareLags) find(done func()) {
 func alterShareGroupOffsets(c *Call) {
 	request := c.Body.(*kmsg.AlterShareGroupOffsetsRequest)
 	r := request.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
-	refuse := func(err *protocol.Error) {
+	reject := func(err *protocol.Error) {
 		r.Topics, r.ErrorCode, r.ErrorMessage = nil, err.Kafka.Code, protocol.Detail(err)
 		c.Answer(r)
 	}
 	switch {
 	case !c.Cluster.Image().AtLevelExtended():
-		refuse(errNoShares)
+		reject(errNoShares)
 		return
 	case !c.decide(authz.Read, authz.Group, request.GroupID):
-		refuse(errGroupDenied)
+		reject(errGroupDenied)
 		return
 	}
 	var begins []sharegroup.BegunTopic
@@ -215,7 +215,7 @@ func alterShareGroupOffsets(c *Call) {
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, core *group.Coordinator) {
 			core.Share.Begin(now, request.GroupID, begins, nil, func(err *kerr.Error) {
 				if err != nil {
-					refuse(notBegun(core.Share.NotShared(request.GroupID), err))
+					reject(notBegun(core.Share.NotShared(request.GroupID), err))
 					return
 				}
 				all := &several{left: len(sets) + 1, done: func() { c.Answer(r) }}
@@ -224,7 +224,7 @@ func alterShareGroupOffsets(c *Call) {
 				}
 				all.one(func() {})
 			})
-		}, refuse)
+		}, reject)
 	})
 }
 
@@ -269,7 +269,7 @@ func indexes(t *metadata.Topic) []int32 {
 func deleteShareGroupOffsets(c *Call) {
 	request := c.Body.(*kmsg.DeleteShareGroupOffsetsRequest)
 	r := request.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
-	refuse := func(err *protocol.Error) {
+	reject := func(err *protocol.Error) {
 		r.Topics, r.ErrorCode, r.ErrorMessage = nil, err.Kafka.Code, protocol.Detail(err)
 		c.Answer(r)
 	}
@@ -277,11 +277,11 @@ func deleteShareGroupOffsets(c *Call) {
 	c.Group(request.GroupID, authz.Delete).Do(func(_ int64, core *group.Coordinator) {
 		begun, vacant := core.Share.Begun(request.GroupID)
 		if err := core.Share.NotShared(request.GroupID); err != nil {
-			refuse(err)
+			reject(err)
 			return
 		}
 		if !vacant {
-			refuse(inWords(kerr.NonEmptyGroup))
+			reject(inWords(kerr.NonEmptyGroup))
 			return
 		}
 		of := make(map[string]*sharegroup.BegunTopic, len(begun))
@@ -306,28 +306,28 @@ func deleteShareGroupOffsets(c *Call) {
 			}
 			r.Topics = append(r.Topics, out)
 		}
-		c.forsake(request.GroupID, gone, refuse, func() { c.Answer(r) })
-	}, refuse)
+		c.forsake(request.GroupID, gone, reject, func() { c.Answer(r) })
+	}, reject)
 }
 
 // forsake forgets where a share group without members is in some topics, and then that it has begun
 // to read them.
-func (c *Call) forsake(id string, topics []sharegroup.BegunTopic, refuse func(*protocol.Error), done func()) {
+func (c *Call) forsake(id string, topics []sharegroup.BegunTopic, reject func(*protocol.Error), done func()) {
 	var failed *kerr.Error
 	all := &several{left: 1, done: func() {
 		if failed != nil {
-			refuse(&protocol.Error{Kafka: failed})
+			reject(&protocol.Error{Kafka: failed})
 			return
 		}
 		c.Group(id, authz.Delete).Do(func(now int64, core *group.Coordinator) {
 			core.Share.Begin(now, id, nil, topicIDs(topics), func(err *kerr.Error) {
 				if err != nil {
-					refuse(&protocol.Error{Kafka: err})
+					reject(&protocol.Error{Kafka: err})
 					return
 				}
 				done()
 			})
-		}, refuse)
+		}, reject)
 	}}
 	for _, t := range topics {
 		for _, n := range t.Partitions {

@@ -24,7 +24,7 @@ type afar struct {
 	ends map[storage.RaftGroupID]int64 // what leaders say
 }
 
-func (a *afar) Ends(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
+func (a *afar) HighWatermarks(context.Context, []storage.RaftGroupID) map[storage.RaftGroupID]int64 {
 	return a.ends
 }
 

@@ -30,8 +30,8 @@ type shareSessions struct {
 }
 
 // newShareSessions makes room for sessions, of which there are none yet.
-func newShareSessions(shares Shares, most func() int, limit func() int64, books *inflight.Counters) *shareSessions {
-	return &shareSessions{shares: shares, most: most, limit: limit, books: books, by: make(map[sharer]*shareSession), readers: make(map[sharestate.Key]int)}
+func newShareSessions(shares Shares, most func() int, limit func() int64, counters *inflight.Counters) *shareSessions {
+	return &shareSessions{shares: shares, most: most, limit: limit, books: counters, by: make(map[sharer]*shareSession), readers: make(map[sharestate.Key]int)}
 }
 
 // sharer is a member of a share group.

@@ -152,8 +152,8 @@ func TestNobodyTakesAllShareSessions(t *testing.T) {
 // A member has one session, which goes on from request to request on its connection; there are no
 // more of them than there is room for, and what they took is given back.
 func TestShareSessions(t *testing.T) {
-	door, books := &doorman{}, &inflight.Counters{}
-	s := newShareSessions(door, func() int { return 2 }, func() int64 { return 3 * partitionBytes }, books)
+	door, counters := &doorman{}, &inflight.Counters{}
+	s := newShareSessions(door, func() int { return 2 }, func() int64 { return 3 * partitionBytes }, counters)
 	connection, other := make(chan struct{}), make(chan struct{})
 	a, b := sharer{"g", "a"}, sharer{"g", "b"}
 	is := func(what string, err *protocol.Error, want *kerr.Error) {
@@ -200,7 +200,7 @@ func TestShareSessions(t *testing.T) {
 		t.Errorf("%v are here", door.here)
 	}
 	s.end(s.by[b])
-	if left := books.Read(); len(door.here) > 0 || left["sessions"] != 0 || left["session_bytes"] != 0 {
+	if left := counters.Read(); len(door.here) > 0 || left["sessions"] != 0 || left["session_bytes"] != 0 {
 		t.Errorf("%v are here, %v is taken", door.here, left)
 	}
 }

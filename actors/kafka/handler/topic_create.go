@@ -95,14 +95,14 @@ func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest
 // carryOut plans the topic and, unless the request only asks whether it could, creates it.
 func (n *newTopic) carryOut(ctx context.Context, c *Call, validateOnly bool) (id [16]byte, err error) {
 	if n.replicas == -1 && n.placement == nil {
-		if err := c.Cluster.AwaitFormed(ctx); err != nil {
+		if err := c.Cluster.AwaitBootstrap(ctx); err != nil {
 			return id, err
 		}
 	}
 	if err := n.plan(c.Cluster); err != nil || validateOnly {
 		return id, err
 	}
-	if err := c.mutate(n.partitions, 6); err != nil {
+	if err := c.chargeMutationQuota(n.partitions, 6); err != nil {
 		return id, err
 	}
 	return n.createAgain(ctx, c.Cluster)
@@ -113,7 +113,7 @@ func requested(t *kmsg.CreateTopicsRequestTopic, twice bool) (*newTopic, error) 
 	if twice {
 		return nil, errTopicTwice
 	}
-	if reserved(t.Topic) {
+	if isInternalTopicName(t.Topic) {
 		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic '%s' is created by the cluster itself", t.Topic)
 	}
 	n := &newTopic{name: t.Topic, partitions: int(t.NumPartitions), replicas: int(t.ReplicationFactor), configs: make(map[string]string)}

@@ -50,7 +50,7 @@ func (c *Call) addPartitions(ctx context.Context, want kmsg.CreatePartitionsRequ
 		return errTooManyAtOnce
 	}
 	if more > 0 && !validateOnly {
-		if err := c.mutate(more, 3); err != nil {
+		if err := c.chargeMutationQuota(more, 3); err != nil {
 			return err
 		}
 	}
@@ -82,8 +82,8 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 		if err := supervisor.CheckReplicationFactor(replicas, homes); err != nil {
 			return err
 		}
-	} else if refused := c.Image().ValidatePlacement(placement, first.ReplicationFactor()); refused != nil {
-		return refused
+	} else if rejected := c.Image().ValidatePlacement(placement, first.ReplicationFactor()); rejected != nil {
+		return rejected
 	}
 	if full := beside.roomFor(c, more*len(first.Replicas)); full != nil {
 		return full

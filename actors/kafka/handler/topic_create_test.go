@@ -185,7 +185,7 @@ func TestWhatATopicShouldHaveIsRecorded(t *testing.T) {
 	}
 	p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	p.Replicas = []int32{1, 2} // the operator's word counts from now on
-	if err := reassign(context.Background(), c, "n", p, true); err != nil {
+	if err := submitReassignment(context.Background(), c, "n", p, true); err != nil {
 		t.Fatal(err)
 	}
 	if p := c.Image().Partition("n", 0); p.TargetVoters != 2 {

@@ -28,11 +28,11 @@ func deleteTopics(c *Call) {
 		behind := c.catchUpForTopics(ctx, authz.Delete)
 		r.Topics = make([]kmsg.DeleteTopicsResponseTopic, len(topics))
 		inParts(c.Cluster.Runtime(), len(topics), func(i int) {
-			refused := behind
+			rejected := behind
 			if named[topicDeletedBy(topics[i])] > 1 {
-				refused = errDeletedTwice
+				rejected = errDeletedTwice
 			}
-			r.Topics[i] = c.deleteTopic(ctx, topics[i], refused)
+			r.Topics[i] = c.deleteTopic(ctx, topics[i], rejected)
 		})
 		c.Answer(r)
 	})
@@ -40,19 +40,19 @@ func deleteTopics(c *Call) {
 
 var errDeletedTwice = protocol.Errorf(kerr.InvalidRequest, "Duplicate topic name or id.")
 
-func topicDeletedBy(t kmsg.DeleteTopicsRequestTopic) topicAsked {
+func topicDeletedBy(t kmsg.DeleteTopicsRequestTopic) metadataTopicKey {
 	if t.Topic == nil {
-		return topicAsked{id: t.TopicID}
+		return metadataTopicKey{id: t.TopicID}
 	}
-	return topicAsked{t.TopicID, *t.Topic}
+	return metadataTopicKey{t.TopicID, *t.Topic}
 }
 
 // deleteTopic deletes one topic, unless that is refused already.
-func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTopic, refused *protocol.Error) kmsg.DeleteTopicsResponseTopic {
+func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTopic, rejected *protocol.Error) kmsg.DeleteTopicsResponseTopic {
 	out := kmsg.NewDeleteTopicsResponseTopic()
 	out.Topic, out.TopicID = want.Topic, want.TopicID
-	if refused != nil {
-		out.ErrorCode, out.ErrorMessage = refused.Kafka.Code, protocol.Detail(refused)
+	if rejected != nil {
+		out.ErrorCode, out.ErrorMessage = rejected.Kafka.Code, protocol.Detail(rejected)
 		return out
 	}
 	t, err := c.deletable(want)
@@ -60,7 +60,7 @@ func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTop
 		out.Topic, out.TopicID = &t.Name, t.ID
 	}
 	if err == nil {
-		err = c.mutate(len(t.Partitions), 5)
+		err = c.chargeMutationQuota(len(t.Partitions), 5)
 	}
 	if err == nil {
 		err = submit(ctx, c.Cluster, metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: t.ID}})

@@ -116,10 +116,10 @@ func (d *deleting) trim(t *metadata.Topic, part *kmsg.DeleteRecordsResponseTopic
 	d.mu.Lock()
 	d.left++
 	d.mu.Unlock()
-	books := d.call.Cluster.Ledger()
-	books.Acquire(inflight.Records, 1)
+	counters := d.call.Cluster.InFlight()
+	counters.Acquire(inflight.Records, 1)
 	l.ref.Trim(&replica.Trim{Offset: offset, Done: func(start int64, err *protocol.Error) {
-		books.Release(inflight.Records, 1)
+		counters.Release(inflight.Records, 1)
 		d.outcome(func() {
 			part.ErrorCode, part.LowWatermark = 0, start
 			if err != nil {

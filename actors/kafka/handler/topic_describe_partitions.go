@@ -74,7 +74,7 @@ func (c *Call) pagedTopics(image *metadata.Image, request *kmsg.DescribeTopicPar
 
 func missingTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.AuthorizedOperations = &name, noOperations
+	out.Topic, out.AuthorizedOperations = &name, operationsOmitted
 	out.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	return out
 }

@@ -54,11 +54,11 @@ func (s *siblings) roomFor(c Cluster, more int) *protocol.Error {
 	if !s.counted {
 		s.replicas, s.counted = replicasIn(image), true
 	}
-	nodes, most := homes(image), c.MostReplicas()
-	if s.replicas+more > most*max(nodes, 1) {
+	nodes, limit := homes(image), c.MaxReplicasPerNode()
+	if s.replicas+more > limit*max(nodes, 1) {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"The cluster's %d nodes hold %d replicas of partitions; with %d more they would hold more than %d each, which is the most that their memory is meant for.",
-			nodes, s.replicas, more, most)
+			nodes, s.replicas, more, limit)
 	}
 	s.replicas += more
 	return nil

@@ -26,7 +26,7 @@ type bounded struct {
 	most int
 }
 
-func (b *bounded) MostReplicas() int { return b.most }
+func (b *bounded) MaxReplicasPerNode() int { return b.most }
 
 func (b *bounded) SessionBytes() int64 { return 1 << 20 }
 
@@ -38,10 +38,10 @@ func (b *bounded) TopicSetting(_ *metadata.Topic, name string) configdef.Value {
 	return configdef.Topic(name).DefaultValue()
 }
 
-func (b *bounded) Self() metadata.NodeID        { return 1 }
-func (b *bounded) Static(string) (string, bool) { return "", false }
-func (b *bounded) MetaLeader() metadata.NodeID  { return 1 }
-func (b *bounded) LeadsMeta() bool              { return true }
+func (b *bounded) Self() metadata.NodeID               { return 1 }
+func (b *bounded) StaticSetting(string) (string, bool) { return "", false }
+func (b *bounded) MetaLeader() metadata.NodeID         { return 1 }
+func (b *bounded) IsMetaLeader() bool                  { return true }
 
 // answer has one handler answer one request; it fails the test if no answer comes.
 func answer[R kmsg.Response](t *testing.T, c Cluster, handle func(*Call), body kmsg.Request) R {
@@ -168,16 +168,16 @@ func TestWhatIsAskedForTwiceIsAnsweredOnce(t *testing.T) {
 }
 
 func TestPartsOfARequestAreWorkedOnSomeAtATime(t *testing.T) {
-	var now, most, all atomic.Int64
+	var now, limit, all atomic.Int64
 	inParts(actors.Goroutines{}, 1000, func(int) {
 		n := now.Add(1)
-		for m := most.Load(); n > m && !most.CompareAndSwap(m, n); m = most.Load() {
+		for m := limit.Load(); n > m && !limit.CompareAndSwap(m, n); m = limit.Load() {
 		}
 		all.Add(1)
 		now.Add(-1)
 	})
-	if all.Load() != 1000 || most.Load() > mostAtOnce {
-		t.Errorf("%d parts were worked on, up to %d at a time", all.Load(), most.Load())
+	if all.Load() != 1000 || limit.Load() > mostAtOnce {
+		t.Errorf("%d parts were worked on, up to %d at a time", all.Load(), limit.Load())
 	}
 }
 

@@ -154,7 +154,7 @@ func awaitLeaders(ctx context.Context, c Cluster, topic string) {
 // internalTopic creates one of the topics that Troupe keeps for itself, if it is not there; not
 // before the founders are registered.
 func internalTopic(ctx context.Context, c Cluster, name string, partitions, replicas string) error {
-	if err := c.AwaitFormed(ctx); err != nil {
+	if err := c.AwaitBootstrap(ctx); err != nil {
 		return err
 	}
 	n := newTopic{
@@ -174,7 +174,7 @@ func internalTopic(ctx context.Context, c Cluster, name string, partitions, repl
 // CreateTopic makes a topic with the cluster's number of partitions and replicas, and waits for its
 // leaders. It may be there already.
 func CreateTopic(ctx context.Context, c Cluster, name string, settings map[string]string) error {
-	if err := c.AwaitFormed(ctx); err != nil {
+	if err := c.AwaitBootstrap(ctx); err != nil {
 		return err
 	}
 	n := newTopic{name: name, partitions: -1, replicas: -1, configs: maps.Clone(settings)}

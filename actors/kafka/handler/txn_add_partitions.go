@@ -112,7 +112,7 @@ func (c *Call) add(a txn.Addition, verify bool, done func(outcomes)) {
 		done(allRefused(err))
 		return
 	}
-	refused := make(map[string]map[int32]*kerr.Error)
+	rejected := make(map[string]map[int32]*kerr.Error)
 	for _, t := range a.Topics {
 		topic, err := c.Topic(t.Name, metadata.TopicID{}, false, authz.Write)
 		if err == nil && topic.Internal {
@@ -124,19 +124,19 @@ func (c *Call) add(a txn.Addition, verify bool, done func(outcomes)) {
 				_, missing = partitionOf(topic, p)
 			}
 			if missing != nil {
-				if refused[t.Name] == nil {
-					refused[t.Name] = make(map[int32]*kerr.Error)
+				if rejected[t.Name] == nil {
+					rejected[t.Name] = make(map[int32]*kerr.Error)
 				}
-				refused[t.Name][p] = missing.Kafka
+				rejected[t.Name][p] = missing.Kafka
 			}
 		}
 	}
-	if len(refused) == 0 {
+	if len(rejected) == 0 {
 		c.addAllowed(a, verify, done)
 		return
 	}
 	done(func(topic string, partition int32) *kerr.Error {
-		if err := refused[topic][partition]; err != nil {
+		if err := rejected[topic][partition]; err != nil {
 			return err
 		}
 		return kerr.OperationNotAttempted

@@ -16,9 +16,9 @@ type TransactionCommand = coordinator.Command[*txn.Coordinator]
 // Transactions are the transaction coordinators of this node.
 type Transactions interface {
 	// Do, Sure and Each are as for Groups, with transactional ids.
-	Do(id string, run TransactionCommand, refuse func(*protocol.Error))
-	DoLinearizable(id string, run TransactionCommand, refuse func(*protocol.Error))
-	DoAll(run TransactionCommand, refuse func(*protocol.Error)) int
+	Do(id string, run TransactionCommand, reject func(*protocol.Error))
+	DoLinearizable(id string, run TransactionCommand, reject func(*protocol.Error))
+	DoAll(run TransactionCommand, reject func(*protocol.Error)) int
 	// WaitForProducerIDs waits until there are producer ids to hand out, or none can be had soon.
 	WaitForProducerIDs()
 }

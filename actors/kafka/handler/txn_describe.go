@@ -20,7 +20,7 @@ func describeTransactions(c *Call) {
 	r.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(ids))
 	all := &several{left: len(ids) + 1, done: func() { c.Answer(r) }}
 	for i, id := range ids {
-		refuse := func(err *kerr.Error) {
+		reject := func(err *kerr.Error) {
 			out := kmsg.NewDescribeTransactionsResponseTransactionState()
 			out.TransactionalID, out.ErrorCode = id, err.Code
 			all.one(func() { r.TransactionStates[i] = out })
@@ -32,12 +32,12 @@ func describeTransactions(c *Call) {
 			})
 			core.When(id, func(err *kerr.Error) {
 				if err != nil {
-					refuse(err)
+					reject(err)
 					return
 				}
 				all.one(func() { r.TransactionStates[i] = out })
 			})
-		}, func(err *protocol.Error) { refuse(err.Kafka) })
+		}, func(err *protocol.Error) { reject(err.Kafka) })
 	}
 	all.one(func() {})
 }

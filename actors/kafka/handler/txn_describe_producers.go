@@ -17,13 +17,13 @@ func describeProducers(c *Call) {
 	request := c.Body.(*kmsg.DescribeProducersRequest)
 	r := request.ResponseKind().(*kmsg.DescribeProducersResponse)
 	r.Topics = make([]kmsg.DescribeProducersResponseTopic, len(request.Topics))
-	asked, named := 1, make(mentions) // one more than there are, for what begins them all
+	requested, named := 1, make(mentions) // one more than there are, for what begins them all
 	for i := range request.Topics {
 		t := &request.Topics[i]
 		t.Partitions = named.once(t.Topic, t.Partitions)
-		asked += len(t.Partitions)
+		requested += len(t.Partitions)
 	}
-	all := &several{left: asked, done: func() { c.Answer(r) }}
+	all := &several{left: requested, done: func() { c.Answer(r) }}
 	for i, t := range request.Topics {
 		out := &r.Topics[i]
 		*out = kmsg.NewDescribeProducersResponseTopic()

@@ -56,7 +56,7 @@ func (ids *producerIDs) initProducerID(c *Call) {
 // mayProduce tells why the client may not be an idempotent producer: it may neither write so at
 // large, nor to any topic.
 func (c *Call) mayProduce() *protocol.Error {
-	if !c.Cluster.Access().AllowsAny(c.From, authz.Write, authz.Topic) {
+	if !c.Cluster.Authorizer().AllowsAny(c.From, authz.Write, authz.Topic) {
 		return c.ClusterWide(authz.IdempotentWrite)
 	}
 	return nil

@@ -55,8 +55,8 @@ func listTransactions(c *Call) {
 	// Answers may come before it is known how many there will be, so the count starts at what cannot
 	// be reached.
 	l.all = several{left: math.MaxInt32, done: func() { c.Go(l.answer) }}
-	asked := c.TransactionCoordinators(l.gather, l.refused)
-	l.all.one(func() { l.all.left -= math.MaxInt32 - asked - 1 })
+	requested := c.TransactionCoordinators(l.gather, l.refused)
+	l.all.one(func() { l.all.left -= math.MaxInt32 - requested - 1 })
 }
 
 // idList has transactional ids as a client is told of them.

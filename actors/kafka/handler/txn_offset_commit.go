@@ -59,10 +59,10 @@ func (t *txnCommit) admit(now int64, core *group.Coordinator) {
 		t.refuse(errNoTransactions)
 		return
 	}
-	admission, refused := core.Admit(t.request)
+	admission, rejected := core.Admit(t.request)
 	switch {
-	case refused != nil:
-		t.refuse(protocol.Errorf(refused, "the group's coordinator takes no offsets of producer %d now", t.request.ProducerID))
+	case rejected != nil:
+		t.refuse(protocol.Errorf(rejected, "the group's coordinator takes no offsets of producer %d now", t.request.ProducerID))
 	case admission.Joined():
 		t.commit(now, core, admission)
 	default:

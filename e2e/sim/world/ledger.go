@@ -25,7 +25,7 @@ func (w *World) inFlight() string {
 		if m.Process.Node == nil {
 			continue
 		}
-		if open := m.Process.Node.Ledger().Read().Outstanding(); open != "" {
+		if open := m.Process.Node.InFlight().Read().Outstanding(); open != "" {
 			return fmt.Sprintf("%s has in flight %s", m.Name(), open)
 		}
 	}
