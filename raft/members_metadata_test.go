@@ -110,7 +110,7 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 					return // no report is in flight
 				}
 				at := rapid.IntRange(0, len(s.reports)-1).Draw(t, "report")
-				s.applyCommand(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: s.reports[at : at+1]}})
+				s.applyCommand(metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: s.reports[at : at+1]}})
 				s.reports = slices.Delete(s.reports, at, at+1)
 			},
 			"": func(t *rapid.T) { s.checkMembersInMetadata(t) },
@@ -119,7 +119,7 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 			s.leaderView = s.partition()
 			s.stepLeader()
 			if s.queueReport(); len(s.reports) > 0 {
-				s.applyCommand(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: s.reports}})
+				s.applyCommand(metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: s.reports}})
 				s.reports = nil
 			}
 			s.checkMembersInMetadata(t)

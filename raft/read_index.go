@@ -13,7 +13,7 @@ type ReadState struct {
 }
 
 // readContextBytes is the length of a ReadIndex request context: the ID and one byte of padding,
-// which distinguishes it from the context of Confirm.
+// which distinguishes it from the context of ConfirmLeadership.
 const readContextBytes = 9
 
 // ReadIndex requests the commit index from the leader, which confirms it with a quorum. Any member
@@ -35,7 +35,7 @@ func (r *Replica) servesReads() bool {
 	return r.node.BasicStatus().RaftState == raft.StateLeader && r.applied.Term == r.term()
 }
 
-// addReadState records the response to a ReadIndex or Confirm call.
+// addReadState records the response to a ReadIndex or ConfirmLeadership call.
 func (fx *Effects) addReadState(s raft.ReadState) {
 	id := binary.BigEndian.Uint64(s.RequestCtx)
 	if len(s.RequestCtx) == readContextBytes {

@@ -255,7 +255,7 @@ func (m *model) reconfigure(p *metadata.Partition, c *members) {
 		}
 	}
 	if s := (metadata.MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1, Voters: replicaIDs(c.voters), Learners: replicaIDs(c.learners)}); p.NeedsMembershipReport(s.Voters, s.Learners) {
-		m.mustApply(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.MembershipReport{s}}})
+		m.mustApply(metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: []metadata.MembershipReport{s}}})
 	}
 }
 

@@ -121,7 +121,7 @@ func (h *testCluster) completeMoves() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.mustApply(metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: []metadata.MembershipReport{s}}})
+		h.mustApply(metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: []metadata.MembershipReport{s}}})
 	}
 }
 

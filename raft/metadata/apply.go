@@ -30,9 +30,9 @@ func (c *Command) operation() operation {
 		{c.AlterConfigs != nil, c.AlterConfigs},
 		{c.AllocateProducerIDs != nil, c.AllocateProducerIDs},
 		{c.AlterReplicas != nil, c.AlterReplicas},
-		{c.SettleMembers != nil, c.SettleMembers},
+		{c.ReportMembership != nil, c.ReportMembership},
 		{c.ReplaceReplica != nil, c.ReplaceReplica},
-		{c.RestNode != nil, c.RestNode},
+		{c.SetMaintenance != nil, c.SetMaintenance},
 		{c.DrainNode != nil, c.DrainNode},
 		{c.ReplaceNode != nil, c.ReplaceNode},
 		{c.RemoveNode != nil, c.RemoveNode},
@@ -158,7 +158,7 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 		if t == nil {
 			return protocol.Errorf(kerr.UnknownTopicOrPartition, "the topic was deleted")
 		}
-		if err := c.Basis.check(i, t.Configs); err != nil {
+		if err := c.Precondition.check(i, t.Configs); err != nil {
 			return err
 		}
 		altered := *t
@@ -174,7 +174,7 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 
 func (c *AlterConfigs) alterNode(i *Image) *protocol.Error {
 	before := i.NodeConfigs[*c.Node]
-	if err := c.Basis.check(i, before); err != nil {
+	if err := c.Precondition.check(i, before); err != nil {
 		return err
 	}
 	after := c.mergeConfigs(before)

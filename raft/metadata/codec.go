@@ -53,23 +53,23 @@ const snapshotVersion = 1
 
 // snapshot is the serialized form of an Image, without derived state.
 type snapshot struct {
-	Index          uint64                       `json:"Index"`
-	ClusterID      string                       `json:"ClusterID"`
-	Nodes          []*Node                      `json:"Nodes"`
-	Topics         []*Topic                     `json:"Topics"`
-	Meta           *Partition                   `json:"Meta"`
-	Gone           map[NodeID][]uint64          `json:"Gone"`
-	NodeConfigs    map[NodeID]map[string]string `json:"NodeConfigs"`
-	NextRaftGroup  uint64                       `json:"NextShard"`
-	NextReplica    uint64                       `json:"NextReplica"`
-	NextProducerID int64                        `json:"NextProducerID"`
-	Levels         map[string]int16             `json:"Levels,omitempty"`
-	LevelsAt       uint64                       `json:"LevelsAt,omitempty"`
-	Recoveries     []Recovery                   `json:"Recoveries,omitempty"`
-	ACLs           []ACL                        `json:"ACLs,omitempty"`
-	Quotas         []Quota                      `json:"Quotas,omitempty"`
-	Credentials    []Credential                 `json:"Credentials,omitempty"`
-	UserSecret     []byte                       `json:"UserSecret,omitempty"`
+	Index               uint64                       `json:"Index"`
+	ClusterID           string                       `json:"ClusterID"`
+	Nodes               []*Node                      `json:"Nodes"`
+	Topics              []*Topic                     `json:"Topics"`
+	Meta                *Partition                   `json:"Meta"`
+	RetiredIncarnations map[NodeID][]uint64          `json:"Gone"`
+	NodeConfigs         map[NodeID]map[string]string `json:"NodeConfigs"`
+	NextRaftGroup       uint64                       `json:"NextShard"`
+	NextReplica         uint64                       `json:"NextReplica"`
+	NextProducerID      int64                        `json:"NextProducerID"`
+	Levels              map[string]int16             `json:"Levels,omitempty"`
+	LevelsAt            uint64                       `json:"LevelsAt,omitempty"`
+	Recoveries          []Recovery                   `json:"Recoveries,omitempty"`
+	ACLs                []ACL                        `json:"ACLs,omitempty"`
+	Quotas              []Quota                      `json:"Quotas,omitempty"`
+	Credentials         []Credential                 `json:"Credentials,omitempty"`
+	UserSecret          []byte                       `json:"UserSecret,omitempty"`
 
 	GroupConfigs  map[string]map[string]string `json:"GroupConfigs,omitempty"`
 	Tokens        []Token                      `json:"Tokens,omitempty"`

@@ -16,9 +16,9 @@ type Command struct {
 	AlterConfigs        *AlterConfigs        `json:"AlterConfigs,omitempty"`
 	AllocateProducerIDs *AllocateProducerIDs `json:"AllocateProducerIDs,omitempty"`
 	AlterReplicas       *AlterReplicas       `json:"AlterReplicas,omitempty"`
-	SettleMembers       *SettleMembers       `json:"SettleMembers,omitempty"`
+	ReportMembership    *ReportMembership    `json:"SettleMembers,omitempty"`
 	ReplaceReplica      *ReplaceReplica      `json:"ReplaceReplica,omitempty"`
-	RestNode            *RestNode            `json:"RestNode,omitempty"`
+	SetMaintenance      *SetMaintenance      `json:"RestNode,omitempty"`
 	DrainNode           *DrainNode           `json:"DrainNode,omitempty"`
 	ReplaceNode         *ReplaceNode         `json:"ReplaceNode,omitempty"`
 	RemoveNode          *RemoveNode          `json:"RemoveNode,omitempty"`
@@ -88,8 +88,8 @@ type AlterConfigs struct {
 	Set   map[string]*string `json:"Set"`
 	// Replace removes all settings absent from Set, as in Kafka's AlterConfigs. Otherwise they are
 	// retained, as in IncrementalAlterConfigs.
-	Replace bool               `json:"Replace"`
-	Basis   ConfigPrecondition `json:"Basis,omitempty"`
+	Replace      bool               `json:"Replace"`
+	Precondition ConfigPrecondition `json:"Basis,omitempty"`
 }
 
 // AllocateProducerIDs reserves Count unused producer IDs. Forced recovery also uses it to skip Raft
@@ -128,9 +128,9 @@ type Target struct {
 	Role Role   `json:"Role,omitempty"`
 }
 
-// SettleMembers records the observed membership of Raft groups. It completes a reassignment by
+// ReportMembership records the observed membership of Raft groups. It completes a reassignment by
 // clearing Pending on joined replicas and deleting removed replicas.
-type SettleMembers struct {
+type ReportMembership struct {
 	RaftGroups []MembershipReport `json:"Shards"`
 }
 
@@ -152,8 +152,8 @@ type ReplaceReplica struct {
 	Replica   storage.ReplicaID   `json:"Replica"`
 }
 
-// RestNode enables or disables maintenance mode for a node.
-type RestNode struct {
+// SetMaintenance enables or disables maintenance mode for a node.
+type SetMaintenance struct {
 	Node NodeID `json:"Node"`
 	On   bool   `json:"On"`
 }

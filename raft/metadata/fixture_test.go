@@ -84,7 +84,7 @@ func (h *fixture) partition() *Partition { return h.m.Image().Partition("t", 0) 
 func (h *fixture) reportMembers(index uint64, voters, learners []storage.ReplicaID) *Partition {
 	h.t.Helper()
 	p := h.partition()
-	h.mustApply(Command{SettleMembers: &SettleMembers{[]MembershipReport{{p.RaftGroup, p.Version, index, voters, learners}}}})
+	h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{{p.RaftGroup, p.Version, index, voters, learners}}}})
 	return h.partition()
 }
 

@@ -85,7 +85,7 @@ func (i *Image) cloneAt(index uint64) *Image {
 func (m *Machine) Snapshot() []byte {
 	i := m.image
 	s := snapshot{
-		Index: i.Index, ClusterID: i.ClusterID, Meta: i.Meta, Gone: i.RetiredIncarnations, NodeConfigs: i.NodeConfigs,
+		Index: i.Index, ClusterID: i.ClusterID, Meta: i.Meta, RetiredIncarnations: i.RetiredIncarnations, NodeConfigs: i.NodeConfigs,
 		NextRaftGroup: uint64(i.NextRaftGroup), NextReplica: uint64(i.NextReplica), NextProducerID: i.NextProducerID,
 		Levels: i.Levels, LevelsAt: i.LevelsAt, Recoveries: i.Recoveries, ACLs: i.ACLs.All(), Quotas: i.Quotas.All(), Credentials: i.sortedCredentials(), UserSecret: i.UserSecret, GroupConfigs: i.GroupConfigs,
 		Tokens: i.sortedTokens(), ClientMetrics: i.ClientMetrics, Unknown: i.Unknown,
@@ -136,8 +136,8 @@ func (s *snapshot) toImage(l LocalConfig) *Image {
 	}
 	i.GroupConfigs, i.ClientMetrics, i.UserSecret = s.GroupConfigs, s.ClientMetrics, s.UserSecret
 	i.Tokens = indexTokens(s.Tokens)
-	if s.Gone != nil {
-		i.RetiredIncarnations = s.Gone
+	if s.RetiredIncarnations != nil {
+		i.RetiredIncarnations = s.RetiredIncarnations
 	}
 	if s.NodeConfigs != nil {
 		i.NodeConfigs = s.NodeConfigs

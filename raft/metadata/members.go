@@ -141,7 +141,7 @@ func replicaIDs(replicas []Replica) []storage.ReplicaID {
 	return out
 }
 
-func (c *SettleMembers) apply(i *Image, _ *Result) *protocol.Error {
+func (c *ReportMembership) apply(i *Image, _ *Result) *protocol.Error {
 	for _, s := range c.RaftGroups {
 		if p := i.RaftGroup(s.RaftGroup); p != nil && s.Version == p.Version && s.Index > p.ReportedIndex {
 			i.setPartition(i.applyMembershipReport(p, s))

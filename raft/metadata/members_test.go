@@ -36,7 +36,7 @@ func TestStaleMembershipReportIgnored(t *testing.T) {
 	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
 		t.Fatalf("stale report replaced replica %d with %d", all[2], got[2])
 	}
-	h.mustApply(Command{SettleMembers: &SettleMembers{[]MembershipReport{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}}})
+	h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}}})
 	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
 		t.Fatalf("report for another version replaced replica %d with %d", all[2], got[2])
 	}
@@ -137,7 +137,7 @@ func TestRecoveryResetsReportedIndex(t *testing.T) {
 	late := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: 2000, Voters: replicaIDs(p.Replicas)[:1]}
 	h.mustApply(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{2}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: p.RaftGroup, Node: 1}}}}})
 	before := formatReplicas(h.partition())
-	h.mustApply(Command{SettleMembers: &SettleMembers{[]MembershipReport{late}}})
+	h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{late}}})
 	if got := formatReplicas(h.partition()); got != before {
 		t.Errorf("report from before the recovery changed %q to %q", before, got)
 	}

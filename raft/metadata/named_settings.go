@@ -98,10 +98,10 @@ func withAlteredConfigs(before map[string]map[string]string, name string, c *Alt
 // values; nil removes a setting, and removing all settings deletes the subscription. It requires
 // Level4.
 type AlterClientMetrics struct {
-	Name    string             `json:"Name"`
-	Set     map[string]*string `json:"Set"`
-	Replace bool               `json:"Replace,omitempty"` // as in AlterConfigs
-	Basis   ConfigPrecondition `json:"Basis,omitempty"`
+	Name         string             `json:"Name"`
+	Set          map[string]*string `json:"Set"`
+	Replace      bool               `json:"Replace,omitempty"` // as in AlterConfigs
+	Precondition ConfigPrecondition `json:"Basis,omitempty"`
 }
 
 func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {
@@ -111,7 +111,7 @@ func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {
 	if c.Name == "" || len(c.Name) > maxClientMetricsName {
 		return protocol.Errorf(kerr.InvalidRequest, "subscription name must be 1 to %d bytes", maxClientMetricsName)
 	}
-	if err := c.Basis.check(i, i.ClientMetrics[c.Name]); err != nil {
+	if err := c.Precondition.check(i, i.ClientMetrics[c.Name]); err != nil {
 		return err
 	}
 	all := withAlteredConfigs(i.ClientMetrics, c.Name, &AlterConfigs{Set: c.Set, Replace: c.Replace})

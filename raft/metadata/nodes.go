@@ -104,7 +104,7 @@ func (i *Image) setState(n NodeID, s NodeState) {
 	i.Nodes[n] = &node
 }
 
-func (c *RestNode) apply(i *Image, _ *Result) *protocol.Error {
+func (c *SetMaintenance) apply(i *Image, _ *Result) *protocol.Error {
 	node := i.Nodes[c.Node]
 	switch {
 	case node == nil:

@@ -69,7 +69,7 @@ func TestRegisterRejectsDuplicateNodeID(t *testing.T) {
 
 func TestRegisterPreservesNodeState(t *testing.T) {
 	h := newFixture(t, 3)
-	h.mustApply(Command{RestNode: &RestNode{Node: 2, On: true}})
+	h.mustApply(Command{SetMaintenance: &SetMaintenance{Node: 2, On: true}})
 	if i := h.mustApply(registerCommand(2, initialIncarnation(2))); i.Nodes[2].State != Maintenance {
 		t.Fatalf("node 2 is %s after it registered again", i.Nodes[2].State)
 	}
@@ -103,7 +103,7 @@ func TestDecommission(t *testing.T) {
 
 func (h *fixture) reportMetaMembers(index uint64, voters, learners []storage.ReplicaID) {
 	h.t.Helper()
-	h.mustApply(Command{SettleMembers: &SettleMembers{[]MembershipReport{{MetaRaftGroup, h.m.Image().Meta.Version, index, voters, learners}}}})
+	h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{{MetaRaftGroup, h.m.Image().Meta.Version, index, voters, learners}}}})
 }
 
 func TestDrainRequiresEnoughNodes(t *testing.T) {
@@ -162,7 +162,7 @@ func TestDrainLostNode(t *testing.T) {
 func TestNodeCommandsRejectInvalidNodes(t *testing.T) {
 	h := newFixture(t, 1)
 	for _, c := range []Command{
-		{RestNode: &RestNode{Node: 9}}, {DrainNode: &DrainNode{Node: 9}}, {ReplaceNode: &ReplaceNode{Node: 9}}, {RemoveNode: &RemoveNode{Node: 9}},
+		{SetMaintenance: &SetMaintenance{Node: 9}}, {DrainNode: &DrainNode{Node: 9}}, {ReplaceNode: &ReplaceNode{Node: 9}}, {RemoveNode: &RemoveNode{Node: 9}},
 		{ReplaceNode: &ReplaceNode{Node: 1}}, {RemoveNode: &RemoveNode{Node: 1}},
 	} {
 		h.mustReject(c)

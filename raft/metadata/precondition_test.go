@@ -17,13 +17,13 @@ func TestConfigPreconditionEnforcedFromLevel5(t *testing.T) {
 	node, values := DefaultNode, []*string{nil, new(""), new("a")}
 	for resource, alter := range map[string]func(set map[string]*string, b ConfigPrecondition) Command{
 		"topic": func(set map[string]*string, b ConfigPrecondition) Command {
-			return Command{AlterConfigs: &AlterConfigs{Topic: &TopicID{9}, Set: set, Basis: b}}
+			return Command{AlterConfigs: &AlterConfigs{Topic: &TopicID{9}, Set: set, Precondition: b}}
 		},
 		"node": func(set map[string]*string, b ConfigPrecondition) Command {
-			return Command{AlterConfigs: &AlterConfigs{Node: &node, Set: set, Basis: b}}
+			return Command{AlterConfigs: &AlterConfigs{Node: &node, Set: set, Precondition: b}}
 		},
 		"subscription": func(set map[string]*string, b ConfigPrecondition) Command {
-			return Command{AlterClientMetrics: &AlterClientMetrics{Name: "s", Set: set, Basis: b}}
+			return Command{AlterClientMetrics: &AlterClientMetrics{Name: "s", Set: set, Precondition: b}}
 		},
 	} {
 		h := newFixtureWithMaxLevel(t, 1, Level5)

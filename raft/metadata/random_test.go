@@ -119,7 +119,7 @@ func (w *clusterModel) advanceMembership() {
 	if rapid.Bool().Draw(w.t, "late") {
 		report = before
 	}
-	w.apply(Command{SettleMembers: &SettleMembers{[]MembershipReport{report}}})
+	w.apply(Command{ReportMembership: &ReportMembership{[]MembershipReport{report}}})
 }
 
 // apply applies a command and checks the invariants common to all commands.

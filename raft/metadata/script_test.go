@@ -75,7 +75,7 @@ func (h *fixture) reportTargetMembers() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.mustApply(Command{SettleMembers: &SettleMembers{[]MembershipReport{s}}})
+		h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{s}}})
 	}
 }
 

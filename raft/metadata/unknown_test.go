@@ -114,7 +114,7 @@ func TestUnknownFieldsPreservedInSnapshot(t *testing.T) {
 		t.Fatalf("round trip: got\n%s\nwant\n%s", h.m.Snapshot(), newer)
 	}
 	for _, c := range []Command{
-		{RestNode: &RestNode{Node: 2, On: true}},
+		{SetMaintenance: &SetMaintenance{Node: 2, On: true}},
 		{AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voterTargets(2, 1)}},
 		{CreatePartitions: &CreatePartitions{ID: TopicID{1}, From: 1, Placement: [][]NodeID{{1}}}},
 	} {

@@ -315,7 +315,7 @@ func TestElectLeaders(t *testing.T) {
 	o.leads[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 1, InSync: []metadata.NodeID{1}}
 	says(t, "one that leads", elect(0), kerr.ElectionNotNeeded, "leads already")
 	o.leads[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{1, 2}}
-	if r, err := o.Submit(context.Background(), metadata.Command{RestNode: &metadata.RestNode{Node: 1, On: true}}); err != nil || r.Err != nil {
+	if r, err := o.Submit(context.Background(), metadata.Command{SetMaintenance: &metadata.SetMaintenance{Node: 1, On: true}}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	says(t, "one in maintenance", elect(0), kerr.PreferredLeaderNotAvailable, "maintenance")

@@ -197,7 +197,7 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 	if a.validateOnly {
 		return nil
 	}
-	command := &metadata.AlterConfigs{Set: a.set, Replace: a.replace, Basis: a.precondition}
+	command := &metadata.AlterConfigs{Set: a.set, Replace: a.replace, Precondition: a.precondition}
 	if target.topic != nil {
 		command.Topic = &target.topic.ID
 	} else {

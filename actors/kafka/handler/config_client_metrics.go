@@ -61,7 +61,7 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 	if err := clientmetrics.Check(changed(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)); err != nil {
 		return err
 	}
-	change := metadata.Command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: a.set, Replace: a.replace, Basis: a.precondition}}
+	change := metadata.Command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: a.set, Replace: a.replace, Precondition: a.precondition}}
 	if rejected := c.Cluster.Image().CheckCommandSupported(&change); rejected != nil {
 		return rejected
 	}

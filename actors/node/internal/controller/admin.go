@@ -82,5 +82,5 @@ func (o *Controller) SubmitAdminCommand(ctx context.Context, c metadata.Command)
 // SetMaintenance enables or disables maintenance mode. A node in maintenance transfers its
 // leaderships away and receives no new ones.
 func (o *Controller) SetMaintenance(ctx context.Context, id metadata.NodeID, on bool) error {
-	return o.SubmitAdminCommand(ctx, metadata.Command{RestNode: &metadata.RestNode{Node: id, On: on}})
+	return o.SubmitAdminCommand(ctx, metadata.Command{SetMaintenance: &metadata.SetMaintenance{Node: id, On: on}})
 }

@@ -156,7 +156,7 @@ func equalReplicaSets(a []uint64, b []storage.ReplicaID) bool {
 func (mgr *Manager) submitMembershipReports(reports []metadata.MembershipReport) {
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if _, err := mgr.Submit.Submit(ctx, metadata.Command{SettleMembers: &metadata.SettleMembers{RaftGroups: reports}}); err != nil {
+	if _, err := mgr.Submit.Submit(ctx, metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: reports}}); err != nil {
 		if !mgr.nodeCtx.Stopped() {
 			mgr.nodeCtx.Log.Debug("failed to report Raft group membership to the metadata", "error", err)
 		}

@@ -50,7 +50,7 @@ func (disconnectedTransport) Send(metadata.NodeID, transport.RaftMessage) {}
 type reportRecorder []metadata.MembershipReport
 
 func (n *reportRecorder) Submit(_ context.Context, c metadata.Command) (metadata.Result, error) {
-	*n = append(*n, c.SettleMembers.RaftGroups...)
+	*n = append(*n, c.ReportMembership.RaftGroups...)
 	return metadata.Result{}, nil
 }
 
