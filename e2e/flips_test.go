@@ -100,7 +100,7 @@ func (r *rejoin) flipped(random *rand.Rand, patterns []string) (where []string, 
 	default:
 		outcome = "nothing is stored there"
 	}
-	if code != 0 && !strings.Contains(out, "DAMAGED") {
+	if code != 0 && !strings.Contains(out, "CORRUPT") {
 		r.t.Fatalf("troupe storage verify: exit code %d\n%s", code, out)
 	}
 	r.healed()

@@ -213,7 +213,7 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 	}
 	r.cmd.Process.Signal(syscall.SIGTERM)
 	r.ends(20*time.Second, 1)
-	r.says("second signal: stopping at once", time.Second)
+	r.says("received second signal; exiting immediately", time.Second)
 }
 
 // handedOver counts the leaderships that stopping nodes say they handed over.
@@ -303,10 +303,10 @@ func TestLocalCluster(t *testing.T) {
 	records, want := numbered("local", 0, "kept", 3)
 	produceAt(t, base, records)
 	r.signal(2, syscall.SIGKILL)
-	r.says("node 2 ended by itself (signal: killed)", 10*time.Second)
+	r.says("node 2 exited unexpectedly (signal: killed)", 10*time.Second)
 	waitReady(t, base+10)
 	killListener(t, base+10)
-	r.says("node 2 ended by itself (signal: killed): the others go on, it is started again in 4s", 10*time.Second)
+	r.says("node 2 exited unexpectedly (signal: killed); restarting in 4s", 10*time.Second)
 	waitReady(t, base+10)
 	createSpread(t, base, "spread", 60)
 	r.cmd.Process.Signal(os.Interrupt)
@@ -331,7 +331,7 @@ func TestLocalCluster(t *testing.T) {
 	}
 	r.signal(2, syscall.SIGSTOP) // holds the first Ctrl-C up
 	r.cmd.Process.Signal(os.Interrupt)
-	r.says("stopping: leaderships are handed over", 20*time.Second)
+	r.says("stopping: transferring partition leadership", 20*time.Second)
 	r.cmd.Process.Signal(os.Interrupt)
 	r.ends(20*time.Second, 1)
 	for n := range 5 {

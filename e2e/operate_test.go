@@ -206,7 +206,7 @@ func twoOfThreeDown(t *testing.T, c *cluster.Cluster) {
 		}
 		return nil
 	})
-	if out, code := operator(t, c.Node(1), "cluster", "status"); code != 1 || !strings.Contains(out, "NOT healthy; metadata led by none known") {
+	if out, code := operator(t, c.Node(1), "cluster", "status"); code != 1 || !strings.Contains(out, "NOT healthy; metadata leader: unknown") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 	c.Node(2).Restart()

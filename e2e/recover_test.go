@@ -58,10 +58,10 @@ func TestTwoNodesLostForGood(t *testing.T) {
 	})
 
 	out, code = operator(t, left, "cluster", "recover", "--lost=2,3") // nobody types anything
-	if code == 0 || !strings.Contains(out, "nothing was done") {
+	if code == 0 || !strings.Contains(out, "aborted") {
 		t.Errorf("it did not ask: %d, %s", code, out)
 	}
-	for _, word := range []string{"4 shards have lost their majority", "__meta", "kept-0", "kept-1", "kept-2", "1 of 3", "  100  ", "nothing brings them back: gone-0"} {
+	for _, word := range []string{"4 Raft groups have lost quorum", "__meta", "kept-0", "kept-1", "kept-2", "1 of 3", "  100  ", "cannot be recovered: gone-0"} {
 		if !strings.Contains(out, word) {
 			t.Errorf("the plan does not say %q:\n%s", word, out)
 		}

@@ -178,7 +178,7 @@ func (r *rejoin) healed() {
 func (r *rejoin) whole() {
 	r.t.Helper()
 	cluster.Eventually(r.t, healsWithin, "troupe storage verify finds all whole", func(context.Context) error {
-		if out, code := operator(r.t, r.victim, "storage", "verify"); code != 0 || strings.Count(out, ": whole") < 4 {
+		if out, code := operator(r.t, r.victim, "storage", "verify"); code != 0 || strings.Count(out, ": OK") < 4 {
 			return fmt.Errorf("node %d: exit code %d\n%s", r.victim.ID, code, out)
 		}
 		return nil
@@ -220,7 +220,7 @@ func TestRejoinWithAFlippedByte(t *testing.T) {
 		where := r.victim.FlipNewest()
 		out, err := r.victim.Troupe("storage", "verify", "--dir", r.victim.Data())
 		t.Logf("flipped %s; troupe storage verify: %v\n%s", where, err, out)
-		if err == nil || !strings.Contains(out, "DAMAGED") {
+		if err == nil || !strings.Contains(out, "CORRUPT") {
 			t.Fatal("troupe storage verify does not tell of it")
 		}
 	})

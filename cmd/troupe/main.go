@@ -73,7 +73,8 @@ func checkSubcommand(parent *cobra.Command, args []string) error {
 	return errors.New(text)
 }
 
-// runtimeError marks an error that causes exit code 1. Unmarked errors are usage errors.
+// runtimeError marks an error that causes exit code 1. Any other error, except a
+// cli.Failure, is a usage error.
 type runtimeError struct{ error }
 
 // Unwrap returns the underlying error.
