@@ -11,7 +11,7 @@ import (
 
 // coordinator is the actor that hosts a state machine. It loads the state when the local replica
 // becomes leader, appends its writes and runs its timers. It reloads after a failed write.
-type coordinator[C coordination.Core] struct {
+type coordinator[C coordination.StateMachine] struct {
 	host    *Host[C]
 	kind    Kind[C]
 	options Options
@@ -59,7 +59,7 @@ type (
 	// backoffExpired ends the pause after a failed write or load.
 	backoffExpired struct{ generation *generation }
 	// loadResult delivers a loaded state machine.
-	loadResult[C coordination.Core] struct {
+	loadResult[C coordination.StateMachine] struct {
 		generation *generation
 		machine    C
 		startedAt  time.Time
@@ -67,7 +67,7 @@ type (
 		err        error
 	}
 	// confirmResult delivers the outcome of a request's leadership check.
-	confirmResult[C coordination.Core] struct {
+	confirmResult[C coordination.StateMachine] struct {
 		request *request[C]
 		sentAt  time.Time
 		err     *protocol.Error
@@ -101,7 +101,7 @@ func (c *coordinator[C]) adjustForClockJump() {
 	if jump > -minClockJumpMillis && jump < minClockJumpMillis {
 		return
 	}
-	c.machine.Shift(jump)
+	c.machine.ShiftDeadlines(jump)
 }
 
 // wallMillis converts at to Unix milliseconds, ignoring clock jumps since lastClockCheck.
@@ -118,7 +118,7 @@ func (c *coordinator[C]) HandleBatch(messages []any) {
 	batchStart := c.options.Runtime.Now()
 	if c.state == serving {
 		c.adjustForClockJump()
-		c.machine.ReadOnly(c.options.HasDiskSpace != nil && !c.options.HasDiskSpace())
+		c.machine.SetReadOnly(c.options.HasDiskSpace != nil && !c.options.HasDiskSpace())
 	}
 	for _, m := range messages {
 		switch m := m.(type) {
@@ -208,7 +208,7 @@ func (c *coordinator[C]) drainQueue(rejection *protocol.Error) {
 
 // scheduleTimer sets the timer to the state machine's next deadline.
 func (c *coordinator[C]) scheduleTimer() {
-	next := c.machine.Next()
+	next := c.machine.NextDeadline()
 	if next == 0 || next == c.timerAt {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 
 // flushWrites appends the pending writes in order, in batches that fit in a log entry.
 func (c *coordinator[C]) flushWrites() {
-	for _, writes := range coordination.Batches(c.machine.TakeWrites(), cmp.Or(c.kind.BatchBytes, defaultBatchBytes)) {
+	for _, writes := range coordination.SplitIntoBatches(c.machine.TakeWrites(), cmp.Or(c.kind.BatchBytes, defaultBatchBytes)) {
 		c.appendBatch(writes)
 	}
 }

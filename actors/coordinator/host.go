@@ -34,7 +34,7 @@ type Options struct {
 
 // Host runs a node's coordinators of one kind. It lazily starts one actor per partition of the
 // kind's topic. It is safe for concurrent use.
-type Host[C coordination.Core] struct {
+type Host[C coordination.StateMachine] struct {
 	kind             Kind[C]
 	options          Options
 	budget           *budget
@@ -50,7 +50,7 @@ type Host[C coordination.Core] struct {
 }
 
 // New returns a Host for kind k and starts its retention timer, if any.
-func New[C coordination.Core](k Kind[C], o Options) *Host[C] {
+func New[C coordination.StateMachine](k Kind[C], o Options) *Host[C] {
 	h := &Host[C]{kind: k, options: o, budget: &budget{limit: k.Memory}, actors: make(map[storage.RaftGroupID]actors.Address)}
 	if k.Retention > 0 {
 		h.scheduleRetention()
@@ -104,7 +104,7 @@ func (h *Host[C]) Bytes() int64 { return h.budget.used.Load() }
 
 // Command is a function that the coordinator actor runs on its state machine. now is in Unix
 // milliseconds.
-type Command[C coordination.Core] func(now int64, machine C)
+type Command[C coordination.StateMachine] func(now int64, machine C)
 
 var (
 	errNotCoordinator = protocol.Errorf(kerr.NotCoordinator, "this node is not the coordinator")
@@ -112,7 +112,7 @@ var (
 )
 
 // request is a queued Command. reject is called instead of run if the coordinator is unavailable.
-type request[C coordination.Core] struct {
+type request[C coordination.StateMachine] struct {
 	run          Command[C]
 	reject       func(*protocol.Error)
 	linearizable bool // run only after a quorum confirms leadership

@@ -9,7 +9,7 @@ import (
 )
 
 // Kind describes the coordinators of one topic.
-type Kind[C coordination.Core] struct {
+type Kind[C coordination.StateMachine] struct {
 	// Name identifies the kind in actor names and log messages.
 	Name string
 	// Topic is the internal topic that stores the coordinator state.
@@ -39,11 +39,11 @@ type budget struct {
 	used  atomic.Int64
 }
 
-// Take implements coordination.Budget.
-func (b *budget) Take(bytes int64) { b.used.Add(bytes) }
+// Charge implements coordination.Budget.
+func (b *budget) Charge(bytes int64) { b.used.Add(bytes) }
 
-// Left implements coordination.Budget.
-func (b *budget) Left() int64 {
+// Available implements coordination.Budget.
+func (b *budget) Available() int64 {
 	if b.limit == 0 {
 		return math.MaxInt64
 	}

@@ -28,9 +28,9 @@ func (c *coordinator[C]) renewLease(at time.Time) {
 // requires a leadership check otherwise.
 func (c *coordinator[C]) updateConfirmMode() {
 	if c.options.Runtime.Now().Sub(c.leaseStart) <= leaseDuration {
-		c.machine.Confirm(nil)
+		c.machine.SetLeadershipCheck(nil)
 	} else {
-		c.machine.Confirm(c.confirmLeadership)
+		c.machine.SetLeadershipCheck(c.confirmLeadership)
 	}
 }
 
@@ -38,7 +38,7 @@ func (c *coordinator[C]) updateConfirmMode() {
 func (c *coordinator[C]) confirmLeadership(done func(*kerr.Error)) {
 	c.runAfterConfirmation(&request[C]{
 		run:    func(int64, C) { done(nil) },
-		reject: func(err *protocol.Error) { done(coordination.Translate(err)) },
+		reject: func(err *protocol.Error) { done(coordination.TranslateAppendError(err)) },
 	})
 }
 
@@ -63,6 +63,6 @@ func (c *coordinator[C]) onConfirmResult(m *confirmResult[C]) {
 		return
 	}
 	c.renewLease(m.sentAt)
-	c.machine.Confirm(nil) // leadership was just confirmed
+	c.machine.SetLeadershipCheck(nil) // leadership was just confirmed
 	m.request.run(c.now(), c.machine)
 }

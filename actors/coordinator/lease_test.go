@@ -24,7 +24,7 @@ func (s *manualClock) Now() time.Time { return s.began.Add(time.Duration(s.elaps
 func readWithoutWrite(t *testing.T, h *Host[*counters]) *kerr.Error {
 	t.Helper()
 	results := make(chan *kerr.Error, 1)
-	h.Do("a", func(_ int64, c *counters) { c.When("a", func(err *kerr.Error) { results <- err }) }, func(err *protocol.Error) { results <- err.Kafka })
+	h.Do("a", func(_ int64, c *counters) { c.AfterCommit("a", func(err *kerr.Error) { results <- err }) }, func(err *protocol.Error) { results <- err.Kafka })
 	select {
 	case err := <-results:
 		return err

@@ -63,7 +63,7 @@ func (c *coordinator[C]) onBarrierResult(m *barrierResult) {
 	c.options.Runtime.Go(func() {
 		l := &loadResult[C]{generation: m.generation, machine: machine, startedAt: c.options.Runtime.Now()}
 		l.err = replayLog(l.machine, v, v.LogStart, v.HighWatermark, &l.corrupt)
-		l.machine.Loaded(l.startedAt.Add(leaseDuration).UnixMilli()) // the predecessor's lease may last until then
+		l.machine.OnLoaded(l.startedAt.Add(leaseDuration).UnixMilli()) // the predecessor's lease may last until then
 		c.send(l)
 	})
 }
@@ -81,7 +81,7 @@ type committedLog interface {
 
 // replayLog applies the records in [start, end) to machine. It fails if it cannot reach end,
 // because a partial load would lose acknowledged writes.
-func replayLog(machine coordination.Core, from committedLog, start, end int64, d *corruptRecords) error {
+func replayLog(machine coordination.StateMachine, from committedLog, start, end int64, d *corruptRecords) error {
 	for offset := start; offset < end; {
 		chunks, err := from.Read(offset, logreader.Limits{MaxBytes: loadBytes, MinOne: true, Upto: end})
 		if err != nil {
@@ -110,14 +110,14 @@ func replayLog(machine coordination.Core, from committedLog, start, end int64, d
 // loadBytes is the read size used during loading.
 const loadBytes = 1 << 20
 
-func replayBatch(machine coordination.Core, b batch.Batch, d *corruptRecords) error {
+func replayBatch(machine coordination.StateMachine, b batch.Batch, d *corruptRecords) error {
 	records, err := b.Records()
 	if err != nil {
 		return err
 	}
 	producer := producerOf(b)
 	for _, r := range records {
-		if err := machine.Replay(producer, coordination.Record{Key: r.Key, Value: r.Value, At: r.Timestamp}); err != nil {
+		if err := machine.Replay(producer, coordination.Record{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp}); err != nil {
 			d.records++
 			if d.first == nil {
 				d.first = err
@@ -160,7 +160,7 @@ func (c *coordinator[C]) abandon(cause *protocol.Error) {
 	c.state, c.epoch, c.machine, c.generation = idle, -1, none, new(generation)
 	c.drainQueue(cause)
 	if previous == serving {
-		machine.Abandon(coordination.Translate(cause))
+		machine.Abandon(coordination.TranslateAppendError(cause))
 	}
 	for _, m := range c.awaitingConfirmation {
 		m.reject(errNotCoordinator)

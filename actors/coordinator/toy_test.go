@@ -85,7 +85,7 @@ func (c *counters) add(key string, n int64, done func(int64, *kerr.Error)) {
 		return
 	}
 	count := c.counts[key]
-	c.When(key, func(err *kerr.Error) { done(count, err) })
+	c.AfterCommit(key, func(err *kerr.Error) { done(count, err) })
 }
 
 // setAlarm schedules reply for the given time.
@@ -96,16 +96,16 @@ func (c *counters) setAlarm(key string, at int64, reply func(*kerr.Error)) {
 func (c *counters) Replay(by coordination.Producer, r coordination.Record) error {
 	return c.writer.Replay(by, r)
 }
-func (c *counters) Loaded(now int64) { c.loaded = now }
+func (c *counters) OnLoaded(now int64) { c.loaded = now }
 
-func (c *counters) Shift(by int64) {
+func (c *counters) ShiftDeadlines(by int64) {
 	for key, a := range c.alarms {
 		a.at += by
 		c.alarms[key] = a
 	}
 }
 
-func (c *counters) Next() (next int64) {
+func (c *counters) NextDeadline() (next int64) {
 	for _, a := range c.alarms {
 		if next == 0 || a.at < next {
 			next = a.at
@@ -255,7 +255,7 @@ func TestKindBatchBytes(t *testing.T) {
 		for range 9 {
 			c.add("key", 1, func(int64, *kerr.Error) {})
 		}
-		c.WhenAll(func(*kerr.Error) { close(done) })
+		c.AfterCommitAll(func(*kerr.Error) { close(done) })
 	}, func(err *protocol.Error) { t.Error(err); close(done) })
 	<-done
 	chunks, err := ref.View().Read(before, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: before + 9})

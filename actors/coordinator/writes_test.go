@@ -136,7 +136,7 @@ func TestRequestsCompleteDuringStop(t *testing.T) {
 					case 1:
 						machine.Classic.Join(now, member.Client{}, join, func(kmsg.Response) { close(responded) })
 					default:
-						machine.WhenAll(func(*kerr.Error) { close(responded) })
+						machine.AfterCommitAll(func(*kerr.Error) { close(responded) })
 					}
 				}, func(*protocol.Error) { close(responded) })
 				select {

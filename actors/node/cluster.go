@@ -56,7 +56,9 @@ func (n *Node) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to
 func (n *Node) Drain(ctx context.Context) error { return n.leaders.Drain(ctx) }
 
 // JoinTransaction implements handler.TxnParticipant.
-func (n *Node) JoinTransaction(j txn.Join, done func(*protocol.Error)) { n.transactions.Join(j, done) }
+func (n *Node) JoinTransaction(j txn.JoinRequest, done func(*protocol.Error)) {
+	n.transactions.Join(j, done)
+}
 
 // EndTransactions implements handler.TxnParticipant.
 func (n *Node) EndTransactions(all []txnmarker.Request, done func([]txnmarker.Failure)) {

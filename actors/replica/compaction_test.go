@@ -41,7 +41,7 @@ type singleNode struct {
 	busy          bool
 	discardWrites bool // complete writes without storing them
 	stallWrites   bool // never complete writes
-	verifyTxn     func(txn.Join, func(*protocol.Error))
+	verifyTxn     func(txn.JoinRequest, func(*protocol.Error))
 }
 
 func (n *singleNode) Write(w groupcommit.Write) {

@@ -36,7 +36,7 @@ type Options struct {
 	// VerifyTxn requests that the transaction coordinator add or verify this partition. It must not
 	// block, and must invoke the callback once, from any goroutine. If nil, transactions are
 	// rejected.
-	VerifyTxn func(txn.Join, func(*protocol.Error))
+	VerifyTxn func(txn.JoinRequest, func(*protocol.Error))
 
 	Producers *ProducerLimiter // shared by all replicas on the node; nil means unlimited
 	Metrics   *Metrics         // shared by all replicas of the node; may be nil

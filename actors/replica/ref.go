@@ -39,7 +39,7 @@ type AppendRequest struct {
 	UseLogAppendTime bool
 	// Transaction is the request sent to the coordinator before the first batch of a transaction is
 	// appended. Coordinators omit it for their own writes.
-	Transaction *txn.Join
+	Transaction *txn.JoinRequest
 	// From identifies the client. The zero value represents the node itself.
 	From authz.Client
 	// Done is called exactly once by the actor, on commit or failure. It must not block.

@@ -15,7 +15,7 @@ import (
 // (KAFKA-14053). Later batches from the same producer also wait, to preserve order. Other producers
 // are unaffected.
 type txnVerifier struct {
-	sendRequest func(txn.Join, func(*protocol.Error)) // nil if transactions are unavailable
+	sendRequest func(txn.JoinRequest, func(*protocol.Error)) // nil if transactions are unavailable
 	// sendToSelf sends a message to the replica actor.
 	sendToSelf func(any)
 	pending    map[int64]*pendingVerification // by producer ID
@@ -162,7 +162,7 @@ func (m *verificationResult) stage(c *partitionHandler) {
 
 // sameProducer reports whether two requests for one producer ID have the same transactional ID and
 // producer epoch.
-func sameProducer(a, b *txn.Join) bool {
+func sameProducer(a, b *txn.JoinRequest) bool {
 	return a.TransactionalID == b.TransactionalID && a.ProducerEpoch == b.ProducerEpoch
 }
 

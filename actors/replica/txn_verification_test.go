@@ -25,7 +25,7 @@ type txnFixture struct {
 
 func newTxnFixture(t *testing.T) *txnFixture {
 	n := &txnFixture{singleNode: newSingleNode(t)}
-	n.verifyTxn = func(_ txn.Join, done func(*protocol.Error)) { n.pending = append(n.pending, done) }
+	n.verifyTxn = func(_ txn.JoinRequest, done func(*protocol.Error)) { n.pending = append(n.pending, done) }
 	n.restart()
 	return n
 }
@@ -40,7 +40,7 @@ func (n *txnFixture) sendBatchWithEpoch(producer int64, epoch int16, sequence in
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(producer, epoch, sequence)
 	b.SetTransaction(true, false)
-	n.ref.Append(&AppendRequest{Batches: b, Epoch: -1, Transaction: &txn.Join{TransactionalID: n.transactionalID, ProducerEpoch: epoch, VerifyOnly: verify}, Done: func(a AppendResult) {
+	n.ref.Append(&AppendRequest{Batches: b, Epoch: -1, Transaction: &txn.JoinRequest{TransactionalID: n.transactionalID, ProducerEpoch: epoch, VerifyOnly: verify}, Done: func(a AppendResult) {
 		label := fmt.Sprint("at ", a.BaseOffset)
 		if a.Err != nil {
 			label = a.Err.Kafka.Message

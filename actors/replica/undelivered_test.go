@@ -27,7 +27,7 @@ var requestBuilders = map[string]func(onDone func()) any{
 		b := batch.Build([]batch.Record{{Value: []byte("x")}})
 		b.SetProducer(7, 0, 0)
 		b.SetTransaction(true, false)
-		return &AppendRequest{Batches: b, Epoch: -1, Transaction: &txn.Join{}, Done: func(AppendResult) { onDone() }}
+		return &AppendRequest{Batches: b, Epoch: -1, Transaction: &txn.JoinRequest{}, Done: func(AppendResult) { onDone() }}
 	},
 	"EndTransaction": func(onDone func()) any {
 		return &EndTransaction{Marker: batch.Marker{ProducerID: 8}, Done: func(*protocol.Error) { onDone() }}

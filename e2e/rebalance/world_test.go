@@ -67,7 +67,7 @@ func (w *world) change() error {
 			return err
 		}
 	}
-	w.core.Loaded(w.now)
+	w.core.OnLoaded(w.now)
 	return nil
 }
 
@@ -101,7 +101,7 @@ func (w *world) after(ms int64, do func()) {
 func (w *world) run(ms int64) {
 	end := w.now + ms
 	for {
-		due, next := w.core.Next(), end+1
+		due, next := w.core.NextDeadline(), end+1
 		if len(w.next) > 0 {
 			next = w.next[0].at
 		}

@@ -52,11 +52,11 @@ func TestTheWidestTransaction(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	c := cluster.Start(t, 1)
-	c.CreateTopic("wide", txn.MostPartitions, 1)
+	c.CreateTopic("wide", txn.MaxPartitions, 1)
 	c.CreateTopic("more", 1, 1)
 	for name, opts := range spoken {
 		p, began := c.Client(append(transactional(name, opts...), kgo.TransactionTimeout(5*time.Minute))...), time.Now()
-		if err := transact(ctx, p, "wide", txn.MostPartitions, name, kgo.TryCommit); err != nil {
+		if err := transact(ctx, p, "wide", txn.MaxPartitions, name, kgo.TryCommit); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		t.Logf("%s: committed after %s", name, time.Since(began))
@@ -69,11 +69,11 @@ func TestTheWidestTransaction(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
-	if err := transact(ctx, c.Client(transactional("last")...), "wide", txn.MostPartitions, "last", kgo.TryCommit); err != nil {
+	if err := transact(ctx, c.Client(transactional("last")...), "wide", txn.MaxPartitions, "last", kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
 	reader := c.Client(kgo.ConsumeTopics("wide"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	for at, values := range untilLast(ctx, t, reader, txn.MostPartitions) {
+	for at, values := range untilLast(ctx, t, reader, txn.MaxPartitions) {
 		if slices.Sort(values); !slices.Equal(values, []string{"last", "version 1", "version 2"}) {
 			t.Fatalf("partition %d has %q", at, values)
 		}
@@ -83,7 +83,7 @@ func TestTheWidestTransaction(t *testing.T) {
 // oneTooMany writes to all partitions that a transaction may have, and tells what came of one more.
 func oneTooMany(ctx context.Context, p *kgo.Client) error {
 	var records []*kgo.Record
-	for i := range int32(txn.MostPartitions) {
+	for i := range int32(txn.MaxPartitions) {
 		records = append(records, &kgo.Record{Topic: "wide", Partition: i, Value: []byte("too wide")})
 	}
 	if err := errors.Join(p.BeginTransaction(), p.ProduceSync(ctx, records...).FirstErr()); err != nil {

@@ -1,44 +1,44 @@
 package coordination
 
-// Budget is memory that cores share. Safe for any goroutine.
+// Budget is a memory budget shared by state machines. It is safe for concurrent use.
 type Budget interface {
-	// Take notes that so many bytes are used; negative gives back. What a log holds is taken whatever
-	// is left.
-	Take(bytes int64)
-	// Left is how much may still be taken.
-	Left() int64
+	// Charge adds bytes to the usage; a negative value releases memory. It may exceed the limit,
+	// because state in the log must always be loaded.
+	Charge(bytes int64)
+	// Available returns the remaining budget in bytes.
+	Available() int64
 }
 
-// Account is what one core takes of a budget.
+// Account tracks one state machine's usage of a Budget.
 type Account struct {
 	budget Budget
-	taken  int64
+	used   int64
 }
 
-// NewAccount makes an account that has taken nothing; a nil budget does not bound it.
+// NewAccount returns an empty account. A nil budget is unlimited.
 func NewAccount(b Budget) Account { return Account{budget: b} }
 
-// Charge takes so many bytes; negative gives back.
+// Charge adds bytes to the account and its budget. A negative value releases memory.
 func (a *Account) Charge(bytes int64) {
-	a.taken += bytes
+	a.used += bytes
 	if a.budget != nil && bytes != 0 {
-		a.budget.Take(bytes)
+		a.budget.Charge(bytes)
 	}
 }
 
-// Room reports whether so many bytes may be taken.
-func (a *Account) Room(bytes int64) bool {
-	return bytes <= 0 || a.budget == nil || a.budget.Left() >= bytes
+// HasCapacity reports whether the budget has at least bytes available.
+func (a *Account) HasCapacity(bytes int64) bool {
+	return bytes <= 0 || a.budget == nil || a.budget.Available() >= bytes
 }
 
-// Fair reports whether so many bytes may be taken, and others have as much left as this core then
-// has.
-func (a *Account) Fair(bytes int64) bool {
-	return a.budget == nil || a.budget.Left()-bytes >= a.taken+bytes
+// WithinFairShare reports whether, after charging bytes, the remaining budget would be at least as
+// large as this account's usage.
+func (a *Account) WithinFairShare(bytes int64) bool {
+	return a.budget == nil || a.budget.Available()-bytes >= a.used+bytes
 }
 
-// Taken is how much was taken and not given back.
-func (a *Account) Taken() int64 { return a.taken }
+// Used returns the number of bytes currently charged.
+func (a *Account) Used() int64 { return a.used }
 
-// Close gives everything back.
-func (a *Account) Close() { a.Charge(-a.taken) }
+// Close releases all charged memory.
+func (a *Account) Close() { a.Charge(-a.used) }

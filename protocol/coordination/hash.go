@@ -5,8 +5,8 @@ import (
 	"unicode/utf16"
 )
 
-// PartitionOf returns which of so many partitions a key belongs to, as clients and tools of Kafka
-// would name it: Java's String.hashCode, made positive, modulo partitions.
+// PartitionOf returns the coordinator partition for key. Like Kafka, it uses Java's
+// String.hashCode, made non-negative, modulo the partition count.
 func PartitionOf(key string, partitions int) int32 {
 	var h int32
 	for _, unit := range utf16.Encode([]rune(key)) {

@@ -2,19 +2,20 @@ package coordination
 
 import "github.com/twmb/franz-go/pkg/kbin"
 
-// AppendList appends a list as Kafka's records have it, each thing in it with one.
-func AppendList[T any](b []byte, all []T, one func([]byte, T) []byte) []byte {
-	b = kbin.AppendCompactArrayLen(b, len(all))
-	for _, v := range all {
-		b = one(b, v)
+// AppendList appends items to b as a Kafka compact array, encoding each element with appendItem.
+func AppendList[T any](b []byte, items []T, appendItem func([]byte, T) []byte) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(items))
+	for _, v := range items {
+		b = appendItem(b, v)
 	}
 	return b
 }
 
-// ReadList reads what AppendList appended; of a list that is cut off it reads what is there.
-func ReadList[T any](b *kbin.Reader, one func(*kbin.Reader) T) (all []T) {
+// ReadList decodes a Kafka compact array. It stops early if the input is truncated; the caller must
+// check b.Ok.
+func ReadList[T any](b *kbin.Reader, readItem func(*kbin.Reader) T) (items []T) {
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		all = append(all, one(b))
+		items = append(items, readItem(b))
 	}
-	return all
+	return items
 }

@@ -1,19 +1,20 @@
 package coordination
 
-// Record is a record of a coordinator's topic; a nil value deletes the key.
+// Record is a record in a coordinator's internal topic. A nil Value is a tombstone.
 type Record struct {
 	Key, Value []byte
-	// At is when it was written, in ms since the epoch, of one that is read from the log; else 0.
-	At int64
+	// Timestamp is the write time in Unix milliseconds. It is 0 unless the record was read from the
+	// log.
+	Timestamp int64
 }
 
-// Bytes is about how large the record is in a batch.
-func (r Record) Bytes() int { return len(r.Key) + len(r.Value) + recordBytes }
+// Bytes returns the estimated encoded size of the record.
+func (r Record) Bytes() int { return len(r.Key) + len(r.Value) + maxRecordOverhead }
 
-// recordBytes is what a record takes in a batch beside key and value, at most.
-const recordBytes = 32
+// maxRecordOverhead is the maximum encoded size of a record in bytes, excluding its key and value.
+const maxRecordOverhead = 32
 
-// Producer is whose records a batch holds, and what they are of its transaction.
+// Producer holds the producer identity and transaction attributes of a record batch.
 type Producer struct {
 	ID    int64
 	Epoch int16
@@ -23,20 +24,21 @@ type Producer struct {
 	Control bool
 }
 
-// NoProducer is of records that the coordinator writes in no producer's name.
+// NoProducer identifies records that the coordinator writes on its own behalf.
 var NoProducer = Producer{ID: -1, Epoch: -1}
 
-// Write are the records of one decision, to be appended together. They are applied already.
+// Write contains the records of one operation. They have already been applied and must be appended
+// atomically.
 type Write struct {
 	Producer Producer
 	Records  []Record
 
-	key     string
-	also    []string // other keys that it is about
-	waiting []held
+	key       string
+	extraKeys []string // additional keys affected by the write
+	callbacks []commitCallback
 }
 
-// Bytes is about how large the records are in a batch.
+// Bytes returns the estimated encoded size of the records.
 func (w *Write) Bytes() (n int) {
 	for _, r := range w.Records {
 		n += r.Bytes()
@@ -44,21 +46,22 @@ func (w *Write) Bytes() (n int) {
 	return n
 }
 
-// Batches divides writes, in order, into those that become one batch: of one producer, as a batch
-// has one, and of at most limit bytes, unless a single write has more. Markers share none.
-func Batches(writes []*Write, limit int) (all [][]*Write) {
+// SplitIntoBatches groups consecutive writes into record batches. Each batch has a single producer
+// and at most limit bytes, unless one write exceeds the limit. Each transaction marker gets its own
+// batch.
+func SplitIntoBatches(writes []*Write, limit int) (batches [][]*Write) {
 	for len(writes) > 0 {
 		n, bytes := 1, writes[0].Bytes()
-		for n < len(writes) && writes[n].joins(writes[0]) && bytes+writes[n].Bytes() <= limit {
+		for n < len(writes) && writes[n].canBatchWith(writes[0]) && bytes+writes[n].Bytes() <= limit {
 			bytes += writes[n].Bytes()
 			n++
 		}
-		all, writes = append(all, writes[:n]), writes[n:]
+		batches, writes = append(batches, writes[:n]), writes[n:]
 	}
-	return all
+	return batches
 }
 
-// joins reports whether a write may share a batch with another one.
-func (w *Write) joins(other *Write) bool {
+// canBatchWith reports whether w and other may share a record batch.
+func (w *Write) canBatchWith(other *Write) bool {
 	return w.Producer == other.Producer && !w.Producer.Control
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Translate makes of a failed append what a client is told, as Kafka's coordinators do.
-func Translate(err *protocol.Error) *kerr.Error {
+// TranslateAppendError maps a log append error to the error returned to the client, as Kafka's
+// coordinators do.
+func TranslateAppendError(err *protocol.Error) *kerr.Error {
 	switch err.Kafka {
 	case kerr.NotLeaderForPartition, kerr.KafkaStorageError, kerr.FencedLeaderEpoch, kerr.NotCoordinator:
 		return kerr.NotCoordinator

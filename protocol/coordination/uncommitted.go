@@ -7,140 +7,145 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Uncommitted is what a core has decided and the log does not hold for certain, and the answers
-// that rest on it. A core embeds one. The zero value is ready for use.
+// Uncommitted tracks applied but uncommitted writes and the responses that depend on them. State
+// machines embed it. The zero value is ready for use.
 type Uncommitted struct {
-	writes   []*Write          // in order
-	taken    int               // how many of them the owner has, at most len(writes)
-	open     map[string]*Write // the last of writes of each key
-	readOnly bool
-	confirm  func(done func(*kerr.Error)) // nil while the owner trusts that it coordinates
+	writes          []*Write          // oldest first
+	inFlight        int               // number of writes already returned by TakeWrites
+	lastWriteByKey  map[string]*Write // latest uncommitted write for each key
+	readOnly        bool
+	checkLeadership func(done func(*kerr.Error)) // nil if no check is required
 }
 
-// held is what is done once a write is committed, or is known to fail.
-type held struct {
-	done   func(now int64)
-	refuse func(*kerr.Error)
+// commitCallback holds the functions to call when a write commits or fails.
+type commitCallback struct {
+	done func(now int64)
+	fail func(*kerr.Error)
 }
 
-// add has a write appended that was applied.
-func (u *Uncommitted) add(w *Write) {
-	if u.open == nil {
-		u.open = make(map[string]*Write)
+// enqueueWrite queues an applied write for appending.
+func (u *Uncommitted) enqueueWrite(w *Write) {
+	if u.lastWriteByKey == nil {
+		u.lastWriteByKey = make(map[string]*Write)
 	}
-	u.writes, u.open[w.key] = append(u.writes, w), w
+	u.writes, u.lastWriteByKey[w.key] = append(u.writes, w), w
 }
 
-// Concerns has answers about other keys wait for the newest write, too: it changed what they are
-// about. It follows the Write that it is said of.
-func (u *Uncommitted) Concerns(keys ...string) {
+// AddAffectedKeys makes responses for keys also wait for the latest write. It must be called
+// directly after the Write that affects those keys.
+func (u *Uncommitted) AddAffectedKeys(keys ...string) {
 	w := u.writes[len(u.writes)-1]
-	w.also = append(w.also, keys...)
+	w.extraKeys = append(w.extraKeys, keys...)
 	for _, key := range keys {
-		u.open[key] = w
+		u.lastWriteByKey[key] = w
 	}
 }
 
-// TakeWrites implements Core.
+// TakeWrites implements StateMachine.
 func (u *Uncommitted) TakeWrites() []*Write {
-	w := u.writes[u.taken:]
-	u.taken = len(u.writes)
+	w := u.writes[u.inFlight:]
+	u.inFlight = len(u.writes)
 	return w
 }
 
-// Committed implements Core.
+// Committed implements StateMachine.
 func (u *Uncommitted) Committed(now int64, n int) {
-	if n > u.taken {
-		panic("coordination: more writes are committed than were taken")
+	if n > u.inFlight {
+		panic("coordination: committed count exceeds the number of in-flight writes")
 	}
 	done := u.writes[:n]
-	u.writes, u.taken = slices.Clone(u.writes[n:]), u.taken-n
+	u.writes, u.inFlight = slices.Clone(u.writes[n:]), u.inFlight-n
 	for _, w := range done {
-		u.close(w)
-		for _, h := range w.waiting {
+		u.untrackWrite(w)
+		for _, h := range w.callbacks {
 			h.done(now)
 		}
 	}
 }
 
-// close forgets a committed write, where it is the last of its keys.
-func (u *Uncommitted) close(w *Write) {
-	if u.open[w.key] == w {
-		delete(u.open, w.key)
+// untrackWrite removes a committed write from lastWriteByKey.
+func (u *Uncommitted) untrackWrite(w *Write) {
+	if u.lastWriteByKey[w.key] == w {
+		delete(u.lastWriteByKey, w.key)
 	}
-	for _, key := range w.also {
-		if u.open[key] == w {
-			delete(u.open, key)
+	for _, key := range w.extraKeys {
+		if u.lastWriteByKey[key] == w {
+			delete(u.lastWriteByKey, key)
 		}
 	}
 }
 
-// ReadOnly implements Core.
-func (u *Uncommitted) ReadOnly(on bool) { u.readOnly = on }
+// SetReadOnly implements StateMachine.
+func (u *Uncommitted) SetReadOnly(on bool) { u.readOnly = on }
 
-// Confirm implements Core.
-func (u *Uncommitted) Confirm(by func(done func(*kerr.Error))) { u.confirm = by }
+// SetLeadershipCheck implements StateMachine.
+func (u *Uncommitted) SetLeadershipCheck(check func(done func(*kerr.Error))) {
+	u.checkLeadership = check
+}
 
-// Writable reports whether the log takes writes.
+// Writable reports whether the log accepts writes.
 func (u *Uncommitted) Writable() bool { return !u.readOnly }
 
-// Abandon refuses every answer that is held. It is the first half of Core.Abandon: what the core
-// itself has wait comes after it, and leaves at once.
+// Abandon fails all deferred responses with cause. StateMachine.Abandon must call it before failing
+// its own waiters, so that their responses are sent immediately.
 func (u *Uncommitted) Abandon(cause *kerr.Error) {
 	writes := u.writes
-	u.writes, u.taken, u.open, u.confirm = nil, 0, nil, nil
+	u.writes, u.inFlight, u.lastWriteByKey, u.checkLeadership = nil, 0, nil, nil
 	for _, w := range writes {
-		for _, h := range w.waiting {
-			h.refuse(cause)
+		for _, h := range w.callbacks {
+			h.fail(cause)
 		}
 	}
 }
 
-// When calls done with nil once everything is committed that was decided about a key until now, or
-// with the error that its client is to be told. If nothing is open it is at once, unless the owner
-// is to be asked: see Core.Confirm.
-func (u *Uncommitted) When(key string, done func(*kerr.Error)) { u.after(u.open[key], done) }
+// AfterCommit calls done with nil once all current writes for key are committed, or with the client
+// error on failure. Without pending writes, it calls done immediately, or after the leadership
+// check if one is set.
+func (u *Uncommitted) AfterCommit(key string, done func(*kerr.Error)) {
+	u.afterWrite(u.lastWriteByKey[key], done)
+}
 
-// WhenAll is When for all keys.
-func (u *Uncommitted) WhenAll(done func(*kerr.Error)) {
+// AfterCommitAll is like AfterCommit but waits for the writes of all keys.
+func (u *Uncommitted) AfterCommitAll(done func(*kerr.Error)) {
 	var last *Write
 	if n := len(u.writes); n > 0 {
 		last = u.writes[n-1]
 	}
-	u.after(last, done)
+	u.afterWrite(last, done)
 }
 
-// after calls done when a write is committed or failed. nil is no write.
-func (u *Uncommitted) after(w *Write, done func(*kerr.Error)) {
+// afterWrite calls done when w commits or fails. If w is nil, it waits only for the leadership
+// check, if any.
+func (u *Uncommitted) afterWrite(w *Write, done func(*kerr.Error)) {
 	switch {
 	case w != nil:
-		w.waiting = append(w.waiting, held{func(int64) { done(nil) }, done})
-	case u.confirm != nil:
-		u.confirm(done)
+		w.callbacks = append(w.callbacks, commitCallback{func(int64) { done(nil) }, done})
+	case u.checkLeadership != nil:
+		u.checkLeadership(done)
 	default:
 		done(nil)
 	}
 }
 
-// Held returns a reply that leaves once all is committed that it rests on; refusal makes the answer
-// if it never is.
-func (u *Uncommitted) Held(key string, reply Reply, refusal func(*kerr.Error) kmsg.Response) Reply {
+// DeferReply wraps reply to delay the response until the pending writes for key commit. On failure,
+// it sends the result of errorResponse instead.
+func (u *Uncommitted) DeferReply(key string, reply Reply, errorResponse func(*kerr.Error) kmsg.Response) Reply {
 	return func(r kmsg.Response) {
-		u.When(key, func(err *kerr.Error) {
+		u.AfterCommit(key, func(err *kerr.Error) {
 			if err != nil {
-				r = refusal(err)
+				r = errorResponse(err)
 			}
 			reply(r)
 		})
 	}
 }
 
-// OnCommit reports whether something about a key is not committed. done is called then, and only
-// then, when all of it is.
+// OnCommit schedules done to run when the pending writes for key commit; it does not run if they
+// fail. If there are no pending writes, OnCommit returns false and never calls done.
 func (u *Uncommitted) OnCommit(key string, done func(now int64)) bool {
-	w := u.open[key]
+	w := u.lastWriteByKey[key]
 	if w != nil {
-		w.waiting = append(w.waiting, held{done, func(*kerr.Error) {}})
+		w.callbacks = append(w.callbacks, commitCallback{done, func(*kerr.Error) {}})
 	}
 	return w != nil
 }

@@ -8,34 +8,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// MaxWriteBytes is how large a Write may be, if a core has no other limit: far above what
-// coordinators write (Kafka allows 1 MiB), and far below the largest entry of a log.
+// MaxWriteBytes is the default maximum size of a Write. It is well above typical coordinator writes
+// (Kafka allows 1 MiB) and well below the maximum log entry size.
 const MaxWriteBytes = 8 << 20
 
-// Change is what a record says of a core's state.
+// Change is a state change decoded from a record.
 type Change interface {
-	// Key is what is changed.
+	// Key returns the affected coordinator key, such as a group ID.
 	Key() string
 	// Record encodes the change.
 	Record() Record
-	// Apply makes it. It is the only way in which state changes that records speak of.
+	// Apply applies the change. Persisted state must not be modified in any other way.
 	Apply()
 }
 
-// Decode reads a record. A change that comes with an error is what can be said in spite of it; none
-// without an error is a record of a kind that is not known, and is passed over.
-type Decode func(by Producer, r Record) (Change, error)
+// Decode decodes a record. For a malformed record, it may return a usable partial change together
+// with the error. It returns nil, nil for unknown record types, which are skipped.
+type Decode func(producer Producer, r Record) (Change, error)
 
-// Writer makes what records say a core's state: those that it writes itself, and on replay those in
-// the log.
+// Writer applies both new and replayed records to a state machine.
 type Writer struct {
 	uncommitted *Uncommitted
 	decode      Decode
-	limit       int
+	maxBytes    int
 }
 
-// NewWriter makes a writer of records as decode reads them. limit bounds a Write, 0 is
-// MaxWriteBytes.
+// NewWriter returns a Writer that queues writes in u. limit is the maximum size of a Write in
+// bytes; 0 selects MaxWriteBytes.
 func NewWriter(u *Uncommitted, decode Decode, limit int) Writer {
 	if limit == 0 {
 		limit = MaxWriteBytes
@@ -43,36 +42,36 @@ func NewWriter(u *Uncommitted, decode Decode, limit int) Writer {
 	return Writer{u, decode, limit}
 }
 
-// Replay applies a record of the log; see Core.
-func (w *Writer) Replay(by Producer, r Record) error {
-	change, err := w.decode(by, r)
+// Replay applies a record from the log. See StateMachine.Replay.
+func (w *Writer) Replay(producer Producer, r Record) error {
+	change, err := w.decode(producer, r)
 	if change != nil {
 		change.Apply()
 	}
 	return err
 }
 
-// Write applies records about a key and has them appended. If it returns an error nothing has
-// changed.
+// Write applies the records for key and queues them for appending. On error, the state is
+// unchanged.
 func (w *Writer) Write(key string, records []Record) *kerr.Error {
-	return w.WriteBy(NoProducer, key, records)
+	return w.WriteAsProducer(NoProducer, key, records)
 }
 
-// Takes reports whether a write may have so many bytes of records.
-func (w *Writer) Takes(bytes int) bool { return bytes <= w.limit }
+// FitsInWrite reports whether bytes is within the size limit of a single write.
+func (w *Writer) FitsInWrite(bytes int) bool { return bytes <= w.maxBytes }
 
-// WriteBy is Write in the name of a producer.
-func (w *Writer) WriteBy(by Producer, key string, records []Record) *kerr.Error {
+// WriteAsProducer is like Write but attributes the records to producer.
+func (w *Writer) WriteAsProducer(producer Producer, key string, records []Record) *kerr.Error {
 	if w.uncommitted.readOnly {
 		return kerr.CoordinatorNotAvailable
 	}
-	write := &Write{Producer: by, Records: records, key: key}
-	if !w.Takes(write.Bytes()) {
+	write := &Write{Producer: producer, Records: records, key: key}
+	if !w.FitsInWrite(write.Bytes()) {
 		return kerr.RecordListTooLarge
 	}
 	changes := make([]Change, len(records))
 	for i, r := range records {
-		change, err := w.readBack(by, key, r)
+		change, err := w.verifyRoundTrip(producer, key, r)
 		if err != nil {
 			return kerr.UnknownServerError
 		}
@@ -81,20 +80,20 @@ func (w *Writer) WriteBy(by Producer, key string, records []Record) *kerr.Error 
 	for _, change := range changes {
 		change.Apply()
 	}
-	w.uncommitted.add(write)
+	w.uncommitted.enqueueWrite(write)
 	return nil
 }
 
-// WriteAll is Write for any number of records, none of which needs the others. They may take
-// several writes; each of them ends with those of always, which are small.
-func (w *Writer) WriteAll(key string, records []Record, always ...Record) *kerr.Error {
+// WriteAll writes any number of independent records, splitting them into several writes if
+// necessary. The trailer records, which must be small, are appended to each write.
+func (w *Writer) WriteAll(key string, records []Record, trailer ...Record) *kerr.Error {
 	for len(records) > 0 {
 		n, bytes := 1, records[0].Bytes()
-		for n < len(records) && bytes+records[n].Bytes() <= w.limit/2 {
+		for n < len(records) && bytes+records[n].Bytes() <= w.maxBytes/2 {
 			bytes += records[n].Bytes()
 			n++
 		}
-		if err := w.Write(key, slices.Concat(records[:n], always)); err != nil {
+		if err := w.Write(key, slices.Concat(records[:n], trailer)); err != nil {
 			return err
 		}
 		records = records[n:]
@@ -102,21 +101,21 @@ func (w *Writer) WriteAll(key string, records []Record, always ...Record) *kerr.
 	return nil
 }
 
-// readBack decodes a record that is to be written, and makes sure that the next coordinator reads
-// the same.
-func (w *Writer) readBack(by Producer, key string, r Record) (Change, error) {
-	change, err := w.decode(by, r)
+// verifyRoundTrip decodes r and checks that it encodes to the same bytes, so that replay reproduces
+// the change.
+func (w *Writer) verifyRoundTrip(producer Producer, key string, r Record) (Change, error) {
+	change, err := w.decode(producer, r)
 	switch {
 	case err != nil:
 		return nil, err
 	case change == nil:
-		return nil, fmt.Errorf("coordination: a record about %q reads as none", key)
+		return nil, fmt.Errorf("coordination: record for key %q has an unknown type", key)
 	case change.Key() != key:
-		return nil, fmt.Errorf("coordination: a record about %q reads as one about %q", key, change.Key())
+		return nil, fmt.Errorf("coordination: record for key %q decodes to different key %q", key, change.Key())
 	}
-	if read := change.Record(); !bytes.Equal(read.Key, r.Key) || !bytes.Equal(read.Value, r.Value) ||
-		(read.Value == nil) != (r.Value == nil) {
-		return nil, fmt.Errorf("coordination: a record about %q does not read as it was written", key)
+	if encoded := change.Record(); !bytes.Equal(encoded.Key, r.Key) || !bytes.Equal(encoded.Value, r.Value) ||
+		(encoded.Value == nil) != (r.Value == nil) {
+		return nil, fmt.Errorf("coordination: record for key %q differs after decoding and re-encoding", key)
 	}
 	return change, nil
 }

@@ -146,7 +146,7 @@ func timeOfABeat(t *testing.T, kind string, beat func(*script, int32, func(int16
 			}
 		})
 		s.settle()
-		s.core.Next()
+		s.core.NextDeadline()
 		best = min(best, time.Since(began))
 	}
 	return best
@@ -166,7 +166,7 @@ func costOfSilence(t *testing.T, members int) uint64 {
 	s := newScript()
 	s.config.Classic.MaxSize, s.config.Classic.InitialRebalanceDelayMS = members, 1000
 	s.core = New(s.config, s.newID)
-	s.core.Loaded(s.now - 1000)
+	s.core.OnLoaded(s.now - 1000)
 	sync := kmsg.NewPtrSyncGroupRequest()
 	for range members {
 		r := kmsg.NewPtrJoinGroupRequest()
@@ -212,13 +212,13 @@ func costOfATurn(t *testing.T, groups int) uint64 {
 		s.core.Commit(s.now, r, s.known, func(kmsg.Response) {})
 	}
 	s.settle()
-	s.core.Next()
+	s.core.NextDeadline()
 	var before, after runtime.MemStats
 	least := uint64(1 << 60)
 	for range 5 {
 		runtime.ReadMemStats(&before)
 		s.core.Expire(s.now)
-		s.core.Next()
+		s.core.NextDeadline()
 		runtime.ReadMemStats(&after)
 		least = min(least, after.TotalAlloc-before.TotalAlloc)
 	}

@@ -13,7 +13,7 @@ import (
 // takes its writes to the log.
 func Example() {
 	core := group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 100}}, func() string { return "a random id" })
-	core.Loaded(0)
+	core.OnLoaded(0)
 	orders := func(string) (id [16]byte, partitions int) { return [16]byte{1}, 6 }
 
 	r := kmsg.NewPtrOffsetCommitRequest()

@@ -206,12 +206,12 @@ func TestWhoLeftForAWhileHasNothingToGiveUp(t *testing.T) {
 		join(s, "a", &instance)
 		join(s, "b", nil)
 		again[kind](s, instance, 1, false)
-		if due := s.core.Next() - s.now; due != 1000 {
+		if due := s.core.NextDeadline() - s.now; due != 1000 {
 			t.Errorf("%s: it is to give something up within %d ms", kind, due)
 		}
 		again[kind](s, instance, member.LeavesAWhile, false)
 		s.restart()
-		if due := s.core.Next() - s.now; due != 45_000 {
+		if due := s.core.NextDeadline() - s.now; due != 45_000 {
 			t.Errorf("%s: it is removed after %d ms", kind, due)
 		}
 	}
@@ -225,12 +225,12 @@ func TestWhoIsLateIsRemovedInTheEnd(t *testing.T) {
 		join(s, "a", &instance)
 		join(s, "b", nil)
 		again[kind](s, instance, 1, false)
-		s.core.ReadOnly(true)
+		s.core.SetReadOnly(true)
 		s.wait(1000)
 		if code := again[kind](s, instance, 1, false); code != 0 {
 			t.Errorf("%s: it cannot be removed yet, and is told %v", kind, kerr.ErrorForCode(code))
 		}
-		s.core.ReadOnly(false)
+		s.core.SetReadOnly(false)
 		s.wait(member.LaterMS)
 		if code := again[kind](s, instance, 1, false); code != kerr.UnknownMemberID.Code {
 			t.Errorf("%s: it is a member still: %v", kind, kerr.ErrorForCode(code))
@@ -283,7 +283,7 @@ func TestSessionsAreThoseOfTheGroup(t *testing.T) {
 		s.config.Consumer.SessionTimeoutMS, s.config.Share.SessionTimeoutMS, s.config.Streams.SessionTimeoutMS = own, own, own
 		join(s, "a", nil)
 		s.restart()
-		if due := s.core.Next() - s.now; due != 90_000 {
+		if due := s.core.NextDeadline() - s.now; due != 90_000 {
 			t.Errorf("%s: it is removed after %d ms", kind, due)
 		}
 	}
@@ -295,14 +295,14 @@ func TestWhoIsRefusedIsHeard(t *testing.T) {
 		s := newScript()
 		s.sizes["in"], s.sizes["between"], s.sizes["state"] = 1, 1, 1
 		join(s, "a", nil)
-		s.core.ReadOnly(true)
+		s.core.SetReadOnly(true)
 		s.sizes["t"], s.sizes["in"], s.version = 3, 3, 2
 		s.wait(44_000)
 		if code := join(s, "a", nil); code != kerr.CoordinatorNotAvailable.Code {
 			t.Errorf("%s: while the log takes no writes: %v", kind, kerr.ErrorForCode(code))
 		}
 		s.wait(1000)
-		s.core.ReadOnly(false)
+		s.core.SetReadOnly(false)
 		s.wait(1000)
 		if s.core.Kind("g").Vacant() {
 			t.Errorf("%s: it is removed", kind)

@@ -118,7 +118,7 @@ func TestWhoIsAwayCostsNoTurns(t *testing.T) {
 	}
 	turns := 0
 	for ; len(s.core.Classic.Describe("g", 5).Members) > 0 && turns < 1000; turns++ {
-		s.now = max(s.core.Next(), s.now+1)
+		s.now = max(s.core.NextDeadline(), s.now+1)
 		s.core.Expire(s.now)
 	}
 	if turns > 70 {
@@ -128,8 +128,8 @@ func TestWhoIsAwayCostsNoTurns(t *testing.T) {
 
 type purse struct{ left int64 }
 
-func (p *purse) Take(n int64) { p.left -= n }
-func (p *purse) Left() int64  { return p.left }
+func (p *purse) Charge(n int64)   { p.left -= n }
+func (p *purse) Available() int64 { return p.left }
 
 // BenchmarkNextBesideAFlood is what a turn pays for groups that others flood.
 func BenchmarkNextBesideAFlood(b *testing.B) {
@@ -138,7 +138,7 @@ func BenchmarkNextBesideAFlood(b *testing.B) {
 	r.Group = "calm"
 	for b.Loop() {
 		s.core.Classic.Heartbeat(s.now, r, func(kmsg.Response) {})
-		s.core.Next()
+		s.core.NextDeadline()
 	}
 }
 

@@ -48,7 +48,7 @@ func TestGroupsKeepTheirPromises(t *testing.T) {
 			"delete": func(*rapid.T) { w.delete() },
 			"drop":   func(t *rapid.T) { w.drop(w.anyTopic(t)) },
 			"expire": func(*rapid.T) { w.expire() },
-			"room":   func(t *rapid.T) { w.core.ReadOnly(rapid.Bool().Draw(t, "read-only")) },
+			"room":   func(t *rapid.T) { w.core.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
 			"forget": func(t *rapid.T) { p := w.anyone(t); p.id, p.generation, p.leader = "", -1, false },
 			"wait":   func(t *rapid.T) { w.wait(rapid.Int64Range(1, 8000).Draw(t, "ms")); w.settle() },
 			"hold":   func(*rapid.T) { w.hold = true },
@@ -266,7 +266,7 @@ func (w *groupWorld) expire() {
 	w.core.ApplyRetention(w.now)
 	w.settle()
 	now := w.now
-	w.core.When("g", func(*kerr.Error) {
+	w.core.AfterCommit("g", func(*kerr.Error) {
 		for _, c := range w.offsets {
 			c.overdue = c.overdue || c.at+w.config.Offsets.RetentionMS < now
 		}
@@ -277,7 +277,7 @@ func (w *groupWorld) check() {
 	for _, topic := range someTopics {
 		w.checkOffset(topic)
 	}
-	w.core.Next()
+	w.core.NextDeadline()
 	if err := w.differs(); err != nil {
 		w.t.Fatal(err)
 	}
@@ -285,7 +285,7 @@ func (w *groupWorld) check() {
 
 func (w *groupWorld) checkOffset(topic string) {
 	got := w.core.Fetch("g", topic, w.topicID(topic), []int32{0})[0].Offset
-	w.core.When("g", func(err *kerr.Error) {
+	w.core.AfterCommit("g", func(err *kerr.Error) {
 		want := &committedAt{offset: -1}
 		if c := w.offsets[topic]; c != nil {
 			want = c

@@ -81,7 +81,7 @@ func consumed(r *kmsg.ConsumerGroupHeartbeatResponse) string {
 
 func (s *script) describeConsumer(group string) {
 	d := s.core.Consumer.Describe(group, named)
-	s.core.When(group, func(err *kerr.Error) {
+	s.core.AfterCommit(group, func(err *kerr.Error) {
 		if err != nil {
 			s.say("describe %s", name(err))
 			return

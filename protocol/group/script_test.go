@@ -209,7 +209,7 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 			t.Fatal(err)
 		}
 		s.now += ms
-		s.core.Shift(ms)
+		s.core.ShiftDeadlines(ms)
 	case "hold":
 		s.hold = true
 	case "write":
@@ -219,13 +219,13 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		s.hold = false
 		s.release(protocol.Errorf(errorNamed(t, a.text("code", "")), "told to"))
 	case "read-only":
-		s.core.ReadOnly(d.CmdArgs[0].Key == "on")
+		s.core.SetReadOnly(d.CmdArgs[0].Key == "on")
 	case "compact":
 		s.compact()
 	case "restart":
 		s.restart()
 	case "trusted": // as after a load: the coordinator before may answer for so long
-		s.core.Loaded(s.now + a.number("for", 0))
+		s.core.OnLoaded(s.now + a.number("for", 0))
 	default:
 		s.look(a, group)
 	}
@@ -244,7 +244,7 @@ func (s *script) look(a args, group string) {
 	switch a.Cmd {
 	case "fetch":
 		fetched := s.core.Fetch(group, topic, s.topicID(topic), []int32{0, 1})
-		s.core.When(group, func(err *kerr.Error) {
+		s.core.AfterCommit(group, func(err *kerr.Error) {
 			if err != nil {
 				s.say("fetch %s", name(err))
 				return
@@ -317,7 +317,7 @@ func (s *script) topicID(topic string) [16]byte {
 // wait lets time pass, stopping at every moment that the coordinator asked for.
 func (s *script) wait(ms int64) {
 	end := s.now + ms
-	for next := s.core.Next(); next != 0 && next <= end; next = s.core.Next() {
+	for next := s.core.NextDeadline(); next != 0 && next <= end; next = s.core.NextDeadline() {
 		s.now = max(next, s.now)
 		s.core.Expire(s.now)
 		s.settle()
@@ -352,7 +352,7 @@ func (s *script) note(writes []*coordination.Write) {
 func (s *script) release(err *protocol.Error) {
 	if err != nil && len(s.held) > 0 {
 		s.held = nil
-		s.reload(coordination.Translate(err))
+		s.reload(coordination.TranslateAppendError(err))
 		return
 	}
 	s.append(len(s.held))
@@ -397,7 +397,7 @@ func (s *script) reload(cause *kerr.Error) {
 			s.say("%v", err)
 		}
 	}
-	s.core.Loaded(s.now)
+	s.core.OnLoaded(s.now)
 }
 
 func (s *script) describe(group string) {
@@ -406,7 +406,7 @@ func (s *script) describe(group string) {
 		return
 	}
 	d := s.core.Classic.Describe(group, 5)
-	s.core.When(group, func(err *kerr.Error) {
+	s.core.AfterCommit(group, func(err *kerr.Error) {
 		if err != nil {
 			s.say("describe %s", name(err))
 			return

@@ -17,7 +17,7 @@ type logged struct {
 
 func inLog(w *coordination.Write, at int64) (all []logged) {
 	for _, r := range w.Records {
-		r.At = at
+		r.Timestamp = at
 		all = append(all, logged{r, w.Producer})
 	}
 	return all

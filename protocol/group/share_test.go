@@ -125,7 +125,7 @@ func TestMembersShare(t *testing.T) {
 		t.Errorf("the next coordinator takes %d bytes, this one %d", got, taken)
 	}
 	s.core = again
-	s.core.Loaded(s.now)
+	s.core.OnLoaded(s.now)
 	s.says(s.beat("b", 2), "5 2")
 	if begun, vacant := s.core.Share.Begun("g"); len(begun) != 1 || len(begun[0].Partitions) != 4 || vacant {
 		t.Errorf("begun with %+v, vacant: %v", begun, vacant)
@@ -138,7 +138,7 @@ func TestMembersShare(t *testing.T) {
 			t.Errorf("a member of the consumer protocol is told %v", kerr.ErrorForCode(got))
 		}
 	})
-	s.now = s.core.Next()
+	s.now = s.core.NextDeadline()
 	s.core.Expire(s.now)
 	s.commit()
 	if d := s.core.Share.Describe("g", named); d.GroupState != "Empty" || len(d.Members) != 0 {
@@ -246,7 +246,7 @@ func TestShareGroupTracksAddedPartitions(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		s.core.Loaded(s.now)
+		s.core.OnLoaded(s.now)
 		topics, _ := s.core.Share.Begun("g")
 		if got := share.FindTopic(topics, id); got.FirstAdded != step.firstAdded || len(got.Partitions) != s.size {
 			t.Fatalf("%s: got %+v, want %d partitions and FirstAdded %d", step.name, got, s.size, step.firstAdded)

@@ -59,11 +59,15 @@ func TestStreamsGroupsKeepTheirPromises(t *testing.T) {
 					w.version++
 				}
 			},
-			"wait":  func(t *rapid.T) { w.wait(rapid.Int64Range(1, 20_000).Draw(t, "ms")); w.settle() },
-			"set":   func(t *rapid.T) { ms := rapid.Int64Range(-9000, 9000).Draw(t, "ms"); w.now += ms; w.core.Shift(ms) },
+			"wait": func(t *rapid.T) { w.wait(rapid.Int64Range(1, 20_000).Draw(t, "ms")); w.settle() },
+			"set": func(t *rapid.T) {
+				ms := rapid.Int64Range(-9000, 9000).Draw(t, "ms")
+				w.now += ms
+				w.core.ShiftDeadlines(ms)
+			},
 			"hold":  func(*rapid.T) { w.hold = true },
 			"write": func(*rapid.T) { w.flush() },
-			"room":  func(t *rapid.T) { w.core.ReadOnly(rapid.Bool().Draw(t, "read-only")) },
+			"room":  func(t *rapid.T) { w.core.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
 			"fail":  func(*rapid.T) { w.release(protocol.Errorf(kerr.RequestTimedOut, "told to")); w.settle() },
 			"move": func(t *rapid.T) { // after some of what was decided was written
 				w.append(rapid.IntRange(0, len(w.held)).Draw(t, "written"))
@@ -71,7 +75,7 @@ func TestStreamsGroupsKeepTheirPromises(t *testing.T) {
 			},
 			"": func(*rapid.T) { w.check() },
 		})
-		w.core.ReadOnly(false)
+		w.core.SetReadOnly(false)
 		w.flush()
 		w.calm()
 	})
@@ -327,7 +331,7 @@ func (w *streamsWorld) commit(r *runner) {
 }
 
 func (w *streamsWorld) check() {
-	w.core.Next()
+	w.core.NextDeadline()
 	if err := w.differs(); err != nil {
 		w.t.Fatal(err)
 	}

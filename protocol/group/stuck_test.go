@@ -56,7 +56,7 @@ func TestWhatCannotBeNotedIsLookedForOnce(t *testing.T) {
 		}
 		beat(s, member.Joins, is(nil))
 		s.settle()
-		s.core.ReadOnly(true)
+		s.core.SetReadOnly(true)
 		s.sizes["t"], s.sizes["t2"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = 3, 1, 3, 3, 3
 		s.version++
 		beat(s, 1, is(kerr.CoordinatorNotAvailable))
@@ -67,7 +67,7 @@ func TestWhatCannotBeNotedIsLookedForOnce(t *testing.T) {
 		if s.looked > 0 {
 			t.Errorf("%s: 10 heartbeats looked for topics %d times", kind, s.looked)
 		}
-		s.core.ReadOnly(false)
+		s.core.SetReadOnly(false)
 		beat(s, 1, is(nil))
 		if s.settle(); s.looked == 0 {
 			t.Errorf("%s: nobody looks again when the log takes writes", kind)

@@ -178,7 +178,7 @@ func (c *Coordinator) answer(k Key, err *kerr.Error, done Outcome) {
 	if s := c.states[k]; s != nil {
 		is = *s
 	}
-	c.When(k.String(), func(failed *kerr.Error) {
+	c.AfterCommit(k.String(), func(failed *kerr.Error) {
 		if err == nil {
 			err = failed
 		}
@@ -199,7 +199,7 @@ func (c *Coordinator) write(now int64, k Key, next State) *kerr.Error {
 	if is := c.states[k]; is != nil {
 		grows -= max(is.size(k), small)
 	}
-	if !c.memory.Room(grows) {
+	if !c.memory.HasCapacity(grows) {
 		return NoRoom
 	}
 	next.Snapshot++
@@ -301,14 +301,14 @@ func (c *Coordinator) Abandon(cause *kerr.Error) {
 	c.memory.Close()
 }
 
-// Loaded implements coordination.Core, as do the next three: nothing here is ever due.
-func (c *Coordinator) Loaded(int64) {}
+// OnLoaded implements coordination.Core, as do the next three: nothing here is ever due.
+func (c *Coordinator) OnLoaded(int64) {}
 
 // Expire implements coordination.Core.
 func (c *Coordinator) Expire(int64) {}
 
-// Next implements coordination.Core.
-func (c *Coordinator) Next() int64 { return 0 }
+// NextDeadline implements coordination.Core.
+func (c *Coordinator) NextDeadline() int64 { return 0 }
 
-// Shift implements coordination.Core.
-func (c *Coordinator) Shift(int64) {}
+// ShiftDeadlines implements coordination.Core.
+func (c *Coordinator) ShiftDeadlines(int64) {}

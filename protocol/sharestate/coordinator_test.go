@@ -119,8 +119,8 @@ func TestWhoReadLastWrites(t *testing.T) {
 	if !reflect.DeepEqual(other.states, s.states) {
 		t.Errorf("the next coordinator knows %+v", other.states[key])
 	}
-	if _, err := do(Delete, State{}); err != nil || s.memory.Taken() != 0 {
-		t.Errorf("%v, %d bytes are left", err, s.memory.Taken())
+	if _, err := do(Delete, State{}); err != nil || s.memory.Used() != 0 {
+		t.Errorf("%v, %d bytes are left", err, s.memory.Used())
 	}
 	if _, err := do(Look, State{}); err != kerr.GroupIDNotFound {
 		t.Errorf("after its end: %v", err)
@@ -130,8 +130,8 @@ func TestWhoReadLastWrites(t *testing.T) {
 // purse has so many bytes.
 type purse struct{ left int64 }
 
-func (p *purse) Take(bytes int64) { p.left -= bytes }
-func (p *purse) Left() int64      { return p.left }
+func (p *purse) Charge(bytes int64) { p.left -= bytes }
+func (p *purse) Available() int64   { return p.left }
 
 // A state may grow as long as there is memory, or it is small, and shrink in any case.
 func TestStatesGrowIntoWhatIsLeft(t *testing.T) {

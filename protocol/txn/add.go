@@ -7,66 +7,70 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Addition is partitions that are to be part of a producer's transaction.
-type Addition struct {
+// AddPartitionsRequest lists partitions to add to a producer's transaction.
+type AddPartitionsRequest struct {
 	TransactionalID string
 	ProducerID      int64
 	ProducerEpoch   int16
-	// Version of transactions: 2 if the partitions' leader asks, 0 if the producer does.
+	// Version is the transaction protocol version: 2 for requests from a partition leader, 0 for
+	// requests from the producer.
 	Version int16
 	Topics  []Topic
-	// Shard is the newest among those of the topics' first partitions, 0 if not known. Shards are
-	// numbered as they are made: who knows this one takes no name for that of a deleted topic.
+	// RaftGroup is the highest Raft group ID among the topics' first partitions, or 0 if unknown.
+	// IDs increase monotonically, so a node whose metadata has reached this ID cannot resolve a
+	// name to an older, deleted topic.
 	RaftGroup uint64
 }
 
-// Add adds partitions to the transaction of an id, and begins it with the first. done is told once
-// that is committed, or why not.
-func (c *Coordinator) Add(now int64, a Addition, done func(*kerr.Error)) {
+// AddPartitions adds partitions to a transaction, starting the transaction if necessary. It calls
+// done with nil after the change commits, or with an error.
+func (c *Coordinator) AddPartitions(now int64, req AddPartitionsRequest, done func(*kerr.Error)) {
 	switch {
-	case a.TransactionalID == "":
+	case req.TransactionalID == "":
 		done(kerr.InvalidRequest)
 		return
-	case partitions(a.Topics) > MostPartitions:
-		done(tooMany(a.Version))
+	case countPartitions(req.Topics) > MaxPartitions:
+		done(tooManyPartitionsError(req.Version))
 		return
 	}
-	t := c.ids[a.TransactionalID]
-	if t != nil && t.preparing() {
-		c.waiting.wait(now, t.id, func(now int64) { c.Add(now, a, done) }, done)
+	t := c.transactions[req.TransactionalID]
+	if t != nil && t.isPrepared() {
+		c.waiters.enqueue(now, t.id, func(now int64) { c.AddPartitions(now, req, done) }, done)
 		return
 	}
-	err := t.speaks(a.ProducerID, a.ProducerEpoch)
-	if err == nil && partitions(a.Topics) > 0 && !(t.state == ongoing && t.covers(a.Topics) && a.RaftGroup <= t.raftGroup) {
-		err = c.add(now, t, a)
+	err := t.validateProducer(req.ProducerID, req.ProducerEpoch)
+	if err == nil && countPartitions(req.Topics) > 0 && !(t.state == ongoing && t.hasAllPartitions(req.Topics) && req.RaftGroup <= t.raftGroup) {
+		err = c.addPartitions(now, t, req)
 	}
-	c.answer(a.TransactionalID, err, done)
+	c.respondAfterCommit(req.TransactionalID, err, done)
 }
 
-func (c *Coordinator) add(now int64, t *transaction, a Addition) *kerr.Error {
-	to := t.added(now, a.Version, a.Topics).upTo(a.RaftGroup)
-	if partitions(to.topics) > MostPartitions {
-		return tooMany(a.Version)
+func (c *Coordinator) addPartitions(now int64, t *transaction, req AddPartitionsRequest) *kerr.Error {
+	updated := t.prepareAddPartitions(now, req.Version, req.Topics).withMinRaftGroup(req.RaftGroup)
+	if countPartitions(updated.topics) > MaxPartitions {
+		return tooManyPartitionsError(req.Version)
 	}
-	grown := transaction{id: t.id, entry: to}
-	if !c.roomToJoin(now, t, grown.bytes()-t.bytes()) {
+	grown := transaction{id: t.id, txnMetadata: updated}
+	if !c.ensureMemoryForPartitions(now, t, grown.memoryBytes()-t.memoryBytes()) {
 		return kerr.CoordinatorNotAvailable
 	}
-	return c.write(t.id, to)
+	return c.writeMetadata(t.id, updated)
 }
 
-// tooMany has a producer abort; one of version 1 does not know how to be told.
-func tooMany(version int16) *kerr.Error {
+// tooManyPartitionsError returns the error for exceeding MaxPartitions. V1 producers do not support
+// TRANSACTION_ABORTABLE.
+func tooManyPartitionsError(version int16) *kerr.Error {
 	if version < 2 {
 		return kerr.InvalidTxnState
 	}
 	return kerr.TransactionAbortable
 }
 
-// speaks tells why a producer may not speak for a transactional id; nil if it may. t may be nil.
-func (t *transaction) speaks(producer int64, epoch int16) *kerr.Error {
+// validateProducer returns an error unless producer and epoch currently own the transactional ID. t
+// may be nil.
+func (t *transaction) validateProducer(producer int64, epoch int16) *kerr.Error {
 	switch {
-	case t == nil || t.producer != producer:
+	case t == nil || t.producerID != producer:
 		return kerr.InvalidProducerIDMapping
 	case t.epoch != epoch:
 		return kerr.ProducerFenced
@@ -74,45 +78,49 @@ func (t *transaction) speaks(producer int64, epoch int16) *kerr.Error {
 	return nil
 }
 
-// answer tells an outcome once everything is committed that it rests on.
-func (c *Coordinator) answer(id string, err *kerr.Error, done func(*kerr.Error)) {
-	c.When(id, func(failed *kerr.Error) {
-		if failed != nil {
-			err = failed
+// respondAfterCommit calls done with err after the pending writes for id commit. A commit failure
+// overrides err.
+func (c *Coordinator) respondAfterCommit(id string, err *kerr.Error, done func(*kerr.Error)) {
+	c.AfterCommit(id, func(commitErr *kerr.Error) {
+		if commitErr != nil {
+			err = commitErr
 		}
 		done(err)
 	})
 }
 
-// Verify tells which of some partitions are part of the producer's transaction now, by a function
-// that is valid until done returns, or why that cannot be said.
-func (c *Coordinator) Verify(now int64, a Addition, done func(has func(topic string, partition int32) bool, err *kerr.Error)) {
-	t := c.ids[a.TransactionalID]
-	if t != nil && t.preparing() {
-		c.waiting.wait(now, t.id, func(now int64) { c.Verify(now, a, done) }, func(err *kerr.Error) { done(nil, err) })
+// VerifyPartitions calls done with an error or a predicate that reports whether a partition belongs
+// to the producer's ongoing transaction. The predicate is valid until done returns.
+func (c *Coordinator) VerifyPartitions(now int64, req AddPartitionsRequest, done func(has func(topic string, partition int32) bool, err *kerr.Error)) {
+	t := c.transactions[req.TransactionalID]
+	if t != nil && t.isPrepared() {
+		c.waiters.enqueue(now, t.id, func(now int64) { c.VerifyPartitions(now, req, done) }, func(err *kerr.Error) { done(nil, err) })
 		return
 	}
-	err := t.speaks(a.ProducerID, a.ProducerEpoch)
-	if err == nil && t.state == ongoing && a.RaftGroup > t.raftGroup && t.covers(a.Topics) {
-		err = c.write(t.id, t.upTo(a.RaftGroup)) // the topic was made again since it was added
+	err := t.validateProducer(req.ProducerID, req.ProducerEpoch)
+	if err == nil && t.state == ongoing && req.RaftGroup > t.raftGroup && t.hasAllPartitions(req.Topics) {
+		err = c.writeMetadata(t.id, t.withMinRaftGroup(req.RaftGroup)) // the topic was recreated after it was added
 	}
-	var is *entry
+	var metadata *txnMetadata
 	if err == nil {
-		is = t.entry
+		metadata = t.txnMetadata
 	}
-	c.answer(a.TransactionalID, err, func(err *kerr.Error) {
-		done(func(topic string, partition int32) bool { return is.state == ongoing && is.has(topic, partition) }, err)
+	c.respondAfterCommit(req.TransactionalID, err, func(err *kerr.Error) {
+		done(func(topic string, partition int32) bool {
+			return metadata.state == ongoing && metadata.hasPartition(topic, partition)
+		}, err)
 	})
 }
 
-// Join does what a partition's leader asks for; see Join.
-func (c *Coordinator) Join(now int64, j Join, done func(*kerr.Error)) {
-	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, []Topic{{j.Topic, []int32{j.Partition}}}, j.RaftGroup}
+// JoinPartition adds a partition to a transaction, or verifies its membership, on behalf of the
+// partition leader.
+func (c *Coordinator) JoinPartition(now int64, j JoinRequest, done func(*kerr.Error)) {
+	req := AddPartitionsRequest{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, []Topic{{j.Topic, []int32{j.Partition}}}, j.RaftGroup}
 	if !j.VerifyOnly {
-		c.Add(now, a, done)
+		c.AddPartitions(now, req, done)
 		return
 	}
-	c.Verify(now, a, func(has func(string, int32) bool, err *kerr.Error) {
+	c.VerifyPartitions(now, req, func(has func(string, int32) bool, err *kerr.Error) {
 		if err == nil && !has(j.Topic, j.Partition) {
 			err = kerr.TransactionAbortable
 		}
@@ -120,11 +128,11 @@ func (c *Coordinator) Join(now int64, j Join, done func(*kerr.Error)) {
 	})
 }
 
-// JoinAll does what the leaders of several partitions ask for; see Joins.
-func (c *Coordinator) JoinAll(now int64, j Joins, done func(*kerr.Error)) {
-	a := Addition{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, nil, j.RaftGroup}
+// JoinPartitions atomically adds several partitions to a transaction on behalf of their leaders.
+func (c *Coordinator) JoinPartitions(now int64, j JoinBatchRequest, done func(*kerr.Error)) {
+	req := AddPartitionsRequest{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, nil, j.RaftGroup}
 	for _, name := range slices.Sorted(maps.Keys(j.Topics)) {
-		a.Topics = append(a.Topics, Topic{name, j.Topics[name]})
+		req.Topics = append(req.Topics, Topic{name, j.Topics[name]})
 	}
-	c.Add(now, a, done)
+	c.AddPartitions(now, req, done)
 }

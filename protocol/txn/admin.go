@@ -9,11 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Describe describes a transactional id, as DescribeTransactions does; see When.
+// Describe returns the DescribeTransactions result for id. It reads uncommitted state, so the
+// caller must defer the response with AfterCommit.
 func (c *Coordinator) Describe(id string) kmsg.DescribeTransactionsResponseTransactionState {
 	out := kmsg.NewDescribeTransactionsResponseTransactionState()
 	out.TransactionalID, out.Topics = id, []kmsg.DescribeTransactionsResponseTransactionStateTopic{}
-	t := c.ids[id]
+	t := c.transactions[id]
 	if t == nil {
 		out.ErrorCode = kerr.TransactionalIDNotFound.Code
 		if id == "" {
@@ -22,38 +23,38 @@ func (c *Coordinator) Describe(id string) kmsg.DescribeTransactionsResponseTrans
 		out.StartTimestamp, out.ProducerID, out.ProducerEpoch = None, None, None
 		return out
 	}
-	out.State, out.TimeoutMillis, out.StartTimestamp = t.state.String(), t.timeout, t.started
-	out.ProducerID, out.ProducerEpoch = t.producer, t.epoch
-	for _, in := range t.topics {
+	out.State, out.TimeoutMillis, out.StartTimestamp = t.state.String(), t.timeoutMS, t.startTime
+	out.ProducerID, out.ProducerEpoch = t.producerID, t.epoch
+	for _, added := range t.topics {
 		topic := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
-		topic.Topic, topic.Partitions = in.Name, slices.Clone(in.Partitions)
+		topic.Topic, topic.Partitions = added.Name, slices.Clone(added.Partitions)
 		out.Topics = append(out.Topics, topic)
 	}
 	return out
 }
 
-// Unfinished are the states of transactions that are not over.
-var Unfinished = []string{ongoing.String(), prepareCommit.String(), prepareAbort.String()}
+// OpenStates lists the state names of incomplete transactions.
+var OpenStates = []string{ongoing.String(), prepareCommit.String(), prepareAbort.String()}
 
-// Filter says which transactional ids are listed; the zero value takes all.
+// Filter selects the transactional IDs returned by List. The zero value matches all IDs.
 type Filter struct {
-	States    []string // by Kafka's names
+	States    []string // Kafka state names
 	Producers map[int64]bool
-	// LongerMS takes only transactions that have been open for longer, if it is more than 0.
-	LongerMS int64
-	// Known takes only the ids that it is true of, unless it is nil. It has to be quick.
-	Known func(id string) bool
+	// MinDurationMS, if positive, selects only transactions open for longer than this duration.
+	MinDurationMS int64
+	// MatchID, if non-nil, selects only IDs for which it returns true. It must be fast.
+	MatchID func(id string) bool
 }
 
-// List lists transactional ids, in order.
+// List returns the transactions that match f, sorted by transactional ID.
 func (c *Coordinator) List(now int64, f Filter) []kmsg.ListTransactionsResponseTransactionState {
 	var all []kmsg.ListTransactionsResponseTransactionState
-	for _, t := range c.ids {
-		if !f.takes(now, t) {
+	for _, t := range c.transactions {
+		if !f.matches(now, t) {
 			continue
 		}
 		out := kmsg.NewListTransactionsResponseTransactionState()
-		out.TransactionalID, out.ProducerID, out.TransactionState = t.id, t.producer, t.state.String()
+		out.TransactionalID, out.ProducerID, out.TransactionState = t.id, t.producerID, t.state.String()
 		all = append(all, out)
 	}
 	slices.SortFunc(all, func(a, b kmsg.ListTransactionsResponseTransactionState) int {
@@ -62,50 +63,51 @@ func (c *Coordinator) List(now int64, f Filter) []kmsg.ListTransactionsResponseT
 	return all
 }
 
-func (f *Filter) takes(now int64, t *transaction) bool {
+func (f *Filter) matches(now int64, t *transaction) bool {
 	switch {
 	case len(f.States) > 0 && !slices.Contains(f.States, t.state.String()):
 		return false
-	case len(f.Producers) > 0 && !f.Producers[t.producer]:
+	case len(f.Producers) > 0 && !f.Producers[t.producerID]:
 		return false
-	case f.LongerMS > 0 && (t.over() || now-t.started <= f.LongerMS):
+	case f.MinDurationMS > 0 && (t.isIdle() || now-t.startTime <= f.MinDurationMS):
 		return false
 	}
-	return f.Known == nil || f.Known(t.id)
+	return f.MatchID == nil || f.MatchID(t.id)
 }
 
-// Surveyed is how the transactions of a partition are, for those who observe.
-type Surveyed struct {
-	IDs int `json:"IDs"` // transactional ids that are known
-	// of all transactions that are not over those that began first, at most as many as asked for
-	Open []Open `json:"Open"`
-	All  int    `json:"All"` // transactions that are not over
+// Stats summarizes the transactions of a coordinator partition for monitoring.
+type Stats struct {
+	IDs int `json:"IDs"` // number of transactional IDs
+	// Open lists the oldest incomplete transactions, up to the requested limit.
+	Open      []OpenTransaction `json:"Open"`
+	OpenCount int               `json:"All"` // total number of incomplete transactions
 }
 
-// Open is a transaction that is not over.
-type Open struct {
+// OpenTransaction describes an incomplete transaction.
+type OpenTransaction struct {
 	TransactionalID string `json:"TransactionalID"`
 	ProducerID      int64  `json:"ProducerID"`
 	ProducerEpoch   int16  `json:"ProducerEpoch"`
 	State           string `json:"State"` // Ongoing, PrepareCommit or PrepareAbort
-	Began           int64  `json:"Began"` // ms since the epoch
-	// Until is when the coordinator aborts it; 0 if its end is decided and partitions are told.
-	Until  int64   `json:"Until"`
-	Topics []Topic `json:"Topics"`
+	StartTime       int64  `json:"Began"` // Unix milliseconds
+	// Deadline is the time at which the coordinator aborts the transaction, or 0 if markers are
+	// already being written.
+	Deadline int64   `json:"Until"`
+	Topics   []Topic `json:"Topics"`
 }
 
-// Survey tells how transactions are, with so many of those that are not over.
-func (c *Coordinator) Survey(most int) Surveyed {
-	s := Surveyed{IDs: len(c.ids), All: len(c.open)}
+// Stats returns transaction counts and up to limit of the oldest open transactions.
+func (c *Coordinator) Stats(limit int) Stats {
+	s := Stats{IDs: len(c.transactions), OpenCount: len(c.open)}
 	open := slices.SortedFunc(maps.Values(c.open), func(a, b *transaction) int {
-		return cmp.Or(cmp.Compare(a.started, b.started), cmp.Compare(a.id, b.id))
+		return cmp.Or(cmp.Compare(a.startTime, b.startTime), cmp.Compare(a.id, b.id))
 	})
-	for _, t := range open[:min(most, len(open))] {
-		one := Open{t.id, t.producer, t.epoch, t.state.String(), t.started, 0, t.topics}
+	for _, t := range open[:min(limit, len(open))] {
+		info := OpenTransaction{t.id, t.producerID, t.epoch, t.state.String(), t.startTime, 0, t.topics}
 		if t.state == ongoing {
-			one.Until = t.due
+			info.Deadline = t.deadline
 		}
-		s.Open = append(s.Open, one)
+		s.Open = append(s.Open, info)
 	}
 	return s
 }

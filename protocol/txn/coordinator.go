@@ -11,189 +11,194 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// Config bounds transactions, mostly by Kafka's settings.
+// Config configures a transaction coordinator.
 type Config struct {
 	MaxTimeoutMS int32 // transaction.max.timeout.ms
 	ExpirationMS int64 // transactional.id.expiration.ms
-	// NextID hands out a producer id that nobody else has; false if there is none now.
-	NextID func() (int64, bool)
-	// Budget is the memory that transactional ids may take; nil does not bound it.
+	// NextProducerID allocates a unique producer ID. It returns false if no ID is currently
+	// available.
+	NextProducerID func() (int64, bool)
+	// Budget limits the memory used by transaction state. Nil means unlimited.
 	Budget coordination.Budget
 }
 
-// Coordinator coordinates the transactions of one partition; it is a coordination.Core.
+// Coordinator manages the transactions of one __transaction_state partition. It implements
+// coordination.StateMachine.
 type Coordinator struct {
 	coordination.Uncommitted
-	writer  coordination.Writer
-	memory  coordination.Account
-	config  Config
-	ids     map[string]*transaction
-	open    map[string]*transaction // those of ids whose transaction is not over
-	due     deadlines
-	waiting waiting
-	endings []*Ending
-	forgettable
-	joined int64 // the part of the memory that is for partitions
-	swept  int64 // when all ids were looked at for some that expired; 0: not yet
+	writer         coordination.Writer
+	memory         coordination.Account
+	config         Config
+	transactions   map[string]*transaction
+	open           map[string]*transaction // incomplete transactions, by transactional ID
+	deadlines      deadlineHeap
+	waiters        waitQueue
+	pendingMarkers []*PendingMarkers
+	evictionLists
+	partitionBytes     int64 // memory used by the partition lists of all transactions
+	lastExpirationScan int64 // time of the last complete scan for expired IDs, or 0
 }
 
-// transaction is a transactional id, and its transaction if there is one.
+// transaction holds the persisted and volatile state of a transactional ID.
 type transaction struct {
 	id string
-	*entry
-	// While it is open, when it is ended for it. While its end is decided, 0, or when it is tried
-	// again to write that it is over.
-	due int64
-	at  int // its place among the deadlines, None if it has none
-	// Its place among those that may be forgotten for others, nil if it has none.
-	in    *list.List
-	place *list.Element
-	// why the transaction was ended; not known to a coordinator that takes over
-	cause Cause
-	// told is the ending that was handed out last, until the transaction is over
-	told *Ending
+	*txnMetadata
+	// deadline is the abort time of an ongoing transaction. In a prepare state, it is the time to
+	// retry writing the completion record, or 0.
+	deadline  int64
+	heapIndex int // index in the deadline heap, or None
+	// lruList and lruElement locate the ID in evictionLists. They are nil if it is not evictable.
+	lruList    *list.List
+	lruElement *list.Element
+	// cause is the reason for ending the transaction. It is lost on coordinator failover.
+	cause EndCause
+	// markers is the latest marker request issued to the host. It is cleared on completion.
+	markers *PendingMarkers
 }
 
-// New makes a coordinator that knows no transactional ids.
+// New returns an empty coordinator.
 func New(config Config) *Coordinator {
-	c := &Coordinator{config: config, memory: coordination.NewAccount(config.Budget), ids: make(map[string]*transaction), open: make(map[string]*transaction)}
+	c := &Coordinator{config: config, memory: coordination.NewAccount(config.Budget), transactions: make(map[string]*transaction), open: make(map[string]*transaction)}
 	c.writer = coordination.NewWriter(&c.Uncommitted, c.decode, 0)
 	return c
 }
 
-// Replay implements coordination.Core.
-func (c *Coordinator) Replay(by coordination.Producer, r coordination.Record) error {
-	return c.writer.Replay(by, r)
+// Replay implements coordination.StateMachine.
+func (c *Coordinator) Replay(producer coordination.Producer, r coordination.Record) error {
+	return c.writer.Replay(producer, r)
 }
 
-// Loaded implements coordination.Core: what was decided is carried out, again if need be. A clock
-// that was ahead gives a transaction no more than its time-out from now on.
-func (c *Coordinator) Loaded(now int64) {
+// OnLoaded implements coordination.StateMachine. It resends the markers of prepared transactions
+// and caps other deadlines at now plus the timeout, in case the previous coordinator's clock was
+// ahead.
+func (c *Coordinator) OnLoaded(now int64) {
 	for _, id := range slices.Sorted(maps.Keys(c.open)) {
-		if t := c.open[id]; t.preparing() {
-			c.endings = append(c.endings, t.tell())
+		if t := c.open[id]; t.isPrepared() {
+			c.pendingMarkers = append(c.pendingMarkers, t.newPendingMarkers())
 		} else {
-			c.due.set(t, min(t.due, now+int64(t.timeout)))
+			c.deadlines.set(t, min(t.deadline, now+int64(t.timeoutMS)))
 		}
 	}
 }
 
-// Abandon implements coordination.Core.
+// Abandon implements coordination.StateMachine.
 func (c *Coordinator) Abandon(cause *kerr.Error) {
 	c.Uncommitted.Abandon(cause)
-	c.waiting.abandon(cause)
-	c.endings = nil
+	c.waiters.failAll(cause)
+	c.pendingMarkers = nil
 	c.memory.Close()
 }
 
-// replace makes what a record says the state of an id; nil forgets it.
-func (c *Coordinator) replace(id string, to *entry) {
-	t := c.ids[id]
+// setMetadata replaces the metadata of id and updates the indexes and memory usage. Nil metadata
+// deletes the ID.
+func (c *Coordinator) setMetadata(id string, metadata *txnMetadata) {
+	t := c.transactions[id]
 	switch {
-	case t == nil && to == nil:
+	case t == nil && metadata == nil:
 		return
 	case t == nil:
-		t = &transaction{id: id, entry: to, at: None}
-		c.ids[id] = t
-	case to == nil:
-		c.due.set(t, 0)
-		c.forgettable.remove(t)
-		delete(c.ids, id)
+		t = &transaction{id: id, txnMetadata: metadata, heapIndex: None}
+		c.transactions[id] = t
+	case metadata == nil:
+		c.deadlines.set(t, 0)
+		c.evictionLists.remove(t)
+		delete(c.transactions, id)
 		delete(c.open, id)
-		c.charge(t, -1)
+		c.chargeMemory(t, -1)
 		return
 	default:
-		c.charge(t, -1)
+		c.chargeMemory(t, -1)
 	}
-	same := t.at != None && t.state == ongoing // which is due when it was, by whatever clock
-	t.entry = to
-	c.charge(t, 1)
-	if delete(c.open, id); !to.over() {
+	keepDeadline := t.heapIndex != None && t.state == ongoing // the deadline may already be adjusted to this clock
+	t.txnMetadata = metadata
+	c.chargeMemory(t, 1)
+	if delete(c.open, id); !metadata.isIdle() {
 		c.open[id] = t
 	}
-	c.forgettable.note(t)
+	c.evictionLists.update(t)
 	switch {
-	case to.state != ongoing:
-		c.due.set(t, 0)
-	case !same:
-		c.due.set(t, to.started+int64(to.timeout))
+	case metadata.state != ongoing:
+		c.deadlines.set(t, 0)
+	case !keepDeadline:
+		c.deadlines.set(t, metadata.startTime+int64(metadata.timeoutMS))
 	}
 }
 
-// charge takes the memory of an id, or gives it back for a sign of -1.
-func (c *Coordinator) charge(t *transaction, sign int64) {
-	c.memory.Charge(sign * t.bytes())
-	c.joined += sign * t.joinedBytes()
+// chargeMemory charges the memory of t if sign is 1 and releases it if sign is -1.
+func (c *Coordinator) chargeMemory(t *transaction, sign int64) {
+	c.memory.Charge(sign * t.memoryBytes())
+	c.partitionBytes += sign * t.partitionBytes()
 }
 
-// write makes an entry that of an id. If it returns an error nothing has changed.
-func (c *Coordinator) write(id string, to *entry) *kerr.Error {
-	return c.writer.Write(id, []coordination.Record{to.record(id)})
+// writeMetadata applies and logs new metadata for id. On error, the state is unchanged.
+func (c *Coordinator) writeMetadata(id string, metadata *txnMetadata) *kerr.Error {
+	return c.writer.Write(id, []coordination.Record{metadata.encodeRecord(id)})
 }
 
-// Shift implements coordination.Core.
-func (c *Coordinator) Shift(by int64) {
-	for _, t := range c.due {
-		t.due += by // all of them, so that their order stays
+// ShiftDeadlines implements coordination.StateMachine.
+func (c *Coordinator) ShiftDeadlines(deltaMS int64) {
+	for _, t := range c.deadlines {
+		t.deadline += deltaMS // a uniform shift preserves heap order
 	}
-	c.waiting.shift(by)
+	c.waiters.shiftDeadlines(deltaMS)
 }
 
-// Next implements coordination.Core.
-func (c *Coordinator) Next() int64 {
-	next := c.waiting.next()
-	if len(c.due) > 0 && (next == 0 || c.due[0].due < next) {
-		next = c.due[0].due
+// NextDeadline implements coordination.StateMachine.
+func (c *Coordinator) NextDeadline() int64 {
+	next := c.waiters.nextDeadline()
+	if len(c.deadlines) > 0 && (next == 0 || c.deadlines[0].deadline < next) {
+		next = c.deadlines[0].deadline
 	}
 	return next
 }
 
-// retryMS is how soon something is tried again that the log had no room for, or for which there was
-// no producer id.
-const retryMS = 1000
+// retryBackoffMS is the retry delay after a log write or producer ID allocation fails.
+const retryBackoffMS = 1000
 
-// Expire implements coordination.Core: transactions are aborted whose time is up.
+// Expire implements coordination.StateMachine. It aborts timed-out transactions, retries completion
+// writes and expires waiting requests.
 func (c *Coordinator) Expire(now int64) {
-	for len(c.due) > 0 && c.due[0].due <= now {
-		t := c.due[0]
+	for len(c.deadlines) > 0 && c.deadlines[0].deadline <= now {
+		t := c.deadlines[0]
 		var err *kerr.Error
-		if t.preparing() {
-			err = c.complete(now, t)
+		if t.isPrepared() {
+			err = c.completeTxn(now, t)
 		} else {
-			err = c.abort(now, t, t.epoch, TimedOut)
+			err = c.abortAndFence(now, t, t.epoch, CauseTimeout)
 		}
 		if err != nil {
-			c.due.set(t, now+retryMS)
+			c.deadlines.set(t, now+retryBackoffMS)
 		}
 	}
-	c.waiting.expire(now)
+	c.waiters.expire(now)
 }
 
 const (
-	sweepMS = 3_600_000 // between two looks for ids that expired
-	// sweepMost is how many are forgotten at once; the others are at the next call.
-	sweepMost = 10_000
+	expirationIntervalMS = 3_600_000 // interval between scans for expired IDs
+	// maxExpirationsPerScan is the maximum number of IDs deleted per ApplyRetention call. The next
+	// call continues the deletion.
+	maxExpirationsPerScan = 10_000
 )
 
-// ApplyRetention implements coordination.Core: ids are forgotten that nobody has used for long, and
-// that have no transaction.
+// ApplyRetention implements coordination.StateMachine. It deletes IDs that have no open transaction
+// and have not been updated for Config.ExpirationMS.
 func (c *Coordinator) ApplyRetention(now int64) {
-	if c.swept != 0 && now >= c.swept && now-c.swept < sweepMS || !c.Writable() {
+	if c.lastExpirationScan != 0 && now >= c.lastExpirationScan && now-c.lastExpirationScan < expirationIntervalMS || !c.Writable() {
 		return
 	}
-	var old []string
-	for id, t := range c.ids {
-		if t.over() && now-t.updated >= c.config.ExpirationMS {
-			old = append(old, id)
+	var expired []string
+	for id, t := range c.transactions {
+		if t.isIdle() && now-t.updateTime >= c.config.ExpirationMS {
+			expired = append(expired, id)
 		}
 	}
-	slices.SortFunc(old, cmp.Compare)
-	if len(old) <= sweepMost {
-		c.swept = now
+	slices.SortFunc(expired, cmp.Compare)
+	if len(expired) <= maxExpirationsPerScan {
+		c.lastExpirationScan = now
 	}
-	for _, id := range old[:min(len(old), sweepMost)] {
-		if c.write(id, nil) != nil {
-			return // not now
+	for _, id := range expired[:min(len(expired), maxExpirationsPerScan)] {
+		if c.writeMetadata(id, nil) != nil {
+			return // retry in a later scan
 		}
 	}
 }

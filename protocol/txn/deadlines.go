@@ -2,53 +2,52 @@ package txn
 
 import "container/heap"
 
-// deadlines are the transactions for which something is due, the earliest first. A transaction
-// knows its place.
-type deadlines []*transaction
+// deadlineHeap is a min-heap of transactions ordered by deadline. It maintains
+// transaction.heapIndex.
+type deadlineHeap []*transaction
 
-// set has something due for a transaction at a time, or nothing for 0.
-func (d *deadlines) set(t *transaction, due int64) {
-	t.due = due
+// set updates the deadline of t. Zero removes t from the heap.
+func (d *deadlineHeap) set(t *transaction, deadline int64) {
+	t.deadline = deadline
 	switch {
-	case t.at == None && due != 0:
+	case t.heapIndex == None && deadline != 0:
 		heap.Push(d, t)
-	case t.at != None && due == 0:
-		heap.Remove(d, t.at)
-	case t.at != None:
-		heap.Fix(d, t.at)
+	case t.heapIndex != None && deadline == 0:
+		heap.Remove(d, t.heapIndex)
+	case t.heapIndex != None:
+		heap.Fix(d, t.heapIndex)
 	}
 }
 
 // Len implements heap.Interface.
-func (d deadlines) Len() int { return len(d) }
+func (d deadlineHeap) Len() int { return len(d) }
 
-// Less implements heap.Interface. Those of one moment are in order of their ids, or the simulator
-// could not repeat it.
-func (d deadlines) Less(i, j int) bool {
-	if d[i].due != d[j].due {
-		return d[i].due < d[j].due
+// Less implements heap.Interface. Ties are broken by ID so that simulations are deterministic.
+func (d deadlineHeap) Less(i, j int) bool {
+	if d[i].deadline != d[j].deadline {
+		return d[i].deadline < d[j].deadline
 	}
 	return d[i].id < d[j].id
 }
 
 // Swap implements heap.Interface.
-func (d deadlines) Swap(i, j int) {
+func (d deadlineHeap) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
-	d[i].at, d[j].at = i, j
+	d[i].heapIndex, d[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
-func (d *deadlines) Push(x any) {
+func (d *deadlineHeap) Push(x any) {
 	t := x.(*transaction)
-	t.at = len(*d)
+	t.heapIndex = len(*d)
 	*d = append(*d, t)
 }
 
 // Pop implements heap.Interface.
-func (d *deadlines) Pop() any {
+func (d *deadlineHeap) Pop() any {
 	last := len(*d) - 1
 	t := (*d)[last]
 	(*d)[last], *d = nil, (*d)[:last]
-	t.at = None
+	t.heapIndex = None
 	return t
 }

@@ -11,34 +11,34 @@ import (
 // Its response contains the producer ID and epoch for the next transaction.
 const minEndTxnVersionV2 = 5
 
-// End takes an EndTxn request. It is answered when the decision is committed; the partitions learn
-// of it afterwards.
-func (c *Coordinator) End(now int64, r *kmsg.EndTxnRequest, reply coordination.Reply) {
-	refuse := func(err *kerr.Error) kmsg.Response { return endAnswer(r, None, None, err) }
-	t := c.ids[r.TransactionalID]
-	if t != nil && t.preparing() {
-		c.waiting.wait(now, t.id, func(now int64) { c.End(now, r, reply) }, func(err *kerr.Error) { reply(refuse(err)) })
+// EndTxn handles an EndTxn request. It responds when the prepare record commits, before the markers
+// are written.
+func (c *Coordinator) EndTxn(now int64, r *kmsg.EndTxnRequest, reply coordination.Reply) {
+	reject := func(err *kerr.Error) kmsg.Response { return endTxnResponse(r, None, None, err) }
+	t := c.transactions[r.TransactionalID]
+	if t != nil && t.isPrepared() {
+		c.waiters.enqueue(now, t.id, func(now int64) { c.EndTxn(now, r, reply) }, func(err *kerr.Error) { reply(reject(err)) })
 		return
 	}
-	err := c.end(now, t, r)
-	out := refuse(err)
+	err := c.endTxn(now, t, r)
+	out := reject(err)
 	if err == nil {
-		producer, epoch := t.identity()
-		out = endAnswer(r, producer, epoch, nil)
+		producer, epoch := t.clientIDAndEpoch()
+		out = endTxnResponse(r, producer, epoch, nil)
 	}
-	c.Held(r.TransactionalID, reply, refuse)(out)
+	c.DeferReply(r.TransactionalID, reply, reject)(out)
 }
 
-func endAnswer(r *kmsg.EndTxnRequest, producer int64, epoch int16, err *kerr.Error) kmsg.Response {
+func endTxnResponse(r *kmsg.EndTxnRequest, producer int64, epoch int16, err *kerr.Error) kmsg.Response {
 	out := r.ResponseKind().(*kmsg.EndTxnResponse)
 	out.ProducerID, out.ProducerEpoch = producer, epoch
 	if err != nil {
-		out.ErrorCode = fencedCode(err, r.Version >= 2)
+		out.ErrorCode = compatibleErrorCode(err, r.Version >= 2)
 	}
 	return out
 }
 
-func (c *Coordinator) end(now int64, t *transaction, r *kmsg.EndTxnRequest) *kerr.Error {
+func (c *Coordinator) endTxn(now int64, t *transaction, r *kmsg.EndTxnRequest) *kerr.Error {
 	switch {
 	case r.TransactionalID == "":
 		return kerr.InvalidRequest
@@ -46,17 +46,17 @@ func (c *Coordinator) end(now int64, t *transaction, r *kmsg.EndTxnRequest) *ker
 		return kerr.InvalidProducerIDMapping
 	case r.Version < minEndTxnVersionV2:
 		return c.endTxnV1(now, t, r)
-	case t.following(r.ProducerID, r.ProducerEpoch):
+	case t.isEpochBumpRetry(r.ProducerID, r.ProducerEpoch):
 		return t.retriedEndResultV2(r.Commit)
 	}
-	if err := t.speaks(r.ProducerID, r.ProducerEpoch); err != nil {
+	if err := t.validateProducer(r.ProducerID, r.ProducerEpoch); err != nil {
 		return err
 	}
 	switch {
 	case t.state == ongoing:
 		return c.endTxnV2(now, t, r.Commit)
 	case r.Commit:
-		return kerr.InvalidTxnState // there is nothing to commit
+		return kerr.InvalidTxnState // no ongoing transaction
 	}
 	return c.abortEmptyTxnV2(now, t)
 }
@@ -76,12 +76,12 @@ func (t *transaction) retriedEndResultV2(commit bool) *kerr.Error {
 // endTxnV1 ends a transaction without bumping the producer epoch. In protocol V1, a delayed request is
 // therefore indistinguishable from a request for the next transaction.
 func (c *Coordinator) endTxnV1(now int64, t *transaction, r *kmsg.EndTxnRequest) *kerr.Error {
-	if err := t.speaks(r.ProducerID, r.ProducerEpoch); err != nil {
+	if err := t.validateProducer(r.ProducerID, r.ProducerEpoch); err != nil {
 		return err
 	}
 	switch {
 	case t.state == ongoing:
-		return c.decide(t, t.prepareEndV1(now, r.Commit), ByProducer)
+		return c.prepareTxn(t, t.prepareEndV1(now, r.Commit), CauseProducer)
 	case t.state == completeCommit && r.Commit, t.state == completeAbort && !r.Commit:
 		return nil
 	}
@@ -90,27 +90,28 @@ func (c *Coordinator) endTxnV1(now int64, t *transaction, r *kmsg.EndTxnRequest)
 
 // endTxnV2 ends an ongoing transaction and bumps the producer epoch.
 func (c *Coordinator) endTxnV2(now int64, t *transaction, commit bool) *kerr.Error {
-	next, err := c.nextProducer(t)
+	next, err := c.nextProducerIDIfExhausted(t)
 	if err != nil {
 		return err
 	}
-	return c.decide(t, t.prepareEndV2(now, commit, next, t.epoch), ByProducer)
+	return c.prepareTxn(t, t.prepareEndV2(now, commit, next, t.epoch), CauseProducer)
 }
 
 // abortEmptyTxnV2 aborts a transaction that has no partitions. It only bumps the producer epoch, so
 // that in-flight requests cannot start a transaction.
 func (c *Coordinator) abortEmptyTxnV2(now int64, t *transaction) *kerr.Error {
-	next, err := c.nextProducer(t)
+	next, err := c.nextProducerIDIfExhausted(t)
 	if err != nil {
 		return err
 	}
-	return c.write(t.id, t.prepareEndV2(now, false, next, t.epoch).completed(now))
+	return c.writeMetadata(t.id, t.prepareEndV2(now, false, next, t.epoch).prepareComplete(now))
 }
 
-// nextProducer is the producer id for an id whose epoch is raised, None if there are epochs left.
-func (c *Coordinator) nextProducer(t *transaction) (int64, *kerr.Error) {
-	if t.epoch < lastEpoch {
+// nextProducerIDIfExhausted allocates a producer ID if the epoch of t is exhausted. Otherwise it
+// returns None.
+func (c *Coordinator) nextProducerIDIfExhausted(t *transaction) (int64, *kerr.Error) {
+	if t.epoch < maxProducerEpoch {
 		return None, nil
 	}
-	return c.newProducer()
+	return c.allocateProducerID()
 }

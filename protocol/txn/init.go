@@ -7,55 +7,56 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// Init takes an InitProducerId request with a transactional id: whoever asks is the id's producer
-// from now on. A transaction that is open is aborted first.
-func (c *Coordinator) Init(now int64, r *kmsg.InitProducerIDRequest, reply coordination.Reply) {
-	refuse := func(err *kerr.Error) kmsg.Response { return initAnswer(r, None, None, err) }
+// InitProducerID handles a transactional InitProducerId request. It aborts any ongoing transaction,
+// then makes the requester the owner of the transactional ID.
+func (c *Coordinator) InitProducerID(now int64, r *kmsg.InitProducerIDRequest, reply coordination.Reply) {
+	reject := func(err *kerr.Error) kmsg.Response { return initProducerIDResponse(r, None, None, err) }
 	id := ""
 	if r.TransactionalID != nil {
 		id = *r.TransactionalID
 	}
-	if err := c.refusedInit(id, r); err != nil {
-		reply(refuse(err))
+	if err := c.validateInitRequest(id, r); err != nil {
+		reply(reject(err))
 		return
 	}
-	if t := c.ids[id]; t != nil && !t.over() {
-		err := c.fence(now, t, r)
+	if t := c.transactions[id]; t != nil && !t.isIdle() {
+		err := c.fenceProducer(now, t, r)
 		if err == nil {
-			c.waiting.wait(now, id, func(now int64) { c.Init(now, r, reply) }, func(err *kerr.Error) { reply(refuse(err)) })
+			c.waiters.enqueue(now, id, func(now int64) { c.InitProducerID(now, r, reply) }, func(err *kerr.Error) { reply(reject(err)) })
 			return
 		}
-		c.Held(id, reply, refuse)(refuse(err))
+		c.DeferReply(id, reply, reject)(reject(err))
 		return
 	}
-	err := c.initialise(now, id, r)
-	out := refuse(err)
+	err := c.initProducer(now, id, r)
+	out := reject(err)
 	if err == nil {
-		t := c.ids[id]
-		out = initAnswer(r, t.producer, t.epoch, nil)
+		t := c.transactions[id]
+		out = initProducerIDResponse(r, t.producerID, t.epoch, nil)
 	}
-	c.Held(id, reply, refuse)(out)
+	c.DeferReply(id, reply, reject)(out)
 }
 
-func initAnswer(r *kmsg.InitProducerIDRequest, producer int64, epoch int16, err *kerr.Error) kmsg.Response {
+func initProducerIDResponse(r *kmsg.InitProducerIDRequest, producer int64, epoch int16, err *kerr.Error) kmsg.Response {
 	out := r.ResponseKind().(*kmsg.InitProducerIDResponse)
 	out.ProducerID, out.ProducerEpoch = producer, epoch
 	if err != nil {
-		out.ErrorCode = fencedCode(err, r.Version >= 4)
+		out.ErrorCode = compatibleErrorCode(err, r.Version >= 4)
 	}
 	return out
 }
 
-// fencedCode is the code of an error. PRODUCER_FENCED is for those who know it (KIP-588).
-func fencedCode(err *kerr.Error, known bool) int16 {
-	if err == kerr.ProducerFenced && !known {
+// compatibleErrorCode returns the code of err, replacing PRODUCER_FENCED with
+// INVALID_PRODUCER_EPOCH for clients that predate KIP-588.
+func compatibleErrorCode(err *kerr.Error, supportsProducerFenced bool) int16 {
+	if err == kerr.ProducerFenced && !supportsProducerFenced {
 		return kerr.InvalidProducerEpoch.Code
 	}
 	return err.Code
 }
 
-// refusedInit tells why a request cannot be right.
-func (c *Coordinator) refusedInit(id string, r *kmsg.InitProducerIDRequest) *kerr.Error {
+// validateInitRequest checks the transactional ID, producer fields and timeout of r.
+func (c *Coordinator) validateInitRequest(id string, r *kmsg.InitProducerIDRequest) *kerr.Error {
 	switch {
 	case id == "" || len(id) > maxIDBytes || (r.ProducerID < 0) != (r.ProducerEpoch < 0):
 		return kerr.InvalidRequest
@@ -65,63 +66,64 @@ func (c *Coordinator) refusedInit(id string, r *kmsg.InitProducerIDRequest) *ker
 	return nil
 }
 
-// fence has the open transaction of an id end, so that whoever asks can begin. One that says who it
-// was must be the producer of that transaction.
-func (c *Coordinator) fence(now int64, t *transaction, r *kmsg.InitProducerIDRequest) *kerr.Error {
-	if t.preparing() {
+// fenceProducer aborts the ongoing transaction so that initialization can proceed. If r specifies a
+// producer ID and epoch, they must match the transaction's.
+func (c *Coordinator) fenceProducer(now int64, t *transaction, r *kmsg.InitProducerIDRequest) *kerr.Error {
+	if t.isPrepared() {
 		return nil
 	}
 	last := int16(None)
 	if r.ProducerID >= 0 {
-		if r.ProducerID != t.producer || r.ProducerEpoch != t.epoch {
+		if r.ProducerID != t.producerID || r.ProducerEpoch != t.epoch {
 			return kerr.ProducerFenced
 		}
 		last = t.epoch
 	}
-	return c.abort(now, t, last, Fenced)
+	return c.abortAndFence(now, t, last, CauseFenced)
 }
 
-// initialise gives an id without a transaction its next epoch.
-func (c *Coordinator) initialise(now int64, id string, r *kmsg.InitProducerIDRequest) *kerr.Error {
-	t := c.ids[id]
+// initProducer creates id or bumps its epoch. The ID must have no open transaction.
+func (c *Coordinator) initProducer(now int64, id string, r *kmsg.InitProducerIDRequest) *kerr.Error {
+	t := c.transactions[id]
 	if t == nil {
-		return c.create(now, id, r.TransactionTimeoutMillis)
+		return c.createTransactionalID(now, id, r.TransactionTimeoutMillis)
 	}
 	last := int16(None)
 	switch {
-	case r.ProducerID < 0: // another one
-	case r.ProducerID == t.producer && r.ProducerEpoch == t.epoch:
+	case r.ProducerID < 0: // new producer instance
+	case r.ProducerID == t.producerID && r.ProducerEpoch == t.epoch:
 		last = t.epoch
-	case t.following(r.ProducerID, r.ProducerEpoch):
-		return nil // it did not hear the answer
+	case t.isEpochBumpRetry(r.ProducerID, r.ProducerEpoch):
+		return nil // retry after a lost response
 	default:
 		return kerr.ProducerFenced
 	}
 	next := int64(None)
-	if t.epoch >= lastEpoch {
+	if t.epoch >= maxProducerEpoch {
 		var err *kerr.Error
-		if next, err = c.newProducer(); err != nil {
+		if next, err = c.allocateProducerID(); err != nil {
 			return err
 		}
 	}
-	return c.write(id, t.initialised(now, r.TransactionTimeoutMillis, next, last))
+	return c.writeMetadata(id, t.prepareInit(now, r.TransactionTimeoutMillis, next, last))
 }
 
-// create makes the entry of an id that nobody knew.
-func (c *Coordinator) create(now int64, id string, timeout int32) *kerr.Error {
-	if !c.room(now, int64(len(id))+idOverhead) {
+// createTransactionalID allocates a producer ID and writes the initial metadata for id.
+func (c *Coordinator) createTransactionalID(now int64, id string, timeout int32) *kerr.Error {
+	if !c.ensureMemoryForID(now, int64(len(id))+idOverhead) {
 		return kerr.CoordinatorNotAvailable
 	}
-	producer, err := c.newProducer()
+	producer, err := c.allocateProducerID()
 	if err != nil {
 		return err
 	}
-	return c.write(id, &entry{state: empty, unused: true, last: None, timeout: timeout, producer: producer, previous: None, next: None, updated: now, started: None})
+	return c.writeMetadata(id, &txnMetadata{state: empty, unused: true, lastProducerEpoch: None, timeoutMS: timeout, producerID: producer, prevProducerID: None, nextProducerID: None, updateTime: now, startTime: None})
 }
 
-// newProducer returns a producer id that nobody has had.
-func (c *Coordinator) newProducer() (int64, *kerr.Error) {
-	if id, ok := c.config.NextID(); ok {
+// allocateProducerID returns an unused producer ID, or COORDINATOR_LOAD_IN_PROGRESS if no ID is
+// available.
+func (c *Coordinator) allocateProducerID() (int64, *kerr.Error) {
+	if id, ok := c.config.NextProducerID(); ok {
 		return id, nil
 	}
 	return None, kerr.CoordinatorLoadInProgress

@@ -1,25 +1,25 @@
 package txn
 
-// What a client may choose.
+// Limits on client input.
 const (
-	maxIDBytes = 1024 // of a transactional id; every record repeats it
-	// MostPartitions is how many partitions a transaction may have: every one that is added has all of
-	// them written again.
-	MostPartitions = 10_000
+	maxIDBytes = 1024 // every record repeats the transactional ID
+	// MaxPartitions is the maximum number of partitions in a transaction. Each addition rewrites
+	// the entire list.
+	MaxPartitions = 10_000
 )
 
-// What things take in memory beside their strings, about.
+// Estimated memory overhead in bytes, excluding strings.
 const (
 	idOverhead        = 224
 	topicOverhead     = 48
 	partitionOverhead = 4
 )
 
-// bytes is about what a transactional id takes.
-func (t *transaction) bytes() int64 { return int64(len(t.id)) + idOverhead + t.joinedBytes() }
+// memoryBytes returns the estimated memory usage of t.
+func (t *transaction) memoryBytes() int64 { return int64(len(t.id)) + idOverhead + t.partitionBytes() }
 
-// joinedBytes is the part of it that is for the partitions of its transaction.
-func (t *transaction) joinedBytes() (n int64) {
+// partitionBytes returns the estimated memory usage of the transaction's partition list.
+func (t *transaction) partitionBytes() (n int64) {
 	for _, topic := range t.topics {
 		n += int64(len(topic.Name)+partitionOverhead*len(topic.Partitions)) + topicOverhead
 	}

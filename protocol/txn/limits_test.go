@@ -11,7 +11,7 @@ func TestATransactionHasSoManyPartitions(t *testing.T) {
 	s := newScript()
 	s.init("a", None, None, 1000, 5)
 	s.settle()
-	all := make([]int32, MostPartitions)
+	all := make([]int32, MaxPartitions)
 	for i := range all {
 		all[i] = int32(i)
 	}
@@ -26,7 +26,7 @@ func TestATransactionHasSoManyPartitions(t *testing.T) {
 		{0, Topic{"u", all[:1]}, kerr.InvalidTxnState},
 	} {
 		told := false
-		s.core.Add(s.now, Addition{"a", 1, 0, test.version, []Topic{test.topic}, 0}, func(err *kerr.Error) {
+		s.core.AddPartitions(s.now, AddPartitionsRequest{"a", 1, 0, test.version, []Topic{test.topic}, 0}, func(err *kerr.Error) {
 			if told = true; err != test.want {
 				t.Errorf("%d partitions of %s: %v, want %v", len(test.topic.Partitions), test.topic.Name, err, test.want)
 			}
@@ -43,8 +43,8 @@ func TestATransactionHasSoManyPartitions(t *testing.T) {
 // budget is memory of which so much is left.
 type budget int64
 
-func (b *budget) Take(bytes int64) { *b -= budget(bytes) }
-func (b *budget) Left() int64      { return int64(*b) }
+func (b *budget) Charge(bytes int64) { *b -= budget(bytes) }
+func (b *budget) Available() int64   { return int64(*b) }
 
 // crowd is a coordinator with memory for so many ids of 8 bytes and their partitions.
 func crowd(ids int64) (*script, *budget) {
@@ -58,13 +58,13 @@ func crowd(ids int64) (*script, *budget) {
 func (s *script) used(id string) {
 	s.init(id, None, None, 1000, 5)
 	s.settle()
-	t := s.core.ids[id]
+	t := s.core.transactions[id]
 	if t == nil {
 		return
 	}
-	s.core.Add(s.now, Addition{id, t.producer, t.epoch, 2, []Topic{{"t", []int32{0}}}, 0}, func(*kerr.Error) {})
+	s.core.AddPartitions(s.now, AddPartitionsRequest{id, t.producerID, t.epoch, 2, []Topic{{"t", []int32{0}}}, 0}, func(*kerr.Error) {})
 	s.settle()
-	s.end(id, t.producer, t.epoch, true, 5)
+	s.end(id, t.producerID, t.epoch, true, 5)
 	s.settle()
 	s.marked()
 }
@@ -84,11 +84,11 @@ func TestInventedIDsMakeWayForEachOther(t *testing.T) {
 			t.Fatalf("%s, want %s", s.out[len(s.out)-1], want)
 		}
 	}
-	if n := len(s.core.ids); n < 45 || n > 51 || s.core.ids["known"] == nil || s.core.ids["id299"] == nil {
+	if n := len(s.core.transactions); n < 45 || n > 51 || s.core.transactions["known"] == nil || s.core.transactions["id299"] == nil {
 		t.Errorf("%d ids are known", n)
 	}
-	if int64(*left) < s.core.memory.Taken() {
-		t.Errorf("%d bytes are left for other coordinators, this one has %d", *left, s.core.memory.Taken())
+	if int64(*left) < s.core.memory.Used() {
+		t.Errorf("%d bytes are left for other coordinators, this one has %d", *left, s.core.memory.Used())
 	}
 	if err := s.differs(); err != nil {
 		t.Error(err)
@@ -105,15 +105,15 @@ func TestIDsRestBeforeTheyAreForgotten(t *testing.T) {
 	for i := range 200 {
 		s.used(fmt.Sprint("id", i))
 	}
-	if n := len(s.core.ids); n < 90 || n > 101 || s.out[len(s.out)-1] != "id199 is COORDINATOR_NOT_AVAILABLE -1/-1" {
+	if n := len(s.core.transactions); n < 90 || n > 101 || s.out[len(s.out)-1] != "id199 is COORDINATOR_NOT_AVAILABLE -1/-1" {
 		t.Fatalf("%d ids are known; %s", n, s.out[len(s.out)-1])
 	}
-	s.now += restMS / 2
+	s.now += minIdleRetentionMS / 2
 	s.used("id0")
-	s.now += restMS / 2
+	s.now += minIdleRetentionMS / 2
 	s.out = nil
-	if s.used("id199"); s.core.ids["id199"] == nil || s.core.ids["id0"] == nil || s.core.ids["id1"] != nil {
-		t.Errorf("%v; of those known is the newest %v, one that was used since %v, the oldest %v", s.out, s.core.ids["id199"] != nil, s.core.ids["id0"] != nil, s.core.ids["id1"] != nil)
+	if s.used("id199"); s.core.transactions["id199"] == nil || s.core.transactions["id0"] == nil || s.core.transactions["id1"] != nil {
+		t.Errorf("%v; of those known is the newest %v, one that was used since %v, the oldest %v", s.out, s.core.transactions["id199"] != nil, s.core.transactions["id0"] != nil, s.core.transactions["id1"] != nil)
 	}
 	if err := s.differs(); err != nil {
 		t.Error(err)
@@ -121,30 +121,30 @@ func TestIDsRestBeforeTheyAreForgotten(t *testing.T) {
 }
 
 func TestSoManyWait(t *testing.T) {
-	w, refused := waiting{}, 0
-	for i := range mostWaiting + 1 {
-		w.wait(0, fmt.Sprint(i%2), func(int64) {}, func(*kerr.Error) { refused++ })
+	w, refused := waitQueue{}, 0
+	for i := range maxWaiters + 1 {
+		w.enqueue(0, fmt.Sprint(i%2), func(int64) {}, func(*kerr.Error) { refused++ })
 	}
 	if refused != 1 {
 		t.Errorf("%d were sent away", refused)
 	}
-	w.over(1, "1")
-	if w.expire(waitMS); refused != 1+mostWaiting/2 || len(w.by) != 0 || len(w.order) != 0 {
-		t.Errorf("%d were sent away, %d wait for %d transactions", refused, len(w.order), len(w.by))
+	w.resumeWaiters(1, "1")
+	if w.expire(maxWaitMS); refused != 1+maxWaiters/2 || len(w.byID) != 0 || len(w.fifo) != 0 {
+		t.Errorf("%d were sent away, %d wait for %d transactions", refused, len(w.fifo), len(w.byID))
 	}
 }
 
 // However often a client names a topic, the log has it once.
 func TestPartitionsAreInOrder(t *testing.T) {
-	got := union([]Topic{{"b", []int32{1, 3}}, {"d", []int32{0}}}, []Topic{{"d", []int32{7, 7}}, {"b", []int32{2}}, {"c", nil}, {"b", []int32{3, 0}}, {"a", []int32{5}}})
+	got := mergeTopics([]Topic{{"b", []int32{1, 3}}, {"d", []int32{0}}}, []Topic{{"d", []int32{7, 7}}, {"b", []int32{2}}, {"c", nil}, {"b", []int32{3, 0}}, {"a", []int32{5}}})
 	if fmt.Sprint(got) != "[{a [5]} {b [0 1 2 3]} {d [0 7]}]" {
 		t.Error(got)
 	}
-	named := make([]Topic, MostPartitions)
+	named := make([]Topic, MaxPartitions)
 	for i := range named {
-		named[i] = Topic{"t", []int32{int32(MostPartitions - i)}}
+		named[i] = Topic{"t", []int32{int32(MaxPartitions - i)}}
 	}
-	if got := union(nil, named); len(got) != 1 || len(got[0].Partitions) != MostPartitions || got[0].Partitions[0] != 1 {
+	if got := mergeTopics(nil, named); len(got) != 1 || len(got[0].Partitions) != MaxPartitions || got[0].Partitions[0] != 1 {
 		t.Errorf("%d topics", len(got))
 	}
 }
@@ -155,8 +155,8 @@ func (s *script) widens(id string, partitions int) (told *kerr.Error) {
 	for i := range all {
 		all[i] = int32(i)
 	}
-	t := s.core.ids[id]
-	s.core.Add(s.now, Addition{id, t.producer, t.epoch, 2, []Topic{{"t", all}}, 0}, func(err *kerr.Error) { told = err })
+	t := s.core.transactions[id]
+	s.core.AddPartitions(s.now, AddPartitionsRequest{id, t.producerID, t.epoch, 2, []Topic{{"t", all}}, 0}, func(err *kerr.Error) { told = err })
 	s.settle()
 	return told
 }
@@ -168,17 +168,17 @@ func TestWhoIsKnownGoesOnWhereTheMemoryIsFull(t *testing.T) {
 	for i := range 200 {
 		s.used(fmt.Sprint("id", i))
 	}
-	if err := s.widens("id0", MostPartitions); err != nil {
+	if err := s.widens("id0", MaxPartitions); err != nil {
 		t.Errorf("the first transaction: %v", err)
 	}
-	if err := s.widens("id1", MostPartitions); err != kerr.CoordinatorNotAvailable {
+	if err := s.widens("id1", MaxPartitions); err != kerr.CoordinatorNotAvailable {
 		t.Errorf("another wide one beside it: %v", err)
 	}
-	first := s.core.ids["id0"]
-	s.end("id0", first.producer, first.epoch, true, 5)
+	first := s.core.transactions["id0"]
+	s.end("id0", first.producerID, first.epoch, true, 5)
 	s.settle()
 	s.marked()
-	if err := s.widens("id1", MostPartitions); err != nil {
+	if err := s.widens("id1", MaxPartitions); err != nil {
 		t.Errorf("another wide one after it: %v", err)
 	}
 }
@@ -191,20 +191,20 @@ func TestIDsMakeWayBeyondTheMemory(t *testing.T) {
 		s.init(fmt.Sprint("id", i), None, None, 1000, 5)
 		s.settle()
 	}
-	left.Take(3000 * idOverhead) // what other coordinators have loaded
+	left.Charge(3000 * idOverhead) // what other coordinators have loaded
 	before := *left
-	if s.used("new"); s.core.ids["new"] == nil {
+	if s.used("new"); s.core.transactions["new"] == nil {
 		t.Error("a new id is refused")
 	}
-	for _, id := range []string{"id899", s.core.forgettable.next(s.now, nil).id, "id898"} {
-		if s.core.ids[id] == nil {
+	for _, id := range []string{"id899", s.core.evictionLists.nextVictim(s.now, nil).id, "id898"} {
+		if s.core.transactions[id] == nil {
 			t.Fatalf("%s is forgotten", id)
 		}
-		if err := s.widens(id, MostPartitions); err != nil || s.core.ids[id].state != ongoing {
+		if err := s.widens(id, MaxPartitions); err != nil || s.core.transactions[id].state != ongoing {
 			t.Errorf("the transaction of %s: %v", id, err)
 		}
 	}
-	if *left < before-joinedAnyway {
+	if *left < before-guaranteedPartitionBytes {
 		t.Errorf("%d bytes more are taken", before-*left)
 	}
 	if err := s.differs(); err != nil {

@@ -28,21 +28,23 @@ func TestTransactionsKeepTheirPromises(t *testing.T) {
 			w.clients = append(w.clients, &client{index: i, id: fmt.Sprint("id", i/2), rises: i != 1, is: identity{None, None}})
 		}
 		t.Repeat(map[string]func(*rapid.T){
-			"init":    func(t *rapid.T) { w.init(w.anyone(t), rapid.Bool().Draw(t, "known")) },
-			"add":     func(t *rapid.T) { w.add(w.anyone(t)) },
-			"end":     func(t *rapid.T) { w.end(w.anyone(t), rapid.Bool().Draw(t, "commit")) },
-			"late":    func(t *rapid.T) { w.late(rapid.IntRange(0, 1<<20).Draw(t, "which")) },
-			"deaf":    func(t *rapid.T) { w.anyone(t).deaf = true },
-			"marked":  func(*rapid.T) { w.observe(); w.script.marked() },
-			"exhaust": func(t *rapid.T) { w.exhaust(w.anyone(t).id, rapid.Int16Range(lastEpoch-1, lastEpoch).Draw(t, "epoch")) },
-			"room":    func(t *rapid.T) { w.core.ReadOnly(rapid.Bool().Draw(t, "read-only")) },
-			"ids":     func(t *rapid.T) { w.none = rapid.IntRange(0, 3).Draw(t, "none") == 0 },
-			"wait":    func(t *rapid.T) { w.wait(rapid.Int64Range(1, 4000).Draw(t, "ms")) },
-			"hold":    func(*rapid.T) { w.hold = true },
-			"write":   func(*rapid.T) { w.hold = false; w.release(nil) },
-			"fail":    func(*rapid.T) { w.release(protocol.Errorf(kerr.RequestTimedOut, "told to")) },
-			"move":    func(*rapid.T) { w.restart() },
-			"":        func(*rapid.T) { w.check() },
+			"init":   func(t *rapid.T) { w.init(w.anyone(t), rapid.Bool().Draw(t, "known")) },
+			"add":    func(t *rapid.T) { w.add(w.anyone(t)) },
+			"end":    func(t *rapid.T) { w.end(w.anyone(t), rapid.Bool().Draw(t, "commit")) },
+			"late":   func(t *rapid.T) { w.late(rapid.IntRange(0, 1<<20).Draw(t, "which")) },
+			"deaf":   func(t *rapid.T) { w.anyone(t).deaf = true },
+			"marked": func(*rapid.T) { w.observe(); w.script.marked() },
+			"exhaust": func(t *rapid.T) {
+				w.exhaust(w.anyone(t).id, rapid.Int16Range(maxProducerEpoch-1, maxProducerEpoch).Draw(t, "epoch"))
+			},
+			"room":  func(t *rapid.T) { w.core.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
+			"ids":   func(t *rapid.T) { w.none = rapid.IntRange(0, 3).Draw(t, "none") == 0 },
+			"wait":  func(t *rapid.T) { w.wait(rapid.Int64Range(1, 4000).Draw(t, "ms")) },
+			"hold":  func(*rapid.T) { w.hold = true },
+			"write": func(*rapid.T) { w.hold = false; w.release(nil) },
+			"fail":  func(*rapid.T) { w.release(protocol.Errorf(kerr.RequestTimedOut, "told to")) },
+			"move":  func(*rapid.T) { w.restart() },
+			"":      func(*rapid.T) { w.check() },
 		})
 		w.heal()
 	})
@@ -110,7 +112,7 @@ func (w *world) init(c *client, known bool) {
 		r.ProducerID, r.ProducerEpoch = was.producer, was.epoch
 	}
 	answered := w.once("init")
-	w.core.Init(w.now, r, func(r kmsg.Response) {
+	w.core.InitProducerID(w.now, r, func(r kmsg.Response) {
 		answered()
 		out := r.(*kmsg.InitProducerIDResponse)
 		if out.ErrorCode == 0 && w.hears(c, was) {
@@ -121,7 +123,7 @@ func (w *world) init(c *client, known bool) {
 
 // becomes gives a client an epoch that nobody else was given.
 func (w *world) becomes(c *client, is identity) {
-	if who, has := w.given[is]; has && who != c.index || is.epoch > lastEpoch || is.epoch < 0 {
+	if who, has := w.given[is]; has && who != c.index || is.epoch > maxProducerEpoch || is.epoch < 0 {
 		w.t.Fatalf("client %d was given %v, which client %d has", c.index, is, who)
 	}
 	w.given[is] = c.index
@@ -137,13 +139,13 @@ func (w *world) add(c *client) {
 		c.txn, c.added = w.txns, false
 	}
 	txn := c.txn
-	a := Addition{c.id, c.is.producer, c.is.epoch, 0, []Topic{{"t", []int32{c.txn}}}, 0}
+	a := AddPartitionsRequest{c.id, c.is.producer, c.is.epoch, 0, []Topic{{"t", []int32{c.txn}}}, 0}
 	if c.rises {
 		a.Version = 2
 	}
 	w.send(c.rises, func() {
 		answered := w.once("add")
-		w.core.Add(w.now, a, func(err *kerr.Error) {
+		w.core.AddPartitions(w.now, a, func(err *kerr.Error) {
 			answered()
 			if err == nil && c.txn == txn {
 				c.added = true
@@ -182,7 +184,7 @@ func (w *world) end(c *client, commit bool) {
 	c.ends = &commit
 	w.send(c.rises, func() {
 		answered := w.once("end")
-		w.core.End(w.now, r, func(r kmsg.Response) {
+		w.core.EndTxn(w.now, r, func(r kmsg.Response) {
 			answered()
 			out := r.(*kmsg.EndTxnResponse)
 			if out.ErrorCode != 0 {
@@ -205,13 +207,13 @@ func (w *world) end(c *client, commit bool) {
 
 // exhaust uses epochs up, if no transaction is open.
 func (w *world) exhaust(id string, epoch int16) {
-	t := w.core.ids[id]
-	if t == nil || !t.over() || t.epoch >= epoch || !w.core.Writable() {
+	t := w.core.transactions[id]
+	if t == nil || !t.isIdle() || t.epoch >= epoch || !w.core.Writable() {
 		return
 	}
-	to := *t.entry
-	to.epoch, to.last = epoch, None
-	if err := w.core.write(id, &to); err != nil {
+	to := *t.txnMetadata
+	to.epoch, to.lastProducerEpoch = epoch, None
+	if err := w.core.writeMetadata(id, &to); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -244,7 +246,7 @@ func (w *world) check() {
 // heal lets everything come to its end.
 func (w *world) heal() {
 	w.hold, w.none = false, false
-	w.core.ReadOnly(false)
+	w.core.SetReadOnly(false)
 	w.release(nil)
 	for range 3 {
 		w.wait(10_000) // beyond every time-out
@@ -253,7 +255,7 @@ func (w *world) heal() {
 		w.script.marked()
 	}
 	w.check()
-	if s := w.core.Survey(math.MaxInt); s.All != 0 || w.open != 0 {
+	if s := w.core.Stats(math.MaxInt); s.OpenCount != 0 || w.open != 0 {
 		w.t.Fatalf("%d requests were never answered, these transactions are open: %+v", w.open, s.Open)
 	}
 	for _, holds := range w.told {

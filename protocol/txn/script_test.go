@@ -64,7 +64,7 @@ type script struct {
 	held    []*coordination.Write
 	log     []coordination.Record
 	out     []string
-	endings []*Ending
+	endings []*PendingMarkers
 }
 
 func newScript() *script {
@@ -74,7 +74,7 @@ func newScript() *script {
 }
 
 func (s *script) fresh() *Coordinator {
-	return New(Config{MaxTimeoutMS: 900_000, ExpirationMS: 10_000_000, NextID: func() (int64, bool) {
+	return New(Config{MaxTimeoutMS: 900_000, ExpirationMS: 10_000_000, NextProducerID: func() (int64, bool) {
 		if s.none {
 			return 0, false
 		}
@@ -147,18 +147,18 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		if a.number("version", 2) == 1 {
 			version = 0
 		}
-		s.core.Add(s.now, Addition{id, producer, epoch, version, a.topics(), 0}, func(err *kerr.Error) { s.say("add %s", name(err)) })
+		s.core.AddPartitions(s.now, AddPartitionsRequest{id, producer, epoch, version, a.topics(), 0}, func(err *kerr.Error) { s.say("add %s", name(err)) })
 	case "verify":
 		topic := a.topics()[0]
-		s.core.Join(s.now, Join{id, producer, epoch, topic.Name, topic.Partitions[0], true, 0, 0}, func(err *kerr.Error) { s.say("verify %s", name(err)) })
+		s.core.JoinPartition(s.now, JoinRequest{id, producer, epoch, topic.Name, topic.Partitions[0], true, 0, 0}, func(err *kerr.Error) { s.say("verify %s", name(err)) })
 	case "commit", "abort":
 		s.end(id, producer, epoch, d.Cmd == "commit", int16(a.number("version", 5)))
 	case "marked":
 		s.marked()
 	case "epoch":
-		to := *s.core.ids[id].entry
+		to := *s.core.transactions[id].txnMetadata
 		to.epoch = int16(a.first())
-		if err := s.core.write(id, &to); err != nil {
+		if err := s.core.writeMetadata(id, &to); err != nil {
 			t.Fatal(err)
 		}
 	case "no-ids", "ids":
@@ -179,7 +179,7 @@ func (s *script) happens(a args, id string) {
 		s.wait(a.first())
 	case "set":
 		s.now += a.first()
-		s.core.Shift(a.first())
+		s.core.ShiftDeadlines(a.first())
 	case "hold":
 		s.hold = true
 	case "write":
@@ -189,7 +189,7 @@ func (s *script) happens(a args, id string) {
 		s.hold = false
 		s.release(protocol.Errorf(kerr.RequestTimedOut, "told to"))
 	case "read-only":
-		s.core.ReadOnly(a.CmdArgs[0].Key == "on")
+		s.core.SetReadOnly(a.CmdArgs[0].Key == "on")
 	case "restart":
 		s.restart()
 	case "expire":
@@ -198,7 +198,7 @@ func (s *script) happens(a args, id string) {
 		d := s.core.Describe(id)
 		s.say("%s %s by %d/%d since %d: %v", code(d.ErrorCode), d.State, d.ProducerID, d.ProducerEpoch, d.StartTimestamp, d.Topics)
 	case "list":
-		f := Filter{LongerMS: a.number("longer", 0)}
+		f := Filter{MinDurationMS: a.number("longer", 0)}
 		if states := a.text("states", ""); states != "" {
 			f.States = strings.Split(states, ",")
 		}
@@ -206,8 +206,8 @@ func (s *script) happens(a args, id string) {
 			s.say("%s %s by %d", t.TransactionalID, t.TransactionState, t.ProducerID)
 		}
 	case "survey":
-		v := s.core.Survey(2)
-		s.say("%d ids, %d open", v.IDs, v.All)
+		v := s.core.Stats(2)
+		s.say("%d ids, %d open", v.IDs, v.OpenCount)
 		for _, o := range v.Open {
 			s.say("%+v", o)
 		}
@@ -219,7 +219,7 @@ func (s *script) happens(a args, id string) {
 func (s *script) init(id string, producer int64, epoch int16, timeout int32, version int16) {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version, r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch = version, &id, timeout, producer, epoch
-	s.core.Init(s.now, r, func(r kmsg.Response) {
+	s.core.InitProducerID(s.now, r, func(r kmsg.Response) {
 		out := r.(*kmsg.InitProducerIDResponse)
 		s.say("%s is %s %d/%d", id, code(out.ErrorCode), out.ProducerID, out.ProducerEpoch)
 	})
@@ -228,7 +228,7 @@ func (s *script) init(id string, producer int64, epoch int16, timeout int32, ver
 func (s *script) end(id string, producer int64, epoch int16, commit bool, version int16) {
 	r := kmsg.NewPtrEndTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = version, id, producer, epoch, commit
-	s.core.End(s.now, r, func(r kmsg.Response) {
+	s.core.EndTxn(s.now, r, func(r kmsg.Response) {
 		out := r.(*kmsg.EndTxnResponse)
 		s.say("end %s %d/%d", code(out.ErrorCode), out.ProducerID, out.ProducerEpoch)
 	})
@@ -239,16 +239,16 @@ func (s *script) marked() {
 	endings := s.endings
 	s.endings = nil
 	for _, e := range endings {
-		s.core.Ended(s.now, e)
+		s.core.OnMarkersWritten(s.now, e)
 		s.settle()
-		s.core.Ended(s.now, e) // once more makes no difference
+		s.core.OnMarkersWritten(s.now, e) // once more makes no difference
 	}
 }
 
 // wait lets time pass, stopping at every moment that the coordinator asked for.
 func (s *script) wait(ms int64) {
 	end := s.now + ms
-	for next := s.core.Next(); next != 0 && next <= end; next = s.core.Next() {
+	for next := s.core.NextDeadline(); next != 0 && next <= end; next = s.core.NextDeadline() {
 		s.now = max(next, s.now)
 		s.core.Expire(s.now)
 		s.settle()
@@ -266,7 +266,7 @@ func (s *script) settle() {
 			s.release(nil)
 		}
 	}
-	for _, e := range s.core.TakeEndings() {
+	for _, e := range s.core.TakePendingMarkers() {
 		s.endings = append(s.endings, e)
 		s.say("markers for %s: commit=%v of %d/%d, version %d, cause %d: %v", e.TransactionalID, e.Commit, e.ProducerID, e.ProducerEpoch, e.Version, e.Cause, e.Topics)
 	}
@@ -277,7 +277,7 @@ func (s *script) release(err *protocol.Error) {
 	held := s.held
 	s.held = nil
 	if err != nil && len(held) > 0 {
-		s.reload(coordination.Translate(err))
+		s.reload(coordination.TranslateAppendError(err))
 		return
 	}
 	for _, w := range held {
@@ -291,8 +291,8 @@ func (s *script) restart() { s.held = nil; s.reload(kerr.NotCoordinator) }
 
 func (s *script) reload(cause *kerr.Error) {
 	s.core.Abandon(cause)
-	if s.core.memory.Taken() != 0 {
-		s.say("%d bytes were not given back", s.core.memory.Taken())
+	if s.core.memory.Used() != 0 {
+		s.say("%d bytes were not given back", s.core.memory.Used())
 	}
 	s.core, s.endings = s.fresh(), nil
 	for _, r := range s.log {
@@ -300,16 +300,16 @@ func (s *script) reload(cause *kerr.Error) {
 			s.say("%v", err)
 		}
 	}
-	s.core.Loaded(s.now)
+	s.core.OnLoaded(s.now)
 }
 
 // known is what a coordinator knows by the log.
 func (c *Coordinator) known() string {
 	var out strings.Builder
-	for _, id := range slices.Sorted(maps.Keys(c.ids)) {
-		fmt.Fprintf(&out, "%s %+v\n", id, *c.ids[id].entry)
+	for _, id := range slices.Sorted(maps.Keys(c.transactions)) {
+		fmt.Fprintf(&out, "%s %+v\n", id, *c.transactions[id].txnMetadata)
 	}
-	for _, l := range []*list.List{&c.unused, &c.resting} {
+	for _, l := range []*list.List{&c.unused, &c.idle} {
 		for e := l.Front(); e != nil; e = e.Next() {
 			fmt.Fprintf(&out, "%s ", e.Value.(*transaction).id)
 		}
@@ -340,23 +340,23 @@ func (s *script) differs() error {
 func (c *Coordinator) miscounted() error {
 	var sum int64
 	open := 0
-	for id, t := range c.ids {
-		sum += t.bytes()
-		if !t.over() {
+	for id, t := range c.transactions {
+		sum += t.memoryBytes()
+		if !t.isIdle() {
 			open++
 		}
-		if (c.open[id] == t) == t.over() || t.state == ongoing && t.due == 0 || t.over() && t.due != 0 {
-			return fmt.Errorf("%s is %s, due at %d, open %v", id, t.state, t.due, c.open[id] == t)
+		if (c.open[id] == t) == t.isIdle() || t.state == ongoing && t.deadline == 0 || t.isIdle() && t.deadline != 0 {
+			return fmt.Errorf("%s is %s, due at %d, open %v", id, t.state, t.deadline, c.open[id] == t)
 		}
-		if t.at != None && c.due[t.at] != t || (t.at == None) != (t.due == 0) {
+		if t.heapIndex != None && c.deadlines[t.heapIndex] != t || (t.heapIndex == None) != (t.deadline == 0) {
 			return fmt.Errorf("%s is not where it is thought to be", id)
 		}
 	}
-	if may := c.unused.Len() + c.resting.Len(); may != len(c.ids)-open {
-		return fmt.Errorf("%d ids may be forgotten, %d of %d have a transaction", may, open, len(c.ids))
+	if may := c.unused.Len() + c.idle.Len(); may != len(c.transactions)-open {
+		return fmt.Errorf("%d ids may be forgotten, %d of %d have a transaction", may, open, len(c.transactions))
 	}
-	if open != len(c.open) || sum != c.memory.Taken() {
-		return fmt.Errorf("%d are open of %d, %d bytes are charged for %d", len(c.open), open, c.memory.Taken(), sum)
+	if open != len(c.open) || sum != c.memory.Used() {
+		return fmt.Errorf("%d are open of %d, %d bytes are charged for %d", len(c.open), open, c.memory.Used(), sum)
 	}
 	return nil
 }

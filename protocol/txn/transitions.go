@@ -7,60 +7,62 @@ import (
 	"strings"
 )
 
-// lastEpoch is the largest epoch that a producer is given. The one after it is only for the marker
-// that ends its last transaction: then the transactional id goes on with another producer id.
-const lastEpoch = math.MaxInt16 - 1
+// maxProducerEpoch is the highest epoch assigned to a producer. The next epoch is reserved for its
+// final transaction marker, after which the producer ID is rotated.
+const maxProducerEpoch = math.MaxInt16 - 1
 
-// preparing reports whether the end of the transaction is decided, and partitions may not know it.
-func (e *entry) preparing() bool { return e.state == prepareCommit || e.state == prepareAbort }
+// isPrepared reports whether the outcome is decided but the markers may not all be written.
+func (e *txnMetadata) isPrepared() bool { return e.state == prepareCommit || e.state == prepareAbort }
 
-// over reports whether there is no transaction now.
-func (e *entry) over() bool { return e.state != ongoing && !e.preparing() }
+// isIdle reports whether the ID has no ongoing or prepared transaction.
+func (e *txnMetadata) isIdle() bool { return e.state != ongoing && !e.isPrepared() }
 
-// identity is what the producer is to call itself after this entry.
-func (e *entry) identity() (producer int64, epoch int16) {
-	if e.next != None {
-		return e.next, 0
+// clientIDAndEpoch returns the producer ID and epoch that the client must use next.
+func (e *txnMetadata) clientIDAndEpoch() (producer int64, epoch int16) {
+	if e.nextProducerID != None {
+		return e.nextProducerID, 0
 	}
-	return e.producer, e.epoch
+	return e.producerID, e.epoch
 }
 
-// following reports whether a producer that calls itself so is the one that was given the present
-// epoch, and did not hear of it.
-func (e *entry) following(producer int64, epoch int16) bool {
-	if epoch == None || epoch != e.last {
+// isEpochBumpRetry reports whether producer and epoch identify the current producer before its last
+// epoch bump, which means that it missed the response.
+func (e *txnMetadata) isEpochBumpRetry(producer int64, epoch int16) bool {
+	if epoch == None || epoch != e.lastProducerEpoch {
 		return false
 	}
-	return producer == e.producer && epoch+1 == e.epoch || producer == e.previous && epoch >= lastEpoch && e.epoch == 0
+	return producer == e.producerID && epoch+1 == e.epoch || producer == e.prevProducerID && epoch >= maxProducerEpoch && e.epoch == 0
 }
 
-// added has partitions in the transaction, and begins one if none is open. Whoever does so knows
-// its epoch.
-func (e *entry) added(now int64, version int16, topics []Topic) *entry {
+// prepareAddPartitions returns metadata with topics added, starting a transaction if necessary. It
+// clears lastProducerEpoch because the producer has used its current epoch.
+func (e *txnMetadata) prepareAddPartitions(now int64, version int16, topics []Topic) *txnMetadata {
 	n := *e
 	if e.state != ongoing {
-		n.state, n.started, n.topics, n.raftGroup = ongoing, now, nil, 0
+		n.state, n.startTime, n.topics, n.raftGroup = ongoing, now, nil, 0
 	}
-	n.version, n.last, n.updated, n.unused = version, None, now, false
-	n.topics = union(n.topics, topics)
+	n.version, n.lastProducerEpoch, n.updateTime, n.unused = version, None, now, false
+	n.topics = mergeTopics(n.topics, topics)
 	return &n
 }
 
-// upTo has the transaction's topics be no older than a shard; see Addition.Shard.
-func (e *entry) upTo(raftGroup uint64) *entry {
+// withMinRaftGroup returns a copy of e whose Raft group ID is at least raftGroup. See
+// AddPartitionsRequest.RaftGroup.
+func (e *txnMetadata) withMinRaftGroup(raftGroup uint64) *txnMetadata {
 	n := *e
 	n.raftGroup = max(e.raftGroup, raftGroup)
 	return &n
 }
 
-// initialised has the producer go on with another epoch, or with the producer id next if there is
-// none left. last is what it called itself before, None if it is another one.
-func (e *entry) initialised(now int64, timeout int32, next int64, last int16) *entry {
+// prepareInit returns metadata with a bumped epoch, or with producer ID nextID if the epoch is
+// exhausted. lastProducerEpoch is the requester's previous epoch, or None for a new producer
+// instance.
+func (e *txnMetadata) prepareInit(now int64, timeout int32, nextID int64, lastProducerEpoch int16) *txnMetadata {
 	n := *e
-	n.state, n.topics, n.started, n.updated = empty, nil, None, now
-	n.timeout, n.last = timeout, last
-	if e.epoch >= lastEpoch {
-		n.previous, n.producer, n.epoch = e.producer, next, 0
+	n.state, n.topics, n.startTime, n.updateTime = empty, nil, None, now
+	n.timeoutMS, n.lastProducerEpoch = timeout, lastProducerEpoch
+	if e.epoch >= maxProducerEpoch {
+		n.prevProducerID, n.producerID, n.epoch = e.producerID, nextID, 0
 	} else {
 		n.epoch++
 	}
@@ -69,44 +71,45 @@ func (e *entry) initialised(now int64, timeout int32, next int64, last int16) *e
 
 // prepareEndV1 returns the PrepareCommit or PrepareAbort entry with an unchanged producer epoch. The
 // markers use protocol V1, regardless of the version with which the partitions were added.
-func (e *entry) prepareEndV1(now int64, commit bool) *entry {
+func (e *txnMetadata) prepareEndV1(now int64, commit bool) *txnMetadata {
 	n := *e
-	n.state, n.version, n.updated = prepareAbort, 0, now
+	n.state, n.version, n.updateTime = prepareAbort, 0, now
 	if commit {
 		n.state = prepareCommit
 	}
 	return &n
 }
 
-// prepareEndV2 is like prepareEndV1 but bumps the producer epoch, so that earlier requests cannot become
-// part of the next transaction. The coordinator also uses it to fence producers of either version. next
-// is the new producer ID if the epoch is exhausted. last is as for initialised.
-func (e *entry) prepareEndV2(now int64, commit bool, next int64, last int16) *entry {
+// prepareEndV2 is like prepareEndV1 but bumps the producer epoch, so that earlier requests cannot
+// become part of the next transaction. The coordinator also uses it to fence producers of either
+// version. nextID is the new producer ID if the epoch is exhausted. See prepareInit for
+// lastProducerEpoch.
+func (e *txnMetadata) prepareEndV2(now int64, commit bool, nextID int64, lastProducerEpoch int16) *txnMetadata {
 	n := e.prepareEndV1(now, commit)
 	n.version = 2
-	if n.last, n.epoch = last, e.epoch+1; e.epoch >= lastEpoch {
-		n.next, n.epoch = next, math.MaxInt16
+	if n.lastProducerEpoch, n.epoch = lastProducerEpoch, e.epoch+1; e.epoch >= maxProducerEpoch {
+		n.nextProducerID, n.epoch = nextID, math.MaxInt16
 	}
 	return n
 }
 
-// completed has a decided transaction over.
-func (e *entry) completed(now int64) *entry {
+// prepareComplete returns the CompleteCommit or CompleteAbort metadata for a prepared transaction.
+func (e *txnMetadata) prepareComplete(now int64) *txnMetadata {
 	n := *e
-	n.state, n.topics, n.raftGroup, n.updated = completeAbort, nil, 0, now
+	n.state, n.topics, n.raftGroup, n.updateTime = completeAbort, nil, 0, now
 	if e.state == prepareCommit {
 		n.state = completeCommit
 	}
-	if e.next != None {
-		n.previous, n.producer, n.next, n.epoch = e.producer, e.next, None, 0
+	if e.nextProducerID != None {
+		n.prevProducerID, n.producerID, n.nextProducerID, n.epoch = e.producerID, e.nextProducerID, None, 0
 	}
 	return &n
 }
 
-// union returns the partitions of both, in order of topic and partition, each once. a is so
-// already, b is as a client sent it.
-func union(a, b []Topic) []Topic {
-	b = ordered(b)
+// mergeTopics returns the sorted, deduplicated union of a and b. a must be normalized; b may be raw
+// client input.
+func mergeTopics(a, b []Topic) []Topic {
+	b = normalizeTopics(b)
 	all := make([]Topic, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
 		switch c := strings.Compare(a[0].Name, b[0].Name); {
@@ -124,41 +127,41 @@ func union(a, b []Topic) []Topic {
 	return append(append(all, a...), b...)
 }
 
-// ordered returns partitions in order of topic and partition, each once, whatever a client makes of
-// them: a topic may be named as often as it has partitions.
-func ordered(topics []Topic) []Topic {
+// normalizeTopics sorts and deduplicates topics and partitions. Clients may repeat a topic for each
+// partition.
+func normalizeTopics(topics []Topic) []Topic {
 	if len(topics) == 1 && len(topics[0].Partitions) == 1 {
 		return []Topic{{strings.Clone(topics[0].Name), topics[0].Partitions}}
 	}
-	of := make(map[string][]int32)
+	byTopic := make(map[string][]int32)
 	for _, t := range topics {
 		if len(t.Partitions) > 0 {
-			of[t.Name] = append(of[t.Name], t.Partitions...)
+			byTopic[t.Name] = append(byTopic[t.Name], t.Partitions...)
 		}
 	}
-	all := make([]Topic, 0, len(of))
-	for _, name := range slices.Sorted(maps.Keys(of)) {
-		slices.Sort(of[name])
-		all = append(all, Topic{strings.Clone(name), slices.Compact(of[name])})
+	all := make([]Topic, 0, len(byTopic))
+	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
+		slices.Sort(byTopic[name])
+		all = append(all, Topic{strings.Clone(name), slices.Compact(byTopic[name])})
 	}
 	return all
 }
 
-// has reports whether a partition is in the transaction.
-func (e *entry) has(topic string, partition int32) bool {
-	at, has := slices.BinarySearchFunc(e.topics, topic, func(t Topic, name string) int { return strings.Compare(t.Name, name) })
-	if !has {
+// hasPartition reports whether a partition is in the transaction.
+func (e *txnMetadata) hasPartition(topic string, partition int32) bool {
+	i, found := slices.BinarySearchFunc(e.topics, topic, func(t Topic, name string) int { return strings.Compare(t.Name, name) })
+	if !found {
 		return false
 	}
-	_, has = slices.BinarySearch(e.topics[at].Partitions, partition)
-	return has
+	_, found = slices.BinarySearch(e.topics[i].Partitions, partition)
+	return found
 }
 
-// covers reports whether all of these partitions are in the transaction.
-func (e *entry) covers(topics []Topic) bool {
+// hasAllPartitions reports whether every partition in topics is in the transaction.
+func (e *txnMetadata) hasAllPartitions(topics []Topic) bool {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			if !e.has(t.Name, p) {
+			if !e.hasPartition(t.Name, p) {
 				return false
 			}
 		}
@@ -166,8 +169,8 @@ func (e *entry) covers(topics []Topic) bool {
 	return true
 }
 
-// partitions counts those of all topics.
-func partitions(topics []Topic) (n int) {
+// countPartitions returns the total number of partitions in topics.
+func countPartitions(topics []Topic) (n int) {
 	for _, t := range topics {
 		n += len(t.Partitions)
 	}

@@ -17,8 +17,8 @@ var transactionFamilies = []metricFamily{
 		"(decided by the previous coordinator).", func(r *scrapeData, p *pointSet) {
 		p.addValue(float64(r.Transactions.Committed), "committed")
 		for cause, n := range r.Transactions.Aborted {
-			outcome := txn.Cause(cause).String()
-			if txn.Cause(cause) == txn.ByProducer {
+			outcome := txn.EndCause(cause).String()
+			if txn.EndCause(cause) == txn.CauseProducer {
 				outcome = "aborted"
 			}
 			p.addValue(float64(n), outcome)

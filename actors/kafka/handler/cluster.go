@@ -124,7 +124,7 @@ type ReplicaPlacer interface {
 type TxnParticipant interface {
 	// JoinTransaction sends a partition's request to join a transaction to the transaction
 	// coordinator.
-	JoinTransaction(j txn.Join, done func(*protocol.Error))
+	JoinTransaction(j txn.JoinRequest, done func(*protocol.Error))
 	// EndTransactions writes transaction markers. done receives the markers that failed to commit.
 	EndTransactions(all []txnmarker.Request, done func([]txnmarker.Failure))
 }

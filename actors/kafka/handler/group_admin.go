@@ -92,7 +92,7 @@ func listGroups(c *Call) {
 	}
 	requested := c.Coordinators(func(_ int64, core *group.Coordinator) {
 		groups := slices.DeleteFunc(core.List(states, types), hidden)
-		core.WhenAll(func(err *kerr.Error) {
+		core.AfterCommitAll(func(err *kerr.Error) {
 			all.one(func() {
 				if err == nil {
 					r.Groups = append(r.Groups, groups...)

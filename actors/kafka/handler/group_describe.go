@@ -26,7 +26,7 @@ func describeEach[G any](c *Call, ids []string, how describing[G], done func([]G
 		not := func(why *protocol.Error) { all.one(func() { out[i] = how.not(id, why) }) }
 		c.Group(id, authz.Describe).Do(func(_ int64, core *group.Coordinator) {
 			g, why := how.as(core, id)
-			core.When(id, func(err *kerr.Error) {
+			core.AfterCommit(id, func(err *kerr.Error) {
 				switch {
 				case err != nil:
 					not(&protocol.Error{Kafka: err})

@@ -49,12 +49,12 @@ func TestAMemberIsMissedWhenItsConnectionIsGone(t *testing.T) {
 	for _, id := range []string{"stays", "dies", "dies"} {
 		c.attend(attendee{at, id, 2000})
 	}
-	if next := core.Next(); next != 45_001 {
+	if next := core.NextDeadline(); next != 45_001 {
 		t.Fatalf("all are there, and something is due at %d", next)
 	}
 	close(closed)
 	<-coordinator.when
-	if next := core.Next(); next != 15_001 {
+	if next := core.NextDeadline(); next != 15_001 {
 		t.Errorf("the connection is gone, and its member is missed at %d", next)
 	}
 }

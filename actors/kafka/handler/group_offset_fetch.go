@@ -44,7 +44,7 @@ func offsetFetch(c *Call) {
 		out.Group = want.Group
 		c.Group(want.Group, authz.Describe).Sure(func(_ int64, core *group.Coordinator) {
 			fetchGroup(c, core, request.Version, want, out)
-			core.When(want.Group, func(err *kerr.Error) {
+			core.AfterCommit(want.Group, func(err *kerr.Error) {
 				all.one(func() {
 					if err != nil {
 						*out = kmsg.NewOffsetFetchResponseGroup()

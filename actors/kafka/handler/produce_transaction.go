@@ -62,14 +62,14 @@ func firstBatches(r *kmsg.ProduceRequest) (n int) {
 
 // transactionOf is what the coordinator of a batch's transaction is asked; nil for a batch that is
 // part of none.
-func (p *producing) transactionOf(b batch.Batch, topic *metadata.Topic, partition int32) *txn.Join {
+func (p *producing) transactionOf(b batch.Batch, topic *metadata.Topic, partition int32) *txn.JoinRequest {
 	if !b.Transactional() {
 		return nil
 	}
 	r := p.call.Body.(*kmsg.ProduceRequest)
-	return &txn.Join{
+	return &txn.JoinRequest{
 		TransactionalID: *r.TransactionID, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
-		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < addsFrom, RaftGroup: firstRaftGroup(topic), Among: p.firsts,
+		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < addsFrom, RaftGroup: firstRaftGroup(topic), BatchSizeHint: p.firsts,
 	}
 }
 

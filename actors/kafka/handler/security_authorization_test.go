@@ -65,7 +65,7 @@ func (g *guarded) Leadership(storage.RaftGroupID) clusterinfo.LeaderAndISR {
 }
 func (g *guarded) AwaitLeaderships(context.Context, func() bool) error { return nil }
 
-func (g *guarded) JoinTransaction(_ txn.Join, done func(*protocol.Error)) { done(nil) }
+func (g *guarded) JoinTransaction(_ txn.JoinRequest, done func(*protocol.Error)) { done(nil) }
 
 func (g *guarded) EndTransactions(_ []txnmarker.Request, done func([]txnmarker.Failure)) { done(nil) }
 
@@ -242,7 +242,7 @@ func answeredAudited(t *testing.T, a *API, rights allowing, log *audit.Log) (kms
 	c.rights, c.audit = rights, log
 	p, closed := server.NewPending(), make(chan struct{})
 	t.Cleanup(func() { close(closed) })
-	transactions := &transacted{txn.New(txn.Config{MaxTimeoutMS: 1000, NextID: func() (int64, bool) { return 1, true }})}
+	transactions := &transacted{txn.New(txn.Config{MaxTimeoutMS: 1000, NextProducerID: func() (int64, bool) { return 1, true }})}
 	table := NewTable(c, groups, transactions, unshared{}, slog.New(slog.DiscardHandler))
 	switch a.Key {
 	case kmsg.ShareAcknowledge:

@@ -39,12 +39,12 @@ func addOffsetsToTxn(c *Call) {
 			answer(kerr.CoordinatorNotAvailable)
 			return
 		}
-		a := txn.Addition{
+		a := txn.AddPartitionsRequest{
 			TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch,
 			Topics: []txn.Topic{{Name: t.Name, Partitions: []int32{coordination.PartitionOf(request.Group, len(t.Partitions))}}},
 		}
 		c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, core *txn.Coordinator) {
-			core.Add(now, a, answer)
+			core.AddPartitions(now, a, answer)
 		}, func(err *protocol.Error) { answer(err.Kafka) })
 	})
 }

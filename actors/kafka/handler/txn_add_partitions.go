@@ -28,7 +28,7 @@ func addPartitionsToTxn(c *Call) {
 	for _, t := range request.Topics {
 		topics = append(topics, txn.Topic{Name: t.Topic, Partitions: t.Partitions})
 	}
-	a := txn.Addition{TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch, Topics: topics}
+	a := txn.AddPartitionsRequest{TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch, Topics: topics}
 	c.add(a, false, func(outcome outcomes) {
 		for _, t := range topics {
 			out := kmsg.NewAddPartitionsToTxnResponseTopic()
@@ -60,7 +60,7 @@ func (c *Call) addForBrokers(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.Ad
 		out := &r.Transactions[i]
 		*out = kmsg.NewAddPartitionsToTxnResponseTransaction()
 		out.TransactionalID = t.TransactionalID
-		a := txn.Addition{TransactionalID: t.TransactionalID, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, Version: 2}
+		a := txn.AddPartitionsRequest{TransactionalID: t.TransactionalID, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, Version: 2}
 		for _, topic := range t.Topics {
 			a.Topics = append(a.Topics, txn.Topic{Name: topic.Topic, Partitions: topic.Partitions})
 		}
@@ -86,7 +86,7 @@ func (c *Call) addForBrokers(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.Ad
 
 // addKnown adds partitions for a broker, all or none. A marker for one that is not there would keep
 // the transaction's end waiting.
-func (c *Call) addKnown(a txn.Addition, verify bool, done func(outcomes)) {
+func (c *Call) addKnown(a txn.AddPartitionsRequest, verify bool, done func(outcomes)) {
 	image := c.Cluster.Image()
 	for _, t := range a.Topics {
 		for _, p := range t.Partitions {
@@ -107,7 +107,7 @@ func allRefused(err *protocol.Error) outcomes {
 }
 
 // add adds partitions for a client, all or none.
-func (c *Call) add(a txn.Addition, verify bool, done func(outcomes)) {
+func (c *Call) add(a txn.AddPartitionsRequest, verify bool, done func(outcomes)) {
 	if err := c.TransactionalID(a.TransactionalID, authz.Write); err != nil {
 		done(allRefused(err))
 		return
@@ -144,7 +144,7 @@ func (c *Call) add(a txn.Addition, verify bool, done func(outcomes)) {
 }
 
 // addAllowed adds partitions to a transaction, or only looks whether they are in it.
-func (c *Call) addAllowed(a txn.Addition, verify bool, done func(outcomes)) {
+func (c *Call) addAllowed(a txn.AddPartitionsRequest, verify bool, done func(outcomes)) {
 	to := Transactional{id: a.TransactionalID, transactions: c.transactions}
 	image := c.Cluster.Image()
 	if !image.AtLevelExtended() {
@@ -156,10 +156,10 @@ func (c *Call) addAllowed(a txn.Addition, verify bool, done func(outcomes)) {
 	}
 	to.Do(func(now int64, core *txn.Coordinator) {
 		if !verify {
-			core.Add(now, a, func(err *kerr.Error) { done(func(string, int32) *kerr.Error { return err }) })
+			core.AddPartitions(now, a, func(err *kerr.Error) { done(func(string, int32) *kerr.Error { return err }) })
 			return
 		}
-		core.Verify(now, a, func(has func(string, int32) bool, err *kerr.Error) {
+		core.VerifyPartitions(now, a, func(has func(string, int32) bool, err *kerr.Error) {
 			done(func(topic string, partition int32) *kerr.Error {
 				if err == nil && !has(topic, partition) {
 					return kerr.TransactionAbortable

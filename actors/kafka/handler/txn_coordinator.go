@@ -27,7 +27,7 @@ type Transactions interface {
 func (c *Call) initTransactional(request *kmsg.InitProducerIDRequest) {
 	c.transactions.WaitForProducerIDs()
 	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, core *txn.Coordinator) {
-		core.Init(now, request, c.Answer)
+		core.InitProducerID(now, request, c.Answer)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)
 		r.ErrorCode, r.ProducerID, r.ProducerEpoch = err.Kafka.Code, -1, -1
@@ -44,7 +44,7 @@ func (c *Call) initTransactional(request *kmsg.InitProducerIDRequest) {
 func endTxn(c *Call) {
 	request := c.Body.(*kmsg.EndTxnRequest)
 	c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, core *txn.Coordinator) {
-		core.End(now, request, c.Answer)
+		core.EndTxn(now, request, c.Answer)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.EndTxnResponse)
 		r.ErrorCode, r.ProducerID, r.ProducerEpoch = err.Kafka.Code, -1, -1

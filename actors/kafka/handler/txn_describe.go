@@ -30,7 +30,7 @@ func describeTransactions(c *Call) {
 			out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
 				return !c.may(authz.Describe, authz.Topic, t.Topic)
 			})
-			core.When(id, func(err *kerr.Error) {
+			core.AfterCommit(id, func(err *kerr.Error) {
 				if err != nil {
 					reject(err)
 					return

@@ -29,7 +29,7 @@ func listTransactions(c *Call) {
 	request := c.Body.(*kmsg.ListTransactionsRequest)
 	r := request.ResponseKind().(*kmsg.ListTransactionsResponse)
 	r.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{}
-	filter := txn.Filter{LongerMS: request.DurationFilterMillis, Producers: make(map[int64]bool)}
+	filter := txn.Filter{MinDurationMS: request.DurationFilterMillis, Producers: make(map[int64]bool)}
 	for _, id := range request.ProducerIDFilters {
 		filter.Producers[id] = true
 	}
@@ -42,7 +42,7 @@ func listTransactions(c *Call) {
 			filter.States = append(filter.States, state)
 		}
 	}
-	filter.Known = func(id string) bool { return c.may(authz.Describe, authz.TransactionalID, id) }
+	filter.MatchID = func(id string) bool { return c.may(authz.Describe, authz.TransactionalID, id) }
 	l := &listing{call: c, response: r, filter: filter}
 	if p := request.TransactionalIDPattern; p != nil && *p != "" {
 		var err error
@@ -96,7 +96,7 @@ func (l *listing) gather(now int64, core *txn.Coordinator) {
 		l.keep(nil)
 		return
 	}
-	core.WhenAll(func(err *kerr.Error) {
+	core.AfterCommitAll(func(err *kerr.Error) {
 		switch {
 		case err != nil:
 			l.all.one(func() { l.drop(piece) })

@@ -28,7 +28,7 @@ type tills struct {
 func newTills(each int) tills {
 	var all tills
 	for i := range 5 {
-		core := txn.New(txn.Config{MaxTimeoutMS: 1000, NextID: func() (int64, bool) { return 1, true }})
+		core := txn.New(txn.Config{MaxTimeoutMS: 1000, NextProducerID: func() (int64, bool) { return 1, true }})
 		for k := range each {
 			all.take(core, fmt.Sprintf("till-%d-%d", i, k))
 			core.Committed(1, len(core.TakeWrites()))
@@ -41,7 +41,7 @@ func newTills(each int) tills {
 func (tills) take(core *txn.Coordinator, id string) {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.TransactionalID, r.TransactionTimeoutMillis = &id, 1000
-	core.Init(1, r, func(kmsg.Response) {})
+	core.InitProducerID(1, r, func(kmsg.Response) {})
 }
 
 func (s tills) DoAll(run TransactionCommand, _ func(*protocol.Error)) int {

@@ -87,12 +87,12 @@ func (t *txnCommit) admit(now int64, core *group.Coordinator) {
 
 // join is what the transaction's coordinator is asked. Clients of older versions have told it of
 // the partition themselves (AddOffsetsToTxn).
-func (t *txnCommit) join() (txn.Join, *protocol.Error) {
+func (t *txnCommit) join() (txn.JoinRequest, *protocol.Error) {
 	offsets, err := topicNamed(t.Cluster.Image(), metadata.ConsumerOffsets)
 	if err != nil {
-		return txn.Join{}, err
+		return txn.JoinRequest{}, err
 	}
-	return txn.Join{
+	return txn.JoinRequest{
 		TransactionalID: t.request.TransactionalID, ProducerID: t.request.ProducerID, ProducerEpoch: t.request.ProducerEpoch,
 		Topic: metadata.ConsumerOffsets, Partition: coordination.PartitionOf(t.request.Group, len(offsets.Partitions)),
 		VerifyOnly: t.request.Version < 5,

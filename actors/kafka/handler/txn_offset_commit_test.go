@@ -17,7 +17,7 @@ import (
 // revoking takes the right to read groups away while the transaction's coordinator is asked.
 type revoking struct{ *guarded }
 
-func (c *revoking) JoinTransaction(_ txn.Join, done func(*protocol.Error)) {
+func (c *revoking) JoinTransaction(_ txn.JoinRequest, done func(*protocol.Error)) {
 	c.rights = allowing(func(r Right) bool { return r.Kind != authz.Group })
 	done(nil)
 }

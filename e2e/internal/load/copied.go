@@ -38,7 +38,7 @@ func (p *Copiers) Check(limit time.Duration) Tally {
 // over tells which transaction is not over, and whether one holds back those who read what is
 // committed.
 func (p *Copiers) over(ctx context.Context) error {
-	open, err := p.c.Admin().ListTransactions(ctx, nil, txn.Unfinished)
+	open, err := p.c.Admin().ListTransactions(ctx, nil, txn.OpenStates)
 	if err != nil {
 		return err
 	}

@@ -176,13 +176,13 @@ func (g *Group) Tombstones() []coordination.Record {
 
 // Deadline implements offsets.Kind.
 func (g *Group) Deadline() int64 {
-	next := coordination.Sooner(g.joinBy, g.syncBy)
+	next := coordination.EarlierDeadline(g.joinBy, g.syncBy)
 	for _, until := range g.pending {
-		next = coordination.Sooner(next, until)
+		next = coordination.EarlierDeadline(next, until)
 	}
 	for _, m := range g.members {
 		if m.silent() {
-			next = coordination.Sooner(next, m.heardBy)
+			next = coordination.EarlierDeadline(next, m.heardBy)
 		}
 	}
 	return next

@@ -11,7 +11,7 @@ import (
 // Awaited returns the members that have yet to give up what others are to have.
 func (g *group) Awaited(named func(id [16]byte) string) (all []offsets.Awaited) {
 	for _, m := range g.inOrder() {
-		until := coordination.Sooner(m.revokeBy, m.joinBy)
+		until := coordination.EarlierDeadline(m.revokeBy, m.joinBy)
 		if m.Stage != member.Unrevoked || until == 0 {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 // Deadline implements offsets.Kind.
 func (g *group) Deadline() (next int64) {
 	for _, m := range g.members {
-		next = coordination.Sooner(next, m.due())
+		next = coordination.EarlierDeadline(next, m.due())
 	}
 	return next
 }
@@ -18,7 +18,7 @@ func (m *subscribed) due() int64 {
 	if m.Unanswered > 0 {
 		return m.revokeBy
 	}
-	return coordination.Sooner(m.revokeBy, coordination.Sooner(m.HeardBy, m.joinBy))
+	return coordination.EarlierDeadline(m.revokeBy, coordination.EarlierDeadline(m.HeardBy, m.joinBy))
 }
 
 // overdue reports whether a member was not heard of for its session, or did not give up in time

@@ -31,7 +31,7 @@ func Decode[K Learner](in *offsets.Groups, types []*Type, turn func(*offsets.Gro
 	if err != nil || k.Type == nil {
 		return nil, err
 	}
-	c := &change[K]{in: in, turn: turn, key: k, at: r.At}
+	c := &change[K]{in: in, turn: turn, key: k, at: r.Timestamp}
 	if r.Value != nil {
 		c.value, err = k.Read(r.Value)
 	}

@@ -76,7 +76,7 @@ func (s *Session) Hear(now int64, g *offsets.Group, by *int64) {
 	if g.OnCommit(func(now int64) int64 {
 		s.Unanswered--
 		if s.renew(now); by != nil {
-			return coordination.Sooner(s.HeardBy, *by)
+			return coordination.EarlierDeadline(s.HeardBy, *by)
 		}
 		return s.HeardBy
 	}) {

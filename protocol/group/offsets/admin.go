@@ -48,7 +48,7 @@ func listed(what string, filter Names) bool {
 // Delete deletes a group without members and all its offsets. done is told the outcome.
 func (c *Groups) Delete(id string, done func(*kerr.Error)) {
 	outcome := c.delete(id)
-	c.When(id, func(err *kerr.Error) {
+	c.AfterCommit(id, func(err *kerr.Error) {
 		if outcome == nil {
 			outcome = err
 		}

@@ -21,7 +21,7 @@ type Known struct {
 func (c *Groups) Audit() (map[string]Known, error) {
 	all, sum := make(map[string]Known), int64(len(c.producers))*producerOverhead
 	for id, g := range c.groups {
-		if at := g.kind.Deadline(); !g.stale && coordination.Sooner(g.due, at) != g.due {
+		if at := g.kind.Deadline(); !g.stale && coordination.EarlierDeadline(g.due, at) != g.due {
 			return nil, fmt.Errorf("group %s is due at %d, and thought to be at %d", id, at, g.due)
 		}
 		if (g.stale || g.due != 0 || g.Behind) && c.astir[id] != g {
@@ -36,8 +36,8 @@ func (c *Groups) Audit() (map[string]Known, error) {
 			all[id] = Known{offsets, members.String()}
 		}
 	}
-	if sum != c.memory.Taken() {
-		return nil, fmt.Errorf("charged %d for %d", c.memory.Taken(), sum)
+	if sum != c.memory.Used() {
+		return nil, fmt.Errorf("charged %d for %d", c.memory.Used(), sum)
 	}
 	var producers strings.Builder
 	for _, id := range slices.Sorted(maps.Keys(c.producers)) {

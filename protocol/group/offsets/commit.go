@@ -69,18 +69,18 @@ func (c *Groups) commit(now int64, by coordination.Producer, r *kmsg.OffsetCommi
 		o.expires = expires
 		k := offsetKey{t.Topic, p.Partition}
 		grows += g.grows(by, k, o)
-		if c.writer.Takes(bytes) { // else they are refused as they are, and may be a gigabyte in all
+		if c.writer.FitsInWrite(bytes) { // else they are refused as they are, and may be a gigabyte in all
 			record := offsetRecord(r.Group, k, o)
 			records, bytes = append(records, record), bytes+record.Bytes()
 		}
 		return nil
 	})
-	if !c.memory.Room(grows) {
+	if !c.memory.HasCapacity(grows) {
 		reply(refuse(kerr.CoordinatorNotAvailable))
 		return
 	}
 	if len(records) > 0 {
-		if err := c.writer.WriteBy(by, r.Group, records); err != nil {
+		if err := c.writer.WriteAsProducer(by, r.Group, records); err != nil {
 			reply(refuse(commitError(err)))
 			return
 		}

@@ -2,11 +2,11 @@ package offsets
 
 import "github.com/troupe-mq/troupe/protocol/coordination"
 
-// Next implements coordination.Core.
-func (c *Groups) Next() (next int64) {
+// NextDeadline implements coordination.Core.
+func (c *Groups) NextDeadline() (next int64) {
 	for id, g := range c.astir {
 		if at := g.next(); at != 0 || g.Behind {
-			next = coordination.Sooner(next, at)
+			next = coordination.EarlierDeadline(next, at)
 		} else {
 			delete(c.astir, id)
 		}

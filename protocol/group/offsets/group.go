@@ -69,7 +69,7 @@ func (g *Group) WriteGone(members []coordination.Record, epoch coordination.Reco
 // it is, and returns when something is due that was not before, 0 if nothing is.
 func (g *Group) OnCommit(then func(now int64) int64) bool {
 	return g.in.OnCommit(g.ID, func(now int64) {
-		g.due = coordination.Sooner(g.due, then(now))
+		g.due = coordination.EarlierDeadline(g.due, then(now))
 		g.stir()
 	})
 }
@@ -79,7 +79,7 @@ func (g *Group) OnCommit(then func(now int64) int64) bool {
 // called before what Deadline would tell, and then has nothing to do.
 func (g *Group) Renewed(due int64) {
 	if g.fresh {
-		g.due, g.stale, g.fresh = coordination.Sooner(g.due, due), false, false
+		g.due, g.stale, g.fresh = coordination.EarlierDeadline(g.due, due), false, false
 	}
 }
 
@@ -87,4 +87,4 @@ func (g *Group) Renewed(due int64) {
 func (g *Group) Charge(bytes int64) { g.in.memory.Charge(bytes) }
 
 // Room reports whether groups may take so many bytes more.
-func (g *Group) Room(bytes int64) bool { return g.in.memory.Room(bytes) }
+func (g *Group) Room(bytes int64) bool { return g.in.memory.HasCapacity(bytes) }

@@ -55,8 +55,8 @@ func (c *Groups) Replay(by coordination.Producer, r coordination.Record) error {
 	return c.writer.Replay(by, r)
 }
 
-// Loaded implements coordination.Core.
-func (c *Groups) Loaded(now int64) {
+// OnLoaded implements coordination.Core.
+func (c *Groups) OnLoaded(now int64) {
 	c.loaded = now
 	for _, g := range c.groups {
 		g.Rescheduled()
@@ -98,7 +98,7 @@ func (c *Groups) Request(id string, reply coordination.Reply, refusal func(*kerr
 		g.fresh = !g.stale
 		g.Rescheduled()
 	}
-	return c.Held(id, reply, refusal)
+	return c.DeferReply(id, reply, refusal)
 }
 
 // Answer takes a request about a group that is answered at once, or refused, and tidies up.
@@ -114,7 +114,7 @@ func (c *Groups) Answer(id string, reply coordination.Reply, refuse func(*protoc
 
 // Make makes a group that nobody is in; nil if there is no memory for it.
 func (c *Groups) Make(now int64, id string) *Group {
-	if !c.memory.Room(groupOverhead) {
+	if !c.memory.HasCapacity(groupOverhead) {
 		return nil
 	}
 	return c.put(now, id)
@@ -204,8 +204,8 @@ func groupsWhere(all map[string]*Group, ok func(*Group) bool) (ids []string) {
 
 func anyGroup(*Group) bool { return true }
 
-// Shift implements coordination.Core.
-func (c *Groups) Shift(by int64) {
+// ShiftDeadlines implements coordination.Core.
+func (c *Groups) ShiftDeadlines(by int64) {
 	c.loaded += by
 	for _, g := range c.groups {
 		g.Rescheduled()

@@ -75,13 +75,13 @@ func TestAGroupIsWhatItsKindSays(t *testing.T) {
 		}
 	})
 
-	c.Shift(500)
-	if next := c.Next(); next != now+1500 {
+	c.ShiftDeadlines(500)
+	if next := c.NextDeadline(); next != now+1500 {
 		t.Errorf("due at %d, want %d", next, now+1500)
 	}
 	c.Expire(now + 1500)
-	if len(c.groups) != 0 || c.memory.Taken() != 0 {
-		t.Errorf("%d groups and %d bytes are left of one that is vacant", len(c.groups), c.memory.Taken())
+	if len(c.groups) != 0 || c.memory.Used() != 0 {
+		t.Errorf("%d groups and %d bytes are left of one that is vacant", len(c.groups), c.memory.Used())
 	}
 	k = c.Make(now, "g").kind.(*strange)
 	if c.Abandon(kerr.NotCoordinator); k.refused != kerr.NotCoordinator {

@@ -23,7 +23,7 @@ func (c *Groups) EndTransaction(m batch.Marker, version int8, done func(*kerr.Er
 		done(err)
 		return
 	}
-	c.When(markersKey, done)
+	c.AfterCommit(markersKey, done)
 }
 
 func (c *Groups) endTransaction(m batch.Marker, version int8) *kerr.Error {
@@ -44,10 +44,10 @@ func (c *Groups) endTransaction(m batch.Marker, version int8) *kerr.Error {
 		return nil
 	}
 	by := coordination.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch, Transactional: true, Control: true}
-	if err := c.writer.WriteBy(by, markersKey, []coordination.Record{markerRecord(m)}); err != nil {
+	if err := c.writer.WriteAsProducer(by, markersKey, []coordination.Record{markerRecord(m)}); err != nil {
 		return err
 	}
-	c.Concerns(touched...)
+	c.AddAffectedKeys(touched...)
 	return nil
 }
 
@@ -67,7 +67,7 @@ func (c *Groups) fences(p *producer, m batch.Marker, version int8) bool {
 	case version >= 2:
 		return false
 	case p == nil:
-		return len(c.producers) < mostProducers && c.memory.Room(producerOverhead)
+		return len(c.producers) < mostProducers && c.memory.HasCapacity(producerOverhead)
 	}
 	return m.CoordinatorEpoch > p.coordinator
 }

@@ -25,7 +25,7 @@ func (c *Groups) Begun(id string) (all []BegunTopic, vacant bool) {
 func (c *Groups) Begin(now int64, id string, more []BegunTopic, less [][16]byte, done func(*kerr.Error)) {
 	outcome := c.begin(now, id, more, less)
 	c.all.Tidy(id)
-	c.all.When(id, func(err *kerr.Error) {
+	c.all.AfterCommit(id, func(err *kerr.Error) {
 		if outcome == nil {
 			outcome = err
 		}

@@ -120,7 +120,7 @@ func (g *group) without(member string) []coordination.Record {
 func (g *group) Deadline() (next int64) {
 	for _, m := range g.members {
 		if m.Unanswered == 0 {
-			next = coordination.Sooner(next, m.HeardBy)
+			next = coordination.EarlierDeadline(next, m.HeardBy)
 		}
 	}
 	return next

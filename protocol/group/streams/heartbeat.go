@@ -92,7 +92,7 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 		return nil, false, &protocol.Error{Kafka: err}
 	}
 	m.Hear(now, g.Group, nil)
-	g.Renewed(coordination.Sooner(m.revokeBy, m.HeardBy))
+	g.Renewed(coordination.EarlierDeadline(m.revokeBy, m.HeardBy))
 	if r.ShutdownApplication {
 		g.ends = m.id
 	}

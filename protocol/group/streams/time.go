@@ -8,9 +8,9 @@ import (
 // Deadline implements offsets.Kind.
 func (g *group) Deadline() (next int64) {
 	for _, m := range g.members {
-		next = coordination.Sooner(next, m.revokeBy)
+		next = coordination.EarlierDeadline(next, m.revokeBy)
 		if m.Unanswered == 0 {
-			next = coordination.Sooner(next, m.HeardBy)
+			next = coordination.EarlierDeadline(next, m.HeardBy)
 		}
 	}
 	return next

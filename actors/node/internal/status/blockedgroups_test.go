@@ -25,14 +25,14 @@ func TestIsBlockedByTxn(t *testing.T) {
 }
 
 func TestBlockingTxnReason(t *testing.T) {
-	open := txn.Open{TransactionalID: "till", ProducerID: 7, ProducerEpoch: 2, State: "Ongoing", Began: 1000, Until: 61_000,
+	open := txn.OpenTransaction{TransactionalID: "till", ProducerID: 7, ProducerEpoch: 2, State: "Ongoing", StartTime: 1000, Deadline: 61_000,
 		Topics: []txn.Topic{{Name: "paid", Partitions: []int32{0, 3}}}}
 	for _, want := range []string{`"till" (producer 7, epoch 2) in paid-0, paid-3 is open`, "times out in 20s", "troupe txn abort"} {
 		if got := blockingTxnReason(open, 41_000); !strings.Contains(got, want) {
 			t.Errorf("%q does not contain %q", got, want)
 		}
 	}
-	open.Until, open.State = 0, "PrepareCommit"
+	open.Deadline, open.State = 0, "PrepareCommit"
 	open.Topics[0].Partitions = make([]int32, 30)
 	if got := blockingTxnReason(open, 41_000); !strings.Contains(got, "and 20 more is decided (PrepareCommit)") {
 		t.Errorf("%q", got)

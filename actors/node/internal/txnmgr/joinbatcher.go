@@ -23,7 +23,7 @@ const (
 
 // pendingJoin is a request to add a partition to a transaction, with its callback.
 type pendingJoin struct {
-	txn.Join
+	txn.JoinRequest
 	done func(*kerr.Error)
 }
 
@@ -34,7 +34,7 @@ type txnKey struct {
 	epoch    int16
 }
 
-func txnKeyOf(j txn.Join) txnKey {
+func txnKeyOf(j txn.JoinRequest) txnKey {
 	return txnKey{j.TransactionalID, j.ProducerID, j.ProducerEpoch}
 }
 
@@ -64,13 +64,13 @@ type expectedJoins struct {
 
 // join queues j and sends its batch when it is ready.
 func (g *joinBatcher) join(j pendingJoin) {
-	key := txnKeyOf(j.Join)
+	key := txnKeyOf(j.JoinRequest)
 	g.updateAndSend(key, func(t *joinBatch) {
 		t.waiting = append(t.waiting, j)
 		if t.expected != nil {
 			t.recordArrival()
-		} else if j.Among > 1 {
-			t.expected = g.expect(key, j.Among-1)
+		} else if j.BatchSizeHint > 1 {
+			t.expected = g.expect(key, j.BatchSizeHint-1)
 		}
 	})
 }

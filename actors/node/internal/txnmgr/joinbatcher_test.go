@@ -23,10 +23,10 @@ func TestJoinBatcherBatchesUnderLoad(t *testing.T) {
 	}
 	completed := map[int32]*kerr.Error{}
 	for p := range int32(partitions) {
-		g.join(pendingJoin{txn.Join{TransactionalID: "a", Topic: "t", Partition: p}, func(err *kerr.Error) { completed[p] = err }})
+		g.join(pendingJoin{txn.JoinRequest{TransactionalID: "a", Topic: "t", Partition: p}, func(err *kerr.Error) { completed[p] = err }})
 	}
 	other := 0
-	g.join(pendingJoin{txn.Join{TransactionalID: "a", ProducerEpoch: 1}, func(*kerr.Error) { other++ }})
+	g.join(pendingJoin{txn.JoinRequest{TransactionalID: "a", ProducerEpoch: 1}, func(*kerr.Error) { other++ }})
 	if want := []int{1, 1, 1, 1, 1}; !slices.Equal(sizes, want) {
 		t.Fatalf("got batch sizes %v, want %v: other transactions must not wait", sizes, want)
 	}
@@ -67,7 +67,7 @@ func TestJoinBatcherBatchesOneRequest(t *testing.T) {
 			g.send = func(all []pendingJoin, done func(*kerr.Error)) { sizes = append(sizes, len(all)); done(nil) }
 			g.after = func(_ time.Duration, f func()) actors.Timer { timers = append(timers, f); return unstoppableTimer{} }
 			for p := range c.arrived {
-				g.join(pendingJoin{txn.Join{TransactionalID: "a", Partition: int32(p), Among: c.expected}, func(*kerr.Error) { completed++ }})
+				g.join(pendingJoin{txn.JoinRequest{TransactionalID: "a", Partition: int32(p), BatchSizeHint: c.expected}, func(*kerr.Error) { completed++ }})
 			}
 			if !slices.Equal(sizes, c.wantImmediate) {
 				t.Errorf("got immediate batch sizes %v, want %v", sizes, c.wantImmediate)

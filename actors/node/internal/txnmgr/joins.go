@@ -18,8 +18,8 @@ import (
 // joinRPC adds or verifies one partition of a transaction, and joinBatchRPC adds several. Both
 // return a Kafka error code.
 var (
-	joinRPC      = rpc.Method[txn.Join, int16]{Name: "join"}
-	joinBatchRPC = rpc.Method[txn.Joins, int16]{Name: "joins"}
+	joinRPC      = rpc.Method[txn.JoinRequest, int16]{Name: "join"}
+	joinBatchRPC = rpc.Method[txn.JoinBatchRequest, int16]{Name: "joins"}
 )
 
 // Requests to a moving or unresponsive coordinator are retried for about one election. The
@@ -31,10 +31,10 @@ const (
 
 // registerJoinRPCs registers the handlers for joins from partition leaders.
 func (t *Manager) registerJoinRPCs(table *rpc.Registry) {
-	joinRPC.HandleAsync(table, func(_ metadata.NodeID, j txn.Join, reply func(int16, error)) {
-		t.joinLocal([]pendingJoin{{Join: j}}, replyWithCode(reply))
+	joinRPC.HandleAsync(table, func(_ metadata.NodeID, j txn.JoinRequest, reply func(int16, error)) {
+		t.joinLocal([]pendingJoin{{JoinRequest: j}}, replyWithCode(reply))
 	})
-	joinBatchRPC.HandleAsync(table, func(_ metadata.NodeID, j txn.Joins, reply func(int16, error)) {
+	joinBatchRPC.HandleAsync(table, func(_ metadata.NodeID, j txn.JoinBatchRequest, reply func(int16, error)) {
 		t.joinBatchLocal(j, replyWithCode(reply))
 	})
 }
@@ -55,19 +55,19 @@ func (t *Manager) joinLocal(all []pendingJoin, done func(*kerr.Error)) {
 		t.joinBatchLocal(mergeJoins(all), done)
 		return
 	}
-	t.Do(all[0].TransactionalID, func(now int64, c *txn.Coordinator) { c.Join(now, all[0].Join, done) },
+	t.Do(all[0].TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinPartition(now, all[0].JoinRequest, done) },
 		func(err *protocol.Error) { done(err.Kafka) })
 }
 
-func (t *Manager) joinBatchLocal(j txn.Joins, done func(*kerr.Error)) {
-	t.Do(j.TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinAll(now, j, done) },
+func (t *Manager) joinBatchLocal(j txn.JoinBatchRequest, done func(*kerr.Error)) {
+	t.Do(j.TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinPartitions(now, j, done) },
 		func(err *protocol.Error) { done(err.Kafka) })
 }
 
 // mergeJoins combines the joins of one transaction into one request.
-func mergeJoins(all []pendingJoin) txn.Joins {
+func mergeJoins(all []pendingJoin) txn.JoinBatchRequest {
 	j := all[0]
-	out := txn.Joins{TransactionalID: j.TransactionalID, ProducerID: j.ProducerID, ProducerEpoch: j.ProducerEpoch, Topics: map[string][]int32{}}
+	out := txn.JoinBatchRequest{TransactionalID: j.TransactionalID, ProducerID: j.ProducerID, ProducerEpoch: j.ProducerEpoch, Topics: map[string][]int32{}}
 	for _, j := range all {
 		out.Topics[j.Topic] = append(out.Topics[j.Topic], j.Partition)
 		out.RaftGroup = max(out.RaftGroup, j.RaftGroup)
@@ -77,7 +77,7 @@ func mergeJoins(all []pendingJoin) txn.Joins {
 
 // Join adds a locally led partition to a transaction, or verifies it, at the coordinator on any
 // node; see txn.Join. It does not block, and calls done exactly once on any goroutine.
-func (t *Manager) Join(j txn.Join, done func(*protocol.Error)) {
+func (t *Manager) Join(j txn.JoinRequest, done func(*protocol.Error)) {
 	pending := pendingJoin{j, func(err *kerr.Error) { done(joinError(j, err)) }}
 	if j.VerifyOnly { // not batched: it writes nothing and needs a per-partition result
 		t.sendJoins([]pendingJoin{pending}, pending.done)
@@ -121,7 +121,7 @@ func (t *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline t
 	defer cancel()
 	code, err := int16(0), error(nil)
 	if len(all) == 1 {
-		code, err = joinRPC.Call(ctx, t.nodeCtx.Transport, node, all[0].Join)
+		code, err = joinRPC.Call(ctx, t.nodeCtx.Transport, node, all[0].JoinRequest)
 	} else {
 		code, err = joinBatchRPC.Call(ctx, t.nodeCtx.Transport, node, mergeJoins(all))
 	}
@@ -156,7 +156,7 @@ func isRetriable(err *kerr.Error) bool {
 	return err == kerr.NotCoordinator || err == kerr.CoordinatorNotAvailable || err == kerr.CoordinatorLoadInProgress
 }
 
-func joinError(j txn.Join, err *kerr.Error) *protocol.Error {
+func joinError(j txn.JoinRequest, err *kerr.Error) *protocol.Error {
 	if err == nil {
 		return nil
 	}

@@ -34,14 +34,14 @@ func TestMarkerLingerBatchesRequests(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, requests := newLingerSender(t, linger)
 			w.markerSender.onComplete = func(e *pendingTxn) {
-				if d := time.Since(time.UnixMilli(e.Decided)); d > linger {
+				if d := time.Since(time.UnixMilli(e.PrepareTime)); d > linger {
 					t.Errorf("linger %v: transaction %d completed after %v", linger, e.ProducerID, d)
 				}
 				w.completed <- e
 			}
 			for i := range int64(transactions) {
 				e := newPendingTxn(i, 0)
-				e.Decided = (<-time.After(interval)).UnixMilli()
+				e.PrepareTime = (<-time.After(interval)).UnixMilli()
 				w.sendMarkers(e)
 			}
 			for range transactions {

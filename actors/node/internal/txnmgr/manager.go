@@ -66,10 +66,10 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 
 func (t *Manager) newCoordinator(b coordination.Budget) *txn.Coordinator {
 	return txn.New(txn.Config{
-		MaxTimeoutMS: int32(t.Settings.Number("transaction.max.timeout.ms")),
-		ExpirationMS: t.Settings.Number("transactional.id.expiration.ms"),
-		NextID:       t.producers.next,
-		Budget:       b,
+		MaxTimeoutMS:   int32(t.Settings.Number("transaction.max.timeout.ms")),
+		ExpirationMS:   t.Settings.Number("transactional.id.expiration.ms"),
+		NextProducerID: t.producers.next,
+		Budget:         b,
 	})
 }
 
@@ -104,9 +104,9 @@ func (t *Manager) coordinatorOf(id string) *metadata.Partition {
 // afterBatch sends the markers of the transactions that a coordinator decided in its last mailbox
 // batch.
 func (t *Manager) afterBatch(c *txn.Coordinator, epoch int32) {
-	for _, e := range c.TakeEndings() {
+	for _, e := range c.TakePendingMarkers() {
 		t.counts.recordDecision(e)
-		t.sender.sendMarkers(&pendingTxn{Ending: e, epoch: epoch, statePartition: t.coordinatorOf(e.TransactionalID)})
+		t.sender.sendMarkers(&pendingTxn{PendingMarkers: e, epoch: epoch, statePartition: t.coordinatorOf(e.TransactionalID)})
 	}
 }
 
@@ -114,8 +114,8 @@ func (t *Manager) afterBatch(c *txn.Coordinator, epoch int32) {
 // moved, its successor sends the markers again.
 func (t *Manager) completeTxn(e *pendingTxn) {
 	t.Do(e.TransactionalID, func(now int64, c *txn.Coordinator) {
-		c.Ended(now, e.Ending)
-		t.counts.recordCompletion(now, e.Ending)
+		c.OnMarkersWritten(now, e.PendingMarkers)
+		t.counts.recordCompletion(now, e.PendingMarkers)
 	}, func(*protocol.Error) {})
 }
 

@@ -30,18 +30,18 @@ const (
 
 // pendingTxn is a decided transaction whose markers are being written.
 type pendingTxn struct {
-	*txn.Ending
+	*txn.PendingMarkers
 	statePartition *metadata.Partition // of __transaction_state
 	epoch          int32               // coordinator epoch of the decision
 	remaining      int                 // uncommitted markers; guarded by markerSender.mu
 	// latest is passed to the coordinator on completion. A coordinator reloaded in the same epoch
 	// supplies its own value. It is guarded by markerSender.mu.
-	latest *txn.Ending
+	latest *txn.PendingMarkers
 }
 
 // isSameDecision reports whether o is the same decision, reissued by a reloaded coordinator.
 func (e *pendingTxn) isSameDecision(o *pendingTxn) bool {
-	return o != nil && e.epoch == o.epoch && e.ProducerID == o.ProducerID && e.ProducerEpoch == o.ProducerEpoch && e.Decided == o.Decided
+	return o != nil && e.epoch == o.epoch && e.ProducerID == o.ProducerID && e.ProducerEpoch == o.ProducerEpoch && e.PrepareTime == o.PrepareTime
 }
 
 // markerTarget is one partition of a transaction, and marker adds its retry state.
@@ -120,7 +120,7 @@ func (s *markerSender) sendMarkers(e *pendingTxn) {
 func (s *markerSender) trackTxn(e *pendingTxn, all []marker) (lingers bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e.remaining, e.latest, s.inFlight[e.TransactionalID] = len(all), e.Ending, e
+	e.remaining, e.latest, s.inFlight[e.TransactionalID] = len(all), e.PendingMarkers, e
 	s.unsent += int64(len(all))
 	if s.linger == 0 {
 		return false
@@ -150,7 +150,7 @@ func (s *markerSender) mergeIfInFlight(e *pendingTxn) bool {
 	if !e.isSameDecision(existing) {
 		return false
 	}
-	existing.latest = e.Ending
+	existing.latest = e.PendingMarkers
 	return true
 }
 
@@ -239,7 +239,7 @@ func (s *markerSender) markCommitted(m markerTarget) {
 	m.pending.remaining--
 	s.unsent--
 	complete := m.pending.remaining == 0
-	completed := &pendingTxn{Ending: m.pending.latest, statePartition: m.pending.statePartition, epoch: m.pending.epoch}
+	completed := &pendingTxn{PendingMarkers: m.pending.latest, statePartition: m.pending.statePartition, epoch: m.pending.epoch}
 	if complete {
 		s.untrackLocked(m.pending)
 	}

@@ -94,7 +94,7 @@ func (w *testSender) endWrite(name string, code int16) {
 }
 
 func newPendingTxn(producer int64, partitions ...int32) *pendingTxn {
-	return &pendingTxn{Ending: &txn.Ending{TransactionalID: fmt.Sprint(producer), ProducerID: producer, Version: 2, Topics: []txn.Topic{{Name: "t", Partitions: partitions}}}}
+	return &pendingTxn{PendingMarkers: &txn.PendingMarkers{TransactionalID: fmt.Sprint(producer), ProducerID: producer, Version: 2, Topics: []txn.Topic{{Name: "t", Partitions: partitions}}}}
 }
 
 func (w *testSender) await(t *testing.T) *pendingTxn {
@@ -206,12 +206,12 @@ func TestReloadedCoordinatorDoesNotDuplicateMarkers(t *testing.T) {
 	other := newPendingTxn(7, 1)
 	other.epoch++ // of the next leadership
 	written <- true
-	if e := w.await(t); e.Ending != again.Ending {
+	if e := w.await(t); e.PendingMarkers != again.PendingMarkers {
 		t.Error("completion was not reported to the reloaded coordinator")
 	}
 	close(written)
 	w.sendMarkers(other)
-	if e := w.await(t); e.Ending != other.Ending || len(calls) != 1 || w.got["0/0 of 7"] != 1 || len(w.inFlight) != 0 {
+	if e := w.await(t); e.PendingMarkers != other.PendingMarkers || len(calls) != 1 || w.got["0/0 of 7"] != 1 || len(w.inFlight) != 0 {
 		t.Errorf("got %d further RPCs, markers %v, %d in flight; want 1 RPC, no duplicates, 0 in flight", len(calls), w.got, len(w.inFlight))
 	}
 }

@@ -19,20 +19,20 @@ import (
 // txnCounters counts the transactions ended by this node.
 type txnCounters struct {
 	committed     atomic.Uint64
-	aborted       [txn.Causes]atomic.Uint64
+	aborted       [txn.NumEndCauses]atomic.Uint64
 	markerLatency latency.Histogram // nanoseconds from the decision until all markers were committed
 }
 
-func (c *txnCounters) recordDecision(e *txn.Ending) {
-	if e.Commit && e.Cause != txn.TakenOver {
+func (c *txnCounters) recordDecision(e *txn.PendingMarkers) {
+	if e.Commit && e.Cause != txn.CauseFailover {
 		c.committed.Add(1)
 	} else {
 		c.aborted[e.Cause].Add(1)
 	}
 }
 
-func (c *txnCounters) recordCompletion(now int64, e *txn.Ending) {
-	c.markerLatency.Record(max(now-e.Decided, 0) * 1e6)
+func (c *txnCounters) recordCompletion(now int64, e *txn.PendingMarkers) {
+	c.markerLatency.Record(max(now-e.PrepareTime, 0) * 1e6)
 }
 
 // Stats describes the transactions coordinated by this node.
@@ -40,13 +40,13 @@ type Stats struct {
 	IDs  int `json:"IDs"`  // transactional ids
 	Open int `json:"Open"` // incomplete transactions
 	// Oldest lists up to maxOldestTxns incomplete transactions, oldest first.
-	Oldest []txn.Open    `json:"Oldest"`
-	Age    time.Duration `json:"Age"` // age of the oldest incomplete transaction
+	Oldest []txn.OpenTransaction `json:"Oldest"`
+	Age    time.Duration         `json:"Age"` // age of the oldest incomplete transaction
 	// Committed and Aborted count decisions since the node started. Aborted is indexed by cause.
 	// Its takeover entry counts both commits and aborts decided by a previous coordinator.
-	Committed uint64             `json:"Committed"`
-	Aborted   [txn.Causes]uint64 `json:"Aborted"`
-	Markers   int64              `json:"Markers"` // markers not yet committed
+	Committed uint64                   `json:"Committed"`
+	Aborted   [txn.NumEndCauses]uint64 `json:"Aborted"`
+	Markers   int64                    `json:"Markers"` // markers not yet committed
 	// nanoseconds from the decision until all markers were committed
 	MarkerLatency  latency.Counts `json:"Told"`
 	Bytes          int64          `json:"Bytes"`   // estimated memory used by transaction state
@@ -66,18 +66,18 @@ func (t *Manager) Read(ctx context.Context) Stats {
 	t.sender.mu.Lock()
 	r.Markers = t.sender.unsent
 	t.sender.mu.Unlock()
-	responses := nodectx.NewCollector[txn.Surveyed]()
-	responses.Expect(t.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Survey(maxOldestTxns)) }, func(*protocol.Error) { responses.Add() }))
+	responses := nodectx.NewCollector[txn.Stats]()
+	responses.Expect(t.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Stats(maxOldestTxns)) }, func(*protocol.Error) { responses.Add() }))
 	for _, s := range responses.Wait(ctx, t.nodeCtx) {
 		r.IDs += s.IDs
-		r.Open += s.All
+		r.Open += s.OpenCount
 		r.Oldest = append(r.Oldest, s.Open...)
 	}
-	slices.SortFunc(r.Oldest, func(a, b txn.Open) int {
-		return cmp.Or(cmp.Compare(a.Began, b.Began), cmp.Compare(a.TransactionalID, b.TransactionalID))
+	slices.SortFunc(r.Oldest, func(a, b txn.OpenTransaction) int {
+		return cmp.Or(cmp.Compare(a.StartTime, b.StartTime), cmp.Compare(a.TransactionalID, b.TransactionalID))
 	})
 	if r.Oldest = r.Oldest[:min(len(r.Oldest), maxOldestTxns)]; len(r.Oldest) > 0 {
-		r.Age = time.Duration(max(t.nodeCtx.Now().UnixMilli()-r.Oldest[0].Began, 0)) * time.Millisecond
+		r.Age = time.Duration(max(t.nodeCtx.Now().UnixMilli()-r.Oldest[0].StartTime, 0)) * time.Millisecond
 	}
 	return r
 }
@@ -88,7 +88,7 @@ var errCoordinatorUnavailable = errors.New("node: not all transaction coordinato
 // ProducersWithOpenTxns returns the given producers that have an incomplete transaction at a local
 // coordinator.
 func (t *Manager) ProducersWithOpenTxns(ctx context.Context, producers []int64) ([]int64, error) {
-	filter := txn.Filter{States: txn.Unfinished, Producers: make(map[int64]bool)}
+	filter := txn.Filter{States: txn.OpenStates, Producers: make(map[int64]bool)}
 	for _, id := range producers {
 		filter.Producers[id] = true
 	}

@@ -1,0 +1,111 @@
+package txn
+
+import "container/list"
+
+// evictionLists holds the evictable transactional IDs in LRU order. Replay reconstructs the same
+// lists.
+type evictionLists struct {
+	// unused holds IDs that never had a transaction, typically from clients that generate random
+	// IDs. Evicting them is always safe.
+	unused list.List
+	// idle holds previously used IDs without an open transaction.
+	idle list.List
+}
+
+// minIdleRetentionMS is the minimum retention of a used ID, which allows its producer to retry
+// EndTxn. A client that received INVALID_PRODUCER_ID_MAPPING instead would treat a committed
+// transaction as aborted and repeat it.
+const minIdleRetentionMS = 600_000
+
+// update moves t to the appropriate list after a metadata change.
+func (f *evictionLists) update(t *transaction) {
+	f.remove(t)
+	switch {
+	case !t.isIdle():
+	case t.unused:
+		t.lruList, t.lruElement = &f.unused, f.unused.PushBack(t)
+	default:
+		t.lruList, t.lruElement = &f.idle, f.idle.PushBack(t)
+	}
+}
+
+func (f *evictionLists) remove(t *transaction) {
+	if t.lruList != nil {
+		t.lruList.Remove(t.lruElement)
+		t.lruList, t.lruElement = nil, nil
+	}
+}
+
+// nextVictim returns the next ID to evict other than exclude, or nil. exclude may be nil.
+func (f *evictionLists) nextVictim(now int64, exclude *transaction) *transaction {
+	if t := oldestExcept(&f.unused, exclude); t != nil {
+		return t
+	}
+	if t := oldestExcept(&f.idle, exclude); t != nil && now-t.updateTime >= minIdleRetentionMS {
+		return t
+	}
+	return nil
+}
+
+func oldestExcept(lru *list.List, exclude *transaction) *transaction {
+	for e := lru.Front(); e != nil; e = e.Next() {
+		if t := e.Value.(*transaction); t != exclude {
+			return t
+		}
+	}
+	return nil
+}
+
+// evictOne deletes the next evictable ID and returns the bytes freed, or 0 if no ID was evicted.
+func (c *Coordinator) evictOne(now int64, exclude *transaction) int64 {
+	t := c.evictionLists.nextVictim(now, exclude)
+	if t == nil || c.writeMetadata(t.id, nil) != nil {
+		return 0
+	}
+	return t.memoryBytes()
+}
+
+// maxEvictionsPerNewID lets a coordinator converge to its fair memory share without stalling any
+// single request.
+const maxEvictionsPerNewID = 4
+
+// ensureMemoryForID reports whether a new ID of the given size can be admitted. A coordinator above
+// its fair share first evicts its own IDs, which preserves capacity for other coordinators.
+//
+// Evictions are logged as tombstones. An evicted producer receives INVALID_PRODUCER_ID_MAPPING on
+// its next transaction and reinitializes (KIP-360).
+//
+// The ID is always admitted if eviction freed at least its size. Otherwise a node far over budget
+// after a failover would reject all new IDs.
+func (c *Coordinator) ensureMemoryForID(now, bytes int64) bool {
+	freed := int64(0)
+	for range maxEvictionsPerNewID {
+		if c.memory.WithinFairShare(bytes) {
+			return true
+		}
+		n := c.evictOne(now, nil)
+		if freed += n; n == 0 {
+			break
+		}
+	}
+	return freed >= bytes || c.memory.HasCapacity(bytes)
+}
+
+// guaranteedPartitionBytes is the memory that a coordinator may use for partition lists even when
+// the budget is exhausted. It fits one maximum-size transaction or hundreds of small transactions,
+// so that IDs too recent to evict cannot block existing producers.
+const guaranteedPartitionBytes = 64 << 10
+
+// ensureMemoryForPartitions reports whether t may grow by bytes, evicting other IDs as needed.
+func (c *Coordinator) ensureMemoryForPartitions(now int64, t *transaction, bytes int64) bool {
+	if c.partitionBytes+bytes <= guaranteedPartitionBytes {
+		return true
+	}
+	for freed := int64(0); freed < bytes && !c.memory.HasCapacity(bytes); {
+		n := c.evictOne(now, t)
+		if freed += n; n == 0 {
+			return false
+		}
+	}
+	return true
+}
