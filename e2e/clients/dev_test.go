@@ -95,7 +95,7 @@ func TestDevSecure(t *testing.T) {
 	producer := printed(t, log, `kafka-console-producer.sh (--bootstrap-server (\S+) --producer.config (\S+) .*)`)
 	run(t, j.main("", kafkaConsoleProducer, strings.Fields(producer[0])...), "hallo\n")
 	j.brokers = producer[1]
-	javas, librdkafkas := producer[2], printed(t, log, `librdkafka: the lines of (.*)`)[0]
+	javas, librdkafkas := producer[2], printed(t, log, `librdkafka: use the settings in (.*)`)[0]
 	for name, cmd := range map[string]*exec.Cmd{
 		"kcat": exec.Command(kcat, "-F", librdkafkas, "-t", "greetings", "-C", "-q", "-c", "2"),
 		"Java": j.tool(kafkaConsoleConsumer, "--command-config", javas, "--topic", "greetings", "--from-beginning", "--max-messages", "2"),

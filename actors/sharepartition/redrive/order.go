@@ -60,8 +60,8 @@ type Outcome struct {
 type Count struct {
 	Topic   string `json:"topic"`
 	To      string `json:"to"`
-	Letters int64  `json:"letters"`
-	Gone    int64  `json:"gone"` // of which there is nothing left
+	Letters int64  `json:"records"`
+	Gone    int64  `json:"unrecoverable"` // of which there is nothing left
 }
 
 // Total is how many letters there are of all topics, and of how many the records are gone.
