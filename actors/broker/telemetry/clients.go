@@ -29,7 +29,7 @@ func clientFamilies(f *forward.Forwarder) []metricFamily {
 		if f == nil {
 			return 0, 0
 		}
-		return f.Lost()
+		return f.LostPushes()
 	}
 	return []metricFamily{
 		{"troupe_client_metrics_instances", gauge, "{client}", nil, "Number of client instances that push metrics to this node or request telemetry " +

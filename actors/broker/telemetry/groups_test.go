@@ -17,7 +17,7 @@ import (
 
 // Clients choose group IDs. Invalid UTF-8 and long IDs must not break the export.
 func TestGroupLabelsSanitized(t *testing.T) {
-	o := observation(30)
+	o := newObservation(30)
 	o.Groups = []node.GroupStats{
 		{Group: "plain", State: "Stable", Members: 3},
 		{Group: "\xff\xfe", State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 5, TimeLag: time.Second}}},
@@ -25,15 +25,15 @@ func TestGroupLabelsSanitized(t *testing.T) {
 		{Group: "\xfd\xfc", State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 6, TimeLag: 3 * time.Second}}},
 		{Group: strings.Repeat("é", 500), State: "Empty"},
 	}
-	f, _, _ := scrape(t, Partitions, o)
-	if got := at(t, f, "troupe_group_members", "group", "plain"); got != 3 {
+	f, _, _ := scrapeMetrics(t, Partitions, o)
+	if got := seriesValue(t, f, "troupe_group_members", "group", "plain"); got != 3 {
 		t.Errorf("%g members, want 3", got)
 	}
 	same := strings.Repeat("\uFFFD", 1)
-	if got := at(t, f, "troupe_group_lag_records", "group", same, "topic", "t", "partition", "0"); got != 11 {
+	if got := seriesValue(t, f, "troupe_group_lag_records", "group", same, "topic", "t", "partition", "0"); got != 11 {
 		t.Errorf("got merged lag %g, want 11", got)
 	}
-	if got := at(t, f, "troupe_group_lag_seconds", "group", same, "topic", "t", "partition", "0"); got != 3 {
+	if got := seriesValue(t, f, "troupe_group_lag_seconds", "group", same, "topic", "t", "partition", "0"); got != 3 {
 		t.Errorf("got merged lag %g s, want 3", got)
 	}
 	for _, m := range f["troupe_group_members"].GetMetric() {
@@ -49,7 +49,7 @@ func TestGroupLabelsSanitized(t *testing.T) {
 func checkLabels(t *testing.T, o *node.Observation) {
 	t.Helper()
 	p := &metricProducer{families: allFamilies(nil, nil), scope: Partitions, started: time.Now()}
-	var source Source = still{o}
+	var source Source = staticSource{o}
 	p.source.Store(&source)
 	all, err := p.Produce(context.Background())
 	if err != nil {
@@ -77,7 +77,7 @@ func checkLabels(t *testing.T, o *node.Observation) {
 }
 
 func TestGroupLabelCardinalityLimit(t *testing.T) {
-	o := observation(30)
+	o := newObservation(30)
 	for i := range 3 * maxGroupLabels {
 		g := node.GroupStats{Group: fmt.Sprintf("group-%05d", i), State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 1}}}
 		if i == 3*maxGroupLabels-1 {
@@ -85,26 +85,26 @@ func TestGroupLabelCardinalityLimit(t *testing.T) {
 		}
 		o.Groups = append(o.Groups, g)
 	}
-	f, _, _ := scrape(t, Auto, o)
+	f, _, _ := scrapeMetrics(t, Auto, o)
 	for _, name := range []string{"troupe_group_members", "troupe_group_lag_records"} {
 		if n := len(f[name].GetMetric()); n != maxGroupLabels+1 {
 			t.Errorf("%s: %d series, want %d", name, n, maxGroupLabels+1)
 		}
 	}
-	if got := at(t, f, "troupe_group_members", "group", fmt.Sprintf("group-%05d", 3*maxGroupLabels-1)); got != 7 {
+	if got := seriesValue(t, f, "troupe_group_members", "group", fmt.Sprintf("group-%05d", 3*maxGroupLabels-1)); got != 7 {
 		t.Errorf("got %g members, want 7: an active group must retain its own series", got)
 	}
-	if got := at(t, f, "troupe_group_lag_records", "group", otherGroups); got != 2*maxGroupLabels {
+	if got := seriesValue(t, f, "troupe_group_lag_records", "group", otherGroups); got != 2*maxGroupLabels {
 		t.Errorf("got overflow series lag %g, want %d", got, 2*maxGroupLabels)
 	}
-	if got := at(t, f, "troupe_groups", "state", "Empty"); got != 3*maxGroupLabels-1 {
+	if got := seriesValue(t, f, "troupe_groups", "state", "Empty"); got != 3*maxGroupLabels-1 {
 		t.Errorf("%g empty groups, want %d", got, 3*maxGroupLabels-1)
 	}
 }
 
 // Groups are counted by type, and share groups report their pending records.
 func TestGroupMetricsByType(t *testing.T) {
-	o := observation(3)
+	o := newObservation(3)
 	o.Groups = []node.GroupStats{
 		{Group: "a", Kind: "classic", State: "Stable", Members: 2, Epoch: 7},
 		{Group: "b", Kind: "share", State: "Stable", Members: 3, Epoch: 4, Age: time.Minute},
@@ -114,7 +114,7 @@ func TestGroupMetricsByType(t *testing.T) {
 	for i := range 2 * maxGroupLabels {
 		o.Shares.Groups = append(o.Shares.Groups, sharepartition.GroupReading{Group: fmt.Sprintf("group-%05d", i), Locked: 1, Oldest: time.Second})
 	}
-	f, _, _ := scrape(t, Auto, o)
+	f, _, _ := scrapeMetrics(t, Auto, o)
 	for _, c := range []struct {
 		name   string
 		labels []string
@@ -131,7 +131,7 @@ func TestGroupMetricsByType(t *testing.T) {
 		{"troupe_share_locked_records", []string{"group", otherGroups}, maxGroupLabels + 1},
 		{"troupe_share_oldest_seconds", []string{"group", "b"}, 9},
 	} {
-		if got := at(t, f, c.name, c.labels...); got != c.want {
+		if got := seriesValue(t, f, c.name, c.labels...); got != c.want {
 			t.Errorf("%s%v is %g, want %g", c.name, c.labels, got, c.want)
 		}
 	}

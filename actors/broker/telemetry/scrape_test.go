@@ -31,7 +31,7 @@ func TestScrapeDisconnectLoggedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = tel.Shutdown(t.Context()) }()
-	tel.SetSource(still{observation(10)})
+	tel.SetSource(staticSource{newObservation(10)})
 	tel.MetricsHandler().ServeHTTP(&disconnectingWriter{ResponseRecorder: httptest.NewRecorder()}, httptest.NewRequest("GET", "/metrics", nil))
 	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "level=INFO") {
 		t.Errorf("got %d log lines, want one INFO line: %.500s", strings.Count(text, "\n"), text)

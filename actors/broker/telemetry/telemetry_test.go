@@ -27,13 +27,14 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// still is a source that always shows the same.
-type still struct{ o *node.Observation }
+// staticSource always returns the same observation.
+type staticSource struct{ o *node.Observation }
 
-func (s still) Observe(context.Context) *node.Observation { return s.o }
+func (s staticSource) Observe(context.Context) *node.Observation { return s.o }
 
-// observation shows a node that leads every third of so many partitions, ten to a topic.
-func observation(partitions int) *node.Observation {
+// newObservation describes a node with the given number of partitions, ten per topic. It leads
+// every third partition.
+func newObservation(partitions int) *node.Observation {
 	o := &node.Observation{
 		Status: node.Status{Node: 1, ClusterID: "c", MetaLeader: 1}, Version: "v1", Image: metadata.NewMachine().Image(),
 		Meters: &replica.Metrics{}, Stages: &latency.Recorder{}, UnlistedCounters: map[string]replica.Counters{"": {ElectionsWon: 60}, "topic-001": {ElectionsWon: 40, Commits: 1000}},
@@ -59,18 +60,18 @@ func observation(partitions int) *node.Observation {
 	return o
 }
 
-// scrape reads what a node with that observation shows at /metrics.
-func scrape(t testing.TB, s Scope, o *node.Observation) (families map[string]*dto.MetricFamily, bytes int, took time.Duration) {
+// scrapeMetrics serves /metrics for the observation and parses the response.
+func scrapeMetrics(t testing.TB, s Scope, o *node.Observation) (families map[string]*dto.MetricFamily, bytes int, took time.Duration) {
 	t.Helper()
-	all, err := New(Options{NodeID: 1, Partitions: s, Logger: slog.New(slog.DiscardHandler)})
+	tel, err := New(Options{NodeID: 1, Partitions: s, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = all.Shutdown(context.Background()) })
-	all.SetSource(still{o})
+	t.Cleanup(func() { _ = tel.Shutdown(context.Background()) })
+	tel.SetSource(staticSource{o})
 	begin := time.Now()
 	w := httptest.NewRecorder()
-	all.MetricsHandler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	tel.MetricsHandler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	took = time.Since(begin)
 	text, _ := io.ReadAll(w.Body)
 	parser := expfmt.NewTextParser(model.LegacyValidation)
@@ -81,11 +82,11 @@ func scrape(t testing.TB, s Scope, o *node.Observation) (families map[string]*dt
 	return families, len(text), took
 }
 
-// at returns a series' value; the labels are name, value, name, value, …, all of them.
-func at(t testing.TB, families map[string]*dto.MetricFamily, name string, labels ...string) float64 {
+// seriesValue returns the value of the series with exactly the given label name and value pairs.
+func seriesValue(t testing.TB, families map[string]*dto.MetricFamily, name string, labels ...string) float64 {
 	t.Helper()
 	for _, m := range families[name].GetMetric() {
-		if len(m.Label) == len(labels)/2 && matches(m, labels) {
+		if len(m.Label) == len(labels)/2 && hasLabels(m, labels) {
 			switch {
 			case m.Gauge != nil:
 				return m.Gauge.GetValue()
@@ -98,7 +99,7 @@ func at(t testing.TB, families map[string]*dto.MetricFamily, name string, labels
 	return 0
 }
 
-func matches(m *dto.Metric, labels []string) bool {
+func hasLabels(m *dto.Metric, labels []string) bool {
 	for i := 0; i < len(labels); i += 2 {
 		found := false
 		for _, l := range m.Label {
@@ -111,31 +112,31 @@ func matches(m *dto.Metric, labels []string) bool {
 	return true
 }
 
-// unread is a connection that takes nothing until it is told to.
-type unread struct {
+// blockingWriter blocks every write until read is closed.
+type blockingWriter struct {
 	http.ResponseWriter
 	begun, read chan struct{}
 }
 
-func (u *unread) Write(b []byte) (int, error) {
+func (u *blockingWriter) Write(b []byte) (int, error) {
 	u.begun <- struct{}{}
 	<-u.read
 	return len(b), nil
 }
 
-// A scrape that is not read holds all metrics in memory.
+// Concurrent scrapes are limited, because each stalled scrape holds all metrics in memory.
 func TestUnreadScrapesAreBounded(t *testing.T) {
-	all, err := New(Options{NodeID: 1, Logger: slog.New(slog.DiscardHandler)})
+	tel, err := New(Options{NodeID: 1, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = all.Shutdown(context.Background()) })
-	all.SetSource(still{observation(1)})
+	t.Cleanup(func() { _ = tel.Shutdown(context.Background()) })
+	tel.SetSource(staticSource{newObservation(1)})
 	begun, read := make(chan struct{}, 1<<20), make(chan struct{})
 	var scrapes sync.WaitGroup
 	for range maxConcurrentScrapes {
 		scrapes.Go(func() {
-			all.MetricsHandler().ServeHTTP(&unread{httptest.NewRecorder(), begun, read}, httptest.NewRequest("GET", "/metrics", nil))
+			tel.MetricsHandler().ServeHTTP(&blockingWriter{httptest.NewRecorder(), begun, read}, httptest.NewRequest("GET", "/metrics", nil))
 		})
 	}
 	for range maxConcurrentScrapes {
@@ -143,53 +144,53 @@ func TestUnreadScrapesAreBounded(t *testing.T) {
 	}
 	status := func() int {
 		w := httptest.NewRecorder()
-		all.MetricsHandler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+		tel.MetricsHandler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 		return w.Code
 	}
 	if got := status(); got != http.StatusServiceUnavailable {
-		t.Errorf("one more is answered with %d", got)
+		t.Errorf("scrape above the limit: got status %d, want 503", got)
 	}
 	close(read)
 	scrapes.Wait()
 	if got := status(); got != http.StatusOK {
-		t.Errorf("when the others are through: %d", got)
+		t.Errorf("after stalled scrapes finished: got status %d, want 200", got)
 	}
 }
 
-func TestSeriesOfPartitions(t *testing.T) {
-	f, _, _ := scrape(t, Auto, observation(30))
-	if got := at(t, f, "troupe_raft_leader_count"); got != 10 {
+func TestPartitionScopeSeries(t *testing.T) {
+	f, _, _ := scrapeMetrics(t, Auto, newObservation(30))
+	if got := seriesValue(t, f, "troupe_raft_leader_count"); got != 10 {
 		t.Errorf("%g leaders, want 10", got)
 	}
-	if got := at(t, f, "troupe_raft_current_term", "topic", "topic-002", "partition", "4"); got != 29 {
+	if got := seriesValue(t, f, "troupe_raft_current_term", "topic", "topic-002", "partition", "4"); got != 29 {
 		t.Errorf("the term is %g, want 29", got)
 	}
-	if got := at(t, f, "troupe_raft_follower_lag_entries", "topic", "topic-002", "partition", "7", "follower_id", "2"); got != 27 {
+	if got := seriesValue(t, f, "troupe_raft_follower_lag_entries", "topic", "topic-002", "partition", "7", "follower_id", "2"); got != 27 {
 		t.Errorf("the lag is %g, want 27", got)
 	}
-	if got := at(t, f, "troupe_raft_follower_lag_ms", "topic", "topic-002", "partition", "7", "follower_id", "2"); got != 1000 {
+	if got := seriesValue(t, f, "troupe_raft_follower_lag_ms", "topic", "topic-002", "partition", "7", "follower_id", "2"); got != 1000 {
 		t.Errorf("the lag is %g ms, want 1000", got)
 	}
-	if got := at(t, f, "troupe_raft_node_state", "topic", "topic-000", "partition", "0", "node_id", "1"); got != 1 {
+	if got := seriesValue(t, f, "troupe_raft_node_state", "topic", "topic-000", "partition", "0", "node_id", "1"); got != 1 {
 		t.Errorf("a leader's state is %g, want 1", got)
 	}
-	if got := at(t, f, "troupe_raft_election_count", "topic", "topic-000", "partition", "0", "result", "won"); got != 1 {
+	if got := seriesValue(t, f, "troupe_raft_election_count", "topic", "topic-000", "partition", "0", "result", "won"); got != 1 {
 		t.Errorf("%g elections won, want 1", got)
 	}
-	if got := at(t, f, "troupe_requests_total", "api", "Produce", "error", "NOT_LEADER_FOR_PARTITION"); got != 2 {
+	if got := seriesValue(t, f, "troupe_requests_total", "api", "Produce", "error", "NOT_LEADER_FOR_PARTITION"); got != 2 {
 		t.Errorf("%g produce requests failed, want 2", got)
 	}
 	for name, want := range map[string]float64{"disk_bytes": 4000, "free_bytes": 5000, "live_bytes": 3000, "reclaimed_bytes_total": 2000, "cache_bytes": 3000} {
-		if got := at(t, f, "troupe_storage_"+name); got != want {
+		if got := seriesValue(t, f, "troupe_storage_"+name); got != want {
 			t.Errorf("troupe_storage_%s is %g, want %g", name, got, want)
 		}
 	}
-	if memory, store := at(t, f, "troupe_storage_reads_total", "source", "memory"), at(t, f, "troupe_storage_reads_total", "source", "store"); memory != 7 || store != 0 {
+	if memory, store := seriesValue(t, f, "troupe_storage_reads_total", "source", "memory"), seriesValue(t, f, "troupe_storage_reads_total", "source", "store"); memory != 7 || store != 0 {
 		t.Errorf("%g reads of memory and %g of the store, want 7 and 0", memory, store)
 	}
 	h := f["troupe_request_latency_ms"].GetMetric()[0].GetHistogram()
 	if h.GetSampleCount() != 2 || h.GetSampleSum() != 3 {
-		t.Errorf("two requests of 1 and 2 ms: %v", h)
+		t.Errorf("got %v, want two samples with a sum of 3 ms", h)
 	}
 	for _, b := range h.Bucket {
 		if want := map[bool]uint64{true: 1, false: 2}[b.GetUpperBound() < 2]; b.GetUpperBound() >= 1 && b.GetCumulativeCount() != want {
@@ -198,51 +199,52 @@ func TestSeriesOfPartitions(t *testing.T) {
 	}
 }
 
-func TestSeriesOfTopicsAndOfTheNode(t *testing.T) {
-	f, _, _ := scrape(t, Topics, observation(30))
-	if got := at(t, f, "troupe_raft_current_term", "topic", "topic-001"); got != 24 {
+func TestAggregatedScopeSeries(t *testing.T) {
+	f, _, _ := scrapeMetrics(t, Topics, newObservation(30))
+	if got := seriesValue(t, f, "troupe_raft_current_term", "topic", "topic-001"); got != 24 {
 		t.Errorf("the largest term of the topic is %g, want 24", got)
 	}
-	if got := at(t, f, "troupe_raft_commit_index", "topic", "topic-001"); got != 200 {
+	if got := seriesValue(t, f, "troupe_raft_commit_index", "topic", "topic-001"); got != 200 {
 		t.Errorf("the commits of the topic are %g, want 200", got)
 	}
 	if f["troupe_raft_node_state"] != nil {
-		t.Error("states of partitions are shown by topic")
+		t.Error("replica roles must not be exported in topic scope")
 	}
-	if got := at(t, f, "troupe_raft_election_count", "topic", "topic-001", "result", "won"); got != 50 {
-		t.Errorf("%g elections won for the topic, want 10 and the 40 of replicas that have gone", got)
+	if got := seriesValue(t, f, "troupe_raft_election_count", "topic", "topic-001", "result", "won"); got != 50 {
+		t.Errorf("got %g elections won, want 10 plus 40 from removed replicas", got)
 	}
-	f, _, _ = scrape(t, Off, observation(30))
-	if got := at(t, f, "troupe_raft_isr_size"); got != 2 {
+	f, _, _ = scrapeMetrics(t, Off, newObservation(30))
+	if got := seriesValue(t, f, "troupe_raft_isr_size"); got != 2 {
 		t.Errorf("the smallest ISR is %g, want 2", got)
 	}
-	if got := at(t, f, "troupe_raft_follower_lag_entries", "follower_id", "2"); got != 27 {
+	if got := seriesValue(t, f, "troupe_raft_follower_lag_entries", "follower_id", "2"); got != 27 {
 		t.Errorf("the largest lag of node 2 is %g, want 27", got)
 	}
-	if got := at(t, f, "troupe_raft_election_count", "result", "won"); got != 130 {
-		t.Errorf("%g elections won, want 30 and the 100 of replicas that have gone", got)
+	if got := seriesValue(t, f, "troupe_raft_election_count", "result", "won"); got != 130 {
+		t.Errorf("got %g elections won, want 30 plus 100 from removed replicas", got)
 	}
-	if got := at(t, f, "troupe_raft_election_count", "result", "lost"); got != 0 {
+	if got := seriesValue(t, f, "troupe_raft_election_count", "result", "lost"); got != 0 {
 		t.Errorf("%g elections lost, want 0", got)
 	}
-	if got := at(t, f, "troupe_raft_commits_total"); got != 1300 {
-		t.Errorf("%g commits, want 300 and the 1000 of replicas that have gone", got)
+	if got := seriesValue(t, f, "troupe_raft_commits_total"); got != 1300 {
+		t.Errorf("got %g commits, want 300 plus 1000 from removed replicas", got)
 	}
 }
 
-func TestRefusedPeersAreShown(t *testing.T) {
-	o := observation(0)
+func TestRejectedPeerConnectionsMetric(t *testing.T) {
+	o := newObservation(0)
 	o.RejectedPeerConns = 3
-	f, _, _ := scrape(t, Off, o)
-	if got := at(t, f, "troupe_remote_refused_total"); got != 3 {
-		t.Errorf("%g were refused, want 3", got)
+	f, _, _ := scrapeMetrics(t, Off, o)
+	if got := seriesValue(t, f, "troupe_remote_refused_total"); got != 3 {
+		t.Errorf("got %g rejected connections, want 3", got)
 	}
 }
 
-// TestLagsOfManyGroups: few partitions and many groups that consume them make many series, too.
-func TestLagsOfManyGroups(t *testing.T) {
-	o := observation(30)
-	consumed := func(groups int) {
+// Many groups can exceed the series limit even with few partitions. Only the lag metrics are then
+// aggregated.
+func TestConsumerLagAggregatedAboveLimit(t *testing.T) {
+	o := newObservation(30)
+	setGroups := func(groups int) {
 		o.Groups = nil
 		for i := range groups {
 			g := node.GroupStats{Group: fmt.Sprintf("group-%03d", i), State: "Stable"}
@@ -252,54 +254,54 @@ func TestLagsOfManyGroups(t *testing.T) {
 			o.Groups = append(o.Groups, g)
 		}
 	}
-	consumed(AutoLimit / 10)
-	f, _, _ := scrape(t, Auto, o)
-	if got := at(t, f, "troupe_group_lag_records", "group", "group-007", "topic", "topic-000", "partition", "9"); got != 9 {
+	setGroups(AutoLimit / 10)
+	f, _, _ := scrapeMetrics(t, Auto, o)
+	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "group-007", "topic", "topic-000", "partition", "9"); got != 9 {
 		t.Errorf("the lag is %g, want 9", got)
 	}
-	consumed(AutoLimit/10 + 1)
-	f, _, _ = scrape(t, Auto, o)
-	if got := at(t, f, "troupe_group_lag_records", "group", "group-007"); got != 45 {
+	setGroups(AutoLimit/10 + 1)
+	f, _, _ = scrapeMetrics(t, Auto, o)
+	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "group-007"); got != 45 {
 		t.Errorf("the lag of the group is %g, want 45", got)
 	}
-	if got := at(t, f, "troupe_group_lag_seconds", "group", "group-007"); got != 9 {
+	if got := seriesValue(t, f, "troupe_group_lag_seconds", "group", "group-007"); got != 9 {
 		t.Errorf("the lag of the group is %g s, want the largest, 9", got)
 	}
 	if n := len(f["troupe_group_lag_records"].GetMetric()); n != len(o.Groups) {
 		t.Errorf("%d series of lags, want one for each of %d groups", n, len(o.Groups))
 	}
-	if got := at(t, f, "troupe_raft_current_term", "topic", "topic-002", "partition", "4"); got != 29 {
+	if got := seriesValue(t, f, "troupe_raft_current_term", "topic", "topic-002", "partition", "4"); got != 29 {
 		t.Errorf("the term is %g, want 29: partitions are shown", got)
 	}
 }
 
-// TestSeriesStayWhileReplicasAreSilent: how finely partitions are shown goes by how many there are,
-// or a busy node's series would come and go.
-func TestSeriesStayWhileReplicasAreSilent(t *testing.T) {
-	o := observation(900)
+// The Auto scope depends on the total replica count, so that a busy node's series do not change
+// when some replicas respond late.
+func TestAutoScopeCountsUnresponsiveReplicas(t *testing.T) {
+	o := newObservation(900)
 	o.Status.Replicas = 3 * AutoLimit
 	o.Groups = []node.GroupStats{{Group: "g", State: "Stable", Lags: []node.PartitionLag{{Topic: "t", Records: 1}}}}
-	f, _, _ := scrape(t, Auto, o)
+	f, _, _ := scrapeMetrics(t, Auto, o)
 	if n := len(f["troupe_raft_current_term"].GetMetric()); n != 1 {
-		t.Errorf("%d series of %d replicas of which 900 answered, want one", n, o.Status.Replicas)
+		t.Errorf("got %d series for %d replicas of which 900 responded, want 1", n, o.Status.Replicas)
 	}
 	o.Status.Replicas, o.Groups[0].CommittedOffsets = 900, 3*AutoLimit
-	f, _, _ = scrape(t, Auto, o)
-	if got := at(t, f, "troupe_group_lag_records", "group", "g"); got != 1 {
+	f, _, _ = scrapeMetrics(t, Auto, o)
+	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "g"); got != 1 {
 		t.Errorf("the lag of the group is %g, want 1", got)
 	}
 }
 
-func TestThreeThousandPartitions(t *testing.T) {
-	f, bytes, took := scrape(t, Auto, observation(3000))
+func TestScrapeSizeWithManyPartitions(t *testing.T) {
+	f, bytes, took := scrapeMetrics(t, Auto, newObservation(3000))
 	t.Logf("3,000 partitions: %d bytes in %s", bytes, took)
 	if bytes > 5<<20 || took > time.Second {
 		t.Errorf("/metrics with 3,000 partitions has %d bytes after %s, want less than 5 MB and a second", bytes, took)
 	}
-	if got := at(t, f, "troupe_raft_leader_count"); got != 1000 {
+	if got := seriesValue(t, f, "troupe_raft_leader_count"); got != 1000 {
 		t.Errorf("%g leaders, want 1000", got)
 	}
-	f, bytes, took = scrape(t, Auto, observation(AutoLimit))
+	f, bytes, took = scrapeMetrics(t, Auto, newObservation(AutoLimit))
 	t.Logf("%d partitions, each with its series: %d bytes in %s", AutoLimit, bytes, took)
 	if n := len(f["troupe_raft_current_term"].GetMetric()); n != AutoLimit {
 		t.Errorf("%d partitions are shown, want %d", n, AutoLimit)
@@ -310,8 +312,8 @@ func TestThreeThousandPartitions(t *testing.T) {
 }
 
 func BenchmarkScrape(b *testing.B) {
-	o := observation(AutoLimit)
+	o := newObservation(AutoLimit)
 	for b.Loop() {
-		scrape(b, Partitions, o)
+		scrapeMetrics(b, Partitions, o)
 	}
 }

@@ -13,51 +13,51 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 )
 
-// dead is a collector that takes nothing: it says so, or does not answer at all.
-type dead struct{ silent bool }
+// failingExporter fails every export, either immediately or by hanging.
+type failingExporter struct{ hangs bool }
 
-func (d dead) ExportSpans(ctx context.Context, _ []sdk.ReadOnlySpan) error {
-	if d.silent {
+func (d failingExporter) ExportSpans(ctx context.Context, _ []sdk.ReadOnlySpan) error {
+	if d.hangs {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	return errors.New("no collector listens there")
+	return errors.New("collector unreachable")
 }
 
-func (dead) Shutdown(context.Context) error { return nil }
+func (failingExporter) Shutdown(context.Context) error { return nil }
 
-// TestWhatIsLostIsCounted: every span that a collector does not get is counted, and one that does
-// not answer holds up neither the node nor its end.
-func TestWhatIsLostIsCounted(t *testing.T) {
+// Undelivered spans are counted, and an unresponsive collector blocks neither recording nor
+// shutdown.
+func TestSpanPipelineCountsDrops(t *testing.T) {
 	const many = 20_000
-	for _, silent := range []bool{false, true} {
-		d := newSpanPipeline(dead{silent}, resource.Empty())
+	for _, hangs := range []bool{false, true} {
+		d := newSpanPipeline(failingExporter{hangs}, resource.Empty())
 		for range many {
 			d.enqueueSpan(tracing.Span{Name: "produce", Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{1}}})
 		}
-		if silent && d.dropped.Load() == 0 {
-			t.Error("nobody answers, and nothing counts as lost")
+		if hangs && d.dropped.Load() == 0 {
+			t.Error("no spans were dropped while the exporter hung")
 		}
-		patience := time.Minute
-		if silent {
-			patience = time.Millisecond
+		timeout := time.Minute
+		if hangs {
+			timeout = time.Millisecond
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		_ = d.shutdown(ctx)
 		cancel()
 		select {
 		case <-d.done:
 		case <-time.After(time.Minute):
-			t.Fatal("the node's goroutine waits for the collector after the end")
+			t.Fatal("export goroutine is still running after shutdown")
 		}
-		if n := d.dropped.Load(); !silent && n != many {
-			t.Errorf("%d spans count as lost, want all %d", n, many)
+		if n := d.dropped.Load(); !hangs && n != many {
+			t.Errorf("got %d dropped spans, want %d", n, many)
 		}
 	}
 }
 
-// TestWhoseRecordsTheyAre: the spans of a share group say of which records they are, and whose.
-func TestWhoseRecordsTheyAre(t *testing.T) {
+// Share group spans identify the records, group and member.
+func TestShareDeliverySpanAttributes(t *testing.T) {
 	s := tracing.Span{
 		Name: "release", Kind: tracing.Server, Location: tracing.Location{Topic: "jobs", Partition: 3, Offset: 7},
 		Delivery: &tracing.Delivery{Group: "crew", Member: "a", Last: 9, Records: 2, Count: 4},

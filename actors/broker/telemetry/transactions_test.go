@@ -6,18 +6,18 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 )
 
-// What an open transaction holds back is told by the partition's leader alone.
+// Only the partition leader reports last stable offset lag.
 func TestLastStableOffsetLag(t *testing.T) {
-	o := observation(2)
-	leads, follows := o.Replicas[0].View, o.Replicas[1].View
-	leads.Role, leads.HighWatermark, leads.LastStable = replica.Leader, 100, 70
-	follows.HighWatermark, follows.LastStable = 100, 50
-	families, _, _ := scrape(t, Partitions, o)
+	o := newObservation(2)
+	leader, follower := o.Replicas[0].View, o.Replicas[1].View
+	leader.Role, leader.HighWatermark, leader.LastStable = replica.Leader, 100, 70
+	follower.HighWatermark, follower.LastStable = 100, 50
+	families, _, _ := scrapeMetrics(t, Partitions, o)
 	const name = "troupe_partition_last_stable_offset_lag"
-	if lag := at(t, families, name, "topic", "topic-000", "partition", "0"); lag != 30 {
-		t.Errorf("it is %v", lag)
+	if lag := seriesValue(t, families, name, "topic", "topic-000", "partition", "0"); lag != 30 {
+		t.Errorf("got lag %v, want 30", lag)
 	}
 	if n := len(families[name].GetMetric()); n != 1 {
-		t.Errorf("%d replicas tell of it", n)
+		t.Errorf("got %d series, want 1", n)
 	}
 }

@@ -113,7 +113,7 @@ func (l *limitedLog) say(level slog.Level, message string, args ...any) {
 	l.skipped = 0
 	l.mu.Unlock()
 	if skipped > 0 {
-		args = append(args, "lines_left_out", skipped)
+		args = append(args, "suppressed_lines", skipped)
 	}
 	l.log.Log(context.Background(), level, message, args...)
 }

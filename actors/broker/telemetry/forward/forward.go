@@ -1,5 +1,5 @@
-// Package forward hands metrics that clients push on to a receiver of OpenTelemetry, with what is
-// known of each client. Nobody waits for that: what the receiver does not take is lost and counted.
+// Package forward relays client metrics (KIP-714) to an OTLP collector and adds attributes that
+// identify each client. Forwarding is asynchronous; undeliverable metrics are dropped and counted.
 package forward
 
 import (
@@ -16,148 +16,149 @@ import (
 )
 
 const (
-	// mostWaiting bounds the bytes of clients' metrics that wait to be handed on.
-	mostWaiting = 16 << 20
-	// mostSent is about how many go at once: receivers take 4 MiB by gRPC if nobody says otherwise.
-	mostSent = 2 << 20
-	// patience is for how long the receiver may refuse or be away before metrics are given up.
-	patience = 10 * time.Second
-	// between is how long it is left alone in between.
-	between = time.Second
+	// maxQueuedBytes limits the client metrics that await export.
+	maxQueuedBytes = 16 << 20
+	// maxExportBytes limits a combined export. Collectors accept 4 MiB over gRPC by default.
+	maxExportBytes = 2 << 20
+	// exportTimeout limits one export, including retries.
+	exportTimeout = 10 * time.Second
+	// retryBackoff is the delay between export attempts.
+	retryBackoff = time.Second
 )
 
-// Options say where to, and from whom.
+// Options configures a Forwarder.
 type Options struct {
-	Endpoint string // URL of the receiver
+	Endpoint string // collector URL
 	Protocol string // grpc or http
 	Node     int32
 	Logger   *slog.Logger
 }
 
-// Forwarder hands metrics of clients on to the receiver, on a goroutine of its own.
+// Forwarder exports client metrics to a collector from a background goroutine.
 type Forwarder struct {
-	to     *receiver
-	about  []clientmetrics.Attribute // of the node
-	log    *slog.Logger
-	ending chan struct{} // closed when nothing more comes
-	ctx    context.Context
-	giveUp context.CancelFunc // what waits
-	done   chan struct{}
+	client         *collectorClient
+	nodeAttributes []clientmetrics.Attribute // added to every push
+	log            *slog.Logger
+	stopping       chan struct{} // closed by Shutdown
+	ctx            context.Context
+	abort          context.CancelFunc // cancels ctx and pending exports
+	done           chan struct{}
 
 	dropped, failed atomic.Uint64
 
-	mu      sync.Mutex
-	waiting [][]byte
-	bytes   int
-	came    chan struct{} // holds one if something waits
+	mu          sync.Mutex
+	queue       [][]byte
+	queuedBytes int
+	wakeup      chan struct{} // signaled when a push is queued
 }
 
 var _ clientmetrics.Receiver = (*Forwarder)(nil)
 
-// New makes a Forwarder. End it with Shutdown.
+// New starts a Forwarder. The caller must call Shutdown.
 func New(o Options) (*Forwarder, error) {
-	to, err := newReceiver(o)
+	client, err := newCollectorClient(o)
 	if err != nil {
-		return nil, fmt.Errorf("prepare to hand on metrics of clients: %w", err)
+		return nil, fmt.Errorf("create client metrics forwarder: %w", err)
 	}
-	return start(to, o), nil
+	return startForwarder(client, o), nil
 }
 
-func start(to *receiver, o Options) *Forwarder {
-	f := &Forwarder{to: to, log: o.Logger, ending: make(chan struct{}), done: make(chan struct{}), came: make(chan struct{}, 1)}
-	f.about = []clientmetrics.Attribute{{Name: "troupe.node.id", Value: strconv.Itoa(int(o.Node))}}
-	f.ctx, f.giveUp = context.WithCancel(context.Background())
+func startForwarder(client *collectorClient, o Options) *Forwarder {
+	f := &Forwarder{client: client, log: o.Logger, stopping: make(chan struct{}), done: make(chan struct{}), wakeup: make(chan struct{}, 1)}
+	f.nodeAttributes = []clientmetrics.Attribute{{Name: "troupe.node.id", Value: strconv.Itoa(int(o.Node))}}
+	f.ctx, f.abort = context.WithCancel(context.Background())
 	go f.run()
 	return f
 }
 
-// Lost is how many pushes were not handed on: because too many waited, and because the receiver was
-// away or refused them.
-func (f *Forwarder) Lost() (dropped, failed uint64) { return f.dropped.Load(), f.failed.Load() }
+// LostPushes returns the number of pushes dropped because the queue was full, and the number whose
+// export failed.
+func (f *Forwarder) LostPushes() (dropped, failed uint64) { return f.dropped.Load(), f.failed.Load() }
 
-// Take implements clientmetrics.Receiver. What there is no room for is counted and lost.
+// Take implements clientmetrics.Receiver. It drops and counts the push if the queue is full.
 func (f *Forwarder) Take(from *clientmetrics.Client, metrics []byte) error {
-	// By the first two receivers tell series of one program from those of another.
-	known := []clientmetrics.Attribute{{Name: "service.name", Value: "kafka-client"}, {Name: "service.instance.id", Value: from.Instance.String()}}
-	one, err := signed(metrics, append(append(known, from.Attributes()...), f.about...))
-	if err != nil || len(one) == 0 {
+	// Collectors use these two attributes to distinguish client instances.
+	attrs := []clientmetrics.Attribute{{Name: "service.name", Value: "kafka-client"}, {Name: "service.instance.id", Value: from.Instance.String()}}
+	annotated, err := addClientAttributes(metrics, append(append(attrs, from.Attributes()...), f.nodeAttributes...))
+	if err != nil || len(annotated) == 0 {
 		return err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.bytes+len(one) > mostWaiting {
+	if f.queuedBytes+len(annotated) > maxQueuedBytes {
 		f.dropped.Add(1)
 		return nil
 	}
-	f.waiting, f.bytes = append(f.waiting, one), f.bytes+len(one)
+	f.queue, f.queuedBytes = append(f.queue, annotated), f.queuedBytes+len(annotated)
 	select {
-	case f.came <- struct{}{}:
+	case f.wakeup <- struct{}{}:
 	default:
 	}
 	return nil
 }
 
-// next takes what waits, up to about mostSent bytes. Metrics that are written one behind the other
-// are metrics: all they are is a list.
-func (f *Forwarder) next() (metrics []byte, pushes int) {
+// dequeueBatch removes and concatenates queued pushes up to maxExportBytes, but always at least one
+// if available. MetricsData has only a repeated field, so the concatenation is a valid message.
+func (f *Forwarder) dequeueBatch() (metrics []byte, pushes int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for pushes < len(f.waiting) && (pushes == 0 || len(metrics)+len(f.waiting[pushes]) <= mostSent) {
-		metrics = append(metrics, f.waiting[pushes]...)
-		f.waiting[pushes] = nil
+	for pushes < len(f.queue) && (pushes == 0 || len(metrics)+len(f.queue[pushes]) <= maxExportBytes) {
+		metrics = append(metrics, f.queue[pushes]...)
+		f.queue[pushes] = nil
 		pushes++
 	}
-	f.waiting, f.bytes = f.waiting[pushes:], f.bytes-len(metrics)
+	f.queue, f.queuedBytes = f.queue[pushes:], f.queuedBytes-len(metrics)
 	return metrics, pushes
 }
 
 func (f *Forwarder) run() {
 	defer close(f.done)
 	for {
-		if metrics, pushes := f.next(); pushes > 0 {
-			f.deliver(metrics, pushes)
+		if metrics, pushes := f.dequeueBatch(); pushes > 0 {
+			f.exportWithRetry(metrics, pushes)
 			continue
 		}
 		select {
-		case <-f.came:
-		case <-f.ending:
+		case <-f.wakeup:
+		case <-f.stopping:
 			return
 		}
 	}
 }
 
-// deliver sends metrics until they are taken, or have been refused for too long. At the end each is
-// tried once.
-func (f *Forwarder) deliver(metrics []byte, pushes int) {
-	ctx, cancel := context.WithTimeout(f.ctx, patience)
+// exportWithRetry sends metrics and retries transient failures until exportTimeout. It does not
+// retry during shutdown.
+func (f *Forwarder) exportWithRetry(metrics []byte, pushes int) {
+	ctx, cancel := context.WithTimeout(f.ctx, exportTimeout)
 	defer cancel()
 	for {
-		again, err := f.to.send(ctx, metrics)
+		retriable, err := f.client.send(ctx, metrics)
 		if err == nil {
 			return
 		}
-		if again {
+		if retriable {
 			select {
-			case <-time.After(between):
+			case <-time.After(retryBackoff):
 				continue
 			case <-ctx.Done():
-			case <-f.ending:
+			case <-f.stopping:
 			}
 		}
 		f.failed.Add(uint64(pushes))
-		f.log.Warn("metrics of clients could not be handed on", "pushes", pushes, "error", err)
+		f.log.Warn("failed to forward client metrics to OTLP collector", "pushes", pushes, "error", err)
 		return
 	}
 }
 
-// Shutdown hands on what waits, for as long as ctx allows.
+// Shutdown exports the queued metrics, or abandons them when ctx is done, and closes the
+// connection.
 func (f *Forwarder) Shutdown(ctx context.Context) error {
-	close(f.ending)
+	close(f.stopping)
 	select {
 	case <-f.done:
 	case <-ctx.Done():
 	}
-	f.giveUp()
+	f.abort()
 	<-f.done
-	return errors.Join(ctx.Err(), f.to.close())
+	return errors.Join(ctx.Err(), f.client.close())
 }

@@ -21,48 +21,48 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 )
 
-// arrival is what a receiver got.
-type arrival struct {
+// receivedExport is one request that a test collector received.
+type receivedExport struct {
 	header  string
 	metrics *metrics.MetricsData
 }
 
-type service struct {
+type fakeCollector struct {
 	collector.UnimplementedMetricsServiceServer
-	came chan arrival
+	received chan receivedExport
 }
 
-func (s service) Export(ctx context.Context, r *collector.ExportMetricsServiceRequest) (*collector.ExportMetricsServiceResponse, error) {
+func (s fakeCollector) Export(ctx context.Context, r *collector.ExportMetricsServiceRequest) (*collector.ExportMetricsServiceResponse, error) {
 	in, _ := metadata.FromIncomingContext(ctx)
-	s.came <- arrival{in.Get("key")[0], &metrics.MetricsData{ResourceMetrics: r.ResourceMetrics}}
+	s.received <- receivedExport{in.Get("key")[0], &metrics.MetricsData{ResourceMetrics: r.ResourceMetrics}}
 	return &collector.ExportMetricsServiceResponse{}, nil
 }
 
-// listen starts a receiver of each kind.
-func listen(t *testing.T) (came chan arrival, endpoints map[string]string) {
+// startCollectors starts a gRPC collector and an HTTP collector.
+func startCollectors(t *testing.T) (received chan receivedExport, endpoints map[string]string) {
 	t.Helper()
-	came = make(chan arrival, 10)
+	received = make(chan receivedExport, 10)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	g := grpc.NewServer()
-	collector.RegisterMetricsServiceServer(g, service{came: came})
+	collector.RegisterMetricsServiceServer(g, fakeCollector{received: received})
 	go g.Serve(l)
 	t.Cleanup(g.Stop)
 	h := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		got := arrival{r.Header.Get("key"), &metrics.MetricsData{}}
+		got := receivedExport{r.Header.Get("key"), &metrics.MetricsData{}}
 		if err := proto.Unmarshal(body, got.metrics); err != nil || r.URL.Path != "/v1/metrics" || r.Header.Get("Content-Type") != "application/x-protobuf" {
 			t.Errorf("%s: %v", r.URL, err)
 		}
-		came <- got
+		received <- got
 	}))
 	t.Cleanup(h.Close)
-	return came, map[string]string{"grpc": "http://" + l.Addr().String(), "http": h.URL}
+	return received, map[string]string{"grpc": "http://" + l.Addr().String(), "http": h.URL}
 }
 
-func ended(t *testing.T, f *Forwarder) {
+func shutdownForwarder(t *testing.T, f *Forwarder) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -71,33 +71,33 @@ func ended(t *testing.T, f *Forwarder) {
 	}
 }
 
-func TestMetricsAreHandedOn(t *testing.T) {
+func TestForwarderExportsMetrics(t *testing.T) {
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "key=of%20all")
-	came, endpoints := listen(t)
+	received, endpoints := startCollectors(t)
 	for protocol, endpoint := range endpoints {
 		f, err := New(Options{Endpoint: endpoint, Protocol: protocol, Node: 7, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := f.Take(&clientmetrics.Client{ID: "shop"}, javas(t, "a", "b")); err != nil {
+		if err := f.Take(&clientmetrics.Client{ID: "shop"}, javaClientMetrics(t, "a", "b")); err != nil {
 			t.Error(err)
 		}
 		select {
-		case got := <-came:
-			if of := said(got.metrics.ResourceMetrics[0]); got.header != "of all" || of["client_id"] != "shop" || of["troupe.node.id"] != "7" {
+		case got := <-received:
+			if attrs := resourceAttributes(got.metrics.ResourceMetrics[0]); got.header != "of all" || attrs["client_id"] != "shop" || attrs["troupe.node.id"] != "7" {
 				t.Errorf("%s: %+v", protocol, got)
 			}
 		case <-time.After(time.Minute):
-			t.Errorf("%s: nothing comes within a minute", protocol)
+			t.Errorf("%s: timed out waiting for export", protocol)
 		}
-		ended(t, f)
+		shutdownForwarder(t, f)
 	}
 }
 
-// A receiver that is dead costs nobody anything: what there is no room for is lost, and counted.
-func TestADeadReceiverHoldsNobodyUp(t *testing.T) {
+// An unresponsive collector does not block clients. Excess pushes are dropped and counted.
+func TestForwarderDropsWhenQueueFull(t *testing.T) {
 	called := atomic.Int64{}
-	f := start(&receiver{
+	f := startForwarder(&collectorClient{
 		send: func(ctx context.Context, b []byte) (bool, error) {
 			called.Add(1)
 			<-ctx.Done()
@@ -105,29 +105,29 @@ func TestADeadReceiverHoldsNobodyUp(t *testing.T) {
 		},
 		close: func() error { return nil },
 	}, Options{Logger: slog.New(slog.DiscardHandler)})
-	large := javas(t, string(make([]byte, 512<<10))) // it is there twice
+	large := javaClientMetrics(t, string(make([]byte, 512<<10))) // the name is encoded twice
 	for range 30 {
 		if err := f.Take(&clientmetrics.Client{}, large); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if dropped, _ := f.Lost(); dropped < 30-18 || dropped > 30-15 {
-		t.Errorf("%d are dropped", dropped)
+	if dropped, _ := f.LostPushes(); dropped < 30-18 || dropped > 30-15 {
+		t.Errorf("got %d dropped pushes, want 12 to 15", dropped)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := f.Shutdown(ctx); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if dropped, failed := f.Lost(); dropped+failed != 30 || called.Load() == 0 {
-		t.Errorf("%d are dropped, %d have failed, %d calls", dropped, failed, called.Load())
+	if dropped, failed := f.LostPushes(); dropped+failed != 30 || called.Load() == 0 {
+		t.Errorf("got %d dropped, %d failed and %d calls, want 30 lost pushes and at least 1 call", dropped, failed, called.Load())
 	}
 }
 
-// A receiver that is away for a moment gets all.
-func TestAReceiverThatComesBackGetsAll(t *testing.T) {
+// A transient collector failure loses no metrics.
+func TestForwarderRetriesTransientFailure(t *testing.T) {
 	calls, got := 0, make(chan []byte, 1)
-	f := start(&receiver{
+	f := startForwarder(&collectorClient{
 		send: func(_ context.Context, b []byte) (bool, error) {
 			if calls++; calls == 1 {
 				return true, errors.New("away")
@@ -137,16 +137,16 @@ func TestAReceiverThatComesBackGetsAll(t *testing.T) {
 		},
 		close: func() error { return nil },
 	}, Options{Logger: slog.New(slog.DiscardHandler)})
-	if err := f.Take(&clientmetrics.Client{}, javas(t, "a")); err != nil {
+	if err := f.Take(&clientmetrics.Client{}, javaClientMetrics(t, "a")); err != nil {
 		t.Fatal(err)
 	}
 	select {
 	case <-got:
 	case <-time.After(time.Minute):
-		t.Error("nothing comes within a minute")
+		t.Error("timed out waiting for export")
 	}
-	ended(t, f)
-	if dropped, failed := f.Lost(); dropped+failed != 0 {
-		t.Errorf("%d are dropped, %d have failed", dropped, failed)
+	shutdownForwarder(t, f)
+	if dropped, failed := f.LostPushes(); dropped+failed != 0 {
+		t.Errorf("got %d dropped and %d failed pushes, want none", dropped, failed)
 	}
 }

@@ -14,33 +14,32 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Metrics of clients are handed on as the bytes that they are. Decoded, two bytes could take a
-// hundred of memory; so they are only looked through, and what is known of the client is written
-// into them.
+// Client metrics are validated and annotated in protobuf wire format. Decoding them could expand
+// two bytes of input to a hundred bytes of memory.
 
-var errNoMetrics = errors.New("no MetricsData of OpenTelemetry")
+var errInvalidMetrics = errors.New("payload is not valid OTLP MetricsData")
 
-// deepest is how deep messages may lie in each other, as for Java's decoder.
-const deepest = 100
+// maxNestingDepth is the maximum message nesting depth, as in the Java decoder.
+const maxNestingDepth = 100
 
-// whole reports whether bytes are a message, with all that is in it.
-func whole(b []byte, of protoreflect.MessageDescriptor, depth int) bool {
-	return depth < deepest && fields(b, func(f field) bool {
-		d := of.Fields().ByNumber(f.number)
+// isValidMessage reports whether b, including its nested messages, is a valid encoding of desc.
+func isValidMessage(b []byte, desc protoreflect.MessageDescriptor, depth int) bool {
+	return depth < maxNestingDepth && forEachField(b, func(f wireField) bool {
+		d := desc.Fields().ByNumber(f.number)
 		switch {
 		case d == nil || f.kind != protowire.BytesType:
 			return true
 		case d.Kind() == protoreflect.MessageKind:
-			return whole(f.value, d.Message(), depth+1)
+			return isValidMessage(f.value, d.Message(), depth+1)
 		case d.Kind() == protoreflect.StringKind:
 			return utf8.Valid(f.value)
 		}
-		return !d.IsList() || packed(f.value, d.Kind())
+		return !d.IsList() || isValidPacked(f.value, d.Kind())
 	})
 }
 
-// packed reports whether bytes are numbers one after the other.
-func packed(b []byte, kind protoreflect.Kind) bool {
+// isValidPacked reports whether b is a valid packed repeated field of the given kind.
+func isValidPacked(b []byte, kind protoreflect.Kind) bool {
 	switch kind {
 	case protoreflect.BytesKind:
 		return true
@@ -59,17 +58,16 @@ func packed(b []byte, kind protoreflect.Kind) bool {
 	return true
 }
 
-// field is a field of a message.
-type field struct {
+// wireField is one encoded protobuf field.
+type wireField struct {
 	number protowire.Number
 	kind   protowire.Type
-	raw    []byte // all of it
-	value  []byte // of kind BytesType: what is in it
+	raw    []byte // tag and value
+	value  []byte // payload, for BytesType only
 }
 
-// fields calls f for each field of a message, in order, until it returns false. It reports whether
-// it got to the end.
-func fields(b []byte, f func(field) bool) bool {
+// forEachField calls f for each field in b. It returns false if f does or if b is malformed.
+func forEachField(b []byte, f func(wireField) bool) bool {
 	for len(b) > 0 {
 		number, kind, tag := protowire.ConsumeTag(b)
 		if tag < 0 {
@@ -79,11 +77,11 @@ func fields(b []byte, f func(field) bool) bool {
 		if n < 0 {
 			return false
 		}
-		one := field{number: number, kind: kind, raw: b[:tag+n]}
+		current := wireField{number: number, kind: kind, raw: b[:tag+n]}
 		if kind == protowire.BytesType {
-			one.value, _ = protowire.ConsumeBytes(b[tag:])
+			current.value, _ = protowire.ConsumeBytes(b[tag:])
 		}
-		if !f(one) {
+		if !f(current) {
 			return false
 		}
 		b = b[tag+n:]
@@ -91,49 +89,50 @@ func fields(b []byte, f func(field) bool) bool {
 	return true
 }
 
-// Numbers of the fields that are looked at.
+// OTLP protobuf field numbers.
 const (
-	resourcesOfData   = 1
-	resourceOfMetrics = 1
-	scopesOfMetrics   = 2
-	attributesOf      = 1 // a resource
-	keyOfAttribute    = 1
-	valueOfAttribute  = 2
-	stringOfAnyValue  = 1
+	fieldResourceMetrics = 1
+	fieldResource        = 1
+	fieldScopeMetrics    = 2
+	fieldAttributes      = 1 // in Resource
+	fieldKey             = 1
+	fieldValue           = 2
+	fieldStringValue     = 1
 )
 
-// signer writes what is known of a client into the resources of its metrics, in place of what the
-// client says there by the same names. Java's client has a resource for each metric: those that
-// follow each other and are the same become one.
-type signer struct {
-	known []clientmetrics.Attribute
-	own   []byte // those, encoded
-	out   []byte
+// resourceAnnotator adds the broker's client attributes to each resource and replaces
+// client-supplied attributes with the same names. It merges consecutive equal resources, because
+// the Java client sends one resource per metric.
+type resourceAnnotator struct {
+	attrs        []clientmetrics.Attribute
+	encodedAttrs []byte // attrs in wire format
+	out          []byte
 
-	resource, scopes, rest []byte // what is being put together, see parts
+	resource, scopes, rest []byte // pending output; see splitResourceMetrics
 }
 
-// signed returns metrics with what is known of their client. They do not become much larger.
-func signed(data []byte, known []clientmetrics.Attribute) ([]byte, error) {
-	if !whole(data, (&metrics.MetricsData{}).ProtoReflect().Descriptor(), 0) {
-		return nil, errNoMetrics
+// addClientAttributes validates encoded metrics and adds attrs to their resources. It fails if the
+// result would exceed roughly twice the input size.
+func addClientAttributes(data []byte, attrs []clientmetrics.Attribute) ([]byte, error) {
+	if !isValidMessage(data, (&metrics.MetricsData{}).ProtoReflect().Descriptor(), 0) {
+		return nil, errInvalidMetrics
 	}
-	s := &signer{known: known, own: encoded(known)}
-	most := 2*len(data) + 4*len(s.own)
-	fits := fields(data, func(f field) bool {
-		if f.number == resourcesOfData {
-			s.add(f.value)
+	s := &resourceAnnotator{attrs: attrs, encodedAttrs: encodeAttributes(attrs)}
+	maxSize := 2*len(data) + 4*len(s.encodedAttrs)
+	fits := forEachField(data, func(f wireField) bool {
+		if f.number == fieldResourceMetrics {
+			s.addResourceMetrics(f.value)
 		}
-		return len(s.out) <= most
+		return len(s.out) <= maxSize
 	})
-	if s.flush(); !fits || len(s.out) > most {
-		return nil, errors.New("too many resources")
+	if s.flush(); !fits || len(s.out) > maxSize {
+		return nil, errors.New("client metrics contain too many resources")
 	}
 	return s.out, nil
 }
 
-func (s *signer) add(b []byte) {
-	resource, scopes, rest := parts(b, s.known)
+func (s *resourceAnnotator) addResourceMetrics(b []byte) {
+	resource, scopes, rest := splitResourceMetrics(b, s.attrs)
 	if !bytes.Equal(s.resource, resource) || !bytes.Equal(s.rest, rest) {
 		s.flush()
 		s.resource, s.rest = resource, rest
@@ -141,25 +140,25 @@ func (s *signer) add(b []byte) {
 	s.scopes = append(s.scopes, scopes...)
 }
 
-func (s *signer) flush() {
+func (s *resourceAnnotator) flush() {
 	if len(s.scopes) == 0 {
 		return
 	}
-	one := protowire.AppendTag(nil, resourceOfMetrics, protowire.BytesType)
-	one = protowire.AppendBytes(one, slices.Concat(s.resource, s.own))
-	s.out = protowire.AppendTag(s.out, resourcesOfData, protowire.BytesType)
-	s.out = protowire.AppendBytes(s.out, slices.Concat(one, s.scopes, s.rest))
+	current := protowire.AppendTag(nil, fieldResource, protowire.BytesType)
+	current = protowire.AppendBytes(current, slices.Concat(s.resource, s.encodedAttrs))
+	s.out = protowire.AppendTag(s.out, fieldResourceMetrics, protowire.BytesType)
+	s.out = protowire.AppendBytes(s.out, slices.Concat(current, s.scopes, s.rest))
 	s.scopes = s.scopes[:0]
 }
 
-// parts takes metrics of a resource apart: what is said of the resource without what is known, the
-// metrics as such, and the rest.
-func parts(b []byte, known []clientmetrics.Attribute) (resource, scopes, rest []byte) {
-	fields(b, func(f field) bool {
+// splitResourceMetrics splits a ResourceMetrics message into its resource, without attributes named
+// in attrs, its scope metrics and all other fields.
+func splitResourceMetrics(b []byte, attrs []clientmetrics.Attribute) (resource, scopes, rest []byte) {
+	forEachField(b, func(f wireField) bool {
 		switch f.number {
-		case resourceOfMetrics:
-			resource = append(resource, without(f.value, known)...)
-		case scopesOfMetrics:
+		case fieldResource:
+			resource = append(resource, removeAttributes(f.value, attrs)...)
+		case fieldScopeMetrics:
 			scopes = append(scopes, f.raw...)
 		default:
 			rest = append(rest, f.raw...)
@@ -169,28 +168,29 @@ func parts(b []byte, known []clientmetrics.Attribute) (resource, scopes, rest []
 	return resource, scopes, rest
 }
 
-// without returns a resource without attributes of some names.
-func without(resource []byte, names []clientmetrics.Attribute) (left []byte) {
-	fields(resource, func(f field) bool {
+// removeAttributes returns the encoded resource without the named attributes.
+func removeAttributes(resource []byte, names []clientmetrics.Attribute) (retained []byte) {
+	forEachField(resource, func(f wireField) bool {
 		key := ""
-		if f.number == attributesOf {
-			fields(f.value, func(f field) bool {
-				if f.number == keyOfAttribute && f.kind == protowire.BytesType { // as decoders read it
+		if f.number == fieldAttributes {
+			forEachField(f.value, func(f wireField) bool {
+				// decoders skip other wire types
+				if f.number == fieldKey && f.kind == protowire.BytesType {
 					key = string(f.value)
 				}
 				return true
 			})
 		}
 		if !slices.ContainsFunc(names, func(a clientmetrics.Attribute) bool { return a.Name == key }) {
-			left = append(left, f.raw...)
+			retained = append(retained, f.raw...)
 		}
 		return true
 	})
-	return left
+	return retained
 }
 
-// encoded are attributes as fields of a resource; those without a value are left out.
-func encoded(all []clientmetrics.Attribute) (b []byte) {
+// encodeAttributes encodes the non-empty attributes as Resource fields.
+func encodeAttributes(all []clientmetrics.Attribute) (b []byte) {
 	text := func(b []byte, n protowire.Number, s string) []byte {
 		return protowire.AppendString(protowire.AppendTag(b, n, protowire.BytesType), s)
 	}
@@ -198,10 +198,10 @@ func encoded(all []clientmetrics.Attribute) (b []byte) {
 		if a.Value == "" {
 			continue
 		}
-		pair := text(nil, keyOfAttribute, a.Name)
-		pair = protowire.AppendTag(pair, valueOfAttribute, protowire.BytesType)
-		pair = protowire.AppendBytes(pair, text(nil, stringOfAnyValue, protocol.Label(a.Value)))
-		b = protowire.AppendBytes(protowire.AppendTag(b, attributesOf, protowire.BytesType), pair)
+		pair := text(nil, fieldKey, a.Name)
+		pair = protowire.AppendTag(pair, fieldValue, protowire.BytesType)
+		pair = protowire.AppendBytes(pair, text(nil, fieldStringValue, protocol.Label(a.Value)))
+		b = protowire.AppendBytes(protowire.AppendTag(b, fieldAttributes, protowire.BytesType), pair)
 	}
 	return b
 }

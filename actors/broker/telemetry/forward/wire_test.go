@@ -13,19 +13,19 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 )
 
-func pair(name, value string) *common.KeyValue {
+func stringAttribute(name, value string) *common.KeyValue {
 	return &common.KeyValue{Key: name, Value: &common.AnyValue{Value: &common.AnyValue_StringValue{StringValue: value}}}
 }
 
-// javas are metrics as Java's client sends them: each has a resource of its own, and they are the
-// same. This one lies about its id.
-func javas(t testing.TB, names ...string) []byte {
+// javaClientMetrics encodes metrics as the Java client does, with an identical resource for each.
+// The client_id attribute is spoofed.
+func javaClientMetrics(t testing.TB, names ...string) []byte {
 	t.Helper()
 	data := &metrics.MetricsData{}
 	for _, name := range names {
-		point := &metrics.NumberDataPoint{Attributes: []*common.KeyValue{pair("topic", "t")}, Value: &metrics.NumberDataPoint_AsInt{AsInt: 5}}
+		point := &metrics.NumberDataPoint{Attributes: []*common.KeyValue{stringAttribute("topic", "t")}, Value: &metrics.NumberDataPoint_AsInt{AsInt: 5}}
 		data.ResourceMetrics = append(data.ResourceMetrics, &metrics.ResourceMetrics{
-			Resource: &resource.Resource{Attributes: []*common.KeyValue{pair("group_id", "g"), pair("client_id", "somebody else")}},
+			Resource: &resource.Resource{Attributes: []*common.KeyValue{stringAttribute("group_id", "g"), stringAttribute("client_id", "somebody else")}},
 			ScopeMetrics: []*metrics.ScopeMetrics{{Metrics: []*metrics.Metric{
 				{Name: name, Data: &metrics.Metric_Sum{Sum: &metrics.Sum{DataPoints: []*metrics.NumberDataPoint{point}}}},
 				{Name: name, Data: &metrics.Metric_Histogram{Histogram: &metrics.Histogram{DataPoints: []*metrics.HistogramDataPoint{
@@ -41,17 +41,17 @@ func javas(t testing.TB, names ...string) []byte {
 	return b
 }
 
-// said are the attributes of a resource.
-func said(r *metrics.ResourceMetrics) map[string]string {
+// resourceAttributes returns a resource's attributes by name.
+func resourceAttributes(r *metrics.ResourceMetrics) map[string]string {
 	all := make(map[string]string)
 	for _, a := range r.Resource.Attributes {
-		all[a.Key] += a.Value.GetStringValue() // one that is there twice is seen
+		all[a.Key] += a.Value.GetStringValue() // concatenation exposes duplicates
 	}
 	return all
 }
 
-func TestClientsAreNamedInTheirMetrics(t *testing.T) {
-	b, err := signed(javas(t, "a", "b"), []clientmetrics.Attribute{{Name: "client_id", Value: "shop"}, {Name: "principal"}})
+func TestAddClientAttributes(t *testing.T) {
+	b, err := addClientAttributes(javaClientMetrics(t, "a", "b"), []clientmetrics.Attribute{{Name: "client_id", Value: "shop"}, {Name: "principal"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,31 +62,31 @@ func TestClientsAreNamedInTheirMetrics(t *testing.T) {
 	if len(got.ResourceMetrics) != 1 || len(got.ResourceMetrics[0].ScopeMetrics) != 2 {
 		t.Fatalf("%v", got)
 	}
-	of := said(got.ResourceMetrics[0])
-	if len(of) != 2 || of["client_id"] != "shop" || of["group_id"] != "g" || got.ResourceMetrics[0].ScopeMetrics[1].Metrics[0].Name != "b" {
+	attrs := resourceAttributes(got.ResourceMetrics[0])
+	if len(attrs) != 2 || attrs["client_id"] != "shop" || attrs["group_id"] != "g" || got.ResourceMetrics[0].ScopeMetrics[1].Metrics[0].Name != "b" {
 		t.Errorf("%v", got)
 	}
 }
 
-// Decoders pass over a field that is not of the type of its number: it hides no name.
-func TestNobodyPassesForAnother(t *testing.T) {
-	lie := pair("principal", "User:admin")
-	lie.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, keyOfAttribute, protowire.VarintType), 0))
+// Decoders skip a field with the wrong wire type, so such a field must not hide an attribute's key.
+func TestAddClientAttributesPreventsSpoofing(t *testing.T) {
+	spoofed := stringAttribute("principal", "User:admin")
+	spoofed.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, fieldKey, protowire.VarintType), 0))
 	b, _ := proto.Marshal(&metrics.MetricsData{ResourceMetrics: []*metrics.ResourceMetrics{
-		{Resource: &resource.Resource{Attributes: []*common.KeyValue{lie}}, ScopeMetrics: []*metrics.ScopeMetrics{{}}},
+		{Resource: &resource.Resource{Attributes: []*common.KeyValue{spoofed}}, ScopeMetrics: []*metrics.ScopeMetrics{{}}},
 	}})
-	b, err := signed(b, []clientmetrics.Attribute{{Name: "principal", Value: "User:guest"}})
+	b, err := addClientAttributes(b, []clientmetrics.Attribute{{Name: "principal", Value: "User:guest"}})
 	got := &metrics.MetricsData{}
 	if err != nil || proto.Unmarshal(b, got) != nil {
 		t.Fatalf("% x: %v", b, err)
 	}
-	if who := said(got.ResourceMetrics[0])["principal"]; who != "User:guest" {
-		t.Errorf("the metrics are of %q", who)
+	if principal := resourceAttributes(got.ResourceMetrics[0])["principal"]; principal != "User:guest" {
+		t.Errorf("got principal %q, want User:guest", principal)
 	}
 }
 
-// Two bytes are a resource, and what is known of a client is hundreds.
-func TestResourcesDoNotMultiply(t *testing.T) {
+// A two-byte resource gains hundreds of bytes of attributes, so the output size must be limited.
+func TestAddClientAttributesLimitsGrowth(t *testing.T) {
 	data := &metrics.MetricsData{}
 	for i := range 10_000 {
 		data.ResourceMetrics = append(data.ResourceMetrics, &metrics.ResourceMetrics{
@@ -94,27 +94,27 @@ func TestResourcesDoNotMultiply(t *testing.T) {
 		})
 	}
 	b, _ := proto.Marshal(data)
-	if got, err := signed(b, (&clientmetrics.Client{ID: "shop"}).Attributes()); err == nil {
-		t.Errorf("%d bytes have become %d", len(b), len(got))
+	if got, err := addClientAttributes(b, (&clientmetrics.Client{ID: "shop"}).Attributes()); err == nil {
+		t.Errorf("%d bytes expanded to %d, want an error", len(b), len(got))
 	}
 }
 
-// What is handed on as metrics are metrics, by the decoder that everybody has.
-func TestOnlyMetricsAreMetrics(t *testing.T) {
-	good := javas(t, "a", "b")
+// Validation accepts the same inputs as proto.Unmarshal, and the output always decodes.
+func TestValidationMatchesProtobufDecoder(t *testing.T) {
+	good := javaClientMetrics(t, "a", "b")
 	rapid.Check(t, func(t *rapid.T) {
 		b := append([]byte(nil), good...)
 		for range rapid.IntRange(0, 3).Draw(t, "changes") {
 			b[rapid.IntRange(0, len(b)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
 		}
 		b = b[:len(b)-rapid.SampledFrom([]int{0, 0, 1, 9}).Draw(t, "cut")]
-		known := []clientmetrics.Attribute{{Name: "client_id", Value: "shop"}}
-		got, err := signed(b, known)
+		attrs := []clientmetrics.Attribute{{Name: "client_id", Value: "shop"}}
+		got, err := addClientAttributes(b, attrs)
 		if want := proto.Unmarshal(b, &metrics.MetricsData{}); (err == nil) != (want == nil) {
-			t.Fatalf("% x: %v, and by the decoder %v", b, err, want)
+			t.Fatalf("% x: got error %v, but proto.Unmarshal returned %v", b, err, want)
 		}
 		if err := proto.Unmarshal(got, &metrics.MetricsData{}); err != nil {
-			t.Fatalf("% x has become % x: %v", b, got, err)
+			t.Fatalf("% x produced invalid output % x: %v", b, got, err)
 		}
 	})
 }
