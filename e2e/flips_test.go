@@ -119,9 +119,9 @@ func (r *rejoin) said() (f findings) {
 		r.t.Fatal(err)
 	}
 	return findings{
-		aside:    strings.Count(string(log), "it was set aside"),
-		replaced: strings.Count(string(log), "cannot be proved whole"),
-		met:      strings.Count(string(log), "a replica is quarantined"),
+		aside:    strings.Count(string(log), "quarantined corrupt store"),
+		replaced: strings.Count(string(log), "failed its integrity check"),
+		met:      strings.Count(string(log), "replica quarantined;"),
 		mended:   strings.Count(string(log), "repaired corrupt store metadata"),
 	}
 }

@@ -89,7 +89,7 @@ func TestADeadNodeIsDecommissioned(t *testing.T) {
 	}
 
 	dead.Start()
-	if code, out := dead.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "cannot come back under its old identity") {
+	if code, out := dead.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "under its old identity") {
 		t.Errorf("node 4 came back with code %d:\n%s", code, out)
 	}
 	w.finish(t)

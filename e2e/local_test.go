@@ -205,7 +205,7 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 		"--otlp.endpoint=http://"+silent.Addr().String(), "--otlp.protocol=http", "--otlp.metrics.interval=10m")
 	waitReady(t, base)
 	r.cmd.Process.Signal(syscall.SIGTERM)
-	r.says("leaderships were handed over", 20*time.Second)
+	r.says("leadership drain finished", 20*time.Second)
 	select {
 	case <-r.done:
 		t.Fatalf("it did not wait for the receiver:\n%s", r.output())
@@ -218,7 +218,7 @@ func TestASecondSignalStopsAtOnce(t *testing.T) {
 
 // handedOver counts the leaderships that stopping nodes say they handed over.
 func (r *run) handedOver() (sum int) {
-	for _, found := range regexp.MustCompile(`leaderships were handed over.* handed=(\d+)`).FindAllStringSubmatch(r.output(), -1) {
+	for _, found := range regexp.MustCompile(`leadership drain finished.* transferred=(\d+)`).FindAllStringSubmatch(r.output(), -1) {
 		n, _ := strconv.Atoi(found[1])
 		sum += n
 	}

@@ -84,7 +84,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	waitSpread(t, c.Node(1), 1, 3, 4)
 
 	leaving.Start()
-	if code, out := leaving.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "cannot come back under its old identity") {
+	if code, out := leaving.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "under its old identity") {
 		t.Errorf("node 2 came back with code %d:\n%s", code, out)
 	}
 	producers.StopClean(60 * time.Second)
@@ -165,7 +165,7 @@ func TestANodeOfAnotherClusterIsRefused(t *testing.T) {
 	stray.Stop()
 	stray.Join(here.Node(1))
 	stray.Start()
-	if code, out := stray.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "is of another cluster") {
+	if code, out := stray.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "belongs to another cluster") {
 		t.Fatalf("it ended with code %d:\n%s", code, out)
 	}
 }

@@ -108,7 +108,7 @@ func TestRollingRestart(t *testing.T) {
 	load.Check(t, c, rec, "rolled", "rolled.plain")
 }
 
-var handedOver = regexp.MustCompile(`leaderships were handed over.* handed=(\d+) longest=(\S+) took=(\S+) left=(\d+)`)
+var handedOver = regexp.MustCompile(`leadership drain finished.* transferred=(\d+) max_duration=(\S+) elapsed=(\S+) remaining=(\d+)`)
 
 // handsOver: a node that has stopped says how it handed its leaderships over. On a calm machine
 // each takes far less than 100 ms; on any, none is left behind, and none takes an election's time

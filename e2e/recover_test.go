@@ -132,7 +132,7 @@ func comeBack(t *testing.T, c *cluster.Cluster, rec *history.Recorder, left *clu
 		t.Fatal(err)
 	}
 	third.Start()
-	if code, out := third.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "cannot come back under its old identity") {
+	if code, out := third.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "under its old identity") {
 		t.Errorf("node 3 came back with its old disk, and ended with code %d:\n%s", code, out)
 	}
 	if err := os.RemoveAll(third.Data()); err != nil {

@@ -28,7 +28,7 @@ func TestAnOlderDiskIsRecognisedThoughAllNodesDied(t *testing.T) {
 		n.WaitReady()
 	}
 	r.victim.Restart()
-	r.says("holds what it held some time ago")
+	r.says("data directory was rolled back")
 	r.healed()
 	r.end()
 }

@@ -225,7 +225,7 @@ func TestRejoinWithAFlippedByte(t *testing.T) {
 		}
 	})
 	r.victim.Restart()
-	r.says("cannot be proved whole")
+	r.says("failed its integrity check")
 	r.healed()
 	r.end()
 	r.whole()
@@ -245,7 +245,7 @@ func TestRejoinWithAnOlderDisk(t *testing.T) {
 	r.load.Wait(500, 30*time.Second)
 	r.away(restore)
 	r.victim.Restart()
-	r.says("holds what it held some time ago")
+	r.says("data directory was rolled back")
 	r.healed()
 	r.end()
 }

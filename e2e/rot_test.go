@@ -31,8 +31,8 @@ func TestTwoDamagedStoresWait(t *testing.T) {
 		n.Start()
 	}
 	for _, r.victim = range two {
-		r.says("it was set aside")
-		r.says("waiting to be let into the cluster")
+		r.says("quarantined corrupt store")
+		r.says("waiting to join the cluster")
 	}
 	for i, n := range two {
 		n.Kill()
@@ -65,7 +65,7 @@ func TestColdRotIsFound(t *testing.T) {
 	c.WaitInSync(rejoinTopic)
 	r.settle()
 	t.Logf("flipped %s", r.victim.FlipAt("filling-300 "))
-	r.says("damage was found where nobody had read")
+	r.says("scrub detected corruption")
 	r.healed()
 	r.whole()
 	c.WaitInSync(rejoinTopic)
@@ -84,7 +84,7 @@ func TestColdRotIsFound(t *testing.T) {
 		t.Fatalf("exit code 0\n%s", out)
 	}
 	r.victim.Restart()
-	r.says("it was set aside")
+	r.says("quarantined corrupt store")
 	r.healed()
 	r.whole()
 	c.WaitInSync(rejoinTopic)

@@ -47,7 +47,7 @@ func TestARollingUpgradeToABuildThatSaysMoreOfANode(t *testing.T) {
 	}
 	p.StopClean(60 * time.Second)
 	load.Check(t, c, rec, "kept")
-	again := regexp.MustCompile("does not show this node as it is")
+	again := regexp.MustCompile("node registration is incomplete|does not show this node as it is")
 	for _, n := range c.Nodes {
 		if n.LogSays(again) {
 			t.Errorf("node %d: what it says of itself was lost on the way through an older build", n.ID)

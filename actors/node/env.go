@@ -35,8 +35,8 @@ type Env struct {
 type GroupCommitWriter interface {
 	Write(groupcommit.Write)
 	WriteAll([]groupcommit.Write)
-	// These methods return the entry bytes not yet on disk, the writes queued for the next
-	// transaction, and the elapsed time of the current transaction.
+	// UnwrittenBytes returns the entry bytes not yet on disk. Queued returns the writes waiting for
+	// the next group commit, and CommitElapsed the duration of the commit in progress.
 	UnwrittenBytes() int64
 	Queued() (writes int, bytes int64)
 	CommitElapsed() time.Duration
@@ -56,7 +56,7 @@ type Server interface {
 	// Addresses returns the bound addresses in configuration order, or nil if the server has no
 	// sockets.
 	Addresses() []net.Addr
-	// This method returns the server's cumulative statistics.
+	// Read returns the server's cumulative statistics.
 	Read() server.Reading
 	// Clients returns up to limit connections that match filter. See server.Server.
 	Clients(filter string, limit int) []server.Client

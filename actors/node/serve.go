@@ -151,11 +151,11 @@ func (n *Node) callLocal(ctx context.Context, name string, body []byte) ([]byte,
 // coordinators exposes the node's coordinators to the replica manager.
 type coordinators struct{ n *Node }
 
-// Forget implements replicamgr.Groups.
-func (c coordinators) Forget(s storage.RaftGroupID) {
+// StopRaftGroup implements replicamgr.Groups.
+func (c coordinators) StopRaftGroup(s storage.RaftGroupID) {
 	c.n.groups.StopCoordinator(s)
 	c.n.transactions.StopCoordinator(s)
-	c.n.shares.Forget(s)
+	c.n.shares.StopRaftGroup(s)
 }
 
 func (n *Node) groupConfig() group.Config {

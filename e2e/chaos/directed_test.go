@@ -71,7 +71,7 @@ func (r *Run) othersElect(topic string, old int) {
 }
 
 // setAside is what a node says whose store cannot be read any more.
-var setAside = regexp.MustCompile("the store of this node is damaged: it was set aside")
+var setAside = regexp.MustCompile("quarantined corrupt store")
 
 // The control of TestPowerLoss: on disks that lie, what was acknowledged is lost, and it shows.
 func TestPowerLossOfDisksThatLie(t *testing.T) {

@@ -61,7 +61,7 @@ func TestKafkaTransactions(t *testing.T) {
 	if out := says([]string{fmt.Sprintf("paid 2 %d 0 -1 0 ", hanging)}, "find-hanging", "--broker-id", follower); strings.Contains(out, fmt.Sprint(producer)) {
 		t.Errorf("till-2 does not hang: %s", out)
 	}
-	statusTells(ctx, t, c, `"till-2"`, "in paid-0 is open", "groups that wait: auditors", "producer 987654, epoch 0, has had a transaction open since offset 0 that no coordinator knows")
+	statusTells(ctx, t, c, `"till-2"`, "in paid-0 is open", "blocked groups: auditors", "producer 987654, epoch 0, has a hanging transaction at offset 0 that no coordinator knows")
 	says(nil, "abort", "--topic", "paid", "--partition", "2", "--start-offset", "0")
 	says([]string{fmt.Sprint(hanging), " None"}, "describe-producers", "--topic", "paid", "--partition", "2")
 	if out := says(nil, "find-hanging", "--topic", "paid"); strings.Contains(out, "paid") {

@@ -29,7 +29,7 @@ func TestAHangingTransactionIsNamed(t *testing.T) {
 	for { // who leads is told from node to node
 		var told []string
 		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
-			if x.Kind == health.ConsumersBlocked && x.Partition == "t-0" && strings.Contains(x.Reason, "producer 4711") && strings.HasSuffix(x.Reason, "groups that wait: waits") {
+			if x.Kind == health.ConsumersBlocked && x.Partition == "t-0" && strings.Contains(x.Reason, "producer 4711") && strings.HasSuffix(x.Reason, "blocked groups: waits") {
 				return
 			}
 			told = append(told, x.Reason)

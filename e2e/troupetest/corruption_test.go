@@ -20,7 +20,7 @@ func TestCorruptTail(t *testing.T) {
 		c.CorruptTail(victim, "t", 0)
 		produce(t, c.Client(), "t", 10, 20)
 		c.Restart(victim)
-		if output := c.Log(victim); !strings.Contains(output, "cannot be proved whole") {
+		if output := c.Log(victim); !strings.Contains(output, "failed its integrity check") {
 			t.Errorf("broker did not log the corruption:\n%s", output)
 		}
 		c.AwaitInSync("t", 3)

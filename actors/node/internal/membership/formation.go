@@ -57,7 +57,7 @@ func commonFeatureLevels(initialMembers []metadata.NodeID, handshakes map[metada
 // replicas from the supervisor.
 const formationTimeout = time.Minute
 
-// This method blocks until all initial members have registered or formationTimeout expires. It
+// AwaitFormed blocks until all initial members have registered or formationTimeout expires. It
 // returns an error only if ctx is done first.
 func (m *Manager) AwaitFormed(ctx context.Context) error {
 	missing := m.nodeCtx.Image().UnregisteredInitialNodes()

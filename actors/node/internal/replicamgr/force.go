@@ -70,7 +70,7 @@ func (mgr *Manager) isStoredButUnopened(s recovery.Step) bool {
 func (mgr *Manager) stopReplica(s storage.RaftGroupID, h *localReplica) {
 	mgr.replicas.update(nil, []storage.RaftGroupID{s})
 	actors.AwaitAll(mgr.nodeCtx, h.address.Stop)
-	mgr.Coordinators.Forget(s)
+	mgr.Coordinators.StopRaftGroup(s)
 	mgr.Leaders.OnReplicaRemoved(s)
 	mgr.flushWrites()
 }

@@ -34,7 +34,7 @@ type LeaderTracker interface {
 
 // Coordinators is the set of coordinators attached to local replicas.
 type Coordinators interface {
-	Forget(s storage.RaftGroupID)
+	StopRaftGroup(s storage.RaftGroupID)
 	// EndTransaction ends a transaction in a partition of __consumer_offsets.
 	EndTransaction(partition int32, m batch.Marker, version int8, done func(*protocol.Error))
 }

@@ -100,7 +100,7 @@ func (mgr *Manager) removeReplicas(raftGroups []storage.RaftGroupID) {
 		h := running[s]
 		stops = append(stops, h.address.Stop)
 		mgr.Leaders.OnReplicaRemoved(s)
-		mgr.Coordinators.Forget(s)
+		mgr.Coordinators.StopRaftGroup(s)
 		removes = append(removes, storage.Append{State: storage.State{RaftGroup: s, Replica: h.ref.Replica}, Remove: true})
 	}
 	actors.AwaitAll(mgr.nodeCtx, stops...)

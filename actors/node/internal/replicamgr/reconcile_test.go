@@ -144,7 +144,7 @@ func (stubLeaderTracker) OnLeaderRegistered()                  {}
 // noopCoordinators ignores replica removals.
 type noopCoordinators struct{ Coordinators }
 
-func (noopCoordinators) Forget(storage.RaftGroupID) {}
+func (noopCoordinators) StopRaftGroup(storage.RaftGroupID) {}
 
 // ampleSpace always reports free space.
 type ampleSpace struct{ SpaceMonitor }

@@ -68,9 +68,9 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 // isTopicDeleted reports whether the topic ID is absent from the local image.
 func (s *Manager) isTopicDeleted(topic [16]byte) bool { return s.nodeCtx.Image().ByID[topic] == nil }
 
-// This method stops the share coordinator and the share-partitions of a Raft group whose replica
+// StopRaftGroup stops the share coordinator and the share-partitions of a Raft group whose replica
 // has left this node.
-func (s *Manager) Forget(raftGroup storage.RaftGroupID) {
+func (s *Manager) StopRaftGroup(raftGroup storage.RaftGroupID) {
 	s.states.StopCoordinator(raftGroup)
 	s.Host.Forget(raftGroup)
 }
@@ -120,5 +120,5 @@ func (s *Manager) executeLocal(c sharestate.Command, done sharestate.Outcome) {
 	if c.Act == sharestate.Look { // no write would reveal a newer coordinator, so confirm leadership
 		run = s.states.DoLinearizable
 	}
-	run(c.Key.String(), func(now int64, core *sharestate.Coordinator) { core.Do(now, c, done) }, func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })
+	run(c.Key.String(), func(now int64, coord *sharestate.Coordinator) { coord.Do(now, c, done) }, func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })
 }

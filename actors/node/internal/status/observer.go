@@ -63,9 +63,9 @@ type LogManager interface{ ScrubStats() logmgr.ScrubStats }
 
 // GroupCommitWriter provides the state of the write queue.
 type GroupCommitWriter interface {
-	// This method returns the writes and bytes waiting for the next group commit.
+	// Queued returns the writes and bytes waiting for the next group commit.
 	Queued() (writes int, bytes int64)
-	// This method returns the elapsed time of the group commit in progress.
+	// CommitElapsed returns the elapsed time of the group commit in progress.
 	CommitElapsed() time.Duration
 }
 
