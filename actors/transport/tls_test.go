@@ -238,7 +238,7 @@ func TestNewRejectsInvalidIdentity(t *testing.T) {
 	long := &testIdentity{}
 	long.rotate(new(withIntermediates(issueCertificate(t, ca, "here", 1), ca, maxIntermediates+1)), ca)
 	for want, p := range map[string]*testIdentity{
-		"in peer.tls.ca":                 long,
+		"to peer.tls.ca":                 long,
 		"for node 2, but this is node 1": newTestIdentity(t, ca, ca, "here", 2),
 		"unknown authority":              newTestIdentity(t, ca, newAuthority(t), "here", 1),
 	} {

@@ -68,7 +68,7 @@ func TestAdminAPIAuthorizationOverHTTPS(t *testing.T) {
 	as := func(user string) string { return strings.Replace(url, "//", "//"+user+"@", 1) }
 	for _, c := range []struct{ address, args, want string }{
 		{as("root:secret"), "cluster maintenance on 1", ""},
-		{as("guest:secret"), "cluster maintenance on 1", "User:guest may not change the cluster"},
+		{as("guest:secret"), "cluster maintenance on 1", "User:guest is not authorized to change the cluster"},
 		{as("guest:secret"), "cluster status", "User:guest is not authorized to view cluster status"},
 		{as("root:guess"), "cluster status", "wrong user or password"},
 		{url, "cluster maintenance off 1", ""}, // uses the local token
